@@ -33,7 +33,7 @@ const APPLICATIONS = [
   ['php', 'symfony.php'],
 ] as const
 const PASSWORD = 'secret'
-const PATIENCE = { timeout: 60_000, interval: 100 }
+const POLL_OPTIONS = { timeout: 60_000, interval: 100 }
 
 let real: RealRedis
 
@@ -53,36 +53,36 @@ beforeAll(async () => {
 afterAll(() => real?.stop())
 
 /** Runs the first half of an application. @returns a function that runs the rest, and returns the results. */
-async function begin(program: string, file: string, port: number): Promise<() => Promise<unknown>> {
+async function runFirstHalf(program: string, file: string, port: number): Promise<() => Promise<unknown>> {
   const app = spawn(program, [file], { cwd: FOLDER, env: { ...process.env, REDIS_PORT: String(port) } })
   onTestFinished(() => void app.kill('SIGKILL'))
-  let complained = ''
+  let errorOutput = ''
   app.stderr.on('data', (chunk: Buffer) => {
-    complained += chunk
+    errorOutput += chunk
   })
   const lines = createInterface(app.stdout)[Symbol.asyncIterator]()
-  expect((await lines.next()).value, `${file}: ${complained}`).toBe('half')
+  expect((await lines.next()).value, `${file}: ${errorOutput}`).toBe('half')
   return async () => {
     app.stdin.write('go on\n')
     const { value } = await lines.next()
-    expect(value, `${file}: ${complained}`).toMatch(/^[[{]/)
+    expect(value, `${file}: ${errorOutput}`).toMatch(/^[[{]/)
     return JSON.parse(value)
   }
 }
 
 /** Runs all applications. @returns their results by their files. */
-async function useAll(
+async function runApplications(
   port: number,
   hooks: { beforeEach?(): Promise<unknown>; atHalf?(): Promise<unknown> } = {},
 ) {
-  const rests = []
+  const halfDone = []
   for (const [program, file] of APPLICATIONS) {
     await hooks.beforeEach?.()
-    rests.push({ file, rest: await begin(program, file, port) })
+    halfDone.push({ file, rest: await runFirstHalf(program, file, port) })
   }
   await hooks.atHalf?.()
   const results: Record<string, unknown> = {}
-  for (const { file, rest } of rests) results[file] = await rest()
+  for (const { file, rest } of halfDone) results[file] = await rest()
   return results
 }
 
@@ -102,12 +102,12 @@ test(
     const redis = await RedisWire.open(real.port)
     await redis.ask('CONFIG', 'SET', 'requirepass', PASSWORD)
     redis.close()
-    const expected = await useAll(real.port)
+    const expected = await runApplications(real.port)
     const nodes = await ThreeNodes.start()
     await nodes.addUser('default', PASSWORD, ['admin:'])
     const port = await startBalancer(nodes)
     /** Opens a connection through the balancer. @returns it with its node, if it can write. */
-    const visit = async () => {
+    const connectViaBalancer = async () => {
       const wire = await RedisWire.open(port)
       onTestFinished(() => wire.close())
       await wire.ask('AUTH', PASSWORD)
@@ -115,39 +115,42 @@ test(
       return { wire, at: nodes.namedIn((await wire.ask('CLIENT', 'INFO')).replace(/.* laddr=/s, '')) }
     }
     /** The balancer takes the nodes in turn, so the next connection goes to the node after this one. */
-    const untilVisited = (name: string) =>
+    const connectUntilAt = (name: string) =>
       vi.waitFor(
         async () => {
-          const { wire, at } = await visit()
+          const { wire, at } = await connectViaBalancer()
           expect(at).toBe(name)
           return wire
         },
-        { ...PATIENCE, interval: 1 },
+        { ...POLL_OPTIONS, interval: 1 },
       )
 
     for (const [i, fault] of (['kill', 'freeze', 'cut'] as const).entries()) {
       const [own = '', next = '', previous = ''] = [0, 1, 2].map(
         (by) => NODE_NAMES[(i + by) % NODE_NAMES.length],
       )
-      const witness = await untilVisited(own)
-      await untilVisited(next)
-      expect(await witness.ask('FLUSHALL')).toBe('+OK\r\n')
+      const ownConnection = await connectUntilAt(own)
+      await connectUntilAt(next)
+      expect(await ownConnection.ask('FLUSHALL')).toBe('+OK\r\n')
       let heal = async () => {}
-      const results = await useAll(port, {
-        beforeEach: () => untilVisited(previous),
+      const results = await runApplications(port, {
+        beforeEach: () => connectUntilAt(previous),
         async atHalf() {
           heal = await nodes.hit(own, fault)
-          await witness.untilClosed()
+          await ownConnection.untilClosed()
           await nodes.untilServing([next, previous])
           // The clients connect again by themselves. This waits until no connection can reach the failed
-          // node.
+          // node: then all three servers of socket-io.mjs have subscribed again.
           await expect
             .poll(
               async () => (await nodes.connect(next)).ask('PUBSUB', 'NUMSUB', 'socket.io-request#/#'),
-              PATIENCE,
+              POLL_OPTIONS,
             )
             .toContain(':3\r\n')
-          await vi.waitFor(() => Promise.all([visit(), visit(), visit()]), PATIENCE)
+          await vi.waitFor(
+            () => Promise.all([connectViaBalancer(), connectViaBalancer(), connectViaBalancer()]),
+            POLL_OPTIONS,
+          )
         },
       })
       expect(results, fault).toEqual(expected)

@@ -1,4 +1,9 @@
-/** Each step of background work has a budget in items and in bytes. The tests count what the store reads. */
+/**
+ * Each step of background work has a budget in items and in bytes. The tests count what the store reads.
+ *
+ * In `head.seed(key, expiresAtMs)`, 0 means no expiry. The clock starts at 1,000 ms, so a key with 500 has
+ * already expired. Keys with the hash tag `{t}` share one slot.
+ */
 import { describe, expect, test } from 'vitest'
 import { collectionPartKeyPrefix, tombstoneKey } from '../../protocol/collections.ts'
 import { entryBytes } from '../../protocol/entry.ts'
@@ -12,6 +17,7 @@ const SLOT = slotOfKey(asKey('{t}'))
 const MOVED = { number: 1, with: asChainId('c1') }
 const OTHER_SLOTS = [[SLOT + 1, 16_383]] as const
 
+/** Stores what a deleted set leaves behind: one part for each member, and a tombstone. */
 function seedDeadSet(head: LoneHead, key: string, members: number, value?: Uint8Array): void {
   for (let i = 0; i < members; i++)
     head.seed(`${collectionPartKeyPrefix(asKey(key), asSeq(1))}s1234${i}`, 0, value)
@@ -61,6 +67,7 @@ test('background work waits while its entries do not commit', () => {
   const head = new LoneHead({ limits })
   for (let i = 0; i < COUNT; i++) head.seed(`k${i}`, 500)
   for (let tick = 0; tick < 20; tick++) head.run({ type: 'tick' })
+  // At most four background steps may be uncommitted (`UNCOMMITTED_STEPS_MAX`).
   expect(head.entries).toHaveLength(4)
 })
 
@@ -87,6 +94,7 @@ test('a dead collection is deleted behind many that are being copied from anothe
     ) ?? ''
   seedDeadSet(head, own, 1)
   head.tick()
+  // Only the chain's own set is deleted: its one part and its tombstone.
   expect(head.entries.flatMap(({ writes }) => writes.map(({ key }) => key))).toHaveLength(2)
   expect(head.has(tombstoneKey(asKey(own), asSeq(1)))).toBe(false)
 })
@@ -117,5 +125,6 @@ test('the source of a move looks at a bounded part of its log for one page, also
   source.commit()
   target.hear(source)
   source.hear(target)
+  // Each entry has a key of 4,000 bytes, so the page for the target ends where the budget is used up.
   expect(source.told).toMatchObject([{ upTo: { seq: limits.backgroundBytesMax / 4000 } }])
 })

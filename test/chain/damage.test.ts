@@ -1,4 +1,10 @@
-/** Tests what the scenarios do not show about damaged rows, such as the head's own work. */
+/**
+ * Tests what the scenarios do not show about damaged rows, such as the head's own work.
+ *
+ * The commands are those of the scenario files. `cluster n1 + n2` starts the member n1 and the spare n2,
+ * `tell` delivers the newest configuration, and `settle` delivers all messages. `as NAME` names a request. In
+ * the output, `{a=-}` is an entry that deletes the key `a`, and `42@` is a value, followed by its version.
+ */
 import { expect, test } from 'vitest'
 import { createReplica } from '../../chain/extensions/create-replica.ts'
 import { step } from '../../chain/step.ts'
@@ -54,6 +60,7 @@ test('a put that keeps the expiry does not heal a damaged key, because that expi
 test('a write that has met a damaged row happens once at the next head', () => {
   const world = new ScenarioWorld()
   run(world, 'cluster n1 n2', 'write n1 open-session', 'write n1 put a 41', 'settle', 'damage-row n1 item a')
+  // `from 1/1/1` gives each attempt the same session and request number, so the later ones are retries.
   const increment = (at: string) => `write ${at} increment a 1 from 1/1/1`
   expect(run(world, increment('n1'))).toContain('NOT_SERVING')
   run(world, 'config n2', 'tell', increment('n2'), 'settle', increment('n2'), 'settle')
@@ -76,7 +83,7 @@ test('a joiner that loses rows of two snapshots in a row finds itself damaged, a
 })
 
 /** Starts a chain that repairs single rows, with the keys a, b and c. */
-function upgraded(cluster: string): ScenarioWorld {
+function chainWithRowRepair(cluster: string): ScenarioWorld {
   const world = new ScenarioWorld()
   run(
     world,
@@ -90,20 +97,22 @@ function upgraded(cluster: string): ScenarioWorld {
 }
 
 test('a store with too many damaged rows is rebuilt whole', () => {
-  const world = upgraded('cluster n1 n2 damagedRowsMax=2')
-  const meet = (key: string) => run(world, `damage-row n2 item ${key}`, `meet-row n2 ${key}`, 'settle')
-  expect(meet('a') + meet('b')).not.toContain('is damaged')
-  expect(meet('c')).toContain('n2 is damaged: more than 2 rows')
+  const world = chainWithRowRepair('cluster n1 n2 damagedRowsMax=2')
+  // `meet-row` makes the store read the row, so that it notices the damage.
+  const damageAndRead = (key: string) =>
+    run(world, `damage-row n2 item ${key}`, `meet-row n2 ${key}`, 'settle')
+  expect(damageAndRead('a') + damageAndRead('b')).not.toContain('is damaged')
+  expect(damageAndRead('c')).toContain('n2 is damaged: more than 2 rows')
 })
 
 test('a key that was damaged when it expired is deleted after its repair', () => {
-  const world = upgraded('cluster n1 n2')
+  const world = chainWithRowRepair('cluster n1 n2')
   run(world, 'write n1 put d 1 ttl=50', 'settle', 'damage-row n1 item d', 'tick 100', 'settle')
   expect(run(world, 'tick 100')).toContain('{d=-}')
 })
 
 test('a scrub has the rows of all members repaired, and passes a row that is damaged at all of them', () => {
-  const world = upgraded('cluster n1 n2 n3')
+  const world = chainWithRowRepair('cluster n1 n2 n3')
   run(world, 'damage-row n1 item a', 'damage-row n2 item c', 'order-scrub')
   run(world, ...['n1', 'n2', 'n3'].map((member) => `damage-row ${member} item b`))
   const transcript = run(world, ...Array.from({ length: 12 }, () => ['tick 300', 'settle']).flat())
@@ -116,7 +125,7 @@ test('a scrub has the rows of all members repaired, and passes a row that is dam
 })
 
 test('a join goes on when its sender has repaired the row that it has met', () => {
-  const world = upgraded('cluster n1 n2 + n3 retainedBytesMax=1')
+  const world = chainWithRowRepair('cluster n1 n2 + n3 retainedBytesMax=1')
   const transcript = run(world, 'damage-row n2 item b', 'config n1 n2 joining n3', 'tell', 'settle')
   expect(transcript).toMatch(/n2 has a repaired row: b[\s\S]*n3 reports synced/)
 })

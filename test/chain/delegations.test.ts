@@ -1,3 +1,7 @@
+/**
+ * A delegation allows a client to cache a key. An entry that writes the key waits until the client gives the
+ * delegation back. `freeUpTo` is the highest seq up to which no entry waits.
+ */
 import { expect, test } from 'vitest'
 import type { ReplicaOutbox } from '../../chain/events.ts'
 import { CacheDelegationTable } from '../../chain/extensions/client-caches/delegation-table.ts'
@@ -9,20 +13,20 @@ import { asChainId, asEpoch, asIncarnation, asKey, asMillis, asSeq, asServerId }
 import { slotOfKey } from '../../protocol/slots.ts'
 
 const at = asMillis
-const ann = (call: number) => ({ client: 'ann', call })
+const annsCall = (call: number) => ({ client: 'ann', call })
 const [a, b] = [asKey('a'), asKey('b')]
 
 test('an entry that replaces a dropped entry waits for the same caching clients', () => {
   const delegations = new CacheDelegationTable()
-  delegations.add(a, ann(1), at(0), at(1000))
-  delegations.add(b, ann(2), at(0), at(1000))
+  delegations.add(a, annsCall(1), at(0), at(1000))
+  delegations.add(b, annsCall(2), at(0), at(1000))
   delegations.waitFor(a, asSeq(8))
   delegations.waitFor(b, asSeq(9))
   // Entries 8 and 9 are dropped from the log. A new entry takes seq 8, and writes `b` instead of `a`.
   delegations.waitFor(b, asSeq(8))
-  delegations.giveBack(a, ann(1), at(0))
+  delegations.giveBack(a, annsCall(1), at(0))
   expect(delegations.freeUpTo).toBe(7)
-  delegations.giveBack(b, ann(2), at(0))
+  delegations.giveBack(b, annsCall(2), at(0))
   expect(delegations.freeUpTo).toBe(Number.MAX_SAFE_INTEGER)
 })
 
@@ -33,10 +37,10 @@ test('an entry that gives up slots waits for their delegations, because another 
     incarnation: asIncarnation(1),
     store: new MemoryStore(),
   })
-  replica.delegations.add(a, ann(1), at(0), at(1000))
-  replica.delegations.add(b, ann(2), at(0), at(1000))
-  const asked: string[] = []
-  const out = { recall: (_, key) => asked.push(key) } as Partial<ReplicaOutbox> as ReplicaOutbox
+  replica.delegations.add(a, annsCall(1), at(0), at(1000))
+  replica.delegations.add(b, annsCall(2), at(0), at(1000))
+  const recalledKeys: string[] = []
+  const out = { recall: (_, key) => recalledKeys.push(key) } as Partial<ReplicaOutbox> as ReplicaOutbox
   const slots = [[slotOfKey(a), slotOfKey(a)]] as const
   const value = encodeSlotRecord({
     move: 1,
@@ -50,6 +54,6 @@ test('an entry that gives up slots waits for their delegations, because another 
     { epoch: asEpoch(1), seq: asSeq(1), origin: null, writes: [write], sessions: null },
     out,
   )
-  expect(asked).toEqual(['a'])
+  expect(recalledKeys).toEqual(['a'])
   expect(replica.delegations.freeUpTo).toBe(0)
 })

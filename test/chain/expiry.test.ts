@@ -1,6 +1,10 @@
 /**
  * Tests expiry while slots move, and while very many keys expire at once. test/chain/scenarios has the other
  * cases.
+ *
+ * The second argument of `seed` is the expiry time. The clock starts at 1,000 ms, so a key with 500 has
+ * already expired. Keys with the hash tag `{go}` are in the slot that moves. `a.hear(b)` delivers b's
+ * messages to a.
  */
 import { describe, expect, test } from 'vitest'
 import type { ProgramRunner } from '../../chain/extensions/programs/programs.ts'
@@ -10,12 +14,17 @@ import { asChainId, asKey, asMillis } from '../../protocol/ids.ts'
 import { slotOfKey } from '../../protocol/slots.ts'
 import { LoneHead } from '../support/lone-head.ts'
 
-const LEAVING = slotOfKey(asKey('{go}'))
-const MOVE: SlotMove = { number: 1, from: asChainId('c0'), to: asChainId('c1'), slots: [[LEAVING, LEAVING]] }
+const MOVING_SLOT = slotOfKey(asKey('{go}'))
+const MOVE: SlotMove = {
+  number: 1,
+  from: asChainId('c0'),
+  to: asChainId('c1'),
+  slots: [[MOVING_SLOT, MOVING_SLOT]],
+}
 const MOVED = { number: 1, with: asChainId('c1') }
 const OTHER_SLOTS = [
-  [0, LEAVING - 1],
-  [LEAVING + 1, 16_383],
+  [0, MOVING_SLOT - 1],
+  [MOVING_SLOT + 1, 16_383],
 ] as const
 const MANY = 10_000
 
@@ -31,7 +40,7 @@ function seedMany(head: LoneHead, prefix: string, expiresAt: number): void {
  * Sets up a slot move just before its end, and returns the heads of both chains. The source chain has given
  * up the slot, and the target chain holds a full copy of its keys.
  */
-function givenUp(seed: (source: LoneHead) => void): readonly [LoneHead, LoneHead] {
+function headsAfterHandover(seed: (source: LoneHead) => void): readonly [LoneHead, LoneHead] {
   const [source, target] = [new LoneHead(), new LoneHead({ chain: 'c1' })]
   seed(source)
   source.configure({ moving: { ...MOVE, handover: true } })
@@ -45,9 +54,9 @@ function givenUp(seed: (source: LoneHead) => void): readonly [LoneHead, LoneHead
   return [source, target]
 }
 
-describe('a key that stays expires behind many expired keys', () => {
+describe('the expiry of a key is not blocked by many expired keys of a moving slot', () => {
   test('that the chain has given up', () => {
-    const [source] = givenUp((head) => seedMany(head, '{go}', 2000))
+    const [source] = headsAfterHandover((head) => seedMany(head, '{go}', 2000))
     source.seed('stays', 2001)
     source.setClock(3000)
     source.tick()
@@ -101,7 +110,7 @@ test('a key that expires while it is copied is deleted in both chains', () => {
 })
 
 test('ExpiryByHead: an expired key of a slot that was given up is not shown, and its next owner deletes it', () => {
-  const [source, target] = givenUp((head) => head.seed('{go}a', 2000))
+  const [source, target] = headsAfterHandover((head) => head.seed('{go}a', 2000))
   for (const head of [source, target]) head.setClock(2000)
   source.read(get('{go}a'))
   for (let i = 0; i < 3; i++) {
@@ -119,7 +128,7 @@ test('ExpiryByHead: an expired key of a slot that was given up is not shown, and
 })
 
 test('keys that were given up expire when the move is taken back', () => {
-  const [source] = givenUp((head) => head.seed('{go}a', 2000))
+  const [source] = headsAfterHandover((head) => head.seed('{go}a', 2000))
   source.setClock(3000)
   source.tick()
   source.configure({ moved: MOVED })
@@ -169,7 +178,7 @@ describe('while very many keys have expired', () => {
     expect(head.replies).toMatchObject([{ keys: ['k/0+'], more: true }])
   })
 
-  test('a read of more keys than one query names takes several, and a later read gets between them', () => {
+  test('a read of many expired keys needs several expiry queries, and does not block a later read', () => {
     const head = new LoneHead({ limits: { backgroundItemsMax: 2 } })
     for (const key of 'abcdez') head.seed(key, 500)
     head.read(get(...'abcde'))

@@ -1,4 +1,4 @@
-/** When the head collects writes, and that the wait ends. */
+/** Tests when the head collects writes into one batch (group commit), and when it stops waiting. */
 import { expect, test } from 'vitest'
 import type { ReplicaEvent, ReplicaOutbox } from '../../chain/events.ts'
 import { createReplica } from '../../chain/extensions/create-replica.ts'
@@ -127,6 +127,7 @@ class Chain {
     return Number.isFinite(this.at(head).asked.untilMs)
   }
 
+  /** Returns and forgets the sent appends. `head 2` means that the head has sent one with two entries. */
   appends(): string[] {
     return this.#appends.splice(0)
   }
@@ -196,6 +197,7 @@ test('reads at the tail alone make the head collect writes, too', () => {
 
 test('a full batch does not wait for more', () => {
   const chain = afterBatch()
+  // A batch is full at 256 entries (`FULL_BATCH`).
   chain.write(256)
   expect(chain.holdsLog).toBe(false)
 })

@@ -27,6 +27,7 @@ class AgingHead extends LoneHead {
     return asSessionId(this.replica.log.last)
   }
 
+  /** Makes a write with this request number in the session, which keeps the session alive. */
   put(session: SessionId, number: number): void {
     const requestNumber = asSessionRequestNumber(number)
     this.run({
@@ -84,6 +85,8 @@ test('sessions that are left behind every minute do not pile up, and nothing rem
     () => head.minutes === 200,
     () => head.open(),
   )
+  // One session is opened per minute, and each lasts an hour and a few minutes. Time marks let a new head
+  // tell how long a session has been idle. Only about an hour of them is kept.
   expect(head.store.sessionCount).toBeLessThan(66)
   expect(readTimeMarks(head.replica)?.origins.length).toBeLessThanOrEqual(61)
 

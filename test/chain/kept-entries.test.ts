@@ -12,6 +12,9 @@ import { type Entry, entryBytes } from '../../protocol/entry.ts'
 import { asEpoch, asKey, asMillis, asSeq, asSessionId, asSessionRequestNumber } from '../../protocol/ids.ts'
 import { collectGarbage } from '../support/collect-garbage.ts'
 
+/**
+ * Makes an entry whose fields vary with its seq. Every seventh is a delete, and an epoch has 1,000 entries.
+ */
 function entryOf(seq: number, bytes = 8): Entry {
   const result = { type: 'written', version: asSeq(seq), number: null } as const
   const origin = {
@@ -61,6 +64,7 @@ describe('a long log', () => {
     const log = logOf(5000, { committed: 4000, bytesMax })
     expect(log.commit.seq).toBe(4000)
     expect(log.retainedBytes).toBeLessThanOrEqual(bytesMax + entryBytes(entryOf(1)) * 1000)
+    // At most about 1,500 of the 4,000 committed entries may remain.
     expect(log.base.seq).toBeGreaterThanOrEqual(2400)
     let bytes = 0
     for (let seq = log.base.seq + 1; seq <= 5000; seq++) {
@@ -122,7 +126,7 @@ test('the log agrees with a plain list of entries after random operations', () =
     fc.property(
       fc.array(step, { size: 'medium', maxLength: 25 }),
       fc.infiniteStream(fc.boolean()),
-      (steps, looks) => {
+      (steps, lookupChoices) => {
         const log = new InMemoryChainLog()
         let list: { entry: Entry; atMs: number }[] = []
         let [base, commit] = [0, 0]
@@ -152,7 +156,7 @@ test('the log agrees with a plain list of entries after random operations', () =
           expect(log.retainedBytes).toEqual(sizeAfter(base))
           expect(log.dirtyBytes).toEqual(sizeAfter(commit))
           // The lookups are lazy, so some steps pass without one.
-          if (!looks.next().value) return
+          if (!lookupChoices.next().value) return
           const kept = list.slice(base).map(({ entry }) => entry)
           expect(kept.map(({ seq }) => log.entryAt(seq))).toEqual(kept)
           expect(kept.map(({ seq }) => log.headerAt(seq)?.epoch)).toEqual(kept.map(({ epoch }) => epoch))

@@ -46,7 +46,7 @@ const origins = fc
       .map(({ origin }) => origin),
   )
 
-test('a session keeps, counts and forgets results as a plain list would (trap 13)', () => {
+test('a session keeps, counts and forgets results as a plain list would (trap 13 of PROTOCOL.md)', () => {
   fc.assert(
     fc.property(origins, fc.nat(60), (sequence, copiedAt) => {
       let live = new SessionResultBuffer(session, 'ann')

@@ -30,11 +30,13 @@ test('keys stay sorted and unique while they are added and deleted', () => {
 test('a change of a sorted list compares few items, however many there are', () => {
   let compared = 0
   const list = new SortedList<number>((a, b) => ++compared > 0 && a < b)
+  // 7919 is a prime, so this adds each number below 20,000 once, in a scattered order.
   for (let i = 0; i < 20_000; i++) list.add((i * 7919) % 20_000)
   compared = 0
   list.delete(7000)
   list.add(7000.5)
   expect(takeFirstMatching(list.from(6999), 3)).toEqual([6999, 7000.5, 7001])
+  // Each of the three binary searches needs about 15 comparisons.
   expect(compared).toBeLessThan(60)
   for (let i = 0; i < 19_998; i++) list.delete(i)
   expect([...list.from(0)]).toEqual([7000.5, 19_998, 19_999])

@@ -18,7 +18,7 @@ const put = (bytes: number): Mutation => ({
  * Evaluates a call of a program (such as a Redis script) as the head does. No program really runs: the test
  * supplies its `outcome`.
  */
-const called = (outcome: ProgramOutcome, keepsResult = true) =>
+const evaluateCall = (outcome: ProgramOutcome, keepsResult = true) =>
   evaluateWriteCommand(CALL, {
     newest: () => null,
     seq: asSeq(7),
@@ -30,7 +30,7 @@ const called = (outcome: ProgramOutcome, keepsResult = true) =>
 
 test('the changes of a program become one entry, or are dropped if they do not fit into one', () => {
   const reply = new Uint8Array(3)
-  const small = called({ writes: [put(1), put(2)], reply })
+  const small = evaluateCall({ writes: [put(1), put(2)], reply })
   expect(small.writes.map(({ value }) => value?.length)).toEqual([2])
   expect(small.result).toMatchObject({ type: 'read-back', version: 7, reads: [{ value: reply }] })
   const tooMuch = [
@@ -39,17 +39,20 @@ test('the changes of a program become one entry, or are dropped if they do not f
     { writes: Array(CHAIN_LIMITS.writesPerEntryMax + 1).fill(put(0)), reply },
   ]
   for (const outcome of tooMuch)
-    expect(called(outcome)).toMatchObject({ writes: [], result: { type: 'refused', code: 'TOO_LARGE' } })
+    expect(evaluateCall(outcome)).toMatchObject({
+      writes: [],
+      result: { type: 'refused', code: 'TOO_LARGE' },
+    })
 })
 
-test('a reply that no entry has to hold may be as long as that of a read', () => {
+test('a reply may be larger than the largest value if it is not stored in an entry', () => {
   const reply = new Uint8Array(2 * CHAIN_LIMITS.valueBytesMax)
-  expect(called({ writes: [], reply }, false).result.type).toBe('read-back')
+  expect(evaluateCall({ writes: [], reply }, false).result.type).toBe('read-back')
 })
 
 test('a reply that an entry holds has room for the largest value, as GETSET through a proxy needs', () => {
   const reply = new Uint8Array(CHAIN_LIMITS.valueBytesMax + '$8388608\r\n\r\n'.length + 1)
-  expect(called({ writes: [], reply }).result.type).toBe('read-back')
+  expect(evaluateCall({ writes: [], reply }).result.type).toBe('read-back')
 })
 
 test('a read cannot change anything', () => {

@@ -12,41 +12,43 @@ function walkMany(options: { first: number; count: number; steps: number }): {
   acknowledged: number
   snapshots: number
 } {
-  const sum = { strongReads: 0, acknowledged: 0, snapshots: 0 }
+  const totals = { strongReads: 0, acknowledged: 0, snapshots: 0 }
   for (let i = 0; i < options.count * factor; i++) {
     const one = { seed: options.first + i, steps: options.steps }
     try {
       const { clients, snapshots } = walk(one)
-      sum.strongReads += clients.stats.strongReads
-      sum.acknowledged += clients.stats.acknowledged
-      sum.snapshots += snapshots
+      totals.strongReads += clients.stats.strongReads
+      totals.acknowledged += clients.stats.acknowledged
+      totals.snapshots += snapshots
     } catch {
       walk({ ...one, trace: true })
       throw new Error(`seed ${one.seed} fails only without a trace`)
     }
   }
-  return sum
+  return totals
 }
 
-const PROMISES =
+const CHECKED_INVARIANTS =
   'UpdatePropagation, InprocessRequests, CleanMeansCommitted, AckAfterDurable, EpochFence, ReadUnderLease, ExactlyOnce'
 
-describe.skipIf(seed !== 0)(`random walks keep ${PROMISES}`, () => {
+// A walk is a random sequence of requests, deliveries and faults, and it throws if an invariant is violated.
+// The lower bounds below only make sure that the walks have done real work.
+describe.skipIf(seed !== 0)(`random walks keep ${CHECKED_INVARIANTS}`, () => {
   test('in short walks on a new chain', () => {
-    const sum = walkMany({ first: 1, count: 1500, steps: 120 })
-    expect(sum.strongReads).toBeGreaterThan(1000)
+    const totals = walkMany({ first: 1, count: 1500, steps: 120 })
+    expect(totals.strongReads).toBeGreaterThan(1000)
   })
 
   test('with ServingNeverEmpty and HandoffBeforeServing kept by the manager', () => {
-    const sum = walkMany({ first: 10_001, count: 1200, steps: 300 })
-    expect(sum.strongReads).toBeGreaterThan(5000)
-    expect(sum.acknowledged).toBeGreaterThan(5000)
-    expect(sum.snapshots).toBeGreaterThan(250)
+    const totals = walkMany({ first: 10_001, count: 1200, steps: 300 })
+    expect(totals.strongReads).toBeGreaterThan(5000)
+    expect(totals.acknowledged).toBeGreaterThan(5000)
+    expect(totals.snapshots).toBeGreaterThan(250)
   })
 
   test('in long walks, in which every server restarts many times', () => {
-    const sum = walkMany({ first: 100_001, count: 300, steps: 1200 })
-    expect(sum.acknowledged).toBeGreaterThan(5000)
+    const totals = walkMany({ first: 100_001, count: 300, steps: 1200 })
+    expect(totals.acknowledged).toBeGreaterThan(5000)
   })
 })
 

@@ -1,3 +1,7 @@
+/**
+ * Tests how a replica restarts from its log and its store. "Trap N" is a row of the table of traps in
+ * docs/internals/PROTOCOL.md.
+ */
 import { describe, expect, test } from 'vitest'
 import type { ReplicaOutbox, WriteAheadLogRecord } from '../../chain/events.ts'
 import { createReplica } from '../../chain/extensions/create-replica.ts'
@@ -18,6 +22,7 @@ import type { Clients } from '../support/chain-clients.ts'
 import { walk } from '../support/chain-walk.ts'
 import { CHAIN, type ChainServer } from '../support/chain-world.ts'
 
+/** Restarts a replica. Also returns the records, messages and damage reports that it produces. */
 function restored(records: readonly WriteAheadLogRecord[], store: MemoryStore) {
   const replica = createReplica({
     chain: CHAIN,
@@ -47,6 +52,7 @@ describe('recovery', () => {
     let compared = 0
     const onIteration = (server: ChainServer) => {
       const { replica } = server
+      // Skip a replica that is down or receives a snapshot. To save time, check only every seventh iteration.
       if (replica === null || replica.incoming !== null || ++compared % 7 !== 0) return
       const { log } = restored(server.log.records, server.store.copyOf(server.store.stateCount - 1)).replica
       expect(log.last, server.id).toEqual(replica.log.last)
@@ -85,7 +91,7 @@ describe('recovery', () => {
     expect(whole).toBeGreaterThan(1000)
   })
 
-  test('a log whose front was trimmed joins the store behind what it has applied', () => {
+  test('a trimmed log is restored if it begins right after the last entry that the store has applied', () => {
     const entries = [3, 4, 5].map(entryRecord)
     const store = new MemoryStore()
     store.setMeta({ applied: { epoch: asEpoch(1), seq: asSeq(2) } })
@@ -145,6 +151,7 @@ describe('an entry that cannot be read', () => {
       new MemoryStore(),
     )
     step(replica, { type: 'config', config }, out)
+    // `transfer: -1` asks for a snapshot.
     expect(sent).toMatchObject([{ type: 'link-request', transfer: -1 }])
     const alone = { ...self, serving: true, leaving: false }
     step(

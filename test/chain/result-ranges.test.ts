@@ -7,20 +7,24 @@ import { asMillis, asSeq, asSessionId, asSessionRequestNumber, type Seq } from '
 
 const REQUESTS = 40
 /** Nearly always 0, so that long ranges form, and each field sometimes ends one. */
-const seldom = fc.oneof({ weight: 9, arbitrary: fc.constant(0) }, fc.integer({ min: 1, max: 3 }))
+const mostlyZero = fc.oneof({ weight: 9, arbitrary: fc.constant(0) }, fc.integer({ min: 1, max: 3 }))
 const anyRequest = fc.nat(REQUESTS)
 
+/**
+ * Generates additions and deletions of results. In an addition, `gap` skips seqs, `shift` is the distance of
+ * the version from the seq, and `below` is the request's `answeredBelow`.
+ */
 const steps = fc.array(
   fc.oneof(
     {
       weight: 8,
       arbitrary: fc.record({
         add: fc.oneof({ weight: 6, arbitrary: fc.constant('next' as const) }, anyRequest),
-        gap: seldom,
-        shift: seldom,
-        below: seldom,
-        number: seldom,
-        valueBytes: seldom,
+        gap: mostlyZero,
+        shift: mostlyZero,
+        below: mostlyZero,
+        number: mostlyZero,
+        valueBytes: mostlyZero,
       }),
     },
     fc.record({ delete: anyRequest, count: fc.integer({ min: 1, max: 4 }) }),

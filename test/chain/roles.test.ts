@@ -66,6 +66,7 @@ function worldOf(role: Role): { world: ChainWorld; server: ChainServer } {
     for (const each of world.servers) world.tellConfig(each)
     settle()
   }
+  // A waiting replica has become a member, but does not serve yet.
   if (role === 'waiting') {
     const member = { server: asServerId('n4'), incarnation: asIncarnation(1), serving: false, leaving: false }
     publish({ joining: null, members: [...world.config.members, member] })
@@ -82,7 +83,7 @@ function worldOf(role: Role): { world: ChainWorld; server: ChainServer } {
   return { world, server: server(self) }
 }
 
-const MOVED = {
+const SLOT_MESSAGE_FIELDS = {
   request: 1,
   upTo: null,
   after: null,
@@ -101,6 +102,7 @@ const SCRUB = {
   differences: [],
 }
 
+/** Builds a typical event of this type for the server. */
 function eventOf(
   type: EventType,
   { world, server }: { world: ChainWorld; server: ChainServer },
@@ -109,10 +111,10 @@ function eventOf(
   if (replica === null || replica.config === null) throw new Error('the replica has a configuration')
   const { config, log } = replica
   const epoch = config.epoch
-  const above = predecessorOf(config, server.id)?.server ?? replica.upstream?.server ?? asServerId('n1')
-  const below = successorOf(config, server.id)?.server ?? config.joining?.server ?? asServerId('n4')
-  const up = replica.upstream?.attempt ?? 1
-  const down = replica.downstream?.attempt ?? 1
+  const predecessor = predecessorOf(config, server.id)?.server ?? replica.upstream?.server ?? asServerId('n1')
+  const successor = successorOf(config, server.id)?.server ?? config.joining?.server ?? asServerId('n4')
+  const upstreamAttempt = replica.upstream?.attempt ?? 1
+  const downstreamAttempt = replica.downstream?.attempt ?? 1
   const message = (from: ServerId, content: ChainMessage): ReplicaEvent => ({
     type: 'message',
     from,
@@ -165,7 +167,7 @@ function eventOf(
     case 'incarnation':
       return { type, incarnation: asIncarnation(9) }
     case 'peer-down':
-      return { type, server: above }
+      return { type, server: predecessor }
     case 'space':
       return { type, limit: null }
     case 'damaged-row':
@@ -176,28 +178,36 @@ function eventOf(
     case 'link-request': {
       const last = { epoch: asEpoch(1), seq: asSeq(1) }
       const incarnation = asIncarnation(1)
-      return message(below, { type, epoch, incarnation, attempt: down + 1, last, commit: last, transfer: 0 })
+      return message(successor, {
+        type,
+        epoch,
+        incarnation,
+        attempt: downstreamAttempt + 1,
+        last,
+        commit: last,
+        transfer: 0,
+      })
     }
     case 'link-accept': {
-      const link = { attempt: up, from: log.lastPosition, transfer: 0, last: log.last }
-      return message(above, { type, epoch, incarnation: asIncarnation(1), ...link })
+      const link = { attempt: upstreamAttempt, from: log.lastPosition, transfer: 0, last: log.last }
+      return message(predecessor, { type, epoch, incarnation: asIncarnation(1), ...link })
     }
     case 'append': {
       const news = { upstreamDurable: log.last, commit: log.commit.seq, sentAt: asMillis(0), aboveMs: 0 }
-      return message(above, {
+      return message(predecessor, {
         type,
         epoch,
-        attempt: up,
+        attempt: upstreamAttempt,
         previous: log.lastPosition,
         entries: NO_ENTRIES,
         ...news,
       })
     }
     case 'ack':
-      return message(below, {
+      return message(successor, {
         type,
         epoch,
-        attempt: down,
+        attempt: downstreamAttempt,
         commit: log.commit.seq,
         received: asSeq(1),
         echo: asMillis(0),
@@ -214,25 +224,25 @@ function eventOf(
         rowCount: 0,
         sessionCount: 0,
       }
-      return message(above, { type, epoch, attempt: up, ...page })
+      return message(predecessor, { type, epoch, attempt: upstreamAttempt, ...page })
     }
     case 'snapshot-range':
-      return message(below, {
+      return message(successor, {
         type,
         epoch,
-        attempt: down,
+        attempt: downstreamAttempt,
         range: 0,
         until: null,
         fingerprints: new Uint8Array(0),
       })
     case 'snapshot-ack':
-      return message(below, { type, epoch, attempt: down, page: 0 })
+      return message(successor, { type, epoch, attempt: downstreamAttempt, page: 0 })
     case 'version-query':
       return message(asServerId('n1'), { type, epoch, query: 7 })
     case 'version-reply':
       return message(asServerId('n3'), { type, epoch, query: 7, commit: asSeq(1) })
     case 'barrier':
-      return message(above, { type, epoch, query: 7, origin: 'n2' })
+      return message(predecessor, { type, epoch, query: 7, origin: 'n2' })
     case 'barrier-reply':
       return message(asServerId('n3'), { type, epoch, query: 7, commit: asSeq(1) })
     case 'expiry-query':
@@ -241,7 +251,14 @@ function eventOf(
       return message(asServerId('n1'), { type, epoch, query: 7, wallMs: asMillis(1), upTo: asSeq(1) })
     case 'scrub-request': {
       const range = { type: 'rows', table: 'items', after: null, limit: 1 } as const
-      return message(above, { type, epoch, request: 1, at: { epoch, seq: asSeq(9) }, range, progress: SCRUB })
+      return message(predecessor, {
+        type,
+        epoch,
+        request: 1,
+        at: { epoch, seq: asSeq(9) },
+        range,
+        progress: SCRUB,
+      })
     }
     case 'scrub-reply':
       return message(asServerId('n3'), { type, epoch, request: 1, summary: null, isBusy: false })
@@ -254,21 +271,21 @@ function eventOf(
     case 'scrub-ended':
       return message(asServerId('n1'), { type, epoch, progress: SCRUB })
     case 'config-request':
-      return message(above, { type, epoch: asEpoch(0) })
+      return message(predecessor, { type, epoch: asEpoch(0) })
     // The next messages belong to a move of slots between two chains. In this test, no such move is in
     // progress.
     case 'slots-request':
-      return message(above, { type, epoch, ...MOVED, chain: asChainId('c1'), move: 1 })
+      return message(predecessor, { type, epoch, ...SLOT_MESSAGE_FIELDS, chain: asChainId('c1'), move: 1 })
     case 'slots-query':
-      return message(above, { type, epoch, move: 1, query: 1 })
+      return message(predecessor, { type, epoch, move: 1, query: 1 })
     case 'slots-unwritten':
-      return message(above, { type, epoch, query: 1 })
+      return message(predecessor, { type, epoch, query: 1 })
     case 'slots-page':
-      return message(above, {
+      return message(predecessor, {
         type,
         epoch,
         askedIn: epoch,
-        ...MOVED,
+        ...SLOT_MESSAGE_FIELDS,
         items: [],
         isLast: true,
         version: asSeq(1),
@@ -276,6 +293,11 @@ function eventOf(
   }
 }
 
+/**
+ * Describes an effect in the notation of the tables: `append:n2` is a message and its receiver,
+ * `persist:entries` is a log record, `answer:values` is a reply to a client, and `report:member` is a report
+ * to the manager. `row` reports the state of one damaged row, and `damage` reports a damaged store.
+ */
 function summary(effect: Effect): string {
   switch (effect.type) {
     case 'persist':

@@ -1,3 +1,8 @@
+/**
+ * A scrub compares the stored rows of a chain's members in the background. A `ScrubbedChain` has 40 keys, of
+ * which every fourth has an expiry, and one client session. One step reads eight rows. The key `keyAt(5)` has
+ * version 7. The first automatic scrub begins after 300 seconds.
+ */
 import { describe, expect, test } from 'vitest'
 import { CHAIN_LIMITS } from '../../chain/extensions/limits.ts'
 import { ROW_OVERHEAD_BYTES } from '../../chain/extensions/scrub/pace.ts'
@@ -12,7 +17,7 @@ import { primaryBackup } from '../workbench/protocols/primary-backup/stories.ts'
 import { DIFFERING_KEY_STORIES } from './differing-key-stories.ts'
 import { FAR_WALL_MS, KEYS, keyAt, ScrubbedChain } from './scrubbed-chain.ts'
 
-const JUDGED_MS = 8_000
+const SAMPLE_MS = 8_000
 
 const differenceTexts = ({ progress }: ScrubbedChain) => progress?.differences.map(({ text }) => text)
 
@@ -37,6 +42,7 @@ describe.each([
     const chain = new ScrubbedChain(3, protocol)
     const last = chain.head.replica?.log.last
     chain.scrub()
+    // The rows are the keys, their entries in the expiry index, and the session.
     expect(chain.progress).toMatchObject({ rows: KEYS + KEYS / 4 + 1, isRunning: false })
     expect(chain.store('n3').meta.scrub).toEqual(chain.progress)
     expect(chain.head.replica?.log.last).toBe(last)
@@ -80,7 +86,7 @@ test('two members that lack the same row do not outvote the one that has it', ()
   expect([...chain.damaged.keys()].sort()).toEqual(['n1', 'n2'])
 })
 
-test('a digest has the value of the last release, with whose members it is compared', () => {
+test('the row digest is the same as in the last release, so that members of both releases can compare rows', () => {
   const digest = new RowDigest()
   digest.addNumber(7)
   digest.addText('key')
@@ -152,16 +158,16 @@ function scrubWithAbsence(chain: ScrubbedChain, { from, to }: { from: number; to
   return chain.head.replica?.scrub.requests ?? 0
 }
 
-const STEPS = scrubWithAbsence(new ScrubbedChain(3), { from: -1, to: -1 })
+const STEPS_WITHOUT_ABSENCE = scrubWithAbsence(new ScrubbedChain(3), { from: -1, to: -1 })
 
 test.each([
   ['at its beginning', { from: 0, to: 2 }, 2],
   ['in its middle', { from: 2, to: 4 }, 2],
-  ['until after its end', { from: 3, to: 30 }, STEPS - 3],
-  ['during all of it', { from: 0, to: 30 }, STEPS],
+  ['until after its end', { from: 3, to: 30 }, STEPS_WITHOUT_ABSENCE - 3],
+  ['during all of it', { from: 0, to: 30 }, STEPS_WITHOUT_ABSENCE],
 ])('a scrub repeats only the ranges that a member has missed %s', (_, absence, repeated) => {
   const chain = new ScrubbedChain(3)
-  expect(scrubWithAbsence(chain, absence)).toBe(STEPS + repeated)
+  expect(scrubWithAbsence(chain, absence)).toBe(STEPS_WITHOUT_ABSENCE + repeated)
   expect(chain.progress).toMatchObject({ isRunning: false, readers: ['n1', 'n2', 'n3'], gaps: [] })
 })
 
@@ -188,6 +194,7 @@ describe.each([
    */
   function hoursFor({ tickMs, stepsPerTick }: { tickMs: number; stepsPerTick: number }): number {
     const item = { value: new Uint8Array(valueBytes), version: asSeq(1), expiresAtWallMs: asMillis(0) }
+    // Each key is a number of 16 digits.
     const rowCount = 1e11 / (valueBytes + 16)
     const store = Object.assign(new MemoryStore(), {
       storedBytes: rowCount * (valueBytes + 16 + ROW_OVERHEAD_BYTES),
@@ -198,7 +205,7 @@ describe.each([
         })),
     })
     const [limits, scrub] = [{ ...CHAIN_LIMITS, scrubDelayMs: 1 }, newScrubState()]
-    for (let ms = 0; ms <= JUDGED_MS; ms += tickMs) {
+    for (let ms = 0; ms <= SAMPLE_MS; ms += tickMs) {
       const member = {
         self: asServerId('n1'),
         store,
@@ -211,10 +218,10 @@ describe.each([
       let steps = 0
       scrubOwnRows(member, () => ++steps <= stepsPerTick)
     }
-    return (rowCount / (store.meta.scrub?.rows ?? 0)) * (JUDGED_MS / 3_600_000)
+    return (rowCount / (store.meta.scrub?.rows ?? 0)) * (SAMPLE_MS / 3_600_000)
   }
 
-  test('takes half a day at a resting server', () => {
+  test('takes half a day at a server that ticks only every 400 ms', () => {
     const hours = hoursFor({ tickMs: 400, stepsPerTick: 100 })
     expect(hours).toBeGreaterThan(11)
     expect(hours).toBeLessThan(14)
@@ -225,7 +232,7 @@ describe.each([
   })
 })
 
-test('the head of a large chain takes the steps that it owes, one after another', () => {
+test('the head of a large chain takes several steps per tick, so that its scrub ends in time', () => {
   const chain = new ScrubbedChain(3, {}, { scrubBytesMax: 40, scrubDelayMs: 1000, scrubPauseMs: 60_000 })
   // A row counts as 37 bytes, so this size demands about ten rows a second.
   Object.assign(chain.store('n1'), { storedBytes: 370 * 12 * 3600 })

@@ -1,6 +1,9 @@
 /**
  * Tests how the head of one chain copies the keys of moving slots from the head of another chain, page by
  * page (docs/internals/shards.md).
+ *
+ * Keys with the hash tag `{k}` are in a slot that moves. `told` holds a head's undelivered messages to the
+ * other chain. `slots.kept` is set at the target once it has all data of the move.
  */
 import { expect, test, vi } from 'vitest'
 import { trimLogToBytes } from '../../chain/commit.ts'
@@ -33,7 +36,7 @@ const [self, incarnation, key, other] = [asServerId('n1'), asIncarnation(1), asK
 const MOVE: SlotMove = { number: 1, from: asChainId('c0'), to: asChainId('c1'), slots: [[0, slotOfKey(key)]] }
 
 /** Creates the only member of a chain. Its disk writes finish at once. */
-function headOf(chain: ChainId, limits: Partial<ChainLimits> = {}) {
+function createHead(chain: ChainId, limits: Partial<ChainLimits> = {}) {
   const store = new DamageableStore()
   const replica = createReplica({ chain, self, incarnation, store, limits })
   const damage: string[] = []
@@ -109,7 +112,7 @@ function headOf(chain: ChainId, limits: Partial<ChainLimits> = {}) {
 }
 
 test('the copying ends although more is written between two pages than a chain keeps otherwise', () => {
-  const [source, target] = [headOf(MOVE.from, { retainedBytesMax: 1 }), headOf(MOVE.to)]
+  const [source, target] = [createHead(MOVE.from, { retainedBytesMax: 1 }), createHead(MOVE.to)]
   for (let page = 0; page < 5; page++) {
     source.increment(300)
     source.hear(target)
@@ -120,7 +123,7 @@ test('the copying ends although more is written between two pages than a chain k
 })
 
 test('a head asks for more keys when the last ones have committed, and for more changes at once', () => {
-  const [source, target] = [headOf(MOVE.from), headOf(MOVE.to)]
+  const [source, target] = [createHead(MOVE.from), createHead(MOVE.to)]
   const queriesAfterPage = () => {
     source.hear(target)
     for (const message of source.told.splice(0)) target.withoutDisk({ type: 'message', from: self, message })
@@ -135,8 +138,8 @@ test('a head asks for more keys when the last ones have committed, and for more 
 })
 
 test('the entries that a head keeps for a silent target chain are bounded, and freed when the move ends', () => {
-  const source = headOf(MOVE.from, { retainedBytesMax: 1, uncopiedBytesMax: 1000 })
-  source.hear(headOf(MOVE.to))
+  const source = createHead(MOVE.from, { retainedBytesMax: 1, uncopiedBytesMax: 1000 })
+  source.hear(createHead(MOVE.to))
   source.increment(300)
   expect(source.replica.log.retainedBytes).toBeGreaterThan(500)
   expect(source.replica.log.retainedBytes).toBeLessThanOrEqual(1001)
@@ -146,7 +149,7 @@ test('the entries that a head keeps for a silent target chain are bounded, and f
 })
 
 test('the copying ends although every answer comes after its request was repeated', () => {
-  const [source, target] = [headOf(MOVE.from), headOf(MOVE.to)]
+  const [source, target] = [createHead(MOVE.from), createHead(MOVE.to)]
   source.increment(1)
   for (let second = 1; second < 6; second++) {
     source.hear(target)
@@ -157,7 +160,7 @@ test('the copying ends although every answer comes after its request was repeate
 })
 
 test('HandoverOnOrder: without a manager, the copy follows the writes at the pace of the retries', () => {
-  const [source, target] = [headOf(MOVE.from), headOf(MOVE.to)]
+  const [source, target] = [createHead(MOVE.from), createHead(MOVE.to)]
   const talk = (ms: number) => {
     for (const { iterate } of [source, target])
       iterate({ type: 'clock', nowMs: asMillis(ms), wallMs: asMillis(0) })
@@ -168,6 +171,7 @@ test('HandoverOnOrder: without a manager, the copy follows the writes at the pac
   for (let i = 0; i < 5; i++) talk(0)
   const { last } = target.replica.log
   for (let ms = 50; ms <= 1000; ms += 50) talk(ms)
+  // The target asks again every 250 ms (`retryMs`), which is four times in this second.
   expect(target.replica.log.last - last).toBe(4)
   expect(target.replica.store.get(key)).toEqual(source.replica.store.get(key))
   expect(source.replica.store.get(SLOT_HANDOVER_KEY)).toBeNull()
@@ -178,7 +182,7 @@ test('HandoverOnOrder: without a manager, the copy follows the writes at the pac
 })
 
 test('the new head reports the bytes that it has copied, but not after each page', () => {
-  const [source, target] = [headOf(MOVE.from), headOf(MOVE.to)]
+  const [source, target] = [createHead(MOVE.from), createHead(MOVE.to)]
   for (let i = 1000; i < 3000; i++) source.increment(1, asKey(`{k}${i}`))
   const reportedAt = (ms: number) => {
     source.hear(target)
@@ -187,11 +191,12 @@ test('the new head reports the bytes that it has copied, but not after each page
     target.iterate({ type: 'tick' })
     return target.replica.lastReport?.copied?.bytes
   }
+  // A page has 512 keys. Each key has 7 bytes, and its value has one.
   expect([1000, 2000, 3000, 4000].map(reportedAt)).toEqual([undefined, 1024 * 8, 1024 * 8, 2000 * 8])
 })
 
 test('a late page of a move that was taken back does not count for the next move', () => {
-  const [source, target] = [headOf(MOVE.from), headOf(MOVE.to)]
+  const [source, target] = [createHead(MOVE.from), createHead(MOVE.to)]
   source.increment(1)
   source.hear(target)
   target.configure(3, {
@@ -207,7 +212,7 @@ test('a late page of a move that was taken back does not count for the next move
  * chain has copied it. The slot of `other` does not move.
  */
 function copied(limits: Partial<ChainLimits> = {}) {
-  const [source, target] = [headOf(MOVE.from, limits), headOf(MOVE.to)]
+  const [source, target] = [createHead(MOVE.from, limits), createHead(MOVE.to)]
   const talk = () => {
     target.hear(source)
     source.hear(target)
@@ -219,7 +224,7 @@ function copied(limits: Partial<ChainLimits> = {}) {
 }
 
 test('the old chain deletes 512 keys at a time, and waits for ticks only while clients write', () => {
-  const { replica, iterate, configure, increment } = headOf(MOVE.from)
+  const { replica, iterate, configure, increment } = createHead(MOVE.from)
   const own = asKey('{other}') // this key sorts after the other keys
   for (let i = 0; i < 2000; i++) increment(1, asKey(`{k}${i}`))
   configure(2, { slots: [[slotOfKey(own), slotOfKey(own)]], moved: { number: 1, with: MOVE.to } })
@@ -236,7 +241,7 @@ test('the old chain deletes 512 keys at a time, and waits for ticks only while c
 })
 
 test('a head that yields deletes no moved keys, because it must have no dirty entry', () => {
-  const { replica, iterate, configure, increment } = headOf(MOVE.from)
+  const { replica, iterate, configure, increment } = createHead(MOVE.from)
   for (let i = 0; i < 2000; i++) increment(1, asKey(`{k}${i}`))
   const moved = { slots: [], moved: { number: 1, with: MOVE.to } }
   configure(2, moved)
@@ -256,7 +261,7 @@ test('without sync, both chains report a move only when their stores are on the 
   }
 })
 
-const TAKEN = { slots: MOVE.slots, moved: { number: 1, with: MOVE.from } }
+const TARGET_OWNS_SLOTS = { slots: MOVE.slots, moved: { number: 1, with: MOVE.from } }
 
 test.each(['strong', 'eventual'] as const)(
   'a %s read of slots that were given up asks the new chain',
@@ -268,8 +273,8 @@ test.each(['strong', 'eventual'] as const)(
   },
 )
 
-test.each<[string, (target: ReturnType<typeof headOf>) => void]>([
-  ['owns the slots', ({ configure }) => configure(2, TAKEN)],
+test.each<[string, (target: ReturnType<typeof createHead>) => void]>([
+  ['owns the slots', ({ configure }) => configure(2, TARGET_OWNS_SLOTS)],
   ['works on a later move', ({ configure }) => configure(3, { moving: { ...MOVE, number: 2 } })],
   ['has no lease', ({ iterate }) => iterate({ type: 'clock', nowMs: asMillis(1000), wallMs: asMillis(0) })],
   [
@@ -328,29 +333,29 @@ test('reads that wait for the new chain count towards the limit of waiting reads
   expect(answers).toMatchObject([undefined, undefined, { code: 'OVERLOADED' }])
 })
 
-test('nobody may cache a read of slots that were given up: it is as old as that entry, and not delegated', () => {
+test('a read of slots that were given up reports the seq before the handover, and may not be cached', () => {
   const { source, talk } = copied()
   source.increment(2, other)
-  const given = source.replica.store.get(SLOT_HANDOVER_KEY)?.version ?? 0
-  expect(source.read([other])).toMatchObject({ at: given + 2, delegation: expect.anything() })
+  const handoverSeq = source.replica.store.get(SLOT_HANDOVER_KEY)?.version ?? 0
+  expect(source.read([other])).toMatchObject({ at: handoverSeq + 2, delegation: expect.anything() })
   source.read([key, other])
   source.read([key])
   talk()
-  expect(source.replies).toMatchObject([{ at: given - 1 }])
+  expect(source.replies).toMatchObject([{ at: handoverSeq - 1 }])
   expect(source.replies[0]).not.toHaveProperty('delegation')
 })
 
-test('a client that knows the new map before the new chain does is served once it does, too', () => {
+test('requests that reach the new chain early wait until it learns that it owns the slots', () => {
   const { target } = copied()
   target.increment(1)
   target.read([key])
   expect(target.replies).toEqual([])
-  target.configure(2, TAKEN)
+  target.configure(2, TARGET_OWNS_SLOTS)
   expect(target.replies).toMatchObject([{ values: [{ version: 1 }] }, { type: 'written', number: 2 }])
 })
 
 test('entries that a successor dropped before it heard of a move are resent without a tick', () => {
-  const { replica, sent, iterate, configure, increment } = headOf(MOVE.from)
+  const { replica, sent, iterate, configure, increment } = createHead(MOVE.from)
   const [from, epoch, last] = [asServerId('n2'), asEpoch(2), replica.log.commit]
   const members = [self, from].map((server) => ({ server, incarnation, serving: true, leaving: false }))
   configure(epoch, { members })
@@ -377,8 +382,8 @@ test('entries that a successor dropped before it heard of a move are resent with
 })
 
 test("a head keeps the entries that a move needs, also when the server's other chains want the memory", () => {
-  const source = headOf(MOVE.from)
-  source.hear(headOf(MOVE.to))
+  const source = createHead(MOVE.from)
+  source.hear(createHead(MOVE.to))
   source.increment(300)
   trimLogToBytes(source.replica, 1)
   expect(source.replica.log.retainedBytes).toBeGreaterThan(500)
@@ -388,7 +393,11 @@ test("a head keeps the entries that a move needs, also when the server's other c
 })
 
 /** Lets two heads exchange requests and pages, with a second between the rounds. */
-function exchange(source: ReturnType<typeof headOf>, target: ReturnType<typeof headOf>, rounds = 12): void {
+function exchange(
+  source: ReturnType<typeof createHead>,
+  target: ReturnType<typeof createHead>,
+  rounds = 12,
+): void {
   for (let round = 0; round < rounds; round++) {
     source.hear(target)
     target.hear(source)
@@ -401,7 +410,7 @@ function exchange(source: ReturnType<typeof headOf>, target: ReturnType<typeof h
 
 /** Creates a source with keys that all move, and its target. */
 function sourceWithKeys(count: number) {
-  const [source, target] = [headOf(MOVE.from), headOf(MOVE.to)]
+  const [source, target] = [createHead(MOVE.from), createHead(MOVE.to)]
   const keys = Array.from({ length: count }, (_, i) => asKey(`{k}${String(i).padStart(4, '0')}`))
   for (const counter of keys) source.increment(1, counter)
   return { source, target, keys }
@@ -448,6 +457,7 @@ test('a copy begins again if an earlier head of the source has skipped a row', (
   source.store.damageRow('skipped', asKey('{k}0001'))
   source.hear(target)
   target.hear(source)
+  // The first page of 512 keys lacks the skipped row.
   expect(target.store.keyCount).toBe(511)
   // The next head has a whole store, and has counted nothing yet.
   source.store.mend()
@@ -479,12 +489,13 @@ test('a target that has lost a copied row does not report a negative number of k
 })
 
 test('a move begins again if a key that it has copied differs, and does not pass that key', () => {
-  const [source, target] = [headOf(MOVE.from), headOf(MOVE.to)]
+  const [source, target] = [createHead(MOVE.from), createHead(MOVE.to)]
   source.increment(1)
   source.hear(target)
   target.hear(source)
   expect(target.store.get(key)).not.toBeNull()
   source.increment(1, other)
+  // A scrub reports that the members disagree about `key`, and that no majority decides.
   source.replica.store.setMeta({ scrub: { ...progressWithTie(key), copiesFrom: source.replica.log.last } })
   for (let page = 0; page < 8; page++) {
     source.hear(target)

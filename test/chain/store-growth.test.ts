@@ -1,4 +1,4 @@
-/** Which Redis commands a head takes while a disk is full. */
+/** Tests which Redis commands a head accepts while a disk is full. */
 import { expect, test } from 'vitest'
 import { setOwnSpaceLimit } from '../../chain/extensions/space/space-limits.ts'
 import { asKey, asServerId } from '../../protocol/ids.ts'
@@ -7,7 +7,7 @@ import { RedisHead } from '../support/redis-head.ts'
 const names = (count: number) => Array.from({ length: count }, (_, i) => `member-${i}`)
 
 /** Whether the request changes a store whose collections have this many members. */
-function isTaken(memberCount: number, ...requests: string[]): boolean {
+function isAccepted(memberCount: number, ...requests: string[]): boolean {
   const head = new RedisHead()
   const members = names(memberCount)
   head.send(
@@ -51,17 +51,20 @@ const GROWING = [
   'copy text new',
 ]
 
-test.for([3, 200])('with collections of %i members', (count) => {
-  expect(SHRINKING.filter((request) => !isTaken(count, request))).toEqual([])
-  expect(GROWING.filter((request) => isTaken(count, request))).toEqual([])
+test.for([3, 200])(
+  'a full disk allows only commands that add no data, with collections of %i members',
+  (count) => {
+    expect(SHRINKING.filter((request) => !isAccepted(count, request))).toEqual([])
+    expect(GROWING.filter((request) => isAccepted(count, request))).toEqual([])
+  },
+)
+
+test('a large trim is accepted, although it first writes a record and deletes the parts later', () => {
+  expect(isAccepted(3000, 'ltrim list 1 1')).toBe(true)
 })
 
-test('a large trim, which first writes a record and deletes the parts later', () => {
-  expect(isTaken(3000, 'ltrim list 1 1')).toBe(true)
-})
-
-test('a transaction counts as a whole', () => {
-  expect(isTaken(3, 'del text', 'set new v')).toBe(true)
-  expect(isTaken(3, 'del text', `set new ${'v'.repeat(100)}`)).toBe(false)
-  expect(isTaken(3, 'lpop list', `set new ${'v'.repeat(10_000)}`)).toBe(false)
+test('a transaction is accepted if it frees more bytes than it adds', () => {
+  expect(isAccepted(3, 'del text', 'set new v')).toBe(true)
+  expect(isAccepted(3, 'del text', `set new ${'v'.repeat(100)}`)).toBe(false)
+  expect(isAccepted(3, 'lpop list', `set new ${'v'.repeat(10_000)}`)).toBe(false)
 })

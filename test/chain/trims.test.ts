@@ -1,4 +1,9 @@
-/** The background steps that finish a large trim, and what can happen between them. */
+/**
+ * Tests the background steps that finish a large LTRIM, and what can happen between them.
+ *
+ * A large list is stored in parts, under reserved keys. A trim writes only a trim record, and background
+ * steps delete the parts later.
+ */
 import { expect, test } from 'vitest'
 import { writesForChangefeed } from '../../chain/extensions/changefeed/visible-writes.ts'
 import { RESERVED_KEYS_START, TRIM_RECORD_KEY_PREFIX } from '../../protocol/collections.ts'
@@ -85,7 +90,7 @@ test('the trim moves with its slot, and only the owner works on it', () => {
   expectFinished(target, 'k', ['0'])
 })
 
-test('watchers see every trimmed item go, even if one transaction uses its number again and frees it', () => {
+test('the changefeed deletes every trimmed item, even if a transaction pushes and pops at its position', () => {
   const head = afterTrim()
   head.send(['RPUSH', 'k', ...numbers(200)], ['RPOP', 'k', '200'])
   expectFinished(head, 'k', ['0'])

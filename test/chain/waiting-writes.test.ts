@@ -41,6 +41,8 @@ function endAllWaits(head: LoneHead): void {
   head.tick()
 }
 
+// `closeGate` makes later writes wait. `countMax` is how many may wait for that reason: a fixed share of
+// `dirtyEntriesMax`, which is 32 here.
 describe.each([
   { reason: 'yielding-head', closeGate: beginYielding, countMax: 32 },
   { reason: 'disk-space', closeGate: fillSpaceWindow, countMax: 8 },

@@ -99,6 +99,8 @@ function soleMember() {
     step(replica, { type: 'durable', position, rewrites: 0 }, out)
     step(replica, { type: 'flush' }, out)
   }
+  // Delivers the joiner's link request. `transfer` is 0 if its data is complete, and -1 if it needs a
+  // snapshot.
   const link = (last: LogPosition, transfer: number) => {
     const message = {
       type: 'link-request',
@@ -175,6 +177,7 @@ test('entries and snapshot pages together stay below the limit of a link, and co
 })
 
 test.each([
+  // At most 50,000 entries are replayed to an empty joiner (`REPLAYED_ENTRIES_MAX`).
   [50_000, 'entries'],
   [50_001, 'a snapshot'],
 ])('an empty joiner of a chain that keeps all of its %i entries gets %s', (count, wanted) => {
@@ -189,7 +192,7 @@ test.each([
 })
 
 /** Adds client sessions to the store, each with the given stored results. */
-function withResults(store: CleanStore, { sessions, results }: { sessions: number; results: WriteResult[] }) {
+function addSessions(store: CleanStore, { sessions, results }: { sessions: number; results: WriteResult[] }) {
   let seq = 0
   for (let session = 1; session <= sessions; session++) {
     const origins = results.map((result, i) => {
@@ -219,7 +222,7 @@ const readBack = (reads: readonly (VersionedValue | null)[]): WriteResult => ({
 })
 
 /** Encodes the payloads in which a server sends these messages, and decodes each at the other end. */
-function carried(messages: readonly ChainMessage[]): ChainMessage[] {
+function sendThroughCodec(messages: readonly ChainMessage[]): ChainMessage[] {
   const arrived: ChainMessage[] = []
   const sender: MessageSender = {
     toServer: (_, items) => {
@@ -249,7 +252,7 @@ test.each([
   const { replica, sent, out, put, commitAll, link } = soleMember()
   put('key', 1)
   commitAll()
-  withResults(replica.store, { sessions: 4, results })
+  addSessions(replica.store, { sessions: 4, results })
   link({ epoch: asEpoch(1), seq: asSeq(99) }, -1)
   const copy = new MemoryStore()
   let done = false
@@ -257,7 +260,7 @@ test.each([
     const messages = sent.splice(0)
     const bytes = messages.reduce((sum, message) => sum + peerMessageBytes(message), 0)
     expect(bytes).toBeLessThan(TRANSPORT_LIMITS.queueBytesMax / 2)
-    for (const message of carried(messages)) {
+    for (const message of sendThroughCodec(messages)) {
       if (message.type !== 'snapshot-page') continue
       for (const part of message.sessions)
         copy.putSnapshotSession(mergeSnapshotSession(copy.session(part.session), part))

@@ -7,8 +7,8 @@ import { catenary } from './run-catenary.ts'
 
 const example = (name: string) =>
   fileURLToPath(new URL(`../../docs/examples/lecture-${name}.ndjson`, import.meta.url))
-const RIGHT = example('1-linearizable')
-const WRONG = example('2-cycle')
+const LINEARIZABLE = example('1-linearizable')
+const NOT_LINEARIZABLE = example('2-cycle')
 
 let folder = ''
 beforeAll(() => {
@@ -17,14 +17,14 @@ beforeAll(() => {
 afterAll(() => rmSync(folder, { recursive: true, force: true }))
 
 test('a linearizable history exits with status 0', async () => {
-  const { status, stdout } = await catenary(['check', RIGHT])
+  const { status, stdout } = await catenary(['check', LINEARIZABLE])
   expect(stdout).toContain('linearizable (register, 4 operations')
   expect(status).toBe(0)
 })
 
 test('a history that is not linearizable exits with status 1, an explanation and a page', async () => {
   const page = join(folder, 'wrong.html')
-  const { status, stdout } = await catenary(['check', WRONG, '--html', page])
+  const { status, stdout } = await catenary(['check', NOT_LINEARIZABLE, '--html', page])
   expect(stdout).toContain('NOT linearizable')
   expect(stdout).toContain('had found the newer 2 before')
   expect(stdout).toContain('4 operations alone that cannot be explained')
@@ -33,7 +33,9 @@ test('a history that is not linearizable exits with status 1, an explanation and
 })
 
 test('the history can come from standard input, and the verdict can be JSON', async () => {
-  const { status, stdout } = await catenary(['check', '--json', '-'], { input: readFileSync(WRONG) })
+  const { status, stdout } = await catenary(['check', '--json', '-'], {
+    input: readFileSync(NOT_LINEARIZABLE),
+  })
   expect(JSON.parse(stdout)).toMatchObject({
     file: 'standard input',
     conclusion: 'not-linearizable',
@@ -43,7 +45,7 @@ test('the history can come from standard input, and the verdict can be JSON', as
 })
 
 test('a malformed history exits with status 2 and the position of the error', async () => {
-  const input = `${readFileSync(RIGHT, 'utf8')}{"type":"ok","op":9,"time":20,"output":{}}\n`
+  const input = `${readFileSync(LINEARIZABLE, 'utf8')}{"type":"ok","op":9,"time":20,"output":{}}\n`
   const { status, stderr } = await catenary(['check', '-'], { input })
   expect(stderr).toContain('line 10, op: an answer to 9, which has no invoke')
   expect(status).toBe(2)
@@ -52,9 +54,13 @@ test('a malformed history exits with status 2 and the position of the error', as
 test.each([
   ['no file', ['check', 'no-such-file'], 'there is no such file'],
   ['a folder', ['check', tmpdir()], 'is a directory'],
-  ['another model', ['check', RIGHT, '--model', 'znodes'], 'cannot be checked as znodes'],
-  ['one page for two histories', ['check', RIGHT, WRONG, '--html', 'x.html'], '--html shows one history'],
-  ['no time', ['check', RIGHT, '--timeout', 'soon'], '--timeout "soon"'],
+  ['another model', ['check', LINEARIZABLE, '--model', 'znodes'], 'cannot be checked as znodes'],
+  [
+    'one page for two histories',
+    ['check', LINEARIZABLE, NOT_LINEARIZABLE, '--html', 'x.html'],
+    '--html shows one history',
+  ],
+  ['no time', ['check', LINEARIZABLE, '--timeout', 'soon'], '--timeout "soon"'],
   ['no files', ['check'], 'Missing arguments'],
 ])('the command exits with status 2 for %s', async (_, args, message) => {
   const { status, stderr } = await catenary(args)
@@ -63,12 +69,13 @@ test.each([
 })
 
 test('with several files, the worst verdict decides the exit status', async () => {
-  expect((await catenary(['check', RIGHT, 'no-such-file'])).status).toBe(2)
-  expect((await catenary(['check', 'no-such-file', WRONG, RIGHT])).status).toBe(1)
+  expect((await catenary(['check', LINEARIZABLE, 'no-such-file'])).status).toBe(2)
+  expect((await catenary(['check', 'no-such-file', NOT_LINEARIZABLE, LINEARIZABLE])).status).toBe(1)
 })
 
 test('a check that reaches a limit exits with status 3, and names the limit', async () => {
   const header = '{"format":"catenary-history","version":1,"model":"register"}\n'
+  // Fourteen concurrent writes have too many possible orders to try within a millisecond.
   const events = Array.from({ length: 14 }, (_, op) => [
     { type: 'invoke', op, process: `p${op}`, time: 0, input: { f: 'write', value: op } },
     { type: 'ok', op, time: 10, output: {} },

@@ -76,13 +76,16 @@ describe('status', () => {
   })
 
   test('shows how far a chain is from its wanted number of members', () => {
-    const knows = (replicationFactor: number, revision: number): ServerStatus => {
+    const statusWithFactor = (replicationFactor: number, revision: number): ServerStatus => {
       const cluster = { ...CLUSTER, replicationFactor, revision }
       return { server: 'n6', status: statusOfServer('n6', { replicas: [replica({})], cluster }), error: null }
     }
-    const line = (...those: ServerStatus[]) => collectReportedChains(those).map(formatChainStatusLine)[0]
-    expect(line(knows(3, 1), knows(5, 2))).toMatch(/<- n4 joining; 1 of 5 members serve$/)
-    expect(line(knows(1, 3), knows(5, 2))).toMatch(/<- n4 joining$/)
+    const line = (...statuses: ServerStatus[]) =>
+      collectReportedChains(statuses).map(formatChainStatusLine)[0]
+    expect(line(statusWithFactor(3, 1), statusWithFactor(5, 2))).toMatch(
+      /<- n4 joining; 1 of 5 members serve$/,
+    )
+    expect(line(statusWithFactor(1, 3), statusWithFactor(5, 2))).toMatch(/<- n4 joining$/)
   })
 
   test('shows a row for every replica in chain order, and for every server without a replica', () => {
@@ -91,6 +94,7 @@ describe('status', () => {
       .filter((line) => line.startsWith('│'))
       .slice(1)
       .map((line) => line.split('│').map((cell) => cell.trim()))
+      // Keep the columns for the server, its lag and the remarks.
       .map((cells) => [cells[2], cells[7], cells[12]])
     expect(rows).toEqual([
       ['n2', '0', 'suspects n3'],
@@ -107,7 +111,8 @@ describe('status', () => {
       status: statusOfServer('n2', { leaseMs, hearsCoordinators: leaseMs > 0, replicas: [replica({})] }),
       error: null,
     })
-    const alarms = (...those: ServerStatus[]) => listClusterAlarms(collectReportedChains(those), those)
+    const alarms = (...statuses: ServerStatus[]) =>
+      listClusterAlarms(collectReportedChains(statuses), statuses)
     expect(alarms(running(0))).toEqual([
       expect.stringContaining('no server reaches a majority'),
       'c0 takes no writes until n1 and n3, or the coordinators, are back',
@@ -167,6 +172,7 @@ const registration = (
   draining: false,
 })
 
+/** Builds the metadata of a cluster whose only chain, c0, should have two members. */
 function tree(members: readonly Member[], servers: readonly ServerRegistration[]): ClusterMetadata {
   const slots = [[0, 16_383]] as const
   return {
@@ -225,10 +231,10 @@ describe('what drain and add wait for', () => {
 test('scale and rebalance wait until the slots have arrived, and fail if their orders are cancelled', () => {
   const idle = tree([member('n1')], [])
   const waitingFor = (to: string) => {
-    const underWay = createPendingSlotMovesDescriber()
+    const describePending = createPendingSlotMovesDescriber()
     const slotOrders = [{ name: 'order-1', to: asChainId(to), slots: [[0, 99] as const] }]
-    expect(underWay({ ...idle, slotOrders })).toBe(`${to} will get more slots`)
-    return underWay
+    expect(describePending({ ...idle, slotOrders })).toBe(`${to} will get more slots`)
+    return describePending
   }
   expect(waitingFor('c0')(idle)).toBeNull()
   expect(() => waitingFor('c1')(idle)).toThrow('the order was cancelled: c1 lacks slots 0-99')
@@ -380,15 +386,16 @@ describe('reset', () => {
 })
 
 describe('znode watch', () => {
+  // `czxid` is the zxid of the znode's creation, and `mzxid` is that of its last change.
   const znode = (czxid: number, mzxid: number) => ({
     data: new Uint8Array(),
     stat: { czxid, mzxid, version: mzxid } as Stat,
   })
 
   test('reports changes of the data', () => {
-    const story = new ZnodeDataChangeDescriber()
+    const describer = new ZnodeDataChangeDescriber()
     const types = [null, null, znode(1, 1), znode(1, 1), znode(1, 2), znode(5, 5), null].map((next) =>
-      story.next(next).map(({ type }) => type),
+      describer.next(next).map(({ type }) => type),
     )
     expect(types).toEqual([
       ['absent'],
@@ -402,13 +409,13 @@ describe('znode watch', () => {
   })
 
   test('reports changes of the children', () => {
-    const story = new ZnodeChildrenChangeDescriber()
-    expect(story.next(['a', 'b'])).toEqual([{ type: 'children', children: ['a', 'b'] }])
-    expect(story.next(['b', 'c'])).toEqual([
+    const describer = new ZnodeChildrenChangeDescriber()
+    expect(describer.next(['a', 'b'])).toEqual([{ type: 'children', children: ['a', 'b'] }])
+    expect(describer.next(['b', 'c'])).toEqual([
       { type: 'child-deleted', child: 'a' },
       { type: 'child-created', child: 'c' },
     ])
-    expect(story.next(null)).toEqual([
+    expect(describer.next(null)).toEqual([
       { type: 'child-deleted', child: 'b' },
       { type: 'child-deleted', child: 'c' },
     ])

@@ -13,7 +13,8 @@ import type { RestorePart } from '../../server/data/backup/format.ts'
 import { CLUSTER } from '../support/cluster-options.ts'
 import { replicaFields, servingMembers, statusOfServer } from '../support/statuses.ts'
 
-function answer(server: string, more: object = {}, replica: object = {}): ServerStatus {
+/** Builds the status of a healthy server with 8,192 MiB of free disk, 128 MiB of memory and 9 log entries. */
+function serverStatus(server: string, more: object = {}, replica: object = {}): ServerStatus {
   const status = statusOfServer(server, {
     disk: { freeBytes: 2 ** 33, reserveBytes: 1 },
     residentBytes: 2 ** 27,
@@ -34,22 +35,23 @@ const coordinator = (more: Partial<DetailedCoordinatorProbeResult> = {}): Detail
   ...more,
 })
 
-const seen = (
+const clusterState = (
   servers: readonly ServerStatus[],
   more: Partial<CollectedClusterState> = {},
 ): CollectedClusterState => ({
   chains: collectReportedChains(servers),
   servers,
   coordinators: [coordinator()],
+  // The number is the days until the certificate expires.
   certificates: new Map([['n1', 80]]),
   ...more,
 })
 
-const three = [answer('n1'), answer('n2'), answer('n3')]
+const healthyServers = [serverStatus('n1'), serverStatus('n2'), serverStatus('n3')]
 
 test('a healthy cluster has no problems', () => {
-  expect(describeHealthProblems(seen(three))).toEqual([])
-  const text = formatHealthReport(seen(three), [])
+  expect(describeHealthProblems(clusterState(healthyServers))).toEqual([])
+  const text = formatHealthReport(clusterState(healthyServers), [])
   expect(text).toMatch(/coordinator a:2181 .* leader .* 1\.0\.0/)
   expect(text).toMatch(/n1 .* connected .* 8192 .* 128 .* 80 days/)
   expect(text).toMatch(/all is well$/)
@@ -57,12 +59,14 @@ test('a healthy cluster has no problems', () => {
 
 test('a server that was replaced is no problem', () => {
   const replaced: ServerStatus = { server: 'n9', status: null, error: new Error('no reply') }
-  expect(describeHealthProblems(seen([...three, replaced]))).toEqual([])
+  expect(describeHealthProblems(clusterState([...healthyServers, replaced]))).toEqual([])
 })
 
 test('the session timeout of each server is shown, and may differ from the setting', () => {
   const n2 = { server: 'n2', sessionTimeoutMs: 7000, followedTimeoutMs: 7000 } as ServerRegistration
-  const findings = seen(three, { metadata: { options: CLUSTER, servers: new Map([['n2', n2]]), drains: [] } })
+  const findings = clusterState(healthyServers, {
+    metadata: { options: CLUSTER, servers: new Map([['n2', n2]]), drains: [] },
+  })
   expect(formatHealthReport(findings, [])).toMatch(/n2 .* 128 .* 7000/)
   expect(describeHealthProblems(findings)).toEqual([])
 })
@@ -70,12 +74,12 @@ test('the session timeout of each server is shown, and may differ from the setti
 const dead: ServerStatus = { server: 'n3', status: null, error: new Error('no reply') }
 
 test.each<[string, CollectedClusterState, RegExp]>([
-  ['a dead server', seen([answer('n1'), dead]), /^n3 does not answer: start it/],
-  ['no server to ask', seen([]), /^no data server was asked/],
-  ['no server at all', seen([dead]), /^no data server answers/],
+  ['a dead server', clusterState([serverStatus('n1'), dead]), /^n3 does not answer: start it/],
+  ['no server to ask', clusterState([]), /^no data server was asked/],
+  ['no server at all', clusterState([dead]), /^no data server answers/],
   [
     'a dead coordinator',
-    seen(three, {
+    clusterState(healthyServers, {
       coordinators: [
         coordinator(),
         coordinator({ client: 'b:1', answers: false, serves: false, state: 'does not answer: refused' }),
@@ -85,12 +89,14 @@ test.each<[string, CollectedClusterState, RegExp]>([
   ],
   [
     'a second coordinator that waits for the third',
-    seen(three, { coordinators: [coordinator(), coordinator({ client: 'b:1', state: 'observer' })] }),
+    clusterState(healthyServers, {
+      coordinators: [coordinator(), coordinator({ client: 'b:1', state: 'observer' })],
+    }),
     /^the coordinators are not redundant: that needs 3 voting members, not 1/,
   ],
   [
     'a learner that is down',
-    seen(three, {
+    clusterState(healthyServers, {
       coordinators: [
         coordinator(),
         coordinator({ client: 'b:1', state: 'observer' }),
@@ -101,12 +107,12 @@ test.each<[string, CollectedClusterState, RegExp]>([
   ],
   [
     'no leader',
-    seen(three, { coordinators: [coordinator({ serves: false })] }),
+    clusterState(healthyServers, { coordinators: [coordinator({ serves: false })] }),
     /no leader: start a majority of them/,
   ],
   [
     'a coordinator that does not follow the leader',
-    seen(three, {
+    clusterState(healthyServers, {
       coordinators: [
         coordinator(),
         coordinator({ client: 'b:1' }),
@@ -117,37 +123,39 @@ test.each<[string, CollectedClusterState, RegExp]>([
   ],
   [
     'a full disk of a coordinator',
-    seen(three, { coordinators: [coordinator({ freeMiB: 3 })] }),
+    clusterState(healthyServers, { coordinators: [coordinator({ freeMiB: 3 })] }),
     /3 MiB free/,
   ],
   [
     'an upgrade that was not finished',
-    seen(three, { coordinators: [coordinator({ version: '0.9.0' })] }),
+    clusterState(healthyServers, { coordinators: [coordinator({ version: '0.9.0' })] }),
     /several versions are running: .*0\.9\.0/,
   ],
   [
     'a server that is cut off',
-    seen([answer('n1', { hearsCoordinators: false }), ...three.slice(1)]),
+    clusterState([serverStatus('n1', { hearsCoordinators: false }), ...healthyServers.slice(1)]),
     /^n1 does not reach/,
   ],
   [
     'a replica that lags',
-    seen([answer('n1', {}, { last: 50_000 }), ...three.slice(1)]),
+    clusterState([serverStatus('n1', {}, { last: 50_000 }), ...healthyServers.slice(1)]),
     /^n2 lacks 49991 entries of c0/,
   ],
   [
     'a certificate that expires',
-    seen(three, { certificates: new Map([['n2', 3]]) }),
+    clusterState(healthyServers, { certificates: new Map([['n2', 3]]) }),
     /n2 expires in 3 days: replace/,
   ],
   [
     'too few members',
-    seen([answer('n1', {}, { epoch: 5, members: servingMembers('n1', 'n2') })]),
+    clusterState([serverStatus('n1', {}, { epoch: 5, members: servingMembers('n1', 'n2') })]),
     /^c0 has fewer than 3 serving/,
   ],
   [
     'a note of the manager',
-    seen([answer('n1', { managerNotes: { zxid: 1, notes: [{ chain: 'c0', reason: 'c0 is down' }] } })]),
+    clusterState([
+      serverStatus('n1', { managerNotes: { zxid: 1, notes: [{ chain: 'c0', reason: 'c0 is down' }] } }),
+    ]),
     /^c0 is down$/,
   ],
 ])('%s is reported with a remedy', (_, findings, problem) => {
@@ -156,16 +164,16 @@ test.each<[string, CollectedClusterState, RegExp]>([
 
 test('a move of slots that goes well is shown, and is no problem', () => {
   const notes = [{ chain: 'c1', reason: 'c1 has copied 4096 bytes', isProgress: true }]
-  const findings = seen([answer('n1', { managerNotes: { zxid: 1, notes } })])
+  const findings = clusterState([serverStatus('n1', { managerNotes: { zxid: 1, notes } })])
   expect(describeOngoingClusterChanges(findings)).toEqual(['c1 has copied 4096 bytes'])
   expect(describeHealthProblems(findings)).not.toContain('c1 has copied 4096 bytes')
 })
 
-test('a node that is down is one problem, in 100 columns', () => {
+test('a node that is down is reported as one problem, in lines of at most 100 columns', () => {
   const two = { epoch: 5, members: servingMembers('n1', 'n2') }
   const notes = [{ chain: 'c0', reason: 'c0 is 1 short of 3 members; there is no spare' }]
-  const findings = seen(
-    [answer('n1', { managerNotes: { zxid: 1, notes } }, two), answer('n2', {}, two), dead],
+  const findings = clusterState(
+    [serverStatus('n1', { managerNotes: { zxid: 1, notes } }, two), serverStatus('n2', {}, two), dead],
     {
       coordinators: [
         coordinator(),
@@ -184,9 +192,9 @@ test('a node that is down is one problem, in 100 columns', () => {
 test('a short chain is one problem, with the reason of the manager', () => {
   const one = { epoch: 5, members: servingMembers('n1') }
   const notes = [{ chain: 'c0', reason: 'c0 is 2 short of 3 members; there is no spare server' }]
-  expect(describeHealthProblems(seen([answer('n1', { managerNotes: { zxid: 1, notes } }, one)]))).toEqual([
-    `${notes[0]?.reason}. It is not redundant: if this lasts, start another server`,
-  ])
+  expect(
+    describeHealthProblems(clusterState([serverStatus('n1', { managerNotes: { zxid: 1, notes } }, one)])),
+  ).toEqual([`${notes[0]?.reason}. It is not redundant: if this lasts, start another server`])
 })
 
 const treeWithN3 = (registration: object, drains: string[] = []) => ({
@@ -199,26 +207,26 @@ const N3 = { name: 'n3', number: 3, host: 'old', coordinator: 'a:2181', isRemove
 test('a drained node is named as the cause of a short chain, and is otherwise no problem', () => {
   const more = { metadata: treeWithN3({}, ['n3']), nodes: [N3] }
   const two = { epoch: 5, members: servingMembers('n1', 'n2') }
-  expect(describeHealthProblems(seen([answer('n1', {}, two), answer('n2', {}, two)], more))).toEqual([
-    'n3 is drained: undo that by `catenary chain add n3`, or finish by `catenary node remove n3`',
-  ])
+  expect(
+    describeHealthProblems(clusterState([serverStatus('n1', {}, two), serverStatus('n2', {}, two)], more)),
+  ).toEqual(['n3 is drained: undo that by `catenary chain add n3`, or finish by `catenary node remove n3`'])
   const others = { epoch: 5, members: servingMembers('n1', 'n2', 'n4') }
-  expect(describeHealthProblems(seen([answer('n1', {}, others)], more))).toEqual([])
+  expect(describeHealthProblems(clusterState([serverStatus('n1', {}, others)], more))).toEqual([])
 })
 
 test('a single coordinator is a problem if other nodes run none', () => {
   const nodes = [N3, { ...N3, name: 'n2', coordinator: null }]
-  expect(describeHealthProblems(seen(three, { nodes }))).toEqual([
+  expect(describeHealthProblems(clusterState(healthyServers, { nodes }))).toEqual([
     expect.stringContaining('needs 3 voting members, not 1'),
     expect.stringMatching(/^n2 runs no coordinator/),
   ])
-  expect(describeHealthProblems(seen(three, { nodes: [N3] }))).toEqual([])
+  expect(describeHealthProblems(clusterState(healthyServers, { nodes: [N3] }))).toEqual([])
 })
 
 test('the remedy for the silent coordinator of a running node is a restart of the node', () => {
   const silent = coordinator({ answers: false, serves: false, state: 'does not answer: nothing in 2 s' })
   const coordinators = [coordinator({ client: 'b:1' }), coordinator({ client: 'c:1' }), silent]
-  expect(describeHealthProblems(seen(three, { coordinators, nodes: [N3] }))).toEqual([
+  expect(describeHealthProblems(clusterState(healthyServers, { coordinators, nodes: [N3] }))).toEqual([
     'coordinator n3 does not answer, although its node runs: if this lasts, see the node’s log, and restart it',
   ])
 })
@@ -227,7 +235,7 @@ test('a timeout of the command does not report any process as down', () => {
   const late: ServerStatus = { server: 'n3', status: null, error: new Error('no answer') }
   const silent = coordinator({ answers: false, serves: false, state: 'does not answer', isLate: true })
   const more = { metadata: treeWithN3({}, []), nodes: [N3], coordinators: [silent] }
-  expect(describeHealthProblems(seen([answer('n1'), answer('n2'), late], more))).toEqual([
+  expect(describeHealthProblems(clusterState([serverStatus('n1'), serverStatus('n2'), late], more))).toEqual([
     expect.stringMatching(/^the coordinators do not answer this command.* longer --timeout/),
     expect.stringMatching(/^n3 does not answer this command, but still has its session.* longer --timeout/),
   ])
@@ -236,7 +244,7 @@ test('a timeout of the command does not report any process as down', () => {
 test('a machine that is cut off is told so before any advice to recover', () => {
   const cutOff = 'n1 is cut off: it hears nobody'
   const problems = describeHealthProblems(
-    seen([answer('n1', { cutOff })], { coordinators: [coordinator({ serves: false })] }),
+    clusterState([serverStatus('n1', { cutOff })], { coordinators: [coordinator({ serves: false })] }),
   )
   expect(problems.slice(0, 2)).toEqual([cutOff, expect.stringContaining('check the network')])
   expect(problems.lastIndexOf(cutOff)).toBe(0)
@@ -245,7 +253,7 @@ test('a machine that is cut off is told so before any advice to recover', () => 
 test('a refused clone is not reported once the server has moved to its machine', () => {
   const clones = [{ server: 'n3', host: 'new', original: 'first', atWallMs: Date.now() }]
   const count = (more: Partial<CollectedClusterState>) =>
-    describeHealthProblems(seen(three, { clones, ...more })).length
+    describeHealthProblems(clusterState(healthyServers, { clones, ...more })).length
   expect(count({ metadata: treeWithN3({ host: 'old', copyId: 'first' }) })).toBe(1)
   expect(count({ metadata: treeWithN3({ host: 'new', copyId: 'first' }) })).toBe(1) // both at one address
   expect(count({ metadata: treeWithN3({ host: 'new', copyId: 'second' }) })).toBe(0)
@@ -254,7 +262,7 @@ test('a refused clone is not reported once the server has moved to its machine',
 
 test('a clock that disagrees with the others is named, whatever the time is on this machine', () => {
   const clocks = (...times: number[]) =>
-    describeHealthProblems(seen(times.map((wallMs, i) => answer(`n${i + 1}`, { wallMs }))))
+    describeHealthProblems(clusterState(times.map((wallMs, i) => serverStatus(`n${i + 1}`, { wallMs }))))
   const yearMs = 365 * 86_400_000
   expect(clocks(0, 5000, 1000)).toEqual([])
   expect(clocks(yearMs, 0, 0)).toEqual([expect.stringMatching(/^the clock of n1 is 365 days ahead/)])
@@ -264,11 +272,15 @@ test('a clock that disagrees with the others is named, whatever the time is on t
 })
 
 test('an unfinished upgrade is a reminder that names the older processes, and no problem', () => {
+  // Returns the report for these protocol versions of the servers, the coordinator and the cluster.
   const report = (ofServer: number, ofCoordinator: number, ofCluster: number) => {
     const servers = new Map(
-      three.map(({ server }) => [server, { server, protocolVersion: ofServer } as ServerRegistration]),
+      healthyServers.map(({ server }) => [
+        server,
+        { server, protocolVersion: ofServer } as ServerRegistration,
+      ]),
     )
-    const findings = seen(three, {
+    const findings = clusterState(healthyServers, {
       coordinators: [coordinator({ protocolVersion: ofCoordinator })],
       metadata: { options: { ...CLUSTER, protocolVersion: ofCluster }, servers, drains: [] },
     })
@@ -283,7 +295,7 @@ test('an unfinished upgrade is a reminder that names the older processes, and no
 test('an unfinished restore is one problem, which names the options that finish it', () => {
   const problems = (...parts: RestorePart[]) => {
     const restores = parts.map((part) => ({ backup: 'monday', takenAt: '2030-01-01', part }))
-    return describeHealthProblems(seen([answer('n1')], { restores })).filter((text) =>
+    return describeHealthProblems(clusterState([serverStatus('n1')], { restores })).filter((text) =>
       text.includes('restore'),
     )
   }

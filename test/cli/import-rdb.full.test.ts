@@ -86,7 +86,7 @@ async function fill(port: number, more: readonly string[] = []): Promise<void> {
 }
 
 /** Makes the real Redis save an RDB file, and returns its bytes. */
-async function saved(): Promise<Buffer> {
+async function saveRdbFile(): Promise<Buffer> {
   await redis.save()
   const [, where = ''] = (await redis.config('GET', 'dir')) as string[]
   return readFileSync(join(where, 'dump.rdb'))
@@ -111,6 +111,7 @@ test('the recipes of the docs move every type, database and time of expiry from 
     await target.expire('string', 1000)
     await target.set('other', 'stays')
   }
+  // `stateAt` names each key by its database and its name, as in `0 other`.
   const expected = { ...state, '0 other': { type: 'string', expiresAt: -1, contents: ['stays'] } }
 
   await occupy(ours)
@@ -184,6 +185,8 @@ describe('import', () => {
   })
 
   test('stores each key that is just within a limit, and no part of one that is beyond it', async () => {
+    // Keys that begin with `in` are at a limit, and those with `ex` exceed it by one byte. A key may have
+    // 4,096 bytes. Collections allow less, because the stored key of a member has a prefix.
     const text = (bytes: number, first = '') => first.padEnd(bytes, 'x')
     for (const [name, more] of [
       ['in', 0],
@@ -197,11 +200,13 @@ describe('import', () => {
       await redis.rpush(text(4068 + more, `${name}4`), 'v')
       await redis.rpush(`${name}5`, text(VALUE_BYTES_MAX + more), 'short')
     }
+    // Besides the seven `ex` keys, three more are left out: an empty key, a reserved key, and a value that
+    // begins with the marker of a collection's root.
     await redis.set('', 'v')
     await redis.set('\0catenary\0x', 'v')
     await redis.set('root', Buffer.from([0, 0xc5, 0xa7, 0x3e, 0x91, 0xd2, 0x6b, 0x0f, 0]))
     await ours.rpush('in5', 'old')
-    const ended = await runOn(await saved())
+    const ended = await runOn(await saveRdbFile())
     expect(leftOutIn(ended)).toHaveLength(10)
     expect(ended.stderr).toContain('everything else is stored')
     const keys = (await ours.keys('*')).map((key) => key.slice(0, 3))
@@ -210,6 +215,8 @@ describe('import', () => {
 
   test('stores nothing of a file whose last key is unknown, even though its checksum is right', async () => {
     const bytes = readFileSync(fixture('redis-8.8.rdb'))
+    // Replace the end marker and the checksum (9 bytes) by a key "a" of the unknown type 99, and a new end
+    // marker.
     const payload = Buffer.concat([bytes.subarray(0, -9), Buffer.from([99, 1, 97, 0xff])])
     const ended = await runOn(Buffer.concat([payload, new Crc64().add(payload).bytes]))
     expect(ended).toMatchObject({ status: 1, stderr: expect.stringContaining('nothing was stored: type 99') })
@@ -224,11 +231,12 @@ describe('import', () => {
   test('goes on where it was interrupted, also within a list', async () => {
     const lists = Array.from({ length: 25 }, (_, i) => `list ${i}`)
     for (const list of lists) await redis.rpush(list, ...MEMBERS)
-    writeFileSync(file, await saved())
+    writeFileSync(file, await saveRdbFile())
     const running = start(file, '--outstanding', '1')
     await vi.waitFor(async () => expect(await ours.dbsize()).toBeGreaterThan(3), { timeout: 60_000 })
     running.interrupt()
     const { status, stderr } = await running.ended
+    // 130 is the exit status after SIGINT.
     expect(status).toBe(130)
     const [, next = ''] = /continue with --from-line (\d+)/.exec(stderr) ?? []
     expect(Number(next)).toBeLessThanOrEqual(lists.length)

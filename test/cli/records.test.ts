@@ -70,8 +70,8 @@ describe('records', () => {
     ['{"key":"a","type":"hash","fields":{"f":"v"},"fieldsBase64":{"AA==":""}}', /has both/],
     ['{"key":"a","value":"b","expiresAt":"soon"}', /must be a time/],
     [`{"key":"${'k'.repeat(4097)}","value":"b"}`, /4097 bytes; the limit is 4096/],
-  ])('%s', (text, says) => {
-    expect(() => parse(text)).toThrow(says)
+  ])('%s is refused', (text, expectedError) => {
+    expect(() => parse(text)).toThrow(expectedError)
   })
 
   test('may hold the largest value in base64', () => {
@@ -85,6 +85,7 @@ describe('records', () => {
   })
 })
 
+// `importer.put` takes a line number and a record. `storedBelow` is the line at which an import can resume.
 describe('the importer', () => {
   const record = (key: string): ImportExportRecord => ({
     key: Buffer.from(key),
@@ -167,7 +168,7 @@ describe('the importer', () => {
     { error: new StoreError('CLOSED', 'who knows', { outcome: 'indefinite' }), singles: [], storedBelow: 2 },
   ])(
     'records of a chain share a transaction, and go alone only if it was refused: $error.code',
-    async (story) => {
+    async (scenario) => {
       const store = new HeldStore()
       const groups: string[] = []
       const client: ImportDestination = {
@@ -175,7 +176,7 @@ describe('the importer', () => {
         chainOf: (key) => String(key).charAt(0),
         async transaction({ write = [] }) {
           groups.push(write.map(({ key }) => key).join())
-          if (groups.length === 2 && story.error !== null) throw story.error
+          if (groups.length === 2 && scenario.error !== null) throw scenario.error
           return { applied: true, version: 1, reads: [] }
         },
       }
@@ -185,8 +186,8 @@ describe('the importer', () => {
       for (const { end } of store.waiting) end()
       await importer.drain()
       expect(groups).toEqual(['a1,a2', 'b1,b2'])
-      expect(store.keys).toEqual(story.singles)
-      expect(importer.storedBelow).toBe(story.storedBelow)
+      expect(store.keys).toEqual(scenario.singles)
+      expect(importer.storedBelow).toBe(scenario.storedBelow)
     },
   )
 

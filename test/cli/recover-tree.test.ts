@@ -10,7 +10,7 @@ import { asChainId, asEpoch, asIncarnation, asServerId } from '../../protocol/id
 import { Ensemble } from '../coordinator/process/ensemble.ts'
 import { CLUSTER } from '../support/cluster-options.ts'
 
-test('a manager that founds a cluster while the old one is being recovered does not keep it out', async () => {
+test('recovery restores the old cluster, even if a manager has created a new one meanwhile', async () => {
   const ensemble = await Ensemble.start(1)
   const { host, port } = ensemble.addressOf(1)
   const client = coordinator({ servers: `${host}:${port}` })

@@ -7,7 +7,7 @@ import { replicaFields, statusOfServer } from '../support/statuses.ts'
 
 const [C0, C1] = [asChainId('c0'), asChainId('c1')]
 
-test('the newest copy is asked first, a damaged one after its equal, and a partial one never', () => {
+test('copies are listed newest first, a healthy one before an equally new damaged one, and partial ones never', () => {
   const server = (name: string, replica: object, more = {}) =>
     statusOfServer(name, { replicas: [replicaFields({ holdsData: true, ...replica })], ...more })
   const damage = {

@@ -11,7 +11,7 @@ const SECRET_FILE = join(DIRECTORY, 'secret')
 writeFileSync(SECRET_FILE, 'of nobody else at all', { mode: 0o600 })
 afterAll(() => rmSync(DIRECTORY, { recursive: true }))
 
-const NOBODY = '127.0.0.1:1'
+const UNREACHABLE_ADDRESS = '127.0.0.1:1'
 
 /** Returns the shell completions that are offered after these arguments. */
 async function completions(...words: string[]): Promise<string[]> {
@@ -21,13 +21,13 @@ async function completions(...words: string[]): Promise<string[]> {
   return stdout.split('\n').filter((word) => word !== '')
 }
 
-interface Found {
+interface ExportedCommand {
   readonly words: readonly string[]
   readonly module: CommandModule
 }
 
 /** Every command that a file below cli/commands exports. */
-async function commandModules(): Promise<Found[]> {
+async function commandModules(): Promise<ExportedCommand[]> {
   const root = new URL('../../cli/commands/', import.meta.url)
   const files = readdirSync(root, { recursive: true, encoding: 'utf8' }).filter((file) =>
     file.endsWith('.ts'),
@@ -75,6 +75,7 @@ test('`catenary` alone and with --help names every command under a task, on one 
   expect(alone).toMatchObject({ status: 0, stderr: '' })
   expect(await catenary(['--help'])).toEqual(alone)
   const lines = alone.stdout.split('\n')
+  // An indented line of the help begins with the names of commands, separated by commas.
   const listed = lines.flatMap((line) => /^ {2}([\w-]+(?:, [\w-]+)*)/.exec(line)?.[1]?.split(', ') ?? [])
   const top = (await commandModules()).flatMap(({ words }) => (words.length === 1 ? words : []))
   expect(listed.sort()).toEqual(top.sort())
@@ -171,25 +172,33 @@ test('a usage error exits with status 2, and says what is expected', async () =>
 })
 
 test('an unreachable cluster gives status 1 and advice', async () => {
-  const store = await catenary(['get', 'k', '--servers', NOBODY, '--timeout', '200ms'])
+  const store = await catenary(['get', 'k', '--servers', UNREACHABLE_ADDRESS, '--timeout', '200ms'])
   expect(store).toMatchObject({ status: 1, stdout: '' })
   expect(store.stderr).toMatch(/none of the servers .* has answered.*Are they running.*--url/s)
   expect(store.stderr).not.toContain('catenary dev')
-  const ensemble = await catenary(['znode', 'ls', '/', '--coordinator', NOBODY, '--timeout', '200ms'])
+  const ensemble = await catenary([
+    'znode',
+    'ls',
+    '/',
+    '--coordinator',
+    UNREACHABLE_ADDRESS,
+    '--timeout',
+    '200ms',
+  ])
   expect(ensemble).toMatchObject({ status: 1, stdout: '' })
   expect(ensemble.stderr).toMatch(/none of the coordinators .* has answered.*--coordinator/s)
 })
 
 test('environment variables set options, and those of other commands are ignored', async () => {
   const env = {
-    CATENARY_SERVERS: NOBODY,
+    CATENARY_SERVERS: UNREACHABLE_ADDRESS,
     CATENARY_TIMEOUT: '200ms',
     CATENARY_HTTP_PORT: '1',
     CATENARY_TEST_REPORT: 'r',
   }
   const { status, stderr } = await catenary(['get', 'k'], { env })
   expect(status).toBe(1)
-  expect(stderr).toContain(`none of the servers ${NOBODY}`)
+  expect(stderr).toContain(`none of the servers ${UNREACHABLE_ADDRESS}`)
   const typed = await catenary(['get', 'k', '--http-port', '1'], { env })
   expect(typed).toMatchObject({ status: 2, stderr: expect.stringMatching(/Unknown argument.*http-port/) })
 })

@@ -42,6 +42,7 @@ function world(map = fakeMap([fakeChain({ chain: 'c0', servers: ['n1', 'n2', 'n3
   return { network, cluster, connect }
 }
 
+/** Returns a map in which each of two chains owns half of the slots. */
 const twoChains = () =>
   fakeMap([
     fakeChain({ chain: 'c0', servers: ['n1', 'n2'], share: [0, 2] }),
@@ -285,6 +286,7 @@ describe('failures', () => {
     const client = await connect()
     await client.put('k', 'v')
     cluster.intercept = () => 'drop'
+    // This put is the third write at n1, after the opening of the session and the first put.
     const [read, write] = [rejection(client.get('k')), rejection(client.put('k', 'w'))]
     await until(() => cluster.writesTo('n1').length === 3)
     await client.close()
@@ -314,6 +316,7 @@ describe('failures', () => {
       network.break(CLIENT, server)
       return null
     }
+    // This is the third write at n1, after the opening of the session and the first increment.
     const sum = client.increment('k')
     await until(() => cluster.writesTo('n1').length === 3)
     network.heal(CLIENT, 'n1')
@@ -353,8 +356,8 @@ describe('failures', () => {
     const chains = moved.chains.map((config) => ({ ...config, epoch: asEpoch(2) }))
     let isMoved = false
     cluster.intercept = (_, message) => {
-      const isRead = message.type === 'read' || (message.type === 'write' && message.identity !== null)
-      if (isMoved || !isRead) return null
+      const usesKeys = message.type === 'read' || (message.type === 'write' && message.identity !== null)
+      if (isMoved || !usesKeys) return null
       isMoved = true
       cluster.map = { ...moved, chains }
       const failure = { type: 'failure', code: 'WRONG_CHAIN', message: 'moved' } as const

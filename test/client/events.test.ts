@@ -76,6 +76,7 @@ test('each operation is published with its key and outcome, in its caller’s co
   onTestFinished(() => void asyncEnd.unsubscribe(record))
 
   await caller.run('request', async () => {
+    // The key is "k", as a Uint8Array of another realm, for which `instanceof` fails.
     await client.put(runInNewContext('new Uint8Array([107])'), 'secret')
     await client.put('k', 'secret', { ifAbsent: true })
     expect((await client.get('k'))?.text()).toBe('secret')

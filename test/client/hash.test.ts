@@ -140,6 +140,7 @@ describe('a script', () => {
 })
 
 describe('a watch', () => {
+  // Describes a change. `put {w}h a hash 1` means that the field `a` of the hash `{w}h` was set to 1.
   const describeChange = ({ key, field, deleted, type, value, expiresAt }: Change) =>
     [
       deleted ? 'delete' : 'put',
@@ -155,7 +156,7 @@ describe('a watch', () => {
     return changes
   }
 
-  test('tells which fields have changed, and the end of a hash once', async () => {
+  test('reports each changed field, and reports the deletion of a hash once', async () => {
     const hash = client.hash('{w}h')
     await hash.set('before', '1')
     const watch = client.watch('{w}')

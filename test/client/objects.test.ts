@@ -23,13 +23,13 @@ afterAll(async () => {
   expect(solo.bugs).toEqual([])
 })
 
-async function all<Item>(items: AsyncIterable<Item>): Promise<Item[]> {
+async function collect<Item>(items: AsyncIterable<Item>): Promise<Item[]> {
   const found: Item[] = []
   for await (const item of items) found.push(item)
   return found
 }
 
-const naming = (code: string, key: string) => ({ code, message: expect.stringContaining(`"${key}"`) })
+const errorNamingKey = (code: string, key: string) => ({ code, message: expect.stringContaining(`"${key}"`) })
 
 describe('values', () => {
   test('have json and toString wherever they appear', async () => {
@@ -41,13 +41,13 @@ describe('values', () => {
     const values = [
       await client.get('v:1'),
       ...(await client.getMany(['v:1'])),
-      ...(await all(client.scan({ prefix: 'v:' }))),
+      ...(await collect(client.scan({ prefix: 'v:' }))),
       ...(await watch.nextPage()),
       refused.applied ? null : refused.current,
       await client.getAndSet('v:1', null),
       await client.hash('h').get('f'),
       ...(await client.hash('h').getAll()).values(),
-      ...(await all(client.hash('h').scan())).map(({ value }) => value),
+      ...(await collect(client.hash('h').scan())).map(({ value }) => value),
     ]
     expect(values).toHaveLength(9)
     for (const value of values) {
@@ -80,7 +80,7 @@ describe('a view', () => {
     expect(await client.get(`é${name}:a`)).not.toBeNull()
     expect(await view.getMany(['b', 'a'])).toEqual([null, { n: 1 }])
     const entry = await view.getEntry('a')
-    expect(await all(view.scan())).toEqual([entry])
+    expect(await collect(view.scan())).toEqual([entry])
     expect(await view.put('a', { n: 2 }, { ifAbsent: true })).toEqual({ applied: false, current: entry })
     expect(await view.delete('a', { ifVersion: entry?.version ?? 0 })).toMatchObject({ applied: true })
     expect((await watch.next()).value).toMatchObject({ key: 'a', value: null, deleted: true })
@@ -99,15 +99,17 @@ describe('a view', () => {
     await client.put('bad:k', '{')
     const reads = [
       view.get('k'),
-      all(view.scan()),
+      collect(view.scan()),
       view.update('k', () => 1),
-      all(view.watch('', { snapshot: true })),
+      collect(view.watch('', { snapshot: true })),
     ]
-    await Promise.all(reads.map((read) => expect(read).rejects.toMatchObject(naming('UNDECODABLE', 'bad:k'))))
+    await Promise.all(
+      reads.map((read) => expect(read).rejects.toMatchObject(errorNamingKey('UNDECODABLE', 'bad:k'))),
+    )
     for (const value of [undefined, null, 1n, () => {}])
-      await expect(view.put('k', value)).rejects.toMatchObject(naming('BAD_ARGUMENT', 'bad:k'))
+      await expect(view.put('k', value)).rejects.toMatchObject(errorNamingKey('BAD_ARGUMENT', 'bad:k'))
     await client.hash('bad:hash').set('f', '1')
-    await expect(all(view.scan())).rejects.toMatchObject(naming('WRONG_TYPE', 'bad:hash'))
+    await expect(collect(view.scan())).rejects.toMatchObject(errorNamingKey('WRONG_TYPE', 'bad:hash'))
     expect(() => client.view('', Object({ codec: 'msgpack' }))).toThrow('import * as msgpackr')
   })
 

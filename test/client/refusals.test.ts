@@ -1,4 +1,4 @@
-/** An unknown server at one address of a client's list is not believed, whatever it says. */
+/** A refusal by one server of another cluster must not stop a client from trying its other addresses. */
 import { pino } from 'pino'
 import { expect, onTestFinished, test } from 'vitest'
 import { discoverCluster } from '../../cli/connection/discover-cluster.ts'
@@ -16,13 +16,20 @@ import { FakeCluster, fakeChain, fakeMap } from '../support/fake-server.ts'
 useCountedTime()
 
 const HOST = '127.0.0.1'
-const OURS = new ClusterSecret(Buffer.from('the secret of this cluster'))
-const THEIRS = new ClusterSecret(Buffer.from('the secret of another cluster'))
-const login = { ...createLinkAuthentication(OURS, null).credentials, tls: {} }
+const OUR_SECRET = new ClusterSecret(Buffer.from('the secret of this cluster'))
+const FOREIGN_SECRET = new ClusterSecret(Buffer.from('the secret of another cluster'))
+const login = { ...createLinkAuthentication(OUR_SECRET, null).credentials, tls: {} }
 /** A test that waits for this time fails. */
 const NEVER_MS = 1_800_000
 
-async function openServer({ secret = OURS, port = 0, hasTls = true, hasLogin = true, version = 0 } = {}) {
+/** Starts a fake server. A `version` above 0 is the only protocol version that it supports. */
+async function openServer({
+  secret = OUR_SECRET,
+  port = 0,
+  hasTls = true,
+  hasLogin = true,
+  version = 0,
+} = {}) {
   const secure = await certificatesOfClusterCa(secret, HOST, pino({ level: 'silent' }))
   const cluster = new FakeCluster(fakeMap([fakeChain({ chain: 'c0', servers: ['n1'] })]))
   const server = await cluster.listen('n1', (events) =>
@@ -59,7 +66,7 @@ test.for([
   ['no logins', { hasLogin: false }],
   ['another version', { version: 200 }],
 ] as const)('connect waits for the real server beside two unknown servers with %s', async ([, kind]) => {
-  const unknowns = await Promise.all([1, 2].map(() => openServer({ secret: THEIRS, ...kind })))
+  const unknowns = await Promise.all([1, 2].map(() => openServer({ secret: FOREIGN_SECRET, ...kind })))
   const real = await closedPort()
   openLate(real.port)
   const servers = [...unknowns, real].map(({ address }) => address)
@@ -76,8 +83,8 @@ test('a wrong password ends connect at once if all refuse it, or a server with t
   await expect(connect({ ...pinned, servers: [closed.address, one.address] })).rejects.toMatchObject(error)
 })
 
-test('the refusal of one unknown server is named, but is no final error, for connect and for commands', async () => {
-  const [unknown, closed] = await Promise.all([openServer({ secret: THEIRS }), closedPort()])
+test('connect and commands keep trying after one unknown server refuses, and report its refusal at the timeout', async () => {
+  const [unknown, closed] = await Promise.all([openServer({ secret: FOREIGN_SECRET }), closedPort()])
   const servers = [closed.address, unknown.address]
   await expect(connect({ servers, ...login, connectTimeoutMs: 3000 })).rejects.toMatchObject({
     code: 'TIMEOUT',

@@ -6,31 +6,39 @@ import { asChainId, asKey, asMillis, asSeq, type ChainId, type Key } from '../..
 import { nodeTimers } from '../../transport/node-timers.ts'
 
 const [C0, C1] = [asChainId('c0'), asChainId('c1')]
-const NOTHING = { value: new Uint8Array(), version: asSeq(1), expiresAtWallMs: asMillis(0) }
+const EMPTY_VALUE = { value: new Uint8Array(), version: asSeq(1), expiresAtWallMs: asMillis(0) }
 
 test('a scan shows each key once while keys move to a chain that it has read already', async () => {
   const keys = Array.from({ length: 20 }, (_, i) => asKey(`k${String(i).padStart(2, '0')}`))
-  const held = new Map<ChainId, readonly Key[]>([
+  const keysByChain = new Map<ChainId, readonly Key[]>([
     [C0, keys.slice(0, 3)],
     [C1, keys.slice(3)],
   ])
   let lastMove = 0
-  let known = 0
-  const readPage = async (chain: ChainId, after: Key | null, asked: number): Promise<ReadResult> => {
+  let moveKnownToClient = 0
+  const readPage = async (chain: ChainId, after: Key | null, moveInRequest: number): Promise<ReadResult> => {
     // The client learns of the latest slot move here, because a real refusal includes the newer cluster map.
-    known = lastMove
-    if (asked !== lastMove) throw new StoreError('WRONG_CHAIN', 'moved')
-    const rest = (held.get(chain) ?? []).filter((key) => after === null || key > after)
+    moveKnownToClient = lastMove
+    if (moveInRequest !== lastMove) throw new StoreError('WRONG_CHAIN', 'moved')
+    const rest = (keysByChain.get(chain) ?? []).filter((key) => after === null || key > after)
     const page = rest.slice(0, 4)
     const more = rest.length > page.length
-    return { type: 'page', keys: page, values: page.map(() => NOTHING), more, committed: true, at: asSeq(1) }
+    return {
+      type: 'page',
+      keys: page,
+      values: page.map(() => EMPTY_VALUE),
+      more,
+      committed: true,
+      at: asSeq(1),
+    }
   }
-  const map = { chains: [C0, C1], lastMoveOf: () => known, endOf: () => null }
+  const map = { chains: [C0, C1], lastMoveOf: () => moveKnownToClient, endOf: () => null }
   const shown: Key[] = []
   for await (const { key } of scanAllChains(map, readPage, { timers: nodeTimers, patienceMs: 1_000 })) {
     shown.push(key)
+    // After five keys the scan has passed all three keys of c0. Then the keys from k10 on move to c0.
     if (shown.length !== 5) continue
-    held.set(C0, [...keys.slice(0, 3), ...keys.slice(10)]).set(C1, keys.slice(3, 10))
+    keysByChain.set(C0, [...keys.slice(0, 3), ...keys.slice(10)]).set(C1, keys.slice(3, 10))
     lastMove = 1
   }
   expect(shown).toEqual(keys)

@@ -4,6 +4,7 @@ import { connectOverTransport } from '../../client/connect.ts'
 import { MovingCluster } from '../support/moving-cluster.ts'
 
 test('updates are applied once each while their slot moves away and back, and the head leaves', async () => {
+  // Each row is a chain with its members and slot ranges: c0 has all 16,384 slots, and c1 has none.
   const cluster = await MovingCluster.start([
     [['n1', 'n2'], [[0, 16_383]]],
     [['n3'], []],

@@ -6,7 +6,7 @@ import { StoreError } from '../../protocol/errors.ts'
 import { asChainId, asEpoch, asKey, asMillis, asSeq } from '../../protocol/ids.ts'
 
 const [C0, C1] = [asChainId('c0'), asChainId('c1')]
-const GIVEN = asSeq(20)
+const MOVE_SEQ = asSeq(20)
 const at = (seq: number) => ({ epoch: asEpoch(1), seq: asSeq(seq) })
 const CHANGE = { ...at(31), key: asKey('k'), value: Uint8Array.of(1), expiresAtWallMs: asMillis(0) }
 
@@ -15,7 +15,7 @@ const CHANGE = { ...at(31), key: asKey('k'), value: Uint8Array.of(1), expiresAtW
  * @param c1 - with `fromSeq`, the chain c1 has been removed, and the watch begins at that seq. With `pageAt`,
  * c1 still exists, and the watch reads a snapshot of it at that seq.
  */
-function watchOf(c1: { fromSeq: number | null } | { pageAt: number }): Watch {
+function createWatch(c1: { fromSeq: number | null } | { pageAt: number }): Watch {
   const snapshot = 'pageAt' in c1
   const starts = [
     { chain: C0, fromSeq: 1, snapshot: false },
@@ -27,13 +27,14 @@ function watchOf(c1: { fromSeq: number | null } | { pageAt: number }): Watch {
     map: {
       chains: [C0, C1],
       lastMoveOf: () => 1,
-      endOf: (chain) => (chain === C1 && !snapshot ? GIVEN : null),
+      endOf: (chain) => (chain === C1 && !snapshot ? MOVE_SEQ : null),
     },
     askChanges: async (chain, { after }) => {
       await nextIteration()
+      // The log of c1 ends at seq 25. That of c0 records the move by seq 30, and has one change at seq 31.
       if (chain === C1) return { type: 'changes', changes: [], next: at(25) }
       if (after?.seq === 0)
-        return { type: 'changes', changes: [], next: at(30), move: { chain: C1, upTo: GIVEN } }
+        return { type: 'changes', changes: [], next: at(30), move: { chain: C1, upTo: MOVE_SEQ } }
       return { type: 'changes', changes: [CHANGE], next: at(31) }
     },
     readPage: async () => ({
@@ -52,19 +53,21 @@ function watchOf(c1: { fromSeq: number | null } | { pageAt: number }): Watch {
 test.each([21, null])(
   'a watch from %s goes on without the removed chain, and keeps a position in it',
   async (fromSeq) => {
-    const watch = watchOf({ fromSeq })
+    const watch = createWatch({ fromSeq })
     expect((await watch.nextPage()).map(({ key }) => key)).toEqual(['k'])
+    // `c0` and `c1` are the seqs at which to resume. `c0_1: 31` says that the watch saw entry 31 of c0 in
+    // epoch 1.
     expect(watch.positions).toEqual({ c0: 32, c0_1: 31, c1: 21 })
   },
 )
 
-test('a watch that has missed changes of a removed chain says so', async () => {
-  await expect(watchOf({ fromSeq: 19 }).next()).rejects.toMatchObject({ code: 'POSITION_LOST' })
+test('a watch that has missed changes of a removed chain fails with POSITION_LOST', async () => {
+  await expect(createWatch({ fromSeq: 19 }).next()).rejects.toMatchObject({ code: 'POSITION_LOST' })
 })
 
-test('a snapshot that lacks the keys of moved slots says so', async () => {
-  await expect(watchOf({ pageAt: 22 }).next()).rejects.toMatchObject({ code: 'POSITION_LOST' })
-  expect((await watchOf({ pageAt: 19 }).next()).value?.key).toBe('k')
+test('a snapshot that lacks the keys of moved slots fails with POSITION_LOST', async () => {
+  await expect(createWatch({ pageAt: 22 }).next()).rejects.toMatchObject({ code: 'POSITION_LOST' })
+  expect((await createWatch({ pageAt: 19 }).next()).value?.key).toBe('k')
 })
 
 test('a chain that a running watch first sees after a refusal is read from its first entry', async () => {

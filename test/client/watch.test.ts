@@ -23,7 +23,7 @@ beforeAll(async () => {
 
 afterAll(() => client?.close())
 
-const asked = () => cluster.received.filter(({ message }) => message.type === 'changes').length
+const countChangesRequests = () => cluster.received.filter(({ message }) => message.type === 'changes').length
 
 async function take(watch: Watch, count: number): Promise<Change[]> {
   const changes: Change[] = []
@@ -63,7 +63,7 @@ test('a watch shows later writes in order, and the writes of a transaction toget
   )
 })
 
-test('a running watch says at which entry it is, so that a log that was set back meanwhile is noticed', async () => {
+test('a watch sends the epoch and seq of its position, so that a server can detect a rolled-back log', async () => {
   const watch = client.watch('e:')
   await watch.ready()
   await client.put('e:1', 'x')
@@ -83,15 +83,16 @@ test('a watch fetches only one page ahead of a slow reader', async () => {
   await Promise.all(
     Array.from({ length: 2_500 }, (_, n) => client.put(`slow:${n}`, 'x', { timeoutMs: 60_000 })),
   )
-  const before = asked()
+  const before = countChangesRequests()
   const watch = client.watch('slow:', { fromSeq: start.positions['c0'] ?? positions['c0'] ?? 1 })
-  await take(await firstOf(watch), 999)
+  // A page has 1,000 changes, so the first change and 999 more need only one request.
+  await take(await takeFirstChange(watch), 999)
   await new Promise((resolve) => setTimeout(resolve, 30))
-  expect(asked() - before).toBe(1)
+  expect(countChangesRequests() - before).toBe(1)
 })
 
 /** Takes the first change without a loop, because leaving a loop would close the watch. */
-async function firstOf(watch: Watch): Promise<Watch> {
+async function takeFirstChange(watch: Watch): Promise<Watch> {
   expect((await watch.next()).value).toMatchObject({ key: 'slow:0' })
   return watch
 }
@@ -99,6 +100,7 @@ async function firstOf(watch: Watch): Promise<Watch> {
 test('servers that do not answer, or refuse, are waited for', async () => {
   const watch = client.watch('w:')
   await watch.ready()
+  // The next nine requests for changes are refused and dropped alternately.
   let refused = 0
   cluster.intercept = (_, message) => {
     if (message.type !== 'changes' || refused++ > 8) return null

@@ -45,13 +45,17 @@ function shell(node: string, line: string): Promise<{ status: unknown; output: s
   })
 }
 
-async function ends(status: number, node: string, line: string, says = ''): Promise<string> {
+/**
+ * Runs a line of bash, and checks its exit status and that its output contains `says`. Status 1 is a failure,
+ * and status 3 means that a backup is intact but incomplete.
+ */
+async function expectExit(status: number, node: string, line: string, says = ''): Promise<string> {
   const ended = await shell(node, line)
   expect(ended, line).toEqual({ status, output: expect.stringContaining(says) })
   return ended.output
 }
 
-async function nextToken(node: string): Promise<number> {
+async function nextFencingToken(node: string): Promise<number> {
   const { host, ports } = directory(node).state
   const zk = coordinator({ servers: `${host}:${ports['coordinator-port']}`, tls: caOf('a') })
   return acquireLock(zk, '/locks/job')
@@ -59,41 +63,47 @@ async function nextToken(node: string): Promise<number> {
     .finally(() => zk.close())
 }
 
-test('a backup through a pipe brings the service back, twice', { timeout: 300_000 }, async () => {
+test('a piped backup restores one prefix, and the data, users and settings of two new clusters', {
+  timeout: 300_000,
+}, async () => {
   const old = await found('a')
   const client = await clientOf(['a'])
   await client.put('shop:1', 'x'.repeat(300_000))
   await client.hash('shop:2').set('day', 'monday')
   await client.put('bank:1', 'monday')
-  await ends(0, 'a', 'catenary settings --plain-redis off --zookeeper-apps tls')
-  await ends(0, 'a', 'catenary user grant app write:shop:; catenary user revoke app write:')
-  const tokens = [await nextToken('a')]
-  await ends(0, 'a', 'catenary backup - | gzip > b.gz; gunzip < b.gz | tee b | catenary backup verify -')
+  await expectExit(0, 'a', 'catenary settings --plain-redis off --zookeeper-apps tls')
+  await expectExit(0, 'a', 'catenary user grant app write:shop:; catenary user revoke app write:')
+  const tokens = [await nextFencingToken('a')]
+  await expectExit(
+    0,
+    'a',
+    'catenary backup - | gzip > b.gz; gunzip < b.gz | tee b | catenary backup verify -',
+  )
   await Promise.all([
-    ends(0, 'a', 'catenary backup /dev/stdout | cat | catenary backup verify <(cat)', 'is intact'),
+    expectExit(0, 'a', 'catenary backup /dev/stdout | cat | catenary backup verify <(cat)', 'is intact'),
     // A limit on the size of files, in KiB, acts like a disk that fills.
-    ends(1, 'a', 'ulimit -f $(( $(wc -c < b) / 1024 - 1 )); catenary backup small', 'EFBIG'),
+    expectExit(1, 'a', 'ulimit -f $(( $(wc -c < b) / 1024 - 1 )); catenary backup small', 'EFBIG'),
   ])
-  await ends(1, 'a', 'head -c 300000 /dev/zero > out; ulimit -f 400; catenary backup - >> out', 'EFBIG')
-  expect(await ends(0, 'a', 'ls -A')).toBe('b\nb.gz\nout\n')
+  await expectExit(1, 'a', 'head -c 300000 /dev/zero > out; ulimit -f 400; catenary backup - >> out', 'EFBIG')
+  expect(await expectExit(0, 'a', 'ls -A')).toBe('b\nb.gz\nout\n')
 
   // A mistake in one application.
   await client.delete('shop:1')
   await client.hash('shop:2').set('day', 'tuesday')
   await client.put('bank:1', 'tuesday')
-  await ends(0, 'a', 'catenary user remove app')
+  await expectExit(0, 'a', 'catenary user remove app')
   await Promise.all([
-    ends(1, 'a', 'head -c -1 b | catenary restore - --overwrite', 'incomplete'),
-    ends(1, 'a', 'catenary restore b --prefix shop:', 'Nothing was changed'),
-    ends(1, 'a', 'catenary restore b --prefix shpo:', 'no key with the prefix'),
+    expectExit(1, 'a', 'head -c -1 b | catenary restore - --overwrite', 'incomplete'),
+    expectExit(1, 'a', 'catenary restore b --prefix shop:', 'Nothing was changed'),
+    expectExit(1, 'a', 'catenary restore b --prefix shpo:', 'no key with the prefix'),
   ])
   expect(await client.get('shop:1')).toBeNull()
-  await ends(0, 'a', 'catenary restore b --prefix shop: --overwrite', 'restored 2 keys')
+  await expectExit(0, 'a', 'catenary restore b --prefix shop: --overwrite', 'restored 2 keys')
   expect((await client.get('shop:1'))?.value.length).toBe(300_000)
   expect(String(await client.hash('shop:2').get('day'))).toBe('monday')
   expect((await client.get('bank:1'))?.text()).toBe('tuesday')
-  expect(await ends(0, 'a', 'catenary user list')).not.toContain('app')
-  tokens.push(await nextToken('a'))
+  expect(await expectExit(0, 'a', 'catenary user list')).not.toContain('app')
+  tokens.push(await nextFencingToken('a'))
   await old.end('SIGKILL')
 
   for (const node of ['b', 'c']) {
@@ -101,10 +111,14 @@ test('a backup through a pipe brings the service back, twice', { timeout: 300_00
     copyFileSync(directory('a').secretFile, directory(node).secretFile)
     const run = await found(node)
     expect(readFileSync(directory(node).caFile, 'utf8')).toBe(caOf('a').ca)
-    await ends(0, node, `catenary secret ${node}.pw; catenary user add eve write: --password-file ${node}.pw`)
-    const said = await ends(0, node, 'gunzip < b.gz | catenary restore -', 'removed the user eve')
+    await expectExit(
+      0,
+      node,
+      `catenary secret ${node}.pw; catenary user add eve write: --password-file ${node}.pw`,
+    )
+    const said = await expectExit(0, node, 'gunzip < b.gz | catenary restore -', 'removed the user eve')
     expect(said).not.toContain('warning')
-    expect(await ends(0, node, 'catenary settings')).toMatch(/plain-redis\W+off/)
+    expect(await expectExit(0, node, 'catenary settings')).toMatch(/plain-redis\W+off/)
     const login = { user: 'app', password: passwordOf('app'), tls: caOf('a') }
     const app = await connect({ servers: [addressOf(node)], ...login })
     try {
@@ -113,7 +127,7 @@ test('a backup through a pipe brings the service back, twice', { timeout: 300_00
     } finally {
       await app.close()
     }
-    const token = await nextToken(node)
+    const token = await nextFencingToken(node)
     expect(token).toBeGreaterThan(Math.max(...tokens))
     tokens.push(token)
     await run.end('SIGKILL')
@@ -124,12 +138,12 @@ test('the last of three nodes gives a stale backup, also after a restart', { tim
   const first = await found('a')
   const token = await tokenOf('a')
   const others = ['b', 'c'].map((name) => startNode(name, { join: token }))
-  await ends(
+  await expectExit(
     0,
     'a',
     'until [ "$(catenary coordinator list | grep -c follower)" = 2 ] && catenary health; do sleep 1; done',
   )
-  await ends(0, 'a', 'catenary put day monday')
+  await expectExit(0, 'a', 'catenary put day monday')
   await Promise.all(others.map((run) => run.end('SIGKILL')))
   await expect.poll(() => ['b', 'c'].filter(isCoordinatorRunning)).toEqual([])
   await first.end('SIGKILL')
@@ -137,20 +151,22 @@ test('the last of three nodes gives a stale backup, also after a restart', { tim
 
   const stale = 'may lack acknowledged writes, and may hold writes that were never acknowledged'
   const backup = 'catenary backup last --secret-file ../a/cluster.secret'
-  await ends(0, 'a', `until [[ "$(${backup} --timeout 2s 2>&1)" = *--allow-stale* ]]; do sleep 1; done`)
-  await ends(3, 'a', `${backup} --allow-stale`, stale)
-  await ends(3, 'a', 'catenary backup verify last --allow-incomplete', stale)
+  await expectExit(0, 'a', `until [[ "$(${backup} --timeout 2s 2>&1)" = *--allow-stale* ]]; do sleep 1; done`)
+  await expectExit(3, 'a', `${backup} --allow-stale`, stale)
+  await expectExit(3, 'a', 'catenary backup verify last --allow-incomplete', stale)
   await found('d')
-  await ends(0, 'd', 'catenary restore last', stale)
-  await ends(0, 'd', 'catenary get day', 'monday')
+  await expectExit(0, 'd', 'catenary restore last', stale)
+  await expectExit(0, 'd', 'catenary get day', 'monday')
 })
 
-test('an interrupted restore is reported until one has ended', { timeout: 300_000 }, async () => {
+test('an interrupted restore is reported by health until a later restore completes it', {
+  timeout: 300_000,
+}, async () => {
   await found('a')
   const client = await clientOf(['a'])
   for (let i = 0; i < 20; i++)
     await Promise.all(Array.from({ length: 250 }, (_, j) => client.put(`key:${i}:${j}`, 'v')))
-  await ends(0, 'a', 'catenary backup all')
+  await expectExit(0, 'a', 'catenary backup all')
   const interrupt = async (signal: NodeJS.Signals, ...options: string[]) => {
     await client.delete('key:0:0')
     const url = `catenarys://admin:${passwordOf('admin')}@${addressOf('a')}`
@@ -167,26 +183,27 @@ test('an interrupted restore is reported until one has ended', { timeout: 300_00
     expect(await run.end(signal)).not.toBe(0)
     return run
   }
-  const reported = async () =>
+  // Returns the options with which `health` advises to repeat each unfinished restore.
+  const pendingRestoreOptions = async () =>
     (await shell('a', 'catenary health')).output.match(/(?<=restore again with ).*/g)
 
   await (await interrupt('SIGTERM', '--prefix=key:')).says("restore again with --prefix 'key:' --overwrite")
   await interrupt('SIGKILL')
-  expect(await reported()).toEqual(['--overwrite', "--prefix 'key:' --overwrite"])
+  expect(await pendingRestoreOptions()).toEqual(['--overwrite', "--prefix 'key:' --overwrite"])
   await (await interrupt('SIGINT')).says('interrupted. Part of the backup is restored')
-  await ends(1, 'a', 'catenary restore all', 'has not ended')
-  await ends(0, 'a', 'catenary restore all --prefix key: --overwrite; catenary restore all --tree')
-  expect(await reported()).toEqual(['--overwrite'])
-  await ends(3, 'a', 'catenary backup half --allow-incomplete', 'was taken before the restore')
-  await ends(0, 'a', 'catenary restore half --overwrite', 'was taken before the restore')
-  expect(await reported()).toEqual(['--overwrite'])
-  await ends(0, 'a', "catenary restore all --prefix '' --overwrite")
-  expect(await reported()).toEqual(['--tree --overwrite'])
-  await ends(0, 'a', 'catenary restore all --overwrite')
-  expect(await reported()).toBeNull()
+  await expectExit(1, 'a', 'catenary restore all', 'has not ended')
+  await expectExit(0, 'a', 'catenary restore all --prefix key: --overwrite; catenary restore all --tree')
+  expect(await pendingRestoreOptions()).toEqual(['--overwrite'])
+  await expectExit(3, 'a', 'catenary backup half --allow-incomplete', 'was taken before the restore')
+  await expectExit(0, 'a', 'catenary restore half --overwrite', 'was taken before the restore')
+  expect(await pendingRestoreOptions()).toEqual(['--overwrite'])
+  await expectExit(0, 'a', "catenary restore all --prefix '' --overwrite")
+  expect(await pendingRestoreOptions()).toEqual(['--tree --overwrite'])
+  await expectExit(0, 'a', 'catenary restore all --overwrite')
+  expect(await pendingRestoreOptions()).toBeNull()
 
   const asApp = `--url catenarys://app:${passwordOf('app')}@${addressOf('a')}`
-  await ends(
+  await expectExit(
     0,
     'a',
     `catenary restore all --prefix key:1: --overwrite ${asApp}`,

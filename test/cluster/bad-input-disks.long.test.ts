@@ -65,6 +65,7 @@ describe('logs', () => {
     await Promise.all(Array.from({ length: KEYS }, (_, n) => client.put(`key/${n}`, textOf(n))))
   })
   afterAll(async () => {
+    // Level 60 is "fatal" in the logs of pino.
     const bugs = cluster.processes.filter(({ output }) => output.includes('"level":60'))
     await world.close({ failed: bugs.length > 0 })
     expect(bugs.map(({ name }) => name)).toEqual([])

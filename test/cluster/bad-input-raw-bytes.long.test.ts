@@ -35,9 +35,10 @@ const RESIDENT_MAX = 700 * MIB
  * its request.
  */
 const HELLO_BYTES = 27
+/** Returns the shared cluster. Ordinary clients use it meanwhile, and must make progress without errors. */
 const world = besideLoad()
 
-const length = (value: number) => {
+const lengthPrefix = (value: number) => {
   const header = Buffer.alloc(4)
   header.writeUInt32BE(value)
   return header
@@ -77,19 +78,20 @@ describe('bytes that break the protocol', () => {
       'GET // HTTP/1.1\r\nhost: localhost\r\n\r\n',
       'GET http://[ HTTP/1.1\r\nhost: localhost\r\n\r\n',
       'GET /healthz?%zz# HTTP/9.9\r\n\r\n',
+      // The next three are the start of a TLS handshake, a Redis command and a ZooKeeper command.
       '\x16\x03\x01\x02\x00\x01\x00\x01\xfc',
       '*1\r\n$4\r\nPING\r\n',
       'ruok',
-      length(0),
-      length(0x7fffffff),
-      length(0xffffffff),
-      Buffer.concat([length(1000), bytes(10)]),
+      lengthPrefix(0),
+      lengthPrefix(0x7fffffff),
+      lengthPrefix(0xffffffff),
+      Buffer.concat([lengthPrefix(1000), bytes(10)]),
       helloOf('x y'),
       helloOf(''),
       helloOf('n2', true),
       Buffer.concat([helloOf('unknown-1'), randomBytes(10_000)]),
       Buffer.concat([helloOf('unknown-2'), encodeFrame(randomBytes(500))]),
-      Buffer.concat([helloOf('unknown-3'), length(60 * MIB), bytes(1000)]),
+      Buffer.concat([helloOf('unknown-3'), lengthPrefix(60 * MIB), bytes(1000)]),
       Buffer.concat([helloOf('coordinator-2', true), encodeFrame(randomBytes(500))]),
     ]
     await Promise.all(garbage.map((one) => throwAt(port, one)))
@@ -106,7 +108,7 @@ describe('bytes that break the protocol', () => {
     },
   )
 
-  test('mutated batches of a client cost the chain no member', async () => {
+  test('the chain keeps all its members when a client sends randomly corrupted batches', async () => {
     const { cluster } = world()
     const payload = encodeClientBatch([
       read({ type: 'get', keys: [asKey('mutated/1'), asKey('mutated/2')] })(1),
@@ -120,6 +122,7 @@ describe('bytes that break the protocol', () => {
       })(4),
     ])
     for (let round = 0; round < 300; round++) {
+      // Overwrite two random bytes of the valid batch.
       const mutant = Uint8Array.from(payload)
       for (const [offset, byte] of [randomBytes(2), randomBytes(2)].map((pair) => [
         pair[0] ?? 0,
@@ -142,7 +145,7 @@ describe('bytes that break the protocol', () => {
     const { cluster } = world()
     const head = await memberAt(cluster, 'head')
     // Three requests: a get of ten million empty keys, 17,000 requests for the map, and appends of empty
-    // entries.
+    // entries. The bytes ff ff ff 04 are the varint of the count 10,485,759. The fourth payload is garbage.
     const keys = Buffer.alloc(10 * MIB)
     keys.set(rawPayload(1, 2, 1, 'c0', 0, 0, 0xff, 0xff, 0xff, 4))
     const manyMessages = rawPayload(1, Buffer.alloc(34_000, 5))

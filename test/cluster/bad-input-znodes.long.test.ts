@@ -6,10 +6,15 @@ import type { StoreProcess } from '../../server/node/local/store-process.ts'
 import { until } from '../support/cluster.ts'
 import { besideLoad } from './bad-input-raw-client.ts'
 
+/** Returns the shared cluster. Ordinary clients use it meanwhile, and must make progress without errors. */
 const world = besideLoad({ sessionTimeoutMs: 10_000 })
-const DEEP = '['.repeat(500_000)
+const DEEPLY_NESTED_JSON = '['.repeat(500_000)
 
-const saysSo = (process: StoreProcess, text: string, times = 1) =>
+/**
+ * Waits until the log has `text` at least `times` times. To wait for one more occurrence, callers pass
+ * `output.split(text).length`, which is the present count plus one.
+ */
+const untilLogged = (process: StoreProcess, text: string, times = 1) =>
   until(`${process.name} says: ${text}`, () => process.output.split(text).length > times)
 
 const registration = (wrong: object) =>
@@ -29,7 +34,7 @@ const registration = (wrong: object) =>
 test.each([
   ['no JSON', '{{{'],
   ['nothing', ''],
-  ['JSON half a million brackets deep', DEEP],
+  ['JSON half a million brackets deep', DEEPLY_NESTED_JSON],
   ['a space in its name', registration({ server: 'a b' })],
   ['another’s name', registration({ server: 'n1', port: 9 })],
   ['a port above 65535', registration({ port: 70_000 })],
@@ -42,7 +47,7 @@ test.each([
   )
   await zk.create('/catenary/servers/x', data)
   for (const [i, server] of cluster.servers.entries())
-    await saysSo(server, '/catenary/servers/x is not a registration', before[i])
+    await untilLogged(server, '/catenary/servers/x is not a registration', before[i])
   await zk.delete('/catenary/servers/x')
   expect(await cluster.isWhole()).toBe(true)
 })
@@ -81,10 +86,10 @@ test('a drain marker of an unknown server leaves the chain whole', async () => {
 test('a chain znode without a valid configuration is logged and ignored', async () => {
   const { cluster, coordinator } = world()
   const zk = coordinator()
-  await zk.create('/catenary/chains/garbage', DEEP)
+  await zk.create('/catenary/chains/garbage', DEEPLY_NESTED_JSON)
   for (const server of cluster.servers)
-    await saysSo(server, '/catenary/chains/garbage is not a configuration')
-  await saysSo(cluster.process('coordinator-1'), 'garbage: its znode holds no readable configuration')
+    await untilLogged(server, '/catenary/chains/garbage is not a configuration')
+  await untilLogged(cluster.process('coordinator-1'), 'garbage: its znode holds no readable configuration')
   expect(await cluster.isWhole()).toBe(true)
 })
 
@@ -99,7 +104,7 @@ test('if the configuration of a chain is malformed, the previous one applies unt
   const attempts = [
     '',
     '{{{',
-    DEEP,
+    DEEPLY_NESTED_JSON,
     '{"chain":"c0"}',
     next({ chain: 'c1' }),
     next({ chain: '../../../escaped' }),
@@ -118,11 +123,11 @@ test('if the configuration of a chain is malformed, the previous one applies unt
     )
     await zk.setData(path, attempt)
     for (const [i, server] of cluster.servers.entries())
-      await saysSo(server, `${path} is not a configuration`, countBefore[i])
+      await untilLogged(server, `${path} is not a configuration`, countBefore[i])
     await client.put('meanwhile', attempt.slice(0, 100))
     expect((await client.get('meanwhile'))?.text()).toBe(attempt.slice(0, 100))
   }
-  await saysSo(cluster.process('coordinator-1'), 'c0: its znode holds no readable configuration')
+  await untilLogged(cluster.process('coordinator-1'), 'c0: its znode holds no readable configuration')
   expect(existsSync(join(cluster.options.directory, 'escaped'))).toBe(false)
   await zk.setData(path, good)
   expect(await cluster.isWhole()).toBe(true)
@@ -135,11 +140,11 @@ test('if the options of the cluster are malformed, a starting process says so, a
   const good = Buffer.from((await zk.getData(path)).data).toString('utf8')
   const n3 = cluster.process('n3')
   expect(await n3.stop()).toBe(0)
-  for (const bad of [DEEP, JSON.stringify({ ...JSON.parse(good), chainCount: 1e9 })]) {
+  for (const bad of [DEEPLY_NESTED_JSON, JSON.stringify({ ...JSON.parse(good), chainCount: 1e9 })]) {
     const countBefore = n3.output.split(`${path} has no valid cluster options`).length
     await zk.setData(path, bad)
     n3.start()
-    await saysSo(n3, `${path} has no valid cluster options`, countBefore)
+    await untilLogged(n3, `${path} has no valid cluster options`, countBefore)
     expect(await n3.stop()).toBe(0) // it also stops cleanly while it waits
   }
   n3.start()

@@ -6,22 +6,22 @@ const bytes = (...values: number[]) => Uint8Array.from(values)
 const text = (value: StoredValue | null) => value?.text() ?? null
 
 describe('every method of the client on a real cluster', () => {
-  let test_: TestCluster
+  let testCluster: TestCluster
   let client: Client
   let failed = false
 
   beforeAll(async () => {
-    test_ = await startTestCluster({ chains: 2 })
-    client = await test_.connect()
+    testCluster = await startTestCluster({ chains: 2 })
+    client = await testCluster.connect()
   })
   afterAll(async () => {
     try {
-      checkLogs(test_.cluster)
+      checkLogs(testCluster.cluster)
     } catch (error) {
       failed = true
       throw error
     } finally {
-      await test_.close({ failed })
+      await testCluster.close({ failed })
     }
   })
 
@@ -203,8 +203,8 @@ describe('every method of the client on a real cluster', () => {
   })
 
   test('another client sees at once what was acknowledged, at every replica', async () => {
-    const other = await test_.connect({ readPolicy: 'no-tail', exactlyOnce: false })
-    const tail = await test_.connect({ readPolicy: 'tail' })
+    const other = await testCluster.connect({ readPolicy: 'no-tail', exactlyOnce: false })
+    const tail = await testCluster.connect({ readPolicy: 'tail' })
     for (let i = 0; i < 50; i++) {
       await client.put('shared', `${i}`)
       expect(text(await other.get('shared'))).toBe(`${i}`)
@@ -216,12 +216,14 @@ describe('every method of the client on a real cluster', () => {
 
   test('status reports every server, and close ends outstanding requests', async () => {
     const statuses = await client.status()
-    expect(statuses.map(({ server }) => server).sort()).toEqual([...(await membersOf(test_.cluster))].sort())
+    expect(statuses.map(({ server }) => server).sort()).toEqual(
+      [...(await membersOf(testCluster.cluster))].sort(),
+    )
     for (const { status, error } of statuses) {
       expect(error).toBeNull()
       expect(status).toMatchObject({ storage: 'ok' })
     }
-    const closing = await test_.connect()
+    const closing = await testCluster.connect()
     const read = closing.get('shared')
     const closed = closing.close()
     await expect(read).rejects.toMatchObject({ code: 'CLOSED' })

@@ -33,9 +33,9 @@ useNodes()
 
 const portOf = (name: keyof ReturnType<typeof directory>['state']['ports']) =>
   directory('a').state.ports[name]
-const set = async (words: string) =>
+const changeSettings = async (words: string) =>
   expect(await command(`settings ${words}`, ['a'])).toMatchObject({ status: 0 })
-const as = (user: 'admin' | 'app', words: string) =>
+const runAs = (user: 'admin' | 'app', words: string) =>
   new Run([...words.split(' '), `--url=catenarys://${user}:${passwordOf(user)}@${addressOf('a')}`])
 
 test('the ZooKeeper port serves applications only as far as the setting says', async () => {
@@ -52,20 +52,20 @@ test('the ZooKeeper port serves applications only as far as the setting says', a
     await expect(application(tls).create('/stranger', 'x')).rejects.toMatchObject({ code: 'CONNECTION_LOSS' })
   await a.says('a ZooKeeper client was refused, because it is not an admin')
   expect(await lastZxid()).toBe(before)
-  await refused(as('app', 'znode ls /'), 'serve only admins')
-  expect(await as('admin', 'znode ls /catenary').status).toBe(0)
+  await refused(runAs('app', 'znode ls /'), 'serve only admins')
+  expect(await runAs('admin', 'znode ls /catenary').status).toBe(0)
 
-  await set('--zookeeper-apps tls')
+  await changeSettings('--zookeeper-apps tls')
   const encrypted = application(caOf('a'))
   await encrypted.create('/encrypted', 'x')
   await expect(encrypted.getChildren('/catenary')).rejects.toMatchObject({ code: 'NO_AUTH' })
   await expect(application().create('/plain', 'x')).rejects.toMatchObject({ code: 'CONNECTION_LOSS' })
-  await set('--zookeeper-apps plain')
+  await changeSettings('--zookeeper-apps plain')
   const plain = application()
   await plain.create('/plain', 'x')
   expect((await command('health', ['a'])).output).toContain('serves applications without TLS')
 
-  await set('--zookeeper-apps off')
+  await changeSettings('--zookeeper-apps off')
   for (const client of [encrypted, plain]) await expect.poll(() => client.state).not.toBe('connected')
 })
 
@@ -86,7 +86,7 @@ test('the Redis port takes plain connections until a setting forbids them, also 
   )
 
   const ended = once(plain, 'end')
-  await set('--plain-redis off')
+  await changeSettings('--plain-redis off')
   await ended
   expect(await encrypted.get('key')).toBe('value')
   await a.end('SIGTERM')
@@ -129,11 +129,12 @@ test('tokens are listed and revoked at any node, and their uses and the actions 
 
   const token = await tokenOf('b')
   const listed = async () => JSON.parse((await command('node token list --json', ['a'])).output)
+  // The list has the two tokens above, and the one that `node init` has printed.
   expect(await listed()).toHaveLength(3)
-  await refused(as('app', `node token revoke ${token}`), 'serve only admins')
+  await refused(runAs('app', `node token revoke ${token}`), 'serve only admins')
   for (const name of [token, idOf(early)])
-    expect(await as('admin', `node token revoke ${name}`).status).toBe(0)
-  await refused(as('admin', `node token revoke ${token}`), 'there is no such token')
+    expect(await runAs('admin', `node token revoke ${name}`).status).toBe(0)
+  await refused(runAs('admin', `node token revoke ${token}`), 'there is no such token')
   expect(await listed()).toHaveLength(1)
   for (const revoked of [early, token]) await refused(node('c', { join: revoked }), 'the token was revoked')
 
@@ -146,7 +147,7 @@ test('tokens are listed and revoked at any node, and their uses and the actions 
     'remove ann': 'remove the user "ann"',
   }
   for (const [words, line] of Object.entries(changes)) {
-    expect(await as('admin', `user ${words}`).status).toBe(0)
+    expect(await runAs('admin', `user ${words}`).status).toBe(0)
     await expect
       .poll(() => (a.output + b.output).replace(/:\d+ /g, ' '))
       .toContain(`audit: the user admin at 127.0.0.1 asks to ${line}`)
@@ -164,7 +165,7 @@ test('tokens are listed and revoked at any node, and their uses and the actions 
   expect(logged()).toContain(
     `audit: the cluster’s own login at 127.0.0.1 asks to make the token "${idOf(token)}"`,
   )
-  expect(await as('admin', `restore ${join(root, 'monday.backup')} --overwrite`).status).toBe(0)
+  expect(await runAs('admin', `restore ${join(root, 'monday.backup')} --overwrite`).status).toBe(0)
   await expect.poll(logged).toContain('audit: the user admin at 127.0.0.1 runs "restore ')
   expect(logged()).toContain(`audit: the user admin at 127.0.0.1 asks to revoke the token "${idOf(token)}"`)
 })
@@ -178,7 +179,7 @@ test('a node that has used TLS never runs without it', async () => {
   const a = node('a')
   await a.says('is ready')
   // A command learns the operator's CA, too.
-  expect(await as('admin', 'user list').status).toBe(0)
+  expect(await runAs('admin', 'user list').status).toBe(0)
   await expect(connect(`catenary://app:${passwordOf('app')}@${addressOf('a')}`)).rejects.toThrow(
     'catenarys://',
   )

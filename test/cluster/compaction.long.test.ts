@@ -13,6 +13,7 @@ import { ClusterLoad } from '../support/cluster-load.ts'
 import { startNatsServer } from '../support/nats-server.ts'
 
 const MIB = 1024 * 1024
+/** The values take 40 MB. A quarter survives the deletions, so a compacted file is below 16 MiB. */
 const KEYS = 400
 const VALUE = 'v'.repeat(100_000)
 const OPTIONS = { timeout: STORY_TIMEOUT_MS }
@@ -46,7 +47,7 @@ async function fill(client: Client): Promise<void> {
 }
 
 /** Deletes three of four keys. */
-async function thin(client: Client): Promise<void> {
+async function deleteMostKeys(client: Client): Promise<void> {
   await eachKey((i) => i % 4 !== 0 && client.delete(`large:${i}`))
 }
 
@@ -59,12 +60,13 @@ test('`catenary compact` shrinks each member under load, and waits for the lock 
     const [client, tree] = [await testing.connect(), testing.coordinator()]
     expect((await run(testing, 'settings', '--auto-compact', 'off')).stdout).toMatch(/auto-compact +│ off/)
     await fill(client)
-    await thin(client)
+    await deleteMostKeys(client)
     await until('most is free', async () => (await filesOf(client)).every((file) => file.freeShare > 0.7))
     expect((await run(testing, 'status')).stdout).toMatch(/│ \d\d\.\d MiB │ 7\d % │/)
     const epoch = (await testing.cluster.chain())?.epoch
     const load = await ClusterLoad.start(testing, { timeoutMs: 60_000 })
 
+    // Hold the lock in the name of a server n9, which does not exist.
     await tree.ensurePath(CLUSTER_ZNODE_PATHS.compactionLocks)
     await tree.create(compactionLockPath('c0'), 'n9', { ephemeral: true })
     const compacting = run(testing, 'compact', '--json')
@@ -131,7 +133,7 @@ test('Ctrl-C ends the command without an error, even if the coordinators do not 
 async function compactByThemselves(testing: TestCluster): Promise<void> {
   const client = await testing.connect()
   await fill(client)
-  await thin(client)
+  await deleteMostKeys(client)
   await until('all have compacted', async () => {
     const files = await filesOf(client)
     return files.filter(({ compactions, bytes }) => compactions > 0 && bytes < 16 * MIB).length === 3

@@ -14,6 +14,7 @@ async function fill(from: CoordinatorClient): Promise<void> {
   await from.create('/app/here', 'me', { ephemeral: true })
   await from.create('/app/container', null, { container: true })
   await from.create('/app/container/child', null)
+  // 31 is the mask of all five permissions. The scheme `auth` gives them to the creator alone.
   await from.create('/app/ann', 'hers', { acl: [{ perms: 31, id: { scheme: 'auth', id: '' } }] })
 }
 

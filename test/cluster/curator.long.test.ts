@@ -12,7 +12,7 @@ const JAVA = '/usr/share/java'
 const JARS = ['curator-recipes', 'curator-framework', 'curator-client', 'zookeeper', 'guava', 'slf4j-simple']
 const CLASS_PATH = JARS.map((jar) => join(JAVA, `${jar}.jar`))
 
-test('Curator, which was told of one member alone, goes on when that one dies', {
+test('Curator is given one coordinator, and fails over to another when it dies', {
   timeout: STORY_TIMEOUT_MS,
 }, ({ skip }) => {
   if (!CLASS_PATH.every(existsSync) || cachedExecutableOutput('javac', ['-version']) === null)

@@ -31,7 +31,8 @@ test(
       const epoch = async () =>
         (await cluster.serverStatus(await memberAt(cluster, 'head')))?.replicas[0]?.epoch
       const firstEpoch = await epoch()
-      const damage = async (position: keyof typeof values, meet: (name: string) => Promise<void>) => {
+      // Flips a bit at the member in this position, accesses the corrupt row, and waits for its repair.
+      const damage = async (position: keyof typeof values, accessRow: (name: string) => Promise<void>) => {
         const name = await memberAt(cluster, position)
         const store = join(cluster.dataDirectory(name), 'chains', 'c0')
         // A row that is in the file may still be read from memory for a moment.
@@ -42,7 +43,7 @@ test(
         await until(`${name} has the value in its file`, () =>
           flipBitInStore(store, values[position], offsets[position]),
         )
-        await meet(name)
+        await accessRow(name)
         repairs.set(name, (repairs.get(name) ?? 0) + 1)
         await untilRepaired(cluster, name, repairs.get(name) ?? 0)
       }

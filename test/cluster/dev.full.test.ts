@@ -46,7 +46,7 @@ async function dev(...args: string[]) {
   return { said, urlOf, end }
 }
 
-async function count(url: string): Promise<number> {
+async function incrementCount(url: string): Promise<number> {
   const client = await connect(url, { timeoutMs: 60_000 })
   try {
     return await client.increment('count')
@@ -55,10 +55,10 @@ async function count(url: string): Promise<number> {
   }
 }
 
-test('the printed lines work, and the data outlives a kill, other ports and other replicas', async () => {
+test('the printed URLs work, and the data survives kills and changes of the replica count', async () => {
   const first = await dev()
   expect(first.said).toContain('1 replica, data in ./catenary-data')
-  expect(await count(first.urlOf('catenary'))).toBe(1)
+  expect(await incrementCount(first.urlOf('catenary'))).toBe(1)
   const page = /page +(\S+)/.exec(first.said)?.[1]
   expect(await (await fetch(`${page}`)).text()).toContain('Catenary: your store')
   for (const keys of [first.urlOf('http'), `${page}kv`])
@@ -68,7 +68,7 @@ test('the printed lines work, and the data outlives a kill, other ports and othe
 
   const grown = await dev('--replicas', '3')
   expect(grown.said).toContain('a chain of 3 replicas')
-  expect(await count(grown.urlOf('catenary'))).toBe(2)
+  expect(await incrementCount(grown.urlOf('catenary'))).toBe(2)
   await grown.end('SIGKILL')
 
   const shrunk = await dev('--replicas', '1')
@@ -78,13 +78,13 @@ test('the printed lines work, and the data outlives a kill, other ports and othe
   expect((await shrunk.end('SIGINT')).status).toBe(0)
 })
 
-test('a first start that was killed before the chain was on a disk goes on', async () => {
+test('a first start that was killed before the chain was on a disk is completed by the next start', async () => {
   const data = join(directory, 'catenary-data')
   await (await dev()).end('SIGKILL')
   expect(existsSync(join(data, '.unfinished'))).toBe(false)
   writeFileSync(join(data, '.unfinished'), '')
   rmSync(join(data, 'n1'), { recursive: true })
-  expect(await count((await dev()).urlOf('catenary'))).toBe(1)
+  expect(await incrementCount((await dev()).urlOf('catenary'))).toBe(1)
 })
 
 test('a folder with other files is refused, and left as it is', async () => {
@@ -95,7 +95,7 @@ test('a folder with other files is refused, and left as it is', async () => {
   expect(errors).toContain('is not empty')
 })
 
-test('a port that was named and is taken is an error, and a default port gives way', async () => {
+test('a port in use is an error if the user chose it, and is replaced if it is the default', async () => {
   const server = createServer((socket) => socket.destroy())
   await once(server.listen(0, '127.0.0.1'), 'listening')
   const { port } = server.address() as AddressInfo

@@ -20,10 +20,13 @@ import { RedisWire } from '../support/redis-wire.ts'
 
 const sha = (bytes: Uint8Array) => createHash('sha1').update(bytes).digest('hex')
 
-/** Some cases make a key expire at once. It does not matter here whether such a key has been deleted yet. */
-const isOver = (expiresAtMs: number) => expiresAtMs > 0 && expiresAtMs < 1_000_000_000_000
+/**
+ * Some cases make a key expire at once. It does not matter here whether such a key has been deleted yet.
+ * An expiry time of 0 means never, and 10^12 ms is in the year 2001.
+ */
+const hasExpired = (expiresAtMs: number) => expiresAtMs > 0 && expiresAtMs < 1_000_000_000_000
 
-const line = (key: Uint8Array, value: Uint8Array, expiresAtMs: number) =>
+const describeItem = (key: Uint8Array, value: Uint8Array, expiresAtMs: number) =>
   `${Buffer.from(key).toString('hex')} ${sha(value)} ${expiresAtMs}`
 
 /** Returns every key with its value and expiry, as a client reads them. */
@@ -32,7 +35,7 @@ async function contents(client: Client): Promise<string[]> {
   for await (const item of client.scan({ pageSize: 16 })) {
     const { keyBytes, value, expiresAt } = item
     const expiresAtMs = expiresAt?.getTime() ?? 0
-    if (!isOver(expiresAtMs)) items.push(line(keyBytes, value, expiresAtMs))
+    if (!hasExpired(expiresAtMs)) items.push(describeItem(keyBytes, value, expiresAtMs))
   }
   return items
 }
@@ -40,7 +43,7 @@ async function contents(client: Client): Promise<string[]> {
 /**
  * Checks every item in the text formats of `export`, `import`, `watch --json` and the NATS gateway's feed.
  */
-async function throughTexts(client: Client, count: number): Promise<void> {
+async function checkTextFormats(client: Client, count: number): Promise<void> {
   for await (const { keyBytes, value, expiresAt } of client.scan({ pageSize: 16 })) {
     const record = { key: Buffer.from(keyBytes), value: Buffer.from(value), expiresAt }
     expect(() => parseImportRecord(Buffer.from(recordToJsonLine(record)))).not.toThrow()
@@ -54,8 +57,9 @@ async function throughTexts(client: Client, count: number): Promise<void> {
   watch.close()
 }
 
-async function tree(client: Listeners['znodes']): Promise<string[]> {
+async function describeZnodes(client: Listeners['znodes']): Promise<string[]> {
   const all = await client.getChildren('/edges')
+  // Znodes with the suffix `PASSING` are deleted automatically, so they cannot be compared.
   const children = all.filter((name) => !name.endsWith(PASSING)).sort()
   return Promise.all(
     children.map(async (name) => `${name} ${sha((await client.getData(`/edges/${name}`)).data)}`),
@@ -72,6 +76,7 @@ const LARGE_VALUES = 3
 async function sendAll(listeners: Listeners): Promise<string[]> {
   const wrong: string[] = []
   let large = 0
+  // `taken` says whether the store must accept the case.
   for (const { name, taken, send, largeKey } of COMMANDS.flatMap(casesOf)) {
     try {
       await send(listeners)
@@ -94,7 +99,8 @@ async function backUp({ cluster, coordinator }: TestCluster, file: string): Prom
     onBlock: async ({ type, payload }) => {
       if (type !== 'items') return
       for (const { key, value, expiresAtWallMs } of decodeItemBlock(payload))
-        if (!isOver(expiresAtWallMs)) items.push(line(Buffer.from(key, 'latin1'), value, expiresAtWallMs))
+        if (!hasExpired(expiresAtWallMs))
+          items.push(describeItem(Buffer.from(key, 'latin1'), value, expiresAtWallMs))
     },
   })
   expect(await cluster.isWhole()).toBe(true)
@@ -120,17 +126,17 @@ test(
         expect(await sendAll(listeners)).toEqual([])
         wire.close()
 
-        const [before, treeBefore] = [await contents(client), await tree(listeners.znodes)]
+        const [before, treeBefore] = [await contents(client), await describeZnodes(listeners.znodes)]
         const file = join(cluster.options.directory, 'first.backup')
         const backedUp = await backUp(testing, file)
         expect(backedUp).toHaveLength(before.length)
-        await throughTexts(client, before.length)
+        await checkTextFormats(client, before.length)
 
         await cluster.kill()
         for (const process of cluster.processes) process.start()
         await cluster.untilWhole({ timeoutMs: PATIENCE_MS })
         expect(await contents(client)).toEqual(before)
-        expect(await tree(listeners.znodes)).toEqual(treeBefore)
+        expect(await describeZnodes(listeners.znodes)).toEqual(treeBefore)
 
         const members = (await cluster.chain())?.members.map(({ server }) => server) ?? []
         await listeners.znodes.ensurePath(drainOrderPath(members[0] ?? ''))

@@ -17,6 +17,7 @@ test(
       const redis = new Cluster([{ host: '127.0.0.1', port: cluster.redisPort(before[0] ?? '') }], {
         slotsRefreshInterval: 500,
       })
+      // `commandsBelow` returns the commands under this text in the runbook, and `operator.type` runs one.
       const [grow = '', status = '', shrink = ''] = commandsBelow('**More or fewer members.**')
 
       await operator.type(grow)

@@ -28,7 +28,7 @@ import {
 
 useNodes()
 
-const PATIENT = { timeoutMs: 60_000, connectTimeoutMs: 60_000 }
+const LONG_TIMEOUTS = { timeoutMs: 60_000, connectTimeoutMs: 60_000 }
 
 const NAMES = ['a', 'b', 'c']
 const NETWORK = '127.0.49'
@@ -59,11 +59,11 @@ const urlOf = (user: 'admin' | 'app', names = NAMES, scheme = 'catenarys') =>
 
 const profile = () => JSON.parse(readFileSync(join(root, 'catenary', 'profile.json'), 'utf8'))
 
-/** Returns the names of the private things that are in a text, as they are or as a login of http. */
-function privateThingsIn(text: string): string[] {
+/** Returns the names of the secrets that are in a text, as they are or as a login of http. */
+function secretsIn(text: string): string[] {
   const secret = readSecretFile(directory('a').secretFile)
   const logins = [...text.matchAll(/Basic ([\w+/=]+)/g)].map(([, word = '']) => Buffer.from(word, 'base64'))
-  const things = {
+  const secrets = {
     key: KEY,
     value: VALUE,
     'password of admin': passwordOf('admin'),
@@ -73,7 +73,7 @@ function privateThingsIn(text: string): string[] {
     'http password': secret.httpPassword,
     ticket: profile().ticket.password,
   }
-  return Object.entries(things).flatMap(([name, word]) => (`${text}${logins}`.includes(word) ? name : []))
+  return Object.entries(secrets).flatMap(([name, word]) => (`${text}${logins}`.includes(word) ? name : []))
 }
 
 /** Starts to record all packets of the nodes' addresses. Returns the function that ends that. */
@@ -93,7 +93,7 @@ async function recordTraffic(): Promise<() => Promise<string>> {
   }
 }
 
-// The plain cluster shows that the recording would find these things.
+// The plain cluster shows that the recording would find these secrets.
 test.runIf(process.getuid?.() === 0).for([
   ['the default cluster', []],
   ['a plain cluster', ['key', 'value', 'password of app', 'digest', 'http password', 'ticket']],
@@ -105,7 +105,7 @@ test.runIf(process.getuid?.() === 0).for([
     const stop = await recordTraffic()
     const [a] = await threeNodes(isPlain ? { insecure: 'true' } : {})
     await run(`login ${urlOf('admin', ['a'], scheme)}`)
-    await using client = await connect(urlOf('app', NAMES, scheme), PATIENT)
+    await using client = await connect(urlOf('app', NAMES, scheme), LONG_TIMEOUTS)
     await client.put(KEY, VALUE)
     const redis = new Redis(directory('b').state.ports['redis-port'], hostOf('b').host, {
       username: 'app',
@@ -133,8 +133,8 @@ test.runIf(process.getuid?.() === 0).for([
       await run(line)
     expect(await command(`backup ${backup}2`, ['b'])).toMatchObject({ status: 0 })
 
-    expect(privateThingsIn(await stop())).toEqual(found)
-    expect(privateThingsIn(readFileSync(backup, 'latin1'))).toEqual(['key', 'value'])
+    expect(secretsIn(await stop())).toEqual(found)
+    expect(secretsIn(readFileSync(backup, 'latin1'))).toEqual(['key', 'value'])
   },
 )
 
@@ -154,7 +154,7 @@ test('an impostor at each port of a stopped node learns nothing that it can use'
 
   await expect(connect(urlOf('app', ['a']))).rejects.toMatchObject({ code: 'UNAUTHENTICATED' })
   await b?.says('something intercepts the connection')
-  await using client = await connect(urlOf('app'), PATIENT)
+  await using client = await connect(urlOf('app'), LONG_TIMEOUTS)
   await client.put(KEY, VALUE)
   expect(await run(`get ${KEY}`)).toContain(VALUE)
   await run('node list')
@@ -186,7 +186,7 @@ test('an impostor at each port of a stopped node learns nothing that it can use'
   redis.disconnect()
 
   await expect.poll(() => impostors.filter(({ seen }) => seen.connections === 0)).toEqual([])
-  expect(privateThingsIn(impostors.map(({ seen }) => seen.text).join())).toEqual([])
+  expect(secretsIn(impostors.map(({ seen }) => seen.text).join())).toEqual([])
   for (const impostor of impostors) impostor.close()
   await node('a', hostOf('a')).says(REDUNDANT)
   expect((await client.get(KEY))?.text()).toBe(VALUE)
@@ -232,7 +232,8 @@ test('the nodes run for three years without an operator, and one of them is off 
     await ran.status
     return JSON.parse(ran.output).processes.flatMap(({ certificateDays }: never) => certificateDays ?? [])
   }
-  const fresh = (count: number) => Array(count).fill(729)
+  // A certificate lasts 730 days, so a new one has 729 whole days left. Each node has two processes.
+  const renewedCertificates = (count: number) => Array(count).fill(729)
   setClock(0)
   const [a] = await threeNodes({}, faked)
   const { ca } = caOf('a')
@@ -241,11 +242,11 @@ test('the nodes run for three years without an operator, and one of them is off 
 
   for (const days of [550, 1100]) {
     setClock(days)
-    await expect.poll(health).toEqual(fresh(4))
+    await expect.poll(health).toEqual(renewedCertificates(4))
     await run(`put ${KEY} ${days}`, faked)
   }
   await node('a', hostOf('a'), faked).says(REDUNDANT)
-  await expect.poll(health).toEqual(fresh(6))
+  await expect.poll(health).toEqual(renewedCertificates(6))
   expect(await run(`get ${KEY}`, faked)).toBe('1100\n')
   expect(NAMES.map((name) => caOf(name).ca)).toEqual([ca, ca, ca])
 })
@@ -257,7 +258,7 @@ test('a node whose clock is a year ahead still takes part, and health names it',
   await expect.poll(async () => (await command('health', ['a'])).output).toContain('n3 is 365 days ahead')
 })
 
-test('after the secret was replaced, the former one and its CA open nothing', async () => {
+test('after the secret was replaced, the former one and its CA are refused', async () => {
   const runs = await threeNodes()
   await run(`login ${urlOf('admin')}`)
   await run(`put ${KEY} ${VALUE}`)

@@ -51,8 +51,9 @@ test('chains are removed: every write counts and is watched once, and their file
     await expect(run(testing, 'chain', 'remove', 'c1')).rejects.toThrow('give them to other chains first')
     const watch = client.watch('count:')
     await watch.ready()
-    const early = { c0: 1, c1: 1, c2: 1 }
+    const firstPositions = { c0: 1, c1: 1, c2: 1 }
     let count = 0
+    // Increments each counter, and checks that the watch delivers exactly that change.
     const round = async (watching = watch) => {
       count++
       for (const key of COUNTERS) {
@@ -75,13 +76,14 @@ test('chains are removed: every write counts and is watched once, and their file
     await round(resumed)
     await Promise.all(COUNTERS.map((key) => idle.put(`{${key}}late`, 'by an old map')))
     expect(await keyCount(idle)).toBe(1000)
-    await expect(idle.watch('none', { fromSeq: early }).next()).rejects.toMatchObject({
+    await expect(idle.watch('none', { fromSeq: firstPositions }).next()).rejects.toMatchObject({
       code: 'POSITION_LOST',
     })
     await until('moved keys expire', async () =>
       (await client.getMany(COUNTERS.map((key) => `{${key}}brief`))).every((found) => found === null),
     )
     await repeatDuring(run(testing, 'scale', '--chains', '2', '--wait'), () => round(resumed))
+    // The names of removed chains are not used again.
     expect((await cluster.chains()).map(({ chain }) => chain).sort()).toEqual(['c0', 'c3'])
   }))
 

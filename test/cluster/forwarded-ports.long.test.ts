@@ -24,9 +24,9 @@ import {
 
 useNodes()
 
-const INSIDE = '127.0.2.1'
+const BIND_HOST = '127.0.2.1'
 
-/** Forwards free ports of `host` to other ports of `INSIDE`. A port in `silent` accepts, and passes nothing on. */
+/** Forwards free ports of `host` to other ports of `BIND_HOST`. A port in `silent` forwards nothing. */
 async function forwardPorts(host: string, count: number) {
   const free = await findFreePorts(2 * count)
   const [advertised, bound] = [free.slice(0, count), free.slice(count)]
@@ -35,7 +35,7 @@ async function forwardPorts(host: string, count: number) {
     const server = createServer((outer: Socket) => {
       outer.on('error', () => {})
       if (silent.has(port)) return
-      const inner = dial(bound[i] ?? 0, INSIDE).on('error', () => {})
+      const inner = dial(bound[i] ?? 0, BIND_HOST).on('error', () => {})
       outer.on('close', () => inner.destroy()).pipe(inner)
       inner.on('close', () => outer.destroySoon()).pipe(outer)
     })
@@ -48,13 +48,13 @@ async function forwardPorts(host: string, count: number) {
 async function forwardedNode(host: string) {
   const ports = await forwardPorts(host, NODE_PORT_OPTION_NAMES.length)
   const named = Object.fromEntries(NODE_PORT_OPTION_NAMES.map((name, i) => [name, ports.advertised[i] ?? 0]))
-  return { ...ports, options: { host, ...named, bind: INSIDE, 'bind-ports': ports.pairs.join(',') } }
+  return { ...ports, options: { host, ...named, bind: BIND_HOST, 'bind-ports': ports.pairs.join(',') } }
 }
 
 test('nodes behind forwarded ports form a cluster, and an error names the advertised address', async () => {
   const [a, b] = [await forwardedNode('127.0.1.1'), await forwardedNode('127.0.1.2')]
   await refused(init('a', { host: '192.0.2.1' }), 'add --bind 0.0.0.0')
-  await refused(init('a', { host: '127.0.1.9', bind: INSIDE }), 'cannot reach itself at 127.0.1.9:')
+  await refused(init('a', { host: '127.0.1.9', bind: BIND_HOST }), 'cannot reach itself at 127.0.1.9:')
   await refused(init('a', { ...a.options, 'bind-ports': '1:2' }), '1 is not one of the advertised ports')
   const first = await found('a', a.options)
   const token = await tokenOf('a')
@@ -72,7 +72,7 @@ test('nodes behind forwarded ports form a cluster, and an error names the advert
   await expect.poll(async () => (await command('health', ['a'])).output).toContain('all is well')
   expect(await command(`backup ${join(root, 'backup')}`, ['a'])).toMatchObject({ status: 0 })
   for (const words of ['health --json', 'status --json', 'coordinator list'])
-    expect((await command(words, ['a'])).output).not.toContain(INSIDE)
+    expect((await command(words, ['a'])).output).not.toContain(BIND_HOST)
 
   // The client comes in through another node, and cannot reach the head.
   a.silent.add(a.advertised[0] ?? 0)
@@ -94,7 +94,7 @@ test('a separate coordinator and server advertise forwarded ports, also to clien
     ...common('coordinator-1'),
     `--members=coordinator-1=${host}:${peer}:${client}`,
     '--replicas=1',
-    `--bind=${INSIDE}`,
+    `--bind=${BIND_HOST}`,
     `--bind-ports=${pairs.slice(0, 2)}`,
   ])
   await new Run([
@@ -104,11 +104,12 @@ test('a separate coordinator and server advertise forwarded ports, also to clien
     `--host=${host}`,
     `--port=${port}`,
     `--redis-port=${redisPort}`,
-    `--bind=${INSIDE}`,
+    `--bind=${BIND_HOST}`,
     `--bind-ports=${pairs.slice(2)}`,
   ]).says('registered')
   expect(await new Run(['put', 'key', 'value', `--url=catenary://${host}:${port}`]).status).toBe(0)
   const redis = new Redis(redisPort, host)
   onTestFinished(() => redis.disconnect())
+  // The third field of a slot range is its master, which begins with the host and the port.
   expect((await redis.cluster('SLOTS'))[0]?.[2]?.slice(0, 2)).toEqual([host, redisPort])
 })

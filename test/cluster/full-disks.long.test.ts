@@ -9,7 +9,7 @@ import { type LocalClusterOptions, prepareLocalCluster } from '../../server/node
 import { builtEntry, membersOf, STORY_TIMEOUT_MS, until, untilDropped } from '../support/cluster.ts'
 import { RedisWire } from '../support/redis-wire.ts'
 
-const LARGE = 1_000_000
+const LARGE_VALUE_BYTES = 1_000_000
 const options = { timeout: 2 * STORY_TIMEOUT_MS }
 
 /** Starts three servers. Those in `sizes` get a small disk, and the coordinator shares that of n1. */
@@ -78,26 +78,34 @@ async function fillStore(client: Client, name: string, valueBytes: number, write
 
 const errorOf = (error: unknown) => error as StoreError
 const untilWritten = (client: Client, key: string) =>
-  until(`${key} is written`, async () => (await client.put(key, new Uint8Array(LARGE)).catch(() => 0)) !== 0)
-const ALL_SMALL = { n1: '90m', n2: '90m', n3: '90m' }
+  until(
+    `${key} is written`,
+    async () => (await client.put(key, new Uint8Array(LARGE_VALUE_BYTES)).catch(() => 0)) !== 0,
+  )
+const SMALL_DISKS = { n1: '90m', n2: '90m', n3: '90m' }
 
 test.for(['craq', 'primary-backup'] as const)(
-  '%s: on full disks everything goes on except growth, also after a restart',
+  '%s: full disks refuse new values, but allow reads, deletes and backups, also after a restart',
   options,
   async (protocol, context) => {
-    const { cluster, client, directory, cli, expectNoFailedWrite } = await startOnDisks(context, ALL_SMALL, {
-      protocol,
-    })
-    const { stored, refused } = await fillStore(client, 'large', LARGE, 40)
+    const { cluster, client, directory, cli, expectNoFailedWrite } = await startOnDisks(
+      context,
+      SMALL_DISKS,
+      {
+        protocol,
+      },
+    )
+    const { stored, refused } = await fillStore(client, 'large', LARGE_VALUE_BYTES, 40)
+    // Values of 1 MB must fill about half of a 90 MiB disk, or more, before writes are refused.
     expect(stored.length).toBeGreaterThan(45)
     for (const key of refused) expect(await client.get(key)).toBeNull()
     expect(cli('health').stdout).toMatch(/n1: its disk (is full|has room for)/)
     expect(cli('backup', join(directory, 'backup')).status).toBe(0)
 
     // Unwritten changes count a little more than they take, so a few more values may fit later.
-    await fillStore(client, 'rest', LARGE, 1)
+    await fillStore(client, 'rest', LARGE_VALUE_BYTES, 1)
     const redis = await RedisWire.open(cluster.redisPort('n2'))
-    const set = async () => redis.ask('set', `redis/${Math.random()}`, 'x'.repeat(LARGE))
+    const set = async () => redis.ask('set', `redis/${Math.random()}`, 'x'.repeat(LARGE_VALUE_BYTES))
     await until('Redis is refused', async () => (await set()).startsWith('-OOM '))
     redis.close()
 
@@ -106,19 +114,19 @@ test.for(['craq', 'primary-backup'] as const)(
     await cluster.untilWhole({ timeoutMs: STORY_TIMEOUT_MS })
     const later = await connect({ servers: cluster.clientServers, timeoutMs: 60_000 })
     context.onTestFinished(() => later.close())
-    for (const key of stored) expect((await later.get(key))?.value.length).toBe(LARGE)
+    for (const key of stored) expect((await later.get(key))?.value.length).toBe(LARGE_VALUE_BYTES)
     for (const key of stored.slice(0, 20)) await later.delete(key)
     // Each flush of the stores frees the pages of the deletes before it, so the room may return in parts.
     let again = 0
     await until('the room of the deleted values is used again', async () => {
-      again += (await fillStore(later, 'again', LARGE, 8)).stored.length
+      again += (await fillStore(later, 'again', LARGE_VALUE_BYTES, 8)).stored.length
       return again > 12
     })
     expectNoFailedWrite()
   },
 )
 
-test('many chains and small values do not run through the reserve', options, async (context) => {
+test('many chains and small values do not exhaust the disk reserve', options, async (context) => {
   const { client, diskOf, expectNoFailedWrite } = await startOnDisks(
     context,
     { n1: '48m', n2: '48m', n3: '48m' },
@@ -133,9 +141,9 @@ test('many chains and small values do not run through the reserve', options, asy
 })
 
 test('keys expire on full disks, and make room', options, async (context) => {
-  const { client, expectNoFailedWrite } = await startOnDisks(context, ALL_SMALL)
-  const { stored } = await fillStore(client, 'large', LARGE, 8)
-  await fillStore(client, 'rest', LARGE, 1)
+  const { client, expectNoFailedWrite } = await startOnDisks(context, SMALL_DISKS)
+  const { stored } = await fillStore(client, 'large', LARGE_VALUE_BYTES, 8)
+  await fillStore(client, 'rest', LARGE_VALUE_BYTES, 1)
   for (const key of stored.slice(0, 20)) await client.expire(key, { inMs: 100 })
   await untilWritten(client, 'after expiry')
   expectNoFailedWrite()
@@ -144,7 +152,9 @@ test('keys expire on full disks, and make room', options, async (context) => {
 test('a member with a small disk leaves without a failed write, and returns', options, async (context) => {
   const { cluster, client, diskOf, expectNoFailedWrite } = await startOnDisks(context, { n2: '48m' })
   for (const round of ['a', 'b'])
-    await Promise.all(Array.from({ length: 40 }, (_, i) => client.put(`${round}${i}`, new Uint8Array(LARGE))))
+    await Promise.all(
+      Array.from({ length: 40 }, (_, i) => client.put(`${round}${i}`, new Uint8Array(LARGE_VALUE_BYTES))),
+    )
   await untilDropped(cluster, 'n2')
   await until('the manager says why n2 stays out', async () =>
     /n2 has (no|hardly any) room/.test(JSON.stringify((await cluster.serverStatus('n1'))?.managerNotes)),
@@ -155,13 +165,13 @@ test('a member with a small disk leaves without a failed write, and returns', op
   expectNoFailedWrite()
 })
 
-test('another program takes the last byte of all disks; with room, all returns', options, async (context) => {
-  const { cluster, client, diskOf } = await startOnDisks(context, ALL_SMALL)
+test('the cluster recovers after another program fills and frees all disks', options, async (context) => {
+  const { cluster, client, diskOf } = await startOnDisks(context, SMALL_DISKS)
   await client.put('before', 'kept')
   const fillerOf = (name: string) => join(diskOf(name), 'filler')
   const fill = (name: string) =>
     expect(() => writeFileSync(fillerOf(name), Buffer.alloc(100e6))).toThrow('ENOSPC')
-  for (const name of Object.keys(ALL_SMALL)) fill(name)
+  for (const name of Object.keys(SMALL_DISKS)) fill(name)
   // Even a delete needs room in the log, and so does a znode.
   const hasFailed = (name: string) => cluster.process(name).output.includes('ENOSPC')
   await until(
@@ -181,20 +191,20 @@ test('another program takes the last byte of all disks; with room, all returns',
         ],
         { timeout: 10_000 },
       )
-      return hasFailed('coordinator-1') && Object.keys(ALL_SMALL).some(hasFailed)
+      return hasFailed('coordinator-1') && Object.keys(SMALL_DISKS).some(hasFailed)
     },
     STORY_TIMEOUT_MS,
   )
 
   // A disk fills again during the restart, while its server waits for the frozen coordinator.
-  const victim = Object.keys(ALL_SMALL).find(hasFailed) ?? ''
+  const victim = Object.keys(SMALL_DISKS).find(hasFailed) ?? ''
   const says = (text: string) => until(text, () => cluster.process(victim).output.includes(text))
   cluster.process('coordinator-1').signal('SIGSTOP')
   rmSync(fillerOf(victim))
   await says('data server has stopped')
   fill(victim)
   await says('the disk has filled again')
-  for (const name of Object.keys(ALL_SMALL)) rmSync(fillerOf(name))
+  for (const name of Object.keys(SMALL_DISKS)) rmSync(fillerOf(name))
   cluster.process('coordinator-1').signal('SIGCONT')
   await untilWritten(client, 'after')
   await cluster.untilWhole({ timeoutMs: STORY_TIMEOUT_MS })

@@ -29,7 +29,7 @@ async function pipelineAcrossMove(
 ): Promise<boolean> {
   const { client, member } = await connectedTo(coordinators, first)
   await client.ensurePath(folder)
-  const here = await client.create(`${folder}-here`, null, { ephemeral: true })
+  const ephemeralPath = await client.create(`${folder}-here`, null, { ephemeral: true })
   const { sessionId } = client.session
   let acknowledged = 0
   let killing: Promise<void> | null = null
@@ -70,7 +70,7 @@ async function pipelineAcrossMove(
   expect(missing.filter(({ outcome }) => outcome === 'done')).toEqual([])
   // The session is still the same, and has kept its state.
   expect(client.session.sessionId).toBe(sessionId)
-  expect((await client.exists(here))?.ephemeralOwner).toBe(sessionId)
+  expect((await client.exists(ephemeralPath))?.ephemeralOwner).toBe(sessionId)
   if (!isUndisturbed) return false
   expect(movedTo).not.toBe(first)
   expect(outcomes.slice((PIPELINED * 2) / 3)).toEqual(Array(PIPELINED / 3).fill('done'))
@@ -218,16 +218,16 @@ async function freshAfterLag(coordinators: Coordinators, path: string): Promise<
   const lagging = await follower()
   const writer = open({ first: await leader(), sessionTimeoutMs: SESSION_MS }).client
   await writer.create(path, 'old')
-  const there = await RawClient.connect(addressOf(coordinators, lagging))
+  const laggingClient = await RawClient.connect(addressOf(coordinators, lagging))
   const mover = await RawClient.connect(addressOf(coordinators, await leader()))
-  await there.sync()
+  await laggingClient.sync()
   cluster.process(lagging).signal('SIGSTOP')
   let answers: Promise<[Reply<'sync'>, string | null]>
   try {
     await writer.setData(path, 'new')
     await mover.sync()
     expect(await mover.get(path)).toBe('new')
-    answers = Promise.all([there.sync(), there.get(path)])
+    answers = Promise.all([laggingClient.sync(), laggingClient.get(path)])
     answers.catch(() => {}) // it is awaited below
   } finally {
     cluster.process(lagging).signal('SIGCONT')
@@ -248,5 +248,5 @@ async function freshAfterLag(coordinators: Coordinators, path: string): Promise<
   expect(synced.err).toBe(0)
   expect(fresh, 'stale after a sync').toBe('new')
   console.log(`${lagging} lagged: ${refusals} tries of a session that had seen more were in vain`)
-  await Promise.all([there.close(), at?.close()])
+  await Promise.all([laggingClient.close(), at?.close()])
 }

@@ -20,7 +20,7 @@ test(
         await Promise.all(KEYS.map((key) => client.put(key, contentOf(key))))
 
         const sums: number[] = []
-        let doubtful = 0
+        let indefiniteCount = 0
         let isOver = false
         const count = async () => {
           while (!isOver) {
@@ -28,7 +28,7 @@ test(
               sums.push(await client.increment('counter'))
             } catch (error) {
               if (!(error instanceof StoreError)) throw error
-              if (error.outcome === 'indefinite') doubtful++
+              if (error.outcome === 'indefinite') indefiniteCount++
             }
           }
         }
@@ -56,10 +56,11 @@ test(
         }
         await cluster.untilWhole()
 
+        // Each acknowledged increment counts once. One with an indefinite outcome may or may not count.
         expect(new Set(sums).size).toBe(sums.length)
         const total = Number(await textOf('counter'))
         expect(total).toBeGreaterThanOrEqual(sums.length)
-        expect(total).toBeLessThanOrEqual(sums.length + doubtful)
+        expect(total).toBeLessThanOrEqual(sums.length + indefiniteCount)
         for (const key of KEYS) expect(await textOf(key)).toBe(contentOf(key))
         for (const name of names)
           expect((await cluster.serverStatus(name))?.replicas[0]).toMatchObject({ keys: KEYS.length + 1 })

@@ -26,16 +26,16 @@ afterAll(async () => {
   rmSync(cwd, { recursive: true, force: true, maxRetries: 5 })
 })
 
-/** Puts the page's lines for nodes before a script. */
-const at = (node: LocalNode, script: string): string =>
+/** Prepends the page's setup lines, which set `$STORE` to the URL of this node, with a login. */
+const withNodeSetup = (node: LocalNode, script: string): string =>
   `export no_proxy='*'\n${exampleBelow('For nodes', PAGE).code.replace('10.0.0.1:8001', node.addressOf('http-port'))}${script}`
 
 const run = async (node: LocalNode, script: string): Promise<string> =>
-  (await promisify(execFile)('sh', ['-c', at(node, script)], { cwd })).stdout
+  (await promisify(execFile)('sh', ['-c', withNodeSetup(node, script)], { cwd })).stdout
 
 /** Starts a script that follows changes. Returns a promise of its end. */
 function follow(node: LocalNode, script: string): Promise<unknown> {
-  const child = spawn('sh', ['-c', at(node, script)], { cwd, stdio: 'ignore', detached: true })
+  const child = spawn('sh', ['-c', withNodeSetup(node, script)], { cwd, stdio: 'ignore', detached: true })
   onTestFinished(() => void (child.exitCode === null && process.kill(-(child.pid as number), 'SIGKILL')))
   return once(child, 'close')
 }
@@ -56,6 +56,7 @@ test('each request has its own login, and a stream ends with its grant', async (
   const password = ['--password-file', join(cwd, 'ann.password')]
   await cluster.command('user', 'add', 'ann', 'read:user:', ...password)
   const node = cluster.node('n3')
+  // `${STORE#*@}` is the address without its login. `rest` has the path and the closing quote of the URL.
   const curl = (rest: string) => `curl -sN -u 'ann:a long password for ann' "https://\${STORE#*@}${rest}`
   await expect.poll(() => run(node, curl('/kv/user:1"')), { timeout: 60_000 }).toBe('Ada')
   for (const rest of [

@@ -36,7 +36,7 @@ test('ephemerals, sequential znodes, watches and recipes work with kazoo, a thir
   })
 })
 
-test('kazoo over TLS waits for no packet that has come already', async () => {
+test('kazoo over TLS does not hang on a packet that has already arrived', async () => {
   if ((await run(['-c', 'import kazoo'])).code !== 0) throw new Error(ADVICE)
   const authority = new CertificateAuthority()
   const files = { ...authority.sign('/CN=coordinator'), ca: authority.cert, mutual: false }

@@ -31,6 +31,7 @@ useNodes()
 const NAMES = ['a', 'b', 'c'] as const
 const REMINDER = 'catenary upgrade finish'
 
+/** Returns the format numbers in three files of a node. So three nodes give nine numbers. */
 const formatsOf = (name: string): number[] =>
   ['node.json', 'server/identity.json', 'coordinator/identity.json'].map(
     (file) => JSON.parse(readFileSync(join(root, name, file), 'utf8')).format,
@@ -112,6 +113,7 @@ test('every node can go back to 0.4.0 until the upgrade is finished, and none af
     for (const words of ['settings --plain-redis off', 'scrub', 'compact', `backup ${backup}`])
       expect(await command(words, NAMES), words).toMatchObject({ status: 0 })
     expect(await new Run(['backup', 'verify', backup], ':', earlier).status).toBe(0)
+    // 0.4.0 has protocol version 10 and directory format 7. Finishing the upgrade raises them to 11 and 8.
     expect(await versionOfChain()).toBe(10)
 
     await roll(NAMES, earlier)
@@ -167,6 +169,7 @@ test('a chain of 0.4.0 and this build works in every order of its members', asyn
       ]),
     )
     count += clients.length
+    // Each client has written its 200 keys three times, so the writes 400 to 599 decide the values.
     const last = Array.from({ length: 200 }, (_, i) => ((400 + i) % 13 === 0 ? null : textOf(400 + i)))
     const keys = [...clients.keys()].flatMap((c) => last.map((_, i) => `${c}:${i}`))
     for (const client of clients)
@@ -177,6 +180,7 @@ test('a chain of 0.4.0 and this build works in every order of its members', asyn
   }
 
   try {
+    // N is a node of the new build, and O is one of the old release. An order lists the head first.
     // The head restarts and becomes the tail. In this sequence, each pattern of three releases occurs once.
     for (const next of 'NONNNOOO') {
       const [head = ''] = await members()

@@ -41,7 +41,7 @@ const filesIn = (directory: string) => [
   ...readdirSync(directory, { recursive: true }).map((name) => join(directory, String(name))),
 ]
 
-function giveTo(account: number, directory: string): void {
+function changeOwner(account: number, directory: string): void {
   for (const path of filesIn(directory)) chownSync(path, account, account)
 }
 
@@ -75,6 +75,7 @@ test(
       await until('no server hears the coordinators', async () => !(await someHear(cluster)))
       const lost = join(cluster.options.directory, 'lost.backup')
       const taken = await catenary(['backup', 'take', lost, '--servers', cluster.clientServers.join(',')])
+      // Status 3 means that the backup is incomplete: it lacks the coordinators' tree.
       expect(taken, taken.stderr).toMatchObject({ status: 3 })
       expect(await catenary(['backup', 'verify', lost])).toMatchObject({ status: 3 })
       await loseCoordinators(cluster)
@@ -95,6 +96,7 @@ test(
       const { data, stat } = await later.getData('/app')
       expect(new TextDecoder().decode(data)).toBe('third')
       expect(stat.version).toBe(2)
+      // The name of a sequential znode ends with ten digits. The numbers 0 and 1 must not be used again.
       expect(Number((await later.create('/app/n-', '', { sequential: true })).slice(-10))).toBeGreaterThan(1)
       await later.close()
 
@@ -119,7 +121,7 @@ test(
 )
 
 test(
-  'two of three coordinators are lost: the one that is left becomes an ensemble of its own, and lost ones that come back are not heard',
+  'two of three coordinators are lost: the survivor becomes a new ensemble, and servers ignore the other two when they return',
   { timeout: STORY_TIMEOUT_MS },
   () =>
     withCluster(SHAPE, async (test) => {
@@ -159,11 +161,11 @@ test(
       // Coordinators run under their own Unix account, and operators run as root.
       const account = own === 0 ? 4242 : own
       chmodSync(cluster.options.directory, 0o711)
-      giveTo(account, directory)
+      changeOwner(account, directory)
       const forced = await force()
       expect(forced, forced.stderr).toMatchObject({ status: 0 })
       expect(filesIn(directory).filter((path) => statSync(path).uid !== account)).toEqual([])
-      giveTo(own, directory)
+      changeOwner(own, directory)
       left.start()
       await until('every server hears the coordinators', () => allHear(cluster))
       await cluster.untilWhole()

@@ -6,7 +6,7 @@ import { STORY_TIMEOUT_MS, until, withCluster } from '../support/cluster.ts'
 const KEYS = Array.from({ length: 20 }, (_, i) => `key-${i}`)
 
 test(
-  'SecondCopyFirst: an old copy that returns first erases no write, and if it goes on alone, the others keep theirs aside',
+  'SecondCopyFirst: a server that restarts first with old data erases no write; after a reset to it, the others set their newer data aside',
   { timeout: STORY_TIMEOUT_MS },
   () =>
     withCluster({ coordinators: 1, sessionTimeoutMs: 3000 }, async ({ cluster, connect }) => {

@@ -160,7 +160,7 @@ test(
 )
 
 /** Returns the error of a read, or null if the read succeeds. */
-async function failure(client: Client): Promise<string | null> {
+async function readError(client: Client): Promise<string | null> {
   try {
     await client.get('kept', { timeoutMs: 1500 })
     return null
@@ -171,7 +171,7 @@ async function failure(client: Client): Promise<string | null> {
 }
 
 /** Returns the manager's explanation of what the chain is waiting for. */
-async function waiting({ cluster }: TestCluster): Promise<string> {
+async function managerWaitReasons({ cluster }: TestCluster): Promise<string> {
   const statuses = await Promise.all(cluster.coordinators.map(({ name }) => cluster.coordinatorStatus(name)))
   return JSON.stringify(
     statuses.map((status) => (status?.['manager'] as { waiting?: unknown } | null)?.waiting),
@@ -198,9 +198,9 @@ test(
       // had, so the chain must stay down.
       cluster.process(head).start()
       await until('the manager says what it waits for', async () =>
-        (await waiting(test)).includes(`waits for ${middle} to return with its data`),
+        (await managerWaitReasons(test)).includes(`waits for ${middle} to return with its data`),
       )
-      const why = await failure(client)
+      const why = await readError(client)
       expect(why).toMatch(/^(TIMEOUT|NOT_SERVING|CONNECTION_LOST): /)
       console.log(`its members are dead: ${why}`)
 
@@ -219,9 +219,9 @@ test(
       cluster.process(middle).start()
       cluster.process(head).start()
       await until('the manager says what is wrong', async () =>
-        (await waiting(test)).includes(`${middle} is back, but without the data`),
+        (await managerWaitReasons(test)).includes(`${middle} is back, but without the data`),
       )
-      const whyStill = await failure(client)
+      const whyStill = await readError(client)
       expect(whyStill).toMatch(/^(TIMEOUT|NOT_SERVING|CONNECTION_LOST): /)
       console.log(`its last member was wiped: ${whyStill}`)
 

@@ -76,6 +76,7 @@ test('no check is stale or fails, while instances and the head are killed', PATI
       if (!instance.child.killed) wrong.push(`a living instance has failed: ${error}`)
     }
   }
+  // The strides 7 and 13 have no common factor with `USERS`, so they cycle through all users.
   const writing = (async () => {
     for (let change = 1; isRunning; change++, await sleep(20)) {
       const user = (change * 7) % USERS
@@ -128,8 +129,9 @@ test(
     const client = await connect(urlOf('checker'), { timeoutMs: 60_000 })
     onTestFinished(() => client.close())
     const mirror = await client.view<number>('role:').mirror()
-    const told = new Map(await mirror.entries())
-    mirror.on('change', ({ key, value }) => told.set(key, value ?? -1))
+    const valuesFromEvents = new Map(await mirror.entries())
+    // The value -1 marks a deletion. No key is deleted here, so it must never appear.
+    mirror.on('change', ({ key, value }) => valuesFromEvents.set(key, value ?? -1))
     const redis = await nodes.connect('a')
     const frozen = await startInstance()
 
@@ -142,7 +144,7 @@ test(
         expected.set(user, change)
         expect(await mirror.get(user)).toBe(change)
         if (change % 5 === 0) expect(new Map(await mirror.entries())).toEqual(expected)
-        expect([...told.values()]).not.toContain(-1)
+        expect([...valuesFromEvents.values()]).not.toContain(-1)
       }
     })()
     const steps = [
@@ -165,7 +167,7 @@ test(
       isRunning = false
     }
     await writing
-    await expect.poll(() => told).toEqual(expected)
+    await expect.poll(() => valuesFromEvents).toEqual(expected)
     const frozenHits = () =>
       ask(frozen, '/check?user=absent&action=edit').then(() => ask<Instance['stats']>(frozen, '/stats'))
     await expect.poll(async () => (await frozenHits()).hits, PATIENCE).toBeGreaterThan(0)

@@ -31,13 +31,15 @@ async function startNodes(count: number): Promise<Record<string, Run>> {
   return runs
 }
 
+/** Returns what `rolesAt` lists for these coordinators. "participant" is ZooKeeper's word for a voter. */
 const voters = (...numbers: number[]) => numbers.map((number) => `${number} participant`)
 const untilVoters = (through: string, ...numbers: number[]) =>
   expect.poll(async () => (await rolesAt(through))?.sort(), { timeout: 120_000 }).toEqual(voters(...numbers))
 const health = async (through: string) => (await command('health', [through])).output
 const untilHealthy = (through: string) => expect.poll(() => health(through)).toContain('all is well')
-const idOf = (path: string) => JSON.parse(readFileSync(join(path, 'identity.json'), 'utf8')).dataId
+const readDataId = (path: string) => JSON.parse(readFileSync(join(path, 'identity.json'), 'utf8')).dataId
 
+/** Flips a bit near the start of the coordinator's oldest log segment, in place. */
 function flipBitInLog(name: string): void {
   const folder = join(directory(name).coordinatorPath, 'wal')
   const file = join(folder, readdirSync(folder).sort()[0] ?? '')
@@ -50,36 +52,36 @@ test('a node replaces a coordinator that is damaged while it runs or is stopped,
   const runs = await startNodes(3)
   const client = await clientOf(['a', 'b', 'c'])
   await client.put('key', 'value')
-  const heals = async (
+  const expectReplacement = async (
     name: string,
     damage: (path: string) => void,
     { isStopped }: { isStopped: boolean },
   ) => {
     const { coordinatorPath, serverPath, path, state } = directory(name)
-    const before = { coordinator: idOf(coordinatorPath), server: idOf(serverPath) }
+    const before = { coordinator: readDataId(coordinatorPath), server: readDataId(serverPath) }
     if (isStopped) await runs[name]?.end('SIGTERM')
     damage(coordinatorPath)
     if (isStopped) runs[name] = node(name)
     await runs[name]?.says('This node replaces its coordinator')
-    await expect.poll(() => idOf(coordinatorPath)).not.toBe(before.coordinator)
-    await expect.poll(() => probe(name)).toBe('ok\n')
+    await expect.poll(() => readDataId(coordinatorPath)).not.toBe(before.coordinator)
+    await expect.poll(() => fetchSyncedz(name)).toBe('ok\n')
     await untilVoters(name, 1, 2, 3)
     await untilHealthy(name)
     expect(directory(name).state.number).toEqual(state.number)
-    expect(idOf(serverPath)).toEqual(before.server)
+    expect(readDataId(serverPath)).toEqual(before.server)
     return {
       before,
-      aside: () => readdirSync(join(path, 'aside')).map((one) => idOf(join(path, 'aside', one))),
+      aside: () => readdirSync(join(path, 'aside')).map((one) => readDataId(join(path, 'aside', one))),
     }
   }
 
-  const running = await heals('a', () => flipBitInLog('a'), { isStopped: false })
+  const running = await expectReplacement('a', () => flipBitInLog('a'), { isStopped: false })
   expect(running.aside()).toEqual([running.before.coordinator])
-  const stopped = await heals('b', () => flipBitInLog('b'), { isStopped: true })
+  const stopped = await expectReplacement('b', () => flipBitInLog('b'), { isStopped: true })
   expect(stopped.aside()).toEqual([stopped.before.coordinator])
   const remove = (path: string) => rmSync(path, { recursive: true })
-  await heals('c', (path) => [remove(path), mkdirSync(path)], { isStopped: true })
-  await heals('a', remove, { isStopped: true })
+  await expectReplacement('c', (path) => [remove(path), mkdirSync(path)], { isStopped: true })
+  await expectReplacement('a', remove, { isStopped: true })
 
   // All three coordinators are new by now, and have the whole tree.
   await Promise.all(Object.values(runs).map((run) => run.end('SIGKILL')))
@@ -87,7 +89,7 @@ test('a node replaces a coordinator that is damaged while it runs or is stopped,
   expect((await (await clientOf(['b'])).get('key'))?.text()).toBe('value')
 })
 
-function probe(name: string): Promise<string> {
+function fetchSyncedz(name: string): Promise<string> {
   const { host, ports } = directory(name).state
   return fetch(`http://${host}:${ports['http-port']}/syncedz`).then((response) => response.text(), String)
 }
@@ -95,14 +97,14 @@ function probe(name: string): Promise<string> {
 test('a damaged coordinator keeps working while the others have no majority, and health names it', async () => {
   const runs = await startNodes(3)
   await runs['c']?.end('SIGKILL')
-  const before = idOf(directory('a').coordinatorPath)
+  const before = readDataId(directory('a').coordinatorPath)
   flipBitInLog('a')
   await expect.poll(() => health('b')).toContain('! coordinator n1 has damaged files')
-  await expect.poll(() => probe('a')).toContain('its coordinator: log segment')
+  await expect.poll(() => fetchSyncedz('a')).toContain('its coordinator: log segment')
   expect(await command('settings --silence-timeout 2000', ['a'])).toMatchObject({ status: 0 })
-  expect(idOf(directory('a').coordinatorPath)).toBe(before)
+  expect(readDataId(directory('a').coordinatorPath)).toBe(before)
   node('c')
-  await expect.poll(() => idOf(directory('a').coordinatorPath)).not.toBe(before)
+  await expect.poll(() => readDataId(directory('a').coordinatorPath)).not.toBe(before)
   await untilHealthy('a')
 })
 
@@ -141,7 +143,7 @@ test('five nodes with five voters survive the loss of any two, and go back to th
       session.create(`/${pair.join('')}`, null),
     )
     for (const name of pair) runs[name] = node(name)
-    await expect.poll(() => Promise.all(names.map(probe))).toEqual(names.map(() => 'ok\n'))
+    await expect.poll(() => Promise.all(names.map(fetchSyncedz))).toEqual(names.map(() => 'ok\n'))
   }
 
   // The coordinator of a node that is down leaves first.

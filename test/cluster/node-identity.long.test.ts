@@ -32,12 +32,13 @@ import {
 
 useNodes()
 
-async function joined(name: string, through: string, host = '127.0.0.1'): Promise<Run> {
+async function joinNode(name: string, through: string, host = '127.0.0.1'): Promise<Run> {
   const run = node(name, { join: await tokenOf(through), host })
   await run.says('is ready')
   return run
 }
 
+/** Returns the problems that `health` reports, which are the lines that begin with "!". */
 const problemsAt = async (name: string) => (await command('health', [name])).output.match(/^! .*/gm)
 
 const untilHealthy = (through: string) =>
@@ -46,9 +47,9 @@ const untilHealthy = (through: string) =>
 test('each of three machines is replaced in turn beside a writer, dead or alive, and nothing is lost', async () => {
   const a = await found('a')
   expect((await command('node remove n1', ['a'])).output).toContain('n1 may have the last copy of c0')
-  const b = await joined('b', 'a', '127.0.0.2')
+  const b = await joinNode('b', 'a', '127.0.0.2')
   expect((await command('node remove n1', ['a'])).output).toContain('which is not a majority')
-  const c = await joined('c', 'a', '127.0.0.3')
+  const c = await joinNode('c', 'a', '127.0.0.3')
   await c.says(REDUNDANT)
   const writer = await clientOf(['a'])
   const keys: string[] = []
@@ -60,7 +61,7 @@ test('each of three machines is replaced in turn beside a writer, dead or alive,
     }
   })()
 
-  await joined('d', 'a', '127.0.0.4')
+  await joinNode('d', 'a', '127.0.0.4')
   expect((await command('node list', ['a'])).output).toMatch(/n4 .* 127.0.0.4 .* spare .* none/)
   expect(await command('node remove n1', ['a'])).toMatchObject({ status: 0 })
   expect(await a.status).toBe(0)
@@ -74,14 +75,14 @@ test('each of three machines is replaced in turn beside a writer, dead or alive,
     .toEqual(['! n2 at 127.0.0.2 is down or cut off. If it is lost for good: catenary node remove n2'])
   expect((await command('node remove n3', ['c'])).output).toContain('which is not a majority')
   expect(await command('node remove n2', ['c'])).toMatchObject({ status: 0 })
-  await joined('e', 'd', '127.0.0.5')
+  await joinNode('e', 'd', '127.0.0.5')
   await untilHealthy('e')
   const returned = node('b', { host: '127.0.0.2' })
   expect(await returned.status).toBe(0)
   expect(returned.output).toContain('n2 was removed')
 
   expect(await command('node remove n3', ['c'])).toMatchObject({ status: 0 })
-  await joined('f', 'e', '127.0.0.6')
+  await joinNode('f', 'e', '127.0.0.6')
   await untilHealthy('f')
   expect(await command('node remove n3', ['f'])).toMatchObject({ status: 0 })
   expect((await command('node remove n9', ['f'])).output).toContain('there is no node n9')
@@ -102,7 +103,7 @@ test('each of three machines is replaced in turn beside a writer, dead or alive,
 
 test('a second cluster at the first address, with the same secret, takes no node and no client', async () => {
   const a = await found('a')
-  const others = [await joined('b', 'a'), await joined('c', 'a')]
+  const others = [await joinNode('b', 'a'), await joinNode('c', 'a')]
   await a.says(REDUNDANT)
   await (await clientOf(['a'])).put('key', 'real')
   const [{ ports, clusterId, coordinators }, password] = [
@@ -159,8 +160,8 @@ function clone(name: string, copy: string): void {
 
 test('a clone of a running node is refused before it starts anything, and health names it', async () => {
   await found('a')
-  const b = await joined('b', 'a', '127.0.0.2')
-  await (await joined('c', 'a', '127.0.0.3')).says(REDUNDANT)
+  const b = await joinNode('b', 'a', '127.0.0.2')
+  await (await joinNode('c', 'a', '127.0.0.3')).says(REDUNDANT)
   await untilHealthy('a')
   const client = await clientOf(['a'])
   await client.put('key', 'value')
@@ -206,9 +207,9 @@ test('a clone of a separately started server ends, and leaves the original regis
 
 test('a spare without a coordinator is reported when it is dead, until it is removed', async () => {
   await found('a')
-  await joined('b', 'a')
-  await (await joined('c', 'a')).says(REDUNDANT)
-  await (await joined('d', 'a')).end('SIGKILL')
+  await joinNode('b', 'a')
+  await (await joinNode('c', 'a')).says(REDUNDANT)
+  await (await joinNode('d', 'a')).end('SIGKILL')
   await expect
     .poll(() => problemsAt('a'))
     .toEqual(['! n4 at 127.0.0.1 is down or cut off. If it is lost for good: catenary node remove n4'])
@@ -223,7 +224,7 @@ test('a spare without a coordinator is reported when it is dead, until it is rem
 
 test('node remove leaves one copy only with --yes', async () => {
   await found('a')
-  const b = await joined('b', 'a')
+  const b = await joinNode('b', 'a')
   await b.says('2 of 3 copies')
   await expect.poll(async () => (await command('health', ['a'])).output).toMatch(/n2 .* learner, no vote/)
   const unconfirmed = await command('node remove n2', ['a'])
@@ -237,8 +238,8 @@ test('node remove leaves one copy only with --yes', async () => {
 
 test('node remove says that it is half done if it fails after the drain, and so does health', async () => {
   await found('a')
-  await joined('b', 'a')
-  const c = await joined('c', 'a')
+  await joinNode('b', 'a')
+  const c = await joinNode('c', 'a')
   await c.says(REDUNDANT)
   // A spare that is registered, but never takes over, makes the command wait.
   await withTemporarySession(sessionAt('a'), async (client) => {
@@ -332,7 +333,7 @@ test('a node has one name in commands, logs and metrics', async () => {
   expect(all).not.toMatch(/coordinator-\d/)
 })
 
-test('health names a CA that ends before its certificates', async () => {
+test('health names a CA that expires before its certificates', async () => {
   const authority = new CertificateAuthority()
   onTestFinished(() => authority.remove())
   const { cert, key } = authority.sign('/CN=node', { days: 365 })

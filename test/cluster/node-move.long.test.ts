@@ -24,20 +24,20 @@ import {
 useNodes()
 
 const NAMES = ['a', 'b', 'c'] as const
-const before = (name: string) => `127.0.0.${'abc'.indexOf(name) + 1}`
-const after = (name: string) => `127.0.1.${'abc'.indexOf(name) + 1}`
-const ALL = NAMES.map((name, i) => `n${i + 1}=${after(name)}`).join(',')
+const oldHost = (name: string) => `127.0.0.${'abc'.indexOf(name) + 1}`
+const newHost = (name: string) => `127.0.1.${'abc'.indexOf(name) + 1}`
+const ALL_NEW_HOSTS = NAMES.map((name, i) => `n${i + 1}=${newHost(name)}`).join(',')
 
 async function threeNodes(): Promise<[Run, Run, Run]> {
   const a = await found('a')
-  const b = node('b', { join: await tokenOf('a'), host: before('b') })
+  const b = node('b', { join: await tokenOf('a'), host: oldHost('b') })
   await b.says('is ready')
-  const c = node('c', { join: await tokenOf('a'), host: before('c') })
+  const c = node('c', { join: await tokenOf('a'), host: oldHost('c') })
   await c.says(REDUNDANT)
   return [a, b, c]
 }
 
-async function moved(name: string, options: Parameters<typeof move>[1]): Promise<void> {
+async function expectMove(name: string, options: Parameters<typeof move>[1]): Promise<void> {
   const run = move(name, options)
   expect(await run.status).toBe(0)
   expect(run.output).toContain('now has the address')
@@ -87,37 +87,37 @@ async function startWriter(through: string): Promise<(reader: string) => Promise
 test('each node moves in turn beside a writer, and its outdated copy does not come back', async () => {
   const [a, b, c] = await threeNodes()
   const checkWrites = await startWriter('a')
-  await refused(move('a', { host: after('a') }), 'is in use by process')
+  await refused(move('a', { host: newHost('a') }), 'is in use by process')
   await a.end('SIGTERM')
-  await refused(node('a', { host: after('a') }), 'run `catenary node move`')
-  await refused(move('a', { host: before('b'), ...directory('b').state.ports }), 'two nodes would have')
+  await refused(node('a', { host: newHost('a') }), 'run `catenary node move`')
+  await refused(move('a', { host: oldHost('b'), ...directory('b').state.ports }), 'two nodes would have')
 
   // A wrong address is noticed before the cluster gets it.
-  await moved('a', { host: '192.0.2.1' })
+  await expectMove('a', { host: '192.0.2.1' })
   await refused(node('a', { host: '192.0.2.1' }), 'is not an address of this machine')
-  await moved('a', { host: after('a') })
-  await node('a', { host: after('a') }).says(REDUNDANT)
-  await untilSettled(NAMES, [after('a'), before('b'), before('c')])
+  await expectMove('a', { host: newHost('a') })
+  await node('a', { host: newHost('a') }).says(REDUNDANT)
+  await untilSettled(NAMES, [newHost('a'), oldHost('b'), oldHost('c')])
 
   // The directory of a killed node goes to another machine, while the node is still registered.
   await b.end('SIGKILL')
   await expect.poll(async () => (await command('node list', ['a'])).output).toMatch(/n2 .* down\W*$/m)
   copy('b', 'b2')
   const [peerPort = 0] = await findFreePorts(1)
-  await moved('b2', { host: after('b'), 'peer-port': peerPort })
-  const b2 = node('b2', { host: after('b') })
+  await expectMove('b2', { host: newHost('b'), 'peer-port': peerPort })
+  const b2 = node('b2', { host: newHost('b') })
   await b2.says(REDUNDANT)
-  await untilSettled(['a', 'b2', 'c'], [after('a'), after('b'), before('c')])
+  await untilSettled(['a', 'b2', 'c'], [newHost('a'), newHost('b'), oldHost('c')])
   await b2.end('SIGTERM')
-  await refused(node('b', { host: before('b') }), `n2 has moved to ${after('b')}`)
-  await refused(move('b', { host: '127.0.1.9' }), `n2 has moved to ${after('b')}`)
-  await node('b2', { host: after('b') }).says(REDUNDANT)
+  await refused(node('b', { host: oldHost('b') }), `n2 has moved to ${newHost('b')}`)
+  await refused(move('b', { host: '127.0.1.9' }), `n2 has moved to ${newHost('b')}`)
+  await node('b2', { host: newHost('b') }).says(REDUNDANT)
 
   // The two coordinators that have moved are the majority now.
   await c.end('SIGTERM')
-  await moved('c', { host: after('c') })
-  await node('c', { host: after('c') }).says(REDUNDANT)
-  await untilSettled(['a', 'b2', 'c'], NAMES.map(after))
+  await expectMove('c', { host: newHost('c') })
+  await node('c', { host: newHost('c') }).says(REDUNDANT)
+  await untilSettled(['a', 'b2', 'c'], NAMES.map(newHost))
   await checkWrites('c')
 })
 
@@ -125,15 +125,15 @@ test('all nodes move at once after a kill, although one comes late and the other
   const runs = await threeNodes()
   await (await clientOf(['a'])).put('first', '1')
   await Promise.all(runs.map((run) => run.end('SIGKILL')))
-  await refused(move('a', { host: after('b'), nodes: ALL }), 'this directory belongs to n1')
-  await refused(move('a', { host: after('a'), nodes: 'n7=127.0.1.7' }), 'that this one knows: n1, n2, n3')
-  await refused(move('a', { host: after('a'), nodes: 'n2=192.0.2.2' }), 'is a loopback address')
-  const incomplete = move('a', { host: after('a'), nodes: `n2=${after('b')}` })
+  await refused(move('a', { host: newHost('b'), nodes: ALL_NEW_HOSTS }), 'this directory belongs to n1')
+  await refused(move('a', { host: newHost('a'), nodes: 'n7=127.0.1.7' }), 'that this one knows: n1, n2, n3')
+  await refused(move('a', { host: newHost('a'), nodes: 'n2=192.0.2.2' }), 'is a loopback address')
+  const incomplete = move('a', { host: newHost('a'), nodes: `n2=${newHost('b')}` })
   expect(await incomplete.status).toBe(0)
-  expect(incomplete.output).toContain(`does not name n3, so this node still looks for it at ${before('c')}`)
+  expect(incomplete.output).toContain(`does not name n3, so this node still looks for it at ${oldHost('c')}`)
   expect(incomplete.output).toContain('delete the old one')
-  await Promise.all(NAMES.map((name) => moved(name, { host: after(name), nodes: ALL })))
-  const start = (name: string) => node(name, { host: after(name) })
+  await Promise.all(NAMES.map((name) => expectMove(name, { host: newHost(name), nodes: ALL_NEW_HOSTS })))
+  const start = (name: string) => node(name, { host: newHost(name) })
 
   // The ensemble has two new addresses when these nodes are killed, and the third node knows none of that.
   const two = [start('a'), start('b')]
@@ -144,7 +144,7 @@ test('all nodes move at once after a kill, although one comes late and the other
   const again = [start('a'), start('c')]
   await expect.poll(() => directory('a').state.movedCoordinators).toEqual([])
   again.push(start('b'))
-  await untilSettled(NAMES, NAMES.map(after))
+  await untilSettled(NAMES, NAMES.map(newHost))
 
   await Promise.all(again.map((run) => run.end('SIGKILL')))
   await Promise.all(NAMES.map((name) => start(name).says(REDUNDANT)))
@@ -156,9 +156,11 @@ test('no client that reaches the moved nodes uses the directories that they have
   const runs = await threeNodes()
   await Promise.all(runs.map((run) => run.end('SIGTERM')))
   for (const name of NAMES) copy(name, `${name}2`)
-  await Promise.all(NAMES.map((name) => moved(`${name}2`, { host: after(name), nodes: ALL })))
-  await Promise.all(NAMES.map((name) => node(`${name}2`, { host: after(name) }).says(REDUNDANT)))
-  await Promise.all(['a', 'b'].map((name) => node(name, { host: before(name) }).says('is ready')))
+  await Promise.all(
+    NAMES.map((name) => expectMove(`${name}2`, { host: newHost(name), nodes: ALL_NEW_HOSTS })),
+  )
+  await Promise.all(NAMES.map((name) => node(`${name}2`, { host: newHost(name) }).says(REDUNDANT)))
+  await Promise.all(['a', 'b'].map((name) => node(name, { host: oldHost(name) }).says('is ready')))
 
   const counts: number[] = []
   for (let i = 0; i < 10; i++) {
@@ -184,8 +186,8 @@ test('the only voter of two nodes with TLS moves, and the learner stays where it
   await a.end('SIGTERM')
   const [peer = 0, client = 0] = await findFreePorts(2)
   const nodes = `n1=localhost:${peer}:${client}`
-  await moved('a', { ...tls, host: 'localhost', 'peer-port': peer, 'coordinator-port': client, nodes })
-  await moved('b', { nodes }) // a node remembers its certificates
+  await expectMove('a', { ...tls, host: 'localhost', 'peer-port': peer, 'coordinator-port': client, nodes })
+  await expectMove('b', { nodes }) // a node remembers its certificates
   node('a', { ...tls, host: 'localhost' })
   await node('b').says('2 of 3 copies')
   await node('c', { ...tls, join: await tokenOf('a') }).says(REDUNDANT)
@@ -197,25 +199,25 @@ test('a copy that is given a new address while its original runs is refused for 
   const [a, b, c] = await threeNodes()
   await a.end('SIGTERM')
   for (const name of ['early', 'late', 'alone', 'last']) copy('a', name)
-  await moved('early', { host: after('a') })
-  await moved('last', { host: after('a'), nodes: ALL })
+  await expectMove('early', { host: newHost('a') })
+  await expectMove('last', { host: newHost('a'), nodes: ALL_NEW_HOSTS })
   const original = node('a')
   await original.says(REDUNDANT)
   const checkWrites = await startWriter('b')
-  await refused(move('late', { host: after('a') }), 'this is a clone of n1')
-  await refused(node('early', { host: after('a') }), 'this is a clone of n1')
+  await refused(move('late', { host: newHost('a') }), 'this is a clone of n1')
+  await refused(node('early', { host: newHost('a') }), 'this is a clone of n1')
 
   // A service manager starts the clone again while the original restarts.
   await original.end('SIGTERM')
-  await refused(node('early', { host: after('a') }), 'this is a clone of n1')
+  await refused(node('early', { host: newHost('a') }), 'this is a clone of n1')
   await node('a').says(REDUNDANT)
   await checkWrites('a')
-  expect(directory('b').state.coordinators.map(({ host }) => host)).toEqual(NAMES.map(before))
+  expect(directory('b').state.coordinators.map(({ host }) => host)).toEqual(NAMES.map(oldHost))
   expect((await command('node list', ['b'])).output).toMatch(/n1 .* 127.0.0.1 .* serves c0/)
 
   // The original was not stopped with the others. No coordinator can tell that it runs.
   await b.end('SIGTERM')
   await c.end('SIGTERM')
-  await refused(move('alone', { host: after('a'), nodes: ALL }), 'this is a clone of n1')
-  await refused(node('last', { host: after('a') }), 'this is a clone of n1')
+  await refused(move('alone', { host: newHost('a'), nodes: ALL_NEW_HOSTS }), 'this is a clone of n1')
+  await refused(node('last', { host: newHost('a') }), 'this is a clone of n1')
 })

@@ -43,14 +43,14 @@ async function peerOptions() {
     .slice(0, 3)
     .map((port) => `127.0.0.1:${port}`)
     .join()
-  const placeOf = (name: string) => {
+  const addressOptions = (name: string) => {
     const i = NODE_NAMES.indexOf(name)
     return { peers, 'http-port': ports[i] ?? 0, port: ports[i + 3] ?? 0 }
   }
   return {
     secretFile,
-    start: (name: string) => node(name, { ...placeOf(name), 'secret-file': secretFile }),
-    initAt: (name: string) => init(name, placeOf(name)),
+    start: (name: string) => node(name, { ...addressOptions(name), 'secret-file': secretFile }),
+    initAt: (name: string) => init(name, addressOptions(name)),
   }
 }
 
@@ -240,7 +240,7 @@ test('a node starts after its files were opened to the group, and beside the var
   await refused(node('a'), 'other users of this machine can read it')
 })
 
-test('the certificates of both processes have the further names', async () => {
+test('the certificates of both processes include the names of --tls-names', async () => {
   expect(await init('a').status).toBe(0)
   await refused(node('a', { 'tls-names': 'no name' }), '--tls-names: "no name" is neither', 2)
   await node('a', { 'tls-names': 'store.example,*.pods.example,192.0.2.7' }).says('is ready')
@@ -258,7 +258,7 @@ test('the certificates of both processes have the further names', async () => {
   }
 })
 
-test('copies leave a machine that has two when there is another, and health names what is left', async () => {
+test('replicas spread to new machines, and health reports a machine that still has several', async () => {
   await found('a')
   const join = await tokenOf('a')
   for (const name of ['b', 'c']) await node(name, { join }).says('is ready')

@@ -19,6 +19,7 @@ test('the head’s node is killed beside a writer, and returns: no increment is 
     connectTimeoutMs: 60_000,
   })
   let count = 0
+  // Increments and checks the counter until `done` settles, and ten times from then on.
   const countUntil = async (done: Promise<unknown>) => {
     let isDone = false
     const ended = done.finally(() => {
@@ -33,6 +34,7 @@ test('the head’s node is killed beside a writer, and returns: no increment is 
 
   await countUntil(Promise.resolve())
   const [head] = await cluster.members()
+  // A node has two processes: the data server and the coordinator.
   expect(head?.pids).toHaveLength(2)
   await countUntil(Promise.resolve(head?.kill()))
   expect((await cluster.members()).map(({ name }) => name)).not.toContain(head?.name)

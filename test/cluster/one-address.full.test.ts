@@ -10,6 +10,7 @@ import { catenary } from '../cli/run-catenary.ts'
 import { LONG_SESSION_MS, STORY_TIMEOUT_MS, startTestCluster, type TestCluster } from '../support/cluster.ts'
 
 let testing: TestCluster
+/** The tests run in order on one cluster. The last test clears this flag. */
 let failed = true
 
 const inDirectory = (...names: string[]) => join(testing.cluster.options.directory, ...names)

@@ -5,7 +5,7 @@ import { membersOf, STORY_TIMEOUT_MS, until, withCluster } from '../support/clus
 const KEYS = Array.from({ length: 50 }, (_, i) => `key-${i}`)
 
 test(
-  'OneCluster: fresh coordinators at the old addresses, and a fresh server that is there first: the old servers keep their data and serve it',
+  'OneCluster: servers keep and serve their data when a new cluster takes over the addresses of their coordinators',
   { timeout: STORY_TIMEOUT_MS },
   () =>
     withCluster({ servers: 4, replication: 3 }, async ({ cluster, connect }) => {
@@ -34,6 +34,7 @@ test(
       await client.put('later', 'still writable')
       expect((await client.get('later'))?.text()).toBe('still writable')
       for (const { replicas, clusterId, otherCluster } of await statuses()) {
+        // The 51 keys are `KEYS` and "later".
         expect(replicas[0]).toMatchObject({ serving: true, epoch: before?.replicas[0]?.epoch, keys: 51 })
         expect(clusterId).toBe(before?.clusterId)
         expect(otherCluster).toBe((await cluster.serverStatus(fresh))?.clusterId)

@@ -16,7 +16,7 @@ import { doubleWrites, missingForPatroni, type PatroniNode, startPatroni } from 
 const STORY_MS = 480_000
 const PATIENCE_MS = 90_000
 
-async function story(coordinatorPorts: readonly number[]): Promise<void> {
+async function runFaults(coordinatorPorts: readonly number[]): Promise<void> {
   const directory = mkdtempSync(join(tmpdir(), 'catenary-patroni-'))
   const nodes = await startPatroni({ coordinatorPorts, directory, names: ['one', 'two'] })
   try {
@@ -26,7 +26,7 @@ async function story(coordinatorPorts: readonly number[]): Promise<void> {
     await until('one is the primary', async () => (await inRecovery(one)) === 'f', PATIENCE_MS)
     await one.ask('create table beats (who text)')
     await two.startDaemon()
-    await follows(two)
+    await untilReplicating(two)
 
     console.log('its daemon sleeps for 18 s')
     one.signalDaemon('SIGSTOP')
@@ -42,7 +42,7 @@ async function story(coordinatorPorts: readonly number[]): Promise<void> {
     await first.startDaemon()
     await sleep(12_000)
     expect(doubleWrites(nodes)).toEqual([])
-    await follows(second)
+    await untilReplicating(second)
 
     console.log('its machine is cut off')
     first.isCutOff = true
@@ -51,13 +51,13 @@ async function story(coordinatorPorts: readonly number[]): Promise<void> {
     expect(doubleWrites(nodes)).toEqual([])
     expect(first.writes).toBe(false)
     first.isCutOff = false
-    await follows(first)
+    await untilReplicating(first)
 
     console.log('its machine loses its power')
     await second.killAll()
     await until('the first one is the primary again', () => first.writes, PATIENCE_MS)
     await second.startDaemon()
-    await follows(second)
+    await untilReplicating(second)
     expect(doubleWrites(nodes)).toEqual([])
   } finally {
     for (const node of nodes) await node.end()
@@ -65,9 +65,10 @@ async function story(coordinatorPorts: readonly number[]): Promise<void> {
   }
 }
 
+/** Returns 'f' (false) at a primary, 't' at a replica, and null if PostgreSQL does not answer. */
 const inRecovery = (node: PatroniNode) => node.ask('select pg_is_in_recovery()').catch(() => null)
 /** Checks that the node is a replica and is connected to its primary. */
-const follows = (node: PatroniNode) =>
+const untilReplicating = (node: PatroniNode) =>
   until(
     `${node.name} follows`,
     async () =>
@@ -82,7 +83,9 @@ test('Patroni never has two primaries when a daemon freezes or dies, or a machin
 }, ({ skip }) => {
   const missing = missingForPatroni()
   if (missing !== null) return skip(missing)
-  return withCoordinators(({ cluster }) => story(cluster.coordinators.map(({ name }) => cluster.port(name))))
+  return withCoordinators(({ cluster }) =>
+    runFaults(cluster.coordinators.map(({ name }) => cluster.port(name))),
+  )
 })
 
 test('patronictl makes another node the primary, over TLS', { timeout: STORY_MS }, async ({ skip }) => {
@@ -103,13 +106,13 @@ test('patronictl makes another node the primary, over TLS', { timeout: STORY_MS 
     await one.startDaemon()
     await until('one is the primary', async () => (await inRecovery(one)) === 'f', PATIENCE_MS)
     await two.startDaemon()
-    await follows(two)
+    await untilReplicating(two)
     for (const [next, last] of [
       [two, one],
       [one, two],
     ] as const) {
       expect(await next.takeOver()).toContain(`Successfully switched over to "${next.name}"`)
-      await follows(last)
+      await untilReplicating(last)
     }
   } finally {
     for (const node of nodes) await node.end()

@@ -15,9 +15,10 @@ import { tearLogEnd } from '../support/torn-log.ts'
 const PATIENCE_MS = 60_000
 
 /** Simulates a power cut of all the given processes at the same moment. */
-const cut = (processes: readonly LocalProcess[]) => Promise.all(processes.map((process) => process.kill()))
+const cutPower = (processes: readonly LocalProcess[]) =>
+  Promise.all(processes.map((process) => process.kill()))
 
-async function comesBack(test: TestCluster, load: ClusterLoad, what: string): Promise<void> {
+async function untilRecovered(test: TestCluster, load: ClusterLoad, what: string): Promise<void> {
   const began = performance.now()
   await test.cluster.untilWhole({ timeoutMs: 60_000 })
   await load.progress()
@@ -31,13 +32,13 @@ test(
     withCluster({ sessionTimeoutMs: 3000 }, async (test) => {
       const { cluster } = test
       // The power fails before the first write, so no log entry shows which servers were members.
-      await cut(cluster.processes)
+      await cutPower(cluster.processes)
       for (const process of cluster.processes) process.start()
       await cluster.untilWhole()
 
       const load = await ClusterLoad.start(test, { timeoutMs: PATIENCE_MS })
       await load.progress()
-      await cut(cluster.processes)
+      await cutPower(cluster.processes)
       for (const process of cluster.coordinators) process.start()
       for (const name of ['n2', 'n3']) cluster.process(name).start()
       await until('two servers serve', () => cluster.isWhole(2))
@@ -46,11 +47,11 @@ test(
       load.cut('two of three serve')
       await load.checkAt(cluster, 'n3')
       cluster.process('n1').start()
-      await comesBack(test, load, 'the third one later')
+      await untilRecovered(test, load, 'the third one later')
 
-      await cut(cluster.servers)
+      await cutPower(cluster.servers)
       for (const process of cluster.servers) process.start()
-      await comesBack(test, load, 'all servers, while the coordinators stay up')
+      await untilRecovered(test, load, 'all servers, while the coordinators stay up')
 
       await load.verify()
       expect(load.errors).toEqual([])
@@ -71,7 +72,7 @@ test(
       await client.put('k', 'acknowledged')
       first.signal('SIGSTOP')
       await sleep(2000)
-      await cut(cluster.servers)
+      await cutPower(cluster.servers)
       await until('every session has ended', async () => {
         const manager = (await cluster.coordinatorStatus('coordinator-1'))?.['manager'] as ManagerStatus
         return manager.waiting.some(({ reason }) => reason.startsWith('c0 is down'))
@@ -105,7 +106,7 @@ test.each(['sync', 'interval', 'memory'] as const)(
       const client = await connect({ timeoutMs: PATIENCE_MS })
       const keys = Array.from({ length: 30 }, (_, i) => `key-${i}`)
       for (const key of keys) await client.put(key, key.repeat(100))
-      await cut(cluster.servers)
+      await cutPower(cluster.servers)
       for (const server of cluster.servers) {
         tearLogEnd(cluster.dataDirectory(server.name), new Rng(1).fork(server.name), durability)
         server.start()

@@ -5,7 +5,7 @@ import { type TestCluster, until, withCluster } from '../support/cluster.ts'
 import { wordsOf } from '../support/moving-cluster.ts'
 import { RedisWire } from '../support/redis-wire.ts'
 
-const STAYING = Array.from({ length: 1000 }, (_, i) => `stays:${i}`).sort()
+const STABLE_KEYS = Array.from({ length: 1000 }, (_, i) => `stays:${i}`).sort()
 const PROXIES = ['n1', 'n2', 'n3']
 
 async function run({ cluster }: TestCluster, ...words: string[]): Promise<void> {
@@ -53,7 +53,7 @@ test(
       async (testing) => {
         const { cluster } = testing
         const client = await testing.connect({ timeoutMs: 60_000 })
-        await Promise.all(STAYING.map((key) => client.put(key, 'v')))
+        await Promise.all(STABLE_KEYS.map((key) => client.put(key, 'v')))
         const ports = PROXIES.map((name) => cluster.redisPort(name))
         const subscribers = await Promise.all(
           ports.map((port) => listen(port, ['SUBSCRIBE', '__keyevent@0__:set'])),
@@ -72,7 +72,7 @@ test(
         }
         const scan = async () => {
           for (let i = 0; !isOver; i++)
-            expect(await scanAt(wires[i % wires.length] as RedisWire)).toEqual(STAYING)
+            expect(await scanAt(wires[i % wires.length] as RedisWire)).toEqual(STABLE_KEYS)
         }
         const operate = async () => {
           await run(testing, 'scale', '--chains', '3', '--wait')
@@ -85,13 +85,15 @@ test(
           isOver = true
         }
         await Promise.all([write(), scan().finally(stop), operate().finally(stop)])
+        // No change may be missed silently. A subscriber gets all keys or is disconnected. A cache gets all
+        // keys or `_`, the null of RESP3, which invalidates the whole cache.
         const hasAll = (heard: ReadonlySet<string>) => written.every((key) => heard.has(key))
         await until('all are told', () =>
           subscribers.every(({ wire, heard }) => wire.closed || hasAll(heard)),
         )
         await until('all caches are told', () => caches.every(({ heard }) => heard.has('_') || hasAll(heard)))
         for (const wire of wires)
-          expect(await wire.ask('DBSIZE')).toBe(`:${STAYING.length + written.length}\r\n`)
+          expect(await wire.ask('DBSIZE')).toBe(`:${STABLE_KEYS.length + written.length}\r\n`)
         expect(await wires[1]?.ask('FLUSHALL')).toBe('+OK\r\n')
         expect((await client.scan().next()).done).toBe(true)
         for (const wire of [...wires, ...[...subscribers, ...caches].map((each) => each.wire)]) wire.close()

@@ -30,8 +30,8 @@ test('the recipes and watches of kazoo work', { timeout: STORY_TIMEOUT_MS }, () 
 
 test('node-zookeeper-client and zkCli.sh work', { timeout: STORY_TIMEOUT_MS }, () =>
   withCoordinators(async (coordinators) => {
-    await nodeClient(coordinators)
-    await javaShell(coordinators)
+    await checkNodeClient(coordinators)
+    await checkJavaShell(coordinators)
   }),
 )
 
@@ -72,12 +72,14 @@ interface NodeLibrary {
   readonly CreateMode: { readonly EPHEMERAL_SEQUENTIAL: number; readonly PERSISTENT: number }
 }
 
-const called = <Value>(ask: (done: (error: Error | null, value: Value) => void) => void): Promise<Value> =>
+const fromCallback = <Value>(
+  ask: (done: (error: Error | null, value: Value) => void) => void,
+): Promise<Value> =>
   new Promise((resolve, reject) => {
     ask((error, value) => (error === null || error === undefined ? resolve(value) : reject(error)))
   })
 
-async function nodeClient({ addresses, leader, killAndRestart }: Coordinators): Promise<void> {
+async function checkNodeClient({ addresses, leader, killAndRestart }: Coordinators): Promise<void> {
   const library = createRequire(import.meta.url)('node-zookeeper-client') as NodeLibrary
   const client = library.createClient(addresses.join(','), { sessionTimeout: 6000, retries: 20 })
   await new Promise<void>((resolve) => {
@@ -86,22 +88,22 @@ async function nodeClient({ addresses, leader, killAndRestart }: Coordinators): 
   })
   const session = client.getSessionId().toString('hex')
   const { PERSISTENT, EPHEMERAL_SEQUENTIAL } = library.CreateMode
-  await called((done) => client.create('/npm', Buffer.from('0'), PERSISTENT, done))
-  const mine = await called<string>((done) =>
+  await fromCallback((done) => client.create('/npm', Buffer.from('0'), PERSISTENT, done))
+  const mine = await fromCallback<string>((done) =>
     client.create('/npm/n-', Buffer.alloc(0), EPHEMERAL_SEQUENTIAL, done),
   )
   const events: { name: string; path: string }[] = []
   // Set the watch before the leader is killed. This library registers a watch only when the reply to
   // `getData` arrives. After the kill, that reply might arrive later than the write below.
-  await called((done) => client.getData('/npm', (event) => events.push(event), done))
+  await fromCallback((done) => client.getData('/npm', (event) => events.push(event), done))
   await killAndRestart(await leader())
-  await called((done) => client.setData('/npm', Buffer.from('1'), -1, done))
+  await fromCallback((done) => client.setData('/npm', Buffer.from('1'), -1, done))
   await expect.poll(() => events, PATIENCE).toMatchObject([{ name: 'NODE_DATA_CHANGED', path: '/npm' }])
-  expect((await called<Buffer>((done) => client.getData('/npm', null, done))).toString()).toBe('1')
+  expect((await fromCallback<Buffer>((done) => client.getData('/npm', null, done))).toString()).toBe('1')
   const transaction = client.transaction().create('/npm/t', Buffer.from('t')).check('/npm', 7)
   const refused = await new Promise<{ name: string } | null>((resolve) => transaction.commit(resolve))
   expect(refused?.name).toBe('BAD_VERSION')
-  expect(await called<string[]>((done) => client.getChildren('/npm', done))).toEqual([
+  expect(await fromCallback<string[]>((done) => client.getChildren('/npm', done))).toEqual([
     mine.slice('/npm/'.length),
   ])
   expect(client.getSessionId().toString('hex')).toBe(session)
@@ -126,7 +128,7 @@ const SCRIPT = [
   'quit',
 ]
 
-async function javaShell(coordinators: Coordinators): Promise<void> {
+async function checkJavaShell(coordinators: Coordinators): Promise<void> {
   await coordinators.untilServing()
   if (!existsSync(SHELL)) throw new Error(`${SHELL} is missing: ${ADVICE}`)
   const script = SCRIPT.map((line) => `echo '${line}'`).join('; ')

@@ -22,20 +22,20 @@ const COUNTERS = 400
 const HELD_UP = 'TRYAGAIN the slot is on its way to another chain'
 
 /** Increments many keys without a pause. Every increment must be applied exactly once. */
-function load(increment: (key: string) => Promise<number>) {
+function startIncrements(increment: (key: string) => Promise<number>) {
   const counts = new Map<string, number>()
   let [isOver, wasHeldUp, longestWaitMs] = [false, false, 0]
-  const persist = (key: string): Promise<number> =>
+  const incrementWithRetry = (key: string): Promise<number> =>
     increment(key).catch((error) => {
       if (error.message !== HELD_UP) throw error
       wasHeldUp = true
-      return persist(key)
+      return incrementWithRetry(key)
     })
   const work = async (worker: number) => {
     for (let i = worker; !isOver; i += 8) {
       const key = `count:${i % COUNTERS}`
       const beganMs = performance.now()
-      const count = await persist(key)
+      const count = await incrementWithRetry(key)
       longestWaitMs = Math.max(longestWaitMs, performance.now() - beganMs)
       const expected = (counts.get(key) ?? 0) + 1
       if (count !== expected) throw new Error(`${key} is ${count} after ${expected - 1}`)
@@ -136,9 +136,9 @@ test('slots move under load: clients only wait, nothing is lost, nothing counts 
   const python = run('/usr/bin/python3', [join(import.meta.dirname, 'redis-counts.py'), String(ports[0])])
   await Promise.race([python, new Promise((begun) => python.child.stdout?.once('data', begun))])
   const loads = {
-    'count:': load((key) => client.increment(key)),
-    'ioredis:': load((key) => ioredis.incr(key)),
-    'node-redis:': load((key) => nodeRedis.incr(`node-redis:${key}`).then(Number)),
+    'count:': startIncrements((key) => client.increment(key)),
+    'ioredis:': startIncrements((key) => ioredis.incr(key)),
+    'node-redis:': startIncrements((key) => nodeRedis.incr(`node-redis:${key}`).then(Number)),
   }
   // Leave some slots in c0. The library node-redis disconnects from a server that has no slots, and loses the
   // requests in flight to it.
@@ -149,6 +149,7 @@ test('slots move under load: clients only wait, nothing is lost, nothing counts 
   const { stdout } = await run('redis-cli', ['--cluster', 'check', `127.0.0.1:${ports[0]}`])
   expect(stdout).toContain('All 16384 slots covered')
   const { chains } = JSON.parse(await catenary('slots', 'list', '--json'))
+  // Before the moves, each of c0, c1 and c2 had a third of the slots. Those of c2 began at 10,922.
   expect(chains.map(({ slots }: { slots: unknown }) => slots)).toEqual([
     [
       [0, 99],
@@ -168,11 +169,14 @@ test('slots move under load: clients only wait, nothing is lost, nothing counts 
   // Balancing needs the size of each chain. The slot moves have flushed the stores to the disk, so the
   // servers must now report these sizes.
   const tree = coordinator({ servers: testing.cluster.coordinatorAddresses })
-  const told = async () =>
+  const readRegistration = async () =>
     serverRegistrationFromJson(
       Buffer.from((await tree.getData(serverRegistrationPath('n1'))).data).toString(),
     )
-  await until('n1 tells the size of c2', async () => ((await told())?.bytes?.[asChainId('c2')] ?? 0) > 0)
+  await until(
+    'n1 tells the size of c2',
+    async () => ((await readRegistration())?.bytes?.[asChainId('c2')] ?? 0) > 0,
+  )
   await tree.close()
   ioredis.disconnect()
   nodeRedis.destroy()

@@ -45,6 +45,7 @@ describe('a chain of three, as clients of Redis Cluster see it', () => {
 
   test('redis-cli: a replica says MOVED, -c follows, READONLY reads here', async () => {
     const [head = '', , tail = ''] = await members()
+    // 7629 is the slot of the key "k".
     expect(await cli(tail, 'set', 'k', '1')).toBe(`MOVED 7629 127.0.0.1:${portOf(head)}`)
     expect(await cli(tail, '-c', 'set', 'k', '1')).toBe('OK')
     expect(await cli(tail, 'get', 'k')).toMatch(/^MOVED/)
@@ -60,6 +61,7 @@ describe('a chain of three, as clients of Redis Cluster see it', () => {
     const listener = await RedisWire.open(portOf(tail))
     await listener.ask('SUBSCRIBE', 'news')
     await listener.ask('SUBSCRIBE', '__keyevent@0__:set')
+    // As in Redis Cluster, the reply counts only the subscribers at the same server.
     expect(await cli(head, 'publish', 'news', 'hello')).toBe('0')
     expect(await listener.reply()).toBe('*3\r\n$7\r\nmessage\r\n$4\r\nnews\r\n$5\r\nhello\r\n')
     await cli(head, 'set', 'k', '3')
@@ -80,9 +82,11 @@ describe('a chain of three, as clients of Redis Cluster see it', () => {
       order.map((server) => ({ host: '127.0.0.1', port: portOf(server) })),
       { scaleReads: 'slave', enableAutoPipelining: true, slotsRefreshInterval: 500 },
     )
-    const stock = createCluster({ rootNodes: order.map((s) => ({ url: `redis://127.0.0.1:${portOf(s)}` })) })
-    stock.on('error', () => {})
-    await stock.connect()
+    const nodeRedis = createCluster({
+      rootNodes: order.map((s) => ({ url: `redis://127.0.0.1:${portOf(s)}` })),
+    })
+    nodeRedis.on('error', () => {})
+    await nodeRedis.connect()
     const last = new Map<string, number>()
     const stale: string[] = []
     let failures = 0
@@ -93,12 +97,12 @@ describe('a chain of three, as clients of Redis Cluster see it', () => {
         failures++
       }
     }
-    const story = async (worker: number) => {
+    const writeAndRead = async (worker: number) => {
       const key = `counter:${worker}`
       for (let i = 1; i <= WRITES; i++) {
         await attempt(async () => {
           if (worker % 2 === 0) await ioredis.set(key, i)
-          else await stock.set(key, i)
+          else await nodeRedis.set(key, i)
           last.set(key, i)
         })
         const atLeast = last.get(key) ?? 0
@@ -111,13 +115,14 @@ describe('a chain of three, as clients of Redis Cluster see it', () => {
         if (worker === 0 && i === WRITES / 2) await testing.cluster.process(order[0] ?? '').kill()
       }
     }
-    await Promise.all(Array.from({ length: 8 }, (_, worker) => story(worker)))
+    await Promise.all(Array.from({ length: 8 }, (_, worker) => writeAndRead(worker)))
     expect(stale).toEqual([])
     expect(last.size).toBe(8)
     for (const [key, number] of last) expect(Number(await ioredis.get(key))).toBeGreaterThanOrEqual(number)
+    // Eight workers each make `WRITES` writes and as many reads. Fewer than half may fail.
     expect(failures).toBeLessThan(WRITES * 8)
     ioredis.disconnect()
-    stock.destroy()
+    nodeRedis.destroy()
     failed = false
   })
 })
@@ -125,6 +130,7 @@ describe('a chain of three, as clients of Redis Cluster see it', () => {
 /** Runs scripts on several keys. For half of the keys, the head is on another server. */
 async function runScripts(wire: RedisWire): Promise<void> {
   const unknown = 'f'.repeat(40)
+  // The 40 digits of the script's SHA-1 follow the five characters `$40\r\n`.
   const hash = (
     await wire.ask('SCRIPT', 'LOAD', "return redis.call('HINCRBY', KEYS[1], 'f', ARGV[1])")
   ).slice(5, 45)
@@ -160,6 +166,7 @@ test(
         expect(await wire.ask('HSET', `hash:${i}`, 'field', `${i}`)).toBe(':1\r\n')
         expect(await wire.ask('DEL', `hash:${i}`)).toBe(':1\r\n')
       }
+      // The 21 keys are `up` and the 20 counters.
       expect((await wire.ask('KEYS', '*')).startsWith('*21\r\n')).toBe(true)
       await runScripts(wire)
       // One server is the head of no chain. It must still report itself as a master, because Valkey GLIDE

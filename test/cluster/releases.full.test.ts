@@ -35,7 +35,7 @@ const RELEASES = readdirSync(FOLDER).flatMap((file) => /^(.*)\.tar\.gz$/.exec(fi
 const REFUSED = ['0.1.0', '0.2.0', '0.2.0-8099c27b', '0.3.0']
 const READABLE = RELEASES.filter((release) => !REFUSED.includes(release))
 const SHAPE = { coordinators: 1, servers: 1, chains: 2, replication: 1, sessionTimeoutMs: 1000 }
-const wayOutOf = (release: string) =>
+const expectedRefusal = (release: string) =>
   release === '0.3.0'
     ? /has format 6\b.*Nothing was changed\..*run 0\.4\.0.*catenary upgrade finish/s
     : /has format \d+\b.*Nothing was changed\..*catenary backup.*catenary restore/s
@@ -140,11 +140,11 @@ test.each(REFUSED)('the directories of %s are refused and left untouched', (rele
     for (const process of cluster.processes) {
       await until(`${process.name} has ended`, () => !process.isRunning)
       expect(await process.exited).toBe(1)
-      expect(process.output).toMatch(wayOutOf(release))
+      expect(process.output).toMatch(expectedRefusal(release))
     }
     const own = ['--id', 'coordinator-1', '--data', cluster.dataDirectory('coordinator-1')]
     const recovery = await catenary(['coordinator', 'recover', '--force-new-cluster', ...own])
-    expect(recovery.stderr).toMatch(wayOutOf(release))
+    expect(recovery.stderr).toMatch(expectedRefusal(release))
     expect(files()).toEqual(before)
   }),
 )

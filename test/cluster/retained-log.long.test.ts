@@ -1,4 +1,4 @@
-/** Real nodes: a member and a watch get more than the log in memory from a neighbour that has restarted. */
+/** Tests catching up on real nodes, when the missed entries are no longer in memory but only on the disk. */
 import { expect, test } from 'vitest'
 import { clientOf, command, found, node, REDUNDANT, tokenOf, useNodes } from '../support/nodes.ts'
 
@@ -29,6 +29,7 @@ test('a returning member and a watch catch up from the disk of a node that has r
   expect(logs).not.toMatch(/sends a snapshot|compares the stores/)
   expect(await command('scrub', ['a'])).toMatchObject({ status: 0 })
 
+  // The watch begins with two changes of the key "deleted": its put and its deletion.
   const keys: string[] = []
   for await (const { key } of client.watch('', { fromSeq })) if (keys.push(key) === COUNT + 2) break
   expect(keys).toEqual(['deleted', 'deleted', ...Array.from({ length: COUNT }, (_, i) => `k${i % 10}`)])

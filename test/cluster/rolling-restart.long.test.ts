@@ -15,7 +15,7 @@ const untilReady = (cluster: LocalCluster, name: string) =>
   until(`${name} is ready`, async () => (await page(cluster, name, '/syncedz'))?.status === 200)
 
 /** Returns the value of a metric. `metric` is its name, with the labels if it has any. */
-const numberIn = (text: string | undefined, metric: string): number =>
+const metricValue = (text: string | undefined, metric: string): number =>
   Number(
     text
       ?.split('\n')
@@ -35,7 +35,7 @@ test(
       load.cut('undisturbed')
       let longest = { reads: 0, cleanReads: 0, writes: 0 }
       let beganMs = performance.now()
-      const cut = (what: string) => {
+      const recordStalls = (what: string) => {
         const stalls = load.cut(`${what} in ${ms(performance.now() - beganMs)}`)
         beganMs = performance.now()
         longest = {
@@ -54,7 +54,7 @@ test(
         expect(await process.stop(8000), `exit status of ${name}`).toBe(0)
         process.start()
         await untilReady(cluster, name)
-        cut(`${name} restarted`)
+        recordStalls(`${name} restarted`)
       }
 
       expect(await backup).toMatchObject({ status: 0 })
@@ -72,7 +72,7 @@ test(
         await session.delete(`/catenary/drain/${name}`) // as `catenary chain add` does
         await untilReady(cluster, name)
         await cluster.untilWhole()
-        cut(`${name} drained and restarted`)
+        recordStalls(`${name} drained and restarted`)
       }
       expect(await restore).toMatchObject({ status: 1, stderr: expect.stringContaining('is not empty') })
       await load.progress()
@@ -86,15 +86,15 @@ test(
       expect(metrics).toMatch(
         /catenary_request_seconds_count\{listener="native",operation="increment",consistency=""\} \d/,
       )
-      expect(numberIn(metrics, 'catenary_hears_coordinators')).toBe(1)
-      expect(numberIn(metrics, 'catenary_fsync_seconds_count')).toBeGreaterThan(0)
-      expect(numberIn(metrics, 'catenary_storage_ok')).toBe(1)
+      expect(metricValue(metrics, 'catenary_hears_coordinators')).toBe(1)
+      expect(metricValue(metrics, 'catenary_fsync_seconds_count')).toBeGreaterThan(0)
+      expect(metricValue(metrics, 'catenary_storage_ok')).toBe(1)
       const leader = (await cluster.leader()) ?? ''
-      expect(numberIn((await page(cluster, leader, '/metrics'))?.text, 'catenary_raft_term')).toBeGreaterThan(
-        0,
-      )
+      expect(
+        metricValue((await page(cluster, leader, '/metrics'))?.text, 'catenary_raft_term'),
+      ).toBeGreaterThan(0)
 
-      const told = cluster.servers
+      const reconfigurations = cluster.servers
         .flatMap(({ output }) => output.split('\n'))
         .filter((line) => line.includes('"event":"reconfiguration"'))
         .map(
@@ -103,9 +103,9 @@ test(
         )
       // The logs must report that the restarted servers left the chain. There are three such reports, or two
       // if one server was a spare at its restart.
-      const leaving = told.filter(({ left }) => left.length > 0)
+      const leaving = reconfigurations.filter(({ left }) => left.length > 0)
       expect(leaving.length).toBeGreaterThanOrEqual(2)
       for (const { why, msg } of leaving) expect(why, msg).toMatch(/dropped from c0/)
-      for (const { msg } of told) console.log(msg)
+      for (const { msg } of reconfigurations) console.log(msg)
     }),
 )

@@ -54,6 +54,7 @@ test(
         )
         return config && protocolVersionOf(config)
       }
+      // The next release adds `hint` to messages and `stamp` to entries. A server logs that it has read one.
       const readersOf = (field: 'hint' | 'stamp') =>
         cluster.servers.filter(({ output }) => output.includes(lineAbout(field))).map(({ name }) => name)
 

@@ -79,6 +79,7 @@ test('a stale row and a missing row are repaired', { timeout: STORY_TIMEOUT_MS }
     )
     await untilRepaired()
     expect(await run('scrub')).toMatchObject({ status: 0, stdout: expect.stringContaining('no damage') })
+    // A row ends with its value, which has three bytes here.
     const rows = await editItems(cluster, (items) =>
       ['key 3', 'key 700'].map((key) => items.get(rowKey(key))?.subarray(-3).toString()),
     )
@@ -88,7 +89,7 @@ test('a stale row and a missing row are repaired', { timeout: STORY_TIMEOUT_MS }
 )
 
 test(
-  'a tied key is refused, also to backups and after a restart, until it is overwritten',
+  'a key on which two replicas disagree without a majority is refused, also to backups and after a restart, until it is overwritten',
   { timeout: STORY_TIMEOUT_MS },
   () =>
     withCluster({ coordinators: 1, servers: 2, replication: 2 }, async ({ cluster, connect }) => {
@@ -112,6 +113,7 @@ test(
         items.removeSync(rowKey('granted'))
       })
       expect((await catenary(['scrub'], { env })).stdout).toContain('those keys are refused')
+      // This only restarts n2.
       await editItems(cluster, () => {})
       for (let i = 0; i < 10; i++) {
         expect(Buffer.from((await client.get('flag'))?.value ?? []).toString()).toBe('new')

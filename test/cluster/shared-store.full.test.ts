@@ -16,8 +16,9 @@ import { startTcpProxy, type TcpProxy } from '../support/tcp-proxy.ts'
 import { besideLoad, bytes, put, RawNativeClient, read, write } from './bad-input-raw-client.ts'
 
 const MIB = 1024 * 1024
-const LIMIT = 8 * MIB
-const LONGEST = 'k'.repeat(4096)
+const VALUE_BYTES_MAX = 8 * MIB
+const LONGEST_KEY = 'k'.repeat(4096)
+/** Returns the shared cluster. Ordinary clients use it meanwhile, and must make progress without errors. */
 const world = besideLoad()
 
 async function rawClientAtHead(): Promise<RawNativeClient> {
@@ -35,16 +36,18 @@ async function errorOf(attempt: Promise<unknown>): Promise<string> {
   return `${error.code}: ${error.message}`
 }
 
+// The errors name the limits in bytes: 8388608 (8 MiB) for values, 4194304 (4 MiB) for the keys of a command,
+// and 33554432 (32 MiB) for the values of a multi-get.
 describe('sizes', () => {
   test('the longest key is accepted, and a longer or empty one is refused', async () => {
     const client = await world().connect()
     const rawClient = await rawClientAtHead()
-    await client.put(LONGEST, 'longest')
-    expect((await client.get(LONGEST))?.text()).toBe('longest')
+    await client.put(LONGEST_KEY, 'longest')
+    expect((await client.get(LONGEST_KEY))?.text()).toBe('longest')
     const tooLong = /^TOO_LARGE: .*4097 bytes.*limit is 4096/
     const empty = /^BAD_ARGUMENT: .*key is empty/
     for (const [key, expectedError] of [
-      [`${LONGEST}k`, tooLong],
+      [`${LONGEST_KEY}k`, tooLong],
       ['', empty],
     ] as const) {
       for (const attempt of [
@@ -65,18 +68,20 @@ describe('sizes', () => {
   test('the largest value is accepted, and a write that would exceed it is refused', async () => {
     const client = await world().connect()
     const rawClient = await rawClientAtHead()
-    const large = bytes(LIMIT).fill(7)
+    const large = bytes(VALUE_BYTES_MAX).fill(7)
     await client.put('large', large)
     expect(Buffer.compare((await client.get('large'))?.value ?? bytes(0), large)).toBe(0)
-    expect(await errorOf(client.put('larger', bytes(LIMIT + 1)))).toMatch(/^TOO_LARGE: .*8388609 .*8388608/)
-    expect(await rawClient.refusalOf(write(put('larger', LIMIT + 1)))).toMatch(
+    expect(await errorOf(client.put('larger', bytes(VALUE_BYTES_MAX + 1)))).toMatch(
+      /^TOO_LARGE: .*8388609 .*8388608/,
+    )
+    expect(await rawClient.refusalOf(write(put('larger', VALUE_BYTES_MAX + 1)))).toMatch(
       /^TOO_LARGE: .*8388609 .*8388608/,
     )
     expect(await client.get('larger')).toBeNull()
     // An append that would grow the value beyond the limit changes nothing.
     expect(await errorOf(client.append('large', 'x'))).toMatch(/^TOO_LARGE: append: .*8388609 .*8388608/)
     expect(await errorOf(client.prepend('large', 'x'))).toMatch(/^TOO_LARGE: prepend: .*8388609 .*8388608/)
-    expect((await client.get('large'))?.value.length).toBe(LIMIT)
+    expect((await client.get('large'))?.value.length).toBe(VALUE_BYTES_MAX)
     rawClient.end()
   })
 
@@ -84,18 +89,20 @@ describe('sizes', () => {
     const client = await world().connect()
     const rawClient = await rawClientAtHead()
     const half = [
-      { key: 'half/1', value: bytes(LIMIT / 2) },
-      { key: 'half/2', value: bytes(LIMIT / 2) },
+      { key: 'half/1', value: bytes(VALUE_BYTES_MAX / 2) },
+      { key: 'half/2', value: bytes(VALUE_BYTES_MAX / 2) },
     ]
     expect((await client.transaction({ write: half })).applied).toBe(true)
     const more = [...half, { key: 'half/3', value: 'x' }]
     expect(await errorOf(client.transaction({ write: more }))).toMatch(/^TOO_LARGE: .*8388609 .*8388608/)
-    const mutations = [0, 1].map((n) => ({ ...put(`half/${n}`, LIMIT / 2 + 1), type: 'put' }) as const)
+    const mutations = [0, 1].map(
+      (n) => ({ ...put(`half/${n}`, VALUE_BYTES_MAX / 2 + 1), type: 'put' }) as const,
+    )
     const tooMuch = { type: 'transaction', compares: [], reads: [], writes: mutations } as const
     expect(await rawClient.refusalOf(write(tooMuch))).toMatch(/^TOO_LARGE: .*8388610 .*8388608/)
 
     expect((await client.transaction({ read: ['half/1', 'half/2'] })).reads).toHaveLength(2)
-    const reads = client.transaction({ read: ['half/1', 'half/2', LONGEST] })
+    const reads = client.transaction({ read: ['half/1', 'half/2', LONGEST_KEY] })
     expect(await errorOf(reads)).toMatch(/^TOO_LARGE: transaction: .*reads.*8388608.*fewer keys/)
 
     const keys = Array.from({ length: 40_000 }, (_, n) => asKey(`key/${n}`))
@@ -111,7 +118,7 @@ describe('sizes', () => {
 
   test('what does not fit into one reply is refused, not left without an answer', async () => {
     const client = await world().connect()
-    await client.put('large', bytes(LIMIT))
+    await client.put('large', bytes(VALUE_BYTES_MAX))
     expect(await client.getMany(Array(4).fill('large'))).toHaveLength(4)
     for (const consistency of ['strong', 'eventual'] as const) {
       const attempt = client.getMany(Array(9).fill('large'), { consistency })
@@ -137,9 +144,10 @@ describe('answers that hold values', () => {
     const swap = {
       type: 'get-and-set',
       key: asKey('swapped'),
-      value: bytes(LIMIT),
+      value: bytes(VALUE_BYTES_MAX),
       expiry: put('', 0).expiry,
     } as const
+    // Each answer but the first holds an old value of 8 MiB, which the server keeps until it is confirmed.
     const refusals: string[] = []
     for (let n = 1; n <= 7; n++) {
       const identity = {

@@ -48,6 +48,7 @@ test('output for a reader that is stuck is dropped, and does not keep the proces
   const words = ['-c', `exec "$@" 1<> ${pipe}`, 'sh', process.execPath, '--input-type=module', '-e', script]
   const { status, stderr } = spawnSync('sh', words, { encoding: 'utf8', timeout: 60_000 })
   expect(status).toBe(0)
+  // The script has printed how many of its 5,000 lines were dropped.
   expect(Number(stderr)).toBeGreaterThan(3000)
 })
 

@@ -122,6 +122,7 @@ async function measure({ clientIn }: Story): Promise<void> {
   expect(Math.max(costs['clean read in a'].least, costs['clean read in b'].least)).toBeLessThan(0.5)
 }
 
+// Each letter is the site of one process: 'aab' means two in site a, followed by one in site b.
 const TWO_SITES = { servers: 'aabb', coordinators: 'aab', placement: 'a:2,b:1' }
 
 test(

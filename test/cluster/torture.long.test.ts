@@ -36,7 +36,7 @@ function processesOf(directory: string): string[] {
 }
 
 describe('the torture test', () => {
-  test('kills and pauses real processes, and finds what clients saw linearizable', async () => {
+  test('kills and pauses real processes, and finds that the history is linearizable', async () => {
     const out = join(root, 'out')
     const words = '--minutes 0.4 --seed 1 --faults kill,pause --clients 4'.split(' ')
     const { status, stdout, stderr } = await torture([...words, '--out', out])

@@ -10,6 +10,7 @@ import { STORY_TIMEOUT_MS, startTestCluster, type TestCluster, until } from '../
 const SECRET = 'of nobody else at all'
 
 let testing: TestCluster
+// The last test clears this flag. It tells `close` whether the run has failed.
 let failed = true
 
 beforeAll(async () => {
@@ -73,12 +74,12 @@ describe('a cluster with a secret', () => {
   test('data, logs, backups and exports are readable by the account of the process alone', async () => {
     const { directory } = testing.cluster.options
     const env = { CATENARY_SECRET_FILE: testing.cluster.secretFile ?? '' }
-    const exported = (...words: string[]) =>
+    const runExport = (...words: string[]) =>
       run(['export', ...words, '--servers', testing.cluster.address('n1')], { env })
     const older = join(directory, 'older.ndjson')
     writeFileSync(older, '', { mode: 0o666 })
-    expect(await exported(older, '--overwrite')).toMatchObject({ status: 0 })
-    expect(await exported(join(directory, 'all.ndjson'))).toMatchObject({ status: 0 })
+    expect(await runExport(older, '--overwrite')).toMatchObject({ status: 0 })
+    expect(await runExport(join(directory, 'all.ndjson'))).toMatchObject({ status: 0 })
     expect(await catenary('backup', join(directory, 'all.backup'))).toMatchObject({ status: 0 })
     const listed = () => readdirSync(directory, { recursive: true, encoding: 'utf8' })
     // Wait for a store's data file. It is created when the store first flushes to disk, some seconds after
@@ -89,11 +90,11 @@ describe('a cluster with a secret', () => {
       expect(names.some((name) => kind.test(name))).toBe(true)
     // Other stores may still be creating their files, so a temporary file in the list may no longer exist.
     const modeOf = (name: string) => statSync(join(directory, name), { throwIfNoEntry: false })?.mode ?? 0
-    const open = names.filter((name) => (modeOf(name) & 0o077) !== 0)
-    expect(open).toEqual([])
+    const accessibleToOthers = names.filter((name) => (modeOf(name) & 0o077) !== 0)
+    expect(accessibleToOthers).toEqual([])
   })
 
-  test('unauthenticated clients see nothing of its tree, and little at its http listeners', async () => {
+  test('unauthenticated clients cannot use its znodes, and may read /readyz but not /metrics', async () => {
     const { cluster } = testing
     const zk = coordinator({ servers: cluster.coordinatorAddresses })
     const codes = await Promise.all(
@@ -124,9 +125,9 @@ describe('a cluster with a secret', () => {
   test('neither its secret nor a password is anywhere in its logs', async () => {
     const { cluster } = testing
     const derived = [cluster.secret?.coordinatorPassword, cluster.secret?.httpPassword]
-    const hidden = [SECRET, 'geheim', ...derived]
-    const said = [cluster.processes.map(({ output }) => output), await cluster.serverStatus('n1')]
-    for (const text of hidden) expect(JSON.stringify(said)).not.toContain(text)
+    const secrets = [SECRET, 'geheim', ...derived]
+    const logsAndStatus = [cluster.processes.map(({ output }) => output), await cluster.serverStatus('n1')]
+    for (const text of secrets) expect(JSON.stringify(logsAndStatus)).not.toContain(text)
     failed = false
   })
 })

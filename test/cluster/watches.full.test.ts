@@ -4,13 +4,17 @@ import { Ensemble } from '../coordinator/process/ensemble.ts'
 import { withApacheZooKeeper } from '../support/apache-zookeeper.ts'
 import { tellWatchStories } from '../support/watch-stories.ts'
 
-const BETWEEN = ['nothing', 'a new connection', 'one is stopped'] as const
+/**
+ * What happens after the watches are set and before the znode changes. `tellWatchStories` sets the kinds of
+ * watch in several orders, makes the changes, and asserts the events that each watch gets.
+ */
+const INTERRUPTIONS = ['nothing', 'a new connection', 'one is stopped'] as const
 
 test('our coordinators send each kind of watch the expected events', async () => {
   const ensemble = await Ensemble.start(3)
   try {
     const servers = ensemble.members.map(({ host, clientPort }) => `${host}:${clientPort}`)
-    for (const between of BETWEEN) await tellWatchStories(servers, between)
+    for (const interruption of INTERRUPTIONS) await tellWatchStories(servers, interruption)
   } finally {
     await ensemble.stop()
   }
@@ -18,5 +22,5 @@ test('our coordinators send each kind of watch the expected events', async () =>
 
 test('Apache ZooKeeper sends each kind of watch the expected events', () =>
   withApacheZooKeeper({ tickMs: 500 }, async ({ addresses }) => {
-    for (const between of BETWEEN) await tellWatchStories(addresses, between)
+    for (const interruption of INTERRUPTIONS) await tellWatchStories(addresses, interruption)
   }))

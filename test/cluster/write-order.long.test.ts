@@ -8,8 +8,9 @@ import { membersOf, STORY_TIMEOUT_MS, until, withCluster } from '../support/clus
 import { encodeRequest, RedisWire } from '../support/redis-wire.ts'
 import { Operator } from '../support/runbook.ts'
 
+/** A hash tag, which puts all keys of the test into one slot. */
 const TAG = '{b}'
-const OPEN_MAX = 500
+const PENDING_WRITES_MAX = 500
 
 /**
  * Sets a key to a number. Resolves with the previous number, or with null if the write may not have happened.
@@ -29,23 +30,23 @@ class Writer {
   }
 
   async #run(swap: Swap): Promise<void> {
-    const open = new Set<Promise<void>>()
+    const pending = new Set<Promise<void>>()
     for (let next = 1; !this.#stopped; await sleep(1)) {
-      for (let row = 0; row < 3 && open.size < OPEN_MAX; row++) {
+      for (let row = 0; row < 3 && pending.size < PENDING_WRITES_MAX; row++) {
         const value = next++
         const write = swap(value).then((before) => {
-          open.delete(write)
+          pending.delete(write)
           if (before !== null) this.answered++
           if (before !== null && before > value) this.overtaken++
         })
-        open.add(write)
+        pending.add(write)
       }
     }
-    await Promise.all(open)
+    await Promise.all(pending)
   }
 
   async progress(): Promise<void> {
-    const wanted = this.answered + OPEN_MAX
+    const wanted = this.answered + PENDING_WRITES_MAX
     await until('a writer goes on', () => this.answered > wanted)
   }
 
@@ -85,7 +86,7 @@ test(
       }
       const writers = new Map([...swaps].map(([name, swap]) => [name, new Writer(swap)]))
       const overtaken: string[] = []
-      const during = async (what: string, act: () => Promise<void>) => {
+      const checkOrderDuring = async (what: string, act: () => Promise<void>) => {
         await act()
         for (const [name, writer] of writers) {
           await writer.progress()
@@ -94,16 +95,16 @@ test(
         }
       }
       try {
-        await during('the start', async () => {})
+        await checkOrderDuring('the start', async () => {})
         for (const chain of ['c1', 'c0'])
-          await during(`a move to ${chain}`, () =>
+          await checkOrderDuring(`a move to ${chain}`, () =>
             operator.type(`catenary slots move ${slotOfKey(asKey(TAG))} --to ${chain}`),
           )
         const [, next = ''] = await membersOf(cluster)
-        await during('move-head', () => operator.type(`catenary chain move-head c0 --to ${next}`))
+        await checkOrderDuring('move-head', () => operator.type(`catenary chain move-head c0 --to ${next}`))
         await writers.get(next)?.stop()
         writers.delete(next)
-        await during('a restart', async () => {
+        await checkOrderDuring('a restart', async () => {
           expect(await cluster.process(next).stop(STORY_TIMEOUT_MS)).toBe(0)
           cluster.process(next).start()
           await cluster.untilWhole()

@@ -105,7 +105,7 @@ const origin = (session: number, requestNumber: number, answeredBelow: number): 
 })
 const text = (value: Uint8Array | undefined) =>
   value === undefined ? null : Buffer.from(value).toString('latin1')
-const all = (store: CleanStore) => store.scan({ prefix: key(''), after: null, limit: 1e9 })
+const allItems = (store: CleanStore) => store.scan({ prefix: key(''), after: null, limit: 1e9 })
 const names = (items: readonly { key: string }[]) => items.map((found) => found.key)
 
 describe.each([
@@ -120,7 +120,7 @@ describe.each([
   }
 
   /** Runs `check` four times: immediately, during a flush to disk, after the flush, and after a restart. */
-  async function everywhere(subject: Subject, check: (store: CleanStore) => void): Promise<void> {
+  async function checkAtEachStage(subject: Subject, check: (store: CleanStore) => void): Promise<void> {
     check(subject.store)
     for (const how of ['begin-batch', 'flush', 'reopen'] as const) {
       await subject.disturb(how)
@@ -129,11 +129,11 @@ describe.each([
   }
 
   test('a fresh store is empty', async () => {
-    await everywhere(begin(), (store) => {
+    await checkAtEachStage(begin(), (store) => {
       expect(store.meta).toEqual({ applied: { epoch: 0, seq: 0 }, memberEpoch: 0, receivingSnapshot: false })
       expect(store.keyCount).toBe(0)
       expect(store.sessionCount).toBe(0)
-      expect(all(store)).toHaveLength(0)
+      expect(allItems(store)).toHaveLength(0)
       expect(store.get(key('a'))).toBeNull()
     })
   })
@@ -143,16 +143,16 @@ describe.each([
     subject.store.apply(entry(1, put('a', 'one'), put('b', 'two', 500)))
     subject.store.apply(entry(2, put('a', 'three'), del('nothing')))
     subject.store.setMeta({ memberEpoch: asEpoch(4), receivingSnapshot: true })
-    await everywhere(subject, (store) => {
+    await checkAtEachStage(subject, (store) => {
       expect(store.get(key('a'))).toEqual({ value: bytes('three'), version: 2, expiresAtWallMs: 0 })
       expect(store.get(key('b'))).toEqual({ value: bytes('two'), version: 1, expiresAtWallMs: 500 })
       expect(store.meta).toEqual({ applied: { epoch: 1, seq: 2 }, memberEpoch: 4, receivingSnapshot: true })
       expect(store.keyCount).toBe(2)
     })
     subject.store.apply(entry(3, del('a')))
-    await everywhere(subject, (store) => {
+    await checkAtEachStage(subject, (store) => {
       expect(store.get(key('a'))).toBeNull()
-      expect(names(all(store))).toEqual(['b'])
+      expect(names(allItems(store))).toEqual(['b'])
       expect(store.keyCount).toBe(1)
     })
   })
@@ -160,11 +160,11 @@ describe.each([
   test('several writes of one key in one entry: the last one counts', async () => {
     const subject = begin()
     subject.store.apply(entry(1, put('a', 'x'), del('a'), put('b', 'y'), put('b', 'z')))
-    await everywhere(subject, (store) => expect(names(all(store))).toEqual(['b']))
+    await checkAtEachStage(subject, (store) => expect(names(allItems(store))).toEqual(['b']))
     expect(text(subject.store.get(key('b'))?.value)).toBe('z')
   })
 
-  test('any bytes are a key: empty, zeros, all 256 values, and 4096 of them, in byte order', async () => {
+  test('keys of any bytes, from empty to 4096 bytes long, are stored and listed in byte order', async () => {
     const subject = begin()
     const every = Array.from({ length: 256 }, (_, i) => String.fromCharCode(i))
     const long = (first: string, last: string) => first.repeat(4096 - last.length) + last
@@ -183,6 +183,7 @@ describe.each([
         long(first, '\xff'),
         long(first, 'zz'),
       ]),
+      // The LMDB store cuts long keys into segments of 1940 bytes. These lengths are near a segment's end.
       ...[1931, 1932, 1933, 1939, 1940, 1941, 3871, 3872, 3879, 3880, 3881].flatMap((length) => [
         'a'.repeat(length),
         `${'a'.repeat(length)}\0`,
@@ -192,8 +193,8 @@ describe.each([
     for (const [i, name] of unique.toReversed().entries())
       subject.store.apply(entry(i + 1, put(name, name.slice(-5), 7)))
     const sorted = unique.toSorted()
-    await everywhere(subject, (store) => {
-      expect(names(all(store))).toEqual(sorted)
+    await checkAtEachStage(subject, (store) => {
+      expect(names(allItems(store))).toEqual(sorted)
       for (const name of unique) expect(text(store.get(key(name))?.value)).toBe(name.slice(-5))
       expect(names(store.expired(asMillis(7), 1e9))).toEqual(sorted)
       // Scan page by page, starting after each key.
@@ -208,9 +209,9 @@ describe.each([
       expect(names(found)).toEqual(sorted.filter((name) => name.startsWith(prefix)))
     })
     for (const [i, name] of unique.entries()) subject.store.apply(entry(1000 + i, del(name)))
-    await everywhere(subject, (store) => {
+    await checkAtEachStage(subject, (store) => {
       expect(store.keyCount).toBe(0)
-      expect(all(store)).toHaveLength(0)
+      expect(allItems(store)).toHaveLength(0)
     })
   })
 
@@ -221,7 +222,7 @@ describe.each([
       subject.store.apply(entry(i + 1, put(`k${i}`, new Uint8Array(size).fill(i + 1))))
     await subject.disturb('reopen')
     const read = sizes.map((_, i) => subject.store.get(key(`k${i}`))?.value)
-    const scanned = all(subject.store)
+    const scanned = allItems(subject.store)
     for (let i = 0; i < sizes.length; i++)
       subject.store.apply(entry(100 + i, put(`k${i}`, new Uint8Array(3000).fill(99))))
     await subject.disturb('flush')
@@ -239,7 +240,7 @@ describe.each([
     subject.store.apply(entry(1, ...['use', ...users, 'user;', 'v'].map((name) => put(name, name))))
     await subject.disturb('flush')
     subject.store.apply(entry(2, del('user:2'), put('user:25', 'new'), put('user:3', 'changed')))
-    await everywhere(subject, (store) => {
+    await checkAtEachStage(subject, (store) => {
       const scan = (after: string | null, limit: number) =>
         store.scan({ prefix: key('user:'), after: after === null ? null : key(after), limit })
       expect(names(scan(null, 100))).toEqual(['user:1', 'user:25', 'user:3', 'user:4'])
@@ -261,7 +262,7 @@ describe.each([
     subject.store.apply(entry(2, put('renewed', 'x', 50), put('deleted', 'x', 50), put('kept', 'x', 50)))
     await subject.disturb('flush')
     subject.store.apply(entry(3, put('renewed', 'x', 1000), del('deleted'), put('kept', 'x')))
-    await everywhere(subject, (store) => {
+    await checkAtEachStage(subject, (store) => {
       expect(store.expired(asMillis(99), 10)).toEqual([])
       expect(names(store.expired(asMillis(100), 10))).toEqual(['soon'])
       expect(names(store.expired(asMillis(999), 10))).toEqual(['soon', 'mid', 'late'])
@@ -275,7 +276,7 @@ describe.each([
     subject.store.apply(entry(5, put('a', 'five')))
     subject.store.putSnapshotItem(item('a', 'four', 4))
     subject.store.putSnapshotItem(item('b', 'nine', 9, 77))
-    await everywhere(subject, (store) => {
+    await checkAtEachStage(subject, (store) => {
       expect(text(store.get(key('a'))?.value)).toBe('four')
       expect(store.get(key('b'))).toEqual({ value: bytes('nine'), version: 9, expiresAtWallMs: 77 })
       expect(store.meta.applied.seq).toBe(5)
@@ -288,12 +289,12 @@ describe.each([
   test('the checksum of an item is the same in memory and in the file, and covers its value and expiry', async () => {
     const subject = begin()
     const values = ['', 'x', 'y'.repeat(20_000)]
-    const items = NAMES.map((name, i) => item(name, values[i % values.length] ?? '', i + 1, i % 2))
+    const items = KEYS.map((name, i) => item(name, values[i % values.length] ?? '', i + 1, i % 2))
     const checksums = (store: CleanStore) => store.checksums({ after: null, limit: 100 })
     for (const one of items) subject.store.putSnapshotItem(one)
     const before = checksums(subject.store)
-    expect(before.map((row) => row.key)).toEqual(NAMES.toSorted())
-    await everywhere(subject, (store) => expect(checksums(store)).toEqual(before))
+    expect(before.map((row) => row.key)).toEqual(KEYS.toSorted())
+    await checkAtEachStage(subject, (store) => expect(checksums(store)).toEqual(before))
     for (const change of [{ value: bytes('z') }, { expiresAtWallMs: asMillis(7) }]) {
       for (const one of items) subject.store.putSnapshotItem({ ...one, ...change })
       expect(checksums(subject.store).filter((row, i) => row.checksum === before[i]?.checksum)).toEqual([])
@@ -309,11 +310,11 @@ describe.each([
       entry(4, put('a', '4')),
     ]
     for (const applied of entries) subject.store.apply(applied)
-    const before = all(subject.store)
+    const before = allItems(subject.store)
     await subject.disturb('flush')
     for (const applied of entries) subject.store.apply(applied)
-    await everywhere(subject, (store) => {
-      expect(all(store)).toEqual(before)
+    await checkAtEachStage(subject, (store) => {
+      expect(allItems(store)).toEqual(before)
       expect(store.keyCount).toBe(2)
       expect(store.expired(asMillis(100), 10)).toEqual([])
     })
@@ -330,18 +331,18 @@ describe.each([
       expect(store.meta).toEqual({ applied: { epoch: 0, seq: 0 }, memberEpoch: 3, receivingSnapshot: false })
       expect(store.keyCount).toBe(0)
       expect(store.sessionCount).toBe(0)
-      expect(all(store)).toHaveLength(0)
+      expect(allItems(store)).toHaveLength(0)
       expect(store.get(key('a'))).toBeNull()
       expect(store.expired(asMillis(9), 9)).toEqual([])
       expect(store.session(asSessionId(1))).toBeNull()
     }
-    await everywhere(subject, cleared)
+    await checkAtEachStage(subject, cleared)
     subject.store.apply(entry(1, put('a', 'again')))
     await subject.disturb('begin-batch')
     subject.store.clear() // Clear the store while it is writing a batch to disk.
-    await everywhere(subject, cleared)
+    await checkAtEachStage(subject, cleared)
     subject.store.apply(entry(1, put('z', 'again')))
-    await everywhere(subject, (store) => expect(names(all(store))).toEqual(['z']))
+    await checkAtEachStage(subject, (store) => expect(names(allItems(store))).toEqual(['z']))
   })
 
   test('a session keeps its results until they are confirmed or the session expires', async () => {
@@ -350,7 +351,7 @@ describe.each([
     subject.store.apply({ ...entry(1), sessions: { opens: true, owner: 'ann/1' } })
     subject.store.apply({ ...entry(2), origin: origin(1, 1, 1) })
     subject.store.apply({ ...entry(3), origin: origin(1, 2, 1) })
-    await everywhere(subject, (store) => {
+    await checkAtEachStage(subject, (store) => {
       expect(store.session(session)).toEqual({
         session,
         owner: 'ann/1',
@@ -367,7 +368,7 @@ describe.each([
     expect(before?.origins.length).toBe(2)
     // The store has already applied this request.
     subject.store.apply({ ...entry(3), origin: origin(1, 2, 1) })
-    await everywhere(subject, (store) => {
+    await checkAtEachStage(subject, (store) => {
       const origins = [{ seq: 4, origin: origin(1, 3, 3) }]
       const expected = { session, owner: 'ann/1', lastSeq: 4, origins }
       expect(store.session(session)).toEqual(expected)
@@ -375,7 +376,7 @@ describe.each([
       expect(store.sessionUse('ann/1').count).toBe(1)
     })
     subject.store.apply({ ...entry(5), sessions: { expired: [session] } })
-    await everywhere(subject, (store) => {
+    await checkAtEachStage(subject, (store) => {
       expect(store.session(session)).toBeNull()
       expect(store.sessionCount).toBe(0)
       expect(store.sessionUse('ann/1').count).toBe(0)
@@ -393,7 +394,7 @@ describe.each([
     for (const session of [900, 7, 30, 1000]) subject.store.putSnapshotSession(record(session, 2000))
     subject.store.putSnapshotSession(record(7, 1500))
     subject.store.putSnapshotSession(record(30, 2500))
-    await everywhere(subject, (store) => {
+    await checkAtEachStage(subject, (store) => {
       const page = store.sessionsAfter(asSessionId(0), 3)
       expect(page).toEqual([record(7, 2000), record(30, 2500), record(900, 2000)])
       expect(store.sessionsAfter(asSessionId(900), 3)).toEqual([record(1000, 2000)])
@@ -407,8 +408,8 @@ describe.each([
         const subject = start()
         const model = new StoreModel()
         try {
-          for (const next of steps) await run(subject, model, next)
-          await run(subject, model, { type: 'disturb', how: 'reopen' })
+          for (const next of steps) await applyAndCompare(subject, model, next)
+          await applyAndCompare(subject, model, { type: 'disturb', how: 'reopen' })
         } finally {
           await subject.close()
         }
@@ -426,7 +427,7 @@ describe.each([
   const steps = () =>
     fc.array(fc.oneof({ weight: 8, arbitrary: step() }, crash), { maxLength: 60, size: 'max' })
 
-  test('comes back as the store in memory was after some step since the last flush', async () => {
+  test('recovers the state of its last flush, or of a later step', async () => {
     let lostCount = 0
     await fc.assert(
       fc.asyncProperty(steps(), async (drawn) => {
@@ -435,7 +436,7 @@ describe.each([
         try {
           for (const next of drawn) {
             if (next.type !== 'crash') {
-              await run(subject, replayed(new StoreModel(), done), next)
+              await applyAndCompare(subject, replayed(new StoreModel(), done), next)
               done.push(next)
               if (next.type === 'disturb' && next.how !== 'begin-batch') flushedCount = done.length
               continue
@@ -452,7 +453,7 @@ describe.each([
             flushedCount = states.findLastIndex((state) => isDeepStrictEqual(state, found))
             lostCount += done.length - flushedCount
             done = done.slice(0, flushedCount)
-            compare(subject.store, replayed(new StoreModel(), done))
+            expectSameAsModel(subject.store, replayed(new StoreModel(), done))
           }
         } finally {
           await subject.close()
@@ -479,7 +480,7 @@ function copyAsAfterCrash(directory: string): string {
 
 /** Returns all that a store holds, as plain data. */
 function contentOf(store: CleanStore): unknown {
-  const content = [all(store), store.sessionsAfter(asSessionId(0), 100), store.meta]
+  const content = [allItems(store), store.sessionsAfter(asSessionId(0), 100), store.meta]
   return JSON.parse(
     JSON.stringify(content, function (this: Record<string, unknown>, field, value) {
       return this[field] instanceof Uint8Array ? text(this[field]) : value
@@ -487,7 +488,7 @@ function contentOf(store: CleanStore): unknown {
   )
 }
 
-const NAMES = [
+const KEYS = [
   '',
   'a',
   'aa',
@@ -498,7 +499,7 @@ const NAMES = [
   'l'.repeat(1940),
   ...['m', 'z', 'a'].map((end) => 'l'.repeat(4000) + end),
 ]
-const name = () => fc.constantFrom(...NAMES)
+const name = () => fc.constantFrom(...KEYS)
 const value = () => fc.constantFrom('', 'x', 'some value', 'y'.repeat(3000))
 const expiry = () => fc.constantFrom(0, 0, 10, 20, 30)
 const write = () =>
@@ -558,10 +559,10 @@ function step() {
   )
 }
 
-async function run(subject: Subject, model: StoreModel, next: Step): Promise<void> {
+async function applyAndCompare(subject: Subject, model: StoreModel, next: Step): Promise<void> {
   if (next.type === 'disturb') await subject.disturb(next.how)
   for (const store of [subject.store, model]) replayed(store, [next])
-  compare(subject.store, model)
+  expectSameAsModel(subject.store, model)
 }
 
 function replayed<Store extends Omit<CleanStore, 'checksums'>>(store: Store, steps: readonly Step[]): Store {
@@ -589,13 +590,13 @@ function replayed<Store extends Omit<CleanStore, 'checksums'>>(store: Store, ste
   return store
 }
 
-function compare(store: CleanStore, model: StoreModel): void {
-  const items = all(store)
+function expectSameAsModel(store: CleanStore, model: StoreModel): void {
+  const items = allItems(store)
   expect(items).toEqual(model.items())
   expect(store.keyCount).toBe(items.length)
   expect(store.meta).toEqual(model.meta)
-  for (const n of NAMES) expect(store.get(key(n))).toEqual(model.get(key(n)))
-  for (const after of NAMES) {
+  for (const n of KEYS) expect(store.get(key(n))).toEqual(model.get(key(n)))
+  for (const after of KEYS) {
     const page = { prefix: key(after.slice(0, 1)), after: key(after), limit: 3 }
     expect(store.scan(page)).toEqual(model.scan(page))
   }

@@ -8,9 +8,9 @@ import { afterAll, beforeAll, expect, test, vi } from 'vitest'
 
 const run = promisify(execFile)
 const ROOT = join(import.meta.dirname, '../..')
-const BASE = 'docker.io/library/node:26-slim'
-const STORY_MS = 1_800_000
-const PATIENCE = { timeout: 300_000, interval: 2000 }
+const BASE_IMAGE = 'docker.io/library/node:26-slim'
+const TIMEOUT_MS = 1_800_000
+const POLL_OPTIONS = { timeout: 300_000, interval: 2000 }
 
 const missing = ['podman', 'podman-compose'].filter(
   (name) => spawnSync(name, ['--version']).error !== undefined,
@@ -42,28 +42,28 @@ const catenary = async (...words: string[]) => podman('exec', 'catenary-test_n1_
 beforeAll(async () => {
   writeFileSync(env.CONTAINERS_CONF, SETTINGS)
   if (missing.length > 0) return
-  const isThere = () => podman('image', 'exists', BASE)
-  const pull = () => podman('pull', '--quiet', BASE)
-  const make = () => run('test/deploy/base-image.sh', [BASE], options)
+  const isThere = () => podman('image', 'exists', BASE_IMAGE)
+  const pull = () => podman('pull', '--quiet', BASE_IMAGE)
+  const make = () => run('test/deploy/base-image.sh', [BASE_IMAGE], options)
   await isThere().catch(pull).catch(make)
   // Mount the host's certificates, because npm in the container may need them to reach its registry.
   const certificates = ['--volume', '/etc/ssl/certs:/etc/ssl/certs:ro']
   const trust = ['--env', 'NODE_EXTRA_CA_CERTS=/etc/ssl/certs/ca-certificates.crt']
-  const how = ['--network', 'host', ...certificates, ...trust]
-  await podman('build', ...how, '--tag', 'catenary', '--file', 'Containerfile', '.')
-}, STORY_MS)
+  const buildFlags = ['--network', 'host', ...certificates, ...trust]
+  await podman('build', ...buildFlags, '--tag', 'catenary', '--file', 'Containerfile', '.')
+}, TIMEOUT_MS)
 
 afterAll(async () => {
   if (missing.length === 0) await compose('down', '--volumes')
   rmSync(folder, { recursive: true, force: true })
-}, STORY_MS)
+}, TIMEOUT_MS)
 
 test.skipIf(missing.length > 0)(
   'the compose file starts three nodes that are not root, and that survive the loss of one and a restart of all',
   async () => {
     await compose('run', '--rm', '-T', 'n1', 'node', 'init', '--host=n1')
     await compose('up', '--detach')
-    const untilHealthy = () => vi.waitFor(() => catenary('health'), PATIENCE)
+    const untilHealthy = () => vi.waitFor(() => catenary('health'), POLL_OPTIONS)
     await untilHealthy()
     expect(await catenary('status')).toMatch(/epoch \d+: n\d -> n\d -> n\d\n/)
     expect(await podman('exec', 'catenary-test_n1_1', 'id', '--user')).toBe('1000\n')
@@ -80,8 +80,8 @@ test.skipIf(missing.length > 0)(
     await podman('exec', 'catenary-test_n1_1', 'find', '/data', '-mindepth', '1', '-delete').catch(() => {})
     await podman('restart', '--time=0', 'catenary-test_n1_1')
     const logs = async () => (await run('podman', ['logs', 'catenary-test_n1_1'], options)).stderr
-    await vi.waitFor(async () => expect(await logs()).toContain('no token was given'), PATIENCE)
+    await vi.waitFor(async () => expect(await logs()).toContain('no token was given'), POLL_OPTIONS)
     expect(await podman('exec', 'catenary-test_n2_1', 'catenary', 'get', 'greeting')).toBe('good day\n')
   },
-  STORY_MS,
+  TIMEOUT_MS,
 )

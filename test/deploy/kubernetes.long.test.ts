@@ -11,7 +11,7 @@ import { ControlPlane } from './control-plane.ts'
 import { EmulatedKubelet } from './emulated-kubelet.ts'
 
 const ROOT = join(import.meta.dirname, '../..')
-const PATIENCE = { timeout: 180_000, interval: 500 }
+const POLL_OPTIONS = { timeout: 180_000, interval: 500 }
 const PAGE = readFileSync(join(ROOT, 'docs/operating/KUBERNETES.md'), 'utf8')
 const canRun = process.getuid?.() === 0 && spawnSync('micromamba', ['--version']).error === undefined
 
@@ -78,39 +78,40 @@ test.runIf(canRun)(
     const untilApplicationWrites = async () => {
       const { length } = applicationOutput()
       for (const text of ['native writes', 'redis writes'])
-        await expect.poll(() => applicationOutput().slice(length), PATIENCE).toContain(text)
+        await expect.poll(() => applicationOutput().slice(length), POLL_OPTIONS).toContain(text)
     }
     /**
-     * Waits until these pods are new, all is well, and both clients of the application have written again.
+     * Waits until these pods are new, the cluster is healthy, and both clients of the application have written
+     * again. `kubelet.pods` lists every pod ever started; a pod is new if its index is at least `since`.
      */
     const settle = async (since: number, ...pods: string[]) => {
       const isNew = (name: string) =>
         kubelet.pods.indexOf(kubelet.pod(name)) >= since && kubelet.isReady(kubelet.pod(name))
-      await expect.poll(() => pods.filter(isNew), PATIENCE).toEqual(pods)
+      await expect.poll(() => pods.filter(isNew), POLL_OPTIONS).toEqual(pods)
       await expect
-        .poll(async () => (await attempt(catenary('health'))).output, PATIENCE)
+        .poll(async () => (await attempt(catenary('health'))).output, POLL_OPTIONS)
         .toContain('all is well')
       await untilApplicationWrites()
     }
-    const three = ['catenary-0', 'catenary-1', 'catenary-2']
+    const firstPods = ['catenary-0', 'catenary-1', 'catenary-2']
 
-    // The pods wait, and found nothing by themselves.
+    // The pods wait, and do not create a cluster by themselves.
     await runAll('**Start the pods.**')
-    await expect.poll(() => kubelet.pods.length, PATIENCE).toBe(3)
-    for (const pod of three)
-      await expect.poll(() => kubelet.pod(pod).output, PATIENCE).toContain('all peers are empty')
+    await expect.poll(() => kubelet.pods.length, POLL_OPTIONS).toBe(3)
+    for (const pod of firstPods)
+      await expect.poll(() => kubelet.pod(pod).output, POLL_OPTIONS).toContain('all peers are empty')
     expect(await run('kubectl exec catenary-0 -- cat /proc/1/comm')).toBe('tini\n')
     kubelet.pod('catenary-2').signal('SIGKILL')
     await refusesToFound('catenary-0', /not every peer has answered that it is empty\. catenary-2/)
     await expect
-      .poll(() => kubelet.pod('catenary-2').output.split('all peers are empty'), PATIENCE)
+      .poll(() => kubelet.pod('catenary-2').output.split('all peers are empty'), POLL_OPTIONS)
       .toHaveLength(3)
     expect(kubelet.restarts.splice(0)).toEqual(['catenary-2'])
     await runAll('**Found the cluster**')
 
     const [password, ca] = await Promise.all(commandsBelow('**Connect applications**').map(run))
     const { spec } = kubelet.pod('catenary-0').pod
-    const servers = three.map((pod) => `${pod}.catenary.catenary.svc.cluster.local`).join()
+    const servers = firstPods.map((pod) => `${pod}.catenary.catenary.svc.cluster.local`).join()
     const env = Object.entries({ PASSWORD: password?.trim(), CA: ca, SERVERS: servers })
     const container = {
       ...{
@@ -130,11 +131,11 @@ test.runIf(canRun)(
         containers: [container],
       },
     })
-    await expect.poll(() => kubelet.pods.length, PATIENCE).toBe(4)
-    await settle(0, ...three)
+    await expect.poll(() => kubelet.pods.length, POLL_OPTIONS).toBe(4)
+    await settle(0, ...firstPods)
     const clusterId = async () =>
       JSON.parse(await run('kubectl exec catenary-0 -- cat /data/node.json')).clusterId
-    const founded = await clusterId()
+    const firstClusterId = await clusterId()
 
     // All pods stop at once, and return at new addresses. Then everything is applied again.
     let since = kubelet.pods.length
@@ -142,18 +143,18 @@ test.runIf(canRun)(
       'kubectl scale statefulset catenary --replicas 0 && kubectl wait --for=delete pod -l app.kubernetes.io/name=catenary --timeout=2m',
     )
     await run('kubectl apply -k deploy/kubernetes')
-    await settle(since, ...three)
+    await settle(since, ...firstPods)
     await refusesToFound('catenary-1', /has a node already/)
 
     // The pod that has founded the cluster loses its volume. Nobody runs a command of ours.
     since = kubelet.pods.length
     for (const line of commandsBelow('**A volume is lost.**')) await run(line)
-    await expect.poll(() => kubelet.pods.length, PATIENCE).toBe(since + 1)
-    await expect.poll(() => kubelet.pod('catenary-0').pid, PATIENCE).not.toBeNull()
+    await expect.poll(() => kubelet.pods.length, POLL_OPTIONS).toBe(since + 1)
+    await expect.poll(() => kubelet.pod('catenary-0').pid, POLL_OPTIONS).not.toBeNull()
     await refusesToFound('catenary-0', /no cluster was founded|no node waits/)
     await settle(since, 'catenary-0')
     expect(await nodeIn('catenary-0')).toBe('n4')
-    expect(await clusterId()).toEqual(founded)
+    expect(await clusterId()).toEqual(firstClusterId)
 
     await runAll('**Grow.**')
     await settle(0, 'catenary-3', 'catenary-4')
@@ -161,47 +162,52 @@ test.runIf(canRun)(
     const names = { n6: await nodeIn('catenary-4'), n5: await nodeIn('catenary-3') }
     for (const line of commandsBelow('**Shrink.**'))
       await run(line.replace(/\bn[56]\b/, (name) => names[name as keyof typeof names] ?? ''))
-    await settle(0, ...three)
+    await settle(0, ...firstPods)
     expect(await nodes()).toHaveLength(3)
+    // Only the two pods that were removed may have restarted.
     expect(kubelet.restarts.filter((pod) => !/-[34]$/.test(pod))).toEqual([])
 
     // In a rolling update, a pod that says that it is ready has a coordinator that takes part.
     since = kubelet.pods.length
-    const early: string[] = []
+    const readyTooEarly: string[] = []
     const watchProbes = async (pod: string) => {
       await expect
-        .poll(() => kubelet.pods.indexOf(kubelet.pod(pod)), { ...PATIENCE, interval: 50 })
+        .poll(() => kubelet.pods.indexOf(kubelet.pod(pod)), { ...POLL_OPTIONS, interval: 50 })
         .toBeGreaterThanOrEqual(since)
       const ask = (port: number) =>
         fetch(
           `http://${kubelet.pod(pod).address}:${port}${spec.containers[0].readinessProbe?.httpGet.path}`,
         ).then((response) => response.text(), String)
-      await expect.poll(() => ask(8001), { ...PATIENCE, interval: 50 }).toBe('ok\n')
-      if ((await ask(9001)) !== 'ok\n') early.push(pod)
+      // 8001 is the HTTP port of the data server, and 9001 that of the coordinator.
+      await expect.poll(() => ask(8001), { ...POLL_OPTIONS, interval: 50 }).toBe('ok\n')
+      if ((await ask(9001)) !== 'ok\n') readyTooEarly.push(pod)
     }
-    await Promise.all([runAll('**Update.**'), ...three.map(watchProbes)])
-    await settle(since, ...three)
-    expect(early).toEqual([])
+    await Promise.all([runAll('**Update.**'), ...firstPods.map(watchProbes)])
+    await settle(since, ...firstPods)
+    expect(readyTooEarly).toEqual([])
 
-    // One coordinator hangs, which uses up the budget. With a second, all pods are in the Service.
+    // One coordinator hangs, which uses up the disruption budget. When a second one hangs, all pods count
+    // as ready, so that they stay in the Service.
     const signalCoordinator = async (pod: string, signal: string) => {
       const { pid } = JSON.parse(await run(`kubectl exec ${pod} -- cat /data/coordinator/lock`))
       await run(`kubectl exec ${pod} -- kill -${signal} ${pid}`)
     }
-    const budget = () => run('kubectl get pdb catenary -o jsonpath={.status.disruptionsAllowed}')
-    await expect.poll(budget, PATIENCE).toBe('1')
+    const disruptionsAllowed = () => run('kubectl get pdb catenary -o jsonpath={.status.disruptionsAllowed}')
+    await expect.poll(disruptionsAllowed, POLL_OPTIONS).toBe('1')
     await signalCoordinator('catenary-1', 'STOP')
-    await expect.poll(budget, PATIENCE).toBe('0')
+    await expect.poll(disruptionsAllowed, POLL_OPTIONS).toBe('0')
     await signalCoordinator('catenary-2', 'STOP')
-    await expect.poll(() => three.filter((pod) => kubelet.isReady(kubelet.pod(pod))), PATIENCE).toEqual(three)
+    await expect
+      .poll(() => firstPods.filter((pod) => kubelet.isReady(kubelet.pod(pod))), POLL_OPTIONS)
+      .toEqual(firstPods)
     await untilApplicationWrites()
-    for (const pod of three.slice(1)) await signalCoordinator(pod, 'CONT')
-    await settle(0, ...three)
+    for (const pod of firstPods.slice(1)) await signalCoordinator(pod, 'CONT')
+    await settle(0, ...firstPods)
 
     // Two machines die with their volumes, so their nodes cannot leave the chain in good order.
     since = kubelet.pods.length
-    for (const pod of three.slice(0, 2)) await run(`kubectl exec ${pod} -- rm /data/node.json`)
-    for (const pod of three.slice(0, 2)) kubelet.pod(pod).signal('SIGKILL')
+    for (const pod of firstPods.slice(0, 2)) await run(`kubectl exec ${pod} -- rm /data/node.json`)
+    for (const pod of firstPods.slice(0, 2)) kubelet.pod(pod).signal('SIGKILL')
     await runAll('**Two volumes are lost.**')
     await settle(since, 'catenary-0', 'catenary-1')
     expect(await nodes()).toHaveLength(3)
@@ -216,6 +222,6 @@ test.runIf(canRun)(
       expect.stringMatching(/^redis: \d{3,} acknowledged, 0 lost$/),
     ])
     expect(applicationOutput()).not.toMatch(/certificate|altnames/)
-    expect(await clusterId()).toBe(founded)
+    expect(await clusterId()).toBe(firstClusterId)
   },
 )

@@ -69,7 +69,7 @@ describe.each(PACKAGES)('the tarball of %s', (name) => {
 
 describe.each(NODE_VERSIONS)('on Node.js %s, in an empty project', (version) => {
   const env = { ...process.env }
-  let whole = ''
+  let fullProject = ''
 
   async function projectWith(name: string): Promise<string> {
     const folder = mkdtempSync(join(tmpdir(), 'catenary-empty-'))
@@ -81,7 +81,7 @@ describe.each(NODE_VERSIONS)('on Node.js %s, in an empty project', (version) => 
 
   /** Starts a command that keeps running until the test ends, and returns the URL that it prints. */
   async function start(words: string): Promise<string> {
-    const child = spawn('node_modules/.bin/catenary', words.split(' '), { cwd: whole, env })
+    const child = spawn('node_modules/.bin/catenary', words.split(' '), { cwd: fullProject, env })
     const closed = once(child, 'close')
     onTestFinished(async () => void (await Promise.all([child.kill(), closed])))
     let output = ''
@@ -107,7 +107,7 @@ describe.each(NODE_VERSIONS)('on Node.js %s, in an empty project', (version) => 
     ]
     env['PATH'] = dirname((await run(find)).trim()) + delimiter + env['PATH']
     expect(await run(['node', '--version'], project, env)).toContain(`v${version}`)
-    whole = await projectWith('catenary')
+    fullProject = await projectWith('catenary')
   })
 
   test('the programs of README run beside `catenary dev`, and the first one also with catenary-client alone', async () => {
@@ -117,8 +117,8 @@ describe.each(NODE_VERSIONS)('on Node.js %s, in an empty project', (version) => 
     )
     expect(programs).toHaveLength(2)
     for (const example of programs) {
-      writeFileSync(join(whole, fileNameOf(example)), example.code)
-      expect(await run(['node', fileNameOf(example)], whole, withStore)).toBe(promisedOutputOf(example))
+      writeFileSync(join(fullProject, fileNameOf(example)), example.code)
+      expect(await run(['node', fileNameOf(example)], fullProject, withStore)).toBe(promisedOutputOf(example))
     }
 
     const small = await projectWith('catenary-client')
@@ -131,11 +131,14 @@ describe.each(NODE_VERSIONS)('on Node.js %s, in an empty project', (version) => 
 
   test('a node serves over TLS', async () => {
     const catenary = (words: string) =>
-      run(['npx', '--no', '--', 'catenary', ...words.split(' ')], whole, env)
+      run(['npx', '--no', '--', 'catenary', ...words.split(' ')], fullProject, env)
     const ports = NODE_PORT_OPTION_NAMES.map((name) => `--${name}=0`).join(' ')
     await catenary(`node init --data data --host 127.0.0.1 ${ports}`)
     const printed = await start('node --data data --host 127.0.0.1')
-    const url = printed.replace('PASSWORD', readFileSync(join(whole, 'data/app.password'), 'utf8').trim())
+    const url = printed.replace(
+      'PASSWORD',
+      readFileSync(join(fullProject, 'data/app.password'), 'utf8').trim(),
+    )
     await catenary(`put greeting hello --url ${url}`)
     expect(await catenary(`get greeting --url ${url}`)).toBe('hello\n')
   })
@@ -196,9 +199,9 @@ test.each([
 ])('Jest runs $file, and no handle stays open', async ({ file, imports, node, flags }) => {
   write(file, imports + JEST_TEST)
   const jest = ['node_modules/jest/bin/jest.js', '--detectOpenHandles', ...flags, file]
-  const said = await run([process.execPath, ...node, ...jest])
-  expect(said).toMatch(/Tests: +1 passed/)
-  expect(said).not.toContain('open handle')
+  const jestOutput = await run([process.execPath, ...node, ...jest])
+  expect(jestOutput).toMatch(/Tests: +1 passed/)
+  expect(jestOutput).not.toContain('open handle')
 })
 
 const MIXED_TYPES = `${IMPORTS}
@@ -257,6 +260,7 @@ test('the example for OpenTelemetry makes a child span of each operation', async
   write('tracing.mjs', /```js\n(.*?)```/s.exec(page)?.[1] ?? '')
   write('traced.mjs', TRACED)
   expect((await run([process.execPath, 'traced.mjs'])).trim().split('\n')).toEqual([
+    // Each line has a span's name, whether it is a child, its status (0 unset, 2 error), and attributes.
     'put true 0 k,ok',
     'get true 0 k,ok',
     'get true 0 k,ok',

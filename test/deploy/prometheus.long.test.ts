@@ -63,6 +63,7 @@ function expectAlerts(alerts: readonly string[]): void {
     .filter(([, value]) => !Number.isNaN(value))
     .map(([series, value]) => ({
       series,
+      // In promtool's notation, `5+0x70` is the value 5, followed by 70 more samples that each add 0.
       values: series.endsWith('_total') ? `0 ${value}+0x69` : `${value}+0x70`,
     }))
   const firing = {

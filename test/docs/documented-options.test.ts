@@ -12,7 +12,8 @@ import { serverCommand } from '../../cli/commands/server.ts'
 const read = (path: string): string => readFileSync(join(import.meta.dirname, '../..', path), 'utf8')
 
 /** Removes thousands separators and line breaks. */
-const plain = (text: string): string => text.replace(/(?<=\d),(?=\d{3}(?!\.?\d))/g, '').replace(/\s+/g, ' ')
+const normalize = (text: string): string =>
+  text.replace(/(?<=\d),(?=\d{3}(?!\.?\d))/g, '').replace(/\s+/g, ' ')
 
 /** The commands by the names that the tables give them. */
 const COMMANDS: Readonly<Record<string, CommandModule>> = {
@@ -37,13 +38,14 @@ function optionRows(page: string): Record<string, string>[] {
       .trim()
       .split('\n')
       .map((line) => line.split('|').map((cell) => cell.trim()))
+    // Cell 0 is the empty text before the first `|`, so cell 1 is the first column.
     const names = titles.map((title, i) => (i === 1 ? 'flags' : title.toLowerCase()))
     if (!names.includes('default')) return []
     return rows.map((cells) => Object.fromEntries(names.map((name, i) => [name, cells[i] ?? ''])))
   })
 }
 
-const WORDS: Readonly<Record<string, string>> = { on: 'true', none: 'false', empty: '' }
+const VALUE_BY_WORD: Readonly<Record<string, string>> = { on: 'true', none: 'false', empty: '' }
 
 test.each(['docs/operating/SEPARATE-PROCESSES.md', 'docs/using/COORDINATOR.md'])(
   '%s names real options and defaults',
@@ -54,16 +56,16 @@ test.each(['docs/operating/SEPARATE-PROCESSES.md', 'docs/using/COORDINATOR.md'])
       const names = flags.replace(/`-*/g, '').split(', ')
       // A table cell lists one default for the whole row, or one for each flag of the row, or one for each
       // command.
-      const defaults = plain(cell.replace(/`|;.*/g, '')).split(', ')
+      const defaults = normalize(cell.replace(/`|;.*/g, '')).split(', ')
       for (const [i, commandName] of command.split(', ').entries()) {
         const options = optionsOf(commandName)
         for (const [k, name] of names.entries()) {
           const where = `${commandName} --${name}`
-          const said = defaults[defaults.length === 1 ? 0 : names.length > 1 ? k : i] ?? ''
+          const documented = defaults[defaults.length === 1 ? 0 : names.length > 1 ? k : i] ?? ''
           const value = options.default[name]
           expect.soft(options.key[name], where).toBe(true)
-          if (value === undefined) expect.soft(said, `${where} has no default`).not.toMatch(/^[\d.:]+$/)
-          else expect.soft(WORDS[said] ?? said, where).toBe(String(value))
+          if (value === undefined) expect.soft(documented, `${where} has no default`).not.toMatch(/^[\d.:]+$/)
+          else expect.soft(VALUE_BY_WORD[documented] ?? documented, where).toBe(String(value))
         }
       }
     }

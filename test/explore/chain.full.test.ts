@@ -1,10 +1,17 @@
+/**
+ * Runs the model checker on a chain. `traceOf` is empty if no invariant was violated, and a `frontier` of 0
+ * means that no state is left to explore. Each case names a minimum of states, so that a search cannot pass
+ * by exploring almost nothing.
+ *
+ * In a scope, `flips` counts damaged values, `holds` delayed events, and `hasty` early retries.
+ */
 import { describe, expect, test } from 'vitest'
 import { Rng } from '../../workbench/sim/kernel/rng.ts'
 import { ChainModel } from './chain/model.ts'
 import type { ChainScope } from './chain/scope.ts'
 import { explored, firstDifference, traceOf, unmerged } from './explored.ts'
 
-const NOTHING: Partial<ChainScope> = { writes: 0, reads: 0, crashes: 0, joins: 0 }
+const NO_EVENTS: Partial<ChainScope> = { writes: 0, reads: 0, crashes: 0, joins: 0 }
 
 /**
  * The model checker tries every order of events in these scopes. A scope says how many writes, reads, crashes
@@ -28,7 +35,7 @@ test.each<[what: string, scope: Partial<ChainScope>, states: number]>([
     1_000,
   ],
 ])('the invariants hold in every order of %s', (_, scope, states) => {
-  const search = explored(new ChainModel({ ...NOTHING, ...scope }))
+  const search = explored(new ChainModel({ ...NO_EVENTS, ...scope }))
   expect(traceOf(search)).toBe('')
   expect(search.frontier).toBe(0)
   expect(search.states).toBeGreaterThan(states)
@@ -56,8 +63,8 @@ test.each<[what: string, scope: Partial<ChainScope>, states: number]>([
     { members: 2, writes: 1, flips: 1, crashes: 1, restarts: 1, holds: 0 },
     1_000,
   ],
-])('the invariants hold for %s, in order', (_, scope, states) => {
-  const search = explored(new ChainModel({ ...NOTHING, ...scope }))
+])('the invariants hold for %s, with other events in a fixed order', (_, scope, states) => {
+  const search = explored(new ChainModel({ ...NO_EVENTS, ...scope }))
   expect(traceOf(search)).toBe('')
   expect(search.frontier).toBe(0)
   expect(search.states).toBeGreaterThan(states)
@@ -80,7 +87,7 @@ describe('the merging of equivalent states', () => {
   })
 
   test('is the same in every run', () => {
-    const [a, b] = [0, 0].map(() => explored(new ChainModel({ ...NOTHING, writes: 1, crashes: 1 })))
+    const [a, b] = [0, 0].map(() => explored(new ChainModel({ ...NO_EVENTS, writes: 1, crashes: 1 })))
     expect(a?.states).toEqual(b?.states)
     expect(a?.transitions).toEqual(b?.transitions)
     expect(a?.completeDepth).toEqual(b?.completeDepth)

@@ -4,25 +4,33 @@ import { explored, firstDifference, traceOf, unmerged } from './explored.ts'
 import { MoveModel } from './move/model.ts'
 import type { MoveScope } from './move/scope.ts'
 
-const ALONE = { members: 1, targets: 1 }
+const ONE_MEMBER_EACH = { members: 1, targets: 1 }
 
+/**
+ * The model checker explores each of these scopes. A scope says how often each kind of event may happen,
+ * where that differs from `DEFAULT_MOVE_SCOPE`. `hasty` counts the retries that a head makes while its
+ * messages are still in flight.
+ */
 test.each<[string, Partial<MoveScope>]>([
-  ['a write is tried twice', ALONE],
-  ['a read at the old chain races with a write at the new one', { ...ALONE, reads: 1, retries: 0 }],
+  ['a write is tried twice', ONE_MEMBER_EACH],
+  ['a read at the old chain races with a write at the new one', { ...ONE_MEMBER_EACH, reads: 1, retries: 0 }],
   ['a member of either chain crashes', { writes: 0 }],
-  ['the manager takes the move back at any moment', { ...ALONE, writes: 0, cancels: 1 }],
-  ['a cut between the chains stalls the move', { ...ALONE, writes: 0, cuts: 1 }],
+  ['the manager takes the move back at any moment', { ...ONE_MEMBER_EACH, writes: 0, cancels: 1 }],
+  ['a cut between the chains stalls the move', { ...ONE_MEMBER_EACH, writes: 0, cuts: 1 }],
   // This case once found a bug. A head restarted, and then accepted a page of moved keys that answered a
   // request from before its restart.
-  ['a chain has a power cut, and a request is repeated', { ...ALONE, writes: 0, powerCuts: 1, hasty: 1 }],
+  [
+    'a chain has a power cut, and a request is repeated',
+    { ...ONE_MEMBER_EACH, writes: 0, powerCuts: 1, hasty: 1 },
+  ],
 ])('OneOwner, ExactlyOnce: a slot moves, and %s', (_, scope) => {
   const search = explored(new MoveModel(scope), { statesMax: 200_000 })
   expect(traceOf(search)).toBe('')
-  expect(search.frontier).toBe(0)
+  expect(search.frontier).toBe(0) // no state is left unexplored
   expect(search.states).toBeGreaterThan(1000)
 })
 
-test('states of a client that count as one behave alike', () => {
+test('the merging of equivalent client states does not change the behaviour of the model', () => {
   const scope = { moves: 2, writes: 2, reads: 1, hasty: 1, everyOrder: true }
   const [merged, apart] = [new MoveModel(scope), new MoveModel(scope, unmerged)]
   expect(firstDifference(merged, apart, { walks: 10, steps: 100, rng: new Rng(7) })).toBeNull()

@@ -3,11 +3,11 @@ import { Rng } from '../../workbench/sim/kernel/rng.ts'
 import { explored, firstDifference, traceOf, unmerged } from './explored.ts'
 import { RaftModel, type RaftScope } from './raft/model.ts'
 
-const NOTHING: Partial<RaftScope> = { entries: 0, crashes: 0, campaigns: 1 }
+const ONE_ELECTION: Partial<RaftScope> = { entries: 0, crashes: 0, campaigns: 1 }
 
 /**
  * The model checker tries every order of events in these scopes. A scope says how many events of each kind
- * may happen. A kind that it does not name never happens.
+ * may happen. It extends `ONE_ELECTION`. The last column is a lower bound for the number of visited states.
  */
 test.each<[what: string, scope: Partial<RaftScope>, states: number]>([
   ['two entries (Raft §5.3)', { entries: 2 }, 20_000],
@@ -15,9 +15,9 @@ test.each<[what: string, scope: Partial<RaftScope>, states: number]>([
   ['two elections (Raft §5.2)', { campaigns: 2 }, 100_000],
   ['an election, messages that overtake each other and a crash', { network: 'any', crashes: 1 }, 2_000],
 ])('the invariants hold in every order of %s', (_, scope, states) => {
-  const search = explored(new RaftModel({ ...NOTHING, ...scope }))
+  const search = explored(new RaftModel({ ...ONE_ELECTION, ...scope }))
   expect(traceOf(search)).toBe('')
-  expect(search.frontier).toBe(0)
+  expect(search.frontier).toBe(0) // no state is left unexplored
   expect(search.states).toBeGreaterThan(states)
 })
 

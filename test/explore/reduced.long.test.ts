@@ -1,3 +1,7 @@
+/**
+ * The model checker skips a state if a visited state allows all the same runs. These tests search with and
+ * without this state reduction, to check that it hides no violation.
+ */
 import { expect, test } from 'vitest'
 import { ALL_BREAKABLE_RULES } from '../../workbench/sim/broken/rules.ts'
 import { BROKEN_CHAIN_RULE_SCOPES } from './broken-scopes.ts'
@@ -6,8 +10,8 @@ import type { ChainScope } from './chain/scope.ts'
 import { explored, violationsOf } from './explored.ts'
 import type { ExplorableModel } from './search.ts'
 
-/** Turns off a model's state reduction, so that every state is visited. */
-const inFull = (model: ExplorableModel): ExplorableModel => ({
+/** Copies a model without its method `isCovered`, so that the search skips no state. */
+const withoutReduction = (model: ExplorableModel): ExplorableModel => ({
   width: model.width,
   after: model.after,
   initial: () => model.initial(),
@@ -19,9 +23,13 @@ const inFull = (model: ExplorableModel): ExplorableModel => ({
 
 /**
  * Each row names a chain protocol with a deliberate bug, and gives bounds for the model checker. The bounds
- * are small enough to visit every state, and still large enough to show the bug.
+ * are small enough to visit every state, and still large enough to show the bug. `holds` is the number of
+ * components, such as links and disks, that the search may delay.
  */
-const SMALLER: readonly [name: keyof typeof BROKEN_CHAIN_RULE_SCOPES, scope: Partial<ChainScope>][] = [
+const EXHAUSTIVE_BUG_CASES: readonly [
+  name: keyof typeof BROKEN_CHAIN_RULE_SCOPES,
+  scope: Partial<ChainScope>,
+][] = [
   ['no-lease-check', { members: 2, holds: 1 }],
   ['session-before-lease', { members: 2, holds: 1 }],
   ['ack-before-durable', { members: 2, holds: 2 }],
@@ -31,11 +39,11 @@ const SMALLER: readonly [name: keyof typeof BROKEN_CHAIN_RULE_SCOPES, scope: Par
   ['last-one-dropped', { members: 1, holds: 1 }],
 ]
 
-test.each(SMALLER)('with %s, the covered states break nothing that the others do not', (name, scope) => {
+test.each(EXHAUSTIVE_BUG_CASES)('with the bug %s, both searches find the same violations', (name, scope) => {
   const model = () =>
     new ChainModel({ ...BROKEN_CHAIN_RULE_SCOPES[name], ...scope }, ALL_BREAKABLE_RULES[name])
 
-  const [full, reduced] = [violationsOf(inFull(model())), violationsOf(model())]
+  const [full, reduced] = [violationsOf(withoutReduction(model())), violationsOf(model())]
 
   expect([...reduced.messages].sort()).toEqual([...full.messages].sort())
   expect(full.messages.size).toBeGreaterThan(0)
@@ -43,11 +51,11 @@ test.each(SMALLER)('with %s, the covered states break nothing that the others do
 })
 
 /** These cases are too large to explore completely, so only the first violation is compared. */
-const FIRST = ['tail-without-lease', 'handoff-to-commit', 'served-without-handoff'] as const
-test.each(FIRST)('with %s, the verdict is the same', (name) => {
+const LARGE_BUG_CASES = ['tail-without-lease', 'handoff-to-commit', 'served-without-handoff'] as const
+test.each(LARGE_BUG_CASES)('with the bug %s, both searches find the same first violation', (name) => {
   const model = () => new ChainModel(BROKEN_CHAIN_RULE_SCOPES[name], ALL_BREAKABLE_RULES[name])
 
-  const [full, reduced] = [explored(inFull(model())), explored(model())]
+  const [full, reduced] = [explored(withoutReduction(model())), explored(model())]
 
   expect(full.violation).not.toBeNull()
   expect(reduced.violation?.message).toBe(full.violation?.message)
@@ -59,7 +67,10 @@ test.each<[what: string, scope: Partial<ChainScope>]>([
   ['a join, one thing held up', { members: 2, writes: 1, reads: 0, crashes: 0, joins: 1, holds: 1 }],
   ['two writes and a read, every order', { members: 2, writes: 2, reads: 1, crashes: 0, joins: 0 }],
 ])('%s: the reduced search reaches the same verdict from fewer states', (_, scope) => {
-  const [full, reduced] = [violationsOf(inFull(new ChainModel(scope))), violationsOf(new ChainModel(scope))]
+  const [full, reduced] = [
+    violationsOf(withoutReduction(new ChainModel(scope))),
+    violationsOf(new ChainModel(scope)),
+  ]
 
   expect([...full.messages, ...reduced.messages]).toEqual([])
   expect(reduced.states).toBeLessThan(full.states)

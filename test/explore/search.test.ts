@@ -14,6 +14,7 @@ const jugs = (wanted: number) => ({
   after: Int32Array.of(0, 0),
   act([a = 0, b = 0]: Int32Array, action: number) {
     const [down, up] = [Math.min(a, 5 - b), Math.min(b, 3 - a)]
+    // The six actions fill a jug, empty a jug, or pour one jug into the other.
     const nexts = [
       [3, b],
       [a, 5],
@@ -30,6 +31,7 @@ const jugs = (wanted: number) => ({
 
 describe('the search', () => {
   test('visits every state once, and says that nothing is left', () => {
+    // No jug can hold 9 litres, so the search visits all 16 reachable states, with 6 actions in each.
     const search = explored(jugs(9))
     expect(search).toMatchObject({ states: 16, transitions: 96, frontier: 0, violation: null })
     expect(explored(jugs(9))).toMatchObject({ states: 16, completeDepth: search.completeDepth })
@@ -66,6 +68,7 @@ test('visited states are recognised among many others', () => {
   let wrong = 0
   for (let i = 0; i < 100_000; i++) {
     const state = Int32Array.from({ length: 6 }, () => rng.below(9))
+    // `add` must return true exactly if the state is new.
     if (visited.add(state) === known.has(state.join())) wrong++
     known.add(state.join())
   }
@@ -76,6 +79,7 @@ test('visited states are recognised among many others', () => {
 
 test('queues are FIFO, and equal ones have one number', () => {
   const queues = new LinkQueueInterner()
+  // A queue is identified by a number, and 0 is the empty queue.
   const a = queues.push(queues.push(0, 7), 8)
   expect(queues.first(a)).toBe(7)
   expect(queues.rest(a)).toBe(queues.push(0, 8))

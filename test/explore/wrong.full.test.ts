@@ -6,8 +6,7 @@ import { explored, traceOf } from './explored.ts'
 import { RaftModel } from './raft/model.ts'
 
 /** Chain protocols with a deliberate bug, each with the violation that the model checker must find. */
-
-const CHAIN: readonly [name: keyof typeof BROKEN_CHAIN_RULE_SCOPES, message: RegExp][] = [
+const CHAIN_BUGS: readonly [name: keyof typeof BROKEN_CHAIN_RULE_SCOPES, message: RegExp][] = [
   ['no-lease-check', /not linearizable/],
   ['tail-without-lease', /not linearizable/],
   ['session-before-lease', /not linearizable/],
@@ -20,7 +19,7 @@ const CHAIN: readonly [name: keyof typeof BROKEN_CHAIN_RULE_SCOPES, message: Reg
   ['last-one-dropped', /not linearizable/],
 ]
 
-test.each(CHAIN)('the search finds a violation in a chain with %s', (name, message) => {
+test.each(CHAIN_BUGS)('the search finds a violation in a chain with %s', (name, message) => {
   const search = explored(new ChainModel(BROKEN_CHAIN_RULE_SCOPES[name], ALL_BREAKABLE_RULES[name]), {
     statesMax: 2_000_000,
   })
@@ -30,7 +29,7 @@ test.each(CHAIN)('the search finds a violation in a chain with %s', (name, messa
   expect(traceOf(search)).toMatch(/<=[\s\S]*->/) // the trace shows received and sent messages
 })
 
-const RAFT: readonly [name: keyof typeof BROKEN_RAFT_RULE_SCOPES, message: RegExp][] = [
+const RAFT_BUGS: readonly [name: keyof typeof BROKEN_RAFT_RULE_SCOPES, message: RegExp][] = [
   ['votes-twice', /ElectionSafety/],
   ['vote-forgotten', /ElectionSafety/],
   ['acks-before-the-disk', /AckAfterDurable|ElectionSafety|LeaderCompleteness/],
@@ -38,7 +37,7 @@ const RAFT: readonly [name: keyof typeof BROKEN_RAFT_RULE_SCOPES, message: RegEx
   ['counts-too-much', /LogMatching|AckAfterDurable|StateMachineSafety/],
 ]
 
-test.each(RAFT)('the search finds a violation in an ensemble with %s', (name, message) => {
+test.each(RAFT_BUGS)('the search finds a violation in an ensemble with %s', (name, message) => {
   const search = explored(new RaftModel(BROKEN_RAFT_RULE_SCOPES[name], ALL_BREAKABLE_RULES[name]), {
     statesMax: 2_000_000,
   })

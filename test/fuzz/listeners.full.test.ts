@@ -3,6 +3,9 @@ import { startSoloTarget } from '../support/solo-target.ts'
 import { fuzz } from './fuzz.ts'
 import type { Target } from './target.ts'
 
+// `fuzz` sends `mutated` corrupt inputs. In its result, `refused` counts the connections that the server
+// rightly closed, and `explained` those of them whose reason was logged. `witnessCalls` counts the requests
+// that a well-behaved client made meanwhile.
 // `npm run fuzz native`, `fuzz redis` and `fuzz zookeeper` run longer versions of these tests against real
 // processes.
 

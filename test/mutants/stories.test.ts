@@ -1,3 +1,7 @@
+/**
+ * A story is a scripted scenario that throws if the store misbehaves. This file runs each story as a test
+ * against the correct code, without a mutant (a deliberate bug).
+ */
 import { test } from 'vitest'
 import { BROADCAST_STORIES } from '../chain/broadcast-stories.ts'
 import { CACHE_STORIES } from '../chain/cache-stories.ts'

@@ -67,6 +67,7 @@ describe('grants', () => {
   test('grants are written role:prefix', () => {
     expect(grantFromText('write:a:b')).toEqual({ role: 'write', prefix: 'a:b' })
     expect(grantFromText('read:')).toEqual({ role: 'read', prefix: '' })
+    // A key has one character for each byte, so the prefix is the two UTF-8 bytes of the letter.
     expect(grantFromText('read:é')).toEqual({ role: 'read', prefix: '\u00c3\u00a9' })
     expect(grantFromText('owner:a')).toBeNull()
     expect(grantFromText('read')).toBeNull()

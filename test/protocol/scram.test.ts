@@ -40,7 +40,7 @@ function directory(user: string, password: string, salt: Uint8Array = RFC.salt):
 const users = directory('user', 'pencil')
 const hellos = new Uint8Array(32).fill(1)
 
-interface Story {
+interface ExchangeOptions {
   readonly user?: string
   readonly password?: string
   readonly users?: UserDirectory
@@ -51,10 +51,16 @@ interface Story {
   readonly seen?: { readonly client: Uint8Array | null; readonly server: Uint8Array | null }
 }
 
-function prove({ user = 'user', password = 'pencil', seen, ...more }: Story = {}) {
-  const { client: near, server: far } = seen ?? { client: hellos, server: hellos }
-  const client = new ScramClient({ primitives, user, binding: near })
-  const server = new ScramServer({ primitives, users: more.users ?? users, unknownUsersKey, binding: far })
+/** Runs an exchange up to the client's proof. `verdict` passes that proof to the server. */
+function prove({ user = 'user', password = 'pencil', seen, ...more }: ExchangeOptions = {}) {
+  const { client: clientBinding, server: serverBinding } = seen ?? { client: hellos, server: hellos }
+  const client = new ScramClient({ primitives, user, binding: clientBinding })
+  const server = new ScramServer({
+    primitives,
+    users: more.users ?? users,
+    unknownUsersKey,
+    binding: serverBinding,
+  })
   const { salt, iterations } = client.onChallenge(server.onFirst(client.first))
   const proof = client.proof(derive(password, salt, iterations))
   return { client, server, proof, verdict: () => server.onFinal(proof) }
@@ -102,7 +108,7 @@ describe('SCRAM-SHA-256', () => {
     expect(ask('nobody').iterations).toBe(DEFAULT_PBKDF2_ITERATIONS)
   })
 
-  test('a proof is refused if the names were changed in transit', () => {
+  test('a proof is refused if the hellos were changed in transit', () => {
     const other = new Uint8Array(32).fill(2)
     expect(prove({ seen: { client: hellos, server: other } }).verdict()).toEqual({
       type: 'refused',
@@ -166,7 +172,7 @@ describe('SCRAM-SHA-256', () => {
   })
 })
 
-test('base64: as Node writes it, and nothing but that is read', () => {
+test('base64 is encoded as by Node.js, and only that canonical form is decoded', () => {
   fc.assert(
     fc.property(fc.uint8Array({ maxLength: 70 }), (bytes) => {
       const text = toBase64(bytes)

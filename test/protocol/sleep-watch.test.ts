@@ -1,6 +1,11 @@
 import { expect, test } from 'vitest'
 import { SuspendDetector, UNDETECTED_SUSPEND_MS_MAX } from '../../protocol/suspend-detector.ts'
 
+/**
+ * Creates a detector with fake clocks. A suspension stops only the monotonic clock, so it increases `leadMs`,
+ * the lead of the wall clock. `preemptedMs` passes between the readings of the two clocks. The times have
+ * fractions to exercise the rounding of the wall clock.
+ */
 function machine() {
   const state = { monotonicMs: 0.3, leadMs: 1_000_000.4, preemptedMs: 0 }
   const watch = new SuspendDetector({

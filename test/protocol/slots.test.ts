@@ -5,6 +5,7 @@ import { asKey } from '../../protocol/ids.ts'
 import { slotOfKey } from '../../protocol/slots.ts'
 
 test('a key has the slot that clients of Redis Cluster compute', () => {
+  // The braces of a hash tag, 0x7b and 0x7d, are drawn more often than other bytes.
   const byte = fc.oneof(fc.nat(255), fc.constantFrom(0x7b, 0x7d))
   fc.assert(
     fc.property(fc.array(byte, { maxLength: 12 }), (bytes) => {
@@ -19,5 +20,5 @@ test('a key has the slot that clients of Redis Cluster compute', () => {
 })
 
 test('an empty hash tag is ignored, and so are the tags after it', () => {
-  expect(slotOfKey(asKey('foo{}{bar}'))).toBe(8363)
+  expect(slotOfKey(asKey('foo{}{bar}'))).toBe(8363) // the slot of the whole key
 })

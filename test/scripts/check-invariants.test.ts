@@ -3,7 +3,7 @@ import { runScript, tree } from './tree.ts'
 
 // The invariant names here are invented. With real names, check-invariants.mjs would count this file as a
 // test of those invariants.
-const WELL = {
+const VALID_PROJECT = {
   'protocol/invariants.ts': `
     export const INVARIANTS = {
       NoRust: 'a link isn\\'t rusty', // shiny
@@ -21,12 +21,16 @@ const WELL = {
   'test/scenarios/b.txt': '# EvenCount',
 }
 
+/**
+ * Runs the script on the valid project with some files changed or left out. Returns its output without the
+ * summary line.
+ */
 function offencesOf(
   changes: Readonly<Record<string, string>>,
   without: readonly string[] = [],
 ): readonly string[] {
   const files = Object.fromEntries(
-    Object.entries({ ...WELL, ...changes }).filter(([path]) => !without.includes(path)),
+    Object.entries({ ...VALID_PROJECT, ...changes }).filter(([path]) => !without.includes(path)),
   )
   const { status, lines } = runScript('check-invariants.mjs', '--root', tree(files))
   expect(lines.at(-1)).toMatch(/^invariants: /)
@@ -69,7 +73,7 @@ describe('the page', () => {
   })
 
   test('is reported for a differing statement, an unknown or repeated name, or a missing file', () => {
-    const text = `${WELL['docs/internals/INVARIANTS.md']}\n## NoRust\na link is rusty\n## Shine\n\n\`chain/gone.ts\`\n`
+    const text = `${VALID_PROJECT['docs/internals/INVARIANTS.md']}\n## NoRust\na link is rusty\n## Shine\n\n\`chain/gone.ts\`\n`
     expect(page(text.replace('in pairs', 'in threes'))).toEqual([
       'docs/internals/INVARIANTS.md:9: EvenCount opens with "links come in threes", but protocol/invariants.ts says "links come in pairs"',
       'docs/internals/INVARIANTS.md:13: NoRust has a second section',
@@ -79,7 +83,7 @@ describe('the page', () => {
   })
 
   test('may show headings in a fenced block', () => {
-    expect(page(`${WELL['docs/internals/INVARIANTS.md']}\n\`\`\`\n## Shine\n\`\`\`\n`)).toEqual([])
+    expect(page(`${VALID_PROJECT['docs/internals/INVARIANTS.md']}\n\`\`\`\n## Shine\n\`\`\`\n`)).toEqual([])
   })
 })
 

@@ -1,3 +1,7 @@
+/**
+ * Tests when the log that all chains share may drop its records. Positions in the log count from 1.
+ * `onStoreFlushed(chain, seq, memberEpoch)` reports how much of a chain's store is on the disk.
+ */
 import { expect, test } from 'vitest'
 import type { WriteAheadLogRecord } from '../../chain/events.ts'
 import { EntryBatch } from '../../protocol/codec/entry-batch.ts'
@@ -8,7 +12,7 @@ import { ChainWalManager } from '../../storage/chain-log/chain-log.ts'
 import type { ChainWalRecord } from '../../storage/chain-log/chain-records.ts'
 
 /** A log in memory that records up to where it was truncated. */
-class CountingWal implements ServerWal {
+class MemoryWal implements ServerWal {
   lastPosition = 0
   durablePosition = 0
   /** All records before this position are deleted. */
@@ -43,8 +47,8 @@ const entry = (seq: number) =>
     entries: EntryBatch.of([emptyEntry(asEpoch(1), asSeq(seq))]),
   }) as const
 
-function written(...records: readonly [ChainId, Parameters<ChainWalManager['append']>[1]][]) {
-  const wal = new CountingWal()
+function logWith(...records: readonly [ChainId, Parameters<ChainWalManager['append']>[1]][]) {
+  const wal = new MemoryWal()
   const log = new ChainWalManager(wal, wal)
   for (const [chain, record] of records) log.append(chain, record)
   log.write()
@@ -56,7 +60,7 @@ function written(...records: readonly [ChainId, Parameters<ChainWalManager['appe
  * ever been a member.
  */
 test('the record of a replica’s membership stays in the log until its own store has it', () => {
-  const { wal, log } = written([A, entry(1)], [B, { type: 'member', epoch: asEpoch(4) }], [A, entry(2)])
+  const { wal, log } = logWith([A, entry(1)], [B, { type: 'member', epoch: asEpoch(4) }], [A, entry(2)])
 
   log.onStoreFlushed(A, 2, 1)
   expect(wal.cut, 'the record of b is the second').toBeLessThanOrEqual(2)
@@ -70,7 +74,7 @@ test('the record of a replica’s membership stays in the log until its own stor
 })
 
 test('a restart remembers which records a store may lack', () => {
-  const wal = new CountingWal()
+  const wal = new MemoryWal()
   wal.lastPosition = 7
   const log = new ChainWalManager(wal, wal)
   log.collect([
@@ -84,14 +88,14 @@ test('a restart remembers which records a store may lack', () => {
 
 test('a snapshot cancels the record that a replica was a member, because its store will never have it', () => {
   const reset = { type: 'reset', to: entry(5).entries.lastPosition } as const
-  const { wal, log } = written([B, { type: 'member', epoch: asEpoch(4) }], [B, reset], [A, entry(1)])
+  const { wal, log } = logWith([B, { type: 'member', epoch: asEpoch(4) }], [B, reset], [A, entry(1)])
   log.onStoreFlushed(B, 5, 0)
   log.onStoreFlushed(A, 1, 1)
   expect(wal.cut).toBe(3)
 })
 
 test('records of a removed chain that were held back do not stay in the log', () => {
-  const { wal, log } = written()
+  const { wal, log } = logWith()
   log.hold(B)
   log.append(B, entry(1))
   log.forget(B)
@@ -101,9 +105,12 @@ test('records of a removed chain that were held back do not stay in the log', ()
   expect(wal.cut).toBe(wal.lastPosition)
 })
 
-/** Chain b has flushed its entry 1, and is stuck with the entries 2 and 3. Chain a writes on. */
-function copied() {
-  const wal = new CountingWal()
+/**
+ * Chain b has flushed its entry 1, and is stuck with the entries 2 and 3, while chain a keeps writing. The two
+ * entries are copied to the end of the log, between two markers, so the copy has four records.
+ */
+function logWithCopiedRecords() {
+  const wal = new MemoryWal()
   const asked: ChainId[] = []
   const log = new ChainWalManager(wal, wal, { lagBytes: 100, askFlush: (chain) => asked.push(chain) })
   for (const seq of [1, 2, 3]) log.append(B, entry(seq))
@@ -118,7 +125,7 @@ function copied() {
 }
 
 test('the records of a stuck chain are dropped only when their copy is synced', () => {
-  const { wal, log } = copied()
+  const { wal, log } = logWithCopiedRecords()
   log.onStoreFlushed(A, 50, 1)
   expect(wal.cut, 'the first record of entry 2').toBe(2)
   log.append(A, entry(51))
@@ -130,13 +137,14 @@ test('the records of a stuck chain are dropped only when their copy is synced', 
 
 test.each([0, 1, 2, 3, 4])('a power cut that takes the last %i records of a copy loses nothing', (lost) => {
   const restart = (records: readonly ChainWalRecord[]) => {
-    const wal = new CountingWal()
+    const wal = new MemoryWal()
     wal.records.push(...records)
     wal.lastPosition = records.at(-1)?.walPosition ?? 0
     const log = new ChainWalManager(wal, wal)
     return { wal, log, found: log.collect(records).get(B) }
   }
-  const { records } = copied().wal
+  const { records } = logWithCopiedRecords().wal
+  // A complete copy replaces the earlier records. An incomplete one is ignored.
   const kept = (lost === 0 ? [2, 3] : [1, 2, 3]).map(entry)
   const { wal, log, found } = restart(records.slice(0, records.length - lost))
   expect(found).toEqual(kept)

@@ -54,6 +54,7 @@ describe('records', () => {
       [c0, entry(4, 200_000)],
       [c0, entry(5, 200_000)],
     ]
+    // Eight appends make six records, because the first three entries share one. The commit is the seventh.
     const positions = [1, 2, 3, 4, 5, 6]
     const log = new ChainWalManager(wal, createChainRecordWriter(wal))
     for (const [chain, record] of appended) log.append(chain, record)
@@ -63,10 +64,10 @@ describe('records', () => {
 
     const again = open()
     const stored = again.records.flatMap((record) => [...decodeWalRecord(record)])
-    const shown = (chain: string, record: WriteAheadLogRecord | WalCopyForwardMarker): unknown[] =>
+    const flatten = (chain: string, record: WriteAheadLogRecord | WalCopyForwardMarker): unknown[] =>
       record.type === 'entries' ? [...record.entries].map((one) => [chain, one]) : [[chain, record]]
-    expect(stored.flatMap(({ chain, record }) => shown(chain, record))).toEqual(
-      [...appended, [c0, commit] as const].flatMap(([chain, record]) => shown(chain, record)),
+    expect(stored.flatMap(({ chain, record }) => flatten(chain, record))).toEqual(
+      [...appended, [c0, commit] as const].flatMap(([chain, record]) => flatten(chain, record)),
     )
     expect(stored.map(({ walPosition }) => walPosition)).toEqual([...positions, 7])
     await again.wal.close()

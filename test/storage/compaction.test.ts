@@ -8,7 +8,7 @@ import { asEpoch, asKey, asMillis, asSeq } from '../../protocol/ids.ts'
 import { type LmdbStore, openLmdbStore } from '../../storage/lmdb/lmdb-store.ts'
 
 const STEP_BYTES = 64 * 1024
-const KEYS = 1500
+const KEY_COUNT = 1500
 
 let directory: string
 let stores: LmdbStore[]
@@ -47,16 +47,17 @@ function write(store: LmdbStore, i: number, valueBytes: number | null): void {
 }
 
 /** Returns a store from which two thirds of the keys were deleted. */
-async function thinned(): Promise<LmdbStore> {
+async function storeWithDeletions(): Promise<LmdbStore> {
   const store = start()
-  for (let i = 0; i < KEYS; i++) write(store, i, i % 50 === 0 ? 20_000 : 500)
+  for (let i = 0; i < KEY_COUNT; i++) write(store, i, i % 50 === 0 ? 20_000 : 500)
   await store.flush()
-  for (let i = 0; i < KEYS; i++) if (i % 3 !== 0) write(store, i, null)
+  for (let i = 0; i < KEY_COUNT; i++) if (i % 3 !== 0) write(store, i, null)
   await store.flush()
   return store
 }
 
 const EVERYTHING = { prefix: asKey(''), after: null, limit: 1e6 }
+/** Summarizes each item in a short line. The end of a key is enough to identify it. */
 const rowsOf = (items: ReturnType<LmdbStore['scan']>) =>
   items.map(({ key, value, version }) => `${key.slice(-8)} ${version} ${value.length} ${value[0]}`)
 const contentOf = (store: LmdbStore | MemoryStore) => ({
@@ -69,7 +70,7 @@ const filesOf = (name = 'store') => fs.readdirSync(join(directory, name)).sort()
 const ONLY_THE_STORE = ['data.mdb', 'lock.mdb']
 
 test('the file shrinks, and the store has the same content, also after a restart', async () => {
-  const store = await thinned()
+  const store = await storeWithDeletions()
   const before = store.file.size
   expect(before.fileBytes).toBe(fs.statSync(join(directory, 'store', 'data.mdb')).size)
   expect(before.usedBytes).toBeLessThan(before.fileBytes / 2)
@@ -84,11 +85,12 @@ test('the file shrinks, and the store has the same content, also after a restart
 })
 
 test.for(['writes', 'a clear'])('%s during the copy reach the new file', async (what) => {
-  const store = await thinned()
+  const store = await storeWithDeletions()
   let steps = 0
   await store.file.compact(() => {
     if (++steps === 4 && what === 'a clear') for (const one of [store, model]) one.clear()
-    for (let n = 0; n < 40; n++) write(store, (seq * 7919) % (KEYS + 200), n % 3 === 0 ? null : 100)
+    // The prime 7919 scatters the writes over the old keys and 200 new ones.
+    for (let n = 0; n < 40; n++) write(store, (seq * 7919) % (KEY_COUNT + 200), n % 3 === 0 ? null : 100)
     void store.flush()
   }, STEP_BYTES)
   expect(steps).toBeGreaterThan(3)
@@ -97,7 +99,7 @@ test.for(['writes', 'a clear'])('%s during the copy reach the new file', async (
 })
 
 test('a snapshot keeps its state through two compactions', async () => {
-  const store = await thinned()
+  const store = await storeWithDeletions()
   const [snapshot, expected] = [store.snapshot(), contentOf(model).items]
   for (const i of [0, 3]) {
     write(store, i, null)
@@ -109,15 +111,16 @@ test('a snapshot keeps its state through two compactions', async () => {
 })
 
 test('a crash at any step leaves a whole store, and the next start deletes the copy', async () => {
-  const store = await thinned()
+  const store = await storeWithDeletions()
   const images: string[] = []
-  const crash = () => {
+  const saveCrashImage = () => {
     images.push(`crash-${images.length}`)
     fs.cpSync(join(directory, 'store'), join(directory, images.at(-1) ?? ''), { recursive: true })
   }
   const { rename } = fs.promises
-  vi.spyOn(fs.promises, 'rename').mockImplementation((from, to) => rename(from, to).then(crash))
-  await store.file.compact(crash, 8 * STEP_BYTES)
+  vi.spyOn(fs.promises, 'rename').mockImplementation((from, to) => rename(from, to).then(saveCrashImage))
+  await store.file.compact(saveCrashImage, 8 * STEP_BYTES)
+  // The image before the last one still has the folder of the copy.
   expect(filesOf(images.at(-2))).toEqual(['compacting', ...ONLY_THE_STORE])
   for (const image of images) {
     expect(contentOf(start(image))).toEqual(contentOf(model))
@@ -126,7 +129,7 @@ test('a crash at any step leaves a whole store, and the next start deletes the c
 })
 
 test('an abandoned compaction leaves no copy, and the next one works', async () => {
-  const store = await thinned()
+  const store = await storeWithDeletions()
   const refuse = ({ share }: { share: number }) => {
     if (share > 0) throw new Error('no room')
   }
@@ -139,7 +142,7 @@ test('an abandoned compaction leaves no copy, and the next one works', async () 
 })
 
 test('closing the store ends a compaction, and deletes the copy', async () => {
-  const store = await thinned()
+  const store = await storeWithDeletions()
   const ended = expect(store.file.compact(() => {}, 1)).rejects.toThrow('the store was closed')
   write(store, 0, 10)
   await store.close()
@@ -152,7 +155,7 @@ test.for([
   { failing: 'data.mdb', isWritable: true },
   { failing: 'lock.mdb', isWritable: false },
 ])('if $failing cannot be renamed, later writes work: $isWritable', async ({ failing, isWritable }) => {
-  const store = await thinned()
+  const store = await storeWithDeletions()
   const { rename } = fs.promises
   vi.spyOn(fs.promises, 'rename').mockImplementation((from, to) =>
     String(to).endsWith(failing) ? Promise.reject(new Error('EIO')) : rename(from, to),

@@ -29,7 +29,7 @@ async function keysIn(path: string | null): Promise<string[]> {
 }
 
 /** Makes a data directory whose store has the key `old` in its file. */
-async function directory({ freeBytes = 2 ** 40, isOpen = true } = {}) {
+async function createDataDirectory({ freeBytes = 2 ** 40, isOpen = true } = {}) {
   const path = fs.mkdtempSync(join(tmpdir(), 'catenary-damage-'))
   const storePath = join(path, 'chains', C0)
   const onDamage = vi.fn()
@@ -50,7 +50,7 @@ async function directory({ freeBytes = 2 ** 40, isOpen = true } = {}) {
 }
 
 test('an open store goes on empty in a new file, and the old one has everything from before', async () => {
-  const { store, storePath, files } = await directory()
+  const { store, storePath, files } = await createDataDirectory()
   store.apply(entry(2, 'unflushed'))
   const aside = files.setAside(C0, 'diverged', [entry(2, 'unflushed')])
   store.apply(entry(1, 'new'))
@@ -62,7 +62,7 @@ test('an open store goes on empty in a new file, and the old one has everything 
 })
 
 test('a store that is set aside reports the damage of its new file, and not that of the old one', async () => {
-  const { store, storePath, files, onDamage } = await directory()
+  const { store, storePath, files, onDamage } = await createDataDirectory()
   const deleteFile = () => fs.rmSync(join(storePath, 'data.mdb'))
   store.apply(entry(2, 'unflushed'))
   files.setAside(C0, 'damaged', [])
@@ -76,7 +76,7 @@ test('a store that is set aside reports the damage of its new file, and not that
 })
 
 test('the next start sets the store aside if the process has died before it could', async () => {
-  const { storePath, files } = await directory({ isOpen: false })
+  const { storePath, files } = await createDataDirectory({ isOpen: false })
   const aside = files.setAside(C0, 'damaged', [])
   expect(await keysIn(storePath)).toEqual([])
   expect(await keysIn(aside)).toEqual(['old'])
@@ -85,9 +85,10 @@ test('the next start sets the store aside if the process has died before it coul
 test('without room, a damaged store is deleted, an unopenable one is kept, and a diverged one stays', async () => {
   const outcomes = []
   for (const cause of ['damaged', 'unopenable', 'diverged'] as const) {
-    const { storePath, files } = await directory({ freeBytes: 100, isOpen: false })
+    const { storePath, files } = await createDataDirectory({ freeBytes: 100, isOpen: false })
     outcomes.push([files.setAside(C0, cause, []) !== null, await keysIn(storePath)])
   }
+  // Each row says whether the store was set aside, and which keys remain at its original path.
   expect(outcomes).toEqual([
     [false, []],
     [true, []],
@@ -96,7 +97,7 @@ test('without room, a damaged store is deleted, an unopenable one is kept, and a
 })
 
 test('a rebuild that begins again keeps the first store aside, and no part of a snapshot', async () => {
-  const { store, files } = await directory()
+  const { store, files } = await createDataDirectory()
   const aside = files.setAside(C0, 'damaged', [])
   store.apply(entry(1, 'part'))
   await store.flush()
@@ -107,8 +108,8 @@ test('a rebuild that begins again keeps the first store aside, and no part of a 
   expect(await keysIn(aside)).toEqual(['old'])
 })
 
-test('clearing a mark deletes its store, the last one also the log, and none a diverged store', async () => {
-  const { path, files } = await directory({ isOpen: false })
+test('clearing a mark deletes its damaged store, clearing the last deletes the log, and diverged stores stay', async () => {
+  const { path, files } = await createDataDirectory({ isOpen: false })
   for (const chain of [C0, C1]) files.mark(chain, `${chain} is damaged`)
   for (const what of ['log', 'damaged.c0', 'diverged.c0']) createAsideFolder(nodeStorage, path, what)
   const causes = () =>

@@ -26,12 +26,14 @@ import { type LmdbStore, openLmdbStore } from '../../storage/lmdb/lmdb-store.ts'
 
 const directory = fs.mkdtempSync(join(os.tmpdir(), 'catenary-damaged-rows-'))
 const original = join(directory, 'original')
+/** The rows have short and very long keys, four sizes of values, and some an expiry, to fill every table. */
 const WRITES = Array.from({ length: 60 }, (_, i) => ({
   key: asKey(`${i % 10 === 0 ? 'k'.repeat(2500) : 'key'} ${i}`),
   value: new Uint8Array([0, 10, 300, 9000][i % 4] ?? 0).fill(i),
   expiresAtWallMs: asMillis(i % 3 === 0 ? 1000 + i : 0),
 }))
 
+/** Every way to read a store. `expected` holds their results for the undamaged store, in the same order. */
 const READS: readonly ((store: LmdbStore) => unknown)[] = [
   ...WRITES.map(
     ({ key }) =>
@@ -96,7 +98,7 @@ async function damage(path: string, how: { table: string; kind: string; row: num
   await root.close()
 }
 
-function orDamage<Result>(read: () => Result): Result | DamagedRowError {
+function resultOrDamageError<Result>(read: () => Result): Result | DamagedRowError {
   try {
     return read()
   } catch (error) {
@@ -112,8 +114,9 @@ test('100 random damaged rows are all found, and none is served or backed up', {
     const [path, name] = [copyOfOriginal(), JSON.stringify(how)]
     await damage(path, how)
     const reports: string[] = []
+    // The rows that are reported as damaged. Null stands for damage that is not limited to one known row.
     const rows = new Set<RowId | null>()
-    const store = orDamage(() =>
+    const store = resultOrDamageError(() =>
       openLmdbStore({
         path,
         onDamage: (reason, where) => {
@@ -127,10 +130,17 @@ test('100 random damaged rows are all found, and none is served or backed up', {
     // test flips keys where they are.
     if (how.kind === 'remove') expect(reports, name).not.toEqual([])
     else if (how.kind !== 'flip-key') expectRightOrRefused(store, name)
-    const backup = orDamage(() => [...store.snapshot().items()].flatMap((item) => (item ? asText(item) : [])))
+    const backup = resultOrDamageError(() =>
+      [...store.snapshot().items()].flatMap((item) => (item ? asText(item) : [])),
+    )
+    // The snapshot is the second to last of `READS`.
     if (!(backup instanceof DamagedRowError)) expect(backup, name).toEqual(expected.at(-2))
     const check = () => [...store.checkRows(null)]
-    if (how.kind === 'remove' || how.kind === 'flip-key' || orDamage(check) instanceof DamagedRowError) {
+    if (
+      how.kind === 'remove' ||
+      how.kind === 'flip-key' ||
+      resultOrDamageError(check) instanceof DamagedRowError
+    ) {
       expect(check, name).toThrow(DamagedRowError)
       await expect(
         store.file.compact(() => {}),
@@ -177,7 +187,7 @@ function flipText(path: string, text: string, offset = 0): void {
 
 function expectRightOrRefused(store: LmdbStore, name: string): void {
   for (const [i, read] of READS.entries()) {
-    const result = orDamage(() => read(store))
+    const result = resultOrDamageError(() => read(store))
     if (!(result instanceof DamagedRowError)) expect(result, name).toEqual(expected[i])
   }
 }
@@ -185,6 +195,7 @@ function expectRightOrRefused(store: LmdbStore, name: string): void {
 test.each([0, 1, 2, 5, 6])('a flip in byte %i of a key hides no row', async (offset) => {
   for (const key of ['key 11', 'key 31', 'key 45', 'key 59']) {
     const path = copyOfOriginal()
+    // In the file, a key is stored after the byte 1.
     flipText(path, `\x01${key}`, offset)
     const store = openLmdbStore({ path })
     expect(() => store.get(asKey(key)), key).toThrow(DamagedRowError)
@@ -232,7 +243,7 @@ test('a damaged session stays damaged through its entries and a restart, until i
 test.each([
   ['deleted', (file: string) => fs.rmSync(file)],
   ['rolled back', (file: string, old: Buffer) => fs.writeFileSync(file, old, { flag: 'r+' })],
-])('the next batch finds that the file of an open store was %s', async (what, harm) => {
+])('the next batch finds that the file of an open store was %s', async (what, damageFile) => {
   const [path, reports] = [copyOfOriginal(), [] as string[]]
   const store = openLmdbStore({ path, onDamage: (reason) => reports.push(reason) })
   const writeBatch = (seq: number) => {
@@ -245,7 +256,7 @@ test.each([
   const old = fs.readFileSync(file)
   for (const seq of [3, 4]) await writeBatch(seq)
   expect(reports).toEqual([])
-  harm(file, old)
+  damageFile(file, old)
   await writeBatch(5)
   expect(reports).toEqual([expect.stringContaining(`the file of the store was ${what}`)])
   await store.close()

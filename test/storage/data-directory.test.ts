@@ -20,7 +20,7 @@ beforeEach(() => {
 
 afterEach(() => fs.rmSync(path, { recursive: true, force: true }))
 
-const n1 = () => openDataDirectory({ path, kind: 'server', id: 'n1' })
+const openAsN1 = () => openDataDirectory({ path, kind: 'server', id: 'n1' })
 /** Returns the identity without its checksum, as an operator would write it. */
 const identity = (): Record<string, unknown> => ({
   ...JSON.parse(fs.readFileSync(join(path, 'identity.json'), 'utf8')),
@@ -29,32 +29,32 @@ const identity = (): Record<string, unknown> => ({
 
 describe('identity', () => {
   test('is created once and kept', () => {
-    const first = n1()
+    const first = openAsN1()
     const { dataId } = first
     first.close()
-    const second = n1()
+    const second = openAsN1()
     expect(second.dataId).toBe(dataId)
     expect(second.clusterId).toBeNull()
     second.close()
   })
 
   test('another server’s or another kind’s directory is refused, and stays free', () => {
-    n1().close()
+    openAsN1().close()
     expect(() => openDataDirectory({ path, kind: 'server', id: 'n2' })).toThrow(
       'belongs to server "n1", not to server "n2"',
     )
     expect(() => openDataDirectory({ path, kind: 'coordinator', id: 'n1' })).toThrow('belongs to server "n1"')
-    n1().close()
+    openAsN1().close()
   })
 
-  test('a log of a newer version is not blamed on the operator: that version is named', () => {
-    const first = n1()
+  test('the error for a log of a newer format names the version that last used the directory', () => {
+    const first = openAsN1()
     expect(first.read(() => 'read')).toBe('read')
     first.close()
     const { version } = identity()
     expect(version).toBe(packageVersion())
     fs.writeFileSync(join(path, 'identity.json'), JSON.stringify({ ...identity(), version: '9.8.7' }))
-    const later = n1()
+    const later = openAsN1()
     const refuse = () => {
       throw new FormatError('log segment 00000001.wal', 99, 4)
     }
@@ -66,26 +66,26 @@ describe('identity', () => {
   })
 
   test('a cluster is adopted once; another is refused, also after a restart', () => {
-    const first = n1()
+    const first = openAsN1()
     first.adoptCluster('blue')
     first.adoptCluster('blue')
     expect(() => first.adoptCluster('green')).toThrow('holds data of cluster "blue"')
     first.close()
-    const second = n1()
+    const second = openAsN1()
     expect(second.clusterId).toBe('blue')
     expect(() => second.adoptCluster('green')).toThrow('cluster "green"')
     second.close()
   })
 
   test('incarnations only grow, are at least the clock, and survive a clock that went back', () => {
-    const first = n1()
+    const first = openAsN1()
     const before = Date.now()
     const one = first.nextIncarnation()
     expect(one).toBeGreaterThanOrEqual(before)
     expect(first.nextIncarnation()).toBeGreaterThan(one)
     first.close()
     fs.writeFileSync(join(path, 'identity.json'), JSON.stringify({ ...identity(), incarnation: 9e15 }))
-    const second = n1()
+    const second = openAsN1()
     expect(second.nextIncarnation()).toBe(9e15 + 1)
     expect(identity()['incarnation']).toBe(9e15 + 1)
     second.close()
@@ -93,28 +93,29 @@ describe('identity', () => {
 
   test('damage, another format, or files without an identity are refused', () => {
     fs.writeFileSync(join(path, 'data.mdb'), '')
-    expect(() => n1()).toThrow('is not empty (data.mdb)')
+    expect(() => openAsN1()).toThrow('is not empty (data.mdb)')
     fs.rmSync(join(path, 'data.mdb'))
-    n1().close()
-    const sound = identity()
+    openAsN1().close()
+    const validIdentity = identity()
     fs.writeFileSync(join(path, 'identity.json'), '{"format": 1, "ki')
-    expect(() => n1()).toThrow('is damaged')
-    fs.writeFileSync(join(path, 'identity.json'), JSON.stringify({ ...sound, format: 99 }))
-    expect(() => n1()).toThrow(/format 99 .* Start the newer version/)
+    expect(() => openAsN1()).toThrow('is damaged')
+    fs.writeFileSync(join(path, 'identity.json'), JSON.stringify({ ...validIdentity, format: 99 }))
+    expect(() => openAsN1()).toThrow(/format 99 .* Start the newer version/)
   })
 
   test('a changed digit that leaves valid JSON is found, and the advice is to keep the directory', () => {
-    n1().close()
+    openAsN1().close()
     const file = join(path, 'identity.json')
     fs.writeFileSync(file, fs.readFileSync(file, 'utf8').replace('"incarnation": 0', '"incarnation": 1'))
-    expect(() => n1()).toThrow(/checksum does not match. Keep the directory/)
+    expect(() => openAsN1()).toThrow(/checksum does not match. Keep the directory/)
     fs.renameSync(file, join(path, 'wal-extent'))
-    expect(() => n1()).toThrow(/that file is lost. Keep the directory/)
+    expect(() => openAsN1()).toThrow(/that file is lost. Keep the directory/)
   })
 
   test('the format rises with the version of the cluster, also beside another write, and never falls', async () => {
     const stored = () => JSON.parse(fs.readFileSync(join(path, 'identity.json'), 'utf8'))
-    const data = n1()
+    const data = openAsN1()
+    // Release 0.4 has the protocol version 10 and the format 7. The next version needs the format 8.
     data.raiseFormatFor({ protocolVersion: 10 })
     expect(stored().format).toBe(7)
     const next = data.nextIncarnationAside()
@@ -123,11 +124,11 @@ describe('identity', () => {
     data.raiseFormatFor({})
     data.close()
     expect(stored()).toMatchObject({ format: 8, incarnation })
-    n1().close()
+    openAsN1().close()
   })
 
   const openers = {
-    server: ['identity.json', n1],
+    server: ['identity.json', openAsN1],
     coordinator: ['identity.json', () => openDataDirectory({ path, kind: 'coordinator', id: 'n1' })],
     node: ['node.json', () => new NodeDirectory(path)],
   } as const
@@ -145,8 +146,9 @@ describe('identity', () => {
       for (let format = 1; format < READABLE_DIRECTORY_FORMATS[0]; format++) {
         fs.writeFileSync(join(path, name), JSON.stringify({ format }))
         const before = state()
-        const wayOut = format === 6 ? 'catenary upgrade finish' : 'catenary backup.*catenary restore'
-        expect(open).toThrow(new RegExp(`has format ${format},.*${wayOut}`))
+        // Only the newest unreadable format, 6, can be upgraded in place.
+        const advice = format === 6 ? 'catenary upgrade finish' : 'catenary backup.*catenary restore'
+        expect(open).toThrow(new RegExp(`has format ${format},.*${advice}`))
         expect(state()).toEqual(before)
       }
     },
@@ -155,10 +157,10 @@ describe('identity', () => {
 
 describe('lock', () => {
   test('a second process is refused with the name of the holder, until the holder closes', () => {
-    const first = n1()
-    expect(() => n1()).toThrow(`in use by process ${process.pid}`)
+    const first = openAsN1()
+    expect(() => openAsN1()).toThrow(`in use by process ${process.pid}`)
     first.close()
-    n1().close()
+    openAsN1().close()
     expect(fs.readdirSync(path)).toEqual(['identity.json'])
   })
 
@@ -166,9 +168,9 @@ describe('lock', () => {
     const holder = await startLockHolder(path)
     try {
       holder.kill('SIGSTOP')
-      expect(() => n1()).toThrow(`in use by process ${holder.pid}`)
+      expect(() => openAsN1()).toThrow(`in use by process ${holder.pid}`)
       fs.rmSync(join(path, 'lock'))
-      expect(() => n1()).toThrow('in use by another process')
+      expect(() => openAsN1()).toThrow('in use by another process')
       expect(() => new NodeDirectory(path).lock()).toThrow('in use')
       await expect(startDevStore({ directory: path, logger: pino({ level: 'silent' }) })).rejects.toThrow(
         'in use',
@@ -176,7 +178,7 @@ describe('lock', () => {
       expect(fs.readdirSync(path)).toEqual([])
       holder.kill('SIGKILL')
       await once(holder, 'exit')
-      n1().close()
+      openAsN1().close()
     } finally {
       holder.kill('SIGKILL')
     }
@@ -184,12 +186,12 @@ describe('lock', () => {
 
   test('a lock file alone does not lock the directory, even if it names a running process', () => {
     fs.writeFileSync(join(path, 'lock'), JSON.stringify({ pid: process.ppid, host: os.hostname() }))
-    n1().close()
+    openAsN1().close()
   })
 })
 
 test('a directory that other accounts could read is closed to them, with all that is in it', () => {
-  n1().close()
+  openAsN1().close()
   fs.mkdirSync(join(path, 'wal'))
   fs.writeFileSync(join(path, 'wal', '1.wal'), 'x')
   const elsewhere = `${path}-elsewhere`
@@ -197,7 +199,7 @@ test('a directory that other accounts could read is closed to them, with all tha
   fs.symlinkSync(elsewhere, join(path, 'link'))
   for (const name of ['', 'wal']) fs.chmodSync(join(path, name), 0o755)
   for (const name of ['wal/1.wal', 'identity.json', 'link']) fs.chmodSync(join(path, name), 0o644)
-  const data = n1()
+  const data = openAsN1()
   const modeOf = (name: string) => (fs.statSync(join(path, name)).mode & 0o777).toString(8)
   expect(['', 'wal', 'wal/1.wal', 'identity.json'].map(modeOf)).toEqual(['700', '700', '600', '600'])
   expect(modeOf('link')).toBe('644') // not changed: an attacker may have created the link

@@ -22,7 +22,8 @@ function mountImage({ skip, onTestFinished }: TestContext) {
   return { image, path: join(disk, 'c0') }
 }
 
-const scrubOf = (order: string | null): ScrubProgress => ({
+/** `order` is the id of an operator's request for a scrub. It is null for the daily pass. */
+const finishedRowScrub = (order: string | null): ScrubProgress => ({
   order,
   isRunning: false,
   cursor: null,
@@ -44,8 +45,10 @@ async function fill(store: LmdbStore, round: number): Promise<void> {
 async function scrub({ file: { deviceScrub } }: LmdbStore, order: string): Promise<string[]> {
   const reasons: string[] = []
   await vi.waitUntil(() => {
-    deviceScrub.follow(scrubOf(order), { order, isBusy: false, runningCount: 1 }, (why) => reasons.push(why))
-    return !deviceScrub.progressIn(scrubOf(order)).isRunning
+    deviceScrub.follow(finishedRowScrub(order), { order, isBusy: false, runningCount: 1 }, (why) =>
+      reasons.push(why),
+    )
+    return !deviceScrub.progressIn(finishedRowScrub(order)).isRunning
   }, 30_000)
   return reasons
 }
@@ -79,16 +82,20 @@ test('batches and compactions beside a pass are not taken for damage', async (co
   await store.close()
 })
 
-test('a daily pass goes on after a restart, and an order begins anew', async (context) => {
+test('a daily pass goes on after a restart, and a requested pass starts from the beginning', async (context) => {
   const { path } = mountImage(context)
   const store = openLmdbStore({ path })
   await fill(store, 1)
   // So many stores share the pace that the second step is far away.
-  store.file.deviceScrub.follow(scrubOf(null), { order: null, isBusy: false, runningCount: 1000 }, () => {})
+  store.file.deviceScrub.follow(
+    finishedRowScrub(null),
+    { order: null, isBusy: false, runningCount: 1000 },
+    () => {},
+  )
   await store.close()
   const again = openLmdbStore({ path })
   const { deviceScrub } = again.file
-  expect(deviceScrub.progressIn(scrubOf(null))).toMatchObject({ isRunning: true, readBytes: MIB })
-  expect(deviceScrub.progressIn(scrubOf('order'))).toMatchObject({ isRunning: true, readBytes: 0 })
+  expect(deviceScrub.progressIn(finishedRowScrub(null))).toMatchObject({ isRunning: true, readBytes: MIB })
+  expect(deviceScrub.progressIn(finishedRowScrub('order'))).toMatchObject({ isRunning: true, readBytes: 0 })
   await again.close()
 })

@@ -11,7 +11,7 @@ const UNSHARE = ['--pid', '--net', '--mount', '--uts', '--ipc', '--fork', '--kil
 const MAY_UNSHARE = spawnSync('unshare', [...UNSHARE, 'true']).status === 0
 
 test.skipIf(!MAY_UNSHARE)(
-  'the lock holds between containers that share a volume, until a death',
+  'the lock holds between containers that share a volume, until its holder dies',
   async () => {
     const root = fs.mkdtempSync(join(os.tmpdir(), 'catenary-lock-'))
     const started: ChildProcess[] = []

@@ -8,7 +8,7 @@ const MIB = 1024 * 1024
 const folder = fs.mkdtempSync(join(tmpdir(), 'catenary-large-'))
 afterAll(() => fs.rmSync(folder, { recursive: true }))
 
-test('the name of a large file is gone at once, and the file is cut later, unless it has another name', async () => {
+test('a large file is unlinked at once and truncated later, unless it has another hard link', async () => {
   const store = join(folder, 'store')
   fs.mkdirSync(store)
   const [linked = 0, plain = 0] = ['linked', 'plain'].map((name) => fs.openSync(join(store, name), 'w'))
@@ -17,6 +17,7 @@ test('the name of a large file is gone at once, and the file is cut later, unles
   removePath(store)
   expect(fs.readdirSync(folder)).toEqual(['kept'])
   expect(fs.fstatSync(plain).size).toEqual(200 * MIB)
+  // Truncation stops at 128 MiB. The rest is freed when the file is closed.
   await vi.waitUntil(() => fs.fstatSync(plain).size === 128 * MIB, 60_000)
   expect(fs.fstatSync(linked).size).toBe(200 * MIB)
   for (const fd of [linked, plain]) fs.closeSync(fd)

@@ -43,8 +43,13 @@ test('a value that was read from the file shares no buffer with the values of re
   const store = start()
   store.apply(entry(1, 'k', Uint8Array.of(1)))
   await store.flush()
-  const requested = () => new FieldReader(Uint8Array.of(1, 7)).bytes().buffer
-  const [before, cached, after] = [requested(), store.get(asKey('k'))?.value.buffer, requested()]
+  const bufferOfRequestValue = () => new FieldReader(Uint8Array.of(1, 7)).bytes().buffer
+  const [before, cached, after] = [
+    bufferOfRequestValue(),
+    store.get(asKey('k'))?.value.buffer,
+    bufferOfRequestValue(),
+  ]
+  // Small values are allocated from pooled buffers of 8 KiB.
   expect(cached?.byteLength).toBe(8192)
   expect(cached).not.toBe(before)
   expect(cached).not.toBe(after)
@@ -150,6 +155,7 @@ describe('reaching the disk', () => {
       await store.flush()
       sizes.push(fs.statSync(join(path, 'store', 'data.mdb')).size)
     }
+    // The file has reached its steady size by the fifth flush.
     expect(sizes.at(-1)).toBeLessThan(1.5 * (sizes[4] ?? 0))
   })
 
@@ -166,8 +172,10 @@ describe('reaching the disk', () => {
       store.setMeta({})
       store.flush()
       setImmediate(() => process.exit(3))`
-    const words = ['--input-type=module', '--eval', program, join(path, 'store')]
-    expect(spawnSync(process.execPath, words, { timeout: 60_000, killSignal: 'SIGKILL' }).status).toBe(3)
+    const nodeArguments = ['--input-type=module', '--eval', program, join(path, 'store')]
+    expect(
+      spawnSync(process.execPath, nodeArguments, { timeout: 60_000, killSignal: 'SIGKILL' }).status,
+    ).toBe(3)
     expect(start().keyCount).toBe(1000)
   })
 

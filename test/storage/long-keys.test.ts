@@ -55,10 +55,11 @@ describe.each([10, 2000, 4090])('1,000 keys that begin with the same %i bytes', 
   const keys = Array.from({ length: 1000 }, (_, i) => prefix + String(i).padStart(3, '0'))
   const middle = keys[500] as string
 
-  test('cost a scan no more than the rows that it returns, and leave no row behind', async () => {
+  test('cost a scan few more rows than it returns, and leave no row behind', async () => {
     const store = start()
     write(store, [...keys, 'a', 'z'], new Uint8Array(1))
     await store.flush()
+    // The bounds allow for up to three rows that a cursor reads besides those that it returns.
     expect(rowsReadBy(() => scan(store, prefix, middle, 2), keys.slice(501, 503))).toBeLessThanOrEqual(5)
     expect(rowsReadBy(() => scan(store, 'b', null, 10), [])).toBeLessThanOrEqual(3)
     const from = { at: asMillis(7), key: asKey(middle) }

@@ -22,7 +22,8 @@ beforeEach(() => {
 afterEach(() => fs.rmSync(root, { recursive: true, force: true }))
 
 const range = (from: number, to: number) => Array.from({ length: to - from + 1 }, (_, i) => from + i)
-const named = (epoch: number, from: number, to: number) => range(from, to).map((seq) => `${epoch}/${seq}`)
+/** Lists the positions of a range of entries as `epoch/seq`, which is how `readAll` returns them. */
+const positions = (epoch: number, from: number, to: number) => range(from, to).map((seq) => `${epoch}/${seq}`)
 const retainedFiles = () => fs.readdirSync(join(root, 'old')).map((name) => join(root, 'old', name))
 
 function entries(epoch: number, from: number, to: number, bytes = 100): WriteAheadLogRecord {
@@ -83,7 +84,7 @@ function start(segmentBytesMax = 1000) {
 }
 
 /** Writes 40 entries of each of two chains, and drops all segments but the last. */
-async function filled() {
+async function startWithRetainedSegments() {
   const server = start()
   for (const i of range(0, 19))
     for (const chain of [C0, C1])
@@ -93,13 +94,14 @@ async function filled() {
 }
 
 test('each chain reads its own entries from any seq, also after a start, which reads no retained segment', async () => {
-  const first = await filled()
+  const first = await startWithRetainedSegments()
   await first.append(C0, entries(3, 41, 42))
   await first.wal.close()
   const second = start()
   expect(second.filesRead.filter((path) => path.includes('/old/'))).toEqual([join(root, 'old', 'index')])
-  expect(await second.readAll(C0)).toEqual([...named(1, 1, 40), ...named(3, 41, 42)])
-  for (const from of [37, 0, 12, 13]) expect(await second.readAll(C1, from)).toEqual(named(2, from + 1, 40))
+  expect(await second.readAll(C0)).toEqual([...positions(1, 1, 40), ...positions(3, 41, 42)])
+  for (const from of [37, 0, 12, 13])
+    expect(await second.readAll(C1, from)).toEqual(positions(2, from + 1, 40))
   await second.wal.close()
 })
 
@@ -108,7 +110,7 @@ test('records that are larger than a read, or lie across two reads, come back wh
   const sizes = [300_000, 300_000, 1_200_000, 10, 524_000, 200, 700_000, 10]
   for (const [i, bytes] of sizes.entries()) await server.append(C0, entries(1, i + 1, i + 1, bytes))
   await server.dropAll()
-  for (const from of [0, 5, 2]) expect(await server.readAll(C0, from)).toEqual(named(1, from + 1, 8))
+  for (const from of [0, 5, 2]) expect(await server.readAll(C0, from)).toEqual(positions(1, from + 1, 8))
   await server.wal.close()
 })
 
@@ -124,27 +126,29 @@ test.each(['running', 'replayed'])('dropped entries and copies are never returne
   await server.append(C0, entries(3, 9, 10))
   if (how === 'replayed') server = await server.wal.close().then(() => start())
   for (const from of range(0, 9))
-    expect(await server.readAll(C0, from)).toEqual([...named(1, 1, 8), ...named(3, 9, 10)].slice(from))
+    expect(await server.readAll(C0, from)).toEqual(
+      [...positions(1, 1, 8), ...positions(3, 9, 10)].slice(from),
+    )
   await server.wal.close()
 })
 
 test('a reset keeps the earlier entries only if they lead to its position', async () => {
-  const server = await filled()
+  const server = await startWithRetainedSegments()
   const to = { epoch: asEpoch(1), seq: asSeq(30) }
   for (const chain of [C0, C1]) {
     await server.append(chain, { type: 'reset', to })
     await server.append(chain, entries(5, 31, 32))
   }
-  expect(await server.readAll(C0)).toEqual([...named(1, 1, 30), ...named(5, 31, 32)])
+  expect(await server.readAll(C0)).toEqual([...positions(1, 1, 30), ...positions(5, 31, 32)])
   expect(server.log.indexOf(C1).start).toEqual(to)
-  expect(await server.readAll(C1)).toEqual(named(5, 31, 32))
+  expect(await server.readAll(C1)).toEqual(positions(5, 31, 32))
   await server.wal.close()
 })
 
 test.each(['flipped', 'cut', 'deleted', 'swapped'])(
   'a segment that was %s costs only the older entries',
   async (how) => {
-    const server = await filled()
+    const server = await startWithRetainedSegments()
     const [other = '', , file = ''] = retainedFiles()
     const bytes = fs.readFileSync(file)
     if (how === 'flipped') fs.writeFileSync(file, bytes.fill(0xff, 400, 401))
@@ -154,10 +158,10 @@ test.each(['flipped', 'cut', 'deleted', 'swapped'])(
     const before = await server.readAll(C0)
     await server.readAll(C0) // a span may end in the next segment, so the damage may cost two
     const start = server.log.indexOf(C0).start?.seq ?? 0
-    expect(before).toEqual(named(1, 1, before.length))
+    expect(before).toEqual(positions(1, 1, before.length))
     expect(start).toBeGreaterThan(before.length)
     expect(start).toBeLessThan(20)
-    expect(await server.readAll(C0)).toEqual(named(1, start + 1, 40))
+    expect(await server.readAll(C0)).toEqual(positions(1, start + 1, 40))
     await server.wal.close()
   },
 )
@@ -165,7 +169,7 @@ test.each(['flipped', 'cut', 'deleted', 'swapped'])(
 test.each(['a damaged index', 'a deleted log'])(
   'after %s, the retained segments are deleted',
   async (what) => {
-    await (await filled()).wal.close()
+    await (await startWithRetainedSegments()).wal.close()
     const index = join(root, 'old', 'index')
     if (what === 'a deleted log') fs.rmSync(join(root, 'wal'), { recursive: true })
     else fs.writeFileSync(index, fs.readFileSync(index, 'utf8').replace('"epoch":1', '"epoch":0'))
@@ -176,12 +180,12 @@ test.each(['a damaged index', 'a deleted log'])(
   },
 )
 
-test('the oldest segments yield to a lower limit', async () => {
-  const server = await filled()
+test('the oldest segments are deleted when the limit is lowered', async () => {
+  const server = await startWithRetainedSegments()
   server.log.limitTo(3000)
   const start = server.log.indexOf(C0).start?.seq ?? 0
   expect(start).toBeGreaterThan(20)
-  expect(await server.readAll(C0)).toEqual(named(1, start + 1, 40))
+  expect(await server.readAll(C0)).toEqual(positions(1, start + 1, 40))
   await expect.poll(() => server.log.bytes).toBeLessThanOrEqual(3000)
   expect(directoryBytes(nodeFiles, join(root, 'old'))).toBe(
     server.log.bytes + fs.statSync(join(root, 'old', 'index')).size,
@@ -192,9 +196,11 @@ test('the oldest segments yield to a lower limit', async () => {
 test('the limit follows the stores, and leaves two reserves and half of the rest free', () => {
   const limit = (freeBytes: number, storedBytes: number) =>
     retainedLogBytesMax({ freeBytes, reserveBytes: 10 }, storedBytes)
+  // The limit is the size of the stores, but at least 1 and at most 16 reserves of 10 bytes.
   expect(limit(1000, 0)).toBe(10)
   expect(limit(1000, 70)).toBe(70)
   expect(limit(1000, 500)).toBe(160)
+  // On a nearly full disk, it is half of what is free beyond two reserves: (60 - 20) / 2.
   expect(limit(60, 500)).toBe(20)
   expect(limit(19, 500)).toBe(0)
 })

@@ -4,6 +4,7 @@ import { beginPayload } from '../../protocol/codec/field-writer.ts'
 import { decodeClientSessionRecord } from '../../storage/lmdb/session-codec.ts'
 
 test('a session that was stored before sessions had owners belongs to the operators', () => {
+  // The old layout has the session id, the last seq and the list of origins, and no owner.
   const old = beginPayload()
   old.count(7)
   old.count(9)

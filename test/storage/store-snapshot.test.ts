@@ -23,6 +23,7 @@ const entry = (seq: number, ...writes: Entry['writes'][number][]): Entry => ({
   sessions: null,
 })
 
+/** Lists the items as `key=value@version`. It skips the nulls, at which a snapshot lets its reader pause. */
 const textOf = (snapshot: StoreSnapshot): string[] =>
   [...snapshot.items()].flatMap((item) =>
     item ? `${item.key}=${Buffer.from(item.value)}@${item.version}` : [],

@@ -58,12 +58,13 @@ async function runAfter(cut: Cut, rng: Rng): Promise<{ next: Cut; wasTorn: boole
   let next = cut
   let moments = 0
   const mayCut = () => {
+    // The nth moment replaces the chosen one with probability 1 / n, so all moments are equally likely.
     if (rng.below(++moments) !== 0) return
     next = { ...state, appended: [...state.appended], drops: [...state.drops], image: model.cut(rng) }
   }
   const model = new PowerCutModel(directory, rng, mayCut)
   try {
-    const promise = (position: number) => {
+    const markPromised = (position: number) => {
       state.promised = Math.max(state.promised, position)
     }
     let required = 0
@@ -74,7 +75,7 @@ async function runAfter(cut: Cut, rng: Rng): Promise<{ next: Cut; wasTorn: boole
       fsync: rng.pick(POLICIES),
       intervalMs: 3_600_000,
       segmentBytesMax: rng.pick([2000, 20_000, 1e6]),
-      onDurable: (position) => promise(wal.policy === 'sync' ? position : Math.min(position, required)),
+      onDurable: (position) => markPromised(wal.policy === 'sync' ? position : Math.min(position, required)),
     })
     const records = [...replay()]
     const first = records[0]?.position ?? wal.lastPosition + 1
@@ -87,14 +88,14 @@ async function runAfter(cut: Cut, rng: Rng): Promise<{ next: Cut; wasTorn: boole
     if (first > 1)
       expect(cut.drops.some(({ before, last }) => first <= before && last <= wal.lastPosition)).toBe(true)
     state.appended.length = wal.lastPosition
-    promise(wal.lastPosition)
+    markPromised(wal.lastPosition)
 
     for (let steps = rng.pick([0, 10, 40]); steps > 0; steps--) {
       appendSome(wal, state.appended, rng)
       const last = wal.lastPosition
       if (rng.chance(0.1)) wal.usePolicy(rng.pick(POLICIES))
       if (rng.chance(0.2)) wal.syncSoon()
-      if (rng.chance(0.05)) void wal.flush().then(() => promise(last))
+      if (rng.chance(0.05)) void wal.flush().then(() => markPromised(last))
       if (rng.chance(0.05)) {
         wal.requireSync()
         required = last
@@ -109,7 +110,7 @@ async function runAfter(cut: Cut, rng: Rng): Promise<{ next: Cut; wasTorn: boole
       mayCut()
     }
     await wal.close()
-    promise(wal.lastPosition)
+    markPromised(wal.lastPosition)
     mayCut()
     return { next, wasTorn: wal.tornTail !== null }
   } finally {
@@ -137,6 +138,7 @@ test('a power cut is never damage, loses nothing that was promised, and keeps a 
       if (wasTorn) tornCount++
     }
   }
+  // `runAfter` checks each start. This only makes sure that enough cuts have torn a record.
   expect(tornCount).toBeGreaterThan(SEEDS / 2)
 })
 
@@ -162,6 +164,7 @@ test.each(POLICIES)('%s: a flipped bit in synced records is found without a clea
   )
   await wal.close()
   const segment = image.get('00000001.wal') ?? Buffer.alloc(0)
+  // The letters `s` and `r` differ in one bit.
   segment.write('r', segment.indexOf('synced'))
   expect(() => [
     ...openWal({ environment: nodeStorage, directory: directoryWith(image), owner: OWNER }).replay(),

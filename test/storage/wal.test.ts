@@ -1,3 +1,8 @@
+/**
+ * Tests the write-ahead log on real files. In `append(type, payload)`, the type is an arbitrary byte. Each
+ * record has a header of 13 bytes. A title that begins with `sync:`, `interval:` or `never:` names the fsync
+ * policy.
+ */
 import { execFileSync } from 'node:child_process'
 import fs from 'node:fs'
 import os from 'node:os'
@@ -37,7 +42,7 @@ const segmentFiles = () =>
 const segment = (number: number) => join(directory, `${String(number).padStart(8, '0')}.wal`)
 
 /** Writes a log with these payloads, and closes it. */
-async function written(...payloads: (string | Uint8Array)[]) {
+async function writeClosedLog(...payloads: (string | Uint8Array)[]) {
   const { wal } = start()
   for (const payload of payloads) wal.append(7, typeof payload === 'string' ? bytes(payload) : payload)
   await wal.close()
@@ -322,7 +327,7 @@ describe('durability', () => {
   })
 
   test('what a killed process left in the page cache is synced before anything counts as durable', async () => {
-    await written('in the page cache')
+    await writeClosedLog('in the page cache')
     const synced: number[] = []
     const sync = vi.spyOn(fs, 'fsyncSync').mockImplementation((fd) => void synced.push(fs.fstatSync(fd).ino))
     try {
@@ -342,7 +347,7 @@ describe('durability', () => {
 
 describe('a torn tail', () => {
   test('is cut wherever in the last record the write stopped', async () => {
-    await written('first', 'second', 'the last record, torn')
+    await writeClosedLog('first', 'second', 'the last record, torn')
     const whole = fs.readFileSync(segment(1))
     const lastRecordAt = whole.length - 'the last record, torn'.length - 13
     for (let length = lastRecordAt; length < whole.length; length++) {
@@ -362,7 +367,7 @@ describe('a torn tail', () => {
   })
 
   test('a last record whose bytes did not all arrive is cut, also if zeros did', async () => {
-    await written('first', 'second')
+    await writeClosedLog('first', 'second')
     const whole = fs.readFileSync(segment(1))
     whole.fill(0, whole.length - 3)
     fs.writeFileSync(segment(1), Buffer.concat([whole, Buffer.alloc(5000)]))
@@ -371,11 +376,11 @@ describe('a torn tail', () => {
   })
 
   test('bytes of another log inside a torn record are not taken for a record of this one', async () => {
-    await written('someone else’s record')
+    await writeClosedLog('someone else’s record')
     const foreign = fs.readFileSync(segment(1))
     fs.rmSync(segment(1))
     forgetClose()
-    await written('first', Buffer.concat([foreign, bytes('tail')]))
+    await writeClosedLog('first', Buffer.concat([foreign, bytes('tail')]))
     const whole = fs.readFileSync(segment(1))
     fs.writeFileSync(segment(1), whole.subarray(0, whole.length - 1))
     forgetClose()
@@ -392,7 +397,7 @@ describe('zeros behind the records', () => {
     expect.poll(() => fs.statSync(segment(number)).size).toBeGreaterThan(bytes)
 
   /** Writes a log without closing it, as after a kill. */
-  async function unclosed(...writes: (readonly Uint8Array[])[]) {
+  async function writeUnclosedLog(...writes: (readonly Uint8Array[])[]) {
     const { wal } = start()
     for (const payloads of writes) {
       for (const payload of payloads) wal.append(7, payload)
@@ -406,7 +411,7 @@ describe('zeros behind the records', () => {
   }
 
   test('are preallocated space: a replay ends at them, and a closed log has none', async () => {
-    const { whole, closedBytes } = await unclosed([bytes('first')], [bytes('second')])
+    const { whole, closedBytes } = await writeUnclosedLog([bytes('first')], [bytes('second')])
     expect(whole.length).toBeGreaterThan(closedBytes + 100_000)
     fs.writeFileSync(segment(1), whole)
     const { wal, records } = start()
@@ -427,8 +432,8 @@ describe('zeros behind the records', () => {
   })
 
   test('of records that were written together, one whose sector is missing is cut with those behind it', async () => {
-    const random = Buffer.alloc(3000, 'x')
-    const { whole } = await unclosed([bytes('durable')], [random, random, bytes('last')])
+    const filler = Buffer.alloc(3000, 'x')
+    const { whole } = await writeUnclosedLog([bytes('durable')], [filler, filler, bytes('last')])
     const secondAt = whole.indexOf('xxx') - 13
     const missing = Buffer.from(whole)
     missing.fill(0, 512, 1024)
@@ -439,8 +444,9 @@ describe('zeros behind the records', () => {
   })
 
   test('do not hide the loss of a record that was synced before the next was written', async () => {
-    const random = Buffer.alloc(3000, 'x')
-    const { whole } = await unclosed([random, random], [random, bytes('last')])
+    const filler = Buffer.alloc(3000, 'x')
+    const { whole } = await writeUnclosedLog([filler, filler], [filler, bytes('last')])
+    // Zero a byte of the first record, a byte of the second, or a whole sector.
     for (const [from, to] of [
       [700, 701],
       [3700, 3701],
@@ -454,9 +460,10 @@ describe('zeros behind the records', () => {
 
 describe('corruption', () => {
   test('after a clean close, any changed byte and any lost end is refused, with file and offset', async () => {
-    await written('first', 'second', 'third')
+    await writeClosedLog('first', 'second', 'third')
     const whole = fs.readFileSync(segment(1))
     const first = whole.length - (13 * 3 + 'firstsecondthird'.length)
+    // The offsets of the segment's header and of the three records.
     const starts = [0, first, first + 13 + 5, first + 26 + 11]
     for (let offset = 0; offset < whole.length; offset++) {
       const flipped = Buffer.from(whole)
@@ -491,6 +498,7 @@ describe('corruption', () => {
     }
 
   test.each([
+    // The columns are title, damage, number of records that survive, and a part of the error message.
     ['a zeroed header', zero(2, 0, 20), 2, 'checksum of the header'],
     ['a zeroed first header', zero(1, 0, 20), 0, 'checksum of the header'],
     ['a bad end of an earlier segment', zero(2, 200), 3, 'record 4 is next'],
@@ -499,7 +507,7 @@ describe('corruption', () => {
     ['no first segment', remove(1), 0, 'missing'],
     ['no last segment', remove(4), 6, 'missing'],
     ['no segment', remove(1, 2, 3, 4), 0, 'missing'],
-  ])('%s is refused, or kept aside while the records before it go on', async (_, damage, kept, words) => {
+  ])('%s is refused, or kept aside while the records before it go on', async (_, damage, kept, errorText) => {
     await fourSegments()
     damage()
     const contents = (folder: string, names: string[]) =>
@@ -507,7 +515,7 @@ describe('corruption', () => {
     const names = segmentFiles()
     const before = contents(directory, names)
     expect(() => start()).toThrow(WalCorruptError)
-    expect(() => start()).toThrow(words)
+    expect(() => start()).toThrow(errorText)
 
     const aside = fs.mkdtempSync(join(directory, 'aside'))
     const { wal, records } = start({ onDamage: () => aside })
@@ -527,10 +535,11 @@ describe('corruption', () => {
   })
 
   test('a segment of another owner or of another format is refused', async () => {
-    await written('first')
+    await writeClosedLog('first')
     expect(() => start({ owner: 'n2/c0' })).toThrow(WalForeignError)
     expect(() => start({ owner: 'n2/c0' })).toThrow('belongs to "n1/c0", not to "n2/c0"')
     const whole = fs.readFileSync(segment(1))
+    // The header has the format at byte 8. Its checksum follows the 26 fixed bytes and the owner.
     whole.writeUInt32LE(3, 8)
     const checksumAt = 26 + 'n1/c0'.length
     whole.writeUInt32LE(crc32(whole.subarray(0, checksumAt)), checksumAt)
@@ -577,6 +586,7 @@ describe('segments', () => {
     }
     expect(() => start(options)).toThrow(WalCorruptError)
     wal.dropBefore(3)
+    // The extent file begins with the number of the first segment.
     await expect.poll(() => wal.failure ?? fs.readFileSync(options.extentFile).readDoubleLE(0)).toBe(3)
     await wal.close()
     expect(wal.failure).toBeNull()
@@ -596,7 +606,7 @@ describe('segments', () => {
   })
 
   test('a segment whose creation was interrupted is forgotten', async () => {
-    await written('first')
+    await writeClosedLog('first')
     fs.writeFileSync(`${segment(2)}.tmp`, 'half a head')
     expect(start().records.length).toBe(1)
     expect(segmentFiles()).toEqual(['00000001.wal'])

@@ -1,6 +1,9 @@
 import { expect, test } from 'vitest'
 import { afterWarmUp, growingQuantities, type UsageSample } from './growth.ts'
 
+/**
+ * Samples 120 rounds, of which the first half is the warm-up. Returns the names of the quantities that grow.
+ */
 function growthOf(descriptors: (round: number) => number) {
   const sample = (round: number) => ({ atUs: round, 'server descriptors': descriptors(round) }) as UsageSample
   return growingQuantities(afterWarmUp(Array.from({ length: 120 }, (_, round) => sample(round))))

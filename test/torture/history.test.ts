@@ -34,6 +34,7 @@ describe('the recorder', () => {
       recorder.invoke(name, { f: 'put', key: 'x', value: `${i}` }),
     )
     recorder.fail(a ?? 0, 'OVERLOADED')
+    // As in Jepsen, `info` records an unknown outcome.
     recorder.info(b ?? 0, 'TIMEOUT')
     expect(eventsToOperations(recorder.events).map(({ process, return: end }) => [process, end])).toEqual([
       ['b', Number.POSITIVE_INFINITY],
@@ -82,8 +83,8 @@ describe('the verdict', () => {
   })
 })
 
-describe('figures', () => {
-  test('count an operation where it ended, and a stall wherever it meets a fault', () => {
+describe('the impact of a fault', () => {
+  test('counts the operations that end during it, and the whole of each stall that overlaps it', () => {
     const events = (op: number, from: number, to: number, f: 'get' | 'put'): HistoryEvent[] => [
       {
         type: 'invoke',
@@ -101,6 +102,7 @@ describe('figures', () => {
       { type: 'invoke', op: 4, process: 'b', time: 0, input: { f: 'delete', key: 'x' } },
       { type: 'info', op: 4, time: 5500, reason: 'TIMEOUT' },
     ]
+    // Times are in microseconds. Operations 3 and 4 end during the fault. No read ends from 1 ms to 9 ms.
     const fault = { kind: 'kill', what: '', fromUs: 4000, toUs: 6000 } as const
     const [kill, whole] = computeFaultImpact(all, [fault], { fromUs: 0, toUs: 10_000 })
     expect(kill).toEqual({

@@ -22,7 +22,7 @@ class FullSocket extends Duplex {
 
 /**
  * Returns the largest number of 64 KiB payloads that are read in one iteration of the event loop, if handling
- * each payload takes `ms` milliseconds.
+ * each payload takes `ms` milliseconds. `listens` is true if the sender is a server, and false for a client.
  */
 async function mostInOneIteration({ listens, ms }: { listens: boolean; ms: number }): Promise<number> {
   let nowMs = 0
@@ -38,6 +38,7 @@ async function mostInOneIteration({ listens, ms }: { listens: boolean; ms: numbe
       versions: SUPPORTED_PROTOCOL_VERSIONS,
     }),
   )
+  // The frame's header takes 4 bytes.
   const payload = encodeFrame(new Uint8Array(CHUNK_BYTES - 4))
   const count = 64
   const socket = new FullSocket([hello, ...Array.from({ length: count }, () => payload)])
@@ -62,16 +63,16 @@ async function mostInOneIteration({ listens, ms }: { listens: boolean; ms: numbe
       },
     })
     let before = 0
-    const look = () => {
+    const sampleIteration = () => {
       inOneIteration = Math.max(inOneIteration, payloads - before)
       before = payloads
-      if (payloads < count) setImmediate(look)
+      if (payloads < count) setImmediate(sampleIteration)
       else {
         connection.drop()
         resolve()
       }
     }
-    setImmediate(look)
+    setImmediate(sampleIteration)
   })
   return inOneIteration
 }
@@ -81,6 +82,6 @@ test('a connection with much to read lets timers and other connections run', asy
   expect(await mostInOneIteration({ listens: true, ms: 10 })).toBeLessThanOrEqual(4)
 })
 
-test('large entries of another server are not cut into many iterations, each of which clients may prolong', async () => {
+test('all payloads of another server are read in one iteration if they are handled quickly', async () => {
   expect(await mostInOneIteration({ listens: true, ms: 0.1 })).toBe(64)
 })

@@ -10,10 +10,7 @@ import {
 } from '../../protocol/frame.ts'
 import { SUPPORTED_PROTOCOL_VERSIONS } from '../../protocol/versions.ts'
 
-/**
- * Splits the chunks into payloads, and returns copies of them, so that later chunks cannot change earlier
- * payloads.
- */
+/** Feeds the chunks to the splitter, and returns all complete payloads. */
 function split(splitter: FrameSplitter, chunks: readonly Uint8Array[]): Uint8Array[] {
   const payloads: Uint8Array[] = []
   for (const chunk of chunks) {
@@ -48,6 +45,7 @@ describe('FrameSplitter', () => {
   })
 
   test('refuses a length above the limit before any of the payload has come', () => {
+    // A frame begins with the length of its payload, in four big-endian bytes.
     expect(() => split(new FrameSplitter(10), [Uint8Array.of(0, 0, 0, 11)])).toThrow(FrameError)
     expect(() => split(new FrameSplitter(10), [Uint8Array.of(255, 255, 255, 255)])).toThrow(FrameError)
     expect(split(new FrameSplitter(10), [Uint8Array.of(0, 0, 0, 10)])).toEqual([])
@@ -73,6 +71,7 @@ describe('hello', () => {
 
   test('is refused if it is malformed', () => {
     const good = encodeHello(hello)
+    // A hello that lacks only its last byte is valid, as the next test shows.
     for (let bytes = 0; bytes < good.length - 1; bytes++) {
       expect(() => decodeHello(good.subarray(0, bytes))).toThrow(FrameError)
     }
@@ -80,7 +79,8 @@ describe('hello', () => {
     expect(() => decodeHello(good.with(0, 0))).toThrow(/not a hello/)
   })
 
-  test('one without a range names one version, so that an old release is told why it is refused', () => {
+  test('without a version range names one version, so that an old release is told why it is refused', () => {
+    // Remove the last byte, which is the oldest version. Set byte 4, the newest version, to 4.
     const old = encodeHello(hello).subarray(0, -1).with(4, 4)
     expect(decodeHello(old).versions).toEqual({ oldest: 4, newest: 4 })
   })

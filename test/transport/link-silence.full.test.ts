@@ -11,6 +11,7 @@ const WAIT_MS = 5000
 
 /** Connects a dialler to a server that never sends a payload, through a firewall. */
 async function link(isServer: boolean) {
+  // `near` records the events of the dialler, and `far` those of the server.
   const [near, far] = [new EventRecorder(), new EventRecorder()]
   const options = { cluster: 'test', host: '127.0.0.1', port: 0, ...PATIENT_HANDSHAKE }
   const server = await openTcpServerTransport({ self: 'n1', events: far, ...options })
@@ -43,6 +44,7 @@ test.concurrent.for([
   async ([, isServer], { expect }) => {
     await using ends = await link(isServer)
     const { near, far, dialler, pairs } = ends
+    // The firewall now discards all bytes, and closes nothing.
     for (const socket of pairs.flat()) socket.unpipe().resume()
     dialler.send('n1', numbered(1))
     await near.until('the link is reported as broken', () => near.downs.length > 0)

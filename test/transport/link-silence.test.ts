@@ -10,6 +10,7 @@ const FAKE_TIMERS: Timers = { nowMs: () => Date.now(), after, every: after }
 
 afterEach(() => void vi.useRealTimers())
 
+// The silence limit is 3 s. Each `excuse` reports the peer as busy, which adds at most 30 s in total.
 test.each([
   [0, 3],
   [10, 13],

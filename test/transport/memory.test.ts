@@ -23,7 +23,7 @@ test('a pump delivers what is queued, not what the handlers send meanwhile', () 
   expect(network.pump()).toBe(0)
 })
 
-test('a break loses what is in flight both ways, also in the middle of a pump', () => {
+test('a break loses what is in flight both ways, and the link works again once it is healed', () => {
   const { network, recorders, a, b } = pair()
   a.send('b', numbered(1))
   network.pump()

@@ -15,30 +15,30 @@ beforeEach(() => {
 
 afterEach(() => vi.restoreAllMocks())
 
-const at = (address: string) => [{ address, family: 4 }]
-const answer = (address: string) => pending.shift()?.end(null, at(address))
+const ipv4Result = (address: string) => [{ address, family: 4 }]
+const answer = (address: string) => pending.shift()?.end(null, ipv4Result(address))
 const fail = (code: string) => pending.shift()?.end(Object.assign(new Error(code), { code }))
-const settled = () => new Promise((resolve) => setImmediate(resolve))
+const nextIteration = () => new Promise((resolve) => setImmediate(resolve))
 
-async function known(host: string, address: string): Promise<void> {
+async function resolveOnce(host: string, address: string): Promise<void> {
   const lookup = lookUpName(host)
   answer(address)
   await lookup
 }
 
 test('a name has one lookup in flight, and its last good address meanwhile', async () => {
-  await known('a.test', '10.0.0.1')
-  for (let i = 0; i < 5; i++) expect(await lookUpName('a.test')).toEqual(at('10.0.0.1'))
+  await resolveOnce('a.test', '10.0.0.1')
+  for (let i = 0; i < 5; i++) expect(await lookUpName('a.test')).toEqual(ipv4Result('10.0.0.1'))
   expect(pending).toHaveLength(1)
   answer('10.0.0.2')
-  await settled()
+  await nextIteration()
   const again = lookUpName('a.test')
   fail('EAI_AGAIN')
-  expect(await again).toEqual(at('10.0.0.2'))
+  expect(await again).toEqual(ipv4Result('10.0.0.2'))
 })
 
 test('a name that no longer exists loses its address', async () => {
-  await known('b.test', '10.0.0.1')
+  await resolveOnce('b.test', '10.0.0.1')
   for (const code of ['ENOTFOUND', 'EAI_AGAIN']) {
     const lookup = lookUpName('b.test')
     fail(code)
@@ -48,7 +48,7 @@ test('a name that no longer exists loses its address', async () => {
 
 test('while one lookup hangs, another name is found without a further thread of this process', async () => {
   const dead = lookUpName('dead.test')
-  expect(await lookUpName('localhost')).toContainEqual(at('127.0.0.1')[0])
+  expect(await lookUpName('localhost')).toContainEqual(ipv4Result('127.0.0.1')[0])
   expect(pending.map(({ host }) => host)).toEqual(['dead.test'])
   fail('EAI_AGAIN')
   await expect(dead).rejects.toMatchObject({ code: 'EAI_AGAIN' })

@@ -18,14 +18,14 @@ import { EventRecorder, numbered, numberOf } from './fabrics.ts'
 const folder = mkdtempSync(join(tmpdir(), 'catenary-nats-'))
 afterAll(() => rmSync(folder, { recursive: true, force: true }))
 
-function fileOf(name: string, text: string): string {
+function writeTempFile(name: string, text: string): string {
   const path = join(folder, name)
   writeFileSync(path, text)
   return path
 }
 
 async function broker(name: string, config: string, args: readonly string[] = []) {
-  const server = await startNatsServer({ args: ['-c', fileOf(`${name}.conf`, config), ...args] })
+  const server = await startNatsServer({ args: ['-c', writeTempFile(`${name}.conf`, config), ...args] })
   onTestFinished(() => server.dispose())
   return server
 }
@@ -37,7 +37,7 @@ async function openNode(url: string, self: string, events = new EventRecorder())
 }
 
 /** Sends one payload from one node to the other, and one back. */
-async function talk(
+async function exchangePayloads(
   one: Awaited<ReturnType<typeof openNode>>,
   other: Awaited<ReturnType<typeof openNode>>,
 ): Promise<void> {
@@ -45,13 +45,13 @@ async function talk(
     [one, other],
     [other, one],
   ] as const) {
-    const had = to.recorder.payloads.length
+    const payloadsBefore = to.recorder.payloads.length
     // Retry, because a subscription takes a moment to reach the other brokers. Until then the transport
     // reports that there is no listener.
-    const again = setInterval(() => from.transport.send(to.transport.self, numbered(1)), 50)
+    const retryTimer = setInterval(() => from.transport.send(to.transport.self, numbered(1)), 50)
     await to.recorder
-      .until('a payload', () => to.recorder.payloads.length > had)
-      .finally(() => clearInterval(again))
+      .until('a payload', () => to.recorder.payloads.length > payloadsBefore)
+      .finally(() => clearInterval(retryTimer))
   }
 }
 
@@ -63,21 +63,25 @@ describe('the login at a broker', () => {
     [
       'a user and the file of a password',
       `authorization { user: u, password: ${secret} }`,
-      () => `user=u&password=${fileOf('password', `${secret}\n`)}`,
+      () => `user=u&password=${writeTempFile('password', `${secret}\n`)}`,
     ],
-    ['the file of a token', `authorization { token: ${secret} }`, () => `token=${fileOf('token', secret)}`],
+    [
+      'the file of a token',
+      `authorization { token: ${secret} }`,
+      () => `token=${writeTempFile('token', secret)}`,
+    ],
     [
       'the file of an nkey',
       `authorization { users: [{ nkey: ${nkey.publicKey} }] }`,
-      () => `nkey=${fileOf('nkey', nkey.seed)}`,
+      () => `nkey=${writeTempFile('nkey', nkey.seed)}`,
     ],
-    ['a file of credentials', operator.config, () => `creds=${fileOf('user.creds', operator.creds)}`],
+    ['a file of credentials', operator.config, () => `creds=${writeTempFile('user.creds', operator.creds)}`],
   ] as const
 
   test.each(cases)('works with %s', async (name, config, query) => {
     const server = await broker(name.replaceAll(' ', '-'), config)
     const url = `${server.url}?${query()}`
-    await talk(await openNode(url, 'n1'), await openNode(url, 'n2'))
+    await exchangePayloads(await openNode(url, 'n1'), await openNode(url, 'n2'))
     const refused = await openNode(server.url, 'n3').then(
       () => null,
       (error: Error) => error,
@@ -106,7 +110,7 @@ test('with TLS both certificates are checked, and nothing is sent without TLS', 
   const tls = `tls { cert_file: "${cert}", key_file: "${key}", ca_file: "${ca}", verify: true }`
   const server = await broker('tls', tls)
   const url = `${server.url}?ca=${ca}&cert=${cert}&key=${key}`
-  await talk(await openNode(url, 'n1'), await openNode(url, 'n2'))
+  await exchangePayloads(await openNode(url, 'n1'), await openNode(url, 'n2'))
   await expect(openNode(`${server.url}?ca=${ca}`, 'n3')).rejects.toThrow(/does it accept our credentials/)
   await expect(openNode(`${server.url}?tls=true`, 'n4')).rejects.toThrow(/certificate/)
   const open = await broker('open', '')
@@ -121,12 +125,12 @@ test('nodes at a leaf node and at its hub reach each other', async () => {
     `leafnodes { remotes: [{ url: "nats://127.0.0.1:${leafPort}" }], reconnect: 1 }`,
   )
   const [here, there] = [await openNode(hub.url, 'n1'), await openNode(leaf.url, 'n2')]
-  await talk(here, there)
-  const nobody = here.recorder.downs.length
+  await exchangePayloads(here, there)
+  const downsBefore = here.recorder.downs.length
   here.transport.send('n9', numbered(1))
-  await here.recorder.until('nobody is there', () => here.recorder.downs.length > nobody)
+  await here.recorder.until('nobody is there', () => here.recorder.downs.length > downsBefore)
   await hub.restart()
-  await talk(here, there)
+  await exchangePayloads(here, there)
 })
 
 test('a cluster of three brokers: the one that a node uses dies, and the node goes on at another', async () => {
@@ -148,10 +152,10 @@ test('a cluster of three brokers: the one that a node uses dies, and the node go
   if (first === undefined || second === undefined) throw new Error('there are three')
   // Each node knows one broker, and learns of the other brokers from it.
   const [one, other] = [await openNode(first.url, 'n1'), await openNode(second.url, 'n2')]
-  await talk(one, other)
+  await exchangePayloads(one, other)
   await first.stop()
   await one.recorder.until('the broker is missed', () => one.recorder.downs.length > 0)
-  await talk(one, other)
+  await exchangePayloads(one, other)
 })
 
 test('a slow consumer is cut off by the broker, hears of the gap before what follows it, and goes on', async () => {
@@ -159,8 +163,9 @@ test('a slow consumer is cut off by the broker, hears of the gap before what fol
   const proxy = await startNatsProxy(server.url)
   onTestFinished(() => proxy.close())
   const [fast, slow] = [await openNode(server.url, 'n1'), await openNode(proxy.url, 'n2')]
-  await talk(fast, slow)
-  const had = slow.recorder.payloads.length
+  await exchangePayloads(fast, slow)
+  const payloadsBefore = slow.recorder.payloads.length
+  // The proxy stops reading from the broker, so the messages for n2 pile up there.
   proxy.deaf = true
   const payload = new Uint8Array(512 * 1024)
   for (let n = 0; n < 64; n++) {
@@ -171,16 +176,19 @@ test('a slow consumer is cut off by the broker, hears of the gap before what fol
     await new Promise((resolve) => setImmediate(resolve))
   }
   // The broker has dropped the slow node, and tells every sender that there is no listener.
-  const again = setInterval(() => fast.transport.send('n2', numbered(1)), 50)
+  const retryTimer = setInterval(() => fast.transport.send('n2', numbered(1)), 50)
   await fast.recorder
     .until('the broker has had enough', () => fast.recorder.downs.length > 0)
-    .finally(() => clearInterval(again))
+    .finally(() => clearInterval(retryTimer))
   expect(slow.recorder.downs).toEqual([])
   proxy.deaf = false
   await slow.recorder.until('the gap is told of', () => slow.recorder.downs.length > 0)
-  await talk(fast, slow)
-  const heard = slow.recorder.payloads.slice(had).filter(({ payload }) => payload.length > 4)
-  const numbers = heard.map((item) => numberOf(item.payload))
+  await exchangePayloads(fast, slow)
+  // Leave out the payloads of 4 bytes, which only probed the link.
+  const largePayloads = slow.recorder.payloads
+    .slice(payloadsBefore)
+    .filter(({ payload }) => payload.length > 4)
+  const numbers = largePayloads.map((item) => numberOf(item.payload))
   expect(numbers).toEqual([...numbers].sort((a, b) => a - b))
   expect(new Set(numbers).size).toBe(numbers.length)
 })
@@ -191,18 +199,19 @@ test('a connection that goes silent is dialled again, also if it only listens or
   onTestFinished(() => proxy.close())
   const direct = await openNode(server.url, 'n1')
   const [idle, busy] = [await openNode(proxy.url, 'n2'), await openNode(proxy.url, 'n3')]
-  await talk(direct, idle)
-  await talk(direct, busy)
+  await exchangePayloads(direct, idle)
+  await exchangePayloads(direct, busy)
   proxy.forget()
   await sleep(1500) // a ping is in flight before the buffer fills
   for (let n = 0; n < 32; n++) busy.transport.send('n1', new Uint8Array(512 * 1024))
   for (const node of [idle, busy]) {
     await node.recorder.until('the link is reported as broken', () => node.recorder.downs.length > 0)
-    await talk(direct, node)
+    await exchangePayloads(direct, node)
   }
 })
 
 test('on a lossy network, payloads arrive in order and once, and every gap is reported first', async () => {
+  // A seeded linear congruential generator decides which messages are lost.
   let state = 7
   const draw = () => {
     state = (Math.imul(state, 1_664_525) + 1_013_904_223) >>> 0
@@ -211,15 +220,15 @@ test('on a lossy network, payloads arrive in order and once, and every gap is re
   const server = await broker('lossy', '')
   const proxy = await startNatsProxy(server.url, draw)
   onTestFinished(() => proxy.close())
-  const story: (number | 'gap')[] = []
+  const received: (number | 'gap')[] = []
   const recorder = new EventRecorder()
   const events = {
     onPayload: (from: string, payload: Uint8Array) => {
-      story.push(numberOf(payload))
+      received.push(numberOf(payload))
       recorder.onPayload(from, payload)
     },
     onDown: (peer: string, reason: string) => {
-      story.push('gap')
+      received.push('gap')
       recorder.onDown(peer, reason)
     },
   }
@@ -233,19 +242,20 @@ test('on a lossy network, payloads arrive in order and once, and every gap is re
     transport.flush()
     if (n % 10 === 0) await new Promise((resolve) => setTimeout(resolve, 1))
   }
+  // The number 500 marks the end. It is repeated, because it may be lost too.
   const flush = setInterval(() => transport.send('n2', numbered(500)), 20)
-  await recorder.until('the end', () => story.includes(500)).finally(() => clearInterval(flush))
-  const numbers = story.filter((item) => item !== 'gap')
+  await recorder.until('the end', () => received.includes(500)).finally(() => clearInterval(flush))
+  const numbers = received.filter((item) => item !== 'gap')
   expect(proxy.lost).toBeGreaterThan(5)
   expect(numbers.length).toBeGreaterThan(300)
-  let [last, told] = [-1, false]
-  for (const item of story) {
-    if (item === 'gap') told = true
+  let [last, wasGapReported] = [-1, false]
+  for (const item of received) {
+    if (item === 'gap') wasGapReported = true
     else if (item === 500) break
     else {
       expect(item).toBeGreaterThan(last)
-      if (item !== last + 1) expect(told).toBe(true)
-      ;[last, told] = [item, false]
+      if (item !== last + 1) expect(wasGapReported).toBe(true)
+      ;[last, wasGapReported] = [item, false]
     }
   }
 })

@@ -19,15 +19,15 @@ import { EventRecorder, numbered } from './fabrics.ts'
  * of text.
  */
 function listen(frameBytesMax = 1000) {
-  const said: string[] = []
+  const eventLines: string[] = []
   const inbox = new NatsInbox(frameBytesMax, SUPPORTED_PROTOCOL_VERSIONS, {
-    onIncompatible: ({ from }) => said.push(`${from} is incompatible`),
-    onPayload: (from, payload) => said.push(`${from} payload ${Buffer.from(payload)}`),
-    onUp: (from) => said.push(`${from} up`),
-    onDown: (from, reason) => said.push(`${from} down: ${reason}`),
-    onProtocolError: (reason) => said.push(`error: ${reason}`),
+    onIncompatible: ({ from }) => eventLines.push(`${from} is incompatible`),
+    onPayload: (from, payload) => eventLines.push(`${from} payload ${Buffer.from(payload)}`),
+    onUp: (from) => eventLines.push(`${from} up`),
+    onDown: (from, reason) => eventLines.push(`${from} down: ${reason}`),
+    onProtocolError: (reason) => eventLines.push(`error: ${reason}`),
   })
-  const take = () => said.splice(0)
+  const take = () => eventLines.splice(0)
   const accept = (...envelopes: (Uint8Array | undefined)[]) => {
     for (const envelope of envelopes) inbox.accept(envelope ?? new Uint8Array(), 0)
     return take()
@@ -35,6 +35,10 @@ function listen(frameBytesMax = 1000) {
   return { inbox, accept, take }
 }
 
+/**
+ * Splits a text into envelopes of at most `payloadBytesMax` bytes. With a sender's name of one letter, an
+ * envelope's header has 29 bytes. So a limit of 31 leaves 2 bytes for each fragment, and 32 leaves 3.
+ */
 const message = (from: string, incarnation: number, id: number, text: string, payloadBytesMax = 1000) =>
   splitIntoEnvelopes(
     { from, versions: SUPPORTED_PROTOCOL_VERSIONS, incarnation, id },
@@ -70,8 +74,8 @@ describe('NatsInbox', () => {
 
   test('a message above the limit is given up while it grows', () => {
     const { accept } = listen(10)
-    const said = accept(...message('a', 1, 0, 'x'.repeat(50), 32), ...message('a', 1, 1, 'ok'))
-    expect(said).toEqual(['a up', 'a down: a message was too large', 'a up', 'a payload ok'])
+    const eventLines = accept(...message('a', 1, 0, 'x'.repeat(50), 32), ...message('a', 1, 1, 'ok'))
+    expect(eventLines).toEqual(['a up', 'a down: a message was too large', 'a up', 'a payload ok'])
   })
 
   test('a sender without a common version is not heard, and each of its messages is reported once', () => {
@@ -83,6 +87,7 @@ describe('NatsInbox', () => {
   test('half a message is given up when its rest does not come', () => {
     const { inbox, accept, take } = listen()
     expect(accept(message('a', 1, 0, 'abcdef', 31)[0])).toEqual(['a up'])
+    // The inbox waits 30 s for the next fragment.
     inbox.sweep(29_000)
     expect(take()).toEqual([])
     inbox.sweep(31_000)
@@ -104,6 +109,7 @@ describe('NatsInbox', () => {
   test('garbage is reported, and does not disturb other messages', () => {
     const { accept } = listen()
     const [good = new Uint8Array()] = message('a', 1, 0, 'x')
+    // Cut the envelope at every byte of its header.
     for (let bytes = 0; bytes < 29; bytes++) {
       expect(accept(good.subarray(0, bytes))).toEqual([expect.stringMatching(/^error/)])
     }

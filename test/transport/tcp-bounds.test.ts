@@ -62,6 +62,7 @@ test('a frame must end in time, however many bytes of it trickle in', async () =
   const { n1, recorder } = await listen({ frameTimeoutMs: 80 })
   const { socket, closed } = dial(n1)
   socket.write(hello('slow'))
+  // This frame header announces 256 bytes.
   socket.write(Uint8Array.of(0, 0, 1, 0))
   const drip = setInterval(() => socket.write(Uint8Array.of(1)), 10)
   await closed
@@ -71,6 +72,7 @@ test('a frame must end in time, however many bytes of it trickle in', async () =
 
 test('at the shared memory limit, only the connection that holds the most is closed', async () => {
   const { n1, recorder } = await listen({ heldBytesMax: 3 * KIB * KIB })
+  // The frame headers announce 1 KiB and 4 MiB. Both frames stay incomplete, so the listener buffers them.
   const small = dial(n1)
   small.socket.write(Buffer.concat([hello('small'), Uint8Array.of(0, 0, 4, 0), new Uint8Array(100)]))
   const large = dial(n1)
@@ -93,16 +95,16 @@ test('one address cannot take all connections; those that leave make room', asyn
   await third.closed
   expect(reasons(recorder)).toEqual(['its address has too many connections'])
   first.socket.destroy()
-  const heard = async (): Promise<boolean> => {
+  const tryHandshake = async (): Promise<boolean> => {
     const { socket, closed } = dial(n1)
     socket.write(hello('late'))
     const answered = new Promise<boolean>((resolve) => socket.once('data', () => resolve(true)))
     return Promise.race([closed.then(() => false), answered])
   }
   // Retry, because the listener may see the new connection before it sees that the first one has closed.
-  let isHeard = false
-  for (let tries = 100; tries > 0 && !isHeard; tries--) isHeard = await heard()
-  expect(isHeard).toBe(true)
+  let isAccepted = false
+  for (let tries = 100; tries > 0 && !isAccepted; tries--) isAccepted = await tryHandshake()
+  expect(isAccepted).toBe(true)
 })
 
 test('at the connection limit, the oldest unidentified connection is closed', async () => {

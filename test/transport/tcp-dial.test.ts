@@ -10,7 +10,7 @@ afterEach(async () => {
 })
 
 /** Starts fake servers on local ports, and returns their addresses. */
-async function listening(names: readonly string[], cluster: FakeCluster): Promise<string[]> {
+async function startServers(names: readonly string[], cluster: FakeCluster): Promise<string[]> {
   const ports: Record<string, number> = {}
   for (const self of names) {
     const server = await cluster.listen(self, (events) =>
@@ -24,9 +24,9 @@ async function listening(names: readonly string[], cluster: FakeCluster): Promis
   return names.map((name) => `127.0.0.1:${ports[name]}`)
 }
 
-test('over tcp one address is enough: the others are learnt, and named', async () => {
+test('over tcp one address is enough: the client discovers the other servers, and reads from all', async () => {
   const cluster = new FakeCluster(fakeMap([fakeChain({ chain: 'c0', servers: ['n1', 'n2', 'n3'] })]))
-  const [, second = ''] = await listening(['n1', 'n2', 'n3'], cluster)
+  const [, second = ''] = await startServers(['n1', 'n2', 'n3'], cluster)
   const client = await connect({ servers: [second] })
   closers.push(() => client.close())
   await client.put('k', 'v')
@@ -38,7 +38,7 @@ test('over tcp one address is enough: the others are learnt, and named', async (
 
 test('an address where nobody listens is passed over', async () => {
   const cluster = new FakeCluster(fakeMap([fakeChain({ chain: 'c0', servers: ['n1'] })]))
-  const [address = ''] = await listening(['n1'], cluster)
+  const [address = ''] = await startServers(['n1'], cluster)
   const client = await connect({ servers: ['127.0.0.1:1', address, '127.0.0.1:2'] })
   closers.push(() => client.close())
   expect((await client.put('k', 'v')).applied).toBe(true)
@@ -46,7 +46,7 @@ test('an address where nobody listens is passed over', async () => {
 
 test('several values of 8 MiB can be sent at once', async () => {
   const cluster = new FakeCluster(fakeMap([fakeChain({ chain: 'c0', servers: ['n1'] })]))
-  const [address = ''] = await listening(['n1'], cluster)
+  const [address = ''] = await startServers(['n1'], cluster)
   const client = await connect({ servers: [address], timeoutMs: 60_000 })
   closers.push(() => client.close())
   const value = new Uint8Array(8 * 1024 * 1024).fill(9)

@@ -34,15 +34,15 @@ afterEach(async () => {
 
 const secretOf = (fill: number) => new ClusterSecret(new Uint8Array(32).fill(fill))
 const SECRET = secretOf(1)
-const MEMBERS = clusterMemberCredentials(SECRET)
+const MEMBER_LOGIN = clusterMemberCredentials(SECRET)
 const REFUSAL_MS = 150
-const [ANNS, BOBS]: readonly PasswordCredentials[] = [
+const [ANN_LOGIN, BOB_LOGIN]: readonly PasswordCredentials[] = [
   { user: 'ann', password: 'of ann' },
   { user: 'bob', password: 'of bob' },
 ] as const
 const RECORDS = new Map(
   await Promise.all(
-    [ANNS, BOBS].map(async (who) => {
+    [ANN_LOGIN, BOB_LOGIN].map(async (who) => {
       const { user = '', password = '' } = who ?? {}
       const principal: Principal = { name: user, member: false, grants: [] }
       return [user, { ...(await newPasswordRecord(password)), principal }] as const
@@ -51,7 +51,7 @@ const RECORDS = new Map(
 )
 
 /** A user directory with the users ann and bob. */
-class People implements UserDirectory {
+class FakeUserDirectory implements UserDirectory {
   knowsAll = true
   #listener: (principal: Principal, change: 'gone') => void = () => {}
   find(name: string) {
@@ -70,12 +70,12 @@ class People implements UserDirectory {
   }
 }
 
-let people: People
+let userDirectory: FakeUserDirectory
 let recorder: EventRecorder
 let n1: ListeningTransport
 
-function proofOf(secret = SECRET): LinkAuthentication {
-  const proof = createLinkAuthentication(secret, people)
+function linkAuthentication(secret = SECRET): LinkAuthentication {
+  const proof = createLinkAuthentication(secret, userDirectory)
   return { ...proof, authenticator: { ...proof.authenticator, refusalMs: REFUSAL_MS } }
 }
 
@@ -91,9 +91,9 @@ async function listen(
 }
 
 beforeEach(async () => {
-  people = new People()
+  userDirectory = new FakeUserDirectory()
   recorder = new EventRecorder()
-  n1 = await listen('n1', recorder, proofOf())
+  n1 = await listen('n1', recorder, linkAuthentication())
 })
 
 interface Client {
@@ -103,13 +103,13 @@ interface Client {
 
 /** Opens a client, which immediately sends a payload to n1. */
 function dial(self: string, credentials: PasswordCredentials | undefined, to = n1): Client {
-  const own = new EventRecorder()
-  const options = { self, cluster: 'test', events: own, ...PATIENT_HANDSHAKE }
+  const ownRecorder = new EventRecorder()
+  const options = { self, cluster: 'test', events: ownRecorder, ...PATIENT_HANDSHAKE }
   const transport = openTcpClientTransport({ ...options, ...(credentials !== undefined && { credentials }) })
   open.push(transport)
   transport.setAddress('n1', to.address)
   transport.send('n1', numbered(1))
-  return { transport, recorder: own }
+  return { transport, recorder: ownRecorder }
 }
 
 /** Opens a raw connection, and sends exactly this hello and these payloads. */
@@ -118,7 +118,7 @@ function unauthenticated(hello: Partial<Hello>, ...payloads: readonly Uint8Array
   open.push({ close: () => socket.destroy() })
   socket.on('error', () => {})
   socket.resume()
-  const said: Hello = {
+  const fullHello: Hello = {
     from: 'x',
     to: 'n1',
     cluster: 'test',
@@ -127,17 +127,17 @@ function unauthenticated(hello: Partial<Hello>, ...payloads: readonly Uint8Array
     versions: SUPPORTED_PROTOCOL_VERSIONS,
     ...hello,
   }
-  socket.write(Buffer.concat([encodeHello(said), ...payloads].map(encodeFrame)))
+  socket.write(Buffer.concat([encodeHello(fullHello), ...payloads].map(encodeFrame)))
   return { socket, closed: new Promise<void>((resolve) => socket.once('close', () => resolve())) }
 }
 
 const reasons = () => recorder.errors.map(({ reason }) => reason)
-const heard = (from: string) => recorder.payloads.some((item) => item.from === from)
+const hasPayloadFrom = (from: string) => recorder.payloads.some((item) => item.from === from)
 
 describe('successful authentication', () => {
   test('a user’s payloads arrive under that user’s name, and are answered over the same connection', async () => {
-    const ann = dial('client-1', ANNS)
-    await recorder.until('ann is heard', () => heard('client-1'))
+    const ann = dial('client-1', ANN_LOGIN)
+    await recorder.until('ann is heard', () => hasPayloadFrom('client-1'))
     expect(recorder.payloads[0]?.principal).toBe(RECORDS.get('ann')?.principal)
     n1.send('client-1', numbered(2))
     await ann.recorder.until('the answer', () => ann.recorder.payloads.length === 1)
@@ -149,12 +149,12 @@ describe('successful authentication', () => {
 
   test('two servers authenticate each other as members', async () => {
     const other = new EventRecorder()
-    const n2 = await listen('n2', other, proofOf())
+    const n2 = await listen('n2', other, linkAuthentication())
     n1.setAddress('n2', n2.address)
     n2.setAddress('n1', n1.address)
     n1.send('n2', numbered(1))
     n2.send('n1', numbered(2))
-    await recorder.until('n2 is heard', () => heard('n2'))
+    await recorder.until('n2 is heard', () => hasPayloadFrom('n2'))
     await other.until('n1 is heard', () => other.payloads.length === 1)
     expect(recorder.payloads[0]?.principal).toEqual(CLUSTER_MEMBER_PRINCIPAL)
     expect(other.payloads[0]?.principal).toEqual(CLUSTER_MEMBER_PRINCIPAL)
@@ -162,28 +162,36 @@ describe('successful authentication', () => {
 })
 
 test('users cannot take the connection slots of members, from whatever address', async () => {
-  const own = new EventRecorder()
-  const small = await listen('n1', own, { ...proofOf(), connectionsMax: 2, connectionsPerAddressMax: 2 })
-  dial('client-1', ANNS, small)
-  dial('client-2', BOBS, small)
-  await own.until('both are in', () => own.ups.length === 2)
-  dial('client-3', BOBS, small)
-  await own.until('one is refused', () => own.errors.length > 0)
-  expect(own.errors[0]?.reason).toBe('its address has too many connections')
-  dial('operator', MEMBERS, small)
-  await own.until('a member is heard', () =>
-    own.payloads.some(({ principal }) => principal === CLUSTER_MEMBER_PRINCIPAL),
+  const ownRecorder = new EventRecorder()
+  const small = await listen('n1', ownRecorder, {
+    ...linkAuthentication(),
+    connectionsMax: 2,
+    connectionsPerAddressMax: 2,
+  })
+  dial('client-1', ANN_LOGIN, small)
+  dial('client-2', BOB_LOGIN, small)
+  await ownRecorder.until('both are in', () => ownRecorder.ups.length === 2)
+  dial('client-3', BOB_LOGIN, small)
+  await ownRecorder.until('one is refused', () => ownRecorder.errors.length > 0)
+  expect(ownRecorder.errors[0]?.reason).toBe('its address has too many connections')
+  dial('operator', MEMBER_LOGIN, small)
+  await ownRecorder.until('a member is heard', () =>
+    ownRecorder.payloads.some(({ principal }) => principal === CLUSTER_MEMBER_PRINCIPAL),
   )
 })
 
 test('one user cannot take the connection slots of others', async () => {
-  const own = new EventRecorder()
-  const small = await listen('n1', own, { ...proofOf(), connectionsMax: 4, connectionsPerAddressMax: 4 })
-  for (const name of ['client-1', 'client-2', 'client-3', 'client-5']) dial(name, ANNS, small)
-  await own.until('one is refused', () => own.errors.length > 0)
-  expect(own.errors[0]?.reason).toBe('user "ann" has too many connections')
-  dial('client-4', BOBS, small)
-  await own.until('bob is heard', () => own.payloads.some(({ from }) => from === 'client-4'))
+  const ownRecorder = new EventRecorder()
+  const small = await listen('n1', ownRecorder, {
+    ...linkAuthentication(),
+    connectionsMax: 4,
+    connectionsPerAddressMax: 4,
+  })
+  for (const name of ['client-1', 'client-2', 'client-3', 'client-5']) dial(name, ANN_LOGIN, small)
+  await ownRecorder.until('one is refused', () => ownRecorder.errors.length > 0)
+  expect(ownRecorder.errors[0]?.reason).toBe('user "ann" has too many connections')
+  dial('client-4', BOB_LOGIN, small)
+  await ownRecorder.until('bob is heard', () => ownRecorder.payloads.some(({ from }) => from === 'client-4'))
 })
 
 describe('failed authentication', () => {
@@ -208,38 +216,41 @@ describe('failed authentication', () => {
   }
 
   test('a client without credentials is refused at once, and both sides say why', async () => {
-    const nobody = dial('client-1', undefined)
-    await nobody.recorder.until('the client is refused', () => nobody.recorder.refusals.length === 1)
-    expect(nobody.recorder.refusals[0]?.reason).toMatch(/"n1" requires a login: give a user and a password/)
+    const anonymous = dial('client-1', undefined)
+    await anonymous.recorder.until('the client is refused', () => anonymous.recorder.refusals.length === 1)
+    expect(anonymous.recorder.refusals[0]?.reason).toMatch(
+      /"n1" requires a login: give a user and a password/,
+    )
     await recorder.until('the line', () => recorder.errors.length === 1)
     expect(reasons()[0]).toMatch(/did not log in: it needs a user/)
   })
 
   test('a peer that requires a proof refuses a server that has no secret', async () => {
     const open = await listen('n1', new EventRecorder(), {})
-    const ann = dial('client-1', ANNS, open)
-    await ann.recorder.until('sthe client is refused', () => ann.recorder.refusals.length === 1)
+    const ann = dial('client-1', ANN_LOGIN, open)
+    await ann.recorder.until('the client is refused', () => ann.recorder.refusals.length === 1)
     expect(ann.recorder.refusals[0]?.reason).toMatch(
       /"n1" requires no login, so it cannot prove its identity/,
     )
   })
 
+  // A client accepts from 100,000 to 2,000,000 iterations.
   test.each([4096, 99_999, 2_000_001, 1_000_000_000])(
     'a false server that asks for a proof at %i iterations gets none, and the client goes on elsewhere',
     async (iterations) => {
-      const kept = {
+      const forgedRecord = {
         ...(await newPasswordRecord('unknown', 4096)),
         iterations,
         principal: CLUSTER_MEMBER_PRINCIPAL,
       }
-      const authenticator = { ...proofOf().authenticator, users: { find: () => kept } }
+      const authenticator = { ...linkAuthentication().authenticator, users: { find: () => forgedRecord } }
       const recorders = { false: new EventRecorder(), client: new EventRecorder() }
       const impostor = await listen('n1', recorders.false, { authenticator })
       const transport = openTcpClientTransport({
         self: 'client-1',
         cluster: 'test',
         events: recorders.client,
-        credentials: ANNS,
+        credentials: ANN_LOGIN,
         ...PATIENT_HANDSHAKE,
       })
       open.push(transport)
@@ -252,12 +263,12 @@ describe('failed authentication', () => {
       expect(recorders.false.errors).toEqual([])
       transport.setAddress('n1', n1.address)
       transport.send('n1', numbered(2))
-      await recorder.until('ann is heard at the right server', () => heard('client-1'))
+      await recorder.until('ann is heard at the right server', () => hasPayloadFrom('client-1'))
     },
   )
 
   test('while users are still being loaded, an unknown user is told to retry', async () => {
-    people.knowsAll = false
+    userDirectory.knowsAll = false
     const eve = dial('client-1', { user: 'eve', password: 'x' })
     await eve.recorder.until('the link breaks', () => eve.recorder.downs.length === 1)
     expect(eve.recorder.refusals).toEqual([])
@@ -265,53 +276,56 @@ describe('failed authentication', () => {
   })
 
   test('a user who was looked up before the users were loaded is told to retry, even if they are loaded by now', async () => {
-    people.knowsAll = false
-    people.find = () => {
+    userDirectory.knowsAll = false
+    userDirectory.find = () => {
       setImmediate(() => {
-        people.knowsAll = true
+        userDirectory.knowsAll = true
       })
       return null
     }
-    const ann = dial('client-1', ANNS)
+    const ann = dial('client-1', ANN_LOGIN)
     await ann.recorder.until('the link breaks', () => ann.recorder.downs.length === 1)
     expect(ann.recorder.refusals).toEqual([])
     expect(ann.recorder.downs[0]?.reason).toMatch(/takes no logins at the moment/)
   })
 
   test('only a few wrong proofs of one address wait at a time, and servers can still connect', async () => {
-    const proof = proofOf()
+    const proof = linkAuthentication()
     const slow = await listen('n1', recorder, {
       ...proof,
       authenticator: { ...proof.authenticator, refusalMs: 60_000 },
     })
+    // At most 16 wrong logins of one address may wait for their delayed refusal.
     for (let n = 0; n < 17; n++) dial(`eve-${n}`, { user: 'ann', password: `${n}` }, slow)
     await recorder.until('one too many', () =>
       reasons().some((reason) => /too many wrong logins/.test(reason)),
     )
     expect(reasons().filter((reason) => /failed to log in/.test(reason))).toHaveLength(16)
-    dial('n7', MEMBERS, slow)
-    await recorder.until('a server is heard', () => heard('n7'))
+    dial('n7', MEMBER_LOGIN, slow)
+    await recorder.until('a server is heard', () => hasPayloadFrom('n7'))
   })
 
-  test('over the limit, only the right proof of a generated password gets another answer', async () => {
+  test('after too many wrong logins, a user can log in only with a correct generated password', async () => {
+    // This password looks generated, so it cannot be guessed. Ann's could be, so even her right one is
+    // refused.
     const app = { user: 'app', password: '9f86d081884c7d659a2feaa0c55ad015' }
     const stored = userFromJson(userToJson({ grants: [], record: await newPasswordRecord(app.password) }))
     const found = stored && { ...stored.record, principal: { name: 'app', member: false, grants: [] } }
-    people.find = (name) => (name === 'app' ? found : (RECORDS.get(name) ?? null))
-    const proof = proofOf()
+    userDirectory.find = (name) => (name === 'app' ? found : (RECORDS.get(name) ?? null))
+    const proof = linkAuthentication()
     const slow = await listen('n1', recorder, {
       ...proof,
       authenticator: { ...proof.authenticator, refusalMs: 60_000 },
     })
     for (let n = 0; n < 16; n++) dial(`eve-${n}`, { user: 'member', password: `${n}` }, slow)
     await recorder.until('the limit is reached', () => reasons().length === 16)
-    for (const [n, login] of [ANNS, { ...app, password: 'wrong' }].entries()) {
+    for (const [n, login] of [ANN_LOGIN, { ...app, password: 'wrong' }].entries()) {
       const client = dial(`client-${n}`, login, slow)
       await client.recorder.until('the link breaks', () => client.recorder.downs.length === 1)
       expect(client.recorder.downs[0]?.reason).toMatch(/takes no logins at the moment/)
     }
     dial('client-7', app, slow)
-    await recorder.until('the application is heard', () => heard('client-7'))
+    await recorder.until('the application is heard', () => hasPayloadFrom('client-7'))
   })
 
   test('payloads before the proof are not read, and long ones are not awaited', async () => {
@@ -324,7 +338,7 @@ describe('failed authentication', () => {
 
   test('a connection whose proof does not come in time is closed', async () => {
     const late = new EventRecorder()
-    n1 = await listen('n1', late, { ...proofOf(), helloTimeoutMs: 80 })
+    n1 = await listen('n1', late, { ...linkAuthentication(), helloTimeoutMs: 80 })
     await unauthenticated({}).closed
     expect(late.ups).toEqual([])
   })
@@ -332,30 +346,30 @@ describe('failed authentication', () => {
 
 describe('names', () => {
   test('a connection is replaced only by one of the same authenticated user', async () => {
-    const first = dial('twin', ANNS)
+    const first = dial('twin', ANN_LOGIN)
     await recorder.until('the first', () => recorder.ups.length === 1)
     await unauthenticated({ from: 'twin' }, numbered(9)).closed
-    const bob = dial('twin', BOBS)
+    const bob = dial('twin', BOB_LOGIN)
     await recorder.until('bob is refused', () =>
       reasons().some((reason) => /uses the client id of another/.test(reason)),
     )
     expect(recorder.downs).toEqual([])
     expect(first.recorder.downs).toEqual([])
     await bob.transport.close()
-    dial('twin', ANNS)
+    dial('twin', ANN_LOGIN)
     await recorder.until('the second', () => recorder.ups.length === 2)
     expect(recorder.downs).toEqual([{ peer: 'twin', reason: 'replaced by a newer connection' }])
   })
 
   test('a client that uses a server’s name without the secret does not disturb that server', async () => {
     const other = new EventRecorder()
-    const n2 = await listen('n2', other, proofOf())
+    const n2 = await listen('n2', other, linkAuthentication())
     n2.setAddress('n1', n1.address)
     n1.setAddress('n2', n2.address)
     n2.send('n1', numbered(1))
-    await recorder.until('n2 is heard', () => heard('n2'))
+    await recorder.until('n2 is heard', () => hasPayloadFrom('n2'))
     await unauthenticated({ from: 'n2', listens: true }, numbered(9)).closed
-    dial('n2', ANNS)
+    dial('n2', ANN_LOGIN)
     await recorder.until('ann is refused', () =>
       reasons().some((reason) => /connects as a server/.test(reason)),
     )
@@ -366,10 +380,10 @@ describe('names', () => {
   })
 
   test('the removal of a user closes only that user’s connection', async () => {
-    const ann = dial('client-1', ANNS)
-    const bob = dial('client-2', BOBS)
+    const ann = dial('client-1', ANN_LOGIN)
+    const bob = dial('client-2', BOB_LOGIN)
     await recorder.until('both', () => recorder.ups.length === 2)
-    people.remove('ann')
+    userDirectory.remove('ann')
     await ann.recorder.until('ann is out', () => ann.recorder.downs.length === 1)
     expect(recorder.downs.map(({ peer }) => peer)).toEqual(['client-1'])
     bob.transport.send('n1', numbered(2))

@@ -49,7 +49,7 @@ function dial(
 }
 
 /** Opens a raw connection. `ended` resolves when it closes. */
-function attack(to: ListeningTransport): { socket: Socket; ended: Promise<void> } {
+function openRawSocket(to: ListeningTransport): { socket: Socket; ended: Promise<void> } {
   const socket = connect({ ...to.address })
   open.push({ close: () => socket.destroy() })
   socket.on('error', () => {})
@@ -90,6 +90,7 @@ describe('an unauthenticated client at the listener of tcp', () => {
   const cases: Record<string, { bytes: Uint8Array; reason: RegExp }> = {
     'http instead of a hello': { bytes: Buffer.from('GET / HTTP/1.1\r\n\r\n'), reason: /frame of \d+ bytes/ },
     'a short frame that is not a hello': { bytes: encodeFrame(numbered(7)), reason: /not a hello/ },
+    // Byte 4 of a hello is its newest version, and the last byte is its oldest.
     'another version': {
       bytes: encodeFrame(
         encodeHello({
@@ -115,7 +116,7 @@ describe('an unauthenticated client at the listener of tcp', () => {
   }
   for (const [name, { bytes, reason }] of Object.entries(cases)) {
     test(`${name} is reported once, and the connection is closed`, async () => {
-      const { socket, ended } = attack(n1)
+      const { socket, ended } = openRawSocket(n1)
       socket.resume()
       socket.write(bytes)
       await ended
@@ -126,7 +127,7 @@ describe('an unauthenticated client at the listener of tcp', () => {
   }
 
   test('is disconnected after the timeout if it sends only half a hello', async () => {
-    const { socket, ended } = attack(n1)
+    const { socket, ended } = openRawSocket(n1)
     socket.write(helloFrame('x').subarray(0, 7))
     const clock = setInterval(() => vi.advanceTimersByTime(10), 10)
     await ended
@@ -136,7 +137,7 @@ describe('an unauthenticated client at the listener of tcp', () => {
   })
 
   test('a hello byte by byte, and a payload cut in its header, are understood', async () => {
-    const { socket } = attack(n1)
+    const { socket } = openRawSocket(n1)
     socket.setNoDelay(true)
     const bytes = Buffer.concat([helloFrame('slow'), encodeFrame(numbered(5))])
     for (const byte of bytes) {
@@ -152,7 +153,7 @@ describe('tcp links', () => {
   test('a client that does not read its replies is cut off at the bound', async () => {
     const recorder = new EventRecorder()
     const n1 = await listen('n1', recorder, { limits: { queueBytesMax: 1_000_000 } })
-    const { socket } = attack(n1)
+    const { socket } = openRawSocket(n1)
     socket.write(helloFrame('lazy'))
     await recorder.until('it is there', () => recorder.ups.includes('lazy'))
     socket.pause()
@@ -171,11 +172,11 @@ describe('tcp links', () => {
   test('a new connection of the same client replaces the older', async () => {
     const recorder = new EventRecorder()
     const n1 = await listen('n1', recorder)
-    const first = attack(n1)
+    const first = openRawSocket(n1)
     first.socket.resume()
     first.socket.write(helloFrame('twin'))
     await recorder.until('the first', () => recorder.ups.length === 1)
-    const second = attack(n1)
+    const second = openRawSocket(n1)
     second.socket.write(helloFrame('twin'))
     await first.ended
     await recorder.until('the second', () => recorder.ups.length === 2)
@@ -242,7 +243,7 @@ describe('tcp links', () => {
     expect(recorder.absent).toEqual([])
   })
 
-  test('each failed dial is reported, and none is tried without something to send', async () => {
+  test('each send to a closed port causes a dial, whose failure is reported', async () => {
     const closed = await silentServer()
     await open.pop()?.close()
     const recorder = new EventRecorder()
@@ -277,12 +278,13 @@ describe('tcp links', () => {
 
   test('the payloads of one iteration share one write to the socket', async () => {
     const { address, reads } = await countingServer()
-    const greeting = helloFrame('client-1').length
+    const helloBytes = helloFrame('client-1').length
     const recorder = new EventRecorder()
     const client = dial('client-1', recorder)
     client.setAddress('n1', address)
     const received = async (frames: number) => {
-      for (let n = 0; n < 12_000 && sum(reads) < greeting + 8 * frames; n++) await pause(5)
+      // Wait up to a minute for the frames. Each has 8 bytes: a header of 4, and a number of 4.
+      for (let n = 0; n < 12_000 && sum(reads) < helloBytes + 8 * frames; n++) await pause(5)
       return reads.length
     }
     client.send('n1', numbered(0))
@@ -293,6 +295,7 @@ describe('tcp links', () => {
 })
 
 test('the backoff is zero at first, and then doubles from 50 ms to 1 s, with half of it random', () => {
+  // The second argument is the random draw. At 0, the delay is half of the full backoff.
   expect([0, 1, 2, 5, 6, 100].map((failures) => reconnectBackoffMs(failures, 0))).toEqual([
     0, 25, 50, 400, 500, 500,
   ])

@@ -19,30 +19,30 @@ import type { TlsSource } from '../../transport/tls-options.ts'
 import { CertificateAuthority, pemOf } from '../support/certificates.ts'
 import { EventRecorder, numbered, PATIENT_HANDSHAKE } from './fabrics.ts'
 
-const [ours, theirs] = [new CertificateAuthority(), new CertificateAuthority()]
-const MEMBER = ours.sign('/OU=member/CN=n1')
-const NEWER = ours.sign('/OU=member/CN=n1-newer')
-const ELSEWHERE = ours.sign('/OU=member/CN=elsewhere', { names: 'subjectAltName=DNS:n1.example' })
-const FOREIGN = theirs.sign('/OU=member/CN=foreign')
-const EXPIRED = ours.sign('/OU=member/CN=expired', { days: -1 })
+const [trustedCa, foreignCa] = [new CertificateAuthority(), new CertificateAuthority()]
+const MEMBER = trustedCa.sign('/OU=member/CN=n1')
+const NEWER = trustedCa.sign('/OU=member/CN=n1-newer')
+const FOR_OTHER_HOST = trustedCa.sign('/OU=member/CN=elsewhere', { names: 'subjectAltName=DNS:n1.example' })
+const FOREIGN = foreignCa.sign('/OU=member/CN=foreign')
+const EXPIRED = trustedCa.sign('/OU=member/CN=expired', { days: -1 })
 
-const said: { level: string; text: string }[] = []
-const line = (level: string) => (fields: object | string, text?: string) =>
-  void said.push({ level, text: `${text ?? ''} ${JSON.stringify(fields)}` })
-const log = { debug: line('debug'), info: line('info'), warn: line('warn'), error: line('error') }
+const logLines: { level: string; text: string }[] = []
+const logAt = (level: string) => (fields: object | string, text?: string) =>
+  void logLines.push({ level, text: `${text ?? ''} ${JSON.stringify(fields)}` })
+const log = { debug: logAt('debug'), info: logAt('info'), warn: logAt('warn'), error: logAt('error') }
 
 const open: { close(): unknown }[] = []
 afterEach(async () => {
   await Promise.all(open.splice(0).map((closable) => closable.close()))
 })
 afterAll(() => {
-  ours.remove()
-  theirs.remove()
+  trustedCa.remove()
+  foreignCa.remove()
 })
 
 const files = (more: Partial<TlsFilePaths> = {}): TlsFilePaths => ({
   ...MEMBER,
-  ca: ours.cert,
+  ca: trustedCa.cert,
   mutual: false,
   ...more,
 })
@@ -85,14 +85,14 @@ function dial(
 let recorder: EventRecorder
 beforeEach(() => {
   recorder = new EventRecorder()
-  said.length = 0
+  logLines.length = 0
 })
 
-const TRUSTING = { ca: ours.pem }
-const logged = () => said.map(({ text }) => text).join('\n')
+const TRUSTING = { ca: trustedCa.pem }
+const logged = () => logLines.map(({ text }) => text).join('\n')
 
 describe('links over TLS', () => {
-  test('carry payloads of many sizes as they are, also to somebody who reads slowly', async () => {
+  test('carry payloads of many sizes unchanged', async () => {
     const n1 = await listen(files(), recorder)
     const client = dial(n1, TRUSTING)
     await recorder.until('the first payload', () => recorder.payloads.length === 1)
@@ -138,7 +138,7 @@ describe('links over TLS', () => {
 
   test.each([
     ['signed by somebody else', FOREIGN, /not signed by a trusted CA/],
-    ['for another name', ELSEWHERE, /not valid for the host name/],
+    ['for another name', FOR_OTHER_HOST, /not valid for the host name/],
   ])('a server whose certificate is %s gets no payload', async (_, certificate, reason) => {
     const n1 = await listen(files({ ...certificate, ca: null }), recorder)
     const client = dial(n1, TRUSTING)
@@ -147,8 +147,8 @@ describe('links over TLS', () => {
     expect(recorder.payloads).toEqual([])
   })
 
-  test('`servername` says which name counts', async () => {
-    const n1 = await listen(files(ELSEWHERE), recorder)
+  test('`servername` sets the host name that the certificate must have', async () => {
+    const n1 = await listen(files(FOR_OTHER_HOST), recorder)
     dial(n1, { ...TRUSTING, servername: 'n1.example' })
     await recorder.until('the payload', () => recorder.payloads.length === 1)
   })
@@ -168,7 +168,7 @@ describe('links over TLS', () => {
     )
   })
 
-  test('with --tls-mutual nobody comes in without a certificate of the CA', async () => {
+  test('with --tls-mutual no client is accepted without a certificate of the CA', async () => {
     const n1 = await listen(files({ mutual: true }), recorder)
     const [none, foreign] = [dial(n1, TRUSTING), dial(n1, { ...TRUSTING, ...pemOf(FOREIGN) })]
     await none.recorder.until('an end', () => none.recorder.downs.length > 0)
@@ -193,14 +193,14 @@ describe('certificates', () => {
   test.each([
     ['an expired one', EXPIRED, /has expired on/],
     ['the key of another', { ...MEMBER, key: NEWER.key }, /does not belong to --tls-cert/],
-    ['no PEM', { cert: ours.cert, key: ours.cert }, /--tls-key .* is not a valid PEM/],
-    ['none', { ...MEMBER, cert: join(ours.directory, 'none') }, /--tls-cert .* cannot be read/],
+    ['no PEM', { cert: trustedCa.cert, key: trustedCa.cert }, /--tls-key .* is not a valid PEM/],
+    ['none', { ...MEMBER, cert: join(trustedCa.directory, 'none') }, /--tls-cert .* cannot be read/],
   ])('%s is refused at the start', (_, certificate, reason) => {
     expect(() => new ProcessTlsCertificates(files(certificate), log)).toThrow(reason)
   })
 
   test('are replaced by reload for new connections; a broken file changes nothing', async () => {
-    const [cert, key] = [join(ours.directory, 'live.pem'), join(ours.directory, 'live.key')]
+    const [cert, key] = [join(trustedCa.directory, 'live.pem'), join(trustedCa.directory, 'live.key')]
     const install = (from: { cert: string; key: string }) => {
       copyFileSync(from.cert, cert)
       copyFileSync(from.key, key)
@@ -209,20 +209,20 @@ describe('certificates', () => {
     const n1 = await listen(files({ cert, key }), recorder)
     const client = dial(n1, TRUSTING)
     await recorder.until('the payload', () => recorder.payloads.length === 1)
-    expect(await nameAt(n1)).toBe('n1')
+    expect(await commonNameAt(n1)).toBe('n1')
     install(NEWER)
     n1.tls?.reload()
-    expect(await nameAt(n1)).toBe('n1-newer')
+    expect(await commonNameAt(n1)).toBe('n1-newer')
     copyFileSync(MEMBER.key, key)
     n1.tls?.reload()
     expect(logged()).toMatch(/certificates could not be reloaded.*does not belong to/)
-    expect(await nameAt(n1)).toBe('n1-newer')
+    expect(await commonNameAt(n1)).toBe('n1-newer')
     expect(client.recorder.downs).toEqual([])
   })
 })
 
 /** Connects over TLS, and returns the common name (CN) in the listener's certificate. */
-function nameAt({ address }: ListeningTransport): Promise<string | undefined> {
+function commonNameAt({ address }: ListeningTransport): Promise<string | undefined> {
   return new Promise((resolve, reject) => {
     const socket: TLSSocket = tlsConnect({ ...address, ...TRUSTING }, () => {
       const { CN } = socket.getPeerCertificate().subject

@@ -20,14 +20,14 @@ const HOST = '127.0.0.1'
 const secret = new ClusterSecret(Buffer.from('the secret of this cluster'))
 const proof = createLinkAuthentication(secret, null)
 const { credentials } = proof
-const quiet = () => {}
+const noop = () => {}
 
 async function openServer(): Promise<Address> {
   const secure = await certificatesOfClusterCa(secret, HOST, {
-    debug: quiet,
-    info: quiet,
-    warn: quiet,
-    error: quiet,
+    debug: noop,
+    info: noop,
+    warn: noop,
+    error: noop,
   })
   const server = await openTcpServerTransport({
     self: 'n1',
@@ -36,7 +36,7 @@ async function openServer(): Promise<Address> {
     port: 0,
     secure,
     authenticator: { ...proof.authenticator, refusalMs: 0 },
-    events: { onPayload: quiet, onDown: quiet },
+    events: { onPayload: noop, onDown: noop },
   })
   onTestFinished(() => server.close().then(() => secure.close()))
   return server.address
@@ -46,7 +46,7 @@ async function openServer(): Promise<Address> {
 function dial(address: Address, options: Pick<TcpTransportOptions, 'tls' | 'credentials'>): Promise<string> {
   return new Promise((resolve) => {
     const events = {
-      onPayload: quiet,
+      onPayload: noop,
       onUp: () => resolve('up'),
       onDown: (_: string, why: string) => resolve(why),
     }
@@ -81,10 +81,11 @@ test('without a password, or with a CA, the certificate is verified, whatever th
   expect(await dial(address, { credentials, tls: { ca: new ClusterCa(secret).pem } })).toBe('up')
 })
 
-test('somebody in the middle cannot pass a proof on, made with TLS or without, and gets no payload', async () => {
+test('a man in the middle cannot relay a proof, made with TLS or without, and gets no payload', async () => {
   const { address, seen } = await openImpostor({ host: HOST, port: 0 }, await openServer())
   expect(await dial(address, { credentials, tls: {} })).toContain('something intercepts the connection')
   expect(await dial(address, { credentials })).toContain('something intercepts the connection')
+  // In SCRAM, `p=` carries the client's proof.
   expect(seen.text).toContain(',p=')
   expect(seen.text).not.toContain('a payload')
   // The relay itself works: a client that trusts its CA lets it in.
@@ -94,6 +95,7 @@ test('somebody in the middle cannot pass a proof on, made with TLS or without, a
 test('an unverified server without TLS 1.3 gets no proof', async () => {
   const { address, seen } = await openImpostor({ host: HOST, port: 0 }, await openServer(), 'TLSv1.2')
   expect(await dial(address, { credentials, tls: {} })).toContain('no TLS 1.3')
+  // The first SCRAM message would name the user after `n=`.
   expect(seen.text).not.toContain('n=member')
 })
 
@@ -111,22 +113,22 @@ test.for([
   ['no CA', ''],
 ] as const)('with a fingerprint, an impostor that shows %s gets no byte', async ([, shown]) => {
   const { cert, key } = FOREIGN_CA.issue(HOST)
-  let heard = ''
+  let received = ''
   const server = createServer(
     { cert: String(cert).replace(FOREIGN_CA.pem, shown), key: String(key) },
-    (socket) => socket.on('error', quiet).on('data', (chunk) => (heard += chunk)),
+    (socket) => socket.on('error', noop).on('data', (chunk) => (received += chunk)),
   )
   await once(server.listen(0, HOST), 'listening')
   const address = { host: HOST, port: (server.address() as AddressInfo).port }
   const tls = { fingerprint }
   expect(await dial(address, { credentials, tls })).toContain('not signed by the pinned CA')
   const [error] = await once(
-    httpGet({ ...address, path: '/', authorization: 'a ticket', tls }, quiet),
+    httpGet({ ...address, path: '/', authorization: 'a ticket', tls }, noop),
     'error',
   )
   expect(error.message).toContain('not signed by the pinned CA')
   await once(server.close(), 'close')
-  expect(heard).toBe('')
+  expect(received).toBe('')
 })
 
 test('a CA that a profile has pinned cannot pass a proof on, and such a profile accepts no other', async () => {

@@ -10,6 +10,7 @@ function takeAll(quotas: UserQuotas, user: string): number {
 
 test('a lone user gets nine tenths of the connections, and others still get some', () => {
   const quotas = new UserQuotas(10_000, MAIN_CONNECTION_SHARE)
+  // Each later user gets half of the connections that are still free.
   expect(['ann', 'bob', 'cyd'].map((user) => takeAll(quotas, user))).toEqual([9000, 500, 250])
 })
 

@@ -141,6 +141,7 @@ test('changes can be read page by page, and are published as they happen', async
   })
   await expect.poll(() => heard.length).toBeGreaterThanOrEqual(3)
   const [first] = page['changes'] as { seq: number }[]
+  // A message id consists of the cluster id, the chain, the epoch, the seq and the index of the change.
   expect(heard.find(({ id }) => id === `fake.c0.1.${first?.seq}.0`)?.change).toEqual(first)
   published.unsubscribe()
 })

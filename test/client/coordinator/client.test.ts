@@ -1,3 +1,8 @@
+/**
+ * Tests the ZooKeeper client against fake coordinators, whose replies each test writes by hand. In
+ * `reply(xid, zxid, ...)` and `fail(xid, zxid, ...)`, the xid names the request. A coordinator says that a
+ * session has expired by accepting the connection with a timeout of 0 or less.
+ */
 import { afterEach, beforeEach, describe, expect, test } from 'vitest'
 import type {
   CoordinatorClient,
@@ -27,7 +32,7 @@ afterEach(async () => {
   for (const client of clients) await client.close()
 })
 
-const first = () => members[0] as FakeMember
+const firstMember = () => members[0] as FakeMember
 function open(options: Partial<CoordinatorOptions> = {}): CoordinatorClient {
   const client = coordinator({
     servers: members.map(({ address }) => address),
@@ -37,7 +42,7 @@ function open(options: Partial<CoordinatorOptions> = {}): CoordinatorClient {
   clients.push(client)
   return client
 }
-const reached = (client: CoordinatorClient, state: CoordinatorState) =>
+const untilState = (client: CoordinatorClient, state: CoordinatorState) =>
   new Promise<void>((resolve) => {
     if (client.state === state) resolve()
     const stop = client.onState((now) => {
@@ -46,17 +51,17 @@ const reached = (client: CoordinatorClient, state: CoordinatorState) =>
       resolve()
     })
   })
-const coded = (code: string, more: object = {}) => expect.objectContaining({ code, ...more })
+const errorWithCode = (code: string, more: object = {}) => expect.objectContaining({ code, ...more })
 
 describe('the first packet', () => {
   test('asks for a new session; both lengths of the answer are understood', async () => {
     for (const short of [false, true]) {
       const client = open()
-      const connection = await first().accept({ timeoutMs: 5_000, sessionId: -5n, short })
+      const connection = await firstMember().accept({ timeoutMs: 5_000, sessionId: -5n, short })
       const request = await connection.connectRequest
       expect(request).toMatchObject({ sessionId: 0n, lastZxidSeen: 0, timeoutMs: 4_000, protocolVersion: 0 })
       expect(request.password).toEqual(new Uint8Array(16))
-      await reached(client, 'connected')
+      await untilState(client, 'connected')
       expect(client.session).toEqual({ sessionId: -5n, timeoutMs: 5_000, lastZxid: 0 })
       connection.destroy()
     }
@@ -64,14 +69,16 @@ describe('the first packet', () => {
 
   test('may arrive byte by byte', async () => {
     const client = open()
-    const connection = await first().connections.next()
+    const connection = await firstMember().connections.next()
     await connection.connectRequest
+    // This connect response has a length, a version, a timeout, a session id, a password and a read-only
+    // flag.
     const whole = Buffer.from(
       '00000025000000000000271001000041ff3d00000000001099d117fcb2e514709f845c434b9ac18700',
       'hex',
     )
     for (const byte of whole) connection.write(Uint8Array.of(byte))
-    await reached(client, 'connected')
+    await untilState(client, 'connected')
     expect(client.session.sessionId).toBe(0x01000041ff3d0000n)
   })
 })
@@ -89,8 +96,9 @@ describe('requests', () => {
       client.delete('/d').then(() => done.push('deleted')),
       client.sync().then(() => done.push('synced')),
     ]
-    const connection = await first().accept()
+    const connection = await firstMember().accept()
     const create = await connection.next('create')
+    // The flags 3 mean ephemeral and sequential, and 31 is all five permissions.
     expect(create.request).toMatchObject({ path: '/a', flags: 3, acl: [{ perms: 31 }] })
     const set = await connection.next('setData')
     expect(set.request).toMatchObject({ path: '/b', version: 4 })
@@ -116,7 +124,7 @@ describe('requests', () => {
 
   test('fail with named error codes', async () => {
     const client = open()
-    const connection = await first().accept()
+    const connection = await firstMember().accept()
     for (const [zk, code] of [
       ['NoNode', 'NO_NODE'],
       ['NodeExists', 'NODE_EXISTS'],
@@ -127,14 +135,14 @@ describe('requests', () => {
     ] as const) {
       const failing = client.setData('/x', null)
       connection.fail((await connection.next('setData')).xid, 1, zk)
-      await expect(failing).rejects.toEqual(coded(code))
+      await expect(failing).rejects.toEqual(errorWithCode(code))
       await expect(failing).rejects.toBeInstanceOf(CoordinatorError)
     }
   })
 
   test('multi returns the result of each step, or the failing step’s code and position', async () => {
     const client = open()
-    const connection = await first().accept()
+    const connection = await firstMember().accept()
     const good = client.multi([
       { type: 'check', path: '/a', version: 2 },
       { type: 'create', path: '/b', data: 'x', ephemeral: true },
@@ -162,16 +170,16 @@ describe('requests', () => {
     const again = await connection.next('multi')
     const errors = [ZK_ERRORS.Ok, ZK_ERRORS.BadVersion, ZK_ERRORS.RuntimeInconsistency]
     connection.reply(again.xid, 5, { type: 'multi', results: errors.map((err) => ({ type: 'error', err })) })
-    await expect(bad).rejects.toEqual(coded('BAD_VERSION', { index: 1 }))
+    await expect(bad).rejects.toEqual(errorWithCode('BAD_VERSION', { index: 1 }))
   })
 
   test('get the chroot added to their paths, and removed from the paths in replies', async () => {
-    const client = coordinator({ servers: `${first().address}/app/` })
+    const client = coordinator({ servers: `${firstMember().address}/app/` })
     clients.push(client)
     const events: string[] = []
     const created = client.create('/x', null)
     const read = client.getChildren('/', { watch: ({ path, type }) => events.push(`${type} ${path}`) })
-    const connection = await first().accept()
+    const connection = await firstMember().accept()
     const create = await connection.next('create')
     expect(create.request).toMatchObject({ path: '/app/x', data: null })
     connection.reply(create.xid, 1, { type: 'create', path: '/app/x' })
@@ -185,28 +193,30 @@ describe('requests', () => {
   })
 
   test('are not sent if their arguments are invalid', async () => {
-    expect(() => open({ servers: '' })).toThrow(coded('BAD_ARGUMENTS'))
-    expect(() => open({ servers: 'a:b' })).toThrow(coded('BAD_ARGUMENTS'))
-    expect(() => open({ chroot: 'x' })).toThrow(coded('BAD_ARGUMENTS'))
-    await expect(async () => open().getData('x')).rejects.toEqual(coded('BAD_ARGUMENTS'))
+    expect(() => open({ servers: '' })).toThrow(errorWithCode('BAD_ARGUMENTS'))
+    expect(() => open({ servers: 'a:b' })).toThrow(errorWithCode('BAD_ARGUMENTS'))
+    expect(() => open({ chroot: 'x' })).toThrow(errorWithCode('BAD_ARGUMENTS'))
+    await expect(async () => open().getData('x')).rejects.toEqual(errorWithCode('BAD_ARGUMENTS'))
     // Truncated to the protocol's signed 32 bits, this number would be -1, which means "any version".
-    await expect(async () => open().setData('/x', null, 2 ** 32 - 1)).rejects.toEqual(coded('BAD_ARGUMENTS'))
+    await expect(async () => open().setData('/x', null, 2 ** 32 - 1)).rejects.toEqual(
+      errorWithCode('BAD_ARGUMENTS'),
+    )
   })
 })
 
 describe('a broken connection', () => {
   test('makes sent requests indefinite, keeps the session, and reconnects with the last zxid (ZxidMonotone)', async () => {
     const client = open()
-    const one = await first().accept({ sessionId: 77n })
+    const one = await firstMember().accept({ sessionId: 77n })
     const reading = client.getData('/a')
     one.reply((await one.next('getData')).xid, 42, { type: 'getData', data: null, stat: stat() })
     await reading
     const lost = client.setData('/a', 'x')
     await one.next('setData')
     one.destroy()
-    await expect(lost).rejects.toEqual(coded('CONNECTION_LOSS', { outcome: 'indefinite' }))
+    await expect(lost).rejects.toEqual(errorWithCode('CONNECTION_LOSS', { outcome: 'indefinite' }))
     const later = client.setData('/a', 'y')
-    const two = await first().accept({ sessionId: 77n })
+    const two = await firstMember().accept({ sessionId: 77n })
     expect(await two.connectRequest).toMatchObject({ sessionId: 77n, lastZxidSeen: 42, password: PASSWORD })
     two.reply((await two.next('setData')).xid, 43, { type: 'setData', stat: stat(1) })
     expect((await later).version).toBe(1)
@@ -214,7 +224,7 @@ describe('a broken connection', () => {
 
   test('sets the watches again before anything else is asked, and they fire once', async () => {
     const client = open()
-    const one = await first().accept()
+    const one = await firstMember().accept()
     const events: string[] = []
     const watch = ({ type, path }: { type: string; path: string }) => events.push(`${type} ${path}`)
     const asked = [
@@ -231,10 +241,11 @@ describe('a broken connection', () => {
     one.notify(WATCH_EVENT_TYPES.dataChanged, '/there')
     await expect.poll(() => events).toEqual(['data-changed /there'])
     one.destroy()
-    await reached(client, 'disconnected')
+    await untilState(client, 'disconnected')
     const next = client.exists('/later')
-    const two = await first().accept()
+    const two = await firstMember().accept()
     const { xid, request } = await two.next('setWatches')
+    // ZooKeeper reserves the xid -8 for setting watches again.
     expect(xid).toBe(-8)
     expect(request).toMatchObject({ relativeZxid: 9, data: ['/data'], exist: ['/missing'], child: ['/dir'] })
     two.notify(WATCH_EVENT_TYPES.created, '/missing')
@@ -243,7 +254,7 @@ describe('a broken connection', () => {
     await next
     expect(events).toEqual(['data-changed /there', 'created /missing'])
     two.destroy()
-    const three = await first().accept()
+    const three = await firstMember().accept()
     expect((await three.next('setWatches')).request).toMatchObject({
       data: ['/data'],
       exist: [],
@@ -253,7 +264,7 @@ describe('a broken connection', () => {
 
   test('a watch event comes before the reply that reflects a later state (WatchBeforeRead)', async () => {
     const client = open()
-    const connection = await first().accept()
+    const connection = await firstMember().accept()
     const order: string[] = []
     const reading = client.getData('/a', { watch: () => order.push('event') })
     connection.reply((await connection.next('getData')).xid, 1, { type: 'getData', data: null, stat: stat() })
@@ -276,21 +287,22 @@ describe('a broken connection', () => {
     ['an invalid length', () => Uint8Array.of(0xff, 0xff, 0xff, 0)],
   ])('%s ends the connection, and the requests on it are lost', async (_, answer) => {
     const client = open()
-    const connection = await first().accept()
+    const connection = await firstMember().accept()
     const asked = [client.getData('/a'), client.getData('/b')]
     const settled = Promise.allSettled(asked)
     const { xid } = await connection.next('getData')
     connection.write(answer(xid))
     await connection.closed
-    for (const result of await settled) expect(result).toMatchObject({ reason: coded('CONNECTION_LOSS') })
-    await first().accept()
-    await reached(client, 'connected')
+    for (const result of await settled)
+      expect(result).toMatchObject({ reason: errorWithCode('CONNECTION_LOSS') })
+    await firstMember().accept()
+    await untilState(client, 'connected')
   })
 
   test('is followed by a dial of the next member, and waiting requests fail as definite if all are down', async () => {
     members.push(await FakeMember.listen())
-    const dead = first().address
-    await first().close()
+    const dead = firstMember().address
+    await firstMember().close()
     const client = open({ servers: [dead, (members[1] as FakeMember).address] })
     const waiting = client.delete('/a')
     const connection = await (members[1] as FakeMember).accept()
@@ -298,36 +310,38 @@ describe('a broken connection', () => {
     await waiting
     const gone = members.splice(0)
     for (const member of gone) await member.close()
-    await reached(client, 'disconnected')
-    await expect(client.delete('/b')).rejects.toEqual(coded('CONNECTION_LOSS', { outcome: 'definite' }))
+    await untilState(client, 'disconnected')
+    await expect(client.delete('/b')).rejects.toEqual(
+      errorWithCode('CONNECTION_LOSS', { outcome: 'definite' }),
+    )
   })
 })
 
 describe('liveness', () => {
   test('pings a member in an idle connection', async () => {
     open({ sessionTimeoutMs: 300 })
-    const connection = await first().accept()
+    const connection = await firstMember().accept()
     await expect.poll(() => connection.pings).toBeGreaterThan(3)
   })
 
   test('leaves a silent member in time to resume its session at another', async () => {
     const client = open({ sessionTimeoutMs: 300 })
-    first().answersPings = false
-    const one = await first().accept({ sessionId: 5n })
+    firstMember().answersPings = false
+    const one = await firstMember().accept({ sessionId: 5n })
     const startedAt = performance.now()
     await one.closed
     expect(performance.now() - startedAt).toBeGreaterThan(150)
     expect(one.pings).toBeGreaterThan(0)
-    first().answersPings = true
-    const two = await first().accept({ sessionId: 5n })
+    firstMember().answersPings = true
+    const two = await firstMember().accept({ sessionId: 5n })
     expect((await two.connectRequest).sessionId).toBe(5n)
-    await reached(client, 'connected')
+    await untilState(client, 'connected')
   })
 
   test('leaves a member that never answers the first packet', async () => {
     open({ sessionTimeoutMs: 300 })
-    await (await first().connections.next()).closed
-    await first().accept()
+    await (await firstMember().connections.next()).closed
+    await firstMember().accept()
   })
 })
 
@@ -335,21 +349,21 @@ describe('an expired session', () => {
   test('fails all requests, and a new session is opened on demand', async () => {
     const client = open()
     const events: string[] = []
-    const one = await first().accept({ sessionId: 8n })
+    const one = await firstMember().accept({ sessionId: 8n })
     const watched = client.exists('/x', { watch: () => events.push('fired') })
     one.fail((await one.next('exists')).xid, 30, 'NoNode')
     await watched
     one.destroy()
-    await reached(client, 'disconnected')
+    await untilState(client, 'disconnected')
     const waiting = client.delete('/a')
-    const refused = expect(waiting).rejects.toEqual(coded('SESSION_EXPIRED', { outcome: 'definite' }))
-    await first().accept({ timeoutMs: 0, sessionId: 0n })
+    const refused = expect(waiting).rejects.toEqual(errorWithCode('SESSION_EXPIRED', { outcome: 'definite' }))
+    await firstMember().accept({ timeoutMs: 0, sessionId: 0n })
     await refused
     expect(client.state).toBe('expired')
-    await expect(client.delete('/a')).rejects.toEqual(coded('SESSION_EXPIRED'))
+    await expect(client.delete('/a')).rejects.toEqual(errorWithCode('SESSION_EXPIRED'))
     client.renew()
     const later = client.delete('/b')
-    const two = await first().accept({ sessionId: 9n })
+    const two = await firstMember().accept({ sessionId: 9n })
     expect(await two.connectRequest).toMatchObject({ sessionId: 0n, lastZxidSeen: 0 })
     two.reply((await two.next('delete')).xid, 31, { type: 'delete' })
     await later
@@ -360,11 +374,11 @@ describe('an expired session', () => {
     const client = open({ renewExpired: true })
     const states: CoordinatorState[] = []
     client.onState((state) => states.push(state))
-    ;(await first().accept()).destroy()
-    await first().accept({ timeoutMs: -1, sessionId: 0n })
-    const two = await first().accept()
+    ;(await firstMember().accept()).destroy()
+    await firstMember().accept({ timeoutMs: -1, sessionId: 0n })
+    const two = await firstMember().accept()
     expect((await two.connectRequest).sessionId).toBe(0n)
-    await reached(client, 'connected')
+    await untilState(client, 'connected')
     expect(states).toEqual(['connected', 'disconnected', 'expired', 'connecting', 'connected'])
   })
 })
@@ -374,7 +388,7 @@ describe('subscriptions', () => {
     const client = open({ renewExpired: true })
     const seen: (string | null)[] = []
     const stop = client.watchData('/a', (znode) => seen.push(znode && text(znode.data)))
-    const one = await first().accept()
+    const one = await firstMember().accept()
     one.fail((await one.next('getData')).xid, 1, 'NoNode')
     one.fail((await one.next('exists')).xid, 1, 'NoNode')
     await expect.poll(() => seen).toEqual([null])
@@ -384,12 +398,12 @@ describe('subscriptions', () => {
     one.notify(WATCH_EVENT_TYPES.dataChanged, '/a')
     await one.next('getData')
     one.destroy()
-    const two = await first().accept()
+    const two = await firstMember().accept()
     two.reply((await two.next('getData')).xid, 4, { type: 'getData', data: bytes('v2'), stat: stat() })
     await expect.poll(() => seen).toEqual([null, 'v1', 'v2'])
     two.destroy()
-    await first().accept({ timeoutMs: 0, sessionId: 0n })
-    const three = await first().accept()
+    await firstMember().accept({ timeoutMs: 0, sessionId: 0n })
+    const three = await firstMember().accept()
     three.reply((await three.next('getData')).xid, 5, { type: 'getData', data: bytes('v3'), stat: stat() })
     await expect.poll(() => seen).toEqual([null, 'v1', 'v2', 'v3'])
     stop()
@@ -404,7 +418,7 @@ describe('subscriptions', () => {
     const client = open()
     const seen: (readonly string[] | null)[] = []
     client.watchChildren('/d', (names) => seen.push(names))
-    const one = await first().accept()
+    const one = await firstMember().accept()
     one.reply((await one.next('getChildren')).xid, 1, { type: 'getChildren', children: ['b', 'a'] })
     await expect.poll(() => seen).toEqual([['a', 'b']])
     one.notify(WATCH_EVENT_TYPES.childrenChanged, '/d')
@@ -418,11 +432,11 @@ describe('subscriptions', () => {
   test('an exception in a callback is reported to the owner of the client', async () => {
     const bugs: unknown[] = []
     const client = openCoordinatorClient(
-      { servers: first().address },
+      { servers: firstMember().address },
       { ...createNodePlatform(null), onBug: (error) => bugs.push(error) },
     )
     clients.push(client)
-    const connection = await first().accept()
+    const connection = await firstMember().accept()
     const error = new Error('thrown by the application')
     client.watchChildren('/d', () => {
       throw error
@@ -435,37 +449,37 @@ describe('subscriptions', () => {
 describe('close', () => {
   test('leaves the outcome of a sent but unanswered write unknown', async () => {
     const client = open()
-    const connection = await first().accept()
+    const connection = await firstMember().accept()
     const written = client.setData('/a', 'x')
-    const outcome = expect(written).rejects.toEqual(coded('CLOSED', { outcome: 'indefinite' }))
+    const outcome = expect(written).rejects.toEqual(errorWithCode('CLOSED', { outcome: 'indefinite' }))
     await connection.next('setData')
     await client.close()
     await outcome
-    await expect(client.setData('/a', 'y')).rejects.toEqual(coded('CLOSED', { outcome: 'definite' }))
+    await expect(client.setData('/a', 'y')).rejects.toEqual(errorWithCode('CLOSED', { outcome: 'definite' }))
   })
 
   test('ends the session, and refuses later requests', async () => {
     const client = open()
-    const connection = await first().accept()
-    await reached(client, 'connected')
+    const connection = await firstMember().accept()
+    await untilState(client, 'connected')
     const closing = client.close()
     const { xid } = await connection.next('closeSession')
     connection.reply(xid, 9, { type: 'closeSession' })
     await closing
     await connection.closed
     expect(client.state).toBe('closed')
-    await expect(client.getData('/a')).rejects.toEqual(coded('CLOSED'))
+    await expect(client.getData('/a')).rejects.toEqual(errorWithCode('CLOSED'))
   })
 
   test('does not wait for a member that is not there', async () => {
     const client = open()
-    await first().connections.next()
+    await firstMember().connections.next()
     await client.close()
     expect(client.state).toBe('closed')
   })
 })
 
-test('each silent address costs a second at first, and a slow coordinator then gets its full time', async () => {
+test('the first attempt at each address times out after a second, and the next attempt waits longer', async () => {
   const deadlines: { ms: number; fire: () => void }[] = []
   const real = createNodePlatform(null)
   const client = openCoordinatorClient(
@@ -486,10 +500,10 @@ test('each silent address costs a second at first, and a slow coordinator then g
   for (let i = 0; i < 3; i++) deadlines[i]?.fire()
   expect(deadlines.map(({ ms }) => ms)).toEqual([1000, 1000, 1000, 10_000])
   await client.close()
-  expect(await call).toEqual(coded('CLOSED'))
+  expect(await call).toEqual(errorWithCode('CLOSED'))
 })
 
-test('an unknown server that refuses the login costs neither the login nor the session', async () => {
+test('if an unknown server refuses the login, the client logs in at the next one with a new session', async () => {
   members.push(await FakeMember.listen())
   const [unknown, real] = members as [FakeMember, FakeMember]
   const client = openCoordinatorClient(
@@ -503,12 +517,12 @@ test('an unknown server that refuses the login costs neither the login nor the s
   const own = await real.accept()
   expect((await own.connectRequest).sessionId).toBe(0n)
   own.write(encodeReply({ xid: (await own.next('auth')).xid, zxid: 0, err: 0 }, null))
-  await reached(client, 'connected')
+  await untilState(client, 'connected')
 })
 
 test('a login that most coordinators refuse fails', async () => {
   members.push(await FakeMember.listen())
-  const refused = expect(open().addAuth('digest', 'ann:wrong')).rejects.toEqual(coded('AUTH_FAILED'))
+  const refused = expect(open().addAuth('digest', 'ann:wrong')).rejects.toEqual(errorWithCode('AUTH_FAILED'))
   for (const accepted of members.map((member) => member.accept()))
     void accepted.then(async (one) => one.fail((await one.next('auth')).xid, 0, 'AuthFailed'))
   await refused

@@ -10,7 +10,7 @@ useCountedTime()
 let member: FakeMember
 let client: CoordinatorClient
 let events: string[]
-const tell = ({ type, path }: WatchEvent) => events.push(`${type} ${path}`)
+const recordEvent = ({ type, path }: WatchEvent) => events.push(`${type} ${path}`)
 
 beforeEach(async () => {
   events = []
@@ -22,8 +22,9 @@ afterEach(async () => {
   await client.close()
 })
 
+/** Adds a persistent watch, which the coordinator confirms at zxid 9. Returns the function that stops it. */
 async function add(connection: FakeConnection, path: string, recursive: boolean) {
-  const added = client.addWatch(path, tell, { recursive })
+  const added = client.addWatch(path, recordEvent, { recursive })
   const { xid, request } = await connection.next('addWatch')
   expect(request).toMatchObject({ path: path === '/' ? '/app' : `/app${path}`, mode: recursive ? 1 : 0 })
   connection.reply(xid, 9, { type: 'addWatch', err: 0 })
@@ -64,6 +65,7 @@ test('a persistent watch is set again at the next member, until it is stopped', 
   one.destroy()
   const two = await member.accept()
   const { xid, request } = await two.next('setWatches2')
+  // ZooKeeper reserves the xid -8 for setting watches again.
   expect(xid).toBe(-8)
   expect(request).toMatchObject({
     relativeZxid: 9,
@@ -76,6 +78,7 @@ test('a persistent watch is set again at the next member, until it is stopped', 
   await expect.poll(() => events).toEqual(['created /q/n'])
   stop()
   stop()
+  // ZooKeeper's watcher type 4 is a persistent watch, and 5 is a persistent recursive one.
   expect((await two.next('removeWatches')).request).toMatchObject({ path: '/app/p', watcherType: 4 })
   stopDeep()
   expect((await two.next('removeWatches')).request).toMatchObject({ path: '/app/q', watcherType: 5 })
@@ -93,7 +96,7 @@ test('a persistent watch is set again at the next member, until it is stopped', 
 
 test('a server without persistent watches causes an error', async () => {
   const connection = await member.accept()
-  const added = client.addWatch('/p', tell)
+  const added = client.addWatch('/p', recordEvent)
   connection.fail((await connection.next('addWatch')).xid, 9, 'Unimplemented')
   await expect(added).rejects.toThrow(/addWatch \/p/)
 })
@@ -101,7 +104,7 @@ test('a server without persistent watches causes an error', async () => {
 test('a persistent watch is removed at the server if its call is aborted before the reply', async () => {
   const connection = await member.accept()
   const controller = new AbortController()
-  const added = client.addWatch('/p', tell, { signal: controller.signal })
+  const added = client.addWatch('/p', recordEvent, { signal: controller.signal })
   const { xid } = await connection.next('addWatch')
   controller.abort()
   await expect(added).rejects.toMatchObject({ name: 'AbortError', code: 'ABORTED', outcome: 'indefinite' })

@@ -1,3 +1,8 @@
+/**
+ * `driver.ending(id)` is the type of an operation's result, its error code and outcome, or `open` while it is
+ * pending. `Driver.inSession` opens session 100 and uses request number 1, so a test's first write has number
+ * 2. `identityOf` returns a write's `[session, requestNumber, answeredBelow]`.
+ */
 import { expect, test } from 'vitest'
 import { fakeChain, fakeMap } from '../../support/fake-server.ts'
 import { Driver, identityOf } from './driver.ts'
@@ -40,7 +45,7 @@ test('the abort of a write sends the write behind it, unless that is aborted too
   }
 })
 
-test('a retry that is taken back leaves the first attempt in doubt', () => {
+test('an aborted write is indefinite if its first attempt was sent, even if its retry can be withdrawn', () => {
   const driver = Object.assign(Driver.inSession(map), { unsend: () => true })
   const id = driver.put()
   driver.down(driver.takeOne().to)

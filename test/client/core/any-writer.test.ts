@@ -1,3 +1,8 @@
+/**
+ * Tests the client with a protocol in which any member accepts writes. Such a protocol has no sessions, and
+ * its versions are tags that order the writes, not positions in a log. `driver.ending(id)` is the type of an
+ * operation's result, its error code and outcome, or `open` while it is pending.
+ */
 import { expect, test } from 'vitest'
 import { asSeq } from '../../../protocol/ids.ts'
 import { fakeChain, fakeMap } from '../../support/fake-server.ts'

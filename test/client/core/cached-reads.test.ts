@@ -1,3 +1,7 @@
+/**
+ * A delegation is the right to cache a key. Here it is granted for 1,000 ms. The client subtracts a tenth and
+ * 3 ms as a margin, so a key is still cached 896 ms after its read was sent, and no longer after 897 ms.
+ */
 import { describe, expect, test } from 'vitest'
 import { asChainId, asKey } from '../../../protocol/ids.ts'
 import { fakeChain, fakeMap } from '../../support/fake-server.ts'
@@ -8,11 +12,11 @@ const map = { ...fakeMap([chain]), delegates: true }
 const cache = { keysMax: 2, bytesMax: 1_000_000 }
 const delegation = { ms: 1_000, recalls: 0 }
 
-const caching = (options: ConstructorParameters<typeof Driver>[0] = {}) =>
+const cachingClient = (options: ConstructorParameters<typeof Driver>[0] = {}) =>
   Driver.knowing(map, { cache, ...options })
 
 /** Reads a key from a replica, which grants a delegation (the right to cache it). @returns the request. */
-function fetch(driver: Driver, key = 'k') {
+function readAndCache(driver: Driver, key = 'k') {
   driver.get({ key })
   const sent = driver.takeOne()
   driver.answerRead(sent, { delegation })
@@ -22,7 +26,8 @@ function fetch(driver: Driver, key = 'k') {
 /** Whether a read of this key is answered at once. */
 const isCached = (driver: Driver, key = 'k'): boolean => driver.ending(driver.get({ key })) === 'values'
 
-const returned = (call: number, key = 'k') => ({
+/** Builds the message by which the client gives a delegation back. */
+const returnedMessage = (call: number, key = 'k') => ({
   type: 'returned',
   call,
   chain: asChainId('c0'),
@@ -31,13 +36,13 @@ const returned = (call: number, key = 'k') => ({
 
 describe('a client that caches', () => {
   test('asks for a delegation, and answers the next reads by itself', () => {
-    const driver = caching()
-    expect(fetch(driver).message).toMatchObject({ type: 'read', delegate: true })
+    const driver = cachingClient()
+    expect(readAndCache(driver).message).toMatchObject({ type: 'read', delegate: true })
     expect(isCached(driver)).toBe(true)
   })
 
   test('keeps nothing that was not delegated, and asks for nothing where nobody delegates', () => {
-    const driver = caching()
+    const driver = cachingClient()
     driver.get()
     driver.answerRead(driver.takeOne())
     expect(isCached(driver)).toBe(false)
@@ -47,14 +52,14 @@ describe('a client that caches', () => {
   })
 
   test('does not answer weak reads from its cache: they may have to show newer values', () => {
-    const driver = caching()
-    fetch(driver)
+    const driver = cachingClient()
+    readAndCache(driver)
     driver.get({ consistency: { type: 'eventual' } })
     expect(driver.takeOne().message).not.toHaveProperty('delegate')
   })
 
   test('counts a delegation from when it sent the read, and shortens it by a tenth and 3 ms', () => {
-    const driver = caching()
+    const driver = cachingClient()
     driver.get()
     const sent = driver.takeOne()
     driver.nowMs += 500
@@ -66,11 +71,12 @@ describe('a client that caches', () => {
   })
 
   test('keeps no key beyond its expiry, even if the delegation is prolonged', () => {
-    const driver = caching()
+    const driver = cachingClient()
     driver.get()
     driver.answerRead(driver.takeOne(), { delegation: { keyMs: 200, ...delegation } })
+    // The key expires in 200 ms, which the client shortens by a tenth to 180 ms.
     driver.nowMs += 179
-    fetch(driver, 'other')
+    readAndCache(driver, 'other')
     expect(isCached(driver)).toBe(true)
     driver.nowMs += 1
     expect(isCached(driver)).toBe(false)
@@ -78,19 +84,19 @@ describe('a client that caches', () => {
   })
 
   test('keeps no answer to an earlier try, because it does not know when that was sent', () => {
-    const driver = caching({ limits: { tryTimeoutMs: 100 } })
+    const driver = cachingClient({ limits: { tryTimeoutMs: 100 } })
     driver.get()
     const first = driver.takeOne()
     driver.after(100)
     const [second] = driver.takeRequests()
     expect(second?.to).not.toBe(first.to)
     driver.answerRead(first, { delegation })
-    expect(driver.takeRequests()).toEqual([{ to: first.to, message: returned(first.message.call) }])
+    expect(driver.takeRequests()).toEqual([{ to: first.to, message: returnedMessage(first.message.call) }])
     expect(isCached(driver)).toBe(false)
   })
 
   test('forgets a key when it returns the delegation of a hedged read, which has replaced the earlier one', () => {
-    const driver = caching()
+    const driver = cachingClient()
     driver.get({ policy: 'head' })
     driver.get({ policy: 'head' })
     const [first, second] = driver.take() as [Sent, Sent]
@@ -99,50 +105,51 @@ describe('a client that caches', () => {
     driver.after(20)
     expect(driver.takeOne().to).not.toBe(second.to)
     driver.answerRead(second, { delegation })
-    expect(driver.take()).toContainEqual({ to: second.to, message: returned(second.message.call) })
+    expect(driver.take()).toContainEqual({ to: second.to, message: returnedMessage(second.message.call) })
     expect(isCached(driver)).toBe(false)
   })
 
   test('gives a key up when a write waits for it, also one that it does not have', () => {
-    const driver = caching()
-    const { to, message } = fetch(driver)
-    const recall = { ...returned(message.call), type: 'recall' } as const
+    const driver = cachingClient()
+    const { to, message } = readAndCache(driver)
+    const recall = { ...returnedMessage(message.call), type: 'recall' } as const
     driver.reply(to, recall)
-    expect(driver.takeOne()).toEqual({ to, message: returned(message.call) })
+    expect(driver.takeOne()).toEqual({ to, message: returnedMessage(message.call) })
     expect(isCached(driver)).toBe(false)
     driver.take()
     driver.reply(to, recall)
-    expect(driver.takeOne()).toEqual({ to, message: returned(message.call) })
+    expect(driver.takeOne()).toEqual({ to, message: returnedMessage(message.call) })
   })
 
   test('returns a key before it writes it', () => {
-    const driver = caching({ exactlyOnce: false })
-    const { to, message } = fetch(driver)
+    const driver = cachingClient({ exactlyOnce: false })
+    const { to, message } = readAndCache(driver)
     driver.put('k')
     const [first, second] = driver.take()
-    expect(first).toEqual({ to, message: returned(message.call) })
+    expect(first).toEqual({ to, message: returnedMessage(message.call) })
     expect(second?.message.type).toBe('write')
   })
 
   test('returns the least recently used key when it has too many', () => {
-    const driver = caching()
-    const [a, b] = [fetch(driver, 'a'), fetch(driver, 'b')]
+    const driver = cachingClient()
+    const [a, b] = [readAndCache(driver, 'a'), readAndCache(driver, 'b')]
     expect(isCached(driver, 'a')).toBe(true)
     driver.get({ key: 'c' })
     const c = driver.takeOne()
     driver.answerRead(c, { delegation })
-    expect(driver.takeOne()).toEqual({ to: b.to, message: returned(b.message.call, 'b') })
+    expect(driver.takeOne()).toEqual({ to: b.to, message: returnedMessage(b.message.call, 'b') })
     expect(isCached(driver, 'a')).toBe(true)
     expect(a.message.call).toBeGreaterThan(0)
   })
 
-  test('prolongs all that a replica has delegated by one read, as long as it is used', () => {
-    const driver = caching()
+  test('renews all delegations of a replica with one read, as long as the cache is used', () => {
+    const driver = cachingClient()
     // Both keys come from one replica.
     for (const key of ['a', 'b']) {
       driver.get({ key, policy: 'head' })
       driver.answerRead(driver.takeOne(), { delegation })
     }
+    // A hit renews the delegation once about a third of its time has passed.
     driver.nowMs += 296
     expect(isCached(driver, 'a')).toBe(true)
     expect(driver.take()).toEqual([])
@@ -161,9 +168,9 @@ describe('a client that caches', () => {
   })
 
   test('reads a key again after five seconds: the user may have lost the right to read it', () => {
-    const driver = caching()
-    fetch(driver)
-    fetch(driver, 'other') // only this key is read again to prolong the delegations
+    const driver = cachingClient()
+    readAndCache(driver)
+    readAndCache(driver, 'other') // only this key is read again to prolong the delegations
     const useFor = (ms: number) => {
       for (const endMs = driver.nowMs + ms; driver.nowMs < endMs; driver.nowMs += 100) {
         if (!isCached(driver, 'other') || !isCached(driver)) return false
@@ -176,9 +183,9 @@ describe('a client that caches', () => {
   })
 
   test('does not revive an expired delegation when a late renewal arrives', () => {
-    const driver = caching()
-    fetch(driver)
-    fetch(driver, 'other')
+    const driver = cachingClient()
+    readAndCache(driver)
+    readAndCache(driver, 'other')
     driver.nowMs += 896
     isCached(driver, 'other')
     const refresh = driver.takeOne()
@@ -187,10 +194,11 @@ describe('a client that caches', () => {
     expect(isCached(driver)).toBe(false)
   })
 
-  test('prolongs nothing after a recall was lost, and keeps what follows', () => {
-    const driver = caching()
-    fetch(driver)
-    fetch(driver, 'other')
+  // `recalls: 1` tells the client that the replica has sent a recall, which the client has not received.
+  test('renews no earlier delegation after a recall was lost, but caches later reads', () => {
+    const driver = cachingClient()
+    readAndCache(driver)
+    readAndCache(driver, 'other')
     driver.nowMs += 500
     isCached(driver, 'other')
     driver.answerRead(driver.takeOne(), { delegation: { ms: 1_000, recalls: 1 } })
@@ -208,12 +216,12 @@ describe('a client that caches', () => {
   })
 
   test('forgets everything when the machine has slept, and what was asked before that', () => {
-    const driver = caching()
-    const { to, message } = fetch(driver)
+    const driver = cachingClient()
+    const { to, message } = readAndCache(driver)
     driver.get({ key: 'asked' })
     const asked = driver.takeOne()
     driver.step({ type: 'slept' })
-    expect(driver.takeOne()).toEqual({ to, message: returned(message.call) })
+    expect(driver.takeOne()).toEqual({ to, message: returnedMessage(message.call) })
     expect(isCached(driver)).toBe(false)
     driver.take()
     driver.answerRead(asked, { delegation })
@@ -226,7 +234,7 @@ describe('a client that caches', () => {
       { ...map, chains: [fakeChain({ chain: 'c0', servers: ['n1'] })] },
       { cache },
     )
-    fetch(driver)
+    readAndCache(driver)
     driver.step({ type: 'slept' })
     driver.after(10)
     driver.take()
@@ -238,7 +246,7 @@ describe('a client that caches', () => {
   })
 
   test('asks the head, which alone delegates', () => {
-    const driver = caching()
+    const driver = cachingClient()
     for (const key of ['a', 'b', 'c']) driver.get({ key })
     expect(driver.take().map(({ to }) => to)).toEqual(['n1', 'n1', 'n1'])
   })
@@ -246,7 +254,7 @@ describe('a client that caches', () => {
   test.each(['its policy prefers another replica', 'the head is distant'])(
     'does not wait for the head if %s, and fills its cache meanwhile',
     (reason) => {
-      const driver = caching({ draw: () => 0.5 })
+      const driver = cachingClient({ draw: () => 0.5 })
       const policy = reason === 'the head is distant' ? 'nearest' : 'tail'
       for (const [server, ms] of Object.entries({ n1: 80, n2: 2, n3: 1 }))
         driver.state.health.answered(server, ms)
@@ -264,8 +272,8 @@ describe('a client that caches', () => {
   )
 
   test('spreads its misses over the replicas while the cache does not pay off, and returns to the head when it does', () => {
-    const driver = caching()
-    const asksOf = (keys: readonly string[]) =>
+    const driver = cachingClient()
+    const countDelegationRequests = (keys: readonly string[]) =>
       keys.filter((key) => {
         driver.get({ key })
         const sent = driver.take().find(({ message }) => message.type === 'read')
@@ -274,16 +282,17 @@ describe('a client that caches', () => {
         return asks
       }).length
     const distinct = (from: number) => Array.from({ length: 1700 }, (_, i) => `key${from + i}`)
-    asksOf(distinct(0))
-    expect(asksOf(distinct(2000))).toBe(100)
-    asksOf(new Array(100).fill('hot'))
-    expect(asksOf(['a', 'b', 'c'])).toBe(3)
+    countDelegationRequests(distinct(0))
+    // Without hits, one read asks for a delegation after every 16 that do not: 100 of 1,700.
+    expect(countDelegationRequests(distinct(2000))).toBe(100)
+    countDelegationRequests(new Array(100).fill('hot'))
+    expect(countDelegationRequests(['a', 'b', 'c'])).toBe(3)
   })
 
   test('returns everything when it is closed', () => {
-    const driver = caching()
-    const { to, message } = fetch(driver)
+    const driver = cachingClient()
+    const { to, message } = readAndCache(driver)
     driver.step({ type: 'close' })
-    expect(driver.takeOne()).toEqual({ to, message: returned(message.call) })
+    expect(driver.takeOne()).toEqual({ to, message: returnedMessage(message.call) })
   })
 })

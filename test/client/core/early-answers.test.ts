@@ -1,3 +1,8 @@
+/**
+ * A client can listen at another member than the head. That member answers a committed write before the ack
+ * has reached the head, which is an early answer. `driver.ending(id)` is the type of an operation's result,
+ * its error code and outcome, or `open` while it is pending.
+ */
 import { describe, expect, test } from 'vitest'
 import type { ClusterMap } from '../../../protocol/cluster.ts'
 import { asServerId } from '../../../protocol/ids.ts'
@@ -49,12 +54,13 @@ class Writer {
   }
 }
 
-const FAR = { earlyMs: 45, headMs: 65 }
+const DISTANT_LATENCIES = { earlyMs: 45, headMs: 65 }
 
 describe('a client that wants early answers', () => {
   test('listens at the tail after a few slow writes, and continues while that is faster', () => {
     const writer = new Writer()
-    expect(writer.write(100, FAR)).toBe(97)
+    // The client begins to listen after three slow writes.
+    expect(writer.write(100, DISTANT_LATENCIES)).toBe(97)
     expect(writer.listen?.to).toBe('n3')
     expect(writer.listenCount).toBe(1)
   })
@@ -63,9 +69,9 @@ describe('a client that wants early answers', () => {
     ['n2', 'n2'],
     ['n1', 'n3'],
     ['n9', 'n3'],
-  ])('listens in the process of %s at %s', (own, expected) => {
+  ])('and runs inside the server %s listens at %s', (own, expected) => {
     const writer = new Writer(mapWithEarlyAnswers(), { ownServer: asServerId(own) })
-    writer.write(5, FAR)
+    writer.write(5, DISTANT_LATENCIES)
     expect(writer.listen?.to).toBe(expected)
   })
 
@@ -83,10 +89,10 @@ describe('a client that wants early answers', () => {
 
   test('stops listening when its member has stopped answering, and later tries again', () => {
     const writer = new Writer()
-    writer.write(50, FAR)
-    writer.write(3, { ...FAR, earlyMs: null })
+    writer.write(50, DISTANT_LATENCIES)
+    writer.write(3, { ...DISTANT_LATENCIES, earlyMs: null })
     expect(writer.listen).toBeNull()
-    expect(writer.write(50, FAR)).toBeGreaterThan(25)
+    expect(writer.write(50, DISTANT_LATENCIES)).toBeGreaterThan(25)
   })
 
   test.each([
@@ -94,7 +100,7 @@ describe('a client that wants early answers', () => {
     ['in a chain of one', mapWithEarlyAnswers(['n1'])],
   ])('does not listen %s', (_, map) => {
     const writer = new Writer(map)
-    writer.write(20, FAR)
+    writer.write(20, DISTANT_LATENCIES)
     expect(writer.listenCount).toBe(0)
   })
 

@@ -1,4 +1,5 @@
-/** The directories that a move has left behind can form a cluster with the same id, and a lower generation. */
+// After nodes have moved, their old data directories can form a cluster with the same id and a lower
+// generation. A client must prefer the higher generation. `@a` is one of the client's seed addresses.
 import { expect, test } from 'vitest'
 import { mapsOfOneCluster } from '../../../client/survey.ts'
 import type { ClusterMap } from '../../../protocol/cluster.ts'
@@ -6,8 +7,8 @@ import { asChainId } from '../../../protocol/ids.ts'
 import { fakeChain, fakeMap } from '../../support/fake-server.ts'
 import { Driver, type Sent } from './driver.ts'
 
-const left = fakeMap([fakeChain({ chain: 'c0', servers: ['n1', 'n2'], epoch: 99 })])
-const moved: ClusterMap = {
+const olderMap = fakeMap([fakeChain({ chain: 'c0', servers: ['n1', 'n2'], epoch: 99 })])
+const newerMap: ClusterMap = {
   ...fakeMap([fakeChain({ chain: 'c0', servers: ['n3'], epoch: 5 })]),
   generation: 1,
 }
@@ -16,31 +17,31 @@ const epochOf = ({ state }: Driver) => state.routing.route(asChainId('c0'))?.con
 
 test('connect takes the newest generation that has answered, in either order', () => {
   for (const maps of [
-    [left, moved],
-    [moved, left],
+    [olderMap, newerMap],
+    [newerMap, olderMap],
   ])
-    expect(mapsOfOneCluster(new Map(maps.map((map, i) => [`host:${i}`, map])))).toEqual([moved])
+    expect(mapsOfOneCluster(new Map(maps.map((map, i) => [`host:${i}`, map])))).toEqual([newerMap])
 })
 
 test('a client that has seen the newer generation ignores the older one, however high its epochs are', () => {
-  const driver = Driver.knowing(moved)
-  announce(driver, left)
+  const driver = Driver.knowing(newerMap)
+  announce(driver, olderMap)
   expect(driver.state.routing.servers).toEqual(['n3'])
   expect(epochOf(driver)).toBe(5)
 })
 
 test('a client of the older generation changes over, and does not return', () => {
-  const driver = Driver.knowing(left)
-  for (const map of [moved, left]) announce(driver, map)
+  const driver = Driver.knowing(olderMap)
+  for (const map of [newerMap, olderMap]) announce(driver, map)
   expect(driver.state.routing.servers).toEqual(['n3'])
   expect(epochOf(driver)).toBe(5)
 })
 
 test('a session of the older generation is not used in the newer one, where its id may be another’s', () => {
-  const driver = Driver.inSession(left, 100)
+  const driver = Driver.inSession(olderMap, 100)
   const inDoubt = driver.put()
   driver.take()
-  announce(driver, moved)
+  announce(driver, newerMap)
   expect(driver.errors.get(inDoubt)).toMatchObject({ code: 'SESSION_EXPIRED', outcome: 'indefinite' })
   driver.put()
   const commands = ({ message }: Sent) => (message.type === 'write' ? message.command.type : [])
@@ -48,9 +49,9 @@ test('a session of the older generation is not used in the newer one, where its 
 })
 
 test('a write in flight is answered as usual when another node of its cluster has moved', () => {
-  const driver = Driver.inSession(left, 100)
+  const driver = Driver.inSession(olderMap, 100)
   const write = driver.put()
-  announce(driver, { ...left, generation: 1 })
+  announce(driver, { ...olderMap, generation: 1 })
   driver.written(102)
   expect(driver.results.get(write)).toMatchObject({ type: 'written' })
 })

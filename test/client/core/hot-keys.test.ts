@@ -1,3 +1,8 @@
+/**
+ * A client sends the reads of a mostly dirty key to the tail, n3. The tests count how many of 96 reads go
+ * there. Evenly spread reads give 32. For a hot key, one read in 16 is a probe that makes the opposite
+ * choice, so 6 of the 96 are probes.
+ */
 import { expect, test } from 'vitest'
 import { asServerId } from '../../../protocol/ids.ts'
 import { fakeChain, fakeMap } from '../../support/fake-server.ts'
@@ -37,6 +42,7 @@ function readsAtTail(driver: Driver, { dirtyEvery = 1, ms = [40, 80, 40], ...opt
 
 test('a key that is mostly dirty is read at the tail, and other keys are not', () => {
   const driver = client()
+  // 90 reads are redirected. The 6 probes are spread, so 2 of them reach the tail, too.
   expect(readsAtTail(driver)).toBe(92)
   expect(readsAtTail(driver, { key: 'other', dirtyEvery: Infinity })).toBe(32)
   expect(readsAtTail(driver, { dirtyEvery: Infinity, consistency: { type: 'eventual' } })).toBe(32)
@@ -57,6 +63,7 @@ test('the reads of a key spread again when it is no longer hot', () => {
 test.each<[string, Reads, number]>([
   ['only some reads meet it dirty', { dirtyEvery: 3 }, 32],
   ['the wait is too short to matter', { ms: [0.5, 1.5, 0.5] }, 32],
+  // The tail gets the 6 probes, and a third of the other 90 reads.
   ['the tail is no sooner, which only a few reads try', { ms: [40, 80, 70] }, 36],
   ['the policy is head', { policy: 'head' }, 0],
   ['the policy is no-tail', { policy: 'no-tail' }, 0],

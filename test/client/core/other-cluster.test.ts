@@ -4,7 +4,7 @@ import { Driver } from './driver.ts'
 
 const servers = ['n1', 'n2', 'n3']
 const map = fakeMap([fakeChain({ chain: 'c0', servers })])
-const others = {
+const otherClusterMap = {
   ...map,
   clusterId: 'another',
   chains: [fakeChain({ chain: 'c0', servers: ['n9'], epoch: 99 })],
@@ -32,7 +32,7 @@ describe('OneCluster: a client stays with the cluster with which it began', () =
     expect(driver.errors.get(id)).toMatchObject({ code: 'OTHER_CLUSTER', outcome: 'definite' })
   })
 
-  test('a write that nobody had answered before may have happened in the cluster that is gone', () => {
+  test('an unanswered write ends as indefinite if all servers then belong to another cluster', () => {
     const driver = Driver.inSession(map)
     const id = driver.put()
     driver.take()
@@ -49,7 +49,7 @@ describe('OneCluster: a client stays with the cluster with which it began', () =
     driver.get()
     const [sent] = driver.takeRequests()
     if (sent === undefined) throw new Error('nothing was sent')
-    driver.fails(sent, 'NOT_SERVING', others)
+    driver.fails(sent, 'NOT_SERVING', otherClusterMap)
     expect(driver.state.routing.servers).toEqual(servers)
     expect(driver.state.routing.clusterId).toBe(map.clusterId)
   })

@@ -1,3 +1,8 @@
+/**
+ * `driver.ending(id)` is the type of an operation's result, its error code and outcome, or `open` while it is
+ * pending. `@a` and `@b` are the client's seed addresses, and `draw` replaces its random numbers. An attempt
+ * times out after 1,000 ms.
+ */
 import { describe, expect, test } from 'vitest'
 import type { ReadPolicy } from '../../../client/core/read-policy.ts'
 import type { ChainConfig } from '../../../protocol/chain-config.ts'
@@ -28,7 +33,7 @@ function targets(
   })
 }
 
-const alter = (server: string, change: Partial<ChainConfig['members'][number]>): ChainConfig => ({
+const chainWithMember = (server: string, change: Partial<ChainConfig['members'][number]>): ChainConfig => ({
   ...chain,
   members: chain.members.map((member) => (member.server === server ? { ...member, ...change } : member)),
 })
@@ -68,12 +73,12 @@ describe('read policies', () => {
   })
 
   test('spread skips members that do not serve yet or are leaving', () => {
-    expect(new Set(targets(Driver.knowing(fakeMap([alter('n3', { serving: false })])), 'spread', 6))).toEqual(
-      new Set(['n1', 'n2']),
-    )
-    expect(new Set(targets(Driver.knowing(fakeMap([alter('n1', { leaving: true })])), 'spread', 6))).toEqual(
-      new Set(['n2', 'n3']),
-    )
+    expect(
+      new Set(targets(Driver.knowing(fakeMap([chainWithMember('n3', { serving: false })])), 'spread', 6)),
+    ).toEqual(new Set(['n1', 'n2']))
+    expect(
+      new Set(targets(Driver.knowing(fakeMap([chainWithMember('n1', { leaving: true })])), 'spread', 6)),
+    ).toEqual(new Set(['n2', 'n3']))
   })
 
   test('head reads at the member that takes the writes, and at another one while that is suspect', () => {
@@ -85,7 +90,7 @@ describe('read policies', () => {
 
   test('tail reads at the last member that serves (plain chain replication)', () => {
     expect(targets(Driver.knowing(map), 'tail', 3)).toEqual(['n3', 'n3', 'n3'])
-    expect(targets(Driver.knowing(fakeMap([alter('n3', { serving: false })])), 'tail', 2)).toEqual([
+    expect(targets(Driver.knowing(fakeMap([chainWithMember('n3', { serving: false })])), 'tail', 2)).toEqual([
       'n2',
       'n2',
     ])
@@ -277,14 +282,14 @@ describe('the map', () => {
   })
 
   test('is merged chain by chain, and the higher epoch wins', () => {
-    const two = (a: number, b: number, servers: [string, string]) =>
+    const twoChains = (a: number, b: number, servers: [string, string]) =>
       fakeMap([
         fakeChain({ chain: 'c0', servers: [servers[0]], epoch: a, share: [0, 2] }),
         fakeChain({ chain: 'c1', servers: [servers[1]], epoch: b, share: [1, 2] }),
       ])
-    const driver = Driver.knowing(two(5, 5, ['n1', 'n1']))
+    const driver = Driver.knowing(twoChains(5, 5, ['n1', 'n1']))
     driver.get()
-    driver.fails(driver.takeRequests()[0] as never, 'NOT_SERVING', two(4, 6, ['n2', 'n2']))
+    driver.fails(driver.takeRequests()[0] as never, 'NOT_SERVING', twoChains(4, 6, ['n2', 'n2']))
     const { routing } = driver.state
     expect(routing.chains.map((id) => [id, routing.route(id)?.head])).toEqual([
       ['c0', 'n1'],

@@ -1,3 +1,7 @@
+/**
+ * `Driver.inSession` opens session 100 and uses request number 1, so a test's first write has number 2. An
+ * attempt times out after 1,000 ms, so the tests look shortly before and after that time.
+ */
 import { describe, expect, test } from 'vitest'
 import { asSeq } from '../../../protocol/ids.ts'
 import { fakeChain, fakeMap } from '../../support/fake-server.ts'
@@ -17,14 +21,14 @@ function sentWithin(driver: Driver, ms: number) {
 }
 
 /** Returns a client whose writes 2, 3 and 4 are in flight. */
-function writing(mayLoseMessages: boolean) {
+function clientWithThreeWrites(mayLoseMessages: boolean) {
   const driver = Driver.inSession(map, 100, { mayLoseMessages })
   for (const key of ['a', 'b', 'c']) driver.put(key)
   return { driver, sent: driver.take() }
 }
 
 test('over TCP, the head is probed, and writes are repeated only when the connection breaks', () => {
-  const { driver } = writing(false)
+  const { driver } = clientWithThreeWrites(false)
   for (let seconds = 0; seconds < 5; seconds++) {
     driver.after(1000)
     const toHead = driver.take().filter(({ to }) => to === 'n1')
@@ -36,7 +40,7 @@ test('over TCP, the head is probed, and writes are repeated only when the connec
 
 describe('where messages may be lost', () => {
   test('a write waits while earlier ones are answered', () => {
-    const { driver, sent } = writing(true)
+    const { driver, sent } = clientWithThreeWrites(true)
     for (const one of sent) {
       expect(sentWithin(driver, 900)).toEqual([])
       answer(driver, one)
@@ -44,14 +48,14 @@ describe('where messages may be lost', () => {
   })
 
   test('a write that a later one has overtaken is repeated', () => {
-    const { driver, sent } = writing(true)
+    const { driver, sent } = clientWithThreeWrites(true)
     sentWithin(driver, 900)
     answer(driver, sent[1])
     expect(sentWithin(driver, 200)).toEqual([2])
   })
 
   test('without any answer one write is repeated, and the others when that repeat is answered', () => {
-    const { driver } = writing(true)
+    const { driver } = clientWithThreeWrites(true)
     for (let ticks = 0; ticks < 60; ticks++) driver.after(20)
     const repeats = driver.takeRequests()
     expect(repeats.map((sent) => identityOf(sent)?.[1])).toEqual([2])
@@ -77,6 +81,7 @@ test.each([true, false])(
     const driver = exactlyOnce
       ? Driver.inSession(map)
       : Driver.knowing(map, { exactlyOnce, mayLoseMessages: false })
+    // Only two writes of this size may be in flight, so the third one waits in the client.
     driver.writeBytes = 600_000
     driver.put('a', 60_000)
     driver.put('b', 60_000)

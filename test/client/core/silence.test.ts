@@ -1,3 +1,7 @@
+/**
+ * Tests what a client does while a server is silent. A hedge is a second attempt of a read at another
+ * replica, sent while the first is still unanswered. `@a` and `@b` are the client's seed addresses.
+ */
 import { describe, expect, test } from 'vitest'
 import { DEFAULT_CACHE_LIMITS } from '../../../client/core/read-cache.ts'
 import { fakeChain, fakeMap } from '../../support/fake-server.ts'
@@ -36,13 +40,14 @@ function hedged(driver: Driver): { id: number; first: Sent; second: Sent } {
 }
 
 describe('hedged reads', () => {
-  test('a silent replica costs two ticks, is avoided, and is tried again later', () => {
+  test('a read is hedged after two ticks of silence, and the silent replica is avoided for a while', () => {
     const driver = Driver.knowing(map)
     const { id, first, second } = hedged(driver)
     driver.answerRead(second)
     expect(driver.ending(id)).toBe('values')
     driver.answerRead(first)
     expect(reads(driver, 6)).not.toContain('n1')
+    // A slow replica is avoided for 125 ms at first.
     driver.nowMs += 125
     expect(reads(driver, 6)).toContain('n1')
   })
@@ -70,7 +75,7 @@ describe('hedged reads', () => {
     expect(targetsOf(pass(driver, 80))).toEqual(['n1'])
   })
 
-  test('a far replica gets a few times its usual latency', () => {
+  test('a read at a distant replica is hedged only after three times its usual latency', () => {
     const driver = Driver.knowing(map)
     reads(driver, 6, 80)
     driver.get()
@@ -116,7 +121,7 @@ describe('hedged reads', () => {
     expect(pass(driver, 500).map(({ message }) => message.type)).not.toContain('read')
   })
 
-  test('a hedge carries the token, and only the delegation of the winner is kept', () => {
+  test('a hedge carries the highest seq seen, and only the delegation of the winner is kept', () => {
     const driver = Driver.knowing({ ...map, delegates: true }, { cache: DEFAULT_CACHE_LIMITS })
     const { first, second } = hedged(driver)
     const delegation = { ms: 1_000, recalls: 0 }

@@ -1,3 +1,12 @@
+/**
+ * `n1 put 100/4 after 2` is a put sent to n1, as request 4 of session 100, which must be applied after
+ * request 2. `Driver.inSession` opens session 100 and uses request number 1, so a test's first write has
+ * number 2. `driver.written(n)` answers the only sent write with version n. If that write opens a session, n
+ * is the session's id.
+ *
+ * A lane is a sequence of writes that keep their order. By default, each slot is a lane. A `settle` asks a
+ * chain for the outcome of an earlier attempt.
+ */
 import { describe, expect, test } from 'vitest'
 import type { WriteResult } from '../../../protocol/commands.ts'
 import { asKey, asSeq } from '../../../protocol/ids.ts'
@@ -13,7 +22,7 @@ const mapWith = (owner: 'c0' | 'c1', epoch: number) =>
       fakeChain({ chain: 'c1', servers: ['n2'], epoch }),
     ].map((config) => (config.chain === owner ? config : { ...config, slots: [] })),
   )
-const NEVER = { type: 'refused', code: 'WRONG_CHAIN', message: 'never' } as const
+const NEVER_APPLIED = { type: 'refused', code: 'WRONG_CHAIN', message: 'never' } as const
 
 /** Describes a sent write: its server, command, session and number, and the write that must precede it. */
 function textOf({ to, message }: Sent): string {
@@ -24,7 +33,7 @@ function textOf({ to, message }: Sent): string {
 }
 
 /** Takes the sent messages, and compares them with the expected texts. */
-function sent(driver: Driver, ...texts: string[]): [Sent, Sent, Sent] {
+function expectSent(driver: Driver, ...texts: string[]): [Sent, Sent, Sent] {
   const all = driver.takeRequests()
   expect(all.map(textOf)).toEqual(texts)
   return all as [Sent, Sent, Sent]
@@ -43,7 +52,7 @@ describe('WriteOrder: the client names the writes that a write follows', () => {
     const writes = ['{a}3', '{a}4', 'b'].map((key) => ({ type: 'delete', key: asKey(key) }) as const)
     driver.write({ type: 'transaction', compares: [], reads: [], writes })
     driver.put('b')
-    sent(
+    expectSent(
       driver,
       ...['n1 put 100/2', 'n1 put 100/3', 'n1 put 100/4 after 2'],
       ...['n1 transaction 100/5 after 4,3', 'n1 put 100/6 after 5'],
@@ -56,21 +65,21 @@ describe('WriteOrder: the client names the writes that a write follows', () => {
     driver.write(remove('a'), 10_000, [SLOT_COUNT])
     driver.write(remove('a'), 10_000, [SLOT_COUNT + 1])
     driver.write(remove('b'), 10_000, [SLOT_COUNT])
-    sent(driver, 'n1 delete 100/2', 'n1 delete 100/3', 'n1 delete 100/4 after 2')
+    expectSent(driver, 'n1 delete 100/2', 'n1 delete 100/3', 'n1 delete 100/4 after 2')
   })
 
   test('behind a write that pauses, later ones wait and then leave with it; other slots go on', () => {
     const driver = Driver.inSession(map)
     driver.put()
     driver.put()
-    const [first, second] = sent(driver, 'n1 put 100/2', 'n1 put 100/3 after 2')
+    const [first, second] = expectSent(driver, 'n1 put 100/2', 'n1 put 100/3 after 2')
     driver.fails(first, 'OVERLOADED')
     driver.fails(second, 'OUT_OF_ORDER')
     driver.put()
     driver.put('other')
-    sent(driver, 'n1 put 100/5')
+    expectSent(driver, 'n1 put 100/5')
     driver.after(20)
-    sent(driver, 'n1 put 100/2', 'n1 put 100/3 after 2', 'n1 put 100/4 after 3')
+    expectSent(driver, 'n1 put 100/2', 'n1 put 100/3 after 2', 'n1 put 100/4 after 3')
   })
 
   test('a write that is refused after the earlier one was sent again follows at once', () => {
@@ -81,7 +90,7 @@ describe('WriteOrder: the client names the writes that a write follows', () => {
     driver.fails(first, 'OVERLOADED')
     driver.after(20)
     driver.fails(second, 'OUT_OF_ORDER')
-    sent(driver, 'n1 put 100/2', 'n1 put 100/3 after 2')
+    expectSent(driver, 'n1 put 100/2', 'n1 put 100/3 after 2')
   })
 
   test('if a write in the middle fails for good, the next one follows the one before it', () => {
@@ -92,7 +101,7 @@ describe('WriteOrder: the client names the writes that a write follows', () => {
     driver.fails(second, 'TOO_LARGE')
     driver.fails(third, 'OUT_OF_ORDER')
     driver.after(20)
-    sent(driver, 'n1 put 100/2', 'n1 put 100/4 after 2')
+    expectSent(driver, 'n1 put 100/2', 'n1 put 100/4 after 2')
   })
 
   test('a write that has only waited for an earlier one ends as definite', () => {
@@ -113,7 +122,7 @@ describe('WriteOrder: the client names the writes that a write follows', () => {
     driver.fails(second, 'SESSION_EXPIRED')
     driver.fails(first, 'SESSION_EXPIRED')
     driver.written(200)
-    sent(driver, 'n1 put 200/1', 'n1 delete 200/2 after 1')
+    expectSent(driver, 'n1 put 200/1', 'n1 delete 200/2 after 1')
   })
 
   test('a write that is parked for long takes a new number, so that the window stays open for other lanes', () => {
@@ -127,15 +136,15 @@ describe('WriteOrder: the client names the writes that a write follows', () => {
     driver.write({ type: 'delete', key: asKey('other'), condition: null })
     driver.after(1_000)
     driver.after(20)
-    answer(driver, sent(driver, 'n1 settle 100/2')[0], NEVER)
-    sent(driver, 'n1 delete 100/6', 'n1 put 100/7')
+    answer(driver, expectSent(driver, 'n1 settle 100/2')[0], NEVER_APPLIED)
+    expectSent(driver, 'n1 delete 100/6', 'n1 put 100/7')
   })
 
   test('a refused write frees its number if the earlier write waits for a new one', () => {
     const driver = Driver.inSession(map, 100, { limits: { sessionWindowMax: 4 } })
     driver.put()
     driver.put()
-    const [first, second] = sent(driver, 'n1 put 100/2', 'n1 put 100/3 after 2')
+    const [first, second] = expectSent(driver, 'n1 put 100/2', 'n1 put 100/3 after 2')
     for (let i = 0; i < 2; i++) {
       driver.put('other')
       driver.written(200 + i)
@@ -144,9 +153,9 @@ describe('WriteOrder: the client names the writes that a write follows', () => {
     // The first write gives up its number, and the third write of the other key takes the last free one.
     driver.fails(first, 'OVERLOADED')
     driver.after(20)
-    sent(driver, 'n1 put 100/6')
+    expectSent(driver, 'n1 put 100/6')
     driver.fails(second, 'OUT_OF_ORDER')
-    sent(driver, 'n1 put 100/7', 'n1 put 100/8 after 7')
+    expectSent(driver, 'n1 put 100/7', 'n1 put 100/8 after 7')
   })
 
   test('5,000 writes wait behind one, and leave in one step', () => {
@@ -170,14 +179,14 @@ describe('WriteOrder: slots that move', () => {
     const [first, second] = driver.take() as [Sent, Sent]
     driver.fails(second, 'WRONG_CHAIN', mapWith('c1', 2))
     driver.fails(first, 'CONNECTION_LOST')
-    return { driver, settle: sent(driver, 'n1 settle 100/2')[0] }
+    return { driver, settle: expectSent(driver, 'n1 settle 100/2')[0] }
   }
 
   test('nothing goes to the new chain while an earlier write is settled at the old one', () => {
     const { driver, settle } = settling()
-    answer(driver, settle, NEVER)
+    answer(driver, settle, NEVER_APPLIED)
     driver.written(50)
-    sent(driver, 'n2 put 50/1', 'n2 delete 50/2 after 1')
+    expectSent(driver, 'n2 put 50/1', 'n2 delete 50/2 after 1')
   })
 
   test('a slot comes back: a later write in doubt is settled, too, and gets a number behind the earlier one', () => {
@@ -188,10 +197,10 @@ describe('WriteOrder: slots that move', () => {
     driver.fails(first, 'WRONG_CHAIN', mapWith('c1', 2))
     driver.written(50)
     driver.fails(driver.takeOne(), 'WRONG_CHAIN', mapWith('c0', 3))
-    sent(driver, 'n1 put 100/4')
+    expectSent(driver, 'n1 put 100/4')
     driver.fails(second, 'CONNECTION_LOST')
-    answer(driver, sent(driver, 'n1 settle 100/3')[0], NEVER)
-    sent(driver, 'n1 delete 100/5 after 4')
+    answer(driver, expectSent(driver, 'n1 settle 100/3')[0], NEVER_APPLIED)
+    expectSent(driver, 'n1 delete 100/5 after 4')
   })
 
   test('writes that wait for room in the window go on when those that filled it have moved away', () => {

@@ -1,3 +1,11 @@
+/**
+ * `driver.ending(id)` is the type of an operation's result, its error code and outcome, or `open` while it is
+ * pending. `Driver.inSession` opens session 100 and uses request number 1, so a test's first write has number
+ * 2. `identityOf` returns a write's `[session, requestNumber, answeredBelow]`.
+ *
+ * `driver.written(n)` answers the only sent write with version n. If that write opens a session, n is the
+ * session's id. An attempt times out after 1,000 ms, and the first retry follows within 20 ms.
+ */
 import { describe, expect, test } from 'vitest'
 import { asKey } from '../../../protocol/ids.ts'
 import { fakeChain, fakeMap } from '../../support/fake-server.ts'
@@ -224,6 +232,7 @@ describe('redirects and errors', () => {
       }
       waits.push(driver.nowMs - before)
     }
+    // The pause begins at 20 ms and doubles. With a random number of 0.5, the jitter takes off a quarter.
     expect(waits.slice(0, 4)).toEqual([15, 30, 60, 120])
     expect(driver.ending(id)).toBe('OVERLOADED definite')
   })
@@ -294,6 +303,7 @@ describe('bounds and closing', () => {
       'open',
       'OVERLOADED definite',
     ])
+    // Each write of the driver counts as 10 bytes.
     const bytes = Driver.inSession(map, 100, { limits: { outstandingBytesMax: 15 } })
     expect([bytes.put(), bytes.put()].map((id) => bytes.ending(id))).toEqual(['open', 'OVERLOADED definite'])
   })
@@ -349,7 +359,7 @@ describe('slots that move', () => {
     expect(driver.ending(id)).toBe('written')
   })
 
-  test('only where that chain has refused it for good does the write go to the new owner', () => {
+  test('a write in doubt goes to the new owner only after the first chain has refused it for good', () => {
     const { driver, id } = inDoubt()
     const { to, message } = driver.takeOne()
     const never = { type: 'refused', code: 'WRONG_CHAIN', message: 'never' } as const

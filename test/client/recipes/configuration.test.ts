@@ -28,10 +28,10 @@ beforeAll(async () => {
 afterAll(() => world.stop())
 
 const decoder = new TextDecoder()
-const wordsOf = (configuration: Configuration) =>
+const configurationText = (configuration: Configuration) =>
   [...configuration].map(([name, data]) => `${name}=${decoder.decode(data)}`).join(' ')
 const parts = (word: string) => ({ a: word, b: word })
-const whole = (word: string) => `a=${word} b=${word}`
+const expectedText = (word: string) => `a=${word} b=${word}`
 
 /**
  * Wraps the reader's client. Before its request number `position`, the wrapper runs `happens`, and waits
@@ -78,9 +78,9 @@ describe('ready file (ZooKeeper §2.3)', () => {
         for (const step of todo.slice(first, last)) await step()
       })
       const found = await tryReadWithReady(client, path)
-      const words = found === null ? null : wordsOf(found)
-      expect([null, whole('old'), whole('new')], `${path}: torn`).toContain(words)
-      seen[words === null ? 'nothing' : words === whole('old') ? 'old' : 'new']++
+      const words = found === null ? null : configurationText(found)
+      expect([null, expectedText('old'), expectedText('new')], `${path}: torn`).toContain(words)
+      seen[words === null ? 'nothing' : words === expectedText('old') ? 'old' : 'new']++
     }
     const all: Promise<void>[] = []
     for (let position = 0; position < 4; position++)
@@ -99,8 +99,10 @@ describe('one transaction', () => {
       await publishAtOnce(writer, path, parts('old'))
       await reader.sync()
       const client = interrupted(position, () => publishAtOnce(writer, path, parts('new')))
-      expect([whole('old'), whole('new')]).toContain(wordsOf(await readAtOnce(client, path)))
-      expect(wordsOf(await readAtOnce(reader, path))).toBe(whole('new'))
+      expect([expectedText('old'), expectedText('new')]).toContain(
+        configurationText(await readAtOnce(client, path)),
+      )
+      expect(configurationText(await readAtOnce(reader, path))).toBe(expectedText('new'))
     }
   })
 
@@ -109,7 +111,9 @@ describe('one transaction', () => {
     const other = world.client()
     await Promise.all([publishAtOnce(writer, '/two', parts('1')), publishAtOnce(other, '/two', parts('2'))])
     await reader.sync()
-    expect([whole('1'), whole('2')]).toContain(wordsOf(await readAtOnce(reader, '/two')))
+    expect([expectedText('1'), expectedText('2')]).toContain(
+      configurationText(await readAtOnce(reader, '/two')),
+    )
   })
 })
 
@@ -117,10 +121,12 @@ describe('one transaction', () => {
 // each, and could not move to another.
 test('a waiting reader gets the next whole configuration, although the leader dies', async () => {
   await publishWithReady(writer, '/service', parts('one'))
-  const everybody = world.client()
+  const watcher = world.client()
   const seen: string[] = []
-  const stop = watchConfiguration(everybody, '/service', (configuration) => seen.push(wordsOf(configuration)))
-  await eventually('the first', () => seen.includes(whole('one')))
+  const stop = watchConfiguration(watcher, '/service', (configuration) =>
+    seen.push(configurationText(configuration)),
+  )
+  await eventually('the first', () => seen.includes(expectedText('one')))
   const other = world.client()
   await other.sync()
   await other.delete('/service/ready')
@@ -128,8 +134,8 @@ test('a waiting reader gets the next whole configuration, although the leader di
   const waiting = readWithReady(world.client(), '/service')
   await world.killLeader()
   await publishWithReady(other, '/service', parts('two'))
-  expect(wordsOf(await waiting)).toBe(whole('two'))
-  await eventually('the second', () => seen.at(-1) === whole('two'))
-  expect(new Set(seen)).toEqual(new Set([whole('one'), whole('two')]))
+  expect(configurationText(await waiting)).toBe(expectedText('two'))
+  await eventually('the second', () => seen.at(-1) === expectedText('two'))
+  expect(new Set(seen)).toEqual(new Set([expectedText('one'), expectedText('two')]))
   stop()
 })

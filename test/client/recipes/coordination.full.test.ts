@@ -1,3 +1,7 @@
+/**
+ * Tests the recipes against a real ensemble. `world.mortal()` returns a client with faults that the test
+ * controls: it can lose its next reply, die, and come back.
+ */
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import type { CoordinatorClient } from '../../../client/coordinator/api.ts'
 import { isCoordinatorError } from '../../../client/coordinator/errors.ts'
@@ -27,7 +31,7 @@ describe('compare-and-set', () => {
     let acknowledged = 0
     let unknown = 0
     const sums: number[] = []
-    const turns = clients.map(async (client) => {
+    const adders = clients.map(async (client) => {
       for (let n = 0; n < 15; n++) {
         try {
           sums.push(await addTo(client, '/counter'))
@@ -40,7 +44,7 @@ describe('compare-and-set', () => {
     })
     await eventually('some have added', () => acknowledged > 10)
     await world.killLeader()
-    await Promise.all(turns)
+    await Promise.all(adders)
     const [client] = clients
     await client?.sync()
     const sum = Number(text((await client?.getData('/counter'))?.data))
@@ -79,8 +83,8 @@ test('rendezvous (ZooKeeper §2.4): workers that start before the master find it
   expect(text(await early)).toBe('host7:4000')
   await starter.sync()
   expect(text(await meet(starter, '/rendezvous'))).toBe('host7:4000')
-  const off = meet(worker, '/nowhere')
-  await expect(off).rejects.toMatchObject({ code: 'NO_NODE' })
+  const atMissingPath = meet(worker, '/nowhere')
+  await expect(atMissingPath).rejects.toMatchObject({ code: 'NO_NODE' })
 })
 
 test('group membership (ZooKeeper §2.4): a dead member is removed when its session ends', async () => {

@@ -34,7 +34,7 @@ afterAll(() => world.stop())
 type Recipe = (client: CoordinatorClient, signal: AbortSignal) => Promise<unknown>
 
 /** Recipes that create a znode. If a recipe succeeds before it is cancelled, the znode is released. */
-const MAKING: Readonly<Record<string, Recipe>> = {
+const CREATING_RECIPES: Readonly<Record<string, Recipe>> = {
   acquireSimpleLock: (client, signal) =>
     acquireSimpleLock(client, '/up/simple', { signal }).then((lock) => lock.release()),
   acquireLock: (client, signal) => acquireLock(client, '/up/lock', { signal }).then((lock) => lock.release()),
@@ -49,30 +49,33 @@ const MAKING: Readonly<Record<string, Recipe>> = {
   dequeue: (client, signal) => dequeue(client, '/up/queue', { signal }).then((item) => item.giveBack()),
   enterBarrier: (client, signal) => enterBarrier(client, '/up/barrier', 2, { signal }),
 }
-const WAITING: Readonly<Record<string, Recipe>> = {
-  ...MAKING,
+const ALL_RECIPES: Readonly<Record<string, Recipe>> = {
+  ...CREATING_RECIPES,
   meet: (client, signal) => meet(client, '/up/rendezvous', { signal }),
   readWithReady: (client, signal) => readWithReady(client, '/up/configuration', { signal }),
 }
 
-test.each(Object.entries(MAKING))(
+test.each(Object.entries(CREATING_RECIPES))(
   '%s leaves no znode whenever it is aborted, even if a reply is lost',
   async (_, recipe) => {
+    // A "mortal" wraps a client whose connection the test can break.
     const mortal = world.mortal()
     const { client } = mortal
     await client.ensurePath('/up')
     await enqueue(client, '/up/queue', 'item')
+    // Abort at the first reply, then at the second, and so on up to the 14th. Each case runs twice: the reply
+    // is delivered if n is even, and lost if n is odd.
     for (let n = 2; n < 30; n += 1) {
-      const giveUp = new AbortController()
-      const enough = () => giveUp.abort(new Error('enough'))
+      const controller = new AbortController()
+      const enough = () => controller.abort(new Error('enough'))
       mortal.atReply(Math.floor(n / 2), () => {
         if (n % 2 === 1) mortal.loseNextReply() // loses the current reply
         enough()
       })
       // Also cancel after 200 ms, because a recipe that waits for another client gets no more replies.
-      const late = setTimeout(enough, 200)
-      const outcome = await recipe(client, giveUp.signal).catch((error: unknown) => error)
-      clearTimeout(late)
+      const abortTimer = setTimeout(enough, 200)
+      const outcome = await recipe(client, controller.signal).catch((error: unknown) => error)
+      clearTimeout(abortTimer)
       if (outcome !== undefined) expect(outcome).toMatchObject({ message: 'enough' })
     }
     // The session stays open, so the recipe itself must delete its znodes.
@@ -83,16 +86,16 @@ test.each(Object.entries(MAKING))(
   },
 )
 
-test.each(Object.entries(WAITING))(
+test.each(Object.entries(ALL_RECIPES))(
   '%s returns at an abort, although no coordinator answers',
   async (_, recipe) => {
     const client = openCoordinatorClient(
       { servers: '127.0.0.1:1', sessionTimeoutMs: 3_600_000 },
       { ...createNodePlatform(null), dial: () => ({ write: () => {}, destroy: () => {} }) },
     )
-    const giveUp = new AbortController()
-    const working = recipe(client, giveUp.signal)
-    setImmediate(() => giveUp.abort(new Error('enough')))
+    const controller = new AbortController()
+    const working = recipe(client, controller.signal)
+    setImmediate(() => controller.abort(new Error('enough')))
     await expect(working).rejects.toThrow('enough')
     void client.close()
   },

@@ -10,6 +10,7 @@ import { aborted, World } from './world.ts'
 
 useCountedTime()
 
+// `world` is an ensemble of coordinators. `world.mortal()` opens a client whose connection a test can break.
 let world: World
 beforeAll(async () => {
   world = await World.start()
@@ -29,22 +30,22 @@ async function contend(acquire: Acquire, path: string, count: number) {
   if (first === undefined) throw new Error('nobody')
   const held = await acquire(first, path, { onWakeUp: () => {} })
   let wakeUps = 0
-  let inside = 0
+  let holderCount = 0
   const order: number[] = []
   const tokens: number[] = []
-  const turns: Promise<void>[] = []
+  const contenders: Promise<void>[] = []
   for (const [n, client] of clients.entries()) {
     if (n === 0) continue
     const turn = async () => {
       const lock = await acquire(client, path, { onWakeUp: () => wakeUps++ })
-      inside++
-      expect(inside, 'two hold the lock').toBe(1)
+      holderCount++
+      expect(holderCount, 'two hold the lock').toBe(1)
       order.push(n)
       tokens.push(lock.token)
-      inside--
+      holderCount--
       await lock.release()
     }
-    turns.push(turn())
+    contenders.push(turn())
     // Wait until this client is queued before starting the next, so that the order of arrival is known.
     await eventually('it waits', async () => {
       await client.sync(path)
@@ -54,7 +55,7 @@ async function contend(acquire: Acquire, path: string, count: number) {
     })
   }
   await held.release()
-  await Promise.all(turns)
+  await Promise.all(contenders)
   expect(tokens).toEqual([...tokens].sort((a, b) => a - b))
   return { wakeUps, order }
 }
@@ -151,22 +152,22 @@ describe('locks (ZooKeeper §2.4)', () => {
 
   test('every waiter gets the lock in sequence, although the leader of the ensemble dies', async () => {
     const clients = world.clients(5)
-    let inside = 0
+    let holderCount = 0
     let done = 0
-    const turns = clients.map(async (client) => {
+    const contenders = clients.map(async (client) => {
       for (let turn = 0; turn < 4; turn++) {
         const lock = await acquireLock(client, '/locks/killed')
-        inside++
-        expect(inside).toBe(1)
+        holderCount++
+        expect(holderCount).toBe(1)
         await client.sync().catch(() => {})
-        inside--
+        holderCount--
         done++
         await lock.release()
       }
     })
     await eventually('some have had it', () => done > 2)
     await world.killLeader()
-    await Promise.all(turns)
+    await Promise.all(contenders)
     expect(done).toBe(20)
   })
 })
@@ -182,28 +183,30 @@ test('read/write lock (ZooKeeper §2.4, as the FAQ corrects it): readers share i
     CoordinatorClient,
     CoordinatorClient,
   ]
-  const inLine = (count: number) =>
+  const untilQueued = (count: number) =>
     eventually(`${count} in line`, async () => {
       await a.sync(path)
       return (await a.getChildren(path)).length === count
     })
   const events: string[] = []
   let wakeUps = 0
-  const note = (name: string, held: Promise<HeldZnode>) =>
+  const recordWhenAcquired = (name: string, held: Promise<HeldZnode>) =>
     held.then((lock) => {
       events.push(name)
       return lock
     })
   const onWakeUp = () => wakeUps++
   const reads = await Promise.all([acquireReadLock(a, path), acquireReadLock(b, path)])
-  const firstWrite = note('write 1', acquireWriteLock(c, path, { onWakeUp }))
-  await inLine(3)
-  const secondWrite = note('write 2', acquireWriteLock(d, path, { onWakeUp }))
-  await inLine(4)
+  const firstWrite = recordWhenAcquired('write 1', acquireWriteLock(c, path, { onWakeUp }))
+  await untilQueued(3)
+  const secondWrite = recordWhenAcquired('write 2', acquireWriteLock(d, path, { onWakeUp }))
+  await untilQueued(4)
   // Two more readers queue behind both writers. The read lock in the ZooKeeper paper would loop for ever
   // here: its `goto 3` checks the old list of children again, which still contains both writers.
-  const lateReads = [e, f].map((client) => note('read', acquireReadLock(client, path, { onWakeUp })))
-  await inLine(6)
+  const lateReads = [e, f].map((client) =>
+    recordWhenAcquired('read', acquireReadLock(client, path, { onWakeUp })),
+  )
+  await untilQueued(6)
   expect(events).toEqual([])
   for (const read of reads) await read.release()
   await (await firstWrite).release()

@@ -38,12 +38,12 @@ test(
         { ensemble: zookeeper, sessionTimeoutMs: SESSION_TIMEOUT_MS, secret: SECRET },
         async (test) => {
           const { cluster } = test
-          const leased = async () => {
+          const countLeases = async () => {
             const statuses = await Promise.all(cluster.servers.map(({ name }) => cluster.serverStatus(name)))
             return statuses.filter((status) => status?.replicas[0]?.isLeaseValid === true).length
           }
           const load = await ClusterLoad.start(test)
-          await until('every lease is valid', async () => (await leased()) === 3)
+          await until('every lease is valid', async () => (await countLeases()) === 3)
           await load.progress()
           load.cut('undisturbed')
 
@@ -62,7 +62,7 @@ test(
           await zookeeper.kill(await zookeeper.leader())
           cluster.process(tail).start()
           await cluster.untilWhole()
-          await until('every lease is valid', async () => (await leased()) === 3)
+          await until('every lease is valid', async () => (await countLeases()) === 3)
           await load.progress()
           load.cut('the leader of ZooKeeper is dead, the data server is back')
           await fencedWrites(test)
@@ -87,22 +87,22 @@ async function putFenced(store: Client, key: string, value: string, token: numbe
 
 /** A client is paused until it has lost its lock. Its late write must be refused by the fencing token. */
 async function fencedWrites({ connect, coordinator: open }: TestCluster): Promise<void> {
-  const [store, sleeper, next] = [await connect(), open(), open()]
-  const slept = await acquireLock(sleeper, '/locks/report')
+  const [store, pausedClient, next] = [await connect(), open(), open()]
+  const staleLock = await acquireLock(pausedClient, '/locks/report')
   const waiting = acquireLock(next, '/locks/report')
-  await putFenced(store, 'report', 'first', slept.token)
+  await putFenced(store, 'report', 'first', staleLock.token)
   await next.sync()
-  await next.delete(slept.path) // simulates the expiry of its session
+  await next.delete(staleLock.path) // simulates the expiry of its session
   const held = await waiting
   await putFenced(store, 'report', 'second', held.token)
-  await expect(putFenced(store, 'report', 'first, again', slept.token)).rejects.toThrow('somebody else')
+  await expect(putFenced(store, 'report', 'first, again', staleLock.token)).rejects.toThrow('somebody else')
   expect((await store.get('report'))?.text()).toBe(JSON.stringify({ token: held.token, value: 'second' }))
-  expect(slept.signal.aborted).toBe(true)
+  expect(staleLock.signal.aborted).toBe(true)
   await held.release()
 }
 
 /** Checks that the recipes also work with Apache ZooKeeper as the ensemble. */
-async function recipesThere(clients: readonly [CoordinatorClient, CoordinatorClient]): Promise<void> {
+async function checkRecipes(clients: readonly [CoordinatorClient, CoordinatorClient]): Promise<void> {
   const [one, other] = clients
   const inside = await Promise.all(clients.map((client) => enterBarrier(client, '/barrier', 2)))
   await Promise.all(inside.map((participant) => participant.leave()))
@@ -138,7 +138,7 @@ test(
       const leaderIndex = await leader()
       const witness = coordinator({ servers: addresses })
       const other = coordinator({ servers: addresses })
-      await recipesThere([witness, other])
+      await checkRecipes([witness, other])
       await Promise.all([witness, other].map((client) => client.close()))
       expect(await shortestSessionMs(addresses[leaderIndex] ?? ''), 'at least two ticks').toBe(2 * TICK_MS)
     }),

@@ -43,6 +43,7 @@ test(
       const before = await barriers(test)
       await load.progress(300)
       expect(await barriers(test)).toBeGreaterThan(before)
+      // `cut` returns the longest stall of each kind of request since the previous call, in ms.
       const away = load.cut('without coordinators')
       expect(away.reads).toBeLessThan(4000)
       expect(away.cleanReads).toBeLessThan(4000)
@@ -97,8 +98,8 @@ async function pauseMember(test: TestCluster, position: Position): Promise<void>
     } else refused++
   }
   for (const read of await Promise.all(waiting)) checkRead(read)
-  const together = { refused, answered }
-  while (answered === together.answered) {
+  const countsAtWakeUp = { refused, answered }
+  while (answered === countsAtWakeUp.answered) {
     checkRead(await direct.get([key]))
     if (performance.now() - began > 40_000) throw new Error(`${victim} did not serve again`)
   }
@@ -108,7 +109,7 @@ async function pauseMember(test: TestCluster, position: Position): Promise<void>
     expect(found?.version, 'acknowledged by a deposed head, and gone').toBe(written)
   }
   console.log(
-    `${position} ${victim} paused: of 20 reads that met it waking ${together.refused} were refused; a write: ${written}; ` +
+    `${position} ${victim} paused: of 20 reads that met it waking ${countsAtWakeUp.refused} were refused; a write: ${written}; ` +
       `served again after ${ms(performance.now() - began)}`,
   )
   await direct.close()
@@ -116,7 +117,7 @@ async function pauseMember(test: TestCluster, position: Position): Promise<void>
 }
 
 test(
-  'a server that wakes after its session has expired serves no stale value (trap 2)',
+  'a server that wakes after its session has expired serves no stale value (docs/internals/PROTOCOL.md, trap 2)',
   { timeout: STORY_TIMEOUT_MS },
   () =>
     withCluster({ sessionTimeoutMs: SESSION_TIMEOUT_MS }, async (test) => {

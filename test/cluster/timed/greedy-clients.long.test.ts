@@ -42,6 +42,7 @@ test(
         })
         await expect.poll(() => begun, { timeout: 60_000 }).toBeGreaterThan(0)
         expect(await other.ask('SET', 'other', 'value')).toBe('+OK\r\n')
+        // The other client was served before half of the pipelined requests were.
         expect(answered).toBeLessThan((connections * count) / 2)
         await Promise.all(all)
       }

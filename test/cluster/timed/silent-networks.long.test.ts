@@ -1,4 +1,4 @@
-/** Three nodes in network namespaces, on a network that drops packets without a word. This needs root. */
+/** Three nodes in network namespaces, on a network that drops packets silently. This needs root. */
 import { once } from 'node:events'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -57,7 +57,7 @@ function redisAt(network: NamespaceNetwork, name: string): Redis {
   return redis
 }
 
-async function check(network: NamespaceNetwork, name: string, path: string): Promise<string> {
+async function fetchProbe(network: NamespaceNetwork, name: string, path: string): Promise<string> {
   const reply = await fetch(
     `http://${network.site(name).host}:${directory(name).state.ports['http-port']}${path}`,
   )
@@ -67,46 +67,49 @@ async function check(network: NamespaceNetwork, name: string, path: string): Pro
 test.for([
   ['head', 'a'],
   ['tail', 'c'],
-] as const)('a %s that is cut off fails what waits, and sends its clients away', async ([, alone]) => {
-  const network = await openNetwork()
-  await startIn(network)
-  const others = NODES.filter((name) => name !== alone)
-  const [writer, reader] = [redisAt(network, alone), redisAt(network, alone)]
-  const native = await clientOf([alone])
-  await native.put('kept', 'v')
-  await Promise.all([writer.incr('n'), reader.ping()])
+] as const)(
+  'a %s that is cut off fails its pending requests, and disconnects its Redis clients',
+  async ([, alone]) => {
+    const network = await openNetwork()
+    await startIn(network)
+    const others = NODES.filter((name) => name !== alone)
+    const [writer, reader] = [redisAt(network, alone), redisAt(network, alone)]
+    const native = await clientOf([alone])
+    await native.put('kept', 'v')
+    await Promise.all([writer.incr('n'), reader.ping()])
 
-  // At first, the clients are on the side of that node.
-  const heals = []
-  const clientHeals = []
-  for (const other of others)
-    clientHeals.push(await network.cut('clients', other), await network.cut(other, 'clients'))
-  for (const other of others) heals.push(await network.cut(alone, other), await network.cut(other, alone))
-  const closed = once(writer, 'close')
-  const readUntilError = async () => {
-    for (let n = 0; n < 100_000; n++) await reader.get('kept') // the lease lasts for a moment
-  }
-  await Promise.all([
-    expect(writer.incr('n')).rejects.toThrow(/^UNCERTAIN n\d is cut off: it reaches neither/),
-    expect(readUntilError()).rejects.toThrow(/^TRYAGAIN n\d is cut off/),
-  ])
-  await closed
-  for (const path of ['/readyz', '/syncedz'])
-    expect(await check(network, alone, path)).toMatch(/^503 .*cut off/)
-  expect(await check(network, alone, '/healthz')).toBe('200 ok')
-  expect(await native.get('kept', { consistency: 'eventual' })).not.toBeNull()
-  await expect(native.get('kept', { timeoutMs: 5000 })).rejects.toThrow()
+    // At first, the clients are on the side of that node.
+    const heals = []
+    const clientHeals = []
+    for (const other of others)
+      clientHeals.push(await network.cut('clients', other), await network.cut(other, 'clients'))
+    for (const other of others) heals.push(await network.cut(alone, other), await network.cut(other, alone))
+    const closed = once(writer, 'close')
+    const readUntilError = async () => {
+      for (let n = 0; n < 100_000; n++) await reader.get('kept') // the lease lasts for a moment
+    }
+    await Promise.all([
+      expect(writer.incr('n')).rejects.toThrow(/^UNCERTAIN n\d is cut off: it reaches neither/),
+      expect(readUntilError()).rejects.toThrow(/^TRYAGAIN n\d is cut off/),
+    ])
+    await closed
+    for (const path of ['/readyz', '/syncedz'])
+      expect(await fetchProbe(network, alone, path)).toMatch(/^503 .*cut off/)
+    expect(await fetchProbe(network, alone, '/healthz')).toBe('200 ok')
+    expect(await native.get('kept', { consistency: 'eventual' })).not.toBeNull()
+    await expect(native.get('kept', { timeoutMs: 5000 })).rejects.toThrow()
 
-  for (const heal of clientHeals) await heal()
-  expect(await check(network, 'b', '/readyz')).toBe('200 ok')
-  expect(await redisAt(network, 'b').set('other', 'v')).toBe('OK')
-  expect(await native.put('native', 'v')).toBeDefined()
+    for (const heal of clientHeals) await heal()
+    expect(await fetchProbe(network, 'b', '/readyz')).toBe('200 ok')
+    expect(await redisAt(network, 'b').set('other', 'v')).toBe('OK')
+    expect(await native.put('native', 'v')).toBeDefined()
 
-  for (const heal of heals) await heal()
-  await expect.poll(() => check(network, alone, '/syncedz'), PATIENT).toBe('200 ok')
-  // The client has reconnected by itself, and has not repeated the uncertain write.
-  expect(['1', '2']).toContain(await writer.get('n'))
-})
+    for (const heal of heals) await heal()
+    await expect.poll(() => fetchProbe(network, alone, '/syncedz'), PATIENT).toBe('200 ok')
+    // The client has reconnected by itself, and has not repeated the uncertain write.
+    expect(['1', '2']).toContain(await writer.get('n'))
+  },
+)
 
 test('clients and nodes dial again after a firewall has forgotten all connections', async () => {
   const network = await openNetwork()
@@ -115,7 +118,8 @@ test('clients and nodes dial again after a firewall has forgotten all connection
   await client.increment('n')
   await network.forgetConnections()
   await client.increment('n')
-  for (const name of NODES) await expect.poll(() => check(network, name, '/syncedz'), PATIENT).toBe('200 ok')
+  for (const name of NODES)
+    await expect.poll(() => fetchProbe(network, name, '/syncedz'), PATIENT).toBe('200 ok')
   expect(await redisAt(network, 'c').incr('n')).toBe(3)
 })
 

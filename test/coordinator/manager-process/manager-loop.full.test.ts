@@ -15,14 +15,14 @@ useCountedTime()
 let zk: TinyCoordinator
 let managers: Manager[]
 let servers: PretendServer[]
-let lines: string[]
+let logLines: string[]
 
 beforeEach(async () => {
   zk = new TinyCoordinator()
   await zk.start()
   managers = []
   servers = []
-  lines = []
+  logLines = []
 })
 afterEach(async () => {
   for (const manager of managers) await manager.stop()
@@ -30,10 +30,10 @@ afterEach(async () => {
   await zk.stop()
 })
 
-function manage(name: string, chainCount = 1): Manager {
+function addManager(name: string, chainCount = 1): Manager {
   const logger = pino(
     { level: 'debug' },
-    { write: (line) => lines.push((JSON.parse(line) as { msg: string }).msg) },
+    { write: (line) => logLines.push((JSON.parse(line) as { msg: string }).msg) },
   )
   const manager = startManager({
     coordinator: zk.address,
@@ -52,7 +52,7 @@ function manage(name: string, chainCount = 1): Manager {
   return manager
 }
 
-async function serve(id: string, holds: PretendServer['holds'] = {}): Promise<PretendServer> {
+async function addServer(id: string, holds: PretendServer['holds'] = {}): Promise<PretendServer> {
   const server = new PretendServer(id, zk.address, holds)
   servers.push(server)
   await server.register()
@@ -68,12 +68,12 @@ function chain(id = 'c0'): string {
 }
 const until = (read: () => unknown, value: unknown) => expect.poll(read, { interval: 10 }).toEqual(value)
 
-const untilLogged = (line: string) => expect.poll(() => lines).toContain(line)
+const untilLogged = (line: string) => expect.poll(() => logLines).toContain(line)
 
 describe('one manager', () => {
   test('leaves a chain of another cluster alone, and manages its own', async () => {
-    manage('m1', 2)
-    const [n1, , n3] = [await serve('n1'), await serve('n2'), await serve('n3')]
+    addManager('m1', 2)
+    const [n1, , n3] = [await addServer('n1'), await addServer('n2'), await addServer('n3')]
     await until(() => [chain('c0'), chain('c1')], ['n1 n2 n3', 'n2 n3 n1'])
     const path = '/catenary/chains/c0'
     const foreign = JSON.stringify({ ...JSON.parse(zk.text(path) ?? ''), clusterId: 'another' })
@@ -84,8 +84,8 @@ describe('one manager', () => {
   })
 
   test('founds the cluster, creates chains, replaces dead servers, and empties drained ones', async () => {
-    const manager = manage('m1', 2)
-    for (const id of ['n1', 'n2', 'n3']) await serve(id)
+    const manager = addManager('m1', 2)
+    for (const id of ['n1', 'n2', 'n3']) await addServer(id)
     await until(() => chain('c0'), 'n1 n2 n3')
     await until(() => chain('c1'), 'n2 n3 n1')
     expect(JSON.parse(zk.text('/catenary/cluster') ?? '')).toMatchObject({
@@ -93,7 +93,7 @@ describe('one manager', () => {
       replicationFactor: 3,
     })
 
-    await serve('n4')
+    await addServer('n4')
     zk.expire(servers[0]?.client.session.sessionId ?? 0n)
     await until(() => chain('c0'), 'n2 n3 n4')
     await until(() => chain('c1'), 'n2 n3 n4')
@@ -101,7 +101,7 @@ describe('one manager', () => {
     await untilLogged('n4 got the handoff and now serves c0')
 
     const operator = coordinator({ servers: zk.address })
-    await serve('n5')
+    await addServer('n5')
     await operator.create('/catenary/drain/n2', null)
     await until(() => chain('c0'), 'n3 n4 n5')
     await until(() => chain('c1'), 'n3 n4 n5')
@@ -111,8 +111,8 @@ describe('one manager', () => {
   })
 
   test('follows when an operator changes the number of members', async () => {
-    manage('m1')
-    for (const id of ['n1', 'n2', 'n3', 'n4', 'n5']) await serve(id)
+    addManager('m1')
+    for (const id of ['n1', 'n2', 'n3', 'n4', 'n5']) await addServer(id)
     await until(() => chain().split(' ').length, 3)
     const operator = coordinator({ servers: zk.address })
     await changeClusterOptions(operator, () => ({ replicationFactor: 5 }))
@@ -131,27 +131,27 @@ describe('one manager', () => {
   })
 
   test('ServingNeverEmpty: waits for the last members to return, and lets the one with the data go on', async () => {
-    const manager = manage('m1')
-    for (const id of ['n1', 'n2', 'n3']) await serve(id)
+    const manager = addManager('m1')
+    for (const id of ['n1', 'n2', 'n3']) await addServer(id)
     await until(() => chain(), 'n1 n2 n3')
     await until(() => servers.every(({ holds }) => holds['c0']), true)
     for (const { client } of servers) zk.expire(client.session.sessionId)
     await until(() => manager.status().waiting.map(({ chain: id }) => id), ['c0'])
     expect(chain()).toMatch(/n\d/)
     const [last = '', second = '', third = ''] = chain().split(' ')
-    await serve(last) // its disk was wiped
+    await addServer(last) // its disk was wiped
     await expect
       .poll(() => manager.status().waiting[0]?.reason)
       .toContain(`${last} is back, but without the data`)
-    await serve(second, servers.find(({ id }) => id === second)?.holds)
+    await addServer(second, servers.find(({ id }) => id === second)?.holds)
     await expect.poll(() => manager.status().waiting[0]?.reason).toContain(`it waits for ${third}`)
-    await serve(third, servers.find(({ id }) => id === third)?.holds)
+    await addServer(third, servers.find(({ id }) => id === third)?.holds)
     await until(() => chain(), `${second} ${third} ${last}`)
   })
 
   test('goes on after an outage of the coordinator, and after the loss of its own session', async () => {
-    const manager = manage('m1')
-    for (const id of ['n1', 'n2', 'n3']) await serve(id)
+    const manager = addManager('m1')
+    for (const id of ['n1', 'n2', 'n3']) await addServer(id)
     await until(() => chain(), 'n1 n2 n3')
     await zk.stop()
     await until(() => manager.status().leads, false)
@@ -162,36 +162,36 @@ describe('one manager', () => {
       .filter(([path]) => path.startsWith('/catenary/manager/'))
       .map(([, n]) => n)
     zk.expire(candidate?.ephemeralOwner ?? 0n)
-    await until(() => lines.filter((line) => line.startsWith('elected')).length, 2)
-    await serve('n9')
+    await until(() => logLines.filter((line) => line.startsWith('elected')).length, 2)
+    await addServer('n9')
     await until(() => chain(), 'n1 n3 n9')
   })
 
   test('obeys an operator’s reset once, and refuses one beside a living member', async () => {
-    manage('m1')
-    for (const id of ['n1', 'n2', 'n3']) await serve(id)
+    addManager('m1')
+    for (const id of ['n1', 'n2', 'n3']) await addServer(id)
     await until(() => chain(), 'n1 n2 n3')
     const operator = coordinator({ servers: zk.address })
     await operator.create('/catenary/chains/c0/reset', JSON.stringify({ server: 'n1' }))
     await until(() => zk.tree.nodes.has('/catenary/chains/c0/reset'), false)
     await untilLogged('refused: reset of c0: member n1 is alive; stop or drain it instead')
     for (const { client } of servers) zk.expire(client.session.sessionId)
-    await serve('n7')
+    await addServer('n7')
     await operator.create('/catenary/chains/c0/reset', JSON.stringify({ server: 'n7' }))
     await until(() => chain(), 'n7')
     await until(() => zk.tree.nodes.has('/catenary/chains/c0/reset'), false)
-    await until(() => lines.filter((line) => line.startsWith('OPERATOR RESET')).length, 1)
+    await until(() => logLines.filter((line) => line.startsWith('OPERATOR RESET')).length, 1)
     await operator.close()
   })
 })
 
 describe('several managers', () => {
   test('one leads; the next takes over, and nothing is done twice', async () => {
-    const first = manage('m1')
+    const first = addManager('m1')
     await until(() => first.status().leads, true)
-    const second = manage('m2')
-    const third = manage('m3')
-    for (const id of ['n1', 'n2', 'n3', 'n4']) await serve(id)
+    const second = addManager('m2')
+    const third = addManager('m3')
+    for (const id of ['n1', 'n2', 'n3', 'n4']) await addServer(id)
     await until(() => chain(), 'n1 n2 n3')
     expect(second.status().leads).toBe(false)
     expect(third.status().leads).toBe(false)

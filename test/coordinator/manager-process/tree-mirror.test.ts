@@ -24,13 +24,14 @@ async function register(id: string): Promise<void> {
 }
 
 /** Wraps the client so that its connection breaks at a chosen request. */
-function breaking(at: { left: number }): CoordinatorClient {
+function clientThatBreaks(countdown: { left: number }): CoordinatorClient {
   return new Proxy(client, {
     get(target, name) {
       const member = Reflect.get(target, name)
       if (typeof member !== 'function') return member
       return (...args: unknown[]) => {
-        if (--at.left === 0) return Promise.reject(new CoordinatorError('CONNECTION_LOSS', 'connection lost'))
+        if (--countdown.left === 0)
+          return Promise.reject(new CoordinatorError('CONNECTION_LOSS', 'connection lost'))
         return member.apply(target, args)
       }
     },
@@ -38,20 +39,20 @@ function breaking(at: { left: number }): CoordinatorClient {
 }
 
 test('wherever the connection breaks while the tree is read, the next refresh shows all that is there', async () => {
-  let cutShort = 0
+  let failedRefreshes = 0
   for (let request = 1; ; request++) {
-    const at = { left: Number.POSITIVE_INFINITY }
-    const mirror = new ClusterZnodeCache(breaking(at), () => {})
-    const before = await mirror.refresh()
+    const countdown = { left: Number.POSITIVE_INFINITY }
+    const cache = new ClusterZnodeCache(clientThatBreaks(countdown), () => {})
+    const before = await cache.refresh()
     await register(`n${request}`)
-    await expect.poll(() => mirror.isStale).toBe(true)
-    at.left = request
-    const broken = await mirror.refresh().catch(() => null)
-    if (broken === null) cutShort++
-    const { servers } = await mirror.refresh()
+    await expect.poll(() => cache.isStale).toBe(true)
+    countdown.left = request
+    const broken = await cache.refresh().catch(() => null)
+    if (broken === null) failedRefreshes++
+    const { servers } = await cache.refresh()
     expect([...servers.keys()]).toContain(`n${request}`)
     expect(servers.size).toBe(before.servers.size + 1)
     if (broken !== null) break
   }
-  expect(cutShort, 'at the list of servers, and at the new registration').toBe(2)
+  expect(failedRefreshes, 'at the list of servers, and at the new registration').toBe(2)
 })

@@ -24,28 +24,31 @@ afterEach(async () => {
 
 /**
  * Runs a recovery of the coordinators' data, and returns the cluster options that result.
- * @param there - the options that the coordinators hold before the recovery.
- * @param kept - the options that the data servers remember.
+ * @param atCoordinators - the options that the coordinators hold before the recovery.
+ * @param atServers - the options that the data servers remember.
  */
-async function recovered(there: ClusterOptions, kept: ClusterOptions): Promise<unknown> {
-  await client.create('/catenary/cluster', JSON.stringify(there))
+async function optionsAfterRecovery(
+  atCoordinators: ClusterOptions,
+  atServers: ClusterOptions,
+): Promise<unknown> {
+  await client.create('/catenary/cluster', JSON.stringify(atCoordinators))
   await writeRecoveredClusterState(client, await readZnodesBeforeRecovery(client), {
-    options: kept,
+    options: atServers,
     configurations: [],
   })
   return JSON.parse(zk.text('/catenary/cluster') ?? '')
 }
 
-test('coordinators that were set back learn again what an operator had changed last', async () => {
-  const there = { ...CLUSTER, replicationFactor: 3, revision: 1, generation: 2 }
-  const kept = { ...CLUSTER, replicationFactor: 5, revision: 4, generation: 3 }
-  expect(await recovered(there, kept)).toEqual(kept)
+test('coordinators with outdated options get the newer revision from the data servers', async () => {
+  const atCoordinators = { ...CLUSTER, replicationFactor: 3, revision: 1, generation: 2 }
+  const atServers = { ...CLUSTER, replicationFactor: 5, revision: 4, generation: 3 }
+  expect(await optionsAfterRecovery(atCoordinators, atServers)).toEqual(atServers)
 })
 
 test('coordinators that know a newer change keep it, and get the generation that the servers accept', async () => {
-  const there = { ...CLUSTER, replicationFactor: 5, revision: 4 }
-  expect(await recovered(there, { ...CLUSTER, revision: 1, generation: 2 })).toEqual({
-    ...there,
+  const atCoordinators = { ...CLUSTER, replicationFactor: 5, revision: 4 }
+  expect(await optionsAfterRecovery(atCoordinators, { ...CLUSTER, revision: 1, generation: 2 })).toEqual({
+    ...atCoordinators,
     generation: 2,
   })
 })

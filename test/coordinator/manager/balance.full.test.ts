@@ -11,12 +11,13 @@ const QUIET_ROUNDS = 25
 const configsOf = (world: World): ChainConfig[] =>
   [...world.chains.values()].flatMap(({ config }) => config ?? [])
 
+/** Prints the members of each chain, head first: `n1>n2 n2>n3` describes two chains of two members. */
 const layoutOf = (world: World) =>
   configsOf(world)
     .map(({ members }) => members.map(({ server }) => server).join('>'))
     .join(' ')
 
-const isCalm = ({ members, joining, yielding }: ChainConfig) =>
+const isStable = ({ members, joining, yielding }: ChainConfig) =>
   joining === null && !yielding && members.every(({ serving, leaving }) => serving && !leaving)
 
 /** Counts the pairs of members that share a zone, over all chains. */
@@ -26,7 +27,7 @@ const sharedZones = (world: World) =>
     return sum + members.length - zones.size
   }, 0)
 
-function rounds(world: World, count: number): void {
+function runRounds(world: World, count: number): void {
   for (let i = 0; i < count; i++) world.healthyRound()
 }
 
@@ -34,7 +35,7 @@ function rounds(world: World, count: number): void {
  * Creates an unbalanced cluster: its chains are created before all servers have registered. For half of the
  * seeds, the early servers then restart one by one, as in an upgrade.
  */
-function crookedWorld(seed: number): World {
+function unbalancedWorld(seed: number): World {
   const rng = new Rng(seed)
   const serverCount = 3 + rng.below(5)
   const world = new World({
@@ -45,16 +46,16 @@ function crookedWorld(seed: number): World {
   })
   const first = world.servers.slice(0, world.wanted + rng.below(serverCount - world.wanted + 1))
   for (const server of first) world.register(server)
-  rounds(world, 60)
+  runRounds(world, 60)
   if (rng.below(2) === 0)
     for (const server of first) {
       world.crash(server)
       world.expire(server)
       world.register(server)
-      rounds(world, 40)
+      runRounds(world, 40)
     }
   for (const server of world.servers) if (!first.includes(server)) world.register(server)
-  rounds(world, 60)
+  runRounds(world, 60)
   return world
 }
 
@@ -66,13 +67,13 @@ function balance(world: World, servingMin: number): string[] {
     if (round > ROUNDS_MAX) throw new Error(`no rest after ${round} rounds: ${layouts.slice(-6).join(' | ')}`)
     world.healthyRound()
     const configs = configsOf(world)
-    const coming = configs.filter((config) => !isCalm(config) || config.members.length !== world.wanted)
-    expect(coming.length, 'one move at a time').toBeLessThanOrEqual(1)
+    const changing = configs.filter((config) => !isStable(config) || config.members.length !== world.wanted)
+    expect(changing.length, 'one move at a time').toBeLessThanOrEqual(1)
     for (const config of configs) {
       const serving = servingMembers(config).filter(({ leaving }) => !leaving).length
       expect(serving, JSON.stringify(config)).toBeGreaterThanOrEqual(servingMin)
     }
-    const isMoving = coming.length > 0
+    const isMoving = changing.length > 0
     quiet = !isMoving && layoutOf(world) === layouts.at(-1) ? quiet + 1 : 0
     if (isMoving || layoutOf(world) === layouts.at(-1)) continue
     expect(sharedZones(world), 'zones').toBeLessThanOrEqual(zones)
@@ -86,27 +87,29 @@ function balance(world: World, servingMin: number): string[] {
  * Measures how unevenly a role, such as head, is spread over the servers. `pick` returns the servers that
  * have the role in one chain. The result is the highest count of any server minus the lowest.
  */
-function gap(world: World, pick: (config: ChainConfig) => readonly (string | undefined)[]): number {
+function imbalance(world: World, pick: (config: ChainConfig) => readonly (string | undefined)[]): number {
   const all = configsOf(world).flatMap(pick)
   const counts = world.servers.map(({ id }) => all.filter((server) => server === id).length)
   return Math.max(...counts) - Math.min(...counts)
 }
 
-test('moves end, never go back, never break zones, and never leave a chain with fewer members', () => {
+test('balancing ends, repeats no layout, and reduces neither the spread over zones nor the serving members', () => {
   let moved = 0
   for (let seed = 1; seed <= SEEDS; seed++) {
     try {
-      const world = crookedWorld(seed)
+      const world = unbalancedWorld(seed)
       const { wanted } = world
       if (seed % 2 === 0) for (const chain of world.chains.keys()) world.bytes[chain] = world.draw(10) * 1e9
       world.autoBalance = true
-      const byItself = balance(world, wanted)
+      const automaticLayouts = balance(world, wanted)
       world.autoBalance = false
       world.balance = true
-      const byOrder = balance(world, wanted)
+      const orderedLayouts = balance(world, wanted)
       expect(world.balance, 'the order has ended').toBe(false)
-      for (const layouts of [byItself, byOrder]) expect(new Set(layouts).size).toBe(layouts.length)
-      moved += byItself.length + byOrder.length - 2
+      for (const layouts of [automaticLayouts, orderedLayouts])
+        expect(new Set(layouts).size).toBe(layouts.length)
+      // Both lists begin with the layout from before their first move.
+      moved += automaticLayouts.length + orderedLayouts.length - 2
     } catch (error) {
       throw new Error(`seed ${seed}: ${error instanceof Error ? error.message : error}`, { cause: error })
     }
@@ -117,38 +120,38 @@ test('moves end, never go back, never break zones, and never leave a chain with 
 test.each(['balance', 'autoBalance'] as const)('%s spreads heads again after a rolling upgrade', (how) => {
   const world = new World({ seed: 7, serverCount: 6, chainCount: 4, replicationFactor: 3 })
   for (const server of world.servers.slice(0, 3)) world.register(server)
-  rounds(world, 60)
+  runRounds(world, 60)
   for (const server of world.servers.slice(3)) world.register(server)
   world.autoBalance = true
   balance(world, 3)
-  expect(gap(world, ({ members }) => members.map(({ server }) => server))).toBe(0)
+  expect(imbalance(world, ({ members }) => members.map(({ server }) => server))).toBe(0)
   world.autoBalance = false
 
   for (const server of world.servers) {
     world.crash(server)
     world.expire(server)
     world.register(server)
-    rounds(world, 60)
+    runRounds(world, 60)
   }
-  expect(gap(world, ({ members }) => [members[0]?.server])).toBeGreaterThan(1)
+  expect(imbalance(world, ({ members }) => [members[0]?.server])).toBeGreaterThan(1)
   world[how] = true
   balance(world, 3)
-  expect(gap(world, ({ members }) => [members[0]?.server])).toBeLessThanOrEqual(1)
+  expect(imbalance(world, ({ members }) => [members[0]?.server])).toBeLessThanOrEqual(1)
 })
 
 test('without a spare, heads are spread by themselves, and all members go on serving', () => {
   const world = new World({ seed: 7, serverCount: 3, chainCount: 3, replicationFactor: 3 })
   for (const server of world.servers) world.register(server)
-  rounds(world, 60)
+  runRounds(world, 60)
   for (const server of world.servers) {
     world.crash(server)
     world.expire(server)
     world.register(server)
-    rounds(world, 60)
+    runRounds(world, 60)
   }
   world.autoBalance = true
   expect(balance(world, 3)[0]).toBe('n1>n2>n3 n1>n2>n3 n1>n2>n3')
-  expect(gap(world, ({ members }) => [members[0]?.server])).toBe(0)
+  expect(imbalance(world, ({ members }) => [members[0]?.server])).toBe(0)
 })
 
 test.each([
@@ -158,7 +161,7 @@ test.each([
 ])('if the numbers of members are even, balancing goes by bytes: %s', (_, bytes, moves) => {
   const world = new World({ seed: 7, serverCount: 2, chainCount: 3, replicationFactor: 1 })
   for (const server of world.servers) world.register(server)
-  rounds(world, 60)
+  runRounds(world, 60)
   world.bytes = bytes
   world.autoBalance = true
   expect(balance(world, 1)).toEqual(['n1 n2 n1', 'n2 n2 n1'].slice(0, 1 + moves))

@@ -1,3 +1,14 @@
+/**
+ * Tests which member the planner removes when servers report each other as unreachable.
+ *
+ * - `config(epoch, members, joiner)` lists the members from head to tail.
+ * - `next` plans once, and returns `<step>: <new members>` or `nothing: <reason>`.
+ * - `first` plans for up to 12 s, and returns the first step with its delay: `500 ms, <step>: ...`.
+ * - Among the members, `n1-` is leaving, `n1*` does not serve yet, and `+n1` is joining.
+ * - `health('n1', { n2: 'silent' })` is n1's report that n2 does not answer. A dead server `refuses`.
+ * - The option `silent` lists the members that have not reported in the chain's epoch.
+ * - The time is 100,000 ms unless `nowMs` is given.
+ */
 import { describe, expect, test } from 'vitest'
 import { newPlannerState } from '../../../coordinator/manager/view.ts'
 import { asIncarnation } from '../../../protocol/ids.ts'
@@ -6,20 +17,21 @@ import { config, first, four, health, next, report, three } from './sketch.ts'
 const IDS = ['n1', 'n2', 'n3']
 const chain = config(5, 'n1 n2 n3')
 const pair = config(5, 'n1 n2')
-const marked = (id: string) => `leave: ${IDS.map((one) => (one === id ? `${id}-` : one)).join(' ')}`
+const leaveDecision = (id: string) => `leave: ${IDS.map((one) => (one === id ? `${id}-` : one)).join(' ')}`
 const hung = (id: string) => health(id, {}, { isDiskHung: true, syncMs: 2_000 })
 
-describe.each(IDS)('%s of three', (id) => {
+// The planner waits 500 ms if further reports could change its choice, and 3000 ms if the evidence is weak.
+describe.each(IDS)('the member %s in a chain of three', (id) => {
   const others = IDS.filter((other) => other !== id)
   const accusations = others.map((other) => health(other, { [id]: 'silent' }))
 
   test('leaves at the first report that it is dead, even just after an election', () => {
     const reports = others.slice(0, 1).map((other) => health(other, { [id]: 'refuses' }))
-    expect(next({ servers: three, chain, health: reports, electedAtMs: 100_000 })).toBe(marked(id))
+    expect(next({ servers: three, chain, health: reports, electedAtMs: 100_000 })).toBe(leaveDecision(id))
   })
 
   test('leaves as soon as both others find it silent, although its last report says that all is well', () => {
-    expect(next({ servers: three, chain, health: [health(id), ...accusations] })).toBe(marked(id))
+    expect(next({ servers: three, chain, health: [health(id), ...accusations] })).toBe(leaveDecision(id))
   })
 
   test('leaves alone if it is cut off, in whatever order the reports arrive', () => {
@@ -29,18 +41,19 @@ describe.each(IDS)('%s of three', (id) => {
       health(id, { [a]: 'silent', [b]: 'silent' }),
       ...accusations,
     ]
+    // Each digit is an index into `events`. The reports arrive in that order, 150 ms apart.
     for (const order of ['0123', '0213', '0231', '2013', '3012', '123', '132', '213', '312', '32']) {
       const state = newPlannerState()
       const decisions = [...order].map((_, i) => {
         const arrived = [...order.slice(0, i + 1)].flatMap((k) => events[Number(k)] ?? [])
         return next({ servers: three, chain, health: arrived, nowMs: 100_000 + 150 * i }, state)
       })
-      expect(decisions.find((one) => !one.startsWith('nothing'))).toBe(marked(id))
+      expect(decisions.find((one) => !one.startsWith('nothing'))).toBe(leaveDecision(id))
     }
   })
 
   test('leaves if its disk hangs', () => {
-    expect(first({ servers: three, chain, health: [hung(id)] })).toBe(`500 ms, ${marked(id)}`)
+    expect(first({ servers: three, chain, health: [hung(id)] })).toBe(`500 ms, ${leaveDecision(id)}`)
   })
 })
 
@@ -51,13 +64,16 @@ describe('a cut between two members', () => {
     ['n1', 'n2'],
     ['n2', 'n3'],
     ['n1', 'n3'],
-  ])('of %s and %s the successor leaves, if the third reaches both', (a, b) => {
-    expect(first({ servers: three, chain, health: cut(a, b) })).toBe(`500 ms, ${marked(b)}`)
-  })
+  ])(
+    'if %s and %s are cut off from each other but not from the third member, the later one leaves',
+    (a, b) => {
+      expect(first({ servers: three, chain, health: cut(a, b) })).toBe(`500 ms, ${leaveDecision(b)}`)
+    },
+  )
 
   test('a member that cannot report leaves, and not the one that accuses it', () => {
     expect(first({ servers: three, chain, health: [health('n2', { n1: 'silent' })] })).toBe(
-      `500 ms, ${marked('n1')}`,
+      `500 ms, ${leaveDecision('n1')}`,
     )
   })
 
@@ -67,20 +83,20 @@ describe('a cut between two members', () => {
     expect(first({ servers, chain: pair, health: cut('n1', 'n2').slice(1) })).toBe('500 ms, leave: n1- n2')
   })
 
-  test('in a chain of two, a spare decides', () => {
+  test('in a chain of two, the report of a spare decides which member leaves', () => {
     const sketch = { servers: three, chain: pair, factor: 2 }
     expect(first({ ...sketch, health: cut('n1', 'n2') })).toBe('3000 ms, leave: n1 n2-')
     const witness = health('n3', { n1: 'silent' })
     expect(first({ ...sketch, health: [...cut('n1', 'n2'), witness] })).toBe('0 ms, leave: n1- n2')
   })
 
-  test('a firewall that refuses connections is a cut, and no death', () => {
+  test('a firewall that refuses connections counts as a cut link, not as a dead server', () => {
     const reports = [
       health('n1', { n2: 'refuses', n3: 'refuses' }),
       health('n2', { n1: 'refuses' }),
       health('n3', { n1: 'refuses' }),
     ]
-    expect(next({ servers: three, chain, health: reports })).toBe(marked('n1'))
+    expect(next({ servers: three, chain, health: reports })).toBe(leaveDecision('n1'))
   })
 
   test('a withdrawn accusation restarts the wait for evidence', () => {
@@ -91,9 +107,9 @@ describe('a cut between two members', () => {
     expect(first({ ...sketch, nowMs: 100_450 }, state)).toMatch(/^500 ms/)
   })
 
-  test('a link of one chain is stuck, although the probes are answered', () => {
+  test('the successor leaves if two replicas suspect each other, although their servers answer probes', () => {
     const reports = [report('n1', 5, 'member', 'n2'), report('n2', 5, 'member', 'n1')]
-    expect(first({ servers: three, chain, reports })).toBe(`3000 ms, ${marked('n2')}`)
+    expect(first({ servers: three, chain, reports })).toBe(`3000 ms, ${leaveDecision('n2')}`)
   })
 })
 
@@ -150,8 +166,8 @@ describe('joiners, newcomers and spares', () => {
     ['is cut off from n1', health('n3', { n1: 'silent' })],
     ['has a hung disk', hung('n3')],
     ['is slow', health('n3', {}, { syncMs: 200 })],
-  ])('a spare that %s is not chosen', (why, ill) => {
-    expect(next({ servers: four, chain: pair, health: [ill] })).toBe('join: n1 n2 +n4')
-    expect(next({ servers: three, chain: pair, health: [ill] })).toContain(`n3 ${why}`)
+  ])('a spare that %s is not chosen', (why, unhealthyReport) => {
+    expect(next({ servers: four, chain: pair, health: [unhealthyReport] })).toBe('join: n1 n2 +n4')
+    expect(next({ servers: three, chain: pair, health: [unhealthyReport] })).toContain(`n3 ${why}`)
   })
 })

@@ -1,63 +1,79 @@
+/**
+ * Tests that the planner keeps or takes back a leaving member when no other member can serve the chain.
+ *
+ * - `config(epoch, members, joiner)` lists the members from head to tail.
+ * - `next` plans once, and returns `<step>: <new members>` or `nothing: <reason>`.
+ * - `first` plans for up to 12 s, and returns the first step with its delay: `500 ms, <step>: ...`.
+ * - Among the members, `n1-` is leaving, and `n1@2` is in its second incarnation.
+ * - `health('n1', { n2: 'silent' })` is n1's report that n2 does not answer. A dead server `refuses`.
+ * - The option `silent` lists the members that have not reported in the chain's epoch.
+ * - `fenced` gives the remaining lease, in ms, of each server that may not renew it.
+ * - The time is 100,000 ms unless `nowMs` is given.
+ */
 import { describe, expect, test } from 'vitest'
 import { planClusterChanges } from '../../../coordinator/manager/planner.ts'
 import { newPlannerState } from '../../../coordinator/manager/view.ts'
 import { config, first, health, next, report, server, three, view } from './sketch.ts'
 
-const hung = (id: string, links = {}) => health(id, links, { isDiskHung: true, syncMs: 2_000 })
-const marked = config(6, 'n1- n2')
+const hungDisk = (id: string, links = {}) => health(id, links, { isDiskHung: true, syncMs: 2_000 })
+const chainWithN1Leaving = config(6, 'n1- n2')
 
+// The planner waits 500 ms for further reports before it acts on a hung disk or a silent server.
 describe('a leaving member', () => {
   const reports = [report('n1', 6, 'left')]
-  const sketch = { servers: three.slice(0, 2), chain: marked, reports, silent: ['n2'] }
+  const sketch = { servers: three.slice(0, 2), chain: chainWithN1Leaving, reports, silent: ['n2'] }
 
   test.each([
-    ['has a hung disk', hung('n2'), 500],
+    ['has a hung disk', hungDisk('n2'), 500],
     ['is frozen', health('n1', { n2: 'silent' }), 500],
     ['is dead', health('n1', { n2: 'refuses' }), 0],
   ])('stays if the only other one %s', (_, evidence, ms) => {
     expect(first({ ...sketch, health: [evidence] })).toBe(`${ms} ms, stay: n1 n2-`)
   })
 
-  test('stays if the disk of the other one hangs after its sign of life', () => {
-    expect(first({ ...sketch, silent: [], health: [hung('n2')] })).toBe('500 ms, stay: n1 n2-')
+  test('stays if the disk of the other member hangs after that member has reported in the current epoch', () => {
+    expect(first({ ...sketch, silent: [], health: [hungDisk('n2')] })).toBe('500 ms, stay: n1 n2-')
   })
 
-  test('stays only if none of the others can carry the chain', () => {
+  test('stays only if none of the others can serve the chain', () => {
     const longer = { ...sketch, servers: three, chain: config(6, 'n1- n2 n3') }
-    expect(first({ ...longer, health: [hung('n2'), hung('n3')] })).toBe('500 ms, stay: n1 n2- n3-')
-    expect(first({ ...longer, health: [hung('n2')] })).toBe('500 ms, leave: n1- n2- n3')
+    expect(first({ ...longer, health: [hungDisk('n2'), hungDisk('n3')] })).toBe('500 ms, stay: n1 n2- n3-')
+    expect(first({ ...longer, health: [hungDisk('n2')] })).toBe('500 ms, leave: n1- n2- n3')
   })
 
-  test('leaves if the two only accuse each other', () => {
+  test('leaves if the only evidence is that both members report each other as silent', () => {
     const cut = [health('n1', { n2: 'silent' }), health('n2', { n1: 'silent' })]
+    // The planner waits two session timeouts of 6 s for a report from n2.
     expect(first({ ...sketch, health: cut })).toBe('12000 ms, drop-left: n2')
   })
 
-  test('is neither chosen nor dropped if it may be frozen, or is hung too', () => {
-    expect(first({ ...sketch, reports: [], health: [hung('n2')] })).toMatch(/^nothing/)
-    expect(first({ ...sketch, health: [hung('n1'), hung('n2')] })).toMatch(/^nothing/)
+  test('is neither kept nor dropped if it has not reported, or if its own disk hangs too', () => {
+    expect(first({ ...sketch, reports: [], health: [hungDisk('n2')] })).toMatch(/^nothing/)
+    expect(first({ ...sketch, health: [hungDisk('n1'), hungDisk('n2')] })).toMatch(/^nothing/)
   })
 
   test('is not fenced while it cannot be dropped, so that it has a lease in its other chains', () => {
-    const { fences } = planClusterChanges(view({ ...sketch, reports: [], health: [hung('n2')] }))
+    const { fences } = planClusterChanges(view({ ...sketch, reports: [], health: [hungDisk('n2')] }))
     expect(fences).toMatchObject([{ server: 'n1', isRaised: false }])
   })
 
   test('gets no time to finish its writes if it dies during its drain', () => {
     const drained = { servers: three, chain: config(6, 'n1- n2 n3'), drains: ['n1'] }
+    // A live member gets 2 s to finish its writes.
     expect(first(drained)).toBe('2000 ms, drop-left: n2 n3')
     expect(next({ ...drained, health: [health('n2', { n1: 'refuses' })] })).toBe('drop-left: n2 n3')
   })
 })
 
-describe('a restarted member beside a hung one', () => {
-  const back = server('n1', { incarnation: 2, holds: { c0: { epoch: 5, last: 9 } } })
+describe('a restarted member in a chain whose serving member has a hung disk', () => {
+  const restarted = server('n1', { incarnation: 2, holds: { c0: { epoch: 5, last: 9 } } })
   const sketch = {
-    servers: [back, server('n2')],
-    chain: marked,
-    health: [hung('n2')],
+    servers: [restarted, server('n2')],
+    chain: chainWithN1Leaving,
+    health: [hungDisk('n2')],
     silent: ['n2'],
     fenced: { n1: 0, n2: 0 },
+    // This is how long a returning member waits for a second one before it serves alone.
     aloneAfterMs: 0,
   }
 
@@ -70,7 +86,7 @@ describe('a restarted member beside a hung one', () => {
     expect(first({ ...sketch, fenced: { n1: 0, n2: 1_000 } })).toBe('1000 ms, return: n1@2')
   })
 
-  test('takes over if the third member is damaged, which counts as the second one that is back', () => {
+  test('does not wait for a second member to return if a damaged third member is present', () => {
     const withThird = {
       ...sketch,
       servers: [...sketch.servers, server('n3')],
@@ -83,11 +99,12 @@ describe('a restarted member beside a hung one', () => {
     expect(first({ ...withThird, fenced: { n1: 0, n2: 0, n3: 1_000 } })).toBe('1000 ms, return: n1@2')
   })
 
-  test('must first outlast its session, if the hung one cannot reach it', () => {
-    const doubted = { ...sketch, health: [hung('n2', { n1: { state: 'silent', incarnation: 2 } })] }
+  test('must stay registered for two session timeouts first, if the hung member cannot reach it', () => {
+    const unreachable = { ...sketch, health: [hungDisk('n2', { n1: { state: 'silent', incarnation: 2 } })] }
     const state = newPlannerState()
-    expect(first(doubted, state)).toMatch(/^nothing/)
-    expect(next({ ...doubted, nowMs: 112_500 }, state)).toBe('return: n1@2')
+    expect(first(unreachable, state)).toMatch(/^nothing/)
+    // Two session timeouts of 6 s have passed, and the 500 ms for further reports.
+    expect(next({ ...unreachable, nowMs: 112_500 }, state)).toBe('return: n1@2')
   })
 
   test('does not take over without its data, or if a power cut may have cost it writes', () => {

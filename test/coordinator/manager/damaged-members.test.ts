@@ -1,3 +1,10 @@
+/**
+ * Tests how the planner replaces a member whose data is damaged.
+ *
+ * - `config(epoch, members, joiner)` lists the members from head to tail.
+ * - `next` plans once, and returns `<step>: <new members>` or `nothing: <reason>`.
+ * - Among the members, `n1-` is leaving, `n1*` does not serve yet, and `+n1` is joining.
+ */
 import { describe, expect, test } from 'vitest'
 import { config, next, report, three } from './sketch.ts'
 
@@ -12,7 +19,7 @@ describe('a member that reports damage', () => {
     expect(next({ servers: three, chain: config(6, 'n1 n3'), reports })).toBe('join: n1 n3 +n2')
   })
 
-  test('serves on if it is the only member, and gets a joiner', () => {
+  test('keeps serving if it is the only member, and gets a joiner', () => {
     expect(next({ servers: three, chain: config(4, 'n1'), reports: [damaged('n1')] })).toBe('join: n1 +n2')
     expect(next({ servers: three, chain: config(4, 'n1'), reports: [damaged('n1')], factor: 1 })).toBe(
       'join: n1 +n2',

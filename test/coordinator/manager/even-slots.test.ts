@@ -9,23 +9,24 @@ import {
   subtractRanges,
 } from '../../../protocol/slots.ts'
 
-const owned = (...slots: (readonly SlotRange[])[]) =>
+/** Gives one list of ranges to each of the chains c0, c1 and so on. The slots are numbered 0 to 16,383. */
+const slotsByChain = (...slots: (readonly SlotRange[])[]) =>
   new Map(slots.map((ranges, i): [ChainId, readonly SlotRange[]] => [asChainId(`c${i}`), ranges]))
 
 test('new chains get as many slots as the others keep', () => {
-  expect(planEvenSlotMoves(owned([[0, 16_383]], []))).toEqual([{ to: 'c1', slots: [[8192, 16_383]] }])
-  expect(planEvenSlotMoves(owned([[0, 8191]], [[8192, 16_383]], [], []))).toEqual([
+  expect(planEvenSlotMoves(slotsByChain([[0, 16_383]], []))).toEqual([{ to: 'c1', slots: [[8192, 16_383]] }])
+  expect(planEvenSlotMoves(slotsByChain([[0, 8191]], [[8192, 16_383]], [], []))).toEqual([
     { to: 'c2', slots: [[12_288, 16_383]] },
     { to: 'c3', slots: [[4096, 8191]] },
   ])
-  expect(planEvenSlotMoves(owned([[0, 8191]], [[8192, 16_383]]))).toEqual([])
+  expect(planEvenSlotMoves(slotsByChain([[0, 8191]], [[8192, 16_383]]))).toEqual([])
 })
 
-test('every slot has one chain afterwards, whatever there was before, and then nothing is left to do', () => {
+test('for any number of added chains, the moves spread all slots evenly, and a second plan is empty', () => {
   for (let before = 1; before <= 7; before++)
     for (let after = before; after <= 9; after++) {
       const ranges = splitSlotsEvenly(before).map((range) => [range])
-      let chains = owned(...Array.from({ length: after }, (_, i) => ranges[i] ?? []))
+      let chains = slotsByChain(...Array.from({ length: after }, (_, i) => ranges[i] ?? []))
       for (const { to, slots } of planEvenSlotMoves(chains))
         chains = new Map(
           [...chains].map(([chain, had]) => [

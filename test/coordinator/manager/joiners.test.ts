@@ -1,3 +1,11 @@
+/**
+ * Tests which server the planner lets join a chain, and when it replaces the current joiner.
+ *
+ * - `config(epoch, members, joiner)` lists the members from head to tail.
+ * - `next` plans once, and returns `<step>: <new members>` or `nothing: <reason>`.
+ * - Among the members, `n1*` does not serve yet, and `+n1` is joining.
+ * - The time is 100,000 ms unless `nowMs` is given.
+ */
 import { describe, expect, test } from 'vitest'
 import { planClusterChanges } from '../../../coordinator/manager/planner.ts'
 import { newPlannerState } from '../../../coordinator/manager/view.ts'
@@ -5,40 +13,43 @@ import { asServerId } from '../../../protocol/ids.ts'
 import { C0, config, health, next, report, server, type ViewSketch, view } from './sketch.ts'
 
 const GB = 2 ** 30
-const LAST = 1e9
+const LAST_SEQ = 1e9
 
-const whole = (id: string, { missed = 0, gb = 100, zone = id } = {}) => ({
-  ...server(id, { zone, holds: { c0: { epoch: 1, last: LAST - missed } } }),
+/** A former member with a store of `gb` gigabytes, which lacks the last `missed` entries of the log. */
+const withFullCopy = (id: string, { missed = 0, gb = 100, zone = id } = {}) => ({
+  ...server(id, { zone, holds: { c0: { epoch: 1, last: LAST_SEQ - missed } } }),
   bytes: { [C0]: gb * GB },
 })
-const partial = (id: string, gb: number) => ({ ...server(id), bytes: { [C0]: gb * GB } })
+const withPartialCopy = (id: string, gb: number) => ({ ...server(id), bytes: { [C0]: gb * GB } })
 
-const [n1, returned] = [whole('n1'), whole('n2', { missed: 5_000 })]
-const copying = { servers: [n1, returned, partial('n3', 40)], chain: config(5, 'n1', 'n3') }
+const [n1, returned] = [withFullCopy('n1'), withFullCopy('n2', { missed: 5_000 })]
+const copying = { servers: [n1, returned, withPartialCopy('n3', 40)], chain: config(5, 'n1', 'n3') }
 const joinNotes = (sketch: ViewSketch, state = newPlannerState()) =>
   planClusterChanges(view(sketch), state).joins.map(({ reason }) => reason)
 
 describe('a returning member', () => {
   test.each([
     ['is empty', server('n3')],
-    ['is comparing an old store of the full size', partial('n3', 100)],
-    ['is replaying a long log', whole('n3', { missed: 1e6 })],
+    ['is comparing an old store of the full size', withPartialCopy('n3', 100)],
+    ['is replaying a long log', withFullCopy('n3', { missed: 1e6 })],
   ])('displaces a joiner that %s, even if its own store is more compact', (_, n3) => {
-    const servers = [n1, whole('n2', { missed: 5_000, gb: 55 }), n3]
+    const servers = [n1, withFullCopy('n2', { missed: 5_000, gb: 55 }), n3]
     expect(next({ ...copying, servers })).toBe('join: n1 +n2')
   })
 
-  test('does not displace a joiner that has caught up, or lacks hardly more', () => {
+  test('does not displace a joiner that has caught up, or that is only slightly further behind', () => {
     expect(next({ ...copying, reports: [report('n3', 5, 'synced')] })).toBe('append: n1 n3*')
-    expect(next({ ...copying, servers: [n1, returned, whole('n3', { missed: 5_100 })] })).toMatch(/^nothing/)
+    expect(next({ ...copying, servers: [n1, returned, withFullCopy('n3', { missed: 5_100 })] })).toMatch(
+      /^nothing/,
+    )
   })
 
   test('is preferred to an empty spare in a better zone', () => {
-    const servers = [n1, whole('n2', { zone: 'n1' }), server('n3')]
+    const servers = [n1, withFullCopy('n2', { zone: 'n1' }), server('n3')]
     expect(next({ servers, chain: config(5, 'n1') })).toBe('join: n1 +n2')
   })
 
-  test('waits for its probation only beside two members (RedundancyFirst)', () => {
+  test('waits for its probation only if the chain has two other members (RedundancyFirst)', () => {
     const probations = [
       {
         chain: C0,
@@ -50,12 +61,12 @@ describe('a returning member', () => {
       } as const,
     ]
     expect(next({ ...copying, probations })).toBe('join: n1 +n2')
-    const servers = [...copying.servers, whole('n4')]
+    const servers = [...copying.servers, withFullCopy('n4')]
     expect(next({ servers, chain: config(5, 'n1 n4', 'n3'), probations })).toMatch(/^nothing/)
   })
 
   test('with a very old copy displaces the joiner only if the members have lost a row', () => {
-    const servers = [n1, whole('n2', { missed: LAST - 1 }), partial('n3', 90)]
+    const servers = [n1, withFullCopy('n2', { missed: LAST_SEQ - 1 }), withPartialCopy('n3', 90)]
     expect(next({ ...copying, servers })).toMatch(/^nothing/)
     const reports = [{ ...report('n1', 5, 'member'), hasLostRow: true } as const]
     expect(next({ ...copying, servers, reports })).toBe('join: n1 +n2')
@@ -63,6 +74,7 @@ describe('a returning member', () => {
 })
 
 describe('a server that has displaced a joiner twice', () => {
+  /** Returns the planner's state after it has proposed, in each of these epochs, that n2 displaces n3. */
   function stateAfter(...epochs: number[]) {
     const state = newPlannerState()
     for (const epoch of epochs)
@@ -71,6 +83,7 @@ describe('a server that has displaced a joiner twice', () => {
   }
 
   test('must run ever longer before it does so again, and a failed write does not count', () => {
+    // An epoch repeats when the proposal could not be written. The first wait is 5 s, and the second 10 s.
     const state = stateAfter(1, 1, 1, 3)
     expect(joinNotes(copying, state)[0]).toMatch(/n2 lacks less, but .* must first run for 5 s$/)
     expect(next({ ...copying, nowMs: 105_000 }, state)).toBe('join: n1 +n2')
@@ -91,7 +104,7 @@ describe('a server that has displaced a joiner twice', () => {
 })
 
 test('the notes for operators name the aim that has decided', () => {
-  const servers = [n1, whole('n2'), server('n3')]
+  const servers = [n1, withFullCopy('n2'), server('n3')]
   const chain = config(5, 'n1 n2', 'n3')
   expect(joinNotes({ servers, chain: config(5, 'n1', 'n2') })).toEqual([
     'n2 joins c0 for the aim "two copies"',

@@ -1,6 +1,13 @@
 /**
  * Tests which members may restore a chain that was down.
  * test/workbench/sim/failures/restore-stories.ts has the same rules with replicas.
+ *
+ * - `config(epoch, members, joiner)` lists the members from head to tail.
+ * - `next` plans once, and returns `<step>: <new members>` or `nothing: <reason>`.
+ * - `first` plans for up to 12 s, and returns the first step with its delay: `500 ms, <step>: ...`.
+ * - Among the members, `n1*` does not serve yet, `+n1` is joining, and `n1@2` is in its second incarnation.
+ * - `fenced` gives the remaining lease, in ms, of each server that may not renew it.
+ * - The time is 100,000 ms unless `nowMs` is given.
  */
 import { describe, expect, test } from 'vitest'
 import { planClusterChanges } from '../../../coordinator/manager/planner.ts'
@@ -10,70 +17,77 @@ import { chainConfigToJson, parseChainConfigJson } from '../../../protocol/chain
 import { asIncarnation, asServerId } from '../../../protocol/ids.ts'
 import { C0, config, first, next, report, server, type ViewSketch, view } from './sketch.ts'
 
-type Held = NonNullable<NonNullable<Parameters<typeof server>[1]>['holds']>[string]
+type StoredData = NonNullable<NonNullable<Parameters<typeof server>[1]>['holds']>[string]
 
-const LAST = ['n1', 'n2', 'n3'].map(asServerId)
+const LAST_MEMBERS = ['n1', 'n2', 'n3'].map(asServerId)
 const chain = config(6, 'n1 n2 n3')
 /** n1 has been chosen, and waits for a second member. */
-const restored = (members = 'n1@2') => ({ ...config(7, members), lastMembers: LAST })
-const back = (id: string, held: Partial<Held> | null = {}) =>
+const restored = (members = 'n1@2') => ({ ...config(7, members), lastMembers: LAST_MEMBERS })
+/** A server in its second incarnation, with a log up to seq 20 of epoch 6. With `null`, its disk is empty. */
+const restarted = (id: string, held: Partial<StoredData> | null = {}) =>
   server(id, { incarnation: 2, holds: held === null ? {} : { c0: { epoch: 6, last: 20, ...held } } })
-const written = (sketch: ViewSketch, state = newPlannerState()) =>
+const proposedConfig = (sketch: ViewSketch, state = newPlannerState()) =>
   planClusterChanges(view(sketch), state).proposals[0]?.config
 
 describe('SecondCopyFirst: a chain that is down', () => {
   test('waits for two of its last members, and says for whom', () => {
-    expect(next({ servers: [back('n2')], chain })).toBe(
+    expect(next({ servers: [restarted('n2')], chain })).toBe(
       'nothing: c0 is down: it waits for n1 or n3 to return with its data; n2 goes on alone after a wait of 300 s, or by `catenary chain reset c0 --to n2`',
     )
-    const servers = [back('n1', { last: 10 }), back('n2', { last: 10 }), back('n3')]
-    expect(written({ servers, chain })).toMatchObject({ members: [{ server: 'n3' }], lastMembers: LAST })
+    const servers = [restarted('n1', { last: 10 }), restarted('n2', { last: 10 }), restarted('n3')]
+    expect(proposedConfig({ servers, chain })).toMatchObject({
+      members: [{ server: 'n3' }],
+      lastMembers: LAST_MEMBERS,
+    })
   })
 
   test('counts no other server, whatever it holds', () => {
-    expect(next({ servers: [back('n2'), back('n4', { last: 30 })], chain })).toMatch(/^nothing/)
+    expect(next({ servers: [restarted('n2'), restarted('n4', { last: 30 })], chain })).toMatch(/^nothing/)
   })
 
   test('counts an empty or damaged member, but never chooses it', () => {
     for (const held of [null, { last: 30, damage: 'a bad row' }]) {
-      const servers = [back('n1', held), back('n2')]
+      const servers = [restarted('n1', held), restarted('n2')]
       expect(next({ servers, chain })).toMatch(/^nothing: c0 is down: it waits for n3, because n1 has/)
-      expect(next({ servers: [...servers, back('n3')], chain })).toBe('return: n2@2')
-      expect(first({ servers: [back('n1', held)], chain, aloneAfterMs: 0 })).toMatch(/n1 is back, but/)
+      expect(next({ servers: [...servers, restarted('n3')], chain })).toBe('return: n2@2')
+      expect(first({ servers: [restarted('n1', held)], chain, aloneAfterMs: 0 })).toMatch(/n1 is back, but/)
     }
   })
 
   test('chooses by the epoch of the last entry, not by the length or the epoch of membership', () => {
-    const whole = back('n2', { epoch: 4, last: 20 })
-    expect(next({ servers: [back('n1', { epoch: 3, last: 99 }), whole, back('n3', null)], chain })).toBe(
-      'return: n2@2',
-    )
-    expect(next({ servers: [back('n1', { lastEpoch: 4, last: 19 }), whole, back('n3', null)], chain })).toBe(
-      'return: n2@2',
-    )
+    const whole = restarted('n2', { epoch: 4, last: 20 })
+    expect(
+      next({ servers: [restarted('n1', { epoch: 3, last: 99 }), whole, restarted('n3', null)], chain }),
+    ).toBe('return: n2@2')
+    expect(
+      next({ servers: [restarted('n1', { lastEpoch: 4, last: 19 }), whole, restarted('n3', null)], chain }),
+    ).toBe('return: n2@2')
   })
 
   test('waits for all last members if one lacks a commit of another, and then skips the lost epochs', () => {
-    const [state, servers] = [newPlannerState(), [back('n2', { last: 10 }), back('n3')]]
+    const [state, servers] = [newPlannerState(), [restarted('n2', { last: 10 }), restarted('n3')]]
     expect(next({ servers, chain }, state)).toMatch(/waits for n1, because n2 lacks writes of c0 that n3 has/)
-    expect(next({ servers: [back('n1', { epoch: 8 }), ...servers], chain })).toMatch(/have lost changes/)
-    expect(written({ servers, chain, nowMs: 400_000 }, state)).toMatchObject({
+    expect(next({ servers: [restarted('n1', { epoch: 8 }), ...servers], chain })).toMatch(/have lost changes/)
+    expect(proposedConfig({ servers, chain, nowMs: 400_000 }, state)).toMatchObject({
+      // The wait of 300 s is over. The planner skips a million epochs, so that it reuses no lost one.
       epoch: 1_000_006,
-      lastMembers: LAST,
+      lastMembers: LAST_MEMBERS,
       wentOnAlone: { epoch: 1_000_006, last: { epoch: 6, seq: 20 } },
     })
   })
 
   test('keeps its last members until two serve', () => {
-    const servers = [back('n1'), back('n2')]
-    expect(written({ servers, chain: restored() })?.lastMembers).toEqual(LAST)
+    const servers = [restarted('n1'), restarted('n2')]
+    expect(proposedConfig({ servers, chain: restored() })?.lastMembers).toEqual(LAST_MEMBERS)
     const reports = [{ ...report('n2', 7, 'serving'), incarnation: asIncarnation(2) }]
-    expect(written({ servers, chain: restored('n1@2 n2@2*'), reports })).not.toHaveProperty('lastMembers')
-    expect(next({ servers: [back('n2'), back('n3')], chain: restored() })).toBe('return: n2@2')
+    expect(proposedConfig({ servers, chain: restored('n1@2 n2@2*'), reports })).not.toHaveProperty(
+      'lastMembers',
+    )
+    expect(next({ servers: [restarted('n2'), restarted('n3')], chain: restored() })).toBe('return: n2@2')
   })
 
   test('lets an undamaged last member join first', () => {
-    const servers = [back('n1'), back('n2', null), back('n3'), back('n0')]
+    const servers = [restarted('n1'), restarted('n2', null), restarted('n3'), restarted('n0')]
     expect(next({ servers, chain: restored() })).toBe('join: n1@2 +n3')
   })
 
@@ -83,16 +97,18 @@ describe('SecondCopyFirst: a chain that is down', () => {
     expect(recoverChainConfigs([C0], heard).doubts.join()).toMatch(/n2.*did not answer.*n3/)
   })
 
-  test('of Hermes still goes on with the first member that returns', () => {
-    expect(written({ servers: [back('n2')], chain, replication: 'hermes' })).toEqual(config(7, 'n2@2'))
+  test('restarts from the first member that returns, if it uses the Hermes protocol', () => {
+    expect(proposedConfig({ servers: [restarted('n2')], chain, replication: 'hermes' })).toEqual(
+      config(7, 'n2@2'),
+    )
   })
 })
 
-describe('a damaged member gives way', () => {
+describe('a damaged member is replaced by one that returns', () => {
   test('if it was chosen, although no other one serves yet', () => {
     const reports = [{ ...report('n1', 7, 'member'), incarnation: asIncarnation(2), damage: 'a bad row' }]
     const sketch = {
-      servers: [back('n1'), back('n2'), back('n3')],
+      servers: [restarted('n1'), restarted('n2'), restarted('n3')],
       chain: restored(),
       reports,
       fenced: { n1: 0 },
@@ -105,36 +121,37 @@ describe('a damaged member gives way', () => {
     const sketch = { chain, reports: [{ ...report('n1', 6, 'member'), damage: 'a bad row' }] }
     const fenced = { n1: 0, n2: 0, n3: 0 }
     expect(next({ ...sketch, servers: [survivor] })).toMatch(/^nothing: c0 is down: it waits for n2 or n3/)
-    expect(next({ ...sketch, servers: [survivor, back('n3')], fenced })).toBe('return: n3@2')
+    expect(next({ ...sketch, servers: [survivor, restarted('n3')], fenced })).toBe('return: n3@2')
     const reset = { server: survivor.server, incarnation: null }
     expect(next({ ...sketch, servers: [survivor], reset })).toBe('reset: n1')
   })
 
   test('unless it is the only last member and has lost only rows', () => {
     const [alone, damage] = [config(6, 'n1'), 'a bad row']
-    expect(next({ servers: [back('n1', { damage })], chain: alone })).toBe('return: n1@2')
-    expect(next({ servers: [back('n1', { damage, mayLackWrites: true })], chain: alone })).toMatch(
+    expect(next({ servers: [restarted('n1', { damage })], chain: alone })).toBe('return: n1@2')
+    expect(next({ servers: [restarted('n1', { damage, mayLackWrites: true })], chain: alone })).toMatch(
       /its data is damaged.*chain reset c0 --to n1/,
     )
   })
 })
 
 describe('a member goes on alone', () => {
-  const servers = [back('n2')]
+  const servers = [restarted('n2')]
 
   test('when it has waited, and the configuration notes where its log ended', () => {
     const state = newPlannerState()
     expect(next({ servers: [], chain, nowMs: 100_000 }, state)).toMatch(/^nothing/)
+    // The wait of 300 s begins here, when n2 returns.
     expect(next({ servers, chain, nowMs: 500_000 }, state)).toMatch(/^nothing/)
     expect(next({ servers, chain, nowMs: 799_999 }, state)).toMatch(/^nothing/)
-    expect(written({ servers, chain, nowMs: 800_000 }, state)).toMatchObject({
+    expect(proposedConfig({ servers, chain, nowMs: 800_000 }, state)).toMatchObject({
       lastMembers: ['n2'],
       wentOnAlone: { epoch: 7, last: { epoch: 6, seq: 20 } },
     })
   })
 
   test('also if it was chosen, and no second member begins to serve', () => {
-    expect(first({ servers: [back('n1')], chain: restored(), aloneAfterMs: 2_000 })).toBe(
+    expect(first({ servers: [restarted('n1')], chain: restored(), aloneAfterMs: 2_000 })).toBe(
       '2000 ms, go-alone: n1@2',
     )
   })
@@ -144,20 +161,25 @@ describe('a member goes on alone', () => {
     for (const nowMs of [100_000, 1e12])
       expect(next({ ...sketch, nowMs }, state)).toMatch(/goes on alone only by/)
     const reset = { server: asServerId('n1'), incarnation: null }
-    expect(written({ servers: [back('n1')], chain: restored(), reset })?.lastMembers).toEqual(['n1'])
+    expect(proposedConfig({ servers: [restarted('n1')], chain: restored(), reset })?.lastMembers).toEqual([
+      'n1',
+    ])
   })
 
   test('at once if its session has only expired, unless another member has committed more', () => {
-    const survivor = back('n2', { servedAs: 1 })
-    expect(written({ servers: [survivor], chain })?.lastMembers).toEqual(['n2'])
-    expect(next({ servers: [back('n1'), survivor, back('n3', { last: 21 })], chain })).toBe('return: n3@2')
+    // `servedAs` says that the process has not restarted since it served in incarnation 1.
+    const survivor = restarted('n2', { servedAs: 1 })
+    expect(proposedConfig({ servers: [survivor], chain })?.lastMembers).toEqual(['n2'])
+    expect(next({ servers: [restarted('n1'), survivor, restarted('n3', { last: 21 })], chain })).toBe(
+      'return: n3@2',
+    )
   })
 
   test('not at once if another member has more entries, whose acks it never got', () => {
-    const [head, survivor] = [back('n1', { last: 21, commit: 20 }), back('n2', { servedAs: 1 })]
-    const servers = [head, survivor, back('n3')]
+    const [head, survivor] = [restarted('n1', { last: 21, commit: 20 }), restarted('n2', { servedAs: 1 })]
+    const servers = [head, survivor, restarted('n3')]
     expect(next({ servers, chain })).toBe('return: n1@2')
-    expect(written({ servers, chain })?.lastMembers).toEqual(['n1', 'n2', 'n3'])
+    expect(proposedConfig({ servers, chain })?.lastMembers).toEqual(['n1', 'n2', 'n3'])
   })
 
   test('at once in a chain of one', () => {

@@ -1,9 +1,17 @@
+/**
+ * Tests joiners that are "outrun": the chain writes faster than they can catch up.
+ *
+ * - `config(epoch, members, joiner)` lists the members from head to tail.
+ * - `next` plans once, and returns `<step>: <new members>` or `nothing: <reason>`.
+ * - Among the members, `+n1` is joining.
+ * - The time is 100,000 ms unless `nowMs` is given.
+ */
 import { expect, test } from 'vitest'
 import { newPlannerState } from '../../../coordinator/manager/view.ts'
 import { config, health, next, report, server } from './sketch.ts'
 
-const holder = (id: string) => server(id, { holds: { c0: { epoch: 1, last: 9 } } })
-const servers = [holder('n1'), holder('n2'), holder('n3'), server('n4')]
+const formerMember = (id: string) => server(id, { holds: { c0: { epoch: 1, last: 9 } } })
+const servers = [formerMember('n1'), formerMember('n2'), formerMember('n3'), server('n4')]
 const outrun = (epoch: number, joiner: string) => ({
   servers,
   chain: config(epoch, 'n1 n2', joiner),
@@ -16,7 +24,7 @@ function afterChangeToSpare() {
   return state
 }
 
-test('an outrun server does not displace its successor for ten minutes, although it lacks less', () => {
+test('an outrun server does not displace the next joiner for ten minutes, although it lacks less', () => {
   const [state, chain] = [afterChangeToSpare(), config(6, 'n1 n2', 'n4')]
   expect(next({ servers, chain }, state)).toMatch(/^nothing: n3 cannot catch up.*n4 is tried instead/)
   expect(next({ servers, chain, nowMs: 700_000 }, state)).toBe('join: n1 n2 +n3')
@@ -38,7 +46,7 @@ test('a spare that is known to be slow is not tried', () => {
   expect(next(sketch)).toMatch(/It goes on trying; n4 is slow/)
 })
 
-test('a joiner that thinks it has caught up is appended only if its sender does not know better', () => {
+test('a joiner that thinks it has caught up is appended only if its sender does not report it as behind', () => {
   const [chain, synced] = [config(5, 'n1 n2', 'n3'), report('n3', 5, 'synced')]
   const behind = { ...report('n2', 5, 'member'), isJoinerBehind: true } as const
   expect(next({ servers, chain, reports: [synced, behind] })).toMatch(/^nothing/)

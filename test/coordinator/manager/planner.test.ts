@@ -1,3 +1,15 @@
+/**
+ * Tests the planner's basic steps: it creates chains, adds and removes members, and restores chains.
+ *
+ * - `config(epoch, members, joiner)` lists the members from head to tail.
+ * - `next` plans once, and returns `<step>: <new members>` or `nothing: <reason>`.
+ * - `first` plans for up to 12 s, and returns the first step with its delay: `500 ms, <step>: ...`.
+ * - Among the members, `n1-` is leaving, `n1*` does not serve yet, `+n1` is joining, and `n1@2` is in its
+ *   second incarnation.
+ * - The option `silent` lists the members that have not reported in the chain's epoch.
+ * - `fenced` gives the remaining lease, in ms, of each server that may not renew it.
+ * - The time is 100,000 ms unless `nowMs` is given.
+ */
 import { describe, expect, test } from 'vitest'
 import { checkConfigProposalSafety } from '../../../coordinator/manager/assertions.ts'
 import { planClusterChanges } from '../../../coordinator/manager/planner.ts'
@@ -8,8 +20,6 @@ import { asEpoch, asIncarnation, asServerId } from '../../../protocol/ids.ts'
 import { InvariantViolation } from '../../../protocol/invariants.ts'
 import { SLOT_COUNT } from '../../../protocol/slots.ts'
 import { C0, config, first, next, report, server, three, type ViewSketch, view } from './sketch.ts'
-
-// A sketch without `nowMs` has the time 100,000 ms. So `nowMs: 102_000` is two seconds later.
 
 /**
  * Returns the plan that creates the chains. The planner first waits two seconds for more servers to register,
@@ -46,20 +56,21 @@ describe('creation', () => {
     expect(proposalsWith(5, 103_499)).toEqual([])
     const members = proposalsWith(5, 103_500).flatMap(({ config: c }) => c.members.map((m) => m.server))
     expect(new Set(members).size).toBe(5)
-    const restless = newPlannerState()
+    // A new server registers every 1900 ms, just before the quiet time of 2 s would end.
+    const stateWithArrivals = newPlannerState()
     for (let i = 3; i <= 8; i++)
       expect(
         planClusterChanges(
           view({ servers: servers.slice(0, i), chainCount: 6, nowMs: 100_000 + (i - 3) * 1900 }),
-          restless,
+          stateWithArrivals,
         ).proposals,
       ).toEqual([])
     expect(
-      planClusterChanges(view({ servers, chainCount: 6, nowMs: 110_000 }), restless).proposals,
+      planClusterChanges(view({ servers, chainCount: 6, nowMs: 110_000 }), stateWithArrivals).proposals,
     ).toHaveLength(6)
   })
 
-  test('waits for as many servers as a chain needs, or for things to settle', () => {
+  test('waits for as many servers as a chain needs, but for ten seconds at most', () => {
     const state = newPlannerState()
     expect(next({ servers: [server('n1')] }, state)).toBe('nothing: c0 waits for 3 servers to register')
     expect(next({ servers: [server('n1')], nowMs: 109_999 }, state)).toMatch(/^nothing/)
@@ -141,27 +152,27 @@ describe('a tree that is older than what servers have seen: its coordinators wer
   })
 })
 
-describe('zones that are not used as they could be', () => {
-  const homes = { n1: 'a', n2: 'a', n3: 'a', n4: 'b', n5: 'c' }
-  const servers = Object.entries(homes).map(([id, zone]) => server(id, { zone }))
-  const crowded = (members: string, registered = servers, drains: string[] = []) =>
+describe('chains that use fewer zones than they could', () => {
+  const zoneByServer = { n1: 'a', n2: 'a', n3: 'a', n4: 'b', n5: 'c' }
+  const servers = Object.entries(zoneByServer).map(([id, zone]) => server(id, { zone }))
+  const zoneWarnings = (members: string, registered = servers, drains: string[] = []) =>
     planClusterChanges(view({ servers: registered, drains, chain: config(5, members) })).misplaced.map(
       ({ reason }) => reason,
     )
 
   test('are reported with a remedy for as long as that lasts', () => {
-    expect(crowded('n1 n2 n3')).toEqual([
+    expect(zoneWarnings('n1 n2 n3')).toEqual([
       'c0 has its members in 1 of 3 zones that it could use; catenary rebalance moves some of them',
     ])
     expect(next({ servers, drains: ['n2'], chain: config(5, 'n1 n2 n3') })).toBe('join: n1 n2 n3 +n4')
-    expect(crowded('n1 n3 n4')).toEqual([expect.stringMatching(/2 of 3 zones/)])
-    expect(crowded('n1 n4 n5')).toEqual([])
+    expect(zoneWarnings('n1 n3 n4')).toEqual([expect.stringMatching(/2 of 3 zones/)])
+    expect(zoneWarnings('n1 n4 n5')).toEqual([])
   })
 
   test('are not reported if there is no other zone, or the chain is short of members anyway', () => {
-    expect(crowded('n1 n2 n3', servers.slice(0, 3))).toEqual([])
-    expect(crowded('n1 n2 n3', servers, ['n4', 'n5'])).toEqual([])
-    expect(crowded('n1 n2')).toEqual([])
+    expect(zoneWarnings('n1 n2 n3', servers.slice(0, 3))).toEqual([])
+    expect(zoneWarnings('n1 n2 n3', servers, ['n4', 'n5'])).toEqual([])
+    expect(zoneWarnings('n1 n2')).toEqual([])
   })
 })
 
@@ -271,11 +282,11 @@ describe('ServingNeverEmpty: all serving members are gone', () => {
   })
 
   test('the most advanced of several returning members is chosen', () => {
-    const backs = [
+    const returned = [
       server('n1', { incarnation: 2, holds: { c0: { epoch: 3, last: 99 } } }),
       server('n2', { incarnation: 2, holds: { c0: { epoch: 4, last: 8 } } }),
     ]
-    expect(next({ servers: backs, chain })).toBe('return: n2@2')
+    expect(next({ servers: returned, chain })).toBe('return: n2@2')
   })
 
   test('a server is not chosen if its directory is wiped, was never a member’s, or has a future epoch', () => {
@@ -320,7 +331,7 @@ describe('joining', () => {
     expect(next({ servers, chain: appended, reports: [report('n3', 6, 'serving')] })).toBe('serve: n1 n2 n3')
   })
 
-  test('a report of another epoch, or of another incarnation, is void (trap 14)', () => {
+  test('a report of another epoch, or of another incarnation, is ignored', () => {
     expect(next({ servers, chain: config(5, 'n1 n2', 'n3'), reports: [report('n3', 4, 'synced')] })).toMatch(
       /^nothing/,
     )
@@ -336,6 +347,7 @@ describe('joining', () => {
     expect(next({ servers, chain, reports: [report('n3', 5, 'failed')] }, state)).toBe('cancel-join: n1 n2')
     expect(next({ servers, chain: config(6, 'n1 n2') }, state)).toBe('join: n1 n2 +n4')
     expect(next({ servers: three, chain: config(6, 'n1 n2') }, state)).toMatch(/n3 could not join/)
+    // A server may try again 5 s after a failed join.
     expect(next({ servers: three, chain: config(6, 'n1 n2'), nowMs: 105_001 }, state)).toBe('join: n1 n2 +n3')
     const appended = config(6, 'n1 n2 n3*')
     expect(next({ servers, chain: appended, reports: [report('n3', 6, 'failed')] })).toBe('leave: n1 n2 n3*-')
@@ -398,6 +410,7 @@ describe('leaving', () => {
     )
     const stopping = [server('n1'), server('n2', { draining: true }), server('n3')]
     expect(next({ servers: stopping, chain })).toMatch(/^nothing/)
+    // `!` marks a forced drain.
     expect(next({ servers: three, drains: ['n2!'], chain })).toBe('leave: n1 n2- n3')
     expect(next({ servers: three, drains: ['n1', 'n2!'], chain })).toBe('leave: n1 n2- n3')
   })
@@ -449,7 +462,7 @@ describe('the operator’s reset', () => {
     expect(next({ servers: [server('n3')], chain, reset: stale })).toMatch(/has restarted since/)
   })
 
-  test('goes beyond every epoch that the seed has seen', () => {
+  test('goes beyond every epoch that the chosen server has seen', () => {
     const servers = [server('n3', { holds: { c0: { epoch: 9, last: 5 } } })]
     const { proposals } = planClusterChanges(view({ servers, chain, reset }))
     expect(proposals[0]?.config.epoch).toBe(10)
@@ -465,7 +478,7 @@ describe('production assertions', () => {
       step,
       reason: 'wrong',
     })
-  const broken = (name: string) => expect.objectContaining({ name: 'InvariantViolation', invariant: name })
+  const violation = (name: string) => expect.objectContaining({ name: 'InvariantViolation', invariant: name })
 
   test.each([
     ['HandoffBeforeServing', config(4, 'n1 n2*'), config(5, 'n1 n2')],
@@ -474,33 +487,33 @@ describe('production assertions', () => {
     ['ReadUnderLease', config(4, 'n1 n2'), config(5, 'n1')],
     ['UpdatePropagation', config(4, 'n1 n2'), config(5, 'n2 n1')],
     ['EpochFence', config(4, 'n1 n2'), config(6, 'n1 n2')],
-  ] as const)('%s', (name, before, after) => {
+  ] as const)('a proposal that violates %s is refused', (name, before, after) => {
     expect(() => check(before, after)).toThrow(InvariantViolation)
-    expect(() => check(before, after)).toThrow(broken(name))
+    expect(() => check(before, after)).toThrow(violation(name))
   })
 })
 
 describe('at rest: only a change of the tree can change the next plan', () => {
-  const rests = (sketch: ViewSketch, state = newPlannerState()) => {
+  const canSleep = (sketch: ViewSketch, state = newPlannerState()) => {
     const seen = view(sketch)
     return canManagerSleep(seen, state, planClusterChanges(seen, state))
   }
   const whole = { servers: three, chain: config(4, 'n1 n2 n3') }
 
   test('the planner rests if the chain is whole', () => {
-    expect(rests(whole)).toBe(true)
+    expect(canSleep(whole)).toBe(true)
   })
 
   test('the planner does not rest in the grace period after an election', () => {
-    expect(rests({ ...whole, nowMs: 7_000, electedAtMs: 2_000 })).toBe(false)
+    expect(canSleep({ ...whole, nowMs: 7_000, electedAtMs: 2_000 })).toBe(false)
   })
 
   test('the planner does not rest while a server is suspected, waits to join again, or is waited for', () => {
-    expect(rests({ ...whole, reports: [report('n1', 4, 'serving', 'n2')] })).toBe(false)
+    expect(canSleep({ ...whole, reports: [report('n1', 4, 'serving', 'n2')] })).toBe(false)
     const state = newPlannerState()
     state.backoffs.set('c0/n4', 100_001)
-    expect(rests(whole, state)).toBe(false)
-    expect(rests({ servers: [server('n1')] })).toBe(false)
-    expect(rests({ ...whole, servers: [...three.slice(1)] })).toBe(false)
+    expect(canSleep(whole, state)).toBe(false)
+    expect(canSleep({ servers: [server('n1')] })).toBe(false)
+    expect(canSleep({ ...whole, servers: [...three.slice(1)] })).toBe(false)
   })
 })

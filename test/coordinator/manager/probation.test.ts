@@ -1,3 +1,13 @@
+/**
+ * Tests probation: the time for which a demoted server may not join its chain again.
+ *
+ * - `config(epoch, members, joiner)` lists the members from head to tail.
+ * - `next` plans once, and returns `<step>: <new members>` or `nothing: <reason>`.
+ * - `first` plans for up to 12 s, and returns the first step with its delay: `500 ms, <step>: ...`.
+ * - Among the members, `n1-` is leaving, and `+n1` is joining.
+ * - `health('n1', { n2: 'silent' })` is n1's report that n2 does not answer. A dead server `refuses`.
+ * - The time is 100,000 ms unless `nowMs` is given.
+ */
 import { describe, expect, test } from 'vitest'
 import {
   beginRejoinProbation,
@@ -14,47 +24,48 @@ import {
 } from '../../../runtime/cluster-znodes.ts'
 import { config, first, four, health, next, three, view } from './sketch.ts'
 
-const whole = { servers: three, chain: config(5, 'n1 n2 n3') }
-const short = { servers: three, chain: config(7, 'n1 n2') }
-const SILENT = [health('n1', { n3: 'silent' }), health('n2', { n3: 'silent' })]
-const SLOW = [health('n3', {}, { syncMs: 300 })]
+const fullChain = { servers: three, chain: config(5, 'n1 n2 n3') }
+const withoutN3 = { servers: three, chain: config(7, 'n1 n2') }
+const N3_SILENT = [health('n1', { n3: 'silent' }), health('n2', { n3: 'silent' })]
+const N3_SLOW = [health('n3', {}, { syncMs: 300 })]
 
 /** Returns the state of a manager that has demoted n3 for its slow disk, at 100,000 ms. */
 function afterSlowness(): PlannerState {
   const state = newPlannerState()
-  expect(first({ ...whole, health: SLOW, nowMs: 98_000 }, state)).toBe('2000 ms, demote: n1 n2 n3-')
+  expect(first({ ...fullChain, health: N3_SLOW, nowMs: 98_000 }, state)).toBe('2000 ms, demote: n1 n2 n3-')
   return state
 }
 
 describe('probation', () => {
   test('does not apply to a killed server', () => {
     const state = newPlannerState()
-    next({ ...whole, health: [health('n1', { n3: 'refuses' })] }, state)
-    expect(next(short, state)).toBe('join: n1 n2 +n3')
+    next({ ...fullChain, health: [health('n1', { n3: 'refuses' })] }, state)
+    expect(next(withoutN3, state)).toBe('join: n1 n2 +n3')
   })
 
-  test('doubles with each demotion, and is forgotten after a long good time', () => {
+  test('doubles with each demotion, and is forgotten after half an hour without one', () => {
     const state = newPlannerState()
     const waits = [100_000, 200_000, 300_000, 2_200_000].map((nowMs) => {
-      next({ ...whole, health: SILENT, nowMs }, state)
-      next({ ...whole, health: SILENT, nowMs }, state) // the first write has failed
-      return Number.parseInt(first({ ...short, nowMs }, state), 10)
+      next({ ...fullChain, health: N3_SILENT, nowMs }, state)
+      next({ ...fullChain, health: N3_SILENT, nowMs }, state) // the first write has failed
+      return Number.parseInt(first({ ...withoutN3, nowMs }, state), 10)
     })
     expect(waits).toEqual([1_000, 2_000, 4_000, 1_000])
   })
 
   test('ends only after good probes', () => {
     const state = afterSlowness()
-    expect(first({ ...short, health: SLOW }, state)).toMatch(/n3 is on probation/)
-    expect(first({ ...short, nowMs: 200_000 }, state)).toBe('2500 ms, join: n1 n2 +n3')
+    expect(first({ ...withoutN3, health: N3_SLOW }, state)).toMatch(/n3 is on probation/)
+    // The probes must be good for a quarter of the probation of 10 s.
+    expect(first({ ...withoutN3, nowMs: 200_000 }, state)).toBe('2500 ms, join: n1 n2 +n3')
   })
 
-  test('survives a change of the manager, and operators see the numbers', () => {
-    const { probations, demoted } = planClusterChanges(view(short), afterSlowness())
+  test('survives a change of the manager, and its report names the measured delay and its length', () => {
+    const { probations, demoted } = planClusterChanges(view(withoutN3), afterSlowness())
     expect(demoted[0]?.reason).toMatch(/^n3 was demoted from c0, because it is slow \(sync 300 ms.* 10 s/)
     const stored = serverProbationsFromJson(serverProbationsToJson(probations))
     expect(serverProbationsToJson(stored)).toBe(serverProbationsToJson(probations))
-    expect(first({ ...short, probations: stored })).toBe('10000 ms, join: n1 n2 +n3')
+    expect(first({ ...withoutN3, probations: stored })).toBe('10000 ms, join: n1 n2 +n3')
   })
 
   test('keeps its limits, whatever the znode holds', () => {
@@ -63,25 +74,26 @@ describe('probation', () => {
         { chain: 'c0', server: 'n3', cause: 'slow', why: 'x'.repeat(5_000), lengthMs: 1e15, isOver: false },
       ]),
     )
-    const { probations } = planClusterChanges(view({ ...short, probations: stored }))
+    const { probations } = planClusterChanges(view({ ...withoutN3, probations: stored }))
+    // The reason is cut to 400 characters, and the length to half an hour.
     expect(probations).toMatchObject([{ why: 'x'.repeat(400), lengthMs: 1_800_000 }])
   })
 
-  const LONG = serverProbationsFromJson(
+  const LONGEST_PROBATION = serverProbationsFromJson(
     JSON.stringify([
       { chain: 'c0', server: 'n3', cause: 'unreachable', why: 'x', lengthMs: 1_800_000, isOver: false },
     ]),
   )
 
-  test('lasts seconds while no spare fills the place', () => {
-    expect(first({ ...short, probations: LONG })).toBe('10000 ms, join: n1 n2 +n3')
+  test('is cut to 10 s while no spare replaces the server', () => {
+    expect(first({ ...withoutN3, probations: LONGEST_PROBATION })).toBe('10000 ms, join: n1 n2 +n3')
   })
 
   test('does not keep a server with good probes from a chain that has one copy', () => {
     const alone = {
       servers: three.filter(({ server }) => server !== 'n2'),
       chain: config(7, 'n1'),
-      probations: LONG,
+      probations: LONGEST_PROBATION,
     }
     expect(next(alone)).toBe('join: n1 +n3')
     expect(next({ ...alone, health: [health('n1', { n3: 'silent' })] })).not.toMatch(/^join/)
@@ -89,20 +101,22 @@ describe('probation', () => {
 
   test('is lifted by an order, which stays until the stored record is gone', () => {
     const orders = parseOperatorOrders(new Map([['lift-n3', '']]))
-    const stored = planClusterChanges({ ...view({ ...short, probations: LONG }), orders })
+    const stored = planClusterChanges({ ...view({ ...withoutN3, probations: LONGEST_PROBATION }), orders })
     expect(stored).toMatchObject({ proposals: [{ step: 'join' }], probations: [], lifted: [] })
-    expect(planClusterChanges({ ...view(short), orders }).lifted).toEqual(['n3'])
+    expect(planClusterChanges({ ...view(withoutN3), orders }).lifted).toEqual(['n3'])
   })
 
   test('does not hold while the chain commits nothing', () => {
     const hung = ['n1', 'n2'].map((id) => health(id, {}, { isDiskHung: true, syncMs: 2_000 }))
-    expect(first({ ...short, health: hung }, afterSlowness())).toBe('500 ms, join: n1 n2 +n3')
+    expect(first({ ...withoutN3, health: hung }, afterSlowness())).toBe('500 ms, join: n1 n2 +n3')
   })
 
   test('for slowness does not hold while one member serves alone, or if demotions are turned off', () => {
     const servers = three.filter(({ server }) => server !== 'n2')
-    expect(next({ servers, chain: config(7, 'n1'), health: SLOW }, afterSlowness())).toBe('join: n1 +n3')
-    expect(next({ ...short, health: SLOW, demoteSlow: false }, afterSlowness())).toBe('join: n1 n2 +n3')
+    expect(next({ servers, chain: config(7, 'n1'), health: N3_SLOW }, afterSlowness())).toBe('join: n1 +n3')
+    expect(next({ ...withoutN3, health: N3_SLOW, demoteSlow: false }, afterSlowness())).toBe(
+      'join: n1 n2 +n3',
+    )
   })
 })
 
@@ -115,14 +129,14 @@ describe('two slow members', () => {
   ]
 
   test('do not prevent each other from being replaced by a quick spare', () => {
-    expect(first({ ...whole, servers: four, health: healthWith(1) })).toBe('2000 ms, demote: n1 n2- n3')
+    expect(first({ ...fullChain, servers: four, health: healthWith(1) })).toBe('2000 ms, demote: n1 n2- n3')
   })
 
   test.each([
     ['there is no spare', three, 1],
     ['only the idle spare is quick', four, 150],
   ])('stay if %s', (_, servers, n1SyncMs) => {
-    expect(first({ ...whole, servers, health: healthWith(n1SyncMs) })).not.toMatch(/demote/)
+    expect(first({ ...fullChain, servers, health: healthWith(n1SyncMs) })).not.toMatch(/demote/)
   })
 })
 
@@ -131,7 +145,7 @@ test('a probation for a full disk doubles only after another one for a full disk
     const state = newPlannerState()
     const demotion = { chain: asChainId('c0'), server: asServerId('n3'), why: '' }
     const probations = [{ ...demotion, cause, lengthMs: 256_000, isOver: true }]
-    const now = view({ ...short, probations })
+    const now = view({ ...withoutN3, probations })
     updateRejoinProbations(now, state)
     beginRejoinProbation(now, state, { ...demotion, cause: 'full' })
     return [...state.probations.values()].map(({ record }) => record.lengthMs)

@@ -6,37 +6,39 @@ import { FIRST_UPGRADABLE_PROTOCOL_VERSION } from '../../../protocol/versions.ts
 import { config, next, server, type ViewSketch, view } from './sketch.ts'
 
 const [OLD, NEW] = [FIRST_UPGRADABLE_PROTOCOL_VERSION, FIRST_UPGRADABLE_PROTOCOL_VERSION + 1]
+/** Registers n1, n2 and so on, with the protocol versions that they support. */
 const servers = (...versions: number[]) =>
   versions.map((protocolVersion, i) => ({ ...server(`n${i + 1}`), protocolVersion }))
+// `config` takes an epoch and the members. `next` prints `nothing: <reason>` if the planner changes nothing.
 const whole = config(4, 'n1 n2 n3')
 const raised = { ...whole, protocolVersion: NEW }
 
 const proposed = (sketch: ViewSketch) =>
   planClusterChanges(view(sketch), newPlannerState()).proposals.map(({ config }) => config)
-const finished = { protocolVersion: NEW }
+const upgradeFinished = { protocolVersion: NEW }
 
 test('a chain gets a new version once, and only after the operator has finished the upgrade', () => {
   const upgraded = servers(NEW, NEW, NEW)
   expect(proposed({ servers: upgraded, chain: whole })).toEqual([])
-  expect(proposed({ servers: upgraded, chain: whole, ...finished })).toEqual([{ ...raised, epoch: 5 }])
-  expect(proposed({ servers: upgraded, chain: raised, ...finished })).toEqual([])
+  expect(proposed({ servers: upgraded, chain: whole, ...upgradeFinished })).toEqual([{ ...raised, epoch: 5 }])
+  expect(proposed({ servers: upgraded, chain: raised, ...upgradeFinished })).toEqual([])
 })
 
 test('a chain keeps its version while a member is old, but not because a spare is', () => {
-  expect(proposed({ servers: servers(NEW, NEW, OLD), chain: whole, ...finished })).toEqual([])
-  expect(proposed({ servers: servers(NEW, NEW, NEW, OLD), chain: whole, ...finished })).toHaveLength(1)
+  expect(proposed({ servers: servers(NEW, NEW, OLD), chain: whole, ...upgradeFinished })).toEqual([])
+  expect(proposed({ servers: servers(NEW, NEW, NEW, OLD), chain: whole, ...upgradeFinished })).toHaveLength(1)
 })
 
 test('a new chain begins with the version of its cluster, on servers that have it', () => {
   expect(proposed({ servers: servers(NEW, NEW, NEW) })[0]?.protocolVersion).toBeUndefined()
-  expect(proposed({ servers: servers(NEW, NEW, NEW), ...finished })).toMatchObject([finished])
-  expect(proposed({ servers: servers(NEW, NEW, OLD), ...finished })).toEqual([])
+  expect(proposed({ servers: servers(NEW, NEW, NEW), ...upgradeFinished })).toMatchObject([upgradeFinished])
+  expect(proposed({ servers: servers(NEW, NEW, OLD), ...upgradeFinished })).toEqual([])
 })
 
 test('a reset keeps the version, and needs a server that has it', () => {
   const reset = { server: asServerId('n1'), incarnation: null }
-  const sketch = { chain: { ...config(4, 'n2 n3'), ...finished }, reset, ...finished }
-  expect(proposed({ servers: servers(NEW), ...sketch })).toMatchObject([finished])
+  const sketch = { chain: { ...config(4, 'n2 n3'), ...upgradeFinished }, reset, ...upgradeFinished }
+  expect(proposed({ servers: servers(NEW), ...sketch })).toMatchObject([upgradeFinished])
   expect(proposed({ servers: servers(OLD), ...sketch })).toEqual([])
 })
 

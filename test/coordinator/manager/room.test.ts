@@ -1,3 +1,12 @@
+/**
+ * Tests how free disk space decides which servers leave and join a chain.
+ *
+ * - `config(epoch, members, joiner)` lists the members from head to tail.
+ * - `next` plans once, and returns `<step>: <new members>` or `nothing: <reason>`.
+ * - `first` plans for up to 12 s, and returns the first step with its delay: `500 ms, <step>: ...`.
+ * - Among the members, `n1-` is leaving, and `+n1` is joining.
+ * - The time is 100,000 ms unless `nowMs` is given.
+ */
 import { expect, test } from 'vitest'
 import { newPlannerState } from '../../../coordinator/manager/view.ts'
 import type { ServerRegistration } from '../../../protocol/cluster.ts'
@@ -5,7 +14,10 @@ import { asServerId } from '../../../protocol/ids.ts'
 import type { SpaceLevel } from '../../../protocol/space.ts'
 import { C0, config, first, next, server } from './sketch.ts'
 
-/** A server with a reserve of 100 bytes. One with `stored` bytes has been a member. */
+/**
+ * A server with `roomBytes` of room and a reserve of 100 bytes. One with `stored` bytes has been a member.
+ * The members in these tests store 1000 bytes, so a joiner needs room for what it lacks of those.
+ */
 function withSpace(id: string, level: SpaceLevel, roomBytes: number, stored = 0): ServerRegistration {
   return {
     ...server(id, { holds: stored > 0 ? { c0: { epoch: 4, last: 9 } } : {} }),
@@ -15,15 +27,16 @@ function withSpace(id: string, level: SpaceLevel, roomBytes: number, stored = 0)
 }
 const ample = (id: string) => withSpace(id, 'ample', 5000, 1000)
 const full = (id: string) => withSpace(id, 'full', -5, 1000)
-const joins = (...servers: ServerRegistration[]) => next({ servers, chain: config(5, 'n1 n2') })
+const joinDecision = (...servers: ServerRegistration[]) => next({ servers, chain: config(5, 'n1 n2') })
 const [JOINS, STAYS_OUT] = [
   'join: n1 n2 +n3',
   expect.stringMatching(/^nothing.*n3 has (no|hardly any) room on its disk/),
 ]
 
-test('a member that is low on space leaves only beside two with ample room', () => {
+test('a member that is low on space leaves only if two others have ample room', () => {
   const chain = config(5, 'n1 n2 n3')
   const low = withSpace('n2', 'low', 20, 1000)
+  // The planner waits 750 ms, in case the others are about to report low space too.
   expect(first({ servers: [ample('n1'), low, ample('n3')], chain })).toBe('750 ms, demote: n1 n2- n3')
   expect(first({ servers: [ample('n1'), low, withSpace('n3', 'enough', 90, 1000)], chain })).toMatch(
     /^nothing/,
@@ -31,7 +44,7 @@ test('a member that is low on space leaves only beside two with ample room', () 
   expect(first({ servers: [full('n1'), full('n2'), full('n3')], chain })).toMatch(/^nothing/)
 })
 
-test('a join that replaces a member goes on while the room of that member comes and goes', () => {
+test('a join that replaces a member goes on while that member alternates between low and enough space', () => {
   const [state, chain] = [newPlannerState(), config(5, 'n1 n2', 'n3')]
   for (let second = 0; second < 60; second += 4) {
     const n1 = withSpace('n1', second % 8 === 0 ? 'low' : 'enough', 25, 1000)
@@ -46,24 +59,24 @@ test('a join that replaces a member goes on while the room of that member comes 
 })
 
 test('a full member returns only with clearly more room than it left with, after it has caught up', () => {
-  const beside = (n3: ServerRegistration) => joins(ample('n1'), ample('n2'), n3)
-  expect(beside(withSpace('n3', 'enough', 30, 1000))).toEqual(STAYS_OUT)
-  expect(beside(withSpace('n3', 'enough', 60, 1000))).toEqual(JOINS)
-  expect(beside(withSpace('n3', 'ample', 300, 600))).toEqual(STAYS_OUT)
-  expect(beside(withSpace('n3', 'ample', 900))).toEqual(STAYS_OUT)
+  const decisionWith = (n3: ServerRegistration) => joinDecision(ample('n1'), ample('n2'), n3)
+  expect(decisionWith(withSpace('n3', 'enough', 30, 1000))).toEqual(STAYS_OUT)
+  expect(decisionWith(withSpace('n3', 'enough', 60, 1000))).toEqual(JOINS)
+  expect(decisionWith(withSpace('n3', 'ample', 300, 600))).toEqual(STAYS_OUT)
+  expect(decisionWith(withSpace('n3', 'ample', 900))).toEqual(STAYS_OUT)
 })
 
 test('a full member returns if the chain has shrunk, although its old copy still fills its disk', () => {
-  expect(joins(ample('n1'), ample('n2'), withSpace('n3', 'full', -5, 1500))).toEqual(STAYS_OUT)
-  expect(joins(ample('n1'), ample('n2'), withSpace('n3', 'full', -5, 3000))).toEqual(JOINS)
+  expect(joinDecision(ample('n1'), ample('n2'), withSpace('n3', 'full', -5, 1500))).toEqual(STAYS_OUT)
+  expect(joinDecision(ample('n1'), ample('n2'), withSpace('n3', 'full', -5, 3000))).toEqual(JOINS)
 })
 
 test('a full chain takes a former member back, and a new one with an equal disk', () => {
-  const beside = (n3: ServerRegistration) => joins(full('n1'), full('n2'), n3)
-  expect(beside(withSpace('n3', 'exhausted', -60, 1000))).toEqual(JOINS)
-  expect(beside(withSpace('n3', 'ample', 995))).toEqual(JOINS)
-  expect(beside(withSpace('n3', 'ample', 500))).toEqual(STAYS_OUT)
-  expect(beside(withSpace('n3', 'exhausted', -60, 500))).toEqual(STAYS_OUT)
+  const decisionWith = (n3: ServerRegistration) => joinDecision(full('n1'), full('n2'), n3)
+  expect(decisionWith(withSpace('n3', 'exhausted', -60, 1000))).toEqual(JOINS)
+  expect(decisionWith(withSpace('n3', 'ample', 995))).toEqual(JOINS)
+  expect(decisionWith(withSpace('n3', 'ample', 500))).toEqual(STAYS_OUT)
+  expect(decisionWith(withSpace('n3', 'exhausted', -60, 500))).toEqual(STAYS_OUT)
 })
 
 test('a chain that was down takes its second member back, however full that is', () => {

@@ -1,3 +1,13 @@
+/**
+ * Tests how the planner changes the length of a chain, and moves its head.
+ *
+ * - `config(epoch, members, joiner)` lists the members from head to tail.
+ * - `next` plans once, and returns `<step>: <new members>` or `nothing: <reason>`.
+ * - Among the members, `n1-` is leaving, `n1*` does not serve yet, `+n1` is joining, and `yielding` means
+ *   that the head is about to become the tail.
+ * - `fenced` gives the remaining lease, in ms, of each server that may not renew it.
+ * - The time is 100,000 ms unless `nowMs` is given.
+ */
 import { describe, expect, test } from 'vitest'
 import { planClusterChanges } from '../../../coordinator/manager/planner.ts'
 import { newPlannerState } from '../../../coordinator/manager/view.ts'
@@ -44,7 +54,7 @@ describe('more or fewer members', () => {
     )
   })
 
-  test('one chain can have another number than the rest', () => {
+  test('one chain can have its own replication factor', () => {
     const sketch = view({ servers: five, chain: config(9, 'n1 n2 n3') })
     const options = { ...sketch.options, chainReplicas: { [C0]: 4 } }
     expect(planClusterChanges({ ...sketch, options }).proposals[0]?.step).toBe('join')
@@ -66,8 +76,10 @@ describe('moving a head', () => {
   test('the chain rotates only when the head has yielded and all have heard of it, and does not wait for ever', () => {
     const state = newPlannerState()
     const busy = [report('n1', 10, 'member'), ...reports.slice(1)]
-    for (const said of [busy, reports.slice(0, 2)])
-      expect(next({ ...order, chain, reports: said }, state)).toMatch(/^nothing: c0 rotates when n1/)
+    for (const replicaReports of [busy, reports.slice(0, 2)])
+      expect(next({ ...order, chain, reports: replicaReports }, state)).toMatch(
+        /^nothing: c0 rotates when n1/,
+      )
     expect(next({ ...order, chain, reports: busy, nowMs: 105_000 }, state)).toBe('stay: n1 n2 n3')
   })
 
@@ -75,12 +87,13 @@ describe('moving a head', () => {
     const state = newPlannerState()
     next({ ...order, chain }, state)
     expect(next({ ...order, chain, nowMs: 105_000 }, state)).toBe('stay: n1 n2 n3')
-    const calm = { servers: three, chain: config(11, 'n1 n2 n3'), nowMs: 134_000 }
-    expect(next({ ...calm, head: 'n3' }, state)).toMatch(/^nothing: c0 did not rotate in time/)
+    // The rotation was aborted after its timeout of 5 s. The next one may begin 30 s later, at 135,000 ms.
+    const stable = { servers: three, chain: config(11, 'n1 n2 n3'), nowMs: 134_000 }
+    expect(next({ ...stable, head: 'n3' }, state)).toMatch(/^nothing: c0 did not rotate in time/)
 
     // n1 is the head of both chains. c1 has one member, so only c0 can rotate.
     const balance = (nowMs: number) => {
-      const tree = view({ ...calm, nowMs, chainCount: 2 })
+      const tree = view({ ...stable, nowMs, chainCount: 2 })
       const c1 = asChainId('c1')
       const single = { config: { ...config(1, 'n1'), chain: c1, slots: [] }, dataVersion: 0 }
       const chains = new Map(tree.chains).set(c1, { ...single, reports: [], reset: null })
@@ -93,7 +106,7 @@ describe('moving a head', () => {
     const waiting = [{ chain: C0, reason: expect.stringContaining('did not rotate in time') }]
     expect(balance(134_000)).toMatchObject({ proposals: [], waiting, isBalanced: false })
     expect(balance(135_000).proposals).toMatchObject([{ chain: C0, step: 'yield' }])
-    expect(next({ ...calm, head: 'n3', nowMs: 135_000 }, state)).toBe('yield: n1 n2 n3 yielding')
+    expect(next({ ...stable, head: 'n3', nowMs: 135_000 }, state)).toBe('yield: n1 n2 n3 yielding')
   })
 
   test('any other change ends the yielding', () => {
@@ -104,8 +117,8 @@ describe('moving a head', () => {
     const state = newPlannerState()
     const holds = { c0: { epoch: 10, last: 8 } }
     const servers = [server('n0'), server('n1', { holds }), ...three.slice(1)]
-    const step = (members: string, ...said: typeof reports) =>
-      next({ servers, chain: config(11, members), reports: said }, state)
+    const step = (members: string, ...replicaReports: typeof reports) =>
+      next({ servers, chain: config(11, members), reports: replicaReports }, state)
     expect(step('n2 n3 n1', report('n1', 11, 'failed'))).toBe('leave: n2 n3 n1-')
     expect(step('n2 n3 n1-')).toBe('nothing: ')
     expect(step('n2 n3 n1-', report('n1', 11, 'left'))).toBe('drop-left: n2 n3')
@@ -113,7 +126,7 @@ describe('moving a head', () => {
   })
 
   test('an order that cannot be carried out ends', () => {
-    const calm = { ...order, chain: config(9, 'n1 n2 n3') }
-    expect(next({ ...calm, head: 'n4' })).toBe('nothing: n4 does not serve c0, so it cannot be its head')
+    const stable = { ...order, chain: config(9, 'n1 n2 n3') }
+    expect(next({ ...stable, head: 'n4' })).toBe('nothing: n4 does not serve c0, so it cannot be its head')
   })
 })

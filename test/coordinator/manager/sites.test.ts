@@ -7,7 +7,8 @@ import { checkSites, sitesOf } from './site-checks.ts'
 import { C0, config, next, server, view } from './sketch.ts'
 import { World } from './world.ts'
 
-const placed = (text: string) => placementFromText(text) ?? []
+/** Parses a placement such as `a:2,b:1`: two members in site a, followed by one in site b. */
+const parsePlacement = (text: string) => placementFromText(text) ?? []
 
 /** Runs healthy rounds until no configuration has changed for a while. */
 function settle(world: World): void {
@@ -21,9 +22,9 @@ function settle(world: World): void {
 }
 
 /** Starts a cluster with one server for each letter of `sites`. A dash is a server without a site. */
-function started(sites: string, replicationFactor: number, placement: string, chainCount = 1): World {
+function startWorld(sites: string, replicationFactor: number, placement: string, chainCount = 1): World {
   const world = new World({ seed: 1, serverCount: sites.length, chainCount, replicationFactor })
-  world.placement = placed(placement)
+  world.placement = parsePlacement(placement)
   for (const [i, one] of world.servers.entries()) {
     one.zone = ''
     if (sites[i] !== '-') one.site = sites.charAt(i)
@@ -55,7 +56,7 @@ function start(world: World, ...names: string[]): void {
 }
 
 /** Fails the test as soon as fewer than `count` members serve, or a site loses its last serving member. */
-function keepServing(world: World, count: number): void {
+function requireServing(world: World, count: number): void {
   const sites = new Set(sitesOf(world, world.chains.get(C0)?.config))
   world.onWrite = (_, { config: after, reason }) => {
     const members = after.members.filter(({ serving, leaving }) => serving && !leaving)
@@ -74,13 +75,13 @@ const arrangements = (length: number): string[] =>
 
 describe('a new chain', () => {
   test('follows the placement, and chains take turns at the head (CRAQ §3.1)', () => {
-    const world = started('baab', 3, 'a:2,b:1', 2)
+    const world = startWorld('baab', 3, 'a:2,b:1', 2)
     expect([...world.chains.keys()].map((chain) => membersOf(world, chain))).toEqual(['n2 n3 n4', 'n3 n2 n1'])
     expect(world.counts['rotate']).toBeUndefined()
   })
 
   test('keeps equal sites together without a placement, and equal zones without sites', () => {
-    expect(membersOf(started('aba', 3, 'none'))).toBe('n1 n3 n2')
+    expect(membersOf(startWorld('aba', 3, 'none'))).toBe('n1 n3 n2')
     const servers = [...'aab'].map((zone, i) => server(`n${i + 1}`, { zone }))
     const state = newPlannerState({ quietMs: 0 })
     expect(next({ servers }, state)).toBe('create: n1 n2 n3')
@@ -90,7 +91,7 @@ describe('a new chain', () => {
     const sketch = view({ servers: ['n1', 'n2', 'n3'].map((id) => ({ ...server(id), site: 'a' })) })
     const { waiting } = planClusterChanges({
       ...sketch,
-      options: { ...sketch.options, placement: placed('a:2,b:1') },
+      options: { ...sketch.options, placement: parsePlacement('a:2,b:1') },
     })
     expect(waiting[0]?.reason).toBe('c0 waits for 1 of its servers in site b to register')
   })
@@ -99,19 +100,20 @@ describe('a new chain', () => {
 describe('the order of sites', () => {
   test('is restored from every order of up to five members, with at most one member out at a time', () => {
     for (const sites of [3, 4, 5].flatMap(arrangements)) {
-      const world = started('-'.repeat(sites.length), sites.length, 'none')
+      const world = startWorld('-'.repeat(sites.length), sites.length, 'none')
       for (const [i, one] of world.servers.entries()) one.site = sites.charAt(i)
+      // Ask for the same number of members in each site, but with the sites in reverse order.
       world.placement = [...new Set(sites)]
         .reverse()
         .map((site) => ({ site, members: sites.split(site).length - 1 }))
-      keepServing(world, Math.max(3, sites.length - 1))
+      requireServing(world, Math.max(3, sites.length - 1))
       settle(world)
       checkSites(world)
     }
   })
 
   test('survives a rolling restart, by rotations alone', () => {
-    const world = started('aabb', 4, 'a:2,b:2')
+    const world = startWorld('aabb', 4, 'a:2,b:2')
     for (const { id } of world.servers) {
       stop(world, id)
       start(world, id)
@@ -121,16 +123,16 @@ describe('the order of sites', () => {
   })
 
   test('survives a drain, whose replacement comes from the same site', () => {
-    const world = started('aabba', 3, 'a:2,b:1')
-    keepServing(world, 3)
+    const world = startWorld('aabba', 3, 'a:2,b:1')
+    requireServing(world, 3)
     world.drains.set(asServerId('n1'), 'once-replaced')
     settle(world)
     expect(membersOf(world)).toBe('n5 n2 n3')
   })
 
   test('survives move-head: the old head joins again, and the only copy in the other site stays', () => {
-    const world = started('aaba', 3, 'a:2,b:1')
-    keepServing(world, 2)
+    const world = startWorld('aaba', 3, 'a:2,b:1')
+    requireServing(world, 2)
     world.heads.set(C0, asServerId('n2'))
     settle(world)
     expect(membersOf(world)).toBe('n2 n1 n3')
@@ -141,7 +143,7 @@ describe('the order of sites', () => {
   })
 
   test('survives balancing', () => {
-    const world = started('aabb', 3, 'a:2,b:1', 4)
+    const world = startWorld('aabb', 3, 'a:2,b:1', 4)
     stop(world, 'n4')
     start(world, 'n4')
     world.balance = true
@@ -156,10 +158,10 @@ describe('the order of sites', () => {
 
 describe('a lost site', () => {
   test('is replaced from the other sites, and gets its members and the head back', () => {
-    const world = started('aabbb', 3, 'a:2,b:1')
+    const world = startWorld('aabbb', 3, 'a:2,b:1')
     stop(world, 'n1', 'n2')
     expect(sitesOf(world, world.chains.get(C0)?.config).join('')).toBe('bbb')
-    keepServing(world, 3)
+    requireServing(world, 3)
     start(world, 'n1', 'n2')
     checkSites(world)
   })
@@ -167,7 +169,7 @@ describe('a lost site', () => {
   test('is named for the operator', () => {
     const servers = ['n1', 'n2', 'n3'].map((id) => ({ ...server(id), site: 'a' }))
     const sketch = view({ servers, chain: config(5, 'n1 n2 n3') })
-    const options = { ...sketch.options, placement: placed('a:2,b:1') }
+    const options = { ...sketch.options, placement: parsePlacement('a:2,b:1') }
     expect(planClusterChanges({ ...sketch, options }, newPlannerState()).misplaced[0]?.reason).toMatch(
       /^c0 has 0 of 1 members in site b: start a server with --site b/,
     )

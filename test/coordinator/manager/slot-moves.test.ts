@@ -35,6 +35,7 @@ const chain = (id: typeof C0, slots: readonly SlotRange[], more: Partial<ChainCo
   ...more,
 })
 
+/** A replica's report that its disk has the handover of move 1, made in this epoch of the old chain. */
 const took = (server: string, epoch: number): ReplicaReport => ({
   server: asServerId(server),
   incarnation: asIncarnation(1),
@@ -44,6 +45,7 @@ const took = (server: string, epoch: number): ReplicaReport => ({
   took: { move: 1, epoch: asEpoch(epoch) },
 })
 
+/** Builds the planner's input. `reports` come from c1, which gets the slots, and `ofSource` from c0. */
 function viewOf(
   configs: readonly ChainConfig[],
   {
@@ -97,10 +99,14 @@ function viewOf(
   }
 }
 
+/**
+ * Prints a proposal's step and both chains. In `c0@6 0-8191 moving 0`, the chain c0 has epoch 6 and the slots
+ * 0 to 8191, a move is under way, and the number of its last ended move is 0.
+ */
 const show = ({ config, pair, step }: ChainConfigProposal) =>
   `${step}: ${[config, pair?.config].map((one) => `${one?.chain}@${one?.epoch} ${formatSlotRanges(one?.slots ?? [])}${one?.moving ? ' moving' : ''} ${one?.moved?.number ?? 0}`).join(', ')}`
 const planned = (view: ManagerClusterView) => planClusterChanges(view).proposals.map(show)
-const under = { moving: MOVE }
+const WITH_MOVE = { moving: MOVE }
 
 describe('moves of slots', () => {
   test('an order begins a move in the configurations of both chains', () => {
@@ -110,7 +116,7 @@ describe('moves of slots', () => {
   })
 
   test('a move ends once every member has stored the slots as they were given up in the current epoch', () => {
-    const configs = [chain(C0, [LOW], under), chain(C1, [HIGH], under)]
+    const configs = [chain(C0, [LOW], WITH_MOVE), chain(C1, [HIGH], WITH_MOVE)]
     const withReports = (...reports: ReplicaReport[]) => planned(viewOf(configs, { reports }))
     expect(withReports(took('n1', 5))).toEqual([])
     expect(withReports(took('n1', 5), took('n2', 4))).toEqual([])
@@ -120,13 +126,13 @@ describe('moves of slots', () => {
   })
 
   test('a move waits for the disks of the old chain, which hold the results of the writes', () => {
-    const configs = [chain(C0, [LOW], under), chain(C1, [HIGH], under)]
+    const configs = [chain(C0, [LOW], WITH_MOVE), chain(C1, [HIGH], WITH_MOVE)]
     const reports = [took('n1', 5), took('n2', 5)]
     expect(planned(viewOf(configs, { reports, ofSource: [took('n1', 5)] }))).toEqual([])
   })
 
   test('without its order, a move is given up, and the old chain keeps the slots', () => {
-    const configs = [chain(C0, [LOW], under), chain(C1, [HIGH], under)]
+    const configs = [chain(C0, [LOW], WITH_MOVE), chain(C1, [HIGH], WITH_MOVE)]
     expect(planned(viewOf(configs, { orders: [], reports: [took('n1', 5), took('n2', 5)] }))).toEqual([
       'cancel-move: c0@6 0-8191 1, c1@6 8192-16383 1',
     ])
@@ -150,9 +156,12 @@ describe('moves of slots', () => {
     expect(late.waiting[0]?.reason).toBe('n2 has not seen the end of move 4 yet')
   })
 
-  test('the next move begins a moment after the last one has ended', () => {
+  test('the next move begins 200 ms after the last one has ended', () => {
     const [state, reports] = [newPlannerState(), [took('n1', 5), took('n2', 5)]]
-    planClusterChanges(viewOf([chain(C0, [LOW], under), chain(C1, [HIGH], under)], { reports }), state)
+    planClusterChanges(
+      viewOf([chain(C0, [LOW], WITH_MOVE), chain(C1, [HIGH], WITH_MOVE)], { reports }),
+      state,
+    )
     const view = viewOf([chain(C0, [LOW]), chain(C1, [HIGH])])
     const stepsAfter = (ms: number) =>
       planClusterChanges({ ...view, nowMs: asMillis(view.nowMs + ms) }, state).proposals.map(
@@ -163,11 +172,14 @@ describe('moves of slots', () => {
 
   test('a recovery that finds one chain after the move and one before completes it', () => {
     const ended = { moved: { number: 1, with: C1 } }
-    const half = [chain(C0, [[100, 8191]], ended), chain(C1, [HIGH], under)]
+    const half = [chain(C0, [[100, 8191]], ended), chain(C1, [HIGH], WITH_MOVE)]
     expect(planned(viewOf(half))).toEqual(['end-move: c0@6 100-8191 1, c1@6 0-99 8192-16383 1'])
-    const other = [chain(C0, [LOW], under), chain(C1, [[0, 99], HIGH], { moved: { number: 1, with: C0 } })]
+    const other = [
+      chain(C0, [LOW], WITH_MOVE),
+      chain(C1, [[0, 99], HIGH], { moved: { number: 1, with: C0 } }),
+    ]
     expect(planned(viewOf(other))).toEqual(['end-move: c0@6 100-8191 1, c1@6 0-99 8192-16383 1'])
-    const kept = [chain(C0, [LOW], ended), chain(C1, [HIGH], under)]
+    const kept = [chain(C0, [LOW], ended), chain(C1, [HIGH], WITH_MOVE)]
     expect(planned(viewOf(kept))).toEqual(['cancel-move: c0@6 0-8191 1, c1@6 8192-16383 1'])
   })
 
@@ -178,30 +190,30 @@ describe('moves of slots', () => {
   })
 
   test('OneOwner: the assertions refuse slots that are lost, doubled, or change alone', () => {
-    const configs = [chain(C0, [LOW], under), chain(C1, [HIGH], under)] as const
+    const configs = [chain(C0, [LOW], WITH_MOVE), chain(C1, [HIGH], WITH_MOVE)] as const
     const view = viewOf(configs)
     const write = (config: ChainConfig, slots: readonly SlotRange[]) => ({
       chain: config.chain,
       expectedVersion: 7,
       config: { ...config, epoch: asEpoch(6), slots },
     })
-    const refuses = (slots: readonly SlotRange[], others: readonly SlotRange[] | null) => () =>
+    const checkProposal = (slots: readonly SlotRange[], others: readonly SlotRange[] | null) => () =>
       checkConfigProposalSafety(view, {
         ...write(configs[0], slots),
         ...(others !== null && { pair: write(configs[1], others) }),
         step: 'end-move',
         reason: 'a test',
       })
-    expect(refuses([[100, 8191]], [HIGH])).toThrow(InvariantViolation)
-    expect(refuses([LOW], [[0, 99], HIGH])).toThrow(InvariantViolation)
-    expect(refuses([[100, 8191]], null)).toThrow(InvariantViolation)
-    expect(refuses([[100, 8191]], [[0, 99], HIGH])).not.toThrow()
+    expect(checkProposal([[100, 8191]], [HIGH])).toThrow(InvariantViolation)
+    expect(checkProposal([LOW], [[0, 99], HIGH])).toThrow(InvariantViolation)
+    expect(checkProposal([[100, 8191]], null)).toThrow(InvariantViolation)
+    expect(checkProposal([[100, 8191]], [[0, 99], HIGH])).not.toThrow()
   })
 })
 
 describe('the handover', () => {
   const caughtUp = { ...took('n1', 5), took: { move: 0, epoch: asEpoch(0) }, caughtUp: 1 }
-  const [from, to] = [chain(C0, [LOW], under), chain(C1, [HIGH], under)]
+  const [from, to] = [chain(C0, [LOW], WITH_MOVE), chain(C1, [HIGH], WITH_MOVE)]
 
   test('HandoverOnOrder: it is ordered when the old head says that the copy has caught up', () => {
     expect(planned(viewOf([from, to]))).toEqual([])
@@ -217,7 +229,7 @@ describe('the handover', () => {
 })
 
 describe('a move that makes no progress', () => {
-  const moving = [chain(C0, [LOW], under), chain(C1, [HIGH], under)]
+  const moving = [chain(C0, [LOW], WITH_MOVE), chain(C1, [HIGH], WITH_MOVE)]
   const resting = viewOf([chain(C0, [LOW]), chain(C1, [HIGH])])
   const copied = (steps: number) =>
     viewOf(moving, { reports: [{ ...took('n1', 0), copied: { move: 1, steps, bytes: 4096 } }] })
@@ -244,6 +256,7 @@ describe('a move that makes no progress', () => {
     const { next } = manager()
     for (let steps = 1; steps < 200; steps++)
       expect(next(copied(steps))).toMatchObject({ proposals: [], waiting: [], move: { copiedBytes: 4096 } })
+    // The move is reported as stalled after 10 s without progress.
     const stalled = Array.from({ length: 10 }, () => next(copied(199)).waiting.length)
     expect(stalled).toEqual([0, 0, 0, 0, 0, 0, 0, 0, 0, 1])
   })
@@ -260,7 +273,7 @@ describe('a move that makes no progress', () => {
 
   test('is taken back soon if writes wait for it', () => {
     const from = chain(C0, [LOW], { moving: { ...MOVE, handover: true } })
-    expect(manager().untilProposal(viewOf([chain(C1, [HIGH], under), from]))).toBe('5 s: cancel-move')
+    expect(manager().untilProposal(viewOf([chain(C1, [HIGH], WITH_MOVE), from]))).toBe('5 s: cancel-move')
   })
 
   test('does not delay an order that is given after a cancel', () => {
@@ -270,7 +283,7 @@ describe('a move that makes no progress', () => {
     expect(untilProposal(resting)).toBe('0 s: begin-move')
   })
 
-  test('is not assumed after a time in which the manager could not look', () => {
+  test('is not assumed after the manager itself has paused for ten minutes', () => {
     const { next } = manager()
     next(viewOf(moving))
     expect(next(viewOf(moving), 600_000)).toMatchObject({ proposals: [], waiting: [] })
@@ -279,7 +292,7 @@ describe('a move that makes no progress', () => {
 
 describe('a chain that is not wanted', () => {
   const ALL: SlotRange = [0, 16383]
-  const without = (unwanted: typeof C0, view: ManagerClusterView): ManagerClusterView => ({
+  const withUnwanted = (unwanted: typeof C0, view: ManagerClusterView): ManagerClusterView => ({
     ...view,
     options: { ...view.options, unwantedChains: [unwanted] },
   })
@@ -287,7 +300,7 @@ describe('a chain that is not wanted', () => {
     chain(C0, [], { moved: { number: 1, with: C1 } }),
     chain(C1, [ALL], { moved: { number: 1, with: C0 } }),
   ]
-  const heard = [took('n1', 5), took('n2', 5)]
+  const storedByAll = [took('n1', 5), took('n2', 5)]
   /** Returns the steps that are planned now, and those that are planned after `lingerMs`. */
   function steps(view: ManagerClusterView) {
     const state = newPlannerState()
@@ -299,26 +312,26 @@ describe('a chain that is not wanted', () => {
   }
 
   test('gives its slots away, also if the orders were lost', () => {
-    const view = without(C0, viewOf([chain(C0, [LOW]), chain(C1, [HIGH])], { orders: [] }))
+    const view = withUnwanted(C0, viewOf([chain(C0, [LOW]), chain(C1, [HIGH])], { orders: [] }))
     expect(planClusterChanges(view).proposals[0]?.config.moving).toEqual({ ...MOVE, slots: [LOW] })
   })
 
   test('gets no slots', () => {
-    expect(planClusterChanges(without(C1, viewOf([chain(C0, [ALL]), chain(C1, [])]))).doneOrders).toEqual([
-      ORDER,
-    ])
-    const moving = viewOf([chain(C0, [ALL], under), chain(C1, [], under)], { reports: heard })
-    expect(steps(without(C1, moving))).toEqual([['cancel-move'], ['cancel-move']])
+    expect(
+      planClusterChanges(withUnwanted(C1, viewOf([chain(C0, [ALL]), chain(C1, [])]))).doneOrders,
+    ).toEqual([ORDER])
+    const moving = viewOf([chain(C0, [ALL], WITH_MOVE), chain(C1, [], WITH_MOVE)], { reports: storedByAll })
+    expect(steps(withUnwanted(C1, moving))).toEqual([['cancel-move'], ['cancel-move']])
   })
 
   test('is removed after a while, if all members of the new owner know of its slots', () => {
-    expect(steps(without(C0, viewOf(emptied, { reports: heard })))).toEqual([[], ['remove']])
-    expect(steps(without(C0, viewOf(emptied, { reports: heard.slice(1) })))).toEqual([[], []])
-    expect(steps(viewOf(emptied, { reports: heard }))).toEqual([[], []])
+    expect(steps(withUnwanted(C0, viewOf(emptied, { reports: storedByAll })))).toEqual([[], ['remove']])
+    expect(steps(withUnwanted(C0, viewOf(emptied, { reports: storedByAll.slice(1) })))).toEqual([[], []])
+    expect(steps(viewOf(emptied, { reports: storedByAll }))).toEqual([[], []])
   })
 
   test('stays if a server has seen a newer configuration than the coordinators', () => {
-    const view = without(C0, viewOf(emptied, { reports: heard }))
+    const view = withUnwanted(C0, viewOf(emptied, { reports: storedByAll }))
     const servers = new Map(
       [...view.servers].map(([id, one]) => [id, { ...one, seen: { [C1]: asEpoch(9) } }]),
     )

@@ -1,3 +1,12 @@
+/**
+ * Tests when the planner demotes a member whose disk, links or CPU are slow.
+ *
+ * - `config(epoch, members, joiner)` lists the members from head to tail.
+ * - `next` plans once, and returns `<step>: <new members>` or `nothing: <reason>`.
+ * - `first` plans for up to 12 s, and returns the first step with its delay: `500 ms, <step>: ...`.
+ * - Among the members, `n1-` is leaving, `n1*` does not serve yet, and `+n1` is joining.
+ * - The time is 100,000 ms unless `nowMs` is given.
+ */
 import { describe, expect, test } from 'vitest'
 import { checkConfigProposalSafety } from '../../../coordinator/manager/assertions.ts'
 import { planClusterChanges } from '../../../coordinator/manager/planner.ts'
@@ -10,6 +19,8 @@ const slowDisk = (id: string, syncMs = 300) => health(id, {}, { syncMs })
 
 describe('a slow member', () => {
   test.each([
+    // A member that is 50 ms slower than the others is demoted after 8 s. Twice the delay halves that wait,
+    // down to 2 s. The patterns allow for one more planning interval of 50 ms.
     [45, /^nothing/],
     [51, /^80[05]0 ms, demote: n1 n2- n3/],
     [101, /^40[05]0 ms, demote/],
@@ -23,12 +34,12 @@ describe('a slow member', () => {
     expect(first({ servers: three, chain, health: [slowDisk('n2')], demoteSlow: false })).toMatch(/^nothing/)
   })
 
-  test('is not excused by its load, if its disk is slow', () => {
+  test('is demoted for a slow disk even if it is busy', () => {
     const busy = health('n1', { n2: { roundTripMs: 10 } }, { syncMs: 210, isBusy: true })
     expect(first({ servers: three, chain, health: [busy] })).toMatch(/demote: n1- n2 n3/)
   })
 
-  test('is not excused by its load, if its links are slow', () => {
+  test('is demoted for slow links even if it is busy', () => {
     const slow = { roundTripMs: 200, shortestMs: 0.3 }
     const busy = { isBusy: true, loadMs: 3 }
     const reports = [
@@ -105,7 +116,7 @@ describe('a slow member', () => {
     expect(first(sketch)).toMatch(/^nothing/)
   })
 
-  test('a starved joiner makes room for another, but the syncs of its copying do not count', () => {
+  test('a join is cancelled if the joiner lacks CPU time, but not if its syncs are slow while it copies', () => {
     const sketch = { servers: four, chain: config(5, 'n1 n2', 'n3') }
     expect(first({ ...sketch, health: [health('n3', {}, { lagMs: 190 })] })).toMatch(/cancel-join: n1 n2/)
     expect(first({ ...sketch, health: [slowDisk('n3')] })).toMatch(/^nothing/)
@@ -113,63 +124,74 @@ describe('a slow member', () => {
 })
 
 describe('a tail that is 400 ms away', () => {
-  const away = (shortestMs: number) => {
+  const distantTailReports = (shortestMs: number) => {
     const link = { roundTripMs: 400, shortestMs }
     return [health('n1', { n2: 'answers' }), health('n3', { n1: link, n2: link })]
   }
-  const at = (sites: string) => [...sites].map((site, i) => ({ ...server(`n${i + 1}`), site }))
+  const serversInSites = (sites: string) => [...sites].map((site, i) => ({ ...server(`n${i + 1}`), site }))
 
   test('stays if it is in another site, even if that site used to be nearer', () => {
-    expect(first({ servers: at('aab'), chain, health: away(1) })).toMatch(/^nothing/)
+    expect(first({ servers: serversInSites('aab'), chain, health: distantTailReports(1) })).toMatch(
+      /^nothing/,
+    )
   })
 
   test('is demoted if it is in the same site, or if its neighbour is much nearer', () => {
-    expect(first({ servers: at('aaa'), chain, health: away(400) })).toMatch(/demote: n1 n2 n3-/)
+    expect(first({ servers: serversInSites('aaa'), chain, health: distantTailReports(400) })).toMatch(
+      /demote: n1 n2 n3-/,
+    )
     const neighbour = health('n4', { n2: { roundTripMs: 80 } })
-    expect(first({ servers: at('aabb'), chain, health: [...away(80), neighbour] })).toMatch(/n3-/)
+    expect(
+      first({ servers: serversInSites('aabb'), chain, health: [...distantTailReports(80), neighbour] }),
+    ).toMatch(/n3-/)
   })
 
   test('keeps a member in the chain whose own delay is small beside that distance', () => {
-    const withSyncs = (syncMs: number) => [slowDisk('n1', syncMs), ...away(400).slice(1)]
-    expect(first({ servers: at('aab'), chain, health: withSyncs(1_100) })).toMatch(/^nothing/)
-    expect(first({ servers: at('aab'), chain, health: withSyncs(1_300) })).toMatch(/demote: n1- n2 n3/)
+    const withSyncs = (syncMs: number) => [slowDisk('n1', syncMs), ...distantTailReports(400).slice(1)]
+    expect(first({ servers: serversInSites('aab'), chain, health: withSyncs(1_100) })).toMatch(/^nothing/)
+    expect(first({ servers: serversInSites('aab'), chain, health: withSyncs(1_300) })).toMatch(
+      /demote: n1- n2 n3/,
+    )
   })
 
   test('is not put next to a member of its site if their link is slow', () => {
     const reports = [health('n1', { n3: { roundTripMs: 200 } })]
-    expect(first({ servers: at('aba'), chain, health: [] })).toMatch(/^0 ms, yield/)
-    expect(first({ servers: at('aba'), chain, health: reports })).toMatch(/^nothing/)
+    expect(first({ servers: serversInSites('aba'), chain, health: [] })).toMatch(/^0 ms, yield/)
+    expect(first({ servers: serversInSites('aba'), chain, health: reports })).toMatch(/^nothing/)
   })
 
   test('without sites, stays only if it has always been that far', () => {
-    expect(first({ servers: three, chain, health: away(400) })).toMatch(/^nothing/)
-    expect(first({ servers: three, chain, health: away(1) })).toMatch(/demote: n1 n2 n3-/)
+    expect(first({ servers: three, chain, health: distantTailReports(400) })).toMatch(/^nothing/)
+    expect(first({ servers: three, chain, health: distantTailReports(1) })).toMatch(/demote: n1 n2 n3-/)
   })
 })
 
 /** The faults of a cluster. Servers are numbered from 0, delays are in milliseconds, time in seconds. */
-interface Trouble {
+interface Scenario {
+  /** The servers that cause the delay, and may be demoted. */
   readonly guilty: readonly number[]
   readonly disk?: (server: number, second: number) => number
   readonly link?: (a: number, b: number) => number
+  /** The server that lacks CPU time. */
   readonly starved?: number
   readonly isHeadBusy?: boolean
+  /** The server that is 80 ms away from the others. */
   readonly far?: number
   /** The length of the run. Default: 60. */
   readonly seconds?: number
 }
 
-const diskOf = (i: number): Trouble => ({ guilty: [i], disk: (j) => (j === i ? 200 : 0) })
-const linksOf = (i: number): Trouble => ({ guilty: [i], link: (a, b) => (a === i || b === i ? 100 : 0) })
+const slowDiskAt = (i: number): Scenario => ({ guilty: [i], disk: (j) => (j === i ? 200 : 0) })
+const slowLinksAt = (i: number): Scenario => ({ guilty: [i], link: (a, b) => (a === i || b === i ? 100 : 0) })
 
-const TROUBLES: Record<string, Trouble> = {
+const SCENARIOS: Record<string, Scenario> = {
   'healthy, with spikes': { guilty: [] },
-  'the disk of the head': diskOf(0),
-  'the disk of the middle': diskOf(1),
-  'the disk of the tail': diskOf(2),
-  'the network of the head': linksOf(0),
-  'the network of the middle': linksOf(1),
-  'the network of the tail': linksOf(2),
+  'the disk of the head': slowDiskAt(0),
+  'the disk of the middle': slowDiskAt(1),
+  'the disk of the tail': slowDiskAt(2),
+  'the network of the head': slowLinksAt(0),
+  'the network of the middle': slowLinksAt(1),
+  'the network of the tail': slowLinksAt(2),
   'one link, from head to middle': { guilty: [0, 1], link: (a, b) => (a + b === 1 ? 100 : 0) },
   'the head is starved of CPU': { guilty: [0], starved: 0 },
   'whoever is the head is overloaded': { guilty: [], isHeadBusy: true },
@@ -185,8 +207,9 @@ const TROUBLES: Record<string, Trouble> = {
 }
 
 /** Runs the planner on noisy reports, twice a second. Joins and drops take no time. */
-function demotionsIn(seconds: number, trouble: Trouble, count: number): { who: number; second: number }[] {
+function demotionsIn(seconds: number, scenario: Scenario, count: number): { who: number; second: number }[] {
   const rng = new Rng(count)
+  // Scales a delay by a random factor of 0.6 to 1.6. One sample in 100 also gets a spike of up to 300 ms.
   const noisy = (ms: number) =>
     ms * Math.exp(rng.below(100) / 100 - 0.5) + (rng.below(100) ? 0 : rng.below(300))
   const servers = four.slice(0, count)
@@ -194,15 +217,15 @@ function demotionsIn(seconds: number, trouble: Trouble, count: number): { who: n
   const demotions: { who: number; second: number }[] = []
   let members = ['n1', 'n2', 'n3']
   for (let second = 0; second < seconds; second += 0.5) {
-    const isBusy = (i: number) => trouble.isHeadBusy === true && servers[i]?.server === members[0]
-    const lag = (i: number) => (isBusy(i) || trouble.starved === i ? 80 : 0)
+    const isBusy = (i: number) => scenario.isHeadBusy === true && servers[i]?.server === members[0]
+    const lag = (i: number) => (isBusy(i) || scenario.starved === i ? 80 : 0)
     const reports = servers.map(({ server: id }, i) => {
       const links = servers.flatMap(({ server: other }, j) => {
-        const shortestMs = trouble.far === i || trouble.far === j ? 80 : 0.3
-        const roundTripMs = noisy(shortestMs + (trouble.link?.(i, j) ?? 0)) + lag(i) + lag(j)
+        const shortestMs = scenario.far === i || scenario.far === j ? 80 : 0.3
+        const roundTripMs = noisy(shortestMs + (scenario.link?.(i, j) ?? 0)) + lag(i) + lag(j)
         return i === j ? [] : [[other, { roundTripMs, shortestMs }] as const]
       })
-      const syncMs = noisy(1 + (trouble.disk?.(i, second) ?? 0)) + lag(i)
+      const syncMs = noisy(1 + (scenario.disk?.(i, second) ?? 0)) + lag(i)
       return health(id, Object.fromEntries(links), {
         syncMs,
         isBusy: isBusy(i),
@@ -221,13 +244,13 @@ function demotionsIn(seconds: number, trouble: Trouble, count: number): { who: n
   return demotions
 }
 
-test.each(Object.entries(TROUBLES))(
+test.each(Object.entries(SCENARIOS))(
   'only the members that cause the delay are demoted, within 10 s: %s',
-  (_, trouble) => {
+  (_, scenario) => {
     for (const count of [3, 4]) {
-      const demotions = demotionsIn(trouble.seconds ?? 60, trouble, count)
-      expect(demotions.filter(({ who }) => !trouble.guilty.includes(who))).toEqual([])
-      if (trouble.guilty.length > 0) expect(demotions[0]?.second).toBeLessThan(10)
+      const demotions = demotionsIn(scenario.seconds ?? 60, scenario, count)
+      expect(demotions.filter(({ who }) => !scenario.guilty.includes(who))).toEqual([])
+      if (scenario.guilty.length > 0) expect(demotions[0]?.second).toBeLessThan(10)
     }
   },
 )

@@ -23,12 +23,13 @@ function problemsAfter(cluster: LastingFaultCluster): string[] {
   cluster.settle()
   const problems = cluster.configs.flatMap((config, i) => {
     const { start = [], truth } = searches[i] ?? {}
+    // `truth` describes the real faults. Skip a chain that had no working member left.
     if (!truth?.working.some(({ name }) => start.some((one) => one === name))) return []
     const end = toServerIds(config.members)
-    const clocks = end.map((name) => truth.working.find((one) => one.name === name)?.hasWrongClock)
+    const wrongClocks = end.map((name) => truth.working.find((one) => one.name === name)?.hasWrongClock)
     if (config.members.some((one) => one.leaving || !one.serving || cluster.isDamaged(config, one.server)))
       return `${config.chain} has a member that does not serve a whole copy`
-    if (clocks[0] && clocks.includes(false)) return `the head of ${config.chain} has a wrong clock`
+    if (wrongClocks[0] && wrongClocks.includes(false)) return `the head of ${config.chain} has a wrong clock`
     return findBetterChain(truth, start, end) ?? []
   })
   return problems.map((problem) => [problem, ...cluster.log].join('\n  '))
@@ -45,35 +46,35 @@ function faultsOf({ servers }: Layout, hasCuts: boolean): LastingFault[] {
 /** A server gets one condition, and a cluster one cut link. */
 const targetOf = (fault: LastingFault): string => ('cut' in fault ? 'link' : fault.server)
 
-const THREE = { chains: ['n1 n2 n3'], servers: 4 }
-const TWO = { chains: ['n1 n2'], servers: 3 }
+const CHAIN_OF_THREE = { chains: ['n1 n2 n3'], servers: 4 }
+const CHAIN_OF_TWO = { chains: ['n1 n2'], servers: 3 }
 
 test.each<[string, Layout, faultsMax: number, hasCuts: boolean]>([
-  ['three members and a spare', THREE, 3, true],
-  ['two members and a spare', TWO, 3, true],
+  ['three members and a spare', CHAIN_OF_THREE, 3, true],
+  ['two members and a spare', CHAIN_OF_TWO, 3, true],
   ['one member and two spares', { chains: ['n1'], servers: 3 }, 2, true],
-  ['two sites with a spare each', { ...THREE, servers: 5, sites: 'aabab' }, 2, false],
+  ['two sites with a spare each', { ...CHAIN_OF_THREE, servers: 5, sites: 'aabab' }, 2, false],
   ['two chains', { chains: ['n1 n2 n3', 'n2 n3 n4'], servers: 4 }, 2, true],
 ])('the manager finds the best chain: %s', { timeout: 600_000 }, (_, layout, faultsMax, hasCuts) => {
   const faults = faultsOf(layout, hasCuts)
   const healthy = new LastingFaultCluster(layout)
   const problems: string[] = []
   const explored = new Set<string>()
-  const goOn = (cluster: LastingFaultCluster, earlier: readonly LastingFault[]) => {
+  const exploreFrom = (cluster: LastingFaultCluster, earlier: readonly LastingFault[]) => {
     if (earlier.length === faultsMax || explored.has(cluster.signature)) return
     explored.add(cluster.signature)
     for (const fault of faults.filter((one) => !earlier.map(targetOf).includes(targetOf(one)))) {
       const [all, next] = [[...earlier, fault], cluster.with(fault)]
       problems.push(...problemsAfter(next))
       // Conditions of servers also strike all at once, which needs only one of their orders.
-      const isFirstOrder = all.every(
+      const isSortedByServer = all.every(
         (one, i) => 'server' in one && targetOf(one) > (all.map(targetOf)[i - 1] ?? ''),
       )
-      if (all.length > 1 && isFirstOrder) problems.push(...problemsAfter(healthy.with(...all)))
-      goOn(next, all)
+      if (all.length > 1 && isSortedByServer) problems.push(...problemsAfter(healthy.with(...all)))
+      exploreFrom(next, all)
     }
   }
-  goOn(healthy, [])
+  exploreFrom(healthy, [])
   expect(problems.slice(0, 4).join('\n'), `${problems.length} problems`).toBe('')
   expect(explored.size).toBeGreaterThan(faults.length)
 })
@@ -92,6 +93,7 @@ function quickerJoiners(cluster: LastingFaultCluster): string[] {
   })
 }
 
+/** The copies that returning servers have. `lacks` is the missing fraction of the chain's data. */
 const OLD_COPIES: readonly OldCopy[] = [
   { lacks: 0.001, isWhole: true },
   { lacks: 0.2, isWhole: false },
@@ -100,17 +102,17 @@ const OLD_COPIES: readonly OldCopy[] = [
 ]
 
 test.each<[string, Layout, lost: string[]]>([
-  ['one member is left', { ...THREE, servers: 6 }, ['n2', 'n3']],
-  ['two members are left', { ...THREE, servers: 6 }, ['n3']],
-  ['two sites', { ...THREE, servers: 6, sites: 'aabbab' }, ['n3']],
+  ['one member is left', { ...CHAIN_OF_THREE, servers: 6 }, ['n2', 'n3']],
+  ['two members are left', { ...CHAIN_OF_THREE, servers: 6 }, ['n3']],
+  ['two sites', { ...CHAIN_OF_THREE, servers: 6, sites: 'aabbab' }, ['n3']],
   ['two chains', { chains: ['n1 n2 n3', 'n2 n3 n1'], servers: 6 }, ['n3']],
 ])('the joiner is the one that lacks the least: %s', { timeout: 600_000 }, (_, layout, lost) => {
   const candidates = ['n4', 'n5', 'n6']
   const deaths = [...lost, ...candidates].map((server) => ({ server, condition: 'dead' }) as const)
   const flaws = (['slow', 'clock', 'drain'] as const).map((condition) => [{ server: 'n5', condition }])
-  const besides = (...taken: OldCopy[]) => OLD_COPIES.filter((copy) => !taken.includes(copy))
+  const copiesExcept = (...taken: OldCopy[]) => OLD_COPIES.filter((copy) => !taken.includes(copy))
   const orders = OLD_COPIES.flatMap((n4) =>
-    besides(n4).flatMap((n5) => besides(n4, n5).map((n6) => ({ n4, n5, n6 }))),
+    copiesExcept(n4).flatMap((n5) => copiesExcept(n4, n5).map((n6) => ({ n4, n5, n6 }))),
   )
   for (const oldCopies of orders)
     for (const faults of [[], ...flaws]) {
@@ -128,7 +130,7 @@ test.each<[string, Layout, lost: string[]]>([
 })
 
 test('the search notices a chain that is worse than it needs to be', () => {
-  const cluster = new LastingFaultCluster(TWO).with({ server: 'n2', condition: 'full' })
+  const cluster = new LastingFaultCluster(CHAIN_OF_TWO).with({ server: 'n2', condition: 'full' })
   const [found] = cluster.configs.map((config) =>
     findBetterChain(cluster.truthOf(config), ['n1', 'n2'], ['n1', 'n2']),
   )

@@ -3,6 +3,10 @@ import { chainIdsForCount } from '../../../coordinator/manager/choose/placement.
 import { planLoadBalancingSlotMoves } from '../../../coordinator/manager/slots/weigh-slots.ts'
 import { formatSlotRanges, type SlotRange } from '../../../protocol/slots.ts'
 
+/**
+ * Plans moves from the load of each slot (`weights`) and the slot ranges of c0, c1 and so on (`owned`). The
+ * result `c0 4-6 c2` means that c0 gives the slots 4 to 6 to c2.
+ */
 const moves = (weights: number[], ...owned: SlotRange[][]) =>
   planLoadBalancingSlotMoves(
     new Map(chainIdsForCount(owned.length).map((chain, i) => [chain, owned[i] ?? []])),

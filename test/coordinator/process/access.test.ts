@@ -24,8 +24,9 @@ function open(): CoordinatorClient {
   clients.push(client)
   return client
 }
-const coded = (code: string) => expect.objectContaining({ code })
-const AUTH = [{ perms: 31, id: { scheme: 'auth', id: '' } }]
+const errorWithCode = (code: string) => expect.objectContaining({ code })
+/** Grants all five permission bits (31) to the users as which the creator has logged in. */
+const CREATOR_ONLY_ACL = [{ perms: 31, id: { scheme: 'auth', id: '' } }]
 
 test('an ACL for one user holds at every member and after a reconnect, and admits super', async () => {
   const [ann, bob, admin] = [open(), open(), open()]
@@ -36,18 +37,18 @@ test('an ACL for one user holds at every member and after a reconnect, and admit
     { scheme: 'ip', user: '127.0.0.1' },
     { scheme: 'digest', user: 'ann' },
   ])
-  await ann.create('/ann', 'x', { acl: AUTH })
+  await ann.create('/ann', 'x', { acl: CREATOR_ONLY_ACL })
   await Promise.all([bob.sync(), admin.sync()])
-  await expect(bob.getData('/ann')).rejects.toEqual(coded('NO_AUTH'))
-  await expect(bob.setData('/ann', 'y')).rejects.toEqual(coded('NO_AUTH'))
-  await expect(bob.create('/ann/b', null)).rejects.toEqual(coded('NO_AUTH'))
-  await expect(bob.getAcl('/ann')).rejects.toEqual(coded('NO_AUTH'))
+  await expect(bob.getData('/ann')).rejects.toEqual(errorWithCode('NO_AUTH'))
+  await expect(bob.setData('/ann', 'y')).rejects.toEqual(errorWithCode('NO_AUTH'))
+  await expect(bob.create('/ann/b', null)).rejects.toEqual(errorWithCode('NO_AUTH'))
+  await expect(bob.getAcl('/ann')).rejects.toEqual(errorWithCode('NO_AUTH'))
   expect((await bob.exists('/ann'))?.version).toBe(0)
   expect((await admin.getAcl('/ann')).acl).toEqual([
     { perms: 31, id: { scheme: 'digest', id: aclDigestId('ann:secret') } },
   ])
-  const downed = await ensemble.follower()
-  await ensemble.down(downed)
+  const stopped = await ensemble.follower()
+  await ensemble.down(stopped)
   await eventually('ann is served again', async () => {
     const { stat } = await ann.setData('/ann', 'moved').then(
       (stat) => ({ stat }),
@@ -55,7 +56,7 @@ test('an ACL for one user holds at every member and after a reconnect, and admit
     )
     return stat !== null
   })
-  await ensemble.up(downed)
+  await ensemble.up(stopped)
   expect((await admin.setAcl('/ann', OPEN_ACL)).aversion).toBe(1)
   await eventually('bob reads', () =>
     bob.getData('/ann').then(
@@ -68,7 +69,7 @@ test('an ACL for one user holds at every member and after a reconnect, and admit
 test('a watch does not report a znode that its client may not read', async () => {
   const [ann, bob] = [open(), open()]
   await ann.addAuth('digest', 'ann:secret')
-  await ann.create('/hidden', 'x', { acl: AUTH })
+  await ann.create('/hidden', 'x', { acl: CREATOR_ONLY_ACL })
   await ann.create('/seen', 'x')
   await bob.sync()
   const heard: string[] = []
@@ -82,7 +83,7 @@ test('a watch does not report a znode that its client may not read', async () =>
 test('unsupported logins and requests are refused, and the session survives', async () => {
   const client = open()
   await client.create('/before', 'x', { ephemeral: true })
-  await expect(client.addAuth('kerberos', 'x')).rejects.toEqual(coded('AUTH_FAILED'))
+  await expect(client.addAuth('kerberos', 'x')).rejects.toEqual(errorWithCode('AUTH_FAILED'))
   await eventually('back', () =>
     client.getData('/before').then(
       () => true,
@@ -118,5 +119,5 @@ test('containers and TTL znodes end by themselves', async () => {
   const me = await client.create('/later/e-', null, { ephemeral: true, sequential: true })
   expect(await client.getEphemerals('/later')).toEqual([me])
   for (const options of [{ ephemeral: true, ttlMs: 5 }, { container: true, sequential: true }, { ttlMs: 0 }])
-    await expect(client.create('/none', null, options)).rejects.toEqual(coded('BAD_ARGUMENTS'))
+    await expect(client.create('/none', null, options)).rejects.toEqual(errorWithCode('BAD_ARGUMENTS'))
 })

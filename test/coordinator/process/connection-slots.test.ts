@@ -17,14 +17,14 @@ useCountedTime()
 
 const CONNECTION_SLOTS = 5
 /** A long session timeout, because these clients send no pings. */
-const LONG = { timeoutMs: 40_000 }
-const MEMBER = { scheme: 'digest', auth: 'catenary:secret' }
+const LONG_SESSION = { timeoutMs: 40_000 }
+const CLUSTER_LOGIN = { scheme: 'digest', auth: 'catenary:secret' }
 
 let ensemble: Ensemble
 const clients: CoordinatorClient[] = []
 
 beforeAll(async () => {
-  const trusted = [{ scheme: 'digest', id: aclDigestId(MEMBER.auth) }]
+  const trusted = [{ scheme: 'digest', id: aclDigestId(CLUSTER_LOGIN.auth) }]
   ensemble = await Ensemble.start(1, { maxClientConnections: CONNECTION_SLOTS, trusted })
 })
 afterAll(async () => {
@@ -32,18 +32,18 @@ afterAll(async () => {
   await ensemble.stop()
 })
 
-function member(): CoordinatorClient {
+function clusterClient(): CoordinatorClient {
   const { host, port } = ensemble.addressOf(1)
   const client = coordinator({
     servers: `${host}:${port}`,
-    auth: [{ scheme: 'digest', auth: 'a:b' }, MEMBER],
+    auth: [{ scheme: 'digest', auth: 'a:b' }, CLUSTER_LOGIN],
   })
   clients.push(client)
   return client
 }
 
 test('a client with the id of a session but not its password cannot end that session’s connection', async () => {
-  const client = await ensemble.connect(1, LONG)
+  const client = await ensemble.connect(1, LONG_SESSION)
   const { id } = client.session
   for (const password of [
     new Uint8Array(16),
@@ -56,18 +56,18 @@ test('a client with the id of a session but not its password cannot end that ses
 })
 
 test('unauthenticated clients that take all connection slots of an address do not keep out the cluster’s processes', async () => {
-  const before = member()
+  const before = clusterClient()
   await before.create('/before', null, { ephemeral: true })
   const rawClients: RawClient[] = []
   // An authenticated member of the cluster uses no connection slot, so all slots are still free.
-  while (rawClients.length < CONNECTION_SLOTS) rawClients.push(await ensemble.connect(1, LONG))
+  while (rawClients.length < CONNECTION_SLOTS) rawClients.push(await ensemble.connect(1, LONG_SESSION))
   await expect(RawClient.connect(ensemble.addressOf(1))).rejects.toThrow(Disconnected)
 
   const silent: Socket[] = Array.from({ length: 50 }, () => {
     const { host, port } = ensemble.addressOf(1)
     return connect(port, host).on('error', () => {})
   })
-  const after = member()
+  const after = clusterClient()
   await after.create('/after', null, { ephemeral: true })
   expect(await after.whoAmI()).toContainEqual({ scheme: 'digest', user: 'catenary' })
   await before.setData('/before', 'still there')
@@ -89,6 +89,8 @@ test('a process of the cluster can use a znode that an unauthenticated client ha
     auth: [{ scheme: 'digest', auth: 'eve:x' }],
   })
   clients.push(unauthenticated)
+  // Eve keeps all permissions (31) for herself, and sets a hard quota of one znode on /catenary. The odd `=;`
+  // is part of ZooKeeper's quota format.
   const acl = [{ perms: 31, id: { scheme: 'auth', id: '' } }]
   const quota = '/zookeeper/quota/catenary'
   await unauthenticated.create('/catenary', 'of Eve', { acl })

@@ -11,7 +11,11 @@ import { FrameError } from '../../../protocol/frame.ts'
 const SELF = asRaftMemberId('coordinator-1')
 const OTHER = asRaftMemberId('coordinator-2')
 
-function forwarder() {
+/**
+ * Creates the forwarder of coordinator 1. `take` returns its effects since the last call, as text: `close 7`
+ * closes client connection 7, and `heard 5` notes that session 5 is alive.
+ */
+function newForwarder() {
   const effects: string[] = []
   const subject = new CommandForwarder({
     self: SELF,
@@ -31,6 +35,7 @@ function forwarder() {
   return { subject, take: () => effects.splice(0) }
 }
 
+/** A write of session 5. `order` numbers the writes of a connection, and `member` is its coordinator. */
 const command = (connection: number, order: number, member = 1): ZnodeCommand => ({
   timeWallMs: 0,
   session: 5n,
@@ -41,7 +46,7 @@ const command = (connection: number, order: number, member = 1): ZnodeCommand =>
 })
 
 test('commands wait while there is no leader, and none is lost', () => {
-  const { subject, take } = forwarder()
+  const { subject, take } = newForwarder()
   subject.forward(command(7, 1))
   subject.onRole(null, asTerm(1))
   expect(take()).toEqual([])
@@ -50,7 +55,7 @@ test('commands wait while there is no leader, and none is lost', () => {
 })
 
 test('a new leader closes exactly the connections whose commands went to the old one', () => {
-  const { subject, take } = forwarder()
+  const { subject, take } = newForwarder()
   subject.onRole(OTHER, asTerm(1))
   subject.forward(command(7, 1))
   subject.forward(command(8, 1))
@@ -69,7 +74,7 @@ test('a new leader closes exactly the connections whose commands went to the old
 })
 
 test('a command that opens a session is repeated if it may have been lost, and counts once', () => {
-  const { subject, take } = forwarder()
+  const { subject, take } = newForwarder()
   const opening = { ...command(7, 0), session: 0n, op: { type: 'create-session', timeoutMs: 1 } } as const
   subject.onRole(OTHER, asTerm(1))
   subject.forward(opening)
@@ -91,7 +96,7 @@ test('a command that opens a session is repeated if it may have been lost, and c
 })
 
 test('the same leader in the same term does not count as a change of leader', () => {
-  const { subject, take } = forwarder()
+  const { subject, take } = newForwarder()
   subject.onRole(OTHER, asTerm(1))
   subject.forward(command(7, 1))
   subject.onRole(null, asTerm(1))
@@ -100,7 +105,7 @@ test('the same leader in the same term does not count as a change of leader', ()
 })
 
 test('a lost link to the leader closes the connections with forwarded commands, and other lost links close none', () => {
-  const { subject, take } = forwarder()
+  const { subject, take } = newForwarder()
   subject.onRole(OTHER, asTerm(1))
   subject.forward(command(7, 1))
   subject.onLinkLost(asRaftMemberId('coordinator-3'))
@@ -110,7 +115,7 @@ test('a lost link to the leader closes the connections with forwarded commands, 
 })
 
 test('the leader stamps and proposes what peers forward, and tells them what it did not propose', () => {
-  const { subject, take } = forwarder()
+  const { subject, take } = newForwarder()
   subject.onRole(SELF, asTerm(3))
   subject.onForwarded(OTHER, encodeZnodeCommand(command(40, 1, 2)))
   subject.forward(command(7, 1))
@@ -122,7 +127,7 @@ test('the leader stamps and proposes what peers forward, and tells them what it 
 })
 
 test('a member that does not lead rejects commands at once, and a peer that sends garbage is cut off', () => {
-  const { subject, take } = forwarder()
+  const { subject, take } = newForwarder()
   subject.onRole(OTHER, asTerm(3))
   subject.onForwarded(OTHER, encodeZnodeCommand(command(40, 1, 2)))
   expect(take()).toEqual([`rejected ${OTHER} 40`])

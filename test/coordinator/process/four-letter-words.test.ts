@@ -14,7 +14,9 @@ beforeAll(async () => {
   ensemble = await Ensemble.start(1, { fourLetterWords: ['*'], maxClientConnections: 20 })
   client = await ensemble.connect(1, { timeoutMs: 5_000 })
   await client.create('/a', 'hello')
+  // The flag 1 makes the znode ephemeral. With the four built-in znodes, the tree then has six.
   await client.create('/a/mine', '', 1)
+  // Set a data watch, a child watch, and a recursive watch (mode 1).
   await client.getReply('/a', true)
   await client.children('/a', true)
   await client.request<'addWatch'>({ type: 'addWatch', path: '/a', mode: 1 })
@@ -46,30 +48,31 @@ describe('four-letter words', () => {
     const latency = String.raw`^Latency min/avg/max: (\d+)/([0-9.]+)/(\d+)`
     const net = String.raw`^Received: (\d+).*\n^Sent: (\d+).*\n^Connections: (\d+).*\n^Outstanding: (\d+)`
     const state = String.raw`^Zxid: (0x[A-Za-z0-9]+).*\n^Mode: (\w+).*\n^Node count: (\d+)`
-    const told = await ask('srvr')
-    const parsed = new RegExp(`${version}.*\n${latency}.*\n${net}.*\n${state}`, 'm').exec(told)
+    const output = await ask('srvr')
+    const parsed = new RegExp(`${version}.*\n${latency}.*\n${net}.*\n${state}`, 'm').exec(output)
     // Connections (including this one), and outstanding requests.
     expect(parsed?.slice(8, 10)).toEqual(['2', '0'])
     expect(parsed?.slice(11)).toEqual(['standalone', '6'])
-    expect(told.endsWith('\nNode count: 6\n')).toBe(true)
+    expect(output.endsWith('\nNode count: 6\n')).toBe(true)
   })
 
   test('cons has the format that clients parse', async () => {
     const packets = String.raw`\(queued=(\d+),recved=(\d+),sent=(\d+),sid=(0x[A-Za-z0-9]+),lop=(\w+),est=(\d+),to=(\d+),`
     const rest = String.raw`lcxid=(0x[A-Za-z0-9]+),lzxid=(0x[A-Za-z0-9]+),lresp=(\d+),llat=(\d+),minlat=(\d+),avglat=(\d+),maxlat=(\d+)\)`
-    const told = await ask('cons')
-    const parsed = new RegExp(`^ ${ADDRESS}\\[\\d+\\]${packets}${rest}$`, 'm').exec(told)
+    const output = await ask('cons')
+    const parsed = new RegExp(`^ ${ADDRESS}\\[\\d+\\]${packets}${rest}$`, 'm').exec(output)
+    // Nothing is queued. The connect and five requests were received and answered, and addWatch came last.
     expect(parsed?.slice(1, 6)).toEqual(['0', '6', '6', session(), 'ADDW'])
     expect(parsed?.[7]).toBe('5000')
     expect(Math.abs(Date.now() - Number(parsed?.[6]))).toBeLessThan(60_000)
     // The list also has the connection that sent `cons` itself.
-    expect(told).toMatch(new RegExp(`^ ${ADDRESS}\\[[01]\\]\\(queued=0,recved=1,sent=0\\)$`, 'm'))
-    expect(told.endsWith(')\n\n')).toBe(true)
+    expect(output).toMatch(new RegExp(`^ ${ADDRESS}\\[[01]\\]\\(queued=0,recved=1,sent=0\\)$`, 'm'))
+    expect(output.endsWith(')\n\n')).toBe(true)
   })
 
   test('stat has the format that clients parse', async () => {
-    const told = await ask('stat\n')
-    expect(told).toMatch(
+    const output = await ask('stat\n')
+    expect(output).toMatch(
       new RegExp(`^Zookeeper version: [^\n]+\nClients:\n(?: ${ADDRESS}\\[[01]\\]\\([^)]+\\)\n){2}\nLatency `),
     )
   })
@@ -88,9 +91,9 @@ describe('four-letter words', () => {
 })
 
 test('mntr prints names and numbers, separated by tabs', async () => {
-  const told = await ask('mntr')
-  for (const line of told.trimEnd().split('\n')) expect(line).toMatch(/^zk_\w+\t.+$/)
-  const values = new Map(told.split('\n').map((line) => line.split('\t') as [string, string]))
+  const output = await ask('mntr')
+  for (const line of output.trimEnd().split('\n')) expect(line).toMatch(/^zk_\w+\t.+$/)
+  const values = new Map(output.split('\n').map((line) => line.split('\t') as [string, string]))
   expect(values.get('zk_server_state')).toBe('standalone')
   expect(values.get('zk_znode_count')).toBe('6')
   expect(values.get('zk_watch_count')).toBe('2')
@@ -128,6 +131,7 @@ test('conf shows the settings, and dirs the sizes of the directories', async () 
 })
 
 test('stmk sets the trace mask, and gtmk reads it', async () => {
+  // The default mask is 306, or 0x132. `stmk` takes the new mask as eight bytes, big-endian.
   expect(await ask('gtmk')).toBe('306')
   expect(await ask(Buffer.from([...Buffer.from('stmk'), 0, 0, 0, 0, 0, 0, 1, 0x32]))).toBe('306')
   expect(await ask(Buffer.from([...Buffer.from('stmk'), 0, 0, 0, 0, 0, 0, 0, 2]))).toBe('2')
@@ -143,7 +147,7 @@ test('the counters can be reset', async () => {
   expect(await ask('srvr')).toMatch(/\nReceived: [1-5]\n/)
 })
 
-test('the status has the same numbers', async () => {
+test('the status reports znodes, connections and latencies', async () => {
   await client.set('/a', 'again')
   const status = ensemble.at(1).status()
   expect(status).toMatchObject({ znodes: 6, ephemerals: 1, elections: 1, outstanding: 0, connections: 1 })

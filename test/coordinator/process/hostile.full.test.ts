@@ -9,7 +9,7 @@ import { Disconnected, type RawClient } from './raw-client.ts'
 useCountedTime()
 
 /** A long session timeout, because these clients send no pings. */
-const LONG = { timeoutMs: 40_000 }
+const LONG_SESSION = { timeoutMs: 40_000 }
 
 let ensemble: Ensemble
 let client: RawClient
@@ -20,7 +20,7 @@ beforeAll(async () => {
     packetBytesMax: 2_000_000,
     heldBytesMax: 20_000_000,
   })
-  client = await ensemble.connect(1, LONG)
+  client = await ensemble.connect(1, LONG_SESSION)
   await client.create('/big', 'x'.repeat(500_000))
   await client.create('/small', 'fine')
 })
@@ -37,7 +37,7 @@ function ask({ host, port }: Address, bytes: Uint8Array | string): Promise<strin
   })
 }
 
-const noise = (bytes: number, seed: number) =>
+const pseudoRandomBytes = (bytes: number, seed: number) =>
   Uint8Array.from({ length: bytes }, (_, n) => (Math.imul(n + seed, 2654435761) >>> 13) & 0xff)
 
 test('garbage at the client port closes only that connection', async () => {
@@ -50,7 +50,7 @@ test('garbage at the client port closes only that connection', async () => {
     tooLong,
     cutShort,
     'GET / HTTP/1.1\r\n\r\n',
-    Uint8Array.of(0xff, ...noise(5_000, 7)),
+    Uint8Array.of(0xff, ...pseudoRandomBytes(5_000, 7)),
   ])
     expect(await ask(ensemble.addressOf(1), bytes)).toBe('')
   expect(ensemble.log.slice(before).map(({ msg }) => msg)).toEqual(Array(5).fill('client connection closed'))
@@ -61,7 +61,7 @@ test('garbage at the peer port closes only that connection', async () => {
   const peer = ensemble.at(1).peerAddress
   expect(peer).not.toBeNull()
   for (let seed = 0; peer !== null && seed < 3; seed += 1)
-    await ask(peer, Uint8Array.of(0xff, ...noise(3_000, seed)))
+    await ask(peer, Uint8Array.of(0xff, ...pseudoRandomBytes(3_000, seed)))
   expect((await client.set('/small', 'fine')).err).toBe(0)
 })
 
@@ -69,11 +69,14 @@ test('a client that never reads is closed; others do not wait for it', async () 
   // Use a separate ensemble for the short timeout. On a busy machine, this timeout would also disconnect the
   // clients of other tests while they read long answers.
   const impatient = await Ensemble.start(1, { slowClientMs: 3_000 })
-  const [client, deaf] = [await impatient.connect(1, LONG), await impatient.connect(1, LONG)]
+  const [client, nonReader] = [
+    await impatient.connect(1, LONG_SESSION),
+    await impatient.connect(1, LONG_SESSION),
+  ]
   await client.create('/big', 'x'.repeat(500_000))
   await client.create('/small', 'fine')
-  deaf.pause()
-  for (let n = 0; n < 200; n += 1) deaf.getReply('/big').catch(() => {})
+  nonReader.pause()
+  for (let n = 0; n < 200; n += 1) nonReader.getReply('/big').catch(() => {})
   const isClosed = () => impatient.log.some(({ reason }) => reason === 'it does not read its replies')
   expect(await client.get('/small')).toBe('fine')
   expect(isClosed()).toBe(false)
@@ -82,7 +85,7 @@ test('a client that never reads is closed; others do not wait for it', async () 
 })
 
 test('a client that floods watches is closed; others do not wait for it', async () => {
-  const flood = await ensemble.connect(1, LONG)
+  const flood = await ensemble.connect(1, LONG_SESSION)
   const exist = Array.from({ length: 100_000 }, (_, n) => `/${n}`)
   const setWatches = { type: 'setWatches', relativeZxid: 0, data: [], exist, child: [] } as const
   expect((await flood.request<'setWatches'>(setWatches)).err).toBe(0)
@@ -97,7 +100,7 @@ test('a client that floods watches is closed; others do not wait for it', async 
 
 test('a packet above jute.maxbuffer ends its connection', async () => {
   expect((await client.create('/large', 'x'.repeat(1_900_000))).err).toBe(0)
-  const other = await ensemble.connect(1, LONG)
+  const other = await ensemble.connect(1, LONG_SESSION)
   await expect(other.create('/larger', 'x'.repeat(2_000_000))).rejects.toThrow(Disconnected)
   expect(await client.get('/small')).toBe('fine')
 })
@@ -114,7 +117,7 @@ test('a short request for a very long answer gets only a bounded part of it', as
 })
 
 test('a client that reads slowly gets everything that it asked for', async () => {
-  const slow = await ensemble.connect(1, LONG)
+  const slow = await ensemble.connect(1, LONG_SESSION)
   const replies = await Promise.all(Array.from({ length: 100 }, () => slow.getReply('/big')))
   expect(replies.every(({ response }) => response?.data?.length === 500_000)).toBe(true)
   await slow.close()
@@ -134,15 +137,17 @@ test('connections of one address are limited', async () => {
 test('a packet may arrive byte by byte', async () => {
   const { host, port } = ensemble.addressOf(1)
   const socket = connect(port, host)
-  const greeting = Buffer.alloc(49)
-  greeting.writeInt32BE(45, 0)
-  greeting.writeInt32BE(4_000, 16)
-  greeting.writeInt32BE(16, 28)
+  // All fields are zero except the packet's length (45), the session timeout, and the password's length.
+  const connectRequest = Buffer.alloc(49)
+  connectRequest.writeInt32BE(45, 0)
+  connectRequest.writeInt32BE(4_000, 16)
+  connectRequest.writeInt32BE(16, 28)
   const answer = new Promise<Buffer>((resolve) => socket.once('data', resolve))
-  for (const byte of greeting) {
+  for (const byte of connectRequest) {
     socket.write(Uint8Array.of(byte))
     await new Promise((resolve) => setImmediate(resolve))
   }
+  // A ConnectResponse has 37 bytes after its length prefix of 4.
   expect((await answer).length).toBe(41)
   socket.destroy()
 })
@@ -155,6 +160,7 @@ test('unfinished packets share one memory limit, and the connection that holds t
   )
   for (const socket of sockets) {
     socket.on('error', () => {})
+    // The prefix announces 1,966,080 bytes, which is more than is sent.
     socket.write(Buffer.concat([Uint8Array.of(0, 0x1e, 0, 0), new Uint8Array(1_900_000)]))
   }
   await Promise.race(closed)

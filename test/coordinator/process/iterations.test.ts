@@ -43,6 +43,7 @@ test('a client with slow requests yields to others, and then continues in order'
   const packets = (from: number) =>
     Buffer.concat([0, 1, 2, 3, 4].map((n) => encodeFrame(Uint8Array.of(from + n))))
   connection.onData(packets(0))
+  // Each packet takes 2 ms, so the third one uses up the connection's time slice of 5 ms.
   expect({ taken, isPaused }).toEqual({ taken: [0, 1, 2], isPaused: true })
   // More packets arrive although the socket is paused, because they had been read from it before.
   connection.onData(packets(5))

@@ -11,8 +11,8 @@ import { aclDigestId } from '../../../protocol/zookeeper/digest.ts'
 import type { ZkRequest } from '../../../protocol/zookeeper/ops.ts'
 import { encodeConnectRequest, encodeRequest } from '../../../protocol/zookeeper/packets.ts'
 
-const CLUSTER = 'catenary:n4bQgYhMfWWaL-qgxVrQFaO_TxsrC4Is0V1sFbDwCgg'
-const STORED: Record<string, string> = {
+const CLUSTER_LOGIN = 'catenary:n4bQgYhMfWWaL-qgxVrQFaO_TxsrC4Is0V1sFbDwCgg'
+const ZNODE_DATA: Record<string, string> = {
   '/catenary/cluster': '{"plainRedis":false,"protocolVersion":9}',
   '/catenary/nodes': '[{"number":1,"isRemoved":true},{"number":2}]',
 }
@@ -24,12 +24,15 @@ const create = (path: string, data = '') =>
 const set = (path: string, data: string) =>
   ({ type: 'setData', path, data: bytes(data), version: -1 }) as const
 
-/** A listener on a clock that stands still until `pass` is called. */
+/**
+ * Creates a listener on a clock that stands still until `pass` is called. A closed listener gives sessions
+ * only to clients that have logged in. Each `send` uses a new connection.
+ */
 function newListener(isClosed: boolean) {
-  const quiet = () => {}
-  const timer = { cancel: quiet }
+  const noop = () => {}
+  const timer = { cancel: noop }
   const seen = { logins: 0, sessions: 0, lines: [] as string[] }
-  let [nowMs, sweep] = [0, quiet]
+  let [nowMs, sweep] = [0, noop]
   const services: Partial<ZookeeperListenerDependencies> = {
     step: ({ type }) => {
       if (type === 'auth') seen.logins++
@@ -38,12 +41,12 @@ function newListener(isClosed: boolean) {
     isFull: () => false,
     sessionCount: () => 0,
     nextConnection: () => ++seen.sessions,
-    znodeData: (path) => bytes(STORED[path] ?? ''),
-    touched: quiet,
+    znodeData: (path) => bytes(ZNODE_DATA[path] ?? ''),
+    touched: noop,
   }
   const settings: Partial<CoordinatorMemberSettings> = {
     isClosed,
-    trusted: [{ scheme: 'digest', id: aclDigestId(CLUSTER) }],
+    trusted: [{ scheme: 'digest', id: aclDigestId(CLUSTER_LOGIN) }],
     superDigest: aclDigestId('super:summer'),
     checkTicket: () => 'admin',
     describeChanges,
@@ -55,12 +58,12 @@ function newListener(isClosed: boolean) {
   const warn = (...words: unknown[]) => void seen.lines.push(String(words.at(-1)))
   const listener = new ZookeeperListener({
     limits: zookeeperListenerLimits(settings as CoordinatorMemberSettings),
-    environment: { timers: { nowMs: () => nowMs, after: () => timer, every }, atIterationEnd: quiet },
-    logger: { debug: quiet, info: quiet, warn, error: quiet },
+    environment: { timers: { nowMs: () => nowMs, after: () => timer, every }, atIterationEnd: noop },
+    logger: { debug: noop, info: noop, warn, error: noop },
     services: services as ZookeeperListenerDependencies,
   })
   const send = (requests: readonly ZkRequest[], remoteAddress = '10.0.0.1') => {
-    const actions = { write: quiet, pause: quiet, resume: quiet, end: quiet, destroy: quiet }
+    const actions = { write: noop, pause: noop, resume: noop, end: noop, destroy: noop }
     const session = { lastZxidSeen: 0, timeoutMs: 4000, sessionId: 0n, password: new Uint8Array(16) }
     listener
       .accept({ remoteAddress, remotePort: 5, isPaused: () => false, ...actions })
@@ -82,9 +85,11 @@ test('an open port takes 16 distinct digests a second from an address, and the o
   const { seen, send, pass } = newListener(false)
   send(Array.from({ length: 20 }, (_, i) => auth('digest', `ann:summer${i}`)))
   expect(seen.logins).toBe(16)
+  // Neither a repeated digest nor one from another address is delayed.
   send([auth('digest', 'ann:summer3')])
   send([auth('digest', 'ann:winter')], '10.0.0.2')
   expect(seen.logins).toBe(18)
+  // The four delayed logins follow in the next second.
   pass(1000)
   expect(seen.logins).toBe(22)
   expect(seen.lines).toEqual([expect.stringContaining('login was delayed')])
@@ -95,7 +100,7 @@ test('over the limit, a closed port does not show that the password of the admin
   for (let i = 0; i < 16; i++) send([auth('digest', `super:winter${i}`)])
   send([auth('digest', 'super:summer')])
   expect(seen.sessions).toBe(0)
-  send([auth('digest', CLUSTER)])
+  send([auth('digest', CLUSTER_LOGIN)])
   expect(seen.sessions).toBe(1)
   pass(1000)
   expect(seen.sessions).toBe(2)
@@ -128,9 +133,9 @@ test.each<[ZkRequest, string]>([
   (request, phrase) => {
     const { seen, send } = newListener(true)
     const announcement = auth(OPERATOR_ANNOUNCEMENT.scheme, OPERATOR_ANNOUNCEMENT.auth)
-    send([auth('digest', CLUSTER), request])
+    send([auth('digest', CLUSTER_LOGIN), request])
     send([auth('ticket', 'ann:ticket'), create('/catenary/drain'), request])
-    send([auth('digest', CLUSTER), announcement, request])
+    send([auth('digest', CLUSTER_LOGIN), announcement, request])
     expect(seen.lines).toEqual([
       `the user ann at 10.0.0.1:5 asks to ${phrase}`,
       `the cluster’s own login at 10.0.0.1:5 asks to ${phrase}`,

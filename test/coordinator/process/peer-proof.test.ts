@@ -45,8 +45,8 @@ test('a peer that uses a member’s name without the secret is ignored, and does
     await peer.close()
   }
   await eventually('both lines', () => reasons().length >= before + 2)
-  const said = reasons().slice(before)
-  expect(said[0]).toMatch(/did not log in: it needs a user/)
-  expect(said[1]).toMatch(/^user "member" failed to log in/)
+  const loggedReasons = reasons().slice(before)
+  expect(loggedReasons[0]).toMatch(/did not log in: it needs a user/)
+  expect(loggedReasons[1]).toMatch(/^user "member" failed to log in/)
   expect(await ensemble.leader()).toBe(leader)
 })

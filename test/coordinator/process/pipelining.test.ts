@@ -29,8 +29,8 @@ test('thousands of writes without waiting take effect in the order of the calls,
   }
   for (let n = 0; n < COUNT; n += 1) write(n)
   await eventually('some are done', () => acknowledged.length > COUNT / 10)
-  const home = ensemble.numbers.find((n) => ensemble.at(n).status().connections > 0) ?? 0
-  await ensemble.down(home)
+  const connectedMember = ensemble.numbers.find((n) => ensemble.at(n).status().connections > 0) ?? 0
+  await ensemble.down(connectedMember)
   for (let n = COUNT; n < 2 * COUNT; n += 1) write(n)
   await Promise.all(calls)
   // Write again until a write succeeds. The writes above may all have failed, because the client was not
@@ -50,6 +50,6 @@ test('thousands of writes without waiting take effect in the order of the calls,
     names.map(async (name) => Number(new TextDecoder().decode((await client.getData(`/log/${name}`)).data))),
   )
   expect(found).toEqual([...found].sort((a, b) => a - b))
-  const there = new Set(found)
-  expect(acknowledged.filter((n) => !there.has(n))).toEqual([])
+  const stored = new Set(found)
+  expect(acknowledged.filter((n) => !stored.has(n))).toEqual([])
 })

@@ -27,7 +27,7 @@ const entry = (index: number, term = 1, text: string | null = `e${index}`): LogE
   term: asTerm(term),
   command: text === null ? null : utf8(text),
 })
-const run = (from: number, to: number, term = 1): LogEntry[] =>
+const entryRange = (from: number, to: number, term = 1): LogEntry[] =>
   Array.from({ length: to - from + 1 }, (_, n) => entry(from + n, term))
 
 describe('the log', () => {
@@ -51,6 +51,7 @@ describe('the log', () => {
     )
     return { ...opened, durable: () => durable }
   }
+  /** Prints each entry's index and term: `4t2` is index 4 of term 2. */
   const indexes = (entries: readonly LogEntry[]) => entries.map(({ index, term }) => `${index}t${term}`)
   const segments = () => fs.readdirSync(join(directory, 'wal')).length
 
@@ -58,7 +59,7 @@ describe('the log', () => {
     const first = open()
     expect(first.stored).toEqual({ hardState: { term: 0, votedFor: null }, entries: [] })
     const hardState = { term: asTerm(2), votedFor: asRaftMemberId('coordinator-3') }
-    first.storage.persist({ write: asDiskWriteId(1), hardState, entries: run(1, 5) })
+    first.storage.persist({ write: asDiskWriteId(1), hardState, entries: entryRange(1, 5) })
     first.storage.persist({
       write: asDiskWriteId(2),
       truncateFrom: asLogIndex(4),
@@ -84,7 +85,7 @@ describe('the log', () => {
     const hardState = { term: asTerm(1), votedFor: asRaftMemberId('coordinator-2') }
     storage.persist({ write: asDiskWriteId(1), hardState })
     for (let n = 0; n < 50; n += 1) {
-      storage.persist({ write: asDiskWriteId(n + 2), entries: run(10 * n + 1, 10 * n + 10) })
+      storage.persist({ write: asDiskWriteId(n + 2), entries: entryRange(10 * n + 1, 10 * n + 10) })
       await eventually('durable', () => durable() === n + 2)
     }
     const before = segments()
@@ -101,9 +102,9 @@ describe('the log', () => {
 
   test('an installed snapshot replaces the log', async () => {
     const { storage, wal } = open()
-    storage.persist({ write: asDiskWriteId(1), entries: run(1, 20) })
+    storage.persist({ write: asDiskWriteId(1), entries: entryRange(1, 20) })
     storage.installed(asDiskWriteId(2), metaOf(100, 3))
-    storage.persist({ write: asDiskWriteId(3), entries: run(101, 103, 3) })
+    storage.persist({ write: asDiskWriteId(3), entries: entryRange(101, 103, 3) })
     await wal.close()
     const again = open({ snapshot: metaOf(100, 3) })
     expect(indexes(again.stored.entries)).toEqual(['101t3', '102t3', '103t3'])
@@ -113,7 +114,7 @@ describe('the log', () => {
 
   test('another member’s log is refused', async () => {
     const { storage, wal } = open()
-    storage.persist({ write: asDiskWriteId(1), entries: run(1, 2) })
+    storage.persist({ write: asDiskWriteId(1), entries: entryRange(1, 2) })
     await wal.close()
     expect(() => open({ owner: 'coordinator-2' })).toThrow(WalForeignError)
   })

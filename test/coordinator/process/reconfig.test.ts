@@ -21,7 +21,7 @@ afterEach(async () => {
 })
 
 /** Starts coordinators 1 to 3, and prepares further coordinators without starting them. */
-async function three(prepared: number, options: Partial<CoordinatorOptions> = {}): Promise<Ensemble> {
+async function startThree(prepared: number, options: Partial<CoordinatorOptions> = {}): Promise<Ensemble> {
   const ensemble = await Ensemble.prepare(prepared, options)
   open.push({ close: () => ensemble.stop() })
   for (const n of [1, 2, 3]) await ensemble.up(n, { members: ensemble.members.slice(0, 3) })
@@ -57,13 +57,13 @@ function rowOf(ensemble: Ensemble, number: number, role: 'participant' | 'observ
  */
 const configAt = (client: CoordinatorClient) =>
   eventually('a member says who belongs to the ensemble', () =>
-    toldConfig(client).catch((error: { code: string }) => {
+    readConfig(client).catch((error: { code: string }) => {
       if (error.code === 'CONNECTION_LOSS') return null
       throw error
     }),
   )
 
-async function toldConfig(client: CoordinatorClient) {
+async function readConfig(client: CoordinatorClient) {
   await client.sync(CONFIG)
   const config = parseEnsembleConfig(new TextDecoder().decode((await client.getData(CONFIG)).data))
   return config?.rows.map(({ number, role }) => `${number} ${role}`)
@@ -73,9 +73,10 @@ async function toldConfig(client: CoordinatorClient) {
  * Waits for the first configuration. It retries, because on a busy machine a leader may resign during the
  * start.
  */
-const founded = (client: CoordinatorClient) =>
-  eventually('the founding is written down', () => toldConfig(client).catch(() => null))
+const untilFirstConfig = (client: CoordinatorClient) =>
+  eventually('the founding is written down', () => readConfig(client).catch(() => null))
 
+/** Returns the error code of a request, or `done` if it succeeds. */
 const code = (work: Promise<unknown>) =>
   work.then(
     () => 'done',
@@ -83,13 +84,13 @@ const code = (work: Promise<unknown>) =>
   )
 
 describe('reconfig', () => {
-  test('adds a member that has to take in a snapshot, and removes one; /zookeeper/config tells, and its watches fire', async () => {
-    const ensemble = await three(4, {
+  test('adds a member that needs a snapshot, removes another, updates /zookeeper/config, and fires its watches', async () => {
+    const ensemble = await startThree(4, {
       snapshotEntries: 50,
       raftLimits: { retainedEntriesMax: 5, snapshotChunkBytesMax: 2000 },
     })
     const client = clientOf(ensemble)
-    expect(await founded(client)).toEqual(['1 participant', '2 participant', '3 participant'])
+    expect(await untilFirstConfig(client)).toEqual(['1 participant', '2 participant', '3 participant'])
     await Promise.all(Array.from({ length: 200 }, (_, n) => client.create(`/n${n}`, 'x'.repeat(50))))
     let fired = 0
     await client.getData(CONFIG, { watch: () => (fired += 1) })
@@ -112,9 +113,9 @@ describe('reconfig', () => {
   })
 
   test('a member that was down while its leader joined can answer that leader', async () => {
-    const ensemble = await three(4)
+    const ensemble = await startThree(4)
     const client = clientOf(ensemble)
-    await founded(client)
+    await untilFirstConfig(client)
     await eventually('3 has the first configuration', () => ensemble.at(3).memberAddresses.length === 3)
     await ensemble.down(3)
     await ensemble.up(4, { joins: true })
@@ -137,9 +138,9 @@ describe('reconfig', () => {
 
   test('needs the cluster’s identity if there is one, even from the same machine', async () => {
     const operator = { scheme: 'digest', auth: 'catenary:secret' }
-    const ensemble = await three(3, { trusted: [{ scheme: 'digest', id: aclDigestId(operator.auth) }] })
+    const ensemble = await startThree(3, { trusted: [{ scheme: 'digest', id: aclDigestId(operator.auth) }] })
     const unauthenticated = clientOf(ensemble)
-    await founded(unauthenticated)
+    await untilFirstConfig(unauthenticated)
     expect(await code(unauthenticated.reconfig({ leaving: '2,3' }))).toBe('NO_AUTH')
     await unauthenticated.addAuth('digest', 'catenary:guess')
     expect(await code(unauthenticated.reconfig({ leaving: '2,3' }))).toBe('NO_AUTH')
@@ -151,9 +152,9 @@ describe('reconfig', () => {
   // Apache ZooKeeper's parser refuses a configuration row that has only one port. So does the client library
   // Curator, which uses that parser.
   test('rows with one port for peers and elections are corrected', async () => {
-    const ensemble = await three(3)
+    const ensemble = await startThree(3)
     const client = clientOf(ensemble)
-    await founded(client)
+    await untilFirstConfig(client)
     const [own] = ensemble.members
     const port = own?.peerPort ?? 0
     const former = rowOf(ensemble, 1).replace(`${port}:${placeholderElectionPort(port)}`, `${port}:${port}`)
@@ -165,7 +166,7 @@ describe('reconfig', () => {
   })
 
   test('an observer serves clients and never votes', async () => {
-    const ensemble = await three(4)
+    const ensemble = await startThree(4)
     const client = clientOf(ensemble)
     await ensemble.up(4, { joins: true })
     await client.reconfig({ joining: rowOf(ensemble, 4, 'observer') })
@@ -179,9 +180,9 @@ describe('reconfig', () => {
   })
 
   test('is refused for a wrong version, bad syntax, another change under way, or too few members', async () => {
-    const ensemble = await three(4, { reconfigPatienceMs: 300 })
+    const ensemble = await startThree(4, { reconfigPatienceMs: 300 })
     const client = clientOf(ensemble)
-    await founded(client)
+    await untilFirstConfig(client)
     expect(await code(client.reconfig({ leaving: '3', version: 1_000_000 }))).toBe('BAD_VERSION')
     expect(await code(client.reconfig({ joining: 'server.4=nowhere' }))).toBe('BAD_ARGUMENTS')
     expect(await code(client.reconfig({ leaving: '1,2,3' }))).toBe('BAD_ARGUMENTS')
@@ -204,9 +205,10 @@ describe('reconfig', () => {
   })
 
   test('is allowed only to the administrator, if one is named', async () => {
-    const ensemble = await three(3, { superDigest: 'super:D/InIHSb7yEEbrWz8b9l71RjZJU=' })
+    // This is the digest of `super:test`.
+    const ensemble = await startThree(3, { superDigest: 'super:D/InIHSb7yEEbrWz8b9l71RjZJU=' })
     const client = clientOf(ensemble)
-    await founded(client)
+    await untilFirstConfig(client)
     expect(await code(client.reconfig({ leaving: '3' }))).toBe('NO_AUTH')
     await client.addAuth('digest', 'super:test')
     expect(await code(client.reconfig({ leaving: '3' }))).toBe('done')

@@ -7,6 +7,7 @@ import { RawClient, textOf, utf8 } from './raw-client.ts'
 
 useCountedTime()
 
+/** Grants all five permission bits (31) to everybody. */
 const ACL = [{ perms: 31, id: { scheme: 'world', id: 'anyone' } }]
 
 describe.each([1, 3])('an ensemble of %i', (size) => {
@@ -35,6 +36,7 @@ describe.each([1, 3])('an ensemble of %i', (size) => {
 
   test('sequential names get rising numbers', async () => {
     await client.create('/queue')
+    // The flag 2 asks for a sequential name.
     const paths = await Promise.all([0, 1, 2].map(() => client.create('/queue/n-', '', 2)))
     expect(paths.map(({ response }) => response?.path)).toEqual([
       '/queue/n-0000000000',
@@ -124,6 +126,7 @@ describe.each([1, 3])('an ensemble of %i', (size) => {
   test('a malformed request is refused in order, and an unknown one ends the connection', async () => {
     const other = await ensemble.connect(1)
     const withoutPath = Uint8Array.of(0xff)
+    // `sendRaw` takes a request id, an opcode and a payload. Opcode 4 is getData, and 4711 does not exist.
     const answers = await Promise.all([
       other.create('/before'),
       other.sendRaw(77, 4, withoutPath),

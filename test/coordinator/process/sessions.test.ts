@@ -11,30 +11,30 @@ const EPHEMERAL = 1
 const TIMEOUT_MS = 1_000
 
 let ensemble: Ensemble
-/** A client that pings often enough to keep its session throughout the tests. */
-let witness: RawClient
+/** A client whose session timeout is long enough to last throughout the tests. */
+let observer: RawClient
 
 beforeAll(async () => {
   ensemble = await Ensemble.start(3)
-  witness = await ensemble.connect(1, { timeoutMs: 40_000 })
+  observer = await ensemble.connect(1, { timeoutMs: 40_000 })
 })
 afterAll(() => ensemble.stop())
 
 test('an ephemeral outlives its connection, not its session, and its watchers hear of its end', async () => {
-  const mortal = await ensemble.connect(await ensemble.follower(), { timeoutMs: TIMEOUT_MS })
-  await mortal.create('/mortal', '', EPHEMERAL)
+  const shortLived = await ensemble.connect(await ensemble.follower(), { timeoutMs: TIMEOUT_MS })
+  await shortLived.create('/mortal', '', EPHEMERAL)
   const heardMs = nodeTimers.nowMs()
-  await mortal.ping()
-  await mortal.hangUp()
-  await witness.sync()
-  await witness.stat('/mortal', true)
+  await shortLived.ping()
+  await shortLived.hangUp()
+  await observer.sync()
+  await observer.stat('/mortal', true)
   await eventually('the ephemeral is gone', () =>
-    witness.events.some(({ type, path }) => type === WATCH_EVENT_TYPES.deleted && path === '/mortal'),
+    observer.events.some(({ type, path }) => type === WATCH_EVENT_TYPES.deleted && path === '/mortal'),
   )
   const livedMs = nodeTimers.nowMs() - heardMs
   expect(livedMs).toBeGreaterThan(TIMEOUT_MS)
   expect(livedMs).toBeLessThan(TIMEOUT_MS * 20)
-  await expect(ensemble.connect(1, { session: mortal.session })).rejects.toThrow(Expired)
+  await expect(ensemble.connect(1, { session: shortLived.session })).rejects.toThrow(Expired)
 })
 
 test('a client gets the time that it asks for, up to 40 s, as from ZooKeeper with its usual tick', async () => {
@@ -56,18 +56,18 @@ test('a session lives on as long as it pings, through any member', async () => {
     expect((await alive.ping()).err).toBe(0)
     await new Promise<void>((resolve) => nodeTimers.after(TIMEOUT_MS / 4, resolve))
   }
-  await witness.sync()
-  expect((await witness.stat('/alive'))?.ephemeralOwner).toBe(alive.session.id)
+  await observer.sync()
+  expect((await observer.stat('/alive'))?.ephemeralOwner).toBe(alive.session.id)
   await alive.close()
-  expect(await witness.stat('/alive')).toBeNull()
+  expect(await observer.stat('/alive')).toBeNull()
 })
 
 test('closing a session removes its ephemerals at once', async () => {
   const client = await ensemble.connect(2, { timeoutMs: 40_000 })
   await client.create('/brief', '', EPHEMERAL)
   await client.close()
-  await witness.sync()
-  expect(await witness.stat('/brief')).toBeNull()
+  await observer.sync()
+  expect(await observer.stat('/brief')).toBeNull()
   await expect(ensemble.connect(2, { session: client.session })).rejects.toThrow(Expired)
 })
 

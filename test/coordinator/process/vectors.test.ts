@@ -32,7 +32,7 @@ class Wire {
   }
 
   write(hex: string): void {
-    this.#socket.write(Buffer.from(plain(hex), 'hex'))
+    this.#socket.write(Buffer.from(stripSeparators(hex), 'hex'))
   }
 
   async read(count: number): Promise<string> {
@@ -54,25 +54,26 @@ class Wire {
   }
 }
 
-const plain = (hex: string) => hex.replace(/[\s|]/g, '')
-const Z0 = '0000000000000000'
+const stripSeparators = (hex: string) => hex.replace(/[\s|]/g, '')
+// Eight zero bytes, and patterns for any 8 or 16 bytes, in hex.
+const ZERO8 = '0000000000000000'
 const ANY8 = '.'.repeat(16)
 const ANY16 = '.'.repeat(32)
 /** czxid mzxid ctime mtime version cversion aversion owner dataLength numChildren pzxid */
 const STAT = (mzxid: string, version: string) =>
-  `z2 ${mzxid} ${ANY8} ${ANY8} ${version} 00000000 00000000 ${Z0} 00000002 00000000 z2`
+  `z2 ${mzxid} ${ANY8} ${ANY8} ${version} 00000000 00000000 ${ZERO8} 00000002 00000000 z2`
 
 const CONVERSATION: readonly (readonly [what: string, sent: string, expected: readonly string[]])[] = [
   [
     'connect',
-    `0000002d 00000000 ${Z0} 00002710 ${Z0} 00000010 ${Z0}${Z0} 00`,
+    `0000002d 00000000 ${ZERO8} 00002710 ${ZERO8} 00000010 ${ZERO8}${ZERO8} 00`,
     [`00000025 00000000 00002710 ${ANY8} 00000010 ${ANY16} 00`],
   ],
   [
     'exists /: the root’s cversion is -1',
     '0000000e 00000001 00000003 00000001 2f 00',
     [
-      `00000054 00000001 z1 00000000 ${Z0}${Z0}${Z0}${Z0} 00000000 ffffffff 00000000 ${Z0} 00000000 00000001 ${Z0}`,
+      `00000054 00000001 z1 00000000 ${ZERO8}${ZERO8}${ZERO8}${ZERO8} 00000000 ffffffff 00000000 ${ZERO8} 00000000 00000001 ${ZERO8}`,
     ],
   ],
   [
@@ -109,7 +110,7 @@ const CONVERSATION: readonly (readonly [what: string, sent: string, expected: re
   [
     'an authentication',
     '0000001a fffffffc 00000064 00000000 00000006 646967657374 00000000',
-    [`00000010 fffffffc ${Z0} 00000000`],
+    [`00000010 fffffffc ${ZERO8} 00000000`],
   ],
   ['what cannot be decoded', '0000000c 00000008 00000006 7fffffff', ['00000010 00000008 z5 fffffffb']],
   ['closeSession', '00000008 00000007 fffffff5', ['00000010 00000007 z6 00000000']],
@@ -121,11 +122,12 @@ test('a conversation matches ZooKeeper’s protocol byte by byte', async () => {
   for (const [what, sent, expected] of CONVERSATION) {
     wire.write(sent)
     for (const template of expected) {
-      const length = 2 * (4 + Number.parseInt(plain(template).slice(0, 8), 16))
+      // A reply begins with its length (4 bytes), its xid (4) and its zxid (8). A byte is two hex digits.
+      const length = 2 * (4 + Number.parseInt(stripSeparators(template).slice(0, 8), 16))
       const got = await wire.read(length / 2)
-      if (plain(template).slice(16, 18) === 'z1') firstZxid = BigInt(`0x${got.slice(16, 32)}`)
+      if (stripSeparators(template).slice(16, 18) === 'z1') firstZxid = BigInt(`0x${got.slice(16, 32)}`)
       const base = firstZxid ?? 0n
-      const pattern = plain(template).replace(/z(\d)/g, (_, n: string) =>
+      const pattern = stripSeparators(template).replace(/z(\d)/g, (_, n: string) =>
         (base + BigInt(n) - 1n).toString(16).padStart(16, '0'),
       )
       expect(got, what).toMatch(new RegExp(`^${pattern}$`))

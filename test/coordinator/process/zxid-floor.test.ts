@@ -1,3 +1,4 @@
+/** Tests the zxid floor: a number in a znode, to which the leader raises the zxid of later writes. */
 import { expect, test } from 'vitest'
 import { CLUSTER_ZNODE_PATHS } from '../../../runtime/cluster-znodes.ts'
 import { Ensemble } from '../../workbench/sim/ensemble.ts'
@@ -29,6 +30,7 @@ test('ZxidMonotone: zxids go on from the floor, also after a snapshot and a rest
   const raised = await zxidAfter(FLOOR)
   expect(raised).toBeGreaterThan(FLOOR)
   for (let i = 0; i < 100; i++) await session.ask((client) => client.setData('/catenary', null))
+  // The zxid has grown only by the 100 writes above and the two writes of `zxidAfter`.
   expect(await zxidAfter(FLOOR - 1000), 'a lower floor changes nothing').toBe(raised + 102)
 
   expect(ensemble.at(leader).member?.status().snapshotIndex).toBeGreaterThan(50)

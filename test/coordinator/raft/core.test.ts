@@ -9,7 +9,11 @@ import { step } from '../../../coordinator/raft/step.ts'
 import { Rng } from '../../../workbench/sim/kernel/rng.ts'
 import { A, B, diskOf, elect, logOf, Member } from './member.ts'
 
-const SILENT: RaftOutbox = {
+// By default, a `Member` is `a`, one of the voters a, b and c. `diskOf(3, [1, 2])` is a disk with the current
+// term 3, and two entries of the terms 1 and 2. `logOf(1, 2)` builds these entries. A sent message's `after`
+// is the disk write that it waits for.
+
+const DISCARDING_OUTBOX: RaftOutbox = {
   persist: () => {},
   send: () => {},
   commit: () => {},
@@ -25,7 +29,7 @@ const SILENT: RaftOutbox = {
 describe('term, vote and log never change unless something is persisted (Raft, Figure 2; AckAfterDurable)', () => {
   // The test helper `Member` compares the persistent state before and after each step. The cases below show
   // that this comparison detects a change that was not written to disk.
-  const forgetful = (terms: readonly number[], act: (member: Member) => void) => () => {
+  const checkAfter = (terms: readonly number[], act: (member: Member) => void) => () => {
     const member = new Member({ disk: diskOf(2, terms) })
     act(member)
     member.checkPersisted()
@@ -41,13 +45,13 @@ describe('term, vote and log never change unless something is persisted (Raft, F
     const from = B
     const vote = (term: number) =>
       ({ type: 'message', from, message: { ...request, term: asTerm(term) } }) as const
-    expect(forgetful([], (member) => step(member.raft, vote(3), SILENT))).toThrow('not persisted')
-    expect(forgetful([], (member) => step(member.raft, vote(2), SILENT))).toThrow('not persisted')
-    expect(forgetful([1, 2], (member) => member.raft.log.truncateFrom(asLogIndex(2)))).toThrow(
+    expect(checkAfter([], (member) => step(member.raft, vote(3), DISCARDING_OUTBOX))).toThrow('not persisted')
+    expect(checkAfter([], (member) => step(member.raft, vote(2), DISCARDING_OUTBOX))).toThrow('not persisted')
+    expect(checkAfter([1, 2], (member) => member.raft.log.truncateFrom(asLogIndex(2)))).toThrow(
       'not persisted',
     )
-    expect(forgetful([1], (member) => member.raft.log.append(logOf(1, 2).slice(1)))).toThrow('not persisted')
-    expect(forgetful([1, 2], () => {})).not.toThrow()
+    expect(checkAfter([1], (member) => member.raft.log.append(logOf(1, 2).slice(1)))).toThrow('not persisted')
+    expect(checkAfter([1, 2], () => {})).not.toThrow()
   })
 
   test('a step that changes any of them names a write, and the messages of that step wait for it', () => {
@@ -78,18 +82,18 @@ describe('determinism', () => {
   })
 })
 
-describe('the write ledger', () => {
+describe('pending disk writes', () => {
   test('an older write does not make durable what was truncated after it', () => {
-    const ledger = new PendingDiskWrites(asLogIndex(2))
-    ledger.issueLog(asLogIndex(5))
-    ledger.truncated(asLogIndex(3))
-    ledger.issueLog(asLogIndex(4))
-    ledger.onDurable(asDiskWriteId(1))
-    expect(ledger.durableLast).toBe(3)
-    ledger.onDurable(asDiskWriteId(2))
-    ledger.onDurable(asDiskWriteId(1))
-    expect(ledger.durableLast).toBe(4)
-    expect(() => ledger.onDurable(asDiskWriteId(3))).toThrow(RangeError)
+    const pendingWrites = new PendingDiskWrites(asLogIndex(2))
+    pendingWrites.issueLog(asLogIndex(5))
+    pendingWrites.truncated(asLogIndex(3))
+    pendingWrites.issueLog(asLogIndex(4))
+    pendingWrites.onDurable(asDiskWriteId(1))
+    expect(pendingWrites.durableLast).toBe(3)
+    pendingWrites.onDurable(asDiskWriteId(2))
+    pendingWrites.onDurable(asDiskWriteId(1))
+    expect(pendingWrites.durableLast).toBe(4)
+    expect(() => pendingWrites.onDurable(asDiskWriteId(3))).toThrow(RangeError)
   })
 })
 
@@ -107,6 +111,7 @@ describe('the log', () => {
     log.truncateFrom(asLogIndex(6))
     log.compact(asLogIndex(2), { lastIndex: asLogIndex(2), lastTerm: asTerm(1) })
     log.append([{ term: asTerm(2), index: asLogIndex(6), command: new Uint8Array(10) }])
+    // The entries 3 to 5 remain, with four bytes each, and the new one has ten.
     expect(log.bytesBetween(asLogIndex(0), log.last)).toBe(22)
     expect(log.bytesBetween(asLogIndex(4), asLogIndex(5))).toBe(4)
     expect(log.batch(asLogIndex(3), { entriesMax: 9, bytesMax: 8 }).map(({ index }) => index)).toEqual([3, 4])

@@ -7,6 +7,10 @@ import type { PreVoteRequest, RaftMessage, VoteRequest } from '../../../coordina
 import { EMPTY_SNAPSHOT_META } from '../../../coordinator/raft/state.ts'
 import { A, B, C, diskOf, elect, logOf, Member } from './member.ts'
 
+// By default, a `Member` is `a`, one of the voters a, b and c. `diskOf(3, [1, 2])` is a disk with the current
+// term 3, and two entries of the terms 1 and 2. `logOf(1, 2)` builds these entries. A sent message's `after`
+// is the disk write that it waits for.
+
 const { electionTicksMin, electionTicksMax } = DEFAULT_RAFT_LIMITS
 
 const voteRequest = (term: number, lastIndex: number, lastTerm: number, transfer = false): VoteRequest => ({
@@ -201,7 +205,7 @@ describe('pre-vote (Raft thesis §9.6)', () => {
 })
 
 describe('check-quorum (Raft thesis §6.2, §4.2.3)', () => {
-  test('a leader that hears no majority resigns, and refuses its reads', () => {
+  test('a leader that hears no majority resigns', () => {
     const leader = new Member()
     elect(leader)
     const effects = leader.tick(2 * electionTicksMin)
@@ -278,14 +282,15 @@ describe('a leader whose process has ended', () => {
   }
   const gone = { type: 'member-gone', member: A } as const
   /** Returns the ticks after the news at which the member asks for pre-votes. */
-  function turnsOf(member: Member): number[] {
+  function preVoteTicks(member: Member): number[] {
     const steps = [member.step(gone), ...Array.from({ length: electionTicksMin + 4 }, () => member.tick())]
     return steps.flatMap((effects, tick) => (effects.sent('pre-vote-request').length > 0 ? [tick] : []))
   }
 
   test('the others ask for pre-votes in rotation, for one election timeout', () => {
-    expect(turnsOf(followerOfA('b'))).toEqual([0, 4, 8])
-    expect(turnsOf(followerOfA('c'))).toEqual([2, 6, 10])
+    // The two followers ask alternately, two ticks apart, so that they do not split the vote.
+    expect(preVoteTicks(followerOfA('b'))).toEqual([0, 4, 8])
+    expect(preVoteTicks(followerOfA('c'))).toEqual([2, 6, 10])
   })
 
   test('a member grants a pre-vote only once it has learned of the death itself', () => {

@@ -6,7 +6,7 @@ import { asLogIndex, asTerm } from '../../../coordinator/raft/ids.ts'
 import { Rng } from '../../../workbench/sim/kernel/rng.ts'
 
 const ITERATIONS = 60
-const RUN = COMMANDS_PER_BUFFER
+const BUFFER_ENTRIES = COMMANDS_PER_BUFFER
 
 function entryAt(index: number, rng: Rng): LogEntry {
   const kind = rng.below(20)
@@ -18,7 +18,7 @@ function entryAt(index: number, rng: Rng): LogEntry {
 }
 
 /** Shortens an entry for comparisons, because its command may have megabytes. */
-const gist = ({ term, index, command }: LogEntry) =>
+const summarize = ({ term, index, command }: LogEntry) =>
   command === null ? [term, index] : [term, index, command.length, command[0], command.at(-1)]
 
 test.each([1, 2, 3, 4])('an entry list behaves like an array: seed %i', (seed) => {
@@ -26,39 +26,41 @@ test.each([1, 2, 3, 4])('an entry list behaves like an array: seed %i', (seed) =
   const list = new PackedLogEntryList()
   let model: LogEntry[] = []
   let next = 1 + rng.below(1000)
-  const given: { readonly entries: LogEntry[]; readonly gists: unknown[] }[] = []
+  const returnedSlices: { readonly entries: LogEntry[]; readonly gists: unknown[] }[] = []
   for (let iteration = 0; iteration < ITERATIONS; iteration++) {
     const kind = rng.below(4)
     if (kind < 2)
-      for (let count = rng.below(3 * RUN); count > 0; count--, next++) {
+      for (let count = rng.below(3 * BUFFER_ENTRIES); count > 0; count--, next++) {
         const entry = entryAt(next, rng)
         list.push(entry)
         model.push(entry)
       }
     else if (kind === 2) {
-      const length = Math.max(0, model.length - rng.below(2 * RUN))
+      const length = Math.max(0, model.length - rng.below(2 * BUFFER_ENTRIES))
       list.truncate(length)
       next -= model.length - length
       model.length = length
     } else {
-      const count = rng.below(2 * RUN)
+      const count = rng.below(2 * BUFFER_ENTRIES)
       list.dropFirst(count)
       model = model.slice(count)
     }
     expect(list.length).toBe(model.length)
     const from = rng.below(model.length + 2)
-    const to = from + rng.below(2 * RUN)
+    const to = from + rng.below(2 * BUFFER_ENTRIES)
     const entries = list.slice(from, to)
-    expect(entries.map(gist)).toEqual(model.slice(from, to).map(gist))
-    given.push({ entries, gists: entries.map(gist) })
+    expect(entries.map(summarize)).toEqual(model.slice(from, to).map(summarize))
+    returnedSlices.push({ entries, gists: entries.map(summarize) })
     for (const position of [-1, 0, from, model.length - 1, model.length]) {
       expect(list.termAt(position)).toBe(model[position]?.term ?? null)
       const entry = list.at(position)
-      expect(entry === null ? undefined : gist(entry)).toEqual(model[position] && gist(model[position]))
+      expect(entry === null ? undefined : summarize(entry)).toEqual(
+        model[position] && summarize(model[position]),
+      )
     }
   }
   // Entries that the list returned earlier must be unchanged.
-  for (const { entries, gists } of given) expect(entries.map(gist)).toEqual(gists)
+  for (const { entries, gists } of returnedSlices) expect(entries.map(summarize)).toEqual(gists)
 })
 
 describe('an empty list', () => {

@@ -1,4 +1,4 @@
-/** Far is not slow: the election timeout must not discard votes and acks that are under way. */
+/** Between distant members, the election timeout must not discard votes and acks that are under way. */
 import { expect, test } from 'vitest'
 import type { RaftMemberId } from '../../../coordinator/raft/ids.ts'
 import type { RaftMessage } from '../../../coordinator/raft/messages.ts'

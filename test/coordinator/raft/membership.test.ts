@@ -11,17 +11,20 @@ import {
 import { decodeMembership, encodeMembership, type RaftMember } from '../../../coordinator/raft/membership.ts'
 import { A, B, bytesOf, C, diskOf, type Effects, elect, Member } from './member.ts'
 
+// By default, a `Member` is `a`, one of the voters a, b and c. `diskOf(3, [1, 2])` is a disk with the current
+// term 3, and two entries of the terms 1 and 2.
+
 const D = asRaftMemberId('d')
 const voter = (id: RaftMemberId): RaftMember => ({ id, voter: true, address: `at ${id}` })
 const learner = (id: RaftMemberId): RaftMember => ({ ...voter(id), voter: false })
 
 const change = (member: Member, ...members: RaftMember[]): Effects =>
   member.step({ type: 'change-membership', id: asProposalId(9), members })
-const refused = (effects: Effects): (ProposalRejectReason | undefined)[] =>
+const rejectReasons = (effects: Effects): (ProposalRejectReason | undefined)[] =>
   effects.of('rejected').map(({ reason }) => reason)
 
 /** Tells the leader that the member `from` has its whole log. */
-function matched(leader: Member, from: RaftMemberId): Effects {
+function ackWholeLog(leader: Member, from: RaftMemberId): Effects {
   const { term, log } = leader.raft
   const outcome = { type: 'matched', index: log.last } as const
   return leader.receive(from, { type: 'append-reply', term, round: 1, outcome })
@@ -31,7 +34,7 @@ function matched(leader: Member, from: RaftMemberId): Effects {
 function settledLeader(): Member {
   const leader = new Member()
   elect(leader)
-  matched(leader, B)
+  ackWholeLog(leader, B)
   return leader
 }
 
@@ -43,27 +46,27 @@ describe('a change of membership (Raft thesis §4.1)', () => {
     expect(effects.sent('append-entries', D)).toHaveLength(1)
     leader.durable()
     // Only two of the four voters have the entry, which is no majority.
-    expect(matched(leader, B).committed).toEqual([])
-    expect(matched(leader, D).committed).toEqual([2])
+    expect(ackWholeLog(leader, B).committed).toEqual([])
+    expect(ackWholeLog(leader, D).committed).toEqual([2])
   })
 
   test('adds or removes only one voter at a time, and never the last', () => {
     const leader = settledLeader()
-    expect(refused(change(leader, voter(A), voter(B)))).toEqual([])
+    expect(rejectReasons(change(leader, voter(A), voter(B)))).toEqual([])
     const other = settledLeader()
-    expect(refused(change(other, voter(A)))).toEqual(['not-one-change'])
-    expect(refused(change(other, voter(A), voter(B), voter(D)))).toEqual(['not-one-change'])
-    expect(refused(change(other, voter(A), voter(B), learner(C), learner(D)))).toEqual([])
+    expect(rejectReasons(change(other, voter(A)))).toEqual(['not-one-change'])
+    expect(rejectReasons(change(other, voter(A), voter(B), voter(D)))).toEqual(['not-one-change'])
+    expect(rejectReasons(change(other, voter(A), voter(B), learner(C), learner(D)))).toEqual([])
   })
 
   test('waits until the previous change is committed', () => {
     const leader = settledLeader()
     change(leader, voter(A), voter(B), voter(C), voter(D))
-    expect(refused(change(leader, voter(A), voter(B), voter(C)))).toEqual(['change-pending'])
+    expect(rejectReasons(change(leader, voter(A), voter(B), voter(C)))).toEqual(['change-pending'])
     leader.durable()
-    matched(leader, B)
-    matched(leader, C)
-    expect(refused(change(leader, voter(A), voter(B), voter(C)))).toEqual([])
+    ackWholeLog(leader, B)
+    ackWholeLog(leader, C)
+    expect(rejectReasons(change(leader, voter(A), voter(B), voter(C)))).toEqual([])
   })
 
   test('a leader first commits an entry of its own term: else two changes, each unseen by the other, could both be committed', () => {
@@ -71,11 +74,11 @@ describe('a change of membership (Raft thesis §4.1)', () => {
     // `a` is elected, and does not know of that change.
     const leader = new Member()
     elect(leader)
-    expect(refused(change(leader, voter(A), voter(B)))).toEqual(['change-pending'])
+    expect(rejectReasons(change(leader, voter(A), voter(B)))).toEqual(['change-pending'])
     // The new leader's first entry is now on the disks of a and b. So the former leader can no longer be
     // elected, and its uncommitted entries can never commit.
-    matched(leader, B)
-    expect(refused(change(leader, voter(A), voter(B)))).toEqual([])
+    ackWholeLog(leader, B)
+    expect(rejectReasons(change(leader, voter(A), voter(B)))).toEqual([])
   })
 
   test('avoids the bug of single-server changes across terms (Ongaro, raft-dev, July 2015)', () => {
@@ -90,7 +93,7 @@ describe('a change of membership (Raft thesis §4.1)', () => {
     //    removal.
     const b = new Member({ self: 'b', voters: four, disk: diskOf(1, [1]) })
     elect(b)
-    expect(refused(change(b, voter(B), voter(C), voter(D)))).toEqual(['change-pending'])
+    expect(rejectReasons(change(b, voter(B), voter(C), voter(D)))).toEqual(['change-pending'])
     // 3. So three of the four members must first store the first entry of b's term, and d is one of them.
     const d = new Member({ self: 'd', voters: four, disk: diskOf(1, [1]) })
     const { term, log } = b.raft
@@ -103,9 +106,9 @@ describe('a change of membership (Raft thesis §4.1)', () => {
       commit: asLogIndex(0),
       entries: log.slice(asLogIndex(2), log.last),
     })
-    expect(matched(b, C).committed).toEqual([])
-    expect(matched(b, D).committed).toEqual([1, 2])
-    expect(refused(change(b, voter(B), voter(C), voter(D)))).toEqual([])
+    expect(ackWholeLog(b, C).committed).toEqual([])
+    expect(ackWholeLog(b, D).committed).toEqual([1, 2])
+    expect(rejectReasons(change(b, voter(B), voter(C), voter(D)))).toEqual([])
     // 4. `a` returns and needs the votes of a, d and e, three of its five members. d refuses, so b's
     //    committed entry is safe.
     d.tick(100)
@@ -141,10 +144,10 @@ describe('learners (thesis §4.2.1)', () => {
     const leader = settledLeader()
     change(leader, voter(A), voter(B), voter(C), learner(D))
     leader.durable()
-    expect(matched(leader, D).committed).toEqual([])
-    expect(matched(leader, B).committed).toEqual([2])
+    expect(ackWholeLog(leader, D).committed).toEqual([])
+    expect(ackWholeLog(leader, B).committed).toEqual([2])
     leader.tick(10)
-    matched(leader, D)
+    ackWholeLog(leader, D)
     leader.tick(10)
     expect(leader.raft.role.type).toBe('follower')
   })
@@ -169,9 +172,9 @@ describe('removal', () => {
     const leader = settledLeader()
     change(leader, voter(B), voter(C))
     leader.durable()
-    expect(matched(leader, B).committed).toEqual([])
+    expect(ackWholeLog(leader, B).committed).toEqual([])
     expect(leader.raft.role.type).toBe('leader')
-    const effects = matched(leader, C)
+    const effects = ackWholeLog(leader, C)
     expect(effects.committed).toEqual([2])
     expect(effects.sent('timeout-now', B)).toHaveLength(1)
     expect(leader.raft.role.type).toBe('follower')
@@ -180,11 +183,11 @@ describe('removal', () => {
 
   test('a removed member gets the entry that removes it, and no later ones', () => {
     const leader = settledLeader()
-    matched(leader, C)
+    ackWholeLog(leader, C)
     const effects = change(leader, voter(A), voter(B))
     expect(effects.sent('append-entries', C)[0]?.message.entries).toHaveLength(1)
     leader.durable()
-    expect(matched(leader, B).sent('append-entries', C).at(-1)?.message.commit).toBe(2)
+    expect(ackWholeLog(leader, B).sent('append-entries', C).at(-1)?.message.commit).toBe(2)
     expect(leader.tick(10).sent('append-entries', C)).toEqual([])
   })
 

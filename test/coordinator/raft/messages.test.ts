@@ -155,9 +155,9 @@ describe('the wire form of messages', () => {
         expect(raftMessageFromArray(garbage)).toBe(null)
       }),
     )
-    const nearly = fc.tuple(fc.nat(12), fc.array(fc.anything(), { maxLength: 8 }))
+    const almostMessage = fc.tuple(fc.nat(12), fc.array(fc.anything(), { maxLength: 8 }))
     fc.assert(
-      fc.property(nearly, ([code, fields]) => {
+      fc.property(almostMessage, ([code, fields]) => {
         const message = raftMessageFromArray([code, ...fields])
         if (message !== null) expect(raftMessageFromArray(raftMessageToArray(message))).toEqual(message)
       }),
@@ -178,7 +178,10 @@ describe('the wire form of messages', () => {
   })
 
   test('negative, fractional and inexact numbers are refused, as are logs with a gap or a falling term', () => {
+    // A message begins with the code of its type. 11 is timeout-now, whose only field is the term.
     for (const n of [-1, 0.5, 2 ** 53, Number.NaN, '1', 1n]) expect(raftMessageFromArray([11, n])).toBe(null)
+    // Decodes an append-entries (code 5) of term 4, round 1 and commit index 0. `prev` is the index and term
+    // of the preceding entry. Each entry takes three items: term, index and command.
     const append = (prev: readonly number[], ...entries: (number | null)[]) =>
       raftMessageFromArray([5, 4, 1, ...prev, 0, entries])
     expect(append([3, 2], 2, 4, null)).not.toBe(null)

@@ -11,13 +11,15 @@ const answerRound = (leader: Member, from: RaftMemberId, round: number, index = 
     round,
     outcome: { type: 'matched', index: asLogIndex(index) },
   })
-const lead = (): Member => {
+/** Returns `a` as the leader of `b` and `c`. Round 1 of its heartbeats has committed its first entry. */
+const establishedLeader = (): Member => {
   const leader = new Member()
   elect(leader)
   answerRound(leader, B, 1)
   return leader
 }
-const follow = (member: Member, term: number, commit = 0) =>
+/** Delivers the entries 1 to 3 from the leader `b`, with this commit index. */
+const appendFromLeader = (member: Member, term: number, commit = 0) =>
   member.receive(B, {
     type: 'append-entries',
     term: asTerm(term),
@@ -30,7 +32,7 @@ const follow = (member: Member, term: number, commit = 0) =>
 
 describe('ReadIndex at the leader (Raft §8, thesis §6.4)', () => {
   test('a read is served once a round of heartbeats that began after it is confirmed', () => {
-    const leader = lead()
+    const leader = establishedLeader()
     const asked = read(leader, 7)
     expect(asked.sent('append-entries').map(({ message }) => message.round)).toEqual([2, 2])
     expect(asked.of('read-ready')).toEqual([])
@@ -40,7 +42,7 @@ describe('ReadIndex at the leader (Raft §8, thesis §6.4)', () => {
   })
 
   test('reads that arrive meanwhile share the next round, not the one in flight', () => {
-    const leader = lead()
+    const leader = establishedLeader()
     read(leader, 1)
     for (const id of [2, 3]) expect(read(leader, id).sent('append-entries')).toEqual([])
     const first = answerRound(leader, C, 2)
@@ -54,7 +56,7 @@ describe('ReadIndex at the leader (Raft §8, thesis §6.4)', () => {
   })
 
   test('a lost round is confirmed by the next heartbeat', () => {
-    const leader = lead()
+    const leader = establishedLeader()
     read(leader, 1)
     const [heartbeat] = leader.tick(2).sent('append-entries', B)
     expect(answerRound(leader, B, heartbeat?.message.round ?? 0).of('read-ready')).toHaveLength(1)
@@ -77,7 +79,7 @@ describe('ReadIndex at the leader (Raft §8, thesis §6.4)', () => {
   })
 
   test('reads of a leader that resigns are refused', () => {
-    const leader = lead()
+    const leader = establishedLeader()
     read(leader, 1)
     read(leader, 2)
     const effects = leader.receive(B, { type: 'vote-reply', term: asTerm(9), granted: false })
@@ -86,7 +88,7 @@ describe('ReadIndex at the leader (Raft §8, thesis §6.4)', () => {
 
   test('a late reply from an earlier term confirms no read of the current term', () => {
     const follower = new Member({ self: 'b' })
-    follow(follower, 5)
+    appendFromLeader(follower, 5)
     const stale = {
       type: 'append-entries',
       term: asTerm(3),
@@ -101,11 +103,11 @@ describe('ReadIndex at the leader (Raft §8, thesis §6.4)', () => {
 })
 
 describe('ReadIndex at a follower', () => {
-  const pending = { limits: { pendingReadsMax: 2, readTicksMax: 8 }, rng: { next: () => 0.25 } }
+  const followerOptions = { limits: { pendingReadsMax: 2, readTicksMax: 8 }, rng: { next: () => 0.25 } }
 
   test('batches go to the leader, and are served once committed that far', () => {
-    const member = new Member(pending)
-    follow(member, 1, 1)
+    const member = new Member(followerOptions)
+    appendFromLeader(member, 1, 1)
     const [request] = read(member, 1).sent('read-index-request', B)
     // A read-index request to the leader is already in flight, so this read waits for the next request.
     expect(read(member, 2).sent('read-index-request')).toEqual([])
@@ -118,7 +120,7 @@ describe('ReadIndex at a follower', () => {
       incarnation,
       batch: batch + 1,
     })
-    const reached = follow(member, 1, 3)
+    const reached = appendFromLeader(member, 1, 3)
     expect(reached.committed).toEqual([2, 3])
     // The read becomes ready last, after the entries are reported as committed.
     expect(reached.all.at(-1)).toEqual({ type: 'read-ready', id: 1, index: 3 })
@@ -126,32 +128,32 @@ describe('ReadIndex at a follower', () => {
   })
 
   test('a reply to an earlier incarnation of this process is ignored', () => {
-    const member = new Member(pending)
-    follow(member, 1, 1)
+    const member = new Member(followerOptions)
+    appendFromLeader(member, 1, 1)
     const [request] = read(member, 1).sent('read-index-request')
     const incarnation = (request?.message.incarnation ?? 0) + 1
-    const ancient = {
+    const staleReply = {
       type: 'read-index-reply',
       term: asTerm(1),
       incarnation,
       batch: 1,
       index: asLogIndex(0),
     } as const
-    expect(member.receive(B, ancient).all).toEqual([])
+    expect(member.receive(B, staleReply).all).toEqual([])
   })
 
   test('a lost request is repeated, and given up in the end', () => {
-    const member = new Member(pending)
-    follow(member, 1, 1)
+    const member = new Member(followerOptions)
+    appendFromLeader(member, 1, 1)
     read(member, 1)
     expect(member.tick(2).sent('read-index-request')).toHaveLength(1)
     expect(member.tick(6).of('read-refused')).toEqual([{ type: 'read-refused', id: 1 }])
   })
 
   test('a read is refused without a leader, at a change of leader, at the leader’s refusal, and beyond the limit', () => {
-    const member = new Member(pending)
+    const member = new Member(followerOptions)
     expect(read(member, 1).of('read-refused')).toHaveLength(1)
-    follow(member, 1, 1)
+    appendFromLeader(member, 1, 1)
     const [request] = read(member, 2).sent('read-index-request')
     read(member, 3)
     expect(
@@ -167,7 +169,7 @@ describe('ReadIndex at a follower', () => {
   })
 
   test('the leader answers a forwarded batch once, after a round', () => {
-    const leader = lead()
+    const leader = establishedLeader()
     const request = { type: 'read-index-request', term: asTerm(1), incarnation: 5, batch: 9 } as const
     leader.receive(C, request)
     leader.receive(C, request)

@@ -8,6 +8,10 @@ import { nextIndexAfterConflict } from '../../../coordinator/raft/replication.ts
 import { EMPTY_SNAPSHOT_META, raftStatus } from '../../../coordinator/raft/state.ts'
 import { A, B, C, diskOf, elect, logOf, Member } from './member.ts'
 
+// By default, a `Member` is `a`, one of the voters a, b and c. `diskOf(3, [1, 2])` is a disk with the current
+// term 3, and two entries of the terms 1 and 2. `logOf(1, 2)` builds these entries. A sent message's `after`
+// is the disk write that it waits for.
+
 interface Append {
   readonly term: number
   readonly prev: readonly [index: number, term: number]
@@ -114,7 +118,7 @@ describe('followers (Raft §5.3)', () => {
     expect(follower.receive(B, message).sent('append-reply')[0]?.after).toBe(0)
   })
 
-  test('an ancient message does not truncate what followed it', () => {
+  test('a delayed message does not truncate what followed it', () => {
     const follower = new Member()
     follower.receive(B, append({ term: 1, prev: [0, 0], entries: logOf(1, 1, 1) }))
     expect(outcomeOf(follower, append({ term: 1, prev: [0, 0], entries: logOf(1) }))).toEqual({

@@ -6,14 +6,19 @@ import type { SnapshotChunk, SnapshotReply } from '../../../coordinator/raft/mes
 import { trimRaftLogToBytes } from '../../../coordinator/raft/snapshot.ts'
 import { B, bytesOf, C, diskOf, elect, logOf, Member, textOf } from './member.ts'
 
+// By default, a `Member` is `a`, one of the voters a, b and c. `diskOf(3, [1, 2])` is a disk with the current
+// term 3, and two entries of the terms 1 and 2. `logOf(1, 2)` builds these entries. A sent message's `after`
+// is the disk write that it waits for.
+
 const metaOf = (lastIndex: number, lastTerm: number): SnapshotMeta => ({
   lastIndex: asLogIndex(lastIndex),
   lastTerm: asTerm(lastTerm),
 })
+/** The snapshot's content. It travels in three chunks, at the offsets 0, 6 and 12. */
 const STATE = 'the whole state'
 const limits = { snapshotChunkBytesMax: 6, snapshotRetryTicks: 4, retainedEntriesMax: 0 }
 
-const part = (meta: SnapshotMeta, offset: number): SnapshotChunkFromDisk => ({
+const diskChunk = (meta: SnapshotMeta, offset: number): SnapshotChunkFromDisk => ({
   meta,
   offset,
   bytes: bytesOf(STATE.slice(offset, offset + 6)),
@@ -25,7 +30,7 @@ const chunk = (meta: SnapshotMeta, offset: number, term = 3): SnapshotChunk => (
   round: 1,
   serial: 1 + offset / 6,
   membership: null,
-  ...part(meta, offset),
+  ...diskChunk(meta, offset),
 })
 
 /** A leader of term 3 whose log up to 4 has been compacted, while `b` holds nothing. */
@@ -43,14 +48,14 @@ function compactedLeader(): Member {
 }
 
 /** `b` reports that its log is empty. */
-const emptyLog = (leader: Member, round = 1) =>
+const reportEmptyLog = (leader: Member, round = 1) =>
   leader.receive(B, {
     type: 'append-reply',
     term: asTerm(3),
     round,
     outcome: { type: 'conflict', prevIndex: asLogIndex(4), xTerm: null, xIndex: null, xLen: asLogIndex(0) },
   })
-const read = (leader: Member, of: SnapshotChunkFromDisk) =>
+const deliverDiskChunk = (leader: Member, of: SnapshotChunkFromDisk) =>
   leader.step({ type: 'snapshot-chunk-read', to: B, ...of }).sent('snapshot-chunk', B)
 const reply = (serial: number, nextOffset: number, installed = false): SnapshotReply => ({
   type: 'snapshot-reply',
@@ -93,7 +98,7 @@ describe('log compaction (Raft §7)', () => {
 describe('InstallSnapshot, leader (Raft §7)', () => {
   test('a follower that lacks compacted entries gets the snapshot, chunk by chunk, and then the rest of the log', () => {
     const leader = compactedLeader()
-    expect(emptyLog(leader).of('read-snapshot')).toEqual([
+    expect(reportEmptyLog(leader).of('read-snapshot')).toEqual([
       { type: 'read-snapshot', to: B, meta: null, offset: 0, bytesMax: 6 },
     ])
     const meta = metaOf(4, 2)
@@ -101,17 +106,20 @@ describe('InstallSnapshot, leader (Raft §7)', () => {
       [1, 0],
       [2, 6],
     ] as const) {
-      expect(read(leader, part(meta, offset))[0]?.message).toEqual({ ...chunk(meta, offset), serial })
+      expect(deliverDiskChunk(leader, diskChunk(meta, offset))[0]?.message).toEqual({
+        ...chunk(meta, offset),
+        serial,
+      })
       const next = leader.receive(B, reply(serial, offset + 6)).of('read-snapshot')
       expect(next).toMatchObject([{ meta, offset: offset + 6 }])
     }
-    expect(read(leader, part(meta, 12))[0]?.message.done).toBe(true)
+    expect(deliverDiskChunk(leader, diskChunk(meta, 12))[0]?.message.done).toBe(true)
     const after = leader.receive(B, reply(3, 0, true))
     expect(after.sent('append-entries', B)[0]?.message).toMatchObject({ prevIndex: 4, prevTerm: 2 })
     expect(leader.leader.progress.get(B)).toMatchObject({ match: 4, next: 6, mode: { type: 'pipelining' } })
   })
 
-  test('a smaller share of the memory does not take the entries that follow a snapshot on its way', () => {
+  test('trimming the log keeps the entries that a follower needs after the snapshot that it is receiving', () => {
     const leader = compactedLeader()
     const matched = (from: typeof B, index: number) =>
       leader.receive(from, {
@@ -124,8 +132,8 @@ describe('InstallSnapshot, leader (Raft §7)', () => {
       trimRaftLogToBytes(leader.raft, 0)
       return leader.raft.log.base.lastIndex
     }
-    emptyLog(leader)
-    read(leader, part(metaOf(4, 2), 0))
+    reportEmptyLog(leader)
+    deliverDiskChunk(leader, diskChunk(metaOf(4, 2), 0))
     leader.receive(B, reply(1, 6))
     leader.propose('one', 'two')
     leader.durable()
@@ -140,57 +148,60 @@ describe('InstallSnapshot, leader (Raft §7)', () => {
 
   test('a chunk without an answer is sent again only when a later heartbeat has been answered', () => {
     const leader = compactedLeader()
-    emptyLog(leader)
-    read(leader, part(metaOf(4, 2), 0))
+    reportEmptyLog(leader)
+    deliverDiskChunk(leader, diskChunk(metaOf(4, 2), 0))
     expect(leader.tick(6).of('read-snapshot')).toEqual([])
-    emptyLog(leader, 3)
+    reportEmptyLog(leader, 3)
     expect(leader.tick(1).of('read-snapshot')).toMatchObject([{ offset: 0, meta: metaOf(4, 2) }])
   })
 
   test('the reply to the first copy of a chunk counts, even if the chunk was sent again meanwhile', () => {
     const leader = compactedLeader()
-    emptyLog(leader)
-    read(leader, part(metaOf(4, 2), 0))
+    reportEmptyLog(leader)
+    deliverDiskChunk(leader, diskChunk(metaOf(4, 2), 0))
     leader.tick(4)
-    emptyLog(leader, 3)
+    reportEmptyLog(leader, 3)
     leader.tick(1)
-    expect(read(leader, part(metaOf(4, 2), 0))).toHaveLength(1)
+    expect(deliverDiskChunk(leader, diskChunk(metaOf(4, 2), 0))).toHaveLength(1)
     expect(leader.receive(B, reply(1, 6)).of('read-snapshot')).toMatchObject([{ offset: 6 }])
   })
 
   test('repeated replies, and chunks read twice, do not start a second copy', () => {
     const leader = compactedLeader()
-    emptyLog(leader)
-    read(leader, part(metaOf(4, 2), 0))
-    expect(read(leader, part(metaOf(4, 2), 0))).toEqual([])
+    reportEmptyLog(leader)
+    deliverDiskChunk(leader, diskChunk(metaOf(4, 2), 0))
+    expect(deliverDiskChunk(leader, diskChunk(metaOf(4, 2), 0))).toEqual([])
     leader.receive(B, reply(1, 6))
     expect(leader.receive(B, reply(1, 6)).of('read-snapshot')).toEqual([])
-    read(leader, part(metaOf(4, 2), 6))
+    deliverDiskChunk(leader, diskChunk(metaOf(4, 2), 6))
     expect(leader.receive(B, reply(1, 6)).of('read-snapshot')).toEqual([])
   })
 
   test('a follower that restarted asks to start over', () => {
     const leader = compactedLeader()
-    emptyLog(leader)
-    read(leader, part(metaOf(4, 2), 0))
+    reportEmptyLog(leader)
+    deliverDiskChunk(leader, diskChunk(metaOf(4, 2), 0))
     leader.receive(B, reply(1, 6))
-    read(leader, part(metaOf(4, 2), 6))
+    deliverDiskChunk(leader, diskChunk(metaOf(4, 2), 6))
     expect(leader.receive(B, reply(2, 0)).of('read-snapshot')).toMatchObject([{ offset: 0 }])
   })
 
   test('where the runtime has a newer snapshot by now, that one is sent from its start', () => {
     const leader = compactedLeader()
-    emptyLog(leader)
-    read(leader, part(metaOf(4, 2), 0))
+    reportEmptyLog(leader)
+    deliverDiskChunk(leader, diskChunk(metaOf(4, 2), 0))
     leader.receive(B, reply(1, 6))
-    expect(read(leader, part(metaOf(5, 3), 6))).toEqual([])
-    expect(read(leader, part(metaOf(5, 3), 0))[0]?.message).toMatchObject({ meta: metaOf(5, 3), offset: 0 })
+    expect(deliverDiskChunk(leader, diskChunk(metaOf(5, 3), 6))).toEqual([])
+    expect(deliverDiskChunk(leader, diskChunk(metaOf(5, 3), 0))[0]?.message).toMatchObject({
+      meta: metaOf(5, 3),
+      offset: 0,
+    })
   })
 
   test('a snapshot that is compacted away while it travels is followed by the next one', () => {
     const leader = compactedLeader()
-    emptyLog(leader)
-    read(leader, part(metaOf(4, 2), 0))
+    reportEmptyLog(leader)
+    deliverDiskChunk(leader, diskChunk(metaOf(4, 2), 0))
     leader.compact({ meta: metaOf(5, 3), bytes: bytesOf(STATE) })
     const after = leader.receive(B, reply(1, 0, true))
     expect(after.of('read-snapshot')).toMatchObject([{ meta: null, offset: 0 }])
@@ -198,9 +209,9 @@ describe('InstallSnapshot, leader (Raft §7)', () => {
 
   test('chunks are bounded: a larger one is a bug of the runtime', () => {
     const leader = compactedLeader()
-    emptyLog(leader)
+    reportEmptyLog(leader)
     const tooLarge = { meta: metaOf(4, 2), offset: 0, bytes: bytesOf(STATE), done: true }
-    expect(() => read(leader, tooLarge)).toThrow(RangeError)
+    expect(() => deliverDiskChunk(leader, tooLarge)).toThrow(RangeError)
   })
 })
 

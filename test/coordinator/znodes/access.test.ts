@@ -24,11 +24,15 @@ import { ACL_PERMISSION_BITS } from '../../../protocol/zookeeper/ops.ts'
 import type { Acl, AclIdentity } from '../../../protocol/zookeeper/records.ts'
 import { check, create, LOCALHOST, multi, OPEN, openTree, remove, setData, utf8 } from './tree-driver.ts'
 
+// `create(path, flags, acl)` writes the data `x`. The flags are ZooKeeper's: 0 persistent, 1 ephemeral, 2
+// sequential, 3 ephemeral and sequential, 4 container, 5 TTL, and 6 sequential with TTL. In an ACL, `perms`
+// is a bit mask: 1 is read, 2 is write, and 31 is all permissions.
+
 const digest = (text: string): AclIdentity => ({ scheme: 'digest', id: aclDigestId(text) })
 const ANN = withIdentity(LOCALHOST, digest('ann:1'))
 const BOB = withIdentity(LOCALHOST, digest('bob:2'))
 const ROOT_USER = withIdentity(LOCALHOST, SUPERUSER)
-const annMay = (perms: number): Acl[] => [{ perms, id: digest('ann:1') }]
+const aclForAnn = (perms: number): Acl[] => [{ perms, id: digest('ann:1') }]
 const setAcl = (path: string, acl: readonly Acl[], version = -1) =>
   ({ type: 'setACL', path, acl, version }) as const
 const container = (path: string, flags = 4) =>
@@ -37,12 +41,12 @@ const ttl = (path: string, ttlMs: bigint, flags = 5) =>
   ({ type: 'createTTL', path, data: null, acl: OPEN, flags, ttlMs }) as const
 
 /** Creates a tree with /open, /open/child, /locked (only for the user ann), /locked/child and /ephemeral. */
-function furnished() {
+function populatedTree() {
   const world = openTree()
   for (const op of [create('/open'), create('/open/child'), create('/ephemeral', 1), create('/locked')])
     world.write(op)
   world.write(create('/locked/child'))
-  world.write(setAcl('/locked', annMay(ACL_PERMISSION_BITS.all)))
+  world.write(setAcl('/locked', aclForAnn(ACL_PERMISSION_BITS.all)))
   return world
 }
 
@@ -99,7 +103,7 @@ describe('the first check that fails decides', () => {
   ]
   for (const [error, op] of rows) {
     test(`${op.type} ${'path' in op ? op.path : ''}: ${error}`, () => {
-      const { driver, write } = furnished()
+      const { driver, write } = populatedTree()
       const before = driver.tree.nodes.size
       expect(write(op)).toMatchObject({ err: ZK_ERRORS[error], response: null, changes: [] })
       expect(driver.tree.nodes.size).toBe(before)
@@ -109,27 +113,27 @@ describe('the first check that fails decides', () => {
 
 describe('ACLs', () => {
   test('admit the named identity and super, and refuse all others', () => {
-    const { write } = furnished()
+    const { write } = populatedTree()
     for (const op of [setData('/locked'), create('/locked/a'), remove('/locked/a'), check('/locked')]) {
       expect(write(op, BOB).err).toBe(ZK_ERRORS.NoAuth)
       expect(write(op, ANN).err).toBe(0)
     }
     expect(write(setAcl('/locked', OPEN), BOB).err).toBe(ZK_ERRORS.NoAuth)
-    expect(write(setAcl('/locked', annMay(ACL_PERMISSION_BITS.read)), ROOT_USER).err).toBe(0)
+    expect(write(setAcl('/locked', aclForAnn(ACL_PERMISSION_BITS.read)), ROOT_USER).err).toBe(0)
     expect(write(setData('/locked'), ANN).err).toBe(ZK_ERRORS.NoAuth)
   })
 
   test('fail a multi as a whole if they refuse one of its operations', () => {
-    const { driver, write } = furnished()
+    const { driver, write } = populatedTree()
     const { response } = write(multi(create('/open/new'), setData('/locked')))
     expect(response).toMatchObject({ results: [{ err: 0 }, { err: ZK_ERRORS.NoAuth }] })
     expect(znodeAt(driver.tree, '/open/new')).toBeUndefined()
   })
 
   test('setACL raises only aversion, and fires no watch', () => {
-    const { driver, write } = furnished()
+    const { driver, write } = populatedTree()
     const before = driver.stat('/open')
-    const { response, changes } = write(setAcl('/open', annMay(ACL_PERMISSION_BITS.all), 0))
+    const { response, changes } = write(setAcl('/open', aclForAnn(ACL_PERMISSION_BITS.all), 0))
     expect(response).toEqual({ type: 'setACL', stat: { ...before, aversion: 1 } })
     expect(changes).toEqual([])
   })
@@ -147,17 +151,17 @@ describe('ACLs', () => {
   test('a reader who is no administrator sees digests without their secret', () => {
     const { driver, write } = openTree()
     const world = { perms: ACL_PERMISSION_BITS.read, id: { scheme: 'world', id: 'anyone' } }
-    write(create('/a', 0, [...annMay(ACL_PERMISSION_BITS.all), world]))
+    write(create('/a', 0, [...aclForAnn(ACL_PERMISSION_BITS.all), world]))
     const shown = (identities: typeof ANN) => answerGetAcl(driver.tree, '/a', identities).response
     expect(shown(ANN)).toMatchObject({ acl: [{ id: digest('ann:1') }, world] })
     expect(shown(BOB)).toMatchObject({ acl: [{ id: { scheme: 'digest', id: 'ann:x' } }, world] })
-    write(setAcl('/a', annMay(ACL_PERMISSION_BITS.all)), ANN)
+    write(setAcl('/a', aclForAnn(ACL_PERMISSION_BITS.all)), ANN)
     expect(answerGetAcl(driver.tree, '/a', BOB).err).toBe(ZK_ERRORS.NoAuth)
     expect(answerGetAcl(driver.tree, '/none', BOB).err).toBe(ZK_ERRORS.NoNode)
   })
 
-  test('reads need READ; exists, as in 3.8, needs nothing', () => {
-    const { driver } = furnished()
+  test('reads need READ; exists, as in ZooKeeper 3.8, needs nothing', () => {
+    const { driver } = populatedTree()
     const { tree } = driver
     for (const type of ['getData', 'getChildren', 'getChildren2'] as const) {
       expect(answerZnodeRead(tree, { type, path: '/locked', watch: false }, BOB).err).toBe(ZK_ERRORS.NoAuth)
@@ -167,8 +171,9 @@ describe('ACLs', () => {
     expect(answerGetAllChildrenNumber(tree, '/locked', BOB).err).toBe(ZK_ERRORS.NoAuth)
   })
 
-  test('entries of a format without identities are applied as they were: unchecked', () => {
-    const { driver, owner, session } = furnished()
+  test('log entries without identities are applied without an ACL check', () => {
+    const { driver, owner, session } = populatedTree()
+    // The session has made six writes to build the tree, so this is its seventh.
     const command = { session, owner, order: 7, identities: null, op: setData('/locked') }
     expect(driver.entry(command).err).toBe(0)
   })
@@ -249,14 +254,14 @@ describe('what a session and a subtree hold', () => {
   })
 
   test('getAllChildrenNumber does not walk through the tree: anybody may ask for it, thousands of times at once', () => {
-    const { driver } = furnished()
+    const { driver } = populatedTree()
     const get = vi.spyOn(driver.tree.nodes, 'get')
     answerGetAllChildrenNumber(driver.tree, '/zookeeper', ANN)
     expect(get).toHaveBeenCalledOnce()
   })
 
   test('getAllChildrenNumber counts all descendants', () => {
-    const { driver } = furnished()
+    const { driver } = populatedTree()
     const total = (path: string) => answerGetAllChildrenNumber(driver.tree, path, ANN).response
     expect(total('/')).toMatchObject({ total: driver.tree.nodes.size - 1 })
     expect(total('/zookeeper')).toMatchObject({ total: 2 })
@@ -265,7 +270,7 @@ describe('what a session and a subtree hold', () => {
   })
 
   test('each read of a multiRead succeeds or fails separately', () => {
-    const { driver } = furnished()
+    const { driver } = populatedTree()
     const ops = [
       { type: 'getData', path: '/open', watch: false },
       { type: 'getData', path: '/none', watch: false },

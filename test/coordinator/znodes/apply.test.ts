@@ -12,6 +12,10 @@ import type { MultiOp } from '../../../protocol/zookeeper/multi.ts'
 import { SESSION_STORIES } from './session-stories.ts'
 import { check, create, create2, multi, openTree, remove, setData, TreeDriver } from './tree-driver.ts'
 
+// `create(path, flags, acl)` writes the data `x`. The flags are ZooKeeper's: 0 persistent, 1 ephemeral, 2
+// sequential, 3 ephemeral and sequential, 4 container, 5 TTL, and 6 sequential with TTL. In an ACL, `perms`
+// is a bit mask: 1 is read, 2 is write, and 31 is all permissions.
+
 describe('a new tree', () => {
   test('has four nodes; the root shows cversion -1', () => {
     const { tree } = new TreeDriver()
@@ -22,6 +26,7 @@ describe('a new tree', () => {
 })
 
 // Each operation here fails several checks. It must get the error of the check that ZooKeeper runs first.
+// 77 is a version that no znode has.
 const FIRST_FAILURES: [string, MultiOp, ZkErrorName][] = [
   ['create: TTL flags before the path', create('nothing', 5), 'BadArguments'],
   ['create: unknown flags', create('/new', 7), 'BadArguments'],
@@ -79,7 +84,7 @@ describe('the first check that fails decides', () => {
     ['world is only for anyone', { scheme: 'world', id: 'me' }],
     ['digest without a colon', { scheme: 'digest', id: 'user' }],
     ['digest with two', { scheme: 'digest', id: 'a:b:c' }],
-  ])('ACL: %s', (_name, id) => {
+  ])('an invalid ACL is refused: %s', (_name, id) => {
     const { write } = openTree()
     expect(write(create('/a', 0, [{ perms: 31, id }])).err).toBe(ZK_ERRORS.InvalidAcl)
   })
@@ -298,7 +303,7 @@ describe('sessions', () => {
     expect(buildSessionId({ member: 1, zxid: 1, timeWallMs: 0 })).toBe(0x0100_0000_0000_0001n)
   })
 
-  test('no id is given twice, also where the clock was set back', () => {
+  test('sessions that are opened one after another get different ids', () => {
     const driver = new TreeDriver()
     const ids = Array.from({ length: 3 }, (_, i) => driver.open({ member: 1, connection: i + 1 }))
     expect(new Set(ids).size).toBe(3)
@@ -386,6 +391,7 @@ describe('sessions', () => {
       'ignored-gap',
       'applied',
     ])
+    // The root has /zookeeper, and one child for each applied command.
     expect(driver.stat('/')?.numChildren).toBe(4)
   })
 

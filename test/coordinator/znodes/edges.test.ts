@@ -16,17 +16,17 @@ import type { FieldType, JuteScalarType, RecordLayout } from '../../../protocol/
 import type { MultiOp } from '../../../protocol/zookeeper/multi.ts'
 import { type WriteOpName, ZK_OPERATIONS } from '../../../protocol/zookeeper/ops.ts'
 
-const LONG = Number.MAX_SAFE_INTEGER
+const LONG_MAX = Number.MAX_SAFE_INTEGER
 const ANYONE = { scheme: 'world', id: 'anyone' }
-const ALL = { perms: 31, id: ANYONE }
-const ACL = [ALL]
+const ALL_PERMISSIONS = { perms: 31, id: ANYONE }
+const ACL = [ALL_PERMISSIONS]
 
 /** Boundary values for each field type: the minimum, the maximum, empty values and large values. */
 const EDGES: { readonly [Type in JuteScalarType]: readonly unknown[] } = {
   bool: [false, true],
   'bool?': [null, true],
   int: [0, -1, 2 ** 31 - 1, -(2 ** 31)],
-  long: [0, -1, LONG, -LONG],
+  long: [0, -1, LONG_MAX, -LONG_MAX],
   id: [0n, -1n, 2n ** 63n - 1n, -(2n ** 63n)],
   buffer: [null, new Uint8Array(0), new Uint8Array(1_000_000)],
   ustring: ['', '/', '/new', '/new/', '/a/b', `/${'n'.repeat(100_000)}`, '/\0', '/\uffff'],
@@ -48,7 +48,7 @@ const ORDINARY: Readonly<Record<string, unknown>> = {
 const edgesOf = (type: FieldType): readonly unknown[] => {
   if (typeof type === 'string') return EDGES[type]
   if ('vectorOf' in type) return [[], ...edgesOf(type.vectorOf).map((item) => [item])]
-  if ('fields' in type) return requestsOf(type, type.name === 'Id' ? ANYONE : ALL)
+  if ('fields' in type) return requestsOf(type, type.name === 'Id' ? ANYONE : ALL_PERMISSIONS)
   return []
 }
 
@@ -59,11 +59,19 @@ const requestsOf = ({ fields }: RecordLayout, ordinary: object): Record<string, 
 const WRITES = (Object.keys(ZK_OPERATIONS) as (keyof typeof ZK_OPERATIONS)[]).filter(
   (name) => ZK_OPERATIONS[name].isWrite,
 ) as WriteOpName[]
-const PARTS = ['create', 'create2', 'createContainer', 'createTTL', 'delete', 'setData', 'check'] as const
+const MULTI_OP_TYPES = [
+  'create',
+  'create2',
+  'createContainer',
+  'createTTL',
+  'delete',
+  'setData',
+  'check',
+] as const
 
 function opsOf(name: WriteOpName): ZnodeCommandOp[] {
   if (name === 'closeSession') return [{ type: name }]
-  const parts = name === 'multi' ? PARTS : [name]
+  const parts = name === 'multi' ? MULTI_OP_TYPES : [name]
   const ops = parts.flatMap((part) => {
     const { request } = ZK_OPERATIONS[part]
     const own = Object.fromEntries(request.fields.map(([field]) => [field, ORDINARY[field]]))
@@ -76,14 +84,14 @@ function opsOf(name: WriteOpName): ZnodeCommandOp[] {
 
 const sameBytes = (a: Uint8Array, b: Uint8Array) => Buffer.compare(a, b) === 0
 
-test.each(WRITES)('%s', (name) => {
+test.each(WRITES)('%s with boundary values survives encoding, applying and a snapshot', (name) => {
   const ops = opsOf(name)
   expect(ops.length).toBeGreaterThan(0)
   const tree = newTreeWithBuiltInZnodes()
   const owner = { member: 1, connection: 1 }
   let zxid = 1
-  const session = buildSessionId({ member: owner.member, zxid, timeWallMs: LONG })
-  const command = { timeWallMs: LONG, owner, identities: NO_IDENTITIES }
+  const session = buildSessionId({ member: owner.member, zxid, timeWallMs: LONG_MAX })
+  const command = { timeWallMs: LONG_MAX, owner, identities: NO_IDENTITIES }
   applyCommandToTree(tree, zxid, {
     ...command,
     session: 0n,
@@ -97,6 +105,7 @@ test.each(WRITES)('%s', (name) => {
     const read = decodeZnodeCommand(bytes)
     expect(sameBytes(encodeZnodeCommand(read), bytes)).toBe(true)
     applyCommandToTree(tree, ++zxid, read)
+    // To save time, check a snapshot only after every eighth command, and after the last.
     if (i % 8 !== 0 && i < ops.length) continue
     const snapshot = encodeTreeSnapshot(tree)
     expect(sameBytes(encodeTreeSnapshot(decodeTreeSnapshot(snapshot)), snapshot)).toBe(true)

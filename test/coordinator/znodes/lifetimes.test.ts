@@ -5,10 +5,15 @@ import { znodeAt } from '../../../coordinator/znodes/tree.ts'
 import { ZK_ERRORS } from '../../../protocol/zookeeper/errors.ts'
 import { create, multi, OPEN, openTree, remove, setData, type TreeDriver, utf8 } from './tree-driver.ts'
 
+// `create(path, flags, acl)` writes the data `x`. The flags are ZooKeeper's: 0 persistent, 1 ephemeral, 2
+// sequential, 3 ephemeral and sequential, 4 container, 5 TTL, and 6 sequential with TTL. In an ACL, `perms`
+// is a bit mask: 1 is read, 2 is write, and 31 is all permissions.
+
 const container = (path: string) =>
   ({ type: 'createContainer', path, data: null, acl: OPEN, flags: 4 }) as const
 const ttl = (path: string, ttlMs: number, flags = 5) =>
   ({ type: 'createTTL', path, data: null, acl: OPEN, flags, ttlMs: BigInt(ttlMs) }) as const
+/** Applies the command with which the leader deletes an expired container or TTL znode. */
 const reap = (driver: TreeDriver, path: string) =>
   driver.entry({ session: 0n, owner: null, order: 0, identities: null, op: { type: 'reap', path } })
 const createText = (path: string, text: string) =>
@@ -18,6 +23,7 @@ describe('containers', () => {
   test('are deleted after their last child, and are checked again at commit', () => {
     const { driver, write } = openTree()
     expect(write(container('/c'))).toMatchObject({ response: { type: 'createContainer', path: '/c' } })
+    // The last argument limits the number of paths that are returned.
     const due = (nowMs = driver.timeWallMs) => expiredZnodePaths(driver.tree, nowMs, 10)
     expect(due()).toEqual([])
     write(create('/c/a'))
@@ -33,12 +39,12 @@ describe('containers', () => {
     expect(driver.tree.expiringPaths.size).toBe(0)
   })
 
-  test('one that was never used gets five minutes', () => {
+  test('expire after five minutes if they never had a child', () => {
     const { driver, write } = openTree()
     write(container('/c'))
-    const born = driver.timeWallMs
-    expect(expiredZnodePaths(driver.tree, born + UNUSED_CONTAINER_TTL_MS, 10)).toEqual([])
-    expect(expiredZnodePaths(driver.tree, born + UNUSED_CONTAINER_TTL_MS + 1, 10)).toEqual(['/c'])
+    const createdAtMs = driver.timeWallMs
+    expect(expiredZnodePaths(driver.tree, createdAtMs + UNUSED_CONTAINER_TTL_MS, 10)).toEqual([])
+    expect(expiredZnodePaths(driver.tree, createdAtMs + UNUSED_CONTAINER_TTL_MS + 1, 10)).toEqual(['/c'])
   })
 
   test('an ordinary znode is never deleted as an empty container', () => {
@@ -54,16 +60,17 @@ describe('TTL znodes', () => {
     const { driver, write } = openTree()
     write(ttl('/t', 1000))
     write(ttl('/t-', 5000, 6))
-    const born = driver.timeWallMs - 1
+    // Each write advances the clock by 1 ms, and /t was created one write ago.
+    const createdAtMs = driver.timeWallMs - 1
     expect(driver.stat('/t')?.ephemeralOwner).toBe(0n)
     expect(znodeAt(driver.tree, '/t-0000000001')?.ttlMs).toBe(5000)
-    expect(expiredZnodePaths(driver.tree, born + 1000, 10)).toEqual([])
-    expect(expiredZnodePaths(driver.tree, born + 1001, 10)).toEqual(['/t'])
+    expect(expiredZnodePaths(driver.tree, createdAtMs + 1000, 10)).toEqual([])
+    expect(expiredZnodePaths(driver.tree, createdAtMs + 1001, 10)).toEqual(['/t'])
     write(setData('/t'))
-    expect(expiredZnodePaths(driver.tree, born + 1001, 10)).toEqual([])
+    expect(expiredZnodePaths(driver.tree, createdAtMs + 1001, 10)).toEqual([])
     write(create('/t/child'))
-    expect(expiredZnodePaths(driver.tree, born + 9999, 10)).toEqual(['/t-0000000001'])
-    expect(expiredZnodePaths(driver.tree, born + 9999, 0)).toEqual([])
+    expect(expiredZnodePaths(driver.tree, createdAtMs + 9999, 10)).toEqual(['/t-0000000001'])
+    expect(expiredZnodePaths(driver.tree, createdAtMs + 9999, 0)).toEqual([])
   })
 
   test('a multi that fails leaves none behind', () => {
@@ -78,7 +85,7 @@ describe('TTL znodes', () => {
 })
 
 describe('quotas', () => {
-  const quota = (driver: ReturnType<typeof openTree>, limits: string) => {
+  const setQuota = (driver: ReturnType<typeof openTree>, limits: string) => {
     driver.write(create('/app'))
     driver.write(create('/zookeeper/quota/app'))
     driver.write(createText('/zookeeper/quota/app/zookeeper_limits', limits))
@@ -89,7 +96,7 @@ describe('quotas', () => {
 
   test('stats count the subtree, its top included, from their creation on', () => {
     const world = openTree()
-    quota(world, 'count=5,bytes=10')
+    setQuota(world, 'count=5,bytes=10')
     expect(stats(world)).toBe('count=1,bytes=1')
     world.write(createText('/app/a', 'four'))
     world.write(setData('/app/a', 'sixsix'))
@@ -102,7 +109,8 @@ describe('quotas', () => {
   test('soft limits refuse nothing; hard ones refuse what grows beyond them', () => {
     const world = openTree()
     const { write } = world
-    quota(world, 'count=1,bytes=1=;countHardLimit=3;byteHardLimit=8')
+    // In ZooKeeper's quota format, the soft limits come first, and the hard limits follow after `=;`.
+    setQuota(world, 'count=1,bytes=1=;countHardLimit=3;byteHardLimit=8')
     expect(write(createText('/app/a', 'abc')).err).toBe(0)
     expect(write(createText('/app/b', 'abcde')).err).toBe(ZK_ERRORS.QuotaExceeded)
     expect(write(setData('/app/a', 'abcdefg')).err).toBe(0)
@@ -118,7 +126,7 @@ describe('quotas', () => {
 
   test('a multi that fails is not counted; an ended session’s ephemerals are', () => {
     const world = openTree()
-    quota(world, 'count=9,bytes=-1')
+    setQuota(world, 'count=9,bytes=-1')
     world.write(multi(createText('/app/a', 'x'), remove('/none')))
     expect(stats(world)).toBe('count=1,bytes=1')
     world.write(create('/app/e', 1))

@@ -59,6 +59,8 @@ class World {
         const requests = this.sent.get(`${step.member}/${step.connection}`)
         requests?.push(step.type)
         const path = `/${step.member}${step.connection}`
+        // The flag 2 asks for a sequential name, so the names show the order in which the writes were
+        // applied.
         const request =
           step.type === 'write'
             ? create(`${path}/`, 2)

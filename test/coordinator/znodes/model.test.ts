@@ -1,3 +1,4 @@
+/** Applies random operations to the znode tree and to a simple model of ZooKeeper, and compares the two. */
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import type { ZnodeCommandOp } from '../../../coordinator/znodes/command.ts'
@@ -41,6 +42,7 @@ const kind = fc.constantFrom<Kind>('plain', 'plain', 'plain', 'ephemeral', 'ephe
 const digest = (text: string) => ({ scheme: 'digest', id: modelDigest(text) })
 const WORLD = { scheme: 'world', id: 'anyone' }
 const aclEntry = fc.record({
+  // The permission bits are read 1, write 2, create 4, delete 8 and admin 16.
   perms: fc.constantFrom(31, 31, 1, 3, 12, 16),
   id: fc.constantFrom(
     WORLD,
@@ -55,7 +57,8 @@ const acl = fc.oneof(
   { weight: 4, arbitrary: fc.constant(OPEN) },
   { weight: 1, arbitrary: fc.array(aclEntry, { maxLength: 3 }) },
 )
-const LIMITS = '/zookeeper/quota/app/zookeeper_limits'
+const LIMITS_PATH = '/zookeeper/quota/app/zookeeper_limits'
+// In ZooKeeper's quota format, the soft limits come first, and the hard limits follow after `=;`.
 const limits = fc.constantFrom(
   'count=1,bytes=1',
   'count=1,bytes=1=;countHardLimit=3',
@@ -69,7 +72,8 @@ const clientOp: fc.Arbitrary<ModelOp> = fc.oneof(
       .map(({ text, ...op }) => ({
         type: 'create' as const,
         ...op,
-        data: op.path === LIMITS ? text : op.data,
+        data: op.path === LIMITS_PATH ? text : op.data,
+        // The limit on the length excludes the paths under /zookeeper.
         sequential: op.sequential && op.kind !== 'container' && op.path.length < 9,
       })),
   },
@@ -88,7 +92,7 @@ const clientOp: fc.Arbitrary<ModelOp> = fc.oneof(
 const setAcl: fc.Arbitrary<ModelOp> = fc.record({ type: fc.constant('setACL' as const), path, acl, version })
 const reap: fc.Arbitrary<ModelOp> = fc.record({ type: fc.constant('reap' as const), path })
 
-const WHO: readonly AuthIdentities[] = [
+const CALLERS: readonly AuthIdentities[] = [
   LOCALHOST,
   withIdentity(LOCALHOST, digest('ann:1')),
   withIdentity(withIdentity(LOCALHOST, digest('ann:1')), digest('bob:2')),
@@ -101,11 +105,10 @@ const step = fc.record({
     { weight: 1, arbitrary: reap.map((op) => [op]) },
     { weight: 2, arbitrary: fc.array(clientOp, { minLength: 2, maxLength: 4 }) },
   ),
-  who: fc.constantFrom(...WHO),
+  who: fc.constantFrom(...CALLERS),
 })
 
-/** In half of the runs there is a quota from the start. */
-const plain = (at: string, text: string): ModelOp => ({
+const plainCreate = (at: string, text: string): ModelOp => ({
   type: 'create',
   path: at,
   data: text,
@@ -113,12 +116,13 @@ const plain = (at: string, text: string): ModelOp => ({
   kind: 'plain',
   sequential: false,
 })
-const beginning = fc.option(
+/** Some runs begin with these operations, which set a quota on /app. */
+const quotaSetup = fc.option(
   limits.map((text) => [
-    plain('/app', ''),
-    plain(QUOTA, ''),
-    plain(LIMITS, text),
-    plain(`${QUOTA}/zookeeper_stats`, ''),
+    plainCreate('/app', ''),
+    plainCreate(QUOTA, ''),
+    plainCreate(LIMITS_PATH, text),
+    plainCreate(`${QUOTA}/zookeeper_stats`, ''),
   ]),
 )
 
@@ -126,6 +130,7 @@ function multiOp(op: Exclude<ModelOp, { type: 'setACL' | 'reap' }>): MultiOp {
   if (op.type === 'setData') return { ...op, data: utf8(op.data) }
   if (op.type !== 'create') return op
   const fields = { path: op.path, data: utf8(op.data), acl: op.acl }
+  // The flags are 1 for ephemeral plus 2 for sequential, or 4 container, 5 TTL, and 6 sequential with TTL.
   const sequential = op.sequential ? 1 : 0
   if (op.kind === 'container') return { type: 'createContainer', ...fields, flags: 4 }
   if (typeof op.kind === 'object')
@@ -141,7 +146,7 @@ function commandOp(ops: readonly ModelOp[]): ZnodeCommandOp {
   return list.length === 1 && first !== undefined ? first : { type: 'multi', ops: list }
 }
 
-const shown = (tree: ZnodeTree) =>
+const describeNodes = (tree: ZnodeTree) =>
   [...tree.nodes].map(([at, node]) => ({
     path: at,
     data: new TextDecoder().decode(node.data ?? undefined),
@@ -153,7 +158,7 @@ const shown = (tree: ZnodeTree) =>
     isEphemeral: node.ephemeralOwner !== 0n,
   }))
 
-const byPath = (nodes: readonly object[]) =>
+const sortedByPath = (nodes: readonly object[]) =>
   nodes
     .map((node) => ({ ...(node as { path: string; children: string[] }) }))
     .map((node) => ({ ...node, children: [...node.children].sort() }))
@@ -162,7 +167,7 @@ const byPath = (nodes: readonly object[]) =>
 test('the tree and the specification’s tables agree on every outcome and state', () => {
   const seen = new Set<number>()
   fc.assert(
-    fc.property(beginning, fc.array(step, { maxLength: 40, size: 'max' }), (first, later) => {
+    fc.property(quotaSetup, fc.array(step, { maxLength: 40, size: 'max' }), (first, later) => {
       const { driver, owner, session } = openTree()
       const model = new ZnodeModel()
       const steps = [...(first ?? []).map((op) => ({ ops: [op], who: LOCALHOST })), ...later]
@@ -180,7 +185,7 @@ test('the tree and the specification’s tables agree on every outcome and state
         expect(code).toBe(model.do(ops, parseIdentities(who), driver.timeWallMs))
         seen.add(code)
       }
-      expect(byPath(shown(driver.tree))).toEqual(byPath(model.shown()))
+      expect(sortedByPath(describeNodes(driver.tree))).toEqual(sortedByPath(model.shown()))
       const { nodes } = driver.tree
       for (const [path, { descendants }] of nodes) {
         const below = [...nodes.keys()].filter((other) => other !== path && other.startsWith(`${path}/`))
@@ -190,6 +195,7 @@ test('the tree and the specification’s tables agree on every outcome and state
     }),
     { numRuns: 250 },
   )
-  // The random steps are useful only if they trigger every error code.
+  // The random steps are useful only if they trigger every outcome: success, BadArguments, NoNode, NoAuth,
+  // BadVersion, NoChildrenForEphemerals, NodeExists, NotEmpty, InvalidAcl and QuotaExceeded.
   expect([...seen].sort((a, b) => b - a)).toEqual([0, -8, -101, -102, -103, -108, -110, -111, -114, -125])
 })

@@ -7,18 +7,22 @@ import { WatchList } from '../../models/watch-list.ts'
 import { MemberDriver } from './queue-driver.ts'
 import { create, OPEN, openTree, remove, setData } from './tree-driver.ts'
 
+/**
+ * Returns the events that one change triggers, each as `<connection> <event type> <path>`. The event types
+ * are ZooKeeper's: 1 created, 2 deleted, 3 data changed, 4 children changed.
+ */
 function fired(
   watches: ConnectionWatchRegistry,
   { type, path }: Pick<ZnodeChange, 'type' | 'path'>,
 ): string[] {
   const events: string[] = []
-  watches.fire({ type, path, acl: OPEN, parentAcl: OPEN }, (told) =>
-    events.push(`${told.connection} ${told.type} ${told.path}`),
+  watches.fire({ type, path, acl: OPEN, parentAcl: OPEN }, (notification) =>
+    events.push(`${notification.connection} ${notification.type} ${notification.path}`),
   )
   return events
 }
 
-const steps = (watches: ConnectionWatchRegistry, ...changes: [ZnodeChange['type'], string][]) =>
+const firedByEach = (watches: ConnectionWatchRegistry, ...changes: [ZnodeChange['type'], string][]) =>
   changes.map(([type, path]) => fired(watches, { type, path }))
 
 describe('persistent watches', () => {
@@ -27,7 +31,7 @@ describe('persistent watches', () => {
     watches.addPersistent('persistent', '/p', 1)
     for (let round = 0; round < 2; round += 1)
       expect(
-        steps(
+        firedByEach(
           watches,
           ['created', '/p'],
           ['data-changed', '/p'],
@@ -44,7 +48,7 @@ describe('persistent watches', () => {
     const watches = new ConnectionWatchRegistry()
     watches.addPersistent('recursive', '/p', 1)
     expect(
-      steps(
+      firedByEach(
         watches,
         ['created', '/p/n'],
         ['created', '/p/n/deeper'],
@@ -69,7 +73,7 @@ describe('persistent watches', () => {
     const watches = new ConnectionWatchRegistry()
     watches.addPersistent('recursive', '/', 1)
     watches.addPersistent('persistent', '/', 2)
-    expect(steps(watches, ['created', '/a'], ['created', '/a/b'])).toEqual([
+    expect(firedByEach(watches, ['created', '/a'], ['created', '/a/b'])).toEqual([
       ['1 1 /a', '2 4 /'],
       ['1 1 /a/b'],
     ])
@@ -91,6 +95,7 @@ describe('persistent watches', () => {
     // A persistent watch counts as two watches, one for data and one for children. So it exceeds a limit of
     // one.
     expect(new ConnectionWatchRegistry(1).addPersistent('persistent', '/a', 1)).toBe(false)
+    // Each connection may have 100 watches, with 10 bytes of paths in all.
     const watches = new ConnectionWatchRegistry(100, 10)
     expect(watches.addPersistent('recursive', '/12345', 1)).toBe(true)
     expect(watches.add('data', '/1234', 1)).toBe(false)
@@ -100,7 +105,7 @@ describe('persistent watches', () => {
   })
 })
 
-test('setWatches2 sets them again, and does not report missed changes', () => {
+test('setWatches2 restores persistent watches, and reports missed changes only for one-time watches', () => {
   const { driver, write } = openTree()
   write(create('/p'))
   write(create('/p/n'))
@@ -120,10 +125,11 @@ test('setWatches2 sets them again, and does not report missed changes', () => {
       persistent: ['/p', '/gone'],
       persistentRecursive: ['/'],
     },
-    (told) => events.push(`${told.type} ${told.path}`),
+    (notification) => events.push(`${notification.type} ${notification.path}`),
   )
   expect(restored).toBe(true)
   expect(events).toEqual(['3 /p', '1 /p', '4 /p'])
+  // The two persistent watches count twice each, and the recursive one once.
   expect(watches.countOf(1)).toBe(5)
   expect(fired(watches, { type: 'created', path: '/gone' })).toEqual(['1 1 /gone'])
 })
@@ -132,8 +138,12 @@ test('addWatch, removeWatches and checkWatches answer according to the type of w
   const member = new MemberDriver([])
   member.open(1)
   member.take()
+  // Returns the request's name if it succeeds, and otherwise the error. The watcher types are 1 children, 2
+  // data, 3 any, 4 persistent and 5 recursive.
   const ask = (type: 'removeWatches' | 'checkWatches', watcherType: number) =>
     member.request(1, 1, { type, path: '/p', watcherType })[0]?.split('zxid=1 ')[1]
+  // Returns the reply's last 15 characters, which cuts the M off `MarshallingError`. Mode 0 is persistent, 1
+  // is recursive, and 2 is invalid.
   const add = (mode: number) => member.request(1, 1, { type: 'addWatch', path: '/p', mode })[0]?.slice(-15)
   expect(add(2)).toBe('arshallingError')
   expect(ask('checkWatches', 3)).toBe('NoWatcher')
@@ -187,7 +197,7 @@ test('the registry fires the same events as a plain list in random walks', () =>
           const of = [each.watcherType, each.path, each.connection] as const
           if (each.f === 'remove') expect(watches.remove(...of)).toBe(model.remove(...of))
           else expect(watches.has(...of)).toBe(model.has(...of))
-        } else take(each, watches, model)
+        } else addOrDrop(each, watches, model)
       }
       for (const each of [1, 2, 3]) expect(watches.countOf(each)).toBe(model.countOf(each))
       for (const each of [1, 2, 3]) watches.drop(each)
@@ -197,27 +207,27 @@ test('the registry fires the same events as a plain list in random walks', () =>
   )
 })
 
-function take(
-  { f, path: at, connection: who }: { f: string; path: string; connection: number },
+function addOrDrop(
+  { f, path: at, connection: connectionId }: { f: string; path: string; connection: number },
   watches: ConnectionWatchRegistry,
   model: WatchList,
 ): void {
   switch (f) {
     case 'data':
     case 'child':
-      watches.add(f, at, who)
-      model.add('standard', at, who, [f])
+      watches.add(f, at, connectionId)
+      model.add('standard', at, connectionId, [f])
       break
     case 'persistent':
-      watches.addPersistent(f, at, who)
-      model.add(f, at, who, ['data', 'child'])
+      watches.addPersistent(f, at, connectionId)
+      model.add(f, at, connectionId, ['data', 'child'])
       break
     case 'recursive':
-      watches.addPersistent(f, at, who)
-      model.add(f, at, who, ['data'])
+      watches.addPersistent(f, at, connectionId)
+      model.add(f, at, connectionId, ['data'])
       break
     default:
-      watches.drop(who)
-      model.drop(who)
+      watches.drop(connectionId)
+      model.drop(connectionId)
   }
 }

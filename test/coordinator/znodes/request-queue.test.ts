@@ -1,3 +1,16 @@
+/**
+ * Tests a coordinator's queue of client requests. `member.request(connection, xid, request)` sends a request,
+ * whose id is `xid`. `commit` appends the forwarded commands to the log, and `applyAll` applies them.
+ *
+ * The effects are returned as text:
+ * - `forward 1#2 create`: the second write of connection 1 is sent to the leader. #0 is its connect.
+ * - `connected 1 100000000010001`: connection 1 gets the session with this hexadecimal id.
+ * - `reply 1 xid=2 zxid=3 ...` and `notify 1 ...`: connection 1 gets a reply, or a watch event.
+ * - `read-index 1`: the queue asks Raft for a read index, with the token 1.
+ *
+ * ZooKeeper reserves the xid -2 for pings, and -8 for setWatches. `create` writes the data `x`; its flag 1
+ * means ephemeral, and 2 sequential.
+ */
 import { describe, expect, test } from 'vitest'
 import { TREE_AND_CONNECTION_LIMITS } from '../../../coordinator/znodes/limits.ts'
 import { decodeTreeSnapshot, encodeTreeSnapshot } from '../../../coordinator/znodes/snapshot.ts'
@@ -52,7 +65,7 @@ describe('connecting', () => {
     expect(behind.applyOne()).toEqual(['connected 1 100000000010001'])
   })
 
-  test('a client that has seen more than there ever was is refused: the ensemble was restored from an old copy', () => {
+  test('a client that has seen a zxid beyond the log is refused: the ensemble was restored from an old copy', () => {
     const { member, session } = openMember()
     member.do({ type: 'connection-lost', connection: 1 })
     expect(member.connect(2, { session, zxid: 2 })).toEqual(['forward 2#0 resume-session'])
@@ -226,7 +239,7 @@ describe('watches', () => {
 
   // ZooKeeper §2.3: a leader deletes `ready`, changes the configuration, and creates `ready` again. A client
   // that saw `ready` must be notified of the deletion before it can read any of the new configuration.
-  test('ready file: the event overtakes every read of what came after it', () => {
+  test('a watch event arrives before any read that shows a later change', () => {
     const log: Log = []
     const leader = new MemberDriver(log, 1)
     const reader = new MemberDriver(log, 2)
@@ -305,6 +318,7 @@ describe('watches', () => {
   })
 
   test('where all watches together take too much memory, the connection with most of them is closed', () => {
+    // The last limit allows 1,000 bytes of memory for all watches, which is enough for three of them.
     const member = new MemberDriver([], 1, new ConnectionWatchRegistry(100, 10_000, 1_000))
     member.open(1)
     member.open(2)

@@ -1,3 +1,7 @@
+/**
+ * Tests when sessions expire. The calls are `open(session, timeoutMs, nowMs)`, `touch(session, nowMs)` when
+ * the client is heard, and `expired(nowMs)`.
+ */
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { negotiateSessionTimeout, SessionClock } from '../../../coordinator/znodes/session-clock.ts'
@@ -10,74 +14,74 @@ test('timeouts are granted between the bounds', () => {
 })
 
 test('a session expires once it was not heard for longer than its timeout', () => {
-  const activity = new SessionClock()
-  activity.open(1n, 4_000, 100)
-  activity.open(2n, 6_000, 100)
-  expect(activity.expired(4_100)).toEqual([])
-  expect(activity.expired(4_101)).toEqual([1n])
-  activity.touch(2n, 6_000)
-  expect(activity.expired(12_000)).toContain(1n) // the expiry was not committed, so it is proposed again
-  expect(activity.expired(12_001)).toEqual([2n])
+  const clock = new SessionClock()
+  clock.open(1n, 4_000, 100)
+  clock.open(2n, 6_000, 100)
+  expect(clock.expired(4_100)).toEqual([])
+  expect(clock.expired(4_101)).toEqual([1n])
+  clock.touch(2n, 6_000)
+  expect(clock.expired(12_000)).toContain(1n) // the expiry was not committed, so it is proposed again
+  expect(clock.expired(12_001)).toEqual([2n])
 })
 
 test('a session that ended is forgotten, and a late touch does not bring it back', () => {
-  const activity = new SessionClock()
-  activity.open(1n, 4_000, 0)
-  activity.close(1n)
-  activity.touch(1n, 10)
-  expect(activity.expired(100_000)).toEqual([])
+  const clock = new SessionClock()
+  clock.open(1n, 4_000, 0)
+  clock.close(1n)
+  clock.touch(1n, 10)
+  expect(clock.expired(100_000)).toEqual([])
 })
 
 test('a touch that arrives out of order does not shorten the session', () => {
-  const activity = new SessionClock()
-  activity.open(1n, 4_000, 0)
-  activity.touch(1n, 3_000)
-  activity.touch(1n, 1_000)
-  expect(activity.expired(7_000)).toEqual([])
+  const clock = new SessionClock()
+  clock.open(1n, 4_000, 0)
+  clock.touch(1n, 3_000)
+  clock.touch(1n, 1_000)
+  expect(clock.expired(7_000)).toEqual([])
 })
 
 test('a new leader gives every session its full length', () => {
-  const activity = new SessionClock()
-  activity.open(1n, 4_000, 0)
-  activity.restartAll([{ id: 2n, timeoutMs: 4_000 }], 50_000)
-  expect(activity.expired(54_000)).toEqual([])
-  expect(activity.expired(54_001)).toEqual([2n])
+  const clock = new SessionClock()
+  clock.open(1n, 4_000, 0)
+  clock.restartAll([{ id: 2n, timeoutMs: 4_000 }], 50_000)
+  expect(clock.expired(54_000)).toEqual([])
+  expect(clock.expired(54_001)).toEqual([2n])
 })
 
 test('a stall of the leader neither counts against sessions nor restarts their timeouts', () => {
-  const activity = new SessionClock()
-  activity.open(1n, 40_000, 0)
-  activity.open(2n, 40_000, 29_000)
-  activity.extendDeadlines(2_000, 30_000)
-  expect(activity.expired(42_000)).toEqual([])
-  expect(activity.expired(42_001)).toEqual([1n])
+  const clock = new SessionClock()
+  clock.open(1n, 40_000, 0)
+  clock.open(2n, 40_000, 29_000)
+  clock.extendDeadlines(2_000, 30_000)
+  expect(clock.expired(42_000)).toEqual([])
+  expect(clock.expired(42_001)).toEqual([1n])
   // Session 2 opened only 1 s before the stall of 2 s ended, so its deadline is extended by 1 s only.
-  expect(activity.expired(70_000)).toEqual([])
-  expect(activity.expired(70_001)).toEqual([2n])
+  expect(clock.expired(70_000)).toEqual([])
+  expect(clock.expired(70_001)).toEqual([2n])
 })
 
 test('a resumed session has the timeout negotiated anew', () => {
-  const activity = new SessionClock()
-  activity.open(1n, 4_000, 0)
-  activity.open(1n, 10_000, 1_000)
-  expect(activity.expired(11_000)).toEqual([])
-  expect(activity.expired(11_001)).toEqual([1n])
+  const clock = new SessionClock()
+  clock.open(1n, 4_000, 0)
+  clock.open(1n, 10_000, 1_000)
+  expect(clock.expired(11_000)).toEqual([])
+  expect(clock.expired(11_001)).toEqual([1n])
 })
 
 test('a session never expires before its timeout, whenever it is touched and checked', () => {
   const gaps = fc.array(fc.record({ gapMs: fc.nat(3_000), heard: fc.boolean() }), { maxLength: 30 })
   fc.assert(
     fc.property(gaps, (events) => {
-      const activity = new SessionClock()
-      activity.open(1n, 2_000, 0)
+      const clock = new SessionClock()
+      clock.open(1n, 2_000, 0)
       let nowMs = 0
       let heardMs = 0
       for (const { gapMs, heard } of events) {
         nowMs += gapMs
         if (heard) {
-          activity.touch(1n, nowMs)
+          clock.touch(1n, nowMs)
           heardMs = nowMs
-        } else if (activity.expired(nowMs).length > 0) {
+        } else if (clock.expired(nowMs).length > 0) {
           expect(nowMs - heardMs).toBeGreaterThan(2_000)
         }
       }

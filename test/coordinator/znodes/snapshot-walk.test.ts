@@ -70,7 +70,7 @@ class Writer {
 }
 
 describe('a snapshot taken in slices', () => {
-  test('is the state at its beginning, byte by byte, whatever is applied between', () => {
+  test('holds exactly the state at its start, whatever is written between the slices', () => {
     for (let seed = 1; seed <= 60; seed += 1) {
       const writer = new Writer(seed)
       for (let n = 0; n < 150; n += 1) writer.write()
@@ -86,7 +86,7 @@ describe('a snapshot taken in slices', () => {
     }
   })
 
-  test('has slices that are small', () => {
+  test('has at most 1,000 znodes in a slice', () => {
     const writer = new Writer(1)
     const { tree } = writer
     for (let n = 0; n < 5000; n += 1) {
@@ -105,6 +105,7 @@ describe('a snapshot taken in slices', () => {
     const walk = new IncrementalSnapshot(tree)
     let slices = 0
     while (walk.next() !== null) slices += 1
+    // The tree has the 5,000 new znodes and four built-in ones.
     expect(slices).toBe(6)
   })
 })

@@ -16,6 +16,7 @@ import { check, create, create2, multi, openTree, remove, setData } from './tree
 // The names are few, so that operations often hit the same znodes. Some paths are invalid.
 const path = fc.constantFrom('/a', '/b', '/a/x', '/a/y', '/b/x', '/a/x/z', '/zookeeper', '/', '/a//b', 'a')
 const version = fc.constantFrom(-1, -1, 0, 1)
+// The flags of a create are 0 persistent, 1 ephemeral, 2 sequential, and 3 both. 9 is invalid.
 const flags = fc.constantFrom(0, 0, 1, 2, 3, 9)
 const data = fc.option(fc.uint8Array({ maxLength: 3 }), { nil: null })
 const simpleOp = fc.oneof(
@@ -139,6 +140,7 @@ describe('commands as bytes', () => {
     expect(() => decodeZnodeCommand(bytes.subarray(0, -1))).toThrow(JuteError)
     expect(() => decodeZnodeCommand(new Uint8Array([...bytes, 0]))).toThrow(JuteError)
     const changed = bytes.slice()
+    // Byte 3 is the low byte of the format number, and byte 43 that of the operation's code.
     changed[3] = 3
     expect(() => decodeZnodeCommand(changed)).toThrow('unknown command format: 3')
     const unknown = bytes.slice()
@@ -163,6 +165,7 @@ describe('snapshots are checked', () => {
   test('foreign bytes and other formats are refused', () => {
     expect(() => decodeTreeSnapshot(new Uint8Array(100))).toThrow('not a snapshot')
     const changed = bytes.slice()
+    // Byte 7 is the low byte of the format number.
     changed[7] = 9
     expect(() => decodeTreeSnapshot(changed)).toThrow('unknown snapshot format: 9')
   })

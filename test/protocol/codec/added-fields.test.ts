@@ -1,3 +1,7 @@
+/**
+ * A newer release may append tagged fields to a message. An older reader skips the optional ones, and refuses
+ * the required ones.
+ */
 import { describe, expect, test } from 'vitest'
 import type { ClientToServerMessage, ServerToClientMessage } from '../../../protocol/client-messages.ts'
 import {
@@ -37,7 +41,7 @@ const text = (tag: number, isRequired = false): AddedMessageField<string> => ({
  * Encodes these fields. Each value is so long that its length needs more than one byte, and it consists of
  * bytes above 127.
  */
-function added(...fields: AddedMessageField<string>[]): Uint8Array {
+function encodeFields(...fields: AddedMessageField<string>[]): Uint8Array {
   const to = beginPayload()
   for (const field of fields) writeAddedField(to, field, valueFor(field))
   return to.end()
@@ -52,29 +56,29 @@ describe.each([
   ['a server', encodeServerToClientBatch([{ type: 'status-reply', call: 255, json: '{}' }])],
   ['a chain', encodePeerBatch([{ chain, message: { type: 'config-request', epoch: asEpoch(255) } }])],
 ])('messages of %s from a newer release', (_, payload) => {
-  /** Decodes the message twice in a row, each time with these bytes after it. */
+  /** Decodes the message twice in a row, each time with these bytes after it. Byte 0 is the batch kind. */
   const decodeWith = (more: Uint8Array) =>
     decodeMessageBatch(Buffer.concat([payload, more, payload.subarray(1), more]))
 
   test('optional fields are skipped', () => {
-    expect(decodeWith(added(text(0), text(5), text(127)))).toEqual(decodeWith(added()))
+    expect(decodeWith(encodeFields(text(0), text(5), text(127)))).toEqual(decodeWith(encodeFields()))
   })
 
   test('a required field is refused', () => {
-    expect(() => decodeWith(added(text(0), text(5, true)))).toThrow(/required field 5 is unknown/)
+    expect(() => decodeWith(encodeFields(text(0), text(5, true)))).toThrow(/required field 5 is unknown/)
   })
 
   test('fields that are cut short, repeated or out of order are refused', () => {
-    const whole = added(text(1))
+    const whole = encodeFields(text(1))
     for (let bytes = 1; bytes < whole.length; bytes++)
       expect(() => decodeMessageBatch(Buffer.concat([payload, whole.subarray(0, bytes)]))).toThrow(CodecError)
-    expect(() => decodeWith(added(text(1), text(1)))).toThrow(CodecError)
-    expect(() => decodeWith(added(text(2), text(1)))).toThrow(CodecError)
+    expect(() => decodeWith(encodeFields(text(1), text(1)))).toThrow(CodecError)
+    expect(() => decodeWith(encodeFields(text(2), text(1)))).toThrow(CodecError)
   })
 })
 
 test('a reader finds the fields that it knows among others, and those that were left out are undefined', () => {
-  const reader = new FieldReader(added(text(1), text(3, true), text(6), text(9)))
+  const reader = new FieldReader(encodeFields(text(1), text(3, true), text(6), text(9)))
   const known = [text(3, true), text(4, true), text(6)]
   expect(known.map((field) => readAddedField(reader, field))).toEqual([
     valueFor(text(3)),
@@ -86,7 +90,7 @@ test('a reader finds the fields that it knows among others, and those that were 
 })
 
 test('a known field with a wrong length is refused', () => {
-  const reader = new FieldReader(added(text(1)))
+  const reader = new FieldReader(encodeFields(text(1)))
   const shorter = { ...text(1), read: () => String(reader.byte()) }
   expect(() => readAddedField(reader, shorter)).toThrow(/wrong length/)
 })

@@ -176,6 +176,9 @@ describe('families', () => {
 })
 
 describe('garbage', () => {
+  // In `rawPayload`, a number is one byte, and a string is its length and its characters. The first byte is
+  // the family: 1 for clients, 2 for servers, 3 for chains. The message kind and its fields follow. In a
+  // chain message, the name of the chain comes before the kind.
   const refused = {
     'no bytes': new Uint8Array(0),
     'an unknown family': rawPayload(9),
@@ -213,7 +216,7 @@ describe('garbage', () => {
         (older) => encodePeerBatch([{ chain, message: older as unknown as typeof message }]).length,
       )
     }
-    const cut = (payload: Uint8Array, wholeAt: readonly number[] = []) => {
+    const expectPrefixesRefused = (payload: Uint8Array, wholeAt: readonly number[] = []) => {
       for (let length = 2; length < payload.length; length++)
         if (
           !wholeAt.includes(length) &&
@@ -223,15 +226,17 @@ describe('garbage', () => {
     }
     const few = { numRuns: 150 }
     fc.assert(
-      fc.property(clientMessage, (message) => cut(encodeClientBatch([message]))),
+      fc.property(clientMessage, (message) => expectPrefixesRefused(encodeClientBatch([message]))),
       few,
     )
     fc.assert(
-      fc.property(serverMessage, (message) => cut(encodeServerToClientBatch([message]))),
+      fc.property(serverMessage, (message) => expectPrefixesRefused(encodeServerToClientBatch([message]))),
       few,
     )
     fc.assert(
-      fc.property(chainItem, (item) => cut(encodePeerBatch([item]), lengthsWithoutAddedFields(item))),
+      fc.property(chainItem, (item) =>
+        expectPrefixesRefused(encodePeerBatch([item]), lengthsWithoutAddedFields(item)),
+      ),
       few,
     )
   })

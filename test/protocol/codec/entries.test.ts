@@ -28,7 +28,7 @@ function written(write: (to: FieldWriter) => void) {
 }
 
 test.each([1, 40_000])(
-  'received entries of %d bytes are passed on as they came, and leave the payload',
+  'received entries of %d bytes are forwarded unchanged, even after the socket buffer is reused',
   (bytes) => {
     const plain = [1, 2].map((seq) => entry(seq, new Uint8Array(bytes).fill(seq)))
     const sent = written((to) => to.list(plain, writeEntry))
@@ -50,28 +50,31 @@ test('the head encodes an entry once, and small ones join the batch before them'
   const encoded = plain.map((one) => packer.encode(one))
   expect(encoded.flatMap((one) => [...one])).toEqual(plain)
   expect(encoded.map(({ size }) => size)).toEqual(plain.map(entryBytes))
-  const begins = encoded.filter((one, i) => (encoded[i - 1]?.joinedWith(one) ?? null) === null)
-  expect(begins.map(({ firstSeq }) => firstSeq)).toEqual([1, 8, 10, 11, 12])
+  // Entry 8 does not fit into the first buffer of 64 KiB. Entries 10 and 11 exceed 16 KiB, so each gets a
+  // buffer of its own, and entry 12 begins a new batch after them.
+  const batchStarts = encoded.filter((one, i) => (encoded[i - 1]?.joinedWith(one) ?? null) === null)
+  expect(batchStarts.map(({ firstSeq }) => firstSeq)).toEqual([1, 8, 10, 11, 12])
 })
 
-test('only an entry that stores ordinary keys for ever is plain', () => {
+test('unlessPlain returns the entries that delete a key, set an expiry or write a reserved key', () => {
   const [write] = entry(1).writes as [KeyWrite]
   const others = [{}, { value: null }, { expiresAtWallMs: asMillis(5) }, { key: SLOT_HANDOVER_KEY }]
   const entries = others.map((other, i) => ({ ...entry(i + 1), writes: [{ ...write, ...other }, write] }))
   expect(EntryBatch.of(entries).unlessPlain()).toEqual(entries.slice(1))
 })
 
-/** Nearly always 0, so that long runs form, and each field sometimes ends one. */
-const seldom = fc.oneof({ weight: 25, arbitrary: fc.constant(0) }, fc.integer({ min: 1, max: 2 }))
+// A run is a series of similar entries that a session table can apply in one step. `differences` says how
+// each field of an entry deviates from such a series. It is nearly always 0, so that long runs form.
+const mostlyZero = fc.oneof({ weight: 25, arbitrary: fc.constant(0) }, fc.integer({ min: 1, max: 2 }))
 const differences = fc.record({
-  session: seldom,
-  request: seldom,
-  below: seldom,
-  version: seldom,
-  number: seldom,
-  shift: seldom,
-  copied: seldom,
-  expired: seldom,
+  session: mostlyZero,
+  request: mostlyZero,
+  below: mostlyZero,
+  version: mostlyZero,
+  number: mostlyZero,
+  shift: mostlyZero,
+  copied: mostlyZero,
+  expired: mostlyZero,
 })
 
 test('runs give the same versions and sessions as single entries, also on top of a newer snapshot', () => {
@@ -94,6 +97,8 @@ test('runs give the same versions and sessions as single entries, also on top of
         }
       })
       const [single, byRuns] = [new SessionTable(), new SessionTable()]
+      // Both tables begin with a snapshot at the seq `copiedAt`, and then apply the log after the seq
+      // `after`.
       for (const one of entries.slice(0, copiedAt)) for (const table of [single, byRuns]) table.apply(one, 1)
       for (const one of entries.slice(after)) single.apply(one, 1)
       const writes: unknown[] = []

@@ -25,7 +25,7 @@ const transactions = (count: number): ClientToServerMessage[] =>
     return { type: 'write', call, chain, identity: null, command }
   })
 
-test('1,030 transactions of 1,024 keys leave in payloads that a server takes, in order', () => {
+test('1,030 transactions of 1,024 keys are split into valid payloads, in order', () => {
   const payloads = encodeClientPayloads(transactions(1030))
   expect(payloads.length).toBeGreaterThan(1)
   const calls = payloads.flatMap((payload) => decodeClientBatch(payload).map(({ call }) => call))

@@ -1,3 +1,7 @@
+/**
+ * Tests the codec of ZooKeeper's wire format, Jute. An encoded packet begins with its length in four bytes,
+ * which `subarray(4)` removes. An xid is the number of a request.
+ */
 import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { JuteError, JuteReader, JuteWriter } from '../../../protocol/zookeeper/jute.ts'
@@ -16,7 +20,7 @@ import {
 import { isRefused } from '../refusal.ts'
 
 const utf8 = (text: string) => new TextEncoder().encode(text)
-const acl = [{ perms: 31, id: { scheme: 'world', id: 'anyone' } }]
+const acl = [{ perms: 31, id: { scheme: 'world', id: 'anyone' } }] // 31 has all five permission bits
 const stat = {
   czxid: 1,
   mzxid: 2 ** 40,
@@ -235,14 +239,14 @@ describe('malformed packets', () => {
       for (let flips = 1 + random(4); flips > 0 && packet.length > 0; flips -= 1) {
         packet[random(packet.length)] = random(3) === 0 ? 0xff : random(256)
       }
-      if (!decodesOrRefuses(packet, names[round % names.length] ?? 'ping')) refused += 1
+      if (!isAcceptedByAllDecoders(packet, names[round % names.length] ?? 'ping')) refused += 1
     }
     expect(refused).toBeGreaterThan(1_000)
   })
 })
 
 // Returns true if every decoder accepted the packet. Any error other than JuteError fails the test.
-function decodesOrRefuses(packet: Uint8Array, name: OpName): boolean {
+function isAcceptedByAllDecoders(packet: Uint8Array, name: OpName): boolean {
   const decoders = [
     () => decodeRequest(packet),
     () => decodeConnectRequest(packet),

@@ -1,6 +1,7 @@
 import { expect, test } from 'vitest'
 import { ETags } from '../../../server/http/etags.ts'
 
+// An ETag has the first part of the cluster id, and the version of the key. A bare ETag has only the version.
 test.each([
   { areBare: true, written: '"7"', matching: ['"7"', '"5f1c09ab-7"'] },
   { areBare: false, written: '"5f1c09ab-7"', matching: ['"5f1c09ab-7"'] },

@@ -36,12 +36,12 @@ test('a listener on loopback without logins refuses the name of a foreign site',
   expect(await statusOf(port, '/join', 'example.org', 'POST')).toBe(200)
 })
 
-test('a listener with logins takes any name', async () => {
+test('a listener with logins accepts any host name, and asks for a login', async () => {
   const port = await listener({ logins: { check: async () => 'refused' } })
   expect(await statusOf(port, '/backup', 'example.org')).toBe(401)
 })
 
-test('requests that do not finish make room for a check', async () => {
+test('unfinished requests beyond the connection limit do not keep out a health check', async () => {
   let begun = 0
   const port = await listener({ connectionsMax: 16, posts: { '/join': () => void begun++ } })
   for (let i = 1; i <= 20; i++) {

@@ -65,6 +65,7 @@ const status = (of: ReplicaFields = {}, more: Partial<DataServerStatus> = {}) =>
     ...more,
   })
 
+/** Records 5,001 reads of 0.2 ms, one write of 4.2 ms that spans two event loop iterations, and a failure. */
 function timesOfTwoIterations(): ListenerLatenciesAndFailures {
   const listener = new ListenerLatenciesAndFailures()
   const read = latencyCategoryOfRead({ type: 'get', keys: [asKey('k')] }, { type: 'strong' })

@@ -33,16 +33,16 @@ const cluster = 'sessions'
 const CHAIN = asChainId('c0')
 const secret = new ClusterSecret(new Uint8Array(32).fill(1))
 const password = 'of everybody'
-const people = new Map<string, Principal>()
+const principals = new Map<string, Principal>()
 
 let solo: SoloServer
 const closing: (() => unknown)[] = []
 beforeAll(async () => {
   const record = await newPasswordRecord(password)
   const who = { ann: ['write:ann/'], mallory: ['write:mallory/'], reader: ['read:'] }
-  for (const [name, grants] of Object.entries(who)) welcome(name, '1', ...grants)
+  for (const [name, grants] of Object.entries(who)) addUser(name, '1', ...grants)
   const find = (name: string) => {
-    const principal = people.get(name)
+    const principal = principals.get(name)
     return principal === undefined ? null : { ...record, principal }
   }
   solo = await startSoloServer({
@@ -54,9 +54,9 @@ afterAll(async () => {
   await solo?.close()
 })
 
-function welcome(name: string, generation: string, ...grants: string[]): void {
+function addUser(name: string, generation: string, ...grants: string[]): void {
   const read = grants.flatMap((text) => grantFromText(text) ?? [])
-  people.set(name, { name, member: false, grants: read, generation })
+  principals.set(name, { name, member: false, grants: read, generation })
 }
 
 async function connected(user: string | null): Promise<Client> {
@@ -115,9 +115,10 @@ class Intruder {
    */
   async tryAll(): Promise<string[]> {
     const heard = new Set<string>()
+    // A session id is the seq of the entry that opened the session.
     const last = replicaIn(solo.server, CHAIN)?.log.last ?? 0
     for (let session = 1; session <= last; session++) {
-      const replies = [1, 2, 3, 4].map((number) => this.write(OWN, session, number, number))
+      const replies = [1, 2, 3, 4].map((number) => this.write(DELETE_MALLORYS_KEY, session, number, number))
       for (const reply of await Promise.all(replies))
         heard.add(reply.type === 'failed' ? reply.failure.code : JSON.stringify(reply.result))
     }
@@ -125,8 +126,8 @@ class Intruder {
   }
 }
 
-const OWN = { type: 'delete', key: asKey('mallory/x'), condition: null } as const
-const OPEN = { type: 'open-session' } as const
+const DELETE_MALLORYS_KEY = { type: 'delete', key: asKey('mallory/x'), condition: null } as const
+const OPEN_SESSION = { type: 'open-session' } as const
 const sessionOf = (reply: Reply) =>
   reply.type === 'write-reply' && reply.result.type === 'written' ? reply.result.version : 0
 const outcomeOf = (reply: Reply) => (reply.type === 'failed' ? reply.failure.code : reply.result.type)
@@ -141,14 +142,14 @@ test('at the native port, a user cannot read or disturb the session of another u
   expect((await ann.get('ann/a'))?.text()).toBe('third')
 })
 
-test('a foreign session and an unknown session get the same answer, after an entry of its own', async () => {
+test('a foreign session and an unknown session get the same answer, and each adds one log entry', async () => {
   const [ann, mallory] = [await Intruder.open('ann'), await Intruder.open('mallory')]
-  const foreign = sessionOf(await ann.write(OPEN))
+  const foreign = sessionOf(await ann.write(OPEN_SESSION))
   expect(foreign).toBeGreaterThan(0)
   const answers: string[] = []
   for (const session of [foreign, 1_000_000]) {
     const before = replicaIn(solo.server, CHAIN)?.log.last ?? 0
-    const reply = await mallory.write(OWN, session)
+    const reply = await mallory.write(DELETE_MALLORYS_KEY, session)
     const text = reply.type === 'failed' ? reply.failure.message.replace(String(session), 'N') : ''
     answers.push(`${text} after ${(replicaIn(solo.server, CHAIN)?.log.last ?? 0) - before}`)
   }
@@ -238,7 +239,7 @@ test('a NATS gateway that acts as a user has that user’s grants', async () => 
 
 test('a read-only user opens no session, but can read in transactions', async () => {
   const intruder = await Intruder.open('reader')
-  expect(outcomeOf(await intruder.write(OPEN))).toBe('FORBIDDEN')
+  expect(outcomeOf(await intruder.write(OPEN_SESSION))).toBe('FORBIDDEN')
   const operator = await connected(null)
   await operator.put('public', 'for all')
   const reader = await connected('reader')
@@ -248,12 +249,16 @@ test('a read-only user opens no session, but can read in transactions', async ()
 })
 
 test('a new user does not get the sessions of a removed user of the same name', async () => {
-  welcome('bob', '1', 'write:bob/')
+  addUser('bob', '1', 'write:bob/')
   const first = await Intruder.open('bob')
-  const session = sessionOf(await first.write(OPEN))
-  expect(outcomeOf(await first.write({ ...OWN, key: asKey('bob/x') }, session))).toBe('written')
-  welcome('bob', '2', 'write:')
+  const session = sessionOf(await first.write(OPEN_SESSION))
+  expect(outcomeOf(await first.write({ ...DELETE_MALLORYS_KEY, key: asKey('bob/x') }, session))).toBe(
+    'written',
+  )
+  addUser('bob', '2', 'write:')
   const second = await Intruder.open('bob')
-  expect(outcomeOf(await second.write({ ...OWN, key: asKey('bob/x') }, session))).toBe('SESSION_EXPIRED')
-  expect(sessionOf(await second.write(OPEN))).toBeGreaterThan(session)
+  expect(outcomeOf(await second.write({ ...DELETE_MALLORYS_KEY, key: asKey('bob/x') }, session))).toBe(
+    'SESSION_EXPIRED',
+  )
+  expect(sessionOf(await second.write(OPEN_SESSION))).toBeGreaterThan(session)
 })

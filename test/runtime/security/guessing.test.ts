@@ -34,6 +34,7 @@ async function newLogins() {
 test('over the limit, a remembered password gets the answer of a wrong one, at both ports', async () => {
   const check = await newLogins()
   await check('ann', PASSWORDS.ann)
+  // One address may have 16 pending logins, so these guesses reach the limit.
   const guesses = Array.from({ length: 16 }, (_, i) => check('ann', `summer${i}`))
   const late = (['redis', 'http'] as const).flatMap((port) => [
     check('ann', 'summer17', port),
@@ -64,6 +65,8 @@ test('members and generated passwords can log in from an address that is limited
     { name: 'app' },
     CLUSTER_MEMBER_PRINCIPAL,
   ])
+  // Ordinary and generated passwords have 16 slots each. There are 20 pending logins of the first kind, and
+  // 21 of the second, with that of `job`.
   expect((await Promise.all(guesses)).filter((result) => result === 'busy')).toHaveLength(4 + 5)
 })
 

@@ -8,7 +8,7 @@ const ANN: Principal = { name: 'ann', member: false, grants: [] }
 const REFUSAL_MS = 50
 
 let record: ScramPasswordRecord
-let looks = 0
+let lookupCount = 0
 const warnings: unknown[] = []
 const logger = {
   debug: () => {},
@@ -18,7 +18,7 @@ const logger = {
 }
 const users = {
   find: (name: string) => {
-    looks++
+    lookupCount++
     return name === 'ann' ? { ...record, principal: ANN } : null
   },
 }
@@ -58,6 +58,7 @@ describe('logins with a plain password', () => {
     const guesses = Array.from({ length: 40 }, (_, i) => logins.check(claim('ann', `guess ${i}`)))
     expect(await logins.check(claim('ann', 'right', '10.0.0.3'))).toBe(ANN) // answered from the cache
     const results = await Promise.all(guesses)
+    // One address may have 16 pending logins. The other 24 are not checked.
     expect(results.filter((result) => result === 'refused')).toHaveLength(16)
     expect(results.filter((result) => result === 'busy')).toHaveLength(24)
     expect(await logins.check(claim('ann', 'right', '10.0.0.2'))).toBe(ANN)
@@ -108,10 +109,10 @@ describe('logins with a plain password', () => {
 
   test('many connections with the same credentials share one check', async () => {
     const logins = newLogins()
-    looks = 0
+    lookupCount = 0
     const results = await Promise.all(Array.from({ length: 50 }, () => logins.check(claim('ann', 'right'))))
     expect(new Set(results)).toEqual(new Set([ANN]))
-    expect(looks).toBeLessThan(60)
+    expect(lookupCount).toBeLessThan(60)
   })
 
   test('a user who is replaced meanwhile is not let in', async () => {

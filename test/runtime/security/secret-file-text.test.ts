@@ -17,7 +17,7 @@ test.each(['tls.word', 'word'])(
   },
 )
 
-test('a secret with the mark asks for TLS without the rest of its file', () => {
+test('a secret with the prefix "tls." asks for TLS, even without the rest of its file', () => {
   expect(parseSecretFileText('tls.word\n')).toEqual({ word: 'tls.word', tls: { ca: null } })
   expect(parseSecretFileText(`tls.word\n${ca}`)).toEqual({ word: 'tls.word', tls: { ca } })
 })

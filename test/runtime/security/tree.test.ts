@@ -85,7 +85,7 @@ describe('the tree of a cluster with a secret', () => {
     await manager.stop()
   })
 
-  test('the znode of its quota is guarded: nobody can delete it, and set limits', async () => {
+  test('a client without the secret can neither delete the quota znode nor set limits', async () => {
     await expectGuarded(session(), session(deriveZnodeAuthAndAcl(SECRET)))
   })
 
@@ -94,6 +94,7 @@ describe('the tree of a cluster with a secret', () => {
     const [quota, open] = ['/zookeeper/quota/catenary', { acl: OPEN_ACL_UNSAFE }]
     await operator.setAcl(quota, OPEN_ACL_UNSAFE)
     const acls = await Promise.all(['/', '/zookeeper/quota'].map((path) => unauthenticated.getAcl(path)))
+    // In ZooKeeper's quota format, -1 means no limit. This sets only a hard limit of one znode.
     await unauthenticated.create(`${quota}/zookeeper_limits`, 'count=-1,bytes=-1=;countHardLimit=1', open)
     await unauthenticated.create(`${quota}/zookeeper_stats`, null, open)
     // Make the parents read-only. The manager must recover without write access to them.

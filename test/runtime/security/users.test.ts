@@ -7,10 +7,10 @@ import { userFromJson, userToJson, whyInvalidUserName } from '../../../runtime/s
 import { ClusterUserCache } from '../../../runtime/security/users.ts'
 
 const silent = { debug: () => {}, info: () => {}, warn: () => {}, error: () => {} }
-const FEW = 4096
+const FEW_ITERATIONS = 4096
 
-const json = async (password: string, ...grants: string[]) => {
-  const { salt, iterations, storedKey, serverKey } = await newPasswordRecord(password, FEW)
+const userJson = async (password: string, ...grants: string[]) => {
+  const { salt, iterations, storedKey, serverKey } = await newPasswordRecord(password, FEW_ITERATIONS)
   const base64 = (bytes: Uint8Array) => Buffer.from(bytes).toString('base64')
   return JSON.stringify({
     grants,
@@ -23,25 +23,25 @@ const json = async (password: string, ...grants: string[]) => {
 
 describe('a stored password', () => {
   test('is a record of SCRAM-SHA-256, as RFC 5802 §3 makes it', async () => {
-    const record = await newPasswordRecord('pencil', FEW)
-    const salted = pbkdf2Sync('pencil', record.salt, FEW, 32, 'sha256')
+    const record = await newPasswordRecord('pencil', FEW_ITERATIONS)
+    const salted = pbkdf2Sync('pencil', record.salt, FEW_ITERATIONS, 32, 'sha256')
     const hmac = (text: string) => createHmac('sha256', salted).update(text).digest()
     expect(Buffer.from(record.serverKey)).toEqual(hmac('Server Key'))
     expect(Buffer.from(record.storedKey)).toEqual(createHash('sha256').update(hmac('Client Key')).digest())
     expect(await verifyPassword(record, 'pencil')).toBe(true)
     expect(await verifyPassword(record, 'Pencil')).toBe(false)
-    expect(record.salt).not.toEqual((await newPasswordRecord('pencil', FEW)).salt)
+    expect(record.salt).not.toEqual((await newPasswordRecord('pencil', FEW_ITERATIONS)).salt)
   })
 
   test('survives a round trip through the JSON of its znode, with its grants', async () => {
-    const text = await json('x', 'write:usérs/', 'read:')
+    const text = await userJson('x', 'write:usérs/', 'read:')
     const znode = userFromJson(text)
     expect(znode?.grants).toHaveLength(2)
     expect(znode && userToJson(znode)).toBe(text)
   })
 
   test('a malformed znode gives no user, and does not throw', async () => {
-    const good = JSON.parse(await json('x', 'read:')) as Record<string, unknown>
+    const good = JSON.parse(await userJson('x', 'read:')) as Record<string, unknown>
     for (const wrong of [
       { grants: 'read:' },
       { grants: ['read'] },
@@ -72,9 +72,9 @@ describe('a stored password', () => {
 describe('changes of a user who is logged in', () => {
   test('new grants apply at once, and a new password or a removal ends all rights', async () => {
     const users = new ClusterUserCache(silent)
-    const told: string[] = []
-    users.onChange((principal, change) => told.push(`${principal.name} ${change}`))
-    const first = await json('one', 'read:a/')
+    const changes: string[] = []
+    users.onChange((principal, change) => changes.push(`${principal.name} ${change}`))
+    const first = await userJson('one', 'read:a/')
     users.learn('ann', first)
     const ann = users.find('ann')?.principal as Principal
     const may = (role: 'read' | 'write') => hasRoleOnPrefix(ann, role, asKey('a/1'))
@@ -83,18 +83,18 @@ describe('changes of a user who is logged in', () => {
     users.learn('ann', JSON.stringify({ ...JSON.parse(first), grants: ['write:a/'] }))
     expect(users.find('ann')?.principal).toBe(ann)
     expect(may('write')).toBe(true)
-    users.learn('ann', await json('two', 'write:a/'))
+    users.learn('ann', await userJson('two', 'write:a/'))
     expect(users.find('ann')?.principal).not.toBe(ann)
     expect(may('read')).toBe(false)
     users.learn('ann', 'garbage')
     expect(users.find('ann')).toBe(null)
     users.learn('member', first)
     expect(users.list()).toEqual([])
-    expect(told).toEqual(['ann grants', 'ann gone', 'ann gone'])
+    expect(changes).toEqual(['ann grants', 'ann gone', 'ann gone'])
   })
 
   test('a user owns the same client sessions at every server, and a later user of that name does not', async () => {
-    const first = await json('one', 'read:a/')
+    const first = await userJson('one', 'read:a/')
     const ownerAfter = (...learnt: string[]) => {
       const users = new ClusterUserCache(silent)
       for (const text of learnt) users.learn('ann', text)
@@ -103,7 +103,7 @@ describe('changes of a user who is logged in', () => {
     const owner = ownerAfter(first)
     expect(ownerAfter(JSON.stringify({ ...JSON.parse(first), grants: ['write:a/'] }))).toBe(owner)
     // The user is removed, and then added again with the same password.
-    const again = await json('one', 'read:a/')
+    const again = await userJson('one', 'read:a/')
     expect(ownerAfter(again)).not.toBe(owner)
     expect(ownerAfter(first, again)).toBe(ownerAfter(again))
   })

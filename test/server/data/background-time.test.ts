@@ -19,7 +19,7 @@ const unexpected = (error: unknown) => {
   throw error
 }
 
-test('chains whose steps are slow make one in an iteration, one chain after another', async () => {
+test('only one slow background step runs in each iteration, and the chains take turns', async () => {
   const environment = environmentWithoutDisk(unexpected)
   let nowMs = 1000
   /** The chains that did a step of background work, in each iteration of the event loop. */
@@ -74,6 +74,7 @@ test('chains whose steps are slow make one in an iteration, one chain after anot
       server.learnConfig({ chain, epoch: asEpoch(1), members, joining: null, slots: [[i, i]] }),
     ),
   )
+  // Each of the three chains has two expired keys, and deletes one in each step.
   await expect.poll(() => steps.flat().length).toBe(6)
   await server.stop()
   expect(steps.filter((made) => made.length > 0)).toEqual([...chains, ...chains].map((chain) => [chain]))

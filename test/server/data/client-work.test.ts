@@ -21,14 +21,14 @@ const unexpected = (error: unknown) => {
 
 const script = (call: number, bytes = 1) =>
   ({ type: 'call', keys: [key], payload: new Uint8Array(bytes).fill(call) }) as const
-const writing = (call: number, bytes = 1): ClientToServerMessage => ({
+const writeRequest = (call: number, bytes = 1): ClientToServerMessage => ({
   type: 'write',
   call,
   chain,
   identity: null,
   command: script(call, bytes),
 })
-const reading = (call: number): ClientToServerMessage => ({
+const readRequest = (call: number): ClientToServerMessage => ({
   type: 'read',
   call,
   chain,
@@ -36,6 +36,7 @@ const reading = (call: number): ClientToServerMessage => ({
   options: STRONG_READ_OPTIONS,
 })
 const numbers = (count: number) => Array.from({ length: count }, (_, i) => i)
+/** The expected result if each iteration runs one script, in order: `[[0], [1], ...]`. */
 const oneInEach = (count: number) => numbers(count).map((i) => [i])
 
 /**
@@ -104,21 +105,21 @@ test('30 scripts in one frame run one in each iteration, in their order', async 
   const { send, iterateToEnd } = await startServer()
   send(
     'a',
-    numbers(30).map((call) => writing(call)),
+    numbers(30).map((call) => writeRequest(call)),
   )
   expect(iterateToEnd()).toEqual(oneInEach(30))
 })
 
 test('30 scripts of 30 clients run one in each iteration', async () => {
   const { send, iterateToEnd } = await startServer()
-  for (const call of numbers(30)) send(`client${call}`, [writing(call)])
+  for (const call of numbers(30)) send(`client${call}`, [writeRequest(call)])
   expect(iterateToEnd()).toEqual(oneInEach(30))
 })
 
 test('another client is answered before the next script runs', async () => {
   const { send, iterate, heard } = await startServer()
   send('b', [{ type: 'map-request', call: 0 }])
-  send('a', numbers(30).map(reading))
+  send('a', numbers(30).map(readRequest))
   expect(iterate()).toEqual([0])
   send('b', [
     { type: 'read', call: 1, chain, command: { type: 'get', keys: [key] }, options: STRONG_READ_OPTIONS },
@@ -130,14 +131,14 @@ test('another client is answered before the next script runs', async () => {
 test('reads that have waited for one barrier are not answered all at once', async () => {
   const { server, send, iterateToEnd } = await startServer()
   server.dropLease()
-  send('a', numbers(30).map(reading))
+  send('a', numbers(30).map(readRequest))
   expect(iterateToEnd()).toEqual(oneInEach(30))
 })
 
 test('a read that waits for the scheduler is not answered by a replica that is no longer a member', async () => {
   const { server, send, iterate, iterateToEnd, heard } = await startServer()
   server.dropLease()
-  send('a', numbers(3).map(reading))
+  send('a', numbers(3).map(readRequest))
   expect([iterate(), iterate()].flat()).toEqual([0])
   server.loseSession()
   expect(iterateToEnd()).toEqual([])
@@ -146,20 +147,21 @@ test('a read that waits for the scheduler is not answered by a replica that is n
 
 test('writes that a new epoch releases run one at a time, and before newer ones', async () => {
   const { configure, send, iterate, iterateToEnd } = await startServer()
+  // A yielding head holds new writes back until the next epoch.
   await configure(2, { yielding: true })
   send(
     'a',
-    numbers(29).map((call) => writing(call)),
+    numbers(29).map((call) => writeRequest(call)),
   )
   expect(iterate()).toEqual([])
   await configure(3)
-  send('a', [writing(29)])
+  send('a', [writeRequest(29)])
   expect(iterateToEnd()).toEqual(oneInEach(30))
 })
 
 test('a client with many waiting requests is not read until they have run', async () => {
   const { send, iterateToEnd, links } = await startServer()
-  for (const call of numbers(10)) send('a', [writing(call, 64 * 1024)])
+  for (const call of numbers(10)) send('a', [writeRequest(call, 64 * 1024)])
   expect(links).toEqual(['a paused'])
   expect(iterateToEnd()).toEqual(oneInEach(10))
   expect(links).toEqual(['a paused', 'a resumed'])
@@ -167,9 +169,9 @@ test('a client with many waiting requests is not read until they have run', asyn
 
 test('if a client cannot be held back, its link is broken before its requests fill the memory', async () => {
   const { server, send, iterateToEnd, links } = await startServer()
-  send('a', [writing(0)])
-  send('b', [writing(1)])
-  const [payload = new Uint8Array(0)] = encodeClientPayloads([writing(2, 8 * 1024 * 1024)])
+  send('a', [writeRequest(0)])
+  send('b', [writeRequest(1)])
+  const [payload = new Uint8Array(0)] = encodeClientPayloads([writeRequest(2, 8 * 1024 * 1024)])
   for (const _ of numbers(32)) server.incoming.onPayload('a', payload, UNRESTRICTED_PRINCIPAL)
   expect(links).toContain('a refused')
   expect(iterateToEnd()).toEqual(oneInEach(2))

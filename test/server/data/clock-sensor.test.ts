@@ -1,8 +1,13 @@
+/**
+ * Servers compare their wall clocks, and keys expire by the time of the majority. In a tie, the oldest clock
+ * wins, which is the one that has been trusted for longest.
+ */
 import { expect, test } from 'vitest'
 import { type ClockSample, WallClockSensor } from '../../../server/data/health/clock-sensor.ts'
 
-const RIGHT = 1_700_000_000_000
-const YEAR = 365 * 86_400_000
+const TRUE_START_MS = 1_700_000_000_000
+const YEAR_MS = 365 * 86_400_000
+/** An outvoted clock is not trusted, so it reports this as the time since which it is trusted. */
 const OUTVOTED = Number.POSITIVE_INFINITY
 
 /** A server that has started at the time 0 with this error of its clock. */
@@ -10,46 +15,50 @@ function start(errorMs = 0) {
   let others: ClockSample[] = []
   let nowMs = 0
   const sensor = new WallClockSensor(() => others)
-  sensor.vote(nowMs, RIGHT + errorMs)
+  sensor.vote(nowMs, TRUE_START_MS + errorMs)
   return {
     sensor,
     /** Takes new samples: the error of each other clock, and since when it is trusted. */
     hear(...clocks: [number, number][]) {
       nowMs += 400
-      others = clocks.map(([ms, trustedSinceMs]) => ({ leadMs: RIGHT + ms, trustedSinceMs, atMs: nowMs }))
-      sensor.vote(nowMs, RIGHT + nowMs + errorMs)
+      others = clocks.map(([ms, trustedSinceMs]) => ({
+        leadMs: TRUE_START_MS + ms,
+        trustedSinceMs,
+        atMs: nowMs,
+      }))
+      sensor.vote(nowMs, TRUE_START_MS + nowMs + errorMs)
     },
     set(ms: number) {
       errorMs = ms
     },
     /** Returns the error of the time by which keys expire. */
-    usedError: () => sensor.agreedWallMs(nowMs, RIGHT + nowMs + errorMs) - RIGHT - nowMs,
+    usedError: () => sensor.agreedWallMs(nowMs, TRUE_START_MS + nowMs + errorMs) - TRUE_START_MS - nowMs,
   }
 }
 
 test('a majority outvotes the oldest clock, and a minority does not', () => {
-  const wrong = start(YEAR)
+  const wrong = start(YEAR_MS)
   wrong.hear([0, 100], [0, 200])
   expect(wrong.usedError()).toBe(0)
   expect(wrong.sensor.isProvenWrong).toBe(true)
   const right = start()
-  right.hear([YEAR, -5_000], [0, 200])
+  right.hear([YEAR_MS, -5_000], [0, 200])
   expect(right.usedError()).toBe(0)
   expect(right.sensor.isProvenWrong).toBe(false)
 })
 
 test('of two clocks the older one is right, unless it was outvoted', () => {
   const server = start()
-  server.hear([YEAR, OUTVOTED])
+  server.hear([YEAR_MS, OUTVOTED])
   expect(server.usedError()).toBe(0)
-  server.hear([YEAR, -5_000])
-  expect(server.usedError()).toBe(YEAR)
+  server.hear([YEAR_MS, -5_000])
+  expect(server.usedError()).toBe(YEAR_MS)
 })
 
 test('a jump is ignored at once, and reported when a newer sample confirms it', () => {
   const server = start()
   server.hear([0, 100])
-  server.set(YEAR)
+  server.set(YEAR_MS)
   expect(server.usedError()).toBe(0)
   expect(server.sensor.isProvenWrong).toBe(false)
   server.hear([0, 100])
@@ -57,7 +66,7 @@ test('a jump is ignored at once, and reported when a newer sample confirms it', 
 })
 
 test('a server that is left alone keeps the time of the others until its clock is set', () => {
-  const server = start(YEAR)
+  const server = start(YEAR_MS)
   server.hear([0, -100])
   server.hear()
   expect(server.usedError()).toBe(0)
@@ -80,6 +89,7 @@ test('the verdict on a clock near the limit does not flap', () => {
     server.hear([ms, -100], [ms, -100])
     return server.sensor.isProvenWrong
   }
+  // A clock counts as wrong above an offset of 30 seconds, and as right again only within 15 seconds.
   expect(isWrongAtOffset(29_000)).toBe(false)
   expect(isWrongAtOffset(31_000)).toBe(true)
   expect(isWrongAtOffset(29_000)).toBe(true)

@@ -6,9 +6,9 @@ import {
 import type { StoreFileUsage } from '../../../storage/durable-store.ts'
 
 const MIB = 1024 * 1024
-const DAY = 86_400
+const SECONDS_PER_DAY = 86_400
 
-const sizeOf = (file: number, used: number, peak: number): StoreFileUsage => ({
+const usageInMib = (file: number, used: number, peak: number): StoreFileUsage => ({
   fileBytes: file * MIB,
   usedBytes: used * MIB,
   peakUsedBytes: peak * MIB,
@@ -18,7 +18,7 @@ const sizeOf = (file: number, used: number, peak: number): StoreFileUsage => ({
 function compactions(sizeAt: (second: number) => StoreFileUsage, outcome = 'done'): number[] {
   const policy = new CompactionPolicy()
   const seconds: number[] = []
-  for (let second = 0; second < DAY; second += 5) {
+  for (let second = 0; second < SECONDS_PER_DAY; second += 5) {
     if (!policy.isDue(sizeAt(second), second * 1000)) continue
     seconds.push(second)
     if (outcome === 'done') policy.onCompacted(sizeAt(second))
@@ -28,20 +28,23 @@ function compactions(sizeAt: (second: number) => StoreFileUsage, outcome = 'done
 }
 
 test('a file that is small, or mostly used, is left alone', () => {
-  expect(compactions(() => sizeOf(15, 0, 15))).toEqual([])
-  expect(compactions(() => sizeOf(600, 300, 600))).toEqual([])
+  expect(compactions(() => usageInMib(15, 0, 15))).toEqual([])
+  expect(compactions(() => usageInMib(600, 300, 600))).toEqual([])
 })
 
 test('a file is compacted ten seconds after the deletions have ended', () => {
-  expect(compactions((second) => sizeOf(600, Math.max(100, 500 - 10 * second), 500))[0]).toBe(50)
+  // The data shrinks by 10 MiB in each second, until second 40.
+  expect(compactions((second) => usageInMib(600, Math.max(100, 500 - 10 * second), 500))[0]).toBe(50)
 })
 
 test('a file whose free pages come back through overwrites is compacted ever more rarely', () => {
-  expect(compactions(() => sizeOf(200, 60, 61))).toEqual([600, 1805, 4210, 9015, 18_620, 37_825, 76_230])
+  // The first wait is 600 seconds, and it doubles each time. Each begins at the next check, 5 seconds later.
+  expect(compactions(() => usageInMib(200, 60, 61))).toEqual([600, 1805, 4210, 9015, 18_620, 37_825, 76_230])
 })
 
 test('after failures, the waits grow up to an hour', () => {
-  const seconds = compactions(() => sizeOf(600, 100, 500), 'failed')
+  const seconds = compactions(() => usageInMib(600, 100, 500), 'failed')
+  // The first attempt comes after 10 seconds. The waits then double from 60 seconds up to 3,600.
   expect(seconds.slice(0, 9)).toEqual([10, 70, 190, 430, 910, 1870, 3790, 7390, 10_990])
 })
 

@@ -1,9 +1,13 @@
+/**
+ * A server marks a replica as damaged, sets its files aside, and rebuilds it. The mark holds the reason, and
+ * survives a restart.
+ */
 import { expect, test, vi } from 'vitest'
 import { asChainId } from '../../../protocol/ids.ts'
 import { ALL_SLOTS } from '../../../protocol/slots.ts'
 import { DamageTracker, type DataServerForDamage } from '../../../server/data/hosting/damage-tracker.ts'
 
-test('the status is given even if no file descriptor is left to list the files that lie aside', () => {
+test('the status is given even if no file descriptor is left to list the files that were set aside', () => {
   const listAside = () => {
     throw Object.assign(new Error('too many open files'), { code: 'EMFILE', syscall: 'scandir' })
   }
@@ -12,17 +16,21 @@ test('the status is given even if no file descriptor is left to list the files t
 })
 
 const member = (server: string, incarnation = 2) => ({ server, incarnation, serving: true, leaving: false })
-const WHOLE = { chain: 'c0', slots: ALL_SLOTS, members: [member('n1'), member('n2')] }
+const HEALTHY_CHAIN = { chain: 'c0', slots: ALL_SLOTS, members: [member('n1'), member('n2')] }
 
 test.each([
-  ['two others serve', true, WHOLE],
-  ['it has joined since', true, { ...WHOLE, members: [member('n1'), member('n4')] }],
-  ['one member serves', false, { ...WHOLE, members: [member('n1')] }],
-  ['its earlier incarnation is a member', false, { ...WHOLE, members: [member('n1'), member('n4', 1)] }],
-  ['the chain is being restored', false, { ...WHOLE, lastMembers: ['n1', 'n4'] }],
-  ['the chain has gone on alone', false, { ...WHOLE, wentOnAlone: { epoch: 3 } }],
-  ['another chain is not known yet', false, { ...WHOLE, slots: [[0, 99]] }],
-])('if %s, whether n4 deletes its damaged log is %s', (_, deletes, config) => {
+  ['two others serve', true, HEALTHY_CHAIN],
+  ['it has joined since', true, { ...HEALTHY_CHAIN, members: [member('n1'), member('n4')] }],
+  ['one member serves', false, { ...HEALTHY_CHAIN, members: [member('n1')] }],
+  [
+    'its earlier incarnation is a member',
+    false,
+    { ...HEALTHY_CHAIN, members: [member('n1'), member('n4', 1)] },
+  ],
+  ['the chain is being restored', false, { ...HEALTHY_CHAIN, lastMembers: ['n1', 'n4'] }],
+  ['the chain has gone on alone', false, { ...HEALTHY_CHAIN, wentOnAlone: { epoch: 3 } }],
+  ['another chain is not known yet', false, { ...HEALTHY_CHAIN, slots: [[0, 99]] }],
+])('if %s, n4 deletes its damaged log: %s', (_, deletes, config) => {
   const damage = { marks: () => [], deleteLogs: vi.fn() }
   const environment = { damage, savedState: { options: { replicationFactor: 3 } } }
   const server = { id: 'n4', environment, view: { chains: [config] }, replicas: { incarnation: 2 } }
@@ -42,7 +50,7 @@ function restartWithMark() {
   return { tracker: new DamageTracker(server as unknown as DataServerForDamage), tellDamaged }
 }
 
-test('a marked replica hears once of the damage in each of its stores', () => {
+test('a marked replica is notified of damage once, and once more each time its store is replaced', () => {
   const { tracker, tellDamaged } = restartWithMark()
   for (const storeCount of [1, 2, 3]) {
     for (const reason of ['new', 'newer']) {

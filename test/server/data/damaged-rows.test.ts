@@ -87,6 +87,7 @@ test('a SET of a hash whose root is lost leaves none of its fields behind', asyn
   damage('hash')
   damage(storedKeys().find((key) => !key.includes('hash2')) ?? '')
   expect(await redis.ask('SET', 'hash', 'plain')).toBe('+OK\r\n')
+  // Only the 300 fields of hash2 remain. Its 600 arguments were pairs of a name and a value.
   await expect.poll(() => storedKeys().length).toBe(300)
   expect(await redis.ask('HGET', 'hash2', 'field 2')).toBe('$7\r\nfield 3\r\n')
 })

@@ -27,7 +27,7 @@ const secret = new ClusterSecret(new Uint8Array(32).fill(1))
 const grants = ['write:users/', 'read:public/'].flatMap((text) => grantFromText(text) ?? [])
 const ann: Principal = { name: 'ann', member: false, grants }
 const password = 'of ann'
-const bobs = {
+const bobPrincipal = {
   name: 'bob',
   member: false,
   grants: [{ role: 'read', prefix: asKey('') }] as readonly AccessGrant[],
@@ -39,7 +39,7 @@ beforeAll(async () => {
   const record = await newPasswordRecord(password)
   const users: UserDirectory = {
     find: (name) => {
-      const principal = [ann, bobs].find((user) => user.name === name)
+      const principal = [ann, bobPrincipal].find((user) => user.name === name)
       return principal === undefined ? null : { ...record, principal }
     },
   }
@@ -102,7 +102,7 @@ test('a waiting watch shows no more changes once its grant is revoked', async ()
   await expect
     .poll(() => replicaIn(solo.server, asChainId('c0'))?.changefeed.waiting.count)
     .toBeGreaterThan(0)
-  bobs.grants = []
+  bobPrincipal.grants = []
   await operator.put('orders/2', 'not for him')
   await expect(next).rejects.toMatchObject({ code: 'FORBIDDEN' })
 })
@@ -133,7 +133,7 @@ test('a user with many waiting requests leaves room for others, and frees it all
     solo.server.incoming.onBatch(client, { type: 'client', messages }, ann)
   }
   takeAllRequests()
-  expect(waiting()).toBe(16_384)
+  expect(waiting()).toBe(16_384) // the limit for one user, over all connections
   for (const client of ['client-a', 'client-b']) solo.server.onDown(client)
   await expect.poll(() => waiting()).toBe(0)
 })

@@ -37,15 +37,15 @@ class Link {
   }
 }
 
-function measured(roundTripMs = 1): Link {
+function warmedUpLink(roundTripMs = 1): Link {
   const link = new Link(roundTripMs)
   expect(link.run(60)).toEqual(new Set([undefined, 'answers']))
   return link
 }
 
 describe('a link', () => {
-  test('is silent after half a second, and answers again with the first sign of life', () => {
-    const link = measured()
+  test('is silent after half a second, and answers again as soon as a message arrives', () => {
+    const link = warmedUpLink()
     link.roundTripMs = null
     link.sensor.onHeard()
     expect(link.run(5)).toEqual(new Set(['answers']))
@@ -55,11 +55,11 @@ describe('a link', () => {
   })
 
   test('to a far server is never silent', () => {
-    expect(measured(800).sensor.health).toMatchObject({ roundTripMs: 800, shortestMs: 800 })
+    expect(warmedUpLink(800).sensor.health).toMatchObject({ roundTripMs: 800, shortestMs: 800 })
   })
 
   test('is not silent while other traffic arrives', () => {
-    const link = measured()
+    const link = warmedUpLink()
     link.roundTripMs = null
     for (let i = 0; i < 50; i++) {
       link.sensor.onHeard()
@@ -68,7 +68,7 @@ describe('a link', () => {
   })
 
   test('is not silent at the first tick after a pause, which runs before the answer is read', () => {
-    const link = measured()
+    const link = warmedUpLink()
     link.run(2, 400)
     link.roundTripMs = null
     link.run(1, 400)
@@ -77,7 +77,7 @@ describe('a link', () => {
   })
 
   test('shows a lasting delay, but neither a spike nor the queue of bulk data', () => {
-    const link = measured()
+    const link = warmedUpLink()
     link.roundTripMs = 300
     link.run(3)
     link.roundTripMs = 1
@@ -92,17 +92,19 @@ describe('a link', () => {
   })
 
   test('has jitter after two spikes, but not after one fault', () => {
-    const link = measured()
+    const link = warmedUpLink()
     const jitters = [300, 1, 200, 1].map((roundTripMs) => {
       link.roundTripMs = roundTripMs
       link.run(12)
       return link.sensor.health?.jitterMs
     })
+    // The jitter is the smaller spike of 200 ms, less the usual round trip of 1 ms.
     expect(jitters).toEqual([undefined, undefined, undefined, 199])
   })
 
-  test('that breaks is dialled again a few times, and a refusal outlasts the last bytes of the dead', () => {
-    const link = measured()
+  test('that breaks is dialled again a few times, and late bytes do not clear a refused connection', () => {
+    const link = warmedUpLink()
+    // `onDown` takes whether the connection was refused, and returns whether to dial again.
     expect([1, 2, 3, 4].map(() => link.sensor.onDown(false, link.nowMs))).toEqual([true, true, true, false])
     link.sensor.onDown(true, link.nowMs + 1)
     link.roundTripMs = null
@@ -118,7 +120,7 @@ describe('a link', () => {
 })
 
 describe('a disk', () => {
-  /** Runs ticks, and ends each probe sync after `syncMs`. Returns the number of probe syncs. */
+  /** Runs ticks of 100 ms, and ends each probe sync after `syncMs`. Returns the number of probe syncs. */
   function probesIn(
     ticks: number,
     disk: DiskHealthSensor,
@@ -135,7 +137,7 @@ describe('a disk', () => {
     return probes
   }
 
-  test('of a healthy idle member is left alone, and that of a spare nearly so', () => {
+  test('of a healthy idle member is never probed, and that of a spare twice a minute', () => {
     expect(probesIn(600, new DiskHealthSensor(), 1)).toBe(0)
     expect(probesIn(600, new DiskHealthSensor(), 1, true)).toBe(2)
   })
@@ -168,6 +170,8 @@ describe('a disk', () => {
   })
 })
 
+// The timer's median delay is 35 ms, so it runs 165 ms late. That counts as lag in an idle process, and as
+// load in a busy one.
 test.each([
   { cpuShare: 0.05, expected: { lagMs: 165, loadMs: 0, isBusy: false } },
   { cpuShare: 0.9, expected: { lagMs: 0, loadMs: 165, isBusy: true } },
@@ -179,7 +183,7 @@ test.each([
   expect({ lagMs: loop.lagMs, loadMs: loop.loadMs, isBusy: loop.isBusy }).toEqual(expected)
 })
 
-test('a report is news only if a state has changed, or a number has changed much', () => {
+test('a report counts as changed only if a state has changed, or a number has changed much', () => {
   const reportOf = (own: Partial<HealthReport> = {}, link: Partial<LinkHealth> = {}): HealthReport => ({
     server: asServerId('n1'),
     incarnation,

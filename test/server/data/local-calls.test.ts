@@ -8,7 +8,7 @@ import type { ReplicaHost, ReplicaHostEvent } from '../../../server/data/hosting
 import { fakeChain } from '../../support/fake-server.ts'
 import { handScheduler } from '../../support/scheduler.ts'
 
-test('a caller who is sent elsewhere finds the new map, also if only the replica has heard of it', () => {
+test('a caller that gets WRONG_CHAIN sees the new configuration in the map, even if only the replica knew it', () => {
   const before = fakeChain({ chain: 'c0', servers: ['n1'] })
   const after: ChainConfig = { ...before, epoch: asEpoch(before.epoch + 1), slots: [] }
   const view = new ClusterView(REPLICATION_PROTOCOLS.craq, '')

@@ -8,6 +8,7 @@ import { QuorumHost } from '../../../workbench/protocols/quorum/quorum-host.ts'
 import { SimCluster } from '../../../workbench/sim/cluster.ts'
 import { Rng } from '../../../workbench/sim/kernel/rng.ts'
 
+/** The window is the newest part of the logs, which all chains together keep in memory. */
 const WINDOW_BYTES = 64_000
 
 class FakeLog {
@@ -45,6 +46,7 @@ test('busy chains divide the window by what they write', () => {
 test('a busy chain gets the whole window, and quiet chains keep their reserve', () => {
   const server = serverOf(4)
   server.write(500, [100, 100, 100, 100])
+  // The reserve is a quarter of the window, divided among the four chains.
   expect(server.write(500, [1000])).toEqual([WINDOW_BYTES, 4000, 4000, 4000])
 })
 
@@ -59,14 +61,17 @@ function keptBytesOf(host: ReplicaHost): number {
   return log?.bytesBetween(log.base.lastIndex, log.snapshot.lastIndex) ?? 0
 }
 
-test.each(['craq', 'raft'] as const)('four chains keep about as much as one may: %s', async (replication) => {
-  const retainedBytesMax = 2000
-  const shape = { replication, retainedBytesMax, chains: 4, servers: 3, thinkMs: [20, 60] } as const
-  const cluster = new SimCluster({ rng: new Rng(1), shape, slotsStay: true })
-  expect(await cluster.begin()).toBe(true)
-  await cluster.seconds(6)
-  const hosts = cluster.chains.flatMap((chain) => cluster.servers[0]?.hosted(chain) ?? [])
-  expect(Math.min(...hosts.map(({ loggedBytes = 0 }) => loggedBytes))).toBeGreaterThan(retainedBytesMax / 2)
-  expect(hosts.reduce((sum, host) => sum + keptBytesOf(host), 0)).toBeLessThan(2 * retainedBytesMax)
-  expect(cluster.failure).toBeNull()
-})
+test.each(['craq', 'raft'] as const)(
+  'four chains together retain less than twice the limit of one: %s',
+  async (replication) => {
+    const retainedBytesMax = 2000
+    const shape = { replication, retainedBytesMax, chains: 4, servers: 3, thinkMs: [20, 60] } as const
+    const cluster = new SimCluster({ rng: new Rng(1), shape, slotsStay: true })
+    expect(await cluster.begin()).toBe(true)
+    await cluster.seconds(6)
+    const hosts = cluster.chains.flatMap((chain) => cluster.servers[0]?.hosted(chain) ?? [])
+    expect(Math.min(...hosts.map(({ loggedBytes = 0 }) => loggedBytes))).toBeGreaterThan(retainedBytesMax / 2)
+    expect(hosts.reduce((sum, host) => sum + keptBytesOf(host), 0)).toBeLessThan(2 * retainedBytesMax)
+    expect(cluster.failure).toBeNull()
+  },
+)

@@ -8,21 +8,21 @@ import { fakeChain } from '../../support/fake-server.ts'
 test('clients that have asked for the map get it once more after a new server, some in each iteration', () => {
   const sent: string[] = []
   const outgoing = { toClient: (client: string) => sent.push(client) }
-  const holders = new ClusterMapSubscribers(
+  const subscribers = new ClusterMapSubscribers(
     new ClusterView(REPLICATION_PROTOCOLS.craq, ''),
     outgoing,
     () => 0,
   )
   const clients = Array.from({ length: 300 }, (_, i) => `client-${i}`)
-  for (const client of clients) holders.answer(client, 1)
+  for (const client of clients) subscribers.answer(client, 1)
   expect(sent.splice(0)).toEqual(clients)
-  expect(holders.sendNews()).toBe(false)
-  holders.onAddressesChanged()
-  holders.forget('client-0')
-  holders.sendNews()
-  expect(sent.length).toBe(200)
-  holders.sendNews()
-  expect(holders.sendNews()).toBe(false)
+  expect(subscribers.sendNews()).toBe(false)
+  subscribers.onAddressesChanged()
+  subscribers.forget('client-0')
+  subscribers.sendNews()
+  expect(sent.length).toBe(200) // the limit for one iteration
+  subscribers.sendNews()
+  expect(subscribers.sendNews()).toBe(false)
   expect(sent).toEqual(clients.slice(1))
 })
 
@@ -30,16 +30,20 @@ test('a client that has asked lately gets the map when a chain has another head'
   const sent: string[] = []
   let nowMs = 0
   const view = new ClusterView(REPLICATION_PROTOCOLS.craq, '')
-  const holders = new ClusterMapSubscribers(view, { toClient: (client) => sent.push(client) }, () => nowMs)
+  const subscribers = new ClusterMapSubscribers(
+    view,
+    { toClient: (client) => sent.push(client) },
+    () => nowMs,
+  )
   const notifiedAfter = (epoch: number, ...servers: string[]) => {
     sent.length = 0
     view.learnConfig(fakeChain({ chain: 'c0', servers, epoch }))
-    holders.sendNews()
+    subscribers.sendNews()
     return [...sent]
   }
-  holders.answer('idle', 1)
+  subscribers.answer('idle', 1)
   nowMs = 5_000
-  holders.answer('waiting', 1)
+  subscribers.answer('waiting', 1)
   expect(notifiedAfter(1, 'n1', 'n2', 'n3')).toEqual([])
   expect(notifiedAfter(2, 'n1', 'n3')).toEqual([])
   expect(notifiedAfter(3, 'n3')).toEqual(['waiting'])

@@ -82,6 +82,7 @@ test('a server whose registration the coordinators refuse says so, and registers
   await client.create('/catenary/cluster', JSON.stringify(CLUSTER))
   const quota = '/zookeeper/quota/catenary'
   await client.ensurePath(quota)
+  // In ZooKeeper's quota format, -1 means no limit. The hard limit of four znodes blocks the registration.
   await client.create(`${quota}/zookeeper_limits`, 'count=-1,bytes=-1=;countHardLimit=4')
   await client.create(`${quota}/zookeeper_stats`, null)
 

@@ -6,6 +6,7 @@ describe('pending requests', () => {
     const pending = new PendingCalls()
     const requests = Array.from({ length: 20_000 }, (_, call) => pending.add('client', call))
     expect(pending.count).toBe(20_000)
+    // Multiplication modulo a prime gives a fixed, scattered order.
     const shuffled = requests.toSorted((a, b) => ((a * 7919) % 20_011) - ((b * 7919) % 20_011))
     for (const request of shuffled) {
       expect(pending.get(request)).toMatchObject({ request, client: 'client', call: request - 1 })
@@ -16,7 +17,7 @@ describe('pending requests', () => {
     expect(pending.count).toBe(0)
   })
 
-  test('one that waits for long does not lose its place to a newer one', () => {
+  test('one that waits for long is not overwritten by newer ones', () => {
     const pending = new PendingCalls()
     const slow = pending.add('slow', 1)
     for (let call = 0; call < 50_000; call++) {

@@ -19,7 +19,7 @@ const config = (epoch: number, servers: string): ChainConfig => ({
   slots: [],
 })
 
-function watched() {
+function createLogger() {
   const reported: object[] = []
   const texts: string[] = []
   const info = (fields: object | string, text?: string) => {
@@ -28,6 +28,7 @@ function watched() {
   }
   const log = { debug: () => {}, info, warn: () => {}, error: () => {} }
   const stories = new ReconfigurationLogger(self, log)
+  /** Shows the logger a replica with this time, configuration, last seq and committed seq. */
   const observe = (nowMs: number, of: ChainConfig, last: number, commit: number) =>
     stories.observe({
       chain,
@@ -39,7 +40,7 @@ function watched() {
 }
 
 test('the head reports each configuration after its first commit, with the servers, the reason and the length of the stall', () => {
-  const { reported, texts, stories, observe } = watched()
+  const { reported, texts, stories, observe } = createLogger()
   const [before, after] = [config(3, 'n1 n2 n3'), config(4, 'n1 n3 n4')]
   observe(1000, before, 10, 9)
   observe(1010, before, 10, 10)
@@ -59,8 +60,8 @@ test('the head reports each configuration after its first commit, with the serve
     left: ['n2'],
     joined: ['n4'],
     why: 'the session of n2 has expired',
-    writesStoodStillMs: 2102,
-    oldestWriteWaitedMs: 2012,
+    writesStoodStillMs: 2102, // since the commit at 1010
+    oldestWriteWaitedMs: 2012, // since the writes at 1100
   })
   expect(texts[1]).toBe(
     'c0, epoch 4: was n1 -> n2 -> n3, is n1 -> n3 -> n4; left: n2; joined: n4; because the session of n2 has expired; ' +
@@ -72,7 +73,7 @@ test('the head reports each configuration after its first commit, with the serve
 })
 
 test('without a write, only the head reports a configuration, after a while or at the next one', () => {
-  const { reported, texts, stories, observe } = watched()
+  const { reported, texts, stories, observe } = createLogger()
   observe(0, config(1, 'n1 n2'), 0, 0)
   stories.tick(4999)
   expect(reported).toHaveLength(0)

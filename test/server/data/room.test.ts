@@ -9,12 +9,17 @@ const store = (usage: Partial<StoreSpaceUsage> = {}): StoreSpaceUsage => ({
   shrunkBytes: 0,
   ...usage,
 })
+/**
+ * Returns how much each store may grow on a disk with a reserve of 1,600 bytes. This room is the free space
+ * beyond the reserve. The log may use a quarter of the reserve.
+ */
 function roomsOf(freeBytes: number, logBytes: number, ...stores: StoreSpaceUsage[]) {
   const room = new DiskRoom({ freeBytes, reserveBytes: 1600 }, logBytes, stores)
   return stores.map((one) => room.forStore(one))
 }
 
 test('the reserve and its parts follow the size of the disk', () => {
+  // The reserve is 64 MiB plus 1/64 of the disk, but at most a quarter of the disk and at most 1 GiB.
   expect([200e6, 1024 * MIB, 10e12].map(reserveBytesForDisk)).toEqual([50e6, 80 * MIB, 1024 * MIB])
   expect(reserveShares(1024 * MIB)).toMatchObject({ segmentBytes: 64 * MIB, overlayBytes: 192 * MIB })
   expect(reserveShares(64 * MIB)).toMatchObject({ segmentBytes: 4 * MIB, overlayBytes: 12 * MIB })
@@ -30,6 +35,8 @@ test.for([32, 128, 1024])(
 )
 
 test('the level falls from ample to exhausted as the free space shrinks', () => {
+  // `ample` needs 1,600 bytes of room, `enough` 400, and `low` any. A disk is `exhausted` if less than half
+  // of the reserve is free.
   const levels = [3200, 3199, 1999, 1600, 799].map((free) => roomsOf(free, 0, store())[0]?.level)
   expect(levels).toEqual(['ample', 'enough', 'low', 'full', 'exhausted'])
 })
@@ -57,6 +64,8 @@ test('free pages do not count if the file has grown in spite of them, until keys
 test('the windows of all chains together fit into the room, or into a small part of the reserve', () => {
   const stores = Array.from({ length: 10 }, () => store())
   const total = (free: number) => roomsOf(free, 0, ...stores).reduce((sum, one) => sum + one.windowBytes, 0)
+  // A window limits the uncommitted bytes of a chain. The windows share a quarter of the room (100,000 bytes
+  // here), but at least a sixteenth of the reserve.
   expect(total(101_600)).toBeLessThanOrEqual(25_000)
   expect(total(1600)).toBeLessThanOrEqual(100)
 })

@@ -5,7 +5,7 @@ import { handScheduler } from '../../support/scheduler.ts'
  * Creates a scheduler with fake connections. Each piece of work takes a given time, and is recorded by its
  * connection's name.
  */
-function rig() {
+function createScheduler() {
   const { scheduler, clock, iterate } = handScheduler()
   const ran: string[] = []
   const connection = (name: string, ms: number) => {
@@ -32,21 +32,21 @@ function rig() {
 }
 
 test('a request runs at once if nobody waits', () => {
-  const { connection, ran } = rig()
+  const { connection, ran } = createScheduler()
   connection('a', 1).send(2)
   expect(ran).toEqual(['a', 'a'])
 })
 
 test('hundreds of connections share one budget in each iteration, and all get time', () => {
-  const { connection, nextIteration } = rig()
+  const { connection, nextIteration } = createScheduler()
   for (let i = 0; i < 300; i++) connection(`c${i}`, 1).send(100)
   const iterations = Array.from({ length: 100 }, nextIteration)
-  expect(Math.max(...iterations.map(({ length }) => length))).toBe(20)
+  expect(Math.max(...iterations.map(({ length }) => length))).toBe(20) // the budget is 20 ms
   expect(new Set(iterations.flat()).size).toBe(300)
 })
 
 test('a long piece has an iteration to itself, and a short request goes before all long ones', () => {
-  const { connection, nextIteration } = rig()
+  const { connection, nextIteration } = createScheduler()
   const light = connection('light', 0.01)
   for (let i = 0; i < 50; i++) connection('heavy', 90).send(10)
   for (let i = 0; i < 60; i++) expect(nextIteration()).toEqual(['heavy'])
@@ -57,7 +57,7 @@ test('a long piece has an iteration to itself, and a short request goes before a
 })
 
 test('connections get equal time, whatever their pieces cost', () => {
-  const { connection, nextIteration } = rig()
+  const { connection, nextIteration } = createScheduler()
   connection('long', 50).send(1000)
   connection('short', 1).send(100_000)
   for (let i = 0; i < 10; i++) nextIteration() // warm up, because the second connection started later
@@ -69,7 +69,7 @@ test('connections get equal time, whatever their pieces cost', () => {
 })
 
 test('ever new connections do not starve a busy one', () => {
-  const { connection, nextIteration } = rig()
+  const { connection, nextIteration } = createScheduler()
   connection('busy', 90).send(3)
   const ran = Array.from({ length: 200 }, () => {
     for (let i = 0; i < 3; i++) connection('new', 5).send(1)
@@ -78,8 +78,8 @@ test('ever new connections do not starve a busy one', () => {
   expect(ran.flat().filter((name) => name === 'busy')).toHaveLength(3)
 })
 
-test('pieces that were given back run in their order, and before the input that waited', () => {
-  const { connection, nextIteration, ran } = rig()
+test('pieces that were added to a queue run in their order, and before the input that waited', () => {
+  const { connection, nextIteration, ran } = createScheduler()
   const { queue, send } = connection('input', 30)
   send(2)
   nextIteration()
@@ -88,7 +88,7 @@ test('pieces that were given back run in their order, and before the input that 
 })
 
 test('bytes that are left for the end of the iteration count as time', () => {
-  const { scheduler, nextIteration, ran } = rig()
+  const { scheduler, nextIteration, ran } = createScheduler()
   const queue = scheduler.queue()
   for (let i = 0; i < 3; i++)
     queue.add(() => {
@@ -99,7 +99,7 @@ test('bytes that are left for the end of the iteration count as time', () => {
 })
 
 test('of many asynchronous tasks only a few go on in each iteration', async () => {
-  const { scheduler, nextIteration } = rig()
+  const { scheduler, nextIteration } = createScheduler()
   let resumed = 0
   for (let i = 0; i < 100; i++)
     void scheduler
@@ -108,11 +108,11 @@ test('of many asynchronous tasks only a few go on in each iteration', async () =
       .then(() => resumed++)
   nextIteration()
   await new Promise((resolve) => setImmediate(resolve))
-  expect(resumed).toBe(4)
+  expect(resumed).toBe(4) // each is charged 5 ms of the budget of 20 ms
 })
 
 test('when hundreds of connections begin long pieces together, short requests do not wait for all', () => {
-  const { connection, nextIteration } = rig()
+  const { connection, nextIteration } = createScheduler()
   const light = connection('light', 0.5)
   light.send(1)
   nextIteration()
@@ -131,6 +131,7 @@ test('one slow run does not put a client with short requests behind all others',
     clock.ms += ms
     runs++
   })
+  // Eight short runs make the scheduler trust the client. The ninth is slow, and the tenth must not wait.
   for (ms of [...Array<number>(8).fill(0.1), 300]) {
     light.run()
     iterate()

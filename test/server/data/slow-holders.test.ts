@@ -16,6 +16,10 @@ const unexpected = (error: unknown) => {
   throw error
 }
 
+/**
+ * Starts a server on a fake clock. Of its users, `reader` may only read, `ann` may also cache, and `bob` may
+ * write. The helpers take the name of a user, and then any name for the client connection.
+ */
 async function startServer() {
   const clock = { ms: 1000, nowMs: () => clock.ms, wallMs: 0, wokeAtMs: Number.NEGATIVE_INFINITY }
   const ends: (() => void)[] = []
@@ -43,7 +47,7 @@ async function startServer() {
   await server.learnConfig({ chain, epoch: asEpoch(1), members, joining: null, slots: [[0, 16383]] })
   let calls = 0
   let serial = 0
-  const say = (name: string, client: string, message: ClientToServerMessage) => {
+  const sendAs = (name: string, client: string, message: ClientToServerMessage) => {
     const grant = name === 'reader' ? 'read:' : name === 'ann' ? 'read+cache:' : 'write:'
     const principal = { name, member: false, grants: [grantFromText(grant) as AccessGrant] }
     server.incoming.onBatch(client, { type: 'client', messages: [message] }, principal)
@@ -53,7 +57,7 @@ async function startServer() {
   const gets = (name: string, client: string, wanted = asKey('other')) => {
     const options = { consistency: { type: 'strong' }, atLeast: NO_SEQ } as const
     const command = { type: 'get', keys: [wanted] } as const
-    say(name, client, { type: 'read', call: ++calls, chain, command, options, delegate: true })
+    sendAs(name, client, { type: 'read', call: ++calls, chain, command, options, delegate: true })
     const reply = heard.at(-1)
     const result = reply?.type === 'read-reply' && reply.result.type === 'values' ? reply.result : null
     return result?.delegation === undefined ? result?.cacheRefusal : 'granted'
@@ -69,10 +73,10 @@ async function startServer() {
     if (gets('ann', client, key) !== 'granted') return null
     const call = calls
     const command = { type: 'increment', key, by: 1 } as const
-    say('bob', 'writer', { type: 'write', call: ++calls, chain, identity: null, command })
+    sendAs('bob', 'writer', { type: 'write', call: ++calls, chain, identity: null, command })
     expect(heard.slice(-2).map(({ type }) => type)).toEqual(['recall', 'held'])
     return (instead: object = {}, name = 'ann') =>
-      say(name, client, { type: 'returned', call, chain, key, ...instead })
+      sendAs(name, client, { type: 'returned', call, chain, key, ...instead })
   }
   /**
    * Runs for so many seconds, with a recall in each that is not answered. @returns how many were possible.

@@ -44,6 +44,7 @@ test.each([1, 2, 3, 4])(
     await open('c0')
     await open('c1')
     clock.readingsUntilSleep = reading
+    // The lease was requested at 990, before the suspension, and would last until 1,200.
     server.renewLease(1_200, 990)
     await open('c2')
     expect(clock.wokeAtMs).toBe(1_000)

@@ -64,6 +64,7 @@ test('an end that is not read stops acknowledging, and refuses a sender that goe
   const send = vi.fn()
   const tunnel = new Tunnel(send)
   const sendPieces = () => {
+    // Each payload is a type byte and 64 KiB of data. Twenty of them exceed the window.
     for (let i = 0; i < 20; i++) tunnel.onPayload(new Uint8Array(1 + 64 * 1024))
   }
   expect(sendPieces).toThrow(FrameError)

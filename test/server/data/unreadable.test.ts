@@ -27,7 +27,7 @@ const entry = (seq: number): Entry => ({
 })
 
 /** Corrupts the last entry by writing an invalid time into it. */
-function spoiled(bytes: Uint8Array): Uint8Array {
+function corrupted(bytes: Uint8Array): Uint8Array {
   const at = Buffer.from(bytes).lastIndexOf(Buffer.from(rawTime(EXPIRES_AT)))
   const copy = Buffer.from(bytes)
   copy.set(rawTime(-1), at)
@@ -49,7 +49,7 @@ test('a server that cannot read its predecessor says of which chain and which en
     sentAt: asMillis(1),
     aboveMs: 0,
   }
-  const payload = spoiled(encodePeerBatch([{ chain: c0, message: append }]))
+  const payload = corrupted(encodePeerBatch([{ chain: c0, message: append }]))
   for (let i = 0; i < 2; i++)
     expect(() => server.incoming.onPayload(n0, payload, UNRESTRICTED_PRINCIPAL)).toThrow(FrameError)
   const status = server.status()
@@ -62,10 +62,11 @@ test('a server that cannot read its predecessor says of which chain and which en
 })
 
 test('the log returns all readable entries, and reports the others', () => {
+  // A log record of entries (type 1) has the length of the chain's name, the name, and the entries.
   const payload = Buffer.concat([
     Buffer.from([2]),
     Buffer.from('c0'),
-    spoiled(EntryBatch.of([entry(1), entry(2)]).bytes),
+    corrupted(EntryBatch.of([entry(1), entry(2)]).bytes),
   ])
   const records = [...decodeWalRecord({ type: 1, payload: new Uint8Array(payload), position: 7 })]
   expect(records.map(({ record }) => record)).toEqual([

@@ -1,4 +1,7 @@
-/** Tests when a server's signs of life keep silent connections to it open. */
+/**
+ * A work sign is a message by which a busy server shows that it still makes progress. The receiver may then
+ * excuse the server's silence, which keeps the connection open. These tests count the signs and the excuses.
+ */
 
 import { expect, test } from 'vitest'
 import { asIncarnation, asServerId } from '../../../protocol/ids.ts'
@@ -59,5 +62,6 @@ test('the work signs of a server under steady load keep no silent connection ope
 test('work signs keep a silent connection open once the event loop has been blocked for a second', () => {
   const { seen, work } = twoServers()
   for (; seen.nowMs < 5000; seen.nowMs += 100) work.advance(1000)
+  // One sign is sent every 100 ms. The ten signs of the first second excuse nothing.
   expect(seen).toMatchObject({ signs: 50, excuses: 40 })
 })

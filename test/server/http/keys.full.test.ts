@@ -62,6 +62,7 @@ async function* eventsOf(response: IncomingMessage): AsyncGenerator<Record<strin
   }
 }
 
+/** Opens a stream of changes (server-sent events). If an event id is given, the stream resumes after it. */
 async function follow(query: string, id?: string) {
   const events = eventsOf(await open('GET', `/changes?${query}`, id ? { 'last-event-id': id } : {}))
   const next = async () => (await events.next()).value ?? {}
@@ -263,7 +264,7 @@ test('a stream that cannot resume says so, and its last id is refused', async ()
   expect((await ask('GET', '/changes', { 'last-event-id': id })).status).toBe(410)
 })
 
-test('streams have a quota, lock nobody out, and give it back', async () => {
+test('streams have a quota that does not block other requests, and a closed stream frees its slot', async () => {
   const max = unidentifiedConnectionsMax(KEY_API_LIMITS.streams)
   const streams: IncomingMessage[] = []
   const opens = async () => {

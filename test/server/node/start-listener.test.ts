@@ -5,7 +5,7 @@ import { findFreePorts } from '../../../server/node/process/free-ports.ts'
 import { openStartListener } from '../../../server/node/process/start-listener.ts'
 import { listen } from '../../../transport/listen.ts'
 
-test('the checks are answered while the event loop is held, and the port is free afterwards', async () => {
+test('health checks are answered while the event loop is blocked, and the port is free afterwards', async () => {
   const [port = 0] = await findFreePorts(1)
   const address = { host: '127.0.0.1', port }
   const listener = openStartListener(address)
@@ -13,6 +13,7 @@ test('the checks are answered while the event loop is held, and the port is free
     const ask = (path) => fetch('http://127.0.0.1:${port}/' + path).then(({ status }) => status, () => 'none')
     while ((await ask('healthz')) === 'none');
     console.log(await ask('healthz'), await ask('readyz'), await ask('syncedz'), await ask('status'))`
+  // `spawnSync` blocks the event loop of this process while the child sends its requests.
   const { stdout } = spawnSync(process.execPath, ['--input-type=module', '-e', script], { timeout: 60_000 })
   expect(String(stdout)).toBe('200 503 503 none\n')
   await listener.close()

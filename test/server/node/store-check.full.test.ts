@@ -40,6 +40,7 @@ async function start(signal?: NodeJS.Signals, maySetAside = true): Promise<strin
   return checked
 }
 
+/** Starts twice without recording a clean stop, which counts as two crashes. */
 async function dieTwice(): Promise<void> {
   expect([await start(), await start()]).toEqual([[], []])
 }
@@ -67,7 +68,7 @@ test('only the store at which the child dies is set aside', async () => {
   expect(namesIn('aside').map((name) => namesIn(join('aside', name)))).toEqual([['data.mdb']])
 })
 
-test('a file that is cut short goes to the child at the first start', async () => {
+test('a file that is cut short is checked at the first start', async () => {
   const file = join(storePath('c1'), 'data.mdb')
   fs.truncateSync(file, fs.statSync(file).size - 1)
   expect(await start('SIGKILL')).toEqual(['c1'])

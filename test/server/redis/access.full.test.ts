@@ -5,19 +5,19 @@ import { splitInlineCommand } from '../../../server/redis/resp/request-reader.ts
 import { encodeRequest, type RealRedis, RedisWire, startRealRedis } from '../../support/redis-wire.ts'
 import { type SoloServer, startSoloServer } from '../../support/solo-server.ts'
 
-type Changeable = { -readonly [Field in keyof Principal]: Principal[Field] }
+type MutablePrincipal = { -readonly [Field in keyof Principal]: Principal[Field] }
 
 const grants = (...texts: string[]) =>
   texts.map(grantFromText).filter((grant): grant is AccessGrant => grant !== null)
-const userNamed = (name: string, ...texts: string[]): Changeable => ({
+const userNamed = (name: string, ...texts: string[]): MutablePrincipal => ({
   name,
   member: false,
   grants: grants(...texts),
 })
 
-let ann: Changeable
-let bob: Changeable
-let changed: (principal: Principal, change: 'grants' | 'gone') => void = () => {}
+let ann: MutablePrincipal
+let bob: MutablePrincipal
+let notifyChange: (principal: Principal, change: 'grants' | 'gone') => void = () => {}
 
 const access: RedisAuthenticator = {
   initial: null,
@@ -29,7 +29,7 @@ const access: RedisAuthenticator = {
   },
   users: () => [ann, bob, userNamed('default', 'admin:'), userNamed('eve', 'read:public/', 'write:eve/')],
   onChange: (listener) => {
-    changed = listener
+    notifyChange = listener
   },
 }
 
@@ -63,7 +63,7 @@ afterAll(async () => {
 })
 
 /** The permissions of the user ann, as a Redis ACL. */
-const ANN = `ACL SETUSER ann on >geheim resetchannels -@all +@read +@write +@connection +@transaction +@pubsub
+const ANN_ACL_COMMAND = `ACL SETUSER ann on >geheim resetchannels -@all +@read +@write +@connection +@transaction +@pubsub
   -dbsize -randomkey -flushall -flushdb -client|list -client|kill +acl|whoami +acl|cat +eval ~users/* &users/*`
 
 const REQUESTS = `
@@ -136,7 +136,7 @@ PING
 describe('permission errors', () => {
   test('are the same as those of Redis 7 for each request', async () => {
     const admin = await RedisWire.open(real.port)
-    expect(await admin.ask(...ANN.split(/\s+/))).toBe('+OK\r\n')
+    expect(await admin.ask(...ANN_ACL_COMMAND.split(/\s+/))).toBe('+OK\r\n')
     expect(await admin.ask('ACL', 'SETUSER', 'default', '>other')).toBe('+OK\r\n')
     const answers = async (port: number, password: string) => {
       const wire = await RedisWire.open(port)
@@ -202,6 +202,7 @@ describe('roles over prefixes', () => {
   test('cursors of SCAN reveal neither the number of other keys, nor the positions of other scans', async () => {
     const [admin, eve] = await Promise.all([openAs('bob'), openAs('eve')])
     for (const key of ['a', 'eve/1', 'eve/2', 'f', 'o', 'public/1', 'z']) await admin.ask('SET', key, 'v')
+    // Count the keys in the reply, which are the lines that do not give a length.
     const own = (await eve.ask('KEYS', '*')).match(/\r\n[^$*]/g)?.length ?? 0
     let pages = 0
     for (let cursor = '0'; pages === 0 || cursor !== '0'; pages++) {
@@ -309,7 +310,7 @@ describe('changes reach open connections', () => {
     await wire.ask('MULTI')
     await wire.ask('SET', 'users/2', 'y')
     ann.grants = grants('read:users/')
-    changed(ann, 'grants')
+    notifyChange(ann, 'grants')
     expect(await wire.ask('EXEC')).toMatch(/^-NOPERM ACLs rules changed between/)
     expect(await wire.ask('SET', 'users/2', 'y')).toMatch(/^-NOPERM .*'set' command/)
     expect(await wire.ask('GET', 'users/2')).toBe('$1\r\nx\r\n')
@@ -320,10 +321,10 @@ describe('changes reach open connections', () => {
     const [listener, other] = await Promise.all([openAs('ann'), openAs('ann')])
     await listener.ask('SUBSCRIBE', 'users/news')
     ann.grants = grants('read:elsewhere/')
-    changed(ann, 'grants')
+    notifyChange(ann, 'grants')
     await listener.untilClosed()
     expect(await other.ask('PING')).toBe('+PONG\r\n')
-    changed(ann, 'gone')
+    notifyChange(ann, 'gone')
     await other.untilClosed()
   })
 })
@@ -347,7 +348,7 @@ test('a cache that hears broadcasts is flushed when its rights change', async ()
   await reader.ask('HELLO', '3')
   expect(await reader.ask('CLIENT', 'TRACKING', 'ON', 'BCAST')).toBe('+OK\r\n')
   ann.grants = grants('read:elsewhere/')
-  changed(ann, 'grants')
+  notifyChange(ann, 'grants')
   expect([await reader.ask('PING'), await reader.ask('PING')]).toEqual([flush, '+PONG\r\n'])
   await reader.reply()
   expect(await reader.ask('AUTH', 'eve', utf8('gehört'))).toBe(flush)
@@ -357,6 +358,7 @@ test('a cache that hears broadcasts is flushed when its rights change', async ()
 test('a user who may read only some keys can cache them with RESP2, too', async () => {
   ann = userNamed('ann', 'write:users/')
   const [reader, listener, writer] = [await openAs('ann'), await openAs('ann'), await openAs('bob')]
+  // The slice takes the number out of the reply `:<id>` with its line end.
   const id = (await listener.ask('CLIENT', 'ID')).slice(1, -2)
   expect(await listener.ask('SUBSCRIBE', '__redis__:invalidate')).toMatch(/subscribe/)
   expect(await reader.ask('PUBLISH', '__redis__:invalidate', 'users/7')).toMatch(/NOPERM/)

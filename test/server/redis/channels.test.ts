@@ -37,6 +37,7 @@ test('a replication protocol without a change feed does not promise keyspace eve
 })
 
 const open = () => RedisWire.open(solo.listener.port)
+/** Returns the strings in a reply, without its lengths and integers. */
 const words = (reply: string) => reply.split('\r\n').filter((line) => !/^[*$>:]|^$/.test(line))
 
 describe('channels', () => {
@@ -63,7 +64,7 @@ describe('channels', () => {
     one.close()
   })
 
-  test('a push keeps its place over RESP3', async () => {
+  test('over RESP3, a pushed message stays in order with the replies', async () => {
     const wire = await open()
     await wire.ask('HELLO', '3')
     wire.send(Buffer.from('SUBSCRIBE a\r\nPUBLISH a 1\r\nPING\r\n'))
@@ -118,48 +119,48 @@ describe('messages of scripts', () => {
    * A script that publishes a message. It also sets the key, to show whether the script's effects were
    * applied.
    */
-  const TELL = "redis.call('SET', KEYS[1], 1) return redis.call('PUBLISH', 'told', ARGV[1])"
+  const PUBLISH_SCRIPT = "redis.call('SET', KEYS[1], 1) return redis.call('PUBLISH', 'told', ARGV[1])"
 
-  test('leave when the script has committed', async () => {
+  test('are published when the script has committed', async () => {
     const [listener, driver] = await Promise.all([open(), open()])
     await listener.ask('PSUBSCRIBE', 'to*')
     const nextMessage = async () => words(await listener.reply()).at(-1)
-    expect(await driver.ask('EVAL', TELL, '1', 'k', 'with a key')).toBe(':0\r\n')
+    expect(await driver.ask('EVAL', PUBLISH_SCRIPT, '1', 'k', 'with a key')).toBe(':0\r\n')
     expect(await nextMessage()).toBe('with a key')
     expect(await driver.ask('EVAL', "redis.call('PUBLISH', 'told', 'without') return 1", '0')).toBe(':1\r\n')
     expect(await nextMessage()).toBe('without')
     // The effects of a script before an error are kept, as in Redis.
-    expect(await driver.ask('EVAL', `${TELL.replace('return', '')} error('x')`, '1', 'k', 'first')).toMatch(
-      /^-/,
-    )
+    expect(
+      await driver.ask('EVAL', `${PUBLISH_SCRIPT.replace('return', '')} error('x')`, '1', 'k', 'first'),
+    ).toMatch(/^-/)
     expect(await nextMessage()).toBe('first')
     await driver.ask('MULTI')
-    await driver.ask('EVAL', TELL, '1', 'k', 'one')
-    await driver.ask('EVAL', TELL, '1', 'k', 'two')
+    await driver.ask('EVAL', PUBLISH_SCRIPT, '1', 'k', 'one')
+    await driver.ask('EVAL', PUBLISH_SCRIPT, '1', 'k', 'two')
     expect(await driver.ask('EXEC')).toBe('*2\r\n:0\r\n:0\r\n')
     expect([await nextMessage(), await nextMessage()]).toEqual(['one', 'two'])
     for (const wire of [listener, driver]) wire.close()
   })
 
-  test('do not leave if the script has had no effect', async () => {
+  test('are not published if the script has had no effect', async () => {
     const [listener, driver, other] = await Promise.all([open(), open(), open()])
     await listener.ask('SUBSCRIBE', 'told')
-    const endless = `${TELL.replace('return', '')} while true do end`
+    const endless = `${PUBLISH_SCRIPT.replace('return', '')} while true do end`
     expect(await driver.ask('EVAL', endless, '1', 'k', 'stopped')).toMatch(/was stopped/)
     const many = "for i = 1, 30000 do redis.call('PUBLISH', 'told', i) end"
     expect(await driver.ask('EVAL', many, '0')).toMatch(/^-ERR/)
     await driver.ask('WATCH', 'k')
     await other.ask('SET', 'k', 'changed')
     await driver.ask('MULTI')
-    await driver.ask('EVAL', TELL, '1', 'k', 'not done')
+    await driver.ask('EVAL', PUBLISH_SCRIPT, '1', 'k', 'not done')
     expect(await driver.ask('EXEC')).toBe('*-1\r\n')
-    await driver.ask('EVAL', TELL, '1', 'k', 'done')
+    await driver.ask('EVAL', PUBLISH_SCRIPT, '1', 'k', 'done')
     expect(words(await listener.reply()).at(-1)).toBe('done')
     for (const wire of [listener, driver, other]) wire.close()
   })
 
   test('reach the listener that has asked, also from the head of another server', () => {
-    const args = RespRequestArguments.of(['EVAL', TELL, '1', 'k', 'news'])
+    const args = RespRequestArguments.of(['EVAL', PUBLISH_SCRIPT, '1', 'k', 'news'])
     const run = (principal: Principal | null) => {
       const program = new RedisProgram([{ command: lookUpCommand(args), args }], {
         protocol: 2,

@@ -31,7 +31,7 @@ afterAll(async () => {
   expect(solo.bugs).toEqual([])
 })
 
-/** The values that a letter in a request template stands for. */
+/** The values that a letter in a request template stands for. M is a member, S a score, and K a key. */
 const CHOICES: Readonly<Record<string, readonly string[]>> = {
   M: ['a', 'b', 'c', 'd', 'aa', '', '1', '7', '\xff\x00', 'x'.repeat(70)],
   S: ['-1', '0', '1', '1.5', '2', '3', '1e3', '-inf', 'inf', 'x'],
@@ -160,7 +160,7 @@ function randomRequests(rng: Rng): string[][] {
   return requests
 }
 
-function shown([name = '']: readonly string[], reply: string): string {
+function normalizeReply([name = '']: readonly string[], reply: string): string {
   return UNORDERED.test(name) ? reply.split('\r\n').sort().join(' ') : reply
 }
 
@@ -182,7 +182,7 @@ async function answers(port: number, requests: readonly string[][], protocol: st
   wire.send(Buffer.concat(requests.map(encodeRequest)))
   const replies: string[] = []
   const note = (request: readonly string[], reply: string) =>
-    replies.push(`${JSON.stringify(request)} -> ${JSON.stringify(shown(request, reply))}`)
+    replies.push(`${JSON.stringify(request)} -> ${JSON.stringify(normalizeReply(request, reply))}`)
   const queued: string[][] = []
   for (const request of requests) {
     const reply = await wire.reply()

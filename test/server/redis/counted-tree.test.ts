@@ -16,7 +16,7 @@ const isLess = (a: ScoredMember, b: ScoredMember) =>
   a.score < b.score || (a.score === b.score && a.name < b.name)
 
 /** A tree that is stored and read again between its changes, as between two commands. */
-class Stored {
+class PersistedTree {
   readonly nodes = new Map<number, Uint8Array>()
   readonly #limits: TreeNodeSizeLimits
   tree: CountedBTree
@@ -83,29 +83,32 @@ function randomLimits(rng: Rng): TreeNodeSizeLimits {
 test(`the tree is like a sorted array, in ${ROUNDS} random runs`, { timeout: 300_000 + 500 * ROUNDS }, () => {
   for (let seed = 1; seed <= ROUNDS; seed++) {
     const rng = new Rng(seed)
-    const stored = new Stored(randomLimits(rng))
+    const persisted = new PersistedTree(randomLimits(rng))
+    // The scores of a run are all equal, a few with the extremes among them, or many different ones.
     const scores = rng.pick([
       [0],
       [-Infinity, -1.5, 0, 1, Infinity],
       Array.from({ length: 500 }, (_, i) => i),
     ])
     const prefixes = rng.pick([[''], ['', '\xff', 'a\0', 'x'.repeat(300)]])
-    const draw = () => ({
+    const randomMember = () => ({
+      // Without its last digit, the number is one of 100 suffixes. One of them is empty, so empty names
+      // occur.
       name: rng.pick(prefixes) + String(rng.below(1000)).slice(0, -1),
       score: rng.pick(scores),
     })
     const rankOf = (member: ScoredMember) => model.filter((each) => isLess(each, member)).length
-    const has = ({ name, score }: ScoredMember) =>
+    const isInModel = ({ name, score }: ScoredMember) =>
       model.some((each) => each.name === name && each.score === score)
     const model: ScoredMember[] = []
     for (let left = rng.below(200); left > 0; left--)
-      for (const each of [draw()]) if (!has(each)) model.push(each)
-    stored.tree.fill(model.sort(compareByScore))
+      for (const each of [randomMember()]) if (!isInModel(each)) model.push(each)
+    persisted.tree.fill(model.sort(compareByScore))
     for (let step = 0; step < 60; step++) {
-      const { tree } = stored
+      const { tree } = persisted
       for (let left = rng.scale(1, 100); left > 0; left--) {
-        const member = rng.chance(0.3) && model.length > 0 ? rng.pick(model) : draw()
-        if (has(member)) {
+        const member = rng.chance(0.3) && model.length > 0 ? rng.pick(model) : randomMember()
+        if (isInModel(member)) {
           tree.remove(member)
           model.splice(rankOf(member), 1)
         } else {
@@ -117,39 +120,46 @@ test(`the tree is like a sorted array, in ${ROUNDS} random runs`, { timeout: 300
         const from = rng.pick([0, 1, rng.below(model.length + 1)])
         const to = Math.min(model.length, rng.pick([Infinity, model.length - 1, from + rng.scale(1, 200)]))
         const { members, subtrees } = tree.removeRanks(from, to)
-        const removed = [...members, ...subtrees.flatMap((id) => stored.dismantle(id))].sort(compareByScore)
+        const removed = [...members, ...subtrees.flatMap((id) => persisted.dismantle(id))].sort(
+          compareByScore,
+        )
         expect(removed, `seed ${seed}`).toEqual(model.splice(from, to - from))
       }
-      stored.commit()
-      expect(JSON.stringify(stored.checked()), `seed ${seed}`).toBe(JSON.stringify(model))
-      const probe = draw()
+      persisted.commit()
+      // `checked` asserts the invariants of the tree, and returns its members in order.
+      expect(JSON.stringify(persisted.checked()), `seed ${seed}`).toBe(JSON.stringify(model))
+      const probe = randomMember()
       const rank = rng.below(model.length + 1)
-      expect(stored.tree.has(probe)).toBe(has(probe))
-      expect(stored.tree.countBelow(probe.score, probe.name)).toBe(rankOf(probe))
-      expect(stored.tree.countBelow(probe.score, null)).toBe(rankOf({ name: '\uffff', score: probe.score }))
+      expect(persisted.tree.has(probe)).toBe(isInModel(probe))
+      expect(persisted.tree.countBelow(probe.score, probe.name)).toBe(rankOf(probe))
+      // The name null stands after every name with that score.
+      expect(persisted.tree.countBelow(probe.score, null)).toBe(
+        rankOf({ name: '\uffff', score: probe.score }),
+      )
       if (rank === model.length) continue
-      const { leaf, index } = stored.tree.seek(rank)
+      const { leaf, index } = persisted.tree.seek(rank)
       expect(leaf.scored(index)).toEqual(model[rank])
     }
   }
 })
 
-test('the tree shrinks with its members', () => {
-  const stored = new Stored({
+test('the tree frees its nodes when members are removed', () => {
+  const persisted = new PersistedTree({
     leafBytesMax: 200,
     innerBytesMax: 200,
     onlyLeaf: { bytesMax: 200, membersMax: 8 },
   })
   const members = Array.from({ length: 5000 }, (_, score) => ({ name: 'm', score }))
-  stored.tree.fill(members)
-  stored.commit()
-  expect(stored.tree.top.height).toBeGreaterThan(2)
-  for (const member of members) if (member.score % 50 !== 0) stored.tree.remove(member)
-  stored.commit()
-  expect(stored.checked()).toHaveLength(100)
-  expect(stored.nodes.size).toBeLessThan(30)
-  for (const member of members) if (member.score % 50 === 0 && member.score > 0) stored.tree.remove(member)
-  stored.commit()
-  expect(stored.checked()).toEqual([members[0]])
-  expect(stored.nodes.size).toBe(0)
+  persisted.tree.fill(members)
+  persisted.commit()
+  expect(persisted.tree.top.height).toBeGreaterThan(2)
+  // Keep every 50th member. The nodes that become nearly empty must be merged.
+  for (const member of members) if (member.score % 50 !== 0) persisted.tree.remove(member)
+  persisted.commit()
+  expect(persisted.checked()).toHaveLength(100)
+  expect(persisted.nodes.size).toBeLessThan(30)
+  for (const member of members) if (member.score % 50 === 0 && member.score > 0) persisted.tree.remove(member)
+  persisted.commit()
+  expect(persisted.checked()).toEqual([members[0]])
+  expect(persisted.nodes.size).toBe(0) // only the top node is left, which is stored separately
 })

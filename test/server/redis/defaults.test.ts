@@ -1,5 +1,6 @@
 /**
- * An application may log in without a name, flush its database, ask a sentinel.
+ * Tests three things that Redis applications often do by default: they log in without a user name, flush
+ * their database, and query a sentinel without a login.
  */
 import { afterEach, expect, test, vi } from 'vitest'
 import { type AccessGrant, grantFromText, type Principal } from '../../../protocol/access.ts'

@@ -73,7 +73,7 @@ const texts = (count: number) => Array.from({ length: count }, text)
 const SCORES = ['0', '1.5', '-3', '1e300', '0.1', '-inf', '+inf', '9007199254740993']
 
 /** Returns commands that create a key of each type, with `count` members. */
-function makers(count: number): (readonly (string | Buffer)[])[] {
+function creationCommands(count: number): (readonly (string | Buffer)[])[] {
   const scored = texts(count).flatMap((name, i) => [SCORES[i % SCORES.length] ?? '0', name])
   return [
     ['RPUSH', 'list', ...texts(count)],
@@ -98,7 +98,7 @@ describe('keys move', () => {
     test(`${way}: all types, small and large, with random contents`, async () => {
       const [from, to] = ends() as [Redis, Redis]
       for (const count of [1, 3, 20, 100, 700, 5000]) {
-        for (const [command = '', key = '', ...args] of makers(count)) {
+        for (const [command = '', key = '', ...args] of creationCommands(count)) {
           await from.del(String(key))
           await from.call(String(command), key, ...args)
           await expectSameAfterMove(from, to, String(key))
@@ -140,7 +140,8 @@ describe('tools of Redis', () => {
 
   test('redis-cli --cluster import copies everything', async () => {
     for (const client of [redis, listener]) await client.flushall()
-    for (const maker of makers(10)) await redis.call(...(maker.map(String) as [string, ...string[]]))
+    for (const maker of creationCommands(10))
+      await redis.call(...(maker.map(String) as [string, ...string[]]))
     const [target, source] = [`127.0.0.1:${solo.listener.port}`, `127.0.0.1:${real.port}`]
     const options = ['--cluster', 'import', target, '--cluster-from', source, '--cluster-copy']
     await promisify(execFile)('redis-cli', options)
@@ -151,7 +152,7 @@ describe('tools of Redis', () => {
 })
 
 /** Completes a payload with version and checksum. */
-function sealed(dumped: Buffer | readonly number[], version = 10): Buffer {
+function withFooter(dumped: Buffer | readonly number[], version = 10): Buffer {
   const payload = Buffer.concat([Buffer.from(dumped), Buffer.from([version, 0])])
   return Buffer.concat([payload, new Crc64().add(payload).bytes])
 }
@@ -179,9 +180,13 @@ function ziplist(entries: readonly (readonly number[])[]): number[] {
   return [...head, ...dumped, 0xff]
 }
 
-const LETTERS = [1, 97] // the string "a"
+const ENTRY_A = [1, 97] // the string "a"
+/**
+ * Ziplist entries in each encoding. 0x40 and 0x80 begin strings. 0xc0, 0xf0, 0xd0 and 0xe0 begin integers of
+ * 16, 24, 32 and 64 bits.
+ */
 const ENTRIES = [
-  LETTERS,
+  ENTRY_A,
   [0xf1], // the integer 0
   [0x40, 70, ...Array(70).fill(98)],
   [0xfd], // the integer 12
@@ -193,13 +198,13 @@ const ENTRIES = [
   [0x80, 0, 0, 0, 3, 99, 100, 101],
 ]
 
-/** Payloads in forms that Redis 7 still reads, but no longer writes. */
+/** Payloads in forms that Redis 7 still reads, but no longer writes. The first byte is the RDB type. */
 const OLD_FORMS: Readonly<Record<string, readonly number[]>> = {
   'a list of strings': [1, 2, ...string('a'), ...string('b')],
   'a ziplist as a list': [10, ...string(ziplist(ENTRIES))],
-  'ziplists as a list': [14, 2, ...string(ziplist(ENTRIES)), ...string(ziplist([LETTERS]))],
+  'ziplists as a list': [14, 2, ...string(ziplist(ENTRIES)), ...string(ziplist([ENTRY_A]))],
   'a ziplist as a hash': [13, ...string(ziplist(ENTRIES))],
-  'a ziplist as a sorted set': [12, ...string(ziplist([LETTERS, [0xf3], [1, 98], [3, 51, 46, 53]]))],
+  'a ziplist as a sorted set': [12, ...string(ziplist([ENTRY_A, [0xf3], [1, 98], [3, 51, 46, 53]]))],
   'a zipmap': [9, ...string([2, 1, 97, 2, 1, 98, 99, 0, 1, 98, 0, 0, 255])],
   'a sorted set with scores as text': [
     3,
@@ -217,14 +222,14 @@ const OLD_FORMS: Readonly<Record<string, readonly number[]>> = {
 describe('payloads', () => {
   for (const [name, dumped] of Object.entries(OLD_FORMS)) {
     test(`${name} is read as by Redis`, async () => {
-      for (const client of [redis, listener]) await client.restore('old', 0, sealed(dumped, 6), 'REPLACE')
+      for (const client of [redis, listener]) await client.restore('old', 0, withFooter(dumped, 6), 'REPLACE')
       expect(await contentsOf(listener, 'old')).toEqual(await contentsOf(redis, 'old'))
     })
   }
 
   test('a set in a listpack, as Redis 7.2 writes it, is restored', async () => {
     const listpack = [11, 0, 0, 0, 2, 0, 0x81, 97, 2, 5, 1, 255]
-    await listener.restore('new', 0, sealed([20, ...string(listpack)], 11), 'REPLACE')
+    await listener.restore('new', 0, withFooter([20, ...string(listpack)], 11), 'REPLACE')
     expect(await contentsOf(listener, 'new')).toEqual(['set', '5', 'a'])
   })
 
@@ -239,11 +244,11 @@ describe('payloads', () => {
       good.subarray(0, -1),
       good.subarray(1),
       changed,
-      sealed(good.subarray(0, 8)),
+      withFooter(good.subarray(0, 8)),
       ...[[0], [0, 40, 97], [2, 0], [4, 0], [99, 1], [5, 9, 1, 97, 0], [0, 0xc3, 3, 20, 0, 97, 98]].map(
-        (dumped) => sealed(dumped),
+        (dumped) => withFooter(dumped),
       ),
-      sealed([2, 2, 1, 97, 1, 97]),
+      withFooter([2, 2, 1, 97, 1, 97]),
     ]
     const refusal = async (client: Redis, payload: Buffer) =>
       client.restore('refused', 0, payload).catch((error: Error) => error.message)
@@ -261,15 +266,17 @@ describe('payloads', () => {
     const text = [0xc3, ...length(repeated.length + 2), ...length(unpacked), 0, 97, ...repeated]
     const texts = (count: number) =>
       Buffer.concat([Buffer.from([1, ...length(count)]), ...Array(count).fill(Buffer.from(text))])
-    expect(sizeOf(sealed(texts(3)))).toBe(3 * (unpacked + 1))
-    await expect(listener.restore('bomb', 0, sealed(texts(17)))).rejects.toThrow('too large to be restored')
+    expect(sizeOf(withFooter(texts(3)))).toBe(3 * (unpacked + 1))
+    await expect(listener.restore('bomb', 0, withFooter(texts(17)))).rejects.toThrow(
+      'too large to be restored',
+    )
     // Each payload alone is within the limit, but together they decompress to too many bytes.
     const transaction = listener.multi()
-    for (let i = 0; i < 200; i++) transaction.restore('bomb', 0, sealed(texts(1)), 'REPLACE')
+    for (let i = 0; i < 200; i++) transaction.restore('bomb', 0, withFooter(texts(1)), 'REPLACE')
     await expect(transaction.exec()).rejects.toThrow('too much at once')
     const parts = Array.from({ length: 5000 }, () => string(ziplist([]))).flat()
-    const empty = [14, ...length(5001), ...parts, ...string(ziplist([LETTERS]))]
-    await expect(listener.restore('bomb', 0, sealed(empty))).rejects.toThrow('ERR Bad data format')
+    const empty = [14, ...length(5001), ...parts, ...string(ziplist([ENTRY_A]))]
+    await expect(listener.restore('bomb', 0, withFooter(empty))).rejects.toThrow('ERR Bad data format')
   })
 
   test('a payload that cannot be stored here is refused with the reason', async () => {
@@ -289,20 +296,25 @@ describe('payloads', () => {
   })
 
   test('the version of a payload decides what its type means', async () => {
+    // Type 22 is a hash with expiry times only in Valkey, whose version is 80. Version 81 is unknown.
     const dumped = [22, 1, ...string('a'), ...string('1'), ...Array(8).fill(0xff)]
-    await expect(listener.restore('dialect', 0, sealed(dumped, 14))).rejects.toThrow('ERR Bad data format')
-    await expect(listener.restore('dialect', 0, sealed(dumped, 81))).rejects.toThrow(
+    await expect(listener.restore('dialect', 0, withFooter(dumped, 14))).rejects.toThrow(
+      'ERR Bad data format',
+    )
+    await expect(listener.restore('dialect', 0, withFooter(dumped, 81))).rejects.toThrow(
       'version or checksum are wrong',
     )
-    await listener.restore('dialect', 0, sealed(dumped, 80))
+    await listener.restore('dialect', 0, withFooter(dumped, 80))
     expect(await contentsOf(listener, 'dialect')).toEqual(['hash', 'a=1'])
   })
 
   test('changed bytes never cost more than a bounded amount of memory', async () => {
-    for (const maker of makers(40)) await redis.call(...(maker.map(String) as [string, ...string[]]))
+    for (const maker of creationCommands(40))
+      await redis.call(...(maker.map(String) as [string, ...string[]]))
     await redis.xgroup('CREATE', 'stream', 'group', '0', 'MKSTREAM')
     await redis.set('string', 'abc'.repeat(1000))
     const keys = ['list', 'set', 'integers', 'hash', 'zset', 'stream', 'string']
+    // The last ten bytes are the version and the checksum, which are added again after the changes.
     const payloads = await Promise.all(keys.map(async (key) => (await dumpOf(redis, key)).subarray(0, -10)))
     payloads.push(...Object.values(OLD_FORMS).map((dumped) => Buffer.from(dumped)))
     let growth = 0
@@ -310,7 +322,7 @@ describe('payloads', () => {
       const dumped = Buffer.from(payloads[round % payloads.length] ?? [])
       for (let changes = 1 + rng.below(3); changes > 0; changes--)
         dumped[rng.below(dumped.length)] = rng.below(256)
-      growth = Math.max(growth, sizeOf(sealed(dumped)) / dumped.length)
+      growth = Math.max(growth, sizeOf(withFooter(dumped)) / dumped.length)
     }
     expect(growth).toBeLessThan(100)
   })

@@ -1,4 +1,10 @@
-/** A tracking connection gets the invalidations of its writes and watches in the order of Redis. */
+/**
+ * A connection with CLIENT TRACKING gets the invalidations of its writes and watches in the order of Redis.
+ *
+ * Semicolons separate requests, and also replies. As in RESP3, `+OK` is a status, `:2` an integer and `_` null.
+ * `invalidate b` is the pushed invalidation of the key b, and `invalidate _` is that of all keys. The feed is
+ * the stream of committed changes from which a server learns what to invalidate.
+ */
 import { Socket } from 'node:net'
 import { createClient, WatchError } from 'redis'
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest'
@@ -42,7 +48,7 @@ async function send(wire: RedisWire, requests: string): Promise<string> {
 }
 
 /** Opens a connection that has cached `a` and `b`. No timer of the server invalidates anything. */
-async function tracker(id: string, mode = '', protocol = 3): Promise<RedisWire> {
+async function openTrackingClient(id: string, mode = '', protocol = 3): Promise<RedisWire> {
   const { changes, tracking } = proxyOf(id)
   vi.spyOn(tracking, 'onTick').mockReturnValue()
   const wire = await cluster.connect(id)
@@ -97,7 +103,7 @@ describe.each([
     ['DEL b a', ':2; invalidate b; invalidate a'],
     ['FLUSHDB', '+OK; invalidate _'],
   ])('%s is followed by its invalidation', async (requests, expected) => {
-    const wire = await tracker(id, mode)
+    const wire = await openTrackingClient(id, mode)
     stopFeed(id)
     expect(await send(wire, requests)).toBe(expected)
   })
@@ -108,7 +114,7 @@ describe.each([
     ['DEL b', 'DEL b', 'invalidate b; :0'],
     ['INCR b', 'SET b 3 NX', 'invalidate b; _'],
   ])("another client's %s is reported before the reply to %s", async (change, requests, expected) => {
-    const wire = await tracker(id, mode)
+    const wire = await openTrackingClient(id, mode)
     stopFeed(id)
     await send(other, change)
     expect(await send(wire, requests)).toBe(expected)
@@ -116,7 +122,7 @@ describe.each([
 })
 
 test('WATCH leaves a current copy alone, and an aborted EXEC invalidates it in spite of NOLOOP', async () => {
-  const wire = await tracker('n2', 'NOLOOP')
+  const wire = await openTrackingClient('n2', 'NOLOOP')
   stopFeed('n2')
   expect(await send(wire, 'WATCH b')).toBe('+OK')
   await send(other, 'INCR b')
@@ -130,7 +136,7 @@ test.each([
   ['FLUSHALL', '_'],
 ])('an uncertain %s and its invalidation leave in one write to the socket', async (request, key) => {
   interceptResults('n2', (done) => () => done(LOST))
-  const wire = await tracker('n2')
+  const wire = await openTrackingClient('n2')
   vi.spyOn(proxyOf('n2').store, 'write').mockImplementation((_chain, _command, done) => done(LOST))
   stopFeed('n2')
   const written = recordSocketWrites()
@@ -146,11 +152,11 @@ test.each([
 ])('an own change is recognised although the feed is faster than the result: %s', async (mode, expected) => {
   const untilChanges = countChanges('n2')
   interceptResults('n2', (done) => (result) => void untilChanges(1).then(() => done(result)))
-  expect(await send(await tracker('n2', mode), 'INCR b')).toBe(expected)
+  expect(await send(await openTrackingClient('n2', mode), 'INCR b')).toBe(expected)
 })
 
 test.each(['n1', 'n2', 'n3'])('NOLOOP hides all writes of a pipeline at %s, and no others', async (id) => {
-  const wire = await tracker(id, 'NOLOOP')
+  const wire = await openTrackingClient(id, 'NOLOOP')
   const untilChanges = countChanges(id)
   expect(await send(wire, 'INCR b; INCR b; INCR b')).toBe(':2; :3; :4')
   await untilChanges(3)
@@ -164,7 +170,7 @@ test.each(['ends', 'stalls'])(
   async (end) => {
     const answers: (() => void)[] = []
     interceptResults('n2', (done) => (result) => void answers.push(() => done(result)))
-    const wire = await tracker('n2', 'NOLOOP')
+    const wire = await openTrackingClient('n2', 'NOLOOP')
     const untilChanges = countChanges('n2')
     const first = wire.ask('SETNX', 'b', '5')
     await vi.waitUntil(() => answers.length > 0, PATIENCE)
@@ -182,7 +188,7 @@ test.each(['ends', 'stalls'])(
 )
 
 test('a key that changes between the parts of an MGET is invalidated after the whole reply', async () => {
-  const wire = await tracker('n2')
+  const wire = await openTrackingClient('n2')
   const untilChanges = countChanges('n2')
   const { store } = proxyOf('n2')
   const read = store.read.bind(store)
@@ -200,7 +206,7 @@ test('a redirected invalidation leaves before the reply, and again after one wit
   const target = await cluster.connect('n1')
   const id = (await target.ask('CLIENT', 'ID')).slice(1, -2)
   await target.ask('SUBSCRIBE', '__redis__:invalidate')
-  const wire = await tracker('n1', `REDIRECT ${id}`, 2)
+  const wire = await openTrackingClient('n1', `REDIRECT ${id}`, 2)
   await target.ask('PING')
   stopFeed('n1')
   const written = recordSocketWrites()

@@ -1,4 +1,7 @@
-/** Tests the script cache, in which a server finds scripts by their hash. */
+/**
+ * Tests the script cache, in which a server finds scripts by their hash. EVAL adds a script with `remember`,
+ * and SCRIPT LOAD adds one with `keep`.
+ */
 import { expect, test } from 'vitest'
 import { ScriptCacheAndInterpreter } from '../../../server/redis/programs/script-cache.ts'
 import { sha1 } from '../../../server/redis/programs/sha1.ts'
@@ -14,6 +17,7 @@ test('EVAL evicts only scripts that came with EVAL, and never loaded ones', () =
   const hashes = [scripts.keep(script(0), 'ann'), scripts.keep(script(1), 'ann')]
   for (let i = 0; i < 100; i++) scripts.remember(script(i))
   expect(hashes.map((hash) => scripts.sourceOf(hash))).toEqual([script(0), script(1)])
+  // Only the newest ten scripts of EVAL fit, which are 90 to 99.
   expect([89, 90].map((i) => scripts.sourceOf(hashOf(script(i))))).toEqual([undefined, script(90)])
 })
 

@@ -56,6 +56,7 @@ function cutIntoPieces(): void {
  * Changes members all over the three collections: some that a paused read has passed, and some ahead of it.
  */
 async function changeAll(piece: number): Promise<void> {
+  // The stride of 97 spreads the 40 members over the whole collection.
   const some = numbers(40).map((each) => `${(Number(each) * 97 + piece) % MEMBERS}`)
   const fresh = numbers(40, MEMBERS * piece)
   await other.ask('SREM', '{k}set', ...some)
@@ -67,6 +68,7 @@ async function changeAll(piece: number): Promise<void> {
   await other.ask('LPUSH', '{k}list', ...fresh)
 }
 
+// The tests compare replies with `===`, so that a failure does not print thousands of members.
 const READS = [
   ['HGETALL', '{k}hash'],
   ['HKEYS', '{k}hash'],

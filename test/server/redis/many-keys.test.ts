@@ -21,7 +21,7 @@ const keysOf = (count: number, bytes = 0) =>
 const KEYS = keysOf(1500)
 const PAIRS = KEYS.flatMap((key) => [key, 'v'])
 
-test('each command on several keys takes 1,500', async () => {
+test('each multi-key command accepts 1,500 keys', async () => {
   for (const remove of ['DEL', 'UNLINK']) {
     expect(await wire.ask('MSETNX', ...PAIRS)).toBe(':1\r\n')
     expect(await wire.ask('MSET', ...PAIRS)).toBe('+OK\r\n')

@@ -10,23 +10,28 @@ import { encodeRequest, RedisWire } from '../../support/redis-wire.ts'
 const IDS = ['n1', 'n2', 'n3']
 
 let cluster: MovingCluster
-let a: RedisWire
-let b: RedisWire
-let c: RedisWire
+let atN1: RedisWire
+let atN2: RedisWire
+let atN3: RedisWire
 
 beforeEach(async () => {
   cluster = await MovingCluster.start([[IDS, [[0, SLOT_COUNT - 1]]]], 'proxy')
-  ;[a, b, c] = [await cluster.connect('n1'), await cluster.connect('n2'), await cluster.connect('n3')]
+  ;[atN1, atN2, atN3] = [
+    await cluster.connect('n1'),
+    await cluster.connect('n2'),
+    await cluster.connect('n3'),
+  ]
 })
 afterEach(() => {
   vi.restoreAllMocks()
   return cluster.close()
 })
 
-const words = async (wire: RedisWire, ...request: string[]) => wordsOf(await wire.ask(...request))
+/** Returns the strings and integers of the reply as a flat list. An integer keeps its RESP prefix: `:1`. */
+const askForWords = async (wire: RedisWire, ...request: string[]) => wordsOf(await wire.ask(...request))
 
 /** Lets the other servers see a server in this state. */
-function pretend(id: string, presence: 'ready' | 'silent' | 'gone'): void {
+function fakePresence(id: string, presence: 'ready' | 'silent' | 'gone'): void {
   for (const other of IDS)
     vi.spyOn(cluster.node(other).server.health, 'presenceOf').mockImplementation((server) =>
       server === id ? presence : 'ready',
@@ -34,49 +39,50 @@ function pretend(id: string, presence: 'ready' | 'silent' | 'gone'): void {
 }
 
 describe('subscribers', () => {
-  test('PUBSUB counts those of all servers at once, and PUBLISH soon', async () => {
-    await b.ask('SUBSCRIBE', 'news')
-    await c.ask('PSUBSCRIBE', 'n*')
-    expect(await words(a, 'PUBSUB', 'NUMSUB', 'news', 'none')).toEqual(['news', ':1', 'none', ':0'])
-    expect(await words(a, 'PUBSUB', 'CHANNELS')).toEqual(['news'])
-    expect(await words(a, 'PUBSUB', 'NUMPAT')).toEqual([':1'])
-    await expect.poll(() => a.ask('PUBLISH', 'news', 'hello'), PATIENCE).toBe(':2\r\n')
-    b.close()
-    await expect.poll(() => a.ask('PUBLISH', 'news', 'hello'), PATIENCE).toBe(':1\r\n')
+  test('PUBSUB counts the subscribers of all servers immediately, and PUBLISH eventually', async () => {
+    await atN2.ask('SUBSCRIBE', 'news')
+    await atN3.ask('PSUBSCRIBE', 'n*')
+    expect(await askForWords(atN1, 'PUBSUB', 'NUMSUB', 'news', 'none')).toEqual(['news', ':1', 'none', ':0'])
+    expect(await askForWords(atN1, 'PUBSUB', 'CHANNELS')).toEqual(['news'])
+    expect(await askForWords(atN1, 'PUBSUB', 'NUMPAT')).toEqual([':1'])
+    await expect.poll(() => atN1.ask('PUBLISH', 'news', 'hello'), PATIENCE).toBe(':2\r\n')
+    atN2.close()
+    await expect.poll(() => atN1.ask('PUBLISH', 'news', 'hello'), PATIENCE).toBe(':1\r\n')
   })
 
-  test('each server delivers in the order of the answers, and a new head repeats and loses nothing', async () => {
+  test('every server delivers each message once and in order, also when the head changes', async () => {
     const subscribers = await Promise.all(IDS.slice(1).map((id) => cluster.connect(id)))
     for (const wire of subscribers) await wire.ask('SUBSCRIBE', 'news')
     const texts = Array.from({ length: 300 }, (_, i) => `${i}`)
     for (const [i, text] of texts.slice(0, 100).entries())
-      await [a, b, c][i % 3]?.ask('PUBLISH', 'news', text)
+      await [atN1, atN2, atN3][i % 3]?.ask('PUBLISH', 'news', text)
     cluster.network.break('n1', 'n2')
-    c.send(Buffer.concat(texts.slice(100).map((text) => encodeRequest(['PUBLISH', 'news', text]))))
+    atN3.send(Buffer.concat(texts.slice(100).map((text) => encodeRequest(['PUBLISH', 'news', text]))))
     cluster.dropMember('c0', 'n1')
-    for (const _ of texts.slice(100)) expect(await c.reply()).toMatch(/^:/)
+    for (const _ of texts.slice(100)) expect(await atN3.reply()).toMatch(/^:/)
     for (const wire of subscribers)
       for (const text of texts) expect(wordsOf(await wire.reply())).toEqual(['message', 'news', text])
   })
 
-  test('a server that hears nothing closes its subscribers, and acknowledges nothing', async () => {
+  test('an isolated server disconnects its subscribers, and acknowledges no PUBLISH', async () => {
     const [subscriber, sentinel, script, transaction] = await Promise.all(
       [0, 1, 2, 3].map(() => cluster.connect('n3')),
     )
     await subscriber?.ask('SUBSCRIBE', 'news')
     await sentinel?.ask('SUBSCRIBE', '+switch-master')
     cluster.dropMember('c0', 'n3')
-    await c.ask('PUBLISH', 'other', 'heard')
+    await atN3.ask('PUBLISH', 'other', 'heard')
     const { server } = cluster.node('n3')
     const sent = vi.spyOn(server.peers, 'tell').mockImplementation(() => {})
     const published = vi.spyOn(cluster.node('n3').listeners.proxy.channels, 'publish')
     for (const request of [['MULTI'], ['PUBLISH', 'news', 'queued']]) await transaction?.ask(...request)
     const replies = [
-      c.ask('PUBLISH', 'news', 'plain'),
+      atN3.ask('PUBLISH', 'news', 'plain'),
       script?.ask('EVAL', "redis.call('set', KEYS[1], 1) redis.call('publish', 'news', 1)", '1', 'k'),
       transaction?.ask('EXEC'),
     ]
     await vi.waitUntil(() => published.mock.calls.length === 3, PATIENCE)
+    // Let time pass: first until the subscribers are disconnected, then until the requests time out.
     server.peers.broadcast?.onTick(3000)
     await subscriber?.untilClosed()
     server.peers.broadcast?.onTick(10_000)
@@ -88,7 +94,7 @@ describe('subscribers', () => {
   })
 
   test('a message follows the writes before it, and a transaction counts its receivers', async () => {
-    await c.ask('SUBSCRIBE', 'news')
+    await atN3.ask('SUBSCRIBE', 'news')
     const pipeline = [
       'SET k new',
       'PUBLISH news k',
@@ -99,54 +105,57 @@ describe('subscribers', () => {
       'EXEC',
     ]
     const release = cluster.holdAcks('n1')
-    a.send(Buffer.concat(pipeline.map((request) => encodeRequest(request.split(' ')))))
-    await expect.poll(() => b.ask('GET', 'k'), PATIENCE).toContain('new')
-    await b.ask('PUBLISH', 'news', 'earlier')
+    atN1.send(Buffer.concat(pipeline.map((request) => encodeRequest(request.split(' ')))))
+    await expect.poll(() => atN2.ask('GET', 'k'), PATIENCE).toContain('new')
+    await atN2.ask('PUBLISH', 'news', 'earlier')
     release()
-    for (const text of ['earlier', 'k']) expect(wordsOf(await c.reply()).at(-1)).toBe(text)
-    for (const _ of pipeline.slice(1)) await a.reply()
-    expect(await a.reply()).toMatch(/^\*3\r\n-ERR only the server.*\r\n:1\r\n:0\r\n$/)
+    for (const text of ['earlier', 'k']) expect(wordsOf(await atN3.reply()).at(-1)).toBe(text)
+    for (const _ of pipeline.slice(1)) await atN1.reply()
+    expect(await atN1.reply()).toMatch(/^\*3\r\n-ERR only the server.*\r\n:1\r\n:0\r\n$/)
   })
 
   test('PUBSUB fails if a server is silent, and goes on without one that has left', async () => {
     cluster.network.break('n1', 'n2')
     const { peerRequests } = cluster.node('n1').listeners.proxy
     const asked = vi.spyOn(peerRequests, 'ask')
-    const reply = a.ask('PUBSUB', 'NUMSUB', 'news')
+    const reply = atN1.ask('PUBSUB', 'NUMSUB', 'news')
     await vi.waitUntil(() => asked.mock.calls.length > 0, PATIENCE)
     peerRequests.onTick(10_000)
     expect(await reply).toMatch(/^-TRYAGAIN no answer has come from n2/)
-    pretend('n2', 'gone')
-    expect(await words(a, 'PUBSUB', 'NUMSUB', 'news')).toEqual(['news', ':0'])
+    fakePresence('n2', 'gone')
+    expect(await askForWords(atN1, 'PUBSUB', 'NUMSUB', 'news')).toEqual(['news', ':0'])
   })
 
   test('a request that is too long is not sent to the other servers', async () => {
-    expect(await a.ask('PUBSUB', 'NUMSUB', 'x'.repeat(2_000_000))).toMatch(/^-ERR .* ask for less/)
+    expect(await atN1.ask('PUBSUB', 'NUMSUB', 'x'.repeat(2_000_000))).toMatch(/^-ERR .* ask for less/)
   })
 
   test('a transaction cannot wait for other servers, and says so', async () => {
-    await a.ask('MULTI')
-    await a.ask('PUBSUB', 'NUMSUB', 'news')
-    expect(await a.ask('EXEC')).toContain('send it outside MULTI')
+    await atN1.ask('MULTI')
+    await atN1.ask('PUBSUB', 'NUMSUB', 'news')
+    expect(await atN1.ask('EXEC')).toContain('send it outside MULTI')
   })
 })
 
 describe('clients', () => {
+  /** Returns the client id, without the `:` and the line end of the reply. */
   const idOf = async (wire: RedisWire) => (await wire.ask('CLIENT', 'ID')).slice(1, -2)
 
-  test('CLIENT LIST and CLIENT KILL reach those of other servers, and no others', async () => {
-    const ids = await Promise.all([a, b, c].map(idOf))
-    expect((await a.ask('CLIENT', 'LIST')).match(/(?<=\bid=)\d+/g)?.sort()).toEqual([...new Set(ids)].sort())
-    expect(await a.ask('CLIENT', 'KILL', 'ID', ids[1] ?? '')).toBe(':1\r\n')
-    await b.untilClosed()
-    expect(await a.ask('PING')).toBe('+PONG\r\n')
-    expect(await c.ask('PING')).toBe('+PONG\r\n')
+  test('CLIENT LIST and CLIENT KILL reach clients of other servers, and only the named one is killed', async () => {
+    const ids = await Promise.all([atN1, atN2, atN3].map(idOf))
+    expect((await atN1.ask('CLIENT', 'LIST')).match(/(?<=\bid=)\d+/g)?.sort()).toEqual(
+      [...new Set(ids)].sort(),
+    )
+    expect(await atN1.ask('CLIENT', 'KILL', 'ID', ids[1] ?? '')).toBe(':1\r\n')
+    await atN2.untilClosed()
+    expect(await atN1.ask('PING')).toBe('+PONG\r\n')
+    expect(await atN3.ask('PING')).toBe('+PONG\r\n')
   })
 
   test('a request that another server repeats is carried out once', async () => {
     const { peerRequests } = cluster.node('n2').listeners.proxy
     const onRequest = vi.spyOn(peerRequests, 'onRequest')
-    await a.ask('CLIENT', 'KILL', 'TYPE', 'normal')
+    await atN1.ask('CLIENT', 'KILL', 'TYPE', 'normal')
     const later = await cluster.connect('n2')
     await later.ask('PING')
     for (const call of [...onRequest.mock.calls]) peerRequests.onRequest(...call)
@@ -155,7 +164,7 @@ describe('clients', () => {
   })
 
   test('invalidations cannot be redirected to another server', async () => {
-    expect(await a.ask('CLIENT', 'TRACKING', 'ON', 'REDIRECT', await idOf(b))).toMatch(
+    expect(await atN1.ask('CLIENT', 'TRACKING', 'ON', 'REDIRECT', await idOf(atN2))).toMatch(
       /^-ERR .* at the same node/,
     )
   })
@@ -163,18 +172,21 @@ describe('clients', () => {
 
 describe('scripts', () => {
   test('a script that one server knows runs at every server, until SCRIPT FLUSH at any of them', async () => {
-    await a.ask('SCRIPT', 'LOAD', 'return 1')
-    await b.ask('EVAL', 'return 2', '0')
-    expect(await words(c, 'SCRIPT', 'EXISTS', sha1('return 2'), sha1('return 3'))).toEqual([':1', ':0'])
+    await atN1.ask('SCRIPT', 'LOAD', 'return 1')
+    await atN2.ask('EVAL', 'return 2', '0')
+    expect(await askForWords(atN3, 'SCRIPT', 'EXISTS', sha1('return 2'), sha1('return 3'))).toEqual([
+      ':1',
+      ':0',
+    ])
     for (const number of [1, 2])
-      expect(await c.ask('EVALSHA', sha1(`return ${number}`), '1', 'k')).toBe(`:${number}\r\n`)
-    expect(await b.ask('SCRIPT', 'FLUSH')).toBe('+OK\r\n')
-    expect(await c.ask('EVALSHA', sha1('return 1'), '0')).toMatch(/^-NOSCRIPT/)
+      expect(await atN3.ask('EVALSHA', sha1(`return ${number}`), '1', 'k')).toBe(`:${number}\r\n`)
+    expect(await atN2.ask('SCRIPT', 'FLUSH')).toBe('+OK\r\n')
+    expect(await atN3.ask('EVALSHA', sha1('return 1'), '0')).toMatch(/^-NOSCRIPT/)
   })
 
   test('a script lists keys, with its own changes', async () => {
-    await a.ask('MSET', 'limit:1', 'x', 'limit:2', 'x', 'other', 'x')
-    await a.ask('HSET', 'limit:3', ...Array.from({ length: 400 }, (_, i) => `${i}`))
+    await atN1.ask('MSET', 'limit:1', 'x', 'limit:2', 'x', 'other', 'x')
+    await atN1.ask('HSET', 'limit:3', ...Array.from({ length: 400 }, (_, i) => `${i}`))
     const source = `redis.call('del', 'limit:1') redis.call('set', 'limit:4', 'x')
       local cursor, scanned = '0', 0
       repeat
@@ -182,70 +194,78 @@ describe('scripts', () => {
         cursor, scanned = page[1], scanned + #page[2]
       until cursor == '0'
       return {redis.call('keys', 'limit:*'), redis.call('dbsize'), scanned}`
-    expect(await words(b, 'EVAL', source, '0')).toEqual(['limit:2', 'limit:3', 'limit:4', ':4', ':4'])
+    expect(await askForWords(atN2, 'EVAL', source, '0')).toEqual([
+      'limit:2',
+      'limit:3',
+      'limit:4',
+      ':4',
+      ':4',
+    ])
     cluster.addChain('c1', IDS)
     await cluster.move('c0', 'c1', [[0, 100]])
     await expect
-      .poll(() => b.ask('EVAL', "return redis.call('keys', '*')", '0'), PATIENCE)
+      .poll(() => atN2.ask('EVAL', "return redis.call('keys', '*')", '0'), PATIENCE)
       .toContain('only in a cluster of one chain')
   })
 })
 
 describe('sentinels', () => {
   const masterAt = async (wire: RedisWire) => {
-    const [, port] = await words(wire, 'SENTINEL', 'GET-MASTER-ADDR-BY-NAME', 'mymaster')
+    const [, port] = await askForWords(wire, 'SENTINEL', 'GET-MASTER-ADDR-BY-NAME', 'mymaster')
     return IDS.find((id) => `${cluster.node(id).listeners.proxy.port}` === port) ?? ''
   }
 
   test('they agree on the master of a client, and spread the clients over the servers', async () => {
-    expect(new Set(await Promise.all([a, b, c].map(masterAt))).size).toBe(1)
+    expect(new Set(await Promise.all([atN1, atN2, atN3].map(masterAt))).size).toBe(1)
     const { sentinel } = cluster.node('n1').listeners.proxy
     const masterOf = (remote: string) => sentinel.masterOf({ remote })?.server
     const masters = () => Array.from({ length: 300 }, (_, i) => masterOf(`10.0.${i >> 8}.${i & 255}:5000`))
     const before = masters()
+    // An even share would be 100 of the 300 addresses.
     for (const id of IDS) expect(before.filter((master) => master === id).length).toBeGreaterThan(70)
     expect(masterOf('[::ffff:10.0.0.7]:6000')).toBe(before[7])
-    pretend('n2', 'silent')
+    fakePresence('n2', 'silent')
     expect(masters().map((master, i) => master !== before[i])).toEqual(
       before.map((master) => master === 'n2'),
     )
   })
 
-  test('the patterns of node-redis match only their events', async () => {
-    await a.ask('PSUBSCRIBE', '[-+]sdown')
+  test('the sentinel pattern of node-redis does not turn keyspace events on', async () => {
+    await atN1.ask('PSUBSCRIBE', '[-+]sdown')
     expect(cluster.node('n1').listeners.proxy.channels.eventsWanted).toBe(false)
     expect(['[-+]sdown', '[+-]sdown', '*'].filter(isSentinelPattern)).toEqual(['[-+]sdown'])
   })
 
   test('they list each other, and every ready server at a port that says it is a replica', async () => {
     expect(
-      (await words(a, 'SENTINEL', 'SENTINELS', 'mymaster')).filter((word) => IDS.includes(word)),
+      (await askForWords(atN1, 'SENTINEL', 'SENTINELS', 'mymaster')).filter((word) => IDS.includes(word)),
     ).toEqual(['n2', 'n3'])
-    expect(await a.ask('SENTINEL', 'MASTER', 'other')).toContain("its name is 'mymaster'")
-    pretend('n3', 'silent')
-    const fields = await words(a, 'SENTINEL', 'REPLICAS', 'mymaster')
+    expect(await atN1.ask('SENTINEL', 'MASTER', 'other')).toContain("its name is 'mymaster'")
+    fakePresence('n3', 'silent')
+    const fields = await askForWords(atN1, 'SENTINEL', 'REPLICAS', 'mymaster')
     const ports = fields.filter((_, i) => fields[i - 1] === 'port').map(Number)
     expect(ports).toEqual(['n1', 'n2'].map((id) => cluster.node(id).listeners.proxy.replicaPort))
     const replica = await RedisWire.open(ports[1] ?? 0)
-    await a.ask('SET', 'k', 'v')
-    expect(await words(replica, 'GET', 'k')).toEqual(['v'])
-    expect(await words(replica, 'ROLE')).toEqual(expect.arrayContaining(['slave', 'connected']))
+    await atN1.ask('SET', 'k', 'v')
+    expect(await askForWords(replica, 'GET', 'k')).toEqual(['v'])
+    expect(await askForWords(replica, 'ROLE')).toEqual(expect.arrayContaining(['slave', 'connected']))
     expect(await replica.ask('INFO', 'replication')).toMatch(/role:slave.*master_link_status:up/s)
     replica.close()
   })
 
-  test('an address stays where it uses data, moves only when that server fails, and does not move back', async () => {
-    const [first = '', second = '', third = ''] = [await masterAt(a), ...IDS].filter(
+  test('the master of a client address is the server that it uses first, until that server fails', async () => {
+    // `first` is the initial master of this test's address. The other two servers follow.
+    const [first = '', second = '', third = ''] = [await masterAt(atN1), ...IDS].filter(
       (id, i, all) => all.indexOf(id) === i,
     )
     const sentinels = await Promise.all(IDS.map((id) => cluster.connect(id)))
     const masters = () => Promise.all(sentinels.map(masterAt))
     const subscriber = await cluster.connect(first)
     await subscriber.ask('SUBSCRIBE', '+switch-master')
-    expect(await a.ask('EVAL', "return redis.call('publish', '+sdown', 'forged')", '0')).toMatch(
+    expect(await atN1.ask('EVAL', "return redis.call('publish', '+sdown', 'forged')", '0')).toMatch(
       /^-ERR only the server/,
     )
-    a.close()
+    atN1.close()
     await (await cluster.connect(second)).ask('GET', 'k')
     await expect.poll(masters, PATIENCE).toEqual([second, second, second])
     const reports = vi.spyOn(cluster.node(first).listeners.proxy.sentinel, 'onReport')
@@ -256,37 +276,37 @@ describe('sentinels', () => {
     )
     cluster.node(first).listeners.proxy.sentinel.onTick()
     expect(await masters()).toEqual([second, second, second])
-    pretend(second, 'silent')
+    fakePresence(second, 'silent')
     const [old, next] = [second, third].map((id) => cluster.node(id).listeners.proxy.port)
-    await expect.poll(() => masterAt(sentinels[IDS.indexOf(first)] ?? b), PATIENCE).toBe(third)
+    await expect.poll(() => masterAt(sentinels[IDS.indexOf(first)] ?? atN2), PATIENCE).toBe(third)
     expect(await subscriber.reply()).toMatch(new RegExp(`\nmymaster 127.0.0.1 ${old} 127.0.0.1 ${next}\r`))
-    pretend(second, 'ready')
+    fakePresence(second, 'ready')
     // The server that was frozen still has the old connection. The others were not paused.
     for (let skippedMs = 0; skippedMs < 15_000; skippedMs += 1000) {
       cluster.skip(1000)
       for (const id of IDS) cluster.node(id).listeners.proxy.sentinel.onTick()
-      expect(await masterAt(sentinels[IDS.indexOf(first)] ?? b)).toBe(third)
+      expect(await masterAt(sentinels[IDS.indexOf(first)] ?? atN2)).toBe(third)
     }
     expect(await subscriber.ask('PING')).toContain('pong')
   })
 
-  test('a server that has returned gets new addresses only after a while', async () => {
+  test('a server that has returned becomes the master of new clients only after 10 s', async () => {
     const { sentinel } = cluster.node('n1').listeners.proxy
     const masters = () =>
       Array.from({ length: 30 }, (_, i) => sentinel.masterOf({ remote: `10.0.0.${i}:5000` })?.server)
-    const pass = (seconds: number) => {
+    const advanceSeconds = (seconds: number) => {
       for (let i = 0; i < seconds; i++) {
         cluster.skip(1000)
         for (const id of IDS) cluster.node(id).listeners.proxy.sentinel.onTick()
       }
     }
-    pass(11)
-    pretend('n2', 'gone')
-    pass(1)
-    pretend('n2', 'ready')
-    pass(1)
+    advanceSeconds(11)
+    fakePresence('n2', 'gone')
+    advanceSeconds(1)
+    fakePresence('n2', 'ready')
+    advanceSeconds(1)
     expect(masters()).not.toContain('n2')
-    pass(10)
+    advanceSeconds(10)
     expect(masters()).toContain('n2')
   })
 })

@@ -13,6 +13,7 @@ import { RedisHead } from '../../support/redis-head.ts'
 
 const LARGE = 'x'.repeat(PACKED_COLLECTION_BYTES_MAX)
 const names = (count: number) => Array.from({ length: count }, (_, i) => `m${i}`)
+/** Splits a request. The word `LARGE` becomes a value that is too large for a packed collection. */
 const words = (request: string) => request.split(' ').map((word) => (word === 'LARGE' ? LARGE : word))
 
 /** Returns a head whose hash `h` has the fields `a` and `b`. */
@@ -23,8 +24,11 @@ function withPackedHash(): RedisHead {
   return head
 }
 
-/** Returns what watchers are shown of the last entry. `+` is a new value, and `-` a deletion. */
-const shown = (head: RedisHead): string =>
+/**
+ * Returns what watchers are shown of the last entry. `+` is a new value, and `-` a deletion. Members are in
+ * lower case and whole keys in upper case: `-a -H` deletes the field `a`, and then the key `h`.
+ */
+const lastChanges = (head: RedisHead): string =>
   writesForChangefeed(head.entries.at(-1)?.writes ?? [])
     .map(
       ({ key, value }) =>
@@ -32,6 +36,7 @@ const shown = (head: RedisHead): string =>
     )
     .join(' ')
 
+// A part is a row that holds one member of an unpacked collection. A packed collection has no parts.
 test.each([
   ['HSET h c 3 a 4', '+c +a', 0],
   ['HSET h c 3 d LARGE a 4', '+c +d +a', 4],
@@ -50,7 +55,7 @@ test.each([
 ])('%s shows watchers %s, and leaves %i parts', (requests, changes, parts) => {
   const head = withPackedHash()
   head.send(...requests.split('; ').map(words))
-  expect(shown(head)).toBe(changes)
+  expect(lastChanges(head)).toBe(changes)
   head.finishBackgroundWork()
   expect(head.keysIn(RESERVED_KEYS_START)).toHaveLength(parts)
 })
@@ -79,7 +84,7 @@ test('a scan goes on where it was when its set is unpacked', () => {
   expect(pages()).toEqual(packed)
 })
 
-test('names with the same position are different members', () => {
+test('names with the same hash are different members', () => {
   const head = new RedisHead()
   // These two names have the same FNV-1a hash.
   const replies = head.send(

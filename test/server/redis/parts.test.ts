@@ -1,3 +1,4 @@
+/** Unit tests of the Redis listener's building blocks: parsing, globs, numbers, encoding and write limits. */
 import { describe, expect, test } from 'vitest'
 import { decodeClientBatch, encodeClientBatch } from '../../../protocol/codec/client-codec.ts'
 import { asChainId, asKey } from '../../../protocol/ids.ts'
@@ -20,7 +21,7 @@ import { encodeRequest } from '../../support/redis-wire.ts'
 const LIMITS = { bulkBytesMax: 1024, requestBytesMax: 4096 }
 
 /** Parses requests from bytes that arrive in chunks of this size. */
-function read(bytes: Buffer, size: number): string[][] {
+function parseInChunks(bytes: Buffer, size: number): string[][] {
   const reader = new RespRequestReader(LIMITS)
   const found: string[][] = []
   for (let at = 0; at < bytes.length; at += size) {
@@ -41,7 +42,7 @@ describe('requests', () => {
 
   test('are parsed alike from chunks of any size', () => {
     for (const size of [1, 2, 3, 7, 64, 100_000])
-      expect(read(bytes, size)).toEqual([...requests, ['set', 'a b', 'c'], ...requests])
+      expect(parseInChunks(bytes, size)).toEqual([...requests, ['set', 'a b', 'c'], ...requests])
   })
 
   test('that are kept are not overwritten by later input', () => {
@@ -99,7 +100,7 @@ test('64-bit integers are parsed strictly, and decimals are added exactly', () =
   expect(addDecimals('1', 'inf')).toBeNull()
 })
 
-test('a program travels in a message with others, and is then encoded', () => {
+test('a program between other writes of a batch is decoded as a call with its keys and payload', () => {
   const args = RespRequestArguments.of(['HSET', 'k', 'field', 'value'])
   const program = new RedisProgram([{ command: lookUpCommand(args), args }], {
     protocol: 2,
@@ -132,7 +133,7 @@ test('the writes of one user leave room for those of others, however many connec
     routeFor,
   }
   const args = RespRequestArguments.of(['SET', 'k', 'v'])
-  const fill = (name: string, connections: number): number => {
+  const countAcceptedWrites = (name: string, connections: number): number => {
     const session = { listener, principal: { name, member: false, grants: [] }, tracking: null }
     let count = 0
     for (let i = 0; i < connections; i++) {
@@ -147,6 +148,7 @@ test('the writes of one user leave room for those of others, however many connec
   }
   // The user's 100 connections share a limit of 16,384 writes in flight. The first 16 connections use it up,
   // and each of the other 84 may still send one write.
-  expect(fill('mallory', 100)).toBe(16_384 + 84)
-  expect(fill('ann', 1)).toBe(1024)
+  expect(countAcceptedWrites('mallory', 100)).toBe(16_384 + 84)
+  // Another user's connection still gets the full limit of one connection.
+  expect(countAcceptedWrites('ann', 1)).toBe(1024)
 })

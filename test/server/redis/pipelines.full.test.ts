@@ -1,3 +1,6 @@
+/**
+ * Tests pipelined requests: their order, errors and cost. A real Redis gives many of the expected replies.
+ */
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest'
 import type { Failure } from '../../../protocol/commands.ts'
 import { RedisListenerCore } from '../../../server/redis/listener/listener.ts'
@@ -97,7 +100,7 @@ describe('pipelines', () => {
     }
   })
 
-  test('reads that share a snapshot are asked alone if slots moved some of their keys away', async () => {
+  test('reads that share a snapshot are retried one by one if some of their keys have moved', async () => {
     const wire = await RedisWire.open(solo.listener.port)
     await wire.ask('MSET', 'a', '1', 'b', '2')
     const failure = { type: 'failure', code: 'CROSS_CHAIN', message: 'moved' } as const
@@ -113,8 +116,8 @@ describe('pipelines', () => {
   })
 
   /**
-   * Sends a pipeline. Returns its replies, and how many writes had reached the head when the first one
-   * finished.
+   * Sends a pipeline. Returns the last line of each reply, and as `onWay` how many requests had reached the
+   * head when the first one finished. A read that follows a write may go to the head too, and then counts.
    */
   async function together(requests: readonly string[][], failure?: Failure) {
     const wire = await RedisWire.open(solo.listener.port)
@@ -165,7 +168,7 @@ describe('pipelines', () => {
     })
   })
 
-  test('WriteOrder: behind TRYAGAIN, the requests that have arrived are refused, and their repetition is not', async () => {
+  test('WriteOrder: after TRYAGAIN, the rest of the pipeline is refused, and a retry succeeds', async () => {
     const wire = await RedisWire.open(solo.listener.port)
     const store = vi.spyOn(LocalReplicaRedisStore.prototype, 'write')
     store.mockImplementationOnce((_chain, _command, done) => {
@@ -179,9 +182,9 @@ describe('pipelines', () => {
       for (const _ of requests) all.push((await wire.reply()).trim().split('\n').at(-1) ?? '')
       return all
     }
-    const again = '-TRYAGAIN busy'
+    const tryAgain = '-TRYAGAIN busy'
     try {
-      expect(await replies()).toEqual([again, again, again, '+PONG', '+OK', '+QUEUED', again])
+      expect(await replies()).toEqual([tryAgain, tryAgain, tryAgain, '+PONG', '+OK', '+QUEUED', tryAgain])
       expect(await replies()).toEqual(['+OK', '+OK', '1', '+PONG', '+OK', '+QUEUED', '+OK'])
     } finally {
       store.mockRestore()
@@ -189,7 +192,7 @@ describe('pipelines', () => {
     }
   })
 
-  test('WriteOrder: behind MOVED, the requests of that slot follow it, even if the slot is here by then', async () => {
+  test('WriteOrder: after MOVED, later requests for that slot get MOVED too, even if it has arrived', async () => {
     const listener = vi.spyOn(RedisListenerCore.prototype, 'routeFor')
     listener.mockImplementationOnce(() => {
       throw new ReplyError('MOVED 1 h:1')
@@ -215,8 +218,9 @@ describe('pipelines', () => {
     expect(replies).toEqual(['+OK\r\n', '+OK\r\n', '$1\r\n2\r\n'])
   })
 
-  test('reads of large values, and long rows of reads, wait for the write before them', async () => {
+  test('reads of large values, and long runs of reads, wait for the write before them', async () => {
     expect((await together([set('x'.repeat(20_000)), GET])).onWay).toBe(1)
+    // Only the write and the first 64 reads are sent together.
     expect((await together([set('1'), ...Array(100).fill(GET)])).onWay).toBe(65)
   })
 
@@ -229,7 +233,7 @@ describe('pipelines', () => {
     expect(replies.map((reply) => reply.split(' ')[0])).toEqual(['-UNCERTAIN', '-TRYAGAIN'])
   })
 
-  const BROKEN = [
+  const MALFORMED_REQUESTS = [
     '*1\r\n$4\r\nPING\r\n*1\r\nPING\r\n',
     '*abc\r\n',
     '*9999999999\r\n',
@@ -250,13 +254,15 @@ describe('pipelines', () => {
   ]
 
   test('a malformed request gets the error of Redis, and its connection is closed', async () => {
-    for (const text of BROKEN) {
-      const replies = await Promise.all([solo.listener.port, real.port].map((port) => everything(port, text)))
+    for (const text of MALFORMED_REQUESTS) {
+      const replies = await Promise.all(
+        [solo.listener.port, real.port].map((port) => firstReplyAfterClose(port, text)),
+      )
       expect(replies[0], JSON.stringify(text.slice(0, 60))).toBe(replies[1])
     }
   })
 
-  async function everything(port: number, text: string): Promise<string> {
+  async function firstReplyAfterClose(port: number, text: string): Promise<string> {
     const wire = await RedisWire.open(port)
     wire.send(Buffer.from(text, 'latin1'))
     await wire.untilClosed()
@@ -329,7 +335,7 @@ test('CLIENT REPLY suppresses replies', async () => {
     'RESET',
     'PING end',
   ]
-  const heard = async (port: number, together: boolean) => {
+  const collectReplies = async (port: number, together: boolean) => {
     const wire = await RedisWire.open(port)
     if (together) wire.send(Buffer.from(lines.map((line) => `${line}\r\n`).join('')))
     else
@@ -342,9 +348,9 @@ test('CLIENT REPLY suppresses replies', async () => {
     wire.close()
     return replies
   }
-  const expected = await heard(real.port, true)
-  expect(await heard(solo.listener.port, true)).toEqual(expected)
-  expect(await heard(solo.listener.port, false)).toEqual(expected)
+  const expected = await collectReplies(real.port, true)
+  expect(await collectReplies(solo.listener.port, true)).toEqual(expected)
+  expect(await collectReplies(solo.listener.port, false)).toEqual(expected)
 })
 
 test('a time to live is counted by the head, whatever the clock of the listener says', async () => {
@@ -378,7 +384,7 @@ test.each([
   ['no replies', 'CLIENT REPLY OFF\r\nSET hc 1\r\nKEYS hc\r\nINCR hc\r\nKEYS hc\r\nINCR hc\r\n'],
   ['a subscription', 'SET hc 3\r\nKEYS hc\r\nSUBSCRIBE news\r\n'],
 ])('a client that closes its sending side has all its requests carried out: %s', async (_, requests) => {
-  const heard = async (port: number) => {
+  const collectReplies = async (port: number) => {
     const [wire, other] = await Promise.all([RedisWire.open(port), RedisWire.open(port)])
     wire.sendLast(Buffer.from(requests))
     const replies: string[] = []
@@ -387,5 +393,5 @@ test.each([
     other.close()
     return replies
   }
-  expect(await heard(solo.listener.port)).toEqual(await heard(real.port))
+  expect(await collectReplies(solo.listener.port)).toEqual(await collectReplies(real.port))
 })

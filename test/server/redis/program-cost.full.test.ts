@@ -21,7 +21,7 @@ const TOO_MUCH = 'too much at once'
 let solo: SoloServer
 let wire: RedisWire
 const ask = async (...request: string[]) => wire.ask(...request)
-const times = (count: number, ...words: string[]) => Array<string[]>(count).fill(words).flat()
+const repeatWords = (count: number, ...words: string[]) => Array<string[]>(count).fill(words).flat()
 
 /**
  * Sends requests, given as arrays because they have too many arguments for a function call. @returns the last
@@ -79,7 +79,7 @@ test('a reply within a script has a bound', async () => {
   )
 })
 
-test('a command with more arguments or findings than fit on the stack is refused for its cost', () => {
+test('a command with more arguments or matches than fit on the stack is refused for its cost', () => {
   const [MANY, born] = [130_000, asSeq(1)]
   const stored = (value: Uint8Array) => ({ value, version: born, expiresAtWallMs: asMillis(0) })
   const [root, chunk] = [
@@ -103,13 +103,13 @@ test('a command with more arguments or findings than fit on the stack is refused
       new ReplyWriter(),
     )
   }
-  expect(run(['bitop', 'OR', 'none', ...times(MANY, 'none')])).toThrow(TOO_MUCH)
-  expect(run(['bitfield', 'none', ...times(MANY, 'GET', 'u1', '0')])).toThrow(TOO_MUCH)
+  expect(run(['bitop', 'OR', 'none', ...repeatWords(MANY, 'none')])).toThrow(TOO_MUCH)
+  expect(run(['bitfield', 'none', ...repeatWords(MANY, 'GET', 'u1', '0')])).toThrow(TOO_MUCH)
   expect(run(['lrem', 'list', '0', 'x'])).toThrow(TOO_MUCH)
 })
 
 test('BITOP counts the longest value for each of its keys', async () => {
-  expect(await ask('BITOP', 'OR', '{k}or', '{k}value', ...times(50, '{k}none'))).toContain(TOO_MUCH)
+  expect(await ask('BITOP', 'OR', '{k}or', '{k}value', ...repeatWords(50, '{k}none'))).toContain(TOO_MUCH)
 })
 
 test.each([
@@ -118,6 +118,7 @@ test.each([
 ])('a long text in the place of %s does not take quadratic time', async (_, request) => {
   const before = process.cpuUsage()
   await ask(...request)
+  // The CPU time is in microseconds.
   expect(process.cpuUsage(before).user).toBeLessThan(2_000_000)
 })
 
@@ -128,6 +129,7 @@ test('a transaction cannot load scripts without end', async () => {
     `local a = ${i} ${'a = a + 1 '.repeat(20_000)}`,
   ])
   const reply = await askAll([['MULTI'], ...loads, ['EXEC']])
+  // Of the 40 replies, the first is a SHA-1 hash of 40 digits, and the last is a refusal.
   expect(reply).toMatch(/^\*40\r\n\$40\r\n.*-ERR .* Send it outside MULTI\r\n$/s)
   expect(await ask('SCRIPT', 'LOAD', 'return 2')).toMatch(/^\$40/)
 })
@@ -139,7 +141,7 @@ test('short calls of a long script cannot fill the memory', async () => {
   expect(await askAll(calls)).toBe(':1\r\n')
 })
 
-test('a disk that takes seconds for each page ends a walk, unless other replicas run the same program', () => {
+test('a scan on a very slow disk gets TRYAGAIN, unless other replicas run the same program', () => {
   let nowMs = 0
   const timers = { ...programServices.environment.timers, nowMs: () => nowMs }
   const timed = new SharedProgramServices({ ...programServices.environment, timers })
@@ -167,6 +169,7 @@ test('the replies that the listener itself makes for a transaction have a bound'
     const requests = ['CLIENT REPLY OFF', 'MULTI', 'PING', 'CLIENT SETNAME late', 'EXEC', 'CLIENT REPLY ON']
     wire.send(Buffer.concat(requests.map((request) => encodeRequest(request.split(' ')))))
     expect(await wire.reply()).toBe('+OK\r\n')
+    // The name is not set, because the transaction did not run SETNAME after the huge reply.
     expect(await ask('CLIENT', 'GETNAME')).toBe('$-1\r\n')
   } finally {
     vi.restoreAllMocks()

@@ -16,7 +16,7 @@ const STREAM_MS = 2000
 
 type Request = readonly string[]
 
-const words = (count: number, of: (i: number) => string | string[], from = 0): string[] =>
+const generateArguments = (count: number, of: (i: number) => string | string[], from = 0): string[] =>
   Array.from({ length: count }, (_, i) => of(from + i)).flat()
 const member = (i: number) => `m${i}`
 const pair = (i: number) => [member(i), `${i}`]
@@ -43,16 +43,20 @@ const JSON_TEXT = JSON.stringify(
 )
 
 /** Each case is a list of requests, of which the last one is checked. */
-const LARGEST: readonly (readonly Request[])[] = [
-  [['MSET', ...words(23_000, pair)]],
-  [['MGET', ...words(32_000, member)]],
+const LARGEST_REQUESTS: readonly (readonly Request[])[] = [
+  [['MSET', ...generateArguments(23_000, pair)]],
+  [['MGET', ...generateArguments(32_000, member)]],
   [['DEL', 'h', 's', 'z', 'l', 'copy']],
-  [['HSET', 'h', ...words(19_000, pair)]],
-  [['SADD', 's', ...words(13_000, member)]],
-  [['ZADD', 'z', ...words(17_000, scored)]],
-  [['RPUSH', 'l', ...words(32_000, member)]],
+  [['HSET', 'h', ...generateArguments(19_000, pair)]],
+  [['SADD', 's', ...generateArguments(13_000, member)]],
+  [['ZADD', 'z', ...generateArguments(17_000, scored)]],
+  [['RPUSH', 'l', ...generateArguments(32_000, member)]],
   ...['h', 's', 'z', 'l'].flatMap((key) => [[['COPY', key, 'copy', 'REPLACE']], [['RENAME', 'copy', key]]]),
-  [['MULTI'], ...words(700, member).map((key) => ['HSET', `h:${key}`, ...words(20, pair)]), ['EXEC']],
+  [
+    ['MULTI'],
+    ...generateArguments(700, member).map((key) => ['HSET', `h:${key}`, ...generateArguments(20, pair)]),
+    ['EXEC'],
+  ],
   [['EVAL', 'return #cjson.encode(cjson.decode(ARGV[1]))', '1', 'k', JSON_TEXT]],
   [['EVAL', "for i = 1, 3000 do redis.call('DEL', 'm' .. i) end return 1", '1', 'k']],
 ]
@@ -66,21 +70,23 @@ test(
     const errors: string[] = []
     const ask = async (at: number, requests: readonly Request[]) => {
       const reply = await askAll(wires[at % wires.length] as RedisWire, requests)
+      // A good reply is a status, an integer, or an array without an error in it.
       if (!/^[+:*]/.test(reply) || reply.includes('\n-'))
         errors.push(`${requests.at(-1)?.slice(0, 2)}: ${reply}`)
       return reply
     }
     for (let round = 0; round < ROUNDS; round++)
-      for (const [i, requests] of LARGEST.entries()) await ask(round + i, requests)
+      for (const [i, requests] of LARGEST_REQUESTS.entries()) await ask(round + i, requests)
 
     for (let from = 0; from < 103_000; from += 10_300)
-      await ask(0, [['HSET', 'large', ...words(10_300, pair, from)]])
+      await ask(0, [['HSET', 'large', ...generateArguments(10_300, pair, from)]])
     const writer = await nodes.connect('a')
     let isReading = true
     const writing = (async () => {
       for (let i = 0; isReading; i++) await writer.ask('HINCRBY', 'large', member(i % 103_000), '1')
     })()
     for (let round = 0; round < ROUNDS; round++)
+      // The reply has a name and a value for each of the 103,000 fields.
       expect(await ask(round, [['HGETALL', 'large']])).toMatch(/^\*206000\r/)
     isReading = false
     await writing
@@ -113,12 +119,12 @@ const STREAMS: readonly (readonly [user: string, connections: number, requests: 
     2,
     [
       ['DEL', 'z'],
-      ['ZADD', 'z', ...words(17_000, scored)],
+      ['ZADD', 'z', ...generateArguments(17_000, scored)],
       ['ZUNION', '2', 'z', 'z'],
     ],
   ],
-  ['admin', 2, [['MSET', ...words(23_000, pair)]]],
-  ['admin', 20, words(500, member).map((key) => ['SET', key, 'v'])],
+  ['admin', 2, [['MSET', ...generateArguments(23_000, pair)]]],
+  ['admin', 20, generateArguments(500, member).map((key) => ['SET', key, 'v'])],
 ]
 
 test(

@@ -27,7 +27,7 @@ afterAll(async () => {
  * Rounds times to live and idle times, because time passes between requests. All such times in the file are
  * multiples of 20 s.
  */
-const settled = (line: string, reply: string): string =>
+const withRoundedTimes = (line: string, reply: string): string =>
   /^(TTL|OBJECT IDLETIME) /.test(line)
     ? reply.replace(/(?<=^:)\d+/, (seconds) => String(20 * Math.round(Number(seconds) / 20)))
     : reply
@@ -40,7 +40,7 @@ async function answers(port: number, protocol: string): Promise<string[]> {
   const replies: string[] = []
   for (const [i, line] of REQUESTS.entries()) {
     wire.send(encodeRequest(splitInlineCommand(line) ?? []))
-    replies.push(`${i} ${line} -> ${JSON.stringify(settled(line, await wire.reply()))}`)
+    replies.push(`${i} ${line} -> ${JSON.stringify(withRoundedTimes(line, await wire.reply()))}`)
   }
   wire.close()
   return replies

@@ -20,12 +20,12 @@ beforeEach(async () => {
     [['n1', 'n2'], [[0, 8191]]],
     [['n2'], [[8192, 16_383]]],
   ])
-  await fill(KEYS)
+  await setKeys(KEYS)
 })
 
 afterEach(() => cluster.close())
 
-async function fill(keys: readonly string[]): Promise<void> {
+async function setKeys(keys: readonly string[]): Promise<void> {
   const wire = await cluster.connect('n2')
   const bySlot = [...keys].sort((a, b) => slotOfKey(asKey(a)) - slotOfKey(asKey(b)))
   wire.send(Buffer.concat(bySlot.map((key) => encodeRequest(['SET', key, 'v']))))
@@ -81,7 +81,7 @@ test('a proxy does not count the old replica of a chain that it has left', async
   expect(await (await cluster.connect('n2')).ask('DBSIZE')).toBe(':0\r\n')
 })
 
-test.each(SERVERS)('a cursor at the proxy of %s lives across moves in both directions', async (id) => {
+test.each(SERVERS)('a cursor at the proxy of %s stays valid across moves in both directions', async (id) => {
   const between = (page: number) => {
     if (page === 1) return cluster.move('c0', 'c1', [[0, 4000]])
     return page === 4 ? cluster.move('c1', 'c0', [[8192, 16_000]]) : null
@@ -99,7 +99,7 @@ test('the cursor of one proxy works at another one after a move', async () => {
 })
 
 test.each(['FLUSHALL', 'FLUSHDB'])('%s deletes the keys that move while it runs', async (command) => {
-  await fill(namesOf(1200))
+  await setKeys(namesOf(1200))
   const { store } = cluster.node('n2').listeners.proxy
   const write = store.write.bind(store)
   // Delay the command's first deletion until the slots of c1 have moved to c0.
@@ -125,7 +125,7 @@ test('each master counts its own keys at once after a move', async () => {
   expect(await second.ask('CLUSTER', 'COUNTKEYSINSLOT', slot)).toBe(':0\r\n')
 })
 
-test('the scan of a master follows its slots, or says that it cannot', async () => {
+test('the scan of a master survives a move within its server, and fails if slots leave that server', async () => {
   const second = await cluster.connect('n2', 'cluster')
   const ofSecond = KEYS.filter((key) => slotOfKey(asKey(key)) >= 8192)
   expect(await scan(second, (page) => page === 0 && cluster.move('c1', 'c0', [[8192, 12_000]]))).toEqual(
@@ -170,7 +170,7 @@ test('INFO keyspace shows each database of a proxy', async () => {
 })
 
 test('KEYS ends when its client no longer waits for the answer', async () => {
-  await fill(namesOf(2200))
+  await setKeys(namesOf(2200))
   const listener = cluster.node('n2').listeners.cluster
   const wire = await cluster.connect('n2', 'cluster')
   await wire.ask('PING')
@@ -184,7 +184,7 @@ test('KEYS ends when its client no longer waits for the answer', async () => {
   expect(read).toHaveBeenCalledTimes(1)
 })
 
-test('a page passes a bounded number of the keys that a move has copied, and the scan goes on behind them', async () => {
+test('a page skips a bounded number of the keys that a move has copied, and the scan goes on behind them', async () => {
   const wire = await cluster.connect('n2')
   const copied = Array.from({ length: 2500 }, (_, i) => [`{a}${i}`, 'v']) // in the slot 15495
   for (let i = 0; i < copied.length; i += 500) await wire.ask('MSET', ...copied.slice(i, i + 500).flat())

@@ -6,7 +6,7 @@ import { MovingCluster, PATIENCE, wordsOf } from '../../support/moving-cluster.t
 import { encodeRequest, type RedisWire } from '../../support/redis-wire.ts'
 
 /** Caches flush a group of keys with such a script. */
-const FLUSH = `local at, count = 0, 0
+const DELETE_MATCHING_SCRIPT = `local at, count = 0, 0
   repeat
     local page = redis.call('SCAN', at, 'MATCH', ARGV[1])
     at = tonumber(page[1])
@@ -66,7 +66,7 @@ test('MSET is split only if a setting allows it, and MSETNX and transactions nev
   expect(await wire.ask('MGET', 'a', 'b')).toMatch(/^-CROSSSLOT/)
 })
 
-test('an error of a later part is not definite', async () => {
+test('a split MSET gets TRYAGAIN if its first part fails, and UNCERTAIN if a later part fails', async () => {
   configure({ splitMset: true })
   const { store } = cluster.node('n1').listeners.proxy
   const refusal = { type: 'failure', code: 'OVERLOADED', message: 'busy' } as const
@@ -129,24 +129,24 @@ test('split requests get no error while slots move', async () => {
 
 test('a script scans a prefix with a tag in the chain of that tag, and uses no other chain', async () => {
   for (const prefix of ['{a}', '{b}']) await fill(prefix, 30)
-  expect(await wire.ask('EVAL', FLUSH, '1', 'b', '{a}*')).toMatch(/^-CROSSSLOT/)
+  expect(await wire.ask('EVAL', DELETE_MATCHING_SCRIPT, '1', 'b', '{a}*')).toMatch(/^-CROSSSLOT/)
   const both = "redis.call('KEYS', '{b}*') return redis.call('SET', 'a', 1)"
   expect(await wire.ask('EVAL', both, '0')).toMatch(/^-CROSSSLOT/)
-  expect(await wire.ask('EVAL', FLUSH, '0', '{a*')).toContain('begins with a {tag}')
+  expect(await wire.ask('EVAL', DELETE_MATCHING_SCRIPT, '0', '{a*')).toContain('begins with a {tag}')
   for (const pattern of ['{a}*', '[{]b\\}**'])
-    expect(await wire.ask('EVAL', FLUSH, '0', pattern)).toBe(':30\r\n')
+    expect(await wire.ask('EVAL', DELETE_MATCHING_SCRIPT, '0', pattern)).toBe(':30\r\n')
   expect(await wire.ask('DBSIZE')).toBe(':0\r\n')
 })
 
 test('a script that scans a prefix deletes 15,000 keys, a refusal is counted, and a setting allows more', async () => {
   await fill('{b}wp:1:posts:', 15_000)
-  expect(await wire.ask('EVAL', FLUSH, '0', '{b}wp:1:posts:**')).toBe(':15000\r\n')
+  expect(await wire.ask('EVAL', DELETE_MATCHING_SCRIPT, '0', '{b}wp:1:posts:**')).toBe(':15000\r\n')
   await fill('{b}wp:1:posts:', 30_000)
-  expect(await wire.ask('EVAL', FLUSH, '0', '{b}wp:1:posts:**')).toContain('--script-work')
+  expect(await wire.ask('EVAL', DELETE_MATCHING_SCRIPT, '0', '{b}wp:1:posts:**')).toContain('--script-work')
   const { refusedWork } = cluster.node('n1').listeners.proxy
   expect(refusedWork.byUser).toEqual([{ user: 'default', count: 1, isRecent: true }])
   configure({ scriptWork: 2 * SCRIPT_WORK_UNITS })
-  expect(await wire.ask('EVAL', FLUSH, '0', '{b}wp:1:posts:**')).toBe(':30000\r\n')
+  expect(await wire.ask('EVAL', DELETE_MATCHING_SCRIPT, '0', '{b}wp:1:posts:**')).toBe(':30000\r\n')
 })
 
 test('INFO ALL counts large numbered databases, and a plain INFO then repeats that', async () => {

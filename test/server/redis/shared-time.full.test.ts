@@ -28,34 +28,35 @@ async function start() {
   return { solo, wire }
 }
 
-test('a pipeline of 50 SINTERCARD passes at most 130,000 members in one iteration, and gets its answers', async () => {
+test('a pipeline of 50 SINTERCARD scans at most 130,000 members in one iteration, and gets its answers', async () => {
   const MEMBERS = 15_000
   const { solo, wire } = await start()
   for (let from = 0; from < MEMBERS; from += 5000)
     await wire.ask('SADD', 's', ...numbers(5000).map((i) => `m${from + i}`))
   const beganMs = performance.now()
-  let [passed, before, most] = [0, 0, 0]
-  const clock = vi.spyOn(performance, 'now').mockImplementation(() => beganMs + passed / 1000)
+  let [scanned, scannedBeforeIteration, mostInOneIteration] = [0, 0, 0]
+  // Each scanned member takes one microsecond.
+  const clock = vi.spyOn(performance, 'now').mockImplementation(() => beganMs + scanned / 1000)
   const { scan } = MemoryStore.prototype
   vi.spyOn(MemoryStore.prototype, 'scan').mockImplementation(function (this: MemoryStore, options) {
     const items = scan.call(this, options)
-    passed += items.length
-    most = Math.max(most, passed - before)
+    scanned += items.length
+    mostInOneIteration = Math.max(mostInOneIteration, scanned - scannedBeforeIteration)
     clock.mockClear()
     return items
   })
   const { scheduler } = solo.server
   const endIteration = scheduler.endIteration.bind(scheduler)
   vi.spyOn(scheduler, 'endIteration').mockImplementation(() => {
-    before = passed
+    scannedBeforeIteration = scanned
     endIteration()
   })
   wire.send(
     Buffer.concat(numbers(50).map((i) => encodeRequest(['SINTERCARD', '1', 's', 'LIMIT', `${MEMBERS - i}`]))),
   )
   for (const i of numbers(50)) expect(await wire.reply()).toBe(`:${MEMBERS - i}\r\n`)
-  expect(passed).toBeGreaterThan(700_000)
-  expect(most).toBeLessThanOrEqual(130_000)
+  expect(scanned).toBeGreaterThan(700_000)
+  expect(mostInOneIteration).toBeLessThanOrEqual(130_000)
 })
 
 test('PUBLISH is answered with the full count when its message has gone through thousands of patterns', async () => {
@@ -89,6 +90,7 @@ function subscribers(count: number) {
       say: (write) => {
         const reply = new ReplyWriter(256)
         write(reply)
+        // Keep only the payload: the three letters before the final line end.
         delivered.push(Buffer.from(reply.written).toString().slice(-5, -2))
         clock.ms++
       },
@@ -104,6 +106,7 @@ test('messages of other servers reach many subscribers in several iterations, in
   const { hear, iterate, delivered } = subscribers(100)
   for (const word of ['one', 'two']) hear(Buffer.from(word))
   iterate()
+  // Three time slices of 5 ms run in this iteration, within its budget of 20 ms.
   expect(delivered).toHaveLength(15)
   for (const _ of numbers(20)) iterate()
   expect(delivered).toEqual([...Array(100).fill('one'), ...Array(100).fill('two')])
@@ -112,6 +115,7 @@ test('messages of other servers reach many subscribers in several iterations, in
 test('subscribers are disconnected if messages for them have to be dropped', () => {
   const { channels, gone } = subscribers(3)
   const payload = encodePubSubMessageForServers('channels', 'news', new Uint8Array(8 * 1024 * 1024))
+  // The 16th message of 8 MiB takes the queue over its limit of 128 MiB.
   for (const _ of numbers(15)) channels.onMessage(payload)
   expect(gone).toEqual([])
   channels.onMessage(payload)

@@ -6,8 +6,9 @@ import { MovingCluster, PATIENCE, wordsOf } from '../../support/moving-cluster.t
 import type { RedisWire } from '../../support/redis-wire.ts'
 
 /** These keys have the slots 3300 and 15495. */
-const [LOW, HIGH] = ['b', 'a']
-const SETS = '__keyevent@0__:set'
+const [LOW_SLOT_KEY, HIGH_SLOT_KEY] = ['b', 'a']
+const SET_EVENTS_CHANNEL = '__keyevent@0__:set'
+/** The RESP3 push that tells a client to flush its whole cache: an invalidation with a null key. */
 const FLUSH = '>2\r\n$10\r\ninvalidate\r\n_\r\n'
 
 let cluster: MovingCluster
@@ -28,11 +29,11 @@ async function startOneChain(): Promise<RedisWire> {
 
 async function subscriber(id: string, kind?: 'cluster'): Promise<RedisWire> {
   const wire = await cluster.connect(id, kind)
-  await wire.ask('SUBSCRIBE', SETS)
+  await wire.ask('SUBSCRIBE', SET_EVENTS_CHANNEL)
   return wire
 }
 
-async function tracker(id: string, kind: 'proxy' | 'cluster', ...mode: string[]): Promise<RedisWire> {
+async function trackingClient(id: string, kind: 'proxy' | 'cluster', ...mode: string[]): Promise<RedisWire> {
   const wire = await cluster.connect(id, kind)
   await wire.ask('HELLO', '3')
   if (kind === 'cluster') await wire.ask('READONLY')
@@ -58,26 +59,26 @@ async function skipUntil(happens: Promise<unknown>, meanwhile = () => {}): Promi
 }
 
 describe.each(['n1', 'n2', 'n3'])('the proxy of %s', (id) => {
-  test('tells every change in order while slots move, and chains come and go', async () => {
+  test('reports every change in order while slots move, and chains come and go', async () => {
     const writer = await startTwoChains()
-    const [events, cache] = [await subscriber(id), await tracker(id, 'proxy')]
+    const [events, cache] = [await subscriber(id), await trackingClient(id, 'proxy')]
     const change = async (key: string) => {
       await cache.ask('GET', key)
       expect(await writer.ask('SET', key, 'v')).toBe('+OK\r\n')
       expect(await nextKey(events)).toEqual(key)
       expect(await nextKey(cache)).toEqual(key)
     }
-    for (const key of [LOW, HIGH]) await change(key)
+    for (const key of [LOW_SLOT_KEY, HIGH_SLOT_KEY]) await change(key)
     await cluster.move('c0', 'c1', [[0, 4000]])
-    for (const key of [LOW, HIGH]) await change(key)
+    for (const key of [LOW_SLOT_KEY, HIGH_SLOT_KEY]) await change(key)
     cluster.addChain('c2', ['n1'])
     await cluster.move('c1', 'c2', [
       [0, 4000],
       [8192, 16_383],
     ])
-    for (const key of [HIGH, LOW]) await change(key)
+    for (const key of [HIGH_SLOT_KEY, LOW_SLOT_KEY]) await change(key)
     cluster.removeChain('c1')
-    await change(HIGH)
+    await change(HIGH_SLOT_KEY)
   })
 })
 
@@ -93,8 +94,8 @@ test('the subscriber of a proxy hears everything while its server leaves the cha
 
 test('a server that leaves its chain disconnects subscribers and flushes caches, and reports again later', async () => {
   const writer = await startOneChain()
-  const [events, cache] = [await subscriber('n2', 'cluster'), await tracker('n2', 'cluster')]
-  await cache.ask('GET', LOW)
+  const [events, cache] = [await subscriber('n2', 'cluster'), await trackingClient('n2', 'cluster')]
+  await cache.ask('GET', LOW_SLOT_KEY)
   cluster.dropMember('c0', 'n2')
   await events.untilClosed()
   expect(await cache.reply()).toBe(FLUSH)
@@ -110,10 +111,10 @@ test('a server that leaves its chain disconnects subscribers and flushes caches,
 
 test('a master whose slots leave disconnects subscribers of events and flushes caches', async () => {
   await startTwoChains()
-  const [events, cache] = [await subscriber('n1', 'cluster'), await tracker('n1', 'cluster')]
+  const [events, cache] = [await subscriber('n1', 'cluster'), await trackingClient('n1', 'cluster')]
   const plain = await cluster.connect('n1', 'cluster')
   await plain.ask('SUBSCRIBE', 'news')
-  await cache.ask('GET', LOW)
+  await cache.ask('GET', LOW_SLOT_KEY)
   await cluster.move('c0', 'c1', [[0, 4000]])
   await events.untilClosed()
   expect(await cache.reply()).toBe(FLUSH)
@@ -125,16 +126,24 @@ test.each(['proxy', 'cluster'] as const)(
   async (kind) => {
     await startOneChain()
     const listener = await cluster.connect('n2', kind)
+    // Strip the `:` and the line end from the integer reply.
     const id = (await listener.ask('CLIENT', 'ID')).slice(1, -2)
     await listener.ask('SUBSCRIBE', '__redis__:invalidate')
     await (await cluster.connect('n2', kind)).ask('CLIENT', 'TRACKING', 'ON', 'REDIRECT', id)
     const caches: RedisWire[] = []
-    for (const mode of [[], ['BCAST'], ['OPTIN'], ['OPTOUT']]) caches.push(await tracker('n2', kind, ...mode))
+    for (const mode of [[], ['BCAST'], ['OPTIN'], ['OPTOUT']])
+      caches.push(await trackingClient('n2', kind, ...mode))
     const events = await subscriber('n2', kind === 'proxy' ? undefined : kind)
     cluster.cutOff('n2')
-    const told = Promise.all([listener, ...caches].map((wire) => wire.reply()))
-    await skipUntil(told)
-    expect(await told).toEqual([expect.stringMatching(/invalidate\r\n\$-1\r\n$/), FLUSH, FLUSH, FLUSH, FLUSH])
+    const invalidated = Promise.all([listener, ...caches].map((wire) => wire.reply()))
+    await skipUntil(invalidated)
+    expect(await invalidated).toEqual([
+      expect.stringMatching(/invalidate\r\n\$-1\r\n$/),
+      FLUSH,
+      FLUSH,
+      FLUSH,
+      FLUSH,
+    ])
     await skipUntil(events.untilClosed())
     // The server tells its clients again to flush their caches, because they may have read and cached the
     // keys through another server meanwhile.
@@ -146,58 +155,58 @@ test.each(['proxy', 'cluster'] as const)(
 
 test('a feed that is far behind counts as silent, although reads succeed', async () => {
   const writer = await startOneChain()
-  const cache = await tracker('n3', 'proxy')
+  const cache = await trackingClient('n3', 'proxy')
   await cache.ask('GET', 'lagging')
   cluster.node('n3').listeners.proxy.store.changes = () => {}
-  const told = cache.reply()
+  const invalidated = cache.reply()
   // Keep writing while time passes, because a changefeed request that was already in flight may still return
   // one page of changes.
-  await skipUntil(told, () => writer.send(Buffer.from('SET other v\r\n')))
-  expect(await told).toBe(FLUSH)
+  await skipUntil(invalidated, () => writer.send(Buffer.from('SET other v\r\n')))
+  expect(await invalidated).toBe(FLUSH)
 })
 
 test('a lost position flushes caches and disconnects subscribers, and the feed begins again', async () => {
   const writer = await startOneChain()
-  const [events, cache] = [await subscriber('n3'), await tracker('n3', 'proxy')]
+  const [events, cache] = [await subscriber('n3'), await trackingClient('n3', 'proxy')]
   const { store } = cluster.node('n3').listeners.proxy
   vi.spyOn(store, 'changes').mockImplementationOnce((_, __, done) =>
     done({ type: 'failure', code: 'POSITION_LOST', message: 'the log is gone' }),
   )
-  await writer.ask('SET', LOW, 'v')
+  await writer.ask('SET', LOW_SLOT_KEY, 'v')
   await events.untilClosed()
   expect(await cache.reply()).toBe(FLUSH)
   const again = await subscriber('n3')
-  await writer.ask('SET', HIGH, 'v')
-  expect(await nextKey(again)).toBe(HIGH)
+  await writer.ask('SET', HIGH_SLOT_KEY, 'v')
+  expect(await nextKey(again)).toBe(HIGH_SLOT_KEY)
 })
 
 test('a broadcast that overtakes the reply of a read is repeated after that reply', async () => {
   const writer = await startOneChain()
-  await writer.ask('SET', LOW, 'old')
-  const cache = await tracker('n3', 'proxy', 'BCAST')
+  await writer.ask('SET', LOW_SLOT_KEY, 'old')
+  const cache = await trackingClient('n3', 'proxy', 'BCAST')
   const { store } = cluster.node('n3').listeners.proxy
   const read = store.read.bind(store)
   const held = new Promise<() => void>((resolve) => {
     store.read = (chain, command, done) =>
       read(chain, command, (result) => (command.type === 'scan' ? done(result) : resolve(() => done(result))))
   })
-  cache.send(Buffer.from(`GET ${LOW}\r\n`))
+  cache.send(Buffer.from(`GET ${LOW_SLOT_KEY}\r\n`))
   const answer = await held
-  await writer.ask('SET', LOW, 'new')
-  expect(await nextKey(cache)).toBe(LOW)
+  await writer.ask('SET', LOW_SLOT_KEY, 'new')
+  expect(await nextKey(cache)).toBe(LOW_SLOT_KEY)
   answer()
-  expect([await nextKey(cache), await nextKey(cache)]).toEqual(['old', LOW])
+  expect([await nextKey(cache), await nextKey(cache)]).toEqual(['old', LOW_SLOT_KEY])
 })
 
 test('a cluster client is told the full name of a key that a proxy takes for one of database 1', async () => {
   const writer = await startOneChain()
-  const cache = await tracker('n1', 'cluster')
+  const cache = await trackingClient('n1', 'cluster')
   await cache.ask('GET', 'redis-db-1/k')
   await writer.ask('SET', 'redis-db-1/k', 'v')
   expect(await nextKey(cache)).toBe('redis-db-1/k')
 })
 
-test('PUBSUB counts a subscriber at one of the two ports', async () => {
+test('PUBSUB counts a subscriber only at the port to which it is connected', async () => {
   await startTwoChains()
   const listener = await cluster.connect('n2', 'cluster')
   for (const command of ['SUBSCRIBE', 'PSUBSCRIBE', 'SSUBSCRIBE']) await listener.ask(command, 'news')
@@ -213,6 +222,7 @@ test('PUBSUB counts a subscriber at one of the two ports', async () => {
       words.push(...wordsOf(await wire.ask('PUBSUB', ...args)))
     return words.join(' ')
   }
+  // The five replies are joined in the order of their requests. `:1` is the integer 1.
   expect(await counts(await cluster.connect('n2', 'cluster'))).toBe('news :1 news :1 :1 news news')
   expect(await counts(await cluster.connect('n2', 'replica'))).toBe('news :0 news :0 :0')
 })

@@ -21,7 +21,11 @@ import { LoneHead } from '../../support/lone-head.ts'
 import { programServices, runProgram } from '../../support/program-host.ts'
 
 const ROUNDS = Number(process.env['ROUNDS'] ?? 1)
-const ASKER = { protocol: 2, principal: null, listener: { programServices, proxies: false } } as const
+const CLIENT_CONTEXT = {
+  protocol: 2,
+  principal: null,
+  listener: { programServices, proxies: false },
+} as const
 
 type Request = readonly (string | number)[]
 
@@ -39,18 +43,20 @@ class Head extends LoneHead {
     this.write(
       new RedisProgram(
         all.map((args) => ({ command: lookUpCommand(args), args })),
-        ASKER,
+        CLIENT_CONTEXT,
       ),
     )
     this.commit()
     const answer = programAnswerFromResult(this.replies.pop() as WriteResult)
     if (answer.type !== 'replies') return expect.unreachable(JSON.stringify(answer))
+    // Drop the empty text after the last line end, and the length headers. `:1` is an integer, and `$-1`
+    // null.
     return answer.replies
       .flatMap((reply) => decodeLatin1(reply).split('\r\n').slice(0, -1))
       .filter((line) => !/^[*$]\d/.test(line))
   }
 
-  /** Brings the mirror up to date. @returns what has been shown since the last call. */
+  /** Brings the mirror up to date. @returns the new changes: `+name` is a write, `-name` a deletion. */
   watch(): string[] {
     const shown = this.entries.splice(0).flatMap(({ writes }) => writesForChangefeed(writes))
     return shown.map(({ key, value }) => {
@@ -62,6 +68,7 @@ class Head extends LoneHead {
     })
   }
 
+  /** The number of rows that collections use besides their roots. A packed set uses none. */
   get parts(): number {
     return this.store.scan({ prefix: RESERVED_KEYS_START, after: null, limit: Infinity }).length
   }
@@ -86,9 +93,9 @@ class Head extends LoneHead {
 
 const pairs = (count: number, pair: (i: number) => Request): Request =>
   Array.from({ length: count }, (_, i) => pair(i)).flat()
-const numbered = (count: number, first = 0): Request => pairs(count, (i) => [first + i, `m${first + i}`])
+const scoredMembers = (count: number, first = 0): Request => pairs(count, (i) => [first + i, `m${first + i}`])
 
-function scanned(head: Head, between = () => {}): string[] {
+function scanAllNames(head: Head, between = () => {}): string[] {
   const found: string[] = []
   for (let cursor = '0'; ; between()) {
     const [next = '0', ...page] = head.ask(['ZSCAN', 'z', cursor, 'COUNT', 100])
@@ -136,7 +143,7 @@ test(`commands agree with a model while trims are unfinished, up to seed ${ROUND
       const all = sorted().flatMap(({ name, score }) => [name, score])
       expect(head.ask(['ZRANGE', 'z', 0, -1, 'WITHSCORES']).join(), `seed ${seed}`).toBe(all.join())
       expect(head.ask(['ZMSCORE', 'z', ...names])).toEqual(names.map((name) => `${model.get(name) ?? '$-1'}`))
-      expect(scanned(head).join()).toBe([...model.keys()].sort().join())
+      expect(scanAllNames(head).join()).toBe([...model.keys()].sort().join())
     }
     head.settle()
     head.watch()
@@ -147,7 +154,7 @@ test(`commands agree with a model while trims are unfinished, up to seed ${ROUND
 
 test('a large trim is a small entry, and keeps the members that are added again', () => {
   const head = new Head()
-  for (let first = 0; first < 20_000; first += 5000) head.ask(['ZADD', 'z', ...numbered(5000, first)])
+  for (let first = 0; first < 20_000; first += 5000) head.ask(['ZADD', 'z', ...scoredMembers(5000, first)])
   head.watch()
   expect(head.ask(['ZREMRANGEBYSCORE', 'z', 5, '(19995'])).toEqual([':19990'])
   expect(head.entries[0]?.writes.length).toBeLessThan(100)
@@ -173,7 +180,8 @@ test('a large trim is a small entry, and keeps the members that are added again'
 
 test('watchers are shown each changed member in order, and nothing for a split', () => {
   const head = new Head()
-  head.ask(['ZADD', 'z', 2, 'b', 1, 'a'], ['ZADD', 'z', ...numbered(126, 10)])
+  // These 128 members are still packed into the root. The 129th, `c`, splits the set into parts.
+  head.ask(['ZADD', 'z', 2, 'b', 1, 'a'], ['ZADD', 'z', ...scoredMembers(126, 10)])
   expect(head.watch().slice(0, 3)).toEqual(['+b', '+a', '+m10'])
   expect(head.parts).toBe(0)
   head.ask(['ZADD', 'z', 3, 'a', 4, 'c', 5, 'b'])
@@ -185,20 +193,21 @@ test('watchers are shown each changed member in order, and nothing for a split',
 
 test('a scan returns each member once, while the set grows out of its root or shrinks into it', () => {
   const head = new Head()
-  const lasting = Array.from({ length: 120 }, (_, i) => `m${i}`).sort()
+  const permanentNames = Array.from({ length: 120 }, (_, i) => `m${i}`).sort()
   const changes: Request[] = [
-    ['ZADD', 'z', ...numbered(2000, 120)],
+    ['ZADD', 'z', ...scoredMembers(2000, 120)],
     ['ZREMRANGEBYRANK', 'z', 120, -1],
   ]
-  head.ask(['ZADD', 'z', ...numbered(120)])
+  head.ask(['ZADD', 'z', ...scoredMembers(120)])
   for (const change of changes) {
-    const found = scanned(head, () => void head.ask(change))
-    expect(found.filter((name) => lasting.includes(name))).toEqual(lasting)
+    const found = scanAllNames(head, () => void head.ask(change))
+    expect(found.filter((name) => permanentNames.includes(name))).toEqual(permanentNames)
   }
 })
 
 test('names of the greatest length may have equal scores and differ only at their ends', () => {
   const head = new Head()
+  // A name fills the 4,096 bytes of a key, except for the prefix and 5 more bytes that a part's key needs.
   const nameOf = (i: number) =>
     String(i).padStart(4096 - collectionPartKeyPrefix(asKey('z'), head.replica.log.last).length - 5, '0')
   expect(head.ask(['ZADD', 'z', ...pairs(500, (i) => [0, nameOf((i * 7) % 500)])])).toEqual([':500'])
@@ -217,7 +226,7 @@ test('names of the greatest length may have equal scores and differ only at thei
 
 test('a transaction writes each node once, and a command that fails in it loses no earlier change', () => {
   const head = new Head()
-  head.ask(['ZADD', 'z', ...numbered(2000)])
+  head.ask(['ZADD', 'z', ...scoredMembers(2000)])
   const adds = Array.from({ length: 5500 }, (_, i) => ['ZADD', 'z', (i * 7) % 2000, `n${i}`])
   expect(new Set(head.ask(...adds))).toEqual(new Set([':1']))
   const [payload = ''] = head.ask(['ZADD', 'y', 1, 'a'], ['DUMP', 'y']).slice(1)
@@ -243,6 +252,7 @@ test('a transaction writes each node once, and a command that fails in it loses 
 
 test('a copy keeps the encoding that Redis would have', () => {
   const head = new Head()
-  head.ask(['ZADD', 'y', ...numbered(129)], ['ZPOPMIN', 'y', 100], ['RENAME', 'y', 'z'])
+  // Redis changes to a skiplist above 128 members, and does not change back when the set shrinks.
+  head.ask(['ZADD', 'y', ...scoredMembers(129)], ['ZPOPMIN', 'y', 100], ['RENAME', 'y', 'z'])
   expect(head.ask(['OBJECT', 'ENCODING', 'z'])).toEqual(['skiplist'])
 })

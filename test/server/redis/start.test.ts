@@ -12,7 +12,7 @@ import { programServices } from '../../support/program-host.ts'
 import { RedisWire } from '../../support/redis-wire.ts'
 import { handScheduler } from '../../support/scheduler.ts'
 
-const nothing = () => {}
+const noop = () => {}
 
 test('the Redis listener opens only when the chains of all slots are known', async () => {
   const view = new ClusterView(REPLICATION_PROTOCOLS.craq, '')
@@ -22,21 +22,21 @@ test('the Redis listener opens only when the chains of all slots are known', asy
     },
     sizeAtHead: () => null,
     scheduler: handScheduler().scheduler,
-    openLane: () => ({ mayFollow: () => false, write: nothing }),
+    openLane: () => ({ mayFollow: () => false, write: noop }),
     id: asServerId('n1'),
     view,
-    updateTime: nothing,
-    read: nothing,
+    updateTime: noop,
+    read: noop,
     fastPath: { readAtOnce: () => undefined, runAtOnce: () => false },
-    write: nothing,
-    changes: nothing,
+    write: noop,
+    changes: noop,
     peers: NO_PEERS,
     cutOff: null,
-    onCutOff: nothing,
+    onCutOff: noop,
     keyCount: () => null,
     committed: () => 0,
   }
-  const events = { onProtocolError: nothing, onBug: nothing }
+  const events = { onProtocolError: noop, onBug: noop }
   const listener = await openRedisListener({
     store,
     programs: programServices,
@@ -45,18 +45,19 @@ test('the Redis listener opens only when the chains of all slots are known', asy
     version: '1',
     ...events,
   })
-  const ask = async () => {
+  const ping = async () => {
     const wire = await RedisWire.open(listener.port)
     const reply = await wire.ask('PING')
     wire.close()
     return reply
   }
   try {
-    expect(await ask()).toBe('')
+    // An empty reply means that the connection was closed. Each chain below owns half of the slots.
+    expect(await ping()).toBe('')
     view.learnConfig(fakeChain({ chain: 'c0', servers: ['n1'], share: [0, 2] }))
-    expect(await ask()).toBe('')
+    expect(await ping()).toBe('')
     view.learnConfig(fakeChain({ chain: 'c1', servers: ['n1'], share: [1, 2] }))
-    expect(await ask()).toBe('+PONG\r\n')
+    expect(await ping()).toBe('+PONG\r\n')
   } finally {
     await listener.close()
   }

@@ -50,12 +50,13 @@ test('node-redis keeps what it has read, until somebody changes it', async () =>
   other.destroy()
 })
 
-const END = 'user:end'
+/** This key is written last, so its invalidation shows that all others have arrived. */
+const LAST_KEY = 'user:end'
 
 /**
  * Returns the invalidations that a client with these tracking options receives while another client writes.
  */
-async function story(port: number, protocol: string, ...options: string[]): Promise<string[]> {
+async function invalidationsWith(port: number, protocol: string, ...options: string[]): Promise<string[]> {
   const [reader, writer, listener] = [
     await RedisWire.open(port),
     await RedisWire.open(port),
@@ -70,16 +71,16 @@ async function story(port: number, protocol: string, ...options: string[]): Prom
   }
   await reader.ask('CLIENT', 'TRACKING', 'ON', ...options, ...redirect)
   await writer.ask('SET', 'user:1', 'a')
-  for (const key of ['user:1', 'user:2', END]) {
+  for (const key of ['user:1', 'user:2', LAST_KEY]) {
     if (options.includes('OPTIN') && key !== 'user:2') await reader.ask('CLIENT', 'CACHING', 'YES')
     await reader.ask('GET', key)
   }
-  for (const key of ['user:1', 'user:2', 'other', 'user:1', END]) await writer.ask('SET', key, 'b')
-  const told: string[] = []
-  const heard = protocol === '2' ? listener : reader
-  while (!told.at(-1)?.includes(END)) told.push(await heard.reply())
+  for (const key of ['user:1', 'user:2', 'other', 'user:1', LAST_KEY]) await writer.ask('SET', key, 'b')
+  const invalidations: string[] = []
+  const incoming = protocol === '2' ? listener : reader
+  while (!invalidations.at(-1)?.includes(LAST_KEY)) invalidations.push(await incoming.reply())
   for (const wire of [reader, writer, listener]) wire.close()
-  return told
+  return invalidations
 }
 
 describe('the same messages as from Redis 7', () => {
@@ -92,8 +93,8 @@ describe('the same messages as from Redis 7', () => {
     ['3', 'OPTOUT'],
     ['2', 'NOLOOP'],
   ] as const)('RESP%s %s %s %s', async (protocol, ...options) => {
-    expect(await story(solo.listener.port, protocol, ...options)).toEqual(
-      await story(real.port, protocol, ...options),
+    expect(await invalidationsWith(solo.listener.port, protocol, ...options)).toEqual(
+      await invalidationsWith(real.port, protocol, ...options),
     )
   })
 })
@@ -102,32 +103,36 @@ describe('the same messages as from Redis 7', () => {
  * A client sends these requests, and then the keys `changed` are set. Returns the keys that are invalidated
  * for the client.
  */
-async function toldAfter(
+async function keysInvalidatedAfter(
   port: number,
   mode: string,
   requests: string[][],
   changed: string[],
 ): Promise<string[]> {
   const [reader, writer] = [await RedisWire.open(port), await RedisWire.open(port)]
-  await writer.ask('MSET', 'a', '1', 'b', '1', END, '1')
+  await writer.ask('MSET', 'a', '1', 'b', '1', LAST_KEY, '1')
   await reader.ask('HELLO', '3')
   await reader.ask('CLIENT', 'TRACKING', 'ON', mode)
-  const last = [...(mode === 'OPTIN' ? [CACHING] : []), ['GET', END], ['ECHO', 'all sent']]
+  const last = [...(mode === 'OPTIN' ? [CACHING] : []), ['GET', LAST_KEY], ['ECHO', 'all sent']]
   reader.send(Buffer.concat([...requests, ...last].map((request) => encodeRequest(request))))
-  const heard: string[] = []
-  while (!heard.at(-1)?.includes('all sent')) heard.push(await reader.reply())
-  for (const key of [...changed, END]) await writer.ask('SET', key, '2')
-  while (!heard.at(-1)?.includes(END)) heard.push(await reader.reply())
+  const incoming: string[] = []
+  while (!incoming.at(-1)?.includes('all sent')) incoming.push(await reader.reply())
+  for (const key of [...changed, LAST_KEY]) await writer.ask('SET', key, '2')
+  while (!incoming.at(-1)?.includes(LAST_KEY)) incoming.push(await reader.reply())
   for (const wire of [reader, writer]) wire.close()
-  return ['a', 'b'].filter((key) => heard.some((text) => text.startsWith('>') && text.includes(`\n${key}\r`)))
+  // In RESP3, a push such as an invalidation begins with `>`.
+  return ['a', 'b'].filter((key) =>
+    incoming.some((text) => text.startsWith('>') && text.includes(`\n${key}\r`)),
+  )
 }
 
 const CACHING = ['CLIENT', 'CACHING', 'YES']
-const words = (text: string) => text.split(', ').map((request) => request.split(' '))
+const parseRequests = (text: string) => text.split(', ').map((request) => request.split(' '))
 const READ_FIRST = 'return(redis.call("GET",KEYS[1]))'
 
 describe('every way to read is tracked, as by Redis 7', () => {
   test.each([
+    // The columns are title, tracking mode, requests, and keys changed later. Only `a` must be invalidated.
     ['as rueidis reads', 'OPTIN', 'CLIENT CACHING YES, MULTI, PTTL a, GET a, EXEC, GET b', 'a b'],
     [
       'CLIENT CACHING inside the transaction',
@@ -144,15 +149,22 @@ describe('every way to read is tracked, as by Redis 7', () => {
     ['a read behind a write', 'OPTOUT', 'SET b 3, GET a', 'a b'],
   ])('%s', async (_, mode, requests, changed) => {
     for (const port of [real.port, solo.listener.port])
-      expect(await toldAfter(port, mode, words(requests), changed.split(' ').filter(Boolean))).toEqual(['a'])
+      expect(
+        await keysInvalidatedAfter(port, mode, parseRequests(requests), changed.split(' ').filter(Boolean)),
+      ).toEqual(['a'])
   })
 })
 
 test('a key that a script reads without declaring it is tracked, and so are its KEYS', async () => {
-  const told = (...keys: string[]) =>
-    toldAfter(solo.listener.port, 'OPTOUT', [['EVAL', 'return redis.call("GET", "a")', ...keys]], ['a', 'b'])
-  expect(await told('0')).toEqual(['a'])
-  expect(await told('1', 'b')).toEqual(['a', 'b'])
+  const invalidations = (...keys: string[]) =>
+    keysInvalidatedAfter(
+      solo.listener.port,
+      'OPTOUT',
+      [['EVAL', 'return redis.call("GET", "a")', ...keys]],
+      ['a', 'b'],
+    )
+  expect(await invalidations('0')).toEqual(['a'])
+  expect(await invalidations('1', 'b')).toEqual(['a', 'b'])
 })
 
 test('what clients have read takes a bounded memory', async () => {
@@ -160,6 +172,7 @@ test('what clients have read takes a bounded memory', async () => {
     await RedisWire.open(solo.listener.port),
     await RedisWire.open(solo.listener.port),
   ]
+  // Strip the `:` and the line end from the integer reply.
   const id = (await listener.ask('CLIENT', 'ID')).slice(1, -2)
   await listener.ask('SUBSCRIBE', '__redis__:invalidate')
   await reader.ask('CLIENT', 'TRACKING', 'ON', 'REDIRECT', id)

@@ -18,6 +18,7 @@ afterAll(async () => {
   expect(solo.bugs).toEqual([])
 })
 
+/** Runs a transaction at the watcher. The reply is the null array, `*-1`, if WATCH has aborted it. */
 async function exec(): Promise<string> {
   await watcher.ask('MULTI')
   await watcher.ask('SET', 'copy', 'v')

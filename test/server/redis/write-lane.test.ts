@@ -16,7 +16,7 @@ const MOVED = { type: 'failure', code: 'WRONG_CHAIN', message: 'moved' } as cons
  * proxy runs on the server n1. A write goes either to the head on n1 or to another server, and the test fakes
  * both destinations.
  */
-class Rig {
+class LaneFixture {
   config: ChainConfig = fakeChain({ chain: 'c0', servers: ['n1', 'n2'] })
   /** Whether the local head appends an entry for the next writes. */
   logs = true
@@ -44,47 +44,47 @@ class Rig {
 const keyOf = (command: WriteCommand) => keysOfCommand(command).join()
 
 describe('WriteOrder: the lane of a Redis connection', () => {
-  test('a write may follow one that is in the same log, and not one that is parked', () => {
-    const rig = new Rig()
-    rig.write('a')
-    expect(rig.lane.mayFollow(C0)).toBe(true)
-    expect(rig.lane.mayFollow(asChainId('c1'))).toBe(false)
-    rig.logs = false
-    rig.write('b')
-    expect(rig.lane.mayFollow(C0)).toBe(false)
+  test('a write may follow one that is in the same log, but not one that the head has not logged yet', () => {
+    const fixture = new LaneFixture()
+    fixture.write('a')
+    expect(fixture.lane.mayFollow(C0)).toBe(true)
+    expect(fixture.lane.mayFollow(asChainId('c1'))).toBe(false)
+    fixture.logs = false
+    fixture.write('b')
+    expect(fixture.lane.mayFollow(C0)).toBe(false)
   })
 
   test('writes that the local head refuses are forwarded in their order, behind all local ones', () => {
-    const rig = new Rig()
-    for (const key of ['a', 'b', 'c']) rig.write(key)
-    rig.local.get('c')?.(MOVED)
-    rig.local.get('b')?.(MOVED)
-    expect(rig.forwarded.size).toBe(0)
-    expect(rig.lane.mayFollow(C0)).toBe(false)
-    rig.local.get('a')?.(WRITTEN)
-    expect(rig.lane.mayFollow(C0)).toBe(true)
-    rig.write('d')
-    expect([...rig.forwarded.keys()]).toEqual(['b', 'c', 'd'])
+    const fixture = new LaneFixture()
+    for (const key of ['a', 'b', 'c']) fixture.write(key)
+    fixture.local.get('c')?.(MOVED)
+    fixture.local.get('b')?.(MOVED)
+    expect(fixture.forwarded.size).toBe(0)
+    expect(fixture.lane.mayFollow(C0)).toBe(false)
+    fixture.local.get('a')?.(WRITTEN)
+    expect(fixture.lane.mayFollow(C0)).toBe(true)
+    fixture.write('d')
+    expect([...fixture.forwarded.keys()]).toEqual(['b', 'c', 'd'])
   })
 
   test('a server that becomes the head writes locally only when the forwarded writes have ended', () => {
-    const rig = new Rig()
-    rig.config = fakeChain({ chain: 'c0', servers: ['n2', 'n1'] })
-    rig.write('a')
-    expect(rig.lane.mayFollow(C0)).toBe(true)
-    rig.config = fakeChain({ chain: 'c0', servers: ['n1', 'n2'], epoch: 2 })
-    expect(rig.lane.mayFollow(C0)).toBe(false)
-    rig.forwarded.get('a')?.(WRITTEN)
-    rig.write('b')
-    expect([...rig.forwarded.keys()]).toEqual(['a'])
-    expect([...rig.local.keys()]).toEqual(['b'])
+    const fixture = new LaneFixture()
+    fixture.config = fakeChain({ chain: 'c0', servers: ['n2', 'n1'] })
+    fixture.write('a')
+    expect(fixture.lane.mayFollow(C0)).toBe(true)
+    fixture.config = fakeChain({ chain: 'c0', servers: ['n1', 'n2'], epoch: 2 })
+    expect(fixture.lane.mayFollow(C0)).toBe(false)
+    fixture.forwarded.get('a')?.(WRITTEN)
+    fixture.write('b')
+    expect([...fixture.forwarded.keys()]).toEqual(['a'])
+    expect([...fixture.local.keys()]).toEqual(['b'])
   })
 
   test('while the client of the proxy is nearly full, a connection has one write on its way', () => {
-    const rig = new Rig()
-    rig.config = fakeChain({ chain: 'c0', servers: ['n2'] })
-    rig.hasRoom = false
-    rig.write('a')
-    expect(rig.lane.mayFollow(C0)).toBe(false)
+    const fixture = new LaneFixture()
+    fixture.config = fakeChain({ chain: 'c0', servers: ['n2'] })
+    fixture.hasRoom = false
+    fixture.write('a')
+    expect(fixture.lane.mayFollow(C0)).toBe(false)
   })
 })

@@ -40,6 +40,7 @@ describe('an experiment', () => {
   })
 
   test('adds up the delays of a link, and keeps the bandwidths of hosts and links apart', () => {
+    // The delay from n3 to n2 is 1 ms for every link, 40 ms between the sites, and 2 ms for n2.
     const { network } = onlyPoint({
       delay: 1,
       bandwidth: 100,
@@ -114,6 +115,7 @@ describe('an experiment', () => {
 })
 
 test.each([
+  // Replica 0 is the leader, primary or head. `reads` is a percentage.
   ['raft-followers', { reads: 50 }, [0, 1, 2]],
   ['raft-followers', { reads: 95, bandwidth: '10Mbit' }, [0, 1, 2]],
   ['raft-followers', { reads: 50, bandwidth: '10Mbit' }, [1, 2]],

@@ -11,8 +11,8 @@ import { buildOutputPath } from '../../../workbench/compare/systems/built-files.
 import { NamespaceNetwork } from '../../torture/network.ts'
 
 const NAMES = ['m1', 'm2', 'm3']
-const SHORT = ['--starts', '1', '--rounds', '1', '--warm-up', '0.5', '--records', '100']
-const LONG = { timeout: 240_000 }
+const SHORT_RUN_FLAGS = ['--starts', '1', '--rounds', '1', '--warm-up', '0.5', '--records', '100']
+const LONG_TIMEOUT = { timeout: 240_000 }
 
 let network: NamespaceNetwork
 beforeAll(async () => {
@@ -31,7 +31,7 @@ function compare(...args: string[]) {
   const child = spawn(process.execPath, [
     buildOutputPath('cli/main.js'),
     'compare',
-    ...SHORT,
+    ...SHORT_RUN_FLAGS,
     '--out',
     folder,
     ...hosts,
@@ -62,7 +62,7 @@ function compare(...args: string[]) {
 
 test(
   'the replicas run on their hosts, one is killed there, and the report says where they ran',
-  LONG,
+  LONG_TIMEOUT,
   async () => {
     const { folder, ended } = compare(
       '--protocols',
@@ -78,6 +78,7 @@ test(
     expect(status, output).toBe(0)
     expect(output).toContain(`with each replica on a host of its own: ${network.site('m1').host} (`)
     const { slices } = parseResults(readFileSync(join(folder, 'experiment.results.json'), 'utf8'))
+    // There is one slice for each protocol, and one for the control, which repeats the first protocol.
     expect(slices).toHaveLength(3)
     for (const { events, errors, cpuUs } of slices) {
       expect(events.at(-1)?.what).toMatch(/the members were n[23], n[23],/)
@@ -86,16 +87,21 @@ test(
   },
 )
 
-test.each(['SIGINT', 'SIGKILL'] as const)('after %s, nothing is left on the hosts', LONG, async (signal) => {
-  const { child, processes, ended } = compare('--protocols', 'craq', '--reads', '50', '--seconds', '600')
-  const servers = () =>
-    processes().filter((words) => words.includes('/host-') && !words.includes('host-process'))
-  await vi.waitFor(() => expect(servers()).toHaveLength(8), { timeout: 120_000, interval: 200 })
-  child.kill(signal)
-  expect((await ended).status).toBe(signal === 'SIGINT' ? 130 : null)
-})
+test.each(['SIGINT', 'SIGKILL'] as const)(
+  'after %s, nothing is left on the hosts',
+  LONG_TIMEOUT,
+  async (signal) => {
+    const { child, processes, ended } = compare('--protocols', 'craq', '--reads', '50', '--seconds', '600')
+    const servers = () =>
+      processes().filter((words) => words.includes('/host-') && !words.includes('host-process'))
+    await vi.waitFor(() => expect(servers()).toHaveLength(8), { timeout: 120_000, interval: 200 })
+    child.kill(signal)
+    // The status 130 is the convention for an exit after SIGINT. A killed process has no status.
+    expect((await ended).status).toBe(signal === 'SIGINT' ? 130 : null)
+  },
+)
 
-test('a prefix that fails is reported before anything starts', LONG, async () => {
+test('a prefix that fails is reported before anything starts', LONG_TIMEOUT, async () => {
   const { status, output } = await compare('--reads', '50', '--host', '10.0.0.4=no-such-ssh m4').ended
   expect(status).toBe(2)
   expect(output).toMatch(/host: 10.0.0.4 \(no-such-ssh m4\) could not run .*not found/s)

@@ -37,11 +37,12 @@ test('a machine that is busy, or has too few cores, gets a warning', () => {
     expect.stringContaining('1.0 of the 2 cores of m1'),
   ])
   expect(warningsOfBusyMachine({ name: 'm1', cores: 16, busyCores: 1 })).toEqual([])
-  const count = (description: ExperimentDescription, cores: number) =>
+  const warningCount = (description: ExperimentDescription, cores: number) =>
     warningsOfSharedCores(buildExperiment(description), cores).length
-  expect(count({}, 2)).toBe(1)
-  expect(count({}, 4)).toBe(0)
-  expect(count({ cpu: 30 }, 2)).toBe(0)
-  expect(count({ cpu: 40 }, 2)).toBe(1)
-  expect(count({ bandwidth: 8 }, 2)).toBe(0)
+  // The load generator needs one core. Each of the three replicas needs one too, or `cpu` percent of one.
+  expect(warningCount({}, 2)).toBe(1)
+  expect(warningCount({}, 4)).toBe(0)
+  expect(warningCount({ cpu: 30 }, 2)).toBe(0)
+  expect(warningCount({ cpu: 40 }, 2)).toBe(1)
+  expect(warningCount({ bandwidth: 8 }, 2)).toBe(0)
 })

@@ -7,7 +7,7 @@ import { NetworkEmulator } from '../../../workbench/compare/links/network-emulat
 import { relaySocketPath } from '../../../workbench/compare/links/relay-dialing.ts'
 
 /** Starts a server named `echo`, which is `n1` in the network. */
-async function rig() {
+async function startEchoServer() {
   const accepted = new Set<Socket>()
   const server = createServer((socket) => accepted.add(socket.on('error', () => {}).pipe(socket)))
   await once(server.listen(0, '127.0.0.1'), 'listening')
@@ -27,6 +27,9 @@ async function rig() {
       await once(socket, 'connect')
       return socket.on('error', () => {})
     },
+    /**
+     * Sets the delay or bandwidth of links, in the syntax of `--link`. Without arguments, it removes them.
+     */
     shape: (...texts: string[]) =>
       links.setNetwork(
         parseNetworkConditions({
@@ -63,11 +66,13 @@ async function echoMs(socket: Socket, bytes: Buffer): Promise<number> {
 }
 
 test('an open connection is delayed and narrowed, and keeps its order when the network changes', async () => {
-  const { dial, shape } = await rig()
+  const { dial, shape } = await startEchoServer()
   const socket = await dial()
   await shape('n1=20ms')
+  // An echo is delayed by 20 ms in each direction.
   expect(await echoMs(socket, Buffer.from('a'))).toBeGreaterThan(39)
   await shape('n1=8Mbit')
+  // At 8 Mbit/s, 100,000 bytes take 100 ms.
   expect(await echoMs(socket, Buffer.alloc(100_000, 'abcdefg'))).toBeGreaterThan(99)
   await shape('n1=100ms')
   socket.write('first ')
@@ -77,7 +82,7 @@ test('an open connection is delayed and narrowed, and keeps its order when the n
 })
 
 test('a narrow link holds its sender back, and another connection gets through', async () => {
-  const { dial, shape } = await rig()
+  const { dial, shape } = await startEchoServer()
   await shape('n1=100kbit')
   const bulk = (await dial()).resume()
   bulk.write(Buffer.alloc(4_000_000))
@@ -86,7 +91,7 @@ test('a narrow link holds its sender back, and another connection gets through',
 })
 
 test('a dead server closes its connections, and refuses new ones until it is back', async () => {
-  const { dial, shape, kill, restart } = await rig()
+  const { dial, shape, kill, restart } = await startEchoServer()
   await shape('n1=5ms')
   const socket = await dial()
   await echoMs(socket, Buffer.from('a'))

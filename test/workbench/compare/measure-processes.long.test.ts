@@ -51,6 +51,7 @@ test('a far replica delays the writes of a chain, and a killed one leaves it', {
     cases,
   }
   const slices = await run(description, null)
+  // Each case is a point with two slices: one of the protocol, and one of the control that repeats it.
   expect(slices.map(({ point }) => point)).toEqual([0, 0, 1, 1])
   for (const { writes, cpuUs, relayCpuShare } of slices.slice(0, 2)) {
     expect(writes?.p50Us).toBeGreaterThan(40_000)
@@ -58,6 +59,7 @@ test('a far replica delays the writes of a chain, and a killed one leaves it', {
     expect(cpuUs).toHaveLength(3)
   }
   for (const { timeline, events } of slices.slice(2)) {
+    // The 5 seconds are divided into intervals of 250 ms.
     expect(timeline).toHaveLength(20)
     expect(events.at(-1)?.what).toContain('the members were n1, n3,')
   }
@@ -105,6 +107,7 @@ test('a cluster that runs already is measured as it is, and keeps only its own k
   const description = await adaptExperimentToExistingCluster(cluster, { ...SHORT, ycsb: 'E', values: 10 })
   expect(description).toMatchObject({ protocols: ['chain'], replicas: 2, chains: 1, durability: 'memory' })
   const slices = await run(description, cluster)
+  // The star marks the control.
   expect(slices.map(sideOf)).toEqual(['chain', 'chain*'])
   expect(slices.every(({ perSecond, errors }) => perSecond > 0 && errors === 0)).toBe(true)
   const keys: string[] = []

@@ -1,4 +1,10 @@
-/** The schedule of an experiment on real processes, with fakes in place of systems and load generators. */
+/**
+ * Tests the schedule of an experiment, with fakes in place of systems and load generators.
+ *
+ * A point is one combination of parameters. A side is a contender or the control, which repeats the first
+ * contender and is written with a star: `craq*`. A slice is one measurement of one side at one point. A start
+ * is one repetition on fresh clusters.
+ */
 import { mkdtempSync, readdirSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -24,7 +30,7 @@ interface FakeCluster {
   loads: number
 }
 
-interface Script {
+interface FakeBehavior {
   readonly missing?: string
   readonly failsToStart?: string
   /** Called for each load after the warm-up. */
@@ -34,9 +40,9 @@ interface Script {
 }
 
 const FIGURES = { perSecond: 1, errors: 0, all: null, reads: null, writes: null, timeline: null }
-const USUAL = { protocols: ['craq', 'raft'], starts: 1, rounds: 2, warmUp: 1 }
+const DEFAULT_DESCRIPTION = { protocols: ['craq', 'raft'], starts: 1, rounds: 2, warmUp: 1 }
 
-async function run(description: ExperimentDescription, script: Script = {}) {
+async function run(description: ExperimentDescription, behavior: FakeBehavior = {}) {
   const directory = mkdtempSync(join(tmpdir(), 'measure-'))
   onTestFinished(() => rmSync(directory, { recursive: true }))
   const stop = new AbortController()
@@ -45,9 +51,9 @@ async function run(description: ExperimentDescription, script: Script = {}) {
   let generators = 0
   const systemOf = ({ name }: { name: string }): SystemUnderTest => ({
     refusal: ({ replicas }) => (name === 'etcd' && replicas === 2 ? 'it needs an odd number' : null),
-    missing: async () => (name === script.missing ? 'not installed' : null),
+    missing: async () => (name === behavior.missing ? 'not installed' : null),
     async start({ replicas }) {
-      if (name === script.failsToStart) throw new Error('no port')
+      if (name === behavior.failsToStart) throw new Error('no port')
       const members = ['a', 'b', 'c'].slice(0, replicas)
       const cluster: FakeCluster = {
         name,
@@ -58,6 +64,8 @@ async function run(description: ExperimentDescription, script: Script = {}) {
         isStopped: false,
         loads: 0,
       }
+      // The target's bucket name carries the cluster's index, so that the fake generator can find the
+      // cluster.
       const bucket = String(clusters.push(cluster) - 1)
       return {
         record: { kind: 'peer', version: '', replicas, durability: '', flags: [], client: '' },
@@ -85,8 +93,8 @@ async function run(description: ExperimentDescription, script: Script = {}) {
       fill: async (clients, { valueBytes }) => void clusterOf(clients).filled.push(valueBytes),
       async run(clients, load) {
         loads.push({ load, isDelayed: clusterOf(clients).isDelayed })
-        if (load.leadInMs > 0) script.onLoad?.(clusterOf(clients), stop)
-        const perSecond = script.rateOf?.(clusterOf(clients), clusterOf(clients).loads++) ?? 1
+        if (load.leadInMs > 0) behavior.onLoad?.(clusterOf(clients), stop)
+        const perSecond = behavior.rateOf?.(clusterOf(clients), clusterOf(clients).loads++) ?? 1
         return {
           figures: { ...FIGURES, perSecond },
           succeeded: 1,
@@ -102,7 +110,7 @@ async function run(description: ExperimentDescription, script: Script = {}) {
     }
   }
   const results = keptResults()
-  const experiment = buildExperiment({ ...USUAL, ...description })
+  const experiment = buildExperiment({ ...DEFAULT_DESCRIPTION, ...description })
   const { recorder } = results
   const error = await measureExperimentOnSystems({
     experiment,
@@ -117,9 +125,9 @@ async function run(description: ExperimentDescription, script: Script = {}) {
   return { ...results, clusters, loads, error }
 }
 
-/** Returns the stages of one start: their points, and the sides of each cluster. */
+/** Returns the stages of one start: their points, and the sides of each cluster, joined by `+`. */
 function plan(description: ExperimentDescription) {
-  const experiment = buildExperiment({ ...USUAL, ...description })
+  const experiment = buildExperiment({ ...DEFAULT_DESCRIPTION, ...description })
   return planMeasurementStages(experiment, () => true).map(({ points, clusters }) => ({
     points: points.map((point) => experiment.points.indexOf(point)),
     clusters: clusters.map((sides) => sides.map(({ contender }) => contender.name).join('+')),
@@ -130,6 +138,7 @@ test('the sides alternate in an order that changes, and the control is a system 
   const { slices, clusters, shares } = await run({ starts: 2 })
   expect(clusters).toHaveLength(6)
   expect(slices.map(sideOf).join(' ')).toBe('craq raft craq* raft craq craq* craq* craq raft craq craq* raft')
+  // `shares` are the reports of progress, from 0 to 1.
   expect(shares.at(-1)).toBe(1)
   expect(shares.every((share) => share >= 0 && share <= 1)).toBe(true)
 })
@@ -145,7 +154,7 @@ test('a case without shaped links does not pass the relay', () => {
   expect(plan({ delay: [0, 40], replicas: [1, 3], vary: 'replicas' })).toHaveLength(2)
 })
 
-test('ways to read share a cluster, but a point with faults comes last, and damages only one side', () => {
+test('read modes of one protocol share a cluster, but a point with faults comes last, and damages only one side', () => {
   const protocols = ['raft-lease', 'raft-followers']
   expect(plan({ protocols })[0]?.clusters).toEqual(['raft-lease+raft-followers', 'raft-lease'])
   const cases = [{ name: 'kill', kill: ['n1@1s'] }, { name: 'slow', slow: ['n2=2x'] }, { name: 'calm' }]
@@ -169,6 +178,7 @@ test('the warm-up has all kinds of requests, and no delayed links', async () => 
 })
 
 test('all sides warm up until each rate is level, and a side that never is level is marked', async () => {
+  /** Runs an experiment in which Raft gets 10 % faster with each of its first `loads` loads. */
   const climbing = (loads: number) =>
     run({ warmUp: 5 }, { rateOf: ({ name }, n) => (name === 'raft' ? 1.1 ** Math.min(n, loads) : 1) })
   const { slices, clusters } = await climbing(25)
@@ -195,6 +205,7 @@ test('a slice in which the leader changed is taken again with the new positions,
         void (cluster.name === 'raft' && Object.assign(cluster, { members: ['c', 'a', 'b'] })),
     },
   )
+  // Each of the three sides has one load, and that of Raft is repeated.
   expect(loads).toHaveLength(4)
   expect(
     slices.flatMap(({ contender, events }) => events.map(({ what }) => `${contender}: ${what}`)),
@@ -222,7 +233,7 @@ test('a contender that is missing, refuses or fails is a problem, and the others
   expect(slices.map(sideOf)).toEqual(['craq', 'craq*'])
 })
 
-test('an interrupted run stops everything, and blames nobody', async () => {
+test('an interrupted run stops everything, and records no problem', async () => {
   const { error, slices, problems } = await run({}, { onLoad: (_, stop) => stop.abort('enough') })
   expect({ error, slices, problems }).toEqual({ error: 'enough', slices: [], problems: [] })
 })

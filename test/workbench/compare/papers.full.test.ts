@@ -12,9 +12,11 @@ const figure = (file: string) =>
 test.each(readdirSync(FOLDER))('%s is a simulation that names its source', (file) => {
   const { costs, description } = buildExperiment(figure(file))
   expect(costs).not.toBeNull()
+  // Chain Replication was published in 2004, and CRAQ in 2009.
   expect(description.note).toMatch(/200[49], figure/)
 })
 
+// `of(protocol, index)` returns the measurement of a protocol at the point with that index, by default 0.
 test('CRAQ, figure 4: three replicas answer about three times as many reads as the tail', async () => {
   const { of } = await simulatedSlices({
     ...figure('craq-4.json'),

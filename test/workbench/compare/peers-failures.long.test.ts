@@ -1,3 +1,7 @@
+/**
+ * Tests failures of the third-party stores ("peers") that we compare with. A write's answer is null on
+ * success.
+ */
 import { chmod, mkdir, writeFile } from 'node:fs/promises'
 import { createServer } from 'node:net'
 import { delimiter, join } from 'node:path'
@@ -34,7 +38,7 @@ const options = (
 })
 
 /** Installs a fake program that is found in PATH before the real one. */
-async function fake(directory: string, name: string, script: string): Promise<void> {
+async function installFakeProgram(directory: string, name: string, script: string): Promise<void> {
   const folder = join(directory, 'programs')
   await mkdir(folder, { recursive: true })
   await writeFile(join(folder, name), `#!/bin/sh\n${script}\n`)
@@ -91,7 +95,7 @@ test('a server that exits at once is reported with its last output, and nothing 
   await withFolder(async (directory) => {
     const script =
       'case "$*" in *name=etcd-2*) echo "no space left on this device" >&2; exit 3;; esac\nexec sleep 60'
-    await fake(directory, 'etcd', script)
+    await installFakeProgram(directory, 'etcd', script)
     await expect(etcd.start(options(directory))).rejects.toThrow(
       /etcd-2 ended with code 3\nno space left on this device/,
     )
@@ -114,9 +118,9 @@ test('a server that never gets ready is given up in time', async () => {
 
 test('the error for a port in use names that port', async () => {
   await mustBeThere(redis)
-  const squatter = createServer()
-  await new Promise<void>((resolve) => squatter.listen(0, '127.0.0.1', resolve))
-  const { port } = squatter.address() as { port: number }
+  const portHolder = createServer()
+  await new Promise<void>((resolve) => portHolder.listen(0, '127.0.0.1', resolve))
+  const { port } = portHolder.address() as { port: number }
   try {
     await withFolder(async (directory) => {
       const args = ['--port', String(port), '--bind', '127.0.0.1']
@@ -129,18 +133,18 @@ test('the error for a port in use names that port', async () => {
       )
     })
   } finally {
-    squatter.close()
+    portHolder.close()
   }
 })
 
 test('the error for a missing or outdated program gives advice', async () => {
   await withFolder(async (directory) => {
-    await fake(directory, 'etcd', 'echo "etcd Version: 3.3.25"')
+    await installFakeProgram(directory, 'etcd', 'echo "etcd Version: 3.3.25"')
     expect(await etcd.missing()).toBe(
       'etcd 3.3.25 is too old, 3.4.0 is needed: scripts/install-test-servers.sh --peers installs it',
     )
-    await fake(directory, 'redis-server', 'exit 127')
-    await fake(directory, 'valkey-server', 'exit 127')
+    await installFakeProgram(directory, 'redis-server', 'exit 127')
+    await installFakeProgram(directory, 'valkey-server', 'exit 127')
     expect(await redis.missing()).toBe(
       'redis-server is not installed: scripts/install-test-servers.sh --peers installs it',
     )
@@ -156,20 +160,20 @@ test.each([
   { valkey: 'echo "Valkey server v=9.1.0"', advice: null },
 ])('an old Redis has no WAITAOF, and Valkey can stand in: $valkey', async ({ valkey, advice }) => {
   await withFolder(async (directory) => {
-    await fake(directory, 'redis-server', 'echo "Redis server v=7.0.15"')
-    await fake(directory, 'valkey-server', valkey)
+    await installFakeProgram(directory, 'redis-server', 'echo "Redis server v=7.0.15"')
+    await installFakeProgram(directory, 'valkey-server', valkey)
     expect(await peerNamed('redis-waitaof').missing()).toEqual(advice)
   })
 })
 
 test('JetStream syncs each write only from 2.10 on', async () => {
   await withFolder(async (directory) => {
-    await fake(directory, 'nats-server', 'echo "nats-server: v2.9.10"')
+    await installFakeProgram(directory, 'nats-server', 'echo "nats-server: v2.9.10"')
     expect(jetstream.refusal(PLAIN_POINT)).toMatch('2.9.10 cannot sync every write')
     expect(jetstream.refusal({ ...PLAIN_POINT, durability: 'relaxed' })).toBe(null)
   })
   await withFolder(async (directory) => {
-    await fake(directory, 'nats-server', 'echo "nats-server: v2.10.4"')
+    await installFakeProgram(directory, 'nats-server', 'echo "nats-server: v2.10.4"')
     expect(jetstream.refusal(PLAIN_POINT)).toBe(null)
   })
 })

@@ -1,3 +1,7 @@
+/**
+ * Tests the wire protocols of the drivers for third-party stores. An answer such as `0: done` gives the index
+ * of an operation and its outcome.
+ */
 import { createServer, type Socket } from 'node:net'
 import { describe, expect, test } from 'vitest'
 import { ByteQueue } from '../../../workbench/compare/load/drivers/byte-queue.ts'
@@ -17,7 +21,7 @@ import type { SingleRequestLoadOperation } from '../../../workbench/compare/load
 import { bytes, submitAll, submitOne } from './peer-kit.ts'
 
 /** Runs a driver without a socket, and records its answers and the bytes that it writes. */
-function world(driverOf: (connection: DriverConnection) => StoreProtocolDriver) {
+function createHarness(driverOf: (connection: DriverConnection) => StoreProtocolDriver) {
   const out = new ByteQueue()
   const answers: string[] = []
   const operations: SingleRequestLoadOperation[] = []
@@ -58,7 +62,7 @@ const update = (key: string, value: string) => ({ type: 'update', key, value: by
 
 describe('redis', () => {
   test('replies that arrive in chunks are matched in order', () => {
-    const harness = world((connection) => new RedisDriver(connection, 0))
+    const harness = createHarness((connection) => new RedisDriver(connection, 0))
     harness.feed(Buffer.from('+PONG\r\n'))
     expect(harness.isReady()).toBe(true)
     harness.submit(read('a'))
@@ -73,7 +77,7 @@ describe('redis', () => {
   })
 
   test('the writes of one iteration count once their WAITAOF has told of every server', () => {
-    const harness = world((connection) => new RedisDriver(connection, 2))
+    const harness = createHarness((connection) => new RedisDriver(connection, 2))
     harness.feed(Buffer.from('+PONG\r\n'))
     for (const values of [['1', '2'], ['3'], ['4'], []]) {
       for (const value of values) harness.submit(update('a', value))
@@ -84,6 +88,8 @@ describe('redis', () => {
       .toString()
       .match(/[A-Z]+/g)
     expect(commands?.join(' ')).toBe('SET SET WAIT WAITAOF SET WAIT WAITAOF SET WAIT WAITAOF')
+    // WAIT answers with a number of replicas. WAITAOF answers with two numbers: synced primaries and
+    // replicas.
     harness.feed(Buffer.from('+OK\r\n+OK\r\n:2\r\n'))
     expect(harness.answers).toEqual([])
     harness.feed(
@@ -95,10 +101,11 @@ describe('redis', () => {
 })
 
 describe('jetstream', () => {
-  const make = () => world((connection) => new JetStreamDriver(connection, { bucket: 'b', inbox: '_B.x' }))
+  const startDriver = () =>
+    createHarness((connection) => new JetStreamDriver(connection, { bucket: 'b', inbox: '_B.x' }))
 
   test('answers are matched by their subject, whatever their order', () => {
-    const harness = make()
+    const harness = startDriver()
     harness.feed(Buffer.from('INFO {}\r\nPONG\r\n'))
     expect(harness.isReady()).toBe(true)
     harness.submit(read('a'))
@@ -129,6 +136,11 @@ describe('names', () => {
 })
 
 describe('etcd', () => {
+  /**
+   * Builds an HTTP/2 frame, whose header has 9 bytes. The types are 0 DATA, 1 HEADERS, 3 RST_STREAM, 4
+   * SETTINGS and 8 WINDOW_UPDATE. The flags are 1 END_STREAM and 4 END_HEADERS. The header byte 0x88 means
+   * status 200.
+   */
   const frame = (type: number, flags: number, stream: number, payload: readonly number[] = []) =>
     Buffer.from([
       0,
@@ -162,8 +174,8 @@ describe('etcd', () => {
     frame(0, 0, stream, [0, 0, 0, 0, 8, 0x12, 6, 0x0a, 1, 97, 0x2a, 1, 118]),
     frame(1, 5, stream, [0x88]),
   ]
-  const make = () =>
-    world((connection) => new EtcdDriver(connection, { authority: 'h:1', serializable: false }))
+  const startDriver = () =>
+    createHarness((connection) => new EtcdDriver(connection, { authority: 'h:1', serializable: false }))
   /** Type, stream and length of each frame. */
   const frames = (written: Buffer) => {
     const found: [type: number | undefined, stream: number, length: number][] = []
@@ -173,12 +185,13 @@ describe('etcd', () => {
   }
 
   test('a stream that ends after data is an answer, and one that ends without data is an error', () => {
-    const harness = make()
+    const harness = startDriver()
     harness.feed(settings())
     expect(harness.isReady()).toBe(true)
     harness.submit(read('a'))
     harness.submit(read('a'))
     harness.submit(read('a'))
+    // The operations 0, 1 and 2 use the streams 1, 3 and 5.
     harness.feed(Buffer.concat([...answer(3), frame(1, 5, 1, [0x88]), frame(3, 0, 5, [0, 0, 0, 7])]))
     expect(harness.answers).toEqual([
       '1: done',
@@ -188,7 +201,8 @@ describe('etcd', () => {
   })
 
   test('a value beyond the window waits for it, in frames of the allowed size', () => {
-    const harness = make()
+    const harness = startDriver()
+    // Setting 4 is the initial window size. A frame has at most 16,384 bytes by default.
     harness.feed(settings([4, 20_000]))
     harness.written()
     harness.submit(update('a', 'x'.repeat(30_000)))
@@ -198,6 +212,7 @@ describe('etcd', () => {
     harness.feed(frame(8, 0, 1, [0, 1, 0, 0]))
     const rest = frames(harness.written())
     expect(rest.map(([type, stream]) => [type, stream])).toEqual([[0, 1]])
+    // The message has a gRPC prefix of 5 bytes, 3 bytes for the key, and 4 for the value's tag and length.
     expect(rest[0]?.[2]).toBe(5 + 3 + 4 + 30_000 - 20_000)
   })
 })
@@ -209,10 +224,15 @@ describe('zookeeper', () => {
     for (const [i, word] of words.entries()) bytes.writeInt32BE(word, 4 + 4 * i)
     return bytes
   }
+  /**
+   * Builds a reply header: the request's id, a zxid in two words, and an error code. The code -110 is
+   * NodeExists, and -4 is ConnectionLoss. The id -2 belongs to pings.
+   */
   const reply = (xid: number, err = 0) => packet(xid, 0, 9, err)
 
   test('a sync and its read count as one operation, and an insert overwrites an existing znode', () => {
-    const harness = world((connection) => new ZooKeeperDriver(connection, true))
+    const harness = createHarness((connection) => new ZooKeeperDriver(connection, true))
+    // Answer the handshake, and then the creation of the parent znode.
     harness.feed(packet(0, 30_000, 0, 1, 0))
     harness.feed(reply(0, -110))
     expect(harness.isReady()).toBe(true)

@@ -1,3 +1,4 @@
+/** Tests the third-party stores ("peers") that we compare with. An operation's answer is null on success. */
 import { describe, expect, test } from 'vitest'
 import { CONTENDERS } from '../../../workbench/compare/description/contenders.ts'
 import { parseNetworkConditions } from '../../../workbench/compare/description/network.ts'
@@ -74,13 +75,13 @@ describe('a peer is started, driven and stopped', () => {
         expect(running.record.version).toMatch(/^[\w-]+ [1-9]\d*\.\d+\.\d+$/)
         expect(running.record.reads).toMatch(/linearizable/)
         expect(running.record.durability).toMatch(/synced/)
-        await readSomething(spec)
+        await expectReadsAbsentKey(spec)
         const [target, reader] = [await openLoadTarget(spec), await openReader(spec)]
         try {
-          await storesValues(spec.kind, target, reader)
-          await takesStrangeKeys(spec.kind, target, reader)
-          await takesMany(target)
-          await answersScans(spec.kind, target)
+          await expectStoresValues(spec.kind, target, reader)
+          await expectAcceptsSpecialKeys(spec.kind, target, reader)
+          await expectHandlesConcurrency(target)
+          await expectAnswersScans(spec.kind, target)
         } finally {
           await reader.close()
           await target.close()
@@ -95,10 +96,11 @@ describe('a peer is started, driven and stopped', () => {
 })
 
 /** Reads an absent key in each way in which the store reads. */
-async function readSomething(spec: LoadTargetSpec) {
+async function expectReadsAbsentKey(spec: LoadTargetSpec) {
   if (spec.kind === 'etcd' && spec.reads === 'linearizable')
-    await readSomething({ ...spec, reads: 'serializable' })
-  if (spec.kind === 'zookeeper' && spec.reads === 'sync') await readSomething({ ...spec, reads: 'stale' })
+    await expectReadsAbsentKey({ ...spec, reads: 'serializable' })
+  if (spec.kind === 'zookeeper' && spec.reads === 'sync')
+    await expectReadsAbsentKey({ ...spec, reads: 'stale' })
   const target = await openLoadTarget(spec)
   try {
     expect(await submitOne(target, { type: 'read', key: 'absent' })).toBe(null)
@@ -107,7 +109,7 @@ async function readSomething(spec: LoadTargetSpec) {
   }
 }
 
-async function storesValues(kind: string, target: LoadTarget, reader: Reader) {
+async function expectStoresValues(kind: string, target: LoadTarget, reader: Reader) {
   const large = new Uint8Array(300_000).map((_, i) => i % 251)
   expect(await submitOne(target, { type: 'insert', key: 'a', value: bytes('one') })).toBe(null)
   await expectValue(kind, reader, 'a', bytes('one'))
@@ -120,7 +122,7 @@ async function storesValues(kind: string, target: LoadTarget, reader: Reader) {
   await expectValue(kind, reader, 'a', large)
 }
 
-async function takesStrangeKeys(kind: string, target: LoadTarget, reader: Reader) {
+async function expectAcceptsSpecialKeys(kind: string, target: LoadTarget, reader: Reader) {
   const keys = ['.', '..', 'a/b', 'a.b', 'a b', '*', '>', '%25', '=25', '\xe9\xff', '\r\n', '\x01']
   const operations = keys.map(
     (key): SingleRequestLoadOperation => ({ type: 'insert', key, value: bytes(`of ${key}`) }),
@@ -130,7 +132,7 @@ async function takesStrangeKeys(kind: string, target: LoadTarget, reader: Reader
 }
 
 /** Submits more concurrent operations than any connection pool has connections. */
-async function takesMany(target: LoadTarget) {
+async function expectHandlesConcurrency(target: LoadTarget) {
   const keys = Array.from({ length: 300 }, (_, i) => `key${String(i).padStart(4, '0')}`)
   const inserts = keys.map((key): SingleRequestLoadOperation => ({ type: 'insert', key, value: bytes(key) }))
   expect((await submitAll(target, inserts)).filter((error) => error !== null)).toEqual([])
@@ -138,7 +140,7 @@ async function takesMany(target: LoadTarget) {
   expect((await submitAll(target, reads)).filter((error) => error !== null)).toEqual([])
 }
 
-async function answersScans(kind: string, target: LoadTarget) {
+async function expectAnswersScans(kind: string, target: LoadTarget) {
   const answer = await submitOne(target, { type: 'scan', key: 'key0000', limit: 10 })
   expect(answer).toBe(kind === 'etcd' ? null : `scan: ${kind} has no range reads`)
 }

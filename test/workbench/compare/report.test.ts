@@ -1,3 +1,7 @@
+/**
+ * Tests the report of a comparison. A start is one repetition of the experiment. The control measures the
+ * first contender again, to show the noise. It fails if it differs too much from that contender.
+ */
 import { describe, expect, test } from 'vitest'
 import { parseExperimentDescription } from '../../../workbench/compare/description/description.ts'
 import { buildExperiment } from '../../../workbench/compare/description/experiment.ts'
@@ -61,7 +65,7 @@ const rowsOf = (results: ExperimentResults, title: string) =>
     .map((row) => row.slice(row.indexOf(title) + 1).filter((cell) => cell !== ''))
 const winnerOf = (rates: Parameters<typeof resultsOf>[1]) => rowsOf(resultsOf({}, rates), '→ winner')[0]?.[0]
 
-const changed = (
+const withChangedSlices = (
   results: ExperimentResults,
   change: (slice: TimeSliceResult) => Partial<TimeSliceResult>,
 ) => ({
@@ -87,8 +91,8 @@ describe('the winner', () => {
 
   test('is not named while a rate climbs in every start, or climbed at the end of its warm-up', () => {
     const level = resultsOf({}, { craq: [100, 100, 100], control: [100, 100, 100], raft: [200, 200, 200] })
-    const winnerWith = (change: Parameters<typeof changed>[1]) => {
-      const later = changed(level, (slice) => ({ ...change(slice), round: 1 })).slices
+    const winnerWith = (change: Parameters<typeof withChangedSlices>[1]) => {
+      const later = withChangedSlices(level, (slice) => ({ ...change(slice), round: 1 })).slices
       return rowsOf({ ...level, slices: [...level.slices, ...later] }, '→ winner')[0]?.[0]
     }
     const faster = (starts: number) => (slice: TimeSliceResult) =>
@@ -110,7 +114,7 @@ describe('the winner', () => {
   })
 
   test('is not named at a point where the control fails, however large its lead', () => {
-    const results = changed(
+    const results = withChangedSlices(
       resultsOf({ replicas: '3,5,7' }, { craq: [100, 100], control: [100, 100], raft: [10, 10] }),
       ({ isControl, point }) => (isControl && point === 1 ? { perSecond: 139 } : {}),
     )
@@ -128,7 +132,7 @@ describe('the winner', () => {
   })
 
   test('is named together with its drawbacks', () => {
-    const results = changed(
+    const results = withChangedSlices(
       resultsOf({}, { craq: [100, 100], control: [100, 100], raft: [50, 50] }),
       ({ contender }) =>
         contender === 'craq' ? { writes: { count: 10, p50Us: 2000, p99Us: 24_000, maxUs: 24_000 } } : {},
@@ -154,10 +158,11 @@ describe('a report', () => {
     expect(held.files['x.md']).toContain('The control holds')
   })
 
-  test('gives each figure its sample, and marks one that has too few requests', () => {
-    const results = changed(resultsOf({}, { craq: [1, 1, 1], raft: [1, 1, 1] }), ({ contender }) =>
+  test('gives each figure its sample size, and marks one that has too few requests', () => {
+    const results = withChangedSlices(resultsOf({}, { craq: [1, 1, 1], raft: [1, 1, 1] }), ({ contender }) =>
       contender === 'raft' ? { writes: { count: 2, p50Us: 1, p99Us: 1, maxUs: 1 }, isCapped: true } : {},
     )
+    // The cells are the throughput, the numbers of reads and of writes in all three starts, and a remark.
     expect(rowsOf(results, 'Raft, ReadIndex')).toEqual([['1/s', '30', '6', expect.stringMatching(/^capped/)]])
     expect(buildComparisonReport(results, 'x').files['x.md']).toContain(
       '30 reads and 6 to 30 writes. 1 of 2 have',
@@ -187,6 +192,7 @@ describe('a report', () => {
     const lines = [
       ...(files['x.svg']?.matchAll(/d="([^"]*)" fill="none" stroke="#\w+" stroke-width="2"/g) ?? []),
     ]
+    // The last two paths are the curves of the two contenders.
     const [craq, raft] = lines.slice(-2).map(([, path]) => path)
     expect(craq).toMatch(/^M.*L/)
     expect(craq).toBe(raft)
@@ -228,6 +234,7 @@ describe('a report', () => {
 })
 
 describe('the formulas, for CRAQ, Raft with a lease, primary/backup, Hermes and ABD', () => {
+  /** Returns one prediction for each protocol, in the order of `names`. Latencies are in microseconds. */
   function predictions(data: object, metric: MetricName) {
     const names = ['craq', 'raft-lease', 'primary-backup-local', 'hermes', 'abd']
     const { points, contenders } = buildExperiment(parseExperimentDescription({ protocols: names, ...data }))

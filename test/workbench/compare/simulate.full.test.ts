@@ -1,3 +1,7 @@
+/**
+ * Tests simulated experiments. `of(protocol, index)` returns the measurement of a protocol at one point: the
+ * index selects a case, or a value of the parameter that is a list. `reads` and `cpu` are percentages.
+ */
 import { expect, test } from 'vitest'
 import { parseExperimentDescription } from '../../../workbench/compare/description/description.ts'
 import { simulatedSlices } from '../../support/simulated-slices.ts'
@@ -39,6 +43,7 @@ test('a replica with a share of a core answers as many reads as its costs allow,
     rate: [500, 2000],
     costs: { ...costs, batching: false },
   })
+  // Replica 2 is the tail. With 10 % of a core and 100 µs for a read, it answers 1,000 reads a second.
   expect(of('chain', 0).cpuUs?.[2]).toBe(100)
   expect(of('chain', 0).reads?.p99Us).toBeLessThan(3000)
   expect(of('chain', 1).perSecond / 1000).toBeCloseTo(1, 1)
@@ -77,7 +82,7 @@ test('reads of a key that is written all the time go to the tail, so few of them
   expect(of('craq', 1).dirtyShare).toBeLessThan(0.03)
 })
 
-test('reads keep away from a leader whose link the writes fill, and only from such a one', async () => {
+test('reads avoid the leader only if writes fill its link', async () => {
   const load = {
     replicas: 3,
     values: '10kB',

@@ -1,3 +1,7 @@
+/**
+ * Tests the keyboard control of the teaching page. A hash is `#chapter/scene/stop`, and a stop is a point at
+ * which the animation pauses. `calm: false` turns reduced motion off.
+ */
 import type { Page } from 'playwright-core'
 import { expect, test } from 'vitest'
 import { pagesFromDisk, ready } from '../learn/page/open-page.ts'
@@ -6,9 +10,9 @@ const { open } = pagesFromDisk()
 
 /**
  * Presses keys from inside the page, so that no frame is drawn between them. @returns after each key, the
- * number of the stop, and whether anything moves.
+ * number of the stop, followed by `moves` while an animation plays.
  */
-const after = (page: Page, ...keys: readonly string[]) =>
+const pressKeys = (page: Page, ...keys: readonly string[]) =>
   page.evaluate(`(async () => {
     const seen = []
     for (const key of ${JSON.stringify(keys)}) {
@@ -20,34 +24,35 @@ const after = (page: Page, ...keys: readonly string[]) =>
     return seen
   })()`)
 
-const reaches = (page: Page, stop: number) => page.locator('.position', { hasText: `${stop} of` }).waitFor()
+const waitForStop = (page: Page, stop: number) =>
+  page.locator('.position', { hasText: `${stop} of` }).waitFor()
 
 test('Next plays to the next stop, and jumps at a second press or with reduced motion', async () => {
   const page = await open({ hash: '#7/old-clean/1', calm: false })
   for (const hash of ['#7/old-clean/1', '#15/healthy/1']) {
     await page.evaluate(`location.hash = '${hash}'`)
-    await reaches(page, 1)
+    await waitForStop(page, 1)
     await ready(page)
-    expect(await after(page, 'ArrowRight', 'PageDown', 'ArrowLeft', 'PageDown'), hash).toEqual([
+    expect(await pressKeys(page, 'ArrowRight', 'PageDown', 'ArrowLeft', 'PageDown'), hash).toEqual([
       '1 moves',
       '2',
       '1',
       '1 moves',
     ])
-    await reaches(page, 2)
+    await waitForStop(page, 2)
     await page.emulateMedia({ reducedMotion: 'reduce' })
-    expect(await after(page, 'ArrowRight'), hash).toEqual(['3'])
+    expect(await pressKeys(page, 'ArrowRight'), hash).toEqual(['3'])
     await page.emulateMedia({ reducedMotion: 'no-preference' })
   }
   await page.evaluate("location.hash = '#13/stale/2'")
   await page.locator('.stage').waitFor()
-  expect(await after(page, 'ArrowRight', 'ArrowRight')).toEqual(['3 moves', '3'])
+  expect(await pressKeys(page, 'ArrowRight', 'ArrowRight')).toEqual(['3 moves', '3'])
 })
 
 test('Next ends a stretch of a race after about six seconds, even at the lowest speed', async () => {
   const page = await open({ hash: '#15/writes/1', calm: false, details: true })
   await page.getByLabel('speed').selectOption('0.02')
-  expect(await after(page, 'PageDown')).toEqual(['1 moves'])
+  expect(await pressKeys(page, 'PageDown')).toEqual(['1 moves'])
   // Play would take four minutes. The limit leaves time for a busy machine.
   await page.locator('.sentence', { hasText: 'the chains win' }).waitFor({ timeout: 60_000 })
 })
@@ -58,7 +63,7 @@ test('a checkbox, a button, a message, a tab, a summary and a list keep the keys
   await heartbeats.press('Space')
   expect(await heartbeats.isChecked()).toBe(true)
   await page.getByRole('button', { name: 'stop 3' }).press('Space')
-  await reaches(page, 3)
+  await waitForStop(page, 3)
   await page.locator('.letter').first().press('Space')
   expect(await page.locator('.letter[aria-pressed=true]').count()).toBe(1)
   const chosen = page.getByRole('tab', { selected: true })
@@ -73,5 +78,6 @@ test('a checkbox, a button, a message, a tab, a summary and a list keep the keys
   const before = await list.inputValue()
   await list.press('ArrowRight')
   expect(await list.inputValue()).not.toBe(before)
-  expect(await after(page, 'Shift')).toEqual(['3'])
+  // Shift does nothing. This checks that none of the keys above has left stop 3.
+  expect(await pressKeys(page, 'Shift')).toEqual(['3'])
 })

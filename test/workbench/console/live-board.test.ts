@@ -9,17 +9,17 @@ import { coordinatorStatus, serverStatus } from './fake-cluster.ts'
 const MOMENT = { atMs: 10_000, leaseLengthMs: 2000 }
 
 /**
- * Builds a snapshot of the chain n1 -> n2 -> n3, in which n3 is not polled. `grown` is the number of entries
+ * Builds a snapshot of the chain n1 -> n2 -> n3, in which n3 is not polled. `addedEntries` counts the entries
  * added since the first poll.
  */
-function snapshot(atMs: number, grown: number, incarnation = 1): LiveClusterSnapshot {
+function snapshot(atMs: number, addedEntries: number, incarnation = 1): LiveClusterSnapshot {
   const servers = ['n1', 'n2'].map((name) => {
     const status = serverStatus(name)
     const replicas = status.replicas.map((replica) => ({
       ...replica,
-      last: 9 + grown,
-      commit: 8 + grown,
-      counters: { writes: 0, versionQueries: 2 * grown },
+      last: 9 + addedEntries,
+      commit: 8 + addedEntries,
+      counters: { writes: 0, versionQueries: 2 * addedEntries },
       successor: name === 'n1' ? { server: 'n2', lag: 3, hopMs: 1.5 } : null,
     }))
     return parseProcessStatus(JSON.stringify({ ...status, incarnation, replicas }), `${name}:1`)
@@ -43,11 +43,12 @@ function snapshot(atMs: number, grown: number, incarnation = 1): LiveClusterSnap
 }
 
 test('a live snapshot becomes a view that the board can draw', () => {
-  const seen = snapshot(1, 0)
-  const { servers, coordinators, configs } = liveSnapshotToClusterView(seen, null, MOMENT)
+  const polled = snapshot(1, 0)
+  const { servers, coordinators, configs } = liveSnapshotToClusterView(polled, null, MOMENT)
   expect(configs[0]?.members.map(({ server }) => server)).toEqual(['n1', 'n2', 'n3'])
   expect(servers.map(({ name, state }) => `${name} ${state}`)).toEqual(['n1 up', 'n2 up', 'n3 silent'])
   expect(servers[0]).toMatchObject({
+    // The fake server reports that 1,500 ms of its lease are left.
     lease: { untilMs: 11_500, lengthMs: 2000 },
     replicas: [{ role: 'head', epoch: 3, last: 9, commit: 8 }],
   })
@@ -60,12 +61,12 @@ test('a live snapshot becomes a view that the board can draw', () => {
     manages: true,
     raft: { role: 'leader', log: [{ index: 7, term: 2 }] },
   })
-  expect(missingStatusReason(seen, 'n1')).toBeNull()
-  expect(missingStatusReason(seen, 'n3')).toContain('asked')
+  expect(missingStatusReason(polled, 'n1')).toBeNull()
+  expect(missingStatusReason(polled, 'n3')).toContain('asked')
 })
 
 test('servers that are only in other chains are left out', () => {
-  const seen = snapshot(1, 0)
+  const polled = snapshot(1, 0)
   const other = {
     chain: 'c1',
     epoch: 1,
@@ -74,15 +75,19 @@ test('servers that are only in other chains are left out', () => {
     slots: [],
     moving: null,
   }
-  const { servers } = liveSnapshotToClusterView({ ...seen, chains: [...seen.chains, other] }, 'c1', MOMENT)
+  const { servers } = liveSnapshotToClusterView(
+    { ...polled, chains: [...polled.chains, other] },
+    'c1',
+    MOMENT,
+  )
   expect(servers.map(({ name }) => name)).toEqual(['n2'])
 })
 
 test('a process that is silent has no role', () => {
-  const seen = snapshot(1, 0)
+  const polled = snapshot(1, 0)
   const silent = {
-    ...seen,
-    servers: seen.servers.map((each) => ({
+    ...polled,
+    servers: polled.servers.map((each) => ({
       ...each,
       answers: false,
       error: 'refused',
@@ -90,7 +95,7 @@ test('a process that is silent has no role', () => {
       leaseMs: 0,
       replicas: [],
     })),
-    coordinators: seen.coordinators.map((each) => ({ ...each, answers: false, role: 'silent' as const })),
+    coordinators: polled.coordinators.map((each) => ({ ...each, answers: false, role: 'silent' as const })),
   }
   const { servers, coordinators } = liveSnapshotToClusterView(silent, null, MOMENT)
   expect(servers[0]).toMatchObject({ state: 'silent', lease: null, replicas: [] })

@@ -10,7 +10,7 @@ import {
 import type { LiveChainConfig, LiveClusterSnapshot } from '../../../workbench/console/snapshot.ts'
 import { coordinatorStatus, requestTimes, serverStatus } from './fake-cluster.ts'
 
-const NOTHING: LiveClusterSnapshot = {
+const EMPTY_SNAPSHOT: LiveClusterSnapshot = {
   atMs: 1,
   servers: [],
   coordinators: [],
@@ -24,91 +24,96 @@ const chain = (
   members: LiveChainConfig['members'],
   joining: string | null = null,
 ): LiveClusterSnapshot => ({
-  ...NOTHING,
+  ...EMPTY_SNAPSHOT,
   chains: [{ chain: 'c0', epoch, members, joining, slots: [], moving: null }],
 })
 const server = (more: object) => {
   const answer = parseProcessStatus(JSON.stringify({ ...serverStatus('n1'), ...more }), 'a:1')
   if (answer?.type !== 'server') throw new Error('not a server')
-  return { ...NOTHING, servers: [{ ...answer.server, rates: null }] }
+  return { ...EMPTY_SNAPSHOT, servers: [{ ...answer.server, rates: null }] }
 }
 const coordinator = (...args: Parameters<typeof coordinatorStatus>) => {
   const answer = parseProcessStatus(JSON.stringify(coordinatorStatus(...args)), 'a:1')
   if (answer?.type !== 'coordinator') throw new Error('not a coordinator')
-  return { ...NOTHING, coordinators: [answer.coordinator] }
+  return { ...EMPTY_SNAPSHOT, coordinators: [answer.coordinator] }
 }
-const texts = (before: LiveClusterSnapshot, after: LiveClusterSnapshot) =>
+const changeTexts = (before: LiveClusterSnapshot, after: LiveClusterSnapshot) =>
   describeClusterChanges(before, after).map(({ text }) => text)
 
-describe('the story', () => {
+describe('the description of changes between two snapshots', () => {
   test('reports a demotion once, with the reason of the manager', () => {
-    const well = coordinator('c-1')
+    const healthy = coordinator('c-1')
     const demoted = [{ chain: asChainId('c0'), reason: 'n3 was demoted from c0' }]
-    const coordinators = well.coordinators.map((one) => ({
+    const coordinators = healthy.coordinators.map((one) => ({
       ...one,
       manager: one.manager && { ...one.manager, demoted },
     }))
-    const ill = { ...well, coordinators }
-    expect(texts(well, ill)).toEqual(['n3 was demoted from c0'])
-    expect(texts(ill, ill)).toEqual([])
+    const withDemotion = { ...healthy, coordinators }
+    expect(changeTexts(healthy, withDemotion)).toEqual(['n3 was demoted from c0'])
+    expect(changeTexts(withDemotion, withDemotion)).toEqual([])
   })
 
   test('reports slots that move, and a chain that is removed', () => {
     const slots = [[0, 99]] as const
     const c0 = (more: Partial<LiveChainConfig>): LiveClusterSnapshot => ({
-      ...NOTHING,
+      ...EMPTY_SNAPSHOT,
       chains: [{ chain: 'c0', epoch: 1, members: [], joining: null, slots, moving: null, ...more }],
     })
     const moving = c0({ moving: { from: 'c0', to: 'c1', slots } })
-    expect(texts(c0({}), moving)).toEqual(['slots 0-99 begin to move from c0 to c1'])
-    expect(texts(moving, moving)).toEqual([])
-    expect(texts(moving, c0({ slots: [] }))).toEqual(['c0 now owns no slots'])
-    expect(texts(c0({ slots: [] }), NOTHING)).toEqual(['c0 was removed'])
+    expect(changeTexts(c0({}), moving)).toEqual(['slots 0-99 begin to move from c0 to c1'])
+    expect(changeTexts(moving, moving)).toEqual([])
+    expect(changeTexts(moving, c0({ slots: [] }))).toEqual(['c0 now owns no slots'])
+    expect(changeTexts(c0({ slots: [] }), EMPTY_SNAPSHOT)).toEqual(['c0 was removed'])
   })
 
   test('follows a chain from the loss of a member until it is whole again', () => {
     const full = chain(3, [member('n1'), member('n2')])
     const one = chain(4, [member('n1')])
     const joins = chain(5, [member('n1')], 'n2')
-    const handed = chain(6, [member('n1'), member('n2', false)])
+    const awaitsHandoff = chain(6, [member('n1'), member('n2', false)])
     const serves = chain(7, [member('n1'), member('n2')])
-    expect(texts(full, one)).toEqual(['n2 was dropped; c0 is now n1 at epoch 4'])
-    expect(texts(one, joins)).toEqual(['n2 begins to join; c0 is now n1 (n2 is joining) at epoch 5'])
-    expect(texts(joins, handed)).toEqual([
+    expect(changeTexts(full, one)).toEqual(['n2 was dropped; c0 is now n1 at epoch 4'])
+    expect(changeTexts(one, joins)).toEqual(['n2 begins to join; c0 is now n1 (n2 is joining) at epoch 5'])
+    expect(changeTexts(joins, awaitsHandoff)).toEqual([
       'n2 is a member, not serving yet; c0 is now n1, n2 (not serving yet) at epoch 6',
     ])
-    expect(texts(handed, serves)).toEqual(['n2 got the handoff and serves; c0 is now n1, n2 at epoch 7'])
-    expect(texts(serves, full), 'an older epoch is no news').toEqual([])
+    expect(changeTexts(awaitsHandoff, serves)).toEqual([
+      'n2 got the handoff and serves; c0 is now n1, n2 at epoch 7',
+    ])
+    expect(changeTexts(serves, full), 'an older epoch is no news').toEqual([])
   })
 
   test('reports a drain', () => {
     const leaving = chain(4, [member('n1'), member('n2', true, true)])
     const { servers } = server({ server: 'n2' })
-    expect(texts({ ...leaving, servers }, { ...chain(5, [member('n1')]), servers })).toEqual([
+    expect(changeTexts({ ...leaving, servers }, { ...chain(5, [member('n1')]), servers })).toEqual([
       'n2 has left; c0 is now n1 at epoch 5',
     ])
   })
 
   test('reports changes of sessions, incarnations and disks', () => {
-    expect(texts(server({}), server({ hearsCoordinators: false }))).toEqual([
+    expect(changeTexts(server({}), server({ hearsCoordinators: false }))).toEqual([
       expect.stringContaining('n1 has lost the coordinators'),
     ])
-    expect(texts(server({ hearsCoordinators: false }), server({}))).toEqual(['n1 reaches the coordinators'])
-    expect(texts(server({}), server({ incarnation: 2 }))).toEqual(['n1 begins a new incarnation'])
-    expect(texts(server({}), server({ storage: 'EIO' }))).toEqual(['the disk of n1 failed: EIO'])
+    expect(changeTexts(server({ hearsCoordinators: false }), server({}))).toEqual([
+      'n1 reaches the coordinators',
+    ])
+    expect(changeTexts(server({}), server({ incarnation: 2 }))).toEqual(['n1 begins a new incarnation'])
+    expect(changeTexts(server({}), server({ storage: 'EIO' }))).toEqual(['the disk of n1 failed: EIO'])
   })
 
   test('reports elections', () => {
-    expect(texts(coordinator('k1', 'leader', 2), coordinator('k1', 'follower', 3))).toEqual([
+    expect(changeTexts(coordinator('k1', 'leader', 2), coordinator('k1', 'follower', 3))).toEqual([
       'no coordinator leads: membership cannot change until one is elected',
     ])
-    expect(texts(coordinator('k1', 'follower', 3), coordinator('k1', 'leader', 4))).toEqual([
+    expect(changeTexts(coordinator('k1', 'follower', 3), coordinator('k1', 'leader', 4))).toEqual([
       'k1 leads the coordinators now, term 4',
     ])
   })
 })
 
 test('rates and latencies are those of the time between two readings', () => {
+  // `requestTimes` takes the counts of requests of 1 ms and of 10 ms. So 100 reads are added, in 2 seconds.
   const before = extractRequestHistograms({
     requests: [requestTimes('get', 1000, 0), requestTimes('put', 7, 0)],
   })

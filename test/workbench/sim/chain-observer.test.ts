@@ -20,6 +20,10 @@ import type { InvariantObserverOptions } from '../../../workbench/sim/observer/v
 
 const CHAIN = asChainId('c0')
 
+/**
+ * Parses `n1 n2/2* n3-`. `/2` is incarnation 2, `*` marks a member that does not serve yet, and `-` one that
+ * is leaving. In the observer's messages, `c0@2` is epoch 2 of the chain c0.
+ */
 function config(epoch: number, members: string): ChainConfig {
   return {
     chain: CHAIN,
@@ -90,10 +94,12 @@ class World {
     return this.replicas.get(name) as Replica
   }
 
+  /** Lets the observer check these replicas. It throws if an invariant is violated. */
   look(...names: string[]): void {
     for (const name of names) this.#look(name)
   }
 
+  /** Tells the observer that the coordinators have committed this configuration. */
   publish(next: ChainConfig): ChainConfig {
     this.observer.onConfig(this.#newest, next)
     this.#newest = next
@@ -112,6 +118,7 @@ class World {
     }
   }
 
+  /** Appends entries to a replica's log as durable, without committing them. */
   hold(name: string, ...entries: Entry[]): void {
     const replica = this.at(name)
     for (const one of entries) replica.log.push(one, asMillis(0))
@@ -278,7 +285,7 @@ describe('the chain observer, which checks all replicas over a whole run', () =>
     expect(() => world.look('n2')).toThrow(/InprocessRequests.*n1 to n2.*held 2 <= sent 1/)
   })
 
-  test('EpochFence: a replica goes back, or obeys what nobody committed', () => {
+  test('EpochFence: a replica adopts an older or an uncommitted configuration', () => {
     const world = World.whole()
     world.at('n1').config = config(2, 'n1 n2')
     expect(() => world.look('n1')).toThrow(/EpochFence.*n1.*committed is nothing/)

@@ -14,7 +14,7 @@ import { Rng } from '../../../workbench/sim/kernel/rng.ts'
 
 const C0 = asChainId('c0')
 
-async function begun(
+async function startCluster(
   seed: number,
   shape: Partial<SimClusterShape> = {},
   slotsStay = true,
@@ -25,7 +25,7 @@ async function begun(
 }
 
 /** Starts a watch on a client of the cluster, and records the changes that it receives. */
-function watcher(
+function startWatch(
   cluster: SimCluster,
   options: { prefix?: string; fromSeq?: number; snapshot?: boolean; chains?: readonly ChainId[] } = {},
 ) {
@@ -70,7 +70,7 @@ function watcher(
   return { watch, shown, state }
 }
 
-const text = ({ seq, key, value }: { seq: number; key: string; value: Uint8Array | null }) =>
+const formatChange = ({ seq, key, value }: { seq: number; key: string; value: Uint8Array | null }) =>
   `${seq} ${key} ${value === null ? '-' : Buffer.from(value).toString('hex')}`
 
 function committedEntries({ observer }: SimCluster, chain = C0): Entry[] {
@@ -81,13 +81,13 @@ function committedEntries({ observer }: SimCluster, chain = C0): Entry[] {
 const committedWrites = (cluster: SimCluster, from = 1) =>
   committedEntries(cluster)
     .filter(({ seq }) => seq >= from)
-    .flatMap(({ seq, writes }) => writes.map(({ key, value }) => text({ seq, key, value })))
+    .flatMap(({ seq, writes }) => writes.map(({ key, value }) => formatChange({ seq, key, value })))
 
 test.each([21, 22, 23])(
   'a watch shows every committed write once and in order, through the death of each member (seed %i)',
   async (seed) => {
-    const cluster = await begun(seed)
-    const all = watcher(cluster, { fromSeq: 1 })
+    const cluster = await startCluster(seed)
+    const all = startWatch(cluster, { fromSeq: 1 })
     for (const role of [0, 1, 2]) {
       await cluster.seconds(1)
       const victim = cluster.members()[role]
@@ -101,20 +101,20 @@ test.each([21, 22, 23])(
     expect(cluster.failure).toBeNull()
     expect(all.state.error).toBeNull()
     expect(all.shown.length).toBeGreaterThan(100)
-    expect(all.shown.map(text)).toEqual(committedWrites(cluster))
+    expect(all.shown.map(formatChange)).toEqual(committedWrites(cluster))
     // A watch that begins at a later position receives the same changes from there on, including the entry at
     // that position.
     const from = all.shown[Math.floor(all.shown.length / 2)]?.seq ?? 1
-    const rest = watcher(cluster, { fromSeq: from })
+    const rest = startWatch(cluster, { fromSeq: from })
     await cluster.seconds(5)
-    expect(rest.state.error ?? rest.shown.map(text)).toEqual(committedWrites(cluster, from))
+    expect(rest.state.error ?? rest.shown.map(formatChange)).toEqual(committedWrites(cluster, from))
   },
 )
 
 test('a snapshot and the changes after it give the state at any time', async () => {
-  const cluster = await begun(24, { clients: 6 })
+  const cluster = await startCluster(24, { clients: 6 })
   await cluster.seconds(2)
-  const { shown, state } = watcher(cluster, { snapshot: true })
+  const { shown, state } = startWatch(cluster, { snapshot: true })
   await cluster.seconds(2)
   await stopClientsAndRunFinalChecks(cluster)
   await cluster.seconds(5)
@@ -126,25 +126,25 @@ test('a snapshot and the changes after it give the state at any time', async () 
     expect(change.seq).toBeGreaterThan(seqs.get(change.key) ?? 0) // no change arrives twice or out of order
     seqs.set(change.key, change.seq)
     if (change.value === null) seen.delete(change.key)
-    else seen.set(change.key, text(change))
+    else seen.set(change.key, formatChange(change))
   }
   const expected = new Map<string, string>()
   for (const { seq, writes } of committedEntries(cluster))
     for (const { key, value } of writes) {
       if (value === null) expected.delete(key)
-      else expected.set(key, text({ seq, key, value }))
+      else expected.set(key, formatChange({ seq, key, value }))
     }
   expect([...seen].sort()).toEqual([...expected].sort())
 })
 
-test('a position that nobody keeps is lost, and the error says what to do', async () => {
-  const cluster = await begun(25, {
+test('a watch from a trimmed position fails with POSITION_LOST, and the error suggests a snapshot', async () => {
+  const cluster = await startCluster(25, {
     retainedBytesMax: 2_000,
     segmentBytes: 1_024,
     retainedLogBytesMax: 2_048,
   })
   await cluster.seconds(5)
-  const { shown, state, watch } = watcher(cluster, { fromSeq: 1 })
+  const { shown, state, watch } = startWatch(cluster, { fromSeq: 1 })
   await cluster.seconds(1)
   expect(shown).toEqual([])
   expect(state.error).toMatchObject({
@@ -158,8 +158,12 @@ test.each(['meanwhile', 'afterwards, from the disk'])(
   'while slots move back and forth, a watch shows every write once, in order for each key (watched %s)',
   async (when) => {
     const onDisk = { retainedBytesMax: 20_000, segmentBytes: 4_096, retainedLogBytesMax: 2 ** 24 }
-    const cluster = await begun(26, { chains: 2, clients: 4, ...(when !== 'meanwhile' && onDisk) }, false)
-    const watchAll = () => watcher(cluster, { fromSeq: 1, chains: cluster.chains })
+    const cluster = await startCluster(
+      26,
+      { chains: 2, clients: 4, ...(when !== 'meanwhile' && onDisk) },
+      false,
+    )
+    const watchAll = () => startWatch(cluster, { fromSeq: 1, chains: cluster.chains })
     const early = when === 'meanwhile' ? watchAll() : null
     for (const to of ['c1', 'c0']) {
       cluster.operator.moveSlots(to, [[0, 16_383]])
@@ -167,6 +171,7 @@ test.each(['meanwhile', 'afterwards, from the disk'])(
       expect(await cluster.until(() => cluster.slotsRest)).toBe(true)
     }
     await stopClientsAndRunFinalChecks(cluster)
+    // Empty the logs in memory, so that a late watch has to read from the disk.
     for (const { replicas } of early === null ? cluster.servers : [])
       for (const { log } of replicas?.values() ?? []) log.trim(0)
     const all = early ?? watchAll()
@@ -178,13 +183,15 @@ test.each(['meanwhile', 'afterwards, from the disk'])(
       expect(seq).toBeGreaterThan(last.get(key) ?? 0)
       last.set(key, seq)
     }
+    // A watch shows neither the copies that a move makes, nor internal keys, whose prefix contains
+    // "catenary".
     const committed = cluster.chains.flatMap((chain) =>
       committedEntries(cluster, chain)
         .filter(({ copied }) => copied === undefined)
-        .flatMap((entry) => entry.writes.map((write) => text({ ...write, seq: entryVersion(entry) })))
+        .flatMap((entry) => entry.writes.map((write) => formatChange({ ...write, seq: entryVersion(entry) })))
         .filter((line) => !line.includes('catenary')),
     )
     expect(all.shown.length).toBeGreaterThan(100)
-    expect(all.shown.map(text).sort()).toEqual(committed.sort())
+    expect(all.shown.map(formatChange).sort()).toEqual(committed.sort())
   },
 )

@@ -4,6 +4,7 @@ import { chaos } from './coordinator-chaos.ts'
 test.each([32, 33, 34])(
   'members come and go under faults, seed %i: nothing acknowledged is lost, and it recovers',
   async (seed) => {
+    // `chaos` runs writers under random faults. `changes` counts the changes of the ensemble's membership.
     const { acknowledged, changes, ensemble } = await chaos({ seed, seconds: 50, spares: 2 })
     expect(acknowledged).toBeGreaterThan(100)
     expect(changes).toBeGreaterThan(3)

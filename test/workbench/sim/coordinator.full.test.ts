@@ -23,7 +23,7 @@ const pathsAt = (ensemble: Ensemble, name: string) =>
   [...(ensemble.at(name).member?.tree.nodes.keys() ?? [])].sort()
 
 /** Waits until all three members are up and have the same tree. */
-async function agreed(ensemble: Ensemble): Promise<readonly string[]> {
+async function waitForSameTree(ensemble: Ensemble): Promise<readonly string[]> {
   const isAgreed = () => {
     const [first, ...others] = ensemble.members.map(
       (name) => ensemble.at(name).member?.applied.lastIndex ?? -1,
@@ -62,10 +62,10 @@ describe('an ensemble', () => {
     await one.ask((client) => client.close())
     await ensemble.seconds(1)
     expect(await other.ask((client) => client.exists('/b'))).toBe(null)
-    await agreed(ensemble)
+    await waitForSameTree(ensemble)
   })
 
-  test('ends the session of a client that is gone, and no sooner than its timeout', async () => {
+  test('ends the session of a client that is gone, about one timeout later', async () => {
     const ensemble = new Ensemble(2)
     const leader = await ensemble.elected()
     const session = ensemble.session('client-1', { timeoutMs: 2_000 })
@@ -97,7 +97,7 @@ describe('an ensemble', () => {
     await createMany(session, 'b', 50)
     expect(session.client.session.sessionId).toBe(sessionId)
     ensemble.at(leader).start()
-    const paths = await agreed(ensemble)
+    const paths = await waitForSameTree(ensemble)
     for (const prefix of ['a', 'b']) for (let n = 0; n < 50; n++) expect(paths).toContain(`/${prefix}${n}`)
   })
 
@@ -110,7 +110,7 @@ describe('an ensemble', () => {
     await ensemble.seconds(1)
     for (const name of ensemble.members) ensemble.at(name).start()
     await ensemble.elected()
-    expect((await agreed(ensemble)).filter((path) => path.startsWith('/a'))).toHaveLength(20)
+    expect((await waitForSameTree(ensemble)).filter((path) => path.startsWith('/a'))).toHaveLength(20)
   })
 
   test('a leader that is cut off steps down and sends its clients away', async () => {
@@ -128,7 +128,7 @@ describe('an ensemble', () => {
     expect(ensemble.at(leader).member?.status()).toMatchObject({ leader: null, connections: 0 })
     await createMany(session, 'b', 5)
     ensemble.heal()
-    expect(await agreed(ensemble)).toContain('/b4')
+    expect(await waitForSameTree(ensemble)).toContain('/b4')
   })
 
   test('a leader that stops hands over first', async () => {
@@ -152,13 +152,13 @@ describe('disks', () => {
     const leader = await ensemble.elected()
     expect(ensemble.at(leader).member?.status().snapshotIndex).toBeGreaterThan(100)
     ensemble.at(away).start()
-    await agreed(ensemble)
+    await waitForSameTree(ensemble)
     expect(ensemble.at(away).member?.status().snapshotIndex).toBeGreaterThan(100)
     await createMany(session, 'b', 60)
     ensemble.processOf(away).crash()
     ensemble.at(away).start()
     expect(ensemble.at(away).member?.applied.lastIndex).toBeGreaterThan(200)
-    expect(await agreed(ensemble)).toContain('/b59')
+    expect(await waitForSameTree(ensemble)).toContain('/b59')
   })
 
   test('a full disk: the member says why and takes no part; with room again it comes back', async () => {
@@ -180,33 +180,34 @@ describe('disks', () => {
     ensemble.processOf(full).crash('operator')
     ensemble.at(full).disk.full = false
     ensemble.at(full).start()
-    expect(await agreed(ensemble)).toContain('/b9')
+    expect(await waitForSameTree(ensemble)).toContain('/b9')
   })
 
   test.each(['log', 'snapshot'] as const)(
     'with a corrupt %s, a member does not start until it is wiped, and returns when it is removed and added',
     async (where) => {
       const ensemble = new Ensemble(9, { settings: { snapshotEntries: 20 } })
-      const rotten = await follower(ensemble)
+      const corrupted = await follower(ensemble)
       const session = ensemble.session('client-1')
       await createMany(session, 'a', 100)
       await ensemble.seconds(1)
-      ensemble.processOf(rotten).crash()
-      expect(ensemble.at(rotten).rot(where)).toBe(true)
-      expect(ensemble.at(rotten).start()).toBe(false)
-      expect(ensemble.at(rotten).refusal?.message).toMatch(
+      ensemble.processOf(corrupted).crash()
+      expect(ensemble.at(corrupted).rot(where)).toBe(true)
+      expect(ensemble.at(corrupted).start()).toBe(false)
+      expect(ensemble.at(corrupted).refusal?.message).toMatch(
         where === 'log' ? /is corrupt at byte/ : /checksum/,
       )
-      expect(ensemble.processOf(rotten).alive).toBe(false)
-      ensemble.at(rotten).wipe()
-      expect(ensemble.at(rotten).start()).toBe(true)
+      expect(ensemble.processOf(corrupted).alive).toBe(false)
+      ensemble.at(corrupted).wipe()
+      expect(ensemble.at(corrupted).start()).toBe(true)
       const operator = ensemble.session('127.0.0.1')
-      const number = rotten.slice(-1)
+      // A member's id is the digit that ends its name. `joining` takes a server line in ZooKeeper's format.
+      const number = corrupted.slice(-1)
       await operator.ask((client) => client.reconfig({ leaving: number }))
       await operator.ask((client) =>
-        client.reconfig({ joining: `server.${number}=${rotten}:1:1001;${rotten}:1` }),
+        client.reconfig({ joining: `server.${number}=${corrupted}:1:1001;${corrupted}:1` }),
       )
-      expect(await agreed(ensemble)).toContain('/a99')
+      expect(await waitForSameTree(ensemble)).toContain('/a99')
     },
   )
 })

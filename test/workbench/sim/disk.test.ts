@@ -60,6 +60,8 @@ describe('a simulated file system', () => {
       const sectors = [0, 512, 1024].map((at) => [...new Set(bytes.subarray(at, at + 512))].join('+'))
       outcomes.add(sectors.join())
     }
+    // An outcome lists the byte in each of three sectors: 1 was synced, 2 was not, 0 is a hole, and nothing
+    // means that the file ends earlier.
     expect([...outcomes].sort()).toEqual(['1,,', '1,0,2', '1,2,', '1,2,2'])
   })
 
@@ -111,12 +113,12 @@ describe('the real log on a simulated disk', () => {
         const { world, process, startLog } = machine(seed)
         const rng = world.rng.fork('test')
         const appended: Uint8Array[] = []
-        let [synced, needed] = [0, 1]
+        let [synced, oldestNeeded] = [0, 1]
         for (let crashes = 0; crashes < 10; crashes++) {
           const { wal, records } = startLog({ fsync, intervalMs: 2 })
           if (wal.tornTail !== null) tornCount++
           expect(wal.lastPosition).toBeGreaterThanOrEqual(synced)
-          expect(records[0]?.position ?? wal.lastPosition + 1).toBeLessThanOrEqual(needed)
+          expect(records[0]?.position ?? wal.lastPosition + 1).toBeLessThanOrEqual(oldestNeeded)
           for (const { position, payload } of records) expect(payload).toEqual(appended[position - 1])
           appended.length = wal.lastPosition
           for (let count = rng.below(20); count > 0; count--) {
@@ -130,8 +132,8 @@ describe('the real log on a simulated disk', () => {
               })
             }
             if (rng.chance(0.1)) {
-              needed = Math.max(needed, synced)
-              process.run(() => wal.dropBefore(needed))
+              oldestNeeded = Math.max(oldestNeeded, synced)
+              process.run(() => wal.dropBefore(oldestNeeded))
             }
             await world.seconds(rng.fraction() / 500)
           }
@@ -186,7 +188,9 @@ describe('the real log on a simulated disk', () => {
   })
 })
 
-test('the index of durable entries believes the disk, and not the log', async () => {
+// `holds` returns 'entry' for an entry in the synced log, 'state' if a snapshot covers it, and otherwise
+// null.
+test('the index of durable entries counts only what is synced, whatever the log reports', async () => {
   const { world, process, directory, startLog } = machine(1, 100)
   const { wal } = startLog({ fsync: 'never' })
   const [writer, index] = [createChainRecordWriter(wal), new DurableEntryIndex(directory)]

@@ -40,12 +40,12 @@ describe('the fault plan of a seed', () => {
 
   test('leaves out about half of the kinds of fault, and each kind sometimes', () => {
     for (const kind of DEFAULT_FAULT_KINDS) {
-      const on = plans.filter(({ kinds }) => kinds.includes(kind)).length
+      const enabledCount = plans.filter(({ kinds }) => kinds.includes(kind)).length
       // Faults that destroy the coordinators' data must be enabled in fewer runs than other faults, because
       // such runs have to skip some checks of that data.
       const [least, most] = COORDINATOR_DATA_LOSS_FAULT_KINDS.includes(kind) ? [5, 40] : [90, 210]
-      expect(on).toBeGreaterThan(least)
-      expect(on).toBeLessThan(most)
+      expect(enabledCount).toBeGreaterThan(least)
+      expect(enabledCount).toBeLessThan(most)
       expect(plans.some(({ actions }) => actions.some((action) => action.kind === kind))).toBe(true)
     }
     expect(plans.some(({ actions }) => actions.length === 0)).toBe(true)
@@ -66,6 +66,7 @@ describe('the fault plan of a seed', () => {
     for (const { actions, environment } of plans) {
       const rates = [1, ...Object.values(environment.clockRates)]
       for (const { fault } of actions) if (fault.type === 'clock-rate') rates.push(fault.rate)
+      // Leases assume a clock drift of at most 10 %.
       expect(Math.max(...rates) / Math.min(...rates)).toBeLessThan(1 / (1 - 0.1))
     }
   })
@@ -86,7 +87,7 @@ describe('the fault plan of a seed', () => {
   })
 })
 
-describe('a storm', () => {
+describe('the plan of an election storm', () => {
   const storm = (seed: number) =>
     generateElectionStormPlan(new Rng(seed).fork('faults'), { ...OPTIONS, seed, servers: [], chains: [] })
   const storms = Array.from({ length: 40 }, (_, seed) => storm(seed))
@@ -100,7 +101,7 @@ describe('a storm', () => {
     }
   })
 
-  test('has old leaders that return to both kinds of successors', () => {
+  test('lets an old leader return both after new commits and after none', () => {
     const faults = storms.flatMap(({ actions }) => actions.map(({ fault }) => fault))
     for (const meanwhile of ['commits', 'nothing'])
       expect(faults.some((fault) => fault.type === 'old-leader' && fault.meanwhile === meanwhile)).toBe(true)
@@ -149,15 +150,24 @@ describe('a plan as text', () => {
     expect(describeScheduledFault(action)).toBe('crash targets=head of c0 downMs=80')
   })
 
-  const good = planToJson(draw(3, { kinds: ['crash'], everyKind: true }))
+  const validJson = planToJson(draw(3, { kinds: ['crash'], everyKind: true }))
   test.each([
     ['{', /plan: not JSON/],
     ['[]', /plan: \[\] is not an object/],
-    [good.replace('"seed": 3', '"seed": -3'), /plan\.seed: -3 is not a whole number from 0 on/],
-    [good.replace('"kind":"crash"', '"kind":"meteor"'), /plan\.actions\.0\.kind: "meteor" is not one of/],
-    [good.replace('"type":"crash"', '"type":"hit"'), /plan\.actions\.0\.fault\.type: "hit" is not one of/],
-    [good.replace(/"role":"[a-z]+"/, '"role":"boss"'), /fault\.targets\.0\.role: "boss" is not one of/],
-    [good.replace(/"atMs":\d+/, '"atMs":"soon"'), /plan\.actions\.0\.atMs: "soon" is not a number from 0 on/],
+    [validJson.replace('"seed": 3', '"seed": -3'), /plan\.seed: -3 is not a whole number from 0 on/],
+    [
+      validJson.replace('"kind":"crash"', '"kind":"meteor"'),
+      /plan\.actions\.0\.kind: "meteor" is not one of/,
+    ],
+    [
+      validJson.replace('"type":"crash"', '"type":"hit"'),
+      /plan\.actions\.0\.fault\.type: "hit" is not one of/,
+    ],
+    [validJson.replace(/"role":"[a-z]+"/, '"role":"boss"'), /fault\.targets\.0\.role: "boss" is not one of/],
+    [
+      validJson.replace(/"atMs":\d+/, '"atMs":"soon"'),
+      /plan\.actions\.0\.atMs: "soon" is not a number from 0 on/,
+    ],
   ])('says what is wrong with %#', (text, message) => {
     expect(() => planFromJson(text)).toThrow(RangeError)
     expect(() => planFromJson(text)).toThrow(message)
@@ -165,32 +175,34 @@ describe('a plan as text', () => {
 })
 
 describe('shrinking', () => {
-  const big = (): FaultPlan => {
+  const largePlan = (): FaultPlan => {
     const plan = plans.find(({ actions }) => actions.length > 30)
     if (plan === undefined) throw new Error('no seed draws much')
     return plan
   }
 
   test('leaves out all but the two actions that matter, and the time and clients that do not', async () => {
-    const plan = big()
+    const plan = largePlan()
+    // The pretended failure needs these two arbitrary actions.
     const needed = [plan.actions[4], plan.actions[17]]
     const fails = async (one: FaultPlan) => needed.every((action) => action && one.actions.includes(action))
     const { plan: small, smallest, runs } = await shrinkFaultPlan(plan, fails)
     expect(small.actions).toEqual(needed)
     expect(small.clients).toBe(1)
+    // The plan ends soon after the last action that is needed.
     expect(small.durationMs).toBeLessThan((needed[1]?.atMs ?? 0) * 1.2 + 600)
     expect(smallest).toBe(true)
     expect(runs).toBeLessThan(120)
   })
 
   test('a failure that needs no fault at all is found by one run', async () => {
-    const { plan, runs } = await shrinkFaultPlan(big(), async () => true)
+    const { plan, runs } = await shrinkFaultPlan(largePlan(), async () => true)
     expect(plan.actions).toEqual([])
     expect(runs).toBe(1)
   })
 
   test('keeps a plan that is minimal already, and stops at its limit of runs', async () => {
-    const plan = big()
+    const plan = largePlan()
     const same = async (one: FaultPlan) =>
       one.actions.length === plan.actions.length &&
       one.durationMs === plan.durationMs &&
@@ -203,6 +215,7 @@ describe('shrinking', () => {
 
 describe('cuts that overlap', () => {
   test('a link heals when the last cut has ended', () => {
+    // `a-b` records that the link from a to b is cut, and `a+b` that it heals.
     const cuts: string[] = []
     const network = {
       cut: (a: string, b: string) => cuts.push(`${a}-${b}`),

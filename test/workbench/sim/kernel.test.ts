@@ -33,15 +33,15 @@ function world(iterationUs?: number) {
   return { scheduler, kernel, network, bugs, make }
 }
 
-/** Creates a node that records what it receives. */
-function node(w: ReturnType<typeof world>, name: string) {
-  const process = w.make(name)
+/** Creates a node that records each message as `sender:payload`, and each broken link with its reason. */
+function node(sim: ReturnType<typeof world>, name: string) {
+  const process = sim.make(name)
   const heard: string[] = []
   let transport: SimTransport | null = null
   const boot = () =>
     process.start(() => {
       transport = new SimTransport({
-        network: w.network,
+        network: sim.network,
         process,
         listener: 'peer',
         listens: true,
@@ -174,29 +174,29 @@ describe('processes', () => {
   })
 
   test('a pause holds everything back while the clock runs on', async () => {
-    const w = world()
-    const a = node(w, 'a')
-    const b = node(w, 'b')
-    w.scheduler.at(1_000, () => b.process.pause())
-    w.scheduler.at(2_000, () => a.send('b', 'hello'))
-    w.scheduler.at(50_000, () => b.process.resume())
-    await w.scheduler.runUntil(49_999)
+    const sim = world()
+    const a = node(sim, 'a')
+    const b = node(sim, 'b')
+    sim.scheduler.at(1_000, () => b.process.pause())
+    sim.scheduler.at(2_000, () => a.send('b', 'hello'))
+    sim.scheduler.at(50_000, () => b.process.resume())
+    await sim.scheduler.runUntil(49_999)
     expect(b.heard).toEqual([])
-    await w.scheduler.runUntil(60_000)
+    await sim.scheduler.runUntil(60_000)
     expect(b.heard).toEqual(['a:hello'])
     expect(b.process.nowMs()).toBe(60)
   })
 
   test('a slow process spends time on each event', async () => {
-    const w = world()
-    const a = node(w, 'a')
-    const b = node(w, 'b')
+    const sim = world()
+    const a = node(sim, 'a')
+    const b = node(sim, 'b')
     b.process.slowDown(10_000)
     for (let i = 0; i < 5; i++) a.send('b', i)
-    await w.scheduler.runUntil(35_000)
+    await sim.scheduler.runUntil(35_000)
     expect(b.heard.length).toBeGreaterThan(0)
     expect(b.heard.length).toBeLessThan(5)
-    await w.scheduler.runUntil(80_000)
+    await sim.scheduler.runUntil(80_000)
     expect(b.heard).toEqual(['a:0', 'a:1', 'a:2', 'a:3', 'a:4'])
   })
 
@@ -216,122 +216,123 @@ describe('processes', () => {
 
 describe('links', () => {
   test('carry everything in order', async () => {
-    const w = world()
-    const a = node(w, 'a')
-    const b = node(w, 'b')
-    for (let i = 0; i < 100; i++) w.scheduler.at(i * 10, () => a.send('b', i))
-    await w.scheduler.runUntil(10_000)
+    const sim = world()
+    const a = node(sim, 'a')
+    const b = node(sim, 'b')
+    for (let i = 0; i < 100; i++) sim.scheduler.at(i * 10, () => a.send('b', i))
+    await sim.scheduler.runUntil(10_000)
     expect(b.heard).toEqual(Array.from({ length: 100 }, (_, i) => `a:${i}`))
   })
 
   test('a short cut delays messages, but loses none', async () => {
-    const w = world()
-    const a = node(w, 'a')
-    const b = node(w, 'b')
+    const sim = world()
+    const a = node(sim, 'a')
+    const b = node(sim, 'b')
     a.send('b', 0)
-    w.scheduler.at(1_000, () => w.network.cut('a', 'b'))
-    for (let i = 1; i < 10; i++) w.scheduler.at(800 + i * 100, () => a.send('b', i))
-    w.scheduler.at(4_000, () => w.network.heal('a', 'b'))
-    await w.scheduler.runUntil(3_999)
+    sim.scheduler.at(1_000, () => sim.network.cut('a', 'b'))
+    for (let i = 1; i < 10; i++) sim.scheduler.at(800 + i * 100, () => a.send('b', i))
+    sim.scheduler.at(4_000, () => sim.network.heal('a', 'b'))
+    await sim.scheduler.runUntil(3_999)
     expect(b.heard.length).toBeLessThan(4)
-    await w.scheduler.runUntil(10_000)
+    await sim.scheduler.runUntil(10_000)
     expect(b.heard).toEqual(Array.from({ length: 10 }, (_, i) => `a:${i}`))
   })
 
   test('a cut that lasts breaks the link: both ends hear of it, what was sent is lost', async () => {
-    const w = world()
-    const a = node(w, 'a')
-    const b = node(w, 'b')
+    const sim = world()
+    const a = node(sim, 'a')
+    const b = node(sim, 'b')
     a.send('b', 'before')
-    w.scheduler.at(1_000, () => w.network.cut('a', 'b'))
-    w.scheduler.at(2_000, () => a.send('b', 'lost'))
-    w.scheduler.at(20_000, () => w.network.heal('a', 'b'))
-    w.scheduler.at(21_000, () => a.send('b', 'after'))
-    await w.scheduler.runUntil(30_000)
+    sim.scheduler.at(1_000, () => sim.network.cut('a', 'b'))
+    sim.scheduler.at(2_000, () => a.send('b', 'lost'))
+    sim.scheduler.at(20_000, () => sim.network.heal('a', 'b'))
+    sim.scheduler.at(21_000, () => a.send('b', 'after'))
+    await sim.scheduler.runUntil(30_000)
     expect(b.heard).toEqual(['a:before', 'a down: timed out', 'a:after'])
     expect(a.heard).toEqual(['b down: timed out'])
   })
 
   test('a crash is heard as a break; the next incarnation hears nothing of what was sent to the last', async () => {
-    const w = world()
-    const a = node(w, 'a')
-    const b = node(w, 'b')
+    const sim = world()
+    const a = node(sim, 'a')
+    const b = node(sim, 'b')
     a.send('b', 1)
-    w.scheduler.at(1_000, () => {
+    sim.scheduler.at(1_000, () => {
       a.send('b', 2)
       b.process.crash()
       b.boot()
     })
-    w.scheduler.at(3_000, () => a.send('b', 3))
-    await w.scheduler.runUntil(10_000)
+    sim.scheduler.at(3_000, () => a.send('b', 3))
+    await sim.scheduler.runUntil(10_000)
     expect(b.heard).toEqual(['a:1', 'a:3'])
     expect(a.heard).toEqual(['b down: reset'])
   })
 
   test('a crash behind a cut is heard once the cut heals', async () => {
-    const w = world()
-    const a = node(w, 'a')
-    const b = node(w, 'b')
+    const sim = world()
+    const a = node(sim, 'a')
+    const b = node(sim, 'b')
     a.send('b', 1)
-    w.scheduler.at(1_000, () => w.network.cut('b', 'a'))
-    w.scheduler.at(2_000, () => {
+    sim.scheduler.at(1_000, () => sim.network.cut('b', 'a'))
+    sim.scheduler.at(2_000, () => {
       b.process.crash()
       b.boot()
     })
-    w.scheduler.at(3_000, () => w.network.heal('b', 'a'))
-    w.scheduler.at(5_000, () => a.send('b', 2))
-    await w.scheduler.runUntil(10_000)
+    sim.scheduler.at(3_000, () => sim.network.heal('b', 'a'))
+    sim.scheduler.at(5_000, () => a.send('b', 2))
+    await sim.scheduler.runUntil(10_000)
     expect(a.heard).toEqual(['b down: reset'])
     expect(b.heard).toEqual(['a:1', 'a:2'])
   })
 
   test('an answer to one incarnation of a client does not reach the next', async () => {
-    const w = world()
-    const client = w.make('client')
-    const server = w.make('server')
+    const sim = world()
+    const client = sim.make('client')
+    const server = sim.make('server')
     const heard: unknown[] = []
     const askers: string[] = []
     let transport: SimTransport | null = null
     server.start(() => {
       transport = new SimTransport({
-        network: w.network,
+        network: sim.network,
         process: server,
         listener: 'peer',
         listens: true,
         events: { onPayload: (from) => askers.push(from), onDown: () => {} },
       })
     })
-    const live = () =>
+    const startClient = () =>
       client.start(() =>
         new SimTransport({
-          network: w.network,
+          network: sim.network,
           process: client,
           listener: 'peer',
           listens: false,
           events: { onPayload: (_, payload) => heard.push(payload), onDown: () => {} },
         }).send('server', 'call 1'),
       )
-    live()
-    await w.scheduler.runUntil(5_000)
+    startClient()
+    await sim.scheduler.runUntil(5_000)
     client.crash()
-    live()
-    await w.scheduler.runUntil(10_000)
+    startClient()
+    await sim.scheduler.runUntil(10_000)
     const [first = '', second = ''] = askers
     expect(first).not.toBe(second)
     ;(transport as SimTransport | null)?.send(first, 'late', true)
     ;(transport as SimTransport | null)?.send(second, 'answer', true)
-    await w.scheduler.runUntil(20_000)
+    await sim.scheduler.runUntil(20_000)
     expect(heard).toEqual(['answer'])
   })
 
   test('a dial is refused if nobody listens, and gets no answer across a cut', async () => {
-    const w = world()
-    const a = node(w, 'a')
-    w.make('down')
+    const sim = world()
+    const a = node(sim, 'a')
+    sim.make('down')
     a.send('down', 1)
-    w.network.cut('a', 'far')
+    sim.network.cut('a', 'far')
     a.send('far', 1)
-    await w.scheduler.runUntil(10_000)
+    await sim.scheduler.runUntil(10_000)
+    // Each line is `<peer> down: <reason>`, and the first peer is named "down".
     expect(a.heard).toEqual(['down down: refused', 'far down: no answer'])
   })
 })

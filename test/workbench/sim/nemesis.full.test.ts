@@ -1,3 +1,4 @@
+/** Tests the nemesis, which injects the faults of a plan into a simulated cluster. */
 import { describe, expect, test } from 'vitest'
 import { SimCluster } from '../../../workbench/sim/cluster.ts'
 import { createFaultInjectorClusterAccess } from '../../../workbench/sim/cluster-faults.ts'
@@ -14,7 +15,7 @@ const SERVERS = ['n1', 'n2', 'n3', 'n4']
 const CHAINS = ['c0']
 
 /** Starts a cluster, waits until it serves, and starts the fault plan. */
-async function struck(plan: FaultPlan) {
+async function startWithFaults(plan: FaultPlan) {
   const faults: string[] = []
   const cluster = new SimCluster({
     rng: new Rng(plan.seed),
@@ -31,7 +32,7 @@ async function struck(plan: FaultPlan) {
   return { cluster, nemesis, faults }
 }
 
-/** Builds a plan from the first faults of one kind that a seed draws, one every two seconds. */
+/** Builds a plan from the first faults of one kind that a seed draws, one every 1.5 seconds. */
 function planOf(kind: FaultKind, seed = 4): FaultPlan {
   const plan = generateFaultPlan(new Rng(seed).fork('faults'), {
     seed,
@@ -61,7 +62,7 @@ describe('each kind of fault', () => {
     '%s takes effect, violates no guarantee, and is gone after healing',
     async (kind) => {
       const plan = planOf(kind)
-      const { cluster, nemesis, faults } = await struck(plan)
+      const { cluster, nemesis, faults } = await startWithFaults(plan)
       await cluster.seconds(plan.durationMs / 1000)
       expect(cluster.failure).toBeNull()
       expect(faults.length).toBeGreaterThanOrEqual(plan.actions.length)
@@ -85,7 +86,7 @@ describe('faults that overlap', () => {
       downMs: [ms],
     })
     const plan = withFaults(planOf('crash'), [1_000, down(3_000)], [2_000, down(500)])
-    const { cluster } = await struck(plan)
+    const { cluster } = await startWithFaults(plan)
     await cluster.seconds(3.9)
     expect(cluster.process('n4')?.alive).toBe(false)
     await cluster.seconds(0.2)
@@ -98,7 +99,7 @@ describe('faults that overlap', () => {
       [0, { type: 'crash', targets: [{ role: 'head', chain: 'c9' }], downMs: [50_000] }],
       [3_000, { type: 'crash', targets: [{ role: 'head', chain: 'c0' }], downMs: [50_000] }],
     )
-    const { cluster } = await struck(plan)
+    const { cluster } = await startWithFaults(plan)
     await cluster.seconds(2.9)
     const head = cluster.config('c0')?.members[0]?.server ?? ''
     expect(SERVERS.every((name) => cluster.process(name)?.alive)).toBe(true)
@@ -113,7 +114,7 @@ describe('faults that overlap', () => {
       [2_000, { type: 'crash', targets: [follower], downMs: [60_000] }],
       [3_900, { type: 'bit-rot', target: follower, downMs: 3_000 }],
     )
-    const { cluster, nemesis, faults } = await struck(plan)
+    const { cluster, nemesis, faults } = await startWithFaults(plan)
     const hasLine = (text: string) => faults.some((line) => line.includes(text))
     expect(await cluster.until(() => hasLine('the operator replaces'))).toBe(true)
     expect(
@@ -142,7 +143,7 @@ describe('faults that overlap', () => {
       [4_000, down('n3')],
       ...rot,
     )
-    const { cluster, nemesis, faults } = await struck(plan)
+    const { cluster, nemesis, faults } = await startWithFaults(plan)
     await cluster.seconds(16)
     nemesis.heal()
     expect(await cluster.until(() => nemesis.healed && cluster.isWhole)).toBe(true)

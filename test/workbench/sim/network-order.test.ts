@@ -13,7 +13,7 @@ const MODEL = {
   dialTimeoutUs: 5_000,
 } as const
 
-/** Sends `count` messages at once over a link that is cut for a while. @returns the messages that arrive. */
+/** Sends five messages before a link is cut, and a sixth after it heals. Returns those that arrive. */
 async function sentThroughCut(options: {
   seed: number
   cutAtUs: number

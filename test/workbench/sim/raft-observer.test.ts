@@ -16,6 +16,7 @@ const entry = (index: number, term: number, command = `${index} of ${term}`): Lo
   term: asTerm(term),
   command: new TextEncoder().encode(command),
 })
+/** Builds a log from the terms of its entries. */
 const log = (...terms: number[]) => terms.map((term, i) => entry(i + 1, term))
 
 /** Creates a member as restored from its disk. The tests then change its state by hand. */
@@ -58,6 +59,7 @@ function world(term: number, ...logs: (readonly LogEntry[])[]) {
   }))
   const committed: LogEntry[] = []
   const observer = new RaftInvariantObserver({ coordinators, servers: [] }, (one) => committed.push(one))
+  /** Lets the observer check member `i`, where 0 is coordinator-1. It throws if an invariant is violated. */
   const look = (i: number) => {
     const view = coordinators[i]
     if (view !== undefined) observer.look(view)

@@ -22,19 +22,19 @@ import {
 import { simulate } from '../../../workbench/sim/simulate.ts'
 import { programServices } from '../../support/program-host.ts'
 
-const SHORT = { redis: true, faultSeconds: 3, servers: 3, faults: ['slot-moves', 'crash'] } as const
+const SHORT_RUN = { redis: true, faultSeconds: 3, servers: 3, faults: ['slot-moves', 'crash'] } as const
 
 /**
  * The Redis commands that are hard-coded in the simulated clients, listed by source file. All other commands
  * are generated from templates.
  */
-const OF_ROLES = {
+const HARD_CODED_COMMANDS = {
   'key-client.ts': 'hello select multi exec discard watch quit reset',
   'scan-client.ts': 'scan keys dbsize flushdb flushall',
   'subscriber.ts': 'subscribe psubscribe ssubscribe unsubscribe punsubscribe sunsubscribe',
 }
 
-test('every command of the table is drawn', () => {
+test('the simulated clients can generate every registered Redis command', () => {
   const templates = [
     ...Object.values(COMMAND_TEMPLATES_BY_KEY_TYPE),
     FREQUENT_COMMAND_TEMPLATES,
@@ -46,7 +46,7 @@ test('every command of the table is drawn', () => {
   ].flat()
   const drawn = [
     ...templates.map((each) => each.split(' ')[0]),
-    ...Object.values(OF_ROLES).join(' ').split(' '),
+    ...Object.values(HARD_CODED_COMMANDS).join(' ').split(' '),
   ]
   expect(new Set(drawn)).toEqual(new Set(REDIS_COMMANDS_BY_NAME.keys()))
 })
@@ -69,13 +69,14 @@ test('every template makes a command that the model carries out', () => {
       )
       for (const reply of replies.filter(isErrorReply)) errors.add(reply.slice(0, 16))
     }
+  // Only the first 16 characters of an error are compared. Neither of these two means a malformed command.
   expect(errors).toEqual(new Set(['-ERR no such key', '-WRONGTYPE Opera']))
 })
 
 test('a run with Redis clients is the same, whatever ran before it', async () => {
-  const first = await simulate({ seed: 1, ...SHORT })
-  await simulate({ seed: 2, ...SHORT })
-  const again = await simulate({ seed: 1, ...SHORT })
+  const first = await simulate({ seed: 1, ...SHORT_RUN })
+  await simulate({ seed: 2, ...SHORT_RUN })
+  const again = await simulate({ seed: 1, ...SHORT_RUN })
   expect(first.failure).toBe(null)
   expect(first.redis?.operations.ok).toBeGreaterThan(50)
   expect(again.traceHash).toEqual(first.traceHash)
@@ -89,7 +90,13 @@ test('Redis clients are refused where their checks do not apply', async () => {
 describe('the check of a group of keys', () => {
   const model = new RedisReferenceModel(programServices.environment)
   const groups = new RedisKeyGroupPool(new Rng(1), '')
+  // These objects stand for two connections.
   const [one, other] = [{}, {}]
+  /**
+   * One operation. In a template, `$a` and `$s` are keys, and `$ms` is a time to live of 100 ms. A reply
+   * begins with its RESP type: `:1` is a number, `$x` the string "x", and `_` is nil. With null, no reply
+   * came.
+   */
   type Row = readonly [
     connection: object,
     fromMs: number,

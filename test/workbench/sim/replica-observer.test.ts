@@ -8,6 +8,7 @@ import { ReplicaRuleObserver } from '../../../workbench/sim/observer/replica-obs
 
 const CHAIN = asChainId('c0')
 
+/** Parses a list of members such as `n1 n2-`, in which `-` marks a member that is leaving. */
 const config = (names: string, epoch = 1): ChainConfig => ({
   chain: CHAIN,
   epoch: asEpoch(epoch),
@@ -45,9 +46,10 @@ function world() {
   return { replica, server, known, observer, leases, look: () => observer.look(server) }
 }
 
-test('a lease that counts from the reply ends too late', () => {
+test('a lease must end within 90 % of the length that its server has stated', () => {
   const { replica, leases, server } = world()
   const look = () => leases.look(server)
+  // At 1000 ms, n2 states a lease of 1000 ms. With 10 % taken off for clock drift, it may last until 1900 ms.
   leases.onStated('n2', 1_000, true)
   replica.leaseUntil = asMillis(1_900)
   expect(look).not.toThrow()
@@ -55,7 +57,7 @@ test('a lease that counts from the reply ends too late', () => {
   expect(look).toThrow(/ReadUnderLease.*lease ends at 1950/)
 })
 
-test('a tail names a commit point under its lease, and not while it leaves', () => {
+test('a tail may answer a version query only under its lease, and not while it is leaving', () => {
   const { replica, observer } = world()
   replica.nowMs = asMillis(1_000)
   expect(() => observer.versionAnswered(replica, 1)).toThrow(/ReadUnderLease.*without a lease/)

@@ -8,6 +8,7 @@ import { replicaIn } from '../../support/protocols.ts'
 
 const [chain, key] = [asChainId('c0'), asKey('k')]
 
+/** Starts a cluster without clients. `rests` lets idle servers tick less often. */
 async function idleHead(rests: boolean) {
   const cluster = new SimCluster({ rng: new Rng(1), shape: { rests, clients: 0, znodeClients: 0 } })
   expect(await cluster.begin()).toBe(true)
@@ -42,8 +43,10 @@ test('keys of an idle chain still expire on time', async () => {
       { type: 'put', key, value: Uint8Array.of(1), expiry, condition: null },
       () => {},
     )
+    // At most 55 ms after the expiry time, the log must have two more entries: the put and the deletion.
     await cluster.seconds((ms + 55) / 1000)
     expect(replica.log.last, `${ms} ms`).toEqual(last + 2)
+    // Let the server become idle again.
     await cluster.seconds(1.03)
   }
 })

@@ -6,7 +6,7 @@ import type { SimClusterShape } from '../../../workbench/sim/cluster-shape.ts'
 import { checkKvClientHistory, stopClientsAndRunFinalChecks } from '../../../workbench/sim/finish.ts'
 import { Rng } from '../../../workbench/sim/kernel/rng.ts'
 
-async function begun(seed: number, shape: Partial<SimClusterShape> = {}): Promise<SimCluster> {
+async function startCluster(seed: number, shape: Partial<SimClusterShape> = {}): Promise<SimCluster> {
   const cluster = new SimCluster({ rng: new Rng(seed), shape })
   expect(await cluster.begin()).toBe(true)
   return cluster
@@ -17,15 +17,15 @@ async function expectWhole(cluster: SimCluster): Promise<void> {
 }
 
 /** Checks that no observer reported a violation, and that the clients' history passes the checker. */
-async function expectWell(cluster: SimCluster): Promise<void> {
+async function expectNoViolation(cluster: SimCluster): Promise<void> {
   await stopClientsAndRunFinalChecks(cluster)
   checkKvClientHistory(cluster)
   expect(cluster.failure).toBeNull()
 }
 
 /** A run in which the head, the middle and the tail crash one after the other. */
-async function crashes(seed: number, shape: Partial<SimClusterShape> = {}): Promise<SimCluster> {
-  const cluster = await begun(seed, shape)
+async function crashEachMember(seed: number, shape: Partial<SimClusterShape> = {}): Promise<SimCluster> {
+  const cluster = await startCluster(seed, shape)
   for (const role of [0, 1, 2]) {
     await cluster.seconds(1)
     const victim = cluster.members()[role]
@@ -34,15 +34,15 @@ async function crashes(seed: number, shape: Partial<SimClusterShape> = {}): Prom
     victim?.boot()
     await expectWhole(cluster)
   }
-  await expectWell(cluster)
+  await expectNoViolation(cluster)
   return cluster
 }
 
 describe('a chain of simulated servers', () => {
   test('serves, and every server has everything on its disk', async () => {
-    const cluster = await begun(1)
+    const cluster = await startCluster(1)
     await cluster.seconds(10)
-    await expectWell(cluster)
+    await expectNoViolation(cluster)
     expect(cluster.history.counts.ok).toBeGreaterThan(300)
     const [chain] = cluster.chains
     if (chain === undefined) throw new Error('there is no chain')
@@ -58,34 +58,34 @@ describe('a chain of simulated servers', () => {
   })
 
   test('loses nothing when the head, the middle and the tail crash', async () => {
-    const cluster = await crashes(2)
+    const cluster = await crashEachMember(2)
     expect(cluster.history.counts.ok).toBeGreaterThan(300)
   })
 
-  test('leaves clients without sessions with unknown outcomes', async () => {
-    const cluster = await crashes(3, { plainClients: 1 })
+  test('a client without a session gets unknown outcomes when members crash', async () => {
+    const cluster = await crashEachMember(3, { plainClients: 1 })
     expect(cluster.history.counts.unknown).toBeGreaterThan(0)
   })
 
   test('works with encoded messages and records', async () => {
-    await crashes(4, { codec: true })
+    await crashEachMember(4, { codec: true })
   })
 
   test('a client that crashes leaves its operations open, and restarts under a new identity', async () => {
-    const cluster = await begun(5, { clients: 2, thinkMs: [0, 1] })
+    const cluster = await startCluster(5, { clients: 2, thinkMs: [0, 1] })
     for (let i = 0; i < 20; i++) {
       await cluster.seconds(0.2)
       cluster.clients[0]?.process.crash()
       cluster.start('client-1')
     }
-    await expectWell(cluster)
+    await expectNoViolation(cluster)
     expect(cluster.history.events.some((event) => event.type === 'info')).toBe(true)
   })
 
   test.each(['interval', 'memory'] as const)(
     'durability %s survives the end of processes',
     async (durability) => {
-      const cluster = await begun(6, { durability })
+      const cluster = await startCluster(6, { durability })
       for (const { disk } of cluster.servers) disk.keeps = 'all'
       await cluster.seconds(1)
       for (const server of cluster.servers) server.crash('kill')
@@ -93,23 +93,23 @@ describe('a chain of simulated servers', () => {
       for (const server of cluster.servers) server.boot()
       await expectWhole(cluster)
       await cluster.seconds(1)
-      await expectWell(cluster)
+      await expectNoViolation(cluster)
     },
   )
 
   test('comes back from a power cut of all servers with every acknowledged write', async () => {
-    const cluster = await begun(7, { coordinators: 3 })
+    const cluster = await startCluster(7, { coordinators: 3 })
     await cluster.seconds(2)
     for (const server of cluster.servers) server.crash('power')
     await cluster.seconds(1)
     for (const server of cluster.servers) server.boot()
     await expectWhole(cluster)
     await cluster.seconds(1)
-    await expectWell(cluster)
+    await expectNoViolation(cluster)
   })
 
   test('drops a server whose disk is full, and rebuilds one whose log is corrupt', async () => {
-    const cluster = await begun(8)
+    const cluster = await startCluster(8)
     const n2 = cluster.server('n2')
     n2.disk.full = true
     expect(await cluster.until(() => cluster.members().length === 2)).toBe(true)
@@ -122,21 +122,21 @@ describe('a chain of simulated servers', () => {
     await expectWhole(cluster)
     expect(n2.server?.damage.status.repairs).toBe(1)
     expect(n2.damage.listAside()).toEqual([])
-    await expectWell(cluster)
+    await expectNoViolation(cluster)
   })
 
   test('lets a server that is stopped cleanly leave at once', async () => {
-    const cluster = await begun(9)
+    const cluster = await startCluster(9)
     cluster.server('n1').stop()
     expect(await cluster.until(() => cluster.members().length === 2, 1)).toBe(true)
     expect(await cluster.until(() => !cluster.server('n1').process.alive, 1)).toBe(true)
-    await expectWell(cluster)
+    await expectNoViolation(cluster)
   })
 })
 
 describe('what servers do because coordinators may be restored from an old copy', () => {
   test('a spare registers the newest epoch that it has seen, although it holds no data', async () => {
-    const cluster = await begun(10)
+    const cluster = await startCluster(10)
     cluster.addServer().boot()
     await cluster.seconds(3)
     const data = cluster.coordinators[0]?.tree?.nodes.get(serverRegistrationPath('n4'))?.data
@@ -146,7 +146,7 @@ describe('what servers do because coordinators may be restored from an old copy'
   })
 
   test('a server that was never announced is looked up when it sends a message, and can join', async () => {
-    const cluster = await begun(11)
+    const cluster = await startCluster(11)
     const missed = cluster.servers.map(
       ({ server }) => server && vi.spyOn(server, 'learnServer').mockImplementation(() => {}),
     )
@@ -156,6 +156,6 @@ describe('what servers do because coordinators may be restored from an old copy'
     expect(cluster.servers.filter(({ server }) => server?.view.knows(asServerId('n4')))).toHaveLength(1)
     cluster.operator.scale(4)
     expect(await cluster.until(() => cluster.members().length === 4, 10)).toBe(true)
-    await expectWell(cluster)
+    await expectNoViolation(cluster)
   })
 })

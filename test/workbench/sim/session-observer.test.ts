@@ -1,3 +1,7 @@
+/**
+ * The tests use these numbers of ZooKeeper's protocol: an xid numbers a request, -8 is the fixed xid of
+ * `setWatches`, -101 is the error NO_NODE, and state 3 means "connected". The session id 7n is arbitrary.
+ */
 import { describe, expect, test } from 'vitest'
 import type { CoordinatorSocketEvents, SessionPlatform } from '../../../client/coordinator/platform.ts'
 import type { ZkRequest, ZkResponse } from '../../../protocol/zookeeper/ops.ts'
@@ -33,7 +37,8 @@ const stat = (mzxid: number) => ({
  * Plays both sides of a conversation between a ZooKeeper client and a coordinator. The observer under test
  * checks the messages.
  */
-class Story {
+class Conversation {
+  /** The zxids at which a znode's data (`data /a`) or its children (`child /a`) have changed. */
   readonly changes: Record<string, number[]> = {}
   committed = 0
   readonly observer = new SessionGuaranteeObserver('shell', this.#tree())
@@ -89,6 +94,7 @@ class Story {
     return this
   }
 
+  /** Sends the client's read request. `read` sends the coordinator's reply to it. */
   reads(xid: number, path: string, watch = false): this {
     return this.asks(xid, { type: 'getData', path, watch })
   }
@@ -100,7 +106,7 @@ class Story {
 
 describe('the session observer', () => {
   test('accepts an ordinary story, over two connections', () => {
-    const story = new Story().connect()
+    const story = new Conversation().connect()
     story.changes['data /a'] = [5, 9]
     story.reads(1, '/a', true).reads(2, '/b').read(1, 4).read(2, 4)
     story.event(WATCH_EVENT_TYPES.dataChanged, '/a').reads(3, '/a', true).read(3, 6, 5)
@@ -111,8 +117,8 @@ describe('the session observer', () => {
     expect(story.observer.zxid).toBe(9)
   })
 
-  test('accepts that nobody hears of what came and went while the client was away', () => {
-    const story = new Story().connect()
+  test('requires no event for a znode that was created and deleted while the client was disconnected', () => {
+    const story = new Conversation().connect()
     story.changes['data /a'] = [5, 6]
     story.asks(1, { type: 'exists', path: '/a', watch: true }).answers(1, 4, null, -101)
     story.connect(7n, 4)
@@ -125,7 +131,7 @@ describe('the session observer', () => {
 
   test('ZxidMonotone: catches a sync whose answer is older than the commit at its call', () => {
     const sync = { type: 'sync', path: '/' } as const
-    const story = new Story().connect()
+    const story = new Conversation().connect()
     story.committed = 7
     story.asks(1, sync)
     story.committed = 9
@@ -135,41 +141,41 @@ describe('the session observer', () => {
   })
 
   test('ZxidMonotone: catches a later reply with an earlier state', () => {
-    const story = new Story().connect().reads(1, '/a').reads(2, '/a').read(1, 5)
+    const story = new Conversation().connect().reads(1, '/a').reads(2, '/a').read(1, 5)
     expect(() => story.read(2, 4)).toThrow(/ZxidMonotone.*shell.*has seen 5.*answered at 4/)
   })
 
   test('ZxidMonotone: catches an earlier state from a lagging member after a reconnect', () => {
-    const story = new Story().connect().reads(1, '/a').read(1, 5).connect(7n, 5).reads(1, '/a')
+    const story = new Conversation().connect().reads(1, '/a').read(1, 5).connect(7n, 5).reads(1, '/a')
     expect(() => story.read(1, 3)).toThrow(/ZxidMonotone/)
   })
 
   test('ZxidMonotone: catches a client that does not report the zxid that it has seen', () => {
-    const story = new Story().connect().reads(1, '/a').read(1, 5)
+    const story = new Conversation().connect().reads(1, '/a').read(1, 5)
     expect(() => story.connect(7n, 4)).toThrow(/ZxidMonotone.*offers zxid 4.*seen 5/)
   })
 
   test('ZxidMonotone: catches a znode that goes back, or shows a future state', () => {
-    const story = new Story().connect().reads(1, '/a').reads(2, '/a').read(1, 5, 5)
+    const story = new Conversation().connect().reads(1, '/a').reads(2, '/a').read(1, 5, 5)
     expect(() => story.read(2, 6, 4)).toThrow(/ZxidMonotone.*\/a at 6 shows its change 4 after 5/)
-    const future = new Story().connect().reads(1, '/a')
+    const future = new Conversation().connect().reads(1, '/a')
     expect(() => future.read(1, 5, 6)).toThrow(/ZxidMonotone.*\/a at 5 shows its change 6/)
   })
 
   test('a new session knows nothing of the old one', () => {
-    const story = new Story().connect().reads(1, '/a').read(1, 5).connect(8n)
+    const story = new Conversation().connect().reads(1, '/a').read(1, 5).connect(8n)
     expect(() => story.reads(1, '/a').read(1, 3)).not.toThrow()
   })
 
   test('SessionFifo: catches replies that are out of order, or have no request', () => {
-    const story = new Story().connect().reads(1, '/a').reads(2, '/b')
+    const story = new Conversation().connect().reads(1, '/a').reads(2, '/b')
     expect(() => story.read(2, 4)).toThrow(/SessionFifo.*request 2 is answered where 1 is next/)
-    expect(() => new Story().connect().read(3, 4)).toThrow(/SessionFifo.*where none is awaited/)
+    expect(() => new Conversation().connect().read(3, 4)).toThrow(/SessionFifo.*where none is awaited/)
   })
 
   test('SessionFifo: catches writes that take effect out of order', () => {
     const write = (path: string): ZkRequest => ({ type: 'setData', path, data: null, version: -1 })
-    const story = new Story().connect().asks(1, write('/a')).asks(2, write('/b'))
+    const story = new Conversation().connect().asks(1, write('/a')).asks(2, write('/b'))
     story.answers(1, 9, { type: 'setData', stat: stat(9) })
     expect(() => story.answers(2, 9, { type: 'setData', stat: stat(8) })).toThrow(
       /SessionFifo.*\/b took effect at 8.*at 9/,
@@ -177,7 +183,7 @@ describe('the session observer', () => {
   })
 
   test('WatchBeforeRead: catches a reply that shows a watched change before its event', () => {
-    const story = new Story().connect().reads(1, '/ready', true).read(1, 4)
+    const story = new Conversation().connect().reads(1, '/ready', true).read(1, 4)
     story.changes['data /ready'] = [6]
     story.reads(2, '/b').read(2, 5)
     story.reads(3, '/b')
@@ -187,18 +193,18 @@ describe('the session observer', () => {
   })
 
   test('WatchBeforeRead: also covers watches of children and of missing znodes', () => {
-    const children = new Story().connect().asks(1, { type: 'getChildren', path: '/a', watch: true })
+    const children = new Conversation().connect().asks(1, { type: 'getChildren', path: '/a', watch: true })
     children.answers(1, 4, { type: 'getChildren', children: [] })
     children.changes['child /a'] = [5]
     expect(() => children.reads(2, '/b').read(2, 5)).toThrow(/WatchBeforeRead.*\/a/)
-    const absent = new Story().connect().asks(1, { type: 'exists', path: '/a', watch: true })
+    const absent = new Conversation().connect().asks(1, { type: 'exists', path: '/a', watch: true })
     absent.answers(1, 4, null, -101)
     absent.changes['data /a'] = [5]
     expect(() => absent.reads(2, '/b').read(2, 5)).toThrow(/WatchBeforeRead.*\/a/)
   })
 
   test('WatchBeforeRead: also covers a change between two connections', () => {
-    const story = new Story().connect().reads(1, '/a', true).read(1, 4).connect(7n, 4)
+    const story = new Conversation().connect().reads(1, '/a', true).read(1, 4).connect(7n, 4)
     story.changes['data /a'] = [5]
     story.asks(-8, { type: 'setWatches', relativeZxid: 4, data: ['/a'], exist: [], child: [] })
     story.answers(-8, 5, null)
@@ -206,10 +212,10 @@ describe('the session observer', () => {
   })
 
   test('a read that failed leaves no watch, and one that its client has dropped is not awaited', () => {
-    const story = new Story().connect().reads(1, '/a', true).answers(1, 4, null, -101)
+    const story = new Conversation().connect().reads(1, '/a', true).answers(1, 4, null, -101)
     story.changes['data /a'] = [5]
     expect(() => story.reads(2, '/b').read(2, 5)).not.toThrow()
-    const dropped = new Story().connect().reads(1, '/a', true).read(1, 4).connect(7n, 4)
+    const dropped = new Conversation().connect().reads(1, '/a', true).read(1, 4).connect(7n, 4)
     dropped.changes['data /a'] = [5]
     expect(() => dropped.reads(1, '/b').read(1, 5)).not.toThrow()
   })

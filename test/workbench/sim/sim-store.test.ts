@@ -86,6 +86,7 @@ describe('a simulated store', () => {
       process.crash()
       begin()
       const { seq } = sim.meta.applied
+      // A batch ends at each flush.
       expect([1, 3, 5]).toContain(seq)
       expect(sim.get(KEY)?.version).toBe(seq)
       expect(sim.keyCount).toBe(1)
@@ -119,9 +120,11 @@ describe('a simulated store', () => {
 })
 
 describe('the checker of weak reads', () => {
+  // The key is written at seq 1 and 3.
   const history = [entry(1), { ...entry(2), writes: [] }, entry(3)]
   const checker = () =>
     new WeakReadChecker('client', new CommittedWritesByKey((_, seq) => history[seq - 1] ?? null))
+  /** Builds the result of a read that was served at seq `at`, and found this version of the key, or none. */
   const values = (at: number, version: number | null, committed = true) =>
     ({
       type: 'values',
@@ -133,6 +136,7 @@ describe('the checker of weak reads', () => {
           : { value: new Uint8Array([version]), version: asSeq(version), expiresAtWallMs: asMillis(0) },
       ],
     }) as const
+  /** Checks a result, and throws if it is wrong. `floor` is the seq that the client has already seen. */
   const read = (result: ReturnType<typeof values>, floor = 0) =>
     checker().check({ chain: C0, keys: [KEY], floor, result })
 
@@ -145,7 +149,7 @@ describe('the checker of weak reads', () => {
     read(values(1, 1), 2)
   })
 
-  test('finds a step back, a version that was overwritten, one that nobody wrote, one from the future', () => {
+  test('rejects a read that goes back in time, and an overwritten, unwritten or future version', () => {
     const wrong = [
       () => read(values(1, 1), 3),
       () => read(values(5, 1, false), 3),

@@ -19,6 +19,8 @@ test('a pause of a snapshot ends on time, although reads on the fast path cause 
   })
   expect(await cluster.begin()).toBe(true)
   await cluster.seconds(4)
+  // The spare replaces the head. Almost no log is retained, so the tail sends it a snapshot. A busy sender
+  // pauses between the pages.
   cluster.members()[0]?.crash()
   const sender = cluster.members().at(-1)
   const snapshot = () => sender?.replicas?.get(chain)?.downstream?.snapshot ?? null

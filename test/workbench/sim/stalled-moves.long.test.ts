@@ -35,6 +35,7 @@ async function begin(coordinators = 1) {
     replicaAt,
     manager,
     isGivenUp,
+    /** Orders the move of all slots of c0, which are the first half of the 16,384. */
     order: () => cluster.operator.moveSlots('c1', [[0, 8191]]),
     hasMoved: () => cluster.config('c0')?.slots.length === 0,
     /** Runs until the very event with which the move reaches this stage. */
@@ -42,6 +43,7 @@ async function begin(coordinators = 1) {
       await cluster.scheduler.runUntil(cluster.scheduler.nowUs + 30e6, stages[stage])
       expect(stages[stage]()).toBe(true)
     },
+    /** Waits until no slots move, and checks the invariants and the clients' history. */
     async examine() {
       expect(await cluster.until(() => cluster.slotsRest)).toBe(true)
       await stopClientsAndRunFinalChecks(cluster)
@@ -89,6 +91,7 @@ test.each(['the copy begins', 'the handover is ordered'] as const)(
 
 test('a move ends at the first attempt with 400 ms between the heads', async () => {
   const { cluster, headOf, order, examine } = await begin()
+  // The last argument multiplies the usual latency.
   cluster.network.slow(headOf('c0'), headOf('c1'), 1000)
   cluster.network.slow(headOf('c1'), headOf('c0'), 1000)
   order()

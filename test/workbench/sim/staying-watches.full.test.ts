@@ -9,8 +9,8 @@ import { type CommittedChange, checkTranscript, WatchTranscript } from '../../mo
 import { Ensemble, Session } from './ensemble.ts'
 
 const PATHS = ['/a', '/a/b', '/a/b/c', '/ab', '/d']
-const PACE_MS = 20
-const FAULT_US = 1_000_000
+const REQUEST_PAUSE_MS = 20
+const FAULT_INTERVAL_US = 1_000_000
 
 function watcher(ensemble: Ensemble, transcript: WatchTranscript): Session {
   const process = ensemble.addProcess('watcher')
@@ -26,11 +26,11 @@ function watcher(ensemble: Ensemble, transcript: WatchTranscript): Session {
   return new Session(ensemble, process, client)
 }
 
-/** Runs `thing` in a loop, and ignores its results and errors. */
-function keepDoing(session: Session, thing: (client: CoordinatorClient) => Promise<unknown>): void {
+/** Runs `sendRequest` in a loop, and ignores its results and errors. */
+function repeatRequest(session: Session, sendRequest: (client: CoordinatorClient) => Promise<unknown>): void {
   session.begin(
-    () => thing(session.client),
-    () => session.process.timers.after(PACE_MS, () => keepDoing(session, thing)),
+    () => sendRequest(session.client),
+    () => session.process.timers.after(REQUEST_PAUSE_MS, () => repeatRequest(session, sendRequest)),
   )
 }
 
@@ -41,11 +41,8 @@ function write(client: CoordinatorClient, rng: Rng): Promise<unknown> {
   return draw === 2 ? client.setData(path, 'y') : client.delete(path)
 }
 
-/**
- * Breaks the watching client's connection, and sometimes also takes down the coordinator that it was
- * connected to.
- */
-function disturb(ensemble: Ensemble, rng: Rng): void {
+/** Crashes or isolates a random coordinator for a while, or breaks the watching client's connection. */
+function injectRandomFault(ensemble: Ensemble, rng: Rng): void {
   const name = rng.pick(ensemble.members)
   const process = ensemble.processOf(name)
   switch (rng.below(4)) {
@@ -58,7 +55,7 @@ function disturb(ensemble: Ensemble, rng: Rng): void {
     default:
       for (const each of ensemble.members) ensemble.network.break('watcher', each)
   }
-  ensemble.scheduler.after(FAULT_US / 2, () => {
+  ensemble.scheduler.after(FAULT_INTERVAL_US / 2, () => {
     ensemble.heal()
     for (const each of ensemble.members) if (!ensemble.processOf(each).alive) ensemble.at(each).start()
   })
@@ -86,20 +83,26 @@ test.each([1, 2, 3, 4])(
     const rng = ensemble.rng.fork('watches')
     await session.ask((client) => client.addWatch('/a', () => {}, { recursive: seed % 2 === 0 }))
     await session.ask((client) => client.addWatch('/', () => {}, { recursive: seed % 2 === 1 }))
-    keepDoing(session, (client) => client.sync('/'))
+    repeatRequest(session, (client) => client.sync('/'))
     for (const name of ['writer-1', 'writer-2'])
-      keepDoing(ensemble.session(name), (client) => write(client, rng))
+      repeatRequest(ensemble.session(name), (client) => write(client, rng))
     for (let faults = 8; faults > 0; faults -= 1) {
-      disturb(ensemble, rng)
-      await ensemble.scheduler.runUntil(ensemble.scheduler.nowUs + FAULT_US, () => ensemble.bugs.length > 0)
+      injectRandomFault(ensemble, rng)
+      await ensemble.scheduler.runUntil(
+        ensemble.scheduler.nowUs + FAULT_INTERVAL_US,
+        () => ensemble.bugs.length > 0,
+      )
     }
     await ensemble.seconds(3)
     expect(ensemble.bugs).toEqual([])
-    const checked = checkTranscript(transcript.connections, changesIn(ensemble, await ensemble.elected()))
-    expect(checked).toBeGreaterThan(100)
-    const setAgain = transcript.connections.filter((heard) =>
+    const checkedCount = checkTranscript(
+      transcript.connections,
+      changesIn(ensemble, await ensemble.elected()),
+    )
+    expect(checkedCount).toBeGreaterThan(100)
+    const connectionsWithRestoredWatches = transcript.connections.filter((heard) =>
       heard.some((one) => one.type === 'reply' && one.request?.type === 'setWatches2' && one.err === 0),
     )
-    expect(setAgain.length).toBeGreaterThan(0)
+    expect(connectionsWithRestoredWatches.length).toBeGreaterThan(0)
   },
 )

@@ -18,6 +18,7 @@ import type { ObservedCoordinator } from '../../../workbench/sim/observer/view.t
 import { checkConfigTransition } from '../../../workbench/sim/rules/configurations.ts'
 
 const OWNER: SessionOwnerConnection = { member: 1, connection: 1 }
+/** Grants all five permission bits (31) to everybody. */
 const ACL = [{ perms: 31, id: { scheme: 'world', id: 'anyone' } }]
 
 /**
@@ -39,6 +40,7 @@ function config(epoch: number, members: string): ChainConfig {
   }
 }
 
+/** Feeds committed entries to the observer. `heard` lists the changes of epoch that it reports. */
 class Log {
   readonly heard: string[] = []
   readonly observer: CommittedZnodeTreeObserver
@@ -76,6 +78,7 @@ class Log {
     this.observer.commit(entry, 'coordinator-1')
   }
 
+  /** Opens a session, makes its writes 1 to 3, and returns its id. */
   begin(): bigint {
     this.commit(0n, { type: 'create-session', timeoutMs: 1_000 })
     const session = [...this.observer.tree.sessions.keys()][0] ?? 0n
@@ -83,6 +86,7 @@ class Log {
     return session
   }
 
+  /** Creates a znode. With `flags` 1, it is ephemeral. */
   create(session: bigint, path: string, data: string, flags = 0): void {
     this.commit(session, { type: 'create', path, data: new TextEncoder().encode(data), acl: ACL, flags })
   }
@@ -108,7 +112,7 @@ describe('the observer of the committed tree', () => {
     expect(log.observer.firstChange('child', '/catenary/chains', zxid)).toBeNull()
   })
 
-  test('reports which registration an expired session deletes', () => {
+  test('deletes a server’s registration from its tree when the session expires', () => {
     const log = new Log()
     const session = log.begin()
     const registration = {
@@ -160,6 +164,7 @@ describe('the observer of the committed tree', () => {
     log.create(session, '/mine', '', 1)
     const { tree } = log.observer
     expect(() => checkEphemeralOwners(tree, 'coordinator-1')).not.toThrow()
+    // Session 77 does not exist. The message shows its id in hexadecimal, as 4d.
     tree.nodes.set('/ghost', newZnode({ ephemeralOwner: 77n }))
     expect(() => checkEphemeralOwners(tree, 'coordinator-1')).toThrow(/EphemeralOwner.*\/ghost.*4d/)
   })

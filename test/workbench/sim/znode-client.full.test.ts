@@ -5,13 +5,13 @@ import { eventsToOperations } from '../../../workbench/sim/client/history.ts'
 import { simulate } from '../../../workbench/sim/simulate.ts'
 import { emptyConfigReadOutcomeCounts } from '../../../workbench/sim/znode-client/ready-znode.ts'
 
-const FAST = { znodeClients: 3, znodeThinkMs: [1, 30] } as const
+const BUSY_CLIENTS = { znodeClients: 3, znodeThinkMs: [1, 30] } as const
 const namesOf = (history: readonly HistoryEvent[]) =>
   new Set(history.flatMap((event) => (event.type === 'invoke' ? [(event.input as ZnodeInput).f] : [])))
 
 describe('clients of the znode tree', () => {
   test('without faults everything is answered, by sessions that are opened and closed', async () => {
-    const result = await simulate({ seed: 1, clients: 1, faults: [], faultSeconds: 20, shape: FAST })
+    const result = await simulate({ seed: 1, clients: 1, faults: [], faultSeconds: 20, shape: BUSY_CLIENTS })
     expect(result.failure).toBeNull()
     expect(result.undecided).toBe(0)
     expect(result.znodeOperations.ok).toBeGreaterThan(500)
@@ -25,34 +25,44 @@ describe('clients of the znode tree', () => {
   test('both outcomes of the ready file occur: a configuration is read whole, or the reader is warned in time', async () => {
     const total = emptyConfigReadOutcomeCounts()
     for (let seed = 1; seed <= 3; seed++) {
-      const result = await simulate({ seed, clients: 1, faults: ['pause'], faultSeconds: 15, shape: FAST })
+      const result = await simulate({
+        seed,
+        clients: 1,
+        faults: ['pause'],
+        faultSeconds: 15,
+        shape: BUSY_CLIENTS,
+      })
       expect(result.failure).toBeNull()
       for (const name of ['used', 'warned', 'torn', 'nothing'] as const) total[name] += result.readings[name]
     }
+    // `used` counts the configurations that were read whole, and `warned` those that a watch event
+    // interrupted. `torn` counts the interrupted ones that really mixed old and new values.
     expect(total.used).toBeGreaterThan(100)
     expect(total.warned).toBeGreaterThan(0)
     expect(total.torn).toBeGreaterThan(0)
   })
 
-  test('the checker of their history catches a wrong zxid, and a value that was never written', async () => {
+  test('the checker of their history catches a wrong zxid, and a version that was never written', async () => {
     const { znodeHistory } = await simulate({
       seed: 2,
       clients: 1,
       faults: [],
       faultSeconds: 10,
-      shape: FAST,
+      shape: BUSY_CLIENTS,
     })
-    const checked = (history: readonly HistoryEvent[]) =>
+    const conclusionFor = (history: readonly HistoryEvent[]) =>
       checkLinearizability(eventsToOperations(history), { model: 'znodes' }).conclusion
-    expect(checked(znodeHistory)).toBe('linearizable')
-    const set = znodeHistory.findIndex(
+    expect(conclusionFor(znodeHistory)).toBe('linearizable')
+    const falsifiedIndex = znodeHistory.findIndex(
       (event) => event.type === 'ok' && 'version' in event.output && (event.output.version ?? 0) > 0,
     )
-    const changed = (output: object) =>
+    const withFalsifiedOutput = (output: object) =>
       znodeHistory.map((event, i) =>
-        i === set && event.type === 'ok' ? { ...event, output: { ...event.output, ...output } } : event,
+        i === falsifiedIndex && event.type === 'ok'
+          ? { ...event, output: { ...event.output, ...output } }
+          : event,
       )
-    expect(checked(changed({ zxid: 1 }))).toBe('not-linearizable')
-    expect(checked(changed({ version: 99 }))).toBe('not-linearizable')
+    expect(conclusionFor(withFalsifiedOutput({ zxid: 1 }))).toBe('not-linearizable')
+    expect(conclusionFor(withFalsifiedOutput({ version: 99 }))).toBe('not-linearizable')
   })
 })

@@ -46,7 +46,7 @@ const ACCOUNTS = 120
 const FILLER = 'x'.repeat(9000)
 const LATER = new Date(Date.now() + 3_600_000)
 
-interface Running {
+interface RunningServer {
   readonly server: DataServer
   readonly http: HttpListener
   readonly client: Client
@@ -61,7 +61,7 @@ async function start(
   chains = 2,
   logger = SILENT,
   { isAdmitted = true } = {},
-): Promise<Running> {
+): Promise<RunningServer> {
   const data = openDataDirectory({ path: join(path, name), kind: 'server', id: 'n1' })
   const incarnation = data.nextIncarnation()
   const listen = { host: '127.0.0.1', port: 0 }
@@ -143,7 +143,7 @@ async function start(
   }
 }
 
-let from: Running
+let from: RunningServer
 beforeAll(async () => {
   from = await start('from', 'cluster-1')
   for (const tag of TAGS)
@@ -166,7 +166,7 @@ const account = (tag: string, i: number) => `{${tag}}/${String(i).padStart(4, '0
  * Moves money between the accounts of one chain in transactions, until `stop`. `versions` gets the version of
  * each transfer.
  */
-function transfers({ client }: Running, tag: string) {
+function transfers({ client }: RunningServer, tag: string) {
   let stopped = false
   const versions: number[] = []
   const amount = (text: string | undefined) => Number(text?.split(' ')[0])
@@ -208,7 +208,7 @@ async function itemsOf(file: string) {
 }
 
 describe('a backup', () => {
-  test('is each chain as it was at one seq while it is written, and comes back in an empty cluster', async () => {
+  test('holds each chain at one seq despite concurrent writes, and can be restored into an empty cluster', async () => {
     const file = join(path, 'whole.backup')
     const loads = TAGS.map((tag) => transfers(from, tag))
     await expect.poll(() => loads.every(({ versions }) => versions.length > 0)).toBe(true)
@@ -269,7 +269,7 @@ describe('a backup', () => {
     )
   })
 
-  test('begins a chain anew at another member where one breaks off', async () => {
+  test('copies a chain again from another member if a transfer breaks off', async () => {
     const breaks = createServer((request, response) => {
       get({ host: '127.0.0.1', port: from.http.port, path: request.url ?? '' }, (whole) => {
         whole.once('data', (chunk) => response.write(chunk, () => response.destroy()))
@@ -527,7 +527,7 @@ test('an old backup brings back no fields that a deleted hash of the same key ha
   ])
 })
 
-test('the only copy names each damaged key that stops a backup, until all are replaced', async () => {
+test('a server with the only replica logs each damaged key that stops a backup, until all are replaced', async () => {
   const lines: string[] = []
   const logger = pino({ level: 'error' }, { write: (line) => lines.push(JSON.parse(line).msg) })
   const { server, client, metadata, close } = await start('damaged', 'cluster-9', 1, logger)
@@ -550,13 +550,14 @@ test('the only copy names each damaged key that stops a backup, until all are re
   expect((await backUp()).end.items).toBe(1)
 })
 
+// A backup is stale if it comes from a replica that cannot confirm that it has all writes.
 describe('a stale backup', () => {
   const C0 = asChainId('c0')
-  const allowStale = ({ server, http }: Running) => ({
+  const allowStale = ({ server, http }: RunningServer) => ({
     findSurvivors: async () => [{ ...server.status(), httpPort: http.port }],
   })
   const withVersion =
-    ({ metadata }: Running, protocolVersion: number) =>
+    ({ metadata }: RunningServer, protocolVersion: number) =>
     async () => ({
       ...metadata,
       options: { ...metadata.options, protocolVersion },
@@ -584,7 +585,7 @@ describe('a stale backup', () => {
     void Promise.allSettled(writes)
     await expect.poll(() => last.server.hosted(C0)?.status.dirty).toBe(writes.length)
 
-    const check = async (from: Running, name: string) => {
+    const check = async (from: RunningServer, name: string) => {
       const file = join(path, `${name}.backup`)
       await expect(takeBackup(file, async () => from.metadata)).rejects.toThrow('c0 could not be copied')
       await takeBackup(file, async () => from.metadata, allowStale(from))
@@ -629,16 +630,19 @@ describe('a stale backup', () => {
   test.each([
     [10, { format: 3, znodesLeftOut: 0 }],
     [11, { format: 4 }],
-  ])('names a chain without a copy, and is not whole for 0.4.0, in version %i', async (version, guard) => {
-    const last = await start(`half-${version}`, 'cluster-12')
-    onTestFinished(last.close)
-    vi.spyOn(last.server.hosted(C0) ?? expect.fail(), 'held', 'get').mockReturnValue(null)
-    last.server.loseSession()
-    const file = join(path, `half-${version}.backup`)
-    await takeBackup(file, withVersion(last, version), allowStale(last))
-    const { head } = await readAndVerifyBackup(await openBackup(file))
-    expect(head).toMatchObject({ isStale: true, chains: ['c1'], chainsLeftOut: ['c0'], ...guard })
-  })
+  ])(
+    'names a chain without a copy, and does not look complete to release 0.4.0, in protocol version %i',
+    async (version, guard) => {
+      const last = await start(`half-${version}`, 'cluster-12')
+      onTestFinished(last.close)
+      vi.spyOn(last.server.hosted(C0) ?? expect.fail(), 'held', 'get').mockReturnValue(null)
+      last.server.loseSession()
+      const file = join(path, `half-${version}.backup`)
+      await takeBackup(file, withVersion(last, version), allowStale(last))
+      const { head } = await readAndVerifyBackup(await openBackup(file))
+      expect(head).toMatchObject({ isStale: true, chains: ['c1'], chainsLeftOut: ['c0'], ...guard })
+    },
+  )
 })
 
 test('a backup names a restore that begins while the chains are copied', async () => {

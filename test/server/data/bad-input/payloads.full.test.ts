@@ -15,6 +15,8 @@ import { ENDLESS_COUNT, rawPayload } from '../../../support/raw-payload.ts'
 
 describe('a long payload', () => {
   const MIB = 1024 * 1024
+  // Builds a header and 4 MiB of zeros. In the header, a number is one byte. It has the batch kind (1 for
+  // requests, 2 for replies), the message kind and the first fields, and ends with an excessive varint.
   const withHeader = (...header: readonly (number | string | Uint8Array)[]) => {
     const start = rawPayload(...header)
     const payload = new Uint8Array(start.length + 4 * MIB)
@@ -37,7 +39,7 @@ describe('a long payload', () => {
     ['of a count that never ends', withHeader(1, 5, ENDLESS_COUNT), /a count/],
     ['of nothing', withHeader(), /unknown batch kind 0/],
     ['of replies without end', new Uint8Array(4 * MIB).fill(1).fill(2, 0, 1), /more than 262144 messages/],
-  ])('%s', (_, payload, expectedError) => {
+  ])('%s is refused', (_, payload, expectedError) => {
     expect(() => decodeMessageBatch(payload)).toThrow(CodecError)
     expect(() => decodeMessageBatch(payload)).toThrow(expectedError)
   })
@@ -54,18 +56,18 @@ describe('a long payload', () => {
 })
 
 test('a client payload with too many messages is refused', () => {
-  const asks = (count: number) => {
+  const mapRequests = (count: number) => {
     const to = beginPayload()
-    to.byte(1)
+    to.byte(1) // the batch kind of clients
     for (let call = 0; call < count; call++) {
-      to.byte(5)
+      to.byte(5) // the message kind of a map request
       to.count(call)
     }
     return to.end()
   }
-  const allowed = decodeMessageBatch(asks(CLIENT_MESSAGES_PER_PAYLOAD_MAX))
+  const allowed = decodeMessageBatch(mapRequests(CLIENT_MESSAGES_PER_PAYLOAD_MAX))
   expect(allowed.type === 'client' && allowed.messages.length).toBe(CLIENT_MESSAGES_PER_PAYLOAD_MAX)
-  expect(() => decodeMessageBatch(asks(CLIENT_MESSAGES_PER_PAYLOAD_MAX + 1))).toThrow(
+  expect(() => decodeMessageBatch(mapRequests(CLIENT_MESSAGES_PER_PAYLOAD_MAX + 1))).toThrow(
     /more than 16384 messages/,
   )
 })
@@ -90,6 +92,8 @@ test.each([
 })
 
 test('a data server does not look at replies, nor at a long text that claims to be a configuration', () => {
+  // The first payload is a reply with a cluster map, and the second a chain message with a configuration. The
+  // JSON of both has only opening brackets (0x5b).
   const reply = rawPayload(2, 6, 1, '[[[[')
   expect(() => decodeClientOrPeerBatch(reply)).toThrow(/got replies, expected requests/)
   const length = Uint8Array.of(0x81, 0x80, 0x20) // CHAIN_CONFIG_JSON_BYTES_MAX + 1

@@ -13,6 +13,8 @@ const repeated = (count: number, ...part: readonly number[]) =>
   Array.from({ length: count }, () => part).flat()
 
 describe('a payload of a peer that is refused before it is unpacked', () => {
+  // These are msgpack's type bytes: 0x91, 0x92 and 0xdd begin an array, 0xa0, 0xa1 and 0xdb a string, 0xc6
+  // binary data, and 0xcf a 64-bit integer.
   test.each<[string, Uint8Array, RegExp]>([
     ['an array of four thousand million', bytes(0xdd, 0xff, 0xff, 0xff, 0xff), /an array is too long/],
     [
@@ -55,6 +57,7 @@ test('every kind of value that coordinators send passes', () => {
   const values = [null, true, false, ...numbers, ...texts, ...binaries]
   for (const value of [...values, values, [[values], [], [[]]], Array.from({ length: 70_000 }, () => 1)])
     expect(() => checkMsgpackShape(packr.pack([value]))).not.toThrow()
-  const said = encodeCoordinatorMessageBatch('', [[102, new Uint8Array(16)]])
-  expect(decodeCoordinatorMessageBatch(said).messages).toEqual([{ type: 'heard', sessions: [0n, 0n] }])
+  // 102 is the code of the message `heard`. Its 16 bytes are two session ids.
+  const encoded = encodeCoordinatorMessageBatch('', [[102, new Uint8Array(16)]])
+  expect(decodeCoordinatorMessageBatch(encoded).messages).toEqual([{ type: 'heard', sessions: [0n, 0n] }])
 })

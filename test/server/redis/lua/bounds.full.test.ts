@@ -20,7 +20,7 @@ function run(source: string): string {
   return reply.written.toString('latin1')
 }
 
-const ENDLESS = [
+const EXCESSIVE_SCRIPTS = [
   'while true do end',
   'while true do pcall(function() while true do end end) end',
   'return pcall(function() while true do end end)',
@@ -42,21 +42,21 @@ const ENDLESS = [
   'for _ in function() return 1 end do end',
 ]
 
-test.each(ENDLESS)('a script that needs too much is stopped: %s', (source) => {
+test.each(EXCESSIVE_SCRIPTS)('a script that needs too much is stopped: %s', (source) => {
   expect(() => run(source)).toThrow(BatchAbortedError)
   expect(run('return 7')).toBe(':7\r\n')
 })
 
 test('memory has a bound, which a script can notice', () => {
   const small = new LuaScriptInterpreter({ memoryBytesMax: 20 * 1024 * 1024 })
-  const eat = 'local t = {} for i = 1, 25 do t[i] = ("x"):rep(1000000 + i) end'
+  const allocate25Megabytes = 'local t = {} for i = 1, 25 do t[i] = ("x"):rep(1000000 + i) end'
   const reply = new ReplyWriter()
-  const none = () => Buffer.from('')
-  expect(() => small.run({ source: eat, keys: [], args: [] }, none, reply, luaMeter())).toThrow(
-    'not enough memory',
-  )
-  const source = `return {pcall(function() ${eat} end)}`
-  small.run({ source, keys: [], args: [] }, none, reply, luaMeter())
+  const emptyReply = () => Buffer.from('')
+  expect(() =>
+    small.run({ source: allocate25Megabytes, keys: [], args: [] }, emptyReply, reply, luaMeter()),
+  ).toThrow('not enough memory')
+  const source = `return {pcall(function() ${allocate25Megabytes} end)}`
+  small.run({ source, keys: [], args: [] }, emptyReply, reply, luaMeter())
   expect(reply.written.toString()).toBe('*2\r\n$-1\r\n$17\r\nnot enough memory\r\n')
 })
 
@@ -80,7 +80,7 @@ test('scripts that are not used for long are forgotten, and compiled again', () 
 })
 
 /** Lua statements that try to leave state behind for later scripts. */
-const TRACES = [
+const STATE_CHANGING_SCRIPTS = [
   'x = 1',
   'rawset(_G, "x", 1)',
   'rawset(math, "x", 1)',
@@ -112,7 +112,7 @@ const TRACES = [
 /**
  * A script that returns all state that scripts share: every global, every library entry, and some settings.
  */
-const LOOK = `
+const DUMP_SHARED_STATE = `
   local seen = {}
   local function show(name, value)
     seen[#seen + 1] = name .. ' ' .. (type(value) == 'table' and 'table' or tostring(value))
@@ -125,19 +125,19 @@ const LOOK = `
   return {seen, #KEYS, #_G, ('a'):upper(), tostring(getmetatable('').__add), cjson.encode({[100] = {{}}, a = 1}), true}
 `
 
-test.each(TRACES)('a script leaves nothing behind: %s', (source) => {
+test.each(STATE_CHANGING_SCRIPTS)('a script leaves nothing behind: %s', (source) => {
   const fresh = new LuaScriptInterpreter()
-  const look = () => {
+  const dumpSharedState = () => {
     const reply = new ReplyWriter()
-    fresh.run({ source: LOOK, keys: ['k'], args: [] }, () => Buffer.from(''), reply, luaMeter())
+    fresh.run({ source: DUMP_SHARED_STATE, keys: ['k'], args: [] }, () => Buffer.from(''), reply, luaMeter())
     return reply.written.toString('latin1')
   }
-  const before = look()
+  const before = dumpSharedState()
   expect(before).toContain('string.upper function')
   try {
     fresh.run({ source, keys: [], args: [] }, () => Buffer.from(''), new ReplyWriter(), luaMeter())
   } catch (error) {
     expect(error).toBeInstanceOf(ReplyError)
   }
-  expect(look()).toBe(before)
+  expect(dumpSharedState()).toBe(before)
 })

@@ -30,16 +30,17 @@ test.each([
   ['the compiler', LONG_SOURCE, ''],
   ['decoding JSON', 'return #cjson.decode(ARGV[1])', NUMBERS],
   ['escaping JSON', 'return #cjson.encode(ARGV[1])', '\n'.repeat(20_000)],
+  // The first three bytes begin a MessagePack array of 10,000 items.
   ['unpacking', 'return #cmsgpack.unpack(ARGV[1])', `\xdc\x27\x10${'\x01'.repeat(10_000)}`],
   ['a format of struct', 'return struct.size(ARGV[1])', 'b'.repeat(5000)],
   ['a number', 'return tonumber(ARGV[1], 16) > 0', '1'.repeat(20_000)],
-])('work is counted inside %s, which is one step of Lua or none', (_, source, argument) => {
+])('work is counted inside %s, although it takes at most one Lua instruction', (_, source, argument) => {
   expect(() => run('return #ARGV[1]', nearlySpent(), [argument])).not.toThrow()
   expect(() => run(source, nearlySpent(), [argument])).toThrow(tooMuchLua(WORK_UNITS_MAX))
   expect(() => run(source, luaMeter(), [argument])).not.toThrow()
 })
 
-test('SCRIPT LOAD is stopped as well', () => {
+test('SCRIPT LOAD is stopped if compiling takes too much work', () => {
   expect(() => new LuaScriptInterpreter().load(LONG_SOURCE, nearlySpent())).toThrow(
     tooMuchLua(WORK_UNITS_MAX),
   )
@@ -54,7 +55,7 @@ function meterAt(msPerReport: number): WorkMeter {
   return new WorkMeter({ environment: { timers: { nowMs: () => nowMs } }, onWork }, tooMuchLua)
 }
 
-test('a slow machine stops no script, and the clock is only the last guard', () => {
+test('a script finishes on a slow machine, and gets TRYAGAIN only on an extremely slow one', () => {
   const source = 'for i = 1, 1e7 do end return 1'
   expect(run(source, meterAt(100))).toBe(':1\r\n')
   expect(() => run(source, meterAt(10_000))).toThrow(/^TRYAGAIN .* delayed the request/)

@@ -9,7 +9,7 @@ beforeAll(async () => {
 })
 afterAll(() => redis?.stop())
 
-async function theirs(scripts: readonly RecordedScript[], protocol: 2 | 3): Promise<string[]> {
+async function repliesFromRedis(scripts: readonly RecordedScript[], protocol: 2 | 3): Promise<string[]> {
   const wire = await RedisWire.open(redis?.port ?? 0)
   await wire.ask('HELLO', String(protocol))
   const replies: string[] = []
@@ -23,8 +23,8 @@ async function theirs(scripts: readonly RecordedScript[], protocol: 2 | 3): Prom
 
 test.each(SCRIPT_FILES)('%s has the replies of redis-server', async (file) => {
   const scripts = readScripts(file)
-  const [second, third] = [await theirs(scripts, 2), await theirs(scripts, 3)]
-  const replies = scripts.map((_, index) => [second[index] ?? '', third[index] ?? ''] as const)
+  const [resp2, resp3] = [await repliesFromRedis(scripts, 2), await repliesFromRedis(scripts, 3)]
+  const replies = scripts.map((_, index) => [resp2[index] ?? '', resp3[index] ?? ''] as const)
   if (process.env['REWRITE'] === '1') writeReplies(file, replies)
   else expect(replies).toEqual(scripts.map((script) => script.replies))
 })

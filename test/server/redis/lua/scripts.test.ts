@@ -9,7 +9,7 @@ import { SmallStore } from './small-store.ts'
 
 const interpreter = new LuaScriptInterpreter()
 
-function ours(script: RecordedScript, protocol: 2 | 3): string {
+function replyFromInterpreter(script: RecordedScript, protocol: 2 | 3): string {
   const reply = new ReplyWriter()
   reply.protocol = protocol
   const store = new SmallStore()
@@ -22,11 +22,11 @@ function ours(script: RecordedScript, protocol: 2 | 3): string {
   return shown(reply.written.toString('latin1'))
 }
 
-test.each(SCRIPT_FILES)('%s has the replies of the interpreter', (file) => {
+test.each(SCRIPT_FILES)('the interpreter gives the replies that are recorded in %s', (file) => {
   const scripts = readScripts(file)
-  const show = (script: RecordedScript, [second, third]: readonly [string, string]) =>
-    `${script.source}\n----\n${second}\n---- RESP3\n${third}`
-  expect(scripts.map((script) => show(script, [ours(script, 2), ours(script, 3)]))).toEqual(
-    scripts.map((script) => show(script, script.replies)),
-  )
+  const show = (script: RecordedScript, [resp2, resp3]: readonly [string, string]) =>
+    `${script.source}\n----\n${resp2}\n---- RESP3\n${resp3}`
+  expect(
+    scripts.map((script) => show(script, [replyFromInterpreter(script, 2), replyFromInterpreter(script, 3)])),
+  ).toEqual(scripts.map((script) => show(script, script.replies)))
 })

@@ -3,6 +3,7 @@ import { openLoadTarget } from '../../../../workbench/compare/load/open-target.t
 import type { LoadTarget, SingleRequestLoadOperation } from '../../../../workbench/compare/load/target.ts'
 import { startFakeServer } from './fake-server.ts'
 
+/** Starts a fake server with the given number of chains. `heard` collects the requests that it receives. */
 async function startServer(...shape: Parameters<typeof startFakeServer>) {
   const { heard, spec } = await startFakeServer(...shape)
   const target = await openLoadTarget(spec)
@@ -10,7 +11,8 @@ async function startServer(...shape: Parameters<typeof startFakeServer>) {
   return { heard, target }
 }
 
-const ask = (target: LoadTarget, ...operations: SingleRequestLoadOperation[]) =>
+/** Returns the error of each operation, or null if it has succeeded. */
+const submitAll = (target: LoadTarget, ...operations: SingleRequestLoadOperation[]) =>
   Promise.all(
     operations.map((operation) => new Promise<string | null>((done) => target.submit(operation, done))),
   )
@@ -25,7 +27,7 @@ const update = (key: string): SingleRequestLoadOperation => ({
 describe('a load on the store', () => {
   test('uses the real client, so writes are numbered in a session of their chain', async () => {
     const { heard, target } = await startServer(1)
-    expect(await ask(target, update('a'), update('b'), read('a'))).toEqual([null, null, null])
+    expect(await submitAll(target, update('a'), update('b'), read('a'))).toEqual([null, null, null])
     const writes = heard.flatMap((message) => (message.type === 'write' ? [message] : []))
     expect(writes.map(({ command }) => command.type)).toEqual(['open-session', 'put', 'put'])
     expect(writes.map(({ identity }) => identity?.requestNumber)).toEqual([undefined, 1, 2])
@@ -34,17 +36,18 @@ describe('a load on the store', () => {
   test('keys go to the chains of their slots, scans to all chains', async () => {
     const { heard, target } = await startServer(2)
     const keys = Array.from({ length: 20 }, (_, i) => `user${i}`)
-    expect(new Set(await ask(target, ...keys.map(read), ...keys.map(update)))).toEqual(new Set([null]))
+    expect(new Set(await submitAll(target, ...keys.map(read), ...keys.map(update)))).toEqual(new Set([null]))
     expect(new Set(heard.map(({ chain }) => chain))).toEqual(new Set(['c0', 'c1']))
-    expect(await ask(target, { type: 'scan', key: 'user5', limit: 3 })).toEqual([null])
+    expect(await submitAll(target, { type: 'scan', key: 'user5', limit: 3 })).toEqual([null])
     const scans = heard.filter(({ command }) => command.type === 'scan')
     expect(scans.map(({ chain }) => chain).sort()).toEqual(['c0', 'c1'])
+    // `after` is exclusive, so the scan starts after a key just below `user5`.
     expect(scans[0]?.command).toEqual({ type: 'scan', prefix: '', after: 'user4\xff', limit: 3, lastMove: 0 })
   })
 
   test('counts a refused request as an error', async () => {
     const failure = { type: 'failure', code: 'BAD_ARGUMENT', message: 'as told' } as const
     const { target } = await startServer(1, ({ call }) => ({ type: 'failed', call, failure, map: null }))
-    expect(await ask(target, read('a'))).toEqual([expect.stringContaining('as told')])
+    expect(await submitAll(target, read('a'))).toEqual([expect.stringContaining('as told')])
   })
 })

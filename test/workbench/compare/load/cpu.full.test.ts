@@ -19,6 +19,7 @@ describe('CPU time of a process', () => {
     } finally {
       child.kill('SIGKILL')
     }
+    // Linux has no process id above 2^22.
     expect(readCpuSeconds(2 ** 22 + 1)).toBeNull()
   })
 })
@@ -39,6 +40,7 @@ describe('a CPU quota', () => {
       const [before, beganMs] = [readCpuSeconds(child.pid ?? 0) ?? 0, performance.now()]
       await sleep(1000)
       const share = ((readCpuSeconds(child.pid ?? 0) ?? 0) - before) / ((performance.now() - beganMs) / 1000)
+      // The quota is 20 % of a core. The bound allows for the coarse accounting of CPU time.
       expect(share).toBeLessThan(0.35)
       quota.close()
       expect(existsSync(folder)).toBe(false)
@@ -63,6 +65,7 @@ describe('a CPU quota', () => {
   })
 })
 
+/** Returns where the control groups with the CPU controller are mounted. */
 const groupRoot = (version: 1 | 2) =>
   readFileSync('/proc/self/mounts', 'utf8')
     .split('\n')
@@ -71,6 +74,7 @@ const groupRoot = (version: 1 | 2) =>
       version === 1 ? type === 'cgroup' && flags.split(',').includes('cpu') : type === 'cgroup2',
     )?.[1] ?? ''
 
+/** Returns the path of a process's control group, relative to that mount. */
 const ownGroup = (pid: number, version: 1 | 2) =>
   readFileSync(`/proc/${pid}/cgroup`, 'utf8')
     .split('\n')

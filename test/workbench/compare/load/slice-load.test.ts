@@ -1,4 +1,7 @@
-/** The load of a slice, in virtual time. */
+/**
+ * Tests the load of a slice, which is one period of measurement, in virtual time. Unless a test says
+ * otherwise, the load is a closed loop of 4 outstanding reads, measured for 200 ms after a lead-in of 50 ms.
+ */
 import { describe, expect, test } from 'vitest'
 import { createPreciseHistogram, summarizeLatencies } from '../../../../workbench/compare/load/latencies.ts'
 import type { LoadSpec } from '../../../../workbench/compare/load/load-spec.ts'
@@ -9,19 +12,23 @@ import { VirtualTimeScheduler } from '../../../../workbench/sim/kernel/scheduler
 import { shortLoad } from './short-load.ts'
 
 /** Returns when a request is answered, and with which error. Null means never. */
-type Store = (operation: SingleRequestLoadOperation, nowMs: number) => { atMs: number; error?: string } | null
+type FakeStore = (
+  operation: SingleRequestLoadOperation,
+  nowMs: number,
+) => { atMs: number; error?: string } | null
 
-const answering =
-  (ms: number): Store =>
+const answeringAfterMs =
+  (ms: number): FakeStore =>
   (_, nowMs) => ({ atMs: nowMs + ms })
-const open = (perSecond: number, outstandingMax = 1000) =>
+const openLoop = (perSecond: number, outstandingMax = 1000) =>
   ({ type: 'open', perSecond, outstandingMax }) as const
 const halfWrites = readWriteWorkload(50, { valueBytes: 10, recordCount: 10 })
 
-function run(change: Partial<LoadSpec>, store: Store, clients = 1) {
+function run(change: Partial<LoadSpec>, store: FakeStore, clients = 1) {
   const scheduler = new VirtualTimeScheduler()
   const now = () => scheduler.nowUs / 1000
   const after = (ms: number, act: () => void) => void scheduler.after(Math.ceil(ms * 1000), act)
+  // For each client, `now` counts its requests in flight, and `most` is the peak of that count.
   const seen = Array.from({ length: clients }, () => ({
     sent: [] as SingleRequestLoadOperation[],
     now: 0,
@@ -55,7 +62,7 @@ function run(change: Partial<LoadSpec>, store: Store, clients = 1) {
 
 test('the first requests of a closed loop can start one after the other, and then stay apart', () => {
   const sentMs: number[] = []
-  const store: Store = (_, nowMs) => {
+  const store: FakeStore = (_, nowMs) => {
     sentMs.push(nowMs)
     return { atMs: nowMs + 20 }
   }
@@ -63,37 +70,41 @@ test('the first requests of a closed loop can start one after the other, and the
   expect(sentMs.slice(0, 7)).toEqual([0, 5, 10, 15, 20, 25, 30])
 })
 
-describe.each([{ type: 'closed', outstanding: 1 } as const, open(100)])('a slice of a $type loop', (loop) => {
-  const load = { workload: readWriteWorkload(90, { valueBytes: 10, recordCount: 10 }), loop }
-  const enough = { reads: 20, writes: 20, msMax: 5000 }
+describe.each([{ type: 'closed', outstanding: 1 } as const, openLoop(100)])(
+  'a slice of a $type loop',
+  (loop) => {
+    const load = { workload: readWriteWorkload(90, { valueBytes: 10, recordCount: 10 }), loop }
+    // The slice is extended until it has this many reads and writes, but to at most `msMax`.
+    const enough = { reads: 20, writes: 20, msMax: 5000 }
 
-  test('goes on until it has enough of the rarer kind, and keeps its rate', () => {
-    const { writes, perSecond, isCapped, endedMs } = run({ ...load, enough }, answering(10))
-    expect([20, 21]).toContain(writes?.count)
-    expect(perSecond / 100).toBeCloseTo(1, 1)
-    expect(isCapped).toBeUndefined()
-    expect(endedMs).toBeLessThan(3000)
-  })
+    test('goes on until it has enough samples of both reads and writes, and keeps its rate', () => {
+      const { writes, perSecond, isCapped, endedMs } = run({ ...load, enough }, answeringAfterMs(10))
+      expect([20, 21]).toContain(writes?.count)
+      expect(perSecond / 100).toBeCloseTo(1, 1)
+      expect(isCapped).toBeUndefined()
+      expect(endedMs).toBeLessThan(3000)
+    })
 
-  test('has its least length even if it has enough sooner', () => {
-    const { all } = run({ ...load, measureMs: 4000, enough }, answering(10))
-    expect((all?.count ?? 0) / 400).toBeCloseTo(1, 1)
-  })
+    test('lasts its minimum time even if it has enough samples sooner', () => {
+      const { all } = run({ ...load, measureMs: 4000, enough }, answeringAfterMs(10))
+      expect((all?.count ?? 0) / 400).toBeCloseTo(1, 1)
+    })
 
-  test('does not count requests that fail as enough', () => {
-    expect(run({ ...load, enough }, (_, nowMs) => ({ atMs: nowMs + 1, error: 'no' })).isCapped).toBe(true)
-  })
+    test('does not count requests that fail as enough', () => {
+      expect(run({ ...load, enough }, (_, nowMs) => ({ atMs: nowMs + 1, error: 'no' })).isCapped).toBe(true)
+    })
 
-  test('ends at its cap, and says so', () => {
-    const { writes, perSecond, isCapped } = run(
-      { ...load, enough: { ...enough, msMax: 1000 } },
-      answering(10),
-    )
-    expect(writes?.count).toBeLessThan(20)
-    expect(perSecond / 100).toBeCloseTo(1, 1)
-    expect(isCapped).toBe(true)
-  })
-})
+    test('ends at its cap, and says so', () => {
+      const { writes, perSecond, isCapped } = run(
+        { ...load, enough: { ...enough, msMax: 1000 } },
+        answeringAfterMs(10),
+      )
+      expect(writes?.count).toBeLessThan(20)
+      expect(perSecond / 100).toBeCloseTo(1, 1)
+      expect(isCapped).toBe(true)
+    })
+  },
+)
 
 test('percentiles are right to 0.2 %', () => {
   const latencies = createPreciseHistogram()
@@ -107,7 +118,7 @@ test('percentiles are right to 0.2 %', () => {
 
 describe('a closed loop', () => {
   test('gives each client its share of the outstanding requests, and leaves none in flight', () => {
-    const result = run({ loop: { type: 'closed', outstanding: 5 } }, answering(5), 2)
+    const result = run({ loop: { type: 'closed', outstanding: 5 } }, answeringAfterMs(5), 2)
     expect(result.seen).toMatchObject([
       { most: 3, now: 0 },
       { most: 2, now: 0 },
@@ -117,19 +128,20 @@ describe('a closed loop', () => {
   })
 
   test.each([80, 160, 500])('finds the true rate of requests that end in waves of %i ms', (ms) => {
-    const result = run({}, answering(ms))
+    const result = run({}, answeringAfterMs(ms))
     expect(result.perSecond).toBeCloseTo(4000 / ms, 1)
     expect(result.all?.p50Us).toBe(ms * 1000)
   })
 
   test('does not count the time in which a long queue fills', () => {
     let freeMs = 0
-    const oneAtATime: Store = (_, nowMs) => {
+    const oneAtATime: FakeStore = (_, nowMs) => {
       freeMs = Math.max(freeMs, nowMs) + 10
       return { atMs: freeMs }
     }
     const result = run({ loop: { type: 'closed', outstanding: 64 } }, oneAtATime)
     expect(result.perSecond).toBeCloseTo(100, 0)
+    // A request spends 64 × 10 ms in the queue.
     expect(result.all?.p50Us).toBe(640_000)
   })
 
@@ -138,7 +150,7 @@ describe('a closed loop', () => {
       ...ycsbWorkload('F', { recordCount: 10, valueBytes: 10 }),
       shares: { 'read-modify-write': 1 },
     }
-    const result = run({ workload, loop: { type: 'closed', outstanding: 1 } }, answering(5))
+    const result = run({ workload, loop: { type: 'closed', outstanding: 1 } }, answeringAfterMs(5))
     const [read, update] = result.seen[0]?.sent ?? []
     expect(read?.type).toBe('read')
     expect(update?.type).toBe('update')
@@ -148,6 +160,7 @@ describe('a closed loop', () => {
 
   test('goes on after errors, without flooding a dead store', () => {
     const result = run({}, (_, nowMs) => ({ atMs: nowMs, error: 'it is dead' }))
+    // Each of the 4 outstanding requests fails once in 10 ms, for 200 ms.
     expect(result).toMatchObject({ perSecond: 0, errors: 80, firstError: 'it is dead', all: null })
   })
 
@@ -158,7 +171,7 @@ describe('a closed loop', () => {
 
 describe('an open loop', () => {
   test('holds its rate and its shares, and ends with its last answer', () => {
-    const result = run({ loop: open(2000), workload: halfWrites }, answering(1))
+    const result = run({ loop: openLoop(2000), workload: halfWrites }, answeringAfterMs(1))
     expect(result.reads?.count).toBe(200)
     expect(result.writes?.count).toBe(200)
     expect(result.perSecond).toBeCloseTo(2000, -2)
@@ -166,22 +179,22 @@ describe('an open loop', () => {
   })
 
   test('counts a stall for every request that was due meanwhile, also for those that it held back', () => {
-    const stalling: Store = (_, nowMs) => ({ atMs: nowMs >= 60 && nowMs < 210 ? 210 : nowMs + 0.01 })
-    const result = run({ loop: open(1000, 10) }, stalling)
+    const stalling: FakeStore = (_, nowMs) => ({ atMs: nowMs >= 60 && nowMs < 210 ? 210 : nowMs + 0.01 })
+    const result = run({ loop: openLoop(1000, 10) }, stalling)
     expect(result.seen[0]?.most).toBe(10)
     expect(result.all?.count).toBe(200)
     expect(result.all?.p50Us).toBeGreaterThan(45_000)
   })
 
   test('counts what it could not send with the time that it waited, and ends soon', () => {
-    const result = run({ loop: open(20_000, 10) }, answering(20))
+    const result = run({ loop: openLoop(20_000, 10) }, answeringAfterMs(20))
     expect(result).toMatchObject({ perSecond: 500, all: { count: 4000 } })
     expect(result.all?.p50Us).toBeGreaterThan(190_000)
     expect(result.endedMs).toBeLessThan(400)
   })
 
   test('keeps reading while the writes are blocked, and shows both at the time they were due', () => {
-    const load = { loop: open(2000, 10), workload: halfWrites, measureMs: 1000, hasTimeline: true }
+    const load = { loop: openLoop(2000, 10), workload: halfWrites, measureMs: 1000, hasTimeline: true }
     const { timeline } = run(load, ({ type }, nowMs) =>
       type === 'read' || nowMs < 550 ? { atMs: nowMs + 1 } : null,
     )
@@ -195,7 +208,10 @@ describe('an open loop', () => {
   })
 
   test('counts a failed request as an error and in the latencies', () => {
-    const result = run({ loop: open(1000) }, (_, nowMs) => ({ atMs: nowMs + 30, error: 'unknown outcome' }))
+    const result = run({ loop: openLoop(1000) }, (_, nowMs) => ({
+      atMs: nowMs + 30,
+      error: 'unknown outcome',
+    }))
     expect(result).toMatchObject({ perSecond: 0, errors: 200, all: { count: 200 } })
     expect(result.all?.p50Us).toBeCloseTo(30_000, -2)
   })

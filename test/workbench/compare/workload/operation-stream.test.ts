@@ -74,13 +74,13 @@ describe('the operations of a workload', () => {
       spec({ shares: { scan: 0.5, insert: 0.5 }, scanLengthMax: 5 }),
       new Rng(1),
     )
-    const there = new Set(Array.from({ length: 100 }, (_, i) => ycsbKeyName(i)))
+    const existingKeys = new Set(Array.from({ length: 100 }, (_, i) => ycsbKeyName(i)))
     for (let i = 0; i < 5000; i++) {
       const operation = generator.next()
       if (operation.type === 'insert') {
-        there.add(operation.key)
+        existingKeys.add(operation.key)
         generator.inserted()
-      } else expect(there.has(operation.key)).toBe(true)
+      } else expect(existingKeys.has(operation.key)).toBe(true)
     }
   })
 
@@ -105,6 +105,7 @@ describe('the operations of a workload', () => {
 
 test('every hundred operations have the shares of the workload, at other positions each time', () => {
   const generator = new WorkloadOperationGenerator(ycsbWorkload('B', { recordCount: 10 }), new Rng(1))
+  // Each block lists the positions of its updates. Workload B has 5 % updates.
   const blocks = Array.from({ length: 20 }, () =>
     Array.from({ length: 100 }, (_, i) => (generator.next().type === 'update' ? [i] : [])).flat(),
   )

@@ -43,17 +43,17 @@ describe('zipfian', () => {
     const rng = new Rng(7)
     const zipfian = new ZipfianGenerator(1000)
     const found = shares(1000, () => zipfian.next(rng))
-    const all = zipfianZetaSum(1000, 0.99)
+    const zetaSum = zipfianZetaSum(1000, 0.99)
     // The first two frequencies are exact, apart from sampling noise. Gray's approximation of the rest is
     // known to be off by a few percent.
-    expect(found[0]).toBeCloseTo(1 / all, 2)
-    expect(found[1]).toBeCloseTo(0.5 ** 0.99 / all, 2)
-    const tenth = found.slice(0, 10).reduce((sum, share) => sum + share, 0)
-    const hundredth = found.slice(0, 100).reduce((sum, share) => sum + share, 0)
-    expect(tenth).toBeCloseTo(zipfianZetaSum(10, 0.99) / all, 1)
-    expect(hundredth).toBeCloseTo(zipfianZetaSum(100, 0.99) / all, 1)
+    expect(found[0]).toBeCloseTo(1 / zetaSum, 2)
+    expect(found[1]).toBeCloseTo(0.5 ** 0.99 / zetaSum, 2)
+    const topTenShare = found.slice(0, 10).reduce((sum, share) => sum + share, 0)
+    const topHundredShare = found.slice(0, 100).reduce((sum, share) => sum + share, 0)
+    expect(topTenShare).toBeCloseTo(zipfianZetaSum(10, 0.99) / zetaSum, 1)
+    expect(topHundredShare).toBeCloseTo(zipfianZetaSum(100, 0.99) / zetaSum, 1)
     for (let i = 2; i < 20; i++)
-      expect((found[i] ?? 0) * all * (i + 1) ** 0.99, `item ${i}`).toSatisfy(
+      expect((found[i] ?? 0) * zetaSum * (i + 1) ** 0.99, `item ${i}`).toSatisfy(
         (r: number) => r > 0.6 && r < 1.5,
       )
   })
@@ -89,6 +89,7 @@ describe('scrambled zipfian', () => {
     const found = shares(1000, () => draw(rng))
     // Item 0 gets 1/26.47 of all draws, and item 1 about half as many, at their scrambled positions. The rest
     // is spread evenly over all records.
+    // The long numbers are the FNV hashes of 0 and 1.
     const first = Number(6284781860667377211n % 1000n)
     const second = Number(8517097267634966620n % 1000n)
     expect(found.indexOf(Math.max(...found))).toBe(first)
@@ -97,7 +98,7 @@ describe('scrambled zipfian', () => {
     expect(Math.min(...found)).toBeGreaterThan(0)
   })
 
-  test('another constant has another zeta', () => {
+  test('a smaller constant spreads the draws almost evenly', () => {
     const rng = new Rng(2)
     const draw = createScrambledZipfianPicker(100, 0.5)
     const found = shares(100, () => draw(rng))

@@ -18,15 +18,18 @@ import { inProcess } from './students.ts'
  */
 const grade = async (exports: StudentModuleExports, seeds = 4) =>
   (await gradeSubmission(inProcess(exports), seeds)).grade
-const violated = (found: Grade) => violatedProperties(found).map(({ id }) => id)
+const violated = (result: Grade) => violatedProperties(result).map(({ id }) => id)
 
 test.each([1, 2, 3, 4])('a right solution of lab %i gets all points', async (lab) => {
-  const found = await grade(solution(lab, null), 10)
-  expect(found).toMatchObject({ passed: true, points: 100, pointsMax: 100 })
-  expect(formatGrade(found)).not.toContain('FAILED')
+  const result = await grade(solution(lab, null), 10)
+  expect(result).toMatchObject({ passed: true, points: 100, pointsMax: 100 })
+  expect(formatGrade(result)).not.toContain('FAILED')
 })
 
-const EXPECTED: Readonly<
+/**
+ * A mutant is a solution with one deliberate bug. `seeds` is given where the default is too few to find it.
+ */
+const EXPECTED_BY_MUTANT: Readonly<
   Record<string, readonly [violated: GradedPropertyId[], points: number, seeds?: number]>
 > = {
   'head-answers': [['acknowledged', 'linearizable'], 50],
@@ -51,14 +54,14 @@ const EXPECTED: Readonly<
 }
 
 test.each(LABS.flatMap(({ MUTANTS }, i) => MUTANTS.map((name) => [name, i + 1] as const)))(
-  'the mutant %s of lab %i loses its properties, and the board repeats their runs',
+  'the mutant %s of lab %i violates the expected properties, and the board replays each violation',
   async (name, lab) => {
-    const [ids, points, seeds] = EXPECTED[name] ?? []
-    const found = await grade(solution(lab, name), seeds)
-    expect(violated(found)).toEqual(ids)
-    expect(found.points).toEqual(points)
+    const [ids, points, seeds] = EXPECTED_BY_MUTANT[name] ?? []
+    const result = await grade(solution(lab, name), seeds)
+    expect(violated(result)).toEqual(ids)
+    expect(result.points).toEqual(points)
     const board = new LabPageBackend(async () => inProcess(solution(lab, name)))
-    for (const { text, detail, steps } of violatedProperties(found)) {
+    for (const { text, detail, steps } of violatedProperties(result)) {
       expect(steps.length).toBeLessThan(40)
       const moves = steps.slice(1).map(({ move }) => move)
       const { violations } = (await board.answer({ type: 'replay', moves })) as LabPageState
@@ -79,6 +82,7 @@ describe('faulty submissions', () => {
   })
 
   test.each<[string, number, (out: Out, request: number) => unknown, GradedPropertyId, string]>([
+    // The columns are title, lab, request handler, violated property, and a part of the grader's message.
     ['does nothing', 1, () => {}, 'answered', 'has no answer'],
     ['answers and stores nothing', 2, (out, id) => out.reply(id, null), 'acknowledged', 'not in the log'],
     ['refuses everything', 3, (out, id) => out.refuse(id), 'serves', 'refuses #'],
@@ -102,10 +106,11 @@ describe('faulty submissions', () => {
       onMessage: (from: string) => out.send(from, 1),
       log: () => [],
     })
-    const found = await grade({ lab, createReplica }, 1)
-    expect(violatedProperties(found).find((one) => one.id === id)?.detail).toContain(detail)
-    expect(found.points).toBe(id === 'runs' ? 0 : 5)
-    expect(formatGrade(found).split('\n').length).toBeLessThan(250)
+    const result = await grade({ lab, createReplica }, 1)
+    expect(violatedProperties(result).find((one) => one.id === id)?.detail).toContain(detail)
+    // Code that merely runs without an error earns 5 points.
+    expect(result.points).toBe(id === 'runs' ? 0 : 5)
+    expect(formatGrade(result).split('\n').length).toBeLessThan(250)
   })
 
   test('lab 4 fails a follower that returns no result, and a leader that backs up to a wrong index', async () => {
@@ -118,6 +123,7 @@ test('the board makes only possible moves, and goes on after a wrong request', a
   const board = new LabPageBackend(async () => inProcess(solution(1, null)))
   await expect(board.answer(null)).rejects.toThrow('the type of a request')
   const put = { type: 'put', at: 'n1', key: 'x' }
+  // The replay stops at the wrong move, so its two steps are the initial state and the first put.
   for (const wrong of [null, { ...put, at: 'n2' }, { type: 'deliver', at: 'n3', from: 'n2' }])
     expect(await board.answer({ type: 'replay', moves: [put, wrong, put] })).toHaveProperty('steps.length', 2)
 })

@@ -42,6 +42,7 @@ describe('the trace of a graded run', () => {
 
   test('gives an error message if its URL is damaged', () => {
     const link = encodeRunTraceForUrl(trace)
+    // The cases are: empty, an unknown version, no version, cut short, garbage, and the base64 of `[]`.
     for (const text of ['', '2.x', 'rubbish', link.slice(0, -9), `1.${'-'.repeat(1000)}`, '1.W10'])
       expect(decodeRunTraceFromUrl(text)).toHaveProperty('error')
   })

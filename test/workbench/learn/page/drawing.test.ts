@@ -12,7 +12,7 @@ import {
 import { textWidth, wrapText } from '../../../../workbench/learn/page/drawing/rows.ts'
 import { leaderCrashScene } from '../../../../workbench/learn/page/raft-board/scenes.ts'
 
-const several = (kind: MachineKind, count: number): Machine[] =>
+const machinesWithLongTexts = (kind: MachineKind, count: number): Machine[] =>
   Array.from({ length: count }, (_, i) => ({
     name: `${kind}-${i + 1}`,
     kind,
@@ -40,12 +40,13 @@ describe.each([true, false])('narrow: %s', (isNarrow) => {
       for (const coordinators of [0, 1, 3, 5])
         for (const clients of [0, 1, 2, 8]) {
           const machines = [
-            ...several('server', servers),
-            ...several('coordinator', coordinators),
-            ...several('client', clients),
+            ...machinesWithLongTexts('server', servers),
+            ...machinesWithLongTexts('coordinator', coordinators),
+            ...machinesWithLongTexts('client', clients),
           ]
           const { boxes, width, height } = layOut(pictureOf('chain', machines, isDetailed), { isNarrow })
           const all = [...boxes.values()]
+          // A box is flawed if it overlaps another, leaves the picture, or has an item that sticks out.
           const flawed = all.filter(
             (box) =>
               all.some((other) => other !== box && overlap(box, other)) ||
@@ -71,9 +72,12 @@ test('a text is broken between words, and within a word only if it must be', () 
 })
 
 describe('messages', () => {
-  const layout = layOut(pictureOf('chain', [...several('server', 3), ...several('client', 1)]), {
-    isNarrow: false,
-  })
+  const layout = layOut(
+    pictureOf('chain', [...machinesWithLongTexts('server', 3), ...machinesWithLongTexts('client', 1)]),
+    {
+      isNarrow: false,
+    },
+  )
   const message = (id: number, more: Partial<Message> = {}): Message => ({
     id,
     from: 'client-1',
@@ -88,6 +92,7 @@ describe('messages', () => {
     const chosen = message(3, { control: { label: '', isOn: true, press: () => {} } })
     const back = message(4, { from: 'server-2', to: 'client-1' })
     const placed = placeMessages({ messages: [message(1), message(2), chosen, back], links: [] }, layout)
+    // `covers` counts the messages that are hidden behind this one.
     expect(placed.map(({ message, covers }) => [message.id, covers])).toEqual([
       [1, 1],
       [3, 0],
@@ -111,6 +116,7 @@ describe('messages', () => {
 test('the timers of Raft’s followers run down while their leader is dead', () => {
   const silence = leaderCrashScene().find(({ caption }) => caption.includes('heartbeats stop'))
   if (silence === undefined) throw new Error('the story has changed')
+  // The first server's timeout is 15 ticks. `played` is the share of the frame's animation that has run.
   const ticksLeft = (played?: number) =>
     Math.round(15 * (framePicture(silence, played).machines[0]?.timer ?? 0))
   expect(ticksLeft(0)).toBe(15)

@@ -1,3 +1,8 @@
+/**
+ * Tests two figures in a browser: histories whose operations are draggable bars (chapter 14), and races,
+ * which simulate protocols side by side (chapter 15). An address is `chapter/scenario/stop`, and a stop is a
+ * pause with a caption.
+ */
 import type { Page } from 'playwright-core'
 import { expect, test } from 'vitest'
 import { flawsAt, SCREENS } from './flaws.ts'
@@ -5,65 +10,67 @@ import { pagesFromDisk } from './open-page.ts'
 
 const { goTo } = pagesFromDisk()
 
-const recorded = (page: Page) => page.locator('.lanes[aria-busy=false] .lane').first().waitFor()
-const shows = (page: Page, words: string) => page.locator('main').getByText(words).first().waitFor()
-const addressIs = (page: Page, hash: string) => page.waitForFunction(`location.hash === '${hash}'`)
+const waitForLanes = (page: Page) => page.locator('.lanes[aria-busy=false] .lane').first().waitFor()
+const waitForText = (page: Page, words: string) => page.locator('main').getByText(words).first().waitFor()
+const waitForAddress = (page: Page, hash: string) => page.waitForFunction(`location.hash === '${hash}'`)
 
 test('the checker answers while a bar is dragged, and after each key', async () => {
   const page = await goTo('14/history-2')
-  await shows(page, 'Decide first')
+  await waitForText(page, 'Decide first')
   await page.keyboard.press('PageDown')
-  await shows(page, '✕ Not linearizable')
+  await waitForText(page, '✕ Not linearizable')
   await page.getByRole('button', { name: 'Change the history' }).click()
   const bar = page.getByRole('slider', { name: 'R(A) by R1', exact: true })
   await bar.hover()
   await page.mouse.down()
   await page.mouse.move(0, 300)
-  await shows(page, 'in the order W(A), R(A), W(B), R(B)')
+  await waitForText(page, 'in the order W(A), R(A), W(B), R(B)')
   await page.mouse.up()
   await bar.press('ArrowRight')
   await page.locator('[data-grip=whole][aria-valuenow="0.5"]').waitFor()
   await page.getByRole('button', { name: 'Add a read' }).click()
-  await shows(page, '✕ Not linearizable')
+  await waitForText(page, '✕ Not linearizable')
 })
 
 test('a race plays to its next stop, and its address follows the sliders and the crash', async () => {
   const page = await goTo('15/slow')
-  await recorded(page)
+  await waitForLanes(page)
   await page.keyboard.press('Space')
-  await addressIs(page, '#15/slow/2')
-  await recorded(page)
+  await waitForAddress(page, '#15/slow/2')
+  await waitForLanes(page)
   expect(await page.locator('.lane:has(mark) h3').allTextContents()).toEqual(['Raft, leader reads'])
   await goTo('15/healthy?protocols=craq,raft-lease', { details: true })
-  await shows(page, 'your own conditions')
+  await waitForText(page, 'your own conditions')
   await page.getByRole('button', { name: 'last replica', exact: true }).click()
   await page.locator('[aria-label^=dead]').nth(1).waitFor()
   await page.getByRole('button', { name: 'stop 1' }).click()
   await page.getByRole('slider', { name: 'Replicas' }).press('ArrowRight')
-  await addressIs(page, '#15/healthy/2?protocols=craq,raft-lease&replicas=4&crash=last@0')
-  await recorded(page)
+  await waitForAddress(page, '#15/healthy/2?protocols=craq,raft-lease&replicas=4&crash=last@0')
+  await waitForLanes(page)
+  // There are two protocols with four replicas each.
   expect(await page.locator('.lane .server').count()).toBe(8)
 })
 
 test('a race fits a projector, with type of 24 px at 1920 x 1080, and the width of a phone', async () => {
   const page = await goTo('15/two-sites')
-  await shows(page, 'further away')
-  await recorded(page)
+  await waitForText(page, 'further away')
+  await waitForLanes(page)
   for (const screen of SCREENS) expect(await flawsAt(page, ['15/two-sites'], screen)).toEqual([])
 })
 
 test('the last stop of a race is there before its clusters have run, and they then show the same', async () => {
   const page = await goTo('15', { details: true })
-  await shows(page, 'Choose an answer')
+  await waitForText(page, 'Choose an answer')
   // This script reads the page before any timer can fire. So the simulated clusters have not run yet, and the
   // text must be precomputed.
-  const still = await page.evaluate(`(async () => {
+  const precomputedText = await page.evaluate(`(async () => {
     dispatchEvent(new HashChangeEvent('hashchange', { newURL: new URL('#15/tail-dies/3', location).href }))
     for (let i = 0; i < 20; i++) await null
     return document.querySelector('.lanes[aria-busy=false]')?.textContent
   })()`)
+  // A time just before the last stop has no precomputed picture, so the simulations must run.
   await page.getByRole('slider', { name: 'time' }).fill('4999')
-  await recorded(page)
+  await waitForLanes(page)
   await page.keyboard.press('PageDown')
-  expect(await page.locator('.lanes').textContent()).toBe(still)
+  expect(await page.locator('.lanes').textContent()).toBe(precomputedText)
 })

@@ -1,3 +1,7 @@
+/**
+ * Tests the guided runs of the teaching page in a browser. A guided run follows a script of actions, and
+ * pauses at stops, each with one sentence. An address is `chapter/scenario/stop`.
+ */
 import type { Page } from 'playwright-core'
 import { expect, test } from 'vitest'
 import { flawsAt, SCREENS } from './flaws.ts'
@@ -5,28 +9,28 @@ import { act, pagesFromDisk, press, ready } from './open-page.ts'
 
 const { open, goTo } = pagesFromDisk()
 
-const says = (page: Page, hasText: string) => page.locator('.sentence', { hasText }).waitFor()
-const names = (page: Page, hash: string) => page.waitForFunction(`location.hash === '${hash}'`)
+const waitForSentence = (page: Page, hasText: string) => page.locator('.sentence', { hasText }).waitFor()
+const waitForAddress = (page: Page, hash: string) => page.waitForFunction(`location.hash === '${hash}'`)
 
 test('a student follows chapter 7: the question, the stops, the violation, and only then the answer', async () => {
   const page = await goTo('7')
   expect(await page.getByLabel('slide').textContent()).not.toContain('Ask the tail')
   await page.getByRole('button', { name: 'B, and then A' }).click()
-  await says(page, 'You predict (4)')
+  await waitForSentence(page, 'You predict (4)')
   expect(await page.locator('.right, .wrong, .summary:visible, .prose:visible').count()).toBe(0)
   await page.getByRole('button', { name: 'Next: The run' }).click()
-  await says(page, 'x is A everywhere')
+  await waitForSentence(page, 'x is A everywhere')
   expect(await page.locator('.drawing').textContent()).not.toMatch(/coordinator|epoch|durable/)
   await page.keyboard.press('ArrowRight')
-  await says(page, 'Client 1 writes x = B')
+  await waitForSentence(page, 'Client 1 writes x = B')
   await page.evaluate('window.catenary.player.setSpeed(100)')
   await page.keyboard.press(' ')
-  await says(page, 'n3 has committed B')
+  await waitForSentence(page, 'n3 has committed B')
   expect(await page.evaluate('window.catenary.player.playing')).toBe(false)
   expect(await page.locator('.machine.looked-at').getAttribute('data-node')).toBe('n3')
   expect(await page.locator('.letter.looked-at').count()).toBeGreaterThan(0)
   await page.keyboard.press('PageDown')
-  await names(page, '#7/old-clean/4')
+  await waitForAddress(page, '#7/old-clean/4')
   await page.getByRole('button', { name: 'Details' }).click()
   expect(await page.locator('.drawing').textContent()).toContain('durable 6')
   await page.getByRole('button', { name: 'stop 6' }).click()
@@ -38,14 +42,15 @@ test('a student follows chapter 7: the question, the stops, the violation, and o
   for (let i = 0; i < 50 && (await page.locator('.client .is-bad').count()) === 0; i++)
     await page.keyboard.press('Enter')
   await page.getByRole('button', { name: 'Next: The answer' }).click()
-  await says(page, 'You were right')
+  await waitForSentence(page, 'You were right')
   await page.getByText('Read chapter 7', { exact: true }).click()
   expect(await page.locator('.prose').isVisible()).toBe(true)
 })
 
-test('Step passes no action of the script, in a story and after the visitor has left it', async () => {
+test('Step skips no scripted action, in a guided run or after the visitor has left it', async () => {
   for (const leaves of [false, true]) {
     const page = await goTo('7/old-clean', { details: true })
+    // A clock rate of 1 is harmless, but any action of the visitor ends the guided run.
     if (leaves) await act(page, { type: 'skew', node: 'n3', rate: 1 })
     const answers = () =>
       page
@@ -71,11 +76,11 @@ test('the banner of a deliberate bug does not stay in the next chapter', async (
   const page = await goTo('7/old-clean')
   expect(await page.locator('.mutant').textContent()).toContain('Deliberate bug')
   await page.getByLabel('chapter').selectOption('8')
-  await names(page, '#8')
+  await waitForAddress(page, '#8')
   expect(await page.locator('.mutant').count()).toBe(0)
 })
 
-test('Share names no file, opens beside the chapter, and does what is still to come', async () => {
+test('a share link has no file path, opens in its chapter, and plays the remaining actions', async () => {
   const page = await goTo('7/old-clean/2', { details: true })
   await press(page, 'Step', 'Share')
   const link = await page.getByLabel('link to this run').inputValue()
@@ -83,6 +88,7 @@ test('Share names no file, opens beside the chapter, and does what is still to c
   expect.soft(link).toMatch(/^#run=/)
   const again = await open({ hash: link.slice(link.indexOf('#')) })
   expect.soft(await again.getByLabel('chapter').inputValue()).toBe('7')
+  // The two reads of the script are still to come.
   expect(await again.evaluate('window.catenary.player.scriptLeft')).toBe(2)
   await again.getByRole('group', { name: 'Answer the old clean value' }).waitFor()
   await again.evaluate('window.catenary.player.setSpeed(100); window.catenary.player.play()')
@@ -107,7 +113,7 @@ test('an embedded scene opens at its stop, has no bars, and does not lead away',
   await page.locator('.sentence.is-bad').waitFor()
   expect(await page.locator('.next').isDisabled()).toBe(true)
   await page.evaluate("location.hash = '#9/no-lease/4'")
-  await says(page, 'Client 1 has written x = B')
+  await waitForSentence(page, 'Client 1 has written x = B')
   expect(await page.locator('.top-bar, .reading, .time-bar, .tabs').count()).toBe(0)
   expect(await page.locator('.machine.coordinator').count()).toBe(3)
   expect(await page.locator('.letter.is-lease').count()).toBe(0)
@@ -133,18 +139,18 @@ test('in the diagram of a picture, a reply leaves after its request has arrived'
   const page = await goTo('13/stale/2', { details: true })
   await page.evaluate(WATCH_ARROWS)
   await page.keyboard.press('ArrowRight')
-  await says(page, 'Bob reads at Z2')
+  await waitForSentence(page, 'Bob reads at Z2')
   const [request, reply] = await page.evaluate<number[][]>('window.arrows.slice(-2)')
   expect(reply?.[0]).toBeGreaterThan((request?.[1] ?? Infinity) - 0.01)
-  await names(page, '#13/stale/3')
+  await waitForAddress(page, '#13/stale/3')
 })
 
-test('nothing of the lock with a herd covers anything else', async () => {
+test('no elements overlap in the scene of the lock with a herd effect', async () => {
   const desk = { width: 1280, height: 800, textPx: 10, lecture: false }
   expect(await flawsAt(await goTo('13'), ['13/herd'], desk)).toEqual([])
 })
 
-// In the long tests, screens.test.ts makes this check for every step of the guide.
+// screens.long.test.ts makes this check for every step of the guide.
 test.each(SCREENS)(
   'at $width x $height, the values, the clients and the verdict can be read',
   async (screen) => {

@@ -5,15 +5,15 @@ import { pagesFromDisk, press, ready } from './open-page.ts'
 
 const { open } = pagesFromDisk()
 
-const still = (page: Page) => page.waitForFunction('!window.catenary.player.playing')
-const shows = (page: Page, text: string) => page.locator('.touch').getByText(text).first().waitFor()
+const waitUntilPaused = (page: Page) => page.waitForFunction('!window.catenary.player.playing')
+const waitForText = (page: Page, text: string) => page.locator('.touch').getByText(text).first().waitFor()
 
 /** Presses buttons, and after each one waits until time stands still again. */
 async function touch(page: Page, ...names: readonly string[]): Promise<void> {
   for (const name of names) {
     await press(page, name)
     await ready(page)
-    await still(page)
+    await waitUntilPaused(page)
   }
 }
 
@@ -30,11 +30,12 @@ const onPhone = () => open({ width: 390, height: 844 })
 
 test('a held write and dirty reads make a reader go back in time, which the correct chain prevents', async () => {
   const page = await onPhone()
+  // The first button starts a correct chain. The second starts a challenge whose chain serves dirty values.
   for (const start of ['Chain', 'Go back in time']) {
     await touch(page, start)
     await pressWhenThere(page, '[aria-label^="hold append"][aria-label$="n2 to n3"]')
     await touch(page, 'Write B', 'read at n1', 'read at n3')
-    await shows(page, start === 'Chain' ? 'got A at n1' : 'Solved.')
+    await waitForText(page, start === 'Chain' ? 'got A at n1' : 'Solved.')
     expect(await page.locator('.verdict').textContent()).toBe(
       start === 'Chain'
         ? '✓ Linearizable so far'
@@ -42,7 +43,7 @@ test('a held write and dirty reads make a reader go back in time, which the corr
     )
   }
   await touch(page, 'Let it go')
-  await shows(page, 'wrote B')
+  await waitForText(page, 'wrote B')
 })
 
 test('a removed server without a lease answers with an old value', async () => {
@@ -50,21 +51,21 @@ test('a removed server without a lease answers with an old value', async () => {
   await touch(page, 'Ask a removed server', 'cut off n2', 'Write B')
   expect(await page.locator('.task').textContent()).not.toContain('Solved')
   await touch(page, 'read at n2')
-  await shows(page, 'Solved.')
+  await waitForText(page, 'Solved.')
 })
 
 test('a new server takes the place of a dead one, and has its value', async () => {
   const page = await onPhone()
   await touch(page, 'Replace a server', 'Add a server', 'kill n1', 'read at n4')
-  await shows(page, 'Solved.')
-  await shows(page, 'got A at n4')
+  await waitForText(page, 'Solved.')
+  await waitForText(page, 'got A at n4')
   expect(await page.evaluate('document.documentElement.scrollWidth')).toBe(390)
 })
 
 test('a quorum goes on without one server, and cannot add one', async () => {
   const page = await onPhone()
   await touch(page, 'Quorum', 'kill n3', 'Write B', 'read at n2', 'Add a server')
-  await shows(page, 'got B at n2')
+  await waitForText(page, 'got B at n2')
   expect(await page.getByRole('alert').textContent()).toContain('ABD cannot add a server')
 })
 
@@ -72,8 +73,8 @@ test('in the essay, the keyboard reads at a server and holds a message', async (
   const page = await open({ hash: '#five-minutes' })
   await page.locator('.touchable').scrollIntoViewIfNeeded()
   await page.getByRole('button', { name: 'read at n2' }).press('Enter')
-  await shows(page, 'got A at n2')
-  await still(page)
+  await waitForText(page, 'got A at n2')
+  await waitUntilPaused(page)
   await pressWhenThere(page, '.touch:has(.letter) .pause-touch')
   await page.getByRole('button', { name: 'Write B', exact: true }).press('Enter')
   await page.getByRole('button', { name: 'Go on' }).focus()
@@ -81,7 +82,7 @@ test('in the essay, the keyboard reads at a server and holds a message', async (
   for (let tabs = 0; tabs < 20 && (await focusedMessage.count()) === 0; tabs++)
     await page.keyboard.press('Tab')
   await page.keyboard.press('Space')
-  await shows(page, 'You hold a message')
+  await waitForText(page, 'You hold a message')
 })
 
 test('the keyboard stays on a button while its server gains and loses rows', async () => {
@@ -95,9 +96,9 @@ test('the keyboard stays on a button while its server gains and loses rows', asy
 test('a chain whose servers are all dead says so, and serves again when they are back', async () => {
   const page = await onPhone()
   await press(page, 'kill n1', 'kill n2', 'kill n3')
-  await shows(page, 'No member works')
+  await waitForText(page, 'No member works')
   await press(page, 'Write B', 'restart n1', 'restart n2')
   await touch(page, 'restart n3', 'read at n2')
-  await shows(page, 'at n2')
+  await waitForText(page, 'at n2')
   expect(await page.locator('[data-node=client-2]').textContent()).toMatch(/got [AB] at n2/)
 })

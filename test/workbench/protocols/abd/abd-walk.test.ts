@@ -14,9 +14,9 @@ function walk(seed: number, { writesBack }: { readonly writesBack: boolean }): v
   const group = new AbdGroup({ memberCount, writesBack, limits })
   const members = Array.from({ length: memberCount }, (_, member) => member)
   /** Links differ in speed, so that members fall behind. */
-  const paces = members.map(() => members.map(() => 0.05 + rng.fraction() ** 2))
+  const deliveryChances = members.map(() => members.map(() => 0.05 + rng.fraction() ** 2))
   /** The requests whose member has not restarted since. */
-  const owed = members.map((): RequestId[] => [])
+  const awaitedRequests = members.map((): RequestId[] => [])
   let requests = 0
   let hasLostDisk = false
 
@@ -25,19 +25,21 @@ function walk(seed: number, { writesBack }: { readonly writesBack: boolean }): v
     const value = rng.chance(0.1) ? null : `value ${requests}`
     const event = rng.chance(0.65) ? group.reading(key) : group.writing(value, key)
     requests++
-    owed[member]?.push(event.request)
+    awaitedRequests[member]?.push(event.request)
     group.step(member, event)
     if (rng.chance(0.6)) group.iterate(member)
   }
   const deliver = () => {
     if (group.wire.length === 0) return
     const parcel = rng.pick(group.wire)
-    if (!rng.chance(paces[parcel.from]?.[parcel.to] ?? 1)) return
+    if (!rng.chance(deliveryChances[parcel.from]?.[parcel.to] ?? 1)) return
+    // 3 % of the messages stay on the wire to be repeated, and 5 % of the deliveries are lost.
     if (rng.chance(0.97)) group.wire.splice(group.wire.indexOf(parcel), 1)
     if (rng.chance(0.95)) group.deliverLate([parcel])
   }
   const restart = (member: number) => {
-    owed[member] = []
+    awaitedRequests[member] = []
+    // At most one disk is lost, and only if the other members are a majority.
     if (hasLostDisk || memberCount < 3 || rng.chance(0.9)) return group.cutPower(member)
     hasLostDisk = true
     group.loseDisk(member)
@@ -67,7 +69,8 @@ function walk(seed: number, { writesBack }: { readonly writesBack: boolean }): v
     expect(waitingBytes, `seed ${seed}`).toBe(0)
     expect(rounds.size, `seed ${seed}`).toBe(0)
     expect(ownAcks.size, `seed ${seed}`).toBe(0)
-    for (const request of owed[member] ?? [])
+    // A request fails exactly if its member refuses to serve.
+    for (const request of awaitedRequests[member] ?? [])
       expect(group.resultOf(request)?.type === 'failure', `seed ${seed}`).toBe(refusal !== null)
   }
 }

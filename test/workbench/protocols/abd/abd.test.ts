@@ -1,9 +1,14 @@
+/**
+ * Tests ABD cores whose messages and disk syncs are driven by hand. A to E are the members. An operation
+ * first queries a majority for the key's tag (its version), and then stores a value at a majority. A query
+ * "widens" when it is sent to further peers.
+ */
 import { describe, expect, test } from 'vitest'
 import { ABD_LIMITS } from '../../../../workbench/protocols/abd/core/limits.ts'
 import { A, AbdGroup, B, C, D, E } from './abd-group.ts'
 import { ABD_STORIES, readAfterPartialWrite } from './abd-stories.ts'
 
-/** Describes the requests on the wire, without probes. */
+/** Describes the requests on the wire, without probes. `query 3 to B` is one query for three keys. */
 const requestsOf = ({ wire }: AbdGroup) =>
   wire.flatMap(({ to, message }) =>
     'items' in message && message.items.length > 0
@@ -152,6 +157,7 @@ describe('a slow or dead minority', () => {
       settle(group, [A, B])
     }
     expect(group.core(A).counters.writes).toBe(30)
+    // C has answered nothing, and five requests fill its window of `inFlightBytesMax`.
     expect(requestsOf(group)).toHaveLength(5)
     group.wire = []
     const put = group.put(A, 'last')
@@ -179,6 +185,7 @@ describe('a slow or dead minority', () => {
     group.put(A, '1')
     group.roundTrip(A, B)
     group.deliver(A, B)
+    // The store to C is lost. B has received its store, but has not synced it.
     group.take(A, C)
     group.ask(A, B)
     group.roundTrip(A, C)

@@ -14,7 +14,8 @@ const REQUESTS = 16
 /** One INV in flight, and one in a batch. */
 const SMALL_WINDOW = { inFlightBytesMax: 1, appendBytesMax: 1 }
 
-const wordOf = ({ server, serving }: Member) => (serving ? server : `${server}*`)
+/** Formats a member for `group.configure`. A star marks one that does not serve yet. */
+const formatMember = ({ server, serving }: Member) => (serving ? server : `${server}*`)
 
 function drawInput(rng: Rng, number: number): KvInput {
   const [key, value] = [rng.pick(['a', 'a', 'a', 'b']), String(1000 * number)]
@@ -40,10 +41,11 @@ function manage(group: HermesGroup, name: string, mayDrop: boolean): void {
   if (member === null) {
     if (members.some(({ serving }) => !serving)) return
     group.tell(name) // a joiner reports that it knows the configuration
-    group.configure([...members.map(wordOf), `${name}*`].join(' '), [])
+    group.configure([...members.map(formatMember), `${name}*`].join(' '), [])
   } else if (!member.serving && lastReport?.state === 'serving' && lastReport.epoch === epoch)
-    group.configure(members.map((one) => (one === member ? name : wordOf(one))).join(' '), [])
-  else if (mayDrop && others.some(({ serving }) => serving)) group.configure(others.map(wordOf).join(' '), [])
+    group.configure(members.map((one) => (one === member ? name : formatMember(one))).join(' '), [])
+  else if (mayDrop && others.some(({ serving }) => serving))
+    group.configure(others.map(formatMember).join(' '), [])
 }
 
 function walk(seed: number): void {
@@ -51,9 +53,9 @@ function walk(seed: number): void {
   const names = ['n1', 'n2', 'n3', 'n4'].slice(0, rng.pick([2, 3, 3, 4]))
   const group = new HermesGroup(names, { snapshotPageBytes: 1, ...(rng.chance(0.3) && SMALL_WINDOW) })
   /** Links differ in speed, so that members fall behind. */
-  const paces = new Map(names.flatMap((a) => names.map((b) => [a + b, 0.05 + rng.fraction() ** 2])))
+  const deliveryChances = new Map(names.flatMap((a) => names.map((b) => [a + b, 0.05 + rng.fraction() ** 2])))
   const [keepsOrder, lossShare] = [rng.chance(0.5), rng.pick([0, 0.03, 0.2])]
-  let owed: RequestId[] = []
+  let awaitedRequests: RequestId[] = []
   let requests = 0
 
   const deliver = () => {
@@ -61,19 +63,20 @@ function walk(seed: number): void {
     const drawn = rng.pick(group.wire)
     const parcel =
       group.wire.find(({ from, to }) => keepsOrder && from === drawn.from && to === drawn.to) ?? drawn
-    if (!rng.chance(paces.get(parcel.from + parcel.to) ?? 1)) return
+    if (!rng.chance(deliveryChances.get(parcel.from + parcel.to) ?? 1)) return
+    // On unordered links, 3 % of the messages stay on the wire to be repeated.
     if (keepsOrder || rng.chance(0.97)) group.wire.splice(group.wire.indexOf(parcel), 1)
     if (!rng.chance(lossShare)) group.deliverLate([parcel])
   }
   const cutPower = (name: string) => {
     if (findMember(group.config, asServerId(name))?.serving !== true) return
     const behind = group.config.members.filter(({ serving }) => !serving).map(({ server }) => server)
-    owed = []
+    awaitedRequests = []
     group.cutPower(name, behind)
   }
-  const acts: [number, (name: string) => void][] = [
+  const weightedActions: [number, (name: string) => void][] = [
     [60, deliver],
-    [3, (name) => requests < REQUESTS && owed.push(group.ask(name, drawInput(rng, ++requests)))],
+    [3, (name) => requests < REQUESTS && awaitedRequests.push(group.ask(name, drawInput(rng, ++requests)))],
     [12, (name) => group.sync(name)],
     [2, (name) => group.tick(name)],
     [4, (name) => group.tell(name)],
@@ -82,11 +85,12 @@ function walk(seed: number): void {
     [0.5, (name) => group.endLease(name)],
     [0.1, cutPower],
   ]
-  const weights = acts.map(([weight]) => weight * 3 ** (2 * rng.fraction() - 1))
+  // Each walk scales each weight by a factor between 1/3 and 3, so that walks differ in their mix.
+  const weights = weightedActions.map(([weight]) => weight * 3 ** (2 * rng.fraction() - 1))
   const total = weights.reduce((sum, weight) => sum + weight)
   for (let i = 0; i < STEPS; i++) {
     let left = rng.fraction() * total
-    for (const [at, [, act]] of acts.entries()) {
+    for (const [at, [, act]] of weightedActions.entries()) {
       left -= weights[at] ?? 0
       if (left >= 0) continue
       act(rng.pick(names))
@@ -97,9 +101,10 @@ function walk(seed: number): void {
   for (const name of names) group.tell(name)
   group.heal()
   group.heal()
-  for (const name of names) owed.push(group.get(name, 'a'), group.get(name, 'b'))
+  for (const name of names) awaitedRequests.push(group.get(name, 'a'), group.get(name, 'b'))
   expect(() => group.assertLinearizable(), `seed ${seed}`).not.toThrow()
-  const unanswered = owed.filter((request) => group.resultOf(request) === null)
+  const unanswered = awaitedRequests.filter((request) => group.resultOf(request) === null)
+  // No core may have unfinished work, so each of these sums must be 0.
   const left = names.map((name) => {
     const { keys, rounds, updateBytes, waitingReads, inFlightBytes, phase } = group.core(name)
     return keys.size + rounds.size + updateBytes + waitingReads + inFlightBytes + Number(phase === 'copying')

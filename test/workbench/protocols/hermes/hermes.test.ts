@@ -1,3 +1,8 @@
+/**
+ * Tests Hermes cores whose messages and disk syncs are driven by hand. A write sends an INV (invalidation) to
+ * all members, and a VAL (validation) once all have acknowledged it. Section numbers refer to the Hermes
+ * paper. In a configuration, `n3*` is a member that does not serve yet.
+ */
 import { describe, expect, test } from 'vitest'
 import { asKey, type RequestId } from '../../../../protocol/ids.ts'
 import { RMWS_PER_ROUND_MAX } from '../../../../workbench/protocols/hermes/core/limits.ts'
@@ -55,6 +60,7 @@ test('the waiting writes of a hot key share one INV, and each gets a version of 
   const puts = Array.from({ length: 200 }, (_, i) => group.put('n1', i))
   hop(group)
   hop(group)
+  // The same INV goes to each of the two peers.
   expect(invsOn(group)).toHaveLength(2)
   hop(group)
   hop(group)
@@ -71,9 +77,9 @@ test('a member whose increments are aborted wins against one that always has a f
       ...Array.from({ length: count }, () => group.call({ f: 'increment', key: 'k', by: 1 })),
     )
   add('n3', 20 * RMWS_PER_ROUND_MAX)
-  const weak = group.increment('n1', 1)
+  const competingIncrement = group.increment('n1', 1)
   for (let i = 0; i < 6; i++) hop(group)
-  expect(group.resultOf(weak)?.type).toBe('written')
+  expect(group.resultOf(competingIncrement)?.type).toBe('written')
   group.settle()
   expect(group.valueOf(group.get('n2'))).toBe(String(20 * RMWS_PER_ROUND_MAX + 1))
 })
@@ -95,9 +101,9 @@ test('§3.4: a slow link gets no INV twice, and nobody replays while the coordin
   const group = new HermesGroup()
   const put = group.put('n1', 1)
   const slow = group.take('n1', 'n3')
-  const isLost = (parcel: (typeof slow)[number]) => parcel.to === 'n3' && slow.push(parcel) > 0
+  const holdBackIfToN3 = (parcel: (typeof slow)[number]) => parcel.to === 'n3' && slow.push(parcel) > 0
   for (let i = 0; i < 5; i++) {
-    group.settle(isLost)
+    group.settle(holdBackIfToN3)
     for (const name of group.names) group.tick(name)
   }
   group.wire.unshift(...slow)
@@ -128,6 +134,7 @@ test('a new member copies in bounded pages while writes go on, and keeps tombsto
   const sizes: number[] = []
   for (let i = 1; group.core('n3').lastReport?.state !== 'serving' && i < 100; i++) {
     expect(group.resultOf(group.get('n3'))).toMatchObject({ code: 'NOT_SERVING' })
+    // Overwrite scattered keys below the deleted key 50.
     group.put('n1', i, `key ${(i * 7) % 50}`)
     for (const { message } of group.wire) if (message.type === 'copy-page') sizes.push(message.items.length)
     hop(group)

@@ -30,6 +30,7 @@ const registerOf = (counter: number, value: number | null): TaggedRegister => ({
 })
 
 test('a higher tag never has a lower version', () => {
+  // A version has room for 32 members and 2048 incarnations. These tags lie at and beyond those limits.
   const tags: LogicalTimestampTag[] = [1, 2, 2 ** 36].flatMap((counter) =>
     [1, 2047, 2048, WALL_MS].flatMap((incarnation) =>
       [0, 31].map((member) => ({ counter, incarnation, member })),
@@ -89,6 +90,7 @@ test('a trimmed log without its store is forgotten, but not what is written afte
   }
   const restartWithoutStore = () => {
     const registers = new RegisterStore(new MemoryStore())
+    // The first record has been trimmed.
     registers.restore(log.slice(1))
     return registers
   }
@@ -111,24 +113,24 @@ test.each([1, 2, 3, 4, 5])(
     const store = new CrashableStore()
     let registers = new RegisterStore(store)
     let log: RegisterLogRecord[] = []
-    let now: Content = { keys: new Map(), memberEpoch: 0 }
+    let expected: Content = { keys: new Map(), memberEpoch: 0 }
     /** The content after each record. */
-    const after = new Map([[0, now]])
+    const contentAfterRecord = new Map([[0, expected]])
     const steps = {
       put() {
         const key = asKey(`k${rng.below(8)}`)
-        const counter = (now.keys.get(key)?.tag.counter ?? 0) + 1
+        const counter = (expected.keys.get(key)?.tag.counter ?? 0) + 1
         const register = registerOf(counter, rng.chance(0.4) ? null : rng.below(256))
         registers.put(key, register)
-        now = { ...now, keys: new Map(now.keys).set(key, register) }
+        expected = { ...expected, keys: new Map(expected.keys).set(key, register) }
       },
       serve() {
-        now = { ...now, memberEpoch: now.memberEpoch + 1 }
-        registers.setMemberEpoch(asEpoch(now.memberEpoch))
+        expected = { ...expected, memberEpoch: expected.memberEpoch + 1 }
+        registers.setMemberEpoch(asEpoch(expected.memberEpoch))
       },
       clear() {
         registers.clear()
-        now = { keys: new Map(), memberEpoch: 0 }
+        expected = { keys: new Map(), memberEpoch: 0 }
       },
       write: () => log.push(...registers.takeRecords()),
       sync: () =>
@@ -139,22 +141,23 @@ test.each([1, 2, 3, 4, 5])(
         log = log.filter(({ number }) => number > store.meta.applied.seq)
       },
       powerCut() {
+        // One record that was not yet synced may survive.
         const kept = registers.durable + rng.below(2)
         log = log.filter(({ number }) => number <= kept)
         store.forget(0)
         registers = new RegisterStore(store)
         registers.restore(log)
         expect(registers.durable).toBeGreaterThanOrEqual(kept - 1)
-        now = after.get(registers.durable) ?? now
+        expected = contentAfterRecord.get(registers.durable) ?? expected
       },
     }
     const { put, write, sync } = steps
     for (let i = 0; i < 400; i++) {
       rng.pick([put, put, put, put, put, write, write, sync, sync, ...Object.values(steps)])()
-      after.set(registers.syncPoint, now)
-      expect(allPages(registers)).toEqual([...now.keys].sort(([a], [b]) => (a < b ? -1 : 1)))
-      expect(registers.memberEpoch).toBe(now.memberEpoch)
-      const synced = [...(after.get(registers.durable)?.keys.values() ?? [])]
+      contentAfterRecord.set(registers.syncPoint, expected)
+      expect(allPages(registers)).toEqual([...expected.keys].sort(([a], [b]) => (a < b ? -1 : 1)))
+      expect(registers.memberEpoch).toBe(expected.memberEpoch)
+      const synced = [...(contentAfterRecord.get(registers.durable)?.keys.values() ?? [])]
       expect(registers.keyCount).toBe(synced.filter(({ value }) => value !== null).length)
       if (registers.durable === registers.syncPoint) expect(registers.unsyncedBytes).toBe(0)
     }

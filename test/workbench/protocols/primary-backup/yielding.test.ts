@@ -10,6 +10,7 @@ test('a primary whose handover has failed carries out its held writes before a n
   const self = { self: asServerId('n1'), incarnation: asIncarnation(1) }
   const state = createPrimaryBackupState({ chain: C0, ...self, store: new MemoryStore() })
   const written: string[] = []
+  // This outbox ignores all effects, and lacks the optional method `defer`.
   const out = new Proxy({} as ReplicaOutbox, { get: (_, name) => (name === 'defer' ? undefined : () => {}) })
   const tell = (event: ReplicaEvent) => step(state, event, out)
   const write = (key: string) => {
@@ -20,9 +21,11 @@ test('a primary whose handover has failed carries out its held writes before a n
   const waiting = () => state.replica.writesAwaitingCommit.map(({ request }) => written[request - 1])
 
   tell({ type: 'config', config: config(1, 'n1 n2') })
+  // In epoch 2, the primary n1 is told to hand over its role, so it holds new writes back.
   tell({ type: 'config', config: { ...config(2, 'n1 n2'), yielding: true } })
   write('held')
   expect(waiting()).toEqual([])
+  // A second passes without a new primary, so the handover has failed.
   tell({ type: 'clock', nowMs: asMillis(1_000), wallMs: asMillis(1_000) })
   write('newer')
   tell({ type: 'tick' })

@@ -4,10 +4,11 @@ import { handScheduler } from '../../../support/scheduler.ts'
 
 test('committed programs run one in each iteration, and nothing overtakes them', () => {
   const { scheduler, clock, iterate } = handScheduler()
-  const work = new CommandApplier(scheduler)
+  const applier = new CommandApplier(scheduler)
   const ran: string[] = []
+  /** Commits a command that takes `ms` to apply. One that takes any time stands for a Redis program. */
   const commit = (name: string, ms: number) =>
-    work.run(
+    applier.run(
       () => {
         clock.ms += ms
         ran.push(name)
@@ -18,10 +19,10 @@ test('committed programs run one in each iteration, and nothing overtakes them',
   commit('first', 90)
   commit('second', 90)
   commit('read', 0)
-  const seen = [0, 1, 2, 3].map((i) => {
+  const ranPerIteration = [0, 1, 2, 3].map((i) => {
     if (i > 0) iterate()
     return ran.splice(0)
   })
-  expect(seen).toEqual([['put'], ['first'], ['second'], ['read']])
-  expect(work.count).toBe(0)
+  expect(ranPerIteration).toEqual([['put'], ['first'], ['second'], ['read']])
+  expect(applier.count).toBe(0)
 })

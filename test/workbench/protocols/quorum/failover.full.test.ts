@@ -13,7 +13,7 @@ describe('PromiseKept', () => {
   test.each(Object.entries(QUORUM_STORIES))('%s', (_, story) => story())
 })
 
-describe('a quorum notices a failure when a chain does', () => {
+describe('a Raft group detects a failure as quickly as a chain', () => {
   test.each([200, 500, 2_000])(
     'a silent leader is replaced after a time of silence of %i ms',
     async (silenceMs) => {
@@ -32,6 +32,7 @@ describe('a quorum notices a failure when a chain does', () => {
   )
 
   test.each([
+    // A read gives the leader a lease, and the followers do not vote until it has expired.
     { readers: false, msMax: 100 },
     { readers: true, msMax: 350 },
   ])('a killed leader is replaced within $msMax ms (readers: $readers)', async ({ readers, msMax }) => {

@@ -1,3 +1,4 @@
+/** Tests programs (batches of Redis commands) under Raft, where each member runs them for itself. */
 import { afterEach, describe, expect, test, vi } from 'vitest'
 import { CHAIN_LIMITS } from '../../../../chain/extensions/limits.ts'
 import { runReadOnlyProgram } from '../../../../chain/extensions/programs/programs.ts'
@@ -64,6 +65,7 @@ describe('a quorum', () => {
     const items = Array.from({ length: 3000 }, (_, i) => `${i}`)
     const { store } = memberAfter([['RPUSH', 'k', ...items]], [['LTRIM', 'k', '-1', '-1']])
     const housekeeping = new LeaderGarbageCollector()
+    // The two programs have used seq 1 and 2.
     for (let seq = 3; seq < 10; seq++)
       for (const command of housekeeping.takeDueCommands(store, CHAIN_LIMITS, wallMs, wallMs)) {
         const at = { epoch: asEpoch(1), seq: asSeq(seq) }
@@ -72,6 +74,7 @@ describe('a quorum', () => {
         )
         housekeeping.onCommandEnded()
       }
+    // The items of a list are stored under reserved keys. Only the last item is left.
     expect(store.scan({ prefix: RESERVED_KEYS_START, after: null, limit: 100 })).toHaveLength(1)
   })
 

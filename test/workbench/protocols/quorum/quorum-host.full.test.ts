@@ -1,3 +1,8 @@
+/**
+ * Tests a simulated Raft group of three. `get` and `put` return undefined if no answer arrives in time. `get`
+ * makes a strong read, or an eventual one if its last argument is true. `cutOnly` isolates one member, and
+ * `cutOnly(null)` reconnects it.
+ */
 import { describe, expect, test } from 'vitest'
 import { packRedisArguments } from '../../../../client/arguments.ts'
 import { NON_USER_SESSION_OWNER } from '../../../../protocol/access.ts'
@@ -51,17 +56,19 @@ describe('a member of a quorum', () => {
         type: 'read-back',
       })
     }
-    const partsOf = ({ host }: Node) =>
+    // The fields of a large hash are stored under reserved keys.
+    const reservedKeyCount = ({ host }: Node) =>
       host.store.scan({ prefix: RESERVED_KEYS_START, after: null, limit: 100_000 }).length
     const fields = Array.from({ length: 10_000 }, (_, i) => [`f${i}`, 'x']).flat()
     await call('HSET', 'h', ...fields)
     await call(...ending)
-    if (ending[0] !== 'PEXPIRE') expect(partsOf(leader)).toBe(10_001)
+    // All 10,000 fields are still there, with one record that marks them for deletion.
+    if (ending[0] !== 'PEXPIRE') expect(reservedKeyCount(leader)).toBe(10_001)
     await world.pass(2_000)
     await call('DEL', 'h')
     await call('HSET', 'h', 'f7', 'too large to be packed'.repeat(200))
     await world.pass(150) // the next heartbeat tells the followers of the commit
-    expect([...world.nodes.values()].map(partsOf)).toEqual([1, 1, 1])
+    expect([...world.nodes.values()].map(reservedKeyCount)).toEqual([1, 1, 1])
   })
 
   test('without a lease, the leader confirms its leadership before it answers a read', async () => {

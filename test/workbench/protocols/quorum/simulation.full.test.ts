@@ -7,7 +7,7 @@ import { staleLeaderRun } from './stale-leader-plan.ts'
 const TIMEOUT_MS = 120_000
 
 /** A broken leader that answers strong reads locally, even if another leader has been elected. */
-class Rash extends QuorumHost {
+class HostWithEndlessLease extends QuorumHost {
   override get leaseUntilMs(): number {
     return Number.POSITIVE_INFINITY
   }
@@ -22,7 +22,10 @@ const mutant =
 const failureOf = async (options: SimulationOptions) => (await simulate(options)).failure
 
 /** Returns the failure that the first failing seed finds. */
-async function noticed(seeds: number, options: (seed: number) => SimulationOptions): Promise<string | null> {
+async function firstFailureKind(
+  seeds: number,
+  options: (seed: number) => SimulationOptions,
+): Promise<string | null> {
   for (let seed = 1; seed <= seeds; seed++) {
     const failure = await failureOf(options(seed))
     if (failure !== null) return failure.kind
@@ -44,8 +47,8 @@ describe('whole clusters of the other replications under faults', () => {
   test('a follower that lacks compacted entries takes over the leader’s state', {
     timeout: TIMEOUT_MS,
   }, async () => {
-    let taken = 0
-    for (let seed = 1; seed <= 10 && taken === 0; seed++) {
+    let snapshotsInstalled = 0
+    for (let seed = 1; seed <= 10 && snapshotsInstalled === 0; seed++) {
       const result = await simulate({
         seed,
         replication: 'raft',
@@ -53,12 +56,12 @@ describe('whole clusters of the other replications under faults', () => {
         clients: 4,
         shape: { retainedBytesMax: 100, thinkMs: [10, 100] },
         trace: (_, __, what) => {
-          if (what.includes('takes over')) taken++
+          if (what.includes('takes over')) snapshotsInstalled++
         },
       })
       expect(result.failure).toBeNull()
     }
-    expect(taken).toBeGreaterThan(0)
+    expect(snapshotsInstalled).toBeGreaterThan(0)
   })
 })
 
@@ -66,12 +69,18 @@ describe('the checker', () => {
   test('finds no violation if a restarted voter waits as long as a lease may last', {
     timeout: TIMEOUT_MS,
   }, async () => {
-    expect(await noticed(3, (seed) => ({ ...staleLeaderRun(seed), replication: 'raft-lease' }))).toBeNull()
+    expect(
+      await firstFailureKind(3, (seed) => ({ ...staleLeaderRun(seed), replication: 'raft-lease' })),
+    ).toBeNull()
   })
 
   test('catches a leader that reads without confirming its leadership', { timeout: TIMEOUT_MS }, async () => {
-    const makeHost = mutant(Rash, false)
-    const kind = await noticed(10, (seed) => ({ ...staleLeaderRun(seed), replication: 'raft', makeHost }))
+    const makeHost = mutant(HostWithEndlessLease, false)
+    const kind = await firstFailureKind(10, (seed) => ({
+      ...staleLeaderRun(seed),
+      replication: 'raft',
+      makeHost,
+    }))
     expect(kind).toBe('history')
   })
 })

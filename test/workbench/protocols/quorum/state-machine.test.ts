@@ -34,6 +34,10 @@ class Machine {
     return answer
   }
 
+  /**
+   * Applies a write. In `request`, the client says that it has the answers to all numbers under `below`, and
+   * that this write must follow the one numbered `after`.
+   */
   write(
     command: WriteCommand,
     request?: { session: SessionId; number: number; below?: number; after?: number },
@@ -125,8 +129,8 @@ describe('the state machine of a quorum', () => {
   test('a key expires by the time in a command, and that command deletes it', () => {
     const machine = new Machine()
     machine.write(put('old', 2_000))
-    const add: WriteCommand = { type: 'expire', key: KEY, atWallMs: asMillis(9_000) }
-    expect(machine.write(add, undefined, 2_000)).toEqual({ type: 'unmatched', current: null })
+    const extendExpiry: WriteCommand = { type: 'expire', key: KEY, atWallMs: asMillis(9_000) }
+    expect(machine.write(extendExpiry, undefined, 2_000)).toEqual({ type: 'unmatched', current: null })
     expect(machine.store.get(KEY)).toBeNull()
   })
 

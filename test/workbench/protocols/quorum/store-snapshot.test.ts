@@ -16,7 +16,8 @@ import {
   storeSnapshotMeta,
 } from '../../../../workbench/protocols/quorum/store-snapshot.ts'
 
-function filled(keys: number): MemoryStore {
+/** Applies one entry for each key, and one more with a session's result. So the last seq is `keys + 1`. */
+function storeWithKeys(keys: number): MemoryStore {
   const store = new MemoryStore()
   const epoch = asEpoch(2)
   for (let i = 1; i <= keys; i++) {
@@ -47,15 +48,15 @@ const contentOf = (store: MemoryStore) => [
 
 describe('a snapshot of a store', () => {
   test('replaces what another store held', () => {
-    const store = filled(2_500)
-    const other = filled(7)
+    const store = storeWithKeys(2_500)
+    const other = storeWithKeys(7)
     replaceStoreFromSnapshot(other, encodeStoreSnapshot(store), storeSnapshotMeta(store))
     expect(contentOf(other)).toEqual(contentOf(store))
     expect(storeSnapshotMeta(other)).toEqual({ lastIndex: 2_501, lastTerm: 2 })
   })
 
   test('empties the receiving store if it is empty', () => {
-    const other = filled(7)
+    const other = storeWithKeys(7)
     replaceStoreFromSnapshot(other, encodeStoreSnapshot(new MemoryStore()), {
       lastIndex: asLogIndex(9),
       lastTerm: asTerm(1),
@@ -64,7 +65,7 @@ describe('a snapshot of a store', () => {
   })
 
   test('parts of one snapshot make the whole, although the store has moved on', () => {
-    const store = filled(100)
+    const store = storeWithKeys(100)
     const whole = encodeStoreSnapshot(store)
     const snapshots = new QuorumSnapshotStore(store, () => 0)
     const parts: Uint8Array[] = []
@@ -78,7 +79,7 @@ describe('a snapshot of a store', () => {
   })
 
   test('is taken again and sent from its start if the log no longer continues it', () => {
-    const store = filled(100)
+    const store = storeWithKeys(100)
     let logBegins = 0
     const snapshots = new QuorumSnapshotStore(store, () => logBegins)
     const { meta } = snapshots.read({ meta: null, offset: 0, bytesMax: 1_000 })

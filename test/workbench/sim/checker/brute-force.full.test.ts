@@ -7,8 +7,9 @@ import type { HistoryOperation, KvInput, KvOutput } from '../../../../workbench/
 import { isLinearizable } from './brute-force.ts'
 import { type Call, callsOf, record } from './workload.ts'
 
+/** Chooses the operation whose answer `record` falsifies. With null, the history stays correct. */
 const twist = fc.option(fc.nat(20), { nil: null })
-const examine = (operations: readonly HistoryOperation[], partition: boolean) =>
+const conclusionFor = (operations: readonly HistoryOperation[], partition: boolean) =>
   checkLinearizability(operations, { model: 'transactions', partition }).conclusion
 
 /**
@@ -29,7 +30,7 @@ const leavesVersionsOpen = ({ input, output }: HistoryOperation) =>
   new Set((input as Extract<KvInput, { f: 'txn' }>).writes.map(({ key }) => key)).size > 1 &&
   !(output !== null && 'version' in (output as KvOutput))
 
-function agreeOn(severalKeys: boolean, isVersioned: boolean): void {
+function expectAgreement(severalKeys: boolean, isVersioned: boolean): void {
   const runs = isVersioned ? 300 : 800 // fewer runs, because guessing the versions is slow
   const count = { linearizable: 0, 'not-linearizable': 0, unknown: 0 }
   fc.assert(
@@ -38,20 +39,21 @@ function agreeOn(severalKeys: boolean, isVersioned: boolean): void {
       const expected = isLinearizable(operations, null) ? 'linearizable' : 'not-linearizable'
       count[expected]++
       if (isVersioned && expected !== 'linearizable' && operations.some(leavesVersionsOpen)) return
-      expect(examine(operations, true)).toBe(expected)
-      expect(examine(operations, false)).toBe(expected)
+      expect(conclusionFor(operations, true)).toBe(expected)
+      expect(conclusionFor(operations, false)).toBe(expected)
     }),
     { numRuns: runs },
   )
+  // Both verdicts must be common, or the comparison would prove little.
   expect(count.linearizable).toBeGreaterThan(runs / 5)
   expect(count['not-linearizable']).toBeGreaterThan(runs / 20)
 }
 
 describe('the checker agrees with a search of every order', () => {
-  test('for keys without versions', () => agreeOn(false, false))
-  test('for keys with versions', () => agreeOn(false, true))
-  test('for transactions without versions', () => agreeOn(true, false))
-  test('for transactions with versions', () => agreeOn(true, true))
+  test('for keys without versions', () => expectAgreement(false, false))
+  test('for keys with versions', () => expectAgreement(false, true))
+  test('for transactions without versions', () => expectAgreement(true, false))
+  test('for transactions with versions', () => expectAgreement(true, true))
 
   test('a transaction is newer than each key that it replaces, also where no answer told its version', () => {
     const writes = [
@@ -84,8 +86,8 @@ describe('the checker agrees with a search of every order', () => {
         return: 3,
       },
     ]
-    expect(examine(history(3), true)).toBe('linearizable')
-    expect(examine(history(2), true)).toBe('not-linearizable')
+    expect(conclusionFor(history(3), true)).toBe('linearizable')
+    expect(conclusionFor(history(2), true)).toBe('not-linearizable')
   })
 })
 
@@ -101,30 +103,30 @@ describe('explanations', () => {
           const dependence = new WriteDependentsFinder(operations.map(extractOperationFacts))
           const dropped = dependence.closure(seeds, () => true)
           const rest = operations.filter((_, i) => !dropped.has(i))
-          expect(examine(rest, true)).toBe('linearizable')
+          expect(conclusionFor(rest, true)).toBe('linearizable')
         },
       ),
       { numRuns: 1500 },
     )
   })
 
-  test('the shrunk history is not linearizable, is part of the whole, and is minimal', () => {
-    let seen = 0
+  test('the shrunk history is not linearizable, is part of the whole, and comes with a reason', () => {
+    let violationCount = 0
     fc.assert(
       fc.property(callsOf({ severalKeys: false, maxLength: 12 }), fc.nat(20), (calls, changed) => {
         const operations = record(withoutVersions(calls), { isVersioned: false, twist: changed })
         for (const part of checkLinearizability(operations, { model: 'key-value' }).parts) {
           if (part.conclusion !== 'not-linearizable') continue
-          seen++
+          violationCount++
           const smallest = (part.smallest ?? []) as readonly HistoryOperation<KvInput, KvOutput>[]
           expect(smallest.every((operation) => operations.includes(operation as never))).toBe(true)
-          expect(examine(smallest, true)).toBe('not-linearizable')
+          expect(conclusionFor(smallest, true)).toBe('not-linearizable')
           expect(part.longestPrefix.length).toBeLessThan(part.operations.length)
           expect(part.reason).not.toBeNull()
         }
       }),
       { numRuns: 600 },
     )
-    expect(seen).toBeGreaterThan(60)
+    expect(violationCount).toBeGreaterThan(60)
   })
 })

@@ -6,7 +6,7 @@ import { parseHistoryInAnyFormat } from '../../../../workbench/sim/checker/forma
 const HEADER = '{"format":"catenary-history","version":1,"model":"key-value"}'
 const PUT = '{"type":"invoke","op":0,"process":"a","time":1,"input":{"f":"put","key":"k","value":"v"}}'
 const DONE = '{"type":"ok","op":0,"time":2,"output":{"version":1}}'
-const ours = (...lines: string[]) => `${[HEADER, ...lines].join('\n')}\n`
+const catenaryHistory = (...lines: string[]) => `${[HEADER, ...lines].join('\n')}\n`
 const withModel = (model: string, ...lines: string[]) =>
   `${[HEADER.replace('key-value', model), ...lines].join('\n')}\n`
 const jepsen = (...lines: string[]) => lines.map((line) => `INFO  jepsen.util - ${line}\n`).join('')
@@ -14,7 +14,7 @@ const jepsen = (...lines: string[]) => lines.map((line) => `INFO  jepsen.util - 
 describe('our format', () => {
   test('drops failed operations, and keeps indefinite and unanswered ones open', () => {
     const history = parseHistoryInAnyFormat(
-      ours(
+      catenaryHistory(
         PUT,
         DONE,
         PUT.replace('"op":0', '"op":1'),
@@ -47,18 +47,18 @@ describe('our format', () => {
   })
 
   test('a last line that was cut off is left out and reported', () => {
-    const history = parseHistoryInAnyFormat(ours(PUT) + DONE.slice(0, 20))
+    const history = parseHistoryInAnyFormat(catenaryHistory(PUT) + DONE.slice(0, 20))
     expect(history.isTruncated).toBe(true)
     expect(history.operations).toMatchObject([{ id: 0, output: null }])
   })
 
   test('accepts Windows line ends, a byte order mark and empty lines', () => {
-    const text = `\uFEFF${ours(PUT, '', DONE).replaceAll('\n', '\r\n')}`
+    const text = `\uFEFF${catenaryHistory(PUT, '', DONE).replaceAll('\n', '\r\n')}`
     expect(parseHistoryInAnyFormat(text).operations).toMatchObject([{ id: 0, output: { version: 1 } }])
   })
 
   test.each([
-    ['text that is not JSON', ours('{"type":"inv', DONE), 'line 2: no JSON: "{\\"type\\":\\"inv"'],
+    ['text that is not JSON', catenaryHistory('{"type":"inv', DONE), 'line 2: no JSON: "{\\"type\\":\\"inv"'],
     ['no header', `${PUT}\n${DONE}\n`, 'line 1, format: is missing'],
     ['the header of another format', '{"format":"x"}', 'line 1, format: "x" is not catenary-history'],
     [
@@ -71,54 +71,60 @@ describe('our format', () => {
       withModel('queue'),
       'line 1, model: "queue" is not one of register, key-value, transactions, znodes',
     ],
-    ['an answer without its call', ours(DONE), 'line 2, op: an answer to 0, which has no invoke'],
+    ['an answer without its call', catenaryHistory(DONE), 'line 2, op: an answer to 0, which has no invoke'],
     [
       'two answers',
-      ours(PUT, DONE, DONE),
+      catenaryHistory(PUT, DONE, DONE),
       'line 4, op: an answer to 0, which has no open invoke; its answer was in line 3',
     ],
-    ['an id used twice at once', ours(PUT, PUT), 'line 3, op: 0 was invoked before, in line 2'],
+    ['an id used twice at once', catenaryHistory(PUT, PUT), 'line 3, op: 0 was invoked before, in line 2'],
     [
       'an id used again',
-      ours(PUT, DONE, PUT),
+      catenaryHistory(PUT, DONE, PUT),
       'line 4, op: 0 is used a second time; it was answered in line 3',
     ],
     [
       'an answer before its call',
-      ours(PUT, DONE.replace('"time":2', '"time":0')),
+      catenaryHistory(PUT, DONE.replace('"time":2', '"time":0')),
       'line 3, time: 0 is before its invoke at 1',
     ],
-    ['an event without a time', ours(PUT.replace('"time":1,', '')), 'line 2, time: is missing'],
+    ['an event without a time', catenaryHistory(PUT.replace('"time":1,', '')), 'line 2, time: is missing'],
     [
       'a time that is a string',
-      ours(PUT.replace('"time":1', '"time":"1"')),
+      catenaryHistory(PUT.replace('"time":1', '"time":"1"')),
       'line 2, time: "1" is not a number',
     ],
     [
       'an unknown type',
-      ours(PUT.replace('invoke', 'call')),
+      catenaryHistory(PUT.replace('invoke', 'call')),
       'line 2, type: "call" is not one of invoke, ok, fail, info',
     ],
     [
       'an unknown function',
-      ours(PUT.replace('"put"', '"push"')),
+      catenaryHistory(PUT.replace('"put"', '"push"')),
       'line 2, input.f: "push" is not one of get, put, append, delete, increment, cas, multi-get, txn',
     ],
-    ['a key that is not a string', ours(PUT.replace('"k"', '7')), 'line 2, input.key: 7 is not a string'],
+    [
+      'a key that is not a string',
+      catenaryHistory(PUT.replace('"k"', '7')),
+      'line 2, input.key: 7 is not a string',
+    ],
     [
       'an output that is not an object',
-      ours(PUT, DONE.replace('{"version":1}', '5')),
+      catenaryHistory(PUT, DONE.replace('{"version":1}', '5')),
       'line 3, output: 5 is not an object',
     ],
     [
       'a fractional version',
-      ours(PUT, DONE.replace('{"version":1}', '{"version":1.5}')),
+      catenaryHistory(PUT, DONE.replace('{"version":1}', '{"version":1.5}')),
       'line 3, output.version: 1.5 is not a whole number from 0 on',
     ],
-    ['a line that is not an object', ours('[]'), 'line 2: [] is not an object'],
+    ['a line that is not an object', catenaryHistory('[]'), 'line 2: [] is not an object'],
     [
       'several keys in a model of single keys',
-      ours('{"type":"invoke","op":0,"process":"a","time":1,"input":{"f":"multi-get","keys":["a"]}}'),
+      catenaryHistory(
+        '{"type":"invoke","op":0,"process":"a","time":1,"input":{"f":"multi-get","keys":["a"]}}',
+      ),
       'line 2, input.f: multi-get joins several keys: the model of such a history is "transactions"',
     ],
     [
@@ -193,6 +199,7 @@ describe('Jepsen’s logs', () => {
 })
 
 describe('the variants of Jepsen’s files', () => {
+  // Each line is split into process, type, function, value and an optional error.
   const events = [
     '0 :invoke :write 3',
     ':nemesis :info :start nil',
@@ -205,8 +212,8 @@ describe('the variants of Jepsen’s files', () => {
     '2 :fail :cas [3 5] :timed-out',
   ].map((line) => /^(\S+) (\S+) (\S+) (nil|\d|\[.*?\]) ?(.*)$/.exec(line)?.slice(1) ?? [])
   const maps = events.map(([process, type, f, value, error], i) => {
-    const told = error === '' ? '' : `, :error ${error}`
-    return `:index ${i}, :time ${i}000000000000, :type ${type}, :process ${process}, :f ${f}, :value ${value}${told}`
+    const errorField = error === '' ? '' : `, :error ${error}`
+    return `:index ${i}, :time ${i}000000000000, :type ${type}, :process ${process}, :f ${f}, :value ${value}${errorField}`
   })
   const log = (prefix: string, blank = '\t') =>
     `${prefix}jepsen.core: Running test\n${events.map((event) => `${prefix}jepsen.util: ${event.join(blank)}\n`).join('')}Analysis invalid!\n`

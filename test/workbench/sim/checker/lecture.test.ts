@@ -3,7 +3,7 @@ import { describe, expect, test } from 'vitest'
 import { checkLinearizability } from '../../../../workbench/sim/checker/check.ts'
 import { parseHistoryInAnyFormat } from '../../../../workbench/sim/checker/formats/read-history.ts'
 
-function examine(name: string) {
+function checkExample(name: string) {
   const text = readFileSync(new URL(`../../../../docs/examples/${name}.ndjson`, import.meta.url), 'utf8')
   const { operations, model, initial } = parseHistoryInAnyFormat(text)
   const verdict = checkLinearizability(operations, { model, initial })
@@ -13,15 +13,17 @@ function examine(name: string) {
 }
 
 describe('the histories of the MIT lecture on Raft', () => {
+  // In the lecture's notation, Wx1 writes 1 to x, and Rx1 reads 1 from x.
   test('history 1 is linearizable in the order Wx1 Rx1 Wx2 Rx2', () => {
-    const { conclusion, longestPrefix, stateAfter } = examine('lecture-1-linearizable')
+    const { conclusion, longestPrefix, stateAfter } = checkExample('lecture-1-linearizable')
     expect(conclusion).toBe('linearizable')
+    // These are the ids of the operations in the file, in the order of the title.
     expect(longestPrefix).toEqual([0, 3, 1, 2])
     expect(stateAfter).toBe('value "2"')
   })
 
   test('history 2 is not linearizable, because its constraints form a cycle', () => {
-    const { conclusion, reason, smallest } = examine('lecture-2-cycle')
+    const { conclusion, reason, smallest } = checkExample('lecture-2-cycle')
     expect(conclusion).toBe('not-linearizable')
     expect(reason).toBe(
       'read (process R1, 12 to 18) found 1, although read (process R1, 2 to 10) had found the newer 2 before',
@@ -30,11 +32,11 @@ describe('the histories of the MIT lecture on Raft', () => {
   })
 
   test('history 3 may read 2 and then 1, because the two writes overlap', () => {
-    expect(examine('lecture-3-linearizable').conclusion).toBe('linearizable')
+    expect(checkExample('lecture-3-linearizable').conclusion).toBe('linearizable')
   })
 
   test('history 4 is not linearizable, because two clients see the writes in different orders', () => {
-    const { conclusion, reason } = examine('lecture-4-two-orders')
+    const { conclusion, reason } = checkExample('lecture-4-two-orders')
     expect(conclusion).toBe('not-linearizable')
     expect(reason).toContain('the other way round')
   })

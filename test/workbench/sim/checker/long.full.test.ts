@@ -6,22 +6,24 @@ import { historyOf, op } from './histories.ts'
 const CLIENTS = 10
 
 /** Builds a long history of ten clients on one key of a correct store. Some writes are never answered. */
-function longHistory(count: number, wrongAt: number | null) {
+function longHistory(count: number, staleReadsFrom: number | null) {
+  // A linear congruential generator (constants from Numerical Recipes) makes the history repeatable.
   let bits = 1
   const random = () => {
     bits = (Math.imul(bits, 1664525) + 1013904223) | 0
     return (bits >>> 0) / 2 ** 32
   }
-  const free = new Float64Array(CLIENTS)
+  const clientIdleAt = new Float64Array(CLIENTS)
   const planned = Array.from({ length: count }, (_, i) => {
     const client = i % CLIENTS
-    const call = (free[client] ?? 0) + random()
+    const call = (clientIdleAt[client] ?? 0) + random()
     const end = call + random() * 5
-    free[client] = end
+    clientIdleAt[client] = end
     return {
       client,
       call,
       end,
+      // The operation takes effect at this time.
       at: call + random() * (end - call),
       isWrite: random() < 0.4,
       isOpen: random() < 0.01,
@@ -32,7 +34,8 @@ function longHistory(count: number, wrongAt: number | null) {
   const others = planned.map(({ client, call, end, isWrite, isOpen }, i) => {
     const who = `p${client}`
     if (!isWrite) {
-      const shown = wrongAt !== null && i >= wrongAt ? { value: 'none', version: 1 } : { value, version }
+      const shown =
+        staleReadsFrom !== null && i >= staleReadsFrom ? { value: 'none', version: 1 } : { value, version }
       return op<KvInput, KvOutput>(who, call, end, { f: 'get', key: 'k' }, { found: shown })
     }
     value = `v${i}`
@@ -48,8 +51,13 @@ function longHistory(count: number, wrongAt: number | null) {
 test.each([
   ['right', null, 'linearizable'],
   ['wrong at the end', 4900, 'not-linearizable'],
-] as const)('the checker decides 5,000 operations of ten clients on one key: %s', (_, wrongAt, expected) => {
-  const { conclusion, parts } = checkLinearizability(longHistory(5000, wrongAt), { model: 'key-value' })
-  expect(conclusion).toBe(expected)
-  if (wrongAt !== null) expect(parts[0]?.smallest?.length).toBeLessThan(10)
-})
+] as const)(
+  'the checker decides 5,000 operations of ten clients on one key: %s',
+  (_, staleReadsFrom, expected) => {
+    const { conclusion, parts } = checkLinearizability(longHistory(5000, staleReadsFrom), {
+      model: 'key-value',
+    })
+    expect(conclusion).toBe(expected)
+    if (staleReadsFrom !== null) expect(parts[0]?.smallest?.length).toBeLessThan(10)
+  },
+)

@@ -10,18 +10,18 @@ import type {
 import { historyOf, op } from './histories.ts'
 import { callsOf, record } from './workload.ts'
 
-type Draft = Omit<HistoryOperation<KvInput, KvOutput>, 'id'>
+type OperationWithoutId = Omit<HistoryOperation<KvInput, KvOutput>, 'id'>
 
 /** A history that a store with one bug produces. */
 interface WrongStore {
   readonly mistake: string
   /** The text that the checker's explanation must match. */
   readonly says: RegExp
-  readonly story: (tell: Tell) => readonly Draft[]
+  readonly story: (answers: AnswerBuilders) => readonly OperationWithoutId[]
 }
 
 /** Builders of answers, with or without versions. */
-interface Tell {
+interface AnswerBuilders {
   readonly found: (value: string, version: number) => KvOutput
   readonly shown: (value: string, version: number) => KvVersionedValue
   readonly done: (version: number) => KvOutput
@@ -41,7 +41,8 @@ const setBoth = (value: string): KvInput => ({
   ],
 })
 
-const WRONG: readonly WrongStore[] = [
+// An operation is `op(client, call time, return time, input, output)`. Without an output, it stays open.
+const WRONG_STORES: readonly WrongStore[] = [
   {
     mistake: 'a read is stale after a write has ended',
     says: /found old.*although put k=new.*had ended before and nothing wrote old.* again/,
@@ -145,19 +146,24 @@ const WRONG: readonly WrongStore[] = [
   },
 ]
 
-const VERSIONED: Tell = {
+const VERSIONED: AnswerBuilders = {
   found: (value, version) => ({ found: { value, version } }),
   shown: (value, version) => ({ value, version }),
   done: (version) => ({ version }),
 }
-const PLAIN: Tell = {
+const PLAIN: AnswerBuilders = {
   found: (value) => ({ found: { value } }),
   shown: (value) => ({ value }),
   done: () => ({}),
 }
 
 /** Embeds the wrong history in a correct history of other clients and other keys. */
-function amid(story: readonly Draft[], noise: readonly HistoryOperation[], at: number, stretch: number) {
+function embedInNoise(
+  story: readonly OperationWithoutId[],
+  noise: readonly HistoryOperation[],
+  at: number,
+  stretch: number,
+) {
   const moved = story.map((each) => ({
     ...each,
     call: at + each.call * stretch,
@@ -172,9 +178,9 @@ const position = fc.record({ at: fc.nat(20), stretch: fc.constantFrom(0.5, 1, 3)
 describe.each([
   ['with versions', VERSIONED, true],
   ['without versions', PLAIN, false],
-] as const)('the checker catches faulty stores, %s', (_, tell, isVersioned) => {
-  test.each(WRONG)('$mistake', ({ story, says }) => {
-    const alone = checkLinearizability(historyOf(story(tell)), { model: 'transactions' })
+] as const)('the checker catches faulty stores, %s', (_, answers, isVersioned) => {
+  test.each(WRONG_STORES)('$mistake', ({ story, says }) => {
+    const alone = checkLinearizability(historyOf(story(answers)), { model: 'transactions' })
     expect(alone.conclusion).toBe('not-linearizable')
     expect(alone.parts.find(({ conclusion }) => conclusion === 'not-linearizable')?.reason).toMatch(says)
     fc.assert(
@@ -183,11 +189,11 @@ describe.each([
           ? calls
           : calls.filter((call) => !JSON.stringify(call).includes('"version"'))
         const others = record(usable, { isVersioned })
-        const operations = amid(story(tell), others, at, stretch)
+        const operations = embedInNoise(story(answers), others, at, stretch)
         const verdict = checkLinearizability(operations, { model: 'transactions', partition })
         expect(verdict.conclusion).toBe('not-linearizable')
         const wrong = verdict.parts.find(({ conclusion }) => conclusion === 'not-linearizable')
-        expect(wrong?.smallest?.length).toBeLessThanOrEqual(story(tell).length)
+        expect(wrong?.smallest?.length).toBeLessThanOrEqual(story(answers).length)
       }),
       { numRuns: 40 },
     )
@@ -254,7 +260,7 @@ describe('limits', () => {
     expect(parts.map((part) => part.conclusion)).toEqual(['unknown', 'not-linearizable'])
   })
 
-  test('fifty appends at once that nobody reads take no longer than one', () => {
+  test('fifty concurrent appends that nobody reads are decided within 1000 configurations', () => {
     const appends = Array.from({ length: 50 }, (_, i) =>
       op(`p${i}`, 0, 100, { f: 'append', key: 'k', value: `v${i}` } as const, {}),
     )

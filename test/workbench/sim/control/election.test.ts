@@ -8,7 +8,7 @@ import { ControlWorld, type ManagerProcess, SESSION_TIMEOUT_MS } from './control
  * Starts a process with a session. The returned function runs an action in that session, and lets a second
  * pass.
  */
-function visitor(world: ControlWorld, name: string) {
+function startSession(world: ControlWorld, name: string) {
   const session = world.session(name, { timeoutMs: SESSION_TIMEOUT_MS })
   return async <Result>(act: (client: CoordinatorClient) => Promise<Result>): Promise<Result> => {
     const result = await session.ask(act)
@@ -22,7 +22,7 @@ const rolesOf = (...all: ManagerProcess[]) =>
 
 test('the recipe gives up leadership by the clock of its platform, unless it is told to keep it', async () => {
   const world = new ControlWorld()
-  const ask = visitor(world, 'candidate')
+  const ask = startSession(world, 'candidate')
   await world.seconds(1)
   const usual = await ask((client) => becomeLeader(client, '/usual'))
   const kept = await ask((client) => becomeLeader(client, '/kept', { keepWhileCutOff: true }))
@@ -55,7 +55,7 @@ test.each([
 ])('a manager whose znode is %s goes to the end of the line', async (_, meddle) => {
   const world = new ControlWorld()
   const first = world.startManager('manager-1')
-  const ask = visitor(world, 'operator')
+  const ask = startSession(world, 'operator')
   await world.seconds(2)
   const [own] = await ask((client) => client.getChildren(CLUSTER_ZNODE_PATHS.manager))
   const second = world.startManager('manager-2')
@@ -71,7 +71,7 @@ test.each([
 test('a waiting manager that an access list has kept out for a while does not block itself', async () => {
   const world = new ControlWorld()
   const first = world.startManager('manager-1')
-  const operator = visitor(world, 'operator')
+  const operator = startSession(world, 'operator')
   await world.seconds(2)
   const second = world.startManager('manager-2')
   const allow = (perms: number) =>

@@ -22,9 +22,11 @@ describe('a write of a registration that arrives late', () => {
       await world.seconds(5)
       const leader = await world.elected()
       const follower = world.members.find((name) => name !== leader) ?? ''
+      // Messages on this link now take 6,000 times as long.
       world.network.slow(follower, leader, 6_000)
       // An idle server does not write its registration, so give it something new to say.
       server.holds = { [asChainId('c0')]: { epoch: asEpoch(1), last: 2, commit: 2 } }
+      // Each seed crashes the server at one of ten different times after that.
       await world.seconds(0.2 + (seed % 10) / 10)
       const first = incarnationIn(world)
       expect(first, `seed ${seed}`).toBeGreaterThan(0)

@@ -5,7 +5,7 @@ import { SimCluster } from '../../../../workbench/sim/cluster.ts'
 import { findRaftLeader } from '../../../../workbench/sim/faults/targets.ts'
 import { Rng } from '../../../../workbench/sim/kernel/rng.ts'
 
-async function started(seed: number, coordinators = 3) {
+async function startCluster(seed: number, coordinators = 3) {
   const cluster = new SimCluster({ rng: new Rng(seed), shape: { coordinators, clients: 0 } })
   expect(await cluster.begin()).toBe(true)
   await cluster.seconds(0.5)
@@ -14,11 +14,12 @@ async function started(seed: number, coordinators = 3) {
   return { cluster, leader, managers }
 }
 
+// `managers()` lists the processes whose manager is active. That must be the Raft leader alone.
 test.each([
   [1, 3],
   [3, 5],
 ])('the next leader and its manager follow within 0.3 s (seed %i, %i coordinators)', async (seed, size) => {
-  const { cluster, leader, managers } = await started(seed, size)
+  const { cluster, leader, managers } = await startCluster(seed, size)
   for (let round = 0; round < 3; round++) {
     const killed = leader()
     expect(managers()).toEqual([killed])
@@ -32,7 +33,7 @@ test.each([
 })
 
 test('a leader that freezes is replaced together with its manager, which stands back when it wakes', async () => {
-  const { cluster, leader, managers } = await started(4)
+  const { cluster, leader, managers } = await startCluster(4)
   const frozen = leader()
   cluster.process(frozen)?.pause()
   await cluster.seconds(1.5)
@@ -43,8 +44,8 @@ test('a leader that freezes is replaced together with its manager, which stands 
   expect(cluster.failure).toBe(null)
 })
 
-test('connections that are only reset depose nobody', async () => {
-  const { cluster, leader, managers } = await started(5)
+test('connection resets change neither the leader nor the manager', async () => {
+  const { cluster, leader, managers } = await startCluster(5)
   const first = leader()
   const terms = () => cluster.coordinators.map(({ raft }) => raft?.term)
   const before = terms()

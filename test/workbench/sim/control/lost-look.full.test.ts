@@ -12,6 +12,7 @@ test('a server learns the address of a new server, although its connection break
     await world.seconds(5)
     world.startServer('n2')
     while (world.text('/catenary/servers/n2') === null) await world.seconds(0.0001)
+    // Break the connection 0.1 to 3 ms after n2 has registered, so that some seeds hit the lookup.
     await world.seconds(seed / 10_000)
     world.network.break('n1', 'coordinator-1')
     await world.seconds(5)

@@ -9,18 +9,19 @@ test('a server repeats its reports to coordinators that come back with an old co
   for (const name of ['n1', 'n2']) world.startServer(name)
   await world.must('a chain', () => world.chain() === 'n1 n2')
   const coordinator = world.at('coordinator-1')
-  const copies: (() => void)[] = []
+  const restoreActions: (() => void)[] = []
   const n3 = world.startServer('n3')
+  // When n3 begins to join, copy the coordinator's data, and stop the manager before it can see n3's report.
   n3.onConfig = ({ joining }) => {
-    if (joining === null || copies.length > 0) return
-    copies.push(coordinator.copy())
+    if (joining === null || restoreActions.length > 0) return
+    restoreActions.push(coordinator.copy())
     manager.process.crash()
   }
   await world.must('the report', () => world.text('/catenary/chains/c0/synced/n3') !== null)
   await world.seconds(0.1)
 
   world.processOf('coordinator-1').crash()
-  for (const putBack of copies) putBack()
+  for (const putBack of restoreActions) putBack()
   coordinator.start()
   manager.start()
   await world.seconds(20)

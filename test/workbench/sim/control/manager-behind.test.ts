@@ -12,6 +12,7 @@ describe('a manager whose session survives an outage', () => {
     await world.seconds(7.5)
     for (const { process } of servers) process.crash()
     await world.seconds(1.2)
+    // While the manager is cut off, the servers' sessions expire and its ten seconds end.
     world.network.cut('manager-1', 'coordinator-1')
     world.network.cut('coordinator-1', 'manager-1')
     await world.seconds(1.4)

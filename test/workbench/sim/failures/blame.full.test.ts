@@ -3,8 +3,8 @@ import { expect, test } from 'vitest'
 import { Bench, FOR_EVER } from './bench.ts'
 
 const forMs = FOR_EVER
-const namesOf = ({ cluster }: Bench) => cluster.members().map(({ name }) => name)
-const demotedOf = ({ cluster }: Bench) =>
+const memberNames = ({ cluster }: Bench) => cluster.members().map(({ name }) => name)
+const demotionReasons = ({ cluster }: Bench) =>
   [...cluster.managers.values()].flatMap((manager) => manager.status().demoted.map(({ reason }) => reason))
 
 test('two members are killed at once: writes go on as after one death', async () => {
@@ -27,7 +27,7 @@ test('the head of a chain of two is cut off: the spare shows that the head must 
   expect(bench.cluster.isWhole).toBe(true)
 })
 
-test('a head is cut off from servers that also have another chain: they do not take turns in leaving', async () => {
+test('a head is cut off from servers that also have another chain: the configuration settles', async () => {
   const bench = await Bench.begin({ shape: { chains: 2, clients: 2 } })
   const config = () => bench.cluster.config('c1')
   const member = (at: number) => ({ role: 'process', name: config()?.members[at]?.server ?? '' }) as const
@@ -41,20 +41,21 @@ test('a head is cut off from servers that also have another chain: they do not t
   expect(config()?.epoch).toBe(epoch)
 })
 
-test('a probation outlives the manager, and ends when the disk is quick again', async () => {
+test('a slow server stays demoted under a new manager, and returns when its disk is fast again', async () => {
   const bench = await Bench.begin({ shape: { servers: 3, clients: 2 } })
   const target = bench.at('middle')
   bench.inject({ type: 'slow-sync', target, extraMs: 200, forMs: 8_000 })
   await bench.seconds(6)
   bench.inject({ type: 'crash', targets: [{ role: 'manager' }], downMs: [forMs] })
   await bench.seconds(8)
-  expect(demotedOf(bench)).toEqual([
+  // The reason names the measured sync time, which is a little over 200 ms.
+  expect(demotionReasons(bench)).toEqual([
     expect.stringMatching(/was demoted from c0, because it is slow \(sync 2/),
   ])
-  expect(namesOf(bench)).not.toContain(target.name)
+  expect(memberNames(bench)).not.toContain(target.name)
   await bench.seconds(5)
-  expect(demotedOf(bench)).toEqual([])
-  expect(namesOf(bench)).toContain(target.name)
+  expect(demotionReasons(bench)).toEqual([])
+  expect(memberNames(bench)).toContain(target.name)
 })
 
 test('a server whose links fail again and again stays out', async () => {
@@ -62,11 +63,12 @@ test('a server whose links fail again and again stays out', async () => {
   const target = bench.at('tail')
   const wasMember: boolean[] = []
   for (let cuts = 0; cuts < 8; cuts++) {
-    wasMember.push(namesOf(bench).includes(target.name))
+    wasMember.push(memberNames(bench).includes(target.name))
     bench.inject({ type: 'server-cut', target, mute: 'both', forMs: 1_500 })
     await bench.seconds(5)
   }
   expect(bench.dropped).toEqual([target.name])
+  // The server rejoins after the first cut. It is a member before at most one of the last four.
   expect(wasMember.slice(0, 2)).toEqual([true, true])
   expect(wasMember.slice(4).filter(Boolean).length).toBeLessThanOrEqual(1)
 })

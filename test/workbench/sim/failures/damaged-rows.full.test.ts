@@ -22,6 +22,7 @@ async function untilSeen(bench: Bench, holds: () => boolean): Promise<void> {
 async function damage(bench: Bench, position: Position): Promise<SimDataServer> {
   const { name } = bench.at(position)
   const victim = bench.cluster.servers.find((server) => server.name === name) ?? expect.fail(name)
+  // Without a fault, this only starts the clock for the bench's measurements.
   bench.inject()
   victim.stores.get(C0)?.damageRow('file')
   await untilSeen(bench, () => victim.damage.marks().has(C0))
@@ -86,7 +87,7 @@ test('a damaged server deletes its data if a spare has taken its place', async (
 })
 
 /** Damages the value of one of the keys of a restore story, and lets the server meet it. */
-function flip(server: SimDataServer, index: number): void {
+function corruptValue(server: SimDataServer, index: number): void {
   const [store, key] = [server.stores.get(C0), asKey(`key 1 ${index}`)]
   store?.damageRow('item', key)
   server.process.run(() => expect(() => store?.get(key)).toThrow('checksum'))
@@ -102,7 +103,7 @@ test('three members that know of three different damaged values restore their ch
     [middle, tail],
   ] as const)
     cluster.cut(a.name, b.name)
-  servers.forEach(flip)
+  servers.forEach(corruptValue)
   await cluster.seconds(0.2)
   await story.outage()
   expect(servers.map(({ stores }) => stores.get(C0)?.meta.damagedRows?.length)).toEqual([1, 1, 1])
@@ -117,6 +118,7 @@ test('three members that know of three different damaged values restore their ch
 })
 
 test('a restorer whose damaged value holds up a copy gets that row when a sound member returns', async () => {
+  // The restorer is the server from whose data the chain restarts after an outage; here it is the head.
   const { story, cluster, head, middle, tail } = await begin('craq', 6_000)
   await cluster.seconds(6)
   await story.outage()
@@ -124,6 +126,7 @@ test('a restorer whose damaged value holds up a copy gets that row when a sound 
   middle.wipe()
   head.boot()
   middle.boot()
+  // Retain no log entries, so that the wiped server needs a copy of the store.
   head.server?.hosted(C0)?.retain?.(0)
   await story.must('the copy meets the row', () => head.hosted(C0)?.status.damagedRows === 1)
   tail.boot()

@@ -58,6 +58,7 @@ test.each([80, 400])('a tail at %i ms: a write and a dirty read each take one ro
     { site: 'a', members: 2 },
     { site: 'b', members: 1 },
   ]
+  // `ms` is the round trip, and `distanceUs` is one way: half of it, in microseconds.
   const sites = { homes: ['a', 'a', 'b'], placement, distanceUs: ms * 500 }
   const bench = await Bench.begin({ shape: { coordinators: 1, servers: 3, clients: 1, sites } })
   await bench.seconds(5)
@@ -81,22 +82,25 @@ test.each(POSITIONS)('a frozen %s: no read of a clean key takes 100 ms', async (
   expect(reads.latencyMs(1)).toBeLessThan(100)
 })
 
-test.each(['pause', 'crash'] as const)('%s of the head: a write follows at once', async (type) => {
-  const bench = await Bench.begin({ shape: { clients: 1 } })
-  const { cluster } = bench
-  const writes = repeat(bench, WRITE, 5)
-  await bench.seconds(1)
-  const target = bench.at('head')
-  bench.inject(
-    type === 'crash' ? { type, targets: [target], downMs: [FOR_EVER] } : { type, target, forMs: FOR_EVER },
-  )
-  for (let i = 0; i < 1_000 && bench.dropped.length === 0; i++) await bench.seconds(0.005)
-  const droppedAtMs = cluster.scheduler.nowUs / 1000
-  const waiting = writes.spans.findLast(({ fromMs }) => fromMs < droppedAtMs - 100)
-  await bench.seconds(1)
-  expect(bench.dropped).toEqual([target.name])
-  expect((waiting?.toMs ?? Infinity) - droppedAtMs).toBeLessThan(50)
-})
+test.each(['pause', 'crash'] as const)(
+  '%s of the head: a waiting write ends within 50 ms of its removal',
+  async (type) => {
+    const bench = await Bench.begin({ shape: { clients: 1 } })
+    const { cluster } = bench
+    const writes = repeat(bench, WRITE, 5)
+    await bench.seconds(1)
+    const target = bench.at('head')
+    bench.inject(
+      type === 'crash' ? { type, targets: [target], downMs: [FOR_EVER] } : { type, target, forMs: FOR_EVER },
+    )
+    for (let i = 0; i < 1_000 && bench.dropped.length === 0; i++) await bench.seconds(0.005)
+    const droppedAtMs = cluster.scheduler.nowUs / 1000
+    const waiting = writes.spans.findLast(({ fromMs }) => fromMs < droppedAtMs - 100)
+    await bench.seconds(1)
+    expect(bench.dropped).toEqual([target.name])
+    expect((waiting?.toMs ?? Infinity) - droppedAtMs).toBeLessThan(50)
+  },
+)
 
 test('jitter that all links share evicts nobody in 30 minutes', { timeout: 600_000 }, async () => {
   const cluster = new SimCluster({

@@ -5,6 +5,7 @@ import { Bench, FOR_EVER, type Position } from './bench.ts'
 /** A sixteenth of the simulated reserve, as on a real disk. */
 const SEGMENT_BYTES = 4096
 
+/** Fills one member's disk, or all disks, until 90 % of the reserve is free. Returns that member's name. */
 function fill(bench: Bench, position: Position, isEverywhere: boolean): string {
   const target = bench.at(position)
   bench.inject({

@@ -1,10 +1,14 @@
-/** Clients that listen at the tail, in a chain whose acks are held back. */
+/**
+ * Delays the acks in a chain. A client that listens at the tail gets the answer to a write from there, and
+ * need not wait until the ack has reached the head.
+ */
 import { expect, test } from 'vitest'
 import { Bench, FOR_EVER, POSITIONS } from './bench.ts'
 
 const HELD_MS = 60
 
 async function benchWithHeldAcks(listens: 'if-sooner' | 'always' | 'never'): Promise<Bench> {
+  // With `echoShare: 1`, another client reads the key of every write while it is in flight.
   const bench = await Bench.begin({ shape: { listens, echoShare: 1 } })
   bench.inject({ type: 'held-acks', target: bench.at('head'), extraMs: HELD_MS, forMs: FOR_EVER })
   await bench.seconds(4)

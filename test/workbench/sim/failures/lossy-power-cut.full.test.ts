@@ -5,8 +5,8 @@ test.each([
   ['craq', 'interval'],
   ['chain', 'memory'],
 ] as const)('%s with durability %s is whole again after power cuts', async (replication, durability) => {
-  let runs = 0
-  for (let seed = 1; runs < 2; seed++) {
+  let runsWithPowerCut = 0
+  for (let seed = 1; runsWithPowerCut < 2; seed++) {
     const { failure, plan } = await simulate({
       seed,
       replication,
@@ -16,6 +16,6 @@ test.each([
       shape: { durability, chains: 1, znodeClients: 0, scrubsOften: false, thinkMs: [20, 200] },
     })
     expect(failure, `seed ${seed}`).toBeNull()
-    if (plan.actions.length > 0) runs++
+    if (plan.actions.length > 0) runsWithPowerCut++
   }
 })

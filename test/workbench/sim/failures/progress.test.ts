@@ -40,6 +40,6 @@ test.each<[string, (bench: Bench) => Fault[]]>([
       { type: 'partition', shape: { type: 'control', target: bench.at('middle') }, forMs },
     ],
   ],
-])('nothing is demanded without %s', async (_, others) => {
+])('a stalled chain passes if it lacks %s', async (_, others) => {
   expect(await failureOf(false, others)).toBeUndefined()
 })

@@ -36,7 +36,7 @@ const STALLS: readonly (readonly [string, number, (target: FaultTargetSelector) 
 ]
 
 /** Faults that make every write slow. */
-const DRAGS: readonly (readonly [string, (target: FaultTargetSelector) => Fault])[] = [
+const SLOWDOWNS: readonly (readonly [string, (target: FaultTargetSelector) => Fault])[] = [
   ['needs 200 ms more for each sync', (target) => ({ type: 'slow-sync', target, extraMs: 200, forMs })],
   ['needs 100 ms more on its links', (target) => ({ type: 'distance', target, extraMs: 100, forMs })],
 ]
@@ -65,12 +65,14 @@ describe.each(POSITIONS)('the %s', (position) => {
     const victim = bench.at(position)
     bench.inject({ type: 'throttle', target: victim, runMs: 10, everyMs: 200, forMs })
     await bench.seconds(7)
+    // Times are milliseconds since the fault, so negative ones lie before it. Latencies are sorted, slowest
+    // last.
     expect(bench.writeRate(4_000)).toBeGreaterThan(0.6 * bench.writeRate(-2_000, 0))
     expect(bench.latenciesMs('write', 4_000).at(-1)).toBeLessThan(5 * QUICK_MS)
     await expectReplaced(bench, victim.name)
   })
 
-  test.each(DRAGS)('%s: writes are quick again within 10 s', async (_, fault) => {
+  test.each(SLOWDOWNS)('%s: writes are quick again within 10 s', async (_, fault) => {
     const bench = await Bench.begin()
     const victim = bench.at(position)
     bench.inject(fault(victim))

@@ -37,6 +37,7 @@ test('the smallest failing history ends with the read that contradicts the state
 })
 
 test('where states cannot be followed, all operations that contradict each other are marked', () => {
+  // Each row has the session, the input, the output, the call time and the return time.
   const operations = operationsOf([
     ['s1', { f: 'create', path: '/a', data: '1' }, { zxid: 1, error: null, path: '/a' }, 0, 5],
     ['s2', { f: 'set', path: '/a', data: '2', version: 0 }, { zxid: 2, error: null, version: 1 }, 6, 9],
@@ -69,6 +70,8 @@ test('bars overlap exactly if their operations do, and the labels of a client do
 })
 
 test('of 1,000 operations, the page shows those around the failure', () => {
+  // `long` takes the number of operations, the number of keys, and the index of the key with a stale read.
+  // That read comes after 70 % of the key's operations, so the write of v702 is near it.
   const verdict = checkLinearizability(partIn(long(1000, 1, 0)).operations, { model: 'key-value' })
   const [smallest, whole = ''] = pageOf(verdict).split('The whole history: 40 of 1,000 operations')
   expect(smallest).toMatch(/read v0, but here the value is v[1-9]/)

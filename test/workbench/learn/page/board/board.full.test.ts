@@ -20,23 +20,24 @@ const get = (key: string, at?: string, client = 'client-2'): VisitorAction => ({
   op: { type: 'get', key, ...(at === undefined ? {} : { at }) },
 })
 
-const done = (board: Board, action: VisitorAction) => expect(board.act(action)).toBeNull()
+const expectAccepted = (board: Board, action: VisitorAction) => expect(board.act(action)).toBeNull()
 
 /** Returns the answers that each client received, in order. */
 const answers = (board: Board) =>
   board.view.clients.flatMap(({ operations }) => operations.map(({ text, answer }) => `${text}: ${answer}`))
 
-async function story(): Promise<Board> {
+async function runCrashAndRestart(): Promise<Board> {
   const board = await Board.open({ seed: 7 })
-  done(board, put('x', '5'))
+  expectAccepted(board, put('x', '5'))
   for (let i = 0; i < 12; i++) await board.step()
   await board.runFor(333.3)
-  done(board, { type: 'crash', node: 'n2' })
-  done(board, put('x', '6'))
+  expectAccepted(board, { type: 'crash', node: 'n2' })
+  expectAccepted(board, put('x', '6'))
+  // Wait for two reconfigurations: n2 is first marked, and then dropped from the chain.
   for (const _ of ['marked', 'dropped']) expect(await board.runUntil('reconfiguration', 30_000)).toBe(true)
-  done(board, { type: 'restart', node: 'n2' })
+  expectAccepted(board, { type: 'restart', node: 'n2' })
   await board.runFor(4000)
-  done(board, get('x', 'n2'))
+  expectAccepted(board, get('x', 'n2'))
   await board.runFor(500)
   return board
 }
@@ -53,7 +54,7 @@ describe('a run', () => {
     const { lease } = board.view.servers[0] ?? {}
     expect(remainingLeaseFraction(lease ?? null, board.view.atMs)).toBeGreaterThan(0)
     const before = board.view
-    done(board, put('x', '5'))
+    expectAccepted(board, put('x', '5'))
     let dirty = 0
     for (let i = 0; i < 60 && board.view.clients[0]?.operations[0]?.state === 'open'; i++) {
       await board.step()
@@ -74,24 +75,25 @@ describe('a run', () => {
   })
 
   test('is the same again from its link, and from its scenario', async () => {
-    const board = await story()
+    const board = await runCrashAndRestart()
     expect(answers(board).at(-1)).toMatch(/^get x at n2: 6/)
     expect(board.verdict).toMatchObject({ conclusion: 'linearizable', violations: [] })
-    const said = Board.fromLink(board.toLink())
-    if ('error' in said) throw new Error(said.error)
-    const again = await Board.open(said.options, said.actions, { untilMs: said.untilMs })
+    const parsedLink = Board.fromLink(board.toLink())
+    if ('error' in parsedLink) throw new Error(parsedLink.error)
+    const again = await Board.open(parsedLink.options, parsedLink.actions, { untilMs: parsedLink.untilMs })
     expect(again.hash).toBe(board.hash)
     expect(again.view).toEqual(board.view)
     expect(again.toLink()).toBe(board.toLink())
     const { failures } = await runScenario(board.toScenario())
     expect(failures).toEqual([])
+    // A scenario that expects a violation must report that this run has none.
     const seen = { verdict: board.verdict, hash: board.hash }
     const expected = { conclusion: null, violations: ['ReadUnderLease'], hash: null }
     expect(missed(expected, seen)).toEqual(['broken promises: none, not ReadUnderLease'])
   })
 
   test('repeats the same events after a rewind', async () => {
-    const board = await story()
+    const board = await runCrashAndRestart()
     const { spanMs, marks } = board.history
     expect(marks.map(({ kind }) => kind)).toEqual(
       expect.arrayContaining(['action', 'crash', 'reconfiguration']),
@@ -159,7 +161,7 @@ describe('what a visitor does', () => {
       { type: 'znode', op: { type: 'sync', path: '/app' } },
     ]
     for (const action of all) {
-      done(board, action)
+      expectAccepted(board, action)
       await board.runFor(40)
     }
     await board.runFor(3000)
@@ -181,7 +183,7 @@ describe('what a visitor does', () => {
     ]
     for (const [action, reason] of refused) expect(board.act(action)).toMatch(reason)
     expect(board.actions).toHaveLength(all.length)
-    done(board, { type: 'blackout' })
+    expectAccepted(board, { type: 'blackout' })
     expect(board.view.servers.every(({ state }) => state === 'crashed')).toBe(true)
     await board.runFor(100)
     expect(board.verdict.violations).toEqual([])
@@ -195,23 +197,23 @@ describe('what a visitor does', () => {
       for (let i = 0; i < 100 && append(to) === undefined; i++) await board.step({ everything: true })
       return append(to)?.id ?? 0
     }
-    done(board, put('x', '1'))
+    expectAccepted(board, put('x', '1'))
     const id = await untilAppend('n3')
-    done(board, { type: 'message', id, do: 'hold' })
+    expectAccepted(board, { type: 'message', id, do: 'hold' })
     expect(append('n3')).toMatchObject({ held: 'visitor', dueMs: null })
     await board.runFor(300)
     expect(board.view.servers[1]?.replicas[0]?.keys[0]?.versions[0]?.state).toBe('dirty')
     expect(board.view.clients[0]?.operations[0]?.state).toBe('open')
-    done(board, get('x', 'n2'))
+    expectAccepted(board, get('x', 'n2'))
     expect(await board.runUntil('dirty-read', 200)).toBe(true)
-    done(board, { type: 'message', id, do: 'deliver' })
+    expectAccepted(board, { type: 'message', id, do: 'deliver' })
     await board.runFor(500)
     expect(answers(board)[0]).toMatch(/version/)
-    done(board, put('x', '2'))
-    done(board, { type: 'message', id: await untilAppend('n2'), do: 'drop' })
+    expectAccepted(board, put('x', '2'))
+    expectAccepted(board, { type: 'message', id: await untilAppend('n2'), do: 'drop' })
     expect(await board.runUntil('answer', 5000)).toBe(true)
-    done(board, put('x', '3'))
-    done(board, { type: 'message', id: await untilAppend('n2'), do: 'delay', byMs: 700 })
+    expectAccepted(board, put('x', '3'))
+    expectAccepted(board, { type: 'message', id: await untilAppend('n2'), do: 'delay', byMs: 700 })
     const { atMs } = board.view
     expect(await board.runUntil('answer', 5000)).toBe(true)
     expect(board.view.atMs - atMs).toBeGreaterThan(700)

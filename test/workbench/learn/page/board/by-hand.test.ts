@@ -29,6 +29,7 @@ class OneLink {
     this.network = new Network(scheduler, new Rng(seed), {
       latencyUs: [100, 3_000],
       slowShare: 0,
+      // No cut in this test lasts long enough to break the connection.
       breakAfterUs: [1e12, 1e12],
       dialTimeoutUs: 1_000,
     })
@@ -55,6 +56,7 @@ class OneLink {
     const messagesInFlight = this.network.messagesInFlight()
     const inFlight = messagesInFlight[which % Math.max(1, messagesInFlight.length)]
     if (inFlight === undefined) return
+    // `byHand` returns null if it has applied the fault.
     if (this.network.byHand(inFlight.id, fault) === null && fault.type === 'drop')
       this.lost.add(inFlight.payload as number)
   }

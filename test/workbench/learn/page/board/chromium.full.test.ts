@@ -30,25 +30,27 @@ async function bundle(): Promise<string> {
   }
 }
 
-test('a run in Chromium is the run in Node, event by event', async () => {
-  const here = await Board.open({ seed: 11, workload: true })
-  await here.runFor(700)
-  here.act({ type: 'crash', node: 'n3' })
-  await here.runFor(6_000)
+test('a run has the same trace hash and the same view in Chromium as in Node', async () => {
+  const inNode = await Board.open({ seed: 11, workload: true })
+  await inNode.runFor(700)
+  inNode.act({ type: 'crash', node: 'n3' })
+  await inNode.runFor(6_000)
   const source = await bundle()
   const browser = await startBrowser()
   try {
     const tab = await browser.newPage()
     await tab.addScriptTag({ content: source })
-    const there = await tab.evaluate(async (link) => {
-      const There = (globalThis as unknown as { page: Bundle }).page.Board
-      const said = There.fromLink(link)
-      if ('error' in said) throw new Error(said.error)
-      const board = await There.open(said.options, said.actions, { untilMs: said.untilMs })
+    const inChromium = await tab.evaluate(async (link) => {
+      const BundledBoard = (globalThis as unknown as { page: Bundle }).page.Board
+      const recording = BundledBoard.fromLink(link)
+      if ('error' in recording) throw new Error(recording.error)
+      const board = await BundledBoard.open(recording.options, recording.actions, {
+        untilMs: recording.untilMs,
+      })
       return { hash: board.hash, view: JSON.stringify(board.view) }
-    }, here.toLink())
-    expect(there.hash).toBe(here.hash)
-    expect(JSON.parse(there.view)).toEqual(JSON.parse(JSON.stringify(here.view)))
+    }, inNode.toLink())
+    expect(inChromium.hash).toBe(inNode.hash)
+    expect(JSON.parse(inChromium.view)).toEqual(JSON.parse(JSON.stringify(inNode.view)))
   } finally {
     await browser.close()
   }

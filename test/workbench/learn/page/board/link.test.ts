@@ -29,23 +29,29 @@ const action: fc.Arbitrary<VisitorAction> = fc.oneof(
 ) as fc.Arbitrary<VisitorAction>
 const steps = fc.array(fc.tuple(fc.nat(5_000_000), fc.nat(100), action, fc.boolean()), { maxLength: 30 })
 
-function timed(rows: readonly (readonly [number, number, VisitorAction, boolean])[]): TimedVisitorAction[] {
+/**
+ * Adds up relative times. Each row has the microseconds and the simulator events since the previous action,
+ * the action, and whether the action records its event count.
+ */
+function toTimedActions(
+  rows: readonly (readonly [number, number, VisitorAction, boolean])[],
+): TimedVisitorAction[] {
   let [atUs, after] = [0, 0]
-  return rows.map(([us, events, what, counted]) => {
+  return rows.map(([us, events, what, hasEventCount]) => {
     atUs += us
-    after += counted ? events : 0
-    return counted ? { atMs: atUs / 1000, after, action: what } : { atMs: atUs / 1000, action: what }
+    after += hasEventCount ? events : 0
+    return hasEventCount ? { atMs: atUs / 1000, after, action: what } : { atMs: atUs / 1000, action: what }
   })
 }
 
-const seen = { verdict: { conclusion: 'linearizable', violations: [] }, hash: 'abc' } as const
-const verdict = { operations: 0, reason: null, culprits: [], ...seen.verdict }
+const passingRun = { verdict: { conclusion: 'linearizable', violations: [] }, hash: 'abc' } as const
+const verdict = { operations: 0, reason: null, culprits: [], ...passingRun.verdict }
 
 describe('links and scenarios', () => {
   test('encode a whole run', () => {
     fc.assert(
       fc.property(fc.nat(2 ** 32 - 1), steps, (seed, rows) => {
-        const actions = timed(rows)
+        const actions = toTimedActions(rows)
         const recording = {
           options: { ...DEFAULT_BOARD_OPTIONS, seed },
           actions,
@@ -64,8 +70,9 @@ describe('links and scenarios', () => {
     fc.assert(
       fc.property(fc.string({ maxLength: 40 }), fc.nat(60), (text, at) => {
         for (const broken of [text, `1.${text}`, link.slice(0, at), link.slice(0, at) + text]) {
-          const said = decodeRunRecordingFromUrl(broken)
-          if ('error' in said) expect(said.error).toMatch(/\.$/)
+          const decoded = decodeRunRecordingFromUrl(broken)
+          // Each error is a whole sentence.
+          if ('error' in decoded) expect(decoded.error).toMatch(/\.$/)
         }
         expect(parseScenario(text)).toBeDefined()
         expect(parseScenario(`catenary scenario 1\n${text}`)).toBeDefined()
@@ -74,7 +81,9 @@ describe('links and scenarios', () => {
     )
   })
 
-  test('absurd parameters are named', () => {
+  test('name the invalid parameter in their error', () => {
+    // A link is the format version `1.` and base64url of `[options, actions, end time in µs]`. Each action is
+    // `[µs since the previous one, events since the previous one, action]`.
     const linkOf = (data: unknown) =>
       `1.${btoa(JSON.stringify(data)).replaceAll('+', '-').replaceAll('/', '_').replaceAll('=', '')}`
     const errorOf = (data: unknown) => (decodeRunRecordingFromUrl(linkOf(data)) as { error?: string }).error

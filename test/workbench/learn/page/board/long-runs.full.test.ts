@@ -3,7 +3,7 @@ import { Board } from '../../../../../workbench/learn/page/board/board.ts'
 import { TimeSliderFrameStore } from '../../../../../workbench/learn/page/board/frames.ts'
 import type { SimulatedClusterView } from '../../../../../workbench/learn/page/board/view.ts'
 
-test('ten minutes and more can be scrubbed, in bounded memory', () => {
+test('the time slider keeps a bounded number of frames for an hour, and finds one near any time', () => {
   const frames = new TimeSliderFrameStore()
   for (let ms = 0; ms < 3_600_000; ms += 20)
     if (frames.isDue(ms)) frames.add({ view: { atMs: ms } as SimulatedClusterView, actions: 0 })

@@ -186,7 +186,7 @@ const STORIES: Record<DemonstratedMutantName, Story> = {
     async run(stage) {
       const { board, leader } = stage
       const [one = '', other = ''] = COORDINATORS.filter((name) => name !== leader)
-      stage.do({ type: 'pause', node: leader }) // after a crash, the followers would stand in turns
+      stage.do({ type: 'pause', node: leader }) // after a crash, the followers would campaign one by one
       await board.runFor(200)
       stage.do({ type: 'slow-link', from: one, to: other, factor: 20 })
       stage.do({ type: 'slow-link', from: other, to: one, factor: 20 })
@@ -224,18 +224,19 @@ const STORIES: Record<DemonstratedMutantName, Story> = {
 const SEEDS = 12
 
 /** Tries seeds until the scenario of this mutant (a removed safety rule) shows its expected failure. */
-async function shown(
+async function findFailingRun(
   name: DemonstratedMutantName,
 ): Promise<{ readonly seed: number; readonly board: Board }> {
   const { options, shows, run } = STORIES[name]
   for (let seed = 1; seed <= SEEDS; seed++) {
     const stage = new Stage(await Board.open({ ...options, seed, mutant: name }))
-    const told = await run(stage).then(
+    const ranToEnd = await run(stage).then(
       () => true,
       () => false,
     )
     const { conclusion, violations } = stage.board.verdict
-    if (told && [conclusion, violations[0]?.invariant].includes(shows)) return { seed, board: stage.board }
+    if (ranToEnd && [conclusion, violations[0]?.invariant].includes(shows))
+      return { seed, board: stage.board }
   }
   throw new Error(`${shows} is not seen with any seed up to ${SEEDS}`)
 }
@@ -243,7 +244,7 @@ async function shown(
 describe('a rule that is left out', () => {
   for (const name of DEMONSTRATED_MUTANT_NAMES)
     test(`${name} causes a visible failure`, async () => {
-      const { seed, board } = await shown(name)
+      const { seed, board } = await findFailingRun(name)
       const { options, shows, run } = STORIES[name]
       if (shows === 'not-linearizable') {
         expect(board.verdict.culprits.length).toBeGreaterThan(1)
@@ -253,8 +254,8 @@ describe('a rule that is left out', () => {
       // For these four mutants, also check that the scenario passes when the safety rule is in place. For the
       // other rules, the simulator checks that.
       if (!['no-lease-check', 'tail-without-lease', 'no-fence', 'no-handoff'].includes(name)) return
-      const right = new Stage(await Board.open({ ...options, seed }))
-      await run(right)
-      expect(right.board.verdict).toMatchObject({ conclusion: 'linearizable', violations: [] })
+      const unmutated = new Stage(await Board.open({ ...options, seed }))
+      await run(unmutated)
+      expect(unmutated.board.verdict).toMatchObject({ conclusion: 'linearizable', violations: [] })
     })
 })

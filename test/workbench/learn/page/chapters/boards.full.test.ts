@@ -9,7 +9,7 @@ import type { BoardScenario } from '../../../../../workbench/learn/page/chapters
 import { CHAPTERS } from '../../../../../workbench/learn/page/chapters/chapters.ts'
 
 /** The outcome of a scenario, as the reader sees it. */
-interface Seen {
+interface ScenarioOutcome {
   readonly board: Board
   readonly view: SimulatedClusterView
   /** The operations in the order of their calls. */
@@ -25,6 +25,7 @@ interface Seen {
     server: string,
     view?: SimulatedClusterView,
   ): { epoch: number; role: string; last: number; commit: number }
+  /** The text of each reconfiguration. `n1 > n2` lists the members from head to tail. */
   readonly epochs: readonly string[]
 }
 
@@ -35,15 +36,15 @@ function scenarioOf(chapter: number, id: string): BoardScenario {
 }
 
 /** Caches the runs: each scenario runs once, and several tests read its outcome. */
-const runs = new Map<BoardScenario, Promise<Seen>>()
+const runs = new Map<BoardScenario, Promise<ScenarioOutcome>>()
 
-function run(scenario: BoardScenario): Promise<Seen> {
+function run(scenario: BoardScenario): Promise<ScenarioOutcome> {
   const known = runs.get(scenario) ?? play(scenario)
   runs.set(scenario, known)
   return known
 }
 
-async function play({ options, actions, untilMs }: BoardScenario): Promise<Seen> {
+async function play({ options, actions, untilMs }: BoardScenario): Promise<ScenarioOutcome> {
   const board = await Board.open(options, actions, { untilMs })
   const { view } = board
   const operations = view.clients
@@ -101,30 +102,34 @@ describe('the boards show what their chapters say', () => {
   })
 
   test.each([
+    // The member that dies, the number of writes that n1, n2 and n3 hold at that time, and the final chain.
     ['head', [2, 1, 1], 'n2 > n3'],
     ['middle', [2, 2, 1], 'n1 > n3'],
     ['tail', [2, 2, 2], 'n1 > n2'],
   ] as const)(
     'chapter 4: the %s dies during a write, is marked and dropped, and nothing is lost',
-    async (which, held, members) => {
+    async (which, writesHeld, members) => {
       const scenario = scenarioOf(4, which)
       const { board, said, tookMs, epochs } = await run(scenario)
       expect(epochs).toHaveLength(2)
       expect(epochs[1]).toContain(`epoch 3: ${members}`)
       expect(said('put x=B')[0]).toMatch(/^version/)
-      const decided = board.history.marks.findLast(({ kind }) => kind === 'reconfiguration')?.atMs ?? 0
-      const answered = 1000 + SCENARIO_START_MS + (tookMs('put x=B')[0] ?? 0)
-      expect(answered > decided, 'only the tail answers before its death').toBe(which !== 'tail')
+      const reconfiguredAtMs =
+        board.history.marks.findLast(({ kind }) => kind === 'reconfiguration')?.atMs ?? 0
+      // The scenario calls this write 1000 ms after its start.
+      const answeredAtMs = 1000 + SCENARIO_START_MS + (tookMs('put x=B')[0] ?? 0)
+      expect(answeredAtMs > reconfiguredAtMs, 'only the tail answers before its death').toBe(which !== 'tail')
       expect(said('get x')[0]).toMatch(/^B /)
       if (which === 'tail') expect(said('get x at n3')[0]).toMatch(/^B /)
+      // Replay the run until just before the crash, to see how far the write had come.
       const crashes = scenario.actions.findIndex(({ action }) => action.type === 'crash')
       const untilMs = (scenario.actions[crashes]?.atMs ?? 0) - 0.01
       const { view } = await play({ ...scenario, actions: scenario.actions.slice(0, crashes), untilMs })
       const replicas = view.servers.map((server) => server.replicas[0])
-      const opened = 4 // the entries with which the two clients have opened their sessions
-      expect(replicas.map((replica) => (replica?.last ?? 0) - opened)).toEqual(held)
+      const sessionEntryCount = 4 // the entries with which the two clients have opened their sessions
+      expect(replicas.map((replica) => (replica?.last ?? 0) - sessionEntryCount)).toEqual(writesHeld)
       const committed = which === 'tail' ? [1, 1, 2] : [1, 1, 1]
-      expect(replicas.map((replica) => (replica?.commit ?? 0) - opened)).toEqual(committed)
+      expect(replicas.map((replica) => (replica?.commit ?? 0) - sessionEntryCount)).toEqual(committed)
     },
   )
 
@@ -168,6 +173,7 @@ describe('the boards show what their chapters say', () => {
 
   test('chapter 8: the message of the old epoch’s head is refused, and the new head completes the write', async () => {
     const seen = await run(scenarioOf(8, 'old-head'))
+    // At this time, n1 has been dropped but does not know it yet.
     const before = seen.at(5900)
     expect(seen.replica('n1', before)).toMatchObject({ epoch: 1, role: 'head' })
     expect(seen.replica('n2', before)).toMatchObject({ epoch: 3, role: 'head' })

@@ -1,4 +1,4 @@
-/** Holds the sentences of the essay "CRAQ in five minutes" to the runs of the real code. */
+/** Checks the sentences of the essay "CRAQ in five minutes" against runs of the real code. */
 import { expect, test } from 'vitest'
 import { recordGuidedRun } from '../../../../../workbench/learn/page/board/guided-run.ts'
 import {
@@ -15,12 +15,13 @@ import {
 } from '../../../../../workbench/learn/page/race/record.ts'
 import { lateSentences } from './late-sentences.ts'
 
-const TRIALS = Object.values(runs)
+const ESSAY_SCENARIOS = Object.values(runs)
   .flat()
   .filter((one): one is runs.EssayScenario => typeof one === 'object' && 'stops' in one)
 
-test.each(TRIALS)('$title: every sentence is true at its stop', async (trial) => {
-  const { board, stops } = await recordGuidedRun(trial)
+test.each(ESSAY_SCENARIOS)('$title: every sentence is true at its stop', async (scenario) => {
+  const { board, stops } = await recordGuidedRun(scenario)
+  // A stop is a pause with a sentence. The sentence is late if its condition already held at the stop before.
   expect(lateSentences(stops)).toEqual([])
   for (const { say, atMs, claims } of stops) {
     board.seek(atMs)

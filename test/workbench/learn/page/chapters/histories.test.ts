@@ -24,7 +24,7 @@ const histories = LINEARIZABILITY_CHAPTER.scenarios
 
 describe.each(histories)('$scenario.title', ({ scenario, file }) => {
   if (scenario.kind !== 'history') throw new Error('not a history')
-  // The files have the lecture's numbers where the page has letters.
+  // The files have the lecture's numbers where the page has letters: C is 0, A is 1, and B is 2.
   const operations = JSON.parse(JSON.stringify(barsToCheckerOperations(scenario.bars)), (name, value) =>
     name === 'value' ? 'CAB'.indexOf(value) : value,
   )
@@ -38,7 +38,7 @@ describe.each(histories)('$scenario.title', ({ scenario, file }) => {
     expect(checkBarsLinearizable(scenario.bars).isLinearizable).toBe(scenario.expect === 'linearizable')
   })
 
-  test('wherever a bar is dragged, the checker marks culprits, or a line through all bars that never goes back', () => {
+  test('wherever a bar is dragged, the checker marks culprits, or finds ordered linearization points', () => {
     for (const [moved, bar] of scenario.bars.entries())
       for (let by = -16; by <= 16; by += 8) {
         const bars = scenario.bars.with(moved, dragOperationBar(bar, 'whole', by))
@@ -57,7 +57,7 @@ describe.each(histories)('$scenario.title', ({ scenario, file }) => {
  * Returns whether example history 1 or 2 is linearizable after a visitor has dragged one operation (the read
  * that returns A) along the time axis.
  */
-function isRightAfter(number: 1 | 2, { by }: { by: number }) {
+function isLinearizableAfterDrag(number: 1 | 2, { by }: { by: number }) {
   const scenario = LINEARIZABILITY_CHAPTER.scenarios[number - 1]
   if (scenario?.kind !== 'history') throw new Error('not a history')
   return checkBarsLinearizable(
@@ -66,12 +66,14 @@ function isRightAfter(number: 1 | 2, { by }: { by: number }) {
 }
 
 test('dragging the bars as the chapter suggests changes the verdict', () => {
-  expect(isRightAfter(2, { by: -1.5 })).toBe(false)
-  expect(isRightAfter(2, { by: -2.5 })).toBe(true)
-  expect(isRightAfter(1, { by: 7.5 })).toBe(true)
-  expect(isRightAfter(1, { by: 8.5 })).toBe(false)
+  // Each pair of distances lies on both sides of the point at which the verdict changes.
+  expect(isLinearizableAfterDrag(2, { by: -1.5 })).toBe(false)
+  expect(isLinearizableAfterDrag(2, { by: -2.5 })).toBe(true)
+  expect(isLinearizableAfterDrag(1, { by: 7.5 })).toBe(true)
+  expect(isLinearizableAfterDrag(1, { by: 8.5 })).toBe(false)
 })
 
+// The axis runs from 0 to 24 in steps of 0.5, and a bar is at least 3 long.
 test.each([
   ['whole', -99, 0, 6],
   ['whole', 99, 18, 24],

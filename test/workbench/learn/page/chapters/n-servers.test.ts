@@ -7,10 +7,10 @@ import { Ensemble } from '../../../sim/ensemble.ts'
 
 const REQUESTS = 60
 const SIZES = [1, 3, 5]
-const TEXT = join(import.meta.dirname, '../../../../../docs/learning/guide/zookeeper-in-depth.md')
+const GUIDE_PATH = join(import.meta.dirname, '../../../../../docs/learning/guide/zookeeper-in-depth.md')
 
 /** Sends the requests one at a time, round-robin to all coordinators, and counts the work that they cause. */
-async function count(size: number, call: (client: CoordinatorClient) => Promise<unknown>) {
+async function measureWork(size: number, call: (client: CoordinatorClient) => Promise<unknown>) {
   const ensemble = new Ensemble(1, { size, verbose: true })
   const leader = await ensemble.elected()
   const sessions = ensemble.members.map((name, i) =>
@@ -30,11 +30,12 @@ async function count(size: number, call: (client: CoordinatorClient) => Promise<
   expect(ensemble.bugs).toEqual([])
   const fromLeader = ensemble.lines.filter((line) => line.includes(` hears ${leader}: `)).join('\n')
   // A set has one element if all members have done the same amount of work.
-  const ofEach = (work: (start: (typeof before)[number]) => number) =>
+  const perMember = (work: (start: (typeof before)[number]) => number) =>
     [...new Set(before.map(work))].join(' or ')
   return {
-    replies: ofEach(({ member, replies }) => member.listener.traffic.sent - replies),
-    applied: ofEach(({ member, index }) => member.applied.lastIndex - index),
+    replies: perMember(({ member, replies }) => member.listener.traffic.sent - replies),
+    applied: perMember(({ member, index }) => member.applied.lastIndex - index),
+    // In the trace, `+3` after an append-entries message means that it carries three entries.
     copies: [...fromLeader.matchAll(/append-entries\/\d+ \+(\d+)/g)].reduce(
       (sum, [, n]) => sum + Number(n),
       0,
@@ -48,9 +49,9 @@ test.each([
 ] as const)('the table has the work that %s cause at 1, 3 and 5 coordinators', async (kind, call) => {
   const rows: string[] = []
   for (const size of SIZES) {
-    const { replies, applied, copies } = await count(size, call)
+    const { replies, applied, copies } = await measureWork(size, call)
     rows.push(`| ${REQUESTS} ${kind} | ${size} | ${replies} | ${applied} | ${copies} |`)
   }
-  const lines = readFileSync(TEXT, 'utf8').split('\n')
+  const lines = readFileSync(GUIDE_PATH, 'utf8').split('\n')
   expect(rows).toEqual(lines.filter((line) => line.startsWith(`| ${REQUESTS} ${kind} |`)))
 })

@@ -8,6 +8,7 @@ import {
   parseGuideUrlFragment,
 } from '../../../../../workbench/learn/page/chapters/position.ts'
 
+/** Parses an address of the form `chapter/slide/stop`. A stop is one step of a slide. */
 function at(address: string): GuidePosition {
   const parsed = parseGuideUrlFragment(address)
   if (parsed.type === 'invalid') throw new Error(parsed.error)

@@ -43,6 +43,8 @@ function viewOf(lane: SimulatedLane, nowMs: number) {
   const { figures, members, busy, flying } = lane.viewAt(nowMs)
   const { replicas } = conditions
   const given = record.answers.filter(({ atMs }) => atMs <= nowMs)
+  // Look at one second of requests, none from before a crash. Those of the last 100 ms may still be in
+  // flight.
   const isRecent = (kind: RaceWorkloadRequest['kind']) => (request: RaceWorkloadRequest) =>
     request.kind === kind &&
     request.atMs > Math.max(nowMs - 1100, conditions.crash?.atMs ?? 0) &&
@@ -58,7 +60,9 @@ function viewOf(lane: SimulatedLane, nowMs: number) {
     reads: served('read'),
     writes: served('write'),
     busy: busy.map(({ read, write, other }) => read + write + other),
+    // `write 0>1` is a write in flight from replica 0 (the head or leader) to replica 1.
     flying: flying.map(({ from, to, purpose }) => `${purpose} ${from}>${to}`),
+    // These replicas have been sent a write directly by replica 0.
     valuesTo: [
       ...new Set(
         record.flights
@@ -79,10 +83,12 @@ const within = (least: number, most: number) =>
   )
 const about = (ms: number) => within(0.9 * ms, 1.1 * ms)
 const median = (ms: number) => ({ median: about(ms) })
+// These match the share of its time that a replica is busy.
 const [FULL, HALF, IDLE] = [within(0.95, 1.001), within(0.3, 0.7), within(0, 0.25)]
-const [NO_LEASE, ONE_LEASE] = [within(80, 200), within(250, 500)]
+// These match latencies in milliseconds. A failover takes longer if it must wait for a lease to expire.
+const [FAILOVER_MS, FAILOVER_WITH_LEASE_MS] = [within(80, 200), within(250, 500)]
 const [OVERLOADED, PROMPT] = [within(150, 5000), within(20, 60)]
-const [ALL, CHAINS, STARS] = ['chain craq raft backup', 'chain craq', 'raft backup']
+const [ALL, CHAINS, LEADER_BASED] = ['chain craq raft backup', 'chain craq', 'raft backup']
 const SHORT_NAMES: Partial<Record<RaceProtocolName, string>> = {
   'raft-lease': 'raft',
   'raft-followers': 'followers',
@@ -105,15 +111,15 @@ const CLAIMS: Record<string, Record<string, Record<string, object>>> = {
   healthy: {
     'the same write': { [ALL]: { write: { median: null }, members: [0, 1, 2] } },
     'to all other replicas at once': {
-      [STARS]: { flying: expect.arrayContaining(['write 0>1', 'write 0>2']) },
+      [LEADER_BASED]: { flying: expect.arrayContaining(['write 0>1', 'write 0>2']) },
       [CHAINS]: { flying: expect.arrayContaining(['write 0>1']), valuesTo: [1] },
     },
     'after four message delays': {
-      [STARS]: { write: { median: within(40, 58) } },
+      [LEADER_BASED]: { write: { median: within(40, 58) } },
       [CHAINS]: { write: { median: within(40, 62) }, flying: expect.arrayContaining(['other 1>0']) },
     },
     'about 55 ms instead of 60. Reads take 23 ms': {
-      [STARS]: { write: { median: within(50, 57) }, read: median(23) },
+      [LEADER_BASED]: { write: { median: within(50, 57) }, read: median(23) },
       [CHAINS]: { write: { median: within(57, 63) }, read: median(23) },
     },
   },
@@ -138,11 +144,11 @@ const CLAIMS: Record<string, Record<string, Record<string, object>>> = {
   writes: {
     'half as long again in a chain. Who wins at 72 writes': {
       [CHAINS]: { write: median(90), conditions: { replicas: 5, rate: 80, readPercent: 10 } },
-      [STARS]: { write: { median: within(50, 65) } },
+      [LEADER_BASED]: { write: { median: within(50, 65) } },
     },
     'no time to send each value four times': {
       [CHAINS]: { write: median(90), valuesTo: [1] },
-      [STARS]: {
+      [LEADER_BASED]: {
         write: { median: OVERLOADED },
         valuesTo: [1, 2, 3, 4],
         busy: [FULL, IDLE, IDLE, IDLE, IDLE],
@@ -158,22 +164,22 @@ const CLAIMS: Record<string, Record<string, Record<string, object>>> = {
       backup: { writes: 'none' },
     },
     'after less than half a second. The chains have answered reads all the time': {
-      'craq raft backup': { writes: 'all', write: { p99: ONE_LEASE } },
-      chain: { writes: 'all', write: { p99: NO_LEASE } },
+      'craq raft backup': { writes: 'all', write: { p99: FAILOVER_WITH_LEASE_MS } },
+      chain: { writes: 'all', write: { p99: FAILOVER_MS } },
       [CHAINS]: { read: { p99: PROMPT } },
     },
   },
   'tail-dies': {
     'crash after one second': { [ALL]: { conditions: { crash: { position: 'last', atMs: 1000 } } } },
     'Raft has not stopped, and the primary writes again': {
-      [STARS]: { writes: 'all', reads: 'all' },
+      [LEADER_BASED]: { writes: 'all', reads: 'all' },
       craq: { writes: 'none', reads: 'all' },
       chain: { writes: 'none', reads: 'none' },
     },
     'until the dead replica was removed': {
       raft: { write: { p99: PROMPT } },
-      [CHAINS]: { writes: 'all', write: { p99: ONE_LEASE }, members: [0, 1] },
-      backup: { writes: 'all', write: { p99: NO_LEASE }, members: [0, 1] },
+      [CHAINS]: { writes: 'all', write: { p99: FAILOVER_WITH_LEASE_MS }, members: [0, 1] },
+      backup: { writes: 'all', write: { p99: FAILOVER_MS }, members: [0, 1] },
     },
   },
   'two-sites': {
@@ -183,7 +189,7 @@ const CLAIMS: Record<string, Record<string, Record<string, object>>> = {
       'chain craq backup': { write: { medianAtA: within(120, 170), medianAtB: within(120, 250) } },
       craq: { read: { medianAtA: about(23), medianAtB: about(23) } },
       chain: { read: { medianAtA: about(100) } },
-      [STARS]: { read: { medianAtB: about(100) } },
+      [LEADER_BASED]: { read: { medianAtB: about(100) } },
     },
   },
   rivals: {
@@ -219,6 +225,7 @@ test.each(PROTOCOL_RACE_SCENARIOS)(
 )
 
 test.each([
+  // The race, the changed setting, a phrase of the verdict, the kind of request, and each protocol's median.
   ['writes', 'rate=60', 'At 60, or at 300 bytes, Raft wins', 'write', [92, 92, 78]],
   ['writes', 'valueBytes=300', 'At 60, or at 300 bytes, Raft wins', 'write', [73, 73, 48]],
   ['reads', 'valueBytes=300', 'At 300 bytes, all keep up', 'read', [21, 21, 21, 50]],
@@ -302,6 +309,7 @@ test('the address holds all changes of the conditions, and nonsense in it change
   expect(applyRaceSettingChanges(HEALTHY, nonsense)).toEqual(HEALTHY)
 })
 
+/** Encodes the stills: the precomputed pictures that the page shows before its simulations have run. */
 function encodeStills({ stops }: ProtocolRaceScenario, lanes: readonly SimulatedLane[]): string {
   // The page shows shares as percentages, and latencies in whole milliseconds.
   const digitsOf = (name: string, value: number) => (/^(median|p99)/.test(name) ? 0 : value < 1 ? 5 : 1)

@@ -1,4 +1,4 @@
-/** Holds the sentence of each stop in the runs of Raft and ABD to the state and the messages of the cores. */
+/** Checks the caption of each stop (step) of the Raft and ABD slideshows against what the cores do. */
 import { expect, test } from 'vitest'
 import { RAFT_CHAPTER } from '../../../../../workbench/learn/page/chapters/12-raft.ts'
 import { LINEARIZABILITY_CHAPTER } from '../../../../../workbench/learn/page/chapters/14-linearizability.ts'
@@ -9,7 +9,13 @@ import type {
 
 const termsOf = (slots: readonly SlideshowLogEntry[]) => `[${slots.map(({ text }) => text || '-').join(' ')}]`
 
-/** Lists what is true in a picture, such as `S2 leader 1`, `S2 [1 1]` or `S2>S1 heartbeat`. */
+/**
+ * Lists what is true in a picture:
+ * - `S2 leader 1`: the role and the term of S2.
+ * - `S2 [- 1 2]`: the term of each entry in its log. A snapshot has replaced the entries marked `-`.
+ * - `S2>S1 heartbeat`: the label or a field of a message from S2 to S1.
+ * - `2 messages`: the number of messages in the picture.
+ */
 const factsOf = ({ nodes, arrows, operations }: SlideshowFrame): readonly string[] => [
   ...nodes.flatMap(({ id, role, term, slots, dropped, notes, timer, values }) =>
     [
@@ -38,7 +44,12 @@ const BEFORE_THE_VOTE: readonly Stop[] = [
   ['has voted for S2 in that term', 'S1>S3 vote for me in 8; S3>S1 no; S3 voted for S2 in term 8'],
 ]
 
-const backup = (log: string, refusal: Stop, conclusion: string, dropped: string): readonly Stop[] => [
+const logBacktrackingStops = (
+  log: string,
+  refusal: Stop,
+  conclusion: string,
+  dropped: string,
+): readonly Stop[] => [
   [`with the log ${log}.`, `S1 down 6; S1 [${log}]; S2 [4 6 6]`],
   ['assumes the same log', 'S2 leader 7; S2>S1 lost'],
   ['term 6 at index 3', 'S1 follower 7; S2>S1 heartbeat; S2>S1 prevIndex: 3; S2>S1 prevTerm: 6'],
@@ -105,19 +116,24 @@ const STOPS: Readonly<Record<string, readonly Stop[]>> = {
     ['for S1 and S2. With its own', 'S1>S3 yes; S2>S3 yes; S3 leader 9'],
     ['S2 and S3 can be elected', 'S1 [5 6 7]; S2 [5 8]; S3 [5 8]'],
   ],
-  'backup-lacks': backup(
+  'backup-lacks': logBacktrackingStops(
     '4 5 5',
     ['5 there (XTerm), and that this term begins at index 2', 'S1>S2 xTerm: 5; S1>S2 xIndex: 2'],
     'no entry of term 5',
     '5 5',
   ),
-  'backup-has': backup(
+  'backup-has': logBacktrackingStops(
     '4 4 4',
     ['4 there (XTerm), and that this term begins at index 1', 'S1>S2 xTerm: 4; S1>S2 xIndex: 1'],
     'only up to index 1',
     '4 4',
   ),
-  'backup-short': backup('4', ['length 1', 'S1>S2 xTerm: null; S1>S2 xLen: 1'], 'after the end', ''),
+  'backup-short': logBacktrackingStops(
+    '4',
+    ['length 1', 'S1>S2 xTerm: null; S1>S2 xLen: 1'],
+    'after the end',
+    '',
+  ),
   forgotten: [
     ...BEFORE_THE_RESTART,
     ['forgotten both', 'S2 follower 0'],

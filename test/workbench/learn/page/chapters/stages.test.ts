@@ -23,7 +23,7 @@ import {
 } from '../../../../../workbench/learn/page/znode-slideshow/ready-znode.ts'
 import { staleReadsScene } from '../../../../../workbench/learn/page/znode-slideshow/stale-reads.ts'
 
-const stages = CHAPTERS.flatMap(({ id, scenarios }) =>
+const slideshows = CHAPTERS.flatMap(({ id, scenarios }) =>
   scenarios.flatMap((scenario) =>
     scenario.kind === 'slideshow' ? [{ ...scenario, name: `${id} ${scenario.id}` }] : [],
   ),
@@ -39,13 +39,14 @@ const nodeOf = (frame: SlideshowFrame, id: string) => {
   if (node === undefined) throw new Error(`no node ${id}`)
   return node
 }
+/** Returns a node's log as the terms of its entries, such as `5 8`. */
 const logOf = (frame: SlideshowFrame, id: string) =>
   nodeOf(frame, id)
     .slots.map(({ text }) => text)
     .join(' ')
 const captions = (frames: readonly SlideshowFrame[]) => frames.map(({ caption }) => caption).join('\n')
 
-describe.each(stages)('$name', ({ frames, expect: expected }) => {
+describe.each(slideshows)('$name', ({ frames, expect: expected }) => {
   test('the checker says what the chapter says', () => {
     expect(checkSceneLinearizable(frames())?.conclusion ?? null).toBe(expected)
   })
@@ -177,14 +178,14 @@ describe('znodes', () => {
 
   test('the event comes before the reader has seen anything new', () => {
     const frames = readyZnodeWatchedScene()
-    const told = frames.findIndex(({ arrows }) =>
+    const watchEventFrame = frames.findIndex(({ arrows }) =>
       arrows.some(({ label }) => label === 'watch: /ready deleted'),
     )
-    const sawNew = frames.findIndex(({ arrows }) =>
+    const newValueFrame = frames.findIndex(({ arrows }) =>
       arrows.some(({ to, label }) => to === 'reader' && label === 'new'),
     )
-    expect(told).toBeGreaterThan(0)
-    expect(sawNew).toBeGreaterThan(told)
+    expect(watchEventFrame).toBeGreaterThan(0)
+    expect(newValueFrame).toBeGreaterThan(watchEventFrame)
   })
 
   test('a member that is behind gives a stale read, which sync prevents', () => {
@@ -197,6 +198,7 @@ describe('znodes', () => {
   })
 
   test('a lock causes six wake-ups with a herd, and three without', () => {
+    // Three clients wait. In a herd, each release wakes all that still wait: 3 + 2 + 1.
     expect(lockWithHerdEffectScene().wakeUps).toBe(6)
     expect(lockWithoutHerdEffectScene().wakeUps).toBe(3)
   })

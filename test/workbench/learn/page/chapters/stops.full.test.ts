@@ -20,6 +20,7 @@ test.each(boards)('$name: each stop says what the cores hold at that moment', as
   const { board, stops } = await recordGuidedRun(scenario)
   expect(stops.length).toBeGreaterThanOrEqual(5)
   expect(stops.length).toBeLessThanOrEqual(8)
+  // A stop is a pause with a sentence. The sentence is late if its condition already held at the stop before.
   expect(lateSentences(stops)).toEqual([])
   expect(board.verdict.conclusion).toBe(scenario.expect.verdict)
   // Visit the steps (stops) of the guided run from last to first. This checks that going back in time also
@@ -29,6 +30,7 @@ test.each(boards)('$name: each stop says what the cores hold at that moment', as
     const { view, verdict } = board
     for (const [i, fact] of [when, ...claims].entries())
       expect.soft(fact(view, verdict), `fact ${i + 1} of: ${say}`).toBe(true)
+    // Everything that the stop highlights (`look`) must be in the picture. `n1>n2` names a message.
     const drawn = [
       'coordinators',
       ...[...view.servers, ...view.clients].map(({ name }) => name),

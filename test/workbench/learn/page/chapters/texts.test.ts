@@ -16,11 +16,13 @@ test('there are sixteen numbered chapters, each with its text', () => {
 
 test('neither the position nor the length of a choice reveals the right answer', () => {
   const questions = CHAPTERS.map(({ question }) => question)
+  // Each position should be right in about a third of the sixteen questions.
   for (const place of [0, 1, 2]) {
     const count = questions.filter(({ answer }) => answer === place).length
     expect(count, `place ${place}`).toBeGreaterThanOrEqual(4)
     expect(count, `place ${place}`).toBeLessThanOrEqual(6)
   }
+  // Count the questions whose right choice is the longest (1), and then those where it is the shortest (-1).
   for (const sign of [1, -1]) {
     const extremes = questions.filter(({ choices, answer }) =>
       choices.every(({ length }, i) => i === answer || sign * ((choices[answer]?.length ?? 0) - length) > 0),

@@ -1,3 +1,6 @@
+/**
+ * Tests the ZooKeeper slideshows. A stop is one frame. Z1 and Z2 are coordinators; the others are clients.
+ */
 import { expect, test } from 'vitest'
 import { ZOOKEEPER_CHAPTER } from '../../../../../workbench/learn/page/chapters/13-zookeeper.ts'
 import type { SlideshowFrame, SlideshowNode } from '../../../../../workbench/learn/page/slideshow/frame.ts'
@@ -26,7 +29,7 @@ const factsOf = ({ notes, znodes = [] }: SlideshowNode) => [
 ]
 
 /** Lists, for each stop, the nodes that show this fact. */
-const noted = (frames: readonly SlideshowFrame[], fact: string) =>
+const nodesShowing = (frames: readonly SlideshowFrame[], fact: string) =>
   frames.map(({ nodes }) =>
     nodes.flatMap((node) => (factsOf(node).includes(fact) ? [node.id] : [])).join(' '),
   )
@@ -37,7 +40,7 @@ test.each(ZOOKEEPER_CHAPTER.scenarios)('$id has five to eight stops', (scenario)
   expect(stops).toBeLessThanOrEqual(8)
 })
 
-test('of two writes with one version, the second is refused, and its repetition counts', () => {
+test('of two writes with one version, the second is refused, and its retry succeeds', () => {
   const frames = znodeCounterScene()
   expect(received(frames, 'Ann')).toEqual([[], ['10, version 0'], ['version 1'], [], [], []])
   expect(received(frames, 'Bob')).toEqual([
@@ -50,21 +53,22 @@ test('of two writes with one version, the second is refused, and its repetition 
   ])
   expect(received(frames, 'Z1')[2]).toEqual(['set /n = 11 if version 0'])
   expect(received(frames, 'Z2')[3]).toEqual(['set /n = 11 if version 0'])
-  expect(noted(frames, '/n = 11')).toEqual(['', '', 'Z1 Z2', 'Z1 Z2', 'Z1 Z2', ''])
-  expect(noted(frames, '/n = 12').at(-1)).toBe('Z1 Z2')
+  expect(nodesShowing(frames, '/n = 11')).toEqual(['', '', 'Z1 Z2', 'Z1 Z2', 'Z1 Z2', ''])
+  expect(nodesShowing(frames, '/n = 12').at(-1)).toBe('Z1 Z2')
 })
 
 test('a watch is lost with its connection, and reports the missed change when it is set again', () => {
   const frames = watchAfterReconnectScene()
-  expect(noted(frames, 'Bob watches /x')).toEqual(['Z2', '', '', '', '', 'Z1'])
-  expect(noted(frames, '/x = B').indexOf('Z1 Z2')).toBe(2)
+  expect(nodesShowing(frames, 'Bob watches /x')).toEqual(['Z2', '', '', '', '', 'Z1'])
+  expect(nodesShowing(frames, '/x = B').indexOf('Z1 Z2')).toBe(2)
   expect(received(frames, 'Bob')).toEqual([['A'], [], [], [], ['watch: /x changed', 'ok'], ['B']])
 })
 
 test('in the herd, all waiting clients wake up, and one of them gets the lock', () => {
   const { frames } = lockWithHerdEffectScene()
-  expect(noted(frames, 'has the lock')).toEqual(['Ann', 'Ann', '', 'Bob', '', 'Cy', 'Dan', 'Dan'])
-  expect(noted(frames, 'wakes up')).toEqual(['', '', 'Bob Cy Dan', '', 'Cy Dan', '', '', ''])
+  expect(nodesShowing(frames, 'has the lock')).toEqual(['Ann', 'Ann', '', 'Bob', '', 'Cy', 'Dan', 'Dan'])
+  expect(nodesShowing(frames, 'wakes up')).toEqual(['', '', 'Bob Cy Dan', '', 'Cy Dan', '', '', ''])
+  // Each client that fails to get the lock sets a watch: first three clients, then two, then one.
   expect(
     received(frames, 'Z1')
       .flat()
@@ -74,14 +78,14 @@ test('in the herd, all waiting clients wake up, and one of them gets the lock', 
 
 test('the lock of a dead holder ends with its session, and its half-done work stays', () => {
   const frames = crashedLockHolderScene()
-  expect(noted(frames, 'Ann owns /lock')).toEqual(['Z1', 'Z1', 'Z1', '', ''])
+  expect(nodesShowing(frames, 'Ann owns /lock')).toEqual(['Z1', 'Z1', 'Z1', '', ''])
   expect(received(frames, 'Bob').slice(3)).toEqual([
     ['watch: /lock deleted'],
     ['created /lock', 'new', 'old'],
   ])
 })
 
-function withX(): ScriptedEnsemble {
+function ensembleWithOldValue(): ScriptedEnsemble {
   const stage = new ScriptedEnsemble({ members: ['Z1', 'Z2'], clients: ['Ann', 'Bob'] })
   stage.ask('Ann', ZOOKEEPER_REQUEST_BUILDERS.create('/x', 'old'))
   stage.apply('Z1')
@@ -91,7 +95,7 @@ function withX(): ScriptedEnsemble {
 const bobGets = (stage: ScriptedEnsemble) => stage.takeReplies('Bob').map(({ text }) => text)
 
 test('a repeated read returns the old value for as long as the member lags', () => {
-  const stage = withX()
+  const stage = ensembleWithOldValue()
   stage.ask('Ann', ZOOKEEPER_REQUEST_BUILDERS.set('/x', 'new'))
   stage.apply('Z1')
   for (const request of [
@@ -105,7 +109,7 @@ test('a repeated read returns the old value for as long as the member lags', () 
 })
 
 test('a pipelined read sees the write before it, and not the write after it', () => {
-  const stage = withX()
+  const stage = ensembleWithOldValue()
   for (const request of [
     ZOOKEEPER_REQUEST_BUILDERS.set('/x', 'A'),
     ZOOKEEPER_REQUEST_BUILDERS.get('/x'),

@@ -20,7 +20,7 @@ const PAGE = fileURLToPath(new URL('../../../../../dist/page/', import.meta.url)
  * A browser script that records whether the page ever shows a process's state as unknown. Without the script,
  * the test could miss that text, because the page replaces it after a few more unanswered polls.
  */
-const WATCH_FOR_DOUBT = `new MutationObserver(() => {
+const WATCH_FOR_UNKNOWN_STATE = `new MutationObserver(() => {
   window.hasDoubted ||= document.querySelector('main')?.textContent.includes('Its state is unknown')
 }).observe(document, { subtree: true, childList: true, characterData: true })`
 
@@ -69,7 +69,7 @@ test('the page shows a live cluster, reports a death, and kills a process by its
     page.on('console', (message) => {
       if (message.type() === 'error') errors.push(message.text())
     })
-    await page.addInitScript(WATCH_FOR_DOUBT)
+    await page.addInitScript(WATCH_FOR_UNKNOWN_STATE)
     await page.goto(lab.url)
     await page.getByRole('group', { name: 'server n2, middle' }).waitFor()
     await page.getByRole('button', { name: 'Details' }).click()
@@ -148,7 +148,7 @@ test('a student delivers messages by hand, sees a stale read, corrects the file,
 })
 
 /** A wrong solution: its leader backs up one entry at a time, and its follower accepts stale messages. */
-const LAB_4 = `export const lab: number = 4
+const WRONG_LAB_4_SOLUTION = `export const lab: number = 4
 export const nextIndexAfter = (log, nextIndex) => nextIndex - 1
 export function onAppendEntries(log, { prevIndex, prevTerm, entries }) {
   console.log('asked for', prevIndex)
@@ -158,7 +158,7 @@ export function onAppendEntries(log, { prevIndex, prevTerm, entries }) {
 }`
 
 test('lab 4 is on the board, with every line of console.log beside the step that printed it', async () => {
-  const { page, box, press } = await openBoard(handIn('backup.ts', LAB_4))
+  const { page, box, press } = await openBoard(handIn('backup.ts', WRONG_LAB_4_SOLUTION))
   await press('the follower has 4 5 5')
   await press('Deliver from the leader')
   await press('Deliver from the follower')
@@ -178,6 +178,7 @@ test('lab 4 is on the board, with every line of console.log beside the step that
 })
 
 test('a file with an error of syntax gets no points, although the compiler writes a script for it', async () => {
-  const { page } = await openBoard(handIn('backup.ts', LAB_4.slice(0, -1)))
+  // Cut off the closing brace.
+  const { page } = await openBoard(handIn('backup.ts', WRONG_LAB_4_SOLUTION.slice(0, -1)))
   expect(await page.locator('.notice, h2').textContent()).toMatch(/cannot read it|cannot be loaded/)
 })

@@ -35,6 +35,7 @@ function modesIn(folder: string): string[] {
 }
 
 function stopCountOf(scenario: ChapterScenario): number {
+  // A history is shown once without its verdict, and once with it.
   if (scenario.kind === 'history') return 2
   return scenario.kind === 'slideshow' ? scenario.frames().length : scenario.stops.length
 }
@@ -65,6 +66,8 @@ test('the exported site has a picture without scripts for each stop, and all its
     }
   }
   const oldClean = read('07-old-clean-value.html')
+  // The value that the caption calls committed is dirty at an earlier server, and clean at the highlighted
+  // n3.
   expect(oldClean).toMatch(
     /n3 has committed (\w).*"value is-dirty".*?<text>\1<.*looked-at[^>]*data-node="n3".*"value is-clean".*?<text>\1</,
   )

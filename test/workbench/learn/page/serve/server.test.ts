@@ -13,35 +13,38 @@ import type { LiveStreamEvent } from '../../../../../workbench/console/snapshot.
 import { ClusterStatusPoller } from '../../../../../workbench/console/status-poller.ts'
 import { coordinatorStatus, fakeProcess, serverStatus } from '../../../console/fake-cluster.ts'
 
-const ends: (() => Promise<void> | void)[] = []
+const cleanups: (() => Promise<void> | void)[] = []
 afterEach(async () => {
-  for (const end of ends.splice(0).reverse()) await end()
+  for (const end of cleanups.splice(0).reverse()) await end()
 })
 
-async function lab(options: Partial<LabServerOptions>): Promise<RunningLabServer> {
+async function startLab(options: Partial<LabServerOptions>): Promise<RunningLabServer> {
   const pageDirectory = mkdtempSync(join(tmpdir(), 'lab-page-'))
   writeFileSync(join(pageDirectory, 'index.html'), '<title>the page</title>')
   const opened = await startLabServer({ port: 0, pageDirectory, everyMs: 20, ...options })
-  ends.push(() => rmSync(pageDirectory, { recursive: true }))
-  ends.push(() => opened.close())
+  cleanups.push(() => rmSync(pageDirectory, { recursive: true }))
+  cleanups.push(() => opened.close())
   return opened
 }
 
-async function cluster() {
+async function startFakeCluster() {
   const processes = {
     n1: await fakeProcess(serverStatus('n1')),
     n2: await fakeProcess(serverStatus('n2')),
     n3: await fakeProcess(serverStatus('n3')),
     'coordinator-1': await fakeProcess(coordinatorStatus('coordinator-1')),
   }
-  for (const one of Object.values(processes)) ends.push(() => one.kill())
+  for (const one of Object.values(processes)) cleanups.push(() => one.kill())
   return { ...processes, addresses: Object.values(processes).map(({ address }) => address) }
 }
 
-type Look = LiveStreamEvent & { type: 'look' }
+type PollEvent = LiveStreamEvent & { type: 'look' }
 
 /** Reads the stream until an event satisfies `wanted`. */
-async function until(opened: RunningLabServer, wanted: (event: Look) => boolean): Promise<Look> {
+async function waitForEvent(
+  opened: RunningLabServer,
+  wanted: (event: PollEvent) => boolean,
+): Promise<PollEvent> {
   const controller = new AbortController()
   const response = await fetch(`http://127.0.0.1:${opened.port}/live/events`, { signal: controller.signal })
   const reader = (response.body as ReadableStream<Uint8Array>)
@@ -49,7 +52,7 @@ async function until(opened: RunningLabServer, wanted: (event: Look) => boolean)
     .getReader()
   let text = ''
   try {
-    for (let looks = 0; looks < 500; ) {
+    for (let eventCount = 0; eventCount < 500; ) {
       const { value, done } = await reader.read()
       if (done) break
       text += value
@@ -57,7 +60,7 @@ async function until(opened: RunningLabServer, wanted: (event: Look) => boolean)
         const line = text.slice(0, end)
         text = text.slice(end + 2)
         if (!line.startsWith('data: ')) continue
-        looks++
+        eventCount++
         const event = JSON.parse(line.slice(6)) as LiveStreamEvent
         if (event.type === 'look' && wanted(event)) return event
       }
@@ -81,7 +84,7 @@ function statusWithHost(port: number, host: string): Promise<number> {
 
 describe('the page', () => {
   test('is served on loopback, and no other file of the machine', async () => {
-    const { port, url } = await lab({})
+    const { port, url } = await startLab({})
     expect(await (await fetch(url)).text()).toContain('the page')
     for (const path of ['/..%2f..%2fetc/passwd', '/%2e%2e/package.json', '//etc/passwd', '/nothing'])
       expect((await fetch(`http://127.0.0.1:${port}${path}`)).status, path).toBe(404)
@@ -89,20 +92,20 @@ describe('the page', () => {
   })
 
   test('is not served under a foreign host name that resolves to this machine', async () => {
-    const { port } = await lab({})
+    const { port } = await startLab({})
     expect(await statusWithHost(port, 'evil.example')).toBe(403)
     expect(await statusWithHost(port, `localhost:${port}`)).toBe(200)
   })
 
   test('says how to build it if it is not built', async () => {
-    const { url } = await lab({ pageDirectory: join(tmpdir(), 'there-is-no-such-page') })
+    const { url } = await startLab({ pageDirectory: join(tmpdir(), 'there-is-no-such-page') })
     const response = await fetch(url)
     expect(response.status).toBe(503)
     expect(await response.text()).toContain('npm run build')
   })
 
   test('is still served after a malformed request', async () => {
-    const { port, url } = await lab({})
+    const { port, url } = await startLab({})
     await new Promise<void>((resolve) => {
       const socket = connectTcp(port, '127.0.0.1', () => socket.end('\0\xff garbage \r\n\r\n'))
       socket.on('close', () => resolve()).on('error', () => {})
@@ -114,9 +117,9 @@ describe('the page', () => {
 
 describe('a cluster', () => {
   test('is shown: servers, coordinators, chains, and the story so far', async () => {
-    const { addresses } = await cluster()
-    const opened = await lab({ watch: { addresses } })
-    const { snapshot, story, controls } = await until(opened, () => true)
+    const { addresses } = await startFakeCluster()
+    const opened = await startLab({ watch: { addresses } })
+    const { snapshot, story, controls } = await waitForEvent(opened, () => true)
     expect(snapshot.servers.map(({ name, replicas }) => [name, replicas[0]?.role])).toEqual([
       ['n1', 'head'],
       ['n2', 'middle'],
@@ -131,16 +134,16 @@ describe('a cluster', () => {
   })
 
   test('shows a dead server as silent, and the story reports the consequences', async () => {
-    const { addresses, n1, n2, n3 } = await cluster()
-    const opened = await lab({ watch: { addresses } })
-    await until(opened, () => true)
+    const { addresses, n1, n2, n3 } = await startFakeCluster()
+    const opened = await startLab({ watch: { addresses } })
+    await waitForEvent(opened, () => true)
     await n2.kill()
-    const dead = await until(opened, ({ snapshot }) => snapshot.servers[1]?.answers === false)
+    const dead = await waitForEvent(opened, ({ snapshot }) => snapshot.servers[1]?.answers === false)
     expect(dead.snapshot.servers).toHaveLength(3)
     n1.status = serverStatus('n1', { epoch: 4, members: ['n1', 'n3'] })
     n3.status = serverStatus('n3', { epoch: 4, members: ['n1', 'n3'] })
-    await until(opened, ({ snapshot }) => snapshot.chains[0]?.epoch === 4)
-    const { story } = await until(opened, () => true)
+    await waitForEvent(opened, ({ snapshot }) => snapshot.chains[0]?.epoch === 4)
+    const { story } = await waitForEvent(opened, () => true)
     expect(story.slice(2).map(({ text }) => text)).toEqual([
       'n2 no longer answers',
       'n2 was dropped; c0 is now n1, n3 at epoch 4',
@@ -148,7 +151,7 @@ describe('a cluster', () => {
   })
 
   test('shows a process that answers late as failed only after some time', async () => {
-    const { 'coordinator-1': coordinator } = await cluster()
+    const { 'coordinator-1': coordinator } = await startFakeCluster()
     const watch = new ClusterStatusPoller({ addresses: [coordinator.address] })
     await expect.poll(async () => (await watch.poll()).snapshot.coordinators).toHaveLength(1)
     coordinator.hangs = true
@@ -161,18 +164,24 @@ describe('a cluster', () => {
   })
 
   test('shows processes that are absent or send a malformed status as unidentified', async () => {
-    const odd = await fakeProcess({ server: 7, replicas: 'many' })
-    const wild = await fakeProcess({ server: 'n9', replicas: [null, 5, { chain: {}, members: [1] }] })
+    const wrongTypes = await fakeProcess({ server: 7, replicas: 'many' })
+    const malformedReplicas = await fakeProcess({
+      server: 'n9',
+      replicas: [null, 5, { chain: {}, members: [1] }],
+    })
     const gone = await fakeProcess({})
     await gone.kill()
-    ends.push(
-      () => odd.kill(),
-      () => wild.kill(),
+    cleanups.push(
+      () => wrongTypes.kill(),
+      () => malformedReplicas.kill(),
     )
-    const opened = await lab({
-      watch: { addresses: [odd.address, wild.address, gone.address], names: new Map([[gone.address, 'n3']]) },
+    const opened = await startLab({
+      watch: {
+        addresses: [wrongTypes.address, malformedReplicas.address, gone.address],
+        names: new Map([[gone.address, 'n3']]),
+      },
     })
-    const { snapshot } = await until(opened, () => true)
+    const { snapshot } = await waitForEvent(opened, () => true)
     expect(snapshot.unidentified.map(({ answers }) => answers)).toEqual([false, false, false])
     expect(snapshot.unidentified[2]?.name).toBe('n3')
     expect(snapshot.servers).toEqual([])
@@ -195,9 +204,9 @@ describe('buttons', () => {
     })
 
   test('kill and restart the processes that were started here, and need the token', async () => {
-    const { addresses } = await cluster()
-    const opened = await lab({ watch: { addresses }, controls })
-    const token = (await until(opened, () => true)).controls?.token
+    const { addresses } = await startFakeCluster()
+    const opened = await startLab({ watch: { addresses }, controls })
+    const token = (await waitForEvent(opened, () => true)).controls?.token
     expect((await post(opened, { token, process: 'n1', do: 'kill' })).status).toBe(204)
     expect((await post(opened, { token, process: 'n1', do: 'restart' })).status).toBe(204)
     expect(acts).toEqual(['kill n1', 'restart n1'])
@@ -217,7 +226,7 @@ describe('buttons', () => {
   })
 
   test('are absent for a cluster that was started elsewhere', async () => {
-    const opened = await lab({})
+    const opened = await startLab({})
     expect((await post(opened, { token: '', process: 'n1', do: 'kill' })).status).toBe(403)
   })
 })

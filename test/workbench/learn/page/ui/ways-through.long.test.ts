@@ -29,7 +29,7 @@ async function play(player: SimulationPlayer): Promise<void> {
   }
 }
 
-const WAYS: Readonly<Record<string, (player: SimulationPlayer, toMs: number) => Promise<void>>> = {
+const WAYS_TO_ADVANCE: Readonly<Record<string, (player: SimulationPlayer, toMs: number) => Promise<void>>> = {
   played: play,
   stepped: async (player, toMs) => {
     while (player.nowMs < toMs) await player.step()
@@ -40,7 +40,7 @@ const WAYS: Readonly<Record<string, (player: SimulationPlayer, toMs: number) => 
 }
 
 /** The history of the clients, and the verdict on it. */
-const seenOn = (board: Board | null) => ({
+const outcomeOn = (board: Board | null) => ({
   clients: board?.view.clients,
   verdict: board?.verdict,
 })
@@ -59,24 +59,27 @@ const SCENARIOS = CHAPTERS.flatMap(({ id, scenarios }) =>
   ),
 )
 
-test.each(SCENARIOS)('$name has one outcome, and every way meets every stop', async ({ scenario }) => {
-  const player = new SimulationPlayer()
-  await player.loadGuidedRun(scenario, 0)
-  expect(player.error).toBeNull()
-  const [firstMs = 0, ...laterMs] = player.guidedRun?.stops.map(({ atMs }) => atMs) ?? []
-  const plain = await plainRun(scenario, player.history.spanMs)
-  expect(plain.verdict.conclusion).toBe(scenario.expect.verdict)
-  for (const [name, way] of Object.entries(WAYS)) {
-    await player.goTo(firstMs)
-    for (const toMs of laterMs) {
-      await way(player, toMs)
-      expect(player.nowMs, name).toBe(toMs)
+test.each(SCENARIOS)(
+  '$name has the same stops and outcome when played, stepped or scrubbed',
+  async ({ scenario }) => {
+    const player = new SimulationPlayer()
+    await player.loadGuidedRun(scenario, 0)
+    expect(player.error).toBeNull()
+    const [firstMs = 0, ...laterMs] = player.guidedRun?.stops.map(({ atMs }) => atMs) ?? []
+    const plain = await plainRun(scenario, player.history.spanMs)
+    expect(plain.verdict.conclusion).toBe(scenario.expect.verdict)
+    for (const [name, way] of Object.entries(WAYS_TO_ADVANCE)) {
+      await player.goTo(firstMs)
+      for (const toMs of laterMs) {
+        await way(player, toMs)
+        expect(player.nowMs, name).toBe(toMs)
+      }
+      expect(outcomeOn(player.board), name).toEqual(outcomeOn(plain))
     }
-    expect(seenOn(player.board), name).toEqual(seenOn(plain))
-  }
-})
+  },
+)
 
-test('a story that the visitor changes loses its stops, and no step passes its later actions', async () => {
+test('a guided run that the visitor changes loses its stops, but still runs its later actions', async () => {
   const scenario = SCENARIOS.find((each) => each.scenario.id === 'old-clean')?.scenario
   if (scenario === undefined) throw new Error('chapter 7 has changed')
   const player = new SimulationPlayer()
