@@ -30,14 +30,14 @@ test.each(['', '--help', '--config', 'stauts', 'toString'])(
  */
 const IMPORT = /(?:^(?:import|export) (?!type )[^'=]*|\bimport\(\s*)'(\.[^']+\.ts)'/gm
 
-test('`catenary server` and the other commands of a cluster load nothing of sim, compare or learn', () => {
+test('`catenary server` and the other commands of a cluster load only the protocols of the workbench', () => {
   const loaded = new Set(['cli/cluster-commands.ts', 'cli/command-line.ts'])
   const forbidden: string[] = []
   for (const file of loaded) {
     const source = readFileSync(join(import.meta.dirname, '../..', file), 'utf8')
     for (const [, specifier = ''] of source.matchAll(IMPORT)) {
       const imported = join(dirname(file), specifier)
-      if (/^(sim|compare|learn)\//.test(imported)) forbidden.push(`${file} imports ${imported}`)
+      if (/^workbench\/(?!protocols\/)/.test(imported)) forbidden.push(`${file} imports ${imported}`)
       else loaded.add(imported)
     }
   }

@@ -42,6 +42,7 @@ async function contend(acquire: Acquire, path: string, count: number) {
       expect(holderCount, 'two hold the lock').toBe(1)
       order.push(n)
       tokens.push(lock.token)
+      await client.sync(path) // a second holder would get its turn meanwhile
       holderCount--
       await lock.release()
     }
