@@ -37,7 +37,7 @@ export function countConfirmedBytes(replica: Replica, link: DownstreamLink, byte
   if (pace !== null) pace.round.confirmedBytes += bytes
 }
 
-/** Advances the rounds, after an iteration has sent its entries. They begin when the joiner first lags. */
+/** Advances the rounds, after an iteration has sent its entries. They begin when entries first queue up. */
 // Mutant: slow-joiner-sets-the-pace
 export function updateJoinPace(replica: Replica, link: DownstreamLink | null, out: ReplicaOutbox): void {
   const { nowMs, limits } = replica
@@ -46,7 +46,9 @@ export function updateJoinPace(replica: Replica, link: DownstreamLink | null, ou
   if (known?.server !== joiner?.server || known?.incarnation !== joiner?.incarnation) replica.joinPace = null
   if (joiner === null) return
   const lags = link?.server === joiner.server && link.catchUp !== null
-  if (replica.joinPace === null && !lags) return
+  // A link's window grows with its round trip. So a thin link can hold a long queue, although all is sent.
+  const hasLongQueue = link?.server === joiner.server && link.unconfirmedBytes > limits.joinerBytesMax
+  if (replica.joinPace === null && !lags && !hasLongQueue) return
   replica.joinPace ??= {
     joiner,
     round: newRound(replica, { type: 'free' }),
