@@ -86,7 +86,7 @@ test('the exported site has a picture without scripts for each stop, and all its
 
 test('an image that a text refers to is part of the exported text', () => {
   const bytes = readFileSync(join(DIST, '../docs/learning/screenshots/race.png'), 'base64')
-  const html = renderGuideMarkdownForSite('![a race](../page/race.png)')
+  const html = renderGuideMarkdownForSite('![a race](../screenshots/race.png)')
   expect(html.includes(`<img src="data:image/png;base64,${bytes}" alt="a race">`)).toBe(true)
 })
 
