@@ -80,7 +80,7 @@ export function withCacheDelegation(
   const move = moveBeforeHandover(replica)
   if ((move !== null && isInSlots(move.slots)(key)) || usesHandedOverSlots(replica, command)) return answer
   const found = command.type === 'get' ? (answer.values[0] ?? null) : replica.store.get(key)
-  // Of the collections, only a hash may be cached. Each change of a field writes the root, so a delegation of
+  // A hash is the only collection that is cached. Each change of a field writes the root, so a delegation of
   // the root covers all fields. The roots of other types may be written by the head's background work, which
   // cannot wait for a client.
   const type = found === null ? undefined : decodeCollectionRoot(found.value)?.type

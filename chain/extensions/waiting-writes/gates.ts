@@ -93,7 +93,7 @@ function refuse({ request }: ClientWrite, refusal: Failure | null, out: ReplicaO
   return refusal !== null
 }
 
-// What ends a wait.
+// The following functions end a wait.
 
 /** Releases the oldest writes for which commits have made room. It is called in each `flush`. */
 export function releaseWritesThatFit(replica: Replica, out: ReplicaOutbox): void {
