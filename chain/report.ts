@@ -36,6 +36,7 @@ const isSameReport = (a: ReplicaReport, b: ReplicaReport): boolean =>
   a.hasLostRow === b.hasLostRow &&
   a.isJoinerBehind === b.isJoinerBehind &&
   a.outrunsJoiner === b.outrunsJoiner &&
+  a.refusal === b.refusal &&
   // Only `extendReport` sets the other fields.
   a.copied?.steps === b.copied?.steps &&
   a.caughtUp === b.caughtUp &&
