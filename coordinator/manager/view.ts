@@ -272,9 +272,7 @@ export interface PlannerState {
   readonly rejoins: Map<ChainId, ServerId>
   /** For each chain that is changing its head, when the old head was asked to stop accepting writes. */
   readonly yields: Map<ChainId, { readonly epoch: Epoch; readonly sinceMs: number }>
-  /**
-   * For each chain whose rotation was aborted, the earliest time of the next attempt.
-   */
+  /** The earliest time at which a chain may try again after an aborted rotation. */
   readonly rotationBackoffs: Map<ChainId, number>
 }
 
