@@ -22,6 +22,11 @@ export interface ServerDemotionRecord {
    * their demotion. It is absent if this server did not look healthy then. Release 0.4.0 ignores it.
    */
   readonly streak?: number
+  /**
+   * The longest time for which a disk was reported as hung during that streak and then worked again, in
+   * milliseconds. It is absent if none was. Release 0.4.0 ignores it.
+   */
+  readonly longestHangMs?: number
 }
 
 export const serverDemotionRecordSchema: Schema<ServerDemotionRecord> = v.object({
@@ -32,4 +37,5 @@ export const serverDemotionRecordSchema: Schema<ServerDemotionRecord> = v.object
   lengthMs: countSchema,
   isOver: v.boolean(),
   streak: v.exactOptional(countSchema),
+  longestHangMs: v.exactOptional(countSchema),
 })

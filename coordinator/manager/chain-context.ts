@@ -72,12 +72,33 @@ export const reportedReplicaState = ({ config, reports }: ChainContext, who: Ser
  */
 export function hasLasted(
   { view, state, config }: ChainContext,
-  { server, incarnation }: ServerIncarnation,
+  who: ServerIncarnation,
   what: string,
   waitMs: number,
 ): boolean {
-  const key = `${config.chain}/${server}/${incarnation}/${what}`
+  const key = hearingKey(config, who, what)
   const sinceMs = state.hearings.get(key)?.sinceMs ?? view.nowMs
   state.hearings.set(key, { sinceMs, isOpen: true })
   return view.nowMs - sinceMs >= waitMs
 }
+
+/**
+ * Times a state as `hasLasted` does. Returns its duration in the first plan that no longer finds it, and null in
+ * all others.
+ */
+export function endedAfterMs(
+  chain: ChainContext,
+  who: ServerIncarnation,
+  what: string,
+  isFound: boolean,
+): number | null {
+  if (isFound) {
+    hasLasted(chain, who, what, 0)
+    return null
+  }
+  const hearing = chain.state.hearings.get(hearingKey(chain.config, who, what))
+  return hearing ? chain.view.nowMs - hearing.sinceMs : null
+}
+
+const hearingKey = ({ chain }: ChainConfig, { server, incarnation }: ServerIncarnation, what: string) =>
+  `${chain}/${server}/${incarnation}/${what}`

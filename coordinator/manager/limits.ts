@@ -60,8 +60,6 @@ export interface PlannerLimits {
    */
   readonly futileWaitMs: number
   readonly futileWaitMaxMs: number
-  /** Each replacement that gained nothing lets a sync hang for this much longer, up to `passingHangMs`. */
-  readonly futileHangWaitMs: number
   /** A hung disk that works again within this time was only slow. Otherwise it has failed. */
   readonly passingHangMs: number
   /** A slow member that seems well this soon after its demotion may be quick only for lack of load. */
@@ -138,7 +136,6 @@ export const DEFAULT_PLANNER_LIMITS: PlannerLimits = {
   probationForgottenMs: 1_800_000,
   futileWaitMs: 30_000,
   futileWaitMaxMs: 86_400_000,
-  futileHangWaitMs: 2_500,
   passingHangMs: 5_000,
   passingSlownessMs: 20_000,
   needlessJoinMs: 10_000,

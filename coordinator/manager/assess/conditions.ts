@@ -39,7 +39,7 @@ const FAULTS: readonly FaultCheck[] = [
   function hungDisk(chain, who) {
     if (!hasHungDisk(chain.view, who)) return null
     const evidence = `a sync has run for ${Math.round(reportedHealth(chain.view, who.server)?.syncMs ?? 0)} ms`
-    const hearingMs = hearingsOf(chain).hearingMs + hungMemberWaitMs(chain)
+    const hearingMs = hearingsOf(chain).hearingMs + hungMemberWaitMs(chain, who)
     return { grade: 'blocks-commits', why: 'has a hung disk', evidence, cause: 'hung', hearingMs }
   },
 

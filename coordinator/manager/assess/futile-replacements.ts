@@ -9,10 +9,12 @@
  */
 import { toServerIds } from '../../../protocol/chain-config.ts'
 import type { ServerDemotionRecord } from '../../../protocol/probation.ts'
-import type { ChainContext } from '../chain-context.ts'
+import { type ChainContext, endedAfterMs, reportedReplicaState } from '../chain-context.ts'
 import type { PlannerLimits } from '../limits.ts'
 import { lowestBy, type RejoinProbationTimers } from '../view.ts'
+import { hearingsOf } from './blame.ts'
 import type { ListedServer } from './grades.ts'
+import { hasHungDisk, registeredMembersNotLeaving, reportsUnreachable } from './reports.ts'
 
 /** Returns the probation of the server that has last made the chain's streak longer. */
 const lastProbationOfStreak = ({ state, config }: ChainContext): RejoinProbationTimers | undefined =>
@@ -36,13 +38,43 @@ export function waitAfterStreakMs(limits: PlannerLimits, record: ServerDemotionR
 export const slowMemberWaitMs = (chain: ChainContext): number =>
   waitAfterStreakMs(chain.state.limits, lastProbationOfStreak(chain)?.record)
 
-/** Returns how much longer a member's sync may hang. That stays short, because the disk may have failed. */
-export function hungMemberWaitMs(chain: ChainContext): number {
-  const { futileHangWaitMs, passingHangMs } = chain.state.limits
-  return Math.min(
-    passingHangMs,
-    futileHangWaitMs * countFutileReplacements(lastProbationOfStreak(chain)?.record),
-  )
+/**
+ * Returns how much longer a member's sync may hang. A failed disk looks like the others until it has outlasted
+ * their hangs, so the wait is the longest of these. Any other sign of a failure ends it.
+ */
+export function hungMemberWaitMs(chain: ChainContext, who: ListedServer): number {
+  const { view, state, config } = chain
+  const record = lastProbationOfStreak(chain)?.record
+  const hasFailed =
+    reportedReplicaState(chain, who) === 'failed' ||
+    registeredMembersNotLeaving(view, config).some(({ server }) =>
+      reportsUnreachable(view, server, who.server),
+    )
+  if (hasFailed || countFutileReplacements(record) === 0) return 0
+  return Math.min(state.limits.passingHangMs, record?.longestHangMs ?? 0)
+}
+
+/**
+ * Times the hangs of a member's disk, also beyond its demotion, and keeps the longest one that has passed. A hang
+ * that no wait would have covered was a failure, and does not count.
+ *
+ * @param running - the server's probation, if one is running.
+ */
+export function noteHang(
+  chain: ChainContext,
+  who: ListedServer,
+  running: RejoinProbationTimers | undefined,
+): void {
+  if (who.role !== 'member' && !running?.awaitsRecovery) return
+  const hangMs = endedAfterMs(chain, who, 'timed hang', hasHungDisk(chain.view, who))
+  if (hangMs === null || hangMs > hearingsOf(chain).hearingMs + chain.state.limits.passingHangMs) return
+  const probation = running ?? lastProbationOfStreak(chain)
+  if (probation) keepLongestHang(probation, Math.ceil(hangMs))
+}
+
+function keepLongestHang(probation: RejoinProbationTimers, hangMs: number): void {
+  const { record } = probation
+  if (hangMs > (record.longestHangMs ?? 0)) probation.record = { ...record, longestHangMs: hangMs }
 }
 
 /**
@@ -56,6 +88,7 @@ export function noteRecovery(chain: ChainContext, probation: RejoinProbationTime
   if (chain.view.nowMs - sinceMs > (record.cause === 'slow' ? passingSlownessMs : passingHangMs)) return
   const last = lastProbationOfStreak(chain)
   if (last !== probation) probation.record = { ...record, streak: (last?.record.streak ?? 0) + 1 }
+  keepLongestHang(probation, last?.record.longestHangMs ?? 0)
 }
 
 /** Keeps a streak from being forgotten, as long as the slowness goes on moving between the members. */

@@ -12,7 +12,7 @@ import type { DemotionCause, ServerDemotionRecord } from '../../../protocol/prob
 import type { ChainContext } from '../chain-context.ts'
 import type { PlannerLimits } from '../limits.ts'
 import type { ManagerClusterView, PlannerState, RejoinProbationTimers } from '../view.ts'
-import { noteRecovery, waitAfterStreakMs } from './futile-replacements.ts'
+import { noteHang, noteRecovery, waitAfterStreakMs } from './futile-replacements.ts'
 import type { Condition, ListedServer } from './grades.ts'
 import { hasHungDisk, registeredMembersNotLeaving } from './reports.ts'
 import { haveMembersAmpleRoom } from './room.ts'
@@ -96,12 +96,14 @@ export const liftedProbations = ({ orders, probations = [] }: ManagerClusterView
  */
 export function reviewProbation(
   chain: ChainContext,
-  { server, incarnation, role, leaving }: ListedServer,
+  who: ListedServer,
   condition: Condition | null,
 ): DemotionCause | null {
   const { view, config } = chain
+  const { server, incarnation, role, leaving } = who
   const { probations, limits } = chain.state
   const probation = probations.get(keyOf(config.chain, server))
+  noteHang(chain, who, probation?.record.isOver ? undefined : probation)
   if (probation === undefined || probation.record.isOver) return null
   const { record, sinceMs } = probation
   const isUnhealthy = preventsRecovery(condition, record.cause)

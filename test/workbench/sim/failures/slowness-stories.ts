@@ -79,7 +79,7 @@ async function rejoinUnderLoad(shape: Shape, bytesPerSecond: Record<string, numb
   return { links, assertWritersKeepTheirRate, ...story }
 }
 
-function startWriters(cluster: SimCluster, pauseMs: number): { readonly count: number } {
+function startWriters(cluster: SimCluster, pauseMs: number, bytes = VALUE_BYTES): { readonly count: number } {
   const client = new SimClient({
     network: cluster.network,
     process: cluster.addProcess('writer'),
@@ -92,7 +92,7 @@ function startWriters(cluster: SimCluster, pauseMs: number): { readonly count: n
   })
   const writes = { count: 0 }
   const expiry = { type: 'set', atWallMs: asMillis(0) } as const
-  const value = new Uint8Array(VALUE_BYTES)
+  const value = new Uint8Array(bytes)
   function write(writer: number): void {
     const key = asKey(`key-${writer}`)
     const command = { type: 'put', key, value, expiry, condition: null } as const
@@ -102,7 +102,7 @@ function startWriters(cluster: SimCluster, pauseMs: number): { readonly count: n
       writes.count++
       goOn()
     }
-    const request = { type: 'write', command, destination, timeoutMs: 10_000, bytes: VALUE_BYTES } as const
+    const request = { type: 'write', command, destination, timeoutMs: 10_000, bytes } as const
     client.process.run(() => client.submit(request, { done, failed: goOn }))
   }
   client.boot()
@@ -120,6 +120,66 @@ async function triesSpare(shape: Shape): Promise<void> {
 }
 
 const ONE_SPARE = { servers: 4, clients: 1, thinkMs: [100, 200] } as const
+
+type Server = SimCluster['servers'][number]
+type Fault = (server: Server, cluster: SimCluster) => void | Promise<void>
+
+const hangsFor =
+  (seconds: number): Fault =>
+  async ({ disk }, cluster) => {
+    disk.hang()
+    await cluster.seconds(seconds)
+    disk.release()
+  }
+
+const isSlowForAWhile: Fault = async ({ disk }, cluster) => {
+  disk.extraUs = 300_000
+  await cluster.seconds(8)
+  disk.extraUs = 0
+}
+
+const hangsForGood: Fault = ({ disk }) => disk.hang()
+
+const OTHER_FAILURES: Record<string, Fault> = {
+  dead: (server) => server.crash(),
+  frozen: ({ disk }) => disk.process.pause(),
+  'cut off'({ name }, { servers, network }) {
+    for (const other of servers) if (other.name !== name) network.cut(name, other.name)
+  },
+  full: ({ disk }) => disk.fill(0.5),
+  'unable to write'({ disk }) {
+    disk.full = true
+  },
+  async 'frozen after it has reported a hung disk'({ disk }, cluster) {
+    disk.hang()
+    await cluster.seconds(2.4)
+    disk.process.pause()
+  },
+}
+
+/** Gets one head replaced by each of the earlier faults, and returns how long the next one stays after its failure. */
+async function secondsToLeave(failure: Fault, earlier: readonly Fault[] = []): Promise<number> {
+  const { cluster, serving, secondsUntil } = await begin({ ...ONE_SPARE, clients: 0 })
+  startWriters(cluster, PAUSE_MS, 10)
+  const head = () => cluster.server(serving()[0] ?? '')
+  await cluster.seconds(3)
+  for (const fault of earlier) {
+    await fault(head(), cluster)
+    await cluster.seconds(12)
+  }
+  assert.equal(cluster.observer.chains.dropCount('c0'), earlier.length)
+  const failed = head()
+  await failure(failed, cluster)
+  return secondsUntil(() => !serving().includes(failed.name), 10)
+}
+
+/** The times may differ a little, because a failure is noticed only with the next write, probe or report. */
+function assertAbout(seconds: number, expected: number, what: string): void {
+  assert.ok(
+    Math.abs(seconds - expected) <= 0.5,
+    `a member that is ${what} left after ${seconds} s, not ${expected} s`,
+  )
+}
 
 export const SLOWNESS_STORIES = {
   'a joiner with a thin link leaves the writers their rate, and gives way to a spare': () => triesSpare({}),
@@ -180,6 +240,28 @@ export const SLOWNESS_STORIES = {
         ?.disk.process.crash()
     })
     assert.ok(fourth > 60, 'the new manager has forgotten the wait')
+  },
+
+  async 'futile replacements of members that were only slow do not delay that of a hung one'() {
+    assertAbout(await secondsToLeave(hangsForGood, [isSlowForAWhile, isSlowForAWhile]), 2.5, 'hung')
+  },
+
+  async 'a hung member leaves as soon as it has outlasted the hangs that have passed'() {
+    assertAbout(await secondsToLeave(hangsForGood, [hangsFor(3), hangsFor(3)]), 3.5, 'hung')
+    assertAbout(await secondsToLeave(hangsForGood, [hangsFor(7), hangsFor(3)]), 7.5, 'hung')
+  },
+
+  async 'a disk that has failed for a while does not lengthen the wait for the next one'() {
+    assertAbout(await secondsToLeave(hangsForGood, [hangsFor(3), hangsFor(3), hangsFor(8)]), 3.5, 'hung')
+  },
+
+  async 'futile replacements do not delay that of a member that has failed in another way'() {
+    for (const [what, failure] of Object.entries(OTHER_FAILURES))
+      assertAbout(
+        await secondsToLeave(failure, [hangsFor(6), hangsFor(6)]),
+        await secondsToLeave(failure),
+        what,
+      )
   },
 
   async 'if all disks hang now and then, only the first two members are replaced, and one that has failed'() {
