@@ -195,16 +195,20 @@ export class View<Value> {
   }
 
   /**
-   * Yields all entries in the byte order of their keys. `options.prefix` follows the view's prefix.
+   * Yields all entries in the byte order of their keys. `prefix` and `after` follow the view's prefix.
    *
    * @example
    * for await (const { key, value } of users.scan()) console.log(key, value.name)
    */
   async *scan(
-    options: ScanOptions & { readonly prefix?: string } = {},
+    options: ScanOptions & { readonly prefix?: string; readonly after?: string } = {},
   ): AsyncGenerator<Entry<Value>, void, void> {
     checkOptionFields('scan', options, SCAN_OPTION_FIELDS)
-    for await (const item of this.#store.scan({ ...options, prefix: this.#wholeKey(options.prefix ?? '') }))
+    const range = {
+      prefix: this.#wholeKey(options.prefix ?? ''),
+      ...(options.after !== undefined && { after: this.#wholeKey(options.after) }),
+    }
+    for await (const item of this.#store.scan({ ...options, ...range }))
       yield this.#entryOf(item.key.slice(this.prefix.length), item)
   }
 

@@ -86,6 +86,13 @@ describe('a view', () => {
     expect((await watch.next()).value).toMatchObject({ key: 'a', value: null, deleted: true })
   })
 
+  test('goes on with a scan after a key that it has yielded', async () => {
+    const view = client.view<number>('paged:')
+    await view.put('a', 1)
+    await view.put('b', 2)
+    expect(await collect(view.scan({ after: 'a' }))).toMatchObject([{ key: 'b', value: 2 }])
+  })
+
   test('keeps values that are falsy', async () => {
     const view = client.view('falsy:')
     for (const value of [0, '', false]) {
