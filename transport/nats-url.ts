@@ -36,10 +36,11 @@ export function parseNatsUrl(url: string): ParsedNatsUrl {
       `transport ${JSON.stringify(withoutUrlLogin(url))}: use nats://host:port[,host:port...]`,
     )
   }
-  const [user, password] = (match[1] ?? '').split(':').map(decodeURIComponent)
+  const [user = '', ...passwordParts] = (match[1] ?? '').split(':').map(decodeURIComponent)
+  const login = passwordParts.length === 0 ? { token: user } : { user, password: passwordParts.join(':') }
   return {
     servers: servers.filter((server) => server !== null),
-    ...(!user ? {} : password === undefined ? { token: user } : { user, password }),
+    ...(user === '' ? {} : login),
     ...parseQuery(match[3] ?? ''),
   }
 }

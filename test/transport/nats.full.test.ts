@@ -126,6 +126,7 @@ test('a NATS URL gives servers and credentials, and a malformed one is refused w
     user: 'u',
     password: 'p@',
   })
+  expect(parseNatsUrl('nats://u:with:colon@h')).toMatchObject({ user: 'u', password: 'with:colon' })
   expect(parseNatsUrl('nats://secret@h:1')).toEqual({ servers: ['h:1'], token: 'secret' })
   expect(parseNatsUrl('nats://h?user=u&password=/p&ca=/c&tls=true')).toEqual({
     servers: ['h:4222'],
