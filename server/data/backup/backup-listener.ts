@@ -78,11 +78,11 @@ export function backupRoute(options: {
     const staleSlots = staleText === null ? null : parseJsonWithSchema(slotRangesSchema, staleText)
     if (staleText !== null && staleSlots === null)
       return refuse(400, 'stale-slots must list ranges of slots, such as [[0,16383]]')
-    if (running >= BACKUPS_MAX)
-      return refuse(BACKUP_BUSY_STATUS, `${running} backups are being taken here; try again later`)
     let backup: ChainBackup
     try {
       if (staleSlots === null) await catchUp(server, asChainId(name))
+      if (running >= BACKUPS_MAX)
+        return refuse(BACKUP_BUSY_STATUS, `${running} backups are being taken here; try again later`)
       backup = beginBackup(server, options.clusterId, name, staleSlots && mergeRanges(staleSlots))
     } catch (error) {
       return refuse(503, asError(error).message)
