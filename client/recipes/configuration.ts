@@ -130,18 +130,18 @@ export function watchConfiguration(
   path: string,
   deliver: (configuration: Configuration) => void,
 ): Stop {
-  let stopped = false
+  const stopping = new AbortController()
   const ready = `${path}/${READY}`
   const stopWatching = client.watchData(ready, (znode) => {
     if (znode === null) return
     const readAndDeliver = async () => {
-      const configuration = await tryReadWithReady(client, path)
-      if (configuration !== null && !stopped) deliver(configuration)
+      const configuration = await retryOnConnectionLoss(() => tryReadWithReady(client, path), stopping.signal)
+      if (configuration !== null && !stopping.signal.aborted) deliver(configuration)
     }
-    readAndDeliver().catch(() => {}) // the connection broke: `watchData` reads again once it is back
+    readAndDeliver().catch(() => {}) // The watch was stopped, or the session has ended.
   })
   return () => {
-    stopped = true
+    stopping.abort()
     stopWatching()
   }
 }

@@ -209,9 +209,10 @@ class Participant implements Inside {
   async leave(options: WaitOptions = {}): Promise<void> {
     const path = this.#path
     for (;;) {
+      const { names } = await retryOnConnectionLoss(() => readBarrier(this.#client, path), options.signal)
+      // The round is read after the names, so that they cannot be those of the next round.
       if ((await retryOnConnectionLoss(() => readRound(this.#client, path), options.signal)) !== this.round)
         return
-      const { names } = await retryOnConnectionLoss(() => readBarrier(this.#client, path), options.signal)
       const own = this.#ownPath.slice(path.length + 1)
       const [first] = names
       const last = names.at(-1)

@@ -42,7 +42,10 @@ export interface QueueItem {
   giveBack(): Promise<void>
 }
 
-/** Appends an item exactly once, even if the reply to the first try was lost. */
+/**
+ * Appends an item. If the reply is lost, it looks for the item before it tries again. So the item is appended
+ * twice only if a consumer has finished it in between.
+ */
 export async function enqueue(
   client: CoordinatorClient,
   path: string,

@@ -1,5 +1,6 @@
-import { afterAll, beforeAll, describe, expect, test } from 'vitest'
+import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest'
 import type { CoordinatorClient } from '../../../client/coordinator/api.ts'
+import { CoordinatorError } from '../../../client/coordinator/errors.ts'
 import {
   type Configuration,
   publishAtOnce,
@@ -115,6 +116,16 @@ describe('one transaction', () => {
       configurationText(await readAtOnce(reader, '/two')),
     )
   })
+})
+
+test('a watcher gets the configuration although a read of its parts loses the connection', async () => {
+  await publishWithReady(writer, '/lost-read', parts('one'))
+  const watcher = world.client()
+  await watcher.sync()
+  vi.spyOn(watcher, 'getChildren').mockRejectedValueOnce(new CoordinatorError('CONNECTION_LOSS', 'in a test'))
+  const seen: string[] = []
+  onTestFinished(watchConfiguration(watcher, '/lost-read', (found) => seen.push(configurationText(found))))
+  await eventually('the configuration', () => seen.includes(expectedText('one')))
 })
 
 // This test kills the leader, so it must run last. The clients of the tests above know only one coordinator
