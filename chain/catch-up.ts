@@ -7,7 +7,7 @@
 import { asSeq, type Seq } from '../protocol/ids.ts'
 import { unreachable } from '../protocol/invariants.ts'
 import { committedBytes, countConfirmedBytes, joinPaceOf } from './join-pace.ts'
-import type { DownstreamLink, Replica } from './state.ts'
+import { type DownstreamLink, isJoiner, type Replica } from './state.ts'
 
 /** The sender may commit this many bytes for each byte that a lagging joiner confirms. */
 const WRITE_SHARE = 3 / 4
@@ -16,7 +16,8 @@ const SILENT_AFTER_RETRIES = 4
 
 /** Notes whether the successor lags. It begins with a credit of `retainedBytesMax` bytes of writes. */
 export function trackCatchUp(replica: Replica, downstream: DownstreamLink): void {
-  if (downstream.sent >= replica.log.commit.seq) downstream.catchUp = null
+  const lags = downstream.sent < replica.log.commit.seq || joinPaceOf(replica, downstream)?.isBehind
+  if (!lags) downstream.catchUp = null
   else
     downstream.catchUp ??= {
       committedBytesMax: committedBytes(replica) + replica.limits.retainedBytesMax,
@@ -78,6 +79,16 @@ function bytesAllowedByRound(replica: Replica, downstream: DownstreamLink): numb
     default:
       return unreachable(round.rate)
   }
+}
+
+/**
+ * Returns the commit point for an ack. A joiner learns of commits before its disk has the entries. It names
+ * only durable ones, as a member does, so that its sender sees how far the disk lags.
+ */
+// Mutant: joiner-hides-its-disk
+export function commitToAck(replica: Replica): Seq {
+  const { seq } = replica.log.commit
+  return isJoiner(replica) ? asSeq(Math.min(seq, replica.walDurable)) : seq
 }
 
 /**

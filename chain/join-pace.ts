@@ -7,8 +7,10 @@
  * clients write. A joiner that does not get closer is reported to the manager.
  */
 import type { ServerIncarnation } from '../protocol/chain-config.ts'
+import { NO_SEQ } from '../protocol/ids.ts'
 import type { ReplicaOutbox } from './events.ts'
 import type { CommitRate, JoinPace, Round, Trial } from './join-pace-state.ts'
+import { takeWhile } from './log.ts'
 import type { DownstreamLink, Replica } from './state.ts'
 
 /** The share of their rate that writers keep. We guarantee 3/4, and the margin covers measuring errors. */
@@ -21,10 +23,16 @@ const ROUND_RETRIES = 8
 const LIMITED_ROUNDS_MAX = 8
 /** A joiner's progress is measured over this many rounds, so that they include free and limited ones. */
 const TRIAL_ROUNDS = 10
+/** A joiner that lags for a whole trial must confirm this multiple of the writes. A constant lag fails. */
+const GAINING_SHARE = 1.02
 /** A longer round trip is attributed to queueing and not to distance, even if none was ever shorter. */
 const DISTANCE_MS_MAX = 200
 /** A round trip of this multiple of the shortest one, or longer, also indicates queueing. */
 const QUEUEING_FACTOR = 1.5
+/** A joiner may lag by a round trip of this length at once, and by a longer one only if that is steady. */
+const EARTH_ROUND_TRIP_MS = 300
+/** A round trip is steady if it changes by less than this share during a round. */
+const STEADY_SHARE = 0.05
 
 export const committedBytes = ({ log }: Replica): number => log.addedBytes - log.dirtyBytes
 
@@ -37,7 +45,7 @@ export function countConfirmedBytes(replica: Replica, link: DownstreamLink, byte
   if (pace !== null) pace.round.confirmedBytes += bytes
 }
 
-/** Advances the rounds, after an iteration has sent its entries. They begin when entries first queue up. */
+/** Advances the rounds, after an iteration has sent its entries. They begin when the joiner first links. */
 // Mutant: slow-joiner-sets-the-pace
 export function updateJoinPace(replica: Replica, link: DownstreamLink | null, out: ReplicaOutbox): void {
   const { nowMs, limits } = replica
@@ -45,34 +53,67 @@ export function updateJoinPace(replica: Replica, link: DownstreamLink | null, ou
   const known = replica.joinPace?.joiner
   if (known?.server !== joiner?.server || known?.incarnation !== joiner?.incarnation) replica.joinPace = null
   if (joiner === null) return
-  const lags = link?.server === joiner.server && link.catchUp !== null
-  // A link's window grows with its round trip. So a thin link can hold a long queue, although all is sent.
-  const hasLongQueue = link?.server === joiner.server && link.unconfirmedBytes > limits.joinerBytesMax
-  if (replica.joinPace === null && !lags && !hasLongQueue) return
+  const isLinked = link?.server === joiner.server
+  if (replica.joinPace === null && !isLinked) return
   replica.joinPace ??= {
     joiner,
-    round: newRound(replica, { type: 'free' }),
+    beganAt: nowMs,
+    round: newRound(replica, link, { type: 'free' }),
     trial: newTrial(),
     starvedSince: null,
-    isBehind: link?.snapshot !== null, // it has begun at the end of the log, and has not kept up
+    recentCommits: [],
+    dueSeq: NO_SEQ,
+    isRoundTripSteady: false,
+    isBehind: false,
     isOutrun: false,
   }
   const pace = replica.joinPace
+  if (isLinked) measureLag(replica, pace, link)
+  const hasUnsent = isLinked && link.sent < replica.log.commit.seq
   pace.round.starvedMs += nowMs - (pace.starvedSince ?? nowMs)
-  pace.starvedSince = lags && waitsForSender(replica, link, out) ? nowMs : null
+  pace.starvedSince = hasUnsent && waitsForSender(replica, link, out) ? nowMs : null
   // The sender has dropped the link, because its log no longer reaches back to the joiner.
   if (link === null && pace.isBehind) pace.isOutrun = true
-  pace.round.hasAlwaysLagged &&= lags
-  const hasConfirmedAll = !lags && link?.snapshot === null && link.unconfirmedBytes === 0
-  if (hasConfirmedAll) pace.isBehind = false
   if (nowMs - pace.round.beganAt < ROUND_RETRIES * limits.retryMs) return
-  const next = newRound(replica, nextRate(replica, pace.round))
-  const hasKeptUp =
-    pace.round.confirmedBytes >= WRITERS_SHARE * (next.committedBytes - pace.round.committedBytes)
-  pace.isBehind = !hasConfirmedAll && (pace.round.hasAlwaysLagged || !hasKeptUp)
+  const lags = hasUnsent || pace.isBehind
+  const next = newRound(replica, link, lags ? nextRate(replica, pace.round) : { type: 'free' })
+  pace.isRoundTripSteady = isLinked && !hasUnsent && isRoundTripSteady(link, pace.round)
   addRoundToTrial(pace, next, lags)
   pace.round = next
 }
+
+/**
+ * Decides whether the joiner is behind: an entry must be durable there within `allowedLagMs` of its commit.
+ * It does not matter whether the entry waits at the sender, on the link or for the joiner's disk.
+ */
+// Mutant: lagging-joiner-is-appended
+function measureLag(replica: Replica, pace: JoinPace, link: DownstreamLink): void {
+  const { nowMs, limits, log } = replica
+  const { recentCommits } = pace
+  const newest = recentCommits.at(-1)
+  const isSampleDue = newest === undefined || nowMs - newest.committedAt >= limits.heartbeatMs / 2
+  if (isSampleDue && log.commit.seq > (newest?.seq ?? pace.dueSeq))
+    recentCommits.push({ seq: log.commit.seq, committedAt: nowMs })
+  const allowedMs = allowedLagMs(replica, pace, link)
+  const due = takeWhile(recentCommits, ({ committedAt }) => nowMs - committedAt > allowedMs)
+  pace.dueSeq = due.at(-1)?.seq ?? pace.dueSeq
+  pace.isBehind = link.commit < pace.dueSeq
+}
+
+/**
+ * Returns the round trip plus a margin. A small store is copied before a long queue can form. So the margin
+ * begins small, and grows like the lag of a joiner that takes just `WRITERS_SHARE` of the writes.
+ */
+function allowedLagMs({ nowMs, limits }: Replica, pace: JoinPace, link: DownstreamLink): number {
+  const leastMs = link.leastHopMs ?? EARTH_ROUND_TRIP_MS
+  const distanceMs = pace.isRoundTripSteady ? leastMs : Math.min(leastMs, EARTH_ROUND_TRIP_MS)
+  const marginMs = Math.max(limits.heartbeatMs / 2, (1 - WRITERS_SHARE) * (nowMs - pace.beganAt))
+  return distanceMs + Math.min(marginMs, limits.retryMs)
+}
+
+/** On a thin link even the shortest round trip may include a queue. But a queue grows or drains. */
+const isRoundTripSteady = ({ hopMs, leastHopMs }: DownstreamLink, round: Round): boolean =>
+  Math.abs(hopMs - round.hopMs) < STEADY_SHARE * hopMs && hopMs < QUEUEING_FACTOR * (leastHopMs ?? 0)
 
 /**
  * Returns the joiner if at least two members serve, and otherwise null. With only one copy of the data,
@@ -122,22 +163,22 @@ function addRoundToTrial(pace: JoinPace, next: Round, lags: boolean): void {
   const { trial, round } = pace
   trial.committedBytes += next.committedBytes - round.committedBytes
   trial.confirmedBytes += round.confirmedBytes
-  if ((lags || pace.isBehind) && next.rate.type !== 'below-confirmed') trial.laggingRounds++
+  if (lags && next.rate.type !== 'below-confirmed') trial.laggingRounds++
   if (++trial.rounds < TRIAL_ROUNDS) return
   // A joiner that falls out of the log begins again at its end, and so does not lag for a while.
-  const neededShare = trial.laggingRounds === trial.rounds ? 1 : WRITERS_SHARE
+  const neededShare = trial.laggingRounds === trial.rounds ? GAINING_SHARE : WRITERS_SHARE
   pace.isOutrun = trial.laggingRounds > 0 && trial.confirmedBytes < neededShare * trial.committedBytes
   pace.trial = newTrial()
 }
 
-const newRound = (replica: Replica, rate: CommitRate): Round => ({
+const newRound = (replica: Replica, link: DownstreamLink | null, rate: CommitRate): Round => ({
   rate,
   beganAt: replica.nowMs,
   addedBytes: replica.log.addedBytes,
   committedBytes: committedBytes(replica),
   confirmedBytes: 0,
   starvedMs: 0,
-  hasAlwaysLagged: true,
+  hopMs: link?.hopMs ?? 0,
 })
 
 const newTrial = (): Trial => ({ rounds: 0, laggingRounds: 0, committedBytes: 0, confirmedBytes: 0 })

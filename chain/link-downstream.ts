@@ -120,7 +120,6 @@ export function onAck(replica: Replica, from: ServerId, message: Ack, out: Repli
   if (downstream === null || downstream.server !== from || downstream.attempt !== message.attempt) return
   updateLinkFromAck(replica, downstream, message)
   replica.hooks.onAck(replica, message)
-  downstream.commit = asSeq(Math.max(downstream.commit, message.commit))
   // The tail's downstream neighbour is a joining replica. Its ack only repeats the commit point that the tail
   // sent, so the tail learns nothing from it.
   if (isTail(replica) || message.commit <= replica.log.commit.seq) return
@@ -149,6 +148,7 @@ export function updateLinkFromAck(replica: Replica, downstream: DownstreamLink, 
     () => `${replica.chain}: ${from} says it received ${message.received}, ${downstream.sent} were sent`,
   )
   downstream.received = asSeq(Math.max(downstream.received, message.received))
+  downstream.commit = asSeq(Math.max(downstream.commit, message.commit))
   let confirmed = 0
   for (const { last, bytes } of downstream.unconfirmed) {
     if (last > downstream.received) break

@@ -8,7 +8,7 @@ import type { ChainMessage } from '../protocol/chain-messages.ts'
 import { asMillis, asSeq, NO_SEQ, type ServerId } from '../protocol/ids.ts'
 import { invariant } from '../protocol/invariants.ts'
 import { answerHeldReadBarriers } from './barrier.ts'
-import { isFarAheadOfDisk } from './catch-up.ts'
+import { commitToAck, isFarAheadOfDisk } from './catch-up.ts'
 import { advanceCommitPoint, commitAtTail, persistNewEntries } from './commit.ts'
 import type { ReplicaOutbox } from './events.ts'
 import { needsRebuild } from './recovery/damage.ts'
@@ -110,7 +110,8 @@ const ACK_EVERY_ENTRIES = 256
 export function sendAck(replica: Replica, out: ReplicaOutbox): void {
   const { upstream, config, log, limits } = replica
   if (upstream === null || !upstream.linked || config === null) return
-  const hasNewCommit = log.commit.seq > upstream.ackedCommit
+  const commit = commitToAck(replica)
+  const hasNewCommit = log.commit.seq > upstream.ackedCommit || commit > upstream.ackedDurableCommit
   const mayConfirm = !isFarAheadOfDisk(replica)
   const isConfirmationDue =
     mayConfirm &&
@@ -125,7 +126,7 @@ export function sendAck(replica: Replica, out: ReplicaOutbox): void {
     type: 'ack',
     epoch: config.epoch,
     attempt: upstream.attempt,
-    commit: log.commit.seq,
+    commit,
     received: upstream.ackedReceived,
     echo: upstream.echo,
     belowMs: Math.floor(roundTripToTailMs(replica)),
@@ -133,6 +134,7 @@ export function sendAck(replica: Replica, out: ReplicaOutbox): void {
   })
   out.send(upstream.server, ack)
   upstream.ackedCommit = log.commit.seq
+  upstream.ackedDurableCommit = commit
   upstream.ackWanted = false
   upstream.ackedAt = replica.nowMs
 }
@@ -162,6 +164,7 @@ export function reconnectUpstream(replica: Replica, out: ReplicaOutbox): void {
     echo: asMillis(-1),
     aboveMs: replica.upstream?.server === source.server ? replica.upstream.aboveMs : 0,
     ackedCommit: NO_SEQ,
+    ackedDurableCommit: NO_SEQ,
     ackedReceived: NO_SEQ,
     ackedBytes: replica.log.addedBytes,
     ackWanted: false,

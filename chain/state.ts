@@ -64,7 +64,9 @@ interface UpstreamLink {
   echo: Millis
   /** The round trip between the head and this replica, as the predecessor has reported it. */
   aboveMs: number
+  /** The commit point at the last ack, and the part of it that the ack named (`commitToAck`). */
   ackedCommit: Seq
+  ackedDurableCommit: Seq
   ackedReceived: Seq
   /** The log's `addedBytes` at the last ack. */
   ackedBytes: number
@@ -104,7 +106,7 @@ export interface DownstreamLink {
   belowMs: number
   /** The rate of reads at the successor and at all members after it, as the successor has reported it. */
   readsPerSecond: number
-  /** Set while the successor has not been sent all committed entries (`catch-up.ts`). */
+  /** Set while the successor has not been sent all committed entries, or is behind (`catch-up.ts`). */
   catchUp: { committedBytesMax: number; confirmedAt: Millis } | null
   snapshot: OutgoingSnapshot | null
 }

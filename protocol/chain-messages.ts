@@ -102,7 +102,8 @@ export type ChainMessage =
     }
   /**
    * Successor to predecessor: all entries up to `commit` have committed. Acks are cumulative, so a later ack
-   * makes up for a lost one (PROTOCOL, trap 5). The entries up to `received` need not be sent again.
+   * makes up for a lost one (PROTOCOL, trap 5). The entries up to `received` need not be sent again. A
+   * joiner's `commit` ends at its last durable entry.
    */
   | {
       readonly type: 'ack'

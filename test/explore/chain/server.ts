@@ -178,6 +178,8 @@ function rulesAt(nowMs: number): CanonicalRules {
       gathersUntil: (until) => nowMs < Number(until),
       requestedAt: ageAtTick(retryMs),
       askedAt: 'skip',
+      beganAt: age(retryMs * 8), // a round of a join
+      committedAt: age(retryMs * 2),
       // A request for the data of moving slots is checked for a timeout after every event, not only at ticks.
       // So it needs `age` instead of `ageAtTick`.
       pageRequest: (value) => {

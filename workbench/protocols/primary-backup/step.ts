@@ -1,5 +1,6 @@
 /** The core of primary/backup: events in, effects out, like the chain's. */
 
+import { commitToAck } from '../../../chain/catch-up.ts'
 import { recordDurablePosition } from '../../../chain/commit.ts'
 import {
   beginOwnIncarnation,
@@ -313,7 +314,7 @@ function flush(state: PrimaryBackupState, out: ReplicaOutbox): void {
 
 /** Sends the primary an ack with the last seq that is durable at this backup. */
 function ackDurable({ replica }: PrimaryBackupState, out: ReplicaOutbox): void {
-  const { upstream, config, log } = replica
+  const { upstream, config } = replica
   if (upstream === null || !upstream.linked || config === null) return
   const durable = localDurableSeq(replica)
   if (durable <= upstream.ackedReceived && !upstream.ackWanted) return
@@ -321,7 +322,7 @@ function ackDurable({ replica }: PrimaryBackupState, out: ReplicaOutbox): void {
     type: 'ack',
     epoch: config.epoch,
     attempt: upstream.attempt,
-    commit: log.commit.seq,
+    commit: commitToAck(replica),
     received: durable,
     echo: upstream.echo,
     belowMs: 0,

@@ -151,6 +151,17 @@ export const CHAIN_RULES_FOR_MUTANTS = {
     rule: 'while two members serve, a slow joiner costs the writers at most a quarter',
     mutant: { change: 'remove', noticed: { story: 'a joiner with a thin link' } },
   },
+  'lagging-joiner-is-appended': {
+    rule: 'a joiner becomes a member only while it stores entries soon after their commit',
+    mutant: { change: 'remove', noticed: { story: 'a thin joiner does not become a member' } },
+  },
+  'joiner-hides-its-disk': {
+    rule: 'a joiner acks only a commit point that is durable on its own disk',
+    mutant: {
+      change: (_: unknown, { log }: Replica) => log.commit.seq,
+      noticed: { story: 'a joiner with a slow disk' },
+    },
+  },
   'writers-never-yield': {
     rule: 'writers that saturate a chain leave some of their rate to a joiner',
     mutant: { change: () => ({ type: 'free' }), noticed: { story: 'a joiner that is as quick' } },

@@ -48,7 +48,7 @@ async function rejoinUnderLoad(shape: Shape, bytesPerSecond: Record<string, numb
   }
   const story = await begin({ clients: 0, ...sizes, ...shape })
   const { cluster, serving, secondsUntil } = story
-  const writes = startWriters(cluster, pauseMs)
+  const writes = startWriters(cluster, pauseMs, shape.valueBytesMax ?? VALUE_BYTES)
   await cluster.seconds(1)
   const staying = serving().slice(0, -1)
   const joiner = serving().at(-1) ?? ''
@@ -66,7 +66,11 @@ async function rejoinUnderLoad(shape: Shape, bytesPerSecond: Record<string, numb
   }
   const freeRate = await rateOver(5)
   cluster.server(joiner).boot()
-  await secondsUntil(() => cluster.config('c0')?.joining?.server === joiner, 10)
+  // The steps are short, so that a story can add a fault before the join ends.
+  for (let ms = 0; cluster.config('c0')?.joining?.server !== joiner; ms++) {
+    assert.ok(ms < 10_000, `${joiner} does not join`)
+    await cluster.seconds(0.001)
+  }
   async function assertWritersKeepTheirRate(seconds: number): Promise<void> {
     for (let passed = 0; passed < seconds; passed += 5) {
       const rate = await rateOver(5)
@@ -79,7 +83,7 @@ async function rejoinUnderLoad(shape: Shape, bytesPerSecond: Record<string, numb
   return { links, assertWritersKeepTheirRate, ...story }
 }
 
-function startWriters(cluster: SimCluster, pauseMs: number, bytes = VALUE_BYTES): { readonly count: number } {
+function startWriters(cluster: SimCluster, pauseMs: number, bytes: number): { readonly count: number } {
   const client = new SimClient({
     network: cluster.network,
     process: cluster.addProcess('writer'),
@@ -119,6 +123,8 @@ async function triesSpare(shape: Shape): Promise<void> {
   await secondsUntil(() => serving().includes('n4'), 10)
 }
 
+const SMALL_VALUES = { valueBytesMax: 500 } as const
+const SMALL_SNAPSHOT = { valueBytesMax: 10_000, retainedLogBytesMax: 0, retainedBytesMax: 1e6 } as const
 const ONE_SPARE = { servers: 4, clients: 1, thinkMs: [100, 200] } as const
 
 type Server = SimCluster['servers'][number]
@@ -195,6 +201,30 @@ export const SLOWNESS_STORIES = {
     await story.secondsUntil(() => /n3 cannot catch up with c0/.test(story.notes()), 10)
     await story.assertWritersKeepTheirRate(15)
     assert.equal(story.cluster.observer.chains.dropCount('c0'), 1)
+  },
+
+  async 'a thin joiner does not become a member, although its snapshot ends before much has queued'() {
+    const story = await rejoinUnderLoad(SMALL_SNAPSHOT, { n3: 150_000 }, 100)
+    await story.assertWritersKeepTheirRate(5)
+    assert.equal(story.cluster.config('c0')?.members.length, 2)
+  },
+
+  async 'a joiner with a slow disk leaves the writers their rate, and gives way to a spare'() {
+    const story = await rejoinUnderLoad({ servers: 4, ...SMALL_VALUES }, {})
+    story.cluster.server('n3').disk.extraUs = 500_000
+    await story.assertWritersKeepTheirRate(10)
+    // The joiner gets closer in the first trial, because it takes the writes that it has missed.
+    await story.secondsUntil(() => /n3 cannot catch up with c0/.test(story.notes()), 35)
+    assert.equal(story.cluster.observer.chains.dropCount('c0'), 1)
+    story.cluster.server('n4').boot()
+    await story.secondsUntil(() => story.serving().includes('n4'), 10)
+  },
+
+  async 'a very distant joiner gets in, although it always lacks the newest writes'() {
+    const { cluster, serving, secondsUntil } = await rejoinUnderLoad(SMALL_VALUES, {})
+    cluster.network.delay('n2', 'n3', 400_000)
+    cluster.network.delay('n3', 'n2', 400_000)
+    await secondsUntil(() => serving().length === 3, 10)
   },
 
   async 'a joiner that is a little too slow costs at most a quarter, and gets in when its link heals'() {
