@@ -283,6 +283,8 @@ export interface ReplicaOutbox {
   setStoreAside?(cause: 'damaged' | 'unopenable' | 'diverged', entries?: readonly Entry[]): boolean
   /** Marks this replica's data as damaged. The event `damaged` follows, unless it is marked already. */
   reportDamage?(reason: string): void
+  /** Whether the operator has marked this replica as damaged, and has thereby given up its rows. Default: no. */
+  isMarkedByOperator?(): boolean
   /** Clears the damage mark, because a checked snapshot has durably replaced the data. */
   reportRepair?(): void
   /**

@@ -13,7 +13,7 @@ import { advanceCommitPoint, commitAtTail, persistNewEntries } from './commit.ts
 import type { ReplicaOutbox } from './events.ts'
 import { needsRebuild } from './recovery/damage.ts'
 import { hasCorruptLog, hasRepeatedDecodeFailure } from './recovery/decode-failures.ts'
-import { adoptScrubProgress, offerNewestRows } from './recovery/differing-keys.ts'
+import { adoptScrubProgress, mayHoldOnlyGoodCopy, offerNewestRows } from './recovery/differing-keys.ts'
 import { outranksMemberThatWentOnAlone, setAsideIfDiverged } from './recovery/diverged.ts'
 import { persistTruncateOrReset } from './recovery/rewrite.ts'
 import { serveOrStandBy } from './recovery/second-member.ts'
@@ -236,6 +236,7 @@ export function onLinkAccept(
   if (message.transfer !== 0) {
     replica.standsBy = false
     if (message.scrub !== undefined) offerNewestRows(replica, message.scrub, out)
+    if (needsRebuild(replica) && mayHoldOnlyGoodCopy(replica, message.scrub, out)) return // the handshake is repeated
     expectSnapshotPages(replica, message, out)
   }
   if (message.scrub !== undefined) adoptScrubProgress(replica, message.scrub)

@@ -226,9 +226,10 @@ export type ChainMessage =
       readonly isBusy: boolean
       /**
        * Set by a server whose store is marked as damaged, also outside the chain: its earlier votes no longer
-       * count. Such a message answers no request, and has the number 0, so release 0.4.0 drops it.
+       * count, except for sound rows that only it has. The operator's decision withdraws those, too.
+       * Such a message answers no request, and has the number 0, so release 0.4.0 drops it.
        */
-      readonly withdraws?: true
+      readonly withdraws?: { readonly isOperatorDecision: boolean }
     }
   /** Head to member: "the others have outvoted you". The member marks itself as damaged. */
   | { readonly type: 'scrub-verdict'; readonly epoch: Epoch; readonly reason: string }

@@ -4,7 +4,7 @@
  */
 import * as v from 'valibot'
 import type { Entry } from './entry.ts'
-import { asKey, type Key } from './ids.ts'
+import { asKey, asServerId, type Key, type ServerId } from './ids.ts'
 import { countSchema, type SchemaOutput, serverIdSchema } from './json.ts'
 
 /** The tables of a store, in the order in which a scrub reads them. */
@@ -65,6 +65,21 @@ const differenceSchema = v.object({
   rightDigest: v.exactOptional(countSchema),
   /** The members whose row may be the right one. The others cannot end the difference by agreeing. */
   witnesses: v.exactOptional(v.array(serverIdSchema)),
+  /** Each sound row that may be the right one has a group here, of the members that have it. */
+  holders: v.exactOptional(v.array(v.array(serverIdSchema))),
+})
+
+/** A range that encloses differing keys for which the list has had no room. Both ends belong to it. */
+export type RefusedRange = SchemaOutput<typeof refusedRangeSchema>
+const refusedRangeSchema = v.object({
+  first: keySchema,
+  last: keySchema,
+  /** Whether the members were tied in one of those keys. */
+  wasUndecided: v.boolean(),
+  /** The members that were compared. The range is released only by a scrub in which all of them take part. */
+  witnesses: v.array(serverIdSchema),
+  /** The groups of `ScrubDifference.holders`, of all those keys together. */
+  holders: v.array(v.array(serverIdSchema)),
 })
 
 /** A position between two rows. Where it is nullable, null is the end of the last table. */
@@ -110,6 +125,7 @@ export const scrubProgressSchema = v.object({
   stale: v.exactOptional(v.array(v.object({ server: serverIdSchema, text: v.string() }))),
   /** The members that may be wrong in rows for which `differences` has had no room. */
   unlisted: v.exactOptional(v.array(serverIdSchema)),
+  refusedRanges: v.exactOptional(v.array(refusedRangeSchema)),
   /**
    * The seq from which all members refuse the listed keys. A mirror or a slot move that has not reached it
    * begins again. It lies beyond the log until the head has written that entry.
@@ -151,4 +167,27 @@ export function withoutOverwrittenKeys(progress: ScrubProgress, entries: Iterabl
     differences: differences.filter(remains),
     ...(settled && { settled: settled.filter(remains) }),
   }
+}
+
+export const findRefusedRange = (ranges: readonly RefusedRange[], key: Key): RefusedRange | undefined =>
+  ranges.find(({ first, last }) => first <= key && key <= last)
+
+/** Whether a server has a sound row that may be the right one, and that no other witness has. */
+export const isOnlyHolder = (
+  { witnesses = [], holders = [] }: ScrubDifference | RefusedRange,
+  server: ServerId,
+): boolean =>
+  witnesses.includes(server) &&
+  holders.some(
+    (group) => group.includes(server) && group.every((one) => one === server || !witnesses.includes(one)),
+  )
+
+const WITHOUT = ' without '
+
+/** Returns the id of an order by which the operator also gives up the rows of a server that is gone. */
+export const orderWithout = (order: string, server: string): string => order + WITHOUT + server
+
+export function serverGivenUpBy(order: string): ServerId | null {
+  const [, server] = order.split(WITHOUT)
+  return server === undefined ? null : asServerId(server)
 }

@@ -143,6 +143,8 @@ const scrubStatusSchema = v.object({
   endedAtWallMs: number,
   /** Describes some rows in which the members differ. */
   differences: v.array(text),
+  /** The number of key ranges that are refused as a whole, because too many keys differ. */
+  refusedRanges: optional(number),
 })
 
 /** The status of a replica, with what the server knows about its storage. */

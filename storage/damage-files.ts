@@ -12,6 +12,9 @@ import { createFolderDurably, directoryBytes, joinPath, namesIn, syncPath } from
 import type { DiskSpace } from './files/disk-space.ts'
 import type { FileSystem, StorageEnvironment } from './files/storage-environment.ts'
 
+/** A server ends its own marks with this line. A mark without it is a decision of the operator. */
+export const OWN_MARK_SUFFIX = '\n(found by the server)'
+
 const MARKS = 'damaged'
 const ASIDE = 'aside'
 const ENTRIES_FILE = 'entries.ndjson'

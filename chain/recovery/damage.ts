@@ -35,6 +35,7 @@ const isRightElsewhere = (replica: Replica, { rightDigest, witnesses }: ScrubDif
 /** Whether a row cannot be read here, and no serving member can supply it. */
 export function hasLostRow(replica: Replica): boolean {
   const { damagedRows, store } = replica
+  if (store.refusesRanges) return true
   if (store.refused.size > 0 && [...store.refused.values()].some((one) => !isRightElsewhere(replica, one)))
     return true
   return damagedRows.size > 0 && [...damagedRows.keys()].some((row) => isRowLost(replica, row))
@@ -83,14 +84,18 @@ export const distrustedStoreFailure = ({ self, chain }: Replica): Failure =>
  */
 export function failureForDamagedRow(replica: Replica, error: unknown): Failure {
   if (!(error instanceof DamagedRowError)) throw error
-  if (error instanceof DifferingKeyError)
-    return isRightElsewhere(replica, error.difference)
-      ? distrustedStoreFailure(replica)
-      : newFailure(
-          'DAMAGED',
-          `the members of ${replica.chain} differ in a key that this request needs, and no serving member is known to be right. ` +
-            `See "Damaged data" in docs/operating/DAMAGED-FILES.md`,
-        )
+  if (error instanceof DifferingKeyError) {
+    const { difference } = error
+    if (difference !== null && isRightElsewhere(replica, difference)) return distrustedStoreFailure(replica)
+    const what =
+      difference === null
+        ? 'so many keys that whole ranges are refused, and this request needs a key in one of them'
+        : 'a key that this request needs, and no serving member is known to be right'
+    return newFailure(
+      'DAMAGED',
+      `the members of ${replica.chain} differ in ${what}. See "Scrubs" in docs/operating/DAMAGED-FILES.md`,
+    )
+  }
   // The head expires a lost session, so a retry gets an answer then, too.
   if (typeof error.row === 'number' || !isRowLost(replica, error.row)) return distrustedStoreFailure(replica)
   const others = isOnlyCopy(replica) ? 'no other server has all writes' : 'on every other member'

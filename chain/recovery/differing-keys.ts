@@ -8,7 +8,13 @@
 import type { ChainMessage } from '../../protocol/chain-messages.ts'
 import { asSeq, type Seq } from '../../protocol/ids.ts'
 import { mayGoBackToRelease04 } from '../../protocol/release-0-4.ts'
-import { listedKeys, type ScrubProgress, withoutOverwrittenKeys } from '../../protocol/scrub.ts'
+import {
+  isOnlyHolder,
+  listedKeys,
+  type ScrubDifference,
+  type ScrubProgress,
+  withoutOverwrittenKeys,
+} from '../../protocol/scrub.ts'
 import type { ReplicaOutbox } from '../events.ts'
 import type { Replica } from '../state.ts'
 import { digestOfItem } from '../store/row-digest.ts'
@@ -37,11 +43,41 @@ export function adoptScrubProgress(
 
 /** Returns the part of a `link-accept` from which a new member learns, before it serves, what it must refuse. */
 // Mutant: joiner-not-told-of-differences
-export function scrubFindingsForLink({ store }: Replica): { readonly scrub?: ScrubProgress } {
+export function scrubFindingsForLink({ store, self }: Replica): { readonly scrub?: ScrubProgress } {
   const { scrub } = store.meta
-  return scrub !== undefined && (scrub.copiesFrom !== undefined || scrub.differences.length > 0)
-    ? { scrub }
-    : {}
+  if (scrub === undefined || (scrub.copiesFrom === undefined && scrub.differences.length === 0)) return {}
+  // A joiner that has handed a row over learns here that it has arrived, long before the next comparison.
+  const differences = scrub.differences.map((one) => {
+    const { witnesses = [] } = one
+    return !witnesses.includes(self) && hasWinningRow(store, one)
+      ? { ...one, witnesses: [...witnesses, self] }
+      : one
+  })
+  return { scrub: { ...scrub, differences } }
+}
+
+function hasWinningRow(store: Replica['store'], { table, row, rightDigest }: ScrubDifference): boolean {
+  if (table !== 'items' || rightDigest === undefined) return false
+  const own = orIfDamaged(() => store.unguarded.get(row.key), null)
+  return own !== null && digestOfItem(row.key, own) === rightDigest
+}
+
+/** Whether this damaged store must be kept, because it may have the only good copy of a key that differs. */
+// Mutant: damaged-only-copy-rebuilt
+export function mayHoldOnlyGoodCopy(
+  replica: Replica,
+  progress: ScrubProgress | undefined,
+  out: ReplicaOutbox,
+): boolean {
+  if (progress === undefined || out.isMarkedByOperator?.()) return false
+  const { store, self } = replica
+  const { differences, refusedRanges = [] } = progress
+  const others = otherServingMembers(replica)
+  const isOnlyHere = (one: ScrubDifference) =>
+    one.rightDigest === undefined
+      ? isOnlyHolder(one, self)
+      : hasWinningRow(store, one) && !others.some((server) => one.witnesses?.includes(server))
+  return differences.some(isOnlyHere) || refusedRanges.some((range) => isOnlyHolder(range, self))
 }
 
 /** Whether a copy of keys that has reached this seq may hold a row that a scrub has since found to differ. */

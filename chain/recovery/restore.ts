@@ -1,4 +1,5 @@
 /** Rebuilds a replica's state from its write-ahead log and its store after a restart. */
+
 import { EntryBatch } from '../../protocol/codec/entry-batch.ts'
 import { type Entry, emptyEntry } from '../../protocol/entry.ts'
 import {
@@ -14,6 +15,7 @@ import {
 import { unreachable } from '../../protocol/invariants.ts'
 import type { DecodeFailure, ReplicaOutbox, WriteAheadLogRecord } from '../events.ts'
 import type { Replica } from '../state.ts'
+import { mayHoldOnlyGoodCopy } from './differing-keys.ts'
 import { persistTruncateOrReset } from './rewrite.ts'
 import { interruptedSnapshot } from './snapshot-incoming.ts'
 
@@ -99,8 +101,13 @@ function setAsideIfStoreLostEntries(replica: Replica, replayed: Replayed, out: R
 
 /** Empties a damaged replica that is not a member, and that its chain no longer needs. */
 export function discardDamagedData(replica: Replica, out: ReplicaOutbox): void {
-  out.note('deletes its damaged data, because other servers have taken its place')
-  out.setStoreAside?.('damaged')
+  if (mayHoldOnlyGoodCopy(replica, replica.store.meta.scrub, out)) {
+    // Only the operator deletes a store that lies aside for this cause.
+    if (out.setStoreAside?.('diverged') === false) return
+  } else {
+    out.note('deletes its damaged data, because other servers have taken its place')
+    out.setStoreAside?.('damaged')
+  }
   replica.lacksRows = false
   replica.recounts.clear()
   becomeEmpty(replica, out)

@@ -1,12 +1,18 @@
 /**
- * The store as a replica uses it. It refuses the keys in which a scrub has found the members to differ
+ * Wraps the store of a replica, and refuses the keys in which a scrub has found the members to differ
  * (docs/internals/scrub.md). Every request and every copy reads through it, so none needs a rule of its own.
  */
 import type { EntryBatch } from '../../protocol/codec/entry-batch.ts'
 import type { VersionedValue } from '../../protocol/commands.ts'
 import type { Entry } from '../../protocol/entry.ts'
 import { asKey, type Key, type Millis, type SessionId } from '../../protocol/ids.ts'
-import { listedKeys, type ScrubDifference, withoutOverwrittenKeys } from '../../protocol/scrub.ts'
+import {
+  findRefusedRange,
+  listedKeys,
+  type RefusedRange,
+  type ScrubDifference,
+  withoutOverwrittenKeys,
+} from '../../protocol/scrub.ts'
 import {
   type CleanStore,
   type ClientSessionRecord,
@@ -21,18 +27,20 @@ import { digestOfItem } from './row-digest.ts'
 
 /** A read has met a key whose row is sound here, or absent, but is not known to be the right one. */
 export class DifferingKeyError extends DamagedRowError {
-  readonly difference: ScrubDifference
+  /** The key's entry in the list, or null if the key lies in a refused range. */
+  readonly difference: ScrubDifference | null
 
-  constructor(difference: ScrubDifference) {
-    super('the members differ in a key', difference.row.key, { row: difference.row.key })
+  constructor(key: Key, difference: ScrubDifference | null) {
+    super('the members differ in a key', key, { row: key })
     this.difference = difference
   }
 }
 
 export class GuardedStore implements CleanStore {
-  /** The same rows without the refusals. It is for comparing and counting them, and never for an answer. */
+  /** This store refuses nothing. Use it to compare and count rows, and never to answer a request. */
   readonly unguarded: CleanStore
   #listed: ReadonlyMap<Key, ScrubDifference>
+  #ranges: readonly RefusedRange[]
   /** The listed keys that are refused here, or null if a change has made that unknown. */
   #refused: ReadonlyMap<Key, ScrubDifference> | null = null
 
@@ -41,6 +49,16 @@ export class GuardedStore implements CleanStore {
     // Mutant: restart-forgets-differences
     const progress = store.meta.scrub
     this.#listed = listedKeys(progress)
+    this.#ranges = progress?.refusedRanges ?? []
+  }
+
+  get refusesRanges(): boolean {
+    return this.#ranges.length > 0
+  }
+
+  /** The number of keys and ranges that are refused here. */
+  get refusalCount(): number {
+    return this.refused.size + this.#ranges.length
   }
 
   get refused(): ReadonlyMap<Key, ScrubDifference> {
@@ -60,20 +78,21 @@ export class GuardedStore implements CleanStore {
   get(key: Key): VersionedValue | null {
     const difference = this.#listed.size === 0 ? undefined : this.refused.get(key)
     // Mutant: differing-key-read
-    if (difference !== undefined) throw new DifferingKeyError(difference)
+    if (difference !== undefined) throw new DifferingKeyError(key, difference)
+    if (this.refusesRanges && findRefusedRange(this.#ranges, key)) throw new DifferingKeyError(key, null)
     return this.unguarded.get(key)
   }
 
   scan(options: ScanOptions): StoredItem[] {
     const items = this.unguarded.scan(options)
     // Mutant: differing-key-scanned
-    if (this.#listed.size > 0) this.#checkRange(options, items)
+    if (this.#listed.size > 0 || this.refusesRanges) this.#checkRange(options, items)
     return items
   }
 
   checksums(options: Pick<ScanOptions, 'after' | 'limit' | 'bytesMax'>): RowChecksum[] {
     const rows = this.unguarded.checksums(options)
-    if (this.#listed.size > 0) this.#checkRange({ prefix: asKey(''), ...options }, rows)
+    if (this.#listed.size > 0 || this.refusesRanges) this.#checkRange({ prefix: asKey(''), ...options }, rows)
     return rows
   }
 
@@ -83,12 +102,16 @@ export class GuardedStore implements CleanStore {
     const hasReachedEnd = () =>
       rows.length < limit &&
       this.unguarded.scan({ prefix, after: last, limit: 1, keysOnly: true }).length === 0
-    const [first] = [...this.refused]
-      .filter(([key]) => key.startsWith(prefix) && (after === null || key > after))
-      .sort(([a], [b]) => (a < b ? -1 : 1))
-    if (first === undefined) return
-    const [key, difference] = first
-    if ((last !== null && key <= last) || hasReachedEnd()) throw new DifferingKeyError(difference)
+    const start = after === null || after < prefix ? prefix : asKey(`${after}\0`)
+    const firstKeysOfRanges = this.#ranges
+      .filter((range) => range.last >= start)
+      .map(({ first }) => (first > start ? first : start))
+    const [key] = [...this.refused.keys(), ...firstKeysOfRanges]
+      .filter((one) => one >= start && one.startsWith(prefix))
+      .sort()
+    if (key === undefined) return
+    if ((last !== null && key <= last) || hasReachedEnd())
+      throw new DifferingKeyError(key, this.refused.get(key) ?? null)
   }
 
   apply(entry: Entry): void {
@@ -113,6 +136,7 @@ export class GuardedStore implements CleanStore {
     if (meta.scrub === undefined) return
     const [before, listed] = [this.#listed, listedKeys(meta.scrub)]
     this.#listed = listed
+    this.#ranges = meta.scrub.refusedRanges ?? []
     // Each step of a scrub stores its progress, and must not make this store read all listed rows again.
     if (JSON.stringify([...before]) !== JSON.stringify([...listed])) this.#refused = null
   }
@@ -120,6 +144,7 @@ export class GuardedStore implements CleanStore {
   clear(): void {
     this.unguarded.clear()
     this.#listed = new Map()
+    this.#ranges = []
     this.#refused = null
   }
 

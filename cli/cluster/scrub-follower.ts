@@ -23,7 +23,7 @@ interface ChainScrub {
   /** The sum of the rows and bytes that the replicas have read, and when that number last changed. */
   work: number
   progressAtMs: number | null
-  /** What the scrub has found, apart from damaged members. It is null while the scrub runs. */
+  /** The findings of the scrub, apart from damaged members. It is null while the scrub runs. */
   findings: string[] | null
 }
 
@@ -34,7 +34,7 @@ export class ScrubFollower {
   readonly #chains: ReadonlyMap<string, ChainScrub>
   /** The newest sentence about each damaged replica, by server and chain. */
   readonly #damage = new Map<string, string>()
-  /** One sentence for each server or replica that was not compared with the members of its chain. */
+  /** Holds one sentence for each server or replica that was not compared with the members of its chain. */
   readonly #skipped = new Set<string>()
 
   constructor(options: ScrubFollowerOptions) {
@@ -60,7 +60,7 @@ export class ScrubFollower {
     }
   }
 
-  /** @returns null while the chain's scrub runs, and then its findings. */
+  /** Returns null while the chain's scrub runs, and then its findings. */
   #follow(
     {
       name,
@@ -133,7 +133,7 @@ export class ScrubFollower {
     return [...this.#chains.values()].every(({ findings }) => findings !== null)
   }
 
-  /** How much of the scrub is done, from 0 to 1. Each chain counts the same. */
+  /** The share of the scrub that is done, from 0 to 1. Each chain counts the same. */
   get share(): number {
     return [...this.#chains.values()].reduce((sum, { share }) => sum + share / this.#chains.size, 0)
   }
@@ -147,7 +147,7 @@ export class ScrubFollower {
     return [...this.#skipped]
   }
 
-  /** One sentence for each thing that was found. */
+  /** Returns one sentence for each thing that was found. */
   get findings(): string[] {
     return [...this.#damage.values(), ...[...this.#chains.values()].flatMap(({ findings }) => findings ?? [])]
   }

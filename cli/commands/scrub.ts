@@ -4,6 +4,7 @@ import cliProgress from 'cli-progress'
 import type { CoordinatorClient } from '../../client/coordinator/client.ts'
 import { isCoordinatorError } from '../../client/coordinator/errors.ts'
 import type { Client } from '../../client/index.ts'
+import { orderWithout } from '../../protocol/scrub.ts'
 import { CLUSTER_ZNODE_PATHS } from '../../runtime/cluster-znodes.ts'
 import { readClusterMetadata } from '../../server/node/cluster/cluster-tree.ts'
 import { ScrubFollower } from '../cluster/scrub-follower.ts'
@@ -32,7 +33,15 @@ const PATIENCE_MS_MIN = 30_000
 export const scrubCommand = defineCommand({
   command: 'scrub',
   describe: 'Read all rows now, and compare the members of each chain',
-  options: { ...jsonOption, ...coordinatorConnectionOptions },
+  options: {
+    without: {
+      type: 'string',
+      requiresArg: true,
+      describe: 'Give up the rows of this lost server in keys that are tied',
+    },
+    ...jsonOption,
+    ...coordinatorConnectionOptions,
+  },
   examples: {
     '$0 scrub': 'exit status 0: nothing was found; 1: damage was found, or the scrub did not end',
     "$0 scrub --json | jq -r '.findings[]'": 'for other programs',
@@ -48,7 +57,7 @@ export const scrubCommand = defineCommand({
       const chains = (await readClusterMetadata(session)).chains.map(({ chain }) => chain)
       const target = await completeTargetWithDataServers(resolveClusterTarget(args))
       const outcome = await withStoreClientForTarget(target, (client) =>
-        runUntilInterrupt(() => scrubNow(session, client, chains, patienceMs)),
+        runUntilInterrupt(() => scrubNow(session, client, { chains, patienceMs, without: args.without })),
       )
       if (outcome.type === 'interrupted') {
         printToStderr('the scrub continues slowly in the background; `catenary health` shows its result')
@@ -65,10 +74,22 @@ export const scrubCommand = defineCommand({
     }),
 })
 
+interface ScrubOptions {
+  readonly chains: string[]
+  readonly patienceMs: number
+  readonly without: string | undefined
+}
+
 /** Orders a scrub, and follows it until it has ended or stalled in every chain. */
-async function scrubNow(session: CoordinatorClient, client: Client, chains: string[], patienceMs: number) {
-  const order = randomUUID()
+async function scrubNow(
+  session: CoordinatorClient,
+  client: Client,
+  { chains, patienceMs, without }: ScrubOptions,
+) {
+  const order = without === undefined ? randomUUID() : orderWithout(randomUUID(), without)
   const before = await client.status()
+  if (before.some(({ server, status }) => server === without && status !== null))
+    throw new Error(`--without is for a server that is lost, but ${without} answers`)
   await placeOrder(session, order)
   const begunMs = performance.now()
   const follower = new ScrubFollower({ order, chains, before, patienceMs })

@@ -18,6 +18,7 @@ interface ReportedCluster {
 const DAY_MS = 86_400_000
 /** deploy/prometheus-rules.yaml has the same limit. */
 const DAYS_WITHOUT_SCRUB_MAX = 7
+const SCRUB_GUIDE = '"Scrubs" in docs/operating/DAMAGED-FILES.md'
 const GUIDE = '"Damaged data" in docs/operating/DAMAGED-FILES.md'
 
 /** Returns one sentence per problem, with its remedy. */
@@ -59,13 +60,18 @@ export function describeDamageMark(
   const traits: ReplicationProtocolTraits = REPLICATION_PROTOCOLS[replication]
   if (!traits.rebuildsDamagedMembers)
     return `${found}. The replication ${replication} does not repair that: see ${GUIDE}`
-  const members = chains.find((reportedChain) => reportedChain.chain === chain)?.members ?? []
+  const { members = [], rows = [] } = chains.find((reportedChain) => reportedChain.chain === chain) ?? {}
   const hasGoodMember = statusesOfAnsweringServers(servers).some(
     ({ server: other, damage }) =>
       members.some((member) => member.server === other && member.serving) &&
       !damage?.marks.some((mark) => mark.chain === chain),
   )
   if (hasGoodMember && storage !== 'ok') return `${found}. Its disk has failed, so replace that server`
+  if (
+    hasGoodMember &&
+    rows.some((row) => row.server !== server && row.replica.serving && row.replica.refusedKeys)
+  )
+    return `${found}. It is rebuilt once the keys that differ are decided. Do not empty its directory: see ${SCRUB_GUIDE}`
   return hasGoodMember
     ? `${found}. It is being rebuilt from another member: check its disk`
     : `${found}. No good member serves, so it cannot be rebuilt. Do not empty its directory: see ${GUIDE}`
@@ -108,16 +114,19 @@ function describeFilesAside(
 /** Returns one sentence if a scrub has found rows in which the members differ. */
 export function describeDifferences(reportedChain: ReportedChain): string[] {
   const { chain, members } = reportedChain
-  const { differences = [], isRunning = false } = scrubsOfMembers(reportedChain)[0] ?? {}
+  const { differences = [], isRunning = false, refusedRanges } = scrubsOfMembers(reportedChain)[0] ?? {}
   if (differences.length === 0) return []
   const count = differences.length > 1 ? ` in at least ${differences.length} rows` : ''
-  const found = `the members of ${chain} differ${count}: ${differences[0]}`
+  const ranges = refusedRanges
+    ? '. Too many keys differ to list them all, so whole ranges of keys are refused until a later scrub has compared them'
+    : ''
+  const found = `the members of ${chain} differ${count}: ${differences[0]}${ranges}`
   if (isRunning)
     return [
       `${found}. The running scrub decides at its end which member is damaged. A key that may be wrong is refused meanwhile`,
     ]
   return [
-    `${found}. Nothing shows which is right, so no member is overwritten, and those keys are refused. The log of ${members[0]?.server} names the keys: write them again, or see ${GUIDE}`,
+    `${found}. Nothing shows which is right, so no member is overwritten, and those keys are refused. The log of ${members[0]?.server} names the keys: write them again, or see ${SCRUB_GUIDE}`,
   ]
 }
 

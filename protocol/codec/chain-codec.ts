@@ -230,7 +230,7 @@ function writeChainMessage(to: FieldWriter, message: ChainMessage): void {
       to.flag(message.isBusy)
       to.flag(message.summary !== null)
       if (message.summary !== null) to.text(JSON.stringify(message.summary))
-      if (message.withdraws) writeAddedField(to, VOTES_WITHDRAWN, true)
+      if (message.withdraws) writeAddedField(to, VOTES_WITHDRAWN, message.withdraws)
       break
     case 'row-request':
     case 'row-reply':
@@ -365,7 +365,12 @@ const LINK_SCRUB: AddedMessageField<ScrubProgress> = {
   read: (reader) => readScrubJson(reader, scrubProgressSchema),
 }
 
-const VOTES_WITHDRAWN: AddedMessageField<true> = { tag: 0, isRequired: false, write() {}, read: () => true }
+const VOTES_WITHDRAWN: AddedMessageField<{ readonly isOperatorDecision: boolean }> = {
+  tag: 0,
+  isRequired: false,
+  write: (to, { isOperatorDecision }) => to.flag(isOperatorDecision),
+  read: (reader) => ({ isOperatorDecision: reader.flag() }),
+}
 
 const PAGE_COMPARED: AddedMessageField<{ readonly kept: Uint8Array; readonly endsRange: boolean }> = {
   tag: 0,

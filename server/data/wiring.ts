@@ -6,7 +6,12 @@ import type { ChainId, Incarnation } from '../../protocol/ids.ts'
 import type { ChainRecordWriter, ChainWalRecord } from '../../storage/chain-log/chain-records.ts'
 import { createChainRecordWriter, decodeWalRecord } from '../../storage/chain-log/chain-records.ts'
 import { RetainedLog } from '../../storage/chain-log/retained-log.ts'
-import { createAsideFolder, DamageFiles, type StoreFiles } from '../../storage/damage-files.ts'
+import {
+  createAsideFolder,
+  DamageFiles,
+  OWN_MARK_SUFFIX,
+  type StoreFiles,
+} from '../../storage/damage-files.ts'
 import type { DataDirectory } from '../../storage/directory/directory-identity.ts'
 import { RETAINED_LOG_FOLDER } from '../../storage/directory/reserve.ts'
 import { overwriteFileStartAsync } from '../../storage/files/atomic-file.ts'
@@ -117,7 +122,7 @@ function openServerWal(
       onDamage(chain, finding)
       // Once the log is set aside, only the mark shows the damage. `onDamage` merely logs a failure to store
       // the mark, so try again here, where an error stops the start.
-      if (!damage.marks().has(chain)) damage.mark(chain, finding)
+      if (!damage.marks().has(chain)) damage.mark(chain, finding + OWN_MARK_SUFFIX)
     }
     const path = createAsideFolder(data.environment, data.path, 'log')
     logger.error({ event: 'set-aside', path }, `${finding}. The damaged log is kept in ${path}`)

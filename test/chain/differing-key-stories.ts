@@ -18,6 +18,7 @@ import {
   type RequestId,
 } from '../../protocol/ids.ts'
 import { RELEASE_0_4_PROTOCOL_VERSION } from '../../protocol/release-0-4.ts'
+import { orderWithout } from '../../protocol/scrub.ts'
 import { keyAt, ScrubbedChain } from './scrubbed-chain.ts'
 
 const KEY = keyAt(5)
@@ -73,6 +74,17 @@ class Story extends ScrubbedChain {
     for (const server of world.servers) world.tellConfig(server)
   }
 
+  /** Lets n2 find damage in its store, leave the chain, and come back for its rebuild. */
+  rejoinDamaged(): void {
+    this.server('n2').reportDamage('a key fails its checksum')
+    this.configure(['n1'])
+    this.configure(['n1'], 'n2')
+  }
+
+  seconds(count: number): void {
+    for (let i = 0; i < count; i++) this.tick(1000)
+  }
+
   readonly loseRepairs = (): void => {
     for (const { messages } of this.world.links)
       messages.splice(0, Infinity, ...messages.filter(({ type }) => !type.startsWith('row-')))
@@ -101,6 +113,25 @@ function unrepairedChain(): Story {
   chain.world.onEffect = onEffect
   assert.equal(chain.damaged.size, 0)
   return chain
+}
+
+/** These keys are so long that the list has room for only 33 of them. */
+const LONG_KEYS = Array.from({ length: 50 }, (_, i) => asKey(`long${10 + i}`.padEnd(1000, '.')))
+
+/** Returns a scrubbed chain in which only n2 has the long keys. */
+function overflowingChain(members: number): Story {
+  const chain = new Story(members)
+  for (const key of LONG_KEYS) chain.store('n2').putSnapshotItem({ ...ODD_ROW, key })
+  chain.scrub()
+  return chain
+}
+
+const countRefusedLongKeys = (chain: Story, name: string): number =>
+  LONG_KEYS.filter((key) => chain.read(name, { type: 'get', keys: [key] }) === 'DAMAGED').length
+
+function deleteListedKeys(chain: Story): void {
+  for (const { row } of chain.progress?.differences ?? [])
+    assert.equal(chain.tryWrite({ type: 'delete', key: row.key, condition: null }), 'written')
 }
 
 export const DIFFERING_KEY_STORIES: Readonly<Record<string, () => Promise<void>>> = {
@@ -202,6 +233,69 @@ export const DIFFERING_KEY_STORIES: Readonly<Record<string, () => Promise<void>>
     chain.tick()
     assert.equal(chain.read('n1'), 'values')
     assert.equal(chain.store('n1').get(KEY)?.version, 7)
+  },
+
+  async 'more tied keys than the list holds are all refused, and are listed when it has room'() {
+    const chain = overflowingChain(2)
+    chain.scrub()
+    assert.ok((chain.progress?.refusedRanges?.length ?? 0) <= 8)
+    for (const name of ['n1', 'n2']) {
+      assert.equal(countRefusedLongKeys(chain, name), 50)
+      assert.equal(chain.read(name, scanOf('long58')), 'DAMAGED')
+      for (const beside of ['k', 'm']) assert.equal(chain.read(name, scanOf(beside)), 'page')
+    }
+    deleteListedKeys(chain)
+    chain.seconds(70)
+    assert.deepEqual(chain.progress?.refusedRanges, [])
+    assert.equal(countRefusedLongKeys(chain, 'n2'), 17)
+    deleteListedKeys(chain)
+    assert.equal(countRefusedLongKeys(chain, 'n2'), 0)
+  },
+
+  async 'a refused range outlasts a failover, until the operator gives up the lost server'() {
+    const chain = overflowingChain(2)
+    chain.dropHead()
+    chain.scrub()
+    assert.equal(countRefusedLongKeys(chain, 'n2'), 50)
+    chain.scrub(undefined, orderWithout('order', 'n1'))
+    assert.equal(countRefusedLongKeys(chain, 'n2'), 0)
+  },
+
+  async 'refused ranges end without the operator if a majority outvotes one member'() {
+    const chain = overflowingChain(3)
+    assert.deepEqual([...chain.damaged.keys()], ['n2'])
+    chain.configure(['n1', 'n3'])
+    chain.seconds(10)
+    assert.equal(countRefusedLongKeys(chain, 'n3'), 0)
+  },
+
+  async 'a tied member that finds damage keeps its vote and its row, until the key is overwritten'() {
+    const chain = tiedChain()
+    chain.rejoinDamaged()
+    chain.seconds(5)
+    assert.equal(chain.read('n1'), 'DAMAGED')
+    assert.deepEqual(chain.store('n2').get(KEY)?.value, ODD_ROW.value)
+    chain.configure(['n1'])
+    deleteListedKeys(chain)
+    chain.configure(['n1'], 'n2')
+    chain.seconds(5)
+    assert.equal(chain.store('n2').get(KEY), null)
+    assert.equal(chain.store('n2').keyCount, 39)
+  },
+
+  async 'a rebuild waits until the newest version of a row has arrived at a member'() {
+    const chain = unrepairedChain()
+    const { world } = chain
+    const { onEffect } = world
+    world.onEffect = chain.loseRepairs
+    chain.rejoinDamaged()
+    chain.tick(100, chain.loseRepairs)
+    assert.equal(chain.store('n1').get(KEY)?.version, 6)
+    assert.equal(chain.store('n2').get(KEY)?.version, 7)
+    world.onEffect = onEffect
+    chain.seconds(5)
+    assert.equal(chain.store('n1').get(KEY)?.version, 7)
+    assert.equal(chain.store('n2').get(keyAt(6))?.version, 8)
   },
 
   async 'a server that was away refuses a tied key from its first read on'() {

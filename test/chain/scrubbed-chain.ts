@@ -74,8 +74,7 @@ export class ScrubbedChain {
   }
 
   /** Orders a scrub, and lets it run until it has ended or has found a damaged member. */
-  scrub(meanwhile?: () => void): void {
-    const order = `order at ${this.world.nowMs}`
+  scrub(meanwhile?: () => void, order = `order at ${this.world.nowMs}`): void {
     this.world.scrubOrder = order
     const hasEnded = () => this.progress?.order === order && !this.progress.isRunning
     for (let i = 0; i < 200 && !hasEnded() && this.damaged.size === 0; i++) this.tick(100, meanwhile)

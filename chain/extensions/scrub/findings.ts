@@ -1,6 +1,12 @@
 /** Keeps the lists of a scrub's progress: the rows that differ, and the keys that were settled lately. */
 import type { ServerId } from '../../../protocol/ids.ts'
-import { isSameRow, type ScrubDifference, type ScrubProgress } from '../../../protocol/scrub.ts'
+import {
+  isOnlyHolder,
+  isSameRow,
+  type RefusedRange,
+  type ScrubDifference,
+  type ScrubProgress,
+} from '../../../protocol/scrub.ts'
 import type { RowVerdict } from './scrub-state.ts'
 
 /** The limits of each list. The lists are part of every request of a scrub, and of every batch of a store. */
@@ -38,21 +44,29 @@ export function withVerdict(progress: ScrubProgress, verdict: RowVerdict, wallMs
 
 /**
  * Returns the progress without the votes of a server that is to be rebuilt. The rows whose right value has
- * already been decided are not changed.
+ * already been decided are not changed. Damage elsewhere in a store does not show that a sound row is wrong,
+ * so only the operator can give up a row that no other witness has.
  */
-export function withoutVotesOf(progress: ScrubProgress, server: ServerId): ScrubProgress {
-  const { differences, stale } = progress
+export function withoutVotesOf(
+  progress: ScrubProgress,
+  server: ServerId,
+  { isOperatorDecision }: { readonly isOperatorDecision: boolean },
+): ScrubProgress {
+  const { differences, stale, refusedRanges } = progress
+  const withdraw = <Finding extends ScrubDifference | RefusedRange>(one: Finding): Finding => {
+    // Mutant: damage-decides-tie
+    const keepsVote = !isOperatorDecision && isOnlyHolder(one, server)
+    if (keepsVote || one.witnesses === undefined) return one
+    return { ...one, witnesses: one.witnesses.filter((witness) => witness !== server) }
+  }
   return {
     ...progress,
-    differences: differences.map((one) =>
-      one.rightDigest === undefined && one.witnesses !== undefined
-        ? { ...one, witnesses: one.witnesses.filter((witness) => witness !== server) }
-        : one,
-    ),
+    differences: differences.map((one) => (one.rightDigest === undefined ? withdraw(one) : one)),
+    ...(refusedRanges && { refusedRanges: refusedRanges.map(withdraw) }),
     ...(stale && { stale: stale.filter((one) => one.server !== server) }),
   }
 }
 
 /** Whether a member may have to be rebuilt. That is decided only after all members have read all rows. */
-export const hasOpenFindings = ({ differences, stale = [] }: ScrubProgress): boolean =>
-  differences.length + stale.length > 0
+export const hasOpenFindings = ({ differences, stale = [], refusedRanges = [] }: ScrubProgress): boolean =>
+  differences.length + stale.length + refusedRanges.length > 0

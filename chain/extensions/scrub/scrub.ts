@@ -68,13 +68,18 @@ function withdrawVotes(replica: Replica, out: ReplicaOutbox): void {
   const progress = store.meta.scrub
   if (isMemberOrJoiner(replica) && (progress === undefined || !hasOpenFindings(progress))) return
   const { epoch } = config
-  out.send(head, { type: 'scrub-reply', epoch, request: 0, summary: null, isBusy: false, withdraws: true })
+  const withdraws = { isOperatorDecision: out.isMarkedByOperator?.() ?? false }
+  out.send(head, { type: 'scrub-reply', epoch, request: 0, summary: null, isBusy: false, withdraws })
 }
 
-function onVotesWithdrawn(replica: Replica, from: ServerId): void {
+function onVotesWithdrawn(
+  replica: Replica,
+  from: ServerId,
+  withdrawal: { readonly isOperatorDecision: boolean },
+): void {
   const progress = replica.store.meta.scrub
   if (progress === undefined || !leadsScrub(replica)) return
-  saveScrubProgress(replica, withoutVotesOf(progress, from))
+  saveScrubProgress(replica, withoutVotesOf(progress, from, withdrawal))
   if (replica.store.meta.scrub === progress) return
   Object.assign(replica.scrub, { nextStepAtMs: replica.nowMs, rechecked: [] })
 }
@@ -147,7 +152,9 @@ export function onScrubMessage(
   out: ReplicaOutbox,
 ): void {
   if (message.type === 'scrub-reply')
-    return message.withdraws ? onVotesWithdrawn(replica, from) : onReply(replica, from, message, out)
+    return message.withdraws
+      ? onVotesWithdrawn(replica, from, message.withdraws)
+      : onReply(replica, from, message, out)
   if (message.type === 'scrub-verdict') return out.reportDamage?.(message.reason)
   // A head that was rebuilt may not have heard when the last scrub ended.
   const endedAtWallMs = message.progress.endedAtWallMs || (replica.store.meta.scrub?.endedAtWallMs ?? 0)
@@ -219,18 +226,22 @@ function onReply(
   if (round.summaries.size < voters.length) return
   scrub.round = null
   const before = store.meta.scrub
-  const refusedCount = store.refused.size
+  const refusedCount = store.refusalCount
   const membersToRebuild = endScrubStep(replica, { range: round.range, at: round.at.seq }, round.summaries)
   for (const [server, reason] of membersToRebuild)
     if (server === self) out.reportDamage?.(reason)
     else out.send(server, { type: 'scrub-verdict', epoch: config.epoch, reason })
   if (store.meta.scrub !== undefined) adoptScrubProgress(replica, store.meta.scrub, listedKeys(before))
-  if (store.refused.size < refusedCount) resumeWorkThatNeededRow(replica)
+  if (store.refusalCount < refusedCount) resumeWorkThatNeededRow(replica)
   const progress = store.meta.scrub
   if (before === undefined || progress === undefined) return
   const hasEnded = before.isRunning && !progress.isRunning
   for (const difference of progress.differences.slice(hasEnded ? 0 : before.differences.length))
     out.note(`the members differ: ${describeDifference(difference)}`)
+  for (const { first, last } of hasEnded ? (progress.refusedRanges ?? []) : [])
+    out.note(
+      `the members differ in more keys: all from ${JSON.stringify(first)} to ${JSON.stringify(last)} are refused`,
+    )
   if (hasEnded) out.note(`a scrub of ${progress.rows} rows has ended`)
   if (!progress.isRunning) announceEnd(replica, progress, out)
 }

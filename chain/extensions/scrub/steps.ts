@@ -12,21 +12,24 @@
  */
 import { asKey, type Seq, type ServerId } from '../../../protocol/ids.ts'
 import {
+  findRefusedRange,
   isCursorBefore,
   isRowBefore,
-  isSameRow,
+  type RefusedRange,
   SCRUB_START,
   SCRUB_TABLES,
   type ScrubProgress,
   type ScrubRange,
   type ScrubRowId,
   type ScrubTable,
+  serverGivenUpBy,
 } from '../../../protocol/scrub.ts'
-import { hasOpenFindings, isAbout, isListFull, withVerdict } from './findings.ts'
+import { hasOpenFindings, isAbout, isListFull, withoutVotesOf, withVerdict } from './findings.ts'
 import { findMissedSpan, withReaders } from './gaps.ts'
 import { addOwedBytes, isStepDue, OWED_ROWS_FACTOR, owesStep, pauseSteps } from './pace.ts'
 import { readScrubRange } from './read-range.ts'
-import type { ScrubbedMember, ScrubConditions } from './scrub-state.ts'
+import { canCompareRange, withoutComparedKeys, withRefusedRange } from './refused-ranges.ts'
+import type { RowVerdict, ScrubbedMember, ScrubConditions } from './scrub-state.ts'
 import { accusedMembers, compareRow, membersOutsideMajority, type SummariesByMember } from './verdict.ts'
 
 /** Between two scrubs, the leader looks this often whether one is due, and reads the listed rows again. */
@@ -65,7 +68,10 @@ export function planScrubSteps(
   const isOrdered = order !== null && order !== progress?.order
   // The difference is negative if the wall clock was set back.
   const isOld = Math.abs(wallMs - (progress?.endedAtWallMs ?? 0)) >= limits.scrubIntervalMs
-  const isDue = isOld || (progress?.unlisted !== undefined && progress.differences.length === 0)
+  const isDue = isOld || (progress !== undefined && canListMoreRows(progress, voters))
+  const givenUp = isOrdered ? serverGivenUpBy(order) : null
+  if (progress !== undefined && givenUp !== null && !voters.includes(givenUp))
+    saveScrubProgress(member, withoutVotesOf(progress, givenUp, { isOperatorDecision: true }))
   if (progress === undefined || isOrdered || (isDue && !progress.isRunning))
     progress = beginScrub(member, order)
   else if (mustRepeat) progress = resumeForMissedRanges(member, progress, voters)
@@ -81,6 +87,14 @@ export function planScrubSteps(
   else scrub.stepsLeft = differences.length
   return progress
 }
+
+/** Whether the list has become empty, and a new scrub would find the rows for which it had no room. */
+const canListMoreRows = (
+  { differences, unlisted, refusedRanges = [] }: ScrubProgress,
+  voters: readonly ServerId[],
+): boolean =>
+  differences.length === 0 &&
+  (unlisted !== undefined || refusedRanges.some((range) => canCompareRange(range, voters)))
 
 /** Whether a scrub has ended without reading all rows of one of the voters, because that one was away. */
 // Mutant: scrub-skips-absent-member
@@ -108,7 +122,14 @@ function resumeForMissedRanges(
 }
 
 function beginScrub({ scrub, store, wallMs }: ScrubbedMember, order: string | null): ScrubProgress {
-  const { endedAtWallMs = 0, differences = [], settled, stale, copiesFrom } = store.meta.scrub ?? {}
+  const {
+    endedAtWallMs = 0,
+    differences = [],
+    settled,
+    stale,
+    refusedRanges,
+    copiesFrom,
+  } = store.meta.scrub ?? {}
   const progress: ScrubProgress = {
     order,
     isRunning: true,
@@ -119,6 +140,7 @@ function beginScrub({ scrub, store, wallMs }: ScrubbedMember, order: string | nu
     differences: differences.filter(({ table, wasUndecided }) => table === 'items' || wasUndecided),
     ...(settled && { settled }),
     ...(stale && { stale }),
+    ...(refusedRanges && { refusedRanges }),
     ...(copiesFrom !== undefined && { copiesFrom }),
   }
   store.setMeta({ scrub: progress })
@@ -208,7 +230,7 @@ function endAtGap(progress: ScrubProgress): ScrubProgress {
 function advanceCursor(
   member: ScrubbedMember,
   progress: ScrubProgress,
-  { table, limit, at }: Extract<ScrubRange, { type: 'rows' }> & { readonly at: Seq },
+  { table, after, limit, at }: Extract<ScrubRange, { type: 'rows' }> & { readonly at: Seq },
   summaries: SummariesByMember,
 ): ScrubProgress {
   const { scrub, limits } = member
@@ -219,53 +241,69 @@ function advanceCursor(
   for (const summary of all)
     if (summary.last !== null && (row === null || isRowBefore(summary.last, row)))
       ({ last: row, count } = summary)
+  const keys = { after: after?.key ?? null, upTo: row?.key ?? null }
+  const released = table === 'items' ? withoutComparedKeys(progress, keys, [...summaries.keys()]) : progress
   if (row === null) {
     scrub.narrowedLimit = null
     const next = SCRUB_TABLES[SCRUB_TABLES.indexOf(table) + 1]
-    return { ...progress, cursor: next === undefined ? null : { table: next, after: null } }
+    return { ...released, cursor: next === undefined ? null : { table: next, after: null } }
   }
-  const passed = { ...progress, cursor: { table, after: row }, rows: progress.rows + count }
+  const passed = { ...released, cursor: { table, after: row }, rows: progress.rows + count }
   const differs = all.some(({ digest }) => digest !== all[0]?.digest)
-  const mayHaveSameKeys = all.every(
-    (one) => one.count === count && one.last !== null && isSameRow(one.last, row),
-  )
-  // Look for stale rows even if the list is full, because they are repaired and leave the list at once.
-  if (differs && (mayHaveSameKeys || !isListFull(progress.differences))) {
+  // Keys are compared one by one even if the list is full, because any member may have the only good copy of one.
+  if (differs && (table === 'items' || !isListFull(progress.differences))) {
     const mostRows = Math.max(...all.map((summary) => summary.count))
     scrub.narrowedLimit = Math.ceil(mostRows / 2)
-    return mostRows > 1 ? progress : listRow(member, passed, { table, row, at }, summaries)
+    const refusedIn = table === 'items' ? findRefusedRange(progress.refusedRanges ?? [], row.key) : undefined
+    return mostRows > 1 ? progress : listRow(member, passed, { table, row, at, refusedIn }, summaries)
   }
   scrub.narrowedLimit = 2 * limit < limits.scrubRowsMax ? 2 * limit : null
   return differs ? withUnlisted(passed, membersOutsideMajority(summaries)) : passed
+}
+
+interface FoundRow {
+  readonly table: ScrubTable
+  readonly row: ScrubRowId
+  readonly at: Seq
+  /** The range in which the key has been refused until now. */
+  readonly refusedIn: RefusedRange | undefined
 }
 
 /** Lists a row in which the members differ. For a key, the next step begins at once, and tells the members. */
 function listRow(
   { scrub, wallMs }: ScrubbedMember,
   progress: ScrubProgress,
-  found: { readonly table: ScrubTable; readonly row: ScrubRowId; readonly at: Seq },
+  { refusedIn, ...found }: FoundRow,
   summaries: SummariesByMember,
 ): ScrubProgress {
   const { differences, settled = [] } = progress
   const known = [...differences, ...settled].find(isAbout(found))
-  const verdict = compareRow({ text: '', wasUndecided: false, ...found, ...known }, summaries)
+  const wasUndecided = refusedIn?.wasUndecided ?? false
+  const verdict = compareRow({ text: '', wasUndecided, ...found, ...known }, summaries)
   const isRepairable = verdict.type === 'newest-wins' && found.table === 'items'
   // A full list has one more place, for the row that is being repaired.
-  if (!differences.some(isAbout(found)) && isListFull(differences.slice(isRepairable ? 1 : 0)))
-    return withUnlisted(progress, 'outvoted' in verdict ? verdict.outvoted : [...summaries.keys()])
-  if (isRepairable) scrub.repairing = { row: found.row, triesLeft: REPAIR_STEPS_MAX }
+  const hasRoom = differences.some(isAbout(found)) || !isListFull(differences.slice(isRepairable ? 1 : 0))
+  if (isRepairable && hasRoom) scrub.repairing = { row: found.row, triesLeft: REPAIR_STEPS_MAX }
   // A majority is believed only at the end, when its members have counted their rows.
   const { rightDigest, ...unproved } = verdict.difference
   const isEarly = verdict.type === 'majority-wins' && rightDigest !== known?.rightDigest
-  const listed = withVerdict(
-    progress,
-    isEarly ? { type: 'undecided', difference: unproved } : verdict,
-    wallMs,
-  )
+  const listed = hasRoom
+    ? withVerdict(progress, isEarly ? { type: 'undecided', difference: unproved } : verdict, wallMs)
+    : withOverflow(progress, verdict, [...summaries.keys()])
   if (found.table !== 'items' || known?.at !== undefined) return listed
   scrub.stepsLeft = Math.max(scrub.stepsLeft, 1)
   // This seq is a placeholder. `beginStep` in `scrub.ts` replaces it with the seq of the next entry.
   return { ...listed, copiesFrom: Number.MAX_SAFE_INTEGER }
+}
+
+/** Notes a differing row for which the list has no room. */
+function withOverflow(progress: ScrubProgress, verdict: RowVerdict, voters: ServerId[]): ScrubProgress {
+  const { table, row, wasUndecided, holders = [] } = verdict.difference
+  const noted = withUnlisted(progress, 'outvoted' in verdict ? verdict.outvoted : voters)
+  const range = { first: row.key, last: row.key, wasUndecided, witnesses: voters, holders }
+  // Mutant: unlisted-key-served
+  if (table === 'items') return withRefusedRange(noted, range)
+  return noted
 }
 
 const withUnlisted = (progress: ScrubProgress, members: readonly ServerId[]): ScrubProgress => ({

@@ -7,6 +7,7 @@ import {
   type ScrubSummary,
 } from '../../../protocol/scrub.ts'
 import { digestOfRows } from '../../store/row-digest.ts'
+import { canCompareRange } from './refused-ranges.ts'
 import type { RowVerdict } from './scrub-state.ts'
 
 export type SummariesByMember = ReadonlyMap<ServerId, ScrubSummary>
@@ -41,7 +42,10 @@ export function compareRow(listed: ScrubDifference, summaries: SummariesByMember
   const mayBeCopied = wasUndecided && table !== 'expiries'
   const newest = onlyVoteWithVersion(votes, version)
   const winner = newest ?? believedMajority(votes, mayBeCopied)
-  const { rightDigest: _, ...compared } = { ...listed, text, version }
+  const holders = (winner ? [winner] : votes)
+    .filter(({ found }) => table === 'items' && found !== null)
+    .map(({ members }) => members)
+  const { rightDigest: _, ...compared } = { ...listed, text, version, holders }
   const voters = votes.flatMap(({ members }) => members)
   if (winner === undefined)
     return { type: 'undecided', difference: { ...compared, wasUndecided: true, witnesses: voters } }
@@ -112,7 +116,7 @@ function outvotes({ found: majorityRow }: Vote, { found: minorityRow }: Vote, ma
  */
 export function accusedMembers(
   verdicts: readonly RowVerdict[],
-  { stale = [], unlisted = [] }: ScrubProgress,
+  { stale = [], unlisted = [], refusedRanges = [] }: ScrubProgress,
   voters: readonly ServerId[],
 ): Map<ServerId, string> {
   const outvoted = verdicts.flatMap((verdict) =>
@@ -125,8 +129,9 @@ export function accusedMembers(
     if (voters.includes(server) && !accused.has(server))
       accused.set(server, `the other members have outvoted it in a scrub: ${text}`)
   const hasRightMember = voters.some((voter) => !accused.has(voter) && !unlisted.includes(voter))
+  const areRangesCompared = refusedRanges.every((range) => canCompareRange(range, voters))
   // Mutant: only-good-copy-rebuilt
-  const isSafe = hasRightMember && verdicts.every(({ type }) => type !== 'undecided')
+  const isSafe = hasRightMember && areRangesCompared && verdicts.every(({ type }) => type !== 'undecided')
   return isSafe ? accused : new Map()
 }
 

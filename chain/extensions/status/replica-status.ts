@@ -55,7 +55,7 @@ export function replicaStatus(replica: Replica): ReplicaStatus {
       lostRows:
         replica.serving || replica.standsBy ? damagedRows.filter((row) => isRowLost(replica, row)).length : 0,
     }),
-    ...(replica.store.refused.size > 0 && { refusedKeys: replica.store.refused.size }),
+    ...(replica.store.refusalCount > 0 && { refusedKeys: replica.store.refusalCount }),
     unreadable:
       replica.decodeFailure === null
         ? null

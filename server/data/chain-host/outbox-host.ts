@@ -189,6 +189,10 @@ export abstract class ChainOutboxHost extends BaseHost<ChainMessage, OwnEvent> i
     return this.server.damage.setAside(this.chain, cause, entries)
   }
 
+  isMarkedByOperator(): boolean {
+    return this.server.damage.isMarkedByOperator(this.chain)
+  }
+
   /**
    * Whether the scrub is left to the replica's protocol. If false, the chain serves without this replica,
    * which only checks its own rows. That check must not run while the chain is down: the replica would forget

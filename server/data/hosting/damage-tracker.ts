@@ -12,7 +12,7 @@ import type { Entry } from '../../../protocol/entry.ts'
 import type { ChainId, Key, RowId } from '../../../protocol/ids.ts'
 import { ALL_SLOTS, mergeRanges, rangesContainRanges } from '../../../protocol/slots.ts'
 import type { DamageStatus } from '../../../protocol/status.ts'
-import type { SetAsideCause } from '../../../storage/damage-files.ts'
+import { OWN_MARK_SUFFIX, type SetAsideCause } from '../../../storage/damage-files.ts'
 import type { ClusterView } from '../cluster-view.ts'
 import type { ServerContext } from '../context.ts'
 import type { CurrentIteration } from '../current-iteration.ts'
@@ -33,7 +33,8 @@ export interface DataServerForDamage extends ServerContext {
 
 export class DamageTracker {
   readonly #server: DataServerForDamage
-  readonly #marks: Map<ChainId, string>
+  readonly #marks = new Map<ChainId, string>()
+  readonly #markedByOperator = new Set<ChainId>()
   /** The chains in whose present stores damage was reported. A mark may be about an earlier store. */
   readonly #reportedStores = new Set<ChainId>()
   /** The chains whose replicas have not heard of their mark yet. */
@@ -49,7 +50,14 @@ export class DamageTracker {
 
   constructor(server: DataServerForDamage) {
     this.#server = server
-    this.#marks = new Map(server.environment.damage?.marks())
+    for (const [chain, text] of server.environment.damage?.marks() ?? []) {
+      this.#marks.set(chain, text.replace(OWN_MARK_SUFFIX, ''))
+      if (!text.endsWith(OWN_MARK_SUFFIX)) this.#markedByOperator.add(chain)
+    }
+  }
+
+  isMarkedByOperator(chain: ChainId): boolean {
+    return this.#markedByOperator.has(chain)
   }
 
   /** Returns why a chain's data on this server is damaged, or null if no damage is known. */
@@ -78,7 +86,9 @@ export class DamageTracker {
     environment.logger.error({ event: 'damaged', chain }, `${chain} is damaged on this server: ${reason}`)
     if (!isMarked) {
       this.#marks.set(chain, reason)
-      this.#tryOnDisk(chain, 'store the damage mark', () => environment.damage?.mark(chain, reason))
+      this.#tryOnDisk(chain, 'store the damage mark', () =>
+        environment.damage?.mark(chain, reason + OWN_MARK_SUFFIX),
+      )
     }
     if (!replicas.has(chain)) return
     this.#reportedStores.add(chain)
@@ -210,6 +220,7 @@ export class DamageTracker {
   /** Clears the mark of a chain, and deletes the files that lie aside because of its damage. */
   forget(chain: ChainId): void {
     if (!this.#marks.delete(chain)) return
+    this.#markedByOperator.delete(chain)
     this.#pendingMarks.delete(chain)
     this.#loggedKeys.delete(chain)
     this.#tryOnDisk(chain, 'clear the damage mark', () => this.#server.environment.damage?.clear(chain))

@@ -206,6 +206,7 @@ function fileStatusOf({ size: { fileBytes, usedBytes }, compactions }: Compactab
 function scrubStatus({ scrubProgress, rowCount, file }: DeferredApplyStore): ScrubStatus | null {
   if (scrubProgress === undefined) return null
   const { cursor, differences, order, isRunning, rows, beganAtWallMs, endedAtWallMs } = scrubProgress
+  const { refusedRanges = [] } = scrubProgress
   const device = file?.deviceScrub.progressIn(scrubProgress)
   const share = cursor?.table === 'items' ? rows / Math.max(rowCount, 1) : 1
   // A scrub has ended here only when the file has been read from the device, too.
@@ -222,7 +223,13 @@ function scrubStatus({ scrubProgress, rowCount, file }: DeferredApplyStore): Scr
       share,
       runningRead === null ? 1 : runningRead.readBytes / Math.max(file?.size.fileBytes ?? 0, 1),
     ),
-    differences: differences.map(({ text }) => text),
+    differences: [
+      ...differences.map(({ text }) => text),
+      ...refusedRanges.map(
+        ({ witnesses }) => `a range of keys waits for a scrub of ${witnesses.join(' and ')}`,
+      ),
+    ],
+    ...(refusedRanges.length > 0 && { refusedRanges: refusedRanges.length }),
   }
 }
 

@@ -13,7 +13,7 @@ import { join } from 'node:path'
 import { asChainId, type ChainId } from '../../../protocol/ids.ts'
 import type { Logger } from '../../../runtime/logger.ts'
 import { resolvePackageFilePath } from '../../../runtime/package-file.ts'
-import { DamageFiles } from '../../../storage/damage-files.ts'
+import { DamageFiles, OWN_MARK_SUFFIX } from '../../../storage/damage-files.ts'
 import { namesIn } from '../../../storage/files/directories.ts'
 import { diskSpaceAt } from '../../../storage/files/disk-space.ts'
 import { nodeFiles, nodeStorage } from '../../../storage/files/node-storage.ts'
@@ -125,7 +125,7 @@ async function checkStores(
     }
     logger.error({ event: 'damaged', chain }, `${chain} is damaged on this server: ${reason}`)
     try {
-      files.mark(chain, reason)
+      files.mark(chain, reason + OWN_MARK_SUFFIX)
       // A store with a damaged row stays, because it may be the last copy of its other rows.
       if (type === 'damaged' || !maySetAside) continue
       const kept = files.setAside(chain, 'unopenable', [])

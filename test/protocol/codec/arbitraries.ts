@@ -448,7 +448,7 @@ const chainMessage: Arbitrary<PeerMessage> = one<PeerMessage>(
       request: count,
       summary: orNull(fc.record({ count, digest: count, last: orNull(scrubRow), version: count })),
       isBusy: fc.boolean(),
-      withdraws: fc.constant(true as const),
+      withdraws: fc.record({ isOperatorDecision: fc.boolean() }),
     },
     { requiredKeys: ['type', 'epoch', 'request', 'summary', 'isBusy'] },
   ),

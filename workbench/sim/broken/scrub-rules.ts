@@ -51,4 +51,20 @@ export const BREAKABLE_SCRUB_RULES = {
     rule: 'mirrors and slot moves begin again when a scrub finds a differing key',
     mutant: { change: () => false, noticed: { story: 'a mirror reads its keys again after a scrub' } },
   },
+  'unlisted-key-served': {
+    rule: 'a differing key is refused even if the list has no room for it',
+    mutant: { change: 'remove', noticed: { story: 'more tied keys than the list holds' } },
+  },
+  'survivors-release-range': {
+    rule: 'a refused range is not released because a member has left',
+    mutant: { change: () => true, noticed: { story: 'a refused range outlasts' } },
+  },
+  'damage-decides-tie': {
+    rule: 'a member that finds damage keeps its vote for a sound row that only it has',
+    mutant: { change: () => false, noticed: { story: 'a tied member that finds damage' } },
+  },
+  'damaged-only-copy-rebuilt': {
+    rule: 'a damaged store is not replaced while it may have the only good copy of a row',
+    mutant: { change: () => false, noticed: { story: 'a rebuild waits until' } },
+  },
 } as const satisfies Readonly<Record<string, BreakableRule>>

@@ -1,0 +1,125 @@
+/** A key in which a scrub has found the members to differ gives a clear error at the Redis and HTTP ports. */
+import { once } from 'node:events'
+import { createServer } from 'node:http'
+import type { AddressInfo } from 'node:net'
+import { describe, expect, onTestFinished, test } from 'vitest'
+import { connect } from '../../../client/index.ts'
+import { UNRESTRICTED_PRINCIPAL } from '../../../protocol/access.ts'
+import { asKey, asServerId } from '../../../protocol/ids.ts'
+import type { ScrubProgress } from '../../../protocol/scrub.ts'
+import { KeyApi } from '../../../server/http/key-api.ts'
+import { progressWithTie } from '../../chain/scrubbed-chain.ts'
+import { RedisWire } from '../../support/redis-wire.ts'
+import { startSoloServer, VolatileStore } from '../../support/solo-server.ts'
+
+const REFUSAL = /the members of c0 differ in .* See "Scrubs" in docs/
+const LISTED = progressWithTie(asKey('tied'))
+const IN_RANGE: ScrubProgress = {
+  ...LISTED,
+  differences: [],
+  refusedRanges: [
+    { first: asKey('t'), last: asKey('u'), wasUndecided: true, witnesses: [asServerId('away')], holders: [] },
+  ],
+}
+
+async function start(scrub: ScrubProgress) {
+  const store = new VolatileStore()
+  store.setMeta({ scrub })
+  const solo = await startSoloServer({
+    proxies: true,
+    native: { cluster: 'catenary', onProtocolError: () => {} },
+    environment: { openStore: () => store },
+  })
+  const redis = await RedisWire.open(solo.listener.port)
+  onTestFinished(async () => {
+    redis.close()
+    await solo.close()
+    expect(solo.bugs).toEqual([])
+  })
+  await expect.poll(() => redis.ask('SET', 'other', '1')).toBe('+OK\r\n')
+  return { redis, address: `127.0.0.1:${solo.server.address?.port}` }
+}
+
+/** Serves the keys of a data server over HTTP, and returns the URL. */
+async function listenForHttp(address: string): Promise<string> {
+  const api = new KeyApi({
+    connect: () => connect({ servers: [address] }),
+    onFault: (error) => expect.fail(String(error)),
+  })
+  const http = createServer((request, response) => {
+    const { pathname, search } = new URL(request.url ?? '', 'http://localhost')
+    const target = {
+      path: pathname,
+      query: search.slice(1),
+      markAuthenticated: () => {},
+      exemptFromLimit: () => {},
+    }
+    void api.answer(request, response, target, async () => UNRESTRICTED_PRINCIPAL)
+  })
+  await once(http.listen(0, '127.0.0.1'), 'listening')
+  onTestFinished(async () => {
+    http.close().closeAllConnections()
+    await api.close()
+  })
+  return `http://127.0.0.1:${(http.address() as AddressInfo).port}`
+}
+
+describe.each([
+  ['a listed key', LISTED],
+  ['a key in a refused range', IN_RANGE],
+])('%s', (_, scrub) => {
+  test('fails the Redis commands that read it, but not a plain SET', async () => {
+    const { redis } = await start(scrub)
+    const commands = [
+      'GET tied',
+      'MGET other tied',
+      'EXISTS tied',
+      'TTL tied',
+      'TYPE tied',
+      'INCR tied',
+      'SET tied 1 NX',
+      'SET tied 1 GET',
+      'HSET tied a 1',
+      'RENAME tied other',
+      'SCAN 0',
+      'KEYS *',
+    ]
+    for (const command of commands)
+      expect.soft(await redis.ask(...command.split(' ')), command).toMatch(REFUSAL)
+    expect(await redis.ask('EVAL', `return redis.call('GET', 'tied')`, '1', 'tied')).toMatch(REFUSAL)
+    for (const words of [['MULTI'], ['INCR', 'other'], ['INCR', 'tied']]) await redis.ask(...words)
+    expect(await redis.ask('EXEC')).toMatch(REFUSAL)
+    expect(await redis.ask('INCR', 'other')).toBe(':2\r\n')
+    expect(await redis.ask('SET', 'tied', 'new')).toBe('+OK\r\n')
+    expect(await redis.ask('GET', 'tied')).toMatch(scrub === LISTED ? 'new' : REFUSAL)
+  })
+
+  test('fails the HTTP requests that read it, but not a plain PUT', async () => {
+    const url = await listenForHttp((await start(scrub)).address)
+    const put = { method: 'PUT', body: 'new' }
+    for (const [path, init] of [
+      ['/kv/tied', {}],
+      ['/kv?prefix=t', {}],
+      ['/kv/tied', { ...put, headers: { 'if-none-match': '*' } }],
+    ] as const) {
+      const response = await fetch(url + path, init)
+      expect.soft(response.status, path).toBe(500)
+      expect
+        .soft(await response.json())
+        .toMatchObject({
+          error: { code: 'DAMAGED', outcome: 'definite', message: expect.stringMatching(REFUSAL) },
+        })
+    }
+    expect((await fetch(`${url}/kv/other`)).status).toBe(200)
+    expect((await fetch(`${url}/kv/tied`, put)).ok).toBe(true)
+    expect((await fetch(`${url}/kv/tied`)).ok).toBe(scrub === LISTED)
+  })
+})
+
+test('a range that encloses all keys and internal rows does not stop the writes that decide listed keys', async () => {
+  const refusedRanges =
+    IN_RANGE.refusedRanges?.map((range) => ({ ...range, first: asKey(''), last: asKey('\xff'.repeat(9)) })) ??
+    []
+  const url = await listenForHttp((await start({ ...LISTED, refusedRanges })).address)
+  expect((await fetch(`${url}/kv/tied`, { method: 'DELETE' })).ok).toBe(true)
+})
