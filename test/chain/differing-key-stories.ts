@@ -5,6 +5,7 @@
 import assert from 'node:assert/strict'
 import type { ReplicaEvent } from '../../chain/events.ts'
 import { readAtOnce } from '../../chain/extensions/fast-path/clean-reads.ts'
+import { discardDamagedData } from '../../chain/recovery/restore.ts'
 import { NON_USER_SESSION_OWNER } from '../../protocol/access.ts'
 import type { ReadCommand, WriteCommand } from '../../protocol/commands.ts'
 import {
@@ -281,6 +282,18 @@ export const DIFFERING_KEY_STORIES: Readonly<Record<string, () => Promise<void>>
     chain.seconds(5)
     assert.equal(chain.store('n2').get(KEY), null)
     assert.equal(chain.store('n2').keyCount, 39)
+  },
+
+  async 'a replaced server keeps a tied row for the operator, in place if its disk has no room'() {
+    const server = tiedChain().server('n2')
+    const causes: string[] = []
+    const setStoreAside = (cause: string) => {
+      causes.push(cause)
+      return false
+    }
+    discardDamagedData(server.replica ?? assert.fail(), Object.assign(server, { setStoreAside }))
+    assert.deepEqual(causes, ['diverged'])
+    assert.deepEqual(server.store.get(KEY)?.value, ODD_ROW.value)
   },
 
   async 'a rebuild waits until the newest version of a row has arrived at a member'() {
