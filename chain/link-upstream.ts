@@ -236,7 +236,11 @@ export function onLinkAccept(
   if (message.transfer !== 0) {
     replica.standsBy = false
     if (message.scrub !== undefined) offerNewestRows(replica, message.scrub, out)
-    if (needsRebuild(replica) && mayHoldOnlyGoodCopy(replica, message.scrub, out)) return // the handshake is repeated
+    if (needsRebuild(replica) && mayHoldOnlyGoodCopy(replica, message.scrub, out)) {
+      // The handshake is repeated later. Under its old number, it would get the same list of keys again.
+      upstream.attempt = ++replica.attempts
+      return
+    }
     expectSnapshotPages(replica, message, out)
   }
   if (message.scrub !== undefined) adoptScrubProgress(replica, message.scrub)

@@ -104,11 +104,9 @@ describe.each([
     ] as const) {
       const response = await fetch(url + path, init)
       expect.soft(response.status, path).toBe(500)
-      expect
-        .soft(await response.json())
-        .toMatchObject({
-          error: { code: 'DAMAGED', outcome: 'definite', message: expect.stringMatching(REFUSAL) },
-        })
+      expect.soft(await response.json()).toMatchObject({
+        error: { code: 'DAMAGED', outcome: 'definite', message: expect.stringMatching(REFUSAL) },
+      })
     }
     expect((await fetch(`${url}/kv/other`)).status).toBe(200)
     expect((await fetch(`${url}/kv/tied`, put)).ok).toBe(true)

@@ -68,15 +68,18 @@ export const SCRUB_STORIES: Readonly<Record<string, () => Promise<void>>> = {
       await scrubAllChains(cluster)
       const refusals = () => cluster.members().map((member) => member.hosted(C0)?.status.refusedKeys ?? 0)
       assert.deepEqual(refusals(), [1, 1])
+      await cluster.seconds(2) // the stores write the list
       // Damage that the server finds by itself decides nothing, also after a restart.
       wrong.server?.damage.report(C0, 'a key fails its checksum')
       wrong.crash()
       await cluster.seconds(1)
       wrong.boot()
       await cluster.seconds(10)
-      assert.deepEqual(refusals(), [1])
-      assert.ok(wrong.hosted(C0)?.store.get(row.key))
-      assert.deepEqual(wrong.damage.listAside(), [])
+      const hasSpare = servers === 3
+      assert.deepEqual(refusals(), hasSpare ? [1, 1] : [1])
+      const causes = wrong.damage.listAside().map(({ cause }) => cause)
+      assert.deepEqual(causes, hasSpare ? ['diverged'] : [])
+      assert.ok(hasSpare || wrong.hosted(C0)?.store.get(row.key))
       wrong.server?.environment.damage?.mark(C0, 'the operator knows it')
       wrong.crash()
       await cluster.seconds(1)
