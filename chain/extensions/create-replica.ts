@@ -334,7 +334,8 @@ const HOOKS: ReplicaExtensionHooks<Replica> = {
       case 'scrub-reply':
       case 'scrub-verdict':
       case 'scrub-ended':
-        if (!passesEpochFence(replica.config, from, message, out) || !isMemberOrJoiner(replica)) return
+        if (!passesEpochFence(replica.config, from, message, out)) return
+        if (!isMemberOrJoiner(replica) && replica.damage === null) return
         return onScrubMessage(replica, from, message, out)
       case 'row-request':
       case 'row-reply':

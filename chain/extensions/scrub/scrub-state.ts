@@ -42,6 +42,8 @@ export interface ScrubState {
   } | null
 
   // At every member.
+  /** The epoch in which the head has last told this server, while it was damaged, which keys differ. */
+  listEpoch: Epoch | null
   /** When this member next asks for a stale row again. */
   retryAtMs: number
   /** The range that this member reads when its commit point reaches `at`. */
@@ -96,6 +98,7 @@ export const newScrubState = (): ScrubState => ({
   narrowedLimit: null,
   rechecked: [],
   repairing: null,
+  listEpoch: null,
   retryAtMs: 0,
   epoch: null,
   requests: 0,

@@ -9,6 +9,7 @@
 import { successorOf } from '../../../protocol/chain-config.ts'
 import type { ChainMessage } from '../../../protocol/chain-messages.ts'
 import { isSameLogPosition, type Key, type ServerId } from '../../../protocol/ids.ts'
+import { mayGoBackToRelease04 } from '../../../protocol/release-0-4.ts'
 import { listedKeys, type ScrubProgress } from '../../../protocol/scrub.ts'
 import type { ReplicaOutbox } from '../../events.ts'
 import { isRowLost, otherServingMembers, runUnlessDamaged } from '../../recovery/damage.ts'
@@ -57,7 +58,7 @@ export function onScrubTick(replica: Replica, out: ReplicaOutbox): void {
 
 /**
  * Tells the head that this store is damaged, so that the others need not wait for it to decide a tie. It does
- * so at each tick, because a server that a spare has replaced soon deletes its data and its mark.
+ * so at each tick, because messages get lost and heads change.
  */
 // Mutant: damaged-member-keeps-votes
 function withdrawVotes(replica: Replica, out: ReplicaOutbox): void {
@@ -83,6 +84,27 @@ function onVotesWithdrawn(
   if (replica.store.meta.scrub === progress) return
   Object.assign(replica.scrub, { nextStepAtMs: replica.nowMs, rechecked: [] })
 }
+
+/**
+ * Tells a damaged server outside the chain which keys differ. It may have lost its own list in a crash, and
+ * deletes nothing before this answer. An empty reply means that no scrub has begun.
+ */
+function sendListToOutsider(replica: Replica, to: ServerId, out: ReplicaOutbox): void {
+  const { config, store } = replica
+  if (config === null || !leadsScrub(replica)) return
+  const { epoch, members, joining } = config
+  if (joining !== null || members.some(({ server }) => server === to)) return
+  const progress = store.meta.scrub
+  if (progress !== undefined) out.send(to, { type: 'scrub-ended', epoch, progress })
+  else out.send(to, { type: 'scrub-reply', epoch, request: 0, summary: null, isBusy: false })
+}
+
+/**
+ * Whether a damaged server outside the chain has yet to learn which keys differ. It does not wait under
+ * primary/backup, or while the head may run release 0.4.0.
+ */
+export const awaitsDifferingKeys = ({ config, scrub, hasPrimary }: Replica): boolean =>
+  config !== null && !hasPrimary && !mayGoBackToRelease04(config) && scrub.listEpoch !== config.epoch
 
 /** Lists a settled key again if the head has a wrong row, which may by now be the row of all members. */
 function reopenSettledKeys({ store, wallMs }: Replica): void {
@@ -151,10 +173,12 @@ export function onScrubMessage(
   message: ScrubMessage,
   out: ReplicaOutbox,
 ): void {
-  if (message.type === 'scrub-reply')
-    return message.withdraws
-      ? onVotesWithdrawn(replica, from, message.withdraws)
-      : onReply(replica, from, message, out)
+  if (message.type === 'scrub-reply' && message.withdraws) {
+    onVotesWithdrawn(replica, from, message.withdraws)
+    return sendListToOutsider(replica, from, out)
+  }
+  if (replica.damage !== null) replica.scrub.listEpoch = message.epoch
+  if (message.type === 'scrub-reply') return onReply(replica, from, message, out)
   if (message.type === 'scrub-verdict') return out.reportDamage?.(message.reason)
   // A head that was rebuilt may not have heard when the last scrub ended.
   const endedAtWallMs = message.progress.endedAtWallMs || (replica.store.meta.scrub?.endedAtWallMs ?? 0)

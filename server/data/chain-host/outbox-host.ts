@@ -8,6 +8,7 @@ import type {
   WriteAheadLogRecord,
 } from '../../../chain/events.ts'
 import type { EndedRecall } from '../../../chain/extensions/client-caches/cache-events.ts'
+import { awaitsDifferingKeys } from '../../../chain/extensions/scrub/scrub.ts'
 import type { ScrubConditions } from '../../../chain/extensions/scrub/scrub-state.ts'
 import { hasCorruptLog } from '../../../chain/recovery/decode-failures.ts'
 import {
@@ -104,6 +105,7 @@ export abstract class ChainOutboxHost extends BaseHost<ChainMessage, OwnEvent> i
     }
     if (this.#isDiscarding || !isReplaced()) return
     if (replica.damage === null) return this.reportDamage('a row is damaged, and only members repair rows')
+    if (awaitsDifferingKeys(replica)) return
     this.#isDiscarding = true
     discardDamagedData(replica, this)
     this.store

@@ -68,7 +68,6 @@ export const SCRUB_STORIES: Readonly<Record<string, () => Promise<void>>> = {
       await scrubAllChains(cluster)
       const refusals = () => cluster.members().map((member) => member.hosted(C0)?.status.refusedKeys ?? 0)
       assert.deepEqual(refusals(), [1, 1])
-      await cluster.seconds(2) // the stores write the list
       // Damage that the server finds by itself decides nothing, also after a restart.
       wrong.server?.damage.report(C0, 'a key fails its checksum')
       wrong.crash()
