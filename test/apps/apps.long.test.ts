@@ -96,63 +96,78 @@ async function startBalancer(nodes: ThreeNodes): Promise<number> {
   return port
 }
 
+/** Opens a connection through the balancer, and checks that it can write. @returns it with its node. */
+async function connectViaBalancer(nodes: ThreeNodes, port: number) {
+  const wire = await RedisWire.open(port)
+  onTestFinished(() => wire.close())
+  await wire.ask('AUTH', PASSWORD)
+  expect(await wire.ask('DEL', 'none')).toBe(':0\r\n')
+  const clientInfo = await wire.ask('CLIENT', 'INFO')
+  // The field `laddr` is the address of the node's own end of the connection.
+  return { wire, node: nodes.namedIn(clientInfo.replace(/.* laddr=/s, '')) }
+}
+
+/** Connects until the balancer picks this node. The next connection then goes to the node after it. */
+function connectUntilAt(nodes: ThreeNodes, port: number, name: string): Promise<RedisWire> {
+  return vi.waitFor(
+    async () => {
+      const { wire, node } = await connectViaBalancer(nodes, port)
+      expect(node).toBe(name)
+      return wire
+    },
+    { ...POLL_OPTIONS, interval: 1 },
+  )
+}
+
+/** Waits until all three servers of socket-io.mjs have subscribed again, as seen from this node. */
+async function untilResubscribed(nodes: ThreeNodes, name: string): Promise<void> {
+  const subscribers = async () => (await nodes.connect(name)).ask('PUBSUB', 'NUMSUB', 'socket.io-request#/#')
+  await expect.poll(subscribers, POLL_OPTIONS).toContain(':3\r\n')
+}
+
+async function untilBalancerSkipsFailedNode(nodes: ThreeNodes, port: number): Promise<void> {
+  await vi.waitFor(() => Promise.all(NODE_NAMES.map(() => connectViaBalancer(nodes, port))), POLL_OPTIONS)
+}
+
+async function resultsWithRealRedis() {
+  const redis = await RedisWire.open(real.port)
+  await redis.ask('CONFIG', 'SET', 'requirepass', PASSWORD)
+  redis.close()
+  return runApplications(real.port)
+}
+
+/** The balancer picks the nodes in the order `previous`, `victim`, `next`. */
+const ROUNDS = [
+  { fault: 'kill', previous: 'c', victim: 'a', next: 'b' },
+  { fault: 'freeze', previous: 'a', victim: 'b', next: 'c' },
+  { fault: 'cut', previous: 'b', victim: 'c', next: 'a' },
+] as const
+
 test(
   'applications behave as with Redis, although their own node is killed, frozen or cut off',
   async () => {
-    const redis = await RedisWire.open(real.port)
-    await redis.ask('CONFIG', 'SET', 'requirepass', PASSWORD)
-    redis.close()
-    const expected = await runApplications(real.port)
+    const expected = await resultsWithRealRedis()
     const nodes = await ThreeNodes.start()
     await nodes.addUser('default', PASSWORD, ['admin:'])
     const port = await startBalancer(nodes)
-    /** Opens a connection through the balancer. @returns it with its node, if it can write. */
-    const connectViaBalancer = async () => {
-      const wire = await RedisWire.open(port)
-      onTestFinished(() => wire.close())
-      await wire.ask('AUTH', PASSWORD)
-      expect(await wire.ask('DEL', 'none')).toBe(':0\r\n')
-      return { wire, at: nodes.namedIn((await wire.ask('CLIENT', 'INFO')).replace(/.* laddr=/s, '')) }
-    }
-    /** The balancer takes the nodes in turn, so the next connection goes to the node after this one. */
-    const connectUntilAt = (name: string) =>
-      vi.waitFor(
-        async () => {
-          const { wire, at } = await connectViaBalancer()
-          expect(at).toBe(name)
-          return wire
-        },
-        { ...POLL_OPTIONS, interval: 1 },
-      )
 
-    for (const [i, fault] of (['kill', 'freeze', 'cut'] as const).entries()) {
-      const [own = '', next = '', previous = ''] = [0, 1, 2].map(
-        (by) => NODE_NAMES[(i + by) % NODE_NAMES.length],
-      )
-      const ownConnection = await connectUntilAt(own)
-      await connectUntilAt(next)
-      expect(await ownConnection.ask('FLUSHALL')).toBe('+OK\r\n')
+    for (const { fault, previous, victim, next } of ROUNDS) {
+      const victimConnection = await connectUntilAt(nodes, port, victim)
+      await connectUntilAt(nodes, port, next)
+      expect(await victimConnection.ask('FLUSHALL')).toBe('+OK\r\n')
+
       let heal = async () => {}
       const results = await runApplications(port, {
-        beforeEach: () => connectUntilAt(previous),
+        beforeEach: () => connectUntilAt(nodes, port, previous),
         async atHalf() {
-          heal = await nodes.hit(own, fault)
-          await ownConnection.untilClosed()
+          heal = await nodes.hit(victim, fault)
+          await victimConnection.untilClosed()
           await nodes.untilServing([next, previous])
-          // The clients connect again by themselves. This waits until no connection can reach the failed
-          // node: then all three servers of socket-io.mjs have subscribed again.
-          await expect
-            .poll(
-              async () => (await nodes.connect(next)).ask('PUBSUB', 'NUMSUB', 'socket.io-request#/#'),
-              POLL_OPTIONS,
-            )
-            .toContain(':3\r\n')
-          await vi.waitFor(
-            () => Promise.all([connectViaBalancer(), connectViaBalancer(), connectViaBalancer()]),
-            POLL_OPTIONS,
-          )
+          await untilResubscribed(nodes, next)
+          await untilBalancerSkipsFailedNode(nodes, port)
         },
       })
+
       expect(results, fault).toEqual(expected)
       await heal()
     }

@@ -1,8 +1,6 @@
 /**
  * Each step of background work has a budget in items and in bytes. The tests count what the store reads.
- *
- * In `head.seed(key, expiresAtMs)`, 0 means no expiry. The clock starts at 1,000 ms, so a key with 500 has
- * already expired. Keys with the hash tag `{t}` share one slot.
+ * Keys with the hash tag `{t}` share one slot.
  */
 import { describe, expect, test } from 'vitest'
 import { collectionPartKeyPrefix, tombstoneKey } from '../../protocol/collections.ts'
@@ -12,6 +10,9 @@ import { slotOfKey } from '../../protocol/slots.ts'
 import { LoneHead } from '../support/lone-head.ts'
 
 const limits = { backgroundItemsMax: 200, backgroundBytesMax: 300_000 }
+const NO_EXPIRY = 0
+/** The clock of a `LoneHead` starts at 1,000 ms. */
+const EXPIRED_AT_MS = 500
 const COUNT = 3000
 const SLOT = slotOfKey(asKey('{t}'))
 const MOVED = { number: 1, with: asChainId('c1') }
@@ -20,7 +21,7 @@ const OTHER_SLOTS = [[SLOT + 1, 16_383]] as const
 /** Stores what a deleted set leaves behind: one part for each member, and a tombstone. */
 function seedDeadSet(head: LoneHead, key: string, members: number, value?: Uint8Array): void {
   for (let i = 0; i < members; i++)
-    head.seed(`${collectionPartKeyPrefix(asKey(key), asSeq(1))}s1234${i}`, 0, value)
+    head.seed(`${collectionPartKeyPrefix(asKey(key), asSeq(1))}s1234${i}`, NO_EXPIRY, value)
   head.seed(tombstoneKey(asKey(key), asSeq(1)))
 }
 
@@ -36,13 +37,15 @@ describe.each([
     // directly, and the index is also read one page ahead.
     expect(head.mostRead.items).toBeLessThan(3 * limits.backgroundItemsMax)
     expect(head.mostRead.bytes).toBeLessThan(3 * limits.backgroundBytesMax)
-    expect(Math.max(...head.entries.map(({ writes }) => writes.length))).toBeLessThanOrEqual(200)
+    expect(Math.max(...head.entries.map(({ writes }) => writes.length))).toBeLessThanOrEqual(
+      limits.backgroundItemsMax,
+    )
     expect(Math.max(...head.entries.map(entryBytes))).toBeLessThan(1.1 * limits.backgroundBytesMax)
   }
 
   test('expire in small steps', () => {
     const head = new LoneHead({ limits })
-    for (let i = 0; i < COUNT; i++) head.seed(`${prefix}${i}`, 500, value)
+    for (let i = 0; i < COUNT; i++) head.seed(`${prefix}${i}`, EXPIRED_AT_MS, value)
     expectSmallSteps(head, () => head.store.keyCount === 0)
   })
 
@@ -57,7 +60,7 @@ describe.each([
 
   test('of slots that have moved are deleted in small steps', () => {
     const head = new LoneHead({ limits })
-    for (let i = 0; i < COUNT; i++) head.seed(`${prefix}${i}`, 0, value)
+    for (let i = 0; i < COUNT; i++) head.seed(`${prefix}${i}`, NO_EXPIRY, value)
     head.configure({ moved: MOVED, slots: OTHER_SLOTS })
     expectSmallSteps(head, () => head.store.keyCount === 0)
   })
@@ -65,7 +68,7 @@ describe.each([
 
 test('background work waits while its entries do not commit', () => {
   const head = new LoneHead({ limits })
-  for (let i = 0; i < COUNT; i++) head.seed(`k${i}`, 500)
+  for (let i = 0; i < COUNT; i++) head.seed(`k${i}`, EXPIRED_AT_MS)
   for (let tick = 0; tick < 20; tick++) head.run({ type: 'tick' })
   // At most four background steps may be uncommitted (`UNCOMMITTED_STEPS_MAX`).
   expect(head.entries).toHaveLength(4)

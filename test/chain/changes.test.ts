@@ -68,6 +68,7 @@ function soleMember(
     unwanted,
     clock,
     tick: () => step(replica, { type: 'tick' }, out),
+    loseSession: () => step(replica, { type: 'session-lost' }, out),
     lease: (untilMs: number) => step(replica, { type: 'lease', untilMs: asMillis(untilMs) }, out),
     put(key: string, text: string) {
       const expiry = { type: 'set', atWallMs: asMillis(0) } as const
@@ -109,21 +110,22 @@ function soleMember(
       step(replica, { type: 'changes', request, command }, out)
       return request
     },
-    /**
-     * Returns the answer as text, its error code, or null while the request waits. `1ax 2by next 2` means
-     * that seq 1 set the key `a` to `x`, seq 2 set `b` to `y`, and the next request continues after seq 2.
-     */
-    shown(request: number): string | null {
+    /** Returns the page with its values as text, the error code, or null while the request waits. */
+    answerTo(request: number) {
       const result = replies.get(request) as ChangefeedPage | { type: 'failure'; code: string } | undefined
       if (result === undefined) return null
-      if (result.type === 'failure') return result.code
-      const items = result.changes.map(
-        ({ seq, key, value }) => `${seq}${key}${value === null ? '-' : Buffer.from(value)}`,
-      )
-      return `${items.join(' ')} next ${result.next.seq}`.trim()
+      if (result.type === 'failure') return { error: result.code }
+      const changes = result.changes.map(({ seq, key, value }) => ({
+        seq,
+        key,
+        value: value === null ? null : Buffer.from(value).toString(),
+      }))
+      return { changes, next: result.next.seq }
     },
   }
 }
+
+const change = (seq: number, key: string, value: string) => ({ seq, key, value })
 
 describe('the change feed', () => {
   test('shows changes in order, and never before they are committed', () => {
@@ -131,14 +133,20 @@ describe('the change feed', () => {
     member.put('a', 'x')
     member.put('b', 'y')
     const early = member.changes(0)
-    expect(member.shown(early)).toBeNull()
+    expect(member.answerTo(early)).toBeNull()
     member.commit()
-    expect(member.shown(early)).toBe('1ax 2by next 2')
-    expect(member.shown(member.changes(1))).toBe('2by next 2')
+    expect(member.answerTo(early)).toEqual({ changes: [change(1, 'a', 'x'), change(2, 'b', 'y')], next: 2 })
+    expect(member.answerTo(member.changes(1))).toEqual({ changes: [change(2, 'b', 'y')], next: 2 })
     member.lease(1_000) // the start of a watch is a strong read
-    expect(member.shown(member.changes(null))).toBe('next 2')
-    expect(member.shown(member.changes(0, { limit: 1 }))).toBe('1ax next 1')
-    expect(member.shown(member.changes(0, { prefix: 'b' }))).toBe('2by next 2')
+    expect(member.answerTo(member.changes(null))).toEqual({ changes: [], next: 2 })
+    expect(member.answerTo(member.changes(0, { limit: 1 }))).toEqual({
+      changes: [change(1, 'a', 'x')],
+      next: 1,
+    })
+    expect(member.answerTo(member.changes(0, { prefix: 'b' }))).toEqual({
+      changes: [change(2, 'b', 'y')],
+      next: 2,
+    })
   })
 
   test('does not wake a watch for changes of other keys', () => {
@@ -146,11 +154,11 @@ describe('the change feed', () => {
     const waiting = member.changes(0, { prefix: 'z' })
     member.put('a', 'x')
     member.commit()
-    expect(member.shown(waiting)).toBeNull()
+    expect(member.answerTo(waiting)).toBeNull()
     expect(member.replica.changefeed.waiting.active).toEqual([])
     member.put('z', '!')
     member.commit()
-    expect(member.shown(waiting)).toBe('2z! next 2')
+    expect(member.answerTo(waiting)).toEqual({ changes: [change(2, 'z', '!')], next: 2 })
     expect(member.replica.changefeed.waiting.count).toBe(0)
   })
 
@@ -158,32 +166,40 @@ describe('the change feed', () => {
     const member = soleMember({ changesPageBytes: 10 })
     for (const key of ['a', 'b', 'c']) member.put(key, '123456')
     member.commit()
-    expect(member.shown(member.changes(0))).toBe('1a123456 2b123456 next 2')
-    expect(member.shown(member.changes(2))).toBe('3c123456 next 3')
+    expect(member.answerTo(member.changes(0))).toEqual({
+      changes: [change(1, 'a', '123456'), change(2, 'b', '123456')],
+      next: 2,
+    })
+    expect(member.answerTo(member.changes(2))).toEqual({ changes: [change(3, 'c', '123456')], next: 3 })
   })
 })
 
 test('reads a bounded number of entries per iteration, and answers all watches that ask for old changes', () => {
   const member = soleMember()
+  const READS_PER_ITERATION_MAX = 20_000
   const COUNT = 10_000
   for (let i = 0; i < COUNT; i++) member.put('a', '')
   member.commit()
+
   const entryAt = vi.spyOn(member.replica.log, 'entryAt')
   const watchesFromStart = Array.from({ length: 100 }, () => member.changes(0, { prefix: 'z' }))
-  const other = member.changes(COUNT - 1)
-  expect(entryAt.mock.calls.length).toBeLessThan(20_000)
+  const recentWatch = member.changes(COUNT - 1)
+  expect(entryAt.mock.calls.length).toBeLessThan(READS_PER_ITERATION_MAX)
+
   let iterations = 0
-  for (; member.shown(other) === null && iterations < 1000; iterations++) {
+  while (member.answerTo(recentWatch) === null && iterations < 1000) {
+    iterations++
     entryAt.mockClear()
     member.commit()
-    expect(entryAt.mock.calls.length).toBeLessThan(20_000)
+    expect(entryAt.mock.calls.length).toBeLessThan(READS_PER_ITERATION_MAX)
   }
-  expect(member.shown(other)).toBe(`${COUNT}a next ${COUNT}`)
+  expect(member.answerTo(recentWatch)).toEqual({ changes: [change(COUNT, 'a', '')], next: COUNT })
   expect(iterations).toBeLessThan(100)
   member.commit()
   member.clock(member.replica.limits.changesWaitMsMax)
   member.tick()
-  expect(watchesFromStart.every((request) => /^next \d+$/.test(member.shown(request) ?? ''))).toBe(true)
+  for (const request of watchesFromStart)
+    expect(member.answerTo(request)).toEqual({ changes: [], next: expect.any(Number) })
 })
 
 test('thousands of watches that are behind share one pass over the log, and each gets its own changes', () => {
@@ -191,13 +207,15 @@ test('thousands of watches that are behind share one pass over the log, and each
   for (let i = 0; i < 20_000; i++) member.put(i === 15_000 ? 'p7:k' : 'a', '')
   member.commit()
   const entryAt = vi.spyOn(member.replica.log, 'entryAt')
-  const all = Array.from({ length: 2000 }, (_, i) => member.changes(i, { prefix: `p${(i + 1000) % 2000}:` }))
+  // Only one watch, in the middle of the queue, has the prefix `p7:`.
+  const watches = Array.from({ length: 2000 }, (_, i) =>
+    member.changes(i, { prefix: `p${(i + 1000) % 2000}:` }),
+  )
   for (let i = 0; i < 10; i++) member.commit()
   expect(member.replica.changefeed.waiting.active).toEqual([])
   expect(entryAt.mock.calls.length).toBeLessThan(50_000)
-  expect(all.map(member.shown).filter((page) => page?.includes(':k'))).toEqual([
-    expect.stringMatching(/^15001p7:k/),
-  ])
+  const delivered = watches.flatMap((request) => member.answerTo(request)?.changes ?? [])
+  expect(delivered).toEqual([change(15_001, 'p7:k', '')])
 })
 
 test('a long wait ends before the position that the client knows is trimmed', () => {
@@ -207,7 +225,7 @@ test('a long wait ends before the position that the client knows is trimmed', ()
   member.commit()
   member.clock(2000)
   member.tick()
-  expect(member.shown(waiting)).toBe('next 50')
+  expect(member.answerTo(waiting)).toEqual({ changes: [], next: 50 })
 })
 
 test('tells a watch that times out its new position, and forgets a watch whose client has gone', () => {
@@ -219,10 +237,10 @@ test('tells a watch that times out its new position, and forgets a watch whose c
   expect(member.replica.changefeed.waiting.count).toBe(1)
   member.clock(499)
   member.tick()
-  expect(member.shown(waiting)).toBeNull()
+  expect(member.answerTo(waiting)).toBeNull()
   member.clock(500)
   member.tick()
-  expect(member.shown(waiting)).toBe('next 1')
+  expect(member.answerTo(waiting)).toEqual({ changes: [], next: 1 })
   expect(member.replies.has(gone)).toBe(false)
   expect(member.replica.changefeed.waiting.count).toBe(0)
 })
@@ -231,17 +249,15 @@ test('fails a watch if its position is trimmed, too many watches wait, or the re
   const member = soleMember({ retainedBytesMax: 300, waitingReadsMax: 2 })
   for (let i = 0; i < 10; i++) member.put('k', 'x'.repeat(50))
   member.commit()
-  expect(member.shown(member.changes(0))).toBe('POSITION_LOST')
-  expect(member.shown(member.changes(9))).toMatch(/^10k/)
+  expect(member.answerTo(member.changes(0))).toEqual({ error: 'POSITION_LOST' })
+  expect(member.answerTo(member.changes(9))).toMatchObject({ changes: [{ seq: 10, key: 'k' }] })
+
   const waiting = [member.changes(10), member.changes(99)]
-  expect(member.shown(member.changes(10))).toBe('OVERLOADED')
-  expect(member.shown(member.changes(10, { limit: 0 }))).not.toContain('next')
-  step(
-    member.replica,
-    { type: 'session-lost' },
-    { ...silentOutbox, reply: (request, result) => member.replies.set(request, result) },
-  )
-  expect(waiting.map(member.shown)).toEqual(['NOT_SERVING', 'NOT_SERVING'])
+  expect(member.answerTo(member.changes(10))).toEqual({ error: 'OVERLOADED' })
+  expect(member.answerTo(member.changes(10, { limit: 0 }))).toHaveProperty('error')
+
+  member.loseSession()
+  expect(waiting.map(member.answerTo)).toEqual([{ error: 'NOT_SERVING' }, { error: 'NOT_SERVING' }])
 })
 
 test('a watch fails with LOG_SET_BACK if a restore or a reset has removed its position from the log', () => {
@@ -251,20 +267,25 @@ test('a watch fails with LOG_SET_BACK if a restore or a reset has removed its po
   member.put('b', 'y')
   const withoutLease = member.changes(3)
   member.lease(1000)
-  expect(member.shown(member.changes(3))).toBe('LOG_SET_BACK')
+  expect(member.answerTo(member.changes(3))).toEqual({ error: 'LOG_SET_BACK' })
   const [committed, held] = [member.changes(1), member.changes(2)]
   member.commit()
-  expect([withoutLease, committed, held].map(member.shown)).toEqual(['LOG_SET_BACK', '2by next 2', null])
+  expect(member.answerTo(withoutLease)).toEqual({ error: 'LOG_SET_BACK' })
+  expect(member.answerTo(committed)).toEqual({ changes: [change(2, 'b', 'y')], next: 2 })
+  expect(member.answerTo(held)).toBeNull()
+
   // A client resumes the changefeed after seq 1, and names the epoch in which it saw that entry. If the log
   // has an entry of another epoch at that seq, the client gets LOG_SET_BACK.
-  expect([member.changes(1, { epoch: 1 }), member.changes(1, { epoch: 2 })].map(member.shown)).toEqual([
-    '2by next 2',
-    'LOG_SET_BACK',
-  ])
+  const sameEpoch = member.changes(1, { epoch: 1 })
+  const otherEpoch = member.changes(1, { epoch: 2 })
+  expect(member.answerTo(sameEpoch)).toEqual({ changes: [change(2, 'b', 'y')], next: 2 })
+  expect(member.answerTo(otherEpoch)).toEqual({ error: 'LOG_SET_BACK' })
+
   member.lease(2000)
   member.clock(1000)
   member.tick()
-  expect([withoutLease, held].map(member.shown)).toEqual(['LOG_SET_BACK', 'next 2'])
+  expect(member.answerTo(withoutLease)).toEqual({ error: 'LOG_SET_BACK' })
+  expect(member.answerTo(held)).toEqual({ changes: [], next: 2 })
 })
 
 test('an idle replica skips no changes for a position beyond its log, while it waits for its lease', () => {
@@ -275,10 +296,10 @@ test('an idle replica skips no changes for a position beyond its log, while it w
     member.commit()
   }
   member.tick()
-  expect(member.shown(request)).toBe(null)
+  expect(member.answerTo(request)).toBe(null)
   member.lease(1000)
   member.tick()
-  expect(member.shown(request)).toBe('LOG_SET_BACK')
+  expect(member.answerTo(request)).toEqual({ error: 'LOG_SET_BACK' })
 })
 
 test('if no lease comes and the log passes the position, the watch ends instead of being repeated', () => {
@@ -290,7 +311,7 @@ test('if no lease comes and the log passes the position, the watch ends instead 
   }
   member.clock(10_000)
   member.tick()
-  expect(member.shown(request)).toBe('LOG_SET_BACK')
+  expect(member.answerTo(request)).toEqual({ error: 'LOG_SET_BACK' })
 })
 
 test('a head that may have been removed sends the client elsewhere, if its own writes pass the position', () => {
@@ -299,7 +320,7 @@ test('a head that may have been removed sends the client elsewhere, if its own w
   for (const key of ['a', 'b', 'c']) member.put(key, 'x')
   member.clock(member.replica.limits.changesWaitMsMax)
   member.tick()
-  expect(member.shown(request)).toBe('NOT_SERVING')
+  expect(member.answerTo(request)).toEqual({ error: 'NOT_SERVING' })
 })
 
 test('a replica without a lease does not say that nothing has changed', () => {
@@ -309,17 +330,8 @@ test('a replica without a lease does not say that nothing has changed', () => {
     const request = member.changes(0)
     member.clock(nowMs)
     member.tick()
-    return member.shown(request)
+    return member.answerTo(request)
   }
-  expect(answerAt(1000)).toBe('next 0')
-  expect(answerAt(2000)).toBe('NOT_SERVING')
+  expect(answerAt(1000)).toEqual({ changes: [], next: 0 })
+  expect(answerAt(2000)).toEqual({ error: 'NOT_SERVING' })
 })
-
-const silentOutbox: ReplicaOutbox = {
-  persist: () => {},
-  send: () => {},
-  reply: () => {},
-  report: () => {},
-  flushStore: () => {},
-  note: () => {},
-}

@@ -27,9 +27,9 @@ test('a damaged index of expiries stops neither the writes nor the expiry of a k
   expect(run(world, 'tick 100', 'tick 100').trim()).toBe(
     'n1 is damaged: a row fails its checksum\nn1 reports member epoch=1 damaged',
   )
-  expect(run(world, 'read n1 a as read', 'write n1 put b 2 as write', 'settle')).toMatch(
-    /answers write written[\s\S]*answers read \S*none|answers read \S*none[\s\S]*answers write written/,
-  )
+  const transcript = run(world, 'read n1 a as read', 'write n1 put b 2 as write', 'settle')
+  expect(transcript).toContain('answers write written')
+  expect(transcript).toMatch(/answers read \S*none/)
 })
 
 test('a head that another member can replace deletes nothing by itself once it is damaged', () => {

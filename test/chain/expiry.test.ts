@@ -55,7 +55,7 @@ function headsAfterHandover(seed: (source: LoneHead) => void): readonly [LoneHea
 }
 
 describe('the expiry of a key is not blocked by many expired keys of a moving slot', () => {
-  test('that the chain has given up', () => {
+  test('if the chain has given up the slot', () => {
     const [source] = headsAfterHandover((head) => seedMany(head, '{go}', 2000))
     source.seed('stays', 2001)
     source.setClock(3000)
@@ -64,7 +64,7 @@ describe('the expiry of a key is not blocked by many expired keys of a moving sl
     expect(source.store.keyCount).toEqual(MANY)
   })
 
-  test('that the chain copies', () => {
+  test('if the chain copies the slot', () => {
     const target = new LoneHead({ chain: 'c1' })
     target.configure({ moving: MOVE, slots: OTHER_SLOTS })
     seedMany(target, '{go}', 500)
@@ -81,7 +81,7 @@ describe('the expiry of a key is not blocked by many expired keys of a moving sl
     expect(target.store.keyCount).toBe(0)
   })
 
-  test('that a move has left behind', () => {
+  test('if the move has left those keys behind', () => {
     const source = new LoneHead()
     seedMany(source, '{go}', 500)
     source.seed('stays', 501)

@@ -21,45 +21,53 @@ import {
 
 const { batchIntervalMsMax, busyReadsPerSecond } = CHAIN_LIMITS
 const [head, middle, tail] = [asServerId('head'), asServerId('middle'), asServerId('tail')]
-const [chain, incarnation, request] = [asChainId('c0'), asIncarnation(1), asRequestId(1)]
+const [chainId, incarnation, request] = [asChainId('c0'), asIncarnation(1), asRequestId(1)]
+
+interface Append {
+  readonly from: ServerId
+  readonly entryCount: number
+}
+
+/** Returns the appends that carry one batch from the head to the tail. */
+const batchOf = (entryCount: number): Append[] => [head, middle].map((from) => ({ from, entryCount }))
 
 /** A chain of three whose messages arrive at once. A log is synced only when the test says so. */
 class Chain {
-  /** The appends since the last call of `appends`, each as its sender and its number of entries. */
-  #appends: string[] = []
+  /** The appends since the last call of `takeAppends`. */
+  #appends: Append[] = []
   #nowMs = 1000
   #reads = { server: head, perSecond: 0 }
   #events: [ServerId, ReplicaEvent][] = []
   readonly #members
 
   constructor(limits: Partial<ChainLimits> = {}) {
-    this.#members = new Map([head, middle, tail].map((self) => [self, this.#member(self, limits)]))
+    this.#members = new Map([head, middle, tail].map((self) => [self, this.#createMember(self, limits)]))
     const members = [head, middle, tail].map((server) => ({
       server,
       incarnation,
       serving: true,
       leaving: false,
     }))
-    this.pass(0)
+    this.advanceClock(0)
     this.#tellAll({ type: 'lease', untilMs: asMillis(Number.MAX_SAFE_INTEGER) })
     this.#tellAll({
       type: 'config',
-      config: { chain, epoch: asEpoch(1), members, joining: null, slots: [[0, 16_383]] },
+      config: { chain: chainId, epoch: asEpoch(1), members, joining: null, slots: [[0, 16_383]] },
     })
     this.#tellAll({ type: 'tick' })
-    this.appends()
+    this.takeAppends()
   }
 
-  #member(self: ServerId, limits: Partial<ChainLimits>) {
-    const replica = createReplica({ chain, self, incarnation, limits, store: new MemoryStore() })
-    const asked = { untilMs: Number.POSITIVE_INFINITY }
+  #createMember(self: ServerId, limits: Partial<ChainLimits>) {
+    const replica = createReplica({ chain: chainId, self, incarnation, limits, store: new MemoryStore() })
+    const logHold = { untilMs: Number.POSITIVE_INFINITY }
     const out: ReplicaOutbox = {
       send: (to, message) => {
-        if (message.type === 'append') this.#appends.push(`${self} ${message.entries.length}`)
+        if (message.type === 'append') this.#appends.push({ from: self, entryCount: message.entries.length })
         this.#events.push([to, { type: 'message', from: self, message }])
       },
       holdLog: (untilMs) => {
-        asked.untilMs = untilMs
+        logHold.untilMs = untilMs
       },
       persist: () => {},
       reply: () => {},
@@ -67,7 +75,7 @@ class Chain {
       flushStore: () => {},
       note: () => {},
     }
-    return { replica, out, asked }
+    return { replica, out, logHold }
   }
 
   at(server: ServerId) {
@@ -78,9 +86,9 @@ class Chain {
 
   /** Runs one iteration of a member with these events, and then delivers all messages that follow. */
   run(server: ServerId, ...events: readonly ReplicaEvent[]): void {
-    const { replica, out, asked } = this.at(server)
+    const { replica, out, logHold } = this.at(server)
     for (const event of events) step(replica, event, out)
-    asked.untilMs = Number.POSITIVE_INFINITY
+    logHold.untilMs = Number.POSITIVE_INFINITY
     step(replica, { type: 'flush' }, out)
     const next = this.#events.shift()
     if (next !== undefined) this.run(...next)
@@ -91,7 +99,7 @@ class Chain {
   }
 
   /** Lets time pass, with its reads. It flushes only the members that have asked for it. */
-  pass(ms: number): void {
+  advanceClock(ms: number): void {
     this.#nowMs += ms
     const nowMs = asMillis(this.#nowMs)
     for (const { replica, out } of this.#members.values())
@@ -101,15 +109,15 @@ class Chain {
     const read = { type: 'read', request, command, options: STRONG_READ_OPTIONS } as const
     const { replica, out } = this.at(reader)
     for (let i = 0; i < (perSecond * ms) / 1000; i++) step(replica, read, out)
-    for (const [server, { asked }] of this.#members) if (asked.untilMs <= nowMs) this.run(server)
+    for (const [server, { logHold }] of this.#members) if (logHold.untilMs <= nowMs) this.run(server)
   }
 
   /** Lets one member answer reads from now on, and waits until the head has heard of them. */
-  read(server: ServerId, perSecond: number): void {
+  setReadRate(server: ServerId, perSecond: number): void {
     this.#reads = { server, perSecond }
-    this.pass(100)
+    this.advanceClock(100)
     for (const member of [tail, middle, head]) this.run(member, { type: 'tick' })
-    this.appends()
+    this.takeAppends()
   }
 
   write(count: number): void {
@@ -124,11 +132,11 @@ class Chain {
   }
 
   get holdsLog(): boolean {
-    return Number.isFinite(this.at(head).asked.untilMs)
+    return Number.isFinite(this.at(head).logHold.untilMs)
   }
 
-  /** Returns and forgets the sent appends. `head 2` means that the head has sent one with two entries. */
-  appends(): string[] {
+  /** Returns and forgets the sent appends. */
+  takeAppends(): Append[] {
     return this.#appends.splice(0)
   }
 }
@@ -136,10 +144,10 @@ class Chain {
 /** Returns a chain with a busy head, in which a batch of two has just started and committed. */
 function afterBatch(perSecond = busyReadsPerSecond, limits: Partial<ChainLimits> = {}): Chain {
   const chain = new Chain(limits)
-  chain.read(head, perSecond)
+  chain.setReadRate(head, perSecond)
   chain.write(2)
   chain.sync(head, middle, tail)
-  chain.appends()
+  chain.takeAppends()
   return chain
 }
 
@@ -147,17 +155,17 @@ test('without reads, no write waits', () => {
   const chain = new Chain()
   chain.write(2)
   chain.write(1)
-  expect(chain.appends()).toEqual(['head 2', 'middle 2', 'head 1', 'middle 1'])
+  expect(chain.takeAppends()).toEqual([...batchOf(2), ...batchOf(1)])
 })
 
 test('beside many reads, writes that come one after the other do not wait', () => {
   const chain = new Chain()
-  chain.read(head, busyReadsPerSecond)
+  chain.setReadRate(head, busyReadsPerSecond)
   for (let i = 0; i < 3; i++) {
     chain.write(1)
-    expect(chain.appends()).toEqual(['head 1', 'middle 1'])
+    expect(chain.takeAppends()).toEqual(batchOf(1))
     chain.sync(head, middle, tail)
-    chain.appends()
+    chain.takeAppends()
   }
 })
 
@@ -168,13 +176,13 @@ test.each([
 ])('beside %i reads a second, the head collects writes for %i ms', (perSecond, ms) => {
   const chain = afterBatch(perSecond)
   chain.write(1)
-  chain.pass(ms - 1)
+  chain.advanceClock(ms - 1)
   chain.write(2)
   expect(chain.holdsLog).toBe(true)
-  expect(chain.appends()).toEqual([])
-  chain.pass(1)
+  expect(chain.takeAppends()).toEqual([])
+  chain.advanceClock(1)
   expect(chain.holdsLog).toBe(false)
-  expect(chain.appends()).toEqual(['head 3', 'middle 3'])
+  expect(chain.takeAppends()).toEqual(batchOf(3))
   chain.sync(head, middle, tail)
   expect(chain.at(head).replica.log.dirtyCount).toBe(0)
 })
@@ -183,12 +191,12 @@ test('with an interval of 0, no write waits beside many reads', () => {
   const chain = afterBatch(busyReadsPerSecond, { batchIntervalMsMax: 0 })
   chain.write(2)
   expect(chain.holdsLog).toBe(false)
-  expect(chain.appends()).toEqual(['head 2', 'middle 2'])
+  expect(chain.takeAppends()).toEqual(batchOf(2))
 })
 
 test('reads at the tail alone make the head collect writes, too', () => {
   const chain = new Chain()
-  chain.read(tail, busyReadsPerSecond)
+  chain.setReadRate(tail, busyReadsPerSecond)
   chain.write(1)
   chain.sync(head, middle, tail)
   chain.write(2)
@@ -204,8 +212,8 @@ test('a full batch does not wait for more', () => {
 
 test('the head stops collecting when the reads stop', () => {
   const chain = afterBatch()
-  chain.read(head, 0)
+  chain.setReadRate(head, 0)
   chain.write(2)
   chain.write(1)
-  expect(chain.appends()).toEqual(['head 2', 'middle 2', 'head 1', 'middle 1'])
+  expect(chain.takeAppends()).toEqual([...batchOf(2), ...batchOf(1)])
 })

@@ -15,20 +15,23 @@ import {
 import { LoneHead } from '../support/lone-head.ts'
 
 const MINUTE = 60_000
+const START_MS = 1000
+/** Stops a test whose condition never holds. */
+const MINUTES_MAX = 300
 
 /** A head whose time passes in minutes. After `failOver`, it knows as little as any new head. */
 class AgingHead extends LoneHead {
   minutes = 0
   wallAheadMs = 0
 
-  open(): SessionId {
+  openSession(): SessionId {
     this.write({ type: 'open-session' })
     this.commit()
     return asSessionId(this.replica.log.last)
   }
 
   /** Makes a write with this request number in the session, which keeps the session alive. */
-  put(session: SessionId, number: number): void {
+  writeInSession(session: SessionId, number: number): void {
     const requestNumber = asSessionRequestNumber(number)
     this.run({
       type: 'write',
@@ -47,14 +50,15 @@ class AgingHead extends LoneHead {
   }
 
   passMinute(): void {
-    const nowMs = asMillis(1000 + ++this.minutes * MINUTE)
+    this.minutes++
+    const nowMs = asMillis(START_MS + this.minutes * MINUTE)
     this.run({ type: 'clock', nowMs, wallMs: asMillis(nowMs + this.wallAheadMs) })
     this.tick()
   }
 
   /** Lets time pass, with a failover every two minutes. */
-  suffer(until: () => boolean, eachMinute = () => {}): void {
-    while (!until() && this.minutes < 300) {
+  failOverUntil(isDone: () => boolean, eachMinute = () => {}): void {
+    while (!isDone() && this.minutes < MINUTES_MAX) {
       if (this.minutes % 2 === 0) this.failOver()
       eachMinute()
       this.passMinute()
@@ -69,10 +73,10 @@ test.each([
   ['many steps', { backgroundItemsMax: 1 }],
 ])('an idle session expires after an hour of failovers, if a search takes %s', (_name, limits) => {
   const head = new AgingHead({ limits })
-  const [idle, busy] = [head.open(), head.open()]
-  head.suffer(
+  const [idle, busy] = [head.openSession(), head.openSession()]
+  head.failOverUntil(
     () => head.hasEnded(idle),
-    () => head.put(busy, head.minutes + 1),
+    () => head.writeInSession(busy, head.minutes + 1),
   )
   expect(head.minutes).toBeGreaterThan(60)
   expect(head.minutes).toBeLessThanOrEqual(64)
@@ -81,33 +85,33 @@ test.each([
 
 test('sessions that are left behind every minute do not pile up, and nothing remains at the end', () => {
   const head = new AgingHead()
-  head.suffer(
+  head.failOverUntil(
     () => head.minutes === 200,
-    () => head.open(),
+    () => head.openSession(),
   )
   // One session is opened per minute, and each lasts an hour and a few minutes. Time marks let a new head
   // tell how long a session has been idle. Only about an hour of them is kept.
   expect(head.store.sessionCount).toBeLessThan(66)
   expect(readTimeMarks(head.replica)?.origins.length).toBeLessThanOrEqual(61)
 
-  head.suffer(() => head.minutes === 270)
+  head.failOverUntil(() => head.minutes === 270)
   const entries = head.entries.length
-  head.suffer(() => head.minutes === 280)
+  head.failOverUntil(() => head.minutes === 280)
   expect(head.store.sessionCount).toBe(0)
   expect(head.entries.length).toEqual(entries)
 })
 
 test('a clock that jumps ahead does not end the session of a client that retries', () => {
   const head = new AgingHead()
-  const [retrying, gone] = [head.open(), head.open()]
-  head.put(retrying, 1)
-  head.suffer(() => head.minutes === 4)
+  const [retrying, gone] = [head.openSession(), head.openSession()]
+  head.writeInSession(retrying, 1)
+  head.failOverUntil(() => head.minutes === 4)
   head.wallAheadMs = 24 * 60 * MINUTE
   head.failOver()
   for (let minute = 0; minute < 3; minute++) {
     head.passMinute()
-    head.setClock(1000 + head.minutes * MINUTE + 30_000)
-    head.put(retrying, 1)
+    head.setClock(START_MS + head.minutes * MINUTE + MINUTE / 2)
+    head.writeInSession(retrying, 1)
   }
   expect(head.hasEnded(retrying)).toBe(false)
   expect(head.hasEnded(gone)).toBe(true)

@@ -109,69 +109,92 @@ test('a large entry that the log has forgotten no longer takes memory', async ()
   expect(buffers.map((buffer) => (buffer.deref() ? 'kept' : 'freed'))).toEqual(['freed', 'freed', 'kept'])
 })
 
+/** Applies each operation both to a log and to its model, a plain list that is never trimmed. */
+class LogWithModel {
+  readonly #log = new InMemoryChainLog()
+  #list: { entry: Entry; atMs: number }[] = []
+  #base = 0
+  #commit = 0
+
+  push({ valueSizes, oneByOne }: { valueSizes: readonly number[]; oneByOne: boolean }, atMs: number): void {
+    const firstSeq = this.#list.length + 1
+    const entries = valueSizes.map((bytes, i) => ({
+      ...entryOf(firstSeq + i, bytes),
+      epoch: asEpoch(atMs + 1),
+    }))
+    if (oneByOne) for (const entry of entries) this.#log.push(entry, asMillis(atMs))
+    else this.#log.pushBatch(EntryBatch.of(entries), asMillis(atMs))
+    this.#list.push(...entries.map((entry) => ({ entry, atMs })))
+  }
+
+  commit(count: number): void {
+    this.#commit = Math.min(this.#commit + count, this.#list.length)
+    while (this.#log.commit.seq < this.#commit) this.#log.commitNext(this.#commit)
+  }
+
+  truncate(count: number): void {
+    this.#list = this.#list.slice(0, Math.max(this.#commit, this.#list.length - count))
+    this.#log.truncate(asSeq(this.#list.length))
+  }
+
+  trim(bytesMax: number): void {
+    while (this.#base < this.#commit && this.#bytesAfter(this.#base) > bytesMax) this.#base++
+    this.#log.trim(bytesMax)
+  }
+
+  expectSameSizes(): void {
+    expect(this.#log.base.seq).toEqual(this.#base)
+    expect(this.#log.last).toEqual(this.#list.length)
+    expect(this.#log.retainedBytes).toEqual(this.#bytesAfter(this.#base))
+    expect(this.#log.dirtyBytes).toEqual(this.#bytesAfter(this.#commit))
+  }
+
+  expectSameLookups(): void {
+    const log = this.#log
+    const kept = this.#list.slice(this.#base).map(({ entry }) => entry)
+    expect(kept.map(({ seq }) => log.entryAt(seq))).toEqual(kept)
+    expect(kept.map(({ seq }) => log.headerAt(seq)?.epoch)).toEqual(kept.map(({ epoch }) => epoch))
+
+    const dirty = [...log.dirtyKeys()].flatMap((key) => log.dirtyVersions(key) ?? [])
+    const expected = this.#list.slice(this.#commit).map(({ entry: { seq, writes }, atMs }) => ({
+      seq,
+      version: seq,
+      write: writes[0],
+      receivedAt: atMs,
+    }))
+    expect(dirty.sort((a, b) => a.seq - b.seq)).toEqual(expected)
+  }
+
+  #bytesAfter(seq: number): number {
+    return this.#list.slice(seq).reduce((sum, { entry }) => sum + entryBytes(entry), 0)
+  }
+}
+
+const mostlySmallSizes = fc.array(fc.constantFrom(8, 8, 8, 9000, 70_000), { minLength: 1 })
+const anyStep = fc.oneof(
+  { weight: 3, arbitrary: fc.record({ valueSizes: mostlySmallSizes, oneByOne: fc.boolean() }) },
+  fc.record({ commit: fc.nat(12) }),
+  fc.record({ truncate: fc.nat(6) }),
+  fc.record({ trim: fc.nat(100_000) }),
+)
+
 test('the log agrees with a plain list of entries after random operations', () => {
-  const step = fc.oneof(
-    {
-      weight: 3,
-      arbitrary: fc.record({
-        push: fc.array(fc.constantFrom(8, 8, 8, 9000, 70_000), { minLength: 1 }),
-        isOwn: fc.boolean(),
-      }),
-    },
-    fc.record({ commit: fc.nat(12) }),
-    fc.record({ truncate: fc.nat(6) }),
-    fc.record({ trim: fc.nat(100_000) }),
-  )
+  const anySteps = fc.array(anyStep, { size: 'medium', maxLength: 25 })
   fc.assert(
-    fc.property(
-      fc.array(step, { size: 'medium', maxLength: 25 }),
-      fc.infiniteStream(fc.boolean()),
-      (steps, lookupChoices) => {
-        const log = new InMemoryChainLog()
-        let list: { entry: Entry; atMs: number }[] = []
-        let [base, commit] = [0, 0]
-        const sizeAfter = (seq: number) =>
-          list.slice(seq).reduce((sum, { entry }) => sum + entryBytes(entry), 0)
-        steps.forEach((next, atMs) => {
-          if ('push' in next) {
-            const entries = next.push.map((bytes, i) => ({
-              ...entryOf(list.length + 1 + i, bytes),
-              epoch: asEpoch(atMs + 1),
-            }))
-            if (next.isOwn) for (const entry of entries) log.push(entry, asMillis(atMs))
-            else log.pushBatch(EntryBatch.of(entries), asMillis(atMs))
-            list.push(...entries.map((entry) => ({ entry, atMs })))
-          } else if ('commit' in next) {
-            commit = Math.min(commit + next.commit, list.length)
-            while (log.commit.seq < commit) log.commitNext(commit)
-          } else if ('truncate' in next) {
-            list = list.slice(0, Math.max(commit, list.length - next.truncate))
-            log.truncate(asSeq(list.length))
-          } else {
-            while (base < commit && sizeAfter(base) > next.trim) base++
-            log.trim(next.trim)
-          }
-          expect(log.base.seq).toEqual(base)
-          expect(log.last).toEqual(list.length)
-          expect(log.retainedBytes).toEqual(sizeAfter(base))
-          expect(log.dirtyBytes).toEqual(sizeAfter(commit))
-          // The lookups are lazy, so some steps pass without one.
-          if (!lookupChoices.next().value) return
-          const kept = list.slice(base).map(({ entry }) => entry)
-          expect(kept.map(({ seq }) => log.entryAt(seq))).toEqual(kept)
-          expect(kept.map(({ seq }) => log.headerAt(seq)?.epoch)).toEqual(kept.map(({ epoch }) => epoch))
-          const dirty = [...log.dirtyKeys()].flatMap((key) => log.dirtyVersions(key) ?? [])
-          expect(dirty.sort((a, b) => a.seq - b.seq)).toEqual(
-            list.slice(commit).map(({ entry: { seq, writes }, atMs }) => ({
-              seq,
-              version: seq,
-              write: writes[0],
-              receivedAt: atMs,
-            })),
-          )
-        })
-      },
-    ),
+    fc.property(anySteps, fc.infiniteStream(fc.boolean()), (steps, lookupChoices) => {
+      const both = new LogWithModel()
+      steps.forEach((step, atMs) => {
+        if ('valueSizes' in step) both.push(step, atMs)
+        else if ('commit' in step) both.commit(step.commit)
+        else if ('truncate' in step) both.truncate(step.truncate)
+        else both.trim(step.trim)
+
+        both.expectSameSizes()
+        // The lookups are lazy, so some steps pass without one.
+        const looksUp = lookupChoices.next().value
+        if (looksUp) both.expectSameLookups()
+      })
+    }),
     { numRuns: 60 },
   )
 })

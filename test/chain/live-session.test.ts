@@ -8,10 +8,12 @@ import {
   asSeq,
   asSessionId,
   asSessionRequestNumber,
+  type Seq,
   type SessionRequestNumber,
 } from '../../protocol/ids.ts'
 
 const session = asSessionId(1)
+const ONE_ENTRY = 1
 
 const originOf = (requestNumber: number, answeredBelow: number): EntryOriginRequest => {
   const read = { value: new Uint8Array(requestNumber), version: asSeq(1), expiresAtWallMs: asMillis(0) }
@@ -35,35 +37,36 @@ const originOf = (requestNumber: number, answeredBelow: number): EntryOriginRequ
  * uses such a number.
  */
 const origins = fc
-  .array(fc.record({ late: fc.nat(5), answered: fc.nat(12) }), { maxLength: 60 })
+  .array(fc.record({ delay: fc.nat(5), unansweredCount: fc.nat(12) }), { maxLength: 60 })
   .map((requests) =>
     requests
-      .map(({ late, answered }, i) => ({
-        at: i + late,
-        origin: originOf(i + 1, Math.max(1, i + 1 - answered)),
+      .map(({ delay, unansweredCount }, i) => ({
+        arrival: i + delay,
+        origin: originOf(i + 1, Math.max(1, i + 1 - unansweredCount)),
       }))
-      .sort((a, b) => a.at - b.at)
+      .sort((a, b) => a.arrival - b.arrival)
       .map(({ origin }) => origin),
   )
 
 test('a session keeps, counts and forgets results as a plain list would (trap 13 of PROTOCOL.md)', () => {
   fc.assert(
     fc.property(origins, fc.nat(60), (sequence, copiedAt) => {
-      let live = new SessionResultBuffer(session, 'ann')
-      let list: { seq: ReturnType<typeof asSeq>; origin: EntryOriginRequest }[] = []
+      let buffer = new SessionResultBuffer(session, 'ann')
+      let list: { seq: Seq; origin: EntryOriginRequest }[] = []
       sequence.forEach((origin, i) => {
         const seq = asSeq(i + 1)
-        live.apply(seq, origin, 1)
+        buffer.apply(seq, origin, ONE_ENTRY)
         list = [...list.filter((kept) => kept.origin.requestNumber >= origin.answeredBelow), { seq, origin }]
         // Rebuild the session from its stored record, as after a snapshot or a restart.
-        if (i === copiedAt) live = SessionResultBuffer.of(live.record)
-        expect(live.record).toEqual({ session, owner: 'ann', lastSeq: seq, origins: list })
-        expect(live.count).toBe(list.length)
-        expect(live.bytes).toBe(list.reduce((sum, kept) => sum + bytesOfWriteResult(kept.origin.result), 0))
-        expect(live.answeredBelow).toBe(Math.max(...list.map((kept) => kept.origin.answeredBelow)))
+        if (i === copiedAt) buffer = SessionResultBuffer.of(buffer.record)
+
+        expect(buffer.record).toEqual({ session, owner: 'ann', lastSeq: seq, origins: list })
+        expect(buffer.count).toBe(list.length)
+        expect(buffer.bytes).toBe(list.reduce((sum, kept) => sum + bytesOfWriteResult(kept.origin.result), 0))
+        expect(buffer.answeredBelow).toBe(Math.max(...list.map((kept) => kept.origin.answeredBelow)))
         for (let number = 0; number <= sequence.length; number++) {
           const kept = list.find((one) => one.origin.requestNumber === number)
-          expect(live.result(number as SessionRequestNumber)).toBe(kept?.origin.result ?? null)
+          expect(buffer.result(number as SessionRequestNumber)).toBe(kept?.origin.result ?? null)
         }
       })
     }),
@@ -71,9 +74,9 @@ test('a session keeps, counts and forgets results as a plain list would (trap 13
 })
 
 test('later writes do not change a record that was taken of a session', () => {
-  const live = new SessionResultBuffer(session, 'ann')
-  live.apply(asSeq(1), originOf(1, 1), 1)
-  const { record } = live
-  live.apply(asSeq(2), originOf(2, 2), 1)
+  const buffer = new SessionResultBuffer(session, 'ann')
+  buffer.apply(asSeq(1), originOf(1, 1), ONE_ENTRY)
+  const { record } = buffer
+  buffer.apply(asSeq(2), originOf(2, 2), ONE_ENTRY)
   expect(record).toEqual({ session, owner: 'ann', lastSeq: 1, origins: [{ seq: 1, origin: originOf(1, 1) }] })
 })

@@ -11,7 +11,8 @@ test('keys stay sorted and unique while they are added and deleted', () => {
   const keys = new OrderedKeys()
   const live = new Set<Key>()
   for (let round = 0; round < 300; round++) {
-    for (let i = rng.below(rng.pick([3, 100])); i > 0; i--) {
+    const changeCount = rng.below(rng.pick([3, 100]))
+    for (let i = 0; i < changeCount; i++) {
       const key = nameOf(rng.below(500))
       if (rng.chance(0.6)) {
         if (!live.has(key)) keys.add(key)
@@ -21,6 +22,7 @@ test('keys stay sorted and unique while they are added and deleted', () => {
         keys.delete(key)
       }
     }
+
     const start = nameOf(rng.below(500))
     const expected = [...live].filter((key) => key >= start).sort()
     expect([...keys.from(start)]).toEqual(expected)
@@ -29,15 +31,20 @@ test('keys stay sorted and unique while they are added and deleted', () => {
 
 test('a change of a sorted list compares few items, however many there are', () => {
   let compared = 0
-  const list = new SortedList<number>((a, b) => ++compared > 0 && a < b)
+  const list = new SortedList<number>((a, b) => {
+    compared++
+    return a < b
+  })
   // 7919 is a prime, so this adds each number below 20,000 once, in a scattered order.
   for (let i = 0; i < 20_000; i++) list.add((i * 7919) % 20_000)
+
   compared = 0
   list.delete(7000)
   list.add(7000.5)
   expect(takeFirstMatching(list.from(6999), 3)).toEqual([6999, 7000.5, 7001])
   // Each of the three binary searches needs about 15 comparisons.
   expect(compared).toBeLessThan(60)
+
   for (let i = 0; i < 19_998; i++) list.delete(i)
   expect([...list.from(0)]).toEqual([7000.5, 19_998, 19_999])
 })

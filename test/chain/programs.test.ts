@@ -18,7 +18,7 @@ const put = (bytes: number): Mutation => ({
  * Evaluates a call of a program (such as a Redis script) as the head does. No program really runs: the test
  * supplies its `outcome`.
  */
-const evaluateCall = (outcome: ProgramOutcome, keepsResult = true) =>
+const evaluateCall = (outcome: ProgramOutcome, { keepsResult = true } = {}) =>
   evaluateWriteCommand(CALL, {
     newest: () => null,
     seq: asSeq(7),
@@ -28,11 +28,15 @@ const evaluateCall = (outcome: ProgramOutcome, keepsResult = true) =>
     call: () => outcome,
   })
 
-test('the changes of a program become one entry, or are dropped if they do not fit into one', () => {
+test('the changes of a program become one entry', () => {
   const reply = new Uint8Array(3)
   const small = evaluateCall({ writes: [put(1), put(2)], reply })
   expect(small.writes.map(({ value }) => value?.length)).toEqual([2])
   expect(small.result).toMatchObject({ type: 'read-back', version: 7, reads: [{ value: reply }] })
+})
+
+test('the changes of a program are dropped if they do not fit into one entry', () => {
+  const reply = new Uint8Array(3)
   const tooMuch = [
     { writes: [put(CHAIN_LIMITS.valueBytesMax + 1)], reply },
     { writes: [put(1)], reply: new Uint8Array(2 * CHAIN_LIMITS.valueBytesMax) },
@@ -47,7 +51,7 @@ test('the changes of a program become one entry, or are dropped if they do not f
 
 test('a reply may be larger than the largest value if it is not stored in an entry', () => {
   const reply = new Uint8Array(2 * CHAIN_LIMITS.valueBytesMax)
-  expect(evaluateCall({ writes: [], reply }, false).result.type).toBe('read-back')
+  expect(evaluateCall({ writes: [], reply }, { keepsResult: false }).result.type).toBe('read-back')
 })
 
 test('a reply that an entry holds has room for the largest value, as GETSET through a proxy needs', () => {

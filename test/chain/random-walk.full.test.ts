@@ -2,27 +2,27 @@ import { describe, expect, test } from 'vitest'
 import { walk } from '../support/chain-walk.ts'
 
 // SEED=552 STEPS=300 npx vitest run test/chain/random-walk.full.test.ts repeats one walk, with its trace.
-const seed = Number(process.env['SEED'] ?? 0)
-const steps = Number(process.env['STEPS'] ?? 0)
-const factor = Number(process.env['WALKS'] ?? 1)
+const replaySeed = process.env['SEED']
+const replaySteps = Number(process.env['STEPS'] ?? 300)
+const walkCountFactor = Number(process.env['WALKS'] ?? 1)
 
 /** Runs random walks with consecutive seeds. A walk that violates a guarantee is run again with its trace. */
-function walkMany(options: { first: number; count: number; steps: number }): {
+function walkMany(options: { firstSeed: number; count: number; steps: number }): {
   strongReads: number
   acknowledged: number
   snapshots: number
 } {
   const totals = { strongReads: 0, acknowledged: 0, snapshots: 0 }
-  for (let i = 0; i < options.count * factor; i++) {
-    const one = { seed: options.first + i, steps: options.steps }
+  for (let i = 0; i < options.count * walkCountFactor; i++) {
+    const settings = { seed: options.firstSeed + i, steps: options.steps }
     try {
-      const { clients, snapshots } = walk(one)
+      const { clients, snapshots } = walk(settings)
       totals.strongReads += clients.stats.strongReads
       totals.acknowledged += clients.stats.acknowledged
       totals.snapshots += snapshots
     } catch {
-      walk({ ...one, trace: true })
-      throw new Error(`seed ${one.seed} fails only without a trace`)
+      walk({ ...settings, trace: true })
+      throw new Error(`seed ${settings.seed} fails only without a trace`)
     }
   }
   return totals
@@ -33,21 +33,21 @@ const CHECKED_INVARIANTS =
 
 // A walk is a random sequence of requests, deliveries and faults, and it throws if an invariant is violated.
 // The lower bounds below only make sure that the walks have done real work.
-describe.skipIf(seed !== 0)(`random walks keep ${CHECKED_INVARIANTS}`, () => {
+describe.skipIf(replaySeed)(`random walks keep ${CHECKED_INVARIANTS}`, () => {
   test('in short walks on a new chain', () => {
-    const totals = walkMany({ first: 1, count: 1500, steps: 120 })
+    const totals = walkMany({ firstSeed: 1, count: 1500, steps: 120 })
     expect(totals.strongReads).toBeGreaterThan(1000)
   })
 
   test('with ServingNeverEmpty and HandoffBeforeServing kept by the manager', () => {
-    const totals = walkMany({ first: 10_001, count: 1200, steps: 300 })
+    const totals = walkMany({ firstSeed: 10_001, count: 1200, steps: 300 })
     expect(totals.strongReads).toBeGreaterThan(5000)
     expect(totals.acknowledged).toBeGreaterThan(5000)
     expect(totals.snapshots).toBeGreaterThan(250)
   })
 
   test('in long walks, in which every server restarts many times', () => {
-    const totals = walkMany({ first: 100_001, count: 300, steps: 1200 })
+    const totals = walkMany({ firstSeed: 100_001, count: 300, steps: 1200 })
     expect(totals.acknowledged).toBeGreaterThan(5000)
   })
 })
@@ -57,8 +57,8 @@ test('the same seed gives the same walk', () => {
   expect(traceOf()).toBe(traceOf())
 })
 
-if (seed !== 0) {
-  test(`seed ${seed}`, () => {
-    walk({ seed, steps: steps || 300, trace: true })
+if (replaySeed) {
+  test(`seed ${replaySeed}`, () => {
+    walk({ seed: Number(replaySeed), steps: replaySteps, trace: true })
   })
 }

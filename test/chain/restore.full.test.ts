@@ -34,7 +34,10 @@ function restored(records: readonly WriteAheadLogRecord[], store: MemoryStore) {
   const sent: ChainMessage[] = []
   const damage: string[] = []
   const out: ReplicaOutbox = {
-    setStoreAside: (cause, entries = []) => damage.push(`${cause}, with ${entries.length} entries`) > 0,
+    setStoreAside: (cause, entries = []) => {
+      damage.push(`${cause}, with ${entries.length} entries`)
+      return true
+    },
     reportDamage: (reason) => damage.push(reason),
     persist: (record) => added.push(record),
     send: (_, message) => sent.push(message),
@@ -49,11 +52,15 @@ function restored(records: readonly WriteAheadLogRecord[], store: MemoryStore) {
 
 describe('recovery', () => {
   test('a replica’s log never changes without a record: replayed, the records give the same log', () => {
-    let compared = 0
+    let iterations = 0
     const onIteration = (server: ChainServer) => {
       const { replica } = server
-      // Skip a replica that is down or receives a snapshot. To save time, check only every seventh iteration.
-      if (replica === null || replica.incoming !== null || ++compared % 7 !== 0) return
+      // Skip a replica that is down or receives a snapshot.
+      if (replica === null || replica.incoming !== null) return
+      // To save time, check only every seventh iteration.
+      iterations++
+      if (iterations % 7 !== 0) return
+
       const { log } = restored(server.log.records, server.store.copyOf(server.store.stateCount - 1)).replica
       expect(log.last, server.id).toEqual(replica.log.last)
       expect(log.commit, server.id).toEqual(replica.log.commit)
@@ -61,7 +68,7 @@ describe('recovery', () => {
         expect(log.entryAt(asSeq(seq))).toEqual(replica.log.entryAt(asSeq(seq)))
     }
     for (let seed = 3001; seed <= 3060; seed++) walk({ seed, steps: 250, onIteration })
-    expect(compared).toBeGreaterThan(10_000)
+    expect(iterations).toBeGreaterThan(10_000)
   })
 
   test('any torn log with any state of the store gives a state that was committed once, or no copy', () => {
@@ -81,9 +88,9 @@ describe('recovery', () => {
           else whole++
           expectCommittedState(replica, clients)
           // Add the records that the recovery wrote to the log. A second recovery must give the same result.
-          const again = restored([...records, ...added], replica.store.unguarded as MemoryStore).replica
-          expect(again.log.lastPosition).toEqual(replica.log.lastPosition)
-          expect(again.log.commit).toEqual(replica.log.commit)
+          const second = restored([...records, ...added], replica.store.unguarded as MemoryStore).replica
+          expect(second.log.lastPosition).toEqual(replica.log.lastPosition)
+          expect(second.log.commit).toEqual(replica.log.commit)
         }
       }
     }

@@ -10,19 +10,42 @@ const REQUESTS = 40
 const mostlyZero = fc.oneof({ weight: 9, arbitrary: fc.constant(0) }, fc.integer({ min: 1, max: 3 }))
 const anyRequest = fc.nat(REQUESTS)
 
-/**
- * Generates additions and deletions of results. In an addition, `gap` skips seqs, `shift` is the distance of
- * the version from the seq, and `below` is the request's `answeredBelow`.
- */
-const steps = fc.array(
+interface ResultShape {
+  /** The distance of the written version from the seq. */
+  readonly versionOffset: number
+  readonly answeredBelow: number
+  /** The counter that the write returns, if it is above 0. */
+  readonly number: number
+  /** Above 0, the write's condition has failed, and the result holds a value of this size. */
+  readonly valueBytes: number
+}
+
+function resultOf(seq: Seq, { versionOffset, number, valueBytes }: ResultShape): WriteResult {
+  if (valueBytes === 0)
+    return { type: 'written', version: asSeq(seq + versionOffset), number: number || null }
+  const current = { value: new Uint8Array(valueBytes), version: seq, expiresAtWallMs: asMillis(0) }
+  return { type: 'unmatched', current }
+}
+
+function originOf(seq: Seq, request: number, shape: ResultShape): EntryOriginRequest {
+  return {
+    session: asSessionId(1),
+    requestNumber: asSessionRequestNumber(request),
+    answeredBelow: asSessionRequestNumber(shape.answeredBelow),
+    result: resultOf(seq, shape),
+  }
+}
+
+/** Generates additions and deletions of results. */
+const anySteps = fc.array(
   fc.oneof(
     {
       weight: 8,
       arbitrary: fc.record({
         add: fc.oneof({ weight: 6, arbitrary: fc.constant('next' as const) }, anyRequest),
-        gap: mostlyZero,
-        shift: mostlyZero,
-        below: mostlyZero,
+        skippedSeqs: mostlyZero,
+        versionOffset: mostlyZero,
+        answeredBelow: mostlyZero,
         number: mostlyZero,
         valueBytes: mostlyZero,
       }),
@@ -33,33 +56,40 @@ const steps = fc.array(
   { size: 'medium' },
 )
 
+interface KeptResult {
+  readonly seq: Seq
+  readonly origin: EntryOriginRequest
+}
+
+function expectSameResults(ranges: ResultRanges, map: ReadonlyMap<number, KeptResult>): void {
+  const kept = [...map.values()]
+  const bytes = kept.reduce((sum, { origin }) => sum + bytesOfWriteResult(origin.result), 0)
+  expect(ranges.list()).toEqual(kept)
+  expect(ranges.count).toEqual(kept.length)
+  expect(ranges.bytes).toEqual(bytes)
+
+  // The last of these requests is never added.
+  const requests = Array.from({ length: REQUESTS + 2 }, (_, i) => i)
+  const expected = requests.map((request) => map.get(request))
+  expect(requests.map((request) => ranges.seqOf(request))).toEqual(expected.map((row) => row?.seq ?? null))
+  expect(requests.map((request) => ranges.resultOf(request))).toEqual(
+    expected.map((row) => row?.origin.result ?? null),
+  )
+}
+
 test('ranges hold exactly what a map of single results holds', () => {
   fc.assert(
-    fc.property(steps, (all) => {
+    fc.property(anySteps, (steps) => {
       const ranges = new ResultRanges()
-      const map = new Map<number, { seq: Seq; origin: EntryOriginRequest }>()
+      const map = new Map<number, KeptResult>()
       let [seq, request] = [asSeq(0), 0]
-      for (const step of all) {
+      for (const step of steps) {
         if ('add' in step) {
-          seq = asSeq(seq + 1 + step.gap)
+          seq = asSeq(seq + 1 + step.skippedSeqs)
           request = step.add === 'next' ? (request + 1) % REQUESTS : step.add
-          const current = {
-            value: new Uint8Array(step.valueBytes),
-            version: seq,
-            expiresAtWallMs: asMillis(0),
-          }
-          const result: WriteResult =
-            step.valueBytes > 0
-              ? { type: 'unmatched', current }
-              : { type: 'written', version: asSeq(seq + step.shift), number: step.number || null }
-          const origin = {
-            session: asSessionId(1),
-            requestNumber: asSessionRequestNumber(request),
-            answeredBelow: asSessionRequestNumber(step.below),
-            result,
-          }
+          const origin = originOf(seq, request, step)
           ranges.add(seq, origin)
-          map.delete(request)
+          map.delete(request) // A replaced result moves to the end.
           map.set(request, { seq, origin })
         } else if ('delete' in step) {
           ranges.delete(step.delete, step.delete + step.count)
@@ -69,15 +99,7 @@ test('ranges hold exactly what a map of single results holds', () => {
           for (let below = 0; below < step.deleteBelow; below++) map.delete(below)
         }
       }
-      const kept = [...map.values()]
-      const bytes = kept.reduce((sum, { origin }) => sum + bytesOfWriteResult(origin.result), 0)
-      expect(ranges.list()).toEqual(kept)
-      expect(ranges.count).toEqual(kept.length)
-      expect(ranges.bytes).toEqual(bytes)
-      const numbers = Array.from({ length: REQUESTS + 2 }, (_, i) => i)
-      expect(numbers.map((one) => [ranges.seqOf(one), ranges.resultOf(one)])).toEqual(
-        numbers.map((one) => [map.get(one)?.seq ?? null, map.get(one)?.origin.result ?? null]),
-      )
+      expectSameResults(ranges, map)
     }),
     { numRuns: 400 },
   )

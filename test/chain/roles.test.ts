@@ -26,6 +26,36 @@ type EventType = Exclude<ReplicaEvent['type'], 'message' | 'flush'> | ChainMessa
  */
 type Expected = string
 
+const SERVER_INDEX: Record<Role, number> = {
+  outsider: 3,
+  joiner: 3,
+  waiting: 3,
+  head: 0,
+  middle: 1,
+  tail: 2,
+  only: 0,
+  retired: 1,
+}
+
+/** These bounds are generous: a chain of this size falls silent much earlier. */
+const SETTLE_ROUNDS = 30
+const MESSAGES_PER_ROUND = 99
+
+function deliverMessages(world: ChainWorld): void {
+  for (const link of world.busyLinks()) link.to.iterate(world.take(link, MESSAGES_PER_ROUND))
+}
+
+/** Delivers all messages, and completes all disk writes. */
+function settle(world: ChainWorld): void {
+  for (let round = 0; round < SETTLE_ROUNDS; round++) {
+    deliverMessages(world)
+    for (const server of world.servers) {
+      world.sync(server)
+      while (server.synced.length > 0) world.tellSynced(server)
+    }
+  }
+}
+
 /**
  * Creates four servers, and returns the one that has the given role. Unless the role is `only`, n1, n2 and n3
  * form the chain, entry 1 is committed, and entry 2 is dirty at every member.
@@ -34,15 +64,6 @@ function worldOf(role: Role): { world: ChainWorld; server: ChainServer } {
   const only = role === 'only'
   const world = new ChainWorld({ seed: 1, servers: 4, members: only ? 1 : 3 })
   const server = (index: number) => world.servers[index] as ChainServer
-  const settle = () => {
-    for (let i = 0; i < 30; i++) {
-      for (const link of world.busyLinks()) link.to.iterate(world.take(link, 99))
-      for (const each of world.servers) {
-        world.sync(each)
-        while (each.synced.length > 0) world.tellSynced(each)
-      }
-    }
-  }
   const put = (value: number) => {
     const command = {
       type: 'put',
@@ -58,13 +79,13 @@ function worldOf(role: Role): { world: ChainWorld; server: ChainServer } {
   const publish = (change: Partial<typeof world.config>) =>
     world.publish({ ...world.config, ...change, epoch: asEpoch(world.config.epoch + 1) })
   for (const each of world.servers) world.tellConfig(each)
-  settle()
+  settle(world)
   put(1)
-  settle()
+  settle(world)
   if (role === 'joiner' || role === 'waiting') {
     publish({ joining: { server: asServerId('n4'), incarnation: asIncarnation(1) } })
     for (const each of world.servers) world.tellConfig(each)
-    settle()
+    settle(world)
   }
   // A waiting replica has become a member, but does not serve yet.
   if (role === 'waiting') {
@@ -73,14 +94,15 @@ function worldOf(role: Role): { world: ChainWorld; server: ChainServer } {
     world.tellConfig(server(3))
   }
   put(2)
-  for (let i = 0; i < 5; i++) for (const link of world.busyLinks()) link.to.iterate(world.take(link, 99))
-  const self = { outsider: 3, joiner: 3, waiting: 3, head: 0, middle: 1, tail: 2, only: 0, retired: 1 }[role]
+  // No disk write completes, so entry 2 reaches every replica but stays dirty.
+  for (let hop = 0; hop < 5; hop++) deliverMessages(world)
+
   if (role === 'retired') {
     world.expireLease(server(1))
     world.expireSession(server(1))
     world.tellSessionLost(server(1))
   }
-  return { world, server: server(self) }
+  return { world, server: server(SERVER_INDEX[role]) }
 }
 
 const SLOT_MESSAGE_FIELDS = {
@@ -108,7 +130,7 @@ function eventOf(
   { world, server }: { world: ChainWorld; server: ChainServer },
 ): ReplicaEvent {
   const { replica } = server
-  if (replica === null || replica.config === null) throw new Error('the replica has a configuration')
+  if (replica === null || replica.config === null) throw new Error('the replica has no configuration')
   const { config, log } = replica
   const epoch = config.epoch
   const predecessor = predecessorOf(config, server.id)?.server ?? replica.upstream?.server ?? asServerId('n1')
@@ -675,25 +697,36 @@ describe('every role answers every event', () => {
   }
 })
 
+const FENCED_MESSAGES: readonly ChainMessage['type'][] = [
+  'link-request',
+  'link-accept',
+  'append',
+  'ack',
+  'snapshot-page',
+  'snapshot-range',
+  'snapshot-ack',
+  'version-query',
+  'version-reply',
+  'barrier',
+  'barrier-reply',
+  'config-request',
+  'expiry-query',
+  'expiry-verdict',
+  'scrub-request',
+  'scrub-reply',
+  'scrub-verdict',
+  'scrub-ended',
+  'row-request',
+  'row-reply',
+]
+
 test('EpochFence: a message of an older epoch changes nothing, and is answered with the newer configuration', () => {
-  const types: ChainMessage['type'][] = [
-    'link-request',
-    'link-accept',
-    'append',
-    'ack',
-    'snapshot-page',
-    'snapshot-range',
-    'snapshot-ack',
-  ]
-  types.push('version-query', 'version-reply', 'barrier', 'barrier-reply', 'config-request')
-  types.push('expiry-query', 'expiry-verdict', 'scrub-request', 'scrub-reply', 'scrub-verdict', 'scrub-ended')
-  types.push('row-request', 'row-reply')
   for (const role of ['head', 'middle', 'tail', 'joiner', 'waiting'] as const) {
-    for (const type of types) {
+    for (const type of FENCED_MESSAGES) {
       const { world, server } = worldOf(role)
       const event = eventOf(type, { world, server })
       if (event.type !== 'message' || server.replica === null)
-        throw new Error('a message to a server that is up')
+        throw new Error('expected a message to a server that is up')
       const before = stateOf(server)
       const effects: string[] = []
       world.onEffect = (_, effect) => effects.push(summary(effect))

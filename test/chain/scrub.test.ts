@@ -18,19 +18,23 @@ import { DIFFERING_KEY_STORIES } from './differing-key-stories.ts'
 import { FAR_WALL_MS, KEYS, keyAt, ScrubbedChain } from './scrubbed-chain.ts'
 
 const SAMPLE_MS = 8_000
+const HOUR_MS = 3_600_000
+const JUST_BEFORE_FIRST_SCRUB_MS = 299_000
+const WITH_LOCAL_READS = true
 
 const differenceTexts = ({ progress }: ScrubbedChain) => progress?.differences.map(({ text }) => text)
 
 describe.each([
   ['a chain', {}],
-  ['primary/backup', primaryBackup(true)],
+  ['primary/backup', primaryBackup(WITH_LOCAL_READS)],
 ])('in %s', (_, protocol) => {
   test.each([1, 2, 3])('ScrubSparesHealthy: %i members pass a scrub while keys come and go', (members) => {
     const chain = new ScrubbedChain(members, protocol)
     const { rng } = chain.world
     let writesLeft = 150
     chain.scrub(() => {
-      if (writesLeft-- <= 0) return
+      if (writesLeft === 0) return
+      writesLeft--
       if (rng.chance(0.5)) chain.put(rng.below(2 * KEYS))
       else chain.write({ type: 'delete', key: keyAt(rng.below(2 * KEYS)), condition: null })
     })
@@ -120,21 +124,23 @@ test('a step ends with the row that reaches the limit on bytes', () => {
 
 test('a scrub begins by itself, goes on at a new head, and rests for a day', () => {
   const chain = new ScrubbedChain(3)
-  chain.tick(299_000)
+  chain.tick(JUST_BEFORE_FIRST_SCRUB_MS)
   expect(chain.requestCount).toBe(0)
   for (let i = 0; i < 4; i++) chain.tick(1000)
   const { beganAtWallMs } = chain.progress ?? {}
   expect(chain.progress).toMatchObject({ isRunning: true, rows: 32 })
+
   chain.dropHead()
   chain.tick(400)
   expect(chain.progress).toMatchObject({ beganAtWallMs, rows: 32 })
   for (let i = 0; i < 10; i++) chain.tick(400)
   // The session has been silent for minutes, so there is one more row: that of the time marks.
   expect(chain.progress).toMatchObject({ beganAtWallMs, isRunning: false, rows: 52 })
+
   const { requestCount } = chain
-  chain.tick(23 * 3_600_000)
+  chain.tick(23 * HOUR_MS)
   expect(chain.requestCount).toBe(requestCount)
-  chain.tick(3_600_000)
+  chain.tick(HOUR_MS)
   expect(chain.progress?.isRunning).toBe(true)
   expect(chain.damaged.size).toBe(0)
 })
@@ -142,23 +148,24 @@ test('a scrub begins by itself, goes on at a new head, and rests for a day', () 
 /**
  * Runs the daily scrub. n3 is away during its steps from `from` to `to`. @returns the number of all steps.
  */
-function scrubWithAbsence(chain: ScrubbedChain, { from, to }: { from: number; to: number }): number {
+function runDailyScrub(chain: ScrubbedChain, absence?: { from: number; to: number }): number {
   const { world } = chain
   const { members } = world.config
-  const publish = (isBack: boolean) => {
-    const next = members.map((member, i) => ({ ...member, serving: isBack || i < 2 }))
+  const publish = ({ isBack }: { isBack: boolean }) => {
+    const next = members.map((member) => ({ ...member, serving: isBack || member.server !== 'n3' }))
     world.publish({ ...world.config, epoch: asEpoch(world.config.epoch + 1), members: next })
     for (const server of world.servers) world.tellConfig(server)
   }
-  chain.tick(299_000)
+  chain.tick(JUST_BEFORE_FIRST_SCRUB_MS)
   for (let i = 0; i < 60; i++) {
-    if (i === from || i === to) publish(i === to)
+    if (i === absence?.from) publish({ isBack: false })
+    if (i === absence?.to) publish({ isBack: true })
     chain.tick(1000)
   }
   return chain.head.replica?.scrub.requests ?? 0
 }
 
-const STEPS_WITHOUT_ABSENCE = scrubWithAbsence(new ScrubbedChain(3), { from: -1, to: -1 })
+const STEPS_WITHOUT_ABSENCE = runDailyScrub(new ScrubbedChain(3))
 
 test.each([
   ['at its beginning', { from: 0, to: 2 }, 2],
@@ -167,7 +174,7 @@ test.each([
   ['during all of it', { from: 0, to: 30 }, STEPS_WITHOUT_ABSENCE],
 ])('a scrub repeats only the ranges that a member has missed %s', (_, absence, repeated) => {
   const chain = new ScrubbedChain(3)
-  expect(scrubWithAbsence(chain, absence)).toBe(STEPS_WITHOUT_ABSENCE + repeated)
+  expect(runDailyScrub(chain, absence)).toBe(STEPS_WITHOUT_ABSENCE + repeated)
   expect(chain.progress).toMatchObject({ isRunning: false, readers: ['n1', 'n2', 'n3'], gaps: [] })
 })
 
@@ -179,7 +186,7 @@ test.each([
   (how, reason) => {
     const chain = new ScrubbedChain(3)
     chain.store('n3').tamperWithRow(keyAt(20), how)
-    scrubWithAbsence(chain, { from: 2, to: 4 })
+    runDailyScrub(chain, { from: 2, to: 4 })
     expect([...chain.damaged]).toEqual([['n3', expect.stringContaining(reason)]])
   },
 )
@@ -195,15 +202,18 @@ describe.each([
   function hoursFor({ tickMs, stepsPerTick }: { tickMs: number; stepsPerTick: number }): number {
     const item = { value: new Uint8Array(valueBytes), version: asSeq(1), expiresAtWallMs: asMillis(0) }
     // Each key is a number of 16 digits.
-    const rowCount = 1e11 / (valueBytes + 16)
+    const smallestKey = 1e15
+    const rowBytes = valueBytes + 16
+    const rowCount = 1e11 / rowBytes
     const store = Object.assign(new MemoryStore(), {
-      storedBytes: rowCount * (valueBytes + 16 + ROW_OVERHEAD_BYTES),
+      storedBytes: rowCount * (rowBytes + ROW_OVERHEAD_BYTES),
       scan: ({ after, limit, bytesMax = 0 }: ScanOptions) =>
-        Array.from({ length: Math.min(limit, Math.ceil(bytesMax / (valueBytes + 16))) }, (_, i) => ({
+        Array.from({ length: Math.min(limit, Math.ceil(bytesMax / rowBytes)) }, (_, i) => ({
           ...item,
-          key: asKey(`${Math.max(Number(after), 1e15) + 1 + i}`),
+          key: asKey(`${Math.max(Number(after), smallestKey) + 1 + i}`),
         })),
     })
+
     const [limits, scrub] = [{ ...CHAIN_LIMITS, scrubDelayMs: 1 }, newScrubState()]
     for (let ms = 0; ms <= SAMPLE_MS; ms += tickMs) {
       const member = {
@@ -218,7 +228,7 @@ describe.each([
       let steps = 0
       scrubOwnRows(member, () => ++steps <= stepsPerTick)
     }
-    return (rowCount / (store.meta.scrub?.rows ?? 0)) * (SAMPLE_MS / 3_600_000)
+    return (rowCount / (store.meta.scrub?.rows ?? 0)) * (SAMPLE_MS / HOUR_MS)
   }
 
   test('takes half a day at a server that ticks only every 400 ms', () => {

@@ -2,8 +2,8 @@
  * Tests how the head of one chain copies the keys of moving slots from the head of another chain, page by
  * page (docs/internals/shards.md).
  *
- * Keys with the hash tag `{k}` are in a slot that moves. `told` holds a head's undelivered messages to the
- * other chain. `slots.kept` is set at the target once it has all data of the move.
+ * Keys with the hash tag `{k}` are in a slot that moves.
+ * `slots.kept` is set at the target once it has all data of the move.
  */
 import { expect, test, vi } from 'vitest'
 import { trimLogToBytes } from '../../chain/commit.ts'
@@ -35,13 +35,20 @@ import { progressWithTie } from './scrubbed-chain.ts'
 const [self, incarnation, key, other] = [asServerId('n1'), asIncarnation(1), asKey('k'), asKey('other')]
 const MOVE: SlotMove = { number: 1, from: asChainId('c0'), to: asChainId('c1'), slots: [[0, slotOfKey(key)]] }
 
+const KEYS_PER_STEP = 512
+
+const clockAt = (ms: number): ReplicaEvent => ({ type: 'clock', nowMs: asMillis(ms), wallMs: asMillis(0) })
+
+type Head = ReturnType<typeof createHead>
+
 /** Creates the only member of a chain. Its disk writes finish at once. */
 function createHead(chain: ChainId, limits: Partial<ChainLimits> = {}) {
   const store = new DamageableStore()
   const replica = createReplica({ chain, self, incarnation, store, limits })
   const damage: string[] = []
-  const told: ChainMessage[] = []
-  const [sent, replies]: [string[], unknown[]] = [[], []]
+  const toOtherChain: ChainMessage[] = []
+  const sent: string[] = []
+  const replies: unknown[] = []
   const out: ReplicaOutbox = {
     persist() {},
     report() {},
@@ -50,7 +57,7 @@ function createHead(chain: ChainId, limits: Partial<ChainLimits> = {}) {
     reportDamage: (reason) => damage.push(reason),
     send: (_to, { type }) => sent.push(type),
     reply: (_request, result) => replies.push(result),
-    tellChain: (_chain, _to, message) => told.push(message),
+    tellChain: (_chain, _to, message) => toOtherChain.push(message),
   }
   const iterate = (event: ReplicaEvent) => {
     step(replica, event, out)
@@ -70,7 +77,7 @@ function createHead(chain: ChainId, limits: Partial<ChainLimits> = {}) {
     replica,
     store,
     damage,
-    told,
+    toOtherChain,
     sent,
     replies,
     iterate,
@@ -81,18 +88,16 @@ function createHead(chain: ChainId, limits: Partial<ChainLimits> = {}) {
       step(replica, { type: 'flush' }, out)
     },
     /** Receives the other head's messages. Then a manager orders the handover, if it is time for that. */
-    hear(other: { told: ChainMessage[] }, hasManager = true) {
-      for (const message of other.told.splice(0)) iterate({ type: 'message', from: self, message })
+    receiveFrom(peer: { toOtherChain: ChainMessage[] }, { hasManager = true } = {}) {
+      for (const message of peer.toOtherChain.splice(0)) iterate({ type: 'message', from: self, message })
       if (!hasManager || replica.lastReport?.caughtUp === undefined) return
       configure(2, { moving: { ...MOVE, handover: true } })
       iterate({ type: 'flush' })
     },
     /** Returns the answer, or `undefined` if the read waits. */
     read(keys: Key[], type: 'strong' | 'eventual' = 'strong') {
-      const [options, holder] = [
-        { consistency: { type }, atLeast: NO_SEQ },
-        { client: 'ann', call: 1 },
-      ]
+      const options = { consistency: { type }, atLeast: NO_SEQ }
+      const holder = { client: 'ann', call: 1 }
       replies.length = 0
       iterate({ type: 'read', request: asRequestId(2), command: { type: 'get', keys }, options, holder })
       return replies[0]
@@ -115,8 +120,8 @@ test('the copying ends although more is written between two pages than a chain k
   const [source, target] = [createHead(MOVE.from, { retainedBytesMax: 1 }), createHead(MOVE.to)]
   for (let page = 0; page < 5; page++) {
     source.increment(300)
-    source.hear(target)
-    target.hear(source)
+    source.receiveFrom(target)
+    target.receiveFrom(source)
   }
   expect(target.replica.slots.kept).not.toBeNull()
   expect(target.replica.store.get(key)).toEqual(source.replica.store.get(key))
@@ -125,21 +130,22 @@ test('the copying ends although more is written between two pages than a chain k
 test('a head asks for more keys when the last ones have committed, and for more changes at once', () => {
   const [source, target] = [createHead(MOVE.from), createHead(MOVE.to)]
   const queriesAfterPage = () => {
-    source.hear(target)
-    for (const message of source.told.splice(0)) target.withoutDisk({ type: 'message', from: self, message })
-    return target.told.length
+    source.receiveFrom(target)
+    for (const message of source.toOtherChain.splice(0))
+      target.withoutDisk({ type: 'message', from: self, message })
+    return target.toOtherChain.length
   }
   source.increment(1)
   expect(queriesAfterPage()).toBe(0)
   target.iterate({ type: 'tick' })
-  expect(target.told).toHaveLength(1)
+  expect(target.toOtherChain).toHaveLength(1)
   source.increment(3000) // more than fits into one page
   expect(queriesAfterPage()).toBe(1)
 })
 
 test('the entries that a head keeps for a silent target chain are bounded, and freed when the move ends', () => {
   const source = createHead(MOVE.from, { retainedBytesMax: 1, uncopiedBytesMax: 1000 })
-  source.hear(createHead(MOVE.to))
+  source.receiveFrom(createHead(MOVE.to))
   source.increment(300)
   expect(source.replica.log.retainedBytes).toBeGreaterThan(500)
   expect(source.replica.log.retainedBytes).toBeLessThanOrEqual(1001)
@@ -152,31 +158,32 @@ test('the copying ends although every answer comes after its request was repeate
   const [source, target] = [createHead(MOVE.from), createHead(MOVE.to)]
   source.increment(1)
   for (let second = 1; second < 6; second++) {
-    source.hear(target)
-    target.iterate({ type: 'clock', nowMs: asMillis(second * 1000), wallMs: asMillis(0) })
-    target.hear(source)
+    source.receiveFrom(target)
+    target.iterate(clockAt(second * 1000))
+    target.receiveFrom(source)
   }
   expect(target.replica.slots.kept).not.toBeNull()
 })
 
 test('HandoverOnOrder: without a manager, the copy follows the writes at the pace of the retries', () => {
   const [source, target] = [createHead(MOVE.from), createHead(MOVE.to)]
-  const talk = (ms: number) => {
-    for (const { iterate } of [source, target])
-      iterate({ type: 'clock', nowMs: asMillis(ms), wallMs: asMillis(0) })
+  const roundTrip = (ms: number) => {
+    for (const { iterate } of [source, target]) iterate(clockAt(ms))
     source.increment(1)
-    source.hear(target, false)
-    target.hear(source)
+    source.receiveFrom(target, { hasManager: false })
+    target.receiveFrom(source)
   }
-  for (let i = 0; i < 5; i++) talk(0)
+  for (let i = 0; i < 5; i++) roundTrip(0)
+
   const { last } = target.replica.log
-  for (let ms = 50; ms <= 1000; ms += 50) talk(ms)
+  for (let ms = 50; ms <= 1000; ms += 50) roundTrip(ms)
   // The target asks again every 250 ms (`retryMs`), which is four times in this second.
   expect(target.replica.log.last - last).toBe(4)
   expect(target.replica.store.get(key)).toEqual(source.replica.store.get(key))
   expect(source.replica.store.get(SLOT_HANDOVER_KEY)).toBeNull()
   expect(source.replica.lastReport?.caughtUp).toBe(1)
-  source.iterate({ type: 'clock', nowMs: asMillis(5000), wallMs: asMillis(0) })
+
+  source.iterate(clockAt(5000))
   source.iterate({ type: 'tick' })
   expect(source.replica.lastReport?.caughtUp).toBeUndefined() // the other head has fallen silent
 })
@@ -185,9 +192,9 @@ test('the new head reports the bytes that it has copied, but not after each page
   const [source, target] = [createHead(MOVE.from), createHead(MOVE.to)]
   for (let i = 1000; i < 3000; i++) source.increment(1, asKey(`{k}${i}`))
   const reportedAt = (ms: number) => {
-    source.hear(target)
-    target.hear(source)
-    target.iterate({ type: 'clock', nowMs: asMillis(ms), wallMs: asMillis(0) })
+    source.receiveFrom(target)
+    target.receiveFrom(source)
+    target.iterate(clockAt(ms))
     target.iterate({ type: 'tick' })
     return target.replica.lastReport?.copied?.bytes
   }
@@ -198,12 +205,12 @@ test('the new head reports the bytes that it has copied, but not after each page
 test('a late page of a move that was taken back does not count for the next move', () => {
   const [source, target] = [createHead(MOVE.from), createHead(MOVE.to)]
   source.increment(1)
-  source.hear(target)
+  source.receiveFrom(target)
   target.configure(3, {
     moved: { number: 1, with: MOVE.from },
     moving: { ...MOVE, number: 2, slots: [[0, 0]] },
   })
-  target.hear(source)
+  target.receiveFrom(source)
   expect(target.replica.store.get(key)).toBeNull()
 })
 
@@ -211,16 +218,16 @@ test('a late page of a move that was taken back does not count for the next move
  * Sets up a slot move just before its end. The source chain has given up the slot of `key`, and the target
  * chain has copied it. The slot of `other` does not move.
  */
-function copied(limits: Partial<ChainLimits> = {}) {
+function headsAfterHandover(limits: Partial<ChainLimits> = {}) {
   const [source, target] = [createHead(MOVE.from, limits), createHead(MOVE.to)]
-  const talk = () => {
-    target.hear(source)
-    source.hear(target)
+  const roundTrip = () => {
+    target.receiveFrom(source)
+    source.receiveFrom(target)
   }
   for (const { iterate } of [source, target]) iterate({ type: 'lease', untilMs: asMillis(1000) })
   source.increment(1)
-  for (let page = 0; page < 6; page++) talk()
-  return { source, target, talk }
+  for (let page = 0; page < 6; page++) roundTrip()
+  return { source, target, roundTrip }
 }
 
 test('the old chain deletes 512 keys at a time, and waits for ticks only while clients write', () => {
@@ -234,9 +241,9 @@ test('the old chain deletes 512 keys at a time, and waits for ticks only while c
   }
   // The keys are deleted in batches. Each iteration of the event loop ends with an entry that deletes one
   // batch, and that entry commits in the next iteration.
-  expect(leftAfter(() => iterate({ type: 'tick' }))).toBe(2000 - 512)
-  expect(leftAfter(() => iterate({ type: 'flush' }))).toBe(2000 - 1024)
-  expect(leftAfter(() => increment(5, own))).toBe(2001 - 1536)
+  expect(leftAfter(() => iterate({ type: 'tick' }))).toBe(2000 - KEYS_PER_STEP)
+  expect(leftAfter(() => iterate({ type: 'flush' }))).toBe(2000 - 2 * KEYS_PER_STEP)
+  expect(leftAfter(() => increment(5, own))).toBe(2001 - 3 * KEYS_PER_STEP)
   expect(leftAfter(() => iterate({ type: 'tick' }))).toBe(1)
 })
 
@@ -248,12 +255,12 @@ test('a head that yields deletes no moved keys, because it must have no dirty en
   iterate({ type: 'tick' })
   configure(3, { ...moved, yielding: true })
   iterate({ type: 'tick' })
-  expect(replica.store.keyCount).toEqual(2000 - 1024)
+  expect(replica.store.keyCount).toEqual(2000 - 2 * KEYS_PER_STEP)
   expect(replica.lastReport?.state).toBe('yielded')
 })
 
 test('without sync, both chains report a move only when their stores are on the disk', () => {
-  const { source, target } = copied()
+  const { source, target } = headsAfterHandover()
   for (const { replica, iterate } of [source, target]) {
     expect(replica.lastReport?.took).toBeUndefined()
     iterate({ type: 'store-flushed' })
@@ -266,36 +273,36 @@ const TARGET_OWNS_SLOTS = { slots: MOVE.slots, moved: { number: 1, with: MOVE.fr
 test.each(['strong', 'eventual'] as const)(
   'a %s read of slots that were given up asks the new chain',
   (type) => {
-    const { source, talk } = copied()
+    const { source, roundTrip } = headsAfterHandover()
     expect(source.read([key], type)).toBeUndefined()
-    talk()
+    roundTrip()
     expect(source.replies).toMatchObject([{ values: [{ version: 1 }] }])
   },
 )
 
-test.each<[string, (target: ReturnType<typeof createHead>) => void]>([
+test.each<[string, (target: Head) => void]>([
   ['owns the slots', ({ configure }) => configure(2, TARGET_OWNS_SLOTS)],
   ['works on a later move', ({ configure }) => configure(3, { moving: { ...MOVE, number: 2 } })],
-  ['has no lease', ({ iterate }) => iterate({ type: 'clock', nowMs: asMillis(1000), wallMs: asMillis(0) })],
+  ['has no lease', ({ iterate }) => iterate(clockAt(1000))],
   [
     'is leaving',
     ({ configure }) =>
       configure(2, { moving: MOVE, members: [{ server: self, incarnation, serving: true, leaving: true }] }),
   ],
 ])('a member of the new chain does not say that the slots are unwritten if it %s', (_, change) => {
-  const { source, target, talk } = copied()
+  const { source, target, roundTrip } = headsAfterHandover()
   change(target)
   source.read([key])
-  talk()
+  roundTrip()
   expect(source.replies).toEqual([])
 })
 
 test('an answer of the new chain counts neither for a read that came after its query, nor in another epoch', () => {
-  const { source, target } = copied()
+  const { source, target } = headsAfterHandover()
   source.read([key])
-  target.hear(source)
+  target.receiveFrom(source)
   source.read([key])
-  source.hear(target)
+  source.receiveFrom(target)
   source.iterate({
     type: 'message',
     from: self,
@@ -305,48 +312,48 @@ test('an answer of the new chain counts neither for a read that came after its q
 })
 
 test('a query that was lost is repeated at a tick, and its answer counts although the lease has ended since', () => {
-  const { source, talk } = copied()
+  const { source, roundTrip } = headsAfterHandover()
   source.read([key])
-  source.told.length = 0
-  source.iterate({ type: 'clock', nowMs: asMillis(1000), wallMs: asMillis(0) })
+  source.toOtherChain.length = 0
+  source.iterate(clockAt(1000))
   source.iterate({ type: 'tick' })
-  talk()
+  roundTrip()
   expect(source.replies).toMatchObject([{ values: [{ version: 1 }] }])
 })
 
 test('a read whose query is under way is not redirected with the writes that have waited for too long', () => {
-  const { source, target } = copied()
+  const { source, target } = headsAfterHandover()
   source.increment(1)
-  source.iterate({ type: 'clock', nowMs: asMillis(1400), wallMs: asMillis(0) })
+  source.iterate(clockAt(1400))
   source.iterate({ type: 'lease', untilMs: asMillis(5000) })
   source.read([key])
-  target.hear(source)
-  source.iterate({ type: 'clock', nowMs: asMillis(2200), wallMs: asMillis(0) })
+  target.receiveFrom(source)
+  source.iterate(clockAt(2200))
   source.iterate({ type: 'tick' })
-  source.hear(target)
+  source.receiveFrom(target)
   expect(source.replies).toMatchObject([{ code: 'WRONG_CHAIN' }, { values: [{ version: 1 }] }])
 })
 
 test('reads that wait for the new chain count towards the limit of waiting reads', () => {
-  const { source } = copied({ waitingReadsMax: 2 })
+  const { source } = headsAfterHandover({ waitingReadsMax: 2 })
   const answers = Array.from({ length: 3 }, () => source.read([key]))
   expect(answers).toMatchObject([undefined, undefined, { code: 'OVERLOADED' }])
 })
 
 test('a read of slots that were given up reports the seq before the handover, and may not be cached', () => {
-  const { source, talk } = copied()
+  const { source, roundTrip } = headsAfterHandover()
   source.increment(2, other)
   const handoverSeq = source.replica.store.get(SLOT_HANDOVER_KEY)?.version ?? 0
   expect(source.read([other])).toMatchObject({ at: handoverSeq + 2, delegation: expect.anything() })
   source.read([key, other])
   source.read([key])
-  talk()
+  roundTrip()
   expect(source.replies).toMatchObject([{ at: handoverSeq - 1 }])
   expect(source.replies[0]).not.toHaveProperty('delegation')
 })
 
 test('requests that reach the new chain early wait until it learns that it owns the slots', () => {
-  const { target } = copied()
+  const { target } = headsAfterHandover()
   target.increment(1)
   target.read([key])
   expect(target.replies).toEqual([])
@@ -370,10 +377,12 @@ test('entries that a successor dropped before it heard of a move are resent with
   } as const
   iterate({ type: 'message', from, message: link })
   iterate({ type: 'lease', untilMs: asMillis(1000) })
+
   configure(3, { members, moving: MOVE })
   increment(1)
   const options = { consistency: { type: 'strong' }, atLeast: last.seq } as const
   iterate({ type: 'read', request: asRequestId(2), command: { type: 'get', keys: [key] }, options })
+
   sent.length = 0
   iterate({ type: 'message', from, message: { type: 'config-request', epoch } })
   expect(sent.splice(0)).toEqual(['config'])
@@ -383,7 +392,7 @@ test('entries that a successor dropped before it heard of a move are resent with
 
 test("a head keeps the entries that a move needs, also when the server's other chains want the memory", () => {
   const source = createHead(MOVE.from)
-  source.hear(createHead(MOVE.to))
+  source.receiveFrom(createHead(MOVE.to))
   source.increment(300)
   trimLogToBytes(source.replica, 1)
   expect(source.replica.log.retainedBytes).toBeGreaterThan(500)
@@ -393,14 +402,10 @@ test("a head keeps the entries that a move needs, also when the server's other c
 })
 
 /** Lets two heads exchange requests and pages, with a second between the rounds. */
-function exchange(
-  source: ReturnType<typeof createHead>,
-  target: ReturnType<typeof createHead>,
-  rounds = 12,
-): void {
+function exchange(source: Head, target: Head, rounds = 12): void {
   for (let round = 0; round < rounds; round++) {
-    source.hear(target)
-    target.hear(source)
+    source.receiveFrom(target)
+    target.receiveFrom(source)
     for (const { replica, iterate } of [source, target]) {
       iterate({ type: 'clock', nowMs: asMillis(replica.nowMs + 1000), wallMs: replica.wallMs })
       iterate({ type: 'tick' })
@@ -430,13 +435,13 @@ test('a move waits at a damaged row, and goes on when that is overwritten', () =
 test('a target that meets a damaged row asks for the page again after a while, and not at once', () => {
   const { source, target } = sourceWithKeys(3)
   const damaged = asKey('{k}0001')
-  source.hear(target)
-  target.hear(source)
+  source.receiveFrom(target)
+  target.receiveFrom(source)
   target.store.damageRow('item', damaged)
   source.increment(1, damaged)
-  source.hear(target)
-  target.hear(source)
-  expect(target.told).toEqual([])
+  source.receiveFrom(target)
+  target.receiveFrom(source)
+  expect(target.toOtherChain).toEqual([])
   target.store.mend()
   exchange(source, target)
   expect(target.replica.slots.kept?.move).toBe(1)
@@ -455,8 +460,8 @@ test('a source that skips a row finds itself damaged, and never gives its slots 
 test('a copy begins again if an earlier head of the source has skipped a row', () => {
   const { source, target } = sourceWithKeys(1200)
   source.store.damageRow('skipped', asKey('{k}0001'))
-  source.hear(target)
-  target.hear(source)
+  source.receiveFrom(target)
+  target.receiveFrom(source)
   // The first page of 512 keys lacks the skipped row.
   expect(target.store.keyCount).toBe(511)
   // The next head has a whole store, and has counted nothing yet.
@@ -491,15 +496,15 @@ test('a target that has lost a copied row does not report a negative number of k
 test('a move begins again if a key that it has copied differs, and does not pass that key', () => {
   const [source, target] = [createHead(MOVE.from), createHead(MOVE.to)]
   source.increment(1)
-  source.hear(target)
-  target.hear(source)
+  source.receiveFrom(target)
+  target.receiveFrom(source)
   expect(target.store.get(key)).not.toBeNull()
   source.increment(1, other)
   // A scrub reports that the members disagree about `key`, and that no majority decides.
   source.replica.store.setMeta({ scrub: { ...progressWithTie(key), copiesFrom: source.replica.log.last } })
   for (let page = 0; page < 8; page++) {
-    source.hear(target)
-    target.hear(source)
+    source.receiveFrom(target)
+    target.receiveFrom(source)
     target.iterate({ type: 'tick' })
   }
   expect(target.store.get(key)).toBeNull()

@@ -48,16 +48,20 @@ const programRunner: ProgramRunner = ({ payload }, state) => {
   const put = { type: 'put', key, value: Buffer.from('set'), expiry: NEVER } as const
   return { writes: text.startsWith('+') ? [put] : [], reply: state.newest(key)?.value ?? Buffer.from('none') }
 }
-const call = (text: string): ProgramCall => ({
+const programCall = (text: string): ProgramCall => ({
   type: 'call',
   keys: [declared],
   payload: Buffer.from(text, 'latin1'),
 })
 
+const getCall = (key: string) => programCall(key)
+const setCall = (key: string) => programCall(`+${key}`)
+
 /** Creates the head of a chain. Its disk writes finish at once. */
 function headOf(servers: readonly (typeof n1)[], more: Partial<ChainConfig> = {}) {
   const replica = createReplica({ chain, self: n1, incarnation, store: new MemoryStore(), programRunner })
-  const [sent, replies]: [ChainMessage[], string[]] = [[], []]
+  const sent: ChainMessage[] = []
+  const replies: string[] = []
   const out: ReplicaOutbox = {
     persist() {},
     report() {},
@@ -103,10 +107,11 @@ function headOf(servers: readonly (typeof n1)[], more: Partial<ChainConfig> = {}
 
 test('a read of an undeclared key that is dirty is discarded, and repeated when the tail has answered', () => {
   const head = headOf([n1, n2])
-  expect(head.read(call(other))).toEqual(['none'])
+  expect(head.read(getCall(other))).toEqual(['none'])
   head.write({ type: 'put', key: other, value: Buffer.from('new'), expiry: NEVER, condition: null })
+
   // The tail has committed the new value and returned it to a client, but the ack is still in flight.
-  expect(head.read(call(other))).toEqual([])
+  expect(head.read(getCall(other))).toEqual([])
   expect(head.sent.at(-1)).toMatchObject({ type: 'version-query', query: 1 })
   const commit = head.replica.log.last
   // Further writes of the key do not make the read wait again.
@@ -118,29 +123,29 @@ test('a read of an undeclared key that is dirty is discarded, and repeated when 
 test('a run that has used a key of another chain, or a reserved key, is refused and leaves no entry', () => {
   const head = headOf([n1], { slots: subtractRanges(ALL, MOVE.slots) })
   const { last } = head.replica.log
-  expect([head.read(call(other)), head.write(call(`+${other}`))].flat()).toEqual([
-    'CROSS_CHAIN',
-    'CROSS_CHAIN',
-  ])
-  expect([head.read(call(SLOT_HANDOVER_KEY)), head.write(call(`+${SLOT_HANDOVER_KEY}`))].flat()).toEqual([
-    'BAD_ARGUMENT',
-    'BAD_ARGUMENT',
-  ])
+  expect(head.read(getCall(other))).toEqual(['CROSS_CHAIN'])
+  expect(head.write(setCall(other))).toEqual(['CROSS_CHAIN'])
+  expect(head.read(getCall(SLOT_HANDOVER_KEY))).toEqual(['BAD_ARGUMENT'])
+  expect(head.write(setCall(SLOT_HANDOVER_KEY))).toEqual(['BAD_ARGUMENT'])
   expect(head.replica.log.last).toBe(last)
-  expect([head.write(call('+own')), head.read(call('own'))].flat()).toEqual(['none', 'set'])
+  expect(head.write(setCall('own'))).toEqual(['none'])
+  expect(head.read(getCall('own'))).toEqual(['set'])
 })
 
 test('a run that has used a slot that was given up waits for the end of the move, and leaves no entry', () => {
   const head = headOf([n1], { moving: MOVE })
-  expect(head.write(call(`+${other}`))).toEqual(['none'])
+  expect(head.write(setCall(other))).toEqual(['none'])
+
   head.giveUpSlots()
   const { last } = head.replica.log
-  expect([head.write(call(`+${other}`)), head.read(call(other))].flat()).toEqual([])
+  expect(head.write(setCall(other))).toEqual([])
+  expect(head.read(getCall(other))).toEqual([])
   expect(head.replica.log.last).toBe(last)
+
   const { moving: _, ...before } = head.config
   const moved = { number: MOVE.number, with: MOVE.to }
   const config = { ...before, epoch: asEpoch(2), slots: subtractRanges(ALL, MOVE.slots), moved }
   expect(head.handle({ type: 'config', config })).toEqual(['WRONG_CHAIN', 'WRONG_CHAIN'])
   // The head still has a stale copy of the moved key, and must not return it.
-  expect(head.read(call(other))).toEqual(['CROSS_CHAIN'])
+  expect(head.read(getCall(other))).toEqual(['CROSS_CHAIN'])
 })

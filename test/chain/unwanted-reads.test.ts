@@ -5,12 +5,24 @@ import { STRONG_READ_OPTIONS } from '../../protocol/commands.ts'
 import { asKey, asMillis, asRequestId } from '../../protocol/ids.ts'
 import { ChainWorld } from '../support/chain-world.ts'
 
-test('reads whose clients have given up no longer wait for a silent tail', () => {
+/** These bounds are generous: a chain of this size falls silent much earlier. */
+const SETTLE_ROUNDS = 30
+const MESSAGES_PER_ROUND = 99
+
+const WANTED_REQUEST = 2
+
+function headOfLinkedChain() {
   const world = new ChainWorld({ seed: 1, servers: 3, members: 3 })
   for (const server of world.servers) world.tellConfig(server)
-  for (let i = 0; i < 30; i++) for (const link of world.busyLinks()) link.to.iterate(world.take(link, 99))
+  for (let round = 0; round < SETTLE_ROUNDS; round++)
+    for (const link of world.busyLinks()) link.to.iterate(world.take(link, MESSAGES_PER_ROUND))
   const head = world.servers[0]?.replica
   if (!head) throw new Error('the world has no head')
+  return head
+}
+
+test('reads whose clients have given up no longer wait for a silent tail', () => {
+  const head = headOfLinkedChain()
   const ignore = () => {}
   const out: ReplicaOutbox = {
     persist: ignore,
@@ -19,17 +31,20 @@ test('reads whose clients have given up no longer wait for a silent tail', () =>
     report: ignore,
     flushStore: ignore,
     note: ignore,
-    isWanted: (request) => request === 2,
+    isWanted: (request) => request === WANTED_REQUEST,
   }
   const waiting = () => [...(head.query?.reads ?? []), ...head.waitingReads].map(({ request }) => request)
   const command = { type: 'get', keys: [asKey('k')] } as const
+
+  // Without a lease, the head must ask the tail. The outbox drops that query.
   step(head, { type: 'lease', untilMs: asMillis(0) }, out)
   for (const request of [1, 2, 3].map(asRequestId)) {
     step(head, { type: 'read', request, command, options: STRONG_READ_OPTIONS }, out)
     step(head, { type: 'flush' }, out)
   }
   expect(waiting()).toEqual([1, 2, 3])
+
   step(head, { type: 'clock', nowMs: asMillis(head.nowMs + head.limits.retryMs), wallMs: asMillis(1) }, out)
   step(head, { type: 'tick' }, out)
-  expect(waiting()).toEqual([2])
+  expect(waiting()).toEqual([WANTED_REQUEST])
 })

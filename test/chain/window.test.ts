@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import type { ReplicaOutbox, WriteAheadLogRecord } from '../../chain/events.ts'
+import type { ReplicaEvent, ReplicaOutbox } from '../../chain/events.ts'
 import { createReplica } from '../../chain/extensions/create-replica.ts'
 import { CHAIN_LIMITS } from '../../chain/extensions/limits.ts'
 import { mergeSnapshotSession } from '../../chain/recovery/snapshot-sessions.ts'
@@ -36,6 +36,26 @@ const [n1, n2] = [asServerId('n1'), asServerId('n2')]
 const incarnation = asIncarnation(1)
 const VALUE_BYTES = CHAIN_LIMITS.valueBytesMax
 
+const NOT_IN_LOG: LogPosition = { epoch: asEpoch(1), seq: asSeq(99) }
+/** Values of the field `transfer` in a link request. */
+const NO_TRANSFER = 0
+const NEEDS_SNAPSHOT = -1
+const NO_ECHO = asMillis(-1)
+
+const fromJoiner = (message: ChainMessage): ReplicaEvent => ({ type: 'message', from: n2, message })
+const pageAck = (page: number) => fromJoiner({ type: 'snapshot-ack', epoch: asEpoch(1), attempt: 1, page })
+const entriesAck = (received: number) =>
+  fromJoiner({
+    type: 'ack',
+    epoch: asEpoch(1),
+    attempt: 1,
+    received: asSeq(received),
+    commit: asSeq(0),
+    echo: NO_ECHO,
+    belowMs: 0,
+    readsPerSecond: 0,
+  })
+
 function bytesOf(messages: readonly ChainMessage[]): number {
   let bytes = 0
   for (const message of messages) {
@@ -60,9 +80,8 @@ function soleMember() {
     limits,
   })
   const sent: ChainMessage[] = []
-  const persisted: WriteAheadLogRecord[] = []
   const out: ReplicaOutbox = {
-    persist: (record) => persisted.push(record),
+    persist: () => {},
     send: (_, message) => sent.push(message),
     reply: () => {},
     report: () => {},
@@ -99,8 +118,7 @@ function soleMember() {
     step(replica, { type: 'durable', position, rewrites: 0 }, out)
     step(replica, { type: 'flush' }, out)
   }
-  // Delivers the joiner's link request. `transfer` is 0 if its data is complete, and -1 if it needs a
-  // snapshot.
+  /** Delivers the joiner's link request. */
   const link = (last: LogPosition, transfer: number) => {
     const message = {
       type: 'link-request',
@@ -120,18 +138,9 @@ function soleMember() {
 test('unconfirmed bytes stay far below the limit of a link when large entries follow many small ones', () => {
   const { replica, sent, out, put, link } = soleMember()
   for (let i = 0; i < 5000; i++) put(`small/${i}`, 1)
-  link(EMPTY, 0)
-  const ack = {
-    type: 'ack',
-    epoch: asEpoch(1),
-    attempt: 1,
-    received: asSeq(5000),
-    commit: asSeq(0),
-    echo: asMillis(-1),
-    belowMs: 0,
-    readsPerSecond: 0,
-  } as const
-  step(replica, { type: 'message', from: n2, message: ack }, out)
+  link(EMPTY, NO_TRANSFER)
+  step(replica, entriesAck(5000), out)
+
   sent.length = 0
   for (let i = 0; i < 20; i++) put(`large/${i}`, VALUE_BYTES)
   step(replica, { type: 'flush' }, out)
@@ -144,9 +153,10 @@ test('entries and snapshot pages together stay below the limit of a link, and co
   for (let i = 0; i < 20; i++) put(`clean/${i}`, VALUE_BYTES)
   commitAll()
   // The joining server reports a position that is not in this member's log, so it is sent a whole snapshot.
-  link({ epoch: asEpoch(1), seq: asSeq(99) }, -1)
+  link(NOT_IN_LOG, NEEDS_SNAPSHOT)
   for (let i = 0; i < 20; i++) put(`dirty/${i}`, VALUE_BYTES)
   step(replica, { type: 'flush' }, out)
+
   const keys = new Set<string>()
   let received = replica.downstream?.accept.from.seq ?? 0
   for (let iteration = 0; iteration < 100 && (keys.size < 20 || received < replica.log.last); iteration++) {
@@ -156,22 +166,12 @@ test('entries and snapshot pages together stay below the limit of a link, and co
       if (message.type === 'append') received += message.entries.length
       if (message.type !== 'snapshot-page') continue
       for (const { key } of message.items) keys.add(key)
-      const ack = { type: 'snapshot-ack', epoch: asEpoch(1), attempt: 1, page: message.page } as const
-      step(replica, { type: 'message', from: n2, message: ack }, out)
+      step(replica, pageAck(message.page), out)
     }
-    const ack = {
-      type: 'ack',
-      epoch: asEpoch(1),
-      attempt: 1,
-      received: asSeq(received),
-      commit: asSeq(0),
-      echo: asMillis(-1),
-      belowMs: 0,
-      readsPerSecond: 0,
-    } as const
-    step(replica, { type: 'message', from: n2, message: ack }, out)
+    step(replica, entriesAck(received), out)
     step(replica, { type: 'flush' }, out)
   }
+
   expect(keys.size).toBe(20)
   expect(received).toEqual(replica.log.last)
 })
@@ -187,7 +187,7 @@ test.each([
     commitAll()
   }
   expect(replica.log.has(EMPTY)).toBe(true)
-  link(EMPTY, 0)
+  link(EMPTY, NO_TRANSFER)
   expect(replica.downstream?.snapshot === null ? 'entries' : 'a snapshot').toBe(wanted)
 })
 
@@ -253,7 +253,8 @@ test.each([
   put('key', 1)
   commitAll()
   addSessions(replica.store, { sessions: 4, results })
-  link({ epoch: asEpoch(1), seq: asSeq(99) }, -1)
+  link(NOT_IN_LOG, NEEDS_SNAPSHOT)
+
   const copy = new MemoryStore()
   let done = false
   for (let iteration = 0; iteration < 5000 && !done; iteration++) {
@@ -265,17 +266,17 @@ test.each([
       for (const part of message.sessions)
         copy.putSnapshotSession(mergeSnapshotSession(copy.session(part.session), part))
       done = message.done
-      const ack = { type: 'snapshot-ack', epoch: asEpoch(1), attempt: 1, page: message.page } as const
-      step(replica, { type: 'message', from: n2, message: ack }, out)
+      step(replica, pageAck(message.page), out)
     }
     step(replica, { type: 'flush' }, out)
   }
+
   expect(done).toBe(true)
   for (let session = 1; session <= 4; session++) {
-    const [a, b] = [copy, replica.store].map((store) => store.session(asSessionId(session)))
-    expect(a?.origins.map(({ origin }) => origin.requestNumber)).toEqual(
-      b?.origins.map(({ origin }) => origin.requestNumber),
+    const [copied, original] = [copy, replica.store].map((store) => store.session(asSessionId(session)))
+    expect(copied?.origins.map(({ origin }) => origin.requestNumber)).toEqual(
+      original?.origins.map(({ origin }) => origin.requestNumber),
     )
-    expect(a?.lastSeq).toBe(b?.lastSeq)
+    expect(copied?.lastSeq).toBe(original?.lastSeq)
   }
 })

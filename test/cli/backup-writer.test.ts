@@ -57,10 +57,13 @@ const verify = async (path: string) => readAndVerifyBackup(await openBackup(path
 test('wherever the disk fills, the backup fails and leaves no file', async () => {
   const bytes = await backUp()
   rmSync(file)
-  for (disk.bytes = 0; disk.bytes < bytes; disk.bytes++) {
+  for (let room = 0; room < bytes; room++) {
+    disk.bytes = room
     await expect(backUp(), `room for ${disk.bytes} bytes`).rejects.toThrow(/cannot be written.*ENOSPC/)
     expect(readdirSync(directory)).toEqual([])
   }
+
+  disk.bytes = bytes
   await backUp()
   await verify(file)
 })
@@ -78,5 +81,6 @@ test('a mount without hard links gets the backup, and no file is replaced', asyn
 test('a complete backup that cannot get its name is kept', async () => {
   Object.assign(disk, { hasLinks: false, mayRename: false })
   const message = await backUp().then(String, (error: Error) => error.message)
-  await verify(/the backup is in (.*)$/.exec(message)?.[1] ?? message)
+  const keptPath = /the backup is in (.*)$/.exec(message)?.[1] ?? expect.fail(message)
+  await verify(keptPath)
 })

@@ -16,7 +16,8 @@ const COORDINATOR = 'coordinator-1=127.0.0.1:1:2'
 afterAll(() => rmSync(root, { recursive: true, force: true }))
 
 describe('flags', () => {
-  const server = ['server', '--id', 'n1', '--data', join(root, 'untouched'), '--coordinator', '127.0.0.1:1']
+  const bareServer = ['server', '--id', 'n1', '--data', join(root, 'untouched')]
+  const server = [...bareServer, '--coordinator', '127.0.0.1:1']
   const member = ['coordinator', '--id', 'coordinator-1', '--data', join(root, 'untouched')]
   const cases: readonly (readonly [args: readonly string[], status: number, expectedError: RegExp])[] = [
     [['serve'], 2, /Did you mean server|Unknown/],
@@ -37,8 +38,8 @@ describe('flags', () => {
     [[...server, '--log-level', 'loud'], 2, /log-level.*loud/s],
     [[...server, '--cluster', 'a b'], 2, /cluster name "a b": .*letters/],
     [['server', '--id', 'n 1', '--data', join(root, 'untouched')], 2, /node name "n 1": .*letters/],
-    [[...server.slice(0, 5), '--coordinator', '127.0.0.1:99999'], 2, /127\.0\.0\.1:99999/],
-    [[...server.slice(0, 5), '--coordinator', ''], 2, /no coordinator is named/],
+    [[...bareServer, '--coordinator', '127.0.0.1:99999'], 2, /127\.0\.0\.1:99999/],
+    [[...bareServer, '--coordinator', ''], 2, /no coordinator is named/],
     [[...member, '--members', 'nonsense'], 2, /"nonsense" is not id=host:peerPort:clientPort/],
     [[...member, '--members', 'coordinator-1=127.0.0.1:99999:2'], 1, /127\.0\.0\.1:99999/],
     [[...member, '--members', COORDINATOR, '--chains', '0'], 2, /--chains: .*1 to 16384; not 0/],

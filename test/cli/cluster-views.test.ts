@@ -94,14 +94,13 @@ describe('status', () => {
       .filter((line) => line.startsWith('│'))
       .slice(1)
       .map((line) => line.split('│').map((cell) => cell.trim()))
-      // Keep the columns for the server, its lag and the remarks.
-      .map((cells) => [cells[2], cells[7], cells[12]])
+      .map((cells) => ({ server: cells[2], lag: cells[7], remarks: cells[12] }))
     expect(rows).toEqual([
-      ['n2', '0', 'suspects n3'],
-      ['n1', '4', 'not serving'],
-      ['n4', '0', 'joining, does not know the newest epoch yet, receives a snapshot'],
-      ['n3', '', 'does not answer'],
-      ['n5', '', 'in no chain'],
+      { server: 'n2', lag: '0', remarks: 'suspects n3' },
+      { server: 'n1', lag: '4', remarks: 'not serving' },
+      { server: 'n4', lag: '0', remarks: 'joining, does not know the newest epoch yet, receives a snapshot' },
+      { server: 'n3', lag: '', remarks: 'does not answer' },
+      { server: 'n5', lag: '', remarks: 'in no chain' },
     ])
   })
 
@@ -121,7 +120,10 @@ describe('status', () => {
   })
 
   test('warns of a full disk and of mixed versions', () => {
-    const running = (server: string, version: string, isFull: boolean): ServerStatus => ({
+    const running = (
+      server: string,
+      { version, isFull }: { version: string; isFull: boolean },
+    ): ServerStatus => ({
       server,
       status: statusOfServer(server, {
         version,
@@ -130,7 +132,15 @@ describe('status', () => {
       }),
       error: null,
     })
-    expect(listClusterAlarms([], [running('n1', '1.0.0', false), running('n2', '1.1.0', true)])).toEqual([
+    expect(
+      listClusterAlarms(
+        [],
+        [
+          running('n1', { version: '1.0.0', isFull: false }),
+          running('n2', { version: '1.1.0', isFull: true }),
+        ],
+      ),
+    ).toEqual([
       'n2 is not ready: its disk is full: no chain can use it',
       expect.stringContaining('n2: its disk has room for 0 KiB more data'),
       'several versions are running: n1 1.0.0, n2 1.1.0',
@@ -173,7 +183,7 @@ const registration = (
 })
 
 /** Builds the metadata of a cluster whose only chain, c0, should have two members. */
-function tree(members: readonly Member[], servers: readonly ServerRegistration[]): ClusterMetadata {
+function metadataOf(members: readonly Member[], servers: readonly ServerRegistration[]): ClusterMetadata {
   const slots = [[0, 16_383]] as const
   return {
     removed: [],
@@ -203,7 +213,7 @@ function tree(members: readonly Member[], servers: readonly ServerRegistration[]
 
 describe('what drain and add wait for', () => {
   test('drain waits until the server is in no chain, and shows the manager’s reason for a delay', () => {
-    const both = tree([member('n1'), member('n2')], [registration('n1'), registration('n2')])
+    const both = metadataOf([member('n1'), member('n2')], [registration('n1'), registration('n2')])
     expect(describeChainsLeftToDrain(both, 'n1')).toBe('n1 is in c0: n1 -> n2')
     expect(describeChainsLeftToDrain(both, 'n3')).toBeNull()
     const notes = [{ chain: asChainId('c0'), reason: 'nobody else serves it' }]
@@ -214,22 +224,24 @@ describe('what drain and add wait for', () => {
 
   test('add waits until the server serves, or until no chain needs it', () => {
     const servers = ['n1', 'n2', 'n3'].map((server) => registration(server))
-    expect(describePendingJoin(tree([member('n1'), member('n2')], servers), 'n3')).toBeNull()
-    expect(describePendingJoin(tree([member('n1'), member('n2')], servers), 'n2')).toBeNull()
-    expect(describePendingJoin(tree([member('n1')], servers), 'n2')).toMatch(/members are missing in c0/)
+    expect(describePendingJoin(metadataOf([member('n1'), member('n2')], servers), 'n3')).toBeNull()
+    expect(describePendingJoin(metadataOf([member('n1'), member('n2')], servers), 'n2')).toBeNull()
+    expect(describePendingJoin(metadataOf([member('n1')], servers), 'n2')).toMatch(
+      /members are missing in c0/,
+    )
     expect(
-      describePendingJoin(tree([member('n1'), member('n2', { serving: false })], servers), 'n2'),
+      describePendingJoin(metadataOf([member('n1'), member('n2', { serving: false })], servers), 'n2'),
     ).toMatch(/not serving/)
-    expect(describePendingJoin(tree([member('n1')], []), 'n2')).toMatch(/not registered/)
+    expect(describePendingJoin(metadataOf([member('n1')], []), 'n2')).toMatch(/not registered/)
     const notes = [{ chain: asChainId('c0'), reason: 'n2 is on probation' }]
-    expect(describePendingJoin({ ...tree([member('n1')], servers), notes }, 'n2')).toMatch(
+    expect(describePendingJoin({ ...metadataOf([member('n1')], servers), notes }, 'n2')).toMatch(
       /; n2 is on probation$/,
     )
   })
 })
 
 test('scale and rebalance wait until the slots have arrived, and fail if their orders are cancelled', () => {
-  const idle = tree([member('n1')], [])
+  const idle = metadataOf([member('n1')], [])
   const waitingFor = (to: string) => {
     const describePending = createPendingSlotMovesDescriber()
     const slotOrders = [{ name: 'order-1', to: asChainId(to), slots: [[0, 99] as const] }]
@@ -255,13 +267,15 @@ describe('scale', () => {
 
   test('waits until each chain has exactly its members', () => {
     const servers = ['n1', 'n2', 'n3'].map((server) => registration(server))
-    expect(describePendingReplicaScaling(tree([member('n1'), member('n2')], servers), undefined)).toBeNull()
-    expect(describePendingReplicaScaling(tree([member('n1')], servers), undefined)).toBe(
+    expect(
+      describePendingReplicaScaling(metadataOf([member('n1'), member('n2')], servers), undefined),
+    ).toBeNull()
+    expect(describePendingReplicaScaling(metadataOf([member('n1')], servers), undefined)).toBe(
       'c0: n1 (2 are wanted)',
     )
-    expect(describePendingReplicaScaling(tree([member('n1')], servers), 'c1')).toBeNull()
+    expect(describePendingReplicaScaling(metadataOf([member('n1')], servers), 'c1')).toBeNull()
     const three = [member('n1'), member('n2'), member('n3', { leaving: true })]
-    expect(describePendingReplicaScaling(tree(three, servers), 'c0')).toMatch(
+    expect(describePendingReplicaScaling(metadataOf(three, servers), 'c0')).toMatch(
       /n3 \(leaving\) \(2 are wanted\)$/,
     )
   })
@@ -273,14 +287,14 @@ describe('settings', () => {
       { ...registration('n1'), durability: 'sync' as const, sessionTimeoutMs: 2000 },
       { ...registration('n2'), durability: 'memory' as const, sessionTimeoutMs: 5000 },
     ]
-    const now = tree([member('n1'), member('n2')], servers)
+    const now = metadataOf([member('n1'), member('n2')], servers)
     expect(describePendingDurabilityChange(now)).toBe('n2 has memory, not sync yet')
     expect(formatClusterSettings(now)).toMatch(/session-timeout .*2000 ms .*n2 keeps its own 5000 ms/)
-    expect(describePendingDurabilityChange(tree([member('n1')], servers.slice(0, 1)))).toBeNull()
+    expect(describePendingDurabilityChange(metadataOf([member('n1')], servers.slice(0, 1)))).toBeNull()
   })
 
   test('says why a server has another session timeout', () => {
-    const now = tree(
+    const now = metadataOf(
       [member('n1')],
       [
         { ...registration('n1'), sessionTimeoutMs: 4000, followedTimeoutMs: 2000 },
@@ -302,8 +316,9 @@ describe('settings', () => {
     expect(weaker({ chainReplicas: { [asChainId('c2')]: 1 } })).toMatch(/one copy/)
     expect(weaker({ replicationFactor: 2, sessionTimeoutMs: 5 })).toBeNull()
     expect(describeDurabilityReduction({ ...options, durability: 'memory' }, options)).toBeNull()
+    const isConfirmed = false
     expect(() =>
-      refuseUnconfirmedWeakerDurability(options, { ...options, durability: 'memory' }, false),
+      refuseUnconfirmedWeakerDurability(options, { ...options, durability: 'memory' }, isConfirmed),
     ).toThrow(/--yes/)
   })
 })
@@ -311,31 +326,31 @@ describe('settings', () => {
 describe('rebalance', () => {
   test('shows the moves that the manager would make', () => {
     const servers = ['n1', 'n2', 'n3'].map((server) => registration(server))
-    const crowded = tree([member('n1'), member('n2')], servers)
+    const crowded = metadataOf([member('n1'), member('n2')], servers)
     expect(formatRebalancePlan(crowded)).toMatch(/^nothing to move/)
     const zones = servers.map((server, i) => ({ ...server, zone: i < 2 ? 'a' : 'b' }))
-    const plan = formatRebalancePlan(tree([member('n1'), member('n2')], zones))
+    const plan = formatRebalancePlan(metadataOf([member('n1'), member('n2')], zones))
     expect(plan).toBe('1. n3 joins c0, and n1 leaves it: then its members use more zones')
-    const short = formatRebalancePlan(tree([member('n1')], servers.slice(0, 1)))
+    const short = formatRebalancePlan(metadataOf([member('n1')], servers.slice(0, 1)))
     expect(short).toMatch(/^nothing is moved until all chains are healthy: c0: n1 \(2 are wanted\)/)
   })
 
   test('shows no move to a server that is on probation', () => {
     const servers = ['n1', 'n2', 'n3'].map((id, i) => ({ ...registration(id), zone: i < 2 ? 'a' : 'b' }))
     const demotion = { chain: asChainId('c0'), server: asServerId('n3'), why: '', lengthMs: 10_000 }
-    const planOf = (isOver: boolean) =>
+    const planOf = ({ isOver }: { isOver: boolean }) =>
       formatRebalancePlan({
-        ...tree([member('n1'), member('n2')], servers),
+        ...metadataOf([member('n1'), member('n2')], servers),
         probations: [{ ...demotion, cause: 'slow', isOver }],
       })
-    expect(planOf(false)).toMatch(/^nothing to move/)
-    expect(planOf(true)).toMatch(/^1. n3 joins c0/)
+    expect(planOf({ isOver: false })).toMatch(/^nothing to move/)
+    expect(planOf({ isOver: true })).toMatch(/^1. n3 joins c0/)
   })
 
   test('moves a head without a spare', () => {
     const servers = ['n1', 'n2', 'n3'].map((server) => registration(server))
     const planOf = (...chains: string[][]) => {
-      const { options, ...rest } = tree([], servers)
+      const { options, ...rest } = metadataOf([], servers)
       return formatRebalancePlan({
         ...rest,
         options: { ...options, chainCount: chains.length, replicationFactor: chains[0]?.length ?? 0 },
@@ -359,7 +374,7 @@ describe('reset', () => {
   const chain = asChainId('c0')
   const holding = (server: string, epoch: number, last: number, incarnation = 1) =>
     registration(server, { [chain]: { epoch: asEpoch(epoch), last, commit: last - 1 } }, incarnation)
-  const lost = tree([member('n1')], [registration('n4'), holding('n2', 4, 90), holding('n3', 5, 80)])
+  const lost = metadataOf([member('n1')], [registration('n4'), holding('n2', 4, 90), holding('n3', 5, 80)])
 
   test('lists the copies of the servers, newest first, and the servers that do not answer', () => {
     const [znode] = lost.chains
@@ -378,7 +393,7 @@ describe('reset', () => {
     expect(predictChainReset(lost, znode, order)).toMatchObject({
       config: { epoch: 6, members: [{ server: 'n3' }] },
     })
-    const alive = tree([member('n1')], [holding('n1', 5, 100), holding('n3', 5, 80)])
+    const alive = metadataOf([member('n1')], [holding('n1', 5, 100), holding('n3', 5, 80)])
     expect(predictChainReset(alive, znode, order)).toMatchObject({
       refused: expect.stringContaining('n1 is alive'),
     })

@@ -49,17 +49,42 @@ describe('health', () => {
   const aside = [{ path: '/data/aside/x', cause: 'diverged', chain: 'c0', bytes: 1 }]
   const log = { path: '/data/aside/y', cause: 'log', chain: null, bytes: 1 }
   test.each([
-    [serversWith({}, { n2: MARKED }), /^n2 has damaged data of c0: a bad row\. It is being rebuilt/],
-    [serversWith({}, { n1: MARKED, n2: MARKED, n3: MARKED }), /cannot be rebuilt\. Do not empty/],
-    [serversWith({}, { n3: { aside } }), /^n3 keeps .* in \/data\/aside\/x .* remove that folder/],
     [
+      'one damaged member',
+      serversWith({}, { n2: MARKED }),
+      /^n2 has damaged data of c0: a bad row\. It is being rebuilt/,
+    ],
+    [
+      'damage at all members',
+      serversWith({}, { n1: MARKED, n2: MARKED, n3: MARKED }),
+      /cannot be rebuilt\. Do not empty/,
+    ],
+    [
+      'a store that was set aside',
+      serversWith({}, { n3: { aside } }),
+      /^n3 keeps .* in \/data\/aside\/x .* remove that folder/,
+    ],
+    [
+      'a log that was set aside',
       serversWith({}, { n3: { aside: [log] } }),
       /^n3 keeps a damaged log .* it deletes that folder once other/,
     ],
-    [serversWith({ differences: ['a key is odd'] }), /a key is odd\. Nothing shows which is right/],
-    [serversWith({ endedAtWallMs: NOW_MS - 8 * DAY_MS }), /^no scrub of c0 has ended for 8 days/],
-    [serversWith({ endedAtWallMs: 0, beganAtWallMs: NOW_MS - 9 * DAY_MS }), /for 9 days/],
-  ])('names problem %#', (servers, text) => {
+    [
+      'an unresolved difference',
+      serversWith({ differences: ['a key is odd'] }),
+      /a key is odd\. Nothing shows which is right/,
+    ],
+    [
+      'an overdue scrub',
+      serversWith({ endedAtWallMs: NOW_MS - 8 * DAY_MS }),
+      /^no scrub of c0 has ended for 8 days/,
+    ],
+    [
+      'a scrub that never ends',
+      serversWith({ endedAtWallMs: 0, beganAtWallMs: NOW_MS - 9 * DAY_MS }),
+      /for 9 days/,
+    ],
+  ])('reports %s', (_, servers, text) => {
     expect(problemsOf(servers)[0]).toMatch(text)
   })
 
@@ -101,10 +126,12 @@ describe('catenary scrub', () => {
     const [answered, silent] = [follow(), follow()]
     for (const follower of [answered, silent]) follower.onStatuses(withOthers({}), 0)
     expect(answered.isOver).toBe(false)
+
     answered.onStatuses(withOthers({ order: 'mine' }), 1)
     expect(answered.skipped.join('\n')).toMatch(
       /^n4 is out of c0, and has checked only.*\nn5 does not answer/,
     )
+
     silent.onStatuses(withOthers({}), 1000)
     expect(silent.findings).toEqual([])
     expect(silent.skipped[0]).toMatch(/^n4 .* was skipped/)

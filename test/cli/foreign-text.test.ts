@@ -43,7 +43,10 @@ test('tables, keys and access lists show foreign text escaped', () => {
 
 test('JSON of a command or a log has no raw controls, and keeps its meaning', () => {
   const written: string[] = []
-  const write = (text: string | Uint8Array) => written.push(String(text)) > 0
+  const write = (text: string | Uint8Array) => {
+    written.push(String(text))
+    return true
+  }
   vi.spyOn(process.stdout, 'write').mockImplementationOnce(write)
   printJson(HOSTILE)
   const stream = { write, removeAllListeners: () => ({ on: () => {} }) }

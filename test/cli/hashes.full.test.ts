@@ -1,4 +1,4 @@
-/** Tests how the commands print hashes. */
+/** Tests how the commands print hashes and other collections. */
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { type Client, connect } from '../../client/index.ts'
 import { useCountedTime } from '../support/counted-time.ts'
@@ -24,7 +24,11 @@ afterAll(async () => {
 
 const run = (args: string[], input = '') => catenary(args, { env: { CATENARY_SERVERS: servers }, input })
 
-test('export writes hashes, and import takes them back', async () => {
+const LIST_ITEMS = Array.from({ length: 600 }, (_, i) => `${i % 7}`)
+/** An export splits a hash of this size into three lines. */
+const LARGE_FIELD_COUNT = 2500
+
+async function storeKeysOfEveryType(): Promise<void> {
   const expiresAt = new Date(Date.now() + 3_600_000)
   await client.hash('x:small').set([
     ['name', 'ä'],
@@ -33,17 +37,22 @@ test('export writes hashes, and import takes them back', async () => {
   await client.hash('x:bytes').set([[Buffer.from([0xff]), 'x']])
   await client.script("redis.call('ZADD', KEYS[1], 1.5, 'a', '-inf', 'b')", { keys: ['x:sorted'] })
   await client.script("redis.call('SADD', KEYS[1], 'a', 'b')", { keys: ['x:some'] })
-  const items = Array.from({ length: 600 }, (_, i) => `${i % 7}`)
-  await client.script("redis.call('RPUSH', KEYS[1], unpack(ARGV))", { keys: ['x:list'], args: items })
-  const names = Array.from({ length: 2500 }, (_, i) => `f${i}`)
+  await client.script("redis.call('RPUSH', KEYS[1], unpack(ARGV))", { keys: ['x:list'], args: LIST_ITEMS })
+  const names = Array.from({ length: LARGE_FIELD_COUNT }, (_, i) => `f${i}`)
   await client.hash('x:large').set(names.map((name) => [name, name]))
   await client.expire('x:large', { at: expiresAt })
   await client.put('x:plain', 'p')
+}
+
+test('export writes collections, and import takes them back', async () => {
+  await storeKeysOfEveryType()
 
   const exported = await run(['export', '-', '--prefix', 'x:'])
   expect(exported).toMatchObject({ status: 0, stderr: expect.stringContaining('exported 7 records') })
   const lines = exported.stdout.trim().split('\n')
-  expect(lines.map((line) => JSON.parse(line).key)).toEqual([
+  const records = lines.map((line) => JSON.parse(line))
+  const recordOf = (key: string) => records.find((record) => record.key === key)
+  expect(records.map(({ key }) => key)).toEqual([
     'x:bytes',
     'x:large',
     'x:large',
@@ -54,9 +63,9 @@ test('export writes hashes, and import takes them back', async () => {
     'x:some',
     'x:sorted',
   ])
-  expect(JSON.parse(lines[4] ?? '')).toEqual({ key: 'x:list', type: 'list', values: items })
+  expect(recordOf('x:list')).toEqual({ key: 'x:list', type: 'list', values: LIST_ITEMS })
   expect(lines[0]).toBe('{"key":"x:bytes","type":"hash","fieldsBase64":{"/w==":"eA=="}}')
-  expect(JSON.parse(lines[6] ?? '')).toEqual({
+  expect(recordOf('x:small')).toEqual({
     key: 'x:small',
     type: 'hash',
     fields: Object.fromEntries([
@@ -64,14 +73,14 @@ test('export writes hashes, and import takes them back', async () => {
       ['__proto__', 'no'],
     ]),
   })
-  expect(JSON.parse(lines[7] ?? '').members.toSorted()).toEqual(['a', 'b'])
-  expect(JSON.parse(lines[8] ?? '').scores).toEqual({ a: '1.5', b: '-inf' })
+  expect(recordOf('x:some').members.toSorted()).toEqual(['a', 'b'])
+  expect(recordOf('x:sorted').scores).toEqual({ a: '1.5', b: '-inf' })
 
   await client.delete('x:large')
   await client.put('x:small', 'something else')
   await client.hash('x:plain').replace({ something: 'else' })
   expect(await run(['import', '-'], exported.stdout)).toMatchObject({ status: 0 })
-  expect(await client.hash('x:large').size()).toBe(2500)
+  expect(await client.hash('x:large').size()).toBe(LARGE_FIELD_COUNT)
   expect((await run(['export', '-', '--prefix', 'x:'])).stdout).toBe(exported.stdout)
 })
 
@@ -82,6 +91,8 @@ test('scan, get and watch show that a key holds a hash', async () => {
   await client.expire('y:h', { inMs: 1_000_000 })
   await client.hash('y:h').delete('a')
   await client.hash('y:h').set({ b: '2' })
+
+  // The first two columns, the chain and the seq, are left out.
   const columns = (await watched).stdout.split('\n').map((line) => line.split('\t').slice(2).join(' '))
   expect(columns).toEqual([
     'put-field y:h a 1',
@@ -91,9 +102,7 @@ test('scan, get and watch show that a key holds a hash', async () => {
     'put-field y:h b 2',
     '',
   ])
-  const added = run(['watch', 'z:', '--from-seq', '1', '--limit', '1', '--json'])
-  await client.script("redis.call('ZADD', KEYS[1], 2, 'a')", { keys: ['z:s'] })
-  expect(JSON.parse((await added).stdout)).toMatchObject({ type: 'zset', field: 'a', value: '2' })
+
   const objects = (await json).stdout
     .trim()
     .split('\n')
@@ -106,6 +115,7 @@ test('scan, get and watch show that a key holds a hash', async () => {
     { key: 'y:h', type: 'hash', field: 'b', value: '2' },
   ])
   expect(objects[1]).not.toHaveProperty('value')
+
   expect((await run(['scan', '--prefix', 'y:'])).stdout).toBe('y:h\t(hash)\n')
   const scanned = await run(['scan', '--prefix', 'y:', '--json'])
   expect(JSON.parse(scanned.stdout)).toMatchObject({ key: 'y:h', type: 'hash' })
@@ -114,6 +124,12 @@ test('scan, get and watch show that a key holds a hash', async () => {
     stderr: expect.stringContaining('a hash has "fields", such as'),
   })
   expect((await run(['get', 'y:h'])).stderr).toContain('the key holds a hash')
+})
+
+test('watch shows a member of a sorted set with its score', async () => {
+  const added = run(['watch', 'z:', '--from-seq', '1', '--limit', '1', '--json'])
+  await client.script("redis.call('ZADD', KEYS[1], 2, 'a')", { keys: ['z:s'] })
+  expect(JSON.parse((await added).stdout)).toMatchObject({ type: 'zset', field: 'a', value: '2' })
 })
 
 test('import takes back a sorted set with a long key, which the store repeats for each member', async () => {

@@ -64,11 +64,11 @@ test('a server that was replaced is no problem', () => {
 
 test('the session timeout of each server is shown, and may differ from the setting', () => {
   const n2 = { server: 'n2', sessionTimeoutMs: 7000, followedTimeoutMs: 7000 } as ServerRegistration
-  const findings = clusterState(healthyServers, {
+  const state = clusterState(healthyServers, {
     metadata: { options: CLUSTER, servers: new Map([['n2', n2]]), drains: [] },
   })
-  expect(formatHealthReport(findings, [])).toMatch(/n2 .* 128 .* 7000/)
-  expect(describeHealthProblems(findings)).toEqual([])
+  expect(formatHealthReport(state, [])).toMatch(/n2 .* 128 .* 7000/)
+  expect(describeHealthProblems(state)).toEqual([])
 })
 
 const dead: ServerStatus = { server: 'n3', status: null, error: new Error('no reply') }
@@ -158,21 +158,21 @@ test.each<[string, CollectedClusterState, RegExp]>([
     ]),
     /^c0 is down$/,
   ],
-])('%s is reported with a remedy', (_, findings, problem) => {
-  expect(describeHealthProblems(findings)).toContainEqual(expect.stringMatching(problem))
+])('%s is reported with a remedy', (_, state, problem) => {
+  expect(describeHealthProblems(state)).toContainEqual(expect.stringMatching(problem))
 })
 
 test('a move of slots that goes well is shown, and is no problem', () => {
   const notes = [{ chain: 'c1', reason: 'c1 has copied 4096 bytes', isProgress: true }]
-  const findings = clusterState([serverStatus('n1', { managerNotes: { zxid: 1, notes } })])
-  expect(describeOngoingClusterChanges(findings)).toEqual(['c1 has copied 4096 bytes'])
-  expect(describeHealthProblems(findings)).not.toContain('c1 has copied 4096 bytes')
+  const state = clusterState([serverStatus('n1', { managerNotes: { zxid: 1, notes } })])
+  expect(describeOngoingClusterChanges(state)).toEqual(['c1 has copied 4096 bytes'])
+  expect(describeHealthProblems(state)).not.toContain('c1 has copied 4096 bytes')
 })
 
 test('a node that is down is reported as one problem, in lines of at most 100 columns', () => {
   const two = { epoch: 5, members: servingMembers('n1', 'n2') }
   const notes = [{ chain: 'c0', reason: 'c0 is 1 short of 3 members; there is no spare' }]
-  const findings = clusterState(
+  const state = clusterState(
     [serverStatus('n1', { managerNotes: { zxid: 1, notes } }, two), serverStatus('n2', {}, two), dead],
     {
       coordinators: [
@@ -183,9 +183,9 @@ test('a node that is down is reported as one problem, in lines of at most 100 co
       nodes: [{ name: 'n3', number: 3, host: '192.168.100.103', coordinator: 'c:1', isRemoved: false }],
     },
   )
-  const problems = describeHealthProblems(findings)
+  const problems = describeHealthProblems(state)
   expect(problems).toEqual([expect.stringMatching(/^n3 at .* is down or cut off.* catenary node remove n3$/)])
-  for (const line of formatHealthReport(findings, problems).split('\n'))
+  for (const line of formatHealthReport(state, problems).split('\n'))
     expect(line.length).toBeLessThanOrEqual(100)
 })
 
@@ -197,7 +197,7 @@ test('a short chain is one problem, with the reason of the manager', () => {
   ).toEqual([`${notes[0]?.reason}. It is not redundant: if this lasts, start another server`])
 })
 
-const treeWithN3 = (registration: object, drains: string[] = []) => ({
+const metadataWithN3 = (registration: object, drains: string[] = []) => ({
   options: CLUSTER,
   servers: new Map([['n3', registration as ServerRegistration]]),
   drains,
@@ -205,7 +205,7 @@ const treeWithN3 = (registration: object, drains: string[] = []) => ({
 const N3 = { name: 'n3', number: 3, host: 'old', coordinator: 'a:2181', isRemoved: false }
 
 test('a drained node is named as the cause of a short chain, and is otherwise no problem', () => {
-  const more = { metadata: treeWithN3({}, ['n3']), nodes: [N3] }
+  const more = { metadata: metadataWithN3({}, ['n3']), nodes: [N3] }
   const two = { epoch: 5, members: servingMembers('n1', 'n2') }
   expect(
     describeHealthProblems(clusterState([serverStatus('n1', {}, two), serverStatus('n2', {}, two)], more)),
@@ -234,7 +234,7 @@ test('the remedy for the silent coordinator of a running node is a restart of th
 test('a timeout of the command does not report any process as down', () => {
   const late: ServerStatus = { server: 'n3', status: null, error: new Error('no answer') }
   const silent = coordinator({ answers: false, serves: false, state: 'does not answer', isLate: true })
-  const more = { metadata: treeWithN3({}, []), nodes: [N3], coordinators: [silent] }
+  const more = { metadata: metadataWithN3({}, []), nodes: [N3], coordinators: [silent] }
   expect(describeHealthProblems(clusterState([serverStatus('n1'), serverStatus('n2'), late], more))).toEqual([
     expect.stringMatching(/^the coordinators do not answer this command.* longer --timeout/),
     expect.stringMatching(/^n3 does not answer this command, but still has its session.* longer --timeout/),
@@ -254,9 +254,9 @@ test('a refused clone is not reported once the server has moved to its machine',
   const clones = [{ server: 'n3', host: 'new', original: 'first', atWallMs: Date.now() }]
   const count = (more: Partial<CollectedClusterState>) =>
     describeHealthProblems(clusterState(healthyServers, { clones, ...more })).length
-  expect(count({ metadata: treeWithN3({ host: 'old', copyId: 'first' }) })).toBe(1)
-  expect(count({ metadata: treeWithN3({ host: 'new', copyId: 'first' }) })).toBe(1) // both at one address
-  expect(count({ metadata: treeWithN3({ host: 'new', copyId: 'second' }) })).toBe(0)
+  expect(count({ metadata: metadataWithN3({ host: 'old', copyId: 'first' }) })).toBe(1)
+  expect(count({ metadata: metadataWithN3({ host: 'new', copyId: 'first' }) })).toBe(1) // both at one address
+  expect(count({ metadata: metadataWithN3({ host: 'new', copyId: 'second' }) })).toBe(0)
   expect(count({ nodes: [{ ...N3, host: 'new' }] })).toBe(0) // while it restarts there
 })
 
@@ -272,24 +272,27 @@ test('a clock that disagrees with the others is named, whatever the time is on t
 })
 
 test('an unfinished upgrade is a reminder that names the older processes, and no problem', () => {
-  // Returns the report for these protocol versions of the servers, the coordinator and the cluster.
-  const report = (ofServer: number, ofCoordinator: number, ofCluster: number) => {
+  const report = (versions: { server: number; coordinator: number; cluster: number }) => {
     const servers = new Map(
       healthyServers.map(({ server }) => [
         server,
-        { server, protocolVersion: ofServer } as ServerRegistration,
+        { server, protocolVersion: versions.server } as ServerRegistration,
       ]),
     )
-    const findings = clusterState(healthyServers, {
-      coordinators: [coordinator({ protocolVersion: ofCoordinator })],
-      metadata: { options: { ...CLUSTER, protocolVersion: ofCluster }, servers, drains: [] },
+    const state = clusterState(healthyServers, {
+      coordinators: [coordinator({ protocolVersion: versions.coordinator })],
+      metadata: { options: { ...CLUSTER, protocolVersion: versions.cluster }, servers, drains: [] },
     })
-    return formatHealthReport(findings, describeHealthProblems(findings))
+    return formatHealthReport(state, describeHealthProblems(state))
   }
-  expect(report(9, 9, 9)).not.toContain('upgrade')
-  expect(report(10, 9, 9)).toMatch(/Upgrade coordinator a:2181\. Then.*upgrade finish.*\nall is well$/)
-  expect(report(10, 10, 9)).toMatch(/proved itself.*upgrade finish.*\nall is well$/)
-  expect(report(10, 10, 10)).not.toContain('upgrade')
+  expect(report({ server: 9, coordinator: 9, cluster: 9 })).not.toContain('upgrade')
+  expect(report({ server: 10, coordinator: 9, cluster: 9 })).toMatch(
+    /Upgrade coordinator a:2181\. Then.*upgrade finish.*\nall is well$/,
+  )
+  expect(report({ server: 10, coordinator: 10, cluster: 9 })).toMatch(
+    /proved itself.*upgrade finish.*\nall is well$/,
+  )
+  expect(report({ server: 10, coordinator: 10, cluster: 10 })).not.toContain('upgrade')
 })
 
 test('an unfinished restore is one problem, which names the options that finish it', () => {

@@ -15,6 +15,9 @@ import { type Ended, MAIN, startCatenary } from './run-catenary.ts'
 
 const directory = mkdtempSync(join(tmpdir(), 'catenary-rdb-'))
 const file = join(directory, 'dump.rdb')
+const KEY_BYTES_MAX = 4096
+/** Collections allow less than a plain key, because the stored key of a member has a prefix. */
+const COLLECTION_NAME_BYTES_MAX = 4068
 const MEMBERS = Array.from({ length: 2100 }, (_, i) => `member ${i}`)
 /**
  * Returns the path of a file in the folder `rdb`. The script in that folder shows how real servers wrote the
@@ -68,7 +71,8 @@ function shell(script: string): Promise<Ended> {
 /** Runs the first block of commands under a heading of docs/using/REDIS.md, against the real Redis. */
 function recipe(heading: string): Promise<Ended> {
   const page = readFileSync(new URL('../../docs/using/REDIS.md', import.meta.url), 'utf8')
-  const [, block = 'false'] = /```sh\n(.*?)```/s.exec(page.split(`\n## ${heading}\n`)[1] ?? '') ?? []
+  const section = page.split(`\n## ${heading}\n`)[1] ?? expect.fail(`there is no heading "${heading}"`)
+  const block = /```sh\n(.*?)```/s.exec(section)?.[1] ?? expect.fail(`"${heading}" has no commands`)
   return shell(block.replaceAll(/-h (old|new) -p 6379/g, `-p ${real.port}`))
 }
 
@@ -185,20 +189,19 @@ describe('import', () => {
   })
 
   test('stores each key that is just within a limit, and no part of one that is beyond it', async () => {
-    // Keys that begin with `in` are at a limit, and those with `ex` exceed it by one byte. A key may have
-    // 4,096 bytes. Collections allow less, because the stored key of a member has a prefix.
+    // Keys that begin with `in` are at a limit, and those with `ex` exceed it by one byte.
     const text = (bytes: number, first = '') => first.padEnd(bytes, 'x')
-    for (const [name, more] of [
+    for (const [name, excess] of [
       ['in', 0],
       ['ex', 1],
     ] as const) {
-      await redis.set(text(4096 + more, name), 'v')
-      await redis.set(`${name}0`, text(VALUE_BYTES_MAX + more))
-      await redis.hset(`${name}1`, 'short', 'v', text(4068 + more), 'v')
-      await redis.sadd(`${name}2`, 'short', text(4068 + more))
-      await redis.zadd(`${name}3`, 1, 'short', 2, text(4068 + more))
-      await redis.rpush(text(4068 + more, `${name}4`), 'v')
-      await redis.rpush(`${name}5`, text(VALUE_BYTES_MAX + more), 'short')
+      await redis.set(text(KEY_BYTES_MAX + excess, name), 'v')
+      await redis.set(`${name}0`, text(VALUE_BYTES_MAX + excess))
+      await redis.hset(`${name}1`, 'short', 'v', text(COLLECTION_NAME_BYTES_MAX + excess), 'v')
+      await redis.sadd(`${name}2`, 'short', text(COLLECTION_NAME_BYTES_MAX + excess))
+      await redis.zadd(`${name}3`, 1, 'short', 2, text(COLLECTION_NAME_BYTES_MAX + excess))
+      await redis.rpush(text(COLLECTION_NAME_BYTES_MAX + excess, `${name}4`), 'v')
+      await redis.rpush(`${name}5`, text(VALUE_BYTES_MAX + excess), 'short')
     }
     // Besides the seven `ex` keys, three more are left out: an empty key, a reserved key, and a value that
     // begins with the marker of a collection's root.
@@ -206,6 +209,7 @@ describe('import', () => {
     await redis.set('\0catenary\0x', 'v')
     await redis.set('root', Buffer.from([0, 0xc5, 0xa7, 0x3e, 0x91, 0xd2, 0x6b, 0x0f, 0]))
     await ours.rpush('in5', 'old')
+
     const ended = await runOn(await saveRdbFile())
     expect(leftOutIn(ended)).toHaveLength(10)
     expect(ended.stderr).toContain('everything else is stored')
@@ -232,12 +236,14 @@ describe('import', () => {
     const lists = Array.from({ length: 25 }, (_, i) => `list ${i}`)
     for (const list of lists) await redis.rpush(list, ...MEMBERS)
     writeFileSync(file, await saveRdbFile())
+
     const running = start(file, '--outstanding', '1')
     await vi.waitFor(async () => expect(await ours.dbsize()).toBeGreaterThan(3), { timeout: 60_000 })
     running.interrupt()
     const { status, stderr } = await running.ended
     // 130 is the exit status after SIGINT.
     expect(status).toBe(130)
+
     const [, next = ''] = /continue with --from-line (\d+)/.exec(stderr) ?? []
     expect(Number(next)).toBeLessThanOrEqual(lists.length)
     expect(await run(file, '--from-line', next)).toMatchObject({ status: 0 })

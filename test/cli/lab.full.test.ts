@@ -2,7 +2,7 @@ import { expect, test } from 'vitest'
 import { handIn } from '../workbench/learn/grade/students.ts'
 import { catenary } from './run-catenary.ts'
 
-test('catenary lab grade fails a skeleton with a hint, and treats bad arguments as a usage error', async () => {
+test('catenary lab grade fails a skeleton with a hint', async () => {
   const skeleton = await catenary([
     'lab',
     'grade',
@@ -12,7 +12,10 @@ test('catenary lab grade fails a skeleton with a hint, and treats bad arguments 
   ])
   expect(skeleton.status).toBe(1)
   expect(skeleton.stdout).toContain('your turn')
-  const other = await catenary([
+})
+
+test('catenary lab grade gives no points for a file of another lab', async () => {
+  const otherLab = await catenary([
     'lab',
     'grade',
     'docs/learning/labs/skeletons/replica.ts',
@@ -20,11 +23,17 @@ test('catenary lab grade fails a skeleton with a hint, and treats bad arguments 
     '2',
     '--json',
   ])
-  expect(JSON.parse(other.stdout)).toMatchObject({ points: 0, error: expect.stringContaining('is lab 1') })
-  const none = await catenary(['lab', 'grade', 'no-such-file.ts'])
-  expect(none.status).toBe(2)
-  expect(none.stderr).toContain('there is no file')
+  expect(JSON.parse(otherLab.stdout)).toMatchObject({ points: 0, error: expect.stringContaining('is lab 1') })
 })
+
+test('catenary lab grade treats a missing file as a usage error', async () => {
+  const missing = await catenary(['lab', 'grade', 'no-such-file.ts'])
+  expect(missing.status).toBe(2)
+  expect(missing.stderr).toContain('there is no file')
+})
+
+const grade = (text: string) =>
+  catenary(['lab', 'grade', handIn('a.mjs', text), '--json', '--timeout', '120s'])
 
 test('catenary lab grade --json prints properties, points, and the output of each step', async () => {
   const code = `export const lab = 4
@@ -37,8 +46,7 @@ test('catenary lab grade --json prints properties, points, and the output of eac
       console.log('I give up')
       process.exit(7)
     }`
-  const grade = (text: string) =>
-    catenary(['lab', 'grade', handIn('a.mjs', text), '--json', '--timeout', '120s'])
+
   const { status, stdout } = await grade(code)
   const { points, pointsMax, properties } = JSON.parse(stdout)
   expect(status).toBe(1)
@@ -51,6 +59,9 @@ test('catenary lab grade --json prints properties, points, and the output of eac
     { printed: ['follower prints: length 3', 'follower prints: { ok: false }'] },
     { printed: ['leader prints: I give up'] },
   ])
+})
+
+test('catenary lab grade --json reports a syntax error', async () => {
   const broken = await grade('export const lab = ')
   expect(broken.status).toBe(2)
   expect(JSON.parse(broken.stdout)).toEqual({
@@ -61,9 +72,9 @@ test('catenary lab grade --json prints properties, points, and the output of eac
 })
 
 test('catenary lab treats a malformed address as a usage error', async () => {
-  const wrong = await catenary(['lab', '--connect', 'nobody'])
-  expect(wrong.status).toBe(2)
-  expect(wrong.stderr).toContain('host:port')
+  const badAddress = await catenary(['lab', '--connect', 'nobody'])
+  expect(badAddress.status).toBe(2)
+  expect(badAddress.stderr).toContain('host:port')
   const port = await catenary(['lab', '--port', '70000'])
   expect(port.status).toBe(2)
 })

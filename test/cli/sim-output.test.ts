@@ -68,6 +68,7 @@ test('keys that were not checked are counted, not shown as wrong', () => {
     }) as never
   const many = Array.from({ length: 9 }, (_, i) => read(i + 2, 'b', null))
   const verdict = checkLinearizability([read(1, LONG_KEY, 'never written'), ...many], { model: 'key-value' })
+
   const text = formatVerdictLines('file', verdict, null, 0).join('\n')
   expect(text).toContain('1 other part: not checked, because another part is not linearizable')
   expect(text).not.toContain('key "b"')

@@ -42,7 +42,7 @@ afterAll(async () => {
 const run = (args: string[], input?: string | Buffer) =>
   catenary(args, { env: { CATENARY_SERVERS: servers }, ...(input === undefined ? {} : { input }) })
 
-const json = (text: string) =>
+const parseJsonLines = (text: string) =>
   text
     .split('\n')
     .filter((line) => line !== '')
@@ -65,7 +65,7 @@ test('a missing key gives status 1 and a line on standard error, and the other k
   const [gone, both] = await Promise.all([run(['get', 'gone']), run(['get', 'there', 'gone', '--json'])])
   expect(gone).toEqual({ status: 1, stdout: '', stderr: 'catenary: no such key: "gone"\n' })
   expect(both.status).toBe(1)
-  expect(json(both.stdout)).toEqual([
+  expect(parseJsonLines(both.stdout)).toEqual([
     { key: 'there', value: 'yes', version: expect.any(Number), committed: true },
     { key: 'gone', value: null },
   ])
@@ -93,7 +93,9 @@ test('a binary value can come from standard input', async () => {
   await run(['put', 'bytes', '-'], value)
   const [text, asJson] = await Promise.all([run(['get', 'bytes']), run(['get', 'bytes', '--json'])])
   expect(text.stdout).toBe('a\\x00\\xff\\\\\\n\n')
-  expect(json(asJson.stdout)).toMatchObject([{ key: 'bytes', valueBase64: value.toString('base64') }])
+  expect(parseJsonLines(asJson.stdout)).toMatchObject([
+    { key: 'bytes', valueBase64: value.toString('base64') },
+  ])
 })
 
 test('a failed condition gives status 1, and shows the current state of the key', async () => {
@@ -104,7 +106,10 @@ test('a failed condition gives status 1, and shows the current state of the key'
   ])
   expect(absent).toMatchObject({ status: 1, stderr: expect.stringContaining('value "me"') })
   expect(cas.status).toBe(1)
-  expect(json(cas.stdout)).toMatchObject([{ applied: false, current: { key: 'lock', value: 'me' } }])
+  expect(parseJsonLines(cas.stdout)).toMatchObject([
+    { applied: false, current: { key: 'lock', value: 'me' } },
+  ])
+
   const version = (await client.get('lock'))?.version
   expect((await run(['cas', 'lock', 'you', '--version', String(version)])).status).toBe(0)
   expect((await client.get('lock'))?.text()).toBe('you')
@@ -133,16 +138,19 @@ test('export returns what import has stored, including expiry times and binary d
     stdout: '',
     stderr: expect.stringContaining('imported 602 records'),
   })
+
   const out = join(directory, 'out.ndjson')
   expect(await run(['export', out, '--prefix', 'im:'])).toMatchObject({ status: 0, stdout: '' })
-  expect(json(readFileSync(out, 'utf8'))).toEqual(records)
-  const again = await run(['export', out])
-  expect(again).toMatchObject({ status: 1, stderr: expect.stringContaining('--overwrite') })
+  expect(parseJsonLines(readFileSync(out, 'utf8'))).toEqual(records)
+
+  const ontoExistingFile = await run(['export', out])
+  expect(ontoExistingFile).toMatchObject({ status: 1, stderr: expect.stringContaining('--overwrite') })
+
   const [piped, few] = await Promise.all([
     run(['export', '-', '--prefix', 'im:']),
     run(['scan', '--prefix', 'im:', '--limit', '2']),
   ])
-  expect(json(piped.stdout)).toEqual(records)
+  expect(parseJsonLines(piped.stdout)).toEqual(records)
   expect(few.stdout).toBe('im:0000\tv0\nim:0001\tv1\n')
 })
 
@@ -153,9 +161,13 @@ test('import: a bad line stops it, with file, line and reason, and says where to
   expect(stopped.stderr).toContain('standard input:3: has neither "value" nor "valueBase64"')
   expect(stopped.stderr).toContain('continue with --from-line 3')
   expect((await client.getMany(['bad:1', 'bad:3'])).map((value) => value?.text())).toEqual(['a', undefined])
+
   const skipped = await run(['import', '-', '--skip-bad', '--from-line', '3'], text)
   expect(skipped).toMatchObject({ status: 0, stderr: expect.stringContaining('invalid lines skipped: 1') })
   expect((await client.get('bad:3'))?.text()).toBe('c')
+})
+
+test('import of a missing file fails, and does not create it', async () => {
   const missing = await run(['import', join(directory, 'nope')])
   expect(missing).toMatchObject({ status: 1, stderr: expect.stringContaining('no such file') })
   expect(existsSync(join(directory, 'nope'))).toBe(false)
@@ -165,22 +177,27 @@ test('status also shows servers that report no chains', async () => {
   const [text, asJson] = await Promise.all([run(['status']), run(['status', '--json'])])
   expect(text.status).toBe(0)
   expect(text.stdout).toMatch(/n1 .*in no chain/)
-  const [status] = json(asJson.stdout)
+  const [status] = parseJsonLines(asJson.stdout)
   expect(status.servers.map((server: { server: string }) => server.server)).toEqual(NAMES)
 })
 
 test('watch shows existing keys, later changes, and the position from which to resume', async () => {
   await client.put('feed:a', 'one')
   const first = await run(['watch', 'feed:', '--snapshot', '--limit', '1', '--json'])
-  expect(json(first.stdout)).toEqual([
+  expect(parseJsonLines(first.stdout)).toEqual([
     { chain: 'c0', seq: expect.any(Number), key: 'feed:a', value: 'one', snapshot: true },
   ])
-  const { seq } = json(first.stdout)[0] as { seq: number }
+
+  const { seq } = parseJsonLines(first.stdout)[0] as { seq: number }
   await client.delete('feed:a')
   const rest = await run(['watch', 'feed:', '--from-seq', `c0=${seq}`, '--limit', '2'])
   expect(rest.stdout).toBe(`c0\t${seq}\tput\tfeed:a\tone\nc0\t${seq + 1}\tdelete\tfeed:a\n`)
   expect(rest.stderr).toMatch(new RegExp(`^to continue from here: --from-seq c0=${seq + 1},c0_\\w+=\\d+\n$`))
+
   const printed = rest.stderr.trim().split(' ').at(-1) ?? ''
   expect(await run(['watch', 'feed:', '--from-seq', printed, '--limit', '1'])).toMatchObject({ status: 0 })
+})
+
+test('watch refuses a malformed position', async () => {
   expect(await run(['watch', '--from-seq', 'x'])).toMatchObject({ status: 2 })
 })

@@ -63,6 +63,10 @@ test('every command has a help page with an example', async () => {
     const help = await helpOf(module)
     expect(help).toContain(`Examples:\n  catenary ${words.join(' ')}`)
   }
+})
+
+test('the shell completes every command and the subcommands of znode', async () => {
+  const names = (await commandModules()).map(({ words }) => words.join(' '))
   const top = names.filter((name) => !name.includes(' '))
   expect((await completions()).filter((name) => name !== 'completion').sort()).toEqual(top.sort())
   expect((await completions('znode')).sort()).toEqual(
@@ -107,7 +111,7 @@ test.each([
   expect((await catenary([command, '--help-all'])).stdout).toMatch(options)
 })
 
-test.each<[args: string[], says: RegExp]>([
+test.each<[args: string[], expectedError: RegExp]>([
   [['get', 'k', '--consistency', 'fresh'], /strong, eventual, age:MILLISECONDS or versions:COUNT/],
   [['get', 'k', '--timeout', '10'], /and a unit/],
   [
@@ -134,7 +138,7 @@ test.each<[args: string[], says: RegExp]>([
   [['znode', 'get', 'chains'], /begin with \//],
   [['znode', 'get', '/a', '--coordinator', ':x'], /not host:port/],
   [['znode', 'delete', '/'], /the root/],
-])('%j is a usage error', async (args, says) => {
+])('%j is a usage error', async (args, expectedError) => {
   const commands = await commandModules()
   const top = commands.filter(({ words }) => words.length === 1).map(({ module }) => module)
   const outcome = await yargs(args)
@@ -143,11 +147,11 @@ test.each<[args: string[], says: RegExp]>([
     .fail(false)
     .parseAsync()
     .catch((error: unknown) => error)
-  expect(usageErrorMessage(outcome)).toMatch(says)
+  expect(usageErrorMessage(outcome)).toMatch(expectedError)
 })
 
 test('a usage error exits with status 2, and says what is expected', async () => {
-  const cases: [args: string[], says: RegExp][] = [
+  const cases: [args: string[], expectedError: RegExp][] = [
     [['--json'], /Name a command/],
     [['gte'], /Did you mean get/],
     [['get'], /Missing arguments/],
@@ -163,10 +167,10 @@ test('a usage error exits with status 2, and says what is expected', async () =>
     [['scale', '--chains', '2', '--placement', 'a:2'], /--placement needs --replicas/],
     [['compare', '--list', '--warmUp', '1'], /--warm-up has no effect with --list/],
   ]
-  await eachOf(cases, async ([args, says]) => {
+  await eachOf(cases, async ([args, expectedError]) => {
     const { status, stdout, stderr } = await catenary(args)
     expect({ args, status, stdout }).toEqual({ args, status: 2, stdout: '' })
-    expect(stderr).toMatch(says)
+    expect(stderr).toMatch(expectedError)
     expect(stderr).toMatch(/--help/)
   })
 })
@@ -176,6 +180,9 @@ test('an unreachable cluster gives status 1 and advice', async () => {
   expect(store).toMatchObject({ status: 1, stdout: '' })
   expect(store.stderr).toMatch(/none of the servers .* has answered.*Are they running.*--url/s)
   expect(store.stderr).not.toContain('catenary dev')
+})
+
+test('unreachable coordinators give status 1 and advice', async () => {
   const ensemble = await catenary([
     'znode',
     'ls',

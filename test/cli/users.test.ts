@@ -1,4 +1,4 @@
-import { afterAll, beforeAll, describe, expect, test } from 'vitest'
+import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from 'vitest'
 import {
   addUser,
   changeUser,
@@ -54,33 +54,49 @@ describe('grants on the command line', () => {
   })
 })
 
-test('a user is added, changed and removed; each error says what to do', async () => {
+const changeGrants = (name: string, change: (grants: UserZnode['grants']) => UserZnode['grants']) =>
+  changeUser(client, name, (user) => ({ ...user, grants: change(user.grants) }))
+
+test('a user can be added once, and removed once', async () => {
   expect(await listUsers(client)).toEqual([])
   await addUser(client, 'ann', znode)
   await expect(addUser(client, 'ann', znode)).rejects.toThrow(/exists already.*passwd/)
-  const grants = parseGrants(['read:b/'])
-  await Promise.all(
-    ['c/', 'd/', 'e/'].map((prefix) =>
-      changeUser(client, 'ann', (had) => ({
-        ...had,
-        grants: withGrants(had.grants, parseGrants([`read:${prefix}`])),
-      })),
-    ),
-  )
-  const [ann] = await listUsers(client)
-  expect(texts(ann?.znode?.grants ?? []).sort()).toEqual(['read:c/', 'read:d/', 'read:e/', 'write:a/'])
-  const many = parseGrants(Array.from({ length: 65 }, (_, i) => `read:${i}`))
-  await expect(changeUser(client, 'ann', (had) => ({ ...had, grants: many }))).rejects.toThrow(
-    /at most 64 grants/,
-  )
-  await expect(changeUser(client, 'bob', (had) => ({ ...had, grants }))).rejects.toThrow(
-    /no user bob.*user list/,
-  )
-  await client.setData('/catenary/users/ann', 'garbage')
-  expect(await listUsers(client)).toEqual([{ name: 'ann', znode: null }])
-  await expect(changeUser(client, 'ann', (had) => had)).rejects.toThrow(
-    /is not a valid user record.*remove ann/,
-  )
+
   await removeUser(client, 'ann')
   await expect(removeUser(client, 'ann')).rejects.toThrow(/no user ann/)
+})
+
+describe('a change of a user', () => {
+  beforeEach(async () => {
+    await addUser(client, 'ann', znode)
+  })
+  afterEach(async () => {
+    await removeUser(client, 'ann')
+  })
+
+  test('does not undo concurrent changes', async () => {
+    const grant = (text: string) => changeGrants('ann', (grants) => withGrants(grants, parseGrants([text])))
+    await Promise.all(['read:c/', 'read:d/', 'read:e/'].map(grant))
+    const [ann] = await listUsers(client)
+    expect(texts(ann?.znode?.grants ?? []).sort()).toEqual(['read:c/', 'read:d/', 'read:e/', 'write:a/'])
+  })
+
+  test('is refused if it has too many grants', async () => {
+    const tooMany = parseGrants(Array.from({ length: 65 }, (_, i) => `read:${i}`))
+    await expect(changeGrants('ann', () => tooMany)).rejects.toThrow(/at most 64 grants/)
+  })
+
+  test('is refused if the user does not exist', async () => {
+    await expect(changeGrants('bob', () => parseGrants(['read:b/']))).rejects.toThrow(
+      /no user bob.*user list/,
+    )
+  })
+
+  test('is refused if the stored record is corrupt', async () => {
+    await client.setData('/catenary/users/ann', 'garbage')
+    expect(await listUsers(client)).toEqual([{ name: 'ann', znode: null }])
+    await expect(changeUser(client, 'ann', (user) => user)).rejects.toThrow(
+      /is not a valid user record.*remove ann/,
+    )
+  })
 })

@@ -29,6 +29,7 @@ describe('as text', () => {
       data: new TextEncoder().encode(data),
       stat: { ephemeralOwner: owner } as Stat,
     })
+    // `last` says for each level below the root whether the path takes the last child there.
     const text = (path: string, last: boolean[], data: string, owner = 0n) =>
       formatZnodeTreeLine({ path, last, znode: znode(data, owner) }, 10)
     expect(text('/a', [], '')).toBe('/a')
@@ -41,11 +42,11 @@ describe('as text', () => {
 describe('against an ensemble', () => {
   let ensemble: Ensemble
   let client: CoordinatorClient
-  let where: string[]
+  let connectionFlags: string[]
   beforeAll(async () => {
     ensemble = await Ensemble.start(1)
     const { host, port } = ensemble.addressOf(1)
-    where = ['--coordinator', `${host}:${port}`, '--timeout', '20s']
+    connectionFlags = ['--coordinator', `${host}:${port}`, '--timeout', '20s']
     client = coordinator({ servers: `${host}:${port}` })
     await client.ensurePath('/shell/b')
     await client.create('/shell/a', 'first')
@@ -57,7 +58,7 @@ describe('against an ensemble', () => {
   })
 
   const run = async (...args: string[]) => {
-    const { status, stdout, stderr } = await catenary(['znode', ...args, ...where])
+    const { status, stdout, stderr } = await catenary(['znode', ...args, ...connectionFlags])
     return { status, lines: stdout.trimEnd().split('\n'), stderr }
   }
 
@@ -91,7 +92,7 @@ describe('against an ensemble', () => {
       '/shell',
       '--recursive',
       '--json',
-      ...where,
+      ...connectionFlags,
     ])
     let output = ''
     child.stdout.on('data', (chunk) => {
@@ -103,21 +104,24 @@ describe('against an ensemble', () => {
         .split('\n')
         .filter((line) => line !== '')
         .map((line) => JSON.parse(line) as { type: string; path: string; data?: string })
+
     // The command prints nothing before the first event, so write until an event appears.
-    await eventually('it watches', async () => {
+    await eventually('the watch is set', async () => {
       await client.setData('/shell/a', 'knock')
       return events().length > 0
     })
+
     await client.create('/shell/a/deep', null)
     await client.create('/shell/a/deep/er', 'd')
     await client.delete('/shell/a/deep/er')
     const deepEvents = () => events().filter(({ path }) => path.startsWith('/shell/a/deep'))
-    await eventually('all is told', () => deepEvents().length === 3)
+    await eventually('all three events are printed', () => deepEvents().length === 3)
     expect(deepEvents().map(({ type, path }) => `${type} ${path}`)).toEqual([
       'created /shell/a/deep',
       'created /shell/a/deep/er',
       'deleted /shell/a/deep/er',
     ])
+
     const ended = new Promise((resolve) => child.once('close', resolve))
     child.kill('SIGINT')
     await ended

@@ -67,22 +67,18 @@ test('an absent key is cached, too', async () => {
 })
 
 test.for([
-  [
-    'getMany',
-    () => caching.getMany(['{many}a', '{many}b']).then(([, b]) => b?.text()),
-    (text: string) => other.put('{many}b', text),
-  ],
-  [
-    'a field of a hash',
-    () =>
-      caching
-        .hash('hash')
-        .get('f')
-        .then((f) => f?.text()),
-    (text: string) => other.hash('hash').set('f', text),
-  ],
-] as const)('%s is answered from memory, and sees each write', async ([, read, write]) => {
-  // This field is too large to be stored in the root of its hash.
+  {
+    name: 'getMany',
+    read: async () => (await caching.getMany(['{many}a', '{many}b']))[1]?.text(),
+    write: (text: string) => other.put('{many}b', text),
+  },
+  {
+    name: 'a field of a hash',
+    read: async () => (await caching.hash('hash').get('f'))?.text(),
+    write: (text: string) => other.hash('hash').set('f', text),
+  },
+])('$name is answered from memory, and sees each write', async ({ read, write }) => {
+  // The second value is too large to be stored in the root of its hash.
   for (const text of ['small', 'large'.repeat(2000), 'small again']) {
     await write(text)
     const isHit = async () => {
@@ -106,7 +102,7 @@ test('a client without a cache says so', () => {
   expect(other.cacheStats).toEqual({ hits: 0, misses: 0, refusal: expect.stringContaining('option cache') })
 })
 
-test('a closed client delays no write', async () => {
+test('a client gives its delegations back when it closes', async () => {
   const brief = await connect({ servers: [`127.0.0.1:${solo.server.address?.port}`], cache: true })
   const [chain] = solo.server.view.chains
   const delegations = replicaIn(solo.server, chain?.chain ?? asChainId(''))?.delegations
@@ -116,14 +112,22 @@ test('a closed client delays no write', async () => {
   await expect.poll(() => giveBack.mock.calls.map(([key]) => key)).toContain('brief')
 })
 
-test('Redis writes of cached keys are applied although their client has hung up', async () => {
-  // On a busy machine, a time slice may end before its first request.
+/** Ends the server's time slice at three of four checks, so a slice may end before its first request. */
+function simulateBusyMachine(): void {
   let checks = 0
   const queues: WorkQueue = Object.getPrototypeOf(solo.server.scheduler.queue())
-  const slices = vi.spyOn(queues, 'isOver', 'get').mockImplementation(() => ++checks % 4 !== 0)
+  const slices = vi.spyOn(queues, 'isOver', 'get').mockImplementation(() => {
+    checks++
+    return checks % 4 !== 0
+  })
   onTestFinished(() => slices.mockRestore())
+}
+
+test('Redis writes of cached keys are applied although their client has hung up', async () => {
+  simulateBusyMachine()
   const keys = Array.from({ length: 20 }, (_, i) => `sent/${i}`)
   for (const key of keys) await caching.get(key)
+
   const socket = dial(solo.listener.port, '127.0.0.1')
   socket.write(Buffer.concat(keys.map((key) => encodeRequest(['SET', key, '1']))))
   socket.once('data', () => socket.resetAndDestroy())

@@ -64,7 +64,7 @@ const codeOf = async (promise: Promise<unknown>): Promise<ErrorCode> => (await r
 /** Waits until the condition holds, for a limited time. */
 async function until(holds: () => boolean): Promise<void> {
   for (let i = 0; i < 30_000 && !holds(); i++) await new Promise((resolve) => setTimeout(resolve, 2))
-  if (!holds()) throw new Error('it never came')
+  if (!holds()) throw new Error('the condition did not hold in time')
 }
 
 describe('operations', () => {
@@ -79,9 +79,11 @@ describe('operations', () => {
     expect(got?.expiresAt).toEqual(at)
     expect(got?.committed).toBe(true)
     expect(got?.value).toEqual(new Uint8Array(Buffer.from('grüß')))
+
     await client.put(Uint8Array.of(0, 255), Uint8Array.of(7))
     expect((await client.get(Uint8Array.of(0, 255)))?.value).toEqual(Uint8Array.of(7))
     expect((await client.get('k'))?.expiresAt).toEqual(at)
+
     await client.put('k', '')
     expect((await client.get('k'))?.expiresAt).toBeNull()
   })
@@ -97,10 +99,10 @@ describe('operations', () => {
   })
 
   test('a time to live does not depend on the clock of the client', async () => {
-    const cluster = world()
-    const client = await cluster.connect()
+    const { connect, cluster } = world()
+    const client = await connect()
     const sent: WriteCommand[] = []
-    cluster.cluster.intercept = (_, message) => {
+    cluster.intercept = (_, message) => {
       if (message.type === 'write') sent.push(message.command)
       return null
     }
@@ -127,6 +129,7 @@ describe('operations', () => {
     expect(second.applied ? null : second.current?.text()).toBe('a')
     expect((await client.put('k', 'b', { ifVersion: first.applied ? first.version : 0 })).applied).toBe(true)
     expect((await client.delete('k', { ifVersion: 1 })).applied).toBe(false)
+
     expect((await client.compareAndSet('k', 'b', 'c')).applied).toBe(true)
     expect((await client.compareAndSet('k', 'b', null)).applied).toBe(false)
     expect((await client.compareAndSet('k', 'c', null)).applied).toBe(true)
@@ -139,15 +142,19 @@ describe('operations', () => {
     await client.append('k', 'b')
     expect(await client.prepend('k', 'a')).toBeGreaterThan(0)
     expect((await client.getAndSet('k', '5'))?.text()).toBe('ab')
-    expect([
-      await client.increment('k'),
-      await client.increment('k', 10),
-      await client.decrement('k', 3),
-    ]).toEqual([6, 16, 13])
+
+    expect(await client.increment('k')).toBe(6)
+    expect(await client.increment('k', 10)).toBe(16)
+    expect(await client.decrement('k', 3)).toBe(13)
+
     expect(await client.expire('k', { inMs: 60_000 })).toBe(true)
     expect((await client.get('k'))?.expiresAt?.getTime()).toBeGreaterThan(Date.now())
     expect((await client.getAndSet('k', null))?.text()).toBe('13')
     expect(await client.expire('k', null)).toBe(false)
+  })
+
+  test('increment refuses a value that is not a number', async () => {
+    const client = await world().connect()
     await client.put('k', 'text')
     expect(await rejection(client.increment('k'))).toMatchObject({
       code: 'NOT_A_NUMBER',
@@ -236,6 +243,7 @@ describe('arguments', () => {
     expect(await codeOf(client.transaction({}))).toBe('BAD_ARGUMENT')
     expect(await codeOf(client.getMany(new Array(32_769).fill('k')))).toBe('TOO_LARGE')
     expect(await codeOf(client.scan({ pageSize: 0 }).next())).toBe('BAD_ARGUMENT')
+
     const [a, b] = keysOfTwoChains()
     const across = await rejection(client.transaction({ read: [a, b] }))
     expect(across.code).toBe('CROSS_CHAIN')
@@ -352,6 +360,7 @@ describe('failures', () => {
     const client = await connect()
     const keys = keysOfTwoChains()
     for (const key of keys) await client.put(key, `value of ${key}`)
+
     const moved = twoChains()
     const chains = moved.chains.map((config) => ({ ...config, epoch: asEpoch(2) }))
     let isMoved = false
@@ -363,6 +372,7 @@ describe('failures', () => {
       const failure = { type: 'failure', code: 'WRONG_CHAIN', message: 'moved' } as const
       return { type: 'failed', call: message.call, failure, map: cluster.map }
     }
+
     const values = await client.getMany(keys)
     expect(values.map((value) => value?.text())).toEqual(keys.map((key) => `value of ${key}`))
 
@@ -417,13 +427,15 @@ describe('failures', () => {
   test('an overloaded server is asked again later', async () => {
     const { connect, cluster } = world()
     const client = await connect()
-    let refusals = 0
+    let attempts = 0
     cluster.intercept = (server, message) => {
-      if (message.type !== 'write' || refusals++ >= 3) return null
+      if (message.type !== 'write') return null
+      attempts++
+      if (attempts > 3) return null
       const failure = { type: 'failure', code: 'OVERLOADED', message: `${server} is busy` } as const
       return { type: 'failed', call: message.call, failure, map: null }
     }
     expect((await client.put('k', 'v')).applied).toBe(true)
-    expect(refusals).toBeGreaterThan(3)
+    expect(attempts).toBeGreaterThan(3)
   })
 })

@@ -87,8 +87,17 @@ describe('a hash', () => {
       code: 'WRONG_TYPE',
       outcome: 'definite',
     })
+  })
+
+  test('refuses to increment text, and to set no fields', async () => {
+    await client.hash('h').set('a', 'x')
     expect(await errorOf(client.hash('h').increment('a'))).toMatchObject({ code: 'NOT_A_NUMBER' })
     expect(await errorOf(client.hash('h').set({}))).toMatchObject({ code: 'BAD_ARGUMENT' })
+  })
+
+  test('shows its type in a scan, and in the result of a refused put', async () => {
+    await client.hash('h').set('a', 'x')
+    await client.put('p', 'plain')
     const types: string[] = []
     for await (const { key, type, value } of client.scan()) types.push(`${key} ${type} ${value.length}`)
     expect(types).toEqual(expect.arrayContaining(['h hash 0', 'p string 5']))
@@ -126,14 +135,26 @@ describe('a script', () => {
     expect(error).toMatchObject({ code: 'SCRIPT_FAILED', outcome: 'indefinite' })
     expect(error.message).toContain('no more')
     expect((await client.get('failed'))?.text()).toBe('written')
+  })
+
+  test('that never ends is stopped', async () => {
     const endless = await errorOf(client.script('while true do end', { keys: ['failed'] }))
     expect(endless).toMatchObject({ code: 'SCRIPT_FAILED', outcome: 'definite' })
+  })
+
+  test('may use undeclared keys only in the slot of its declared keys', async () => {
     const foreign = await errorOf(client.script('return redis.call("GET", "other")', { keys: ['failed'] }))
     expect(foreign.message).toContain('do not hash to the same slot')
     expect(await client.script('return redis.call("INCR", "{failed}n")', { keys: ['failed'] })).toBe(1)
+  })
+
+  test('without keys runs, but cannot access data in a cluster of several chains', async () => {
     expect(await client.script('return 1')).toBe(1)
     const keyless = await errorOf(client.script('return redis.call("GET", "other")'))
     expect(keyless.message).toContain('only in a cluster of one chain')
+  })
+
+  test('with keys of several chains is refused', async () => {
     const keys = Array.from({ length: 50 }, (_, i) => `k${i}`)
     expect(await errorOf(client.script('return 1', { keys }))).toMatchObject({ code: 'CROSS_CHAIN' })
   })

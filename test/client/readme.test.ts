@@ -1,10 +1,34 @@
-/** Runs the JavaScript examples of the client's page as one program. */
+/** Checks the examples and the table of expiries in client/README.md against a real server. */
 import { readFileSync } from 'node:fs'
 import { format } from 'node:util'
 import * as msgpackr from 'msgpackr'
 import { expect, onTestFinished, test, vi } from 'vitest'
-import { connect, type ExpiryOptions, StoreError } from '../../client/index.ts'
+import { type Client, connect, type ExpiryOptions, StoreError } from '../../client/index.ts'
 import { startSoloServer } from '../support/solo-server.ts'
+
+const README = readFileSync('client/README.md', 'utf8')
+const JS_BLOCK = /^```js\n(.*?)^```/gms
+const IMPORT_LINE = /^import .*/gm
+/** Captures the comment in a line such as `console.log(sum) // 3`. */
+const OUTPUT_COMMENT = /console\.log.* \/\/ (.*)/g
+/** Captures the cells of a row such as "| `append`, `prepend` | it is kept | remarks |". */
+const EXPIRY_ROW = /^\| (`.*`) \| it is (.*?) \|(.*)\|$/gm
+/** The reply of Redis's `TTL` for a key that never expires. */
+const TTL_WITHOUT_EXPIRY = -1
+
+const findAll = (text: string, pattern: RegExp) =>
+  Array.from(text.matchAll(pattern), ([, captured]) => captured)
+
+/** Runs example code with this checkout in place of its imports. Returns the printed lines. */
+async function runExamples(code: string): Promise<string[]> {
+  const printed: string[] = []
+  const console = { log: (...values: unknown[]) => printed.push(format(...values)) }
+  const globals = { connect, StoreError, msgpackr, console }
+  const body = `return (async () => {${code.replace(IMPORT_LINE, '')}})()`
+  const program = new Function(...Object.keys(globals), body)
+  await program(...Object.values(globals))
+  return printed
+}
 
 test('the examples of client/README.md print what their comments say', async () => {
   const solo = await startSoloServer({ native: { cluster: 'catenary', onProtocolError: () => {} } })
@@ -13,54 +37,69 @@ test('the examples of client/README.md print what their comments say', async () 
     vi.unstubAllEnvs()
     await solo.close()
   })
-  const page = readFileSync('client/README.md', 'utf8')
-  const code = Array.from(page.matchAll(/^```js\n(.*?)^```/gms), (block) => block[1]).join('')
-  const printed: string[] = []
-  const console = { log: (...values: unknown[]) => printed.push(format(...values)) }
-  const imported = { connect, StoreError, msgpackr, console }
-  const run = new Function(
-    ...Object.keys(imported),
-    `return (async () => {${code.replace(/^import .*/gm, '')}})()`,
-  )
-  await run(...Object.values(imported))
-  expect(printed).toEqual(Array.from(code.matchAll(/console\.log.* \/\/ (.*)/g), (line) => line[1]))
+  const code = findAll(README, JS_BLOCK).join('')
+
+  const printed = await runExamples(code)
+
+  expect(printed).toEqual(findAll(code, OUTPUT_COMMENT))
   expect(printed).not.toEqual([])
 })
+
+type Write = (client: Client, key: string, options: ExpiryOptions) => Promise<unknown>
+
+/** One call of each method in the README's table of expiries. */
+const WRITES: Record<string, Write> = {
+  put: (client, key, options) => client.put(key, '2', options),
+  compareAndSet: (client, key, options) => client.compareAndSet(key, '1', '2', options),
+  getAndSet: (client, key, options) => client.getAndSet(key, '2', options),
+  transaction: (client, key, options) => client.transaction({ write: [{ key, value: '2', ...options }] }),
+  update: (client, key, options) => client.update(key, () => '2', options),
+  append: (client, key) => client.append(key, '2'),
+  prepend: (client, key) => client.prepend(key, '2'),
+  increment: (client, key) => client.increment(key),
+  decrement: (client, key) => client.decrement(key),
+  'hash.set': (client, key) => client.hash(key).set('f', '2'),
+  'hash.increment': (client, key) => client.hash(key).increment('f'),
+  'hash.delete': (client, key) => client.hash(key).delete('f'),
+  'hash.replace': (client, key) => client.hash(key).replace({ f: '2' }),
+}
+
+/** Returns what the README's table says about each method. */
+function readExpiryTable() {
+  return [...README.matchAll(EXPIRY_ROW)].flatMap(([, methodCell = '', effect, remarks = '']) => {
+    const methods = methodCell.replaceAll('`', '').split(', ')
+    const keepsByDefault = effect === 'kept'
+    const canOverride = remarks.includes(`keepExpiry: ${!keepsByDefault}`)
+    return methods.map((method) => ({ method, keepsByDefault, canOverride }))
+  })
+}
+
+/** Creates a key with an expiry, writes it with `method`, and returns whether it still has an expiry. */
+async function keepsExpiry(client: Client, method: string, options: ExpiryOptions): Promise<boolean> {
+  const write = WRITES[method] ?? expect.fail(`WRITES lacks ${method}`)
+  const key = `key-of-${method}`
+  if (method.startsWith('hash.')) await client.hash(key).replace({ f: '1', g: '1' })
+  else await client.put(key, '1')
+  await client.expire(key, { inMs: 3_600_000 })
+
+  await write(client, key, options)
+
+  const ttl = await client.script("return redis.call('TTL', KEYS[1])", { keys: [key] })
+  return ttl !== TTL_WITHOUT_EXPIRY
+}
 
 test('the table of client/README.md says what each write does to an expiry', async () => {
   const solo = await startSoloServer({ native: { cluster: 'catenary', onProtocolError: () => {} } })
   const client = await connect(`catenary://127.0.0.1:${solo.server.address?.port}`)
   onTestFinished(() => client.close().then(() => solo.close()))
-  const writes: Record<string, (key: string, options: ExpiryOptions) => Promise<unknown>> = {
-    put: (key, options) => client.put(key, '2', options),
-    compareAndSet: (key, options) => client.compareAndSet(key, '1', '2', options),
-    getAndSet: (key, options) => client.getAndSet(key, '2', options),
-    transaction: (key, options) => client.transaction({ write: [{ key, value: '2', ...options }] }),
-    update: (key, options) => client.update(key, () => '2', options),
-    append: (key) => client.append(key, '2'),
-    prepend: (key) => client.prepend(key, '2'),
-    increment: (key) => client.increment(key),
-    decrement: (key) => client.decrement(key),
-    'hash.set': (key) => client.hash(key).set('f', '2'),
-    'hash.increment': (key) => client.hash(key).increment('f'),
-    'hash.delete': (key) => client.hash(key).delete('f'),
-    'hash.replace': (key) => client.hash(key).replace({ f: '2' }),
-  }
-  async function keepsExpiry(key: string, options: ExpiryOptions): Promise<boolean> {
-    await (key.startsWith('hash') ? client.hash(key).replace({ f: '1', g: '1' }) : client.put(key, '1'))
-    await client.expire(key, { inMs: 3_600_000 })
-    await writes[key]?.(key, options)
-    return (await client.script("return redis.call('TTL', KEYS[1])", { keys: [key] })) !== -1
-  }
-  const rows = readFileSync('client/README.md', 'utf8').matchAll(/^\| (`.*`) \| it is (.*?) \|(.*)\|$/gm)
-  const named: string[] = []
-  for (const [, names = '', effect, options = ''] of rows)
-    for (const name of names.replaceAll('`', '').split(', ')) {
-      named.push(name)
-      const keeps = effect === 'kept'
-      expect(await keepsExpiry(name, {}), name).toBe(keeps)
-      if (options.includes(`keepExpiry: ${!keeps}`))
-        expect(await keepsExpiry(name, { keepExpiry: !keeps }), name).toBe(!keeps)
+  const table = readExpiryTable()
+  expect(table.map(({ method }) => method)).toEqual(Object.keys(WRITES))
+
+  for (const { method, keepsByDefault, canOverride } of table) {
+    expect(await keepsExpiry(client, method, {}), method).toBe(keepsByDefault)
+    if (canOverride) {
+      const keepExpiry = !keepsByDefault
+      expect(await keepsExpiry(client, method, { keepExpiry }), method).toBe(keepExpiry)
     }
-  expect(named).toEqual(Object.keys(writes))
+  }
 })

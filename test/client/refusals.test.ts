@@ -19,17 +19,25 @@ const HOST = '127.0.0.1'
 const OUR_SECRET = new ClusterSecret(Buffer.from('the secret of this cluster'))
 const FOREIGN_SECRET = new ClusterSecret(Buffer.from('the secret of another cluster'))
 const login = { ...createLinkAuthentication(OUR_SECRET, null).credentials, tls: {} }
-/** A test that waits for this time fails. */
+/** Longer than a test may take, so a test fails if `connect` waits for its timeout. */
 const NEVER_MS = 1_800_000
 
-/** Starts a fake server. A `version` above 0 is the only protocol version that it supports. */
+interface ServerOptions {
+  readonly secret?: ClusterSecret
+  readonly port?: number
+  readonly hasTls?: boolean
+  readonly hasLogin?: boolean
+  readonly version?: number
+}
+
+/** Starts a fake server. If `version` is given, it is the only protocol version that it supports. */
 async function openServer({
   secret = OUR_SECRET,
   port = 0,
   hasTls = true,
   hasLogin = true,
-  version = 0,
-} = {}) {
+  version,
+}: ServerOptions = {}) {
   const secure = await certificatesOfClusterCa(secret, HOST, pino({ level: 'silent' }))
   const cluster = new FakeCluster(fakeMap([fakeChain({ chain: 'c0', servers: ['n1'] })]))
   const server = await cluster.listen('n1', (events) =>
@@ -43,7 +51,7 @@ async function openServer({
       ...(hasLogin && {
         authenticator: { ...createLinkAuthentication(secret, null).authenticator, refusalMs: 0 },
       }),
-      ...(version > 0 && { versions: { oldest: version, newest: version } }),
+      ...(version !== undefined && { versions: { oldest: version, newest: version } }),
     }),
   )
   onTestFinished(() => server.close().then(() => secure.close()))
@@ -76,10 +84,10 @@ test.for([
 
 test('a wrong password ends connect at once if all refuse it, or a server with the pinned CA does', async () => {
   const [one, two, closed] = await Promise.all([openServer(), openServer(), closedPort()])
-  const wrong = { ...login, password: 'wrong', connectTimeoutMs: NEVER_MS }
+  const wrongLogin = { ...login, password: 'wrong', connectTimeoutMs: NEVER_MS }
   const error = { code: 'UNAUTHENTICATED', message: 'connect: as user "member": wrong user name or password' }
-  await expect(connect({ ...wrong, servers: [one.address, two.address] })).rejects.toMatchObject(error)
-  const pinned = { ...wrong, tls: { fingerprint: one.fingerprint } }
+  await expect(connect({ ...wrongLogin, servers: [one.address, two.address] })).rejects.toMatchObject(error)
+  const pinned = { ...wrongLogin, tls: { fingerprint: one.fingerprint } }
   await expect(connect({ ...pinned, servers: [closed.address, one.address] })).rejects.toMatchObject(error)
 })
 

@@ -146,11 +146,18 @@ describe('the client of the coordinators', () => {
     ),
   )('refuses %j', (call) => expect(run(client, call)).rejects.toMatchObject(refusal))
 
-  test.each(
-    'acquireLock acquireSimpleLock acquireReadLock acquireWriteLock becomeLeader joinGroup dequeue meet openRendezvous readWithReady'.split(
-      ' ',
-    ),
-  )('%s refuses an unknown option', (recipe) =>
+  test.each([
+    'acquireLock',
+    'acquireSimpleLock',
+    'acquireReadLock',
+    'acquireWriteLock',
+    'becomeLeader',
+    'joinGroup',
+    'dequeue',
+    'meet',
+    'openRendezvous',
+    'readWithReady',
+  ])('%s refuses an unknown option', (recipe) =>
     expect(run(recipes, [recipe, client, '/a', { timeoutMs: 5 }])).rejects.toMatchObject(refusal),
   )
 

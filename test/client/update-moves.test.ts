@@ -19,25 +19,32 @@ test('updates are applied once each while their slot moves away and back, and th
     await Promise.all(clients.map((client) => client.close()))
     await cluster.close()
   })
+
+  // Both clients keep incrementing one key.
   const sums: (number | null)[] = []
   let isOver = false
   const adding = clients.map(async (client) => {
     while (!isOver) sums.push(await client.view<number>().update('sum', (sum) => (sum ?? 0) + 1))
   })
+
   const faults = [
     () => cluster.move('c0', 'c1', [[0, 16_383]]),
     () => cluster.move('c1', 'c0', [[0, 16_383]]),
     () => cluster.dropMember('c0', 'n1'),
-    () => {
-      isOver = true
-    },
   ]
-  for (const fault of faults) {
+  async function untilMoreUpdates(): Promise<void> {
     const before = sums.length
     await expect.poll(() => sums.length, { interval: 5 }).toBeGreaterThan(before + 4)
+  }
+  for (const fault of faults) {
+    await untilMoreUpdates()
     await fault()
   }
+  await untilMoreUpdates()
+  isOver = true
   await Promise.all(adding)
+
+  // A lost update would repeat a sum, and an update that is applied twice would skip one.
   expect(new Set(sums).size).toBe(sums.length)
   expect(await clients[0]?.view().get('sum')).toBe(sums.length)
 })

@@ -57,8 +57,8 @@ test('a watch shows later writes in order, and the writes of a transaction toget
   expect((await watch.next()).done).toBe(true)
   // The first watch was closed before it marked its last change as processed. So a watch that resumes from
   // the first watch's position repeats the log entry of that change. The entry has two changes.
-  const again = await take(client.watch('a:', { fromSeq: watch.positions }), 2)
-  expect(again.map(({ key, seq }) => `${seq} ${key}`)).toEqual(
+  const repeated = await take(client.watch('a:', { fromSeq: watch.positions }), 2)
+  expect(repeated.map(({ key, seq }) => `${seq} ${key}`)).toEqual(
     [second, third].map((c) => `${c?.seq} ${c?.key}`),
   )
 })
@@ -78,33 +78,29 @@ test('a watch sends the epoch and seq of its position, so that a server can dete
 test('a watch fetches only one page ahead of a slow reader', async () => {
   const start = client.watch('slow:')
   await start.ready()
-  const { positions } = start
   start.close()
   await Promise.all(
     Array.from({ length: 2_500 }, (_, n) => client.put(`slow:${n}`, 'x', { timeoutMs: 60_000 })),
   )
   const before = countChangesRequests()
-  const watch = client.watch('slow:', { fromSeq: start.positions['c0'] ?? positions['c0'] ?? 1 })
+  const watch = client.watch('slow:', { fromSeq: start.positions['c0'] ?? 1 })
   // A page has 1,000 changes, so the first change and 999 more need only one request.
-  await take(await takeFirstChange(watch), 999)
+  expect((await watch.next()).value).toMatchObject({ key: 'slow:0' })
+  await take(watch, 999)
   await new Promise((resolve) => setTimeout(resolve, 30))
   expect(countChangesRequests() - before).toBe(1)
 })
-
-/** Takes the first change without a loop, because leaving a loop would close the watch. */
-async function takeFirstChange(watch: Watch): Promise<Watch> {
-  expect((await watch.next()).value).toMatchObject({ key: 'slow:0' })
-  return watch
-}
 
 test('servers that do not answer, or refuse, are waited for', async () => {
   const watch = client.watch('w:')
   await watch.ready()
   // The next nine requests for changes are refused and dropped alternately.
-  let refused = 0
+  let requestCount = 0
   cluster.intercept = (_, message) => {
-    if (message.type !== 'changes' || refused++ > 8) return null
-    if (refused % 2 === 0) return 'drop'
+    if (message.type !== 'changes') return null
+    requestCount++
+    if (requestCount > 9) return null
+    if (requestCount % 2 === 0) return 'drop'
     const failure = { type: 'failure', code: 'NOT_SERVING', message: 'not now' } as const
     return { type: 'failed', call: message.call, failure, map: null }
   }
@@ -123,7 +119,11 @@ test('a position counts as lost only when all replicas have said so', async () =
   }
   await expect(client.watch('', { fromSeq: 1 }).next()).rejects.toMatchObject({ code: 'POSITION_LOST' })
   expect(lostAt.sort()).toEqual(['n1', 'n2'])
-  lostAt.length = 0
+  cluster.intercept = () => null
+})
+
+test('a watch goes on at another replica if only one has lost its position', async () => {
+  const lostAt: string[] = []
   cluster.intercept = (server, message) => {
     if (message.type !== 'changes' || lostAt.length > 0) return null
     lostAt.push(server)
@@ -144,10 +144,14 @@ test('a position of another log is lost at once, although another replica would 
   await expect(client.watch('', { fromSeq: 1 }).next()).rejects.toMatchObject({ code: 'POSITION_LOST' })
 })
 
-test('invalid arguments are refused, and a closed client ends its watches', async () => {
+test('invalid arguments are refused', () => {
   expect(() => client.watch('', { fromSeq: 0 })).toThrow(/fromSeq 0/)
   expect(() => client.watch('', { fromSeq: { c0: 2, 'c0_?': 1 } })).toThrow(/not from the positions/)
   expect(() => client.watch('', { fromSeq: 1, snapshot: true })).toThrow(/either/)
+})
+
+// This test closes the shared client, so it must run last.
+test('a closed client ends its watches', async () => {
   const watch = client.watch('nothing:')
   await watch.ready()
   const next = watch.next()

@@ -1,9 +1,28 @@
+/** Tests ABD (Attiya, Bar-Noy and Dolev), the leaderless protocol that reads and writes at a majority. */
 import { execFile } from 'node:child_process'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
+import type { LocalCluster } from '../../server/node/local/local-cluster.ts'
 import { builtEntry, STORY_TIMEOUT_MS, until, withCluster } from '../support/cluster.ts'
 
 const KEYS = Array.from({ length: 30 }, (_, i) => `key-${i}`)
+
+const stderrOf = (words: readonly string[]) =>
+  new Promise<string>((resolve) =>
+    execFile(process.execPath, [builtEntry(), ...words], (_error, _out, errors) => resolve(errors)),
+  )
+
+async function expectUnsupportedCommandsRefused(cluster: LocalCluster, member: string): Promise<void> {
+  const coordinator = ['--coordinator', cluster.address(cluster.coordinators[0]?.name ?? '')]
+  for (const words of [
+    ['chain', 'drain', member],
+    ['chain', 'reset', 'c0', '--to', member, '--yes'],
+  ])
+    expect(await stderrOf([...words, ...coordinator])).toMatch(/members .* never change/)
+  expect(await stderrOf(['backup', 'take', join(cluster.logDirectory, 'backup'), ...coordinator])).toBe(
+    'catenary: the replication protocol of this cluster does not support "backup"\n',
+  )
+}
 
 test(
   'abd survives kill -9 of each member and of all, and refuses after a lost disk',
@@ -17,19 +36,19 @@ test(
         const names = cluster.servers.map(({ name }) => name)
         const expected = new Map<string, string>()
         const statusOf = async (name: string) => (await cluster.serverStatus(name))?.replicas[0]
-        const readAll = async () => {
-          for (const [key, value] of expected)
-            expect(Buffer.from((await client.get(key))?.value ?? []).toString()).toBe(value)
+        const expectAllValues = async () => {
+          for (const [key, value] of expected) expect((await client.get(key))?.text()).toBe(value)
         }
         // The client learns from its reads who is down, so that no write is sent to a dead member.
         const writeAll = async (value: string) => {
-          await readAll()
+          await expectAllValues()
           for (const key of KEYS) {
             await client.put(key, `${value} ${key}`)
             expected.set(key, `${value} ${key}`)
           }
         }
 
+        // Each member dies and returns.
         await writeAll('first')
         for (const name of names) {
           await cluster.process(name).kill()
@@ -37,11 +56,14 @@ test(
           cluster.process(name).start()
           await cluster.untilWhole()
         }
+
+        // All members die together.
         for (const name of names) await cluster.process(name).kill()
         for (const name of names) cluster.process(name).start()
         await cluster.untilWhole()
-        await readAll()
+        await expectAllValues()
 
+        // One member returns with an empty disk.
         const [lost = '', other = ''] = names
         await cluster.wipe(lost)
         cluster.process(lost).start()
@@ -50,17 +72,9 @@ test(
         )
         expect(await statusOf(lost)).toMatchObject({ serving: false })
         await writeAll('with two disks')
-        await readAll()
+        await expectAllValues()
 
-        const coordinator = ['--coordinator', cluster.address(cluster.coordinators[0]?.name ?? '')]
-        for (const words of [
-          ['chain', 'drain', other],
-          ['chain', 'reset', 'c0', '--to', other, '--yes'],
-        ])
-          expect(await errorsOf([...words, ...coordinator])).toMatch(/members .* never change/)
-        expect(await errorsOf(['backup', 'take', join(cluster.logDirectory, 'backup'), ...coordinator])).toBe(
-          'catenary: the replication protocol of this cluster does not support "backup"\n',
-        )
+        await expectUnsupportedCommandsRefused(cluster, other)
 
         // The empty member does not count towards a majority.
         await cluster.process(other).kill()
@@ -68,8 +82,3 @@ test(
       },
     ),
 )
-
-const errorsOf = (words: readonly string[]) =>
-  new Promise<string>((resolve) =>
-    execFile(process.execPath, [builtEntry(), ...words], (_error, _out, errors) => resolve(errors)),
-  )

@@ -4,7 +4,7 @@ import { copyFileSync, mkdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import { coordinator } from '../../client/coordinator/client.ts'
-import { connect } from '../../client/index.ts'
+import { type Client, connect } from '../../client/index.ts'
 import { acquireLock } from '../../client/recipes/index.ts'
 import { readTrimmedFile } from '../../server/node/node-directory.ts'
 import { MAIN } from '../cli/run-catenary.ts'
@@ -45,15 +45,18 @@ function shell(node: string, line: string): Promise<{ status: unknown; output: s
   })
 }
 
-/**
- * Runs a line of bash, and checks its exit status and that its output contains `says`. Status 1 is a failure,
- * and status 3 means that a backup is intact but incomplete.
- */
-async function expectExit(status: number, node: string, line: string, says = ''): Promise<string> {
-  const ended = await shell(node, line)
-  expect(ended, line).toEqual({ status, output: expect.stringContaining(says) })
-  return ended.output
-}
+/** Makes a function that runs a line of bash, checks its exit status and its output, and returns the output. */
+const expectingStatus =
+  (status: number) =>
+  async (node: string, line: string, expectedText = ''): Promise<string> => {
+    const ended = await shell(node, line)
+    expect(ended, line).toEqual({ status, output: expect.stringContaining(expectedText) })
+    return ended.output
+  }
+const expectSuccess = expectingStatus(0)
+const expectFailure = expectingStatus(1)
+/** Status 3 means that a backup is intact but incomplete. */
+const expectIncomplete = expectingStatus(3)
 
 async function nextFencingToken(node: string): Promise<number> {
   const { host, ports } = directory(node).state
@@ -61,6 +64,67 @@ async function nextFencingToken(node: string): Promise<number> {
   return acquireLock(zk, '/locks/job')
     .then(({ token }) => token)
     .finally(() => zk.close())
+}
+
+/** Backs up node a into the files `b` and `b.gz`. Backups that fail must leave no file behind. */
+async function backUpThroughPipes(): Promise<void> {
+  await expectSuccess(
+    'a',
+    'catenary backup - | gzip > b.gz; gunzip < b.gz | tee b | catenary backup verify -',
+  )
+  await Promise.all([
+    expectSuccess('a', 'catenary backup /dev/stdout | cat | catenary backup verify <(cat)', 'is intact'),
+    // A limit on the size of files, in KiB, acts like a disk that fills.
+    expectFailure('a', 'ulimit -f $(( $(wc -c < b) / 1024 - 1 )); catenary backup small', 'EFBIG'),
+  ])
+  await expectFailure('a', 'head -c 300000 /dev/zero > out; ulimit -f 400; catenary backup - >> out', 'EFBIG')
+  expect(await expectSuccess('a', 'ls -A')).toBe('b\nb.gz\nout\n')
+}
+
+/** Changes keys and users, and checks that a restore of `shop:` sets back only the keys with that prefix. */
+async function restoreOnePrefix(client: Client): Promise<void> {
+  await client.delete('shop:1')
+  await client.hash('shop:2').set('day', 'tuesday')
+  await client.put('bank:1', 'tuesday')
+  await expectSuccess('a', 'catenary user remove app')
+  await Promise.all([
+    expectFailure('a', 'head -c -1 b | catenary restore - --overwrite', 'incomplete'),
+    expectFailure('a', 'catenary restore b --prefix shop:', 'Nothing was changed'),
+    expectFailure('a', 'catenary restore b --prefix shpo:', 'no key with the prefix'),
+  ])
+  expect(await client.get('shop:1')).toBeNull()
+
+  await expectSuccess('a', 'catenary restore b --prefix shop: --overwrite', 'restored 2 keys')
+  expect((await client.get('shop:1'))?.value.length).toBe(300_000)
+  expect(String(await client.hash('shop:2').get('day'))).toBe('monday')
+  expect((await client.get('bank:1'))?.text()).toBe('tuesday')
+  expect(await expectSuccess('a', 'catenary user list')).not.toContain('app')
+}
+
+/** Founds a cluster with the secret of node a, restores the backup, and checks data, users and settings. */
+async function restoreIntoNewCluster(node: string): Promise<Run> {
+  mkdirSync(join(root, node))
+  copyFileSync(directory('a').secretFile, directory(node).secretFile)
+  const run = await found(node)
+  expect(readFileSync(directory(node).caFile, 'utf8')).toBe(caOf('a').ca)
+  await expectSuccess(
+    node,
+    `catenary secret ${node}.pw; catenary user add eve write: --password-file ${node}.pw`,
+  )
+
+  const output = await expectSuccess(node, 'gunzip < b.gz | catenary restore -', 'removed the user eve')
+  expect(output).not.toContain('warning')
+  expect(await expectSuccess(node, 'catenary settings')).toMatch(/plain-redis\W+off/)
+
+  const login = { user: 'app', password: passwordOf('app'), tls: caOf('a') }
+  const app = await connect({ servers: [addressOf(node)], ...login })
+  try {
+    expect((await app.get('shop:1'))?.value.length).toBe(300_000)
+    await expect(app.put('bank:1', 'mine')).rejects.toMatchObject({ code: 'FORBIDDEN' })
+  } finally {
+    await app.close()
+  }
+  return run
 }
 
 test('a piped backup restores one prefix, and the data, users and settings of two new clusters', {
@@ -71,65 +135,20 @@ test('a piped backup restores one prefix, and the data, users and settings of tw
   await client.put('shop:1', 'x'.repeat(300_000))
   await client.hash('shop:2').set('day', 'monday')
   await client.put('bank:1', 'monday')
-  await expectExit(0, 'a', 'catenary settings --plain-redis off --zookeeper-apps tls')
-  await expectExit(0, 'a', 'catenary user grant app write:shop:; catenary user revoke app write:')
-  const tokens = [await nextFencingToken('a')]
-  await expectExit(
-    0,
-    'a',
-    'catenary backup - | gzip > b.gz; gunzip < b.gz | tee b | catenary backup verify -',
-  )
-  await Promise.all([
-    expectExit(0, 'a', 'catenary backup /dev/stdout | cat | catenary backup verify <(cat)', 'is intact'),
-    // A limit on the size of files, in KiB, acts like a disk that fills.
-    expectExit(1, 'a', 'ulimit -f $(( $(wc -c < b) / 1024 - 1 )); catenary backup small', 'EFBIG'),
-  ])
-  await expectExit(1, 'a', 'head -c 300000 /dev/zero > out; ulimit -f 400; catenary backup - >> out', 'EFBIG')
-  expect(await expectExit(0, 'a', 'ls -A')).toBe('b\nb.gz\nout\n')
+  await expectSuccess('a', 'catenary settings --plain-redis off --zookeeper-apps tls')
+  await expectSuccess('a', 'catenary user grant app write:shop:; catenary user revoke app write:')
+  const fencingTokens = [await nextFencingToken('a')]
 
-  // A mistake in one application.
-  await client.delete('shop:1')
-  await client.hash('shop:2').set('day', 'tuesday')
-  await client.put('bank:1', 'tuesday')
-  await expectExit(0, 'a', 'catenary user remove app')
-  await Promise.all([
-    expectExit(1, 'a', 'head -c -1 b | catenary restore - --overwrite', 'incomplete'),
-    expectExit(1, 'a', 'catenary restore b --prefix shop:', 'Nothing was changed'),
-    expectExit(1, 'a', 'catenary restore b --prefix shpo:', 'no key with the prefix'),
-  ])
-  expect(await client.get('shop:1')).toBeNull()
-  await expectExit(0, 'a', 'catenary restore b --prefix shop: --overwrite', 'restored 2 keys')
-  expect((await client.get('shop:1'))?.value.length).toBe(300_000)
-  expect(String(await client.hash('shop:2').get('day'))).toBe('monday')
-  expect((await client.get('bank:1'))?.text()).toBe('tuesday')
-  expect(await expectExit(0, 'a', 'catenary user list')).not.toContain('app')
-  tokens.push(await nextFencingToken('a'))
+  await backUpThroughPipes()
+  await restoreOnePrefix(client)
+  fencingTokens.push(await nextFencingToken('a'))
   await old.end('SIGKILL')
 
   for (const node of ['b', 'c']) {
-    mkdirSync(join(root, node))
-    copyFileSync(directory('a').secretFile, directory(node).secretFile)
-    const run = await found(node)
-    expect(readFileSync(directory(node).caFile, 'utf8')).toBe(caOf('a').ca)
-    await expectExit(
-      0,
-      node,
-      `catenary secret ${node}.pw; catenary user add eve write: --password-file ${node}.pw`,
-    )
-    const said = await expectExit(0, node, 'gunzip < b.gz | catenary restore -', 'removed the user eve')
-    expect(said).not.toContain('warning')
-    expect(await expectExit(0, node, 'catenary settings')).toMatch(/plain-redis\W+off/)
-    const login = { user: 'app', password: passwordOf('app'), tls: caOf('a') }
-    const app = await connect({ servers: [addressOf(node)], ...login })
-    try {
-      expect((await app.get('shop:1'))?.value.length).toBe(300_000)
-      await expect(app.put('bank:1', 'mine')).rejects.toMatchObject({ code: 'FORBIDDEN' })
-    } finally {
-      await app.close()
-    }
+    const run = await restoreIntoNewCluster(node)
     const token = await nextFencingToken(node)
-    expect(token).toBeGreaterThan(Math.max(...tokens))
-    tokens.push(token)
+    expect(token).toBeGreaterThan(Math.max(...fencingTokens))
+    fencingTokens.push(token)
     await run.end('SIGKILL')
   }
 })
@@ -138,12 +157,11 @@ test('the last of three nodes gives a stale backup, also after a restart', { tim
   const first = await found('a')
   const token = await tokenOf('a')
   const others = ['b', 'c'].map((name) => startNode(name, { join: token }))
-  await expectExit(
-    0,
+  await expectSuccess(
     'a',
     'until [ "$(catenary coordinator list | grep -c follower)" = 2 ] && catenary health; do sleep 1; done',
   )
-  await expectExit(0, 'a', 'catenary put day monday')
+  await expectSuccess('a', 'catenary put day monday')
   await Promise.all(others.map((run) => run.end('SIGKILL')))
   await expect.poll(() => ['b', 'c'].filter(isCoordinatorRunning)).toEqual([])
   await first.end('SIGKILL')
@@ -151,12 +169,12 @@ test('the last of three nodes gives a stale backup, also after a restart', { tim
 
   const stale = 'may lack acknowledged writes, and may hold writes that were never acknowledged'
   const backup = 'catenary backup last --secret-file ../a/cluster.secret'
-  await expectExit(0, 'a', `until [[ "$(${backup} --timeout 2s 2>&1)" = *--allow-stale* ]]; do sleep 1; done`)
-  await expectExit(3, 'a', `${backup} --allow-stale`, stale)
-  await expectExit(3, 'a', 'catenary backup verify last --allow-incomplete', stale)
+  await expectSuccess('a', `until [[ "$(${backup} --timeout 2s 2>&1)" = *--allow-stale* ]]; do sleep 1; done`)
+  await expectIncomplete('a', `${backup} --allow-stale`, stale)
+  await expectIncomplete('a', 'catenary backup verify last --allow-incomplete', stale)
   await found('d')
-  await expectExit(0, 'd', 'catenary restore last', stale)
-  await expectExit(0, 'd', 'catenary get day', 'monday')
+  await expectSuccess('d', 'catenary restore last', stale)
+  await expectSuccess('d', 'catenary get day', 'monday')
 })
 
 test('an interrupted restore is reported by health until a later restore completes it', {
@@ -166,7 +184,9 @@ test('an interrupted restore is reported by health until a later restore complet
   const client = await clientOf(['a'])
   for (let i = 0; i < 20; i++)
     await Promise.all(Array.from({ length: 250 }, (_, j) => client.put(`key:${i}:${j}`, 'v')))
-  await expectExit(0, 'a', 'catenary backup all')
+  await expectSuccess('a', 'catenary backup all')
+
+  // Starts a slow restore, and sends it the signal as soon as the first key is back.
   const interrupt = async (signal: NodeJS.Signals, ...options: string[]) => {
     await client.delete('key:0:0')
     const url = `catenarys://admin:${passwordOf('admin')}@${addressOf('a')}`
@@ -191,20 +211,25 @@ test('an interrupted restore is reported by health until a later restore complet
   await interrupt('SIGKILL')
   expect(await pendingRestoreOptions()).toEqual(['--overwrite', "--prefix 'key:' --overwrite"])
   await (await interrupt('SIGINT')).says('interrupted. Part of the backup is restored')
-  await expectExit(1, 'a', 'catenary restore all', 'has not ended')
-  await expectExit(0, 'a', 'catenary restore all --prefix key: --overwrite; catenary restore all --tree')
+  await expectFailure('a', 'catenary restore all', 'has not ended')
+
+  // Restoring some parts does not complete the restore of everything.
+  await expectSuccess('a', 'catenary restore all --prefix key: --overwrite; catenary restore all --tree')
   expect(await pendingRestoreOptions()).toEqual(['--overwrite'])
-  await expectExit(3, 'a', 'catenary backup half --allow-incomplete', 'was taken before the restore')
-  await expectExit(0, 'a', 'catenary restore half --overwrite', 'was taken before the restore')
+
+  // Neither does restoring a backup of the half-restored data.
+  await expectIncomplete('a', 'catenary backup half --allow-incomplete', 'was taken before the restore')
+  await expectSuccess('a', 'catenary restore half --overwrite', 'was taken before the restore')
   expect(await pendingRestoreOptions()).toEqual(['--overwrite'])
-  await expectExit(0, 'a', "catenary restore all --prefix '' --overwrite")
+
+  // After all keys are restored, only the tree is missing.
+  await expectSuccess('a', "catenary restore all --prefix '' --overwrite")
   expect(await pendingRestoreOptions()).toEqual(['--tree --overwrite'])
-  await expectExit(0, 'a', 'catenary restore all --overwrite')
+  await expectSuccess('a', 'catenary restore all --overwrite')
   expect(await pendingRestoreOptions()).toBeNull()
 
   const asApp = `--url catenarys://app:${passwordOf('app')}@${addressOf('a')}`
-  await expectExit(
-    0,
+  await expectSuccess(
     'a',
     `catenary restore all --prefix key:1: --overwrite ${asApp}`,
     'will not know of this restore',

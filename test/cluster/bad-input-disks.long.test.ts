@@ -53,6 +53,25 @@ function shorten(file: string, bytes: number): void {
   truncateSync(file, (zerosAt === -1 ? content.length : zerosAt) - bytes)
 }
 
+/** Checks that `health` reports the emptied coordinator. Then removes it, and adds it again. */
+function readmitCoordinator(cluster: LocalCluster, name: string): void {
+  const addresses = cluster.coordinatorAddresses.join()
+  const run = (...words: string[]) =>
+    spawnSync(process.execPath, [builtEntry(), ...words, '--coordinator', addresses], { encoding: 'utf8' })
+  const health = run('health', '--timeout', '2s')
+  expect(health.status).toBe(1)
+  expect(health.stdout + health.stderr).toMatch(
+    /coordinator \S+ has lost the data directory.*coordinator replace/s,
+  )
+
+  const list = JSON.parse(run('coordinator', 'list', '--json').stdout)
+  const { peer, client: address } = list.members.find(({ state }: { state: string }) =>
+    /not admitted/.test(state),
+  )
+  expect(run('coordinator', 'remove', name).status).toBe(0)
+  expect(run('coordinator', 'add', `${name}=${peer}:${address.split(':').at(-1)}`).status).toBe(0)
+}
+
 describe('logs', () => {
   let world: TestCluster
   let cluster: LocalCluster
@@ -91,29 +110,29 @@ describe('logs', () => {
     }
   }
 
+  // A longer cut may fall exactly between two records, and then the server finds no incomplete one.
   test.each([
-    ['a kill, a few bytes short', 'kill', 3],
-    ['a kill, many records short', 'kill', 2000],
-  ] as const)(
-    'a half-written log tail after %s: the server starts, says so, and rejoins',
-    async (_, how, bytes) => {
+    ['a few bytes short', { bytes: 3, alwaysSplitsRecord: true }],
+    ['many records short', { bytes: 2000, alwaysSplitsRecord: false }],
+  ])(
+    'a half-written log tail after a kill, %s: the server starts, says so, and rejoins',
+    async (_, { bytes, alwaysSplitsRecord }) => {
       const server = cluster.process('n2')
-      await server[how]()
+      await server.kill()
       const segment = lastSegment(cluster, 'n2')
-      const countBefore = server.output.split('incomplete record, which was removed').length
+      const reports = () =>
+        server.output.split('\n').filter((line) => line.includes('incomplete record, which was removed'))
+      const countBefore = reports().length
       shorten(segment, bytes)
-      await client.put('meanwhile', `${how} ${bytes}`)
+      await client.put('meanwhile', `kill ${bytes}`)
       server.start()
       await cluster.untilWhole()
-      // If the file was cut exactly between two records, the server finds no incomplete record.
-      const cut = server.output.split('incomplete record, which was removed').length - countBefore
-      if (cut > 0)
-        expect(server.output.split('\n').findLast((line) => line.includes('which was removed'))).toContain(
-          segment,
-        )
-      if (bytes === 3) expect(cut).toBe(1)
+
+      const newReports = reports().slice(countBefore)
+      if (alwaysSplitsRecord) expect(newReports).toHaveLength(1)
+      if (newReports.length > 0) expect(newReports.at(-1)).toContain(segment)
       await checkAll()
-      expect((await client.get('meanwhile'))?.text()).toBe(`${how} ${bytes}`)
+      expect((await client.get('meanwhile'))?.text()).toBe(`kill ${bytes}`)
     },
   )
 
@@ -140,9 +159,13 @@ describe('logs', () => {
     expect(refusal).toContain(segment)
     expect(refusal).toMatch(/corrupt at byte \d+: .*Keep its directory/)
     await client.put('meanwhile', `without ${name}`)
+
+    // Deleting only the log does not help.
     const directory = join(cluster.options.directory, name)
     for (const file of ['wal', 'wal-extent']) rmSync(join(directory, file), { recursive: true })
     expect(await refusalOf(coordinator)).toMatch(/has lost its log.*coordinator replace/)
+
+    // With an empty directory it starts, but the others do not admit it.
     rmSync(directory, { recursive: true })
     coordinator.start()
     await until(
@@ -150,20 +173,8 @@ describe('logs', () => {
       async () => (await cluster.coordinatorStatus(name))?.admission === 'refused',
     )
     expect(coordinator.output).toContain('has forgotten its votes and takes no part')
-    const addresses = cluster.coordinatorAddresses.join()
-    const run = (...words: string[]) =>
-      spawnSync(process.execPath, [builtEntry(), ...words, '--coordinator', addresses], { encoding: 'utf8' })
-    const health = run('health', '--timeout', '2s')
-    expect(health.status).toBe(1)
-    expect(health.stdout + health.stderr).toMatch(
-      /coordinator \S+ has lost the data directory.*coordinator replace/s,
-    )
-    const list = JSON.parse(run('coordinator', 'list', '--json').stdout)
-    const { peer, client: address } = list.members.find(({ state }: { state: string }) =>
-      /not admitted/.test(state),
-    )
-    expect(run('coordinator', 'remove', name).status).toBe(0)
-    expect(run('coordinator', 'add', `${name}=${peer}:${address.split(':').at(-1)}`).status).toBe(0)
+
+    readmitCoordinator(cluster, name)
     await until(`${name} has what the leader has`, async () => {
       const leader = await cluster.leader()
       if (leader === null) return false
@@ -199,7 +210,13 @@ const MAY_MOUNT = (() => {
   }
 })()
 
-/** Runs a story in a cluster with one coordinator, in which n2 has a disk of 72 MiB. */
+const SMALL_DISK_MIB = 72
+
+function fillDiskWith(file: string): void {
+  expect(() => writeFileSync(file, Buffer.alloc(SMALL_DISK_MIB * 1024 * 1024))).toThrow(/ENOSPC/)
+}
+
+/** Runs a story in a cluster with one coordinator, in which n2 has a small disk. */
 async function withSmallDisk(
   options: { readonly sessionTimeoutMs?: number },
   story: (cluster: LocalCluster, disk: string) => Promise<void>,
@@ -208,7 +225,7 @@ async function withSmallDisk(
   const cluster = await prepareLocalCluster({ directory, entry: builtEntry(), coordinators: 1, ...options })
   const disk = join(directory, 'n2')
   mkdirSync(disk)
-  execFileSync('mount', ['-t', 'tmpfs', '-o', 'size=72m', 'tmpfs', disk])
+  execFileSync('mount', ['-t', 'tmpfs', '-o', `size=${SMALL_DISK_MIB}m`, 'tmpfs', disk])
   try {
     for (const each of cluster.processes) each.start()
     await cluster.untilWhole()
@@ -230,24 +247,26 @@ test.skipIf(!MAY_MOUNT)(
         timeoutMs: 60_000,
         connectTimeoutMs: 60_000,
       })
-      let count = 0
-      const put = () => client.put(`key/${count}`, new Uint8Array(1_000_000).fill(count++))
-      await put()
+      const put = (n: number) => client.put(`key/${n}`, new Uint8Array(1_000_000).fill(n))
+      await put(0)
+
       // Another program takes the reserve, too, while a write is on its way to n2. If n2 saw the full disk
       // first, the manager would take it out of the chain before anything fails. So both are paused.
       const [n2, manager] = [cluster.process('n2'), cluster.process('coordinator-1')]
       manager.signal('SIGSTOP')
       n2.signal('SIGSTOP')
-      const written = put()
+      const written = put(1)
       await until(
         'n1 has the write',
         async () => (await cluster.serverStatus('n1'))?.replicas[0]?.dirty === 1,
       )
-      expect(() => writeFileSync(join(disk, 'filler'), Buffer.alloc(72 * 1024 * 1024))).toThrow(/ENOSPC/)
+      fillDiskWith(join(disk, 'filler'))
       n2.signal('SIGCONT')
       await until('n2 has failed', async () => (await healthz()).status !== 200)
       manager.signal('SIGCONT')
       await written
+
+      // n2 reports the failure, and the chain goes on without it.
       const health = await healthz()
       expect(health.status).toBe(503)
       // Either the log or the store may be the first to find the disk full.
@@ -260,14 +279,15 @@ test.skipIf(!MAY_MOUNT)(
       expect(await cluster.process('n2').stop()).toBe(0)
       // Fill the disk again, because stopping the server may have freed space: a log that has not failed
       // releases its reserved space when it closes.
-      expect(() => writeFileSync(join(disk, 'more'), Buffer.alloc(72 * 1024 * 1024))).toThrow(/ENOSPC/)
+      fillDiskWith(join(disk, 'more'))
       expect(await refusalOf(cluster.process('n2'))).toMatch(/ENOSPC/)
+
+      // With a larger disk, n2 returns.
       execFileSync('mount', ['-o', 'remount,size=400m', disk])
       cluster.process('n2').start()
       await cluster.untilWhole()
       expect((await healthz()).status).toBe(200)
-      for (let n = 0; n < count; n++)
-        expect((await client.get(`key/${n}`))?.value[0], `key/${n}`).toBe(n & 0xff)
+      for (const n of [0, 1]) expect((await client.get(`key/${n}`))?.value[0], `key/${n}`).toBe(n)
       await client.close()
     }),
 )
@@ -281,7 +301,7 @@ test.skipIf(!MAY_MOUNT)(
       const tree = coordinator({ servers: cluster.coordinatorAddresses })
       const isExpired = async () => (await tree.exists(serverRegistrationPath('n2'))) === null
       await until('the session has expired', isExpired).finally(() => tree.close())
-      expect(() => writeFileSync(join(disk, 'filler'), Buffer.alloc(72 * 1024 * 1024))).toThrow(/ENOSPC/)
+      fillDiskWith(join(disk, 'filler'))
       n2.signal('SIGCONT')
       await until('n2 has met the full disk', () => n2.output.includes('ENOSPC'))
       expect(n2.output).toMatch(/ENOSPC.*nextIncarnation.*the disk failed: leaving every chain/)

@@ -67,6 +67,15 @@ async function memoryOf(server: string): Promise<number> {
   return (await world().cluster.serverStatus(server))?.residentBytes ?? Infinity
 }
 
+function withTwoRandomBytes(payload: Uint8Array): Uint8Array {
+  const corrupted = Uint8Array.from(payload)
+  for (let i = 0; i < 2; i++) {
+    const [offset = 0, byte = 0] = randomBytes(2)
+    corrupted[offset % corrupted.length] = byte
+  }
+  return corrupted
+}
+
 describe('bytes that break the protocol', () => {
   test.each(PORTS)('the cluster survives garbage: %s', async (name) => {
     const port = ports()[name]
@@ -122,15 +131,9 @@ describe('bytes that break the protocol', () => {
       })(4),
     ])
     for (let round = 0; round < 300; round++) {
-      // Overwrite two random bytes of the valid batch.
-      const mutant = Uint8Array.from(payload)
-      for (const [offset, byte] of [randomBytes(2), randomBytes(2)].map((pair) => [
-        pair[0] ?? 0,
-        pair[1] ?? 0,
-      ]))
-        mutant[(offset ?? 0) % mutant.length] = byte ?? 0
       const rawClient = new RawNativeClient(cluster.port('n1'))
-      rawClient.payload(mutant)
+      rawClient.payload(withTwoRandomBytes(payload))
+      // Now and then, let the server catch up. It may ignore a batch, so a timeout is no failure.
       if (round % 50 === 0)
         await until('it is heard', () => rawClient.isClosed || rawClient.replies.length > 0, 5000).catch(
           () => {},
@@ -161,6 +164,63 @@ describe('bytes that break the protocol', () => {
   })
 })
 
+const HUGE = Number.MAX_SAFE_INTEGER
+const LARGE = 2 ** 40
+
+/** Builds replica messages with absurd numbers, for real and false chains and epochs. */
+function forgedReplicaMessages(currentEpoch: number): PeerMessageWithChainId[] {
+  const nowhere = { epoch: asEpoch(HUGE), seq: asSeq(HUGE) }
+  const entry = { epoch: asEpoch(1), seq: asSeq(LARGE), origin: null, writes: [], sessions: null }
+  const append = {
+    previous: nowhere,
+    upstreamDurable: asSeq(HUGE),
+    commit: asSeq(HUGE),
+    sentAt: asMillis(1),
+    aboveMs: 0,
+  }
+  const id = { incarnation: asIncarnation(7), attempt: LARGE }
+  const accept = { last: asSeq(HUGE), transfer: 3, serving: true, from: nowhere }
+
+  return [0, currentEpoch, currentEpoch + 9, HUGE].flatMap((number): PeerMessageWithChainId[] => {
+    const epoch = asEpoch(number)
+    const messages: PeerMessageWithChainId['message'][] = [
+      { type: 'link-request', epoch, ...id, last: nowhere, commit: nowhere, transfer: -1 },
+      { type: 'link-accept', epoch, ...id, ...accept },
+      { type: 'append', epoch, attempt: LARGE, ...append, entries: EntryBatch.of([entry, entry]) },
+      {
+        type: 'ack',
+        epoch,
+        attempt: LARGE,
+        commit: asSeq(HUGE),
+        received: asSeq(HUGE),
+        echo: asMillis(0),
+        belowMs: 0,
+        readsPerSecond: 0,
+      },
+      {
+        type: 'snapshot-page',
+        epoch,
+        attempt: LARGE,
+        page: 0,
+        items: [],
+        sessions: [],
+        done: true,
+        upTo: asSeq(HUGE),
+        rowCount: HUGE,
+        sessionCount: HUGE,
+      },
+      { type: 'snapshot-ack', epoch, attempt: LARGE, page: HUGE },
+      { type: 'version-query', epoch, query: HUGE },
+      { type: 'version-reply', epoch, query: HUGE, commit: asSeq(HUGE) },
+      { type: 'barrier', epoch, query: HUGE, origin: 'nobody' },
+      { type: 'barrier-reply', epoch, query: HUGE, commit: asSeq(HUGE) },
+      { type: 'config-request', epoch },
+    ]
+    const chains = ['c0', 'c9', '__proto__', '../../c0', ''].map(asChainId)
+    return chains.flatMap((chain) => messages.map((message) => ({ chain, message })))
+  })
+}
+
 describe('abuse of the protocol', () => {
   test('a client that never reads its replies takes bounded memory, and others are still served', async () => {
     const { cluster, connect: open } = world()
@@ -169,16 +229,16 @@ describe('abuse of the protocol', () => {
     const rawClient = new RawNativeClient(cluster.port(head))
     await until('it is greeted', () => rawClient.isGreeted)
     rawClient.socket.pause()
-    const asks = Array.from({ length: 4000 }, (_, call) =>
+    const reads = Array.from({ length: 4000 }, (_, call) =>
       read({ type: 'get', keys: [asKey('heavy')] })(call),
     )
-    let highest = 0
+    let peakBytes = 0
     for (let round = 0; round < 3; round++) {
-      rawClient.send(asks)
+      rawClient.send(reads)
       await sleep(300)
-      highest = Math.max(highest, await memoryOf(head))
+      peakBytes = Math.max(peakBytes, await memoryOf(head))
     }
-    expect(highest).toBeLessThan(RESIDENT_MAX)
+    expect(peakBytes).toBeLessThan(RESIDENT_MAX)
     // The server has stopped sending to the hostile client, and still serves other clients.
     expect((await (await open()).get('heavy'))?.value.length).toBe(8 * MIB)
     rawClient.socket.destroy()
@@ -192,17 +252,18 @@ describe('abuse of the protocol', () => {
     ])
     const slow = connect(cluster.port('n1'), '127.0.0.1')
     slow.on('error', () => {})
-    let answered = 0
+    let receivedBytes = 0
     slow.on('data', (chunk) => {
-      answered += chunk.length
+      receivedBytes += chunk.length
     })
     for (const byte of frame) {
       slow.write(Uint8Array.of(byte))
       await sleep(5)
     }
-    await until('it is answered all the same', () => answered > HELLO_BYTES || slow.destroyed)
+    await until('it is answered all the same', () => receivedBytes > HELLO_BYTES || slow.destroyed)
     expect(slow.destroyed).toBe(false)
     slow.destroy()
+
     // A client that does not finish its hello within five seconds is disconnected.
     const slower = connect(cluster.port('n1'), '127.0.0.1')
     let isClosed = false
@@ -233,62 +294,13 @@ describe('abuse of the protocol', () => {
     const { cluster } = world()
     const status = await cluster.chain()
     if (status === null) throw new Error('there is no chain')
-    const [HUGE, far] = [Number.MAX_SAFE_INTEGER, 2 ** 40]
-    const nowhere = { epoch: asEpoch(HUGE), seq: asSeq(HUGE) }
-    const entry = { epoch: asEpoch(1), seq: asSeq(far), origin: null, writes: [], sessions: null }
-    const append = {
-      previous: nowhere,
-      upstreamDurable: asSeq(HUGE),
-      commit: asSeq(HUGE),
-      sentAt: asMillis(1),
-      aboveMs: 0,
-    }
-    const [id, other] = [{ incarnation: asIncarnation(7), attempt: far }, 'nobody' as const]
-    const accept = { last: asSeq(HUGE), transfer: 3, serving: true, from: nowhere }
-    const items = [0, status.epoch, status.epoch + 9, HUGE].flatMap((number): PeerMessageWithChainId[] => {
-      const epoch = asEpoch(number)
-      const messages: PeerMessageWithChainId['message'][] = [
-        { type: 'link-request', epoch, ...id, last: nowhere, commit: nowhere, transfer: -1 },
-        { type: 'link-accept', epoch, ...id, ...accept },
-        { type: 'append', epoch, attempt: far, ...append, entries: EntryBatch.of([entry, entry]) },
-        {
-          type: 'ack',
-          epoch,
-          attempt: far,
-          commit: asSeq(HUGE),
-          received: asSeq(HUGE),
-          echo: asMillis(0),
-          belowMs: 0,
-          readsPerSecond: 0,
-        },
-        {
-          type: 'snapshot-page',
-          epoch,
-          attempt: far,
-          page: 0,
-          items: [],
-          sessions: [],
-          done: true,
-          upTo: asSeq(HUGE),
-          rowCount: HUGE,
-          sessionCount: HUGE,
-        },
-        { type: 'snapshot-ack', epoch, attempt: far, page: HUGE },
-        { type: 'version-query', epoch, query: HUGE },
-        { type: 'version-reply', epoch, query: HUGE, commit: asSeq(HUGE) },
-        { type: 'barrier', epoch, query: HUGE, origin: other },
-        { type: 'barrier-reply', epoch, query: HUGE, commit: asSeq(HUGE) },
-        { type: 'config-request', epoch },
-      ]
-      const chains = ['c0', 'c9', '__proto__', '../../c0', ''].map(asChainId)
-      return chains.flatMap((chain) => messages.map((message) => ({ chain, message })))
-    })
+    const forged = forgedReplicaMessages(status.epoch)
     const names = status.members.map(({ server }) => server)
     for (const target of names) {
       for (const from of [...names, 'n9', 'client-1']) {
         const rawClient = new RawNativeClient(cluster.port(target), { from, listens: from !== 'client-1' })
         await until('it is greeted', () => rawClient.isGreeted)
-        rawClient.payload(encodePeerBatch(items))
+        rawClient.payload(encodePeerBatch(forged))
         await sleep(20)
         rawClient.end()
       }

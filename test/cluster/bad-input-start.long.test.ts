@@ -18,6 +18,24 @@ const COORDINATOR = 'coordinator-1=127.0.0.1:1:2'
 
 afterAll(() => rmSync(root, { recursive: true, force: true }))
 
+function copyWithOtherClusterId(directory: string): string {
+  const copy = freshDirectory()
+  cpSync(directory, copy, { recursive: true })
+  const identity = JSON.parse(readFileSync(join(copy, 'identity.json'), 'utf8')) as object
+  writeFileSync(
+    join(copy, 'identity.json'),
+    JSON.stringify({ ...identity, clusterId: 'another one', checksum: undefined }),
+  )
+  return copy
+}
+
+function directoryWithFile(name: string, content: string): string {
+  const directory = freshDirectory()
+  mkdirSync(directory)
+  writeFileSync(join(directory, name), content)
+  return directory
+}
+
 describe('ports and directories', () => {
   let world: TestCluster
   let taken: Server
@@ -88,25 +106,16 @@ describe('ports and directories', () => {
   test('a process refuses the data directory of another process', async () => {
     const { directory } = world.cluster.options
     expect(await world.cluster.process('n2').stop()).toBe(0)
-    const elsewhere = freshDirectory()
-    cpSync(join(directory, 'n2'), elsewhere, { recursive: true })
-    const identity = JSON.parse(readFileSync(join(elsewhere, 'identity.json'), 'utf8')) as object
-    writeFileSync(
-      join(elsewhere, 'identity.json'),
-      JSON.stringify({ ...identity, clusterId: 'another one', checksum: undefined }),
-    )
-    const foreign = freshDirectory()
-    mkdirSync(foreign)
-    writeFileSync(join(foreign, 'thesis.txt'), 'all but finished')
+    const ofOtherCluster = copyWithOtherClusterId(join(directory, 'n2'))
+    const foreign = directoryWithFile('thesis.txt', 'all but finished')
     const file = join(foreign, 'thesis.txt')
-    const damaged = freshDirectory()
-    mkdirSync(damaged)
-    writeFileSync(join(damaged, 'identity.json'), '{"format":1,')
+    const damaged = directoryWithFile('identity.json', '{"format":1,')
+
     const attempts: readonly (readonly [Record<string, string>, RegExp])[] = [
       [{ id: 'n1', data: join(directory, 'n1') }, /n1 is in use by process \d+ of .*\. Stop that process/],
       [{ id: 'n9', data: join(directory, 'n2') }, /n2 belongs to server "n2", not to server "n9"/],
       [
-        { id: 'n2', data: elsewhere },
+        { id: 'n2', data: ofOtherCluster },
         /holds data of cluster "another one", but the coordinator serves cluster ".*keep this directory/,
       ],
       [{ data: join(directory, 'coordinator-1') }, /coordinator-1 is in use by process \d+/],
@@ -122,10 +131,12 @@ describe('ports and directories', () => {
       expect(stderr.trimEnd().split('\n')).toHaveLength(1)
       expect(status).toBe(1)
     }
+
     const asCoordinator = { id: 'coordinator-1', data: join(directory, 'n2'), members: COORDINATOR }
-    const kind = await start(asCoordinator, 'coordinator')
-    expect(kind.stderr).toMatch(/n2 belongs to server "n2", not to coordinator "coordinator-1"/)
-    expect(kind.status).toBe(1)
+    const refusal = await start(asCoordinator, 'coordinator')
+    expect(refusal.stderr).toMatch(/n2 belongs to server "n2", not to coordinator "coordinator-1"/)
+    expect(refusal.status).toBe(1)
+
     world.cluster.process('n2').start()
     await world.cluster.untilWhole({ members: 2 })
   })

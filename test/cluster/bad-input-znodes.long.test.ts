@@ -10,14 +10,24 @@ import { besideLoad } from './bad-input-raw-client.ts'
 const world = besideLoad({ sessionTimeoutMs: 10_000 })
 const DEEPLY_NESTED_JSON = '['.repeat(500_000)
 
-/**
- * Waits until the log has `text` at least `times` times. To wait for one more occurrence, callers pass
- * `output.split(text).length`, which is the present count plus one.
- */
-const untilLogged = (process: StoreProcess, text: string, times = 1) =>
-  until(`${process.name} says: ${text}`, () => process.output.split(text).length > times)
+const countInLog = ({ output }: StoreProcess, text: string) => output.split(text).length - 1
 
-const registration = (wrong: object) =>
+const untilLogged = (process: StoreProcess, text: string) =>
+  until(`${process.name} logs: ${text}`, () => process.output.includes(text))
+
+/** Runs `action`, and waits until each process has logged `text` more often than before. */
+async function expectNewLogLine(
+  processes: readonly StoreProcess[],
+  text: string,
+  action: () => Promise<unknown>,
+): Promise<void> {
+  const before = processes.map((process) => ({ process, count: countInLog(process, text) }))
+  await action()
+  for (const { process, count } of before)
+    await until(`${process.name} logs: ${text}`, () => countInLog(process, text) > count)
+}
+
+const registration = (overrides: object) =>
   JSON.stringify({
     server: 'x',
     incarnation: 1,
@@ -28,7 +38,7 @@ const registration = (wrong: object) =>
     dataId: 'd',
     holds: {},
     draining: false,
-    ...wrong,
+    ...overrides,
   })
 
 test.each([
@@ -42,12 +52,9 @@ test.each([
 ])('a registration with %s is logged and ignored', async (_, data) => {
   const { cluster, coordinator } = world()
   const zk = coordinator()
-  const before = cluster.servers.map(
-    ({ output }) => output.split('/catenary/servers/x is not a registration').length,
+  await expectNewLogLine(cluster.servers, '/catenary/servers/x is not a registration', () =>
+    zk.create('/catenary/servers/x', data),
   )
-  await zk.create('/catenary/servers/x', data)
-  for (const [i, server] of cluster.servers.entries())
-    await untilLogged(server, '/catenary/servers/x is not a registration', before[i])
   await zk.delete('/catenary/servers/x')
   expect(await cluster.isWhole()).toBe(true)
 })
@@ -100,30 +107,26 @@ test('if the configuration of a chain is malformed, the previous one applies unt
   const path = '/catenary/chains/c0'
   const good = Buffer.from((await zk.getData(path)).data).toString('utf8')
   const config = JSON.parse(good) as { epoch: number; members: { serving: boolean }[] }
-  const next = (wrong: object) => JSON.stringify({ ...config, epoch: config.epoch + 1, ...wrong })
+  const nextConfig = (overrides: object) =>
+    JSON.stringify({ ...config, epoch: config.epoch + 1, ...overrides })
   const attempts = [
     '',
     '{{{',
     DEEPLY_NESTED_JSON,
     '{"chain":"c0"}',
-    next({ chain: 'c1' }),
-    next({ chain: '../../../escaped' }),
-    next({ epoch: 1e300 }),
-    next({ epoch: -1 }),
-    next({ members: [] }),
-    next({ members: [...config.members, config.members[0]] }),
-    next({ members: config.members.map((member) => ({ ...member, serving: false })) }),
-    next({ members: [{ ...config.members[0], server: 'a/b' }] }),
-    next({ slots: [[5, 99_999]] }),
-    next({ slots: 'all' }),
+    nextConfig({ chain: 'c1' }),
+    nextConfig({ chain: '../../../escaped' }),
+    nextConfig({ epoch: 1e300 }),
+    nextConfig({ epoch: -1 }),
+    nextConfig({ members: [] }),
+    nextConfig({ members: [...config.members, config.members[0]] }),
+    nextConfig({ members: config.members.map((member) => ({ ...member, serving: false })) }),
+    nextConfig({ members: [{ ...config.members[0], server: 'a/b' }] }),
+    nextConfig({ slots: [[5, 99_999]] }),
+    nextConfig({ slots: 'all' }),
   ]
   for (const attempt of attempts) {
-    const countBefore = cluster.servers.map(
-      ({ output }) => output.split(`${path} is not a configuration`).length,
-    )
-    await zk.setData(path, attempt)
-    for (const [i, server] of cluster.servers.entries())
-      await untilLogged(server, `${path} is not a configuration`, countBefore[i])
+    await expectNewLogLine(cluster.servers, `${path} is not a configuration`, () => zk.setData(path, attempt))
     await client.put('meanwhile', attempt.slice(0, 100))
     expect((await client.get('meanwhile'))?.text()).toBe(attempt.slice(0, 100))
   }
@@ -141,10 +144,10 @@ test('if the options of the cluster are malformed, a starting process says so, a
   const n3 = cluster.process('n3')
   expect(await n3.stop()).toBe(0)
   for (const bad of [DEEPLY_NESTED_JSON, JSON.stringify({ ...JSON.parse(good), chainCount: 1e9 })]) {
-    const countBefore = n3.output.split(`${path} has no valid cluster options`).length
-    await zk.setData(path, bad)
-    n3.start()
-    await untilLogged(n3, `${path} has no valid cluster options`, countBefore)
+    await expectNewLogLine([n3], `${path} has no valid cluster options`, async () => {
+      await zk.setData(path, bad)
+      n3.start()
+    })
     expect(await n3.stop()).toBe(0) // it also stops cleanly while it waits
   }
   n3.start()

@@ -31,6 +31,9 @@ import {
 
 useNodes()
 
+const USAGE_ERROR_STATUS = 2
+const UNFINISHED_JOINS = 400
+
 const portOf = (name: keyof ReturnType<typeof directory>['state']['ports']) =>
   directory('a').state.ports[name]
 const changeSettings = async (words: string) =>
@@ -97,7 +100,7 @@ test('the Redis port takes plain connections until a setting forbids them, also 
 
 test('without TLS, the http ports answer only the checks, also beside unfinished requests to join', async () => {
   await found('a')
-  for (let i = 0; i < 400; i++) {
+  for (let i = 0; i < UNFINISHED_JOINS; i++) {
     const socket = dialSocket({ host: '127.0.0.1', port: portOf('http-port') }, caOf('a')).on(
       'error',
       () => {},
@@ -115,29 +118,8 @@ test('without TLS, the http ports answer only the checks, also beside unfinished
   }
 })
 
-test('tokens are listed and revoked at any node, and their uses and the actions of operators are logged', async () => {
-  await init('a').status
-  const [early, a] = [await tokenOf('a'), node('a')]
-  await a.says('is ready')
-  const b = node('b', { join: early })
-  await b.says('is ready')
-  const idOf = (token: string) => parseJoinToken(token, '').id
-  expect(a.output).toMatch(
-    new RegExp(`"127.0.0.1" at 127.0.0.1:\\d+ presents the token ${idOf(early)}, and gets the secret`),
-  )
-  await refused(new Run(['node', 'token', '--data', directory('a').path, '--ttl', '169h']), '7d at most', 2)
-
-  const token = await tokenOf('b')
-  const listed = async () => JSON.parse((await command('node token list --json', ['a'])).output)
-  // The list has the two tokens above, and the one that `node init` has printed.
-  expect(await listed()).toHaveLength(3)
-  await refused(runAs('app', `node token revoke ${token}`), 'serve only admins')
-  for (const name of [token, idOf(early)])
-    expect(await runAs('admin', `node token revoke ${name}`).status).toBe(0)
-  await refused(runAs('admin', `node token revoke ${token}`), 'there is no such token')
-  expect(await listed()).toHaveLength(1)
-  for (const revoked of [early, token]) await refused(node('c', { join: revoked }), 'the token was revoked')
-
+/** Adds, changes and removes a user, and waits for the audit line of each command. */
+async function expectUserChangesAudited(logged: () => string): Promise<void> {
   const file = join(root, 'a', 'ann.password')
   writeFileSync(file, 'her password', { mode: 0o600 })
   const changes = {
@@ -148,20 +130,56 @@ test('tokens are listed and revoked at any node, and their uses and the actions 
   }
   for (const [words, line] of Object.entries(changes)) {
     expect(await runAs('admin', `user ${words}`).status).toBe(0)
-    await expect
-      .poll(() => (a.output + b.output).replace(/:\d+ /g, ' '))
-      .toContain(`audit: the user admin at 127.0.0.1 asks to ${line}`)
+    await expect.poll(logged).toContain(`audit: the user admin at 127.0.0.1 asks to ${line}`)
   }
+}
+
+/** Changes a setting, takes `monday.backup` and removes n2, and waits for the audit line of each command. */
+async function expectClusterCommandsAudited(logged: () => string): Promise<void> {
   const actions = {
     'settings --plain-redis off': 'change the settings: plainRedis from unset to false',
     [`backup ${join(root, 'monday.backup')}`]: 'back up the chain "c0"',
     'node remove n2 --yes': 'remove the node "n2"',
   }
-  const logged = () => (a.output + b.output).replace(/:\d+ /g, ' ')
   for (const [words, line] of Object.entries(actions)) {
     expect((await command(words, ['a'])).status).toBe(0)
     await expect.poll(logged).toContain(`audit: the cluster’s own login at 127.0.0.1 asks to ${line}`)
   }
+}
+
+test('tokens are listed and revoked at any node, and their uses and the actions of operators are logged', async () => {
+  await init('a').status
+  const usedToken = await tokenOf('a')
+  const a = node('a')
+  await a.says('is ready')
+  const b = node('b', { join: usedToken })
+  await b.says('is ready')
+  const idOf = (token: string) => parseJoinToken(token, '').id
+  expect(a.output).toMatch(
+    new RegExp(`"127.0.0.1" at 127.0.0.1:\\d+ presents the token ${idOf(usedToken)}, and gets the secret`),
+  )
+  await refused(
+    new Run(['node', 'token', '--data', directory('a').path, '--ttl', '169h']),
+    '7d at most',
+    USAGE_ERROR_STATUS,
+  )
+
+  const token = await tokenOf('b')
+  const listed = async () => JSON.parse((await command('node token list --json', ['a'])).output)
+  // The list has the two tokens above, and the one that `node init` has printed.
+  expect(await listed()).toHaveLength(3)
+  await refused(runAs('app', `node token revoke ${token}`), 'serve only admins')
+  for (const name of [token, idOf(usedToken)])
+    expect(await runAs('admin', `node token revoke ${name}`).status).toBe(0)
+  await refused(runAs('admin', `node token revoke ${token}`), 'there is no such token')
+  expect(await listed()).toHaveLength(1)
+  for (const revoked of [usedToken, token])
+    await refused(node('c', { join: revoked }), 'the token was revoked')
+
+  // The ports of clients vary, so they are removed from the logs.
+  const logged = () => (a.output + b.output).replace(/:\d+ /g, ' ')
+  await expectUserChangesAudited(logged)
+  await expectClusterCommandsAudited(logged)
   expect(logged()).toContain(
     `audit: the cluster’s own login at 127.0.0.1 asks to make the token "${idOf(token)}"`,
   )
@@ -175,7 +193,7 @@ test('a node that has used TLS never runs without it', async () => {
   onTestFinished(() => authority.remove())
   const { cert, key } = authority.sign('/CN=node')
   await (await found('a', { 'tls-cert': cert, 'tls-key': key, 'tls-ca': authority.cert })).end('SIGTERM')
-  await refused(node('a', { insecure: 'true' }), 'Unknown argument', 2)
+  await refused(node('a', { insecure: 'true' }), 'Unknown argument', USAGE_ERROR_STATUS)
   const a = node('a')
   await a.says('is ready')
   // A command learns the operator's CA, too.

@@ -9,6 +9,13 @@ import type { LocalCluster } from '../../server/node/local/local-cluster.ts'
 import { builtEntry, memberAt, STORY_TIMEOUT_MS, until, withCluster } from '../support/cluster.ts'
 import { RedisWire } from '../support/redis-wire.ts'
 
+type Position = 'head' | 'middle' | 'tail'
+
+/** Each key is named for the member at which its row is damaged. */
+const VALUES = { head: '123456789', middle: 'balance=1000', tail: 'balance=2000' }
+// The byte before a value is the highest of its expiry time. The flip would make the key look expired.
+const FLIP_OFFSETS = { head: -1, middle: 'balance='.length, tail: 'balance='.length }
+
 async function untilRepaired(cluster: LocalCluster, name: string, repairs: number): Promise<void> {
   await until(
     `${name} is repaired`,
@@ -18,43 +25,45 @@ async function untilRepaired(cluster: LocalCluster, name: string, repairs: numbe
   expect((await cluster.serverStatus(name))?.damage).toMatchObject({ marks: [], aside: [] })
 }
 
+/** Damages the row of this position in the store of a running server. */
+async function flipBit(cluster: LocalCluster, name: string, position: Position): Promise<void> {
+  const store = join(cluster.dataDirectory(name), 'chains', 'c0')
+  // A row that is in the file may still be read from memory for a moment.
+  await until(`${name} has written its rows`, async () => {
+    const [replica] = (await cluster.serverStatus(name))?.replicas ?? []
+    return replica?.dirty === 0 && replica.storeBacklogBytes === 0
+  })
+  await until(`${name} has the value in its file`, () =>
+    flipBitInStore(store, VALUES[position], FLIP_OFFSETS[position]),
+  )
+}
+
 test(
   'a flipped bit is never served, used or saved, and its member stays in the chain',
   () =>
     withCluster({ redis: 'proxy' }, async ({ cluster, connect }) => {
       const client = await connect()
-      const values = { head: '123456789', middle: 'balance=1000', tail: 'balance=2000' }
-      // The byte before a value is the highest of its expiry time. The flip would make the key look expired.
-      const offsets = { head: -1, middle: 'balance='.length, tail: 'balance='.length }
-      for (const [key, value] of Object.entries(values)) await client.put(key, value)
+      for (const [key, value] of Object.entries(VALUES)) await client.put(key, value)
       const repairs = new Map<string, number>()
       const epoch = async () =>
         (await cluster.serverStatus(await memberAt(cluster, 'head')))?.replicas[0]?.epoch
       const firstEpoch = await epoch()
       // Flips a bit at the member in this position, accesses the corrupt row, and waits for its repair.
-      const damage = async (position: keyof typeof values, accessRow: (name: string) => Promise<void>) => {
+      const damageAndRepair = async (position: Position, accessRow: (name: string) => Promise<void>) => {
         const name = await memberAt(cluster, position)
-        const store = join(cluster.dataDirectory(name), 'chains', 'c0')
-        // A row that is in the file may still be read from memory for a moment.
-        await until(`${name} has written its rows`, async () => {
-          const [replica] = (await cluster.serverStatus(name))?.replicas ?? []
-          return replica?.dirty === 0 && replica.storeBacklogBytes === 0
-        })
-        await until(`${name} has the value in its file`, () =>
-          flipBitInStore(store, values[position], offsets[position]),
-        )
+        await flipBit(cluster, name, position)
         await accessRow(name)
         repairs.set(name, (repairs.get(name) ?? 0) + 1)
         await untilRepaired(cluster, name, repairs.get(name) ?? 0)
       }
 
-      await damage('head', async () => expect(await client.increment('head')).toBe(123_456_790))
-      await damage('middle', async (name) => {
+      await damageAndRepair('head', async () => expect(await client.increment('head')).toBe(123_456_790))
+      await damageAndRepair('middle', async (name) => {
         const redis = await RedisWire.open(cluster.redisPort(name))
         expect(await redis.ask('GET', 'middle')).toBe('$12\r\nbalance=1000\r\n')
         redis.close()
       })
-      await damage('tail', async () => {
+      await damageAndRepair('tail', async () => {
         const file = join(cluster.options.directory, 'backup')
         const servers = cluster.clientServers.join(',')
         await promisify(execFile)(process.execPath, [builtEntry(), 'backup', file, '--servers', servers])

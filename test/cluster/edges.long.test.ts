@@ -51,7 +51,7 @@ async function checkTextFormats(client: Client, count: number): Promise<void> {
   const watch = client.watch('', { snapshot: true })
   for (let shown = 0; shown < count; ) {
     const page = await watch.nextPage()
-    for (const change of page) JSON.stringify(keyChangeToJson(change))
+    for (const change of page) expect(() => JSON.stringify(keyChangeToJson(change))).not.toThrow()
     shown += page.length
   }
   watch.close()
@@ -67,28 +67,30 @@ async function describeZnodes(client: Listeners['znodes']): Promise<string[]> {
 }
 
 /** The whole test takes twenty seconds on an idle machine. This timeout allows for a busy machine. */
-const PATIENCE_MS = 300_000
+const STEP_TIMEOUT_MS = 300_000
 
 /** Number of maximum-size values that are kept for the later steps. */
 const LARGE_VALUES = 3
 
 /** Sends all cases, and returns a description of each one that behaved wrongly. */
 async function sendAll(listeners: Listeners): Promise<string[]> {
-  const wrong: string[] = []
-  let large = 0
-  // `taken` says whether the store must accept the case.
-  for (const { name, taken, send, largeKey } of COMMANDS.flatMap(casesOf)) {
+  const problems: string[] = []
+  let largeValueCount = 0
+  for (const { name, taken: isValid, send, largeKey } of COMMANDS.flatMap(casesOf)) {
     try {
       await send(listeners)
-      if (largeKey !== null && ++large > LARGE_VALUES) await listeners.client.delete(largeKey)
-      if (!taken) wrong.push(`${name}: taken`)
+      if (largeKey !== null) {
+        largeValueCount++
+        if (largeValueCount > LARGE_VALUES) await listeners.client.delete(largeKey)
+      }
+      if (!isValid) problems.push(`${name}: accepted`)
     } catch (error) {
       // The coordinators close the connection of a request that is too long, as ZooKeeper does.
       const isDefinite = !(error instanceof StoreError) || error.outcome === 'definite'
-      if (taken || !isDefinite) wrong.push(`${name}: ${(error as Error).message}`)
+      if (isValid || !isDefinite) problems.push(`${name}: ${(error as Error).message}`)
     }
   }
-  return wrong
+  return problems
 }
 
 /** Takes a backup. The tail is asked first, so after a join the backup comes from the new member. */
@@ -107,15 +109,35 @@ async function backUp({ cluster, coordinator }: TestCluster, file: string): Prom
   return items
 }
 
+/** Drains the head, so that the spare server joins and gets a copy of all data. */
+async function replaceHead({ cluster }: TestCluster, znodes: Listeners['znodes']): Promise<void> {
+  const members = (await cluster.chain())?.members.map(({ server }) => server) ?? []
+  await znodes.ensurePath(drainOrderPath(members[0] ?? ''))
+  await until(
+    'a newcomer has taken the place of the head',
+    async () => {
+      const { members: now = [] } = (await cluster.chain()) ?? {}
+      return now[0]?.server !== members[0] && (await cluster.isWhole())
+    },
+    STEP_TIMEOUT_MS,
+  )
+}
+
+async function deleteAllKeys(client: Client): Promise<void> {
+  const deletes: Promise<unknown>[] = []
+  for await (const { keyBytes } of client.scan({ pageSize: 16 })) deletes.push(client.delete(keyBytes))
+  await Promise.all(deletes)
+}
+
 test(
   'extreme values that a listener accepts survive replication, recovery and a backup',
-  { timeout: 2 * PATIENCE_MS },
+  { timeout: 2 * STEP_TIMEOUT_MS },
   () =>
     withCluster(
       { servers: 4, coordinators: 1, redis: 'proxy', durability: 'memory', sessionTimeoutMs: 6000 },
       async (testing) => {
         const { cluster } = testing
-        const client = await testing.connect({ timeoutMs: PATIENCE_MS })
+        const client = await testing.connect({ timeoutMs: STEP_TIMEOUT_MS })
         let wire = await RedisWire.open(cluster.redisPort('n1'))
         const redis = async () => {
           if (wire.closed) wire = await RedisWire.open(cluster.redisPort('n1'))
@@ -134,26 +156,15 @@ test(
 
         await cluster.kill()
         for (const process of cluster.processes) process.start()
-        await cluster.untilWhole({ timeoutMs: PATIENCE_MS })
+        await cluster.untilWhole({ timeoutMs: STEP_TIMEOUT_MS })
         expect(await contents(client)).toEqual(before)
         expect(await describeZnodes(listeners.znodes)).toEqual(treeBefore)
 
-        const members = (await cluster.chain())?.members.map(({ server }) => server) ?? []
-        await listeners.znodes.ensurePath(drainOrderPath(members[0] ?? ''))
-        await until(
-          'a newcomer has taken the place of the head',
-          async () => {
-            const { members: now = [] } = (await cluster.chain()) ?? {}
-            return now[0]?.server !== members[0] && (await cluster.isWhole())
-          },
-          PATIENCE_MS,
-        )
+        await replaceHead(testing, listeners.znodes)
         const later = join(cluster.options.directory, 'later.backup')
         expect(await backUp(testing, later)).toEqual(backedUp)
 
-        const deletes: Promise<unknown>[] = []
-        for await (const { keyBytes } of client.scan({ pageSize: 16 })) deletes.push(client.delete(keyBytes))
-        await Promise.all(deletes)
+        await deleteAllKeys(client)
         expect(await contents(client)).toEqual([])
         expect(await restoreBackup(await openBackup(later), client, { outstandingMax: 64 })).toMatchObject({
           stored: before.length,

@@ -33,9 +33,10 @@ const LONG_TIMEOUTS = { timeoutMs: 60_000, connectTimeoutMs: 60_000 }
 const NAMES = ['a', 'b', 'c']
 const NETWORK = '127.0.49'
 const hostOf = (name: string) => ({ host: `${NETWORK}.${'abcd'.indexOf(name) + 1}` })
-const [KEY, VALUE] = ['a-private-key', 'a-private-value']
+const KEY = 'a-private-key'
+const VALUE = 'a-private-value'
 
-async function threeNodes(founding = {}, setup?: string): Promise<Run[]> {
+async function startThreeNodes(founding = {}, setup?: string): Promise<Run[]> {
   const first = init('a', { ...hostOf('a'), ...founding }, setup)
   await first.status
   const join = joinTokenIn(first.output)
@@ -99,11 +100,11 @@ test.runIf(process.getuid?.() === 0).for([
   ['a plain cluster', ['key', 'value', 'password of app', 'digest', 'http password', 'ticket']],
 ] as const)(
   'the traffic of %s during a join, a failover, a backup and commands shows %j',
-  async ([, found]) => {
-    const isPlain = found.length > 0
+  async ([, visibleSecrets]) => {
+    const isPlain = visibleSecrets.length > 0
     const scheme = isPlain ? 'catenary' : 'catenarys'
-    const stop = await recordTraffic()
-    const [a] = await threeNodes(isPlain ? { insecure: 'true' } : {})
+    const stopRecording = await recordTraffic()
+    const [a] = await startThreeNodes(isPlain ? { insecure: 'true' } : {})
     await run(`login ${urlOf('admin', ['a'], scheme)}`)
     await using client = await connect(urlOf('app', NAMES, scheme), LONG_TIMEOUTS)
     await client.put(KEY, VALUE)
@@ -133,19 +134,39 @@ test.runIf(process.getuid?.() === 0).for([
       await run(line)
     expect(await command(`backup ${backup}2`, ['b'])).toMatchObject({ status: 0 })
 
-    expect(secretsIn(await stop())).toEqual(found)
+    expect(secretsIn(await stopRecording())).toEqual(visibleSecrets)
     expect(secretsIn(readFileSync(backup, 'latin1'))).toEqual(['key', 'value'])
   },
 )
 
+/** Points commands at the ports of node a, with each kind of login. */
+async function runCommandsAtImpostor(): Promise<void> {
+  const { host, ports } = directory('a').state
+  const copy = join(root, 'b', 'copy.secret')
+  writeFileSync(copy, directory('b').readSecretWord() ?? '', { mode: 0o600 })
+  const secret = `--secret-file ${copy}`
+  const admin = `--user admin --password-file ${directory('a').passwordFile('admin')}`
+  const coordinator = `--coordinator ${host}:${ports['coordinator-port']}`
+  for (const line of [
+    'health',
+    `znode ls /catenary ${coordinator} ${secret}`,
+    `znode ls /catenary ${coordinator} --url ${urlOf('admin', ['b'])}`,
+    `health --url catenary://${addressOf('a')} ${coordinator} ${secret}`,
+    `health --url ${urlOf('admin', ['a'], 'catenary')} ${coordinator}`,
+    `lab --connect ${host}:${ports['http-port']} ${admin}`,
+  ])
+    expect(await new Run([...line.split(' '), '--timeout=3s']).status, line).not.toBe(0)
+  const lab = new Run(`lab --port 0 --connect ${host}:${ports['coordinator-http-port']} ${secret}`.split(' '))
+  await lab.says('http://')
+}
+
 test('an impostor at each port of a stopped node learns nothing that it can use', async () => {
-  const [a, b] = await threeNodes()
+  const [a, b] = await startThreeNodes()
   await run(`login ${urlOf('admin', ['a'])}`)
   const token = await tokenOf('a')
   await a?.end('SIGTERM')
   const { host, ports } = directory('a').state
-  // It passes everything on to the same port of another node, so that every conversation goes as far as it
-  // can.
+  // Each impostor forwards to the same port of node b, so that every conversation goes as far as it can.
   const impostors = await Promise.all(
     NODE_PORT_OPTION_NAMES.map((name) =>
       openImpostor({ host, port: ports[name] }, { ...hostOf('b'), port: directory('b').state.ports[name] }),
@@ -159,24 +180,7 @@ test('an impostor at each port of a stopped node learns nothing that it can use'
   expect(await run(`get ${KEY}`)).toContain(VALUE)
   await run('node list')
   await refused(node('d', { ...hostOf('d'), join: token }), "is not a node of the token's cluster")
-  const copy = join(root, 'b', 'copy.secret')
-  writeFileSync(copy, directory('b').readSecretWord() ?? '', { mode: 0o600 })
-  const [secret, admin] = [
-    `--secret-file ${copy}`,
-    `--user admin --password-file ${directory('a').passwordFile('admin')}`,
-  ]
-  const coordinator = `--coordinator ${host}:${ports['coordinator-port']}`
-  for (const line of [
-    'health',
-    `znode ls /catenary ${coordinator} ${secret}`,
-    `znode ls /catenary ${coordinator} --url ${urlOf('admin', ['b'])}`,
-    `health --url catenary://${addressOf('a')} ${coordinator} ${secret}`,
-    `health --url ${urlOf('admin', ['a'], 'catenary')} ${coordinator}`,
-    `lab --connect ${host}:${ports['http-port']} ${admin}`,
-  ])
-    expect(await new Run([...line.split(' '), '--timeout=3s']).status, line).not.toBe(0)
-  const lab = new Run(`lab --port 0 --connect ${host}:${ports['coordinator-http-port']} ${secret}`.split(' '))
-  await lab.says('http://')
+  await runCommandsAtImpostor()
   const redis = new Redis(ports['redis-port'], host, {
     username: 'app',
     password: passwordOf('app'),
@@ -193,7 +197,7 @@ test('an impostor at each port of a stopped node learns nothing that it can use'
 })
 
 test('a learned CA serves only the login that learned it', async () => {
-  const [a, b, c] = await threeNodes()
+  const [a, b, c] = await startThreeNodes()
   await run(`login ${urlOf('app', ['a'])}`)
   expect(profile().ca).toBe(caOf('a').ca)
   await Promise.all([a, b, c].map((one) => one?.end('SIGTERM')))
@@ -204,10 +208,13 @@ test('a learned CA serves only the login that learned it', async () => {
   const bare = join(root, 'a', 'bare.secret')
   writeFileSync(bare, directory('a').readSecretWord() ?? '', { mode: 0o600 })
 
+  // A login with the secret does not trust that CA, and sends nothing.
   for (const login of [`--secret-file=${bare}`, `--secret-file=${directory('a').secretFile}`])
     expect(await new Run(['znode', 'ls', '/', '--timeout=3s', login]).status).toBe(1)
   expect(seen.connections).toBeGreaterThan(0)
   expect(seen.text).toBe('')
+
+  // The login of the profile does trust it.
   await new Run(['znode', 'ls', '/', '--timeout=3s']).status
   expect(seen.text).not.toBe('')
   const unknown = `coordinator list --url ${urlOf('admin')} --coordinator ${host}:${ports['coordinator-port']}`
@@ -227,42 +234,47 @@ test('the nodes run for three years without an operator, and one of them is off 
     writeFileSync(`${clock}.new`, `+${days}d\n`)
     renameSync(`${clock}.new`, clock)
   }
-  const health = async () => {
+  const certificateDaysLeft = async () => {
     const ran = new Run(['health', '--json'], faked)
     await ran.status
-    return JSON.parse(ran.output).processes.flatMap(({ certificateDays }: never) => certificateDays ?? [])
+    return JSON.parse(ran.output).processes.flatMap(
+      ({ certificateDays }: { certificateDays?: number }) => certificateDays ?? [],
+    )
   }
   // A certificate lasts 730 days, so a new one has 729 whole days left. Each node has two processes.
   const renewedCertificates = (count: number) => Array(count).fill(729)
   setClock(0)
-  const [a] = await threeNodes({}, faked)
+  const [a] = await startThreeNodes({}, faked)
   const { ca } = caOf('a')
   await run(`login ${urlOf('admin', ['b'])}?ca=${directory('a').caFile}`, faked)
   await a?.end('SIGTERM')
 
   for (const days of [550, 1100]) {
     setClock(days)
-    await expect.poll(health).toEqual(renewedCertificates(4))
+    await expect.poll(certificateDaysLeft).toEqual(renewedCertificates(4))
     await run(`put ${KEY} ${days}`, faked)
   }
   await node('a', hostOf('a'), faked).says(REDUNDANT)
-  await expect.poll(health).toEqual(renewedCertificates(6))
+  await expect.poll(certificateDaysLeft).toEqual(renewedCertificates(6))
   expect(await run(`get ${KEY}`, faked)).toBe('1100\n')
   expect(NAMES.map((name) => caOf(name).ca)).toEqual([ca, ca, ca])
 })
 
 test('a node whose clock is a year ahead still takes part, and health names it', async () => {
-  const [, , c] = await threeNodes()
+  const [, , c] = await startThreeNodes()
   await c?.end('SIGTERM')
   await node('c', hostOf('c'), fakedClock('FAKETIME=+365d')).says(REDUNDANT)
   await expect.poll(async () => (await command('health', ['a'])).output).toContain('n3 is 365 days ahead')
 })
 
 test('after the secret was replaced, the former one and its CA are refused', async () => {
-  const runs = await threeNodes()
+  const runs = await startThreeNodes()
   await run(`login ${urlOf('admin')}`)
   await run(`put ${KEY} ${VALUE}`)
-  const [token, former, formerCa] = [await tokenOf('a'), join(root, 'a', 'former.secret'), caOf('a')]
+  const token = await tokenOf('a')
+  const former = join(root, 'a', 'former.secret')
+  const formerCa = caOf('a')
+
   await Promise.all(runs.map((one) => one.end('SIGTERM')))
   copyFileSync(directory('a').secretFile, former)
   const secret = generateSecret()
@@ -277,8 +289,12 @@ test('after the secret was replaced, the former one and its CA are refused', asy
   expect(await run('user list')).toContain('app')
   await using client = await connect(urlOf('app'), { tls: caOf('b') })
   expect((await client.get(KEY))?.text()).toBe(VALUE)
+
+  // The former CA and its tokens are refused.
   await expect(connect(urlOf('app'), { tls: formerCa })).rejects.toThrow('not signed by a trusted CA')
   await refused(node('d', { ...hostOf('d'), join: token }), "is not a node of the token's cluster")
+
+  // The former secret is no login, even together with the new CA.
   const thief = join(root, 'a', 'thief.secret')
   writeFileSync(thief, readFileSync(former, 'utf8').split('\n')[0] ?? '', { mode: 0o600 })
   const coordinator = `${hostOf('a').host}:${directory('a').state.ports['coordinator-port']}`

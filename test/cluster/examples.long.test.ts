@@ -13,7 +13,7 @@ import { type Example, exampleBelow, examplesOf, FIRST_HOST, HOSTS, RUNBOOKS } f
 import { type Reader, withReader } from '../support/reader.ts'
 import { followReadme } from '../support/readme.ts'
 
-const PATIENCE = { timeout: 1_800_000 }
+const TEST_OPTIONS = { timeout: 1_800_000 }
 const isRoot = process.platform === 'linux' && process.getuid?.() === 0
 if (!isRoot) console.warn('the examples are not run, because only root on Linux may make network namespaces')
 
@@ -31,7 +31,7 @@ const threeNodes = follow('## Three machines', '### Log in')
 const coordinators = follow('**The secret.**', '**The coordinators.**')
 const largeCluster = follow('**The secret.**', '**The coordinators.**', '**The data servers.**')
 
-async function nodes(reader: Reader, count: number): Promise<void> {
+async function startNodes(reader: Reader, count: number): Promise<void> {
   await threeNodes(reader)
   for (const host of HOSTS.slice(3, count))
     await reader.type(`catenary node --data ./data --host ${host} --join <token>`, host)
@@ -46,8 +46,8 @@ async function crash({ hosts }: Reader, ...addresses: string[]): Promise<void> {
 const STARTS: Readonly<Record<string, Step>> = {
   'Three machines': nothing,
   'Separate processes': nothing,
-  'Growing and shrinking': (reader) => nodes(reader, 5),
-  'Draining a node': (reader) => nodes(reader, 4),
+  'Growing and shrinking': (reader) => startNodes(reader, 5),
+  'Draining a node': (reader) => startNodes(reader, 4),
   'Replacing a coordinator': largeCluster,
   'All coordinators are lost': largeCluster,
   'Two or three sites': nothing,
@@ -173,15 +173,15 @@ const SCENES: Readonly<Record<string, Scene>> = {
 }
 
 const isRun = ({ reasonNotRun }: Example) => reasonNotRun === null
-const OPERATIONS = RUNBOOKS.flatMap(examplesOf).filter(isRun)
-const SECTIONS = [...new Set(OPERATIONS.map(({ section }) => section))]
+const RUNBOOK_EXAMPLES = RUNBOOKS.flatMap(examplesOf).filter(isRun)
+const SECTIONS = [...new Set(RUNBOOK_EXAMPLES.map(({ section }) => section))]
 
 test('each start and each scene belongs to an example', () => {
   expect(SECTIONS).toEqual(expect.arrayContaining(Object.keys(STARTS)))
   for (const text of Object.keys(SCENES)) expect(exampleBelow(text).reasonNotRun).toBeNull()
 })
 
-describe.skipIf(!isRoot)('on separate hosts', PATIENCE, () => {
+describe.skipIf(!isRoot)('on separate hosts', TEST_OPTIONS, () => {
   test.for(['three machines', 'one machine'] as const)(
     'the examples of README work with nodes on %s',
     (machines) => withReader((reader) => followReadme(reader, machines)),
@@ -190,7 +190,7 @@ describe.skipIf(!isRoot)('on separate hosts', PATIENCE, () => {
   test.for(SECTIONS)('runbook: %s', (section) =>
     withReader(async (reader) => {
       await (STARTS[section] ?? threeNodes)(reader)
-      for (const example of OPERATIONS.filter((one) => one.section === section)) {
+      for (const example of RUNBOOK_EXAMPLES.filter((one) => one.section === section)) {
         const scene = Object.entries(SCENES).find(([text]) => example.introduction.includes(text))?.[1] ?? {}
         await scene.before?.(reader)
         expect(await reader.follow(example)).toMatch(scene.prints ?? '')

@@ -45,16 +45,17 @@ async function keyCount(client: Client): Promise<number> {
 test('chains are removed: every write counts and is watched once, and their files are deleted', () =>
   withCluster({ coordinators: 1, chains: 3 }, async (testing) => {
     const { cluster } = testing
-    const [client, idle] = [await testing.connect(), await testing.connect()]
+    const [client, idleClient] = [await testing.connect(), await testing.connect()]
     await fill(client, 1000)
     for (const key of COUNTERS) await client.put(`{${key}}brief`, 'x', { expiresInMs: 15_000 })
     await expect(run(testing, 'chain', 'remove', 'c1')).rejects.toThrow('give them to other chains first')
+
     const watch = client.watch('count:')
     await watch.ready()
     const firstPositions = { c0: 1, c1: 1, c2: 1 }
     let count = 0
     // Increments each counter, and checks that the watch delivers exactly that change.
-    const round = async (watching = watch) => {
+    const incrementAndWatch = async (watching = watch) => {
       count++
       for (const key of COUNTERS) {
         expect(await client.increment(key)).toBe(count)
@@ -63,26 +64,33 @@ test('chains are removed: every write counts and is watched once, and their file
         ])
       }
     }
-    const [fewer = ''] = commandsBelow('**Fewer chains.**')
-    await repeatDuring(new Operator(cluster).type(fewer), round)
+
+    // Remove c1 and c2 with the command of the runbook, beside the increments.
+    const [removeChains = ''] = commandsBelow('**Fewer chains.**')
+    await repeatDuring(new Operator(cluster).type(removeChains), incrementAndWatch)
     await until('the files are deleted', () =>
       cluster.servers.every(
         ({ name }) => readdirSync(join(cluster.dataDirectory(name), 'chains')).join() === 'c0',
       ),
     )
-    await round()
+    await incrementAndWatch()
+
+    // A watch resumes from positions that name removed chains.
     watch.close()
     const resumed = client.watch('count:', { fromSeq: watch.positions })
-    await round(resumed)
-    await Promise.all(COUNTERS.map((key) => idle.put(`{${key}}late`, 'by an old map')))
-    expect(await keyCount(idle)).toBe(1000)
-    await expect(idle.watch('none', { fromSeq: firstPositions }).next()).rejects.toMatchObject({
+    await incrementAndWatch(resumed)
+
+    // A client that was idle finds all keys, but cannot replay the logs of the removed chains.
+    await Promise.all(COUNTERS.map((key) => idleClient.put(`{${key}}late`, 'by an old map')))
+    expect(await keyCount(idleClient)).toBe(1000)
+    await expect(idleClient.watch('none', { fromSeq: firstPositions }).next()).rejects.toMatchObject({
       code: 'POSITION_LOST',
     })
     await until('moved keys expire', async () =>
       (await client.getMany(COUNTERS.map((key) => `{${key}}brief`))).every((found) => found === null),
     )
-    await repeatDuring(run(testing, 'scale', '--chains', '2', '--wait'), () => round(resumed))
+
+    await repeatDuring(run(testing, 'scale', '--chains', '2', '--wait'), () => incrementAndWatch(resumed))
     // The names of removed chains are not used again.
     expect((await cluster.chains()).map(({ chain }) => chain).sort()).toEqual(['c0', 'c3'])
   }))
@@ -91,6 +99,8 @@ test('slots are evened out by bytes, and backups of that time are whole', () =>
   withCluster({ coordinators: 1, chains: 2 }, async (testing) => {
     const [client, tree] = [await testing.connect(), testing.coordinator()]
     await fill(client, KEYS)
+
+    // Make the chains uneven, and even them out. Take backups whenever slots are moving.
     const paths: string[] = []
     const move = async () => {
       await run(testing, 'slots', 'move', '100-8191', '--to', 'c1', '--wait')
@@ -104,20 +114,20 @@ test('slots are evened out by bytes, and backups of that time are whole', () =>
       expect(countBackupKeys((await takeBackup(path, () => readClusterMetadata(tree))).chains)).toBe(KEYS)
       paths.push(path)
     })
+
     const { chains } = JSON.parse(await run(testing, 'slots', 'list', '--json'))
     expect(chains[0].keys + chains[1].keys).toBe(KEYS)
     expect(chains[0].bytes / chains[1].bytes).toBeCloseTo(1, 1)
+
+    // The first of these backups can be restored into a cluster of another shape.
     await withCluster({ coordinators: 1, servers: 1, replication: 1, chains: 3 }, async (other) => {
-      await run(other, 'restore', paths[0] ?? 'no backup was taken')
+      await run(other, 'restore', paths[0] ?? expect.fail('no backup was taken'))
       expect(await keyCount(await other.connect())).toBe(KEYS)
     })
   }))
 
 /** Writes the keys `key:0`, `key:1` and so on, many at a time. */
-async function fill(
-  client: { put(key: string, value: string): Promise<unknown> },
-  keys: number,
-): Promise<void> {
+async function fill(client: Client, keys: number): Promise<void> {
   let next = 0
   const work = async () => {
     while (next < keys) await client.put(`key:${next++}`, 'v'.repeat(100))

@@ -53,14 +53,18 @@ async function forwardedNode(host: string) {
 
 test('nodes behind forwarded ports form a cluster, and an error names the advertised address', async () => {
   const [a, b] = [await forwardedNode('127.0.1.1'), await forwardedNode('127.0.1.2')]
+
+  // A node refuses to advertise an address that does not lead to it.
   await refused(init('a', { host: '192.0.2.1' }), 'add --bind 0.0.0.0')
   await refused(init('a', { host: '127.0.1.9', bind: BIND_HOST }), 'cannot reach itself at 127.0.1.9:')
   await refused(init('a', { ...a.options, 'bind-ports': '1:2' }), '1 is not one of the advertised ports')
+
   const first = await found('a', a.options)
   const token = await tokenOf('a')
   await node('b', { ...b.options, join: token }).says('is ready')
   await node('c', { join: token }).says(REDUNDANT)
 
+  // Clients and commands work, and never see the bound address.
   await (await clientOf(['b'])).put('key', 'value')
   const password = readTrimmedFile(directory('a').passwordFile('admin')) ?? ''
   const redis = new Redis(directory('b').state.ports['redis-port'], '127.0.1.2', {
@@ -89,6 +93,7 @@ test('a separate coordinator and server advertise forwarded ports, also to clien
   const [peer, client, port, redisPort = 0] = advertised
   const common = (name: string) => [`--id=${name}`, `--data=${join(root, name)}`, '--http-port=0']
   await new Run(['server', ...common('n1'), '--bind=0.0.0.0']).says('--bind 0.0.0.0: anyone who can reach')
+
   new Run([
     'coordinator',
     ...common('coordinator-1'),
@@ -107,9 +112,11 @@ test('a separate coordinator and server advertise forwarded ports, also to clien
     `--bind=${BIND_HOST}`,
     `--bind-ports=${pairs.slice(2)}`,
   ]).says('registered')
+
   expect(await new Run(['put', 'key', 'value', `--url=catenary://${host}:${port}`]).status).toBe(0)
   const redis = new Redis(redisPort, host)
   onTestFinished(() => redis.disconnect())
-  // The third field of a slot range is its master, which begins with the host and the port.
-  expect((await redis.cluster('SLOTS'))[0]?.[2]?.slice(0, 2)).toEqual([host, redisPort])
+  const [range] = await redis.cluster('SLOTS')
+  const master = range?.[2] // after the first and the last slot
+  expect(master?.slice(0, 2)).toEqual([host, redisPort])
 })

@@ -33,6 +33,7 @@ async function startOnDisks(
       mount(join(directory, user), '--bind', join(diskOf(name), user))
     }
   }
+
   const cluster = await prepareLocalCluster({
     directory,
     entry: builtEntry(),
@@ -47,6 +48,7 @@ async function startOnDisks(
   await cluster.untilWhole({ timeoutMs: STORY_TIMEOUT_MS })
   const client = await connect({ servers: cluster.clientServers, timeoutMs: 60_000 })
   onTestFinished(() => client.close())
+
   const cli = (...words: string[]) => {
     const args = [builtEntry(), ...words, '--servers', cluster.clientServers.join(',')]
     return spawnSync(process.execPath, args, { encoding: 'utf8' })
@@ -58,18 +60,24 @@ async function startOnDisks(
 }
 
 /** Runs many writers at once until each is refused. @returns the stored keys, and the refused ones. */
-async function fillStore(client: Client, name: string, valueBytes: number, writers: number) {
-  const [stored, refused]: [string[], string[]] = [[], []]
+async function fillStore(
+  client: Client,
+  prefix: string,
+  { writers, valueBytes = LARGE_VALUE_BYTES }: { writers: number; valueBytes?: number },
+) {
+  const stored: string[] = []
+  const refused: string[] = []
   const value = new Uint8Array(valueBytes).fill(7)
   const write = async () => {
     for (;;) {
-      const key = `${name}/${Math.random()}`
+      const key = `${prefix}/${Math.random()}`
       const error = await client.put(key, value).then(() => null, errorOf)
-      if (error === null) stored.push(key)
-      else {
+      if (error !== null) {
         expect(error, error.message).toMatchObject({ code: 'DISK_FULL', outcome: 'definite' })
-        return void refused.push(key)
+        refused.push(key)
+        return
       }
+      stored.push(key)
     }
   }
   await Promise.all(Array.from({ length: writers }, write))
@@ -78,9 +86,11 @@ async function fillStore(client: Client, name: string, valueBytes: number, write
 
 const errorOf = (error: unknown) => error as StoreError
 const untilWritten = (client: Client, key: string) =>
-  until(
-    `${key} is written`,
-    async () => (await client.put(key, new Uint8Array(LARGE_VALUE_BYTES)).catch(() => 0)) !== 0,
+  until(`${key} is written`, () =>
+    client.put(key, new Uint8Array(LARGE_VALUE_BYTES)).then(
+      () => true,
+      () => false,
+    ),
   )
 const SMALL_DISKS = { n1: '90m', n2: '90m', n3: '90m' }
 
@@ -95,7 +105,7 @@ test.for(['craq', 'primary-backup'] as const)(
         protocol,
       },
     )
-    const { stored, refused } = await fillStore(client, 'large', LARGE_VALUE_BYTES, 40)
+    const { stored, refused } = await fillStore(client, 'large', { writers: 40 })
     // Values of 1 MB must fill about half of a 90 MiB disk, or more, before writes are refused.
     expect(stored.length).toBeGreaterThan(45)
     for (const key of refused) expect(await client.get(key)).toBeNull()
@@ -103,7 +113,7 @@ test.for(['craq', 'primary-backup'] as const)(
     expect(cli('backup', join(directory, 'backup')).status).toBe(0)
 
     // Unwritten changes count a little more than they take, so a few more values may fit later.
-    await fillStore(client, 'rest', LARGE_VALUE_BYTES, 1)
+    await fillStore(client, 'rest', { writers: 1 })
     const redis = await RedisWire.open(cluster.redisPort('n2'))
     const set = async () => redis.ask('set', `redis/${Math.random()}`, 'x'.repeat(LARGE_VALUE_BYTES))
     await until('Redis is refused', async () => (await set()).startsWith('-OOM '))
@@ -115,12 +125,13 @@ test.for(['craq', 'primary-backup'] as const)(
     const later = await connect({ servers: cluster.clientServers, timeoutMs: 60_000 })
     context.onTestFinished(() => later.close())
     for (const key of stored) expect((await later.get(key))?.value.length).toBe(LARGE_VALUE_BYTES)
+
     for (const key of stored.slice(0, 20)) await later.delete(key)
     // Each flush of the stores frees the pages of the deletes before it, so the room may return in parts.
-    let again = 0
+    let refilledCount = 0
     await until('the room of the deleted values is used again', async () => {
-      again += (await fillStore(later, 'again', LARGE_VALUE_BYTES, 8)).stored.length
-      return again > 12
+      refilledCount += (await fillStore(later, 'again', { writers: 8 })).stored.length
+      return refilledCount > 12 // most of the 20 deleted values
     })
     expectNoFailedWrite()
   },
@@ -132,7 +143,7 @@ test('many chains and small values do not exhaust the disk reserve', options, as
     { n1: '48m', n2: '48m', n3: '48m' },
     { chains: 6 },
   )
-  const { stored } = await fillStore(client, 'small', 1500, 200)
+  const { stored } = await fillStore(client, 'small', { writers: 200, valueBytes: 1500 })
   for (let i = 0; i < stored.length; i += 500)
     await Promise.all(stored.slice(i, i + 500).map((key) => client.delete(key)))
   await untilWritten(client, 'after deletes')
@@ -142,8 +153,8 @@ test('many chains and small values do not exhaust the disk reserve', options, as
 
 test('keys expire on full disks, and make room', options, async (context) => {
   const { client, expectNoFailedWrite } = await startOnDisks(context, SMALL_DISKS)
-  const { stored } = await fillStore(client, 'large', LARGE_VALUE_BYTES, 8)
-  await fillStore(client, 'rest', LARGE_VALUE_BYTES, 1)
+  const { stored } = await fillStore(client, 'large', { writers: 8 })
+  await fillStore(client, 'rest', { writers: 1 })
   for (const key of stored.slice(0, 20)) await client.expire(key, { inMs: 100 })
   await untilWritten(client, 'after expiry')
   expectNoFailedWrite()
@@ -165,6 +176,11 @@ test('a member with a small disk leaves without a failed write, and returns', op
   expectNoFailedWrite()
 })
 
+function tryToCreateLargeZnode(coordinator: string): void {
+  const words = ['znode', 'create', `/z${Math.random()}`, 'x'.repeat(100_000), '--coordinator', coordinator]
+  spawnSync(process.execPath, [builtEntry(), ...words], { timeout: 10_000 })
+}
+
 test('the cluster recovers after another program fills and frees all disks', options, async (context) => {
   const { cluster, client, diskOf } = await startOnDisks(context, SMALL_DISKS)
   await client.put('before', 'kept')
@@ -172,25 +188,14 @@ test('the cluster recovers after another program fills and frees all disks', opt
   const fill = (name: string) =>
     expect(() => writeFileSync(fillerOf(name), Buffer.alloc(100e6))).toThrow('ENOSPC')
   for (const name of Object.keys(SMALL_DISKS)) fill(name)
+
   // Even a delete needs room in the log, and so does a znode.
   const hasFailed = (name: string) => cluster.process(name).output.includes('ENOSPC')
   await until(
     'the head and the coordinator have failed',
     async () => {
       await client.delete('k'.repeat(4000), { timeoutMs: 500 }).catch(errorOf)
-      spawnSync(
-        process.execPath,
-        [
-          builtEntry(),
-          'znode',
-          'create',
-          `/z${Math.random()}`,
-          'x'.repeat(100_000),
-          '--coordinator',
-          cluster.address('coordinator-1'),
-        ],
-        { timeout: 10_000 },
-      )
+      tryToCreateLargeZnode(cluster.address('coordinator-1'))
       return hasFailed('coordinator-1') && Object.keys(SMALL_DISKS).some(hasFailed)
     },
     STORY_TIMEOUT_MS,
@@ -204,9 +209,10 @@ test('the cluster recovers after another program fills and frees all disks', opt
   await says('data server has stopped')
   fill(victim)
   await says('the disk has filled again')
+
   for (const name of Object.keys(SMALL_DISKS)) rmSync(fillerOf(name))
   cluster.process('coordinator-1').signal('SIGCONT')
   await untilWritten(client, 'after')
   await cluster.untilWhole({ timeoutMs: STORY_TIMEOUT_MS })
-  expect(Buffer.from((await client.get('before'))?.value ?? []).toString()).toBe('kept')
+  expect((await client.get('before'))?.text()).toBe('kept')
 })

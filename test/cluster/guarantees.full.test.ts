@@ -11,6 +11,9 @@ import { STORY_TIMEOUT_MS, until } from '../support/cluster.ts'
 import { type Coordinators, type LocatedClient, withCoordinators } from '../support/coordinators.ts'
 
 const PIPELINED = 3000
+const ACKS_BEFORE_KILL = 200
+/** The requests from this index on are sent as soon as the session has moved to another member. */
+const FIRST_AFTER_MOVE = 2000
 /** Long enough that no session expires because the machine is busy. */
 const SESSION_MS = 40_000
 const ATTEMPTS_MAX = 5
@@ -31,12 +34,13 @@ async function pipelineAcrossMove(
   await client.ensurePath(folder)
   const ephemeralPath = await client.create(`${folder}-here`, null, { ephemeral: true })
   const { sessionId } = client.session
+
   let acknowledged = 0
   let killing: Promise<void> | null = null
-  const losses: string[] = []
+  const losses: { isAfterKill: boolean }[] = []
   const moved = new Promise<void>((resolve) => {
     client.onState((state) => {
-      if (state === 'disconnected') losses.push(killing === null ? 'before the kill' : 'after the kill')
+      if (state === 'disconnected') losses.push({ isAfterKill: killing !== null })
       if (losses.length > 0 && state === 'connected') resolve()
     })
   })
@@ -47,14 +51,14 @@ async function pipelineAcrossMove(
     await moved
     victim.start()
   }
+
   const outcomes = await Promise.all(
     Array.from({ length: PIPELINED }, async (_, n) => {
-      // The last third of the requests is sent as soon as the session has moved to another member.
-      if (n >= (PIPELINED * 2) / 3) await moved
+      if (n >= FIRST_AFTER_MOVE) await moved
       try {
         await client.create(`${folder}/n-`, String(n), { sequential: true })
         acknowledged++
-        if (acknowledged === 200) killing = killAndRestart()
+        if (acknowledged === ACKS_BEFORE_KILL) killing = killAndRestart()
         return 'done'
       } catch (error) {
         if (!isCoordinatorError(error, 'CONNECTION_LOSS')) throw error
@@ -63,22 +67,26 @@ async function pipelineAcrossMove(
     }),
   )
   await killing
-  const [movedTo, isUndisturbed] = [member(), losses.join() === 'after the kill']
-  const happened = await numbersInOrder(client, folder)
-  expect(happened).toEqual([...happened].sort((a, b) => a - b))
-  const missing = outcomes.flatMap((outcome, n) => (happened.includes(n) ? [] : [{ n, outcome }]))
+  const movedTo = member()
+  const isUndisturbed = losses.length === 1 && losses.every(({ isAfterKill }) => isAfterKill)
+
+  const applied = await numbersInOrder(client, folder)
+  expect(applied).toEqual([...applied].sort((a, b) => a - b))
+  const missing = outcomes.flatMap((outcome, n) => (applied.includes(n) ? [] : [{ n, outcome }]))
   expect(missing.filter(({ outcome }) => outcome === 'done')).toEqual([])
+
   // The session is still the same, and has kept its state.
   expect(client.session.sessionId).toBe(sessionId)
   expect((await client.exists(ephemeralPath))?.ephemeralOwner).toBe(sessionId)
+
   if (!isUndisturbed) return false
   expect(movedTo).not.toBe(first)
-  expect(outcomes.slice((PIPELINED * 2) / 3)).toEqual(Array(PIPELINED / 3).fill('done'))
-  const [begin, end] = [missing[0]?.n ?? 0, missing.at(-1)?.n ?? -1]
-  expect(missing.length, 'a gap in the middle of what was sent over one connection').toBe(end - begin + 1)
-  console.log(
-    `${first} killed after 200 of ${PIPELINED}: ${happened.length} done, ${missing.length} lost, in order; the session went to ${movedTo}`,
-  )
+  expect(outcomes.slice(FIRST_AFTER_MOVE)).toEqual(Array(PIPELINED - FIRST_AFTER_MOVE).fill('done'))
+  const gapStart = missing[0]?.n ?? 0
+  expect(
+    missing.map(({ n }) => n),
+    'the lost requests are consecutive',
+  ).toEqual(missing.map((_, i) => gapStart + i))
   return true
 }
 
@@ -170,6 +178,7 @@ async function eventBeforeData(coordinators: Coordinators, path: string): Promis
       shown = replies.at(-1) ?? ''
     }
     await written
+
     const arrivals = reader.arrivals.slice(from)
     const event = arrivals.findIndex((arrival) => 'path' in arrival)
     const newer = arrivals.findIndex(
@@ -203,8 +212,8 @@ async function expiredIsRefused(coordinators: Coordinators, path: string): Promi
     return (await writer.exists(`${path}/silent`)) === null
   })
   await expect(silent.set(path, 'too late')).rejects.toThrow(Disconnected)
-  const again = RawClient.connect(addressOf(coordinators, await leader()), { session })
-  await expect(again).rejects.toThrow(Expired)
+  const reconnecting = RawClient.connect(addressOf(coordinators, await leader()), { session })
+  await expect(reconnecting).rejects.toThrow(Expired)
   await writer.sync()
   expect(textOf((await writer.getData(path)).data)).toBe('in time')
 }
@@ -221,6 +230,7 @@ async function freshAfterLag(coordinators: Coordinators, path: string): Promise<
   const laggingClient = await RawClient.connect(addressOf(coordinators, lagging))
   const mover = await RawClient.connect(addressOf(coordinators, await leader()))
   await laggingClient.sync()
+
   cluster.process(lagging).signal('SIGSTOP')
   let answers: Promise<[Reply<'sync'>, string | null]>
   try {
@@ -232,21 +242,18 @@ async function freshAfterLag(coordinators: Coordinators, path: string): Promise<
   } finally {
     cluster.process(lagging).signal('SIGCONT')
   }
-  let moved: RawClient | null = null
-  let refusals = 0
-  await until('it is let in', async () => {
+
+  let moved = null as RawClient | null
+  await until('the lagging member accepts the session', async () => {
     moved = await RawClient.connect(addressOf(coordinators, lagging), {
       session: mover.session,
       lastZxid: mover.lastZxid,
     }).catch(() => null)
-    if (moved === null) refusals++
     return moved !== null
   })
-  const at = moved as RawClient | null
-  expect(await at?.get(path), 'a session moved to a member that is behind it').toBe('new')
+  expect(await moved?.get(path), 'a session moved to a member that is behind it').toBe('new')
   const [synced, fresh] = await answers
   expect(synced.err).toBe(0)
   expect(fresh, 'stale after a sync').toBe('new')
-  console.log(`${lagging} lagged: ${refusals} tries of a session that had seen more were in vain`)
-  await Promise.all([laggingClient.close(), at?.close()])
+  await Promise.all([laggingClient.close(), moved?.close()])
 }

@@ -1,10 +1,38 @@
 import { expect, test } from 'vitest'
+import type { Client } from '../../client/index.ts'
 import { StoreError } from '../../protocol/errors.ts'
 import { STORY_TIMEOUT_MS, until, withCluster } from '../support/cluster.ts'
 
 /** The values fill several pages of a copy. */
 const KEYS = Array.from({ length: 100 }, (_, i) => `key-${i}`)
 const contentOf = (key: string) => key.padEnd(10_000, '.')
+
+/** Starts three loops that increment one counter. `sums` has the result of each acknowledged increment. */
+function startIncrements(client: Client) {
+  const sums: number[] = []
+  let indefiniteCount = 0
+  let isOver = false
+  const count = async () => {
+    while (!isOver) {
+      try {
+        sums.push(await client.increment('counter'))
+      } catch (error) {
+        if (!(error instanceof StoreError)) throw error
+        if (error.outcome === 'indefinite') indefiniteCount++
+      }
+    }
+  }
+  const untilCounted = (when: string) => {
+    const before = sums.length
+    return until(`increments succeed ${when}`, () => sums.length > before + 20)
+  }
+  const counters = Promise.all([count(), count(), count()])
+  const stop = async () => {
+    isOver = true
+    await counters
+  }
+  return { sums, indefiniteCount: () => indefiniteCount, untilCounted, stop }
+}
 
 test(
   'hermes survives kill -9 under load, copies to a member with an empty disk, and returns after a power cut',
@@ -19,48 +47,32 @@ test(
         const textOf = async (key: string) => Buffer.from((await client.get(key))?.value ?? []).toString()
         await Promise.all(KEYS.map((key) => client.put(key, contentOf(key))))
 
-        const sums: number[] = []
-        let indefiniteCount = 0
-        let isOver = false
-        const count = async () => {
-          while (!isOver) {
-            try {
-              sums.push(await client.increment('counter'))
-            } catch (error) {
-              if (!(error instanceof StoreError)) throw error
-              if (error.outcome === 'indefinite') indefiniteCount++
-            }
-          }
-        }
-        const untilCounted = (when: string) => {
-          const before = sums.length
-          return until(`increments succeed ${when}`, () => sums.length > before + 20)
-        }
-        const counters = Promise.all([count(), count(), count()])
+        const load = startIncrements(client)
         try {
           // In the end, every member has got all its data by a copy.
           for (const name of names) {
-            await untilCounted('with all members')
+            await load.untilCounted('with all members')
             await cluster.process(name).kill()
-            await untilCounted(`without ${name}`)
+            await load.untilCounted(`without ${name}`)
             if (name === names[0]) await cluster.wipe(name)
             cluster.process(name).start()
             await cluster.untilWhole()
           }
+
           await Promise.all(names.map((name) => cluster.process(name).kill()))
           for (const name of names) cluster.process(name).start()
-          await untilCounted('after the power cut')
+          await load.untilCounted('after the power cut')
         } finally {
-          isOver = true
-          await counters
+          await load.stop()
         }
         await cluster.untilWhole()
 
         // Each acknowledged increment counts once. One with an indefinite outcome may or may not count.
+        const { sums } = load
         expect(new Set(sums).size).toBe(sums.length)
         const total = Number(await textOf('counter'))
         expect(total).toBeGreaterThanOrEqual(sums.length)
-        expect(total).toBeLessThanOrEqual(sums.length + indefiniteCount)
+        expect(total).toBeLessThanOrEqual(sums.length + load.indefiniteCount())
         for (const key of KEYS) expect(await textOf(key)).toBe(contentOf(key))
         for (const name of names)
           expect((await cluster.serverStatus(name))?.replicas[0]).toMatchObject({ keys: KEYS.length + 1 })

@@ -36,7 +36,10 @@ const run = async (node: LocalNode, script: string): Promise<string> =>
 /** Starts a script that follows changes. Returns a promise of its end. */
 function follow(node: LocalNode, script: string): Promise<unknown> {
   const child = spawn('sh', ['-c', withNodeSetup(node, script)], { cwd, stdio: 'ignore', detached: true })
-  onTestFinished(() => void (child.exitCode === null && process.kill(-(child.pid as number), 'SIGKILL')))
+  onTestFinished(() => {
+    // A negative pid names the process group, which includes curl.
+    if (child.exitCode === null) process.kill(-(child.pid as number), 'SIGKILL')
+  })
   return once(child, 'close')
 }
 
@@ -56,21 +59,27 @@ test('each request has its own login, and a stream ends with its grant', async (
   const password = ['--password-file', join(cwd, 'ann.password')]
   await cluster.command('user', 'add', 'ann', 'read:user:', ...password)
   const node = cluster.node('n3')
-  // `${STORE#*@}` is the address without its login. `rest` has the path and the closing quote of the URL.
-  const curl = (rest: string) => `curl -sN -u 'ann:a long password for ann' "https://\${STORE#*@}${rest}`
-  await expect.poll(() => run(node, curl('/kv/user:1"')), { timeout: 60_000 }).toBe('Ada')
-  for (const rest of [
-    '/kv/greeting"',
-    '/kv/user:1" -X DELETE',
-    '/kv/user:1" -X PUT',
-    '/kv?prefix=user"',
-    '/changes"',
-  ])
-    expect(await run(node, curl(rest))).toContain('"code":"FORBIDDEN"')
-  expect(await run(node, `curl -s https://\${STORE#*@}/kv/user:1`)).toContain('"code":"UNAUTHENTICATED"')
-  expect(await run(node, `curl -s http\${STORE#https}/kv/user:1`)).toContain('use https')
+  // `${STORE#*@}` is the address without its login.
+  const curlAsAnn = (path: string) =>
+    `curl -sN -u 'ann:a long password for ann' "https://\${STORE#*@}${path}"`
+
+  await expect.poll(() => run(node, curlAsAnn('/kv/user:1')), { timeout: 60_000 }).toBe('Ada')
+  const forbidden = [
+    curlAsAnn('/kv/greeting'),
+    `${curlAsAnn('/kv/user:1')} -X DELETE`,
+    `${curlAsAnn('/kv/user:1')} -X PUT`,
+    curlAsAnn('/kv?prefix=user'),
+    curlAsAnn('/changes'),
+  ]
+  for (const line of forbidden) expect(await run(node, line)).toContain('"code":"FORBIDDEN"')
+
+  const withoutLogin = `curl -s https://\${STORE#*@}/kv/user:1`
+  expect(await run(node, withoutLogin)).toContain('"code":"UNAUTHENTICATED"')
+  const withoutTls = `curl -s http\${STORE#https}/kv/user:1`
+  expect(await run(node, withoutTls)).toContain('use https')
+
   writeFileSync(join(cwd, 'events'), '')
-  const ended = follow(node, curl('/changes?prefix=user:" > events'))
+  const ended = follow(node, `${curlAsAnn('/changes?prefix=user:')} > events`)
   await expect.poll(events, { timeout: 60_000 }).toContain('event: ready')
   await cluster.command('user', 'remove', 'ann')
   await ended
@@ -82,6 +91,7 @@ test('a stream resumes at another node after the death of the head, and after a 
   writeFileSync(join(cwd, 'events'), '')
   const ended = follow(head, exampleBelow('`/changes` sends', PAGE).code)
   await expect.poll(events, { timeout: 60_000 }).toContain('event: ready')
+
   const acknowledged: string[] = []
   const write = async (count: number) => {
     for (let i = 0; i < count; i++) {
@@ -94,13 +104,19 @@ test('a stream resumes at another node after the death of the head, and after a 
       acknowledged.push(value)
     }
   }
+
+  // The head dies beside the writes, which ends the stream.
   await write(8)
   await Promise.all([write(16), head.kill(), ended])
   expect(await run(tail, 'curl -s $STORE/kv/greeting7')).toBe(acknowledged.at(-1))
   head.start()
   await cluster.untilWhole()
+
+  // Some keys move to a new chain.
   await Promise.all([write(16), cluster.command('scale', '--chains', '2', '--wait')])
   await write(8)
+
+  // The resumed stream delivers every write that the first one has missed.
   void follow(tail, exampleBelow('Resume at any node', PAGE).code)
   const seen = () => [...new Set(Array.from(events().matchAll(/"value":"(v\d+)"/g), ([, value]) => value))]
   await expect.poll(() => seen().sort(), { timeout: 60_000 }).toEqual(acknowledged.toSorted())

@@ -29,13 +29,19 @@ import {
 useNodes()
 
 const NAMES = ['a', 'b', 'c'] as const
+const NODE_OF_SERVER: Readonly<Record<string, string>> = { n1: 'a', n2: 'b', n3: 'c' }
+const NO_SHELL_SETUP = ':'
+/** The protocol version and directory format of 0.4.0. Finishing the upgrade raises both. */
+const OLD_VERSIONS = { protocol: 10, format: 7 }
+const NEW_VERSIONS = { protocol: 11, format: 8 }
+const FILES_WITH_FORMAT = ['node.json', 'server/identity.json', 'coordinator/identity.json']
 const REMINDER = 'catenary upgrade finish'
 
-/** Returns the format numbers in three files of a node. So three nodes give nine numbers. */
+/** Returns the format numbers in the files of a node. */
 const formatsOf = (name: string): number[] =>
-  ['node.json', 'server/identity.json', 'coordinator/identity.json'].map(
-    (file) => JSON.parse(readFileSync(join(root, name, file), 'utf8')).format,
-  )
+  FILES_WITH_FORMAT.map((file) => JSON.parse(readFileSync(join(root, name, file), 'utf8')).format)
+
+const inAllFiles = (format: number) => Array(NAMES.length * FILES_WITH_FORMAT.length).fill(format)
 
 const configOfChain = () =>
   withTemporarySession(sessionAt('a'), async (tree) => {
@@ -48,28 +54,30 @@ const versionOfChain = async () => (await configOfChain())?.protocolVersion
 /** Founds a cluster of three nodes of 0.4.0, and connects a client of each release. */
 async function startEarlierCluster() {
   const release = buildOfCommit(LAST_RELEASE_COMMIT)
-  const earlier = join(release, 'dist/cli/main.js')
+  const oldProgram = join(release, 'dist/cli/main.js')
   const runs = new Map<string, Run>()
   const start = (name: string, program: string, more = {}) => {
-    const run = new Run(['node', ...flagsOf(name, more)], ':', program)
+    const run = new Run(['node', ...flagsOf(name, more)], NO_SHELL_SETUP, program)
     runs.set(name, run)
     return run
   }
-  const roll = async (names: readonly string[], program: string) => {
+  const restartWith = async (names: readonly string[], program: string) => {
     for (const name of names) {
       await runs.get(name)?.end('SIGTERM')
       await start(name, program).says(REDUNDANT)
     }
   }
 
-  const founding = new Run(['node', 'init', ...flagsOf('a', {})], ':', earlier)
+  const founding = new Run(['node', 'init', ...flagsOf('a', {})], NO_SHELL_SETUP, oldProgram)
   expect(await founding.status, founding.output).toBe(0)
-  await start('a', earlier).says('is ready')
-  await start('b', earlier, { join: joinTokenIn(founding.output) }).says('is ready')
-  await start('c', earlier, { join: joinTokenIn(founding.output) }).says(REDUNDANT)
+  await start('a', oldProgram).says('is ready')
+  await start('b', oldProgram, { join: joinTokenIn(founding.output) }).says('is ready')
+  await start('c', oldProgram, { join: joinTokenIn(founding.output) }).says(REDUNDANT)
 
   // One application has the client of 0.4.0, and the other that of this build.
-  const library: { connect: typeof connect } = createRequire(earlier)(join(release, 'dist/client/index.cjs'))
+  const library: { connect: typeof connect } = createRequire(oldProgram)(
+    join(release, 'dist/client/index.cjs'),
+  )
   const login = { user: 'app', password: passwordOf('app'), tls: {} }
   const oldClient = await library.connect({
     servers: NAMES.map(addressOf),
@@ -78,62 +86,68 @@ async function startEarlierCluster() {
     connectTimeoutMs: 60_000,
   })
   const newClient = await clientOf(NAMES)
-  return { earlier, runs, start, roll, oldClient, newClient }
+  return { oldProgram, runs, start, restartWith, oldClient, newClient }
 }
 
 test('every node can go back to 0.4.0 until the upgrade is finished, and none afterwards', async () => {
-  const { earlier, runs, start, roll, oldClient, newClient } = await startEarlierCluster()
+  const { oldProgram, runs, start, restartWith, oldClient, newClient } = await startEarlierCluster()
   const health = async () => (await command('health', NAMES)).output
   const finish = () => command('upgrade finish', NAMES)
   const mirrors = await Promise.all([oldClient, newClient].map((client) => client.view('count').mirror()))
   onTestFinished(() => oldClient.close())
+
+  // Both clients keep incrementing a counter.
   let isWriting = true
   let count = 0
   const writing = Promise.all(
     [oldClient, newClient].map(async (client) => {
-      for (; isWriting; await sleep(10)) {
+      while (isWriting) {
         await client.increment('count')
         count++
+        await sleep(10)
       }
     }),
   )
   writing.catch(() => {}) // it is awaited below
 
   try {
+    // The upgrade cannot be finished while a node runs 0.4.0.
     expect(await health()).not.toContain(REMINDER)
     expect(await finish()).toMatchObject({ status: 1, output: expect.stringContaining('Upgrade its nodes') })
-    await roll(['a', 'b'], PROGRAM)
+    await restartWith(['a', 'b'], PROGRAM)
     expect(await health()).toContain(`Upgrade n3, coordinator n3. Then, run \`${REMINDER}\``)
     expect(await finish()).toMatchObject({ status: 1, output: expect.stringContaining('still runs at n3') })
-    await roll(['c'], PROGRAM)
+    await restartWith(['c'], PROGRAM)
     await expect.poll(health).toMatch(/proved itself, run `catenary upgrade finish`.*\nall is well/s)
 
     // What this build writes meanwhile must suit 0.4.0, too.
     const backup = join(root, 'all.backup')
     for (const words of ['settings --plain-redis off', 'scrub', 'compact', `backup ${backup}`])
       expect(await command(words, NAMES), words).toMatchObject({ status: 0 })
-    expect(await new Run(['backup', 'verify', backup], ':', earlier).status).toBe(0)
-    // 0.4.0 has protocol version 10 and directory format 7. Finishing the upgrade raises them to 11 and 8.
-    expect(await versionOfChain()).toBe(10)
+    expect(await new Run(['backup', 'verify', backup], NO_SHELL_SETUP, oldProgram).status).toBe(0)
+    expect(await versionOfChain()).toBe(OLD_VERSIONS.protocol)
 
-    await roll(NAMES, earlier)
+    // All nodes go back, and are upgraded again.
+    await restartWith(NAMES, oldProgram)
     await expect.poll(health).toContain('all is well')
-    await roll(NAMES, PROGRAM)
+    await restartWith(NAMES, PROGRAM)
 
+    // Finishing needs every node, and only finishing raises the versions.
     await runs.get('c')?.end('SIGTERM')
     expect(await finish()).toMatchObject({ status: 1, output: expect.stringContaining('release of n3') })
     await start('c', PROGRAM).says(REDUNDANT)
-    expect(NAMES.flatMap(formatsOf)).toEqual(Array(9).fill(7))
+    expect(NAMES.flatMap(formatsOf)).toEqual(inAllFiles(OLD_VERSIONS.format))
     expect(await finish()).toMatchObject({ status: 0, output: expect.stringContaining('is finished') })
-    await expect.poll(() => NAMES.flatMap(formatsOf)).toEqual(Array(9).fill(8))
-    await expect.poll(versionOfChain).toBe(11)
+    await expect.poll(() => NAMES.flatMap(formatsOf)).toEqual(inAllFiles(NEW_VERSIONS.format))
+    await expect.poll(versionOfChain).toBe(NEW_VERSIONS.protocol)
     expect(await health()).not.toContain(REMINDER)
     expect(await finish()).toMatchObject({ status: 0, output: expect.stringContaining('nothing to finish') })
 
-    await refused(start('d', earlier, { join: await tokenOf('a') }), 'Install that release here')
+    // From now on, 0.4.0 can neither join nor restart.
+    await refused(start('d', oldProgram, { join: await tokenOf('a') }), 'Install that release here')
     await runs.get('c')?.end('SIGTERM')
-    await refused(start('c', earlier), 'has format 8')
-    await roll(['c', 'a', 'b'], PROGRAM)
+    await refused(start('c', oldProgram), 'has format 8')
+    await restartWith(['c', 'a', 'b'], PROGRAM)
     await expect.poll(health).toContain('all is well')
   } finally {
     isWriting = false
@@ -144,33 +158,51 @@ test('every node can go back to 0.4.0 until the upgrade is finished, and none af
   for (const mirror of mirrors) expect(await mirror.get('')).toBe(count)
 })
 
+const PIPELINE_KEYS = 200
+const PIPELINE_WRITES = 3 * PIPELINE_KEYS
+/** How often each special kind of write occurs in a pipeline. */
+const ONE_IN = { expiring: 11, deletion: 13, large: 97 }
+
+/** Returns the value of a pipeline's write, or null if that write is a deletion. */
+function valueOfWrite(round: number, index: number): string | null {
+  if (index % ONE_IN.deletion === 0) return null
+  return `${round}:${index}:`.padEnd(index % ONE_IN.large === 0 ? 40_000 : 20, '.')
+}
+
+function sendPipeline(client: Client, prefix: string, round: number): Promise<unknown>[] {
+  return Array.from({ length: PIPELINE_WRITES }, (_, index) => {
+    const key = `${prefix}${index % PIPELINE_KEYS}`
+    const value = valueOfWrite(round, index)
+    if (value === null) return client.delete(key)
+    if (index % ONE_IN.expiring === 0) return client.put(key, value, { expiresInMs: 3_600_000 })
+    return client.put(key, value)
+  })
+}
+
+/** The last write of each key decides its value. */
+const valuesAfterPipeline = (round: number) =>
+  Array.from({ length: PIPELINE_KEYS }, (_, i) => valueOfWrite(round, PIPELINE_WRITES - PIPELINE_KEYS + i))
+
 test('a chain of 0.4.0 and this build works in every order of its members', async () => {
-  const { earlier, roll, oldClient, newClient } = await startEarlierCluster()
+  const { oldProgram, restartWith, oldClient, newClient } = await startEarlierCluster()
   const clients = [oldClient, newClient]
-  const isNew = new Set<string>()
+  const upgraded = new Set<string>()
   const members = async () =>
-    (await configOfChain())?.members.map(({ server }) => NAMES[Number(server.slice(1)) - 1] as string) ?? []
+    (await configOfChain())?.members.map(({ server }) => NODE_OF_SERVER[server] ?? server) ?? []
   const orders: string[] = []
   let count = 0
 
-  /** Sends pipelines with repeated keys, deletions, expiry times and large values, and reads them. */
+  /** Each client sends a pipeline, and then reads the keys of both at several replicas. */
   async function writeAndRead(): Promise<void> {
-    const textOf = (i: number) => `${orders.length}:${i}:`.padEnd(i % 97 === 0 ? 40_000 : 20, '.')
-    const write = (client: Client, key: string, i: number) =>
-      i % 13 === 0
-        ? client.delete(key)
-        : i % 11 === 0
-          ? client.put(key, textOf(i), { expiresInMs: 3_600_000 })
-          : client.put(key, textOf(i))
     await Promise.all(
       clients.flatMap((client, c) => [
-        ...Array.from({ length: 600 }, (_, i) => write(client, `${c}:${i % 200}`, i)),
+        ...sendPipeline(client, `${c}:`, orders.length),
         client.increment('count'),
       ]),
     )
     count += clients.length
-    // Each client has written its 200 keys three times, so the writes 400 to 599 decide the values.
-    const last = Array.from({ length: 200 }, (_, i) => ((400 + i) % 13 === 0 ? null : textOf(400 + i)))
+
+    const last = valuesAfterPipeline(orders.length)
     const keys = [...clients.keys()].flatMap((c) => last.map((_, i) => `${c}:${i}`))
     for (const client of clients)
       for (const readPolicy of ['head', 'tail', 'no-tail'] as const) {
@@ -184,10 +216,10 @@ test('a chain of 0.4.0 and this build works in every order of its members', asyn
     // The head restarts and becomes the tail. In this sequence, each pattern of three releases occurs once.
     for (const next of 'NONNNOOO') {
       const [head = ''] = await members()
-      if (next === 'N') isNew.add(head)
-      else isNew.delete(head)
-      await Promise.all([roll([head], next === 'N' ? PROGRAM : earlier), writeAndRead()])
-      orders.push((await members()).map((name) => (isNew.has(name) ? 'N' : 'O')).join(''))
+      if (next === 'N') upgraded.add(head)
+      else upgraded.delete(head)
+      await Promise.all([restartWith([head], next === 'N' ? PROGRAM : oldProgram), writeAndRead()])
+      orders.push((await members()).map((name) => (upgraded.has(name) ? 'N' : 'O')).join(''))
       await writeAndRead()
       expect(await command('scrub', NAMES), 'the stores are equal').toMatchObject({ status: 0 })
     }

@@ -22,7 +22,7 @@ import { buildOfCommit, LAST_RELEASE_COMMIT } from '../support/build-of-commit.t
 import { builtEntry, ms, STORY_TIMEOUT_MS, until } from '../support/cluster.ts'
 
 /** The time limit of each request and each wait. It only catches a hang. */
-const PATIENCE_MS = 180_000
+const WAIT_TIMEOUT_MS = 180_000
 const TIMEOUT_OPTION = '--timeout=60s'
 const COUNTER_COUNT = 8
 /** The keys that the last release stores, and that nobody writes again. */
@@ -51,7 +51,7 @@ test('nodes keep every write from an upgrade to a restore', { timeout: 2 * STORY
     const output = await cluster.repeat(() => cluster.command('upgrade', 'finish'))
     expect(output).toMatch(/is finished|nothing to finish/)
     await expect
-      .poll(async () => (await cluster.chains()).map(protocolVersionOf), { timeout: PATIENCE_MS })
+      .poll(async () => (await cluster.chains()).map(protocolVersionOf), { timeout: WAIT_TIMEOUT_MS })
       .toEqual([SUPPORTED_PROTOCOL_VERSIONS.newest])
   })
 
@@ -78,16 +78,16 @@ test('nodes keep every write from an upgrade to a restore', { timeout: 2 * STORY
   })
 
   await writer.during('a Redis client finds the master, and reads and writes', async () => {
-    expect(await askRedis(cluster, (redis) => redis.get('old:1'))).toBe(OLD_KEYS['old:1'])
-    await askRedis(cluster, (redis) => redis.set('greeting:redis', GREETINGS['greeting:redis']))
-    await askRedis(cluster, (redis) => redis.hset('user:1', HASH))
+    expect(await callRedis(cluster, (redis) => redis.get('old:1'))).toBe(OLD_KEYS['old:1'])
+    await callRedis(cluster, (redis) => redis.set('greeting:redis', GREETINGS['greeting:redis']))
+    await callRedis(cluster, (redis) => redis.hset('user:1', HASH))
   })
 
   await writer.during('an HTTP client writes at one node, and reads at all', async () => {
-    await askHttp(cluster, cluster.node('n1'), { key: 'greeting:http', put: GREETINGS['greeting:http'] })
+    await callHttp(cluster, cluster.node('n1'), { key: 'greeting:http', put: GREETINGS['greeting:http'] })
     for (const node of cluster.nodes)
       for (const [key, value] of Object.entries(GREETINGS))
-        expect(await askHttp(cluster, node, { key })).toBe(value)
+        expect(await callHttp(cluster, node, { key })).toBe(value)
   })
 
   const backup = join(cluster.options.directory, 'all.backup')
@@ -139,14 +139,17 @@ class Writer {
   }
 
   async #write(client: Client): Promise<void> {
-    for (; !this.#isStopped; await sleep(20)) {
+    while (!this.#isStopped) {
       const counter = this.count % COUNTER_COUNT
       const value = await client.increment(`counter:${counter}`)
-      const expected = countersAfter(++this.count)
+      this.count++
+      const expected = countersAfter(this.count)
       expect(value, `the result of write ${this.count}`).toBe(expected[counter])
-      if (this.mirror === null) continue
-      const mirrored = await Promise.all(expected.map((_, n) => this.mirror?.get(`${n}`)))
-      expect(mirrored, `the mirror after write ${this.count}`).toEqual(expected)
+      if (this.mirror !== null) {
+        const mirrored = await Promise.all(expected.map((_, n) => this.mirror?.get(`${n}`)))
+        expect(mirrored, `the mirror after write ${this.count}`).toEqual(expected)
+      }
+      await sleep(20)
     }
   }
 
@@ -158,10 +161,10 @@ class Writer {
   /** Waits until each counter was written again, and the mirror has then answered from its own memory. */
   async progress(): Promise<void> {
     const { count, mirror } = this
-    await until('writes are acknowledged', () => this.count > count + 2 * COUNTER_COUNT, PATIENCE_MS)
+    await until('writes are acknowledged', () => this.count > count + 2 * COUNTER_COUNT, WAIT_TIMEOUT_MS)
     if (mirror === null) return
     const { hits } = mirror.stats
-    await until('the mirror answers from memory', () => mirror.stats.hits > hits, PATIENCE_MS)
+    await until('the mirror answers from memory', () => mirror.stats.hits > hits, WAIT_TIMEOUT_MS)
   }
 
   stop(): Promise<void> {
@@ -223,14 +226,14 @@ async function findHead(cluster: LocalNodes): Promise<LocalNode> {
 }
 
 async function openClient(cluster: LocalNodes, more: Partial<ConnectOptions> = {}): Promise<Client> {
-  const timeouts = { timeoutMs: PATIENCE_MS, connectTimeoutMs: PATIENCE_MS }
+  const timeouts = { timeoutMs: WAIT_TIMEOUT_MS, connectTimeoutMs: WAIT_TIMEOUT_MS }
   const client = await connect({ ...cluster.connectOptions, ...timeouts, ...more })
   onTestFinished(() => client.close())
   return client
 }
 
 /** Sends a command with ioredis, which asks the nodes as sentinels for the master (docs/using/REDIS.md). */
-function askRedis<Reply>(cluster: LocalNodes, ask: (redis: Redis) => Promise<Reply>): Promise<Reply> {
+function callRedis<Reply>(cluster: LocalNodes, send: (redis: Redis) => Promise<Reply>): Promise<Reply> {
   const { user: username, password, tls } = cluster.connectOptions
   return cluster.repeat(() => {
     const redis = new Redis({
@@ -249,12 +252,16 @@ function askRedis<Reply>(cluster: LocalNodes, ask: (redis: Redis) => Promise<Rep
       commandTimeout: 60_000,
     })
     redis.on('error', console.error)
-    return ask(redis).finally(() => redis.disconnect())
+    return send(redis).finally(() => redis.disconnect())
   })
 }
 
 /** Reads a key, or writes the value `put`. Returns the body of the first response that is no server error. */
-function askHttp(cluster: LocalNodes, node: LocalNode, call: { key: string; put?: string }): Promise<string> {
+function callHttp(
+  cluster: LocalNodes,
+  node: LocalNode,
+  call: { key: string; put?: string },
+): Promise<string> {
   const { user, password, tls } = cluster.connectOptions
   const options = { ...tls, auth: `${user}:${password}`, method: call.put === undefined ? 'GET' : 'PUT' }
   return cluster.repeat(async () => {

@@ -1,3 +1,4 @@
+/** Tests `catenary coordinator recover` after all coordinators, or most of them, are lost for good. */
 import { chmodSync, chownSync, readdirSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
@@ -7,7 +8,7 @@ import { catenary } from '../cli/run-catenary.ts'
 import { STORY_TIMEOUT_MS, type TestCluster, until, withCluster } from '../support/cluster.ts'
 import { ClusterLoad } from '../support/cluster-load.ts'
 
-const SHAPE = { sessionTimeoutMs: 1000 } as const
+const CLUSTER_OPTIONS = { sessionTimeoutMs: 1000 } as const
 
 async function whoHears(cluster: LocalCluster): Promise<boolean[]> {
   const statuses = await Promise.all(cluster.servers.map(({ name }) => cluster.serverStatus(name)))
@@ -51,122 +52,156 @@ async function loseCoordinators(cluster: LocalCluster): Promise<void> {
   for (const process of cluster.coordinators) process.start()
 }
 
+async function createApplicationZnodes(testing: TestCluster): Promise<void> {
+  const app = testing.coordinator()
+  await app.create('/app', 'first')
+  for (const value of ['second', 'third']) await app.setData('/app', value)
+  const names = [0, 1].map(() => app.create('/app/n-', 'queued', { sequential: true }))
+  expect(await Promise.all(names)).toEqual(['/app/n-0000000000', '/app/n-0000000001'])
+  await app.close()
+}
+
+async function expectApplicationZnodes(testing: TestCluster): Promise<void> {
+  const app = testing.coordinator()
+  const { data, stat } = await app.getData('/app')
+  expect(new TextDecoder().decode(data)).toBe('third')
+  expect(stat.version).toBe(2)
+  // The name of a sequential znode ends with ten digits. The numbers 0 and 1 must not be used again.
+  expect(Number((await app.create('/app/n-', '', { sequential: true })).slice(-10))).toBeGreaterThan(1)
+  await app.close()
+}
+
+async function expectIncompleteBackup(cluster: LocalCluster): Promise<void> {
+  const lost = join(cluster.options.directory, 'lost.backup')
+  const taken = await catenary(['backup', 'take', lost, '--servers', cluster.clientServers.join(',')])
+  // Status 3 means that the backup is incomplete: it lacks the coordinators' tree.
+  expect(taken, taken.stderr).toMatchObject({ status: 3 })
+  expect(await catenary(['backup', 'verify', lost])).toMatchObject({ status: 3 })
+}
+
+/** Restarts the servers with empty coordinators. The recovery must refuse until every member answers. */
+async function recoverAfterFullStop(testing: TestCluster): Promise<void> {
+  const { cluster } = testing
+  await cluster.stop()
+  await loseCoordinators(cluster)
+  const [missing, ...others] = cluster.servers
+  for (const server of others) server.start()
+  await until('n3 answers', async () => (await cluster.serverStatus('n3')) !== null)
+  const status = await catenary(['status', '--servers', cluster.clientServers.join(',')])
+  expect(status.stdout).toMatch(/! n3 is not ready: the coordinators (have not admitted|serve another)/)
+  const withoutN1 = await recover(testing, '--timeout', '3s')
+  expect(withoutN1.status).toBe(1)
+  expect(withoutN1.stderr).toContain('n1, a member in epoch')
+
+  missing?.start()
+  await until('n1 answers', async () => (await cluster.serverStatus('n1')) !== null)
+  const second = await recover(testing)
+  expect(second, second.stderr).toMatchObject({ status: 0 })
+}
+
 test(
   'all coordinators are lost: one command gives new ones the tree, and nothing acknowledged is lost',
   { timeout: STORY_TIMEOUT_MS },
   () =>
-    withCluster(SHAPE, async (test) => {
-      const { cluster } = test
-      const id = await clusterId(test)
-      const load = await ClusterLoad.start(test)
+    withCluster(CLUSTER_OPTIONS, async (testing) => {
+      const { cluster } = testing
+      const id = await clusterId(testing)
+      const load = await ClusterLoad.start(testing)
       await load.progress()
-      const before = await epochOf(cluster)
-      const app = test.coordinator()
-      await app.create('/app', 'first')
-      for (const value of ['second', 'third']) await app.setData('/app', value)
-      const names = [0, 1].map(() => app.create('/app/n-', 'queued', { sequential: true }))
-      expect(await Promise.all(names)).toEqual(['/app/n-0000000000', '/app/n-0000000001'])
-      await app.close()
+      const epochBefore = await epochOf(cluster)
+      await createApplicationZnodes(testing)
       const coordinators = ['--coordinator', cluster.coordinatorAddresses.join(',')]
       const file = join(cluster.options.directory, 'monday.backup')
       expect(await catenary(['backup', 'take', file, ...coordinators])).toMatchObject({ status: 0 })
 
       await Promise.all(cluster.coordinators.map((process) => process.kill()))
       await until('no server hears the coordinators', async () => !(await someHear(cluster)))
-      const lost = join(cluster.options.directory, 'lost.backup')
-      const taken = await catenary(['backup', 'take', lost, '--servers', cluster.clientServers.join(',')])
-      // Status 3 means that the backup is incomplete: it lacks the coordinators' tree.
-      expect(taken, taken.stderr).toMatchObject({ status: 3 })
-      expect(await catenary(['backup', 'verify', lost])).toMatchObject({ status: 3 })
+      await expectIncompleteBackup(cluster)
+
       await loseCoordinators(cluster)
-      const first = await recover(test)
+      const first = await recover(testing)
       expect(first, first.stderr).toMatchObject({ status: 0 })
-      expect(await clusterId(test)).toBe(id)
-      await until('the epochs go on', async () => (await epochOf(cluster)) > before)
+      expect(await clusterId(testing)).toBe(id)
+      await until('the epochs go on', async () => (await epochOf(cluster)) > epochBefore)
       await cluster.untilWhole()
       await load.progress()
-      const again = await recover(test, '--json')
-      expect(again, again.stderr).toMatchObject({ status: 0 })
-      expect(JSON.parse(again.stdout)).toMatchObject({ written: [] })
+
+      // A second recovery finds nothing to do.
+      const repeated = await recover(testing, '--json')
+      expect(repeated, repeated.stderr).toMatchObject({ status: 0 })
+      expect(JSON.parse(repeated.stdout)).toMatchObject({ written: [] })
       await load.verify()
 
       const restored = await catenary(['restore', file, '--tree', ...coordinators])
       expect(restored, restored.stderr).toMatchObject({ status: 0 })
-      const later = test.coordinator()
-      const { data, stat } = await later.getData('/app')
-      expect(new TextDecoder().decode(data)).toBe('third')
-      expect(stat.version).toBe(2)
-      // The name of a sequential znode ends with ten digits. The numbers 0 and 1 must not be used again.
-      expect(Number((await later.create('/app/n-', '', { sequential: true })).slice(-10))).toBeGreaterThan(1)
-      await later.close()
+      await expectApplicationZnodes(testing)
 
-      // Now everything stops, and the data servers restart with empty coordinators.
-      await cluster.stop()
-      await loseCoordinators(cluster)
-      const [missing, ...others] = cluster.servers
-      for (const server of others) server.start()
-      await until('they can be asked', async () => (await cluster.serverStatus('n3')) !== null)
-      const status = await catenary(['status', '--servers', cluster.clientServers.join(',')])
-      expect(status.stdout).toMatch(/! n3 is not ready: the coordinators (have not admitted|serve another)/)
-      const doubtful = await recover(test, '--timeout', '3s')
-      expect(doubtful.status).toBe(1)
-      expect(doubtful.stderr).toContain('n1, a member in epoch')
-      missing?.start()
-      await until('it can be asked', async () => (await cluster.serverStatus('n1')) !== null)
-      const second = await recover(test)
-      expect(second, second.stderr).toMatchObject({ status: 0 })
+      await recoverAfterFullStop(testing)
       await cluster.untilWhole()
       await load.verify()
     }),
 )
 
+function listCoordinators(cluster: LocalCluster) {
+  // The time limit is beyond that of the test, so the command must not wait for a majority.
+  const flags = ['--coordinator', cluster.coordinatorAddresses.join(','), '--timeout', '1h']
+  return catenary(['coordinator', 'list', '--json', ...flags])
+}
+
+function forceNewCluster(cluster: LocalCluster, name: string) {
+  const flags = ['--id', name, '--data', cluster.dataDirectory(name)]
+  return catenary(['coordinator', 'recover', '--force-new-cluster', ...flags])
+}
+
+async function expectLostMajorityIsReported(cluster: LocalCluster): Promise<void> {
+  const listed = await listCoordinators(cluster)
+  const { majority, members } = JSON.parse(listed.stdout)
+  expect(listed.status).toBe(1)
+  expect(majority).toBe(false)
+  expect(members.map(({ answers }: { answers: boolean }) => answers)).toEqual([true, false, false])
+
+  await until('no server hears the coordinators', async () => !(await someHear(cluster)))
+  const status = await catenary(['status', '--servers', cluster.clientServers.join(',')])
+  expect(status.stdout).toContain('! no server reaches a majority of the coordinators')
+}
+
+/** Recovers a stopped coordinator, and checks that its files keep their owner. */
+async function forceNewClusterAsOperator(cluster: LocalCluster, name: string): Promise<void> {
+  const directory = cluster.dataDirectory(name)
+  const own = process.getuid?.() ?? 0
+  // Coordinators run under their own Unix account, and operators run as root.
+  const account = own === 0 ? 4242 : own
+  chmodSync(cluster.options.directory, 0o711)
+  changeOwner(account, directory)
+  const forced = await forceNewCluster(cluster, name)
+  expect(forced, forced.stderr).toMatchObject({ status: 0 })
+  expect(filesIn(directory).filter((path) => statSync(path).uid !== account)).toEqual([])
+  changeOwner(own, directory)
+}
+
 test(
   'two of three coordinators are lost: the survivor becomes a new ensemble, and servers ignore the other two when they return',
   { timeout: STORY_TIMEOUT_MS },
   () =>
-    withCluster(SHAPE, async (test) => {
-      const { cluster } = test
-      const [left, ...lost] = cluster.coordinators
-      if (left === undefined) throw new Error('no coordinators')
-      // The time limit is beyond that of this test, so the command must not wait for a majority.
-      const asked = ['--coordinator', cluster.coordinatorAddresses.join(','), '--timeout', '1h']
-      const list = () => catenary(['coordinator', 'list', '--json', ...asked])
-      const force = () => {
-        const own = ['--id', left.name, '--data', cluster.dataDirectory(left.name)]
-        return catenary(['coordinator', 'recover', '--force-new-cluster', ...own])
-      }
-      const client = test.coordinator()
+    withCluster(CLUSTER_OPTIONS, async (testing) => {
+      const { cluster } = testing
+      const [survivor, ...lost] = cluster.coordinators
+      if (survivor === undefined) throw new Error('no coordinators')
+      const client = testing.coordinator()
       await client.create('/app', 'of an application')
       await client.close()
-      const load = await ClusterLoad.start(test)
+      const load = await ClusterLoad.start(testing)
       await load.progress()
 
       await Promise.all(lost.map((process) => process.kill()))
-      const early = await force()
-      expect(early.status).toBe(1)
-      expect(early.stderr).toContain('in use')
-      const listed = await list()
-      const { majority, members } = JSON.parse(listed.stdout)
-      expect(listed.status).toBe(1)
-      expect(majority).toBe(false)
-      expect(members.map(({ answers }: { answers: boolean }) => answers)).toEqual([true, false, false])
+      const whileRunning = await forceNewCluster(cluster, survivor.name)
+      expect(whileRunning.status).toBe(1)
+      expect(whileRunning.stderr).toContain('in use')
+      await expectLostMajorityIsReported(cluster)
 
-      await until('no server hears the coordinators', async () => !(await someHear(cluster)))
-      const status = await catenary(['status', '--servers', cluster.clientServers.join(',')])
-      expect(status.stdout).toContain('! no server reaches a majority of the coordinators')
-
-      await left.kill()
-      const directory = cluster.dataDirectory(left.name)
-      const own = process.getuid?.() ?? 0
-      // Coordinators run under their own Unix account, and operators run as root.
-      const account = own === 0 ? 4242 : own
-      chmodSync(cluster.options.directory, 0o711)
-      changeOwner(account, directory)
-      const forced = await force()
-      expect(forced, forced.stderr).toMatchObject({ status: 0 })
-      expect(filesIn(directory).filter((path) => statSync(path).uid !== account)).toEqual([])
-      changeOwner(own, directory)
-      left.start()
+      await survivor.kill()
+      await forceNewClusterAsOperator(cluster, survivor.name)
+      survivor.start()
       await until('every server hears the coordinators', () => allHear(cluster))
       await cluster.untilWhole()
 
@@ -178,19 +213,22 @@ test(
         return statuses.some((status) => status?.role === 'leader')
       })
       const epoch = await epochOf(cluster)
-      await left.kill()
+      await survivor.kill()
       await until('a server has met them', () =>
         cluster.servers.some(({ output }) => output.includes('was replaced when an operator recovered')),
       )
       await load.progress()
       expect(await epochOf(cluster)).toBe(epoch)
-      left.start()
+      survivor.start()
       await until('every server hears the coordinators again', () => allHear(cluster))
-      const several = await list()
+      const several = await listCoordinators(cluster)
       expect(several.status).toBe(1)
       expect(several.stderr).toContain('several ensembles')
-      expect(await cluster.coordinatorStatus(left.name)).toMatchObject({ role: 'leader', leader: left.name })
-      const after = coordinator({ servers: cluster.address(left.name) })
+      expect(await cluster.coordinatorStatus(survivor.name)).toMatchObject({
+        role: 'leader',
+        leader: survivor.name,
+      })
+      const after = coordinator({ servers: cluster.address(survivor.name) })
       expect(new TextDecoder().decode((await after.getData('/app')).data)).toBe('of an application')
       await after.close()
       await cluster.untilWhole()

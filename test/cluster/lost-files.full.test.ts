@@ -17,11 +17,13 @@ test(
           const { stdout, stderr } = await catenary(['health', ...servers, ...coordinator])
           return what.test(stdout + stderr)
         })
+
       const client = await connect({ timeoutMs: 60_000 })
       await client.put('old', 'is in the copy')
       const directory = cluster.dataDirectory('n2')
       cpSync(directory, `${directory}.copy`, { recursive: true })
       for (const key of KEYS) await client.put(key, 'acknowledged')
+
       const stopAllAndStartOldCopy = async () => {
         await Promise.all(cluster.servers.map((server) => server.kill()))
         rmSync(directory, { recursive: true })
@@ -29,6 +31,7 @@ test(
         cluster.process('n2').start()
       }
 
+      // The chain waits for the other servers, and so keeps every write.
       await stopAllAndStartOldCopy()
       await untilHealthSays(/c0 is down: it waits for n1 or n3 .*; n2 goes on alone after a wait of 300 s/)
       cluster.process('n3').start()
@@ -39,6 +42,7 @@ test(
       await cluster.untilWhole()
       for (const key of KEYS) expect((await client.get(key))?.text()).toBe('acknowledged')
 
+      // This time the operator resets the chain to the old copy.
       await stopAllAndStartOldCopy()
       await untilHealthSays(/c0 is down: it waits for n\d or n\d .*; n2 goes on alone/)
       expect((await catenary(['chain', 'reset', 'c0', '--to', 'n2', '--yes', ...coordinator])).status).toBe(0)

@@ -15,13 +15,14 @@ import { DirectServer } from '../support/direct-server.ts'
 
 const SESSION_TIMEOUT_MS = 4000
 const KEYS = 10_000
+const PUT_BATCH = 2000
 const PAGE = 500
 const keys = Array.from({ length: KEYS }, (_, n) => `many/${n}`)
-const manyValue = (key: string) => `${key} `.repeat(12)
+const valueOfKey = (key: string) => `${key} `.repeat(12)
 
 async function putMany(client: Client): Promise<void> {
-  for (let from = 0; from < KEYS; from += 2000) {
-    await Promise.all(keys.slice(from, from + 2000).map((key) => client.put(key, manyValue(key))))
+  for (let from = 0; from < KEYS; from += PUT_BATCH) {
+    await Promise.all(keys.slice(from, from + PUT_BATCH).map((key) => client.put(key, valueOfKey(key))))
   }
 }
 
@@ -32,8 +33,8 @@ async function checkManyAt(test: TestCluster, server: string): Promise<void> {
     const page = keys.slice(from, from + PAGE)
     const read = await direct.get(page)
     if (!read.ok) throw new Error(`${server} does not answer: ${read.code}`)
-    const wrong = page.filter((key, i) => read.values[i]?.text !== manyValue(key))
-    expect(wrong, `not at ${server}`).toEqual([])
+    const mismatchedKeys = page.filter((key, i) => read.values[i]?.text !== valueOfKey(key))
+    expect(mismatchedKeys, `not at ${server}`).toEqual([])
   }
   await direct.close()
 }
@@ -49,6 +50,7 @@ test(
       await load.progress()
       load.cut('undisturbed')
 
+      // A member dies, and the spare replaces it.
       const victim = await memberAt(cluster, 'middle')
       const before = await membersOf(cluster)
       const spare = cluster.servers.find(({ name }) => !before.includes(name))?.name ?? ''
@@ -61,6 +63,7 @@ test(
       load.cut(`${victim} died for good, ${spare} serves ${ms(performance.now() - killedAt)} later`)
       await checkManyAt(test, spare)
 
+      // The head is drained, and the restarted server replaces it.
       const coordinator = test.coordinator()
       cluster.process(victim).start() // it is now the spare
       await until('it can be drained', async () => (await coordinator.exists('/catenary/drain')) !== null)
@@ -73,12 +76,12 @@ test(
       expect(await membersOf(cluster)).toContain(victim)
       await load.progress()
       load.cut(`${drained} drained in ${ms(performance.now() - drainedAt)}`)
-      const steps = cluster.coordinators.map(({ output }) => output).join('\n')
+      const managerLog = cluster.coordinators.map(({ output }) => output).join('\n')
       // Normally the chain manager asks a drained server to leave. On a very busy machine the server's
       // session may expire first, and then the manager's log has no such request.
-      if (!steps.includes(`"msg":"${drained} has lost its session`)) {
-        expect(steps).toContain(`"msg":"${drained} is being drained: asked to leave c0"`)
-        expect(steps).toContain(`"msg":"${drained} has no lease any more: dropped from c0;`)
+      if (!managerLog.includes(`"msg":"${drained} has lost its session`)) {
+        expect(managerLog).toContain(`"msg":"${drained} is being drained: asked to leave c0"`)
+        expect(managerLog).toContain(`"msg":"${drained} has no lease any more: dropped from c0;`)
       }
       expect(cluster.process(drained).isRunning).toBe(true)
       await checkManyAt(test, victim)
@@ -87,6 +90,65 @@ test(
       expect(load.errors).toEqual([])
     }),
 )
+
+const CHAINS = ['c0', 'c1', 'c2', 'c3']
+/** Each account is a hash tag, so all its keys are in one chain. */
+const ACCOUNTS = Array.from({ length: 40 }, (_, n) => `{account ${n}}`)
+
+/** Returns the head of each chain. */
+async function checkRolesAreSpread({ cluster }: TestCluster) {
+  const heads = await Promise.all(CHAINS.map(async (chain) => (await membersOf(cluster, chain))[0]))
+  const tails = await Promise.all(CHAINS.map(async (chain) => (await membersOf(cluster, chain)).at(-1)))
+  // Expect three different servers and not four, because the chains may be created before the fourth
+  // server has registered.
+  expect(new Set(heads).size, 'heads are spread').toBeGreaterThanOrEqual(3)
+  expect(new Set(tails).size, 'tails are spread').toBeGreaterThanOrEqual(3)
+  return heads
+}
+
+/** Moves 10 of 100 from key `a` to key `b` of each account, in one transaction per account. */
+async function checkTransfers(client: Client): Promise<void> {
+  await Promise.all(ACCOUNTS.map((account) => client.put(`${account}.a`, '100')))
+  const move = (account: string) =>
+    client.transaction({
+      compare: [{ key: `${account}.a`, ifValue: '100' }],
+      read: [`${account}.a`, `${account}.b`],
+      write: [
+        { key: `${account}.a`, value: '90' },
+        { key: `${account}.b`, value: '10' },
+      ],
+    })
+  const moved = await Promise.all(ACCOUNTS.map(move))
+  for (const { applied, reads } of moved) {
+    expect(applied).toBe(true)
+    expect(reads[0]?.text()).toBe('100')
+    expect(reads[1]).toBeNull()
+  }
+
+  expect((await move('{account 0}')).applied).toBe(false)
+  await expect(
+    client.transaction({ write: ACCOUNTS.map((key) => ({ key, value: '' })) }),
+  ).rejects.toMatchObject({ code: 'CROSS_CHAIN' })
+}
+
+/** Checks that a scan and a multi-get over all chains show each transfer and each append once. */
+async function checkAccounts(client: Client): Promise<void> {
+  const found = new Map<string, string>()
+  const order: string[] = []
+  for await (const item of client.scan({ prefix: '{account ', pageSize: 7 })) {
+    found.set(item.key, item.text())
+    order.push(item.key)
+  }
+  const expected = ACCOUNTS.flatMap((account): [string, string][] => [
+    [`${account}.a`, '90'],
+    [`${account}.b`, '10'],
+    [`${account}.log`, 'x'],
+  ])
+  expect(Object.fromEntries(found)).toEqual(Object.fromEntries(expected))
+  expect(order).toEqual([...order].sort())
+  const pairs = await client.getMany(ACCOUNTS.flatMap((account) => [`${account}.a`, `${account}.b`]))
+  expect(pairs.reduce((sum, value) => sum + Number(value?.text()), 0)).toBe(100 * ACCOUNTS.length)
+}
 
 test(
   'four chains on four servers: tags keep keys together, scans go over all chains, a death is repaired in each',
@@ -97,57 +159,17 @@ test(
       async (test) => {
         const { cluster } = test
         const client = await test.connect()
-        const chains = ['c0', 'c1', 'c2', 'c3']
-        const heads = await Promise.all(chains.map(async (chain) => (await membersOf(cluster, chain))[0]))
-        const tails = await Promise.all(chains.map(async (chain) => (await membersOf(cluster, chain)).at(-1)))
-        // Expect three different servers and not four, because the chains may be created before the fourth
-        // server has registered.
-        expect(new Set(heads).size, 'heads are spread').toBeGreaterThanOrEqual(3)
-        expect(new Set(tails).size, 'tails are spread').toBeGreaterThanOrEqual(3)
+        const [victim = ''] = await checkRolesAreSpread(test)
+        await checkTransfers(client)
 
-        const accounts = Array.from({ length: 40 }, (_, n) => `{account ${n}}`)
-        await Promise.all(accounts.map((account) => client.put(`${account}.a`, '100')))
-        const move = (account: string) =>
-          client.transaction({
-            compare: [{ key: `${account}.a`, ifValue: '100' }],
-            read: [`${account}.a`, `${account}.b`],
-            write: [
-              { key: `${account}.a`, value: '90' },
-              { key: `${account}.b`, value: '10' },
-            ],
-          })
-        const moved = await Promise.all(accounts.map(move))
-        expect(
-          moved.every(({ applied, reads }) => applied && reads[0]?.text() === '100' && reads[1] === null),
-        ).toBe(true)
-        expect((await move('{account 0}')).applied).toBe(false)
-        await expect(
-          client.transaction({ write: accounts.map((key) => ({ key, value: '' })) }),
-        ).rejects.toMatchObject({ code: 'CROSS_CHAIN' })
-
-        const victim = heads[0] ?? ''
-        const writing = accounts.map((account) => client.append(`${account}.log`, 'x'))
+        const writing = ACCOUNTS.map((account) => client.append(`${account}.log`, 'x'))
         await cluster.process(victim).kill()
         await Promise.all(writing)
-        for (const chain of chains) await untilDropped(cluster, victim, chain)
+        for (const chain of CHAINS) await untilDropped(cluster, victim, chain)
         await cluster.untilWhole()
-        for (const chain of chains) expect(await membersOf(cluster, chain)).not.toContain(victim)
+        for (const chain of CHAINS) expect(await membersOf(cluster, chain)).not.toContain(victim)
 
-        const found = new Map<string, string>()
-        const order: string[] = []
-        for await (const item of client.scan({ prefix: '{account ', pageSize: 7 })) {
-          found.set(item.key, item.text())
-          order.push(item.key)
-        }
-        const expected = accounts.flatMap((account): [string, string][] => [
-          [`${account}.a`, '90'],
-          [`${account}.b`, '10'],
-          [`${account}.log`, 'x'],
-        ])
-        expect(Object.fromEntries(found)).toEqual(Object.fromEntries(expected))
-        expect(order).toEqual([...order].sort())
-        const pairs = await client.getMany(accounts.flatMap((account) => [`${account}.a`, `${account}.b`]))
-        expect(pairs.reduce((sum, value) => sum + Number(value?.text()), 0)).toBe(100 * accounts.length)
+        await checkAccounts(client)
 
         cluster.process(victim).start()
         await until(
@@ -200,15 +222,16 @@ test(
       await until('the manager says what it waits for', async () =>
         (await managerWaitReasons(test)).includes(`waits for ${middle} to return with its data`),
       )
-      const why = await readError(client)
-      expect(why).toMatch(/^(TIMEOUT|NOT_SERVING|CONNECTION_LOST): /)
-      console.log(`its members are dead: ${why}`)
+      const errorWhileDead = await readError(client)
+      expect(errorWhileDead).toMatch(/^(TIMEOUT|NOT_SERVING|CONNECTION_LOST): /)
+      console.log(`its members are dead: ${errorWhileDead}`)
 
       cluster.process(middle).start()
       await until('the last member serves again', () => cluster.isWhole(2))
       expect((await membersOf(cluster))[0]).toBe(middle)
       expect((await client.get('kept'))?.text()).toBe('by the last')
 
+      // The same server is the last member again, and this time it loses its disk.
       await cluster.process(head).kill()
       await untilDropped(cluster, head)
       const watch = client.watch('kept')
@@ -221,9 +244,9 @@ test(
       await until('the manager says what is wrong', async () =>
         (await managerWaitReasons(test)).includes(`${middle} is back, but without the data`),
       )
-      const whyStill = await readError(client)
-      expect(whyStill).toMatch(/^(TIMEOUT|NOT_SERVING|CONNECTION_LOST): /)
-      console.log(`its last member was wiped: ${whyStill}`)
+      const errorAfterWipe = await readError(client)
+      expect(errorAfterWipe).toMatch(/^(TIMEOUT|NOT_SERVING|CONNECTION_LOST): /)
+      console.log(`its last member was wiped: ${errorAfterWipe}`)
 
       // The operator resets the chain to a former member, because slightly old data is better than none.
       await until(`${head} has registered`, async () => (await cluster.serverStatus(head))?.admitted === true)

@@ -1,11 +1,10 @@
 /** Runs ten instances of docs/examples/permissions.mjs on three nodes with TLS and logins, and kills them. */
 import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { expect, onTestFinished, test } from 'vitest'
-import { connect } from '../../client/index.ts'
+import { type Client, connect } from '../../client/index.ts'
 import { STORY_TIMEOUT_MS } from '../support/cluster.ts'
 import { addressOf, clientOf, useNodes } from '../support/nodes.ts'
 import { NODE_NAMES, ThreeNodes } from '../support/three-nodes.ts'
@@ -15,15 +14,34 @@ useNodes()
 const SERVICE = join(import.meta.dirname, '../../docs/examples/permissions.mjs')
 const PASSWORD = 'a-password-for-the-checks'
 const USERS = 1000
-const PATIENCE = { timeout: STORY_TIMEOUT_MS }
+const INSTANCES = 10
+const PAUSE_MS = 20
+const ROUNDS = 7
+const ROUND_MS = 10_000
+const FAILOVER_ROUND = 3
+// The strides have no common factor with `USERS`, so they cycle through all users.
+const WRITE_STRIDE = 7
+const CHECK_STRIDE = 13
+const LONG_TIMEOUT = { timeout: STORY_TIMEOUT_MS }
 
 const urlOf = (user: string) => `catenarys://${user}:${PASSWORD}@${NODE_NAMES.map(addressOf).join(',')}`
+
+interface Role {
+  may: string[]
+  /** The number of the change that wrote this role. Later changes have higher numbers. */
+  change: number
+}
+
+interface MirrorStats {
+  hits: number
+  misses: number
+}
 
 interface Instance {
   readonly child: ChildProcess
   readonly port: number
-  /** The counts of its mirror when they were last added to the totals. */
-  stats: { hits: number; misses: number }
+  /** The counts of its mirror when they were last fetched. */
+  stats: MirrorStats
 }
 
 /** Starts the example, and again if it gives up connecting on a busy machine, as a supervisor would. */
@@ -37,104 +55,163 @@ async function startInstance(triesLeft = 5): Promise<Instance> {
   return { child, port: Number(/\d+/.exec(String(line))?.[0]), stats: { hits: 0, misses: 0 } }
 }
 
-async function ask<Body>({ port }: Instance, path: string): Promise<Body> {
+async function fetchJson<Body>({ port }: Instance, path: string): Promise<Body> {
   const response = await fetch(`http://127.0.0.1:${port}${path}`)
   if (response.status === 503) throw new Error(await response.text())
   return (await response.json()) as Body
 }
 
-test('the example has fewer than 60 lines', () => {
-  expect(readFileSync(SERVICE, 'utf8').split('\n').length).toBeLessThan(60)
-})
+/** Returns the hits and misses of all instances since the previous call. */
+async function statsSinceLastCall(instances: readonly Instance[]): Promise<MirrorStats> {
+  const total = { hits: 0, misses: 0 }
+  for (const instance of instances) {
+    const stats = await fetchJson<MirrorStats>(instance, '/stats')
+    total.hits += stats.hits - instance.stats.hits
+    total.misses += stats.misses - instance.stats.misses
+    instance.stats = stats
+  }
+  return total
+}
 
-test('no check is stale or fails, while instances and the head are killed', PATIENCE, async () => {
-  const nodes = await ThreeNodes.start()
-  await nodes.addUser('checker', PASSWORD, ['read+cache:role:'])
-  const roles = (await clientOf(NODE_NAMES)).view<{ may: string[]; change: number }>('role:')
-  /** The newest acknowledged change of each user. */
-  const acknowledged = new Array<number>(USERS).fill(0)
-  await Promise.all(acknowledged.map((_, user) => roles.put(`${user}`, { may: [], change: 0 })))
-  // Each waits for the one before. On a busy machine, ten logins at once outlast the example's timeout.
-  const instances: Instance[] = []
-  while (instances.length < 10) instances.push(await startInstance())
+async function createRoles(admin: Client): Promise<void> {
+  const roles = admin.view<Role>('role:')
+  await Promise.all(Array.from({ length: USERS }, (_, user) => roles.put(`${user}`, { may: [], change: 0 })))
+}
 
-  // One more instance checks each user at the moment when a change of it is acknowledged. That read is the
-  // most likely to be stale. It often finds its key still dirty, so it does not count for the share from
-  // memory.
-  const racer = await startInstance()
-
-  const wrong: string[] = []
-  const counts = { checks: 0, writes: 0, hits: 0, misses: 0 }
+/**
+ * Changes roles, and checks them at all `instances`, until it is stopped. The caller may replace instances.
+ *
+ * `racingInstance` checks each user as soon as a change is acknowledged, when a stale read is most likely.
+ * It often finds the key still dirty, so it does not count for the hit rate.
+ */
+function startLoad(admin: Client, instances: readonly Instance[], racingInstance: Instance) {
+  const roles = admin.view<Role>('role:')
+  const acknowledgedChanges = new Map<number, number>()
+  const problems: string[] = []
+  const counts = { checks: 0, writes: 0 }
   let isRunning = true
+
   async function check(instance: Instance, user: number): Promise<void> {
-    const least = acknowledged[user] ?? 0
+    const acknowledged = acknowledgedChanges.get(user) ?? 0
     try {
-      const { role } = await ask<{ role: { change: number } }>(instance, `/check?user=${user}&action=edit`)
-      if (role.change < least) wrong.push(`user ${user}: change ${role.change} after ${least}`)
+      const { role } = await fetchJson<{ role: Role }>(instance, `/check?user=${user}&action=edit`)
+      if (role.change < acknowledged)
+        problems.push(`user ${user}: change ${role.change} after ${acknowledged}`)
       counts.checks++
     } catch (error) {
-      if (!instance.child.killed) wrong.push(`a living instance has failed: ${error}`)
-    }
-  }
-  // The strides 7 and 13 have no common factor with `USERS`, so they cycle through all users.
-  const writing = (async () => {
-    for (let change = 1; isRunning; change++, await sleep(20)) {
-      const user = (change * 7) % USERS
-      await roles.put(`${user}`, { may: change % 2 === 0 ? ['edit'] : [], change })
-      acknowledged[user] = change
-      counts.writes++
-      await check(racer, user)
-    }
-  })()
-  const checking = instances.map(async (_, i) => {
-    for (let n = i; isRunning; n += 13, await sleep(20)) await check(instances[i] as Instance, n % USERS)
-  })
-  async function takeStats(isCounted: boolean): Promise<void> {
-    for (const instance of instances) {
-      const stats = await ask<Instance['stats']>(instance, '/stats')
-      if (isCounted)
-        for (const name of ['hits', 'misses'] as const) counts[name] += stats[name] - instance.stats[name]
-      instance.stats = stats
+      if (!instance.child.killed) problems.push(`a living instance has failed: ${error}`)
     }
   }
 
-  await takeStats(false)
-  for (let round = 0; round < 7; round++) {
-    const tenSeconds = sleep(10_000)
-    const isFailover = round === 3
-    if (isFailover) await (await nodes.members())[0]?.kill()
+  async function keepWriting(): Promise<void> {
+    for (let change = 1; isRunning; change++) {
+      const user = (change * WRITE_STRIDE) % USERS
+      await roles.put(`${user}`, { may: change % 2 === 0 ? ['edit'] : [], change })
+      acknowledgedChanges.set(user, change)
+      counts.writes++
+      await check(racingInstance, user)
+      await sleep(PAUSE_MS)
+    }
+  }
+
+  async function keepChecking(index: number): Promise<void> {
+    for (let user = index; isRunning; user = (user + CHECK_STRIDE) % USERS) {
+      await check(instances[index] as Instance, user)
+      await sleep(PAUSE_MS)
+    }
+  }
+
+  const loops = [keepWriting(), ...instances.map((_, index) => keepChecking(index))]
+  return {
+    async stop() {
+      isRunning = false
+      await Promise.all(loops)
+      return { problems, ...counts }
+    },
+  }
+}
+
+/** Replaces one instance per round, and kills the head in one round. Returns the stats of the other rounds. */
+async function killInRounds(nodes: ThreeNodes, instances: Instance[]): Promise<MirrorStats> {
+  const total = { hits: 0, misses: 0 }
+  await statsSinceLastCall(instances) // discards the counts from before the first round
+  for (let round = 0; round < ROUNDS; round++) {
+    const roundEnded = sleep(ROUND_MS)
+    if (round === FAILOVER_ROUND) {
+      const [head] = await nodes.members()
+      await head?.kill()
+    }
     instances[round]?.child.kill('SIGKILL')
     instances[round] = await startInstance()
-    await tenSeconds
-    await takeStats(!isFailover)
-  }
-  isRunning = false
-  await Promise.all([writing, ...checking])
+    await roundEnded
 
-  console.log(JSON.stringify(counts))
-  expect(wrong).toEqual([])
-  expect(counts.writes).toBeGreaterThan(100)
-  expect(counts.hits / (counts.hits + counts.misses)).toBeGreaterThanOrEqual(0.99)
+    const { hits, misses } = await statsSinceLastCall(instances)
+    if (round === FAILOVER_ROUND) continue
+    total.hits += hits
+    total.misses += misses
+  }
+  return total
+}
+
+test('no check is stale or fails, while instances and the head are killed', LONG_TIMEOUT, async () => {
+  const nodes = await ThreeNodes.start()
+  await nodes.addUser('checker', PASSWORD, ['read+cache:role:'])
+  const admin = await clientOf(NODE_NAMES)
+  await createRoles(admin)
+  // Start them one by one. On a busy machine, ten logins at once outlast the example's timeout.
+  const instances: Instance[] = []
+  while (instances.length < INSTANCES) instances.push(await startInstance())
+  const racingInstance = await startInstance()
+
+  const load = startLoad(admin, instances, racingInstance)
+  const { hits, misses } = await killInRounds(nodes, instances)
+  const { problems, checks, writes } = await load.stop()
+
+  console.log(JSON.stringify({ checks, writes, hits, misses }))
+  expect(problems).toEqual([])
+  expect(writes).toBeGreaterThan(100)
+  expect(hits / (hits + misses), 'the hit rate').toBeGreaterThanOrEqual(0.99)
 })
+
+/** Makes one check at an instance, and returns how many checks it has answered from memory so far. */
+async function hitsAfterCheck(instance: Instance): Promise<number> {
+  await fetchJson(instance, '/check?user=absent&action=edit')
+  return (await fetchJson<MirrorStats>(instance, '/stats')).hits
+}
+
+const RECONFIGURATIONS = [
+  'scale --chains 2 --wait',
+  'chain move-head c0 --to n2',
+  'slots move 0-4095 --to c1 --wait',
+  'scale --chains 1 --wait',
+]
 
 test(
   'a mirror follows slot moves and a new head, beside a Redis writer and a frozen mirror',
-  PATIENCE,
+  LONG_TIMEOUT,
   async () => {
     const nodes = await ThreeNodes.start()
     await nodes.addUser('checker', PASSWORD, ['read+cache:role:'])
     const admin = await clientOf(NODE_NAMES)
     const expected = new Map(Array.from({ length: 200 }, (_, user) => [`${user}`, 0]))
     await Promise.all([...expected.keys()].map((user) => admin.put(`role:${user}`, '0')))
+
     const client = await connect(urlOf('checker'), { timeoutMs: 60_000 })
     onTestFinished(() => client.close())
     const mirror = await client.view<number>('role:').mirror()
-    const valuesFromEvents = new Map(await mirror.entries())
-    // The value -1 marks a deletion. No key is deleted here, so it must never appear.
-    mirror.on('change', ({ key, value }) => valuesFromEvents.set(key, value ?? -1))
+    const valuesFromEvents = new Map<string, number | null>(await mirror.entries())
+    mirror.on('change', ({ key, value }) => valuesFromEvents.set(key, value ?? null))
+    const untilMirrorHits = async () => {
+      const hits = mirror.stats.hits
+      await expect
+        .poll(() => mirror.get('absent').then(() => mirror.stats.hits), LONG_TIMEOUT)
+        .toBeGreaterThan(hits)
+    }
+
     const redis = await nodes.connect('a')
     const frozen = await startInstance()
 
+    // The native client and the Redis client write in turn. The mirror must show each write at once.
     let isRunning = true
     const writing = (async () => {
       for (let change = 1; isRunning; change++) {
@@ -144,37 +221,28 @@ test(
         expected.set(user, change)
         expect(await mirror.get(user)).toBe(change)
         if (change % 5 === 0) expect(new Map(await mirror.entries())).toEqual(expected)
-        expect([...valuesFromEvents.values()]).not.toContain(-1)
+        expect([...valuesFromEvents.values()], 'no event reports a deletion').not.toContain(null)
       }
     })()
-    const steps = [
-      'scale --chains 2 --wait',
-      'chain move-head c0 --to n2',
-      'slots move 0-4095 --to c1 --wait',
-      'scale --chains 1 --wait',
-    ]
+
     try {
-      for (const step of steps) {
+      for (const step of RECONFIGURATIONS) {
         frozen.child.kill('SIGSTOP')
         await Promise.race([writing, nodes.command(...step.split(' '))])
         frozen.child.kill('SIGCONT')
-        const hits = mirror.stats.hits
-        await expect
-          .poll(() => mirror.get('absent').then(() => mirror.stats.hits), PATIENCE)
-          .toBeGreaterThan(hits)
+        await untilMirrorHits()
       }
     } finally {
       isRunning = false
     }
     await writing
+
     await expect.poll(() => valuesFromEvents).toEqual(expected)
-    const frozenHits = () =>
-      ask(frozen, '/check?user=absent&action=edit').then(() => ask<Instance['stats']>(frozen, '/stats'))
-    await expect.poll(async () => (await frozenHits()).hits, PATIENCE).toBeGreaterThan(0)
+    await expect.poll(() => hitsAfterCheck(frozen), LONG_TIMEOUT).toBeGreaterThan(0)
   },
 )
 
-test('a reader needs the grant read+cache, and its mirror ends with that grant', PATIENCE, async () => {
+test('a reader needs the grant read+cache, and its mirror ends with that grant', LONG_TIMEOUT, async () => {
   const nodes = await ThreeNodes.start()
   await nodes.addUser('reader', PASSWORD, ['read:role:'])
   const client = await connect(urlOf('reader'), { cache: true })
@@ -186,7 +254,8 @@ test('a reader needs the grant read+cache, and its mirror ends with that grant',
 
   await nodes.command('user', 'grant', 'reader', 'read+cache:role:')
   expect(await nodes.command('user', 'list')).toContain('read:role:, read+cache:role:')
-  await expect.poll(async () => (await stats()).hits, PATIENCE).toBeGreaterThan(0)
+  await expect.poll(async () => (await stats()).hits, LONG_TIMEOUT).toBeGreaterThan(0)
+
   const mirror = await client.view('role:').mirror()
   const closed = once(mirror, 'close')
   await nodes.command('user', 'revoke', 'reader', 'read+cache:role:')

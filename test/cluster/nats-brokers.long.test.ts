@@ -13,6 +13,7 @@ import { ClusterLoad } from '../support/cluster-load.ts'
 import { startNatsProxy } from '../support/nats-proxy.ts'
 import { startNatsServer } from '../support/nats-server.ts'
 
+const PASSWORD = 'of-the-cluster'
 const SLOW = { timeout: STORY_TIMEOUT_MS }
 /**
  * The longest allowed time in which no read or no write completes. It is generous because the machine may be
@@ -35,13 +36,15 @@ function watchOwn(client: Client): Set<string> {
   return seen
 }
 
-test('nothing is lost when the first of three brokers dies under load and returns', SLOW, async () => {
+/** Starts a cluster of brokers that require a password. `transport` is the URL that our processes use. */
+async function startThreeBrokers() {
   const folder = mkdtempSync(join(tmpdir(), 'catenary-nats-'))
   onTestFinished(() => rmSync(folder, { recursive: true, force: true }))
   const password = join(folder, 'password')
-  writeFileSync(password, 'of-the-cluster\n')
+  writeFileSync(password, `${PASSWORD}\n`)
   const config = join(folder, 'nats.conf')
-  writeFileSync(config, 'authorization { user: catenary, password: "of-the-cluster" }\n')
+  writeFileSync(config, `authorization { user: catenary, password: "${PASSWORD}" }\n`)
+
   const ports = await findFreePorts(3)
   const routes = ports.map((port) => `nats://127.0.0.1:${port}`).join(',')
   const brokers = await Promise.all(
@@ -62,33 +65,45 @@ test('nothing is lost when the first of three brokers dies under load and return
   onTestFinished(async () => void (await Promise.all(brokers.map((broker) => broker.dispose()))))
   const hosts = brokers.map(({ url }) => url.replace('nats://', '')).join(',')
   const transport = `nats://${hosts}?user=catenary&password=${password}`
-  await withCluster({ coordinators: 1, transport, sessionTimeoutMs: 2000 }, async (cluster) => {
-    const load = await ClusterLoad.start(cluster)
-    const seen = watchOwn(await cluster.connect())
+  return { brokers, transport }
+}
+
+test('nothing is lost when the first of three brokers dies under load and returns', SLOW, async () => {
+  const { brokers, transport } = await startThreeBrokers()
+  await withCluster({ coordinators: 1, transport, sessionTimeoutMs: 2000 }, async (testing) => {
+    const { cluster } = testing
+    const load = await ClusterLoad.start(testing)
+    const seen = watchOwn(await testing.connect())
     await load.progress()
     load.cut('undisturbed')
+
     const [first] = brokers
     await first?.stop()
     await load.progress()
     const { reads, writes } = load.cut('one of three brokers killed')
     expect(Math.max(reads, writes)).toBeLessThan(STALL_MAX_MS)
+
     await first?.start()
     await load.progress()
     load.cut('and back')
-    const tail = await memberAt(cluster.cluster, 'tail')
-    await cluster.cluster.process(tail).kill()
-    await untilDropped(cluster.cluster, tail)
+
+    const tail = await memberAt(cluster, 'tail')
+    await cluster.process(tail).kill()
+    await untilDropped(cluster, tail)
     await load.progress()
     load.cut(`${tail} killed, the tail, which watchers may have asked`)
-    cluster.cluster.process(tail).start()
-    await cluster.cluster.untilWhole()
+
+    cluster.process(tail).start()
+    await cluster.untilWhole()
     await load.verify()
     expect(load.errors).toEqual([])
+
     const acknowledged = [...load.acknowledged].map(([key, { version }]) => `${version} ${key}`)
     await until('the watcher has seen it all', () => acknowledged.every((change) => seen.has(change)))
     const order = [...seen].map((change) => Number.parseInt(change, 10))
     expect(order).toEqual([...order].sort((a, b) => a - b))
-    const isSecretLogged = cluster.cluster.processes.some(({ output }) => output.includes('of-the-cluster'))
+
+    const isSecretLogged = cluster.processes.some(({ output }) => output.includes(PASSWORD))
     expect(isSecretLogged, 'a log shows the password').toBe(false)
   })
 })
@@ -100,24 +115,25 @@ test('no acknowledged write is lost when messages through the broker are lost or
     await proxy.close()
     await broker.dispose()
   })
-  await withCluster({ coordinators: 1, transport: proxy.url, sessionTimeoutMs: 3000 }, async (cluster) => {
-    const load = await ClusterLoad.start(cluster)
+  await withCluster({ coordinators: 1, transport: proxy.url, sessionTimeoutMs: 3000 }, async (testing) => {
+    const { cluster } = testing
+    const load = await ClusterLoad.start(testing)
     await load.progress()
     load.cut('undisturbed')
+
     proxy.delayMs = 10
     proxy.loss = 0.01
     await load.progress()
     await load.progress()
-    const { reads, writes } = load.cut(
-      `three messages in a hundred lost, each up to ${ms(proxy.delayMs)} late`,
-    )
+    const { reads, writes } = load.cut(`one message in a hundred lost, each up to ${ms(proxy.delayMs)} late`)
     expect(Math.max(reads, writes)).toBeLessThan(STALL_MAX_MS)
+
     proxy.loss = 0
     proxy.delayMs = 0
     proxy.cut()
     await load.progress()
     load.cut('every connection to the broker cut at once')
-    await cluster.cluster.untilWhole()
+    await cluster.untilWhole()
     await load.verify()
     expect(load.errors).toEqual([])
   })

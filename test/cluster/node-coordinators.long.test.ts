@@ -39,60 +39,84 @@ const health = async (through: string) => (await command('health', [through])).o
 const untilHealthy = (through: string) => expect.poll(() => health(through)).toContain('all is well')
 const readDataId = (path: string) => JSON.parse(readFileSync(join(path, 'identity.json'), 'utf8')).dataId
 
+function fetchSyncedz(name: string): Promise<string> {
+  const { host, ports } = directory(name).state
+  return fetch(`http://${host}:${ports['http-port']}/syncedz`).then((response) => response.text(), String)
+}
+
 /** Flips a bit near the start of the coordinator's oldest log segment, in place. */
 function flipBitInLog(name: string): void {
   const folder = join(directory(name).coordinatorPath, 'wal')
   const file = join(folder, readdirSync(folder).sort()[0] ?? '')
-  const start = readFileSync(file).subarray(0, 300)
-  start.writeUInt8(start.readUInt8(299) ^ 1, 299)
+  const offset = 299
+  const start = readFileSync(file).subarray(0, offset + 1)
+  start.writeUInt8(start.readUInt8(offset) ^ 1, offset)
   writeFileSync(file, start, { flag: 'r+' })
+}
+
+function deleteCoordinatorDirectory(name: string): void {
+  rmSync(directory(name).coordinatorPath, { recursive: true })
+}
+
+function emptyCoordinatorDirectory(name: string): void {
+  deleteCoordinatorDirectory(name)
+  mkdirSync(directory(name).coordinatorPath)
+}
+
+function dataIdsSetAside(name: string): string[] {
+  const folder = join(directory(name).path, 'aside')
+  return readdirSync(folder).map((entry) => readDataId(join(folder, entry)))
+}
+
+/**
+ * Checks that a node replaces only its coordinator. Returns the data id of the former coordinator.
+ * @param damage - damages the coordinator, and returns the node's running process.
+ */
+async function expectReplacement(name: string, damage: () => Promise<Run | undefined>): Promise<string> {
+  const { coordinatorPath, serverPath, state } = directory(name)
+  const before = { coordinator: readDataId(coordinatorPath), server: readDataId(serverPath) }
+
+  const run = await damage()
+
+  await run?.says('This node replaces its coordinator')
+  await expect.poll(() => readDataId(coordinatorPath)).not.toBe(before.coordinator)
+  await expect.poll(() => fetchSyncedz(name)).toBe('ok\n')
+  await untilVoters(name, 1, 2, 3)
+  await untilHealthy(name)
+  expect(directory(name).state.number).toEqual(state.number)
+  expect(readDataId(serverPath)).toEqual(before.server)
+  return before.coordinator
 }
 
 test('a node replaces a coordinator that is damaged while it runs or is stopped, emptied or deleted', async () => {
   const runs = await startNodes(3)
   const client = await clientOf(['a', 'b', 'c'])
   await client.put('key', 'value')
-  const expectReplacement = async (
-    name: string,
-    damage: (path: string) => void,
-    { isStopped }: { isStopped: boolean },
-  ) => {
-    const { coordinatorPath, serverPath, path, state } = directory(name)
-    const before = { coordinator: readDataId(coordinatorPath), server: readDataId(serverPath) }
-    if (isStopped) await runs[name]?.end('SIGTERM')
-    damage(coordinatorPath)
-    if (isStopped) runs[name] = node(name)
-    await runs[name]?.says('This node replaces its coordinator')
-    await expect.poll(() => readDataId(coordinatorPath)).not.toBe(before.coordinator)
-    await expect.poll(() => fetchSyncedz(name)).toBe('ok\n')
-    await untilVoters(name, 1, 2, 3)
-    await untilHealthy(name)
-    expect(directory(name).state.number).toEqual(state.number)
-    expect(readDataId(serverPath)).toEqual(before.server)
-    return {
-      before,
-      aside: () => readdirSync(join(path, 'aside')).map((one) => readDataId(join(path, 'aside', one))),
-    }
-  }
+  const damageWhileStopped = (name: string, damage: (name: string) => void) =>
+    expectReplacement(name, async () => {
+      await runs[name]?.end('SIGTERM')
+      damage(name)
+      runs[name] = node(name)
+      return runs[name]
+    })
 
-  const running = await expectReplacement('a', () => flipBitInLog('a'), { isStopped: false })
-  expect(running.aside()).toEqual([running.before.coordinator])
-  const stopped = await expectReplacement('b', () => flipBitInLog('b'), { isStopped: true })
-  expect(stopped.aside()).toEqual([stopped.before.coordinator])
-  const remove = (path: string) => rmSync(path, { recursive: true })
-  await expectReplacement('c', (path) => [remove(path), mkdirSync(path)], { isStopped: true })
-  await expectReplacement('a', remove, { isStopped: true })
+  const formerIdOfA = await expectReplacement('a', async () => {
+    flipBitInLog('a')
+    return runs['a']
+  })
+  expect(dataIdsSetAside('a')).toEqual([formerIdOfA])
+
+  const formerIdOfB = await damageWhileStopped('b', flipBitInLog)
+  expect(dataIdsSetAside('b')).toEqual([formerIdOfB])
+
+  await damageWhileStopped('c', emptyCoordinatorDirectory)
+  await damageWhileStopped('a', deleteCoordinatorDirectory)
 
   // All three coordinators are new by now, and have the whole tree.
   await Promise.all(Object.values(runs).map((run) => run.end('SIGKILL')))
   await Promise.all(['a', 'b', 'c'].map((name) => node(name).says(REDUNDANT)))
   expect((await (await clientOf(['b'])).get('key'))?.text()).toBe('value')
 })
-
-function fetchSyncedz(name: string): Promise<string> {
-  const { host, ports } = directory(name).state
-  return fetch(`http://${host}:${ports['http-port']}/syncedz`).then((response) => response.text(), String)
-}
 
 test('a damaged coordinator keeps working while the others have no majority, and health names it', async () => {
   const runs = await startNodes(3)
@@ -103,6 +127,7 @@ test('a damaged coordinator keeps working while the others have no majority, and
   await expect.poll(() => fetchSyncedz('a')).toContain('its coordinator: log segment')
   expect(await command('settings --silence-timeout 2000', ['a'])).toMatchObject({ status: 0 })
   expect(readDataId(directory('a').coordinatorPath)).toBe(before)
+
   node('c')
   await expect.poll(() => readDataId(directory('a').coordinatorPath)).not.toBe(before)
   await untilHealthy('a')
@@ -130,9 +155,11 @@ test('five nodes with five voters survive the loss of any two, and go back to th
   expect(await command('scale --coordinators 4', names)).toMatchObject({ status: 2 })
   expect(await command('scale --coordinators 5 --wait', names)).toMatchObject({ status: 0 })
   await runs['a']?.says('Any two nodes may fail')
+
   const client = await clientOf(names)
   const keys: string[] = []
-  for (const pair of names.flatMap((one, i) => names.slice(i + 1).map((other) => [one, other]))) {
+  const allPairs = names.flatMap((one, i) => names.slice(i + 1).map((other) => [one, other]))
+  for (const pair of allPairs) {
     const others = names.filter((name) => !pair.includes(name))
     await client.put(`before ${pair}`, 'value')
     await Promise.all(pair.map((name) => runs[name]?.end('SIGKILL')))
@@ -142,6 +169,7 @@ test('five nodes with five voters survive the loss of any two, and go back to th
     await withTemporarySession(sessionAt(others[0] ?? ''), (session) =>
       session.create(`/${pair.join('')}`, null),
     )
+
     for (const name of pair) runs[name] = node(name)
     await expect.poll(() => Promise.all(names.map(fetchSyncedz))).toEqual(names.map(() => 'ok\n'))
   }

@@ -44,6 +44,26 @@ const problemsAt = async (name: string) => (await command('health', [name])).out
 const untilHealthy = (through: string) =>
   expect.poll(async () => (await command('health', [through])).output).toContain('all is well')
 
+/** Writes until the returned function is called, which checks that every write is there. */
+async function startWriter(through: string): Promise<(reader: string) => Promise<void>> {
+  const writer = await clientOf([through])
+  const keys: string[] = []
+  let isWriting = true
+  const writing = (async () => {
+    while (isWriting) {
+      await writer.put(`k${keys.length}`, 'v')
+      keys.push(`k${keys.length}`)
+      await sleep(20)
+    }
+  })()
+  return async (reader) => {
+    isWriting = false
+    await writing
+    expect(keys.length).toBeGreaterThan(10)
+    expect(await (await clientOf([reader])).getMany(keys)).not.toContain(null)
+  }
+}
+
 test('each of three machines is replaced in turn beside a writer, dead or alive, and nothing is lost', async () => {
   const a = await found('a')
   expect((await command('node remove n1', ['a'])).output).toContain('n1 may have the last copy of c0')
@@ -51,16 +71,9 @@ test('each of three machines is replaced in turn beside a writer, dead or alive,
   expect((await command('node remove n1', ['a'])).output).toContain('which is not a majority')
   const c = await joinNode('c', 'a', '127.0.0.3')
   await c.says(REDUNDANT)
-  const writer = await clientOf(['a'])
-  const keys: string[] = []
-  let isWriting = true
-  const writing = (async () => {
-    for (; isWriting; await sleep(20)) {
-      await writer.put(`k${keys.length}`, 'v')
-      keys.push(`k${keys.length}`)
-    }
-  })()
+  const checkWrites = await startWriter('a')
 
+  // n1 is removed while it runs, and a spare takes its place.
   await joinNode('d', 'a', '127.0.0.4')
   expect((await command('node list', ['a'])).output).toMatch(/n4 .* 127.0.0.4 .* spare .* none/)
   expect(await command('node remove n1', ['a'])).toMatchObject({ status: 0 })
@@ -69,6 +82,7 @@ test('each of three machines is replaced in turn beside a writer, dead or alive,
   await refused(node('a'), 'n1 was removed')
   await untilHealthy('d')
 
+  // n2 is removed after its death, and learns of that when it returns.
   await b.end('SIGKILL')
   await expect
     .poll(() => problemsAt('c'))
@@ -81,6 +95,7 @@ test('each of three machines is replaced in turn beside a writer, dead or alive,
   expect(await returned.status).toBe(0)
   expect(returned.output).toContain('n2 was removed')
 
+  // n3 is removed before its replacement joins.
   expect(await command('node remove n3', ['c'])).toMatchObject({ status: 0 })
   await joinNode('f', 'e', '127.0.0.6')
   await untilHealthy('f')
@@ -89,16 +104,9 @@ test('each of three machines is replaced in turn beside a writer, dead or alive,
   const listed: { node: string; data: string }[] = JSON.parse(
     (await command('node list --json', ['f'])).output,
   )
-  expect(listed.map((one) => `${one.node} ${one.data}`)).toEqual([
-    'n4 serves c0',
-    'n5 serves c0',
-    'n6 serves c0',
-  ])
+  expect(listed).toMatchObject(['n4', 'n5', 'n6'].map((name) => ({ node: name, data: 'serves c0' })))
 
-  isWriting = false
-  await writing
-  expect(keys.length).toBeGreaterThan(10)
-  expect(await (await clientOf(['f'])).getMany(keys)).not.toContain(null)
+  await checkWrites('f')
 })
 
 test('a second cluster at the first address, with the same secret, takes no node and no client', async () => {
@@ -106,10 +114,8 @@ test('a second cluster at the first address, with the same secret, takes no node
   const others = [await joinNode('b', 'a'), await joinNode('c', 'a')]
   await a.says(REDUNDANT)
   await (await clientOf(['a'])).put('key', 'real')
-  const [{ ports, clusterId, coordinators }, password] = [
-    directory('a').state,
-    readTrimmedFile(directory('a').passwordFile('admin')) ?? '',
-  ]
+  const { ports, clusterId, coordinators } = directory('a').state
+  const password = readTrimmedFile(directory('a').passwordFile('admin')) ?? ''
   await a.end('SIGKILL')
   await expect.poll(async () => (await command('node list', ['b'])).output).toMatch(/n1 .* down .* down/)
 
@@ -126,6 +132,8 @@ test('a second cluster at the first address, with the same secret, takes no node
     code: 'OTHER_CLUSTER',
   })
   expect((await command('node list', ['a', 'b', 'c'])).output).toContain('several clusters')
+
+  // A client that names its cluster reaches it, whichever server answers first.
   for (let i = 0; i < 10; i++) {
     await using client = await connect({
       servers,
@@ -247,6 +255,7 @@ test('node remove says that it is half done if it fails after the drain, and so 
     const spare = { ...JSON.parse(new TextDecoder().decode(data)), server: 's4', port: 1 }
     await client.create(serverRegistrationPath('s4'), JSON.stringify(spare))
   })
+
   const removal = command('node remove n2', ['a'])
   await expect.poll(async () => (await command('status', ['a'])).output).toContain('n2 is being drained')
   await c.end('SIGKILL')
@@ -265,10 +274,13 @@ test('a lone node waits for its coordinator’s directory, and is refused with a
   renameSync(`${coordinatorPath}.away`, coordinatorPath)
   await waiting.says('is ready')
   await waiting.end('SIGTERM')
+
   const [otherPort] = await findFreePorts(1)
   await refused(node('a', { 'bind-ports': `${state.ports.port}:${otherPort}` }), 'cannot reach itself')
 
-  const [{ secretFile }, former] = [directory('a'), join(root, 'a', 'former.secret')]
+  // A node accepts a new secret only together with the former one.
+  const { secretFile } = directory('a')
+  const former = join(root, 'a', 'former.secret')
   renameSync(secretFile, former)
   await refused(node('a'), 'is missing. Copy it from another node')
   writeFileSync(secretFile, generateSecret(), { mode: 0o600 })
@@ -292,11 +304,25 @@ test('a separately started server and manager skip a foreign coordinator while t
   copyFileSync(directory('a').secretFile, directory('foreign').secretFile)
   const foreign = await found('foreign')
   await foreign.end('SIGTERM')
-  const list = ['a', 'foreign'].map((name) => `127.0.0.1:${directory(name).state.ports['coordinator-port']}`)
-  const shared = [`--coordinator=${list}`, `--secret-file=${directory('a').secretFile}`, '--http-port=0']
-  const long = '--session-timeout=30000'
-  const server = new Run(['server', '--id=s2', '--port=0', `--data=${join(root, 's2')}`, long, ...shared])
-  const manager = new Run(['manager', '--name=separate', long, ...shared])
+
+  const coordinators = ['a', 'foreign'].map(
+    (name) => `127.0.0.1:${directory(name).state.ports['coordinator-port']}`,
+  )
+  const shared = [
+    `--coordinator=${coordinators}`,
+    `--secret-file=${directory('a').secretFile}`,
+    '--http-port=0',
+  ]
+  const longSession = '--session-timeout=30000'
+  const server = new Run([
+    'server',
+    '--id=s2',
+    '--port=0',
+    `--data=${join(root, 's2')}`,
+    longSession,
+    ...shared,
+  ])
+  const manager = new Run(['manager', '--name=separate', longSession, ...shared])
   await server.says('"registered"')
   const candidates = () =>
     withTemporarySession(sessionAt('a'), (client) => client.getChildren(CLUSTER_ZNODE_PATHS.manager))
@@ -304,7 +330,8 @@ test('a separately started server and manager skip a foreign coordinator while t
 
   await node('foreign').says('is ready')
   await a.end('SIGKILL')
-  for (const run of [server, manager]) await run.says(`${list[1]} is skipped: it serves another cluster`)
+  for (const run of [server, manager])
+    await run.says(`${coordinators[1]} is skipped: it serves another cluster`)
   await node('a').says('is ready')
   await expect.poll(async () => (await command('status', ['a'])).output).toMatch(/s2 .* (head|tail)/)
   // The foreign coordinator has called both sessions expired, and neither process has believed that.
@@ -319,6 +346,7 @@ test('a node has one name in commands, logs and metrics', async () => {
   for (const name of ['b', 'c']) runs.push(node(name, { ...verbose, join: await tokenOf('a') }))
   await runs[0]?.says(REDUNDANT)
   await untilHealthy('a')
+
   const texts: string[] = []
   for (const words of ['status', 'health', 'node list', 'coordinator list']) {
     const { output } = await command(words, ['a'])

@@ -71,9 +71,10 @@ async function startWriter(through: string): Promise<(reader: string) => Promise
   const keys: string[] = []
   let isWriting = true
   const writing = (async () => {
-    for (; isWriting; await sleep(20)) {
+    while (isWriting) {
       await writer.put(`k${keys.length}`, 'v')
       keys.push(`k${keys.length}`)
+      await sleep(20)
     }
   })()
   return async (reader) => {
@@ -125,6 +126,8 @@ test('all nodes move at once after a kill, although one comes late and the other
   const runs = await threeNodes()
   await (await clientOf(['a'])).put('first', '1')
   await Promise.all(runs.map((run) => run.end('SIGKILL')))
+
+  // A wrong list of nodes is refused, and an incomplete one causes a warning.
   await refused(move('a', { host: newHost('b'), nodes: ALL_NEW_HOSTS }), 'this directory belongs to n1')
   await refused(move('a', { host: newHost('a'), nodes: 'n7=127.0.1.7' }), 'that this one knows: n1, n2, n3')
   await refused(move('a', { host: newHost('a'), nodes: 'n2=192.0.2.2' }), 'is a loopback address')
@@ -132,21 +135,22 @@ test('all nodes move at once after a kill, although one comes late and the other
   expect(await incomplete.status).toBe(0)
   expect(incomplete.output).toContain(`does not name n3, so this node still looks for it at ${oldHost('c')}`)
   expect(incomplete.output).toContain('delete the old one')
+
   await Promise.all(NAMES.map((name) => expectMove(name, { host: newHost(name), nodes: ALL_NEW_HOSTS })))
   const start = (name: string) => node(name, { host: newHost(name) })
 
   // The ensemble has two new addresses when these nodes are killed, and the third node knows none of that.
-  const two = [start('a'), start('b')]
-  await Promise.all(two.map((run) => run.says('is ready')))
+  const firstTwo = [start('a'), start('b')]
+  await Promise.all(firstTwo.map((run) => run.says('is ready')))
   await (await clientOf(['a'])).put('second', '2')
   await expect.poll(() => directory('a').state.movedCoordinators).toHaveLength(1)
-  await Promise.all(two.map((run) => run.end('SIGKILL')))
-  const again = [start('a'), start('c')]
+  await Promise.all(firstTwo.map((run) => run.end('SIGKILL')))
+  const restarted = [start('a'), start('c')]
   await expect.poll(() => directory('a').state.movedCoordinators).toEqual([])
-  again.push(start('b'))
+  restarted.push(start('b'))
   await untilSettled(NAMES, NAMES.map(newHost))
 
-  await Promise.all(again.map((run) => run.end('SIGKILL')))
+  await Promise.all(restarted.map((run) => run.end('SIGKILL')))
   await Promise.all(NAMES.map((name) => start(name).says(REDUNDANT)))
   const values = await (await clientOf(['c'])).getMany(['first', 'second'])
   expect(values.map((value) => value?.text())).toEqual(['1', '2'])
@@ -184,12 +188,14 @@ test('the only voter of two nodes with TLS moves, and the learner stays where it
   await (await clientOf(['a'], { ca: authority.pem })).put('key', 'value')
   await b.end('SIGTERM')
   await a.end('SIGTERM')
+
   const [peer = 0, client = 0] = await findFreePorts(2)
   const nodes = `n1=localhost:${peer}:${client}`
   await expectMove('a', { ...tls, host: 'localhost', 'peer-port': peer, 'coordinator-port': client, nodes })
   await expectMove('b', { nodes }) // a node remembers its certificates
   node('a', { ...tls, host: 'localhost' })
   await node('b').says('2 of 3 copies')
+
   await node('c', { ...tls, join: await tokenOf('a') }).says(REDUNDANT)
   expect((await (await clientOf(['c'], { ca: authority.pem })).get('key'))?.text()).toBe('value')
   authority.remove()
@@ -198,18 +204,22 @@ test('the only voter of two nodes with TLS moves, and the learner stays where it
 test('a copy that is given a new address while its original runs is refused for good, and harms nothing', async () => {
   const [a, b, c] = await threeNodes()
   await a.end('SIGTERM')
-  for (const name of ['early', 'late', 'alone', 'last']) copy('a', name)
-  await expectMove('early', { host: newHost('a') })
-  await expectMove('last', { host: newHost('a'), nodes: ALL_NEW_HOSTS })
+
+  // Two of the copies get their new address before the original restarts.
+  for (const name of ['moved', 'unmoved', 'unmoved-without-majority', 'moved-without-majority'])
+    copy('a', name)
+  await expectMove('moved', { host: newHost('a') })
+  await expectMove('moved-without-majority', { host: newHost('a'), nodes: ALL_NEW_HOSTS })
+
   const original = node('a')
   await original.says(REDUNDANT)
   const checkWrites = await startWriter('b')
-  await refused(move('late', { host: newHost('a') }), 'this is a clone of n1')
-  await refused(node('early', { host: newHost('a') }), 'this is a clone of n1')
+  await refused(move('unmoved', { host: newHost('a') }), 'this is a clone of n1')
+  await refused(node('moved', { host: newHost('a') }), 'this is a clone of n1')
 
   // A service manager starts the clone again while the original restarts.
   await original.end('SIGTERM')
-  await refused(node('early', { host: newHost('a') }), 'this is a clone of n1')
+  await refused(node('moved', { host: newHost('a') }), 'this is a clone of n1')
   await node('a').says(REDUNDANT)
   await checkWrites('a')
   expect(directory('b').state.coordinators.map(({ host }) => host)).toEqual(NAMES.map(oldHost))
@@ -218,6 +228,9 @@ test('a copy that is given a new address while its original runs is refused for 
   // The original was not stopped with the others. No coordinator can tell that it runs.
   await b.end('SIGTERM')
   await c.end('SIGTERM')
-  await refused(move('alone', { host: newHost('a'), nodes: ALL_NEW_HOSTS }), 'this is a clone of n1')
-  await refused(node('last', { host: newHost('a') }), 'this is a clone of n1')
+  await refused(
+    move('unmoved-without-majority', { host: newHost('a'), nodes: ALL_NEW_HOSTS }),
+    'this is a clone of n1',
+  )
+  await refused(node('moved-without-majority', { host: newHost('a') }), 'this is a clone of n1')
 })

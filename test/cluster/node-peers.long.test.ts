@@ -34,18 +34,19 @@ import { NODE_NAMES, ThreeNodes } from '../support/three-nodes.ts'
 
 useNodes()
 
+const USAGE_ERROR_STATUS = 2
+
 /** Returns the options of the peers a, b and c. */
 async function peerOptions() {
-  const ports = await findFreePorts(6)
+  const ports = await findFreePorts(2 * NODE_NAMES.length)
   const secretFile = join(root, 'secret')
   writeFileSync(secretFile, `tls.${generateSecret()}`, { mode: 0o600 })
-  const peers = ports
-    .slice(0, 3)
-    .map((port) => `127.0.0.1:${port}`)
-    .join()
+  const httpPorts = ports.slice(0, NODE_NAMES.length)
+  const dataPorts = ports.slice(NODE_NAMES.length)
+  const peers = httpPorts.map((port) => `127.0.0.1:${port}`).join()
   const addressOptions = (name: string) => {
     const i = NODE_NAMES.indexOf(name)
-    return { peers, 'http-port': ports[i] ?? 0, port: ports[i + 3] ?? 0 }
+    return { peers, 'http-port': httpPorts[i] ?? 0, port: dataPorts[i] ?? 0 }
   }
   return {
     secretFile,
@@ -83,7 +84,8 @@ const readCoordinatorFile = (name: string, file: string) =>
 /** Lets a node's coordinator hang. Returns the function that lets it go on. */
 function freezeCoordinator(name: string): () => void {
   const { pid } = readCoordinatorFile(name, 'lock')
-  let isFrozen: boolean = process.kill(pid, 'SIGSTOP')
+  process.kill(pid, 'SIGSTOP')
+  let isFrozen = true
   const thaw = () => {
     if (isFrozen) process.kill(pid, 'SIGCONT')
     isFrozen = false
@@ -104,6 +106,7 @@ test('only one of two simultaneous commands founds the cluster, and no later one
   const runs = ['a', 'b'].map(start)
   await Promise.all(runs.map((run) => run.says('Waiting to join')))
   await refused(initAt('b'), 'not every peer has answered that it is empty')
+
   runs.push(start('c'))
   await Promise.all(runs.map((run) => run.says('all peers are empty')))
   expect((await Promise.all(['b', 'c'].map((name) => initAt(name).status))).sort()).toEqual([0, 1])
@@ -199,7 +202,7 @@ test('after two lost volumes, the last pod is recovered while it runs, and only 
   const empty = ['a', 'b'].map(start)
   const last = start('c')
   await Promise.all(empty.map((run) => run.says('does not reach the coordinators')))
-  await refused(recoverAt('a'), 'no running node has its coordinator', 2)
+  await refused(recoverAt('a'), 'no running node has its coordinator', USAGE_ERROR_STATUS)
 
   // A command is killed during the pause, which ends its lock and leaves its file.
   const folder = join(directory('c').path, 'recovery')
@@ -242,7 +245,11 @@ test('a node starts after its files were opened to the group, and beside the var
 
 test('the certificates of both processes include the names of --tls-names', async () => {
   expect(await init('a').status).toBe(0)
-  await refused(node('a', { 'tls-names': 'no name' }), '--tls-names: "no name" is neither', 2)
+  await refused(
+    node('a', { 'tls-names': 'no name' }),
+    '--tls-names: "no name" is neither',
+    USAGE_ERROR_STATUS,
+  )
   await node('a', { 'tls-names': 'store.example,*.pods.example,192.0.2.7' }).says('is ready')
   const { ports } = directory('a').state
   const handshake = (port: number, servername: string) => {
@@ -260,21 +267,21 @@ test('the certificates of both processes include the names of --tls-names', asyn
 
 test('replicas spread to new machines, and health reports a machine that still has several', async () => {
   await found('a')
-  const join = await tokenOf('a')
-  for (const name of ['b', 'c']) await node(name, { join }).says('is ready')
+  const token = await tokenOf('a')
+  for (const name of ['b', 'c']) await node(name, { join: token }).says('is ready')
   const health = async () => (await command('health', ['a'])).output
   await expect.poll(health).toMatch(/All copies of the data are on one machine\.\nall is well/)
-  await node('d', { join, host: '127.0.0.2' }).says('is ready')
+  await node('d', { join: token, host: '127.0.0.2' }).says('is ready')
   await expect.poll(health).toMatch(/! c0 has 2 of its 3 copies on the machine 127.0.0.1.*\n1 to look at/)
-  await node('e', { join, host: '127.0.0.3' }).says('is ready')
+  await node('e', { join: token, host: '127.0.0.3' }).says('is ready')
   await expect.poll(health).toContain('all is well')
 })
 
 test('health tells a node of another cluster from one that is down', async () => {
   await found('a')
-  const join = await tokenOf('a')
-  await node('b', { join }).says('is ready')
-  const c = node('c', { join })
+  const token = await tokenOf('a')
+  await node('b', { join: token }).says('is ready')
+  const c = node('c', { join: token })
   await c.says(REDUNDANT)
   await c.end('SIGKILL')
   await found('other', directory('c').state.ports)
@@ -286,16 +293,16 @@ test('health tells a node of another cluster from one that is down', async () =>
 test.runIf(process.getuid?.() === 0)('commands work through one forwarded port', async () => {
   const nodes = await ThreeNodes.start()
   await nodes.untilServing(NODE_NAMES)
+
   // The commands run in a network namespace that reaches nothing. A Unix socket leads from its port 7001 to
   // c.
   const [socket, value, backup] = ['socket', 'value', 'backup'].map((name) => join(root, 'a', name))
   const forward = (from: string, to: string) =>
     `net.createServer((near) => stream.pipeline(near, net.connect(${to}), near, () => {})).listen(${from})`
-  new Run(
-    [forward(`'${socket}'`, `${directory('c').state.ports.port}, '${nodes.hostOf('c')}'`)],
-    ':',
-    '--eval',
-  )
+  const portOfC = directory('c').state.ports.port
+  const outerForwarder = forward(`'${socket}'`, `${portOfC}, '${nodes.hostOf('c')}'`)
+  new Run([outerForwarder], ':', '--eval') // runs `node --eval` until the test ends
+
   writeFileSync(value ?? '', randomBytes(500_000).toString('hex'))
   const asApp = `--url catenarys://app:${passwordOf('app')}@127.0.0.1`
   const script = `
@@ -310,6 +317,7 @@ test.runIf(process.getuid?.() === 0)('commands work through one forwarded port',
     catenary node list
     catenary backup ${backup}
     catenary backup verify ${backup}`
+
   const run = new Run([], 'exec unshare --net bash -ec "$2" "$1"', script)
   expect(await run.status, run.output).toBe(0)
   expect(run.output).toMatch(/all is well.*n3 .* serves c0/s)

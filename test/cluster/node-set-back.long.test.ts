@@ -23,10 +23,10 @@ import {
 
 useNodes()
 
-const PATIENTLY = { timeout: 120_000, interval: 500 }
+const SLOW_POLL = { timeout: 120_000, interval: 500 }
 
-const healthAt = (name: string) =>
-  expect.poll(async () => (await command('health', [name])).output, PATIENTLY)
+const expectHealthAt = (name: string) =>
+  expect.poll(async () => (await command('health', [name])).output, SLOW_POLL)
 
 /** Runs a command at the coordinators of n1 and n2. */
 async function repair(words: string): Promise<void> {
@@ -46,6 +46,8 @@ test('the chain waits for the node that has the writes, and the recovery loses n
   await b.says('is ready')
   const c = node('c', { join: await tokenOf('a') })
   await c.says(REDUNDANT)
+
+  // The nodes a, b and c have the names n1, n2 and n3. Take a snapshot of n2.
   await b.end('SIGTERM')
   cpSync(join(root, 'b'), join(root, 'snapshot'), { recursive: true })
   const restarted = node('b')
@@ -58,25 +60,28 @@ test('the chain waits for the node that has the writes, and the recovery loses n
   await a.end('SIGKILL')
   for (const key of keys) await writer.put(key, 'new')
   await writer.close()
+
+  // Set n2 back. Now only n3 has the new values.
   await Promise.all([restarted, c].map((run) => run.end('SIGKILL')))
   // A coordinator ends when it has noticed the end of its node.
-  await expect.poll(() => ['b', 'c'].some(isCoordinatorRunning), PATIENTLY).toBe(false)
+  await expect.poll(() => ['b', 'c'].some(isCoordinatorRunning), SLOW_POLL).toBe(false)
   rmSync(join(root, 'b'), { recursive: true })
   renameSync(join(root, 'snapshot'), join(root, 'b'))
 
   node('a')
   node('b')
-  await healthAt('a').toContain(
+  await expectHealthAt('a').toContain(
     'c0 is down: it waits for n3, because n2 lacks writes of c0 that n1 has committed',
   )
   node('c')
-  await healthAt('a').toMatch(/the coordinators have lost changes|all is well/)
+  await expectHealthAt('a').toMatch(/the coordinators have lost changes|all is well/)
 
+  // The operator recovers the coordinators from the servers, and replaces n3.
   await repair('coordinator remove 3')
   await repair(`coordinator recover --from-servers ${['a', 'b', 'c'].map(addressOf)}`)
   await node('d', { join: await tokenOf('a') }).says('is ready')
   expect(await command('node remove n3', ['a'])).toMatchObject({ status: 0 })
-  await healthAt('a').toContain('all is well')
+  await expectHealthAt('a').toContain('all is well')
   const values = await (await clientOf(['a', 'b', 'd'])).getMany(keys)
   expect(values.map((value) => value?.text())).toEqual(keys.map(() => 'new'))
 }, 600_000)

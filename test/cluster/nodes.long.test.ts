@@ -58,21 +58,24 @@ test('a cluster grows to three copies, replaces its first node, and survives a k
   await expect.poll(() => rolesAt('b')).toEqual(['2 participant', '3 participant', '4 participant'])
 
   await Promise.all([b, c, d].map((run) => run.end('SIGKILL')))
-  const again = [node('d'), node('c', { join: token }), node('b')]
-  await Promise.all(again.map((run) => run.says(REDUNDANT)))
+  const restarted = [node('d'), node('c', { join: token }), node('b')]
+  await Promise.all(restarted.map((run) => run.says(REDUNDANT)))
   const values = await (await clientOf(['b', 'c', 'd'])).getMany(['first', 'second'])
-  expect(values.map((found) => found && Buffer.from(found.value).toString())).toEqual(['1', '2'])
+  expect(values.map((value) => value?.text())).toEqual(['1', '2'])
 
   const returned = node('a')
   await returned.says('was removed from the ensemble')
   await returned.says('as a spare')
   expect(returned.output).not.toContain('cat1_')
-  for (const run of [returned, ...again]) expect(await run.end('SIGTERM')).toBe(0)
+  for (const run of [returned, ...restarted]) expect(await run.end('SIGTERM')).toBe(0)
 })
 
 test('a node that is refused changes nothing, on either side', async () => {
   const [, other] = await Promise.all([found('a'), found('other')])
-  const [token, expired, foreign] = [await tokenOf('a'), await tokenOf('a', -2000), await tokenOf('other')]
+  const token = await tokenOf('a')
+  const expiredTtlMs = -2000
+  const expired = await tokenOf('a', expiredTtlMs)
+  const foreign = await tokenOf('other')
   const b = node('b', { join: token })
   await b.says('is ready')
   await Promise.all([b.end('SIGTERM'), other.end('SIGTERM')])
@@ -98,7 +101,8 @@ test('a node that is refused changes nothing, on either side', async () => {
   expect(existsSync(join(root, 'new'))).toBe(false)
   const cluster = await withTemporarySession(sessionAt('a'), readEnsembleAndRoster)
   expect({ cluster, b: files('b'), other: files('other') }).toEqual(before)
-  // This is what a node finds that has crashed just after it has entered itself into the roster.
+
+  // Pretend that b crashed just after it entered itself into the roster. It needs no valid token to go on.
   directory('b').update({ number: null, coordinator: 'none' })
   await node('b', { join: expired }).says('Node n2 is ready')
 })
@@ -140,7 +144,9 @@ test('nodes with TLS start at the same time and find their token in a file; a fo
     const { cert, key } = signer.sign('/CN=node')
     return { 'tls-cert': cert, 'tls-key': key, 'tls-ca': authority.cert }
   }
-  const [tls, file] = [tlsOf(authority), join(root, 'token')]
+  const tls = tlsOf(authority)
+  const file = join(root, 'token')
+
   const joiners = ['b', 'c'].map((name) => node(name, { ...tls, 'join-file': file }))
   await joiners[0]?.says('Waiting to join')
   expect(await init('a', tls).status).toBe(0)

@@ -3,9 +3,38 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
-import { connect } from '../../client/index.ts'
+import { type Client, connect } from '../../client/index.ts'
 import { startLocalNodes } from '../../server/node/local/local-nodes.ts'
 import { builtEntry } from '../support/cluster.ts'
+
+/** Increments one key, and checks its value after each increment. */
+class CheckedCounter {
+  readonly #client: Client
+  #expected = 0
+
+  constructor(client: Client) {
+    this.#client = client
+  }
+
+  async incrementTenTimes(): Promise<void> {
+    for (let i = 0; i < 10; i++) await this.#increment()
+  }
+
+  async incrementDuring(work: Promise<unknown>): Promise<void> {
+    let isDone = false
+    const ended = work.finally(() => {
+      isDone = true
+    })
+    while (!isDone) await this.#increment()
+    await ended
+  }
+
+  async #increment(): Promise<void> {
+    await this.#client.increment('count')
+    this.#expected++
+    expect((await this.#client.get('count'))?.text()).toBe(`${this.#expected}`)
+  }
+}
 
 test('the head’s node is killed beside a writer, and returns: no increment is lost or done twice', async () => {
   const directory = mkdtempSync(join(tmpdir(), 'catenary-nodes-'))
@@ -18,29 +47,20 @@ test('the head’s node is killed beside a writer, and returns: no increment is 
     timeoutMs: 120_000,
     connectTimeoutMs: 60_000,
   })
-  let count = 0
-  // Increments and checks the counter until `done` settles, and ten times from then on.
-  const countUntil = async (done: Promise<unknown>) => {
-    let isDone = false
-    const ended = done.finally(() => {
-      isDone = true
-    })
-    for (let more = 10; more > 0; more -= Number(isDone)) {
-      await client.increment('count')
-      expect((await client.get('count'))?.text()).toBe(`${++count}`)
-    }
-    await ended
-  }
+  const counter = new CheckedCounter(client)
+  await counter.incrementTenTimes()
 
-  await countUntil(Promise.resolve())
   const [head] = await cluster.members()
+  if (head === undefined) throw new Error('the chain has no members')
   // A node has two processes: the data server and the coordinator.
-  expect(head?.pids).toHaveLength(2)
-  await countUntil(Promise.resolve(head?.kill()))
-  expect((await cluster.members()).map(({ name }) => name)).not.toContain(head?.name)
-  head?.start()
+  expect(head.pids).toHaveLength(2)
+  await counter.incrementDuring(head.kill())
+  await counter.incrementTenTimes()
+  expect((await cluster.members()).map(({ name }) => name)).not.toContain(head.name)
+
+  head.start()
   await cluster.untilWhole()
-  await countUntil(Promise.resolve())
-  // A node that says that it has caught up has a coordinator that has, too.
-  expect(await head?.page('coordinator-http-port', '/syncedz')).toBe('ok\n')
+  await counter.incrementTenTimes()
+  // The node has caught up, so its coordinator must have caught up, too.
+  expect(await head.page('coordinator-http-port', '/syncedz')).toBe('ok\n')
 })

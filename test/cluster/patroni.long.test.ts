@@ -14,48 +14,52 @@ import { withCoordinators } from '../support/coordinators.ts'
 import { doubleWrites, missingForPatroni, type PatroniNode, startPatroni } from '../support/patroni.ts'
 
 const STORY_MS = 480_000
-const PATIENCE_MS = 90_000
+const ROLE_CHANGE_TIMEOUT_MS = 90_000
+const FREEZE_MS = 18_000
+const OUTAGE_MS = 15_000
+/** How long the test watches for a second primary after a daemon has returned. */
+const OBSERVE_MS = 12_000
 
 async function runFaults(coordinatorPorts: readonly number[]): Promise<void> {
   const directory = mkdtempSync(join(tmpdir(), 'catenary-patroni-'))
   const nodes = await startPatroni({ coordinatorPorts, directory, names: ['one', 'two'] })
   try {
     const [one, two] = nodes
-    if (one === undefined || two === undefined) throw new RangeError('two nodes')
+    if (one === undefined || two === undefined) throw new RangeError('expected two nodes')
     await one.startDaemon()
-    await until('one is the primary', async () => (await inRecovery(one)) === 'f', PATIENCE_MS)
+    await until('one is the primary', () => isPrimary(one), ROLE_CHANGE_TIMEOUT_MS)
     await one.ask('create table beats (who text)')
     await two.startDaemon()
     await untilReplicating(two)
 
-    console.log('its daemon sleeps for 18 s')
+    console.log('the primary’s daemon sleeps for 18 s')
     one.signalDaemon('SIGSTOP')
-    await sleep(18_000)
+    await sleep(FREEZE_MS)
     one.signalDaemon('SIGCONT')
-    await sleep(12_000)
+    await sleep(OBSERVE_MS)
     expect(doubleWrites(nodes)).toEqual([])
 
-    console.log('its daemon is killed, and started again after 15 s')
+    console.log('the primary’s daemon is killed, and started again after 15 s')
     const [first, second] = one.writes ? [one, two] : [two, one]
     await first.killDaemon()
-    await sleep(15_000)
+    await sleep(OUTAGE_MS)
     await first.startDaemon()
-    await sleep(12_000)
+    await sleep(OBSERVE_MS)
     expect(doubleWrites(nodes)).toEqual([])
     await untilReplicating(second)
 
-    console.log('its machine is cut off')
+    console.log('the primary’s machine is cut off')
     first.isCutOff = true
-    await until('the other one is the primary', () => second.writes, PATIENCE_MS)
-    await sleep(15_000)
+    await until('the other one is the primary', () => second.writes, ROLE_CHANGE_TIMEOUT_MS)
+    await sleep(OUTAGE_MS)
     expect(doubleWrites(nodes)).toEqual([])
     expect(first.writes).toBe(false)
     first.isCutOff = false
     await untilReplicating(first)
 
-    console.log('its machine loses its power')
+    console.log('the primary’s machine loses its power')
     await second.killAll()
-    await until('the first one is the primary again', () => first.writes, PATIENCE_MS)
+    await until('the first one is the primary again', () => first.writes, ROLE_CHANGE_TIMEOUT_MS)
     await second.startDaemon()
     await untilReplicating(second)
     expect(doubleWrites(nodes)).toEqual([])
@@ -65,8 +69,11 @@ async function runFaults(coordinatorPorts: readonly number[]): Promise<void> {
   }
 }
 
-/** Returns 'f' (false) at a primary, 't' at a replica, and null if PostgreSQL does not answer. */
-const inRecovery = (node: PatroniNode) => node.ask('select pg_is_in_recovery()').catch(() => null)
+async function isPrimary(node: PatroniNode): Promise<boolean> {
+  const inRecovery = await node.ask('select pg_is_in_recovery()').catch(() => null)
+  return inRecovery === 'f' // PostgreSQL's text for false
+}
+
 /** Checks that the node is a replica and is connected to its primary. */
 const untilReplicating = (node: PatroniNode) =>
   until(
@@ -75,7 +82,7 @@ const untilReplicating = (node: PatroniNode) =>
       (await node
         .ask("select count(*) from pg_stat_wal_receiver where status = 'streaming'")
         .catch(() => '')) === '1',
-    PATIENCE_MS,
+    ROLE_CHANGE_TIMEOUT_MS,
   )
 
 test('Patroni never has two primaries when a daemon freezes or dies, or a machine is cut off or dies', {
@@ -102,9 +109,9 @@ test('patronictl makes another node the primary, over TLS', { timeout: STORY_MS 
     const coordinatorPorts = [ensemble.addressOf(1).port]
     nodes = await startPatroni({ coordinatorPorts, directory, names: ['one', 'two'], ca: authority.cert })
     const [one, two] = nodes
-    if (one === undefined || two === undefined) throw new RangeError('two nodes')
+    if (one === undefined || two === undefined) throw new RangeError('expected two nodes')
     await one.startDaemon()
-    await until('one is the primary', async () => (await inRecovery(one)) === 'f', PATIENCE_MS)
+    await until('one is the primary', () => isPrimary(one), ROLE_CHANGE_TIMEOUT_MS)
     await two.startDaemon()
     await untilReplicating(two)
     for (const [next, last] of [

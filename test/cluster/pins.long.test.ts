@@ -29,53 +29,73 @@ useNodes()
 const run = (line: string) => new Run(line.split(' '))
 
 async function outputOf(line: string): Promise<string> {
-  const ran = run(line)
-  expect(await ran.status, `${line}: ${ran.output}`).toBe(0)
-  return ran.output
+  const command = run(line)
+  expect(await command.status, `${line}: ${command.output}`).toBe(0)
+  return command.output
 }
 
-test('a pin keeps every login from an impostor, and a weak secret is refused, reported and replaced', async () => {
-  const [weak, { secretFile }] = ['tls.Catenary2026', directory('a')]
+const WEAK_SECRET = 'tls.Catenary2026'
+
+/** A weak secret is accepted only in a file that has the CA of a former cluster, too. */
+async function initWithWeakSecret(): Promise<void> {
+  const { secretFile } = directory('a')
   mkdirSync(join(root, 'a'))
-  writeFileSync(secretFile, weak, { mode: 0o600 })
+  writeFileSync(secretFile, WEAK_SECRET, { mode: 0o600 })
   await refused(init('a'), 'was not made by `catenary secret`')
-  // This is the file that was kept of a lost cluster.
-  const ca = new ClusterCa(new ClusterSecret(Buffer.from(weak))).pem
-  writeFileSync(secretFile, formatSecretFileText(weak, { ca }))
+
+  const ca = new ClusterCa(new ClusterSecret(Buffer.from(WEAK_SECRET))).pem
+  writeFileSync(secretFile, formatSecretFileText(WEAK_SECRET, { ca }))
   expect(await init('a').status).toBe(0)
   expect(caOf('a').ca).toBe(ca)
-  const a = node('a')
-  await a.says('run once')
-  const printed = /catenarys:\/\/app:\S+\?fingerprint=[\da-f]{32}/.exec(a.output)?.[0] ?? ''
-  const url = printed.replace('PASSWORD', passwordOf('app'))
-  await (await connect(url, { connectTimeoutMs: 60_000 })).close()
-  const login = `login catenarys://admin:${passwordOf('admin')}@${addressOf('a')}`
-  expect(await outputOf(login)).toContain(printed.replace(/.*\?/, '?'))
-  await refused(run('health --timeout=30s'), '! the secret was not made by `catenary secret`')
+}
 
-  await a.end('SIGTERM')
+/** Puts an impostor at the address of the stopped node. No command and no client may send it anything. */
+async function checkImpostorLearnsNothing({ login, url }: { login: string; url: string }): Promise<void> {
   const { host, ports } = directory('a').state
   const impostor = await openImpostor({ host, port: ports.port })
   const otherLogin = `get k --user app --password-file ${directory('a').passwordFile('app')}`
-  for (const ran of ['health', otherLogin, login, login.replace('login', 'get k --url')].map(run))
-    await refused(ran, 'This may be an impostor')
+  for (const command of ['health', otherLogin, login, login.replace('login', 'get k --url')].map(run))
+    await refused(command, 'This may be an impostor')
   await refused(run(login.replace('catenarys', 'catenary')), 'the profile pins a CA')
   await expect(connect(url)).rejects.toThrow('not signed by the pinned CA')
   expect(impostor.seen.connections).toBeGreaterThan(0)
   expect(impostor.seen.text).toBe('')
   impostor.close()
+}
 
+/** Starts the node with a strong secret. That changes its CA, so the profile needs a new pin. */
+async function replaceSecretAndPin(): Promise<void> {
+  const { secretFile } = directory('a')
   const former = join(root, 'a', 'former.secret')
-  writeFileSync(former, weak, { mode: 0o600 })
+  writeFileSync(former, WEAK_SECRET, { mode: 0o600 })
   writeFileSync(secretFile, 'tls.Catenary2027')
   await refused(node('a', { 'former-secret-file': former }), 'was not made by `catenary secret`')
   writeFileSync(secretFile, `tls.${generateSecret()}`)
   await node('a', { 'former-secret-file': former }).says('is ready')
+
   await refused(run('user list'), 'replaces the pin')
   await outputOf(
     `login catenarys://${addressOf('a')}?fingerprint=${directory('a').caFingerprint} --secret-file ${secretFile}`,
   )
   expect(readFileSync(join(root, 'catenary', 'profile.json'), 'utf8')).not.toContain('fingerprint')
+}
+
+test('a pin keeps every login from an impostor, and a weak secret is refused, reported and replaced', async () => {
+  await initWithWeakSecret()
+  const a = node('a')
+  await a.says('run once')
+
+  const printedUrl = /catenarys:\/\/app:\S+\?fingerprint=[\da-f]{32}/.exec(a.output)?.[0] ?? ''
+  const url = printedUrl.replace('PASSWORD', passwordOf('app'))
+  await (await connect(url, { connectTimeoutMs: 60_000 })).close()
+
+  const login = `login catenarys://admin:${passwordOf('admin')}@${addressOf('a')}`
+  expect(await outputOf(login)).toContain(printedUrl.replace(/.*\?/, '?'))
+  await refused(run('health --timeout=30s'), '! the secret was not made by `catenary secret`')
+
+  await a.end('SIGTERM')
+  await checkImpostorLearnsNothing({ login, url })
+  await replaceSecretAndPin()
   await outputOf(login)
   expect(await outputOf('user list')).toContain('app')
 })
@@ -95,6 +115,7 @@ test('a removed node deletes its secret when it learns of that, and `node remove
   expect(existsSync(tokenFile)).toBe(false)
   expect(existsSync(serverPath)).toBe(true)
 
+  // A stopped node deletes its secret at its next start.
   const c = node('c', { join: await tokenOf('a') })
   await c.says('2 of 3 copies')
   await c.end('SIGTERM')

@@ -12,7 +12,7 @@ import { tearLogEnd } from '../support/torn-log.ts'
  * The clients' timeout. It is longer than any outage in these tests, so a request in flight waits for the
  * restart, and is applied exactly once.
  */
-const PATIENCE_MS = 60_000
+const CLIENT_TIMEOUT_MS = 60_000
 
 /** Simulates a power cut of all the given processes at the same moment. */
 const cutPower = (processes: readonly LocalProcess[]) =>
@@ -36,7 +36,8 @@ test(
       for (const process of cluster.processes) process.start()
       await cluster.untilWhole()
 
-      const load = await ClusterLoad.start(test, { timeoutMs: PATIENCE_MS })
+      // The power fails under load, and one server returns later than the others.
+      const load = await ClusterLoad.start(test, { timeoutMs: CLIENT_TIMEOUT_MS })
       await load.progress()
       await cutPower(cluster.processes)
       for (const process of cluster.coordinators) process.start()
@@ -68,8 +69,9 @@ test(
       await cluster.untilWhole()
       const [first, ...others] = cluster.servers
       if (first === undefined) throw new Error('there are no servers')
-      const client = await connect({ timeoutMs: PATIENCE_MS })
+      const client = await connect({ timeoutMs: CLIENT_TIMEOUT_MS })
       await client.put('k', 'acknowledged')
+
       first.signal('SIGSTOP')
       await sleep(2000)
       await cutPower(cluster.servers)
@@ -77,6 +79,7 @@ test(
         const manager = (await cluster.coordinatorStatus('coordinator-1'))?.['manager'] as ManagerStatus
         return manager.waiting.some(({ reason }) => reason.startsWith('c0 is down'))
       })
+
       // The commands tell the operator why the chain is down, although only the coordinators are reachable.
       const coordinator = cluster.coordinatorAddresses.join(',')
       const why = /c0 is down: it waits for n1 or n2 or n3 to return with its data/
@@ -84,6 +87,7 @@ test(
       const servers = cluster.clientServers.join(',')
       const status = await catenary(['status', '--servers', servers, '--coordinator', coordinator])
       expect(status.stderr).toMatch(why)
+
       first.start()
       await catenary(['settings', '--alone-after', '500', '--coordinator', coordinator])
       await until('it serves alone', () => cluster.isWhole(1))
@@ -103,7 +107,7 @@ test.each(['sync', 'interval', 'memory'] as const)(
   (durability) =>
     withCluster({ coordinators: 1, sessionTimeoutMs: 3000, durability }, async ({ cluster, connect }) => {
       await cluster.untilWhole()
-      const client = await connect({ timeoutMs: PATIENCE_MS })
+      const client = await connect({ timeoutMs: CLIENT_TIMEOUT_MS })
       const keys = Array.from({ length: 30 }, (_, i) => `key-${i}`)
       for (const key of keys) await client.put(key, key.repeat(100))
       await cutPower(cluster.servers)
@@ -116,6 +120,7 @@ test.each(['sync', 'interval', 'memory'] as const)(
         expect(output).toContain('incomplete record, which was removed')
         expect(output).not.toContain('"event":"damaged"')
       }
+
       await client.put('afterwards', 'written')
       const kept: string[] = []
       for (const key of keys) if ((await client.get(key))?.text() === key.repeat(100)) kept.push(key)

@@ -1,5 +1,6 @@
 /** Scans, keyspace events and caches at proxies, while real processes are scaled, drained and killed. */
 import { expect, test } from 'vitest'
+import type { Client } from '../../client/index.ts'
 import { catenary } from '../cli/run-catenary.ts'
 import { type TestCluster, until, withCluster } from '../support/cluster.ts'
 import { wordsOf } from '../support/moving-cluster.ts'
@@ -7,6 +8,23 @@ import { RedisWire } from '../support/redis-wire.ts'
 
 const STABLE_KEYS = Array.from({ length: 1000 }, (_, i) => `stays:${i}`).sort()
 const PROXIES = ['n1', 'n2', 'n3']
+const SCAN_PAGES_MAX = 1000
+const TIMEOUT_MS = 400_000
+const SHAPE = {
+  servers: 4,
+  replication: 2,
+  chains: 2,
+  coordinators: 1,
+  redis: 'proxy',
+  sessionTimeoutMs: 4000,
+} as const
+/** An invalidation with the null of RESP3 invalidates the whole cache. */
+const INVALIDATE_ALL = '_'
+
+interface Listener {
+  readonly wire: RedisWire
+  readonly heard: ReadonlySet<string>
+}
 
 async function run({ cluster }: TestCluster, ...words: string[]): Promise<void> {
   const env = {
@@ -21,7 +39,7 @@ async function run({ cluster }: TestCluster, ...words: string[]): Promise<void> 
  * Opens a Redis connection and sends `requests`. Then it collects the strings of every message that arrives,
  * until the connection closes.
  */
-async function listen(port: number, ...requests: string[][]) {
+async function listen(port: number, ...requests: string[][]): Promise<Listener> {
   const wire = await RedisWire.open(port)
   for (const request of requests) await wire.ask(...request)
   const heard = new Set<string>()
@@ -35,7 +53,8 @@ async function listen(port: number, ...requests: string[][]) {
 /** Returns the keys of a whole scan. A page that is refused for a while is asked for again. */
 async function scanAt(wire: RedisWire): Promise<string[]> {
   const shown: string[] = []
-  for (let [cursor, pages] = ['0', 0]; pages < 1000; pages++) {
+  let cursor = '0'
+  for (let pages = 0; pages < SCAN_PAGES_MAX; pages++) {
     const [next = '', ...keys] = wordsOf(await wire.ask('SCAN', cursor, 'MATCH', 'stays:*', 'COUNT', '100'))
     if (/^-(TRYAGAIN|CLUSTERDOWN)/.test(next)) continue
     shown.push(...keys)
@@ -45,59 +64,70 @@ async function scanAt(wire: RedisWire): Promise<string[]> {
   return shown
 }
 
-test(
-  'proxies show every key and report every change while slots move',
-  () =>
-    withCluster(
-      { servers: 4, replication: 2, chains: 2, coordinators: 1, redis: 'proxy', sessionTimeoutMs: 4000 },
-      async (testing) => {
-        const { cluster } = testing
-        const client = await testing.connect({ timeoutMs: 60_000 })
-        await Promise.all(STABLE_KEYS.map((key) => client.put(key, 'v')))
-        const ports = PROXIES.map((name) => cluster.redisPort(name))
-        const subscribers = await Promise.all(
-          ports.map((port) => listen(port, ['SUBSCRIBE', '__keyevent@0__:set'])),
-        )
-        const caches = await Promise.all(
-          ports.map((port) => listen(port, ['HELLO', '3'], ['CLIENT', 'TRACKING', 'ON', 'BCAST'])),
-        )
-        const wires = await Promise.all(ports.map((port) => RedisWire.open(port)))
-        const written: string[] = []
-        let isOver = false
-        const write = async () => {
-          for (let i = 0; !isOver; i++) {
-            await client.put(`written:${i}`, 'v')
-            written.push(`written:${i}`)
-          }
-        }
-        const scan = async () => {
-          for (let i = 0; !isOver; i++)
-            expect(await scanAt(wires[i % wires.length] as RedisWire)).toEqual(STABLE_KEYS)
-        }
-        const operate = async () => {
-          await run(testing, 'scale', '--chains', '3', '--wait')
-          await run(testing, 'chain', 'drain', 'n2')
-          await run(testing, 'chain', 'add', 'n2', '--no-wait')
-          await cluster.process('n4').kill()
-          await run(testing, 'scale', '--chains', '1', '--wait')
-        }
-        const stop = () => {
-          isOver = true
-        }
-        await Promise.all([write(), scan().finally(stop), operate().finally(stop)])
-        // No change may be missed silently. A subscriber gets all keys or is disconnected. A cache gets all
-        // keys or `_`, the null of RESP3, which invalidates the whole cache.
-        const hasAll = (heard: ReadonlySet<string>) => written.every((key) => heard.has(key))
-        await until('all are told', () =>
-          subscribers.every(({ wire, heard }) => wire.closed || hasAll(heard)),
-        )
-        await until('all caches are told', () => caches.every(({ heard }) => heard.has('_') || hasAll(heard)))
-        for (const wire of wires)
-          expect(await wire.ask('DBSIZE')).toBe(`:${STABLE_KEYS.length + written.length}\r\n`)
-        expect(await wires[1]?.ask('FLUSHALL')).toBe('+OK\r\n')
-        expect((await client.scan().next()).done).toBe(true)
-        for (const wire of [...wires, ...[...subscribers, ...caches].map((each) => each.wire)]) wire.close()
-      },
-    ),
-  400_000,
+async function reconfigure(testing: TestCluster): Promise<void> {
+  await run(testing, 'scale', '--chains', '3', '--wait')
+  await run(testing, 'chain', 'drain', 'n2')
+  await run(testing, 'chain', 'add', 'n2', '--no-wait')
+  await testing.cluster.process('n4').kill()
+  await run(testing, 'scale', '--chains', '1', '--wait')
+}
+
+/** Writes new keys and checks scans at each proxy in turn, until `operate` ends. Returns the written keys. */
+async function writeAndScanDuring(
+  operate: () => Promise<void>,
+  client: Client,
+  wires: readonly RedisWire[],
+): Promise<string[]> {
+  const written: string[] = []
+  let isOver = false
+  const write = async () => {
+    for (let i = 0; !isOver; i++) {
+      await client.put(`written:${i}`, 'v')
+      written.push(`written:${i}`)
+    }
+  }
+  const scan = async () => {
+    for (let i = 0; !isOver; i++)
+      expect(await scanAt(wires[i % wires.length] as RedisWire)).toEqual(STABLE_KEYS)
+  }
+  const stop = () => {
+    isOver = true
+  }
+  await Promise.all([write(), scan().finally(stop), operate().finally(stop)])
+  return written
+}
+
+test('proxies show every key while slots move, and miss no change silently', { timeout: TIMEOUT_MS }, () =>
+  withCluster(SHAPE, async (testing) => {
+    const { cluster } = testing
+    const client = await testing.connect({ timeoutMs: 60_000 })
+    await Promise.all(STABLE_KEYS.map((key) => client.put(key, 'v')))
+
+    const ports = PROXIES.map((name) => cluster.redisPort(name))
+    const subscribers = await Promise.all(
+      ports.map((port) => listen(port, ['SUBSCRIBE', '__keyevent@0__:set'])),
+    )
+    const caches = await Promise.all(
+      ports.map((port) => listen(port, ['HELLO', '3'], ['CLIENT', 'TRACKING', 'ON', 'BCAST'])),
+    )
+    const wires = await Promise.all(ports.map((port) => RedisWire.open(port)))
+
+    const written = await writeAndScanDuring(() => reconfigure(testing), client, wires)
+
+    const hasAllKeys = ({ heard }: Listener) => written.every((key) => heard.has(key))
+    await until('each subscriber has every event, or was disconnected', () =>
+      subscribers.every((subscriber) => subscriber.wire.closed || hasAllKeys(subscriber)),
+    )
+    await until('each cache has invalidated every key', () =>
+      caches.every((cache) => cache.heard.has(INVALIDATE_ALL) || hasAllKeys(cache)),
+    )
+
+    for (const wire of wires)
+      expect(await wire.ask('DBSIZE')).toBe(`:${STABLE_KEYS.length + written.length}\r\n`)
+    expect(await wires[1]?.ask('FLUSHALL')).toBe('+OK\r\n')
+    expect((await client.scan().next()).done).toBe(true)
+
+    for (const wire of wires) wire.close()
+    for (const { wire } of [...subscribers, ...caches]) wire.close()
+  }),
 )

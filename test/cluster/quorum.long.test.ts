@@ -2,6 +2,7 @@ import { expect, test } from 'vitest'
 import type { LocalCluster } from '../../server/node/local/local-cluster.ts'
 import { STORY_TIMEOUT_MS, type TestCluster, withCluster } from '../support/cluster.ts'
 
+const KEY_COUNT = 10
 const WRITES = 40
 
 /** Returns the name of the server that reports itself as the leader or the primary. */
@@ -13,30 +14,35 @@ async function leaderOf(cluster: LocalCluster): Promise<string | null> {
   return null
 }
 
-async function killLeader({ cluster, connect }: TestCluster): Promise<void> {
+async function checkFailover({ cluster, connect }: TestCluster): Promise<void> {
   const members = cluster.options.servers ?? 3
   await cluster.untilWhole({ members })
   const client = await connect()
   const leader = await leaderOf(cluster)
-  expect(leader).not.toBeNull()
+  if (leader === null) throw new Error('the cluster has no leader')
+
   const acknowledged = new Map<string, number>()
   const write = async (i: number) => {
-    const outcome = await client.put(`key-${i % 10}`, `value ${i}`)
-    const version = outcome.applied ? outcome.version : 0
+    const key = `key-${i % KEY_COUNT}`
+    const outcome = await client.put(key, `value ${i}`)
+    if (!outcome.applied) throw new Error('a put without a condition was not applied')
+    const { version } = outcome
     // The writes are sequential, so their versions must grow, even when the leader changes.
     expect(version).toBeGreaterThan(Math.max(0, ...acknowledged.values()))
-    acknowledged.set(`key-${i % 10}`, version)
+    acknowledged.set(key, version)
   }
   for (let i = 0; i < WRITES; i++) {
-    if (i === WRITES / 2) await cluster.process(leader ?? '').kill()
+    if (i === WRITES / 2) await cluster.process(leader).kill()
     await write(i)
   }
+
   for (const [key, version] of acknowledged) {
     const found = await client.get(key)
     expect(found?.version).toBe(version)
   }
   expect(await leaderOf(cluster)).not.toBe(leader)
-  cluster.process(leader ?? '').start()
+
+  cluster.process(leader).start()
   await cluster.untilWhole({ members })
 }
 
@@ -48,7 +54,5 @@ test.each([
   '%s with %i members: the leader is killed, writes go on, nothing acknowledged is lost',
   { timeout: STORY_TIMEOUT_MS },
   (protocol, servers) =>
-    withCluster({ protocol, servers, replication: servers, sessionTimeoutMs: 2000 }, (cluster) =>
-      killLeader(cluster),
-    ),
+    withCluster({ protocol, servers, replication: servers, sessionTimeoutMs: 2000 }, checkFailover),
 )

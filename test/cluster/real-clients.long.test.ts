@@ -15,7 +15,9 @@ const SHELL = '/usr/share/zookeeper/bin/zkCli.sh'
  * How long to wait for a watch event after a coordinator was killed. The client needs far less: it reconnects
  * within its session timeout of six seconds.
  */
-const PATIENCE = { timeout: 60_000 }
+const WATCH_TIMEOUT = { timeout: 60_000 }
+const ANY_VERSION = -1
+const WRONG_VERSION = 7
 const ADVICE = 'run scripts/install-test-servers.sh'
 
 test('the recipes and watches of kazoo work', { timeout: STORY_TIMEOUT_MS }, () =>
@@ -73,10 +75,10 @@ interface NodeLibrary {
 }
 
 const fromCallback = <Value>(
-  ask: (done: (error: Error | null, value: Value) => void) => void,
+  call: (done: (error: Error | null, value: Value) => void) => void,
 ): Promise<Value> =>
   new Promise((resolve, reject) => {
-    ask((error, value) => (error === null || error === undefined ? resolve(value) : reject(error)))
+    call((error, value) => (error === null || error === undefined ? resolve(value) : reject(error)))
   })
 
 async function checkNodeClient({ addresses, leader, killAndRestart }: Coordinators): Promise<void> {
@@ -87,24 +89,27 @@ async function checkNodeClient({ addresses, leader, killAndRestart }: Coordinato
     client.connect()
   })
   const session = client.getSessionId().toString('hex')
+
   const { PERSISTENT, EPHEMERAL_SEQUENTIAL } = library.CreateMode
   await fromCallback((done) => client.create('/npm', Buffer.from('0'), PERSISTENT, done))
-  const mine = await fromCallback<string>((done) =>
+  const ephemeralPath = await fromCallback<string>((done) =>
     client.create('/npm/n-', Buffer.alloc(0), EPHEMERAL_SEQUENTIAL, done),
   )
+
   const events: { name: string; path: string }[] = []
   // Set the watch before the leader is killed. This library registers a watch only when the reply to
   // `getData` arrives. After the kill, that reply might arrive later than the write below.
   await fromCallback((done) => client.getData('/npm', (event) => events.push(event), done))
   await killAndRestart(await leader())
-  await fromCallback((done) => client.setData('/npm', Buffer.from('1'), -1, done))
-  await expect.poll(() => events, PATIENCE).toMatchObject([{ name: 'NODE_DATA_CHANGED', path: '/npm' }])
+  await fromCallback((done) => client.setData('/npm', Buffer.from('1'), ANY_VERSION, done))
+  await expect.poll(() => events, WATCH_TIMEOUT).toMatchObject([{ name: 'NODE_DATA_CHANGED', path: '/npm' }])
   expect((await fromCallback<Buffer>((done) => client.getData('/npm', null, done))).toString()).toBe('1')
-  const transaction = client.transaction().create('/npm/t', Buffer.from('t')).check('/npm', 7)
+
+  const transaction = client.transaction().create('/npm/t', Buffer.from('t')).check('/npm', WRONG_VERSION)
   const refused = await new Promise<{ name: string } | null>((resolve) => transaction.commit(resolve))
   expect(refused?.name).toBe('BAD_VERSION')
   expect(await fromCallback<string[]>((done) => client.getChildren('/npm', done))).toEqual([
-    mine.slice('/npm/'.length),
+    ephemeralPath.slice('/npm/'.length),
   ])
   expect(client.getSessionId().toString('hex')).toBe(session)
   client.close()
@@ -128,6 +133,20 @@ const SCRIPT = [
   'quit',
 ]
 
+const EXPECTED_LINES = [
+  'Created /shell',
+  'one',
+  'two',
+  'dataVersion = 1',
+  'Created /shell/n-0000000000',
+  '[n-0000000000]',
+  'version No is not valid : /shell',
+  'Sync is OK',
+  'numChildren = 1',
+  'Node not empty: /shell',
+  'Node does not exist: /shell',
+]
+
 async function checkJavaShell(coordinators: Coordinators): Promise<void> {
   await coordinators.untilServing()
   if (!existsSync(SHELL)) throw new Error(`${SHELL} is missing: ${ADVICE}`)
@@ -138,19 +157,7 @@ async function checkJavaShell(coordinators: Coordinators): Promise<void> {
   ]
   const { output } = await runWithKills(coordinators, { program: '/bin/bash', args })
   const lines = output.split('\n')
-  for (const expected of [
-    'Created /shell',
-    'one',
-    'two',
-    'dataVersion = 1',
-    'Created /shell/n-0000000000',
-    '[n-0000000000]',
-    'version No is not valid : /shell',
-    'Sync is OK',
-    'numChildren = 1',
-    'Node not empty: /shell',
-    'Node does not exist: /shell',
-  ])
+  for (const expected of EXPECTED_LINES)
     expect(
       lines.map((line) => line.trim()),
       output,

@@ -17,6 +17,7 @@ import { builtEntry, startTestCluster, type TestCluster, until } from '../suppor
 const run = promisify(execFile)
 const KEYS = Array.from({ length: 60 }, (_, i) => `key:${i}`)
 
+const WORKERS = 8
 const COUNTERS = 400
 /** The error of a handover that is held up, as on a busy machine. The library node-redis passes it on. */
 const HELD_UP = 'TRYAGAIN the slot is on its way to another chain'
@@ -24,7 +25,9 @@ const HELD_UP = 'TRYAGAIN the slot is on its way to another chain'
 /** Increments many keys without a pause. Every increment must be applied exactly once. */
 function startIncrements(increment: (key: string) => Promise<number>) {
   const counts = new Map<string, number>()
-  let [isOver, wasHeldUp, longestWaitMs] = [false, false, 0]
+  let isOver = false
+  let wasHeldUp = false
+  let longestWaitMs = 0
   const incrementWithRetry = (key: string): Promise<number> =>
     increment(key).catch((error) => {
       if (error.message !== HELD_UP) throw error
@@ -32,7 +35,7 @@ function startIncrements(increment: (key: string) => Promise<number>) {
       return incrementWithRetry(key)
     })
   const work = async (worker: number) => {
-    for (let i = worker; !isOver; i += 8) {
+    for (let i = worker; !isOver; i += WORKERS) {
       const key = `count:${i % COUNTERS}`
       const beganMs = performance.now()
       const count = await incrementWithRetry(key)
@@ -42,8 +45,8 @@ function startIncrements(increment: (key: string) => Promise<number>) {
       counts.set(key, count)
     }
   }
-  // Worker n increments the keys whose number modulo 8 is n, so each key has only one writer.
-  const workers = Promise.all(Array.from({ length: 8 }, (_, worker) => work(worker)))
+  // Worker n increments the keys whose number modulo `WORKERS` is n, so each key has only one writer.
+  const workers = Promise.all(Array.from({ length: WORKERS }, (_, worker) => work(worker)))
   workers.catch(() => {}) // `end` awaits them
   return {
     end: async () => {
@@ -56,13 +59,16 @@ function startIncrements(increment: (key: string) => Promise<number>) {
   }
 }
 
-const countsOf = async (client: Client, prefix: string): Promise<Map<string, number>> => {
+/** Returns the counters that have this prefix, by the keys that `startIncrements` uses. */
+const storedCounts = async (client: Client, prefix: string): Promise<Map<string, number>> => {
   const found = new Map<string, number>()
-  for await (const item of client.scan({ prefix })) found.set(item.key, Number(item.text()))
+  for await (const item of client.scan({ prefix }))
+    found.set(item.key.slice(item.key.indexOf('count:')), Number(item.text()))
   return found
 }
 
 let testing: TestCluster
+/** The last test clears this flag. It tells `close` whether the run has failed. */
 let failed = true
 let ports: number[] = []
 
@@ -87,24 +93,29 @@ async function openNodeRedis(options: object = {}) {
   return client
 }
 
-test('every client reaches all keys, at masters and at replicas', async () => {
+async function writeAndReadWithIoredis(): Promise<void> {
   const writer = openIoredis()
   for (const [i, key] of KEYS.entries())
     await vi.waitFor(async () => expect(await writer.set(key, i)).toBe('OK'), { timeout: 60_000 })
+
   const found: string[] = []
-  for (const node of writer.nodes('master'))
-    for (let cursor = '0', more = true; more; more = cursor !== '0') {
+  for (const node of writer.nodes('master')) {
+    let cursor = '0'
+    do {
       const [next, keys] = await node.scan(cursor)
       cursor = next
       found.push(...keys)
-    }
+    } while (cursor !== '0')
+  }
   expect(new Set(found)).toEqual(new Set(KEYS))
 
   const reader = openIoredis({ scaleReads: 'slave' })
   for (const [i, key] of KEYS.entries()) expect(await reader.get(key)).toBe(String(i))
   expect(reader.nodes('slave').length).toBe(3)
   for (const client of [writer, reader]) client.disconnect()
+}
 
+async function readWithNodeRedis(): Promise<void> {
   const replicas = await openNodeRedis({ useReplicas: true })
   const seen = new Set<string>()
   for (const { client } of replicas.masters) {
@@ -115,13 +126,21 @@ test('every client reaches all keys, at masters and at replicas', async () => {
   expect(seen).toEqual(new Set(KEYS))
   for (const [i, key] of KEYS.entries()) expect(await replicas.get(key)).toBe(String(i))
   replicas.destroy()
+}
 
+async function readWithPython(): Promise<void> {
   const { stdout } = await run('/usr/bin/python3', [
     join(import.meta.dirname, 'redis-chains.py'),
     String(ports[0]),
     String(KEYS.length),
   ])
   expect(stdout).toBe('all is well\n')
+}
+
+test('every client reaches all keys, at masters and at replicas', async () => {
+  await writeAndReadWithIoredis()
+  await readWithNodeRedis()
+  await readWithPython()
 })
 
 const catenary = async (...words: string[]): Promise<string> => {
@@ -129,23 +148,7 @@ const catenary = async (...words: string[]): Promise<string> => {
   return (await run(process.execPath, [builtEntry(), ...words, ...where])).stdout
 }
 
-test('slots move under load: clients only wait, nothing is lost, nothing counts twice', async () => {
-  const client = await testing.connect()
-  const ioredis = openIoredis({ keyPrefix: 'ioredis:' })
-  const nodeRedis = await openNodeRedis()
-  const python = run('/usr/bin/python3', [join(import.meta.dirname, 'redis-counts.py'), String(ports[0])])
-  await Promise.race([python, new Promise((begun) => python.child.stdout?.once('data', begun))])
-  const loads = {
-    'count:': startIncrements((key) => client.increment(key)),
-    'ioredis:': startIncrements((key) => ioredis.incr(key)),
-    'node-redis:': startIncrements((key) => nodeRedis.incr(`node-redis:${key}`).then(Number)),
-  }
-  // Leave some slots in c0. The library node-redis disconnects from a server that has no slots, and loses the
-  // requests in flight to it.
-  await catenary('slots', 'move', '100-9000', '--to', 'c2', '--wait')
-  await catenary('slots', 'move', '4000-4999,5000', '--to', 'c0', '--wait')
-  python.child.stdin?.end()
-  await python
+async function checkSlotsAfterMoves(): Promise<void> {
   const { stdout } = await run('redis-cli', ['--cluster', 'check', `127.0.0.1:${ports[0]}`])
   expect(stdout).toContain('All 16384 slots covered')
   const { chains } = JSON.parse(await catenary('slots', 'list', '--json'))
@@ -162,12 +165,10 @@ test('slots move under load: clients only wait, nothing is lost, nothing counts 
       [10_922, 16_383],
     ],
   ])
-  for (const [prefix, { end }] of Object.entries(loads)) {
-    const counts = [...(await end())].map(([key, count]) => [prefix === 'count:' ? key : prefix + key, count])
-    expect(await countsOf(client, prefix)).toEqual(new Map(counts as [string, number][]))
-  }
-  // Balancing needs the size of each chain. The slot moves have flushed the stores to the disk, so the
-  // servers must now report these sizes.
+}
+
+/** Balancing needs the size of each chain. A server reports it once a slot move has flushed its store. */
+async function untilChainSizeIsReported(): Promise<void> {
   const tree = coordinator({ servers: testing.cluster.coordinatorAddresses })
   const readRegistration = async () =>
     serverRegistrationFromJson(
@@ -178,6 +179,37 @@ test('slots move under load: clients only wait, nothing is lost, nothing counts 
     async () => ((await readRegistration())?.bytes?.[asChainId('c2')] ?? 0) > 0,
   )
   await tree.close()
+}
+
+test('slots move under load: clients only wait, nothing is lost, nothing counts twice', async () => {
+  const client = await testing.connect()
+  const ioredis = openIoredis({ keyPrefix: 'ioredis:' })
+  const nodeRedis = await openNodeRedis()
+  const python = run('/usr/bin/python3', [join(import.meta.dirname, 'redis-counts.py'), String(ports[0])])
+  await Promise.race([python, new Promise((begun) => python.child.stdout?.once('data', begun))])
+  const loads = [
+    { prefix: 'count:', load: startIncrements((key) => client.increment(key)) },
+    { prefix: 'ioredis:', load: startIncrements((key) => ioredis.incr(key)) },
+    {
+      prefix: 'node-redis:',
+      load: startIncrements((key) => nodeRedis.incr(`node-redis:${key}`).then(Number)),
+    },
+  ]
+
+  // Leave some slots in c0. The library node-redis disconnects from a server that has no slots, and loses the
+  // requests in flight to it.
+  await catenary('slots', 'move', '100-9000', '--to', 'c2', '--wait')
+  await catenary('slots', 'move', '4000-4999,5000', '--to', 'c0', '--wait')
+  python.child.stdin?.end()
+  await python
+
+  await checkSlotsAfterMoves()
+  for (const { prefix, load } of loads) {
+    const expected = await load.end()
+    expect(await storedCounts(client, prefix)).toEqual(expected)
+  }
+  await untilChainSizeIsReported()
+
   ioredis.disconnect()
   nodeRedis.destroy()
   failed = false

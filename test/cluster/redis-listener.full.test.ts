@@ -7,10 +7,13 @@ import { STORY_TIMEOUT_MS, startTestCluster, type TestCluster } from '../support
 import { RedisWire } from '../support/redis-wire.ts'
 
 const run = promisify(execFile)
+const WORKERS = 8
+const PROXY_KEYS = 20
 const WRITES = 150
-const PATIENCE = { timeout: 60_000, interval: 50 }
+const RETRY = { timeout: 60_000, interval: 50 }
 
 let testing: TestCluster
+/** The last test of the shared cluster clears this flag. It tells `close` whether the run has failed. */
 let failed = true
 
 beforeAll(async () => {
@@ -87,7 +90,8 @@ describe('a chain of three, as clients of Redis Cluster see it', () => {
     })
     nodeRedis.on('error', () => {})
     await nodeRedis.connect()
-    const last = new Map<string, number>()
+
+    const acknowledged = new Map<string, number>()
     const stale: string[] = []
     let failures = 0
     const attempt = async (work: () => Promise<void>) => {
@@ -97,15 +101,16 @@ describe('a chain of three, as clients of Redis Cluster see it', () => {
         failures++
       }
     }
+
     const writeAndRead = async (worker: number) => {
       const key = `counter:${worker}`
       for (let i = 1; i <= WRITES; i++) {
         await attempt(async () => {
           if (worker % 2 === 0) await ioredis.set(key, i)
           else await nodeRedis.set(key, i)
-          last.set(key, i)
+          acknowledged.set(key, i)
         })
-        const atLeast = last.get(key) ?? 0
+        const atLeast = acknowledged.get(key) ?? 0
         // The read must return at least the last acknowledged value. It may return a higher one, from a write
         // that got no answer.
         await attempt(async () => {
@@ -115,12 +120,15 @@ describe('a chain of three, as clients of Redis Cluster see it', () => {
         if (worker === 0 && i === WRITES / 2) await testing.cluster.process(order[0] ?? '').kill()
       }
     }
-    await Promise.all(Array.from({ length: 8 }, (_, worker) => writeAndRead(worker)))
+
+    await Promise.all(Array.from({ length: WORKERS }, (_, worker) => writeAndRead(worker)))
+
     expect(stale).toEqual([])
-    expect(last.size).toBe(8)
-    for (const [key, number] of last) expect(Number(await ioredis.get(key))).toBeGreaterThanOrEqual(number)
-    // Eight workers each make `WRITES` writes and as many reads. Fewer than half may fail.
-    expect(failures).toBeLessThan(WRITES * 8)
+    expect(acknowledged.size).toBe(WORKERS)
+    for (const [key, number] of acknowledged)
+      expect(Number(await ioredis.get(key))).toBeGreaterThanOrEqual(number)
+    // Each worker makes `WRITES` writes and as many reads. Fewer than half may fail.
+    expect(failures).toBeLessThan(WRITES * WORKERS)
     ioredis.disconnect()
     nodeRedis.destroy()
     failed = false
@@ -130,14 +138,48 @@ describe('a chain of three, as clients of Redis Cluster see it', () => {
 /** Runs scripts on several keys. For half of the keys, the head is on another server. */
 async function runScripts(wire: RedisWire): Promise<void> {
   const unknown = 'f'.repeat(40)
-  // The 40 digits of the script's SHA-1 follow the five characters `$40\r\n`.
-  const hash = (
-    await wire.ask('SCRIPT', 'LOAD', "return redis.call('HINCRBY', KEYS[1], 'f', ARGV[1])")
-  ).slice(5, 45)
-  for (let i = 0; i < 20; i++) {
+  const loaded = await wire.ask('SCRIPT', 'LOAD', "return redis.call('HINCRBY', KEYS[1], 'f', ARGV[1])")
+  const [, hash = ''] = loaded.split('\r\n')
+  for (let i = 0; i < PROXY_KEYS; i++) {
     expect(await wire.ask('EVALSHA', unknown, '1', `h:${i}`)).toMatch(/^-NOSCRIPT/)
     expect(await wire.ask('EVALSHA', hash, '1', `h:${i}`, '7')).toBe(':7\r\n')
     expect(await wire.ask('HGET', `h:${i}`, 'f')).toBe('$1\r\n7\r\n')
+  }
+}
+
+async function createCounters(wire: RedisWire): Promise<void> {
+  await vi.waitFor(async () => expect(await wire.ask('SET', 'up', '1')).toBe('+OK\r\n'), RETRY)
+  // The write of `up` proves only that one of the two chains is ready. So retry each of the next writes,
+  // in case its key belongs to the other chain.
+  const set = async (i: number) => expect(await wire.ask('SET', `key:${i}`, `${i}`)).toBe('+OK\r\n')
+  for (let i = 0; i < PROXY_KEYS; i++) await vi.waitFor(() => set(i), RETRY)
+}
+
+async function incrementInPipeline(wire: RedisWire): Promise<void> {
+  wire.send(
+    Buffer.from(Array.from({ length: PROXY_KEYS }, (_, i) => `INCR key:${i}\r\nGET key:${i}\r\n`).join('')),
+  )
+  for (let i = 0; i < PROXY_KEYS; i++) {
+    expect(await wire.reply()).toBe(`:${i + 1}\r\n`)
+    expect(await wire.reply()).toMatch(new RegExp(`\r\n${i + 1}\r\n$`))
+  }
+}
+
+async function createAndDeleteHashes(wire: RedisWire): Promise<void> {
+  for (let i = 0; i < PROXY_KEYS; i++) {
+    expect(await wire.ask('HSET', `hash:${i}`, 'field', `${i}`)).toBe(':1\r\n')
+    expect(await wire.ask('DEL', `hash:${i}`)).toBe(':1\r\n')
+  }
+}
+
+async function checkAllAreMasters(proxied: TestCluster): Promise<void> {
+  // One server is the head of no chain. It must still report itself as a master, because Valkey GLIDE
+  // uses only masters.
+  for (const { name } of proxied.cluster.servers) {
+    const other = await RedisWire.open(proxied.cluster.redisPort(name))
+    expect(await other.ask('INFO', 'replication')).toContain('role:master')
+    expect(await other.ask('ROLE')).toContain('master')
+    other.close()
   }
 }
 
@@ -149,34 +191,14 @@ test(
     try {
       // Retry the connection, because the cluster can be ready before n1 has started: both chains may run on
       // other servers.
-      const wire = await vi.waitFor(() => RedisWire.open(proxied.cluster.redisPort('n1')), PATIENCE)
-      await vi.waitFor(async () => expect(await wire.ask('SET', 'up', '1')).toBe('+OK\r\n'), PATIENCE)
-      // The write of `up` proves only that one of the two chains is ready. So retry each of the next writes,
-      // in case its key belongs to the other chain.
-      const set = async (i: number) => expect(await wire.ask('SET', `key:${i}`, `${i}`)).toBe('+OK\r\n')
-      for (let i = 0; i < 20; i++) await vi.waitFor(() => set(i), PATIENCE)
-      wire.send(
-        Buffer.from(Array.from({ length: 20 }, (_, i) => `INCR key:${i}\r\nGET key:${i}\r\n`).join('')),
-      )
-      for (let i = 0; i < 20; i++) {
-        expect(await wire.reply()).toBe(`:${i + 1}\r\n`)
-        expect(await wire.reply()).toMatch(new RegExp(`\r\n${i + 1}\r\n$`))
-      }
-      for (let i = 0; i < 20; i++) {
-        expect(await wire.ask('HSET', `hash:${i}`, 'field', `${i}`)).toBe(':1\r\n')
-        expect(await wire.ask('DEL', `hash:${i}`)).toBe(':1\r\n')
-      }
+      const wire = await vi.waitFor(() => RedisWire.open(proxied.cluster.redisPort('n1')), RETRY)
+      await createCounters(wire)
+      await incrementInPipeline(wire)
+      await createAndDeleteHashes(wire)
       // The 21 keys are `up` and the 20 counters.
       expect((await wire.ask('KEYS', '*')).startsWith('*21\r\n')).toBe(true)
       await runScripts(wire)
-      // One server is the head of no chain. It must still report itself as a master, because Valkey GLIDE
-      // uses only masters.
-      for (const { name } of proxied.cluster.servers) {
-        const other = await RedisWire.open(proxied.cluster.redisPort(name))
-        expect(await other.ask('INFO', 'replication')).toContain('role:master')
-        expect(await other.ask('ROLE')).toContain('master')
-        other.close()
-      }
+      await checkAllAreMasters(proxied)
       wire.close()
     } finally {
       await proxied.close({ failed: false })

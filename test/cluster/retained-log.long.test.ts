@@ -14,9 +14,12 @@ test('a returning member and a watch catch up from the disk of a node that has r
   await b.says('is ready')
   const c = node('c', { join: await tokenOf('a') })
   await c.says(REDUNDANT)
+
   const client = await clientOf(['a', 'b'])
   await client.put('deleted', 'soon')
   const fromSeq = (await client.get('deleted'))?.version ?? 0
+
+  // Node c misses these writes. Then the other nodes stop, so they have the entries only on their disks.
   await c.end('SIGKILL')
   await client.delete('deleted')
   for (let i = 0; i < COUNT; i++) await client.put(`k${i % 10}`, VALUE)
@@ -30,7 +33,11 @@ test('a returning member and a watch catch up from the disk of a node that has r
   expect(await command('scrub', ['a'])).toMatchObject({ status: 0 })
 
   // The watch begins with two changes of the key "deleted": its put and its deletion.
+  const expected = ['deleted', 'deleted', ...Array.from({ length: COUNT }, (_, i) => `k${i % 10}`)]
   const keys: string[] = []
-  for await (const { key } of client.watch('', { fromSeq })) if (keys.push(key) === COUNT + 2) break
-  expect(keys).toEqual(['deleted', 'deleted', ...Array.from({ length: COUNT }, (_, i) => `k${i % 10}`)])
+  for await (const { key } of client.watch('', { fromSeq })) {
+    keys.push(key)
+    if (keys.length === expected.length) break
+  }
+  expect(keys).toEqual(expected)
 })

@@ -6,13 +6,15 @@ import { catenary } from '../cli/run-catenary.ts'
 import { membersOf, ms, STORY_TIMEOUT_MS, until, withCluster } from '../support/cluster.ts'
 import { ClusterLoad } from '../support/cluster-load.ts'
 
-const page = async (cluster: LocalCluster, name: string, path: string) => {
+const STOP_TIMEOUT_MS = 8000
+
+const fetchPage = async (cluster: LocalCluster, name: string, path: string) => {
   const response = await fetch(`http://127.0.0.1:${cluster.httpPort(name)}${path}`).catch(() => null)
   return response === null ? null : { status: response.status, text: await response.text() }
 }
 
 const untilReady = (cluster: LocalCluster, name: string) =>
-  until(`${name} is ready`, async () => (await page(cluster, name, '/syncedz'))?.status === 200)
+  until(`${name} is ready`, async () => (await fetchPage(cluster, name, '/syncedz'))?.status === 200)
 
 /** Returns the value of a metric. `metric` is its name, with the labels if it has any. */
 const metricValue = (text: string | undefined, metric: string): number =>
@@ -24,6 +26,57 @@ const metricValue = (text: string | undefined, metric: string): number =>
       .at(-1),
   )
 
+async function checkMetrics(cluster: LocalCluster): Promise<void> {
+  const [head = ''] = await membersOf(cluster)
+  const metrics = (await fetchPage(cluster, head, '/metrics'))?.text
+  expect(metrics).toMatch(
+    /catenary_request_seconds_count\{listener="native",operation="increment",consistency=""\} \d/,
+  )
+  expect(metricValue(metrics, 'catenary_hears_coordinators')).toBe(1)
+  expect(metricValue(metrics, 'catenary_fsync_seconds_count')).toBeGreaterThan(0)
+  expect(metricValue(metrics, 'catenary_storage_ok')).toBe(1)
+  const leader = (await cluster.leader()) ?? ''
+  expect(
+    metricValue((await fetchPage(cluster, leader, '/metrics'))?.text, 'catenary_raft_term'),
+  ).toBeGreaterThan(0)
+}
+
+function checkLoggedReconfigurations(cluster: LocalCluster): void {
+  const reconfigurations = cluster.servers
+    .flatMap(({ output }) => output.split('\n'))
+    .filter((line) => line.includes('"event":"reconfiguration"'))
+    .map(
+      (line) => JSON.parse(line) as { left: string[]; why: string; writesStoodStillMs: number; msg: string },
+    )
+  // The logs must report that the restarted servers left the chain. There are three such reports, or two
+  // if one server was a spare at its restart.
+  const leaving = reconfigurations.filter(({ left }) => left.length > 0)
+  expect(leaving.length).toBeGreaterThanOrEqual(2)
+  for (const { why, msg } of leaving) expect(why, msg).toMatch(/dropped from c0/)
+  for (const { msg } of reconfigurations) console.log(msg)
+}
+
+/** Keeps the longest stall of each kind of request, over all steps of the test. */
+function trackStalls(load: ClusterLoad) {
+  let longest = { reads: 0, cleanReads: 0, writes: 0 }
+  let beganMs = performance.now()
+  const recordStalls = (what: string) => {
+    const stalls = load.cut(`${what} in ${ms(performance.now() - beganMs)}`)
+    beganMs = performance.now()
+    longest = {
+      reads: Math.max(longest.reads, stalls.reads),
+      cleanReads: Math.max(longest.cleanReads, stalls.cleanReads),
+      writes: Math.max(longest.writes, stalls.writes),
+    }
+  }
+
+  const printLongestStalls = () => {
+    const { reads, cleanReads, writes } = longest
+    console.log(`longest stall: writes ${ms(writes)}, reads ${ms(reads)}, of clean keys ${ms(cleanReads)}`)
+  }
+  return { recordStalls, printLongestStalls }
+}
+
 test(
   'all coordinators and drained servers restart one by one, while a backup is taken',
   { timeout: STORY_TIMEOUT_MS },
@@ -33,17 +86,7 @@ test(
       const load = await ClusterLoad.start(test, { timeoutMs: 60_000 })
       await load.progress()
       load.cut('undisturbed')
-      let longest = { reads: 0, cleanReads: 0, writes: 0 }
-      let beganMs = performance.now()
-      const recordStalls = (what: string) => {
-        const stalls = load.cut(`${what} in ${ms(performance.now() - beganMs)}`)
-        beganMs = performance.now()
-        longest = {
-          reads: Math.max(longest.reads, stalls.reads),
-          cleanReads: Math.max(longest.cleanReads, stalls.cleanReads),
-          writes: Math.max(longest.writes, stalls.writes),
-        }
-      }
+      const { recordStalls, printLongestStalls } = trackStalls(load)
 
       const file = join(cluster.options.directory, 'meanwhile.backup')
       const ensemble = ['--coordinator', cluster.coordinatorAddresses.join(',')]
@@ -51,7 +94,7 @@ test(
 
       for (const { name } of cluster.coordinators) {
         const process = cluster.process(name)
-        expect(await process.stop(8000), `exit status of ${name}`).toBe(0)
+        expect(await process.stop(STOP_TIMEOUT_MS), `exit status of ${name}`).toBe(0)
         process.start()
         await untilReady(cluster, name)
         recordStalls(`${name} restarted`)
@@ -67,7 +110,7 @@ test(
         const process = cluster.process(name)
         await session.ensurePath(`/catenary/drain/${name}`) // as `catenary chain drain` does
         await until(`${name} is drained`, async () => !(await membersOf(cluster)).includes(name))
-        expect(await process.stop(8000), `exit status of ${name}`).toBe(0)
+        expect(await process.stop(STOP_TIMEOUT_MS), `exit status of ${name}`).toBe(0)
         process.start()
         await session.delete(`/catenary/drain/${name}`) // as `catenary chain add` does
         await untilReady(cluster, name)
@@ -78,34 +121,9 @@ test(
       await load.progress()
       await load.verify()
       expect(load.errors).toEqual([])
-      const { reads, cleanReads, writes } = longest
-      console.log(`longest stall: writes ${ms(writes)}, reads ${ms(reads)}, of clean keys ${ms(cleanReads)}`)
+      printLongestStalls()
 
-      const [head = ''] = await membersOf(cluster)
-      const metrics = (await page(cluster, head, '/metrics'))?.text
-      expect(metrics).toMatch(
-        /catenary_request_seconds_count\{listener="native",operation="increment",consistency=""\} \d/,
-      )
-      expect(metricValue(metrics, 'catenary_hears_coordinators')).toBe(1)
-      expect(metricValue(metrics, 'catenary_fsync_seconds_count')).toBeGreaterThan(0)
-      expect(metricValue(metrics, 'catenary_storage_ok')).toBe(1)
-      const leader = (await cluster.leader()) ?? ''
-      expect(
-        metricValue((await page(cluster, leader, '/metrics'))?.text, 'catenary_raft_term'),
-      ).toBeGreaterThan(0)
-
-      const reconfigurations = cluster.servers
-        .flatMap(({ output }) => output.split('\n'))
-        .filter((line) => line.includes('"event":"reconfiguration"'))
-        .map(
-          (line) =>
-            JSON.parse(line) as { left: string[]; why: string; writesStoodStillMs: number; msg: string },
-        )
-      // The logs must report that the restarted servers left the chain. There are three such reports, or two
-      // if one server was a spare at its restart.
-      const leaving = reconfigurations.filter(({ left }) => left.length > 0)
-      expect(leaving.length).toBeGreaterThanOrEqual(2)
-      for (const { why, msg } of leaving) expect(why, msg).toMatch(/dropped from c0/)
-      for (const { msg } of reconfigurations) console.log(msg)
+      await checkMetrics(cluster)
+      checkLoggedReconfigurations(cluster)
     }),
 )

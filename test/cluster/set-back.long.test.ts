@@ -7,6 +7,9 @@ import { expect, onTestFinished, test } from 'vitest'
 import { type Client, connect } from '../../client/index.ts'
 import { startDevStore } from '../../server/node/local/dev-store.ts'
 
+/** Matches the server-sent event of a change, and captures its id. */
+const CHANGE_EVENT = /"key".*\nid: (.*)\n/
+
 async function withStore<Result>(directory: string, use: (client: Client, url: string) => Promise<Result>) {
   const store = await startDevStore({ directory, logger: pino({ level: 'silent' }) })
   const client = await connect(`catenary://127.0.0.1:${store.ports.native}`, { timeoutMs: 60_000 })
@@ -23,42 +26,53 @@ async function firstEvent({ body }: Response): Promise<string> {
   let text = ''
   for await (const part of body ?? []) {
     text += Buffer.from(part).toString()
-    if (/"key".*\nid: .*\n/.test(text)) break
+    if (CHANGE_EVENT.test(text)) break
   }
   return text
 }
 
-/** Writes a key. Returns what a watch would save during and after that change, and the id of its event. */
+/** Writes a key. Returns the positions that a watch would save, and the id of the HTTP event. */
 async function writeAndSave(client: Client, url: string) {
   const watch = client.watch()
   await watch.ready()
   const stream = await fetch(`${url}/changes`)
   await client.put('k', 'seen')
   await watch.next()
-  const during = watch.positions
+
+  // A change counts as handled only when the next one is requested.
+  const whileHandlingChange = watch.positions
   const next = watch.next()
-  const after = watch.positions
+  const afterChange = watch.positions
   watch.close()
   await next
-  return { positions: [during, after], id: /"key".*\nid: (.*)/.exec(await firstEvent(stream))?.[1] ?? '' }
+
+  const eventId = CHANGE_EVENT.exec(await firstEvent(stream))?.[1] ?? ''
+  return { positions: [whileHandlingChange, afterChange], eventId }
 }
 
 test('saved positions outlast a restart, and are refused in another history', async () => {
   const root = mkdtempSync(join(tmpdir(), 'catenary-set-back-'))
   onTestFinished(() => rmSync(root, { recursive: true }))
   const [original, copy] = [join(root, 'original'), join(root, 'copy')]
-  const shared = await withStore(original, writeAndSave)
+
+  const savedBeforeCopy = await withStore(original, writeAndSave)
   cpSync(original, copy, { recursive: true })
-  const vanished = await withStore(original, writeAndSave)
+  const savedAfterCopy = await withStore(original, writeAndSave)
+
   await withStore(copy, async (client, url) => {
+    // These writes reuse the seqs that the original has used since the copy.
     for (let i = 0; i < 20; i++) await client.put('k', 'new')
     const resume = async (id: string) =>
       firstEvent(await fetch(`${url}/changes`, { headers: { 'last-event-id': id } }))
-    for (const fromSeq of vanished.positions)
+
+    for (const fromSeq of savedAfterCopy.positions)
       await expect(client.watch('', { fromSeq }).next()).rejects.toMatchObject({ code: 'POSITION_LOST' })
-    expect(await resume(vanished.id)).toContain('POSITION_LOST')
-    const resumed = await Promise.all(shared.positions.map((fromSeq) => client.watch('', { fromSeq }).next()))
+    expect(await resume(savedAfterCopy.eventId)).toContain('POSITION_LOST')
+
+    const resumed = await Promise.all(
+      savedBeforeCopy.positions.map((fromSeq) => client.watch('', { fromSeq }).next()),
+    )
     expect(resumed.map(({ value }) => String(value))).toEqual(['seen', 'new'])
-    expect(await resume(shared.id)).toContain('"value":"new"')
+    expect(await resume(savedBeforeCopy.eventId)).toContain('"value":"new"')
   })
 })

@@ -18,11 +18,13 @@ import { besideLoad, bytes, put, RawNativeClient, read, write } from './bad-inpu
 const MIB = 1024 * 1024
 const VALUE_BYTES_MAX = 8 * MIB
 const LONGEST_KEY = 'k'.repeat(4096)
+/** The result of `refusalOf` for a write that the server has accepted. */
+const ACCEPTED = 'not refused: write-reply'
 /** Returns the shared cluster. Ordinary clients use it meanwhile, and must make progress without errors. */
-const world = besideLoad()
+const sharedCluster = besideLoad()
 
 async function rawClientAtHead(): Promise<RawNativeClient> {
-  const { cluster } = world()
+  const { cluster } = sharedCluster()
   return new RawNativeClient(cluster.port(await memberAt(cluster, 'head')))
 }
 
@@ -40,7 +42,7 @@ async function errorOf(attempt: Promise<unknown>): Promise<string> {
 // and 33554432 (32 MiB) for the values of a multi-get.
 describe('sizes', () => {
   test('the longest key is accepted, and a longer or empty one is refused', async () => {
-    const client = await world().connect()
+    const client = await sharedCluster().connect()
     const rawClient = await rawClientAtHead()
     await client.put(LONGEST_KEY, 'longest')
     expect((await client.get(LONGEST_KEY))?.text()).toBe('longest')
@@ -66,7 +68,7 @@ describe('sizes', () => {
   })
 
   test('the largest value is accepted, and a write that would exceed it is refused', async () => {
-    const client = await world().connect()
+    const client = await sharedCluster().connect()
     const rawClient = await rawClientAtHead()
     const large = bytes(VALUE_BYTES_MAX).fill(7)
     await client.put('large', large)
@@ -86,7 +88,7 @@ describe('sizes', () => {
   })
 
   test('a transaction is refused if its writes, reads or keys are too large in total', async () => {
-    const client = await world().connect()
+    const client = await sharedCluster().connect()
     const rawClient = await rawClientAtHead()
     const half = [
       { key: 'half/1', value: bytes(VALUE_BYTES_MAX / 2) },
@@ -102,6 +104,7 @@ describe('sizes', () => {
     expect(await rawClient.refusalOf(write(tooMuch))).toMatch(/^TOO_LARGE: .*8388610 .*8388608/)
 
     expect((await client.transaction({ read: ['half/1', 'half/2'] })).reads).toHaveLength(2)
+    // One more value exceeds the limit. The first test has written this key.
     const reads = client.transaction({ read: ['half/1', 'half/2', LONGEST_KEY] })
     expect(await errorOf(reads)).toMatch(/^TOO_LARGE: transaction: .*reads.*8388608.*fewer keys/)
 
@@ -117,7 +120,7 @@ describe('sizes', () => {
   })
 
   test('what does not fit into one reply is refused, not left without an answer', async () => {
-    const client = await world().connect()
+    const client = await sharedCluster().connect()
     await client.put('large', bytes(VALUE_BYTES_MAX))
     expect(await client.getMany(Array(4).fill('large'))).toHaveLength(4)
     for (const consistency of ['strong', 'eventual'] as const) {
@@ -130,7 +133,7 @@ describe('sizes', () => {
 describe('answers that hold values', () => {
   test('a burst of failed conditions on a large value blocks no chain', async () => {
     // A blocked chain would never answer. A busy machine needs half a minute for 70 MiB of results.
-    const client = await world().connect({ timeoutMs: 120_000 })
+    const client = await sharedCluster().connect({ timeoutMs: 120_000 })
     await client.put('guarded', bytes(MIB))
     const burst = Array.from({ length: 70 }, () => client.put('guarded', 'x', { ifAbsent: true }))
     for (const outcome of await Promise.all(burst)) expect(outcome.applied).toBe(false)
@@ -147,6 +150,7 @@ describe('answers that hold values', () => {
       value: bytes(VALUE_BYTES_MAX),
       expiry: put('', 0).expiry,
     } as const
+
     // Each answer but the first holds an old value of 8 MiB, which the server keeps until it is confirmed.
     const refusals: string[] = []
     for (let n = 1; n <= 7; n++) {
@@ -157,22 +161,23 @@ describe('answers that hold values', () => {
       }
       refusals.push(await rawClient.refusalOf(write(swap, identity)))
     }
-    expect(refusals[2]).toBe('not refused: write-reply')
+    expect(refusals[2]).toBe(ACCEPTED)
     expect(refusals[6]).toMatch(/^OVERLOADED: .*client session \d+, which has not acknowledged them/)
+
     // Once the client confirms the earlier answers with `answeredBelow`, the server accepts writes again.
     const identity = {
       session,
       requestNumber: asSessionRequestNumber(8),
       answeredBelow: asSessionRequestNumber(8),
     }
-    expect(await rawClient.refusalOf(write(put('swapped', 1), identity))).toBe('not refused: write-reply')
+    expect(await rawClient.refusalOf(write(put('swapped', 1), identity))).toBe(ACCEPTED)
     rawClient.end()
   })
 })
 
 describe('invalid numbers', () => {
   test('the client library refuses them before anything is sent', async () => {
-    const client = await world().connect()
+    const client = await sharedCluster().connect()
     const attempts: readonly [string, (client: Client) => Promise<unknown>, RegExp][] = [
       ['NaN', (c) => c.increment('n', Number.NaN), /NaN.*whole number/],
       ['infinity', (c) => c.increment('n', Infinity), /Infinity.*whole number/],
@@ -186,27 +191,29 @@ describe('invalid numbers', () => {
       ['a page size of 0', (c) => c.scan({ pageSize: 0 }).next(), /pageSize 0: .*1 to 10000/],
       ['a page size above the limit', (c) => c.scan({ pageSize: 1e9 }).next(), /pageSize 1000000000/],
     ]
-    for (const [, attempt, expectedError] of attempts) {
+    for (const [name, attempt, expectedError] of attempts) {
       const error = await errorOf(attempt(client))
-      expect(error).toMatch(/^BAD_ARGUMENT: /)
-      expect(error).toMatch(expectedError)
+      expect(error, name).toMatch(/^BAD_ARGUMENT: /)
+      expect(error, name).toMatch(expectedError)
     }
     expect(await client.get('n')).toBeNull()
   })
 
   test('a server refuses them, and changes nothing', async () => {
-    const client = await world().connect()
+    const client = await sharedCluster().connect()
     const rawClient = await rawClientAtHead()
     const by = (amount: number) => write({ type: 'increment', key: asKey('huge'), by: amount })
-    expect(await rawClient.refusalOf(by(Number.MAX_SAFE_INTEGER))).toBe('not refused: write-reply')
+    expect(await rawClient.refusalOf(by(Number.MAX_SAFE_INTEGER))).toBe(ACCEPTED)
     expect(await rawClient.refusalOf(by(1))).toMatch(/^NOT_A_NUMBER: .*9007199254740991/)
     expect(Number((await client.get('huge'))?.text())).toBe(Number.MAX_SAFE_INTEGER)
+
     for (const limit of [0, 1e9, Number.MAX_SAFE_INTEGER]) {
       const scan = read({ type: 'scan', prefix: asKey(''), after: null, limit })
       expect(await rawClient.refusalOf(scan)).toMatch(
         new RegExp(`^BAD_ARGUMENT: scan: limit ${limit} .*10000`),
       )
     }
+
     const identity = {
       session: asSessionId(2 ** 50),
       requestNumber: asSessionRequestNumber(1),
@@ -215,9 +222,11 @@ describe('invalid numbers', () => {
     expect(await rawClient.refusalOf(write(put('huge', 1), identity))).toMatch(
       /^SESSION_EXPIRED: client session \d+/,
     )
+
     const past = write({ type: 'expire', key: asKey('huge'), atWallMs: asMillis(1) })
-    expect(await rawClient.refusalOf(past)).toBe('not refused: write-reply')
+    expect(await rawClient.refusalOf(past)).toBe(ACCEPTED)
     await until('what has expired is gone', async () => (await client.get('huge')) === null)
+
     const elsewhere = (call: number) => ({
       ...read({ type: 'get', keys: [asKey('a')] })(call),
       chain: 'x'.repeat(1e6),
@@ -231,34 +240,38 @@ describe('invalid numbers', () => {
   test.each([
     ['without a last byte', ENDLESS_COUNT],
     ['above the largest safe integer', HUGE_COUNT],
-  ])('where a frame has a number %s, its connection is closed with one line in the log', async (_, wrong) => {
-    const { cluster } = world()
-    const head = await memberAt(cluster, 'head')
-    const linesOf = () =>
-      cluster
-        .process(head)
-        .output.split('\n')
-        .filter((line) => line.includes('wrong protocol'))
-    const before = linesOf().length
-    const rawClient = await rawClientAtHead()
-    await until('it is greeted', () => rawClient.isGreeted)
-    // The fields of a scan request: message family (client), kind (scan), call number, chain, consistency
-    // (strong), `atLeast` (none), prefix, `after` (none), limit.
-    rawClient.payload(rawPayload(1, 3, 1, 'c0', 0, 0, '', 0, wrong))
-    await until('it is cut off', () => rawClient.isClosed)
-    await until('the log says so', () => linesOf().length > before)
-    expect(linesOf().length).toBe(before + 1)
-    expect(linesOf().at(-1)).toMatch(/expected a count/)
-  })
+  ])(
+    'where a frame has a number %s, its connection is closed with one line in the log',
+    async (_, invalidLimit) => {
+      const { cluster } = sharedCluster()
+      const head = await memberAt(cluster, 'head')
+      const protocolErrorLines = () =>
+        cluster
+          .process(head)
+          .output.split('\n')
+          .filter((line) => line.includes('wrong protocol'))
+      const before = protocolErrorLines().length
+      const rawClient = await rawClientAtHead()
+      await until('it is greeted', () => rawClient.isGreeted)
+      // The fields of a scan request: message family (client), kind (scan), call number, chain, consistency
+      // (strong), `atLeast` (none), prefix, `after` (none), limit.
+      rawClient.payload(rawPayload(1, 3, 1, 'c0', 0, 0, '', 0, invalidLimit))
+      await until('it is cut off', () => rawClient.isClosed)
+      await until('the log says so', () => protocolErrorLines().length > before)
+      expect(protocolErrorLines().length).toBe(before + 1)
+      expect(protocolErrorLines().at(-1)).toMatch(/expected a count/)
+    },
+  )
 })
 
 test('a client sends each value once, although its link needs four seconds for all', async () => {
   const writeCount = 40
   const value = new Uint8Array(25_000)
-  const servers = world().cluster.clientServers
+  const servers = sharedCluster().cluster.clientServers
   const proxies = new Map<number, TcpProxy>()
   for (const port of servers.map((server) => Number(server.split(':').at(-1))))
     proxies.set(port, await startTcpProxy(port, (writeCount * value.length) / 4))
+
   let sentBytes = 0
   const open = (events: TransportEvents) => {
     const transport = openTcpClientTransport({ self: 'client-1', cluster: 'catenary', events })
@@ -271,6 +284,7 @@ test('a client sends each value once, although its link needs four seconds for a
       setAddress(peer, address && { host: address.host, port: proxies.get(address.port)?.port ?? 0 })
     return transport
   }
+
   const client = await connectOverTransport({ servers, timeoutMs: 60_000, connectTimeoutMs: 60_000 }, open)
   try {
     await client.put('narrow/first', 'opens the session')

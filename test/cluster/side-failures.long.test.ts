@@ -45,6 +45,7 @@ test('output for a reader that is stuck is dropped, and does not keep the proces
     for (let i = 0; i < 5000; i++) output.serverOutput().stdout.write('x'.repeat(999) + '\\n')
     console.error(output.droppedLineCount())
     output.exitDespiteWaitingOutput()`
+  // `1<>` opens the pipe for reading, too. So it has a reader, which never reads.
   const words = ['-c', `exec "$@" 1<> ${pipe}`, 'sh', process.execPath, '--input-type=module', '-e', script]
   const { status, stderr } = spawnSync('sh', words, { encoding: 'utf8', timeout: 60_000 })
   expect(status).toBe(0)
@@ -52,26 +53,39 @@ test('output for a reader that is stuck is dropped, and does not keep the proces
   expect(Number(stderr)).toBeGreaterThan(3000)
 })
 
+const DESCRIPTORS_MAX = 256
+const CONNECTIONS_PER_PORT = 300
+
+/** Opens more idle connections at each port than the node has descriptors. Those at the Redis port log in. */
+async function floodAllPorts() {
+  const login = `AUTH admin ${readTrimmedFile(directory('a').passwordFile('admin'))}\r\n`
+  const sockets: Socket[] = []
+  let replies = ''
+  for (const [name, port] of Object.entries(directory('a').state.ports))
+    for (let i = 0; i < CONNECTIONS_PER_PORT; i++) {
+      const socket = connect(port, '127.0.0.1').on('error', () => {})
+      socket.on('data', (chunk) => {
+        replies += chunk
+      })
+      sockets.push(socket)
+      await new Promise((resolve) => socket.once('connect', resolve).once('close', resolve))
+      if (name === 'redis-port') socket.write(login)
+    }
+  return { sockets, received: () => replies }
+}
+
 test.runIf(isLinux)(
   'idle connections at every port leave descriptors for files and for a new node',
   async () => {
     await init('a').status
-    const a = node('a', {}, 'ulimit -n 256')
+    const a = node('a', {}, `ulimit -n ${DESCRIPTORS_MAX}`)
     await a.says('is ready')
     const client = await clientOf(['a'])
     await client.put('key', 'value')
-    const login = `AUTH admin ${readTrimmedFile(directory('a').passwordFile('admin'))}\r\n`
-    const sockets: Socket[] = []
-    let replies = ''
-    for (const [name, port] of Object.entries(directory('a').state.ports))
-      for (let i = 0; i < 300; i++) {
-        const socket = connect(port, '127.0.0.1').on('error', () => {})
-        sockets.push(socket.on('data', (chunk) => (replies += chunk)))
-        await new Promise((resolve) => socket.once('connect', resolve).once('close', resolve))
-        if (name === 'redis-port') socket.write(login)
-      }
+
+    const { sockets, received } = await floodAllPorts()
     try {
-      await expect.poll(() => replies).toContain('max number of clients reached')
+      await expect.poll(received).toContain('max number of clients reached')
       // These writes fill a segment of the log, so the server has to open another one.
       for (let i = 0; i < 80; i++) await client.put('large', Buffer.alloc(2 ** 20))
       await node('b', { join: await tokenOf('a') }).says('2 of 3 copies')

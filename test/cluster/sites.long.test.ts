@@ -13,6 +13,7 @@ import { builtEntry, checkLogs, membersOf, STORY_TIMEOUT_MS, until } from '../su
 import { DistantSites } from '../support/distant-sites.ts'
 import { commandsBelow, Operator } from '../support/runbook.ts'
 
+const SAMPLES = 21
 const ROUND_TRIP_MS = 80
 
 interface Story {
@@ -20,17 +21,17 @@ interface Story {
   /** Opens a client in this site. Its own links are not delayed. */
   clientIn(site: string): Promise<Client>
   /** Types these commands, in which 10.0.0.1 has the ports of coordinator-1 and n1. */
-  type(...commands: string[]): Promise<void>
+  runCommands(...commands: string[]): Promise<void>
   /** Kills all processes of a site, and returns their names. */
-  lose(site: string): Promise<string[]>
+  killSite(site: string): Promise<string[]>
   /** Waits until the chain has these sites, head first. Then it writes a key, and reads all earlier ones. */
-  becomes(sites: string): Promise<void>
+  expectChainSites(sites: string): Promise<void>
 }
 
 /** Runs a story on a new cluster. The two texts have one letter for each process: its site. */
 async function withSites(
   { servers, coordinators, placement }: { servers: string; coordinators: string; placement: string },
-  tell: (story: Story) => Promise<void>,
+  run: (story: Story) => Promise<void>,
 ): Promise<void> {
   const directory = mkdtempSync(join(tmpdir(), 'catenary-sites-'))
   const named = (prefix: string, text: string) => [...text].map((site, i) => [`${prefix}${i + 1}`, site])
@@ -51,17 +52,17 @@ async function withSites(
     for (const process of cluster.processes) process.start()
     await cluster.untilWhole()
     const client = await clientIn('a')
-    await tell({
+    await run({
       cluster,
       clientIn,
-      async type(...commands) {
+      async runCommands(...commands) {
         for (const command of commands) await operator.type(command)
       },
-      async lose(site) {
+      async killSite(site) {
         await Promise.all(sites.processesIn(site).map((name) => cluster.process(name).kill()))
         return sites.processesIn(site)
       },
-      async becomes(order) {
+      async expectChainSites(order) {
         const isThere = async () => (await membersOf(cluster)).map(sites.siteOf).join('') === order
         await until(`the chain is ${order}`, async () => (await isThere()) && cluster.isWhole(order.length))
         const key = `${written.length}: ${order}`
@@ -84,17 +85,17 @@ async function withSites(
   rmSync(directory, { recursive: true })
 }
 
-/** Repeats a step, and returns the least and the median time of the call that it measures, in round trips. */
+/** Repeats a step, and returns the shortest and the median time of the call that it measures, in round trips. */
 async function roundTrips(call: () => Promise<unknown>, before = async () => {}) {
   const times: number[] = []
-  for (let i = 0; i < 21; i++) {
+  for (let i = 0; i < SAMPLES; i++) {
     await before()
     const beganMs = performance.now()
     await call()
     times.push((performance.now() - beganMs) / ROUND_TRIP_MS)
   }
   times.sort((a, b) => a - b)
-  return { least: times[0] ?? Number.NaN, median: times[10] ?? Number.NaN }
+  return { fastest: times[0] ?? Number.NaN, median: times[Math.floor(SAMPLES / 2)] ?? Number.NaN }
 }
 
 async function measure({ clientIn }: Story): Promise<void> {
@@ -116,10 +117,10 @@ async function measure({ clientIn }: Story): Promise<void> {
   console.log(`median round trips of ${ROUND_TRIP_MS} ms: ${texts.join(', ')}`)
   // A busy machine makes every call slower. So check only that the quickest one saves a whole round trip.
   // A write must reach site b. The tail's answer then takes no time, because only servers' links are delayed.
-  expect(costs.write.least).toBeGreaterThan(0.45)
-  expect(costs.write.least).toBeLessThan(2)
-  expect(costs['dirty read in a'].least).toBeLessThan(1.5)
-  expect(Math.max(costs['clean read in a'].least, costs['clean read in b'].least)).toBeLessThan(0.5)
+  expect(costs.write.fastest).toBeGreaterThan(0.45)
+  expect(costs.write.fastest).toBeLessThan(2)
+  expect(costs['dirty read in a'].fastest).toBeLessThan(1.5)
+  expect(Math.max(costs['clean read in a'].fastest, costs['clean read in b'].fastest)).toBeLessThan(0.5)
 }
 
 // Each letter is the site of one process: 'aab' means two in site a, followed by one in site b.
@@ -130,65 +131,72 @@ test(
   { timeout: STORY_TIMEOUT_MS },
   () =>
     withSites(TWO_SITES, async (story) => {
-      const { cluster, becomes, type } = story
-      await becomes('aab')
+      const { cluster, expectChainSites, runCommands } = story
+      await expectChainSites('aab')
       await measure(story)
+
       const ensemble = ['--coordinator', cluster.coordinatorAddresses.join(',')]
       const refused = await catenary(['scale', '--replicas', '4', ...ensemble])
       expect(refused.stderr).toContain('the placement a:2,b:1 is for 3 members in every chain, not for 4')
       const scale = (replicas: string, placement: string) =>
         catenary(['scale', '--replicas', replicas, '--placement', placement, '--wait', ...ensemble])
       expect(await scale('4', 'a:2,b:2')).toMatchObject({ status: 0 })
-      await becomes('aabb')
+      await expectChainSites('aabb')
       expect(await scale('3', 'a:2,b:1')).toMatchObject({ status: 0 })
-      await becomes('aab')
+      await expectChainSites('aab')
+
       await cluster.process('n1').stop()
-      await becomes('abb')
+      await expectChainSites('abb')
       cluster.process('n1').start()
-      await becomes('aab')
+      await expectChainSites('aab')
+
       expect(await catenary(['chain', 'move-head', 'c0', '--to', 'n2', ...ensemble])).toMatchObject({
         status: 0,
       })
       expect((await membersOf(cluster)).slice(0, 2)).toEqual(['n2', 'n1'])
-      await type(...commandsBelow('**Move the heads to another site**'))
-      await becomes('bba')
+      await runCommands(...commandsBelow('**Move the heads to another site**'))
+      await expectChainSites('bba')
     }),
 )
 
 test('a cluster in two sites recovers from the loss of either', { timeout: 2 * STORY_TIMEOUT_MS }, () =>
-  withSites(TWO_SITES, async ({ cluster, becomes, type, lose }) => {
-    await becomes('aab')
-    const lost = await lose('b')
-    await becomes('aa')
-    const places = [
+  withSites(TWO_SITES, async ({ cluster, expectChainSites, runCommands, killSite }) => {
+    await expectChainSites('aab')
+
+    const lost = await killSite('b')
+    await expectChainSites('aa')
+    const addressFlags = [
       '--servers',
       cluster.clientServers.join(','),
       '--coordinator',
       cluster.address('coordinator-1'),
     ]
     await until('health names the site', async () =>
-      (await catenary(['health', ...places])).stdout.includes('c0 has 0 of 1 members in site b'),
+      (await catenary(['health', ...addressFlags])).stdout.includes('c0 has 0 of 1 members in site b'),
     )
     for (const name of lost) cluster.process(name).start()
-    await becomes('aab')
+    await expectChainSites('aab')
 
-    await lose('a')
+    // Site a has the majority of the coordinators, so the operator must recover the last one.
+    await killSite('a')
     await cluster.process('coordinator-3').stop()
-    await type(
+    await runCommands(
       'catenary coordinator recover --force-new-cluster --force --id coordinator-3 --data ./coordinator-3',
     )
     cluster.process('coordinator-3').start()
-    await becomes('bb')
+    await expectChainSites('bb')
+
+    // Site a returns with empty servers, and with the new coordinators 4 and 5.
     for (const n of [1, 2]) {
       const [id, ports] = [`coordinator-${n + 3}`, `10.0.0.${n}:2881:2181`]
-      await type(
+      await runCommands(
         `for name in coordinator-${n} n${n}; do mv $name $name.lost; done`,
         `catenary coordinator --id ${id} --data ./${id} --members ${id}=${ports} --join 10.0.0.3:2181`,
         `catenary coordinator add ${id}=${ports}`,
       )
       cluster.process(`n${n}`).start()
     }
-    await becomes('aab')
+    await expectChainSites('aab')
   }),
 )
 
@@ -197,18 +205,18 @@ test(
   { timeout: 2 * STORY_TIMEOUT_MS },
   () =>
     withSites({ servers: 'abc', coordinators: 'abc', placement: 'a:1,b:1,c:1' }, async (story) => {
-      const { cluster, becomes, lose } = story
-      await becomes('abc')
+      const { cluster, expectChainSites, killSite } = story
+      await expectChainSites('abc')
       // Only the first site has a fixed position. The others stay in the order in which they have joined.
       for (const [site, without, after] of [
         ['a', 'bc', 'abc'],
         ['b', 'ac', 'acb'],
         ['c', 'ab', 'abc'],
       ] as const) {
-        const lost = await lose(site)
-        await becomes(without)
+        const lost = await killSite(site)
+        await expectChainSites(without)
         for (const name of lost) cluster.process(name).start()
-        await becomes(after)
+        await expectChainSites(after)
       }
     }),
 )

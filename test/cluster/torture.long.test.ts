@@ -7,6 +7,8 @@ import { parseHistoryInAnyFormat } from '../../workbench/sim/checker/formats/rea
 import { type Ended, eachOf } from '../cli/run-catenary.ts'
 import { builtEntry, until } from '../support/cluster.ts'
 
+const INTERRUPTED_STATUS = 130
+
 const root = mkdtempSync(join(tmpdir(), 'catenary-torture-test-'))
 afterAll(() => rmSync(root, { recursive: true, force: true }))
 
@@ -18,9 +20,6 @@ const torture = (words: readonly string[]) =>
       resolve({ status: child.exitCode, stdout, stderr }),
     )
   })
-
-/** Lists the files that a torture run has left in its temporary directory. */
-const leftIn = (temporary: string) => readdirSync(temporary)
 
 /** Command lines of all processes that name this directory. */
 function processesOf(directory: string): string[] {
@@ -79,14 +78,15 @@ describe('the torture test', () => {
     const ended = new Promise<number | null>((resolve) => child.once('exit', resolve))
     await until('it is under way', () => / are up at /.test(text), 180_000)
     expect(processesOf(temporary).length).toBeGreaterThan(5)
+
     child.kill('SIGTERM')
-    expect(await ended).toBe(130)
+    expect(await ended).toBe(INTERRUPTED_STATUS)
     await until('every process has ended', () => processesOf(temporary).length === 0)
-    expect(leftIn(temporary)).toEqual([])
+    expect(readdirSync(temporary)).toEqual([])
   })
 
   test('refuses invalid options by name', async () => {
-    const wrong: [words: string[], complaint: string][] = [
+    const invalidOptions: [words: string[], complaint: string][] = [
       [['--faults', 'kill,flood'], '--faults: "flood" is none of kill, kill-coordinator, pause, power-cut'],
       [['--minutes', '0'], '--minutes: use a number from 0.1 to 10000; not 0'],
       [['--minutes', 'long'], '--minutes: use a number from 0.1 to 10000; the given value is not a number'],
@@ -96,7 +96,7 @@ describe('the torture test', () => {
       [['--redis', 'proxy'], '--redis: "proxy" is none of sentinel, cluster'],
       [['--flood'], "Unknown option '--flood'"],
     ]
-    await eachOf(wrong, async ([words, complaint]) => {
+    await eachOf(invalidOptions, async ([words, complaint]) => {
       const { status, stdout, stderr } = await torture(words)
       expect(stderr).toContain(complaint)
       expect({ status, stdout }).toEqual({ status: 2, stdout: '' })

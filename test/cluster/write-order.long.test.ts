@@ -10,6 +10,7 @@ import { Operator } from '../support/runbook.ts'
 
 /** A hash tag, which puts all keys of the test into one slot. */
 const TAG = '{b}'
+const WRITES_PER_BURST = 3
 const PENDING_WRITES_MAX = 500
 
 /**
@@ -31,8 +32,9 @@ class Writer {
 
   async #run(swap: Swap): Promise<void> {
     const pending = new Set<Promise<void>>()
-    for (let next = 1; !this.#stopped; await sleep(1)) {
-      for (let row = 0; row < 3 && pending.size < PENDING_WRITES_MAX; row++) {
+    let next = 1
+    while (!this.#stopped) {
+      for (let i = 0; i < WRITES_PER_BURST && pending.size < PENDING_WRITES_MAX; i++) {
         const value = next++
         const write = swap(value).then((before) => {
           pending.delete(write)
@@ -41,6 +43,7 @@ class Writer {
         })
         pending.add(write)
       }
+      await sleep(1)
     }
     await Promise.all(pending)
   }
@@ -85,6 +88,7 @@ test(
         swaps.set(name, redisSwap(wire, TAG + name))
       }
       const writers = new Map([...swaps].map(([name, swap]) => [name, new Writer(swap)]))
+
       const overtaken: string[] = []
       const checkOrderDuring = async (what: string, act: () => Promise<void>) => {
         await act()
@@ -94,14 +98,18 @@ test(
           writer.overtaken = 0
         }
       }
+
       try {
         await checkOrderDuring('the start', async () => {})
         for (const chain of ['c1', 'c0'])
           await checkOrderDuring(`a move to ${chain}`, () =>
             operator.type(`catenary slots move ${slotOfKey(asKey(TAG))} --to ${chain}`),
           )
+
         const [, next = ''] = await membersOf(cluster)
         await checkOrderDuring('move-head', () => operator.type(`catenary chain move-head c0 --to ${next}`))
+
+        // The new head restarts. That closes its Redis connection, so its writer stops first.
         await writers.get(next)?.stop()
         writers.delete(next)
         await checkOrderDuring('a restart', async () => {

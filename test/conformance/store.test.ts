@@ -27,6 +27,20 @@ interface Subject {
 }
 type Disturbance = 'begin-batch' | 'flush' | 'reopen'
 
+/** Keys for generated data. The LMDB store cuts the long ones into segments. */
+const KEYS = [
+  '',
+  'a',
+  'aa',
+  'ab',
+  'b',
+  '\0',
+  '\xff',
+  'l'.repeat(1940),
+  ...['m', 'z', 'a'].map((end) => 'l'.repeat(4000) + end),
+]
+const NO_LIMIT = 1e9
+
 let path: string
 let open: Subject[]
 
@@ -92,7 +106,10 @@ const item = (name: string, value: string, version: number, expiresAtWallMs = 0)
   version: asSeq(version),
   expiresAtWallMs: asMillis(expiresAtWallMs),
 })
-const origin = (session: number, requestNumber: number, answeredBelow: number): EntryOriginRequest => ({
+const origin = (
+  session: number,
+  { requestNumber, answeredBelow }: { requestNumber: number; answeredBelow: number },
+): EntryOriginRequest => ({
   session: asSessionId(session),
   requestNumber: asSessionRequestNumber(requestNumber),
   answeredBelow: asSessionRequestNumber(answeredBelow),
@@ -105,8 +122,35 @@ const origin = (session: number, requestNumber: number, answeredBelow: number): 
 })
 const text = (value: Uint8Array | undefined) =>
   value === undefined ? null : Buffer.from(value).toString('latin1')
-const allItems = (store: CleanStore) => store.scan({ prefix: key(''), after: null, limit: 1e9 })
+const allItems = (store: CleanStore) => store.scan({ prefix: key(''), after: null, limit: NO_LIMIT })
 const names = (items: readonly { key: string }[]) => items.map((found) => found.key)
+
+function edgeCaseKeys(): string[] {
+  const everyByte = Array.from({ length: 256 }, (_, i) => String.fromCharCode(i))
+  const long = (first: string, last: string) => first.repeat(4096 - last.length) + last
+  const keys = [
+    '',
+    '\0',
+    '\0\0',
+    '\xff',
+    '\xff\xff',
+    '\0\xff',
+    everyByte.join(''),
+    ...everyByte.slice(1, 255),
+    ...['\0', 'a', '\xff'].flatMap((first) => [
+      long(first, ''),
+      long(first, '\0'),
+      long(first, '\xff'),
+      long(first, 'zz'),
+    ]),
+    // The LMDB store cuts long keys into segments of 1940 bytes. These lengths are near a segment's end.
+    ...[1931, 1932, 1933, 1939, 1940, 1941, 3871, 3872, 3879, 3880, 3881].flatMap((length) => [
+      'a'.repeat(length),
+      `${'a'.repeat(length)}\0`,
+    ]),
+  ]
+  return [...new Set(keys)]
+}
 
 describe.each([
   { name: 'memory', start: memory },
@@ -166,37 +210,14 @@ describe.each([
 
   test('keys of any bytes, from empty to 4096 bytes long, are stored and listed in byte order', async () => {
     const subject = begin()
-    const every = Array.from({ length: 256 }, (_, i) => String.fromCharCode(i))
-    const long = (first: string, last: string) => first.repeat(4096 - last.length) + last
-    const keys = [
-      '',
-      '\0',
-      '\0\0',
-      '\xff',
-      '\xff\xff',
-      '\0\xff',
-      every.join(''),
-      ...every.slice(1, 255),
-      ...['\0', 'a', '\xff'].flatMap((first) => [
-        long(first, ''),
-        long(first, '\0'),
-        long(first, '\xff'),
-        long(first, 'zz'),
-      ]),
-      // The LMDB store cuts long keys into segments of 1940 bytes. These lengths are near a segment's end.
-      ...[1931, 1932, 1933, 1939, 1940, 1941, 3871, 3872, 3879, 3880, 3881].flatMap((length) => [
-        'a'.repeat(length),
-        `${'a'.repeat(length)}\0`,
-      ]),
-    ]
-    const unique = [...new Set(keys)]
+    const unique = edgeCaseKeys()
     for (const [i, name] of unique.toReversed().entries())
       subject.store.apply(entry(i + 1, put(name, name.slice(-5), 7)))
     const sorted = unique.toSorted()
     await checkAtEachStage(subject, (store) => {
       expect(names(allItems(store))).toEqual(sorted)
       for (const name of unique) expect(text(store.get(key(name))?.value)).toBe(name.slice(-5))
-      expect(names(store.expired(asMillis(7), 1e9))).toEqual(sorted)
+      expect(names(store.expired(asMillis(7), NO_LIMIT))).toEqual(sorted)
       // Scan page by page, starting after each key.
       for (const [i, name] of sorted.entries()) {
         const page = store.scan({ prefix: key(''), after: key(name), limit: 1 })
@@ -349,27 +370,27 @@ describe.each([
     const subject = begin()
     const session = asSessionId(1)
     subject.store.apply({ ...entry(1), sessions: { opens: true, owner: 'ann/1' } })
-    subject.store.apply({ ...entry(2), origin: origin(1, 1, 1) })
-    subject.store.apply({ ...entry(3), origin: origin(1, 2, 1) })
+    subject.store.apply({ ...entry(2), origin: origin(1, { requestNumber: 1, answeredBelow: 1 }) })
+    subject.store.apply({ ...entry(3), origin: origin(1, { requestNumber: 2, answeredBelow: 1 }) })
     await checkAtEachStage(subject, (store) => {
       expect(store.session(session)).toEqual({
         session,
         owner: 'ann/1',
         lastSeq: 3,
         origins: [
-          { seq: 2, origin: origin(1, 1, 1) },
-          { seq: 3, origin: origin(1, 2, 1) },
+          { seq: 2, origin: origin(1, { requestNumber: 1, answeredBelow: 1 }) },
+          { seq: 3, origin: origin(1, { requestNumber: 2, answeredBelow: 1 }) },
         ],
       })
     })
     // Read the session as a snapshot would. The result must be a copy that the next entry does not change.
     const [before] = subject.store.sessionsAfter(asSessionId(0), 1)
-    subject.store.apply({ ...entry(4), origin: origin(1, 3, 3) })
+    subject.store.apply({ ...entry(4), origin: origin(1, { requestNumber: 3, answeredBelow: 3 }) })
     expect(before?.origins.length).toBe(2)
     // The store has already applied this request.
-    subject.store.apply({ ...entry(3), origin: origin(1, 2, 1) })
+    subject.store.apply({ ...entry(3), origin: origin(1, { requestNumber: 2, answeredBelow: 1 }) })
     await checkAtEachStage(subject, (store) => {
-      const origins = [{ seq: 4, origin: origin(1, 3, 3) }]
+      const origins = [{ seq: 4, origin: origin(1, { requestNumber: 3, answeredBelow: 3 }) }]
       const expected = { session, owner: 'ann/1', lastSeq: 4, origins }
       expect(store.session(session)).toEqual(expected)
       expect(store.sessionCount).toBe(1)
@@ -389,7 +410,9 @@ describe.each([
       session: asSessionId(session),
       owner: session > 100 ? 'ann/1' : '',
       lastSeq: asSeq(lastSeq),
-      origins: [{ seq: asSeq(lastSeq), origin: origin(session, lastSeq, 1) }],
+      origins: [
+        { seq: asSeq(lastSeq), origin: origin(session, { requestNumber: lastSeq, answeredBelow: 1 }) },
+      ],
     })
     for (const session of [900, 7, 30, 1000]) subject.store.putSnapshotSession(record(session, 2000))
     subject.store.putSnapshotSession(record(7, 1500))
@@ -404,7 +427,7 @@ describe.each([
 
   test('agrees with a simple model after random operations', async () => {
     await fc.assert(
-      fc.asyncProperty(fc.array(step(), { minLength: 1, maxLength: 60 }), async (steps) => {
+      fc.asyncProperty(fc.array(arbitraryStep(), { minLength: 1, maxLength: 60 }), async (steps) => {
         const subject = start()
         const model = new StoreModel()
         try {
@@ -425,14 +448,15 @@ describe.each([
 ])('a store that crashes: $name', ({ wrap }) => {
   const crash = fc.record({ type: fc.constant('crash' as const), afterMs: fc.constantFrom(0, 0, 1, 5) })
   const steps = () =>
-    fc.array(fc.oneof({ weight: 8, arbitrary: step() }, crash), { maxLength: 60, size: 'max' })
+    fc.array(fc.oneof({ weight: 8, arbitrary: arbitraryStep() }, crash), { maxLength: 60, size: 'max' })
 
   test('recovers the state of its last flush, or of a later step', async () => {
     let lostCount = 0
     await fc.assert(
       fc.asyncProperty(steps(), async (drawn) => {
         let subject = lmdb(wrap)
-        let [done, flushedCount] = [[] as Step[], 0]
+        let done: Step[] = []
+        let flushedCount = 0
         try {
           for (const next of drawn) {
             if (next.type !== 'crash') {
@@ -441,16 +465,12 @@ describe.each([
               if (next.type === 'disturb' && next.how !== 'begin-batch') flushedCount = done.length
               continue
             }
+
             if (next.afterMs > 0) await sleep(next.afterMs)
             const crashed = subject
             subject = lmdb(wrap, copyAsAfterCrash(crashed.directory))
             await crashed.close()
-            const states = Array.from({ length: done.length + 1 }, (_, count) =>
-              contentOf(replayed(new MemoryStore(), done.slice(0, count))),
-            )
-            const found = contentOf(subject.store)
-            expect(states.slice(flushedCount)).toContainEqual(found)
-            flushedCount = states.findLastIndex((state) => isDeepStrictEqual(state, found))
+            flushedCount = countSurvivingSteps(subject.store, done, flushedCount)
             lostCount += done.length - flushedCount
             done = done.slice(0, flushedCount)
             expectSameAsModel(subject.store, replayed(new StoreModel(), done))
@@ -464,6 +484,16 @@ describe.each([
     expect(lostCount).toBeGreaterThan(0)
   })
 })
+
+/** Returns how many of the steps a recovered store reflects. Fails unless it has at least the flushed ones. */
+function countSurvivingSteps(store: CleanStore, done: readonly Step[], flushedCount: number): number {
+  const states = Array.from({ length: done.length + 1 }, (_, count) =>
+    contentOf(replayed(new MemoryStore(), done.slice(0, count))),
+  )
+  const found = contentOf(store)
+  expect(states.slice(flushedCount)).toContainEqual(found)
+  return states.findLastIndex((state) => isDeepStrictEqual(state, found))
+}
 
 /**
  * Copies a store's file as the death of its process would leave it, perhaps in the middle of a batch. The two
@@ -488,39 +518,37 @@ function contentOf(store: CleanStore): unknown {
   )
 }
 
-const KEYS = [
-  '',
-  'a',
-  'aa',
-  'ab',
-  'b',
-  '\0',
-  '\xff',
-  'l'.repeat(1940),
-  ...['m', 'z', 'a'].map((end) => 'l'.repeat(4000) + end),
-]
-const name = () => fc.constantFrom(...KEYS)
-const value = () => fc.constantFrom('', 'x', 'some value', 'y'.repeat(3000))
-const expiry = () => fc.constantFrom(0, 0, 10, 20, 30)
-const write = () =>
+const arbitraryName = () => fc.constantFrom(...KEYS)
+const arbitraryValue = () => fc.constantFrom('', 'x', 'some value', 'y'.repeat(3000))
+const arbitraryExpiry = () => fc.constantFrom(0, 0, 10, 20, 30)
+const arbitraryWrite = () =>
   fc.oneof(
-    { weight: 2, arbitrary: fc.tuple(name(), value(), expiry()).map(([n, v, e]) => put(n, v, e)) },
-    { weight: 1, arbitrary: name().map(del) },
+    {
+      weight: 2,
+      arbitrary: fc
+        .tuple(arbitraryName(), arbitraryValue(), arbitraryExpiry())
+        .map(([n, v, e]) => put(n, v, e)),
+    },
+    { weight: 1, arbitrary: arbitraryName().map(del) },
   )
 
-type Step = ReturnType<typeof step> extends fc.Arbitrary<infer Value> ? Value : never
-function step() {
+type Step = ReturnType<typeof arbitraryStep> extends fc.Arbitrary<infer Value> ? Value : never
+function arbitraryStep() {
   const sessionNumber = fc.integer({ min: 1, max: 4 })
   return fc.oneof(
     {
       weight: 12,
       arbitrary: fc.record({
         type: fc.constant('apply' as const),
-        writes: fc.array(write(), { maxLength: 4 }),
+        writes: fc.array(arbitraryWrite(), { maxLength: 4 }),
         // How far the next entry's seq goes backwards. Seqs go backwards when entries are replayed onto a
         // snapshot that already has some of their effects.
         back: fc.constantFrom(0, 0, 0, 1, 3),
-        request: fc.option(fc.tuple(sessionNumber, fc.integer({ min: 1, max: 3 }))),
+        request: fc.option(
+          fc
+            .tuple(sessionNumber, fc.integer({ min: 1, max: 3 }))
+            .map(([session, unconfirmed]) => ({ session, unconfirmed })),
+        ),
         sessions: fc.constantFrom(
           null,
           { opens: true },
@@ -534,7 +562,7 @@ function step() {
       arbitrary: fc.record({
         type: fc.constant('item' as const),
         item: fc
-          .tuple(name(), value(), fc.integer({ min: 1, max: 40 }), expiry())
+          .tuple(arbitraryName(), arbitraryValue(), fc.integer({ min: 1, max: 40 }), arbitraryExpiry())
           .map((args) => item(...args)),
       }),
     },
@@ -547,7 +575,7 @@ function step() {
       }),
     },
     { weight: 1, arbitrary: fc.constant({ type: 'clear' as const }) },
-    { weight: 2, arbitrary: fc.record({ type: fc.constant('delete-item' as const), name: name() }) },
+    { weight: 2, arbitrary: fc.record({ type: fc.constant('delete-item' as const), name: arbitraryName() }) },
     { weight: 1, arbitrary: fc.constant({ type: 'delete-sessions' as const }) },
     {
       weight: 4,
@@ -573,14 +601,21 @@ function replayed<Store extends Omit<CleanStore, 'checksums'>>(store: Store, ste
     if (next.type === 'delete-sessions') store.deleteSessions()
     if (next.type === 'session') {
       const { session, lastSeq } = next
-      const origins = [{ seq: asSeq(lastSeq), origin: origin(session, 1, 1) }]
+      const origins = [
+        { seq: asSeq(lastSeq), origin: origin(session, { requestNumber: 1, answeredBelow: 1 }) },
+      ]
       const owner = lastSeq % 2 === 0 ? 'ann/1' : ''
       store.putSnapshotSession({ session: asSessionId(session), owner, lastSeq: asSeq(lastSeq), origins })
     }
     if (next.type === 'apply') {
       const seq = Math.max(1, store.meta.applied.seq + 1 - next.back)
       const request =
-        next.request === null ? null : origin(next.request[0], seq, Math.max(1, seq - next.request[1]))
+        next.request === null
+          ? null
+          : origin(next.request.session, {
+              requestNumber: seq,
+              answeredBelow: Math.max(1, seq - next.request.unconfirmed),
+            })
       const plain = { ...entry(seq, ...next.writes), origin: request, sessions: next.sessions }
       // A chain's entries are encoded, and those of the other protocols are not.
       if (seq % 2 === 0) store.applyBatch(EntryBatch.of([plain]))

@@ -42,10 +42,10 @@ const catenary = async (...words: string[]) => podman('exec', 'catenary-test_n1_
 beforeAll(async () => {
   writeFileSync(env.CONTAINERS_CONF, SETTINGS)
   if (missing.length > 0) return
-  const isThere = () => podman('image', 'exists', BASE_IMAGE)
+  const findLocally = () => podman('image', 'exists', BASE_IMAGE)
   const pull = () => podman('pull', '--quiet', BASE_IMAGE)
-  const make = () => run('test/deploy/base-image.sh', [BASE_IMAGE], options)
-  await isThere().catch(pull).catch(make)
+  const buildLocally = () => run('test/deploy/base-image.sh', [BASE_IMAGE], options)
+  await findLocally().catch(pull).catch(buildLocally)
   // Mount the host's certificates, because npm in the container may need them to reach its registry.
   const certificates = ['--volume', '/etc/ssl/certs:/etc/ssl/certs:ro']
   const trust = ['--env', 'NODE_EXTRA_CA_CERTS=/etc/ssl/certs/ca-certificates.crt']
@@ -68,9 +68,13 @@ test.skipIf(missing.length > 0)(
     expect(await catenary('status')).toMatch(/epoch \d+: n\d -> n\d -> n\d\n/)
     expect(await podman('exec', 'catenary-test_n1_1', 'id', '--user')).toBe('1000\n')
     await catenary('put', 'greeting', 'hello')
+
+    // One node dies, and the others keep serving.
     await podman('kill', 'catenary-test_n2_1')
     expect(await catenary('get', 'greeting')).toBe('hello\n')
     await catenary('put', 'greeting', 'good day')
+
+    // All nodes restart from their volumes.
     await compose('down')
     await compose('up', '--detach')
     await untilHealthy()

@@ -13,6 +13,9 @@ import { EmulatedKubelet } from './emulated-kubelet.ts'
 const ROOT = join(import.meta.dirname, '../..')
 const POLL_OPTIONS = { timeout: 180_000, interval: 500 }
 const PAGE = readFileSync(join(ROOT, 'docs/operating/KUBERNETES.md'), 'utf8')
+const FIRST_PODS = ['catenary-0', 'catenary-1', 'catenary-2']
+const SERVER_HTTP_PORT = 8001
+const COORDINATOR_HTTP_PORT = 9001
 const canRun = process.getuid?.() === 0 && spawnSync('micromamba', ['--version']).error === undefined
 
 /** Returns the commands in the first block below a text of the page. */
@@ -57,171 +60,222 @@ async function startKubernetes() {
   return { plane, kubelet, attempt, run }
 }
 
+/** Starts Kubernetes, and returns the commands and checks that the steps of the test share. */
+async function startDeployment() {
+  const { plane, kubelet, attempt, run } = await startKubernetes()
+  const runAll = async (below: string) => {
+    for (const line of commandsBelow(below)) await run(line)
+  }
+  const catenary = (words: string, pod = 'catenary-0') => `kubectl exec ${pod} -- catenary ${words}`
+  const nodes = async (): Promise<{ node: string; host: string; coordinator: string }[]> =>
+    JSON.parse(await run(catenary('node list --json')))
+  const clusterId = async () =>
+    JSON.parse(await run('kubectl exec catenary-0 -- cat /data/node.json')).clusterId
+  const nodeIn = async (pod: string) => (await nodes()).find(({ host }) => host.startsWith(`${pod}.`))?.node
+  const expectFoundingRefused = async (pod: string, why: RegExp) =>
+    expect(await attempt(catenary('node init', pod))).toEqual({
+      status: 1,
+      output: expect.stringMatching(why),
+    })
+
+  const applicationOutput = () => kubelet.pod('application').output
+  const untilApplicationWrites = async () => {
+    const { length } = applicationOutput()
+    for (const text of ['native writes', 'redis writes'])
+      await expect.poll(() => applicationOutput().slice(length), POLL_OPTIONS).toContain(text)
+  }
+
+  /**
+   * Waits until these pods are new, the cluster is healthy, and both clients of the application have written
+   * again. `kubelet.pods` lists every pod ever started; a pod is new if its index is at least `since`.
+   */
+  const settle = async (pods: readonly string[], { since = 0 } = {}) => {
+    const isNew = (name: string) =>
+      kubelet.pods.indexOf(kubelet.pod(name)) >= since && kubelet.isReady(kubelet.pod(name))
+    await expect.poll(() => pods.filter(isNew), POLL_OPTIONS).toEqual(pods)
+    await expect
+      .poll(async () => (await attempt(catenary('health'))).output, POLL_OPTIONS)
+      .toContain('all is well')
+    await untilApplicationWrites()
+  }
+  return {
+    plane,
+    kubelet,
+    run,
+    runAll,
+    nodes,
+    nodeIn,
+    clusterId,
+    expectFoundingRefused,
+    applicationOutput,
+    untilApplicationWrites,
+    settle,
+  }
+}
+
+type Deployment = Awaited<ReturnType<typeof startDeployment>>
+
+/** The pods wait, and do not create a cluster by themselves. */
+async function foundCluster({ kubelet, run, runAll, expectFoundingRefused }: Deployment) {
+  await runAll('**Start the pods.**')
+  await expect.poll(() => kubelet.pods.length, POLL_OPTIONS).toBe(3)
+  for (const pod of FIRST_PODS)
+    await expect.poll(() => kubelet.pod(pod).output, POLL_OPTIONS).toContain('all peers are empty')
+  expect(await run('kubectl exec catenary-0 -- cat /proc/1/comm')).toBe('tini\n')
+  kubelet.pod('catenary-2').signal('SIGKILL')
+  await expectFoundingRefused('catenary-0', /not every peer has answered that it is empty\. catenary-2/)
+  // The pod prints the message once more after its restart.
+  await expect
+    .poll(() => kubelet.pod('catenary-2').output.match(/all peers are empty/g), POLL_OPTIONS)
+    .toHaveLength(2)
+  expect(kubelet.restarts.splice(0)).toEqual(['catenary-2'])
+  await runAll('**Found the cluster**')
+}
+
+async function startApplication({ plane, kubelet, run, settle }: Deployment) {
+  const [password, ca] = await Promise.all(commandsBelow('**Connect applications**').map(run))
+  const { spec } = kubelet.pod('catenary-0').pod
+  const servers = FIRST_PODS.map((pod) => `${pod}.catenary.catenary.svc.cluster.local`).join()
+  const env = Object.entries({ PASSWORD: password?.trim(), CA: ca, SERVERS: servers })
+  const container = {
+    name: 'application',
+    image: 'catenary',
+    command: ['node'],
+    args: ['test/deploy/pod-application.mjs'],
+    env: env.map(([name, value]) => ({ name, value })),
+    securityContext: { allowPrivilegeEscalation: false, capabilities: { drop: ['ALL'] } },
+  }
+  await plane.call('POST', 'namespaces/catenary/pods', {
+    metadata: { name: 'application' },
+    spec: {
+      securityContext: spec.securityContext,
+      automountServiceAccountToken: false,
+      containers: [container],
+    },
+  })
+  await expect.poll(() => kubelet.pods.length, POLL_OPTIONS).toBe(4)
+  await settle(FIRST_PODS)
+}
+
+/** All pods stop at once, and return at new addresses. Then everything is applied again. */
+async function restartAllPods({ kubelet, run, expectFoundingRefused, settle }: Deployment) {
+  const since = kubelet.pods.length
+  await run(
+    'kubectl scale statefulset catenary --replicas 0 && kubectl wait --for=delete pod -l app.kubernetes.io/name=catenary --timeout=2m',
+  )
+  await run('kubectl apply -k deploy/kubernetes')
+  await settle(FIRST_PODS, { since })
+  await expectFoundingRefused('catenary-1', /has a node already/)
+}
+
+/** The pod that has founded the cluster loses its volume. Nobody runs a command of ours. */
+async function loseFoundersVolume({ kubelet, runAll, nodeIn, expectFoundingRefused, settle }: Deployment) {
+  const since = kubelet.pods.length
+  await runAll('**A volume is lost.**')
+  await expect.poll(() => kubelet.pods.length, POLL_OPTIONS).toBe(since + 1)
+  await expect.poll(() => kubelet.pod('catenary-0').pid, POLL_OPTIONS).not.toBeNull()
+  await expectFoundingRefused('catenary-0', /no cluster was founded|no node waits/)
+  await settle(['catenary-0'], { since })
+  expect(await nodeIn('catenary-0')).toBe('n4')
+}
+
+async function growAndShrink({ kubelet, run, runAll, nodes, nodeIn, settle }: Deployment) {
+  await runAll('**Grow.**')
+  await settle(['catenary-3', 'catenary-4'])
+  expect((await nodes()).filter(({ coordinator }) => /leader|follower/.test(coordinator))).toHaveLength(5)
+  const names = { n6: await nodeIn('catenary-4'), n5: await nodeIn('catenary-3') }
+  for (const line of commandsBelow('**Shrink.**'))
+    await run(line.replace(/\bn[56]\b/, (name) => names[name as keyof typeof names] ?? ''))
+  await settle(FIRST_PODS)
+  expect(await nodes()).toHaveLength(3)
+  // Only the two pods that were removed may have restarted.
+  expect(kubelet.restarts.filter((pod) => !/-[34]$/.test(pod))).toEqual([])
+}
+
+/** In a rolling update, a pod that says that it is ready has a coordinator that takes part. */
+async function rollOutUpdate({ kubelet, runAll, settle }: Deployment) {
+  const since = kubelet.pods.length
+  const { spec } = kubelet.pod('catenary-0').pod
+  const readyTooEarly: string[] = []
+  const watchProbes = async (pod: string) => {
+    await expect
+      .poll(() => kubelet.pods.indexOf(kubelet.pod(pod)), { ...POLL_OPTIONS, interval: 50 })
+      .toBeGreaterThanOrEqual(since)
+    const probe = (port: number) =>
+      fetch(
+        `http://${kubelet.pod(pod).address}:${port}${spec.containers[0].readinessProbe?.httpGet.path}`,
+      ).then((response) => response.text(), String)
+    await expect.poll(() => probe(SERVER_HTTP_PORT), { ...POLL_OPTIONS, interval: 50 }).toBe('ok\n')
+    if ((await probe(COORDINATOR_HTTP_PORT)) !== 'ok\n') readyTooEarly.push(pod)
+  }
+  await Promise.all([runAll('**Update.**'), ...FIRST_PODS.map(watchProbes)])
+  await settle(FIRST_PODS, { since })
+  expect(readyTooEarly).toEqual([])
+}
+
+/**
+ * One coordinator hangs, which uses up the disruption budget. When a second one hangs, all pods count
+ * as ready, so that they stay in the Service.
+ */
+async function hangCoordinators({ kubelet, run, untilApplicationWrites, settle }: Deployment) {
+  const signalCoordinator = async (pod: string, signal: string) => {
+    const { pid } = JSON.parse(await run(`kubectl exec ${pod} -- cat /data/coordinator/lock`))
+    await run(`kubectl exec ${pod} -- kill -${signal} ${pid}`)
+  }
+  const disruptionsAllowed = () => run('kubectl get pdb catenary -o jsonpath={.status.disruptionsAllowed}')
+  await expect.poll(disruptionsAllowed, POLL_OPTIONS).toBe('1')
+  await signalCoordinator('catenary-1', 'STOP')
+  await expect.poll(disruptionsAllowed, POLL_OPTIONS).toBe('0')
+  await signalCoordinator('catenary-2', 'STOP')
+  await expect
+    .poll(() => FIRST_PODS.filter((pod) => kubelet.isReady(kubelet.pod(pod))), POLL_OPTIONS)
+    .toEqual(FIRST_PODS)
+  await untilApplicationWrites()
+  for (const pod of FIRST_PODS.slice(1)) await signalCoordinator(pod, 'CONT')
+  await settle(FIRST_PODS)
+}
+
+/** Two machines die with their volumes, so their nodes cannot leave the chain in good order. */
+async function loseTwoVolumes({ kubelet, run, runAll, nodes, settle }: Deployment) {
+  const since = kubelet.pods.length
+  for (const pod of FIRST_PODS.slice(0, 2)) await run(`kubectl exec ${pod} -- rm /data/node.json`)
+  for (const pod of FIRST_PODS.slice(0, 2)) kubelet.pod(pod).signal('SIGKILL')
+  await runAll('**Two volumes are lost.**')
+  await settle(['catenary-0', 'catenary-1'], { since })
+  expect(await nodes()).toHaveLength(3)
+}
+
+async function stopApplicationAndCheckWrites({ run, applicationOutput }: Deployment) {
+  await run('kubectl delete pod application')
+  expect(
+    applicationOutput()
+      .match(/^\w+: \d+ acknowledged, .*/gm)
+      ?.sort(),
+  ).toEqual([
+    expect.stringMatching(/^native: \d{3,} acknowledged, 0 lost$/),
+    expect.stringMatching(/^redis: \d{3,} acknowledged, 0 lost$/),
+  ])
+  expect(applicationOutput()).not.toMatch(/certificate|altnames/)
+}
+
 test.runIf(canRun)(
   'a cluster of pods is founded once, and loses nothing in its runbooks',
   { timeout: 1_200_000 },
   async () => {
-    const { plane, kubelet, attempt, run } = await startKubernetes()
-    const runAll = async (below: string) => {
-      for (const line of commandsBelow(below)) await run(line)
-    }
-    const catenary = (words: string, pod = 'catenary-0') => `kubectl exec ${pod} -- catenary ${words}`
-    const nodes = async (): Promise<{ node: string; host: string; coordinator: string }[]> =>
-      JSON.parse(await run(catenary('node list --json')))
-    const nodeIn = async (pod: string) => (await nodes()).find(({ host }) => host.startsWith(`${pod}.`))?.node
-    const refusesToFound = async (pod: string, why: RegExp) =>
-      expect(await attempt(catenary('node init', pod))).toEqual({
-        status: 1,
-        output: expect.stringMatching(why),
-      })
-    const applicationOutput = () => kubelet.pod('application').output
-    const untilApplicationWrites = async () => {
-      const { length } = applicationOutput()
-      for (const text of ['native writes', 'redis writes'])
-        await expect.poll(() => applicationOutput().slice(length), POLL_OPTIONS).toContain(text)
-    }
-    /**
-     * Waits until these pods are new, the cluster is healthy, and both clients of the application have written
-     * again. `kubelet.pods` lists every pod ever started; a pod is new if its index is at least `since`.
-     */
-    const settle = async (since: number, ...pods: string[]) => {
-      const isNew = (name: string) =>
-        kubelet.pods.indexOf(kubelet.pod(name)) >= since && kubelet.isReady(kubelet.pod(name))
-      await expect.poll(() => pods.filter(isNew), POLL_OPTIONS).toEqual(pods)
-      await expect
-        .poll(async () => (await attempt(catenary('health'))).output, POLL_OPTIONS)
-        .toContain('all is well')
-      await untilApplicationWrites()
-    }
-    const firstPods = ['catenary-0', 'catenary-1', 'catenary-2']
+    const deployment = await startDeployment()
+    await foundCluster(deployment)
+    await startApplication(deployment)
+    const firstClusterId = await deployment.clusterId()
 
-    // The pods wait, and do not create a cluster by themselves.
-    await runAll('**Start the pods.**')
-    await expect.poll(() => kubelet.pods.length, POLL_OPTIONS).toBe(3)
-    for (const pod of firstPods)
-      await expect.poll(() => kubelet.pod(pod).output, POLL_OPTIONS).toContain('all peers are empty')
-    expect(await run('kubectl exec catenary-0 -- cat /proc/1/comm')).toBe('tini\n')
-    kubelet.pod('catenary-2').signal('SIGKILL')
-    await refusesToFound('catenary-0', /not every peer has answered that it is empty\. catenary-2/)
-    await expect
-      .poll(() => kubelet.pod('catenary-2').output.split('all peers are empty'), POLL_OPTIONS)
-      .toHaveLength(3)
-    expect(kubelet.restarts.splice(0)).toEqual(['catenary-2'])
-    await runAll('**Found the cluster**')
+    await restartAllPods(deployment)
+    await loseFoundersVolume(deployment)
+    expect(await deployment.clusterId()).toBe(firstClusterId)
 
-    const [password, ca] = await Promise.all(commandsBelow('**Connect applications**').map(run))
-    const { spec } = kubelet.pod('catenary-0').pod
-    const servers = firstPods.map((pod) => `${pod}.catenary.catenary.svc.cluster.local`).join()
-    const env = Object.entries({ PASSWORD: password?.trim(), CA: ca, SERVERS: servers })
-    const container = {
-      ...{
-        name: 'application',
-        image: 'catenary',
-        command: ['node'],
-        args: ['test/deploy/pod-application.mjs'],
-      },
-      env: env.map(([name, value]) => ({ name, value })),
-      securityContext: { allowPrivilegeEscalation: false, capabilities: { drop: ['ALL'] } },
-    }
-    await plane.call('POST', 'namespaces/catenary/pods', {
-      metadata: { name: 'application' },
-      spec: {
-        securityContext: spec.securityContext,
-        automountServiceAccountToken: false,
-        containers: [container],
-      },
-    })
-    await expect.poll(() => kubelet.pods.length, POLL_OPTIONS).toBe(4)
-    await settle(0, ...firstPods)
-    const clusterId = async () =>
-      JSON.parse(await run('kubectl exec catenary-0 -- cat /data/node.json')).clusterId
-    const firstClusterId = await clusterId()
-
-    // All pods stop at once, and return at new addresses. Then everything is applied again.
-    let since = kubelet.pods.length
-    await run(
-      'kubectl scale statefulset catenary --replicas 0 && kubectl wait --for=delete pod -l app.kubernetes.io/name=catenary --timeout=2m',
-    )
-    await run('kubectl apply -k deploy/kubernetes')
-    await settle(since, ...firstPods)
-    await refusesToFound('catenary-1', /has a node already/)
-
-    // The pod that has founded the cluster loses its volume. Nobody runs a command of ours.
-    since = kubelet.pods.length
-    for (const line of commandsBelow('**A volume is lost.**')) await run(line)
-    await expect.poll(() => kubelet.pods.length, POLL_OPTIONS).toBe(since + 1)
-    await expect.poll(() => kubelet.pod('catenary-0').pid, POLL_OPTIONS).not.toBeNull()
-    await refusesToFound('catenary-0', /no cluster was founded|no node waits/)
-    await settle(since, 'catenary-0')
-    expect(await nodeIn('catenary-0')).toBe('n4')
-    expect(await clusterId()).toEqual(firstClusterId)
-
-    await runAll('**Grow.**')
-    await settle(0, 'catenary-3', 'catenary-4')
-    expect((await nodes()).filter(({ coordinator }) => /leader|follower/.test(coordinator))).toHaveLength(5)
-    const names = { n6: await nodeIn('catenary-4'), n5: await nodeIn('catenary-3') }
-    for (const line of commandsBelow('**Shrink.**'))
-      await run(line.replace(/\bn[56]\b/, (name) => names[name as keyof typeof names] ?? ''))
-    await settle(0, ...firstPods)
-    expect(await nodes()).toHaveLength(3)
-    // Only the two pods that were removed may have restarted.
-    expect(kubelet.restarts.filter((pod) => !/-[34]$/.test(pod))).toEqual([])
-
-    // In a rolling update, a pod that says that it is ready has a coordinator that takes part.
-    since = kubelet.pods.length
-    const readyTooEarly: string[] = []
-    const watchProbes = async (pod: string) => {
-      await expect
-        .poll(() => kubelet.pods.indexOf(kubelet.pod(pod)), { ...POLL_OPTIONS, interval: 50 })
-        .toBeGreaterThanOrEqual(since)
-      const ask = (port: number) =>
-        fetch(
-          `http://${kubelet.pod(pod).address}:${port}${spec.containers[0].readinessProbe?.httpGet.path}`,
-        ).then((response) => response.text(), String)
-      // 8001 is the HTTP port of the data server, and 9001 that of the coordinator.
-      await expect.poll(() => ask(8001), { ...POLL_OPTIONS, interval: 50 }).toBe('ok\n')
-      if ((await ask(9001)) !== 'ok\n') readyTooEarly.push(pod)
-    }
-    await Promise.all([runAll('**Update.**'), ...firstPods.map(watchProbes)])
-    await settle(since, ...firstPods)
-    expect(readyTooEarly).toEqual([])
-
-    // One coordinator hangs, which uses up the disruption budget. When a second one hangs, all pods count
-    // as ready, so that they stay in the Service.
-    const signalCoordinator = async (pod: string, signal: string) => {
-      const { pid } = JSON.parse(await run(`kubectl exec ${pod} -- cat /data/coordinator/lock`))
-      await run(`kubectl exec ${pod} -- kill -${signal} ${pid}`)
-    }
-    const disruptionsAllowed = () => run('kubectl get pdb catenary -o jsonpath={.status.disruptionsAllowed}')
-    await expect.poll(disruptionsAllowed, POLL_OPTIONS).toBe('1')
-    await signalCoordinator('catenary-1', 'STOP')
-    await expect.poll(disruptionsAllowed, POLL_OPTIONS).toBe('0')
-    await signalCoordinator('catenary-2', 'STOP')
-    await expect
-      .poll(() => firstPods.filter((pod) => kubelet.isReady(kubelet.pod(pod))), POLL_OPTIONS)
-      .toEqual(firstPods)
-    await untilApplicationWrites()
-    for (const pod of firstPods.slice(1)) await signalCoordinator(pod, 'CONT')
-    await settle(0, ...firstPods)
-
-    // Two machines die with their volumes, so their nodes cannot leave the chain in good order.
-    since = kubelet.pods.length
-    for (const pod of firstPods.slice(0, 2)) await run(`kubectl exec ${pod} -- rm /data/node.json`)
-    for (const pod of firstPods.slice(0, 2)) kubelet.pod(pod).signal('SIGKILL')
-    await runAll('**Two volumes are lost.**')
-    await settle(since, 'catenary-0', 'catenary-1')
-    expect(await nodes()).toHaveLength(3)
-
-    await run('kubectl delete pod application')
-    expect(
-      applicationOutput()
-        .match(/^\w+: \d+ acknowledged, .*/gm)
-        ?.sort(),
-    ).toEqual([
-      expect.stringMatching(/^native: \d{3,} acknowledged, 0 lost$/),
-      expect.stringMatching(/^redis: \d{3,} acknowledged, 0 lost$/),
-    ])
-    expect(applicationOutput()).not.toMatch(/certificate|altnames/)
-    expect(await clusterId()).toBe(firstClusterId)
+    await growAndShrink(deployment)
+    await rollOutUpdate(deployment)
+    await hangCoordinators(deployment)
+    await loseTwoVolumes(deployment)
+    await stopApplicationAndCheckWrites(deployment)
+    expect(await deployment.clusterId()).toBe(firstClusterId)
   },
 )

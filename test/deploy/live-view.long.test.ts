@@ -41,17 +41,22 @@ test.each(['tcp', 'nats'])(
       const run = async (...words: string[]) =>
         expect(await catenary(words, { env })).toMatchObject({ status: 0 })
       await run('put', 'greeting', 'hello')
+
+      // The spare is down when the page opens, so the page must discover it later.
       const members = await membersOf(cluster)
-      const spare = cluster.servers.find(({ name }) => !members.includes(name))?.name ?? ''
+      const spare =
+        cluster.servers.find(({ name }) => !members.includes(name))?.name ?? expect.fail('there is no spare')
       await cluster.process(spare).kill()
       const listeners = [...members, 'coordinator-1'].map((name) => `127.0.0.1:${cluster.httpPort(name)}`)
       const page = await openLiveView(['--connect', listeners.join(','), '--transport', transport])
       await page.getByRole('group', { name: /^server n., tail/ }).waitFor()
 
+      // A third replica joins.
       cluster.process(spare).start()
       await run('scale', '--replicas', '3', '--wait')
       await page.getByRole('group', { name: `server ${spare}, tail` }).waitFor()
 
+      // A second chain is added, and slots move in both directions.
       await run('scale', '--chains', '2', '--wait')
       await page.getByRole('button', { name: 'chain c1' }).waitFor()
       await run('slots', 'move', '0-16000', '--to', 'c1', '--wait')
@@ -63,6 +68,7 @@ test.each(['tcp', 'nats'])(
       await run('scale', '--chains', '1', '--wait')
       await page.getByText('c1 was removed').waitFor()
 
+      // A member dies. The page must list the same problems as `catenary health`.
       await page.getByRole('tab', { name: 'Health' }).click()
       await page.getByText('All is well.').waitFor()
       await cluster.process(spare).kill()

@@ -83,7 +83,10 @@ describe.each(NODE_VERSIONS)('on Node.js %s, in an empty project', (version) => 
   async function start(words: string): Promise<string> {
     const child = spawn('node_modules/.bin/catenary', words.split(' '), { cwd: fullProject, env })
     const closed = once(child, 'close')
-    onTestFinished(async () => void (await Promise.all([child.kill(), closed])))
+    onTestFinished(async () => {
+      child.kill()
+      await closed
+    })
     let output = ''
     for (const stream of [child.stdout, child.stderr])
       stream.on('data', (text) => {
@@ -94,7 +97,7 @@ describe.each(NODE_VERSIONS)('on Node.js %s, in an empty project', (version) => 
   }
 
   beforeAll(async () => {
-    const find = [
+    const printNodePath = [
       'npm',
       'exec',
       '--silent',
@@ -105,7 +108,7 @@ describe.each(NODE_VERSIONS)('on Node.js %s, in an empty project', (version) => 
       '-p',
       'process.execPath',
     ]
-    env['PATH'] = dirname((await run(find)).trim()) + delimiter + env['PATH']
+    env['PATH'] = dirname((await run(printNodePath)).trim()) + delimiter + env['PATH']
     expect(await run(['node', '--version'], project, env)).toContain(`v${version}`)
     fullProject = await projectWith('catenary')
   })
@@ -121,12 +124,15 @@ describe.each(NODE_VERSIONS)('on Node.js %s, in an empty project', (version) => 
       expect(await run(['node', fileNameOf(example)], fullProject, withStore)).toBe(promisedOutputOf(example))
     }
 
-    const small = await projectWith('catenary-client')
+    const clientOnlyProject = await projectWith('catenary-client')
     const [first = expect.fail()] = programs
-    writeFileSync(join(small, fileNameOf(first)), first.code.replace("'catenary'", "'catenary-client'"))
-    expect(await run(['node', fileNameOf(first)], small, withStore)).toBe(promisedOutputOf(first))
+    writeFileSync(
+      join(clientOnlyProject, fileNameOf(first)),
+      first.code.replace("'catenary'", "'catenary-client'"),
+    )
+    expect(await run(['node', fileNameOf(first)], clientOnlyProject, withStore)).toBe(promisedOutputOf(first))
     const requires = ['', '/coordinator', '/recipes'].map((entry) => `require('catenary-client${entry}')`)
-    expect(await run(['node', '-e', requires.join(';')], small, env)).toBe('')
+    expect(await run(['node', '-e', requires.join(';')], clientOnlyProject, env)).toBe('')
   })
 
   test('a node serves over TLS', async () => {

@@ -9,58 +9,72 @@ const RULES = join(import.meta.dirname, '../../deploy/prometheus-rules.yaml')
 const folder = mkdtempSync(join(tmpdir(), 'catenary-prometheus-'))
 afterAll(() => rmSync(folder, { recursive: true }))
 
-type Series = Readonly<Record<string, number>>
+type Series = Readonly<Record<string, number | null>>
+
+interface Values {
+  readonly healthy: number | null
+  readonly failing: number
+}
+
+const DAY_SECONDS = 86_400
 
 /** The series of each alert, with a healthy value and a value that is a problem. */
-const ALERTS: Readonly<Record<string, Readonly<Record<string, readonly [number, number]>>>> = {
-  ProcessDown: { 'up{job="catenary"}': [1, 0] },
-  NoLeader: { catenary_raft_has_leader: [1, 0] },
+const ALERTS: Readonly<Record<string, Readonly<Record<string, Values>>>> = {
+  ProcessDown: { 'up{job="catenary"}': { healthy: 1, failing: 0 } },
+  NoLeader: { catenary_raft_has_leader: { healthy: 1, failing: 0 } },
   NoCoordinators: {
-    'catenary_hears_coordinators{instance="n1"}': [1, 0],
-    'catenary_hears_coordinators{instance="n2"}': [1, 0],
+    'catenary_hears_coordinators{instance="n1"}': { healthy: 1, failing: 0 },
+    'catenary_hears_coordinators{instance="n2"}': { healthy: 1, failing: 0 },
   },
-  DiskFailed: { catenary_storage_ok: [1, 0] },
-  DiskHung: { catenary_disk_hung: [0, 1] },
-  DiskFull: { catenary_disk_full: [0, 1] },
-  DiskShort: { catenary_disk_short: [0, 1] },
-  OtherCluster: { catenary_other_cluster: [0, 1] },
-  ChainWaits: { catenary_manager_waiting_chains: [0, 1] },
-  ChainMisplaced: { catenary_manager_misplaced_chains: [0, 1] },
-  MemberDemoted: { catenary_manager_probations: [0, 1] },
+  DiskFailed: { catenary_storage_ok: { healthy: 1, failing: 0 } },
+  DiskHung: { catenary_disk_hung: { healthy: 0, failing: 1 } },
+  DiskFull: { catenary_disk_full: { healthy: 0, failing: 1 } },
+  DiskShort: { catenary_disk_short: { healthy: 0, failing: 1 } },
+  OtherCluster: { catenary_other_cluster: { healthy: 0, failing: 1 } },
+  ChainWaits: { catenary_manager_waiting_chains: { healthy: 0, failing: 1 } },
+  ChainMisplaced: { catenary_manager_misplaced_chains: { healthy: 0, failing: 1 } },
+  MemberDemoted: { catenary_manager_probations: { healthy: 0, failing: 1 } },
   TooFewMembers: {
-    'catenary_chain_serving_members{chain="c0"}': [3, 2],
-    'catenary_chain_wanted_members{chain="c0"}': [3, 3],
+    'catenary_chain_serving_members{chain="c0"}': { healthy: 3, failing: 2 },
+    'catenary_chain_wanted_members{chain="c0"}': { healthy: 3, failing: 3 },
   },
-  NotReady: { catenary_ready: [1, 0] },
-  NoLease: { 'catenary_hears_coordinators{instance="n1"}': [1, 0] },
-  ReplicaLags: { catenary_link_lag_entries: [10_000, 10_001] },
-  UnreadableEntry: { catenary_unreadable_entry: [Number.NaN, 7] },
-  ReplicaDamaged: { catenary_replica_damaged: [0, 1] },
-  ReplicaRepaired: { catenary_repairs_total: [0, 1] },
-  MembersDiffer: { 'catenary_scrub_differences{chain="c0"}': [0, 1] },
-  FilesAside: { catenary_aside_folders: [0, 1] },
-  ScrubOverdue: { 'catenary_scrub_age_seconds{chain="c0"}': [7 * 86_400, 7 * 86_400 + 1] },
-  CertificateExpires: { catenary_certificate_seconds: [14 * 86_400, 14 * 86_400 - 1] },
+  NotReady: { catenary_ready: { healthy: 1, failing: 0 } },
+  NoLease: { 'catenary_hears_coordinators{instance="n1"}': { healthy: 1, failing: 0 } },
+  ReplicaLags: { catenary_link_lag_entries: { healthy: 10_000, failing: 10_001 } },
+  UnreadableEntry: { catenary_unreadable_entry: { healthy: null, failing: 7 } },
+  ReplicaDamaged: { catenary_replica_damaged: { healthy: 0, failing: 1 } },
+  ReplicaRepaired: { catenary_repairs_total: { healthy: 0, failing: 1 } },
+  MembersDiffer: { 'catenary_scrub_differences{chain="c0"}': { healthy: 0, failing: 1 } },
+  FilesAside: { catenary_aside_folders: { healthy: 0, failing: 1 } },
+  ScrubOverdue: {
+    'catenary_scrub_age_seconds{chain="c0"}': { healthy: 7 * DAY_SECONDS, failing: 7 * DAY_SECONDS + 1 },
+  },
+  CertificateExpires: {
+    catenary_certificate_seconds: { healthy: 14 * DAY_SECONDS, failing: 14 * DAY_SECONDS - 1 },
+  },
   SeveralVersions: {
-    'catenary_version{version="1"}': [1, 1],
-    'catenary_version{version="2"}': [Number.NaN, 1],
+    'catenary_version{version="1"}': { healthy: 1, failing: 1 },
+    'catenary_version{version="2"}': { healthy: null, failing: 1 },
   },
 }
 
-const seriesOf = (alerts: readonly string[], which: 0 | 1): Series =>
+const seriesOf = (alerts: readonly string[], state: keyof Values): Series =>
   Object.fromEntries(
     alerts
       .flatMap((alert) => Object.entries(ALERTS[alert] ?? {}))
-      .map(([name, values]) => [name, values[which]]),
+      .map(([name, values]) => [name, values[state]]),
   )
 
 /**
- * Expects that exactly these alerts fire after 70 minutes. A series with the value NaN does not exist, and a
+ * Expects that exactly these alerts fire after 70 minutes. A series with the value null does not exist, and a
  * counter begins at 0.
  */
 function expectAlerts(alerts: readonly string[]): void {
-  const input = Object.entries({ ...seriesOf(Object.keys(ALERTS), 0), ...seriesOf(alerts, 1) })
-    .filter(([, value]) => !Number.isNaN(value))
+  const input = Object.entries({
+    ...seriesOf(Object.keys(ALERTS), 'healthy'),
+    ...seriesOf(alerts, 'failing'),
+  })
+    .filter(([, value]) => value !== null)
     .map(([series, value]) => ({
       series,
       // In promtool's notation, `5+0x70` is the value 5, followed by 70 more samples that each add 0.

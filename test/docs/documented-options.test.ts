@@ -9,6 +9,11 @@ import { managerCommand } from '../../cli/commands/manager.ts'
 import { natsGatewayCommand } from '../../cli/commands/nats-gateway.ts'
 import { serverCommand } from '../../cli/commands/server.ts'
 
+const MARKDOWN_TABLE = /(?:^\|.*\n)+/gm
+const BACKTICKS_AND_LEADING_DASHES = /`-*/g
+const BACKTICKS_AND_REMARK = /`|;.*/g
+const NUMBER_OR_ADDRESS = /^[\d.:]+$/
+
 const read = (path: string): string => readFileSync(join(import.meta.dirname, '../..', path), 'utf8')
 
 /** Removes thousands separators and line breaks. */
@@ -33,7 +38,7 @@ function optionsOf(name: string): { key: Record<string, true>; default: Record<s
 
 /** Returns the rows of all tables that have a column of defaults, with their cells by the columns' titles. */
 function optionRows(page: string): Record<string, string>[] {
-  return (read(page).match(/(?:^\|.*\n)+/gm) ?? []).flatMap((table) => {
+  return (read(page).match(MARKDOWN_TABLE) ?? []).flatMap((table) => {
     const [titles = [], , ...rows] = table
       .trim()
       .split('\n')
@@ -45,6 +50,20 @@ function optionRows(page: string): Record<string, string>[] {
   })
 }
 
+/** Expands a row. It lists one default in all, or one for each flag, or one for each command. */
+function documentedDefaults(row: Record<string, string>) {
+  const commands = (row['command'] ?? 'coordinator').split(', ')
+  const flags = (row['flags'] ?? '').replace(BACKTICKS_AND_LEADING_DASHES, '').split(', ')
+  const defaults = normalize((row['default'] ?? '').replace(BACKTICKS_AND_REMARK, '')).split(', ')
+  return commands.flatMap((command, commandIndex) =>
+    flags.map((flag, flagIndex) => {
+      const position = flags.length > 1 ? flagIndex : commandIndex
+      const documented = defaults.length === 1 ? defaults[0] : defaults[position]
+      return { command, flag, documented: documented ?? '' }
+    }),
+  )
+}
+
 const VALUE_BY_WORD: Readonly<Record<string, string>> = { on: 'true', none: 'false', empty: '' }
 
 test.each(['docs/operating/SEPARATE-PROCESSES.md', 'docs/using/COORDINATOR.md'])(
@@ -52,22 +71,14 @@ test.each(['docs/operating/SEPARATE-PROCESSES.md', 'docs/using/COORDINATOR.md'])
   (page) => {
     const rows = optionRows(page)
     expect(rows.length).toBeGreaterThan(5)
-    for (const { flags = '', command = 'coordinator', default: cell = '' } of rows) {
-      const names = flags.replace(/`-*/g, '').split(', ')
-      // A table cell lists one default for the whole row, or one for each flag of the row, or one for each
-      // command.
-      const defaults = normalize(cell.replace(/`|;.*/g, '')).split(', ')
-      for (const [i, commandName] of command.split(', ').entries()) {
-        const options = optionsOf(commandName)
-        for (const [k, name] of names.entries()) {
-          const where = `${commandName} --${name}`
-          const documented = defaults[defaults.length === 1 ? 0 : names.length > 1 ? k : i] ?? ''
-          const value = options.default[name]
-          expect.soft(options.key[name], where).toBe(true)
-          if (value === undefined) expect.soft(documented, `${where} has no default`).not.toMatch(/^[\d.:]+$/)
-          else expect.soft(VALUE_BY_WORD[documented] ?? documented, where).toBe(String(value))
-        }
-      }
+    for (const { command, flag, documented } of rows.flatMap(documentedDefaults)) {
+      const options = optionsOf(command)
+      const where = `${command} --${flag}`
+      const actual = options.default[flag]
+      expect.soft(options.key[flag], where).toBe(true)
+      if (actual === undefined)
+        expect.soft(documented, `${where} has no default`).not.toMatch(NUMBER_OR_ADDRESS)
+      else expect.soft(VALUE_BY_WORD[documented] ?? documented, where).toBe(String(actual))
     }
   },
 )

@@ -12,6 +12,11 @@ const PAGES = readdirSync(ROOT, { withFileTypes: true })
   .flatMap((entry) => (entry.isDirectory() ? filesIn(entry.name) : entry.name))
   .filter((path) => path.endsWith('.md'))
 
+// These patterns capture the target of `[text](target#anchor)`. They skip URLs, which contain a colon.
+const LINK_TO_FILE = /\]\(([^)#\s:]+)(?:#[^)\s]*)?\)/g
+const LINK_WITH_ANCHOR = /\]\(([^)#\s:]*)#([^)\s]+)\)/g
+const LINK_TO_PAGE = /\]\(([^)#\s:]+\.md)[#)]/g
+
 function filesIn(folder: string): string[] {
   return readdirSync(join(ROOT, folder), { recursive: true, encoding: 'utf8' }).map((path) =>
     join(folder, path),
@@ -19,12 +24,12 @@ function filesIn(folder: string): string[] {
 }
 
 test.each(PAGES)('%s: links lead to files', (page) => {
-  for (const [, target = ''] of read(page).matchAll(/\]\(([^)#\s:]+)(?:#[^)\s]*)?\)/g))
+  for (const [, target = ''] of read(page).matchAll(LINK_TO_FILE))
     expect(existsSync(join(ROOT, dirname(page), target)), target).toBe(true)
 })
 
 test.each(PAGES)('%s: links lead to headings', (page) => {
-  for (const [, target = '', anchor = ''] of read(page).matchAll(/\]\(([^)#\s:]*)#([^)\s]+)\)/g)) {
+  for (const [, target = '', anchor = ''] of read(page).matchAll(LINK_WITH_ANCHOR)) {
     const path = target === '' ? page : join(dirname(page), target)
     if (path.endsWith('.md')) expect(anchorsOf(read(path)), `${path}#${anchor}`).toContain(anchor)
   }
@@ -33,7 +38,7 @@ test.each(PAGES)('%s: links lead to headings', (page) => {
 test('every page in docs/ can be reached from its index', () => {
   const reached = new Set(['docs/README.md'])
   for (const page of reached)
-    for (const [, target = ''] of read(page).matchAll(/\]\(([^)#\s:]+\.md)[#)]/g)) {
+    for (const [, target = ''] of read(page).matchAll(LINK_TO_PAGE)) {
       const path = join(dirname(page), target)
       if (path.startsWith('docs/')) reached.add(path)
     }

@@ -53,11 +53,11 @@ test.each<[what: string, scope: Partial<ChainScope>, states: number]>([
     15_000,
   ],
   [
-    'a write and a join by snapshot, one thing held up',
+    'a write and a join by snapshot, one event delayed',
     { writes: 1, joins: 1, snapshots: true, holds: 1 },
     10_000,
   ],
-  ['a put, a deletion and two damaged values, one thing held up', { writes: 2, flips: 2, holds: 1 }, 1_000],
+  ['a put, a deletion and two damaged values, one event delayed', { writes: 2, flips: 2, holds: 1 }, 1_000],
   [
     'a write, a damaged value and a server that restarts',
     { members: 2, writes: 1, flips: 1, crashes: 1, restarts: 1, holds: 0 },
@@ -80,16 +80,18 @@ test('the invariants hold for two writes, a read, a crash and a join, in every o
 describe('the merging of equivalent states', () => {
   test('does not change the behaviour of the model', () => {
     for (const scope of [{}, { partitions: 1, restarts: 2, hasty: 2 }, { snapshots: true, restarts: 1 }]) {
-      const [a, b] = [new ChainModel(scope), new ChainModel(scope, null, unmerged)]
+      const [merged, apart] = [new ChainModel(scope), new ChainModel(scope, null, unmerged)]
       const options = { walks: 20, steps: 150, rng: new Rng(7) }
-      expect(firstDifference(a, b, options)).toBeNull()
+      expect(firstDifference(merged, apart, options)).toBeNull()
     }
   })
 
   test('is the same in every run', () => {
-    const [a, b] = [0, 0].map(() => explored(new ChainModel({ ...NO_EVENTS, writes: 1, crashes: 1 })))
-    expect(a?.states).toEqual(b?.states)
-    expect(a?.transitions).toEqual(b?.transitions)
-    expect(a?.completeDepth).toEqual(b?.completeDepth)
+    const explore = () => explored(new ChainModel({ ...NO_EVENTS, writes: 1, crashes: 1 }))
+    const first = explore()
+    const second = explore()
+    expect(first.states).toEqual(second.states)
+    expect(first.transitions).toEqual(second.transitions)
+    expect(first.completeDepth).toEqual(second.completeDepth)
   })
 })

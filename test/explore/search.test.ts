@@ -6,35 +6,44 @@ import { LinkQueueInterner } from './queues.ts'
 import { type ExplorableModel, GuaranteeViolationError } from './search.ts'
 import { VisitedStates } from './visited.ts'
 
-/** A toy model for the search: the puzzle of measuring `wanted` litres with two jugs of 3 and 5 litres. */
+const SMALL_JUG_LITRES = 3
+const LARGE_JUG_LITRES = 5
+const UNREACHABLE_LITRES = 9
+
+/** A toy model for the search: the puzzle of measuring `wanted` litres with two jugs. */
 const jugs = (wanted: number) => ({
   width: 2,
   initial: () => Int32Array.of(0, 0),
   actions: () => [0, 1, 2, 3, 4, 5],
   after: Int32Array.of(0, 0),
-  act([a = 0, b = 0]: Int32Array, action: number) {
-    const [down, up] = [Math.min(a, 5 - b), Math.min(b, 3 - a)]
+  act([small = 0, large = 0]: Int32Array, action: number) {
+    const intoLarge = Math.min(small, LARGE_JUG_LITRES - large)
+    const intoSmall = Math.min(large, SMALL_JUG_LITRES - small)
     // The six actions fill a jug, empty a jug, or pour one jug into the other.
-    const nexts = [
-      [3, b],
-      [a, 5],
-      [0, b],
-      [a, 0],
-      [a - down, b + down],
-      [a + up, b - up],
+    const nextStates = [
+      [SMALL_JUG_LITRES, large],
+      [small, LARGE_JUG_LITRES],
+      [0, large],
+      [small, 0],
+      [small - intoLarge, large + intoLarge],
+      [small + intoSmall, large - intoSmall],
     ]
-    this.after.set(nexts[action] ?? [])
+    this.after.set(nextStates[action] ?? [])
   },
-  check: ([, b]: Int32Array) => (b === wanted ? { message: `the jug holds ${b}`, after: [] } : null),
+  check: ([, large]: Int32Array) =>
+    large === wanted ? { message: `the jug holds ${large}`, after: [] } : null,
   titleOf: (action: number) => `action ${action}`,
 })
 
 describe('the search', () => {
   test('visits every state once, and says that nothing is left', () => {
-    // No jug can hold 9 litres, so the search visits all 16 reachable states, with 6 actions in each.
-    const search = explored(jugs(9))
+    // There are 16 reachable states, with 6 actions in each.
+    const search = explored(jugs(UNREACHABLE_LITRES))
     expect(search).toMatchObject({ states: 16, transitions: 96, frontier: 0, violation: null })
-    expect(explored(jugs(9))).toMatchObject({ states: 16, completeDepth: search.completeDepth })
+    expect(explored(jugs(UNREACHABLE_LITRES))).toMatchObject({
+      states: 16,
+      completeDepth: search.completeDepth,
+    })
   })
 
   test('finds a shortest path', () => {
@@ -44,7 +53,7 @@ describe('the search', () => {
   })
 
   test('reports the depth up to which it is complete, and what it has not explored', () => {
-    const search = explored(jugs(9), { depthMax: 3 })
+    const search = explored(jugs(UNREACHABLE_LITRES), { depthMax: 3 })
     expect(search.completeDepth).toBe(3)
     expect(search.frontier).toBeGreaterThan(0)
     expect(search.states).toBeLessThan(16)
@@ -52,7 +61,7 @@ describe('the search', () => {
 
   test('reports a step that throws a violation, with the path to it', () => {
     const model: ExplorableModel = {
-      ...jugs(9),
+      ...jugs(UNREACHABLE_LITRES),
       actions: ([a]) => (a === 3 ? [7] : [1]),
       act(_, action) {
         if (action === 7) throw new GuaranteeViolationError('it breaks')
@@ -65,27 +74,27 @@ describe('the search', () => {
 
 test('visited states are recognised among many others', () => {
   const [visited, known, rng] = [new VisitedStates(), new Set<string>(), new Rng(1)]
-  let wrong = 0
+  let mistakeCount = 0
   for (let i = 0; i < 100_000; i++) {
     const state = Int32Array.from({ length: 6 }, () => rng.below(9))
-    // `add` must return true exactly if the state is new.
-    if (visited.add(state) === known.has(state.join())) wrong++
+    const isNew = !known.has(state.join())
+    if (visited.add(state) !== isNew) mistakeCount++
     known.add(state.join())
   }
-  expect(wrong).toBe(0)
+  expect(mistakeCount).toBe(0)
   expect(visited.size).toBe(known.size)
   expect(visited.missChance).toBeLessThan(1e-8)
 })
 
 test('queues are FIFO, and equal ones have one number', () => {
   const queues = new LinkQueueInterner()
-  // A queue is identified by a number, and 0 is the empty queue.
-  const a = queues.push(queues.push(0, 7), 8)
-  expect(queues.first(a)).toBe(7)
-  expect(queues.rest(a)).toBe(queues.push(0, 8))
-  expect(queues.rest(queues.rest(a))).toBe(0)
-  expect(queues.of([7, 8])).toBe(a)
-  expect(() => queues.first(0)).toThrow(/empty/)
+  const emptyQueue = 0
+  const queue = queues.push(queues.push(emptyQueue, 7), 8)
+  expect(queues.first(queue)).toBe(7)
+  expect(queues.rest(queue)).toBe(queues.push(emptyQueue, 8))
+  expect(queues.rest(queues.rest(queue))).toBe(emptyQueue)
+  expect(queues.of([7, 8])).toBe(queue)
+  expect(() => queues.first(emptyQueue)).toThrow(/empty/)
 })
 
 describe('the text of a state', () => {

@@ -98,14 +98,14 @@ describe('SCRAM-SHA-256', () => {
   })
 
   test('an unknown user gets a stable salt of its own, and as many iterations as a new user', () => {
-    const ask = (user: string) => {
+    const challengeFor = (user: string) => {
       const client = new ScramClient({ primitives, user, binding: hellos })
       const server = new ScramServer({ primitives, users, unknownUsersKey, binding: hellos })
       return client.onChallenge(server.onFirst(client.first))
     }
-    expect(ask('nobody')).toEqual(ask('nobody'))
-    expect(ask('nobody').salt).not.toEqual(ask('somebody').salt)
-    expect(ask('nobody').iterations).toBe(DEFAULT_PBKDF2_ITERATIONS)
+    expect(challengeFor('nobody')).toEqual(challengeFor('nobody'))
+    expect(challengeFor('nobody').salt).not.toEqual(challengeFor('somebody').salt)
+    expect(challengeFor('nobody').iterations).toBe(DEFAULT_PBKDF2_ITERATIONS)
   })
 
   test('a proof is refused if the hellos were changed in transit', () => {
@@ -118,8 +118,8 @@ describe('SCRAM-SHA-256', () => {
     // `c` is SCRAM's channel binding attribute. A man in the middle cannot replace it with the value that the
     // server expects, because the client's proof also signs `c`.
     const { server, proof } = prove({ seen: { client: other, server: hellos } })
-    const right = prove().proof.split(',')[0] ?? ''
-    expect(server.onFinal(proof.replace(/^c=[^,]+/, right)).type).toBe('refused')
+    const expectedBinding = prove().proof.split(',')[0] ?? ''
+    expect(server.onFinal(proof.replace(/^c=[^,]+/, expectedBinding)).type).toBe('refused')
   })
 
   test('an exchange is refused if only one side uses channel binding', () => {

@@ -6,9 +6,9 @@ import { SuspendDetector, UNDETECTED_SUSPEND_MS_MAX } from '../../protocol/suspe
  * the lead of the wall clock. `preemptedMs` passes between the readings of the two clocks. The times have
  * fractions to exercise the rounding of the wall clock.
  */
-function machine() {
+function createDetector() {
   const state = { monotonicMs: 0.3, leadMs: 1_000_000.4, preemptedMs: 0 }
-  const watch = new SuspendDetector({
+  const detector = new SuspendDetector({
     monotonicMs: () => state.monotonicMs,
     wallMs: () => {
       state.monotonicMs += state.preemptedMs
@@ -17,39 +17,39 @@ function machine() {
     },
   })
   /** Lets a little time pass, in which the wall clock gains `gainMs`. @returns whether that is noticed. */
-  const notices = (gainMs: number) => {
+  const noticesGain = (gainMs: number) => {
     state.monotonicMs += 0.37
     state.leadMs += gainMs
-    return watch.nowMs() === watch.wokeAtMs
+    return detector.nowMs() === detector.wokeAtMs
   }
-  return { state, watch, notices }
+  return { state, detector, noticesGain }
 }
 
 test('the rounding of the wall clock and a preemption are not taken for a suspension', () => {
-  const { state, notices } = machine()
-  for (let i = 0; i < 100; i++) expect(notices(0)).toBe(false)
+  const { state, noticesGain } = createDetector()
+  for (let i = 0; i < 100; i++) expect(noticesGain(0)).toBe(false)
   state.preemptedMs = 50
-  expect([notices(0), notices(0)]).toEqual([false, false])
+  expect([noticesGain(0), noticesGain(0)]).toEqual([false, false])
 })
 
 test('short suspensions add up, and are noticed before they exceed what leases allow for', () => {
-  const { notices } = machine()
+  const { noticesGain } = createDetector()
   let unnoticedMs = 0
   for (let i = 0; i < 200; i++) {
-    unnoticedMs = notices(0.25) ? 0 : unnoticedMs + 0.25
+    unnoticedMs = noticesGain(0.25) ? 0 : unnoticedMs + 0.25
     expect(unnoticedMs).toBeLessThanOrEqual(UNDETECTED_SUSPEND_MS_MAX)
   }
 })
 
 test('a suspension is noticed once, also after the wall clock was set back', () => {
-  const { notices } = machine()
-  expect(notices(-60_000)).toBe(false)
-  expect(notices(20)).toBe(true)
-  expect(notices(0)).toBe(false)
+  const { noticesGain } = createDetector()
+  expect(noticesGain(-60_000)).toBe(false)
+  expect(noticesGain(20)).toBe(true)
+  expect(noticesGain(0)).toBe(false)
 })
 
 test('a wall clock that is set forward does not shorten any wait', () => {
-  const { state, watch, notices } = machine()
-  expect(notices(86_400_000)).toBe(true)
-  expect(watch.nowMs()).toBe(state.monotonicMs)
+  const { state, detector, noticesGain } = createDetector()
+  expect(noticesGain(86_400_000)).toBe(true)
+  expect(detector.nowMs()).toBe(state.monotonicMs)
 })

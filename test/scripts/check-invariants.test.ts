@@ -12,10 +12,7 @@ const VALID_PROJECT = {
     } as const
   `,
   'docs/internals/INVARIANTS.md':
-    '# Invariants\n\n## NoRust\n\n**A link isn’t** rusty.\n\nAsserted in `chain/a.ts`.\n\n## EvenCount\nlinks come\nin pairs\n'.replace(
-      '’',
-      "'",
-    ),
+    "# Invariants\n\n## NoRust\n\n**A link isn't** rusty.\n\nAsserted in `chain/a.ts`.\n\n## EvenCount\nlinks come\nin pairs\n",
   'chain/a.ts': "invariant('NoRust', true, () => '')\ninvariant('EvenCount', true, () => '')",
   'test/chain/a.test.ts': "test('NoRust holds', () => {})",
   'test/scenarios/b.txt': '# EvenCount',

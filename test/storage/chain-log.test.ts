@@ -1,6 +1,5 @@
 /**
  * Tests when the log that all chains share may drop its records. Positions in the log count from 1.
- * `onStoreFlushed(chain, seq, memberEpoch)` reports how much of a chain's store is on the disk.
  */
 import { expect, test } from 'vitest'
 import type { WriteAheadLogRecord } from '../../chain/events.ts'
@@ -16,7 +15,7 @@ class MemoryWal implements ServerWal {
   lastPosition = 0
   durablePosition = 0
   /** All records before this position are deleted. */
-  cut = 1
+  firstKept = 1
   readonly records: ChainWalRecord[] = []
 
   get syncedPosition(): number {
@@ -33,7 +32,7 @@ class MemoryWal implements ServerWal {
   write(): void {}
   writeHints(): void {}
   dropBefore(position: number): void {
-    this.cut = Math.max(this.cut, position)
+    this.firstKept = Math.max(this.firstKept, position)
   }
   close(): Promise<void> {
     return Promise.resolve()
@@ -46,6 +45,11 @@ const entry = (seq: number) =>
     type: 'entries',
     entries: EntryBatch.of([emptyEntry(asEpoch(1), asSeq(seq))]),
   }) as const
+
+/** Tells the log how much of a chain's store is on the disk. */
+function reportFlush(log: ChainWalManager, chain: ChainId, flushed: { seq: number; memberEpoch: number }) {
+  log.onStoreFlushed(chain, flushed.seq, flushed.memberEpoch)
+}
 
 function logWith(...records: readonly [ChainId, Parameters<ChainWalManager['append']>[1]][]) {
   const wal = new MemoryWal()
@@ -62,15 +66,15 @@ function logWith(...records: readonly [ChainId, Parameters<ChainWalManager['appe
 test('the record of a replica’s membership stays in the log until its own store has it', () => {
   const { wal, log } = logWith([A, entry(1)], [B, { type: 'member', epoch: asEpoch(4) }], [A, entry(2)])
 
-  log.onStoreFlushed(A, 2, 1)
-  expect(wal.cut, 'the record of b is the second').toBeLessThanOrEqual(2)
+  reportFlush(log, A, { seq: 2, memberEpoch: 1 })
+  expect(wal.firstKept, 'the record of b is the second').toBeLessThanOrEqual(2)
 
   // This flush covers membership only up to epoch 3, so the log must keep the record of epoch 4.
-  log.onStoreFlushed(B, 0, 3)
-  expect(wal.cut).toBeLessThanOrEqual(2)
+  reportFlush(log, B, { seq: 0, memberEpoch: 3 })
+  expect(wal.firstKept).toBeLessThanOrEqual(2)
 
-  log.onStoreFlushed(B, 0, 4)
-  expect(wal.cut).toBe(3)
+  reportFlush(log, B, { seq: 0, memberEpoch: 4 })
+  expect(wal.firstKept).toBe(3)
 })
 
 test('a restart remembers which records a store may lack', () => {
@@ -82,16 +86,16 @@ test('a restart remembers which records a store may lack', () => {
     { chain: B, record: { type: 'member', epoch: asEpoch(2) }, walPosition: 6 },
     { chain: A, record: entry(2), walPosition: 7 },
   ])
-  log.onStoreFlushed(A, 2, 1)
-  expect(wal.cut).toBeLessThanOrEqual(6)
+  reportFlush(log, A, { seq: 2, memberEpoch: 1 })
+  expect(wal.firstKept).toBeLessThanOrEqual(6)
 })
 
 test('a snapshot cancels the record that a replica was a member, because its store will never have it', () => {
   const reset = { type: 'reset', to: entry(5).entries.lastPosition } as const
   const { wal, log } = logWith([B, { type: 'member', epoch: asEpoch(4) }], [B, reset], [A, entry(1)])
-  log.onStoreFlushed(B, 5, 0)
-  log.onStoreFlushed(A, 1, 1)
-  expect(wal.cut).toBe(3)
+  reportFlush(log, B, { seq: 5, memberEpoch: 0 })
+  reportFlush(log, A, { seq: 1, memberEpoch: 1 })
+  expect(wal.firstKept).toBe(3)
 })
 
 test('records of a removed chain that were held back do not stay in the log', () => {
@@ -101,8 +105,8 @@ test('records of a removed chain that were held back do not stay in the log', ()
   log.forget(B)
   for (const seq of [1, 2]) log.append(A, entry(seq))
   log.write()
-  log.onStoreFlushed(A, 2, 1)
-  expect(wal.cut).toBe(wal.lastPosition)
+  reportFlush(log, A, { seq: 2, memberEpoch: 1 })
+  expect(wal.firstKept).toBe(wal.lastPosition)
 })
 
 /**
@@ -117,21 +121,21 @@ function logWithCopiedRecords() {
   for (let seq = 1; seq <= 50; seq++) log.append(A, entry(seq))
   log.write()
   log.takeDurable(() => true)
-  log.onStoreFlushed(A, 50, 1)
+  reportFlush(log, A, { seq: 50, memberEpoch: 1 })
   expect(asked).toEqual([B])
-  log.onStoreFlushed(B, 1, 1)
+  reportFlush(log, B, { seq: 1, memberEpoch: 1 })
   log.copyForward(B, () => [entry(2), entry(3)])
   return { wal, log }
 }
 
 test('the records of a stuck chain are dropped only when their copy is synced', () => {
   const { wal, log } = logWithCopiedRecords()
-  log.onStoreFlushed(A, 50, 1)
-  expect(wal.cut, 'the first record of entry 2').toBe(2)
+  reportFlush(log, A, { seq: 50, memberEpoch: 1 })
+  expect(wal.firstKept, 'the first record of entry 2').toBe(2)
   log.append(A, entry(51))
   log.write()
-  log.onStoreFlushed(A, 51, 1)
-  expect(wal.records[wal.cut - 1]).toMatchObject({ chain: B, record: entry(2) })
+  reportFlush(log, A, { seq: 51, memberEpoch: 1 })
+  expect(wal.records[wal.firstKept - 1]).toMatchObject({ chain: B, record: entry(2) })
   expect(log.takeDurable(() => true).map(([chain]) => chain)).toEqual([A])
 })
 

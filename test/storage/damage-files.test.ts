@@ -82,18 +82,15 @@ test('the next start sets the store aside if the process has died before it coul
   expect(await keysIn(aside)).toEqual(['old'])
 })
 
-test('without room, a damaged store is deleted, an unopenable one is kept, and a diverged one stays', async () => {
-  const outcomes = []
-  for (const cause of ['damaged', 'unopenable', 'diverged'] as const) {
-    const { storePath, files } = await createDataDirectory({ freeBytes: 100, isOpen: false })
-    outcomes.push([files.setAside(C0, cause, []) !== null, await keysIn(storePath)])
-  }
-  // Each row says whether the store was set aside, and which keys remain at its original path.
-  expect(outcomes).toEqual([
-    [false, []],
-    [true, []],
-    [false, ['old']],
-  ])
+test.each([
+  { cause: 'damaged', outcome: 'is deleted', isSetAside: false, keysInPlace: [] },
+  { cause: 'unopenable', outcome: 'is still set aside', isSetAside: true, keysInPlace: [] },
+  { cause: 'diverged', outcome: 'stays in place', isSetAside: false, keysInPlace: ['old'] },
+] as const)('without room, a store that is $cause $outcome', async ({ cause, isSetAside, keysInPlace }) => {
+  const { storePath, files } = await createDataDirectory({ freeBytes: 100, isOpen: false })
+  const aside = files.setAside(C0, cause, [])
+  expect(aside !== null).toBe(isSetAside)
+  expect(await keysIn(storePath)).toEqual(keysInPlace)
 })
 
 test('a rebuild that begins again keeps the first store aside, and no part of a snapshot', async () => {

@@ -33,6 +33,12 @@ const WRITES = Array.from({ length: 60 }, (_, i) => ({
   expiresAtWallMs: asMillis(i % 3 === 0 ? 1000 + i : 0),
 }))
 
+const asText = (item: { value: Uint8Array } | null) =>
+  item && { ...item, value: Buffer.from(item.value).toString('latin1') }
+const readBackup = (store: LmdbStore) =>
+  [...store.snapshot().items()].flatMap((item) => (item ? asText(item) : []))
+const checkAllRows = (store: LmdbStore) => [...store.checkRows(null)]
+
 /** Every way to read a store. `expected` holds their results for the undamaged store, in the same order. */
 const READS: readonly ((store: LmdbStore) => unknown)[] = [
   ...WRITES.map(
@@ -43,11 +49,9 @@ const READS: readonly ((store: LmdbStore) => unknown)[] = [
   (store) => store.scan({ prefix: asKey(''), after: null, limit: 100 }).map(asText),
   (store) => store.scan({ prefix: asKey('key 3'), after: null, limit: 100, keysOnly: true }).map(asText),
   (store) => store.expired(asMillis(5000), 100),
-  (store) => [...store.snapshot().items()].flatMap((item) => (item ? asText(item) : [])),
+  readBackup,
   (store) => [store.meta, store.rowCount, store.sessionsAfter(asSessionId(0), 100)],
 ]
-const asText = (item: { value: Uint8Array } | null) =>
-  item && { ...item, value: Buffer.from(item.value).toString('latin1') }
 const sessionRecord = (id: number) => ({
   session: asSessionId(id),
   owner: `owner ${id}`,
@@ -111,46 +115,45 @@ test('100 random damaged rows are all found, and none is served or backed up', {
   timeout: 120_000,
 }, async () => {
   for (const how of fc.sample(fc.noBias(damages), { seed: 47, numRuns: 100 })) {
-    const [path, name] = [copyOfOriginal(), JSON.stringify(how)]
+    const path = copyOfOriginal()
+    const name = JSON.stringify(how)
     await damage(path, how)
-    const reports: string[] = []
-    // The rows that are reported as damaged. Null stands for damage that is not limited to one known row.
-    const rows = new Set<RowId | null>()
-    const store = resultOrDamageError(() =>
-      openLmdbStore({
-        path,
-        onDamage: (reason, where) => {
-          reports.push(reason)
-          rows.add(where?.row ?? null)
-        },
-      }),
-    )
+    const { store, reportedRows } = openAndCollectReports(path)
     if (store instanceof DamagedRowError) continue
+
     // A single read cannot see that a row has left its place, as one does here if its key changes. The next
     // test flips keys where they are.
-    if (how.kind === 'remove') expect(reports, name).not.toEqual([])
+    if (how.kind === 'remove') expect([...reportedRows], name).not.toEqual([])
     else if (how.kind !== 'flip-key') expectRightOrRefused(store, name)
-    const backup = resultOrDamageError(() =>
-      [...store.snapshot().items()].flatMap((item) => (item ? asText(item) : [])),
-    )
-    // The snapshot is the second to last of `READS`.
-    if (!(backup instanceof DamagedRowError)) expect(backup, name).toEqual(expected.at(-2))
-    const check = () => [...store.checkRows(null)]
-    if (
-      how.kind === 'remove' ||
-      how.kind === 'flip-key' ||
-      resultOrDamageError(check) instanceof DamagedRowError
-    ) {
-      expect(check, name).toThrow(DamagedRowError)
-      await expect(
-        store.file.compact(() => {}),
-        name,
-      ).rejects.toThrow(DamagedRowError)
-      expect(rows, name).toContain(null)
-    } else await expectRepairedAlone(store, path, rows, name)
+
+    const backup = resultOrDamageError(() => readBackup(store))
+    if (!(backup instanceof DamagedRowError))
+      expect(backup, name).toEqual(expected[READS.indexOf(readBackup)])
+
+    const isRowMissing = how.kind === 'remove' || how.kind === 'flip-key'
+    const needsRebuild =
+      isRowMissing || resultOrDamageError(() => checkAllRows(store)) instanceof DamagedRowError
+    if (needsRebuild) await expectWholeStoreDamaged(store, reportedRows, name)
+    else await expectRepairedAlone(store, path, reportedRows, name)
     await store.close()
   }
 })
+
+/** In `reportedRows`, null stands for damage that is not limited to one known row. */
+function openAndCollectReports(path: string) {
+  const reportedRows = new Set<RowId | null>()
+  const store = resultOrDamageError(() =>
+    openLmdbStore({ path, onDamage: (_, where) => reportedRows.add(where?.row ?? null) }),
+  )
+  return { store, reportedRows }
+}
+
+async function expectWholeStoreDamaged(store: LmdbStore, rows: Set<RowId | null>, name: string) {
+  expect(() => checkAllRows(store), name).toThrow(DamagedRowError)
+  const compaction = store.file.compact(() => {})
+  await expect(compaction, name).rejects.toThrow(DamagedRowError)
+  expect(rows, name).toContain(null)
+}
 
 /**
  * Checks a store in which only a value is damaged. It stays damaged through a compaction, until its repair.
@@ -161,14 +164,16 @@ async function expectRepairedAlone(store: LmdbStore, path: string, rows: Set<Row
   expect([...rows], name).not.toContain(null)
   // The row of a long key's marker holds nothing that its key checksum does not cover.
   expect(rows.size, name).toBeLessThanOrEqual(1)
+
   for (const row of rows) {
     const write = WRITES.find(({ key }) => key === row)
     if (write !== undefined) store.repairItem({ ...write, version: asSeq(1) })
     else store.repairSession(sessionRecord(Number(row)))
   }
   await store.close()
+
   const repaired = openLmdbStore({ path, onDamage: (reason) => expect.fail(`${name}: ${reason}`) })
-  Array.from(repaired.checkRows(null))
+  checkAllRows(repaired)
   expect(
     READS.map((read) => read(repaired)),
     name,
@@ -208,7 +213,8 @@ test.each(['owner 2', '"memberEpoch"'])('a scrub finds a flip in %s of an open s
   const path = copyOfOriginal()
   const reports: string[] = []
   const store = openLmdbStore({ path, onDamage: (reason) => reports.push(reason) })
-  const [scrub, nowMs] = [newScrubState(), asMillis(0)]
+  const scrub = newScrubState()
+  const nowMs = asMillis(0)
   const member = { self: asServerId('n1'), store, limits: CHAIN_LIMITS, nowMs, wallMs: nowMs, scrub }
   const scrubSessions = () => {
     for (const after of [null, { number: 3, key: asKey('') }])
@@ -222,14 +228,17 @@ test.each(['owner 2', '"memberEpoch"'])('a scrub finds a flip in %s of an open s
 })
 
 test('a damaged session stays damaged through its entries and a restart, until it expires', async () => {
-  const [path, session] = [copyOfOriginal(), asSessionId(2)]
+  const path = copyOfOriginal()
+  const session = asSessionId(2)
   flipText(path, 'owner 2')
   const first = openLmdbStore({ path })
-  const [requestNumber, result] = [asSessionRequestNumber(1), { type: 'unmatched', current: null } as const]
+  const requestNumber = asSessionRequestNumber(1)
+  const result = { type: 'unmatched', current: null } as const
   const origin = { session, requestNumber, answeredBelow: requestNumber, result }
   first.apply({ ...emptyEntry(asEpoch(1), asSeq(2)), origin })
   first.setMeta({ damagedRows: [session, asKey('key 1')] })
   await first.close()
+
   const store = openLmdbStore({ path, onDamage: (_, where) => expect(where?.row).toBe(session) })
   expect(() => store.results(session)).toThrow(DamagedRowError)
   expect(store.sessionCount).toBe(3)
@@ -244,7 +253,8 @@ test.each([
   ['deleted', (file: string) => fs.rmSync(file)],
   ['rolled back', (file: string, old: Buffer) => fs.writeFileSync(file, old, { flag: 'r+' })],
 ])('the next batch finds that the file of an open store was %s', async (what, damageFile) => {
-  const [path, reports] = [copyOfOriginal(), [] as string[]]
+  const path = copyOfOriginal()
+  const reports: string[] = []
   const store = openLmdbStore({ path, onDamage: (reason) => reports.push(reason) })
   const writeBatch = (seq: number) => {
     store.apply(emptyEntry(asEpoch(1), asSeq(seq)))
@@ -256,6 +266,7 @@ test.each([
   const old = fs.readFileSync(file)
   for (const seq of [3, 4]) await writeBatch(seq)
   expect(reports).toEqual([])
+
   damageFile(file, old)
   await writeBatch(5)
   expect(reports).toEqual([expect.stringContaining(`the file of the store was ${what}`)])

@@ -1,5 +1,7 @@
 /**
- * Tests the device scrub on a loop device, whose bytes can be changed behind the page cache. That needs root.
+ * The device scrub reads a store's file from the device, and compares it with the page cache. It runs after
+ * the scrub of the rows. These tests use a loop device, whose image can be changed behind the page cache.
+ * Mounting it needs root.
  */
 import { execFileSync, spawnSync } from 'node:child_process'
 import fs from 'node:fs'
@@ -10,19 +12,30 @@ import { asKey, asMillis, asSeq } from '../../protocol/ids.ts'
 import type { ScrubProgress } from '../../protocol/scrub.ts'
 import { type LmdbStore, openLmdbStore } from '../../storage/lmdb/lmdb-store.ts'
 
-const MIB = 1024 * 1024
+/** The device scrub reads this much in one step. */
+const STEP_BYTES = 1024 * 1024
+const KEY_COUNT = 500
+const VALUE_BYTES = 12_000
+const SCRUB_TIMEOUT_MS = 30_000
+/** A scrub's `order` is the id of the operator's request for it. The daily scrub has none. */
+const DAILY = null
 
+/** Mounts a new ext4 image until the test ends, or skips the test if that is not allowed. */
 function mountImage({ skip, onTestFinished }: TestContext) {
   const folder = fs.mkdtempSync(join(tmpdir(), 'catenary-device-'))
   const [image, disk] = [join(folder, 'image'), join(folder, 'disk')]
   onTestFinished(() => fs.rmSync(folder, { recursive: true }))
-  const script = `truncate -s 64M ${image} && mkfs.ext4 -q -b 4096 ${image} && mkdir ${disk} && mount -o loop ${image} ${disk}`
+  const script = [
+    `truncate -s 64M ${image}`,
+    `mkfs.ext4 -q -b 4096 ${image}`,
+    `mkdir ${disk}`,
+    `mount -o loop ${image} ${disk}`,
+  ].join(' && ')
   if (spawnSync('sh', ['-c', script]).status !== 0) skip('this user may not mount a loop device')
   onTestFinished(() => void execFileSync('umount', [disk]))
   return { image, path: join(disk, 'c0') }
 }
 
-/** `order` is the id of an operator's request for a scrub. It is null for the daily pass. */
 const finishedRowScrub = (order: string | null): ScrubProgress => ({
   order,
   isRunning: false,
@@ -33,69 +46,87 @@ const finishedRowScrub = (order: string | null): ScrubProgress => ({
   differences: [],
 })
 
-async function fill(store: LmdbStore, round: number): Promise<void> {
-  for (let i = 0; i < 500; i++) {
-    const value = Buffer.from(`value ${i} of round ${round}`.padEnd(12_000))
+const openUndamagedStore = (path: string) =>
+  openLmdbStore({ path, onDamage: (reason) => expect.unreachable(reason) })
+
+async function writeAllKeys(store: LmdbStore, round = 1): Promise<void> {
+  for (let i = 0; i < KEY_COUNT; i++) {
+    const value = Buffer.from(`value ${i} of round ${round}`.padEnd(VALUE_BYTES))
     store.putSnapshotItem({ key: asKey(`k${i}`), value, version: asSeq(round), expiresAtWallMs: asMillis(0) })
   }
   await store.flush()
 }
 
-/** @returns what the pass has reported. */
-async function scrub({ file: { deviceScrub } }: LmdbStore, order: string): Promise<string[]> {
-  const reasons: string[] = []
+async function rewriteAndCompact(store: LmdbStore): Promise<void> {
+  const roundCount = 19
+  const roundsPerCompaction = 8
+  for (let round = 1; round <= roundCount; round++) {
+    await writeAllKeys(store, round)
+    if (round % roundsPerCompaction === 0) await store.file.compact(() => {})
+  }
+}
+
+function flipLowestBit(file: string, offset: number): void {
+  const fd = fs.openSync(file, 'r+')
+  const byte = Buffer.alloc(1)
+  fs.readSync(fd, byte, 0, byte.length, offset)
+  byte.writeUInt8(byte.readUInt8() ^ 1)
+  fs.writeSync(fd, byte, 0, byte.length, offset)
+  fs.closeSync(fd)
+}
+
+/** Runs a requested device scrub to its end. @returns its reports of damage. */
+async function scrubDevice(store: LmdbStore, order: string): Promise<string[]> {
+  const { deviceScrub } = store.file
+  const rowScrub = finishedRowScrub(order)
+  const reports: string[] = []
   await vi.waitUntil(() => {
-    deviceScrub.follow(finishedRowScrub(order), { order, isBusy: false, runningCount: 1 }, (why) =>
-      reasons.push(why),
-    )
-    return !deviceScrub.progressIn(finishedRowScrub(order)).isRunning
-  }, 30_000)
-  return reasons
+    deviceScrub.follow(rowScrub, { order, isBusy: false, runningCount: 1 }, (report) => reports.push(report))
+    return !deviceScrub.progressIn(rowScrub).isRunning
+  }, SCRUB_TIMEOUT_MS)
+  return reports
 }
 
 test('a bit that has flipped on the device is found, and repaired from the page cache', async (context) => {
   const { image, path } = mountImage(context)
-  const store = openLmdbStore({ path, onDamage: (reason) => expect.unreachable(reason) })
-  await fill(store, 1)
-  const at = fs.readFileSync(image).indexOf('value 499 of')
-  const fd = fs.openSync(image, 'r+')
-  fs.writeSync(fd, 'w', at)
-  fs.closeSync(fd)
-  expect(await scrub(store, 'first')).toEqual([expect.stringContaining("in 1 of the store's pages")])
-  expect(fs.readFileSync(image).indexOf('value 499 of')).toBe(at)
-  expect(await scrub(store, 'second')).toEqual([])
+  const store = openUndamagedStore(path)
+  await writeAllKeys(store)
+  const findLastValueOnDevice = () => fs.readFileSync(image).indexOf(`value ${KEY_COUNT - 1} of`)
+  const offset = findLastValueOnDevice()
+
+  flipLowestBit(image, offset)
+
+  expect(await scrubDevice(store, 'first')).toEqual([expect.stringContaining("in 1 of the store's pages")])
+  expect(findLastValueOnDevice()).toBe(offset)
+  expect(await scrubDevice(store, 'second')).toEqual([])
   await store.close()
 })
 
-test('batches and compactions beside a pass are not taken for damage', async (context) => {
-  const store = openLmdbStore({ path: mountImage(context).path, onDamage: (why) => expect.unreachable(why) })
+test('writes and compactions during a scrub are not reported as damage', async (context) => {
+  const store = openUndamagedStore(mountImage(context).path)
   let isWriting = true
-  const writing = (async () => {
-    for (let round = 1; round < 20; round++) {
-      await fill(store, round)
-      if (round % 8 === 0) await store.file.compact(() => {})
-    }
+  const writing = rewriteAndCompact(store).finally(() => {
     isWriting = false
-  })()
-  for (let i = 0; isWriting; i++) expect(await scrub(store, `order ${i}`)).toEqual([])
+  })
+
+  for (let i = 0; isWriting; i++) expect(await scrubDevice(store, `order ${i}`)).toEqual([])
+
   await writing
   await store.close()
 })
 
-test('a daily pass goes on after a restart, and a requested pass starts from the beginning', async (context) => {
+test('a daily scrub resumes after a restart, and a requested scrub starts from the beginning', async (context) => {
   const { path } = mountImage(context)
   const store = openLmdbStore({ path })
-  await fill(store, 1)
-  // So many stores share the pace that the second step is far away.
-  store.file.deviceScrub.follow(
-    finishedRowScrub(null),
-    { order: null, isBusy: false, runningCount: 1000 },
-    () => {},
-  )
+  await writeAllKeys(store)
+  // All running scrubs share one read rate. As one of 1,000, this scrub takes only one step before the close.
+  const slowPace = { order: DAILY, isBusy: false, runningCount: 1000 }
+  store.file.deviceScrub.follow(finishedRowScrub(DAILY), slowPace, () => {})
   await store.close()
-  const again = openLmdbStore({ path })
-  const { deviceScrub } = again.file
-  expect(deviceScrub.progressIn(finishedRowScrub(null))).toMatchObject({ isRunning: true, readBytes: MIB })
-  expect(deviceScrub.progressIn(finishedRowScrub('order'))).toMatchObject({ isRunning: true, readBytes: 0 })
-  await again.close()
+
+  const reopened = openLmdbStore({ path })
+  const progressOf = (order: string | null) => reopened.file.deviceScrub.progressIn(finishedRowScrub(order))
+  expect(progressOf(DAILY)).toMatchObject({ isRunning: true, readBytes: STEP_BYTES })
+  expect(progressOf('requested')).toMatchObject({ isRunning: true, readBytes: 0 })
+  await reopened.close()
 })

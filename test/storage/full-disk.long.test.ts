@@ -44,11 +44,14 @@ test('a full disk is reported once; reads stay right; what was flushed comes bac
     onFailure: (error) => failures.push(error),
     onFlushed: ({ seq }) => flushed.push(seq),
   })
+
   let seq = 0
   while (failures.length === 0 && seq < 2000) {
-    store.apply(entry(++seq))
+    seq++
+    store.apply(entry(seq))
     if (seq % 10 === 0) await store.flush().catch(() => {})
   }
+
   expect(failures.length).toBe(1)
   expect(failures[0]?.message).toContain('cannot be written: ENOSPC')
   await expect(store.flush()).rejects.toThrow('cannot be written')
@@ -57,13 +60,13 @@ test('a full disk is reported once; reads stay right; what was flushed comes bac
   await store.close()
   expect(failures.length).toBe(1)
 
-  const again = openLmdbStore(options)
-  const applied = again.meta.applied.seq
+  const reopened = openLmdbStore(options)
+  const applied = reopened.meta.applied.seq
   expect(applied).toBeGreaterThanOrEqual(flushed.at(-1) ?? 1)
-  expect(again.keyCount).toBe(applied)
+  expect(reopened.keyCount).toBe(applied)
   for (let i = 1; i <= seq; i++)
-    expect(again.get(asKey(`k${i}`))?.value[0]).toBe(i <= applied ? i & 0xff : undefined)
-  await again.close()
+    expect(reopened.get(asKey(`k${i}`))?.value[0]).toBe(i <= applied ? i & 0xff : undefined)
+  await reopened.close()
 })
 
 test('a short write is blamed on the full disk, even if room is made before the store hears of it', async (context) => {
@@ -99,44 +102,52 @@ test.for([0, 1, 2, 3])(
     writeFileSync(gap, Buffer.alloc(pages * 4096))
     expect(() => writeFileSync(filler, Buffer.alloc(2 * 1024 * 1024))).toThrow('ENOSPC')
     rmSync(gap)
+
     store.apply(entry(1))
     await expect(store.flush()).rejects.toThrow('cannot be written: ENOSPC')
     await store.close()
+
     rmSync(filler)
     expect(checkFileLength(path)).toBe('whole')
-    const again = openLmdbStore({ path })
-    again.apply(entry(1))
-    await again.flush()
-    await again.close()
+    const reopened = openLmdbStore({ path })
+    reopened.apply(entry(1))
+    await reopened.flush()
+    await reopened.close()
   },
 )
 
 test('without free inodes, a process neither starts nor says that the disk has room', async (context) => {
   const path = mountSmallDisk('8m,nr_inodes=64', context)
   const fillers = Array.from({ length: 64 }, (_, i) => join(path, `filler${i}`))
-  const fill = () => expect(() => fillers.map((file) => writeFileSync(file, ''))).toThrow('ENOSPC')
+  const useUpInodes = () => expect(() => fillers.map((file) => writeFileSync(file, ''))).toThrow('ENOSPC')
   const lines: string[] = []
-  const failures: ((error: Error) => void)[] = []
-  fill()
+  /** Each start adds its handler. */
+  const failureHandlers: ((error: Error) => void)[] = []
+  useUpInodes()
   const restarts = new RestartWithRoom({
     path,
     logger: pino({}, { write: (line) => lines.push(JSON.parse(line).msg) }),
     start: async (onFailure) => {
-      failures.push(onFailure)
+      failureHandlers.push(onFailure)
       return { stop: async () => {} }
     },
     onFatal: (error) => lines.push(String(error)),
   })
-  for (const starts of [0, 1]) {
-    await sleep(1500)
-    expect(failures.length).toEqual(starts)
-    expect(lines.splice(0)).toEqual([expect.stringContaining('inodes')])
+  const expectStartOnlyWithInodes = async ({ earlierStarts }: { earlierStarts: number }) => {
+    await sleep(1500) // gives it time to check the disk again
+    expect(failureHandlers).toHaveLength(earlierStarts)
+    expect(lines).toEqual([expect.stringContaining('inodes')])
     for (const file of fillers) rmSync(file, { force: true })
-    await vi.waitUntil(() => failures.length > starts, 20_000)
-    lines.length = 0
-    fill()
-    if (starts === 0) failures[0]?.(new Error('ENOSPC'))
+    await vi.waitUntil(() => failureHandlers.length > earlierStarts, 20_000)
   }
+
+  await expectStartOnlyWithInodes({ earlierStarts: 0 })
+
+  lines.length = 0
+  useUpInodes()
+  failureHandlers[0]?.(new Error('ENOSPC'))
+  await expectStartOnlyWithInodes({ earlierStarts: 1 })
+
   await restarts.stop()
 })
 

@@ -9,6 +9,8 @@ import { asEpoch, asKey, asMillis, asSeq } from '../../protocol/ids.ts'
 import { FormatError } from '../../storage/files/format-error.ts'
 import { type LmdbStore, openLmdbStore } from '../../storage/lmdb/lmdb-store.ts'
 
+const EXPIRES_AT = asMillis(7)
+
 let path: string
 let opened: LmdbStore | null = null
 
@@ -27,7 +29,7 @@ function start(): LmdbStore {
 }
 
 function write(store: LmdbStore, keys: readonly string[], value: Uint8Array | null): void {
-  const writes = keys.map((key) => ({ key: asKey(key), value, expiresAtWallMs: asMillis(7) }))
+  const writes = keys.map((key) => ({ key: asKey(key), value, expiresAtWallMs: EXPIRES_AT }))
   store.apply({ ...emptyEntry(asEpoch(1), asSeq(store.meta.applied.seq + 1)), writes })
 }
 
@@ -37,9 +39,12 @@ function rowsReadBy(read: () => readonly { key: string }[], expected: readonly s
   const databases: Map<string, lmdb.Database> = Reflect.get(lmdb, 'allDbs')
   const spies = Array.from(databases.values(), (database) => {
     const getRange = database.getRange.bind(database)
-    return vi
-      .spyOn(database, 'getRange')
-      .mockImplementation((range) => getRange(range).filter(() => ++rows > 0))
+    return vi.spyOn(database, 'getRange').mockImplementation((range) =>
+      getRange(range).filter(() => {
+        rows++
+        return true
+      }),
+    )
   })
   const keys = read().map(({ key }) => key)
   for (const spy of spies) spy.mockRestore()
@@ -47,8 +52,10 @@ function rowsReadBy(read: () => readonly { key: string }[], expected: readonly s
   return rows
 }
 
-const scan = (store: LmdbStore, prefix: string, after: string | null, limit: number) =>
-  store.scan({ prefix: asKey(prefix), after: after === null ? null : asKey(after), limit })
+const scan = (
+  store: LmdbStore,
+  { prefix, after, limit }: { prefix: string; after?: string; limit: number },
+) => store.scan({ prefix: asKey(prefix), after: after === undefined ? null : asKey(after), limit })
 
 describe.each([10, 2000, 4090])('1,000 keys that begin with the same %i bytes', (length) => {
   const prefix = 'k'.repeat(length)
@@ -60,18 +67,20 @@ describe.each([10, 2000, 4090])('1,000 keys that begin with the same %i bytes', 
     write(store, [...keys, 'a', 'z'], new Uint8Array(1))
     await store.flush()
     // The bounds allow for up to three rows that a cursor reads besides those that it returns.
-    expect(rowsReadBy(() => scan(store, prefix, middle, 2), keys.slice(501, 503))).toBeLessThanOrEqual(5)
-    expect(rowsReadBy(() => scan(store, 'b', null, 10), [])).toBeLessThanOrEqual(3)
-    const from = { at: asMillis(7), key: asKey(middle) }
-    expect(rowsReadBy(() => store.expired(asMillis(7), 2, from), keys.slice(500, 502))).toBeLessThanOrEqual(4)
+    expect(
+      rowsReadBy(() => scan(store, { prefix, after: middle, limit: 2 }), keys.slice(501, 503)),
+    ).toBeLessThanOrEqual(5)
+    expect(rowsReadBy(() => scan(store, { prefix: 'b', limit: 10 }), [])).toBeLessThanOrEqual(3)
+    const from = { at: EXPIRES_AT, key: asKey(middle) }
+    expect(rowsReadBy(() => store.expired(EXPIRES_AT, 2, from), keys.slice(500, 502))).toBeLessThanOrEqual(4)
 
     // Delete all long keys. A scan with another prefix must still read only a few rows, and not walk through
     // these deletions.
     write(store, keys, null)
-    expect(rowsReadBy(() => scan(store, 'b', null, 10), [])).toBeLessThanOrEqual(3)
+    expect(rowsReadBy(() => scan(store, { prefix: 'b', limit: 10 }), [])).toBeLessThanOrEqual(3)
     await store.flush()
-    expect(rowsReadBy(() => scan(store, '', null, 10), ['a', 'z'])).toBe(2)
-    expect(rowsReadBy(() => store.expired(asMillis(7), 10), ['a', 'z'])).toBe(2)
+    expect(rowsReadBy(() => scan(store, { prefix: '', limit: 10 }), ['a', 'z'])).toBe(2)
+    expect(rowsReadBy(() => store.expired(EXPIRES_AT, 10), ['a', 'z'])).toBe(2)
   })
 })
 

@@ -22,11 +22,18 @@ beforeEach(() => {
 afterEach(() => fs.rmSync(root, { recursive: true, force: true }))
 
 const range = (from: number, to: number) => Array.from({ length: to - from + 1 }, (_, i) => from + i)
+
+interface EntryRange {
+  readonly epoch: number
+  readonly from: number
+  readonly to: number
+}
+
 /** Lists the positions of a range of entries as `epoch/seq`, which is how `readAll` returns them. */
-const positions = (epoch: number, from: number, to: number) => range(from, to).map((seq) => `${epoch}/${seq}`)
+const positions = ({ epoch, from, to }: EntryRange) => range(from, to).map((seq) => `${epoch}/${seq}`)
 const retainedFiles = () => fs.readdirSync(join(root, 'old')).map((name) => join(root, 'old', name))
 
-function entries(epoch: number, from: number, to: number, bytes = 100): WriteAheadLogRecord {
+function entries({ epoch, from, to }: EntryRange, bytes = 100): WriteAheadLogRecord {
   const writes = [{ key: asKey('k'), value: new Uint8Array(bytes), expiresAtWallMs: asMillis(0) }]
   const rest = { epoch: asEpoch(epoch), origin: null, writes, sessions: null }
   return {
@@ -88,46 +95,51 @@ async function startWithRetainedSegments() {
   const server = start()
   for (const i of range(0, 19))
     for (const chain of [C0, C1])
-      await server.append(chain, entries(chain === C0 ? 1 : 2, 2 * i + 1, 2 * i + 2))
+      await server.append(chain, entries({ epoch: chain === C0 ? 1 : 2, from: 2 * i + 1, to: 2 * i + 2 }))
   await server.dropAll()
   return server
 }
 
 test('each chain reads its own entries from any seq, also after a start, which reads no retained segment', async () => {
   const first = await startWithRetainedSegments()
-  await first.append(C0, entries(3, 41, 42))
+  await first.append(C0, entries({ epoch: 3, from: 41, to: 42 }))
   await first.wal.close()
   const second = start()
   expect(second.filesRead.filter((path) => path.includes('/old/'))).toEqual([join(root, 'old', 'index')])
-  expect(await second.readAll(C0)).toEqual([...positions(1, 1, 40), ...positions(3, 41, 42)])
+  expect(await second.readAll(C0)).toEqual([
+    ...positions({ epoch: 1, from: 1, to: 40 }),
+    ...positions({ epoch: 3, from: 41, to: 42 }),
+  ])
   for (const from of [37, 0, 12, 13])
-    expect(await second.readAll(C1, from)).toEqual(positions(2, from + 1, 40))
+    expect(await second.readAll(C1, from)).toEqual(positions({ epoch: 2, from: from + 1, to: 40 }))
   await second.wal.close()
 })
 
 test('records that are larger than a read, or lie across two reads, come back whole', async () => {
   const server = start(2_000_000)
   const sizes = [300_000, 300_000, 1_200_000, 10, 524_000, 200, 700_000, 10]
-  for (const [i, bytes] of sizes.entries()) await server.append(C0, entries(1, i + 1, i + 1, bytes))
+  for (const [i, bytes] of sizes.entries())
+    await server.append(C0, entries({ epoch: 1, from: i + 1, to: i + 1 }, bytes))
   await server.dropAll()
-  for (const from of [0, 5, 2]) expect(await server.readAll(C0, from)).toEqual(positions(1, from + 1, 8))
+  for (const from of [0, 5, 2])
+    expect(await server.readAll(C0, from)).toEqual(positions({ epoch: 1, from: from + 1, to: 8 }))
   await server.wal.close()
 })
 
 test.each(['running', 'replayed'])('dropped entries and copies are never returned: %s', async (how) => {
   let server = start()
-  await server.append(C0, entries(1, 1, 5))
-  await server.append(C0, entries(2, 4, 6))
-  await server.append(C0, entries(1, 4, 7))
+  await server.append(C0, entries({ epoch: 1, from: 1, to: 5 }))
+  await server.append(C0, entries({ epoch: 2, from: 4, to: 6 }))
+  await server.append(C0, entries({ epoch: 1, from: 4, to: 7 }))
   server.writer.appendHint(C0, { type: 'copy', step: 'begin' })
-  server.writer.appendHint(C0, entries(1, 3, 4))
+  server.writer.appendHint(C0, entries({ epoch: 1, from: 3, to: 4 }))
   server.writer.appendHint(C0, { type: 'copy', step: 'abort' })
-  await server.append(C0, entries(1, 8, 9))
-  await server.append(C0, entries(3, 9, 10))
+  await server.append(C0, entries({ epoch: 1, from: 8, to: 9 }))
+  await server.append(C0, entries({ epoch: 3, from: 9, to: 10 }))
   if (how === 'replayed') server = await server.wal.close().then(() => start())
   for (const from of range(0, 9))
     expect(await server.readAll(C0, from)).toEqual(
-      [...positions(1, 1, 8), ...positions(3, 9, 10)].slice(from),
+      [...positions({ epoch: 1, from: 1, to: 8 }), ...positions({ epoch: 3, from: 9, to: 10 })].slice(from),
     )
   await server.wal.close()
 })
@@ -137,31 +149,40 @@ test('a reset keeps the earlier entries only if they lead to its position', asyn
   const to = { epoch: asEpoch(1), seq: asSeq(30) }
   for (const chain of [C0, C1]) {
     await server.append(chain, { type: 'reset', to })
-    await server.append(chain, entries(5, 31, 32))
+    await server.append(chain, entries({ epoch: 5, from: 31, to: 32 }))
   }
-  expect(await server.readAll(C0)).toEqual([...positions(1, 1, 30), ...positions(5, 31, 32)])
+  expect(await server.readAll(C0)).toEqual([
+    ...positions({ epoch: 1, from: 1, to: 30 }),
+    ...positions({ epoch: 5, from: 31, to: 32 }),
+  ])
   expect(server.log.indexOf(C1).start).toEqual(to)
-  expect(await server.readAll(C1)).toEqual(positions(5, 31, 32))
+  expect(await server.readAll(C1)).toEqual(positions({ epoch: 5, from: 31, to: 32 }))
   await server.wal.close()
 })
 
-test.each(['flipped', 'cut', 'deleted', 'swapped'])(
+const DAMAGE_OFFSET = 400
+const SEGMENT_DAMAGES: Record<string, (file: string, other: string) => void> = {
+  flipped: (file) =>
+    fs.writeFileSync(file, fs.readFileSync(file).fill(0xff, DAMAGE_OFFSET, DAMAGE_OFFSET + 1)),
+  cut: (file) => fs.truncateSync(file, DAMAGE_OFFSET),
+  deleted: (file) => fs.rmSync(file),
+  swapped: (file, other) => fs.copyFileSync(other, file),
+}
+
+test.each(Object.entries(SEGMENT_DAMAGES))(
   'a segment that was %s costs only the older entries',
-  async (how) => {
+  async (_, damage) => {
     const server = await startWithRetainedSegments()
-    const [other = '', , file = ''] = retainedFiles()
-    const bytes = fs.readFileSync(file)
-    if (how === 'flipped') fs.writeFileSync(file, bytes.fill(0xff, 400, 401))
-    else if (how === 'cut') fs.truncateSync(file, 400)
-    else if (how === 'swapped') fs.copyFileSync(other, file)
-    else fs.rmSync(file)
+    const [firstSegment = '', , thirdSegment = ''] = retainedFiles()
+    damage(thirdSegment, firstSegment)
+
     const before = await server.readAll(C0)
     await server.readAll(C0) // a span may end in the next segment, so the damage may cost two
-    const start = server.log.indexOf(C0).start?.seq ?? 0
-    expect(before).toEqual(positions(1, 1, before.length))
-    expect(start).toBeGreaterThan(before.length)
-    expect(start).toBeLessThan(20)
-    expect(await server.readAll(C0)).toEqual(positions(1, start + 1, 40))
+    const startSeq = server.log.indexOf(C0).start?.seq ?? 0
+    expect(before).toEqual(positions({ epoch: 1, from: 1, to: before.length }))
+    expect(startSeq).toBeGreaterThan(before.length)
+    expect(startSeq).toBeLessThan(20)
+    expect(await server.readAll(C0)).toEqual(positions({ epoch: 1, from: startSeq + 1, to: 40 }))
     await server.wal.close()
   },
 )
@@ -183,9 +204,9 @@ test.each(['a damaged index', 'a deleted log'])(
 test('the oldest segments are deleted when the limit is lowered', async () => {
   const server = await startWithRetainedSegments()
   server.log.limitTo(3000)
-  const start = server.log.indexOf(C0).start?.seq ?? 0
-  expect(start).toBeGreaterThan(20)
-  expect(await server.readAll(C0)).toEqual(positions(1, start + 1, 40))
+  const startSeq = server.log.indexOf(C0).start?.seq ?? 0
+  expect(startSeq).toBeGreaterThan(20)
+  expect(await server.readAll(C0)).toEqual(positions({ epoch: 1, from: startSeq + 1, to: 40 }))
   await expect.poll(() => server.log.bytes).toBeLessThanOrEqual(3000)
   expect(directoryBytes(nodeFiles, join(root, 'old'))).toBe(
     server.log.bytes + fs.statSync(join(root, 'old', 'index')).size,

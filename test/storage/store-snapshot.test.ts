@@ -29,17 +29,18 @@ const textOf = (snapshot: StoreSnapshot): string[] =>
     item ? `${item.key}=${Buffer.from(item.value)}@${item.version}` : [],
   )
 
+const LONG_KEY = 'l'.repeat(3000)
+
 test('a snapshot is unchanged while rows on the disk, in a batch or in memory are changed, deleted and flushed', async () => {
   const store = openLmdbStore({ path: join(path, 'store'), batchDelayMs: 1 })
-  const long = 'l'.repeat(3000)
-  store.apply(entry(1, write('a', 'disk'), write('b', 'disk'), write('c', 'disk'), write(long, 'long')))
+  store.apply(entry(1, write('a', 'disk'), write('b', 'disk'), write('c', 'disk'), write(LONG_KEY, 'long')))
   await store.flush()
   store.apply(entry(2, write('b', 'sealed'), write('d', 'sealed')))
   const flushing = store.flush() // the batch is now being written
   store.apply(entry(3, write('c', null), write('e', 'active')))
 
   const snapshot = store.snapshot()
-  const wanted = ['a=disk@1', 'b=sealed@2', 'd=sealed@2', 'e=active@3', `${long}=long@1`]
+  const wanted = ['a=disk@1', 'b=sealed@2', 'd=sealed@2', 'e=active@3', `${LONG_KEY}=long@1`]
   expect(snapshot.applied).toEqual({ epoch: 2, seq: 3 })
   expect(snapshot.keyCount).toBe(5)
   expect(textOf(snapshot)).toEqual(wanted)
@@ -49,27 +50,51 @@ test('a snapshot is unchanged while rows on the disk, in a batch or in memory ar
       entry(seq, write('a', null), write('b', `${seq}`), write('c', `${seq}`), write(`n${seq}`, '')),
     )
     if (seq % 5 === 0) await store.flush()
-    if (seq === 20) store.apply(entry(++seq, write(long, null), write('m'.repeat(3000), 'new')))
+    if (seq === 20) {
+      seq++
+      store.apply(entry(seq, write(LONG_KEY, null), write('m'.repeat(3000), 'new')))
+    }
     expect(textOf(snapshot)).toEqual(wanted)
     await new Promise((resolve) => setImmediate(resolve))
   }
   await flushing
   await store.flush()
+
   const later = store.snapshot()
   expect(textOf(later)).not.toEqual(wanted)
   expect(textOf(snapshot)).toEqual(wanted)
+
+  snapshot.close()
+  expect(later.get(asKey('a'))).toBeNull()
+  expect(later.get(asKey('d'))?.version).toBe(2)
+  await store.close()
+})
+
+async function openWithSnapshot(name: string) {
+  const store = openLmdbStore({ path: join(path, name) })
+  store.apply(entry(1, write('a', 'disk')))
+  await store.flush()
+  return { store, snapshot: store.snapshot() }
+}
+
+test('a snapshot may be closed twice, and cannot be read afterwards', async () => {
+  const { store, snapshot } = await openWithSnapshot('closed')
+  const other = store.snapshot()
   snapshot.close()
   snapshot.close()
   expect(() => textOf(snapshot)).toThrow(/was closed/)
+  expect(textOf(other)).toEqual(['a=disk@1'])
+  await store.close()
+})
 
-  expect(later.get(asKey('a'))).toBeNull()
-  expect(later.get(asKey('d'))?.version).toBe(2)
+test('a snapshot cannot be read after its store was emptied or closed', async () => {
+  const { store, snapshot } = await openWithSnapshot('emptied')
   store.clear()
   await store.flush()
-  expect(() => textOf(later)).toThrow('the store was emptied')
+  expect(() => textOf(snapshot)).toThrow('the store was emptied')
 
-  await store.close() // while a snapshot is still open
-  expect(() => textOf(later)).toThrow(/was closed/)
+  await store.close()
+  expect(() => textOf(snapshot)).toThrow(/was closed/)
 })
 
 test('a snapshot pins no pages, and lets its reader pause among the keys that were created later', async () => {
@@ -77,16 +102,20 @@ test('a snapshot pins no pages, and lets its reader pause among the keys that we
   const store = openLmdbStore({ path: folder })
   const keys = Array.from({ length: 2000 }, (_, i) => `k${1000 + i}`)
   let seq = 0
-  const writeAll = async (suffix: string) => {
-    store.apply(entry(++seq, ...keys.map((key) => write(key + suffix, `${seq}`.padEnd(100)))))
+  const writeAll = async ({ suffix = '' } = {}) => {
+    seq++
+    store.apply(entry(seq, ...keys.map((key) => write(key + suffix, `${seq}`.padEnd(100)))))
     await store.flush()
   }
-  for (let i = 0; i < 4; i++) await writeAll('')
-  const [snapshot, { fileBytes }] = [store.snapshot(), store.file.size]
+  for (let i = 0; i < 4; i++) await writeAll()
+  const snapshot = store.snapshot()
+  const { fileBytes } = store.file.size
   const wanted = textOf(snapshot)
-  for (let i = 0; i < 20; i++) await writeAll('')
+
+  for (let i = 0; i < 20; i++) await writeAll()
   expect(store.file.size.fileBytes).toBeLessThan(1.5 * fileBytes)
-  await writeAll('+')
+
+  await writeAll({ suffix: '+' })
   expect(textOf(snapshot)).toEqual(wanted)
   expect([...snapshot.items()].filter((item) => item === null)).toHaveLength(keys.length)
   expect(snapshot.get(asKey('k1000+'))).toBeNull()

@@ -15,6 +15,7 @@ import { Rng } from '../../workbench/sim/kernel/rng.ts'
 import { type DirectoryImage, PowerCutModel } from './power-cut-model.ts'
 
 const OWNER = 'n1/c0'
+const ONE_HOUR_MS = 3_600_000
 const POLICIES = ['sync', 'interval', 'never'] as const
 const SEEDS = Number(process.env['CATENARY_TEST_SEEDS'] ?? 12)
 
@@ -37,6 +38,15 @@ interface Cut {
   readonly drops: readonly { readonly before: number; readonly last: number }[]
 }
 
+/** What a running log has been given and has promised. A `Cut` takes a copy. */
+interface History {
+  readonly appended: Uint8Array[]
+  readonly drops: Cut['drops'][number][]
+  promised: number
+  /** The position of the newest record at the last `requireSync`. */
+  required: number
+}
+
 /** Generates random bytes or zeros, so that missing and written data look alike. */
 function randomPayload(rng: Rng): Uint8Array {
   const bytes = Buffer.alloc(rng.below(rng.chance(0.25) ? 5000 : 200))
@@ -49,73 +59,96 @@ function directoryWith(image: DirectoryImage): string {
   return directory
 }
 
+/** Checks the records that a log has replayed after a cut. */
+function expectRecovered(cut: Cut, wal: Wal, records: readonly { position: number; payload: Uint8Array }[]) {
+  const first = records[0]?.position ?? wal.lastPosition + 1
+  expect(wal.lastPosition).toBeGreaterThanOrEqual(cut.promised)
+  expect(records.map(({ payload }) => Buffer.from(payload))).toEqual(
+    cut.appended.slice(first - 1, wal.lastPosition),
+  )
+  // Records are gone only where a `dropBefore` allowed it, and then all that came before that call is
+  // there.
+  if (first > 1)
+    expect(cut.drops.some(({ before, last }) => first <= before && last <= wal.lastPosition)).toBe(true)
+}
+
 /**
  * Starts a log from what a cut has left, checks it, and uses it. Returns a cut at a random moment of that.
  */
 async function runAfter(cut: Cut, rng: Rng): Promise<{ next: Cut; wasTorn: boolean }> {
   const directory = directoryWith(cut.image)
-  const state = { appended: [...cut.appended], promised: cut.promised, drops: [...cut.drops] }
+  const history: History = {
+    required: 0,
+    appended: [...cut.appended],
+    promised: cut.promised,
+    drops: [...cut.drops],
+  }
   let next = cut
   let moments = 0
-  const mayCut = () => {
+  const considerCut = () => {
     // The nth moment replaces the chosen one with probability 1 / n, so all moments are equally likely.
-    if (rng.below(++moments) !== 0) return
-    next = { ...state, appended: [...state.appended], drops: [...state.drops], image: model.cut(rng) }
-  }
-  const model = new PowerCutModel(directory, rng, mayCut)
-  try {
-    const markPromised = (position: number) => {
-      state.promised = Math.max(state.promised, position)
+    moments++
+    if (rng.below(moments) !== 0) return
+    next = {
+      promised: history.promised,
+      appended: [...history.appended],
+      drops: [...history.drops],
+      image: model.cut(rng),
     }
-    let required = 0
+  }
+
+  const model = new PowerCutModel(directory, rng, considerCut)
+  try {
     const { wal, replay } = openWal({
       environment: nodeStorage,
       directory,
       owner: OWNER,
       fsync: rng.pick(POLICIES),
-      intervalMs: 3_600_000,
+      intervalMs: ONE_HOUR_MS,
       segmentBytesMax: rng.pick([2000, 20_000, 1e6]),
-      onDurable: (position) => markPromised(wal.policy === 'sync' ? position : Math.min(position, required)),
+      onDurable: (position) =>
+        markPromised(history, wal.policy === 'sync' ? position : Math.min(position, history.required)),
     })
     const records = [...replay()]
-    const first = records[0]?.position ?? wal.lastPosition + 1
-    expect(wal.lastPosition).toBeGreaterThanOrEqual(cut.promised)
-    expect(records.map(({ payload }) => Buffer.from(payload))).toEqual(
-      cut.appended.slice(first - 1, wal.lastPosition),
-    )
-    // Records are gone only where a `dropBefore` allowed it, and then all that came before that call is
-    // there.
-    if (first > 1)
-      expect(cut.drops.some(({ before, last }) => first <= before && last <= wal.lastPosition)).toBe(true)
-    state.appended.length = wal.lastPosition
-    markPromised(wal.lastPosition)
+    expectRecovered(cut, wal, records)
+    history.appended.length = wal.lastPosition
+    markPromised(history, wal.lastPosition)
 
     for (let steps = rng.pick([0, 10, 40]); steps > 0; steps--) {
-      appendSome(wal, state.appended, rng)
-      const last = wal.lastPosition
-      if (rng.chance(0.1)) wal.usePolicy(rng.pick(POLICIES))
-      if (rng.chance(0.2)) wal.syncSoon()
-      if (rng.chance(0.05)) void wal.flush().then(() => markPromised(last))
-      if (rng.chance(0.05)) {
-        wal.requireSync()
-        required = last
-      }
-      if (rng.chance(0.15)) {
-        const before = last - rng.below(10)
-        state.drops.push({ before, last })
-        wal.dropBefore(before)
-      }
-      if (rng.chance(0.5)) wal.writeHints()
+      useRandomly(wal, history, rng)
       for (let i = rng.below(3); i > 0; i--) await nextIteration()
-      mayCut()
+      considerCut()
     }
     await wal.close()
-    markPromised(wal.lastPosition)
-    mayCut()
+    markPromised(history, wal.lastPosition)
+    considerCut()
     return { next, wasTorn: wal.tornTail !== null }
   } finally {
     model.close()
   }
+}
+
+function markPromised(history: History, position: number): void {
+  history.promised = Math.max(history.promised, position)
+}
+
+/** Appends some records, and calls a random choice of the log's other methods. */
+function useRandomly(wal: Wal, history: History, rng: Rng): void {
+  appendSome(wal, history.appended, rng)
+  const last = wal.lastPosition
+  if (rng.chance(0.1)) wal.usePolicy(rng.pick(POLICIES))
+  if (rng.chance(0.2)) wal.syncSoon()
+  if (rng.chance(0.05)) void wal.flush().then(() => markPromised(history, last))
+  if (rng.chance(0.05)) {
+    wal.requireSync()
+    history.required = last
+  }
+  if (rng.chance(0.15)) {
+    const before = last - rng.below(10)
+    history.drops.push({ before, last })
+    wal.dropBefore(before)
+  }
+  if (rng.chance(0.5)) wal.writeHints()
 }
 
 function appendSome(wal: Wal, appended: Uint8Array[], rng: Rng): void {
@@ -149,7 +182,7 @@ test.each(POLICIES)('%s: a flipped bit in synced records is found without a clea
     directory,
     owner: OWNER,
     fsync,
-    intervalMs: 3_600_000,
+    intervalMs: ONE_HOUR_MS,
   })
   expect([...replay()]).toEqual([])
   wal.append(1, Buffer.from('synced'))
@@ -159,10 +192,12 @@ test.each(POLICIES)('%s: a flipped bit in synced records is found without a clea
   await flushed
   wal.append(1, Buffer.from('written after it'))
   await wal.flush()
+
   const image = new Map(
     fs.readdirSync(directory).map((name) => [name, fs.readFileSync(join(directory, name))]),
   )
   await wal.close()
+
   const segment = image.get('00000001.wal') ?? Buffer.alloc(0)
   // The letters `s` and `r` differ in one bit.
   segment.write('r', segment.indexOf('synced'))

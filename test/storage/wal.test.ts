@@ -1,17 +1,20 @@
 /**
- * Tests the write-ahead log on real files. In `append(type, payload)`, the type is an arbitrary byte. Each
- * record has a header of 13 bytes. A title that begins with `sync:`, `interval:` or `never:` names the fsync
- * policy.
+ * Tests the write-ahead log on real files. In `append(type, payload)`, the type is an arbitrary byte.
+ * A title that begins with `sync:`, `interval:` or `never:` names the fsync policy.
  */
 import { execFileSync } from 'node:child_process'
 import fs from 'node:fs'
 import os from 'node:os'
 import { join } from 'node:path'
 import { crc32 } from 'node:zlib'
-import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } from 'vitest'
+import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest'
 import { nodeStorage } from '../../storage/files/node-storage.ts'
 import { WalCorruptError, WalFailedError, WalForeignError } from '../../storage/wal/errors.ts'
 import { openWal, type Wal, type WalOptions } from '../../storage/wal/wal.ts'
+
+const RECORD_HEADER_BYTES = 13
+/** An interval that never ends during a test. */
+const ONE_HOUR_MS = 3_600_000
 
 let directory: string
 let open: Wal[]
@@ -22,6 +25,7 @@ beforeEach(() => {
 })
 
 afterEach(async () => {
+  vi.restoreAllMocks()
   for (const wal of open) await wal.close().catch(() => {})
   fs.rmSync(directory, { recursive: true, force: true })
 })
@@ -33,6 +37,8 @@ function start(options: Partial<WalOptions> = {}) {
 }
 
 const text = (payload: Uint8Array) => Buffer.from(payload).toString()
+const textsOf = (records: readonly { payload: Uint8Array }[]) => records.map(({ payload }) => text(payload))
+const nextIteration = () => new Promise((resolve) => setImmediate(resolve))
 const bytes = (content: string) => Buffer.from(content)
 const segmentFiles = () =>
   fs
@@ -62,16 +68,16 @@ describe('appending and replaying', () => {
     wal.append(3, Buffer.alloc(3_000_000, 5))
     await wal.close()
 
-    const again = start()
-    expect(again.records.map(({ type, position, payload }) => [type, position, payload.length])).toEqual([
+    const reopened = start()
+    expect(reopened.records.map(({ type, position, payload }) => [type, position, payload.length])).toEqual([
       [1, 1, 3],
       [255, 2, 0],
       [3, 3, 3_000_000],
     ])
-    expect(text(again.records[0]?.payload ?? bytes(''))).toBe('one')
-    expect(again.wal.durablePosition).toBe(3)
-    expect(again.wal.append(1, bytes('four'))).toBe(4)
-    await again.wal.close()
+    expect(text(reopened.records[0]?.payload ?? bytes(''))).toBe('one')
+    expect(reopened.wal.durablePosition).toBe(3)
+    expect(reopened.wal.append(1, bytes('four'))).toBe(4)
+    await reopened.wal.close()
     expect(start().records.length).toBe(4)
   })
 
@@ -86,9 +92,21 @@ describe('appending and replaying', () => {
     wal.append(1, buffer)
     buffer.fill(0)
     await wal.close()
-    expect(start().records.map((r) => text(r.payload))).toEqual(['before'])
+    expect(textsOf(start().records)).toEqual(['before'])
   })
 })
+
+/** Keeps each fdatasync running until the test calls its function in `finish`. */
+function holdSyncs() {
+  const finish: (() => void)[] = []
+  const syncs = vi.spyOn(fs, 'fdatasync').mockImplementation(((
+    _fd: number,
+    done: (error: Error | null) => void,
+  ) => {
+    finish.push(() => done(null))
+  }) as typeof fs.fdatasync)
+  return { syncs, finish }
+}
 
 describe('durability', () => {
   test('sync: an iteration takes one fdatasync, and all records that arrive meanwhile share the next', async () => {
@@ -99,14 +117,12 @@ describe('durability', () => {
     writes.mockClear()
     for (let i = 0; i < 1000; i++) wal.append(1, bytes(`record ${i}`))
     expect(wal.durablePosition).toBe(0)
-    await new Promise((resolve) => setImmediate(resolve))
+    await nextIteration()
     for (let i = 0; i < 500; i++) wal.append(1, bytes(`later ${i}`))
     await wal.flush()
     expect(durable).toEqual([1000, 1500])
     expect(writes).toHaveBeenCalledTimes(2)
     expect(syncs).toHaveBeenCalledTimes(2)
-    writes.mockRestore()
-    syncs.mockRestore()
   })
 
   test('no sync blocks this thread, not even that of a new or a dropped segment', async () => {
@@ -117,9 +133,6 @@ describe('durability', () => {
     }
     const { wal } = start({ segmentBytesMax: 100, beginSync })
     const blocking = [vi.spyOn(fs, 'fdatasyncSync'), vi.spyOn(fs, 'fsyncSync')]
-    onTestFinished(() => {
-      for (const spy of blocking) spy.mockRestore()
-    })
     for (let i = 0; i < 12; i++) {
       wal.append(1, Buffer.alloc(60))
       wal.write()
@@ -138,7 +151,7 @@ describe('durability', () => {
     for (let round = 0; round < 50; round++) {
       for (let i = 0; i < 20; i++) wal.append(1, Buffer.alloc(round * 10, i))
       if (round % 3 === 0) await wal.flush()
-      else await new Promise((resolve) => setImmediate(resolve))
+      else await nextIteration()
     }
     await wal.flush()
     expect(durable).toEqual([...new Set(durable)].sort((a, b) => a - b))
@@ -147,70 +160,52 @@ describe('durability', () => {
 
   test('interval: a record is reported once written and synced by the timer, and flush syncs at once', async () => {
     const syncs = vi.spyOn(fs, 'fdatasync')
-    try {
-      const { wal } = start({ fsync: 'interval', intervalMs: 3_600_000 })
-      wal.append(1, bytes('x'))
-      wal.write()
-      expect(wal.durablePosition).toBe(1)
-      expect(syncs.mock.calls).toHaveLength(0)
-      await wal.flush()
-      expect(syncs).toHaveBeenCalledTimes(1)
-      await wal.close()
-      const timed = start({ fsync: 'interval', intervalMs: 5 }).wal
-      timed.append(1, bytes('x'))
-      await expect.poll(() => timed.syncs).toBe(1)
-    } finally {
-      vi.restoreAllMocks()
-    }
+
+    const { wal } = start({ fsync: 'interval', intervalMs: ONE_HOUR_MS })
+    wal.append(1, bytes('x'))
+    wal.write()
+    expect(wal.durablePosition).toBe(1)
+    expect(syncs.mock.calls).toHaveLength(0)
+    await wal.flush()
+    expect(syncs).toHaveBeenCalledTimes(1)
+    await wal.close()
+
+    const timed = start({ fsync: 'interval', intervalMs: 5 }).wal
+    timed.append(1, bytes('x'))
+    await expect.poll(() => timed.syncs).toBe(1)
   })
 
   test('interval: no write waits for a running fdatasync, and a flush during it gets another one', async () => {
-    const { wal } = start({ fsync: 'interval', intervalMs: 3_600_000 })
-    const finish: (() => void)[] = []
-    const slow = vi.spyOn(fs, 'fdatasync').mockImplementation(((
-      _fd: number,
-      done: (error: Error | null) => void,
-    ) => {
-      finish.push(() => done(null))
-    }) as typeof fs.fdatasync)
-    try {
-      wal.append(1, bytes('x'))
-      const first = wal.flush()
-      await expect.poll(() => finish.length === 1).toBe(true)
-      wal.append(1, bytes('y'))
-      wal.write()
-      expect(wal.durablePosition).toBe(2)
-      const second = wal.flush()
-      finish[0]?.()
-      await first
-      await expect.poll(() => finish.length === 2).toBe(true)
-      finish[1]?.()
-      await second
-      expect(slow).toHaveBeenCalledTimes(2)
-    } finally {
-      vi.restoreAllMocks()
-    }
+    const { wal } = start({ fsync: 'interval', intervalMs: ONE_HOUR_MS })
+    const { syncs, finish } = holdSyncs()
+
+    wal.append(1, bytes('x'))
+    const first = wal.flush()
+    await expect.poll(() => finish.length).toBe(1)
+    wal.append(1, bytes('y'))
+    wal.write()
+    expect(wal.durablePosition).toBe(2)
+    const second = wal.flush()
+    finish[0]?.()
+    await first
+    await expect.poll(() => finish.length).toBe(2)
+    finish[1]?.()
+    await second
+    expect(syncs).toHaveBeenCalledTimes(2)
   })
 
   test('interval: a sync that is requested during another one is left out, if that one covers everything', async () => {
-    const { wal } = start({ fsync: 'interval', intervalMs: 3_600_000 })
-    const finish: (() => void)[] = []
-    const slow = vi.spyOn(fs, 'fdatasync').mockImplementation(((
-      _fd: number,
-      done: (error: Error | null) => void,
-    ) => {
-      finish.push(() => done(null))
-    }) as typeof fs.fdatasync)
-    onTestFinished(() => slow.mockRestore())
+    const { wal } = start({ fsync: 'interval', intervalMs: ONE_HOUR_MS })
+    const { syncs, finish } = holdSyncs()
     wal.append(1, bytes('x'))
     const first = wal.flush()
     await expect.poll(() => finish.length).toBe(1)
     const second = wal.flush()
     finish[0]?.()
     await Promise.all([first, second])
-    await new Promise((resolve) => setImmediate(resolve))
+    await nextIteration()
     for (const end of finish.slice(1)) end()
-    slow.mockRestore() // the close syncs the extent file
+    syncs.mockRestore() // the close syncs the extent file
     expect(wal.syncs).toBe(1)
   })
 
@@ -231,7 +226,7 @@ describe('durability', () => {
   })
 
   test.each(['interval', 'never'] as const)('%s: a required sync holds back the report', async (fsync) => {
-    const { wal } = start({ fsync, intervalMs: 3_600_000 })
+    const { wal } = start({ fsync, intervalMs: ONE_HOUR_MS })
     wal.append(1, bytes('vote'))
     wal.requireSync()
     wal.write()
@@ -250,6 +245,7 @@ describe('durability', () => {
     wal.write()
     expect(wal.durablePosition).toBe(1)
     expect(wal.syncs).toBe(0)
+
     wal.usePolicy('sync')
     wal.append(1, bytes('b'))
     await expect.poll(() => wal.policy).toBe('sync')
@@ -260,6 +256,7 @@ describe('durability', () => {
     expect(wal.durablePosition).toBe(2)
     await wal.flush()
     expect(wal.durablePosition).toBe(3)
+
     wal.usePolicy('never')
     await expect.poll(() => wal.policy).toBe('never')
     wal.append(1, bytes('d'))
@@ -268,7 +265,7 @@ describe('durability', () => {
     wal.write()
     expect(wal.durablePosition).toBe(5)
     await wal.close()
-    expect(start().records.map(({ payload }) => text(payload))).toEqual(['a', 'b', 'c', 'd', 'e'])
+    expect(textsOf(start().records)).toEqual(['a', 'b', 'c', 'd', 'e'])
   })
 
   test('policies that change while records come lose none, and leave whole segments', async () => {
@@ -280,7 +277,7 @@ describe('durability', () => {
       if (round % 3 === 0) wal.usePolicy(policies[(round / 3) % policies.length] ?? 'sync')
       if (round % 4 === 0) wal.write()
       if (round % 7 === 0) await wal.flush()
-      else await new Promise((resolve) => setImmediate(resolve))
+      else await nextIteration()
     }
     await wal.close()
     expect(durable).toEqual([...new Set(durable)].sort((a, b) => a - b))
@@ -294,54 +291,44 @@ describe('durability', () => {
   test('a hint causes no write and no fdatasync of its own, and goes with what follows', async () => {
     const writes = vi.spyOn(fs, 'writevSync')
     const syncs = vi.spyOn(fs, 'fdatasync')
-    try {
-      const { wal } = start()
-      writes.mockClear()
-      wal.appendHint(2, bytes('payload'), bytes('prefix '))
-      wal.write()
-      await new Promise((resolve) => setImmediate(() => setImmediate(resolve)))
-      expect(writes).toHaveBeenCalledTimes(0)
-      wal.append(1, bytes('record'))
-      await wal.flush()
-      expect(writes.mock.calls).toHaveLength(1)
-      expect(syncs.mock.calls).toHaveLength(1)
-      expect(wal.durablePosition).toBe(2)
-      await new Promise((resolve) => setImmediate(resolve))
-      wal.appendHint(2, bytes('written alone'))
-      wal.writeHints()
-      // Expect a second write but no second sync, because a hint record needs no sync. Poll, because the
-      // write may have to wait until a background thread has extended the file with zeros.
-      await expect
-        .poll(() => ({ writes: writes.mock.calls.length, syncs: syncs.mock.calls.length }))
-        .toEqual({ writes: 2, syncs: 1 })
-      await wal.close()
-      expect(start().records.map(({ payload }) => text(payload))).toEqual([
-        'prefix payload',
-        'record',
-        'written alone',
-      ])
-    } finally {
-      writes.mockRestore()
-      syncs.mockRestore()
-    }
+
+    const { wal } = start()
+    writes.mockClear()
+    wal.appendHint(2, bytes('payload'), bytes('prefix '))
+    wal.write()
+    await new Promise((resolve) => setImmediate(() => setImmediate(resolve)))
+    expect(writes).toHaveBeenCalledTimes(0)
+    wal.append(1, bytes('record'))
+    await wal.flush()
+    expect(writes.mock.calls).toHaveLength(1)
+    expect(syncs.mock.calls).toHaveLength(1)
+    expect(wal.durablePosition).toBe(2)
+    await nextIteration()
+
+    wal.appendHint(2, bytes('written alone'))
+    wal.writeHints()
+    // Expect a second write but no second sync, because a hint record needs no sync. Poll, because the
+    // write may have to wait until a background thread has extended the file with zeros.
+    await expect
+      .poll(() => ({ writes: writes.mock.calls.length, syncs: syncs.mock.calls.length }))
+      .toEqual({ writes: 2, syncs: 1 })
+    await wal.close()
+    expect(textsOf(start().records)).toEqual(['prefix payload', 'record', 'written alone'])
   })
 
   test('what a killed process left in the page cache is synced before anything counts as durable', async () => {
     await writeClosedLog('in the page cache')
     const synced: number[] = []
     const sync = vi.spyOn(fs, 'fsyncSync').mockImplementation((fd) => void synced.push(fs.fstatSync(fd).ino))
-    try {
-      const { wal, replay } = openWal({ environment: nodeStorage, directory, owner: 'n1/c0' })
-      open.push(wal)
-      for (const _ of replay()) {
-        expect(wal.durablePosition).toBe(0)
-        expect(synced).toEqual([])
-      }
-      expect(wal.durablePosition).toBe(1)
-      expect(synced.slice(0, 2)).toEqual([fs.statSync(segment(1)).ino, fs.statSync(directory).ino])
-    } finally {
-      sync.mockRestore()
+
+    const { wal, replay } = openWal({ environment: nodeStorage, directory, owner: 'n1/c0' })
+    open.push(wal)
+    for (const _ of replay()) {
+      expect(wal.durablePosition).toBe(0)
+      expect(synced).toEqual([])
     }
+    expect(wal.durablePosition).toBe(1)
+    expect(synced.slice(0, 2)).toEqual([fs.statSync(segment(1)).ino, fs.statSync(directory).ino])
   })
 })
 
@@ -349,12 +336,12 @@ describe('a torn tail', () => {
   test('is cut wherever in the last record the write stopped', async () => {
     await writeClosedLog('first', 'second', 'the last record, torn')
     const whole = fs.readFileSync(segment(1))
-    const lastRecordAt = whole.length - 'the last record, torn'.length - 13
+    const lastRecordAt = whole.length - 'the last record, torn'.length - RECORD_HEADER_BYTES
     for (let length = lastRecordAt; length < whole.length; length++) {
       fs.writeFileSync(segment(1), whole.subarray(0, length))
       forgetClose()
       const { wal, records } = start()
-      expect(records.map((r) => text(r.payload))).toEqual(['first', 'second'])
+      expect(textsOf(records)).toEqual(['first', 'second'])
       const torn =
         length === lastRecordAt
           ? null
@@ -362,7 +349,7 @@ describe('a torn tail', () => {
       expect(wal.tornTail).toEqual(torn)
       expect(wal.append(1, bytes('third'))).toBe(3)
       await wal.close()
-      expect(start().records.map((r) => text(r.payload))).toEqual(['first', 'second', 'third'])
+      expect(textsOf(start().records)).toEqual(['first', 'second', 'third'])
     }
   })
 
@@ -372,7 +359,7 @@ describe('a torn tail', () => {
     whole.fill(0, whole.length - 3)
     fs.writeFileSync(segment(1), Buffer.concat([whole, Buffer.alloc(5000)]))
     forgetClose()
-    expect(start().records.map((r) => text(r.payload))).toEqual(['first'])
+    expect(textsOf(start().records)).toEqual(['first'])
   })
 
   test('bytes of another log inside a torn record are not taken for a record of this one', async () => {
@@ -384,7 +371,7 @@ describe('a torn tail', () => {
     const whole = fs.readFileSync(segment(1))
     fs.writeFileSync(segment(1), whole.subarray(0, whole.length - 1))
     forgetClose()
-    expect(start().records.map((r) => text(r.payload))).toEqual(['first'])
+    expect(textsOf(start().records)).toEqual(['first'])
   })
 })
 
@@ -415,7 +402,7 @@ describe('zeros behind the records', () => {
     expect(whole.length).toBeGreaterThan(closedBytes + 100_000)
     fs.writeFileSync(segment(1), whole)
     const { wal, records } = start()
-    expect(records.map((r) => text(r.payload))).toEqual(['first', 'second'])
+    expect(textsOf(records)).toEqual(['first', 'second'])
     expect(wal.tornTail).toBeNull()
   })
 
@@ -434,12 +421,12 @@ describe('zeros behind the records', () => {
   test('of records that were written together, one whose sector is missing is cut with those behind it', async () => {
     const filler = Buffer.alloc(3000, 'x')
     const { whole } = await writeUnclosedLog([bytes('durable')], [filler, filler, bytes('last')])
-    const secondAt = whole.indexOf('xxx') - 13
+    const secondAt = whole.indexOf('xxx') - RECORD_HEADER_BYTES
     const missing = Buffer.from(whole)
     missing.fill(0, 512, 1024)
     fs.writeFileSync(segment(1), missing)
     const { wal, records } = start()
-    expect(records.map((r) => text(r.payload))).toEqual(['durable'])
+    expect(textsOf(records)).toEqual(['durable'])
     expect(wal.tornTail?.offset).toEqual(secondAt)
   })
 
@@ -462,9 +449,10 @@ describe('corruption', () => {
   test('after a clean close, any changed byte and any lost end is refused, with file and offset', async () => {
     await writeClosedLog('first', 'second', 'third')
     const whole = fs.readFileSync(segment(1))
-    const first = whole.length - (13 * 3 + 'firstsecondthird'.length)
-    // The offsets of the segment's header and of the three records.
-    const starts = [0, first, first + 13 + 5, first + 26 + 11]
+    const recordStarts = ['first', 'second', 'third'].map(
+      (payload) => whole.indexOf(payload) - RECORD_HEADER_BYTES,
+    )
+    const starts = [0, ...recordStarts] // the segment's header is at 0
     for (let offset = 0; offset < whole.length; offset++) {
       const flipped = Buffer.from(whole)
       flipped[offset] = (flipped[offset] ?? 0) ^ 0x40
@@ -571,9 +559,9 @@ describe('segments', () => {
     wal.dropBefore(1_000)
     await expect.poll(segmentFiles).toEqual(['00000006.wal'])
     await wal.close()
-    const again = start({ segmentBytesMax: 100 })
-    expect(again.records.map((r) => [r.position, r.payload[0]])).toEqual([[6, 6]])
-    expect(again.wal.append(1, bytes('seven'))).toBe(7)
+    const reopened = start({ segmentBytesMax: 100 })
+    expect(reopened.records.map((r) => [r.position, r.payload[0]])).toEqual([[6, 6]])
+    expect(reopened.wal.append(1, bytes('seven'))).toBe(7)
   })
 
   test('a log whose directory is deleted goes on, and counts as damaged until it has dropped the loss', async () => {
@@ -647,6 +635,7 @@ describe('a failing disk', () => {
         wal.append(1, Buffer.alloc(100_000, i))
         await wal.flush().catch((error: unknown) => expect(error).toBeInstanceOf(WalFailedError))
       }
+
       const durableAtFailure = wal.durablePosition
       expect(failures.length).toBe(1)
       expect(failures[0]?.message).toContain('ENOSPC')
@@ -656,11 +645,12 @@ describe('a failing disk', () => {
       expect(durable.at(-1)).toBe(durableAtFailure)
       await wal.close()
       refused?.mockRestore()
-      const { wal: again, replay } = openWal({ environment: nodeStorage, directory: path, owner: 'n1/c0' })
+
+      const { wal: reopened, replay } = openWal({ environment: nodeStorage, directory: path, owner: 'n1/c0' })
       let count = 0
       for (const record of replay()) expect(record.payload[0]).toBe(count++)
       expect(count).toBe(durableAtFailure)
-      await again.close()
+      await reopened.close()
     } finally {
       refused?.mockRestore()
       if (disk !== null) execFileSync('umount', [disk])
@@ -676,17 +666,14 @@ describe('a failing disk', () => {
     const sync = vi
       .spyOn(fs, 'fdatasync')
       .mockImplementation((_fd, done) => done(new Error('EIO: i/o error')))
-    try {
-      wal.append(1, bytes('lost'))
-      await expect(wal.flush()).rejects.toThrow('EIO')
-      wal.append(1, bytes('lost, too'))
-      await expect(wal.flush()).rejects.toThrow('EIO')
-      await wal.close()
-      expect(sync).toHaveBeenCalledTimes(1)
-      expect(failures).toHaveLength(1)
-      expect(durable).toEqual([1])
-    } finally {
-      sync.mockRestore()
-    }
+
+    wal.append(1, bytes('lost'))
+    await expect(wal.flush()).rejects.toThrow('EIO')
+    wal.append(1, bytes('lost, too'))
+    await expect(wal.flush()).rejects.toThrow('EIO')
+    await wal.close()
+    expect(sync).toHaveBeenCalledTimes(1)
+    expect(failures).toHaveLength(1)
+    expect(durable).toEqual([1])
   })
 })

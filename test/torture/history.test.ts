@@ -30,12 +30,14 @@ describe('the recorder', () => {
 
   test('leaves out failed operations, and keeps unanswered ones open', () => {
     const recorder = new HistoryRecorder({ nowUs: 7 })
-    const [a, b] = ['a', 'b', 'c'].map((name, i) =>
-      recorder.invoke(name, { f: 'put', key: 'x', value: `${i}` }),
-    )
-    recorder.fail(a ?? 0, 'OVERLOADED')
+    const invokePut = (client: string, value: string) =>
+      recorder.invoke(client, { f: 'put', key: 'x', value })
+    const refused = invokePut('a', '0')
+    const timedOut = invokePut('b', '1')
+    invokePut('c', '2')
+    recorder.fail(refused, 'OVERLOADED')
     // As in Jepsen, `info` records an unknown outcome.
-    recorder.info(b ?? 0, 'TIMEOUT')
+    recorder.info(timedOut, 'TIMEOUT')
     expect(eventsToOperations(recorder.events).map(({ process, return: end }) => [process, end])).toEqual([
       ['b', Number.POSITIVE_INFINITY],
       ['c', Number.POSITIVE_INFINITY],
@@ -74,10 +76,10 @@ describe('the verdict', () => {
     recorder.ok(recorder.invoke('b', { f: 'get', key: 'x' }), { found: null })
     recorder.ok(recorder.invoke('b', { f: 'get', key: 'y' }), { found: null })
     const verdict = await verdictOf(recorder.events)
-    const [wrong, ...others] = failedOrUnknownPartitions(verdict)
-    expect(wrong?.name).toBe('x')
+    const [failed, ...others] = failedOrUnknownPartitions(verdict)
+    expect(failed?.name).toBe('x')
     expect(others).toEqual([])
-    expect(eventsForOperations(recorder.events, wrong?.operations ?? [])).toHaveLength(4)
+    expect(eventsForOperations(recorder.events, failed?.operations ?? [])).toHaveLength(4)
     writeVerdictPage(join(directory, 'page.html'), verdict, { command: 'torture --seed 7' })
     expect(readFileSync(join(directory, 'page.html'), 'utf8')).toContain('torture --seed 7')
   })
@@ -85,20 +87,23 @@ describe('the verdict', () => {
 
 describe('the impact of a fault', () => {
   test('counts the operations that end during it, and the whole of each stall that overlaps it', () => {
-    const events = (op: number, from: number, to: number, f: 'get' | 'put'): HistoryEvent[] => [
+    const succeeded = (
+      f: 'get' | 'put',
+      { op, fromUs, toUs }: { op: number; fromUs: number; toUs: number },
+    ): HistoryEvent[] => [
       {
         type: 'invoke',
         op,
         process: 'a',
-        time: from,
+        time: fromUs,
         input: f === 'get' ? { f, key: 'x' } : { f, key: 'x', value: '1' },
       },
-      { type: 'ok', op, time: to, output: f === 'get' ? { found: null } : { version: op } },
+      { type: 'ok', op, time: toUs, output: f === 'get' ? { found: null } : { version: op } },
     ]
     const all: HistoryEvent[] = [
-      ...events(1, 0, 1000, 'get'),
-      ...events(2, 1000, 9000, 'get'),
-      ...events(3, 0, 5000, 'put'),
+      ...succeeded('get', { op: 1, fromUs: 0, toUs: 1000 }),
+      ...succeeded('get', { op: 2, fromUs: 1000, toUs: 9000 }),
+      ...succeeded('put', { op: 3, fromUs: 0, toUs: 5000 }),
       { type: 'invoke', op: 4, process: 'b', time: 0, input: { f: 'delete', key: 'x' } },
       { type: 'info', op: 4, time: 5500, reason: 'TIMEOUT' },
     ]

@@ -9,6 +9,8 @@ import { PerIterationOutputFlusher } from '../../transport/iteration-flusher.ts'
 import { TcpConnection } from '../../transport/tcp-connection.ts'
 
 const CHUNK_BYTES = 64 * 1024
+const PAYLOAD_COUNT = 64
+const FAIR_PAYLOADS_PER_ITERATION = 4
 
 /** A fake socket whose data is all available at once, like a socket whose kernel buffer is full. */
 class FullSocket extends Duplex {
@@ -22,28 +24,35 @@ class FullSocket extends Duplex {
 
 /**
  * Returns the largest number of 64 KiB payloads that are read in one iteration of the event loop, if handling
- * each payload takes `ms` milliseconds. `listens` is true if the sender is a server, and false for a client.
+ * each payload takes `handlingMs`.
  */
-async function mostInOneIteration({ listens, ms }: { listens: boolean; ms: number }): Promise<number> {
+async function peakPayloadsPerIteration({
+  sender,
+  handlingMs,
+}: {
+  sender: 'client' | 'server'
+  handlingMs: number
+}): Promise<number> {
   let nowMs = 0
   const clock = vi.spyOn(performance, 'now').mockImplementation(() => nowMs)
   onTestFinished(() => clock.mockRestore())
+
   const hello = encodeFrame(
     encodeHello({
       from: 'n1',
       to: 'n2',
       cluster: 'test',
-      listens,
+      listens: sender === 'server',
       auth: 'none',
       versions: SUPPORTED_PROTOCOL_VERSIONS,
     }),
   )
   // The frame's header takes 4 bytes.
   const payload = encodeFrame(new Uint8Array(CHUNK_BYTES - 4))
-  const count = 64
-  const socket = new FullSocket([hello, ...Array.from({ length: count }, () => payload)])
+  const socket = new FullSocket([hello, ...Array.from({ length: PAYLOAD_COUNT }, () => payload)])
+
   let payloads = 0
-  let inOneIteration = 0
+  let peak = 0
   await new Promise<void>((resolve) => {
     const connection = new TcpConnection(socket as unknown as Socket, {
       limits: TRANSPORT_LIMITS,
@@ -52,7 +61,7 @@ async function mostInOneIteration({ listens, ms }: { listens: boolean; ms: numbe
       receiver: {
         onPayload: () => {
           payloads++
-          nowMs += ms
+          nowMs += handlingMs
         },
       },
       events: {
@@ -62,11 +71,12 @@ async function mostInOneIteration({ listens, ms }: { listens: boolean; ms: numbe
         onClosed: () => {},
       },
     })
-    let before = 0
+
+    let payloadsAtLastSample = 0
     const sampleIteration = () => {
-      inOneIteration = Math.max(inOneIteration, payloads - before)
-      before = payloads
-      if (payloads < count) setImmediate(sampleIteration)
+      peak = Math.max(peak, payloads - payloadsAtLastSample)
+      payloadsAtLastSample = payloads
+      if (payloads < PAYLOAD_COUNT) setImmediate(sampleIteration)
       else {
         connection.drop()
         resolve()
@@ -74,14 +84,18 @@ async function mostInOneIteration({ listens, ms }: { listens: boolean; ms: numbe
     }
     setImmediate(sampleIteration)
   })
-  return inOneIteration
+  return peak
 }
 
 test('a connection with much to read lets timers and other connections run', async () => {
-  expect(await mostInOneIteration({ listens: false, ms: 0 })).toBeLessThanOrEqual(4)
-  expect(await mostInOneIteration({ listens: true, ms: 10 })).toBeLessThanOrEqual(4)
+  expect(await peakPayloadsPerIteration({ sender: 'client', handlingMs: 0 })).toBeLessThanOrEqual(
+    FAIR_PAYLOADS_PER_ITERATION,
+  )
+  expect(await peakPayloadsPerIteration({ sender: 'server', handlingMs: 10 })).toBeLessThanOrEqual(
+    FAIR_PAYLOADS_PER_ITERATION,
+  )
 })
 
 test('all payloads of another server are read in one iteration if they are handled quickly', async () => {
-  expect(await mostInOneIteration({ listens: true, ms: 0.1 })).toBe(64)
+  expect(await peakPayloadsPerIteration({ sender: 'server', handlingMs: 0.1 })).toBe(PAYLOAD_COUNT)
 })

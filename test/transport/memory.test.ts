@@ -27,6 +27,7 @@ test('a break loses what is in flight both ways, and the link works again once i
   const { network, recorders, a, b } = pair()
   a.send('b', numbered(1))
   network.pump()
+
   a.send('b', numbered(2))
   b.send('a', numbered(3))
   network.break('a', 'b')
@@ -35,9 +36,11 @@ test('a break loses what is in flight both ways, and the link works again once i
   expect(recorders.a.payloads.length).toBe(0)
   expect(recorders.a.downs).toHaveLength(1)
   expect(recorders.b.downs).toHaveLength(1)
+
   expect(a.send('b', numbered(4))).toBe(true)
   network.pump()
   expect(recorders.a.downs.length).toBe(2)
+
   network.heal('a', 'b')
   a.send('b', numbered(5))
   network.pump()
@@ -57,7 +60,9 @@ test('two nodes that answer each other for ever leave the event loop alive', asy
   const network = createMemoryNetwork()
   let answers = 0
   const a = network.open('a', {
-    onPayload: (from, payload) => a.send(from, payload) && answers++,
+    onPayload: (from, payload) => {
+      if (a.send(from, payload)) answers++
+    },
     onDown: () => {},
   })
   const b = network.open('b', { onPayload: (from, payload) => b.send(from, payload), onDown: () => {} })

@@ -18,7 +18,7 @@ import { EventRecorder, numbered } from './fabrics.ts'
  * Creates the receiving side of the NATS transport (`NatsInbox`), and records each of its callbacks as a line
  * of text.
  */
-function listen(frameBytesMax = 1000) {
+function createInbox({ frameBytesMax = 1000 } = {}) {
   const eventLines: string[] = []
   const inbox = new NatsInbox(frameBytesMax, SUPPORTED_PROTOCOL_VERSIONS, {
     onIncompatible: ({ from }) => eventLines.push(`${from} is incompatible`),
@@ -35,58 +35,75 @@ function listen(frameBytesMax = 1000) {
   return { inbox, accept, take }
 }
 
-/**
- * Splits a text into envelopes of at most `payloadBytesMax` bytes. With a sender's name of one letter, an
- * envelope's header has 29 bytes. So a limit of 31 leaves 2 bytes for each fragment, and 32 leaves 3.
- */
-const message = (from: string, incarnation: number, id: number, text: string, payloadBytesMax = 1000) =>
+/** The size of an envelope's header if the sender's name has one letter. */
+const HEADER_BYTES = 29
+
+/** Splits a text into envelopes, each of which carries at most `fragmentBytes` of it. */
+const envelopesOf = (text: string, { from = 'a', incarnation = 1, id = 0, fragmentBytes = 1000 } = {}) =>
   splitIntoEnvelopes(
     { from, versions: SUPPORTED_PROTOCOL_VERSIONS, incarnation, id },
     Buffer.from(text),
-    payloadBytesMax,
+    HEADER_BYTES + fragmentBytes,
   )
 
 describe('NatsInbox', () => {
   test('a loss is reported before the next payload, and late and repeated messages are dropped', () => {
-    const { accept } = listen()
-    expect(accept(...message('a', 7, 0, 'x'), ...message('a', 7, 1, 'y'))).toEqual([
-      'a up',
-      'a payload x',
-      'a payload y',
+    const { accept } = createInbox()
+    expect(
+      accept(...envelopesOf('x', { incarnation: 7, id: 0 }), ...envelopesOf('y', { incarnation: 7, id: 1 })),
+    ).toEqual(['a up', 'a payload x', 'a payload y'])
+    expect(accept(...envelopesOf('z', { incarnation: 7, id: 3 }))).toEqual([
+      'a down: messages were lost',
+      'a payload z',
     ])
-    expect(accept(...message('a', 7, 3, 'z'))).toEqual(['a down: messages were lost', 'a payload z'])
-    expect(accept(...message('a', 7, 2, 'late'), ...message('a', 7, 3, 'twice'))).toEqual([])
-    expect(accept(...message('a', 8, 0, 'new'))).toEqual(['a down: it restarted', 'a payload new'])
-    expect(accept(...message('a', 7, 4, 'old incarnation'))).toEqual([])
+    expect(
+      accept(
+        ...envelopesOf('late', { incarnation: 7, id: 2 }),
+        ...envelopesOf('twice', { incarnation: 7, id: 3 }),
+      ),
+    ).toEqual([])
+    expect(accept(...envelopesOf('new', { incarnation: 8, id: 0 }))).toEqual([
+      'a down: it restarted',
+      'a payload new',
+    ])
+    expect(accept(...envelopesOf('old incarnation', { incarnation: 7, id: 4 }))).toEqual([])
   })
 
   test('fragments of several senders may alternate; a missing one loses its message only', () => {
-    const { accept } = listen()
-    const a = message('a', 1, 0, 'abcdef', 31)
-    const b = message('b', 1, 0, 'ghijkl', 31)
+    const { accept } = createInbox()
+    const a = envelopesOf('abcdef', { id: 0, fragmentBytes: 2 })
+    const b = envelopesOf('ghijkl', { from: 'b', id: 0, fragmentBytes: 2 })
     expect(a.length).toBe(3)
     const mixed = a.flatMap((fragment, index) => [fragment, b[index]])
     expect(accept(...mixed)).toEqual(['a up', 'b up', 'a payload abcdef', 'b payload ghijkl'])
-    const [first, , third] = message('a', 1, 1, 'mnopqr', 31)
+    const [first, , third] = envelopesOf('mnopqr', { id: 1, fragmentBytes: 2 })
     expect(accept(first, third)).toEqual([])
-    expect(accept(...message('a', 1, 2, 'next'))).toEqual(['a down: messages were lost', 'a payload next'])
+    expect(accept(...envelopesOf('next', { id: 2 }))).toEqual([
+      'a down: messages were lost',
+      'a payload next',
+    ])
   })
 
   test('a message above the limit is given up while it grows', () => {
-    const { accept } = listen(10)
-    const eventLines = accept(...message('a', 1, 0, 'x'.repeat(50), 32), ...message('a', 1, 1, 'ok'))
+    const { accept } = createInbox({ frameBytesMax: 10 })
+    const eventLines = accept(
+      ...envelopesOf('x'.repeat(50), { id: 0, fragmentBytes: 3 }),
+      ...envelopesOf('ok', { id: 1 }),
+    )
     expect(eventLines).toEqual(['a up', 'a down: a message was too large', 'a up', 'a payload ok'])
   })
 
   test('a sender without a common version is not heard, and each of its messages is reported once', () => {
-    const { accept } = listen()
+    const { accept } = createInbox()
     const head = { from: 'a', versions: { oldest: 200, newest: 201 }, incarnation: 1, id: 0 }
-    expect(accept(...splitIntoEnvelopes(head, Buffer.from('abcdef'), 31))).toEqual(['a is incompatible'])
+    expect(accept(...splitIntoEnvelopes(head, Buffer.from('abcdef'), HEADER_BYTES + 2))).toEqual([
+      'a is incompatible',
+    ])
   })
 
   test('half a message is given up when its rest does not come', () => {
-    const { inbox, accept, take } = listen()
-    expect(accept(message('a', 1, 0, 'abcdef', 31)[0])).toEqual(['a up'])
+    const { inbox, accept, take } = createInbox()
+    expect(accept(envelopesOf('abcdef', { id: 0, fragmentBytes: 2 })[0])).toEqual(['a up'])
     // The inbox waits 30 s for the next fragment.
     inbox.sweep(29_000)
     expect(take()).toEqual([])
@@ -95,10 +112,10 @@ describe('NatsInbox', () => {
   })
 
   test('after a local interruption, a gap before the next message is not reported as a second loss', () => {
-    const { inbox, accept } = listen()
-    accept(...message('a', 1, 0, 'x'))
+    const { inbox, accept } = createInbox()
+    accept(...envelopesOf('x', { id: 0 }))
     expect(inbox.interrupt()).toEqual(['a'])
-    expect(accept(...message('a', 1, 5, 'y'))).toEqual(['a up', 'a payload y'])
+    expect(accept(...envelopesOf('y', { id: 5 }))).toEqual(['a up', 'a payload y'])
     expect(
       accept(
         encodeGoodbyeEnvelope({ from: 'a', versions: SUPPORTED_PROTOCOL_VERSIONS, incarnation: 1, id: 6 }),
@@ -107,19 +124,20 @@ describe('NatsInbox', () => {
   })
 
   test('garbage is reported, and does not disturb other messages', () => {
-    const { accept } = listen()
-    const [good = new Uint8Array()] = message('a', 1, 0, 'x')
+    const { accept } = createInbox()
+    const [good = new Uint8Array()] = envelopesOf('x', { id: 0 })
     // Cut the envelope at every byte of its header.
-    for (let bytes = 0; bytes < 29; bytes++) {
+    for (let bytes = 0; bytes < HEADER_BYTES; bytes++) {
       expect(accept(good.subarray(0, bytes))).toEqual([expect.stringMatching(/^error/)])
     }
-    expect(accept(good.with(0, 1))).toEqual([expect.stringMatching(/^error/)])
-    expect(accept(message('a.b', 1, 0, 'x')[0])).toEqual(['error: bad sender "a.b"'])
+    const withWrongFirstByte = good.with(0, 1)
+    expect(accept(withWrongFirstByte)).toEqual([expect.stringMatching(/^error/)])
+    expect(accept(envelopesOf('x', { from: 'a.b', id: 0 })[0])).toEqual(['error: bad sender "a.b"'])
     expect(accept(good)).toEqual(['a up', 'a payload x'])
   })
 })
 
-test('a NATS URL gives servers and credentials, and a malformed one is refused without showing its password', () => {
+test('a NATS URL gives servers and credentials', () => {
   expect(parseNatsUrl('nats://h')).toEqual({ servers: ['h:4222'] })
   expect(parseNatsUrl('nats://u:p%40@h:1,[::1]:2')).toEqual({
     servers: ['h:1', '[::1]:2'],
@@ -134,6 +152,9 @@ test('a NATS URL gives servers and credentials, and a malformed one is refused w
     tls: true,
     files: { password: '/p', ca: '/c' },
   })
+})
+
+test('a malformed NATS URL is refused without showing its password', () => {
   expect(() => parseNatsUrl('nats://h?pass=x')).toThrow(/has no option "pass"/)
   expect(() => parseNatsUrl('nats://h?tls=1')).toThrow(/use true or false/)
   expect(() => parseNatsUrl('nats://h?cert=/c')).toThrow(/needs its key/)
@@ -210,9 +231,13 @@ test('a broker that has not answered in time gets a second attempt, because it m
   const sockets: Socket[] = []
   const broker = createServer((socket) => {
     socket.on('error', () => {})
-    if (sockets.push(socket) === 1) return
+    sockets.push(socket)
+    const isFirstAttempt = sockets.length === 1
+    if (isFirstAttempt) return
     socket.write('INFO {"version":"2.10.0","max_payload":1024}\r\n')
-    socket.on('data', (chunk) => chunk.includes('PING') && socket.write('PONG\r\n'))
+    socket.on('data', (chunk) => {
+      if (chunk.includes('PING')) socket.write('PONG\r\n')
+    })
   })
   await once(broker.listen(0, '127.0.0.1'), 'listening')
   const url = `nats://127.0.0.1:${(broker.address() as AddressInfo).port}`

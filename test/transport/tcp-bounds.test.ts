@@ -56,14 +56,21 @@ const hello = (from: string) =>
       versions: SUPPORTED_PROTOCOL_VERSIONS,
     }),
   )
+
 const KIB = 1024
+const MIB = 1024 * KIB
+
+function frameHeader(payloadBytes: number): Uint8Array {
+  const header = Buffer.alloc(4)
+  header.writeUInt32BE(payloadBytes)
+  return header
+}
 
 test('a frame must end in time, however many bytes of it trickle in', async () => {
   const { n1, recorder } = await listen({ frameTimeoutMs: 80 })
   const { socket, closed } = dial(n1)
   socket.write(hello('slow'))
-  // This frame header announces 256 bytes.
-  socket.write(Uint8Array.of(0, 0, 1, 0))
+  socket.write(frameHeader(256))
   const drip = setInterval(() => socket.write(Uint8Array.of(1)), 10)
   await closed
   clearInterval(drip)
@@ -71,19 +78,18 @@ test('a frame must end in time, however many bytes of it trickle in', async () =
 })
 
 test('at the shared memory limit, only the connection that holds the most is closed', async () => {
-  const { n1, recorder } = await listen({ heldBytesMax: 3 * KIB * KIB })
-  // The frame headers announce 1 KiB and 4 MiB. Both frames stay incomplete, so the listener buffers them.
+  const { n1, recorder } = await listen({ heldBytesMax: 3 * MIB })
+  // Both frames stay incomplete, so the listener buffers them.
   const small = dial(n1)
-  small.socket.write(Buffer.concat([hello('small'), Uint8Array.of(0, 0, 4, 0), new Uint8Array(100)]))
+  small.socket.write(Buffer.concat([hello('small'), frameHeader(KIB), new Uint8Array(100)]))
   const large = dial(n1)
-  large.socket.write(
-    Buffer.concat([hello('large'), Uint8Array.of(0, 0x40, 0, 0), new Uint8Array(3 * KIB * KIB)]),
-  )
+  large.socket.write(Buffer.concat([hello('large'), frameHeader(4 * MIB), new Uint8Array(3 * MIB)]))
   await large.closed
   expect(reasons(recorder)).toEqual([
     'has the largest buffer, and all connections together may buffer only 3145728 bytes',
   ])
-  small.socket.write(new Uint8Array(1024 - 100))
+
+  small.socket.write(new Uint8Array(KIB - 100))
   await recorder.until('the small one is heard', () => recorder.payloads.length === 1)
 })
 
@@ -94,6 +100,7 @@ test('one address cannot take all connections; those that leave make room', asyn
   const third = dial(n1)
   await third.closed
   expect(reasons(recorder)).toEqual(['its address has too many connections'])
+
   first.socket.destroy()
   const tryHandshake = async (): Promise<boolean> => {
     const { socket, closed } = dial(n1)

@@ -36,14 +36,13 @@ const secretOf = (fill: number) => new ClusterSecret(new Uint8Array(32).fill(fil
 const SECRET = secretOf(1)
 const MEMBER_LOGIN = clusterMemberCredentials(SECRET)
 const REFUSAL_MS = 150
-const [ANN_LOGIN, BOB_LOGIN]: readonly PasswordCredentials[] = [
-  { user: 'ann', password: 'of ann' },
-  { user: 'bob', password: 'of bob' },
-] as const
+/** How many wrong logins of one address may wait for their delayed refusal. */
+const WRONG_LOGINS_MAX = 16
+const ANN_LOGIN = { user: 'ann', password: 'of ann' }
+const BOB_LOGIN = { user: 'bob', password: 'of bob' }
 const RECORDS = new Map(
   await Promise.all(
-    [ANN_LOGIN, BOB_LOGIN].map(async (who) => {
-      const { user = '', password = '' } = who ?? {}
+    [ANN_LOGIN, BOB_LOGIN].map(async ({ user, password }) => {
       const principal: Principal = { name: user, member: false, grants: [] }
       return [user, { ...(await newPasswordRecord(password)), principal }] as const
     }),
@@ -74,17 +73,17 @@ let userDirectory: FakeUserDirectory
 let recorder: EventRecorder
 let n1: ListeningTransport
 
-function linkAuthentication(secret = SECRET): LinkAuthentication {
-  const proof = createLinkAuthentication(secret, userDirectory)
-  return { ...proof, authenticator: { ...proof.authenticator, refusalMs: REFUSAL_MS } }
+function linkAuthentication({ refusalMs = REFUSAL_MS } = {}): LinkAuthentication {
+  const proof = createLinkAuthentication(SECRET, userDirectory)
+  return { ...proof, authenticator: { ...proof.authenticator, refusalMs } }
 }
 
 async function listen(
   self: string,
-  to: EventRecorder,
+  events: EventRecorder,
   more: Partial<TcpServerTransportOptions>,
 ): Promise<ListeningTransport> {
-  const options = { self, cluster: 'test', host: '127.0.0.1', port: 0, events: to, ...PATIENT_HANDSHAKE }
+  const options = { self, cluster: 'test', host: '127.0.0.1', port: 0, events, ...PATIENT_HANDSHAKE }
   const transport = await openTcpServerTransport({ ...options, ...more })
   open.push(transport)
   return transport
@@ -113,7 +112,7 @@ function dial(self: string, credentials: PasswordCredentials | undefined, to = n
 }
 
 /** Opens a raw connection, and sends exactly this hello and these payloads. */
-function unauthenticated(hello: Partial<Hello>, ...payloads: readonly Uint8Array[]) {
+function dialRaw(hello: Partial<Hello>, ...payloads: readonly Uint8Array[]) {
   const socket: Socket = connect({ ...n1.address })
   open.push({ close: () => socket.destroy() })
   socket.on('error', () => {})
@@ -171,9 +170,11 @@ test('users cannot take the connection slots of members, from whatever address',
   dial('client-1', ANN_LOGIN, small)
   dial('client-2', BOB_LOGIN, small)
   await ownRecorder.until('both are in', () => ownRecorder.ups.length === 2)
+
   dial('client-3', BOB_LOGIN, small)
   await ownRecorder.until('one is refused', () => ownRecorder.errors.length > 0)
   expect(ownRecorder.errors[0]?.reason).toBe('its address has too many connections')
+
   dial('operator', MEMBER_LOGIN, small)
   await ownRecorder.until('a member is heard', () =>
     ownRecorder.payloads.some(({ principal }) => principal === CLUSTER_MEMBER_PRINCIPAL),
@@ -190,17 +191,18 @@ test('one user cannot take the connection slots of others', async () => {
   for (const name of ['client-1', 'client-2', 'client-3', 'client-5']) dial(name, ANN_LOGIN, small)
   await ownRecorder.until('one is refused', () => ownRecorder.errors.length > 0)
   expect(ownRecorder.errors[0]?.reason).toBe('user "ann" has too many connections')
+
   dial('client-4', BOB_LOGIN, small)
   await ownRecorder.until('bob is heard', () => ownRecorder.payloads.some(({ from }) => from === 'client-4'))
 })
 
 describe('failed authentication', () => {
-  const wrong: Record<string, PasswordCredentials> = {
+  const invalidLogins: Record<string, PasswordCredentials> = {
     'a wrong password': { user: 'ann', password: 'guessed-in-vain' },
     'a user that is not there': { user: 'eve', password: 'guessed-in-vain' },
     'a wrong secret': { ...clusterMemberCredentials(secretOf(2)) },
   }
-  for (const [what, credentials] of Object.entries(wrong)) {
+  for (const [what, credentials] of Object.entries(invalidLogins)) {
     test(`${what} is refused after a delay, with one log line that has the name but not the proof`, async () => {
       const begunMs = performance.now()
       const eve = dial('client-1', credentials)
@@ -221,13 +223,13 @@ describe('failed authentication', () => {
     expect(anonymous.recorder.refusals[0]?.reason).toMatch(
       /"n1" requires a login: give a user and a password/,
     )
-    await recorder.until('the line', () => recorder.errors.length === 1)
+    await recorder.until('the server logs the refusal', () => recorder.errors.length === 1)
     expect(reasons()[0]).toMatch(/did not log in: it needs a user/)
   })
 
   test('a peer that requires a proof refuses a server that has no secret', async () => {
-    const open = await listen('n1', new EventRecorder(), {})
-    const ann = dial('client-1', ANN_LOGIN, open)
+    const withoutSecret = await listen('n1', new EventRecorder(), {})
+    const ann = dial('client-1', ANN_LOGIN, withoutSecret)
     await ann.recorder.until('the client is refused', () => ann.recorder.refusals.length === 1)
     expect(ann.recorder.refusals[0]?.reason).toMatch(
       /"n1" requires no login, so it cannot prove its identity/,
@@ -236,7 +238,7 @@ describe('failed authentication', () => {
 
   // A client accepts from 100,000 to 2,000,000 iterations.
   test.each([4096, 99_999, 2_000_001, 1_000_000_000])(
-    'a false server that asks for a proof at %i iterations gets none, and the client goes on elsewhere',
+    'an impostor that asks for a proof at %i iterations gets none, and the client goes on elsewhere',
     async (iterations) => {
       const forgedRecord = {
         ...(await newPasswordRecord('unknown', 4096)),
@@ -244,23 +246,16 @@ describe('failed authentication', () => {
         principal: CLUSTER_MEMBER_PRINCIPAL,
       }
       const authenticator = { ...linkAuthentication().authenticator, users: { find: () => forgedRecord } }
-      const recorders = { false: new EventRecorder(), client: new EventRecorder() }
-      const impostor = await listen('n1', recorders.false, { authenticator })
-      const transport = openTcpClientTransport({
-        self: 'client-1',
-        cluster: 'test',
-        events: recorders.client,
-        credentials: ANN_LOGIN,
-        ...PATIENT_HANDSHAKE,
-      })
-      open.push(transport)
-      transport.setAddress('n1', impostor.address)
-      transport.send('n1', numbered(1))
-      await recorders.client.until('the link breaks', () => recorders.client.downs.length === 1)
-      expect(recorders.client.downs[0]?.reason).toContain(`asks for ${iterations} SCRAM iterations`)
-      // The client has sent no proof of its password: the fake server would log an error for any proof, right
+      const impostorRecorder = new EventRecorder()
+      const impostor = await listen('n1', impostorRecorder, { authenticator })
+
+      const { transport, recorder: clientRecorder } = dial('client-1', ANN_LOGIN, impostor)
+      await clientRecorder.until('the link breaks', () => clientRecorder.downs.length === 1)
+      expect(clientRecorder.downs[0]?.reason).toContain(`asks for ${iterations} SCRAM iterations`)
+      // The client has sent no proof of its password: the impostor would log an error for any proof, right
       // or wrong.
-      expect(recorders.false.errors).toEqual([])
+      expect(impostorRecorder.errors).toEqual([])
+
       transport.setAddress('n1', n1.address)
       transport.send('n1', numbered(2))
       await recorder.until('ann is heard at the right server', () => hasPayloadFrom('client-1'))
@@ -290,17 +285,14 @@ describe('failed authentication', () => {
   })
 
   test('only a few wrong proofs of one address wait at a time, and servers can still connect', async () => {
-    const proof = linkAuthentication()
-    const slow = await listen('n1', recorder, {
-      ...proof,
-      authenticator: { ...proof.authenticator, refusalMs: 60_000 },
-    })
-    // At most 16 wrong logins of one address may wait for their delayed refusal.
-    for (let n = 0; n < 17; n++) dial(`eve-${n}`, { user: 'ann', password: `${n}` }, slow)
+    const slow = await listen('n1', recorder, linkAuthentication({ refusalMs: 60_000 }))
+
+    for (let n = 0; n < WRONG_LOGINS_MAX + 1; n++) dial(`eve-${n}`, { user: 'ann', password: `${n}` }, slow)
     await recorder.until('one too many', () =>
       reasons().some((reason) => /too many wrong logins/.test(reason)),
     )
-    expect(reasons().filter((reason) => /failed to log in/.test(reason))).toHaveLength(16)
+    expect(reasons().filter((reason) => /failed to log in/.test(reason))).toHaveLength(WRONG_LOGINS_MAX)
+
     dial('n7', MEMBER_LOGIN, slow)
     await recorder.until('a server is heard', () => hasPayloadFrom('n7'))
   })
@@ -312,25 +304,24 @@ describe('failed authentication', () => {
     const stored = userFromJson(userToJson({ grants: [], record: await newPasswordRecord(app.password) }))
     const found = stored && { ...stored.record, principal: { name: 'app', member: false, grants: [] } }
     userDirectory.find = (name) => (name === 'app' ? found : (RECORDS.get(name) ?? null))
-    const proof = linkAuthentication()
-    const slow = await listen('n1', recorder, {
-      ...proof,
-      authenticator: { ...proof.authenticator, refusalMs: 60_000 },
-    })
-    for (let n = 0; n < 16; n++) dial(`eve-${n}`, { user: 'member', password: `${n}` }, slow)
-    await recorder.until('the limit is reached', () => reasons().length === 16)
+    const slow = await listen('n1', recorder, linkAuthentication({ refusalMs: 60_000 }))
+
+    for (let n = 0; n < WRONG_LOGINS_MAX; n++) dial(`eve-${n}`, { user: 'member', password: `${n}` }, slow)
+    await recorder.until('the limit is reached', () => reasons().length === WRONG_LOGINS_MAX)
+
     for (const [n, login] of [ANN_LOGIN, { ...app, password: 'wrong' }].entries()) {
       const client = dial(`client-${n}`, login, slow)
       await client.recorder.until('the link breaks', () => client.recorder.downs.length === 1)
       expect(client.recorder.downs[0]?.reason).toMatch(/takes no logins at the moment/)
     }
+
     dial('client-7', app, slow)
     await recorder.until('the application is heard', () => hasPayloadFrom('client-7'))
   })
 
   test('payloads before the proof are not read, and long ones are not awaited', async () => {
-    await unauthenticated({}, numbered(1)).closed
-    await unauthenticated({}, new Uint8Array(2000)).closed
+    await dialRaw({}, numbered(1)).closed
+    await dialRaw({}, new Uint8Array(2000)).closed
     expect(reasons()[0]).toMatch(/^invalid login message: the first SCRAM message is malformed/)
     expect(reasons()[1]).toMatch(/^frame of 2000 bytes/)
     expect(recorder.payloads).toEqual([])
@@ -339,7 +330,7 @@ describe('failed authentication', () => {
   test('a connection whose proof does not come in time is closed', async () => {
     const late = new EventRecorder()
     n1 = await listen('n1', late, { ...linkAuthentication(), helloTimeoutMs: 80 })
-    await unauthenticated({}).closed
+    await dialRaw({}).closed
     expect(late.ups).toEqual([])
   })
 })
@@ -348,13 +339,15 @@ describe('names', () => {
   test('a connection is replaced only by one of the same authenticated user', async () => {
     const first = dial('twin', ANN_LOGIN)
     await recorder.until('the first', () => recorder.ups.length === 1)
-    await unauthenticated({ from: 'twin' }, numbered(9)).closed
+
+    await dialRaw({ from: 'twin' }, numbered(9)).closed
     const bob = dial('twin', BOB_LOGIN)
     await recorder.until('bob is refused', () =>
       reasons().some((reason) => /uses the client id of another/.test(reason)),
     )
     expect(recorder.downs).toEqual([])
     expect(first.recorder.downs).toEqual([])
+
     await bob.transport.close()
     dial('twin', ANN_LOGIN)
     await recorder.until('the second', () => recorder.ups.length === 2)
@@ -368,7 +361,8 @@ describe('names', () => {
     n1.setAddress('n2', n2.address)
     n2.send('n1', numbered(1))
     await recorder.until('n2 is heard', () => hasPayloadFrom('n2'))
-    await unauthenticated({ from: 'n2', listens: true }, numbered(9)).closed
+
+    await dialRaw({ from: 'n2', listens: true }, numbered(9)).closed
     dial('n2', ANN_LOGIN)
     await recorder.until('ann is refused', () =>
       reasons().some((reason) => /connects as a server/.test(reason)),
@@ -383,6 +377,7 @@ describe('names', () => {
     const ann = dial('client-1', ANN_LOGIN)
     const bob = dial('client-2', BOB_LOGIN)
     await recorder.until('both', () => recorder.ups.length === 2)
+
     userDirectory.remove('ann')
     await ann.recorder.until('ann is out', () => ann.recorder.downs.length === 1)
     expect(recorder.downs.map(({ peer }) => peer)).toEqual(['client-1'])

@@ -1,6 +1,6 @@
 import { type AddressInfo, connect, createServer, type Server, type Socket } from 'node:net'
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest'
-import { encodeFrame, encodeHello, FrameSplitter } from '../../protocol/frame.ts'
+import { encodeFrame, encodeHello, FrameSplitter, type Hello } from '../../protocol/frame.ts'
 import type { Transport } from '../../protocol/transport.ts'
 import { SUPPORTED_PROTOCOL_VERSIONS } from '../../protocol/versions.ts'
 import { reconnectBackoffMs } from '../../transport/backoff.ts'
@@ -57,10 +57,61 @@ function openRawSocket(to: ListeningTransport): { socket: Socket; ended: Promise
   return { socket, ended }
 }
 
-const helloFrame = (from: string, to = 'n1', cluster = 'test') =>
+const helloFrame = (from: string, overrides: Partial<Hello> = {}) =>
   encodeFrame(
-    encodeHello({ from, to, cluster, listens: false, auth: 'none', versions: SUPPORTED_PROTOCOL_VERSIONS }),
+    encodeHello({
+      from,
+      to: 'n1',
+      cluster: 'test',
+      listens: false,
+      auth: 'none',
+      versions: SUPPORTED_PROTOCOL_VERSIONS,
+      ...overrides,
+    }),
   )
+
+/** Starts a server that accepts connections and sends nothing. */
+async function silentServer(onSocket: (socket: Socket) => void = () => {}) {
+  const sockets = new Set<Socket>()
+  const server: Server = createServer((socket) => {
+    sockets.add(socket)
+    socket.on('error', () => {})
+    onSocket(socket)
+  })
+  await new Promise<void>((resolve) => server.listen({ host: '127.0.0.1', port: 0 }, resolve))
+  open.push({
+    close: () => {
+      for (const socket of sockets) socket.destroy()
+      return new Promise<void>((resolve) => server.close(() => resolve()))
+    },
+  })
+  return { host: '127.0.0.1', port: (server.address() as AddressInfo).port }
+}
+
+/** Starts a server that sends n1's hello, and counts its reads from the socket. */
+async function countingServer() {
+  const received = { reads: 0, bytes: 0 }
+  const address = await silentServer((socket) => {
+    socket.write(helloFrame('n1', { to: '', listens: true }))
+    socket.on('data', (chunk) => {
+      received.reads++
+      received.bytes += chunk.length
+    })
+  })
+  return { address, received }
+}
+
+function readPayloads(socket: Socket, count: number): Promise<Uint8Array[]> {
+  const splitter = new FrameSplitter(1024)
+  const payloads: Uint8Array[] = []
+  return new Promise((resolve) => {
+    socket.on('data', (chunk) => {
+      splitter.push(chunk)
+      for (let payload = splitter.next(); payload !== null; payload = splitter.next()) payloads.push(payload)
+      if (payloads.length === count) resolve(payloads)
+    })
+  })
+}
 
 describe('an unauthenticated client at the listener of tcp', () => {
   let recorder: EventRecorder
@@ -90,27 +141,15 @@ describe('an unauthenticated client at the listener of tcp', () => {
   const cases: Record<string, { bytes: Uint8Array; reason: RegExp }> = {
     'http instead of a hello': { bytes: Buffer.from('GET / HTTP/1.1\r\n\r\n'), reason: /frame of \d+ bytes/ },
     'a short frame that is not a hello': { bytes: encodeFrame(numbered(7)), reason: /not a hello/ },
-    // Byte 4 of a hello is its newest version, and the last byte is its oldest.
     'another version': {
-      bytes: encodeFrame(
-        encodeHello({
-          from: 'x',
-          to: '',
-          cluster: 'test',
-          listens: false,
-          auth: 'none',
-          versions: SUPPORTED_PROTOCOL_VERSIONS,
-        })
-          .with(4, 4)
-          .with(-1, 4),
-      ),
+      bytes: helloFrame('x', { to: '', versions: { oldest: 4, newest: 4 } }),
       reason: /no common protocol version: "x" speaks version 4/,
     },
-    'another cluster': { bytes: helloFrame('x', 'n1', 'other'), reason: /cluster "other"/ },
-    'a hello for another node': { bytes: helloFrame('x', 'n7'), reason: /wants to connect to "n7"/ },
+    'another cluster': { bytes: helloFrame('x', { cluster: 'other' }), reason: /cluster "other"/ },
+    'a hello for another node': { bytes: helloFrame('x', { to: 'n7' }), reason: /wants to connect to "n7"/ },
     'a hello without a usable id': { bytes: helloFrame('a b'), reason: /sent an invalid id/ },
     'a frame above the limit after a good hello': {
-      bytes: Buffer.concat([helloFrame('x'), Uint8Array.of(0, 0, 4, 0), new Uint8Array(1024)]),
+      bytes: Buffer.concat([helloFrame('x'), encodeFrame(new Uint8Array(1024))]),
       reason: /frame of 1024 bytes; at most 1000/,
     },
   }
@@ -156,6 +195,7 @@ describe('tcp links', () => {
     const { socket } = openRawSocket(n1)
     socket.write(helloFrame('lazy'))
     await recorder.until('it is there', () => recorder.ups.includes('lazy'))
+
     socket.pause()
     let sentBytes = 0
     const payload = new Uint8Array(100_000)
@@ -176,24 +216,17 @@ describe('tcp links', () => {
     first.socket.resume()
     first.socket.write(helloFrame('twin'))
     await recorder.until('the first', () => recorder.ups.length === 1)
+
     const second = openRawSocket(n1)
     second.socket.write(helloFrame('twin'))
     await first.ended
     await recorder.until('the second', () => recorder.ups.length === 2)
     expect(recorder.downs).toEqual([{ peer: 'twin', reason: 'replaced by a newer connection' }])
-    const splitter = new FrameSplitter(1024)
-    const payloads: Uint8Array[] = []
-    const answered = new Promise<void>((resolve) => {
-      second.socket.on('data', (chunk) => {
-        splitter.push(chunk)
-        for (let payload = splitter.next(); payload !== null; payload = splitter.next())
-          payloads.push(payload)
-        if (payloads.length === 2) resolve()
-      })
-    })
+
+    const answered = readPayloads(second.socket, 2)
     expect(n1.send('twin', numbered(3))).toBe(true)
-    await answered
-    expect(numberOf(payloads[1] ?? numbered(0))).toBe(3) // The payload at index 0 is n1's handshake (hello).
+    const [_hello, answer] = await answered
+    expect(answer && numberOf(answer)).toBe(3)
   })
 
   test('an alias reaches any server at its address, and an id reaches only its owner', async () => {
@@ -245,7 +278,7 @@ describe('tcp links', () => {
 
   test('each send to a closed port causes a dial, whose failure is reported', async () => {
     const closed = await silentServer()
-    await open.pop()?.close()
+    await open.pop()?.close() // stops that server, and leaves its port unused
     const recorder = new EventRecorder()
     const client = dial('client-1', recorder)
     client.setAddress('n1', closed)
@@ -277,20 +310,23 @@ describe('tcp links', () => {
   })
 
   test('the payloads of one iteration share one write to the socket', async () => {
-    const { address, reads } = await countingServer()
+    const { address, received } = await countingServer()
     const helloBytes = helloFrame('client-1').length
     const recorder = new EventRecorder()
     const client = dial('client-1', recorder)
     client.setAddress('n1', address)
-    const received = async (frames: number) => {
-      // Wait up to a minute for the frames. Each has 8 bytes: a header of 4, and a number of 4.
-      for (let n = 0; n < 12_000 && sum(reads) < helloBytes + 8 * frames; n++) await pause(5)
-      return reads.length
-    }
+    const frameBytes = encodeFrame(numbered(0)).length
+    const waitForFrames = (count: number) =>
+      expect
+        .poll(() => received.bytes, { interval: 5, timeout: 60_000 })
+        .toBeGreaterThanOrEqual(helloBytes + count * frameBytes)
     client.send('n1', numbered(0))
-    const before = await received(1)
+    await waitForFrames(1)
+    const readsBefore = received.reads
+
     for (let n = 0; n < 500; n++) client.send('n1', numbered(n))
-    expect(await received(501)).toBe(before + 1)
+    await waitForFrames(501)
+    expect(received.reads).toBe(readsBefore + 1)
   })
 })
 
@@ -301,45 +337,3 @@ test('the backoff is zero at first, and then doubles from 50 ms to 1 s, with hal
   ])
   expect(reconnectBackoffMs(100, 0.999)).toBeLessThanOrEqual(1000)
 })
-
-const pause = (ms: number) => new Promise((resolve) => setTimeout(resolve, ms))
-const sum = (numbers: readonly number[]) => numbers.reduce((total, n) => total + n, 0)
-
-/** Starts a server that accepts connections and sends nothing. */
-async function silentServer(onSocket: (socket: Socket) => void = () => {}) {
-  const sockets = new Set<Socket>()
-  const server: Server = createServer((socket) => {
-    sockets.add(socket)
-    socket.on('error', () => {})
-    onSocket(socket)
-  })
-  await new Promise<void>((resolve) => server.listen({ host: '127.0.0.1', port: 0 }, resolve))
-  open.push({
-    close: () => {
-      for (const socket of sockets) socket.destroy()
-      return new Promise<void>((resolve) => server.close(() => resolve()))
-    },
-  })
-  return { host: '127.0.0.1', port: (server.address() as AddressInfo).port }
-}
-
-/** Starts a server that sends n1's hello, and records the size of every read. */
-async function countingServer() {
-  const reads: number[] = []
-  const address = await silentServer((socket) => {
-    socket.write(
-      encodeFrame(
-        encodeHello({
-          from: 'n1',
-          to: '',
-          cluster: 'test',
-          listens: true,
-          auth: 'none',
-          versions: SUPPORTED_PROTOCOL_VERSIONS,
-        }),
-      ),
-    )
-    socket.on('data', (chunk) => reads.push(chunk.length))
-  })
-  return { address, reads }
-}

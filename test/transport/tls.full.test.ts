@@ -99,14 +99,18 @@ describe('links over TLS', () => {
     const digest = createHash('sha256')
     const expected = createHash('sha256')
     const PAYLOADS = 600
+    // The sizes lie around the two thresholds that decide whether a payload is copied or written directly.
+    const sizes = [7, 300, 5000, 32 * 1024, 33 * 1024, 90_000]
+
     for (let i = 0; i < PAYLOADS; i++) {
-      // The sizes lie around the two thresholds that decide whether a payload is copied or written directly.
-      const payload = new Uint8Array([7, 300, 5000, 32 * 1024, 33 * 1024, 90_000][i % 6] ?? 0).fill(i)
+      const payload = new Uint8Array(sizes[i % sizes.length] ?? 0).fill(i)
       expected.update(payload)
       n1.send('client-1', payload)
+      // Vary how many payloads share one write, and one iteration of the event loop.
       if (i % 7 === 0) n1.flush()
       if (i % 50 === 0) await new Promise(setImmediate)
     }
+
     await client.recorder.until('all of them', () => client.recorder.payloads.length === PAYLOADS)
     for (const { payload } of client.recorder.payloads) digest.update(payload)
     expect(digest.digest('hex')).toBe(expected.digest('hex'))
@@ -116,16 +120,22 @@ describe('links over TLS', () => {
   test('two servers prove inside TLS that they are of the cluster', async () => {
     const proof = createLinkAuthentication(new ClusterSecret(Buffer.from('a secret of sixteen bytes')), null)
     const recorders = { n1: new EventRecorder(), n2: new EventRecorder() }
-    const [n1, n2] = await Promise.all(
-      (['n1', 'n2'] as const).map(async (self) => {
-        const secure = new ProcessTlsCertificates(files({ mutual: true }), log)
-        const at = { self, cluster: 'test', host: '127.0.0.1', port: 0 }
-        const transport = await openTcpServerTransport({ ...at, events: recorders[self], secure, ...proof })
-        open.push(secure, transport)
-        return transport
-      }),
-    )
-    if (n1 === undefined || n2 === undefined) throw new Error('two were opened')
+    const openMember = async (self: 'n1' | 'n2') => {
+      const secure = new ProcessTlsCertificates(files({ mutual: true }), log)
+      const transport = await openTcpServerTransport({
+        self,
+        cluster: 'test',
+        host: '127.0.0.1',
+        port: 0,
+        events: recorders[self],
+        secure,
+        ...proof,
+      })
+      open.push(secure, transport)
+      return transport
+    }
+    const [n1, n2] = await Promise.all([openMember('n1'), openMember('n2')])
+
     n1.setAddress('n2', n2.address)
     n2.setAddress('n1', n1.address)
     n1.send('n2', numbered(1))
@@ -153,15 +163,18 @@ describe('links over TLS', () => {
     await recorder.until('the payload', () => recorder.payloads.length === 1)
   })
 
-  test('if only one side uses TLS, the error says so', async () => {
+  test('if only the server uses TLS, the error says so', async () => {
     const secure = await listen(files(), recorder)
     const plain = dial(secure, null)
     await plain.recorder.until('a refusal', () => plain.recorder.refusals.length > 0)
     expect(plain.recorder.refusals[0]?.reason).toMatch(/the server speaks TLS: .* give --tls-ca/)
     await expect.poll(logged).toMatch(/it does not speak TLS, but this port does/)
-    const open = await listen(null, recorder)
-    const client = dial(open, TRUSTING)
-    await client.recorder.until('an end', () => client.recorder.downs.length > 0)
+  })
+
+  test('if only the client uses TLS, the error says so', async () => {
+    const plainServer = await listen(null, recorder)
+    const client = dial(plainServer, TRUSTING)
+    await client.recorder.until('the link breaks', () => client.recorder.downs.length > 0)
     expect(client.recorder.downs[0]?.reason).toMatch(/does not speak TLS/)
     await recorder.until('a line about it', () =>
       recorder.errors.some(({ reason }) => /uses TLS/.test(reason)),
@@ -171,10 +184,11 @@ describe('links over TLS', () => {
   test('with --tls-mutual no client is accepted without a certificate of the CA', async () => {
     const n1 = await listen(files({ mutual: true }), recorder)
     const [none, foreign] = [dial(n1, TRUSTING), dial(n1, { ...TRUSTING, ...pemOf(FOREIGN) })]
-    await none.recorder.until('an end', () => none.recorder.downs.length > 0)
-    await foreign.recorder.until('an end', () => foreign.recorder.downs.length > 0)
+    await none.recorder.until('the link breaks', () => none.recorder.downs.length > 0)
+    await foreign.recorder.until('the link breaks', () => foreign.recorder.downs.length > 0)
     expect(none.recorder.downs[0]?.reason).toMatch(/asks for a certificate/)
     expect(recorder.payloads).toEqual([])
+
     dial(n1, { ...TRUSTING, ...pemOf(MEMBER) })
     await recorder.until('the payload', () => recorder.payloads.length === 1)
   })
@@ -210,9 +224,11 @@ describe('certificates', () => {
     const client = dial(n1, TRUSTING)
     await recorder.until('the payload', () => recorder.payloads.length === 1)
     expect(await commonNameAt(n1)).toBe('n1')
+
     install(NEWER)
     n1.tls?.reload()
     expect(await commonNameAt(n1)).toBe('n1-newer')
+
     copyFileSync(MEMBER.key, key)
     n1.tls?.reload()
     expect(logged()).toMatch(/certificates could not be reloaded.*does not belong to/)

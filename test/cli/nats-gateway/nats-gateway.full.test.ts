@@ -15,7 +15,7 @@ let broker: NatsServer
 let cluster: FakeCluster
 let client: Client
 let gateway: NatsGateway
-let plain: NatsConnection
+let nats: NatsConnection
 const logLines: string[] = []
 
 beforeAll(async () => {
@@ -37,11 +37,11 @@ beforeAll(async () => {
     feed: true,
     logger,
   })
-  plain = await connect({ servers: broker.url, reconnectTimeWait: 50 })
+  nats = await connect({ servers: broker.url, reconnectTimeWait: 50 })
 })
 
 afterAll(async () => {
-  await plain?.close()
+  await nats?.close()
   await gateway?.close()
   await client?.close()
   await broker?.dispose()
@@ -49,37 +49,47 @@ afterAll(async () => {
 
 const jsonOf = (message: Msg) => JSON.parse(message.string()) as Record<string, unknown>
 
-const ask = async (name: string, request: unknown, timeout = 60_000) =>
-  jsonOf(await plain.request(`catenary.main.kv.${name}`, JSON.stringify(request), { timeout }))
+const callGateway = async (name: string, request: unknown, timeout = 60_000) =>
+  jsonOf(await nats.request(`catenary.main.kv.${name}`, JSON.stringify(request), { timeout }))
 
 test('the gateway serves get, put, delete, cas and incr', async () => {
-  expect(await ask('get', { key: 'a' })).toEqual({ found: false })
-  const put = await ask('put', { key: 'a', value: 'one' })
+  expect(await callGateway('get', { key: 'a' })).toEqual({ found: false })
+  const put = await callGateway('put', { key: 'a', value: 'one' })
   expect(put).toEqual({ applied: true, version: expect.any(Number) })
   const { version } = put as { version: number }
-  expect(await ask('get', { key: 'a' })).toEqual({ found: true, value: 'one', version, committed: true })
-  expect(await ask('put', { key: 'a', value: 'two', ifAbsent: true })).toMatchObject({
+  expect(await callGateway('get', { key: 'a' })).toEqual({
+    found: true,
+    value: 'one',
+    version,
+    committed: true,
+  })
+  expect(await callGateway('put', { key: 'a', value: 'two', ifAbsent: true })).toMatchObject({
     applied: false,
     current: { value: 'one', version },
   })
-  expect(await ask('cas', { key: 'a', expected: 'one', value: 'two' })).toMatchObject({ applied: true })
-  expect(await ask('cas', { key: 'a', expectedVersion: version, value: null })).toMatchObject({
+
+  expect(await callGateway('cas', { key: 'a', expected: 'one', value: 'two' })).toMatchObject({
+    applied: true,
+  })
+  expect(await callGateway('cas', { key: 'a', expectedVersion: version, value: null })).toMatchObject({
     applied: false,
   })
-  expect(await ask('cas', { key: 'b', expected: null, valueBase64: '/w==' })).toMatchObject({ applied: true })
-  expect(await ask('get', { keys: ['a', 'b', 'c'] })).toMatchObject({
+  expect(await callGateway('cas', { key: 'b', expected: null, valueBase64: '/w==' })).toMatchObject({
+    applied: true,
+  })
+  expect(await callGateway('get', { keys: ['a', 'b', 'c'] })).toMatchObject({
     values: [
       { key: 'a', value: 'two' },
       { key: 'b', valueBase64: '/w==' },
       { key: 'c', found: false },
     ],
   })
-  expect([await ask('incr', { key: 'n' }), await ask('incr', { key: 'n', by: 41 })]).toEqual([
-    { value: 1 },
-    { value: 42 },
-  ])
-  expect(await ask('delete', { key: 'a' })).toMatchObject({ applied: true })
-  expect(await ask('get', { key: 'a', consistency: 'eventual' })).toEqual({ found: false })
+
+  expect(await callGateway('incr', { key: 'n' })).toEqual({ value: 1 })
+  expect(await callGateway('incr', { key: 'n', by: 41 })).toEqual({ value: 42 })
+
+  expect(await callGateway('delete', { key: 'a' })).toMatchObject({ applied: true })
+  expect(await callGateway('get', { key: 'a', consistency: 'eventual' })).toEqual({ found: false })
 })
 
 test('a bad request gets an error in the form that NATS tools expect, and as JSON', async () => {
@@ -99,19 +109,22 @@ test('a bad request gets an error in the form that NATS tools expect, and as JSO
     ['put', Buffer.from('{"key":"k","value":"\xe9"}', 'latin1'), 'BAD_ARGUMENT', /not UTF-8/],
   ] as const
   for (const [name, request, code, message] of cases) {
-    const answer = await plain.request(`catenary.main.kv.${name}`, request, { timeout: 60_000 })
+    const answer = await nats.request(`catenary.main.kv.${name}`, request, { timeout: 60_000 })
     expect(answer.headers?.get('Nats-Service-Error')).toMatch(message)
     expect(jsonOf(answer)).toEqual({
       error: { code, message: expect.stringMatching(message), outcome: 'definite' },
     })
   }
-  await ask('put', { key: 'text', value: 'x' })
-  expect(await ask('incr', { key: 'text' })).toMatchObject({ error: { code: 'NOT_A_NUMBER' } })
+})
+
+test('an error of the store reaches the caller with its code', async () => {
+  await callGateway('put', { key: 'text', value: 'x' })
+  expect(await callGateway('incr', { key: 'text' })).toMatchObject({ error: { code: 'NOT_A_NUMBER' } })
 })
 
 test('the gateway is a NATS micro service that tools can list', async () => {
   const found = []
-  for await (const info of await plain.services
+  for await (const info of await nats.services
     .client({ strategy: RequestStrategy.Timer, maxWait: 300 })
     .info('catenary-main'))
     found.push(info)
@@ -121,24 +134,27 @@ test('the gateway is a NATS micro service that tools can list', async () => {
 
 test('changes can be read page by page, and are published as they happen', async () => {
   const heard: { id: string; change: unknown }[] = []
-  const published = plain.subscribe('catenary.main.feed.>', {
+  const published = nats.subscribe('catenary.main.feed.>', {
     callback: (_, message) =>
       heard.push({ id: message.headers?.get('Nats-Msg-Id') ?? '', change: jsonOf(message) }),
   })
-  await plain.flush()
-  const { positions } = await ask('changes', { prefix: 'feed:', waitMs: 20 })
-  await ask('put', { key: 'feed:1', value: 'x' })
-  await ask('put', { key: 'other', value: 'y' })
-  await ask('delete', { key: 'feed:1' })
-  const page = await ask('changes', { prefix: 'feed:', from: positions, waitMs: 500 })
+  await nats.flush()
+
+  const { positions } = await callGateway('changes', { prefix: 'feed:', waitMs: 20 })
+  await callGateway('put', { key: 'feed:1', value: 'x' })
+  await callGateway('put', { key: 'other', value: 'y' })
+  await callGateway('delete', { key: 'feed:1' })
+
+  const page = await callGateway('changes', { prefix: 'feed:', from: positions, waitMs: 500 })
   expect(page['changes']).toEqual([
     { chain: 'c0', seq: expect.any(Number), key: 'feed:1', value: 'x' },
     { chain: 'c0', seq: expect.any(Number), key: 'feed:1', deleted: true },
   ])
-  expect(await ask('changes', { prefix: 'feed:', from: page['positions'], waitMs: 20 })).toEqual({
+  expect(await callGateway('changes', { prefix: 'feed:', from: page['positions'], waitMs: 20 })).toEqual({
     changes: [],
     positions: page['positions'],
   })
+
   await expect.poll(() => heard.length).toBeGreaterThanOrEqual(3)
   const [first] = page['changes'] as { seq: number }[]
   // A message id consists of the cluster id, the chain, the epoch, the seq and the index of the change.
@@ -147,16 +163,16 @@ test('changes can be read page by page, and are published as they happen', async
 })
 
 test('values that the broker does not carry are left out of changes, and refused to get', async () => {
-  const { positions } = await ask('changes', { prefix: 'long', waitMs: 20 })
+  const { positions } = await callGateway('changes', { prefix: 'long', waitMs: 20 })
   await client.put('long', 'x'.repeat(2_000_000))
-  expect(await ask('get', { key: 'long' })).toMatchObject({ error: { code: 'TOO_LARGE' } })
-  const { changes } = await ask('changes', { prefix: 'long', from: positions, waitMs: 500 })
+  expect(await callGateway('get', { key: 'long' })).toMatchObject({ error: { code: 'TOO_LARGE' } })
+  const { changes } = await callGateway('changes', { prefix: 'long', from: positions, waitMs: 500 })
   expect(changes).toEqual([{ chain: 'c0', seq: expect.any(Number), key: 'long', valueOmitted: true }])
 })
 
 test('the gateway serves again after a restart of the broker', async () => {
   await broker.restart()
-  await expect.poll(() => ask('incr', { key: 'after' }, 300).catch(() => null)).not.toBeNull()
+  await expect.poll(() => callGateway('incr', { key: 'after' }, 300).catch(() => null)).not.toBeNull()
   expect(logLines).toContain('connected to a broker again')
 })
 
@@ -165,14 +181,14 @@ test('a gateway that reaches no server does not answer that nothing has changed'
   onTestFinished(() => {
     cluster.intercept = () => null
   })
-  expect(await ask('changes', { prefix: 'quiet', waitMs: 0 })).toMatchObject({
+  expect(await callGateway('changes', { prefix: 'quiet', waitMs: 0 })).toMatchObject({
     error: { code: 'TIMEOUT' },
   })
 })
 
 test('subscribers of the feed are told of a gap', async () => {
-  const gaps = plain.subscribe('catenary.main.feed.gap', { max: 1 })
-  await plain.flush()
+  const gaps = nats.subscribe('catenary.main.feed.gap', { max: 1 })
+  await nats.flush()
   const failure = { type: 'failure', code: 'POSITION_LOST', message: 'the log is gone' } as const
   cluster.intercept = (_, message) =>
     message.type === 'changes' && message.command.after !== null && gaps.getReceived() === 0
@@ -184,6 +200,8 @@ test('subscribers of the feed are told of a gap', async () => {
 
 test('requests that wait for changes do not block other requests', async () => {
   const request = JSON.stringify({ prefix: 'nothing', waitMs: 30_000 })
-  for (let i = 0; i < 1100; i++) plain.publish('catenary.main.kv.changes', request, { reply: 'nobody' })
-  expect(await ask('get', { key: 'a' })).toEqual({ found: false })
+  const waitingRequestCount = 1100
+  for (let i = 0; i < waitingRequestCount; i++)
+    nats.publish('catenary.main.kv.changes', request, { reply: 'nobody' })
+  expect(await callGateway('get', { key: 'a' })).toEqual({ found: false })
 })

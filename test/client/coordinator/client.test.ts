@@ -21,6 +21,11 @@ import { bytes, FakeMember, PASSWORD, stat, text } from './fake-member.ts'
 
 useCountedTime()
 
+/** ZooKeeper reserves this xid for setting watches again. */
+const SET_WATCHES_XID = -8
+const ANY_VERSION = -1
+const SESSION_EXPIRED = { timeoutMs: 0, sessionId: 0n }
+
 let members: FakeMember[]
 let clients: CoordinatorClient[]
 beforeEach(async () => {
@@ -107,7 +112,8 @@ describe('requests', () => {
     const children = await connection.next('getChildren')
     const remove = await connection.next('delete')
     const sync = await connection.next('sync')
-    expect(remove.request.version).toBe(-1)
+    expect(remove.request.version).toBe(ANY_VERSION)
+
     connection.inOnePiece(() => {
       connection.reply(create.xid, 10, { type: 'create', path: '/a0000000007' })
       connection.reply(set.xid, 11, { type: 'setData', stat: stat(5) })
@@ -167,9 +173,12 @@ describe('requests', () => {
       { type: 'delete', path: '/d' },
       { type: 'delete', path: '/e' },
     ])
-    const again = await connection.next('multi')
+    const badRequest = await connection.next('multi')
     const errors = [ZK_ERRORS.Ok, ZK_ERRORS.BadVersion, ZK_ERRORS.RuntimeInconsistency]
-    connection.reply(again.xid, 5, { type: 'multi', results: errors.map((err) => ({ type: 'error', err })) })
+    connection.reply(badRequest.xid, 5, {
+      type: 'multi',
+      results: errors.map((err) => ({ type: 'error', err })),
+    })
     await expect(bad).rejects.toEqual(errorWithCode('BAD_VERSION', { index: 1 }))
   })
 
@@ -215,6 +224,7 @@ describe('a broken connection', () => {
     await one.next('setData')
     one.destroy()
     await expect(lost).rejects.toEqual(errorWithCode('CONNECTION_LOSS', { outcome: 'indefinite' }))
+
     const later = client.setData('/a', 'y')
     const two = await firstMember().accept({ sessionId: 77n })
     expect(await two.connectRequest).toMatchObject({ sessionId: 77n, lastZxidSeen: 42, password: PASSWORD })
@@ -240,19 +250,21 @@ describe('a broken connection', () => {
     await Promise.all(asked)
     one.notify(WATCH_EVENT_TYPES.dataChanged, '/there')
     await expect.poll(() => events).toEqual(['data-changed /there'])
+
     one.destroy()
     await untilState(client, 'disconnected')
     const next = client.exists('/later')
     const two = await firstMember().accept()
     const { xid, request } = await two.next('setWatches')
-    // ZooKeeper reserves the xid -8 for setting watches again.
-    expect(xid).toBe(-8)
+    expect(xid).toBe(SET_WATCHES_XID)
     expect(request).toMatchObject({ relativeZxid: 9, data: ['/data'], exist: ['/missing'], child: ['/dir'] })
+
     two.notify(WATCH_EVENT_TYPES.created, '/missing')
-    two.reply(-8, 9, { type: 'setWatches' })
+    two.reply(SET_WATCHES_XID, 9, { type: 'setWatches' })
     two.fail((await two.next('exists')).xid, 10, 'NoNode')
     await next
     expect(events).toEqual(['data-changed /there', 'created /missing'])
+
     two.destroy()
     const three = await firstMember().accept()
     expect((await three.next('setWatches')).request).toMatchObject({
@@ -357,10 +369,11 @@ describe('an expired session', () => {
     await untilState(client, 'disconnected')
     const waiting = client.delete('/a')
     const refused = expect(waiting).rejects.toEqual(errorWithCode('SESSION_EXPIRED', { outcome: 'definite' }))
-    await firstMember().accept({ timeoutMs: 0, sessionId: 0n })
+    await firstMember().accept(SESSION_EXPIRED)
     await refused
     expect(client.state).toBe('expired')
     await expect(client.delete('/a')).rejects.toEqual(errorWithCode('SESSION_EXPIRED'))
+
     client.renew()
     const later = client.delete('/b')
     const two = await firstMember().accept({ sessionId: 9n })
@@ -374,7 +387,8 @@ describe('an expired session', () => {
     const client = open({ renewExpired: true })
     const states: CoordinatorState[] = []
     client.onState((state) => states.push(state))
-    ;(await firstMember().accept()).destroy()
+    const one = await firstMember().accept()
+    one.destroy()
     await firstMember().accept({ timeoutMs: -1, sessionId: 0n })
     const two = await firstMember().accept()
     expect((await two.connectRequest).sessionId).toBe(0n)
@@ -392,20 +406,24 @@ describe('subscriptions', () => {
     one.fail((await one.next('getData')).xid, 1, 'NoNode')
     one.fail((await one.next('exists')).xid, 1, 'NoNode')
     await expect.poll(() => seen).toEqual([null])
+
     one.notify(WATCH_EVENT_TYPES.created, '/a')
     one.reply((await one.next('getData')).xid, 2, { type: 'getData', data: bytes('v1'), stat: stat() })
     await expect.poll(() => seen).toEqual([null, 'v1'])
+
     one.notify(WATCH_EVENT_TYPES.dataChanged, '/a')
     await one.next('getData')
     one.destroy()
     const two = await firstMember().accept()
     two.reply((await two.next('getData')).xid, 4, { type: 'getData', data: bytes('v2'), stat: stat() })
     await expect.poll(() => seen).toEqual([null, 'v1', 'v2'])
+
     two.destroy()
-    await firstMember().accept({ timeoutMs: 0, sessionId: 0n })
+    await firstMember().accept(SESSION_EXPIRED)
     const three = await firstMember().accept()
     three.reply((await three.next('getData')).xid, 5, { type: 'getData', data: bytes('v3'), stat: stat() })
     await expect.poll(() => seen).toEqual([null, 'v1', 'v2', 'v3'])
+
     stop()
     three.notify(WATCH_EVENT_TYPES.dataChanged, '/a')
     const synced = client.sync()
@@ -421,6 +439,7 @@ describe('subscriptions', () => {
     const one = await firstMember().accept()
     one.reply((await one.next('getChildren')).xid, 1, { type: 'getChildren', children: ['b', 'a'] })
     await expect.poll(() => seen).toEqual([['a', 'b']])
+
     one.notify(WATCH_EVENT_TYPES.childrenChanged, '/d')
     const second = await one.next('getChildren')
     one.reply(second.xid, 2, { type: 'getChildren', children: ['c'] })

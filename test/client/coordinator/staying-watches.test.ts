@@ -7,6 +7,9 @@ import { type FakeConnection, FakeMember } from './fake-member.ts'
 
 useCountedTime()
 
+/** ZooKeeper reserves this xid for setting watches again. */
+const SET_WATCHES_XID = -8
+
 let member: FakeMember
 let client: CoordinatorClient
 let events: string[]
@@ -23,7 +26,7 @@ afterEach(async () => {
 })
 
 /** Adds a persistent watch, which the coordinator confirms at zxid 9. Returns the function that stops it. */
-async function add(connection: FakeConnection, path: string, recursive: boolean) {
+async function addWatch(connection: FakeConnection, path: string, { recursive = false } = {}) {
   const added = client.addWatch(path, recordEvent, { recursive })
   const { xid, request } = await connection.next('addWatch')
   expect(request).toMatchObject({ path: path === '/' ? '/app' : `/app${path}`, mode: recursive ? 1 : 0 })
@@ -33,9 +36,9 @@ async function add(connection: FakeConnection, path: string, recursive: boolean)
 
 test('a persistent watch calls each callback once for every event', async () => {
   const connection = await member.accept()
-  await add(connection, '/p', false)
-  await add(connection, '/', true)
-  await add(connection, '/p', true)
+  await addWatch(connection, '/p')
+  await addWatch(connection, '/', { recursive: true })
+  await addWatch(connection, '/p', { recursive: true })
   const { created, childrenChanged, dataChanged } = WATCH_EVENT_TYPES
   for (const type of [created, dataChanged]) connection.notify(type, '/app/p')
   connection.notify(created, '/app/p/below')
@@ -60,29 +63,31 @@ test('a persistent watch calls each callback once for every event', async () => 
 
 test('a persistent watch is set again at the next member, until it is stopped', async () => {
   const one = await member.accept()
-  const stop = await add(one, '/p', false)
-  const stopDeep = await add(one, '/q', true)
+  const stop = await addWatch(one, '/p')
+  const stopRecursive = await addWatch(one, '/q', { recursive: true })
+
   one.destroy()
   const two = await member.accept()
   const { xid, request } = await two.next('setWatches2')
-  // ZooKeeper reserves the xid -8 for setting watches again.
-  expect(xid).toBe(-8)
+  expect(xid).toBe(SET_WATCHES_XID)
   expect(request).toMatchObject({
     relativeZxid: 9,
     data: [],
     persistent: ['/app/p'],
     persistentRecursive: ['/app/q'],
   })
-  two.reply(-8, 9, { type: 'setWatches2' })
+  two.reply(SET_WATCHES_XID, 9, { type: 'setWatches2' })
   two.notify(WATCH_EVENT_TYPES.created, '/app/q/n')
   await expect.poll(() => events).toEqual(['created /q/n'])
+
   stop()
-  stop()
+  stop() // A second call sends nothing.
   // ZooKeeper's watcher type 4 is a persistent watch, and 5 is a persistent recursive one.
   expect((await two.next('removeWatches')).request).toMatchObject({ path: '/app/p', watcherType: 4 })
-  stopDeep()
+  stopRecursive()
   expect((await two.next('removeWatches')).request).toMatchObject({ path: '/app/q', watcherType: 5 })
   two.notify(WATCH_EVENT_TYPES.created, '/app/q/n')
+
   two.destroy()
   const three = await member.accept()
   const later = client.sync('/')

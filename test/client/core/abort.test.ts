@@ -31,18 +31,30 @@ test('an aborted write that waits for its session is definite, and is never sent
   expect(driver.takeRequests()).toEqual([])
 })
 
-test('the abort of a write sends the write behind it, unless that is aborted too', () => {
-  for (const isAlsoAborted of [false, true]) {
-    const driver = Driver.inSession(map)
-    const first = driver.put()
-    driver.fails(driver.takeOne(), 'OVERLOADED')
-    const second = driver.put()
-    expect(driver.takeRequests()).toEqual([])
-    driver.abort(first, ...(isAlsoAborted ? [second] : []))
-    expect(driver.ending(first)).toBe('ABORTED definite')
-    expect(driver.ending(second)).toBe(isAlsoAborted ? 'ABORTED definite' : 'open')
-    expect(driver.takeRequests()).toHaveLength(isAlsoAborted ? 0 : 1)
-  }
+/** Makes a write that waits for its retry, and a second write that waits behind it. */
+function twoWaitingWrites() {
+  const driver = Driver.inSession(map)
+  const first = driver.put()
+  driver.fails(driver.takeOne(), 'OVERLOADED')
+  const second = driver.put()
+  expect(driver.takeRequests()).toEqual([])
+  return { driver, first, second }
+}
+
+test('the abort of a write sends the write behind it', () => {
+  const { driver, first, second } = twoWaitingWrites()
+  driver.abort(first)
+  expect(driver.ending(first)).toBe('ABORTED definite')
+  expect(driver.ending(second)).toBe('open')
+  expect(driver.takeRequests()).toHaveLength(1)
+})
+
+test('the abort of two waiting writes sends neither', () => {
+  const { driver, first, second } = twoWaitingWrites()
+  driver.abort(first, second)
+  expect(driver.ending(first)).toBe('ABORTED definite')
+  expect(driver.ending(second)).toBe('ABORTED definite')
+  expect(driver.takeRequests()).toHaveLength(0)
 })
 
 test('an aborted write is indefinite if its first attempt was sent, even if its retry can be withdrawn', () => {

@@ -1,7 +1,4 @@
-/**
- * A delegation is the right to cache a key. Here it is granted for 1,000 ms. The client subtracts a tenth and
- * 3 ms as a margin, so a key is still cached 896 ms after its read was sent, and no longer after 897 ms.
- */
+/** Tests the client's cache. A delegation is the right to cache a key for a limited time. */
 import { describe, expect, test } from 'vitest'
 import { asChainId, asKey } from '../../../protocol/ids.ts'
 import { fakeChain, fakeMap } from '../../support/fake-server.ts'
@@ -11,6 +8,10 @@ const chain = fakeChain({ chain: 'c0', servers: ['n1', 'n2', 'n3'] })
 const map = { ...fakeMap([chain]), delegates: true }
 const cache = { keysMax: 2, bytesMax: 1_000_000 }
 const delegation = { ms: 1_000, recalls: 0 }
+/** The client trusts that delegation for this long. It subtracts a tenth and 3 ms as a margin. */
+const TRUSTED_MS = 897
+/** The last moment at which a key is cached, counted from the sending of its read. */
+const LAST_HIT_MS = TRUSTED_MS - 1
 
 const cachingClient = (options: ConstructorParameters<typeof Driver>[0] = {}) =>
   Driver.knowing(map, { cache, ...options })
@@ -64,7 +65,7 @@ describe('a client that caches', () => {
     const sent = driver.takeOne()
     driver.nowMs += 500
     driver.answerRead(sent, { delegation })
-    driver.nowMs += 396
+    driver.nowMs += LAST_HIT_MS - 500
     expect(isCached(driver)).toBe(true)
     driver.nowMs += 1
     expect(isCached(driver)).toBe(false)
@@ -132,14 +133,14 @@ describe('a client that caches', () => {
 
   test('returns the least recently used key when it has too many', () => {
     const driver = cachingClient()
-    const [a, b] = [readAndCache(driver, 'a'), readAndCache(driver, 'b')]
+    readAndCache(driver, 'a')
+    const b = readAndCache(driver, 'b')
     expect(isCached(driver, 'a')).toBe(true)
     driver.get({ key: 'c' })
     const c = driver.takeOne()
     driver.answerRead(c, { delegation })
     expect(driver.takeOne()).toEqual({ to: b.to, message: returnedMessage(b.message.call, 'b') })
     expect(isCached(driver, 'a')).toBe(true)
-    expect(a.message.call).toBeGreaterThan(0)
   })
 
   test('renews all delegations of a replica with one read, as long as the cache is used', () => {
@@ -161,7 +162,7 @@ describe('a client that caches', () => {
     expect(driver.take()).toEqual([])
     driver.nowMs += 100
     driver.answerRead(refresh, { delegation })
-    driver.nowMs += 796
+    driver.nowMs += LAST_HIT_MS - 100
     expect(isCached(driver, 'b')).toBe(true)
     driver.nowMs += 1
     expect(isCached(driver, 'b')).toBe(false)
@@ -171,14 +172,14 @@ describe('a client that caches', () => {
     const driver = cachingClient()
     readAndCache(driver)
     readAndCache(driver, 'other') // only this key is read again to prolong the delegations
-    const useFor = (ms: number) => {
+    const staysCachedFor = (ms: number) => {
       for (const endMs = driver.nowMs + ms; driver.nowMs < endMs; driver.nowMs += 100) {
         if (!isCached(driver, 'other') || !isCached(driver)) return false
         for (const refresh of driver.take()) driver.answerRead(refresh, { delegation })
       }
       return true
     }
-    expect(useFor(5_000)).toBe(true)
+    expect(staysCachedFor(5_000)).toBe(true)
     expect(isCached(driver)).toBe(false)
   })
 
@@ -186,8 +187,8 @@ describe('a client that caches', () => {
     const driver = cachingClient()
     readAndCache(driver)
     readAndCache(driver, 'other')
-    driver.nowMs += 896
-    isCached(driver, 'other')
+    driver.nowMs += LAST_HIT_MS
+    driver.get({ key: 'other' }) // this hit sends a renewal
     const refresh = driver.takeOne()
     driver.nowMs += 1
     driver.answerRead(refresh, { delegation })
@@ -200,9 +201,9 @@ describe('a client that caches', () => {
     readAndCache(driver)
     readAndCache(driver, 'other')
     driver.nowMs += 500
-    isCached(driver, 'other')
+    driver.get({ key: 'other' }) // this hit sends a renewal
     driver.answerRead(driver.takeOne(), { delegation: { ms: 1_000, recalls: 1 } })
-    driver.nowMs += 396
+    driver.nowMs += LAST_HIT_MS - 500
     expect(isCached(driver)).toBe(true)
     expect(driver.take()).toEqual([])
     driver.nowMs += 1
@@ -251,42 +252,49 @@ describe('a client that caches', () => {
     expect(driver.take().map(({ to }) => to)).toEqual(['n1', 'n1', 'n1'])
   })
 
-  test.each(['its policy prefers another replica', 'the head is distant'])(
-    'does not wait for the head if %s, and fills its cache meanwhile',
-    (reason) => {
-      const driver = cachingClient({ draw: () => 0.5 })
-      const policy = reason === 'the head is distant' ? 'nearest' : 'tail'
-      for (const [server, ms] of Object.entries({ n1: 80, n2: 2, n3: 1 }))
-        driver.state.health.answered(server, ms)
-      const id = driver.get({ policy })
-      const [fill, read] = driver.take() as [Sent, Sent]
-      expect(fill).toMatchObject({ to: 'n1', message: { delegate: true } })
-      expect(read.message).not.toHaveProperty('delegate')
-      driver.answerRead(read)
-      expect(driver.ending(id)).toBe('values')
-      driver.answerRead(fill, { delegation, at: 7 })
-      expect(isCached(driver)).toBe(true)
-      driver.get({ consistency: { type: 'eventual' } })
-      expect(driver.takeOne().message).toMatchObject({ options: { atLeast: 7 } })
-    },
-  )
+  test.each([
+    ['its policy prefers another replica', 'tail'],
+    ['the head is distant', 'nearest'],
+  ] as const)('does not wait for the head if %s, and fills its cache meanwhile', (_, policy) => {
+    const driver = cachingClient({ draw: () => 0.5 })
+    for (const [server, ms] of Object.entries({ n1: 80, n2: 2, n3: 1 }))
+      driver.state.health.answered(server, ms)
+    const id = driver.get({ policy })
+    const [fill, read] = driver.take() as [Sent, Sent]
+    expect(fill).toMatchObject({ to: 'n1', message: { delegate: true } })
+    expect(read.message).not.toHaveProperty('delegate')
+    driver.answerRead(read)
+    expect(driver.ending(id)).toBe('values')
+    driver.answerRead(fill, { delegation, at: 7 })
+    expect(isCached(driver)).toBe(true)
+    driver.get({ consistency: { type: 'eventual' } })
+    expect(driver.takeOne().message).toMatchObject({ options: { atLeast: 7 } })
+  })
 
   test('spreads its misses over the replicas while the cache does not pay off, and returns to the head when it does', () => {
     const driver = cachingClient()
-    const countDelegationRequests = (keys: readonly string[]) =>
-      keys.filter((key) => {
+    /** Reads the keys, and returns how many of the reads have asked for a delegation. */
+    function readAll(keys: readonly string[]): number {
+      let delegationRequests = 0
+      for (const key of keys) {
         driver.get({ key })
         const sent = driver.take().find(({ message }) => message.type === 'read')
-        const asks = sent !== undefined && 'delegate' in sent.message
-        if (sent !== undefined) driver.answerRead(sent, asks ? { delegation } : {})
-        return asks
-      }).length
-    const distinct = (from: number) => Array.from({ length: 1700 }, (_, i) => `key${from + i}`)
-    countDelegationRequests(distinct(0))
+        if (sent === undefined) continue // a cache hit
+        const wantsDelegation = 'delegate' in sent.message
+        driver.answerRead(sent, wantsDelegation ? { delegation } : {})
+        if (wantsDelegation) delegationRequests++
+      }
+      return delegationRequests
+    }
+    const distinctKeys = (from: number) => Array.from({ length: 1700 }, (_, i) => `key${from + i}`)
+
     // Without hits, one read asks for a delegation after every 16 that do not: 100 of 1,700.
-    expect(countDelegationRequests(distinct(2000))).toBe(100)
-    countDelegationRequests(new Array(100).fill('hot'))
-    expect(countDelegationRequests(['a', 'b', 'c'])).toBe(3)
+    readAll(distinctKeys(0))
+    expect(readAll(distinctKeys(2000))).toBe(100)
+
+    // After many hits, every miss asks again.
+    readAll(new Array(100).fill('hot'))
+    expect(readAll(['a', 'b', 'c'])).toBe(3)
   })
 
   test('returns everything when it is closed', () => {

@@ -1,12 +1,17 @@
-/**
- * A client sends the reads of a mostly dirty key to the tail, n3. The tests count how many of 96 reads go
- * there. Evenly spread reads give 32. For a hot key, one read in 16 is a probe that makes the opposite
- * choice, so 6 of the 96 are probes.
- */
+/** A client sends the reads of a mostly dirty key to the tail, n3. The tests count the reads that go there. */
 import { expect, test } from 'vitest'
 import { asServerId } from '../../../protocol/ids.ts'
 import { fakeChain, fakeMap } from '../../support/fake-server.ts'
 import { Driver } from './driver.ts'
+
+const READS = 200
+/** Only the last reads are counted, when the client has adapted. */
+const COUNTED = 96
+/** The tail's share if the reads are spread over the three replicas. */
+const EVEN_SHARE = COUNTED / 3
+/** One in 16 reads of a hot key is a probe, which makes the opposite choice. */
+const PROBES = COUNTED / 16
+const DEFAULT_LATENCY_MS = { clean: 40, dirty: 80, tail: 40 }
 
 const plain = fakeMap([fakeChain({ chain: 'c0', servers: ['n1', 'n2', 'n3'] })])
 const addresses = Object.fromEntries(
@@ -19,52 +24,63 @@ interface Reads extends NonNullable<Parameters<Driver['get']>[0]> {
   /** One in this many reads at other replicas than the tail meets the key dirty. Default: 1. */
   readonly dirtyEvery?: number
   /** The times of a clean read, a dirty read, and a read at the tail. */
-  readonly ms?: readonly [number, number, number]
+  readonly latencyMs?: typeof DEFAULT_LATENCY_MS
 }
 
-/** Makes 200 reads, one after the other, and returns how many of the last 96 went to the tail. */
-function readsAtTail(driver: Driver, { dirtyEvery = 1, ms = [40, 80, 40], ...options }: Reads = {}): number {
-  let elsewhere = 0
-  const servers = Array.from({ length: 200 }, () => {
+/** Makes reads, one after the other, and returns how many of the counted ones went to the tail. */
+function readsAtTail(
+  driver: Driver,
+  { dirtyEvery = 1, latencyMs = DEFAULT_LATENCY_MS, ...options }: Reads = {},
+): number {
+  let readsElsewhere = 0
+  const servers = Array.from({ length: READS }, () => {
     driver.get(options)
     const all = driver.take()
     for (const { to, message } of all)
       if (message.type === 'map-request') driver.reply(to, { type: 'map-reply', call: message.call, map })
     const sent = all.find(({ message }) => message.type === 'read')
     if (sent === undefined) throw new Error('nothing was sent')
-    const isDirty = sent.to !== 'n3' && ++elsewhere % dirtyEvery === 0
-    driver.nowMs += ms[sent.to === 'n3' ? 2 : isDirty ? 1 : 0]
+
+    const isAtTail = sent.to === 'n3'
+    if (!isAtTail) readsElsewhere++
+    const isDirty = !isAtTail && readsElsewhere % dirtyEvery === 0
+    if (isAtTail) driver.nowMs += latencyMs.tail
+    else driver.nowMs += isDirty ? latencyMs.dirty : latencyMs.clean
     driver.answerRead(sent, isDirty ? { cleanAt: asServerId('n3') } : {})
     return sent.to
   })
-  return servers.slice(-96).filter((server) => server === 'n3').length
+  return servers.slice(-COUNTED).filter((server) => server === 'n3').length
 }
 
 test('a key that is mostly dirty is read at the tail, and other keys are not', () => {
   const driver = client()
-  // 90 reads are redirected. The 6 probes are spread, so 2 of them reach the tail, too.
-  expect(readsAtTail(driver)).toBe(92)
-  expect(readsAtTail(driver, { key: 'other', dirtyEvery: Infinity })).toBe(32)
-  expect(readsAtTail(driver, { dirtyEvery: Infinity, consistency: { type: 'eventual' } })).toBe(32)
+  // The probes are spread, so a third of them reach the tail, too.
+  expect(readsAtTail(driver)).toBe(COUNTED - PROBES + PROBES / 3)
+  expect(readsAtTail(driver, { key: 'other', dirtyEvery: Infinity })).toBe(EVEN_SHARE)
+  expect(readsAtTail(driver, { dirtyEvery: Infinity, consistency: { type: 'eventual' } })).toBe(EVEN_SHARE)
 })
 
 test('a client that prefers another zone tries the tail, too', () => {
   const driver = client({ zone: 'n1' })
-  expect(readsAtTail(driver, { policy: 'nearest' })).toBe(90)
+  expect(readsAtTail(driver, { policy: 'nearest' })).toBe(COUNTED - PROBES)
 })
 
 test('the reads of a key spread again when it is no longer hot', () => {
   const driver = client()
   readsAtTail(driver)
   readsAtTail(driver, { dirtyEvery: Infinity })
-  expect(readsAtTail(driver, { dirtyEvery: Infinity })).toBe(32)
+  expect(readsAtTail(driver, { dirtyEvery: Infinity })).toBe(EVEN_SHARE)
 })
 
 test.each<[string, Reads, number]>([
-  ['only some reads meet it dirty', { dirtyEvery: 3 }, 32],
-  ['the wait is too short to matter', { ms: [0.5, 1.5, 0.5] }, 32],
-  // The tail gets the 6 probes, and a third of the other 90 reads.
-  ['the tail is no sooner, which only a few reads try', { ms: [40, 80, 70] }, 36],
+  ['only some reads meet it dirty', { dirtyEvery: 3 }, EVEN_SHARE],
+  ['the wait is too short to matter', { latencyMs: { clean: 0.5, dirty: 1.5, tail: 0.5 } }, EVEN_SHARE],
+  // The tail gets the probes, and a third of the other reads.
+  [
+    'the tail is hardly faster, which the probes find out',
+    { latencyMs: { clean: 40, dirty: 80, tail: 70 } },
+    PROBES + (COUNTED - PROBES) / 3,
+  ],
   ['the policy is head', { policy: 'head' }, 0],
   ['the policy is no-tail', { policy: 'no-tail' }, 0],
 ])('a key stays with its policy if %s', (_, reads, count) => {
@@ -72,7 +88,7 @@ test.each<[string, Reads, number]>([
 })
 
 test('a client with a cache redirects nothing', () => {
-  expect(readsAtTail(client({ cache: { keysMax: 10, bytesMax: 1000 } }))).toBe(32)
+  expect(readsAtTail(client({ cache: { keysMax: 10, bytesMax: 1000 } }))).toBe(EVEN_SHARE)
 })
 
 test('no read goes to a tail that is down', () => {

@@ -6,18 +6,22 @@
 import { describe, expect, test } from 'vitest'
 import type { ReadPolicy } from '../../../client/core/read-policy.ts'
 import type { ChainConfig } from '../../../protocol/chain-config.ts'
+import { asSeq } from '../../../protocol/ids.ts'
 import { fakeChain, fakeMap } from '../../support/fake-server.ts'
-import { Driver } from './driver.ts'
+import { Driver, type Sent } from './driver.ts'
 
 const chain = fakeChain({ chain: 'c0', servers: ['n1', 'n2', 'n3'] })
 const map = fakeMap([chain])
 const weak = { type: 'eventual' } as const
 
+/** Takes the sent requests, and returns the first. Requests for the cluster map do not count. */
+const takeRequest = (driver: Driver): Sent => driver.takeRequests()[0] ?? expect.fail('no request was sent')
+
 /**
  * Runs reads one after another, each answered after a given delay. Returns the servers that they were sent
  * to.
  */
-function targets(
+function serversOfReads(
   driver: Driver,
   policy: ReadPolicy,
   count: number,
@@ -25,22 +29,26 @@ function targets(
 ): string[] {
   return Array.from({ length: count }, () => {
     driver.get({ policy })
-    const [sent] = driver.takeRequests()
-    if (sent === undefined) throw new Error('nothing was sent')
+    const sent = takeRequest(driver)
     driver.nowMs += latencyMs[sent.to] ?? 1
     driver.answerRead(sent)
     return sent.to
   })
 }
 
-const chainWithMember = (server: string, change: Partial<ChainConfig['members'][number]>): ChainConfig => ({
+type MemberChange = Partial<ChainConfig['members'][number]>
+
+const chainWithMember = (server: string, change: MemberChange): ChainConfig => ({
   ...chain,
   members: chain.members.map((member) => (member.server === server ? { ...member, ...change } : member)),
 })
 
+const clientWithMember = (server: string, change: MemberChange) =>
+  Driver.knowing(fakeMap([chainWithMember(server, change)]))
+
 describe('read policies', () => {
   test('spread uses all replicas in rotation', () => {
-    const seen = targets(Driver.knowing(map), 'spread', 6)
+    const seen = serversOfReads(Driver.knowing(map), 'spread', 6)
     expect(seen.slice(0, 3).sort()).toEqual(['n1', 'n2', 'n3'])
     expect(seen.slice(3)).toEqual(seen.slice(0, 3))
   })
@@ -73,39 +81,36 @@ describe('read policies', () => {
   })
 
   test('spread skips members that do not serve yet or are leaving', () => {
-    expect(
-      new Set(targets(Driver.knowing(fakeMap([chainWithMember('n3', { serving: false })])), 'spread', 6)),
-    ).toEqual(new Set(['n1', 'n2']))
-    expect(
-      new Set(targets(Driver.knowing(fakeMap([chainWithMember('n1', { leaving: true })])), 'spread', 6)),
-    ).toEqual(new Set(['n2', 'n3']))
+    expect(new Set(serversOfReads(clientWithMember('n3', { serving: false }), 'spread', 6))).toEqual(
+      new Set(['n1', 'n2']),
+    )
+    expect(new Set(serversOfReads(clientWithMember('n1', { leaving: true }), 'spread', 6))).toEqual(
+      new Set(['n2', 'n3']),
+    )
   })
 
   test('head reads at the member that takes the writes, and at another one while that is suspect', () => {
     const driver = Driver.knowing(map)
-    expect(targets(driver, 'head', 2)).toEqual(['n1', 'n1'])
+    expect(serversOfReads(driver, 'head', 2)).toEqual(['n1', 'n1'])
     driver.down('n1')
-    expect(targets(driver, 'head', 1)).not.toContain('n1')
+    expect(serversOfReads(driver, 'head', 1)).not.toContain('n1')
   })
 
   test('tail reads at the last member that serves (plain chain replication)', () => {
-    expect(targets(Driver.knowing(map), 'tail', 3)).toEqual(['n3', 'n3', 'n3'])
-    expect(targets(Driver.knowing(fakeMap([chainWithMember('n3', { serving: false })])), 'tail', 2)).toEqual([
-      'n2',
-      'n2',
-    ])
+    expect(serversOfReads(Driver.knowing(map), 'tail', 3)).toEqual(['n3', 'n3', 'n3'])
+    expect(serversOfReads(clientWithMember('n3', { serving: false }), 'tail', 2)).toEqual(['n2', 'n2'])
   })
 
   test('no-tail avoids the tail, unless it is the only member (CRAQ §2.3)', () => {
-    expect(new Set(targets(Driver.knowing(map), 'no-tail', 6))).toEqual(new Set(['n1', 'n2']))
+    expect(new Set(serversOfReads(Driver.knowing(map), 'no-tail', 6))).toEqual(new Set(['n1', 'n2']))
     expect(
-      targets(Driver.knowing(fakeMap([fakeChain({ chain: 'c0', servers: ['n1'] })])), 'no-tail', 2),
+      serversOfReads(Driver.knowing(fakeMap([fakeChain({ chain: 'c0', servers: ['n1'] })])), 'no-tail', 2),
     ).toEqual(['n1', 'n1'])
   })
 
   test('nearest reads at the fastest replica, once each has been asked', () => {
     const driver = Driver.knowing(map, { draw: () => 0.99 })
-    const seen = targets(driver, 'nearest', 10, { n1: 9, n2: 2, n3: 5 })
+    const seen = serversOfReads(driver, 'nearest', 10, { n1: 9, n2: 2, n3: 5 })
     expect(seen.slice(0, 3).sort()).toEqual(['n1', 'n2', 'n3'])
     expect(new Set(seen.slice(3))).toEqual(new Set(['n2']))
   })
@@ -113,7 +118,7 @@ describe('read policies', () => {
   test('nearest prefers the client’s zone, however fast other replicas are', () => {
     const zoned = fakeMap([chain], { n1: 'east', n2: 'west', n3: 'west' })
     const driver = Driver.knowing(zoned, { zone: 'east', draw: () => 0.99 })
-    expect(new Set(targets(driver, 'nearest', 5, { n1: 50, n2: 1 }))).toEqual(new Set(['n1']))
+    expect(new Set(serversOfReads(driver, 'nearest', 5, { n1: 50, n2: 1 }))).toEqual(new Set(['n1']))
   })
 
   test('a client that knows its site reads there, and elsewhere only if those replicas fail', () => {
@@ -123,10 +128,10 @@ describe('read policies', () => {
     ])
     const inSite = (site: string) =>
       Driver.knowing({ ...map, addresses: Object.fromEntries(addresses) }, { site, draw: () => 0.99 })
-    expect(new Set(targets(inSite('a'), 'spread', 6))).toEqual(new Set(['n1', 'n2']))
-    expect(new Set(targets(inSite('b'), 'nearest', 6, { n3: 50 }))).toEqual(new Set(['n3']))
-    expect(new Set(targets(inSite('c'), 'spread', 6))).toEqual(new Set(['n1', 'n2', 'n3']))
-    expect(targets(inSite('a'), 'tail', 1)).toEqual(['n3'])
+    expect(new Set(serversOfReads(inSite('a'), 'spread', 6))).toEqual(new Set(['n1', 'n2']))
+    expect(new Set(serversOfReads(inSite('b'), 'nearest', 6, { n3: 50 }))).toEqual(new Set(['n3']))
+    expect(new Set(serversOfReads(inSite('c'), 'spread', 6))).toEqual(new Set(['n1', 'n2', 'n3']))
+    expect(serversOfReads(inSite('a'), 'tail', 1)).toEqual(['n3'])
 
     const driver = inSite('b')
     driver.get()
@@ -141,8 +146,7 @@ describe('retries', () => {
     const id = driver.get()
     const asked: string[] = []
     for (let i = 0; i < 3; i++) {
-      const [sent] = driver.takeRequests()
-      if (sent === undefined) throw new Error('not tried again')
+      const sent = takeRequest(driver)
       asked.push(sent.to)
       driver.fails(sent, 'NOT_SERVING')
     }
@@ -156,76 +160,76 @@ describe('retries', () => {
   test('after a lost connection, a read tries another replica at once, and the first is avoided for a while', () => {
     const driver = Driver.knowing(map)
     const id = driver.get()
-    const [first] = driver.takeRequests()
-    driver.down(first?.to ?? '')
-    const [second] = driver.takeRequests()
-    expect(second?.to).not.toBe(first?.to)
-    if (second !== undefined) driver.answerRead(second)
+    const first = takeRequest(driver)
+    driver.down(first.to)
+    const second = takeRequest(driver)
+    expect(second.to).not.toBe(first.to)
+    driver.answerRead(second)
     expect(driver.ending(id)).toBe('values')
-    expect(targets(driver, 'spread', 6)).not.toContain(first?.to)
+    expect(serversOfReads(driver, 'spread', 6)).not.toContain(first.to)
     driver.nowMs += 1_000
-    expect(targets(driver, 'spread', 6)).toContain(first?.to)
+    expect(serversOfReads(driver, 'spread', 6)).toContain(first.to)
   })
 
   test('without a reply in time, a read tries another replica, but a late reply still counts', () => {
     const driver = Driver.knowing(map)
     const id = driver.get()
-    const [first] = driver.takeRequests()
+    const first = takeRequest(driver)
     driver.after(999)
     expect(driver.takeRequests()).toEqual([])
     driver.after(1)
-    const [second] = driver.takeRequests()
-    expect(second?.to).not.toBe(first?.to)
-    if (first !== undefined) driver.answerRead(first)
+    const second = takeRequest(driver)
+    expect(second.to).not.toBe(first.to)
+    driver.answerRead(first)
     expect(driver.ending(id)).toBe('values')
-    if (second !== undefined) driver.answerRead(second) // this late answer is ignored
+    driver.answerRead(second) // this late answer is ignored
   })
 
   test('a read fails at its deadline, and names what was tried', () => {
     const driver = Driver.knowing(map)
     const id = driver.get({ timeoutMs: 500, key: 'user:42' })
-    const [sent] = driver.takeRequests()
+    const sent = takeRequest(driver)
     driver.after(500)
     expect(driver.ending(id)).toBe('TIMEOUT definite')
     expect(driver.errors.get(id)?.message).toBe(
-      `get "user:42": no reply from ${sent?.to} (advertised at 127.0.0.1:7001) in 500 ms`,
+      `get "user:42": no reply from ${sent.to} (advertised at 127.0.0.1:7001) in 500 ms`,
     )
   })
 
   test('a write reply to a read is ignored', () => {
     const driver = Driver.knowing(map)
     const id = driver.get()
-    const [sent] = driver.takeRequests()
-    const result = { type: 'written', version: 1 as never, number: null } as const
-    driver.reply(sent?.to ?? '', { type: 'write-reply', call: sent?.message.call ?? 0, result })
+    const sent = takeRequest(driver)
+    const result = { type: 'written', version: asSeq(1), number: null } as const
+    driver.reply(sent.to, { type: 'write-reply', call: sent.message.call, result })
     expect(driver.ending(id)).toBe('open')
   })
 })
 
 describe('session token', () => {
-  const atLeast = (driver: Driver, consistency: Parameters<Driver['get']>[0]) => {
-    driver.get(consistency)
-    const [sent] = driver.takeRequests()
-    if (sent?.message.type !== 'read') throw new Error('no read was sent')
+  const seqDemandedByRead = (driver: Driver, options: Parameters<Driver['get']>[0]) => {
+    driver.get(options)
+    const sent = takeRequest(driver)
+    if (sent.message.type !== 'read') throw new Error('no read was sent')
     driver.answerRead(sent, { at: 0 })
     return sent.message.options.atLeast
   }
 
   test('weak reads carry the highest seq seen; strong ones none', () => {
     const driver = Driver.inSession(map, 100) // its last write was version 101
-    expect(atLeast(driver, { consistency: weak })).toBe(101)
-    expect(atLeast(driver, {})).toBe(0)
+    expect(seqDemandedByRead(driver, { consistency: weak })).toBe(101)
+    expect(seqDemandedByRead(driver, {})).toBe(0)
     driver.get()
-    const [sent] = driver.takeRequests()
-    if (sent !== undefined) driver.answerRead(sent, { at: 500 })
-    expect(atLeast(driver, { consistency: { type: 'bounded-versions', maxVersions: 2 } })).toBe(500)
+    const sent = takeRequest(driver)
+    driver.answerRead(sent, { at: 500 })
+    expect(seqDemandedByRead(driver, { consistency: { type: 'bounded-versions', maxVersions: 2 } })).toBe(500)
   })
 
   test('weak reads demand an uncommitted seq, and fall back to the committed one after a timeout', () => {
     const driver = Driver.inSession(map, 100)
     driver.get({ consistency: weak })
-    const [first] = driver.takeRequests()
-    if (first !== undefined) driver.answerRead(first, { at: 900, committed: false })
+    const first = takeRequest(driver)
+    driver.answerRead(first, { at: 900, committed: false })
     driver.get({ consistency: weak })
     expect(driver.takeRequests()[0]?.message).toMatchObject({ options: { atLeast: 900 } })
     driver.after(1_000)
@@ -266,8 +270,8 @@ describe('the map', () => {
     const id = driver.get()
     expect(driver.take()).toEqual([])
     driver.reply('@a', { type: 'map-reply', call: asked.message.call, map })
-    const [sent] = driver.takeRequests()
-    if (sent !== undefined) driver.answerRead(sent)
+    const sent = takeRequest(driver)
+    driver.answerRead(sent)
     expect(driver.ending(id)).toBe('values')
   })
 
@@ -282,14 +286,14 @@ describe('the map', () => {
   })
 
   test('is merged chain by chain, and the higher epoch wins', () => {
-    const twoChains = (a: number, b: number, servers: [string, string]) =>
+    const twoChainsAt = (server: string, epochs: { c0: number; c1: number }) =>
       fakeMap([
-        fakeChain({ chain: 'c0', servers: [servers[0]], epoch: a, share: [0, 2] }),
-        fakeChain({ chain: 'c1', servers: [servers[1]], epoch: b, share: [1, 2] }),
+        fakeChain({ chain: 'c0', servers: [server], epoch: epochs.c0, share: [0, 2] }),
+        fakeChain({ chain: 'c1', servers: [server], epoch: epochs.c1, share: [1, 2] }),
       ])
-    const driver = Driver.knowing(twoChains(5, 5, ['n1', 'n1']))
+    const driver = Driver.knowing(twoChainsAt('n1', { c0: 5, c1: 5 }))
     driver.get()
-    driver.fails(driver.takeRequests()[0] as never, 'NOT_SERVING', twoChains(4, 6, ['n2', 'n2']))
+    driver.fails(takeRequest(driver), 'NOT_SERVING', twoChainsAt('n2', { c0: 4, c1: 6 }))
     const { routing } = driver.state
     expect(routing.chains.map((id) => [id, routing.route(id)?.head])).toEqual([
       ['c0', 'n1'],
@@ -302,7 +306,7 @@ describe('the map', () => {
     const driver = Driver.knowing(map)
     driver.get()
     const other = { ...fakeMap([fakeChain({ chain: 'c0', servers: ['x'], epoch: 9 })]), clusterId: 'other' }
-    driver.fails(driver.takeRequests()[0] as never, 'NOT_SERVING', other)
+    driver.fails(takeRequest(driver), 'NOT_SERVING', other)
     expect(driver.state.routing.servers).toEqual(['n1', 'n2', 'n3'])
   })
 
@@ -351,10 +355,10 @@ describe('status', () => {
   test('goes to the server that it names, and is not tried again', () => {
     const driver = Driver.knowing(map)
     const [answered, lost] = [driver.status('n2'), driver.status('n3')]
-    const [first] = driver.takeRequests()
-    driver.reply('n2', { type: 'status-reply', call: first?.message.call ?? 0, json: '{}' })
+    const first = takeRequest(driver)
+    driver.reply('n2', { type: 'status-reply', call: first.message.call, json: '{}' })
     driver.down('n3')
-    expect(first?.to).toBe('n2')
+    expect(first.to).toBe('n2')
     expect(driver.ending(answered)).toBe('status')
     expect(driver.ending(lost)).toMatch('CONNECTION_LOST')
     expect(driver.takeRequests()).toEqual([])

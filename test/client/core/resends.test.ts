@@ -5,9 +5,12 @@
 import { describe, expect, test } from 'vitest'
 import { asSeq } from '../../../protocol/ids.ts'
 import { fakeChain, fakeMap } from '../../support/fake-server.ts'
-import { Driver, identityOf, type Sent } from './driver.ts'
+import { Driver, type Sent } from './driver.ts'
 
 const map = fakeMap([fakeChain({ chain: 'c0', servers: ['n1', 'n2', 'n3'] })])
+
+const requestNumberOf = ({ message }: Sent) =>
+  message.type === 'write' ? message.identity?.requestNumber : undefined
 
 function answer(driver: Driver, sent: Sent | undefined): void {
   const result = { type: 'written', version: asSeq(200), number: null } as const
@@ -17,18 +20,18 @@ function answer(driver: Driver, sent: Sent | undefined): void {
 /** Lets time pass. @returns the request numbers of the writes that were sent meanwhile. */
 function sentWithin(driver: Driver, ms: number) {
   for (let passed = 0; passed < ms; passed += 20) driver.after(20)
-  return driver.takeRequests().map((sent) => identityOf(sent)?.[1])
+  return driver.takeRequests().map(requestNumberOf)
 }
 
 /** Returns a client whose writes 2, 3 and 4 are in flight. */
-function clientWithThreeWrites(mayLoseMessages: boolean) {
+function clientWithThreeWrites({ mayLoseMessages }: { mayLoseMessages: boolean }) {
   const driver = Driver.inSession(map, 100, { mayLoseMessages })
   for (const key of ['a', 'b', 'c']) driver.put(key)
   return { driver, sent: driver.take() }
 }
 
 test('over TCP, the head is probed, and writes are repeated only when the connection breaks', () => {
-  const { driver } = clientWithThreeWrites(false)
+  const { driver } = clientWithThreeWrites({ mayLoseMessages: false })
   for (let seconds = 0; seconds < 5; seconds++) {
     driver.after(1000)
     const toHead = driver.take().filter(({ to }) => to === 'n1')
@@ -40,7 +43,7 @@ test('over TCP, the head is probed, and writes are repeated only when the connec
 
 describe('where messages may be lost', () => {
   test('a write waits while earlier ones are answered', () => {
-    const { driver, sent } = clientWithThreeWrites(true)
+    const { driver, sent } = clientWithThreeWrites({ mayLoseMessages: true })
     for (const one of sent) {
       expect(sentWithin(driver, 900)).toEqual([])
       answer(driver, one)
@@ -48,17 +51,17 @@ describe('where messages may be lost', () => {
   })
 
   test('a write that a later one has overtaken is repeated', () => {
-    const { driver, sent } = clientWithThreeWrites(true)
+    const { driver, sent } = clientWithThreeWrites({ mayLoseMessages: true })
     sentWithin(driver, 900)
     answer(driver, sent[1])
     expect(sentWithin(driver, 200)).toEqual([2])
   })
 
   test('without any answer one write is repeated, and the others when that repeat is answered', () => {
-    const { driver } = clientWithThreeWrites(true)
+    const { driver } = clientWithThreeWrites({ mayLoseMessages: true })
     for (let ticks = 0; ticks < 60; ticks++) driver.after(20)
     const repeats = driver.takeRequests()
-    expect(repeats.map((sent) => identityOf(sent)?.[1])).toEqual([2])
+    expect(repeats.map(requestNumberOf)).toEqual([2])
     answer(driver, repeats[0])
     expect(sentWithin(driver, 100)).toEqual([3, 4])
   })

@@ -1,18 +1,42 @@
 /**
  * `driver.ending(id)` is the type of an operation's result, its error code and outcome, or `open` while it is
  * pending. `Driver.inSession` opens session 100 and uses request number 1, so a test's first write has number
- * 2. `identityOf` returns a write's `[session, requestNumber, answeredBelow]`.
+ * 2.
  *
  * `driver.written(n)` answers the only sent write with version n. If that write opens a session, n is the
- * session's id. An attempt times out after 1,000 ms, and the first retry follows within 20 ms.
+ * session's id.
  */
 import { describe, expect, test } from 'vitest'
-import { asKey } from '../../../protocol/ids.ts'
+import { asKey, asSeq } from '../../../protocol/ids.ts'
 import { fakeChain, fakeMap } from '../../support/fake-server.ts'
-import { Driver, identityOf } from './driver.ts'
+import { Driver, type Sent } from './driver.ts'
 
 const map = fakeMap([fakeChain({ chain: 'c0', servers: ['n1', 'n2', 'n3'] })])
 const newer = fakeMap([fakeChain({ chain: 'c0', servers: ['n2', 'n3'], epoch: 2 })])
+
+const ATTEMPT_TIMEOUT_MS = 1_000
+const FIRST_BACKOFF_MS = 20
+const NEVER_APPLIED = { type: 'refused', code: 'WRONG_CHAIN', message: 'never' } as const
+
+/** Takes the sent requests, and returns the first. Requests for the cluster map do not count. */
+const takeRequest = (driver: Driver): Sent => driver.takeRequests()[0] ?? expect.fail('no request was sent')
+
+/** Returns the fields by which a server recognizes the retry of a write. */
+function identityOf({ message }: Sent) {
+  if (message.type !== 'write' || message.identity === null) return null
+  const { session, requestNumber, answeredBelow } = message.identity
+  return { session, requestNumber, answeredBelow }
+}
+
+function answerWrite(driver: Driver, { to, message }: Sent, { version }: { version: number }): void {
+  const result = { type: 'written', version: asSeq(version), number: null } as const
+  driver.reply(to, { type: 'write-reply', call: message.call, result })
+}
+
+function waitForRetry(driver: Driver): void {
+  driver.after(ATTEMPT_TIMEOUT_MS)
+  driver.after(FIRST_BACKOFF_MS)
+}
 
 describe('exactly-once sessions', () => {
   test('the first write opens the session of its chain; writes wait for it and leave together, numbered from 1', () => {
@@ -23,15 +47,11 @@ describe('exactly-once sessions', () => {
       to: 'n1',
       message: { type: 'write', identity: null, command: { type: 'open-session' } },
     })
-    driver.reply('n1', {
-      type: 'write-reply',
-      call: opening.message.call,
-      result: { type: 'written', version: 77 as never, number: null },
-    })
+    answerWrite(driver, opening, { version: 77 })
     const sent = driver.take()
     expect(sent.map(identityOf)).toEqual([
-      [77, 1, 1],
-      [77, 2, 1],
+      { session: 77, requestNumber: 1, answeredBelow: 1 },
+      { session: 77, requestNumber: 2, answeredBelow: 1 },
     ])
     expect(ids.map((id) => driver.ending(id))).toEqual(['open', 'open'])
   })
@@ -40,22 +60,16 @@ describe('exactly-once sessions', () => {
     // The setup has already used request number 1, so the next writes get 2, 3 and 4.
     const driver = Driver.inSession(map)
     for (let i = 0; i < 3; i++) driver.put()
-    const [second, third, fourth] = driver.take()
-    const answer = (sent: typeof second) =>
-      driver.reply('n1', {
-        type: 'write-reply',
-        call: sent?.message.call ?? 0,
-        result: { type: 'written', version: 200 as never, number: null },
-      })
-    answer(third)
+    const [second, third, fourth] = driver.take() as [Sent, Sent, Sent]
+    answerWrite(driver, third, { version: 200 })
     driver.put()
-    expect(identityOf(driver.takeOne())).toEqual([100, 5, 2])
-    answer(second)
+    expect(identityOf(driver.takeOne())).toEqual({ session: 100, requestNumber: 5, answeredBelow: 2 })
+    answerWrite(driver, second, { version: 200 })
     driver.put()
-    expect(identityOf(driver.takeOne())).toEqual([100, 6, 4])
-    answer(fourth)
+    expect(identityOf(driver.takeOne())).toEqual({ session: 100, requestNumber: 6, answeredBelow: 4 })
+    answerWrite(driver, fourth, { version: 200 })
     driver.put()
-    expect(identityOf(driver.takeOne())).toEqual([100, 7, 5])
+    expect(identityOf(driver.takeOne())).toEqual({ session: 100, requestNumber: 7, answeredBelow: 5 })
   })
 
   test('a retry keeps its identity and goes to the new head', () => {
@@ -72,11 +86,7 @@ describe('exactly-once sessions', () => {
     expect(retry.to).toBe('n2')
     expect(identityOf(retry)).toEqual(identityOf(first))
     expect(retry.message.call).not.toBe(first.message.call)
-    driver.reply('n2', {
-      type: 'write-reply',
-      call: retry.message.call,
-      result: { type: 'written', version: 9 as never, number: null },
-    })
+    answerWrite(driver, retry, { version: 9 })
     expect(driver.ending(id)).toBe('written')
   })
 
@@ -84,20 +94,16 @@ describe('exactly-once sessions', () => {
     const driver = Driver.inSession(map)
     const id = driver.put()
     const first = driver.takeOne()
-    driver.after(1_000)
-    const [request] = driver.take()
-    expect(request?.message.type).toBe('map-request')
-    driver.reply(request?.to ?? '', { type: 'map-reply', call: request?.message.call ?? 0, map })
-    driver.after(20)
+    driver.after(ATTEMPT_TIMEOUT_MS)
+    const [request] = driver.take() as [Sent]
+    expect(request.message.type).toBe('map-request')
+    driver.reply(request.to, { type: 'map-reply', call: request.message.call, map })
+    driver.after(FIRST_BACKOFF_MS)
     const retry = driver.takeOne()
     expect(identityOf(retry)).toEqual(identityOf(first))
     expect(retry.to).toBe('n1')
     // The client accepts the answer to the first attempt, although it has already retried.
-    driver.reply('n1', {
-      type: 'write-reply',
-      call: first.message.call,
-      result: { type: 'written', version: 9 as never, number: null },
-    })
+    answerWrite(driver, first, { version: 9 })
     expect(driver.ending(id)).toBe('written')
     expect(driver.state.calls.size).toBe(0)
   })
@@ -108,8 +114,8 @@ describe('exactly-once sessions', () => {
     driver.fails(driver.takeOne(), 'SESSION_EXPIRED')
     const opening = driver.written(300)
     expect(opening.message).toMatchObject({ command: { type: 'open-session' } })
-    const again = driver.written(301)
-    expect(identityOf(again)).toEqual([300, 1, 1])
+    const retry = driver.written(301)
+    expect(identityOf(retry)).toEqual({ session: 300, requestNumber: 1, answeredBelow: 1 })
     expect(driver.ending(id)).toBe('written')
   })
 
@@ -117,8 +123,7 @@ describe('exactly-once sessions', () => {
     const driver = Driver.inSession(map)
     const id = driver.put()
     driver.take()
-    driver.after(1_000)
-    driver.after(20)
+    waitForRetry(driver)
     const [retry] = driver.takeRequests()
     if (retry === undefined) throw new Error('not tried again')
     driver.fails(retry, 'SESSION_EXPIRED')
@@ -131,8 +136,8 @@ describe('exactly-once sessions', () => {
     for (const sent of driver.take()) driver.fails(sent, 'SESSION_EXPIRED')
     driver.written(300)
     expect(driver.take().map(identityOf)).toEqual([
-      [300, 1, 1],
-      [300, 2, 1],
+      { session: 300, requestNumber: 1, answeredBelow: 1 },
+      { session: 300, requestNumber: 2, answeredBelow: 1 },
     ])
     expect(ids.map((id) => driver.ending(id))).toEqual(['open', 'open'])
   })
@@ -140,14 +145,10 @@ describe('exactly-once sessions', () => {
   test('the window bounds what the head must remember; writes beyond it wait', () => {
     const driver = Driver.inSession(map, 100, { limits: { sessionWindowMax: 2 } })
     for (let i = 0; i < 3; i++) driver.put()
-    const [first, second] = driver.take()
-    expect([first, second].map((sent) => sent && identityOf(sent)?.[1])).toEqual([2, 3])
-    driver.reply('n1', {
-      type: 'write-reply',
-      call: first?.message.call ?? 0,
-      result: { type: 'written', version: 9 as never, number: null },
-    })
-    expect(identityOf(driver.takeOne())).toEqual([100, 4, 3])
+    const [first, second] = driver.take() as [Sent, Sent]
+    expect([first, second].map((sent) => identityOf(sent)?.requestNumber)).toEqual([2, 3])
+    answerWrite(driver, first, { version: 9 })
+    expect(identityOf(driver.takeOne())).toEqual({ session: 100, requestNumber: 4, answeredBelow: 3 })
   })
 
   test('where the session cannot be opened, the writes that wait for it end with the reason, as definite', () => {
@@ -155,7 +156,7 @@ describe('exactly-once sessions', () => {
     const id = driver.put('k', 2_000)
     driver.fails(driver.takeOne(), 'OVERLOADED')
     driver.after(100)
-    driver.fails(driver.takeRequests()[0] as never, 'OVERLOADED')
+    driver.fails(takeRequest(driver), 'OVERLOADED')
     driver.after(2_000)
     expect(driver.ending(id)).toBe('OVERLOADED definite')
     expect(driver.state.outstandingCount).toBe(0)
@@ -197,7 +198,7 @@ describe('redirects and errors', () => {
     driver.fails(driver.takeOne(), 'NOT_HEAD', newer)
     const retry = driver.takeOne()
     expect(retry.to).toBe('n2')
-    expect(identityOf(retry)).toEqual([100, 2, 2])
+    expect(identityOf(retry)).toEqual({ session: 100, requestNumber: 2, answeredBelow: 2 })
     expect(driver.ending(id)).toBe('open')
   })
 
@@ -207,7 +208,7 @@ describe('redirects and errors', () => {
     driver.put()
     driver.fails(driver.takeOne(), 'NOT_HEAD', map)
     expect(driver.takeOne().message.type).toBe('map-request')
-    driver.after(20)
+    driver.after(FIRST_BACKOFF_MS)
     expect(driver.takeRequests().map((sent) => sent.to)).toEqual(['n1'])
   })
 
@@ -215,21 +216,19 @@ describe('redirects and errors', () => {
     const driver = Driver.inSession(newer)
     driver.put()
     driver.fails(driver.takeOne(), 'NOT_HEAD', map)
-    driver.after(20)
+    driver.after(FIRST_BACKOFF_MS)
     expect(driver.takeRequests().map((sent) => sent.to)).toEqual(['n2'])
   })
 
   test('after OVERLOADED, a write backs off with jitter, and ends as definite', () => {
     const driver = Driver.inSession(map, 100, { draw: () => 0.5 })
     const id = driver.put('k', 300)
+    const hasSentWrite = () => driver.sent.some(({ message }) => message.type === 'write')
     const waits: number[] = []
     while (driver.ending(id) === 'open') {
       for (const sent of driver.takeRequests()) driver.fails(sent, 'OVERLOADED')
       const before = driver.nowMs
-      while (driver.ending(id) === 'open' && driver.takeRequests().length === 0) {
-        driver.after(1)
-        if (driver.sent.some((sent) => sent.message.type === 'write')) break
-      }
+      while (driver.ending(id) === 'open' && !hasSentWrite()) driver.after(1)
       waits.push(driver.nowMs - before)
     }
     // The pause begins at 20 ms and doubles. With a random number of 0.5, the jitter takes off a quarter.
@@ -244,9 +243,8 @@ describe('redirects and errors', () => {
     expect(driver.ending(clean)).toBe('TOO_LARGE definite')
     const doubtful = driver.put()
     driver.take()
-    driver.after(1_000)
-    driver.after(20)
-    driver.fails(driver.takeRequests()[0] as never, 'BAD_ARGUMENT')
+    waitForRetry(driver)
+    driver.fails(takeRequest(driver), 'BAD_ARGUMENT')
     expect(driver.ending(doubtful)).toBe('BAD_ARGUMENT indefinite')
   })
 
@@ -254,9 +252,8 @@ describe('redirects and errors', () => {
     const driver = Driver.inSession(map)
     const id = driver.put()
     const first = driver.takeOne()
-    driver.after(1_000)
-    driver.after(20)
-    const second = driver.takeRequests()[0] as typeof first
+    waitForRetry(driver)
+    const second = takeRequest(driver)
     driver.fails(first, 'NOT_SERVING')
     driver.fails(second, 'TOO_LARGE')
     expect(driver.ending(id)).toBe('TOO_LARGE definite')
@@ -291,7 +288,7 @@ describe('redirects and errors', () => {
     driver.take()
     driver.after(500)
     driver.put()
-    expect(identityOf(driver.takeRequests()[0] as never)).toEqual([100, 3, 3])
+    expect(identityOf(takeRequest(driver))).toEqual({ session: 100, requestNumber: 3, answeredBelow: 3 })
   })
 })
 
@@ -335,7 +332,7 @@ describe('slots that move', () => {
       to: 'n2',
       message: { chain: 'c1', command: { type: 'open-session' } },
     })
-    expect(identityOf(driver.written(51))).toEqual([50, 1, 1])
+    expect(identityOf(driver.written(51))).toEqual({ session: 50, requestNumber: 1, answeredBelow: 1 })
     expect(driver.ending(id)).toBe('written')
   })
 
@@ -344,9 +341,8 @@ describe('slots that move', () => {
     const driver = Driver.inSession(before)
     const id = driver.put()
     driver.take()
-    driver.after(1_000)
-    driver.after(20)
-    driver.fails(driver.takeRequests()[0] as never, 'WRONG_CHAIN', after)
+    waitForRetry(driver)
+    driver.fails(takeRequest(driver), 'WRONG_CHAIN', after)
     return { driver, id }
   }
 
@@ -362,8 +358,7 @@ describe('slots that move', () => {
   test('a write in doubt goes to the new owner only after the first chain has refused it for good', () => {
     const { driver, id } = inDoubt()
     const { to, message } = driver.takeOne()
-    const never = { type: 'refused', code: 'WRONG_CHAIN', message: 'never' } as const
-    driver.reply(to, { type: 'write-reply', call: message.call, result: never })
+    driver.reply(to, { type: 'write-reply', call: message.call, result: NEVER_APPLIED })
     expect(driver.written(50)).toMatchObject({ to: 'n2', message: { command: { type: 'open-session' } } })
     expect(driver.written(51)).toMatchObject({ to: 'n2', message: { command: { type: 'put' } } })
     expect(driver.ending(id)).toBe('written')
@@ -375,17 +370,15 @@ describe('slots that move', () => {
     const writes = ['k', 'a'].map((key) => ({ type: 'delete', key: asKey(key) }) as const)
     const id = driver.write({ type: 'transaction', compares: [], reads: [], writes })
     driver.take()
-    driver.after(1_000)
-    driver.after(20)
+    waitForRetry(driver)
     const apart = fakeMap([
       fakeChain({ chain: 'c0', servers: ['n1'], epoch: 2, share: [0, 2] }),
       fakeChain({ chain: 'c1', servers: ['n2'], epoch: 2, share: [1, 2] }),
     ])
-    driver.fails(driver.takeRequests()[0] as never, 'WRONG_CHAIN', apart)
+    driver.fails(takeRequest(driver), 'WRONG_CHAIN', apart)
     const { to, message } = driver.takeOne()
     expect({ to, message }).toMatchObject({ to: 'n1', message: { chain: 'c0', command: { type: 'settle' } } })
-    const never = { type: 'refused', code: 'WRONG_CHAIN', message: 'never' } as const
-    driver.reply(to, { type: 'write-reply', call: message.call, result: never })
+    driver.reply(to, { type: 'write-reply', call: message.call, result: NEVER_APPLIED })
     expect(driver.ending(id)).toBe('CROSS_CHAIN definite')
   })
 })

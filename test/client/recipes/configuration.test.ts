@@ -35,14 +35,16 @@ const parts = (word: string) => ({ a: word, b: word })
 const expectedText = (word: string) => `a=${word} b=${word}`
 
 /**
- * Wraps the reader's client. Before its request number `position`, the wrapper runs `happens`, and waits
+ * Wraps the reader's client. Before its request number `position`, the wrapper runs `interruption`, and waits
  * until the reader's coordinator has those changes.
  */
-function interrupted(position: number, happens: () => Promise<void>): CoordinatorClient {
+function interrupted(position: number, interruption: () => Promise<void>): CoordinatorClient {
   let count = 0
   const counted = async <Result>(request: () => Promise<Result>): Promise<Result> => {
-    if (count++ === position) {
-      await happens()
+    const isDue = count === position
+    count++
+    if (isDue) {
+      await interruption()
       await reader.sync()
     }
     return request()
@@ -72,24 +74,26 @@ describe('ready file (ZooKeeper §2.3)', () => {
     const interleaving = async (position: number, first: number, last: number) => {
       const path = `/ready/${position}-${first}-${last}`
       await publishWithReady(writer, path, parts('old'))
-      const todo = steps(path, 'new')
-      for (const step of todo.slice(0, first)) await step()
+      const writerSteps = steps(path, 'new')
+      for (const step of writerSteps.slice(0, first)) await step()
       await reader.sync()
       const client = interrupted(position, async () => {
-        for (const step of todo.slice(first, last)) await step()
+        for (const step of writerSteps.slice(first, last)) await step()
       })
       const found = await tryReadWithReady(client, path)
-      const words = found === null ? null : configurationText(found)
-      expect([null, expectedText('old'), expectedText('new')], `${path}: torn`).toContain(words)
-      seen[words === null ? 'nothing' : words === expectedText('old') ? 'old' : 'new']++
+      const text = found === null ? null : configurationText(found)
+      expect([null, expectedText('old'), expectedText('new')], `${path}: torn`).toContain(text)
+      if (text === null) seen.nothing++
+      else if (text === expectedText('old')) seen.old++
+      else seen.new++
     }
+
     const all: Promise<void>[] = []
     for (let position = 0; position < 4; position++)
       for (let first = 0; first <= 4; first++)
         for (let last = first; last <= 4; last++) all.push(interleaving(position, first, last))
     await Promise.all(all)
-    console.log(`60 interleavings: ${JSON.stringify(seen)}`)
-    expect(Math.min(seen.old, seen.new, seen.nothing)).toBeGreaterThan(0)
+    for (const [outcome, count] of Object.entries(seen)) expect(count, outcome).toBeGreaterThan(0)
   })
 })
 

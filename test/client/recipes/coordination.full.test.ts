@@ -1,5 +1,5 @@
 /**
- * Tests the recipes against a real ensemble. `world.mortal()` returns a client with faults that the test
+ * Tests the recipes against a real ensemble. `world.faultyClient()` returns a client with faults that the test
  * controls: it can lose its next reply, die, and come back.
  */
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
@@ -54,18 +54,18 @@ describe('compare-and-set', () => {
   })
 
   test('if the reply to a write is lost, the recipe reports no outcome that it does not know', async () => {
-    const mortal = world.mortal()
-    await addTo(mortal.client, '/lost')
+    const faulty = world.faultyClient()
+    await addTo(faulty.client, '/lost')
     let calls = 0
-    const adding = update(mortal.client, '/lost', (data) => {
+    const adding = update(faulty.client, '/lost', (data) => {
       calls++
-      mortal.loseNextReply()
+      faulty.loseNextReply()
       return String(Number(text(data)) + 1)
     })
     await expect(adding).rejects.toMatchObject({ code: 'CONNECTION_LOSS', outcome: 'indefinite' })
     expect(calls).toBe(1)
-    expect(await addTo(mortal.client, '/lost')).toBe(3)
-    expect(await update(mortal.client, '/lost', () => null)).toBeNull()
+    expect(await addTo(faulty.client, '/lost')).toBe(3)
+    expect(await update(faulty.client, '/lost', () => null)).toBeNull()
   })
 })
 
@@ -88,18 +88,18 @@ test('rendezvous (ZooKeeper §2.4): workers that start before the master find it
 })
 
 test('group membership (ZooKeeper §2.4): a dead member is removed when its session ends', async () => {
-  const mortal = world.mortal({ sessionTimeoutMs: 500 })
+  const faulty = world.faultyClient({ sessionTimeoutMs: 500 })
   const [steady, watcher] = world.clients(2) as [CoordinatorClient, CoordinatorClient]
   let members: readonly string[] = []
   const stop = watchGroup(watcher, '/group', (names) => {
     members = names
   })
-  await mortal.client.ensurePath('/group')
-  mortal.loseNextReply()
-  const doomed = await joinGroup(mortal.client, '/group', { name: 'doomed' })
+  await faulty.client.ensurePath('/group')
+  faulty.loseNextReply()
+  const doomed = await joinGroup(faulty.client, '/group', { name: 'doomed' })
   const member = await joinGroup(steady, '/group', { name: 'steady', data: 'host1' })
   await eventually('both are in', () => members.length === 2)
-  mortal.die()
+  faulty.die()
   await eventually('one is left', () => members.length === 1)
   expect(members).toEqual([member.path.slice('/group/'.length)])
   await member.release()
@@ -110,78 +110,81 @@ test('group membership (ZooKeeper §2.4): a dead member is removed when its sess
 
 test('double barrier (ZooKeeper §2.4): all begin together and end together, round after round, though the leader dies', async () => {
   const clients = world.clients(4)
-  const inside: number[] = [0, 0, 0]
-  const entered: number[] = [0, 0, 0]
-  const rounds = clients.map(async (client) => {
-    for (let n = 0; n < 3; n++) {
-      const barrier = await enterBarrier(client, '/barrier', 4)
-      expect(barrier.round).toBe(n)
-      entered[n] = (entered[n] ?? 0) + 1
-      inside[n] = (inside[n] ?? 0) + 1
-      await eventually('all have entered', () => entered[n] === 4)
+  // Each round counts the clients that have called `enterBarrier`, have got inside, and have called `leave`.
+  const newRound = () => ({ arrived: 0, entered: 0, leaving: 0 })
+  const rounds = [newRound(), newRound(), newRound()] as const
+  const participants = clients.map(async (client) => {
+    for (const [index, round] of rounds.entries()) {
+      round.arrived++
+      const barrier = await enterBarrier(client, '/barrier', clients.length)
+      expect(barrier.round).toBe(index)
+      expect(round.arrived, 'nobody enters before all have arrived').toBe(clients.length)
+      round.entered++
+      await eventually('all have entered', () => round.entered === clients.length)
+
+      round.leaving++
       await barrier.leave()
-      // No client may exit the barrier before all have begun to leave.
-      expect(entered[n]).toBe(4)
+      expect(round.leaving, 'nobody exits before all have begun to leave').toBe(clients.length)
     }
   })
-  await eventually('the first round is over', () => (entered[1] ?? 0) > 0)
+
+  await eventually('the second round has begun', () => rounds[1].entered > 0)
   await world.killLeader()
-  await Promise.all(rounds)
-  expect(entered).toEqual([4, 4, 4])
+  await Promise.all(participants)
+  expect(rounds.map(({ entered }) => entered)).toEqual([4, 4, 4])
 })
 
 test('double barrier: the others can leave if a participant dies inside', async () => {
-  const mortal = world.mortal({ sessionTimeoutMs: 500 })
+  const faulty = world.faultyClient({ sessionTimeoutMs: 500 })
   const [a, b] = world.clients(2) as [CoordinatorClient, CoordinatorClient]
   // The client that will be killed (`doomed`) enters the barrier first. When the other clients leave, they
   // wait for the client that entered first.
-  const doomed = enterBarrier(mortal.client, '/deadly', 3)
+  const doomed = enterBarrier(faulty.client, '/deadly', 3)
   await eventually('it is the first', async () => {
     await a.sync()
     return (await a.exists('/deadly'))?.numChildren === 1
   })
   const both = await Promise.all([enterBarrier(a, '/deadly', 3), enterBarrier(b, '/deadly', 3)])
   await doomed
-  mortal.die()
+  faulty.die()
   await Promise.all(both.map((inside) => inside.leave()))
-  const again = await Promise.all([enterBarrier(a, '/deadly', 2), enterBarrier(b, '/deadly', 2)])
-  expect(again.map(({ round }) => round)).toEqual([1, 1])
-  await Promise.all(again.map((inside) => inside.leave()))
+  const nextRound = await Promise.all([enterBarrier(a, '/deadly', 2), enterBarrier(b, '/deadly', 2)])
+  expect(nextRound.map(({ round }) => round)).toEqual([1, 1])
+  await Promise.all(nextRound.map((inside) => inside.leave()))
 })
 
 test('queue: items come in order, and the unfinished item of a dead consumer is taken again', async () => {
-  const mortal = world.mortal({ sessionTimeoutMs: 500 })
-  const [producer, taker] = world.clients(2) as [CoordinatorClient, CoordinatorClient]
+  const faulty = world.faultyClient({ sessionTimeoutMs: 500 })
+  const [producer, consumer] = world.clients(2) as [CoordinatorClient, CoordinatorClient]
   for (const word of ['one', 'two', 'three']) await enqueue(producer, '/queue', word)
-  const begun = await dequeue(mortal.client, '/queue')
-  expect(text(begun.data)).toBe('one')
-  const second = await dequeue(taker, '/queue')
+
+  const unfinished = await dequeue(faulty.client, '/queue')
+  expect(text(unfinished.data)).toBe('one')
+  const second = await dequeue(consumer, '/queue')
   expect(text(second.data)).toBe('two')
   expect(await second.done()).toBe(true)
-  mortal.die()
-  const third = await dequeue(taker, '/queue')
+  faulty.die()
+  const third = await dequeue(consumer, '/queue')
   expect(text(third.data)).toBe('three')
   await third.giveBack()
-  const words: string[] = []
   await eventually('the first item is free again', async () => {
-    const item = await dequeue(taker, '/queue')
-    words.push(text(item.data))
+    const item = await dequeue(consumer, '/queue')
     const isFirst = text(item.data) === 'one'
     if (isFirst) await item.done()
     else await item.giveBack()
     return isFirst
   })
-  mortal.revive()
-  expect(await begun.done(), 'the claim is lost').toBe(false)
-  expect(text((await dequeue(taker, '/queue')).data)).toBe('three')
+  faulty.revive()
+  expect(await unfinished.done(), 'the claim is lost').toBe(false)
+  expect(text((await dequeue(consumer, '/queue')).data)).toBe('three')
 })
 
 test('queue: live consumers lose and repeat no item, while the leader dies and replies are lost', async () => {
-  const producer = world.mortal()
-  const takers = world.clients(3)
+  const producer = world.faultyClient()
+  const consumers = world.clients(3)
   const done: string[] = []
   const stop = new AbortController()
-  const working = takers.map(async (client) => {
+  const working = consumers.map(async (client) => {
     for (;;) {
       const item = await dequeue(client, '/work', { signal: stop.signal })
       if (await item.done()) done.push(text(item.data))
@@ -194,7 +197,7 @@ test('queue: live consumers lose and repeat no item, while the leader dies and r
     if (n === 12) await world.killLeader()
   }
   await eventually('all is done', () => done.length >= 30)
-  stop.abort(new Error('home'))
+  stop.abort(new Error('the test is over'))
   await ended
   expect(done.sort()).toEqual(Array.from({ length: 30 }, (_, n) => `item ${n}`).sort())
 })

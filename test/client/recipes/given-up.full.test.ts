@@ -55,29 +55,43 @@ const ALL_RECIPES: Readonly<Record<string, Recipe>> = {
   readWithReady: (client, signal) => readWithReady(client, '/up/configuration', { signal }),
 }
 
+const ABORT_MESSAGE = 'aborted by the test'
+/** Each recipe is aborted at its first reply, then at its second, and so on up to this one. */
+const REPLIES_MAX = 14
+
+/** A client whose connection the test can break. */
+type FaultyClient = ReturnType<World['faultyClient']>
+
+/** Runs a recipe, and aborts it at the given reply. It must succeed, or fail with the reason of the abort. */
+async function abortAtReply(
+  faulty: FaultyClient,
+  recipe: Recipe,
+  { reply, isReplyLost }: { reply: number; isReplyLost: boolean },
+): Promise<void> {
+  const controller = new AbortController()
+  const abort = () => controller.abort(new Error(ABORT_MESSAGE))
+  faulty.atReply(reply, () => {
+    if (isReplyLost) faulty.loseNextReply()
+    abort()
+  })
+  // A recipe that waits for another client gets no more replies, so a timer aborts it.
+  const abortTimer = setTimeout(abort, 200)
+  const outcome = await recipe(faulty.client, controller.signal).catch((error: unknown) => error)
+  clearTimeout(abortTimer)
+  if (outcome !== undefined) expect(outcome).toMatchObject({ message: ABORT_MESSAGE })
+}
+
 test.each(Object.entries(CREATING_RECIPES))(
   '%s leaves no znode whenever it is aborted, even if a reply is lost',
   async (_, recipe) => {
-    // A "mortal" wraps a client whose connection the test can break.
-    const mortal = world.mortal()
-    const { client } = mortal
+    const faulty = world.faultyClient()
+    const { client } = faulty
     await client.ensurePath('/up')
     await enqueue(client, '/up/queue', 'item')
-    // Abort at the first reply, then at the second, and so on up to the 14th. Each case runs twice: the reply
-    // is delivered if n is even, and lost if n is odd.
-    for (let n = 2; n < 30; n += 1) {
-      const controller = new AbortController()
-      const enough = () => controller.abort(new Error('enough'))
-      mortal.atReply(Math.floor(n / 2), () => {
-        if (n % 2 === 1) mortal.loseNextReply() // loses the current reply
-        enough()
-      })
-      // Also cancel after 200 ms, because a recipe that waits for another client gets no more replies.
-      const abortTimer = setTimeout(enough, 200)
-      const outcome = await recipe(client, controller.signal).catch((error: unknown) => error)
-      clearTimeout(abortTimer)
-      if (outcome !== undefined) expect(outcome).toMatchObject({ message: 'enough' })
-    }
+
+    for (let reply = 1; reply <= REPLIES_MAX; reply++)
+      for (const isReplyLost of [false, true]) await abortAtReply(faulty, recipe, { reply, isReplyLost })
+
     // The session stays open, so the recipe itself must delete its znodes.
     await eventually('nothing is left', async () => {
       const left = await client.getEphemerals().catch(() => null) // the connection may break once more
@@ -95,8 +109,8 @@ test.each(Object.entries(ALL_RECIPES))(
     )
     const controller = new AbortController()
     const working = recipe(client, controller.signal)
-    setImmediate(() => controller.abort(new Error('enough')))
-    await expect(working).rejects.toThrow('enough')
+    setImmediate(() => controller.abort(new Error(ABORT_MESSAGE)))
+    await expect(working).rejects.toThrow(ABORT_MESSAGE)
     void client.close()
   },
 )

@@ -10,7 +10,7 @@ import { aborted, World } from './world.ts'
 
 useCountedTime()
 
-// `world` is an ensemble of coordinators. `world.mortal()` opens a client whose connection a test can break.
+// `world` is an ensemble of coordinators. `world.faultyClient()` opens a client whose connection a test can break.
 let world: World
 beforeAll(async () => {
   world = await World.start()
@@ -27,8 +27,9 @@ type Acquire = (
 async function contend(acquire: Acquire, path: string, count: number) {
   const clients = world.clients(count)
   const first = clients[0]
-  if (first === undefined) throw new Error('nobody')
+  if (first === undefined) throw new Error('there must be at least one client')
   const held = await acquire(first, path, { onWakeUp: () => {} })
+
   let wakeUps = 0
   let holderCount = 0
   const order: number[] = []
@@ -36,7 +37,7 @@ async function contend(acquire: Acquire, path: string, count: number) {
   const contenders: Promise<void>[] = []
   for (const [n, client] of clients.entries()) {
     if (n === 0) continue
-    const turn = async () => {
+    const holdLockOnce = async () => {
       const lock = await acquire(client, path, { onWakeUp: () => wakeUps++ })
       holderCount++
       expect(holderCount, 'two hold the lock').toBe(1)
@@ -46,7 +47,7 @@ async function contend(acquire: Acquire, path: string, count: number) {
       holderCount--
       await lock.release()
     }
-    contenders.push(turn())
+    contenders.push(holdLockOnce())
     // Wait until this client is queued before starting the next, so that the order of arrival is known.
     await eventually('it waits', async () => {
       await client.sync(path)
@@ -55,6 +56,7 @@ async function contend(acquire: Acquire, path: string, count: number) {
         : client.state === 'connected'
     })
   }
+
   await held.release()
   await Promise.all(contenders)
   expect(tokens).toEqual([...tokens].sort((a, b) => a - b))
@@ -64,7 +66,6 @@ async function contend(acquire: Acquire, path: string, count: number) {
 describe('locks (ZooKeeper §2.4)', () => {
   test('the lock without a herd wakes one waiter at each release, in order of arrival', async () => {
     const { wakeUps, order } = await contend(acquireLock, '/locks/fair', 12)
-    console.log(`lock without herd: 11 waiters, ${wakeUps} wake-ups`)
     expect(wakeUps).toBe(11)
     expect(order).toEqual([1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11])
   })
@@ -72,7 +73,6 @@ describe('locks (ZooKeeper §2.4)', () => {
   test('the simple lock wakes all waiters at each release', async () => {
     await world.client().ensurePath('/locks')
     const { wakeUps, order } = await contend(acquireSimpleLock, '/locks/simple', 12)
-    console.log(`simple lock: 11 waiters, ${wakeUps} wake-ups, of which 11 could go on`)
     expect(order).toHaveLength(11)
     // Each release wakes all waiters, which gives at most 11 + 10 + ... + 1 = 66 wake-ups. The test requires
     // only more than 22, because a woken client may miss the next release before it waits again.
@@ -80,31 +80,32 @@ describe('locks (ZooKeeper §2.4)', () => {
   })
 
   test('if the reply to its create is lost, a client finds its znode in the queue, and does not wait for itself', async () => {
-    const mortal = world.mortal()
-    await mortal.client.ensurePath('/locks/lost-reply')
-    mortal.loseNextReply()
-    await using lock = await acquireLock(mortal.client, '/locks/lost-reply')
-    await mortal.client.sync()
-    expect(await mortal.client.getChildren('/locks/lost-reply')).toEqual([lock.path.split('/').at(-1)])
-    await mortal.client.create('/locks/lost-simple', null)
-    await mortal.client.delete('/locks/lost-simple')
-    mortal.loseNextReply()
-    await using simple = await acquireSimpleLock(mortal.client, '/locks/lost-simple')
+    const faulty = world.faultyClient()
+    await faulty.client.ensurePath('/locks/lost-reply')
+    faulty.loseNextReply()
+    await using lock = await acquireLock(faulty.client, '/locks/lost-reply')
+    await faulty.client.sync()
+    expect(await faulty.client.getChildren('/locks/lost-reply')).toEqual([lock.path.split('/').at(-1)])
+    await faulty.client.create('/locks/lost-simple', null)
+    await faulty.client.delete('/locks/lost-simple')
+    faulty.loseNextReply()
+    await using simple = await acquireSimpleLock(faulty.client, '/locks/lost-simple')
     expect(simple.path).toBe('/locks/lost-simple')
   })
 
   test('the reply to the release is lost: the next holder keeps the lock, though its znode has the same name', async () => {
-    const mortal = world.mortal()
+    const faulty = world.faultyClient()
     const other = world.client()
-    await mortal.client.ensurePath('/locks')
-    const first = await acquireSimpleLock(mortal.client, '/locks/lost-release')
+    await faulty.client.ensurePath('/locks')
+    const first = await acquireSimpleLock(faulty.client, '/locks/lost-release')
     const waiting = acquireSimpleLock(other, '/locks/lost-release')
     await other.sync()
-    mortal.loseNextReply()
+    faulty.loseNextReply()
     await first.release()
     const second = await waiting
     await other.sync()
     expect((await other.exists('/locks/lost-release'))?.czxid).toBe(second.token)
+
     // A second acquire on the same session must wait, too.
     const controller = new AbortController()
     const third = acquireSimpleLock(other, '/locks/lost-release', { signal: controller.signal })
@@ -115,23 +116,23 @@ describe('locks (ZooKeeper §2.4)', () => {
   })
 
   test('if a holder dies, the next one gets a greater token, and the old one learns of its loss', async () => {
-    const mortal = world.mortal({ sessionTimeoutMs: 500 })
-    const first = await acquireLock(mortal.client, '/locks/dead')
+    const faulty = world.faultyClient({ sessionTimeoutMs: 500 })
+    const first = await acquireLock(faulty.client, '/locks/dead')
     const next = acquireLock(world.client(), '/locks/dead')
-    mortal.die()
+    faulty.die()
     const lock = await next
     // The disconnected holder cannot be told that it lost the lock, so its own timer must abort the signal.
     await aborted(first.signal)
     expect(lock.token).toBeGreaterThan(first.token)
-    mortal.revive()
-    await eventually('the session is known to be over', () => mortal.client.state === 'expired')
+    faulty.revive()
+    await eventually('the session is known to be over', () => faulty.client.state === 'expired')
     await first.release()
     await lock.release()
   })
 
   test('a holder is told when an operator deletes its znode', async () => {
-    const [client, operator] = world.clients(2)
-    if (client === undefined || operator === undefined) throw new Error('nobody')
+    const client = world.client()
+    const operator = world.client()
     const lock = await acquireLock(client, '/locks/deleted')
     await operator.delete(lock.path)
     await aborted(lock.signal)
@@ -139,8 +140,8 @@ describe('locks (ZooKeeper §2.4)', () => {
   })
 
   test('a waiter that aborts leaves the queue', async () => {
-    const [client, other] = world.clients(2)
-    if (client === undefined || other === undefined) throw new Error('nobody')
+    const client = world.client()
+    const other = world.client()
     const lock = await acquireLock(client, '/locks/impatient')
     const controller = new AbortController()
     const waiting = acquireLock(other, '/locks/impatient', { signal: controller.signal })
@@ -175,19 +176,15 @@ describe('locks (ZooKeeper §2.4)', () => {
 
 test('read/write lock (ZooKeeper §2.4, as the FAQ corrects it): readers share it, writers hold it alone, and none overtakes', async () => {
   const path = '/locks/shared'
-  const clients = world.clients(6)
-  const [a, b, c, d, e, f] = clients as [
-    CoordinatorClient,
-    CoordinatorClient,
-    CoordinatorClient,
-    CoordinatorClient,
-    CoordinatorClient,
-    CoordinatorClient,
-  ]
+  const firstReader = world.client()
+  const secondReader = world.client()
+  const firstWriter = world.client()
+  const secondWriter = world.client()
+  const lateReaders = world.clients(2)
   const untilQueued = (count: number) =>
     eventually(`${count} in line`, async () => {
-      await a.sync(path)
-      return (await a.getChildren(path)).length === count
+      await firstReader.sync(path)
+      return (await firstReader.getChildren(path)).length === count
     })
   const events: string[] = []
   let wakeUps = 0
@@ -197,18 +194,22 @@ test('read/write lock (ZooKeeper §2.4, as the FAQ corrects it): readers share i
       return lock
     })
   const onWakeUp = () => wakeUps++
-  const reads = await Promise.all([acquireReadLock(a, path), acquireReadLock(b, path)])
-  const firstWrite = recordWhenAcquired('write 1', acquireWriteLock(c, path, { onWakeUp }))
+
+  // Two readers share the lock, and two writers queue behind them.
+  const reads = await Promise.all([acquireReadLock(firstReader, path), acquireReadLock(secondReader, path)])
+  const firstWrite = recordWhenAcquired('write 1', acquireWriteLock(firstWriter, path, { onWakeUp }))
   await untilQueued(3)
-  const secondWrite = recordWhenAcquired('write 2', acquireWriteLock(d, path, { onWakeUp }))
+  const secondWrite = recordWhenAcquired('write 2', acquireWriteLock(secondWriter, path, { onWakeUp }))
   await untilQueued(4)
+
   // Two more readers queue behind both writers. The read lock in the ZooKeeper paper would loop for ever
   // here: its `goto 3` checks the old list of children again, which still contains both writers.
-  const lateReads = [e, f].map((client) =>
+  const lateReads = lateReaders.map((client) =>
     recordWhenAcquired('read', acquireReadLock(client, path, { onWakeUp })),
   )
   await untilQueued(6)
   expect(events).toEqual([])
+
   for (const read of reads) await read.release()
   await (await firstWrite).release()
   await (await secondWrite).release()
@@ -220,11 +221,11 @@ test('read/write lock (ZooKeeper §2.4, as the FAQ corrects it): readers share i
 })
 
 test('read/write lock: a writer dies, and the readers behind it go on together', async () => {
-  const mortal = world.mortal({ sessionTimeoutMs: 500 })
+  const faulty = world.faultyClient({ sessionTimeoutMs: 500 })
   const [a, b] = world.clients(2) as [CoordinatorClient, CoordinatorClient]
-  const writer = await acquireWriteLock(mortal.client, '/locks/dead-writer')
+  const writer = await acquireWriteLock(faulty.client, '/locks/dead-writer')
   const readers = [a, b].map((client) => acquireReadLock(client, '/locks/dead-writer'))
-  mortal.die()
+  faulty.die()
   for (const reader of await Promise.all(readers)) {
     expect(reader.token).toBeGreaterThan(writer.token)
     await reader.release()
@@ -233,13 +234,13 @@ test('read/write lock: a writer dies, and the readers behind it go on together',
 
 test('election: the next in line leads when the leader dies, with a greater token', async () => {
   const path = '/election'
-  const mortal = world.mortal({ sessionTimeoutMs: 500 })
+  const faulty = world.faultyClient({ sessionTimeoutMs: 500 })
   const [next, watcher] = world.clients(2) as [CoordinatorClient, CoordinatorClient]
-  const first = await becomeLeader(mortal.client, path, { data: 'one' })
+  const first = await becomeLeader(faulty.client, path, { data: 'one' })
   const second = becomeLeader(next, path, { data: 'two' })
   await watcher.sync(path)
   expect(new TextDecoder().decode((await leaderOf(watcher, path))?.data)).toBe('one')
-  mortal.die()
+  faulty.die()
   const leadership = await second
   expect(leadership.token).toBeGreaterThan(first.token)
   await watcher.sync(path)

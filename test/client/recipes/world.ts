@@ -104,7 +104,7 @@ export class World {
    * @param options.member - the number of the only coordinator that the client knows. Default: it knows all
    * coordinators.
    */
-  mortal(options: { sessionTimeoutMs?: number; member?: number } = {}): Mortal {
+  faultyClient(options: { sessionTimeoutMs?: number; member?: number } = {}): Mortal {
     const { sessionTimeoutMs = 4000, member } = options
     const numbers = member === undefined ? this.ensemble.numbers : [member]
     const servers = numbers.map((number) => {
@@ -116,8 +116,8 @@ export class World {
     return mortal
   }
 
-  client(options: Parameters<World['mortal']>[0] = {}): CoordinatorClient {
-    return this.mortal(options).client
+  client(options: Parameters<World['faultyClient']>[0] = {}): CoordinatorClient {
+    return this.faultyClient(options).client
   }
 
   clients(count: number): CoordinatorClient[] {

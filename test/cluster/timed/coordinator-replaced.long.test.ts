@@ -6,7 +6,7 @@ import { STORY_TIMEOUT_MS } from '../../support/cluster.ts'
 import { type Coordinators, withCoordinators } from '../../support/coordinators.ts'
 
 /** Retries `work` for as long as it fails with a connection error. */
-async function persistently(work: () => Promise<unknown>): Promise<void> {
+async function retryOnConnectionLoss(work: () => Promise<unknown>): Promise<void> {
   for (;;) {
     try {
       await work()
@@ -22,7 +22,7 @@ async function persistently(work: () => Promise<unknown>): Promise<void> {
 class Writes {
   longestMs = 0
   count = 0
-  #ends = false
+  #isStopped = false
   readonly #done: Promise<void>
 
   constructor(client: CoordinatorClient) {
@@ -30,17 +30,17 @@ class Writes {
   }
 
   async #run(client: CoordinatorClient): Promise<void> {
-    await persistently(() => client.ensurePath('/written'))
-    while (!this.#ends) {
+    await retryOnConnectionLoss(() => client.ensurePath('/written'))
+    while (!this.#isStopped) {
       const begun = performance.now()
-      await persistently(() => client.setData('/written', String(this.count)))
+      await retryOnConnectionLoss(() => client.setData('/written', String(this.count)))
       this.longestMs = Math.max(this.longestMs, performance.now() - begun)
       this.count += 1
     }
   }
 
   async end(): Promise<void> {
-    this.#ends = true
+    this.#isStopped = true
     await this.#done
   }
 }
@@ -55,20 +55,25 @@ async function replaceVoters(coordinators: Coordinators): Promise<void> {
     expect(status, stderr).toBe(0)
     return stdout
   }
-  const row = (name: string) =>
+  const memberSpec = (name: string) =>
     `${name}=${cluster.process(name).addressOf('peer-port')}:${cluster.port(name)}`
 
   const writes = new Writes(client)
   await expect.poll(() => writes.count).toBeGreaterThan(20)
   writes.longestMs = 0 // ignore the wait while the ensemble started
+
+  // Replace one voter with a single command.
   cluster.process('coordinator-4').start()
-  expect(await command('replace', 'coordinator-3', row('coordinator-4'))).toMatch(/4 +│ votes/)
+  expect(await command('replace', 'coordinator-3', memberSpec('coordinator-4'))).toMatch(/4 +│ votes/)
   await cluster.process('coordinator-3').kill()
+
+  // Replace the leader in two steps.
   cluster.process('coordinator-5').start()
-  await command('add', row('coordinator-5'))
+  await command('add', memberSpec('coordinator-5'))
   const leader = await coordinators.leader()
   await command('remove', leader)
   await cluster.process(leader).kill()
+
   const before = writes.count
   await expect.poll(() => writes.count).toBeGreaterThan(before + 50)
   await writes.end()
@@ -79,15 +84,16 @@ async function replaceVoters(coordinators: Coordinators): Promise<void> {
   const stayed = names.filter((name) => name !== leader)
   expect(members.map(({ number }) => `coordinator-${number}`)).toEqual(stayed)
   expect(members.map(({ role }) => role)).toEqual(['participant', 'participant', 'participant'])
+
   // Kill the remaining old member. The new members alone are a majority, and must have all data.
   await cluster.process(stayed[0] ?? '').kill()
   let data = ''
-  await persistently(async () => {
+  await retryOnConnectionLoss(async () => {
     await client.sync('/written')
     data = new TextDecoder().decode((await client.getData('/written')).data)
   })
   expect(data).toBe(String(writes.count - 1))
-  await persistently(() => client.setData('/written', 'end'))
+  await retryOnConnectionLoss(() => client.setData('/written', 'end'))
 
   console.log(`longest wait of ${writes.count} writes: ${writes.longestMs.toFixed(0)} ms`)
   // On an idle machine the longest wait is far below this limit, because a leaving coordinator closes its

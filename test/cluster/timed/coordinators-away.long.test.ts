@@ -13,6 +13,9 @@ import {
 import { ClusterLoad } from '../../support/cluster-load.ts'
 import { DirectServer } from '../../support/direct-server.ts'
 
+const STALL_MAX_MS = 4000
+const REJOIN_TIMEOUT_MS = 40_000
+const WAITING_READS = 20
 const SESSION_TIMEOUT_MS = 2000
 
 async function statuses({ cluster }: TestCluster): Promise<DataServerStatus[]> {
@@ -21,10 +24,10 @@ async function statuses({ cluster }: TestCluster): Promise<DataServerStatus[]> {
 }
 
 /** Counts the servers that have a lease, and so could answer a strong read locally. */
-const leases = async (test: TestCluster) =>
+const countLeases = async (test: TestCluster) =>
   (await statuses(test)).filter(({ replicas }) => replicas[0]?.isLeaseValid).length
 
-const barriers = async (test: TestCluster) =>
+const countBarrierReads = async (test: TestCluster) =>
   (await statuses(test)).reduce((sum, { replicas }) => sum + (replicas[0]?.counters.barrierReads ?? 0), 0)
 
 test(
@@ -39,19 +42,19 @@ test(
 
       await Promise.all(cluster.coordinators.map((process) => process.kill()))
       const epoch = (await cluster.chain())?.epoch
-      await until('no lease is valid', async () => (await leases(test)) === 0)
-      const before = await barriers(test)
+      await until('no lease is valid', async () => (await countLeases(test)) === 0)
+      const before = await countBarrierReads(test)
       await load.progress(300)
-      expect(await barriers(test)).toBeGreaterThan(before)
+      expect(await countBarrierReads(test)).toBeGreaterThan(before)
       // `cut` returns the longest stall of each kind of request since the previous call, in ms.
       const away = load.cut('without coordinators')
-      expect(away.reads).toBeLessThan(4000)
-      expect(away.cleanReads).toBeLessThan(4000)
-      expect(away.writes).toBeLessThan(4000)
+      expect(away.reads).toBeLessThan(STALL_MAX_MS)
+      expect(away.cleanReads).toBeLessThan(STALL_MAX_MS)
+      expect(away.writes).toBeLessThan(STALL_MAX_MS)
       expect((await cluster.chain())?.epoch).toBe(epoch)
 
       for (const process of cluster.coordinators) process.start()
-      await until('every lease is valid', async () => (await leases(test)) === 3)
+      await until('every lease is valid', async () => (await countLeases(test)) === 3)
       await cluster.untilWhole()
       await load.progress()
       load.cut('coordinators are back')
@@ -81,19 +84,20 @@ async function pauseMember(test: TestCluster, position: Position): Promise<void>
   cluster.process(victim).signal('SIGSTOP')
   const began = performance.now()
   await untilDropped(cluster, victim)
-  const next = await client.put(key, 'new')
-  if (!next.applied) throw new Error('a put without a condition was not applied')
+  const overwrite = await client.put(key, 'new')
+  if (!overwrite.applied) throw new Error('a put without a condition was not applied')
 
-  const waiting = [...Array(20)].map(() => direct.get([key]))
-  const late = direct.put(`late/${victim}`, 'by a head that was')
+  const waiting = Array.from({ length: WAITING_READS }, () => direct.get([key]))
+  const late = direct.put(`late/${victim}`, 'by a former member')
   cluster.process(victim).signal('SIGCONT')
+
   let refused = 0
   let answered = 0
   const checkRead = (read: Awaited<(typeof waiting)[number]>) => {
     if (read.ok) {
       answered++
       expect(read.values[0]?.version, `${victim} showed what was overwritten`).toBeGreaterThanOrEqual(
-        next.version,
+        overwrite.version,
       )
     } else refused++
   }
@@ -101,15 +105,17 @@ async function pauseMember(test: TestCluster, position: Position): Promise<void>
   const countsAtWakeUp = { refused, answered }
   while (answered === countsAtWakeUp.answered) {
     checkRead(await direct.get([key]))
-    if (performance.now() - began > 40_000) throw new Error(`${victim} did not serve again`)
+    if (performance.now() - began > REJOIN_TIMEOUT_MS) throw new Error(`${victim} did not serve again`)
   }
+
+  // The result is a version if the write was acknowledged. Then the chain must have it.
   const written = await late
   if (typeof written === 'number') {
     const found = await client.get(`late/${victim}`)
     expect(found?.version, 'acknowledged by a deposed head, and gone').toBe(written)
   }
   console.log(
-    `${position} ${victim} paused: of 20 reads that met it waking ${countsAtWakeUp.refused} were refused; a write: ${written}; ` +
+    `${position} ${victim} paused: of ${WAITING_READS} waiting reads ${countsAtWakeUp.refused} were refused; a write: ${written}; ` +
       `served again after ${ms(performance.now() - began)}`,
   )
   await direct.close()

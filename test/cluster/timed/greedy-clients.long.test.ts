@@ -13,6 +13,34 @@ async function open(port: number): Promise<RedisWire> {
   return wire
 }
 
+/** Sends pipelines of slow commands on new connections, and checks that `other` need not wait for them. */
+async function checkServedBesidePipelines(
+  other: RedisWire,
+  { port, connections, requestsEach }: { port: number; connections: number; requestsEach: number },
+): Promise<void> {
+  const wires = await Promise.all(numbers(connections).map(() => open(port)))
+  let begun = 0
+  let answered = 0
+  const pipelines = wires.map(async (wire) => {
+    // Each request has its own limit, which is also its answer, so the order of the replies is checked.
+    const limits = numbers(requestsEach).map((i) => MEMBERS / 2 + i)
+    const requests = limits.map((limit) => ['ZINTERCARD', '1', 'z', 'LIMIT', `${limit}`])
+    wire.send(Buffer.concat([['PING'], ...requests].map(encodeRequest)))
+    await wire.reply() // the answer to PING shows that the server has begun this pipeline
+    begun++
+    for (const limit of limits) {
+      expect(await wire.reply()).toBe(`:${limit}\r\n`)
+      answered++
+    }
+  })
+
+  await expect.poll(() => begun, { timeout: 60_000 }).toBeGreaterThan(0)
+  expect(await other.ask('SET', 'other', 'value')).toBe('+OK\r\n')
+  // The other client was served before half of the pipelined requests were.
+  expect(answered).toBeLessThan((connections * requestsEach) / 2)
+  await Promise.all(pipelines)
+}
+
 test(
   'pipelines of ZINTERCARD on 100,000 members neither block another client nor change the chain',
   { timeout: STORY_TIMEOUT_MS },
@@ -23,29 +51,10 @@ test(
       for (let from = 0; from < MEMBERS; from += 1000)
         await other.ask('ZADD', 'z', ...numbers(1000).flatMap((i) => [`${from + i}`, `m${from + i}`]))
       const before = await cluster.chain()
-      for (const [connections, count] of [
-        [1, 400],
-        [40, 10],
-      ] as const) {
-        const wires = await Promise.all(numbers(connections).map(() => open(port)))
-        let [begun, answered] = [0, 0]
-        const all = wires.map(async (wire) => {
-          const limits = numbers(count).map((i) => MEMBERS / 2 + i)
-          const requests = limits.map((limit) => ['ZINTERCARD', '1', 'z', 'LIMIT', `${limit}`])
-          wire.send(Buffer.concat([['PING'], ...requests].map(encodeRequest)))
-          await wire.reply()
-          begun++
-          for (const limit of limits) {
-            expect(await wire.reply()).toBe(`:${limit}\r\n`)
-            answered++
-          }
-        })
-        await expect.poll(() => begun, { timeout: 60_000 }).toBeGreaterThan(0)
-        expect(await other.ask('SET', 'other', 'value')).toBe('+OK\r\n')
-        // The other client was served before half of the pipelined requests were.
-        expect(answered).toBeLessThan((connections * count) / 2)
-        await Promise.all(all)
-      }
+
+      await checkServedBesidePipelines(other, { port, connections: 1, requestsEach: 400 })
+      await checkServedBesidePipelines(other, { port, connections: 40, requestsEach: 10 })
+
       expect(await cluster.chain()).toMatchObject({ epoch: before?.epoch, members: before?.members })
     }),
 )
@@ -53,7 +62,8 @@ test(
 test('the chain survives 30 endless scripts of a native client at once', { timeout: STORY_TIMEOUT_MS }, () =>
   withCluster(CLUSTER, async ({ cluster, connect }) => {
     await cluster.untilWhole()
-    const [client, before] = [await connect({ timeoutMs: 60_000 }), await cluster.chain()]
+    const client = await connect({ timeoutMs: 60_000 })
+    const before = await cluster.chain()
     const scripts = numbers(30).map(() => client.script('while true do end', { keys: ['k'] }))
     for (const ended of await Promise.allSettled(scripts))
       expect(ended).toMatchObject({ reason: { code: 'SCRIPT_FAILED' } })

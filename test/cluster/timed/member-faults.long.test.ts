@@ -22,7 +22,7 @@ import { ClusterLoad } from '../../support/cluster-load.ts'
 import { FOR_EVER_MS, MemberFaults } from '../../support/member-faults.ts'
 import { followChain, SESSION_TIMEOUT_MS } from './follow-chain.ts'
 
-interface Scene {
+interface FaultContext {
   readonly cluster: LocalCluster
   readonly faults: MemberFaults
   /** The member that must leave. */
@@ -33,21 +33,21 @@ interface Scene {
   readonly leader: string
 }
 
-interface Row {
+interface FaultCase {
   readonly name: string
   /** The length of the chain. There is always one spare. Default: 3. */
   readonly length?: number
   /** Default: all three. */
   readonly positions?: readonly Position[]
-  inject(scene: Scene): unknown
+  inject(context: FaultContext): unknown
   /** A further check, after the victim has left and while the fault lasts. */
-  check?(scene: Scene): Promise<void>
+  check?(context: FaultContext): Promise<void>
 }
 
-const othersOf = ({ cluster, victim }: Scene) =>
+const othersOf = ({ cluster, victim }: FaultContext) =>
   cluster.servers.map(({ name }) => name).filter((name) => name !== victim)
 
-const ROWS: readonly Row[] = [
+const FAULT_CASES: readonly FaultCase[] = [
   { name: 'killed', inject: ({ cluster, victim }) => cluster.process(victim).kill() },
   { name: 'frozen', inject: ({ cluster, faults, victim }) => faults.freeze(cluster.process(victim)) },
   {
@@ -63,7 +63,7 @@ const ROWS: readonly Row[] = [
   { name: 'slow syncs', inject: ({ faults, victim }) => faults.slowSyncs(victim, 200) },
   {
     name: 'slow links',
-    inject: (scene) => scene.faults.slowLinks(scene.cluster, scene.victim, othersOf(scene), 100),
+    inject: (context) => context.faults.slowLinks(context.cluster, context.victim, othersOf(context), 100),
   },
   {
     name: 'hung disk',
@@ -73,7 +73,8 @@ const ROWS: readonly Row[] = [
   },
   {
     name: 'cut off',
-    inject: (scene) => scene.faults.slowLinks(scene.cluster, scene.victim, othersOf(scene), FOR_EVER_MS),
+    inject: (context) =>
+      context.faults.slowLinks(context.cluster, context.victim, othersOf(context), FOR_EVER_MS),
   },
   {
     // The spare reaches both members, so the successor leaves.
@@ -88,8 +89,12 @@ const ROWS: readonly Row[] = [
 const WARM_UP_MS = 1500
 /** Rates of writes are counted over this time. */
 const WINDOW_MS = 1000
-const FIFTH_SECOND_MS = 4000
-const PATIENCE_MS = 30_000
+/** The chain counts as recovered when it has this share of its usual rate of writes. */
+const RECOVERED_SHARE = 0.6
+const SEARCH_STEP_MS = 50
+/** The final rate of writes is counted from this long after the fault. */
+const SETTLE_MS = 4000
+const REPAIR_TIMEOUT_MS = 30_000
 
 async function readiness(cluster: LocalCluster, server: string): Promise<number | null> {
   const url = `http://127.0.0.1:${cluster.httpPort(server)}/readyz`
@@ -97,7 +102,7 @@ async function readiness(cluster: LocalCluster, server: string): Promise<number 
   return response?.status ?? null
 }
 
-const stays = ({ members }: ChainConfig, name: string) =>
+const isServingIn = ({ members }: ChainConfig, name: string) =>
   members.some(({ server, serving, leaving }) => server === name && serving && !leaving)
 
 interface Moments {
@@ -106,26 +111,29 @@ interface Moments {
   readonly endMs: number
 }
 
-/** Returns the printed figures of a row, from the times at which writes were acknowledged. */
+/** Returns the printed figures of a case, from the times at which writes were acknowledged. */
 function figuresOf(writtenAtMs: readonly number[], moments: Moments): string[] {
   const { faultMs, droppedMs, endMs } = moments
   const rate = (fromMs: number, toMs: number) =>
     writtenAtMs.filter((atMs) => atMs > fromMs && atMs <= toMs).length / (toMs - fromMs)
-  const usual = rate(faultMs - WINDOW_MS, faultMs)
+  const usualRate = rate(faultMs - WINDOW_MS, faultMs)
+
   const times = [faultMs, ...writtenAtMs.filter((atMs) => atMs > faultMs && atMs < endMs), endMs]
   const withoutWriteMs = times.reduce((most, atMs, i) => Math.max(most, atMs - (times[i - 1] ?? atMs)), 0)
+
   // A fault needs a moment to take hold, so the first second after it may still have many writes.
-  let quickMs = Math.max(faultMs + WINDOW_MS, droppedMs)
-  while (quickMs < endMs && rate(quickMs - WINDOW_MS, quickMs) < 0.6 * usual) quickMs += 50
+  let recoveredMs = Math.max(faultMs + WINDOW_MS, droppedMs)
+  while (recoveredMs < endMs && rate(recoveredMs - WINDOW_MS, recoveredMs) < RECOVERED_SHARE * usualRate)
+    recoveredMs += SEARCH_STEP_MS
   return [
     ms(droppedMs - faultMs),
     ms(withoutWriteMs),
-    quickMs < endMs ? ms(quickMs - faultMs) : 'not seen',
-    `${Math.round((100 * rate(faultMs + FIFTH_SECOND_MS, endMs)) / usual)} %`,
+    recoveredMs < endMs ? ms(recoveredMs - faultMs) : 'not seen',
+    `${Math.round((100 * rate(faultMs + SETTLE_MS, endMs)) / usualRate)} %`,
   ]
 }
 
-async function runRow(row: Row, position: Position, test: TestCluster, faults: MemberFaults) {
+async function runCase(faultCase: FaultCase, position: Position, test: TestCluster, faults: MemberFaults) {
   const { cluster } = test
   const seen = followChain(test)
   const load = await ClusterLoad.start(test)
@@ -134,24 +142,34 @@ async function runRow(row: Row, position: Position, test: TestCluster, faults: M
     const victim = await memberAt(cluster, position)
     const members = await membersOf(cluster)
     const leader = (await cluster.leader()) ?? expect.fail('the coordinators have no leader')
-    const scene = { cluster, faults, victim, members, leader }
+    const context = { cluster, faults, victim, members, leader }
     await sleep(WINDOW_MS)
+
     const faultMs = performance.now()
-    await row.inject(scene)
-    const since = () => seen.filter(({ atMs }) => atMs > faultMs)
-    const dropped = () => since().find(({ config }) => config.members.every((one) => one.server !== victim))
-    await until(`${victim} is dropped`, () => dropped() !== undefined, PATIENCE_MS)
-    const spare = othersOf(scene).find((name) => !members.includes(name)) ?? ''
-    await until(`${spare} serves`, () => since().some(({ config }) => stays(config, spare)), PATIENCE_MS)
+    await faultCase.inject(context)
+    const configsSinceFault = () => seen.filter(({ atMs }) => atMs > faultMs)
+    const dropped = () =>
+      configsSinceFault().find(({ config }) => config.members.every((one) => one.server !== victim))
+    await until(`${victim} is dropped`, () => dropped() !== undefined, REPAIR_TIMEOUT_MS)
+    const spare = othersOf(context).find((name) => !members.includes(name)) ?? ''
+    await until(
+      `${spare} serves`,
+      () => configsSinceFault().some(({ config }) => isServingIn(config, spare)),
+      REPAIR_TIMEOUT_MS,
+    )
+
     await load.progress()
-    await sleep(Math.max(WINDOW_MS, faultMs + FIFTH_SECOND_MS + 2 * WINDOW_MS - performance.now()))
+    await sleep(Math.max(WINDOW_MS, faultMs + SETTLE_MS + 2 * WINDOW_MS - performance.now()))
     const droppedMs = dropped()?.atMs ?? Number.NaN
     const figures = figuresOf(load.writtenAtMs, { faultMs, droppedMs, endMs: performance.now() })
-    await row.check?.(scene)
+    await faultCase.check?.(context)
+
     // The victim comes back while the load runs. It must not answer reads from its old data.
     faults.heal()
     await sleep(WINDOW_MS / 2)
-    const left = members.filter((name) => since().some(({ config }) => !stays(config, name)))
+    const left = members.filter((name) =>
+      configsSinceFault().some(({ config }) => !isServingIn(config, name)),
+    )
     expect(left, 'the members that left').toEqual([victim])
     await cluster.untilWhole()
     await load.verify()
@@ -170,9 +188,9 @@ describe('one member', () => {
     )
   })
 
-  for (const row of ROWS) {
-    const { length = 3, positions = ['head', 'middle', 'tail'] } = row
-    test.each(positions)(`${row.name}: %s`, async (position) => {
+  for (const faultCase of FAULT_CASES) {
+    const { length = 3, positions = ['head', 'middle', 'tail'] } = faultCase
+    test.each(positions)(`${faultCase.name}: %s`, async (position) => {
       const faults = new MemberFaults()
       const shape = {
         servers: length + 1,
@@ -181,7 +199,7 @@ describe('one member', () => {
         silenceMs: DEFAULT_SERVER_SILENCE_TIMEOUT_MS,
       }
       await withCluster({ ...shape, env: faults.env }, async (test) => {
-        table.push([`${row.name}: ${position}`, ...(await runRow(row, position, test, faults))])
+        table.push([`${faultCase.name}: ${position}`, ...(await runCase(faultCase, position, test, faults))])
       }).finally(() => faults.close())
     })
   }

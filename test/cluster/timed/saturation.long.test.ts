@@ -6,25 +6,27 @@ import { until, withCluster } from '../../support/cluster.ts'
 import { ClusterLoad } from '../../support/cluster-load.ts'
 import { followChain, SESSION_TIMEOUT_MS } from './follow-chain.ts'
 
-const PATIENCE_MS = 30_000
+const EXIT_MARGIN_MS = 30_000
 const SATURATED_MS = 600_000
 
 test('no healthy member leaves while all cores are saturated', { timeout: SATURATED_MS + 120_000 }, () =>
   withCluster(
     { servers: 4, sessionTimeoutMs: SESSION_TIMEOUT_MS, silenceMs: DEFAULT_SERVER_SILENCE_TIMEOUT_MS },
     async (test) => {
-      const seen = followChain(test)
+      const configurations = followChain(test)
       const load = await ClusterLoad.start(test)
-      await until('the chain is known', () => seen.length > 0)
+      await until('the chain is known', () => configurations.length > 0)
+
       // Each of these processes ends by itself, also if the test is killed.
       const spin = `for (const end = Date.now() + ${SATURATED_MS}; Date.now() < end; );`
       const hogs = Array.from({ length: availableParallelism() }, () => spawn(process.execPath, ['-e', spin]))
-      const epochs = () => new Set(seen.map(({ config }) => config.epoch)).size
+      const epochCount = () => new Set(configurations.map(({ config }) => config.epoch)).size
+
       try {
-        const isOver = () => epochs() > 1 || hogs.every(({ exitCode }) => exitCode !== null)
-        await until('the time is over', isOver, SATURATED_MS + PATIENCE_MS)
+        const isOver = () => epochCount() > 1 || hogs.every(({ exitCode }) => exitCode !== null)
+        await until('the time is over', isOver, SATURATED_MS + EXIT_MARGIN_MS)
         load.cut('saturated')
-        expect(epochs(), `configurations: ${JSON.stringify(seen)}`).toBe(1)
+        expect(epochCount(), `configurations: ${JSON.stringify(configurations)}`).toBe(1)
         await load.verify()
       } finally {
         for (const hog of hogs) hog.kill('SIGKILL')

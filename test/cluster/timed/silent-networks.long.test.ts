@@ -13,7 +13,7 @@ import { NamespaceNetwork } from '../../torture/network.ts'
 useNodes()
 
 const NODES = ['a', 'b', 'c']
-const PATIENT = { timeout: 60_000 }
+const RECOVERY_TIMEOUT = { timeout: 60_000 }
 
 async function openNetwork(): Promise<NamespaceNetwork> {
   const network = await NamespaceNetwork.open(NODES)
@@ -26,7 +26,8 @@ async function startNodes(hostOf: (name: string) => string, launcher: (name: str
   const runs = new Map<string, Run>()
   let token = ''
   for (const name of NODES) {
-    const [options, setup] = [{ host: hostOf(name) }, `set -- ${launcher(name)} "$@"`]
+    const options = { host: hostOf(name) }
+    const setup = `set -- ${launcher(name)} "$@"`
     if (name === 'a') {
       const founding = init(name, options, setup)
       expect(await founding.status).toBe(0)
@@ -69,21 +70,23 @@ test.for([
   ['tail', 'c'],
 ] as const)(
   'a %s that is cut off fails its pending requests, and disconnects its Redis clients',
-  async ([, alone]) => {
+  async ([, isolated]) => {
     const network = await openNetwork()
     await startIn(network)
-    const others = NODES.filter((name) => name !== alone)
-    const [writer, reader] = [redisAt(network, alone), redisAt(network, alone)]
-    const native = await clientOf([alone])
+    const others = NODES.filter((name) => name !== isolated)
+    const [writer, reader] = [redisAt(network, isolated), redisAt(network, isolated)]
+    const native = await clientOf([isolated])
     await native.put('kept', 'v')
     await Promise.all([writer.incr('n'), reader.ping()])
 
     // At first, the clients are on the side of that node.
-    const heals = []
+    const nodeHeals = []
     const clientHeals = []
     for (const other of others)
       clientHeals.push(await network.cut('clients', other), await network.cut(other, 'clients'))
-    for (const other of others) heals.push(await network.cut(alone, other), await network.cut(other, alone))
+    for (const other of others)
+      nodeHeals.push(await network.cut(isolated, other), await network.cut(other, isolated))
+
     const closed = once(writer, 'close')
     const readUntilError = async () => {
       for (let n = 0; n < 100_000; n++) await reader.get('kept') // the lease lasts for a moment
@@ -94,18 +97,19 @@ test.for([
     ])
     await closed
     for (const path of ['/readyz', '/syncedz'])
-      expect(await fetchProbe(network, alone, path)).toMatch(/^503 .*cut off/)
-    expect(await fetchProbe(network, alone, '/healthz')).toBe('200 ok')
+      expect(await fetchProbe(network, isolated, path)).toMatch(/^503 .*cut off/)
+    expect(await fetchProbe(network, isolated, '/healthz')).toBe('200 ok')
     expect(await native.get('kept', { consistency: 'eventual' })).not.toBeNull()
     await expect(native.get('kept', { timeoutMs: 5000 })).rejects.toThrow()
 
+    // The clients reach the other nodes again, which have gone on serving.
     for (const heal of clientHeals) await heal()
     expect(await fetchProbe(network, 'b', '/readyz')).toBe('200 ok')
     expect(await redisAt(network, 'b').set('other', 'v')).toBe('OK')
     expect(await native.put('native', 'v')).toBeDefined()
 
-    for (const heal of heals) await heal()
-    await expect.poll(() => fetchProbe(network, alone, '/syncedz'), PATIENT).toBe('200 ok')
+    for (const heal of nodeHeals) await heal()
+    await expect.poll(() => fetchProbe(network, isolated, '/syncedz'), RECOVERY_TIMEOUT).toBe('200 ok')
     // The client has reconnected by itself, and has not repeated the uncertain write.
     expect(['1', '2']).toContain(await writer.get('n'))
   },
@@ -119,7 +123,7 @@ test('clients and nodes dial again after a firewall has forgotten all connection
   await network.forgetConnections()
   await client.increment('n')
   for (const name of NODES)
-    await expect.poll(() => fetchProbe(network, name, '/syncedz'), PATIENT).toBe('200 ok')
+    await expect.poll(() => fetchProbe(network, name, '/syncedz'), RECOVERY_TIMEOUT).toBe('200 ok')
   expect(await redisAt(network, 'c').incr('n')).toBe(3)
 })
 
@@ -136,12 +140,13 @@ test('writes go on when a node dies, and lookups of its name hang', async () => 
     (name) => `${name}.test`,
     (name) => `${network.site(name).launcher.join(' ')} ${resolving}`,
   )
+
   addresses.delete('a')
   await runs.get('a')?.end('SIGKILL')
   // The survivors must also find each other anew, while they keep looking up the dead name.
   await network.forgetConnections()
   for (const name of ['b', 'c']) {
     const redis = redisAt(network, name)
-    await expect.poll(() => redis.set(name, 'v').catch(String), PATIENT).toBe('OK')
+    await expect.poll(() => redis.set(name, 'v').catch(String), RECOVERY_TIMEOUT).toBe('OK')
   }
 })

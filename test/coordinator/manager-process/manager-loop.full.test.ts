@@ -59,13 +59,23 @@ async function addServer(id: string, holds: PretendServer['holds'] = {}): Promis
   return server
 }
 
-/** Describes a chain as `n1 n2* +n3`: `*` marks a member that does not serve yet, and `+` a joiner. */
+function expireSessionOf(id: string): void {
+  const server = servers.find((candidate) => candidate.id === id)
+  if (server === undefined) throw new Error(`there is no server ${id}`)
+  zk.expire(server.client.session.sessionId)
+}
+
+/** Describes a chain as `n1 n2* +n3`: `*` does not serve yet, `-` is leaving, and `+` is joining. */
 function chain(id = 'c0'): string {
   const config = parseChainConfigJson(zk.text(`/catenary/chains/${id}`) ?? '')
   if (!config) return 'none'
   const members = config.members.map((m) => `${m.server}${m.serving ? '' : '*'}${m.leaving ? '-' : ''}`)
   return [...members, ...(config.joining ? [`+${config.joining.server}`] : [])].join(' ')
 }
+
+const chainLength = () => chain().split(' ').length
+const isChainSettled = () => !/[*+-]/.test(chain())
+
 const until = (read: () => unknown, value: unknown) => expect.poll(read, { interval: 10 }).toEqual(value)
 
 const untilLogged = (line: string) => expect.poll(() => logLines).toContain(line)
@@ -94,7 +104,7 @@ describe('one manager', () => {
     })
 
     await addServer('n4')
-    zk.expire(servers[0]?.client.session.sessionId ?? 0n)
+    expireSessionOf('n1')
     await until(() => chain('c0'), 'n2 n3 n4')
     await until(() => chain('c1'), 'n2 n3 n4')
     await untilLogged('n1 has lost its session: dropped from c0; n2 -> n3 remain')
@@ -113,16 +123,18 @@ describe('one manager', () => {
   test('follows when an operator changes the number of members', async () => {
     addManager('m1')
     for (const id of ['n1', 'n2', 'n3', 'n4', 'n5']) await addServer(id)
-    await until(() => chain().split(' ').length, 3)
+    await until(chainLength, 3)
+
     const operator = coordinator({ servers: zk.address })
     await changeClusterOptions(operator, () => ({ replicationFactor: 5 }))
-    await until(() => chain().match(/n\d/g)?.length, 5)
-    await until(() => /[*+-]/.test(chain()), false)
+    await until(chainLength, 5)
+    await until(isChainSettled, true)
+
     await changeClusterOptions(operator, () => ({
       replicationFactor: 4,
       chainReplicas: { [asChainId('c0')]: 2 },
     }))
-    await until(() => chain().match(/^n\d n\d$/) !== null, true)
+    await until(() => isChainSettled() && chainLength() === 2, true)
     expect(JSON.parse(zk.text('/catenary/cluster') ?? '')).toMatchObject({
       revision: 2,
       chainReplicas: { c0: 2 },
@@ -138,15 +150,16 @@ describe('one manager', () => {
     for (const { client } of servers) zk.expire(client.session.sessionId)
     await until(() => manager.status().waiting.map(({ chain: id }) => id), ['c0'])
     expect(chain()).toMatch(/n\d/)
-    const [last = '', second = '', third = ''] = chain().split(' ')
-    await addServer(last) // its disk was wiped
+
+    const [wiped = '', second = '', third = ''] = chain().split(' ')
+    await addServer(wiped)
     await expect
       .poll(() => manager.status().waiting[0]?.reason)
-      .toContain(`${last} is back, but without the data`)
+      .toContain(`${wiped} is back, but without the data`)
     await addServer(second, servers.find(({ id }) => id === second)?.holds)
     await expect.poll(() => manager.status().waiting[0]?.reason).toContain(`it waits for ${third}`)
     await addServer(third, servers.find(({ id }) => id === third)?.holds)
-    await until(() => chain(), `${second} ${third} ${last}`)
+    await until(() => chain(), `${second} ${third} ${wiped}`)
   })
 
   test('goes on after an outage of the coordinator, and after the loss of its own session', async () => {
@@ -155,9 +168,10 @@ describe('one manager', () => {
     await until(() => chain(), 'n1 n2 n3')
     await zk.stop()
     await until(() => manager.status().leads, false)
-    zk.expire(servers[1]?.client.session.sessionId ?? 0n)
+    expireSessionOf('n2')
     await zk.start()
     await until(() => chain(), 'n1 n3')
+
     const [candidate] = [...zk.tree.nodes]
       .filter(([path]) => path.startsWith('/catenary/manager/'))
       .map(([, n]) => n)
@@ -175,6 +189,7 @@ describe('one manager', () => {
     await operator.create('/catenary/chains/c0/reset', JSON.stringify({ server: 'n1' }))
     await until(() => zk.tree.nodes.has('/catenary/chains/c0/reset'), false)
     await untilLogged('refused: reset of c0: member n1 is alive; stop or drain it instead')
+
     for (const { client } of servers) zk.expire(client.session.sessionId)
     await addServer('n7')
     await operator.create('/catenary/chains/c0/reset', JSON.stringify({ server: 'n7' }))
@@ -195,10 +210,12 @@ describe('several managers', () => {
     await until(() => chain(), 'n1 n2 n3')
     expect(second.status().leads).toBe(false)
     expect(third.status().leads).toBe(false)
+
     await first.stop()
     await until(() => [second, third].filter((m) => m.status().leads).length, 1)
-    zk.expire(servers[0]?.client.session.sessionId ?? 0n)
+    expireSessionOf('n1')
     await until(() => chain(), 'n2 n3 n4')
+
     const epochs = parseChainConfigJson(zk.text('/catenary/chains/c0') ?? '')?.epoch
     // Exactly one manager wrote each epoch, so their counts of changes add up to the number of epochs. Poll,
     // because a manager updates its count shortly after its write is applied.

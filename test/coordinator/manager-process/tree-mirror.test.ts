@@ -30,7 +30,8 @@ function clientThatBreaks(countdown: { left: number }): CoordinatorClient {
       const member = Reflect.get(target, name)
       if (typeof member !== 'function') return member
       return (...args: unknown[]) => {
-        if (--countdown.left === 0)
+        countdown.left--
+        if (countdown.left === 0)
           return Promise.reject(new CoordinatorError('CONNECTION_LOSS', 'connection lost'))
         return member.apply(target, args)
       }
@@ -40,19 +41,25 @@ function clientThatBreaks(countdown: { left: number }): CoordinatorClient {
 
 test('wherever the connection breaks while the tree is read, the next refresh shows all that is there', async () => {
   let failedRefreshes = 0
+  // Break the first request of a refresh, then the second, and so on, until a refresh needs fewer requests.
   for (let request = 1; ; request++) {
     const countdown = { left: Number.POSITIVE_INFINITY }
     const cache = new ClusterZnodeCache(clientThatBreaks(countdown), () => {})
     const before = await cache.refresh()
     await register(`n${request}`)
     await expect.poll(() => cache.isStale).toBe(true)
+
     countdown.left = request
-    const broken = await cache.refresh().catch(() => null)
-    if (broken === null) failedRefreshes++
+    const hasFailed = await cache.refresh().then(
+      () => false,
+      () => true,
+    )
+    if (hasFailed) failedRefreshes++
+
     const { servers } = await cache.refresh()
     expect([...servers.keys()]).toContain(`n${request}`)
     expect(servers.size).toBe(before.servers.size + 1)
-    if (broken !== null) break
+    if (!hasFailed) break
   }
   expect(failedRefreshes, 'at the list of servers, and at the new registration').toBe(2)
 })

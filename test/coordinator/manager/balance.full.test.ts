@@ -4,6 +4,8 @@ import { Rng } from '../../../workbench/sim/kernel/rng.ts'
 import { World } from './world.ts'
 
 const SEEDS = 60
+const SETTLE_ROUNDS = 60
+const REJOIN_ROUNDS = 40
 const ROUNDS_MAX = 600
 /** After this many rounds without a move, the manager is considered finished. */
 const QUIET_ROUNDS = 25
@@ -27,6 +29,12 @@ const sharedZones = (world: World) =>
     return sum + members.length - zones.size
   }, 0)
 
+function restart(world: World, server: World['servers'][number]): void {
+  world.crash(server)
+  world.expire(server)
+  world.register(server)
+}
+
 function runRounds(world: World, count: number): void {
   for (let i = 0; i < count; i++) world.healthyRound()
 }
@@ -44,28 +52,28 @@ function unbalancedWorld(seed: number): World {
     chainCount: 1 + rng.below(8),
     replicationFactor: 1 + rng.below(3),
   })
-  const first = world.servers.slice(0, world.wanted + rng.below(serverCount - world.wanted + 1))
-  for (const server of first) world.register(server)
-  runRounds(world, 60)
+
+  const earlyServers = world.servers.slice(0, world.wanted + rng.below(serverCount - world.wanted + 1))
+  for (const server of earlyServers) world.register(server)
+  runRounds(world, SETTLE_ROUNDS)
   if (rng.below(2) === 0)
-    for (const server of first) {
-      world.crash(server)
-      world.expire(server)
-      world.register(server)
-      runRounds(world, 40)
+    for (const server of earlyServers) {
+      restart(world, server)
+      runRounds(world, REJOIN_ROUNDS)
     }
-  for (const server of world.servers) if (!first.includes(server)) world.register(server)
-  runRounds(world, 60)
+  for (const server of world.servers) if (!earlyServers.includes(server)) world.register(server)
+  runRounds(world, SETTLE_ROUNDS)
   return world
 }
 
 /** Runs until nothing moves. Returns every stable layout of the chains, in order. */
-function balance(world: World, servingMin: number): string[] {
+function balance(world: World, { servingMin }: { servingMin: number }): string[] {
   const layouts = [layoutOf(world)]
   let zones = sharedZones(world)
   for (let round = 0, quiet = 0; quiet < QUIET_ROUNDS; round++) {
     if (round > ROUNDS_MAX) throw new Error(`no rest after ${round} rounds: ${layouts.slice(-6).join(' | ')}`)
     world.healthyRound()
+
     const configs = configsOf(world)
     const changing = configs.filter((config) => !isStable(config) || config.members.length !== world.wanted)
     expect(changing.length, 'one move at a time').toBeLessThanOrEqual(1)
@@ -73,6 +81,7 @@ function balance(world: World, servingMin: number): string[] {
       const serving = servingMembers(config).filter(({ leaving }) => !leaving).length
       expect(serving, JSON.stringify(config)).toBeGreaterThanOrEqual(servingMin)
     }
+
     const isMoving = changing.length > 0
     quiet = !isMoving && layoutOf(world) === layouts.at(-1) ? quiet + 1 : 0
     if (isMoving || layoutOf(world) === layouts.at(-1)) continue
@@ -93,6 +102,8 @@ function imbalance(world: World, pick: (config: ChainConfig) => readonly (string
   return Math.max(...counts) - Math.min(...counts)
 }
 
+const headImbalance = (world: World) => imbalance(world, ({ members }) => [members[0]?.server])
+
 test('balancing ends, repeats no layout, and reduces neither the spread over zones nor the serving members', () => {
   let moved = 0
   for (let seed = 1; seed <= SEEDS; seed++) {
@@ -101,10 +112,10 @@ test('balancing ends, repeats no layout, and reduces neither the spread over zon
       const { wanted } = world
       if (seed % 2 === 0) for (const chain of world.chains.keys()) world.bytes[chain] = world.draw(10) * 1e9
       world.autoBalance = true
-      const automaticLayouts = balance(world, wanted)
+      const automaticLayouts = balance(world, { servingMin: wanted })
       world.autoBalance = false
       world.balance = true
-      const orderedLayouts = balance(world, wanted)
+      const orderedLayouts = balance(world, { servingMin: wanted })
       expect(world.balance, 'the order has ended').toBe(false)
       for (const layouts of [automaticLayouts, orderedLayouts])
         expect(new Set(layouts).size).toBe(layouts.length)
@@ -120,49 +131,45 @@ test('balancing ends, repeats no layout, and reduces neither the spread over zon
 test.each(['balance', 'autoBalance'] as const)('%s spreads heads again after a rolling upgrade', (how) => {
   const world = new World({ seed: 7, serverCount: 6, chainCount: 4, replicationFactor: 3 })
   for (const server of world.servers.slice(0, 3)) world.register(server)
-  runRounds(world, 60)
+  runRounds(world, SETTLE_ROUNDS)
   for (const server of world.servers.slice(3)) world.register(server)
   world.autoBalance = true
-  balance(world, 3)
+  balance(world, { servingMin: 3 })
   expect(imbalance(world, ({ members }) => members.map(({ server }) => server))).toBe(0)
   world.autoBalance = false
 
   for (const server of world.servers) {
-    world.crash(server)
-    world.expire(server)
-    world.register(server)
-    runRounds(world, 60)
+    restart(world, server)
+    runRounds(world, SETTLE_ROUNDS)
   }
-  expect(imbalance(world, ({ members }) => [members[0]?.server])).toBeGreaterThan(1)
+  expect(headImbalance(world)).toBeGreaterThan(1)
   world[how] = true
-  balance(world, 3)
-  expect(imbalance(world, ({ members }) => [members[0]?.server])).toBeLessThanOrEqual(1)
+  balance(world, { servingMin: 3 })
+  expect(headImbalance(world)).toBeLessThanOrEqual(1)
 })
 
 test('without a spare, heads are spread by themselves, and all members go on serving', () => {
   const world = new World({ seed: 7, serverCount: 3, chainCount: 3, replicationFactor: 3 })
   for (const server of world.servers) world.register(server)
-  runRounds(world, 60)
+  runRounds(world, SETTLE_ROUNDS)
   for (const server of world.servers) {
-    world.crash(server)
-    world.expire(server)
-    world.register(server)
-    runRounds(world, 60)
+    restart(world, server)
+    runRounds(world, SETTLE_ROUNDS)
   }
   world.autoBalance = true
-  expect(balance(world, 3)[0]).toBe('n1>n2>n3 n1>n2>n3 n1>n2>n3')
-  expect(imbalance(world, ({ members }) => [members[0]?.server])).toBe(0)
+  expect(balance(world, { servingMin: 3 })[0]).toBe('n1>n2>n3 n1>n2>n3 n1>n2>n3')
+  expect(headImbalance(world)).toBe(0)
 })
 
 test.each([
-  ['two large chains on one server are separated', { c0: 9e9, c1: 1e9, c2: 9e9 }, 1],
-  ['chains of about one size stay', { c0: 9e9, c1: 8e9, c2: 9e9 }, 0],
-  ['small chains stay', { c0: 9e6, c1: 1e6, c2: 9e6 }, 0],
-])('if the numbers of members are even, balancing goes by bytes: %s', (_, bytes, moves) => {
+  ['two large chains on one server are separated', { c0: 9e9, c1: 1e9, c2: 9e9 }, ['n1 n2 n1', 'n2 n2 n1']],
+  ['chains of about one size stay', { c0: 9e9, c1: 8e9, c2: 9e9 }, ['n1 n2 n1']],
+  ['small chains stay', { c0: 9e6, c1: 1e6, c2: 9e6 }, ['n1 n2 n1']],
+])('if the numbers of members are even, balancing goes by bytes: %s', (_, bytes, layouts) => {
   const world = new World({ seed: 7, serverCount: 2, chainCount: 3, replicationFactor: 1 })
   for (const server of world.servers) world.register(server)
-  runRounds(world, 60)
+  runRounds(world, SETTLE_ROUNDS)
   world.bytes = bytes
   world.autoBalance = true
-  expect(balance(world, 1)).toEqual(['n1 n2 n1', 'n2 n2 n1'].slice(0, 1 + moves))
+  expect(balance(world, { servingMin: 1 })).toEqual(layouts)
 })

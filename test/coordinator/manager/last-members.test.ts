@@ -65,7 +65,8 @@ describe('SecondCopyFirst: a chain that is down', () => {
   })
 
   test('waits for all last members if one lacks a commit of another, and then skips the lost epochs', () => {
-    const [state, servers] = [newPlannerState(), [restarted('n2', { last: 10 }), restarted('n3')]]
+    const state = newPlannerState()
+    const servers = [restarted('n2', { last: 10 }), restarted('n3')]
     expect(next({ servers, chain }, state)).toMatch(/waits for n1, because n2 lacks writes of c0 that n3 has/)
     expect(next({ servers: [restarted('n1', { epoch: 8 }), ...servers], chain })).toMatch(/have lost changes/)
     expect(proposedConfig({ servers, chain, nowMs: 400_000 }, state)).toMatchObject({
@@ -127,7 +128,8 @@ describe('a damaged member is replaced by one that returns', () => {
   })
 
   test('unless it is the only last member and has lost only rows', () => {
-    const [alone, damage] = [config(6, 'n1'), 'a bad row']
+    const alone = config(6, 'n1')
+    const damage = 'a bad row'
     expect(next({ servers: [restarted('n1', { damage })], chain: alone })).toBe('return: n1@2')
     expect(next({ servers: [restarted('n1', { damage, mayLackWrites: true })], chain: alone })).toMatch(
       /its data is damaged.*chain reset c0 --to n1/,
@@ -157,7 +159,8 @@ describe('a member goes on alone', () => {
   })
 
   test('only by an order, if the setting is never', () => {
-    const [state, sketch] = [newPlannerState(), { servers, chain, aloneAfterMs: 'never' as const }]
+    const state = newPlannerState()
+    const sketch = { servers, chain, aloneAfterMs: 'never' as const }
     for (const nowMs of [100_000, 1e12])
       expect(next({ ...sketch, nowMs }, state)).toMatch(/goes on alone only by/)
     const reset = { server: asServerId('n1'), incarnation: null }

@@ -25,7 +25,8 @@ function afterChangeToSpare() {
 }
 
 test('an outrun server does not displace the next joiner for ten minutes, although it lacks less', () => {
-  const [state, chain] = [afterChangeToSpare(), config(6, 'n1 n2', 'n4')]
+  const state = afterChangeToSpare()
+  const chain = config(6, 'n1 n2', 'n4')
   expect(next({ servers, chain }, state)).toMatch(/^nothing: n3 cannot catch up.*n4 is tried instead/)
   expect(next({ servers, chain, nowMs: 700_000 }, state)).toBe('join: n1 n2 +n3')
 })
@@ -47,7 +48,8 @@ test('a spare that is known to be slow is not tried', () => {
 })
 
 test('a joiner that thinks it has caught up is appended only if its sender does not report it as behind', () => {
-  const [chain, synced] = [config(5, 'n1 n2', 'n3'), report('n3', 5, 'synced')]
+  const chain = config(5, 'n1 n2', 'n3')
+  const synced = report('n3', 5, 'synced')
   const behind = { ...report('n2', 5, 'member'), isJoinerBehind: true } as const
   expect(next({ servers, chain, reports: [synced, behind] })).toMatch(/^nothing/)
   expect(next({ servers, chain, reports: [synced] })).toMatch(/^append/)

@@ -43,10 +43,12 @@ describe('creation', () => {
     expect(next({ servers: all, nowMs: 103_800 }, state)).toBe('create: n1 n4 n5')
     // If no server of a third zone appears, the planner waits only until no new server has registered for
     // `quietMs`.
-    expect(planCreation({ servers: withB }).proposals[0]?.config.members.map((m) => m.server)).toContain('n4')
+    expect(
+      planCreation({ servers: withB }).proposals[0]?.config.members.map((member) => member.server),
+    ).toContain('n4')
   })
 
-  test('several chains wait for a quiet time, or ten seconds at most, so that every server gets its share', () => {
+  test('several chains wait for a quiet time, so that every server gets its share', () => {
     const state = newPlannerState()
     const servers = Array.from({ length: 9 }, (_, i) => server(`n${i + 1}`, { zone: '' }))
     const proposalsWith = (count: number, nowMs: number) =>
@@ -54,19 +56,25 @@ describe('creation', () => {
     expect(proposalsWith(3, 100_000)).toEqual([])
     expect(proposalsWith(5, 101_500)).toEqual([])
     expect(proposalsWith(5, 103_499)).toEqual([])
-    const members = proposalsWith(5, 103_500).flatMap(({ config: c }) => c.members.map((m) => m.server))
+    const members = proposalsWith(5, 103_500).flatMap(({ config: chain }) =>
+      chain.members.map((member) => member.server),
+    )
     expect(new Set(members).size).toBe(5)
+  })
+
+  test('several chains wait ten seconds at most, even if servers keep arriving', () => {
+    const servers = Array.from({ length: 9 }, (_, i) => server(`n${i + 1}`, { zone: '' }))
     // A new server registers every 1900 ms, just before the quiet time of 2 s would end.
-    const stateWithArrivals = newPlannerState()
+    const state = newPlannerState()
     for (let i = 3; i <= 8; i++)
       expect(
         planClusterChanges(
           view({ servers: servers.slice(0, i), chainCount: 6, nowMs: 100_000 + (i - 3) * 1900 }),
-          stateWithArrivals,
+          state,
         ).proposals,
       ).toEqual([])
     expect(
-      planClusterChanges(view({ servers, chainCount: 6, nowMs: 110_000 }), stateWithArrivals).proposals,
+      planClusterChanges(view({ servers, chainCount: 6, nowMs: 110_000 }), state).proposals,
     ).toHaveLength(6)
   })
 
@@ -82,22 +90,30 @@ describe('creation', () => {
   test('spreads zones first, then heads, tails and members', () => {
     const servers = ['a', 'b', 'c', 'd', 'e', 'f'].map((id, i) => server(id, { zone: `z${i % 3}` }))
     const { proposals } = planCreation({ servers, chainCount: 12 })
-    const count = (pick: (c: ChainConfig) => (string | undefined)[]) => {
+    const countPerServer = (pick: (chain: ChainConfig) => (string | undefined)[]) => {
       const counts = new Map<string, number>()
-      for (const { config: c } of proposals)
-        for (const id of pick(c)) if (id) counts.set(id, (counts.get(id) ?? 0) + 1)
+      for (const { config: chain } of proposals)
+        for (const id of pick(chain)) if (id) counts.set(id, (counts.get(id) ?? 0) + 1)
       return [...counts.values()]
     }
-    for (const { config: c } of proposals) {
-      expect(new Set(c.members.map((m) => servers.find((s) => s.server === m.server)?.zone)).size).toBe(3)
+    for (const { config: chain } of proposals) {
+      expect(
+        new Set(chain.members.map((member) => servers.find((s) => s.server === member.server)?.zone)).size,
+      ).toBe(3)
     }
-    expect(count((c) => [c.members[0]?.server])).toEqual([2, 2, 2, 2, 2, 2])
-    expect(count((c) => [c.members.at(-1)?.server])).toEqual([2, 2, 2, 2, 2, 2])
-    expect(count((c) => c.members.map((m) => m.server))).toEqual([6, 6, 6, 6, 6, 6])
-    const slots = proposals.flatMap(({ config: c }) => c.slots)
-    expect(slots[0]?.[0]).toBe(0)
-    expect(slots.at(-1)?.[1]).toEqual(SLOT_COUNT - 1)
-    for (const [i, [first]] of slots.entries()) if (i > 0) expect(first).toBe((slots[i - 1]?.[1] ?? 0) + 1)
+    expect(countPerServer((chain) => [chain.members[0]?.server])).toEqual([2, 2, 2, 2, 2, 2])
+    expect(countPerServer((chain) => [chain.members.at(-1)?.server])).toEqual([2, 2, 2, 2, 2, 2])
+    expect(countPerServer((chain) => chain.members.map((member) => member.server))).toEqual([
+      6, 6, 6, 6, 6, 6,
+    ])
+
+    // The ranges of the chains cover all slots without a gap.
+    let nextSlot = 0
+    for (const [from, to] of proposals.flatMap((proposal) => proposal.config.slots)) {
+      expect(from).toBe(nextSlot)
+      nextSlot = to + 1
+    }
+    expect(nextSlot).toBe(SLOT_COUNT)
   })
 
   test('creates no chain whose data a server holds, as after the coordinators have lost their tree', () => {
@@ -189,7 +205,8 @@ describe('members that are gone', () => {
   })
 
   test('include those that are registered in another incarnation, which may join again at once', () => {
-    const [state, all] = [newPlannerState(), [server('n1', { incarnation: 2 }), ...servers]]
+    const state = newPlannerState()
+    const all = [server('n1', { incarnation: 2 }), ...servers]
     expect(next({ servers: all, chain }, state)).toBe('leave: n1- n2 n3')
     expect(next({ servers: all, chain: marked }, state)).toBe('drop-gone: n2 n3')
     expect(next({ servers: all, chain: config(6, 'n2 n3') }, state)).toBe('join: n2 n3 +n1')
@@ -223,7 +240,8 @@ describe('members that are gone', () => {
   test('ReadUnderLease: a return and a reset wait for the leases of the former members, too', () => {
     const back = [server('n1', { incarnation: 2, holds: { c0: { epoch: 4, last: 9 } } })]
     for (const reset of [null, { server: asServerId('n1'), incarnation: null }]) {
-      const [state, down] = [newPlannerState(), { servers: back, chain, reset, aloneAfterMs: 0 }]
+      const state = newPlannerState()
+      const down = { servers: back, chain, reset, aloneAfterMs: 0 }
       expect(planClusterChanges(view({ ...down, fenced: {} }), state)).toMatchObject({
         proposals: [],
         fences: { length: 3 },

@@ -15,39 +15,45 @@ import type { SpaceLevel } from '../../../protocol/space.ts'
 import { C0, config, first, next, server } from './sketch.ts'
 
 /**
- * A server with `roomBytes` of room and a reserve of 100 bytes. One with `stored` bytes has been a member.
+ * A server with `roomBytes` of room and a reserve of 100 bytes. One with `storedBytes` has been a member.
  * The members in these tests store 1000 bytes, so a joiner needs room for what it lacks of those.
  */
-function withSpace(id: string, level: SpaceLevel, roomBytes: number, stored = 0): ServerRegistration {
+function withSpace(
+  id: string,
+  level: SpaceLevel,
+  { roomBytes, storedBytes = 0 }: { roomBytes: number; storedBytes?: number },
+): ServerRegistration {
   return {
-    ...server(id, { holds: stored > 0 ? { c0: { epoch: 4, last: 9 } } : {} }),
-    bytes: { [C0]: stored },
-    space: { reserveBytes: 100, roomBytes, chains: stored > 0 ? { [C0]: { level, roomBytes } } : {} },
+    ...server(id, { holds: storedBytes > 0 ? { c0: { epoch: 4, last: 9 } } : {} }),
+    bytes: { [C0]: storedBytes },
+    space: { reserveBytes: 100, roomBytes, chains: storedBytes > 0 ? { [C0]: { level, roomBytes } } : {} },
   }
 }
-const ample = (id: string) => withSpace(id, 'ample', 5000, 1000)
-const full = (id: string) => withSpace(id, 'full', -5, 1000)
+const ample = (id: string) => withSpace(id, 'ample', { roomBytes: 5000, storedBytes: 1000 })
+const full = (id: string) => withSpace(id, 'full', { roomBytes: -5, storedBytes: 1000 })
 const joinDecision = (...servers: ServerRegistration[]) => next({ servers, chain: config(5, 'n1 n2') })
-const [JOINS, STAYS_OUT] = [
-  'join: n1 n2 +n3',
-  expect.stringMatching(/^nothing.*n3 has (no|hardly any) room on its disk/),
-]
+const JOINS = 'join: n1 n2 +n3'
+const STAYS_OUT = expect.stringMatching(/^nothing.*n3 has (no|hardly any) room on its disk/)
 
 test('a member that is low on space leaves only if two others have ample room', () => {
   const chain = config(5, 'n1 n2 n3')
-  const low = withSpace('n2', 'low', 20, 1000)
+  const low = withSpace('n2', 'low', { roomBytes: 20, storedBytes: 1000 })
   // The planner waits 750 ms, in case the others are about to report low space too.
   expect(first({ servers: [ample('n1'), low, ample('n3')], chain })).toBe('750 ms, demote: n1 n2- n3')
-  expect(first({ servers: [ample('n1'), low, withSpace('n3', 'enough', 90, 1000)], chain })).toMatch(
-    /^nothing/,
-  )
+  expect(
+    first({
+      servers: [ample('n1'), low, withSpace('n3', 'enough', { roomBytes: 90, storedBytes: 1000 })],
+      chain,
+    }),
+  ).toMatch(/^nothing/)
   expect(first({ servers: [full('n1'), full('n2'), full('n3')], chain })).toMatch(/^nothing/)
 })
 
 test('a join that replaces a member goes on while that member alternates between low and enough space', () => {
-  const [state, chain] = [newPlannerState(), config(5, 'n1 n2', 'n3')]
+  const state = newPlannerState()
+  const chain = config(5, 'n1 n2', 'n3')
   for (let second = 0; second < 60; second += 4) {
-    const n1 = withSpace('n1', second % 8 === 0 ? 'low' : 'enough', 25, 1000)
+    const n1 = withSpace('n1', second % 8 === 0 ? 'low' : 'enough', { roomBytes: 25, storedBytes: 1000 })
     const sketch = {
       servers: [n1, ample('n2'), ample('n3')],
       chain,
@@ -60,27 +66,31 @@ test('a join that replaces a member goes on while that member alternates between
 
 test('a full member returns only with clearly more room than it left with, after it has caught up', () => {
   const decisionWith = (n3: ServerRegistration) => joinDecision(ample('n1'), ample('n2'), n3)
-  expect(decisionWith(withSpace('n3', 'enough', 30, 1000))).toEqual(STAYS_OUT)
-  expect(decisionWith(withSpace('n3', 'enough', 60, 1000))).toEqual(JOINS)
-  expect(decisionWith(withSpace('n3', 'ample', 300, 600))).toEqual(STAYS_OUT)
-  expect(decisionWith(withSpace('n3', 'ample', 900))).toEqual(STAYS_OUT)
+  expect(decisionWith(withSpace('n3', 'enough', { roomBytes: 30, storedBytes: 1000 }))).toEqual(STAYS_OUT)
+  expect(decisionWith(withSpace('n3', 'enough', { roomBytes: 60, storedBytes: 1000 }))).toEqual(JOINS)
+  expect(decisionWith(withSpace('n3', 'ample', { roomBytes: 300, storedBytes: 600 }))).toEqual(STAYS_OUT)
+  expect(decisionWith(withSpace('n3', 'ample', { roomBytes: 900 }))).toEqual(STAYS_OUT)
 })
 
 test('a full member returns if the chain has shrunk, although its old copy still fills its disk', () => {
-  expect(joinDecision(ample('n1'), ample('n2'), withSpace('n3', 'full', -5, 1500))).toEqual(STAYS_OUT)
-  expect(joinDecision(ample('n1'), ample('n2'), withSpace('n3', 'full', -5, 3000))).toEqual(JOINS)
+  expect(
+    joinDecision(ample('n1'), ample('n2'), withSpace('n3', 'full', { roomBytes: -5, storedBytes: 1500 })),
+  ).toEqual(STAYS_OUT)
+  expect(
+    joinDecision(ample('n1'), ample('n2'), withSpace('n3', 'full', { roomBytes: -5, storedBytes: 3000 })),
+  ).toEqual(JOINS)
 })
 
 test('a full chain takes a former member back, and a new one with an equal disk', () => {
   const decisionWith = (n3: ServerRegistration) => joinDecision(full('n1'), full('n2'), n3)
-  expect(decisionWith(withSpace('n3', 'exhausted', -60, 1000))).toEqual(JOINS)
-  expect(decisionWith(withSpace('n3', 'ample', 995))).toEqual(JOINS)
-  expect(decisionWith(withSpace('n3', 'ample', 500))).toEqual(STAYS_OUT)
-  expect(decisionWith(withSpace('n3', 'exhausted', -60, 500))).toEqual(STAYS_OUT)
+  expect(decisionWith(withSpace('n3', 'exhausted', { roomBytes: -60, storedBytes: 1000 }))).toEqual(JOINS)
+  expect(decisionWith(withSpace('n3', 'ample', { roomBytes: 995 }))).toEqual(JOINS)
+  expect(decisionWith(withSpace('n3', 'ample', { roomBytes: 500 }))).toEqual(STAYS_OUT)
+  expect(decisionWith(withSpace('n3', 'exhausted', { roomBytes: -60, storedBytes: 500 }))).toEqual(STAYS_OUT)
 })
 
 test('a chain that was down takes its second member back, however full that is', () => {
   const chain = { ...config(5, 'n1'), lastMembers: ['n1', 'n2'].map(asServerId) }
-  const servers = [full('n1'), withSpace('n2', 'exhausted', -60, 500)]
+  const servers = [full('n1'), withSpace('n2', 'exhausted', { roomBytes: -60, storedBytes: 500 })]
   expect(next({ servers, chain })).toBe('join: n1 +n2')
 })

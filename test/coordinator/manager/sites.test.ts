@@ -7,22 +7,35 @@ import { checkSites, sitesOf } from './site-checks.ts'
 import { C0, config, next, server, view } from './sketch.ts'
 import { World } from './world.ts'
 
+const QUIET_ROUNDS_MIN = 12
+const ROUNDS_MAX = 1_000
+/** The time that passes after servers start, so that the planner's waiting periods end. */
+const PAUSE_MS = 60_000
+
+interface Layout {
+  readonly sites: string
+  readonly replicationFactor: number
+  readonly placement: string
+  readonly chainCount?: number
+}
+
 /** Parses a placement such as `a:2,b:1`: two members in site a, followed by one in site b. */
 const parsePlacement = (text: string) => placementFromText(text) ?? []
 
 /** Runs healthy rounds until no configuration has changed for a while. */
 function settle(world: World): void {
   const versions = () => [...world.chains.values()].map(({ version }) => version).join()
-  for (let round = 0, quiet = 0; quiet < 12 || world.chains.size === 0; round++) {
-    if (round > 1_000) throw new Error(`the manager never ends: ${JSON.stringify(world.counts)}`)
+  let quietRounds = 0
+  for (let round = 0; quietRounds < QUIET_ROUNDS_MIN || world.chains.size === 0; round++) {
+    if (round > ROUNDS_MAX) throw new Error(`the manager never ends: ${JSON.stringify(world.counts)}`)
     const before = versions()
     world.healthyRound()
-    quiet = versions() === before ? quiet + 1 : 0
+    quietRounds = versions() === before ? quietRounds + 1 : 0
   }
 }
 
 /** Starts a cluster with one server for each letter of `sites`. A dash is a server without a site. */
-function startWorld(sites: string, replicationFactor: number, placement: string, chainCount = 1): World {
+function startWorld({ sites, replicationFactor, placement, chainCount = 1 }: Layout): World {
   const world = new World({ seed: 1, serverCount: sites.length, chainCount, replicationFactor })
   world.placement = parsePlacement(placement)
   for (const [i, one] of world.servers.entries()) {
@@ -31,7 +44,7 @@ function startWorld(sites: string, replicationFactor: number, placement: string,
     world.register(one)
   }
   settle(world)
-  world.nowMs += 60_000
+  world.nowMs += PAUSE_MS
   return world
 }
 
@@ -51,7 +64,7 @@ function stop(world: World, ...names: string[]): void {
 
 function start(world: World, ...names: string[]): void {
   for (const one of world.servers.filter(({ id }) => names.includes(id))) world.register(one)
-  world.nowMs += 60_000
+  world.nowMs += PAUSE_MS
   settle(world)
 }
 
@@ -66,22 +79,24 @@ function requireServing(world: World, count: number): void {
 }
 
 /** Lists the ways to put `length` members into at most three sites, apart from the sites' names. */
-const arrangements = (length: number): string[] =>
-  length === 1
-    ? ['a']
-    : arrangements(length - 1).flatMap((text) =>
-        [...(text.includes('b') ? 'abc' : 'ab')].map((s) => text + s),
-      )
+function arrangements(length: number): string[] {
+  if (length === 1) return ['a']
+  return arrangements(length - 1).flatMap((prefix) => {
+    // Using c before b would only rename the sites of another arrangement.
+    const nextSites = prefix.includes('b') ? ['a', 'b', 'c'] : ['a', 'b']
+    return nextSites.map((site) => prefix + site)
+  })
+}
 
 describe('a new chain', () => {
   test('follows the placement, and chains take turns at the head (CRAQ §3.1)', () => {
-    const world = startWorld('baab', 3, 'a:2,b:1', 2)
+    const world = startWorld({ sites: 'baab', replicationFactor: 3, placement: 'a:2,b:1', chainCount: 2 })
     expect([...world.chains.keys()].map((chain) => membersOf(world, chain))).toEqual(['n2 n3 n4', 'n3 n2 n1'])
     expect(world.counts['rotate']).toBeUndefined()
   })
 
   test('keeps equal sites together without a placement, and equal zones without sites', () => {
-    expect(membersOf(startWorld('aba', 3, 'none'))).toBe('n1 n3 n2')
+    expect(membersOf(startWorld({ sites: 'aba', replicationFactor: 3, placement: 'none' }))).toBe('n1 n3 n2')
     const servers = [...'aab'].map((zone, i) => server(`n${i + 1}`, { zone }))
     const state = newPlannerState({ quietMs: 0 })
     expect(next({ servers }, state)).toBe('create: n1 n2 n3')
@@ -100,12 +115,16 @@ describe('a new chain', () => {
 describe('the order of sites', () => {
   test('is restored from every order of up to five members, with at most one member out at a time', () => {
     for (const sites of [3, 4, 5].flatMap(arrangements)) {
-      const world = startWorld('-'.repeat(sites.length), sites.length, 'none')
+      const world = startWorld({
+        sites: '-'.repeat(sites.length),
+        replicationFactor: sites.length,
+        placement: 'none',
+      })
       for (const [i, one] of world.servers.entries()) one.site = sites.charAt(i)
       // Ask for the same number of members in each site, but with the sites in reverse order.
       world.placement = [...new Set(sites)]
         .reverse()
-        .map((site) => ({ site, members: sites.split(site).length - 1 }))
+        .map((site) => ({ site, members: [...sites].filter((letter) => letter === site).length }))
       requireServing(world, Math.max(3, sites.length - 1))
       settle(world)
       checkSites(world)
@@ -113,7 +132,7 @@ describe('the order of sites', () => {
   })
 
   test('survives a rolling restart, by rotations alone', () => {
-    const world = startWorld('aabb', 4, 'a:2,b:2')
+    const world = startWorld({ sites: 'aabb', replicationFactor: 4, placement: 'a:2,b:2' })
     for (const { id } of world.servers) {
       stop(world, id)
       start(world, id)
@@ -123,7 +142,7 @@ describe('the order of sites', () => {
   })
 
   test('survives a drain, whose replacement comes from the same site', () => {
-    const world = startWorld('aabba', 3, 'a:2,b:1')
+    const world = startWorld({ sites: 'aabba', replicationFactor: 3, placement: 'a:2,b:1' })
     requireServing(world, 3)
     world.drains.set(asServerId('n1'), 'once-replaced')
     settle(world)
@@ -131,7 +150,7 @@ describe('the order of sites', () => {
   })
 
   test('survives move-head: the old head joins again, and the only copy in the other site stays', () => {
-    const world = startWorld('aaba', 3, 'a:2,b:1')
+    const world = startWorld({ sites: 'aaba', replicationFactor: 3, placement: 'a:2,b:1' })
     requireServing(world, 2)
     world.heads.set(C0, asServerId('n2'))
     settle(world)
@@ -143,7 +162,7 @@ describe('the order of sites', () => {
   })
 
   test('survives balancing', () => {
-    const world = startWorld('aabb', 3, 'a:2,b:1', 4)
+    const world = startWorld({ sites: 'aabb', replicationFactor: 3, placement: 'a:2,b:1', chainCount: 4 })
     stop(world, 'n4')
     start(world, 'n4')
     world.balance = true
@@ -158,7 +177,7 @@ describe('the order of sites', () => {
 
 describe('a lost site', () => {
   test('is replaced from the other sites, and gets its members and the head back', () => {
-    const world = startWorld('aabbb', 3, 'a:2,b:1')
+    const world = startWorld({ sites: 'aabbb', replicationFactor: 3, placement: 'a:2,b:1' })
     stop(world, 'n1', 'n2')
     expect(sitesOf(world, world.chains.get(C0)?.config).join('')).toBe('bbb')
     requireServing(world, 3)

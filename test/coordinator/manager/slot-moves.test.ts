@@ -10,7 +10,14 @@ import {
 } from '../../../coordinator/manager/view.ts'
 import type { ChainConfig, SlotMove } from '../../../protocol/chain-config.ts'
 import type { ReplicaReport } from '../../../protocol/cluster.ts'
-import { asChainId, asEpoch, asIncarnation, asMillis, asServerId } from '../../../protocol/ids.ts'
+import {
+  asChainId,
+  asEpoch,
+  asIncarnation,
+  asMillis,
+  asServerId,
+  type ChainId,
+} from '../../../protocol/ids.ts'
 import { InvariantViolation } from '../../../protocol/invariants.ts'
 import type { SlotMoveOrder } from '../../../protocol/orders.ts'
 import { formatSlotRanges, type SlotRange } from '../../../protocol/slots.ts'
@@ -21,7 +28,7 @@ const HIGH: SlotRange = [8192, 16383]
 const MOVE: SlotMove = { number: 1, from: C0, to: C1, slots: [[0, 99]] }
 const ORDER: SlotMoveOrder = { name: 'order-1', to: C1, slots: [[0, 99]] }
 
-const chain = (id: typeof C0, slots: readonly SlotRange[], more: Partial<ChainConfig> = {}): ChainConfig => ({
+const chain = (id: ChainId, slots: readonly SlotRange[], more: Partial<ChainConfig> = {}): ChainConfig => ({
   chain: id,
   epoch: asEpoch(5),
   joining: null,
@@ -36,7 +43,7 @@ const chain = (id: typeof C0, slots: readonly SlotRange[], more: Partial<ChainCo
 })
 
 /** A replica's report that its disk has the handover of move 1, made in this epoch of the old chain. */
-const took = (server: string, epoch: number): ReplicaReport => ({
+const storedHandover = (server: string, epoch: number): ReplicaReport => ({
   server: asServerId(server),
   incarnation: asIncarnation(1),
   epoch: asEpoch(5),
@@ -45,17 +52,17 @@ const took = (server: string, epoch: number): ReplicaReport => ({
   took: { move: 1, epoch: asEpoch(epoch) },
 })
 
-/** Builds the planner's input. `reports` come from c1, which gets the slots, and `ofSource` from c0. */
+/** Builds the planner's input. `reports` come from c1, which gets the slots, and `sourceReports` from c0. */
 function viewOf(
   configs: readonly ChainConfig[],
   {
     orders = [ORDER],
     reports = [],
-    ofSource = reports,
+    sourceReports = reports,
   }: {
     orders?: readonly SlotMoveOrder[]
     reports?: readonly ReplicaReport[]
-    ofSource?: readonly ReplicaReport[]
+    sourceReports?: readonly ReplicaReport[]
   } = {},
 ): ManagerClusterView {
   const server = (id: string) => ({
@@ -90,52 +97,59 @@ function viewOf(
     },
     servers: new Map(['n1', 'n2'].map((id) => [asServerId(id), server(id)])),
     chains: new Map(
-      configs.map((config): [typeof C0, ChainView] => [
+      configs.map((config): [ChainId, ChainView] => [
         config.chain,
-        { config, dataVersion: 7, reports: config.chain === C1 ? reports : ofSource, reset: null },
+        { config, dataVersion: 7, reports: config.chain === C1 ? reports : sourceReports, reset: null },
       ]),
     ),
     slotOrders: orders,
   }
 }
 
-/**
- * Prints a proposal's step and both chains. In `c0@6 0-8191 moving 0`, the chain c0 has epoch 6 and the slots
- * 0 to 8191, a move is under way, and the number of its last ended move is 0.
- */
-const show = ({ config, pair, step }: ChainConfigProposal) =>
-  `${step}: ${[config, pair?.config].map((one) => `${one?.chain}@${one?.epoch} ${formatSlotRanges(one?.slots ?? [])}${one?.moving ? ' moving' : ''} ${one?.moved?.number ?? 0}`).join(', ')}`
-const planned = (view: ManagerClusterView) => planClusterChanges(view).proposals.map(show)
+/** Prints a chain's id, epoch and slots, whether a move is under way, and its last ended move. */
+function showChain({ chain: id, epoch, slots, moving, moved }: ChainConfig): string {
+  const words = [`${id}@${epoch}`, formatSlotRanges(slots)]
+  if (moving) words.push('moving')
+  if (moved?.number) words.push(`after move ${moved.number}`)
+  return words.join(' ')
+}
+
+function showProposal({ config, pair, step }: ChainConfigProposal): string {
+  const configs = pair ? [config, pair.config] : [config]
+  return `${step}: ${configs.map(showChain).join(', ')}`
+}
+
+const planned = (view: ManagerClusterView) => planClusterChanges(view).proposals.map(showProposal)
 const WITH_MOVE = { moving: MOVE }
 
 describe('moves of slots', () => {
   test('an order begins a move in the configurations of both chains', () => {
     expect(planned(viewOf([chain(C0, [LOW]), chain(C1, [HIGH])]))).toEqual([
-      'begin-move: c0@6 0-8191 moving 0, c1@6 8192-16383 moving 0',
+      'begin-move: c0@6 0-8191 moving, c1@6 8192-16383 moving',
     ])
   })
 
   test('a move ends once every member has stored the slots as they were given up in the current epoch', () => {
     const configs = [chain(C0, [LOW], WITH_MOVE), chain(C1, [HIGH], WITH_MOVE)]
     const withReports = (...reports: ReplicaReport[]) => planned(viewOf(configs, { reports }))
-    expect(withReports(took('n1', 5))).toEqual([])
-    expect(withReports(took('n1', 5), took('n2', 4))).toEqual([])
-    expect(withReports(took('n1', 5), took('n2', 5))).toEqual([
-      'end-move: c0@6 100-8191 1, c1@6 0-99 8192-16383 1',
+    expect(withReports(storedHandover('n1', 5))).toEqual([])
+    expect(withReports(storedHandover('n1', 5), storedHandover('n2', 4))).toEqual([])
+    expect(withReports(storedHandover('n1', 5), storedHandover('n2', 5))).toEqual([
+      'end-move: c0@6 100-8191 after move 1, c1@6 0-99 8192-16383 after move 1',
     ])
   })
 
   test('a move waits for the disks of the old chain, which hold the results of the writes', () => {
     const configs = [chain(C0, [LOW], WITH_MOVE), chain(C1, [HIGH], WITH_MOVE)]
-    const reports = [took('n1', 5), took('n2', 5)]
-    expect(planned(viewOf(configs, { reports, ofSource: [took('n1', 5)] }))).toEqual([])
+    const reports = [storedHandover('n1', 5), storedHandover('n2', 5)]
+    expect(planned(viewOf(configs, { reports, sourceReports: [storedHandover('n1', 5)] }))).toEqual([])
   })
 
   test('without its order, a move is given up, and the old chain keeps the slots', () => {
     const configs = [chain(C0, [LOW], WITH_MOVE), chain(C1, [HIGH], WITH_MOVE)]
-    expect(planned(viewOf(configs, { orders: [], reports: [took('n1', 5), took('n2', 5)] }))).toEqual([
-      'cancel-move: c0@6 0-8191 1, c1@6 8192-16383 1',
-    ])
+    expect(
+      planned(viewOf(configs, { orders: [], reports: [storedHandover('n1', 5), storedHandover('n2', 5)] })),
+    ).toEqual(['cancel-move: c0@6 0-8191 after move 1, c1@6 8192-16383 after move 1'])
   })
 
   test('an order that is carried out is done; the next one begins', () => {
@@ -148,16 +162,16 @@ describe('moves of slots', () => {
           reports,
         }),
       )
-    const { proposals, doneOrders } = planWith(took('n1', 5), took('n2', 5))
+    const { proposals, doneOrders } = planWith(storedHandover('n1', 5), storedHandover('n2', 5))
     expect(doneOrders).toEqual([ORDER])
     expect(proposals[0]?.config.moving).toEqual({ number: 5, from: C1, to: C0, slots: [HIGH] })
-    const late = planWith(took('n1', 5))
+    const late = planWith(storedHandover('n1', 5))
     expect(late.proposals).toEqual([])
     expect(late.waiting[0]?.reason).toBe('n2 has not seen the end of move 4 yet')
   })
 
   test('the next move begins 200 ms after the last one has ended', () => {
-    const [state, reports] = [newPlannerState(), [took('n1', 5), took('n2', 5)]]
+    const [state, reports] = [newPlannerState(), [storedHandover('n1', 5), storedHandover('n2', 5)]]
     planClusterChanges(
       viewOf([chain(C0, [LOW], WITH_MOVE), chain(C1, [HIGH], WITH_MOVE)], { reports }),
       state,
@@ -167,20 +181,27 @@ describe('moves of slots', () => {
       planClusterChanges({ ...view, nowMs: asMillis(view.nowMs + ms) }, state).proposals.map(
         ({ step }) => step,
       )
-    expect([199, 200].map(stepsAfter)).toEqual([[], ['begin-move']])
+    expect(stepsAfter(199)).toEqual([])
+    expect(stepsAfter(200)).toEqual(['begin-move'])
   })
 
   test('a recovery that finds one chain after the move and one before completes it', () => {
     const ended = { moved: { number: 1, with: C1 } }
-    const half = [chain(C0, [[100, 8191]], ended), chain(C1, [HIGH], WITH_MOVE)]
-    expect(planned(viewOf(half))).toEqual(['end-move: c0@6 100-8191 1, c1@6 0-99 8192-16383 1'])
-    const other = [
+    const endedAtSource = [chain(C0, [[100, 8191]], ended), chain(C1, [HIGH], WITH_MOVE)]
+    expect(planned(viewOf(endedAtSource))).toEqual([
+      'end-move: c0@6 100-8191 after move 1, c1@6 0-99 8192-16383 after move 1',
+    ])
+    const endedAtTarget = [
       chain(C0, [LOW], WITH_MOVE),
       chain(C1, [[0, 99], HIGH], { moved: { number: 1, with: C0 } }),
     ]
-    expect(planned(viewOf(other))).toEqual(['end-move: c0@6 100-8191 1, c1@6 0-99 8192-16383 1'])
-    const kept = [chain(C0, [LOW], ended), chain(C1, [HIGH], WITH_MOVE)]
-    expect(planned(viewOf(kept))).toEqual(['cancel-move: c0@6 0-8191 1, c1@6 8192-16383 1'])
+    expect(planned(viewOf(endedAtTarget))).toEqual([
+      'end-move: c0@6 100-8191 after move 1, c1@6 0-99 8192-16383 after move 1',
+    ])
+    const cancelledAtSource = [chain(C0, [LOW], ended), chain(C1, [HIGH], WITH_MOVE)]
+    expect(planned(viewOf(cancelledAtSource))).toEqual([
+      'cancel-move: c0@6 0-8191 after move 1, c1@6 8192-16383 after move 1',
+    ])
   })
 
   test('a chain that is added later begins without slots', () => {
@@ -212,19 +233,19 @@ describe('moves of slots', () => {
 })
 
 describe('the handover', () => {
-  const caughtUp = { ...took('n1', 5), took: { move: 0, epoch: asEpoch(0) }, caughtUp: 1 }
+  const caughtUp = { ...storedHandover('n1', 5), took: { move: 0, epoch: asEpoch(0) }, caughtUp: 1 }
   const [from, to] = [chain(C0, [LOW], WITH_MOVE), chain(C1, [HIGH], WITH_MOVE)]
 
   test('HandoverOnOrder: it is ordered when the old head says that the copy has caught up', () => {
     expect(planned(viewOf([from, to]))).toEqual([])
-    expect(planClusterChanges(viewOf([from, to], { ofSource: [caughtUp] })).proposals).toMatchObject([
+    expect(planClusterChanges(viewOf([from, to], { sourceReports: [caughtUp] })).proposals).toMatchObject([
       { step: 'hand-over', expectedVersion: 7, config: { chain: C0, moving: { handover: true } } },
     ])
   })
 
   test('it is not ordered while a member is about to change', () => {
     const members = to.members.map((member, i) => ({ ...member, serving: i === 0 }))
-    expect(planned(viewOf([from, { ...to, members }], { ofSource: [caughtUp] }))).toEqual([])
+    expect(planned(viewOf([from, { ...to, members }], { sourceReports: [caughtUp] }))).toEqual([])
   })
 })
 
@@ -232,7 +253,7 @@ describe('a move that makes no progress', () => {
   const moving = [chain(C0, [LOW], WITH_MOVE), chain(C1, [HIGH], WITH_MOVE)]
   const resting = viewOf([chain(C0, [LOW]), chain(C1, [HIGH])])
   const copied = (steps: number) =>
-    viewOf(moving, { reports: [{ ...took('n1', 0), copied: { move: 1, steps, bytes: 4096 } }] })
+    viewOf(moving, { reports: [{ ...storedHandover('n1', 0), copied: { move: 1, steps, bytes: 4096 } }] })
 
   function manager() {
     const state = newPlannerState()
@@ -245,9 +266,9 @@ describe('a move that makes no progress', () => {
     const untilProposal = (view: ManagerClusterView) => {
       for (let seconds = 0; seconds < 1000; seconds++) {
         const [proposal] = next(view).proposals
-        if (proposal !== undefined) return `${seconds} s: ${proposal.step}`
+        if (proposal !== undefined) return { seconds, step: proposal.step }
       }
-      return 'never'
+      throw new Error('the manager proposes nothing')
     }
     return { next, untilProposal }
   }
@@ -264,23 +285,26 @@ describe('a move that makes no progress', () => {
   test('is taken back, and each attempt waits twice as long', () => {
     const { untilProposal } = manager()
     expect([viewOf(moving), resting, viewOf(moving), resting].map(untilProposal)).toEqual([
-      '60 s: cancel-move',
-      '30 s: begin-move',
-      '120 s: cancel-move',
-      '60 s: begin-move',
+      { seconds: 60, step: 'cancel-move' },
+      { seconds: 30, step: 'begin-move' },
+      { seconds: 120, step: 'cancel-move' },
+      { seconds: 60, step: 'begin-move' },
     ])
   })
 
   test('is taken back soon if writes wait for it', () => {
     const from = chain(C0, [LOW], { moving: { ...MOVE, handover: true } })
-    expect(manager().untilProposal(viewOf([chain(C1, [HIGH], WITH_MOVE), from]))).toBe('5 s: cancel-move')
+    expect(manager().untilProposal(viewOf([chain(C1, [HIGH], WITH_MOVE), from]))).toEqual({
+      seconds: 5,
+      step: 'cancel-move',
+    })
   })
 
   test('does not delay an order that is given after a cancel', () => {
     const { next, untilProposal } = manager()
     untilProposal(viewOf(moving))
     expect(next({ ...resting, slotOrders: [] })).toMatchObject({ waiting: [], move: null })
-    expect(untilProposal(resting)).toBe('0 s: begin-move')
+    expect(untilProposal(resting)).toEqual({ seconds: 0, step: 'begin-move' })
   })
 
   test('is not assumed after the manager itself has paused for ten minutes', () => {
@@ -292,7 +316,7 @@ describe('a move that makes no progress', () => {
 
 describe('a chain that is not wanted', () => {
   const ALL: SlotRange = [0, 16383]
-  const withUnwanted = (unwanted: typeof C0, view: ManagerClusterView): ManagerClusterView => ({
+  const withUnwanted = (unwanted: ChainId, view: ManagerClusterView): ManagerClusterView => ({
     ...view,
     options: { ...view.options, unwantedChains: [unwanted] },
   })
@@ -300,15 +324,15 @@ describe('a chain that is not wanted', () => {
     chain(C0, [], { moved: { number: 1, with: C1 } }),
     chain(C1, [ALL], { moved: { number: 1, with: C0 } }),
   ]
-  const storedByAll = [took('n1', 5), took('n2', 5)]
+  const storedByAll = [storedHandover('n1', 5), storedHandover('n2', 5)]
   /** Returns the steps that are planned now, and those that are planned after `lingerMs`. */
   function steps(view: ManagerClusterView) {
     const state = newPlannerState()
-    return [0, state.limits.lingerMs].map((ms) =>
+    const stepsAfter = (ms: number) =>
       planClusterChanges({ ...view, nowMs: asMillis(view.nowMs + ms) }, state).proposals.map(
         ({ step }) => step,
-      ),
-    )
+      )
+    return { now: stepsAfter(0), later: stepsAfter(state.limits.lingerMs) }
   }
 
   test('gives its slots away, also if the orders were lost', () => {
@@ -321,13 +345,19 @@ describe('a chain that is not wanted', () => {
       planClusterChanges(withUnwanted(C1, viewOf([chain(C0, [ALL]), chain(C1, [])]))).doneOrders,
     ).toEqual([ORDER])
     const moving = viewOf([chain(C0, [ALL], WITH_MOVE), chain(C1, [], WITH_MOVE)], { reports: storedByAll })
-    expect(steps(withUnwanted(C1, moving))).toEqual([['cancel-move'], ['cancel-move']])
+    expect(steps(withUnwanted(C1, moving))).toEqual({ now: ['cancel-move'], later: ['cancel-move'] })
   })
 
   test('is removed after a while, if all members of the new owner know of its slots', () => {
-    expect(steps(withUnwanted(C0, viewOf(emptied, { reports: storedByAll })))).toEqual([[], ['remove']])
-    expect(steps(withUnwanted(C0, viewOf(emptied, { reports: storedByAll.slice(1) })))).toEqual([[], []])
-    expect(steps(viewOf(emptied, { reports: storedByAll }))).toEqual([[], []])
+    expect(steps(withUnwanted(C0, viewOf(emptied, { reports: storedByAll })))).toEqual({
+      now: [],
+      later: ['remove'],
+    })
+    expect(steps(withUnwanted(C0, viewOf(emptied, { reports: storedByAll.slice(1) })))).toEqual({
+      now: [],
+      later: [],
+    })
+    expect(steps(viewOf(emptied, { reports: storedByAll }))).toEqual({ now: [], later: [] })
   })
 
   test('stays if a server has seen a newer configuration than the coordinators', () => {
@@ -335,7 +365,7 @@ describe('a chain that is not wanted', () => {
     const servers = new Map(
       [...view.servers].map(([id, one]) => [id, { ...one, seen: { [C1]: asEpoch(9) } }]),
     )
-    expect(steps({ ...view, servers })).toEqual([[], []])
+    expect(steps({ ...view, servers })).toEqual({ now: [], later: [] })
   })
 })
 

@@ -11,6 +11,7 @@ import { describe, expect, test } from 'vitest'
 import { checkConfigProposalSafety } from '../../../coordinator/manager/assertions.ts'
 import { planClusterChanges } from '../../../coordinator/manager/planner.ts'
 import { newPlannerState } from '../../../coordinator/manager/view.ts'
+import type { ServerRegistration } from '../../../protocol/cluster.ts'
 import { Rng } from '../../../workbench/sim/kernel/rng.ts'
 import { C0, config, first, four, health, next, report, server, three, view } from './sketch.ts'
 
@@ -169,7 +170,7 @@ describe('a tail that is 400 ms away', () => {
 /** The faults of a cluster. Servers are numbered from 0, delays are in milliseconds, time in seconds. */
 interface Scenario {
   /** The servers that cause the delay, and may be demoted. */
-  readonly guilty: readonly number[]
+  readonly slowServers: readonly number[]
   readonly disk?: (server: number, second: number) => number
   readonly link?: (a: number, b: number) => number
   /** The server that lacks CPU time. */
@@ -181,63 +182,94 @@ interface Scenario {
   readonly seconds?: number
 }
 
-const slowDiskAt = (i: number): Scenario => ({ guilty: [i], disk: (j) => (j === i ? 200 : 0) })
-const slowLinksAt = (i: number): Scenario => ({ guilty: [i], link: (a, b) => (a === i || b === i ? 100 : 0) })
+const slowDiskAt = (i: number): Scenario => ({ slowServers: [i], disk: (j) => (j === i ? 200 : 0) })
+const slowLinksAt = (i: number): Scenario => ({
+  slowServers: [i],
+  link: (a, b) => (a === i || b === i ? 100 : 0),
+})
 
 const SCENARIOS: Record<string, Scenario> = {
-  'healthy, with spikes': { guilty: [] },
+  'healthy, with spikes': { slowServers: [] },
   'the disk of the head': slowDiskAt(0),
   'the disk of the middle': slowDiskAt(1),
   'the disk of the tail': slowDiskAt(2),
   'the network of the head': slowLinksAt(0),
   'the network of the middle': slowLinksAt(1),
   'the network of the tail': slowLinksAt(2),
-  'one link, from head to middle': { guilty: [0, 1], link: (a, b) => (a + b === 1 ? 100 : 0) },
-  'the head is starved of CPU': { guilty: [0], starved: 0 },
-  'whoever is the head is overloaded': { guilty: [], isHeadBusy: true },
-  'all disks are slow': { guilty: [], disk: () => 200 },
-  'the tail is at another site': { guilty: [], far: 2 },
+  'one link, from head to middle': {
+    slowServers: [0, 1],
+    link: (a, b) => (a <= 1 && b <= 1 && a !== b ? 100 : 0),
+  },
+  'the head is starved of CPU': { slowServers: [0], starved: 0 },
+  'whoever is the head is overloaded': { slowServers: [], isHeadBusy: true },
+  'all disks are slow': { slowServers: [], disk: () => 200 },
+  'the tail is at another site': { slowServers: [], far: 2 },
   // No report contains the duration of writes, so the manager sees a healthy cluster.
-  'a caching client holds writes up': { guilty: [] },
+  'a caching client holds writes up': { slowServers: [] },
   'a disk is slow for 40 s in every 2 min': {
-    guilty: [1],
+    slowServers: [1],
     seconds: 180,
     disk: (i, second) => (i === 1 && second % 120 < 40 ? 200 : 0),
   },
 }
 
+/** Scales a delay by a random factor of 0.6 to 1.6. One sample in 100 also gets a spike of up to 300 ms. */
+function withNoise(rng: Rng, ms: number): number {
+  const factor = Math.exp(rng.below(100) / 100 - 0.5)
+  const spikeMs = rng.below(100) === 0 ? rng.below(300) : 0
+  return ms * factor + spikeMs
+}
+
+const CPU_LAG_MS = 80
+const FAR_ROUND_TRIP_MS = 80
+const NEAR_ROUND_TRIP_MS = 0.3
+
+interface Moment {
+  readonly servers: readonly ServerRegistration[]
+  readonly head: string | undefined
+  readonly second: number
+}
+
+/** Returns what each server measures at one moment of a scenario. */
+function healthReports(scenario: Scenario, { servers, head, second }: Moment, rng: Rng) {
+  const isBusy = (i: number) => scenario.isHeadBusy === true && servers[i]?.server === head
+  const lag = (i: number) => (isBusy(i) || scenario.starved === i ? CPU_LAG_MS : 0)
+  return servers.map(({ server: id }, i) => {
+    const links = servers.flatMap(({ server: other }, j) => {
+      const shortestMs = scenario.far === i || scenario.far === j ? FAR_ROUND_TRIP_MS : NEAR_ROUND_TRIP_MS
+      const roundTripMs = withNoise(rng, shortestMs + (scenario.link?.(i, j) ?? 0)) + lag(i) + lag(j)
+      return i === j ? [] : [[other, { roundTripMs, shortestMs }] as const]
+    })
+    const syncMs = withNoise(rng, 1 + (scenario.disk?.(i, second) ?? 0)) + lag(i)
+    return health(id, Object.fromEntries(links), {
+      syncMs,
+      isBusy: isBusy(i),
+      lagMs: isBusy(i) ? 0 : lag(i),
+      loadMs: isBusy(i) ? lag(i) / 2 : 0,
+    })
+  })
+}
+
 /** Runs the planner on noisy reports, twice a second. Joins and drops take no time. */
-function demotionsIn(seconds: number, scenario: Scenario, count: number): { who: number; second: number }[] {
-  const rng = new Rng(count)
-  // Scales a delay by a random factor of 0.6 to 1.6. One sample in 100 also gets a spike of up to 300 ms.
-  const noisy = (ms: number) =>
-    ms * Math.exp(rng.below(100) / 100 - 0.5) + (rng.below(100) ? 0 : rng.below(300))
-  const servers = four.slice(0, count)
+function demotionsIn(
+  seconds: number,
+  scenario: Scenario,
+  serverCount: number,
+): { serverIndex: number; second: number }[] {
+  const rng = new Rng(serverCount)
+  const servers = four.slice(0, serverCount)
   const state = newPlannerState()
-  const demotions: { who: number; second: number }[] = []
+  const demotions: { serverIndex: number; second: number }[] = []
   let members = ['n1', 'n2', 'n3']
   for (let second = 0; second < seconds; second += 0.5) {
-    const isBusy = (i: number) => scenario.isHeadBusy === true && servers[i]?.server === members[0]
-    const lag = (i: number) => (isBusy(i) || scenario.starved === i ? 80 : 0)
-    const reports = servers.map(({ server: id }, i) => {
-      const links = servers.flatMap(({ server: other }, j) => {
-        const shortestMs = scenario.far === i || scenario.far === j ? 80 : 0.3
-        const roundTripMs = noisy(shortestMs + (scenario.link?.(i, j) ?? 0)) + lag(i) + lag(j)
-        return i === j ? [] : [[other, { roundTripMs, shortestMs }] as const]
-      })
-      const syncMs = noisy(1 + (scenario.disk?.(i, second) ?? 0)) + lag(i)
-      return health(id, Object.fromEntries(links), {
-        syncMs,
-        isBusy: isBusy(i),
-        lagMs: isBusy(i) ? 0 : lag(i),
-        loadMs: isBusy(i) ? lag(i) / 2 : 0,
-      })
-    })
+    const reports = healthReports(scenario, { servers, head: members[0], second }, rng)
     const sketch = { servers, chain: config(5, members.join(' ')), health: reports, nowMs: 1000 * second }
     const after = planClusterChanges(view(sketch), state).proposals[0]?.config
     if (after === undefined) continue
+
     const leaving = after.members.find((member) => member.leaving)
-    if (leaving) demotions.push({ who: servers.findIndex((one) => one.server === leaving.server), second })
+    if (leaving)
+      demotions.push({ serverIndex: servers.findIndex((one) => one.server === leaving.server), second })
     const staying = after.members.filter((member) => member !== leaving)
     members = [...staying, ...(after.joining ? [after.joining] : [])].map((member) => member.server)
   }
@@ -247,10 +279,10 @@ function demotionsIn(seconds: number, scenario: Scenario, count: number): { who:
 test.each(Object.entries(SCENARIOS))(
   'only the members that cause the delay are demoted, within 10 s: %s',
   (_, scenario) => {
-    for (const count of [3, 4]) {
-      const demotions = demotionsIn(scenario.seconds ?? 60, scenario, count)
-      expect(demotions.filter(({ who }) => !scenario.guilty.includes(who))).toEqual([])
-      if (scenario.guilty.length > 0) expect(demotions[0]?.second).toBeLessThan(10)
+    for (const serverCount of [3, 4]) {
+      const demotions = demotionsIn(scenario.seconds ?? 60, scenario, serverCount)
+      expect(demotions.filter(({ serverIndex }) => !scenario.slowServers.includes(serverIndex))).toEqual([])
+      if (scenario.slowServers.length > 0) expect(demotions[0]?.second).toBeLessThan(10)
     }
   },
 )

@@ -21,10 +21,12 @@ function problemsAfter(cluster: LastingFaultCluster): string[] {
     return { start, truth: cluster.truthOf(config) }
   })
   cluster.settle()
+
   const problems = cluster.configs.flatMap((config, i) => {
-    const { start = [], truth } = searches[i] ?? {}
+    const { start, truth } = searches[i] ?? expect.fail(`${config.chain} is a new chain`)
     // `truth` describes the real faults. Skip a chain that had no working member left.
-    if (!truth?.working.some(({ name }) => start.some((one) => one === name))) return []
+    if (!truth.working.some(({ name }) => start.some((one) => one === name))) return []
+
     const end = toServerIds(config.members)
     const wrongClocks = end.map((name) => truth.working.find((one) => one.name === name)?.hasWrongClock)
     if (config.members.some((one) => one.leaving || !one.serving || cluster.isDamaged(config, one.server)))
@@ -46,43 +48,56 @@ function faultsOf({ servers }: Layout, hasCuts: boolean): LastingFault[] {
 /** A server gets one condition, and a cluster one cut link. */
 const targetOf = (fault: LastingFault): string => ('cut' in fault ? 'link' : fault.server)
 
+function areConditionsInServerOrder(faults: readonly LastingFault[]): boolean {
+  if (faults.some((fault) => 'cut' in fault)) return false
+  const servers = faults.map(targetOf)
+  return [...servers].sort().every((server, i) => server === servers[i])
+}
+
+const PROBLEMS_SHOWN_MAX = 4
 const CHAIN_OF_THREE = { chains: ['n1 n2 n3'], servers: 4 }
 const CHAIN_OF_TWO = { chains: ['n1 n2'], servers: 3 }
 
-test.each<[string, Layout, faultsMax: number, hasCuts: boolean]>([
-  ['three members and a spare', CHAIN_OF_THREE, 3, true],
-  ['two members and a spare', CHAIN_OF_TWO, 3, true],
-  ['one member and two spares', { chains: ['n1'], servers: 3 }, 2, true],
-  ['two sites with a spare each', { ...CHAIN_OF_THREE, servers: 5, sites: 'aabab' }, 2, false],
-  ['two chains', { chains: ['n1 n2 n3', 'n2 n3 n4'], servers: 4 }, 2, true],
-])('the manager finds the best chain: %s', { timeout: 600_000 }, (_, layout, faultsMax, hasCuts) => {
+test.each<[string, Layout, { faultsMax: number; hasCuts: boolean }]>([
+  ['three members and a spare', CHAIN_OF_THREE, { faultsMax: 3, hasCuts: true }],
+  ['two members and a spare', CHAIN_OF_TWO, { faultsMax: 3, hasCuts: true }],
+  ['one member and two spares', { chains: ['n1'], servers: 3 }, { faultsMax: 2, hasCuts: true }],
+  [
+    'two sites with a spare each',
+    { ...CHAIN_OF_THREE, servers: 5, sites: 'aabab' },
+    { faultsMax: 2, hasCuts: false },
+  ],
+  ['two chains', { chains: ['n1 n2 n3', 'n2 n3 n4'], servers: 4 }, { faultsMax: 2, hasCuts: true }],
+])('the manager finds the best chain: %s', { timeout: 600_000 }, (_, layout, { faultsMax, hasCuts }) => {
   const faults = faultsOf(layout, hasCuts)
   const healthy = new LastingFaultCluster(layout)
   const problems: string[] = []
   const explored = new Set<string>()
+
   const exploreFrom = (cluster: LastingFaultCluster, earlier: readonly LastingFault[]) => {
     if (earlier.length === faultsMax || explored.has(cluster.signature)) return
     explored.add(cluster.signature)
     for (const fault of faults.filter((one) => !earlier.map(targetOf).includes(targetOf(one)))) {
-      const [all, next] = [[...earlier, fault], cluster.with(fault)]
+      const all = [...earlier, fault]
+      const next = cluster.with(fault)
       problems.push(...problemsAfter(next))
       // Conditions of servers also strike all at once, which needs only one of their orders.
-      const isSortedByServer = all.every(
-        (one, i) => 'server' in one && targetOf(one) > (all.map(targetOf)[i - 1] ?? ''),
-      )
-      if (all.length > 1 && isSortedByServer) problems.push(...problemsAfter(healthy.with(...all)))
+      if (all.length > 1 && areConditionsInServerOrder(all))
+        problems.push(...problemsAfter(healthy.with(...all)))
       exploreFrom(next, all)
     }
   }
+
   exploreFrom(healthy, [])
-  expect(problems.slice(0, 4).join('\n'), `${problems.length} problems`).toBe('')
+  expect(problems.slice(0, PROBLEMS_SHOWN_MAX).join('\n'), `${problems.length} problems`).toBe('')
   expect(explored.size).toBeGreaterThan(faults.length)
 })
 
 /** Lists the servers that would be as good a member as the joiner, and lack less. */
 function quickerJoiners(cluster: LastingFaultCluster): string[] {
   return cluster.configs.flatMap((config) => {
-    const [truth, joiner] = [cluster.truthOf(config), config.joining?.server]
+    const truth = cluster.truthOf(config)
+    const joiner = config.joining?.server
     if (joiner === undefined) return []
     const members: string[] = toServerIds(config.members)
     const flawsWith = (name: string) => JSON.stringify(flawsOf(truth, [...members, name]))
@@ -114,6 +129,7 @@ test.each<[string, Layout, lost: string[]]>([
   const orders = OLD_COPIES.flatMap((n4) =>
     copiesExcept(n4).flatMap((n5) => copiesExcept(n4, n5).map((n6) => ({ n4, n5, n6 }))),
   )
+
   for (const oldCopies of orders)
     for (const faults of [[], ...flaws]) {
       const cluster = new LastingFaultCluster({ ...layout, oldCopies }).with(...deaths, ...faults)

@@ -3,15 +3,19 @@ import { type CoordinatorClient, coordinator } from '../../../client/coordinator
 import { OPEN_ACL } from '../../../coordinator/znodes/acl.ts'
 import { aclDigestId } from '../../../protocol/zookeeper/digest.ts'
 import { ZK_ERRORS } from '../../../protocol/zookeeper/errors.ts'
+import { ACL_PERMISSION_BITS } from '../../../protocol/zookeeper/ops.ts'
 import { Ensemble, eventually } from './ensemble.ts'
 import { utf8 } from './raw-client.ts'
 
 let ensemble: Ensemble
 const clients: CoordinatorClient[] = []
-const CHECK_MS = 50
+const CONTAINER_CHECK_MS = 50
 
 beforeAll(async () => {
-  ensemble = await Ensemble.start(3, { superDigest: aclDigestId('super:test'), containerCheckMs: CHECK_MS })
+  ensemble = await Ensemble.start(3, {
+    superDigest: aclDigestId('super:test'),
+    containerCheckMs: CONTAINER_CHECK_MS,
+  })
 })
 afterAll(async () => {
   for (const client of clients) await client.close()
@@ -24,9 +28,15 @@ function open(): CoordinatorClient {
   clients.push(client)
   return client
 }
+
+const succeeds = (request: Promise<unknown>) =>
+  request.then(
+    () => true,
+    () => false,
+  )
 const errorWithCode = (code: string) => expect.objectContaining({ code })
-/** Grants all five permission bits (31) to the users as which the creator has logged in. */
-const CREATOR_ONLY_ACL = [{ perms: 31, id: { scheme: 'auth', id: '' } }]
+/** Grants all permissions to the users as which the creator has logged in. */
+const CREATOR_ONLY_ACL = [{ perms: ACL_PERMISSION_BITS.all, id: { scheme: 'auth', id: '' } }]
 
 test('an ACL for one user holds at every member and after a reconnect, and admits super', async () => {
   const [ann, bob, admin] = [open(), open(), open()]
@@ -37,6 +47,7 @@ test('an ACL for one user holds at every member and after a reconnect, and admit
     { scheme: 'ip', user: '127.0.0.1' },
     { scheme: 'digest', user: 'ann' },
   ])
+
   await ann.create('/ann', 'x', { acl: CREATOR_ONLY_ACL })
   await Promise.all([bob.sync(), admin.sync()])
   await expect(bob.getData('/ann')).rejects.toEqual(errorWithCode('NO_AUTH'))
@@ -45,25 +56,16 @@ test('an ACL for one user holds at every member and after a reconnect, and admit
   await expect(bob.getAcl('/ann')).rejects.toEqual(errorWithCode('NO_AUTH'))
   expect((await bob.exists('/ann'))?.version).toBe(0)
   expect((await admin.getAcl('/ann')).acl).toEqual([
-    { perms: 31, id: { scheme: 'digest', id: aclDigestId('ann:secret') } },
+    { perms: ACL_PERMISSION_BITS.all, id: { scheme: 'digest', id: aclDigestId('ann:secret') } },
   ])
+
   const stopped = await ensemble.follower()
   await ensemble.down(stopped)
-  await eventually('ann is served again', async () => {
-    const { stat } = await ann.setData('/ann', 'moved').then(
-      (stat) => ({ stat }),
-      () => ({ stat: null }),
-    )
-    return stat !== null
-  })
+  await eventually('ann is served again', () => succeeds(ann.setData('/ann', 'moved')))
   await ensemble.up(stopped)
+
   expect((await admin.setAcl('/ann', OPEN_ACL)).aversion).toBe(1)
-  await eventually('bob reads', () =>
-    bob.getData('/ann').then(
-      () => true,
-      () => false,
-    ),
-  )
+  await eventually('bob reads', () => succeeds(bob.getData('/ann')))
 })
 
 test('a watch does not report a znode that its client may not read', async () => {
@@ -76,20 +78,18 @@ test('a watch does not report a znode that its client may not read', async () =>
   await bob.addWatch('/', ({ type, path }) => heard.push(`${type} ${path}`), { recursive: true })
   await ann.setData('/hidden', 'y')
   await ann.setData('/seen', 'y')
-  await eventually('bob hears of the other', () => heard.length > 0)
+  await eventually('bob gets an event', () => heard.length > 0)
   expect(heard).toEqual(['data-changed /seen'])
 })
 
-test('unsupported logins and requests are refused, and the session survives', async () => {
+test('a login with an unknown scheme is refused, and the session survives', async () => {
   const client = open()
   await client.create('/before', 'x', { ephemeral: true })
   await expect(client.addAuth('kerberos', 'x')).rejects.toEqual(errorWithCode('AUTH_FAILED'))
-  await eventually('back', () =>
-    client.getData('/before').then(
-      () => true,
-      () => false,
-    ),
-  )
+  await eventually('the client has reconnected', () => succeeds(client.getData('/before')))
+})
+
+test('SASL and an unauthorized reconfig are refused on a connection that stays open', async () => {
   const raw = await ensemble.connect(1)
   expect((await raw.request<'sasl'>({ type: 'sasl', token: utf8('t') })).err).toBe(ZK_ERRORS.AuthFailed)
   expect((await raw.ping()).err).toBe(0)
@@ -113,11 +113,17 @@ test('containers and TTL znodes end by themselves', async () => {
   expect(await client.getAllChildrenNumber('/box')).toBe(1)
   await eventually('the TTL znode is gone', async () => (await client.exists('/soon')) === null)
   expect(await client.exists('/box')).not.toBeNull()
+
   await client.delete('/box/a')
   await eventually('the container is gone', async () => (await client.exists('/box')) === null)
   expect(await client.exists('/later')).not.toBeNull()
-  const me = await client.create('/later/e-', null, { ephemeral: true, sequential: true })
-  expect(await client.getEphemerals('/later')).toEqual([me])
+
+  const ephemeralPath = await client.create('/later/e-', null, { ephemeral: true, sequential: true })
+  expect(await client.getEphemerals('/later')).toEqual([ephemeralPath])
+})
+
+test('contradictory create options and a TTL of zero are refused', async () => {
+  const client = open()
   for (const options of [{ ephemeral: true, ttlMs: 5 }, { container: true, sequential: true }, { ttlMs: 0 }])
     await expect(client.create('/none', null, options)).rejects.toEqual(errorWithCode('BAD_ARGUMENTS'))
 })

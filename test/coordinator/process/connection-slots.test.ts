@@ -7,6 +7,7 @@ import { afterAll, beforeAll, expect, test } from 'vitest'
 import { type CoordinatorClient, coordinator } from '../../../client/coordinator/client.ts'
 import { startManager } from '../../../coordinator/manager-process/start-manager.ts'
 import { aclDigestId } from '../../../protocol/zookeeper/digest.ts'
+import { ACL_PERMISSION_BITS } from '../../../protocol/zookeeper/ops.ts'
 import { deriveZnodeAuthAndAcl } from '../../../runtime/security/znode-access.ts'
 import { useCountedTime } from '../../support/counted-time.ts'
 import { expectGuarded } from '../../support/quota-guard.ts'
@@ -56,8 +57,9 @@ test('a client with the id of a session but not its password cannot end that ses
 })
 
 test('unauthenticated clients that take all connection slots of an address do not keep out the cluster’s processes', async () => {
-  const before = clusterClient()
-  await before.create('/before', null, { ephemeral: true })
+  const earlyMember = clusterClient()
+  await earlyMember.create('/before', null, { ephemeral: true })
+
   const rawClients: RawClient[] = []
   // An authenticated member of the cluster uses no connection slot, so all slots are still free.
   while (rawClients.length < CONNECTION_SLOTS) rawClients.push(await ensemble.connect(1, LONG_SESSION))
@@ -67,17 +69,19 @@ test('unauthenticated clients that take all connection slots of an address do no
     const { host, port } = ensemble.addressOf(1)
     return connect(port, host).on('error', () => {})
   })
-  const after = clusterClient()
-  await after.create('/after', null, { ephemeral: true })
-  expect(await after.whoAmI()).toContainEqual({ scheme: 'digest', user: 'catenary' })
-  await before.setData('/before', 'still there')
+  const lateMember = clusterClient()
+  await lateMember.create('/after', null, { ephemeral: true })
+  expect(await lateMember.whoAmI()).toContainEqual({ scheme: 'digest', user: 'catenary' })
+  await earlyMember.setData('/before', 'still there')
+
+  // A wrong password does not get past the limit.
   const guesser = coordinator({
     servers: ensemble.members.map(({ host, clientPort }) => `${host}:${clientPort}`),
     auth: [{ scheme: 'digest', auth: 'catenary:guess' }],
   })
   await expect(guesser.exists('/')).rejects.toMatchObject({ code: 'CONNECTION_LOSS' })
   await guesser.close()
-  await eventually('those who show nothing are sent away', () => silent.every(({ destroyed }) => destroyed))
+  await eventually('the silent connections are closed', () => silent.every(({ destroyed }) => destroyed))
 
   for (const rawClient of rawClients) await rawClient.hangUp()
   await (await ensemble.connect(1)).close()
@@ -89,9 +93,9 @@ test('a process of the cluster can use a znode that an unauthenticated client ha
     auth: [{ scheme: 'digest', auth: 'eve:x' }],
   })
   clients.push(unauthenticated)
-  // Eve keeps all permissions (31) for herself, and sets a hard quota of one znode on /catenary. The odd `=;`
+  // Eve keeps all permissions for herself, and sets a hard quota of one znode on /catenary. The odd `=;`
   // is part of ZooKeeper's quota format.
-  const acl = [{ perms: 31, id: { scheme: 'auth', id: '' } }]
+  const acl = [{ perms: ACL_PERMISSION_BITS.all, id: { scheme: 'auth', id: '' } }]
   const quota = '/zookeeper/quota/catenary'
   await unauthenticated.create('/catenary', 'of Eve', { acl })
   await unauthenticated.create(quota, null, { acl })
@@ -111,6 +115,7 @@ test('a process of the cluster can use a znode that an unauthenticated client ha
     logger,
   })
   await eventually('it founds the cluster', () => manager.status().leads)
+
   const operator = coordinator({ servers, ...access })
   clients.push(operator)
   await eventually('the tree is closed', () =>

@@ -25,6 +25,8 @@ async function start(options: Partial<CoordinatorOptions> = {}): Promise<Ensembl
   return ensemble
 }
 
+const nextMember = (number: number) => (number % ensemble.numbers.length) + 1
+
 /** Resumes the client's session at another coordinator, as soon as that coordinator serves clients. */
 async function resume(client: RawClient, number: number): Promise<RawClient> {
   await client.closed
@@ -40,20 +42,20 @@ test.each(['leader', 'follower'] as const)(
     const client = await ensemble.connect(number)
     await client.create('/mine', 'kept', EPHEMERAL)
     await ensemble.down(number)
-    const elsewhere = await resume(client, (number % 3) + 1)
+    const elsewhere = await resume(client, nextMember(number))
     expect(await elsewhere.get('/mine')).toBe('kept')
     expect((await elsewhere.set('/mine', 'changed')).err).toBe(0)
     expect((await elsewhere.stat('/mine'))?.ephemeralOwner).toBe(client.session.id)
   },
 )
 
-test('when the leader stops, no acknowledged write is lost, and each client whose write is unanswered hears so', async () => {
-  await start()
-  const leader = await ensemble.leader()
-  const client = await ensemble.connect((leader % 3) + 1)
-  await client.create('/counter')
+/** Writes rising numbers to /counter, and stops `leader` meanwhile. Returns the last acknowledged number. */
+async function countWhileStopping(client: RawClient, leader: number): Promise<number> {
+  const writesMax = 5_000
+  const writesBeforeStop = 300
+  const writesInFlightMax = 20
   let acknowledged = 0
-  let lost = false
+  let isDisconnected = false
   const write = (n: number): Promise<void> =>
     client.set('/counter', String(n)).then(
       () => {
@@ -61,32 +63,44 @@ test('when the leader stops, no acknowledged write is lost, and each client whos
       },
       (error) => {
         expect(error).toBeInstanceOf(Disconnected)
-        lost = true
+        isDisconnected = true
       },
     )
+
   const writes: Promise<void>[] = []
   let stopped: Promise<void> | null = null
-  for (let n = 1; !lost && n <= 5_000; n += 1) {
+  for (let n = 1; !isDisconnected && n <= writesMax; n += 1) {
     writes.push(write(n))
-    if (n === 300) stopped = ensemble.down(leader)
-    if (n % 20 === 0) await writes.at(-1)
+    if (n === writesBeforeStop) stopped = ensemble.down(leader)
+    if (n % writesInFlightMax === 0) await writes.at(-1)
   }
   await stopped
   await Promise.all(writes)
+  return acknowledged
+}
+
+test('when the leader stops, no acknowledged write is lost, and each client whose write is unanswered hears so', async () => {
+  await start()
+  const leader = await ensemble.leader()
+  const client = await ensemble.connect(nextMember(leader))
+  await client.create('/counter')
+
+  const acknowledged = await countWhileStopping(client, leader)
+
   expect(acknowledged).toBeGreaterThan(100)
-  const again = await ensemble.connect(await ensemble.leader(), {
+  const resumed = await ensemble.connect(await ensemble.leader(), {
     session: client.session,
     lastZxid: client.lastZxid,
   })
-  await again.sync()
-  expect(Number(await again.get('/counter'))).toBeGreaterThanOrEqual(acknowledged)
+  await resumed.sync()
+  expect(Number(await resumed.get('/counter'))).toBeGreaterThanOrEqual(acknowledged)
 })
 
 test('a client that connects just after the death of the leader is not refused', async () => {
   // The election must end within 40 ticks, and its votes wait for the disk, which may be busy.
   await start({ tickMs: 100 })
   const leader = await ensemble.leader()
-  const follower = (leader % 3) + 1
+  const follower = nextMember(leader)
   await ensemble.down(leader)
   const client = await ensemble.tryConnect(follower)
   expect((await client?.create('/n'))?.err).toBe(0)
@@ -110,10 +124,10 @@ test('a restart of all members keeps the tree, the sessions and their passwords'
   await client.create('/kept/ephemeral', '', EPHEMERAL)
   for (const number of ensemble.numbers) await ensemble.down(number)
   for (const number of ensemble.numbers) await ensemble.up(number)
-  const again = await ensemble.connect(2, { session: client.session, lastZxid: client.lastZxid })
-  expect(again.session.id).toBe(client.session.id)
-  expect(await again.get('/kept')).toBe('value')
-  expect(await again.children('/kept')).toEqual(['ephemeral'])
+  const resumed = await ensemble.connect(2, { session: client.session, lastZxid: client.lastZxid })
+  expect(resumed.session.id).toBe(client.session.id)
+  expect(await resumed.get('/kept')).toBe('value')
+  expect(await resumed.children('/kept')).toEqual(['ephemeral'])
 })
 
 test('a member that was away for long gets a snapshot, and then everything else', async () => {
@@ -126,14 +140,16 @@ test('a member that was away for long gets a snapshot, and then everything else'
   await Promise.all(Array.from({ length: 1_000 }, (_, n) => client.create(`/data/${n}`, 'x'.repeat(100))))
   const leader = await ensemble.leader()
   await eventually('a snapshot', () => ensemble.at(leader).status().snapshotIndex > 800)
+
   await ensemble.up(away)
   await eventually('it has caught up', () => {
     const { applied } = ensemble.at(away).status()
     return applied >= ensemble.at(leader).status().commit
   })
   expect(ensemble.at(away).status().snapshotIndex).toBeGreaterThan(800)
-  const there = await ensemble.connect(away, { session: client.session, lastZxid: client.lastZxid })
-  expect((await there.children('/data'))?.length).toBe(1_000)
+  const resumed = await ensemble.connect(away, { session: client.session, lastZxid: client.lastZxid })
+  expect((await resumed.children('/data'))?.length).toBe(1_000)
+
   // The coordinator has stored the snapshot that it received, and must be able to restart from it.
   await ensemble.down(away)
   await ensemble.up(away)
@@ -168,6 +184,8 @@ test('a member that comes with the data of another ensemble is not listened to',
   const stray = await ensemble.follower()
   const client = await ensemble.connect(await ensemble.leader())
   await client.create('/ours')
+
+  // Replace the follower's data with that of another ensemble's member.
   const others = await Ensemble.start(3)
   const otherClient = await others.connect(1)
   await Promise.all(Array.from({ length: 50 }, (_, n) => otherClient.create(`/theirs-${n}`)))
@@ -176,6 +194,7 @@ test('a member that comes with the data of another ensemble is not listened to',
   fs.rmSync(ensemble.dataPath(stray), { recursive: true })
   fs.cpSync(others.dataPath(stray), ensemble.dataPath(stray), { recursive: true })
   await others.stop()
+
   await ensemble.up(stray)
   await eventually('it was turned away', () =>
     ensemble.log.some(({ reason }) => reason?.includes('it belongs to ensemble')),
@@ -184,12 +203,8 @@ test('a member that comes with the data of another ensemble is not listened to',
   expect(await ensemble.tryConnect(stray)).toBeNull()
 })
 
-test('a member that cannot read an entry of its log says which one, and takes no part', async () => {
-  ensemble = await Ensemble.start(1)
-  const client = await ensemble.connect(1)
-  await client.create('/before')
-  const last = ensemble.at(1).status().commit
-  await ensemble.down(1)
+/** Appends an entry whose command is garbage to the log of coordinator 1, which must be down. */
+async function appendUnreadableEntry(index: number): Promise<void> {
   const data = openDataDirectory({ path: ensemble.dataPath(1), kind: 'coordinator', id: 'coordinator-1' })
   const { wal, replay } = openWal(data.wal)
   let term = 0
@@ -197,12 +212,22 @@ test('a member that cannot read an entry of its log says which one, and takes no
     const record = decodeRaftRecord(type, payload)
     if (record?.type === 'entry') term = record.entry.term
   }
-  const entry = { term: asTerm(term), index: asLogIndex(last + 1), command: new Uint8Array(8).fill(9) }
+  const entry = { term: asTerm(term), index: asLogIndex(index), command: new Uint8Array(8).fill(9) }
   wal.append(RAFT_RECORD_TYPES.entry, encodeRaftRecordPayload({ type: 'entry', entry }))
   await wal.close()
   data.close()
+}
+
+test('a member that cannot read an entry of its log says which one, and takes no part', async () => {
+  ensemble = await Ensemble.start(1)
+  const client = await ensemble.connect(1)
+  await client.create('/before')
+  const last = ensemble.at(1).status().commit
+  await ensemble.down(1)
+  await appendUnreadableEntry(last + 1)
+
   await ensemble.up(1)
-  await eventually('it says so', () =>
+  await eventually('the status names the entry', () =>
     ensemble
       .at(1)
       .status()

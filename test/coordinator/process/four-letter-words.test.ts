@@ -1,6 +1,7 @@
 import { connect } from 'node:net'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { DEFAULT_ENABLED_ADMIN_COMMANDS } from '../../../coordinator/zookeeper/four-letter-words.ts'
+import { ADD_WATCH_MODES, CREATE_FLAGS } from '../../../protocol/zookeeper/ops.ts'
 import { useCountedTime } from '../../support/counted-time.ts'
 import { Ensemble, eventually } from './ensemble.ts'
 import type { RawClient } from './raw-client.ts'
@@ -14,16 +15,20 @@ beforeAll(async () => {
   ensemble = await Ensemble.start(1, { fourLetterWords: ['*'], maxClientConnections: 20 })
   client = await ensemble.connect(1, { timeoutMs: 5_000 })
   await client.create('/a', 'hello')
-  // The flag 1 makes the znode ephemeral. With the four built-in znodes, the tree then has six.
-  await client.create('/a/mine', '', 1)
-  // Set a data watch, a child watch, and a recursive watch (mode 1).
+  // With the four built-in znodes, the tree then has six.
+  await client.create('/a/mine', '', CREATE_FLAGS.ephemeral)
+  // Set a data watch, a child watch, and a recursive watch.
   await client.getReply('/a', true)
   await client.children('/a', true)
-  await client.request<'addWatch'>({ type: 'addWatch', path: '/a', mode: 1 })
+  await client.request<'addWatch'>({
+    type: 'addWatch',
+    path: '/a',
+    mode: ADD_WATCH_MODES.persistentRecursive,
+  })
 })
 afterAll(() => ensemble.stop())
 
-async function ask(word: string | Uint8Array): Promise<string> {
+async function sendWord(word: string | Uint8Array): Promise<string> {
   const { host, port } = ensemble.addressOf(1)
   const answer = await new Promise<string>((resolve) => {
     const chunks: Buffer[] = []
@@ -38,7 +43,7 @@ async function ask(word: string | Uint8Array): Promise<string> {
   return answer
 }
 
-const session = () => `0x${BigInt.asUintN(64, client.session.id).toString(16)}`
+const sessionHex = () => `0x${BigInt.asUintN(64, client.session.id).toString(16)}`
 const ADDRESS = String.raw`/(?:\d{1,3}\.){3}\d{1,3}:\d+`
 
 describe('four-letter words', () => {
@@ -46,32 +51,42 @@ describe('four-letter words', () => {
   test('srvr has the format that clients parse', async () => {
     const version = String.raw`^Zookeeper version: ([A-Za-z0-9.\-]+), built on (\d\d/\d\d/\d\d\d\d \d\d:\d\d [A-Za-z0-9:+\-]+)`
     const latency = String.raw`^Latency min/avg/max: (\d+)/([0-9.]+)/(\d+)`
-    const net = String.raw`^Received: (\d+).*\n^Sent: (\d+).*\n^Connections: (\d+).*\n^Outstanding: (\d+)`
-    const state = String.raw`^Zxid: (0x[A-Za-z0-9]+).*\n^Mode: (\w+).*\n^Node count: (\d+)`
-    const output = await ask('srvr')
+    const net = String.raw`^Received: (\d+).*\n^Sent: (\d+).*\n^Connections: (?<connections>\d+).*\n^Outstanding: (?<outstanding>\d+)`
+    const state = String.raw`^Zxid: (0x[A-Za-z0-9]+).*\n^Mode: (?<mode>\w+).*\n^Node count: (?<znodes>\d+)`
+    const output = await sendWord('srvr')
     const parsed = new RegExp(`${version}.*\n${latency}.*\n${net}.*\n${state}`, 'm').exec(output)
-    // Connections (including this one), and outstanding requests.
-    expect(parsed?.slice(8, 10)).toEqual(['2', '0'])
-    expect(parsed?.slice(11)).toEqual(['standalone', '6'])
+    // The connection that sent `srvr` counts too.
+    expect(parsed?.groups).toMatchObject({
+      connections: '2',
+      outstanding: '0',
+      mode: 'standalone',
+      znodes: '6',
+    })
     expect(output.endsWith('\nNode count: 6\n')).toBe(true)
   })
 
   test('cons has the format that clients parse', async () => {
-    const packets = String.raw`\(queued=(\d+),recved=(\d+),sent=(\d+),sid=(0x[A-Za-z0-9]+),lop=(\w+),est=(\d+),to=(\d+),`
+    const packets = String.raw`\(queued=(?<queued>\d+),recved=(?<received>\d+),sent=(?<sent>\d+),sid=(?<session>0x[A-Za-z0-9]+),lop=(?<lastOp>\w+),est=(?<establishedMs>\d+),to=(?<timeoutMs>\d+),`
     const rest = String.raw`lcxid=(0x[A-Za-z0-9]+),lzxid=(0x[A-Za-z0-9]+),lresp=(\d+),llat=(\d+),minlat=(\d+),avglat=(\d+),maxlat=(\d+)\)`
-    const output = await ask('cons')
+    const output = await sendWord('cons')
     const parsed = new RegExp(`^ ${ADDRESS}\\[\\d+\\]${packets}${rest}$`, 'm').exec(output)
     // Nothing is queued. The connect and five requests were received and answered, and addWatch came last.
-    expect(parsed?.slice(1, 6)).toEqual(['0', '6', '6', session(), 'ADDW'])
-    expect(parsed?.[7]).toBe('5000')
-    expect(Math.abs(Date.now() - Number(parsed?.[6]))).toBeLessThan(60_000)
+    expect(parsed?.groups).toMatchObject({
+      queued: '0',
+      received: '6',
+      sent: '6',
+      session: sessionHex(),
+      lastOp: 'ADDW',
+      timeoutMs: '5000',
+    })
+    expect(Math.abs(Date.now() - Number(parsed?.groups?.['establishedMs']))).toBeLessThan(60_000)
     // The list also has the connection that sent `cons` itself.
     expect(output).toMatch(new RegExp(`^ ${ADDRESS}\\[[01]\\]\\(queued=0,recved=1,sent=0\\)$`, 'm'))
     expect(output.endsWith(')\n\n')).toBe(true)
   })
 
   test('stat has the format that clients parse', async () => {
-    const output = await ask('stat\n')
+    const output = await sendWord('stat\n')
     expect(output).toMatch(
       new RegExp(`^Zookeeper version: [^\n]+\nClients:\n(?: ${ADDRESS}\\[[01]\\]\\([^)]+\\)\n){2}\nLatency `),
     )
@@ -79,19 +94,19 @@ describe('four-letter words', () => {
 
   // kazoo's client.server_version() looks for this line.
   test('envi has the format that clients parse', async () => {
-    expect(await ask('envi')).toMatch(
+    expect(await sendWord('envi')).toMatch(
       /^Environment:\nzookeeper\.version=3\.8\.0-catenary, built on [^\n]+\nhost\.name=/,
     )
   })
 
   test('ruok and isro answer without a newline', async () => {
-    expect(await ask('ruok')).toBe('imok')
-    expect(await ask('isro\n')).toBe('rw')
+    expect(await sendWord('ruok')).toBe('imok')
+    expect(await sendWord('isro\n')).toBe('rw')
   })
 })
 
 test('mntr prints names and numbers, separated by tabs', async () => {
-  const output = await ask('mntr')
+  const output = await sendWord('mntr')
   for (const line of output.trimEnd().split('\n')) expect(line).toMatch(/^zk_\w+\t.+$/)
   const values = new Map(output.split('\n').map((line) => line.split('\t') as [string, string]))
   expect(values.get('zk_server_state')).toBe('standalone')
@@ -107,17 +122,17 @@ test('mntr prints names and numbers, separated by tabs', async () => {
 })
 
 test('wchs, wchc, wchp and dump list watches, sessions and ephemerals', async () => {
-  expect(await ask('wchs')).toBe('1 connections watching 1 paths\nTotal watches:2\n')
-  expect(await ask('wchc')).toBe(`${session()}\n\t/a\n`)
-  expect(await ask('wchp')).toBe(`/a\n\t${session()}\n`)
-  const dump = await ask('dump')
-  expect(dump).toContain(`${session()}\t5000ms\nephemeral nodes dump:\nSessions with Ephemerals (1):\n`)
-  expect(dump).toContain(`${session()}:\n\t/a/mine\nConnections dump:\n`)
+  expect(await sendWord('wchs')).toBe('1 connections watching 1 paths\nTotal watches:2\n')
+  expect(await sendWord('wchc')).toBe(`${sessionHex()}\n\t/a\n`)
+  expect(await sendWord('wchp')).toBe(`/a\n\t${sessionHex()}\n`)
+  const dump = await sendWord('dump')
+  expect(dump).toContain(`${sessionHex()}\t5000ms\nephemeral nodes dump:\nSessions with Ephemerals (1):\n`)
+  expect(dump).toContain(`${sessionHex()}:\n\t/a/mine\nConnections dump:\n`)
 })
 
 test('conf shows the settings, and dirs the sizes of the directories', async () => {
   const { port } = ensemble.addressOf(1)
-  const conf = await ask('conf')
+  const conf = await sendWord('conf')
   expect(conf).toMatch(new RegExp(`^clientPort=${port}\ndataDir=`))
   for (const line of [
     'tickTime=500',
@@ -127,24 +142,24 @@ test('conf shows the settings, and dirs the sizes of the directories', async () 
     'serverId=1',
   ])
     expect(conf.split('\n')).toContain(line)
-  expect(await ask('dirs')).toMatch(/^datadir_size: \d+\nlogdir_size: [1-9]\d*\n$/)
+  expect(await sendWord('dirs')).toMatch(/^datadir_size: \d+\nlogdir_size: [1-9]\d*\n$/)
 })
 
 test('stmk sets the trace mask, and gtmk reads it', async () => {
   // The default mask is 306, or 0x132. `stmk` takes the new mask as eight bytes, big-endian.
-  expect(await ask('gtmk')).toBe('306')
-  expect(await ask(Buffer.from([...Buffer.from('stmk'), 0, 0, 0, 0, 0, 0, 1, 0x32]))).toBe('306')
-  expect(await ask(Buffer.from([...Buffer.from('stmk'), 0, 0, 0, 0, 0, 0, 0, 2]))).toBe('2')
-  expect(await ask('gtmk')).toBe('2')
+  expect(await sendWord('gtmk')).toBe('306')
+  expect(await sendWord(Buffer.from([...Buffer.from('stmk'), 0, 0, 0, 0, 0, 0, 1, 0x32]))).toBe('306')
+  expect(await sendWord(Buffer.from([...Buffer.from('stmk'), 0, 0, 0, 0, 0, 0, 0, 2]))).toBe('2')
+  expect(await sendWord('gtmk')).toBe('2')
 })
 
 test('the counters can be reset', async () => {
-  expect(await ask('srst')).toBe('Server stats reset.\n')
-  expect(await ask('crst')).toBe('Connection stats reset.\n')
+  expect(await sendWord('srst')).toBe('Server stats reset.\n')
+  expect(await sendWord('crst')).toBe('Connection stats reset.\n')
   await client.ping()
-  const cons = await ask('cons')
-  expect(cons).toMatch(new RegExp(`queued=0,recved=1,sent=1,sid=${session()},lop=PING`))
-  expect(await ask('srvr')).toMatch(/\nReceived: [1-5]\n/)
+  const cons = await sendWord('cons')
+  expect(cons).toMatch(new RegExp(`queued=0,recved=1,sent=1,sid=${sessionHex()},lop=PING`))
+  expect(await sendWord('srvr')).toMatch(/\nReceived: [1-5]\n/)
 })
 
 test('the status reports znodes, connections and latencies', async () => {
@@ -154,17 +169,19 @@ test('the status reports znodes, connections and latencies', async () => {
   expect(status.dataBytes).toBeGreaterThan(20)
   expect(status.latency).toMatchObject({ setData: { count: 1 } })
   const { p50Ms, p99Ms, maxMs } = status.latency['setData'] ?? { p50Ms: 0, p99Ms: 0, maxMs: 0 }
-  expect(p50Ms > 0 && p50Ms <= p99Ms && p99Ms <= maxMs).toBe(true)
+  expect(p50Ms).toBeGreaterThan(0)
+  expect(p50Ms).toBeLessThanOrEqual(p99Ms)
+  expect(p99Ms).toBeLessThanOrEqual(maxMs)
 })
 
 test('only what the whitelist names is answered', async () => {
   await ensemble.down(1)
   await ensemble.up(1, { fourLetterWords: DEFAULT_ENABLED_ADMIN_COMMANDS })
   await ensemble.leader()
-  expect(await ask('srvr')).toMatch(/^Zookeeper version/)
-  expect(await ask('isro')).toBe('rw')
-  expect(await ask('envi')).toMatch(/^Environment:\nzookeeper\.version=3/)
+  expect(await sendWord('srvr')).toMatch(/^Zookeeper version/)
+  expect(await sendWord('isro')).toBe('rw')
+  expect(await sendWord('envi')).toMatch(/^Environment:\nzookeeper\.version=3/)
   for (const word of ['ruok', 'mntr', 'wchc', 'gtmk', 'lead'])
-    expect(await ask(word)).toBe(`${word} is not executed because it is not in the whitelist.\n`)
-  expect(await ask('abcd')).toBe('')
+    expect(await sendWord(word)).toBe(`${word} is not executed because it is not in the whitelist.\n`)
+  expect(await sendWord('abcd')).toBe('')
 })

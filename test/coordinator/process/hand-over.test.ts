@@ -2,7 +2,7 @@ import { expect, test } from 'vitest'
 import { LeaderOverloadDetector } from '../../../coordinator/process/hand-over.ts'
 
 /** Returns the times at which a member hands over its leadership, if its 50 ms ticks have these gaps. */
-function handOverTimesMs(gapsMs: readonly number[], isLeader = true): number[] {
+function handOverTimesMs(gapsMs: readonly number[], { isLeader = true } = {}): number[] {
   const detector = new LeaderOverloadDetector(50)
   let nowMs = 0
   return gapsMs.flatMap((gapMs) => {
@@ -22,5 +22,5 @@ test('a leader whose ticks are all late hands over its leadership, at most once 
 test('single pauses, gaps below 250 ms, and late ticks of a follower cause no hand-over', () => {
   expect(handOverTimesMs(repeated(20, 10_000, 50))).toEqual([])
   expect(handOverTimesMs(repeated(100, 200))).toEqual([])
-  expect(handOverTimesMs(repeated(70, 1000), false)).toEqual([])
+  expect(handOverTimesMs(repeated(70, 1000), { isLeader: false })).toEqual([])
 })

@@ -2,6 +2,8 @@ import { connect } from 'node:net'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import type { Address } from '../../../protocol/transport.ts'
 import { ZK_ERRORS } from '../../../protocol/zookeeper/errors.ts'
+import { ADD_WATCH_MODES } from '../../../protocol/zookeeper/ops.ts'
+import { encodeConnectRequest } from '../../../protocol/zookeeper/packets.ts'
 import { useCountedTime } from '../../support/counted-time.ts'
 import { Ensemble, eventually } from './ensemble.ts'
 import { Disconnected, type RawClient } from './raw-client.ts'
@@ -10,24 +12,27 @@ useCountedTime()
 
 /** A long session timeout, because these clients send no pings. */
 const LONG_SESSION = { timeoutMs: 40_000 }
+const CONNECTIONS_MAX = 40
+const PACKET_BYTES_MAX = 2_000_000
+const BIG_ZNODE_BYTES = 500_000
 
 let ensemble: Ensemble
 let client: RawClient
 
 beforeAll(async () => {
   ensemble = await Ensemble.start(3, {
-    maxClientConnections: 40,
-    packetBytesMax: 2_000_000,
+    maxClientConnections: CONNECTIONS_MAX,
+    packetBytesMax: PACKET_BYTES_MAX,
     heldBytesMax: 20_000_000,
   })
   client = await ensemble.connect(1, LONG_SESSION)
-  await client.create('/big', 'x'.repeat(500_000))
+  await client.create('/big', 'x'.repeat(BIG_ZNODE_BYTES))
   await client.create('/small', 'fine')
 })
 afterAll(() => ensemble.stop())
 
 /** Sends bytes and waits until the server closes the connection. Returns the server's answer. */
-function ask({ host, port }: Address, bytes: Uint8Array | string): Promise<string> {
+function sendUntilClosed({ host, port }: Address, bytes: Uint8Array | string): Promise<string> {
   return new Promise((resolve) => {
     const chunks: Buffer[] = []
     const socket = connect(port, host, () => socket.write(bytes))
@@ -37,6 +42,7 @@ function ask({ host, port }: Address, bytes: Uint8Array | string): Promise<strin
   })
 }
 
+/** Returns repeatable garbage, made with Knuth's multiplicative hash. */
 const pseudoRandomBytes = (bytes: number, seed: number) =>
   Uint8Array.from({ length: bytes }, (_, n) => (Math.imul(n + seed, 2654435761) >>> 13) & 0xff)
 
@@ -52,36 +58,36 @@ test('garbage at the client port closes only that connection', async () => {
     'GET / HTTP/1.1\r\n\r\n',
     Uint8Array.of(0xff, ...pseudoRandomBytes(5_000, 7)),
   ])
-    expect(await ask(ensemble.addressOf(1), bytes)).toBe('')
+    expect(await sendUntilClosed(ensemble.addressOf(1), bytes)).toBe('')
   expect(ensemble.log.slice(before).map(({ msg }) => msg)).toEqual(Array(5).fill('client connection closed'))
   expect(await client.get('/small')).toBe('fine')
 })
 
 test('garbage at the peer port closes only that connection', async () => {
-  const peer = ensemble.at(1).peerAddress
-  expect(peer).not.toBeNull()
-  for (let seed = 0; peer !== null && seed < 3; seed += 1)
-    await ask(peer, Uint8Array.of(0xff, ...pseudoRandomBytes(3_000, seed)))
+  const peer = ensemble.at(1).peerAddress ?? expect.fail('the member has no peer port')
+  for (let seed = 0; seed < 3; seed += 1)
+    await sendUntilClosed(peer, Uint8Array.of(0xff, ...pseudoRandomBytes(3_000, seed)))
   expect((await client.set('/small', 'fine')).err).toBe(0)
 })
 
 test('a client that never reads is closed; others do not wait for it', async () => {
   // Use a separate ensemble for the short timeout. On a busy machine, this timeout would also disconnect the
   // clients of other tests while they read long answers.
-  const impatient = await Ensemble.start(1, { slowClientMs: 3_000 })
+  const strictEnsemble = await Ensemble.start(1, { slowClientMs: 3_000 })
   const [client, nonReader] = [
-    await impatient.connect(1, LONG_SESSION),
-    await impatient.connect(1, LONG_SESSION),
+    await strictEnsemble.connect(1, LONG_SESSION),
+    await strictEnsemble.connect(1, LONG_SESSION),
   ]
-  await client.create('/big', 'x'.repeat(500_000))
+  await client.create('/big', 'x'.repeat(BIG_ZNODE_BYTES))
   await client.create('/small', 'fine')
+
   nonReader.pause()
   for (let n = 0; n < 200; n += 1) nonReader.getReply('/big').catch(() => {})
-  const isClosed = () => impatient.log.some(({ reason }) => reason === 'it does not read its replies')
+  const isClosed = () => strictEnsemble.log.some(({ reason }) => reason === 'it does not read its replies')
   expect(await client.get('/small')).toBe('fine')
   expect(isClosed()).toBe(false)
   await eventually('it was closed', isClosed)
-  await impatient.stop()
+  await strictEnsemble.stop()
 })
 
 test('a client that floods watches is closed; others do not wait for it', async () => {
@@ -91,7 +97,11 @@ test('a client that floods watches is closed; others do not wait for it', async 
   expect((await flood.request<'setWatches'>(setWatches)).err).toBe(0)
   expect(ensemble.at(1).status().watches).toBe(100_000)
   await client.stat('/watched-by-another', true)
-  const refused = await flood.request<'addWatch'>({ type: 'addWatch', path: '/', mode: 1 })
+  const refused = await flood.request<'addWatch'>({
+    type: 'addWatch',
+    path: '/',
+    mode: ADD_WATCH_MODES.persistentRecursive,
+  })
   expect(refused.err).toBe(ZK_ERRORS.ThrottledOp)
   await flood.closed
   await eventually('its watches are gone', () => ensemble.at(1).status().watches === 1)
@@ -101,7 +111,7 @@ test('a client that floods watches is closed; others do not wait for it', async 
 test('a packet above jute.maxbuffer ends its connection', async () => {
   expect((await client.create('/large', 'x'.repeat(1_900_000))).err).toBe(0)
   const other = await ensemble.connect(1, LONG_SESSION)
-  await expect(other.create('/larger', 'x'.repeat(2_000_000))).rejects.toThrow(Disconnected)
+  await expect(other.create('/larger', 'x'.repeat(PACKET_BYTES_MAX))).rejects.toThrow(Disconnected)
   expect(await client.get('/small')).toBe('fine')
 })
 
@@ -119,7 +129,7 @@ test('a short request for a very long answer gets only a bounded part of it', as
 test('a client that reads slowly gets everything that it asked for', async () => {
   const slow = await ensemble.connect(1, LONG_SESSION)
   const replies = await Promise.all(Array.from({ length: 100 }, () => slow.getReply('/big')))
-  expect(replies.every(({ response }) => response?.data?.length === 500_000)).toBe(true)
+  expect(replies.every(({ response }) => response?.data?.length === BIG_ZNODE_BYTES)).toBe(true)
   await slow.close()
 })
 
@@ -130,18 +140,21 @@ test('connections of one address are limited', async () => {
     if (other === null) break
     others.push(other)
   }
-  expect(others.length).toBe(40)
+  expect(others.length).toBe(CONNECTIONS_MAX)
   for (const other of others) await other.hangUp()
 })
 
 test('a packet may arrive byte by byte', async () => {
   const { host, port } = ensemble.addressOf(1)
   const socket = connect(port, host)
-  // All fields are zero except the packet's length (45), the session timeout, and the password's length.
-  const connectRequest = Buffer.alloc(49)
-  connectRequest.writeInt32BE(45, 0)
-  connectRequest.writeInt32BE(4_000, 16)
-  connectRequest.writeInt32BE(16, 28)
+  const connectRequest = encodeConnectRequest({
+    protocolVersion: 0,
+    lastZxidSeen: 0,
+    timeoutMs: 4_000,
+    sessionId: 0n,
+    password: new Uint8Array(16),
+    readOnly: false,
+  })
   const answer = new Promise<Buffer>((resolve) => socket.once('data', resolve))
   for (const byte of connectRequest) {
     socket.write(Uint8Array.of(byte))

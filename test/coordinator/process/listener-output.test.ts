@@ -6,31 +6,24 @@ import {
 } from '../../../coordinator/zookeeper/zookeeper-listener.ts'
 import { encodeConnectRequest } from '../../../protocol/zookeeper/packets.ts'
 
-test('a connection with more than 32 MiB of pending replies is closed, and no further reply is encoded', () => {
-  let destroyed = false
-  const socket: ClientSocket = {
-    remoteAddress: '127.0.0.1',
-    write: () => {},
-    pause: () => {},
-    resume: () => {},
-    isPaused: () => false,
-    end: () => {},
-    destroy: () => {
-      destroyed = true
-    },
-  }
-  const quiet = () => {}
-  const timer = { cancel: quiet }
+const CONNECTION_ID = 7
+const SESSION_ID = 1n
+const TIMEOUT_MS = 4_000
+
+/** Creates a listener whose timers and end-of-iteration callbacks never run, so its replies pile up. */
+function newListener(): ZookeeperListener {
+  const noop = () => {}
+  const timer = { cancel: noop }
   const services: Partial<ZookeeperListenerDependencies> = {
-    step: quiet,
+    step: noop,
     takesClients: () => true,
     isFull: () => false,
     sessionCount: () => 0,
-    nextConnection: () => 7,
+    nextConnection: () => CONNECTION_ID,
     passwordOf: () => new Uint8Array(16),
-    touched: quiet,
+    touched: noop,
   }
-  const listener = new ZookeeperListener({
+  return new ZookeeperListener({
     limits: {
       sessionTimeout: { minMs: 1_000, maxMs: 10_000 },
       maxClientConnections: 1,
@@ -46,23 +39,40 @@ test('a connection with more than 32 MiB of pending replies is closed, and no fu
     },
     environment: {
       timers: { nowMs: () => 0, after: () => timer, every: () => timer },
-      atIterationEnd: quiet,
+      atIterationEnd: noop,
     },
-    logger: { debug: quiet, info: quiet, warn: quiet, error: quiet },
+    logger: { debug: noop, info: noop, warn: noop, error: noop },
     services: services as ZookeeperListenerDependencies,
   })
+}
+
+test('a connection with more than 32 MiB of pending replies is closed, and no further reply is encoded', () => {
+  let destroyed = false
+  const socket: ClientSocket = {
+    remoteAddress: '127.0.0.1',
+    write: () => {},
+    pause: () => {},
+    resume: () => {},
+    isPaused: () => false,
+    end: () => {},
+    destroy: () => {
+      destroyed = true
+    },
+  }
+  const listener = newListener()
   const connection = listener.accept(socket)
   connection?.onData(
     encodeConnectRequest({
       protocolVersion: 0,
       lastZxidSeen: 0,
-      timeoutMs: 4_000,
+      timeoutMs: TIMEOUT_MS,
       sessionId: 0n,
       password: new Uint8Array(16),
       readOnly: false,
     }),
   )
-  listener.connected(7, 1n, 4_000)
+  listener.connected(CONNECTION_ID, SESSION_ID, TIMEOUT_MS)
+
   const data = new Uint8Array(1024 * 1024)
   const stat = {
     czxid: 1,
@@ -77,7 +87,9 @@ test('a connection with more than 32 MiB of pending replies is closed, and no fu
     numChildren: 0,
     pzxid: 1,
   }
-  for (let xid = 1; xid <= 100; xid += 1) listener.reply(7, xid, 1, 0, { type: 'getData', data, stat })
+  for (let xid = 1; xid <= 100; xid += 1)
+    listener.reply(CONNECTION_ID, xid, stat.mzxid, 0, { type: 'getData', data, stat })
+
   expect(destroyed).toBe(true)
   // 33 packets were sent before the connection was closed: the answer to the ConnectRequest, and 32 replies
   // that together just exceed 32 MiB.

@@ -11,6 +11,7 @@ import { aclDigestId } from '../../../protocol/zookeeper/digest.ts'
 import type { ZkRequest } from '../../../protocol/zookeeper/ops.ts'
 import { encodeConnectRequest, encodeRequest } from '../../../protocol/zookeeper/packets.ts'
 
+const LOGINS_PER_SECOND = 16
 const CLUSTER_LOGIN = 'catenary:n4bQgYhMfWWaL-qgxVrQFaO_TxsrC4Is0V1sFbDwCgg'
 const ZNODE_DATA: Record<string, string> = {
   '/catenary/cluster': '{"plainRedis":false,"protocolVersion":9}',
@@ -25,14 +26,16 @@ const set = (path: string, data: string) =>
   ({ type: 'setData', path, data: bytes(data), version: -1 }) as const
 
 /**
- * Creates a listener on a clock that stands still until `pass` is called. A closed listener gives sessions
+ * Creates a listener on a clock that stands still until `advance` is called. A closed listener gives sessions
  * only to clients that have logged in. Each `send` uses a new connection.
  */
-function newListener(isClosed: boolean) {
+function newListener({ isClosed }: { isClosed: boolean }) {
   const noop = () => {}
   const timer = { cancel: noop }
-  const seen = { logins: 0, sessions: 0, lines: [] as string[] }
-  let [nowMs, sweep] = [0, noop]
+  const seen = { logins: 0, sessions: 0, warnings: [] as string[] }
+  let nowMs = 0
+  let sweep = noop
+
   const services: Partial<ZookeeperListenerDependencies> = {
     step: ({ type }) => {
       if (type === 'auth') seen.logins++
@@ -55,13 +58,14 @@ function newListener(isClosed: boolean) {
     sweep = run
     return timer
   }
-  const warn = (...words: unknown[]) => void seen.lines.push(String(words.at(-1)))
+  const warn = (...words: unknown[]) => void seen.warnings.push(String(words.at(-1)))
   const listener = new ZookeeperListener({
     limits: zookeeperListenerLimits(settings as CoordinatorMemberSettings),
     environment: { timers: { nowMs: () => nowMs, after: () => timer, every }, atIterationEnd: noop },
     logger: { debug: noop, info: noop, warn, error: noop },
     services: services as ZookeeperListenerDependencies,
   })
+
   const send = (requests: readonly ZkRequest[], remoteAddress = '10.0.0.1') => {
     const actions = { write: noop, pause: noop, resume: noop, end: noop, destroy: noop }
     const session = { lastZxidSeen: 0, timeoutMs: 4000, sessionId: 0n, password: new Uint8Array(16) }
@@ -74,35 +78,37 @@ function newListener(isClosed: boolean) {
         ]),
       )
   }
-  const pass = (ms: number) => {
+  const advance = (ms: number) => {
     nowMs += ms
     sweep()
   }
-  return { seen, send, pass }
+  return { seen, send, advance }
 }
 
 test('an open port takes 16 distinct digests a second from an address, and the others later', () => {
-  const { seen, send, pass } = newListener(false)
-  send(Array.from({ length: 20 }, (_, i) => auth('digest', `ann:summer${i}`)))
-  expect(seen.logins).toBe(16)
+  const { seen, send, advance } = newListener({ isClosed: false })
+  send(Array.from({ length: LOGINS_PER_SECOND + 4 }, (_, i) => auth('digest', `ann:summer${i}`)))
+  expect(seen.logins).toBe(LOGINS_PER_SECOND)
+
   // Neither a repeated digest nor one from another address is delayed.
   send([auth('digest', 'ann:summer3')])
   send([auth('digest', 'ann:winter')], '10.0.0.2')
-  expect(seen.logins).toBe(18)
+  expect(seen.logins).toBe(LOGINS_PER_SECOND + 2)
+
   // The four delayed logins follow in the next second.
-  pass(1000)
-  expect(seen.logins).toBe(22)
-  expect(seen.lines).toEqual([expect.stringContaining('login was delayed')])
+  advance(1000)
+  expect(seen.logins).toBe(LOGINS_PER_SECOND + 2 + 4)
+  expect(seen.warnings).toEqual([expect.stringContaining('login was delayed')])
 })
 
 test('over the limit, a closed port does not show that the password of the administrator is right', () => {
-  const { seen, send, pass } = newListener(true)
-  for (let i = 0; i < 16; i++) send([auth('digest', `super:winter${i}`)])
+  const { seen, send, advance } = newListener({ isClosed: true })
+  for (let i = 0; i < LOGINS_PER_SECOND; i++) send([auth('digest', `super:winter${i}`)])
   send([auth('digest', 'super:summer')])
   expect(seen.sessions).toBe(0)
   send([auth('digest', CLUSTER_LOGIN)])
   expect(seen.sessions).toBe(1)
-  pass(1000)
+  advance(1000)
   expect(seen.sessions).toBe(2)
 })
 
@@ -131,12 +137,12 @@ test.each<[ZkRequest, string]>([
 ])(
   'a write of an admin or a command has an audit line, and that of a process has none: %#',
   (request, phrase) => {
-    const { seen, send } = newListener(true)
+    const { seen, send } = newListener({ isClosed: true })
     const announcement = auth(OPERATOR_ANNOUNCEMENT.scheme, OPERATOR_ANNOUNCEMENT.auth)
     send([auth('digest', CLUSTER_LOGIN), request])
     send([auth('ticket', 'ann:ticket'), create('/catenary/drain'), request])
     send([auth('digest', CLUSTER_LOGIN), announcement, request])
-    expect(seen.lines).toEqual([
+    expect(seen.warnings).toEqual([
       `the user ann at 10.0.0.1:5 asks to ${phrase}`,
       `the cluster’s own login at 10.0.0.1:5 asks to ${phrase}`,
     ])
@@ -144,9 +150,9 @@ test.each<[ZkRequest, string]>([
 )
 
 test('an action is announced only by somebody who has logged in', () => {
-  const { seen, send } = newListener(false)
+  const { seen, send } = newListener({ isClosed: false })
   const announcement = auth(OPERATOR_ANNOUNCEMENT.scheme, `${OPERATOR_ANNOUNCEMENT.auth}restore`)
   send([announcement, create('/catenary/drain/n1')])
   send([auth('ticket', 'ann:ticket'), announcement])
-  expect(seen.lines).toEqual(['the user ann at 10.0.0.1:5 runs "restore"'])
+  expect(seen.warnings).toEqual(['the user ann at 10.0.0.1:5 runs "restore"'])
 })

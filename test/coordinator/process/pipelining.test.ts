@@ -1,12 +1,45 @@
 import { afterEach, expect, test } from 'vitest'
-import { coordinator } from '../../../client/coordinator/client.ts'
+import { type CoordinatorClient, coordinator } from '../../../client/coordinator/client.ts'
 import { Ensemble, eventually } from './ensemble.ts'
 
-const COUNT = 2000
+const BURST_WRITES = 2000
 const open: { close(): Promise<void> }[] = []
 afterEach(async () => {
   for (const each of open.splice(0).reverse()) await each.close()
 })
+
+/** Writes the numbers 0, 1, 2 and so on to sequential znodes under /log, without waiting for replies. */
+class NumberWriter {
+  readonly calls: Promise<void>[] = []
+  readonly acknowledged: number[] = []
+  readonly failed: number[] = []
+  readonly #client: CoordinatorClient
+
+  constructor(client: CoordinatorClient) {
+    this.#client = client
+  }
+
+  send(count: number): void {
+    for (let i = 0; i < count; i += 1) {
+      const number = this.calls.length
+      const call = this.#client.create('/log/n-', String(number), { sequential: true }).then(
+        () => void this.acknowledged.push(number),
+        () => void this.failed.push(number),
+      )
+      this.calls.push(call)
+    }
+  }
+}
+
+/** Returns the stored numbers in the order in which their znodes were created. */
+async function readNumbers(client: CoordinatorClient): Promise<number[]> {
+  await client.sync('/log')
+  const names = [...(await client.getChildren('/log'))].sort()
+  const znodes = await Promise.all(names.map((name) => client.getData(`/log/${name}`)))
+  return znodes.map(({ data }) => Number(new TextDecoder().decode(data)))
+}
+
+const ascending = (numbers: readonly number[]) => [...numbers].sort((a, b) => a - b)
 
 test('thousands of writes without waiting take effect in the order of the calls, also across a move to another member', async () => {
   const ensemble = await Ensemble.start(3)
@@ -15,41 +48,30 @@ test('thousands of writes without waiting take effect in the order of the calls,
   const client = coordinator({ servers, sessionTimeoutMs: 40_000 })
   open.push(client)
   await client.create('/log', null)
-  const acknowledged: number[] = []
-  const calls: Promise<void>[] = []
-  let lost = 0
-  const write = (n: number) => {
-    const call = client.create('/log/n-', String(n), { sequential: true }).then(
-      () => void acknowledged.push(n),
-      () => {
-        lost += 1
-      },
-    )
-    calls.push(call)
-  }
-  for (let n = 0; n < COUNT; n += 1) write(n)
-  await eventually('some are done', () => acknowledged.length > COUNT / 10)
-  const connectedMember = ensemble.numbers.find((n) => ensemble.at(n).status().connections > 0) ?? 0
+  const writer = new NumberWriter(client)
+  const { calls, acknowledged, failed } = writer
+
+  // Stop the client's coordinator during the first burst, and send a second burst.
+  writer.send(BURST_WRITES)
+  await eventually('some are done', () => acknowledged.length > BURST_WRITES / 10)
+  const connectedMember =
+    ensemble.numbers.find((n) => ensemble.at(n).status().connections > 0) ?? expect.fail('not connected')
   await ensemble.down(connectedMember)
-  for (let n = COUNT; n < 2 * COUNT; n += 1) write(n)
+  writer.send(BURST_WRITES)
   await Promise.all(calls)
+
   // Write again until a write succeeds. The writes above may all have failed, because the client was not
   // connected to any coordinator.
-  let next = 2 * COUNT
   await eventually('the session goes on elsewhere', async () => {
-    write(next)
-    next += 1
+    writer.send(1)
     await calls.at(-1)
-    return (acknowledged.at(-1) ?? 0) >= 2 * COUNT
+    return (acknowledged.at(-1) ?? 0) >= 2 * BURST_WRITES
   })
-  expect(acknowledged).toEqual([...acknowledged].sort((a, b) => a - b))
-  expect(acknowledged.length + lost).toBe(next)
-  await client.sync('/log')
-  const names = [...(await client.getChildren('/log'))].sort()
-  const found = await Promise.all(
-    names.map(async (name) => Number(new TextDecoder().decode((await client.getData(`/log/${name}`)).data))),
-  )
-  expect(found).toEqual([...found].sort((a, b) => a - b))
+
+  expect(acknowledged).toEqual(ascending(acknowledged))
+  expect(acknowledged.length + failed.length).toBe(calls.length)
+  const found = await readNumbers(client)
+  expect(found).toEqual(ascending(found))
   const stored = new Set(found)
   expect(acknowledged.filter((n) => !stored.has(n))).toEqual([])
 })

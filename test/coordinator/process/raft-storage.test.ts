@@ -53,7 +53,7 @@ describe('the log', () => {
   }
   /** Prints each entry's index and term: `4t2` is index 4 of term 2. */
   const indexes = (entries: readonly LogEntry[]) => entries.map(({ index, term }) => `${index}t${term}`)
-  const segments = () => fs.readdirSync(join(directory, 'wal')).length
+  const segmentCount = () => fs.readdirSync(join(directory, 'wal')).length
 
   test('a restart finds hard state, entries and truncations', async () => {
     const first = open()
@@ -67,6 +67,7 @@ describe('the log', () => {
     })
     await first.wal.close()
     expect(first.durable()).toBe(2)
+
     const { stored, wal } = open()
     expect(stored.hardState).toEqual(hardState)
     expect(indexes(stored.entries)).toEqual(['1t1', '2t1', '3t1', '4t2', '5t2'])
@@ -88,15 +89,17 @@ describe('the log', () => {
       storage.persist({ write: asDiskWriteId(n + 2), entries: entryRange(10 * n + 1, 10 * n + 10) })
       await eventually('durable', () => durable() === n + 2)
     }
-    const before = segments()
+
+    const before = segmentCount()
     storage.compacted(metaOf(455))
-    await eventually('segments are gone', () => segments() < before / 2)
+    await eventually('segments are gone', () => segmentCount() < before / 2)
     await wal.close()
-    const again = open({ snapshot: metaOf(455) })
-    expect(again.stored.hardState).toEqual(hardState)
-    expect(again.stored.entries.at(-1)?.index).toBe(500)
-    expect(again.stored.entries[0]?.index).toBeLessThanOrEqual(456)
-    await again.wal.close()
+
+    const reopened = open({ snapshot: metaOf(455) })
+    expect(reopened.stored.hardState).toEqual(hardState)
+    expect(reopened.stored.entries.at(-1)?.index).toBe(500)
+    expect(reopened.stored.entries[0]?.index).toBeLessThanOrEqual(456)
+    await reopened.wal.close()
     expect(() => open({ snapshot: metaOf(300) })).toThrow(WalCorruptError)
   })
 
@@ -106,9 +109,9 @@ describe('the log', () => {
     storage.installed(asDiskWriteId(2), metaOf(100, 3))
     storage.persist({ write: asDiskWriteId(3), entries: entryRange(101, 103, 3) })
     await wal.close()
-    const again = open({ snapshot: metaOf(100, 3) })
-    expect(indexes(again.stored.entries)).toEqual(['101t3', '102t3', '103t3'])
-    await again.wal.close()
+    const reopened = open({ snapshot: metaOf(100, 3) })
+    expect(indexes(reopened.stored.entries)).toEqual(['101t3', '102t3', '103t3'])
+    await reopened.wal.close()
     expect(() => open()).toThrow(WalCorruptError)
   })
 
@@ -121,35 +124,36 @@ describe('the log', () => {
 })
 
 describe('snapshot files', () => {
-  const text = (payload: Uint8Array | undefined) => textOf(payload)
-
   test('the newest whole one is loaded, two are kept, and what a crash left is removed', async () => {
     const files = new SnapshotFiles(directory)
     expect(files.load()).toBeNull()
     for (const index of [10, 20, 30]) await files.write(metaOf(index), [utf8('state '), utf8(`at ${index}`)])
     expect(fs.readdirSync(directory).length).toBe(2)
     fs.writeFileSync(join(directory, 'half.tmp'), 'half')
-    const again = new SnapshotFiles(directory)
-    const loaded = again.load()
+    const reopened = new SnapshotFiles(directory)
+    const loaded = reopened.load()
     expect(loaded?.meta).toEqual(metaOf(30))
-    expect(text(loaded?.payload)).toBe('state at 30')
+    expect(textOf(loaded?.payload)).toBe('state at 30')
     expect(fs.readdirSync(directory).length).toBe(2)
   })
 
   test('a snapshot is read in chunks, and a request for a deleted one starts the newest instead', async () => {
-    const [from, to] = ['from', 'to'].map((name) => new SnapshotFiles(join(directory, name)))
-    if (from === undefined || to === undefined) throw new Error('unreachable')
+    const from = new SnapshotFiles(join(directory, 'from'))
+    const to = new SnapshotFiles(join(directory, 'to'))
     await from.write(metaOf(7, 2), [utf8('x'.repeat(1_000))])
+
     let offset = 0
-    for (let done = false; !done; ) {
+    let done = false
+    while (!done) {
       const part = from.read({ meta: offset === 0 ? null : metaOf(7, 2), offset, bytesMax: 100 })
       if (part === null) throw new Error('no part')
       to.stage(part)
       offset += part.bytes.length
       done = part.done
     }
-    expect(text(to.finishStaged(metaOf(7, 2)))).toBe('x'.repeat(1_000))
+    expect(textOf(to.finishStaged(metaOf(7, 2)))).toBe('x'.repeat(1_000))
     expect(to.newest).toEqual(metaOf(7, 2))
+
     expect(from.read({ meta: metaOf(5), offset: 300, bytesMax: 100 })).toMatchObject({
       meta: metaOf(7, 2),
       offset: 0,

@@ -74,10 +74,10 @@ async function readConfig(client: CoordinatorClient) {
  * start.
  */
 const untilFirstConfig = (client: CoordinatorClient) =>
-  eventually('the founding is written down', () => readConfig(client).catch(() => null))
+  eventually('the first configuration is stored', () => readConfig(client).catch(() => null))
 
 /** Returns the error code of a request, or `done` if it succeeds. */
-const code = (work: Promise<unknown>) =>
+const outcomeOf = (work: Promise<unknown>) =>
   work.then(
     () => 'done',
     (error: { code: string }) => error.code,
@@ -92,6 +92,7 @@ describe('reconfig', () => {
     const client = clientOf(ensemble)
     expect(await untilFirstConfig(client)).toEqual(['1 participant', '2 participant', '3 participant'])
     await Promise.all(Array.from({ length: 200 }, (_, n) => client.create(`/n${n}`, 'x'.repeat(50))))
+
     let fired = 0
     await client.getData(CONFIG, { watch: () => (fired += 1) })
     await ensemble.up(4, { joins: true })
@@ -101,14 +102,15 @@ describe('reconfig', () => {
     expect(fired).toBe(1)
     expect(await configAt(client)).toEqual(['1 participant', '2 participant', '4 participant'])
     expect(ensemble.at(4).status().znodes).toBeGreaterThan(200)
+
     // The new configuration survives a restart, and overrides the member list in the start options.
     await ensemble.down(4)
     await ensemble.down(3)
     await ensemble.up(4, { joins: true, members: ensemble.members.slice(3) })
     await ensemble.down(1)
     await eventually('the old and the new one are a majority', async () => {
-      const end = await code(client.create('/after', null))
-      return end === 'done' || end === 'NODE_EXISTS'
+      const outcome = await outcomeOf(client.create('/after', null))
+      return outcome === 'done' || outcome === 'NODE_EXISTS'
     })
   })
 
@@ -120,10 +122,12 @@ describe('reconfig', () => {
     await ensemble.down(3)
     await ensemble.up(4, { joins: true })
     await eventually('4 replaces 2', async () => {
-      await code(client.reconfig({ joining: rowOf(ensemble, 4) }))
-      await code(client.reconfig({ leaving: '2' }))
+      await outcomeOf(client.reconfig({ joining: rowOf(ensemble, 4) }))
+      await outcomeOf(client.reconfig({ leaving: '2' }))
       return `${await configAt(client)}` === '1 participant,3 participant,4 participant'
     })
+
+    // Restart member 1 until member 4 wins the election.
     await ensemble.down(2)
     await eventually('4 leads', async () => {
       if ((await ensemble.leader()) === 4) return true
@@ -131,6 +135,7 @@ describe('reconfig', () => {
       await ensemble.up(1)
       return false
     })
+
     await ensemble.up(3, { members: ensemble.members.slice(0, 3) })
     await eventually('3 catches up', () => whyCoordinatorNotSynced(ensemble.at(3).status()) === null)
     expect(ensemble.at(3).memberAddresses).toContainEqual(ensemble.addressOf(4))
@@ -141,11 +146,11 @@ describe('reconfig', () => {
     const ensemble = await startThree(3, { trusted: [{ scheme: 'digest', id: aclDigestId(operator.auth) }] })
     const unauthenticated = clientOf(ensemble)
     await untilFirstConfig(unauthenticated)
-    expect(await code(unauthenticated.reconfig({ leaving: '2,3' }))).toBe('NO_AUTH')
+    expect(await outcomeOf(unauthenticated.reconfig({ leaving: '2,3' }))).toBe('NO_AUTH')
     await unauthenticated.addAuth('digest', 'catenary:guess')
-    expect(await code(unauthenticated.reconfig({ leaving: '2,3' }))).toBe('NO_AUTH')
+    expect(await outcomeOf(unauthenticated.reconfig({ leaving: '2,3' }))).toBe('NO_AUTH')
     expect(await configAt(unauthenticated)).toHaveLength(3)
-    expect(await code(clientOf(ensemble, [operator]).reconfig({ leaving: '3' }))).toBe('done')
+    expect(await outcomeOf(clientOf(ensemble, [operator]).reconfig({ leaving: '3' }))).toBe('done')
     expect(await configAt(unauthenticated)).toHaveLength(2)
   })
 
@@ -157,8 +162,13 @@ describe('reconfig', () => {
     await untilFirstConfig(client)
     const [own] = ensemble.members
     const port = own?.peerPort ?? 0
-    const former = rowOf(ensemble, 1).replace(`${port}:${placeholderElectionPort(port)}`, `${port}:${port}`)
-    expect(new TextDecoder().decode((await client.reconfig({ joining: former })).data)).toContain(former)
+    const onePortRow = rowOf(ensemble, 1).replace(
+      `${port}:${placeholderElectionPort(port)}`,
+      `${port}:${port}`,
+    )
+    expect(new TextDecoder().decode((await client.reconfig({ joining: onePortRow })).data)).toContain(
+      onePortRow,
+    )
     await eventually('it is corrected', async () => {
       const { data } = await client.getData(CONFIG)
       return new TextDecoder().decode(data).includes(rowOf(ensemble, 1))
@@ -172,9 +182,9 @@ describe('reconfig', () => {
     await client.reconfig({ joining: rowOf(ensemble, 4, 'observer') })
     expect(await configAt(client)).toContain('4 observer')
     await eventually('it serves', async () => {
-      const there = await ensemble.tryConnect(4)
-      await there?.close()
-      return there
+      const observerClient = await ensemble.tryConnect(4)
+      await observerClient?.close()
+      return observerClient
     })
     expect(ensemble.at(4).status().role).toBe('follower')
   })
@@ -183,34 +193,35 @@ describe('reconfig', () => {
     const ensemble = await startThree(4, { reconfigPatienceMs: 300 })
     const client = clientOf(ensemble)
     await untilFirstConfig(client)
-    expect(await code(client.reconfig({ leaving: '3', version: 1_000_000 }))).toBe('BAD_VERSION')
-    expect(await code(client.reconfig({ joining: 'server.4=nowhere' }))).toBe('BAD_ARGUMENTS')
-    expect(await code(client.reconfig({ leaving: '1,2,3' }))).toBe('BAD_ARGUMENTS')
+    expect(await outcomeOf(client.reconfig({ leaving: '3', version: 1_000_000 }))).toBe('BAD_VERSION')
+    expect(await outcomeOf(client.reconfig({ joining: 'server.4=nowhere' }))).toBe('BAD_ARGUMENTS')
+    expect(await outcomeOf(client.reconfig({ leaving: '1,2,3' }))).toBe('BAD_ARGUMENTS')
+
     // Member 4 is not running, so its addition fails in the end. Until then, other changes are refused.
-    const [first, second] = [client.reconfig({ joining: rowOf(ensemble, 4) }), clientOf(ensemble)]
-    const ends = code(first)
-    expect(await code(second.reconfig({ leaving: '3' }))).toBe('RECONFIG_IN_PROGRESS')
-    expect(await ends).toBe('NEW_CONFIG_NO_QUORUM')
+    const addition = outcomeOf(client.reconfig({ joining: rowOf(ensemble, 4) }))
+    const otherClient = clientOf(ensemble)
+    expect(await outcomeOf(otherClient.reconfig({ leaving: '3' }))).toBe('RECONFIG_IN_PROGRESS')
+    expect(await addition).toBe('NEW_CONFIG_NO_QUORUM')
     await client.reconfig({ leaving: '4' })
+
     const leader = await ensemble.leader()
     const [dead = 0, alive = 0] = [1, 2, 3].filter((n) => n !== leader)
     await ensemble.down(dead)
     // Removing the live follower would leave two members, of which only the leader runs. That is no majority.
     await eventually('it is refused', async () => {
-      const end = await code(client.reconfig({ leaving: String(alive) }))
-      if (end !== 'CONNECTION_LOSS') expect(end).toBe('NEW_CONFIG_NO_QUORUM')
-      return end !== 'CONNECTION_LOSS'
+      const outcome = await outcomeOf(client.reconfig({ leaving: String(alive) }))
+      if (outcome !== 'CONNECTION_LOSS') expect(outcome).toBe('NEW_CONFIG_NO_QUORUM')
+      return outcome !== 'CONNECTION_LOSS'
     })
-    expect(await code(client.reconfig({ leaving: String(dead) }))).toBe('done')
+    expect(await outcomeOf(client.reconfig({ leaving: String(dead) }))).toBe('done')
   })
 
   test('is allowed only to the administrator, if one is named', async () => {
-    // This is the digest of `super:test`.
-    const ensemble = await startThree(3, { superDigest: 'super:D/InIHSb7yEEbrWz8b9l71RjZJU=' })
+    const ensemble = await startThree(3, { superDigest: aclDigestId('super:test') })
     const client = clientOf(ensemble)
     await untilFirstConfig(client)
-    expect(await code(client.reconfig({ leaving: '3' }))).toBe('NO_AUTH')
+    expect(await outcomeOf(client.reconfig({ leaving: '3' }))).toBe('NO_AUTH')
     await client.addAuth('digest', 'super:test')
-    expect(await code(client.reconfig({ leaving: '3' }))).toBe('done')
+    expect(await outcomeOf(client.reconfig({ leaving: '3' }))).toBe('done')
   })
 })

@@ -1,14 +1,20 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { ZK_ERRORS } from '../../../protocol/zookeeper/errors.ts'
-import { WATCH_EVENT_TYPES } from '../../../protocol/zookeeper/ops.ts'
+import {
+  ACL_PERMISSION_BITS,
+  CREATE_FLAGS,
+  WATCH_EVENT_TYPES,
+  ZK_OPERATIONS,
+} from '../../../protocol/zookeeper/ops.ts'
 import { useCountedTime } from '../../support/counted-time.ts'
 import { Ensemble, eventually } from './ensemble.ts'
 import { RawClient, textOf, utf8 } from './raw-client.ts'
 
 useCountedTime()
 
-/** Grants all five permission bits (31) to everybody. */
-const ACL = [{ perms: 31, id: { scheme: 'world', id: 'anyone' } }]
+const WITH_WATCH = true
+const UNKNOWN_OPCODE = 4711
+const OPEN_ACL = [{ perms: ACL_PERMISSION_BITS.all, id: { scheme: 'world', id: 'anyone' } }]
 
 describe.each([1, 3])('an ensemble of %i', (size) => {
   let ensemble: Ensemble
@@ -36,8 +42,9 @@ describe.each([1, 3])('an ensemble of %i', (size) => {
 
   test('sequential names get rising numbers', async () => {
     await client.create('/queue')
-    // The flag 2 asks for a sequential name.
-    const paths = await Promise.all([0, 1, 2].map(() => client.create('/queue/n-', '', 2)))
+    const paths = await Promise.all(
+      [0, 1, 2].map(() => client.create('/queue/n-', '', CREATE_FLAGS.sequential)),
+    )
     expect(paths.map(({ response }) => response?.path)).toEqual([
       '/queue/n-0000000000',
       '/queue/n-0000000001',
@@ -47,7 +54,13 @@ describe.each([1, 3])('an ensemble of %i', (size) => {
 
   test('a multi is all or nothing', async () => {
     await client.create('/m', 'x')
-    const create = { type: 'create', path: '/m/n', data: utf8('y'), acl: ACL, flags: 0 } as const
+    const create = {
+      type: 'create',
+      path: '/m/n',
+      data: utf8('y'),
+      acl: OPEN_ACL,
+      flags: CREATE_FLAGS.persistent,
+    } as const
     const failed = await client.request<'multi'>({
       type: 'multi',
       ops: [create, { type: 'check', path: '/m', version: 7 }],
@@ -68,7 +81,7 @@ describe.each([1, 3])('an ensemble of %i', (size) => {
 
   test('a watch event arrives before the reply of the write that caused it, and once', async () => {
     await client.create('/watched', 'old')
-    await client.getReply('/watched', true)
+    await client.getReply('/watched', WITH_WATCH)
     client.arrivals.length = 0
     await Promise.all([client.set('/watched', 'new'), client.set('/watched', 'newer')])
     expect(client.arrivals.map((arrival) => ('path' in arrival ? arrival.type : arrival.err))).toEqual([
@@ -80,8 +93,8 @@ describe.each([1, 3])('an ensemble of %i', (size) => {
 
   test('a watch hears of what another client does', async () => {
     const other = await ensemble.connect(await ensemble.leader())
-    await client.children('/', true)
-    await client.stat('/announced', true)
+    await client.children('/', WITH_WATCH)
+    await client.stat('/announced', WITH_WATCH)
     await other.create('/announced')
     await eventually('two events', () => client.events.length >= 2)
     expect(client.events.slice(-2).map(({ type, path }) => [type, path])).toEqual([
@@ -105,9 +118,9 @@ describe.each([1, 3])('an ensemble of %i', (size) => {
     const other = await ensemble.connect(await ensemble.leader())
     for (let n = 0; n < 20; n += 1) {
       await other.create(`/synced-${n}`)
-      const [synced, there] = await Promise.all([client.sync('/'), client.stat(`/synced-${n}`)])
+      const [synced, stat] = await Promise.all([client.sync('/'), client.stat(`/synced-${n}`)])
       expect(synced.err).toBe(0)
-      expect(there).not.toBeNull()
+      expect(stat).not.toBeNull()
     }
     await other.close()
   })
@@ -126,14 +139,14 @@ describe.each([1, 3])('an ensemble of %i', (size) => {
   test('a malformed request is refused in order, and an unknown one ends the connection', async () => {
     const other = await ensemble.connect(1)
     const withoutPath = Uint8Array.of(0xff)
-    // `sendRaw` takes a request id, an opcode and a payload. Opcode 4 is getData, and 4711 does not exist.
+    // `sendRaw` takes a request id, an opcode and a payload.
     const answers = await Promise.all([
       other.create('/before'),
-      other.sendRaw(77, 4, withoutPath),
+      other.sendRaw(77, ZK_OPERATIONS.getData.code, withoutPath),
       other.ping(),
     ])
     expect(answers.map(({ err }) => err)).toEqual([0, ZK_ERRORS.MarshallingError, 0])
-    expect((await other.sendRaw(78, 4711, withoutPath)).err).toBe(ZK_ERRORS.Unimplemented)
+    expect((await other.sendRaw(78, UNKNOWN_OPCODE, withoutPath)).err).toBe(ZK_ERRORS.Unimplemented)
     await other.closed
   })
 })

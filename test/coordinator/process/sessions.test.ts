@@ -22,14 +22,15 @@ afterAll(() => ensemble.stop())
 
 test('an ephemeral outlives its connection, not its session, and its watchers hear of its end', async () => {
   const shortLived = await ensemble.connect(await ensemble.follower(), { timeoutMs: TIMEOUT_MS })
-  await shortLived.create('/mortal', '', EPHEMERAL)
+  await shortLived.create('/short-lived', '', EPHEMERAL)
   const heardMs = nodeTimers.nowMs()
   await shortLived.ping()
   await shortLived.hangUp()
+
   await observer.sync()
-  await observer.stat('/mortal', true)
+  await observer.stat('/short-lived', true)
   await eventually('the ephemeral is gone', () =>
-    observer.events.some(({ type, path }) => type === WATCH_EVENT_TYPES.deleted && path === '/mortal'),
+    observer.events.some(({ type, path }) => type === WATCH_EVENT_TYPES.deleted && path === '/short-lived'),
   )
   const livedMs = nodeTimers.nowMs() - heardMs
   expect(livedMs).toBeGreaterThan(TIMEOUT_MS)
@@ -89,11 +90,11 @@ test('a wrong password gets no session, and the right one still does', async () 
   const client = await ensemble.connect(3)
   const { id, password } = client.session
   await client.hangUp()
-  const wrong = password.map((byte) => byte ^ 1)
-  await expect(ensemble.connect(3, { session: { id, password: wrong } })).rejects.toThrow(Expired)
-  const again = await ensemble.connect(2, { session: { id, password } })
-  expect(again.session.id).toBe(id)
-  await again.close()
+  const wrongPassword = password.map((byte) => byte ^ 1)
+  await expect(ensemble.connect(3, { session: { id, password: wrongPassword } })).rejects.toThrow(Expired)
+  const resumed = await ensemble.connect(2, { session: { id, password } })
+  expect(resumed.session.id).toBe(id)
+  await resumed.close()
 })
 
 test('a session that has seen a zxid beyond the log counts as expired', async () => {

@@ -116,21 +116,31 @@ const CONVERSATION: readonly (readonly [what: string, sent: string, expected: re
   ['closeSession', '00000008 00000007 fffffff5', ['00000010 00000007 z6 00000000']],
 ]
 
+// A reply begins with its length, its xid and its zxid. A byte is two hex digits.
+const LENGTH_BYTES = 4
+const ZXID_OFFSET = 8
+const ZXID_BYTES = 8
+
+const zxidField = (hex: string) => hex.slice(2 * ZXID_OFFSET, 2 * (ZXID_OFFSET + ZXID_BYTES))
+
+/** Replaces `z1` with the first zxid, `z2` with the next one, and so on. */
+function fillInZxids(template: string, firstZxid: bigint): string {
+  return template.replace(/z(\d)/g, (_, ordinal: string) => {
+    const zxid = firstZxid + BigInt(ordinal) - 1n
+    return zxid.toString(16).padStart(2 * ZXID_BYTES, '0')
+  })
+}
+
 test('a conversation matches ZooKeeper’s protocol byte by byte', async () => {
   const wire = new Wire(ensemble.members[0]?.clientPort ?? 0)
-  let firstZxid: bigint | null = null
+  let firstZxid = 0n
   for (const [what, sent, expected] of CONVERSATION) {
     wire.write(sent)
-    for (const template of expected) {
-      // A reply begins with its length (4 bytes), its xid (4) and its zxid (8). A byte is two hex digits.
-      const length = 2 * (4 + Number.parseInt(stripSeparators(template).slice(0, 8), 16))
-      const got = await wire.read(length / 2)
-      if (stripSeparators(template).slice(16, 18) === 'z1') firstZxid = BigInt(`0x${got.slice(16, 32)}`)
-      const base = firstZxid ?? 0n
-      const pattern = stripSeparators(template).replace(/z(\d)/g, (_, n: string) =>
-        (base + BigInt(n) - 1n).toString(16).padStart(16, '0'),
-      )
-      expect(got, what).toMatch(new RegExp(`^${pattern}$`))
+    for (const template of expected.map(stripSeparators)) {
+      const length = Number.parseInt(template.slice(0, 2 * LENGTH_BYTES), 16)
+      const reply = await wire.read(LENGTH_BYTES + length)
+      if (zxidField(template).startsWith('z1')) firstZxid = BigInt(`0x${zxidField(reply)}`)
+      expect(reply, what).toMatch(new RegExp(`^${fillInZxids(template, firstZxid)}$`))
     }
   }
   expect(await wire.end()).toBe('')

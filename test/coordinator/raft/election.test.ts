@@ -1,11 +1,11 @@
 import { describe, expect, test } from 'vitest'
 import { isCandidateLogUpToDate } from '../../../coordinator/raft/election.ts'
-import { asDiskWriteId, asLogIndex, asTerm } from '../../../coordinator/raft/ids.ts'
+import { asDiskWriteId, asLogIndex, asRaftMemberId, asTerm } from '../../../coordinator/raft/ids.ts'
 import { DEFAULT_RAFT_LIMITS } from '../../../coordinator/raft/limits.ts'
 import { RaftLog } from '../../../coordinator/raft/log.ts'
 import type { PreVoteRequest, RaftMessage, VoteRequest } from '../../../coordinator/raft/messages.ts'
 import { EMPTY_SNAPSHOT_META } from '../../../coordinator/raft/state.ts'
-import { A, B, C, diskOf, elect, logOf, Member } from './member.ts'
+import { A, B, C, diskOf, type Effects, elect, logOf, Member } from './member.ts'
 
 // By default, a `Member` is `a`, one of the voters a, b and c. `diskOf(3, [1, 2])` is a disk with the current
 // term 3, and two entries of the terms 1 and 2. `logOf(1, 2)` builds these entries. A sent message's `after`
@@ -13,14 +13,22 @@ import { A, B, C, diskOf, elect, logOf, Member } from './member.ts'
 
 const { electionTicksMin, electionTicksMax } = DEFAULT_RAFT_LIMITS
 
-const voteRequest = (term: number, lastIndex: number, lastTerm: number, transfer = false): VoteRequest => ({
+/** A candidate's term, and its last entry. By default, its log is empty. */
+interface Candidate {
+  readonly term: number
+  readonly lastIndex?: number
+  readonly lastTerm?: number
+}
+
+const isVoteGranted = (effects: Effects) => effects.sent('vote-reply')[0]?.message.granted
+const voteRequest = ({ term, lastIndex = 0, lastTerm = 0 }: Candidate): VoteRequest => ({
   type: 'vote-request',
   term: asTerm(term),
   lastIndex: asLogIndex(lastIndex),
   lastTerm: asTerm(lastTerm),
-  transfer,
+  transfer: false,
 })
-const preVoteRequest = (term: number, lastIndex: number, lastTerm: number): PreVoteRequest => ({
+const preVoteRequest = ({ term, lastIndex = 0, lastTerm = 0 }: Candidate): PreVoteRequest => ({
   type: 'pre-vote-request',
   term: asTerm(term),
   lastIndex: asLogIndex(lastIndex),
@@ -58,26 +66,29 @@ describe('the election restriction (Raft §5.4.1)', () => {
 
   test('a voter with 5 8 refuses the candidate with 5 6 7, and stays free to vote for another with 5 8', () => {
     const voter = new Member({ disk: diskOf(8, [5, 8]) })
-    const refused = voter.receive(B, voteRequest(9, 3, 7))
+    const refused = voter.receive(B, voteRequest({ term: 9, lastIndex: 3, lastTerm: 7 }))
     expect(refused.sent('vote-reply', B)[0]?.message.granted).toBe(false)
     expect(voter.raft.votedFor).toBe(null)
-    expect(voter.receive(C, voteRequest(9, 2, 8)).sent('vote-reply', C)[0]?.message.granted).toBe(true)
+    expect(
+      voter.receive(C, voteRequest({ term: 9, lastIndex: 2, lastTerm: 8 })).sent('vote-reply', C)[0]?.message
+        .granted,
+    ).toBe(true)
   })
 })
 
 describe('votes (Raft §5.2)', () => {
   test('a member votes for the first candidate of a term, and a repeated request gets the same answer', () => {
     const voter = new Member()
-    expect(voter.receive(B, voteRequest(1, 0, 0)).sent('vote-reply')[0]?.message.granted).toBe(true)
-    expect(voter.receive(C, voteRequest(1, 5, 0)).sent('vote-reply')[0]?.message.granted).toBe(false)
-    const again = voter.receive(B, voteRequest(1, 0, 0))
-    expect(again.sent('vote-reply')[0]?.message.granted).toBe(true)
-    expect(again.of('persist')).toEqual([])
+    expect(isVoteGranted(voter.receive(B, voteRequest({ term: 1 })))).toBe(true)
+    expect(isVoteGranted(voter.receive(C, voteRequest({ term: 1, lastIndex: 5, lastTerm: 0 })))).toBe(false)
+    const repeated = voter.receive(B, voteRequest({ term: 1 }))
+    expect(isVoteGranted(repeated)).toBe(true)
+    expect(repeated.of('persist')).toEqual([])
   })
 
   test('term and vote are durable before the reply that promises them (Raft, Figure 2)', () => {
     const voter = new Member()
-    const effects = voter.receive(B, voteRequest(3, 0, 0))
+    const effects = voter.receive(B, voteRequest({ term: 3 }))
     const vote = effects.of('persist').at(-1)?.record
     expect(vote?.hardState).toEqual({ term: 3, votedFor: B })
     expect(effects.sent('vote-reply')[0]?.after).toBe(vote?.write)
@@ -85,9 +96,9 @@ describe('votes (Raft §5.2)', () => {
 
   test('the vote survives a restart', () => {
     const voter = new Member()
-    voter.receive(B, voteRequest(1, 0, 0))
+    voter.receive(B, voteRequest({ term: 1 }))
     const restarted = new Member({ disk: voter.written })
-    expect(restarted.receive(C, voteRequest(1, 0, 0)).sent('vote-reply')[0]?.message.granted).toBe(false)
+    expect(isVoteGranted(restarted.receive(C, voteRequest({ term: 1 })))).toBe(false)
   })
 
   test('a candidate counts its own vote only once it is durable, even as the only voter', () => {
@@ -136,7 +147,7 @@ describe('votes (Raft §5.2)', () => {
     member.receive(B, reply)
     member.receive(C, { ...reply, granted: false })
     member.receive(C, { ...reply, term: asTerm(0) })
-    member.receive('z' as typeof B, reply)
+    member.receive(asRaftMemberId('z'), reply)
     expect(member.raft.role.type).toBe('candidate')
     member.receive(C, reply)
     expect(member.raft.role.type).toBe('leader')
@@ -178,17 +189,18 @@ describe('pre-vote (Raft thesis §9.6)', () => {
       expect(effects.of('persist')).toEqual([])
       return effects.sent('pre-vote-reply')[0]?.message.granted
     }
-    expect(granted(preVoteRequest(8, 2, 8))).toBe(true)
-    expect(granted(preVoteRequest(8, 3, 7))).toBe(false)
-    expect(granted(preVoteRequest(7, 2, 8))).toBe(false)
-    expect(granted(preVoteRequest(12, 2, 8))).toBe(true)
+    expect(granted(preVoteRequest({ term: 8, lastIndex: 2, lastTerm: 8 }))).toBe(true)
+    expect(granted(preVoteRequest({ term: 8, lastIndex: 3, lastTerm: 7 }))).toBe(false)
+    expect(granted(preVoteRequest({ term: 7, lastIndex: 2, lastTerm: 8 }))).toBe(false)
+    expect(granted(preVoteRequest({ term: 12, lastIndex: 2, lastTerm: 8 }))).toBe(true)
     expect(voter.raft.term).toBe(8)
   })
 
   test('is refused while a leader is alive', () => {
     const voter = new Member()
     voter.receive(C, heartbeat(1))
-    const granted = () => voter.receive(B, preVoteRequest(1, 0, 0)).sent('pre-vote-reply')[0]?.message.granted
+    const granted = () =>
+      voter.receive(B, preVoteRequest({ term: 1 })).sent('pre-vote-reply')[0]?.message.granted
     expect(granted()).toBe(false)
     voter.tick(electionTicksMin - 1)
     expect(granted()).toBe(false)
@@ -227,7 +239,7 @@ describe('check-quorum (Raft thesis §6.2, §4.2.3)', () => {
   test('followers with a live leader do not answer a vote request, nor take its term', () => {
     const voter = new Member()
     voter.receive(C, heartbeat(1))
-    const effects = voter.receive(B, voteRequest(7, 9, 6))
+    const effects = voter.receive(B, voteRequest({ term: 7, lastIndex: 9, lastTerm: 6 }))
     expect(effects.all).toEqual([])
     expect(voter.raft.term).toBe(1)
   })
@@ -235,14 +247,18 @@ describe('check-quorum (Raft thesis §6.2, §4.2.3)', () => {
   test('a leader ignores a vote request, too', () => {
     const leader = new Member()
     elect(leader)
-    expect(leader.receive(B, voteRequest(7, 9, 6)).all).toEqual([])
+    expect(leader.receive(B, voteRequest({ term: 7, lastIndex: 9, lastTerm: 6 })).all).toEqual([])
     expect(leader.raft.role.type).toBe('leader')
   })
 
   test('a vote request of a leadership transfer is answered in spite of a live leader (Raft thesis §3.10)', () => {
     const voter = new Member()
     voter.receive(C, heartbeat(1))
-    expect(voter.receive(B, voteRequest(2, 9, 1, true)).sent('vote-reply')[0]?.message.granted).toBe(true)
+    expect(
+      isVoteGranted(
+        voter.receive(B, { ...voteRequest({ term: 2, lastIndex: 9, lastTerm: 1 }), transfer: true }),
+      ),
+    ).toBe(true)
   })
 })
 
@@ -269,7 +285,9 @@ describe('terms (Raft §5.1)', () => {
 
   test('a stale candidate is told the new term', () => {
     const member = new Member({ disk: diskOf(5, []) })
-    const [reply] = member.receive(B, voteRequest(4, 9, 4)).sent('vote-reply', B)
+    const [reply] = member
+      .receive(B, voteRequest({ term: 4, lastIndex: 9, lastTerm: 4 }))
+      .sent('vote-reply', B)
     expect(reply?.message).toEqual({ type: 'vote-reply', term: 5, granted: false })
   })
 })
@@ -295,7 +313,8 @@ describe('a leader whose process has ended', () => {
 
   test('a member grants a pre-vote only once it has learned of the death itself', () => {
     const member = followerOfA('c')
-    const grants = () => member.receive(B, preVoteRequest(1, 0, 0)).sent('pre-vote-reply')[0]?.message.granted
+    const grants = () =>
+      member.receive(B, preVoteRequest({ term: 1 })).sent('pre-vote-reply')[0]?.message.granted
     member.step({ type: 'member-gone', member: B })
     expect(grants()).toBe(false)
     member.step(gone)
@@ -304,7 +323,7 @@ describe('a leader whose process has ended', () => {
 
   test.each([
     ['the leader is heard again', A, heartbeat(1)],
-    ['an election begins', B, voteRequest(2, 0, 0)],
+    ['an election begins', B, voteRequest({ term: 2 })],
   ])('the rotation ends when %s', (_, from, message) => {
     const member = followerOfA('c')
     member.step(gone)

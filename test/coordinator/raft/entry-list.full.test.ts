@@ -6,13 +6,19 @@ import { asLogIndex, asTerm } from '../../../coordinator/raft/ids.ts'
 import { Rng } from '../../../workbench/sim/kernel/rng.ts'
 
 const ITERATIONS = 60
-const BUFFER_ENTRIES = COMMANDS_PER_BUFFER
+const TOO_LARGE_TO_SHARE_A_BUFFER = 2_000_000
+
+/** Draws the size of a command. Most are small, and `null` stands for a no-op. */
+function randomCommandBytes(rng: Rng): number | null {
+  const draw = rng.below(20)
+  if (draw === 0) return null
+  if (draw === 1) return 0
+  if (draw === 2 && rng.below(10) === 0) return TOO_LARGE_TO_SHARE_A_BUFFER
+  return draw * 3
+}
 
 function entryAt(index: number, rng: Rng): LogEntry {
-  const kind = rng.below(20)
-  // The size of the command: none (a no-op), empty, small, or now and then too large to share a buffer with
-  // other entries.
-  const bytes = kind === 0 ? null : kind === 1 ? 0 : kind === 2 && rng.below(10) === 0 ? 2_000_000 : kind * 3
+  const bytes = randomCommandBytes(rng)
   const command = bytes === null ? null : new Uint8Array(bytes).fill(index)
   return { term: asTerm(1 + Math.floor(index / 100)), index: asLogIndex(index), command }
 }
@@ -21,46 +27,63 @@ function entryAt(index: number, rng: Rng): LogEntry {
 const summarize = ({ term, index, command }: LogEntry) =>
   command === null ? [term, index] : [term, index, command.length, command[0], command.at(-1)]
 
+function expectSameEntries(
+  list: PackedLogEntryList,
+  model: readonly LogEntry[],
+  positions: readonly number[],
+): void {
+  for (const position of positions) {
+    const expected = model[position] ?? null
+    expect(list.termAt(position)).toBe(expected?.term ?? null)
+    const entry = list.at(position)
+    expect(entry && summarize(entry)).toEqual(expected && summarize(expected))
+  }
+}
+
 test.each([1, 2, 3, 4])('an entry list behaves like an array: seed %i', (seed) => {
   const rng = new Rng(seed)
   const list = new PackedLogEntryList()
   let model: LogEntry[] = []
-  let next = 1 + rng.below(1000)
-  const returnedSlices: { readonly entries: LogEntry[]; readonly gists: unknown[] }[] = []
-  for (let iteration = 0; iteration < ITERATIONS; iteration++) {
-    const kind = rng.below(4)
-    if (kind < 2)
-      for (let count = rng.below(3 * BUFFER_ENTRIES); count > 0; count--, next++) {
-        const entry = entryAt(next, rng)
-        list.push(entry)
-        model.push(entry)
-      }
-    else if (kind === 2) {
-      const length = Math.max(0, model.length - rng.below(2 * BUFFER_ENTRIES))
-      list.truncate(length)
-      next -= model.length - length
-      model.length = length
-    } else {
-      const count = rng.below(2 * BUFFER_ENTRIES)
-      list.dropFirst(count)
-      model = model.slice(count)
+  let nextIndex = 1 + rng.below(1000)
+
+  const append = () => {
+    const count = rng.below(3 * COMMANDS_PER_BUFFER)
+    for (let i = 0; i < count; i++) {
+      const entry = entryAt(nextIndex + i, rng)
+      list.push(entry)
+      model.push(entry)
     }
+    nextIndex += count
+  }
+  const truncate = () => {
+    const length = Math.max(0, model.length - rng.below(2 * COMMANDS_PER_BUFFER))
+    list.truncate(length)
+    nextIndex -= model.length - length
+    model.length = length
+  }
+  const dropFirst = () => {
+    const count = rng.below(2 * COMMANDS_PER_BUFFER)
+    list.dropFirst(count)
+    model = model.slice(count)
+  }
+  // Half of the operations are appends, so that the list grows.
+  const operations = [append, append, truncate, dropFirst]
+
+  const returnedSlices: { readonly entries: LogEntry[]; readonly summaries: unknown[] }[] = []
+  for (let iteration = 0; iteration < ITERATIONS; iteration++) {
+    operations[rng.below(operations.length)]?.()
+
     expect(list.length).toBe(model.length)
     const from = rng.below(model.length + 2)
-    const to = from + rng.below(2 * BUFFER_ENTRIES)
+    const to = from + rng.below(2 * COMMANDS_PER_BUFFER)
     const entries = list.slice(from, to)
     expect(entries.map(summarize)).toEqual(model.slice(from, to).map(summarize))
-    returnedSlices.push({ entries, gists: entries.map(summarize) })
-    for (const position of [-1, 0, from, model.length - 1, model.length]) {
-      expect(list.termAt(position)).toBe(model[position]?.term ?? null)
-      const entry = list.at(position)
-      expect(entry === null ? undefined : summarize(entry)).toEqual(
-        model[position] && summarize(model[position]),
-      )
-    }
+    returnedSlices.push({ entries, summaries: entries.map(summarize) })
+    expectSameEntries(list, model, [-1, 0, from, model.length - 1, model.length])
   }
+
   // Entries that the list returned earlier must be unchanged.
-  for (const { entries, gists } of returnedSlices) expect(entries.map(summarize)).toEqual(gists)
+  for (const { entries, summaries } of returnedSlices) expect(entries.map(summarize)).toEqual(summaries)
 })
 
 describe('an empty list', () => {

@@ -6,14 +6,25 @@ import { Rng } from '../../../workbench/sim/kernel/rng.ts'
 import { type Effects, Member } from './member.ts'
 
 const TICK_MS = 50
+const RUN_MS = 60_000
+const SETTLED_AFTER_MS = 50_000
 
-/** Runs three members that are all this far apart. @returns the terms that had a leader in the last 10 s. */
-function leadersAfterOneMinute(roundTripMs: number, rng: Rng): Set<number | null> {
+interface Envelope {
+  readonly from: RaftMemberId
+  readonly to: RaftMemberId
+  readonly message: RaftMessage
+}
+
+/**
+ * Runs three members that are all this far apart. Returns the terms of the leaders after `SETTLED_AFTER_MS`.
+ * The set includes `null` if there was a moment without a leader.
+ */
+function settledLeaderTerms(roundTripMs: number, rng: Rng): Set<number | null> {
   const members = ['a', 'b', 'c'].map((self) => new Member({ self, rng }))
-  const arrivals = new Map<number, { from: RaftMemberId; to: RaftMemberId; message: RaftMessage }[]>()
+  const arrivals = new Map<number, Envelope[]>()
   const terms = new Set<number | null>()
-  for (let nowMs = 0; nowMs < 60_000; nowMs += TICK_MS) {
-    const sent: { from: RaftMemberId; to: RaftMemberId; message: RaftMessage }[] = []
+  for (let nowMs = 0; nowMs < RUN_MS; nowMs += TICK_MS) {
+    const sent: Envelope[] = []
     for (const member of members) {
       const post = (effects: Effects) => {
         for (const { to, message } of effects.of('send')) sent.push({ from: member.id, to, message })
@@ -24,12 +35,13 @@ function leadersAfterOneMinute(roundTripMs: number, rng: Rng): Set<number | null
       post(member.durable())
     }
     arrivals.set(nowMs + roundTripMs / 2, sent)
-    if (nowMs >= 50_000) terms.add(members.find(({ raft }) => raft.role.type === 'leader')?.raft.term ?? null)
+    if (nowMs >= SETTLED_AFTER_MS)
+      terms.add(members.find(({ raft }) => raft.role.type === 'leader')?.raft.term ?? null)
   }
   return terms
 }
 
 test.each([600, 1000])('members that are %i ms apart elect a leader, and keep it', (roundTripMs) => {
   for (const seed of [1, 2, 3])
-    expect([...leadersAfterOneMinute(roundTripMs, new Rng(seed))]).toEqual([expect.any(Number)])
+    expect([...settledLeaderTerms(roundTripMs, new Rng(seed))]).toEqual([expect.any(Number)])
 })

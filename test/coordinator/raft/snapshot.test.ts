@@ -16,19 +16,20 @@ const metaOf = (lastIndex: number, lastTerm: number): SnapshotMeta => ({
 })
 /** The snapshot's content. It travels in three chunks, at the offsets 0, 6 and 12. */
 const STATE = 'the whole state'
-const limits = { snapshotChunkBytesMax: 6, snapshotRetryTicks: 4, retainedEntriesMax: 0 }
+const CHUNK_BYTES = 6
+const limits = { snapshotChunkBytesMax: CHUNK_BYTES, snapshotRetryTicks: 4, retainedEntriesMax: 0 }
 
 const diskChunk = (meta: SnapshotMeta, offset: number): SnapshotChunkFromDisk => ({
   meta,
   offset,
-  bytes: bytesOf(STATE.slice(offset, offset + 6)),
-  done: offset + 6 >= STATE.length,
+  bytes: bytesOf(STATE.slice(offset, offset + CHUNK_BYTES)),
+  done: offset + CHUNK_BYTES >= STATE.length,
 })
 const chunk = (meta: SnapshotMeta, offset: number, term = 3): SnapshotChunk => ({
   type: 'snapshot-chunk',
   term: asTerm(term),
   round: 1,
-  serial: 1 + offset / 6,
+  serial: 1 + offset / CHUNK_BYTES,
   membership: null,
   ...diskChunk(meta, offset),
 })
@@ -55,16 +56,20 @@ const reportEmptyLog = (leader: Member, round = 1) =>
     round,
     outcome: { type: 'conflict', prevIndex: asLogIndex(4), xTerm: null, xIndex: null, xLen: asLogIndex(0) },
   })
-const deliverDiskChunk = (leader: Member, of: SnapshotChunkFromDisk) =>
-  leader.step({ type: 'snapshot-chunk-read', to: B, ...of }).sent('snapshot-chunk', B)
-const reply = (serial: number, nextOffset: number, installed = false): SnapshotReply => ({
+const deliverDiskChunk = (leader: Member, read: SnapshotChunkFromDisk) =>
+  leader.step({ type: 'snapshot-chunk-read', to: B, ...read }).sent('snapshot-chunk', B)
+const reply = ({ serial, nextOffset }: { serial: number; nextOffset: number }): SnapshotReply => ({
   type: 'snapshot-reply',
   term: asTerm(3),
   round: 1,
   serial,
   lastIndex: asLogIndex(4),
-  installed,
+  installed: false,
   nextOffset,
+})
+const installedReply = (serial: number): SnapshotReply => ({
+  ...reply({ serial, nextOffset: 0 }),
+  installed: true,
 })
 
 describe('log compaction (Raft §7)', () => {
@@ -99,7 +104,7 @@ describe('InstallSnapshot, leader (Raft §7)', () => {
   test('a follower that lacks compacted entries gets the snapshot, chunk by chunk, and then the rest of the log', () => {
     const leader = compactedLeader()
     expect(reportEmptyLog(leader).of('read-snapshot')).toEqual([
-      { type: 'read-snapshot', to: B, meta: null, offset: 0, bytesMax: 6 },
+      { type: 'read-snapshot', to: B, meta: null, offset: 0, bytesMax: CHUNK_BYTES },
     ])
     const meta = metaOf(4, 2)
     for (const [serial, offset] of [
@@ -110,11 +115,11 @@ describe('InstallSnapshot, leader (Raft §7)', () => {
         ...chunk(meta, offset),
         serial,
       })
-      const next = leader.receive(B, reply(serial, offset + 6)).of('read-snapshot')
-      expect(next).toMatchObject([{ meta, offset: offset + 6 }])
+      const next = leader.receive(B, reply({ serial, nextOffset: offset + CHUNK_BYTES })).of('read-snapshot')
+      expect(next).toMatchObject([{ meta, offset: offset + CHUNK_BYTES }])
     }
     expect(deliverDiskChunk(leader, diskChunk(meta, 12))[0]?.message.done).toBe(true)
-    const after = leader.receive(B, reply(3, 0, true))
+    const after = leader.receive(B, installedReply(3))
     expect(after.sent('append-entries', B)[0]?.message).toMatchObject({ prevIndex: 4, prevTerm: 2 })
     expect(leader.leader.progress.get(B)).toMatchObject({ match: 4, next: 6, mode: { type: 'pipelining' } })
   })
@@ -134,13 +139,13 @@ describe('InstallSnapshot, leader (Raft §7)', () => {
     }
     reportEmptyLog(leader)
     deliverDiskChunk(leader, diskChunk(metaOf(4, 2), 0))
-    leader.receive(B, reply(1, 6))
+    leader.receive(B, reply({ serial: 1, nextOffset: 6 }))
     leader.propose('one', 'two')
     leader.durable()
     matched(C, 7)
     leader.raft.log.compact(asLogIndex(4), metaOf(7, 3))
     expect(baseAfterRetaining()).toBe(4)
-    leader.receive(B, reply(1, 0, true))
+    leader.receive(B, installedReply(1))
     expect(baseAfterRetaining()).toBe(4)
     matched(B, 7)
     expect(baseAfterRetaining()).toBe(7)
@@ -163,7 +168,9 @@ describe('InstallSnapshot, leader (Raft §7)', () => {
     reportEmptyLog(leader, 3)
     leader.tick(1)
     expect(deliverDiskChunk(leader, diskChunk(metaOf(4, 2), 0))).toHaveLength(1)
-    expect(leader.receive(B, reply(1, 6)).of('read-snapshot')).toMatchObject([{ offset: 6 }])
+    expect(leader.receive(B, reply({ serial: 1, nextOffset: 6 })).of('read-snapshot')).toMatchObject([
+      { offset: 6 },
+    ])
   })
 
   test('repeated replies, and chunks read twice, do not start a second copy', () => {
@@ -171,26 +178,28 @@ describe('InstallSnapshot, leader (Raft §7)', () => {
     reportEmptyLog(leader)
     deliverDiskChunk(leader, diskChunk(metaOf(4, 2), 0))
     expect(deliverDiskChunk(leader, diskChunk(metaOf(4, 2), 0))).toEqual([])
-    leader.receive(B, reply(1, 6))
-    expect(leader.receive(B, reply(1, 6)).of('read-snapshot')).toEqual([])
+    leader.receive(B, reply({ serial: 1, nextOffset: 6 }))
+    expect(leader.receive(B, reply({ serial: 1, nextOffset: 6 })).of('read-snapshot')).toEqual([])
     deliverDiskChunk(leader, diskChunk(metaOf(4, 2), 6))
-    expect(leader.receive(B, reply(1, 6)).of('read-snapshot')).toEqual([])
+    expect(leader.receive(B, reply({ serial: 1, nextOffset: 6 })).of('read-snapshot')).toEqual([])
   })
 
   test('a follower that restarted asks to start over', () => {
     const leader = compactedLeader()
     reportEmptyLog(leader)
     deliverDiskChunk(leader, diskChunk(metaOf(4, 2), 0))
-    leader.receive(B, reply(1, 6))
+    leader.receive(B, reply({ serial: 1, nextOffset: 6 }))
     deliverDiskChunk(leader, diskChunk(metaOf(4, 2), 6))
-    expect(leader.receive(B, reply(2, 0)).of('read-snapshot')).toMatchObject([{ offset: 0 }])
+    expect(leader.receive(B, reply({ serial: 2, nextOffset: 0 })).of('read-snapshot')).toMatchObject([
+      { offset: 0 },
+    ])
   })
 
   test('where the runtime has a newer snapshot by now, that one is sent from its start', () => {
     const leader = compactedLeader()
     reportEmptyLog(leader)
     deliverDiskChunk(leader, diskChunk(metaOf(4, 2), 0))
-    leader.receive(B, reply(1, 6))
+    leader.receive(B, reply({ serial: 1, nextOffset: 6 }))
     expect(deliverDiskChunk(leader, diskChunk(metaOf(5, 3), 6))).toEqual([])
     expect(deliverDiskChunk(leader, diskChunk(metaOf(5, 3), 0))[0]?.message).toMatchObject({
       meta: metaOf(5, 3),
@@ -203,7 +212,7 @@ describe('InstallSnapshot, leader (Raft §7)', () => {
     reportEmptyLog(leader)
     deliverDiskChunk(leader, diskChunk(metaOf(4, 2), 0))
     leader.compact({ meta: metaOf(5, 3), bytes: bytesOf(STATE) })
-    const after = leader.receive(B, reply(1, 0, true))
+    const after = leader.receive(B, installedReply(1))
     expect(after.of('read-snapshot')).toMatchObject([{ meta: null, offset: 0 }])
   })
 
@@ -236,14 +245,14 @@ describe('InstallSnapshot, follower (Raft §7)', () => {
     expect(follower.raft.log.lastTerm).toBe(2)
   })
 
-  test('late, repeated and ancient chunks change nothing', () => {
+  test('late, repeated and outdated chunks change nothing', () => {
     const follower = new Member()
     follower.receive(B, chunk(meta, 0))
     expect(follower.receive(B, chunk(meta, 12)).of('install')).toEqual([]) // an earlier chunk is missing
     follower.receive(B, chunk(meta, 6))
-    const again = follower.receive(B, chunk(meta, 0))
-    expect(again.of('install')).toEqual([])
-    expect(again.sent('snapshot-reply')[0]?.message).toMatchObject({ installed: false, nextOffset: 12 })
+    const repeated = follower.receive(B, chunk(meta, 0))
+    expect(repeated.of('install')).toEqual([])
+    expect(repeated.sent('snapshot-reply')[0]?.message).toMatchObject({ installed: false, nextOffset: 12 })
     expect(follower.receive(B, chunk(metaOf(2, 1), 0)).of('install')).toEqual([]) // an older snapshot
     follower.receive(B, chunk(meta, 12))
     for (const offset of [0, 6, 12]) {
@@ -304,7 +313,7 @@ describe('restart', () => {
     ['disagrees with it', [1, 1, 1, 1, 1]],
     ['ends before it', [1, 1]],
   ] as const) {
-    test(`a crash after "snapshot stored", before "log dropped": a log that ${name} goes, with the next entry written`, () => {
+    test(`a crash after "snapshot stored", before "log dropped": a log that ${name} is dropped when the next entry is written`, () => {
       const snapshot = { meta: metaOf(3, 2), bytes: bytesOf(STATE) }
       const member = new Member({ disk: { ...diskOf(2, terms), snapshot } })
       expect(member.raft.log.last).toBe(3)

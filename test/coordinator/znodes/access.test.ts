@@ -20,13 +20,14 @@ import {
 import { znodeAt } from '../../../coordinator/znodes/tree.ts'
 import { aclDigestId } from '../../../protocol/zookeeper/digest.ts'
 import { ZK_ERRORS, type ZkErrorName } from '../../../protocol/zookeeper/errors.ts'
-import { ACL_PERMISSION_BITS } from '../../../protocol/zookeeper/ops.ts'
+import { ACL_PERMISSION_BITS, CREATE_FLAGS } from '../../../protocol/zookeeper/ops.ts'
 import type { Acl, AclIdentity } from '../../../protocol/zookeeper/records.ts'
 import { check, create, LOCALHOST, multi, OPEN, openTree, remove, setData, utf8 } from './tree-driver.ts'
 
-// `create(path, flags, acl)` writes the data `x`. The flags are ZooKeeper's: 0 persistent, 1 ephemeral, 2
-// sequential, 3 ephemeral and sequential, 4 container, 5 TTL, and 6 sequential with TTL. In an ACL, `perms`
-// is a bit mask: 1 is read, 2 is write, and 31 is all permissions.
+// The helper `create` writes the data `x`.
+
+const UNKNOWN_FLAGS = 9
+const WRONG_VERSION = 9
 
 const digest = (text: string): AclIdentity => ({ scheme: 'digest', id: aclDigestId(text) })
 const ANN = withIdentity(LOCALHOST, digest('ann:1'))
@@ -35,15 +36,20 @@ const ROOT_USER = withIdentity(LOCALHOST, SUPERUSER)
 const aclForAnn = (perms: number): Acl[] => [{ perms, id: digest('ann:1') }]
 const setAcl = (path: string, acl: readonly Acl[], version = -1) =>
   ({ type: 'setACL', path, acl, version }) as const
-const container = (path: string, flags = 4) =>
+const container = (path: string, flags: number = CREATE_FLAGS.container) =>
   ({ type: 'createContainer', path, data: null, acl: OPEN, flags }) as const
-const ttl = (path: string, ttlMs: bigint, flags = 5) =>
+const ttl = (path: string, ttlMs: bigint, flags: number = CREATE_FLAGS.ttl) =>
   ({ type: 'createTTL', path, data: null, acl: OPEN, flags, ttlMs }) as const
 
 /** Creates a tree with /open, /open/child, /locked (only for the user ann), /locked/child and /ephemeral. */
 function populatedTree() {
   const world = openTree()
-  for (const op of [create('/open'), create('/open/child'), create('/ephemeral', 1), create('/locked')])
+  for (const op of [
+    create('/open'),
+    create('/open/child'),
+    create('/ephemeral', CREATE_FLAGS.ephemeral),
+    create('/locked'),
+  ])
     world.write(op)
   world.write(create('/locked/child'))
   world.write(setAcl('/locked', aclForAnn(ACL_PERMISSION_BITS.all)))
@@ -51,16 +57,21 @@ function populatedTree() {
 }
 
 describe('the first check that fails decides', () => {
-  const BAD_ACL: Acl[] = [{ perms: 31, id: { scheme: 'nobody', id: 'x' } }]
+  const BAD_ACL: Acl[] = [{ perms: ACL_PERMISSION_BITS.all, id: { scheme: 'nobody', id: 'x' } }]
   const rows: readonly (readonly [ZkErrorName, ZnodeCommandOp])[] = [
     // create checks, in order: flags, path, ACL, parent, CREATE, full path, exists, ephemeral parent
-    ['BadArguments', create('none', 9, BAD_ACL)],
-    ['BadArguments', create('none', 0, BAD_ACL)],
-    ['BadArguments', create('/open/a', 5)],
-    ['BadArguments', create('/open/a', 6)],
-    ['InvalidAcl', create('/missing/a', 0, BAD_ACL)],
-    ['InvalidAcl', create('/open/a', 0, [])],
-    ['InvalidAcl', create('/open/a', 0, [{ perms: 31, id: { scheme: 'auth', id: '' } }])],
+    ['BadArguments', create('none', UNKNOWN_FLAGS, BAD_ACL)],
+    ['BadArguments', create('none', CREATE_FLAGS.persistent, BAD_ACL)],
+    ['BadArguments', create('/open/a', CREATE_FLAGS.ttl)],
+    ['BadArguments', create('/open/a', CREATE_FLAGS.sequentialTtl)],
+    ['InvalidAcl', create('/missing/a', CREATE_FLAGS.persistent, BAD_ACL)],
+    ['InvalidAcl', create('/open/a', CREATE_FLAGS.persistent, [])],
+    [
+      'InvalidAcl',
+      create('/open/a', CREATE_FLAGS.persistent, [
+        { perms: ACL_PERMISSION_BITS.all, id: { scheme: 'auth', id: '' } },
+      ]),
+    ],
     ['NoNode', create('/missing//a')],
     ['NoAuth', create('/locked/..')],
     ['NoAuth', create('/locked/child')],
@@ -70,36 +81,36 @@ describe('the first check that fails decides', () => {
     ['NoChildrenForEphemerals', create('/ephemeral/a')],
     ['NoAuth', create('/zookeeper/config/a')],
     // container and TTL znodes also need matching flags and a valid TTL
-    ['BadArguments', container('/open/c', 5)],
+    ['BadArguments', container('/open/c', CREATE_FLAGS.ttl)],
     ['BadArguments', ttl('/open/t', 0n)],
     ['BadArguments', ttl('/open/t', -1n)],
     ['BadArguments', ttl('/open/t', 2n ** 40n)],
-    ['BadArguments', ttl('/open/t', 5n, 4)],
+    ['BadArguments', ttl('/open/t', 5n, CREATE_FLAGS.container)],
     ['NoNode', ttl('/missing/t', 2n ** 40n - 1n)],
     // delete checks, in order: path, parent, DELETE on the parent, node, version, children
     ['BadArguments', remove('none')],
     ['BadArguments', remove('/zookeeper/quota')],
     ['NoNode', remove('/missing/a')],
     ['NoAuth', remove('/locked/missing')],
-    ['NoNode', remove('/open/missing', 9)],
-    ['BadVersion', remove('/open', 9)],
+    ['NoNode', remove('/open/missing', WRONG_VERSION)],
+    ['BadVersion', remove('/open', WRONG_VERSION)],
     ['NotEmpty', remove('/open', 0)],
     // setData checks, in order: path, node, WRITE, version
     ['BadArguments', setData('/missing//a')],
     ['NoNode', setData('/missing')],
-    ['NoAuth', setData('/locked', 'x', 9)],
-    ['BadVersion', setData('/open', 'x', 9)],
+    ['NoAuth', setData('/locked', 'x', WRONG_VERSION)],
+    ['BadVersion', setData('/open', 'x', WRONG_VERSION)],
     // setACL checks, in order: path, ACL, node, ADMIN, version
     ['BadArguments', setAcl('/missing//a', BAD_ACL)],
     ['InvalidAcl', setAcl('/missing', BAD_ACL)],
     ['NoNode', setAcl('/missing', OPEN)],
-    ['NoAuth', setAcl('/locked', OPEN, 9)],
-    ['BadVersion', setAcl('/open', OPEN, 9)],
+    ['NoAuth', setAcl('/locked', OPEN, WRONG_VERSION)],
+    ['BadVersion', setAcl('/open', OPEN, WRONG_VERSION)],
     // The operation `check` validates, in this order: path, node, READ permission, version.
     ['BadArguments', check('/missing//a')],
     ['NoNode', check('/missing')],
-    ['NoAuth', check('/locked', 9)],
-    ['BadVersion', check('/open', 9)],
+    ['NoAuth', check('/locked', WRONG_VERSION)],
+    ['BadVersion', check('/open', WRONG_VERSION)],
   ]
   for (const [error, op] of rows) {
     test(`${op.type} ${'path' in op ? op.path : ''}: ${error}`, () => {
@@ -141,17 +152,25 @@ describe('ACLs', () => {
   test('auth stands for every digest that the connection has shown, not for its address', () => {
     const { driver, write } = openTree()
     const both = withIdentity(ANN, digest('bob:2'))
-    write(create('/a', 0, [{ perms: 3, id: { scheme: 'auth', id: 'ignored' } }]), both)
+    write(
+      create('/a', CREATE_FLAGS.persistent, [
+        {
+          perms: ACL_PERMISSION_BITS.read | ACL_PERMISSION_BITS.write,
+          id: { scheme: 'auth', id: 'ignored' },
+        },
+      ]),
+      both,
+    )
     expect(znodeAt(driver.tree, '/a')?.acl).toEqual([
-      { perms: 3, id: digest('ann:1') },
-      { perms: 3, id: digest('bob:2') },
+      { perms: ACL_PERMISSION_BITS.read | ACL_PERMISSION_BITS.write, id: digest('ann:1') },
+      { perms: ACL_PERMISSION_BITS.read | ACL_PERMISSION_BITS.write, id: digest('bob:2') },
     ])
   })
 
   test('a reader who is no administrator sees digests without their secret', () => {
     const { driver, write } = openTree()
     const world = { perms: ACL_PERMISSION_BITS.read, id: { scheme: 'world', id: 'anyone' } }
-    write(create('/a', 0, [...aclForAnn(ACL_PERMISSION_BITS.all), world]))
+    write(create('/a', CREATE_FLAGS.persistent, [...aclForAnn(ACL_PERMISSION_BITS.all), world]))
     const shown = (identities: typeof ANN) => answerGetAcl(driver.tree, '/a', identities).response
     expect(shown(ANN)).toMatchObject({ acl: [{ id: digest('ann:1') }, world] })
     expect(shown(BOB)).toMatchObject({ acl: [{ id: { scheme: 'digest', id: 'ann:x' } }, world] })
@@ -246,8 +265,8 @@ describe('what a session and a subtree hold', () => {
   test('getEphemerals lists the session’s own ephemerals under a prefix', () => {
     const { driver, session, write } = openTree()
     const other = driver.open({ member: 2, connection: 5 })
-    for (const path of ['/a1', '/a2', '/b']) write(create(path, 1))
-    driver.write(other, { member: 2, connection: 5 }, create('/a3', 1))
+    for (const path of ['/a1', '/a2', '/b']) write(create(path, CREATE_FLAGS.ephemeral))
+    driver.write(other, { member: 2, connection: 5 }, create('/a3', CREATE_FLAGS.ephemeral))
     const paths = (prefix: string) => answerGetEphemerals(driver.tree, session, prefix).response
     expect(paths('/a')).toEqual({ type: 'getEphemerals', paths: ['/a1', '/a2'] })
     expect(paths('')).toEqual({ type: 'getEphemerals', paths: ['/a1', '/a2', '/b'] })

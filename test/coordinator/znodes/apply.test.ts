@@ -9,12 +9,14 @@ import { nextZnodeVersion } from '../../../coordinator/znodes/writes.ts'
 import { InvariantViolation } from '../../../protocol/invariants.ts'
 import { ZK_ERRORS, type ZkErrorName, zkErrorName } from '../../../protocol/zookeeper/errors.ts'
 import type { MultiOp } from '../../../protocol/zookeeper/multi.ts'
+import { ACL_PERMISSION_BITS, CREATE_FLAGS } from '../../../protocol/zookeeper/ops.ts'
 import { SESSION_STORIES } from './session-stories.ts'
 import { check, create, create2, multi, openTree, remove, setData, TreeDriver } from './tree-driver.ts'
 
-// `create(path, flags, acl)` writes the data `x`. The flags are ZooKeeper's: 0 persistent, 1 ephemeral, 2
-// sequential, 3 ephemeral and sequential, 4 container, 5 TTL, and 6 sequential with TTL. In an ACL, `perms`
-// is a bit mask: 1 is read, 2 is write, and 31 is all permissions.
+// The helper `create` writes the data `x`.
+
+const UNKNOWN_FLAGS = 7
+const WRONG_VERSION = 77
 
 describe('a new tree', () => {
   test('has four nodes; the root shows cversion -1', () => {
@@ -26,13 +28,12 @@ describe('a new tree', () => {
 })
 
 // Each operation here fails several checks. It must get the error of the check that ZooKeeper runs first.
-// 77 is a version that no znode has.
 const FIRST_FAILURES: [string, MultiOp, ZkErrorName][] = [
-  ['create: TTL flags before the path', create('nothing', 5), 'BadArguments'],
-  ['create: unknown flags', create('/new', 7), 'BadArguments'],
-  ['create: no slash before the ACL', create('nothing', 0, []), 'BadArguments'],
-  ['create: NUL before the ACL', create('/a\0', 0, []), 'BadArguments'],
-  ['create: ACL before the parent', create('/none/b', 0, []), 'InvalidAcl'],
+  ['create: TTL flags before the path', create('nothing', CREATE_FLAGS.ttl), 'BadArguments'],
+  ['create: unknown flags', create('/new', UNKNOWN_FLAGS), 'BadArguments'],
+  ['create: no slash before the ACL', create('nothing', CREATE_FLAGS.persistent, []), 'BadArguments'],
+  ['create: NUL before the ACL', create('/a\0', CREATE_FLAGS.persistent, []), 'BadArguments'],
+  ['create: ACL before the parent', create('/none/b', CREATE_FLAGS.persistent, []), 'InvalidAcl'],
   ['create: parent before the full path', create('/none/../b'), 'NoNode'],
   ['create: /a//b looks up /a/ first', create('/plain//b'), 'NoNode'],
   ['create: trailing slash, parent missing', create('/none/'), 'NoNode'],
@@ -42,28 +43,37 @@ const FIRST_FAILURES: [string, MultiOp, ZkErrorName][] = [
   ['create: the root', create('/'), 'NodeExists'],
   ['create: exists before ephemeral parent', create('/plain'), 'NodeExists'],
   ['create: under an ephemeral', create('/ephemeral/child'), 'NoChildrenForEphemerals'],
-  ['create: sequential under an ephemeral', create('/ephemeral/child-', 3), 'NoChildrenForEphemerals'],
+  [
+    'create: sequential under an ephemeral',
+    create('/ephemeral/child-', CREATE_FLAGS.ephemeralSequential),
+    'NoChildrenForEphemerals',
+  ],
   ['create2: as create', create2('/plain'), 'NodeExists'],
   ['delete: no slash', remove('plain'), 'BadArguments'],
   ['delete: the root', remove('/'), 'BadArguments'],
-  ['delete: a fixed node', remove('/zookeeper/quota', 77), 'BadArguments'],
+  ['delete: a fixed node', remove('/zookeeper/quota', WRONG_VERSION), 'BadArguments'],
   ['delete: parent missing', remove('/none/b'), 'NoNode'],
-  ['delete: node missing', remove('/none', 77), 'NoNode'],
-  ['delete: version before children', remove('/full', 77), 'BadVersion'],
+  ['delete: node missing', remove('/none', WRONG_VERSION), 'NoNode'],
+  ['delete: version before children', remove('/full', WRONG_VERSION), 'BadVersion'],
   ['delete: children', remove('/full'), 'NotEmpty'],
-  ['setData: path before node', setData('/none/', 'y', 77), 'BadArguments'],
+  ['setData: path before node', setData('/none/', 'y', WRONG_VERSION), 'BadArguments'],
   ['setData: the alias of the root is no valid path', setData(''), 'BadArguments'],
-  ['setData: node before version', setData('/none', 'y', 77), 'NoNode'],
-  ['setData: version', setData('/plain', 'y', 77), 'BadVersion'],
+  ['setData: node before version', setData('/none', 'y', WRONG_VERSION), 'NoNode'],
+  ['setData: version', setData('/plain', 'y', WRONG_VERSION), 'BadVersion'],
   ['check: path before node', check('none'), 'BadArguments'],
-  ['check: node before version', check('/none', 77), 'NoNode'],
-  ['check: version', check('/plain', 77), 'BadVersion'],
+  ['check: node before version', check('/none', WRONG_VERSION), 'NoNode'],
+  ['check: version', check('/plain', WRONG_VERSION), 'BadVersion'],
 ]
 
 describe('the first check that fails decides', () => {
   const prepared = () => {
     const opened = openTree()
-    for (const op of [create('/plain'), create('/full'), create('/full/child'), create('/ephemeral', 1)]) {
+    for (const op of [
+      create('/plain'),
+      create('/full'),
+      create('/full/child'),
+      create('/ephemeral', CREATE_FLAGS.ephemeral),
+    ]) {
       expect(opened.write(op).err).toBe(0)
     }
     return opened
@@ -77,7 +87,9 @@ describe('the first check that fails decides', () => {
     expect(result).toMatchObject({ response: null, changes: [] })
     expect([...driver.tree.nodes.keys()]).toEqual(before)
   })
+})
 
+describe('the validation of ACLs and paths', () => {
   test.each([
     ['no such scheme', { scheme: 'none', id: 'x' }],
     ['a name that every object has', { scheme: 'constructor', id: 'x' }],
@@ -86,14 +98,19 @@ describe('the first check that fails decides', () => {
     ['digest with two', { scheme: 'digest', id: 'a:b:c' }],
   ])('an invalid ACL is refused: %s', (_name, id) => {
     const { write } = openTree()
-    expect(write(create('/a', 0, [{ perms: 31, id }])).err).toBe(ZK_ERRORS.InvalidAcl)
+    expect(write(create('/a', CREATE_FLAGS.persistent, [{ perms: ACL_PERMISSION_BITS.all, id }])).err).toBe(
+      ZK_ERRORS.InvalidAcl,
+    )
   })
 
   test('exact duplicates in an ACL are dropped, order kept', () => {
     const { driver, write } = openTree()
-    const user = { perms: 3, id: { scheme: 'digest', id: 'u:p' } }
-    const world = { perms: 1, id: { scheme: 'world', id: 'anyone' } }
-    write(create('/a', 0, [user, world, user]))
+    const user = {
+      perms: ACL_PERMISSION_BITS.read | ACL_PERMISSION_BITS.write,
+      id: { scheme: 'digest', id: 'u:p' },
+    }
+    const world = { perms: ACL_PERMISSION_BITS.read, id: { scheme: 'world', id: 'anyone' } }
+    write(create('/a', CREATE_FLAGS.persistent, [user, world, user]))
     expect(znodeAt(driver.tree, '/a')?.acl).toEqual([user, world])
   })
 
@@ -182,13 +199,14 @@ describe('sequential names', () => {
     const { write } = openTree()
     write(create('/q'))
     const names: (string | undefined)[] = []
-    const sequential = (path: string, flags = 2) => names.push(pathOf(write(create(path, flags))))
+    const sequential = (path: string, flags: number = CREATE_FLAGS.sequential) =>
+      names.push(pathOf(write(create(path, flags))))
     sequential('/q/s-')
     sequential('/q/s-')
     write(remove('/q/s-0000000000'))
     sequential('/q/s-')
     write(create('/q/plain'))
-    sequential('/q/s-', 3)
+    sequential('/q/s-', CREATE_FLAGS.ephemeralSequential)
     sequential('/q/')
     expect(names).toEqual([
       '/q/s-0000000000',
@@ -211,8 +229,8 @@ describe('sequential names', () => {
     write(create('/q'))
     const node = znodeAt(driver.tree, '/q')
     if (node !== undefined) node.createCount = 2 ** 31 - 1
-    expect(pathOf(write(create('/q/s', 2)))).toBe('/q/s2147483647')
-    expect(pathOf(write(create('/q/s', 2)))).toBe('/q/s-2147483648')
+    expect(pathOf(write(create('/q/s', CREATE_FLAGS.sequential)))).toBe('/q/s2147483647')
+    expect(pathOf(write(create('/q/s', CREATE_FLAGS.sequential)))).toBe('/q/s-2147483648')
   })
 })
 
@@ -220,7 +238,13 @@ describe('multi', () => {
   test('sees its own earlier ops, under one zxid', () => {
     const { driver, write } = openTree()
     const result = write(
-      multi(create('/m'), create('/m/s', 2), create2('/m/s', 2), setData('/m'), check('/m', 1)),
+      multi(
+        create('/m'),
+        create('/m/s', CREATE_FLAGS.sequential),
+        create2('/m/s', CREATE_FLAGS.sequential),
+        setData('/m'),
+        check('/m', 1),
+      ),
     )
     expect(result).toMatchObject({
       err: 0,
@@ -243,11 +267,11 @@ describe('multi', () => {
     ])
   })
 
-  test('fails as a whole, with code 0 before the failing op, -2 after it, and 0 in the header', () => {
+  test('fails as a whole, with code 0 before the failing op, RuntimeInconsistency after it, and 0 in the header', () => {
     const { driver, write } = openTree()
     write(create('/p'))
     write(create('/p/old'))
-    write(create('/p/ephemeral', 1))
+    write(create('/p/ephemeral', CREATE_FLAGS.ephemeral))
     const stats = () => ['/p', '/p/old', '/p/ephemeral'].map((path) => driver.stat(path))
     const before = stats()
     const result = write(
@@ -268,7 +292,7 @@ describe('multi', () => {
       })),
     })
     expect(stats()).toEqual(before)
-    expect(write(create('/p/s', 2)).response).toMatchObject({ path: '/p/s0000000002' })
+    expect(write(create('/p/s', CREATE_FLAGS.sequential)).response).toMatchObject({ path: '/p/s0000000002' })
     expect([...(znodeAt(driver.tree, '/p')?.children ?? [])].sort()).toEqual([
       'ephemeral',
       'old',
@@ -295,7 +319,7 @@ describe('multi', () => {
 })
 
 describe('sessions', () => {
-  const second = { member: 2, connection: 1 }
+  const otherOwner = { member: 2, connection: 1 }
 
   test('an id consists of the server in the upper byte, then the time, then the zxid', () => {
     const timeWallMs = 0xab_1234_5678_9a
@@ -313,11 +337,11 @@ describe('sessions', () => {
     '%s deletes its ephemerals and no others',
     (type) => {
       const { driver, session, owner, write } = openTree()
-      const other = driver.open(second)
+      const other = driver.open(otherOwner)
       write(create('/p'))
-      write(create('/p/one', 1))
-      driver.write(other, second, create('/p/other', 1))
-      write(create('/p/two', 3))
+      write(create('/p/one', CREATE_FLAGS.ephemeral))
+      driver.write(other, otherOwner, create('/p/other', CREATE_FLAGS.ephemeral))
+      write(create('/p/two', CREATE_FLAGS.ephemeralSequential))
       expect(driver.stat('/p/one')).toMatchObject({ ephemeralOwner: session })
       const result = type === 'closeSession' ? write({ type }) : driver.expire(session)
       expect(result).toMatchObject({ err: 0, closed: [session] })
@@ -341,7 +365,7 @@ describe('sessions', () => {
 
   test('an ephemeral that its session does not own violates EphemeralOwner', () => {
     const { driver, session, write } = openTree()
-    write(create('/e', 1))
+    write(create('/e', CREATE_FLAGS.ephemeral))
     const node = znodeAt(driver.tree, '/e')
     if (node !== undefined) node.ephemeralOwner = 0n
     expect(() => driver.expire(session)).toThrow(InvariantViolation)
@@ -349,7 +373,7 @@ describe('sessions', () => {
 
   test('a deleted ephemeral no longer belongs to its session', () => {
     const { driver, session, write } = openTree()
-    write(create('/e', 1))
+    write(create('/e', CREATE_FLAGS.ephemeral))
     write(remove('/e'))
     write(create('/e'))
     expect(driver.expire(session).changes).toEqual([])
@@ -358,12 +382,12 @@ describe('sessions', () => {
 
   test('a moved session refuses its former connection', () => {
     const { driver, session, write } = openTree()
-    write(create('/a', 1))
-    expect(driver.move(session, second, 4_000)).toMatchObject({ err: 0, opened: session })
+    write(create('/a', CREATE_FLAGS.ephemeral))
+    expect(driver.move(session, otherOwner, 4_000)).toMatchObject({ err: 0, opened: session })
     expect(driver.tree.sessions.get(session)?.timeoutMs).toBe(4_000)
     expect(write(create('/b')).err).toBe(ZK_ERRORS.SessionMoved)
     expect(write({ type: 'closeSession' }).err).toBe(ZK_ERRORS.SessionMoved)
-    expect(driver.write(session, second, create('/b')).err).toBe(0)
+    expect(driver.write(session, otherOwner, create('/b')).err).toBe(0)
     expect(driver.stat('/a')).toMatchObject({ ephemeralOwner: session })
   })
 
@@ -371,17 +395,18 @@ describe('sessions', () => {
 
   test('a resume that arrives twice does not start the order numbers again', () => {
     const { driver, session } = openTree()
-    driver.move(session, second)
-    driver.write(session, second, create('/a'))
-    driver.move(session, second)
-    const again = { session, owner: second, order: 1, identities: null, op: setData('/a') }
-    expect(driver.entry(again)).toMatchObject({ status: 'ignored-duplicate', changes: [] })
+    driver.move(session, otherOwner)
+    driver.write(session, otherOwner, create('/a'))
+    driver.move(session, otherOwner)
+    const duplicate = { session, owner: otherOwner, order: 1, identities: null, op: setData('/a') }
+    expect(driver.entry(duplicate)).toMatchObject({ status: 'ignored-duplicate', changes: [] })
   })
 
   test('commands are taken once and in order', () => {
     const { driver, session, owner } = openTree()
     const status = (order: number) =>
-      driver.entry({ session, owner, order, identities: null, op: create('/s', 2) }).status
+      driver.entry({ session, owner, order, identities: null, op: create('/s', CREATE_FLAGS.sequential) })
+        .status
     expect([2, 1, 1, 3, 2, 4, 3].map(status)).toEqual([
       'ignored-gap',
       'applied',

@@ -3,28 +3,30 @@ import { expiredZnodePaths, UNUSED_CONTAINER_TTL_MS } from '../../../coordinator
 import { decodeTreeSnapshot, encodeTreeSnapshot } from '../../../coordinator/znodes/snapshot.ts'
 import { znodeAt } from '../../../coordinator/znodes/tree.ts'
 import { ZK_ERRORS } from '../../../protocol/zookeeper/errors.ts'
+import { ACL_PERMISSION_BITS, CREATE_FLAGS } from '../../../protocol/zookeeper/ops.ts'
 import { create, multi, OPEN, openTree, remove, setData, type TreeDriver, utf8 } from './tree-driver.ts'
 
-// `create(path, flags, acl)` writes the data `x`. The flags are ZooKeeper's: 0 persistent, 1 ephemeral, 2
-// sequential, 3 ephemeral and sequential, 4 container, 5 TTL, and 6 sequential with TTL. In an ACL, `perms`
-// is a bit mask: 1 is read, 2 is write, and 31 is all permissions.
+// The helper `create` writes the data `x`.
+
+const WRONG_VERSION = 77
+/** The most paths that one search for expired znodes returns. */
+const PATHS_MAX = 10
 
 const container = (path: string) =>
-  ({ type: 'createContainer', path, data: null, acl: OPEN, flags: 4 }) as const
-const ttl = (path: string, ttlMs: number, flags = 5) =>
+  ({ type: 'createContainer', path, data: null, acl: OPEN, flags: CREATE_FLAGS.container }) as const
+const ttl = (path: string, ttlMs: number, flags: number = CREATE_FLAGS.ttl) =>
   ({ type: 'createTTL', path, data: null, acl: OPEN, flags, ttlMs: BigInt(ttlMs) }) as const
 /** Applies the command with which the leader deletes an expired container or TTL znode. */
 const reap = (driver: TreeDriver, path: string) =>
   driver.entry({ session: 0n, owner: null, order: 0, identities: null, op: { type: 'reap', path } })
 const createText = (path: string, text: string) =>
-  ({ type: 'create', path, data: utf8(text), acl: OPEN, flags: 0 }) as const
+  ({ type: 'create', path, data: utf8(text), acl: OPEN, flags: CREATE_FLAGS.persistent }) as const
 
 describe('containers', () => {
   test('are deleted after their last child, and are checked again at commit', () => {
     const { driver, write } = openTree()
     expect(write(container('/c'))).toMatchObject({ response: { type: 'createContainer', path: '/c' } })
-    // The last argument limits the number of paths that are returned.
-    const due = (nowMs = driver.timeWallMs) => expiredZnodePaths(driver.tree, nowMs, 10)
+    const due = (nowMs = driver.timeWallMs) => expiredZnodePaths(driver.tree, nowMs, PATHS_MAX)
     expect(due()).toEqual([])
     write(create('/c/a'))
     expect(due()).toEqual([])
@@ -43,8 +45,10 @@ describe('containers', () => {
     const { driver, write } = openTree()
     write(container('/c'))
     const createdAtMs = driver.timeWallMs
-    expect(expiredZnodePaths(driver.tree, createdAtMs + UNUSED_CONTAINER_TTL_MS, 10)).toEqual([])
-    expect(expiredZnodePaths(driver.tree, createdAtMs + UNUSED_CONTAINER_TTL_MS + 1, 10)).toEqual(['/c'])
+    expect(expiredZnodePaths(driver.tree, createdAtMs + UNUSED_CONTAINER_TTL_MS, PATHS_MAX)).toEqual([])
+    expect(expiredZnodePaths(driver.tree, createdAtMs + UNUSED_CONTAINER_TTL_MS + 1, PATHS_MAX)).toEqual([
+      '/c',
+    ])
   })
 
   test('an ordinary znode is never deleted as an empty container', () => {
@@ -59,17 +63,17 @@ describe('TTL znodes', () => {
   test('are deleted when they have no children and were not written within their TTL', () => {
     const { driver, write } = openTree()
     write(ttl('/t', 1000))
-    write(ttl('/t-', 5000, 6))
+    write(ttl('/t-', 5000, CREATE_FLAGS.sequentialTtl))
     // Each write advances the clock by 1 ms, and /t was created one write ago.
     const createdAtMs = driver.timeWallMs - 1
     expect(driver.stat('/t')?.ephemeralOwner).toBe(0n)
     expect(znodeAt(driver.tree, '/t-0000000001')?.ttlMs).toBe(5000)
-    expect(expiredZnodePaths(driver.tree, createdAtMs + 1000, 10)).toEqual([])
-    expect(expiredZnodePaths(driver.tree, createdAtMs + 1001, 10)).toEqual(['/t'])
+    expect(expiredZnodePaths(driver.tree, createdAtMs + 1000, PATHS_MAX)).toEqual([])
+    expect(expiredZnodePaths(driver.tree, createdAtMs + 1001, PATHS_MAX)).toEqual(['/t'])
     write(setData('/t'))
-    expect(expiredZnodePaths(driver.tree, createdAtMs + 1001, 10)).toEqual([])
+    expect(expiredZnodePaths(driver.tree, createdAtMs + 1001, PATHS_MAX)).toEqual([])
     write(create('/t/child'))
-    expect(expiredZnodePaths(driver.tree, createdAtMs + 9999, 10)).toEqual(['/t-0000000001'])
+    expect(expiredZnodePaths(driver.tree, createdAtMs + 9999, PATHS_MAX)).toEqual(['/t-0000000001'])
     expect(expiredZnodePaths(driver.tree, createdAtMs + 9999, 0)).toEqual([])
   })
 
@@ -85,11 +89,11 @@ describe('TTL znodes', () => {
 })
 
 describe('quotas', () => {
-  const setQuota = (driver: ReturnType<typeof openTree>, limits: string) => {
-    driver.write(create('/app'))
-    driver.write(create('/zookeeper/quota/app'))
-    driver.write(createText('/zookeeper/quota/app/zookeeper_limits', limits))
-    driver.write(createText('/zookeeper/quota/app/zookeeper_stats', ''))
+  const setQuota = ({ write }: ReturnType<typeof openTree>, limits: string) => {
+    write(create('/app'))
+    write(create('/zookeeper/quota/app'))
+    write(createText('/zookeeper/quota/app/zookeeper_limits', limits))
+    write(createText('/zookeeper/quota/app/zookeeper_stats', ''))
   }
   const stats = ({ driver }: ReturnType<typeof openTree>) =>
     new TextDecoder().decode(znodeAt(driver.tree, '/zookeeper/quota/app/zookeeper_stats')?.data ?? undefined)
@@ -114,8 +118,8 @@ describe('quotas', () => {
     expect(write(createText('/app/a', 'abc')).err).toBe(0)
     expect(write(createText('/app/b', 'abcde')).err).toBe(ZK_ERRORS.QuotaExceeded)
     expect(write(setData('/app/a', 'abcdefg')).err).toBe(0)
-    // The version 77 is wrong too, but the quota is checked first.
-    expect(write(setData('/app/a', 'abcdefgh', 77)).err).toBe(ZK_ERRORS.QuotaExceeded)
+    // The quota is checked before the version.
+    expect(write(setData('/app/a', 'abcdefgh', WRONG_VERSION)).err).toBe(ZK_ERRORS.QuotaExceeded)
     expect(write(createText('/app/b', '')).err).toBe(0)
     expect(write(createText('/app/c', '')).err).toBe(ZK_ERRORS.QuotaExceeded)
     expect(write(setData('/app/a', '')).err).toBe(0)
@@ -129,7 +133,7 @@ describe('quotas', () => {
     setQuota(world, 'count=9,bytes=-1')
     world.write(multi(createText('/app/a', 'x'), remove('/none')))
     expect(stats(world)).toBe('count=1,bytes=1')
-    world.write(create('/app/e', 1))
+    world.write(create('/app/e', CREATE_FLAGS.ephemeral))
     expect(stats(world)).toBe('count=2,bytes=2')
     world.driver.expire(world.session)
     expect(stats(world)).toBe('count=1,bytes=1')
@@ -141,7 +145,11 @@ describe('snapshots', () => {
     const { driver, write } = openTree()
     for (const op of [container('/c'), ttl('/t', 77), create('/zookeeper/quota/app')]) write(op)
     write(createText('/zookeeper/quota/app/zookeeper_limits', 'count=5,bytes=10'))
-    write(create('/a', 0, [{ perms: 1, id: { scheme: 'ip', id: '10.0.0.0/8' } }]))
+    write(
+      create('/a', CREATE_FLAGS.persistent, [
+        { perms: ACL_PERMISSION_BITS.read, id: { scheme: 'ip', id: '10.0.0.0/8' } },
+      ]),
+    )
     const restored = decodeTreeSnapshot(encodeTreeSnapshot(driver.tree))
     expect(restored).toEqual(driver.tree)
     expect([...restored.expiringPaths]).toEqual(['/c', '/t'])

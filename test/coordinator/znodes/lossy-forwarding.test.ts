@@ -1,9 +1,18 @@
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
+import { CREATE_FLAGS } from '../../../protocol/zookeeper/ops.ts'
 import { type Log, MemberDriver } from './queue-driver.ts'
 import { create } from './tree-driver.ts'
 
 const CONNECTIONS = [1, 2]
+const SETUP_XID = 0
+
+interface Client {
+  readonly member: number
+  readonly connection: number
+}
+
+const directoryOf = ({ member, connection }: Client) => `/${member}${connection}`
 
 type Step =
   | { readonly type: 'write' | 'read'; readonly member: number; readonly connection: number }
@@ -32,17 +41,19 @@ const stepArbitrary: fc.Arbitrary<Step> = fc.oneof(
 class World {
   readonly log: Log = []
   readonly members = [new MemberDriver(this.log, 1), new MemberDriver(this.log, 2)]
+  /** The requests of each client, by its directory. Their xids count from 1. */
   readonly sent = new Map<string, ('write' | 'read')[]>()
 
   constructor() {
-    for (const [m, driver] of this.members.entries()) {
+    for (const [member, driver] of this.members.entries()) {
       for (const connection of CONNECTIONS) {
-        this.sent.set(`${m}/${connection}`, [])
+        this.sent.set(directoryOf({ member, connection }), [])
         driver.connect(connection)
-        driver.request(connection, 0, create(`/${m}${connection}`))
+        driver.request(connection, SETUP_XID, create(directoryOf({ member, connection })))
       }
       driver.commit()
     }
+    // A create is forwarded only after its session has opened, so the setup takes several rounds.
     for (let round = 0; round < 2; round += 1) {
       for (const driver of this.members) driver.applyAll()
       for (const driver of this.members) driver.commit()
@@ -56,14 +67,13 @@ class World {
     switch (step.type) {
       case 'write':
       case 'read': {
-        const requests = this.sent.get(`${step.member}/${step.connection}`)
+        const requests = this.sent.get(directoryOf(step))
         requests?.push(step.type)
-        const path = `/${step.member}${step.connection}`
-        // The flag 2 asks for a sequential name, so the names show the order in which the writes were
-        // applied.
+        const path = directoryOf(step)
+        // The sequential names show the order in which the writes were applied.
         const request =
           step.type === 'write'
-            ? create(`${path}/`, 2)
+            ? create(`${path}/`, CREATE_FLAGS.sequential)
             : ({ type: 'getChildren', path, watch: false } as const)
         driver.request(step.connection, requests?.length ?? 0, request)
         break
@@ -94,31 +104,37 @@ class World {
   }
 }
 
+/** Expects one reply to each request, and that each reply reflects exactly the client's earlier writes. */
+function expectRepliesInOrder(world: World, client: Client): void {
+  const directory = directoryOf(client)
+  const requests = world.sent.get(directory) ?? expect.fail('unknown client')
+  const driver = world.members[client.member] ?? expect.fail('unknown member')
+  const replies = driver.replies.filter(
+    ({ connection, xid }) => connection === client.connection && xid > SETUP_XID,
+  )
+  expect(replies.map(({ xid }) => xid)).toEqual(requests.map((_, i) => i + 1))
+
+  let written = 0
+  for (const [i, { err, response }] of replies.entries()) {
+    expect(err).toBe(0)
+    if (requests[i] === 'write') {
+      expect(response).toEqual({ type: 'create', path: `${directory}/${String(written).padStart(10, '0')}` })
+      written += 1
+    } else {
+      expect(response).toMatchObject({ children: { length: written } })
+    }
+  }
+}
+
 test('if forwards are lost, repeated or reordered, writes apply once, replies keep their order, and reads see earlier writes', () => {
   fc.assert(
     fc.property(fc.array(stepArbitrary, { maxLength: 80 }), (steps) => {
       const world = new World()
       for (const step of steps) world.run(step)
       world.settle()
-      for (const [key, requests] of world.sent) {
-        const [m, connection] = key.split('/').map(Number)
-        const replies = world.members[m ?? 0]?.replies.filter((r) => r.connection === connection && r.xid > 0)
-        expect(replies?.map((r) => r.xid)).toEqual(requests.map((_, i) => i + 1))
-        let written = 0
-        for (const [i, reply] of (replies ?? []).entries()) {
-          expect(reply.err).toBe(0)
-          if (requests[i] === 'write') {
-            expect(reply.response).toEqual({
-              type: 'create',
-              path: `/${m}${connection}/${String(written).padStart(10, '0')}`,
-            })
-            written += 1
-          } else {
-            // The client's own directory must contain exactly its own writes so far.
-            expect(reply.response).toMatchObject({ children: { length: written } })
-          }
-        }
-      }
+
+      for (const member of world.members.keys())
+        for (const connection of CONNECTIONS) expectRepliesInOrder(world, { member, connection })
       expect(world.members[0]?.tree).toEqual(world.members[1]?.tree)
     }),
     { numRuns: 300 },

@@ -10,29 +10,33 @@ import {
 } from '../../../coordinator/znodes/identities.ts'
 import { decodeTreeSnapshot, encodeTreeSnapshot } from '../../../coordinator/znodes/snapshot.ts'
 import type { ZnodeTree } from '../../../coordinator/znodes/tree.ts'
+import { ZK_ERRORS } from '../../../protocol/zookeeper/errors.ts'
 import type { MultiOp } from '../../../protocol/zookeeper/multi.ts'
+import { ACL_PERMISSION_BITS, CREATE_FLAGS } from '../../../protocol/zookeeper/ops.ts'
 import { type Kind, type ModelOp, modelDigest, ZnodeModel } from '../../models/znode-model.ts'
 import { LOCALHOST, openTree, utf8 } from './tree-driver.ts'
 
-// The names are few and the limits small, so that random operations often conflict.
+// The names are few and the limits small, so that random operations often conflict. A value that is
+// listed several times is drawn more often.
 const QUOTA = '/zookeeper/quota/app'
 const path = fc.constantFrom(
-  ...[
-    '/app',
-    '/app',
-    '/app/a',
-    '/app/a',
-    '/app/b',
-    '/app/a/x',
-    '/free',
-    '/free',
-    '/free/a',
-    '/free/a',
-    '/app/..',
-    'none',
-    '/',
-  ],
-  ...[QUOTA, `${QUOTA}/zookeeper_limits`, `${QUOTA}/zookeeper_stats`, '/zookeeper/config/a'],
+  '/app',
+  '/app',
+  '/app/a',
+  '/app/a',
+  '/app/b',
+  '/app/a/x',
+  '/free',
+  '/free',
+  '/free/a',
+  '/free/a',
+  '/app/..',
+  'none',
+  '/',
+  QUOTA,
+  `${QUOTA}/zookeeper_limits`,
+  `${QUOTA}/zookeeper_stats`,
+  '/zookeeper/config/a',
 )
 const version = fc.constantFrom(-1, -1, -1, 0, 1)
 const data = fc.constantFrom('', 'x', 'four', 'eightxxx')
@@ -52,7 +56,7 @@ const aclEntry = fc.record({
     { scheme: 'auth', id: '' },
   ),
 })
-const OPEN = [{ perms: 31, id: WORLD }]
+const OPEN = [{ perms: ACL_PERMISSION_BITS.all, id: WORLD }]
 const acl = fc.oneof(
   { weight: 4, arbitrary: fc.constant(OPEN) },
   { weight: 1, arbitrary: fc.array(aclEntry, { maxLength: 3 }) },
@@ -73,8 +77,7 @@ const clientOp: fc.Arbitrary<ModelOp> = fc.oneof(
         type: 'create' as const,
         ...op,
         data: op.path === LIMITS_PATH ? text : op.data,
-        // The limit on the length excludes the paths under /zookeeper.
-        sequential: op.sequential && op.kind !== 'container' && op.path.length < 9,
+        sequential: op.sequential && op.kind !== 'container' && !op.path.startsWith('/zookeeper'),
       })),
   },
   { weight: 2, arbitrary: fc.record({ type: fc.constant('delete' as const), path, version }) },
@@ -105,7 +108,7 @@ const step = fc.record({
     { weight: 1, arbitrary: reap.map((op) => [op]) },
     { weight: 2, arbitrary: fc.array(clientOp, { minLength: 2, maxLength: 4 }) },
   ),
-  who: fc.constantFrom(...CALLERS),
+  caller: fc.constantFrom(...CALLERS),
 })
 
 const plainCreate = (at: string, text: string): ModelOp => ({
@@ -130,12 +133,13 @@ function multiOp(op: Exclude<ModelOp, { type: 'setACL' | 'reap' }>): MultiOp {
   if (op.type === 'setData') return { ...op, data: utf8(op.data) }
   if (op.type !== 'create') return op
   const fields = { path: op.path, data: utf8(op.data), acl: op.acl }
-  // The flags are 1 for ephemeral plus 2 for sequential, or 4 container, 5 TTL, and 6 sequential with TTL.
-  const sequential = op.sequential ? 1 : 0
-  if (op.kind === 'container') return { type: 'createContainer', ...fields, flags: 4 }
-  if (typeof op.kind === 'object')
-    return { type: 'createTTL', ...fields, flags: 5 + sequential, ttlMs: BigInt(op.kind.ttlMs) }
-  return { type: 'create2', ...fields, flags: (op.kind === 'ephemeral' ? 1 : 0) + 2 * sequential }
+  if (op.kind === 'container') return { type: 'createContainer', ...fields, flags: CREATE_FLAGS.container }
+  if (typeof op.kind === 'object') {
+    const flags = op.sequential ? CREATE_FLAGS.sequentialTtl : CREATE_FLAGS.ttl
+    return { type: 'createTTL', ...fields, flags, ttlMs: BigInt(op.kind.ttlMs) }
+  }
+  const lifetime = op.kind === 'ephemeral' ? CREATE_FLAGS.ephemeral : CREATE_FLAGS.persistent
+  return { type: 'create2', ...fields, flags: op.sequential ? lifetime | CREATE_FLAGS.sequential : lifetime }
 }
 
 function commandOp(ops: readonly ModelOp[]): ZnodeCommandOp {
@@ -164,38 +168,62 @@ const sortedByPath = (nodes: readonly object[]) =>
     .map((node) => ({ ...node, children: [...node.children].sort() }))
     .sort((a, b) => (a.path < b.path ? -1 : 1))
 
+/** Returns the error code of the operation. The code of a multi is that of its first failed part. */
+function applyToTree(
+  { driver, owner, session }: ReturnType<typeof openTree>,
+  op: ZnodeCommandOp,
+  caller: AuthIdentities,
+): number {
+  const { err, response } =
+    op.type === 'reap'
+      ? driver.entry({ session: 0n, owner: null, order: 0, identities: null, op })
+      : driver.write(session, owner, op, caller)
+  if (response?.type !== 'multi') return err
+  const failed = response.results.find((result) => result.type === 'error' && result.err !== 0)
+  return failed?.type === 'error' ? failed.err : err
+}
+
+function expectDescendantCounts({ nodes }: ZnodeTree): void {
+  for (const [path, { descendants }] of nodes) {
+    const below = [...nodes.keys()].filter((other) => other !== path && other.startsWith(`${path}/`))
+    expect(descendants, path).toBe(path === '/' ? nodes.size - 1 : below.length)
+  }
+}
+
 test('the tree and the specification’s tables agree on every outcome and state', () => {
-  const seen = new Set<number>()
+  const seenCodes = new Set<number>()
   fc.assert(
-    fc.property(quotaSetup, fc.array(step, { maxLength: 40, size: 'max' }), (first, later) => {
-      const { driver, owner, session } = openTree()
+    fc.property(quotaSetup, fc.array(step, { maxLength: 40, size: 'max' }), (setupOps, randomSteps) => {
+      const opened = openTree()
+      const { driver } = opened
       const model = new ZnodeModel()
-      const steps = [...(first ?? []).map((op) => ({ ops: [op], who: LOCALHOST })), ...later]
-      for (const { ops, who } of steps) {
-        const op = commandOp(ops)
-        const { err, response } =
-          op.type === 'reap'
-            ? driver.entry({ session: 0n, owner: null, order: 0, identities: null, op })
-            : driver.write(session, owner, op, who)
-        const failed =
-          response?.type === 'multi'
-            ? response.results.find((r) => r.type === 'error' && r.err !== 0)
-            : undefined
-        const code = failed?.type === 'error' ? failed.err : err
-        expect(code).toBe(model.do(ops, parseIdentities(who), driver.timeWallMs))
-        seen.add(code)
+      const steps = [...(setupOps ?? []).map((op) => ({ ops: [op], caller: LOCALHOST })), ...randomSteps]
+      for (const { ops, caller } of steps) {
+        const code = applyToTree(opened, commandOp(ops), caller)
+        expect(code).toBe(model.do(ops, parseIdentities(caller), driver.timeWallMs))
+        seenCodes.add(code)
       }
+
       expect(sortedByPath(describeNodes(driver.tree))).toEqual(sortedByPath(model.shown()))
-      const { nodes } = driver.tree
-      for (const [path, { descendants }] of nodes) {
-        const below = [...nodes.keys()].filter((other) => other !== path && other.startsWith(`${path}/`))
-        expect(descendants, path).toBe(path === '/' ? nodes.size - 1 : below.length)
-      }
+      expectDescendantCounts(driver.tree)
       expect(decodeTreeSnapshot(encodeTreeSnapshot(driver.tree))).toEqual(driver.tree)
     }),
     { numRuns: 250 },
   )
-  // The random steps are useful only if they trigger every outcome: success, BadArguments, NoNode, NoAuth,
-  // BadVersion, NoChildrenForEphemerals, NodeExists, NotEmpty, InvalidAcl and QuotaExceeded.
-  expect([...seen].sort((a, b) => b - a)).toEqual([0, -8, -101, -102, -103, -108, -110, -111, -114, -125])
+
+  // The random steps are useful only if they trigger success (0) and every error.
+  expect(seenCodes).toEqual(
+    new Set([
+      0,
+      ZK_ERRORS.BadArguments,
+      ZK_ERRORS.NoNode,
+      ZK_ERRORS.NoAuth,
+      ZK_ERRORS.BadVersion,
+      ZK_ERRORS.NoChildrenForEphemerals,
+      ZK_ERRORS.NodeExists,
+      ZK_ERRORS.NotEmpty,
+      ZK_ERRORS.InvalidAcl,
+      ZK_ERRORS.QuotaExceeded,
+    ]),
+  )
 })

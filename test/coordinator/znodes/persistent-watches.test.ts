@@ -2,22 +2,29 @@ import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import type { ZnodeChange } from '../../../coordinator/znodes/tree.ts'
 import { ConnectionWatchRegistry } from '../../../coordinator/znodes/watches.ts'
-import { WATCHER_TYPES, type WatcherTypeCode } from '../../../protocol/zookeeper/ops.ts'
+import {
+  ADD_WATCH_MODES,
+  WATCH_EVENT_TYPES,
+  WATCHER_TYPES,
+  type WatcherTypeCode,
+} from '../../../protocol/zookeeper/ops.ts'
 import { WatchList } from '../../models/watch-list.ts'
 import { MemberDriver } from './queue-driver.ts'
 import { create, OPEN, openTree, remove, setData } from './tree-driver.ts'
 
-/**
- * Returns the events that one change triggers, each as `<connection> <event type> <path>`. The event types
- * are ZooKeeper's: 1 created, 2 deleted, 3 data changed, 4 children changed.
- */
+const EVENT_NAMES = new Map<number, string>(
+  Object.entries(WATCH_EVENT_TYPES).map(([name, code]) => [code, name]),
+)
+
+/** Returns the events that one change triggers, each as `<connection> <event type> <path>`. */
 function fired(
   watches: ConnectionWatchRegistry,
   { type, path }: Pick<ZnodeChange, 'type' | 'path'>,
+  formatType = (code: number) => EVENT_NAMES.get(code),
 ): string[] {
   const events: string[] = []
   watches.fire({ type, path, acl: OPEN, parentAcl: OPEN }, (notification) =>
-    events.push(`${notification.connection} ${notification.type} ${notification.path}`),
+    events.push(`${notification.connection} ${formatType(notification.type)} ${notification.path}`),
   )
   return events
 }
@@ -41,7 +48,15 @@ describe('persistent watches', () => {
           ['deleted', '/p/n'],
           ['deleted', '/p'],
         ),
-      ).toEqual([['1 1 /p'], ['1 3 /p'], ['1 4 /p'], [], [], ['1 4 /p'], ['1 2 /p']])
+      ).toEqual([
+        ['1 created /p'],
+        ['1 dataChanged /p'],
+        ['1 childrenChanged /p'],
+        [],
+        [],
+        ['1 childrenChanged /p'],
+        ['1 deleted /p'],
+      ])
   })
 
   test('a recursive watch fires for every descendant, but never with a children event', () => {
@@ -59,12 +74,12 @@ describe('persistent watches', () => {
         ['created', '/pp'],
       ),
     ).toEqual([
-      ['1 1 /p/n'],
-      ['1 1 /p/n/deeper'],
-      ['1 3 /p'],
-      ['1 2 /p/n/deeper'],
-      ['1 2 /p/n'],
-      ['1 2 /p'],
+      ['1 created /p/n'],
+      ['1 created /p/n/deeper'],
+      ['1 dataChanged /p'],
+      ['1 deleted /p/n/deeper'],
+      ['1 deleted /p/n'],
+      ['1 deleted /p'],
       [],
     ])
   })
@@ -74,8 +89,8 @@ describe('persistent watches', () => {
     watches.addPersistent('recursive', '/', 1)
     watches.addPersistent('persistent', '/', 2)
     expect(firedByEach(watches, ['created', '/a'], ['created', '/a/b'])).toEqual([
-      ['1 1 /a', '2 4 /'],
-      ['1 1 /a/b'],
+      ['1 created /a', '2 childrenChanged /'],
+      ['1 created /a/b'],
     ])
   })
 
@@ -86,9 +101,12 @@ describe('persistent watches', () => {
     watches.add('child', '/p', 1)
     watches.addPersistent('persistent', '/p/n', 1)
     for (const path of ['/p/n', '/p', '/']) watches.addPersistent('recursive', path, 1)
-    expect(fired(watches, { type: 'deleted', path: '/p/n' })).toEqual(['1 2 /p/n', '1 4 /p'])
+    expect(fired(watches, { type: 'deleted', path: '/p/n' })).toEqual([
+      '1 deleted /p/n',
+      '1 childrenChanged /p',
+    ])
     // The one-shot watches have been consumed, but the persistent watches remain.
-    expect(fired(watches, { type: 'created', path: '/p/n' })).toEqual(['1 1 /p/n'])
+    expect(fired(watches, { type: 'created', path: '/p/n' })).toEqual(['1 created /p/n'])
   })
 
   test('count towards the limits on the number and the bytes of watches', () => {
@@ -125,55 +143,58 @@ test('setWatches2 restores persistent watches, and reports missed changes only f
       persistent: ['/p', '/gone'],
       persistentRecursive: ['/'],
     },
-    (notification) => events.push(`${notification.type} ${notification.path}`),
+    (notification) => events.push(`${EVENT_NAMES.get(notification.type)} ${notification.path}`),
   )
   expect(restored).toBe(true)
-  expect(events).toEqual(['3 /p', '1 /p', '4 /p'])
+  expect(events).toEqual(['dataChanged /p', 'created /p', 'childrenChanged /p'])
   // The two persistent watches count twice each, and the recursive one once.
   expect(watches.countOf(1)).toBe(5)
-  expect(fired(watches, { type: 'created', path: '/gone' })).toEqual(['1 1 /gone'])
+  expect(fired(watches, { type: 'created', path: '/gone' })).toEqual(['1 created /gone'])
 })
 
 test('addWatch, removeWatches and checkWatches answer according to the type of watch', () => {
   const member = new MemberDriver([])
   member.open(1)
   member.take()
-  // Returns the request's name if it succeeds, and otherwise the error. The watcher types are 1 children, 2
-  // data, 3 any, 4 persistent and 5 recursive.
-  const ask = (type: 'removeWatches' | 'checkWatches', watcherType: number) =>
-    member.request(1, 1, { type, path: '/p', watcherType })[0]?.split('zxid=1 ')[1]
-  // Returns the reply's last 15 characters, which cuts the M off `MarshallingError`. Mode 0 is persistent, 1
-  // is recursive, and 2 is invalid.
-  const add = (mode: number) => member.request(1, 1, { type: 'addWatch', path: '/p', mode })[0]?.slice(-15)
-  expect(add(2)).toBe('arshallingError')
-  expect(ask('checkWatches', 3)).toBe('NoWatcher')
-  for (const mode of [0, 1]) expect(add(mode)).toBe('zxid=1 addWatch')
-  expect([1, 2, 3, 4, 5, 6, 0].map((type) => ask('checkWatches', type))).toEqual([
-    'NoWatcher',
-    'NoWatcher',
-    'checkWatches',
-    'checkWatches',
-    'checkWatches',
-    'MarshallingError',
-    'MarshallingError',
-  ])
-  expect([4, 4, 5, 3].map((type) => ask('removeWatches', type))).toEqual([
-    'removeWatches',
-    'NoWatcher',
-    'removeWatches',
-    'NoWatcher',
-  ])
+  /** Returns the end of the reply: the request's name if it succeeds, and otherwise the error's name. */
+  const outcomeOf = ([reply]: readonly string[]) => reply?.split('zxid=1 ')[1]
+  const addWatch = (mode: number) => outcomeOf(member.request(1, 1, { type: 'addWatch', path: '/p', mode }))
+  const checkWatches = (watcherType: number) =>
+    outcomeOf(member.request(1, 1, { type: 'checkWatches', path: '/p', watcherType }))
+  const removeWatches = (watcherType: number) =>
+    outcomeOf(member.request(1, 1, { type: 'removeWatches', path: '/p', watcherType }))
+
+  const unknownMode = 2
+  expect(addWatch(unknownMode)).toBe('MarshallingError')
+  expect(checkWatches(WATCHER_TYPES.any)).toBe('NoWatcher')
+
+  for (const mode of Object.values(ADD_WATCH_MODES)) expect(addWatch(mode)).toBe('addWatch')
+  expect(checkWatches(WATCHER_TYPES.children)).toBe('NoWatcher')
+  expect(checkWatches(WATCHER_TYPES.data)).toBe('NoWatcher')
+  expect(checkWatches(WATCHER_TYPES.any)).toBe('checkWatches')
+  expect(checkWatches(WATCHER_TYPES.persistent)).toBe('checkWatches')
+  expect(checkWatches(WATCHER_TYPES.persistentRecursive)).toBe('checkWatches')
+  for (const unknownType of [6, 0]) expect(checkWatches(unknownType)).toBe('MarshallingError')
+
+  expect(removeWatches(WATCHER_TYPES.persistent)).toBe('removeWatches')
+  expect(removeWatches(WATCHER_TYPES.persistent)).toBe('NoWatcher')
+  expect(removeWatches(WATCHER_TYPES.persistentRecursive)).toBe('removeWatches')
+  expect(removeWatches(WATCHER_TYPES.any)).toBe('NoWatcher')
 })
 
 const PATHS = ['/', '/a', '/a/b', '/a/b/c', '/ab', '/c']
 const path = fc.constantFrom(...PATHS)
 const connection = fc.integer({ min: 1, max: 3 })
-const watcherType = fc.constantFrom<WatcherTypeCode>(1, 2, 3, 4, 5)
-const step = fc.oneof(
-  fc.record({ f: fc.constantFrom('data', 'child', 'persistent', 'recursive', 'drop'), path, connection }),
-  fc.record({ f: fc.constantFrom('remove', 'has'), path, connection, watcherType }),
+const watcherType = fc.constantFrom<WatcherTypeCode>(...Object.values(WATCHER_TYPES))
+const anyStep = fc.oneof(
   fc.record({
-    f: fc.constant('fire' as const),
+    action: fc.constantFrom('data', 'child', 'persistent', 'recursive', 'drop'),
+    path,
+    connection,
+  }),
+  fc.record({ action: fc.constantFrom('remove', 'has'), path, connection, watcherType }),
+  fc.record({
+    action: fc.constant('fire' as const),
     type: fc.constantFrom<ZnodeChange['type']>('created', 'deleted', 'data-changed'),
     path: fc.constantFrom(...PATHS.slice(1)),
   }),
@@ -188,19 +209,21 @@ function sortedTriggers(events: readonly string[]): string[] {
 
 test('the registry fires the same events as a plain list in random walks', () => {
   fc.assert(
-    fc.property(fc.array(step, { maxLength: 60 }), (walk) => {
+    fc.property(fc.array(anyStep, { maxLength: 60 }), (walk) => {
       const watches = new ConnectionWatchRegistry()
       const model = new WatchList()
-      for (const each of walk) {
-        if (each.f === 'fire') expect(sortedTriggers(fired(watches, each))).toEqual(model.fire(each))
-        else if ('watcherType' in each) {
-          const of = [each.watcherType, each.path, each.connection] as const
-          if (each.f === 'remove') expect(watches.remove(...of)).toBe(model.remove(...of))
-          else expect(watches.has(...of)).toBe(model.has(...of))
-        } else addOrDrop(each, watches, model)
+      for (const step of walk) {
+        // The model prints event types as numbers.
+        if (step.action === 'fire')
+          expect(sortedTriggers(fired(watches, step, String))).toEqual(model.fire(step))
+        else if ('watcherType' in step) {
+          const watch = [step.watcherType, step.path, step.connection] as const
+          if (step.action === 'remove') expect(watches.remove(...watch)).toBe(model.remove(...watch))
+          else expect(watches.has(...watch)).toBe(model.has(...watch))
+        } else addOrDrop(step, watches, model)
       }
-      for (const each of [1, 2, 3]) expect(watches.countOf(each)).toBe(model.countOf(each))
-      for (const each of [1, 2, 3]) watches.drop(each)
+      for (const id of [1, 2, 3]) expect(watches.countOf(id)).toBe(model.countOf(id))
+      for (const id of [1, 2, 3]) watches.drop(id)
       expect(watches.count).toBe(0)
     }),
     { numRuns: 500 },
@@ -208,23 +231,23 @@ test('the registry fires the same events as a plain list in random walks', () =>
 })
 
 function addOrDrop(
-  { f, path: at, connection: connectionId }: { f: string; path: string; connection: number },
+  { action, path: at, connection: connectionId }: { action: string; path: string; connection: number },
   watches: ConnectionWatchRegistry,
   model: WatchList,
 ): void {
-  switch (f) {
+  switch (action) {
     case 'data':
     case 'child':
-      watches.add(f, at, connectionId)
-      model.add('standard', at, connectionId, [f])
+      watches.add(action, at, connectionId)
+      model.add('standard', at, connectionId, [action])
       break
     case 'persistent':
-      watches.addPersistent(f, at, connectionId)
-      model.add(f, at, connectionId, ['data', 'child'])
+      watches.addPersistent(action, at, connectionId)
+      model.add(action, at, connectionId, ['data', 'child'])
       break
     case 'recursive':
-      watches.addPersistent(f, at, connectionId)
-      model.add(f, at, connectionId, ['data'])
+      watches.addPersistent(action, at, connectionId)
+      model.add(action, at, connectionId, ['data'])
       break
     default:
       watches.drop(connectionId)

@@ -8,8 +8,7 @@
  * - `reply 1 xid=2 zxid=3 ...` and `notify 1 ...`: connection 1 gets a reply, or a watch event.
  * - `read-index 1`: the queue asks Raft for a read index, with the token 1.
  *
- * ZooKeeper reserves the xid -2 for pings, and -8 for setWatches. `create` writes the data `x`; its flag 1
- * means ephemeral, and 2 sequential.
+ * The helper `create` writes the data `x`.
  */
 import { describe, expect, test } from 'vitest'
 import { TREE_AND_CONNECTION_LIMITS } from '../../../coordinator/znodes/limits.ts'
@@ -17,12 +16,17 @@ import { decodeTreeSnapshot, encodeTreeSnapshot } from '../../../coordinator/zno
 import { ConnectionWatchRegistry } from '../../../coordinator/znodes/watches.ts'
 import { InvariantViolation } from '../../../protocol/invariants.ts'
 import { ZK_ERRORS } from '../../../protocol/zookeeper/errors.ts'
+import { CREATE_FLAGS } from '../../../protocol/zookeeper/ops.ts'
 import { type Log, MemberDriver } from './queue-driver.ts'
 import { create, remove, setData } from './tree-driver.ts'
 
-const getData = (path: string, watch = false) => ({ type: 'getData', path, watch }) as const
-const exists = (path: string, watch = false) => ({ type: 'exists', path, watch }) as const
-const getChildren = (path: string, watch = false) => ({ type: 'getChildren', path, watch }) as const
+// ZooKeeper reserves these request ids.
+const PING_XID = -2
+const SET_WATCHES_XID = -8
+
+const getData = (path: string, { watch = false } = {}) => ({ type: 'getData', path, watch }) as const
+const exists = (path: string, { watch = false } = {}) => ({ type: 'exists', path, watch }) as const
+const getChildren = (path: string, { watch = false } = {}) => ({ type: 'getChildren', path, watch }) as const
 const sync = { type: 'sync', path: '/' } as const
 const ping = { type: 'ping' } as const
 const closeSession = { type: 'closeSession' } as const
@@ -126,7 +130,7 @@ describe('order within a session (SessionFifo)', () => {
     member.open(2)
     member.request(1, 1, create('/a'))
     expect(member.request(2, 1, exists('/a'))).toEqual(['reply 2 xid=1 zxid=2 NoNode'])
-    expect(member.request(2, -2, ping)).toEqual(['reply 2 xid=-2 zxid=2 ping'])
+    expect(member.request(2, PING_XID, ping)).toEqual(['reply 2 xid=-2 zxid=2 ping'])
   })
 
   test('a write that fails is answered in order', () => {
@@ -216,8 +220,8 @@ describe('order within a session (SessionFifo)', () => {
 describe('watches', () => {
   test('the event of the session’s own write leaves before its reply', () => {
     const { member } = openMember()
-    member.request(1, 1, exists('/a', true))
-    member.request(1, 2, getChildren('/', true))
+    member.request(1, 1, exists('/a', { watch: true }))
+    member.request(1, 2, getChildren('/', { watch: true }))
     member.request(1, 3, create('/a'))
     member.take()
     member.commit()
@@ -230,8 +234,8 @@ describe('watches', () => {
 
   test('only `exists` can watch a missing znode', () => {
     const { member } = openMember()
-    member.request(1, 1, getData('/a', true))
-    member.request(1, 2, getChildren('/a', true))
+    member.request(1, 1, getData('/a', { watch: true }))
+    member.request(1, 2, getChildren('/a', { watch: true }))
     member.request(1, 3, create('/a'))
     member.commit()
     expect(member.applyAll()).toEqual(['reply 1 xid=3 zxid=2 create /a'])
@@ -251,7 +255,9 @@ describe('watches', () => {
     reader.commit()
     reader.applyAll()
     reader.take()
-    expect(reader.request(7, 1, exists('/ready', true))).toEqual(['reply 7 xid=1 zxid=4 exists version=0'])
+    expect(reader.request(7, 1, exists('/ready', { watch: true }))).toEqual([
+      'reply 7 xid=1 zxid=4 exists version=0',
+    ])
 
     leader.applyAll()
     for (const [xid, op] of [remove('/ready'), setData('/config', 'new'), create('/ready')].entries()) {
@@ -275,7 +281,7 @@ describe('watches', () => {
     member.request(1, 1, create('/a'))
     member.commit()
     member.applyAll()
-    member.request(2, 1, getData('/a', true))
+    member.request(2, 1, getData('/a', { watch: true }))
     member.take()
     member.request(1, 2, setData('/a', 'new'))
     member.commit()
@@ -297,7 +303,7 @@ describe('watches', () => {
     member.commit()
     member.applyAll()
     const request = { type: 'setWatches', relativeZxid: 1, data: ['/a'], exist: ['/b'], child: [] } as const
-    expect(member.request(1, -8, request)).toEqual([
+    expect(member.request(1, SET_WATCHES_XID, request)).toEqual([
       'notify 1 data-changed /a',
       'reply 1 xid=-8 zxid=2 setWatches',
     ])
@@ -307,11 +313,14 @@ describe('watches', () => {
     const log: Log = []
     const member = new MemberDriver(log, 1, new ConnectionWatchRegistry(1))
     member.open(1)
-    expect(member.request(1, 1, exists('/a', true))).toEqual(['reply 1 xid=1 zxid=1 NoNode'])
-    expect(member.request(1, 2, exists('/b', true))).toEqual(['reply 1 xid=2 zxid=1 ThrottledOp', 'close 1'])
+    expect(member.request(1, 1, exists('/a', { watch: true }))).toEqual(['reply 1 xid=1 zxid=1 NoNode'])
+    expect(member.request(1, 2, exists('/b', { watch: true }))).toEqual([
+      'reply 1 xid=2 zxid=1 ThrottledOp',
+      'close 1',
+    ])
     expect(member.request(1, 3, exists('/c'))).toEqual([])
     member.open(2)
-    expect(member.request(2, 1, exists('/a', true))).toEqual(['reply 2 xid=1 zxid=2 NoNode'])
+    expect(member.request(2, 1, exists('/a', { watch: true }))).toEqual(['reply 2 xid=1 zxid=2 NoNode'])
     member.take()
     const request = { type: 'setWatches', relativeZxid: 1, data: [], exist: ['/c'], child: [] } as const
     expect(member.request(2, 3, request)).toEqual(['reply 2 xid=3 zxid=2 ThrottledOp', 'close 2'])
@@ -322,19 +331,19 @@ describe('watches', () => {
     const member = new MemberDriver([], 1, new ConnectionWatchRegistry(100, 10_000, 1_000))
     member.open(1)
     member.open(2)
-    member.request(1, 1, exists('/a', true))
-    member.request(1, 2, exists('/b', true))
-    expect(member.request(2, 1, exists('/c', true))).toEqual(['reply 2 xid=1 zxid=2 NoNode'])
-    expect(member.request(2, 2, exists('/long/path', true))).toEqual([
+    member.request(1, 1, exists('/a', { watch: true }))
+    member.request(1, 2, exists('/b', { watch: true }))
+    expect(member.request(2, 1, exists('/c', { watch: true }))).toEqual(['reply 2 xid=1 zxid=2 NoNode'])
+    expect(member.request(2, 2, exists('/long/path', { watch: true }))).toEqual([
       'reply 2 xid=2 zxid=2 NoNode',
       'close 2',
     ])
-    expect(member.request(1, 3, exists('/d', true))).toEqual(['reply 1 xid=3 zxid=2 NoNode'])
+    expect(member.request(1, 3, exists('/d', { watch: true }))).toEqual(['reply 1 xid=3 zxid=2 NoNode'])
   })
 
   test('watches are removed with their connection', () => {
     const { member, session } = openMember()
-    member.request(1, 1, exists('/a', true))
+    member.request(1, 1, exists('/a', { watch: true }))
     member.connect(2, { session })
     member.commit()
     member.applyAll()
@@ -363,7 +372,7 @@ describe('the end of a session', () => {
 
   test('closeSession is answered and closes the connection, and later requests get no answer', () => {
     const { member } = openMember()
-    member.request(1, 1, create('/e', 1))
+    member.request(1, 1, create('/e', CREATE_FLAGS.ephemeral))
     member.request(1, 2, closeSession)
     member.request(1, 3, create('/late'))
     member.request(1, 4, ping)
@@ -398,10 +407,10 @@ describe('the end of a session', () => {
   test('expiry deletes ephemerals, fires watches, fails what waits and closes; later requests go nowhere', () => {
     const { log, member, session } = openMember()
     member.open(2)
-    member.request(1, 1, create('/e', 1))
+    member.request(1, 1, create('/e', CREATE_FLAGS.ephemeral))
     member.commit()
     member.applyAll()
-    member.request(2, 1, exists('/e', true))
+    member.request(2, 1, exists('/e', { watch: true }))
     member.take()
     log.push(expireCommand(session))
     member.request(1, 2, create('/late'))
@@ -461,7 +470,7 @@ describe('the end of a session', () => {
 describe('commands that get lost or come twice', () => {
   test('a lost command makes a gap: those behind it have no effect until it is repeated', () => {
     const { member } = openMember()
-    for (const xid of [1, 2, 3]) member.request(1, xid, create('/s', 2))
+    for (const xid of [1, 2, 3]) member.request(1, xid, create('/s', CREATE_FLAGS.sequential))
     member.forwarded.shift()
     member.commit()
     member.take()
@@ -501,7 +510,7 @@ describe('bounds', () => {
   test('reading pauses while too many requests wait, and goes on at half', () => {
     const { member } = openMember()
     for (let xid = 1; xid < TREE_AND_CONNECTION_LIMITS.pendingRequestsPause; xid += 1)
-      member.request(1, xid, create('/s', 2))
+      member.request(1, xid, create('/s', CREATE_FLAGS.sequential))
     member.take()
     expect(member.request(1, 0, ping)).toEqual(['pause 1'])
     member.commit()
@@ -533,8 +542,8 @@ describe('bounds', () => {
     const { member, session } = openMember()
     member.queue.takeTouched()
     expect(member.queue.takeTouched()).toEqual([])
-    member.request(1, -2, ping)
-    member.request(1, -2, ping)
+    member.request(1, PING_XID, ping)
+    member.request(1, PING_XID, ping)
     expect(member.queue.takeTouched()).toEqual([session])
   })
 })

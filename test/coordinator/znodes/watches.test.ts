@@ -1,15 +1,21 @@
 import { describe, expect, test } from 'vitest'
 import type { ZnodeChange } from '../../../coordinator/znodes/tree.ts'
 import { ConnectionWatchRegistry } from '../../../coordinator/znodes/watches.ts'
+import { WATCH_EVENT_TYPES } from '../../../protocol/zookeeper/ops.ts'
 import { create, OPEN, openTree, remove, setData } from './tree-driver.ts'
 
-const NAMES = ['', 'created', 'deleted', 'data', 'children']
+const EVENT_NAMES: Record<number, string> = {
+  [WATCH_EVENT_TYPES.created]: 'created',
+  [WATCH_EVENT_TYPES.deleted]: 'deleted',
+  [WATCH_EVENT_TYPES.dataChanged]: 'data',
+  [WATCH_EVENT_TYPES.childrenChanged]: 'children',
+}
 
 /** Returns the events that one change triggers, as `connection:event path`. */
 function fired(watches: ConnectionWatchRegistry, type: ZnodeChange['type'], path: string): string[] {
   const events: string[] = []
-  watches.fire({ type, path, acl: OPEN, parentAcl: OPEN }, (n) =>
-    events.push(`${n.connection}:${NAMES[n.type]} ${n.path}`),
+  watches.fire({ type, path, acl: OPEN, parentAcl: OPEN }, (event) =>
+    events.push(`${event.connection}:${EVENT_NAMES[event.type]} ${event.path}`),
   )
   return events
 }
@@ -30,7 +36,7 @@ const TRIGGERS: Record<
 
 describe('one-time watches', () => {
   for (const type of ['created', 'deleted', 'data-changed'] as const) {
-    test(type, () => {
+    test(`a change of type ${type} fires each matching watch once, and no other`, () => {
       const rows = [
         ['data', '/p/n', TRIGGERS[type].nodeData],
         ['child', '/p/n', TRIGGERS[type].nodeChild],
@@ -113,8 +119,8 @@ describe('setWatches after a reconnect', () => {
     const events: string[] = []
     const paths = ['/same', '/changed', '/grown', '/gone']
     const request = { type: 'setWatches', relativeZxid, data: paths, exist: paths, child: paths } as const
-    const restored = watches.restore(driver.tree, 1, request, (n) =>
-      events.push(`${NAMES[n.type]} ${n.path}`),
+    const restored = watches.restore(driver.tree, 1, request, (event) =>
+      events.push(`${EVENT_NAMES[event.type]} ${event.path}`),
     )
     expect(restored).toBe(true)
     expect(events).toEqual([

@@ -30,11 +30,15 @@ import {
   asServerId,
 } from '../../../protocol/ids.ts'
 
-const text = (tag: number, isRequired = false): AddedMessageField<string> => ({
+const optionalField = (tag: number): AddedMessageField<string> => ({
   tag,
-  isRequired,
+  isRequired: false,
   write: (to, value) => to.text(value),
   read: (reader) => reader.text(),
+})
+const requiredField = (tag: number): AddedMessageField<string> => ({
+  ...optionalField(tag),
+  isRequired: true,
 })
 
 /**
@@ -61,37 +65,43 @@ describe.each([
     decodeMessageBatch(Buffer.concat([payload, more, payload.subarray(1), more]))
 
   test('optional fields are skipped', () => {
-    expect(decodeWith(encodeFields(text(0), text(5), text(127)))).toEqual(decodeWith(encodeFields()))
+    expect(decodeWith(encodeFields(optionalField(0), optionalField(5), optionalField(127)))).toEqual(
+      decodeWith(encodeFields()),
+    )
   })
 
   test('a required field is refused', () => {
-    expect(() => decodeWith(encodeFields(text(0), text(5, true)))).toThrow(/required field 5 is unknown/)
+    expect(() => decodeWith(encodeFields(optionalField(0), requiredField(5)))).toThrow(
+      /required field 5 is unknown/,
+    )
   })
 
   test('fields that are cut short, repeated or out of order are refused', () => {
-    const whole = encodeFields(text(1))
+    const whole = encodeFields(optionalField(1))
     for (let bytes = 1; bytes < whole.length; bytes++)
       expect(() => decodeMessageBatch(Buffer.concat([payload, whole.subarray(0, bytes)]))).toThrow(CodecError)
-    expect(() => decodeWith(encodeFields(text(1), text(1)))).toThrow(CodecError)
-    expect(() => decodeWith(encodeFields(text(2), text(1)))).toThrow(CodecError)
+    expect(() => decodeWith(encodeFields(optionalField(1), optionalField(1)))).toThrow(CodecError)
+    expect(() => decodeWith(encodeFields(optionalField(2), optionalField(1)))).toThrow(CodecError)
   })
 })
 
 test('a reader finds the fields that it knows among others, and those that were left out are undefined', () => {
-  const reader = new FieldReader(encodeFields(text(1), text(3, true), text(6), text(9)))
-  const known = [text(3, true), text(4, true), text(6)]
+  const reader = new FieldReader(
+    encodeFields(optionalField(1), requiredField(3), optionalField(6), optionalField(9)),
+  )
+  const known = [requiredField(3), requiredField(4), optionalField(6)]
   expect(known.map((field) => readAddedField(reader, field))).toEqual([
-    valueFor(text(3)),
+    valueFor(optionalField(3)),
     undefined,
-    valueFor(text(6)),
+    valueFor(optionalField(6)),
   ])
   skipUnknownFields(reader)
   expect(reader.done).toBe(true)
 })
 
 test('a known field with a wrong length is refused', () => {
-  const reader = new FieldReader(encodeFields(text(1)))
-  const shorter = { ...text(1), read: () => String(reader.byte()) }
+  const reader = new FieldReader(encodeFields(optionalField(1)))
+  const shorter = { ...optionalField(1), read: () => String(reader.byte()) }
   expect(() => readAddedField(reader, shorter)).toThrow(/wrong length/)
 })
 
@@ -108,8 +118,8 @@ test('the reply to a probe may carry a clock', () => {
 })
 
 test('a work sign says whether its sender is responsive', () => {
-  const held = { type: 'work-sign', server: asServerId('n1'), incarnation: asIncarnation(1) } as const
-  const items = [{ ...held, isResponsive: true } as const, held].map((message) => ({
+  const plain = { type: 'work-sign', server: asServerId('n1'), incarnation: asIncarnation(1) } as const
+  const items = [{ ...plain, isResponsive: true } as const, plain].map((message) => ({
     chain: asChainId(''),
     message,
   }))
@@ -124,8 +134,10 @@ test('the reply to a read names the replica at which its key is clean, if it was
   expect(decodeMessageBatch(encodeServerToClientBatch(messages))).toEqual({ type: 'server', messages })
 })
 
-test('requests and replies carry what caches and mirrors add to them', () => {
-  const [chain, key, next] = [asChainId('c0'), asKey('f:k'), { epoch: asEpoch(1), seq: asSeq(7) }]
+const key = asKey('f:k')
+const next = { epoch: asEpoch(1), seq: asSeq(7) }
+
+test('requests carry what caches and mirrors add to them', () => {
   const changes = {
     type: 'changes',
     prefix: key,
@@ -147,6 +159,9 @@ test('requests and replies carry what caches and mirrors add to them', () => {
     { type: 'changes', call: 4, chain, command: { ...changes, seen: [next, next] } },
   ]
   expect(decodeClientBatch(encodeClientBatch(requests))).toEqual(requests)
+})
+
+test('replies carry what caches and mirrors add to them', () => {
   const page = { type: 'changes', changes: [], next } as const
   const [wallMs, move] = [asMillis(5), { chain, upTo: null }]
   const value = { type: 'values', values: [null], committed: true, at: next.seq } as const

@@ -176,28 +176,48 @@ describe('families', () => {
 })
 
 describe('garbage', () => {
-  // In `rawPayload`, a number is one byte, and a string is its length and its characters. The first byte is
-  // the family: 1 for clients, 2 for servers, 3 for chains. The message kind and its fields follow. In a
-  // chain message, the name of the chain comes before the kind.
+  // In `rawPayload`, a number is one byte, and a string is its length and its characters.
+  const family = { client: 1, server: 2, chain: 3 }
+  const call = 1
+  const epoch = 1
+
+  // These are the first bytes of valid messages. The bare number in each is the kind of the message.
+  const getStart = [family.client, 0, call, 'c0']
+  const strongRead = [0, 0]
+  const getManyStart = [family.client, 2, call, 'c0', ...strongRead]
+  const scanStart = [family.client, 3, call, 'c0', ...strongRead]
+  const mapRequestStart = [family.client, 5]
+  const failureStart = [family.server, 5, call]
+  const mapReplyStart = [family.server, 6, call]
+  const statusReplyStart = [family.server, 7, call]
+  const configStart = [family.chain, 'c0', 10, epoch]
+  const ackStart = [family.chain, 'c0', 1, epoch]
+
+  const ackWithEcho = (ms: number) => {
+    const fields = { attempt: 1, commit: 1, received: 1, belowMs: 1, readsPerSecond: 1, hasEcho: 1 }
+    const spaceLimitCount = 0
+    return rawPayload(...ackStart, ...Object.values(fields), rawTime(ms), spaceLimitCount)
+  }
+
   const refused = {
     'no bytes': new Uint8Array(0),
     'an unknown family': rawPayload(9),
     'a payload of protocol version 1': rawPayload(0x94, 1, 4, 1, 0),
-    'an unknown kind': rawPayload(1, 99, 1, 'c0'),
-    'a message cut short': rawPayload(1, 0, 5, 'c0'),
-    'a key longer than the payload': rawPayload(1, 0, 5, 'c0', 200, 1, 97),
-    'a call number without a last byte': rawPayload(1, 5, ENDLESS_COUNT),
-    'a call number that is too large': rawPayload(1, 5, HUGE_COUNT),
-    'a list longer than the payload': rawPayload(1, 2, 1, 'c0', 0, 0, 0xff, 0xff, 0x7f, 'k'),
-    'a flag that is neither 0 nor 1': rawPayload(1, 3, 1, 'c0', 0, 0, '', 2, '', 1),
-    'a text that is not UTF-8': rawPayload(2, 7, 1, 2, 0xc3, 0x28),
-    'a map that is not JSON': rawPayload(2, 6, 1, '{'),
-    'a map without chains': rawPayload(2, 6, 1, '{"clusterId":"x","addresses":{}}'),
-    'an unknown error code': rawPayload(2, 5, 1, 'WHATEVER', 'text', 0),
-    'a configuration without its fields': rawPayload(3, 'c0', 10, 1, '{}'),
-    'a time that is not a number': rawPayload(3, 'c0', 1, 1, 1, 1, 1, 1, rawTime(Number.NaN)),
-    'a time below the valid range': rawPayload(3, 'c0', 1, 1, 1, 1, 1, 1, rawTime(-1)),
-    'an infinite time': rawPayload(3, 'c0', 1, 1, 1, 1, 1, 1, rawTime(Number.POSITIVE_INFINITY)),
+    'an unknown kind': rawPayload(family.client, 99, call, 'c0'),
+    'a message cut short': rawPayload(...getStart),
+    'a key longer than the payload': rawPayload(...getStart, 200, 1, 97),
+    'a call number without a last byte': rawPayload(...mapRequestStart, ENDLESS_COUNT),
+    'a call number that is too large': rawPayload(...mapRequestStart, HUGE_COUNT),
+    'a list longer than the payload': rawPayload(...getManyStart, 0xff, 0xff, 0x7f, 'k'),
+    'a flag that is neither 0 nor 1': rawPayload(...scanStart, '', 2, '', 1),
+    'a text that is not UTF-8': rawPayload(...statusReplyStart, 2, 0xc3, 0x28),
+    'a map that is not JSON': rawPayload(...mapReplyStart, '{'),
+    'a map without chains': rawPayload(...mapReplyStart, '{"clusterId":"x","addresses":{}}'),
+    'an unknown error code': rawPayload(...failureStart, 'WHATEVER', 'text', 0),
+    'a configuration without its fields': rawPayload(...configStart, '{}'),
+    'a time that is not a number': ackWithEcho(Number.NaN),
+    'a time below the valid range': ackWithEcho(-1),
+    'an infinite time': ackWithEcho(Number.POSITIVE_INFINITY),
   }
 
   test.each(Object.entries(refused))('%s is refused', (_, payload) => {
@@ -242,9 +262,9 @@ describe('garbage', () => {
   })
 
   test('random bytes throw nothing but CodecError', () => {
-    const family = fc.constantFrom(1, 2, 3)
+    const anyFamily = fc.constantFrom(...Object.values(family))
     fc.assert(
-      fc.property(family, fc.uint8Array({ maxLength: 120 }), (first, rest) => {
+      fc.property(anyFamily, fc.uint8Array({ maxLength: 120 }), (first, rest) => {
         isRefused(() => decodeMessageBatch(rawPayload(first, rest)), CodecError)
       }),
       { numRuns: 10_000 },

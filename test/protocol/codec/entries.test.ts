@@ -33,9 +33,10 @@ test.each([1, 40_000])(
     const plain = [1, 2].map((seq) => entry(seq, new Uint8Array(bytes).fill(seq)))
     const sent = written((to) => to.list(plain, writeEntry))
     const socket = new Uint8Array(200_000)
-    socket.set(sent.payload, 7)
+    const offset = 7
+    socket.set(sent.payload, offset)
     const kept = new EntryPacker().copy(
-      EntryBatch.read(new FieldReader(socket.subarray(7, 7 + sent.payload.length))),
+      EntryBatch.read(new FieldReader(socket.subarray(offset, offset + sent.payload.length))),
     )
     socket.fill(0)
     expect(written((to) => kept.write(to))).toEqual(sent)
@@ -63,10 +64,15 @@ test('unlessPlain returns the entries that delete a key, set an expiry or write 
   expect(EntryBatch.of(entries).unlessPlain()).toEqual(entries.slice(1))
 })
 
-// A run is a series of similar entries that a session table can apply in one step. `differences` says how
+const DEVIATION_MAX = 2
+
+// A run is a series of similar entries that a session table can apply in one step. `deviations` says how
 // each field of an entry deviates from such a series. It is nearly always 0, so that long runs form.
-const mostlyZero = fc.oneof({ weight: 25, arbitrary: fc.constant(0) }, fc.integer({ min: 1, max: 2 }))
-const differences = fc.record({
+const mostlyZero = fc.oneof(
+  { weight: 25, arbitrary: fc.constant(0) },
+  fc.integer({ min: 1, max: DEVIATION_MAX }),
+)
+const deviations = fc.record({
   session: mostlyZero,
   request: mostlyZero,
   below: mostlyZero,
@@ -77,47 +83,66 @@ const differences = fc.record({
   expired: mostlyZero,
 })
 
+type Deviation = typeof deviations extends fc.Arbitrary<infer Value> ? Value : never
+
+/** Builds the entry at an index of the series. */
+function deviatingEntry(deviation: Deviation, index: number): Entry {
+  // The client confirms its answers after every seventh request.
+  const answeredBelow = 8 * Math.floor(index / 7)
+  const origin = {
+    session: asSessionId(1 + deviation.session),
+    requestNumber: asSessionRequestNumber(Math.max(0, index - deviation.request)),
+    answeredBelow: asSessionRequestNumber(answeredBelow + deviation.below),
+    result: { type: 'written', version: asSeq(index + deviation.version), number: deviation.number || null },
+  } as const
+  const hasSession = deviation.session < DEVIATION_MAX
+  return {
+    ...entry(index + 1),
+    origin: hasSession ? origin : null,
+    sessions: deviation.expired === 0 ? null : { expired: [asSessionId(deviation.expired)] },
+    shift: deviation.shift || undefined,
+    copied: deviation.copied === 0 ? undefined : [asSeq(deviation.copied)],
+  }
+}
+
+function tableFromSingleEntries(entries: readonly Entry[]): SessionTable {
+  const table = new SessionTable()
+  for (const one of entries) table.apply(one, 1)
+  return table
+}
+
+function contentOf(table: SessionTable) {
+  const sessionsMax = 9
+  return { sessions: table.after(asSessionId(0), sessionsMax), use: table.use() }
+}
+
 test('runs give the same versions and sessions as single entries, also on top of a newer snapshot', () => {
-  let longest = 0
+  const anySeries = fc.array(deviations, { size: 'medium' })
+  let longestRun = 0
   fc.assert(
-    fc.property(fc.array(differences, { size: 'medium' }), fc.nat(30), fc.nat(30), (all, after, copiedAt) => {
-      const entries = all.map((one, i): Entry => {
-        const origin = {
-          session: asSessionId(1 + one.session),
-          requestNumber: asSessionRequestNumber(Math.max(0, i - one.request)),
-          answeredBelow: asSessionRequestNumber(8 * Math.floor(i / 7) + one.below),
-          result: { type: 'written', version: asSeq(i + one.version), number: one.number || null },
-        } as const
-        return {
-          ...entry(i + 1),
-          origin: one.session === 2 ? null : origin,
-          sessions: one.expired === 0 ? null : { expired: [asSessionId(one.expired)] },
-          shift: one.shift || undefined,
-          copied: one.copied === 0 ? undefined : [asSeq(one.copied)],
-        }
-      })
-      const [single, byRuns] = [new SessionTable(), new SessionTable()]
-      // Both tables begin with a snapshot at the seq `copiedAt`, and then apply the log after the seq
-      // `after`.
-      for (const one of entries.slice(0, copiedAt)) for (const table of [single, byRuns]) table.apply(one, 1)
-      for (const one of entries.slice(after)) single.apply(one, 1)
+    fc.property(anySeries, fc.nat(30), fc.nat(30), (series, replayAfterSeq, snapshotSeq) => {
+      const entries = series.map(deviatingEntry)
+      const inSnapshot = entries.slice(0, snapshotSeq)
+      const replayed = entries.slice(replayAfterSeq)
+
+      const table = tableFromSingleEntries(inSnapshot)
       const writes: unknown[] = []
       EntryBatch.of(entries)
-        .between(after, Infinity)
+        .between(replayAfterSeq, Infinity)
         .visit({
           onRun: (first, count) => {
-            longest = Math.max(longest, count)
-            byRuns.apply(first, count)
+            longestRun = Math.max(longestRun, count)
+            table.apply(first, count)
           },
-          onWrite: ({ key }, version, seq) => writes.push([key, version, seq]),
+          onWrite: ({ key }, version, seq) => writes.push({ key, version, seq }),
         })
+
       expect(writes).toEqual(
-        entries.slice(after).map((one) => [`k${one.seq}`, versionOfWrite(one, 0), one.seq]),
+        replayed.map((one) => ({ key: `k${one.seq}`, version: versionOfWrite(one, 0), seq: one.seq })),
       )
-      const contentOf = (table: SessionTable) => [table.after(asSessionId(0), 9), table.use()]
-      expect(contentOf(byRuns)).toEqual(contentOf(single))
+      expect(contentOf(table)).toEqual(contentOf(tableFromSingleEntries([...inSnapshot, ...replayed])))
     }),
     { numRuns: 400 },
   )
-  expect(longest).toBeGreaterThan(4)
+  expect(longestRun).toBeGreaterThan(4)
 })

@@ -20,35 +20,35 @@ class FakeSocket extends EventEmitter {
 }
 
 /** Creates a listener that allows eight connections in total, and four from any one network. */
-function listener() {
+function createListener() {
   const connections = new HttpConnectionLimiter(8)
   const open = (port: number, address?: string) => {
     const socket = new FakeSocket(port, address)
     if (!connections.admit(socket as unknown as Socket)) socket.destroy()
     return socket
   }
-  const ask = (socket: FakeSocket, isAuthenticated = true) => {
+  const beginRequest = (socket: FakeSocket, { isAuthenticated = true } = {}) => {
     const response = new EventEmitter()
     if (isAuthenticated) connections.markAuthenticated(socket as never)
     connections.trackRequest({ socket, complete: true } as never, response as never)
-    return { answered: () => response.emit('close') }
+    return { finish: () => response.emit('close') }
   }
-  return { open, ask }
+  return { open, beginRequest }
 }
 
 test('at the limit, a silent connection is closed before one that sends requests', () => {
-  const { open, ask } = listener()
+  const { open, beginRequest } = createListener()
   const monitor = open(1)
-  ask(monitor).answered()
-  const mute = Array.from({ length: 20 }, (_, n) => open(n + 2))
+  beginRequest(monitor).finish()
+  const silent = Array.from({ length: 20 }, (_, n) => open(n + 2))
   expect(monitor.destroyed).toBe(false)
-  expect(mute.filter(({ destroyed }) => !destroyed)).toEqual(mute.slice(-3))
+  expect(silent.filter(({ destroyed }) => !destroyed)).toEqual(silent.slice(-3))
 })
 
 test('an idle keep-alive connection is closed to make room for a new one', () => {
-  const { open, ask } = listener()
+  const { open, beginRequest } = createListener()
   const idle = [1, 2, 3, 4].map((port) => open(port))
-  for (const socket of idle) ask(socket).answered()
+  for (const socket of idle) beginRequest(socket).finish()
   const [newcomer, other] = [open(5), open(6)]
   expect(idle.map(({ destroyed }) => destroyed)).toEqual([true, true, false, false])
   expect(newcomer.destroyed).toBe(false)
@@ -56,20 +56,20 @@ test('an idle keep-alive connection is closed to make room for a new one', () =>
 })
 
 test('a connection that waits for an answer stays, and another network has connection slots of its own', () => {
-  const { open, ask } = listener()
+  const { open, beginRequest } = createListener()
   const waiting = [1, 2, 3, 4].map((port) => open(port))
-  const asked = waiting.map((socket) => ask(socket))
+  const requests = waiting.map((socket) => beginRequest(socket))
   expect(open(5).destroyed).toBe(true)
   expect(open(6, '10.0.0.2').destroyed).toBe(false)
-  asked[1]?.answered()
+  requests[1]?.finish()
   expect(open(7).destroyed).toBe(false)
   expect(waiting.map(({ destroyed }) => destroyed)).toEqual([false, true, false, false])
 })
 
 test('an unauthenticated client that waits for an answer, or does not read it, makes room', () => {
-  const { open, ask } = listener()
+  const { open, beginRequest } = createListener()
   const waiting = [1, 2, 3, 4].map((port) => open(port))
-  for (const socket of waiting) ask(socket, socket.remotePort === 1)
+  for (const socket of waiting) beginRequest(socket, { isAuthenticated: socket.remotePort === 1 })
   expect(open(5).destroyed).toBe(false)
   expect(waiting.map(({ destroyed }) => destroyed)).toEqual([false, true, false, false])
 })

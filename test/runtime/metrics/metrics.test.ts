@@ -55,12 +55,12 @@ const health = {
   links: { n2: link },
 }
 
-const status = (of: ReplicaFields = {}, more: Partial<DataServerStatus> = {}) =>
+const status = (fields: ReplicaFields = {}, more: Partial<DataServerStatus> = {}) =>
   statusOfServer('n1', {
     disk: { freeBytes: 1e9, reserveBytes: 1 },
     pendingRequests: 7,
     cluster: CLUSTER,
-    replicas: [{ ...replica, ...of }],
+    replicas: [{ ...replica, ...fields }],
     health,
     ...more,
   })
@@ -121,22 +121,30 @@ function namesIn(text: string): Set<string> {
 }
 
 describe('/metrics', () => {
-  test('has what the dashboard asks for, and docs/operating/METRICS.md explains each number', async () => {
+  test('has every metric that the dashboard uses', async () => {
     const names = namesIn(await allPages())
     const dashboard = readFileSync(join(DOCS, 'operating', 'grafana.json'), 'utf8')
     const asked = new Set(dashboard.match(/\b(?:catenary|nodejs|process)_[a-z0-9_]+/g))
     expect(asked.size).toBeGreaterThan(30)
     expect([...asked].filter((name) => !names.has(name))).toEqual([])
+  })
 
+  test('has every metric that the alerts use, and each alert is complete', async () => {
+    const names = namesIn(await allPages())
     const rules = readFileSync(join(DOCS, '..', 'deploy', 'prometheus-rules.yaml'), 'utf8')
     const watched = rules.match(/\bcatenary_[a-z0-9_]+/g) ?? []
     expect(watched.length).toBeGreaterThan(12)
     expect(watched.filter((name) => !names.has(name))).toEqual([])
     for (const part of ['expr: ', 'severity: ', 'summary: ', 'action: '])
       expect(rules.split(part).length, part).toBe(rules.split('- alert: ').length)
+  })
 
-    // A coordinator also reports a full disk before its writes fail.
+  test('reports the full disk of a coordinator before its writes fail', async () => {
     expect(await allPages()).toContain('catenary_disk_full 1')
+  })
+
+  test('has exactly the metrics that docs/operating/METRICS.md explains', async () => {
+    const names = namesIn(await allPages())
     const explained = readFileSync(join(DOCS, 'operating/METRICS.md'), 'utf8')
     const own = [...names].filter((name) => /^catenary_/.test(name) && !/_(bucket|sum|count)$/.test(name))
     expect(own.filter((name) => !explained.includes(`\`${name}\``))).toEqual([])
@@ -153,6 +161,10 @@ describe('/metrics', () => {
     expect(text).toContain(`catenary_request_seconds_bucket{${append},le="0.0025"} 0`)
     expect(text).toContain(`catenary_request_seconds_bucket{${append},le="0.005"} 1`)
     expect(text).toContain('catenary_requests_failed_total{listener="native",code="OVERLOADED"} 1')
+  })
+
+  test('shows the status of a data server', async () => {
+    const text = await pageOfServer().text()
     expect(text).toContain('catenary_link_lag_entries{chain="c0",successor="n2"} 2')
     expect(text).toContain('catenary_peer_round_trip_seconds{peer="n2"} 0.08')
     expect(text).toContain('catenary_version_query_reads_total{chain="c0"} 5')
@@ -178,8 +190,8 @@ test.each([
   ['just restarted', status({ epoch: 0 as never, members: [], serving: false }), /not known here yet/],
   ['dropped, and needed again', status({ members: OTHERS, serving: false }), /lacks members/],
   ['dropped, and replaced', status({ members: [...OTHERS, ...OTHERS, ...OTHERS], serving: false }), null],
-])('/syncedz of a data server: %s', (_, of, reason) => {
-  const found = whyServerNotSynced(of)
+])('/syncedz of a data server: %s', (_, serverStatus, reason) => {
+  const found = whyServerNotSynced(serverStatus)
   if (reason === null) expect(found).toBeNull()
   else expect(found).toMatch(reason)
 })

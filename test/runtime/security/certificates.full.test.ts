@@ -26,7 +26,8 @@ const ANN = authority.sign('/OU=members of staff/CN=ann')
 const EVE = authority.sign('/CN=eve')
 const silent = pino({ level: 'silent' })
 const files = (certificate: Certificate) => ({ ...certificate, ca: authority.cert, mutual: true })
-const as = (certificate: Certificate) => ({ ca: authority.pem, ...pemOf(certificate) }) satisfies TlsOptions
+const tlsOptionsFor = (certificate: Certificate) =>
+  ({ ca: authority.pem, ...pemOf(certificate) }) satisfies TlsOptions
 
 let cluster: DevStore
 let operator: CoordinatorClient
@@ -39,7 +40,7 @@ beforeAll(async () => {
     tls: files(MEMBER),
     logger: silent,
   })
-  operator = session(MEMBER)
+  operator = openCoordinatorSession(MEMBER)
   const grants = [{ role: 'write', prefix: asKey('users/') } as const]
   await operator.ensurePath('/catenary/users')
   await operator.create(
@@ -55,26 +56,26 @@ afterAll(async () => {
   authority.remove()
 })
 
-const session = (certificate: Certificate) =>
+const openCoordinatorSession = (certificate: Certificate) =>
   coordinator({
     servers: `${LOOPBACK_ADDRESS}:${cluster.ports.coordinator}`,
-    tls: as(certificate),
+    tls: tlsOptionsFor(certificate),
     ...CERTIFICATE_AUTH_AND_ACL,
   })
 
-async function dial(certificate: Certificate, connectTimeoutMs = 10_000): Promise<Client> {
+async function connectAs(certificate: Certificate, connectTimeoutMs = 10_000): Promise<Client> {
   const servers = [`${LOOPBACK_ADDRESS}:${cluster.ports.native}`]
-  const client = await connect({ servers, tls: as(certificate), connectTimeoutMs })
+  const client = await connect({ servers, tls: tlsOptionsFor(certificate), connectTimeoutMs })
   clients.push(client)
   return client
 }
 
-function get(certificate: Certificate, path: string): Promise<number | undefined> {
+function httpStatus(certificate: Certificate, path: string): Promise<number | undefined> {
   const requestOptions = {
     host: LOOPBACK_ADDRESS,
     port: cluster.ports.http,
     path,
-    tls: as(certificate),
+    tls: tlsOptionsFor(certificate),
     authorization: null,
   }
   return new Promise((resolve, reject) => {
@@ -83,25 +84,25 @@ function get(certificate: Certificate, path: string): Promise<number | undefined
 }
 
 test('a member’s certificate allows everything, a user’s allows its grants, and any other is refused', async () => {
-  const [member, ann] = [await dial(MEMBER), await dial(ANN)]
+  const [member, ann] = [await connectAs(MEMBER), await connectAs(ANN)]
   await member.put('stock/1', '7')
   await ann.put('users/1', 'ann')
   expect((await member.get('users/1'))?.text()).toBe('ann')
   await expect(ann.get('stock/1')).rejects.toThrow(/user ann may not read/)
-  await expect(dial(EVE, 500)).rejects.toMatchObject({ code: 'TIMEOUT' })
+  await expect(connectAs(EVE, 500)).rejects.toMatchObject({ code: 'TIMEOUT' })
 })
 
 test('the cluster’s tree opens to members alone', async () => {
   const { acl } = await operator.getAcl('/catenary/users/ann')
   expect(acl).toEqual(CERTIFICATE_AUTH_AND_ACL.acl)
-  const ann = session(ANN)
+  const ann = openCoordinatorSession(ANN)
   await expect(ann.getChildren('/catenary')).rejects.toMatchObject({ code: 'NO_AUTH' })
   await ann.close()
 })
 
 test('the http listeners allow each path according to the client’s certificate', async () => {
   const paths = ['/healthz', '/status', '/backup?chain=c0&format=3']
-  const codes = (who: Certificate) => Promise.all(paths.map((path) => get(who, path)))
+  const codes = (who: Certificate) => Promise.all(paths.map((path) => httpStatus(who, path)))
   expect(await codes(MEMBER)).toEqual([200, 200, 200])
   expect(await codes(ANN)).toEqual([200, 200, 403])
   expect(await codes(EVE)).toEqual([200, 403, 403])
@@ -110,7 +111,7 @@ test('the http listeners allow each path according to the client’s certificate
 test('the Redis listener accepts a user’s certificate, and disconnects a user who is removed', async () => {
   const redis = async (who: Certificate) => {
     const client = new Redis(cluster.ports.redis, LOOPBACK_ADDRESS, {
-      tls: as(who),
+      tls: tlsOptionsFor(who),
       retryStrategy: () => null,
       lazyConnect: true,
       enableReadyCheck: false,
@@ -134,7 +135,7 @@ test('a client refuses a server that shows a user’s certificate instead of a m
   const server = createServer({ ...pemOf(ANN) }, (socket) => socket.on('error', () => {}))
   await new Promise<void>((resolve) => server.listen(0, LOOPBACK_ADDRESS, resolve))
   const { port } = server.address() as AddressInfo
-  const tls = { ...as(MEMBER), unit: 'member' }
+  const tls = { ...tlsOptionsFor(MEMBER), unit: 'member' }
   const options = { servers: [`${LOOPBACK_ADDRESS}:${port}`], tls, connectTimeoutMs: 5000 }
   await expect(connect(options)).rejects.toThrow(/not that of a process of the cluster/)
   server.close()

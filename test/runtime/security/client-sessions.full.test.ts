@@ -36,7 +36,7 @@ const password = 'of everybody'
 const principals = new Map<string, Principal>()
 
 let solo: SoloServer
-const closing: (() => unknown)[] = []
+const cleanups: (() => unknown)[] = []
 beforeAll(async () => {
   const record = await newPasswordRecord(password)
   const who = { ann: ['write:ann/'], mallory: ['write:mallory/'], reader: ['read:'] }
@@ -50,7 +50,7 @@ beforeAll(async () => {
   })
 })
 afterAll(async () => {
-  for (const close of closing.reverse()) await close()
+  for (const close of cleanups.reverse()) await close()
   await solo?.close()
 })
 
@@ -59,13 +59,18 @@ function addUser(name: string, generation: string, ...grants: string[]): void {
   principals.set(name, { name, member: false, grants: read, generation })
 }
 
-async function connected(user: string | null): Promise<Client> {
+/** A member of the cluster logs in with the secret, and has no user name. */
+const CLUSTER_MEMBER = null
+
+async function connectAs(user: string | null): Promise<Client> {
   const { host, port } = solo.server.address ?? { host: '', port: 0 }
-  const who = user === null ? clusterMemberCredentials(secret) : { user, password }
+  const who = user === CLUSTER_MEMBER ? clusterMemberCredentials(secret) : { user, password }
   const client = await connect({ servers: [`${host}:${port}`], cluster, ...who })
-  closing.push(() => client.close())
+  cleanups.push(() => client.close())
   return client
 }
+
+const lastSeq = () => replicaIn(solo.server, CHAIN)?.log.last ?? 0
 
 type Reply = Extract<ServerToClientMessage, { type: 'failed' | 'write-reply' }>
 
@@ -79,7 +84,7 @@ class Intruder {
     const intruder = new Intruder()
     const transport = await openClientTransport({
       transport: 'tcp',
-      self: `client-${user}-${closing.length}`,
+      self: `client-${user}-${cleanups.length}`,
       cluster,
       credentials: { user, password },
       events: {
@@ -91,18 +96,21 @@ class Intruder {
     })
     transport.setAddress('@n1', solo.server.address)
     intruder.#transport = transport
-    closing.push(() => transport.close())
+    cleanups.push(() => transport.close())
     return intruder
   }
 
-  write(command: WriteCommand, session = 0, number = 1, answeredBelow = 1): Promise<Reply> {
-    const identity = {
-      session: asSessionId(session),
-      requestNumber: asSessionRequestNumber(number),
-      answeredBelow: asSessionRequestNumber(answeredBelow),
-    }
+  write(command: WriteCommand, session?: number, requestNumber = 1): Promise<Reply> {
+    const identity =
+      session === undefined
+        ? null
+        : {
+            session: asSessionId(session),
+            requestNumber: asSessionRequestNumber(requestNumber),
+            answeredBelow: asSessionRequestNumber(requestNumber),
+          }
     const call = ++this.#calls
-    const message = { type: 'write', call, chain: CHAIN, identity: session === 0 ? null : identity, command }
+    const message = { type: 'write', call, chain: CHAIN, identity, command }
     return new Promise((resolve) => {
       this.#waiting.set(call, (reply) => resolve(reply as Reply))
       this.#transport?.send('@n1', encodeClientBatch([message as ClientToServerMessage]))
@@ -113,31 +121,33 @@ class Intruder {
    * Sends writes under every possible session id, each with the request numbers 1 to 4. Some of these numbers
    * were already answered, and some are new. Returns the distinct answers.
    */
-  async tryAll(): Promise<string[]> {
-    const heard = new Set<string>()
+  async tryAllSessions(): Promise<string[]> {
+    const answers = new Set<string>()
     // A session id is the seq of the entry that opened the session.
-    const last = replicaIn(solo.server, CHAIN)?.log.last ?? 0
+    const last = lastSeq()
     for (let session = 1; session <= last; session++) {
-      const replies = [1, 2, 3, 4].map((number) => this.write(DELETE_MALLORYS_KEY, session, number, number))
+      const replies = [1, 2, 3, 4].map((number) => this.write(DELETE_MALLORYS_KEY, session, number))
       for (const reply of await Promise.all(replies))
-        heard.add(reply.type === 'failed' ? reply.failure.code : JSON.stringify(reply.result))
+        answers.add(reply.type === 'failed' ? reply.failure.code : JSON.stringify(reply.result))
     }
-    return [...heard]
+    return [...answers]
   }
 }
 
 const DELETE_MALLORYS_KEY = { type: 'delete', key: asKey('mallory/x'), condition: null } as const
 const OPEN_SESSION = { type: 'open-session' } as const
 const sessionOf = (reply: Reply) =>
-  reply.type === 'write-reply' && reply.result.type === 'written' ? reply.result.version : 0
+  reply.type === 'write-reply' && reply.result.type === 'written'
+    ? reply.result.version
+    : expect.fail('no session was opened')
 const outcomeOf = (reply: Reply) => (reply.type === 'failed' ? reply.failure.code : reply.result.type)
 
 test('at the native port, a user cannot read or disturb the session of another user', async () => {
-  const ann = await connected('ann')
+  const ann = await connectAs('ann')
   await ann.put('ann/a', 'first')
   await ann.getAndSet('ann/a', 'second')
   const mallory = await Intruder.open('mallory')
-  expect(await mallory.tryAll()).toEqual(['SESSION_EXPIRED'])
+  expect(await mallory.tryAllSessions()).toEqual(['SESSION_EXPIRED'])
   await ann.put('ann/a', 'third')
   expect((await ann.get('ann/a'))?.text()).toBe('third')
 })
@@ -146,18 +156,25 @@ test('a foreign session and an unknown session get the same answer, and each add
   const [ann, mallory] = [await Intruder.open('ann'), await Intruder.open('mallory')]
   const foreign = sessionOf(await ann.write(OPEN_SESSION))
   expect(foreign).toBeGreaterThan(0)
-  const answers: string[] = []
-  for (const session of [foreign, 1_000_000]) {
-    const before = replicaIn(solo.server, CHAIN)?.log.last ?? 0
+  const refusalFor = async (session: number) => {
+    const seqBefore = lastSeq()
     const reply = await mallory.write(DELETE_MALLORYS_KEY, session)
-    const text = reply.type === 'failed' ? reply.failure.message.replace(String(session), 'N') : ''
-    answers.push(`${text} after ${(replicaIn(solo.server, CHAIN)?.log.last ?? 0) - before}`)
+    if (reply.type !== 'failed') throw new Error(`session ${session} was accepted`)
+    return {
+      message: reply.failure.message.replace(String(session), 'N'),
+      addedEntries: lastSeq() - seqBefore,
+    }
   }
-  expect(answers[0]).toMatch(/^client session N is unknown to c0.* after 1$/)
-  expect(answers[1]).toBe(answers[0])
+
+  const refusal = await refusalFor(foreign)
+  expect(refusal.message).toMatch(/^client session N is unknown to c0/)
+  expect(refusal.addedEntries).toBe(1)
+  const unknownSession = 1_000_000
+  expect(await refusalFor(unknownSession)).toEqual(refusal)
 })
 
-test('the Redis proxy: its sessions are of no use to a user of the native port', async () => {
+/** Starts the Redis listener of a spare server, which forwards every command, and connects to it. */
+async function connectThroughRedisProxy(): Promise<Redis> {
   class Spare extends LocalReplicaRedisStore {
     override get id() {
       return asServerId('n2')
@@ -188,51 +205,54 @@ test('the Redis proxy: its sessions are of no use to a user of the native port',
     onBug,
   })
   const redis = new Redis(listener.port, '127.0.0.1')
-  closing.push(
+  cleanups.push(
     () => store.close(),
     () => listener.close(),
     () => redis.disconnect(),
   )
+  return redis
+}
+
+test('the Redis proxy: its sessions are of no use to a user of the native port', async () => {
+  const redis = await connectThroughRedisProxy()
   await redis.set('greeting', 'hello')
   expect(await redis.getset('greeting', 'servus')).toBe('hello')
-  expect(await (await Intruder.open('mallory')).tryAll()).toEqual(['SESSION_EXPIRED'])
+  expect(await (await Intruder.open('mallory')).tryAllSessions()).toEqual(['SESSION_EXPIRED'])
   await redis.set('greeting', 'moin')
   expect(await redis.get('greeting')).toBe('moin')
 })
 
-test('the NATS gateway: its sessions are of no use to a user of the native port', async () => {
+/** Starts a broker and a gateway that acts as `user`. Returns a function that sends it a request. */
+async function startGateway(user: string | null) {
   const broker = await startNatsServer()
-  closing.push(() => broker.dispose())
+  cleanups.push(() => broker.dispose())
   const logger = { info: () => {}, warn: () => {} }
-  const [client, url, version] = [await connected(null), broker.url, '1.2.3']
-  const gateway = await openNatsGateway({ client, url, cluster, version, feed: false, logger })
+  const client = await connectAs(user)
+  const { url } = broker
+  const gateway = await openNatsGateway({ client, url, cluster, version: '1.2.3', feed: false, logger })
   const plain = await connectNats({ servers: url })
-  closing.push(
+  cleanups.push(
     () => gateway.close(),
     () => plain.close(),
   )
-  const ask = async (name: string, request: object) =>
+  return async (name: string, request: object) =>
     (await plain.request(`catenary.${cluster}.kv.${name}`, JSON.stringify(request))).json()
-  await ask('put', { key: 'account', value: 'private' })
-  expect(await ask('cas', { key: 'account', expected: 'x', value: 'y' })).toMatchObject({ applied: false })
-  expect(await (await Intruder.open('mallory')).tryAll()).toEqual(['SESSION_EXPIRED'])
-  expect(await ask('put', { key: 'account', value: 'changed' })).toMatchObject({ applied: true })
-  expect(await ask('get', { key: 'account' })).toMatchObject({ value: 'changed' })
+}
+
+test('the NATS gateway: its sessions are of no use to a user of the native port', async () => {
+  const callGateway = await startGateway(CLUSTER_MEMBER)
+  await callGateway('put', { key: 'account', value: 'private' })
+  expect(await callGateway('cas', { key: 'account', expected: 'x', value: 'y' })).toMatchObject({
+    applied: false,
+  })
+  expect(await (await Intruder.open('mallory')).tryAllSessions()).toEqual(['SESSION_EXPIRED'])
+  expect(await callGateway('put', { key: 'account', value: 'changed' })).toMatchObject({ applied: true })
+  expect(await callGateway('get', { key: 'account' })).toMatchObject({ value: 'changed' })
 })
 
 test('a NATS gateway that acts as a user has that user’s grants', async () => {
-  const broker = await startNatsServer()
-  closing.push(() => broker.dispose())
-  const logger = { info: () => {}, warn: () => {} }
-  const [client, url, version] = [await connected('ann'), broker.url, '1.2.3']
-  const gateway = await openNatsGateway({ client, url, cluster, version, feed: false, logger })
-  const plain = await connectNats({ servers: url })
-  closing.push(
-    () => gateway.close(),
-    () => plain.close(),
-  )
-  const put = async (key: string) =>
-    (await plain.request(`catenary.${cluster}.kv.put`, JSON.stringify({ key, value: 'x' }))).json()
+  const callGateway = await startGateway('ann')
+  const put = (key: string) => callGateway('put', { key, value: 'x' })
   expect(await put('ann/1')).toMatchObject({ applied: true })
   expect(await put('mallory/1')).toMatchObject({ error: { code: 'FORBIDDEN', outcome: 'definite' } })
 })
@@ -240,25 +260,23 @@ test('a NATS gateway that acts as a user has that user’s grants', async () => 
 test('a read-only user opens no session, but can read in transactions', async () => {
   const intruder = await Intruder.open('reader')
   expect(outcomeOf(await intruder.write(OPEN_SESSION))).toBe('FORBIDDEN')
-  const operator = await connected(null)
+  const operator = await connectAs(CLUSTER_MEMBER)
   await operator.put('public', 'for all')
-  const reader = await connected('reader')
+  const reader = await connectAs('reader')
   const { reads } = await reader.transaction({ read: ['public'] })
   expect(reads[0]?.text()).toBe('for all')
   await expect(reader.put('public', 'hers')).rejects.toMatchObject({ code: 'FORBIDDEN', outcome: 'definite' })
 })
 
 test('a new user does not get the sessions of a removed user of the same name', async () => {
+  const deleteBobsKey = { type: 'delete', key: asKey('bob/x'), condition: null } as const
   addUser('bob', '1', 'write:bob/')
   const first = await Intruder.open('bob')
   const session = sessionOf(await first.write(OPEN_SESSION))
-  expect(outcomeOf(await first.write({ ...DELETE_MALLORYS_KEY, key: asKey('bob/x') }, session))).toBe(
-    'written',
-  )
+  expect(outcomeOf(await first.write(deleteBobsKey, session))).toBe('written')
+
   addUser('bob', '2', 'write:')
   const second = await Intruder.open('bob')
-  expect(outcomeOf(await second.write({ ...DELETE_MALLORYS_KEY, key: asKey('bob/x') }, session))).toBe(
-    'SESSION_EXPIRED',
-  )
+  expect(outcomeOf(await second.write(deleteBobsKey, session))).toBe('SESSION_EXPIRED')
   expect(sessionOf(await second.write(OPEN_SESSION))).toBeGreaterThan(session)
 })

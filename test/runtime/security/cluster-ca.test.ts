@@ -1,22 +1,27 @@
 import { X509Certificate } from 'node:crypto'
+import { isIP } from 'node:net'
 import { expect, test } from 'vitest'
 import { ClusterCa } from '../../../runtime/security/cluster-ca.ts'
 import { ClusterSecret } from '../../../runtime/security/secret.ts'
 
-const caOf = (word: string, ca: string | null = null) =>
-  new ClusterCa(new ClusterSecret(Buffer.from(word), { ca }))
+const caOf = (secret: string, ca: string | null = null) =>
+  new ClusterCa(new ClusterSecret(Buffer.from(secret), { ca }))
 const isSignedBy = (cert: unknown, { pem }: ClusterCa) =>
   new X509Certificate(String(cert)).verify(new X509Certificate(pem).publicKey)
 
-test('the key of the CA depends only on the secret, and a matching certificate that came with it is kept', () => {
+test('the key of the CA depends only on the secret', () => {
   const ca = caOf('one')
   expect(isSignedBy(caOf('one').issue('n1').cert, ca)).toBe(true)
   expect(isSignedBy(caOf('other').issue('n1').cert, ca)).toBe(false)
+})
+
+test('a CA certificate that comes with the secret is kept only if it matches', () => {
+  const ca = caOf('one')
   expect(caOf('one', ca.pem).pem).toBe(ca.pem)
-  for (const wrong of [caOf('other').pem, ca.pem.slice(0, 200)]) {
-    const { pem } = caOf('one', wrong)
+  for (const unusablePem of [caOf('other').pem, ca.pem.slice(0, 200)]) {
+    const { pem } = caOf('one', unusablePem)
     expect(isSignedBy(pem, ca)).toBe(true)
-    expect(pem).not.toBe(wrong)
+    expect(pem).not.toBe(unusablePem)
   }
 })
 
@@ -30,6 +35,6 @@ test.each([
   'my_node.example.org',
 ])('a certificate names %s, and cannot sign others', (host) => {
   const certificate = new X509Certificate(String(caOf('one').issue(host).cert))
-  expect(/^[a-z]\w*(\.|$)/.test(host) ? certificate.checkHost(host) : certificate.checkIP(host)).toBe(host)
+  expect(isIP(host) ? certificate.checkIP(host) : certificate.checkHost(host)).toBe(host)
   expect(certificate.ca).toBe(false)
 })

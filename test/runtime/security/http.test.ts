@@ -4,8 +4,9 @@ import { type HttpListener, openHttpListener } from '../../../runtime/http/liste
 import type { LoginAttempt } from '../../../runtime/security/logins.ts'
 import { buildBasicAuthHeader, buildClusterMemberAuthHeader } from '../../../transport/basic-authorization.ts'
 
+const RATE_LIMITED_PASSWORD = 'many'
 const ANN: Principal = { name: 'ann', member: false, grants: [] }
-const asked: LoginAttempt[] = []
+const loginAttempts: LoginAttempt[] = []
 let listener: HttpListener
 
 beforeAll(async () => {
@@ -18,12 +19,12 @@ beforeAll(async () => {
     metrics: { contentType: 'text/plain', text: async () => 'up 1\n' },
     routes: { '/backup': (_, response) => void response.end('all of it') },
     logins: {
-      check: async (claim) => {
-        asked.push(claim)
-        if (claim.password === 'many') return 'busy'
-        if (claim.name === CLUSTER_MEMBER_PRINCIPAL.name)
-          return claim.password === 'derived' ? CLUSTER_MEMBER_PRINCIPAL : 'refused'
-        return claim.password === 'ge:heim ü' ? ANN : 'refused'
+      check: async (attempt) => {
+        loginAttempts.push(attempt)
+        if (attempt.password === RATE_LIMITED_PASSWORD) return 'busy'
+        if (attempt.name === CLUSTER_MEMBER_PRINCIPAL.name)
+          return attempt.password === 'derived' ? CLUSTER_MEMBER_PRINCIPAL : 'refused'
+        return attempt.password === 'ge:heim ü' ? ANN : 'refused'
       },
     },
   })
@@ -31,30 +32,35 @@ beforeAll(async () => {
 
 afterAll(() => listener.close())
 
-const ask = async (path: string, authorization?: string) => {
+const get = async (path: string, authorization?: string) => {
   const headers = authorization === undefined ? {} : { authorization }
   return fetch(`http://127.0.0.1:${listener.port}${path}`, { headers })
 }
 const ann = buildBasicAuthHeader({ user: 'ann', password: 'ge:heim ü' })
 
 test('the health checks need no login', async () => {
-  for (const path of ['/healthz', '/readyz', '/syncedz']) expect((await ask(path)).status).toBe(200)
-  expect((await ask('/nothing')).status).toBe(404)
-  expect(asked).toEqual([])
+  for (const path of ['/healthz', '/readyz', '/syncedz']) expect((await get(path)).status).toBe(200)
+  expect((await get('/nothing')).status).toBe(404)
+  expect(loginAttempts).toEqual([])
 })
 
 test('metrics need a user, and backups need an admin', async () => {
   for (const path of ['/metrics', '/status']) {
-    expect((await ask(path, ann)).status).toBe(200)
-    const refused = await ask(path)
+    expect((await get(path, ann)).status).toBe(200)
+    const refused = await get(path)
     expect(refused.status).toBe(401)
     expect(refused.headers.get('www-authenticate')).toBe('Basic realm="catenary", charset="UTF-8"')
   }
-  expect(asked.at(-1)).toEqual({ name: 'ann', password: 'ge:heim ü', remote: '127.0.0.1', listener: 'http' })
-  expect((await ask('/backup')).status).toBe(401)
-  expect((await ask('/backup', ann)).status).toBe(403)
-  const whole = await ask('/backup', buildClusterMemberAuthHeader({ httpPassword: 'derived' }))
-  expect(await whole.text()).toBe('all of it')
+  expect(loginAttempts.at(-1)).toEqual({
+    name: 'ann',
+    password: 'ge:heim ü',
+    remote: '127.0.0.1',
+    listener: 'http',
+  })
+  expect((await get('/backup')).status).toBe(401)
+  expect((await get('/backup', ann)).status).toBe(403)
+  const backup = await get('/backup', buildClusterMemberAuthHeader({ httpPassword: 'derived' }))
+  expect(await backup.text()).toBe('all of it')
 })
 
 test('a malformed or wrong login gets 401, and too many logins get 429', async () => {
@@ -66,8 +72,8 @@ test('a malformed or wrong login gets 401, and too many logins get 429', async (
     'Bearer x',
     buildBasicAuthHeader({ user: 'ann', password: '' }),
   ])
-    expect((await ask('/status', header)).status, header).toBe(401)
-  const busy = await ask('/status', buildBasicAuthHeader({ user: 'ann', password: 'many' }))
+    expect((await get('/status', header)).status, header).toBe(401)
+  const busy = await get('/status', buildBasicAuthHeader({ user: 'ann', password: RATE_LIMITED_PASSWORD }))
   expect(busy.status).toBe(429)
   expect(busy.headers.get('retry-after')).toBe('1')
 })

@@ -23,8 +23,10 @@ const users = {
   },
 }
 const newLogins = () => new LoginChecker({ users, memberPassword: 'derived', logger, refusalMs: REFUSAL_MS })
-const claim = (name: string, password: string, remote = '10.0.0.1') =>
+const attempt = (name: string, password: string, remote = '10.0.0.1') =>
   ({ name, password, remote, listener: 'redis' }) as const
+
+const guesserAddress = (index: number) => `10.1.${Math.floor(index / 250)}.${index % 250}`
 
 beforeAll(async () => {
   record = await newPasswordRecord('right', 4096)
@@ -33,15 +35,15 @@ beforeAll(async () => {
 describe('logins with a plain password', () => {
   test('a right password is accepted, and a wrong one is delayed whether or not the user exists', async () => {
     const logins = newLogins()
-    expect(await logins.check(claim('ann', 'right'))).toBe(ANN)
-    for (const wrong of [
-      claim('ann', 'left'),
-      claim('bob', 'right'),
-      claim('member', 'x'),
-      claim('ann', 'x'.repeat(2000)),
+    expect(await logins.check(attempt('ann', 'right'))).toBe(ANN)
+    for (const badAttempt of [
+      attempt('ann', 'left'),
+      attempt('bob', 'right'),
+      attempt('member', 'x'),
+      attempt('ann', 'x'.repeat(2000)),
     ]) {
       const begunMs = performance.now()
-      expect(await logins.check(wrong)).toBe('refused')
+      expect(await logins.check(badAttempt)).toBe('refused')
       expect(performance.now() - begunMs).toBeGreaterThan(REFUSAL_MS - 5)
     }
     expect(JSON.stringify(warnings)).toContain('10.0.0.1')
@@ -49,48 +51,52 @@ describe('logins with a plain password', () => {
   })
 
   test('a process of the cluster logs in with the password that is derived from the secret', async () => {
-    expect(await newLogins().check(claim('member', 'derived'))).toBe(CLUSTER_MEMBER_PRINCIPAL)
+    expect(await newLogins().check(attempt('member', 'derived'))).toBe(CLUSTER_MEMBER_PRINCIPAL)
   })
 
   test('a delayed login does not delay others, and an address with too many attempts is refused', async () => {
     const logins = newLogins()
-    await logins.check(claim('ann', 'right'))
-    const guesses = Array.from({ length: 40 }, (_, i) => logins.check(claim('ann', `guess ${i}`)))
-    expect(await logins.check(claim('ann', 'right', '10.0.0.3'))).toBe(ANN) // answered from the cache
+    await logins.check(attempt('ann', 'right'))
+    const guesses = Array.from({ length: 40 }, (_, i) => logins.check(attempt('ann', `guess ${i}`)))
+    expect(await logins.check(attempt('ann', 'right', '10.0.0.3'))).toBe(ANN) // answered from the cache
     const results = await Promise.all(guesses)
     // One address may have 16 pending logins. The other 24 are not checked.
     expect(results.filter((result) => result === 'refused')).toHaveLength(16)
     expect(results.filter((result) => result === 'busy')).toHaveLength(24)
-    expect(await logins.check(claim('ann', 'right', '10.0.0.2'))).toBe(ANN)
+    expect(await logins.check(attempt('ann', 'right', '10.0.0.2'))).toBe(ANN)
   })
 
   test('a first login does not wait for a thousand other addresses that guess', async () => {
     const logins = newLogins()
     const guesses = Array.from({ length: 1500 }, (_, i) =>
-      logins.check(claim('ann', `guess ${i}`, `10.1.${Math.floor((i % 1000) / 250)}.${i % 250}`)),
+      logins.check(attempt('ann', `guess ${i}`, guesserAddress(i % 1000))),
     )
     warnings.length = 0
-    expect(await logins.check(claim('ann', 'right', '10.0.0.2'))).toBe(ANN)
+    expect(await logins.check(attempt('ann', 'right', '10.0.0.2'))).toBe(ANN)
     // Each wrong guess logs a warning, so fewer than ten guesses were checked before the right password.
     expect(warnings.length).toBeLessThan(10)
     const results = await Promise.all(guesses)
     expect(results.every((result) => result === 'refused')).toBe(true)
+
     // From now on, logins from an address that has sent a wrong password are checked last, even if they
     // arrive first.
-    const again = Array.from({ length: 200 }, (_, i) =>
-      logins.check(claim('ann', `other ${i}`, `10.1.0.${i}`)),
+    const fromGuessers = Array.from({ length: 200 }, (_, i) =>
+      logins.check(attempt('ann', `other ${i}`, guesserAddress(i))),
     )
-    const later = Array.from({ length: 3 }, (_, i) => logins.check(claim('ann', `slip ${i}`, `10.0.1.${i}`)))
+    const fromNewAddresses = Array.from({ length: 3 }, (_, i) =>
+      logins.check(attempt('ann', `slip ${i}`, `10.0.1.${i}`)),
+    )
     warnings.length = 0
-    await Promise.all(later)
-    expect(JSON.stringify(warnings.slice(0, 20)).match(/10\.0\.1\./g)).toHaveLength(3)
-    await Promise.all(again)
+    await Promise.all(fromNewAddresses)
+    const firstChecked = warnings.slice(0, 20).map((warning) => JSON.stringify(warning))
+    expect(firstChecked.filter((text) => text.includes('10.0.1.'))).toHaveLength(fromNewAddresses.length)
+    await Promise.all(fromGuessers)
   })
 
   test('a network of IPv6 counts as one address', async () => {
     const logins = newLogins()
     const guesses = Array.from({ length: 40 }, (_, i) =>
-      logins.check(claim('ann', `guess ${i}`, `2001:db8:0:1::${i + 1}`)),
+      logins.check(attempt('ann', `guess ${i}`, `2001:db8:0:1::${i + 1}`)),
     )
     const results = await Promise.all(guesses)
     expect(results.filter((result) => result === 'busy')).toHaveLength(24)
@@ -103,15 +109,16 @@ describe('logins with a plain password', () => {
       logger,
       refusalMs: REFUSAL_MS,
     })
-    expect(await logins.check(claim('bob', 'right'))).toBe('busy')
-    expect(await logins.check(claim('ann', 'right'))).toBe(ANN)
+    expect(await logins.check(attempt('bob', 'right'))).toBe('busy')
+    expect(await logins.check(attempt('ann', 'right'))).toBe(ANN)
   })
 
   test('many connections with the same credentials share one check', async () => {
     const logins = newLogins()
     lookupCount = 0
-    const results = await Promise.all(Array.from({ length: 50 }, () => logins.check(claim('ann', 'right'))))
+    const results = await Promise.all(Array.from({ length: 50 }, () => logins.check(attempt('ann', 'right'))))
     expect(new Set(results)).toEqual(new Set([ANN]))
+    // Each login looks the user up once. Separate checks would each add another lookup.
     expect(lookupCount).toBeLessThan(60)
   })
 
@@ -123,9 +130,9 @@ describe('logins with a plain password', () => {
       logger,
       refusalMs: REFUSAL_MS,
     })
-    const asked = logins.check(claim('ann', 'right'))
+    const pending = logins.check(attempt('ann', 'right'))
     principal = { ...ANN }
-    expect(await asked).toBe('refused')
-    expect(await logins.check(claim('ann', 'right'))).toBe(principal)
+    expect(await pending).toBe('refused')
+    expect(await logins.check(attempt('ann', 'right'))).toBe(principal)
   })
 })

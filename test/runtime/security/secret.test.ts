@@ -28,9 +28,8 @@ test('derived keys are the same for the same file, and differ by purpose', () =>
 
 test('a secret is hidden from inspect and from JSON', () => {
   const secret = readerOfFile('0123456789abcdef')()
-  expect(`${inspect({ secret })} ${JSON.stringify({ secret })}`).toBe(
-    '{ secret: [secret] } {"secret":"[secret]"}',
-  )
+  expect(inspect({ secret })).toBe('{ secret: [secret] }')
+  expect(JSON.stringify({ secret })).toBe('{"secret":"[secret]"}')
 })
 
 test('a file without a valid secret is refused with advice', () => {

@@ -80,7 +80,7 @@ afterAll(async () => {
   authority.remove()
 })
 
-function ask(port: number, path: string, more: object = {}): Promise<string> {
+function getText(port: number, path: string, more: object = {}): Promise<string> {
   const requestOptions = {
     host: LOOPBACK_ADDRESS,
     port,
@@ -102,14 +102,14 @@ function ask(port: number, path: string, more: object = {}): Promise<string> {
 }
 
 test('the native listener accepts a password over TLS, and refuses a plain connection', async () => {
-  const who = { servers: [`${LOOPBACK_ADDRESS}:${ports.native}`], user: 'ann', password: PASSWORD, tls }
+  const options = { servers: [`${LOOPBACK_ADDRESS}:${ports.native}`], user: 'ann', password: PASSWORD, tls }
   // Retry, because the server may learn of the new user a moment after it was created.
-  const client = await vi.waitFor(() => connect(who), { timeout: 60_000 })
+  const client = await vi.waitFor(() => connect(options), { timeout: 60_000 })
   await client.put('greeting', 'hello')
   expect((await client.get('greeting'))?.text()).toBe('hello')
   await client.close()
-  await expect(connect({ ...who, tls: { ca: authority.pem }, connectTimeoutMs: 1000 })).rejects.toThrow()
-  const { tls: _, ...plain } = who
+  await expect(connect({ ...options, tls: { ca: authority.pem }, connectTimeoutMs: 1000 })).rejects.toThrow()
+  const { tls: _, ...plain } = options
   await expect(connect({ ...plain, connectTimeoutMs: 1000 })).rejects.toThrow(/speaks TLS: .* give --tls-ca/)
 })
 
@@ -179,14 +179,19 @@ test('certificates are loaded again at SIGHUP, once by each process', () => {
   expect(printed.match(/certificates reloaded/g)).toHaveLength(2)
 })
 
-test('the http listeners need TLS except for health checks, and no process prints a secret', async () => {
+test('the http listeners need TLS except for health checks', async () => {
   for (const port of cluster.httpPorts.values()) {
-    expect(await ask(port, '/healthz', { authorization: null })).toBe('ok\n')
-    expect(await ask(port, '/healthz', { tls: null, authorization: null })).toBe('ok\n')
-    expect(await ask(port, '/status', { tls: null })).toContain('this port speaks TLS')
-    await expect(ask(port, '/healthz', { tls: { ca: authority.pem } })).rejects.toThrow()
-    printed += await ask(port, '/status')
-    printed += await ask(port, '/metrics')
+    expect(await getText(port, '/healthz', { authorization: null })).toBe('ok\n')
+    expect(await getText(port, '/healthz', { tls: null, authorization: null })).toBe('ok\n')
+    expect(await getText(port, '/status', { tls: null })).toContain('this port speaks TLS')
+    await expect(getText(port, '/healthz', { tls: { ca: authority.pem } })).rejects.toThrow()
+  }
+})
+
+test('no log line, status or metric contains a secret', async () => {
+  for (const port of cluster.httpPorts.values()) {
+    printed += await getText(port, '/status')
+    printed += await getText(port, '/metrics')
   }
   expect(printed).toContain('catenary_')
   const key = readFileSync(member.key, 'utf8').split('\n')[1] ?? 'no key'

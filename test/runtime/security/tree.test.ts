@@ -30,7 +30,7 @@ const logger: Logger = { debug: () => {}, info: () => {}, warn: note, error: not
 const silent: Logger = { debug: () => {}, info: () => {}, warn: () => {}, error: () => {} }
 const sessions: CoordinatorClient[] = []
 
-function session(options: object = {}): CoordinatorClient {
+function openSession(options: object = {}): CoordinatorClient {
   const client = coordinator({ servers, sessionTimeoutMs: 40_000, ...options })
   sessions.push(client)
   return client
@@ -46,16 +46,20 @@ afterAll(async () => {
   await ensemble?.stop()
 })
 
+const untilLogged = (pattern: RegExp) =>
+  eventually(`the log has ${pattern}`, () => logLines.some((line) => pattern.test(line)))
+
+/** Returns the error code of a request, or `OK`. */
 const codeOf = (work: Promise<unknown>) =>
   work.then(
-    () => 'done',
+    () => 'OK',
     (error: unknown) => (isCoordinatorError(error) ? error.code : String(error)),
   )
 
 describe('the tree of a cluster with a secret', () => {
   test('open znodes get the cluster’s ACL, and keep it', async () => {
     const open = startManager({ coordinator: servers, name: 'open', options: OPTIONS, logger: silent })
-    const unauthenticated = session()
+    const unauthenticated = openSession()
     await eventually('a cluster', async () => (await unauthenticated.exists('/catenary/cluster')) !== null)
     await open.stop()
     await unauthenticated.ensurePath('/catenary/chains/c0/synced')
@@ -63,7 +67,8 @@ describe('the tree of a cluster with a secret', () => {
 
     const access = deriveZnodeAuthAndAcl(SECRET)
     const manager = startManager({ coordinator: servers, name: 'closed', options: OPTIONS, logger, access })
-    await eventually('a word about it', () => logLines.some((line) => /were open to others/.test(line)))
+    await untilLogged(/were open to others/)
+
     for (const path of ['/catenary', '/catenary/cluster', '/catenary/chains/c0/synced']) {
       expect(await codeOf(unauthenticated.getData(path)), path).toBe('NO_AUTH')
       expect(await codeOf(unauthenticated.setData(path, 'x')), path).toBe('NO_AUTH')
@@ -75,22 +80,22 @@ describe('the tree of a cluster with a secret', () => {
     expect(
       await codeOf(unauthenticated.create('/zookeeper/quota/catenary/zookeeper_limits', 'count=1')),
     ).toBe('NO_AUTH')
-    expect(await codeOf(unauthenticated.getData('/elsewhere'))).toBe('done')
+    expect(await codeOf(unauthenticated.getData('/elsewhere'))).toBe('OK')
 
-    const guesser = session({ auth: [{ scheme: 'digest', auth: 'catenary:guess' }] })
+    const guesser = openSession({ auth: [{ scheme: 'digest', auth: 'catenary:guess' }] })
     expect(await codeOf(guesser.getData('/catenary/cluster'))).toBe('NO_AUTH')
-    const operator = session(access)
+    const operator = openSession(access)
     await operator.create('/catenary/users', null)
     expect(await codeOf(unauthenticated.getChildren('/catenary/users'))).toBe('NO_AUTH')
     await manager.stop()
   })
 
   test('a client without the secret can neither delete the quota znode nor set limits', async () => {
-    await expectGuarded(session(), session(deriveZnodeAuthAndAcl(SECRET)))
+    await expectGuarded(openSession(), openSession(deriveZnodeAuthAndAcl(SECRET)))
   })
 
   test('a quota that somebody has set does not prevent the election of a manager', async () => {
-    const [unauthenticated, operator] = [session(), session(deriveZnodeAuthAndAcl(SECRET))]
+    const [unauthenticated, operator] = [openSession(), openSession(deriveZnodeAuthAndAcl(SECRET))]
     const [quota, open] = ['/zookeeper/quota/catenary', { acl: OPEN_ACL_UNSAFE }]
     await operator.setAcl(quota, OPEN_ACL_UNSAFE)
     const acls = await Promise.all(['/', '/zookeeper/quota'].map((path) => unauthenticated.getAcl(path)))
@@ -107,73 +112,79 @@ describe('the tree of a cluster with a secret', () => {
     await eventually('it leads', () => manager.status().leads)
     expect(logLines.some((line) => /had set a quota on \/catenary/.test(line))).toBe(true)
     await manager.stop()
-    const administrator = session({ auth: [{ scheme: 'digest', auth: 'super:test' }] })
+
+    // Restore the ACLs of the parents.
+    const administrator = openSession({ auth: [{ scheme: 'digest', auth: 'super:test' }] })
     for (const [i, path] of ['/', '/zookeeper/quota'].entries())
       await administrator.setAcl(path, acls[i]?.acl ?? [])
     await expectGuarded(unauthenticated, operator)
   })
 
   test('a new secret takes the tree over if the former one is given too', async () => {
-    const next = { coordinatorPassword: 'from-the-next' }
+    const newSecret = { coordinatorPassword: 'from-the-next' }
     logLines.length = 0
     const manager = startManager({
       coordinator: servers,
       name: 'next',
       options: OPTIONS,
       logger,
-      access: deriveZnodeAuthAndAcl(next, SECRET),
+      access: deriveZnodeAuthAndAcl(newSecret, SECRET),
     })
-    await eventually('a word about it', () => logLines.some((line) => /were open to others/.test(line)))
+    await untilLogged(/were open to others/)
     await manager.stop()
-    const [old, withNewSecret] = [
-      session(deriveZnodeAuthAndAcl(SECRET)),
-      session(deriveZnodeAuthAndAcl(next, SECRET)),
+    const [withOldSecret, withNewSecret] = [
+      openSession(deriveZnodeAuthAndAcl(SECRET)),
+      openSession(deriveZnodeAuthAndAcl(newSecret, SECRET)),
     ]
-    expect(await codeOf(old.getData('/catenary/cluster'))).toBe('NO_AUTH')
-    const back = startManager({
+    expect(await codeOf(withOldSecret.getData('/catenary/cluster'))).toBe('NO_AUTH')
+
+    // Change back to the first secret, which the other tests use.
+    const revertingManager = startManager({
       coordinator: servers,
       name: 'back',
       options: OPTIONS,
       logger: silent,
-      access: deriveZnodeAuthAndAcl(SECRET, next),
+      access: deriveZnodeAuthAndAcl(SECRET, newSecret),
     })
     await eventually(
       'the tree is back',
-      async () => (await codeOf(old.getData('/catenary/users'))) === 'done',
+      async () => (await codeOf(withOldSecret.getData('/catenary/users'))) === 'OK',
     )
     expect((await withNewSecret.getAcl('/catenary')).acl).toHaveLength(1)
-    await back.stop()
+    await revertingManager.stop()
   })
 
   test('a manager without the secret, or with another, says so', async () => {
     logLines.length = 0
     const manager = startManager({ coordinator: servers, name: 'late', options: OPTIONS, logger })
-    await eventually('a word about it', () => logLines.some((line) => /start this manager with/.test(line)))
+    await untilLogged(/start this manager with/)
     await manager.stop()
   })
 
   test('changes of users are still seen after a new session', async () => {
     const znode = { grants: [], record: await newPasswordRecord('x', 4096) }
-    const operator = session(deriveZnodeAuthAndAcl(SECRET))
+    const operator = openSession(deriveZnodeAuthAndAcl(SECRET))
     const users = new ClusterUserCache(logger)
-    const first = session(deriveZnodeAuthAndAcl(SECRET))
+    const first = openSession(deriveZnodeAuthAndAcl(SECRET))
     expect(users.isComplete()).toBe(false)
     users.follow(first)
-    await eventually('that there is nobody', () => users.isComplete())
+    await eventually('the empty list of users is loaded', () => users.isComplete())
+
     await operator.ensurePath('/catenary/users')
     await operator.create('/catenary/users/ann', userToJson(znode))
     await eventually('ann', () => users.find('ann'))
     await operator.create('/catenary/users/bob', 'garbage')
-    await eventually('a word about bob', () =>
-      logLines.some((line) => /users\/bob is not a valid user record/.test(line)),
-    )
+    await untilLogged(/users\/bob is not a valid user record/)
+
     await first.close()
     expect(users.find('ann')).not.toBe(null) // without a session, the last known users remain
+
     const ann = users.find('ann')?.principal
-    users.follow(session(deriveZnodeAuthAndAcl(SECRET)))
+    users.follow(openSession(deriveZnodeAuthAndAcl(SECRET)))
     await operator.setData('/catenary/users/bob', userToJson(znode))
     await eventually('bob', () => users.find('bob'))
     expect(users.find('ann')?.principal).toBe(ann) // a logged-in user stays logged in
+
     await operator.delete('/catenary/users/ann')
     await eventually('ann has gone', () => users.find('ann') === null)
   })

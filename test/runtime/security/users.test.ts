@@ -21,8 +21,8 @@ const userJson = async (password: string, ...grants: string[]) => {
   })
 }
 
-describe('a stored password', () => {
-  test('is a record of SCRAM-SHA-256, as RFC 5802 §3 makes it', async () => {
+describe('a stored user', () => {
+  test('has a password record of SCRAM-SHA-256, as RFC 5802 §3 makes it', async () => {
     const record = await newPasswordRecord('pencil', FEW_ITERATIONS)
     const salted = pbkdf2Sync('pencil', record.salt, FEW_ITERATIONS, 32, 'sha256')
     const hmac = (text: string) => createHmac('sha256', salted).update(text).digest()
@@ -42,7 +42,7 @@ describe('a stored password', () => {
 
   test('a malformed znode gives no user, and does not throw', async () => {
     const good = JSON.parse(await userJson('x', 'read:')) as Record<string, unknown>
-    for (const wrong of [
+    for (const invalidField of [
       { grants: 'read:' },
       { grants: ['read'] },
       { grants: [7] },
@@ -57,11 +57,15 @@ describe('a stored password', () => {
       { storedKey: 'AAAA' },
       { serverKey: null },
     ])
-      expect(userFromJson(JSON.stringify({ ...good, ...wrong })), JSON.stringify(wrong).slice(0, 80)).toBe(
-        null,
-      )
+      expect(
+        userFromJson(JSON.stringify({ ...good, ...invalidField })),
+        JSON.stringify(invalidField).slice(0, 80),
+      ).toBe(null)
     for (const text of ['', 'null', '[]', '7', '{', '{}', '"ann"', '\0'])
       expect(userFromJson(text)).toBe(null)
+  })
+
+  test('a user name must be short, plain and not reserved', () => {
     expect(whyInvalidUserName('member')).toMatch(/servers/)
     for (const name of ['', '..', 'a/b', 'a b', '-a', 'ä', 'x'.repeat(65)])
       expect(whyInvalidUserName(name)).not.toBe(null)
@@ -80,14 +84,18 @@ describe('changes of a user who is logged in', () => {
     const may = (role: 'read' | 'write') => hasRoleOnPrefix(ann, role, asKey('a/1'))
     expect(may('read')).toBe(true)
     expect(may('write')).toBe(false)
+
     users.learn('ann', JSON.stringify({ ...JSON.parse(first), grants: ['write:a/'] }))
     expect(users.find('ann')?.principal).toBe(ann)
     expect(may('write')).toBe(true)
+
     users.learn('ann', await userJson('two', 'write:a/'))
     expect(users.find('ann')?.principal).not.toBe(ann)
     expect(may('read')).toBe(false)
+
     users.learn('ann', 'garbage')
     expect(users.find('ann')).toBe(null)
+
     users.learn('member', first)
     expect(users.list()).toEqual([])
     expect(changes).toEqual(['ann grants', 'ann gone', 'ann gone'])
@@ -103,8 +111,8 @@ describe('changes of a user who is logged in', () => {
     const owner = ownerAfter(first)
     expect(ownerAfter(JSON.stringify({ ...JSON.parse(first), grants: ['write:a/'] }))).toBe(owner)
     // The user is removed, and then added again with the same password.
-    const again = await userJson('one', 'read:a/')
-    expect(ownerAfter(again)).not.toBe(owner)
-    expect(ownerAfter(first, again)).toBe(ownerAfter(again))
+    const recreated = await userJson('one', 'read:a/')
+    expect(ownerAfter(recreated)).not.toBe(owner)
+    expect(ownerAfter(first, recreated)).toBe(ownerAfter(recreated))
   })
 })

@@ -19,7 +19,11 @@ const unexpected = (error: unknown) => {
   throw error
 }
 
-test('only one slow background step runs in each iteration, and the chains take turns', async () => {
+const STEP_MS = 20
+const EXPIRED_KEYS = ['a', 'b'].map(asKey)
+
+/** Starts a server whose stores begin with `EXPIRED_KEYS`. Deleting one takes `STEP_MS` on a fake clock. */
+function startServerWithSlowExpiry() {
   const environment = environmentWithoutDisk(unexpected)
   let nowMs = 1000
   /** The chains that did a step of background work, in each iteration of the event loop. */
@@ -45,19 +49,20 @@ test('only one slow background step runs in each iteration, and the chains take 
         }),
       openStore: (chain, events) => {
         const store = environment.openStore(chain, events)
-        for (const key of ['a', 'b'].map(asKey))
+        for (const key of EXPIRED_KEYS)
           store.putSnapshotItem({
             key,
             value: new Uint8Array(1),
             version: NO_SEQ,
             expiresAtWallMs: asMillis(1),
           })
+
         const expired = store.expired.bind(store)
         store.expired = (wallMs, limit, from) => {
           const due = expired(wallMs, limit, from)
           // Do not count a call that only checks whether there is work, or that finds none.
           if (limit === 1 || due.length === 0) return due
-          nowMs += 20
+          nowMs += STEP_MS
           steps.at(-1)?.push(chain)
           return due
         }
@@ -67,6 +72,11 @@ test('only one slow background step runs in each iteration, and the chains take 
   )
   const sender = { toServer: () => {}, toClient: () => true, flush: () => {}, setAddress: () => {} }
   server.listen({ ...sender, close: () => Promise.resolve() }, null)
+  return { server, steps }
+}
+
+test('only one slow background step runs in each iteration, and the chains take turns', async () => {
+  const { server, steps } = startServerWithSlowExpiry()
   const members = [{ server: n1, incarnation, serving: true, leaving: false }]
   const chains = ['c0', 'c1', 'c2'].map(asChainId)
   await Promise.all(
@@ -74,8 +84,8 @@ test('only one slow background step runs in each iteration, and the chains take 
       server.learnConfig({ chain, epoch: asEpoch(1), members, joining: null, slots: [[i, i]] }),
     ),
   )
-  // Each of the three chains has two expired keys, and deletes one in each step.
-  await expect.poll(() => steps.flat().length).toBe(6)
+
+  await expect.poll(() => steps.flat().length).toBe(chains.length * EXPIRED_KEYS.length)
   await server.stop()
   expect(steps.filter((made) => made.length > 0)).toEqual([...chains, ...chains].map((chain) => [chain]))
 })

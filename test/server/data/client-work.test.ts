@@ -1,5 +1,5 @@
 /**
- * Requests of our own (native) protocol must share the event loop fairly, even if they are queued and run
+ * Requests of the native protocol must share the event loop fairly, even if they are queued and run
  * later. These tests count units of work, not time.
  */
 
@@ -14,6 +14,7 @@ import { CRAQ } from '../../support/protocols.ts'
 import { environmentWithoutDisk } from '../../support/solo-server.ts'
 
 const [id, chain, key, incarnation] = [asServerId('n1'), asChainId('c0'), asKey('k'), asIncarnation(1)]
+const ITERATIONS_MAX = 200
 const SCRIPT_MS = 70
 const unexpected = (error: unknown) => {
   throw error
@@ -40,15 +41,15 @@ const numbers = (count: number) => Array.from({ length: count }, (_, i) => i)
 const oneInEach = (count: number) => numbers(count).map((i) => [i])
 
 /**
- * Starts a chain of one server. On its fake clock, each script (program) runs for the maximum time that a
+ * Starts a chain of one server. On its fake clock, each script runs for the maximum time that a
  * script may take.
  */
 async function startServer() {
   const clock = { ms: 1000, nowMs: () => clock.ms, wallMs: 0, wokeAtMs: Number.NEGATIVE_INFINITY }
-  const ends: (() => void)[] = []
+  const iterationEnds: (() => void)[] = []
   const ran: number[] = []
-  const heard: [string, ServerToClientMessage['type']][] = []
-  const links: string[] = []
+  const replies: { to: string; type: ServerToClientMessage['type'] }[] = []
+  const linkEvents: string[] = []
   const server = new DataServer(
     {
       id,
@@ -60,18 +61,21 @@ async function startServer() {
       onStorageFailed: unexpected,
       programRunner: ({ payload }) => {
         clock.ms += SCRIPT_MS
-        ran.push(payload[0] ?? -1)
+        ran.push(payload[0] ?? expect.fail('the script is empty'))
         return { writes: [], reply: new Uint8Array(0) }
       },
     },
-    { ...environmentWithoutDisk(unexpected), clock, atIterationEnd: (end) => ends.push(end) },
+    { ...environmentWithoutDisk(unexpected), clock, atIterationEnd: (end) => iterationEnds.push(end) },
   )
   onTestFinished(() => server.stop())
   server.listen(
     {
-      toClient: (to, messages) => messages.every(({ type }) => heard.push([to, type])),
-      setPaused: (client, isPaused) => links.push(`${client} ${isPaused ? 'paused' : 'resumed'}`),
-      refuse: (client) => links.push(`${client} refused`),
+      toClient: (to, messages) => {
+        for (const { type } of messages) replies.push({ to, type })
+        return true
+      },
+      setPaused: (client, isPaused) => linkEvents.push(`${client} ${isPaused ? 'paused' : 'resumed'}`),
+      refuse: (client) => linkEvents.push(`${client} refused`),
       toServer() {},
       flush() {},
       setAddress() {},
@@ -80,25 +84,27 @@ async function startServer() {
     null,
   )
   server.renewLease(Number.MAX_SAFE_INTEGER)
+
   const members = [{ server: id, incarnation, serving: true, leaving: false }]
   const configure = (epoch: number, more: object = {}) =>
     server.learnConfig({ chain, epoch: asEpoch(epoch), members, joining: null, slots: [[0, 16383]], ...more })
-  /** Ends one iteration of the event loop. @returns the programs that have run in it. */
+  /** Ends one iteration of the event loop. @returns the scripts that have run in it. */
   const iterate = () => {
-    for (const end of ends.splice(0)) end()
+    for (const end of iterationEnds.splice(0)) end()
     return ran.splice(0)
   }
   const iterateToEnd = () =>
-    numbers(200)
+    numbers(ITERATIONS_MAX)
       .map(iterate)
       .filter(({ length }) => length > 0)
   const send = (client: string, messages: readonly ClientToServerMessage[]) => {
     for (const payload of encodeClientPayloads(messages))
       server.incoming.onPayload(client, payload, UNRESTRICTED_PRINCIPAL)
   }
+
   await configure(1)
   iterate()
-  return { server, configure, send, iterate, iterateToEnd, heard, links }
+  return { server, configure, send, iterate, iterateToEnd, replies, linkEvents }
 }
 
 test('30 scripts in one frame run one in each iteration, in their order', async () => {
@@ -117,7 +123,7 @@ test('30 scripts of 30 clients run one in each iteration', async () => {
 })
 
 test('another client is answered before the next script runs', async () => {
-  const { send, iterate, heard } = await startServer()
+  const { send, iterate, replies } = await startServer()
   send('b', [{ type: 'map-request', call: 0 }])
   send('a', numbers(30).map(readRequest))
   expect(iterate()).toEqual([0])
@@ -125,7 +131,7 @@ test('another client is answered before the next script runs', async () => {
     { type: 'read', call: 1, chain, command: { type: 'get', keys: [key] }, options: STRONG_READ_OPTIONS },
   ])
   expect(iterate()).toEqual([])
-  expect(heard.at(-1)).toEqual(['b', 'read-reply'])
+  expect(replies.at(-1)).toEqual({ to: 'b', type: 'read-reply' })
 })
 
 test('reads that have waited for one barrier are not answered all at once', async () => {
@@ -136,13 +142,13 @@ test('reads that have waited for one barrier are not answered all at once', asyn
 })
 
 test('a read that waits for the scheduler is not answered by a replica that is no longer a member', async () => {
-  const { server, send, iterate, iterateToEnd, heard } = await startServer()
+  const { server, send, iterate, iterateToEnd, replies } = await startServer()
   server.dropLease()
   send('a', numbers(3).map(readRequest))
   expect([iterate(), iterate()].flat()).toEqual([0])
   server.loseSession()
   expect(iterateToEnd()).toEqual([])
-  expect(heard.map(([, type]) => type)).toEqual(['read-reply', 'failed', 'failed'])
+  expect(replies.map(({ type }) => type)).toEqual(['read-reply', 'failed', 'failed'])
 })
 
 test('writes that a new epoch releases run one at a time, and before newer ones', async () => {
@@ -160,19 +166,19 @@ test('writes that a new epoch releases run one at a time, and before newer ones'
 })
 
 test('a client with many waiting requests is not read until they have run', async () => {
-  const { send, iterateToEnd, links } = await startServer()
+  const { send, iterateToEnd, linkEvents } = await startServer()
   for (const call of numbers(10)) send('a', [writeRequest(call, 64 * 1024)])
-  expect(links).toEqual(['a paused'])
+  expect(linkEvents).toEqual(['a paused'])
   expect(iterateToEnd()).toEqual(oneInEach(10))
-  expect(links).toEqual(['a paused', 'a resumed'])
+  expect(linkEvents).toEqual(['a paused', 'a resumed'])
 })
 
 test('if a client cannot be held back, its link is broken before its requests fill the memory', async () => {
-  const { server, send, iterateToEnd, links } = await startServer()
+  const { server, send, iterateToEnd, linkEvents } = await startServer()
   send('a', [writeRequest(0)])
   send('b', [writeRequest(1)])
   const [payload = new Uint8Array(0)] = encodeClientPayloads([writeRequest(2, 8 * 1024 * 1024)])
   for (const _ of numbers(32)) server.incoming.onPayload('a', payload, UNRESTRICTED_PRINCIPAL)
-  expect(links).toContain('a refused')
+  expect(linkEvents).toContain('a refused')
   expect(iterateToEnd()).toEqual(oneInEach(2))
 })

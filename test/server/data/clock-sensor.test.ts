@@ -6,6 +6,7 @@ import { expect, test } from 'vitest'
 import { type ClockSample, WallClockSensor } from '../../../server/data/health/clock-sensor.ts'
 
 const TRUE_START_MS = 1_700_000_000_000
+const HOUR_MS = 3_600_000
 const YEAR_MS = 365 * 86_400_000
 /** An outvoted clock is not trusted, so it reports this as the time since which it is trusted. */
 const OUTVOTED = Number.POSITIVE_INFINITY
@@ -19,74 +20,74 @@ function start(errorMs = 0) {
   return {
     sensor,
     /** Takes new samples: the error of each other clock, and since when it is trusted. */
-    hear(...clocks: [number, number][]) {
+    sampleClocks(...clocks: { errorMs: number; trustedSinceMs: number }[]) {
       nowMs += 400
-      others = clocks.map(([ms, trustedSinceMs]) => ({
-        leadMs: TRUE_START_MS + ms,
-        trustedSinceMs,
+      others = clocks.map((clock) => ({
+        leadMs: TRUE_START_MS + clock.errorMs,
+        trustedSinceMs: clock.trustedSinceMs,
         atMs: nowMs,
       }))
       sensor.vote(nowMs, TRUE_START_MS + nowMs + errorMs)
     },
-    set(ms: number) {
+    setClockError(ms: number) {
       errorMs = ms
     },
     /** Returns the error of the time by which keys expire. */
-    usedError: () => sensor.agreedWallMs(nowMs, TRUE_START_MS + nowMs + errorMs) - TRUE_START_MS - nowMs,
+    agreedErrorMs: () => sensor.agreedWallMs(nowMs, TRUE_START_MS + nowMs + errorMs) - TRUE_START_MS - nowMs,
   }
 }
 
 test('a majority outvotes the oldest clock, and a minority does not', () => {
-  const wrong = start(YEAR_MS)
-  wrong.hear([0, 100], [0, 200])
-  expect(wrong.usedError()).toBe(0)
-  expect(wrong.sensor.isProvenWrong).toBe(true)
-  const right = start()
-  right.hear([YEAR_MS, -5_000], [0, 200])
-  expect(right.usedError()).toBe(0)
-  expect(right.sensor.isProvenWrong).toBe(false)
+  const yearAhead = start(YEAR_MS)
+  yearAhead.sampleClocks({ errorMs: 0, trustedSinceMs: 100 }, { errorMs: 0, trustedSinceMs: 200 })
+  expect(yearAhead.agreedErrorMs()).toBe(0)
+  expect(yearAhead.sensor.isProvenWrong).toBe(true)
+  const accurate = start()
+  accurate.sampleClocks({ errorMs: YEAR_MS, trustedSinceMs: -5_000 }, { errorMs: 0, trustedSinceMs: 200 })
+  expect(accurate.agreedErrorMs()).toBe(0)
+  expect(accurate.sensor.isProvenWrong).toBe(false)
 })
 
 test('of two clocks the older one is right, unless it was outvoted', () => {
   const server = start()
-  server.hear([YEAR_MS, OUTVOTED])
-  expect(server.usedError()).toBe(0)
-  server.hear([YEAR_MS, -5_000])
-  expect(server.usedError()).toBe(YEAR_MS)
+  server.sampleClocks({ errorMs: YEAR_MS, trustedSinceMs: OUTVOTED })
+  expect(server.agreedErrorMs()).toBe(0)
+  server.sampleClocks({ errorMs: YEAR_MS, trustedSinceMs: -5_000 })
+  expect(server.agreedErrorMs()).toBe(YEAR_MS)
 })
 
 test('a jump is ignored at once, and reported when a newer sample confirms it', () => {
   const server = start()
-  server.hear([0, 100])
-  server.set(YEAR_MS)
-  expect(server.usedError()).toBe(0)
+  server.sampleClocks({ errorMs: 0, trustedSinceMs: 100 })
+  server.setClockError(YEAR_MS)
+  expect(server.agreedErrorMs()).toBe(0)
   expect(server.sensor.isProvenWrong).toBe(false)
-  server.hear([0, 100])
+  server.sampleClocks({ errorMs: 0, trustedSinceMs: 100 })
   expect(server.sensor.isProvenWrong).toBe(true)
 })
 
 test('a server that is left alone keeps the time of the others until its clock is set', () => {
   const server = start(YEAR_MS)
-  server.hear([0, -100])
-  server.hear()
-  expect(server.usedError()).toBe(0)
-  server.set(3_600_000)
-  expect(server.usedError()).toBe(3_600_000)
+  server.sampleClocks({ errorMs: 0, trustedSinceMs: -100 })
+  server.sampleClocks()
+  expect(server.agreedErrorMs()).toBe(0)
+  server.setClockError(HOUR_MS)
+  expect(server.agreedErrorMs()).toBe(HOUR_MS)
 })
 
 test('a server that wakes up alone does not keep the time from before', () => {
   const server = start()
-  server.hear([0, 100])
-  server.set(3_600_000)
-  server.usedError()
-  server.hear()
-  expect(server.usedError()).toBe(3_600_000)
+  server.sampleClocks({ errorMs: 0, trustedSinceMs: 100 })
+  server.setClockError(HOUR_MS)
+  server.agreedErrorMs() // reading the time makes the sensor notice the jump
+  server.sampleClocks()
+  expect(server.agreedErrorMs()).toBe(HOUR_MS)
 })
 
 test('the verdict on a clock near the limit does not flap', () => {
   const server = start()
   const isWrongAtOffset = (ms: number) => {
-    server.hear([ms, -100], [ms, -100])
+    server.sampleClocks({ errorMs: ms, trustedSinceMs: -100 }, { errorMs: ms, trustedSinceMs: -100 })
     return server.sensor.isProvenWrong
   }
   // A clock counts as wrong above an offset of 30 seconds, and as right again only within 15 seconds.

@@ -8,14 +8,17 @@ import type { StoreFileUsage } from '../../../storage/durable-store.ts'
 const MIB = 1024 * 1024
 const SECONDS_PER_DAY = 86_400
 
-const usageInMib = (file: number, used: number, peak: number): StoreFileUsage => ({
+const usageInMib = ({ file, used, peak }: Record<'file' | 'used' | 'peak', number>): StoreFileUsage => ({
   fileBytes: file * MIB,
   usedBytes: used * MIB,
   peakUsedBytes: peak * MIB,
 })
 
 /** Returns the seconds of one day at which a store is compacted. */
-function compactions(sizeAt: (second: number) => StoreFileUsage, outcome = 'done'): number[] {
+function compactions(
+  sizeAt: (second: number) => StoreFileUsage,
+  outcome: 'done' | 'failed' = 'done',
+): number[] {
   const policy = new CompactionPolicy()
   const seconds: number[] = []
   for (let second = 0; second < SECONDS_PER_DAY; second += 5) {
@@ -28,33 +31,41 @@ function compactions(sizeAt: (second: number) => StoreFileUsage, outcome = 'done
 }
 
 test('a file that is small, or mostly used, is left alone', () => {
-  expect(compactions(() => usageInMib(15, 0, 15))).toEqual([])
-  expect(compactions(() => usageInMib(600, 300, 600))).toEqual([])
+  expect(compactions(() => usageInMib({ file: 15, used: 0, peak: 15 }))).toEqual([])
+  expect(compactions(() => usageInMib({ file: 600, used: 300, peak: 600 }))).toEqual([])
 })
 
 test('a file is compacted ten seconds after the deletions have ended', () => {
   // The data shrinks by 10 MiB in each second, until second 40.
-  expect(compactions((second) => usageInMib(600, Math.max(100, 500 - 10 * second), 500))[0]).toBe(50)
+  expect(
+    compactions((second) => usageInMib({ file: 600, used: Math.max(100, 500 - 10 * second), peak: 500 }))[0],
+  ).toBe(50)
 })
 
 test('a file whose free pages come back through overwrites is compacted ever more rarely', () => {
   // The first wait is 600 seconds, and it doubles each time. Each begins at the next check, 5 seconds later.
-  expect(compactions(() => usageInMib(200, 60, 61))).toEqual([600, 1805, 4210, 9015, 18_620, 37_825, 76_230])
+  expect(compactions(() => usageInMib({ file: 200, used: 60, peak: 61 }))).toEqual([
+    600, 1805, 4210, 9015, 18_620, 37_825, 76_230,
+  ])
 })
 
 test('after failures, the waits grow up to an hour', () => {
-  const seconds = compactions(() => usageInMib(600, 100, 500), 'failed')
+  const seconds = compactions(() => usageInMib({ file: 600, used: 100, peak: 500 }), 'failed')
   // The first attempt comes after 10 seconds. The waits then double from 60 seconds up to 3,600.
   expect(seconds.slice(0, 9)).toEqual([10, 70, 190, 430, 910, 1870, 3790, 7390, 10_990])
 })
 
 test('a copy must leave the reserve of the disk, unless it is small', () => {
-  const check = (free: number, used: number, copied: number) => () =>
-    checkDiskRoomForCompaction(
-      { freeBytes: free * MIB, reserveBytes: 64 * MIB },
-      { usedBytes: used * MIB, copiedBytes: copied * MIB },
-    )
-  expect(check(150, 100, 0)).toThrow('the copy needs 164.0 MiB on the disk, and 150.0 MiB are free')
-  expect(check(150, 100, 50)).not.toThrow()
-  expect(check(10, 2, 0)).not.toThrow()
+  const check =
+    ({ free, used, copied }: Record<'free' | 'used' | 'copied', number>) =>
+    () =>
+      checkDiskRoomForCompaction(
+        { freeBytes: free * MIB, reserveBytes: 64 * MIB },
+        { usedBytes: used * MIB, copiedBytes: copied * MIB },
+      )
+  expect(check({ free: 150, used: 100, copied: 0 })).toThrow(
+    'the copy needs 164.0 MiB on the disk, and 150.0 MiB are free',
+  )
+  expect(check({ free: 150, used: 100, copied: 50 })).not.toThrow()
+  expect(check({ free: 10, used: 2, copied: 0 })).not.toThrow()
 })

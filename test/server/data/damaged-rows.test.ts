@@ -8,6 +8,8 @@ import { RedisWire } from '../../support/redis-wire.ts'
 import { startSoloServer } from '../../support/solo-server.ts'
 
 const CHAIN = asChainId('c0')
+const FIELD_COUNT = 300
+const NAMES_AND_VALUES = Array.from({ length: 2 * FIELD_COUNT }, (_, i) => `field ${i}`)
 const DAMAGED = /^-ERR a row that this request needs is damaged on n1/
 
 class Store extends DamageableStore {
@@ -55,9 +57,11 @@ test('commands, transactions and scripts that need a damaged row fail as a whole
     ['EVAL_RO', `pcall(redis.pcall, 'GET', 'balance'); return 'went on'`, '1', 'balance'],
   ])
     expect(await redis.ask(...words), words[0]).toMatch(DAMAGED)
+
   for (const words of [['MULTI'], ['SET', 'other', 'x'], ['INCR', 'balance']]) await redis.ask(...words)
   expect(await redis.ask('EXEC')).toContain('is damaged on n1')
   expect(await redis.ask('SCAN', '0')).toContain('is damaged on n1')
+
   expect(await redis.ask('EXISTS', 'other')).toBe(':0\r\n')
   expect(await redis.ask('EVAL', `return redis.call('INCR', 'count')`, '1', 'count')).toBe(':1\r\n')
   expect(server.status()).toMatchObject({
@@ -68,7 +72,7 @@ test('commands, transactions and scripts that need a damaged row fail as a whole
 
 test('a plain SET heals a damaged key, also in a store that has collections', async () => {
   const { redis, damage, server } = await start()
-  await redis.ask('HSET', 'hash', ...Array.from({ length: 600 }, (_, i) => `field ${i}`))
+  await redis.ask('HSET', 'hash', ...NAMES_AND_VALUES)
   damage('balance')
   expect(await redis.ask('SET', 'balance', '7')).toBe('+OK\r\n')
   expect(await redis.ask('GET', 'balance')).toBe('$1\r\n7\r\n')
@@ -82,21 +86,23 @@ test('a SET of a hash whose root is lost leaves none of its fields behind', asyn
     server.hosted(CHAIN)?.store.catchUp()
     return store.keysToDamage('item').filter((key) => key.includes('field'))
   }
-  for (const key of ['hash', 'hash2'])
-    await redis.ask('HSET', key, ...Array.from({ length: 600 }, (_, i) => `field ${i}`))
+  for (const key of ['hash', 'hash2']) await redis.ask('HSET', key, ...NAMES_AND_VALUES)
   damage('hash')
-  damage(storedKeys().find((key) => !key.includes('hash2')) ?? '')
+  damage(storedKeys().find((key) => !key.includes('hash2')) ?? expect.fail('no such field is stored'))
   expect(await redis.ask('SET', 'hash', 'plain')).toBe('+OK\r\n')
-  // Only the 300 fields of hash2 remain. Its 600 arguments were pairs of a name and a value.
-  await expect.poll(() => storedKeys().length).toBe(300)
+  // Only the fields of hash2 remain.
+  await expect.poll(() => storedKeys().length).toBe(FIELD_COUNT)
   expect(await redis.ask('HGET', 'hash2', 'field 2')).toBe('$7\r\nfield 3\r\n')
 })
 
 test('a damaged field fails the reads that need it, and the cleanup of its hash stops nothing else', async () => {
   const { redis, damage, store, server } = await start()
-  await redis.ask('HSET', 'hash', ...Array.from({ length: 600 }, (_, i) => `field ${i}`))
+  await redis.ask('HSET', 'hash', ...NAMES_AND_VALUES)
   server.hosted(CHAIN)?.store.catchUp()
-  damage(store.keysToDamage('item').find((key) => key.endsWith('field 0')) ?? '')
+  damage(
+    store.keysToDamage('item').find((key) => key.endsWith('field 0')) ??
+      expect.fail('no such field is stored'),
+  )
   expect(await redis.ask('HGETALL', 'hash')).toMatch(DAMAGED)
   expect(await redis.ask('HGET', 'hash', 'field 2')).toBe('$7\r\nfield 3\r\n')
   expect(await redis.ask('DEL', 'hash')).toBe(':1\r\n')

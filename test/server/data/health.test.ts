@@ -21,8 +21,13 @@ class Link {
     this.roundTripMs = roundTripMs
   }
 
+  /** Returns whether the sensor wants to dial again. */
+  breakConnection({ isRefused = false, afterMs = 0 } = {}): boolean {
+    return this.sensor.onDown(isRefused, this.nowMs + afterMs)
+  }
+
   /** Runs for some ticks, and returns each state that was reported after one. */
-  run(ticks: number, stepMs = 100): Set<string | undefined> {
+  runTicks(ticks: number, stepMs = 100): Set<string | undefined> {
     const states = new Set<string | undefined>()
     for (let i = 0; i < ticks; i++) {
       this.nowMs += stepMs
@@ -39,7 +44,7 @@ class Link {
 
 function warmedUpLink(roundTripMs = 1): Link {
   const link = new Link(roundTripMs)
-  expect(link.run(60)).toEqual(new Set([undefined, 'answers']))
+  expect(link.runTicks(60)).toEqual(new Set([undefined, 'answers']))
   return link
 }
 
@@ -48,10 +53,10 @@ describe('a link', () => {
     const link = warmedUpLink()
     link.roundTripMs = null
     link.sensor.onHeard()
-    expect(link.run(5)).toEqual(new Set(['answers']))
-    expect(link.run(1)).toEqual(new Set(['silent']))
+    expect(link.runTicks(5)).toEqual(new Set(['answers']))
+    expect(link.runTicks(1)).toEqual(new Set(['silent']))
     link.sensor.onHeard()
-    expect(link.run(1)).toEqual(new Set(['answers']))
+    expect(link.runTicks(1)).toEqual(new Set(['answers']))
   })
 
   test('to a far server is never silent', () => {
@@ -63,31 +68,33 @@ describe('a link', () => {
     link.roundTripMs = null
     for (let i = 0; i < 50; i++) {
       link.sensor.onHeard()
-      expect(link.run(1)).toEqual(new Set(['answers']))
+      expect(link.runTicks(1)).toEqual(new Set(['answers']))
     }
   })
 
   test('is not silent at the first tick after a pause, which runs before the answer is read', () => {
     const link = warmedUpLink()
-    link.run(2, 400)
+    link.runTicks(2, 400)
     link.roundTripMs = null
-    link.run(1, 400)
+    link.runTicks(1, 400)
     link.nowMs += 60_000
-    expect(link.run(1, 400)).toEqual(new Set(['answers']))
+    expect(link.runTicks(1, 400)).toEqual(new Set(['answers']))
   })
 
   test('shows a lasting delay, but neither a spike nor the queue of bulk data', () => {
     const link = warmedUpLink()
     link.roundTripMs = 300
-    link.run(3)
+    link.runTicks(3)
     link.roundTripMs = 1
-    link.run(5)
+    link.runTicks(5)
     expect(link.sensor.health?.roundTripMs).toBe(1)
+
     Object.assign(link, { roundTripMs: 200, wasQueued: true })
-    link.run(30)
+    link.runTicks(30)
     expect(link.sensor.health?.roundTripMs).toBe(1)
+
     link.wasQueued = false
-    link.run(15)
+    link.runTicks(15)
     expect(link.sensor.health).toMatchObject({ state: 'answers', roundTripMs: 200, shortestMs: 1 })
   })
 
@@ -95,7 +102,7 @@ describe('a link', () => {
     const link = warmedUpLink()
     const jitters = [300, 1, 200, 1].map((roundTripMs) => {
       link.roundTripMs = roundTripMs
-      link.run(12)
+      link.runTicks(12)
       return link.sensor.health?.jitterMs
     })
     // The jitter is the smaller spike of 200 ms, less the usual round trip of 1 ms.
@@ -104,18 +111,19 @@ describe('a link', () => {
 
   test('that breaks is dialled again a few times, and late bytes do not clear a refused connection', () => {
     const link = warmedUpLink()
-    // `onDown` takes whether the connection was refused, and returns whether to dial again.
-    expect([1, 2, 3, 4].map(() => link.sensor.onDown(false, link.nowMs))).toEqual([true, true, true, false])
-    link.sensor.onDown(true, link.nowMs + 1)
+    const dialsAgain = Array.from({ length: 4 }, () => link.breakConnection())
+    expect(dialsAgain).toEqual([true, true, true, false])
+
+    link.breakConnection({ isRefused: true, afterMs: 1 })
     link.roundTripMs = null
     link.sensor.onHeard()
-    expect(link.run(20)).toEqual(new Set(['refuses']))
+    expect(link.runTicks(20)).toEqual(new Set(['refuses']))
   })
 
   test('a refusal is no evidence against an incarnation that has never answered', () => {
-    const { sensor } = new Link(1)
-    sensor.onDown(true, 0)
-    expect(sensor.health).toBeNull()
+    const link = new Link(1)
+    link.breakConnection({ isRefused: true })
+    expect(link.sensor.health).toBeNull()
   })
 })
 
@@ -124,9 +132,7 @@ describe('a disk', () => {
   function probesIn(
     ticks: number,
     disk: DiskHealthSensor,
-    syncMs: number,
-    isSpare = false,
-    isWriting = false,
+    { syncMs = 1, isSpare = false, isWriting = false } = {},
   ) {
     let probes = 0
     for (let i = 0; i < ticks; i++) {
@@ -138,30 +144,30 @@ describe('a disk', () => {
   }
 
   test('of a healthy idle member is never probed, and that of a spare twice a minute', () => {
-    expect(probesIn(600, new DiskHealthSensor(), 1)).toBe(0)
-    expect(probesIn(600, new DiskHealthSensor(), 1, true)).toBe(2)
+    expect(probesIn(600, new DiskHealthSensor())).toBe(0)
+    expect(probesIn(600, new DiskHealthSensor(), { isSpare: true })).toBe(2)
   })
 
   test('is probed while a store is written for long', () => {
-    expect(probesIn(30, new DiskHealthSensor(), 1, false, true)).toBe(3)
+    expect(probesIn(30, new DiskHealthSensor(), { isWriting: true })).toBe(3)
   })
 
   test('ignores a spike, shows lasting slowness, and is probed until it is quick', () => {
     const disk = new DiskHealthSensor()
     disk.onSync()(900)
-    expect(probesIn(100, disk, 1)).toBe(1)
+    expect(probesIn(100, disk)).toBe(1)
     expect(disk.syncMs).toBe(0)
     disk.onSync()(200)
-    probesIn(100, disk, 200)
+    probesIn(100, disk, { syncMs: 200 })
     expect(disk.syncMs).toBe(200)
-    expect(probesIn(100, disk, 1)).toBe(4)
+    expect(probesIn(100, disk)).toBe(4)
     expect(disk.syncMs).toBe(1)
   })
 
   test('shows the age of a running sync, and begins no second one', () => {
     const disk = new DiskHealthSensor()
     const onEnded = disk.onSync()
-    expect(probesIn(21, disk, 1, true)).toBe(0)
+    expect(probesIn(21, disk, { isSpare: true })).toBe(0)
     expect(disk.runningMs).toBe(2000)
     expect(disk.syncMs).toBe(2000)
     onEnded(2000)

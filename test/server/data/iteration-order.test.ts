@@ -19,12 +19,9 @@ const unexpected = (error: unknown) => {
   throw error
 }
 
-/**
- * Returns the actions of the head of a two-member chain during one iteration of its event loop. In that
- * iteration it connects, receives a write and forwards it.
- */
-async function iterationOf(fsync: FsyncPolicy): Promise<string[]> {
-  const did: string[] = []
+/** Starts n1, which records what it stores and sends. The caller ends each iteration of its event loop. */
+function startRecordingServer(fsync: FsyncPolicy) {
+  const actions: string[] = []
   const ends: (() => void)[] = []
   const environment = environmentWithoutDisk(unexpected)
   const server = new DataServer(
@@ -45,14 +42,14 @@ async function iterationOf(fsync: FsyncPolicy): Promise<string[]> {
         configurations: [],
         learn: ({ epoch }, onStored) =>
           queueMicrotask(() => {
-            did.push(`remember epoch ${epoch}`)
+            actions.push(`remember epoch ${epoch}`)
             onStored()
           }),
       },
       openWal: (events) => {
         const { wal, ...rest } = environment.openWal(events)
         const write = () => {
-          did.push('write the log')
+          actions.push('write the log')
           wal.write()
         }
         return { wal: { ...wal, write }, ...rest }
@@ -61,14 +58,26 @@ async function iterationOf(fsync: FsyncPolicy): Promise<string[]> {
   )
   server.listen(
     {
-      toServer: (to, items) => did.push(...items.map(({ message }) => `${message.type} to ${to}`)),
+      toServer: (to, items) => actions.push(...items.map(({ message }) => `${message.type} to ${to}`)),
       toClient: () => true,
-      flush: () => did.push('send'),
+      flush: () => actions.push('send'),
       setAddress: () => {},
       close: () => Promise.resolve(),
     },
     null,
   )
+  const endIteration = () => {
+    for (const end of ends.splice(0)) end()
+  }
+  return { server, actions, endIteration }
+}
+
+/**
+ * Returns the actions of the head of a two-member chain during one iteration of its event loop. In that
+ * iteration it connects, receives a write and forwards it.
+ */
+async function actionsInOneIteration(fsync: FsyncPolicy): Promise<string[]> {
+  const { server, actions, endIteration } = startRecordingServer(fsync)
   server.renewLease(Number.MAX_SAFE_INTEGER)
   server.learnServer({
     server: n2,
@@ -81,6 +90,7 @@ async function iterationOf(fsync: FsyncPolicy): Promise<string[]> {
     holds: {},
     draining: false,
   })
+
   const obeyed = server.learnConfig({
     chain: c0,
     epoch: asEpoch(3),
@@ -88,30 +98,32 @@ async function iterationOf(fsync: FsyncPolicy): Promise<string[]> {
     joining: null,
     slots: [[0, 16383]],
   })
-  const none = { epoch: asEpoch(0), seq: NO_SEQ }
+
+  const emptyLog = { epoch: asEpoch(0), seq: NO_SEQ }
   const message: ChainMessage = {
     type: 'link-request',
     epoch: asEpoch(3),
     incarnation: asIncarnation(1),
     attempt: 1,
-    last: none,
-    commit: none,
+    last: emptyLog,
+    commit: emptyLog,
     transfer: 0,
   }
   server.incoming.onBatch(n2, { type: 'chain', items: [{ chain: c0, message }] })
   // The neighbour's message has waited behind the configuration, which is not on the disk yet.
   expect(server.hosted(c0)).toBeNull()
   await obeyed
+
   const key = asKey('k')
-  server.local.write(c0, { type: 'increment', key, by: 1 }, () => did.push('answer'))
-  for (const end of ends.splice(0)) end()
-  const iteration = [...did]
+  server.local.write(c0, { type: 'increment', key, by: 1 }, () => actions.push('answer'))
+  endIteration()
+  const iteration = [...actions]
   await server.stop()
   return iteration
 }
 
 test('StoredBeforeObeyed: the successor hears of entries before the fdatasync for them begins', async () => {
-  expect(await iterationOf('sync')).toEqual([
+  expect(await actionsInOneIteration('sync')).toEqual([
     'remember epoch 3',
     'link-accept to n2',
     'append to n2',
@@ -121,5 +133,5 @@ test('StoredBeforeObeyed: the successor hears of entries before the fdatasync fo
 })
 
 test('without fdatasync, the log is written before any message reports it as written', async () => {
-  expect((await iterationOf('never')).slice(0, 2)).toEqual(['remember epoch 3', 'write the log'])
+  expect((await actionsInOneIteration('never')).slice(0, 2)).toEqual(['remember epoch 3', 'write the log'])
 })

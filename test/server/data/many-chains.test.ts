@@ -28,7 +28,7 @@ const MIB = 1024 * 1024
 /** All size limits are 64 times smaller than in real servers. */
 const SCALE = 64
 
-test('24 chains of three servers take three of the largest values each', async () => {
+test('24 chains of three servers take 400 of the largest values at once, and no link breaks', async () => {
   const servers = await start({
     servers: 3,
     chains: 24,

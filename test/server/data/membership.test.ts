@@ -20,7 +20,7 @@ useCountedTime()
  * Creates only the part of a data server that registers at the coordinators and holds the lease. The rest of
  * the server is fake.
  */
-function memberOf(coordinators: readonly string[], sessionTimeoutMs: number) {
+function createMember(coordinators: readonly string[], sessionTimeoutMs: number) {
   const logLines: string[] = []
   const bugs: unknown[] = []
   const note = (...words: unknown[]) => void logLines.push(String(words.at(-1)))
@@ -67,51 +67,58 @@ function memberOf(coordinators: readonly string[], sessionTimeoutMs: number) {
     nextIncarnation: () => asIncarnation(2),
     environment: { ...nodeControlPlaneEnvironment(logger), onBug: (error: unknown) => void bugs.push(error) },
   })
-  const leasesOfReader = () => {
+  /** Tells the agent that a client reads, and returns how many leases the server has received. */
+  const readAndCountLeases = () => {
     membership.noteReader(false)
     return leases
   }
-  return { membership, logLines, bugs, savedState, leases: leasesOfReader }
+  return { membership, logLines, bugs, savedState, readAndCountLeases }
 }
 
-test('a server whose registration the coordinators refuse says so, and registers once they take it', async () => {
-  const ensemble = await Ensemble.start(1)
+/** Starts one coordinator that has the znodes of an empty cluster. */
+async function startCoordinator(options?: Parameters<typeof Ensemble.start>[1]) {
+  const ensemble = await Ensemble.start(1, options)
   const servers = ensemble.members.map(({ host, clientPort }) => `${host}:${clientPort}`)
   const client = coordinator({ servers })
   await ensureClusterParentZnodes(client)
   await client.create('/catenary/cluster', JSON.stringify(CLUSTER))
+  return { ensemble, servers, client }
+}
+
+test('a server whose registration the coordinators refuse says so, and registers once they take it', async () => {
+  const { ensemble, servers, client } = await startCoordinator()
   const quota = '/zookeeper/quota/catenary'
   await client.ensurePath(quota)
   // In ZooKeeper's quota format, -1 means no limit. The hard limit of four znodes blocks the registration.
   await client.create(`${quota}/zookeeper_limits`, 'count=-1,bytes=-1=;countHardLimit=4')
   await client.create(`${quota}/zookeeper_stats`, null)
 
-  const { membership, logLines, bugs, leases } = memberOf(servers, 2000)
+  const { membership, logLines, bugs, readAndCountLeases } = createMember(servers, 2000)
   membership.start(asIncarnation(1))
   await eventually(
     'it says why',
     () => bugs.length > 0 || logLines.some((line) => /QuotaExceeded/.test(line)),
   )
   expect(bugs).toEqual([])
+
   await client.delete(`${quota}/zookeeper_limits`)
   await eventually('it has registered', async () => (await client.exists('/catenary/servers/n1')) !== null)
-  await eventually('it has a lease', () => leases() > 0)
+  await eventually('it has a lease', () => readAndCountLeases() > 0)
+
   await membership.stop()
   await client.close()
   await ensemble.stop()
 })
 
 test('a server that asks for a longer session than it gets keeps its lease, and follows the options', async () => {
-  const ensemble = await Ensemble.start(1, { maxSessionTimeoutMs: 1000 })
-  const servers = ensemble.members.map(({ host, clientPort }) => `${host}:${clientPort}`)
-  const client = coordinator({ servers })
-  await ensureClusterParentZnodes(client)
-  await client.create('/catenary/cluster', JSON.stringify(CLUSTER))
-  const { membership, leases, savedState } = memberOf(servers, 3_600_000)
+  const { ensemble, servers, client } = await startCoordinator({ maxSessionTimeoutMs: 1000 })
+  const { membership, readAndCountLeases, savedState } = createMember(servers, 3_600_000)
   membership.start(asIncarnation(1))
-  await eventually('it renews its lease again and again', () => leases() > 3)
+  await eventually('it renews its lease again and again', () => readAndCountLeases() > 3)
+
   await changeClusterOptions(client, () => ({ replicationFactor: 5 }))
   await eventually('it knows what an operator has changed', () => savedState.options?.replicationFactor === 5)
+
   await membership.stop()
   await client.close()
   await ensemble.stop()

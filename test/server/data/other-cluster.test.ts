@@ -2,7 +2,7 @@
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { connect } from '../../../client/index.ts'
 import { encodePeerPayloads } from '../../../protocol/codec/chain-codec.ts'
-import { asChainId, asEpoch } from '../../../protocol/ids.ts'
+import { asChainId, asEpoch, asIncarnation, asServerId } from '../../../protocol/ids.ts'
 import { openTcpClientTransport } from '../../../transport/tcp-outbound.ts'
 import { useCountedTime } from '../../support/counted-time.ts'
 import { type SoloServer, startSoloServer } from '../../support/solo-server.ts'
@@ -11,12 +11,12 @@ useCountedTime()
 
 const cluster = 'same-name'
 const C0 = asChainId('c0')
-const closed: string[] = []
+const protocolErrors: string[] = []
 let solo: SoloServer
 
 beforeAll(async () => {
   solo = await startSoloServer({
-    native: { cluster, onProtocolError: (_, reason) => void closed.push(reason) },
+    native: { cluster, onProtocolError: (_, reason) => void protocolErrors.push(reason) },
   })
 })
 afterAll(() => solo.close())
@@ -28,12 +28,13 @@ test('OneCluster: a client of another cluster reads and writes nothing here, and
   const own = await connect({ servers: servers(), cluster })
   expect(own.clusterId).toBe('solo')
   await own.put('k', 'ours')
-  const again = await connect({ servers: servers(), cluster, clusterId: 'solo' })
-  expect((await again.get('k'))?.text()).toBe('ours')
+  const pinned = await connect({ servers: servers(), cluster, clusterId: 'solo' })
+  expect((await pinned.get('k'))?.text()).toBe('ours')
+
   const connecting = connect({ servers: servers(), cluster, clusterId: 'theirs', connectTimeoutMs: 200 })
   await expect(connecting).rejects.toMatchObject({ code: 'OTHER_CLUSTER', outcome: 'definite' })
   await expect(connecting).rejects.toThrow(/belongs to cluster "solo".*first connected to "theirs"/)
-  await Promise.all([own.close(), again.close()])
+  await Promise.all([own.close(), pinned.close()])
 })
 
 test('OneCluster: a configuration from a server of another cluster changes nothing', async () => {
@@ -44,6 +45,7 @@ test('OneCluster: a configuration from a server of another cluster changes nothi
     [{ chain: C0, message: { type: 'config', epoch: newer.epoch, config: newer } }],
     'theirs',
   )
+
   await new Promise<void>((resolve) => {
     // The peer connects under the name of a server that this server knows.
     const peer = openTcpClientTransport({
@@ -52,8 +54,8 @@ test('OneCluster: a configuration from a server of another cluster changes nothi
       events: { onPayload: () => {}, onDown: () => void peer.close().then(resolve) },
     })
     solo.server.learnServer({
-      server: 'n2' as never,
-      incarnation: 1 as never,
+      server: asServerId('n2'),
+      incarnation: asIncarnation(1),
       host: '127.0.0.1',
       port: 1,
       httpPort: 0,
@@ -65,6 +67,7 @@ test('OneCluster: a configuration from a server of another cluster changes nothi
     peer.setAddress('n1', address())
     peer.send('n1', payload)
   })
+
   expect(solo.server.view.config(C0)).toEqual(config)
-  expect(closed.join()).toContain('it connects to cluster "theirs"; this server belongs to "solo"')
+  expect(protocolErrors.join()).toContain('it connects to cluster "theirs"; this server belongs to "solo"')
 })

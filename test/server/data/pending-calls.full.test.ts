@@ -32,9 +32,7 @@ describe('pending requests', () => {
     const requests = Array.from({ length: 10_000 }, (_, i) => pending.add(i % 2 === 0 ? 'gone' : 'here', i))
     pending.forgetClient('gone')
     expect(pending.count).toBe(5000)
-    expect(requests.map((request) => pending.take(request)?.client ?? null).slice(0, 2)).toEqual([
-      null,
-      'here',
-    ])
+    const clients = requests.map((request) => pending.take(request)?.client)
+    expect(clients).toEqual(requests.map((_, i) => (i % 2 === 0 ? undefined : 'here')))
   })
 })

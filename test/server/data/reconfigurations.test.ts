@@ -27,30 +27,36 @@ function createLogger() {
     texts.push(text ?? '')
   }
   const log = { debug: () => {}, info, warn: () => {}, error: () => {} }
-  const stories = new ReconfigurationLogger(self, log)
+  const logger = new ReconfigurationLogger(self, log)
   /** Shows the logger a replica with this time, configuration, last seq and committed seq. */
-  const observe = (nowMs: number, of: ChainConfig, last: number, commit: number) =>
-    stories.observe({
+  const observe = (
+    current: ChainConfig,
+    { nowMs, last, commit }: Record<'nowMs' | 'last' | 'commit', number>,
+  ) =>
+    logger.observe({
       chain,
-      config: of,
+      config: current,
       nowMs: asMillis(nowMs),
-      log: { last: asSeq(last), commit: { epoch: of.epoch, seq: asSeq(commit) } },
+      log: { last: asSeq(last), commit: { epoch: current.epoch, seq: asSeq(commit) } },
     } as unknown as Replica)
-  return { reported, texts, stories, observe }
+  return { reported, texts, logger, observe }
 }
 
 test('the head reports each configuration after its first commit, with the servers, the reason and the length of the stall', () => {
-  const { reported, texts, stories, observe } = createLogger()
+  const { reported, texts, logger, observe } = createLogger()
   const [before, after] = [config(3, 'n1 n2 n3'), config(4, 'n1 n3 n4')]
-  observe(1000, before, 10, 9)
-  observe(1010, before, 10, 10)
+  observe(before, { nowMs: 1000, last: 10, commit: 9 })
+  observe(before, { nowMs: 1010, last: 10, commit: 10 })
   expect(reported).toHaveLength(1) // only the initial configuration is reported
-  observe(1100, before, 12, 10) // Two more writes arrive but do not commit, because n2 has died.
-  observe(3000, before, 13, 10)
-  stories.rememberReason(after, 'the session of n2 has expired')
-  observe(3100, after, 13, 10)
+
+  // More writes arrive but do not commit, because n2 has died.
+  observe(before, { nowMs: 1100, last: 12, commit: 10 })
+  observe(before, { nowMs: 3000, last: 13, commit: 10 })
+  logger.rememberReason(after, 'the session of n2 has expired')
+  observe(after, { nowMs: 3100, last: 13, commit: 10 })
   expect(reported).toHaveLength(1)
-  observe(3112, after, 13, 12)
+
+  observe(after, { nowMs: 3112, last: 13, commit: 12 })
   expect(reported[1]).toEqual({
     event: 'reconfiguration',
     chain,
@@ -67,22 +73,25 @@ test('the head reports each configuration after its first commit, with the serve
     'c0, epoch 4: was n1 -> n2 -> n3, is n1 -> n3 -> n4; left: n2; joined: n4; because the session of n2 has expired; ' +
       'no write was committed for 2102 ms; the oldest that was under way waited 2012 ms',
   )
-  observe(4000, after, 14, 14)
+
+  observe(after, { nowMs: 4000, last: 14, commit: 14 })
   expect(reported).toHaveLength(2)
-  expect(stories.count).toBe(2)
+  expect(logger.count).toBe(2)
 })
 
 test('without a write, only the head reports a configuration, after a while or at the next one', () => {
-  const { reported, texts, stories, observe } = createLogger()
-  observe(0, config(1, 'n1 n2'), 0, 0)
-  stories.tick(4999)
+  const { reported, texts, logger, observe } = createLogger()
+  observe(config(1, 'n1 n2'), { nowMs: 0, last: 0, commit: 0 })
+  logger.tick(4999)
   expect(reported).toHaveLength(0)
-  stories.tick(5001)
+  logger.tick(5001)
   expect(texts).toEqual(['c0, epoch 1: is n1 -> n2; no write was committed in it so far'])
-  observe(6000, config(2, 'n1'), 0, 0)
-  observe(6001, config(3, 'n2 n1'), 0, 0)
+
+  observe(config(2, 'n1'), { nowMs: 6000, last: 0, commit: 0 })
+  observe(config(3, 'n2 n1'), { nowMs: 6001, last: 0, commit: 0 })
   expect(texts[1]).toBe('c0, epoch 2: was n1 -> n2, is n1; left: n2; no write was committed in it so far')
-  observe(6002, config(3, 'n2 n1'), 1, 1)
-  stories.tick(99_999)
+
+  observe(config(3, 'n2 n1'), { nowMs: 6002, last: 1, commit: 1 })
+  logger.tick(99_999)
   expect(reported).toHaveLength(2)
 })

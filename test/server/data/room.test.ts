@@ -13,7 +13,10 @@ const store = (usage: Partial<StoreSpaceUsage> = {}): StoreSpaceUsage => ({
  * Returns how much each store may grow on a disk with a reserve of 1,600 bytes. This room is the free space
  * beyond the reserve. The log may use a quarter of the reserve.
  */
-function roomsOf(freeBytes: number, logBytes: number, ...stores: StoreSpaceUsage[]) {
+function roomsOf(
+  { freeBytes, logBytes = 0 }: { freeBytes: number; logBytes?: number },
+  ...stores: StoreSpaceUsage[]
+) {
   const room = new DiskRoom({ freeBytes, reserveBytes: 1600 }, logBytes, stores)
   return stores.map((one) => room.forStore(one))
 }
@@ -37,33 +40,36 @@ test.for([32, 128, 1024])(
 test('the level falls from ample to exhausted as the free space shrinks', () => {
   // `ample` needs 1,600 bytes of room, `enough` 400, and `low` any. A disk is `exhausted` if less than half
   // of the reserve is free.
-  const levels = [3200, 3199, 1999, 1600, 799].map((free) => roomsOf(free, 0, store())[0]?.level)
+  const levels = [3200, 3199, 1999, 1600, 799].map((free) => roomsOf({ freeBytes: free }, store())[0]?.level)
   expect(levels).toEqual(['ample', 'enough', 'low', 'full', 'exhausted'])
 })
 
 test('unwritten changes take room, and the log does only beyond its part of the reserve', () => {
-  expect(roomsOf(2000, 0, store({ pendingBytes: 100 }))).toMatchObject([{ roomBytes: 300 }])
-  expect(roomsOf(1700, 300, store())).toMatchObject([{ roomBytes: 400 }])
-  expect(roomsOf(1500, 500, store())).toMatchObject([{ roomBytes: 300 }])
+  expect(roomsOf({ freeBytes: 2000 }, store({ pendingBytes: 100 }))).toMatchObject([{ roomBytes: 300 }])
+  expect(roomsOf({ freeBytes: 1700, logBytes: 300 }, store())).toMatchObject([{ roomBytes: 400 }])
+  expect(roomsOf({ freeBytes: 1500, logBytes: 500 }, store())).toMatchObject([{ roomBytes: 300 }])
 })
 
 test('free pages are room only for their own store', () => {
-  expect(roomsOf(1600, 0, store({ freePageBytes: 500, pendingBytes: 100 }), store())).toMatchObject([
+  expect(
+    roomsOf({ freeBytes: 1600 }, store({ freePageBytes: 500, pendingBytes: 100 }), store()),
+  ).toMatchObject([
     { level: 'enough', roomBytes: 400 },
     { level: 'full', roomBytes: 0 },
   ])
 })
 
 test('free pages do not count if the file has grown in spite of them, until keys are deleted', () => {
-  expect(roomsOf(700, 0, store({ freePageBytes: 9000 }))).toMatchObject([{ level: 'exhausted' }])
-  expect(roomsOf(700, 0, store({ freePageBytes: 9200, shrunkBytes: 200 }))).toMatchObject([
+  expect(roomsOf({ freeBytes: 700 }, store({ freePageBytes: 9000 }))).toMatchObject([{ level: 'exhausted' }])
+  expect(roomsOf({ freeBytes: 700 }, store({ freePageBytes: 9200, shrunkBytes: 200 }))).toMatchObject([
     { level: 'ample' },
   ])
 })
 
 test('the windows of all chains together fit into the room, or into a small part of the reserve', () => {
   const stores = Array.from({ length: 10 }, () => store())
-  const total = (free: number) => roomsOf(free, 0, ...stores).reduce((sum, one) => sum + one.windowBytes, 0)
+  const total = (free: number) =>
+    roomsOf({ freeBytes: free }, ...stores).reduce((sum, one) => sum + one.windowBytes, 0)
   // A window limits the uncommitted bytes of a chain. The windows share a quarter of the room (100,000 bytes
   // here), but at least a sixteenth of the reserve.
   expect(total(101_600)).toBeLessThanOrEqual(25_000)

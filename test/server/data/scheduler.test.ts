@@ -126,20 +126,29 @@ test('when hundreds of connections begin long pieces together, short requests do
 
 test('one slow run does not put a client with short requests behind all others', () => {
   const { scheduler, clock, iterate } = handScheduler()
-  let [runs, ms] = [0, 0.1]
+  const SHORT_MS = 0.1
+  const RUNS_UNTIL_TRUSTED = 8
+  let runCount = 0
+  let costMs = SHORT_MS
   const light = scheduler.queue(() => {
-    clock.ms += ms
-    runs++
+    clock.ms += costMs
+    runCount++
   })
-  // Eight short runs make the scheduler trust the client. The ninth is slow, and the tenth must not wait.
-  for (ms of [...Array<number>(8).fill(0.1), 300]) {
+  const request = (ms: number) => {
+    costMs = ms
     light.run()
     iterate()
   }
-  ms = 0.1
-  for (let i = 0; i < 200; i++) scheduler.queue().add(() => (clock.ms += 90))
+  const runLongPiece = () => {
+    clock.ms += 90
+  }
+
+  for (let i = 0; i < RUNS_UNTIL_TRUSTED; i++) request(SHORT_MS)
+  request(300)
+  for (let i = 0; i < 200; i++) scheduler.queue().add(runLongPiece)
   iterate()
-  light.run()
-  for (let i = 0; i < 2; i++) iterate()
-  expect(runs).toBe(10)
+
+  request(SHORT_MS)
+  iterate()
+  expect(runCount).toBe(RUNS_UNTIL_TRUSTED + 2)
 })

@@ -41,7 +41,7 @@ async function open(method: string, path: string, headers: Headers = {}, body?: 
   return response
 }
 
-async function ask(...call: Parameters<typeof open>) {
+async function send(...call: Parameters<typeof open>) {
   const response = await open(...call)
   const bytes = Buffer.concat(await response.toArray())
   return {
@@ -52,6 +52,7 @@ async function ask(...call: Parameters<typeof open>) {
   }
 }
 
+/** Parses server-sent events. An event has lines of the form `name: value`, and ends with an empty line. */
 async function* eventsOf(response: IncomingMessage): AsyncGenerator<Record<string, string>> {
   let rest = ''
   for await (const part of response.setEncoding('utf8')) {
@@ -63,7 +64,7 @@ async function* eventsOf(response: IncomingMessage): AsyncGenerator<Record<strin
 }
 
 /** Opens a stream of changes (server-sent events). If an event id is given, the stream resumes after it. */
-async function follow(query: string, id?: string) {
+async function openChangeStream(query: string, id?: string) {
   const events = eventsOf(await open('GET', `/changes?${query}`, id ? { 'last-event-id': id } : {}))
   const next = async () => (await events.next()).value ?? {}
   const nextWithData = async (): Promise<Record<string, string>> => {
@@ -82,15 +83,18 @@ test('keys and values are any bytes, up to their limits', async () => {
   ] as const
   for (const [key, value] of cases) {
     const path = `/kv/${percentEncode(key)}`
-    expect((await ask('PUT', path, {}, value)).status).toBe(200)
+    expect((await send('PUT', path, {}, value)).status).toBe(200)
     expect(value.equals((await client.get(key))?.value ?? Buffer.from('absent'))).toBe(true)
-    expect((await ask('GET', path)).bytes.equals(value)).toBe(true)
+    expect((await send('GET', path)).bytes.equals(value)).toBe(true)
     const both = `prefix=${percentEncode(key)}&after=${percentEncode(key)}`
-    expect((await ask('GET', `/kv?${both}`)).json()).toEqual({ items: [], next: null })
-    await ask('DELETE', path)
-    expect((await ask('GET', path)).status).toBe(404)
+    expect((await send('GET', `/kv?${both}`)).json()).toEqual({ items: [], next: null })
+    await send('DELETE', path)
+    expect((await send('GET', path)).status).toBe(404)
   }
-  await ask('PUT', '/kv/a+b/c', {}, 'plus')
+})
+
+test('a plus sign and a slash in the path are part of the key', async () => {
+  await send('PUT', '/kv/a+b/c', {}, 'plus')
   expect(`${await client.get('a+b/c')}`).toBe('plus')
 })
 
@@ -126,34 +130,37 @@ test.each<[string, string, Headers, number]>([
   ['GET', '/changes', { 'sec-fetch-site': 'cross-site' }, 403],
 ])('%s %.40s %o is refused with %i, and changes nothing', async (method, path, headers, status) => {
   await client.put('kept', 'old')
-  const answer = await ask(method, path, headers, method === 'PUT' ? 'new' : undefined)
+  const answer = await send(method, path, headers, method === 'PUT' ? 'new' : undefined)
   expect(answer.status).toEqual(status)
   expect(answer.json().error.outcome).toBe('definite')
   expect(Object.keys(answer.headers).join()).not.toContain('access-control')
   expect(`${await client.get('kept')}`).toBe('old')
 })
 
-test('a value is never served as a web page, and the host name of another site is refused', async () => {
-  await ask('PUT', '/kv/page.html', { 'content-type': 'text/html' }, '<p>hello</p>')
-  expect((await ask('GET', '/kv/page.html', { accept: 'text/html' })).headers).toMatchObject({
+test('a value is never served as a web page', async () => {
+  await send('PUT', '/kv/page.html', { 'content-type': 'text/html' }, '<p>hello</p>')
+  expect((await send('GET', '/kv/page.html', { accept: 'text/html' })).headers).toMatchObject({
     'content-type': 'application/octet-stream',
     'x-content-type-options': 'nosniff',
     'cross-origin-resource-policy': 'same-origin',
   })
-  expect((await ask('GET', '/kv/page.html', { host: 'site.example' })).status).toBe(403)
+})
+
+test('the host name of another site is refused', async () => {
+  expect((await send('GET', '/kv/page.html', { host: 'site.example' })).status).toBe(403)
 })
 
 test('a body that is too long, or is cut short, stores nothing', async () => {
   for (const headers of [{}, { 'transfer-encoding': 'chunked' }]) {
     const alive = { ...headers, connection: 'keep-alive' }
-    expect((await ask('PUT', '/kv/whole', alive, Buffer.alloc(VALUE_BYTES_MAX + 1))).status).toBe(413)
+    expect((await send('PUT', '/kv/whole', alive, Buffer.alloc(VALUE_BYTES_MAX + 1))).status).toBe(413)
   }
   const socket = dial(store.ports.http, '127.0.0.1').resume()
   await once(
     socket.end('PUT /kv/whole HTTP/1.1\r\nhost: localhost\r\ncontent-length: 9\r\n\r\nhalf'),
     'close',
   )
-  await ask('PUT', '/kv/later', {}, '')
+  await send('PUT', '/kv/later', {}, '')
   expect(await client.get('whole')).toBeNull()
 })
 
@@ -165,35 +172,35 @@ test('pipelined requests run in their order', async () => {
 })
 
 test('If-Match and If-None-Match guard a request, and a header shows the expiry', async () => {
-  const statusOf = async (...call: Parameters<typeof ask>) => (await ask(...call)).status
+  const statusOf = async (...call: Parameters<typeof send>) => (await send(...call)).status
   expect(await statusOf('PUT', '/kv/c', { 'if-match': '*' }, '')).toBe(412)
   expect(await statusOf('DELETE', '/kv/c', { 'if-match': '*' })).toBe(412)
-  const { etag = '' } = (await ask('PUT', '/kv/c?expiresInMs=600000', {}, 'one')).headers
+  const { etag = '' } = (await send('PUT', '/kv/c?expiresInMs=600000', {}, 'one')).headers
   expect(await statusOf('GET', '/kv/c', { 'if-none-match': `"1", W/${etag}` })).toBe(304)
   expect(await statusOf('PUT', '/kv/c?keepExpiry', { 'if-match': etag.slice(1, -1) }, 'two')).toBe(200)
   expect(await statusOf('GET', '/kv/c', { 'if-match': etag })).toBe(412)
   expect(await statusOf('DELETE', '/kv/c', { 'if-match': etag })).toBe(412)
-  const { headers, bytes } = await ask('GET', '/kv/c', { 'if-none-match': etag })
+  const { headers, bytes } = await send('GET', '/kv/c', { 'if-none-match': etag })
   expect(String(bytes)).toBe('two')
   expect(headers['catenary-expires-at']).toMatch(/Z$/)
   expect(await statusOf('DELETE', '/kv/c', { 'if-match': headers.etag ?? '' })).toBe(200)
 })
 
 test('a bare version and the ETag of another cluster match nothing', async () => {
-  const { version } = (await ask('PUT', '/kv/role', {}, 'revoked')).json()
+  const { version } = (await send('PUT', '/kv/role', {}, 'revoked')).json()
   for (const etag of [`"${version}"`, `"restored-${version}"`]) {
-    expect((await ask('GET', '/kv/role', { 'if-none-match': etag })).status).toBe(200)
+    expect((await send('GET', '/kv/role', { 'if-none-match': etag })).status).toBe(200)
     for (const method of ['GET', 'PUT', 'DELETE'])
-      expect((await ask(method, '/kv/role', { 'if-match': etag })).status).toBe(412)
+      expect((await send(method, '/kv/role', { 'if-match': etag })).status).toBe(412)
   }
-  const [{ etag }] = (await ask('GET', '/kv?prefix=role')).json().items
-  expect((await ask('DELETE', '/kv/role', { 'if-match': etag })).status).toBe(200)
+  const [{ etag }] = (await send('GET', '/kv?prefix=role')).json().items
+  expect((await send('DELETE', '/kv/role', { 'if-match': etag })).status).toBe(200)
 })
 
 test('a collection is listed with its size, and its deletion notices a changed member', async () => {
   await client.hash('team').set({ a: '1', b: '2' })
-  expect((await ask('GET', '/kv/team')).json().error.code).toBe('WRONG_TYPE')
-  const [item] = (await ask('GET', '/kv?prefix=team')).json().items
+  expect((await send('GET', '/kv/team')).json().error.code).toBe('WRONG_TYPE')
+  const [item] = (await send('GET', '/kv?prefix=team')).json().items
   expect(item).toEqual({
     key: 'team',
     type: 'hash',
@@ -202,8 +209,8 @@ test('a collection is listed with its size, and its deletion notices a changed m
     etag: expect.any(String),
   })
   await client.hash('team').set({ a: '3' })
-  expect((await ask('DELETE', '/kv/team', { 'if-match': `"${item.etag}"` })).status).toBe(412)
-  expect((await ask('DELETE', '/kv/team', { 'if-match': '*' })).status).toBe(200)
+  expect((await send('DELETE', '/kv/team', { 'if-match': `"${item.etag}"` })).status).toBe(412)
+  expect((await send('DELETE', '/kv/team', { 'if-match': '*' })).status).toBe(200)
 })
 
 test('the pages of a listing have each key and each group once', async () => {
@@ -212,13 +219,15 @@ test('the pages of a listing have each key and each group once', async () => {
   await Promise.all(keys.map((key) => client.put(key, '')))
   const namesAt = async (path: string | null): Promise<string[]> => {
     if (path === null) return []
-    const { items, next } = (await ask('GET', path)).json()
+    const { items, next } = (await send('GET', path)).json()
     return [
-      ...items.map((item: Headers) => item['key'] ?? `group ${item['prefix']}`),
+      ...items.map((item: Record<string, string>) => item['key'] ?? `group ${item['prefix']}`),
       ...(await namesAt(next)),
     ]
   }
-  expect(await namesAt('/kv?prefix=tree/&limit=7&after=a')).toEqual(keys.slice(1, -1).sort())
+  expect(await namesAt('/kv?prefix=tree/&limit=7&after=a')).toEqual(
+    keys.filter((key) => key.startsWith('tree/')).sort(),
+  )
   for (const limit of [1, 2, 100])
     expect(await namesAt(`/kv?prefix=tree/&separators=:/&limit=${limit}`)).toEqual([
       'tree/',
@@ -231,15 +240,19 @@ test('the pages of a listing have each key and each group once', async () => {
 })
 
 test('a stream resumes after any event, and repeats only an unfinished transaction', async () => {
-  const first = await follow('prefix={s}')
+  const first = await openChangeStream('prefix={s}')
   await client.put('{s}1', 'line\n\ndata: x')
   await client.transaction({ write: ['{s}2', '{s}3'].map((key) => ({ key, value: '' })) })
   await client.delete('{s}1')
   const ids = [first.ready['id']]
   for (let i = 0; i < 3; i++) ids.push((await first.nextWithData())['id'])
+
   const resumed = []
-  for (const id of ids)
-    resumed.push(JSON.parse((await (await follow('prefix={s}', id)).nextWithData())['data'] ?? ''))
+  for (const id of ids) {
+    const stream = await openChangeStream('prefix={s}', id)
+    const { data = '' } = await stream.nextWithData()
+    resumed.push(JSON.parse(data))
+  }
   expect(resumed).toMatchObject([
     { value: 'line\n\ndata: x' },
     { key: '{s}2' },
@@ -249,7 +262,7 @@ test('a stream resumes after any event, and repeats only an unfinished transacti
 })
 
 test('the id of a quiet stream moves on with the other writes', async () => {
-  const { ready, next } = await follow('prefix=quiet')
+  const { ready, next } = await openChangeStream('prefix=quiet')
   await client.put('loud', '')
   let id = ready['id']
   for (let i = 0; i < 10 && id === ready['id']; i++) id = (await next())['id']
@@ -257,27 +270,27 @@ test('the id of a quiet stream moves on with the other writes', async () => {
 })
 
 test('a stream that cannot resume says so, and its last id is refused', async () => {
-  const beyond = (await follow('')).ready['id']?.replace(/:\d+$/, ':99999999')
-  const { event, data, id = '' } = await (await follow('', beyond)).nextWithData()
+  const beyond = (await openChangeStream('')).ready['id']?.replace(/:\d+$/, ':99999999')
+  const { event, data, id = '' } = await (await openChangeStream('', beyond)).nextWithData()
   expect(event).toBe('failure')
   expect(JSON.parse(data ?? '').error.code).toBe('POSITION_LOST')
-  expect((await ask('GET', '/changes', { 'last-event-id': id })).status).toBe(410)
+  expect((await send('GET', '/changes', { 'last-event-id': id })).status).toBe(410)
 })
 
 test('streams have a quota that does not block other requests, and a closed stream frees its slot', async () => {
   const max = unidentifiedConnectionsMax(KEY_API_LIMITS.streams)
   const streams: IncomingMessage[] = []
-  const opens = async () => {
+  const tryOpenStream = async () => {
     const response = await open('GET', '/changes?prefix=none')
     if (response.statusCode === 200) streams.push(response)
     return response.statusCode
   }
-  while (streams.length < max) await expect.poll(opens).toBe(200)
-  expect(await opens()).toBe(429)
-  expect((await ask('GET', '/healthz')).status).toBe(200)
-  expect((await ask('PUT', '/kv/beside', {}, '')).status).toBe(200)
+  while (streams.length < max) await expect.poll(tryOpenStream).toBe(200)
+  expect(await tryOpenStream()).toBe(429)
+  expect((await send('GET', '/healthz')).status).toBe(200)
+  expect((await send('PUT', '/kv/beside', {}, '')).status).toBe(200)
   streams.pop()?.destroy()
-  await expect.poll(opens).toBe(200)
+  await expect.poll(tryOpenStream).toBe(200)
 })
 
 test('answers that nobody reads hold a limited number of bytes', async () => {
@@ -285,9 +298,9 @@ test('answers that nobody reads hold a limited number of bytes', async () => {
   const unread: IncomingMessage[] = []
   while (unread.length < 64 && unread.at(-1)?.statusCode !== 429) unread.push(await open('GET', '/kv/large'))
   expect(unread.at(-1)?.statusCode).toBe(429)
-  expect((await ask('PUT', '/kv/small', {}, 'value')).status).toBe(200)
+  expect((await send('PUT', '/kv/small', {}, 'value')).status).toBe(200)
   for (const response of unread) response.destroy()
-  await expect.poll(async () => (await ask('GET', '/kv/large')).status).toBe(200)
+  await expect.poll(async () => (await send('GET', '/kv/large')).status).toBe(200)
 })
 
 test('a listing holds the bytes of its values, and not those of their JSON', async () => {
@@ -300,27 +313,37 @@ test.each([
   ['value', 'utf8', Buffer.from('€"\n\0'.repeat(50_001))],
   ['valueBase64', 'base64', Buffer.alloc(200_003, 0xfe)],
 ] as const)('a %s that is sent in pieces arrives whole', async (name, encoding, value) => {
-  const stream = await follow('prefix=pieces')
+  const stream = await openChangeStream('prefix=pieces')
   await client.put('pieces', value)
   const { data = '' } = await stream.nextWithData()
-  const { items } = (await ask('GET', '/kv?prefix=pieces')).json()
-  expect([JSON.parse(data)[name], items[0][name]]).toEqual(Array(2).fill(value.toString(encoding)))
+  const { items } = (await send('GET', '/kv?prefix=pieces')).json()
+  expect(JSON.parse(data)[name]).toBe(value.toString(encoding))
+  expect(items[0][name]).toBe(value.toString(encoding))
 })
 
 test('the OpenAPI file has the methods and the parameters that the server names in its refusals', async () => {
   const { paths, components } = JSON.parse(
     readFileSync(new URL('../../../docs/using/openapi.json', import.meta.url), 'utf8'),
   )
+  const resolveReference = (parameter: Record<string, string>) => {
+    const name = parameter['$ref']?.replace('#/components/parameters/', '')
+    return name === undefined ? parameter : components.parameters[name]
+  }
+
   for (const [template, { parameters: _, ...methods }] of Object.entries<Record<string, never>>(paths)) {
     const path = template.replace('{key}', 'k')
-    const allowed = (await ask('PATCH', path)).headers.allow?.replace(', HEAD', '')
+    const allowed = (await send('PATCH', path)).headers.allow?.replace(', HEAD', '')
     expect(allowed).toBe(Object.keys(methods).join(', ').toUpperCase())
-    for (const [method, { parameters }] of Object.entries<{ parameters: Headers[] }>(methods)) {
-      const all = parameters.map((one) => components.parameters[one['$ref']?.split('/')[3] ?? ''] ?? one)
-      const { message } = (await ask(method, `${path}?unknown`)).json().error
-      expect(/; use (.*)/.exec(message)?.[1]?.split(', ').sort() ?? []).toEqual(
-        all.flatMap((one) => (one.in === 'query' ? [one.name] : [])).sort(),
-      )
+    for (const [method, { parameters }] of Object.entries<{ parameters: Record<string, string>[] }>(
+      methods,
+    )) {
+      const documented = parameters
+        .map(resolveReference)
+        .filter((parameter) => parameter.in === 'query')
+        .map(({ name }) => name)
+      const { message } = (await send(method, `${path}?unknown`)).json().error
+      const suggested = /; use (.*)/.exec(message)?.[1]?.split(', ') ?? []
+      expect(suggested.sort()).toEqual(documented.sort())
     }
   }
 })

@@ -45,8 +45,8 @@ describe('a token', () => {
   test('is refused if it is cut off or has a wrong character anywhere', () => {
     for (let at = 0; at < text.length; at++) {
       const mistyped = text.slice(0, at) + (text[at] === 'A' ? 'B' : 'A') + text.slice(at + 1)
-      for (const wrong of [text.slice(0, at), mistyped])
-        expect(() => parseJoinToken(wrong, '--join')).toThrow(/not a token|cut off or mistyped/)
+      for (const damaged of [text.slice(0, at), mistyped])
+        expect(() => parseJoinToken(damaged, '--join')).toThrow(/not a token|cut off or mistyped/)
     }
   })
 })
@@ -62,17 +62,23 @@ describe('the exchange of a token', () => {
   })
 
   test('refuses another cluster, another secret, a changed expiry and an expired token', () => {
-    const ask = (change: object, at = { secret, cluster }) =>
+    const authenticateWith = (change: object, at = { secret, cluster }) =>
       authenticateJoinRequest(buildJoinRequest({ ...token, ...change }, application).text, at)
-    expect(ask({ cluster: 'ff'.repeat(8) })).toEqual({ type: 'refused', reason: 'other-cluster' })
-    expect(ask({}, { secret: new ClusterSecret(Buffer.from('another')), cluster })).toEqual({
+    expect(authenticateWith({ cluster: 'ff'.repeat(8) })).toEqual({
+      type: 'refused',
+      reason: 'other-cluster',
+    })
+    expect(authenticateWith({}, { secret: new ClusterSecret(Buffer.from('another')), cluster })).toEqual({
       type: 'refused',
       reason: 'wrong-token',
     })
-    expect(ask({ expires: token.expires + 1 })).toEqual({ type: 'refused', reason: 'wrong-token' })
-    expect(ask({ id: newTokenRecord().id })).toEqual({ type: 'refused', reason: 'wrong-token' })
+    expect(authenticateWith({ expires: token.expires + 1 })).toEqual({
+      type: 'refused',
+      reason: 'wrong-token',
+    })
+    expect(authenticateWith({ id: newTokenRecord().id })).toEqual({ type: 'refused', reason: 'wrong-token' })
     vi.useFakeTimers({ now: token.expires * 1000 + 1 })
-    expect(ask({})).toEqual({ type: 'refused', reason: 'expired' })
+    expect(authenticateWith({})).toEqual({ type: 'refused', reason: 'expired' })
   })
 
   test('refuses a request whose public key was replaced', () => {
@@ -98,8 +104,11 @@ describe('the exchange of a token', () => {
 
 describe('the next step of a node', () => {
   const roster = [1, 2, 3, 4, 5].map((number) => ({ number, id: `${number}`, host: `h${number}` }))
+  const remove = (number: number) => ({ remove: number })
+  const promote = (...numbers: number[]) => ({ promote: numbers })
+
   /** In `ensemble`, `1 2?` means that coordinator 1 votes and coordinator 2 is a learner. */
-  function step(
+  function nextAction(
     ensemble: string,
     number: number,
     coordinator: LocalNodeInfo['coordinator'] | 'lost',
@@ -120,8 +129,8 @@ describe('the next step of a node', () => {
         hasLostCoordinator: coordinator === 'lost',
       },
     )
-    if (next?.type === 'remove') return `remove ${next.number}`
-    return next?.type === 'promote' ? `promote ${next.learners.map((row) => row.number)}` : next?.type
+    if (next?.type === 'remove') return remove(next.number)
+    return next?.type === 'promote' ? promote(...next.learners.map((row) => row.number)) : next?.type
   }
   const wanting = (coordinators: 3 | 5) => ({ options: { coordinators } })
 
@@ -129,48 +138,48 @@ describe('the next step of a node', () => {
     ['1', 2, 'none', 'add'],
     ['1 2?', 2, 'none', 'start'],
     ['1 2?', 2, 'member', undefined],
-    ['1 2? 3?', 2, 'member', 'promote 2,3'],
-    ['1 2 3?', 3, 'member', 'promote 3'],
+    ['1 2? 3?', 2, 'member', promote(2, 3)],
+    ['1 2 3?', 3, 'member', promote(3)],
     ['1 2? 3?', 4, 'none', undefined],
     ['1 2', 4, 'none', 'add'],
     ['1 2', 3, 'member', 'retire'],
     ['1 2', 3, 'removed', 'retire'],
-    ['1 2 3', 3, 'lost', 'remove 3'],
+    ['1 2 3', 3, 'lost', remove(3)],
     ['1 2', 3, 'lost', 'retire'],
     ['1 2 3 8 9', 3, 'member', undefined],
     ['1 2? 9?', 2, 'member', undefined],
-    ['1 2? 3? 9?', 3, 'member', 'promote 2,3'],
+    ['1 2? 3? 9?', 3, 'member', promote(2, 3)],
   ] as const)(
-    'in the ensemble %s, node %i with the coordinator %s: %s',
+    'in the ensemble %s, node %i with the coordinator %s: %j',
     (ensemble, number, role, expected) => {
-      expect(step(ensemble, number, role)).toBe(expected)
+      expect(nextAction(ensemble, number, role)).toEqual(expected)
     },
   )
 
   test.each([
     [5, '1 2 3', 4, 'none', 'add'],
     [5, '1 2 3 4?', 4, 'member', undefined],
-    [5, '1 2 3 4? 5?', 4, 'member', 'promote 4,5'],
-    [5, '1 2? 3?', 2, 'member', 'promote 2,3'],
-    [5, '1 2? 3? 4?', 2, 'member', 'promote 2,3'],
-    [3, '1 2 3 4 5', 1, 'member', 'remove 5'],
-    [3, '1 2? 3 4', 1, 'member', 'remove 2'],
-    [3, '1 2 3 9', 1, 'member', 'remove 3'],
+    [5, '1 2 3 4? 5?', 4, 'member', promote(4, 5)],
+    [5, '1 2? 3?', 2, 'member', promote(2, 3)],
+    [5, '1 2? 3? 4?', 2, 'member', promote(2, 3)],
+    [3, '1 2 3 4 5', 1, 'member', remove(5)],
+    [3, '1 2? 3 4', 1, 'member', remove(2)],
+    [3, '1 2 3 9', 1, 'member', remove(3)],
   ] as const)(
-    'towards %i voters, in %s, node %i with the coordinator %s: %s',
+    'towards %i voters, in %s, node %i with the coordinator %s: %j',
     (count, ensemble, number, role, expected) => {
-      expect(step(ensemble, number, role, wanting(count))).toBe(expected)
+      expect(nextAction(ensemble, number, role, wanting(count))).toEqual(expected)
     },
   )
 
   test('removes the coordinator of a node that is down first', () => {
-    expect(step('1 2 3 4 5', 1, 'member', { ...wanting(3), registered: ['n1', 'n3', 'n4', 'n5'] })).toBe(
-      'remove 2',
-    )
+    expect(
+      nextAction('1 2 3 4 5', 1, 'member', { ...wanting(3), registered: ['n1', 'n3', 'n4', 'n5'] }),
+    ).toEqual(remove(2))
   })
 
   test('adds no coordinator at the address of another, or while the node is drained', () => {
-    expect(step('1 2', 4, 'none', { host: 'h2' })).toBeUndefined()
-    expect(step('1 2', 4, 'none', { drained: ['n4'] })).toBeUndefined()
+    expect(nextAction('1 2', 4, 'none', { host: 'h2' })).toBeUndefined()
+    expect(nextAction('1 2', 4, 'none', { drained: ['n4'] })).toBeUndefined()
   })
 })

@@ -27,8 +27,14 @@ beforeEach(async () => {
 })
 afterEach(() => fs.rmSync(dataPath, { recursive: true }))
 
-/** @param signal - is sent to the child before it reads c1. @returns the chains that were checked. */
-async function start(signal?: NodeJS.Signals, maySetAside = true): Promise<string[]> {
+interface StartOptions {
+  /** The child process gets this signal before it reads c1. */
+  readonly signal?: NodeJS.Signals
+  readonly maySetAside?: boolean
+}
+
+/** Runs the check of a starting server, and returns the chains that were checked. */
+async function start({ signal, maySetAside = true }: StartOptions = {}): Promise<string[]> {
   const checked: string[] = []
   const write = (line: string) => {
     const { event, chain, childPid } = JSON.parse(line)
@@ -62,7 +68,7 @@ test('stores are checked only after two deaths in a row, and sound ones stay', a
 
 test('only the store at which the child dies is set aside', async () => {
   await dieTwice()
-  expect(await start('SIGKILL')).toEqual(CHAINS)
+  expect(await start({ signal: 'SIGKILL' })).toEqual(CHAINS)
   expect(namesIn('damaged')).toEqual(['c1'])
   expect(await rowCounts()).toEqual([1, 0, 1])
   expect(namesIn('aside').map((name) => namesIn(join('aside', name)))).toEqual([['data.mdb']])
@@ -71,14 +77,14 @@ test('only the store at which the child dies is set aside', async () => {
 test('a file that is cut short is checked at the first start', async () => {
   const file = join(storePath('c1'), 'data.mdb')
   fs.truncateSync(file, fs.statSync(file).size - 1)
-  expect(await start('SIGKILL')).toEqual(['c1'])
+  expect(await start({ signal: 'SIGKILL' })).toEqual(['c1'])
   expect(namesIn('damaged')).toEqual(['c1'])
   expect(await rowCounts()).toEqual([1, 0, 1])
 })
 
 test('a protocol that cannot rebuild a member keeps the store', async () => {
   await dieTwice()
-  await start('SIGKILL', false)
+  await start({ signal: 'SIGKILL', maySetAside: false })
   expect(namesIn('damaged')).toEqual(['c1'])
   expect(await rowCounts()).toEqual([1, 1, 1])
 })
@@ -118,13 +124,19 @@ test.each<[string, (store: LmdbStore, i: number) => unknown]>([
   fs.writeFileSync(file, fs.readFileSync(file, 'latin1').replaceAll('key 04000', 'key 0400/'), 'latin1')
   await dieTwice()
   await start()
+
+  // This key is far from the damaged key 4000.
   await useStore((store) => use(store, 2000))
   await start()
   expect(namesIn('damaged')).toEqual([])
+
+  // This key is near it.
   await useStore((store) => use(store, 3900))
-  await start('SIGTERM') // a stopped child blames no store
+  await start({ signal: 'SIGTERM' }) // a stopped child blames no store
   expect(namesIn('damaged')).toEqual(['c2'])
   expect(await rowCounts()).toEqual([1, 1, 5001])
+
+  // After a clean stop, the record of the last keys is removed.
   recordCleanStop()
   await start()
   expect(namesIn('chains/c2')).not.toContain('last-keys')

@@ -15,6 +15,9 @@ const userNamed = (name: string, ...texts: string[]): MutablePrincipal => ({
   grants: grants(...texts),
 })
 
+const PASSWORD = 'gehört'
+const RATE_LIMITED_PASSWORD = 'many'
+
 let ann: MutablePrincipal
 let bob: MutablePrincipal
 let notifyChange: (principal: Principal, change: 'grants' | 'gone') => void = () => {}
@@ -23,9 +26,9 @@ const access: RedisAuthenticator = {
   initial: null,
   login: async (user, password, remote) => {
     expect(remote).toBe('127.0.0.1')
-    if (password === 'many') return 'busy'
+    if (password === RATE_LIMITED_PASSWORD) return 'busy'
     const found = access.users().find(({ name }) => name === user)
-    return found !== undefined && password === 'gehört' ? found : 'refused'
+    return found !== undefined && password === PASSWORD ? found : 'refused'
   },
   users: () => [ann, bob, userNamed('default', 'admin:'), userNamed('eve', 'read:public/', 'write:eve/')],
   onChange: (listener) => {
@@ -39,11 +42,15 @@ const open = () => RedisWire.open(solo.listener.port)
 
 async function openAs(user: string): Promise<RedisWire> {
   const wire = await open()
-  expect(await wire.ask('AUTH', user, utf8('gehört'))).toBe('+OK\r\n')
+  expect(await wire.ask('AUTH', user, utf8(PASSWORD))).toBe('+OK\r\n')
   return wire
 }
 
 const utf8 = (text: string) => Buffer.from(text, 'utf8').toString('latin1')
+
+/** Returns the first of the two elements in a reply to SCAN. */
+const scanCursorIn = (reply: string) =>
+  /^\*2\r\n\$\d+\r\n(\d+)/.exec(reply)?.[1] ?? expect.fail(`no cursor in ${reply}`)
 
 beforeAll(async () => {
   ann = userNamed('ann', 'write:users/')
@@ -149,7 +156,7 @@ describe('permission errors', () => {
       wire.close()
       return replies
     }
-    expect(await answers(solo.listener.port, utf8('gehört'))).toEqual(await answers(real.port, 'geheim'))
+    expect(await answers(solo.listener.port, utf8(PASSWORD))).toEqual(await answers(real.port, 'geheim'))
     expect(await admin.ask('ACL', 'SETUSER', 'default', 'nopass')).toBe('+OK\r\n')
     admin.close()
   })
@@ -203,21 +210,25 @@ describe('roles over prefixes', () => {
     const [admin, eve] = await Promise.all([openAs('bob'), openAs('eve')])
     for (const key of ['a', 'eve/1', 'eve/2', 'f', 'o', 'public/1', 'z']) await admin.ask('SET', key, 'v')
     // Count the keys in the reply, which are the lines that do not give a length.
-    const own = (await eve.ask('KEYS', '*')).match(/\r\n[^$*]/g)?.length ?? 0
+    const readableKeyCount = (await eve.ask('KEYS', '*')).match(/\r\n[^$*]/g)?.length ?? 0
     let pages = 0
-    for (let cursor = '0'; pages === 0 || cursor !== '0'; pages++) {
+    let cursor = '0'
+    do {
       const page = await eve.ask('SCAN', cursor, 'COUNT', '1')
-      cursor = /^\*2\r\n\$\d+\r\n(\d+)/.exec(page)?.[1] ?? 'none'
+      pages++
+      cursor = scanCursorIn(page)
       if (cursor !== '0') expect(page).toMatch(/\*1\r\n/)
-    }
-    expect(pages).toBeGreaterThanOrEqual(own)
-    expect(pages).toBeLessThanOrEqual(own + 1)
-    const foreign = /^\*2\r\n\$\d+\r\n(\d+)/.exec(await admin.ask('SCAN', '0', 'COUNT', '1'))?.[1] ?? ''
-    const elsewhere = await openAs('ann')
-    expect(await elsewhere.ask('SCAN', foreign)).toBe('-ERR invalid cursor\r\n')
+    } while (cursor !== '0')
+    expect(pages).toBeGreaterThanOrEqual(readableKeyCount)
+    expect(pages).toBeLessThanOrEqual(readableKeyCount + 1)
+
+    const adminCursor = scanCursorIn(await admin.ask('SCAN', '0', 'COUNT', '1'))
+    const otherUser = await openAs('ann')
+    expect(await otherUser.ask('SCAN', adminCursor)).toBe('-ERR invalid cursor\r\n')
+
     expect(await admin.ask('INFO', 'keyspace')).toContain('db0:keys=')
     expect(await eve.ask('INFO', 'keyspace')).not.toContain('keys=')
-    for (const wire of [admin, eve, elsewhere]) wire.close()
+    for (const wire of [admin, eve, otherUser]) wire.close()
   })
 
   test('PUBSUB shows only the channels that the user may subscribe to', async () => {
@@ -226,16 +237,16 @@ describe('roles over prefixes', () => {
     await listener.ask('SUBSCRIBE', 'eve/news')
     await listener.ask('SSUBSCRIBE', 'merger')
     await listener.ask('PSUBSCRIBE', 'mer*')
-    const both = async (...words: string[]) => [await admin.ask(...words), await eve.ask(...words)]
-    expect(await both('PUBSUB', 'CHANNELS')).toEqual([
+    const askAdminAndEve = async (...words: string[]) => [await admin.ask(...words), await eve.ask(...words)]
+    expect(await askAdminAndEve('PUBSUB', 'CHANNELS')).toEqual([
       '*2\r\n$6\r\nmerger\r\n$8\r\neve/news\r\n',
       '*1\r\n$8\r\neve/news\r\n',
     ])
-    expect(await both('PUBSUB', 'SHARDCHANNELS')).toEqual(['*1\r\n$6\r\nmerger\r\n', '*0\r\n'])
+    expect(await askAdminAndEve('PUBSUB', 'SHARDCHANNELS')).toEqual(['*1\r\n$6\r\nmerger\r\n', '*0\r\n'])
     const counted = (count: number) => `*2\r\n$6\r\nmerger\r\n:${count}\r\n`
-    expect(await both('PUBSUB', 'NUMSUB', 'merger')).toEqual([counted(1), counted(0)])
-    expect(await both('PUBSUB', 'SHARDNUMSUB', 'merger')).toEqual([counted(1), counted(0)])
-    expect(await both('PUBSUB', 'NUMPAT')).toEqual([':1\r\n', ':0\r\n'])
+    expect(await askAdminAndEve('PUBSUB', 'NUMSUB', 'merger')).toEqual([counted(1), counted(0)])
+    expect(await askAdminAndEve('PUBSUB', 'SHARDNUMSUB', 'merger')).toEqual([counted(1), counted(0)])
+    expect(await askAdminAndEve('PUBSUB', 'NUMPAT')).toEqual([':1\r\n', ':0\r\n'])
     for (const wire of [admin, eve, listener]) wire.close()
   })
 
@@ -290,14 +301,14 @@ describe('roles over prefixes', () => {
     await wire.ask('SUBSCRIBE', 'merger')
     expect(await admin.ask('PUBLISH', 'merger', 'x')).toBe(':1\r\n')
     await wire.reply()
-    expect(await wire.ask('AUTH', 'eve', utf8('gehört'))).toBe('+OK\r\n')
+    expect(await wire.ask('AUTH', 'eve', utf8(PASSWORD))).toBe('+OK\r\n')
     expect(await admin.ask('PUBLISH', 'merger', 'x')).toBe(':0\r\n')
     for (const each of [wire, admin]) each.close()
   })
 
   test('a login beyond the rate limit is told that it was not checked', async () => {
     const wire = await open()
-    expect(await wire.ask('AUTH', 'ann', 'many')).toMatch(/^-ERR this login was not checked/)
+    expect(await wire.ask('AUTH', 'ann', RATE_LIMITED_PASSWORD)).toMatch(/^-ERR this login was not checked/)
     expect(await wire.ask('GET', 'x')).toBe('-NOAUTH Authentication required.\r\n')
     wire.close()
   })
@@ -349,9 +360,12 @@ test('a cache that hears broadcasts is flushed when its rights change', async ()
   expect(await reader.ask('CLIENT', 'TRACKING', 'ON', 'BCAST')).toBe('+OK\r\n')
   ann.grants = grants('read:elsewhere/')
   notifyChange(ann, 'grants')
-  expect([await reader.ask('PING'), await reader.ask('PING')]).toEqual([flush, '+PONG\r\n'])
+
+  // The flush arrives first, so each PONG is read one step late.
+  expect(await reader.ask('PING')).toBe(flush)
+  expect(await reader.ask('PING')).toBe('+PONG\r\n')
   await reader.reply()
-  expect(await reader.ask('AUTH', 'eve', utf8('gehört'))).toBe(flush)
+  expect(await reader.ask('AUTH', 'eve', utf8(PASSWORD))).toBe(flush)
   reader.close()
 })
 

@@ -11,26 +11,26 @@ import { type SoloServer, startSoloServer } from '../../support/solo-server.ts'
 useCountedTime()
 
 const MIB = 1024 * 1024
-const open: { close(): unknown }[] = []
+const toClose: { close(): unknown }[] = []
 afterEach(async () => {
-  for (const closable of open.splice(0).reverse()) await closable.close()
+  for (const closable of toClose.splice(0).reverse()) await closable.close()
 })
 
-async function start(bounds: Parameters<typeof startSoloServer>[0]): Promise<SoloServer> {
-  const solo = await startSoloServer(bounds)
-  open.push(solo)
+async function start(options: Parameters<typeof startSoloServer>[0]): Promise<SoloServer> {
+  const solo = await startSoloServer(options)
+  toClose.push(solo)
   return solo
 }
 
 function dial({ listener }: SoloServer): { socket: Socket; closed: Promise<void> } {
   const socket = connect(listener.port, '127.0.0.1')
-  open.push({ close: () => socket.destroy() })
+  toClose.push({ close: () => socket.destroy() })
   socket.on('error', () => {})
   return { socket, closed: new Promise((resolve) => socket.once('close', () => resolve())) }
 }
 
 /** Returns the answer once `bytes` bytes of it have arrived. */
-function answer(socket: Socket, bytes: number): Promise<string> {
+function receive(socket: Socket, bytes: number): Promise<string> {
   return new Promise((resolve) => {
     let text = ''
     socket.on('data', (chunk: Buffer) => {
@@ -40,22 +40,28 @@ function answer(socket: Socket, bytes: number): Promise<string> {
   })
 }
 
+async function expectReply(socket: Socket, expected: string): Promise<void> {
+  expect(await receive(socket, expected.length)).toBe(expected)
+}
+
 test('the client with the most unread replies is disconnected first', async () => {
   const solo = await start({ bounds: { unreadBytesMax: 6 * MIB } })
   const good = dial(solo)
   const value = 'v'.repeat(2 * MIB)
   good.socket.write(`*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$${value.length}\r\n${value}\r\n`)
-  expect(await answer(good.socket, 5)).toBe('+OK\r\n')
-  const deaf = Array.from({ length: 8 }, () => dial(solo))
-  for (const { socket } of deaf) {
+  await expectReply(good.socket, '+OK\r\n')
+
+  const nonReaders = Array.from({ length: 8 }, () => dial(solo))
+  for (const { socket } of nonReaders) {
     socket.pause()
     socket.write('GET k\r\n'.repeat(20))
   }
   // A socket that is not read does not notice a close, so wait for the listener's report.
   while (solo.protocolErrors.count === 0) await new Promise((resolve) => setTimeout(resolve, 5))
   expect(solo.listener.memoryLimit.total).toBeLessThanOrEqual(6 * MIB)
+
   good.socket.write('GET k\r\n')
-  expect((await answer(good.socket, value.length)).slice(0, 9)).toBe('$2097152\r')
+  expect((await receive(good.socket, value.length)).slice(0, 9)).toBe('$2097152\r')
 })
 
 test('one address cannot take all connections', async () => {
@@ -63,7 +69,7 @@ test('one address cannot take all connections', async () => {
   dial(solo)
   dial(solo)
   const { socket, closed } = dial(solo)
-  expect(await answer(socket, 5)).toBe('-ERR max number of clients reached\r\n')
+  await expectReply(socket, '-ERR max number of clients reached\r\n')
   await closed
 })
 
@@ -77,37 +83,39 @@ describe('connections that never log in', () => {
   }
   const login = async ({ socket }: ReturnType<typeof dial>) => {
     socket.write('AUTH ann right\r\n')
-    expect(await answer(socket, 5)).toBe('+OK\r\n')
+    await expectReply(socket, '+OK\r\n')
   }
   const ping = async ({ socket }: ReturnType<typeof dial>) => {
     socket.write('PING\r\n')
-    expect(await answer(socket, 7)).toBe('+PONG\r\n')
+    await expectReply(socket, '+PONG\r\n')
   }
 
   test('are closed after a timeout, while clients that have logged in or need no login may stay silent', async () => {
     const bounds = { unauthenticated: { countMax: 10, timeoutMs: 200 } }
-    const open = dial(await start({ bounds }))
-    const asking = await start({ bounds, access })
-    const known = dial(asking)
-    await login(known)
-    await dial(asking).closed
-    const leaving = dial(asking)
+    const needsNoLogin = dial(await start({ bounds }))
+    const serverWithLogin = await start({ bounds, access })
+    const loggedIn = dial(serverWithLogin)
+    await login(loggedIn)
+    await dial(serverWithLogin).closed
+
+    const leaving = dial(serverWithLogin)
     await login(leaving)
     leaving.socket.write('RESET\r\n') // RESET logs the client out, so it counts as unauthenticated again.
     await leaving.closed
-    await ping(known)
-    await ping(open)
+    await ping(loggedIn)
+    await ping(needsNoLogin)
   })
 
   test('cannot keep out a client that can log in, however many they are', async () => {
     const solo = await start({ bounds: { unauthenticated: { countMax: 3, timeoutMs: 600_000 } }, access })
-    const known = dial(solo)
-    await login(known)
+    const loggedIn = dial(solo)
+    await login(loggedIn)
     const silent = Array.from({ length: 8 }, () => dial(solo))
+    // Only the newest three may stay. The late client then displaces one more.
     await Promise.all(silent.slice(0, 5).map(({ closed }) => closed))
     const late = dial(solo)
     await login(late)
-    await ping(known)
+    await ping(loggedIn)
     expect(solo.listener.sessionCount).toBe(4)
   })
 })
@@ -125,19 +133,22 @@ test('one user cannot take the connections of others', async () => {
   const login = async (name: string) => {
     const { socket, closed } = dial(solo)
     socket.write(`AUTH ${name} x\r\n`)
-    return { socket, closed, said: await answer(socket, 5) }
+    return { socket, closed, reply: await receive(socket, '+OK\r\n'.length) }
   }
+
   const anns = []
   while (anns.length < 5) anns.push(await login('ann'))
-  expect(anns.map(({ said }) => said)).toEqual(Array(5).fill('+OK\r\n'))
+  expect(anns.map(({ reply }) => reply)).toEqual(Array(5).fill('+OK\r\n'))
+
   const refused = await login('ann')
-  expect(refused.said).toBe('-ERR max number of clients of this user reached\r\n')
+  expect(refused.reply).toBe('-ERR max number of clients of this user reached\r\n')
   refused.socket.destroy()
   await expect.poll(() => solo.listener.sessionCount).toBe(5)
-  expect((await login('bob')).said).toBe('+OK\r\n')
+  expect((await login('bob')).reply).toBe('+OK\r\n')
+
   for (const { socket } of anns.slice(0, 2)) socket.destroy()
   while (solo.listener.sessionCount > 4) await new Promise((resolve) => setTimeout(resolve, 5))
-  expect((await login('ann')).said).toBe('+OK\r\n')
+  expect((await login('ann')).reply).toBe('+OK\r\n')
 })
 
 /** Encodes one command as a Redis client does. */
@@ -148,15 +159,15 @@ test('a transaction whose replies are too large is refused as a whole: 260 times
   const solo = await start({})
   const { socket } = dial(solo)
   socket.write(request('SET', 'k', 'v'.repeat(8 * MIB)))
-  expect(await answer(socket, 5)).toBe('+OK\r\n')
+  await expectReply(socket, '+OK\r\n')
   const queued = `+OK\r\n${'+QUEUED\r\n'.repeat(261)}`
-  const said = `${queued}-ERR the replies have more than ${32 * MIB} bytes; no key was changed. Split the transaction into smaller ones\r\n`
+  const reply = `${queued}-ERR the replies have more than ${32 * MIB} bytes; no key was changed. Split the transaction into smaller ones\r\n`
   socket.write(
     request('MULTI') + request('SET', '{k}2', 'x') + request('GET', 'k').repeat(260) + request('EXEC'),
   )
-  expect(await answer(socket, said.length)).toBe(said)
+  await expectReply(socket, reply)
   socket.write(request('GET', '{k}2'))
-  expect(await answer(socket, 5)).toBe('$-1\r\n')
+  await expectReply(socket, '$-1\r\n')
   expect(solo.bugs).toEqual([])
 })
 
@@ -164,17 +175,17 @@ test('the replies of all connections share a memory limit, and a transaction bey
   const solo = await start({ bounds: { heldRepliesBytesMax: 3 * MIB } })
   const { socket } = dial(solo)
   socket.write(request('SET', 'k', 'v'.repeat(MIB)))
-  expect(await answer(socket, 5)).toBe('+OK\r\n')
-  const execute = async (gets: number, bytes: number) => {
+  await expectReply(socket, '+OK\r\n')
+  const execute = async ({ gets, replyBytesMin }: { gets: number; replyBytesMin: number }) => {
     socket.write(request('MULTI') + request('GET', 'k').repeat(gets) + request('EXEC'))
     const queued = `+OK\r\n${'+QUEUED\r\n'.repeat(gets)}`
-    return (await answer(socket, queued.length + bytes)).slice(queued.length)
+    return (await receive(socket, queued.length + replyBytesMin)).slice(queued.length)
   }
-  expect(await execute(3, 60)).toMatch(
+  expect(await execute({ gets: 3, replyBytesMin: 60 })).toMatch(
     /^-OOM the replies of all clients together have more than 3145728 bytes/,
   )
   await expect.poll(() => solo.listener.heldReplies.bytes).toBe(0)
-  expect(await execute(1, MIB)).toMatch(/^\*1\r\n\$1048576\r\n/)
+  expect(await execute({ gets: 1, replyBytesMin: MIB })).toMatch(/^\*1\r\n\$1048576\r\n/)
   await expect.poll(() => solo.listener.heldReplies.bytes).toBe(0)
 })
 
@@ -183,15 +194,19 @@ test('a client may send a whole pipeline before it reads the first reply', async
   const { socket } = dial(solo)
   const value = 'v'.repeat(100)
   socket.write(`SET k ${value}\r\n`)
-  expect(await answer(socket, 5)).toBe('+OK\r\n')
+  await expectReply(socket, '+OK\r\n')
+
   socket.pause()
-  const [round, rounds] = ['*2\r\n$3\r\nGET\r\n$1\r\nk\r\n'.repeat(50_000), 16]
+  const rounds = 16
+  const getsPerRound = 50_000
+  const round = request('GET', 'k').repeat(getsPerRound)
   // Write everything before reading, as a blocking client does. The listener must accept all of it.
   for (let i = 0; i < rounds; i++)
     await new Promise<void>((resolve, reject) =>
       socket.write(round, (error) => (error ? reject(error) : resolve())),
     )
-  const bytes = 50_000 * rounds * `$100\r\n${value}\r\n`.length
+
+  const bytes = getsPerRound * rounds * `$100\r\n${value}\r\n`.length
   let read = 0
   await new Promise<void>((resolve) => {
     socket.removeAllListeners('data')

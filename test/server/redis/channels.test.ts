@@ -42,26 +42,26 @@ const words = (reply: string) => reply.split('\r\n').filter((line) => !/^[*$>:]|
 
 describe('channels', () => {
   test('a message reaches those who are subscribed, by name and by pattern', async () => {
-    const [one, other, driver] = await Promise.all([open(), open(), open()])
-    await one.ask('SUBSCRIBE', 'news')
+    const [subscriber, other, publisher] = await Promise.all([open(), open(), open()])
+    await subscriber.ask('SUBSCRIBE', 'news')
     await other.ask('PSUBSCRIBE', 'n[ae]*')
-    expect(await driver.ask('PUBLISH', 'news', 'hello')).toBe(':2\r\n')
-    expect(words(await one.reply())).toEqual(['message', 'news', 'hello'])
+    expect(await publisher.ask('PUBLISH', 'news', 'hello')).toBe(':2\r\n')
+    expect(words(await subscriber.reply())).toEqual(['message', 'news', 'hello'])
     expect(words(await other.reply())).toEqual(['pmessage', 'n[ae]*', 'news', 'hello'])
-    one.close()
-    expect(await driver.ask('PUBLISH', 'nothing', 'x')).toBe(':0\r\n')
+    subscriber.close()
+    expect(await publisher.ask('PUBLISH', 'nothing', 'x')).toBe(':0\r\n')
     other.close()
-    driver.close()
+    publisher.close()
   })
 
   test('what another server publishes is heard here', async () => {
-    const one = await open()
-    await one.ask('SUBSCRIBE', '\xffnews')
+    const subscriber = await open()
+    await subscriber.ask('SUBSCRIBE', '\xffnews')
     solo.listener.channels.onMessage(
       encodePubSubMessageForServers('channels', '\xffnews', Buffer.from('one')),
     )
-    expect(words(await one.reply())).toEqual(['message', '\xffnews', 'one'])
-    one.close()
+    expect(words(await subscriber.reply())).toEqual(['message', '\xffnews', 'one'])
+    subscriber.close()
   })
 
   test('over RESP3, a pushed message stays in order with the replies', async () => {
@@ -75,19 +75,41 @@ describe('channels', () => {
     await wire.ask('UNSUBSCRIBE')
     wire.close()
   })
+})
 
-  test('committed changes cause keyspace events', async () => {
-    const [listener, writer] = await Promise.all([open(), open()])
-    await listener.ask('PSUBSCRIBE', '__keyevent@0__:*')
+describe('keyspace events', () => {
+  let subscriber: RedisWire
+  let writer: RedisWire
+
+  beforeAll(async () => {
+    subscriber = await open()
+    writer = await open()
+    await subscriber.ask('PSUBSCRIBE', '__keyevent@0__:*')
+  })
+
+  afterAll(() => {
+    subscriber.close()
+    writer.close()
+  })
+
+  async function expectEvents(key: string, events: readonly string[]): Promise<void> {
+    for (const event of events)
+      expect(words(await subscriber.reply())).toEqual([
+        'pmessage',
+        '__keyevent@0__:*',
+        `__keyevent@0__:${event}`,
+        key,
+      ])
+  }
+
+  test('the writes and the expiry of a string cause events', async () => {
     await writer.ask('SET', 'k', 'v')
-    expect(words(await listener.reply()).slice(-2)).toEqual(['__keyevent@0__:set', 'k'])
+    await expectEvents('k', ['set'])
     await writer.ask('SET', 'k', 'v', 'PX', '1')
-    expect(words(await listener.reply()).slice(-2)).toEqual(['__keyevent@0__:set', 'k'])
-    expect(words(await listener.reply()).slice(-2)).toEqual(['__keyevent@0__:expire', 'k'])
-    expect(words(await listener.reply()).slice(-2)).toEqual(['__keyevent@0__:expired', 'k'])
-    await writer.ask('SET', 'k', 'v')
-    expect(words(await listener.reply()).slice(-2)).toEqual(['__keyevent@0__:set', 'k'])
-    // A hash command causes one event, however many fields it sets. The fields cause no events of their own.
+    await expectEvents('k', ['set', 'expire', 'expired'])
+  })
+
+  test('a hash command causes one event, however many fields it sets', async () => {
     await writer.ask('HSET', 'h', 'a', '1', 'b', '2')
     await writer.ask('PEXPIRE', 'h', '100000')
     await writer.ask('PERSIST', 'h')
@@ -95,22 +117,27 @@ describe('channels', () => {
     await writer.ask('HDEL', 'h', 'b')
     await writer.ask('HSET', 'h', 'a', '1')
     await writer.ask('PEXPIRE', 'h', '1')
-    for (const event of ['hset', 'expire', 'persist', 'hdel', 'hdel', 'del', 'hset', 'expire', 'expired'])
-      expect(words(await listener.reply()).slice(-2)).toEqual([`__keyevent@0__:${event}`, 'h'])
+    await expectEvents('h', ['hset', 'expire', 'persist', 'hdel', 'hdel', 'del', 'hset', 'expire', 'expired'])
+  })
+
+  test('each command on a sorted set causes its own event', async () => {
     await writer.ask('ZADD', 'z', '1', 'a', '2', 'b')
     await writer.ask('ZINCRBY', 'z', '1', 'b')
     await writer.ask('ZPOPMIN', 'z')
     await writer.ask('DEL', 'z')
-    for (const event of ['zadd', 'zincr', 'zpopmin', 'del'])
-      expect(words(await listener.reply()).slice(-2)).toEqual([`__keyevent@0__:${event}`, 'z'])
-    // Only expiry events, which is the most common setting.
+    await expectEvents('z', ['zadd', 'zincr', 'zpopmin', 'del'])
+  })
+
+  test('with the setting Ex, only an expiry causes an event', async () => {
+    await writer.ask('SET', 'k', 'v')
+    await expectEvents('k', ['set'])
+
     await writer.ask('CONFIG', 'SET', 'notify-keyspace-events', 'Ex')
     await writer.ask('DEL', 'k')
     await writer.ask('SET', 'other', 'v', 'PX', '1')
-    expect(words(await listener.reply()).slice(-2)).toEqual(['__keyevent@0__:expired', 'other'])
+    await expectEvents('other', ['expired'])
+
     await writer.ask('CONFIG', 'SET', 'notify-keyspace-events', 'KEA')
-    listener.close()
-    writer.close()
   })
 })
 
@@ -119,44 +146,52 @@ describe('messages of scripts', () => {
    * A script that publishes a message. It also sets the key, to show whether the script's effects were
    * applied.
    */
-  const PUBLISH_SCRIPT = "redis.call('SET', KEYS[1], 1) return redis.call('PUBLISH', 'told', ARGV[1])"
+  const PUBLISH_SCRIPT = "redis.call('SET', KEYS[1], 1) return redis.call('PUBLISH', 'topic', ARGV[1])"
 
   test('are published when the script has committed', async () => {
-    const [listener, driver] = await Promise.all([open(), open()])
-    await listener.ask('PSUBSCRIBE', 'to*')
-    const nextMessage = async () => words(await listener.reply()).at(-1)
-    expect(await driver.ask('EVAL', PUBLISH_SCRIPT, '1', 'k', 'with a key')).toBe(':0\r\n')
+    const [subscriber, publisher] = await Promise.all([open(), open()])
+    await subscriber.ask('PSUBSCRIBE', 'to*')
+    const nextMessage = async () => words(await subscriber.reply()).at(-1)
+    expect(await publisher.ask('EVAL', PUBLISH_SCRIPT, '1', 'k', 'with a key')).toBe(':0\r\n')
     expect(await nextMessage()).toBe('with a key')
-    expect(await driver.ask('EVAL', "redis.call('PUBLISH', 'told', 'without') return 1", '0')).toBe(':1\r\n')
+    expect(await publisher.ask('EVAL', "redis.call('PUBLISH', 'topic', 'without') return 1", '0')).toBe(
+      ':1\r\n',
+    )
     expect(await nextMessage()).toBe('without')
+
     // The effects of a script before an error are kept, as in Redis.
     expect(
-      await driver.ask('EVAL', `${PUBLISH_SCRIPT.replace('return', '')} error('x')`, '1', 'k', 'first'),
+      await publisher.ask('EVAL', `${PUBLISH_SCRIPT.replace('return', '')} error('x')`, '1', 'k', 'first'),
     ).toMatch(/^-/)
     expect(await nextMessage()).toBe('first')
-    await driver.ask('MULTI')
-    await driver.ask('EVAL', PUBLISH_SCRIPT, '1', 'k', 'one')
-    await driver.ask('EVAL', PUBLISH_SCRIPT, '1', 'k', 'two')
-    expect(await driver.ask('EXEC')).toBe('*2\r\n:0\r\n:0\r\n')
+
+    await publisher.ask('MULTI')
+    await publisher.ask('EVAL', PUBLISH_SCRIPT, '1', 'k', 'one')
+    await publisher.ask('EVAL', PUBLISH_SCRIPT, '1', 'k', 'two')
+    expect(await publisher.ask('EXEC')).toBe('*2\r\n:0\r\n:0\r\n')
     expect([await nextMessage(), await nextMessage()]).toEqual(['one', 'two'])
-    for (const wire of [listener, driver]) wire.close()
+    for (const wire of [subscriber, publisher]) wire.close()
   })
 
   test('are not published if the script has had no effect', async () => {
-    const [listener, driver, other] = await Promise.all([open(), open(), open()])
-    await listener.ask('SUBSCRIBE', 'told')
+    const [subscriber, publisher, other] = await Promise.all([open(), open(), open()])
+    await subscriber.ask('SUBSCRIBE', 'topic')
+
     const endless = `${PUBLISH_SCRIPT.replace('return', '')} while true do end`
-    expect(await driver.ask('EVAL', endless, '1', 'k', 'stopped')).toMatch(/was stopped/)
-    const many = "for i = 1, 30000 do redis.call('PUBLISH', 'told', i) end"
-    expect(await driver.ask('EVAL', many, '0')).toMatch(/^-ERR/)
-    await driver.ask('WATCH', 'k')
+    expect(await publisher.ask('EVAL', endless, '1', 'k', 'stopped')).toMatch(/was stopped/)
+
+    const many = "for i = 1, 30000 do redis.call('PUBLISH', 'topic', i) end"
+    expect(await publisher.ask('EVAL', many, '0')).toMatch(/^-ERR/)
+
+    await publisher.ask('WATCH', 'k')
     await other.ask('SET', 'k', 'changed')
-    await driver.ask('MULTI')
-    await driver.ask('EVAL', PUBLISH_SCRIPT, '1', 'k', 'not done')
-    expect(await driver.ask('EXEC')).toBe('*-1\r\n')
-    await driver.ask('EVAL', PUBLISH_SCRIPT, '1', 'k', 'done')
-    expect(words(await listener.reply()).at(-1)).toBe('done')
-    for (const wire of [listener, driver, other]) wire.close()
+    await publisher.ask('MULTI')
+    await publisher.ask('EVAL', PUBLISH_SCRIPT, '1', 'k', 'not done')
+    expect(await publisher.ask('EXEC')).toBe('*-1\r\n')
+
+    await publisher.ask('EVAL', PUBLISH_SCRIPT, '1', 'k', 'done')
+    expect(words(await subscriber.reply()).at(-1)).toBe('done')
+    for (const wire of [subscriber, publisher, other]) wire.close()
   })
 
   test('reach the listener that has asked, also from the head of another server', () => {
@@ -171,7 +206,7 @@ describe('messages of scripts', () => {
       const state = { newest: () => null, newestFrom: () => [], seq: asSeq(1), wallMs: asMillis(0) }
       return runProgram({ type, keys, payload }, state).reply
     }
-    const message = encodePubSubMessageForServers('channels', 'told', Buffer.from('news'))
+    const message = encodePubSubMessageForServers('channels', 'topic', Buffer.from('news'))
     expect(decodeProgramSideEffects(run(UNRESTRICTED_PRINCIPAL)).messages).toEqual([Uint8Array.from(message)])
     // A native client has no channels, so its script gets an error.
     expect(decodeProgramSideEffects(run(null)).messages).toEqual([])
@@ -180,8 +215,8 @@ describe('messages of scripts', () => {
 })
 
 test('a write that replaces an expired key does not hide its expiry', async () => {
-  const [listener, writer] = await Promise.all([open(), open()])
-  await listener.ask('SUBSCRIBE', '__keyspace@0__:brief')
+  const [subscriber, writer] = await Promise.all([open(), open()])
+  await subscriber.ask('SUBSCRIBE', '__keyspace@0__:brief')
   for (const write of [
     ['SET', 'brief', 'v'],
     ['APPEND', 'brief', 'v'],
@@ -190,9 +225,9 @@ test('a write that replaces an expired key does not hide its expiry', async () =
     await new Promise((resolve) => setTimeout(resolve, 3))
     await writer.ask(...write)
     for (const event of ['set', 'expire', 'expired', write[0]?.toLowerCase()])
-      expect(words(await listener.reply()).at(-1)).toBe(event)
+      expect(words(await subscriber.reply()).at(-1)).toBe(event)
   }
-  for (const wire of [listener, writer]) wire.close()
+  for (const wire of [subscriber, writer]) wire.close()
 })
 
 test('a client that has turned replies off may subscribe to events', async () => {

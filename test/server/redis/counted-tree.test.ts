@@ -11,6 +11,7 @@ import { TreeNode } from '../../../server/redis/collections/sorted/tree-node.ts'
 import { Rng } from '../../../workbench/sim/kernel/rng.ts'
 
 const ROUNDS = Number(process.env['ROUNDS'] ?? 15)
+const STEPS_PER_ROUND = 60
 
 const isLess = (a: ScoredMember, b: ScoredMember) =>
   a.score < b.score || (a.score === b.score && a.name < b.name)
@@ -46,30 +47,34 @@ class PersistedTree {
   }
 
   /** Checks the shape of the committed tree, and that no node has leaked. @returns its members. */
-  checked(): ScoredMember[] {
+  checkAndListMembers(): ScoredMember[] {
     const members: ScoredMember[] = []
+    const { top } = this.tree
     let reached = 0
     const check = (what: string, holds: boolean) => holds || expect.unreachable(what)
-    const walk = (node: TreeNode, isTop: boolean): void => {
+    const walk = (node: TreeNode): void => {
       const [countMin, bytesMax] =
         node.height === 0 ? [1, this.#limits.leafBytesMax] : [2, this.#limits.innerBytesMax]
-      if (!isTop || node.height > 0) {
+      if (node !== top || node.height > 0) {
         check('too few entries', node.count >= countMin)
         check('too large', node.byteLength <= bytesMax || node.count < 2 * countMin)
       }
-      if (node.height === 0) return void members.push(...node.slice())
+      if (node.height === 0) {
+        members.push(...node.slice())
+        return
+      }
       for (const [i, separator] of node.slice().entries()) {
         const child = new TreeNode(this.nodes.get(node.child(i)) ?? expect.unreachable('a node is missing'))
         const before = members.length
         reached++
-        walk(child, false)
+        walk(child)
         check('the height is wrong', child.height === node.height - 1)
         check('the count is wrong', members.length - before === node.size(i))
         const [last = separator, first = separator] = [members[before - 1], members[before]]
         check('the separator is wrong', i === 0 || (isLess(last, separator) && !isLess(first, separator)))
       }
     }
-    walk(this.tree.top, true)
+    walk(top)
     check('a node has leaked', reached === this.nodes.size)
     return members
   }
@@ -80,65 +85,105 @@ function randomLimits(rng: Rng): TreeNodeSizeLimits {
   return { leafBytesMax: rng.pick([1, 40, 120]), innerBytesMax: rng.pick([1, 120, 250]), onlyLeaf }
 }
 
+function createMemberGenerator(rng: Rng): () => ScoredMember {
+  // The scores of a run are all equal, a few with the extremes among them, or many different ones.
+  const scores = rng.pick([[0], [-Infinity, -1.5, 0, 1, Infinity], Array.from({ length: 500 }, (_, i) => i)])
+  const prefixes = rng.pick([[''], ['', '\xff', 'a\0', 'x'.repeat(300)]])
+  return () => ({
+    // Without its last digit, the number is one of 100 suffixes. One of them is empty, so empty names
+    // occur.
+    name: rng.pick(prefixes) + String(rng.below(1000)).slice(0, -1),
+    score: rng.pick(scores),
+  })
+}
+
+/** Makes the same random changes to a tree and to its model, a sorted array. */
+class RandomRun {
+  readonly #label: string
+  readonly #rng: Rng
+  readonly #persisted: PersistedTree
+  readonly #randomMember: () => ScoredMember
+  readonly #model: ScoredMember[] = []
+
+  constructor(seed: number) {
+    this.#label = `seed ${seed}`
+    this.#rng = new Rng(seed)
+    this.#persisted = new PersistedTree(randomLimits(this.#rng))
+    this.#randomMember = createMemberGenerator(this.#rng)
+  }
+
+  fill(): void {
+    const members = Array.from({ length: this.#rng.below(200) }, this.#randomMember)
+    for (const member of members) if (!this.#isInModel(member)) this.#model.push(member)
+    this.#persisted.tree.fill(this.#model.sort(compareByScore))
+  }
+
+  changeAndCommit(): void {
+    const changeCount = this.#rng.scale(1, 100)
+    for (let i = 0; i < changeCount; i++) this.#insertOrRemove()
+    if (this.#rng.chance(0.3)) this.#removeRange()
+    this.#persisted.commit()
+  }
+
+  expectSameMembers(): void {
+    expect(JSON.stringify(this.#persisted.checkAndListMembers()), this.#label).toBe(
+      JSON.stringify(this.#model),
+    )
+  }
+
+  expectSameLookups(): void {
+    const { tree } = this.#persisted
+    const probe = this.#randomMember()
+    expect(tree.has(probe)).toBe(this.#isInModel(probe))
+    expect(tree.countBelow(probe.score, probe.name)).toBe(this.#rankOf(probe))
+    // The name null stands after every name with that score.
+    expect(tree.countBelow(probe.score, null)).toBe(this.#rankOf({ name: '\uffff', score: probe.score }))
+
+    const rank = this.#rng.below(this.#model.length + 1)
+    if (rank === this.#model.length) return
+    const { leaf, index } = tree.seek(rank)
+    expect(leaf.scored(index)).toEqual(this.#model[rank])
+  }
+
+  #insertOrRemove(): void {
+    const picksExisting = this.#rng.chance(0.3) && this.#model.length > 0
+    const member = picksExisting ? this.#rng.pick(this.#model) : this.#randomMember()
+    if (this.#isInModel(member)) {
+      this.#persisted.tree.remove(member)
+      this.#model.splice(this.#rankOf(member), 1)
+    } else {
+      this.#persisted.tree.insert(member)
+      this.#model.splice(this.#rankOf(member), 0, member)
+    }
+  }
+
+  #removeRange(): void {
+    const size = this.#model.length
+    const from = this.#rng.pick([0, 1, this.#rng.below(size + 1)])
+    const to = Math.min(size, this.#rng.pick([Infinity, size - 1, from + this.#rng.scale(1, 200)]))
+    const { members, subtrees } = this.#persisted.tree.removeRanks(from, to)
+    const removed = [...members, ...subtrees.flatMap((id) => this.#persisted.dismantle(id))]
+    const expected = this.#model.splice(from, to - from)
+    expect(removed.sort(compareByScore), this.#label).toEqual(expected)
+  }
+
+  #rankOf(member: ScoredMember): number {
+    return this.#model.filter((each) => isLess(each, member)).length
+  }
+
+  #isInModel({ name, score }: ScoredMember): boolean {
+    return this.#model.some((each) => each.name === name && each.score === score)
+  }
+}
+
 test(`the tree is like a sorted array, in ${ROUNDS} random runs`, { timeout: 300_000 + 500 * ROUNDS }, () => {
   for (let seed = 1; seed <= ROUNDS; seed++) {
-    const rng = new Rng(seed)
-    const persisted = new PersistedTree(randomLimits(rng))
-    // The scores of a run are all equal, a few with the extremes among them, or many different ones.
-    const scores = rng.pick([
-      [0],
-      [-Infinity, -1.5, 0, 1, Infinity],
-      Array.from({ length: 500 }, (_, i) => i),
-    ])
-    const prefixes = rng.pick([[''], ['', '\xff', 'a\0', 'x'.repeat(300)]])
-    const randomMember = () => ({
-      // Without its last digit, the number is one of 100 suffixes. One of them is empty, so empty names
-      // occur.
-      name: rng.pick(prefixes) + String(rng.below(1000)).slice(0, -1),
-      score: rng.pick(scores),
-    })
-    const rankOf = (member: ScoredMember) => model.filter((each) => isLess(each, member)).length
-    const isInModel = ({ name, score }: ScoredMember) =>
-      model.some((each) => each.name === name && each.score === score)
-    const model: ScoredMember[] = []
-    for (let left = rng.below(200); left > 0; left--)
-      for (const each of [randomMember()]) if (!isInModel(each)) model.push(each)
-    persisted.tree.fill(model.sort(compareByScore))
-    for (let step = 0; step < 60; step++) {
-      const { tree } = persisted
-      for (let left = rng.scale(1, 100); left > 0; left--) {
-        const member = rng.chance(0.3) && model.length > 0 ? rng.pick(model) : randomMember()
-        if (isInModel(member)) {
-          tree.remove(member)
-          model.splice(rankOf(member), 1)
-        } else {
-          tree.insert(member)
-          model.splice(rankOf(member), 0, member)
-        }
-      }
-      if (rng.chance(0.3)) {
-        const from = rng.pick([0, 1, rng.below(model.length + 1)])
-        const to = Math.min(model.length, rng.pick([Infinity, model.length - 1, from + rng.scale(1, 200)]))
-        const { members, subtrees } = tree.removeRanks(from, to)
-        const removed = [...members, ...subtrees.flatMap((id) => persisted.dismantle(id))].sort(
-          compareByScore,
-        )
-        expect(removed, `seed ${seed}`).toEqual(model.splice(from, to - from))
-      }
-      persisted.commit()
-      // `checked` asserts the invariants of the tree, and returns its members in order.
-      expect(JSON.stringify(persisted.checked()), `seed ${seed}`).toBe(JSON.stringify(model))
-      const probe = randomMember()
-      const rank = rng.below(model.length + 1)
-      expect(persisted.tree.has(probe)).toBe(isInModel(probe))
-      expect(persisted.tree.countBelow(probe.score, probe.name)).toBe(rankOf(probe))
-      // The name null stands after every name with that score.
-      expect(persisted.tree.countBelow(probe.score, null)).toBe(
-        rankOf({ name: '\uffff', score: probe.score }),
-      )
-      if (rank === model.length) continue
-      const { leaf, index } = persisted.tree.seek(rank)
-      expect(leaf.scored(index)).toEqual(model[rank])
+    const run = new RandomRun(seed)
+    run.fill()
+    for (let step = 0; step < STEPS_PER_ROUND; step++) {
+      run.changeAndCommit()
+      run.expectSameMembers()
+      run.expectSameLookups()
     }
   }
 })
@@ -153,13 +198,15 @@ test('the tree frees its nodes when members are removed', () => {
   persisted.tree.fill(members)
   persisted.commit()
   expect(persisted.tree.top.height).toBeGreaterThan(2)
+
   // Keep every 50th member. The nodes that become nearly empty must be merged.
   for (const member of members) if (member.score % 50 !== 0) persisted.tree.remove(member)
   persisted.commit()
-  expect(persisted.checked()).toHaveLength(100)
+  expect(persisted.checkAndListMembers()).toHaveLength(100)
   expect(persisted.nodes.size).toBeLessThan(30)
+
   for (const member of members) if (member.score % 50 === 0 && member.score > 0) persisted.tree.remove(member)
   persisted.commit()
-  expect(persisted.checked()).toEqual([members[0]])
+  expect(persisted.checkAndListMembers()).toEqual([members[0]])
   expect(persisted.nodes.size).toBe(0) // only the top node is left, which is stored separately
 })

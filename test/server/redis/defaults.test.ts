@@ -40,33 +40,38 @@ test.each([
   expect(check).toHaveBeenCalledWith(expect.objectContaining({ name }))
 })
 
+const ALLOWED = /^\+OK/
+const DENIED = /^-NOPERM/
+
 test.each([
-  ['write:', ['0', '1', 'all']],
-  ['write:redis-db-1/', ['1']],
-  ['write:redis-db-1/cache:', []],
-  ['read:', []],
-])('the grant %s may flush the databases %j', async (grant, allowed) => {
+  { grant: 'write:', database0: ALLOWED, database1: ALLOWED, all: ALLOWED },
+  { grant: 'write:redis-db-1/', database0: DENIED, database1: ALLOWED, all: DENIED },
+  { grant: 'write:redis-db-1/cache:', database0: DENIED, database1: DENIED, all: DENIED },
+  { grant: 'read:', database0: DENIED, database1: DENIED, all: DENIED },
+])('a flush needs write access to all that it deletes: $grant', async ({ grant, ...expected }) => {
   const wire = await openAs(userWith('ann', grant))
-  for (const database of ['0', '1', 'all']) {
-    await wire.ask('SELECT', database)
-    const reply = await wire.ask(database === 'all' ? 'FLUSHALL' : 'FLUSHDB')
-    expect(reply).toMatch((allowed as string[]).includes(database) ? /^\+OK/ : /^-NOPERM/)
-  }
+  await wire.ask('SELECT', '0')
+  expect(await wire.ask('FLUSHDB')).toMatch(expected.database0)
+  await wire.ask('SELECT', '1')
+  expect(await wire.ask('FLUSHDB')).toMatch(expected.database1)
+  expect(await wire.ask('FLUSHALL')).toMatch(expected.all)
 })
 
 test('a setting opens the commands and channels of the sentinel, and nothing else', async () => {
   const wire = await openAs(null)
   const { listener } = solo as SoloServer
-  for (const question of [
+  for (const request of [
     ['SENTINEL', 'MASTERS'],
     ['SUBSCRIBE', '+switch-master'],
   ])
-    expect(await wire.ask(...question)).toMatch(/^-NOAUTH .*--open-sentinel on/)
+    expect(await wire.ask(...request)).toMatch(/^-NOAUTH .*--open-sentinel on/)
+
   listener.programServices.settings = () => ({ openSentinel: true })
-  const stopTimer = vi.spyOn(listener.unauthenticated, 'stopTimer')
+  const stopLoginTimer = vi.spyOn(listener.unauthenticated, 'stopTimer')
   for (const greeting of ['HELLO 2', 'CLIENT SETNAME me'])
     expect(await wire.ask(...greeting.split(' '))).not.toMatch(/^-/)
   expect(await wire.ask('SENTINEL', 'MASTERS')).toContain('mymaster')
+
   for (const request of [
     'GET k',
     'CLIENT LIST',
@@ -77,9 +82,12 @@ test('a setting opens the commands and channels of the sentinel, and nothing els
     'MULTI',
   ])
     expect(await wire.ask(...request.split(' '))).toBe('-NOAUTH Authentication required.\r\n')
+
   expect(await wire.ask('SUBSCRIBE', '+switch-master')).toContain('subscribe')
   expect(await wire.ask('PING')).toContain('pong')
-  expect(stopTimer).toHaveBeenCalledTimes(2)
+  expect(stopLoginTimer).toHaveBeenCalledTimes(2)
+
+  // Turning the setting off closes the connections that have used it.
   listener.programServices.settings = () => ({})
   listener.onSettingsChanged()
   await wire.untilClosed()

@@ -14,18 +14,18 @@ import { type SoloServer, startSoloServer } from '../../support/solo-server.ts'
 let real: RealRedis
 let solo: SoloServer
 let redis: Redis
-let listener: Redis
+let catenary: Redis
 
 beforeAll(async () => {
   real = await startRealRedis({ cluster: false })
   solo = await startSoloServer()
   redis = new Redis(real.port)
-  listener = new Redis(solo.listener.port)
+  catenary = new Redis(solo.listener.port)
 })
 
 afterAll(async () => {
   redis?.disconnect()
-  listener?.disconnect()
+  catenary?.disconnect()
   await real?.stop()
   await solo?.close()
   expect(solo.bugs).toEqual([])
@@ -92,8 +92,8 @@ async function expectSameAfterMove(from: Redis, to: Redis, key: string): Promise
 
 describe('keys move', () => {
   for (const [way, ends] of [
-    ['from Redis to here', () => [redis, listener]],
-    ['from here to Redis', () => [listener, redis]],
+    ['from Redis to here', () => [redis, catenary]],
+    ['from here to Redis', () => [catenary, redis]],
   ] as const) {
     test(`${way}: all types, small and large, with random contents`, async () => {
       const [from, to] = ends() as [Redis, Redis]
@@ -118,8 +118,8 @@ describe('keys move', () => {
 
   test('with large items in lists', async () => {
     await redis.rpush('large', 'a', 'x'.repeat(100_000), bytes(90_000), 'b')
-    await expectSameAfterMove(redis, listener, 'large')
-    await expectSameAfterMove(listener, redis, 'large')
+    await expectSameAfterMove(redis, catenary, 'large')
+    await expectSameAfterMove(catenary, redis, 'large')
   })
 })
 
@@ -131,25 +131,46 @@ describe('tools of Redis', () => {
     const to = ['127.0.0.1', solo.listener.port, '', 0, 60_000] as const
     await redis.migrate(...to, 'KEYS', 'moved', 'moved-hash')
     expect(await redis.dbsize()).toBe(0)
-    expect(await listener.pttl('moved')).toBeGreaterThan(0)
-    expect(await listener.hgetall('moved-hash')).toEqual({ a: '1' })
+    expect(await catenary.pttl('moved')).toBeGreaterThan(0)
+    expect(await catenary.hgetall('moved-hash')).toEqual({ a: '1' })
     await redis.set('moved', 'y')
     await expect(redis.migrate(...to, 'KEYS', 'moved')).rejects.toThrow('BUSYKEY')
     expect(await redis.get('moved')).toBe('y')
   })
 
   test('redis-cli --cluster import copies everything', async () => {
-    for (const client of [redis, listener]) await client.flushall()
-    for (const maker of creationCommands(10))
-      await redis.call(...(maker.map(String) as [string, ...string[]]))
+    for (const client of [redis, catenary]) await client.flushall()
+    for (const command of creationCommands(10))
+      await redis.call(...(command.map(String) as [string, ...string[]]))
     const [target, source] = [`127.0.0.1:${solo.listener.port}`, `127.0.0.1:${real.port}`]
     const options = ['--cluster', 'import', target, '--cluster-from', source, '--cluster-copy']
     await promisify(execFile)('redis-cli', options)
     for (const key of await redis.keys('*'))
-      expect(await contentsOf(listener, key)).toEqual(await contentsOf(redis, key))
-    expect(await listener.dbsize()).toBe(await redis.dbsize())
+      expect(await contentsOf(catenary, key)).toEqual(await contentsOf(redis, key))
+    expect(await catenary.dbsize()).toBe(await redis.dbsize())
   })
 })
+
+/** The first byte of a payload. */
+const RDB_TYPE = {
+  string: 0,
+  list: 1,
+  set: 2,
+  zsetWithTextScores: 3,
+  hash: 4,
+  zset: 5,
+  zipmap: 9,
+  listZiplist: 10,
+  zsetZiplist: 12,
+  hashZiplist: 13,
+  quicklist: 14,
+  setListpack: 20,
+  unknown: 99,
+}
+/** The first byte of a compressed string. Its compressed and its original length follow. */
+const LZF_STRING = 0xc3
+const ZIPLIST_HEADER_BYTES = 10
+const letter = (character: string) => character.charCodeAt(0)
 
 /** Completes a payload with version and checksum. */
 function withFooter(dumped: Buffer | readonly number[], version = 10): Buffer {
@@ -165,22 +186,22 @@ const string = (content: string | readonly number[]): number[] => {
 
 /** Builds a ziplist. It adds to each given entry the length of the previous entry. */
 function ziplist(entries: readonly (readonly number[])[]): number[] {
-  let before = 0
-  let last = 10
+  let previousLength = 0
+  let lastOffset = ZIPLIST_HEADER_BYTES
   const dumped: number[] = []
   for (const entry of entries) {
-    last = 10 + dumped.length
-    dumped.push(before, ...entry)
-    before = entry.length + 1
+    lastOffset = ZIPLIST_HEADER_BYTES + dumped.length
+    dumped.push(previousLength, ...entry)
+    previousLength = entry.length + 1
   }
-  const head = Buffer.alloc(10)
-  head.writeUInt32LE(10 + dumped.length + 1, 0)
-  head.writeUInt32LE(last, 4)
+  const head = Buffer.alloc(ZIPLIST_HEADER_BYTES)
+  head.writeUInt32LE(ZIPLIST_HEADER_BYTES + dumped.length + 1, 0)
+  head.writeUInt32LE(lastOffset, 4)
   head.writeUInt16LE(entries.length, 8)
   return [...head, ...dumped, 0xff]
 }
 
-const ENTRY_A = [1, 97] // the string "a"
+const ENTRY_A = [1, letter('a')] // the string "a"
 /**
  * Ziplist entries in each encoding. 0x40 and 0x80 begin strings. 0xc0, 0xf0, 0xd0 and 0xe0 begin integers of
  * 16, 24, 32 and 64 bits.
@@ -188,49 +209,55 @@ const ENTRY_A = [1, 97] // the string "a"
 const ENTRIES = [
   ENTRY_A,
   [0xf1], // the integer 0
-  [0x40, 70, ...Array(70).fill(98)],
+  [0x40, 70, ...Array(70).fill(letter('b'))],
   [0xfd], // the integer 12
   [0xfe, 0x80], // the integer -128
   [0xc0, 0x00, 0x80],
   [0xf0, 0x00, 0x00, 0x80],
   [0xd0, 0x00, 0x00, 0x00, 0x80],
   [0xe0, 0, 0, 0, 0, 0, 0, 0, 0x80],
-  [0x80, 0, 0, 0, 3, 99, 100, 101],
+  [0x80, 0, 0, 0, 3, ...Buffer.from('cde')],
 ]
 
-/** Payloads in forms that Redis 7 still reads, but no longer writes. The first byte is the RDB type. */
+/** Payloads in forms that Redis 7 still reads, but no longer writes. */
 const OLD_FORMS: Readonly<Record<string, readonly number[]>> = {
-  'a list of strings': [1, 2, ...string('a'), ...string('b')],
-  'a ziplist as a list': [10, ...string(ziplist(ENTRIES))],
-  'ziplists as a list': [14, 2, ...string(ziplist(ENTRIES)), ...string(ziplist([ENTRY_A]))],
-  'a ziplist as a hash': [13, ...string(ziplist(ENTRIES))],
-  'a ziplist as a sorted set': [12, ...string(ziplist([ENTRY_A, [0xf3], [1, 98], [3, 51, 46, 53]]))],
-  'a zipmap': [9, ...string([2, 1, 97, 2, 1, 98, 99, 0, 1, 98, 0, 0, 255])],
+  'a list of strings': [RDB_TYPE.list, 2, ...string('a'), ...string('b')],
+  'a ziplist as a list': [RDB_TYPE.listZiplist, ...string(ziplist(ENTRIES))],
+  'ziplists as a list': [RDB_TYPE.quicklist, 2, ...string(ziplist(ENTRIES)), ...string(ziplist([ENTRY_A]))],
+  'a ziplist as a hash': [RDB_TYPE.hashZiplist, ...string(ziplist(ENTRIES))],
+  'a ziplist as a sorted set': [
+    RDB_TYPE.zsetZiplist,
+    ...string(ziplist([ENTRY_A, [0xf3], [1, letter('b')], [3, ...Buffer.from('3.5')]])),
+  ],
+  'a zipmap': [
+    RDB_TYPE.zipmap,
+    ...string([2, 1, letter('a'), 2, 1, ...Buffer.from('bc'), 0, 1, letter('b'), 0, 0, 255]),
+  ],
   'a sorted set with scores as text': [
-    3,
-    3,
+    RDB_TYPE.zsetWithTextScores,
+    3, // members
     ...string('a'),
     3,
     ...Buffer.from('1.5'),
     ...string('b'),
-    254,
+    254, // +inf
     ...string('c'),
-    255,
+    255, // -inf
   ],
 }
 
 describe('payloads', () => {
   for (const [name, dumped] of Object.entries(OLD_FORMS)) {
     test(`${name} is read as by Redis`, async () => {
-      for (const client of [redis, listener]) await client.restore('old', 0, withFooter(dumped, 6), 'REPLACE')
-      expect(await contentsOf(listener, 'old')).toEqual(await contentsOf(redis, 'old'))
+      for (const client of [redis, catenary]) await client.restore('old', 0, withFooter(dumped, 6), 'REPLACE')
+      expect(await contentsOf(catenary, 'old')).toEqual(await contentsOf(redis, 'old'))
     })
   }
 
   test('a set in a listpack, as Redis 7.2 writes it, is restored', async () => {
-    const listpack = [11, 0, 0, 0, 2, 0, 0x81, 97, 2, 5, 1, 255]
-    await listener.restore('new', 0, withFooter([20, ...string(listpack)], 11), 'REPLACE')
-    expect(await contentsOf(listener, 'new')).toEqual(['set', '5', 'a'])
+    const listpack = [11, 0, 0, 0, 2, 0, 0x81, letter('a'), 2, 5, 1, 255]
+    await catenary.restore('new', 0, withFooter([RDB_TYPE.setListpack, ...string(listpack)], 11), 'REPLACE')
+    expect(await contentsOf(catenary, 'new')).toEqual(['set', '5', 'a'])
   })
 
   test('a truncated, changed or empty payload, or one with duplicates, gets the error of Redis', async () => {
@@ -245,72 +272,94 @@ describe('payloads', () => {
       good.subarray(1),
       changed,
       withFooter(good.subarray(0, 8)),
-      ...[[0], [0, 40, 97], [2, 0], [4, 0], [99, 1], [5, 9, 1, 97, 0], [0, 0xc3, 3, 20, 0, 97, 98]].map(
-        (dumped) => withFooter(dumped),
-      ),
-      withFooter([2, 2, 1, 97, 1, 97]),
+      withFooter([RDB_TYPE.string]), // no length
+      withFooter([RDB_TYPE.string, 40, letter('a')]), // 1 of 40 bytes
+      withFooter([RDB_TYPE.set, 0]), // empty
+      withFooter([RDB_TYPE.hash, 0]), // empty
+      withFooter([RDB_TYPE.unknown, 1]),
+      withFooter([RDB_TYPE.zset, 9, 1, letter('a'), 0]), // ends in the first of 9 members
+      withFooter([RDB_TYPE.string, LZF_STRING, 3, 20, 0, letter('a'), letter('b')]), // does not expand to 20 bytes
+      withFooter([RDB_TYPE.set, 2, 1, letter('a'), 1, letter('a')]), // the same member twice
     ]
     const refusal = async (client: Redis, payload: Buffer) =>
       client.restore('refused', 0, payload).catch((error: Error) => error.message)
     for (const payload of payloads)
-      expect(await refusal(listener, payload), payload.toString('hex')).toBe(await refusal(redis, payload))
-    expect(await listener.exists('refused')).toBe(0)
+      expect(await refusal(catenary, payload), payload.toString('hex')).toBe(await refusal(redis, payload))
+    expect(await catenary.exists('refused')).toBe(0)
   })
 
-  test('small payloads that would become large, or take long, are refused', async () => {
+  describe('that are small, but costly to decode', () => {
     const megabyte = 2 ** 20
     // LZF data: one literal byte, then three-byte back references that each expand to 264 bytes.
     const repeated = Array.from({ length: Math.ceil(megabyte / 264) }, () => [0xe0, 0xff, 0]).flat()
     const unpacked = 1 + 264 * (repeated.length / 3)
     const length = (n: number) => [0x80, n >>> 24, (n >>> 16) & 255, (n >>> 8) & 255, n & 255]
-    const text = [0xc3, ...length(repeated.length + 2), ...length(unpacked), 0, 97, ...repeated]
-    const texts = (count: number) =>
-      Buffer.concat([Buffer.from([1, ...length(count)]), ...Array(count).fill(Buffer.from(text))])
-    expect(sizeOf(withFooter(texts(3)))).toBe(3 * (unpacked + 1))
-    await expect(listener.restore('bomb', 0, withFooter(texts(17)))).rejects.toThrow(
-      'too large to be restored',
-    )
-    // Each payload alone is within the limit, but together they decompress to too many bytes.
-    const transaction = listener.multi()
-    for (let i = 0; i < 200; i++) transaction.restore('bomb', 0, withFooter(texts(1)), 'REPLACE')
-    await expect(transaction.exec()).rejects.toThrow('too much at once')
-    const parts = Array.from({ length: 5000 }, () => string(ziplist([]))).flat()
-    const empty = [14, ...length(5001), ...parts, ...string(ziplist([ENTRY_A]))]
-    await expect(listener.restore('bomb', 0, withFooter(empty))).rejects.toThrow('ERR Bad data format')
+    const compressed = [
+      LZF_STRING,
+      ...length(repeated.length + 2),
+      ...length(unpacked),
+      0,
+      letter('a'),
+      ...repeated,
+    ]
+    const listOfMegabytes = (count: number) =>
+      Buffer.concat([
+        Buffer.from([RDB_TYPE.list, ...length(count)]),
+        ...Array(count).fill(Buffer.from(compressed)),
+      ])
+
+    test('a list that expands too far is refused', async () => {
+      expect(sizeOf(withFooter(listOfMegabytes(3)))).toBe(3 * (unpacked + 1))
+      await expect(catenary.restore('bomb', 0, withFooter(listOfMegabytes(17)))).rejects.toThrow(
+        'too large to be restored',
+      )
+    })
+
+    test('a transaction is refused if its payloads together expand too far', async () => {
+      const transaction = catenary.multi()
+      for (let i = 0; i < 200; i++) transaction.restore('bomb', 0, withFooter(listOfMegabytes(1)), 'REPLACE')
+      await expect(transaction.exec()).rejects.toThrow('too much at once')
+    })
+
+    test('a list with thousands of empty parts is refused', async () => {
+      const parts = Array.from({ length: 5000 }, () => string(ziplist([]))).flat()
+      const empty = [RDB_TYPE.quicklist, ...length(5001), ...parts, ...string(ziplist([ENTRY_A]))]
+      await expect(catenary.restore('bomb', 0, withFooter(empty))).rejects.toThrow('ERR Bad data format')
+    })
   })
 
   test('a payload that cannot be stored here is refused with the reason', async () => {
     await redis.xadd('stream', '*', 'a', 'b')
-    const restored = listener.restore('stream', 0, await dumpOf(redis, 'stream'))
+    const restored = catenary.restore('stream', 0, await dumpOf(redis, 'stream'))
     await expect(restored).rejects.toThrow('ERR this store has no streams')
   })
 
   test.each(['redis-8.8', 'valkey-9.1'])('a hash of %s is restored unless a field expires', async (name) => {
     const payload = (kind: string) =>
       readFileSync(new URL(`../../cli/rdb/${name}-${kind}.dump`, import.meta.url))
-    await listener.restore(name, 0, payload('persisted'))
-    await expect(listener.restore(name, 0, payload('expiring'), 'REPLACE')).rejects.toThrow(
+    await catenary.restore(name, 0, payload('persisted'))
+    await expect(catenary.restore(name, 0, payload('expiring'), 'REPLACE')).rejects.toThrow(
       'ERR fields of a hash cannot expire in this store',
     )
-    expect(await contentsOf(listener, name)).toEqual(['hash', 'a=1', 'b=2', 'c=3', 'd=4', 'e=5'])
+    expect(await contentsOf(catenary, name)).toEqual(['hash', 'a=1', 'b=2', 'c=3', 'd=4', 'e=5'])
   })
 
   test('the version of a payload decides what its type means', async () => {
     // Type 22 is a hash with expiry times only in Valkey, whose version is 80. Version 81 is unknown.
     const dumped = [22, 1, ...string('a'), ...string('1'), ...Array(8).fill(0xff)]
-    await expect(listener.restore('dialect', 0, withFooter(dumped, 14))).rejects.toThrow(
+    await expect(catenary.restore('dialect', 0, withFooter(dumped, 14))).rejects.toThrow(
       'ERR Bad data format',
     )
-    await expect(listener.restore('dialect', 0, withFooter(dumped, 81))).rejects.toThrow(
+    await expect(catenary.restore('dialect', 0, withFooter(dumped, 81))).rejects.toThrow(
       'version or checksum are wrong',
     )
-    await listener.restore('dialect', 0, withFooter(dumped, 80))
-    expect(await contentsOf(listener, 'dialect')).toEqual(['hash', 'a=1'])
+    await catenary.restore('dialect', 0, withFooter(dumped, 80))
+    expect(await contentsOf(catenary, 'dialect')).toEqual(['hash', 'a=1'])
   })
 
   test('changed bytes never cost more than a bounded amount of memory', async () => {
-    for (const maker of creationCommands(40))
-      await redis.call(...(maker.map(String) as [string, ...string[]]))
+    for (const command of creationCommands(40))
+      await redis.call(...(command.map(String) as [string, ...string[]]))
     await redis.xgroup('CREATE', 'stream', 'group', '0', 'MKSTREAM')
     await redis.set('string', 'abc'.repeat(1000))
     const keys = ['list', 'set', 'integers', 'hash', 'zset', 'stream', 'string']

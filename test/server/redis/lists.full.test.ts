@@ -15,109 +15,162 @@ import { RedisHead } from '../../support/redis-head.ts'
 
 const SEEDS = Number(process.env['SEEDS'] ?? 5)
 const STEPS = 120
+/** A longer list grows by only one item at a time. */
+const LONG_LIST_ITEMS = 2500
 /** The lengths of items in each run. They lead to chunks of 64 down to 4 items, and to items of their own. */
 const LENGTHS = [[1], [0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 200], [40, 60], [1, 1, 1, 700], [600, 600, 2100]]
 
 type Lists = Record<string, string[]>
-/** A request, and what it does to the arrays. The function returns the reply. */
-type Step = readonly [readonly (string | number)[], () => unknown]
 
-function drawStep(rng: Rng, lists: Lists, item: () => string): Step {
+/** A request, and the reply that the arrays predict for it. */
+interface Step {
+  readonly request: readonly (string | number)[]
+  readonly reply: unknown
+}
+
+/** The random arguments of one command. Each function below applies its command to the arrays. */
+interface Operands {
+  readonly rng: Rng
+  readonly lists: Lists
+  readonly key: string
+  readonly otherKey: string
+  readonly list: string[]
+  readonly count: number
+  readonly index: number
+  readonly isLeft: boolean
+  /** The item that LINSERT, LREM and LPOS search for. */
+  readonly wanted: string
+  readonly newItem: string
+  readonly randomItem: () => string
+}
+
+function push({ key, list, count, isLeft, randomItem }: Operands): Step {
+  const items = Array.from({ length: list.length > LONG_LIST_ITEMS ? 1 : count }, randomItem)
+  if (isLeft) list.unshift(...items.toReversed())
+  else list.push(...items)
+  return { request: [isLeft ? 'LPUSH' : 'RPUSH', key, ...items], reply: list.length }
+}
+
+function trim({ rng, key, list, index, isLeft }: Operands): Step {
+  const first = isLeft ? index : rng.below(3)
+  const last = isLeft ? list.length : index
+  list.splice(0, list.length, ...list.slice(first, last + 1))
+  return { request: ['LTRIM', key, first, last], reply: 'OK' }
+}
+
+function pop({ key, list, count, isLeft }: Operands): Step {
+  const popped = isLeft ? list.splice(0, count) : list.splice(-count).reverse()
+  return { request: [isLeft ? 'LPOP' : 'RPOP', key, count], reply: popped.length === 0 ? null : popped }
+}
+
+function readRange({ key, list, index, count }: Operands): Step {
+  return { request: ['LRANGE', key, index, index + count], reply: list.slice(index, index + count + 1) }
+}
+
+function readItem({ key, list, index }: Operands): Step {
+  return { request: ['LINDEX', key, index], reply: list[index] ?? null }
+}
+
+function setOrPush(operands: Operands): Step {
+  const { key, list, index, newItem } = operands
+  if (index >= list.length) return push(operands)
+  list[index] = newItem
+  return { request: ['LSET', key, index, newItem], reply: 'OK' }
+}
+
+function insert({ key, list, isLeft, wanted, newItem }: Operands): Step {
+  const request = ['LINSERT', key, isLeft ? 'BEFORE' : 'AFTER', wanted, newItem]
+  const at = list.indexOf(wanted)
+  // Redis replies 0 if the key is missing, and -1 if the item is.
+  if (at < 0) return { request, reply: list.length === 0 ? 0 : -1 }
+  list.splice(isLeft ? at : at + 1, 0, newItem)
+  return { request, reply: list.length }
+}
+
+const indexesOf = (list: readonly string[], wanted: string) =>
+  list.flatMap((item, i) => (item === wanted ? [i] : []))
+
+function remove({ key, list, count, isLeft, wanted }: Operands): Step {
+  const matches = indexesOf(list, wanted)
+  const removed = isLeft ? matches.slice(0, count) : matches.slice(-count)
+  for (const at of removed.toReversed()) list.splice(at, 1)
+  return { request: ['LREM', key, isLeft ? count : -count, wanted], reply: removed.length }
+}
+
+/** Finds the second to fourth match among the `count` items at one end of the list. */
+function findPositions({ key, list, count, isLeft, wanted }: Operands): Step {
+  const matches = indexesOf(list, wanted)
+  const inReach = isLeft
+    ? matches.filter((at) => at < count)
+    : matches.filter((at) => at >= list.length - count).reverse()
+  return {
+    request: ['LPOS', key, wanted, 'RANK', isLeft ? 2 : -2, 'COUNT', 3, 'MAXLEN', count],
+    reply: inReach.slice(1, 4),
+  }
+}
+
+function move({ rng, lists, key, otherKey, list, isLeft }: Operands): Step {
+  const target = rng.pick([key, otherKey])
+  const moved = isLeft ? list.shift() : list.pop()
+  if (moved !== undefined) lists[target]?.unshift(moved)
+  return { request: ['LMOVE', key, target, isLeft ? 'LEFT' : 'RIGHT', 'LEFT'], reply: moved ?? null }
+}
+
+function deleteOrCopy({ rng, lists, key, otherKey, list }: Operands): Step {
+  const exists = list.length > 0
+  if (rng.chance(0.3)) {
+    lists[key] = []
+    return { request: ['DEL', key], reply: Number(exists) }
+  }
+  if (exists) lists[otherKey] = [...list]
+  return { request: ['COPY', key, otherKey, 'REPLACE'], reply: Number(exists) }
+}
+
+/** A command that is listed several times is drawn more often. */
+const COMMANDS = [
+  push,
+  push,
+  push,
+  push,
+  trim,
+  trim,
+  pop,
+  readRange,
+  readItem,
+  setOrPush,
+  insert,
+  remove,
+  findPositions,
+  move,
+  deleteOrCopy,
+]
+
+function applyRandomCommand(rng: Rng, lists: Lists, randomItem: () => string): Step {
   const key = rng.chance(0.8) ? 'a' : 'b'
-  const other = key === 'a' ? 'b' : 'a'
+  const otherKey = key === 'a' ? 'b' : 'a'
   const list = lists[key] ?? []
   const size = list.length
   const count = rng.pick([1, 1, 2, 5, 64, 130, rng.between(1, 300), rng.between(1000, 1300)])
   const index = rng.pick([0, rng.below(size + 1), Math.min(size, count), Math.max(0, size - count)])
-  const [isLeft, known] = [rng.chance(0.5), list[index] ?? 'absent']
-  const matches = () => list.flatMap((each, i) => (each === known ? [i] : []))
-  const push = (): Step => {
-    const items = Array.from({ length: size > 2500 ? 1 : count }, item)
-    if (isLeft) return [['LPUSH', key, ...items], () => list.unshift(...items.toReversed())]
-    return [['RPUSH', key, ...items], () => list.push(...items)]
-  }
-  const trim = (): Step => {
-    const [from, to] = isLeft ? [index, size] : [rng.below(3), index + 1]
-    return [
-      ['LTRIM', key, from, to - 1 + (isLeft ? 1 : 0)],
-      () => ok(list.splice(0, size, ...list.slice(from, to))),
-    ]
-  }
-  const value = item()
-  const steps: (() => Step)[] = [
-    push,
-    push,
-    push,
-    push,
-    trim,
-    trim,
-    () => [
-      [isLeft ? 'LPOP' : 'RPOP', key, count],
-      () => (size === 0 ? null : isLeft ? list.splice(0, count) : list.splice(-count).reverse()),
-    ],
-    () => [['LRANGE', key, index, index + count], () => list.slice(index, index + count + 1)],
-    () => [['LINDEX', key, index], () => list[index] ?? null],
-    () => (index < size ? [['LSET', key, index, value], () => ok(list.splice(index, 1, value))] : push()),
-    () => [
-      ['LINSERT', key, isLeft ? 'BEFORE' : 'AFTER', known, value],
-      () => {
-        const at = list.indexOf(known)
-        if (at >= 0) list.splice(isLeft ? at : at + 1, 0, value)
-        return at >= 0 || size === 0 ? list.length : -1
-      },
-    ],
-    () => [
-      ['LREM', key, isLeft ? count : -count, known],
-      () => {
-        const gone = isLeft ? matches().slice(0, count) : matches().slice(-count)
-        for (const at of gone.toReversed()) list.splice(at, 1)
-        return gone.length
-      },
-    ],
-    () => [
-      ['LPOS', key, known, 'RANK', isLeft ? 2 : -2, 'COUNT', 3, 'MAXLEN', count],
-      () =>
-        (isLeft ? matches() : matches().reverse())
-          .filter((at) => (isLeft ? at : size - 1 - at) < count)
-          .slice(1, 4),
-    ],
-    () => {
-      const target = rng.pick([key, other])
-      return [
-        ['LMOVE', key, target, isLeft ? 'LEFT' : 'RIGHT', 'LEFT'],
-        () => {
-          const moved = isLeft ? list.shift() : list.pop()
-          if (moved !== undefined) lists[target]?.unshift(moved)
-          return moved ?? null
-        },
-      ]
-    },
-    () =>
-      rng.chance(0.3)
-        ? [['DEL', key], () => Math.min(1, list.splice(0).length)]
-        : [
-            ['COPY', key, other, 'REPLACE'],
-            () => {
-              if (size > 0) lists[other] = [...list]
-              return Math.min(1, size)
-            },
-          ],
-  ]
-  return rng.pick(steps)()
+  const isLeft = rng.chance(0.5)
+  const wanted = list[index] ?? 'absent'
+  const newItem = randomItem()
+  const apply = rng.pick(COMMANDS)
+  return apply({ rng, lists, key, otherKey, list, count, index, isLeft, wanted, newItem, randomItem })
 }
-
-const ok = (_: unknown) => 'OK'
 
 test.each(Array.from({ length: SEEDS }, (_, seed) => seed))('lists behave like arrays, seed %i', (seed) => {
   const rng = new Rng(seed + 1)
   const head = new RedisHead({ backgroundItemsMax: 100 })
   const lists: Lists = { a: [], b: [] }
   const lengths = LENGTHS[seed % LENGTHS.length] ?? []
-  const item = () => String(rng.below(rng.pick([2, 1000]))).padEnd(rng.pick(lengths), '\r\n$-')
+  // Many items are equal, so that searches find them. The padding looks like RESP syntax.
+  const randomItem = () => String(rng.below(rng.pick([2, 1000]))).padEnd(rng.pick(lengths), '\r\n$-')
+
   for (let i = 0; i < STEPS; i++) {
     const batch = Array.from({ length: rng.pick([1, 1, 1, 3]) }, () => {
-      const [request, apply] = drawStep(rng, lists, item)
-      return { request: request.map(String), reply: apply() }
+      const { request, reply } = applyRandomCommand(rng, lists, randomItem)
+      return { request: request.map(String), reply }
     })
     const replies = head.send(...batch.map(({ request }) => request))
     const names = batch.map(({ request }) => request.slice(0, 4).join(' ').slice(0, 40))
@@ -125,10 +178,12 @@ test.each(Array.from({ length: SEEDS }, (_, seed) => seed))('lists behave like a
     if (rng.chance(0.3)) head.run({ type: 'tick' })
     if (rng.chance(0.3)) head.commit()
   }
+
   head.finishBackgroundWork()
   expect(head.send(['LRANGE', 'a', '0', '-1'], ['LRANGE', 'b', '0', '-1'])).toEqual([lists['a'], lists['b']])
   expect(head.keysIn(TRIM_RECORD_KEY_PREFIX)).toEqual([])
   checkNoLeakedCollectionParts(head.store, 'the head')
+
   head.send(['DEL', 'a', 'b'])
   head.finishBackgroundWork()
   expect(head.keysIn(RESERVED_KEYS_START)).toEqual([])

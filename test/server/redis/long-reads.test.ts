@@ -24,14 +24,17 @@ beforeAll(async () => {
     this: ChainOutboxHost,
     event,
   ) {
-    await afterPiece(++pieces)
+    pieces++
+    await afterPiece(pieces)
     defer.call(this, event)
   })
 })
 
 beforeEach(async () => {
   solo.listener.programServices.readSliceUnits = Number.POSITIVE_INFINITY
-  ;[pieces, afterPiece] = [0, () => {}]
+  pieces = 0
+  afterPiece = () => {}
+
   const members = numbers(MEMBERS)
   await wire.ask('DEL', '{k}set', '{k}list', '{k}hash')
   await wire.ask('SADD', '{k}set', ...members)
@@ -113,7 +116,9 @@ test('a request does not join a read that began before it', async () => {
 test('a read gets TRYAGAIN if its old values need too much memory, and the next one works', async () => {
   await wire.ask('HSET', '{k}hash', ...pairs(numbers(300), 'v'.repeat(4000)))
   cutIntoPieces()
-  afterPiece = (piece) => piece === 1 && other.ask('HDEL', '{k}hash', ...numbers(300))
+  afterPiece = async (piece) => {
+    if (piece === 1) await other.ask('HDEL', '{k}hash', ...numbers(300))
+  }
   expect(await wire.ask('HGETALL', '{k}hash')).toMatch(/^-TRYAGAIN .*changed during this long read/)
   expect(await wire.ask('HKEYS', '{k}hash')).toMatch(/^\*3700\r/)
 })

@@ -16,11 +16,9 @@ let atN3: RedisWire
 
 beforeEach(async () => {
   cluster = await MovingCluster.start([[IDS, [[0, SLOT_COUNT - 1]]]], 'proxy')
-  ;[atN1, atN2, atN3] = [
-    await cluster.connect('n1'),
-    await cluster.connect('n2'),
-    await cluster.connect('n3'),
-  ]
+  atN1 = await cluster.connect('n1')
+  atN2 = await cluster.connect('n2')
+  atN3 = await cluster.connect('n3')
 })
 afterEach(() => {
   vi.restoreAllMocks()
@@ -29,6 +27,8 @@ afterEach(() => {
 
 /** Returns the strings and integers of the reply as a flat list. An integer keeps its RESP prefix: `:1`. */
 const askForWords = async (wire: RedisWire, ...request: string[]) => wordsOf(await wire.ask(...request))
+
+const proxyOf = (id: string) => cluster.node(id).listeners.proxy
 
 /** Lets the other servers see a server in this state. */
 function fakePresence(id: string, presence: 'ready' | 'silent' | 'gone'): void {
@@ -56,41 +56,48 @@ describe('subscribers', () => {
     const texts = Array.from({ length: 300 }, (_, i) => `${i}`)
     for (const [i, text] of texts.slice(0, 100).entries())
       await [atN1, atN2, atN3][i % 3]?.ask('PUBLISH', 'news', text)
+
     cluster.network.break('n1', 'n2')
     atN3.send(Buffer.concat(texts.slice(100).map((text) => encodeRequest(['PUBLISH', 'news', text]))))
     cluster.dropMember('c0', 'n1')
+
     for (const _ of texts.slice(100)) expect(await atN3.reply()).toMatch(/^:/)
     for (const wire of subscribers)
       for (const text of texts) expect(wordsOf(await wire.reply())).toEqual(['message', 'news', text])
   })
 
   test('an isolated server disconnects its subscribers, and acknowledges no PUBLISH', async () => {
-    const [subscriber, sentinel, script, transaction] = await Promise.all(
-      [0, 1, 2, 3].map(() => cluster.connect('n3')),
-    )
-    await subscriber?.ask('SUBSCRIBE', 'news')
-    await sentinel?.ask('SUBSCRIBE', '+switch-master')
+    const subscriber = await cluster.connect('n3')
+    const sentinel = await cluster.connect('n3')
+    const script = await cluster.connect('n3')
+    const transaction = await cluster.connect('n3')
+    await subscriber.ask('SUBSCRIBE', 'news')
+    await sentinel.ask('SUBSCRIBE', '+switch-master')
     cluster.dropMember('c0', 'n3')
     await atN3.ask('PUBLISH', 'other', 'heard')
+
+    // Isolate n3, and publish there in three ways.
     const { server } = cluster.node('n3')
     const sent = vi.spyOn(server.peers, 'tell').mockImplementation(() => {})
-    const published = vi.spyOn(cluster.node('n3').listeners.proxy.channels, 'publish')
-    for (const request of [['MULTI'], ['PUBLISH', 'news', 'queued']]) await transaction?.ask(...request)
+    const published = vi.spyOn(proxyOf('n3').channels, 'publish')
+    for (const request of [['MULTI'], ['PUBLISH', 'news', 'queued']]) await transaction.ask(...request)
     const replies = [
       atN3.ask('PUBLISH', 'news', 'plain'),
-      script?.ask('EVAL', "redis.call('set', KEYS[1], 1) redis.call('publish', 'news', 1)", '1', 'k'),
-      transaction?.ask('EXEC'),
+      script.ask('EVAL', "redis.call('set', KEYS[1], 1) redis.call('publish', 'news', 1)", '1', 'k'),
+      transaction.ask('EXEC'),
     ]
     await vi.waitUntil(() => published.mock.calls.length === 3, PATIENCE)
+
     // Let time pass: first until the subscribers are disconnected, then until the requests time out.
     server.peers.broadcast?.onTick(3000)
-    await subscriber?.untilClosed()
+    await subscriber.untilClosed()
     server.peers.broadcast?.onTick(10_000)
+
     const [plain, written, queued] = await Promise.all(replies)
-    expect([plain, queued]).toEqual(Array(2).fill(expect.stringMatching(/^-(UNCERTAIN|TRYAGAIN)/)))
+    for (const reply of [plain, queued]) expect(reply).toMatch(/^-(UNCERTAIN|TRYAGAIN)/)
     expect(written).toMatch(/^-UNCERTAIN the keys are written/)
     sent.mockRestore()
-    expect(await sentinel?.ask('PING')).toContain('pong')
+    expect(await sentinel.ask('PING')).toContain('pong')
   })
 
   test('a message follows the writes before it, and a transaction counts its receivers', async () => {
@@ -104,11 +111,13 @@ describe('subscribers', () => {
       'PUBLISH none x',
       'EXEC',
     ]
+
     const release = cluster.holdAcks('n1')
     atN1.send(Buffer.concat(pipeline.map((request) => encodeRequest(request.split(' ')))))
     await expect.poll(() => atN2.ask('GET', 'k'), PATIENCE).toContain('new')
     await atN2.ask('PUBLISH', 'news', 'earlier')
     release()
+
     for (const text of ['earlier', 'k']) expect(wordsOf(await atN3.reply()).at(-1)).toBe(text)
     for (const _ of pipeline.slice(1)) await atN1.reply()
     expect(await atN1.reply()).toMatch(/^\*3\r\n-ERR only the server.*\r\n:1\r\n:0\r\n$/)
@@ -116,7 +125,7 @@ describe('subscribers', () => {
 
   test('PUBSUB fails if a server is silent, and goes on without one that has left', async () => {
     cluster.network.break('n1', 'n2')
-    const { peerRequests } = cluster.node('n1').listeners.proxy
+    const { peerRequests } = proxyOf('n1')
     const asked = vi.spyOn(peerRequests, 'ask')
     const reply = atN1.ask('PUBSUB', 'NUMSUB', 'news')
     await vi.waitUntil(() => asked.mock.calls.length > 0, PATIENCE)
@@ -153,7 +162,7 @@ describe('clients', () => {
   })
 
   test('a request that another server repeats is carried out once', async () => {
-    const { peerRequests } = cluster.node('n2').listeners.proxy
+    const { peerRequests } = proxyOf('n2')
     const onRequest = vi.spyOn(peerRequests, 'onRequest')
     await atN1.ask('CLIENT', 'KILL', 'TYPE', 'normal')
     const later = await cluster.connect('n2')
@@ -201,6 +210,7 @@ describe('scripts', () => {
       ':4',
       ':4',
     ])
+
     cluster.addChain('c1', IDS)
     await cluster.move('c0', 'c1', [[0, 100]])
     await expect
@@ -212,18 +222,27 @@ describe('scripts', () => {
 describe('sentinels', () => {
   const masterAt = async (wire: RedisWire) => {
     const [, port] = await askForWords(wire, 'SENTINEL', 'GET-MASTER-ADDR-BY-NAME', 'mymaster')
-    return IDS.find((id) => `${cluster.node(id).listeners.proxy.port}` === port) ?? ''
+    return IDS.find((id) => `${proxyOf(id).port}` === port) ?? ''
+  }
+
+  const advanceSeconds = (seconds: number) => {
+    for (let i = 0; i < seconds; i++) {
+      cluster.skip(1000)
+      for (const id of IDS) proxyOf(id).sentinel.onTick()
+    }
   }
 
   test('they agree on the master of a client, and spread the clients over the servers', async () => {
     expect(new Set(await Promise.all([atN1, atN2, atN3].map(masterAt))).size).toBe(1)
-    const { sentinel } = cluster.node('n1').listeners.proxy
+    const { sentinel } = proxyOf('n1')
     const masterOf = (remote: string) => sentinel.masterOf({ remote })?.server
     const masters = () => Array.from({ length: 300 }, (_, i) => masterOf(`10.0.${i >> 8}.${i & 255}:5000`))
     const before = masters()
     // An even share would be 100 of the 300 addresses.
     for (const id of IDS) expect(before.filter((master) => master === id).length).toBeGreaterThan(70)
     expect(masterOf('[::ffff:10.0.0.7]:6000')).toBe(before[7])
+
+    // Only the clients of a silent server get another master.
     fakePresence('n2', 'silent')
     expect(masters().map((master, i) => master !== before[i])).toEqual(
       before.map((master) => master === 'n2'),
@@ -232,7 +251,7 @@ describe('sentinels', () => {
 
   test('the sentinel pattern of node-redis does not turn keyspace events on', async () => {
     await atN1.ask('PSUBSCRIBE', '[-+]sdown')
-    expect(cluster.node('n1').listeners.proxy.channels.eventsWanted).toBe(false)
+    expect(proxyOf('n1').channels.eventsWanted).toBe(false)
     expect(['[-+]sdown', '[+-]sdown', '*'].filter(isSentinelPattern)).toEqual(['[-+]sdown'])
   })
 
@@ -241,10 +260,12 @@ describe('sentinels', () => {
       (await askForWords(atN1, 'SENTINEL', 'SENTINELS', 'mymaster')).filter((word) => IDS.includes(word)),
     ).toEqual(['n2', 'n3'])
     expect(await atN1.ask('SENTINEL', 'MASTER', 'other')).toContain("its name is 'mymaster'")
+
     fakePresence('n3', 'silent')
     const fields = await askForWords(atN1, 'SENTINEL', 'REPLICAS', 'mymaster')
     const ports = fields.filter((_, i) => fields[i - 1] === 'port').map(Number)
-    expect(ports).toEqual(['n1', 'n2'].map((id) => cluster.node(id).listeners.proxy.replicaPort))
+    expect(ports).toEqual(['n1', 'n2'].map((id) => proxyOf(id).replicaPort))
+
     const replica = await RedisWire.open(ports[1] ?? 0)
     await atN1.ask('SET', 'k', 'v')
     expect(await askForWords(replica, 'GET', 'k')).toEqual(['v'])
@@ -255,10 +276,10 @@ describe('sentinels', () => {
 
   test('the master of a client address is the server that it uses first, until that server fails', async () => {
     // `first` is the initial master of this test's address. The other two servers follow.
-    const [first = '', second = '', third = ''] = [await masterAt(atN1), ...IDS].filter(
-      (id, i, all) => all.indexOf(id) === i,
-    )
+    const first = await masterAt(atN1)
+    const [second = '', third = ''] = IDS.filter((id) => id !== first)
     const sentinels = await Promise.all(IDS.map((id) => cluster.connect(id)))
+    const sentinelAtFirst = sentinels[IDS.indexOf(first)] as RedisWire
     const masters = () => Promise.all(sentinels.map(masterAt))
     const subscriber = await cluster.connect(first)
     await subscriber.ask('SUBSCRIBE', '+switch-master')
@@ -266,40 +287,41 @@ describe('sentinels', () => {
       /^-ERR only the server/,
     )
     atN1.close()
+
+    // The first server at which the address uses data becomes its master.
     await (await cluster.connect(second)).ask('GET', 'k')
     await expect.poll(masters, PATIENCE).toEqual([second, second, second])
-    const reports = vi.spyOn(cluster.node(first).listeners.proxy.sentinel, 'onReport')
+
+    // Using another server later does not change the master.
+    const reports = vi.spyOn(proxyOf(first).sentinel, 'onReport')
     await (await cluster.connect(third)).ask('GET', 'k')
     await vi.waitUntil(
       () => reports.mock.calls.some(([from, { addresses }]) => from === third && addresses.length > 0),
       PATIENCE,
     )
-    cluster.node(first).listeners.proxy.sentinel.onTick()
+    proxyOf(first).sentinel.onTick()
     expect(await masters()).toEqual([second, second, second])
+
+    // When the master fails, that other server takes over, and subscribers are notified.
     fakePresence(second, 'silent')
-    const [old, next] = [second, third].map((id) => cluster.node(id).listeners.proxy.port)
-    await expect.poll(() => masterAt(sentinels[IDS.indexOf(first)] ?? atN2), PATIENCE).toBe(third)
+    const [old, next] = [second, third].map((id) => proxyOf(id).port)
+    await expect.poll(() => masterAt(sentinelAtFirst), PATIENCE).toBe(third)
     expect(await subscriber.reply()).toMatch(new RegExp(`\nmymaster 127.0.0.1 ${old} 127.0.0.1 ${next}\r`))
+
     fakePresence(second, 'ready')
     // The server that was frozen still has the old connection. The others were not paused.
-    for (let skippedMs = 0; skippedMs < 15_000; skippedMs += 1000) {
-      cluster.skip(1000)
-      for (const id of IDS) cluster.node(id).listeners.proxy.sentinel.onTick()
-      expect(await masterAt(sentinels[IDS.indexOf(first)] ?? atN2)).toBe(third)
+    for (let seconds = 0; seconds < 15; seconds++) {
+      advanceSeconds(1)
+      expect(await masterAt(sentinelAtFirst)).toBe(third)
     }
     expect(await subscriber.ask('PING')).toContain('pong')
   })
 
   test('a server that has returned becomes the master of new clients only after 10 s', async () => {
-    const { sentinel } = cluster.node('n1').listeners.proxy
+    const { sentinel } = proxyOf('n1')
     const masters = () =>
       Array.from({ length: 30 }, (_, i) => sentinel.masterOf({ remote: `10.0.0.${i}:5000` })?.server)
-    const advanceSeconds = (seconds: number) => {
-      for (let i = 0; i < seconds; i++) {
-        cluster.skip(1000)
-        for (const id of IDS) cluster.node(id).listeners.proxy.sentinel.onTick()
-      }
-    }
+
     advanceSeconds(11)
     fakePresence('n2', 'gone')
     advanceSeconds(1)

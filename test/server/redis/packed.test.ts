@@ -71,13 +71,20 @@ test('a scan goes on where it was when its set is unpacked', () => {
   const members = ['', ...names(PACKED_COLLECTION_MEMBERS_MAX - 1)]
   const page = (cursor: string) => head.send(['SSCAN', 's', cursor, 'COUNT', '1'])[0] as [string, string[]]
   const pages = () => {
-    const all = [page('0')]
-    for (let last = all[0]; last !== undefined && last[0] !== '0'; last = all.at(-1)) all.push(page(last[0]))
+    const all: { next: string; found: string[] }[] = []
+    let cursor = '0'
+    do {
+      const [next, found] = page(cursor)
+      all.push({ next, found })
+      cursor = next
+    } while (cursor !== '0')
     return all
   }
+
   head.send(['SADD', 's', ...members])
   const packed = pages()
-  expect(packed.flatMap(([, found]) => found).sort()).toEqual(members.sort())
+  expect(packed.flatMap(({ found }) => found).sort()).toEqual(members.sort())
+
   head.send(['SADD', 's', 'one more'], ['SREM', 's', 'one more'])
   head.commit()
   expect(head.keysIn(RESERVED_KEYS_START)).toHaveLength(PACKED_COLLECTION_MEMBERS_MAX)
@@ -104,24 +111,30 @@ test('a member that is drawn many times is decoded once', () => {
   expect(decode).toHaveBeenCalledTimes(2)
 })
 
-test('both forms take the same longest name, and the largest value', () => {
+function longestAcceptedName(head: RedisHead): number {
+  for (let length = KEY_BYTES_MAX; length > 0; length--) {
+    const name = 'n'.repeat(length)
+    const [addedCount] = head.send(['HSET', 'h', name, ''], ['HDEL', 'h', name])
+    if (addedCount === 1) return length
+  }
+  return expect.unreachable('no name is accepted')
+}
+
+test('a packed and an unpacked hash accept the same longest name', () => {
   const head = withPackedHash()
-  const longest = () => {
-    let length = KEY_BYTES_MAX
-    while (head.send(['HSET', 'h', 'n'.repeat(length), ''], ['HDEL', 'h', 'n'.repeat(length)])[0] !== 1)
-      length--
-    return length
-  }
-  const whilePacked = longest()
-  const largest = (bytes: number) => {
-    const other = withPackedHash()
-    other.send(['HSET', 'h', 'c', 'x'.repeat(bytes)])
-    return other.send(['HSTRLEN', 'h', 'c'])
-  }
+  const whilePacked = longestAcceptedName(head)
   head.send(words('HSET h c LARGE'))
-  expect(longest()).toBe(whilePacked)
-  expect(largest(VALUE_BYTES_MAX)).toEqual([VALUE_BYTES_MAX])
-  expect(largest(VALUE_BYTES_MAX + 1)).toEqual([0])
+  expect(longestAcceptedName(head)).toBe(whilePacked)
+})
+
+test('a packed hash accepts the largest value, and refuses a larger one', () => {
+  const storedLengthAfterSet = (bytes: number) => {
+    const head = withPackedHash()
+    head.send(['HSET', 'h', 'c', 'x'.repeat(bytes)])
+    return head.send(['HSTRLEN', 'h', 'c'])
+  }
+  expect(storedLengthAfterSet(VALUE_BYTES_MAX)).toEqual([VALUE_BYTES_MAX])
+  expect(storedLengthAfterSet(VALUE_BYTES_MAX + 1)).toEqual([0])
 })
 
 test.each(['HSET k NAME 1', 'SADD k NAME', 'RPUSH k NAME', 'ZADD k 1 NAME'])(

@@ -73,7 +73,7 @@ function randomRequest(rng: Rng): string[] {
 }
 
 /** Sends all requests without waiting, split into random chunks, and then reads all replies. */
-async function answers(port: number, requests: readonly string[][], rng: Rng): Promise<string[]> {
+async function sendInRandomChunks(port: number, requests: readonly string[][], rng: Rng): Promise<string[]> {
   const wire = await RedisWire.open(port)
   await wire.ask('FLUSHALL')
   const bytes = Buffer.concat(requests.map(encodeRequest))
@@ -90,13 +90,21 @@ async function answers(port: number, requests: readonly string[][], rng: Rng): P
   return replies
 }
 
+/** Sends all requests at once. @returns the last line of each reply. */
+async function sendPipeline(wire: RedisWire, requests: readonly string[][]): Promise<string[]> {
+  wire.send(Buffer.concat(requests.map(encodeRequest)))
+  const lastLines: string[] = []
+  for (const _ of requests) lastLines.push((await wire.reply()).trim().split('\n').at(-1) ?? '')
+  return lastLines
+}
+
 describe('pipelines', () => {
   test('6 pipelines of 500 random requests are answered in order, and as Redis answers them', async () => {
     for (let seed = 1; seed <= 6; seed++) {
       const rng = new Rng(seed)
       const requests = Array.from({ length: 500 }, () => randomRequest(rng))
-      const ours = await answers(solo.listener.port, [...requests], rng)
-      expect(ours, `seed ${seed}`).toEqual(await answers(real.port, [...requests], rng))
+      const ours = await sendInRandomChunks(solo.listener.port, [...requests], rng)
+      expect(ours, `seed ${seed}`).toEqual(await sendInRandomChunks(real.port, [...requests], rng))
     }
   })
 
@@ -105,40 +113,38 @@ describe('pipelines', () => {
     await wire.ask('MSET', 'a', '1', 'b', '2')
     const failure = { type: 'failure', code: 'CROSS_CHAIN', message: 'moved' } as const
     const fastPath = vi.spyOn(solo.server.local, 'readAtOnce').mockReturnValue(undefined)
-    const store = vi.spyOn(LocalReplicaRedisStore.prototype, 'read')
-    store.mockImplementationOnce((_chain, _command, done) => done(failure))
+    const storeSpy = vi.spyOn(LocalReplicaRedisStore.prototype, 'read')
+    storeSpy.mockImplementationOnce((_chain, _command, done) => done(failure))
     wire.send(Buffer.concat([encodeRequest(['GET', 'a']), encodeRequest(['GET', 'b'])]))
     expect([await wire.reply(), await wire.reply()]).toEqual(['$1\r\n1\r\n', '$1\r\n2\r\n'])
-    expect(store).toHaveBeenCalledTimes(3)
-    store.mockRestore()
+    expect(storeSpy).toHaveBeenCalledTimes(3)
+    storeSpy.mockRestore()
     fastPath.mockRestore()
     wire.close()
   })
 
   /**
-   * Sends a pipeline. Returns the last line of each reply, and as `onWay` how many requests had reached the
-   * head when the first one finished. A read that follows a write may go to the head too, and then counts.
+   * Sends a pipeline on a new connection. `inFlightCount` is how many requests had reached the head when the
+   * first one finished. A read that follows a write may go to the head too, and then counts.
    */
-  async function together(requests: readonly string[][], failure?: Failure) {
+  async function tracePipeline(requests: readonly string[][], failure?: Failure) {
     const wire = await RedisWire.open(solo.listener.port)
     const { write } = LocalReplicaRedisStore.prototype
-    const store = vi.spyOn(LocalReplicaRedisStore.prototype, 'write')
+    const storeSpy = vi.spyOn(LocalReplicaRedisStore.prototype, 'write')
     // Freeze the clock, so that no time slice ends during the test.
     const clock = vi.spyOn(performance, 'now').mockReturnValue(performance.now())
-    let onWay = 0
-    store.mockImplementation(function (this: LocalReplicaRedisStore, chain, command, done) {
+    let inFlightCount = 0
+    storeSpy.mockImplementation(function (this: LocalReplicaRedisStore, chain, command, done) {
       return write.call(this, chain, command, (result) => {
-        onWay ||= store.mock.calls.length
+        inFlightCount ||= storeSpy.mock.calls.length
         done(failure ?? result)
       })
     })
     try {
-      wire.send(Buffer.concat(requests.map((request) => encodeRequest(request))))
-      const replies: string[] = []
-      for (const _ of requests) replies.push((await wire.reply()).trim().split('\n').at(-1) ?? '')
-      return { onWay, replies }
+      const replies = await sendPipeline(wire, requests)
+      return { inFlightCount, replies }
     } finally {
-      store.mockRestore()
+      storeSpy.mockRestore()
       clock.mockRestore()
       wire.close()
     }
@@ -148,57 +154,67 @@ describe('pipelines', () => {
   const set = (value: string) => ['SET', 'a', value]
 
   test('a read between two writes sees the first one, and does not keep the second one waiting', async () => {
-    expect(await together([set('1'), GET, set('2'), GET])).toEqual({
-      onWay: 4,
+    expect(await tracePipeline([set('1'), GET, set('2'), GET])).toEqual({
+      inFlightCount: 4,
       replies: ['+OK', '1', '+OK', '2'],
     })
   })
 
   test('MOVED keeps its position among the replies, and does not delay later writes', async () => {
     const { routeFor } = RedisListenerCore.prototype
-    const listener = vi.spyOn(RedisListenerCore.prototype, 'routeFor')
-    listener.mockImplementation(function (this: RedisListenerCore, connection, command, keys) {
+    const routeSpy = vi.spyOn(RedisListenerCore.prototype, 'routeFor')
+    routeSpy.mockImplementation(function (this: RedisListenerCore, connection, command, keys) {
       if (keys[0] === 'gone') throw new ReplyError('MOVED 1 h:1')
       return routeFor.call(this, connection, command, keys)
     })
     const requests = [set('1'), ['SET', 'gone', '1'], ['GET', 'gone'], set('2'), GET]
-    expect(await together(requests).finally(() => listener.mockRestore())).toEqual({
-      onWay: 3,
+    expect(await tracePipeline(requests).finally(() => routeSpy.mockRestore())).toEqual({
+      inFlightCount: 3,
       replies: ['+OK', '-MOVED 1 h:1', '-MOVED 1 h:1', '+OK', '2'],
     })
   })
 
   test('WriteOrder: after TRYAGAIN, the rest of the pipeline is refused, and a retry succeeds', async () => {
     const wire = await RedisWire.open(solo.listener.port)
-    const store = vi.spyOn(LocalReplicaRedisStore.prototype, 'write')
-    store.mockImplementationOnce((_chain, _command, done) => {
+    const storeSpy = vi.spyOn(LocalReplicaRedisStore.prototype, 'write')
+    storeSpy.mockImplementationOnce((_chain, _command, done) => {
       done({ type: 'failure', code: 'OVERLOADED', message: 'busy' })
       return false
     })
     const requests = [set('1'), ['SET', 'b', '1'], GET, ['PING'], ['MULTI'], set('2'), ['EXEC']]
-    const replies = async () => {
-      wire.send(Buffer.concat(requests.map((request) => encodeRequest(request))))
-      const all: string[] = []
-      for (const _ of requests) all.push((await wire.reply()).trim().split('\n').at(-1) ?? '')
-      return all
-    }
     const tryAgain = '-TRYAGAIN busy'
     try {
-      expect(await replies()).toEqual([tryAgain, tryAgain, tryAgain, '+PONG', '+OK', '+QUEUED', tryAgain])
-      expect(await replies()).toEqual(['+OK', '+OK', '1', '+PONG', '+OK', '+QUEUED', '+OK'])
+      expect(await sendPipeline(wire, requests)).toEqual([
+        tryAgain,
+        tryAgain,
+        tryAgain,
+        '+PONG',
+        '+OK',
+        '+QUEUED',
+        tryAgain,
+      ])
+      expect(await sendPipeline(wire, requests)).toEqual([
+        '+OK',
+        '+OK',
+        '1',
+        '+PONG',
+        '+OK',
+        '+QUEUED',
+        '+OK',
+      ])
     } finally {
-      store.mockRestore()
+      storeSpy.mockRestore()
       wire.close()
     }
   })
 
   test('WriteOrder: after MOVED, later requests for that slot get MOVED too, even if it has arrived', async () => {
-    const listener = vi.spyOn(RedisListenerCore.prototype, 'routeFor')
-    listener.mockImplementationOnce(() => {
+    const routeSpy = vi.spyOn(RedisListenerCore.prototype, 'routeFor')
+    routeSpy.mockImplementationOnce(() => {
       throw new ReplyError('MOVED 1 h:1')
     })
-    const { replies } = await together([set('1'), ['SET', 'b', '1'], set('2'), GET]).finally(() =>
-      listener.mockRestore(),
+    const { replies } = await tracePipeline([set('1'), ['SET', 'b', '1'], set('2'), GET]).finally(() =>
+      routeSpy.mockRestore(),
     )
     expect(replies).toEqual(['-MOVED 1 h:1', '+OK', '-MOVED 1 h:1', '-MOVED 1 h:1'])
   })
@@ -206,26 +222,26 @@ describe('pipelines', () => {
   test('WriteOrder: no write reaches the head while an earlier one is parked', async () => {
     const wire = await RedisWire.open(solo.listener.port)
     const { write } = LocalReplicaRedisStore.prototype
-    const store = vi.spyOn(LocalReplicaRedisStore.prototype, 'write')
-    store.mockImplementationOnce(function (this: LocalReplicaRedisStore, chain, command, done) {
+    const storeSpy = vi.spyOn(LocalReplicaRedisStore.prototype, 'write')
+    storeSpy.mockImplementationOnce(function (this: LocalReplicaRedisStore, chain, command, done) {
       setImmediate(() => write.call(this, chain, command, done))
       return false
     })
     wire.send(Buffer.concat([set('1'), set('2'), GET].map((request) => encodeRequest(request))))
     const replies = [await wire.reply(), await wire.reply(), await wire.reply()]
-    store.mockRestore()
+    storeSpy.mockRestore()
     wire.close()
     expect(replies).toEqual(['+OK\r\n', '+OK\r\n', '$1\r\n2\r\n'])
   })
 
   test('reads of large values, and long runs of reads, wait for the write before them', async () => {
-    expect((await together([set('x'.repeat(20_000)), GET])).onWay).toBe(1)
+    expect((await tracePipeline([set('x'.repeat(20_000)), GET])).inFlightCount).toBe(1)
     // Only the write and the first 64 reads are sent together.
-    expect((await together([set('1'), ...Array(100).fill(GET)])).onWay).toBe(65)
+    expect((await tracePipeline([set('1'), ...Array(100).fill(GET)])).inFlightCount).toBe(65)
   })
 
   test('if the head steps down, a write is uncertain, and the read behind it may be repeated', async () => {
-    const { replies } = await together([set('1'), GET], {
+    const { replies } = await tracePipeline([set('1'), GET], {
       type: 'failure',
       code: 'CONNECTION_LOST',
       message: 'gone',
@@ -335,22 +351,25 @@ test('CLIENT REPLY suppresses replies', async () => {
     'RESET',
     'PING end',
   ]
-  const collectReplies = async (port: number, together: boolean) => {
+  const sendAtOnce = async (wire: RedisWire) =>
+    wire.send(Buffer.from(lines.map((line) => `${line}\r\n`).join('')))
+  const sendOneByOne = async (wire: RedisWire) => {
+    for (const line of lines) {
+      wire.send(Buffer.from(`${line}\r\n`))
+      await new Promise((resolve) => setTimeout(resolve, 5))
+    }
+  }
+  const collectReplies = async (port: number, send: (wire: RedisWire) => Promise<void>) => {
     const wire = await RedisWire.open(port)
-    if (together) wire.send(Buffer.from(lines.map((line) => `${line}\r\n`).join('')))
-    else
-      for (const line of lines) {
-        wire.send(Buffer.from(`${line}\r\n`))
-        await new Promise((resolve) => setTimeout(resolve, 5))
-      }
+    await send(wire)
     const replies: string[] = []
     while (!replies.at(-1)?.includes('end')) replies.push(await wire.reply())
     wire.close()
     return replies
   }
-  const expected = await collectReplies(real.port, true)
-  expect(await collectReplies(solo.listener.port, true)).toEqual(expected)
-  expect(await collectReplies(solo.listener.port, false)).toEqual(expected)
+  const expected = await collectReplies(real.port, sendAtOnce)
+  expect(await collectReplies(solo.listener.port, sendAtOnce)).toEqual(expected)
+  expect(await collectReplies(solo.listener.port, sendOneByOne)).toEqual(expected)
 })
 
 test('a time to live is counted by the head, whatever the clock of the listener says', async () => {

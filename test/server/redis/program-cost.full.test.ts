@@ -20,14 +20,13 @@ const TOO_MUCH = 'too much at once'
 
 let solo: SoloServer
 let wire: RedisWire
-const ask = async (...request: string[]) => wire.ask(...request)
 const repeatWords = (count: number, ...words: string[]) => Array<string[]>(count).fill(words).flat()
 
 /**
  * Sends requests, given as arrays because they have too many arguments for a function call. @returns the last
  * reply.
  */
-async function askAll(requests: readonly (readonly string[])[]): Promise<string> {
+async function sendPipeline(requests: readonly (readonly string[])[]): Promise<string> {
   wire.send(Buffer.concat(requests.map(encodeRequest)))
   for (let i = 1; i < requests.length; i++) await wire.reply()
   return wire.reply()
@@ -37,11 +36,11 @@ beforeAll(async () => {
   solo = await startSoloServer()
   wire = await RedisWire.open(solo.listener.port)
   const members = Array.from({ length: MEMBERS }, (_, i) => `${i}`)
-  await ask('SADD', '{k}set', ...members)
-  await ask('ZADD', '{k}zset', ...members.flatMap((each) => [each, each]))
-  await ask('HSET', '{k}hash', 'field', 'v'.repeat(1024 * 1024))
-  await ask('SADD', '{k}name', 'n'.repeat(4000))
-  await ask('SET', '{k}value', 'v'.repeat(4 * 1024 * 1024))
+  await wire.ask('SADD', '{k}set', ...members)
+  await wire.ask('ZADD', '{k}zset', ...members.flatMap((each) => [each, each]))
+  await wire.ask('HSET', '{k}hash', 'field', 'v'.repeat(1024 * 1024))
+  await wire.ask('SADD', '{k}name', 'n'.repeat(4000))
+  await wire.ask('SET', '{k}value', 'v'.repeat(4 * 1024 * 1024))
 })
 
 afterAll(async () => {
@@ -52,8 +51,8 @@ afterAll(async () => {
 
 test('an intersection counts its lookups in all sets', async () => {
   const sets = (count: number) => Array<string>(count).fill('{k}set')
-  expect(await ask('SINTERCARD', '3', ...sets(3))).toBe(`:${MEMBERS}\r\n`)
-  expect(await ask('SINTERCARD', '1000', ...sets(1000))).toContain(TOO_MUCH)
+  expect(await wire.ask('SINTERCARD', '3', ...sets(3))).toBe(`:${MEMBERS}\r\n`)
+  expect(await wire.ask('SINTERCARD', '1000', ...sets(1000))).toContain(TOO_MUCH)
 })
 
 test.each([
@@ -62,34 +61,41 @@ test.each([
   ['HKEYS', '{k}hash'],
   ['SSCAN', '{k}name', '0', 'MATCH', 'x'.repeat(100)],
 ])('a transaction cannot repeat %s without end', async (...request) => {
-  expect(await askAll([['MULTI'], ...Array<string[]>(2000).fill(request), ['EXEC']])).toContain(TOO_MUCH)
+  expect(await sendPipeline([['MULTI'], ...Array<string[]>(2000).fill(request), ['EXEC']])).toContain(
+    TOO_MUCH,
+  )
 })
 
 test('a script cannot go on after it has read too much, and leaves no trace', async () => {
   const source = `redis.call('SET', KEYS[1], 'trace')
     for i = 1, 1e6 do redis.pcall('ZINTERCARD', 1, KEYS[2]) end`
-  expect(await ask('EVAL', source, '2', '{k}trace', '{k}zset')).toMatch(/too much at once|was stopped/)
-  expect(await ask('EXISTS', '{k}trace')).toBe(':0\r\n')
+  expect(await wire.ask('EVAL', source, '2', '{k}trace', '{k}zset')).toMatch(/too much at once|was stopped/)
+  expect(await wire.ask('EXISTS', '{k}trace')).toBe(':0\r\n')
 })
 
 test('a reply within a script has a bound', async () => {
   const nine = Array<string>(9).fill('KEYS[1]').join()
-  expect(await ask('EVAL', `return #redis.pcall('MGET', ${nine})`, '1', '{k}value')).toContain(
+  expect(await wire.ask('EVAL', `return #redis.pcall('MGET', ${nine})`, '1', '{k}value')).toContain(
     'the replies have more than',
   )
 })
 
 test('a command with more arguments or matches than fit on the stack is refused for its cost', () => {
-  const [MANY, born] = [130_000, asSeq(1)]
+  const MANY = 130_000
+  const CHUNK_ITEMS = 64
+  const born = asSeq(1)
   const stored = (value: Uint8Array) => ({ value, version: born, expiresAtWallMs: asMillis(0) })
-  const [root, chunk] = [
-    stored(encodeCollectionRoot({ type: 'list', born, counts: [4 * MANY, 0, 64], body: new Uint8Array(0) })),
-    stored(Buffer.from(`\0${'$1\r\nx\r\n'.repeat(64)}`)),
-  ]
+  const root = stored(
+    encodeCollectionRoot({ type: 'list', born, counts: [4 * MANY, 0, CHUNK_ITEMS], body: new Uint8Array(0) }),
+  )
+  const chunk = stored(Buffer.from(`\0${'$1\r\nx\r\n'.repeat(CHUNK_ITEMS)}`))
   // A fake store in which every part is a full chunk of matching items. Storing so many items for real would
   // be much slower.
   const state: ProgramStoreView = {
-    newest: (key) => (key === 'list' ? root : key === 'none' ? null : chunk),
+    newest: (key) => {
+      if (key === 'none') return null
+      return key === 'list' ? root : chunk
+    },
     newestFrom: () => [],
     seq: asSeq(2),
     wallMs: asMillis(1),
@@ -109,7 +115,9 @@ test('a command with more arguments or matches than fit on the stack is refused 
 })
 
 test('BITOP counts the longest value for each of its keys', async () => {
-  expect(await ask('BITOP', 'OR', '{k}or', '{k}value', ...repeatWords(50, '{k}none'))).toContain(TOO_MUCH)
+  expect(await wire.ask('BITOP', 'OR', '{k}or', '{k}value', ...repeatWords(50, '{k}none'))).toContain(
+    TOO_MUCH,
+  )
 })
 
 test.each([
@@ -117,7 +125,7 @@ test.each([
   ['an error', ['EVAL', "return #redis.error_reply('a' .. string.rep('\\n', 100000) .. 'b').err", '0']],
 ])('a long text in the place of %s does not take quadratic time', async (_, request) => {
   const before = process.cpuUsage()
-  await ask(...request)
+  await wire.ask(...request)
   // The CPU time is in microseconds.
   expect(process.cpuUsage(before).user).toBeLessThan(2_000_000)
 })
@@ -128,34 +136,41 @@ test('a transaction cannot load scripts without end', async () => {
     'LOAD',
     `local a = ${i} ${'a = a + 1 '.repeat(20_000)}`,
   ])
-  const reply = await askAll([['MULTI'], ...loads, ['EXEC']])
+  const reply = await sendPipeline([['MULTI'], ...loads, ['EXEC']])
   // Of the 40 replies, the first is a SHA-1 hash of 40 digits, and the last is a refusal.
   expect(reply).toMatch(/^\*40\r\n\$40\r\n.*-ERR .* Send it outside MULTI\r\n$/s)
-  expect(await ask('SCRIPT', 'LOAD', 'return 2')).toMatch(/^\$40/)
+  expect(await wire.ask('SCRIPT', 'LOAD', 'return 2')).toMatch(/^\$40/)
 })
 
 test('short calls of a long script cannot fill the memory', async () => {
-  const [, hash = ''] = (await ask('SCRIPT', 'LOAD', `return 1 --${'x'.repeat(1024 * 1024)}`)).split('\r\n')
+  const [, hash = ''] = (await wire.ask('SCRIPT', 'LOAD', `return 1 --${'x'.repeat(1024 * 1024)}`)).split(
+    '\r\n',
+  )
   const calls = Array<string[]>(20).fill(['EVALSHA_RO', hash, '1', '{k}set'])
-  expect(await askAll([['MULTI'], ...calls, ['EXEC']])).toContain('the scripts of a transaction have at most')
-  expect(await askAll(calls)).toBe(':1\r\n')
+  expect(await sendPipeline([['MULTI'], ...calls, ['EXEC']])).toContain(
+    'the scripts of a transaction have at most',
+  )
+  expect(await sendPipeline(calls)).toBe(':1\r\n')
 })
 
 test('a scan on a very slow disk gets TRYAGAIN, unless other replicas run the same program', () => {
   let nowMs = 0
   const timers = { ...programServices.environment.timers, nowMs: () => nowMs }
   const timed = new SharedProgramServices({ ...programServices.environment, timers })
-  const walk = (more: Partial<ProgramStoreView>) => () => {
+  const scanSlowly = (more: Partial<ProgramStoreView>) => () => {
     const keyspace = new ProgramKeyspace(
       { newestFrom: () => [], ...more } as ProgramStoreView,
       0,
       null,
       timed,
     )
-    for (let i = 0; i < 1000; i++, nowMs += 1000) keyspace.itemsFrom(asKey('k'), null, 1)
+    for (let i = 0; i < 1000; i++) {
+      keyspace.itemsFrom(asKey('k'), null, 1)
+      nowMs += 1000
+    }
   }
-  expect(walk({})).toThrow(/^TRYAGAIN /)
-  expect(walk({ isRepeated: true })).not.toThrow()
+  expect(scanSlowly({})).toThrow(/^TRYAGAIN /)
+  expect(scanSlowly({ isRepeated: true })).not.toThrow()
 })
 
 test('the replies that the listener itself makes for a transaction have a bound', async () => {
@@ -170,7 +185,7 @@ test('the replies that the listener itself makes for a transaction have a bound'
     wire.send(Buffer.concat(requests.map((request) => encodeRequest(request.split(' ')))))
     expect(await wire.reply()).toBe('+OK\r\n')
     // The name is not set, because the transaction did not run SETNAME after the huge reply.
-    expect(await ask('CLIENT', 'GETNAME')).toBe('$-1\r\n')
+    expect(await wire.ask('CLIENT', 'GETNAME')).toBe('$-1\r\n')
   } finally {
     vi.restoreAllMocks()
   }
@@ -178,10 +193,10 @@ test('the replies that the listener itself makes for a transaction have a bound'
 
 test('long prefixes of CLIENT TRACKING are refused before they are compared with each other', async () => {
   const prefixes = Array.from({ length: 100 }, (_, i) => ['PREFIX', `${'p'.repeat(50_000)}${i}.`])
-  expect(await ask('CLIENT', 'TRACKING', 'ON', 'BCAST', ...prefixes.flat())).toContain('have at most')
+  expect(await wire.ask('CLIENT', 'TRACKING', 'ON', 'BCAST', ...prefixes.flat())).toContain('have at most')
 })
 
 test('a program with a key that is too long is refused before its keys are compared', async () => {
   const long = Array.from({ length: 1100 }, (_, i) => `{k}${i}`.padEnd(5000, '.'))
-  expect(await ask('SUNION', ...long)).toContain('5000 bytes')
+  expect(await wire.ask('SUNION', ...long)).toContain('5000 bytes')
 })

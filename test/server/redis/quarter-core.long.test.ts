@@ -11,7 +11,11 @@ import { NODE_NAMES, ThreeNodes } from '../../support/three-nodes.ts'
 
 useNodes()
 
-const ROUNDS = 1
+const CPU_PERCENT = 25
+const LARGE_HASH_FIELDS = 103_000
+const FIELDS_PER_HSET = LARGE_HASH_FIELDS / 10
+/** The password of the user `nobody`, who has no grants. */
+const NOBODY_PASSWORD = 'no grants'
 const STREAM_MS = 2000
 
 type Request = readonly string[]
@@ -24,18 +28,39 @@ const scored = (i: number) => [`${i}`, member(i)]
 
 async function startSlowNodes(): Promise<ThreeNodes> {
   const nodes = await ThreeNodes.start()
-  await nodes.addUser('nobody', 'no grants', [])
+  await nodes.addUser('nobody', NOBODY_PASSWORD, [])
   const groups = openCpuQuotaGroups()
   onTestFinished(() => groups.close())
-  for (const name of NODE_NAMES) for (const pid of nodes.at(name).pids) groups.limit(name, pid, 25)
+  for (const name of NODE_NAMES) for (const pid of nodes.at(name).pids) groups.limit(name, pid, CPU_PERCENT)
   return nodes
 }
 
 /** Sends requests together. @returns the beginning of the last reply. */
-async function askAll(wire: RedisWire, requests: readonly Request[]): Promise<string> {
+async function sendPipeline(wire: RedisWire, requests: readonly Request[]): Promise<string> {
   wire.send(Buffer.concat(requests.map(encodeRequest)))
   for (let i = 1; i < requests.length; i++) await wire.reply()
   return (await wire.reply()).slice(0, 300)
+}
+
+/** Expects the last reply to be a status, an integer, or an array without errors. @returns its beginning. */
+async function expectSuccess(wire: RedisWire, requests: readonly Request[]): Promise<string> {
+  const reply = await sendPipeline(wire, requests)
+  const commandAndKey = requests.at(-1)?.slice(0, 2).join(' ')
+  expect.soft(reply, commandAndKey).toMatch(/^[+:*]/)
+  expect.soft(reply, commandAndKey).not.toContain('\n-')
+  return reply
+}
+
+/** Increments one field after another. @returns a function that stops it. */
+function keepChangingLargeHash(wire: RedisWire): () => Promise<void> {
+  let isStopped = false
+  const writing = (async () => {
+    for (let i = 0; !isStopped; i++) await wire.ask('HINCRBY', 'large', member(i % LARGE_HASH_FIELDS), '1')
+  })()
+  return () => {
+    isStopped = true
+    return writing
+  }
 }
 
 const JSON_TEXT = JSON.stringify(
@@ -67,30 +92,18 @@ test(
     const nodes = await startSlowNodes()
     const before = await nodes.chainAt('a')
     const wires = await Promise.all(NODE_NAMES.map((name) => nodes.connect(name)))
-    const errors: string[] = []
-    const ask = async (at: number, requests: readonly Request[]) => {
-      const reply = await askAll(wires[at % wires.length] as RedisWire, requests)
-      // A good reply is a status, an integer, or an array without an error in it.
-      if (!/^[+:*]/.test(reply) || reply.includes('\n-'))
-        errors.push(`${requests.at(-1)?.slice(0, 2)}: ${reply}`)
-      return reply
-    }
-    for (let round = 0; round < ROUNDS; round++)
-      for (const [i, requests] of LARGEST_REQUESTS.entries()) await ask(round + i, requests)
 
-    for (let from = 0; from < 103_000; from += 10_300)
-      await ask(0, [['HSET', 'large', ...generateArguments(10_300, pair, from)]])
-    const writer = await nodes.connect('a')
-    let isReading = true
-    const writing = (async () => {
-      for (let i = 0; isReading; i++) await writer.ask('HINCRBY', 'large', member(i % 103_000), '1')
-    })()
-    for (let round = 0; round < ROUNDS; round++)
-      // The reply has a name and a value for each of the 103,000 fields.
-      expect(await ask(round, [['HGETALL', 'large']])).toMatch(/^\*206000\r/)
-    isReading = false
-    await writing
-    expect(errors).toEqual([])
+    for (const [i, requests] of LARGEST_REQUESTS.entries())
+      await expectSuccess(wires[i % wires.length] as RedisWire, requests)
+
+    const reader = wires[0] as RedisWire
+    for (let from = 0; from < LARGE_HASH_FIELDS; from += FIELDS_PER_HSET)
+      await expectSuccess(reader, [['HSET', 'large', ...generateArguments(FIELDS_PER_HSET, pair, from)]])
+    const stopWriter = keepChangingLargeHash(await nodes.connect('a'))
+    const namesAndValues = await expectSuccess(reader, [['HGETALL', 'large']])
+    await stopWriter()
+
+    expect(namesAndValues.split('\r\n')[0]).toBe(`*${2 * LARGE_HASH_FIELDS}`)
     expect(await nodes.chainAt('a'), nodes.warnings).toEqual(before)
   },
   STORY_TIMEOUT_MS,
@@ -98,57 +111,82 @@ test(
 
 const LONG_VALUE = 'v'.repeat(4 * 1024 * 1024)
 
-/** Requests that hold the event loop, each in another way. `nobody` has no grants. */
-const STREAMS: readonly (readonly [user: string, connections: number, requests: readonly Request[]])[] = [
-  ['nobody', 1, [['EVAL', 'while true do end', '0']]],
-  ['nobody', 4, [['EVAL', 'local t = {} while true do t[#t + 1] = {} end', '0']]],
-  ['nobody', 1, [['EVAL', "while true do cjson.decode('[' .. ('1,'):rep(50000) .. '1]') end", '0']]],
-  ['nobody', 1, [['MULTI'], ...Array<Request>(2000).fill(['INFO']), ['EXEC']]],
-  ['nobody', 20, Array<Request>(2000).fill(['PING'])],
-  [
-    'admin',
-    2,
-    [
+interface Stream {
+  readonly user: 'admin' | 'nobody'
+  readonly connectionCount: number
+  readonly requests: readonly Request[]
+}
+
+/** Requests that hold the event loop, each in another way. */
+const STREAMS: readonly Stream[] = [
+  { user: 'nobody', connectionCount: 1, requests: [['EVAL', 'while true do end', '0']] },
+  {
+    user: 'nobody',
+    connectionCount: 4,
+    requests: [['EVAL', 'local t = {} while true do t[#t + 1] = {} end', '0']],
+  },
+  {
+    user: 'nobody',
+    connectionCount: 1,
+    requests: [['EVAL', "while true do cjson.decode('[' .. ('1,'):rep(50000) .. '1]') end", '0']],
+  },
+  {
+    user: 'nobody',
+    connectionCount: 1,
+    requests: [['MULTI'], ...Array<Request>(2000).fill(['INFO']), ['EXEC']],
+  },
+  { user: 'nobody', connectionCount: 20, requests: Array<Request>(2000).fill(['PING']) },
+  {
+    user: 'admin',
+    connectionCount: 2,
+    requests: [
       ['SET', 'long', LONG_VALUE],
       ['BITOP', 'XOR', 'xor', 'long', 'long', 'long'],
       ['BITCOUNT', 'long'],
     ],
-  ],
-  [
-    'admin',
-    2,
-    [
+  },
+  {
+    user: 'admin',
+    connectionCount: 2,
+    requests: [
       ['DEL', 'z'],
       ['ZADD', 'z', ...generateArguments(17_000, scored)],
       ['ZUNION', '2', 'z', 'z'],
     ],
-  ],
-  ['admin', 2, [['MSET', ...generateArguments(23_000, pair)]]],
-  ['admin', 20, generateArguments(500, member).map((key) => ['SET', key, 'v'])],
+  },
+  { user: 'admin', connectionCount: 2, requests: [['MSET', ...generateArguments(23_000, pair)]] },
+  {
+    user: 'admin',
+    connectionCount: 20,
+    requests: generateArguments(500, member).map((key) => ['SET', key, 'v']),
+  },
 ]
+
+/** Repeats the stream's requests at one node for `STREAM_MS`. */
+async function runStream(nodes: ThreeNodes, name: string, { user, connectionCount, requests }: Stream) {
+  const connect = () => (user === 'admin' ? nodes.connect(name) : nodes.connect(name, user, NOBODY_PASSWORD))
+  const wires: RedisWire[] = []
+  while (wires.length < connectionCount) wires.push(await connect())
+  const endMs = performance.now() + STREAM_MS
+  await Promise.all(
+    wires.map(async (wire) => {
+      while (performance.now() < endMs && !wire.closed) await sendPipeline(wire, requests)
+    }),
+  )
+}
 
 test(
   'no stream of requests changes the chain, but a busy member that freezes leaves it',
   async () => {
     const nodes = await startSlowNodes()
     const before = await nodes.chainAt('a')
-    const stream = async (at: string, [user, count, requests]: (typeof STREAMS)[number], ms: number) => {
-      const connect = () => (user === 'admin' ? nodes.connect(at) : nodes.connect(at, user, 'no grants'))
-      const wires: RedisWire[] = []
-      while (wires.length < count) wires.push(await connect())
-      const endMs = performance.now() + ms
-      await Promise.all(
-        wires.map(async (wire) => {
-          while (performance.now() < endMs && !wire.closed) await askAll(wire, requests)
-        }),
-      )
-    }
-    for (const [i, each] of STREAMS.entries()) {
-      await stream(NODE_NAMES[i % NODE_NAMES.length] ?? '', each, STREAM_MS)
+
+    for (const [i, stream] of STREAMS.entries()) {
+      await runStream(nodes, NODE_NAMES[i % NODE_NAMES.length] ?? '', stream)
       expect(await nodes.chainAt('a'), `stream ${i}\n${nodes.warnings}`).toEqual(before)
     }
 
-    const busy = await nodes.connect('b', 'nobody', 'no grants')
+    const busy = await nodes.connect('b', 'nobody', NOBODY_PASSWORD)
     busy.send(Buffer.concat(Array(5).fill(encodeRequest(['EVAL', 'while true do end', '0']))))
     await busy.reply()
     const heal = await nodes.hit('b', 'freeze')

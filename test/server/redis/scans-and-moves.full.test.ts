@@ -11,6 +11,8 @@ import { encodeRequest, type RedisWire } from '../../support/redis-wire.ts'
 
 const namesOf = (count: number) => Array.from({ length: count }, (_, i) => `key:${i}`).sort()
 const KEYS = namesOf(200)
+/** Ends a scan that would never finish. */
+const PAGES_MAX = 100
 const SERVERS = ['n1', 'n2', 'n3']
 
 let cluster: MovingCluster
@@ -35,9 +37,10 @@ async function setKeys(keys: readonly string[]): Promise<void> {
 /** Scans to the end, and calls `between` after each page. */
 async function scan(wire: RedisWire, between: (page: number) => unknown = () => {}): Promise<string[]> {
   const shown: string[] = []
-  for (let [cursor, page] = ['0', 0]; page < 100; page++) {
+  let cursor = '0'
+  for (let page = 0; page < PAGES_MAX; page++) {
     const [next = '', ...keys] = wordsOf(await wire.ask('SCAN', cursor, 'COUNT', '30'))
-    if (next.startsWith('-')) return [next]
+    if (next.startsWith('-')) throw new Error(next)
     shown.push(...keys)
     if (next === '0') break
     cursor = next
@@ -95,7 +98,8 @@ test('the cursor of one proxy works at another one after a move', async () => {
   )
   await cluster.move('c1', 'c0', [[8192, 16_000]])
   const [end, ...rest] = wordsOf(await (await cluster.connect('n3')).ask('SCAN', cursor, 'COUNT', '150'))
-  expect([end, ...first, ...rest]).toEqual(['0', ...KEYS])
+  expect(end).toBe('0')
+  expect([...first, ...rest]).toEqual(KEYS)
 })
 
 test.each(['FLUSHALL', 'FLUSHDB'])('%s deletes the keys that move while it runs', async (command) => {
@@ -128,13 +132,18 @@ test('each master counts its own keys at once after a move', async () => {
 test('the scan of a master survives a move within its server, and fails if slots leave that server', async () => {
   const second = await cluster.connect('n2', 'cluster')
   const ofSecond = KEYS.filter((key) => slotOfKey(asKey(key)) >= 8192)
-  expect(await scan(second, (page) => page === 0 && cluster.move('c1', 'c0', [[8192, 12_000]]))).toEqual(
-    ofSecond,
-  )
+  const moveWithinN2 = async (page: number) => {
+    if (page === 0) await cluster.move('c1', 'c0', [[8192, 12_000]])
+  }
+  expect(await scan(second, moveWithinN2)).toEqual(ofSecond)
+
   const first = await cluster.connect('n1', 'cluster')
-  expect(await scan(first, (page) => page === 0 && cluster.move('c0', 'c1', [[0, 4000]]))).toEqual([
-    '-ERR some slots have left this server during the scan; begin it again',
-  ])
+  const moveAwayFromN1 = async (page: number) => {
+    if (page === 0) await cluster.move('c0', 'c1', [[0, 4000]])
+  }
+  await expect(scan(first, moveAwayFromN1)).rejects.toThrow(
+    new Error('-ERR some slots have left this server during the scan; begin it again'),
+  )
 })
 
 test('RANDOMKEY tells its client to try again if slots leave the master while it runs', async () => {

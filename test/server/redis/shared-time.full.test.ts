@@ -12,7 +12,7 @@ import { ReplyWriter } from '../../../server/redis/resp/reply-writer.ts'
 import { loneBroker } from '../../support/lone-broker.ts'
 import { encodeRequest, RedisWire } from '../../support/redis-wire.ts'
 import { handScheduler } from '../../support/scheduler.ts'
-import { startSoloServer } from '../../support/solo-server.ts'
+import { type SoloServer, startSoloServer } from '../../support/solo-server.ts'
 
 const numbers = (count: number) => Array.from({ length: count }, (_, i) => i)
 
@@ -28,35 +28,43 @@ async function start() {
   return { solo, wire }
 }
 
-test('a pipeline of 50 SINTERCARD scans at most 130,000 members in one iteration, and gets its answers', async () => {
-  const MEMBERS = 15_000
-  const { solo, wire } = await start()
-  for (let from = 0; from < MEMBERS; from += 5000)
-    await wire.ask('SADD', 's', ...numbers(5000).map((i) => `m${from + i}`))
+/** Counts the members that the store scans, and lets that count drive the clock. */
+function measureScans(solo: SoloServer) {
   const beganMs = performance.now()
-  let [scanned, scannedBeforeIteration, mostInOneIteration] = [0, 0, 0]
+  const work = { scanned: 0, mostInOneIteration: 0 }
+  let scannedBeforeIteration = 0
   // Each scanned member takes one microsecond.
-  const clock = vi.spyOn(performance, 'now').mockImplementation(() => beganMs + scanned / 1000)
+  const clock = vi.spyOn(performance, 'now').mockImplementation(() => beganMs + work.scanned / 1000)
   const { scan } = MemoryStore.prototype
   vi.spyOn(MemoryStore.prototype, 'scan').mockImplementation(function (this: MemoryStore, options) {
     const items = scan.call(this, options)
-    scanned += items.length
-    mostInOneIteration = Math.max(mostInOneIteration, scanned - scannedBeforeIteration)
-    clock.mockClear()
+    work.scanned += items.length
+    work.mostInOneIteration = Math.max(work.mostInOneIteration, work.scanned - scannedBeforeIteration)
+    clock.mockClear() // frees the recorded calls
     return items
   })
   const { scheduler } = solo.server
   const endIteration = scheduler.endIteration.bind(scheduler)
   vi.spyOn(scheduler, 'endIteration').mockImplementation(() => {
-    scannedBeforeIteration = scanned
+    scannedBeforeIteration = work.scanned
     endIteration()
   })
+  return work
+}
+
+test('a pipeline of 50 SINTERCARD scans at most 130,000 members in one iteration, and gets its answers', async () => {
+  const MEMBERS = 15_000
+  const { solo, wire } = await start()
+  for (let from = 0; from < MEMBERS; from += 5000)
+    await wire.ask('SADD', 's', ...numbers(5000).map((i) => `m${from + i}`))
+  const work = measureScans(solo)
+
   wire.send(
     Buffer.concat(numbers(50).map((i) => encodeRequest(['SINTERCARD', '1', 's', 'LIMIT', `${MEMBERS - i}`]))),
   )
   for (const i of numbers(50)) expect(await wire.reply()).toBe(`:${MEMBERS - i}\r\n`)
-  expect(scanned).toBeGreaterThan(700_000)
-  expect(mostInOneIteration).toBeLessThanOrEqual(130_000)
+  expect(work.scanned).toBeGreaterThan(700_000)
+  expect(work.mostInOneIteration).toBeLessThanOrEqual(130_000)
 })
 
 test('PUBLISH is answered with the full count when its message has gone through thousands of patterns', async () => {
@@ -82,11 +90,12 @@ test('a refused SUBSCRIBE subscribes to nothing', async () => {
 function subscribers(count: number) {
   const { scheduler, clock, iterate } = handScheduler()
   const channels = loneBroker(scheduler)
-  const [delivered, gone]: [string[], string[]] = [[], []]
+  const delivered: string[] = []
+  const disconnectReasons: string[] = []
   for (const _ of numbers(count)) {
     const client: Partial<RedisClientState> = {
       subscriptions: { channels: new Set(), patterns: new Set(), shardChannels: new Set() },
-      giveUp: (reason) => gone.push(reason),
+      giveUp: (reason) => disconnectReasons.push(reason),
       say: (write) => {
         const reply = new ReplyWriter(256)
         write(reply)
@@ -97,14 +106,14 @@ function subscribers(count: number) {
     }
     channels.subscribe(client as RedisClientState, 'channels', 'news')
   }
-  const hear = (payload: Uint8Array) =>
+  const receiveFromPeer = (payload: Uint8Array) =>
     channels.onMessage(encodePubSubMessageForServers('channels', 'news', payload))
-  return { channels, hear, iterate, delivered, gone }
+  return { channels, receiveFromPeer, iterate, delivered, disconnectReasons }
 }
 
 test('messages of other servers reach many subscribers in several iterations, in their order', () => {
-  const { hear, iterate, delivered } = subscribers(100)
-  for (const word of ['one', 'two']) hear(Buffer.from(word))
+  const { receiveFromPeer, iterate, delivered } = subscribers(100)
+  for (const word of ['one', 'two']) receiveFromPeer(Buffer.from(word))
   iterate()
   // Three time slices of 5 ms run in this iteration, within its budget of 20 ms.
   expect(delivered).toHaveLength(15)
@@ -113,13 +122,13 @@ test('messages of other servers reach many subscribers in several iterations, in
 })
 
 test('subscribers are disconnected if messages for them have to be dropped', () => {
-  const { channels, gone } = subscribers(3)
+  const { channels, disconnectReasons } = subscribers(3)
   const payload = encodePubSubMessageForServers('channels', 'news', new Uint8Array(8 * 1024 * 1024))
   // The 16th message of 8 MiB takes the queue over its limit of 128 MiB.
   for (const _ of numbers(15)) channels.onMessage(payload)
-  expect(gone).toEqual([])
+  expect(disconnectReasons).toEqual([])
   channels.onMessage(payload)
-  expect(gone).toHaveLength(3)
+  expect(disconnectReasons).toHaveLength(3)
 })
 
 test('if a client hangs up, its writes are carried out and its reads are not', async () => {

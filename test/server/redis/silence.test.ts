@@ -27,7 +27,7 @@ async function startOneChain(): Promise<RedisWire> {
   return cluster.connect('n1')
 }
 
-async function subscriber(id: string, kind?: 'cluster'): Promise<RedisWire> {
+async function subscriber(id: string, kind: 'proxy' | 'cluster' = 'proxy'): Promise<RedisWire> {
   const wire = await cluster.connect(id, kind)
   await wire.ask('SUBSCRIBE', SET_EVENTS_CHANNEL)
   return wire
@@ -44,7 +44,7 @@ async function trackingClient(id: string, kind: 'proxy' | 'cluster', ...mode: st
 const nextKey = async (wire: RedisWire) => wordsOf(await wire.reply()).at(-1)
 
 /** Advances the listeners' clocks until `happens` resolves. */
-async function skipUntil(happens: Promise<unknown>, meanwhile = () => {}): Promise<void> {
+async function advanceTimeUntil(happens: Promise<unknown>, meanwhile = () => {}): Promise<void> {
   let hasHappened = false
   void happens.then(() => {
     hasHappened = true
@@ -69,14 +69,17 @@ describe.each(['n1', 'n2', 'n3'])('the proxy of %s', (id) => {
       expect(await nextKey(cache)).toEqual(key)
     }
     for (const key of [LOW_SLOT_KEY, HIGH_SLOT_KEY]) await change(key)
+
     await cluster.move('c0', 'c1', [[0, 4000]])
     for (const key of [LOW_SLOT_KEY, HIGH_SLOT_KEY]) await change(key)
+
     cluster.addChain('c2', ['n1'])
     await cluster.move('c1', 'c2', [
       [0, 4000],
       [8192, 16_383],
     ])
     for (const key of [HIGH_SLOT_KEY, LOW_SLOT_KEY]) await change(key)
+
     cluster.removeChain('c1')
     await change(HIGH_SLOT_KEY)
   })
@@ -99,14 +102,15 @@ test('a server that leaves its chain disconnects subscribers and flushes caches,
   cluster.dropMember('c0', 'n2')
   await events.untilClosed()
   expect(await cache.reply()).toBe(FLUSH)
+
   // n2 is outside the chain now, so this subscriber misses all writes until n2 rejoins. It must then be
   // disconnected.
   const early = await subscriber('n2', 'cluster')
   await cluster.addMember('c0', 'n2')
   await early.untilClosed()
-  const again = await subscriber('n2', 'cluster')
+  const newSubscriber = await subscriber('n2', 'cluster')
   await writer.ask('SET', 'back', 'v')
-  expect(await nextKey(again)).toBe('back')
+  expect(await nextKey(newSubscriber)).toBe('back')
 })
 
 test('a master whose slots leave disconnects subscribers of events and flushes caches', async () => {
@@ -133,10 +137,11 @@ test.each(['proxy', 'cluster'] as const)(
     const caches: RedisWire[] = []
     for (const mode of [[], ['BCAST'], ['OPTIN'], ['OPTOUT']])
       caches.push(await trackingClient('n2', kind, ...mode))
-    const events = await subscriber('n2', kind === 'proxy' ? undefined : kind)
+    const events = await subscriber('n2', kind)
+
     cluster.cutOff('n2')
     const invalidated = Promise.all([listener, ...caches].map((wire) => wire.reply()))
-    await skipUntil(invalidated)
+    await advanceTimeUntil(invalidated)
     expect(await invalidated).toEqual([
       expect.stringMatching(/invalidate\r\n\$-1\r\n$/),
       FLUSH,
@@ -144,12 +149,13 @@ test.each(['proxy', 'cluster'] as const)(
       FLUSH,
       FLUSH,
     ])
-    await skipUntil(events.untilClosed())
+    await advanceTimeUntil(events.untilClosed())
+
     // The server tells its clients again to flush their caches, because they may have read and cached the
     // keys through another server meanwhile.
-    const again = Promise.all(caches.map((wire) => wire.reply()))
-    await skipUntil(again)
-    expect(await again).toEqual([FLUSH, FLUSH, FLUSH, FLUSH])
+    const secondFlushes = Promise.all(caches.map((wire) => wire.reply()))
+    await advanceTimeUntil(secondFlushes)
+    expect(await secondFlushes).toEqual([FLUSH, FLUSH, FLUSH, FLUSH])
   },
 )
 
@@ -161,7 +167,7 @@ test('a feed that is far behind counts as silent, although reads succeed', async
   const invalidated = cache.reply()
   // Keep writing while time passes, because a changefeed request that was already in flight may still return
   // one page of changes.
-  await skipUntil(invalidated, () => writer.send(Buffer.from('SET other v\r\n')))
+  await advanceTimeUntil(invalidated, () => writer.send(Buffer.from('SET other v\r\n')))
   expect(await invalidated).toBe(FLUSH)
 })
 
@@ -175,9 +181,9 @@ test('a lost position flushes caches and disconnects subscribers, and the feed b
   await writer.ask('SET', LOW_SLOT_KEY, 'v')
   await events.untilClosed()
   expect(await cache.reply()).toBe(FLUSH)
-  const again = await subscriber('n3')
+  const newSubscriber = await subscriber('n3')
   await writer.ask('SET', HIGH_SLOT_KEY, 'v')
-  expect(await nextKey(again)).toBe(HIGH_SLOT_KEY)
+  expect(await nextKey(newSubscriber)).toBe(HIGH_SLOT_KEY)
 })
 
 test('a broadcast that overtakes the reply of a read is repeated after that reply', async () => {
@@ -190,11 +196,12 @@ test('a broadcast that overtakes the reply of a read is repeated after that repl
     store.read = (chain, command, done) =>
       read(chain, command, (result) => (command.type === 'scan' ? done(result) : resolve(() => done(result))))
   })
+
   cache.send(Buffer.from(`GET ${LOW_SLOT_KEY}\r\n`))
-  const answer = await held
+  const releaseReply = await held
   await writer.ask('SET', LOW_SLOT_KEY, 'new')
   expect(await nextKey(cache)).toBe(LOW_SLOT_KEY)
-  answer()
+  releaseReply()
   expect([await nextKey(cache), await nextKey(cache)]).toEqual(['old', LOW_SLOT_KEY])
 })
 
@@ -210,19 +217,26 @@ test('PUBSUB counts a subscriber only at the port to which it is connected', asy
   await startTwoChains()
   const listener = await cluster.connect('n2', 'cluster')
   for (const command of ['SUBSCRIBE', 'PSUBSCRIBE', 'SSUBSCRIBE']) await listener.ask(command, 'news')
-  const counts = async (wire: RedisWire) => {
-    const words: string[] = []
-    for (const args of [
-      ['NUMSUB', 'news'],
-      ['SHARDNUMSUB', 'news'],
-      ['NUMPAT'],
-      ['CHANNELS'],
-      ['SHARDCHANNELS'],
-    ])
-      words.push(...wordsOf(await wire.ask('PUBSUB', ...args)))
-    return words.join(' ')
-  }
-  // The five replies are joined in the order of their requests. `:1` is the integer 1.
-  expect(await counts(await cluster.connect('n2', 'cluster'))).toBe('news :1 news :1 :1 news news')
-  expect(await counts(await cluster.connect('n2', 'replica'))).toBe('news :0 news :0 :0')
+  const pubSubAt = async (wire: RedisWire) => ({
+    subscribers: wordsOf(await wire.ask('PUBSUB', 'NUMSUB', 'news')),
+    shardSubscribers: wordsOf(await wire.ask('PUBSUB', 'SHARDNUMSUB', 'news')),
+    patterns: wordsOf(await wire.ask('PUBSUB', 'NUMPAT')),
+    channels: wordsOf(await wire.ask('PUBSUB', 'CHANNELS')),
+    shardChannels: wordsOf(await wire.ask('PUBSUB', 'SHARDCHANNELS')),
+  })
+
+  expect(await pubSubAt(await cluster.connect('n2', 'cluster'))).toEqual({
+    subscribers: ['news', ':1'],
+    shardSubscribers: ['news', ':1'],
+    patterns: [':1'],
+    channels: ['news'],
+    shardChannels: ['news'],
+  })
+  expect(await pubSubAt(await cluster.connect('n2', 'replica'))).toEqual({
+    subscribers: ['news', ':0'],
+    shardSubscribers: ['news', ':0'],
+    patterns: [':0'],
+    channels: [],
+    shardChannels: [],
+  })
 })

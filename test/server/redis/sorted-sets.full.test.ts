@@ -21,6 +21,7 @@ import { LoneHead } from '../../support/lone-head.ts'
 import { programServices, runProgram } from '../../support/program-host.ts'
 
 const ROUNDS = Number(process.env['ROUNDS'] ?? 1)
+const FAR_FUTURE_MS = 9e12
 const CLIENT_CONTEXT = {
   protocol: 2,
   principal: null,
@@ -33,12 +34,12 @@ class Head extends LoneHead {
   /** The members of the key `z`, as a watcher knows them. */
   readonly mirror = new Map<string, number>()
 
-  constructor(backgroundItemsMax = 1024) {
+  constructor({ backgroundItemsMax = 1024 } = {}) {
     super({ programRunner: runProgram, limits: { backgroundItemsMax } })
   }
 
   /** Runs requests as one transaction. @returns the strings, numbers and errors in their replies. */
-  ask(...requests: readonly Request[]): string[] {
+  transact(...requests: readonly Request[]): string[] {
     const all = requests.map((request) => RespRequestArguments.of(request.map(String)))
     this.write(
       new RedisProgram(
@@ -57,7 +58,7 @@ class Head extends LoneHead {
   }
 
   /** Brings the mirror up to date. @returns the new changes: `+name` is a write, `-name` a deletion. */
-  watch(): string[] {
+  takeChanges(): string[] {
     const shown = this.entries.splice(0).flatMap(({ writes }) => writesForChangefeed(writes))
     return shown.map(({ key, value }) => {
       const part = decodeCollectionPartKey(key)
@@ -75,7 +76,11 @@ class Head extends LoneHead {
 
   /** Lets all background work finish. */
   settle(): void {
-    for (let before = -1; before !== this.replica.log.last; this.tick(2)) before = this.replica.log.last
+    let lastSeq: number
+    do {
+      lastSeq = this.replica.log.last
+      this.tick(2)
+    } while (lastSeq !== this.replica.log.last)
   }
 
   /** Checks that the store has the nodes and score parts of `z`, and nothing else. */
@@ -95,58 +100,78 @@ const pairs = (count: number, pair: (i: number) => Request): Request =>
   Array.from({ length: count }, (_, i) => pair(i)).flat()
 const scoredMembers = (count: number, first = 0): Request => pairs(count, (i) => [first + i, `m${first + i}`])
 
-function scanAllNames(head: Head, between = () => {}): string[] {
+function scanAllNames(head: Head, betweenPages = () => {}): string[] {
   const found: string[] = []
-  for (let cursor = '0'; ; between()) {
-    const [next = '0', ...page] = head.ask(['ZSCAN', 'z', cursor, 'COUNT', 100])
-    found.push(...page.filter((_, i) => i % 2 === 0))
+  let cursor = '0'
+  for (;;) {
+    const [next = '0', ...namesAndScores] = head.transact(['ZSCAN', 'z', cursor, 'COUNT', 100])
+    found.push(...namesAndScores.filter((_, i) => i % 2 === 0))
     if (next === '0') return found.sort()
     cursor = next
+    betweenPages()
   }
+}
+
+/** The expected scores of the members of `z`, by name. */
+type Model = Map<string, number>
+
+const sortedMembers = (model: Model) =>
+  Array.from(model, ([name, score]) => ({ name, score })).sort(compareByScore)
+const randomName = (rng: Rng) => `m${rng.below(3000)}`
+
+/** Makes a random change to the model. @returns the request that makes the same change to `z`. */
+function changeModel(model: Model, rng: Rng, scoreCount: number): Request {
+  // Of 20 changes, 1 deletes the key, 9 add members, 3 remove members, and 7 trim the set.
+  const kind = rng.below(20)
+  if (kind === 0) {
+    model.clear()
+    return ['DEL', 'z']
+  }
+  if (kind < 10) {
+    const added = Array.from(
+      { length: rng.pick([1, 70, 2000]) },
+      () => [randomName(rng), rng.below(scoreCount)] as const,
+    )
+    for (const [name, score] of added) model.set(name, score)
+    return ['ZADD', 'z', ...added.flatMap(([name, score]) => [score, name])]
+  }
+  if (kind < 13) {
+    const names = Array.from({ length: rng.scale(1, 500) }, () => randomName(rng))
+    for (const name of names) model.delete(name)
+    return ['ZREM', 'z', ...names]
+  }
+  const [from, kept] = [rng.pick([0, 2, 300]), rng.pick([0, 3, 300])]
+  for (const { name } of sortedMembers(model).slice(from, Math.max(0, model.size - kept))) model.delete(name)
+  return ['ZREMRANGEBYRANK', 'z', from, -1 - kept]
+}
+
+function expectReadsToMatch(head: Head, model: Model, rng: Rng, label: string): void {
+  const names = Array.from({ length: 30 }, () => randomName(rng))
+  const all = sortedMembers(model).flatMap(({ name, score }) => [name, score])
+  expect(head.transact(['ZRANGE', 'z', 0, -1, 'WITHSCORES']).join(), label).toBe(all.join())
+  expect(head.transact(['ZMSCORE', 'z', ...names])).toEqual(
+    names.map((name) => `${model.get(name) ?? '$-1'}`),
+  )
+  expect(scanAllNames(head).join()).toBe([...model.keys()].sort().join())
 }
 
 test(`commands agree with a model while trims are unfinished, up to seed ${ROUNDS}`, {
   timeout: 300_000 + 20_000 * ROUNDS,
 }, () => {
   for (let seed = 1; seed <= ROUNDS; seed++) {
-    const [rng, head, model] = [new Rng(seed), new Head(8), new Map<string, number>()]
-    const sorted = () => Array.from(model, ([name, score]) => ({ name, score })).sort(compareByScore)
-    const randomName = () => `m${rng.below(3000)}`
+    const rng = new Rng(seed)
+    const head = new Head({ backgroundItemsMax: 8 })
+    const model: Model = new Map()
     const scoreCount = rng.pick([1, 3, 1000])
-    const change = (): Request => {
-      const kind = rng.below(20)
-      if (kind === 0) {
-        model.clear()
-        return ['DEL', 'z']
-      }
-      if (kind < 10) {
-        const added = Array.from(
-          { length: rng.pick([1, 70, 2000]) },
-          () => [randomName(), rng.below(scoreCount)] as const,
-        )
-        for (const [name, score] of added) model.set(name, score)
-        return ['ZADD', 'z', ...added.flatMap(([name, score]) => [score, name])]
-      }
-      if (kind < 13) {
-        const names = Array.from({ length: rng.scale(1, 500) }, randomName)
-        for (const name of names) model.delete(name)
-        return ['ZREM', 'z', ...names]
-      }
-      const [from, kept] = [rng.pick([0, 2, 300]), rng.pick([0, 3, 300])]
-      for (const { name } of sorted().slice(from, Math.max(0, model.size - kept))) model.delete(name)
-      return ['ZREMRANGEBYRANK', 'z', from, -1 - kept]
-    }
+
     for (let step = 0; step < 20; step++) {
-      head.ask(...Array.from({ length: rng.between(1, 3) }, change))
+      head.transact(...Array.from({ length: rng.between(1, 3) }, () => changeModel(model, rng, scoreCount)))
       if (rng.chance(0.3)) head.tick()
-      const names = Array.from({ length: 30 }, randomName)
-      const all = sorted().flatMap(({ name, score }) => [name, score])
-      expect(head.ask(['ZRANGE', 'z', 0, -1, 'WITHSCORES']).join(), `seed ${seed}`).toBe(all.join())
-      expect(head.ask(['ZMSCORE', 'z', ...names])).toEqual(names.map((name) => `${model.get(name) ?? '$-1'}`))
-      expect(scanAllNames(head).join()).toBe([...model.keys()].sort().join())
+      expectReadsToMatch(head, model, rng, `seed ${seed}`)
     }
+
     head.settle()
-    head.watch()
+    head.takeChanges()
     expect(head.mirror, `seed ${seed}`).toEqual(model)
     head.expectNoLeak()
   }
@@ -154,24 +179,29 @@ test(`commands agree with a model while trims are unfinished, up to seed ${ROUND
 
 test('a large trim is a small entry, and keeps the members that are added again', () => {
   const head = new Head()
-  for (let first = 0; first < 20_000; first += 5000) head.ask(['ZADD', 'z', ...scoredMembers(5000, first)])
-  head.watch()
-  expect(head.ask(['ZREMRANGEBYSCORE', 'z', 5, '(19995'])).toEqual([':19990'])
+  for (let first = 0; first < 20_000; first += 5000)
+    head.transact(['ZADD', 'z', ...scoredMembers(5000, first)])
+  head.takeChanges()
+
+  expect(head.transact(['ZREMRANGEBYSCORE', 'z', 5, '(19995'])).toEqual([':19990'])
   expect(head.entries[0]?.writes.length).toBeLessThan(100)
-  expect(head.ask(['ZADD', 'z', 'XX', 1, 'm9000'], ['ZREM', 'z', 'm9000'], ['ZRANK', 'z', 'm9000'])).toEqual([
-    ':0',
-    ':0',
-    '$-1',
-  ])
-  expect(head.ask(['ZADD', 'z', 10_000, 'm10000'], ['ZINCRBY', 'z', 1, 'm15000'])).toEqual([':1', '1'])
-  head.ask(['PEXPIREAT', 'z', 9e12], ['COPY', 'z', 'copy'])
-  expect(head.ask(['ZCARD', 'copy'], ['PEXPIRETIME', 'copy'], ['DEL', 'copy'])).toEqual([
+
+  // The trimmed members count as absent, although their rows still exist. Add two of them again.
+  expect(
+    head.transact(['ZADD', 'z', 'XX', 1, 'm9000'], ['ZREM', 'z', 'm9000'], ['ZRANK', 'z', 'm9000']),
+  ).toEqual([':0', ':0', '$-1'])
+  expect(head.transact(['ZADD', 'z', 10_000, 'm10000'], ['ZINCRBY', 'z', 1, 'm15000'])).toEqual([':1', '1'])
+
+  // A copy has only the 10 untrimmed members and those two.
+  head.transact(['PEXPIREAT', 'z', FAR_FUTURE_MS], ['COPY', 'z', 'copy'])
+  expect(head.transact(['ZCARD', 'copy'], ['PEXPIRETIME', 'copy'], ['DEL', 'copy'])).toEqual([
     ':12',
-    `:${9e12}`,
+    `:${FAR_FUTURE_MS}`,
     ':1',
   ])
+
   head.settle()
-  head.watch()
+  head.takeChanges()
   expect(head.mirror.size).toBe(12)
   expect(head.mirror.get('m10000')).toBe(10_000)
   expect(head.mirror.get('m15000')).toBe(1)
@@ -181,14 +211,14 @@ test('a large trim is a small entry, and keeps the members that are added again'
 test('watchers are shown each changed member in order, and nothing for a split', () => {
   const head = new Head()
   // These 128 members are still packed into the root. The 129th, `c`, splits the set into parts.
-  head.ask(['ZADD', 'z', 2, 'b', 1, 'a'], ['ZADD', 'z', ...scoredMembers(126, 10)])
-  expect(head.watch().slice(0, 3)).toEqual(['+b', '+a', '+m10'])
+  head.transact(['ZADD', 'z', 2, 'b', 1, 'a'], ['ZADD', 'z', ...scoredMembers(126, 10)])
+  expect(head.takeChanges().slice(0, 3)).toEqual(['+b', '+a', '+m10'])
   expect(head.parts).toBe(0)
-  head.ask(['ZADD', 'z', 3, 'a', 4, 'c', 5, 'b'])
-  expect(head.watch()).toEqual(['+a', '+c', '+b'])
+  head.transact(['ZADD', 'z', 3, 'a', 4, 'c', 5, 'b'])
+  expect(head.takeChanges()).toEqual(['+a', '+c', '+b'])
   expect(head.parts).toBeGreaterThan(129)
-  head.ask(['ZPOPMAX', 'z', 2], ['ZPOPMIN', 'z', 2])
-  expect(head.watch()).toEqual(['-m135', '-m134', '-a', '-c'])
+  head.transact(['ZPOPMAX', 'z', 2], ['ZPOPMIN', 'z', 2])
+  expect(head.takeChanges()).toEqual(['-m135', '-m134', '-a', '-c'])
 })
 
 test('a scan returns each member once, while the set grows out of its root or shrinks into it', () => {
@@ -198,9 +228,9 @@ test('a scan returns each member once, while the set grows out of its root or sh
     ['ZADD', 'z', ...scoredMembers(2000, 120)],
     ['ZREMRANGEBYRANK', 'z', 120, -1],
   ]
-  head.ask(['ZADD', 'z', ...scoredMembers(120)])
+  head.transact(['ZADD', 'z', ...scoredMembers(120)])
   for (const change of changes) {
-    const found = scanAllNames(head, () => void head.ask(change))
+    const found = scanAllNames(head, () => void head.transact(change))
     expect(found.filter((name) => permanentNames.includes(name))).toEqual(permanentNames)
   }
 })
@@ -210,30 +240,31 @@ test('names of the greatest length may have equal scores and differ only at thei
   // A name fills the 4,096 bytes of a key, except for the prefix and 5 more bytes that a part's key needs.
   const nameOf = (i: number) =>
     String(i).padStart(4096 - collectionPartKeyPrefix(asKey('z'), head.replica.log.last).length - 5, '0')
-  expect(head.ask(['ZADD', 'z', ...pairs(500, (i) => [0, nameOf((i * 7) % 500)])])).toEqual([':500'])
-  expect(head.ask(['ZADD', 'z', 0, 'a', 0, `${nameOf(0)}x`], ['ZCARD', 'z'])).toEqual([
+  expect(head.transact(['ZADD', 'z', ...pairs(500, (i) => [0, nameOf((i * 7) % 500)])])).toEqual([':500'])
+  expect(head.transact(['ZADD', 'z', 0, 'a', 0, `${nameOf(0)}x`], ['ZCARD', 'z'])).toEqual([
     expect.stringContaining('too long'),
     ':500',
   ])
-  expect(head.ask(['ZRANK', 'z', nameOf(321)], ['ZLEXCOUNT', 'z', `(${nameOf(9)}`, '+'])).toEqual([
+  expect(head.transact(['ZRANK', 'z', nameOf(321)], ['ZLEXCOUNT', 'z', `(${nameOf(9)}`, '+'])).toEqual([
     ':321',
     ':490',
   ])
-  expect(head.ask(['ZPOPMAX', 'z'])).toEqual([nameOf(499), '0'])
-  expect(head.ask(['ZREMRANGEBYLEX', 'z', '-', `[${nameOf(400)}`])).toEqual([':401'])
+  expect(head.transact(['ZPOPMAX', 'z'])).toEqual([nameOf(499), '0'])
+  expect(head.transact(['ZREMRANGEBYLEX', 'z', '-', `[${nameOf(400)}`])).toEqual([':401'])
   head.expectNoLeak()
 })
 
 test('a transaction writes each node once, and a command that fails in it loses no earlier change', () => {
   const head = new Head()
-  head.ask(['ZADD', 'z', ...scoredMembers(2000)])
+  head.transact(['ZADD', 'z', ...scoredMembers(2000)])
   const adds = Array.from({ length: 5500 }, (_, i) => ['ZADD', 'z', (i * 7) % 2000, `n${i}`])
-  expect(new Set(head.ask(...adds))).toEqual(new Set([':1']))
-  const [payload = ''] = head.ask(['ZADD', 'y', 1, 'a'], ['DUMP', 'y']).slice(1)
-  const replies = head.ask(
+  expect(new Set(head.transact(...adds))).toEqual(new Set([':1']))
+
+  const [payload = ''] = head.transact(['ZADD', 'y', 1, 'a'], ['DUMP', 'y']).slice(1)
+  const replies = head.transact(
     ['ZADD', 'z', 1000, 'a'],
     ['ZADD', 'z', 500, 'b', 0, 'x'.repeat(5000)],
-    ['PEXPIREAT', 'z', 9e12],
+    ['PEXPIREAT', 'z', FAR_FUTURE_MS],
     ['RESTORE', 'z', 2n ** 63n - 1n, payload, 'REPLACE'].map(String),
     ['ZREM', 'z', 'm1500'],
   )
@@ -241,7 +272,7 @@ test('a transaction writes each node once, and a command that fails in it loses 
   const error = expect.stringMatching(/^-/)
   expect(replies).toEqual([integer, error, integer, error, integer])
   expect(replies[3]).toContain('expire time')
-  expect(head.ask(['ZMSCORE', 'z', 'a', 'b', 'm1500'], ['ZCOUNT', 'z', 0, 2000])).toEqual([
+  expect(head.transact(['ZMSCORE', 'z', 'a', 'b', 'm1500'], ['ZCOUNT', 'z', 0, 2000])).toEqual([
     '1000',
     '$-1',
     '$-1',
@@ -253,6 +284,6 @@ test('a transaction writes each node once, and a command that fails in it loses 
 test('a copy keeps the encoding that Redis would have', () => {
   const head = new Head()
   // Redis changes to a skiplist above 128 members, and does not change back when the set shrinks.
-  head.ask(['ZADD', 'y', ...scoredMembers(129)], ['ZPOPMIN', 'y', 100], ['RENAME', 'y', 'z'])
-  expect(head.ask(['OBJECT', 'ENCODING', 'z'])).toEqual(['skiplist'])
+  head.transact(['ZADD', 'y', ...scoredMembers(129)], ['ZPOPMIN', 'y', 100], ['RENAME', 'y', 'z'])
+  expect(head.transact(['OBJECT', 'ENCODING', 'z'])).toEqual(['skiplist'])
 })

@@ -3,7 +3,7 @@ import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest'
 import { encodeRequest, type RealRedis, RedisWire, startRealRedis } from '../../support/redis-wire.ts'
 import { type SoloServer, startSoloServer } from '../../support/solo-server.ts'
 
-const PATIENCE = { timeout: 60_000, interval: 1 }
+const WAIT_OPTIONS = { timeout: 60_000, interval: 1 }
 
 let solo: SoloServer
 let real: RealRedis
@@ -29,6 +29,7 @@ test('node-redis keeps what it has read, until somebody changes it', async () =>
   })
   await client.connect()
   const commands = () => solo.listener.statistics.commands
+
   await other.set('cached', '1')
   await vi.waitFor(async () => {
     // The server needs a moment to start following the changes. After that, the second read comes from the
@@ -37,19 +38,22 @@ test('node-redis keeps what it has read, until somebody changes it', async () =>
     const before = commands()
     expect(await client.get('cached')).toBe('1')
     expect(commands()).toBe(before)
-  }, PATIENCE)
+  }, WAIT_OPTIONS)
+
   for (let i = 2; i < 50; i++) {
     await other.set('cached', `${i}`)
-    await vi.waitFor(async () => expect(await client.get('cached')).toBe(`${i}`), PATIENCE)
+    await vi.waitFor(async () => expect(await client.get('cached')).toBe(`${i}`), WAIT_OPTIONS)
   }
+
   await other.hSet('hash', 'field', '1')
   expect(await client.hGet('hash', 'field')).toBe('1')
   await other.hSet('hash', 'field', '2')
-  await vi.waitFor(async () => expect(await client.hGet('hash', 'field')).toBe('2'), PATIENCE)
+  await vi.waitFor(async () => expect(await client.hGet('hash', 'field')).toBe('2'), WAIT_OPTIONS)
   client.destroy()
   other.destroy()
 })
 
+const CACHING = ['CLIENT', 'CACHING', 'YES']
 /** This key is written last, so its invalidation shows that all others have arrived. */
 const LAST_KEY = 'user:end'
 
@@ -57,7 +61,7 @@ const LAST_KEY = 'user:end'
  * Returns the invalidations that a client with these tracking options receives while another client writes.
  */
 async function invalidationsWith(port: number, protocol: string, ...options: string[]): Promise<string[]> {
-  const [reader, writer, listener] = [
+  const [reader, writer, subscriber] = [
     await RedisWire.open(port),
     await RedisWire.open(port),
     await RedisWire.open(port),
@@ -66,20 +70,22 @@ async function invalidationsWith(port: number, protocol: string, ...options: str
   await reader.ask('HELLO', protocol)
   const redirect: string[] = []
   if (protocol === '2') {
-    redirect.push('REDIRECT', /\d+/.exec(await listener.ask('CLIENT', 'ID'))?.[0] ?? '')
-    await listener.ask('SUBSCRIBE', '__redis__:invalidate')
+    redirect.push('REDIRECT', /\d+/.exec(await subscriber.ask('CLIENT', 'ID'))?.[0] ?? '')
+    await subscriber.ask('SUBSCRIBE', '__redis__:invalidate')
   }
   await reader.ask('CLIENT', 'TRACKING', 'ON', ...options, ...redirect)
+
   await writer.ask('SET', 'user:1', 'a')
   for (const key of ['user:1', 'user:2', LAST_KEY]) {
     if (options.includes('OPTIN') && key !== 'user:2') await reader.ask('CLIENT', 'CACHING', 'YES')
     await reader.ask('GET', key)
   }
   for (const key of ['user:1', 'user:2', 'other', 'user:1', LAST_KEY]) await writer.ask('SET', key, 'b')
+
   const invalidations: string[] = []
-  const incoming = protocol === '2' ? listener : reader
+  const incoming = protocol === '2' ? subscriber : reader
   while (!invalidations.at(-1)?.includes(LAST_KEY)) invalidations.push(await incoming.reply())
-  for (const wire of [reader, writer, listener]) wire.close()
+  for (const wire of [reader, writer, subscriber]) wire.close()
   return invalidations
 }
 
@@ -113,10 +119,12 @@ async function keysInvalidatedAfter(
   await writer.ask('MSET', 'a', '1', 'b', '1', LAST_KEY, '1')
   await reader.ask('HELLO', '3')
   await reader.ask('CLIENT', 'TRACKING', 'ON', mode)
+
   const last = [...(mode === 'OPTIN' ? [CACHING] : []), ['GET', LAST_KEY], ['ECHO', 'all sent']]
   reader.send(Buffer.concat([...requests, ...last].map((request) => encodeRequest(request))))
   const incoming: string[] = []
   while (!incoming.at(-1)?.includes('all sent')) incoming.push(await reader.reply())
+
   for (const key of [...changed, LAST_KEY]) await writer.ask('SET', key, '2')
   while (!incoming.at(-1)?.includes(LAST_KEY)) incoming.push(await reader.reply())
   for (const wire of [reader, writer]) wire.close()
@@ -126,32 +134,29 @@ async function keysInvalidatedAfter(
   )
 }
 
-const CACHING = ['CLIENT', 'CACHING', 'YES']
 const parseRequests = (text: string) => text.split(', ').map((request) => request.split(' '))
 const READ_FIRST = 'return(redis.call("GET",KEYS[1]))'
 
 describe('every way to read is tracked, as by Redis 7', () => {
   test.each([
     // The columns are title, tracking mode, requests, and keys changed later. Only `a` must be invalidated.
-    ['as rueidis reads', 'OPTIN', 'CLIENT CACHING YES, MULTI, PTTL a, GET a, EXEC, GET b', 'a b'],
+    ['as rueidis reads', 'OPTIN', 'CLIENT CACHING YES, MULTI, PTTL a, GET a, EXEC, GET b', ['a', 'b']],
     [
       'CLIENT CACHING inside the transaction',
       'OPTIN',
       'MULTI, CLIENT CACHING YES, GET a, EXEC, GET b',
-      'a b',
+      ['a', 'b'],
     ],
-    ['CLIENT CACHING NO', 'OPTOUT', 'CLIENT CACHING NO, MULTI, PING, GET b, EXEC, GET a', 'a b'],
-    ['CLIENT CACHING NO before an error', 'OPTOUT', 'CLIENT CACHING NO, NONSENSE, GET a', 'a b'],
-    ['a transaction that writes', 'OPTOUT', 'MULTI, SET b 3, STRLEN a, EXEC', 'a b'],
-    ['a transaction that changes what it has read', 'OPTOUT', 'MULTI, GET a, SET a 3, EXEC', ''],
-    ['a script', 'OPTOUT', `EVAL ${READ_FIRST} 1 a`, 'a b'],
-    ['a script that only reads', 'OPTOUT', `EVAL_RO ${READ_FIRST} 1 a`, 'a b'],
-    ['a read behind a write', 'OPTOUT', 'SET b 3, GET a', 'a b'],
+    ['CLIENT CACHING NO', 'OPTOUT', 'CLIENT CACHING NO, MULTI, PING, GET b, EXEC, GET a', ['a', 'b']],
+    ['CLIENT CACHING NO before an error', 'OPTOUT', 'CLIENT CACHING NO, NONSENSE, GET a', ['a', 'b']],
+    ['a transaction that writes', 'OPTOUT', 'MULTI, SET b 3, STRLEN a, EXEC', ['a', 'b']],
+    ['a transaction that changes what it has read', 'OPTOUT', 'MULTI, GET a, SET a 3, EXEC', []],
+    ['a script', 'OPTOUT', `EVAL ${READ_FIRST} 1 a`, ['a', 'b']],
+    ['a script that only reads', 'OPTOUT', `EVAL_RO ${READ_FIRST} 1 a`, ['a', 'b']],
+    ['a read behind a write', 'OPTOUT', 'SET b 3, GET a', ['a', 'b']],
   ])('%s', async (_, mode, requests, changed) => {
     for (const port of [real.port, solo.listener.port])
-      expect(
-        await keysInvalidatedAfter(port, mode, parseRequests(requests), changed.split(' ').filter(Boolean)),
-      ).toEqual(['a'])
+      expect(await keysInvalidatedAfter(port, mode, parseRequests(requests), changed)).toEqual(['a'])
   })
 })
 
@@ -168,36 +173,36 @@ test('a key that a script reads without declaring it is tracked, and so are its 
 })
 
 test('what clients have read takes a bounded memory', async () => {
-  const [reader, listener] = [
+  const [reader, subscriber] = [
     await RedisWire.open(solo.listener.port),
     await RedisWire.open(solo.listener.port),
   ]
   // Strip the `:` and the line end from the integer reply.
-  const id = (await listener.ask('CLIENT', 'ID')).slice(1, -2)
-  await listener.ask('SUBSCRIBE', '__redis__:invalidate')
+  const id = (await subscriber.ask('CLIENT', 'ID')).slice(1, -2)
+  await subscriber.ask('SUBSCRIBE', '__redis__:invalidate')
   await reader.ask('CLIENT', 'TRACKING', 'ON', 'REDIRECT', id)
   await reader.ask('GET', 'oldest')
   const long = 'x'.repeat(4000)
   for (let i = 0; i < 2000; i += 100)
     await reader.ask('MGET', ...Array.from({ length: 100 }, (_, j) => `${i + j}${long}`))
   // The oldest key is invalidated without any write, because too many keys are tracked.
-  await vi.waitFor(async () => expect(await listener.ask('PING')).toContain('oldest'), PATIENCE)
+  await vi.waitFor(async () => expect(await subscriber.ask('PING')).toContain('oldest'), WAIT_OPTIONS)
   reader.close()
-  listener.close()
+  subscriber.close()
 })
 
 test('the prefixes of a connection and of a user are limited', async () => {
   const open = () => RedisWire.open(solo.listener.port)
   const prefixes = (count: number) =>
     Array.from({ length: count }, (_, i) => ['PREFIX', `${i}:${'x'.repeat(4000)}`]).flat()
-  const [first, ...others] = await Promise.all([open(), open(), open()])
-  const ask = (wire: RedisWire, count: number) =>
+  const [first, second, third] = await Promise.all([open(), open(), open()])
+  const trackPrefixes = (wire: RedisWire, count: number) =>
     wire.ask('CLIENT', 'TRACKING', 'ON', 'BCAST', ...prefixes(count))
-  expect(await ask(first, 1001)).toContain('at most 1000 prefixes')
-  expect(await ask(first, 900)).toBe('+OK\r\n')
-  expect(await ask(others[0] as RedisWire, 900)).toContain('too many prefixes of this user')
+  expect(await trackPrefixes(first, 1001)).toContain('at most 1000 prefixes')
+  expect(await trackPrefixes(first, 900)).toBe('+OK\r\n')
+  expect(await trackPrefixes(second, 900)).toContain('too many prefixes of this user')
   // After RESET, a connection's prefixes no longer count towards the user's limit.
   await first.ask('RESET')
-  expect(await ask(others[1] as RedisWire, 900)).toBe('+OK\r\n')
-  for (const wire of [first, ...others]) wire.close()
+  expect(await trackPrefixes(third, 900)).toBe('+OK\r\n')
+  for (const wire of [first, second, third]) wire.close()
 })

@@ -13,7 +13,7 @@ const allBut = (name: string) => protocols.filter((other) => other !== name)
 const SAMPLING_ERROR = 0.04
 
 /** Returns the throughput of each protocol as a share of its formula. */
-async function sharesOfFormula(settings: object): Promise<[string, number][]> {
+async function sharesOfFormula(settings: object): Promise<{ protocol: string; share: number }[]> {
   const description = {
     protocols,
     route: 'own',
@@ -26,11 +26,21 @@ async function sharesOfFormula(settings: object): Promise<[string, number][]> {
     contenders,
     points: [point],
   } = buildExperiment(description)
-  const { of } = await simulatedSlices(description)
+  const { of: measurementOf } = await simulatedSlices(description)
   return contenders.map((contender) => {
     const formula = point && predictMetricByFormula(contender, point, 'throughput')
-    return [contender.name, of(contender.name).perSecond / (formula ?? Number.NaN)]
+    return {
+      protocol: contender.name,
+      share: measurementOf(contender.name).perSecond / (formula ?? Number.NaN),
+    }
   })
+}
+
+async function expectNearFormula(settings: object, { shareMin }: { shareMin: number }): Promise<void> {
+  for (const { protocol, share } of await sharesOfFormula(settings)) {
+    expect.soft(share, protocol).toBeGreaterThanOrEqual(shareMin)
+    expect.soft(share, protocol).toBeLessThanOrEqual(1 + SAMPLING_ERROR)
+  }
 }
 
 describe('with full links, every protocol has 80 to 100 % of its formula', () => {
@@ -44,8 +54,7 @@ describe('with full links, every protocol has 80 to 100 % of its formula', () =>
     { replicas: 5, reads: 0, outstanding: 200, protocols: ['abd'] },
     { replicas: 5, chains: 5, reads: 0, outstanding: 100, records: 5000 },
   ])('%j', async (settings) => {
-    const shares = await sharesOfFormula(settings)
-    expect(shares.filter(([, share]) => !(share >= 0.8 && share <= 1 + SAMPLING_ERROR))).toEqual([])
+    await expectNearFormula(settings, { shareMin: 0.8 })
   })
 })
 
@@ -58,19 +67,17 @@ describe('with many reads and many writes, every protocol has 60 to 100 % of its
     { replicas: 7, reads: 80, outstanding: 70, protocols: ['raft-lease'], seconds: 10 },
     { replicas: 3, chains: 2, reads: 50, outstanding: 48 },
   ])('%j', async (settings) => {
-    const shares = await sharesOfFormula(settings)
-    expect(shares.filter(([, share]) => !(share >= 0.6 && share <= 1 + SAMPLING_ERROR))).toEqual([])
+    await expectNearFormula(settings, { shareMin: 0.6 })
   })
 })
 
-describe('with few requests in flight, no protocol exceeds its formula', () => {
+describe('with few requests in flight, every protocol has 50 to 100 % of its formula', () => {
   test.each([
     { replicas: 5, reads: 0, outstanding: 1, clients: 1 },
     { replicas: 3, reads: 50, outstanding: 3, delay: 1 },
     { replicas: 5, reads: 0, outstanding: 50, protocols: ['abd'] },
   ])('%j', async (settings) => {
-    const shares = await sharesOfFormula(settings)
-    expect(shares.filter(([, share]) => !(share >= 0.5 && share <= 1 + SAMPLING_ERROR))).toEqual([])
+    await expectNearFormula(settings, { shareMin: 0.5 })
   })
 })
 
@@ -83,6 +90,8 @@ test('one client cannot fill seven links, because it reads at one replica for a 
     bandwidth: '8Mbit',
     route: 'spread',
   }
-  expect((await sharesOfFormula({ ...ycsb, clients: 1 }))[0]?.[1]).toBeLessThan(0.6)
-  expect((await sharesOfFormula({ ...ycsb, clients: 7 }))[0]?.[1]).toBeGreaterThan(0.8)
+  const [oneClient] = await sharesOfFormula({ ...ycsb, clients: 1 })
+  expect(oneClient?.share).toBeLessThan(0.6)
+  const [sevenClients] = await sharesOfFormula({ ...ycsb, clients: 7 })
+  expect(sevenClients?.share).toBeGreaterThan(0.8)
 })

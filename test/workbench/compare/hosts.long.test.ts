@@ -20,6 +20,7 @@ beforeAll(async () => {
 })
 afterAll(() => network?.close())
 
+/** Starts the command. `ended` also checks that no process and no data is left on the hosts. */
 function compare(...args: string[]) {
   // The space and the quote must survive the shells on the way.
   const folder = mkdtempSync(join(tmpdir(), "the hosts' data-"))
@@ -41,17 +42,19 @@ function compare(...args: string[]) {
     child.kill('SIGKILL')
     rmSync(folder, { recursive: true })
   })
+
   let output = ''
   for (const stream of [child.stdout, child.stderr])
     stream.on('data', (bytes) => {
       output += bytes
     })
+
   /** Returns the processes other than the command itself that have the folder in their arguments. */
   const processes = () =>
     readdirSync('/proc')
       .filter((pid) => /^\d+$/.test(pid) && Number(pid) !== child.pid)
       .map((pid) => readFileOrEmpty(`/proc/${pid}/cmdline`))
-      .filter((words) => words.includes(folder))
+      .filter((commandLine) => commandLine.includes(folder))
   const hostData = () => readdirSync(folder).filter((name) => name.startsWith('host-'))
   const ended = once(child, 'close').then(async ([status]) => {
     await vi.waitFor(() => expect([...processes(), ...hostData()]).toEqual([]), { timeout: 20_000 })
@@ -93,8 +96,11 @@ test.each(['SIGINT', 'SIGKILL'] as const)(
   async (signal) => {
     const { child, processes, ended } = compare('--protocols', 'craq', '--reads', '50', '--seconds', '600')
     const servers = () =>
-      processes().filter((words) => words.includes('/host-') && !words.includes('host-process'))
-    await vi.waitFor(() => expect(servers()).toHaveLength(8), { timeout: 120_000, interval: 200 })
+      processes().filter(
+        (commandLine) => commandLine.includes('/host-') && !commandLine.includes('host-process'),
+      )
+    // The protocol and its control each have a cluster of four processes.
+    await vi.waitFor(() => expect(servers()).toHaveLength(2 * 4), { timeout: 120_000, interval: 200 })
     child.kill(signal)
     // The status 130 is the convention for an exit after SIGINT. A killed process has no status.
     expect((await ended).status).toBe(signal === 'SIGINT' ? 130 : null)

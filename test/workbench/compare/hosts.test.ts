@@ -12,6 +12,9 @@ test('a host is an address and a command prefix', () => {
     ['m2.example', 'ssh m2'],
     ['fd00::3', 'ip netns exec n3'],
   ])
+})
+
+test('a malformed or repeated host is refused', () => {
   for (const text of ['10.0.0.1', '10.0.0.1=', '=ssh m1', 'ssh -o A=b m1'])
     expect(() => parseRemoteHosts([text])).toThrow('ADDRESS=COMMAND')
   expect(() => parseRemoteHosts(['a=ssh a', 'a=ssh b'])).toThrow('a is named twice')
@@ -32,11 +35,14 @@ test.each<[ExperimentDescription, string]>([
   expect(() => refuseExperimentOnHosts(buildExperiment(description), HOSTS)).toThrow(message)
 })
 
-test('a machine that is busy, or has too few cores, gets a warning', () => {
+test('a machine that is busy gets a warning', () => {
   expect(warningsOfBusyMachine({ name: 'm1', cores: 2, busyCores: 1 })).toEqual([
     expect.stringContaining('1.0 of the 2 cores of m1'),
   ])
   expect(warningsOfBusyMachine({ name: 'm1', cores: 16, busyCores: 1 })).toEqual([])
+})
+
+test('a machine with too few cores gets a warning', () => {
   const warningCount = (description: ExperimentDescription, cores: number) =>
     warningsOfSharedCores(buildExperiment(description), cores).length
   // The load generator needs one core. Each of the three replicas needs one too, or `cpu` percent of one.

@@ -24,7 +24,7 @@ function temporaryFolder(): string {
   return directory
 }
 
-async function run(description: ExperimentDescription, cluster: ExistingClusterOptions | null) {
+async function run(description: ExperimentDescription, cluster: ExistingClusterOptions | null = null) {
   const directory = temporaryFolder()
   const { recorder, slices, problems } = keptResults()
   await measureExperiment(buildExperiment(description), {
@@ -33,7 +33,8 @@ async function run(description: ExperimentDescription, cluster: ExistingClusterO
     signal: new AbortController().signal,
     cluster,
   })
-  expect({ problems, files: readdirSync(directory) }).toEqual({ problems: [], files: [] })
+  expect(problems).toEqual([])
+  expect(readdirSync(directory)).toEqual([])
   return slices
 }
 
@@ -50,7 +51,7 @@ test('a far replica delays the writes of a chain, and a killed one leaves it', {
     link: ['n3=20ms'],
     cases,
   }
-  const slices = await run(description, null)
+  const slices = await run(description)
   // Each case is a point with two slices: one of the protocol, and one of the control that repeats it.
   expect(slices.map(({ point }) => point)).toEqual([0, 0, 1, 1])
   for (const { writes, cpuUs, relayCpuShare } of slices.slice(0, 2)) {
@@ -65,18 +66,21 @@ test('a far replica delays the writes of a chain, and a killed one leaves it', {
   }
 })
 
-test('a slow disk delays the writes of a chain, and five Raft groups get five leaders', {
+test('a slow disk delays the writes of a chain', {
   timeout: TIMEOUT_MS,
 }, async () => {
-  const slices = await run({ ...SHORT, protocols: ['craq'], reads: 50, rate: 200, disk: ['n2=200ms'] }, null)
+  const slices = await run({ ...SHORT, protocols: ['craq'], reads: 50, rate: 200, disk: ['n2=200ms'] })
   for (const { writes, dirtyShare } of slices) {
     expect(writes?.p50Us).toBeGreaterThan(200_000)
     expect(dirtyShare).toBeGreaterThan(0)
   }
+})
+
+test('five Raft groups get five leaders', { timeout: TIMEOUT_MS }, async () => {
   // A system whose leaders are not spread is a problem, which `run` refuses.
-  expect(
-    await run({ ...SHORT, protocols: ['raft-lease'], replicas: 5, chains: 5, rate: 200 }, null),
-  ).toHaveLength(2)
+  expect(await run({ ...SHORT, protocols: ['raft-lease'], replicas: 5, chains: 5, rate: 200 })).toHaveLength(
+    2,
+  )
 })
 
 test('a cluster that runs already is measured as it is, and keeps only its own keys', {
@@ -100,16 +104,23 @@ test('a cluster that runs already is measured as it is, and keeps only its own k
   onTestFinished(() => client.close())
   await client.put('mine', 'stays')
 
-  for (const wrong of [{ replicas: 3 }, { protocols: ['raft'] }, { kill: ['n1@1s'] }, { cpu: 10 }])
-    await expect(adaptExperimentToExistingCluster(cluster, wrong)).rejects.toThrow(
-      `${Object.keys(wrong)[0]}: `,
+  for (const unsupportedSetting of [
+    { replicas: 3 },
+    { protocols: ['raft'] },
+    { kill: ['n1@1s'] },
+    { cpu: 10 },
+  ])
+    await expect(adaptExperimentToExistingCluster(cluster, unsupportedSetting)).rejects.toThrow(
+      `${Object.keys(unsupportedSetting)[0]}: `,
     )
+
   const description = await adaptExperimentToExistingCluster(cluster, { ...SHORT, ycsb: 'E', values: 10 })
   expect(description).toMatchObject({ protocols: ['chain'], replicas: 2, chains: 1, durability: 'memory' })
   const slices = await run(description, cluster)
   // The star marks the control.
   expect(slices.map(sideOf)).toEqual(['chain', 'chain*'])
   expect(slices.every(({ perSecond, errors }) => perSecond > 0 && errors === 0)).toBe(true)
+
   const keys: string[] = []
   for await (const { key } of client.scan()) keys.push(String(key))
   expect(keys).toEqual(['mine'])

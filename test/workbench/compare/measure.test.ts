@@ -25,7 +25,7 @@ interface FakeCluster {
   /** The servers that the relay was last told are `n1`, `n2`, .... */
   linked: readonly string[]
   isDelayed: boolean
-  readonly filled: number[]
+  readonly filledValueSizes: number[]
   isStopped: boolean
   loads: number
 }
@@ -42,86 +42,121 @@ interface FakeBehavior {
 const FIGURES = { perSecond: 1, errors: 0, all: null, reads: null, writes: null, timeline: null }
 const DEFAULT_DESCRIPTION = { protocols: ['craq', 'raft'], starts: 1, rounds: 2, warmUp: 1 }
 
-async function run(description: ExperimentDescription, behavior: FakeBehavior = {}) {
-  const directory = mkdtempSync(join(tmpdir(), 'measure-'))
-  onTestFinished(() => rmSync(directory, { recursive: true }))
-  const stop = new AbortController()
-  const clusters: FakeCluster[] = []
-  const loads: { load: LoadSpec; isDelayed: boolean }[] = []
-  let generators = 0
-  const systemOf = ({ name }: { name: string }): SystemUnderTest => ({
-    refusal: ({ replicas }) => (name === 'etcd' && replicas === 2 ? 'it needs an odd number' : null),
-    missing: async () => (name === behavior.missing ? 'not installed' : null),
-    async start({ replicas }) {
-      if (name === behavior.failsToStart) throw new Error('no port')
-      const members = ['a', 'b', 'c'].slice(0, replicas)
-      const cluster: FakeCluster = {
-        name,
-        members,
-        linked: [],
-        isDelayed: false,
-        filled: [],
-        isStopped: false,
-        loads: 0,
-      }
-      // The target's bucket name carries the cluster's index, so that the fake generator can find the
-      // cluster.
-      const bucket = String(clusters.push(cluster) - 1)
-      return {
-        record: { kind: 'peer', version: '', replicas, durability: '', flags: [], client: '' },
-        servers: [],
-        members: async () => cluster.members,
-        target: () => ({ kind: 'jetstream', endpoints: [], bucket }),
-        links: {
-          pid: 0,
-          setNetwork: async ({ links }, linked) =>
-            void Object.assign(cluster, { linked, isDelayed: links.length > 0 }),
+const isWarmUp = (load: LoadSpec) => load.leadInMs === 0
+
+/** The state that the fakes of one experiment share. */
+interface FakeWorld {
+  readonly behavior: FakeBehavior
+  readonly stop: AbortController
+  readonly clusters: FakeCluster[]
+  readonly loads: { load: LoadSpec; isDelayed: boolean }[]
+  readonly runningGenerators: Set<LoadGenerator>
+}
+
+const fakeSystem = (name: string, { behavior, clusters }: FakeWorld): SystemUnderTest => ({
+  refusal: ({ replicas }) => (name === 'etcd' && replicas === 2 ? 'it needs an odd number' : null),
+  missing: async () => (name === behavior.missing ? 'not installed' : null),
+  async start({ replicas }) {
+    if (name === behavior.failsToStart) throw new Error('no port')
+    const members = ['a', 'b', 'c'].slice(0, replicas)
+    const cluster: FakeCluster = {
+      name,
+      members,
+      linked: [],
+      isDelayed: false,
+      filledValueSizes: [],
+      isStopped: false,
+      loads: 0,
+    }
+    // The target's bucket name carries the cluster's index, so that the fake generator can find the
+    // cluster.
+    const bucket = String(clusters.length)
+    clusters.push(cluster)
+    return {
+      record: { kind: 'peer', version: '', replicas, durability: '', flags: [], client: '' },
+      servers: [],
+      members: async () => cluster.members,
+      target: () => ({ kind: 'jetstream', endpoints: [], bucket }),
+      links: {
+        pid: 0,
+        setNetwork: async ({ links }, linked) => {
+          cluster.linked = linked
+          cluster.isDelayed = links.length > 0
         },
-        stop: async () => void Object.assign(cluster, { isStopped: true }),
-      }
-    },
-  })
+      },
+      stop: async () => {
+        cluster.isStopped = true
+      },
+    }
+  },
+})
+
+function startFakeGenerator({
+  behavior,
+  stop,
+  clusters,
+  loads,
+  runningGenerators,
+}: FakeWorld): LoadGenerator {
   const clusterOf = ([client]: readonly LoadTargetSpec[]) => {
     const cluster = client?.kind === 'jetstream' ? clusters[Number(client.bucket)] : undefined
     if (cluster === undefined || cluster.isStopped) throw new Error('the cluster does not run')
     return cluster
   }
-  const startGenerator = (): LoadGenerator => {
-    let isRunning = true
-    generators++
-    return {
-      fill: async (clients, { valueBytes }) => void clusterOf(clients).filled.push(valueBytes),
-      async run(clients, load) {
-        loads.push({ load, isDelayed: clusterOf(clients).isDelayed })
-        if (load.leadInMs > 0) behavior.onLoad?.(clusterOf(clients), stop)
-        const perSecond = behavior.rateOf?.(clusterOf(clients), clusterOf(clients).loads++) ?? 1
-        return {
-          figures: { ...FIGURES, perSecond },
-          succeeded: 1,
-          unanswered: 0,
-          firstError: null,
-          cpuShare: 0,
-        }
-      },
-      async end() {
-        if (isRunning) generators--
-        isRunning = false
-      },
-    }
+  const generator: LoadGenerator = {
+    async fill(clients, { valueBytes }) {
+      clusterOf(clients).filledValueSizes.push(valueBytes)
+    },
+    async run(clients, load) {
+      const cluster = clusterOf(clients)
+      loads.push({ load, isDelayed: cluster.isDelayed })
+      if (!isWarmUp(load)) behavior.onLoad?.(cluster, stop)
+      const perSecond = behavior.rateOf?.(cluster, cluster.loads) ?? 1
+      cluster.loads++
+      return {
+        figures: { ...FIGURES, perSecond },
+        succeeded: 1,
+        unanswered: 0,
+        firstError: null,
+        cpuShare: 0,
+      }
+    },
+    async end() {
+      runningGenerators.delete(generator)
+    },
   }
+  runningGenerators.add(generator)
+  return generator
+}
+
+/** Runs an experiment on fakes, and checks that it leaves no cluster, generator or file behind. */
+async function run(description: ExperimentDescription, behavior: FakeBehavior = {}) {
+  const directory = mkdtempSync(join(tmpdir(), 'measure-'))
+  onTestFinished(() => rmSync(directory, { recursive: true }))
+  const world: FakeWorld = {
+    behavior,
+    stop: new AbortController(),
+    clusters: [],
+    loads: [],
+    runningGenerators: new Set(),
+  }
+  const { stop, clusters, loads } = world
   const results = keptResults()
   const experiment = buildExperiment({ ...DEFAULT_DESCRIPTION, ...description })
   const { recorder } = results
+
   const error = await measureExperimentOnSystems({
     experiment,
     directory,
     recorder,
     signal: stop.signal,
-    systemOf,
-    startGenerator,
+    systemOf: ({ name }) => fakeSystem(name, world),
+    startGenerator: () => startFakeGenerator(world),
   }).catch((thrown: unknown) => thrown)
+
   expect(clusters.filter(({ isStopped }) => !isStopped)).toEqual([])
-  expect({ generators, files: readdirSync(directory) }).toEqual({ generators: 0, files: [] })
+  expect(world.runningGenerators.size).toBe(0)
+  expect(readdirSync(directory)).toEqual([])
   return { ...results, clusters, loads, error }
 }
 
@@ -145,7 +180,12 @@ test('the sides alternate in an order that changes, and the control is a system 
 
 test('points share a start if they need the same cluster, and every second start takes them backwards', () => {
   const stages = plan({ replicas: [1, 3], rate: [10, 20], vary: 'rate', starts: 2 })
-  expect(stages.map(({ points }) => points.join())).toEqual(['0,1', '2,3', '1,0', '3,2'])
+  expect(stages.map(({ points }) => points)).toEqual([
+    [0, 1],
+    [2, 3],
+    [1, 0],
+    [3, 2],
+  ])
 })
 
 test('a case without shaped links does not pass the relay', () => {
@@ -154,9 +194,13 @@ test('a case without shaped links does not pass the relay', () => {
   expect(plan({ delay: [0, 40], replicas: [1, 3], vary: 'replicas' })).toHaveLength(2)
 })
 
-test('read modes of one protocol share a cluster, but a point with faults comes last, and damages only one side', () => {
+test('read modes of one protocol share a cluster', () => {
   const protocols = ['raft-lease', 'raft-followers']
   expect(plan({ protocols })[0]?.clusters).toEqual(['raft-lease+raft-followers', 'raft-lease'])
+})
+
+test('a point with faults comes last, and each side then has its own cluster', () => {
+  const protocols = ['raft-lease', 'raft-followers']
   const cases = [{ name: 'kill', kill: ['n1@1s'] }, { name: 'slow', slow: ['n2=2x'] }, { name: 'calm' }]
   const clusters = ['raft-lease', 'raft-followers', 'raft-lease']
   expect(plan({ protocols, cases })).toEqual([
@@ -171,7 +215,7 @@ test('a point with faults gets one slice', async () => {
 
 test('the warm-up has all kinds of requests, and no delayed links', async () => {
   const { loads } = await run({ reads: [0, 100], delay: 5 })
-  const warming = loads.filter(({ load }) => load.leadInMs === 0)
+  const warming = loads.filter(({ load }) => isWarmUp(load))
   expect(warming).toHaveLength(6)
   expect(warming[0]?.load.workload.shares).toEqual({ update: 0.5, read: 0.5 })
   expect(loads.filter(({ isDelayed }) => !isDelayed)).toEqual(warming)
@@ -186,23 +230,25 @@ test('all sides warm up until each rate is level, and a side that never is level
   expect(rates).toEqual([1.1 ** 25, 1.1 ** 25])
   expect(slices.filter(({ isCold }) => isCold)).toEqual([])
   expect(new Set(clusters.map(({ loads }) => loads)).size).toBe(1)
+
   const cold = (await climbing(1000)).slices.filter(({ isCold }) => isCold)
   expect(cold.map(sideOf)).toEqual(['raft', 'raft'])
 })
 
 test('records are written once for each size, and not at all for mere writes', async () => {
-  expect((await run({ values: [10, 20], reads: [50, 100], vary: 'reads' })).clusters[0]?.filled).toEqual([
-    10, 20,
-  ])
-  expect((await run({ reads: 0 })).clusters[0]?.filled).toEqual([])
+  expect(
+    (await run({ values: [10, 20], reads: [50, 100], vary: 'reads' })).clusters[0]?.filledValueSizes,
+  ).toEqual([10, 20])
+  expect((await run({ reads: 0 })).clusters[0]?.filledValueSizes).toEqual([])
 })
 
 test('a slice in which the leader changed is taken again with the new positions, and says so', async () => {
   const { slices, clusters, loads } = await run(
     { rounds: 1, warmUp: 0, link: ['n3=5ms'] },
     {
-      onLoad: (cluster) =>
-        void (cluster.name === 'raft' && Object.assign(cluster, { members: ['c', 'a', 'b'] })),
+      onLoad: (cluster) => {
+        if (cluster.name === 'raft') cluster.members = ['c', 'a', 'b']
+      },
     },
   )
   // Each of the three sides has one load, and that of Raft is repeated.

@@ -16,27 +16,27 @@ test.each(readdirSync(FOLDER))('%s is a simulation that names its source', (file
   expect(description.note).toMatch(/200[49], figure/)
 })
 
-// `of(protocol, index)` returns the measurement of a protocol at the point with that index, by default 0.
+// `sliceOf(protocol, index)` returns a protocol's measurement at the point with that index, by default 0.
 test('CRAQ, figure 4: three replicas answer about three times as many reads as the tail', async () => {
-  const { of } = await simulatedSlices({
+  const { of: sliceOf } = await simulatedSlices({
     ...figure('craq-4.json'),
     replicas: 3,
     seconds: 0.05,
     bandwidth: 10,
   })
-  expect(of('craq').perSecond / of('chain').perSecond).toBeCloseTo(3, 0)
+  expect(sliceOf('craq').perSecond / sliceOf('chain').perSecond).toBeCloseTo(3, 0)
 })
 
 test('CRAQ, figure 13: reads stay in their site while writes are rare, and the chain’s never do', async () => {
-  const { of } = await simulatedSlices({ ...figure('craq-13.json'), rate: [5, 50], seconds: 1 })
-  expect(of('craq', 0).reads?.p50Us).toBeLessThan(1000)
-  expect(of('craq', 1).reads?.p50Us).toBeGreaterThan(40_000)
-  expect(of('chain', 0).reads?.p50Us).toBeGreaterThan(80_000)
+  const { of: sliceOf } = await simulatedSlices({ ...figure('craq-13.json'), rate: [5, 50], seconds: 1 })
+  expect(sliceOf('craq', 0).reads?.p50Us).toBeLessThan(1000)
+  expect(sliceOf('craq', 1).reads?.p50Us).toBeGreaterThan(40_000)
+  expect(sliceOf('chain', 0).reads?.p50Us).toBeGreaterThan(80_000)
 })
 
 test('Chain Replication, figure 4: at 30 % updates a chain of two beats primary/backup and weak reads', async () => {
   const changes = { vary: undefined, replicas: 2, reads: 70, records: 100, seconds: 0.1 }
-  const { of } = await simulatedSlices({ ...figure('chain-replication-4.json'), ...changes })
-  expect(of('chain').perSecond).toBeGreaterThan(of('primary-backup').perSecond)
-  expect(of('chain').perSecond).toBeGreaterThan(of('craq-eventual').perSecond)
+  const { of: sliceOf } = await simulatedSlices({ ...figure('chain-replication-4.json'), ...changes })
+  expect(sliceOf('chain').perSecond).toBeGreaterThan(sliceOf('primary-backup').perSecond)
+  expect(sliceOf('chain').perSecond).toBeGreaterThan(sliceOf('craq-eventual').perSecond)
 })

@@ -7,8 +7,11 @@ import { createServer } from 'node:net'
 import { delimiter, join } from 'node:path'
 import { afterEach, expect, test, vi } from 'vitest'
 import { openLoadTarget } from '../../../workbench/compare/load/open-target.ts'
-import type { SingleRequestLoadOperation } from '../../../workbench/compare/load/target.ts'
-import type { SystemUnderTestOptions } from '../../../workbench/compare/systems/system.ts'
+import type { LoadTarget, SingleRequestLoadOperation } from '../../../workbench/compare/load/target.ts'
+import type {
+  RunningSystemUnderTest,
+  SystemUnderTestOptions,
+} from '../../../workbench/compare/systems/system.ts'
 import { ThirdPartyServerProcess } from '../../../workbench/compare/systems/third-party-server-process.ts'
 import {
   bytes,
@@ -46,6 +49,36 @@ async function installFakeProgram(directory: string, name: string, script: strin
   vi.stubEnv('PATH', [folder, process.env['PATH']].join(delimiter))
 }
 
+/** Kills a member while writes are in flight, and checks that the store goes on without it. */
+async function expectWritesSurviveKill(
+  running: RunningSystemUnderTest,
+  target: LoadTarget,
+  position: number,
+) {
+  const members = await running.members()
+  const victim = running.servers.find((server) => server.name === members[position])
+  if (victim === undefined) throw new Error(`no member at position ${position}`)
+  const write = (i: number): SingleRequestLoadOperation => ({
+    type: 'insert',
+    key: `k${i % 50}`,
+    value: bytes(String(i)),
+  })
+  expect(await submitOne(target, write(0))).toBe(null)
+
+  const inFlight = submitAll(
+    target,
+    Array.from({ length: 200 }, (_, i) => write(i)),
+  )
+  process.kill(victim.pid, 'SIGKILL')
+  // Every write gets an answer. A write that was in flight at the killed member may get an error.
+  for (const answer of await inFlight)
+    if (answer !== null) expect(answer).toMatch(/127\.0\.0\.1:\d+|error|unavailable|503/)
+
+  await expect.poll(() => submitOne(target, write(1)), { interval: 50 }).toBe(null)
+  await expect.poll(() => running.members()).toHaveLength(2)
+  expect(await running.members()).not.toContain(victim.name)
+}
+
 test.each([
   { name: 'etcd', durability: 'durable', position: 0 },
   { name: 'jetstream', durability: 'relaxed', position: 1 },
@@ -60,26 +93,7 @@ test.each([
       try {
         const target = await openLoadTarget(await targetOf(running), { retries: true })
         try {
-          const members = await running.members()
-          const victim = running.servers.find((server) => server.name === members[position])
-          if (victim === undefined) throw new Error(`no member at position ${position}`)
-          const write = (i: number): SingleRequestLoadOperation => ({
-            type: 'insert',
-            key: `k${i % 50}`,
-            value: bytes(String(i)),
-          })
-          expect(await submitOne(target, write(0))).toBe(null)
-          const inFlight = submitAll(
-            target,
-            Array.from({ length: 200 }, (_, i) => write(i)),
-          )
-          process.kill(victim.pid, 'SIGKILL')
-          // Every write gets an answer. A write that was in flight at the killed member may get an error.
-          for (const answer of await inFlight)
-            if (answer !== null) expect(answer).toMatch(/127\.0\.0\.1:\d+|error|unavailable|503/)
-          await expect.poll(() => submitOne(target, write(1)), { interval: 50 }).toBe(null)
-          await expect.poll(() => running.members()).toHaveLength(2)
-          expect(await running.members()).not.toContain(victim.name)
+          await expectWritesSurviveKill(running, target, position)
         } finally {
           await target.close()
         }
@@ -105,9 +119,14 @@ test('a server that exits at once is reported with its last output, and nothing 
 
 test('a server that never gets ready is given up in time', async () => {
   await withFolder(async (directory) => {
-    const names = { name: 'mute', program: 'sleep', args: ['60'], directory, ports: [1] }
-    const command = { ...names, isReady: async () => false }
-    const peer = new ThirdPartyServerProcess(command)
+    const peer = new ThirdPartyServerProcess({
+      name: 'mute',
+      program: 'sleep',
+      args: ['60'],
+      directory,
+      ports: [1],
+      isReady: async () => false,
+    })
     await peer.launch()
     const { pid } = peer
     await expect(peer.ready(200)).rejects.toThrow('mute is not ready after 200 ms')
@@ -124,9 +143,14 @@ test('the error for a port in use names that port', async () => {
   try {
     await withFolder(async (directory) => {
       const args = ['--port', String(port), '--bind', '127.0.0.1']
-      const names = { name: 'redis', program: 'redis-server', args, directory, ports: [port] }
-      const command = { ...names, isReady: async () => false }
-      const peer = new ThirdPartyServerProcess(command)
+      const peer = new ThirdPartyServerProcess({
+        name: 'redis',
+        program: 'redis-server',
+        args,
+        directory,
+        ports: [port],
+        isReady: async () => false,
+      })
       await peer.launch()
       await expect(peer.ready(20_000)).rejects.toThrow(
         `redis: one of its ports is in use by another process (${port})`,
@@ -143,11 +167,13 @@ test('the error for a missing or outdated program gives advice', async () => {
     expect(await etcd.missing()).toBe(
       'etcd 3.3.25 is too old, 3.4.0 is needed: scripts/install-test-servers.sh --peers installs it',
     )
+
     await installFakeProgram(directory, 'redis-server', 'exit 127')
     await installFakeProgram(directory, 'valkey-server', 'exit 127')
     expect(await redis.missing()).toBe(
       'redis-server is not installed: scripts/install-test-servers.sh --peers installs it',
     )
+
     const absent = { name: 'x', program: 'no-such-server', args: [], directory, ports: [] }
     const peer = new ThirdPartyServerProcess(absent)
     await peer.launch()

@@ -42,9 +42,12 @@ function createHarness(driverOf: (connection: DriverConnection) => StoreProtocol
   return {
     driver,
     answers,
-    submit: (operation: SingleRequestLoadOperation) =>
-      driver.request(operations.push(operation) - 1, operation),
-    written: () => Buffer.from(out.take()),
+    submit: (operation: SingleRequestLoadOperation) => {
+      const call = operations.length
+      operations.push(operation)
+      driver.request(call, operation)
+    },
+    takeWritten: () => Buffer.from(out.take()),
     /** Feeds one byte at a time, because the driver must not depend on chunk boundaries. */
     feed(bytes: Buffer) {
       for (const byte of bytes) {
@@ -69,7 +72,7 @@ describe('redis', () => {
     harness.submit(update('b', 'x\r\ny'))
     harness.submit(read('c'))
     harness.submit(read('d'))
-    expect(harness.written().toString()).toBe(
+    expect(harness.takeWritten().toString()).toBe(
       '*2\r\n$3\r\nGET\r\n$1\r\na\r\n*3\r\n$3\r\nSET\r\n$1\r\nb\r\n$4\r\nx\r\ny\r\n*2\r\n$3\r\nGET\r\n$1\r\nc\r\n*2\r\n$3\r\nGET\r\n$1\r\nd\r\n',
     )
     harness.feed(Buffer.from('$5\r\n1\r\n23\r\n+OK\r\n$-1\r\n-LOADING the data\r\n'))
@@ -84,7 +87,7 @@ describe('redis', () => {
       harness.driver.onFlush?.()
     }
     const commands = harness
-      .written()
+      .takeWritten()
       .toString()
       .match(/[A-Z]+/g)
     expect(commands?.join(' ')).toBe('SET SET WAIT WAITAOF SET WAIT WAITAOF SET WAIT WAITAOF')
@@ -112,7 +115,7 @@ describe('jetstream', () => {
     harness.submit(update('a', 'v'))
     harness.submit(read('none'))
     harness.submit(update('a', 'w'))
-    expect(harness.written().toString()).toContain(
+    expect(harness.takeWritten().toString()).toContain(
       'PUB $JS.API.DIRECT.GET.KV_b.$KV.b.a _B.x.0 0\r\n\r\nPUB $KV.b.a _B.x.1 1\r\nv\r\n',
     )
     harness.feed(Buffer.from('MSG _B.x.1 1 24\r\n{"stream":"KV_b","seq":1\r\n'))
@@ -121,7 +124,7 @@ describe('jetstream', () => {
     harness.feed(Buffer.from('MSG _B.x.3 1 15\r\n{"error":"full"\r\n'))
     expect(harness.answers).toEqual(['1: done', '0: done', '2: done', '3: {"error":"full"'])
     harness.feed(Buffer.from('PING\r\n'))
-    expect(harness.written().toString()).toBe('PONG\r\n')
+    expect(harness.takeWritten().toString()).toBe('PONG\r\n')
   })
 })
 
@@ -136,63 +139,69 @@ describe('names', () => {
 })
 
 describe('etcd', () => {
-  /**
-   * Builds an HTTP/2 frame, whose header has 9 bytes. The types are 0 DATA, 1 HEADERS, 3 RST_STREAM, 4
-   * SETTINGS and 8 WINDOW_UPDATE. The flags are 1 END_STREAM and 4 END_HEADERS. The header byte 0x88 means
-   * status 200.
-   */
-  const frame = (type: number, flags: number, stream: number, payload: readonly number[] = []) =>
-    Buffer.from([
-      0,
-      payload.length >> 8,
-      payload.length & 255,
-      type,
-      flags,
-      0,
-      0,
-      stream >> 8,
-      stream & 255,
-      ...payload,
-    ])
-  const settings = (...entries: readonly (readonly [number, number])[]) =>
-    frame(
-      4,
-      0,
-      0,
-      entries.flatMap(([name, value]) => [
-        0,
-        name,
-        value >>> 24,
-        (value >> 16) & 255,
-        (value >> 8) & 255,
-        value & 255,
-      ]),
-    )
+  // These constants are those of HTTP/2 (RFC 9113).
+  const FRAME = { data: 0, headers: 1, resetStream: 3, settings: 4, windowUpdate: 8 }
+  const FLAG = { endStream: 1, endHeaders: 4 }
+  const HEADER_OFFSET = { length: 0, type: 3, flags: 4, stream: 5 }
+  const HEADER_BYTES = 9
+  const LENGTH_BYTES = 3
+  const FRAME_BYTES_MAX = 16_384
+  const INITIAL_WINDOW_SETTING = [0, 4]
+  const STATUS_200 = [0x88]
+  /** A gRPC message with one key-value: key `a` and value `v`. */
+  const RANGE_RESPONSE = [0, 0, 0, 0, 8, 0x12, 6, 0x0a, 1, 97, 0x2a, 1, 118]
+
+  function uint32(value: number): number[] {
+    const buffer = Buffer.alloc(4)
+    buffer.writeUInt32BE(value)
+    return [...buffer]
+  }
+
+  function frame(type: number, payload: readonly number[], { stream = 0, flags = 0 } = {}) {
+    const header = Buffer.alloc(HEADER_BYTES)
+    header.writeUIntBE(payload.length, HEADER_OFFSET.length, LENGTH_BYTES)
+    header.writeUInt8(type, HEADER_OFFSET.type)
+    header.writeUInt8(flags, HEADER_OFFSET.flags)
+    header.writeUInt32BE(stream, HEADER_OFFSET.stream)
+    return Buffer.from([...header, ...payload])
+  }
+
+  function parseFrameHeaders(written: Buffer) {
+    const headers: { type: number; stream: number; length: number }[] = []
+    let rest = written
+    while (rest.length > 0) {
+      const length = rest.readUIntBE(HEADER_OFFSET.length, LENGTH_BYTES)
+      headers.push({
+        type: rest.readUInt8(HEADER_OFFSET.type),
+        stream: rest.readUInt32BE(HEADER_OFFSET.stream),
+        length,
+      })
+      rest = rest.subarray(HEADER_BYTES + length)
+    }
+    return headers
+  }
+
+  const trailers = (stream: number) =>
+    frame(FRAME.headers, STATUS_200, { stream, flags: FLAG.endHeaders | FLAG.endStream })
   const answer = (stream: number) => [
-    frame(1, 4, stream, [0x88]),
-    // A range response: one key-value with key `a` and value `v`.
-    frame(0, 0, stream, [0, 0, 0, 0, 8, 0x12, 6, 0x0a, 1, 97, 0x2a, 1, 118]),
-    frame(1, 5, stream, [0x88]),
+    frame(FRAME.headers, STATUS_200, { stream, flags: FLAG.endHeaders }),
+    frame(FRAME.data, RANGE_RESPONSE, { stream }),
+    trailers(stream),
   ]
   const startDriver = () =>
     createHarness((connection) => new EtcdDriver(connection, { authority: 'h:1', serializable: false }))
-  /** Type, stream and length of each frame. */
-  const frames = (written: Buffer) => {
-    const found: [type: number | undefined, stream: number, length: number][] = []
-    for (let at = 0; at < written.length; at += 9 + written.readUIntBE(at, 3))
-      found.push([written[at + 3], written.readUInt32BE(at + 5), written.readUIntBE(at, 3)])
-    return found
-  }
 
   test('a stream that ends after data is an answer, and one that ends without data is an error', () => {
     const harness = startDriver()
-    harness.feed(settings())
+    harness.feed(frame(FRAME.settings, []))
     expect(harness.isReady()).toBe(true)
     harness.submit(read('a'))
     harness.submit(read('a'))
     harness.submit(read('a'))
     // The operations 0, 1 and 2 use the streams 1, 3 and 5.
-    harness.feed(Buffer.concat([...answer(3), frame(1, 5, 1, [0x88]), frame(3, 0, 5, [0, 0, 0, 7])]))
+    harness.feed(
+      Buffer.concat([...answer(3), trailers(1), frame(FRAME.resetStream, uint32(7), { stream: 5 })]),
+    )
     expect(harness.answers).toEqual([
       '1: done',
       '0: h:1 refused: see its log',
@@ -202,54 +211,66 @@ describe('etcd', () => {
 
   test('a value beyond the window waits for it, in frames of the allowed size', () => {
     const harness = startDriver()
-    // Setting 4 is the initial window size. A frame has at most 16,384 bytes by default.
-    harness.feed(settings([4, 20_000]))
-    harness.written()
-    harness.submit(update('a', 'x'.repeat(30_000)))
-    const first = frames(harness.written())
-    expect(first.map(([type]) => type)).toEqual([1, 0, 0])
-    expect(first.slice(1).map(([, , length]) => length)).toEqual([16_384, 20_000 - 16_384])
-    harness.feed(frame(8, 0, 1, [0, 1, 0, 0]))
-    const rest = frames(harness.written())
-    expect(rest.map(([type, stream]) => [type, stream])).toEqual([[0, 1]])
+    const windowBytes = 20_000
+    const valueBytes = 30_000
+    harness.feed(frame(FRAME.settings, [...INITIAL_WINDOW_SETTING, ...uint32(windowBytes)]))
+    harness.takeWritten()
+
+    harness.submit(update('a', 'x'.repeat(valueBytes)))
+    expect(parseFrameHeaders(harness.takeWritten())).toMatchObject([
+      { type: FRAME.headers },
+      { type: FRAME.data, length: FRAME_BYTES_MAX },
+      { type: FRAME.data, length: windowBytes - FRAME_BYTES_MAX },
+    ])
+
+    harness.feed(frame(FRAME.windowUpdate, uint32(65_536), { stream: 1 }))
     // The message has a gRPC prefix of 5 bytes, 3 bytes for the key, and 4 for the value's tag and length.
-    expect(rest[0]?.[2]).toBe(5 + 3 + 4 + 30_000 - 20_000)
+    const messageBytes = 5 + 3 + 4 + valueBytes
+    expect(parseFrameHeaders(harness.takeWritten())).toEqual([
+      { type: FRAME.data, stream: 1, length: messageBytes - windowBytes },
+    ])
   })
 })
 
 describe('zookeeper', () => {
+  const NODE_EXISTS = -110
+  const CONNECTION_LOSS = -4
+  const PING_XID = -2
+  const SET_DATA = 5
+  const OP_CODE_OFFSET = 8
+
   const packet = (...words: readonly number[]) => {
     const bytes = Buffer.alloc(4 + 4 * words.length)
     bytes.writeInt32BE(4 * words.length)
     for (const [i, word] of words.entries()) bytes.writeInt32BE(word, 4 + 4 * i)
     return bytes
   }
-  /**
-   * Builds a reply header: the request's id, a zxid in two words, and an error code. The code -110 is
-   * NodeExists, and -4 is ConnectionLoss. The id -2 belongs to pings.
-   */
+  /** Builds a reply header: the request's id, a zxid in two words, and an error code. */
   const reply = (xid: number, err = 0) => packet(xid, 0, 9, err)
 
   test('a sync and its read count as one operation, and an insert overwrites an existing znode', () => {
     const harness = createHarness((connection) => new ZooKeeperDriver(connection, true))
     // Answer the handshake, and then the creation of the parent znode.
     harness.feed(packet(0, 30_000, 0, 1, 0))
-    harness.feed(reply(0, -110))
+    harness.feed(reply(0, NODE_EXISTS))
     expect(harness.isReady()).toBe(true)
     harness.submit(read('a'))
     harness.submit({ type: 'insert', key: 'b', value: bytes('v') })
+
     harness.feed(reply(0)) // this answers the sync
     expect(harness.answers).toEqual([])
     harness.feed(packet(1, 0, 9, 0, 1, 0x61000000)) // the reply to the read, with the one-byte value "a"
     expect(harness.answers).toEqual(['0: done'])
-    harness.written()
-    harness.feed(reply(2, -110))
+    harness.takeWritten()
+    harness.feed(reply(2, NODE_EXISTS))
     expect(harness.answers).toEqual(['0: done'])
-    expect(harness.written().readInt32BE(8)).toBe(5) // the op code of setData
-    harness.feed(reply(-2))
+    expect(harness.takeWritten().readInt32BE(OP_CODE_OFFSET)).toBe(SET_DATA)
+
+    harness.feed(reply(PING_XID))
     harness.feed(reply(2))
     expect(harness.answers).toEqual(['0: done', '1: done'])
-    expect(() => harness.feed(reply(0, -4))).toThrow('sync: error -4')
+
+    expect(() => harness.feed(reply(0, CONNECTION_LOSS))).toThrow('sync: error -4')
   })
 })
 
@@ -257,14 +278,14 @@ describe('a connection', () => {
   test('fails waiting operations at once when the server dies, and reconnects for the next one', async () => {
     const sockets: Socket[] = []
     const heard: string[] = []
-    let answers = false
+    let isAnswering = false
     const server = createServer((socket) => {
       sockets.push(socket)
       socket.on('error', () => {})
       socket.on('data', (chunk) => {
         heard.push(String(chunk))
         if (chunk.includes('PING')) socket.write('+PONG\r\n')
-        else if (answers) socket.write('+OK\r\n'.repeat(String(chunk).split('SET').length - 1))
+        else if (isAnswering) socket.write('+OK\r\n'.repeat(String(chunk).split('SET').length - 1))
       })
     })
     await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve))
@@ -276,8 +297,10 @@ describe('a connection', () => {
       sockets[0]?.destroy()
       expect(await waiting).toMatch(new RegExp(`^${endpoint}: `))
       expect(await submitOne(target, update('a', '1'))).toMatch(/^no member is connected/)
-      answers = true
+
+      isAnswering = true
       await expect.poll(() => submitOne(target, update('a', '2'))).toBe(null)
+
       heard.length = 0
       await submitAll(target, [update('a', '3'), update('b', '3'), update('c', '3')])
       expect(heard).toHaveLength(1) // operations submitted in one iteration are sent in one write
@@ -291,6 +314,7 @@ describe('a connection', () => {
     const server = createServer((socket) => {
       socket.on('error', () => {})
       socket.on('data', (chunk) => {
+        // Answer only operation 1, whose reply subject ends in `.1`.
         const [, inbox] = /PUB \S+ (\S+)\.1 /.exec(String(chunk)) ?? []
         if (chunk.includes('PING')) socket.write('PONG\r\n')
         if (inbox !== undefined) socket.write(`MSG ${inbox}.1 1 9\r\n{"stream"\r\n`)

@@ -33,10 +33,13 @@ async function expectValue(kind: string, reader: Reader, key: string, value: Uin
   else expect(await reader.get(key)).toEqual(value)
 }
 
-test('every peer is a contender, and says why it cannot be measured at a point', () => {
+test('every peer is a contender', () => {
   expect(Object.keys(THIRD_PARTY_SYSTEMS_UNDER_TEST)).toEqual(
     CONTENDERS.filter(({ kind }) => kind === 'peer').map(({ name }) => name),
   )
+})
+
+test('a peer says why it cannot be measured at a point', () => {
   const network = parseNetworkConditions({
     replicas: 3,
     clients: 1,
@@ -49,6 +52,7 @@ test('every peer is a contender, and says why it cannot be measured at a point',
     expect(system.refusal({ ...PLAIN_POINT, network })).toMatch(/links/)
     expect(system.refusal({ ...PLAIN_POINT, chains: 2 })).toMatch(/chains/)
   }
+
   const faults = [{ type: 'kill', replica: 2, atMs: 0 }] as const
   expect(peerNamed('etcd').refusal({ ...PLAIN_POINT, faults })).toBe(null)
   expect(peerNamed('redis').refusal({ ...PLAIN_POINT, faults })).toMatch(/only one server/)
@@ -75,6 +79,7 @@ describe('a peer is started, driven and stopped', () => {
         expect(running.record.version).toMatch(/^[\w-]+ [1-9]\d*\.\d+\.\d+$/)
         expect(running.record.reads).toMatch(/linearizable/)
         expect(running.record.durability).toMatch(/synced/)
+
         await expectReadsAbsentKey(spec)
         const [target, reader] = [await openLoadTarget(spec), await openReader(spec)]
         try {

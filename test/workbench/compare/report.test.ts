@@ -65,6 +65,12 @@ const rowsOf = (results: ExperimentResults, title: string) =>
     .map((row) => row.slice(row.indexOf(title) + 1).filter((cell) => cell !== ''))
 const winnerOf = (rates: Parameters<typeof resultsOf>[1]) => rowsOf(resultsOf({}, rates), '→ winner')[0]?.[0]
 
+/** Returns the path of each contender's line in a chart. Those lines are unfilled and 2 px wide. */
+function linePathsOf(svg = '') {
+  const linePath = /d="([^"]*L[^"]*)" fill="none" stroke="#\w+" stroke-width="2"/g
+  return [...svg.matchAll(linePath)].map(([, path]) => path)
+}
+
 const withChangedSlices = (
   results: ExperimentResults,
   change: (slice: TimeSliceResult) => Partial<TimeSliceResult>,
@@ -189,11 +195,8 @@ describe('a report', () => {
 
   test('draws equal figures at the same place', () => {
     const { files } = buildComparisonReport(resultsOf({ replicas: '3,5' }, { craq: [497], raft: [497] }), 'x')
-    const lines = [
-      ...(files['x.svg']?.matchAll(/d="([^"]*)" fill="none" stroke="#\w+" stroke-width="2"/g) ?? []),
-    ]
     // The last two paths are the curves of the two contenders.
-    const [craq, raft] = lines.slice(-2).map(([, path]) => path)
+    const [craq, raft] = linePathsOf(files['x.svg']).slice(-2)
     expect(craq).toMatch(/^M.*L/)
     expect(craq).toBe(raft)
   })
@@ -205,10 +208,9 @@ describe('a report', () => {
       resultsOf({ replicas: '3,5', simulate: true, title: 'a < b' }, rates),
       'x',
     )
-    const lines = (file: string) => files[file]?.match(/L[^"]*" fill="none" stroke="#\w+" stroke-width="2"/g)
     // Each line is also in the legend.
-    expect(lines('x.svg')?.length).toBe(12)
-    expect(lines('x-2.svg')?.length).toBe(4)
+    expect(linePathsOf(files['x.svg'])).toHaveLength(2 * 6)
+    expect(linePathsOf(files['x-2.svg'])).toHaveLength(2 * 2)
     expect(files['x.svg']).toContain('SIMULATED')
     expect(files['x.svg']).not.toMatch(/<style|class=|NaN|Infinity|a < b/)
   })
@@ -224,11 +226,14 @@ describe('a report', () => {
     )
   })
 
-  test('is the same from the saved file, and refuses another file', () => {
+  test('is the same from the saved file', () => {
     const results = resultsOf({ values: '1,10' }, { craq: [1, 2], control: [2, 2], raft: [3, 4] })
     expect(buildComparisonReport(parseResults(serializeResults(results)), 'x')).toEqual(
       buildComparisonReport(results, 'x'),
     )
+  })
+
+  test('refuses a file of another version', () => {
     expect(() => parseResults('{"version":1}')).toThrow('version 2 of the results')
   })
 })

@@ -1,6 +1,6 @@
 /**
- * Tests simulated experiments. `of(protocol, index)` returns the measurement of a protocol at one point: the
- * index selects a case, or a value of the parameter that is a list. `reads` and `cpu` are percentages.
+ * Tests simulated experiments. `sliceOf(protocol, index)` returns the measurement of a protocol at one point:
+ * the index selects a case, or a value of the parameter that is a list. `reads` and `cpu` are percentages.
  */
 import { expect, test } from 'vitest'
 import { parseExperimentDescription } from '../../../workbench/compare/description/description.ts'
@@ -11,7 +11,7 @@ const WRITES = { reads: 0, records: 100 }
 test('a write takes as many link delays as its protocol has messages in a row', async () => {
   const delays = { craq: 5, 'raft-lease': 4, abd: 6 }
   const protocols = Object.keys(delays)
-  const { of } = await simulatedSlices({
+  const { of: sliceOf } = await simulatedSlices({
     ...WRITES,
     protocols,
     replicas: 4,
@@ -20,22 +20,22 @@ test('a write takes as many link delays as its protocol has messages in a row', 
     seconds: 1,
   })
   for (const [protocol, count] of Object.entries(delays))
-    expect(Math.floor((of(protocol).writes?.p50Us ?? 0) / 10_000), protocol).toBe(count)
+    expect(Math.floor((sliceOf(protocol).writes?.p50Us ?? 0) / 10_000), protocol).toBe(count)
 })
 
 test('on a narrow link a chain sends each value once, and a primary once for each backup', async () => {
   const protocols = ['craq', 'primary-backup']
   const load = { values: '10kB', bandwidth: '80Mbit', rate: 800, seconds: 0.2 }
-  const { of } = await simulatedSlices({ ...WRITES, ...load, protocols })
+  const { of: sliceOf } = await simulatedSlices({ ...WRITES, ...load, protocols })
   // The link carries 1,000 values a second.
-  expect(of('craq').perSecond / 800).toBeCloseTo(1, 1)
-  expect(of('primary-backup').perSecond).toBeGreaterThan(0.7 * 500)
-  expect(of('primary-backup').perSecond).toBeLessThan(1.1 * 500)
+  expect(sliceOf('craq').perSecond / 800).toBeCloseTo(1, 1)
+  expect(sliceOf('primary-backup').perSecond).toBeGreaterThan(0.7 * 500)
+  expect(sliceOf('primary-backup').perSecond).toBeLessThan(1.1 * 500)
 })
 
 test('a replica with a share of a core answers as many reads as its costs allow, and an overload shows', async () => {
   const costs = { readUs: 100, messageUs: 0, kilobyteUs: 0 }
-  const { of } = await simulatedSlices({
+  const { of: sliceOf } = await simulatedSlices({
     protocols: ['chain'],
     reads: 100,
     records: 10,
@@ -44,42 +44,44 @@ test('a replica with a share of a core answers as many reads as its costs allow,
     costs: { ...costs, batching: false },
   })
   // Replica 2 is the tail. With 10 % of a core and 100 µs for a read, it answers 1,000 reads a second.
-  expect(of('chain', 0).cpuUs?.[2]).toBe(100)
-  expect(of('chain', 0).reads?.p99Us).toBeLessThan(3000)
-  expect(of('chain', 1).perSecond / 1000).toBeCloseTo(1, 1)
-  expect(of('chain', 1).reads?.p50Us).toBeGreaterThan(100_000)
+  expect(sliceOf('chain', 0).cpuUs?.[2]).toBe(100)
+  expect(sliceOf('chain', 0).reads?.p99Us).toBeLessThan(3000)
+  expect(sliceOf('chain', 1).perSecond / 1000).toBeCloseTo(1, 1)
+  expect(sliceOf('chain', 1).reads?.p50Us).toBeGreaterThan(100_000)
 })
 
 test('a killed head is replaced without an error, and the same seed gives the same slices', async () => {
   const description = { ...WRITES, protocols: ['craq'], rate: 40, kill: ['n1@250ms'], seconds: 1 }
-  const { slices, of } = await simulatedSlices(description)
-  const { events, timeline, errors } = of('craq')
+  const { slices, of: sliceOf } = await simulatedSlices(description)
+  const { events, timeline, errors } = sliceOf('craq')
   expect(events.map(({ what }) => what)).toEqual([expect.stringContaining('n2, n3')])
   expect(timeline?.map(({ atMs }) => atMs)).toEqual([0, 250, 500, 750])
   expect(errors).toBe(0)
-  expect(slices[1]?.isControl).toBe(true)
-  expect(slices[1]?.writes).not.toEqual(slices[0]?.writes)
+
+  const [measured, control] = slices
+  expect(control?.isControl).toBe(true)
+  expect(control?.writes).not.toEqual(measured?.writes)
   expect((await simulatedSlices(description)).slices).toEqual(slices)
 })
 
 test('a slow disk delays a chain, but not Raft, even at its leader', async () => {
-  const { of } = await simulatedSlices({
+  const { of: sliceOf } = await simulatedSlices({
     ...WRITES,
     protocols: ['craq', 'raft-lease'],
     rate: 500,
     disk: ['n1=20ms'],
   })
-  expect(of('craq').writes?.p50Us).toBeGreaterThan(20_000)
-  expect(of('raft-lease').writes?.p50Us).toBeLessThan(2000)
+  expect(sliceOf('craq').writes?.p50Us).toBeGreaterThan(20_000)
+  expect(sliceOf('raft-lease').writes?.p50Us).toBeLessThan(2000)
 })
 
 test('reads of a key that is written all the time go to the tail, so few of them are dirty', async () => {
   const load = { protocols: ['craq'], reads: 50, rate: 1000, delay: 5, route: 'own', seconds: 1 }
-  const { of } = await simulatedSlices({ ...load, records: [1, 1000] })
+  const { of: sliceOf } = await simulatedSlices({ ...load, records: [1, 1000] })
   // Two of three clients would meet the key dirty every time. They still do in one read of 16, and at first.
-  expect(of('craq', 0).dirtyShare).toBeGreaterThan(2 / 3 / 16)
-  expect(of('craq', 0).dirtyShare).toBeLessThan(0.2)
-  expect(of('craq', 1).dirtyShare).toBeLessThan(0.03)
+  expect(sliceOf('craq', 0).dirtyShare).toBeGreaterThan(2 / 3 / 16)
+  expect(sliceOf('craq', 0).dirtyShare).toBeLessThan(0.2)
+  expect(sliceOf('craq', 1).dirtyShare).toBeLessThan(0.03)
 })
 
 test('reads avoid the leader only if writes fill its link', async () => {
@@ -95,10 +97,10 @@ test('reads avoid the leader only if writes fill its link', async () => {
     { name: 'few writes', reads: 85 },
     { name: 'many writes', reads: 50 },
   ]
-  const { of } = await simulatedSlices({ ...load, protocols: ['raft-followers'], cases })
+  const { of: sliceOf } = await simulatedSlices({ ...load, protocols: ['raft-followers'], cases })
   // A read at a follower asks the leader, and a read at the leader asks nobody.
-  expect(of('raft-followers', 0).dirtyShare).toBeLessThan(0.9)
-  expect(of('raft-followers', 1).dirtyShare).toBeGreaterThan(0.95)
+  expect(sliceOf('raft-followers', 0).dirtyShare).toBeLessThan(0.9)
+  expect(sliceOf('raft-followers', 1).dirtyShare).toBeGreaterThan(0.95)
 })
 
 test('an aborted simulation throws the reason', async () => {

@@ -17,6 +17,7 @@ const pressKeys = (page: Page, ...keys: readonly string[]) =>
     const seen = []
     for (const key of ${JSON.stringify(keys)}) {
       document.body.dispatchEvent(new KeyboardEvent('keydown', { key, bubbles: true }))
+      // Let the page render, which it does in microtasks.
       for (let i = 0; i < 50; i++) await null
       const moves = document.querySelector('[data-moves=true]') !== null
       seen.push(parseInt(document.querySelector('.position').textContent) + (moves ? ' moves' : ''))
@@ -40,10 +41,12 @@ test('Next plays to the next stop, and jumps at a second press or with reduced m
       '1 moves',
     ])
     await waitForStop(page, 2)
+
     await page.emulateMedia({ reducedMotion: 'reduce' })
     expect(await pressKeys(page, 'ArrowRight'), hash).toEqual(['3'])
     await page.emulateMedia({ reducedMotion: 'no-preference' })
   }
+
   await page.evaluate("location.hash = '#13/stale/2'")
   await page.locator('.stage').waitFor()
   expect(await pressKeys(page, 'ArrowRight', 'ArrowRight')).toEqual(['3 moves', '3'])
@@ -59,25 +62,32 @@ test('Next ends a stretch of a race after about six seconds, even at the lowest 
 
 test('a checkbox, a button, a message, a tab, a summary and a list keep the keys that operate them', async () => {
   const page = await open({ hash: '#7/old-clean/2', details: true })
+
   const heartbeats = page.getByRole('checkbox', { name: 'heartbeats' })
   await heartbeats.press('Space')
   expect(await heartbeats.isChecked()).toBe(true)
+
   await page.getByRole('button', { name: 'stop 3' }).press('Space')
   await waitForStop(page, 3)
+
   await page.locator('.letter').first().press('Space')
   expect(await page.locator('.letter[aria-pressed=true]').count()).toBe(1)
-  const chosen = page.getByRole('tab', { selected: true })
+
+  const selectedTab = page.getByRole('tab', { selected: true })
   await page.getByRole('tab', { name: 'What happened' }).press('Space')
-  expect(await chosen.textContent()).toBe('What happened')
+  expect(await selectedTab.textContent()).toBe('What happened')
   await page.keyboard.press('ArrowLeft')
-  expect(await chosen.textContent()).toBe('Znodes and sessions')
-  const closed = await page.locator('details:not([open])').count()
+  expect(await selectedTab.textContent()).toBe('Znodes and sessions')
+
+  const closedSectionCount = await page.locator('details:not([open])').count()
   await page.locator('details:not([open]) > summary:visible').first().press('Space')
-  expect(await page.locator('details:not([open])').count()).toBe(closed - 1)
+  expect(await page.locator('details:not([open])').count()).toBe(closedSectionCount - 1)
+
   const list = page.locator('.composer select').first()
   const before = await list.inputValue()
   await list.press('ArrowRight')
   expect(await list.inputValue()).not.toBe(before)
+
   // Shift does nothing. This checks that none of the keys above has left stop 3.
   expect(await pressKeys(page, 'Shift')).toEqual(['3'])
 })

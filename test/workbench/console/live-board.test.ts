@@ -12,7 +12,7 @@ const MOMENT = { atMs: 10_000, leaseLengthMs: 2000 }
  * Builds a snapshot of the chain n1 -> n2 -> n3, in which n3 is not polled. `addedEntries` counts the entries
  * added since the first poll.
  */
-function snapshot(atMs: number, addedEntries: number, incarnation = 1): LiveClusterSnapshot {
+function snapshot({ atMs = 1, addedEntries = 0, incarnation = 1 } = {}): LiveClusterSnapshot {
   const servers = ['n1', 'n2'].map((name) => {
     const status = serverStatus(name)
     const replicas = status.replicas.map((replica) => ({
@@ -43,7 +43,7 @@ function snapshot(atMs: number, addedEntries: number, incarnation = 1): LiveClus
 }
 
 test('a live snapshot becomes a view that the board can draw', () => {
-  const polled = snapshot(1, 0)
+  const polled = snapshot()
   const { servers, coordinators, configs } = liveSnapshotToClusterView(polled, null, MOMENT)
   expect(configs[0]?.members.map(({ server }) => server)).toEqual(['n1', 'n2', 'n3'])
   expect(servers.map(({ name, state }) => `${name} ${state}`)).toEqual(['n1 up', 'n2 up', 'n3 silent'])
@@ -66,7 +66,7 @@ test('a live snapshot becomes a view that the board can draw', () => {
 })
 
 test('servers that are only in other chains are left out', () => {
-  const polled = snapshot(1, 0)
+  const polled = snapshot()
   const other = {
     chain: 'c1',
     epoch: 1,
@@ -84,7 +84,7 @@ test('servers that are only in other chains are left out', () => {
 })
 
 test('a process that is silent has no role', () => {
-  const polled = snapshot(1, 0)
+  const polled = snapshot()
   const silent = {
     ...polled,
     servers: polled.servers.map((each) => ({
@@ -104,7 +104,7 @@ test('a process that is silent has no role', () => {
 })
 
 test('the traffic of each link is computed from two snapshots', () => {
-  const [before, now] = [snapshot(1000, 0), snapshot(3000, 50)]
+  const [before, now] = [snapshot({ atMs: 1000 }), snapshot({ atMs: 3000, addedEntries: 50 })]
   const [chain] = now.chains
   if (chain === undefined) throw new Error('no chain')
   expect(computeLinkTraffic(before, now, chain)).toEqual([
@@ -112,15 +112,19 @@ test('the traffic of each link is computed from two snapshots', () => {
     { from: 'n2', to: 'n3', entriesPerSecond: null, acksPerSecond: 25, hopMs: null, lag: null },
   ])
   expect(computeLinkTraffic(null, now, chain)[0]?.entriesPerSecond).toBeNull()
-  const queries = (later: LiveClusterSnapshot) =>
+
+  const queriesPerSecond = (later: LiveClusterSnapshot) =>
     replicaCounterRatePerSecond(
       before,
       later,
       { server: 'n1', chain },
       ({ versionQueries }) => versionQueries,
     )
-  expect(queries(now), 'another incarnation counts anew').toBe(50)
-  expect(queries(snapshot(3000, 50, 2)), 'another incarnation counts anew').toBeNull()
+  expect(queriesPerSecond(now)).toBe(50)
+  expect(
+    queriesPerSecond(snapshot({ atMs: 3000, addedEntries: 50, incarnation: 2 })),
+    'another incarnation counts anew',
+  ).toBeNull()
 })
 
 test('compact numbers are rounded, and use k and M', () => {

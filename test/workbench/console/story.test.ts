@@ -18,8 +18,8 @@ const EMPTY_SNAPSHOT: LiveClusterSnapshot = {
   chains: [],
   rates: null,
 }
-const member = (server: string, serving = true, leaving = false) => ({ server, serving, leaving })
-const chain = (
+const member = (server: string, { serving = true, leaving = false } = {}) => ({ server, serving, leaving })
+const chainSnapshot = (
   epoch: number,
   members: LiveChainConfig['members'],
   joining: string | null = null,
@@ -27,12 +27,12 @@ const chain = (
   ...EMPTY_SNAPSHOT,
   chains: [{ chain: 'c0', epoch, members, joining, slots: [], moving: null }],
 })
-const server = (more: object) => {
+const serverSnapshot = (more: object) => {
   const answer = parseProcessStatus(JSON.stringify({ ...serverStatus('n1'), ...more }), 'a:1')
   if (answer?.type !== 'server') throw new Error('not a server')
   return { ...EMPTY_SNAPSHOT, servers: [{ ...answer.server, rates: null }] }
 }
-const coordinator = (...args: Parameters<typeof coordinatorStatus>) => {
+const coordinatorSnapshot = (...args: Parameters<typeof coordinatorStatus>) => {
   const answer = parseProcessStatus(JSON.stringify(coordinatorStatus(...args)), 'a:1')
   if (answer?.type !== 'coordinator') throw new Error('not a coordinator')
   return { ...EMPTY_SNAPSHOT, coordinators: [answer.coordinator] }
@@ -42,7 +42,7 @@ const changeTexts = (before: LiveClusterSnapshot, after: LiveClusterSnapshot) =>
 
 describe('the description of changes between two snapshots', () => {
   test('reports a demotion once, with the reason of the manager', () => {
-    const healthy = coordinator('c-1')
+    const healthy = coordinatorSnapshot('c-1')
     const demoted = [{ chain: asChainId('c0'), reason: 'n3 was demoted from c0' }]
     const coordinators = healthy.coordinators.map((one) => ({
       ...one,
@@ -67,11 +67,11 @@ describe('the description of changes between two snapshots', () => {
   })
 
   test('follows a chain from the loss of a member until it is whole again', () => {
-    const full = chain(3, [member('n1'), member('n2')])
-    const one = chain(4, [member('n1')])
-    const joins = chain(5, [member('n1')], 'n2')
-    const awaitsHandoff = chain(6, [member('n1'), member('n2', false)])
-    const serves = chain(7, [member('n1'), member('n2')])
+    const full = chainSnapshot(3, [member('n1'), member('n2')])
+    const one = chainSnapshot(4, [member('n1')])
+    const joins = chainSnapshot(5, [member('n1')], 'n2')
+    const awaitsHandoff = chainSnapshot(6, [member('n1'), member('n2', { serving: false })])
+    const serves = chainSnapshot(7, [member('n1'), member('n2')])
     expect(changeTexts(full, one)).toEqual(['n2 was dropped; c0 is now n1 at epoch 4'])
     expect(changeTexts(one, joins)).toEqual(['n2 begins to join; c0 is now n1 (n2 is joining) at epoch 5'])
     expect(changeTexts(joins, awaitsHandoff)).toEqual([
@@ -84,31 +84,35 @@ describe('the description of changes between two snapshots', () => {
   })
 
   test('reports a drain', () => {
-    const leaving = chain(4, [member('n1'), member('n2', true, true)])
-    const { servers } = server({ server: 'n2' })
-    expect(changeTexts({ ...leaving, servers }, { ...chain(5, [member('n1')]), servers })).toEqual([
+    const leaving = chainSnapshot(4, [member('n1'), member('n2', { leaving: true })])
+    const { servers } = serverSnapshot({ server: 'n2' })
+    expect(changeTexts({ ...leaving, servers }, { ...chainSnapshot(5, [member('n1')]), servers })).toEqual([
       'n2 has left; c0 is now n1 at epoch 5',
     ])
   })
 
   test('reports changes of sessions, incarnations and disks', () => {
-    expect(changeTexts(server({}), server({ hearsCoordinators: false }))).toEqual([
+    expect(changeTexts(serverSnapshot({}), serverSnapshot({ hearsCoordinators: false }))).toEqual([
       expect.stringContaining('n1 has lost the coordinators'),
     ])
-    expect(changeTexts(server({ hearsCoordinators: false }), server({}))).toEqual([
+    expect(changeTexts(serverSnapshot({ hearsCoordinators: false }), serverSnapshot({}))).toEqual([
       'n1 reaches the coordinators',
     ])
-    expect(changeTexts(server({}), server({ incarnation: 2 }))).toEqual(['n1 begins a new incarnation'])
-    expect(changeTexts(server({}), server({ storage: 'EIO' }))).toEqual(['the disk of n1 failed: EIO'])
+    expect(changeTexts(serverSnapshot({}), serverSnapshot({ incarnation: 2 }))).toEqual([
+      'n1 begins a new incarnation',
+    ])
+    expect(changeTexts(serverSnapshot({}), serverSnapshot({ storage: 'EIO' }))).toEqual([
+      'the disk of n1 failed: EIO',
+    ])
   })
 
   test('reports elections', () => {
-    expect(changeTexts(coordinator('k1', 'leader', 2), coordinator('k1', 'follower', 3))).toEqual([
-      'no coordinator leads: membership cannot change until one is elected',
-    ])
-    expect(changeTexts(coordinator('k1', 'follower', 3), coordinator('k1', 'leader', 4))).toEqual([
-      'k1 leads the coordinators now, term 4',
-    ])
+    expect(
+      changeTexts(coordinatorSnapshot('k1', 'leader', 2), coordinatorSnapshot('k1', 'follower', 3)),
+    ).toEqual(['no coordinator leads: membership cannot change until one is elected'])
+    expect(
+      changeTexts(coordinatorSnapshot('k1', 'follower', 3), coordinatorSnapshot('k1', 'leader', 4)),
+    ).toEqual(['k1 leads the coordinators now, term 4'])
   })
 })
 

@@ -8,6 +8,7 @@ import type { Rng } from '../../../workbench/sim/kernel/rng.ts'
 import { Ensemble, type Session } from './ensemble.ts'
 
 const REQUEST_PAUSE_MS = 20
+const FAULT_COUNT = 8
 const FAULT_INTERVAL_US = 1_000_000
 const QUOTA_ZNODES_MAX = 6
 const TTL_MS = 300
@@ -37,12 +38,17 @@ function repeatRequest(
 function runOwner(session: Session, rng: Rng, violations: AclViolations): void {
   let count = 0
   const act = (client: CoordinatorClient): Promise<unknown> => {
-    const draw = rng.below(5)
-    if (draw === 0) count += 1
-    if (draw === 0) return client.create(`/ann/n${count}`, 'x', { acl: CREATOR_ONLY_ACL })
-    if (draw === 1) return client.setAcl('/ann', CREATOR_ONLY_ACL)
-    if (draw === 2) return client.getData('/ann')
-    return draw === 3 ? client.setData('/ann', 'y') : client.getChildren('/ann')
+    const request = rng.pick<() => Promise<unknown>>([
+      () => {
+        count += 1
+        return client.create(`/ann/n${count}`, 'x', { acl: CREATOR_ONLY_ACL })
+      },
+      () => client.setAcl('/ann', CREATOR_ONLY_ACL),
+      () => client.getData('/ann'),
+      () => client.setData('/ann', 'y'),
+      () => client.getChildren('/ann'),
+    ])
+    return request()
   }
   repeatRequest(session, act, (error) => {
     if (isCoordinatorError(error, 'NO_AUTH')) violations.push(`ann: ${error.message}`)
@@ -52,12 +58,12 @@ function runOwner(session: Session, rng: Rng, violations: AclViolations): void {
 /** Runs the user bob, who tries to use ann's znodes. All these requests must be refused. */
 function runIntruder(session: Session, rng: Rng, violations: AclViolations): void {
   const act = async (client: CoordinatorClient): Promise<void> => {
-    const draw = rng.below(4)
-    if (draw === 0) await client.getData('/ann')
-    else if (draw === 1) await client.setData('/ann', 'bob')
-    else if (draw === 2) await client.create('/ann/bob', null)
+    const operation = rng.pick(['read', 'write', 'create', 'multi'] as const)
+    if (operation === 'read') await client.getData('/ann')
+    else if (operation === 'write') await client.setData('/ann', 'bob')
+    else if (operation === 'create') await client.create('/ann/bob', null)
     else await client.multi([{ type: 'setData', path: '/ann', data: 'bob' }])
-    violations.push(`bob could: ${draw}`)
+    violations.push(`bob could: ${operation}`)
   }
   repeatRequest(session, act)
 }
@@ -68,11 +74,19 @@ function runQuotaAndExpiryClient(session: Session, rng: Rng): void {
   repeatRequest(session, (client) => {
     count += 1
     const name = `${session.process.name}-${count}`
-    const draw = rng.below(6)
-    if (draw < 2) return client.create(`/app/${name}`, 'x', { ephemeral: draw === 0 })
-    if (draw === 2) return client.create(`/box-${rng.below(3)}`, null, { container: true })
-    if (draw === 3) return client.create(`/box-${rng.below(3)}/${name}`, null, { ttlMs: TTL_MS })
-    if (draw === 4) return client.create(`/ttl-${name}`, null, { ttlMs: TTL_MS })
+    const kind = rng.pick([
+      'ephemeral',
+      'persistent',
+      'container',
+      'in-container',
+      'expiring',
+      'delete',
+    ] as const)
+    if (kind === 'ephemeral' || kind === 'persistent')
+      return client.create(`/app/${name}`, 'x', { ephemeral: kind === 'ephemeral' })
+    if (kind === 'container') return client.create(`/box-${rng.below(3)}`, null, { container: true })
+    if (kind === 'in-container') return client.create(`/box-${rng.below(3)}/${name}`, null, { ttlMs: TTL_MS })
+    if (kind === 'expiring') return client.create(`/ttl-${name}`, null, { ttlMs: TTL_MS })
     return client.getChildren('/app').then(([first]) => client.delete(`/app/${first}`))
   })
 }
@@ -81,17 +95,17 @@ function injectRandomFault(ensemble: Ensemble, rng: Rng): void {
   const name = rng.pick(ensemble.members)
   const process = ensemble.processOf(name)
   const client = rng.pick(['ann', 'bob', 'one'])
-  switch (rng.below(4)) {
-    case 0:
+  switch (rng.pick(['crash', 'isolate', 'power-cut', 'break-link'] as const)) {
+    case 'crash':
       if (process.alive) process.crash()
       break
-    case 1:
+    case 'isolate':
       ensemble.isolate(name)
       break
-    case 2:
+    case 'power-cut':
       for (const each of ensemble.members) ensemble.processOf(each).crash('power cut')
       break
-    default:
+    case 'break-link':
       ensemble.network.break(client, name)
   }
   ensemble.scheduler.after(FAULT_INTERVAL_US / 2, () => {
@@ -108,6 +122,51 @@ const treeOf = (ensemble: Ensemble, name: string): ZnodeTree => {
 const pathsWithPrefix = ({ nodes }: ZnodeTree, path: string) =>
   [...nodes.keys()].filter((other) => other.startsWith(path))
 
+async function createAppWithQuota(session: Session): Promise<void> {
+  await session.ask((client) => client.create('/app', null))
+  await session.ask((client) => client.create(QUOTA_PATH, null))
+  // This is ZooKeeper's quota format, in which `=;` ends the soft limits. Only the hard limit refuses writes.
+  const limits = `count=1,bytes=1=;countHardLimit=${QUOTA_ZNODES_MAX}`
+  await session.ask((client) => client.create(`${QUOTA_PATH}/zookeeper_limits`, limits))
+  await session.ask((client) => client.create(`${QUOTA_PATH}/zookeeper_stats`, ''))
+}
+
+/** Injects one fault after another. Returns the highest use of the quota that any member has had. */
+async function runFaults(ensemble: Ensemble, rng: Rng): Promise<{ peakZnodeCount: number }> {
+  let peakZnodeCount = 0
+  const recordPeak = () => {
+    for (const { member } of ensemble.coordinators.values()) {
+      if (member === null) continue
+      const childCount = member.tree.nodes.get('/app')?.children.size ?? 0
+      peakZnodeCount = Math.max(peakZnodeCount, 1 + childCount) // the quota counts /app itself
+    }
+  }
+  for (let i = 0; i < FAULT_COUNT; i++) {
+    injectRandomFault(ensemble, rng)
+    await ensemble.scheduler.runUntil(ensemble.scheduler.nowUs + FAULT_INTERVAL_US, () => {
+      recordPeak()
+      return ensemble.bugs.length > 0
+    })
+  }
+  return { peakZnodeCount }
+}
+
+function expectExpiredZnodesGone(tree: ZnodeTree): void {
+  // All TTL znodes and all containers must be gone. The exception is a container that never had a child
+  // (its `createCount` is 0), which is kept for another five minutes.
+  const remainingPaths = [...pathsWithPrefix(tree, '/box-'), ...pathsWithPrefix(tree, '/ttl-')]
+  expect(
+    remainingPaths.filter((path) => tree.nodes.get(path)?.createCount !== 0 || path.startsWith('/ttl-')),
+  ).toEqual([])
+}
+
+function expectQuotaStatsMatchTree(tree: ZnodeTree): void {
+  const childCount = pathsWithPrefix(tree, '/app/').length
+  const stats = new TextDecoder().decode(tree.nodes.get(`${QUOTA_PATH}/zookeeper_stats`)?.data ?? undefined)
+  // The count includes /app, which has no data. Each child holds one byte.
+  expect(stats).toBe(`count=${1 + childCount},bytes=${childCount}`)
+}
+
 test.each([1, 2, 3])('ACLs, quotas and TTLs hold under crashes and partitions: seed %i', async (seed) => {
   const ensemble = new Ensemble(seed, { settings: { snapshotEntries: 40, containerCheckMs: 100 } })
   await ensemble.elected()
@@ -115,12 +174,7 @@ test.each([1, 2, 3])('ACLs, quotas and TTLs hold under crashes and partitions: s
   const ann = ensemble.session('ann')
   await ann.ask((client) => client.addAuth('digest', 'ann:1'))
   await ann.ask((client) => client.create('/ann', 'x', { acl: CREATOR_ONLY_ACL }))
-  await ann.ask((client) => client.create('/app', null))
-  await ann.ask((client) => client.create(QUOTA_PATH, null))
-  // This is ZooKeeper's quota format, in which `=;` ends the soft limits. Only the hard limit refuses writes.
-  const limits = `count=1,bytes=1=;countHardLimit=${QUOTA_ZNODES_MAX}`
-  await ann.ask((client) => client.create(`${QUOTA_PATH}/zookeeper_limits`, limits))
-  await ann.ask((client) => client.create(`${QUOTA_PATH}/zookeeper_stats`, ''))
+  await createAppWithQuota(ann)
   const bob = ensemble.session('bob')
   await bob.ask((client) => client.addAuth('digest', 'bob:1'))
   await bob.ask((client) => client.sync('/'))
@@ -130,19 +184,7 @@ test.each([1, 2, 3])('ACLs, quotas and TTLs hold under crashes and partitions: s
   runIntruder(bob, rng, violations)
   const others = [ensemble.session('one'), ensemble.session('two')]
   for (const other of others) runQuotaAndExpiryClient(other, rng)
-  let peakZnodeCount = 0
-  for (let faults = 8; faults > 0; faults -= 1) {
-    injectRandomFault(ensemble, rng)
-    await ensemble.scheduler.runUntil(ensemble.scheduler.nowUs + FAULT_INTERVAL_US, () => {
-      // The quota counts /app itself (1) and its children.
-      for (const { member } of ensemble.coordinators.values())
-        peakZnodeCount = Math.max(
-          peakZnodeCount,
-          member === null ? 0 : 1 + (member.tree.nodes.get('/app')?.children.size ?? 0),
-        )
-      return ensemble.bugs.length > 0
-    })
-  }
+  const { peakZnodeCount } = await runFaults(ensemble, rng)
   for (const { process } of [ann, bob, ...others]) process.crash('done')
   await ensemble.seconds(12) // sessions and TTLs expire
 
@@ -154,15 +196,6 @@ test.each([1, 2, 3])('ACLs, quotas and TTLs hold under crashes and partitions: s
   if (tree === undefined) throw new Error('no members')
   for (const other of trees) expect(encodeTreeSnapshot(other)).toEqual(encodeTreeSnapshot(tree))
   expect(pathsWithPrefix(tree, '/ann/').length).toBeGreaterThan(0)
-  // All TTL znodes and all containers must be gone. The exception is a container that never had a child
-  // (its `createCount` is 0), which is kept for another five minutes.
-  const remainingPaths = [...pathsWithPrefix(tree, '/box-'), ...pathsWithPrefix(tree, '/ttl-')]
-  expect(
-    remainingPaths.filter((path) => tree.nodes.get(path)?.createCount !== 0 || path.startsWith('/ttl-')),
-  ).toEqual([])
-  const stats = new TextDecoder().decode(tree.nodes.get(`${QUOTA_PATH}/zookeeper_stats`)?.data ?? undefined)
-  // The count includes /app, which has no data. Each child holds one byte.
-  expect(stats).toBe(
-    `count=${1 + pathsWithPrefix(tree, '/app/').length},bytes=${pathsWithPrefix(tree, '/app/').length}`,
-  )
+  expectExpiredZnodesGone(tree)
+  expectQuotaStatsMatchTree(tree)
 })

@@ -39,7 +39,7 @@ function config(epoch: number, members: string): ChainConfig {
   }
 }
 
-const entry = (seq: number, epoch = 1, text = `v${seq}`, request = seq): Entry => ({
+const entry = (seq: number, { epoch = 1, text = `v${seq}`, request = seq } = {}): Entry => ({
   epoch: asEpoch(epoch),
   seq: asSeq(seq),
   origin: {
@@ -56,6 +56,7 @@ const entry = (seq: number, epoch = 1, text = `v${seq}`, request = seq): Entry =
 class World {
   readonly replicas = new Map<string, Replica>()
   readonly observer: ChainInvariantObserver
+  readonly #look: (name: string) => void
   nowMs = 1_000
   #newest: ChainConfig | null = null
 
@@ -78,8 +79,6 @@ class World {
       if (server !== undefined) this.observer.look(server)
     }
   }
-
-  readonly #look: (name: string) => void
 
   newReplica(name: string, incarnation = 1): Replica {
     return createReplica({
@@ -133,7 +132,7 @@ class World {
   }
 
   /** Creates a chain of three in which every member has committed one entry. */
-  static whole(options: InvariantObserverOptions = {}): World {
+  static withThreeMembers(options: InvariantObserverOptions = {}): World {
     const world = new World(options)
     world.adopt(world.publish(config(1, 'n1 n2 n3')), 'n1', 'n2', 'n3')
     for (const name of ['n1', 'n2', 'n3']) world.hold(name, entry(1))
@@ -144,14 +143,18 @@ class World {
 
 describe('the chain observer, which checks all replicas over a whole run', () => {
   test('accepts an ordinary story: committed from tail to head, a death, a rejoin', () => {
-    const world = World.whole()
+    const world = World.withThreeMembers()
+
+    // The tail dies, and the others commit an entry without it.
     world.replicas.delete('n3')
     world.adopt(world.publish(config(2, 'n1 n2')), 'n1', 'n2')
-    for (const name of ['n1', 'n2']) world.hold(name, entry(2, 2))
+    for (const name of ['n1', 'n2']) world.hold(name, entry(2, { epoch: 2 }))
     for (const name of ['n2', 'n1']) world.commit(name)
+
+    // It returns in a new incarnation, catches up, and begins to serve.
     world.replicas.set('n3', world.newReplica('n3', 2))
     world.adopt(world.publish(config(3, 'n1 n2 n3/2*')), 'n1', 'n2', 'n3')
-    world.hold('n3', entry(1), entry(2, 2))
+    world.hold('n3', entry(1), entry(2, { epoch: 2 }))
     world.commit('n3')
     world.at('n3').serving = true
     world.look('n3')
@@ -161,38 +164,38 @@ describe('the chain observer, which checks all replicas over a whole run', () =>
   })
 
   test('CleanMeansCommitted: another entry is called committed under the same seq', () => {
-    const world = World.whole()
+    const world = World.withThreeMembers()
     world.hold('n1', entry(2))
     world.hold('n2', entry(2))
     world.hold('n3', entry(2))
     world.commit('n3')
     world.replicas.set('n2', world.newReplica('n2', 2))
-    world.hold('n2', entry(1), entry(2, 7))
+    world.hold('n2', entry(1), entry(2, { epoch: 7 }))
     expect(() => world.commit('n2')).toThrow(/CleanMeansCommitted.*n2.*epoch 7 committed.*epoch 1/)
   })
 
   test('CleanMeansCommitted: the same entry with another value', () => {
-    const world = World.whole()
+    const world = World.withThreeMembers()
     world.replicas.set('n2', world.newReplica('n2', 2))
-    world.hold('n2', entry(1, 1, 'forged'))
+    world.hold('n2', entry(1, { text: 'forged' }))
     expect(() => world.commit('n2')).toThrow(/CleanMeansCommitted.*n2/)
   })
 
   test('CleanMeansCommitted: a member other than the tail commits first', () => {
-    const world = World.whole()
+    const world = World.withThreeMembers()
     for (const name of ['n1', 'n2', 'n3']) world.hold(name, entry(2))
     expect(() => world.commit('n2')).toThrow(/CleanMeansCommitted.*n2.*no serving tail of c0@1/)
   })
 
   test('CleanMeansCommitted: what was committed is taken back', () => {
-    const world = World.whole()
+    const world = World.withThreeMembers()
     const { log } = world.at('n2')
     log.reset({ epoch: asEpoch(0), seq: asSeq(0) })
     expect(() => world.look('n2')).toThrow(/CleanMeansCommitted.*n2.*commit 0 after 1/)
   })
 
   test('CleanMeansCommitted: a clean store that differs is found by the slow check', () => {
-    const world = World.whole()
+    const world = World.withThreeMembers()
     world.observer.check()
     world.at('n2').store.putSnapshotItem({
       key: asKey('k'),
@@ -204,7 +207,7 @@ describe('the chain observer, which checks all replicas over a whole run', () =>
   })
 
   test('CleanMeansCommitted: a new tail knows less than the dead one has shown', () => {
-    const world = World.whole()
+    const world = World.withThreeMembers()
     for (const name of ['n1', 'n2', 'n3']) world.hold(name, entry(2))
     world.commit('n3')
     world.replicas.delete('n3')
@@ -217,14 +220,14 @@ describe('the chain observer, which checks all replicas over a whole run', () =>
   })
 
   test('AckAfterDurable: an upstream member has not synced a committed entry', () => {
-    const world = World.whole()
+    const world = World.withThreeMembers()
     for (const name of ['n1', 'n2', 'n3']) world.hold(name, entry(2))
     world.at('n1').walDurable = asSeq(1)
     expect(() => world.commit('n3')).toThrow(/AckAfterDurable.*n3.*n1 might lose it/)
   })
 
   test('AckAfterDurable: a crashed member has lost a committed entry with its page cache', () => {
-    const world = World.whole()
+    const world = World.withThreeMembers()
     for (const name of ['n1', 'n2', 'n3']) world.hold(name, entry(2))
     world.at('n2').walDurable = asSeq(1)
     world.look('n2')
@@ -233,22 +236,22 @@ describe('the chain observer, which checks all replicas over a whole run', () =>
   })
 
   test('AckAfterDurable is not promised without sync', () => {
-    const world = World.whole({ durability: 'memory' })
+    const world = World.withThreeMembers({ durability: 'memory' })
     for (const name of ['n1', 'n2', 'n3']) world.hold(name, entry(2))
     world.at('n1').walDurable = asSeq(1)
     expect(() => world.commit('n3')).not.toThrow()
   })
 
   test('ExactlyOnce: one request takes effect twice', () => {
-    const world = World.whole()
-    for (const name of ['n1', 'n2', 'n3']) world.hold(name, entry(2, 1, 'again', 1))
+    const world = World.withThreeMembers()
+    for (const name of ['n1', 'n2', 'n3']) world.hold(name, entry(2, { text: 'again', request: 1 }))
     expect(() => world.commit('n3')).toThrow(
       /ExactlyOnce.*request 1 of session 1 took effect at 1 and again at 2/,
     )
   })
 
   test('UpdatePropagation: a successor holds what its predecessor does not', () => {
-    const world = World.whole()
+    const world = World.withThreeMembers()
     world.hold('n2', entry(2))
     expect(() => world.look('n2')).toThrow(/UpdatePropagation.*n2.*1\/2.*n1/)
   })
@@ -270,7 +273,7 @@ describe('the chain observer, which checks all replicas over a whole run', () =>
   })
 
   test('InprocessRequests: a successor holds more than was sent to it', () => {
-    const world = World.whole()
+    const world = World.withThreeMembers()
     const link = (attempt: number) => ({ attempt, incarnation: asIncarnation(1) })
     world.at('n1').downstream = {
       ...link(4),
@@ -286,7 +289,7 @@ describe('the chain observer, which checks all replicas over a whole run', () =>
   })
 
   test('EpochFence: a replica adopts an older or an uncommitted configuration', () => {
-    const world = World.whole()
+    const world = World.withThreeMembers()
     world.at('n1').config = config(2, 'n1 n2')
     expect(() => world.look('n1')).toThrow(/EpochFence.*n1.*committed is nothing/)
     world.publish(config(2, 'n1 n2'))
@@ -298,7 +301,7 @@ describe('the chain observer, which checks all replicas over a whole run', () =>
   })
 
   test('HandoffBeforeServing: a member begins to serve without a committed entry', () => {
-    const world = World.whole()
+    const world = World.withThreeMembers()
     world.replicas.set('n3', world.newReplica('n3', 2))
     world.publish(config(2, 'n1 n2'))
     const next = world.publish(config(3, 'n1 n2 n3/2*'))
@@ -313,7 +316,7 @@ describe('the chain observer, which checks all replicas over a whole run', () =>
   })
 
   test('an override may lose what is committed, once', () => {
-    const world = World.whole()
+    const world = World.withThreeMembers()
     world.observer.overridden('c0')
     world.replicas.set('n3', world.newReplica('n3', 2))
     world.adopt(world.publish(config(9, 'n3/2')), 'n3')
@@ -324,8 +327,18 @@ describe('the chain observer, which checks all replicas over a whole run', () =>
 })
 
 describe('leases', () => {
+  /** A stand-in for a waiting read, with only the fields that the observer needs. */
+  const read = { request: 1, command: {}, options: {}, since: 0 } as never
+  const queryWithRead = (kind: 'version' | 'barrier', { id }: { id: number }) => ({
+    id,
+    kind,
+    askedAt: asMillis(0),
+    requestedAt: asMillis(0),
+    reads: [read],
+  })
+
   test('ReadUnderLease: an incarnation that was dropped answers a strong read by itself', () => {
-    const world = World.whole()
+    const world = World.withThreeMembers()
     world.at('n3').counters.localReads++
     world.look('n3')
     world.publish(config(2, 'n1 n2'))
@@ -335,27 +348,18 @@ describe('leases', () => {
   })
 
   test('ReadUnderLease: an incarnation that was dropped answers a strong read after a version reply', () => {
-    const world = World.whole()
-    const read = { request: 1, command: {}, options: {}, since: 0 } as never
-    world.at('n2').query = {
-      id: 1,
-      kind: 'version',
-      askedAt: asMillis(0),
-      requestedAt: asMillis(0),
-      reads: [read],
-    }
+    const world = World.withThreeMembers()
+    world.at('n2').query = queryWithRead('version', { id: 1 })
     world.look('n2')
     world.publish(config(2, 'n1 n3'))
+
+    // The query is given up, and its read waits again. Nothing was answered.
     world.at('n2').query = null
     world.at('n2').waitingReads = [read]
     expect(() => world.look('n2')).not.toThrow()
-    world.at('n2').query = {
-      id: 2,
-      kind: 'version',
-      askedAt: asMillis(0),
-      requestedAt: asMillis(0),
-      reads: [read],
-    }
+
+    // The next query ends, and the read is gone. So n2 has answered it.
+    world.at('n2').query = queryWithRead('version', { id: 2 })
     world.at('n2').waitingReads = []
     world.look('n2')
     world.at('n2').query = null
@@ -363,15 +367,8 @@ describe('leases', () => {
   })
 
   test('a barrier needs no lease', () => {
-    const world = World.whole()
-    const read = { request: 1, command: {}, options: {}, since: 0 } as never
-    world.at('n2').query = {
-      id: 1,
-      kind: 'barrier',
-      askedAt: asMillis(0),
-      requestedAt: asMillis(0),
-      reads: [read],
-    }
+    const world = World.withThreeMembers()
+    world.at('n2').query = queryWithRead('barrier', { id: 1 })
     world.look('n2')
     world.publish(config(2, 'n1 n3'))
     world.at('n2').query = null
@@ -379,7 +376,7 @@ describe('leases', () => {
   })
 
   test('ReadUnderLease: a dropped tail answers a version query', () => {
-    const world = World.whole()
+    const world = World.withThreeMembers()
     expect(() => world.observer.versionAnswered(world.at('n3'))).not.toThrow()
     world.publish(config(2, 'n1 n2'))
     expect(() => world.observer.versionAnswered(world.at('n3'))).toThrow(/ReadUnderLease.*n3.*version query/)

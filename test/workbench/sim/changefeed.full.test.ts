@@ -13,11 +13,12 @@ import { stopClientsAndRunFinalChecks } from '../../../workbench/sim/finish.ts'
 import { Rng } from '../../../workbench/sim/kernel/rng.ts'
 
 const C0 = asChainId('c0')
+const [HEAD, MIDDLE, TAIL] = [0, 1, 2]
 
 async function startCluster(
   seed: number,
   shape: Partial<SimClusterShape> = {},
-  slotsStay = true,
+  { slotsStay = true } = {},
 ): Promise<SimCluster> {
   const cluster = new SimCluster({ rng: new Rng(seed), shape, slotsStay })
   expect(await cluster.begin()).toBe(true)
@@ -48,6 +49,7 @@ function startWatch(
         failed: reject,
       })
     })
+
   const { chains = [C0], fromSeq = null, snapshot = false } = options
   const starts = chains.map((chain) => ({ chain, fromSeq, snapshot }))
   const watch = new Watch(starts, {
@@ -59,6 +61,7 @@ function startWatch(
     readMembers: () => expect.fail('there are no collections'),
     pause: () => new Promise((resolve) => client.process.timers.after(100, resolve)),
   })
+
   const shown: Change[] = []
   const state: { error: unknown } = { error: null }
   const pump = async () => {
@@ -70,7 +73,13 @@ function startWatch(
   return { watch, shown, state }
 }
 
-const formatChange = ({ seq, key, value }: { seq: number; key: string; value: Uint8Array | null }) =>
+interface KeyChange {
+  readonly seq: number
+  readonly key: string
+  readonly value: Uint8Array | null
+}
+
+const formatChange = ({ seq, key, value }: KeyChange) =>
   `${seq} ${key} ${value === null ? '-' : Buffer.from(value).toString('hex')}`
 
 function committedEntries({ observer }: SimCluster, chain = C0): Entry[] {
@@ -83,12 +92,35 @@ const committedWrites = (cluster: SimCluster, from = 1) =>
     .filter(({ seq }) => seq >= from)
     .flatMap(({ seq, writes }) => writes.map(({ key, value }) => formatChange({ seq, key, value })))
 
+/** Returns the last change of each key that still exists. */
+function stateAfter(changes: readonly KeyChange[]): Map<string, string> {
+  const state = new Map<string, string>()
+  for (const change of changes) {
+    if (change.value === null) state.delete(change.key)
+    else state.set(change.key, formatChange(change))
+  }
+  return state
+}
+
+/** Expects that no change of a key arrives twice or out of order. */
+function expectOrderedPerKey(changes: readonly KeyChange[]): void {
+  const lastSeqs = new Map<string, number>()
+  for (const { key, seq } of changes) {
+    expect(seq).toBeGreaterThan(lastSeqs.get(key) ?? 0)
+    lastSeqs.set(key, seq)
+  }
+}
+
+function emptyLogsInMemory({ servers }: SimCluster): void {
+  for (const { replicas } of servers) for (const { log } of replicas?.values() ?? []) log.trim(0)
+}
+
 test.each([21, 22, 23])(
   'a watch shows every committed write once and in order, through the death of each member (seed %i)',
   async (seed) => {
     const cluster = await startCluster(seed)
     const all = startWatch(cluster, { fromSeq: 1 })
-    for (const role of [0, 1, 2]) {
+    for (const role of [HEAD, MIDDLE, TAIL]) {
       await cluster.seconds(1)
       const victim = cluster.members()[role]
       victim?.crash()
@@ -98,16 +130,19 @@ test.each([21, 22, 23])(
     }
     await stopClientsAndRunFinalChecks(cluster)
     await cluster.seconds(5)
+
     expect(cluster.failure).toBeNull()
     expect(all.state.error).toBeNull()
     expect(all.shown.length).toBeGreaterThan(100)
     expect(all.shown.map(formatChange)).toEqual(committedWrites(cluster))
+
     // A watch that begins at a later position receives the same changes from there on, including the entry at
     // that position.
     const from = all.shown[Math.floor(all.shown.length / 2)]?.seq ?? 1
     const rest = startWatch(cluster, { fromSeq: from })
     await cluster.seconds(5)
-    expect(rest.state.error ?? rest.shown.map(formatChange)).toEqual(committedWrites(cluster, from))
+    expect(rest.state.error).toBeNull()
+    expect(rest.shown.map(formatChange)).toEqual(committedWrites(cluster, from))
   },
 )
 
@@ -120,21 +155,11 @@ test('a snapshot and the changes after it give the state at any time', async () 
   await cluster.seconds(5)
   expect(state.error).toBeNull()
   expect(shown.filter(({ snapshot }) => snapshot).length).toBeGreaterThan(5)
-  const seen = new Map<string, string>()
-  const seqs = new Map<string, number>()
-  for (const change of shown) {
-    expect(change.seq).toBeGreaterThan(seqs.get(change.key) ?? 0) // no change arrives twice or out of order
-    seqs.set(change.key, change.seq)
-    if (change.value === null) seen.delete(change.key)
-    else seen.set(change.key, formatChange(change))
-  }
-  const expected = new Map<string, string>()
-  for (const { seq, writes } of committedEntries(cluster))
-    for (const { key, value } of writes) {
-      if (value === null) expected.delete(key)
-      else expected.set(key, formatChange({ seq, key, value }))
-    }
-  expect([...seen].sort()).toEqual([...expected].sort())
+  expectOrderedPerKey(shown)
+  const committed = committedEntries(cluster).flatMap(({ seq, writes }) =>
+    writes.map(({ key, value }) => ({ seq, key, value })),
+  )
+  expect(stateAfter(shown)).toEqual(stateAfter(committed))
 })
 
 test('a watch from a trimmed position fails with POSITION_LOST, and the error suggests a snapshot', async () => {
@@ -154,35 +179,35 @@ test('a watch from a trimmed position fails with POSITION_LOST, and the error su
   expect((await watch.next()).done).toBe(true)
 })
 
-test.each(['meanwhile', 'afterwards, from the disk'])(
-  'while slots move back and forth, a watch shows every write once, in order for each key (watched %s)',
-  async (when) => {
+test.each([
+  { when: 'meanwhile', isFromDisk: false },
+  { when: 'afterwards, from the disk', isFromDisk: true },
+])(
+  'while slots move back and forth, a watch shows every write once, in order for each key (watched $when)',
+  async ({ isFromDisk }) => {
     const onDisk = { retainedBytesMax: 20_000, segmentBytes: 4_096, retainedLogBytesMax: 2 ** 24 }
     const cluster = await startCluster(
       26,
-      { chains: 2, clients: 4, ...(when !== 'meanwhile' && onDisk) },
-      false,
+      { chains: 2, clients: 4, ...(isFromDisk && onDisk) },
+      { slotsStay: false },
     )
     const watchAll = () => startWatch(cluster, { fromSeq: 1, chains: cluster.chains })
-    const early = when === 'meanwhile' ? watchAll() : null
+    const early = isFromDisk ? null : watchAll()
+
     for (const to of ['c1', 'c0']) {
       cluster.operator.moveSlots(to, [[0, 16_383]])
       await cluster.seconds(1)
       expect(await cluster.until(() => cluster.slotsRest)).toBe(true)
     }
     await stopClientsAndRunFinalChecks(cluster)
-    // Empty the logs in memory, so that a late watch has to read from the disk.
-    for (const { replicas } of early === null ? cluster.servers : [])
-      for (const { log } of replicas?.values() ?? []) log.trim(0)
+
+    if (isFromDisk) emptyLogsInMemory(cluster)
     const all = early ?? watchAll()
     await cluster.seconds(8)
     expect(cluster.failure).toBeNull()
     expect(all.state.error).toBeNull()
-    const last = new Map<string, number>()
-    for (const { key, seq } of all.shown) {
-      expect(seq).toBeGreaterThan(last.get(key) ?? 0)
-      last.set(key, seq)
-    }
+    expectOrderedPerKey(all.shown)
+
     // A watch shows neither the copies that a move makes, nor internal keys, whose prefix contains
     // "catenary".
     const committed = cluster.chains.flatMap((chain) =>

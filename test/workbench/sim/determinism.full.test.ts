@@ -6,11 +6,11 @@ import { firstSeeds, hashOf, SHORT, testSameTraces } from './same-traces.ts'
 const REPEATED_SEEDS = firstSeeds(10)
 const TRACED_SEEDS = firstSeeds(3)
 
-async function runWithTrace(seed: number): Promise<{ words: string[]; hash: string }> {
-  const words: string[] = []
-  const trace = (atUs: number, who: string, what: string) => words.push(`${atUs} ${who} ${what}`)
+async function runWithTrace(seed: number): Promise<{ lines: string[]; hash: string }> {
+  const lines: string[] = []
+  const trace = (atUs: number, who: string, what: string) => lines.push(`${atUs} ${who} ${what}`)
   const { traceHash } = await simulate({ seed, ...SHORT, trace })
-  return { words, hash: traceHash }
+  return { lines, hash: traceHash }
 }
 
 // This defines a test that runs 12 seeds here and in another process, and compares their traces.
@@ -27,9 +27,9 @@ test('earlier runs in the same process do not change a run', async () => {
 test.for(TRACED_SEEDS)(
   'seed %i gives the same trace twice, and the same hash without a trace',
   async (seed) => {
-    const { words, hash } = await runWithTrace(seed)
-    expect(words.length).toBeGreaterThan(300)
-    expect((await runWithTrace(seed)).words).toEqual(words)
+    const { lines, hash } = await runWithTrace(seed)
+    expect(lines.length).toBeGreaterThan(300)
+    expect((await runWithTrace(seed)).lines).toEqual(lines)
     expect(hash).toBe(await hashOf(seed))
   },
 )

@@ -19,11 +19,12 @@ import { Rng } from '../../../workbench/sim/kernel/rng.ts'
 import { SimWorld } from '../../../workbench/sim/kernel/world.ts'
 import { DurableEntryIndex } from '../../../workbench/sim/server/durable-entries.ts'
 
+const RECORD_TYPE = 1
 const C0 = asChainId('c0')
 const entry = (seq: number, epoch = 1): Entry => emptyEntry(asEpoch(epoch), asSeq(seq))
 const filled = (count: number, byte: number) => new Uint8Array(count).fill(byte)
 
-function machine(seed: number, segmentBytes = 1024) {
+function machine(seed: number, { segmentBytes = 1024 } = {}) {
   const world = new SimWorld({ rng: new Rng(seed) })
   const process = world.addProcess('n1')
   const disk = new SimDisk(process)
@@ -104,44 +105,60 @@ describe('a simulated file system', () => {
   })
 })
 
+type OpenedLog = ReturnType<ReturnType<typeof machine>['startLog']>
+
+/** Crashes a log ten times, and checks it after each restart. Returns how often its tail was torn. */
+async function crashWhileAppending(seed: number, fsync: 'sync' | 'interval' | 'never'): Promise<number> {
+  let tornCount = 0
+  const { world, process, startLog } = machine(seed)
+  const rng = world.rng.fork('test')
+  const appended: Uint8Array[] = []
+  let synced = 0
+  let oldestNeeded = 1
+
+  const expectRecovered = ({ wal, records }: OpenedLog) => {
+    expect(wal.lastPosition).toBeGreaterThanOrEqual(synced)
+    expect(records[0]?.position ?? wal.lastPosition + 1).toBeLessThanOrEqual(oldestNeeded)
+    for (const { position, payload } of records) expect(payload).toEqual(appended[position - 1])
+  }
+  const appendAndMaybeTrim = (wal: OpenedLog['wal']) => {
+    const payload = filled(rng.below(700), rng.between(1, 255))
+    appended.push(payload)
+    wal.append(RECORD_TYPE, payload)
+    if (fsync === 'never' && rng.chance(0.2)) {
+      const position = wal.lastPosition
+      void wal.flush().then(() => {
+        synced = position
+      })
+    }
+    if (rng.chance(0.1)) {
+      oldestNeeded = Math.max(oldestNeeded, synced)
+      process.run(() => wal.dropBefore(oldestNeeded))
+    }
+  }
+
+  for (let crashes = 0; crashes < 10; crashes++) {
+    const { wal, records } = startLog({ fsync, intervalMs: 2 })
+    if (wal.tornTail !== null) tornCount++
+    expectRecovered({ wal, records })
+    appended.length = wal.lastPosition
+    for (let count = rng.below(20); count > 0; count--) {
+      appendAndMaybeTrim(wal)
+      await world.seconds(rng.fraction() / 500)
+    }
+    if (fsync !== 'never') synced = fsync === 'sync' ? wal.durablePosition : wal.syncedPosition
+    process.crash()
+  }
+  expect(world.bugs).toEqual([])
+  return tornCount
+}
+
 describe('the real log on a simulated disk', () => {
   test.each(['sync', 'interval', 'never'] as const)(
     'keeps every synced record through crashes at any moment: %s',
     async (fsync) => {
       let tornCount = 0
-      for (let seed = 0; seed < 20; seed++) {
-        const { world, process, startLog } = machine(seed)
-        const rng = world.rng.fork('test')
-        const appended: Uint8Array[] = []
-        let [synced, oldestNeeded] = [0, 1]
-        for (let crashes = 0; crashes < 10; crashes++) {
-          const { wal, records } = startLog({ fsync, intervalMs: 2 })
-          if (wal.tornTail !== null) tornCount++
-          expect(wal.lastPosition).toBeGreaterThanOrEqual(synced)
-          expect(records[0]?.position ?? wal.lastPosition + 1).toBeLessThanOrEqual(oldestNeeded)
-          for (const { position, payload } of records) expect(payload).toEqual(appended[position - 1])
-          appended.length = wal.lastPosition
-          for (let count = rng.below(20); count > 0; count--) {
-            const payload = filled(rng.below(700), rng.between(1, 255))
-            appended.push(payload)
-            wal.append(1, payload)
-            if (fsync === 'never' && rng.chance(0.2)) {
-              const position = wal.lastPosition
-              void wal.flush().then(() => {
-                synced = position
-              })
-            }
-            if (rng.chance(0.1)) {
-              oldestNeeded = Math.max(oldestNeeded, synced)
-              process.run(() => wal.dropBefore(oldestNeeded))
-            }
-            await world.seconds(rng.fraction() / 500)
-          }
-          if (fsync !== 'never') synced = fsync === 'sync' ? wal.durablePosition : wal.syncedPosition
-          process.crash()
-        }
-        expect(world.bugs).toEqual([])
-      }
+      for (let seed = 0; seed < 20; seed++) tornCount += await crashWhileAppending(seed, fsync)
       expect(tornCount).toBeGreaterThan(0)
     },
   )
@@ -151,7 +168,7 @@ describe('the real log on a simulated disk', () => {
       const { world, process, directory, startLog } = machine(seed)
       const { wal } = startLog()
       for (let i = 0; i < 8; i++) {
-        wal.append(1, filled(200, i))
+        wal.append(RECORD_TYPE, filled(200, i))
         await world.seconds(0.5)
       }
       process.crash()
@@ -166,7 +183,7 @@ describe('the real log on a simulated disk', () => {
     const { wal } = startLog({ onFailure: ({ message }) => failures.push(message) })
     disk.full = true
     for (let i = 0; i < 2; i++) {
-      wal.append(1, filled(1, 1))
+      wal.append(RECORD_TYPE, filled(1, 1))
       await world.seconds(1)
     }
     expect(failures).toEqual([expect.stringContaining('ENOSPC')])
@@ -181,7 +198,7 @@ describe('the real log on a simulated disk', () => {
         throw error
       },
     })
-    wal.append(1, filled(1, 1))
+    wal.append(RECORD_TYPE, filled(1, 1))
     await world.seconds(1)
     expect(world.bugs).toEqual([{ process: 'n1', error }])
     expect(wal.failure).toBeNull()
@@ -191,13 +208,15 @@ describe('the real log on a simulated disk', () => {
 // `holds` returns 'entry' for an entry in the synced log, 'state' if a snapshot covers it, and otherwise
 // null.
 test('the index of durable entries counts only what is synced, whatever the log reports', async () => {
-  const { world, process, directory, startLog } = machine(1, 100)
+  const { world, process, directory, startLog } = machine(1, { segmentBytes: 100 })
   const { wal } = startLog({ fsync: 'never' })
-  const [writer, index] = [createChainRecordWriter(wal), new DurableEntryIndex(directory)]
+  const writer = createChainRecordWriter(wal)
+  const index = new DurableEntryIndex(directory)
   const sync = async () => {
     wal.syncSoon()
     await world.seconds(1)
   }
+
   writer.append(C0, { type: 'entries', entries: EntryBatch.of([1, 2, 3].map((seq) => entry(seq))) })
   await world.seconds(1)
   expect(wal.durablePosition).toBe(1)
@@ -205,16 +224,19 @@ test('the index of durable entries counts only what is synced, whatever the log 
   await sync()
   expect(index.holds(C0, entry(3))).toBe('entry')
   expect(index.holds(C0, entry(3, 2))).toBeNull()
+
   writer.append(C0, { type: 'truncate', to: entry(1) })
   writer.append(C0, { type: 'entries', entries: EntryBatch.of([entry(2, 2)]) })
   await sync()
   const held = [entry(1), entry(2), entry(2, 2), entry(3)].map((one) => index.holds(C0, one))
   expect(held).toEqual(['entry', null, 'entry', null])
+
   writer.append(C0, { type: 'member', epoch: asEpoch(2) })
   await sync()
   process.run(() => wal.dropBefore(wal.lastPosition))
   await world.seconds(1)
   expect(index.holds(C0, entry(1)), 'a deleted segment holds nothing').toBeNull()
+
   writer.append(C0, { type: 'reset', to: entry(9) })
   await sync()
   expect(index.holds(C0, entry(2, 2))).toBe('state')
@@ -229,6 +251,7 @@ test('a configuration that a killed server left in the page cache is synced at t
   const savedState = openSavedClusterState(start())
   process.run(() => savedState.learn(config))
   await world.seconds(1)
+
   const newer = { ...config, epoch: asEpoch(config.epoch + 1) }
   disk.hang()
   process.run(() => savedState.learn(newer))

@@ -28,14 +28,14 @@ const OPTIONS: Omit<FaultGeneratorOptions, 'seed'> = {
   clientsCache: true,
   sessionTimeoutMs: 2_000,
 }
-const draw = (seed: number, options: Partial<FaultGeneratorOptions> = {}) =>
+const drawPlan = (seed: number, options: Partial<FaultGeneratorOptions> = {}) =>
   generateFaultPlan(new Rng(seed).fork('faults'), { ...OPTIONS, seed, ...options })
-const plans = Array.from({ length: 300 }, (_, seed) => draw(seed))
+const plans = Array.from({ length: 300 }, (_, seed) => drawPlan(seed))
 
 describe('the fault plan of a seed', () => {
   test('is the same each time', () => {
-    for (const seed of [0, 1, 77, 2 ** 32 - 1]) expect(draw(seed)).toEqual(draw(seed))
-    expect(draw(1)).not.toEqual(draw(2))
+    for (const seed of [0, 1, 77, 2 ** 32 - 1]) expect(drawPlan(seed)).toEqual(drawPlan(seed))
+    expect(drawPlan(1)).not.toEqual(drawPlan(2))
   })
 
   test('leaves out about half of the kinds of fault, and each kind sometimes', () => {
@@ -43,9 +43,9 @@ describe('the fault plan of a seed', () => {
       const enabledCount = plans.filter(({ kinds }) => kinds.includes(kind)).length
       // Faults that destroy the coordinators' data must be enabled in fewer runs than other faults, because
       // such runs have to skip some checks of that data.
-      const [least, most] = COORDINATOR_DATA_LOSS_FAULT_KINDS.includes(kind) ? [5, 40] : [90, 210]
-      expect(enabledCount).toBeGreaterThan(least)
-      expect(enabledCount).toBeLessThan(most)
+      const [countMin, countMax] = COORDINATOR_DATA_LOSS_FAULT_KINDS.includes(kind) ? [5, 40] : [90, 210]
+      expect(enabledCount).toBeGreaterThan(countMin)
+      expect(enabledCount).toBeLessThan(countMax)
       expect(plans.some(({ actions }) => actions.some((action) => action.kind === kind))).toBe(true)
     }
     expect(plans.some(({ actions }) => actions.length === 0)).toBe(true)
@@ -56,10 +56,14 @@ describe('the fault plan of a seed', () => {
       expect(kinds.filter((kind) => UNTOLERATED_FAULT_KINDS.includes(kind))).toEqual([])
       expect(actions.filter(({ kind }) => UNTOLERATED_FAULT_KINDS.includes(kind))).toEqual([])
     }
-    const beyond = draw(5, { kinds: ['drift-beyond'], everyKind: true })
+    const beyond = drawPlan(5, { kinds: ['drift-beyond'], everyKind: true })
     expect(beyond.actions.length).toBeGreaterThan(0)
     expect(guaranteesUnderFaultPlan(beyond)).toEqual({ leasesHold: false, writesStay: true, treeStays: true })
-    expect(guaranteesUnderFaultPlan(draw(5))).toEqual({ leasesHold: true, writesStay: true, treeStays: true })
+    expect(guaranteesUnderFaultPlan(drawPlan(5))).toEqual({
+      leasesHold: true,
+      writesStay: true,
+      treeStays: true,
+    })
   })
 
   test('no clock runs faster than another by more than the bound', () => {
@@ -81,8 +85,8 @@ describe('the fault plan of a seed', () => {
   })
 
   test('to leave one kind out changes nothing about the others', () => {
-    const all = draw(9, { everyKind: true, kinds: ['partition', 'slow-disk'] })
-    const one = draw(9, { everyKind: true, kinds: ['slow-disk'] })
+    const all = drawPlan(9, { everyKind: true, kinds: ['partition', 'slow-disk'] })
+    const one = drawPlan(9, { everyKind: true, kinds: ['slow-disk'] })
     expect(one.actions).toEqual(all.actions.filter(({ kind }) => kind === 'slow-disk'))
   })
 })
@@ -150,7 +154,7 @@ describe('a plan as text', () => {
     expect(describeScheduledFault(action)).toBe('crash targets=head of c0 downMs=80')
   })
 
-  const validJson = planToJson(draw(3, { kinds: ['crash'], everyKind: true }))
+  const validJson = planToJson(drawPlan(3, { kinds: ['crash'], everyKind: true }))
   test.each([
     ['{', /plan: not JSON/],
     ['[]', /plan: \[\] is not an object/],
@@ -177,7 +181,7 @@ describe('a plan as text', () => {
 describe('shrinking', () => {
   const largePlan = (): FaultPlan => {
     const plan = plans.find(({ actions }) => actions.length > 30)
-    if (plan === undefined) throw new Error('no seed draws much')
+    if (plan === undefined) throw new Error('no plan has more than 30 actions')
     return plan
   }
 
@@ -203,12 +207,12 @@ describe('shrinking', () => {
 
   test('keeps a plan that is minimal already, and stops at its limit of runs', async () => {
     const plan = largePlan()
-    const same = async (one: FaultPlan) =>
+    const failsOnlyUnchanged = async (one: FaultPlan) =>
       one.actions.length === plan.actions.length &&
       one.durationMs === plan.durationMs &&
       one.clients === plan.clients
-    expect((await shrinkFaultPlan(plan, same)).plan).toBe(plan)
-    const { runs, smallest } = await shrinkFaultPlan(plan, same, { runsMax: 5 })
+    expect((await shrinkFaultPlan(plan, failsOnlyUnchanged)).plan).toBe(plan)
+    const { runs, smallest } = await shrinkFaultPlan(plan, failsOnlyUnchanged, { runsMax: 5 })
     expect({ runs, smallest }).toEqual({ runs: 5, smallest: false })
   })
 })

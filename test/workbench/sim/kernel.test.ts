@@ -13,7 +13,7 @@ const MODEL = {
   dialTimeoutUs: 1_000,
 } as const
 
-function world(iterationUs?: number) {
+function world({ iterationUs }: { iterationUs?: number } = {}) {
   const scheduler = new VirtualTimeScheduler()
   const rng = new Rng(1)
   const bugs: unknown[] = []
@@ -24,18 +24,13 @@ function world(iterationUs?: number) {
     ...(iterationUs === undefined ? {} : { iterationUs }),
   }
   const network = new Network(scheduler, rng.fork('network'), MODEL)
-  const processes: SimProcess[] = []
-  const make = (name: string) => {
-    const made = new SimProcess(kernel, name, rng.fork(name))
-    processes.push(made)
-    return made
-  }
-  return { scheduler, kernel, network, bugs, make }
+  const addProcess = (name: string) => new SimProcess(kernel, name, rng.fork(name))
+  return { scheduler, kernel, network, bugs, addProcess }
 }
 
 /** Creates a node that records each message as `sender:payload`, and each broken link with its reason. */
-function node(sim: ReturnType<typeof world>, name: string) {
-  const process = sim.make(name)
+function startNode(sim: ReturnType<typeof world>, name: string) {
+  const process = sim.addProcess(name)
   const heard: string[] = []
   let transport: SimTransport | null = null
   const boot = () =>
@@ -86,8 +81,8 @@ describe('time', () => {
   })
 
   test('a clock that runs fast fires its timers early, in true time', async () => {
-    const { scheduler, make } = world()
-    const fast = make('fast')
+    const { scheduler, addProcess } = world()
+    const fast = addProcess('fast')
     let firedUs = 0
     fast.start(() => {
       fast.setClockRate(1.25)
@@ -103,8 +98,8 @@ describe('time', () => {
 
 describe('iterations', () => {
   test('an iteration gathers what arrives at about the same moment', async () => {
-    const { scheduler, make } = world(20)
-    const subject = make('it')
+    const { scheduler, addProcess } = world({ iterationUs: 20 })
+    const subject = addProcess('it')
     const seen: string[] = []
     const end = () => seen.push(`end at ${scheduler.nowUs}`)
     subject.start(() => {})
@@ -120,8 +115,8 @@ describe('iterations', () => {
   })
 
   test('without batching, each event is an iteration of its own, and schedules no further event', async () => {
-    const { scheduler, make } = world(0)
-    const subject = make('it')
+    const { scheduler, addProcess } = world({ iterationUs: 0 })
+    const subject = addProcess('it')
     const seen: string[] = []
     const second = () => seen.push('second end')
     const first = () => {
@@ -144,8 +139,8 @@ describe('iterations', () => {
   })
 
   test('no iteration outlives its process, and none goes on for ever', async () => {
-    const { scheduler, make, bugs } = world(0)
-    const subject = make('it')
+    const { scheduler, addProcess, bugs } = world({ iterationUs: 0 })
+    const subject = addProcess('it')
     const seen: string[] = []
     subject.start(() => {
       subject.atIterationEnd(() => subject.crash())
@@ -153,8 +148,9 @@ describe('iterations', () => {
     })
     expect(subject.alive).toBe(false)
     expect(seen).toEqual([])
-    const again = () => subject.atIterationEnd(again)
-    subject.start(again)
+
+    const repeatForever = () => subject.atIterationEnd(repeatForever)
+    subject.start(repeatForever)
     await scheduler.runUntil(1_000)
     expect(bugs.map(String)).toEqual(['Error: it: 20000 iterations, and no end to them'])
   })
@@ -162,8 +158,8 @@ describe('iterations', () => {
 
 describe('processes', () => {
   test('a crash ends what the incarnation had planned', async () => {
-    const { scheduler, make } = world()
-    const subject = make('it')
+    const { scheduler, addProcess } = world()
+    const subject = addProcess('it')
     const seen: string[] = []
     subject.start(() => subject.timers.every(1, () => seen.push('tick')))
     scheduler.at(3_500, () => subject.crash())
@@ -175,8 +171,8 @@ describe('processes', () => {
 
   test('a pause holds everything back while the clock runs on', async () => {
     const sim = world()
-    const a = node(sim, 'a')
-    const b = node(sim, 'b')
+    const a = startNode(sim, 'a')
+    const b = startNode(sim, 'b')
     sim.scheduler.at(1_000, () => b.process.pause())
     sim.scheduler.at(2_000, () => a.send('b', 'hello'))
     sim.scheduler.at(50_000, () => b.process.resume())
@@ -189,8 +185,8 @@ describe('processes', () => {
 
   test('a slow process spends time on each event', async () => {
     const sim = world()
-    const a = node(sim, 'a')
-    const b = node(sim, 'b')
+    const a = startNode(sim, 'a')
+    const b = startNode(sim, 'b')
     b.process.slowDown(10_000)
     for (let i = 0; i < 5; i++) a.send('b', i)
     await sim.scheduler.runUntil(35_000)
@@ -201,8 +197,8 @@ describe('processes', () => {
   })
 
   test('an exception ends the process, and is reported', async () => {
-    const { scheduler, make, bugs } = world()
-    const subject = make('it')
+    const { scheduler, addProcess, bugs } = world()
+    const subject = addProcess('it')
     subject.start(() =>
       subject.timers.after(1, () => {
         throw new Error('broken')
@@ -217,8 +213,8 @@ describe('processes', () => {
 describe('links', () => {
   test('carry everything in order', async () => {
     const sim = world()
-    const a = node(sim, 'a')
-    const b = node(sim, 'b')
+    const a = startNode(sim, 'a')
+    const b = startNode(sim, 'b')
     for (let i = 0; i < 100; i++) sim.scheduler.at(i * 10, () => a.send('b', i))
     await sim.scheduler.runUntil(10_000)
     expect(b.heard).toEqual(Array.from({ length: 100 }, (_, i) => `a:${i}`))
@@ -226,8 +222,8 @@ describe('links', () => {
 
   test('a short cut delays messages, but loses none', async () => {
     const sim = world()
-    const a = node(sim, 'a')
-    const b = node(sim, 'b')
+    const a = startNode(sim, 'a')
+    const b = startNode(sim, 'b')
     a.send('b', 0)
     sim.scheduler.at(1_000, () => sim.network.cut('a', 'b'))
     for (let i = 1; i < 10; i++) sim.scheduler.at(800 + i * 100, () => a.send('b', i))
@@ -240,8 +236,8 @@ describe('links', () => {
 
   test('a cut that lasts breaks the link: both ends hear of it, what was sent is lost', async () => {
     const sim = world()
-    const a = node(sim, 'a')
-    const b = node(sim, 'b')
+    const a = startNode(sim, 'a')
+    const b = startNode(sim, 'b')
     a.send('b', 'before')
     sim.scheduler.at(1_000, () => sim.network.cut('a', 'b'))
     sim.scheduler.at(2_000, () => a.send('b', 'lost'))
@@ -254,8 +250,8 @@ describe('links', () => {
 
   test('a crash is heard as a break; the next incarnation hears nothing of what was sent to the last', async () => {
     const sim = world()
-    const a = node(sim, 'a')
-    const b = node(sim, 'b')
+    const a = startNode(sim, 'a')
+    const b = startNode(sim, 'b')
     a.send('b', 1)
     sim.scheduler.at(1_000, () => {
       a.send('b', 2)
@@ -270,8 +266,8 @@ describe('links', () => {
 
   test('a crash behind a cut is heard once the cut heals', async () => {
     const sim = world()
-    const a = node(sim, 'a')
-    const b = node(sim, 'b')
+    const a = startNode(sim, 'a')
+    const b = startNode(sim, 'b')
     a.send('b', 1)
     sim.scheduler.at(1_000, () => sim.network.cut('b', 'a'))
     sim.scheduler.at(2_000, () => {
@@ -287,10 +283,10 @@ describe('links', () => {
 
   test('an answer to one incarnation of a client does not reach the next', async () => {
     const sim = world()
-    const client = sim.make('client')
-    const server = sim.make('server')
+    const client = sim.addProcess('client')
+    const server = sim.addProcess('server')
     const heard: unknown[] = []
-    const askers: string[] = []
+    const senders: string[] = []
     let transport: SimTransport | null = null
     server.start(() => {
       transport = new SimTransport({
@@ -298,9 +294,10 @@ describe('links', () => {
         process: server,
         listener: 'peer',
         listens: true,
-        events: { onPayload: (from) => askers.push(from), onDown: () => {} },
+        events: { onPayload: (from) => senders.push(from), onDown: () => {} },
       })
     })
+    const answer = (to: string, payload: string) => transport?.send(to, payload, true)
     const startClient = () =>
       client.start(() =>
         new SimTransport({
@@ -311,29 +308,30 @@ describe('links', () => {
           events: { onPayload: (_, payload) => heard.push(payload), onDown: () => {} },
         }).send('server', 'call 1'),
       )
+
     startClient()
     await sim.scheduler.runUntil(5_000)
     client.crash()
     startClient()
     await sim.scheduler.runUntil(10_000)
-    const [first = '', second = ''] = askers
+
+    const [first = '', second = ''] = senders
     expect(first).not.toBe(second)
-    ;(transport as SimTransport | null)?.send(first, 'late', true)
-    ;(transport as SimTransport | null)?.send(second, 'answer', true)
+    answer(first, 'late')
+    answer(second, 'answer')
     await sim.scheduler.runUntil(20_000)
     expect(heard).toEqual(['answer'])
   })
 
   test('a dial is refused if nobody listens, and gets no answer across a cut', async () => {
     const sim = world()
-    const a = node(sim, 'a')
-    sim.make('down')
-    a.send('down', 1)
+    const a = startNode(sim, 'a')
+    sim.addProcess('stopped')
+    a.send('stopped', 1)
     sim.network.cut('a', 'far')
     a.send('far', 1)
     await sim.scheduler.runUntil(10_000)
-    // Each line is `<peer> down: <reason>`, and the first peer is named "down".
-    expect(a.heard).toEqual(['down down: refused', 'far down: no answer'])
+    expect(a.heard).toEqual(['stopped down: refused', 'far down: no answer'])
   })
 })
 

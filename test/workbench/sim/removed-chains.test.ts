@@ -4,52 +4,55 @@ import { createFaultInjectorClusterAccess } from '../../../workbench/sim/cluster
 import { checkKvClientHistory, stopClientsAndRunFinalChecks } from '../../../workbench/sim/finish.ts'
 import { Rng } from '../../../workbench/sim/kernel/rng.ts'
 
-async function begin() {
+async function startCluster() {
   const cluster = new SimCluster({
     rng: new Rng(1),
     shape: { chains: 2, clients: 2, thinkMs: [100, 400] },
     slotsStay: false,
   })
   await cluster.begin()
-  const untilChains = async (names: string) =>
-    expect(await cluster.until(() => cluster.chains.join() === names && cluster.slotsRest)).toBe(true)
-  const examine = async () => {
+  const untilChains = async (...names: string[]) =>
+    expect(await cluster.until(() => cluster.chains.join() === names.join() && cluster.slotsRest)).toBe(true)
+  const finishAndCheck = async () => {
     await stopClientsAndRunFinalChecks(cluster)
     checkKvClientHistory(cluster)
     expect(cluster.failure).toBeNull()
   }
-  return { cluster, untilChains, examine }
+  return { cluster, untilChains, finishAndCheck }
 }
 
 test('a removed chain leaves no store, also at a server that was away, and its name is not used again', async () => {
-  const { cluster, untilChains, examine } = await begin()
+  const { cluster, untilChains, finishAndCheck } = await startCluster()
   await cluster.seconds(1)
   cluster.server('n3').crash()
   cluster.operator.scaleChains(1)
   await untilChains('c0')
   expect(cluster.server('n3').stores.size).toBe(2)
+
   cluster.start('n3')
   await cluster.until(() => cluster.isWhole)
   cluster.server('n3').crash() // its log still has records of c1
   cluster.start('n3')
   expect(cluster.servers.map(({ stores }) => [...stores.keys()].join())).toEqual(['c0', 'c0', 'c0'])
+
   cluster.operator.scaleChains(2)
-  await untilChains('c0,c2')
-  await examine()
+  await untilChains('c0', 'c2')
+  await finishAndCheck()
 })
 
 test('a recovery finds the chains that were removed and added since the coordinators were copied', async () => {
-  const { cluster, untilChains, examine } = await begin()
-  const putBack = createFaultInjectorClusterAccess(cluster).copyCoordinators('disks')
+  const { cluster, untilChains, finishAndCheck } = await startCluster()
+  const restoreCoordinators = createFaultInjectorClusterAccess(cluster).copyCoordinators('disks')
   cluster.operator.scaleChains(1)
   await untilChains('c0')
   cluster.operator.scaleChains(2)
-  await untilChains('c0,c2')
+  await untilChains('c0', 'c2')
   await cluster.seconds(1)
+
   cluster.process('coordinator-1')?.crash()
-  putBack()
+  restoreCoordinators()
   cluster.start('coordinator-1')
   expect(cluster.chains).toEqual(['c0', 'c1'])
-  await untilChains('c0,c2')
-  await examine()
+  await untilChains('c0', 'c2')
+  await finishAndCheck()
 })

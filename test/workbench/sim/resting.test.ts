@@ -9,7 +9,7 @@ import { replicaIn } from '../../support/protocols.ts'
 const [chain, key] = [asChainId('c0'), asKey('k')]
 
 /** Starts a cluster without clients. `rests` lets idle servers tick less often. */
-async function idleHead(rests: boolean) {
+async function idleHead({ rests }: { rests: boolean }) {
   const cluster = new SimCluster({ rng: new Rng(1), shape: { rests, clients: 0, znodeClients: 0 } })
   expect(await cluster.begin()).toBe(true)
   await cluster.seconds(2)
@@ -18,8 +18,8 @@ async function idleHead(rests: boolean) {
 }
 
 test('an idle chain sends fewer heartbeats, and keeps its links', async () => {
-  const heartbeats = async (rests: boolean) => {
-    const { cluster, replica } = await idleHead(rests)
+  const countHeartbeats = async ({ rests }: { rests: boolean }) => {
+    const { cluster, replica } = await idleHead({ rests })
     const link = replica.downstream
     const times = new Set<unknown>()
     for (let i = 0; i < 200; i++) {
@@ -29,11 +29,13 @@ test('an idle chain sends fewer heartbeats, and keeps its links', async () => {
     expect(replica.downstream).toBe(link)
     return times.size
   }
-  expect(await heartbeats(true)).toBeLessThan(0.75 * (await heartbeats(false)))
+  expect(await countHeartbeats({ rests: true })).toBeLessThan(
+    0.75 * (await countHeartbeats({ rests: false })),
+  )
 })
 
 test('keys of an idle chain still expire on time', async () => {
-  const { cluster, server, replica } = await idleHead(true)
+  const { cluster, server, replica } = await idleHead({ rests: true })
   for (const ms of [20, 30, 70, 5000, 5070, 5140]) {
     const expiry = { type: 'span', ms: asMillis(ms) } as const
     const { last } = replica.log

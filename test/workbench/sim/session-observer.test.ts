@@ -1,7 +1,3 @@
-/**
- * The tests use these numbers of ZooKeeper's protocol: an xid numbers a request, -8 is the fixed xid of
- * `setWatches`, -101 is the error NO_NODE, and state 3 means "connected". The session id 7n is arbitrary.
- */
 import { describe, expect, test } from 'vitest'
 import type { CoordinatorSocketEvents, SessionPlatform } from '../../../client/coordinator/platform.ts'
 import type { ZkRequest, ZkResponse } from '../../../protocol/zookeeper/ops.ts'
@@ -18,6 +14,11 @@ import {
   SessionGuaranteeObserver,
 } from '../../../workbench/sim/observer/session-observer.ts'
 
+/** An xid numbers a request. ZooKeeper reserves this one for `setWatches`. */
+const SET_WATCHES_XID = -8
+const NO_NODE = -101
+const STATE_CONNECTED = 3
+const SESSION_ID = 7n
 const PASSWORD = new Uint8Array(16)
 const stat = (mzxid: number) => ({
   czxid: 1,
@@ -66,7 +67,13 @@ class Conversation {
     }
   }
 
-  connect(session = 7n, lastZxidSeen = 0): this {
+  connect({
+    session = SESSION_ID,
+    lastZxidSeen = 0,
+  }: {
+    session?: bigint
+    lastZxidSeen?: number
+  } = {}): this {
     this.#link = this.#platform.dial(
       { host: 'coordinator-1', port: 1 },
       { onConnect: () => {}, onData: () => {}, onClose: () => {} },
@@ -79,28 +86,28 @@ class Conversation {
     return this
   }
 
-  asks(xid: number, request: ZkRequest): this {
+  send(xid: number, request: ZkRequest): this {
     this.#link?.write(encodeRequest(xid, request))
     return this
   }
 
-  answers(xid: number, zxid: number, response: ZkResponse | null, err = 0): this {
+  answer(xid: number, { zxid }: { zxid: number }, response: ZkResponse | null, err = 0): this {
     this.#member?.onData(encodeReply({ xid, zxid, err }, response))
     return this
   }
 
   event(type: number, path: string): this {
-    this.#member?.onData(encodeWatchNotification({ type, state: 3, path }))
+    this.#member?.onData(encodeWatchNotification({ type, state: STATE_CONNECTED, path }))
     return this
   }
 
-  /** Sends the client's read request. `read` sends the coordinator's reply to it. */
-  reads(xid: number, path: string, watch = false): this {
-    return this.asks(xid, { type: 'getData', path, watch })
+  sendRead(xid: number, path: string, { watch = false } = {}): this {
+    return this.send(xid, { type: 'getData', path, watch })
   }
+
   /** `mzxid` belongs to the znode that was read, `zxid` to the state in which it was read. */
-  read(xid: number, zxid: number, mzxid = 1): this {
-    return this.answers(xid, zxid, { type: 'getData', data: null, stat: stat(mzxid) })
+  answerRead(xid: number, { zxid, mzxid = 1 }: { zxid: number; mzxid?: number }): this {
+    return this.answer(xid, { zxid }, { type: 'getData', data: null, stat: stat(mzxid) })
   }
 }
 
@@ -108,115 +115,157 @@ describe('the session observer', () => {
   test('accepts an ordinary story, over two connections', () => {
     const story = new Conversation().connect()
     story.changes['data /a'] = [5, 9]
-    story.reads(1, '/a', true).reads(2, '/b').read(1, 4).read(2, 4)
-    story.event(WATCH_EVENT_TYPES.dataChanged, '/a').reads(3, '/a', true).read(3, 6, 5)
-    story.connect(7n, 6)
-    story.asks(-8, { type: 'setWatches', relativeZxid: 6, data: ['/a'], exist: [], child: [] })
-    story.event(WATCH_EVENT_TYPES.dataChanged, '/a').answers(-8, 9, null)
-    story.reads(1, '/b').read(1, 9)
+    story
+      .sendRead(1, '/a', { watch: true })
+      .sendRead(2, '/b')
+      .answerRead(1, { zxid: 4 })
+      .answerRead(2, { zxid: 4 })
+    story
+      .event(WATCH_EVENT_TYPES.dataChanged, '/a')
+      .sendRead(3, '/a', { watch: true })
+      .answerRead(3, { zxid: 6, mzxid: 5 })
+    story.connect({ lastZxidSeen: 6 })
+    story.send(SET_WATCHES_XID, { type: 'setWatches', relativeZxid: 6, data: ['/a'], exist: [], child: [] })
+    story.event(WATCH_EVENT_TYPES.dataChanged, '/a').answer(SET_WATCHES_XID, { zxid: 9 }, null)
+    story.sendRead(1, '/b').answerRead(1, { zxid: 9 })
     expect(story.observer.zxid).toBe(9)
   })
 
   test('requires no event for a znode that was created and deleted while the client was disconnected', () => {
     const story = new Conversation().connect()
     story.changes['data /a'] = [5, 6]
-    story.asks(1, { type: 'exists', path: '/a', watch: true }).answers(1, 4, null, -101)
-    story.connect(7n, 4)
-    story.asks(-8, { type: 'setWatches', relativeZxid: 4, data: [], exist: ['/a'], child: [] })
-    story.answers(-8, 6, null).reads(2, '/b').read(2, 6)
+    story.send(1, { type: 'exists', path: '/a', watch: true }).answer(1, { zxid: 4 }, null, NO_NODE)
+    story.connect({ lastZxidSeen: 4 })
+    story.send(SET_WATCHES_XID, { type: 'setWatches', relativeZxid: 4, data: [], exist: ['/a'], child: [] })
+    story.answer(SET_WATCHES_XID, { zxid: 6 }, null).sendRead(2, '/b').answerRead(2, { zxid: 6 })
     story.changes['data /a'] = [5, 6, 8]
-    story.reads(3, '/b')
-    expect(() => story.read(3, 8)).toThrow(/WatchBeforeRead/)
+    story.sendRead(3, '/b')
+    expect(() => story.answerRead(3, { zxid: 8 })).toThrow(/WatchBeforeRead/)
   })
 
   test('ZxidMonotone: catches a sync whose answer is older than the commit at its call', () => {
     const sync = { type: 'sync', path: '/' } as const
     const story = new Conversation().connect()
     story.committed = 7
-    story.asks(1, sync)
+    story.send(1, sync)
     story.committed = 9
-    story.answers(1, 7, sync)
-    story.asks(2, sync)
-    expect(() => story.answers(2, 8, sync)).toThrow(/ZxidMonotone.*sync is answered at 8, and 9 was/)
+    story.answer(1, { zxid: 7 }, sync)
+    story.send(2, sync)
+    expect(() => story.answer(2, { zxid: 8 }, sync)).toThrow(/ZxidMonotone.*sync is answered at 8, and 9 was/)
   })
 
   test('ZxidMonotone: catches a later reply with an earlier state', () => {
-    const story = new Conversation().connect().reads(1, '/a').reads(2, '/a').read(1, 5)
-    expect(() => story.read(2, 4)).toThrow(/ZxidMonotone.*shell.*has seen 5.*answered at 4/)
+    const story = new Conversation().connect().sendRead(1, '/a').sendRead(2, '/a').answerRead(1, { zxid: 5 })
+    expect(() => story.answerRead(2, { zxid: 4 })).toThrow(/ZxidMonotone.*shell.*has seen 5.*answered at 4/)
   })
 
   test('ZxidMonotone: catches an earlier state from a lagging member after a reconnect', () => {
-    const story = new Conversation().connect().reads(1, '/a').read(1, 5).connect(7n, 5).reads(1, '/a')
-    expect(() => story.read(1, 3)).toThrow(/ZxidMonotone/)
+    const story = new Conversation()
+      .connect()
+      .sendRead(1, '/a')
+      .answerRead(1, { zxid: 5 })
+      .connect({ lastZxidSeen: 5 })
+      .sendRead(1, '/a')
+    expect(() => story.answerRead(1, { zxid: 3 })).toThrow(/ZxidMonotone/)
   })
 
   test('ZxidMonotone: catches a client that does not report the zxid that it has seen', () => {
-    const story = new Conversation().connect().reads(1, '/a').read(1, 5)
-    expect(() => story.connect(7n, 4)).toThrow(/ZxidMonotone.*offers zxid 4.*seen 5/)
+    const story = new Conversation().connect().sendRead(1, '/a').answerRead(1, { zxid: 5 })
+    expect(() => story.connect({ lastZxidSeen: 4 })).toThrow(/ZxidMonotone.*offers zxid 4.*seen 5/)
   })
 
   test('ZxidMonotone: catches a znode that goes back, or shows a future state', () => {
-    const story = new Conversation().connect().reads(1, '/a').reads(2, '/a').read(1, 5, 5)
-    expect(() => story.read(2, 6, 4)).toThrow(/ZxidMonotone.*\/a at 6 shows its change 4 after 5/)
-    const future = new Conversation().connect().reads(1, '/a')
-    expect(() => future.read(1, 5, 6)).toThrow(/ZxidMonotone.*\/a at 5 shows its change 6/)
+    const story = new Conversation()
+      .connect()
+      .sendRead(1, '/a')
+      .sendRead(2, '/a')
+      .answerRead(1, { zxid: 5, mzxid: 5 })
+    expect(() => story.answerRead(2, { zxid: 6, mzxid: 4 })).toThrow(
+      /ZxidMonotone.*\/a at 6 shows its change 4 after 5/,
+    )
+    const future = new Conversation().connect().sendRead(1, '/a')
+    expect(() => future.answerRead(1, { zxid: 5, mzxid: 6 })).toThrow(
+      /ZxidMonotone.*\/a at 5 shows its change 6/,
+    )
   })
 
   test('a new session knows nothing of the old one', () => {
-    const story = new Conversation().connect().reads(1, '/a').read(1, 5).connect(8n)
-    expect(() => story.reads(1, '/a').read(1, 3)).not.toThrow()
+    const story = new Conversation()
+      .connect()
+      .sendRead(1, '/a')
+      .answerRead(1, { zxid: 5 })
+      .connect({ session: SESSION_ID + 1n })
+    expect(() => story.sendRead(1, '/a').answerRead(1, { zxid: 3 })).not.toThrow()
   })
 
   test('SessionFifo: catches replies that are out of order, or have no request', () => {
-    const story = new Conversation().connect().reads(1, '/a').reads(2, '/b')
-    expect(() => story.read(2, 4)).toThrow(/SessionFifo.*request 2 is answered where 1 is next/)
-    expect(() => new Conversation().connect().read(3, 4)).toThrow(/SessionFifo.*where none is awaited/)
+    const story = new Conversation().connect().sendRead(1, '/a').sendRead(2, '/b')
+    expect(() => story.answerRead(2, { zxid: 4 })).toThrow(
+      /SessionFifo.*request 2 is answered where 1 is next/,
+    )
+    expect(() => new Conversation().connect().answerRead(3, { zxid: 4 })).toThrow(
+      /SessionFifo.*where none is awaited/,
+    )
   })
 
   test('SessionFifo: catches writes that take effect out of order', () => {
     const write = (path: string): ZkRequest => ({ type: 'setData', path, data: null, version: -1 })
-    const story = new Conversation().connect().asks(1, write('/a')).asks(2, write('/b'))
-    story.answers(1, 9, { type: 'setData', stat: stat(9) })
-    expect(() => story.answers(2, 9, { type: 'setData', stat: stat(8) })).toThrow(
+    const story = new Conversation().connect().send(1, write('/a')).send(2, write('/b'))
+    story.answer(1, { zxid: 9 }, { type: 'setData', stat: stat(9) })
+    expect(() => story.answer(2, { zxid: 9 }, { type: 'setData', stat: stat(8) })).toThrow(
       /SessionFifo.*\/b took effect at 8.*at 9/,
     )
   })
 
   test('WatchBeforeRead: catches a reply that shows a watched change before its event', () => {
-    const story = new Conversation().connect().reads(1, '/ready', true).read(1, 4)
+    const story = new Conversation()
+      .connect()
+      .sendRead(1, '/ready', { watch: true })
+      .answerRead(1, { zxid: 4 })
     story.changes['data /ready'] = [6]
-    story.reads(2, '/b').read(2, 5)
-    story.reads(3, '/b')
-    expect(() => story.read(3, 6)).toThrow(
+    story.sendRead(2, '/b').answerRead(2, { zxid: 5 })
+    story.sendRead(3, '/b')
+    expect(() => story.answerRead(3, { zxid: 6 })).toThrow(
       /WatchBeforeRead.*\/ready, watched since 4, changed at 6: no event yet/,
     )
   })
 
   test('WatchBeforeRead: also covers watches of children and of missing znodes', () => {
-    const children = new Conversation().connect().asks(1, { type: 'getChildren', path: '/a', watch: true })
-    children.answers(1, 4, { type: 'getChildren', children: [] })
+    const children = new Conversation().connect().send(1, { type: 'getChildren', path: '/a', watch: true })
+    children.answer(1, { zxid: 4 }, { type: 'getChildren', children: [] })
     children.changes['child /a'] = [5]
-    expect(() => children.reads(2, '/b').read(2, 5)).toThrow(/WatchBeforeRead.*\/a/)
-    const absent = new Conversation().connect().asks(1, { type: 'exists', path: '/a', watch: true })
-    absent.answers(1, 4, null, -101)
+    expect(() => children.sendRead(2, '/b').answerRead(2, { zxid: 5 })).toThrow(/WatchBeforeRead.*\/a/)
+    const absent = new Conversation().connect().send(1, { type: 'exists', path: '/a', watch: true })
+    absent.answer(1, { zxid: 4 }, null, NO_NODE)
     absent.changes['data /a'] = [5]
-    expect(() => absent.reads(2, '/b').read(2, 5)).toThrow(/WatchBeforeRead.*\/a/)
+    expect(() => absent.sendRead(2, '/b').answerRead(2, { zxid: 5 })).toThrow(/WatchBeforeRead.*\/a/)
   })
 
   test('WatchBeforeRead: also covers a change between two connections', () => {
-    const story = new Conversation().connect().reads(1, '/a', true).read(1, 4).connect(7n, 4)
+    const story = new Conversation()
+      .connect()
+      .sendRead(1, '/a', { watch: true })
+      .answerRead(1, { zxid: 4 })
+      .connect({ lastZxidSeen: 4 })
     story.changes['data /a'] = [5]
-    story.asks(-8, { type: 'setWatches', relativeZxid: 4, data: ['/a'], exist: [], child: [] })
-    story.answers(-8, 5, null)
-    expect(() => story.reads(1, '/b').read(1, 5)).toThrow(/WatchBeforeRead.*\/a/)
+    story.send(SET_WATCHES_XID, { type: 'setWatches', relativeZxid: 4, data: ['/a'], exist: [], child: [] })
+    story.answer(SET_WATCHES_XID, { zxid: 5 }, null)
+    expect(() => story.sendRead(1, '/b').answerRead(1, { zxid: 5 })).toThrow(/WatchBeforeRead.*\/a/)
   })
 
   test('a read that failed leaves no watch, and one that its client has dropped is not awaited', () => {
-    const story = new Conversation().connect().reads(1, '/a', true).answers(1, 4, null, -101)
+    const story = new Conversation()
+      .connect()
+      .sendRead(1, '/a', { watch: true })
+      .answer(1, { zxid: 4 }, null, NO_NODE)
     story.changes['data /a'] = [5]
-    expect(() => story.reads(2, '/b').read(2, 5)).not.toThrow()
-    const dropped = new Conversation().connect().reads(1, '/a', true).read(1, 4).connect(7n, 4)
+    expect(() => story.sendRead(2, '/b').answerRead(2, { zxid: 5 })).not.toThrow()
+    const dropped = new Conversation()
+      .connect()
+      .sendRead(1, '/a', { watch: true })
+      .answerRead(1, { zxid: 4 })
+      .connect({ lastZxidSeen: 4 })
     dropped.changes['data /a'] = [5]
-    expect(() => dropped.reads(1, '/b').read(1, 5)).not.toThrow()
+    expect(() => dropped.sendRead(1, '/b').answerRead(1, { zxid: 5 })).not.toThrow()
   })
 })

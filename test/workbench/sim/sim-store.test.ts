@@ -38,14 +38,14 @@ function machine(seed: number) {
   return { scheduler, process, disk, bugs }
 }
 
-function store(seed: number) {
+function startStore(seed: number) {
   const { disk, process, ...rest } = machine(seed)
-  const sim = new SimStore(disk, 100)
+  const store = new SimStore(disk, 100)
   const flushed: number[] = []
   const failures: string[] = []
   const begin = () =>
     process.start(() =>
-      sim.begin({
+      store.begin({
         onFlushed: ({ seq }) => flushed.push(seq),
         onDamage: () => {},
         onFailure: ({ message }) => failures.push(message),
@@ -53,66 +53,66 @@ function store(seed: number) {
       }),
     )
   begin()
-  return { ...rest, disk, process, sim, flushed, failures, begin }
+  return { ...rest, disk, process, store, flushed, failures, begin }
 }
 
 describe('a simulated store', () => {
   test('reaches the disk by itself, batch by batch', async () => {
-    const { sim, scheduler, flushed } = store(1)
-    for (let seq = 1; seq <= 3; seq++) sim.apply(entry(seq))
-    expect(sim.get(KEY)?.version).toBe(3)
-    expect(sim.flushed.meta.applied.seq).toBe(0)
+    const { store, scheduler, flushed } = startStore(1)
+    for (let seq = 1; seq <= 3; seq++) store.apply(entry(seq))
+    expect(store.get(KEY)?.version).toBe(3)
+    expect(store.flushed.meta.applied.seq).toBe(0)
     await scheduler.runUntil(1_000_000)
     expect(flushed).toEqual([3])
-    expect(sim.flushed.meta.applied.seq).toBe(3)
+    expect(store.flushed.meta.applied.seq).toBe(3)
     expect(scheduler.pending).toBe(0)
   })
 
   test('a crash keeps whole batches, at least those that were synced', async () => {
     const kept = new Set<number>()
     for (let seed = 1; seed <= 40; seed++) {
-      const { sim, scheduler, process, disk, begin } = store(seed)
+      const { store, scheduler, process, disk, begin } = startStore(seed)
       disk.slowness = 10_000 // only the first batch is synced before the crash
-      sim.apply(entry(1))
+      store.apply(entry(1))
       let flushes = 0
-      void sim.flush().then(() => flushes++)
+      void store.flush().then(() => flushes++)
       await scheduler.runUntil(10_000_000_000)
       expect(flushes).toBe(1)
       for (const seq of [2, 3, 4, 5]) {
-        sim.apply(entry(seq))
-        if (seq % 2 === 1) void sim.flush()
+        store.apply(entry(seq))
+        if (seq % 2 === 1) void store.flush()
       }
-      sim.apply(entry(6))
+      store.apply(entry(6))
       process.crash()
       begin()
-      const { seq } = sim.meta.applied
+      const { seq } = store.meta.applied
       // A batch ends at each flush.
       expect([1, 3, 5]).toContain(seq)
-      expect(sim.get(KEY)?.version).toBe(seq)
-      expect(sim.keyCount).toBe(1)
+      expect(store.get(KEY)?.version).toBe(seq)
+      expect(store.keyCount).toBe(1)
       kept.add(seq)
     }
     expect(kept.size).toBe(3)
   })
 
   test('a process that is killed leaves behind what it has written', async () => {
-    const { sim, process, disk, begin } = store(1)
+    const { store, process, disk, begin } = startStore(1)
     disk.keeps = 'all'
-    sim.apply(entry(1))
-    void sim.flush()
-    sim.apply(entry(2)) // this is in memory only
+    store.apply(entry(1))
+    void store.flush()
+    store.apply(entry(2)) // this is in memory only
     process.crash('kill')
     begin()
-    expect(sim.meta.applied.seq).toBe(1)
+    expect(store.meta.applied.seq).toBe(1)
   })
 
   test('a full disk is reported once, and nothing is synced after it', async () => {
-    const { sim, scheduler, disk, failures, flushed } = store(1)
+    const { store, scheduler, disk, failures, flushed } = startStore(1)
     disk.full = true
-    sim.apply(entry(1))
+    store.apply(entry(1))
     await scheduler.runUntil(1_000_000)
     disk.full = false
-    sim.apply(entry(2))
+    store.apply(entry(2))
     await scheduler.runUntil(2_000_000)
     expect(failures).toHaveLength(1)
     expect(flushed).toEqual([])
@@ -124,8 +124,17 @@ describe('the checker of weak reads', () => {
   const history = [entry(1), { ...entry(2), writes: [] }, entry(3)]
   const checker = () =>
     new WeakReadChecker('client', new CommittedWritesByKey((_, seq) => history[seq - 1] ?? null))
-  /** Builds the result of a read that was served at seq `at`, and found this version of the key, or none. */
-  const values = (at: number, version: number | null, committed = true) =>
+
+  interface Read {
+    /** The seq at which the read was served. */
+    readonly at: number
+    readonly version: number | null
+    readonly committed?: boolean
+    /** The seq that the client has already seen. */
+    readonly floor?: number
+  }
+
+  const resultOf = ({ at, version, committed = true }: Read) =>
     ({
       type: 'values',
       committed,
@@ -136,31 +145,27 @@ describe('the checker of weak reads', () => {
           : { value: new Uint8Array([version]), version: asSeq(version), expiresAtWallMs: asMillis(0) },
       ],
     }) as const
-  /** Checks a result, and throws if it is wrong. `floor` is the seq that the client has already seen. */
-  const read = (result: ReturnType<typeof values>, floor = 0) =>
-    checker().check({ chain: C0, keys: [KEY], floor, result })
+  const check = (read: Read) =>
+    checker().check({ chain: C0, keys: [KEY], floor: read.floor ?? 0, result: resultOf(read) })
 
-  test('accepts committed values, and uncommitted ones that may vanish', () => {
-    read(values(1, 1))
-    read(values(2, 1))
-    read(values(3, 3))
-    read(values(4, 4, false))
-    read(values(0, null))
-    read(values(1, 1), 2)
-  })
+  test.each<[string, Read]>([
+    ['the first version', { at: 1, version: 1 }],
+    ['a version that is not overwritten yet', { at: 2, version: 1 }],
+    ['the newest version', { at: 3, version: 3 }],
+    ['an uncommitted version that may vanish', { at: 4, version: 4, committed: false }],
+    ['an absent key before its first write', { at: 0, version: null }],
+    ['an earlier read of a key that has not changed since', { at: 1, version: 1, floor: 2 }],
+  ])('accepts %s', (_, read) => expect(() => check(read)).not.toThrow())
 
-  test('rejects a read that goes back in time, and an overwritten, unwritten or future version', () => {
-    const wrong = [
-      () => read(values(1, 1), 3),
-      () => read(values(5, 1, false), 3),
-      () => read(values(3, 1)),
-      () => read(values(3, 2)),
-      () => read(values(3, null)),
-      () => read(values(9, 9)),
-      () => read(values(1, 3)),
-    ]
-    for (const one of wrong) expect(one).toThrow(WeakReadViolation)
-  })
+  test.each<[string, Read]>([
+    ['a read that goes back in time', { at: 1, version: 1, floor: 3 }],
+    ['an uncommitted read that goes back in time', { at: 5, version: 1, committed: false, floor: 3 }],
+    ['an overwritten version', { at: 3, version: 1 }],
+    ['a version that was never written', { at: 3, version: 2 }],
+    ['an absent key that was written', { at: 3, version: null }],
+    ['a version beyond the committed log', { at: 9, version: 9 }],
+    ['a future version', { at: 1, version: 3 }],
+  ])('rejects %s', (_, read) => expect(() => check(read)).toThrow(WeakReadViolation))
 })
 
 test('a store that copies a stale row counts as tampered with, so a scrub may accuse it', () => {

@@ -3,6 +3,9 @@ import { asChainId, asKey } from '../../../protocol/ids.ts'
 import { SimCluster } from '../../../workbench/sim/cluster.ts'
 import { Rng } from '../../../workbench/sim/kernel/rng.ts'
 
+const OBSERVED_MS = 1500
+const PAUSE_MS_MAX = 15
+
 test('a pause of a snapshot ends on time, although reads on the fast path cause no flush', async () => {
   const chain = asChainId('c0')
   const cluster = new SimCluster({
@@ -19,20 +22,24 @@ test('a pause of a snapshot ends on time, although reads on the fast path cause 
   })
   expect(await cluster.begin()).toBe(true)
   await cluster.seconds(4)
+
   // The spare replaces the head. Almost no log is retained, so the tail sends it a snapshot. A busy sender
   // pauses between the pages.
   cluster.members()[0]?.crash()
   const sender = cluster.members().at(-1)
   const snapshot = () => sender?.replicas?.get(chain)?.downstream?.snapshot ?? null
+
   // The sender gets three reads in each millisecond. This counts the milliseconds without a page in flight.
-  const pausesMs = new Map<number, number>()
-  for (let ms = 0; ms < 1500; ms++) {
+  const pauseMsByPage = new Map<number, number>()
+  for (let ms = 0; ms < OBSERVED_MS; ms++) {
     await cluster.seconds(0.001)
     sender?.server?.tellTime()
     for (const key of ['a', 'b', 'c']) sender?.server?.hosted(chain)?.fastPath?.read(asKey(key))
     const { isBusy = false, unconfirmed = [], nextPage = 0 } = snapshot() ?? {}
-    if (isBusy && unconfirmed.length === 0) pausesMs.set(nextPage, (pausesMs.get(nextPage) ?? 0) + 1)
+    if (isBusy && unconfirmed.length === 0)
+      pauseMsByPage.set(nextPage, (pauseMsByPage.get(nextPage) ?? 0) + 1)
   }
-  expect(pausesMs.size).toBeGreaterThan(2)
-  expect(Math.max(...pausesMs.values())).toBeLessThan(15)
+
+  expect(pauseMsByPage.size).toBeGreaterThan(2)
+  expect(Math.max(...pauseMsByPage.values())).toBeLessThan(PAUSE_MS_MAX)
 })

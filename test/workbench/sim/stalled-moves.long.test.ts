@@ -6,7 +6,7 @@ import { checkKvClientHistory, stopClientsAndRunFinalChecks } from '../../../wor
 import { Rng } from '../../../workbench/sim/kernel/rng.ts'
 import { checkLiveness } from '../../../workbench/sim/liveness.ts'
 
-async function begin(coordinators = 1) {
+async function startCluster({ coordinators = 1 } = {}) {
   const cluster = new SimCluster({
     rng: new Rng(1),
     shape: { coordinators, servers: 4, chains: 2, replicationFactor: 2, clients: 2, thinkMs: [50, 200] },
@@ -15,28 +15,28 @@ async function begin(coordinators = 1) {
   await cluster.begin()
   await cluster.seconds(3)
   const headOf = (chain: string) => cluster.config(chain)?.members[0]?.server ?? ''
-  const replicaAt = (chain: string) =>
+  const headReplicaOf = (chain: string) =>
     [...(cluster.server(headOf(chain)).replicas?.values() ?? [])].find((one) => one.chain === chain)
   const manager = () => [...cluster.managers.values()].map((one) => one.status()).find(({ leads }) => leads)
   const isGivenUp = () => {
-    const head = replicaAt('c0')
+    const head = headReplicaOf('c0')
     return head !== undefined && newestSlotHandover(head) !== null
   }
   const stages = {
     'the copy begins': () => cluster.config('c0')?.moving !== undefined,
-    'the copy has caught up': () => replicaAt('c0')?.slots.caughtUp != null,
+    'the copy has caught up': () => headReplicaOf('c0')?.slots.caughtUp != null,
     'the handover is ordered': () => cluster.config('c0')?.moving?.handover === true,
     'the slots are given up': isGivenUp,
-    'the copy is whole': () => replicaAt('c1')?.slots.kept != null,
+    'the copy is whole': () => headReplicaOf('c1')?.slots.kept != null,
   }
   return {
     cluster,
     headOf,
-    replicaAt,
+    headReplicaOf,
     manager,
     isGivenUp,
     /** Orders the move of all slots of c0, which are the first half of the 16,384. */
-    order: () => cluster.operator.moveSlots('c1', [[0, 8191]]),
+    orderMove: () => cluster.operator.moveSlots('c1', [[0, 8191]]),
     hasMoved: () => cluster.config('c0')?.slots.length === 0,
     /** Runs until the very event with which the move reaches this stage. */
     async reach(stage: keyof typeof stages) {
@@ -44,7 +44,7 @@ async function begin(coordinators = 1) {
       expect(stages[stage]()).toBe(true)
     },
     /** Waits until no slots move, and checks the invariants and the clients' history. */
-    async examine() {
+    async finishAndCheck() {
       expect(await cluster.until(() => cluster.slotsRest)).toBe(true)
       await stopClientsAndRunFinalChecks(cluster)
       checkKvClientHistory(cluster)
@@ -54,16 +54,17 @@ async function begin(coordinators = 1) {
 }
 
 test('HandoverOnOrder: if the coordinators die during the copy, the old chain goes on serving', async () => {
-  const { cluster, replicaAt, order, reach, isGivenUp, hasMoved, examine } = await begin()
-  order()
+  const { cluster, headReplicaOf, orderMove, reach, isGivenUp, hasMoved, finishAndCheck } =
+    await startCluster()
+  orderMove()
   await reach('the copy has caught up')
   cluster.process('coordinator-1')?.crash()
-  const committed = () => replicaAt('c1')?.log.commit.seq ?? 0
+  const committed = () => headReplicaOf('c1')?.log.commit.seq ?? 0
   const before = committed()
   expect(await cluster.until(isGivenUp, 8)).toBe(false)
   expect(committed() - before).toBeLessThan(200) // the heads do not copy in a tight loop
   cluster.start('coordinator-1')
-  await examine()
+  await finishAndCheck()
   expect(hasMoved()).toBe(true)
   expect(cluster.config('c0')?.moved?.number).toBe(1)
 })
@@ -71,8 +72,9 @@ test('HandoverOnOrder: if the coordinators die during the copy, the old chain go
 test.each(['the copy begins', 'the handover is ordered'] as const)(
   'a cut between the heads when %s stalls the move, and the manager takes it back',
   async (stage) => {
-    const { cluster, headOf, manager, order, reach, isGivenUp, hasMoved, examine } = await begin()
-    order()
+    const { cluster, headOf, manager, orderMove, reach, isGivenUp, hasMoved, finishAndCheck } =
+      await startCluster()
+    orderMove()
     await reach(stage)
     cluster.cut(headOf('c0'), headOf('c1'))
     await cluster.seconds(1)
@@ -84,19 +86,19 @@ test.each(['the copy begins', 'the handover is ordered'] as const)(
     expect(hasMoved()).toBe(false)
     expect(manager()?.waiting).toMatchObject([{ reason: expect.stringContaining('was undone') }])
     cluster.heal()
-    await examine()
+    await finishAndCheck()
     expect(hasMoved()).toBe(true)
   },
 )
 
 test('a move ends at the first attempt with 400 ms between the heads', async () => {
-  const { cluster, headOf, order, examine } = await begin()
-  // The last argument multiplies the usual latency.
-  cluster.network.slow(headOf('c0'), headOf('c1'), 1000)
-  cluster.network.slow(headOf('c1'), headOf('c0'), 1000)
-  order()
+  const { cluster, headOf, orderMove, finishAndCheck } = await startCluster()
+  const latencyFactor = 1000
+  cluster.network.slow(headOf('c0'), headOf('c1'), latencyFactor)
+  cluster.network.slow(headOf('c1'), headOf('c0'), latencyFactor)
+  orderMove()
   await cluster.seconds(1)
-  await examine()
+  await finishAndCheck()
   expect(cluster.config('c0')).toMatchObject({ slots: [], moved: { number: 1 } })
 })
 
@@ -108,26 +110,28 @@ describe.each([
   'the copy is whole',
 ] as const)('OneOwner: when %s', (stage) => {
   test.each(['c0', 'c1'])('the head of %s dies', async (chain) => {
-    const { cluster, headOf, order, reach, hasMoved, examine } = await begin()
-    order()
+    const { cluster, headOf, orderMove, reach, hasMoved, finishAndCheck } = await startCluster()
+    orderMove()
     await reach(stage)
     cluster.server(headOf(chain)).crash()
-    await examine()
+    await finishAndCheck()
     expect(hasMoved()).toBe(true)
   })
 
   test('the manager dies', async () => {
-    const { cluster, manager, order, reach, hasMoved, examine } = await begin(3)
-    order()
+    const { cluster, manager, orderMove, reach, hasMoved, finishAndCheck } = await startCluster({
+      coordinators: 3,
+    })
+    orderMove()
     await reach(stage)
     cluster.process(manager()?.name ?? '')?.crash()
-    await examine()
+    await finishAndCheck()
     expect(hasMoved()).toBe(true)
   })
 
   test('the operator cancels', async () => {
-    const { cluster, headOf, order, reach, hasMoved, isGivenUp, examine } = await begin()
-    order()
+    const { cluster, headOf, orderMove, reach, hasMoved, isGivenUp, finishAndCheck } = await startCluster()
+    orderMove()
     await reach(stage)
     // Hold the move in its stage, or it would end before the operator's request arrives.
     const links = [
@@ -138,19 +142,19 @@ describe.each([
     cluster.operator.cancelSlots()
     await cluster.seconds(0.2)
     cluster.heal()
-    await examine()
+    await finishAndCheck()
     expect(hasMoved()).toBe(false)
     expect(isGivenUp()).toBe(false)
   })
 })
 
 test('a cancel keeps a chain that was to be removed, and still has slots', async () => {
-  const { cluster, headOf, examine } = await begin()
+  const { cluster, headOf, finishAndCheck } = await startCluster()
   cluster.cut(headOf('c0'), headOf('c1'))
   cluster.operator.scaleChains(1)
   await cluster.seconds(1)
   cluster.operator.cancelSlots()
-  await examine()
+  await finishAndCheck()
   expect(cluster.chains.map((chain) => cluster.config(chain)?.slots)).toEqual([[[0, 8191]], [[8192, 16_383]]])
 })
 
@@ -159,13 +163,13 @@ test.each([
   [false, expect.stringMatching(/could carry c0/)],
 ])(
   'progress is demanded in the slots of a stalled handover (with a manager: %s)',
-  async (hasManager, what) => {
-    const { cluster, headOf, order, reach } = await begin()
-    order()
+  async (hasManager, expectedFailure) => {
+    const { cluster, headOf, orderMove, reach } = await startCluster()
+    orderMove()
     await reach('the slots are given up')
     cluster.cut(headOf('c0'), headOf('c1'))
     if (!hasManager) for (const manager of cluster.managers.values()) manager.stop()
     await checkLiveness(cluster)
-    expect(cluster.failure?.what).toEqual(what)
+    expect(cluster.failure?.what).toEqual(expectedFailure)
   },
 )

@@ -10,9 +10,10 @@ import { Ensemble, Session } from './ensemble.ts'
 
 const PATHS = ['/a', '/a/b', '/a/b/c', '/ab', '/d']
 const REQUEST_PAUSE_MS = 20
+const FAULT_COUNT = 8
 const FAULT_INTERVAL_US = 1_000_000
 
-function watcher(ensemble: Ensemble, transcript: WatchTranscript): Session {
+function startWatcher(ensemble: Ensemble, transcript: WatchTranscript): Session {
   const process = ensemble.addProcess('watcher')
   let client: CoordinatorClient | null = null
   process.start(() => {
@@ -22,7 +23,7 @@ function watcher(ensemble: Ensemble, transcript: WatchTranscript): Session {
       platform,
     )
   })
-  if (client === null) throw new Error('it did not start')
+  if (client === null) throw new Error('the watcher did not start')
   return new Session(ensemble, process, client)
 }
 
@@ -34,25 +35,25 @@ function repeatRequest(session: Session, sendRequest: (client: CoordinatorClient
   )
 }
 
-function write(client: CoordinatorClient, rng: Rng): Promise<unknown> {
+function writeAtRandom(client: CoordinatorClient, rng: Rng): Promise<unknown> {
   const path = rng.pick(PATHS)
-  const draw = rng.below(4)
-  if (draw < 2) return client.create(path, 'x')
-  return draw === 2 ? client.setData(path, 'y') : client.delete(path)
+  const operation = rng.pick(['create', 'create', 'set', 'delete'] as const)
+  if (operation === 'create') return client.create(path, 'x')
+  return operation === 'set' ? client.setData(path, 'y') : client.delete(path)
 }
 
 /** Crashes or isolates a random coordinator for a while, or breaks the watching client's connection. */
 function injectRandomFault(ensemble: Ensemble, rng: Rng): void {
   const name = rng.pick(ensemble.members)
   const process = ensemble.processOf(name)
-  switch (rng.below(4)) {
-    case 0:
+  switch (rng.pick(['crash', 'isolate', 'disconnect', 'disconnect'] as const)) {
+    case 'crash':
       if (process.alive) process.crash()
       break
-    case 1:
+    case 'isolate':
       ensemble.isolate(name)
       break
-    default:
+    case 'disconnect':
       for (const each of ensemble.members) ensemble.network.break('watcher', each)
   }
   ensemble.scheduler.after(FAULT_INTERVAL_US / 2, () => {
@@ -64,7 +65,7 @@ function injectRandomFault(ensemble: Ensemble, rng: Rng): void {
 /** Returns all changes in the leader's log. The log is complete, because it was never compacted. */
 function changesIn(ensemble: Ensemble, leader: string): CommittedChange[] {
   const { member } = ensemble.at(leader)
-  if (member === null) throw new Error('gone')
+  if (member === null) throw new Error(`${leader} is down`)
   const machine = new CoordinatorStateMachine()
   const { log, commit } = member.raft
   return log.slice(asLogIndex(1), commit).flatMap((entry) => {
@@ -79,14 +80,17 @@ test.each([1, 2, 3, 4])(
     const ensemble = new Ensemble(seed, { settings: { snapshotEntries: 1_000_000 } })
     await ensemble.elected()
     const transcript = new WatchTranscript()
-    const session = watcher(ensemble, transcript)
+    const session = startWatcher(ensemble, transcript)
     const rng = ensemble.rng.fork('watches')
+
+    // One watch is recursive. The seed decides which.
     await session.ask((client) => client.addWatch('/a', () => {}, { recursive: seed % 2 === 0 }))
     await session.ask((client) => client.addWatch('/', () => {}, { recursive: seed % 2 === 1 }))
     repeatRequest(session, (client) => client.sync('/'))
     for (const name of ['writer-1', 'writer-2'])
-      repeatRequest(ensemble.session(name), (client) => write(client, rng))
-    for (let faults = 8; faults > 0; faults -= 1) {
+      repeatRequest(ensemble.session(name), (client) => writeAtRandom(client, rng))
+
+    for (let i = 0; i < FAULT_COUNT; i++) {
       injectRandomFault(ensemble, rng)
       await ensemble.scheduler.runUntil(
         ensemble.scheduler.nowUs + FAULT_INTERVAL_US,
@@ -94,6 +98,7 @@ test.each([1, 2, 3, 4])(
       )
     }
     await ensemble.seconds(3)
+
     expect(ensemble.bugs).toEqual([])
     const checkedCount = checkTranscript(
       transcript.connections,

@@ -17,6 +17,8 @@ import {
 import type { ObservedCoordinator } from '../../../workbench/sim/observer/view.ts'
 import { checkConfigTransition } from '../../../workbench/sim/rules/configurations.ts'
 
+const EPHEMERAL = 1
+const ANY_VERSION = -1
 const OWNER: SessionOwnerConnection = { member: 1, connection: 1 }
 /** Grants all five permission bits (31) to everybody. */
 const ACL = [{ perms: 31, id: { scheme: 'world', id: 'anyone' } }]
@@ -40,9 +42,9 @@ function config(epoch: number, members: string): ChainConfig {
   }
 }
 
-/** Feeds committed entries to the observer. `heard` lists the changes of epoch that it reports. */
+/** Feeds committed entries to the observer. `epochChanges` lists the changes of epoch that it reports. */
 class Log {
-  readonly heard: string[] = []
+  readonly epochChanges: string[] = []
   readonly observer: CommittedZnodeTreeObserver
   #index = 0
   #order = 0
@@ -51,18 +53,18 @@ class Log {
     this.observer = new CommittedZnodeTreeObserver(
       { coordinators, servers: [] },
       {
-        onConfig: (before, after) => this.heard.push(`${before?.epoch ?? 0} to ${after.epoch}`),
+        onConfig: (before, after) => this.epochChanges.push(`${before?.epoch ?? 0} to ${after.epoch}`),
       },
     )
   }
 
   entry(session: bigint, op: ZnodeCommandOp): LogEntry {
-    const own = op.type !== 'expire-session' && op.type !== 'create-session'
+    const isOrdered = op.type !== 'expire-session' && op.type !== 'create-session'
     const command: ZnodeCommand = {
       timeWallMs: 1,
       session,
       owner: op.type === 'expire-session' ? null : OWNER,
-      order: own ? ++this.#order : 0,
+      order: isOrdered ? ++this.#order : 0,
       identities: null,
       op,
     }
@@ -86,7 +88,6 @@ class Log {
     return session
   }
 
-  /** Creates a znode. With `flags` 1, it is ephemeral. */
   create(session: bigint, path: string, data: string, flags = 0): void {
     this.commit(session, { type: 'create', path, data: new TextEncoder().encode(data), acl: ACL, flags })
   }
@@ -102,9 +103,9 @@ describe('the observer of the committed tree', () => {
       type: 'setData',
       path: '/catenary/chains/c0',
       data: new TextEncoder().encode(chainConfigToJson(config(2, 'n1'))),
-      version: -1,
+      version: ANY_VERSION,
     })
-    expect(log.heard).toEqual(['0 to 1', '1 to 2'])
+    expect(log.epochChanges).toEqual(['0 to 1', '1 to 2'])
     expect(log.observer.config('c0')?.epoch).toBe(2)
     expect(log.observer.firstChange('data', '/catenary/chains/c0', zxid)).toBe(zxid + 1)
     expect(log.observer.firstChange('data', '/catenary/chains/c0', zxid + 1)).toBeNull()
@@ -125,7 +126,7 @@ describe('the observer of the committed tree', () => {
       dataId: '',
       holds: {},
     }
-    log.create(session, '/catenary/servers/n1', JSON.stringify(registration), 1)
+    log.create(session, '/catenary/servers/n1', JSON.stringify(registration), EPHEMERAL)
     log.commit(session, { type: 'expire-session' })
     expect(log.observer.tree.nodes.has('/catenary/servers/n1')).toBe(false)
   })
@@ -135,7 +136,7 @@ describe('the observer of the committed tree', () => {
     const session = log.begin()
     const write = (order: number, connection = OWNER.connection) => {
       const owner = { ...OWNER, connection }
-      const op: ZnodeCommandOp = { type: 'setData', path: '/', data: null, version: -1 }
+      const op: ZnodeCommandOp = { type: 'setData', path: '/', data: null, version: ANY_VERSION }
       return log.commitAs({ timeWallMs: 1, session, owner, order, identities: null, op })
     }
     const resume = (connection: number) => {
@@ -143,6 +144,7 @@ describe('the observer of the committed tree', () => {
       const op: ZnodeCommandOp = { type: 'resume-session', timeoutMs: 1_000 }
       log.commitAs({ timeWallMs: 1, session, owner, order: 0, identities: null, op })
     }
+
     write(4)
     write(4) // Write number 4 is a duplicate, and number 6 skips 5. Neither has any effect.
     write(6)
@@ -150,18 +152,20 @@ describe('the observer of the committed tree', () => {
     write(5)
     write(1, OWNER.connection + 1)
     resume(OWNER.connection) // the request is refused
-    const one = log.observer.tree.sessions.get(session)
-    if (one === undefined) throw new Error('no session')
-    one.order = 2 // as if an entry had been applied that was never committed
+
+    const sessionState = log.observer.tree.sessions.get(session)
+    if (sessionState === undefined) throw new Error('no session')
+    sessionState.order = 2 // as if an entry had been applied that was never committed
     expect(() => write(3, OWNER.connection + 1)).toThrow(/SessionFifo.*write 3 of.*after write 1 of/)
-    one.newestConnection.clear()
+
+    sessionState.newestConnection.clear()
     expect(() => resume(OWNER.connection)).toThrow(/SessionFifo.*gets session.*back/)
   })
 
   test('EphemeralOwner: catches a znode that outlives its session', () => {
     const log = new Log()
     const session = log.begin()
-    log.create(session, '/mine', '', 1)
+    log.create(session, '/mine', '', EPHEMERAL)
     const { tree } = log.observer
     expect(() => checkEphemeralOwners(tree, 'coordinator-1')).not.toThrow()
     // Session 77 does not exist. The message shows its id in hexadecimal, as 4d.
@@ -180,12 +184,10 @@ describe('the observer of the committed tree', () => {
       },
     }
     const log = new Log([view])
-    const entries = [log.entry(0n, { type: 'create-session', timeoutMs: 1_000 })]
-    for (const entry of entries) {
-      machine.apply(entry)
-      expect(() => log.observer.look(view)).toThrow(/StateMachineSafety.*has applied 1, committed are 0/)
-      log.observer.commit(entry, 'coordinator-1')
-    }
+    const entry = log.entry(0n, { type: 'create-session', timeoutMs: 1_000 })
+    machine.apply(entry)
+    expect(() => log.observer.look(view)).toThrow(/StateMachineSafety.*has applied 1, committed are 0/)
+    log.observer.commit(entry, 'coordinator-1')
     expect(() => log.observer.check()).not.toThrow()
     tree = new CoordinatorStateMachine().tree
     tree.zxid = 1
@@ -218,7 +220,10 @@ describe('configurations that follow each other', () => {
   })
 
   test('only an operator’s override may skip epochs and seed a chain again', () => {
-    expect(() => checkConfigTransition(config(3, 'n1'), config(9, 'n4'), true)).not.toThrow()
-    expect(() => checkConfigTransition(config(3, 'n1'), config(9, 'n4*'), true)).toThrow(/ServingNeverEmpty/)
+    const isOverride = true
+    expect(() => checkConfigTransition(config(3, 'n1'), config(9, 'n4'), isOverride)).not.toThrow()
+    expect(() => checkConfigTransition(config(3, 'n1'), config(9, 'n4*'), isOverride)).toThrow(
+      /ServingNeverEmpty/,
+    )
   })
 })

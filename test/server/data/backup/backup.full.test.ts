@@ -24,7 +24,7 @@ import {
   tombstoneKey,
 } from '../../../../protocol/collections.ts'
 import { asChainId, asEpoch, asKey, asMillis, asSeq, asServerId } from '../../../../protocol/ids.ts'
-import { slotOfKey, splitSlotsEvenly } from '../../../../protocol/slots.ts'
+import { SLOT_COUNT, slotOfKey, splitSlotsEvenly } from '../../../../protocol/slots.ts'
 import { type HttpListener, openHttpListener } from '../../../../runtime/http/listener.ts'
 import { backupRoute } from '../../../../server/data/backup/backup-listener.ts'
 import {
@@ -43,6 +43,9 @@ import { CRAQ } from '../../../support/protocols.ts'
 const path = mkdtempSync(join(tmpdir(), 'catenary-backup-'))
 const SILENT: Logger = pino({ level: 'silent' })
 const ACCOUNTS = 120
+const OPENING_BALANCE = 100
+/** The shared server has the accounts of two chains, an expiring key and a binary key. */
+const KEY_COUNT = 2 * ACCOUNTS + 2
 const FILLER = 'x'.repeat(9000)
 const LATER = new Date(Date.now() + 3_600_000)
 
@@ -58,9 +61,7 @@ interface RunningServer {
 async function start(
   name: string,
   clusterId: string,
-  chains = 2,
-  logger = SILENT,
-  { isAdmitted = true } = {},
+  { chains = 2, logger = SILENT, isAdmitted = true } = {},
 ): Promise<RunningServer> {
   const data = openDataDirectory({ path: join(path, name), kind: 'server', id: 'n1' })
   const incarnation = data.nextIncarnation()
@@ -143,22 +144,24 @@ async function start(
   }
 }
 
-let from: RunningServer
+let shared: RunningServer
 beforeAll(async () => {
-  from = await start('from', 'cluster-1')
+  shared = await start('from', 'cluster-1')
   for (const tag of TAGS)
-    for (let i = 0; i < ACCOUNTS; i++) await from.client.put(account(tag, i), `100 ${FILLER}`)
-  await from.client.put('expires', 'later', { expiresAt: LATER })
-  await from.client.put(new Uint8Array([0, 255, 128]), new Uint8Array([0, 200, 10]))
+    for (let i = 0; i < ACCOUNTS; i++)
+      await shared.client.put(account(tag, i), `${OPENING_BALANCE} ${FILLER}`)
+  await shared.client.put('expires', 'later', { expiresAt: LATER })
+  await shared.client.put(new Uint8Array([0, 255, 128]), new Uint8Array([0, 200, 10]))
 })
 afterAll(async () => {
-  await from.close()
+  await shared.close()
   rmSync(path, { recursive: true, force: true })
 })
 
 /** Maps each chain to a Redis hash tag that places a key on that chain. */
 const TAGS = [0, 1].map((chain) => {
-  for (let n = 0; ; n++) if (Math.floor(slotOfKey(`t${n}` as never) / 8192) === chain) return `t${n}`
+  for (let n = 0; ; n++)
+    if (Math.floor(slotOfKey(asKey(`t${n}`)) / (SLOT_COUNT / 2)) === chain) return `t${n}`
 })
 const account = (tag: string, i: number) => `{${tag}}/${String(i).padStart(4, '0')}`
 
@@ -166,12 +169,13 @@ const account = (tag: string, i: number) => `{${tag}}/${String(i).padStart(4, '0
  * Moves money between the accounts of one chain in transactions, until `stop`. `versions` gets the version of
  * each transfer.
  */
-function transfers({ client }: RunningServer, tag: string) {
+function startTransfers({ client }: RunningServer, tag: string) {
   let stopped = false
   const versions: number[] = []
   const amount = (text: string | undefined) => Number(text?.split(' ')[0])
   const run = async (worker: number) => {
     for (let n = worker; !stopped; n += 2) {
+      // The prime factors scatter the transfers over the accounts.
       const pair = [account(tag, (n * 37) % ACCOUNTS), account(tag, (n * 53 + 1) % ACCOUNTS)] as const
       const values = await client.getMany([...pair])
       if (pair[0] === pair[1]) continue
@@ -210,19 +214,19 @@ async function itemsOf(file: string) {
 describe('a backup', () => {
   test('holds each chain at one seq despite concurrent writes, and can be restored into an empty cluster', async () => {
     const file = join(path, 'whole.backup')
-    const loads = TAGS.map((tag) => transfers(from, tag))
+    const loads = TAGS.map((tag) => startTransfers(shared, tag))
     await expect.poll(() => loads.every(({ versions }) => versions.length > 0)).toBe(true)
-    const taken = await takeBackup(file, async () => from.metadata)
-    const commits = from.server.status().replicas.map(({ commit }) => commit)
+    const taken = await takeBackup(file, async () => shared.metadata)
+    const commits = shared.server.status().replicas.map(({ commit }) => commit)
     await Promise.all(loads.map(({ stop }) => stop()))
 
     const { items, summary } = await itemsOf(file)
     expect(summary).toMatchObject({ end: taken.end, chains: taken.chains, bytes: taken.bytes })
-    expect(items.size).toBe(2 * ACCOUNTS + 2)
+    expect(items.size).toBe(KEY_COUNT)
     for (const [i, tag] of TAGS.entries()) {
       let sum = 0
       for (let n = 0; n < ACCOUNTS; n++) sum += Number(items.get(account(tag, n))?.text.split(' ')[0])
-      expect(sum, `money in ${tag}`).toBe(100 * ACCOUNTS)
+      expect(sum, `money in ${tag}`).toBe(OPENING_BALANCE * ACCOUNTS)
       const at = taken.chains[i]?.seq ?? 0
       expect(commits[i], 'it was written meanwhile').toBeGreaterThan(at)
       // The entry at that seq may be a transfer whose comparison has failed, and which has written nothing.
@@ -232,60 +236,65 @@ describe('a backup', () => {
       ).toBe(Math.max(...before))
     }
 
-    const to = await start('to', 'cluster-2')
+    const target = await start('to', 'cluster-2')
     try {
-      expect(await restoreBackup(await openBackup(file), to.client, { outstandingMax: 64 })).toEqual({
+      expect(await restoreBackup(await openBackup(file), target.client, { outstandingMax: 64 })).toEqual({
         stored: items.size,
         expired: 0,
       })
       const restored = new Map<string, string>()
-      for await (const item of to.client.scan({ prefix: '' }))
+      for await (const item of target.client.scan({ prefix: '' }))
         restored.set(
           Buffer.from(item.keyBytes).toString('latin1'),
           Buffer.from(item.value).toString('latin1'),
         )
       expect(restored).toEqual(new Map([...items].map(([key, { text }]) => [key, text])))
-      expect((await to.client.get('expires'))?.expiresAt).toEqual(LATER)
+      expect((await target.client.get('expires'))?.expiresAt).toEqual(LATER)
     } finally {
-      await to.close()
+      await target.close()
     }
   })
 
-  test('overwrites no file, leaves no partial file, and chooses a name if it is given a directory', async () => {
+  test('overwrites no file', async () => {
     const file = join(path, 'there.backup')
     writeFileSync(file, 'mine')
-    await expect(takeBackup(file, async () => from.metadata)).rejects.toThrow(/exists: name another file/)
+    await expect(takeBackup(file, async () => shared.metadata)).rejects.toThrow(/exists: name another file/)
     expect(readFileSync(file, 'utf8')).toBe('mine')
+  })
 
-    const [chain] = from.metadata.chains
-    const lost = { ...from.metadata, chains: [{ ...chain, chain: 'c7' }] } as ClusterMetadata
+  test('leaves no partial file if it fails', async () => {
+    const [chain] = shared.metadata.chains
+    const lost = { ...shared.metadata, chains: [{ ...chain, chain: 'c7' }] } as ClusterMetadata
     const before = readdirSync(path)
     await expect(takeBackup(join(path, 'lost'), async () => lost)).rejects.toThrow(
       /no replica of the chain "c7"/,
     )
     expect(readdirSync(path)).toEqual(before)
+  })
+
+  test('chooses a name if it is given a directory', () => {
     expect(resolveBackupPath(path, new Date('2030-01-31T12:00:00.123Z'))).toBe(
       join(path, 'catenary-20300131T120000Z.backup'),
     )
   })
 
   test('copies a chain again from another member if a transfer breaks off', async () => {
-    const breaks = createServer((request, response) => {
-      get({ host: '127.0.0.1', port: from.http.port, path: request.url ?? '' }, (whole) => {
+    const breakingProxy = createServer((request, response) => {
+      get({ host: '127.0.0.1', port: shared.http.port, path: request.url ?? '' }, (whole) => {
         whole.once('data', (chunk) => response.write(chunk, () => response.destroy()))
       })
     })
-    await new Promise<void>((resolve) => void breaks.listen(0, '127.0.0.1', resolve))
-    const n1 = from.metadata.servers.get('n1')
+    await new Promise<void>((resolve) => void breakingProxy.listen(0, '127.0.0.1', resolve))
+    const n1 = shared.metadata.servers.get('n1')
     const metadata = {
-      ...from.metadata,
-      chains: from.metadata.chains.map(({ chain, config, dataVersion }) => {
+      ...shared.metadata,
+      chains: shared.metadata.chains.map(({ chain, config, dataVersion }) => {
         const [member] = config?.members ?? []
         return { chain, dataVersion, config: { ...config, members: [member, { ...member, server: 'n2' }] } }
       }),
       servers: new Map([
         ['n1', n1],
-        ['n2', { ...n1, httpPort: (breaks.address() as AddressInfo).port }],
+        ['n2', { ...n1, httpPort: (breakingProxy.address() as AddressInfo).port }],
       ]),
     } as unknown as ClusterMetadata
     const file = join(path, 'second-try.backup')
@@ -293,18 +302,18 @@ describe('a backup', () => {
     const { end } = await takeBackup(file, async () => metadata, {
       callbacks: { onTrouble: (text) => troubles.push(text) },
     })
-    breaks.close()
+    breakingProxy.close()
     expect(troubles).toEqual([expect.stringMatching(/^c0 from n2: /), expect.stringMatching(/^c1 from n2: /)])
     expect((await readAndVerifyBackup(await openBackup(file))).end).toEqual(end)
-    expect(end.items).toBe(2 * ACCOUNTS + 2)
+    expect(end.items).toBe(KEY_COUNT)
   })
 
   test('is refused if it is damaged, cut short or extended', async () => {
     const file = join(path, 'sound.backup')
-    await takeBackup(file, async () => from.metadata)
+    await takeBackup(file, async () => shared.metadata)
     const sound = readFileSync(file)
     const bad = join(path, 'bad.backup')
-    const check = async (bytes: Buffer, what: string) => {
+    const expectRefused = async (bytes: Buffer, what: string) => {
       writeFileSync(bad, bytes)
       await expect(openBackup(bad).then(readAndVerifyBackup), what).rejects.toThrow(
         /bad\.backup.*(damaged|incomplete|after its end|first bytes are wrong|it is empty|SHA-256)/,
@@ -314,27 +323,27 @@ describe('a backup', () => {
       const at = Math.floor((sound.length * n) / 24)
       const flipped = Buffer.from(sound)
       flipped.writeUInt8(flipped.readUInt8(at) ^ 0x10, at)
-      await check(flipped, `a bit of byte ${at}`)
-      await check(sound.subarray(0, at), `cut at byte ${at}`)
+      await expectRefused(flipped, `a bit of byte ${at}`)
+      await expectRefused(sound.subarray(0, at), `cut at byte ${at}`)
     }
-    await check(Buffer.concat([sound, sound.subarray(8)]), 'twice')
-    await check(Buffer.concat([sound, Buffer.from('x')]), 'one byte more')
+    await expectRefused(Buffer.concat([sound, sound.subarray(8)]), 'twice')
+    await expectRefused(Buffer.concat([sound, Buffer.from('x')]), 'one byte more')
   })
 
   test('is refused to an earlier build, which would misread it', async () => {
-    const response = await fetch(`http://127.0.0.1:${from.http.port}/backup?chain=c0`)
+    const response = await fetch(`http://127.0.0.1:${shared.http.port}/backup?chain=c0`)
     expect(response.status).toBe(400)
     expect(await response.text()).toContain('of format 3')
   })
 
   test('is taken from a server without a lease only if the whole chain answers that server', async () => {
-    const { server, http, metadata } = from
+    const { server, http, metadata } = shared
     server.renewLease(0)
-    const ask = async () => {
+    const requestBackup = async () => {
       const response = await fetch(`http://127.0.0.1:${http.port}/backup?chain=c0&format=3`)
-      return [response.status, (await response.text()).slice(0, 80)]
+      return { status: response.status, text: (await response.text()).slice(0, 80) }
     }
-    expect(await ask()).toEqual([200, expect.stringContaining('"chain":"c0"')])
+    expect(await requestBackup()).toEqual({ status: 200, text: expect.stringContaining('"chain":"c0"') })
     // Add an unreachable member. It might continue the chain without this server, so the backup must be
     // refused.
     const config = metadata.chains[0]?.config
@@ -342,7 +351,10 @@ describe('a backup', () => {
     if (config == null || member === undefined) throw new Error('c0 has no members')
     const members = [member, { ...member, server: asServerId('n2') }]
     await server.learnConfig({ ...config, epoch: asEpoch(2), members })
-    expect(await ask()).toEqual([503, expect.stringContaining('n1 cannot make sure that it has all writes')])
+    expect(await requestBackup()).toEqual({
+      status: 503,
+      text: expect.stringContaining('n1 cannot make sure that it has all writes'),
+    })
   })
 })
 
@@ -369,45 +381,53 @@ async function contentsOf(client: Client): Promise<Map<string, unknown>> {
   return contents
 }
 
+/** Writes small and large collections of every type, with unusual names and values. */
+async function writeCollections(client: Client): Promise<void> {
+  const fillHash = async (key: string, count: number, value: string) => {
+    for (let at = 0; at < count; at += 5000)
+      await client
+        .hash(key)
+        .set(Array.from({ length: Math.min(5000, count - at) }, (_, i) => [`f${at + i}`, `${value}${i}`]))
+  }
+
+  await fillHash('large', 20_000, 'x')
+  await fillHash('{tag}:a', 3, 'y')
+  await client.hash('{tag}:b').set([[Buffer.from([0, 255]), 'binary']])
+  for (const field of ['a', 'b', 'c']) await client.hash('large values').set(field, field.repeat(2 << 20))
+  for (const key of ['\0 sorts before all fields', 'expires']) {
+    await fillHash(key, 10, 'z')
+    await client.expire(key, { at: LATER })
+  }
+  await client.put('plain', 'value')
+
+  const scored = Array.from({ length: 3000 }, (_, i) => [`${i / 7}`, `m${i}`])
+  await Client.commandsOn(client, 'z').write([['ZADD', ...scored.flat()]], {})
+  await client.script("redis.call('ZADD', KEYS[1], '-inf', 'least')", { keys: ['z'] })
+  await client.script("redis.call('SADD', KEYS[1], 'a', 'b', '')", { keys: ['s'] })
+  await Client.commandsOn(client, 'l').write(
+    [['LPUSH', ...Array.from({ length: 2500 }, (_, i) => `${i}`)]],
+    {},
+  )
+  await client.script("redis.call('RPUSH', KEYS[1], '', 'a')", { keys: ['small list'] })
+  await client.script("redis.call('RPUSH', KEYS[1], 'a', ARGV[1])", {
+    keys: ['large item'],
+    args: [FILLER],
+  })
+  await client.script("redis.call('ZADD', KEYS[1], 'inf', '', 0.1, 'a')", { keys: ['small zset'] })
+
+  // Delete a large hash and create it again. Its old fields are removed in the background, so they are
+  // still in the store when the backup begins.
+  await fillHash('dead', 5000, 'old')
+  await client.delete('dead')
+  await fillHash('dead', 2, 'new')
+}
+
 test('collections come back as they were, in a cluster with other data, other seqs and more chains', async () => {
   const source = await start('hashes', 'cluster-3')
-  const target = await start('other', 'cluster-4', 5)
+  const target = await start('other', 'cluster-4', { chains: 5 })
   try {
     const { client } = source
-    const fill = async (key: string, count: number, value: string) => {
-      for (let at = 0; at < count; at += 5000)
-        await client
-          .hash(key)
-          .set(Array.from({ length: Math.min(5000, count - at) }, (_, i) => [`f${at + i}`, `${value}${i}`]))
-    }
-    await fill('large', 20_000, 'x')
-    await fill('{tag}:a', 3, 'y')
-    await client.hash('{tag}:b').set([[Buffer.from([0, 255]), 'binary']])
-    for (const field of ['a', 'b', 'c']) await client.hash('large values').set(field, field.repeat(2 << 20))
-    for (const key of ['\0 sorts before all fields', 'expires']) {
-      await fill(key, 10, 'z')
-      await client.expire(key, { at: LATER })
-    }
-    await client.put('plain', 'value')
-    const scored = Array.from({ length: 3000 }, (_, i) => [`${i / 7}`, `m${i}`])
-    await Client.commandsOn(client, 'z').write([['ZADD', ...scored.flat()]], {})
-    await client.script("redis.call('ZADD', KEYS[1], '-inf', 'least')", { keys: ['z'] })
-    await client.script("redis.call('SADD', KEYS[1], 'a', 'b', '')", { keys: ['s'] })
-    await Client.commandsOn(client, 'l').write(
-      [['LPUSH', ...Array.from({ length: 2500 }, (_, i) => `${i}`)]],
-      {},
-    )
-    await client.script("redis.call('RPUSH', KEYS[1], '', 'a')", { keys: ['small list'] })
-    await client.script("redis.call('RPUSH', KEYS[1], 'a', ARGV[1])", {
-      keys: ['large item'],
-      args: [FILLER],
-    })
-    await client.script("redis.call('ZADD', KEYS[1], 'inf', '', 0.1, 'a')", { keys: ['small zset'] })
-    // Delete a large hash and create it again. Its old fields are removed in the background, so they are
-    // still in the store when the backup begins.
-    await fill('dead', 5000, 'old')
-    await client.delete('dead')
-    await fill('dead', 2, 'new')
+    await writeCollections(client)
 
     for (const key of ['large', 'plain', 'expires']) await target.client.hash(key).set('stays not', 'x')
     await target.client.put('{tag}:a', 'no hash', { expiresAt: LATER })
@@ -417,6 +437,7 @@ test('collections come back as they were, in a cluster with other data, other se
     const taken = await takeBackup(file, async () => source.metadata)
     const expected = await contentsOf(client)
     expect(taken.chains.reduce((sum, { keys }) => sum + keys, 0)).toBe(expected.size)
+
     const restored = await restoreBackup(await openBackup(file), target.client, { outstandingMax: 64 })
     expect(restored).toEqual({ stored: expected.size, expired: 0 })
     const contents = await contentsOf(target.client)
@@ -430,7 +451,7 @@ test('collections come back as they were, in a cluster with other data, other se
 })
 
 test('a restore that overwrites keeps a live key whose copy has expired', async () => {
-  const { client, metadata, close } = await start('renewed', 'cluster-6', 1)
+  const { client, metadata, close } = await start('renewed', 'cluster-6', { chains: 1 })
   try {
     await client.put('lease', 'old', { expiresAt: LATER })
     await client.put('plain', 'old')
@@ -453,7 +474,7 @@ test('a restore that overwrites keeps a live key whose copy has expired', async 
 test.each(['list', 'zset'] as const)(
   'a %s is saved as it was, while a trim is unfinished and the key is written again',
   async (type) => {
-    const { client, server, close } = await start(`trimmed-${type}`, 'cluster-5', 1)
+    const { client, server, close } = await start(`trimmed-${type}`, 'cluster-5', { chains: 1 })
     try {
       const commands = Client.commandsOn(client, 'k')
       const names = Array.from({ length: 12_000 }, (_, i) =>
@@ -469,6 +490,7 @@ test.each(['list', 'zset'] as const)(
           {},
         )
       for (let at = 0; at < names.length; at += 3000) await add(names.slice(at, at + 3000))
+
       const store = server.hosted(asChainId('c0'))?.store
       if (store === undefined) throw new Error('c0 is not hosted')
       const trimmed = commands.write(
@@ -487,6 +509,7 @@ test.each(['list', 'zset'] as const)(
         const name = item && collectionMemberNameOfItem(item)
         if (item === null || name === null) continue
         saved.push(type === 'list' ? Buffer.from(item.value).toString() : name)
+        // Change the key while the snapshot is being read.
         if (saved.length === 10) await add(names.slice(0, 500))
         if (saved.length === 20) await client.delete('k')
         if (saved.length === 30) await store.flush()
@@ -530,7 +553,7 @@ test('an old backup brings back no fields that a deleted hash of the same key ha
 test('a server with the only replica logs each damaged key that stops a backup, until all are replaced', async () => {
   const lines: string[] = []
   const logger = pino({ level: 'error' }, { write: (line) => lines.push(JSON.parse(line).msg) })
-  const { server, client, metadata, close } = await start('damaged', 'cluster-9', 1, logger)
+  const { server, client, metadata, close } = await start('damaged', 'cluster-9', { chains: 1, logger })
   onTestFinished(close)
   const fields = Array.from({ length: 300 }, (_, i) => [`field ${i}`, `value ${i}.`])
   await client.hash('hash').set(Object.fromEntries(fields))
@@ -564,34 +587,36 @@ describe('a stale backup', () => {
     })
 
   test('has the entries of the log, also after a restart, and leaves the store alone', async () => {
-    const last = await start('last', 'cluster-10')
+    const survivor = await start('last', 'cluster-10')
     const key = (name: string) => `{${TAGS[0]}}${name}`
     const fields = Object.fromEntries(Array.from({ length: 300 }, (_, i) => [`field ${i}`, 'old']))
-    for (const name of ['changed', 'deleted', 'kept']) await last.client.put(key(name), 'old')
-    await last.client.hash(key('hash')).set(fields)
-    await last.client.put(`{${TAGS[1]}}`, 'of c1')
+    for (const name of ['changed', 'deleted', 'kept']) await survivor.client.put(key(name), 'old')
+    await survivor.client.hash(key('hash')).set(fields)
+    await survivor.client.put(`{${TAGS[1]}}`, 'of c1')
 
     // The tail of c0 never answers, so these writes stay dirty.
-    const config = last.metadata.chains[0]?.config ?? expect.fail()
+    const config = survivor.metadata.chains[0]?.config ?? expect.fail()
     const members = config.members.flatMap((member) => [member, { ...member, server: asServerId('n2') }])
-    await last.server.learnConfig({ ...config, epoch: asEpoch(2), members })
+    await survivor.server.learnConfig({ ...config, epoch: asEpoch(2), members })
     const writes = [
-      last.client.put(key('added'), 'new'),
-      last.client.put(key('changed'), 'new'),
-      last.client.delete(key('deleted')),
-      last.client.put(key('last'), 'new'),
-      last.client.hash(key('hash')).set({ 'field 7': 'new', further: 'new' }),
+      survivor.client.put(key('added'), 'new'),
+      survivor.client.put(key('changed'), 'new'),
+      survivor.client.delete(key('deleted')),
+      survivor.client.put(key('last'), 'new'),
+      survivor.client.hash(key('hash')).set({ 'field 7': 'new', further: 'new' }),
     ]
     void Promise.allSettled(writes)
-    await expect.poll(() => last.server.hosted(C0)?.status.dirty).toBe(writes.length)
+    await expect.poll(() => survivor.server.hosted(C0)?.status.dirty).toBe(writes.length)
 
-    const check = async (from: RunningServer, name: string) => {
+    /** Takes a stale backup and checks its restore. Returns whether each chain was stale or current. */
+    const backUpAndRestore = async (running: RunningServer, name: string) => {
       const file = join(path, `${name}.backup`)
-      await expect(takeBackup(file, async () => from.metadata)).rejects.toThrow('c0 could not be copied')
-      await takeBackup(file, async () => from.metadata, allowStale(from))
-      expect(from.server.hosted(C0)?.status.dirty).toBe(writes.length)
-      expect(from.server.hosted(C0)?.store.get(asKey(key('added')))).toBeNull()
-      const { client, close } = await start(name, name, 1)
+      await expect(takeBackup(file, async () => running.metadata)).rejects.toThrow('c0 could not be copied')
+      await takeBackup(file, async () => running.metadata, allowStale(running))
+      expect(running.server.hosted(C0)?.status.dirty).toBe(writes.length)
+      expect(running.server.hosted(C0)?.store.get(asKey(key('added')))).toBeNull()
+
+      const { client, close } = await start(name, name, { chains: 1 })
       onTestFinished(close)
       const restored = await restoreBackup(await openBackup(file), client, { outstandingMax: 8 })
       expect(restored.stored).toBe(6)
@@ -599,21 +624,24 @@ describe('a stale backup', () => {
       expect(values.map((value) => value?.text())).toEqual(['new', 'new', undefined, 'old', 'new'])
       const found = ['field 6', 'field 7', 'further'].map((field) => client.hash(key('hash')).get(field))
       expect((await Promise.all(found)).map(String)).toEqual(['old', 'new', 'new'])
+
       const { head, chains } = await readAndVerifyBackup(await openBackup(file))
       expect(head.isStale).toBe(true)
       return chains.map(({ isStale }) => (isStale ? 'stale' : 'current'))
     }
+
     // This spares the test the timeouts of the strong reads.
-    last.server.replicas.stepChain(C0, { type: 'session-lost' })
-    expect(await check(last, 'from-running')).toEqual(['stale', 'current'])
-    await last.close()
-    const restarted = await start('last', 'cluster-10', 2, SILENT, { isAdmitted: false })
+    survivor.server.replicas.stepChain(C0, { type: 'session-lost' })
+    expect(await backUpAndRestore(survivor, 'from-running')).toEqual(['stale', 'current'])
+
+    await survivor.close()
+    const restarted = await start('last', 'cluster-10', { isAdmitted: false })
     onTestFinished(restarted.close)
-    expect(await check(restarted, 'from-restarted')).toEqual(['stale', 'stale'])
+    expect(await backUpAndRestore(restarted, 'from-restarted')).toEqual(['stale', 'stale'])
   })
 
   test('is not taken while a member confirms, or is only busy', async () => {
-    const sound = await start('sound', 'cluster-11', 1)
+    const sound = await start('sound', 'cluster-11', { chains: 1 })
     onTestFinished(sound.close)
     const { head } = await takeBackup(join(path, 'confirmed'), withVersion(sound, 11), allowStale(sound))
     expect(head.format).toBe(3)
@@ -623,8 +651,8 @@ describe('a stale backup', () => {
     await new Promise<void>((resolve) => void busy.listen(0, '127.0.0.1', resolve))
     onTestFinished(() => void busy.close())
     const servers = new Map([['n1', { host: '127.0.0.1', httpPort: (busy.address() as AddressInfo).port }]])
-    const look = async () => ({ ...sound.metadata, servers })
-    await expect(takeBackup(join(path, 'busy'), look, allowStale(sound))).rejects.toThrow('n1: busy')
+    const readMetadata = async () => ({ ...sound.metadata, servers })
+    await expect(takeBackup(join(path, 'busy'), readMetadata, allowStale(sound))).rejects.toThrow('n1: busy')
   })
 
   test.each([
@@ -633,12 +661,12 @@ describe('a stale backup', () => {
   ])(
     'names a chain without a copy, and does not look complete to release 0.4.0, in protocol version %i',
     async (version, guard) => {
-      const last = await start(`half-${version}`, 'cluster-12')
-      onTestFinished(last.close)
-      vi.spyOn(last.server.hosted(C0) ?? expect.fail(), 'held', 'get').mockReturnValue(null)
-      last.server.loseSession()
+      const survivor = await start(`half-${version}`, 'cluster-12')
+      onTestFinished(survivor.close)
+      vi.spyOn(survivor.server.hosted(C0) ?? expect.fail(), 'held', 'get').mockReturnValue(null)
+      survivor.server.loseSession()
       const file = join(path, `half-${version}.backup`)
-      await takeBackup(file, withVersion(last, version), allowStale(last))
+      await takeBackup(file, withVersion(survivor, version), allowStale(survivor))
       const { head } = await readAndVerifyBackup(await openBackup(file))
       expect(head).toMatchObject({ isStale: true, chains: ['c1'], chainsLeftOut: ['c0'], ...guard })
     },
@@ -646,7 +674,7 @@ describe('a stale backup', () => {
 })
 
 test('a backup names a restore that begins while the chains are copied', async () => {
-  const { metadata, close } = await start('restoring', 'cluster-13', 1)
+  const { metadata, close } = await start('restoring', 'cluster-13', { chains: 1 })
   onTestFinished(close)
   const restore = { backup: 'monday', takenAt: '2030-01-01', part: { type: 'keys', prefix: null } }
   const readRestores = vi.fn().mockResolvedValueOnce([]).mockResolvedValue([restore])

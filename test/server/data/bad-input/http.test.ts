@@ -18,7 +18,7 @@ beforeAll(async () => {
 afterAll(() => listener.close())
 
 /** Sends a raw request, and returns the first line of the answer. */
-function ask(request: string, port = listener.port): Promise<string> {
+function sendRaw(request: string, port = listener.port): Promise<string> {
   return new Promise((resolve) => {
     let text = ''
     const socket = connect(port, '127.0.0.1')
@@ -32,7 +32,7 @@ function ask(request: string, port = listener.port): Promise<string> {
 }
 
 const get = (path: string, port = listener.port) =>
-  ask(`GET ${path} HTTP/1.1\r\nhost: localhost\r\nconnection: close\r\n\r\n`, port)
+  sendRaw(`GET ${path} HTTP/1.1\r\nhost: localhost\r\nconnection: close\r\n\r\n`, port)
 
 const paths: readonly (readonly [path: string, status: number])[] = [
   ['/healthz', 200],
@@ -57,12 +57,14 @@ test.each(paths.map(([path, status]) => [path.slice(0, 30), path, status] as con
 )
 
 test('a malformed request gets an error response', async () => {
-  expect(await ask('\x16\x03\x01\x02\x00')).toMatch(/^HTTP\/1\.1 400 /)
-  expect(await ask('PUT /status HTTP/1.1\r\nhost: localhost\r\nconnection: close\r\n\r\n')).toMatch(/ 405 /)
+  expect(await sendRaw('\x16\x03\x01\x02\x00')).toMatch(/^HTTP\/1\.1 400 /)
+  expect(await sendRaw('PUT /status HTTP/1.1\r\nhost: localhost\r\nconnection: close\r\n\r\n')).toMatch(
+    / 405 /,
+  )
   expect(await get(`/${'x'.repeat(100_000)}`)).toMatch(/ 431 /)
 })
 
-test('an unhealthy process answers 503 with the reason', async () => {
+test('an unhealthy process answers 503', async () => {
   problem = 'the disk is full'
   expect(await get('/healthz')).toMatch(/ 503 /)
   problem = null

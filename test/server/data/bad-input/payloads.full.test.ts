@@ -13,10 +13,24 @@ import {
 } from '../../../../protocol/limits.ts'
 import { ENDLESS_COUNT, rawPayload } from '../../../support/raw-payload.ts'
 
+const BATCH = { client: 1, server: 2, chain: 3 }
+const KIND = { put: 1, getMany: 2, mapRequest: 5, mapReply: 6, config: 10 }
+const CALL = 1
+const EPOCH = 1
+const STRONG_READ = [0, 0]
+const NO_SESSION = 0
+const GET_MANY_START = [BATCH.client, KIND.getMany, CALL, 'c0', ...STRONG_READ]
+const PUT_START = [BATCH.client, KIND.put, CALL, 'c0', NO_SESSION]
+
+function varint(count: number): Uint8Array {
+  const to = beginPayload()
+  to.count(count)
+  return to.end()
+}
+
 describe('a long payload', () => {
   const MIB = 1024 * 1024
-  // Builds a header and 4 MiB of zeros. In the header, a number is one byte. It has the batch kind (1 for
-  // requests, 2 for replies), the message kind and the first fields, and ends with an excessive varint.
+  /** Builds a header, in which each number is one byte, and 4 MiB of zeros. */
   const withHeader = (...header: readonly (number | string | Uint8Array)[]) => {
     const start = rawPayload(...header)
     const payload = new Uint8Array(start.length + 4 * MIB)
@@ -25,20 +39,16 @@ describe('a long payload', () => {
   }
 
   test.each([
-    [
-      'of a get of very many keys',
-      withHeader(1, 2, 1, 'c0', 0, 0, 0x80, 0x80, 0x80, 1),
-      /more than 65536 items/,
-    ],
-    [
-      'of a list longer than itself',
-      withHeader(1, 2, 1, 'c0', 0, 0, 0xff, 0xff, 0xff, 0x7f),
-      /a shorter list/,
-    ],
-    ['of a value longer than itself', withHeader(1, 1, 1, 'c0', 0, 'k', 0xff, 0xff, 0xff, 0x7f), /bytes/],
-    ['of a count that never ends', withHeader(1, 5, ENDLESS_COUNT), /a count/],
+    ['of a get of very many keys', withHeader(...GET_MANY_START, varint(2 ** 21)), /more than 65536 items/],
+    ['of a list longer than itself', withHeader(...GET_MANY_START, varint(2 ** 28 - 1)), /a shorter list/],
+    ['of a value longer than itself', withHeader(...PUT_START, 'k', varint(2 ** 28 - 1)), /bytes/],
+    ['of a count that never ends', withHeader(BATCH.client, KIND.mapRequest, ENDLESS_COUNT), /a count/],
     ['of nothing', withHeader(), /unknown batch kind 0/],
-    ['of replies without end', new Uint8Array(4 * MIB).fill(1).fill(2, 0, 1), /more than 262144 messages/],
+    [
+      'of replies without end',
+      new Uint8Array(4 * MIB).fill(1).fill(BATCH.server, 0, 1),
+      /more than 262144 messages/,
+    ],
   ])('%s is refused', (_, payload, expectedError) => {
     expect(() => decodeMessageBatch(payload)).toThrow(CodecError)
     expect(() => decodeMessageBatch(payload)).toThrow(expectedError)
@@ -58,9 +68,9 @@ describe('a long payload', () => {
 test('a client payload with too many messages is refused', () => {
   const mapRequests = (count: number) => {
     const to = beginPayload()
-    to.byte(1) // the batch kind of clients
+    to.byte(BATCH.client)
     for (let call = 0; call < count; call++) {
-      to.byte(5) // the message kind of a map request
+      to.byte(KIND.mapRequest)
       to.count(call)
     }
     return to.end()
@@ -91,19 +101,13 @@ test.each([
   ])
 })
 
-test('a data server does not look at replies, nor at a long text that claims to be a configuration', () => {
-  // The first payload is a reply with a cluster map, and the second a chain message with a configuration. The
-  // JSON of both has only opening brackets (0x5b).
-  const reply = rawPayload(2, 6, 1, '[[[[')
+test('a data server refuses a reply without parsing its JSON', () => {
+  const reply = rawPayload(BATCH.server, KIND.mapReply, CALL, '[[[[')
   expect(() => decodeClientOrPeerBatch(reply)).toThrow(/got replies, expected requests/)
-  const length = Uint8Array.of(0x81, 0x80, 0x20) // CHAIN_CONFIG_JSON_BYTES_MAX + 1
-  const config = rawPayload(
-    3,
-    'c0',
-    10,
-    1,
-    length,
-    new Uint8Array(CHAIN_CONFIG_JSON_BYTES_MAX + 1).fill(0x5b),
-  )
+})
+
+test('a data server refuses an oversized configuration without parsing its JSON', () => {
+  const json = new TextEncoder().encode('['.repeat(CHAIN_CONFIG_JSON_BYTES_MAX + 1))
+  const config = rawPayload(BATCH.chain, 'c0', KIND.config, EPOCH, varint(json.length), json)
   expect(() => decodeClientOrPeerBatch(config)).toThrow(/at most 524288 bytes/)
 })

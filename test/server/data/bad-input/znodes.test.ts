@@ -19,7 +19,7 @@ test.each(GARBAGE.map((text) => [text.slice(0, 10), text]))(
 )
 
 describe('a registration', () => {
-  const good = {
+  const valid = {
     server: 'n1',
     incarnation: 5,
     host: '127.0.0.1',
@@ -28,34 +28,36 @@ describe('a registration', () => {
     zone: '',
     dataId: 'd',
   }
-  const read = (wrong: object) => serverRegistrationFromJson(JSON.stringify({ ...good, ...wrong }))
+  const parseWith = (overrides: object) =>
+    serverRegistrationFromJson(JSON.stringify({ ...valid, ...overrides }))
 
   test('must have a valid name and address', () => {
-    expect(read({})).toMatchObject({ ...good, holds: {}, draining: false })
+    expect(parseWith({})).toMatchObject({ ...valid, holds: {}, draining: false })
     for (const server of ['', 'a b', 'a/b', '../n1', 'x'.repeat(65), 7, null])
-      expect(read({ server })).toBeNull()
-    for (const port of [-1, 65_536, 1.5, '7001', null]) expect(read({ port })).toBeNull()
-    for (const host of ['', 7, null]) expect(read({ host })).toBeNull()
-    for (const incarnation of [-1, 1e300, '5']) expect(read({ incarnation })).toBeNull()
+      expect(parseWith({ server })).toBeNull()
+    for (const port of [-1, 65_536, 1.5, '7001', null]) expect(parseWith({ port })).toBeNull()
+    for (const host of ['', 7, null]) expect(parseWith({ host })).toBeNull()
+    for (const incarnation of [-1, 1e300, '5']) expect(parseWith({ incarnation })).toBeNull()
   })
 
   test('keeps only well-formed claims to hold data', () => {
     const held = { epoch: 3, last: 9, commit: 8 }
     const claims = { c0: held, c1: null, c2: {}, c3: { ...held, epoch: -1 }, c4: { ...held, last: 'nine' } }
-    expect(read({ holds: claims })?.holds).toEqual({ c0: held })
-    for (const holds of [null, 7, 'all', []]) expect(read({ holds })?.holds).toEqual({})
+    expect(parseWith({ holds: claims })?.holds).toEqual({ c0: held })
+    for (const holds of [null, 7, 'all', []]) expect(parseWith({ holds })?.holds).toEqual({})
   })
 })
 
 describe('a configuration', () => {
   const member = { server: 'n1', incarnation: 1, serving: true, leaving: false }
-  const good = { chain: 'c0', epoch: 1, members: [member], joining: null, slots: [[0, 16_383]] }
-  const read = (wrong: object) => chainConfigFromJson(asChainId('c0'), JSON.stringify({ ...good, ...wrong }))
+  const valid = { chain: 'c0', epoch: 1, members: [member], joining: null, slots: [[0, 16_383]] }
+  const parseWith = (overrides: object) =>
+    chainConfigFromJson(asChainId('c0'), JSON.stringify({ ...valid, ...overrides }))
 
   test('must belong to the chain of its znode, and have a serving member', () => {
-    expect(read({})).toEqual(good)
-    for (const chain of ['c1', '../c0', '', 7]) expect(read({ chain })).toBeNull()
-    for (const epoch of [-1, 1.5, 1e300, '1']) expect(read({ epoch })).toBeNull()
+    expect(parseWith({})).toEqual(valid)
+    for (const chain of ['c1', '../c0', '', 7]) expect(parseWith({ chain })).toBeNull()
+    for (const epoch of [-1, 1.5, 1e300, '1']) expect(parseWith({ epoch })).toBeNull()
     for (const members of [
       [],
       [{ ...member, serving: false }],
@@ -63,16 +65,16 @@ describe('a configuration', () => {
       [{ ...member, server: '/' }],
       7,
     ])
-      expect(read({ members })).toBeNull()
+      expect(parseWith({ members })).toBeNull()
     for (const slots of [[[0, 16_384]], [[5, 4]], [[-1, 4]], [['a', 4]], 'all'])
-      expect(read({ slots })).toBeNull()
+      expect(parseWith({ slots })).toBeNull()
     for (const joining of [{ server: 'n1', incarnation: 2 }, { server: 'a b', incarnation: 1 }, 7])
-      expect(read({ joining })).toBeNull()
+      expect(parseWith({ joining })).toBeNull()
   })
 })
 
 test('cluster options that are out of range are refused', () => {
-  const good = {
+  const valid = {
     clusterId: 'x',
     chainCount: 4,
     replicationFactor: 3,
@@ -80,11 +82,11 @@ test('cluster options that are out of range are refused', () => {
     replication: 'craq',
     sessionTimeoutMs: 2000,
   }
-  const read = (wrong: object) => clusterOptionsFromJson(JSON.stringify({ ...good, ...wrong }))
-  expect(read({})).toEqual(good)
-  for (const chainCount of [0, -1, 1e9, 1.5, '4']) expect(read({ chainCount })).toBeNull()
-  for (const replicationFactor of [0, -3, 1.5]) expect(read({ replicationFactor })).toBeNull()
-  expect(read({ durability: 'maybe' })).toBeNull()
-  expect(read({ replication: 'magic' })).toBeNull()
-  expect(read({ replication: undefined })).toEqual(good) // as in a znode from before this option existed
+  const parseWith = (overrides: object) => clusterOptionsFromJson(JSON.stringify({ ...valid, ...overrides }))
+  expect(parseWith({})).toEqual(valid)
+  for (const chainCount of [0, -1, 1e9, 1.5, '4']) expect(parseWith({ chainCount })).toBeNull()
+  for (const replicationFactor of [0, -3, 1.5]) expect(parseWith({ replicationFactor })).toBeNull()
+  expect(parseWith({ durability: 'maybe' })).toBeNull()
+  expect(parseWith({ replication: 'magic' })).toBeNull()
+  expect(parseWith({ replication: undefined })).toEqual(valid) // as in a znode from before this option existed
 })

@@ -24,6 +24,13 @@ import { SideEffectObserver } from './side-effects.ts'
 const ROUNDS = Number(process.env['ROUNDS'] ?? 100)
 const FIRST_SEED = Number(process.env['SEED'] ?? 1)
 const STEPS_PER_ROUND = 40
+/** A round that uses only the writes among its steps draws more of them. */
+const STEPS_PER_WRITE_ROUND = 4 * STEPS_PER_ROUND
+const TIMEOUT_MS = 60_000 + 1000 * ROUNDS
+/** A known difference hides the rest of its round, so most rounds must have none. */
+const KNOWN_DIFFERENCES_MAX = 5 + ROUNDS / 3
+
+const seeds = (count: number) => Array.from({ length: Math.ceil(count) }, (_, i) => FIRST_SEED + i)
 
 let real: RealRedis
 let solo: SoloServer
@@ -51,11 +58,15 @@ interface Step {
 const plain = (request: readonly string[]): Step => ({ sent: [request], commands: [request] })
 
 function randomStep(rng: Rng): Step {
+  // Of 10 steps, 5 are commands, 3 are scripts, 1 is a command inside a script, and 1 is a transaction.
   const kind = rng.below(10)
   if (kind < 5) return plain(randomRequest(rng, false))
   if (kind < 8) return plain(randomScript(rng))
-  const commands = Array.from({ length: kind === 8 ? 1 : rng.between(2, 5) }, () => randomRequest(rng, true))
-  if (kind === 8) return { sent: commands.map((command) => asScript(rng, command)), commands }
+  if (kind < 9) {
+    const command = randomRequest(rng, true)
+    return { sent: [asScript(rng, command)], commands: [command] }
+  }
+  const commands = Array.from({ length: rng.between(2, 5) }, () => randomRequest(rng, true))
   return { sent: [['UNWATCH'], ['MULTI'], ...commands, ['EXEC']], commands }
 }
 
@@ -124,112 +135,24 @@ async function firstDifference(wires: readonly RedisWire[], seed: number): Promi
 }
 
 test(`${ROUNDS} rounds of generated requests get the same replies as from Redis`, {
-  timeout: 60_000 + 1000 * ROUNDS,
+  timeout: TIMEOUT_MS,
 }, async () => {
   const wires = await Promise.all([solo.listener.port, real.port].map((port) => RedisWire.open(port)))
   const unknown: string[] = []
   let known = 0
-  for (let seed = FIRST_SEED; seed < FIRST_SEED + ROUNDS && !wires.some(({ closed }) => closed); seed++) {
+  for (const seed of seeds(ROUNDS)) {
+    if (wires.some(({ closed }) => closed)) break
     const found = await firstDifference(wires, seed)
     if (found === null) continue
+    // Show a script from its last return statement on.
     const request = found.request.map((word) => word.replace(/^.*\nreturn/s, 'return'))
     if (Object.values(DIFFERENCES).some((explains) => explains(found))) known++
     else unknown.push(`seed ${seed}: ${JSON.stringify([request.join(' '), found.ours, found.theirs])}`)
   }
   for (const wire of wires) wire.close()
   expect(unknown.join('\n')).toBe('')
-  expect(known).toBeLessThanOrEqual(5 + ROUNDS / 3)
+  expect(known).toBeLessThanOrEqual(KNOWN_DIFFERENCES_MAX)
 })
-
-test('generated requests cause the same events, aborts and invalidations', {
-  timeout: 60_000 + 1000 * ROUNDS,
-}, async () => {
-  const ports = [solo.listener.port, real.port]
-  const wires = await Promise.all(ports.map((port) => RedisWire.open(port)))
-  const observers = await Promise.all(ports.map((port) => SideEffectObserver.open(port)))
-  /** Runs steps at both servers. @returns their replies and their side effects. */
-  const run = (steps: readonly Step[], keys: readonly string[]) =>
-    Promise.all(
-      observers.map(async (observer, i) => {
-        const replies: string[] = []
-        const effects = await observer.observe(keys, async () =>
-          replies.push(...(await repliesOf(wires[i] as RedisWire, steps))),
-        )
-        return { replies, effects: JSON.stringify(effects) }
-      }),
-    )
-  const differences: string[] = []
-  for (let seed = FIRST_SEED; seed < FIRST_SEED + ROUNDS / 10; seed++) {
-    const rng = new Rng(seed)
-    await run([['DEL', ...KEYS], ...firstRequests(rng)].map(plain), [])
-    for (let i = 0; i < 4 * STEPS_PER_ROUND; i++) {
-      const step = randomStep(rng)
-      if (!step.commands.some(isWrite)) continue
-      const [ours, theirs] = await run(
-        [step],
-        KEYS.filter((key) => step.commands.flat().includes(key)),
-      )
-      const answered = step.commands.map((request, at) => ({
-        request,
-        ours: ours?.replies[at] ?? '',
-        theirs: theirs?.replies[at] ?? '',
-      }))
-      // The test above checks the replies. The data of the servers may differ from here on.
-      if (!answered.every(areSame)) break
-      if (answered.some(isFailedOverflow)) continue
-      const shown = step.sent
-        .map((words) =>
-          words
-            .map((word) => word.slice(-40))
-            .slice(0, 12)
-            .join(' '),
-        )
-        .join('; ')
-      if (ours?.effects !== theirs?.effects)
-        differences.push(`seed ${seed}: ${JSON.stringify(shown)}\n  ${ours?.effects}\n  ${theirs?.effects}`)
-    }
-  }
-  for (const each of [...wires, ...observers]) each.close()
-  expect(differences.join('\n')).toBe('')
-})
-
-test.each(['', 'OPTIN', 'OPTOUT', 'BCAST', 'NOLOOP', 'BCAST NOLOOP'])(
-  'generated requests get their invalidations no later than from Redis: CLIENT TRACKING ON %s',
-  { timeout: 60_000 + 1000 * ROUNDS },
-  async (mode) => {
-    const ports = [solo.listener.port, real.port]
-    const faults: string[] = []
-    let invalidationCount = 0
-    for (let seed = FIRST_SEED; seed < FIRST_SEED + ROUNDS / 20; seed++) {
-      const rng = new Rng(seed)
-      const first = [['FLUSHALL'], ...firstRequests(rng)]
-      const clients = await Promise.all(ports.map((port) => TrackingClient.open(port, mode, first)))
-      const steps = Array.from({ length: 4 * STEPS_PER_ROUND }, () => randomStep(rng))
-      const writes = steps.filter(({ commands }) => commands.some(isWrite))
-      for (const step of [...writes, plain([rng.pick(['FLUSHALL', 'FLUSHDB'])])]) {
-        // A transaction first reads all keys, so that its reply carries their older values.
-        const sent = step.sent.flatMap((words) =>
-          words[0] === 'MULTI' ? [words, ['EXISTS', ...KEYS]] : [words],
-        )
-        const read = sent.length > 1 && mode !== 'OPTIN' ? KEYS : []
-        const watch = rng.chance(0.2) ? { key: rng.pick(KEYS), isChangedFirst: rng.chance(0.5) } : null
-        const [ours, theirs] = await Promise.all(clients.map((client) => client.run(sent, watch)))
-        // The first test checks the replies. If they differ, the request may have changed other keys.
-        if (ours === undefined || ours.lastReply !== theirs?.lastReply) continue
-        invalidationCount += theirs.invalidations.length
-        const shown = JSON.stringify(sent.map((words) => words.slice(0, 12).map((word) => word.slice(-40))))
-        for (const fault of [
-          ...findLateInvalidations(ours, theirs),
-          ...findEarlyInvalidations(ours, theirs, read),
-        ])
-          faults.push(`seed ${seed}: ${fault}: ${shown}`)
-      }
-      for (const client of clients) client.close()
-    }
-    expect(faults.join('\n')).toBe('')
-    expect(invalidationCount).toBeGreaterThan(0)
-  },
-)
 
 /** Such a BITFIELD may lengthen its string. Redis then tells nobody of the change, and we do. */
 const isFailedOverflow = ({ request }: Answered): boolean =>
@@ -238,11 +161,120 @@ const isFailedOverflow = ({ request }: Answered): boolean =>
 const isWrite = ([name = '']: readonly string[]): boolean =>
   REDIS_COMMANDS_BY_NAME.get(name.toLowerCase())?.flags.includes('write') === true
 
+/** Shortens requests for a failure message. */
+const abbreviate = (requests: Step['sent']): string =>
+  JSON.stringify(requests.map((words) => words.slice(0, 12).map((word) => word.slice(-40))))
+
+interface ObservedServer {
+  readonly wire: RedisWire
+  readonly observer: SideEffectObserver
+}
+
+/** Runs steps at each server. @returns their replies, and their side effects on these keys. */
+function runObserved(servers: readonly ObservedServer[], steps: readonly Step[], keys: readonly string[]) {
+  return Promise.all(
+    servers.map(async ({ wire, observer }) => {
+      const replies: string[] = []
+      const effects = await observer.observe(keys, async () =>
+        replies.push(...(await repliesOf(wire, steps))),
+      )
+      return { replies, effects: JSON.stringify(effects) }
+    }),
+  )
+}
+
+async function findSideEffectDifferences(
+  servers: readonly ObservedServer[],
+  seed: number,
+): Promise<string[]> {
+  const rng = new Rng(seed)
+  await runObserved(servers, [['DEL', ...KEYS], ...firstRequests(rng)].map(plain), [])
+
+  const differences: string[] = []
+  for (let i = 0; i < STEPS_PER_WRITE_ROUND; i++) {
+    const step = randomStep(rng)
+    if (!step.commands.some(isWrite)) continue
+    const usedKeys = KEYS.filter((key) => step.commands.flat().includes(key))
+    const [ours, theirs] = await runObserved(servers, [step], usedKeys)
+    const answered = step.commands.map((request, at) => ({
+      request,
+      ours: ours?.replies[at] ?? '',
+      theirs: theirs?.replies[at] ?? '',
+    }))
+    // The test above checks the replies. The data of the servers may differ from here on.
+    if (!answered.every(areSame)) break
+    if (answered.some(isFailedOverflow)) continue
+    if (ours?.effects !== theirs?.effects)
+      differences.push(`seed ${seed}: ${abbreviate(step.sent)}\n  ${ours?.effects}\n  ${theirs?.effects}`)
+  }
+  return differences
+}
+
+test('generated requests cause the same events, aborts and invalidations', {
+  timeout: TIMEOUT_MS,
+}, async () => {
+  const servers = await Promise.all(
+    [solo.listener.port, real.port].map(async (port) => ({
+      wire: await RedisWire.open(port),
+      observer: await SideEffectObserver.open(port),
+    })),
+  )
+
+  const differences: string[] = []
+  for (const seed of seeds(ROUNDS / 10)) differences.push(...(await findSideEffectDifferences(servers, seed)))
+
+  for (const { wire, observer } of servers) {
+    wire.close()
+    observer.close()
+  }
+  expect(differences.join('\n')).toBe('')
+})
+
+/** Runs the writes of one seed at both servers. @returns our misplaced invalidations, and how many Redis sent. */
+async function compareInvalidations(mode: string, seed: number) {
+  const ports = [solo.listener.port, real.port]
+  const rng = new Rng(seed)
+  const first = [['FLUSHALL'], ...firstRequests(rng)]
+  const clients = await Promise.all(ports.map((port) => TrackingClient.open(port, mode, first)))
+  const steps = Array.from({ length: STEPS_PER_WRITE_ROUND }, () => randomStep(rng))
+  const writes = steps.filter(({ commands }) => commands.some(isWrite))
+
+  const faults: string[] = []
+  let invalidationCount = 0
+  for (const step of [...writes, plain([rng.pick(['FLUSHALL', 'FLUSHDB'])])]) {
+    // A transaction first reads all keys, so that its reply carries their older values.
+    const sent = step.sent.flatMap((words) => (words[0] === 'MULTI' ? [words, ['EXISTS', ...KEYS]] : [words]))
+    const read = sent.length > 1 && mode !== 'OPTIN' ? KEYS : []
+    const watch = rng.chance(0.2) ? { key: rng.pick(KEYS), isChangedFirst: rng.chance(0.5) } : null
+    const [ours, theirs] = await Promise.all(clients.map((client) => client.run(sent, watch)))
+    // The first test checks the replies. If they differ, the request may have changed other keys.
+    if (ours === undefined || ours.lastReply !== theirs?.lastReply) continue
+    invalidationCount += theirs.invalidations.length
+    const misplaced = [...findLateInvalidations(ours, theirs), ...findEarlyInvalidations(ours, theirs, read)]
+    faults.push(...misplaced.map((fault) => `seed ${seed}: ${fault}: ${abbreviate(sent)}`))
+  }
+
+  for (const client of clients) client.close()
+  return { faults, invalidationCount }
+}
+
+test.each(['', 'OPTIN', 'OPTOUT', 'BCAST', 'NOLOOP', 'BCAST NOLOOP'])(
+  'generated requests get their invalidations no later than from Redis: CLIENT TRACKING ON %s',
+  { timeout: TIMEOUT_MS },
+  async (mode) => {
+    const rounds = []
+    for (const seed of seeds(ROUNDS / 20)) rounds.push(await compareInvalidations(mode, seed))
+
+    expect(rounds.flatMap(({ faults }) => faults).join('\n')).toBe('')
+    expect(rounds.some(({ invalidationCount }) => invalidationCount > 0)).toBe(true)
+  },
+)
+
 test('generated requests on large sorted sets get the same replies as from Redis', {
-  timeout: 60_000 + 1000 * ROUNDS,
+  timeout: TIMEOUT_MS,
 }, async () => {
   const wires = await Promise.all([solo.listener.port, real.port].map((port) => RedisWire.open(port)))
-  for (let seed = FIRST_SEED; seed < FIRST_SEED + ROUNDS / 25; seed++)
+  for (const seed of seeds(ROUNDS / 25))
     for (const request of [['FLUSHALL'], ...largeSortedSetRequests(new Rng(seed))]) {
       const [ours = '', theirs = ''] = await Promise.all(wires.map((wire) => wire.ask(...request)))
       const shown = [request.join(' '), ours, theirs].map((text) => JSON.stringify(text.slice(0, 200)))

@@ -1,6 +1,7 @@
 /** No script may do much work, use much memory, or leave any state for the next script. */
-import { expect, test } from 'vitest'
+import { expect, onTestFinished, test, vi } from 'vitest'
 import { LuaScriptInterpreter } from '../../../../server/redis/lua/interpreter.ts'
+import { LuaSandbox } from '../../../../server/redis/lua/sandbox.ts'
 import { BatchAbortedError, ReplyError } from '../../../../server/redis/resp/reply-error.ts'
 import { ReplyWriter } from '../../../../server/redis/resp/reply-writer.ts'
 import { luaMeter } from '../../../support/program-host.ts'
@@ -73,10 +74,19 @@ test('what a command throws reaches the caller, and the next script runs', () =>
   expect(run('return 7')).toBe(':7\r\n')
 })
 
-test('scripts that are not used for long are forgotten, and compiled again', () => {
+test('the least recently used script is evicted, and compiled again for its next run', () => {
+  // These scripts have 6 MB together, and the cache holds 2 MiB.
+  const scriptCount = 1500
   const source = (number: number) => `local a = '${'x'.repeat(4000)}' return ${number}`
-  for (let i = 0; i < 1500; i++) expect(run(source(i))).toBe(`:${i}\r\n`)
+  for (let i = 0; i < scriptCount; i++) expect(run(source(i))).toBe(`:${i}\r\n`)
+  const compile = vi.spyOn(LuaSandbox.prototype, 'compile')
+  onTestFinished(() => compile.mockRestore())
+
+  run(source(scriptCount - 1))
+  expect(compile).not.toHaveBeenCalled()
+
   expect(run(source(0))).toBe(':0\r\n')
+  expect(compile).toHaveBeenCalledTimes(1)
 })
 
 /** Lua statements that try to leave state behind for later scripts. */

@@ -8,46 +8,56 @@ import { type CpuQuotaGroups, openCpuQuotaGroups } from '../../../../workbench/c
 import { readCpuSeconds } from '../../../../workbench/compare/process-cpu.ts'
 
 const hasProc = existsSync('/proc/self/stat')
-const spin = () => spawn(process.execPath, ['-e', 'for (;;);'], { stdio: 'ignore' })
+const LINUX_PID_MAX = 2 ** 22
 
-describe('CPU time of a process', () => {
-  test.runIf(hasProc)('grows while the process works, and is unknown if it does not exist', async () => {
-    const child = spin()
-    try {
-      const pid = child.pid ?? 0
-      await expect.poll(() => readCpuSeconds(pid)).toBeGreaterThan(0.1)
-    } finally {
-      child.kill('SIGKILL')
-    }
-    // Linux has no process id above 2^22.
-    expect(readCpuSeconds(2 ** 22 + 1)).toBeNull()
+/** Starts a process that uses a whole core until the test ends, and returns its id. */
+function startBusyProcess(): number {
+  const child = spawn(process.execPath, ['-e', 'for (;;);'], { stdio: 'ignore' })
+  onTestFinished(() => void child.kill('SIGKILL'))
+  return child.pid ?? expect.fail('the process did not start')
+}
+
+/** Returns the share of a core that a process uses during the next second. */
+async function measureCpuShare(pid: number): Promise<number> {
+  const cpuSeconds = () => readCpuSeconds(pid) ?? expect.fail('the process has ended')
+  const cpuSecondsBefore = cpuSeconds()
+  const beganMs = performance.now()
+  await sleep(1000)
+  const usedMs = (cpuSeconds() - cpuSecondsBefore) * 1000
+  return usedMs / (performance.now() - beganMs)
+}
+
+describe.runIf(hasProc)('CPU time of a process', () => {
+  test('grows while the process works', async () => {
+    const pid = startBusyProcess()
+    await expect.poll(() => readCpuSeconds(pid)).toBeGreaterThan(0.1)
+  })
+
+  test('is unknown if the process does not exist', () => {
+    expect(readCpuSeconds(LINUX_PID_MAX + 1)).toBeNull()
   })
 })
 
 describe('a CPU quota', () => {
-  test('bounds a process where control groups can be written, else says why it cannot', async () => {
+  test('bounds a process in a control group, which is removed at the end', async ({ skip }) => {
     let quota: CpuQuotaGroups
     try {
       quota = openCpuQuotaGroups()
     } catch (error) {
-      return expect(String(error)).toMatch(/control group/)
+      expect(String(error)).toMatch(/control group/)
+      return skip(String(error))
     }
-    const child = spin()
-    try {
-      quota.limit('spinning', child.pid ?? 0, 20)
-      const folder = join(groupRoot(quota.version), ownGroup(child.pid ?? 0, quota.version))
-      expect(folder).toContain('spinning')
-      const [before, beganMs] = [readCpuSeconds(child.pid ?? 0) ?? 0, performance.now()]
-      await sleep(1000)
-      const share = ((readCpuSeconds(child.pid ?? 0) ?? 0) - before) / ((performance.now() - beganMs) / 1000)
-      // The quota is 20 % of a core. The bound allows for the coarse accounting of CPU time.
-      expect(share).toBeLessThan(0.35)
-      quota.close()
-      expect(existsSync(folder)).toBe(false)
-    } finally {
-      child.kill('SIGKILL')
-      quota.close()
-    }
+    onTestFinished(() => quota.close())
+    const pid = startBusyProcess()
+
+    quota.limit('spinning', pid, 20)
+    const folder = join(groupRoot(quota.version), ownGroup(pid, quota.version))
+    expect(folder).toContain('spinning')
+    // The quota is 20 % of a core. The bound allows for the coarse accounting of CPU time.
+    expect(await measureCpuShare(pid)).toBeLessThan(0.35)
+
+    quota.close()
+    expect(existsSync(folder)).toBe(false)
   })
 
   test('a machine without control groups gets a reason', () => {
@@ -56,9 +66,11 @@ describe('a CPU quota', () => {
     const [mounts, ownGroups] = [join(folder, 'mounts'), join(folder, 'groups')]
     const open = () => openCpuQuotaGroups({ mounts, ownGroups })
     expect(open).toThrow('CPU cannot be limited: no control group with a cpu controller is mounted')
+
     writeFileSync(mounts, '/dev/vda / ext4 rw 0 0\n')
     writeFileSync(ownGroups, '0::/\n')
     expect(open).toThrow('no control group with a cpu controller is mounted')
+
     writeFileSync(mounts, 'cgroup /proc/self/fdinfo cgroup rw,cpu 0 0\n')
     writeFileSync(ownGroups, '1:cpu:/\n')
     expect(open).toThrow('no control group can be made here: version 1 at')
@@ -66,19 +78,21 @@ describe('a CPU quota', () => {
 })
 
 /** Returns where the control groups with the CPU controller are mounted. */
-const groupRoot = (version: 1 | 2) =>
-  readFileSync('/proc/self/mounts', 'utf8')
-    .split('\n')
-    .map((line) => line.split(' '))
-    .find(([, , type, flags = '']) =>
-      version === 1 ? type === 'cgroup' && flags.split(',').includes('cpu') : type === 'cgroup2',
-    )?.[1] ?? ''
+function groupRoot(version: 1 | 2): string {
+  for (const line of readFileSync('/proc/self/mounts', 'utf8').split('\n')) {
+    const [, mountPoint, type, flags] = line.split(' ')
+    const hasCpu = version === 1 ? type === 'cgroup' && flags?.split(',').includes('cpu') : type === 'cgroup2'
+    if (hasCpu && mountPoint !== undefined) return mountPoint
+  }
+  throw new Error('no CPU controller is mounted')
+}
 
 /** Returns the path of a process's control group, relative to that mount. */
-const ownGroup = (pid: number, version: 1 | 2) =>
-  readFileSync(`/proc/${pid}/cgroup`, 'utf8')
-    .split('\n')
-    .map((line) => line.split(':'))
-    .find(([number, controllers = '']) =>
-      version === 1 ? controllers.split(',').includes('cpu') : number === '0',
-    )?.[2] ?? ''
+function ownGroup(pid: number, version: 1 | 2): string {
+  for (const line of readFileSync(`/proc/${pid}/cgroup`, 'utf8').split('\n')) {
+    const [hierarchyId, controllers, path] = line.split(':')
+    const hasCpu = version === 1 ? controllers?.split(',').includes('cpu') : hierarchyId === '0'
+    if (hasCpu && path !== undefined) return path
+  }
+  throw new Error(`process ${pid} is in no control group`)
+}

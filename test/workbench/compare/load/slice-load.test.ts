@@ -20,35 +20,37 @@ type FakeStore = (
 const answeringAfterMs =
   (ms: number): FakeStore =>
   (_, nowMs) => ({ atMs: nowMs + ms })
-const openLoop = (perSecond: number, outstandingMax = 1000) =>
+const openLoop = (perSecond: number, { outstandingMax = 1000 } = {}) =>
   ({ type: 'open', perSecond, outstandingMax }) as const
 const halfWrites = readWriteWorkload(50, { valueBytes: 10, recordCount: 10 })
 
-function run(change: Partial<LoadSpec>, store: FakeStore, clients = 1) {
+function run(change: Partial<LoadSpec>, store: FakeStore, { clientCount = 1 } = {}) {
   const scheduler = new VirtualTimeScheduler()
   const now = () => scheduler.nowUs / 1000
   const after = (ms: number, act: () => void) => void scheduler.after(Math.ceil(ms * 1000), act)
-  // For each client, `now` counts its requests in flight, and `most` is the peak of that count.
-  const seen = Array.from({ length: clients }, () => ({
+
+  const clients = Array.from({ length: clientCount }, () => ({
     sent: [] as SingleRequestLoadOperation[],
-    now: 0,
-    most: 0,
+    inFlight: 0,
+    inFlightMax: 0,
   }))
-  const targets = seen.map(
+  const targets = clients.map(
     (client): LoadTarget => ({
       submit(operation, done) {
         client.sent.push(operation)
-        client.most = Math.max(client.most, ++client.now)
+        client.inFlight++
+        client.inFlightMax = Math.max(client.inFlightMax, client.inFlight)
         const answer = store(operation, now())
         if (answer === null) return
         after(answer.atMs - now(), () => {
-          client.now--
+          client.inFlight--
           done(answer.error ?? null)
         })
       },
       close: async () => {},
     }),
   )
+
   const load = new TimeSliceLoadRunner(shortLoad(change), targets, { now, after })
   const tick = () => {
     load.issueDue()
@@ -56,8 +58,11 @@ function run(change: Partial<LoadSpec>, store: FakeStore, clients = 1) {
   }
   load.start()
   tick()
-  while (!load.isDrained) if (!scheduler.step()) throw new Error('the load waits for nothing')
-  return { ...load.finish(), seen, endedMs: now(), firstError: load.firstError }
+  while (!load.isDrained) {
+    const hasStepped = scheduler.step()
+    if (!hasStepped) throw new Error('the load is not drained, but no event is scheduled')
+  }
+  return { ...load.finish(), clients, endedMs: now(), firstError: load.firstError }
 }
 
 test('the first requests of a closed loop can start one after the other, and then stay apart', () => {
@@ -66,7 +71,7 @@ test('the first requests of a closed loop can start one after the other, and the
     sentMs.push(nowMs)
     return { atMs: nowMs + 20 }
   }
-  run({ loop: { type: 'closed', outstanding: 4 }, startGapMs: 5 }, store, 2)
+  run({ loop: { type: 'closed', outstanding: 4 }, startGapMs: 5 }, store, { clientCount: 2 })
   expect(sentMs.slice(0, 7)).toEqual([0, 5, 10, 15, 20, 25, 30])
 })
 
@@ -118,10 +123,10 @@ test('percentiles are right to 0.2 %', () => {
 
 describe('a closed loop', () => {
   test('gives each client its share of the outstanding requests, and leaves none in flight', () => {
-    const result = run({ loop: { type: 'closed', outstanding: 5 } }, answeringAfterMs(5), 2)
-    expect(result.seen).toMatchObject([
-      { most: 3, now: 0 },
-      { most: 2, now: 0 },
+    const result = run({ loop: { type: 'closed', outstanding: 5 } }, answeringAfterMs(5), { clientCount: 2 })
+    expect(result.clients).toMatchObject([
+      { inFlightMax: 3, inFlight: 0 },
+      { inFlightMax: 2, inFlight: 0 },
     ])
     expect(result).toMatchObject({ perSecond: 1000, errors: 0, writes: null, timeline: null })
     expect(result.reads).toEqual({ count: 200, p50Us: 5000, p99Us: 5000, maxUs: 5000 })
@@ -151,7 +156,7 @@ describe('a closed loop', () => {
       shares: { 'read-modify-write': 1 },
     }
     const result = run({ workload, loop: { type: 'closed', outstanding: 1 } }, answeringAfterMs(5))
-    const [read, update] = result.seen[0]?.sent ?? []
+    const [read, update] = result.clients[0]?.sent ?? []
     expect(read?.type).toBe('read')
     expect(update?.type).toBe('update')
     expect(update?.key).toEqual(read?.key)
@@ -180,21 +185,26 @@ describe('an open loop', () => {
 
   test('counts a stall for every request that was due meanwhile, also for those that it held back', () => {
     const stalling: FakeStore = (_, nowMs) => ({ atMs: nowMs >= 60 && nowMs < 210 ? 210 : nowMs + 0.01 })
-    const result = run({ loop: openLoop(1000, 10) }, stalling)
-    expect(result.seen[0]?.most).toBe(10)
+    const result = run({ loop: openLoop(1000, { outstandingMax: 10 }) }, stalling)
+    expect(result.clients[0]?.inFlightMax).toBe(10)
     expect(result.all?.count).toBe(200)
     expect(result.all?.p50Us).toBeGreaterThan(45_000)
   })
 
   test('counts what it could not send with the time that it waited, and ends soon', () => {
-    const result = run({ loop: openLoop(20_000, 10) }, answeringAfterMs(20))
+    const result = run({ loop: openLoop(20_000, { outstandingMax: 10 }) }, answeringAfterMs(20))
     expect(result).toMatchObject({ perSecond: 500, all: { count: 4000 } })
     expect(result.all?.p50Us).toBeGreaterThan(190_000)
     expect(result.endedMs).toBeLessThan(400)
   })
 
   test('keeps reading while the writes are blocked, and shows both at the time they were due', () => {
-    const load = { loop: openLoop(2000, 10), workload: halfWrites, measureMs: 1000, hasTimeline: true }
+    const load = {
+      loop: openLoop(2000, { outstandingMax: 10 }),
+      workload: halfWrites,
+      measureMs: 1000,
+      hasTimeline: true,
+    }
     const { timeline } = run(load, ({ type }, nowMs) =>
       type === 'read' || nowMs < 550 ? { atMs: nowMs + 1 } : null,
     )

@@ -30,39 +30,44 @@ test.each([1, 2, 3, 4])('a right solution of lab %i gets all points', async (lab
  * A mutant is a solution with one deliberate bug. `seeds` is given where the default is too few to find it.
  */
 const EXPECTED_BY_MUTANT: Readonly<
-  Record<string, readonly [violated: GradedPropertyId[], points: number, seeds?: number]>
+  Record<string, { violates: GradedPropertyId[]; points: number; seeds?: number }>
 > = {
-  'head-answers': [['acknowledged', 'linearizable'], 50],
-  'middle-keeps': [['answered'], 5],
-  overtaking: [['answered', 'propagation'], 65],
-  'tail-stores-nothing': [['linearizable'], 75],
-  newest: [['linearizable'], 55],
-  'old-clean': [['linearizable'], 55],
-  'always-ask': [['local-reads'], 75],
-  'no-ack': [['local-reads'], 75],
-  'newest-after-asking': [['linearizable'], 55],
-  'no-resend': [['answered', 'propagation', 'acknowledged', 'linearizable'], 35, 7],
-  'serves-before-handoff': [['linearizable'], 75, 6],
-  'new-tail-silent': [['answered'], 85],
-  'no-fence': [['propagation', 'acknowledged', 'linearizable'], 50, 26],
-  'never-caught-up': [['joins'], 90],
-  'one-at-a-time': [['by-terms'], 80],
-  truncates: [['old-message'], 85],
-  'no-check': [['consistency-check', 'log-matching'], 5],
-  'match-too-far': [['match'], 90],
-  'adds-on-refusal': [['refusal'], 90],
+  'head-answers': { violates: ['acknowledged', 'linearizable'], points: 50 },
+  'middle-keeps': { violates: ['answered'], points: 5 },
+  overtaking: { violates: ['answered', 'propagation'], points: 65 },
+  'tail-stores-nothing': { violates: ['linearizable'], points: 75 },
+  newest: { violates: ['linearizable'], points: 55 },
+  'old-clean': { violates: ['linearizable'], points: 55 },
+  'always-ask': { violates: ['local-reads'], points: 75 },
+  'no-ack': { violates: ['local-reads'], points: 75 },
+  'newest-after-asking': { violates: ['linearizable'], points: 55 },
+  'no-resend': {
+    violates: ['answered', 'propagation', 'acknowledged', 'linearizable'],
+    points: 35,
+    seeds: 7,
+  },
+  'serves-before-handoff': { violates: ['linearizable'], points: 75, seeds: 6 },
+  'new-tail-silent': { violates: ['answered'], points: 85 },
+  'no-fence': { violates: ['propagation', 'acknowledged', 'linearizable'], points: 50, seeds: 26 },
+  'never-caught-up': { violates: ['joins'], points: 90 },
+  'one-at-a-time': { violates: ['by-terms'], points: 80 },
+  truncates: { violates: ['old-message'], points: 85 },
+  'no-check': { violates: ['consistency-check', 'log-matching'], points: 5 },
+  'match-too-far': { violates: ['match'], points: 90 },
+  'adds-on-refusal': { violates: ['refusal'], points: 90 },
 }
 
 test.each(LABS.flatMap(({ MUTANTS }, i) => MUTANTS.map((name) => [name, i + 1] as const)))(
   'the mutant %s of lab %i violates the expected properties, and the board replays each violation',
   async (name, lab) => {
-    const [ids, points, seeds] = EXPECTED_BY_MUTANT[name] ?? []
+    const { violates, points, seeds } = EXPECTED_BY_MUTANT[name] ?? expect.fail(`no expectation for ${name}`)
     const result = await grade(solution(lab, name), seeds)
-    expect(violated(result)).toEqual(ids)
+    expect(violated(result)).toEqual(violates)
     expect(result.points).toEqual(points)
+
     const board = new LabPageBackend(async () => inProcess(solution(lab, name)))
     for (const { text, detail, steps } of violatedProperties(result)) {
-      expect(steps.length).toBeLessThan(40)
+      expect(steps.length, 'a student can follow the run').toBeLessThan(40)
       const moves = steps.slice(1).map(({ move }) => move)
       const { violations } = (await board.answer({ type: 'replay', moves })) as LabPageState
       expect(violations).toContainEqual({ text, detail, step: moves.length })
@@ -89,7 +94,10 @@ describe('faulty submissions', () => {
     [
       'answers twice',
       1,
-      (out, id) => [out.reply(id, null), out.reply(id, null)],
+      (out, id) => {
+        out.reply(id, null)
+        out.reply(id, null)
+      },
       'once',
       'no client was waiting',
     ],
@@ -110,7 +118,7 @@ describe('faulty submissions', () => {
     expect(violatedProperties(result).find((one) => one.id === id)?.detail).toContain(detail)
     // Code that merely runs without an error earns 5 points.
     expect(result.points).toBe(id === 'runs' ? 0 : 5)
-    expect(formatGrade(result).split('\n').length).toBeLessThan(250)
+    expect(formatGrade(result).split('\n').length, 'the report stays readable').toBeLessThan(250)
   })
 
   test('lab 4 fails a follower that returns no result, and a leader that backs up to a wrong index', async () => {
@@ -124,6 +132,9 @@ test('the board makes only possible moves, and goes on after a wrong request', a
   await expect(board.answer(null)).rejects.toThrow('the type of a request')
   const put = { type: 'put', at: 'n1', key: 'x' }
   // The replay stops at the wrong move, so its two steps are the initial state and the first put.
-  for (const wrong of [null, { ...put, at: 'n2' }, { type: 'deliver', at: 'n3', from: 'n2' }])
-    expect(await board.answer({ type: 'replay', moves: [put, wrong, put] })).toHaveProperty('steps.length', 2)
+  for (const impossibleMove of [null, { ...put, at: 'n2' }, { type: 'deliver', at: 'n3', from: 'n2' }])
+    expect(await board.answer({ type: 'replay', moves: [put, impossibleMove, put] })).toHaveProperty(
+      'steps.length',
+      2,
+    )
 })

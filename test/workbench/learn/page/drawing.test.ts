@@ -34,6 +34,24 @@ const pictureOf = (layout: Picture['layout'], machines: readonly Machine[], isDe
 const overlap = (a: Box, b: Box) =>
   Math.abs(a.x - b.x) < (a.width + b.width) / 2 && Math.abs(a.y - b.y) < (a.height + b.height) / 2
 
+/** Lists what is wrong with a box. A box's position is its centre, and its items are relative to that. */
+function flawsOf(
+  box: Box,
+  boxes: readonly Box[],
+  { width, height }: { width: number; height: number },
+): string[] {
+  const { name } = box.machine
+  const sticksOut = (item: Box['items'][number]) =>
+    Math.abs(item.x) + item.width / 2 > box.width / 2 || Math.abs(item.y) > box.height / 2
+  const flaws: string[] = []
+  if (boxes.some((other) => other !== box && overlap(box, other))) flaws.push(`${name} overlaps another box`)
+  if (Math.abs(box.x - width / 2) + box.width / 2 > width / 2) flaws.push(`${name} crosses a side edge`)
+  if (Math.abs(box.y - height / 2) + box.height / 2 > height / 2)
+    flaws.push(`${name} crosses the top or bottom`)
+  if (box.items.some(sticksOut)) flaws.push(`an item sticks out of ${name}`)
+  return flaws
+}
+
 describe.each([true, false])('narrow: %s', (isNarrow) => {
   test.each([true, false])('every cluster that the board allows fits, with details: %s', (isDetailed) => {
     for (const servers of [1, 2, 3, 4, 7, 10])
@@ -46,20 +64,10 @@ describe.each([true, false])('narrow: %s', (isNarrow) => {
           ]
           const { boxes, width, height } = layOut(pictureOf('chain', machines, isDetailed), { isNarrow })
           const all = [...boxes.values()]
-          // A box is flawed if it overlaps another, leaves the picture, or has an item that sticks out.
-          const flawed = all.filter(
-            (box) =>
-              all.some((other) => other !== box && overlap(box, other)) ||
-              Math.abs(box.x - width / 2) + box.width / 2 > width / 2 ||
-              Math.abs(box.y - height / 2) + box.height / 2 > height / 2 ||
-              box.items.some(
-                (item) =>
-                  Math.abs(item.x) + item.width / 2 > box.width / 2 || Math.abs(item.y) > box.height / 2,
-              ),
-          )
+          const cluster = `${servers} servers, ${coordinators} coordinators, ${clients} clients`
           expect(
-            flawed.map(({ machine }) => machine.name),
-            `${servers}, ${coordinators}, ${clients}`,
+            all.flatMap((box) => flawsOf(box, all, { width, height })),
+            cluster,
           ).toEqual([])
           expect(all).toHaveLength(machines.length)
         }

@@ -1,3 +1,4 @@
+import type { Page } from 'playwright-core'
 import { describe, expect, test } from 'vitest'
 import { Board } from '../../../../workbench/learn/page/board/board.ts'
 import { CHAPTERS } from '../../../../workbench/learn/page/chapters/chapters.ts'
@@ -8,7 +9,7 @@ const { open, goTo } = pagesFromDisk()
 const put = (value: string) => ({ type: 'client', client: 'client-1', op: { type: 'put', key: 'x', value } })
 
 /** A browser script that finds the controls without an accessible name for screen readers. */
-const NAMELESS = `[...document.querySelectorAll('button, input, select, textarea, summary, canvas, [role=button], [role=img]')]
+const FIND_UNNAMED_CONTROLS = `[...document.querySelectorAll('button, input, select, textarea, summary, canvas, [role=button], [role=img]')]
   .filter((element) => !(element.getAttribute('aria-label') || element.textContent.trim() || element.labels?.length))
   .map((element) => element.outerHTML)`
 
@@ -46,7 +47,7 @@ const CLICK_ALL = `(async () => {
 })()`
 
 /** A browser script that finds labels that overlap a box or another label. */
-const OVERLAPS = `(() => {
+const FIND_OVERLAPS = `(() => {
   const rects = (selector) => [...document.querySelectorAll(selector)]
     .map((element) => [element.dataset.node ?? element.textContent, element.getBoundingClientRect()])
   const labels = rects('.letter .label').filter(([, { width }]) => width > 0)
@@ -56,28 +57,40 @@ const OVERLAPS = `(() => {
     [...cards, ...labels.slice(i + 1)].filter(([, other]) => meet(rect, other)).map(([other]) => text + ' on ' + other))
 })()`
 
+async function expectFaultMenusHaveNames(page: Page): Promise<void> {
+  for (const name of ['n2: faults', 'coordinator-1: faults', 'faults of everybody']) {
+    await press(page, name)
+    expect(await page.evaluate(FIND_UNNAMED_CONTROLS)).toEqual([])
+    await page.keyboard.press('Escape')
+  }
+}
+
+async function sendCasAndBoundedRead(page: Page): Promise<void> {
+  await page.getByLabel('operation', { exact: true }).selectOption('cas')
+  await page.getByLabel('expect').fill('1')
+  await page.getByRole('button', { name: 'Send', exact: true }).click()
+  await page.getByLabel('operation', { exact: true }).selectOption('get')
+  await page.getByLabel('consistency').selectOption('bounded-age')
+  await press(page, 'Send')
+}
+
 describe('controls', () => {
   test('each can be clicked, and has a name', async () => {
     const page = await open({ calm: false })
     await page.getByRole('button', { name: 'Write B' }).click()
     await page.getByRole('button', { name: 'Details' }).click()
     await page.getByRole('button', { name: 'pause', exact: true }).click()
-    for (const name of ['n2: faults', 'coordinator-1: faults', 'faults of everybody']) {
-      await press(page, name)
-      expect(await page.evaluate(NAMELESS)).toEqual([])
-      await page.keyboard.press('Escape')
-    }
+    await expectFaultMenusHaveNames(page)
+
     await page.getByRole('button', { name: 'Step', exact: true }).click()
     await page.getByLabel('speed').selectOption('100')
     await press(page, 'dirty read', 'Znodes and sessions', 'Ask')
-    await page.getByLabel('operation', { exact: true }).selectOption('cas')
-    await page.getByLabel('expect').fill('1')
-    await page.getByRole('button', { name: 'Send', exact: true }).click()
-    await page.getByLabel('operation', { exact: true }).selectOption('get')
-    await page.getByLabel('consistency').selectOption('bounded-age')
-    await press(page, 'Send', 'What happened')
+    await sendCasAndBoundedRead(page)
+
+    await press(page, 'What happened')
     await page.locator('.story button').last().click()
     await page.getByRole('button', { name: 'To now' }).click()
+
     await press(
       page,
       'Space and time',
@@ -89,11 +102,12 @@ describe('controls', () => {
       'colours: light',
     )
     expect(await page.evaluate('document.documentElement.dataset.theme')).toBe('dark')
+
     await page.locator('.source').click()
     await press(page, 'close', 'Lecture')
     expect(await page.locator('.hall').count()).toBe(1)
     await press(page, 'End the lecture')
-    expect(await page.evaluate(NAMELESS)).toEqual([])
+    expect(await page.evaluate(FIND_UNNAMED_CONTROLS)).toEqual([])
     expect(await page.locator('.notice').allTextContents()).toEqual([])
   })
 
@@ -120,44 +134,55 @@ describe('controls', () => {
     await page.locator('input[name=servers]').fill('999')
     await page.getByRole('button', { name: 'Start', exact: true }).click()
     expect(await page.locator('dialog').isVisible()).toBe(true)
+
     await page.locator('input[name=servers]').fill('5')
     await page.locator('input[name=replicationFactor]').fill('5')
     await page.locator('input[name=clients]').fill('6')
     await page.getByLabel('rule that is left out').selectOption('dirty-reads')
-    expect(await page.evaluate(NAMELESS)).toEqual([])
+    expect(await page.evaluate(FIND_UNNAMED_CONTROLS)).toEqual([])
     await press(page, 'Start')
     await page.waitForSelector('[data-node=n5]')
     expect(await page.getByLabel('leave out a rule').inputValue()).toBe('Answer with the dirty value')
     expect(await page.evaluate<number>('document.documentElement.scrollWidth')).toBeLessThanOrEqual(820)
+
+    // Even with six writes in flight, no label is covered.
     await ready(page)
     for (let i = 1; i <= 6; i++) await act(page, { ...put(String(i)), client: `client-${i}` })
     for (const steps of [3, 10, 10]) {
       await step(page, steps)
-      expect(await page.evaluate(OVERLAPS)).toEqual([])
+      expect(await page.evaluate(FIND_OVERLAPS)).toEqual([])
     }
     expect(await page.locator('.letter.several').count()).toBeGreaterThan(0)
   })
 })
+
+async function tabToFirstMessage(page: Page): Promise<void> {
+  await page.getByRole('link', { name: 'Catenary' }).focus()
+  for (let i = 0; i < 80; i++) {
+    await page.keyboard.press('Tab')
+    if (await page.evaluate<boolean>("document.activeElement.matches('.letter')")) break
+  }
+}
 
 describe('messages', () => {
   test('are reached, read, pinned, held and dropped by keyboard alone', async () => {
     const page = await goTo('#board', { details: true })
     await act(page, put('1'))
     await step(page, 2)
-    await page.getByRole('link', { name: 'Catenary' }).focus()
-    for (let i = 0; i < 80; i++) {
-      await page.keyboard.press('Tab')
-      if (await page.evaluate<boolean>("document.activeElement.matches('.letter')")) break
-    }
+    await tabToFirstMessage(page)
     expect(await page.locator('.inspector').textContent()).toMatch(/Click it, or press Enter/)
     await page.keyboard.press('Enter')
+
     const hold = page.getByRole('button', { name: 'Hold', exact: true })
     await hold.focus()
     await page.keyboard.press('Enter')
     await page.waitForSelector('.letter.held')
+
     await page.getByRole('button', { name: 'Drop' }).focus()
     await page.keyboard.press('Enter')
     await page.waitForFunction("document.querySelector('.inspector') === null")
+
+    // Without a focused control, the keys step, play, pause and open the help.
     await page.evaluate('document.activeElement.blur()')
     await page.keyboard.press('.')
     await page.keyboard.press(' ')
@@ -181,27 +206,36 @@ describe('a share link', () => {
     await page.waitForFunction(
       "window.catenary.player.history.marks.some(({ kind }) => kind === 'reconfiguration')",
     )
+
     await page.getByRole('button', { name: 'Share' }).click()
     const link = await page.getByLabel('link to this run').inputValue()
     const hash = await hashOf(page)
+
     const recording = Board.fromLink(link.replace('#run=', ''))
     if ('error' in recording) throw new Error(recording.error)
     const { options, actions, untilMs } = recording
     const board = await Board.open(options, actions, { untilMs })
     expect(board.hash).toBe(hash)
+
     await press(page, 'close')
-    const again = await open({ hash: link })
-    expect(await hashOf(again)).toBe(hash)
+    const secondPage = await open({ hash: link })
+    expect(await hashOf(secondPage)).toBe(hash)
   })
 
   test('that is broken shows a message and a usable run', async () => {
     const page = await goTo('#run=nonsense')
-    for (const hash of ['#run=', `#run=${'A'.repeat(5000)}`, '#99', '#7/nothing', '#trace=1.x', null]) {
+    const dismissExplanation = async () => {
       await page.getByRole('alert').waitFor()
-      expect(((await page.getByRole('alert').textContent()) ?? '').length).toBeGreaterThan(30)
+      const explanation = await page.getByRole('alert').textContent()
+      expect(explanation?.length).toBeGreaterThan(30)
       await page.getByRole('button', { name: 'All right' }).click()
-      if (hash !== null) await page.evaluate(`location.hash = ${JSON.stringify(hash)}`)
     }
+    await dismissExplanation()
+    for (const hash of ['#run=', `#run=${'A'.repeat(5000)}`, '#99', '#7/nothing', '#trace=1.x']) {
+      await page.evaluate(`location.hash = ${JSON.stringify(hash)}`)
+      await dismissExplanation()
+    }
+
     await step(page, 1)
     expect(await page.locator('.machine.server').count()).toBe(3)
   })

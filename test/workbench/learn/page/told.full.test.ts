@@ -9,15 +9,21 @@ import { act, pagesFromDisk, press, ready } from './open-page.ts'
 
 const { open, goTo } = pagesFromDisk()
 
+/** A clock rate of 1 changes nothing, but any action of the visitor ends the guided run. */
+const leaveGuidedRun = (page: Page) => act(page, { type: 'skew', node: 'n3', rate: 1 })
 const waitForSentence = (page: Page, hasText: string) => page.locator('.sentence', { hasText }).waitFor()
 const waitForAddress = (page: Page, hash: string) => page.waitForFunction(`location.hash === '${hash}'`)
 
 test('a student follows chapter 7: the question, the stops, the violation, and only then the answer', async () => {
   const page = await goTo('7')
   expect(await page.getByLabel('slide').textContent()).not.toContain('Ask the tail')
+
+  // The student makes a prediction, which is not graded yet.
   await page.getByRole('button', { name: 'B, and then A' }).click()
   await waitForSentence(page, 'You predict (4)')
   expect(await page.locator('.right, .wrong, .summary:visible, .prose:visible').count()).toBe(0)
+
+  // The keyboard leads from stop to stop.
   await page.getByRole('button', { name: 'Next: The run' }).click()
   await waitForSentence(page, 'x is A everywhere')
   expect(await page.locator('.drawing').textContent()).not.toMatch(/coordinator|epoch|durable/)
@@ -33,14 +39,20 @@ test('a student follows chapter 7: the question, the stops, the violation, and o
   await waitForAddress(page, '#7/old-clean/4')
   await page.getByRole('button', { name: 'Details' }).click()
   expect(await page.locator('.drawing').textContent()).toContain('durable 6')
+
+  // The last stop shows the violation, and the one before it does not.
   await page.getByRole('button', { name: 'stop 6' }).click()
   await page.getByText('✕ Not linearizable').waitFor()
   expect(await page.locator('.client .is-bad').first().textContent()).toContain('put x=B')
   await page.keyboard.press('ArrowLeft')
   await page.getByText('Linearizable so far').waitFor()
+
+  // Single steps lead to the violation again.
   await page.getByRole('button', { name: 'Step', exact: true }).focus()
   for (let i = 0; i < 50 && (await page.locator('.client .is-bad').count()) === 0; i++)
     await page.keyboard.press('Enter')
+
+  // Only now are the answer and the chapter's text shown.
   await page.getByRole('button', { name: 'Next: The answer' }).click()
   await waitForSentence(page, 'You were right')
   await page.getByText('Read chapter 7', { exact: true }).click()
@@ -50,8 +62,7 @@ test('a student follows chapter 7: the question, the stops, the violation, and o
 test('Step skips no scripted action, in a guided run or after the visitor has left it', async () => {
   for (const leaves of [false, true]) {
     const page = await goTo('7/old-clean', { details: true })
-    // A clock rate of 1 is harmless, but any action of the visitor ends the guided run.
-    if (leaves) await act(page, { type: 'skew', node: 'n3', rate: 1 })
+    if (leaves) await leaveGuidedRun(page)
     const answers = () =>
       page
         .locator('[data-node=client-2] title', { hasText: '→' })
@@ -68,7 +79,8 @@ test('Space pauses a scenario that was clicked, and does not click it again', as
   await page.getByRole('button', { name: 'Next: The run' }).click()
   await ready(page)
   await page.keyboard.press('ArrowRight')
-  for (const _ of ['play', 'pause']) await page.keyboard.press(' ')
+  await page.keyboard.press(' ') // play
+  await page.keyboard.press(' ') // pause
   expect(await page.evaluate('window.catenary.player.stop')).toBeGreaterThan(0)
 })
 
@@ -86,20 +98,21 @@ test('a share link has no file path, opens in its chapter, and plays the remaini
   const link = await page.getByLabel('link to this run').inputValue()
   await press(page, 'close')
   expect.soft(link).toMatch(/^#run=/)
-  const again = await open({ hash: link.slice(link.indexOf('#')) })
-  expect.soft(await again.getByLabel('chapter').inputValue()).toBe('7')
+
+  const sharedPage = await open({ hash: link.slice(link.indexOf('#')) })
+  expect.soft(await sharedPage.getByLabel('chapter').inputValue()).toBe('7')
   // The two reads of the script are still to come.
-  expect(await again.evaluate('window.catenary.player.scriptLeft')).toBe(2)
-  await again.getByRole('group', { name: 'Answer the old clean value' }).waitFor()
-  await again.evaluate('window.catenary.player.setSpeed(100); window.catenary.player.play()')
-  await again.getByText('✕ Not linearizable').waitFor()
-  // Playback must pause at a violation, even in a run that has no predefined pauses (stops).
-  expect(await again.evaluate('window.catenary.player.playing')).toBe(false)
+  expect(await sharedPage.evaluate('window.catenary.player.scriptLeft')).toBe(2)
+  await sharedPage.getByRole('group', { name: 'Answer the old clean value' }).waitFor()
+  await sharedPage.evaluate('window.catenary.player.setSpeed(100); window.catenary.player.play()')
+  await sharedPage.getByText('✕ Not linearizable').waitFor()
+  // Playback must pause at a violation, even in a run that has no stops.
+  expect(await sharedPage.evaluate('window.catenary.player.playing')).toBe(false)
 })
 
 test('Share keeps the rest of the script after the visitor has left the story', async () => {
   const page = await goTo('7/old-clean/2', { details: true })
-  await act(page, { type: 'skew', node: 'n3', rate: 1 })
+  await leaveGuidedRun(page)
   await press(page, 'Share')
   const link = await page.getByLabel('link to this run').inputValue()
   await press(page, 'close')
@@ -130,7 +143,7 @@ const WATCH_ARROWS = `{
   drawing.lineTo = (x, y) => path.push({ x, y })
   drawing.stroke = () => {
     const [from, to] = path
-    if (from.x !== to.x && from.y !== to.y) window.arrows.push([from.x, to.x])
+    if (from.x !== to.x && from.y !== to.y) window.arrows.push({ fromX: from.x, toX: to.x })
   }
   null
 }`
@@ -140,8 +153,9 @@ test('in the diagram of a picture, a reply leaves after its request has arrived'
   await page.evaluate(WATCH_ARROWS)
   await page.keyboard.press('ArrowRight')
   await waitForSentence(page, 'Bob reads at Z2')
-  const [request, reply] = await page.evaluate<number[][]>('window.arrows.slice(-2)')
-  expect(reply?.[0]).toBeGreaterThan((request?.[1] ?? Infinity) - 0.01)
+  const [request, reply] = await page.evaluate<{ fromX: number; toX: number }[]>('window.arrows.slice(-2)')
+  const roundingPx = 0.01
+  expect(reply?.fromX).toBeGreaterThan((request?.toX ?? Infinity) - roundingPx)
   await waitForAddress(page, '#13/stale/3')
 })
 

@@ -30,18 +30,25 @@ const onPhone = () => open({ width: 390, height: 844 })
 
 test('a held write and dirty reads make a reader go back in time, which the correct chain prevents', async () => {
   const page = await onPhone()
-  // The first button starts a correct chain. The second starts a challenge whose chain serves dirty values.
-  for (const start of ['Chain', 'Go back in time']) {
-    await touch(page, start)
+  const readDuringHeldWrite = async () => {
     await pressWhenThere(page, '[aria-label^="hold append"][aria-label$="n2 to n3"]')
     await touch(page, 'Write B', 'read at n1', 'read at n3')
-    await waitForText(page, start === 'Chain' ? 'got A at n1' : 'Solved.')
-    expect(await page.locator('.verdict').textContent()).toBe(
-      start === 'Chain'
-        ? '✓ Linearizable so far'
-        : '✕ Not linearizable: the reader got B at n1, and later the reader got A at n3.',
-    )
   }
+  const verdict = () => page.locator('.verdict').textContent()
+
+  await touch(page, 'Chain')
+  await readDuringHeldWrite()
+  await waitForText(page, 'got A at n1')
+  expect(await verdict()).toBe('✓ Linearizable so far')
+
+  // The chain of this challenge serves dirty values.
+  await touch(page, 'Go back in time')
+  await readDuringHeldWrite()
+  await waitForText(page, 'Solved.')
+  expect(await verdict()).toBe(
+    '✕ Not linearizable: the reader got B at n1, and later the reader got A at n3.',
+  )
+
   await touch(page, 'Let it go')
   await waitForText(page, 'wrote B')
 })

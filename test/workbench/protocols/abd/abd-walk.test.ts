@@ -6,6 +6,20 @@ import { AbdGroup } from './abd-group.ts'
 
 const WALKS = Number(process.env['WALKS'] ?? 200)
 const STEPS = 400
+const REQUESTS_MAX = 20
+const TICK_MS = 20
+const SETTLING_ROUNDS = 6
+const SETTLING_TICK_MS = 100
+
+/** Lets time pass without faults. */
+function settle(group: AbdGroup, members: readonly number[]): void {
+  for (let i = 0; i < SETTLING_ROUNDS; i++)
+    for (const member of members) {
+      group.sync(member)
+      group.tick(member, SETTLING_TICK_MS)
+      while (group.wire.length > 0) group.deliverLate(group.wire.splice(0))
+    }
+}
 
 function walk(seed: number, { writesBack }: { readonly writesBack: boolean }): void {
   const rng = new Rng(seed)
@@ -20,7 +34,7 @@ function walk(seed: number, { writesBack }: { readonly writesBack: boolean }): v
   let requests = 0
   let hasLostDisk = false
 
-  const request = (member: number) => {
+  const sendRequest = (member: number) => {
     const key = rng.pick(['a', 'a', 'b'])
     const value = rng.chance(0.1) ? null : `value ${requests}`
     const event = rng.chance(0.65) ? group.reading(key) : group.writing(value, key)
@@ -46,22 +60,19 @@ function walk(seed: number, { writesBack }: { readonly writesBack: boolean }): v
   }
 
   for (let i = 0; i < STEPS; i++) {
-    const [member, draw] = [rng.pick(members), 100 * rng.fraction()]
-    if (draw < 5 && requests < 20) request(member)
-    else if (draw < 13) group.sync(member)
-    else if (draw < 16) group.tick(member, 20)
-    else if (draw < 16.5) restart(member)
-    else if (draw < 17) group.iterate(member, { type: 'peer-down', member: (member + 1) % memberCount })
+    const member = rng.pick(members)
+    // The thresholds are cumulative: 5 % of the steps are requests, the next 8 % are syncs, and so on.
+    const percentile = 100 * rng.fraction()
+    if (percentile < 5 && requests < REQUESTS_MAX) sendRequest(member)
+    else if (percentile < 13) group.sync(member)
+    else if (percentile < 16) group.tick(member, TICK_MS)
+    else if (percentile < 16.5) restart(member)
+    else if (percentile < 17) group.iterate(member, { type: 'peer-down', member: (member + 1) % memberCount })
     else deliver()
   }
 
   // Once the faults have ended, every operation must succeed long before its member would give up.
-  for (let i = 0; i < 6; i++)
-    for (const member of members) {
-      group.sync(member)
-      group.tick(member, 100)
-      while (group.wire.length > 0) group.deliverLate(group.wire.splice(0))
-    }
+  settle(group, members)
   group.assertLinearizable()
   for (const member of members) {
     const { refusal, waiting, waitingBytes, rounds, ownAcks } = group.core(member)

@@ -33,7 +33,7 @@ function drawInput(rng: Rng, number: number): KvInput {
 }
 
 /** Does what the manager would do next for a server: it joins, begins to serve, or is dropped. */
-function manage(group: HermesGroup, name: string, mayDrop: boolean): void {
+function manage(group: HermesGroup, name: string, { mayDrop }: { mayDrop: boolean }): void {
   const { members, epoch } = group.config
   const member = findMember(group.config, asServerId(name))
   const others = members.filter((other) => other !== member)
@@ -48,13 +48,43 @@ function manage(group: HermesGroup, name: string, mayDrop: boolean): void {
     group.configure(others.map(formatMember).join(' '), [])
 }
 
+interface Action {
+  readonly weight: number
+  readonly run: (server: string) => void
+}
+
+function runRandomActions(rng: Rng, servers: readonly string[], actions: readonly Action[]): void {
+  // Each walk scales each weight by a factor between 1/3 and 3, so that walks differ in their mix.
+  const scaled = actions.map(({ weight, run }) => ({ weight: weight * 3 ** (2 * rng.fraction() - 1), run }))
+  const totalWeight = scaled.reduce((sum, { weight }) => sum + weight, 0)
+  for (let step = 0; step < STEPS; step++) {
+    let remaining = rng.fraction() * totalWeight
+    for (const { weight, run } of scaled) {
+      remaining -= weight
+      if (remaining >= 0) continue
+      run(rng.pick(servers))
+      break
+    }
+  }
+}
+
+function expectNoUnfinishedWork(group: HermesGroup, name: string, seed: number): void {
+  const core = group.core(name)
+  const label = `seed ${seed}, ${name}`
+  expect(core.keys.size, label).toBe(0)
+  expect(core.rounds.size, label).toBe(0)
+  expect(core, label).toMatchObject({ updateBytes: 0, waitingReads: 0, inFlightBytes: 0 })
+  expect(core.phase, label).not.toBe('copying')
+}
+
 function walk(seed: number): void {
   const rng = new Rng(seed)
   const names = ['n1', 'n2', 'n3', 'n4'].slice(0, rng.pick([2, 3, 3, 4]))
   const group = new HermesGroup(names, { snapshotPageBytes: 1, ...(rng.chance(0.3) && SMALL_WINDOW) })
   /** Links differ in speed, so that members fall behind. */
   const deliveryChances = new Map(names.flatMap((a) => names.map((b) => [a + b, 0.05 + rng.fraction() ** 2])))
-  const [keepsOrder, lossShare] = [rng.chance(0.5), rng.pick([0, 0.03, 0.2])]
+  const keepsOrder = rng.chance(0.5)
+  const lossShare = rng.pick([0, 0.03, 0.2])
   let awaitedRequests: RequestId[] = []
   let requests = 0
 
@@ -74,29 +104,23 @@ function walk(seed: number): void {
     awaitedRequests = []
     group.cutPower(name, behind)
   }
-  const weightedActions: [number, (name: string) => void][] = [
-    [60, deliver],
-    [3, (name) => requests < REQUESTS && awaitedRequests.push(group.ask(name, drawInput(rng, ++requests)))],
-    [12, (name) => group.sync(name)],
-    [2, (name) => group.tick(name)],
-    [4, (name) => group.tell(name)],
-    [3, (name) => manage(group, name, false)],
-    [0.4, (name) => manage(group, name, true)],
-    [0.5, (name) => group.endLease(name)],
-    [0.1, cutPower],
-  ]
-  // Each walk scales each weight by a factor between 1/3 and 3, so that walks differ in their mix.
-  const weights = weightedActions.map(([weight]) => weight * 3 ** (2 * rng.fraction() - 1))
-  const total = weights.reduce((sum, weight) => sum + weight)
-  for (let i = 0; i < STEPS; i++) {
-    let left = rng.fraction() * total
-    for (const [at, [, act]] of weightedActions.entries()) {
-      left -= weights[at] ?? 0
-      if (left >= 0) continue
-      act(rng.pick(names))
-      break
-    }
+  const sendRequest = (name: string) => {
+    if (requests >= REQUESTS) return
+    requests++
+    awaitedRequests.push(group.ask(name, drawInput(rng, requests)))
   }
+
+  runRandomActions(rng, names, [
+    { weight: 60, run: deliver },
+    { weight: 3, run: sendRequest },
+    { weight: 12, run: (name) => group.sync(name) },
+    { weight: 2, run: (name) => group.tick(name) },
+    { weight: 4, run: (name) => group.tell(name) },
+    { weight: 3, run: (name) => manage(group, name, { mayDrop: false }) },
+    { weight: 0.4, run: (name) => manage(group, name, { mayDrop: true }) },
+    { weight: 0.5, run: (name) => group.endLease(name) },
+    { weight: 0.1, run: cutPower },
+  ])
 
   for (const name of names) group.tell(name)
   group.heal()
@@ -104,13 +128,8 @@ function walk(seed: number): void {
   for (const name of names) awaitedRequests.push(group.get(name, 'a'), group.get(name, 'b'))
   expect(() => group.assertLinearizable(), `seed ${seed}`).not.toThrow()
   const unanswered = awaitedRequests.filter((request) => group.resultOf(request) === null)
-  // No core may have unfinished work, so each of these sums must be 0.
-  const left = names.map((name) => {
-    const { keys, rounds, updateBytes, waitingReads, inFlightBytes, phase } = group.core(name)
-    return keys.size + rounds.size + updateBytes + waitingReads + inFlightBytes + Number(phase === 'copying')
-  })
   expect(unanswered, `seed ${seed}`).toEqual([])
-  expect(left, `seed ${seed}`).toEqual(names.map(() => 0))
+  for (const name of names) expectNoUnfinishedWork(group, name, seed)
 }
 
 test('random walks are linearizable, and every request ends', () => {

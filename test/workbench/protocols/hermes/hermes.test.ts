@@ -101,11 +101,16 @@ test('§3.4: a slow link gets no INV twice, and nobody replays while the coordin
   const group = new HermesGroup()
   const put = group.put('n1', 1)
   const slow = group.take('n1', 'n3')
-  const holdBackIfToN3 = (parcel: (typeof slow)[number]) => parcel.to === 'n3' && slow.push(parcel) > 0
+  const holdBackIfToN3 = (parcel: (typeof slow)[number]) => {
+    if (parcel.to !== 'n3') return false
+    slow.push(parcel)
+    return true
+  }
   for (let i = 0; i < 5; i++) {
     group.settle(holdBackIfToN3)
     for (const name of group.names) group.tick(name)
   }
+
   group.wire.unshift(...slow)
   expect(invsOn(group)).toHaveLength(1)
   group.settle()
@@ -130,17 +135,20 @@ test('a new member copies in bounded pages while writes go on, and keeps tombsto
   for (const key of keys) group.put('n1', 0, key)
   group.settle()
   group.ask('n2', { f: 'delete', key: 'key 50' })
+
   group.configure('n1 n2 n3*')
-  const sizes: number[] = []
+  const pageSizes: number[] = []
   for (let i = 1; group.core('n3').lastReport?.state !== 'serving' && i < 100; i++) {
     expect(group.resultOf(group.get('n3'))).toMatchObject({ code: 'NOT_SERVING' })
     // Overwrite scattered keys below the deleted key 50.
     group.put('n1', i, `key ${(i * 7) % 50}`)
-    for (const { message } of group.wire) if (message.type === 'copy-page') sizes.push(message.items.length)
+    for (const { message } of group.wire)
+      if (message.type === 'copy-page') pageSizes.push(message.items.length)
     hop(group)
   }
-  expect(sizes.length).toBeGreaterThan(10)
-  expect(Math.max(...sizes)).toBeLessThan(20)
+  expect(pageSizes.length).toBeGreaterThan(10)
+  expect(Math.max(...pageSizes)).toBeLessThan(20)
+
   group.configure('n1 n2 n3')
   group.settle()
   const storeOf = (name: string) => keys.map((key) => group.core(name).registers.synced(asKey(key)))

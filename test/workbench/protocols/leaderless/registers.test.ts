@@ -94,12 +94,14 @@ test('a trimmed log without its store is forgotten, but not what is written afte
     registers.restore(log.slice(1))
     return registers
   }
+
   const first = new RegisterStore(new MemoryStore())
   write(first, 1)
   write(first, 2)
   const second = restartWithoutStore()
   expect(second.memberEpoch).toBe(0)
   expect(second.newest(KEY)).toEqual(UNWRITTEN_REGISTER)
+
   write(second, 3)
   const third = restartWithoutStore()
   expect(third.memberEpoch).toBe(3)
@@ -116,6 +118,7 @@ test.each([1, 2, 3, 4, 5])(
     let expected: Content = { keys: new Map(), memberEpoch: 0 }
     /** The content after each record. */
     const contentAfterRecord = new Map([[0, expected]])
+
     const steps = {
       put() {
         const key = asKey(`k${rng.below(8)}`)
@@ -152,9 +155,14 @@ test.each([1, 2, 3, 4, 5])(
       },
     }
     const { put, write, sync } = steps
+    // A step that is listed more often is drawn more often.
+    const weightedSteps = [put, put, put, put, put, write, write, sync, sync, ...Object.values(steps)]
+
     for (let i = 0; i < 400; i++) {
-      rng.pick([put, put, put, put, put, write, write, sync, sync, ...Object.values(steps)])()
+      const step = rng.pick(weightedSteps)
+      step()
       contentAfterRecord.set(registers.syncPoint, expected)
+
       expect(allPages(registers)).toEqual([...expected.keys].sort(([a], [b]) => (a < b ? -1 : 1)))
       expect(registers.memberEpoch).toBe(expected.memberEpoch)
       const synced = [...(contentAfterRecord.get(registers.durable)?.keys.values() ?? [])]

@@ -19,10 +19,13 @@ test('committed programs run one in each iteration, and nothing overtakes them',
   commit('first', 90)
   commit('second', 90)
   commit('read', 0)
-  const ranPerIteration = [0, 1, 2, 3].map((i) => {
-    if (i > 0) iterate()
-    return ran.splice(0)
-  })
-  expect(ranPerIteration).toEqual([['put'], ['first'], ['second'], ['read']])
+
+  expect(ran).toEqual(['put'])
+  iterate()
+  expect(ran).toEqual(['put', 'first'])
+  iterate()
+  expect(ran).toEqual(['put', 'first', 'second'])
+  iterate()
+  expect(ran).toEqual(['put', 'first', 'second', 'read'])
   expect(applier.count).toBe(0)
 })

@@ -37,20 +37,32 @@ function memberAfter(...programs: readonly Requests[]) {
   return { store, last: outcomes.at(-1) }
 }
 
+/** Expects that the last program wrote nothing, and was refused because Raft does not support it. */
+function expectRefused({ last }: ReturnType<typeof memberAfter>): void {
+  expect(last?.entry.writes).toEqual([])
+  const answer = last?.answer?.type === 'read-back' ? programAnswerFromResult(last.answer) : null
+  if (answer?.type !== 'refused') throw new Error('the program was not refused')
+  expect(Buffer.from(answer.reason).toString()).toContain('--replication raft')
+}
+
 afterEach(() => void vi.restoreAllMocks())
 
 describe('the members of a quorum agree', () => {
-  test('if scripts are slow at one of them', () => {
+  test('to refuse scripts that write, however fast their clocks run', () => {
     const scripts = Array<string[]>(5).fill(['EVAL', "return redis.call('INCR', KEYS[1])", '1', 'k'])
     const fast = memberAfter(scripts)
+    expectRefused(fast)
+
     let nowMs = 0
     vi.spyOn(performance, 'now').mockImplementation(() => (nowMs += 200))
     expect(memberAfter(scripts).last).toEqual(fast.last)
   })
 
-  test('if a script looks at the memory of its interpreter', () => {
+  test('to refuse a script that would store a memory address', () => {
     const script = [['EVAL', "return redis.call('SET', KEYS[1], tostring({}))", '1', 'k']]
-    expect(memberAfter(script).last).toEqual(memberAfter(script).last)
+    const member = memberAfter(script)
+    expectRefused(member)
+    expect(memberAfter(script).last).toEqual(member.last)
   })
 
   test('if a program that only draws random members is sent as a write', () => {
@@ -61,18 +73,18 @@ describe('the members of a quorum agree', () => {
 })
 
 describe('a quorum', () => {
-  test('finishes a large trim by commands of its housekeeping', () => {
+  test('finishes a large trim by commands of its garbage collector', () => {
     const items = Array.from({ length: 3000 }, (_, i) => `${i}`)
     const { store } = memberAfter([['RPUSH', 'k', ...items]], [['LTRIM', 'k', '-1', '-1']])
-    const housekeeping = new LeaderGarbageCollector()
+    const collector = new LeaderGarbageCollector()
     // The two programs have used seq 1 and 2.
     for (let seq = 3; seq < 10; seq++)
-      for (const command of housekeeping.takeDueCommands(store, CHAIN_LIMITS, wallMs, wallMs)) {
+      for (const command of collector.takeDueCommands(store, CHAIN_LIMITS, wallMs, wallMs)) {
         const at = { epoch: asEpoch(1), seq: asSeq(seq) }
         store.apply(
           raftCommandToStoreEntry(store, at, decodeQuorumCommand(encodeQuorumCommand(command)), RULES).entry,
         )
-        housekeeping.onCommandEnded()
+        collector.onCommandEnded()
       }
     // The items of a list are stored under reserved keys. Only the last item is left.
     expect(store.scan({ prefix: RESERVED_KEYS_START, after: null, limit: 100 })).toHaveLength(1)
@@ -83,15 +95,11 @@ describe('a quorum', () => {
     ['EVAL_RO', 'return 1'],
     ['EVALSHA', 'unknown'],
   ])('refuses a whole transaction that writes and has %s', (name, script) => {
-    const { last } = memberAfter([
+    const member = memberAfter([
       ['SET', 'k', 'v'],
       [name, script, '1', 'k'],
     ])
-    expect(last?.entry.writes).toEqual([])
-    const answer = last?.answer?.type === 'read-back' ? programAnswerFromResult(last.answer) : null
-    expect(answer?.type === 'refused' && Buffer.from(answer.reason).toString()).toContain(
-      '--replication raft',
-    )
+    expectRefused(member)
   })
 
   test('runs a script that is sent as a read, because only one member does', () => {

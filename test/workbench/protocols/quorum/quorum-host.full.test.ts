@@ -1,7 +1,6 @@
 /**
- * Tests a simulated Raft group of three. `get` and `put` return undefined if no answer arrives in time. `get`
- * makes a strong read, or an eventual one if its last argument is true. `cutOnly` isolates one member, and
- * `cutOnly(null)` reconnects it.
+ * Tests a simulated Raft group of three. `get` and `put` return undefined if no answer arrives in time.
+ * `cutOnly` isolates one member, and `cutOnly(null)` reconnects it.
  */
 import { describe, expect, test } from 'vitest'
 import { packRedisArguments } from '../../../../client/arguments.ts'
@@ -10,6 +9,12 @@ import { RESERVED_KEYS_START } from '../../../../protocol/collections.ts'
 import { asKey } from '../../../../protocol/ids.ts'
 import { encodeProgram } from '../../../../protocol/programs.ts'
 import { get, NAMES, type Node, othersOf, put, QuorumWorld } from './quorum-world.ts'
+
+const getEventual = (world: QuorumWorld, node: Node, key: string) => get(world, node, key, true)
+
+function completeFlushes(node: Node): void {
+  for (const complete of node.flushes.splice(0)) complete()
+}
 
 describe('a member of a quorum', () => {
   test('the leader writes, every member reads, and says who leads', async () => {
@@ -23,8 +28,7 @@ describe('a member of a quorum', () => {
     }
     expect(leader.host.config?.members[0]?.server).toBe(leader.name)
     expect(leader.host.config?.epoch).toBe(1 + (leader.host.raft?.term ?? 0))
-    const [follower] = othersOf(world, leader)
-    if (follower === undefined) throw new Error('alone')
+    const follower = othersOf(world, leader)[0] ?? expect.fail('there is no follower')
     expect(await put(world, follower, 'k', 'two')).toMatchObject({ code: 'NOT_HEAD' })
   })
 
@@ -38,7 +42,7 @@ describe('a member of a quorum', () => {
     expect(leader.host.status.counters.localReads).toBe(1)
     await world.pass(250)
     expect(await get(world, leader, 'k')).toBeUndefined()
-    expect(await get(world, leader, 'k', true)).toBe('one')
+    expect(await getEventual(world, leader, 'k')).toBe('one')
   })
 
   test.each([
@@ -59,11 +63,14 @@ describe('a member of a quorum', () => {
     // The fields of a large hash are stored under reserved keys.
     const reservedKeyCount = ({ host }: Node) =>
       host.store.scan({ prefix: RESERVED_KEYS_START, after: null, limit: 100_000 }).length
+
     const fields = Array.from({ length: 10_000 }, (_, i) => [`f${i}`, 'x']).flat()
     await call('HSET', 'h', ...fields)
     await call(...ending)
     // All 10,000 fields are still there, with one record that marks them for deletion.
     if (ending[0] !== 'PEXPIRE') expect(reservedKeyCount(leader)).toBe(10_001)
+
+    // Once the old fields are collected, only the one field of a new hash remains.
     await world.pass(2_000)
     await call('DEL', 'h')
     await call('HSET', 'h', 'f7', 'too large to be packed'.repeat(200))
@@ -105,8 +112,7 @@ describe('a member that lacks compacted entries', () => {
   async function leftBehind() {
     const world = new QuorumWorld()
     const leader = await world.elected()
-    const [absent] = othersOf(world, leader)
-    if (absent === undefined) throw new Error('alone')
+    const absent = othersOf(world, leader)[0] ?? expect.fail('there is no follower')
     await put(world, leader, 'before', 'x')
     world.cutOnly(absent)
     for (let i = 0; i < 20; i++) await put(world, leader, `k${i % 3}`, `value ${i}`)
@@ -118,10 +124,11 @@ describe('a member that lacks compacted entries', () => {
   test('takes over the leader’s state, and confirms it once that is on its disk', async () => {
     const { world, leader, absent } = await leftBehind()
     await world.pass(600)
-    expect(await get(world, absent, 'k1', true)).toBe('value 19')
+    expect(await getEventual(world, absent, 'k1')).toBe('value 19')
     expect(absent.host.status.receivingSnapshot).toBe(true)
     expect(absent.host.raft?.writes.durableLast).toBe(0)
-    for (const flushed of absent.flushes.splice(0)) flushed()
+
+    completeFlushes(absent)
     await world.scheduler.runPromises()
     await world.pass(200)
     expect(absent.host.raft?.writes.durableLast).toBe(leader.host.raft?.log.last)
@@ -134,6 +141,7 @@ describe('a member that lacks compacted entries', () => {
     const leader = await world.elected()
     world.cutOnly(othersOf(world, leader)[0] ?? null)
     await world.pass(1_000)
+
     const { store, raft } = leader.host
     const sessionsAfter = store.sessionsAfter.bind(store)
     let snapshots = 0
@@ -141,6 +149,7 @@ describe('a member that lacks compacted entries', () => {
       if (limit === 1) snapshots++ // a snapshot reads the sessions one by one
       return sessionsAfter(after, limit)
     }
+
     // Fill the follower's pipeline, so that the log is cut off beyond what it was sent.
     for (let i = 0; i < 12; i++) await put(world, leader, 'k', 'x'.repeat(1_000_000))
     await world.pass(1_000)
@@ -156,10 +165,10 @@ describe('a member that lacks compacted entries', () => {
     const { name, host } = absent
     const term = host.raft?.term
     host.store.setMeta({ receivingSnapshot: true })
-    const again = world.restart(name)
-    expect(again.host.store.keyCount).toBe(0)
-    expect(again.host.raft).toMatchObject({ term, commit: 0 })
-    expect(again.host.raft?.log.last).toBe(0)
+    const restarted = world.restart(name)
+    expect(restarted.host.store.keyCount).toBe(0)
+    expect(restarted.host.raft).toMatchObject({ term, commit: 0 })
+    expect(restarted.host.raft?.log.last).toBe(0)
   })
 
   test('promises nothing after a partial snapshot until its emptied store is on the disk', async () => {
@@ -187,13 +196,14 @@ describe('a member that lacks compacted entries', () => {
     absent.host.store.setMeta({ receivingSnapshot: true })
     world.restart(absent.name)
     await world.pass(200)
+
     // Restart a second time. The store is now empty, and no longer shows that a snapshot was interrupted. So
     // the member must learn from its log that the older records are invalid.
     const third = world.restart(absent.name)
     expect(third.host.raft).toMatchObject({ term, log: { last: 0 } })
     world.cutOnly(null)
     await world.pass(600)
-    for (const flushed of third.flushes.splice(0)) flushed()
+    completeFlushes(third)
     await world.pass(200)
     await put(world, leader, 'after', 'y')
     expect(await get(world, third, 'before')).toBe('x')

@@ -13,11 +13,12 @@ class HostWithEndlessLease extends QuorumHost {
   }
 }
 
-const mutant =
-  (Host: typeof QuorumHost, lease: boolean): SimReplicaHostFactory =>
-  (process) =>
-  (options) =>
-    new Host({ ...options, lease, rng: process.rng.fork(`quorum ${options.chain} ${process.incarnation}`) })
+const makeBrokenHost: SimReplicaHostFactory = (process) => (options) =>
+  new HostWithEndlessLease({
+    ...options,
+    lease: false,
+    rng: process.rng.fork(`quorum ${options.chain} ${process.incarnation}`),
+  })
 
 const failureOf = async (options: SimulationOptions) => (await simulate(options)).failure
 
@@ -75,11 +76,10 @@ describe('the checker', () => {
   })
 
   test('catches a leader that reads without confirming its leadership', { timeout: TIMEOUT_MS }, async () => {
-    const makeHost = mutant(HostWithEndlessLease, false)
     const kind = await firstFailureKind(10, (seed) => ({
       ...staleLeaderRun(seed),
       replication: 'raft',
-      makeHost,
+      makeHost: makeBrokenHost,
     }))
     expect(kind).toBe('history')
   })

@@ -16,6 +16,8 @@ import {
   storeSnapshotMeta,
 } from '../../../../workbench/protocols/quorum/store-snapshot.ts'
 
+const PART_BYTES = 1_000
+
 /** Applies one entry for each key, and one more with a session's result. So the last seq is `keys + 1`. */
 function storeWithKeys(keys: number): MemoryStore {
   const store = new MemoryStore()
@@ -40,11 +42,11 @@ function storeWithKeys(keys: number): MemoryStore {
   return store
 }
 
-const contentOf = (store: MemoryStore) => [
-  store.scan({ prefix: asKey(''), after: null, limit: Number.POSITIVE_INFINITY }),
-  store.sessionsAfter(asSessionId(0), Number.POSITIVE_INFINITY),
-  store.meta,
-]
+const contentOf = (store: MemoryStore) => ({
+  items: store.scan({ prefix: asKey(''), after: null, limit: Number.POSITIVE_INFINITY }),
+  sessions: store.sessionsAfter(asSessionId(0), Number.POSITIVE_INFINITY),
+  meta: store.meta,
+})
 
 describe('a snapshot of a store', () => {
   test('replaces what another store held', () => {
@@ -61,7 +63,8 @@ describe('a snapshot of a store', () => {
       lastIndex: asLogIndex(9),
       lastTerm: asTerm(1),
     })
-    expect(other.keyCount + other.sessionCount).toBe(0)
+    expect(other.keyCount).toBe(0)
+    expect(other.sessionCount).toBe(0)
   })
 
   test('parts of one snapshot make the whole, although the store has moved on', () => {
@@ -69,11 +72,12 @@ describe('a snapshot of a store', () => {
     const whole = encodeStoreSnapshot(store)
     const snapshots = new QuorumSnapshotStore(store, () => 0)
     const parts: Uint8Array[] = []
-    let part = snapshots.read({ meta: null, offset: 0, bytesMax: 1_000 })
+    let part = snapshots.read({ meta: null, offset: 0, bytesMax: PART_BYTES })
     store.apply({ epoch: asEpoch(2), seq: asSeq(102), origin: null, writes: [], sessions: null })
-    for (; ; part = snapshots.read({ ...part, offset: part.offset + 1_000, bytesMax: 1_000 })) {
+    parts.push(part.bytes)
+    while (!part.done) {
+      part = snapshots.read({ ...part, offset: part.offset + PART_BYTES, bytesMax: PART_BYTES })
       parts.push(part.bytes)
-      if (part.done) break
     }
     expect(Buffer.concat(parts).equals(whole)).toBe(true)
   })
@@ -82,11 +86,11 @@ describe('a snapshot of a store', () => {
     const store = storeWithKeys(100)
     let logBegins = 0
     const snapshots = new QuorumSnapshotStore(store, () => logBegins)
-    const { meta } = snapshots.read({ meta: null, offset: 0, bytesMax: 1_000 })
+    const { meta } = snapshots.read({ meta: null, offset: 0, bytesMax: PART_BYTES })
     store.apply({ epoch: asEpoch(2), seq: asSeq(102), origin: null, writes: [], sessions: null })
     const other = { lastIndex: asLogIndex(5), lastTerm: asTerm(2) }
     logBegins = 102
-    const newer = snapshots.read({ meta: other, offset: 3_000, bytesMax: 1_000 })
+    const newer = snapshots.read({ meta: other, offset: 3 * PART_BYTES, bytesMax: PART_BYTES })
     expect(meta.lastIndex).toBe(101)
     expect(newer.meta.lastIndex).toBe(102)
     expect(newer.offset).toBe(0)

@@ -8,8 +8,8 @@ import { isLinearizable } from './brute-force.ts'
 import { type Call, callsOf, record } from './workload.ts'
 
 /** Chooses the operation whose answer `record` falsifies. With null, the history stays correct. */
-const twist = fc.option(fc.nat(20), { nil: null })
-const conclusionFor = (operations: readonly HistoryOperation[], partition: boolean) =>
+const falsifiedIndexes = fc.option(fc.nat(20), { nil: null })
+const conclusionFor = (operations: readonly HistoryOperation[], { partition = true } = {}) =>
   checkLinearizability(operations, { model: 'transactions', partition }).conclusion
 
 /**
@@ -30,18 +30,25 @@ const leavesVersionsOpen = ({ input, output }: HistoryOperation) =>
   new Set((input as Extract<KvInput, { f: 'txn' }>).writes.map(({ key }) => key)).size > 1 &&
   !(output !== null && 'version' in (output as KvOutput))
 
-function expectAgreement(severalKeys: boolean, isVersioned: boolean): void {
+function expectAgreement({ severalKeys, isVersioned }: { severalKeys: boolean; isVersioned: boolean }): void {
   const runs = isVersioned ? 300 : 800 // fewer runs, because guessing the versions is slow
   const count = { linearizable: 0, 'not-linearizable': 0, unknown: 0 }
   fc.assert(
-    fc.property(callsOf({ severalKeys, maxLength: isVersioned ? 5 : 7 }), twist, (calls, changed) => {
-      const operations = record(isVersioned ? calls : withoutVersions(calls), { isVersioned, twist: changed })
-      const expected = isLinearizable(operations, null) ? 'linearizable' : 'not-linearizable'
-      count[expected]++
-      if (isVersioned && expected !== 'linearizable' && operations.some(leavesVersionsOpen)) return
-      expect(conclusionFor(operations, true)).toBe(expected)
-      expect(conclusionFor(operations, false)).toBe(expected)
-    }),
+    fc.property(
+      callsOf({ severalKeys, maxLength: isVersioned ? 5 : 7 }),
+      falsifiedIndexes,
+      (calls, falsifiedIndex) => {
+        const operations = record(isVersioned ? calls : withoutVersions(calls), {
+          isVersioned,
+          twist: falsifiedIndex,
+        })
+        const expected = isLinearizable(operations, null) ? 'linearizable' : 'not-linearizable'
+        count[expected]++
+        if (isVersioned && expected !== 'linearizable' && operations.some(leavesVersionsOpen)) return
+        expect(conclusionFor(operations)).toBe(expected)
+        expect(conclusionFor(operations, { partition: false })).toBe(expected)
+      },
+    ),
     { numRuns: runs },
   )
   // Both verdicts must be common, or the comparison would prove little.
@@ -50,10 +57,10 @@ function expectAgreement(severalKeys: boolean, isVersioned: boolean): void {
 }
 
 describe('the checker agrees with a search of every order', () => {
-  test('for keys without versions', () => expectAgreement(false, false))
-  test('for keys with versions', () => expectAgreement(false, true))
-  test('for transactions without versions', () => expectAgreement(true, false))
-  test('for transactions with versions', () => expectAgreement(true, true))
+  test('for keys without versions', () => expectAgreement({ severalKeys: false, isVersioned: false }))
+  test('for keys with versions', () => expectAgreement({ severalKeys: false, isVersioned: true }))
+  test('for transactions without versions', () => expectAgreement({ severalKeys: true, isVersioned: false }))
+  test('for transactions with versions', () => expectAgreement({ severalKeys: true, isVersioned: true }))
 
   test('a transaction is newer than each key that it replaces, also where no answer told its version', () => {
     const writes = [
@@ -86,8 +93,8 @@ describe('the checker agrees with a search of every order', () => {
         return: 3,
       },
     ]
-    expect(conclusionFor(history(3), true)).toBe('linearizable')
-    expect(conclusionFor(history(2), true)).toBe('not-linearizable')
+    expect(conclusionFor(history(3))).toBe('linearizable')
+    expect(conclusionFor(history(2))).toBe('not-linearizable')
   })
 })
 
@@ -98,12 +105,12 @@ describe('explanations', () => {
         callsOf({ severalKeys: true, maxLength: 9 }),
         fc.boolean(),
         fc.array(fc.nat(8), { minLength: 1, maxLength: 3 }),
-        (calls, isVersioned, seeds) => {
+        (calls, isVersioned, removedIndexes) => {
           const operations = record(isVersioned ? calls : withoutVersions(calls), { isVersioned })
           const dependence = new WriteDependentsFinder(operations.map(extractOperationFacts))
-          const dropped = dependence.closure(seeds, () => true)
+          const dropped = dependence.closure(removedIndexes, () => true)
           const rest = operations.filter((_, i) => !dropped.has(i))
-          expect(conclusionFor(rest, true)).toBe('linearizable')
+          expect(conclusionFor(rest)).toBe('linearizable')
         },
       ),
       { numRuns: 1500 },
@@ -113,14 +120,14 @@ describe('explanations', () => {
   test('the shrunk history is not linearizable, is part of the whole, and comes with a reason', () => {
     let violationCount = 0
     fc.assert(
-      fc.property(callsOf({ severalKeys: false, maxLength: 12 }), fc.nat(20), (calls, changed) => {
-        const operations = record(withoutVersions(calls), { isVersioned: false, twist: changed })
+      fc.property(callsOf({ severalKeys: false, maxLength: 12 }), fc.nat(20), (calls, falsifiedIndex) => {
+        const operations = record(withoutVersions(calls), { isVersioned: false, twist: falsifiedIndex })
         for (const part of checkLinearizability(operations, { model: 'key-value' }).parts) {
           if (part.conclusion !== 'not-linearizable') continue
           violationCount++
           const smallest = (part.smallest ?? []) as readonly HistoryOperation<KvInput, KvOutput>[]
           expect(smallest.every((operation) => operations.includes(operation as never))).toBe(true)
-          expect(conclusionFor(smallest, true)).toBe('not-linearizable')
+          expect(conclusionFor(smallest)).toBe('not-linearizable')
           expect(part.longestPrefix.length).toBeLessThan(part.operations.length)
           expect(part.reason).not.toBeNull()
         }

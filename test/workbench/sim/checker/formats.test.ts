@@ -150,9 +150,7 @@ describe('our format', () => {
       'line 2, input.path: "a" is not a path: it begins with /',
     ],
   ])('refuses %s', (_, text, message) => {
-    expect(() => parseHistoryInAnyFormat(text)).toThrow(
-      new HistoryError({ line: 0 }, '').constructor as never,
-    )
+    expect(() => parseHistoryInAnyFormat(text)).toThrow(HistoryError)
     expect(() => parseHistoryInAnyFormat(text)).toThrow(message)
   })
 })

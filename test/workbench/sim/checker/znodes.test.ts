@@ -16,36 +16,48 @@ import { historyOf, op } from './histories.ts'
 
 type Draft = Omit<HistoryOperation<ZnodeInput, ZnodeOutput>, 'id'>
 
+const ANY_VERSION = -1
+
 const create = (path: string, data = ''): ZnodeInput => ({ f: 'create', path, data })
-const set = (path: string, data: string, version = -1): ZnodeInput => ({ f: 'set', path, data, version })
-const remove = (path: string): ZnodeInput => ({ f: 'remove', path, version: -1 })
+const set = (path: string, data: string, version = ANY_VERSION): ZnodeInput => ({
+  f: 'set',
+  path,
+  data,
+  version,
+})
+const remove = (path: string): ZnodeInput => ({ f: 'remove', path, version: ANY_VERSION })
 const read = (path: string): ZnodeInput => ({ f: 'read', path })
 const children = (path: string): ZnodeInput => ({ f: 'children', path })
 const done = (zxid: number, more: object = {}): ZnodeOutput => ({ zxid, error: null, ...more })
 const data = (zxid: number, text: string, version: number): ZnodeOutput => done(zxid, { data: text, version })
 const failed = (zxid: number, error: string): ZnodeOutput => ({ zxid, error })
-const examine = (story: readonly Draft[], partition = true) =>
+const checkStory = (story: readonly Draft[], { partition = true } = {}) =>
   checkLinearizability(historyOf(story), { model: 'znodes', partition })
 
-const A1 = op('s1', 0, 1, create('/a', 'one'), done(5, { path: '/a' }))
-const A2 = op('s1', 2, 3, set('/a', 'two'), done(7, { version: 1 }))
+// An operation is `op(session, call time, return time, input, output)`. Without an output, it stays open.
+const CREATE_A = op('s1', 0, 1, create('/a', 'one'), done(5, { path: '/a' }))
+const SET_A = op('s1', 2, 3, set('/a', 'two'), done(7, { version: 1 }))
 
 describe('the znode checker accepts', () => {
   test.each<[string, readonly Draft[]]>([
-    ['a stale read in another session', [A1, A2, op('s2', 10, 11, read('/a'), data(5, 'one', 0))]],
-    ['a read before anything', [op('s2', 0, 9, read('/a'), failed(3, 'NO_NODE')), A1, A2]],
+    ['a stale read in another session', [CREATE_A, SET_A, op('s2', 10, 11, read('/a'), data(5, 'one', 0))]],
+    ['a read before anything', [op('s2', 0, 9, read('/a'), failed(3, 'NO_NODE')), CREATE_A, SET_A]],
     [
       'two replicas at one zxid',
-      [A1, op('s2', 4, 5, read('/a'), data(6, 'one', 0)), op('s3', 4, 5, read('/a'), data(6, 'one', 0))],
+      [
+        CREATE_A,
+        op('s2', 4, 5, read('/a'), data(6, 'one', 0)),
+        op('s3', 4, 5, read('/a'), data(6, 'one', 0)),
+      ],
     ],
     [
       'an open write that nobody sees',
-      [A1, op('s2', 2, 3, set('/a', 'never')), A2, op('s3', 9, 10, read('/a'), data(9, 'two', 1))],
+      [CREATE_A, op('s2', 2, 3, set('/a', 'never')), SET_A, op('s3', 9, 10, read('/a'), data(9, 'two', 1))],
     ],
     [
       'an open write that shows up later, between others',
       [
-        A1,
+        CREATE_A,
         op('s2', 2, 3, set('/a', 'late')),
         op('s3', 4, 5, read('/a'), data(6, 'late', 1)),
         op('s1', 6, 7, set('/a', 'three'), done(8, { version: 2 })),
@@ -53,12 +65,12 @@ describe('the znode checker accepts', () => {
     ],
     [
       'an open remove that explains a missing node',
-      [A1, op('s2', 2, 3, remove('/a')), op('s3', 4, 5, set('/a', 'x'), failed(9, 'NO_NODE'))],
+      [CREATE_A, op('s2', 2, 3, remove('/a')), op('s3', 4, 5, set('/a', 'x'), failed(9, 'NO_NODE'))],
     ],
     [
       'sequential names count all that were created',
       [
-        A1,
+        CREATE_A,
         op(
           's1',
           2,
@@ -80,12 +92,12 @@ describe('the znode checker accepts', () => {
     ],
   ])('%s', (_, story) => {
     expect(
-      examine(story)
+      checkStory(story)
         .parts.map(({ reason }) => reason)
         .filter((reason) => reason !== null),
     ).toEqual([])
-    expect(examine(story).conclusion).toBe('linearizable')
-    expect(examine(story, false).conclusion).toBe('linearizable')
+    expect(checkStory(story).conclusion).toBe('linearizable')
+    expect(checkStory(story, { partition: false }).conclusion).toBe('linearizable')
   })
 })
 
@@ -94,44 +106,53 @@ describe('the znode checker rejects', () => {
     [
       'a session goes back in time',
       /its session had seen zxid 7/,
-      [A1, A2, op('s1', 4, 5, read('/a'), data(5, 'one', 0))],
+      [CREATE_A, SET_A, op('s1', 4, 5, read('/a'), data(5, 'one', 0))],
     ],
     [
       'an own write is not seen',
       /its session had seen zxid 5/,
-      [A1, op('s1', 2, 3, read('/a'), failed(4, 'NO_NODE'))],
+      [CREATE_A, op('s1', 2, 3, read('/a'), failed(4, 'NO_NODE'))],
     ],
     [
       'a sync that does not catch up',
       /zxid 7 had been seen before it began/,
-      [A1, A2, op('s2', 4, 5, { f: 'sync' }, done(6)), op('s2', 6, 7, read('/a'), data(6, 'one', 0))],
+      [
+        CREATE_A,
+        SET_A,
+        op('s2', 4, 5, { f: 'sync' }, done(6)),
+        op('s2', 6, 7, read('/a'), data(6, 'one', 0)),
+      ],
     ],
     [
       'a write that comes before one that had ended',
       /has zxid 6, although zxid 7/,
-      [A1, A2, op('s2', 4, 5, create('/b'), done(6, { path: '/b' }))],
+      [CREATE_A, SET_A, op('s2', 4, 5, create('/b'), done(6, { path: '/b' }))],
     ],
     [
       'two writes with one zxid',
       /the same zxid 7/,
-      [A1, A2, op('s2', 2, 3, create('/b'), done(7, { path: '/b' }))],
+      [CREATE_A, SET_A, op('s2', 2, 3, create('/b'), done(7, { path: '/b' }))],
     ],
     [
       'an answer from the future',
       /set .a.* had been seen before it began, by read/,
-      [A1, op('s2', 1.2, 1.8, read('/a'), data(7, 'two', 1)), A2],
+      [CREATE_A, op('s2', 1.2, 1.8, read('/a'), data(7, 'two', 1)), SET_A],
     ],
     [
       'a read that is not the state of its zxid',
       /tree says data "two"/,
-      [A1, A2, op('s2', 4, 5, read('/a'), data(8, 'one', 0))],
+      [CREATE_A, SET_A, op('s2', 4, 5, read('/a'), data(8, 'one', 0))],
     ],
-    ['a value that nobody wrote', /data "ghost"/, [A1, A2, op('s2', 4, 5, read('/a'), data(7, 'ghost', 1))]],
+    [
+      'a value that nobody wrote',
+      /data "ghost"/,
+      [CREATE_A, SET_A, op('s2', 4, 5, read('/a'), data(7, 'ghost', 1))],
+    ],
     [
       'a lost update: two sets over one version',
       /tree says BAD_VERSION/,
       [
-        A1,
+        CREATE_A,
         op('s1', 2, 3, set('/a', 'x', 0), done(6, { version: 1 })),
         op('s2', 2, 4, set('/a', 'y', 0), done(8, { version: 1 })),
       ],
@@ -139,18 +160,18 @@ describe('the znode checker rejects', () => {
     [
       'a node made twice',
       /tree says NODE_EXISTS/,
-      [A1, op('s2', 2, 3, create('/a'), done(7, { path: '/a' }))],
+      [CREATE_A, op('s2', 2, 3, create('/a'), done(7, { path: '/a' }))],
     ],
     [
       'an error without a cause',
       /NO_NODE.*tree says/,
-      [A1, op('s2', 2, 3, set('/a', 'x'), failed(6, 'NO_NODE'))],
+      [CREATE_A, op('s2', 2, 3, set('/a', 'x'), failed(6, 'NO_NODE'))],
     ],
     [
       'two replicas differ at one zxid',
       /tree says/,
       [
-        A1,
+        CREATE_A,
         op('s2', 2, 3, set('/a', 'maybe')),
         op('s3', 4, 5, read('/a'), data(6, 'maybe', 1)),
         op('s4', 4, 5, read('/a'), data(6, 'one', 0)),
@@ -160,7 +181,7 @@ describe('the znode checker rejects', () => {
       'no room for the open write that would explain it',
       /tree says/,
       [
-        A1,
+        CREATE_A,
         op('s2', 2, 3, set('/a', 'maybe')),
         op('s1', 2, 4, create('/a/b'), done(6, { path: '/a/b' })),
         op('s3', 5, 6, read('/a'), data(6, 'maybe', 1)),
@@ -170,7 +191,7 @@ describe('the znode checker rejects', () => {
       'an open write is undone',
       /tree says/,
       [
-        A1,
+        CREATE_A,
         op('s2', 2, 3, set('/a', 'maybe')),
         op('s3', 4, 5, read('/a'), data(6, 'maybe', 1)),
         op('s3', 6, 7, read('/a'), data(7, 'one', 0)),
@@ -180,18 +201,18 @@ describe('the znode checker rejects', () => {
       'a child that is not listed',
       /tree says children \["b"\]/,
       [
-        A1,
+        CREATE_A,
         op('s1', 2, 3, create('/a/b'), done(6, { path: '/a/b' })),
         op('s2', 4, 5, children('/a'), done(6, { children: [] })),
       ],
     ],
   ])('%s', (_, says, story) => {
-    const verdict = examine(story)
+    const verdict = checkStory(story)
     expect(verdict.conclusion).toBe('not-linearizable')
     const wrong = verdict.parts.find(({ conclusion }) => conclusion === 'not-linearizable')
     expect(wrong?.reason).toMatch(says)
     expect(wrong?.smallest?.length).toBeGreaterThan(0)
-    expect(examine(story, false).conclusion).toBe('not-linearizable')
+    expect(checkStory(story, { partition: false }).conclusion).toBe('not-linearizable')
   })
 })
 
@@ -212,31 +233,50 @@ const calls = fc.array(
   { maxLength: 40 },
 )
 
+interface Call {
+  readonly session: string
+  readonly input: ZnodeInput
+  /** The number of writes by which the replica that serves a read is behind. */
+  readonly lag: number
+  /** Whether the answer to a write may be lost. */
+  readonly isOpen: boolean
+  /** Whether a write takes effect if its answer is lost. */
+  readonly happens: boolean
+}
+
+/** Runs the calls on the model, one after the other. */
+function recordCorrectHistory(drawnCalls: readonly Call[]): Draft[] {
+  const treesByZxid: ModelZnodeTree[] = [INITIAL_MODEL_ZNODE_TREE]
+  const seenZxids = new Map<string, number>()
+  return drawnCalls.map(({ session, input: request, lag, isOpen, happens }, i): Draft => {
+    const callTime = 2 * i
+    const isWrite = request.f === 'create' || request.f === 'set' || request.f === 'remove'
+    // Only every third call may lose its answer, so that few writes stay open.
+    const isLost = isWrite && isOpen && i % 3 === 0
+    const unanswered = (): Draft => op(`${session}-${i}`, callTime, 0, request)
+    if (isLost && !happens) return unanswered()
+
+    const newestZxid = treesByZxid.length - 1
+    const laggingZxid = Math.max(seenZxids.get(session) ?? 0, newestZxid - lag)
+    const baseZxid = isWrite || request.f === 'sync' ? newestZxid : laggingZxid
+    const { tree, errors, answer } = applyToZnodeModel(
+      treesByZxid[baseZxid] ?? INITIAL_MODEL_ZNODE_TREE,
+      request,
+    )
+    if (isWrite) treesByZxid.push(tree)
+    if (isLost) return unanswered()
+
+    const zxid = isWrite ? newestZxid + 1 : baseZxid
+    seenZxids.set(session, zxid)
+    const output = errors[0] === undefined ? done(zxid, answer) : failed(zxid, errors[0])
+    return op(session, callTime, callTime + 1, request, output)
+  })
+}
+
 test('the histories of a correct ensemble are accepted, with lagging replicas and lost answers', () => {
   fc.assert(
-    fc.property(calls, fc.boolean(), (made, partition) => {
-      const trees: ModelZnodeTree[] = [INITIAL_MODEL_ZNODE_TREE]
-      const seen = new Map<string, number>()
-      const story = made.map(({ session, input: asked, lag, isOpen, happens }, i): Draft => {
-        const isWrite = asked.f === 'create' || asked.f === 'set' || asked.f === 'remove'
-        const isLost = isWrite && isOpen && i % 3 === 0
-        const newest = trees.length - 1
-        if (isLost && !happens) return op(`${session}-${i}`, 2 * i, 0, asked)
-        const at = isWrite || asked.f === 'sync' ? newest : Math.max(seen.get(session) ?? 0, newest - lag)
-        const { tree, errors, answer } = applyToZnodeModel(trees[at] ?? INITIAL_MODEL_ZNODE_TREE, asked)
-        if (isWrite) trees.push(tree)
-        const zxid = isWrite ? newest + 1 : at
-        if (isLost) return op(`${session}-${i}`, 2 * i, 0, asked)
-        seen.set(session, zxid)
-        return op(
-          session,
-          2 * i,
-          2 * i + 1,
-          asked,
-          errors[0] === undefined ? done(zxid, answer) : failed(zxid, errors[0]),
-        )
-      })
-      const verdict = examine(story, partition)
+    fc.property(calls, fc.boolean(), (drawnCalls, partition) => {
+      const verdict = checkStory(recordCorrectHistory(drawnCalls), { partition })
       expect(verdict.parts.flatMap(({ reason }) => reason ?? [])).toEqual([])
     }),
     { numRuns: 400 },

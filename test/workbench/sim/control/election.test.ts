@@ -22,10 +22,10 @@ const rolesOf = (...all: ManagerProcess[]) =>
 
 test('the recipe gives up leadership by the clock of its platform, unless it is told to keep it', async () => {
   const world = new ControlWorld()
-  const ask = startSession(world, 'candidate')
+  const inSession = startSession(world, 'candidate')
   await world.seconds(1)
-  const usual = await ask((client) => becomeLeader(client, '/usual'))
-  const kept = await ask((client) => becomeLeader(client, '/kept', { keepWhileCutOff: true }))
+  const usual = await inSession((client) => becomeLeader(client, '/usual'))
+  const kept = await inSession((client) => becomeLeader(client, '/kept', { keepWhileCutOff: true }))
   world.network.cut('candidate', 'coordinator-1')
   world.network.cut('coordinator-1', 'candidate')
   await world.seconds(5)
@@ -52,15 +52,15 @@ test('a manager keeps its place while the coordinators are away and its session 
 test.each([
   ['deleted', (client: CoordinatorClient, path: string) => client.delete(path)],
   ['written', (client: CoordinatorClient, path: string) => client.setData(path, 'other')],
-])('a manager whose znode is %s goes to the end of the line', async (_, meddle) => {
+])('a manager whose znode is %s goes to the end of the line', async (_, changeZnode) => {
   const world = new ControlWorld()
   const first = world.startManager('manager-1')
-  const ask = startSession(world, 'operator')
+  const inSession = startSession(world, 'operator')
   await world.seconds(2)
-  const [own] = await ask((client) => client.getChildren(CLUSTER_ZNODE_PATHS.manager))
+  const [own] = await inSession((client) => client.getChildren(CLUSTER_ZNODE_PATHS.manager))
   const second = world.startManager('manager-2')
   await world.seconds(1)
-  await ask<unknown>((client) => meddle(client, `${CLUSTER_ZNODE_PATHS.manager}/${own}`))
+  await inSession<unknown>((client) => changeZnode(client, `${CLUSTER_ZNODE_PATHS.manager}/${own}`))
   expect(rolesOf(first, second)).toEqual(['waits', 'leads'])
   second.process.crash()
   await world.seconds(5)

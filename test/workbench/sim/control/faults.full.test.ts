@@ -5,7 +5,7 @@ import { ControlWorld, type ManagerProcess, type PretendServer } from './control
 
 const FAULTS = 40
 /** Rates that keep two clocks within the drift bound of 10 % of each other. */
-const RATES = [0.955, 1.045] as const
+const CLOCK_RATES = [0.955, 1.045] as const
 
 /** A cluster whose faults are drawn from a seed. */
 class FaultyWorld extends ControlWorld {
@@ -20,10 +20,10 @@ class FaultyWorld extends ControlWorld {
     this.#rng = new Rng(seed).fork('faults')
     this.managers = ['manager-1', 'manager-2'].map((name) => this.startManager(name))
     this.servers = ['n1', 'n2', 'n3', 'n4'].map((name) => this.startServer(name))
-    for (const { process } of this.everybody) process.setClockRate(this.#rng.pick(RATES))
+    for (const { process } of this.participants) process.setClockRate(this.#rng.pick(CLOCK_RATES))
   }
 
-  get everybody() {
+  get participants() {
     const coordinators = this.members.map((name) => ({
       process: this.processOf(name),
       start: () => this.at(name).start(),
@@ -31,8 +31,8 @@ class FaultyWorld extends ControlWorld {
     return [...coordinators, ...this.managers, ...this.servers]
   }
 
-  fault(): void {
-    const victim = this.#rng.pick(this.everybody)
+  injectRandomFault(): void {
+    const victim = this.#rng.pick(this.participants)
     const { process } = victim
     const { name } = process
     const other = this.#rng.pick(this.members)
@@ -49,7 +49,7 @@ class FaultyWorld extends ControlWorld {
   }
 
   /** Lets up to two seconds pass, and checks the invariants ten times meanwhile. */
-  async goOn(): Promise<void> {
+  async runAndCheck(): Promise<void> {
     for (let i = 0; i < 10; i++) {
       await this.seconds(this.#rng.fraction() * 0.2)
       expect(this.bugs).toEqual([])
@@ -67,7 +67,7 @@ class FaultyWorld extends ControlWorld {
 
   healEverything(): void {
     this.heal()
-    for (const one of this.everybody) {
+    for (const one of this.participants) {
       if (!one.process.alive) one.start()
       one.process.resume()
       one.process.slowDown(0)
@@ -75,7 +75,7 @@ class FaultyWorld extends ControlWorld {
   }
 
   /** Whether the chain has three members again, and one manager leads. */
-  get isWell(): boolean {
+  get hasRecovered(): boolean {
     return (
       this.servers.every(({ hasLease }) => hasLease) &&
       this.managers.filter(({ manager }) => manager.status().leads).length === 1 &&
@@ -92,12 +92,15 @@ describe('whatever happens to processes, links and clocks', () => {
     for (let seed = 1; seed <= run.seeds; seed++) {
       const world = new FaultyWorld(seed, run.size)
       for (let i = 0; i < FAULTS; i++) {
-        world.fault()
-        await world.goOn()
+        world.injectRandomFault()
+        await world.runAndCheck()
       }
       world.healEverything()
-      for (let second = 0; second < 30 && !world.isWell; second++) await world.seconds(1)
-      expect({ seed, isWell: world.isWell, chain: world.chain() }).toMatchObject({ seed, isWell: true })
+      for (let second = 0; second < 30 && !world.hasRecovered; second++) await world.seconds(1)
+      expect({ seed, hasRecovered: world.hasRecovered, chain: world.chain() }).toMatchObject({
+        seed,
+        hasRecovered: true,
+      })
     }
   })
 })

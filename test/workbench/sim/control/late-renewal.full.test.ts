@@ -5,10 +5,10 @@ import { ControlWorld } from './control-world.ts'
 
 const SEEDS = 40
 
-/** Returns the incarnation in the registration of n1. */
-const incarnationIn = (world: ControlWorld): number => {
+/** Returns the incarnation in the registration of n1, or null if it is not registered. */
+const incarnationIn = (world: ControlWorld): number | null => {
   const text = world.text('/catenary/servers/n1')
-  return text === null ? 0 : (serverRegistrationFromJson(text)?.incarnation ?? 0)
+  return text === null ? null : (serverRegistrationFromJson(text)?.incarnation ?? null)
 }
 
 describe('a write of a registration that arrives late', () => {
@@ -22,24 +22,30 @@ describe('a write of a registration that arrives late', () => {
       await world.seconds(5)
       const leader = await world.elected()
       const follower = world.members.find((name) => name !== leader) ?? ''
+
       // Messages on this link now take 6,000 times as long.
       world.network.slow(follower, leader, 6_000)
       // An idle server does not write its registration, so give it something new to say.
       server.holds = { [asChainId('c0')]: { epoch: asEpoch(1), last: 2, commit: 2 } }
+
       // Each seed crashes the server at one of ten different times after that.
       await world.seconds(0.2 + (seed % 10) / 10)
-      const first = incarnationIn(world)
+      const first = incarnationIn(world) ?? expect.fail(`seed ${seed}: n1 is not registered`)
       expect(first, `seed ${seed}`).toBeGreaterThan(0)
       server.process.crash()
       await world.seconds(0.02)
       server.start()
+
+      // Sample the registration for four seconds, during which the delayed write arrives.
       let newest = first
       for (let i = 0; i < 400; i++) {
         await world.seconds(0.01)
         const incarnation = incarnationIn(world)
-        if (incarnation !== 0) expect(incarnation, `seed ${seed}`).toBeGreaterThanOrEqual(newest)
+        if (incarnation === null) continue
+        expect(incarnation, `seed ${seed}`).toBeGreaterThanOrEqual(newest)
         newest = Math.max(newest, incarnation)
       }
+
       world.heal()
       await world.seconds(5)
       expect(incarnationIn(world), `seed ${seed}`).toBeGreaterThan(first)

@@ -1,12 +1,18 @@
 import { expect, test } from 'vitest'
 import { ControlWorld, SESSION_TIMEOUT_MS } from './control-world.ts'
 
+/**
+ * The factor by which the client's links are slowed down. Connecting and opening a session (two round trips)
+ * then take a second or two.
+ */
+const SLOWDOWN_FACTOR = 1_400
+
 test('a session is opened although each member takes longer than its share of the session timeout', async () => {
   const world = new ControlWorld(1, { size: 3 })
   await world.seconds(5)
   for (const name of world.members) {
-    world.network.slow('client-1', name, FACTOR)
-    world.network.slow(name, 'client-1', FACTOR)
+    world.network.slow('client-1', name, SLOWDOWN_FACTOR)
+    world.network.slow(name, 'client-1', SLOWDOWN_FACTOR)
   }
   const { client } = world.session('client-1', { timeoutMs: SESSION_TIMEOUT_MS })
   await world.seconds(1)
@@ -14,9 +20,3 @@ test('a session is opened although each member takes longer than its share of th
   await world.seconds((10 * SESSION_TIMEOUT_MS) / 1000)
   expect(client.state).toBe('connected')
 })
-
-/**
- * The factor by which the client's links are slowed down. Connecting and opening a session (two round trips)
- * then take a second or two.
- */
-const FACTOR = 1_400

@@ -19,7 +19,7 @@ async function untilSeen(bench: Bench, holds: () => boolean): Promise<void> {
 }
 
 /** Makes all items of a member unreadable, and waits until it has noticed that. */
-async function damage(bench: Bench, position: Position): Promise<SimDataServer> {
+async function damageMember(bench: Bench, position: Position): Promise<SimDataServer> {
   const { name } = bench.at(position)
   const victim = bench.cluster.servers.find((server) => server.name === name) ?? expect.fail(name)
   // Without a fault, this only starts the clock for the bench's measurements.
@@ -41,7 +41,7 @@ describe.each([
 ])('%s: a damaged %s', (replication, position) => {
   test('keeps its store aside until it is rebuilt, and clients get their answers elsewhere', async () => {
     const bench = await Bench.begin({ shape: { servers: 3, replication } })
-    const victim = await damage(bench, position)
+    const victim = await damageMember(bench, position)
     await untilSeen(bench, () => victim.damage.listAside().some(({ cause }) => cause === 'damaged'))
     await expectWhole(bench, victim)
     await bench.seconds(1)
@@ -55,7 +55,7 @@ describe.each([
 
 test('a member that dies during its rebuild still knows of its damage, and begins again', async () => {
   const bench = await Bench.begin({ shape: { servers: 3 } })
-  const victim = await damage(bench, 'tail')
+  const victim = await damageMember(bench, 'tail')
   await untilSeen(bench, () => victim.damage.listAside().length > 0)
   bench.inject({ type: 'crash', targets: [{ role: 'process', name: victim.name }], downMs: [500] })
   expect(victim.damage.marks().has(C0)).toBe(true)
@@ -66,7 +66,7 @@ test('a member that dies during its rebuild still knows of its damage, and begin
 
 test('a rebuild begins again if the new store is damaged, too (seed 760002637)', async () => {
   const bench = await Bench.begin({ shape: { servers: 3 } })
-  const victim = await damage(bench, 'tail')
+  const victim = await damageMember(bench, 'tail')
   await untilSeen(bench, () => victim.damage.listAside().length > 0)
   const store = victim.stores.get(C0) ?? expect.fail('no store')
   store.damageRow('file')
@@ -78,7 +78,7 @@ test('a rebuild begins again if the new store is damaged, too (seed 760002637)',
 
 test('a damaged server deletes its data if a spare has taken its place', async () => {
   const bench = await Bench.begin()
-  const victim = await damage(bench, 'tail')
+  const victim = await damageMember(bench, 'tail')
   bench.inject({ type: 'crash', targets: [{ role: 'process', name: victim.name }], downMs: [8_000] })
   await expectWhole(bench, victim)
   expect(bench.cluster.members()).not.toContain(victim)
@@ -97,16 +97,15 @@ test('three members that know of three different damaged values restore their ch
   const { story, cluster, head, middle, tail } = await begin('craq')
   const servers = [head, middle, tail]
   await cluster.seconds(6) // the stores write their rows
-  for (const [a, b] of [
-    [head, middle],
-    [head, tail],
-    [middle, tail],
-  ] as const)
-    cluster.cut(a.name, b.name)
+
+  cluster.cut(head.name, middle.name)
+  cluster.cut(head.name, tail.name)
+  cluster.cut(middle.name, tail.name)
   servers.forEach(corruptValue)
   await cluster.seconds(0.2)
   await story.outage()
   expect(servers.map(({ stores }) => stores.get(C0)?.meta.damagedRows?.length)).toEqual([1, 1, 1])
+
   cluster.heal()
   for (const server of servers) server.boot()
   await story.mustServe(...servers)
@@ -157,11 +156,16 @@ test.each(['craq', 'raft', 'abd'] as const)(
     expect(await cluster.begin()).toBe(true)
     await cluster.seconds(1)
     await stopClientsAndRunFinalChecks(cluster)
+
+    // Add enough rows that the restart can fall in the middle of a scrub.
+    const rowCount = 800
     const store = cluster.members()[0]?.stores.get(C0) ?? expect.fail('there is no store')
     const item = { value: new Uint8Array(1), version: asSeq(1), expiresAtWallMs: asMillis(0) }
     for (const { stores } of cluster.servers)
-      for (let i = 0; i < 800; i++) stores.get(C0)?.putSnapshotItem({ ...item, key: asKey(`scrubbed ${i}`) })
-    expect(await cluster.until(() => (store.meta.scrub?.rows ?? 0) > 400, 20)).toBe(true)
+      for (let i = 0; i < rowCount; i++)
+        stores.get(C0)?.putSnapshotItem({ ...item, key: asKey(`scrubbed ${i}`) })
+    expect(await cluster.until(() => (store.meta.scrub?.rows ?? 0) > rowCount / 2, 20)).toBe(true)
+
     const { beganAtWallMs } = store.meta.scrub ?? {}
     for (const server of cluster.servers) server.crash()
     for (const server of cluster.servers) server.boot()

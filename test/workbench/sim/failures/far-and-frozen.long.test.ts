@@ -29,8 +29,12 @@ interface Span {
   toMs: number
 }
 
-/** Has the first client repeat an operation, with a pause after each. Returns a list that grows. */
-function repeat({ cluster }: Bench, operation: ReturnType<typeof read> | typeof WRITE, pauseMs: number) {
+/** Has the first client repeat an operation, with a pause after each. `spans` grows as they run. */
+function repeat(
+  { cluster }: Bench,
+  operation: ReturnType<typeof read> | typeof WRITE,
+  { pauseMs }: { pauseMs: number },
+) {
   const client = cluster.clients[0] ?? expect.fail('no client')
   const spans: Span[] = []
   const nowMs = () => cluster.scheduler.nowUs / 1000
@@ -46,11 +50,11 @@ function repeat({ cluster }: Bench, operation: ReturnType<typeof read> | typeof 
     })
   next()
   /** Returns the latency that this share of the operations has not exceeded. */
-  const latencyMs = (share: number) => {
+  const latencyQuantileMs = (share: number) => {
     const sorted = spans.map(({ fromMs, toMs }) => Math.min(toMs, nowMs()) - fromMs).sort((a, b) => a - b)
     return sorted[Math.ceil(sorted.length * share) - 1]
   }
-  return { spans, latencyMs }
+  return { spans, latencyQuantileMs }
 }
 
 test.each([80, 400])('a tail at %i ms: a write and a dirty read each take one round trip', async (ms) => {
@@ -62,24 +66,25 @@ test.each([80, 400])('a tail at %i ms: a write and a dirty read each take one ro
   const sites = { homes: ['a', 'a', 'b'], placement, distanceUs: ms * 500 }
   const bench = await Bench.begin({ shape: { coordinators: 1, servers: 3, clients: 1, sites } })
   await bench.seconds(5)
-  const [writes, reads] = [repeat(bench, WRITE, 1), repeat(bench, read('head'), 7)]
+  const writes = repeat(bench, WRITE, { pauseMs: 1 })
+  const reads = repeat(bench, read('head'), { pauseMs: 7 })
   await bench.seconds(5)
   // The simulated network delays a few messages.
-  expect(writes.latencyMs(0.9)).toBeGreaterThan(ms)
-  expect(writes.latencyMs(0.9)).toBeLessThan(ms * 1.25)
-  expect(reads.latencyMs(0.9)).toBeGreaterThan(ms / 2)
-  expect(reads.latencyMs(0.9)).toBeLessThan(ms * 1.1)
+  expect(writes.latencyQuantileMs(0.9)).toBeGreaterThan(ms)
+  expect(writes.latencyQuantileMs(0.9)).toBeLessThan(ms * 1.25)
+  expect(reads.latencyQuantileMs(0.9)).toBeGreaterThan(ms / 2)
+  expect(reads.latencyQuantileMs(0.9)).toBeLessThan(ms * 1.1)
   expect(bench.dropped).toEqual([])
 })
 
 test.each(POSITIONS)('a frozen %s: no read of a clean key takes 100 ms', async (position) => {
   const bench = await Bench.begin({ shape: { clients: 1 } })
-  const reads = repeat(bench, read('spread'), 5)
+  const reads = repeat(bench, read('spread'), { pauseMs: 5 })
   await bench.seconds(1)
   bench.inject({ type: 'pause', target: bench.at(position), forMs: FOR_EVER })
   await bench.seconds(4)
-  expect(reads.latencyMs(1)).toBeGreaterThan(20)
-  expect(reads.latencyMs(1)).toBeLessThan(100)
+  expect(reads.latencyQuantileMs(1)).toBeGreaterThan(20)
+  expect(reads.latencyQuantileMs(1)).toBeLessThan(100)
 })
 
 test.each(['pause', 'crash'] as const)(
@@ -87,7 +92,7 @@ test.each(['pause', 'crash'] as const)(
   async (type) => {
     const bench = await Bench.begin({ shape: { clients: 1 } })
     const { cluster } = bench
-    const writes = repeat(bench, WRITE, 5)
+    const writes = repeat(bench, WRITE, { pauseMs: 5 })
     await bench.seconds(1)
     const target = bench.at('head')
     bench.inject(

@@ -6,7 +6,7 @@ import { Bench, FOR_EVER, type Position } from './bench.ts'
 const SEGMENT_BYTES = 4096
 
 /** Fills one member's disk, or all disks, until 90 % of the reserve is free. Returns that member's name. */
-function fill(bench: Bench, position: Position, isEverywhere: boolean): string {
+function fill(bench: Bench, position: Position, { isEverywhere = false } = {}): string {
   const target = bench.at(position)
   bench.inject({
     type: 'filling-disk',
@@ -31,13 +31,14 @@ test.for([
   '%s: a full %s leaves, no write is refused, and it returns with room',
   async ([replication, at]) => {
     const bench = await Bench.begin({ shape: { servers: 3, replication, segmentBytes: SEGMENT_BYTES } })
-    const name = fill(bench, at, false)
+    const name = fill(bench, at)
     await bench.seconds(4)
     const epoch = bench.cluster.config('c0')?.epoch
     await bench.seconds(6)
     expect(bench.dropped).toEqual([name])
     expect(bench.cluster.config('c0')?.epoch).toBe(epoch)
     expect(refusals(bench)).toBe(0)
+
     bench.heal()
     await bench.seconds(5)
     expect(membersOf(bench)).toHaveLength(3)
@@ -49,10 +50,11 @@ test.for(['craq', 'primary-backup'] as const)(
   '%s: with all disks full, growing writes are refused, and a head that has crashed returns',
   async (replication) => {
     const bench = await Bench.begin({ shape: { servers: 3, replication, segmentBytes: SEGMENT_BYTES } })
-    fill(bench, 'head', true)
+    fill(bench, 'head', { isEverywhere: true })
     await bench.seconds(3)
     expect(bench.dropped).toEqual([])
     expect(refusals(bench)).toBeGreaterThan(0)
+
     bench.inject({ type: 'crash', targets: [bench.at('head')], downMs: [1000] })
     await bench.seconds(6)
     expect(membersOf(bench)).toHaveLength(3)

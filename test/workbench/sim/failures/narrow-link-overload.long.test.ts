@@ -15,7 +15,9 @@ describe.each(['craq', 'raft', 'primary-backup', 'abd', 'hermes'])('%s', (protoc
       }
       // First measure the capacity, with eight writers that each wait for their answer.
       let isMeasuringCapacity = true
-      const keepWriting = () => void (isMeasuringCapacity && write(VALUE, keepWriting))
+      const keepWriting = () => {
+        if (isMeasuringCapacity) write(VALUE, keepWriting)
+      }
       for (let writer = 0; writer < 8; writer++) keepWriting()
       await measureWriteRate(1)
       const capacity = await measureWriteRate(4)

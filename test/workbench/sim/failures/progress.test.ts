@@ -9,23 +9,23 @@ const named = (name: string) => ({ role: 'process', name }) as const
 
 /** Lets the tail's disk hang beside other faults, and returns the failure that the check finds. */
 async function failureOf(
-  hasManager: boolean,
-  others: (bench: Bench) => Fault[],
+  { hasManager }: { hasManager: boolean },
+  otherFaults: (bench: Bench) => Fault[],
 ): Promise<string | undefined> {
   const bench = await Bench.begin({ shape: { clients: 0 } })
   if (!hasManager) for (const manager of bench.cluster.managers.values()) manager.stop()
-  bench.inject({ type: 'hung-disk', target: bench.at('tail'), forMs }, ...others(bench))
+  bench.inject({ type: 'hung-disk', target: bench.at('tail'), forMs }, ...otherFaults(bench))
   await checkLiveness(bench.cluster)
   return bench.cluster.failure?.what
 }
 
 test('a chain that goes on without the faulty member passes', async () => {
-  expect(await failureOf(true, () => [])).toBeUndefined()
+  expect(await failureOf({ hasManager: true }, () => [])).toBeUndefined()
 })
 
 test('a chain that waits for the faulty member fails, also beside a faulty coordinator', async () => {
   const paused = (): Fault[] => [{ type: 'pause', target: { role: 'follower' }, forMs }]
-  expect(await failureOf(false, paused)).toMatch(/could carry c0/)
+  expect(await failureOf({ hasManager: false }, paused)).toMatch(/could carry c0/)
 })
 
 test.each<[string, (bench: Bench) => Fault[]]>([
@@ -40,6 +40,6 @@ test.each<[string, (bench: Bench) => Fault[]]>([
       { type: 'partition', shape: { type: 'control', target: bench.at('middle') }, forMs },
     ],
   ],
-])('a stalled chain passes if it lacks %s', async (_, others) => {
-  expect(await failureOf(false, others)).toBeUndefined()
+])('a stalled chain passes if it lacks %s', async (_, otherFaults) => {
+  expect(await failureOf({ hasManager: false }, otherFaults)).toBeUndefined()
 })

@@ -26,6 +26,14 @@ const expectAccepted = (board: Board, action: VisitorAction) => expect(board.act
 const answers = (board: Board) =>
   board.view.clients.flatMap(({ operations }) => operations.map(({ text, answer }) => `${text}: ${answer}`))
 
+const isFirstOperationOpen = ({ view }: Board) => view.clients[0]?.operations[0]?.state === 'open'
+
+function isDirtyAtMiddle({ view }: Board): boolean {
+  const [, middle] = view.servers
+  const onlyKey = middle?.replicas[0]?.keys[0]
+  return onlyKey?.versions[0]?.state === 'dirty'
+}
+
 async function runCrashAndRestart(): Promise<Board> {
   const board = await Board.open({ seed: 7 })
   expectAccepted(board, put('x', '5'))
@@ -33,8 +41,9 @@ async function runCrashAndRestart(): Promise<Board> {
   await board.runFor(333.3)
   expectAccepted(board, { type: 'crash', node: 'n2' })
   expectAccepted(board, put('x', '6'))
-  // Wait for two reconfigurations: n2 is first marked, and then dropped from the chain.
-  for (const _ of ['marked', 'dropped']) expect(await board.runUntil('reconfiguration', 30_000)).toBe(true)
+  for (const change of ['n2 is marked as leaving', 'n2 is dropped'])
+    expect(await board.runUntil('reconfiguration', 30_000), change).toBe(true)
+
   expectAccepted(board, { type: 'restart', node: 'n2' })
   await board.runFor(4000)
   expectAccepted(board, get('x', 'n2'))
@@ -53,15 +62,16 @@ describe('a run', () => {
     ])
     const { lease } = board.view.servers[0] ?? {}
     expect(remainingLeaseFraction(lease ?? null, board.view.atMs)).toBeGreaterThan(0)
+
     const before = board.view
     expectAccepted(board, put('x', '5'))
-    let dirty = 0
-    for (let i = 0; i < 60 && board.view.clients[0]?.operations[0]?.state === 'open'; i++) {
+    let wasDirtyAtMiddle = false
+    for (let i = 0; i < 60 && isFirstOperationOpen(board); i++) {
       await board.step()
-      const keys = board.view.servers[1]?.replicas[0]?.keys ?? []
-      if (keys[0]?.versions[0]?.state === 'dirty') dirty++
+      if (isDirtyAtMiddle(board)) wasDirtyAtMiddle = true
     }
-    expect(dirty).toBeGreaterThan(0)
+    expect(wasDirtyAtMiddle).toBe(true)
+
     expect(answers(board)[0]).toMatch(/^put x=5: version/)
     expect(board.view.servers[0]?.replicas[0]?.keys).toEqual([
       { key: 'x', versions: [expect.objectContaining({ value: '5', state: 'clean' })] },
@@ -69,6 +79,7 @@ describe('a run', () => {
     expect(board.view.znodes.some(({ path }) => path === '/catenary/chains/c0')).toBe(true)
     expect(board.view.caption?.file).toMatch(/\.ts$/)
     expect(board.arrows(0, board.view.atMs).some(({ label }) => label.startsWith('append'))).toBe(true)
+
     // An unchanged part of the view is still the same object.
     expect(board.view.configs).toBe(before.configs)
     expect(board.view).toBe(board.view)
@@ -78,14 +89,17 @@ describe('a run', () => {
     const board = await runCrashAndRestart()
     expect(answers(board).at(-1)).toMatch(/^get x at n2: 6/)
     expect(board.verdict).toMatchObject({ conclusion: 'linearizable', violations: [] })
+
     const parsedLink = Board.fromLink(board.toLink())
     if ('error' in parsedLink) throw new Error(parsedLink.error)
-    const again = await Board.open(parsedLink.options, parsedLink.actions, { untilMs: parsedLink.untilMs })
-    expect(again.hash).toBe(board.hash)
-    expect(again.view).toEqual(board.view)
-    expect(again.toLink()).toBe(board.toLink())
+    const replayed = await Board.open(parsedLink.options, parsedLink.actions, { untilMs: parsedLink.untilMs })
+    expect(replayed.hash).toBe(board.hash)
+    expect(replayed.view).toEqual(board.view)
+    expect(replayed.toLink()).toBe(board.toLink())
+
     const { failures } = await runScenario(board.toScenario())
     expect(failures).toEqual([])
+
     // A scenario that expects a violation must report that this run has none.
     const seen = { verdict: board.verdict, hash: board.hash }
     const expected = { conclusion: null, violations: ['ReadUnderLease'], hash: null }
@@ -98,11 +112,13 @@ describe('a run', () => {
     expect(marks.map(({ kind }) => kind)).toEqual(
       expect.arrayContaining(['action', 'crash', 'reconfiguration']),
     )
-    const crashed = marks.find(({ kind }) => kind === 'crash')?.atMs ?? 0
-    board.seek(crashed + 1000)
+
+    const crashedAtMs = marks.find(({ kind }) => kind === 'crash')?.atMs ?? 0
+    board.seek(crashedAtMs + 1000)
     expect(board.isLive).toBe(false)
     expect(board.view.servers[1]?.state).toBe('crashed')
     expect(board.act(put('x', '7'))).toMatch(/past/)
+
     const { events, atMs } = board.view
     await board.resume()
     expect(board.isLive).toBe(true)
@@ -112,6 +128,7 @@ describe('a run', () => {
     })
     expect(untouched.hash).toBe(board.hash)
     expect(board.history.spanMs).toBeLessThan(spanMs)
+
     board.seek(0)
     expect(board.view.servers[1]?.state).toBe('up')
     board.seek(1e9)
@@ -127,62 +144,66 @@ describe('a run', () => {
   })
 })
 
+const VALID_ACTIONS: VisitorAction[] = [
+  put('x', '1'),
+  { type: 'client', client: 'client-1', op: { type: 'increment', key: 'count', by: 2 } },
+  { type: 'client', client: 'client-1', op: { type: 'cas', key: 'x', expect: '9', value: '2' } },
+  { type: 'client', client: 'client-1', op: { type: 'append', key: 'y', value: '1' } },
+  { type: 'client', client: 'client-1', op: { type: 'delete', key: 'z' } },
+  { type: 'client', client: 'client-2', op: { type: 'get', key: 'x', consistency: 'eventual' } },
+  { type: 'slow', node: 'n2', costMs: 3 },
+  { type: 'skew', node: 'n3', rate: 1.05 },
+  { type: 'slow-link', from: 'n1', to: 'n2', factor: 3 },
+  { type: 'cut', from: 'n1', to: 'coordinator-1', both: true },
+  { type: 'heal', from: 'n1', to: 'coordinator-1', both: true },
+  { type: 'isolate', node: 'n4' },
+  { type: 'rejoin', node: 'n4' },
+  { type: 'pause', node: 'n3' },
+  { type: 'resume', node: 'n3' },
+  { type: 'heal-all' },
+  { type: 'power-cut', node: 'n4' },
+  { type: 'restart', node: 'n4' },
+  { type: 'crash', node: 'client-2' },
+  { type: 'restart', node: 'client-2' },
+  { type: 'drain', node: 'n2' },
+  { type: 'undrain', node: 'n2' },
+  { type: 'add-server' },
+  { type: 'znode', op: { type: 'create', path: '/app', data: 'here' } },
+  { type: 'znode', op: { type: 'get', path: '/app', watch: true } },
+  { type: 'znode', op: { type: 'set', path: '/app', data: 'there' } },
+  { type: 'znode', op: { type: 'delete', path: '/nowhere' } },
+  { type: 'znode', op: { type: 'sync', path: '/app' } },
+]
+
+const REFUSED_ACTIONS: [VisitorAction, RegExp][] = [
+  [{ type: 'crash', node: 'n9' }, /no n9/],
+  [{ type: 'restart', node: 'n1' }, /is up/],
+  [{ type: 'message', id: 1, do: 'drop' }, /no longer/],
+  [{ type: 'slow', node: 'n1', costMs: -1 }, /costMs must be/],
+  [{ type: 'cut', from: 'n1', to: 'n1', both: true }, /itself/],
+  [put('x', '1', 'client-7'), /no client-7/],
+  [{ type: 'nonsense' } as unknown as VisitorAction, /type must be one of/],
+]
+
 describe('what a visitor does', () => {
   test('each action is carried out, or refused with a reason', async () => {
     const board = await Board.open({ seed: 2, servers: 4 })
-    const all: VisitorAction[] = [
-      put('x', '1'),
-      { type: 'client', client: 'client-1', op: { type: 'increment', key: 'count', by: 2 } },
-      { type: 'client', client: 'client-1', op: { type: 'cas', key: 'x', expect: '9', value: '2' } },
-      { type: 'client', client: 'client-1', op: { type: 'append', key: 'y', value: '1' } },
-      { type: 'client', client: 'client-1', op: { type: 'delete', key: 'z' } },
-      { type: 'client', client: 'client-2', op: { type: 'get', key: 'x', consistency: 'eventual' } },
-      { type: 'slow', node: 'n2', costMs: 3 },
-      { type: 'skew', node: 'n3', rate: 1.05 },
-      { type: 'slow-link', from: 'n1', to: 'n2', factor: 3 },
-      { type: 'cut', from: 'n1', to: 'coordinator-1', both: true },
-      { type: 'heal', from: 'n1', to: 'coordinator-1', both: true },
-      { type: 'isolate', node: 'n4' },
-      { type: 'rejoin', node: 'n4' },
-      { type: 'pause', node: 'n3' },
-      { type: 'resume', node: 'n3' },
-      { type: 'heal-all' },
-      { type: 'power-cut', node: 'n4' },
-      { type: 'restart', node: 'n4' },
-      { type: 'crash', node: 'client-2' },
-      { type: 'restart', node: 'client-2' },
-      { type: 'drain', node: 'n2' },
-      { type: 'undrain', node: 'n2' },
-      { type: 'add-server' },
-      { type: 'znode', op: { type: 'create', path: '/app', data: 'here' } },
-      { type: 'znode', op: { type: 'get', path: '/app', watch: true } },
-      { type: 'znode', op: { type: 'set', path: '/app', data: 'there' } },
-      { type: 'znode', op: { type: 'delete', path: '/nowhere' } },
-      { type: 'znode', op: { type: 'sync', path: '/app' } },
-    ]
-    for (const action of all) {
+    for (const action of VALID_ACTIONS) {
       expectAccepted(board, action)
       await board.runFor(40)
     }
     await board.runFor(3000)
-    expect(board.actions).toHaveLength(all.length)
+    expect(board.actions).toHaveLength(VALID_ACTIONS.length)
     expect(board.view.servers).toHaveLength(5)
     expect(board.view.znodes.find(({ path }) => path === '/app')?.data).toBe('there')
     expect(board.view.answers.map(({ answer }) => answer)).toEqual(
       expect.arrayContaining(['/app', 'data-changed /app', 'NO_NODE']),
     )
     expect(answers(board)).toContain('cas x 9 to 2: no: it is 1')
-    const refused: [VisitorAction, RegExp][] = [
-      [{ type: 'crash', node: 'n9' }, /no n9/],
-      [{ type: 'restart', node: 'n1' }, /is up/],
-      [{ type: 'message', id: 1, do: 'drop' }, /no longer/],
-      [{ type: 'slow', node: 'n1', costMs: -1 }, /costMs must be/],
-      [{ type: 'cut', from: 'n1', to: 'n1', both: true }, /itself/],
-      [put('x', '1', 'client-7'), /no client-7/],
-      [{ type: 'nonsense' } as unknown as VisitorAction, /type must be one of/],
-    ]
-    for (const [action, reason] of refused) expect(board.act(action)).toMatch(reason)
-    expect(board.actions).toHaveLength(all.length)
+
+    for (const [action, reason] of REFUSED_ACTIONS) expect(board.act(action)).toMatch(reason)
+    expect(board.actions).toHaveLength(VALID_ACTIONS.length)
+
     expectAccepted(board, { type: 'blackout' })
     expect(board.view.servers.every(({ state }) => state === 'crashed')).toBe(true)
     await board.runFor(100)
@@ -195,31 +216,38 @@ describe('what a visitor does', () => {
       board.view.messages.find((one) => one.to === to && one.kind === 'append' && !one.routine)
     const untilAppend = async (to: string) => {
       for (let i = 0; i < 100 && append(to) === undefined; i++) await board.step({ everything: true })
-      return append(to)?.id ?? 0
+      return append(to)?.id ?? expect.fail(`no append was sent to ${to}`)
     }
+
+    // A held append keeps the write open until it is delivered.
     expectAccepted(board, put('x', '1'))
     const id = await untilAppend('n3')
     expectAccepted(board, { type: 'message', id, do: 'hold' })
     expect(append('n3')).toMatchObject({ held: 'visitor', dueMs: null })
     await board.runFor(300)
-    expect(board.view.servers[1]?.replicas[0]?.keys[0]?.versions[0]?.state).toBe('dirty')
-    expect(board.view.clients[0]?.operations[0]?.state).toBe('open')
+    expect(isDirtyAtMiddle(board)).toBe(true)
+    expect(isFirstOperationOpen(board)).toBe(true)
     expectAccepted(board, get('x', 'n2'))
     expect(await board.runUntil('dirty-read', 200)).toBe(true)
     expectAccepted(board, { type: 'message', id, do: 'deliver' })
     await board.runFor(500)
     expect(answers(board)[0]).toMatch(/version/)
+
+    // The write survives a dropped append.
     expectAccepted(board, put('x', '2'))
     expectAccepted(board, { type: 'message', id: await untilAppend('n2'), do: 'drop' })
     expect(await board.runUntil('answer', 5000)).toBe(true)
+
+    // A delayed append delays the answer.
     expectAccepted(board, put('x', '3'))
     expectAccepted(board, { type: 'message', id: await untilAppend('n2'), do: 'delay', byMs: 700 })
     const { atMs } = board.view
     expect(await board.runUntil('answer', 5000)).toBe(true)
     expect(board.view.atMs - atMs).toBeGreaterThan(700)
     expect(board.verdict).toMatchObject({ conclusion: 'linearizable', violations: [] })
-    const again = await Board.open(board.options, board.actions, { untilMs: board.view.atMs })
-    expect(again.hash).toBe(board.hash)
+
+    const replayed = await Board.open(board.options, board.actions, { untilMs: board.view.atMs })
+    expect(replayed.hash).toBe(board.hash)
   })
 })
 

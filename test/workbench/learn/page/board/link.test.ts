@@ -27,31 +27,49 @@ const action: fc.Arbitrary<VisitorAction> = fc.oneof(
     op: fc.record({ type: fc.constant('put'), key, value }),
   }),
 ) as fc.Arbitrary<VisitorAction>
-const steps = fc.array(fc.tuple(fc.nat(5_000_000), fc.nat(100), action, fc.boolean()), { maxLength: 30 })
 
-/**
- * Adds up relative times. Each row has the microseconds and the simulator events since the previous action,
- * the action, and whether the action records its event count.
- */
-function toTimedActions(
-  rows: readonly (readonly [number, number, VisitorAction, boolean])[],
-): TimedVisitorAction[] {
-  let [atUs, after] = [0, 0]
-  return rows.map(([us, events, what, hasEventCount]) => {
-    atUs += us
-    after += hasEventCount ? events : 0
-    return hasEventCount ? { atMs: atUs / 1000, after, action: what } : { atMs: atUs / 1000, action: what }
+/** An action, with the time and the number of simulator events since the previous action. */
+interface Step {
+  readonly elapsedUs: number
+  readonly elapsedEvents: number
+  readonly action: VisitorAction
+  readonly hasEventCount: boolean
+}
+const steps = fc.array(
+  fc.record({
+    elapsedUs: fc.nat(5_000_000),
+    elapsedEvents: fc.nat(100),
+    action,
+    hasEventCount: fc.boolean(),
+  }),
+  { maxLength: 30 },
+)
+
+function toTimedActions(relativeSteps: readonly Step[]): TimedVisitorAction[] {
+  let atUs = 0
+  let eventCount = 0
+  return relativeSteps.map((step) => {
+    atUs += step.elapsedUs
+    const timed = { atMs: atUs / 1000, action: step.action }
+    if (!step.hasEventCount) return timed
+    eventCount += step.elapsedEvents
+    return { ...timed, after: eventCount }
   })
 }
 
-const passingRun = { verdict: { conclusion: 'linearizable', violations: [] }, hash: 'abc' } as const
-const verdict = { operations: 0, reason: null, culprits: [], ...passingRun.verdict }
+const verdict = {
+  conclusion: 'linearizable',
+  violations: [],
+  operations: 0,
+  reason: null,
+  culprits: [],
+} as const
 
 describe('links and scenarios', () => {
   test('encode a whole run', () => {
     fc.assert(
-      fc.property(fc.nat(2 ** 32 - 1), steps, (seed, rows) => {
-        const actions = toTimedActions(rows)
+      fc.property(fc.nat(2 ** 32 - 1), steps, (seed, relativeSteps) => {
+        const actions = toTimedActions(relativeSteps)
         const recording = {
           options: { ...DEFAULT_BOARD_OPTIONS, seed },
           actions,
@@ -80,17 +98,23 @@ describe('links and scenarios', () => {
       { numRuns: 200 },
     )
   })
+})
 
-  test('name the invalid parameter in their error', () => {
-    // A link is the format version `1.` and base64url of `[options, actions, end time in µs]`. Each action is
-    // `[µs since the previous one, events since the previous one, action]`.
-    const linkOf = (data: unknown) =>
-      `1.${btoa(JSON.stringify(data)).replaceAll('+', '-').replaceAll('/', '_').replaceAll('=', '')}`
-    const errorOf = (data: unknown) => (decodeRunRecordingFromUrl(linkOf(data)) as { error?: string }).error
+describe('the error message', () => {
+  // A link is the format version `1.` and base64url of `[options, actions, end time in µs]`. Each action is
+  // `[µs since the previous one, events since the previous one, action]`.
+  const linkOf = (data: unknown) =>
+    `1.${btoa(JSON.stringify(data)).replaceAll('+', '-').replaceAll('/', '_').replaceAll('=', '')}`
+  const errorOf = (data: unknown) => (decodeRunRecordingFromUrl(linkOf(data)) as { error?: string }).error
+
+  test('names an invalid option', () => {
     expect(errorOf([{ servers: 900 }, [], 0])).toBe(
       'This run cannot be shown: servers must be a whole number from 1 to 7.',
     )
     expect(errorOf([{ seed: 1, __proto__x: 2 }, [], 0])).toMatch(/no option/)
+  })
+
+  test('names an invalid action and its field', () => {
     expect(errorOf([{}, [[-5, null, { type: 'heal-all' }]], 0])).toMatch(/action 1: its time/)
     expect(errorOf([{}, [[5, 1, { type: 'crash', node: '../x' }]], 0])).toMatch(
       /action 1: node must name a process/,
@@ -109,8 +133,14 @@ describe('links and scenarios', () => {
       ],
     ])
       expect(errorOf([{}, [[5, 1, action]], 0])).toBe(`This run cannot be shown: action 1: ${error}.`)
+  })
+
+  test('says that a run is too large', () => {
     expect(errorOf([{}, Array(5000).fill([1, 1, { type: 'heal-all' }]), 0])).toMatch(/too many/)
     expect(errorOf([{}, [], 1e15])).toMatch(/length of the run/)
+  })
+
+  test('says why a link cannot be decoded', () => {
     expect(errorOf({ a: 1 })).toMatch(/damaged/)
     expect(decodeRunRecordingFromUrl('2.abc')).toMatchObject({
       error: expect.stringMatching(/another version/),
@@ -118,8 +148,14 @@ describe('links and scenarios', () => {
     expect(decodeRunRecordingFromUrl(`1.${'A'.repeat(300_000)}`)).toMatchObject({
       error: expect.stringMatching(/long/),
     })
-    expect(parseBoardOptions({ servers: 2, replicationFactor: 3 })).toHaveProperty('error')
-    expect(parseBoardOptions({ sessionTimeoutMs: 1000, latencyMs: 200 })).toHaveProperty('error')
-    expect(parseScenario('catenary scenario 1\nuntil soon')).toHaveProperty('error')
   })
+})
+
+test('options that contradict each other are refused', () => {
+  expect(parseBoardOptions({ servers: 2, replicationFactor: 3 })).toHaveProperty('error')
+  expect(parseBoardOptions({ sessionTimeoutMs: 1000, latencyMs: 200 })).toHaveProperty('error')
+})
+
+test('a scenario with a malformed time is refused', () => {
+  expect(parseScenario('catenary scenario 1\nuntil soon')).toHaveProperty('error')
 })

@@ -3,13 +3,16 @@ import { Board } from '../../../../../workbench/learn/page/board/board.ts'
 import { TimeSliderFrameStore } from '../../../../../workbench/learn/page/board/frames.ts'
 import type { SimulatedClusterView } from '../../../../../workbench/learn/page/board/view.ts'
 
+const HOUR_MS = 3_600_000
+const MESSAGES_SHOWN_MAX = 400
+
 test('the time slider keeps a bounded number of frames for an hour, and finds one near any time', () => {
   const frames = new TimeSliderFrameStore()
-  for (let ms = 0; ms < 3_600_000; ms += 20)
+  for (let ms = 0; ms < HOUR_MS; ms += 20)
     if (frames.isDue(ms)) frames.add({ view: { atMs: ms } as SimulatedClusterView, actions: 0 })
   expect(frames.length).toBeLessThan(8_000)
-  for (const ms of [0, 1, 99, 1_234_567, 3_599_999]) {
-    const found = frames.at(ms)?.view.atMs ?? -1
+  for (const ms of [0, 1, 99, 1_234_567, HOUR_MS - 1]) {
+    const found = frames.at(ms)?.view.atMs ?? expect.fail(`no frame at ${ms} ms`)
     expect(found).toBeLessThanOrEqual(ms)
     expect(ms - found).toBeLessThan(2_000)
   }
@@ -17,31 +20,33 @@ test('the time slider keeps a bounded number of frames for an hour, and finds on
 
 test('a run with five servers: seeking is quick', async () => {
   const board = await Board.open({ seed: 4, servers: 5, replicationFactor: 5, clients: 6 })
-  const began = performance.now()
-  const { events } = board.view
-  await board.runFor(8_000)
-  const perSecond = ((board.view.events - events) / (performance.now() - began)) * 1000
-  const from = process.cpuUsage()
-  for (const share of [0.1, 0.9, 0.5, 0.3]) {
-    board.seek(8_000 * share)
-    expect(board.view.atMs).toBeLessThanOrEqual(8_000 * share)
-    expect(board.view.atMs).toBeGreaterThan(8_000 * share - 500)
+  const runMs = 8_000
+  await board.runFor(runMs)
+
+  const shares = [0.1, 0.9, 0.5, 0.3]
+  const cpuBefore = process.cpuUsage()
+  for (const share of shares) {
+    board.seek(runMs * share)
+    expect(board.view.atMs).toBeLessThanOrEqual(runMs * share)
+    expect(board.view.atMs).toBeGreaterThan(runMs * share - 500)
   }
   // CPU time leaves out the time in which other programs run.
-  const seekMs = process.cpuUsage(from).user / 1000 / 4
-  console.info(`page board: ${Math.round(perSecond)} events/s, a seek takes ${seekMs.toFixed(2)} ms`)
+  const seekMs = process.cpuUsage(cpuBefore).user / 1000 / shares.length
   expect(seekMs).toBeLessThan(200)
 })
 
 test('thousands of messages on their way: the view stays small, and says how many it hides', async () => {
   const board = await Board.open({ seed: 4 })
   expect(board.act({ type: 'cut', from: 'client-1', to: 'n2', both: false })).toBeNull()
+  const readCount = 1_900
   const op = { type: 'get', key: 'x', at: 'n2' } as const
-  for (let i = 0; i < 1_900; i++) board.act({ type: 'client', client: 'client-1', op })
+  for (let i = 0; i < readCount; i++) board.act({ type: 'client', client: 'client-1', op })
+
   await board.runFor(50)
-  expect(board.view.messages.length).toBeLessThanOrEqual(400)
-  expect(board.view.messages.length + board.view.messagesHidden).toBeGreaterThanOrEqual(1_900)
+  expect(board.view.messages.length).toBeLessThanOrEqual(MESSAGES_SHOWN_MAX)
+  expect(board.view.messages.length + board.view.messagesHidden).toBeGreaterThanOrEqual(readCount)
   expect(board.view.messages.some(({ held }) => held === 'connecting' || held === 'cut')).toBe(true)
+
   await board.runFor(12_000)
   expect(board.view.messagesHidden).toBe(0)
   expect(board.verdict.conclusion).toBe('linearizable')

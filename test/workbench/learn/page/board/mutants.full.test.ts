@@ -7,255 +7,304 @@ import type { BoardOptions } from '../../../../../workbench/learn/page/board/opt
 
 const COORDINATORS = ['coordinator-1', 'coordinator-2', 'coordinator-3']
 
+/** Enough simulated time for the messages in flight to arrive and be answered. */
+const SETTLE_MS = 500
+const READ_TIMEOUT_MS = 11_000
+const RECONFIGURATION_TIMEOUT_MS = 30_000
+const POLLS_MAX = 2_000
+const STEPS_UNTIL_MESSAGE_MAX = 300
+
 /**
  * Wraps a board (the teaching page's simulated cluster, driven by hand) with helper methods for the scenarios
  * below.
  */
-class Stage {
+class BoardDriver {
   readonly board: Board
 
   constructor(board: Board) {
     this.board = board
   }
 
-  do(action: VisitorAction): void {
+  act(action: VisitorAction): void {
     expect(this.board.act(action), JSON.stringify(action)).toBeNull()
   }
 
   put(value: string): void {
-    this.do({ type: 'client', client: 'client-1', op: { type: 'put', key: 'x', value } })
+    this.act({ type: 'client', client: 'client-1', op: { type: 'put', key: 'x', value } })
+  }
+
+  /** Writes x = 1 as entry 1, and lets it become clean at every replica. */
+  async writeFirstValue(): Promise<void> {
+    this.put('1')
+    await this.board.runFor(SETTLE_MS)
   }
 
   async get(at?: string): Promise<void> {
     const op = { type: 'get', key: 'x', ...(at === undefined ? {} : { at }) } as const
-    this.do({ type: 'client', client: 'client-2', op })
-    await this.board.runUntil('answer', 11_000)
+    this.act({ type: 'client', client: 'client-2', op })
+    await this.board.runUntil('answer', READ_TIMEOUT_MS)
   }
 
   cutFrom(node: string, others: readonly string[]): void {
-    for (const other of others) this.do({ type: 'cut', from: node, to: other, both: true })
+    for (const other of others) this.act({ type: 'cut', from: node, to: other, both: true })
   }
 
-  async until(holds: () => boolean, stepMs = 5): Promise<void> {
-    for (let i = 0; i < 2_000 && !holds(); i++) await this.board.runFor(stepMs)
+  async until(holds: () => boolean, { stepMs = 5 } = {}): Promise<void> {
+    for (let i = 0; i < POLLS_MAX && !holds(); i++) await this.board.runFor(stepMs)
     expect(holds()).toBe(true)
   }
 
-  /** Runs until a member was marked as leaving, and then dropped. */
-  async untilDropped(): Promise<void> {
-    for (let i = 0; i < 2; i++) await this.board.runUntil('reconfiguration', 30_000)
+  async untilReconfigured(): Promise<void> {
+    await this.board.runUntil('reconfiguration', RECONFIGURATION_TIMEOUT_MS)
   }
 
-  /** Holds back the next message of this kind to this server. */
-  async hold(kind: string, to: string, label: string): Promise<number> {
-    const found = () =>
+  async untilDropped(): Promise<void> {
+    await this.untilReconfigured() // the member is marked as leaving
+    await this.untilReconfigured() // the member is dropped
+  }
+
+  /** Holds back the next such message, and returns its id. */
+  async hold({ kind, seq, to }: { kind: string; seq: number; to: string }): Promise<number> {
+    const label = `${kind} ${seq}`
+    const findMessage = () =>
       this.board.view.messages.find((one) => one.to === to && one.kind === kind && one.label === label)
-    for (let i = 0; i < 300 && found() === undefined; i++) await this.board.step({ everything: true })
-    const id = found()?.id ?? 0
-    this.do({ type: 'message', id, do: 'hold' })
+    for (let i = 0; i < STEPS_UNTIL_MESSAGE_MAX && findMessage() === undefined; i++)
+      await this.board.step({ everything: true })
+    const { id } = findMessage() ?? expect.fail(`"${label}" was not sent to ${to}`)
+    this.act({ type: 'message', id, do: 'hold' })
     return id
   }
 
+  replicaAt(server: string) {
+    return this.board.view.servers.find(({ name }) => name === server)?.replicas[0]
+  }
+
+  /** Whether a joining server has told the coordinators that it has caught up in this epoch. */
+  hasSynced(server: string, { epoch }: { epoch: number }): boolean {
+    return this.board.view.znodes.some(
+      ({ path, data }) => path.endsWith(`/synced/${server}`) && data.includes(`"epoch":${epoch}`),
+    )
+  }
+
+  /** The coordinator that leads the highest term. */
   get leader(): string {
     const leaders = this.board.view.coordinators.filter(({ raft }) => raft?.role === 'leader')
-    return leaders.sort((a, b) => (b.raft?.term ?? 0) - (a.raft?.term ?? 0))[0]?.name ?? ''
+    const [newest] = leaders.sort((a, b) => (b.raft?.term ?? 0) - (a.raft?.term ?? 0))
+    return newest?.name ?? expect.fail('no coordinator leads')
   }
 }
 
-interface Story {
+interface Scenario {
   readonly options?: Partial<BoardOptions>
-  /** The expected failure: a history that is not linearizable, or the name of a violated invariant. */
-  readonly shows: 'not-linearizable' | string
-  run(stage: Stage): Promise<void>
+  /** The expected failure: the conclusion `not-linearizable`, or the name of a violated invariant. */
+  readonly failure: string
+  /** Whether to check that the scenario passes with the rule in place. If not, the simulator checks that. */
+  readonly hasControlRun?: boolean
+  run(driver: BoardDriver): Promise<void>
 }
 
-const STORIES: Record<DemonstratedMutantName, Story> = {
+const SCENARIOS: Record<DemonstratedMutantName, Scenario> = {
   'no-lease-check': {
-    shows: 'not-linearizable',
-    async run(stage) {
-      const { board } = stage
-      stage.put('1')
-      await board.runFor(500)
-      stage.do({ type: 'isolate', node: 'n2' })
-      await stage.untilDropped()
-      await board.runFor(500)
-      stage.put('2')
+    hasControlRun: true,
+    failure: 'not-linearizable',
+    async run(driver) {
+      const { board } = driver
+      await driver.writeFirstValue()
+
+      // n2 does not learn that it was dropped, and still answers with the first value.
+      driver.act({ type: 'isolate', node: 'n2' })
+      await driver.untilDropped()
+      await board.runFor(SETTLE_MS)
+      driver.put('2')
       await board.runUntil('answer', 15_000)
-      await stage.get('n2')
+      await driver.get('n2')
     },
   },
   'tail-without-lease': {
+    hasControlRun: true,
     // No read is stale here. For that, n1 would have to miss the epoch in which n3 is marked as leaving.
-    shows: 'ReadUnderLease',
-    async run(stage) {
-      const { board } = stage
-      stage.put('1')
-      await board.runFor(500)
-      stage.cutFrom('n3', COORDINATORS)
+    failure: 'ReadUnderLease',
+    async run(driver) {
+      const { board } = driver
+      await driver.writeFirstValue()
+
+      // The tail cannot renew its lease, and then gets a version query from n1.
+      driver.cutFrom('n3', COORDINATORS)
       await board.runFor(1_900)
-      stage.put('2')
-      await stage.hold('ack', 'n1', 'ack 2')
-      await stage.get('n1')
+      driver.put('2')
+      await driver.hold({ kind: 'ack', seq: 2, to: 'n1' })
+      await driver.get('n1')
     },
   },
   'dirty-reads': {
-    shows: 'not-linearizable',
-    async run(stage) {
-      stage.put('1')
-      await stage.board.runFor(500)
-      stage.put('2')
-      await stage.hold('append', 'n3', 'append 2')
-      await stage.get('n2')
-      await stage.get('n3')
+    failure: 'not-linearizable',
+    async run(driver) {
+      await driver.writeFirstValue()
+
+      driver.put('2')
+      await driver.hold({ kind: 'append', seq: 2, to: 'n3' })
+      await driver.get('n2')
+      await driver.get('n3')
     },
   },
   'old-clean-value': {
-    shows: 'not-linearizable',
-    async run(stage) {
-      stage.put('1')
-      await stage.board.runFor(500)
-      stage.put('2')
-      await stage.hold('ack', 'n1', 'ack 2')
-      await stage.get('n3')
-      await stage.get('n1')
+    failure: 'not-linearizable',
+    async run(driver) {
+      await driver.writeFirstValue()
+
+      driver.put('2')
+      await driver.hold({ kind: 'ack', seq: 2, to: 'n1' })
+      await driver.get('n3')
+      await driver.get('n1')
     },
   },
   'no-fence': {
-    shows: 'EpochFence',
-    async run(stage) {
-      const { board } = stage
-      stage.put('1')
-      await board.runFor(500)
-      stage.put('2')
-      const id = await stage.hold('ack', 'n1', 'ack 2')
-      stage.do({ type: 'crash', node: 'n3' })
-      await stage.until(() => board.view.servers[0]?.replicas[0]?.epoch === 2, 50)
-      stage.do({ type: 'message', id, do: 'deliver' })
-      await board.runFor(500)
+    hasControlRun: true,
+    failure: 'EpochFence',
+    async run(driver) {
+      const { board } = driver
+      await driver.writeFirstValue()
+
+      driver.put('2')
+      const id = await driver.hold({ kind: 'ack', seq: 2, to: 'n1' })
+      driver.act({ type: 'crash', node: 'n3' })
+      await driver.until(() => driver.replicaAt('n1')?.epoch === 2, { stepMs: 50 })
+      driver.act({ type: 'message', id, do: 'deliver' })
+      await board.runFor(SETTLE_MS)
     },
   },
   'ack-before-durable': {
     options: { fsyncMs: 400 },
-    shows: 'AckAfterDurable',
-    async run(stage) {
-      const { board } = stage
-      stage.put('1')
+    failure: 'AckAfterDurable',
+    async run(driver) {
+      const { board } = driver
+      driver.put('1')
       await board.runUntil('answer', 3_000)
-      stage.do({ type: 'blackout' })
+      driver.act({ type: 'blackout' })
       await board.runFor(100)
     },
   },
   'no-handoff': {
+    hasControlRun: true,
     options: { replicationFactor: 2 },
-    shows: 'not-linearizable',
-    async run(stage) {
-      const { board } = stage
-      stage.put('1')
-      await board.runFor(500)
-      stage.do({ type: 'power-cut', node: 'n2' })
-      await stage.untilDropped()
-      await board.runUntil('reconfiguration', 30_000)
-      await stage.until(() =>
-        board.view.znodes.some(({ path, data }) => path.endsWith('/synced/n3') && data.includes('"epoch":4')),
-      )
-      stage.do({ type: 'cut', from: 'n1', to: 'n3', both: false })
-      stage.put('2')
+    failure: 'not-linearizable',
+    async run(driver) {
+      const { board } = driver
+      await driver.writeFirstValue()
+
+      driver.act({ type: 'power-cut', node: 'n2' })
+      await driver.untilDropped()
+      await driver.untilReconfigured() // n3 begins to join, in epoch 4
+      await driver.until(() => driver.hasSynced('n3', { epoch: 4 }))
+
+      // n3 misses the second write, becomes the tail, and answers with the first value.
+      driver.act({ type: 'cut', from: 'n1', to: 'n3', both: false })
+      driver.put('2')
       await board.runUntil('answer', 3_000)
-      await stage.until(() => board.view.servers[2]?.replicas[0]?.role === 'tail')
+      await driver.until(() => driver.replicaAt('n3')?.role === 'tail')
       await board.runFor(20)
-      await stage.get('n3')
+      await driver.get('n3')
     },
   },
   'writes-after-giving-up': {
     options: { servers: 4, chains: 2, replicationFactor: 2 },
-    shows: 'not-linearizable',
-    async run(stage) {
-      const { board } = stage
-      stage.put('1')
-      await board.runFor(500)
-      stage.do({ type: 'slow-link', from: 'n4', to: 'n3', factor: 50 })
-      stage.do({ type: 'move-slot', key: 'x' })
-      await stage.until(() => board.view.servers[2]?.replicas[0]?.keys[0]?.slot === 'given up')
-      stage.put('2')
+    failure: 'not-linearizable',
+    async run(driver) {
+      const { board } = driver
+      await driver.writeFirstValue()
+
+      // The slow link prolongs the move, so the second write reaches the slot's old chain.
+      driver.act({ type: 'slow-link', from: 'n4', to: 'n3', factor: 50 })
+      driver.act({ type: 'move-slot', key: 'x' })
+      await driver.until(() => driver.replicaAt('n3')?.keys[0]?.slot === 'given up')
+      driver.put('2')
       await board.runFor(4_000)
-      await stage.get()
+      await driver.get()
     },
   },
   'votes-twice': {
-    shows: 'ElectionSafety',
-    async run(stage) {
-      const { board, leader } = stage
+    failure: 'ElectionSafety',
+    async run(driver) {
+      const { board, leader } = driver
       const [one = '', other = ''] = COORDINATORS.filter((name) => name !== leader)
-      stage.do({ type: 'pause', node: leader }) // after a crash, the followers would campaign one by one
+      driver.act({ type: 'pause', node: leader }) // after a crash, the followers would campaign one by one
       await board.runFor(200)
-      stage.do({ type: 'slow-link', from: one, to: other, factor: 20 })
-      stage.do({ type: 'slow-link', from: other, to: one, factor: 20 })
+      driver.act({ type: 'slow-link', from: one, to: other, factor: 20 })
+      driver.act({ type: 'slow-link', from: other, to: one, factor: 20 })
       await board.runFor(6_000)
     },
   },
   'longest-log': {
     // This scenario shows the bug only with a seed in which the page's own client session is connected to the
     // Raft leader.
-    shows: 'LeaderCompleteness',
-    async run(stage) {
-      const { board } = stage
-      const create = (path: string) => stage.do({ type: 'znode', op: { type: 'create', path, data: 'x' } })
-      const old = stage.leader
+    failure: 'LeaderCompleteness',
+    async run(driver) {
+      const { board } = driver
+      const create = (path: string) => driver.act({ type: 'znode', op: { type: 'create', path, data: 'x' } })
+      const oldLeader = driver.leader
       create('/a')
-      await board.runFor(500)
-      stage.cutFrom(
-        old,
-        COORDINATORS.filter((name) => name !== old),
+      await board.runFor(SETTLE_MS)
+
+      // The isolated leader grows a long log that it cannot commit.
+      driver.cutFrom(
+        oldLeader,
+        COORDINATORS.filter((name) => name !== oldLeader),
       )
       for (let i = 0; i < 40; i++) create(`/a${i}`)
       await board.runFor(200)
-      stage.do({ type: 'pause', node: old })
+
+      // A new leader commits an entry and dies. The old one then wins with its longer log.
+      driver.act({ type: 'pause', node: oldLeader })
       await board.runUntil('election', 10_000)
       await board.runFor(400)
-      stage.do({ type: 'crash', node: stage.leader })
-      stage.do({ type: 'resume', node: old })
-      stage.do({ type: 'heal-all' })
+      driver.act({ type: 'crash', node: driver.leader })
+      driver.act({ type: 'resume', node: oldLeader })
+      driver.act({ type: 'heal-all' })
       await board.runFor(3_000)
     },
   },
 }
 
 /** Number of seeds to try. A scenario does not work with every seed, but it works with one of these. */
-const SEEDS = 12
+const SEED_COUNT = 12
 
 /** Tries seeds until the scenario of this mutant (a removed safety rule) shows its expected failure. */
 async function findFailingRun(
   name: DemonstratedMutantName,
 ): Promise<{ readonly seed: number; readonly board: Board }> {
-  const { options, shows, run } = STORIES[name]
-  for (let seed = 1; seed <= SEEDS; seed++) {
-    const stage = new Stage(await Board.open({ ...options, seed, mutant: name }))
-    const ranToEnd = await run(stage).then(
-      () => true,
-      () => false,
-    )
-    const { conclusion, violations } = stage.board.verdict
-    if (ranToEnd && [conclusion, violations[0]?.invariant].includes(shows))
-      return { seed, board: stage.board }
+  const { options, failure, run } = SCENARIOS[name]
+  let lastError: unknown
+  for (let seed = 1; seed <= SEED_COUNT; seed++) {
+    const board = await Board.open({ ...options, seed, mutant: name })
+    try {
+      await run(new BoardDriver(board))
+    } catch (error) {
+      // With this seed, the cluster did not reach a state that the scenario needs.
+      lastError = error
+      continue
+    }
+    const { conclusion, violations } = board.verdict
+    if (conclusion === failure || violations[0]?.invariant === failure) return { seed, board }
   }
-  throw new Error(`${shows} is not seen with any seed up to ${SEEDS}`)
+  throw new Error(`${failure} is not seen with any seed up to ${SEED_COUNT}`, { cause: lastError })
+}
+
+function expectWrongReadIsExplained({ verdict, history }: Board): void {
+  expect(verdict.culprits.length).toBeGreaterThan(1)
+  expect(verdict.reason).toMatch(/^get x \(client-2, \d+ to \d+ ms\) found/)
+  expect(history.marks.map(({ kind }) => kind)).toContain('not-linearizable')
 }
 
 describe('a rule that is left out', () => {
-  for (const name of DEMONSTRATED_MUTANT_NAMES)
-    test(`${name} causes a visible failure`, async () => {
-      const { seed, board } = await findFailingRun(name)
-      const { options, shows, run } = STORIES[name]
-      if (shows === 'not-linearizable') {
-        expect(board.verdict.culprits.length).toBeGreaterThan(1)
-        expect(board.verdict.reason).toMatch(/^get x \(client-2, \d+ to \d+ ms\) found/)
-        expect(board.history.marks.some(({ kind }) => kind === 'not-linearizable')).toBe(true)
-      }
-      // For these four mutants, also check that the scenario passes when the safety rule is in place. For the
-      // other rules, the simulator checks that.
-      if (!['no-lease-check', 'tail-without-lease', 'no-fence', 'no-handoff'].includes(name)) return
-      const unmutated = new Stage(await Board.open({ ...options, seed }))
-      await run(unmutated)
-      expect(unmutated.board.verdict).toMatchObject({ conclusion: 'linearizable', violations: [] })
-    })
+  test.each(DEMONSTRATED_MUTANT_NAMES)('%s causes a visible failure', async (name) => {
+    const { options, failure, hasControlRun, run } = SCENARIOS[name]
+    const { seed, board } = await findFailingRun(name)
+    if (failure === 'not-linearizable') expectWrongReadIsExplained(board)
+
+    if (hasControlRun) {
+      const control = await Board.open({ ...options, seed })
+      await run(new BoardDriver(control))
+      expect(control.verdict).toMatchObject({ conclusion: 'linearizable', violations: [] })
+    }
+  })
 })

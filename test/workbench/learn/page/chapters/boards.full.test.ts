@@ -8,6 +8,9 @@ import { SCENARIO_START_MS } from '../../../../../workbench/learn/page/chapters/
 import type { BoardScenario } from '../../../../../workbench/learn/page/chapters/chapter.ts'
 import { CHAPTERS } from '../../../../../workbench/learn/page/chapters/chapters.ts'
 
+/** A write is answered with its version. A read is answered with the value first, as in `B ...`. */
+const ACKNOWLEDGED = /^version/
+
 /** The outcome of a scenario, as the reader sees it. */
 interface ScenarioOutcome {
   readonly board: Board
@@ -17,10 +20,12 @@ interface ScenarioOutcome {
   /**
    * Returns the answers of the operations with this text. For an unanswered operation it returns the state.
    */
-  said(text: string): readonly string[]
+  answersTo(text: string): readonly string[]
+  /** Returns the first of those answers. */
+  answerTo(text: string): string | undefined
   tookMs(text: string): readonly number[]
   /** Returns the view `ms` milliseconds after the start of the scenario. */
-  at(ms: number): SimulatedClusterView
+  viewAt(ms: number): SimulatedClusterView
   replica(
     server: string,
     view?: SimulatedClusterView,
@@ -51,21 +56,24 @@ async function play({ options, actions, untilMs }: BoardScenario): Promise<Scena
     .flatMap((client) => client.operations)
     .sort((a, b) => a.calledMs - b.calledMs || Math.abs(a.id) - Math.abs(b.id))
   const ofText = (text: string) => operations.filter((each) => each.text === text)
+  const answersTo = (text: string) =>
+    ofText(text).map(({ answer, state }) => (state === 'ok' ? (answer ?? '') : state))
   return {
     board,
     view,
     operations,
-    said: (text) => ofText(text).map(({ answer, state }) => (state === 'ok' ? (answer ?? '') : state)),
+    answersTo,
+    answerTo: (text) => answersTo(text)[0],
     tookMs: (text) =>
       ofText(text).map(({ calledMs, returnedMs }) => (returnedMs ?? Number.POSITIVE_INFINITY) - calledMs),
-    at(ms) {
+    viewAt(ms) {
       board.seek(SCENARIO_START_MS + ms)
       const shown = board.view
       board.seek(Number.POSITIVE_INFINITY)
       return shown
     },
-    replica(server, of = view) {
-      const replica = of.servers.find(({ name }) => name === server)?.replicas[0]
+    replica(server, shown = view) {
+      const replica = shown.servers.find(({ name }) => name === server)?.replicas[0]
       if (replica === undefined) throw new Error(`no replica at ${server}`)
       return replica
     },
@@ -95,9 +103,9 @@ describe('the boards show what their chapters say', () => {
   })
 
   test('chapter 4: if nobody reconfigures the chain, the write stays open', async () => {
-    const { said, epochs } = await run(scenarioOf(4, 'nobody-decides'))
-    expect(said('put x=A')[0]).toMatch(/^version/)
-    expect(said('put x=B')).toEqual(['open'])
+    const { answerTo, answersTo, epochs } = await run(scenarioOf(4, 'nobody-decides'))
+    expect(answerTo('put x=A')).toMatch(ACKNOWLEDGED)
+    expect(answersTo('put x=B')).toEqual(['open'])
     expect(epochs).toEqual([])
   })
 
@@ -108,46 +116,50 @@ describe('the boards show what their chapters say', () => {
     ['tail', [2, 2, 2], 'n1 > n2'],
   ] as const)(
     'chapter 4: the %s dies during a write, is marked and dropped, and nothing is lost',
-    async (which, writesHeld, members) => {
-      const scenario = scenarioOf(4, which)
-      const { board, said, tookMs, epochs } = await run(scenario)
+    async (role, writesHeld, members) => {
+      const scenario = scenarioOf(4, role)
+      const { board, answerTo, tookMs, epochs } = await run(scenario)
       expect(epochs).toHaveLength(2)
       expect(epochs[1]).toContain(`epoch 3: ${members}`)
-      expect(said('put x=B')[0]).toMatch(/^version/)
+      expect(answerTo('put x=B')).toMatch(ACKNOWLEDGED)
+
       const reconfiguredAtMs =
         board.history.marks.findLast(({ kind }) => kind === 'reconfiguration')?.atMs ?? 0
       // The scenario calls this write 1000 ms after its start.
       const answeredAtMs = 1000 + SCENARIO_START_MS + (tookMs('put x=B')[0] ?? 0)
-      expect(answeredAtMs > reconfiguredAtMs, 'only the tail answers before its death').toBe(which !== 'tail')
-      expect(said('get x')[0]).toMatch(/^B /)
-      if (which === 'tail') expect(said('get x at n3')[0]).toMatch(/^B /)
+      expect(answeredAtMs > reconfiguredAtMs, 'only the tail answers before its death').toBe(role !== 'tail')
+      expect(answerTo('get x')).toMatch(/^B /)
+      if (role === 'tail') expect(answerTo('get x at n3')).toMatch(/^B /)
+
       // Replay the run until just before the crash, to see how far the write had come.
-      const crashes = scenario.actions.findIndex(({ action }) => action.type === 'crash')
-      const untilMs = (scenario.actions[crashes]?.atMs ?? 0) - 0.01
-      const { view } = await play({ ...scenario, actions: scenario.actions.slice(0, crashes), untilMs })
+      const crashIndex = scenario.actions.findIndex(({ action }) => action.type === 'crash')
+      const untilMs = (scenario.actions[crashIndex]?.atMs ?? 0) - 0.01
+      const { view } = await play({ ...scenario, actions: scenario.actions.slice(0, crashIndex), untilMs })
       const replicas = view.servers.map((server) => server.replicas[0])
       const sessionEntryCount = 4 // the entries with which the two clients have opened their sessions
       expect(replicas.map((replica) => (replica?.last ?? 0) - sessionEntryCount)).toEqual(writesHeld)
-      const committed = which === 'tail' ? [1, 1, 2] : [1, 1, 1]
+      const committed = role === 'tail' ? [1, 1, 2] : [1, 1, 1]
       expect(replicas.map((replica) => (replica?.commit ?? 0) - sessionEntryCount)).toEqual(committed)
     },
   )
 
   test('chapter 5: a read of uncommitted B at the head precedes A at the tail, unless the head refuses reads', async () => {
-    const wrong = await run(scenarioOf(5, 'newest'))
-    expect(wrong.said('get x at n1')[0]).toMatch(/^B .*uncommitted/)
-    expect(wrong.said('get x at n3')[0]).toMatch(/^A /)
-    const right = await run(scenarioOf(5, 'tail'))
-    expect(right.said('get x at n1')).toEqual(['failed'])
-    expect(right.said('get x at n3')[0]).toMatch(/^A /)
+    const unsafe = await run(scenarioOf(5, 'newest'))
+    expect(unsafe.answerTo('get x at n1')).toMatch(/^B .*uncommitted/)
+    expect(unsafe.answerTo('get x at n3')).toMatch(/^A /)
+
+    const safe = await run(scenarioOf(5, 'tail'))
+    expect(safe.answersTo('get x at n1')).toEqual(['failed'])
+    expect(safe.answerTo('get x at n3')).toMatch(/^A /)
   })
 
   test('chapter 6: the middle refuses reads in chain replication, and with CRAQ only a dirty read asks the tail', async () => {
     const chain = await run(scenarioOf(6, 'refused'))
-    expect(chain.said('get y at n2')).toEqual(['failed'])
+    expect(chain.answersTo('get y at n2')).toEqual(['failed'])
+
     const craq = await run(scenarioOf(6, 'craq'))
-    expect(craq.said('get y at n2')[0]).toMatch(/^A /)
-    expect(craq.said('get x at n2')[0]).toMatch(/^[AB] /)
+    expect(craq.answerTo('get y at n2')).toMatch(/^A /)
+    expect(craq.answerTo('get x at n2')).toMatch(/^[AB] /)
     const [clean = 0] = craq.tookMs('get y at n2')
     const [dirty = 0] = craq.tookMs('get x at n2')
     expect(dirty, 'a message takes at least 10 ms').toBeGreaterThan(clean + 20)
@@ -155,69 +167,74 @@ describe('the boards show what their chapters say', () => {
   })
 
   test('chapter 7: reads return B at the tail and then A at the head, but both return B with a version query', async () => {
-    const wrong = await run(scenarioOf(7, 'old-clean'))
-    expect(wrong.said('get x at n3')[0]).toMatch(/^B /)
-    expect(wrong.said('get x at n1')[0]).toMatch(/^A /)
-    expect(wrong.board.verdict.culprits.length).toBeGreaterThanOrEqual(2)
-    const right = await run(scenarioOf(7, 'ask'))
-    expect(right.said('get x at n3')[0]).toMatch(/^B /)
-    expect(right.said('get x at n1')[0]).toMatch(/^B /)
+    const unsafe = await run(scenarioOf(7, 'old-clean'))
+    expect(unsafe.answerTo('get x at n3')).toMatch(/^B /)
+    expect(unsafe.answerTo('get x at n1')).toMatch(/^A /)
+    expect(unsafe.board.verdict.culprits.length).toBeGreaterThanOrEqual(2)
+
+    const safe = await run(scenarioOf(7, 'ask'))
+    expect(safe.answerTo('get x at n3')).toMatch(/^B /)
+    expect(safe.answerTo('get x at n1')).toMatch(/^B /)
   })
 
   test('chapter 8: a broken link removes a live member, and the write completes', async () => {
-    const { said, view, epochs } = await run(scenarioOf(8, 'broken-link'))
-    expect(said('put x=B')[0]).toMatch(/^version/)
+    const { answerTo, view, epochs } = await run(scenarioOf(8, 'broken-link'))
+    expect(answerTo('put x=B')).toMatch(ACKNOWLEDGED)
     expect(view.servers.every(({ state }) => state === 'up')).toBe(true)
     expect(epochs.at(-1)).toMatch(/: n\d > n\d$/)
   })
 
   test('chapter 8: the message of the old epoch’s head is refused, and the new head completes the write', async () => {
-    const seen = await run(scenarioOf(8, 'old-head'))
+    const outcome = await run(scenarioOf(8, 'old-head'))
     // At this time, n1 has been dropped but does not know it yet.
-    const before = seen.at(5900)
-    expect(seen.replica('n1', before)).toMatchObject({ epoch: 1, role: 'head' })
-    expect(seen.replica('n2', before)).toMatchObject({ epoch: 3, role: 'head' })
-    expect(seen.replica('n1')).toMatchObject({ epoch: 3, role: 'removed' })
-    expect(seen.replica('n1').last).toBeGreaterThan(seen.replica('n1').commit)
-    expect(seen.said('put x=B')[0]).toMatch(/^version/)
-    expect(seen.tookMs('put x=B')[0]).toBeLessThan(3000)
+    const before = outcome.viewAt(5900)
+    expect(outcome.replica('n1', before)).toMatchObject({ epoch: 1, role: 'head' })
+    expect(outcome.replica('n2', before)).toMatchObject({ epoch: 3, role: 'head' })
+    expect(outcome.replica('n1')).toMatchObject({ epoch: 3, role: 'removed' })
+    expect(outcome.replica('n1').last).toBeGreaterThan(outcome.replica('n1').commit)
+    expect(outcome.answerTo('put x=B')).toMatch(ACKNOWLEDGED)
+    expect(outcome.tookMs('put x=B')[0]).toBeLessThan(3000)
   })
 
   test('chapter 9: a read returns A after B was acknowledged, unless a lease ends before the new epoch', async () => {
-    const wrong = await run(scenarioOf(9, 'no-lease'))
-    expect(wrong.said('put x=B')[0]).toMatch(/^version/)
-    expect(wrong.said('get x at n2')[0]).toMatch(/^A /)
-    expect(wrong.replica('n2')).toMatchObject({ epoch: 1 })
-    const right = await run(scenarioOf(9, 'lease'))
-    expect(right.said('get x at n2')).toEqual(['failed'])
-    const ends =
-      right.at(4000).servers.find(({ name }) => name === 'n2')?.lease?.untilMs ?? Number.POSITIVE_INFINITY
-    const begins = right.board.history.marks.findLast(({ kind }) => kind === 'reconfiguration')?.atMs ?? 0
-    expect(ends).toBeLessThan(begins)
+    const unsafe = await run(scenarioOf(9, 'no-lease'))
+    expect(unsafe.answerTo('put x=B')).toMatch(ACKNOWLEDGED)
+    expect(unsafe.answerTo('get x at n2')).toMatch(/^A /)
+    expect(unsafe.replica('n2')).toMatchObject({ epoch: 1 })
+
+    const safe = await run(scenarioOf(9, 'lease'))
+    expect(safe.answersTo('get x at n2')).toEqual(['failed'])
+    const leaseEndsMs =
+      safe.viewAt(4000).servers.find(({ name }) => name === 'n2')?.lease?.untilMs ?? Number.POSITIVE_INFINITY
+    const newEpochMs = safe.board.history.marks.findLast(({ kind }) => kind === 'reconfiguration')?.atMs ?? 0
+    expect(leaseEndsMs).toBeLessThan(newEpochMs)
   })
 
   test('chapter 10: a read returns B after C was acknowledged, but with the handoff it is refused and then gets C', async () => {
-    const wrong = await run(scenarioOf(10, 'no-handoff'))
-    expect(wrong.said('put x=C')[0]).toMatch(/^version/)
-    expect(wrong.said('get x at n3')[0]).toMatch(/^B /)
-    const right = await run(scenarioOf(10, 'handoff'))
-    const [first, second] = right.said('get x at n3')
+    const unsafe = await run(scenarioOf(10, 'no-handoff'))
+    expect(unsafe.answerTo('put x=C')).toMatch(ACKNOWLEDGED)
+    expect(unsafe.answerTo('get x at n3')).toMatch(/^B /)
+
+    const safe = await run(scenarioOf(10, 'handoff'))
+    const [first, second] = safe.answersTo('get x at n3')
     expect(first).toBe('failed')
     expect(second).toMatch(/^C /)
-    const steps = right.epochs.slice(-3).map((text) => text.replace(/^.*?: /, ''))
+    const steps = safe.epochs.slice(-3).map((text) => text.replace(/^.*?: /, ''))
     expect(steps).toEqual(['n1 > n2, n3 joins', 'n1 > n2 > n3 (not yet serving)', 'n1 > n2 > n3'])
   })
 
   test('chapter 11: a write that is acknowledged in memory is lost, and one that is on the disks is not', async () => {
     const memory = await run(scenarioOf(11, 'memory'))
-    expect(memory.said('put x=B')[0]).toMatch(/^version/)
-    expect(memory.said('get x')[0]).toMatch(/^A /)
+    expect(memory.answerTo('put x=B')).toMatch(ACKNOWLEDGED)
+    expect(memory.answerTo('get x')).toMatch(/^A /)
+
     const early = await run(scenarioOf(11, 'before-disk'))
-    expect(early.said('put x=A')[0]).toMatch(/^version/)
+    expect(early.answerTo('put x=A')).toMatch(ACKNOWLEDGED)
+
     const disk = await run(scenarioOf(11, 'after-disk'))
-    expect(disk.said('put x=A')[0]).toMatch(/^version/)
-    expect(disk.said('put x=B')).toEqual(['unknown'])
-    expect(disk.said('get x')[0]).toMatch(/^[AB] /)
+    expect(disk.answerTo('put x=A')).toMatch(ACKNOWLEDGED)
+    expect(disk.answersTo('put x=B')).toEqual(['unknown'])
+    expect(disk.answerTo('get x')).toMatch(/^[AB] /)
   })
 
   test('chapter 15: a slow member slows every write, and more members add hops', async () => {

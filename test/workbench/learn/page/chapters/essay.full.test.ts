@@ -38,26 +38,26 @@ async function resultsOf(load: EssayRaceChoice | undefined) {
   for (const protocol of load.conditions.protocols) {
     const lane = new SimulatedLane(protocol, load.conditions)
     for await (const _ of lane.run()) if (lane.recordedMs >= ESSAY_RACE_TIME_RANGE_MS.until) break
-    const reading = [0, 1, 2].map(
+    const readBusyShares = [0, 1, 2].map(
       (replica) =>
         replicaBusyFractionsAtTime(lane.record, { replica, nowMs: ESSAY_RACE_TIME_RANGE_MS.until }).read,
     )
     results.push({
-      ms: laneStatisticsAtTime(lane.record, ESSAY_RACE_TIME_RANGE_MS.until)[load.shows].median ?? Number.NaN,
-      reading,
+      medianMs:
+        laneStatisticsAtTime(lane.record, ESSAY_RACE_TIME_RANGE_MS.until)[load.shows].median ?? Number.NaN,
+      readBusyShares,
     })
   }
   return results
 }
 
 test('the tail keeps up with 100 reads a second but not with 500, and the others answer none', async () => {
-  const [[few], [many]] = [
-    await resultsOf(TAIL_BOTTLENECK_RACE_CHOICES[0]),
-    await resultsOf(TAIL_BOTTLENECK_RACE_CHOICES[1]),
-  ]
-  expect(few?.ms).toBeLessThan(30)
-  expect(many?.ms).toBeGreaterThan(100)
-  expect(many?.reading.slice(0, 2)).toEqual([0, 0])
+  const [lightLoad, heavyLoad] = TAIL_BOTTLENECK_RACE_CHOICES
+  const [underLightLoad] = await resultsOf(lightLoad)
+  const [underHeavyLoad] = await resultsOf(heavyLoad)
+  expect(underLightLoad?.medianMs).toBeLessThan(30)
+  expect(underHeavyLoad?.medianMs).toBeGreaterThan(100)
+  expect(underHeavyLoad?.readBusyShares.slice(0, 2), 'head and middle').toEqual([0, 0])
 })
 
 test.each([
@@ -65,7 +65,7 @@ test.each([
   { load: CRAQ_VERSUS_RAFT_RACE_CHOICES[1], winner: 'Raft', times: 1.05 },
   { load: CRAQ_VERSUS_RAFT_RACE_CHOICES[2], winner: 'Raft', times: 2 },
 ])('$load.title: $winner is $times times as fast', async ({ load, winner, times }) => {
-  const [craq = Number.NaN, raft = Number.NaN] = (await resultsOf(load)).map(({ ms }) => ms)
+  const [craq = Number.NaN, raft = Number.NaN] = (await resultsOf(load)).map(({ medianMs }) => medianMs)
   expect(load?.verdict).toMatch(new RegExp(`^${winner} wins`))
   expect(winner === 'CRAQ' ? raft / craq : craq / raft).toBeGreaterThan(times)
 })

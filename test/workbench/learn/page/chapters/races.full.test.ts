@@ -42,7 +42,7 @@ function viewOf(lane: SimulatedLane, nowMs: number) {
   const { record, conditions } = lane
   const { figures, members, busy, flying } = lane.viewAt(nowMs)
   const { replicas } = conditions
-  const given = record.answers.filter(({ atMs }) => atMs <= nowMs)
+  const answersSoFar = record.answers.filter(({ atMs }) => atMs <= nowMs)
   // Look at one second of requests, none from before a crash. Those of the last 100 ms may still be in
   // flight.
   const isRecent = (kind: RaceWorkloadRequest['kind']) => (request: RaceWorkloadRequest) =>
@@ -50,8 +50,9 @@ function viewOf(lane: SimulatedLane, nowMs: number) {
     request.atMs > Math.max(nowMs - 1100, conditions.crash?.atMs ?? 0) &&
     request.atMs < nowMs - 100
   const served = (kind: RaceWorkloadRequest['kind']) => {
-    const count = given.map(({ request }) => request).filter(isRecent(kind)).length
-    return count === 0 ? 'none' : count === record.requests.filter(isRecent(kind)).length ? 'all' : 'some'
+    const count = answersSoFar.map(({ request }) => request).filter(isRecent(kind)).length
+    if (count === 0) return 'none'
+    return count === record.requests.filter(isRecent(kind)).length ? 'all' : 'some'
   }
   return {
     ...figures,
@@ -76,10 +77,10 @@ function viewOf(lane: SimulatedLane, nowMs: number) {
   }
 }
 
-const within = (least: number, most: number) =>
+const within = (min: number, max: number) =>
   expect.toSatisfy(
-    (value: number | null) => value !== null && value >= least && value <= most,
-    `${least} to ${most}`,
+    (value: number | null) => value !== null && value >= min && value <= max,
+    `${min} to ${max}`,
   )
 const about = (ms: number) => within(0.9 * ms, 1.1 * ms)
 const median = (ms: number) => ({ median: about(ms) })
@@ -105,7 +106,7 @@ function fileOf(id: string): ExperimentDescription {
 /**
  * The claims that the teaching page makes in its races (side-by-side simulations of protocols). A race pauses
  * to display a text. For each pause, this table has a phrase of that text, and the facts that the text claims
- * about each protocol.
+ * about each protocol. The innermost keys list the protocols' short names, separated by spaces.
  */
 const CLAIMS: Record<string, Record<string, Record<string, object>>> = {
   healthy: {
@@ -203,6 +204,27 @@ const CLAIMS: Record<string, Record<string, Record<string, object>>> = {
   },
 }
 
+function expectClaimsHold({ id, stops }: ProtocolRaceScenario, lane: SimulatedLane): void {
+  const claimsByPhrase = CLAIMS[id] ?? {}
+  const phrases = Object.keys(claimsByPhrase)
+  expect(stops.map(({ text }) => text)).toEqual(phrases.map((phrase) => expect.stringContaining(phrase)))
+
+  const shortName = SHORT_NAMES[lane.protocol] ?? lane.protocol
+  const claimsByStop = Object.values(claimsByPhrase)
+  for (const [index, { atMs, text }] of stops.entries()) {
+    const claims = Object.entries(claimsByStop[index] ?? {}).filter(([protocols]) =>
+      protocols.split(' ').includes(shortName),
+    )
+    for (const [, claim] of claims)
+      expect(viewOf(lane, atMs), `${lane.protocol}: ${text}`).toMatchObject(claim)
+  }
+}
+
+function expectLinearizable(lane: SimulatedLane): void {
+  const operations = eventsToOperations(lane.history.events)
+  expect(checkLinearizability(operations, { model: 'key-value' }).conclusion).toBe('linearizable')
+}
+
 /** The words with which the last stop of each race names its condition, and the settings that they mean. */
 const CONDITIONS: Record<string, readonly [string, Partial<RaceConditions>]> = {
   healthy: ['With three replicas and a light load', { replicas: 3, rate: 30 }],
@@ -218,7 +240,7 @@ const CONDITIONS: Record<string, readonly [string, Partial<RaceConditions>]> = {
 test.each(PROTOCOL_RACE_SCENARIOS)(
   '$title: the verdict begins with its condition',
   ({ id, outcome, conditions }) => {
-    const [words, settings] = CONDITIONS[id] ?? ['a condition', {}]
+    const [words, settings] = CONDITIONS[id] ?? expect.fail(`no condition for ${id}`)
     expect(outcome.slice(0, words.length)).toBe(words)
     expect(conditions).toMatchObject(settings)
   },
@@ -247,19 +269,13 @@ test.each([
 test.each(PROTOCOL_RACE_SCENARIOS)(
   '$title: each protocol is linearizable, and does what the stops and stills say',
   async (race) => {
-    const { id, conditions, stops } = race
+    const { id, conditions } = race
     const lanes: SimulatedLane[] = []
     for (const protocol of conditions.protocols) {
       const lane = await run(protocol, conditions)
       lanes.push(lane)
-      const claims = Object.entries(CLAIMS[id] ?? {})
-      expect(stops.map(({ text }) => text)).toEqual(claims.map(([words]) => expect.stringContaining(words)))
-      for (const [i, { atMs, text }] of stops.entries())
-        for (const [names, claim] of Object.entries(claims[i]?.[1] ?? {}))
-          if (names.split(' ').includes(SHORT_NAMES[protocol] ?? protocol))
-            expect(viewOf(lane, atMs), `${protocol}: ${text}`).toMatchObject(claim)
-      const operations = eventsToOperations(lane.history.events)
-      expect(checkLinearizability(operations, { model: 'key-value' }).conclusion).toBe('linearizable')
+      expectClaimsHold(race, lane)
+      expectLinearizable(lane)
     }
     const advice = 'If the cores have changed, renew the stills: npx vitest run chapters/races -u'
     await expect(encodeStills(race, lanes)).toMatchFileSnapshot(
@@ -285,8 +301,7 @@ test.each(['hermes', 'abd'] as const)('%s goes on after a crash with writes in f
   const answered = new Set(lane.record.answers.map(({ request }) => request))
   expect(lane.record.requests.filter((request) => request.atMs < 1500 && !answered.has(request))).toEqual([])
   expect(lane.history.counts.unknown).toBeGreaterThan(0)
-  const operations = eventsToOperations(lane.history.events)
-  expect(checkLinearizability(operations, { model: 'key-value' }).conclusion).toBe('linearizable')
+  expectLinearizable(lane)
 })
 
 test('a slow leader makes Raft slow, too', async () => {
@@ -312,8 +327,12 @@ test('the address holds all changes of the conditions, and nonsense in it change
 /** Encodes the stills: the precomputed pictures that the page shows before its simulations have run. */
 function encodeStills({ stops }: ProtocolRaceScenario, lanes: readonly SimulatedLane[]): string {
   // The page shows shares as percentages, and latencies in whole milliseconds.
-  const digitsOf = (name: string, value: number) => (/^(median|p99)/.test(name) ? 0 : value < 1 ? 5 : 1)
-  const short = (name: string, value: unknown) =>
+  const digitsOf = (name: string, value: number) => {
+    const isLatency = name.startsWith('median') || name.startsWith('p99')
+    if (isLatency) return 0
+    return value < 1 ? 5 : 1
+  }
+  const roundNumbers = (name: string, value: unknown) =>
     typeof value === 'number' ? Number(value.toFixed(digitsOf(name, value))) : value
   // A dot of the chart cannot show a difference of 5 %, and fewer distinct numbers make the page smaller.
   const coarse = (ms: number) => Math.round(1.1 ** Math.round(Math.log(ms) / Math.log(1.1)))
@@ -325,5 +344,5 @@ function encodeStills({ stops }: ProtocolRaceScenario, lanes: readonly Simulated
       timesMs: lane.record.requests.map((request) => took.get(request) ?? null),
     }
   })
-  return lines.map((line) => `${JSON.stringify(line, short)}\n`).join('')
+  return lines.map((line) => `${JSON.stringify(line, roundNumbers)}\n`).join('')
 }

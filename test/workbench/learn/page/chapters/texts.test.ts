@@ -14,34 +14,41 @@ test('there are sixteen numbered chapters, each with its text', () => {
   expect(new Set(CHAPTERS.map(({ id }) => id)).size).toBe(16)
 })
 
-test('neither the position nor the length of a choice reveals the right answer', () => {
+test('the position of a choice does not reveal the right answer', () => {
   const questions = CHAPTERS.map(({ question }) => question)
   // Each position should be right in about a third of the sixteen questions.
-  for (const place of [0, 1, 2]) {
-    const count = questions.filter(({ answer }) => answer === place).length
-    expect(count, `place ${place}`).toBeGreaterThanOrEqual(4)
-    expect(count, `place ${place}`).toBeLessThanOrEqual(6)
+  for (const position of [0, 1, 2]) {
+    const count = questions.filter(({ answer }) => answer === position).length
+    expect(count, `position ${position}`).toBeGreaterThanOrEqual(4)
+    expect(count, `position ${position}`).toBeLessThanOrEqual(6)
   }
-  // Count the questions whose right choice is the longest (1), and then those where it is the shortest (-1).
-  for (const sign of [1, -1]) {
-    const extremes = questions.filter(({ choices, answer }) =>
-      choices.every(({ length }, i) => i === answer || sign * ((choices[answer]?.length ?? 0) - length) > 0),
-    )
-    expect(extremes.length, sign > 0 ? 'longest' : 'shortest').toBeLessThanOrEqual(6)
-  }
+})
+
+test('the right choice is not usually the longest or the shortest', () => {
+  const lengths = CHAPTERS.map(({ question: { choices, answer } }) => ({
+    right: choices[answer]?.length ?? 0,
+    others: choices.filter((_, index) => index !== answer).map(({ length }) => length),
+  }))
+  const longest = lengths.filter(({ right, others }) => right > Math.max(...others))
+  const shortest = lengths.filter(({ right, others }) => right < Math.min(...others))
+  expect(longest.length).toBeLessThanOrEqual(6)
+  expect(shortest.length).toBeLessThanOrEqual(6)
 })
 
 describe.each(CHAPTERS)('$id', (chapter) => {
   const text = textOf(`${chapter.id}.md`)
 
-  test('the text has its title, a question, its scenarios by name, and exercises with hidden solutions', () => {
+  test('the text has its title, a question, and its scenarios by name', () => {
     expect(text.split('\n')[0]).toBe(`# ${chapter.number} ${chapter.title}`)
     expect(text).toMatch(/\*\*Predict\.\*\*|## Predict/)
     for (const { title } of chapter.scenarios) expect(text, title).toContain(`**${title}**`)
+  })
+
+  test('the exercises have hidden solutions', () => {
     const [, exercises = ''] = text.split('## Exercises')
-    const opened = exercises.split('<details><summary>Solution</summary>').length - 1
-    expect(opened).toBeGreaterThanOrEqual(2)
-    expect(exercises.split('\n</details>\n').length - 1).toBe(opened)
+    const solutionCount = exercises.split('<details><summary>Solution</summary>').length - 1
+    expect(solutionCount).toBeGreaterThanOrEqual(2)
+    expect(exercises.split('\n</details>\n').length - 1).toBe(solutionCount)
     expect(text).not.toMatch(/^[ \t]+<\/?details>/m)
   })
 
@@ -49,6 +56,7 @@ describe.each(CHAPTERS)('$id', (chapter) => {
     const words = text.split(/\s+/).length
     expect(words).toBeGreaterThan(300)
     expect(words).toBeLessThan(800)
+
     if (chapter.number > 1) expect(text).toMatch(/(CR|CRAQ|Raft|ZooKeeper) §|Herlihy/)
   })
 
@@ -83,13 +91,16 @@ test('every link of the guide leads somewhere', () => {
       if (!target.includes('://')) expect(existsSync(join(GUIDE, target)), `${file}: ${target}`).toBe(true)
 })
 
-test('the index lists every chapter, and the notes for lecturers name only things that exist', () => {
+test('the index lists every chapter', () => {
   const index = textOf('README.md')
   for (const { id } of CHAPTERS) expect(index).toContain(`](${id}.md)`)
+})
+
+test('the plan for lecturers names only scenarios that exist', () => {
   const titles = CHAPTERS.flatMap(({ scenarios }) => scenarios.map(({ title }) => title))
   const [, table = ''] = textOf('lecturer.md').split('## 80 minutes')
   const [plan = ''] = table.split('## How to ask')
-  const named = [...plan.matchAll(/\*([A-Z][^*]+)\*/g)].map(([, name = '']) => name)
-  expect(named.length).toBeGreaterThan(8)
-  for (const name of named) expect(titles).toContain(name)
+  const titlesInItalics = [...plan.matchAll(/\*([A-Z][^*]+)\*/g)].map(([, name = '']) => name)
+  expect(titlesInItalics.length).toBeGreaterThan(8)
+  for (const name of titlesInItalics) expect(titles).toContain(name)
 })

@@ -1,6 +1,6 @@
 import { existsSync, writeFileSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
-import type { Browser } from 'playwright-core'
+import type { Browser, Page } from 'playwright-core'
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest'
 import { startLabServer } from '../../../../../workbench/console/lab-server.ts'
 import { LabPageBackend } from '../../../../../workbench/learn/grade/lab-page-backend.ts'
@@ -21,7 +21,7 @@ const PAGE = fileURLToPath(new URL('../../../../../dist/page/', import.meta.url)
  * the test could miss that text, because the page replaces it after a few more unanswered polls.
  */
 const WATCH_FOR_UNKNOWN_STATE = `new MutationObserver(() => {
-  window.hasDoubted ||= document.querySelector('main')?.textContent.includes('Its state is unknown')
+  window.hasShownUnknownState ||= document.querySelector('main')?.textContent.includes('Its state is unknown')
 }).observe(document, { subtree: true, childList: true, characterData: true })`
 
 let browser: Browser
@@ -31,7 +31,8 @@ beforeAll(async () => {
 })
 afterAll(() => browser?.close())
 
-test('the page shows a live cluster, reports a death, and kills a process by its button', async () => {
+/** Serves the page for a cluster of fake processes, of which it may kill and restart only n2. */
+async function serveFakeCluster() {
   const [n1, n2, n3, coordinator] = await Promise.all([
     fakeProcess(serverStatus('n1')),
     fakeProcess(serverStatus('n2')),
@@ -39,7 +40,7 @@ test('the page shows a live cluster, reports a death, and kills a process by its
     fakeProcess(coordinatorStatus('coordinator-1')),
   ])
   const processes = [n1, n2, n3, coordinator]
-  const acts: string[] = []
+  const controlCalls: string[] = []
   const lab = await startLabServer({
     port: 0,
     pageDirectory: PAGE,
@@ -53,56 +54,77 @@ test('the page shows a live cluster, reports a death, and kills a process by its
     }),
     controls: {
       busy: () => null,
-      processes: () => [{ name: 'n2', runs: !acts.includes('kill n2') }],
+      processes: () => [{ name: 'n2', runs: !controlCalls.includes('kill n2') }],
       kill: async (name) => {
-        acts.push(`kill ${name}`)
+        controlCalls.push(`kill ${name}`)
         await n2.kill()
       },
-      restart: async (name) => void acts.push(`restart ${name}`),
+      restart: async (name) => void controlCalls.push(`restart ${name}`),
     },
   })
+  onTestFinished(async () => {
+    await lab.close().catch(() => {}) // the test may have closed it already
+    for (const fake of processes) await fake.kill()
+  })
+  return { lab, coordinator, controlCalls }
+}
+
+async function openLivePage(url: string) {
   const errors: string[] = []
-  try {
-    const page = await browser.newPage({ viewport: { width: 1280, height: 900 } })
-    page.setDefaultTimeout(PATIENCE_MS)
-    page.on('pageerror', (error) => errors.push(error.message))
-    page.on('console', (message) => {
-      if (message.type() === 'error') errors.push(message.text())
-    })
-    await page.addInitScript(WATCH_FOR_UNKNOWN_STATE)
-    await page.goto(lab.url)
-    await page.getByRole('group', { name: 'server n2, middle' }).waitFor()
-    await page.getByRole('button', { name: 'Details' }).click()
-    await page.getByRole('group', { name: 'coordinator-1, leader' }).waitFor()
-    await page.getByRole('img', { name: /Requests answered: reads/ }).waitFor()
-    if (process.env['SCREENSHOT'] !== undefined) await page.screenshot({ path: process.env['SCREENSHOT'] })
-    const legend = page.getByRole('img', { name: /Requests answered/ }).locator('.u-legend')
-    await expect.poll(() => legend.textContent()).toMatch(/reads[\d.,]+ per second/)
-    await legend.getByText('reads').click()
-    await expect.poll(() => legend.locator('.u-off').count(), { message: 'the legend hides a line' }).toBe(1)
-    expect(await page.getByRole('button', { name: 'kill n1' }).count()).toBe(0)
-    await page.getByRole('button', { name: 'kill n2' }).click()
-    await page.getByRole('group', { name: 'server n2, does not answer' }).waitFor()
-    await page.getByText('n2 no longer answers').waitFor()
-    await page.getByRole('button', { name: 'restart n2' }).click()
-    await expect.poll(() => acts).toEqual(['kill n2', 'restart n2'])
-    coordinator.hangs = true
-    await page.getByText('no coordinator leads').first().waitFor()
-    expect(await page.evaluate('window.hasDoubted')).toBe(true)
-    coordinator.hangs = false
-    await page.getByRole('tab', { name: 'Health' }).click()
-    await page.getByText('n2 does not answer: start it').waitFor()
-    await page.getByRole('row', { name: 'n1 has a lease' }).waitFor()
-    await lab.close()
-    await page.getByRole('tab', { name: 'Cluster' }).click()
-    await page.getByText('The server of this page does not answer').waitFor()
-    // Ignore the browser's own network errors, which appear because the server has stopped.
-    expect(errors.filter((text) => !text.includes('net::ERR_'))).toEqual([])
-    await page.close()
-  } finally {
-    await lab.close().catch(() => {})
-    for (const process of processes) await process.kill()
-  }
+  const page = await browser.newPage({ viewport: { width: 1280, height: 900 } })
+  page.setDefaultTimeout(PATIENCE_MS)
+  page.on('pageerror', (error) => errors.push(error.message))
+  page.on('console', (message) => {
+    if (message.type() === 'error') errors.push(message.text())
+  })
+  await page.addInitScript(WATCH_FOR_UNKNOWN_STATE)
+  await page.goto(url)
+  return { page, errors }
+}
+
+async function expectHealthyClusterIsShown(page: Page): Promise<void> {
+  await page.getByRole('group', { name: 'server n2, middle' }).waitFor()
+  await page.getByRole('button', { name: 'Details' }).click()
+  await page.getByRole('group', { name: 'coordinator-1, leader' }).waitFor()
+  await page.getByRole('img', { name: /Requests answered: reads/ }).waitFor()
+}
+
+async function expectLegendHidesLine(page: Page): Promise<void> {
+  const legend = page.getByRole('img', { name: /Requests answered/ }).locator('.u-legend')
+  await expect.poll(() => legend.textContent()).toMatch(/reads[\d.,]+ per second/)
+  await legend.getByText('reads').click()
+  await expect.poll(() => legend.locator('.u-off').count(), { message: 'the legend hides a line' }).toBe(1)
+}
+
+test('the page shows a live cluster, reports a death, and kills a process by its button', async () => {
+  const { lab, coordinator, controlCalls } = await serveFakeCluster()
+  const { page, errors } = await openLivePage(lab.url)
+  await expectHealthyClusterIsShown(page)
+  if (process.env['SCREENSHOT'] !== undefined) await page.screenshot({ path: process.env['SCREENSHOT'] })
+  await expectLegendHidesLine(page)
+
+  expect(await page.getByRole('button', { name: 'kill n1' }).count()).toBe(0)
+  await page.getByRole('button', { name: 'kill n2' }).click()
+  await page.getByRole('group', { name: 'server n2, does not answer' }).waitFor()
+  await page.getByText('n2 no longer answers').waitFor()
+  await page.getByRole('button', { name: 'restart n2' }).click()
+  await expect.poll(() => controlCalls).toEqual(['kill n2', 'restart n2'])
+
+  coordinator.hangs = true
+  await page.getByText('no coordinator leads').first().waitFor()
+  expect(await page.evaluate('window.hasShownUnknownState')).toBe(true)
+  coordinator.hangs = false
+
+  await page.getByRole('tab', { name: 'Health' }).click()
+  await page.getByText('n2 does not answer: start it').waitFor()
+  await page.getByRole('row', { name: 'n1 has a lease' }).waitFor()
+
+  await lab.close()
+  await page.getByRole('tab', { name: 'Cluster' }).click()
+  await page.getByText('The server of this page does not answer').waitFor()
+  // Ignore the browser's own network errors, which appear because the server has stopped.
+  expect(errors.filter((text) => !text.includes('net::ERR_'))).toEqual([])
+  await page.close()
 })
 
 async function openBoard(file: string) {
@@ -125,6 +147,7 @@ test('a student delivers messages by hand, sees a stale read, corrects the file,
   const file = handIn('replica.py', solved('lab-2.py').replace('if is_dirty:', 'if False:'))
   const { lab, page, box, press } = await openBoard(file)
   await page.getByText('55 of 100 points').waitFor()
+
   await box('n1').getByRole('button', { name: 'put x' }).click()
   await press('Deliver from n1')
   await box('n2').locator('.value.is-dirty', { hasText: 'x=v1' }).waitFor()
@@ -132,8 +155,10 @@ test('a student delivers messages by hand, sees a stale read, corrects the file,
   await page.getByRole('row', { name: /n1 -> n2: .* n2 prints: stored v1$/ }).waitFor()
   await press('Next')
   await box('n3').locator('.value.is-clean', { hasText: 'x=v1' }).waitFor()
+
   await box('n1').getByRole('button', { name: 'get x' }).click()
   await page.getByText('Step 4 violates “The history is linearizable”: get x (#2)').waitFor()
+
   await page.keyboard.press('ArrowLeft')
   await page.getByText('violated no property').waitFor()
   await press('Show the run that fails')
@@ -143,6 +168,7 @@ test('a student delivers messages by hand, sees a stale read, corrects the file,
   await press('Load the file again')
   await page.getByText('100 of 100 points').waitFor()
   await page.getByText('violated no property').waitFor()
+
   const foreign = await fetch(`${lab.url}student`, { method: 'POST', body: '{"type":"load"}' })
   expect(foreign.status, 'a form of another site cannot start the file').toBe(403)
 })
@@ -169,10 +195,12 @@ test('lab 4 is on the board, with every line of console.log beside the step that
   ])
   const printed = 'follower prints: asked for 4\nfollower prints: I have 3'
   expect(await page.locator('td code').allTextContents()).toEqual(['', printed, '', ''])
+
   for (let i = 0; i < 5; i++) await page.keyboard.press('ArrowRight')
   await box('follower').locator('.entry', { hasText: '4: term 6' }).waitFor()
   await press('Next')
   await page.getByText('Step 9 violates “An old message removes nothing').waitFor()
+
   await press('Random run')
   await page.getByText('Step 1 of').waitFor()
 })

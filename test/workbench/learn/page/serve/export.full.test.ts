@@ -12,7 +12,7 @@ import {
 } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { expect, onTestFinished, test } from 'vitest'
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest'
 import type { ChapterScenario } from '../../../../../workbench/learn/page/chapters/chapter.ts'
 import { CHAPTERS } from '../../../../../workbench/learn/page/chapters/chapters.ts'
 import { parseGuideUrlFragment } from '../../../../../workbench/learn/page/chapters/position.ts'
@@ -40,48 +40,76 @@ function stopCountOf(scenario: ChapterScenario): number {
   return scenario.kind === 'slideshow' ? scenario.frames().length : scenario.stops.length
 }
 
-test('the exported site has a picture without scripts for each stop, and all its links lead somewhere', async () => {
-  const site = newFolder()
+/** Matches a link within the site, and captures its file and its fragment. */
+const LOCAL_LINK = /(?:href|src)="(?!https?:|data:)([^"#]*)#?([^"]*)"/g
+
+describe('the exported site', () => {
+  let site: string
   // To save time, the runs on the board are exported for only one chapter.
   const chapters = CHAPTERS.map((chapter) => ({
     ...chapter,
     scenarios: chapter.scenarios.filter(({ kind }) => kind !== 'board' || chapter.number === 7),
   }))
-  await exportSite(site, { pageDirectory, chapters })
   const read = (name: string) => readFileSync(join(site, 'guide', name), 'utf8')
-  for (const { id, number, scenarios } of chapters) {
-    const html = read(`${id}.html`)
-    expect(html).toContain(`<h1>${number} `)
-    const pictures = html.match(/<figure><(svg class="drawing|div class="history|div class="lanes)/g) ?? []
-    expect(pictures.length, id).toBe(scenarios.reduce((sum, each) => sum + stopCountOf(each), 0))
-    expect(html).not.toMatch(/NaN|undefined|Infinity/)
-  }
-  for (const name of readdirSync(join(site, 'guide'))) {
-    expect(read(name)).not.toContain('<script')
-    for (const [, file = '', address] of read(name).matchAll(
-      /(?:href|src)="(?!https?:|data:)([^"#]*)#?([^"]*)"/g,
-    )) {
-      expect(existsSync(join(site, 'guide', file)), `${name}: ${file}`).toBe(true)
-      if (address) expect(parseGuideUrlFragment(address).type).toBe('valid')
+
+  beforeAll(async () => {
+    site = mkdtempSync(join(tmpdir(), 'catenary-site-'))
+    await exportSite(site, { pageDirectory, chapters })
+  })
+  afterAll(() => rmSync(site, { recursive: true }))
+
+  test('has a picture for each stop', () => {
+    for (const { id, number, scenarios } of chapters) {
+      const html = read(`${id}.html`)
+      expect(html).toContain(`<h1>${number} `)
+      const pictures = html.match(/<figure><(svg class="drawing|div class="history|div class="lanes)/g) ?? []
+      expect(pictures.length, id).toBe(scenarios.reduce((sum, each) => sum + stopCountOf(each), 0))
+      expect(html).not.toMatch(/NaN|undefined|Infinity/)
     }
-  }
-  const oldClean = read('07-old-clean-value.html')
-  // The value that the caption calls committed is dirty at an earlier server, and clean at the highlighted
-  // n3.
-  expect(oldClean).toMatch(
-    /n3 has committed (\w).*"value is-dirty".*?<text>\1<.*looked-at[^>]*data-node="n3".*"value is-clean".*?<text>\1</,
-  )
-  expect(oldClean).toMatch(/"letter is-ack looked-at".*?<title>ack 6, n2 to n1/)
-  expect(read('site.css')).toMatch(/prefers-color-scheme: dark.*\.drawing .box/s)
-  expect(/<figure>.*/.exec(oldClean)?.[0]).not.toContain('Not linearizable')
-  expect(oldClean).toContain('✕ Not linearizable')
-  expect(read('01-one-server.html')).toContain('<li>The power fails.')
-  expect(read('12-raft.html')).toMatch(/<figure>.*"timer".*"entry committed is-term-1"/)
-  expect(read('14-linearizability.html')).toMatch(/"span is-bad".*✕ Not linearizable/)
-  expect(read('15-chain-or-quorum.html')).toMatch(
-    /<b>CRAQ<\/b><svg class="drawing is-race".*?read: <b>\d+ ms/,
-  )
-  expect(read('../index.html').includes('<a href="guide/index.html">')).toBe(true)
+  })
+
+  test('has no scripts and no broken links', () => {
+    for (const name of readdirSync(join(site, 'guide'))) {
+      expect(read(name)).not.toContain('<script')
+      for (const [, file = '', address] of read(name).matchAll(LOCAL_LINK)) {
+        expect(existsSync(join(site, 'guide', file)), `${name}: ${file}`).toBe(true)
+        if (address) expect(parseGuideUrlFragment(address).type).toBe('valid')
+      }
+    }
+  })
+
+  test('highlights the server or message that a caption is about', () => {
+    const oldClean = read('07-old-clean-value.html')
+    // The value that the caption calls committed is dirty at an earlier server, and clean at the
+    // highlighted n3.
+    expect(oldClean).toMatch(
+      /n3 has committed (\w).*"value is-dirty".*?<text>\1<.*looked-at[^>]*data-node="n3".*"value is-clean".*?<text>\1</,
+    )
+    expect(oldClean).toMatch(/"letter is-ack looked-at".*?<title>ack 6, n2 to n1/)
+  })
+
+  test('shows a violation, but not yet in the first picture', () => {
+    const oldClean = read('07-old-clean-value.html')
+    expect(/<figure>.*/.exec(oldClean)?.[0]).not.toContain('Not linearizable')
+    expect(oldClean).toContain('✕ Not linearizable')
+  })
+
+  test('shows the scenarios of crashes, Raft, histories and races', () => {
+    expect(read('01-one-server.html')).toContain('<li>The power fails.')
+    expect(read('12-raft.html')).toMatch(/<figure>.*"timer".*"entry committed is-term-1"/)
+    expect(read('14-linearizability.html')).toMatch(/"span is-bad".*✕ Not linearizable/)
+    expect(read('15-chain-or-quorum.html')).toMatch(
+      /<b>CRAQ<\/b><svg class="drawing is-race".*?read: <b>\d+ ms/,
+    )
+  })
+
+  test('is linked from the front page', () => {
+    expect(read('../index.html').includes('<a href="guide/index.html">')).toBe(true)
+  })
+
+  test('styles its drawings, and has a dark theme', () => {
+    expect(read('site.css')).toMatch(/prefers-color-scheme: dark.*\.drawing .box/s)
+  })
 })
 
 test('an image that a text refers to is part of the exported text', () => {

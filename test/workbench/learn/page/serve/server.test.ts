@@ -21,10 +21,10 @@ afterEach(async () => {
 async function startLab(options: Partial<LabServerOptions>): Promise<RunningLabServer> {
   const pageDirectory = mkdtempSync(join(tmpdir(), 'lab-page-'))
   writeFileSync(join(pageDirectory, 'index.html'), '<title>the page</title>')
-  const opened = await startLabServer({ port: 0, pageDirectory, everyMs: 20, ...options })
+  const lab = await startLabServer({ port: 0, pageDirectory, everyMs: 20, ...options })
   cleanups.push(() => rmSync(pageDirectory, { recursive: true }))
-  cleanups.push(() => opened.close())
-  return opened
+  cleanups.push(() => lab.close())
+  return lab
 }
 
 async function startFakeCluster() {
@@ -38,30 +38,33 @@ async function startFakeCluster() {
   return { ...processes, addresses: Object.values(processes).map(({ address }) => address) }
 }
 
+const EVENTS_MAX = 500
+const DATA_PREFIX = 'data: '
+
 type PollEvent = LiveStreamEvent & { type: 'look' }
 
 /** Reads the stream until an event satisfies `wanted`. */
 async function waitForEvent(
-  opened: RunningLabServer,
+  lab: RunningLabServer,
   wanted: (event: PollEvent) => boolean,
 ): Promise<PollEvent> {
   const controller = new AbortController()
-  const response = await fetch(`http://127.0.0.1:${opened.port}/live/events`, { signal: controller.signal })
+  const response = await fetch(`http://127.0.0.1:${lab.port}/live/events`, { signal: controller.signal })
   const reader = (response.body as ReadableStream<Uint8Array>)
     .pipeThrough(new TextDecoderStream())
     .getReader()
-  let text = ''
+  let incompleteMessage = ''
+  let eventCount = 0
   try {
-    for (let eventCount = 0; eventCount < 500; ) {
+    while (eventCount < EVENTS_MAX) {
       const { value, done } = await reader.read()
       if (done) break
-      text += value
-      for (let end = text.indexOf('\n\n'); end >= 0; end = text.indexOf('\n\n')) {
-        const line = text.slice(0, end)
-        text = text.slice(end + 2)
-        if (!line.startsWith('data: ')) continue
+      const messages = (incompleteMessage + value).split('\n\n')
+      incompleteMessage = messages.pop() ?? ''
+      for (const message of messages) {
+        if (!message.startsWith(DATA_PREFIX)) continue
         eventCount++
-        const event = JSON.parse(line.slice(6)) as LiveStreamEvent
+        const event = JSON.parse(message.slice(DATA_PREFIX.length)) as LiveStreamEvent
         if (event.type === 'look' && wanted(event)) return event
       }
     }
@@ -70,6 +73,8 @@ async function waitForEvent(
     controller.abort()
   }
 }
+
+const nextEvent = (lab: RunningLabServer) => waitForEvent(lab, () => true)
 
 /** Sends a header that fetch would not let us write. */
 function statusWithHost(port: number, host: string): Promise<number> {
@@ -118,8 +123,8 @@ describe('the page', () => {
 describe('a cluster', () => {
   test('is shown: servers, coordinators, chains, and the story so far', async () => {
     const { addresses } = await startFakeCluster()
-    const opened = await startLab({ watch: { addresses } })
-    const { snapshot, story, controls } = await waitForEvent(opened, () => true)
+    const lab = await startLab({ watch: { addresses } })
+    const { snapshot, story, controls } = await nextEvent(lab)
     expect(snapshot.servers.map(({ name, replicas }) => [name, replicas[0]?.role])).toEqual([
       ['n1', 'head'],
       ['n2', 'middle'],
@@ -135,15 +140,17 @@ describe('a cluster', () => {
 
   test('shows a dead server as silent, and the story reports the consequences', async () => {
     const { addresses, n1, n2, n3 } = await startFakeCluster()
-    const opened = await startLab({ watch: { addresses } })
-    await waitForEvent(opened, () => true)
+    const lab = await startLab({ watch: { addresses } })
+    await nextEvent(lab)
+
     await n2.kill()
-    const dead = await waitForEvent(opened, ({ snapshot }) => snapshot.servers[1]?.answers === false)
+    const dead = await waitForEvent(lab, ({ snapshot }) => snapshot.servers[1]?.answers === false)
     expect(dead.snapshot.servers).toHaveLength(3)
+
     n1.status = serverStatus('n1', { epoch: 4, members: ['n1', 'n3'] })
     n3.status = serverStatus('n3', { epoch: 4, members: ['n1', 'n3'] })
-    await waitForEvent(opened, ({ snapshot }) => snapshot.chains[0]?.epoch === 4)
-    const { story } = await waitForEvent(opened, () => true)
+    await waitForEvent(lab, ({ snapshot }) => snapshot.chains[0]?.epoch === 4)
+    const { story } = await nextEvent(lab)
     expect(story.slice(2).map(({ text }) => text)).toEqual([
       'n2 no longer answers',
       'n2 was dropped; c0 is now n1, n3 at epoch 4',
@@ -175,13 +182,13 @@ describe('a cluster', () => {
       () => wrongTypes.kill(),
       () => malformedReplicas.kill(),
     )
-    const opened = await startLab({
+    const lab = await startLab({
       watch: {
         addresses: [wrongTypes.address, malformedReplicas.address, gone.address],
         names: new Map([[gone.address, 'n3']]),
       },
     })
-    const { snapshot } = await waitForEvent(opened, () => true)
+    const { snapshot } = await nextEvent(lab)
     expect(snapshot.unidentified.map(({ answers }) => answers)).toEqual([false, false, false])
     expect(snapshot.unidentified[2]?.name).toBe('n3')
     expect(snapshot.servers).toEqual([])
@@ -197,20 +204,21 @@ describe('buttons', () => {
     kill: async (name: string) => void acts.push(`kill ${name}`),
     restart: async (name: string) => void acts.push(`restart ${name}`),
   }
-  const post = (opened: RunningLabServer, body: unknown) =>
-    fetch(`http://127.0.0.1:${opened.port}/live/act`, {
+  const post = (lab: RunningLabServer, body: unknown) =>
+    fetch(`http://127.0.0.1:${lab.port}/live/act`, {
       method: 'POST',
       body: typeof body === 'string' ? body : JSON.stringify(body),
     })
 
   test('kill and restart the processes that were started here, and need the token', async () => {
     const { addresses } = await startFakeCluster()
-    const opened = await startLab({ watch: { addresses }, controls })
-    const token = (await waitForEvent(opened, () => true)).controls?.token
-    expect((await post(opened, { token, process: 'n1', do: 'kill' })).status).toBe(204)
-    expect((await post(opened, { token, process: 'n1', do: 'restart' })).status).toBe(204)
+    const lab = await startLab({ watch: { addresses }, controls })
+    const token = (await nextEvent(lab)).controls?.token
+    expect((await post(lab, { token, process: 'n1', do: 'kill' })).status).toBe(204)
+    expect((await post(lab, { token, process: 'n1', do: 'restart' })).status).toBe(204)
     expect(acts).toEqual(['kill n1', 'restart n1'])
-    const wrong: [number, unknown][] = [
+
+    const badRequests: [status: number, body: unknown][] = [
       [403, { token: 'x', process: 'n1', do: 'kill' }],
       [404, { token, process: 'n2', do: 'kill' }],
       [400, { token, process: 'n1', do: 'format' }],
@@ -218,15 +226,16 @@ describe('buttons', () => {
       [400, 'null'],
       [400, 'x'.repeat(5000)],
     ]
-    for (const [status, body] of wrong) expect((await post(opened, body)).status).toBe(status)
+    for (const [status, body] of badRequests) expect((await post(lab, body)).status).toBe(status)
+
     busy = 'just now'
-    expect((await post(opened, { token, process: 'n1', do: 'kill' })).status).toBe(409)
+    expect((await post(lab, { token, process: 'n1', do: 'kill' })).status).toBe(409)
     expect(acts).toHaveLength(2)
-    expect((await fetch(`http://127.0.0.1:${opened.port}/live/act`)).status).toBe(405)
+    expect((await fetch(`http://127.0.0.1:${lab.port}/live/act`)).status).toBe(405)
   })
 
   test('are absent for a cluster that was started elsewhere', async () => {
-    const opened = await startLab({})
-    expect((await post(opened, { token: '', process: 'n1', do: 'kill' })).status).toBe(403)
+    const lab = await startLab({})
+    expect((await post(lab, { token: '', process: 'n1', do: 'kill' })).status).toBe(403)
   })
 })
