@@ -16,6 +16,7 @@ import {
   type RunningDataServer,
   startDataServerInThisProcess,
 } from '../../server/node/process/server-process.ts'
+import { replicationProtocolByName } from '../../workbench/protocols/hosts.ts'
 import { Rng } from '../../workbench/sim/kernel/rng.ts'
 import { until } from '../support/cluster.ts'
 import { DirectServer } from '../support/direct-server.ts'
@@ -136,6 +137,7 @@ async function startChain(directory: string, replication: 'craq' | 'primary-back
     async start(id: string) {
       const server = await startDataServerInThisProcess({
         ...partOf(id),
+        protocolNamed: replicationProtocolByName,
         host: HOST,
         port: 0,
         httpPort: 0,

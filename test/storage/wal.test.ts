@@ -319,7 +319,7 @@ describe('durability', () => {
   test('what a killed process left in the page cache is synced before anything counts as durable', async () => {
     await writeClosedLog('in the page cache')
     const synced: number[] = []
-    const sync = vi.spyOn(fs, 'fsyncSync').mockImplementation((fd) => void synced.push(fs.fstatSync(fd).ino))
+    vi.spyOn(fs, 'fsyncSync').mockImplementation((fd) => void synced.push(fs.fstatSync(fd).ino))
 
     const { wal, replay } = openWal({ environment: nodeStorage, directory, owner: 'n1/c0' })
     open.push(wal)
