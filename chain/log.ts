@@ -141,11 +141,14 @@ export class InMemoryChainLog {
     const piece = new InMemoryChainLog()
     piece.reset(after)
     for (const entries of batches) piece.pushBatch(entries, asMillis(0))
-    if (this.#pieces.push(piece) > PIECE_LIMITS.countMax) this.#pieces.shift()
+    this.#pieces.push(piece)
+    if (this.#pieces.length > PIECE_LIMITS.countMax) this.#pieces.shift()
   }
 
   onTick(): void {
-    if (this.#pieces.length > 0 && ++this.#idleTicks > PIECE_LIMITS.idleTicksMax) this.#pieces = []
+    if (this.#pieces.length === 0) return
+    this.#idleTicks++
+    if (this.#idleTicks > PIECE_LIMITS.idleTicksMax) this.#pieces = []
   }
 
   #batchAt(seq: number): EntryBatch | null {
@@ -367,7 +370,8 @@ export class InMemoryChainLog {
   /** Returns the dirty versions of a key, oldest first, or null if the key is clean. */
   dirtyVersions(key: Key): readonly DirtyVersion[] | null {
     const versions = this.#byKey().get(key)
-    return versions === undefined ? null : Array.isArray(versions) ? versions : [versions]
+    if (versions === undefined) return null
+    return Array.isArray(versions) ? versions : [versions]
   }
   newestDirtyVersion(key: Key): DirtyVersion | null {
     const versions = this.#byKey().get(key)

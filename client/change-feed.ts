@@ -104,7 +104,7 @@ export class AllChainsChangeFeed {
         return false
       }
     }
-    for (; !this.#closed && this.#error === null; await this.#source.pause()) {
+    while (!this.#closed && this.#error === null) {
       const reached = await Promise.all(this.#feeds.map(hasReached))
       const hasAllChains = this.#source.map.chains.every((chain) => this.has(chain))
       if (
@@ -114,6 +114,7 @@ export class AllChainsChangeFeed {
         !this.#isHandling
       )
         return !this.#closed
+      await this.#source.pause()
     }
     if (this.#error !== null) throw this.#error
     return false

@@ -100,11 +100,13 @@ export class UpdateRunner {
       const next = await deadline.wait(Promise.resolve(updater(current)), timeoutReason)
       const isSame = next === current && (current === null || before?.equals(current.value))
       if (next === undefined || isSame) return current
+
       const value = next === null ? null : parseValueArgument(next instanceof StoredValue ? next.value : next)
       const options = { ...deadline.nextCallOptions(timeoutReason), ...(value !== null && expiry) }
       const outcome = await this.#store.compareAndSet(key, current?.version ?? null, value, options)
       if (outcome.applied)
         return value === null ? null : toWrittenValue(value, outcome.version, expiry, current)
+
       // A failed compare-and-set returns the newest value. After every second conflict, retry with it at once.
       // A retry after a pause and a read would almost always lose to a client that writes the key constantly.
       current = outcome.current
@@ -118,11 +120,15 @@ export class UpdateRunner {
 
 /** Describes the value that an update has stored. The head's reply has only its version. */
 function toWrittenValue(value: Uint8Array, version: number, options: ExpiryOptions, old: StoredValue | null) {
-  const expiry = parseExpiryOptions(options)
-  const kept = old?.expiresAt?.getTime() ?? 0
-  const atWallMs =
-    expiry.type === 'keep' ? kept : expiry.type === 'set' ? expiry.atWallMs : Date.now() + expiry.ms
+  const atWallMs = expiryAfterWrite(options, old)
   return new StoredValue({ value, version: asSeq(version), expiresAtWallMs: asMillis(atWallMs) }, true)
+}
+
+/** Returns the wall time at which the written value expires, or 0 if it never does. */
+function expiryAfterWrite(options: ExpiryOptions, old: StoredValue | null): number {
+  const expiry = parseExpiryOptions(options)
+  if (expiry.type === 'keep') return old?.expiresAt?.getTime() ?? 0
+  return expiry.type === 'set' ? expiry.atWallMs : Date.now() + expiry.ms
 }
 
 /** The one timeout and the signal that all steps of an update share. */

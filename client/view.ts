@@ -188,7 +188,8 @@ export class View<Value> {
       if (next === undefined && !isDeepStrictEqual(current, decode(stored)))
         throw badArgumentError(`${name}: the function has modified the value, but not returned it`)
       result = next === undefined ? current : next
-      return next === undefined ? undefined : next === null ? null : this.#encode(wholeKey, next)
+      if (next === undefined) return undefined
+      return next === null ? null : this.#encode(wholeKey, next)
     }
     await this.#store.update(wholeKey, updateBytes, options)
     return result

@@ -22,6 +22,10 @@ export const formatRemoteAddress = (socket: {
 }): string =>
   `${bracketedHost((socket.remoteAddress ?? '').replace(/^::ffff:(?=[\d.]+$)/, ''))}:${socket.remotePort}`
 
+/** Matches `[ipv6]` or `name`, and then an optional `:digits`. */
+const HOST_AND_PORT = /^(?:\[(?<ipv6>[^[\]]+)\]|(?<name>[^:[\]]+))(?::(?<digits>\d{1,5}))?$/
+const PORT_MAX = 65_535
+
 /**
  * Parses one address.
  *
@@ -29,8 +33,8 @@ export const formatRemoteAddress = (socket: {
  * @returns null if the text is not an address. The port may be 0.
  */
 export function parseHostPort(text: string, defaultPort?: number): Address | null {
-  const match = /^(?:\[([^[\]]+)\]|([^:[\]]+))(?::(\d{1,5}))?$/.exec(text)
-  const host = match?.[1] ?? match?.[2]
-  const port = match?.[3] === undefined ? defaultPort : Number(match[3])
-  return host === undefined || port === undefined || port > 65_535 ? null : { host, port }
+  const { ipv6, name, digits } = HOST_AND_PORT.exec(text)?.groups ?? {}
+  const host = ipv6 ?? name
+  const port = digits === undefined ? defaultPort : Number(digits)
+  return host === undefined || port === undefined || port > PORT_MAX ? null : { host, port }
 }

@@ -44,6 +44,7 @@ export const reservedKey = (name: string): Key => asKey(RESERVED_PREFIX + name)
  */
 const ROOT_MARKER = Uint8Array.from([0, 0xc5, 0xa7, 0x3e, 0x91, 0xd2, 0x6b, 0x0f])
 const NUMBER_BYTES = 7
+const KEY_LENGTH_BYTES = 2
 /**
  * The byte after the marker holds the type in its two lowest bits, and the flag `PACKED`. Its upper half is 0
  * in a root without a body, and otherwise the number of counters plus one. `born`, the counters and the body
@@ -53,6 +54,7 @@ const TYPE_BITS = 0b11
 const PACKED = 0b1000
 const NUMBERS_SHIFT = 4
 const NUMBERS_AT = ROOT_MARKER.length + 1
+const COUNTS_AT = NUMBERS_AT + NUMBER_BYTES
 
 /** A packed collection has at most this many members. */
 export const PACKED_COLLECTION_MEMBERS_MAX = 128
@@ -96,18 +98,15 @@ export function encodeCollectionRoot({ type, born, counts, body, isPacked }: Col
     COLLECTION_TYPES.indexOf(type) |
     (isPacked ? PACKED : 0) |
     (body === undefined ? 0 : numbers << NUMBERS_SHIFT)
-  for (let i = 0; i < numbers; i++) {
-    let rest = i === 0 ? born : (counts[i - 1] ?? 0)
-    for (let at = NUMBERS_AT + (i + 1) * NUMBER_BYTES - 1; rest > 0; rest = Math.floor(rest / 0x100))
-      bytes[at--] = rest % 0x100
-  }
+  writeNumber(bytes, NUMBERS_AT, born)
+  for (let i = 0; i < counts.length; i++) writeNumber(bytes, COUNTS_AT + i * NUMBER_BYTES, counts[i] ?? 0)
   if (body !== undefined) bytes.set(body, bodyAt)
   return bytes
 }
 
 /**
- * Decodes a root, the header that is stored under the key of a collection such as a hash. @returns null for a
- * plain value.
+ * Decodes a root, the header that is stored under the key of a collection such as a hash.
+ * @returns null for a plain value.
  */
 export function decodeCollectionRoot(value: Uint8Array): CollectionRoot | null {
   if (!isCollectionRoot(value)) return null
@@ -115,13 +114,22 @@ export function decodeCollectionRoot(value: Uint8Array): CollectionRoot | null {
   const numbers = layoutByte >>> NUMBERS_SHIFT
   const bodyAt = numbers === 0 ? value.length : NUMBERS_AT + numbers * NUMBER_BYTES
   const counts: number[] = []
-  for (let at = NUMBERS_AT + NUMBER_BYTES; at < bodyAt; at += NUMBER_BYTES) counts.push(numberAt(value, at))
+  for (let at = COUNTS_AT; at < bodyAt; at += NUMBER_BYTES) counts.push(numberAt(value, at))
   return {
     type: COLLECTION_TYPES[layoutByte & TYPE_BITS] ?? 'hash',
     born: asSeq(numberAt(value, NUMBERS_AT)),
     counts,
     body: numbers === 0 ? undefined : value.subarray(bodyAt),
     isPacked: (layoutByte & PACKED) !== 0,
+  }
+}
+
+/** Writes a big-endian number into bytes that are still zero. */
+function writeNumber(bytes: Uint8Array, at: number, number: number): void {
+  let rest = number
+  for (let i = at + NUMBER_BYTES - 1; rest > 0; i--) {
+    bytes[i] = rest % 0x100
+    rest = Math.floor(rest / 0x100)
   }
 }
 
@@ -179,7 +187,10 @@ export function collectionOfTrimRecord(record: Key): { readonly key: Key; readon
   const bornAt = record.length - NUMBER_BYTES
   let born = 0
   for (let i = bornAt; i < record.length; i++) born = born * 0x100 + record.charCodeAt(i)
-  return { key: asKey(record.slice(TRIM_RECORD_KEY_PREFIX.length + 2, bornAt)), born: asSeq(born) }
+  return {
+    key: asKey(record.slice(TRIM_RECORD_KEY_PREFIX.length + KEY_LENGTH_BYTES, bornAt)),
+    born: asSeq(born),
+  }
 }
 
 /** Given the key of a tombstone or of a trim record, returns the common prefix of its collection's parts. */
@@ -256,7 +267,7 @@ export interface DecodedCollectionPartKey {
  */
 export function decodeCollectionPartKey(key: Key): DecodedCollectionPartKey | null {
   if (!key.startsWith(PART_PREFIX)) return null
-  const from = PART_PREFIX.length + 2
+  const from = PART_PREFIX.length + KEY_LENGTH_BYTES
   const end = from + key.charCodeAt(from - 2) * 0x100 + key.charCodeAt(from - 1)
   const kindAt = end + NUMBER_BYTES
   const type = COLLECTION_TYPES.find((each) => MEMBER_KEY_TYPE_TAGS[each] === key[kindAt]) ?? null

@@ -186,6 +186,8 @@ const MAGIC = 0x43544e59
  * authentication.
  */
 export const HANDSHAKE_FRAME_BYTES_MAX = 1024
+const NEWEST_VERSION_AT = 4
+const FLAGS_AT = 5
 const FIXED_BYTES = 6
 const FLAGS = { listens: 1, scram: 2 } as const
 
@@ -197,8 +199,8 @@ export function encodeHello(hello: Hello): Uint8Array {
   const texts = [hello.from, hello.to, hello.cluster].map((text) => new TextEncoder().encode(text))
   const payload = new Uint8Array(texts.reduce((bytes, text) => bytes + 1 + text.length, FIXED_BYTES + 1))
   writeFrameHeader(payload, 0, MAGIC)
-  payload[4] = hello.versions.newest
-  payload[5] = (hello.listens ? FLAGS.listens : 0) | (hello.auth === 'scram' ? FLAGS.scram : 0)
+  payload[NEWEST_VERSION_AT] = hello.versions.newest
+  payload[FLAGS_AT] = (hello.listens ? FLAGS.listens : 0) | (hello.auth === 'scram' ? FLAGS.scram : 0)
   let at = FIXED_BYTES
   for (const text of texts) {
     if (text.length > 255) throw new RangeError(`hello: a name of ${text.length} bytes; at most 255`)
@@ -213,7 +215,7 @@ export function encodeHello(hello: Hello): Uint8Array {
 /** @throws {FrameError} the payload is not a hello. */
 export function decodeHello(payload: Uint8Array): Hello {
   if (payload.length < FIXED_BYTES || readU32(payload, 0) !== MAGIC) throw new FrameError('not a hello')
-  const flags = payload[5] ?? 0
+  const flags = payload[FLAGS_AT] ?? 0
   if ((flags & ~(FLAGS.listens | FLAGS.scram)) !== 0) throw new FrameError('hello has unknown flags')
   const texts: string[] = []
   let at = FIXED_BYTES
@@ -224,7 +226,7 @@ export function decodeHello(payload: Uint8Array): Hello {
     at = end
   }
   if (at + 1 < payload.length) throw new FrameError('hello has bytes after its end')
-  const newest = payload[4] ?? 0
+  const newest = payload[NEWEST_VERSION_AT] ?? 0
   const versions = { oldest: payload[at] ?? newest, newest } // a hello may omit `oldest`
   const [from = '', to = '', cluster = ''] = texts
   const auth = (flags & FLAGS.scram) !== 0 ? 'scram' : 'none'

@@ -92,11 +92,7 @@ export function encodeProgram(
   writer.byte(protocol | bits)
   writer.list([...watched], (_, [key, version]) => {
     writer.key(key)
-    // Version 0 stands for an absent key. A flag then says whether an `AbsentSince` follows.
-    writer.count(typeof version === 'number' ? version : 0)
-    if (typeof version === 'number') return
-    writer.flag(version !== null)
-    if (version !== null) for (const count of [version.version, version.lastMove]) writer.count(count)
+    writeWatchedVersion(writer, version)
   })
   writer.list(requests, writeArguments)
   if (grants !== undefined)
@@ -105,6 +101,16 @@ export function encodeProgram(
       writer.key(prefix)
     })
   return { type: 'call', keys, payload: writer.end() }
+}
+
+/** Version 0 stands for an absent key. A flag then says whether an `AbsentSince` follows. */
+function writeWatchedVersion(to: FieldWriter, watched: WatchedVersion): void {
+  if (typeof watched === 'number') return to.count(watched)
+  to.count(0)
+  to.flag(watched !== null)
+  if (watched === null) return
+  to.count(watched.version)
+  to.count(watched.lastMove)
 }
 
 function writeArguments(to: FieldWriter, { area, buffer, starts, ends, count }: RedisCommandArguments): void {
@@ -274,8 +280,9 @@ const NO_BYTES = new Uint8Array()
  * write that ran it.
  */
 export function programAnswerBytesFromResult(result: WriteResult | ReadResult): Uint8Array {
-  const values = result.type === 'read-back' ? result.reads : result.type === 'values' ? result.values : []
-  return values[0]?.value ?? NO_BYTES
+  if (result.type === 'read-back') return result.reads[0]?.value ?? NO_BYTES
+  if (result.type === 'values') return result.values[0]?.value ?? NO_BYTES
+  return NO_BYTES
 }
 
 export function decodeProgramAnswer(encoded: Uint8Array): ProgramAnswer {

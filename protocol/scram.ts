@@ -93,6 +93,14 @@ const SALT_BYTES = 16
  */
 const PLAIN_NONCE_PREFIX = 'plain.'
 
+// The messages of RFC 5802 §7. A nonce is printable ASCII without a comma.
+/** `n=<user>,r=<nonce>`, which follows the header. */
+const CLIENT_FIRST = /^n=([^,]+),r=([\x21-\x2b\x2d-\x7e]{8,128})$/
+/** `r=<nonce>,s=<salt>,i=<iterations>` */
+const CHALLENGE = /^r=([\x21-\x2b\x2d-\x7e]+),s=([^,]+),i=([1-9]\d{0,9})$/
+/** `c=<binding>,r=<nonce>,p=<proof>`. The first group is the part that the proof covers. */
+const CLIENT_FINAL = /^(c=([^,]+),r=([^,]+)),p=([^,]+)$/
+
 const encoder = new TextEncoder()
 const utf8 = (text: string): Uint8Array => encoder.encode(text)
 
@@ -186,8 +194,7 @@ export class ScramClient {
    */
   onChallenge(text: string): Pick<ScramPasswordRecord, 'salt' | 'iterations'> {
     throwIfRefusal(text)
-    const [, nonce = '', saltText = '', count] =
-      /^r=([\x21-\x2b\x2d-\x7e]+),s=([^,]+),i=([1-9]\d{0,9})$/.exec(text) ?? []
+    const [, nonce = '', saltText = '', count] = CHALLENGE.exec(text) ?? []
     const salt = fromBase64(saltText)
     if (salt === null || salt.length === 0) throw malformed('the server sent an invalid SCRAM challenge')
     if (!nonce.startsWith(this.#nonce) || nonce.length === this.#nonce.length)
@@ -288,9 +295,7 @@ export class ScramServer {
     const header = headerOf(bindings)
     this.#binding = bindingText(bindings)
     const [, name = '', clientNonce = ''] =
-      /^n=([^,]+),r=([\x21-\x2b\x2d-\x7e]{8,128})$/.exec(
-        text.startsWith(header) ? text.slice(header.length) : '',
-      ) ?? []
+      CLIENT_FIRST.exec(text.startsWith(header) ? text.slice(header.length) : '') ?? []
     const user = fromSaslName(name)
     if (user === null || clientNonce === '') throw malformed('the first SCRAM message is malformed')
     this.#user = user
@@ -314,8 +319,7 @@ export class ScramServer {
   onFinal(text: string): ScramVerdict {
     const { primitives, isEncrypted } = this.#options
     const found = this.#record
-    const [, final = '', clientBinding, nonce, proofText = ''] =
-      /^(c=([^,]+),r=([^,]+)),p=([^,]+)$/.exec(text) ?? []
+    const [, final = '', clientBinding, nonce, proofText = ''] = CLIENT_FINAL.exec(text) ?? []
     const proof = fromBase64(proofText)
     if (found === null || proof?.length !== found.storedKey.length)
       throw malformed('the final SCRAM message is malformed')

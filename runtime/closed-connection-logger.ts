@@ -15,16 +15,18 @@ export function createClosedConnectionLogger(
   text: string,
   linesPerSecond = LINES_PER_SECOND,
 ): (remote: string, reason: string) => void {
-  let lines = 0
-  let last = {}
+  let linesThisSecond = 0
+  let lastFields = {}
   const endSecond = () => {
-    const suppressedLines = lines - linesPerSecond - 1
-    lines = 0
-    if (suppressedLines >= 0) logger.warn({ ...last, ...(suppressedLines > 0 && { suppressedLines }) }, text)
+    const suppressedLines = linesThisSecond - linesPerSecond - 1
+    linesThisSecond = 0
+    if (suppressedLines === 0) logger.warn(lastFields, text)
+    if (suppressedLines > 0) logger.warn({ ...lastFields, suppressedLines }, text)
   }
   return (remote, reason) => {
-    if (++lines === 1) setTimeout(endSecond, 1000).unref()
-    last = { remote, reason }
-    if (lines <= linesPerSecond) logger.warn(last, text)
+    if (linesThisSecond === 0) setTimeout(endSecond, 1000).unref()
+    linesThisSecond++
+    lastFields = { remote, reason }
+    if (linesThisSecond <= linesPerSecond) logger.warn(lastFields, text)
   }
 }

@@ -23,17 +23,15 @@ export const isExpiryOnlyChange = ({ type, field }: Change): boolean =>
 
 export function keyChangeToJson(change: Change, { keysOnly = false } = {}): Record<string, unknown> {
   const { chain, seq, keyBytes, fieldBytes, type, value, snapshot, expiresAt } = change
+  const showsValue = value !== null && !keysOnly && !isExpiryOnlyChange(change)
   return {
     chain,
     seq,
     ...bytesToJsonField('key', keyBytes),
     ...(type === null || type === 'string' ? {} : { type }),
     ...(fieldBytes === null ? {} : bytesToJsonField('field', fieldBytes)),
-    ...(value === null
-      ? { deleted: true }
-      : keysOnly || isExpiryOnlyChange(change)
-        ? {}
-        : bytesToJsonField('value', value)),
+    ...(value === null ? { deleted: true } : {}),
+    ...(showsValue ? bytesToJsonField('value', value) : {}),
     ...(expiresAt === null ? {} : { expiresAt: expiresAt.toISOString() }),
     ...(snapshot ? { snapshot } : {}),
   }

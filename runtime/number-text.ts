@@ -1,37 +1,40 @@
 /** Formats numbers for people. Three digits are enough, because measurements are not more precise. */
 
 export function formatRatePerSecond(perSecond: number): string {
-  if (perSecond >= 1e6) return `${digits(perSecond / 1e6)}M/s`
-  if (perSecond >= 1e4) return `${digits(perSecond / 1e3)}k/s`
+  if (perSecond >= 1e6) return `${threeDigits(perSecond / 1e6)}M/s`
+  if (perSecond >= 1e4) return `${threeDigits(perSecond / 1e3)}k/s`
   return `${Math.round(perSecond).toLocaleString('en')}/s`
 }
 
 export function formatLatencyUs(us: number): string {
-  if (us >= 1e6) return `${digits(us / 1e6)} s`
-  if (us >= 1e4) return `${digits(us / 1e3)} ms`
+  if (us >= 1e6) return `${threeDigits(us / 1e6)} s`
+  if (us >= 1e4) return `${threeDigits(us / 1e3)} ms`
   if (us >= 1e3) return `${(us / 1e3).toFixed(2)} ms`
   return `${Math.round(us)} µs`
 }
 
 export function formatMicroseconds(us: number): string {
-  return us >= 1e4 ? `${digits(us / 1e3)} ms` : us >= 100 ? `${Math.round(us)} µs` : `${us.toFixed(1)} µs`
+  if (us >= 1e4) return `${threeDigits(us / 1e3)} ms`
+  return us >= 100 ? `${Math.round(us)} µs` : `${us.toFixed(1)} µs`
 }
 
 /** Formats a ratio, such as `3.40×`. */
 export function formatFactor(ratio: number): string {
-  return `${digits(ratio)}×`
+  return `${threeDigits(ratio)}×`
 }
 
 /** Formats a size. Returns an empty string for null, which means not measured. */
 export function formatDecimalBytes(bytes: number | null): string {
   if (bytes === null) return ''
-  if (bytes >= 1e6) return `${digits(bytes / 1e6)} MB`
-  if (bytes >= 1e3) return `${digits(bytes / 1e3)} kB`
+  if (bytes >= 1e6) return `${threeDigits(bytes / 1e6)} MB`
+  if (bytes >= 1e3) return `${threeDigits(bytes / 1e3)} kB`
   return `${Math.round(bytes)} B`
 }
 
-const digits = (value: number) =>
-  value >= 100 ? String(Math.round(value)) : value >= 10 ? value.toFixed(1) : value.toFixed(2)
+function threeDigits(value: number): string {
+  if (value >= 100) return String(Math.round(value))
+  return value.toFixed(value >= 10 ? 1 : 2)
+}
 
 /** Formats a size: `48 KiB`, `595.2 MiB`, `1.5 GiB`. */
 export function formatBinaryBytes(bytes: number): string {

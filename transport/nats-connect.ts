@@ -31,6 +31,8 @@ interface NatsConnectOptions {
 }
 
 const TIMEOUT_MS = 2000
+const UNLIMITED_ATTEMPTS = -1
+const RECONNECT_DELAY = { minMs: 50, jitterMs: 200 }
 /** The round trips that open a connection: TCP, the broker's greeting, TLS, and the login. */
 const ROUND_TRIPS = 4
 
@@ -48,11 +50,11 @@ export async function connectNats(options: NatsConnectOptions): Promise<NatsConn
   const settings: ConnectionOptions = {
     servers: [...parsedUrl.servers],
     name: options.name,
-    maxReconnectAttempts: -1,
+    maxReconnectAttempts: UNLIMITED_ATTEMPTS,
     ignoreAuthErrorAbort: true,
     // The delay before reconnecting is short, so that a broker's restart causes only a short pause. It is
     // random, so that the nodes do not all reconnect at the same moment.
-    reconnectDelayHandler: () => 50 + Math.random() * 200,
+    reconnectDelayHandler: () => RECONNECT_DELAY.minMs + Math.random() * RECONNECT_DELAY.jitterMs,
     ...authenticatorOf(parsedUrl),
     ...(wantsTls ? { tls: tlsOf(parsedUrl) } : {}),
   }

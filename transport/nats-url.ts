@@ -17,6 +17,7 @@ const NATS_FILES = ['ca', 'cert', 'key', 'creds', 'nkey', 'password', 'token'] a
 type NatsFiles = Partial<Record<(typeof NATS_FILES)[number], string>>
 
 const DEFAULT_PORT = '4222'
+const PORT_MAX = 65_535
 
 /**
  * Reads `nats://[user:password@|token@]host[:port][,host[:port]...][?user=NAME&tls=true&FILE=PATH...]`, where
@@ -29,26 +30,28 @@ const DEFAULT_PORT = '4222'
  */
 export function parseNatsUrl(url: string): ParsedNatsUrl {
   const match = /^nats:\/\/(?:([^@/?]*)@)?([^@/?]+)\/?(?:\?(.*))?$/.exec(url)
-  const servers = (match?.[2] ?? '').split(',').map(parseServer)
+  const [, userInfo = '', hosts = '', query = ''] = match ?? []
+  const servers = hosts.split(',').map(parseServer)
   if (match === null || servers.includes(null)) {
     throw new StoreError(
       'BAD_ARGUMENT',
       `transport ${JSON.stringify(withoutUrlLogin(url))}: use nats://host:port[,host:port...]`,
     )
   }
-  const [user = '', ...passwordParts] = (match[1] ?? '').split(':').map(decodeURIComponent)
+  const [user = '', ...passwordParts] = userInfo.split(':').map(decodeURIComponent)
   const login = passwordParts.length === 0 ? { token: user } : { user, password: passwordParts.join(':') }
   return {
     servers: servers.filter((server) => server !== null),
     ...(user === '' ? {} : login),
-    ...parseQuery(match[3] ?? ''),
+    ...parseQuery(query),
   }
 }
 
 function parseServer(text: string): string | null {
   const match = /^([A-Za-z0-9._-]+|\[[0-9A-Fa-f:]+\])(?::(\d{1,5}))?$/.exec(text)
-  if (match === null || Number(match[2] ?? DEFAULT_PORT) > 65_535) return null
-  return `${match[1]}:${match[2] ?? DEFAULT_PORT}`
+  if (match === null) return null
+  const [, host, port = DEFAULT_PORT] = match
+  return Number(port) > PORT_MAX ? null : `${host}:${port}`
 }
 
 function parseQuery(query: string): Pick<ParsedNatsUrl, 'user' | 'tls' | 'files'> {
@@ -57,19 +60,19 @@ function parseQuery(query: string): Pick<ParsedNatsUrl, 'user' | 'tls' | 'files'
   let tls: boolean | null = null
   for (const [name, value] of new URLSearchParams(query)) {
     const file = NATS_FILES.find((known) => known === name)
-    if (value === '') throw bad(`${name} of a nats transport is empty`)
+    if (value === '') throw badArgument(`${name} of a nats transport is empty`)
     if (name === 'tls' && value !== 'true' && value !== 'false')
-      throw bad('tls of a nats transport: use true or false')
+      throw badArgument('tls of a nats transport: use true or false')
     if (file !== undefined) files[file] = value
     else if (name === 'user') user = value
     else if (name === 'tls') tls = value === 'true'
     else
-      throw bad(
+      throw badArgument(
         `a nats transport has no option ${JSON.stringify(name)}: use user, tls, ${NATS_FILES.join(', ')}`,
       )
   }
   if ((files.cert === undefined) !== (files.key === undefined))
-    throw bad('a certificate for NATS needs its key, and a key its certificate: give both')
+    throw badArgument('a certificate for NATS needs its key, and a key its certificate: give both')
   return {
     ...(user === null ? {} : { user }),
     ...(tls === null ? {} : { tls }),
@@ -77,4 +80,4 @@ function parseQuery(query: string): Pick<ParsedNatsUrl, 'user' | 'tls' | 'files'
   }
 }
 
-const bad = (message: string) => new StoreError('BAD_ARGUMENT', message)
+const badArgument = (message: string) => new StoreError('BAD_ARGUMENT', message)

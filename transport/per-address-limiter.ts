@@ -1,5 +1,8 @@
 import type { Socket } from 'node:net'
 
+const IPV6_GROUPS = 8
+const IPV6_NETWORK_GROUPS = 4
+
 /**
  * Counts the connections of each IP address, so that one address cannot use all connections of a listener.
  */
@@ -60,9 +63,9 @@ export function connectionLimitKeyOfAddress(address: string): string {
   if (address.startsWith('::ffff:')) return address.slice('::ffff:'.length)
   if (!address.includes(':')) return address
   const [front = '', back = ''] = address.split('::')
-  const [first, last] = [front, back].map((part) => part.split(':').filter((group) => group !== ''))
-  const head = first ?? []
-  const tail = last ?? []
-  const zeros = Array.from({ length: Math.max(0, 8 - head.length - tail.length) }, () => '0')
-  return [...head, ...zeros, ...tail].slice(0, 4).join(':')
+  const groupsIn = (part: string) => part.split(':').filter((group) => group !== '')
+  const head = groupsIn(front)
+  const tail = groupsIn(back)
+  const zeros = Array.from({ length: Math.max(0, IPV6_GROUPS - head.length - tail.length) }, () => '0')
+  return [...head, ...zeros, ...tail].slice(0, IPV6_NETWORK_GROUPS).join(':')
 }

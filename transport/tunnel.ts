@@ -15,6 +15,7 @@ const TYPES = { data: 0, ack: 1, end: 2 } as const
 const PIECE_BYTES = 64 * 1024
 /** The number of pieces that may be unacknowledged in each direction. */
 const UNACKED_PIECES_MAX = 16
+const INVALID_PAYLOAD = 'this is no valid payload of a tunnel'
 
 export class Tunnel extends Duplex {
   readonly #send: (payload: Uint8Array) => void
@@ -35,19 +36,38 @@ export class Tunnel extends Duplex {
     const type = payload[0]
     const body = Buffer.from(payload.subarray(1))
     if (this.#hasEnded && type !== TYPES.ack) return
-    if (type === TYPES.data && body.length <= PIECE_BYTES && this.#acksOwed++ < UNACKED_PIECES_MAX) {
-      if (this.push(body)) this._read()
-    } else if (type === TYPES.ack && this.#piecesInFlight-- > 0) this.#sendPieces()
-    else if (type === TYPES.end) {
-      this.#hasEnded = true
-      if (body.length === 0) this.push(null)
-      else this.destroy(new Error(body.toString()))
-    } else throw new FrameError('this is no valid payload of a tunnel')
+    if (type === TYPES.data) this.#onData(body)
+    else if (type === TYPES.ack) this.#onAck()
+    else if (type === TYPES.end) this.#onEnd(body)
+    else throw new FrameError(INVALID_PAYLOAD)
+  }
+
+  #onData(piece: Buffer): void {
+    if (piece.length > PIECE_BYTES) throw new FrameError(INVALID_PAYLOAD)
+    this.#acksOwed++
+    if (this.#acksOwed > UNACKED_PIECES_MAX) throw new FrameError(INVALID_PAYLOAD)
+    const readerHasRoom = this.push(piece)
+    if (readerHasRoom) this._read()
+  }
+
+  #onAck(): void {
+    this.#piecesInFlight--
+    if (this.#piecesInFlight < 0) throw new FrameError(INVALID_PAYLOAD)
+    this.#sendPieces()
+  }
+
+  #onEnd(errorText: Buffer): void {
+    this.#hasEnded = true
+    if (errorText.length === 0) this.push(null)
+    else this.destroy(new Error(errorText.toString()))
   }
 
   /** Acknowledges the received pieces once the reader has room, which lets the other end send more. */
   override _read(): void {
-    for (; this.#acksOwed > 0; this.#acksOwed--) this.#send(Uint8Array.of(TYPES.ack))
+    while (this.#acksOwed > 0) {
+      this.#send(Uint8Array.of(TYPES.ack))
+      this.#acksOwed--
+    }
   }
 
   override _write(rest: Buffer, _: string, done: () => void): void {
@@ -58,9 +78,10 @@ export class Tunnel extends Duplex {
   #sendPieces(): void {
     const write = this.#pendingWrite
     if (write === null) return
-    for (; write.rest.length > 0 && this.#piecesInFlight < UNACKED_PIECES_MAX; this.#piecesInFlight++) {
+    while (write.rest.length > 0 && this.#piecesInFlight < UNACKED_PIECES_MAX) {
       this.#send(Buffer.concat([Uint8Array.of(TYPES.data), write.rest.subarray(0, PIECE_BYTES)]))
       write.rest = write.rest.subarray(PIECE_BYTES)
+      this.#piecesInFlight++
     }
     if (write.rest.length > 0) return
     this.#pendingWrite = null

@@ -99,18 +99,18 @@ const OFF_AT_ZERO: ReadonlySet<string> = new Set<keyof ChainLimits>(['batchInter
 
 /** Returns the limits after checking them. @throws {RangeError} they contradict each other. */
 export function checkChainLimits(limits: ChainLimits): ChainLimits {
-  const wrong: string[] = []
-  if (limits.heartbeatMs >= limits.retryMs) wrong.push('heartbeatMs must be below retryMs')
-  if (limits.retryMs * 4 > limits.stallMs) wrong.push('stallMs must be at least four times retryMs')
+  const problems: string[] = []
+  if (limits.heartbeatMs >= limits.retryMs) problems.push('heartbeatMs must be below retryMs')
+  if (limits.retryMs * 4 > limits.stallMs) problems.push('stallMs must be at least four times retryMs')
   if (limits.valueBytesMax > limits.dirtyBytesMax)
-    wrong.push('dirtyBytesMax must hold one value of valueBytesMax')
+    problems.push('dirtyBytesMax must hold one value of valueBytesMax')
   // The receiver may wait for `appendBytesMax` before it acks, so the sender must be allowed to send that
   // much.
-  if (limits.joinerBytesMax < limits.appendBytesMax) wrong.push('joinerBytesMax must hold one append')
-  if (limits.copyShare > 1) wrong.push('copyShare must not exceed 1')
-  if (limits.appendBytesMax > limits.inFlightBytesMax) wrong.push('inFlightBytesMax must hold one append')
+  if (limits.joinerBytesMax < limits.appendBytesMax) problems.push('joinerBytesMax must hold one append')
+  if (limits.copyShare > 1) problems.push('copyShare must not exceed 1')
+  if (limits.appendBytesMax > limits.inFlightBytesMax) problems.push('inFlightBytesMax must hold one append')
   for (const [name, value] of Object.entries(limits))
-    if (!(value > 0 || (value === 0 && OFF_AT_ZERO.has(name)))) wrong.push(`${name} must be positive`)
-  if (wrong.length > 0) throw new RangeError(`chain limits: ${wrong.join('; ')}`)
+    if (!(value > 0 || (value === 0 && OFF_AT_ZERO.has(name)))) problems.push(`${name} must be positive`)
+  if (problems.length > 0) throw new RangeError(`chain limits: ${problems.join('; ')}`)
   return limits
 }

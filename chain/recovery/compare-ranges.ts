@@ -85,6 +85,7 @@ export function findDifferingRows(
   const ownRows = fingerprints.length === 0 && until === null ? null : store.checksums({ after, ...bounds })
   const inRange = ownRows?.filter(({ key }) => until === null || key <= until)
   const fingerprintIndexes = inRange?.map(indexOf) ?? new Array<number>(bounds.limit).fill(-1)
+
   const items: StoredItem[] = []
   let last = after
   let bytes = 0
@@ -93,8 +94,9 @@ export function findDifferingRows(
   while (at < fingerprintIndexes.length && bytes < bounds.bytesMax && !isAtEnd) {
     const index = fingerprintIndexes[at] as number
     if (index >= 0) {
-      kept[index >> 3] = (kept[index >> 3] as number) | (1 << (index & 7))
-      last = inRange?.[at++]?.key ?? last
+      setBit(kept, index)
+      last = inRange?.[at]?.key ?? last
+      at++
       continue
     }
     // Read all consecutive rows that the receiver lacks in one scan.
@@ -112,8 +114,13 @@ export function findDifferingRows(
     last = differingRows.at(-1)?.key ?? last
     isAtEnd = differingRows.length === 0
   }
+
   const endsRange = isAtEnd || (until !== null && last === until) || !hasRowUpTo(store, last, until)
   return { items, last: endsRange ? (until ?? last) : last, compared: { kept, endsRange } }
+}
+
+function setBit(bitmap: Uint8Array, index: number): void {
+  bitmap[index >> 3] = (bitmap[index >> 3] as number) | (1 << (index & 7))
 }
 
 function hasRowUpTo(store: CleanStore, after: Key | null, until: Key | null): boolean {

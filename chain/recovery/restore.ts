@@ -231,8 +231,7 @@ function appendReplayed(
     if (last.seq < applied.seq) persistTruncateOrReset(replica, { type: 'reset', to: applied }, out)
     return true
   }
-  const positionBeforeFirst =
-    base !== null && base.seq === first.seq - 1 ? base : first.seq === 1 ? EMPTY : null
+  const positionBeforeFirst = positionBefore(first, base)
   // If the position before it is unknown, the first entry becomes the base, unless the store lacks it.
   const isAfterStore = (positionBeforeFirst ?? first).seq > applied.seq
   if (isAfterStore && (first.seq !== applied.seq + 1 || first.epoch < applied.epoch)) return false
@@ -241,4 +240,10 @@ function appendReplayed(
   if (!log.has(applied)) return false
   while (log.commit.seq < applied.seq) log.commitNext(applied.seq)
   return true
+}
+
+/** Returns the position before the first recovered entry, or null if it is not known. */
+function positionBefore(first: LogPosition, base: LogPosition | null): LogPosition | null {
+  if (base !== null && base.seq === first.seq - 1) return base
+  return first.seq === 1 ? EMPTY : null
 }

@@ -288,7 +288,11 @@ export function takeFirstMatching<Item>(
 ): Item[] {
   const found: Item[] = []
   if (limit <= 0) return found
-  for (const item of items) if (isWanted(item) && found.push(item) >= limit) break
+  for (const item of items) {
+    if (!isWanted(item)) continue
+    found.push(item)
+    if (found.length >= limit) break
+  }
   return found
 }
 

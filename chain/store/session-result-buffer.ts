@@ -16,7 +16,7 @@ const RESULT_BYTES = 200
 export class SessionResultBuffer implements SessionWriteResults {
   readonly session: SessionId
   readonly owner: string
-  readonly #kept = new ResultRanges()
+  readonly #results = new ResultRanges()
   lastSeq: Seq = NO_SEQ
   answeredBelow = 0
 
@@ -26,10 +26,10 @@ export class SessionResultBuffer implements SessionWriteResults {
   }
 
   static of({ session, owner, lastSeq, origins }: ClientSessionRecord): SessionResultBuffer {
-    const live = new SessionResultBuffer(session, owner)
-    for (const { seq, origin } of origins) live.#keep(seq, origin)
-    live.lastSeq = lastSeq
-    return live
+    const buffer = new SessionResultBuffer(session, owner)
+    for (const { seq, origin } of origins) buffer.#keep(seq, origin)
+    buffer.lastSeq = lastSeq
+    return buffer
   }
 
   /** Approximate size in memory. */
@@ -38,21 +38,21 @@ export class SessionResultBuffer implements SessionWriteResults {
   }
 
   get count(): number {
-    return this.#kept.count
+    return this.#results.count
   }
 
   get bytes(): number {
-    return this.#kept.bytes
+    return this.#results.bytes
   }
 
   result(request: SessionRequestNumber): WriteResult | null {
-    return this.#kept.resultOf(request)
+    return this.#results.resultOf(request)
   }
 
   /** Returns a copy that later entries do not change. */
   get record(): ClientSessionRecord {
     const { session, owner, lastSeq } = this
-    return { session, owner, lastSeq, origins: this.#kept.list() }
+    return { session, owner, lastSeq, origins: this.#results.list() }
   }
 
   /** Applies the entry at `seq`, or a run that begins with it. It skips the entries up to `lastSeq`. */
@@ -60,12 +60,12 @@ export class SessionResultBuffer implements SessionWriteResults {
     const skipped = Math.max(0, this.lastSeq + 1 - seq)
     if (skipped >= count) return
     this.lastSeq = asSeq(seq + count - 1)
-    this.#kept.delete(0, origin.answeredBelow)
+    this.#results.delete(0, origin.answeredBelow)
     this.#keep(seq, origin, count, skipped)
   }
 
   #keep(seq: Seq, origin: EntryOriginRequest, count = 1, skipped = 0): void {
-    this.#kept.add(seq, origin, count, skipped)
+    this.#results.add(seq, origin, count, skipped)
     this.answeredBelow = Math.max(this.answeredBelow, origin.answeredBelow)
   }
 }

@@ -138,6 +138,7 @@ export async function restoreUsers(
     if (present?.length) warn(`the backup has no users, so these stay: ${present.join(', ')}`)
     return
   }
+
   // Replacing the user who is logged in would end this session, and may lock the operator out.
   const isOtherUser = (path: string) => ticket === null || path !== userZnodePath(ticket.user)
   await repeatUntilAnswered(() => client.ensurePath(CLUSTER_ZNODE_PATHS.users))
@@ -146,6 +147,7 @@ export async function restoreUsers(
   if (refused.length > 0) throw new Error(`${refused.join(', ')}: only an admin may restore users`)
   printToStderr(`restored ${created + replaced} users${kept.length > 0 ? `; ${kept.length} existed` : ''}`)
   if (!replaces) return
+
   const saved = new Set(users.map(({ path }) => path))
   for (const name of present ?? []) {
     const path = userZnodePath(name)
@@ -155,11 +157,11 @@ export async function restoreUsers(
     })
     printToStderr(`removed the user ${name}, whom the backup does not have`)
   }
+  const remark =
+    ticket === null
+      ? 'That includes admin'
+      : `Only ${ticket.user}, who runs this command, keeps the present password and grants`
   printToStderr(
-    `every user now has its password from the backup, whatever a file such as app.password says. ${
-      ticket === null
-        ? 'That includes admin'
-        : `Only ${ticket.user}, who runs this command, keeps the present password and grants`
-    }`,
+    `every user now has its password from the backup, whatever a file such as app.password says. ${remark}`,
   )
 }

@@ -112,16 +112,25 @@ interface RestoredTree {
  * to repeat, and must look whether a znode exists before it creates it.
  */
 export async function repeatUntilAnswered<Result>(work: () => Promise<Result>): Promise<Result> {
-  for (let hasWarned = false, races = 0; ; await sleep(RETRY_PAUSE_MS)) {
+  let hasWarned = false
+  let races = 0
+  for (;;) {
     try {
       return await work()
     } catch (error) {
-      if (isCoordinatorError(error, 'NODE_EXISTS') && ++races <= RACES_MAX) continue
-      if (!isCoordinatorError(error, 'CONNECTION_LOSS', 'SESSION_EXPIRED', 'SESSION_MOVED', 'THROTTLED'))
+      const isRace: boolean = isCoordinatorError(error, 'NODE_EXISTS')
+      if (isRace && races < RACES_MAX) {
+        races++
+      } else if (
+        isCoordinatorError(error, 'CONNECTION_LOSS', 'SESSION_EXPIRED', 'SESSION_MOVED', 'THROTTLED')
+      ) {
+        if (!hasWarned) printToStderr(`catenary: ${error.message}; trying again`)
+        hasWarned = true
+      } else {
         throw error
-      if (!hasWarned) printToStderr(`catenary: ${error.message}; trying again`)
-      hasWarned = true
+      }
     }
+    await sleep(RETRY_PAUSE_MS)
   }
 }
 
@@ -194,11 +203,13 @@ async function writeRepeatedly(
   firstSteps: readonly MultiStep[],
 ): Promise<void> {
   let steps = [...firstSteps]
-  for (let left = times; left > 0 || steps.length > 0; steps = []) {
+  let left = times
+  while (left > 0 || steps.length > 0) {
     const count = Math.min(left, STEPS_MAX)
     for (let i = 1; i < count; i++) steps.push({ type: 'setData', path, data: null })
     if (count > 0) steps.push({ type: 'setData', path, data })
     await client.multi(steps)
     left -= count
+    steps = []
   }
 }

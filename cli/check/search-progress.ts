@@ -1,6 +1,8 @@
 import type { LinearizabilityCheckProgress } from '../../workbench/sim/checker/limits.ts'
 
 const SHOW_EVERY_MS = 200
+const DEFAULT_COLUMNS = 80
+const CLEAR_LINE = '\r\x1b[K'
 
 /** Shows the progress of a long search in one line of standard error, if that is a terminal. */
 export class SearchProgress {
@@ -12,11 +14,11 @@ export class SearchProgress {
     if (!process.stderr.isTTY || now - this.#shownMs < SHOW_EVERY_MS) return
     this.#shownMs = now
     this.#isShown = true
-    const words = `${part}: ${explained} of ${operations} operations in order, ${configurations.toLocaleString('en')} configurations`
-    process.stderr.write(`\r\x1b[K${words.slice(0, (process.stderr.columns ?? 80) - 1)}`)
+    const line = `${part}: ${explained} of ${operations} operations in order, ${configurations.toLocaleString('en')} configurations`
+    process.stderr.write(`${CLEAR_LINE}${line.slice(0, (process.stderr.columns ?? DEFAULT_COLUMNS) - 1)}`)
   }
 
   clear(): void {
-    if (this.#isShown) process.stderr.write('\r\x1b[K')
+    if (this.#isShown) process.stderr.write(CLEAR_LINE)
   }
 }

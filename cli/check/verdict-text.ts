@@ -33,19 +33,20 @@ export function formatVerdictLines(
   const { conclusion, model, operations, parts } = verdict
   const size = `${model}, ${formatCount(operations, 'operation')} in ${formatCount(parts.length, 'part')}, ${seconds.toFixed(2)} s`
   const notChecked = parts.filter(({ reason }) => reason === SKIPPED_PARTITION_REASON).length
-  const troubled = parts.filter(
+  const failedOrUnknown = parts.filter(
     (part) => part.conclusion !== 'linearizable' && part.reason !== SKIPPED_PARTITION_REASON,
   )
-  const wrongFirst = [...troubled].sort((a, b) => rank(a) - rank(b))
+  const violationsFirst = [...failedOrUnknown].sort((a, b) => rank(a) - rank(b))
   const lines = [`${name}: ${CONCLUSIONS[conclusion]} (${size})`]
   if (nilReads !== null) lines.push(`  ${describeNilReads(nilReads)}`)
-  for (const part of wrongFirst.slice(0, PARTS_MAX))
+  for (const part of violationsFirst.slice(0, PARTS_MAX))
     lines.push(
       '',
       truncateLongWords(`  ${shownName(part, model)}: ${part.reason ?? CONCLUSIONS[part.conclusion]}`),
       ...partLines(part),
     )
-  if (troubled.length > PARTS_MAX) lines.push('', `  and ${troubled.length - PARTS_MAX} more like these`)
+  if (failedOrUnknown.length > PARTS_MAX)
+    lines.push('', `  and ${failedOrUnknown.length - PARTS_MAX} more like these`)
   if (notChecked > 0)
     lines.push('', `  ${formatCount(notChecked, 'other part')}: ${SKIPPED_PARTITION_REASON}`)
   return lines
@@ -99,24 +100,19 @@ function shownName({ name }: HistoryPartitionVerdict, model: CheckerModelName): 
 }
 
 function operationLines(operations: readonly HistoryOperation[]): readonly string[] {
-  const rows = operations.map((operation) => [
-    time(operation.call),
-    operation.return === Number.POSITIVE_INFINITY ? 'open' : time(operation.return),
-    operation.process,
-    operationLabel(operation),
-  ])
-  const table = [['from', 'to', 'who', ''], ...rows]
-  const widths = [0, 1, 2].map((column) => Math.max(...table.map((row) => row[column]?.length ?? 0)))
-  return table.map(([from = '', to = '', who = '', what = '']) => {
-    const cells = [
-      from.padStart(widths[0] ?? 0),
-      to.padStart(widths[1] ?? 0),
-      who.padEnd(widths[2] ?? 0),
-      what,
-    ]
+  const rows = operations.map((operation) => ({
+    from: formatTime(operation.call),
+    to: operation.return === Number.POSITIVE_INFINITY ? 'open' : formatTime(operation.return),
+    who: operation.process,
+    label: operationLabel(operation),
+  }))
+  const table = [{ from: 'from', to: 'to', who: 'who', label: '' }, ...rows]
+  const width = (column: 'from' | 'to' | 'who') => Math.max(...table.map((row) => row[column].length))
+  return table.map(({ from, to, who, label }) => {
+    const cells = [from.padStart(width('from')), to.padStart(width('to')), who.padEnd(width('who')), label]
     return `    ${cells.join('  ')}`.trimEnd()
   })
 }
 
-const time = (value: number) => String(Math.round(value * 1000) / 1000)
+const formatTime = (value: number) => String(Math.round(value * 1000) / 1000)
 const formatCount = (count: number, what: string) => `${count} ${what}${count === 1 ? '' : 's'}`

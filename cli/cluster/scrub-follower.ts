@@ -83,11 +83,13 @@ export class ScrubFollower {
       return state?.order === order ? state : null
     }
     const isRunningAt = (server: string) => stateAt(server)?.isRunning !== false
+
     const members = serving.filter((server) => !isDamaged(server))
     // A replica that is out of its chain checks its own rows.
     const outsiders = (reportedChain?.rows ?? [])
       .filter(({ server, replica }) => replica.holdsData && !serving.includes(server) && !isDamaged(server))
       .map(({ server }) => server)
+
     const begun = members.flatMap((server) => stateAt(server) ?? [])
     if (begun.length > 0) {
       scrub.rows = Math.min(...begun.map((state) => state.rows))
@@ -97,20 +99,34 @@ export class ScrubFollower {
     for (const server of [...members, ...outsiders]) work += stateAt(server)?.deviceBytes ?? 0
     if (work !== scrub.work || scrub.progressAtMs === null) scrub.progressAtMs = nowMs
     scrub.work = work
+
     const running = members.filter(isRunningAt)
     const hasEnded = reportedChain !== undefined && serving.length > 0 && running.length === 0
     const hasRecentProgress = nowMs - scrub.progressAtMs < patienceMs
     if (hasRecentProgress && (!hasEnded || outsiders.some(isRunningAt))) return null
+
+    this.#noteSkippedOutsiders(name, outsiders, isRunningAt)
+    this.#noteSilentServers(servers)
+    if (hasEnded) return describeDifferences(reportedChain)
+    const where = running.length === 0 ? '' : ` at ${running.join(' and ')}`
+    return [`the scrub of ${name} makes no progress${where}, and did not end: see \`catenary health\``]
+  }
+
+  #noteSkippedOutsiders(
+    name: string,
+    outsiders: readonly string[],
+    isRunningAt: (server: string) => boolean,
+  ): void {
     for (const server of outsiders) {
       const what = isRunningAt(server) ? 'was skipped' : 'has checked only its own rows'
       this.#skipped.add(`${server} is out of ${name}, and ${what}: ${COMPARED_LATER_TEXT}`)
     }
+  }
+
+  #noteSilentServers(servers: readonly ServerStatus[]): void {
     for (const { server, status } of servers)
       if (status === null)
         this.#skipped.add(`${server} does not answer, and was skipped: ${COMPARED_LATER_TEXT}`)
-    if (hasEnded) return describeDifferences(reportedChain)
-    const where = running.length === 0 ? '' : ` at ${running.join(' and ')}`
-    return [`the scrub of ${name} makes no progress${where}, and did not end: see \`catenary health\``]
   }
 
   #noteDamage(servers: readonly ServerStatus[], chains: readonly ReportedChain[]): void {

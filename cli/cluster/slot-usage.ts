@@ -14,7 +14,7 @@ import type { ClusterMetadata } from '../../server/node/cluster/cluster-tree.ts'
 import { httpRequestToDataServer, listBackupSourceServers } from '../backup/take-backup.ts'
 import { type DiscoveredClusterTarget, toHttpCredentials } from '../connection/discover-cluster.ts'
 
-async function ask<Answer>(
+async function fetchJson<Answer>(
   target: DiscoveredClusterTarget,
   server: Parameters<typeof httpRequestToDataServer>[0],
   path: string,
@@ -36,7 +36,7 @@ export async function fetchChainSlotSizes(
   let problem = 'none of its members is serving'
   for (const source of listBackupSourceServers(metadata, chain)) {
     try {
-      return await ask(target, source, `/slot-sizes?chain=${chain}`, slotSizesSchema)
+      return await fetchJson(target, source, `/slot-sizes?chain=${chain}`, slotSizesSchema)
     } catch (error) {
       problem = `${source.name}: ${(error as Error).message.trim()}`
     }
@@ -48,14 +48,14 @@ export async function fetchBytesPerSlot(
   target: DiscoveredClusterTarget,
   metadata: ClusterMetadata,
 ): Promise<number[]> {
-  let all = zeroForEachSlot()
+  let bytesPerSlot = zeroForEachSlot()
   for (const { chain, config } of metadata.chains) {
     const { bytes } = await fetchChainSlotSizes(target, metadata, chain)
-    all = all.map((known, slot) =>
+    bytesPerSlot = bytesPerSlot.map((known, slot) =>
       rangesContainSlot(config?.slots ?? [], slot) ? (bytes[slot] ?? 0) : known,
     )
   }
-  return all
+  return bytesPerSlot
 }
 
 /**
@@ -66,12 +66,12 @@ export async function fetchRequestRatePerSlot(
   target: DiscoveredClusterTarget,
   { servers }: ClusterMetadata,
 ): Promise<number[]> {
-  const asked = [...servers.values()].map((server) =>
-    ask(target, server, '/slot-load', countPerSlotSchema).catch(({ message }: Error) => {
+  const requests = [...servers.values()].map((server) =>
+    fetchJson(target, server, '/slot-load', countPerSlotSchema).catch(({ message }: Error) => {
       throw new Error(`${server.server} did not report its load: ${message.trim()}`)
     }),
   )
-  const counts = await Promise.all(asked)
+  const counts = await Promise.all(requests)
   return zeroForEachSlot().map(
     (_, slot) => counts.reduce((sum, one) => sum + (one[slot] ?? 0), 0) / LOAD_SAMPLE_SECONDS,
   )

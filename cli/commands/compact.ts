@@ -126,7 +126,7 @@ function selectStores(
     const holders = [...(config?.members ?? []), ...[...metadata.servers.values()].filter(keeps)]
     return [...new Set(holders.map(({ server }) => server))].map((server) => ({ chain, server }))
   })
-  const selected = stores.filter(({ server }) => server === (only.server ?? server))
+  const selected = stores.filter(({ server }) => only.server === undefined || server === only.server)
   if (selected.length > 0) return selected
   throw new Error(`${only.server ?? 'the cluster'} has no store of ${only.chain ?? 'any chain'}`)
 }
@@ -139,13 +139,15 @@ async function compactStore(client: CoordinatorClient, store: Store, timeoutMs: 
     ephemeral: true,
     sequential: true,
   })
-  const begunMs = performance.now()
   let lastPrinted = ''
-  let heardMs = begunMs
-  for (; ; await sleep(POLL_EVERY_MS)) {
+  let heardMs = performance.now()
+  for (;;) {
     const report = await readReport(client, path, registration)
     if (report === null) {
-      if (performance.now() - heardMs < timeoutMs) continue
+      if (performance.now() - heardMs < timeoutMs) {
+        await sleep(POLL_EVERY_MS)
+        continue
+      }
       const who = client.state === 'connected' ? store.server : 'a majority of the coordinators'
       void client.delete(path).catch(() => {}) // the order also ends with our session
       return { state: 'failed', reason: `${who} has not answered in ${formatShortDuration(timeoutMs)}` }
@@ -158,6 +160,7 @@ async function compactStore(client: CoordinatorClient, store: Store, timeoutMs: 
     const progress = report.state === 'waiting' ? `waiting: ${report.reason}` : `${report.percent} % copied`
     if (progress !== lastPrinted) printToStderr(`${new Date().toISOString()}  ${nameOf(store)}: ${progress}`)
     lastPrinted = progress
+    await sleep(POLL_EVERY_MS)
   }
 }
 

@@ -56,16 +56,19 @@ export const getCommand = defineCommand({
     }
     await withStoreClient(args, async (client) => {
       const lines = new BufferedLineWriter()
+      const printValue = async (key: string, bytes: StoredValue['value']) => {
+        if (raw) process.stdout.write(bytes)
+        else if (keys.length === 1) await lines.line(escapeForTerminal(bytes))
+        else await lines.line(`${escapeToOneLine(Buffer.from(key))}\t${escapeToOneLine(bytes)}`)
+      }
+
       for (let i = 0; i < keys.length; i += KEYS_AT_ONCE) {
         const batch = keys.slice(i, i + KEYS_AT_ONCE)
         const values = await client.getMany(batch, readOptions)
         for (const [j, key] of batch.entries()) {
           const value = values[j] ?? null
           if (json) await lines.line(JSON.stringify(storedItemToJson(Buffer.from(key), value)))
-          else if (value !== null && raw) process.stdout.write(value.value)
-          else if (value !== null && keys.length === 1) await lines.line(escapeForTerminal(value.value))
-          else if (value !== null)
-            await lines.line(`${escapeToOneLine(Buffer.from(key))}\t${escapeToOneLine(value.value)}`)
+          else if (value !== null) await printValue(key, value.value)
           if (value === null) printErrorAndSetExitCode(`no such key: ${quoteForMessage(key)}`)
         }
       }

@@ -1,3 +1,4 @@
+import type { DataServerStatus } from '../../protocol/status.ts'
 import { nodeNameOfCoordinator } from '../../server/node/cluster/nodes.ts'
 import type { LiveHealthReport } from '../../workbench/console/snapshot.ts'
 import { MIB } from '../cluster/cluster-status.ts'
@@ -72,10 +73,7 @@ function processRows({ coordinators, servers, certificates, metadata, nodes = []
   const removed = nodes.flatMap(({ name, isRemoved }) => (isRemoved ? name : []))
   const coordinatorRows = coordinators.map(({ client, state, version, freeMiB }) => ({
     process: `coordinator ${nodeOf(client) ?? client}`,
-    state:
-      nodeOf(client) === undefined
-        ? state
-        : state.replace(/: .*/, '').replace('observer', 'learner, no vote'),
+    state: nodeOf(client) === undefined ? state : describeCoordinatorOfNode(state),
     version,
     freeMiB,
     memoryMiB: null,
@@ -86,8 +84,7 @@ function processRows({ coordinators, servers, certificates, metadata, nodes = []
     .filter(({ server }) => !removed.includes(server))
     .map(({ server, status }) => ({
       process: server,
-      state:
-        status === null ? 'does not answer' : status.hearsCoordinators ? 'connected' : 'without coordinators',
+      state: describeServerState(status),
       version: status?.version ?? null,
       freeMiB: status?.disk ? Math.round(status.disk.freeBytes / MIB) : null,
       memoryMiB: status === null ? null : Math.round(status.residentBytes / MIB),
@@ -95,6 +92,15 @@ function processRows({ coordinators, servers, certificates, metadata, nodes = []
       certificateDays: certificates.get(server) ?? null,
     }))
   return [...coordinatorRows, ...serverRows]
+}
+
+/** Drops the details after the colon, and replaces ZooKeeper's word for a member without a vote. */
+const describeCoordinatorOfNode = (state: string): string =>
+  state.replace(/: .*/, '').replace('observer', 'learner, no vote')
+
+function describeServerState(status: DataServerStatus | null): string {
+  if (status === null) return 'does not answer'
+  return status.hearsCoordinators ? 'connected' : 'without coordinators'
 }
 
 const COLUMNS = ['process', 'state', 'version', 'MiB free', 'MiB RAM', 'ms session', 'certificate']

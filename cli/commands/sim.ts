@@ -96,32 +96,7 @@ function parseSimOptions(argv: SimArguments): SimCommandOptions {
       'cannot be combined with --profile, which describes the cluster and its faults',
     )
   return {
-    options: {
-      ...(argv.profile === undefined ? {} : { profile: argv.profile }),
-      ...(argv.clients === undefined
-        ? {}
-        : { clients: requireIntegerInRange(argv.clients, '--clients', 1, 64) }),
-      ...(argv.chains === undefined ? {} : { chains: requireIntegerInRange(argv.chains, '--chains', 1, 16) }),
-      ...(argv.servers === undefined
-        ? {}
-        : { servers: requireIntegerInRange(argv.servers, '--servers', 1, 16) }),
-      ...(argv.replication === undefined ? {} : { replication: argv.replication }),
-      ...(argv.redis === undefined ? {} : { redis: argv.redis }),
-      ...(argv.duration === undefined
-        ? {}
-        : { faultSeconds: requireIntegerInRange(argv.duration, '--duration', 1, 100_000) }),
-      ...(argv.faults === undefined
-        ? {}
-        : { faults: withUsageError(() => parseFaultKinds(argv.faults ?? ''), '--') }),
-      ...(argv.plan === undefined
-        ? {}
-        : {
-            plan: withUsageError(
-              () => planFromJson(readFileSync(argv.plan ?? '', 'utf8')),
-              `--plan ${argv.plan}: `,
-            ),
-          }),
-    },
+    options: parseRunOptions(argv),
     planFile: argv.plan ?? null,
     trace: argv.trace,
     shrink: argv.shrink,
@@ -131,6 +106,27 @@ function parseSimOptions(argv: SimArguments): SimCommandOptions {
     json: argv.json,
   }
 }
+
+/** Parses the options that describe the simulated cluster and its faults. */
+function parseRunOptions(argv: SimArguments): SimCommandOptions['options'] {
+  const { profile, clients, chains, servers, replication, redis, duration, faults, plan } = argv
+  return {
+    ...(profile !== undefined && { profile }),
+    ...(clients !== undefined && { clients: requireIntegerInRange(clients, '--clients', 1, 64) }),
+    ...(chains !== undefined && { chains: requireIntegerInRange(chains, '--chains', 1, 16) }),
+    ...(servers !== undefined && { servers: requireIntegerInRange(servers, '--servers', 1, 16) }),
+    ...(replication !== undefined && { replication }),
+    ...(redis !== undefined && { redis }),
+    ...(duration !== undefined && {
+      faultSeconds: requireIntegerInRange(duration, '--duration', 1, 100_000),
+    }),
+    ...(faults !== undefined && { faults: withUsageError(() => parseFaultKinds(faults), '--') }),
+    ...(plan !== undefined && { plan: readPlan(plan) }),
+  }
+}
+
+const readPlan = (path: string) =>
+  withUsageError(() => planFromJson(readFileSync(path, 'utf8')), `--plan ${path}: `)
 
 function refuseRedisWithoutChecks({
   redis,

@@ -32,7 +32,7 @@ const options = {
 
 type Arguments = InferredOptionTypes<typeof options>
 
-const EVERY_MS = 1_000
+const REFRESH_EVERY_MS = 1_000
 const HOME_AND_CLEAR = '\x1b[H\x1b[J'
 
 export const statusCommand = defineCommand({
@@ -52,7 +52,7 @@ export const statusCommand = defineCommand({
     '! before a line: what a chain or a server waits for, or lacks.',
     'Servers that do not answer are listed. If none answers, the exit status is 1, and the coordinators are asked, if they are known.',
   ].join('\n'),
-  handler: async (args) => (args.watch ? watch(args) : printToStdout(await statusText(args, args.json))),
+  handler: async (args) => (args.watch ? watch(args) : printToStdout(await statusText(args))),
 })
 
 /** Shows the status repeatedly. It reconnects each time, as a new client would. */
@@ -63,23 +63,23 @@ async function watch(args: Arguments): Promise<void> {
     stopped = true
   })
   while (!stopped) {
-    const shown = await Promise.race([stop, statusText(args, args.json).catch((error: Error) => error)])
+    const shown = await Promise.race([stop, statusText(args).catch((error: Error) => error)])
     if (shown instanceof Error && isPermanentError(shown)) throw shown
     if (shown instanceof Error) printToStderr(`catenary: ${shown.message}`)
     else if (shown !== undefined) {
       if (onTerminal) process.stdout.write(HOME_AND_CLEAR)
-      printToStdout(`${args.json ? '' : `${new Date().toISOString()}\n`}${shown}`)
+      printToStdout(args.json ? shown : `${new Date().toISOString()}\n${shown}`)
     }
-    await Promise.race([stop, sleep(EVERY_MS, undefined, { ref: true })])
+    await Promise.race([stop, sleep(REFRESH_EVERY_MS)])
   }
   process.exit(0) // do not wait for a pending status request
 }
 
-async function statusText(args: Arguments, json: boolean): Promise<string> {
+async function statusText(args: Arguments): Promise<string> {
   const servers = await withoutRemovedNodes(await fetchServerStatuses(resolveClusterTarget(args)), args)
   if (servers.every(({ error }) => error !== null)) process.exitCode = 1
   const chains = collectReportedChains(servers)
-  if (json) return JSON.stringify(clusterStatusToJson(chains, servers))
+  if (args.json) return JSON.stringify(clusterStatusToJson(chains, servers))
   return [
     ...chains.map(formatChainStatusLine),
     ...formatChainStatusNotes(newestChainStatusNotes(servers)),

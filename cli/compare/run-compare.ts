@@ -80,23 +80,27 @@ type RunOptions = CompareOptions & { readonly remote: RemoteHosts | null }
  * @throws {UsageError} an experiment is invalid, or cannot run here.
  */
 export async function runComparisonExperiments(options: CompareOptions): Promise<number> {
-  const flags = await withUsageError('', () => parseExperimentDescription(options.flags))
-  const hosts = await withUsageError('', () => parseRemoteHosts(options.hosts))
+  const flags = await withUsageError(null, () => parseExperimentDescription(options.flags))
+  const hosts = await withUsageError(null, () => parseRemoteHosts(options.hosts))
   const planned = new Map<string, Experiment>()
-  for (const file of options.files.length > 0 ? options.files : ['']) {
-    const name = file === '' ? 'experiment' : experimentOutputFilePrefix(file)
+  for (const file of options.files.length > 0 ? options.files : [null]) {
+    const name = file === null ? 'experiment' : experimentOutputFilePrefix(file)
     if (planned.has(name)) throw new UsageError(`two experiments would write the files ${name}.*`)
     const experiment = await withUsageError(file, () => experimentFrom(file, flags, options.cluster))
     if (hosts.length > 0) await withUsageError(file, () => refuseExperimentOnHosts(experiment, hosts))
     planned.set(name, experiment)
   }
+
   const remote = hosts.length === 0 ? null : { list: hosts, folder: resolve(options.data) }
-  const hostDescriptions = await withUsageError('', () => inspectMachines(planned, { ...options, remote }))
+  const hostDescriptions = await withUsageError(null, () => inspectMachines(planned, { ...options, remote }))
   mkdirSync(options.out, { recursive: true })
+
   const signal = createInterruptAbortSignal()
   let status = 0
   for (const [name, experiment] of planned) {
-    const measured = await withUsageError('', () => runExperiment(experiment, { ...options, remote }, signal))
+    const measured = await withUsageError(null, () =>
+      runExperiment(experiment, { ...options, remote }, signal),
+    )
     const results = remote === null ? measured : { ...measured, hosts: hostDescriptions }
     // The report is made from the saved text, so that --redraw makes the same one.
     const path = join(options.out, `${name}.results.json`)
@@ -113,11 +117,11 @@ export async function runComparisonExperiments(options: CompareOptions): Promise
 }
 
 async function experimentFrom(
-  file: string,
+  file: string | null,
   flags: ExperimentDescription,
   cluster: ExistingClusterOptions | null,
 ) {
-  const description = file === '' ? flags : overrideExperimentWithFlags(readExperiment(file), flags)
+  const description = file === null ? flags : overrideExperimentWithFlags(readExperiment(file), flags)
   return buildExperiment(
     cluster === null ? description : await adaptExperimentToExistingCluster(cluster, description),
   )
@@ -250,12 +254,15 @@ export function printExperimentsAndProtocols(): void {
   printToStdout(compactTable(['experiment', 'title', ''], experiments))
 }
 
-/** Turns the error of an experiment into a usage error that names its file. */
-async function withUsageError<Result>(file: string, work: () => Result | Promise<Result>): Promise<Result> {
+/** Turns the error of an experiment into a usage error that names its file, if it has one. */
+async function withUsageError<Result>(
+  file: string | null,
+  work: () => Result | Promise<Result>,
+): Promise<Result> {
   try {
     return await work()
   } catch (error) {
     if (!(error instanceof ExperimentError)) throw error
-    throw new UsageError(file === '' ? error.message : `${file}: ${error.message}`)
+    throw new UsageError(file === null ? error.message : `${file}: ${error.message}`)
   }
 }

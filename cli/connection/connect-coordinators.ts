@@ -54,7 +54,7 @@ export async function withCoordinatorSession<Result>(
   { auth, endless = false }: CoordinatorSessionOptions,
   work: Work<Result>,
 ): Promise<Result> {
-  const { timeoutMs, tls, silence, ticket } = target
+  const { timeoutMs, tls, ticket } = target
   const addresses = requireCoordinatorAddresses(target)
   const access = chooseCoordinatorLoginAndAcl(target)
   if (target.areCoordinatorsClosed && access.acl === undefined)
@@ -77,6 +77,7 @@ export async function withCoordinatorSession<Result>(
     },
     refusalOf,
   )
+
   let problem = ''
   // Send a request only to capture the first connection error, for the timeout's message.
   client.exists('/').catch((error: Error) => {
@@ -88,14 +89,7 @@ export async function withCoordinatorSession<Result>(
       timeoutMs,
       Promise.race([untilConnected(client), allAreForeign]),
       () =>
-        `none of the coordinators ${addresses} has answered in ${time}${problem}. Is a majority of them running? To use others, give --coordinator` +
-        (access.acl === undefined
-          ? '. The coordinators of nodes answer only an admin, or a command with --secret-file'
-          : '') +
-        (silence === null
-          ? ''
-          : `
-Besides, ${silence}`),
+        `none of the coordinators ${addresses} has answered in ${time}${problem}. ${adviceOnSilence(target, access)}`,
     )
     const working = logInWithTicket(client, ticket)
       .then(() => logIn(client, auth))
@@ -113,6 +107,14 @@ Besides, ${silence}`),
   } finally {
     await client.close()
   }
+}
+
+function adviceOnSilence({ silence }: DiscoveredClusterTarget, { acl }: ZnodeAuthAndAcl): string {
+  let advice = 'Is a majority of them running? To use others, give --coordinator'
+  if (acl === undefined)
+    advice += '. The coordinators of nodes answer only an admin, or a command with --secret-file'
+  if (silence !== null) advice += `\nBesides, ${silence}`
+  return advice
 }
 
 /**
@@ -167,12 +169,15 @@ function createClusterCheck({ clusterId, coordinators }: DiscoveredClusterTarget
   const refusalOf = (theirClusterId: string | null, address: string, isClosed: boolean) => {
     // Skip a coordinator that denies our login access to the cluster's znodes. If a majority denies it,
     // stop skipping, so that the command connects and reports the error.
-    if (isClosed && acl !== undefined && deniedAccess.add(address).size <= count / 2)
-      return 'it has another secret, or does not accept our login'
+    if (isClosed && acl !== undefined) {
+      deniedAccess.add(address)
+      if (deniedAccess.size <= count / 2) return 'it has another secret, or does not accept our login'
+    }
     if (clusterId === undefined || theirClusterId === null || theirClusterId === clusterId) return null
     const refusal = `cluster "${theirClusterId}", not "${clusterId}"`
     const advice = 'nothing was done. To use them anyway, give only --coordinator'
-    if (foreign.add(address).size >= count)
+    foreign.add(address)
+    if (foreign.size >= count)
       giveUp(new Error(`the coordinators ${coordinators.join(',')} serve ${refusal}: ${advice}`))
     return `it serves ${refusal}`
   }

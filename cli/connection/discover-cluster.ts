@@ -46,7 +46,7 @@ export async function discoverCluster(target: ClusterTarget): Promise<Discovered
 /** Locates a target like `discoverCluster`, but always asks a data server. */
 export async function discoverClusterViaServer(given: ClusterTarget): Promise<DiscoveredClusterTarget> {
   await useForwardedPortIfNeeded(given)
-  const { profile, user } = given
+  const { profile } = given
   const knownCoordinators = given.coordinators.length > 0 ? given.coordinators : given.likelyCoordinators
   const timeoutMs = knownCoordinators.length > 0 ? Math.min(given.timeoutMs, SERVER_WAIT_MS) : given.timeoutMs
   const { outdated, ...cluster } = await identifyCluster(given, timeoutMs)
@@ -60,30 +60,15 @@ export async function discoverClusterViaServer(given: ClusterTarget): Promise<Di
   })
   const answer = asked.find(({ state }) => state === 'answered')
   const { address = '', status, map, ticket = null } = answer ?? {}
-  if (!status || !map) {
-    const foreign = asked.find(({ state, refusal }) => state === 'refused' && refusal === undefined)
-    const refusal = refusalsAmong(asked).atTimeout?.message ?? foreign?.error
-    if (refusal !== undefined) throw new RefusedError(target, refusal)
-    // The default address of the coordinators is only a guess. If nobody is there, wait for the server
-    // instead.
-    const isGuess = profile === null && target.coordinators.length === 0 && knownCoordinators.length > 0
-    if (isGuess && !(await doesAnyCoordinatorAnswer(knownCoordinators, target)))
-      return discoverClusterViaServer({ ...target, likelyCoordinators: [] })
-    await checkCaIsKnown(target, knownCoordinators, asked)
-    const savedTicket = needsTicket(target) && profile?.ticket?.user === user?.user ? profile?.ticket : null
-    return {
-      ...target,
-      coordinators: knownCoordinators,
-      ticket: savedTicket ?? null,
-      silence: noServerAnsweredMessage(target, asked),
-    }
-  }
+  if (!status || !map) return discoverWithoutServer(target, knownCoordinators, asked)
+
   const { addresses } = map
   const servers = (
     target.transport === 'tcp' ? Object.values(addresses).map(formatAddress) : Object.keys(addresses)
   ).sort()
   const reportedCoordinators = await withoutRemoteLoopbacks(status.coordinators ?? knownCoordinators, address)
   const ca = target.learnsCa ? answer?.ca : undefined
+
   // A server without coordinators may have just started, and know few other servers.
   if (profile !== null && status.hearsCoordinators) {
     const pin = ca ?? target.secret?.tls?.ca
@@ -109,6 +94,35 @@ export async function discoverClusterViaServer(given: ClusterTarget): Promise<Di
     silence: null,
     areCoordinatorsClosed:
       target.coordinators.length === 0 && status.node !== undefined && !status.cluster?.zookeeperApps,
+  }
+}
+
+/**
+ * Falls back on the known coordinators and the saved ticket, because no data server has answered.
+ *
+ * @throws {RefusedError} a data server has refused us.
+ */
+async function discoverWithoutServer(
+  target: ClusterTarget,
+  knownCoordinators: readonly string[],
+  asked: readonly SurveyedServer[],
+): Promise<DiscoveredClusterTarget> {
+  const { profile, user } = target
+  const foreign = asked.find(({ state, refusal }) => state === 'refused' && refusal === undefined)
+  const refusal = refusalsAmong(asked).atTimeout?.message ?? foreign?.error
+  if (refusal !== undefined) throw new RefusedError(target, refusal)
+  // The default address of the coordinators is only a guess. If nobody is there, wait for the server
+  // instead.
+  const isGuess = profile === null && target.coordinators.length === 0 && knownCoordinators.length > 0
+  if (isGuess && !(await doesAnyCoordinatorAnswer(knownCoordinators, target)))
+    return discoverClusterViaServer({ ...target, likelyCoordinators: [] })
+  await checkCaIsKnown(target, knownCoordinators, asked)
+  const savedTicket = needsTicket(target) && profile?.ticket?.user === user?.user ? profile?.ticket : null
+  return {
+    ...target,
+    coordinators: knownCoordinators,
+    ticket: savedTicket ?? null,
+    silence: noServerAnsweredMessage(target, asked),
   }
 }
 
@@ -193,10 +207,11 @@ export function noServerAnsweredMessage(
   asked: readonly Pick<SurveyedServer, 'error' | 'refusal'>[],
 ): string {
   const last = asked.find(({ refusal }) => refusal !== undefined) ?? asked[0]
+  const devHint = target.origin === DEFAULT_ORIGIN ? '; `catenary dev` starts one on this machine' : ''
   // Only a refused connection shows that nothing runs there.
-  const advice = !last?.error.includes('ECONNREFUSED')
-    ? 'A busy or distant store may need a longer --timeout'
-    : `Are they running? --url or \`catenary login\` names another store${target.origin === DEFAULT_ORIGIN ? '; `catenary dev` starts one on this machine' : ''}`
+  const advice = last?.error.includes('ECONNREFUSED')
+    ? `Are they running? --url or \`catenary login\` names another store${devHint}`
+    : 'A busy or distant store may need a longer --timeout'
   return (
     `none of the servers ${describeTargetServers(target)} has answered as a member of the cluster "${target.cluster}". ` +
     `${last === undefined ? '' : `Last attempt: ${last.error}. `}${advice}`

@@ -51,11 +51,10 @@ export function resolveClusterTarget(
     throw new Error(
       'the profile pins a CA for this address, so use catenarys://USER@HOST. `catenary logout` deletes the pin',
     )
+
   const givenTls = usesTls ? loadClientTls(tls ?? {}, { hasSecret: secret !== null }) : null
-  const ca =
-    givenTls?.fingerprint === undefined
-      ? (secret?.tls?.ca ?? (rest.isSavedLogin ? rest.profile?.ca : undefined))
-      : undefined
+  const savedCa = rest.isSavedLogin ? rest.profile?.ca : undefined
+  const ca = givenTls?.fingerprint === undefined ? (secret?.tls?.ca ?? savedCa) : undefined
   const isCaGiven = (givenTls?.ca ?? givenTls?.fingerprint) !== undefined
   const hasOneLogin = secret === null ? user !== undefined : user === undefined && !secret.tls?.ca
   return {

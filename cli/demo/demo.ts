@@ -69,12 +69,14 @@ export async function runDemo(options: DemoOptions): Promise<number> {
     await cluster.untilWhole()
     lab = await serveDemoWebPage(cluster, () => busyReason)
     printToStdout(`Watch it live: ${lab.url}\n`)
+
     const verdict = await Promise.race([runScenario(cluster, cities), interrupted.then(() => null)])
     if (verdict === null) {
       printToStdout('\nInterrupted.')
       return EXIT_CODE_INTERRUPTED
     }
     printToStdout(`${formatDemoVerdict(verdict)}\n`)
+
     const { key } = cities.find(({ key }) => key === AMSTERDAM) ?? cities[0] ?? { key: AMSTERDAM }
     if (!options.exit) printToStdout(formatDemoSuggestions(cluster, { page: lab.url, key }))
     printToStdout(DEMO_NEXT_STEPS_TEXT)
@@ -124,12 +126,13 @@ async function importCities(clients: readonly Client[], cities: readonly CityRec
     cliProgress.Presets.shades_classic,
   )
   bar.start(cities.length, 0)
-  let next = 0
+  const remaining = cities.values() // all workers share this iterator
   let done = 0
   const worker = async (client: Client) => {
-    for (let city = cities[next++]; city !== undefined; city = cities[next++]) {
+    for (const city of remaining) {
       await client.put(city.key, city.value)
-      if (++done % 1000 === 0) bar.update(done)
+      done++
+      if (done % 1000 === 0) bar.update(done)
     }
   }
   const workersOf = (client: Client) => Array.from({ length: OUTSTANDING_PER_CLIENT }, () => worker(client))

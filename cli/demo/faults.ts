@@ -23,6 +23,9 @@ const RUN_MS = 10
 const REMOVED_WITHIN_MS = 20_000
 /** A repair takes seconds. This only ends a demo that is stuck. */
 const REPAIRED_WITHIN_MS = 600_000
+/** A value reaches the store's file some time after it was acknowledged. */
+const STORED_WITHIN_MS = 60_000
+const POLL_EVERY_MS = 50
 const BALANCE = 'balance=1000'
 /**
  * The value in which a bit flips is padded to this size. LMDB then gives it pages of its own, which other
@@ -67,7 +70,7 @@ async function flipBit(cluster: LocalNodes, node: LocalNode, client: Client): Pr
   }
   const wasFlipped = await becomesTrue(
     async () => flipBitInStore(store, BALANCE, BALANCE.indexOf('1')),
-    60_000,
+    STORED_WITHIN_MS,
   )
   if (!wasFlipped || !(await becomesTrue(isRepaired, REPAIRED_WITHIN_MS)))
     throw new Error(`${node.name} was not repaired; logs are in ${cluster.options.directory}`)
@@ -122,7 +125,10 @@ async function throttle(
 }
 
 async function becomesTrue(condition: () => Promise<boolean>, timeoutMs: number): Promise<boolean> {
-  for (const endMs = performance.now() + timeoutMs; performance.now() < endMs; await sleep(50))
+  const endMs = performance.now() + timeoutMs
+  while (performance.now() < endMs) {
     if (await condition()) return true
+    await sleep(POLL_EVERY_MS)
+  }
   return false
 }

@@ -70,24 +70,9 @@ const LAG_MAX = 10_000
 
 /** Returns one sentence per problem, with its remedy. Empty if the cluster is healthy. */
 export function describeHealthProblems(findings: CollectedClusterState): string[] {
-  const { chains, servers, coordinators, foreignAddresses = [] } = findings
+  const { chains, servers, coordinators } = findings
   const down = nodesThatAreDown(findings)
-  const foreign = [
-    ...foreignAddresses,
-    ...coordinators.flatMap(({ client, state }) => (state === FOREIGN_STATE ? client : [])),
-  ]
   const drained = drainedServersThatAreNeeded(findings)
-  // A node that is down or drained is one problem. The short chains that it causes are not reported
-  // separately, unless only one copy remains.
-  const absent = down.length + drained.length
-  const isExplained = (chain: ReportedChain) =>
-    absent > 0 && servingCount(chain) > 1 && servingCount(chain) + absent >= (chain.wanted ?? 0)
-  const notes = newestChainStatusNotes(servers).filter(({ isProgress }) => !isProgress)
-  const shortageNoteOf = (chain: ReportedChain) =>
-    notes.find((note) => note.chain === chain.chain && SHORT_CHAIN.test(note.reason))
-  const shortageNotes = chains
-    .filter((chain) => lacksMembers(chain) || isExplained(chain))
-    .map(shortageNoteOf)
   const cutOff = statusesOfAnsweringServers(servers).flatMap((status) => status.cutOff ?? [])
   return [
     // Seen from a machine that is cut off, all others seem lost. A repair for that would split the cluster.
@@ -95,27 +80,12 @@ export function describeHealthProblems(findings: CollectedClusterState): string[
     ...(cutOff.length > 0 && !coordinators.some(({ serves }) => serves)
       ? ['the others may be healthy: check the network, and run `catenary health` on another machine']
       : []),
-    ...down.map(({ name, host, port }) => {
-      const isTaken = foreignAddresses
-        .map(parseHostPort)
-        .some((at) => at?.host === host && at.port === (port ?? at.port))
-      const state = isTaken ? 'has lost its address to a node of another cluster' : 'is down or cut off'
-      return `${name} at ${host} ${state}. If it is lost for good: catenary node remove ${name}`
-    }),
-    ...drained.map((server) =>
-      findings.nodes?.some(({ name }) => name === server)
-        ? `${server} is drained: undo that by \`catenary chain add ${server}\`, or finish by \`catenary node remove ${server}\``
-        : `${server} is drained: undo that by \`catenary chain add ${server}\`, or start another server`,
-    ),
+    ...down.map((node) => describeDownNode(node, findings)),
+    ...drained.map((server) => describeDrainedServer(server, findings)),
     ...coordinatorProblems(findings, down),
     ...silentServers(findings, down),
-    ...(foreign.length === 0
-      ? []
-      : [`another cluster answers at ${foreign.join(' and ')}: stop it, or correct the addresses`]),
-    ...notes.flatMap((note) => (shortageNotes.includes(note) ? [] : note.reason)),
-    ...chains.flatMap((chain) =>
-      lacksMembers(chain) && !isExplained(chain) ? shortageProblem(chain, shortageNoteOf(chain)?.reason) : [],
-    ),
+    ...foreignClusterProblems(findings),
+    ...chainProblems(findings, down.length + drained.length),
     ...(isOnOneMachine(findings) ? [] : describeSharedMachines(findings)),
     ...describeUnfinishedRestores(findings.restores ?? []),
     ...cloneProblems(findings),
@@ -126,19 +96,71 @@ export function describeHealthProblems(findings: CollectedClusterState): string[
     ...chains.flatMap(laggingMembers),
     ...cutOffServers(findings),
     ...certificateProblems(findings),
-    ...[
-      ...new Set(statusesOfAnsweringServers(servers).flatMap((status) => status.usersWithoutCache ?? [])),
-    ].map(
-      (user) =>
-        `the caches or mirrors of the user ${user} keep writes waiting, so its new connections may not cache for a minute: look for a process that hangs or restarts in a loop`,
-    ),
-    ...(statusesOfAnsweringServers(servers).some((status) => status.hasGuessableSecret)
-      ? [
-          'the secret was not made by `catenary secret`, so whoever reaches a port can try to guess it offline: replace it, as "Introducing or changing the secret" in docs/operating/SECRET.md says',
-        ]
-      : []),
+    ...slowCacheProblems(findings),
+    ...secretProblems(findings),
   ]
 }
+
+function describeDownNode(
+  { name, host, port }: ClusterNode,
+  { foreignAddresses = [] }: CollectedClusterState,
+): string {
+  const isTaken = foreignAddresses
+    .map(parseHostPort)
+    .some((at) => at?.host === host && at.port === (port ?? at.port))
+  const state = isTaken ? 'has lost its address to a node of another cluster' : 'is down or cut off'
+  return `${name} at ${host} ${state}. If it is lost for good: catenary node remove ${name}`
+}
+
+const describeDrainedServer = (server: string, findings: CollectedClusterState): string =>
+  findings.nodes?.some(({ name }) => name === server)
+    ? `${server} is drained: undo that by \`catenary chain add ${server}\`, or finish by \`catenary node remove ${server}\``
+    : `${server} is drained: undo that by \`catenary chain add ${server}\`, or start another server`
+
+function foreignClusterProblems({ coordinators, foreignAddresses = [] }: CollectedClusterState): string[] {
+  const foreign = [
+    ...foreignAddresses,
+    ...coordinators.flatMap(({ client, state }) => (state === FOREIGN_STATE ? client : [])),
+  ]
+  return foreign.length === 0
+    ? []
+    : [`another cluster answers at ${foreign.join(' and ')}: stop it, or correct the addresses`]
+}
+
+/** Reports the manager's notes, and the chains that lack members. */
+function chainProblems({ chains, servers }: CollectedClusterState, absentCount: number): string[] {
+  // A node that is down or drained is one problem. The short chains that it causes are not reported
+  // separately, unless only one copy remains.
+  const isExplained = (chain: ReportedChain) =>
+    absentCount > 0 && servingCount(chain) > 1 && servingCount(chain) + absentCount >= (chain.wanted ?? 0)
+  const notes = newestChainStatusNotes(servers).filter(({ isProgress }) => !isProgress)
+  const shortageNoteOf = (chain: ReportedChain) =>
+    notes.find((note) => note.chain === chain.chain && SHORT_CHAIN.test(note.reason))
+  const shortageNotes = chains
+    .filter((chain) => lacksMembers(chain) || isExplained(chain))
+    .map(shortageNoteOf)
+  return [
+    ...notes.flatMap((note) => (shortageNotes.includes(note) ? [] : note.reason)),
+    ...chains.flatMap((chain) =>
+      lacksMembers(chain) && !isExplained(chain) ? shortageProblem(chain, shortageNoteOf(chain)?.reason) : [],
+    ),
+  ]
+}
+
+function slowCacheProblems({ servers }: CollectedClusterState): string[] {
+  const users = statusesOfAnsweringServers(servers).flatMap((status) => status.usersWithoutCache ?? [])
+  return [...new Set(users)].map(
+    (user) =>
+      `the caches or mirrors of the user ${user} keep writes waiting, so its new connections may not cache for a minute: look for a process that hangs or restarts in a loop`,
+  )
+}
+
+const secretProblems = ({ servers }: CollectedClusterState): string[] =>
+  statusesOfAnsweringServers(servers).some((status) => status.hasGuessableSecret)
+    ? [
+        'the secret was not made by `catenary secret`, so whoever reaches a port can try to guess it offline: replace it, as "Introducing or changing the secret" in docs/operating/SECRET.md says',
+      ]
+    : []
 
 /** The manager's note that a chain lacks members. */
 const SHORT_CHAIN = /^\S+ is \d+ short of \d+ members; /
@@ -263,10 +285,8 @@ const lacksMembers = (chain: ReportedChain) => chain.wanted !== null && servingC
 export const coordinatorText = (nodes: readonly ClusterNode[], client: string): string =>
   `coordinator ${nodeNameOfCoordinator(nodes, client) ?? client}`
 
-function coordinatorProblems(
-  { coordinators, servers, metadata, nodes = [] }: CollectedClusterState,
-  down: readonly ClusterNode[],
-): string[] {
+function coordinatorProblems(findings: CollectedClusterState, down: readonly ClusterNode[]): string[] {
+  const { coordinators, servers, nodes = [] } = findings
   if (coordinators.length === 0)
     return [
       'the coordinators were not asked, because no data server reported their addresses: give --coordinator',
@@ -277,28 +297,14 @@ function coordinatorProblems(
   const silent = coordinators.filter(
     ({ answers, client }) => !answers && !down.some(({ coordinator }) => coordinator === client),
   )
-  const nodesWithoutCoordinator = nodes.filter(
-    (node) => !node.isRemoved && node.coordinator === null && !down.includes(node),
-  )
-  const wanted = metadata?.options.coordinators ?? VOTERS_MIN
-  const voters = coordinators.filter(({ state, isLearner }) => !isLearner && state !== 'observer').length
+  const hasLeader = coordinators.some(({ serves }) => serves)
   return [
-    ...(coordinators.some(({ serves }) => serves)
+    ...(hasLeader
       ? []
       : [
           'the coordinators have no leader: start a majority of them. If they are lost for good, see `catenary coordinator recover --help`',
         ]),
-    // A single coordinator is a choice, as for a trial, unless there are more nodes.
-    ...(coordinators.length + nodesWithoutCoordinator.length > 1 && voters < wanted
-      ? [
-          voters < VOTERS_MIN
-            ? `the coordinators are not redundant: that needs ${VOTERS_MIN} voting members, not ${voters}. Add a node or a coordinator`
-            : `only ${voters} of ${wanted} coordinators vote: if this lasts, add a node, or run \`catenary scale --coordinators 3\``,
-          ...(coordinators.length < wanted ? nodesWithoutCoordinator : []).map(
-            ({ name }) => `${name} runs no coordinator: it starts one unless it is drained`,
-          ),
-        ]
-      : []),
+    ...missingVoterProblems(findings, down),
     ...coordinators.flatMap(({ client, isDamaged }) =>
       isDamaged
         ? `${coordinatorText(nodes, client)} has damaged files, and could not start again. Take a backup, and ${REPLACE_COORDINATOR_ADVICE}`
@@ -309,7 +315,7 @@ function coordinatorProblems(
         ? []
         : `${coordinatorText(nodes, client)} ${describeAdmissionProblem(admission)}`,
     ),
-    ...(coordinators.some(({ serves }) => serves) ? coordinators : [])
+    ...(hasLeader ? coordinators : [])
       .filter(({ answers, serves, admission }) => answers && !serves && admission === undefined)
       .map(
         ({ client }) =>
@@ -326,6 +332,27 @@ function coordinatorProblems(
             `${coordinatorText(nodes, client)}: its disk has ${freeMiB} MiB free. Make room before it has to stop`,
           ]
         : [],
+    ),
+  ]
+}
+
+function missingVoterProblems(
+  { coordinators, metadata, nodes = [] }: CollectedClusterState,
+  down: readonly ClusterNode[],
+): string[] {
+  const nodesWithoutCoordinator = nodes.filter(
+    (node) => !node.isRemoved && node.coordinator === null && !down.includes(node),
+  )
+  const wanted = metadata?.options.coordinators ?? VOTERS_MIN
+  const voters = coordinators.filter(({ state, isLearner }) => !isLearner && state !== 'observer').length
+  // A single coordinator is a choice, as for a trial, unless there are more nodes.
+  if (coordinators.length + nodesWithoutCoordinator.length <= 1 || voters >= wanted) return []
+  return [
+    voters < VOTERS_MIN
+      ? `the coordinators are not redundant: that needs ${VOTERS_MIN} voting members, not ${voters}. Add a node or a coordinator`
+      : `only ${voters} of ${wanted} coordinators vote: if this lasts, add a node, or run \`catenary scale --coordinators 3\``,
+    ...(coordinators.length < wanted ? nodesWithoutCoordinator : []).map(
+      ({ name }) => `${name} runs no coordinator: it starts one unless it is drained`,
     ),
   ]
 }
@@ -379,7 +406,8 @@ function certificateProblems({ certificates, nodes = [] }: CollectedClusterState
   const ending = [...certificates].filter(([, days]) => days < CERTIFICATE_DAYS_MIN)
   const [first] = ending.sort(([, a], [, b]) => a - b)
   if (first === undefined) return []
-  const name = first[0].replace(/^coordinator (.*)/, (_, client: string) => coordinatorText(nodes, client))
+  const [processName, daysLeft] = first
+  const name = processName.replace(/^coordinator (.*)/, (_, client: string) => coordinatorText(nodes, client))
   const whose = ending.length === 1 ? name : `${ending.length} processes`
-  return [`the certificate or the CA of ${whose} expires in ${first[1]} days: replace it, then send SIGHUP`]
+  return [`the certificate or the CA of ${whose} expires in ${daysLeft} days: replace it, then send SIGHUP`]
 }

@@ -62,7 +62,9 @@ export class RdbRecordReader {
     for (const item of readRdbItems(this.open())) {
       if (item.type !== 'key') continue
       const counts = this.counts.get(item.database) ?? { stored: 0, expired: 0, refused: 0, unwanted: 0 }
-      counts[this.#check(item, ++number)]++
+      number++
+      const outcome = this.#check(item, number)
+      counts[outcome]++
       this.counts.set(item.database, counts)
     }
   }
@@ -79,7 +81,8 @@ export class RdbRecordReader {
         yield { number: number + 1, leftOut: item.what }
         continue
       }
-      yield { number: ++number }
+      number++
+      yield { number }
       if (this.#whyNotNeeded(item, number) !== null) continue
       const refusal = whyKeyCannotBeStored(item) ?? this.#refusedCollections.get(number)
       if (refusal === undefined) for (const record of this.#recordsOf(item)) yield { number, record }
@@ -94,10 +97,12 @@ export class RdbRecordReader {
   }
 
   #check(item: RdbKeyWithValue, number: number): RdbKeyImportOutcome {
-    const outcome =
-      this.#whyNotNeeded(item, number) ?? (whyKeyCannotBeStored(item) === null ? null : 'refused')
+    const notNeeded = this.#whyNotNeeded(item, number)
+    if (notNeeded !== null) return notNeeded
+    if (whyKeyCannotBeStored(item) !== null) return 'refused'
     const { value } = item
-    if (outcome !== null || !('members' in value)) return outcome ?? 'stored'
+    if (!('members' in value)) return 'stored'
+
     const key = rdbKeyToStoreKey(item)
     let refusal: string | null = null
     let count = 0

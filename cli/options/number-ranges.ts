@@ -33,13 +33,18 @@ export function validateNumericOptions(argv: Arguments): true {
 
 /** @throws {UsageError} the number is not in the range, or not whole. */
 export const requireIntegerInRange = (value: number, option: string, min: number, max: number): number =>
-  within(value, option, [min, max], 'whole number')
+  requireInRange(value, option, [min, max], 'whole number')
 
 /** @throws {UsageError} the number is not in the range. */
 export const requireNumberInRange = (value: number, option: string, min: number, max: number): number =>
-  within(value, option, [min, max], 'number')
+  requireInRange(value, option, [min, max], 'number')
 
-function within(value: number, option: string, [min, max]: readonly [number, number], kind: string): number {
+function requireInRange(
+  value: number,
+  option: string,
+  [min, max]: readonly [number, number],
+  kind: 'number' | 'whole number',
+): number {
   if (value >= min && value <= max && (kind === 'number' || Number.isInteger(value))) return value
   const range = max === Number.POSITIVE_INFINITY ? `from ${min} on` : `from ${min} to ${max}`
   const given = Number.isNaN(value) ? 'the given value is not a number' : `not ${value}`

@@ -23,18 +23,20 @@ export async function readNewPassword(options: {
   readonly file: string | null
 }): Promise<string> {
   const { user, file } = options
-  const password =
-    file === null
-      ? await askTwice(user)
-      : withoutLineEnd(
-          file === '-' ? await text(process.stdin) : readFileNamedByOption('--password-file', file),
-        )
-  const what = file === null ? 'the password' : file === '-' ? 'standard input' : `--password-file ${file}`
-  if (password === '') throw new UsageError(`${what} is empty: a password has at least one character`)
+  if (file === null) return requireValidPassword(await askTwice(user), 'the password')
+  if (file === '-') return requireValidPassword(withoutLineEnd(await text(process.stdin)), 'standard input')
+  const content = readFileNamedByOption('--password-file', file)
+  return requireValidPassword(withoutLineEnd(content), `--password-file ${file}`)
+}
+
+function requireValidPassword(password: string, source: string): string {
+  if (password === '') throw new UsageError(`${source} is empty: a password has at least one character`)
   if (/[\r\n]/.test(password))
-    throw new UsageError(`${what} has several lines: a password must be a single line`)
+    throw new UsageError(`${source} has several lines: a password must be a single line`)
   if (password.length > PASSWORD_CHARACTERS_MAX)
-    throw new UsageError(`${what} is too long: a password has at most ${PASSWORD_CHARACTERS_MAX} characters`)
+    throw new UsageError(
+      `${source} is too long: a password has at most ${PASSWORD_CHARACTERS_MAX} characters`,
+    )
   return password
 }
 
@@ -49,12 +51,12 @@ export function askPassword(user: string): Promise<string> {
     throw new UsageError(
       'there is no terminal to ask for the password: give --password-file FILE, or - for standard input',
     )
-  return ask(`Password of ${user}: `)
+  return promptWithoutEcho(`Password of ${user}: `)
 }
 
 async function askTwice(user: string): Promise<string> {
   const password = await askPassword(user)
-  if ((await ask('Repeat the password: ')) !== password)
+  if ((await promptWithoutEcho('Repeat the password: ')) !== password)
     throw new UsageError('the passwords do not match: try again')
   return password
 }
@@ -65,7 +67,7 @@ const BACKSPACE = '\b'
 const DELETE = '\x7f'
 
 /** Asks for a password and does not show what is typed. */
-function ask(question: string): Promise<string> {
+function promptWithoutEcho(question: string): Promise<string> {
   const { stdin, stderr } = process
   stderr.write(question)
   stdin.setRawMode(true)

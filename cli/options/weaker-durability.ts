@@ -13,9 +13,9 @@ export const confirmWeakerDurabilityOption = {
 export function describeDurabilityReduction(before: ClusterOptions, after: ClusterOptions): string | null {
   if (DURABILITY_MODES.indexOf(after.durability) > DURABILITY_MODES.indexOf(before.durability))
     return `with durability ${after.durability}, the newest acknowledged writes are lost if all machines lose power`
-  const least = ({ replicationFactor, chainReplicas = {} }: ClusterOptions) =>
+  const fewestReplicas = ({ replicationFactor, chainReplicas = {} }: ClusterOptions) =>
     Math.min(replicationFactor, ...Object.values(chainReplicas))
-  if (least(after) < 2 && least(before) > 1)
+  if (fewestReplicas(after) < 2 && fewestReplicas(before) > 1)
     return 'a chain of one member has one copy: if that disk is lost, so are writes that were acknowledged before'
   return null
 }

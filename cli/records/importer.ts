@@ -212,9 +212,9 @@ export class RecordImporter {
 
   /**
    * Repeats a write, with growing pauses, for as long as it fails with a transient error.
-   * @param isIdempotent - whether the write may be repeated although it may have happened.
+   * @param options.isIdempotent - whether the write may be repeated although it may have happened.
    */
-  async #writeWithRetries(write: () => Promise<unknown>, isIdempotent = true): Promise<void> {
+  async #writeWithRetries(write: () => Promise<unknown>, { isIdempotent = true } = {}): Promise<void> {
     for (let pauseMs = PAUSE_FIRST_MS; ; pauseMs = Math.min(2 * pauseMs, PAUSE_MAX_MS)) {
       try {
         await write()
@@ -270,10 +270,9 @@ export class RecordImporter {
   async #storeMembers(record: CollectionRecord): Promise<void> {
     const { members } = record
     try {
-      await this.#writeWithRetries(
-        () => this.#client.putMembers(record),
-        record.type !== 'list' || !record.more,
-      )
+      await this.#writeWithRetries(() => this.#client.putMembers(record), {
+        isIdempotent: record.type !== 'list' || !record.more,
+      })
     } catch (error) {
       const isTooMuch =
         error instanceof StoreError && error.code === 'TOO_LARGE' && error.outcome === 'definite'

@@ -161,8 +161,10 @@ function parseBytes(data: Record<string, unknown>, name: 'key' | 'value', bytesM
   return bytes
 }
 
-const describeJsonType = (value: unknown) =>
-  value === null ? 'null' : Array.isArray(value) ? 'an array' : `a ${typeof value}`
+function describeJsonType(value: unknown): string {
+  if (value === null) return 'null'
+  return Array.isArray(value) ? 'an array' : `a ${typeof value}`
+}
 
 function parseExpiry(moment: unknown): Date | null {
   if (moment === undefined || moment === null) return null

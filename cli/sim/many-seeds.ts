@@ -9,6 +9,7 @@ import { formatSimulationFailure, replayCommandLine } from './replay-command.ts'
 /** Time between progress lines on a terminal, and in a log. */
 const TERMINAL_MS = 500
 const LOG_MS = 10_000
+const ERASE_LINE = '\r\x1b[K'
 
 export async function simulateManySeeds(
   range: { readonly from: number; readonly seeds: number; readonly minutes: number },
@@ -25,8 +26,9 @@ export async function simulateManySeeds(
   const isTerminal = process.stderr.isTTY === true
   const showProgress = () => {
     const line = totals.progress(performance.now() - began, describeRemaining())
-    process.stderr.write(isTerminal ? `\r\x1b[K${line}` : `${line}\n`)
+    process.stderr.write(isTerminal ? ERASE_LINE + line : `${line}\n`)
   }
+
   const soak = new SoakRunner({
     options: command.options,
     fromSeed: range.from,
@@ -37,17 +39,18 @@ export async function simulateManySeeds(
     onReport: (report) => {
       totals.add(report)
       if (report.failure === null || command.json) return
-      if (isTerminal) process.stderr.write('\r\x1b[K')
+      if (isTerminal) process.stderr.write(ERASE_LINE)
       printReport(report, command)
     },
   })
+
   const ticker = setInterval(showProgress, isTerminal ? TERMINAL_MS : LOG_MS)
   void waitForInterrupt().then(() => soak.stop())
   try {
     await soak.run()
   } finally {
     clearInterval(ticker)
-    if (isTerminal) process.stderr.write('\r\x1b[K')
+    if (isTerminal) process.stderr.write(ERASE_LINE)
   }
   reportTotals(totals, performance.now() - began, command)
 }
@@ -67,12 +70,11 @@ function reportTotals(totals: SoakTotals, elapsedMs: number, command: SimCommand
     printJson({ ...numbers, speed: totals.speed, elapsedMs, failures, commit: describeCodeRevision() })
     return
   }
+  const verdict = totals.failures.length === 0 ? 'all is well' : `${totals.failures.length} failed`
   const perSecond = ((totals.seeds / elapsedMs) * 1000).toFixed(1)
   printToStderr('')
   printToStdout(
-    `${totals.seeds} seeds in ${(elapsedMs / 1000).toFixed(0)} s (${perSecond} a second): ${
-      totals.failures.length === 0 ? 'all is well' : `${totals.failures.length} failed`
-    }`,
+    `${totals.seeds} seeds in ${(elapsedMs / 1000).toFixed(0)} s (${perSecond} a second): ${verdict}`,
   )
   printToStdout(
     `${totals.virtualSeconds.toFixed(0)} virtual seconds, ${totals.speed.toFixed(0)} virtual seconds a second of one core, ${totals.events} events`,

@@ -37,6 +37,7 @@ export async function simulateOneSeed(seed: number, command: SimCommandOptions):
   const seconds = (performance.now() - began) / 1000
   if (result.failure !== null) process.exitCode = 1
   if (command.out !== null && result.failure !== null) writeFailure(command.out, result)
+
   if (command.json)
     return printJson({
       ...result,
@@ -110,10 +111,11 @@ async function shrinkFailingRun(
   let fewest = result
   let tries = 0
   await shrinkFaultPlan(result.plan, async (plan: FaultPlan) => {
-    const again = await simulate({ ...command.options, seed: result.seed, plan })
-    const fails = again.failure?.kind === kind
-    if (fails && again.plan.actions.length <= fewest.plan.actions.length) fewest = again
-    printToStderr(`shrinking: ${++tries} tries, ${fewest.plan.actions.length} faults left`)
+    const rerun = await simulate({ ...command.options, seed: result.seed, plan })
+    const fails = rerun.failure?.kind === kind
+    if (fails && rerun.plan.actions.length <= fewest.plan.actions.length) fewest = rerun
+    tries++
+    printToStderr(`shrinking: ${tries} tries, ${fewest.plan.actions.length} faults left`)
     return fails
   })
   return fewest

@@ -41,6 +41,8 @@ import type { OneShotWatchKind, PersistentWatchKind } from './watch-table.ts'
 
 const SESSION_TIMEOUT_MS = 6_000
 const ANY_VERSION = -1
+/** The error of a `multi` names at most this many of its steps. */
+const NAMED_STEPS_MAX = 8
 const NO_DATA = new Uint8Array(0)
 const encoder = new TextEncoder()
 
@@ -251,8 +253,8 @@ class SessionClient implements CoordinatorClient {
 
   multi(steps: readonly MultiStep[], options: CallOptions = {}): Promise<readonly MultiStepResult[]> {
     const ops = steps.map((step) => this.#multiOp(step))
-    const named = steps.slice(0, 8).map(({ type, path }) => `${type} ${path}`)
-    const what = `multi of ${named.join(', ')}${steps.length > 8 ? ' and more' : ''}`
+    const named = steps.slice(0, NAMED_STEPS_MAX).map(({ type, path }) => `${type} ${path}`)
+    const what = `multi of ${named.join(', ')}${steps.length > NAMED_STEPS_MAX ? ' and more' : ''}`
     return this.#session.ask('multi', { ops }, checkCall(what, options), ({ results }) => {
       throwFailure(results, what)
       return results.map((result) => this.#stepResult(result))

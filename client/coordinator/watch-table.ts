@@ -122,17 +122,22 @@ export class ClientWatchTable {
     const changesWatchedParent = (type === 'created' || type === 'deleted') && this.#isRecursive(parent)
     // Under a recursive watch, persistent watches get `children-changed` from the child's own event instead.
     const isAlsoDerived = type === 'children-changed' && this.#isRecursive(event.path)
-    this.#notify(type, event.path, !isAlsoDerived)
-    if (changesWatchedParent && event.path !== '/') this.#notify('children-changed', parent, true)
+    this.#notify(type, event.path, { includesPersistent: !isAlsoDerived })
+    if (changesWatchedParent && event.path !== '/')
+      this.#notify('children-changed', parent, { includesPersistent: true })
   }
 
   /**
    * Calls the callbacks that watch the path `at` for this type of event.
    *
-   * @param includesPersistent - whether to call the callbacks of persistent watches too, or only those of
-   * one-shot watches. It is false if the persistent watches get this event in another way (see `fire`).
+   * @param options.includesPersistent - whether to call the callbacks of persistent watches too, or only
+   * those of one-shot watches. It is false if the former get this event in another way (see `fire`).
    */
-  #notify(type: WatchEvent['type'], at: string, includesPersistent: boolean): void {
+  #notify(
+    type: WatchEvent['type'],
+    at: string,
+    { includesPersistent }: { includesPersistent: boolean },
+  ): void {
     const callbacks = new Set<WatchCallback>()
     for (const kind of FIRED_BY[type]) {
       for (const callback of this.#tables[kind].get(at) ?? []) callbacks.add(callback)

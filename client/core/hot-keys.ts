@@ -24,6 +24,8 @@ interface HotKey {
 
 /** The weight of the newest read in the moving averages. */
 const WEIGHT = 1 / 8
+/** A key is hot if more than this share of its reads find it dirty. */
+const HOT_DIRTY_SHARE = 0.5
 const KEYS_MAX = 256
 /** The tail must save this share of a read's time. */
 const SAVED_SHARE_MIN = 0.25
@@ -49,13 +51,18 @@ export class HotKeys {
   /** Returns the tail if this strong read is to go there, and null if the policy is to choose. */
   redirect(key: Key, route: ChainRoute, policy: ReadPolicy): ServerId | null {
     const hot = this.#keys.size === 0 ? undefined : this.#keys.get(key)
-    if (hot === undefined || hot.dirtyShare <= 0.5 || (policy !== 'spread' && policy !== 'nearest'))
+    if (
+      hot === undefined ||
+      hot.dirtyShare <= HOT_DIRTY_SHARE ||
+      (policy !== 'spread' && policy !== 'nearest')
+    )
       return null
     const { tail, latencyMs } = hot
     if (latencyMs < SAVED_MS_MIN || !route.allReaders.includes(tail) || this.#health.isAvoided(tail))
       return null
     const isSooner = savesEnough(latencyMs - this.#health.latencyMs(tail), latencyMs, SAVED_SHARE_MIN)
-    const isProbe = ++hot.reads % PROBE_EVERY === 0
+    hot.reads++
+    const isProbe = hot.reads % PROBE_EVERY === 0
     const goesToTail = isProbe ? !isSooner : isSooner
     return goesToTail ? tail : null
   }

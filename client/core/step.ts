@@ -278,6 +278,11 @@ type ServerResult = Exclude<OperationResult, { type: 'status' | 'mirrored' }>
 
 const READ_RESULTS: ReadonlySet<OperationResult['type']> = new Set(['values', 'page', 'changes'])
 
+function operationTypeOf({ type }: OperationResult): SubmittedOperation['type'] {
+  if (READ_RESULTS.has(type)) return 'read'
+  return type === 'status' ? 'status' : 'write'
+}
+
 function onResult(
   state: ClientState,
   from: string,
@@ -294,9 +299,10 @@ function onResult(
     return onCacheFilled(state, call, result, out)
   }
   const { operation } = request
-  const kind = READ_RESULTS.has(result.type) ? 'read' : result.type === 'status' ? 'status' : 'write'
+  const kind = operationTypeOf(result)
   // Ignore a reply of the wrong kind.
   if (operation.type !== kind || (request.opens !== null && result.type !== 'written')) return
+
   // Do not measure the latency of a watch's `changes` request, because the replica holds that request until a
   // key changes.
   const isTimed = kind === 'read' && result.type !== 'changes' && call === request.call
@@ -307,6 +313,7 @@ function onResult(
   if (key !== null && result.type === 'values') state.hotKeys.answered(key, from, latencyMs, result.cleanAt)
   if (kind === 'write') noteWriteProgress(state, request, call)
   if (request.hedged.length > 0) recordHedgedReadWinner(state, request, call)
+
   if (result.type === 'refused' && result.code === 'WRONG_CHAIN')
     return restartAsNewWrite(state, request, out)
   // Without a leader there is no common log, and a version is not a position in one.

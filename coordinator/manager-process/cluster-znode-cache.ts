@@ -21,6 +21,7 @@ import { LEASE_MS_MAX } from '../../protocol/leases.ts'
 import type { OperatorOrders, ServerDrainMode, SlotMoveOrder } from '../../protocol/orders.ts'
 import type { ServerDemotionRecord } from '../../protocol/probation.ts'
 import {
+  CLUSTER_ROOT_PATH,
   CLUSTER_ZNODE_PATHS,
   chainConfigFromJson,
   chainConfigPath,
@@ -340,24 +341,34 @@ export class ClusterZnodeCache {
     }: Pick<TreeView, 'servers' | 'fences' | 'drains' | 'slotOrders'>,
   ): void {
     const keptChains = new Set<string>(chains)
+    const isChildOf = (parent: string, name: string) =>
+      this.#children.get(parent)?.value?.includes(name) === true
+    const hasReport = (chain: string, server: string) =>
+      getOrAddEntry(this.#children, replicaReportsParentPath(chain)).value?.includes(server) === true
     const isKept = (path: string) => {
       // A path begins with /catenary/<kind>/<id>. A replica's report is two levels below its chain.
-      const [, , kind, id = '', , server] = path.split('/')
-      if (kind === 'servers') return id === '' || servers.has(asServerId(id))
-      if (kind === 'fences') return id === '' || fences.has(asServerId(id))
-      if (kind === 'leases') return fences.get(asServerId(id))?.isRaised === true
-      if (kind === 'slots') return id === '' || slotOrders.some(({ name }) => name === id)
-      if (kind === 'orders')
-        return id === '' || this.#children.get(CLUSTER_ZNODE_PATHS.orders)?.value?.includes(id) === true
-      if (kind === 'health')
-        return id === '' || this.#children.get(CLUSTER_ZNODE_PATHS.health)?.value?.includes(id) === true
-      if (kind === 'drain') return id === '' || drains.has(asServerId(id))
-      if (kind !== 'chains' || id === '') return true
-      if (!keptChains.has(id)) return false
-      return (
-        server === undefined ||
-        getOrAddEntry(this.#children, replicaReportsParentPath(id)).value?.includes(server) === true
-      )
+      const [kind, id, , reporter] = path.slice(`${CLUSTER_ROOT_PATH}/`.length).split('/')
+      if (!id) return true
+      switch (kind) {
+        case 'servers':
+          return servers.has(asServerId(id))
+        case 'fences':
+          return fences.has(asServerId(id))
+        case 'leases':
+          return fences.get(asServerId(id))?.isRaised === true
+        case 'slots':
+          return slotOrders.some(({ name }) => name === id)
+        case 'orders':
+          return isChildOf(CLUSTER_ZNODE_PATHS.orders, id)
+        case 'health':
+          return isChildOf(CLUSTER_ZNODE_PATHS.health, id)
+        case 'drain':
+          return drains.has(asServerId(id))
+        case 'chains':
+          return keptChains.has(id) && (reporter === undefined || hasReport(id, reporter))
+        default:
+          return true
+      }
     }
     for (const entries of [this.#data, this.#children]) {
       for (const path of entries.keys()) if (!isKept(path)) entries.delete(path)

@@ -34,6 +34,7 @@ import {
   type ClusterChangePlan,
   type LeaseFenceWrite,
   type ManagerClusterView,
+  MISSING_ZNODE_VERSION,
   newPlannerState,
   type PlannerState,
   type SlotMoveStatusNote,
@@ -216,12 +217,16 @@ export class ManagerLoop implements Manager {
 
   #onState(state: CoordinatorState): void {
     const nowMs = this.#environment.timers.nowMs()
-    if (state !== 'connected') this.#isBehind = true
-    // After an outage this long, the coordinators may have restarted from an old copy of their data, which can
-    // still contain our session. So treat the tree as newly found.
-    else if (this.#session !== null && nowMs - (this.#lostAtMs ?? nowMs) >= LEASE_MS_MAX)
-      this.#session.foundAtMs = asMillis(nowMs)
-    this.#lostAtMs = state === 'connected' ? null : (this.#lostAtMs ?? nowMs)
+    if (state === 'connected') {
+      const outageMs = nowMs - (this.#lostAtMs ?? nowMs)
+      // After an outage this long, the coordinators may have restarted from an old copy of their data, which
+      // can still contain our session. So treat the tree as newly found.
+      if (this.#session !== null && outageMs >= LEASE_MS_MAX) this.#session.foundAtMs = asMillis(nowMs)
+      this.#lostAtMs = null
+    } else {
+      this.#isBehind = true
+      this.#lostAtMs ??= nowMs
+    }
     if (state === 'expired') {
       if (this.#session?.leadership) this.#logger.warn('the session expired: no longer the manager')
       this.#session = null
@@ -429,7 +434,8 @@ export class ManagerLoop implements Manager {
     // The session may have expired while we read the tree. Then another manager leads.
     if (session !== this.#session || this.#client.state !== 'connected') return 'timer'
     const nowMs = asMillis(this.#environment.timers.nowMs())
-    if ([...tree.chains.values()].every(({ dataVersion }) => dataVersion === -1)) session.foundAtMs = null
+    if ([...tree.chains.values()].every(({ dataVersion }) => dataVersion === MISSING_ZNODE_VERSION))
+      session.foundAtMs = null
     const view = {
       ...tree,
       options: cluster.options,
@@ -437,6 +443,7 @@ export class ManagerLoop implements Manager {
       electedAtMs: asMillis(leadership.electedAtMs),
       ...(session.foundAtMs !== null && { foundAtMs: session.foundAtMs }),
     }
+
     const next = planClusterChanges(view, leadership.state)
     this.#environment.onPlan?.(view, leadership.state, next)
     this.#logNewNotes(next)
@@ -447,6 +454,7 @@ export class ManagerLoop implements Manager {
       next.proposals.length === 0 && [...tree.chains.values()].some(({ config }) => config?.moving)
     this.#scheduler.isUrgent = isMoving || next.fences.some(({ isRaised }) => isRaised)
     this.#scheduler.wakeAtMs = next.wakeAtMs
+
     // Write in parallel: requests are pipelined, and the chains do not depend on each other.
     await Promise.all([
       ...next.fences.map((fence) => this.#writeFence(fence, cluster)),

@@ -25,8 +25,7 @@ import {
  * fails is a bug, and must never be written.
  */
 export function checkConfigProposalSafety(view: ManagerClusterView, proposal: ChainConfigProposal): void {
-  const chain = view.chains.get(proposal.chain)
-  const before = chain?.config ?? null
+  const before = view.chains.get(proposal.chain)?.config ?? null
   const after = proposal.config
   if (after.removed) {
     const isEmpty = before?.slots.length === 0 && before.moving === undefined
@@ -34,6 +33,26 @@ export function checkConfigProposalSafety(view: ManagerClusterView, proposal: Ch
     return
   }
   const isCreationOrReset = proposal.step === 'create' || proposal.step === 'reset'
+  checkEnoughMembersServe(view, proposal)
+  const epochIncrease = after.epoch - (before?.epoch ?? 0)
+  const mayJump = after.wentOnAlone?.epoch === after.epoch
+  invariant('EpochFence', isCreationOrReset || epochIncrease === 1 || (mayJump && epochIncrease > 1), () =>
+    describeProposal(proposal),
+  )
+  checkServersAreOurs(view, proposal)
+  if (!before || isCreationOrReset) {
+    checkCreationOrReset(view, proposal, before)
+    return
+  }
+  checkHandoffs(view, proposal, before)
+  checkLastMembers(proposal, before)
+  checkDropped(view, proposal, before)
+  checkSlots(view, proposal, before)
+  checkSlotHandover(view, proposal, before)
+}
+
+function checkEnoughMembersServe(view: ManagerClusterView, proposal: ChainConfigProposal): void {
+  const after = proposal.config
   invariant('ServingNeverEmpty', servingMembers(after).length > 0, () => describeProposal(proposal))
   const stays = servingMembers(after).some(({ leaving }) => !leaving)
   invariant(
@@ -43,11 +62,10 @@ export function checkConfigProposalSafety(view: ManagerClusterView, proposal: Ch
   )
   const staying = servingMembers(after).filter((member) => !member.leaving && isMemberAlive(view, member))
   invariant('TwoServeOn', proposal.step !== 'demote' || staying.length >= 2, () => describeProposal(proposal))
-  const epochIncrease = after.epoch - (before?.epoch ?? 0)
-  const mayJump = after.wentOnAlone?.epoch === after.epoch
-  invariant('EpochFence', isCreationOrReset || epochIncrease === 1 || (mayJump && epochIncrease > 1), () =>
-    describeProposal(proposal),
-  )
+}
+
+function checkServersAreOurs(view: ManagerClusterView, proposal: ChainConfigProposal): void {
+  const after = proposal.config
   for (const { server } of [...after.members, ...(after.joining ? [after.joining] : [])]) {
     const registration = view.servers.get(server)
     const isOurs = registration === undefined || !isServerOfOtherCluster(view, registration)
@@ -57,11 +75,12 @@ export function checkConfigProposalSafety(view: ManagerClusterView, proposal: Ch
       () => `${server} holds data of another cluster: ${describeProposal(proposal)}`,
     )
   }
-  if (!before || isCreationOrReset) {
-    checkCreationOrReset(view, proposal, before)
-    return
-  }
-  const reports = chain?.reports ?? []
+}
+
+/** Checks that a member begins to serve only after its handoff, or as a last member that has returned. */
+function checkHandoffs(view: ManagerClusterView, proposal: ChainConfigProposal, before: ChainConfig): void {
+  const after = proposal.config
+  const reports = view.chains.get(proposal.chain)?.reports ?? []
   for (const member of after.members) {
     const previous = findSameIncarnation(before, member)
     if (!member.serving || previous?.serving) continue
@@ -70,9 +89,16 @@ export function checkConfigProposalSafety(view: ManagerClusterView, proposal: Ch
       describeProposal(proposal),
     )
   }
-  checkLastMembers(proposal, before)
-  checkDropped(view, proposal, before)
-  checkSlots(view, proposal, before)
+}
+
+/** Checks that a chain is ordered to give slots up only after their copy has caught up. */
+function checkSlotHandover(
+  view: ManagerClusterView,
+  proposal: ChainConfigProposal,
+  before: ChainConfig,
+): void {
+  const after = proposal.config
+  const reports = view.chains.get(proposal.chain)?.reports ?? []
   if (after.moving?.handover && !before.moving?.handover) {
     const isCaughtUp = reports.some(
       ({ epoch, caughtUp }) => epoch === before.epoch && caughtUp === after.moving?.number,

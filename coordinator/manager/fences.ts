@@ -14,6 +14,7 @@ import {
   type ClusterChangePlan,
   type LeaseFenceWrite,
   type ManagerClusterView,
+  MISSING_ZNODE_VERSION,
   type PlannerState,
   serversDroppedBy,
 } from './view.ts'
@@ -95,4 +96,4 @@ export function deferDropsUntilLeasesExpire(
 }
 
 const fenceVersion = ({ fences }: ManagerClusterView, server: ServerId): number =>
-  fences.get(server)?.version ?? -1
+  fences.get(server)?.version ?? MISSING_ZNODE_VERSION

@@ -60,6 +60,7 @@ import {
   isServerOfOtherCluster,
   isStoredEpochStale,
   type ManagerClusterView,
+  MISSING_ZNODE_VERSION,
   mayZnodesBeStale,
   newestEpochSeen,
   newPlannerState,
@@ -101,21 +102,8 @@ export function planClusterChanges(
   const view = withoutOtherClusters(unfilteredView, draft)
   updatePlannerTimers(view, state)
   recordLeaseFenceTimes(view, state)
-  const loads = new ServerLoads(view)
-  const wanted = chainIdsForCount(view.options.chainCount)
-  const others = [...view.chains.keys()].filter((chain) => !wanted.includes(chain))
-  const missing = wanted.filter((chain) => (view.chains.get(chain)?.dataVersion ?? -1) === -1)
-  const readyToCreate = missing.length > 0 && isDoneWaitingForServers(view, state)
-  for (const [i, chain] of [...wanted, ...others.sort((a, b) => compareTuples([a], [b]))].entries()) {
-    const chainView = view.chains.get(chain) ?? { config: null, dataVersion: -1, reports: [], reset: null }
-    if (chainView.reset) planReset(view, chain, chainView, i, draft)
-    else if (chainView.config?.removed) continue
-    else if (chainView.config && hasFixedMembers(view.options.replication)) continue
-    else if (chainView.config) planChange(chainContext({ view, state, loads }, chainView.config), draft)
-    else if (chainView.dataVersion !== -1) {
-      draft.waiting.push({ chain, reason: `${chain}: its znode holds no readable configuration` })
-    } else planCreation(view, loads, chain, i, readyToCreate, draft)
-  }
+  planChains(view, state, draft)
+
   // Move no hash slots or members and remove no chains if the coordinators have lost changes. Their
   // configurations may then be wrong about which chain owns which slots.
   const isTrusted = !isStoredEpochStale(view) && !mayZnodesBeStale(view, state)
@@ -125,6 +113,7 @@ export function planClusterChanges(
   }
   if (isTrusted && isLoadBalancingEnabled(view) && draft.proposals.length === 0)
     planBalance(view, state, draft)
+
   const probations = [...state.probations.values()].map(({ record }) => record)
   const { assessed: _, leaving, proposals, ...notes } = draft
   return {
@@ -133,6 +122,40 @@ export function planClusterChanges(
     demoted: describeRejoinProbations(view, state),
     ...notes,
     ...deferDropsUntilLeasesExpire(view, state, { proposals, leaving }),
+  }
+}
+
+const MISSING_CHAIN: ChainView = {
+  config: null,
+  dataVersion: MISSING_ZNODE_VERSION,
+  reports: [],
+  reset: null,
+}
+
+/** Plans the reset, the next change or the creation of each chain. */
+function planChains(view: ManagerClusterView, state: PlannerState, draft: Draft): void {
+  const loads = new ServerLoads(view)
+  const wanted = chainIdsForCount(view.options.chainCount)
+  const others = [...view.chains.keys()]
+    .filter((chain) => !wanted.includes(chain))
+    .sort((a, b) => compareTuples([a], [b]))
+  const viewOf = (chain: ChainId) => view.chains.get(chain) ?? MISSING_CHAIN
+  const isMissing = (chain: ChainId) => viewOf(chain).dataVersion === MISSING_ZNODE_VERSION
+  const readyToCreate = wanted.some(isMissing) && isDoneWaitingForServers(view, state)
+
+  for (const [index, chain] of [...wanted, ...others].entries()) {
+    const chainView = viewOf(chain)
+    const { config, reset } = chainView
+    if (reset) {
+      planReset(view, chain, chainView, index, draft)
+    } else if (config) {
+      const mayChange = !config.removed && !hasFixedMembers(view.options.replication)
+      if (mayChange) planChange(chainContext({ view, state, loads }, config), draft)
+    } else if (isMissing(chain)) {
+      planCreation(view, loads, chain, index, readyToCreate, draft)
+    } else {
+      draft.waiting.push({ chain, reason: `${chain}: its znode holds no readable configuration` })
+    }
   }
 }
 
@@ -211,6 +234,7 @@ function withoutOtherClusters(view: ManagerClusterView, draft: Draft): ManagerCl
   return { ...view, servers: new Map(own.map((server) => [server.server, server])) }
 }
 
+/** The plan while it is being made. Most fields are those of `ClusterChangePlan`. */
 interface Draft {
   readonly assessed: AssessedChain[]
   readonly proposals: ChainConfigProposal[]
@@ -283,7 +307,13 @@ function planCreation(
   const config = buildInitialChainConfig(view, loads, index)
   loads.add(config)
   const reason = `${chain} is created: ${formatServerIds(config.members, ' -> ')}, head first`
-  const proposal: ChainConfigProposal = { chain, config, expectedVersion: -1, step: 'create', reason }
+  const proposal: ChainConfigProposal = {
+    chain,
+    config,
+    expectedVersion: MISSING_ZNODE_VERSION,
+    step: 'create',
+    reason,
+  }
   checkConfigProposalSafety(view, proposal)
   draft.proposals.push(proposal)
 }
@@ -352,7 +382,7 @@ function propose(chain: AssessedChain, change: ChainConfigChange, draft: Draft):
   const proposal: ChainConfigProposal = {
     chain: config.chain,
     config: yields ? { ...next, yielding: true } : next,
-    expectedVersion: view.chains.get(config.chain)?.dataVersion ?? -1,
+    expectedVersion: view.chains.get(config.chain)?.dataVersion ?? MISSING_ZNODE_VERSION,
     step,
     reason,
   }

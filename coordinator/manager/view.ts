@@ -26,12 +26,15 @@ import { DEFAULT_PLANNER_LIMITS, type PlannerLimits } from './limits.ts'
 
 export const NO_OPERATOR_ORDERS: OperatorOrders = { heads: new Map(), balance: false }
 
+/** Stands for the dataVersion of a znode that does not exist. */
+export const MISSING_ZNODE_VERSION = -1
+
 export interface ChainView {
   /** The configuration, or null if there is none yet or the znode's content is invalid. */
   readonly config: ChainConfig | null
   /** The cluster id stored in the znode, if there is one. */
   readonly owner?: string | null
-  /** dataVersion of the configuration's znode, or -1 if that znode does not exist. */
+  /** dataVersion of the configuration's znode, or `MISSING_ZNODE_VERSION`. */
   readonly dataVersion: number
   readonly reports: readonly ReplicaReport[]
   readonly reset: ChainResetOrder | null
@@ -103,7 +106,7 @@ export type ChainConfigChangeKind =
 interface ConfigWrite {
   readonly chain: ChainId
   readonly config: ChainConfig
-  /** The dataVersion that the configuration's znode must still have, or -1 if it must not exist. */
+  /** The dataVersion that the configuration's znode must still have, or `MISSING_ZNODE_VERSION` to create it. */
   readonly expectedVersion: number
 }
 
@@ -124,7 +127,7 @@ export interface ChainConfigProposal extends ConfigWrite {
 /** A fence to be raised or lifted by compare-and-set. */
 export interface LeaseFenceWrite extends LeaseFence {
   readonly server: ServerId
-  /** The dataVersion that the fence's znode must still have, or -1 if it must not exist. */
+  /** The dataVersion that the fence's znode must still have, or `MISSING_ZNODE_VERSION` to create it. */
   readonly version: number
 }
 

@@ -12,9 +12,16 @@ import { type UserZnode, userFromJson, userToJson } from '../../runtime/security
 import type { DescribeChanges } from '../zookeeper/zookeeper-listener.ts'
 
 interface Change {
-  readonly verb: 'create' | 'set' | 'delete' | 'change the access list of'
+  readonly kind: 'create' | 'set' | 'delete' | 'set-acl'
   readonly path: string
   readonly data: string
+}
+
+const VERBS: Record<Change['kind'], string> = {
+  create: 'create',
+  set: 'set',
+  delete: 'delete',
+  'set-acl': 'change the access list of',
 }
 
 /** A phrase shows at most this many characters of a path or a value. */
@@ -41,10 +48,17 @@ export const describeChanges: DescribeChanges = (request, { stored, isOperator }
   const changes = (request.type === 'multi' ? request.ops : [request]).flatMap((op): Change[] => {
     if (!('path' in op) || op.type === 'check' || !(isOperator || isAboutUsers(op.path))) return []
     const { path } = op
-    if (op.type === 'setACL') return [{ verb: 'change the access list of', path, data: '' }]
-    if (!('data' in op)) return [{ verb: 'delete', path, data: '' }]
-    return [{ verb: op.type === 'setData' ? 'set' : 'create', path, data: textOf(op.data) }]
+    if (op.type === 'setACL') return [{ kind: 'set-acl', path, data: '' }]
+    if (!('data' in op)) return [{ kind: 'delete', path, data: '' }]
+    return [{ kind: op.type === 'setData' ? 'set' : 'create', path, data: textOf(op.data) }]
   })
+  return describeZnodeChanges(changes, stored)
+}
+
+function describeZnodeChanges(
+  changes: readonly Change[],
+  stored: (path: string) => Uint8Array | null,
+): string[] {
   const clusterChanges = changes.filter(
     (change) => isClusterOwnedZnodePath(change.path) && !createsFolder(change),
   )
@@ -52,14 +66,16 @@ export const describeChanges: DescribeChanges = (request, { stored, isOperator }
   // A restore or a copy writes the znodes of applications in large batches. Each batch gets one phrase.
   const [first, ...more] = changes.filter(({ path }) => !isClusterOwnedZnodePath(path))
   const rest = more.length === 0 ? '' : `, and to make ${more.length} more changes of znodes`
-  return first === undefined ? phrases : [...phrases, `${first.verb} ${formatValue(first.path)}${rest}`]
+  return first === undefined
+    ? phrases
+    : [...phrases, `${VERBS[first.kind]} ${formatValue(first.path)}${rest}`]
 }
 
 const isAboutUsers = (path: string) => `${path}/`.startsWith(`${PATHS.users}/`)
 
 /** Whether a change only creates an empty parent znode. Commands do that routinely, so it is not logged. */
-const createsFolder = ({ verb, path, data }: Change) =>
-  verb === 'create' && data === '' && FOLDERS.includes(path)
+const createsFolder = ({ kind, path, data }: Change) =>
+  kind === 'create' && data === '' && FOLDERS.includes(path)
 
 const FOLDERS: readonly string[] = [
   '/catenary',
@@ -72,18 +88,18 @@ const FOLDERS: readonly string[] = [
 ]
 
 function describeClusterChange(change: Change, before: string): string {
-  const { verb, path, data } = change
-  if (verb === 'change the access list of') return `${verb} ${formatValue(path)}`
+  const { kind, path, data } = change
+  if (kind === 'set-acl') return `${VERBS[kind]} ${formatValue(path)}`
   if (path.startsWith(`${PATHS.users}/`)) return describeUserChange(change, before)
-  const special = verb === 'set' ? describeNewContent(change, before) : null
+  const special = kind === 'set' ? describeNewContent(change, before) : null
   if (special !== null) return special
   const content = data === '' ? '' : `: ${truncate(data)}`
   for (const [pattern, written, deleted] of AUDIT_TEXTS) {
     const match = pattern.exec(path)
     if (match !== null)
-      return (verb === 'delete' ? deleted : written).replace('%', () => formatValue(match[1])) + content
+      return (kind === 'delete' ? deleted : written).replace('%', () => formatValue(match[1])) + content
   }
-  return `${verb} ${formatValue(path)}${content}`
+  return `${VERBS[kind]} ${formatValue(path)}${content}`
 }
 
 const settingsSchema = v.record(v.string(), v.unknown())
@@ -91,35 +107,41 @@ const rosterSchema = v.array(v.object({ number: v.number(), isRemoved: v.optiona
 
 /** Describes the difference for the znodes that are too long to be shown. Returns null for any other. */
 function describeNewContent({ path, data }: Change, before: string): string | null {
-  if (path === PATHS.cluster) {
-    const [old, next] = [before, data].map((json) => parseJsonWithSchema(settingsSchema, json))
-    if (!old || !next) return null
-    const names = Object.keys({ ...old, ...next }).filter(
-      (name) => JSON.stringify(old[name]) !== JSON.stringify(next[name]),
-    )
-    const differences = names.map(
-      (name) => `${truncate(name)} from ${formatValue(old[name])} to ${formatValue(next[name])}`,
-    )
-    return `change the settings: ${differences.join(', ') || 'all stay as they are'}`
-  }
-  if (path !== PATHS.nodes) return null
+  if (path === PATHS.cluster) return describeSettingsChange(before, data)
+  if (path === PATHS.nodes) return describeNodeRemoval(before, data)
+  return null
+}
+
+function describeSettingsChange(before: string, after: string): string | null {
+  const [old, next] = [before, after].map((json) => parseJsonWithSchema(settingsSchema, json))
+  if (!old || !next) return null
+  const names = Object.keys({ ...old, ...next }).filter(
+    (name) => JSON.stringify(old[name]) !== JSON.stringify(next[name]),
+  )
+  const differences = names.map(
+    (name) => `${truncate(name)} from ${formatValue(old[name])} to ${formatValue(next[name])}`,
+  )
+  return `change the settings: ${differences.join(', ') || 'all stay as they are'}`
+}
+
+function describeNodeRemoval(before: string, after: string): string | null {
   const removedIn = (json: string) =>
     (parseJsonWithSchema(rosterSchema, json) ?? []).flatMap((node) =>
       node.isRemoved ? `n${node.number}` : [],
     )
   const old = removedIn(before)
-  const removed = removedIn(data).filter((name) => !old.includes(name))
+  const removed = removedIn(after).filter((name) => !old.includes(name))
   return removed.length === 0 ? null : `remove the node ${removed.map(formatValue).join(', ')}`
 }
 
-function describeUserChange({ verb, path, data }: Change, stored: string): string {
+function describeUserChange({ kind, path, data }: Change, stored: string): string {
   const user = `the user ${formatValue(path.slice(PATHS.users.length + 1))}`
-  if (verb === 'delete') return `remove ${user}`
+  if (kind === 'delete') return `remove ${user}`
   const before = userFromJson(stored)
   const after = userFromJson(data)
   if (after === null) return `store an invalid record for ${user}`
   const grants = `the grants ${JSON.stringify(after.grants.map(grantToText))}`
-  if (verb === 'create') return `add ${user}, with ${grants}`
+  if (kind === 'create') return `add ${user}, with ${grants}`
   const keepsPassword = before !== null && recordText(before) === recordText(after)
   return `give ${user} ${keepsPassword ? '' : 'a new password, and '}${grants}`
 }

@@ -100,17 +100,14 @@ export async function startCoordinatorProcess(
   options: CoordinatorProcessOptions,
 ): Promise<CoordinatorProcess> {
   const { id, logger, join = null, secret = null, binding = BIND_AS_ADVERTISED } = options
-  checkClusterNodeOrSiteName('node', id)
-  checkClusterNodeOrSiteName('cluster', options.clusterName)
-  checkTransportName(options.transport)
-  const { host } = findOwnMember(options) // validate the member list before creating a directory
-  checkEnsemblePortsAreNonZero({ ...options, joins: join !== null })
+  const { host } = checkOptions(options)
   const data = openDataDirectory({ path: options.dataPath, kind: 'coordinator', id, logger })
   if (secret !== null) warnIfNatsBypassesLinkAuth(options.transport, logger)
   const tls = await openProcessTls(options.tls ?? null, { secret, host, names: options.tlsNames, logger })
   const guard = createAccessControl({ secret, former: options.formerSecret ?? null, tls, logger })
   const access = { ...guard.tree, ...(tls && { tls: tls.dial }) }
   const members = await knownMembers(options, data, join, access)
+
   let manager: Manager | null = null
   let httpPort = 0
   let leadsInTerm: number | null = null
@@ -142,13 +139,8 @@ export async function startCoordinatorProcess(
       options.onFailure?.(error)
     },
   })
-  // The manager connects to the coordinators that the Raft log lists, in preference to those in the options.
-  // The options may still name a coordinator that has been removed, and whose znodes are stale.
-  const addressesInLog = member.memberAddresses.map(formatAddress)
-  const addressesInOptions = members.map(({ host, clientPort }) =>
-    formatAddress({ host, port: clientPort || member.clientAddress.port }),
-  )
-  const addresses = addressesInLog.length > 0 ? addressesInLog : [...addressesInOptions, ...(join ?? [])]
+
+  const addresses = coordinatorAddresses(member, members, join)
   const source = ownEnsembleAt(addresses, member)
   const manage: CoordinatorProcess['manage'] = (settings) => {
     manager = startManager({ coordinator: addresses, name: id, ...settings, access, source, logger })
@@ -157,6 +149,7 @@ export async function startCoordinatorProcess(
   }
   const limits = options.gatherMs === undefined ? {} : { gatherMs: options.gatherMs }
   if (options.manager !== null) manage({ options: options.manager, limits })
+
   const session = openUserWatchSession(guard, addresses, nodeControlPlaneEnvironment(logger, access, source))
   const http = await openHttpListener({
     ...boundAddress(binding, { host: options.httpHost, port: options.httpPort }),
@@ -170,16 +163,12 @@ export async function startCoordinatorProcess(
     { id, client: member.clientAddress, peer: member.peerAddress, http: http.port },
     'coordinator is up',
   )
+
   return {
     ports: { client: member.clientAddress.port, peer: member.peerAddress?.port ?? null, http: httpPort },
     access,
     manage,
-    report: () => {
-      const status = member.status()
-      const isRefused = status.admission === 'refused'
-      const loss = isRefused ? `${data.path} is not the directory that the ensemble admitted` : member.damage
-      return { unsynced: whyCoordinatorNotSynced(status), loss }
-    },
+    report: () => buildReport(member, data.path),
     stop: async () => {
       await manager?.stop()
       await session?.close()
@@ -190,6 +179,41 @@ export async function startCoordinatorProcess(
       logger.info('coordinator has stopped')
     },
   }
+}
+
+/** Validates the options before any directory is created. Returns this process's entry of `members`. */
+function checkOptions(options: CoordinatorProcessOptions): EnsembleMember {
+  const { id, clusterName, transport, join = null } = options
+  checkClusterNodeOrSiteName('node', id)
+  checkClusterNodeOrSiteName('cluster', clusterName)
+  checkTransportName(transport)
+  const own = findOwnMember(options)
+  checkEnsemblePortsAreNonZero({ ...options, joins: join !== null })
+  return own
+}
+
+/**
+ * Returns the addresses for this process's own sessions. Those in the Raft log are preferred, because the
+ * options may still name a coordinator that has been removed, and whose znodes are stale.
+ */
+function coordinatorAddresses(
+  member: Coordinator,
+  configured: readonly EnsembleMember[],
+  join: readonly string[] | null,
+): string[] {
+  const addressesInLog = member.memberAddresses.map(formatAddress)
+  if (addressesInLog.length > 0) return addressesInLog
+  const addressesInOptions = configured.map(({ host, clientPort }) =>
+    formatAddress({ host, port: clientPort || member.clientAddress.port }),
+  )
+  return [...addressesInOptions, ...(join ?? [])]
+}
+
+function buildReport(member: Coordinator, dataPath: string): CoordinatorReport {
+  const status = member.status()
+  const isRefused = status.admission === 'refused'
+  const loss = isRefused ? `${dataPath} is not the directory that the ensemble admitted` : member.damage
+  return { unsynced: whyCoordinatorNotSynced(status), loss }
 }
 
 /**

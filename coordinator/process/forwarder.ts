@@ -19,6 +19,10 @@ import {
 } from '../znodes/command.ts'
 import { type EnsembleIdentity, encodeEnsembleIdentityEntry } from './ensemble.ts'
 
+/** The connection number of a command for which no client waits. */
+const NO_CONNECTION = 0
+const NO_SESSION = 0n
+
 export interface CommandForwarderDependencies {
   /** Sends a command to the leader, if that is another member. */
   sendCommand(leader: RaftMemberId, command: Uint8Array): void
@@ -40,7 +44,7 @@ interface QueuedProposal {
   readonly bytes: Uint8Array
   /** The member that forwarded the command, or `null` for this member. */
   readonly from: RaftMemberId | null
-  /** The connection that waits for the command, or 0 if none does. */
+  /** The connection that waits for the command, or `NO_CONNECTION`. */
   readonly connection: number
 }
 
@@ -96,7 +100,7 @@ export class CommandForwarder {
       this.#unsent.push(command)
       return
     }
-    const connection = command.owner?.connection ?? 0
+    const connection = command.owner?.connection ?? NO_CONNECTION
     this.#pending.set(connection, (this.#pending.get(connection) ?? 0) + 1)
     if (isOpening(command)) this.#openings.set(connection, command)
     this.#send(command, this.#leadership.leader)
@@ -104,7 +108,7 @@ export class CommandForwarder {
 
   #send(command: ZnodeCommand, leader: RaftMemberId): void {
     const bytes = encodeZnodeCommand(command)
-    const connection = command.owner?.connection ?? 0
+    const connection = command.owner?.connection ?? NO_CONNECTION
     if (leader === this.#self) this.#queueProposal(command.session, { bytes, from: null, connection })
     else this.#services.sendCommand(leader, bytes)
     this.#services.touched()
@@ -136,14 +140,14 @@ export class CommandForwarder {
    */
   onForwarded(from: RaftMemberId, bytes: Uint8Array): void {
     const { session, owner } = decodeForwarded(bytes)
-    const connection = owner?.connection ?? 0
+    const connection = owner?.connection ?? NO_CONNECTION
     if (this.#isLeader) this.#queueProposal(session, { bytes, from, connection })
     else this.#services.sendRejected(from, connection)
     this.#services.touched()
   }
 
   #queueProposal(session: bigint, proposal: QueuedProposal): void {
-    if (session !== 0n) this.#services.heard(session)
+    if (session !== NO_SESSION) this.#services.heard(session)
     this.#queuedProposals.push(proposal)
   }
 
@@ -170,14 +174,18 @@ export class CommandForwarder {
   }
 
   /** Proposes a command of the ensemble itself, for which no client waits. */
-  #proposeOwn(op: ZnodeCommand['op'], { timeWallMs = 0, session = 0n } = {}): void {
+  #proposeOwn(op: ZnodeCommand['op'], { timeWallMs = 0, session = NO_SESSION } = {}): void {
     const bytes = encodeZnodeCommand({ timeWallMs, session, owner: null, order: 0, identities: null, op })
-    this.#queuedProposals.push({ bytes, from: null, connection: 0 })
+    this.#queuedProposals.push({ bytes, from: null, connection: NO_CONNECTION })
   }
 
   /** Proposes the founding entry, which gives a new ensemble its id and secret. */
   found(ensemble: EnsembleIdentity): void {
-    this.#queuedProposals.push({ bytes: encodeEnsembleIdentityEntry(ensemble), from: null, connection: 0 })
+    this.#queuedProposals.push({
+      bytes: encodeEnsembleIdentityEntry(ensemble),
+      from: null,
+      connection: NO_CONNECTION,
+    })
   }
 
   /**
@@ -189,7 +197,7 @@ export class CommandForwarder {
     this.#queuedProposals = []
     const wallMs = this.#services.wallMs()
     return this.#proposing.map(({ bytes, connection }, position) => {
-      if (connection !== 0) stampCommandWithWallTime(bytes, wallMs)
+      if (connection !== NO_CONNECTION) stampCommandWithWallTime(bytes, wallMs)
       return { id: asProposalId(position), command: bytes }
     })
   }
@@ -198,7 +206,7 @@ export class CommandForwarder {
     const proposal = this.#proposing[id]
     // If no client waits for the rejected command, this coordinator created the command itself, and will
     // propose it again.
-    if (proposal === undefined || proposal.connection === 0) return
+    if (proposal === undefined || proposal.connection === NO_CONNECTION) return
     if (proposal.from === null) this.onLost(proposal.connection)
     else this.#services.sendRejected(proposal.from, proposal.connection)
   }

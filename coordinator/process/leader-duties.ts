@@ -42,7 +42,7 @@ export class LeaderDuties {
    * The Raft term in which this coordinator last proposed the founding entry, which gives a new ensemble its
    * id and secret.
    */
-  #foundedInTerm = -1
+  #foundedInTerm: number | null = null
   /** The ports of the only member of an ensemble, until they have been compared with those in the log. */
   #ownPorts: CoordinatorPorts | null = null
 
@@ -61,7 +61,8 @@ export class LeaderDuties {
 
   onTick(nowMs: number): void {
     this.#expiryDue = true
-    if (++this.#ticks % ADDRESS_TICKS === 0) this.#sendAddress()
+    this.#ticks += 1
+    if (this.#ticks % ADDRESS_TICKS === 0) this.#sendAddress()
     this.#raiseZxid()
     const { settings, environment, machine, forwarder, raftHost } = this.#parts
     const { containerCheckMs = CONTAINER_CHECK_MS } = settings

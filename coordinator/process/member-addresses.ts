@@ -12,20 +12,23 @@ import {
 } from '../znodes/ensemble-rows.ts'
 import { type EnsembleMember, parseMemberNumber } from './options.ts'
 
+/** Stands in for a port that is absent, or is 0 because the operating system has yet to choose it. */
+const PLACEHOLDER_PORT = 1
+
 /**
  * Returns a coordinator's entry for the first Raft configuration of a new ensemble. If all coordinators run
  * in one process, they have no addresses, and placeholders are used.
  */
 export function initialRaftMember(member: Pick<EnsembleMember, 'id'> & Partial<EnsembleMember>): RaftMember {
-  const { id, host = id, peerPort = 1, clientPort = 1 } = member
+  const { id, host = id, peerPort = PLACEHOLDER_PORT, clientPort = PLACEHOLDER_PORT } = member
   const ensembleRow: EnsembleConfigLine = {
     number: parseMemberNumber(id),
     host: bracketedHost(host),
-    peerPort: peerPort || 1,
-    electionPort: placeholderElectionPort(peerPort || 1),
+    peerPort: peerPort || PLACEHOLDER_PORT,
+    electionPort: placeholderElectionPort(peerPort || PLACEHOLDER_PORT),
     role: 'participant',
     clientHost: bracketedHost(host),
-    clientPort: clientPort || 1,
+    clientPort: clientPort || PLACEHOLDER_PORT,
   }
   return { id: asRaftMemberId(id), voter: true, address: formatStoredAddress(ensembleRow) }
 }
@@ -37,6 +40,9 @@ export function initialRaftMember(member: Pick<EnsembleMember, 'id'> & Partial<E
  */
 const formatStoredAddress = (row: EnsembleConfigLine): string =>
   formatEnsembleConfigLine({ ...row, role: 'participant' }).replace(/^[^=]*=/, '')
+
+const parseStoredAddress = ({ id, address }: RaftMember): EnsembleConfigLine | null =>
+  parseEnsembleConfigLine(`server.${parseMemberNumber(id)}=${address}`)
 
 /**
  * Converts a line of `/zookeeper/config` to a Raft member. A new member's id gets the same prefix as the ids
@@ -61,7 +67,7 @@ export function configLineToRaftMember(
  */
 export function withDistinctElectionPorts(members: readonly RaftMember[]): readonly RaftMember[] | null {
   const corrected = members.map((member) => {
-    const row = parseEnsembleConfigLine(`server.${parseMemberNumber(member.id)}=${member.address}`)
+    const row = parseStoredAddress(member)
     if (row === null || row.peerPort !== row.electionPort) return member
     return {
       ...member,
@@ -79,7 +85,7 @@ export interface CoordinatorPorts {
 
 /** Returns a member with these ports in its address. If it has them already, returns the same object. */
 export function raftMemberWithPorts(member: RaftMember, ports: CoordinatorPorts): RaftMember {
-  const row = parseEnsembleConfigLine(`server.${parseMemberNumber(member.id)}=${member.address}`)
+  const row = parseStoredAddress(member)
   if (row === null) return member
   const peerPort = ports.peerPort ?? row.peerPort
   const clientPort = ports.clientPort
@@ -93,18 +99,17 @@ export function raftMemberWithPorts(member: RaftMember, ports: CoordinatorPorts)
  * member an `observer`.
  */
 export function toEnsembleConfigLines(members: readonly RaftMember[]): EnsembleConfigLine[] {
-  return members.flatMap(({ id, voter, address }) => {
-    const row = parseEnsembleConfigLine(`server.${parseMemberNumber(id)}=${address}`)
-    return row === null ? [] : [{ ...row, role: voter ? 'participant' : 'observer' } as const]
+  return members.flatMap((member) => {
+    const row = parseStoredAddress(member)
+    return row === null ? [] : [{ ...row, role: member.voter ? 'participant' : 'observer' } as const]
   })
 }
 
 /** Returns a member's peer address and client address, or null if its stored address cannot be parsed. */
-export function parseMemberAddresses({
-  id,
-  address,
-}: RaftMember): { readonly peer: Address; readonly client: Address } | null {
-  const row = parseEnsembleConfigLine(`server.${parseMemberNumber(id)}=${address}`)
+export function parseMemberAddresses(
+  member: RaftMember,
+): { readonly peer: Address; readonly client: Address } | null {
+  const row = parseStoredAddress(member)
   if (row === null) return null
   return {
     peer: { host: unbracketedHost(row.host), port: row.peerPort },

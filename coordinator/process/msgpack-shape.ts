@@ -56,11 +56,11 @@ export function checkMsgpackShape(payload: Uint8Array): void {
   let offset = 0
   const readUint = (bytes: number): number => {
     if (offset + bytes > payload.length) throw truncatedPayloadError()
-    const length =
-      bytes === 1 ? view.getUint8(offset) : bytes === 2 ? view.getUint16(offset) : view.getUint32(offset)
+    const value = uintAt(view, offset, bytes)
     offset += bytes
-    return length
+    return value
   }
+
   do {
     if (remainingItems.length > 0)
       remainingItems[remainingItems.length - 1] = (remainingItems.at(-1) ?? 0) - 1
@@ -73,12 +73,18 @@ export function checkMsgpackShape(payload: Uint8Array): void {
       items += count
       if (count > payload.length - offset || items > PAYLOAD_LIST_ITEMS_MAX)
         throw new FrameError('an array is too long')
-      if (remainingItems.push(count) > DEPTH_MAX) throw new FrameError('arrays are nested too deeply')
+      remainingItems.push(count)
+      if (remainingItems.length > DEPTH_MAX) throw new FrameError('arrays are nested too deeply')
     }
     if (offset > payload.length) throw truncatedPayloadError()
     while (remainingItems.at(-1) === 0) remainingItems.pop()
   } while (remainingItems.length > 0)
   if (offset !== payload.length) throw new FrameError('a payload has bytes after its end')
+}
+
+function uintAt(view: DataView, offset: number, bytes: number): number {
+  if (bytes === 1) return view.getUint8(offset)
+  return bytes === 2 ? view.getUint16(offset) : view.getUint32(offset)
 }
 
 /** Returns the length of an array, or null if the value is not an array. */

@@ -8,8 +8,10 @@
  */
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
+import { CREATE_FLAGS } from '../../protocol/zookeeper/ops.ts'
 import { openDataDirectory } from '../../storage/directory/data-directory.ts'
 import { namesDirectories } from '../raft/directories.ts'
+import type { LogEntry } from '../raft/entry.ts'
 import { asDiskWriteId, asLogIndex, asRaftMemberId, asTerm } from '../raft/ids.ts'
 import { encodeMembership, type RaftMember } from '../raft/membership.ts'
 import { encodeZnodeCommand, type ZnodeCommandOp } from '../znodes/command.ts'
@@ -18,8 +20,12 @@ import { znodeAt } from '../znodes/tree.ts'
 import { parseMemberNumber } from './options.ts'
 import { openRaftWal } from './raft-wal.ts'
 import { NODEJS_ENSEMBLE_CRYPTO } from './secrets.ts'
-import { SnapshotFiles } from './snapshot-files.ts'
+import { SnapshotFiles, type StoredSnapshot } from './snapshot-files.ts'
 import { CoordinatorStateMachine } from './state-machine.ts'
+
+const ANY_VERSION = -1
+/** Any value would do, because no session expires while the coordinator is stopped. */
+const EDIT_SESSION_TIMEOUT_MS = 1000
 
 /** Reads and writes the znodes in the data directory of a coordinator that is not running. */
 export interface OfflineZnodeTree {
@@ -69,13 +75,12 @@ export async function createEnsembleFromDataDirectory(options: {
     )
     try {
       const state = new StoppedState(parseMemberNumber(id), stored.hardState.term + 1)
-      if (snapshot !== null) state.machine.restore(snapshot)
-      for (const entry of stored.entries)
-        if (entry.index > state.machine.applied.lastIndex) state.machine.apply(entry)
+      state.replay(snapshot, stored.entries)
       const before = state.machine.membership?.members ?? []
       const own = before.find((member) => member.id === id)
       if (own === undefined || state.machine.ensemble === null)
         throw new Error(`${dataPath} has never belonged to an ensemble: name the directory of another member`)
+
       await state.edit(revise)
       const member: RaftMember = {
         ...own,
@@ -86,6 +91,7 @@ export async function createEnsembleFromDataDirectory(options: {
       state.append(encodeMembership([member]))
       const ensemble = NODEJS_ENSEMBLE_CRYPTO.newEnsemble()
       state.machine.refound(ensemble)
+
       const { meta, parts } = state.snapshot()
       await snapshots.write(meta, parts)
       // If this function crashes after this point, a coordinator will refuse to start with the half-changed
@@ -95,6 +101,7 @@ export async function createEnsembleFromDataDirectory(options: {
       await wal.flush()
       if (failure !== null) throw failure
       data.moveToCluster(ensemble.id)
+
       const left = before.filter((one) => one !== own).map((one) => one.id)
       return { member, left, znodes: state.machine.tree.nodes.size }
     } finally {
@@ -117,6 +124,12 @@ class StoppedState {
     this.#term = term
   }
 
+  /** Loads the snapshot, and applies all entries after it. */
+  replay(snapshot: StoredSnapshot | null, entries: readonly LogEntry[]): void {
+    if (snapshot !== null) this.machine.restore(snapshot)
+    for (const entry of entries) if (entry.index > this.machine.applied.lastIndex) this.machine.apply(entry)
+  }
+
   append(command: Uint8Array): ReturnType<CoordinatorStateMachine['apply']> {
     const index = asLogIndex(this.machine.applied.lastIndex + 1)
     return this.machine.apply({ index, term: asTerm(this.#term), command })
@@ -132,7 +145,7 @@ class StoppedState {
       this.append(
         encodeZnodeCommand({ timeWallMs: Date.now(), session, owner, order: order++, identities: null, op }),
       )
-    session = run({ type: 'create-session', timeoutMs: 1000 }).result.opened
+    session = run({ type: 'create-session', timeoutMs: EDIT_SESSION_TIMEOUT_MS }).result.opened
     await work({
       read: (path) => {
         const { data = null } = znodeAt(machine.tree, path) ?? {}
@@ -145,8 +158,8 @@ class StoppedState {
         const isThere = znodeAt(machine.tree, path) !== undefined
         const { err } = run(
           isThere
-            ? { type: 'setData', path, data, version: -1 }
-            : { type: 'create', path, data, acl, flags: 0 },
+            ? { type: 'setData', path, data, version: ANY_VERSION }
+            : { type: 'create', path, data, acl, flags: CREATE_FLAGS.persistent },
         ).result
         if (err !== 0) throw new Error(`${path} could not be written: ZooKeeper's error ${err}`)
       },

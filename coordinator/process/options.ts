@@ -212,10 +212,12 @@ export function checkEnsemblePortsAreNonZero(
   const { members, joins = false, transport = 'tcp' } = options
   if (members.length === 1 && storedCount <= 1 && !joins) return
   for (const { id, peerPort, clientPort } of members) {
-    const kind = peerPort === 0 && transport === 'tcp' ? 'peer' : clientPort === 0 ? 'client' : null
-    if (kind !== null)
-      throw new RangeError(
-        `members: the ${kind} port of ${id} is 0, but the other coordinators must know it. Name a port; only a coordinator that is alone can take a free one`,
-      )
+    if (peerPort === 0 && transport === 'tcp') throw zeroPortError('peer', id)
+    if (clientPort === 0) throw zeroPortError('client', id)
   }
 }
+
+const zeroPortError = (kind: 'peer' | 'client', id: string): RangeError =>
+  new RangeError(
+    `members: the ${kind} port of ${id} is 0, but the other coordinators must know it. Name a port; only a coordinator that is alone can take a free one`,
+  )

@@ -48,6 +48,7 @@ const HEADER = defineRecordLayout('StateHeader', [
   ['secret', 'buffer'],
 ])
 const FORMAT = 2
+const HEADER_LENGTH_BYTES = 4
 /** The list of coordinators, and the target list of a `reconfig` in progress. */
 const MEMBERS = defineRecordLayout('Members', [
   ['index', 'long'],
@@ -184,9 +185,9 @@ export class CoordinatorStateMachine {
       members: this.#membership === null ? null : encodeMembership(this.#membership.members),
       reconfig: this.#tree.reconfig ?? '',
     })
-    const bytes = new Uint8Array(4 + header.length)
+    const bytes = new Uint8Array(HEADER_LENGTH_BYTES + header.length)
     new DataView(bytes.buffer).setUint32(0, header.length)
-    bytes.set(header.take(), 4)
+    bytes.set(header.take(), HEADER_LENGTH_BYTES)
     return bytes
   }
 
@@ -196,12 +197,12 @@ export class CoordinatorStateMachine {
    */
   restore({ meta, payload }: { readonly meta: SnapshotMeta; readonly payload: Uint8Array }): void {
     const headerBytes = new DataView(payload.buffer, payload.byteOffset, payload.byteLength).getUint32(0)
-    const reader = new JuteReader(payload.subarray(4, 4 + headerBytes))
+    const reader = new JuteReader(payload.subarray(HEADER_LENGTH_BYTES, HEADER_LENGTH_BYTES + headerBytes))
     const { format, ensembleId, secret } = readRecord(reader, HEADER)
     if (format !== FORMAT) throw new JuteError(`unknown snapshot format: ${format}`)
     const stored = readRecord(reader, MEMBERS)
     const members = decodeMembership(stored.members)
-    const tree = decodeTreeSnapshot(payload.subarray(4 + headerBytes))
+    const tree = decodeTreeSnapshot(payload.subarray(HEADER_LENGTH_BYTES + headerBytes))
     invariant(
       'StateMachineSafety',
       tree.zxid === meta.lastIndex || tree.zxid >= ZXID_FLOOR_MIN,

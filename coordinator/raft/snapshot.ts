@@ -16,6 +16,9 @@ import { onAppendMatched, recordFollowerContact } from './replication.ts'
 import type { IncomingSnapshot, LeaderState, RaftNodeState } from './state.ts'
 import { commitUpTo, newestPendingDiskWrite, setMembershipHistory } from './state.ts'
 
+/** The fraction by which the retained entries may exceed their limit before they are trimmed. */
+const TRIM_SLACK = 1 / 8
+
 /** Deletes the entries that the new snapshot `meta` covers, except a few for followers that lag a little. */
 export function onLogCompacted(raft: RaftNodeState, meta: SnapshotMeta): void {
   const { log, limits } = raft
@@ -39,7 +42,7 @@ export function onLogCompacted(raft: RaftNodeState, meta: SnapshotMeta): void {
  */
 export function trimRaftLogToBytes({ log, limits, role }: RaftNodeState, bytesMax: number): void {
   const { base, snapshot } = log
-  if (log.bytesBetween(base.lastIndex, snapshot.lastIndex) <= bytesMax * (1 + 1 / 8)) return
+  if (log.bytesBetween(base.lastIndex, snapshot.lastIndex) <= bytesMax * (1 + TRIM_SLACK)) return
   for (const progress of role.type === 'leader' ? role.progress.values() : []) {
     const after = neededAfter(progress)
     if (after < base.lastIndex || after >= snapshot.lastIndex) continue
@@ -101,7 +104,9 @@ export function onSnapshotChunkRead(
   }
   // A chunk that is resent keeps its serial, so the reply to the earlier copy still counts. With a new one, a
   // link that needs longer than `snapshotRetryTicks` for a chunk would never get past the first.
-  const serial = isRequestedChunk && transfer.serial !== 0 ? transfer.serial : ++raft.role.snapshotSerial
+  const isResent = isRequestedChunk && transfer.serial !== 0
+  if (!isResent) raft.role.snapshotSerial += 1
+  const serial = isResent ? transfer.serial : raft.role.snapshotSerial
   Object.assign(transfer, {
     meta: part.meta,
     offset: part.offset,

@@ -18,6 +18,9 @@ export interface EnsembleConfigLine {
   readonly clientPort: number
 }
 
+const PORT_MAX = 65_535
+const ELECTION_PORT_DISTANCE = 1000
+
 /**
  * Returns the election port to show for a coordinator in `/zookeeper/config`. We do not listen on it. It must
  * differ from the peer port, because ZooKeeper's own clients reject a line with equal ports; the client
@@ -25,11 +28,20 @@ export interface EnsembleConfigLine {
  * and 3888.
  */
 export const placeholderElectionPort = (peerPort: number): number =>
-  peerPort + 1000 < 65_536 ? peerPort + 1000 : peerPort - 1000
+  peerPort + ELECTION_PORT_DISTANCE <= PORT_MAX
+    ? peerPort + ELECTION_PORT_DISTANCE
+    : peerPort - ELECTION_PORT_DISTANCE
 
+/** An IPv6 address in brackets, or a name or IPv4 address. */
 const HOST = '(?:\\[[0-9A-Fa-f:.%]+\\]|[A-Za-z0-9_.-]+)'
+const PORT = '\\d{1,5}'
 const ROW = new RegExp(
-  `^server\\.(\\d{1,3})=(${HOST}):(\\d{1,5}):(\\d{1,5})(?::(participant|observer))?;(?:(${HOST}):)?(\\d{1,5})$`,
+  [
+    '^server\\.(?<number>\\d{1,3})=',
+    `(?<host>${HOST}):(?<peer>${PORT}):(?<election>${PORT})`,
+    '(?::(?<role>participant|observer))?;',
+    `(?:(?<clientHost>${HOST}):)?(?<client>${PORT})$`,
+  ].join(''),
 )
 const NUMBER_MAX = 127
 
@@ -38,7 +50,15 @@ const NUMBER_MAX = 127
  * is participant. The default client host is 0.0.0.0.
  */
 export function parseEnsembleConfigLine(text: string): EnsembleConfigLine | null {
-  const [, number, host, peer, election, role, clientHost = '0.0.0.0', client] = ROW.exec(text.trim()) ?? []
+  const {
+    number,
+    host,
+    peer,
+    election,
+    role,
+    clientHost = '0.0.0.0',
+    client,
+  } = ROW.exec(text.trim())?.groups ?? {}
   if (number === undefined || host === undefined) return null
   const row = {
     number: Number(number),
@@ -51,7 +71,7 @@ export function parseEnsembleConfigLine(text: string): EnsembleConfigLine | null
   } as const
   const ports = [row.peerPort, row.electionPort, row.clientPort]
   const usable =
-    row.number >= 1 && row.number <= NUMBER_MAX && ports.every((port) => port >= 1 && port < 65536)
+    row.number >= 1 && row.number <= NUMBER_MAX && ports.every((port) => port >= 1 && port <= PORT_MAX)
   return usable ? row : null
 }
 

@@ -22,7 +22,7 @@ export interface LocalReply {
   readonly thenClose: boolean
 }
 
-export const errorReply = (err: ZkErrorCode, thenClose = false): LocalReply => ({
+export const errorReply = (err: ZkErrorCode, { thenClose } = { thenClose: false }): LocalReply => ({
   err,
   response: null,
   thenClose,
@@ -46,7 +46,7 @@ interface LocalContext {
  * The error for too many watches. It also closes the connection: a client that ignores the error would
  * believe that its watch is set, and a client that floods us with watches should not continue.
  */
-const TOO_MANY_WATCHES = errorReply(ZK_ERRORS.ThrottledOp, true)
+const TOO_MANY_WATCHES = errorReply(ZK_ERRORS.ThrottledOp, { thenClose: true })
 
 /** Answers a request that needs neither the log nor the leader, from the present state of the tree. */
 export function serveRequestWithoutLeader(
@@ -59,7 +59,7 @@ export function serveRequestWithoutLeader(
       return successReply({ type: 'ping' })
     case 'setWatches':
     case 'setWatches2': {
-      const { tree, watches, connection, notify } = context
+      const { watches, connection, notify } = context
       if (watches.restore(tree, connection, request, notify)) return successReply({ type: request.type })
       return TOO_MANY_WATCHES
     }
@@ -88,7 +88,7 @@ export function serveRequestWithoutLeader(
       // clients would retry for ever.
       return errorReply(ZK_ERRORS.AuthFailed)
     case 'auth':
-      return errorReply(ZK_ERRORS.AuthFailed, true) // never reached: the listener handles auth
+      return errorReply(ZK_ERRORS.AuthFailed, { thenClose: true }) // never reached: the listener handles auth
     default:
       return unreachable(request)
   }

@@ -7,6 +7,9 @@ interface Network {
   readonly bits: number
 }
 
+const IPV6_BYTES = 16
+const IPV6_GROUP_BYTES = 2
+
 /** Parses `address` or `address/bits`. Returns `null` for any other text. */
 export function parseCidrNetwork(text: string): Network | null {
   const [address = '', bitsText, ...more] = text.split('/')
@@ -14,8 +17,9 @@ export function parseCidrNetwork(text: string): Network | null {
   if (bytes === null || more.length > 0) return null
   const bitsMax = bytes.length * 8
   if (bitsText === undefined) return { bytes, bits: bitsMax }
-  const bits = /^\d{1,3}$/.test(bitsText) ? Number(bitsText) : -1
-  return bits >= 0 && bits <= bitsMax ? { bytes, bits } : null
+  if (!/^\d{1,3}$/.test(bitsText)) return null
+  const bits = Number(bitsText)
+  return bits <= bitsMax ? { bytes, bits } : null
 }
 
 /** Whether `address` belongs to `network`, both as text. False where one of them is malformed. */
@@ -43,9 +47,9 @@ function ipv6Bytes(text: string): number[] | null {
   const [head, tail] = halves.map(groupsOf)
   if (head === undefined || head === null || tail === null) return null
   const given = [...head, ...(tail ?? [])]
-  if (tail === undefined) return given.length === 16 ? given : null
-  if (given.length > 14) return null // `::` stands for at least one group
-  return [...head, ...Array<number>(16 - given.length).fill(0), ...tail]
+  if (tail === undefined) return given.length === IPV6_BYTES ? given : null
+  if (given.length > IPV6_BYTES - IPV6_GROUP_BYTES) return null // `::` stands for at least one group
+  return [...head, ...Array<number>(IPV6_BYTES - given.length).fill(0), ...tail]
 }
 
 /** Converts colon-separated IPv6 groups to bytes. The last group may be an IPv4 address. */

@@ -20,18 +20,22 @@ interface Usage {
   readonly bytes: number
 }
 
+const NO_LIMIT = -1
+
 const encoder = new TextEncoder()
 const decoder = new TextDecoder()
+
+const statsPath = (quotaPath: string) => `${QUOTA_ROOT}${quotaPath}/${QUOTA_STATS_ZNODE_NAME}`
 
 /** Whether the tree may grow by this much at `path`. A change that shrinks it is always allowed. */
 export function fitsQuota(tree: ZnodeTree, path: string, growth: Usage): boolean {
   const quotaPath = governingPath(tree, path)
   if (quotaPath === null) return true
   const limits = numbersIn(tree, `${QUOTA_ROOT}${quotaPath}/${QUOTA_LIMITS_ZNODE_NAME}`)
-  const used = numbersIn(tree, `${QUOTA_ROOT}${quotaPath}/${QUOTA_STATS_ZNODE_NAME}`)
+  const used = numbersIn(tree, statsPath(quotaPath))
   if (limits === null || used === null) return true
   const fits = (grows: number, usedName: string, limitName: string) => {
-    const limit = limits.get(limitName) ?? -1
+    const limit = limits.get(limitName) ?? NO_LIMIT
     return grows <= 0 || limit < 0 || (used.get(usedName) ?? 0) + grows <= limit
   }
   return fits(growth.count, 'count', 'countHardLimit') && fits(growth.bytes, 'bytes', 'byteHardLimit')
@@ -44,7 +48,7 @@ export function updateQuotaUsage(edit: TreeEdit, path: string, change: Usage): v
   if (counted !== null && change.count > 0) setStats(edit, counted, usageOf(tree, counted))
   const quotaPath = governingPath(tree, path)
   if (quotaPath === null) return
-  const used = numbersIn(tree, `${QUOTA_ROOT}${quotaPath}/${QUOTA_STATS_ZNODE_NAME}`)
+  const used = numbersIn(tree, statsPath(quotaPath))
   if (used === null) return
   const count = (used.get('count') ?? 0) + change.count
   const bytes = (used.get('bytes') ?? 0) + change.bytes
@@ -71,7 +75,7 @@ function governingPath(tree: ZnodeTree, path: string): string | null {
 }
 
 function setStats({ tree, undo }: TreeEdit, quotaPath: string, { count, bytes }: Usage): void {
-  const node = znodeAt(tree, `${QUOTA_ROOT}${quotaPath}/${QUOTA_STATS_ZNODE_NAME}`)
+  const node = znodeAt(tree, statsPath(quotaPath))
   if (node === undefined) return
   const { data } = node
   replaceZnodeData(tree, node, encoder.encode(`count=${count},bytes=${bytes}`))
@@ -103,7 +107,7 @@ function numbersIn(tree: ZnodeTree, path: string): Map<string, number> | null {
   const numbers = new Map<string, number>()
   for (const pair of decoder.decode(node.data ?? new Uint8Array(0)).split(/[,;]+/)) {
     const [name = '', text = ''] = pair.split('=')
-    const value = /^-?\d+$/.test(text) ? Number(text) : -1
+    const value = /^-?\d+$/.test(text) ? Number(text) : NO_LIMIT
     numbers.set(name, value)
   }
   return numbers

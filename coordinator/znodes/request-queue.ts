@@ -31,6 +31,9 @@ import { buildReconfigResponse } from './reconfig.ts'
 import type { SessionOwnerConnection, ZnodeTree } from './tree.ts'
 import { ConnectionWatchRegistry, type WatchNotification } from './watches.ts'
 
+/** A paused connection is read again when its pending requests are below this fraction of the limits. */
+const RESUME_LOAD = 0.5
+
 interface PendingRequest {
   readonly xid: number
   /** The request, or `null` if the listener has rejected the packet. */
@@ -117,7 +120,7 @@ export class RequestQueue {
         this.#onRequest(event.connection, { answer: null, ...event })
         break
       case 'refuse': {
-        const answer = errorReply(event.err, event.thenClose)
+        const answer = errorReply(event.err, { thenClose: event.thenClose })
         this.#onRequest(event.connection, { xid: event.xid, request: null, bytes: 0, answer })
         break
       }
@@ -217,7 +220,9 @@ export class RequestQueue {
     if (connection === undefined || connection.ending) return
     if (identities !== null) connection.identities = identities
     const answer =
-      identities === null ? errorReply(ZK_ERRORS.AuthFailed, true) : successReply({ type: 'auth' })
+      identities === null
+        ? errorReply(ZK_ERRORS.AuthFailed, { thenClose: true })
+        : successReply({ type: 'auth' })
     if (connection.opening !== null) {
       this.#onRequest(id, { xid, request: null, bytes: 0, answer })
       return
@@ -496,7 +501,7 @@ export class RequestQueue {
     if (!connection.paused && load >= 1) {
       connection.paused = true
       this.#out.pause(connection.id)
-    } else if (connection.paused && load < 0.5) {
+    } else if (connection.paused && load < RESUME_LOAD) {
       connection.paused = false
       this.#out.resume(connection.id)
     }

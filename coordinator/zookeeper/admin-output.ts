@@ -154,7 +154,8 @@ export function formatWatchSummary({ watches }: AdminCommandDataSource): string 
 export function formatWatchesBySession({ watches, connections }: AdminCommandDataSource): string {
   const lines: string[] = []
   for (const { greeting, session } of connections) {
-    const paths = watches.pathsOf(greeting?.number ?? -1)
+    if (greeting === null) continue
+    const paths = watches.pathsOf(greeting.number)
     if (paths.size === 0) continue
     lines.push(hex(session))
     for (const path of paths) lines.push(`\t${path}`)
@@ -166,7 +167,8 @@ export function formatWatchesBySession({ watches, connections }: AdminCommandDat
 export function formatWatchesByPath({ watches, connections }: AdminCommandDataSource): string {
   const byPath = new Map<string, string[]>()
   for (const { greeting, session } of connections) {
-    for (const path of watches.pathsOf(greeting?.number ?? -1)) {
+    if (greeting === null) continue
+    for (const path of watches.pathsOf(greeting.number)) {
       const sessions = byPath.get(path)
       if (sessions === undefined) byPath.set(path, [hex(session)])
       else sessions.push(hex(session))

@@ -153,6 +153,7 @@ const LOGIN_DELAYED_WARNING = 'a ZooKeeper login was delayed, because its addres
 const NOT_AN_ADMIN_WARNING =
   'a ZooKeeper client was refused, because it is not an admin: see `catenary settings --zookeeper-apps`'
 const TICKET_BYTES_MAX = 256
+const REQUEST_HEADER_BYTES = 8
 const NO_PASSWORD = new Uint8Array(16)
 
 export class ZookeeperListener {
@@ -337,18 +338,18 @@ export class ZookeeperListener {
         if (connection.isTrusted) this.#audit(connection, request)
         if (request.type === 'auth') this.#onAuth(connection, xid, request)
         else if (createsTtl(request) && !this.#options.limits.extendedTypesEnabled)
-          this.#refuse(number, xid, ZK_ERRORS.Unimplemented, false)
+          this.#refuse(number, xid, ZK_ERRORS.Unimplemented, { thenClose: false })
         else if (this.#services.isFull() && !this.#mayGrow(connection, request))
-          this.#refuse(number, xid, ZK_ERRORS.QuotaExceeded, false)
+          this.#refuse(number, xid, ZK_ERRORS.QuotaExceeded, { thenClose: false })
         else this.#services.step({ type: 'request', connection: number, xid, request, bytes: packet.length })
         break
       }
       case 'unknown-op':
-        this.#refuse(number, xid, ZK_ERRORS.Unimplemented, true)
+        this.#refuse(number, xid, ZK_ERRORS.Unimplemented, { thenClose: true })
         break
       case 'malformed':
         this.#options.logger.warn({ remote: connection.remote, reason: decoded.message }, 'malformed request')
-        this.#refuse(number, xid, ZK_ERRORS.MarshallingError, false)
+        this.#refuse(number, xid, ZK_ERRORS.MarshallingError, { thenClose: false })
         break
     }
     this.#services.touched()
@@ -422,7 +423,7 @@ export class ZookeeperListener {
     })
   }
 
-  #refuse(connection: number, xid: number, err: ZkErrorCode, thenClose: boolean): void {
+  #refuse(connection: number, xid: number, err: ZkErrorCode, { thenClose }: { thenClose: boolean }): void {
     this.#services.step({ type: 'refuse', connection, xid, err, thenClose })
   }
 
@@ -605,7 +606,7 @@ const identitiesOf = ({ shown, address }: ClientConnection): AuthIdentities =>
 /** Returns the `user:password` of a `digest` login, or null for any other packet. */
 function digestLoginIn(packet: Uint8Array): Uint8Array | null {
   // The last byte of the header is the low byte of the operation's code. Most packets need no decoding.
-  if (packet[7] !== ZK_OPERATIONS.auth.code) return null
+  if (packet[REQUEST_HEADER_BYTES - 1] !== ZK_OPERATIONS.auth.code) return null
   const decoded = decodeRequest(packet)
   if (decoded.type !== 'request' || decoded.request.type !== 'auth') return null
   return decoded.request.scheme === 'digest' ? decoded.request.auth : null

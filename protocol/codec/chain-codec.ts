@@ -183,19 +183,10 @@ function writeChainMessage(to: FieldWriter, message: ChainMessage): void {
       to.text(message.origin)
       break
     case 'link-request':
-      writeCounts(to, message.incarnation, message.attempt)
-      to.integer(message.transfer)
-      writeLogPositions(to, message.last, message.commit)
-      if (message.keptRows !== undefined) writeAddedField(to, KEPT_ROWS, message.keptRows)
+      writeLinkRequest(to, message)
       break
     case 'link-accept':
-      writeCounts(to, message.incarnation, message.attempt)
-      to.integer(message.transfer)
-      to.count(message.last)
-      to.flag(message.lacksCommit === true)
-      writeLogPositions(to, message.from)
-      if (message.keptRows !== undefined) writeAddedField(to, KEPT_ROWS, message.keptRows)
-      if (message.scrub !== undefined) writeAddedField(to, LINK_SCRUB, message.scrub)
+      writeLinkAccept(to, message)
       break
     case 'snapshot-range':
       writeCounts(to, message.attempt, message.range)
@@ -220,17 +211,10 @@ function writeChainMessage(to: FieldWriter, message: ChainMessage): void {
       writeSlotsMessage(to, message)
       break
     case 'scrub-request':
-      to.count(message.request)
-      writeLogPositions(to, message.at)
-      to.text(JSON.stringify(message.range))
-      to.text(JSON.stringify(message.progress))
+      writeScrubRequest(to, message)
       break
     case 'scrub-reply':
-      to.count(message.request)
-      to.flag(message.isBusy)
-      to.flag(message.summary !== null)
-      if (message.summary !== null) to.text(JSON.stringify(message.summary))
-      if (message.withdraws) writeAddedField(to, VOTES_WITHDRAWN, message.withdraws)
+      writeScrubReply(to, message)
       break
     case 'row-request':
     case 'row-reply':
@@ -302,7 +286,8 @@ function readRowMessage(reader: FieldReader, kind: number, epoch: Epoch): ChainM
   const row = isSession ? asSessionId(reader.count()) : reader.key()
   if (kind === KIND['row-request']) return { type: 'row-request', epoch, row }
   const at = readSeq(reader)
-  const copy = reader.flag() ? (isSession ? readSnapshotSession : readItem)(reader) : null
+  const readCopy = isSession ? readSnapshotSession : readItem
+  const copy = reader.flag() ? readCopy(reader) : null
   return { type: 'row-reply', epoch, row, at, copy }
 }
 
@@ -325,6 +310,7 @@ function writeAck(to: FieldWriter, message: ChainMessage & { type: 'ack' }): voi
   to.list(message.space ?? NO_SPACE_LIMITS, writeSpaceLimit)
 }
 
+const NO_ECHO = asMillis(-1)
 const NO_SPACE_LIMITS: readonly MemberSpaceLimit[] = []
 
 function writeSpaceLimit(to: FieldWriter, { server, level, windowBytes }: MemberSpaceLimit): void {
@@ -338,6 +324,38 @@ function readSpaceLimit(reader: FieldReader): MemberSpaceLimit {
   const index = reader.byte()
   const level = SPACE_LEVELS[index] ?? throwUnknownKind('level of space', index)
   return { server, level, windowBytes: reader.count() }
+}
+
+function writeLinkRequest(to: FieldWriter, message: ChainMessage & { type: 'link-request' }): void {
+  writeCounts(to, message.incarnation, message.attempt)
+  to.integer(message.transfer)
+  writeLogPositions(to, message.last, message.commit)
+  if (message.keptRows !== undefined) writeAddedField(to, KEPT_ROWS, message.keptRows)
+}
+
+function writeLinkAccept(to: FieldWriter, message: ChainMessage & { type: 'link-accept' }): void {
+  writeCounts(to, message.incarnation, message.attempt)
+  to.integer(message.transfer)
+  to.count(message.last)
+  to.flag(message.lacksCommit === true)
+  writeLogPositions(to, message.from)
+  if (message.keptRows !== undefined) writeAddedField(to, KEPT_ROWS, message.keptRows)
+  if (message.scrub !== undefined) writeAddedField(to, LINK_SCRUB, message.scrub)
+}
+
+function writeScrubRequest(to: FieldWriter, message: ChainMessage & { type: 'scrub-request' }): void {
+  to.count(message.request)
+  writeLogPositions(to, message.at)
+  to.text(JSON.stringify(message.range))
+  to.text(JSON.stringify(message.progress))
+}
+
+function writeScrubReply(to: FieldWriter, message: ChainMessage & { type: 'scrub-reply' }): void {
+  to.count(message.request)
+  to.flag(message.isBusy)
+  to.flag(message.summary !== null)
+  if (message.summary !== null) to.text(JSON.stringify(message.summary))
+  if (message.withdraws) writeAddedField(to, VOTES_WITHDRAWN, message.withdraws)
 }
 
 function writeSnapshotPage(to: FieldWriter, message: ChainMessage & { type: 'snapshot-page' }): void {
@@ -455,17 +473,8 @@ function readChainMessage(reader: FieldReader, kind: number): ChainMessage {
   switch (kind) {
     case KIND.append:
       return readAppend(reader, epoch)
-    case KIND.ack: {
-      const attempt = reader.count()
-      const commit = readSeq(reader)
-      const received = readSeq(reader)
-      const belowMs = reader.count()
-      const readsPerSecond = reader.count()
-      const echo = reader.flag() ? reader.millis() : asMillis(-1)
-      const ack = { type: 'ack', epoch, attempt, commit, received, echo, belowMs, readsPerSecond } as const
-      const space = reader.list(readSpaceLimit)
-      return space.length === 0 ? ack : { ...ack, space }
-    }
+    case KIND.ack:
+      return readAck(reader, epoch)
     case KIND['version-query']:
       return { type: 'version-query', epoch, query: reader.count() }
     case KIND['version-reply']: {
@@ -486,43 +495,10 @@ function readChainMessage(reader: FieldReader, kind: number): ChainMessage {
         upTo: readSeq(reader),
         wallMs: reader.millis(),
       }
-    case KIND['link-request']: {
-      const incarnation = asIncarnation(reader.count())
-      const attempt = reader.count()
-      const transfer = reader.integer()
-      const last = readLogPosition(reader)
-      const commit = readLogPosition(reader)
-      return {
-        type: 'link-request',
-        epoch,
-        incarnation,
-        attempt,
-        last,
-        commit,
-        transfer,
-        ...readIfAdded(reader, 'keptRows', KEPT_ROWS),
-      }
-    }
-    case KIND['link-accept']: {
-      const incarnation = asIncarnation(reader.count())
-      const attempt = reader.count()
-      const transfer = reader.integer()
-      const last = readSeq(reader)
-      const lacksCommit = reader.flag()
-      const from = readLogPosition(reader)
-      return {
-        type: 'link-accept',
-        epoch,
-        incarnation,
-        attempt,
-        from,
-        transfer,
-        last,
-        ...(lacksCommit && { lacksCommit }),
-        ...readIfAdded(reader, 'keptRows', KEPT_ROWS),
-        ...readIfAdded(reader, 'scrub', LINK_SCRUB),
-      }
-    }
+    case KIND['link-request']:
+      return readLinkRequest(reader, epoch)
+    case KIND['link-accept']:
+      return readLinkAccept(reader, epoch)
     case KIND['snapshot-range']: {
       const attempt = reader.count()
       const range = reader.count()
@@ -631,6 +607,57 @@ function readAppend(reader: FieldReader, epoch: Epoch): ChainMessage {
   const aboveMs = reader.count()
   const entries = EntryBatch.read(reader)
   return { type: 'append', epoch, attempt, previous, entries, upstreamDurable, commit, sentAt, aboveMs }
+}
+
+function readAck(reader: FieldReader, epoch: Epoch): ChainMessage {
+  const attempt = reader.count()
+  const commit = readSeq(reader)
+  const received = readSeq(reader)
+  const belowMs = reader.count()
+  const readsPerSecond = reader.count()
+  const echo = reader.flag() ? reader.millis() : NO_ECHO
+  const ack = { type: 'ack', epoch, attempt, commit, received, echo, belowMs, readsPerSecond } as const
+  const space = reader.list(readSpaceLimit)
+  return space.length === 0 ? ack : { ...ack, space }
+}
+
+function readLinkRequest(reader: FieldReader, epoch: Epoch): ChainMessage {
+  const incarnation = asIncarnation(reader.count())
+  const attempt = reader.count()
+  const transfer = reader.integer()
+  const last = readLogPosition(reader)
+  const commit = readLogPosition(reader)
+  return {
+    type: 'link-request',
+    epoch,
+    incarnation,
+    attempt,
+    last,
+    commit,
+    transfer,
+    ...readIfAdded(reader, 'keptRows', KEPT_ROWS),
+  }
+}
+
+function readLinkAccept(reader: FieldReader, epoch: Epoch): ChainMessage {
+  const incarnation = asIncarnation(reader.count())
+  const attempt = reader.count()
+  const transfer = reader.integer()
+  const last = readSeq(reader)
+  const lacksCommit = reader.flag()
+  const from = readLogPosition(reader)
+  return {
+    type: 'link-accept',
+    epoch,
+    incarnation,
+    attempt,
+    from,
+    transfer,
+    last,
+    ...(lacksCommit && { lacksCommit }),
+    ...readIfAdded(reader, 'keptRows', KEPT_ROWS),
+    ...readIfAdded(reader, 'scrub', LINK_SCRUB),
+  }
 }
 
 function readSnapshotPage(reader: FieldReader, epoch: Epoch): ChainMessage {

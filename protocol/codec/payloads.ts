@@ -14,8 +14,8 @@ export const PAYLOAD_KIND = { client: 1, server: 2, chain: 3, cluster: 4 } as co
  * (`PAYLOAD_KIND`). A cluster id before that byte is skipped.
  */
 export function readPayloadKind(reader: FieldReader): number {
-  const family = reader.byte()
-  if (family !== PAYLOAD_KIND.cluster) return family
+  const kind = reader.byte()
+  if (kind !== PAYLOAD_KIND.cluster) return kind
   reader.name()
   return reader.byte()
 }
@@ -24,19 +24,19 @@ export function readPayloadKind(reader: FieldReader): number {
  * Encodes messages, split into payloads that fit the receiver's limits on messages, list items and bytes.
  * Every sender of batches uses this function.
  *
- * @param messagesMax - most messages of this family that the receiver accepts in one payload.
+ * @param messagesMax - most messages of this kind that the receiver accepts in one payload.
  * @param cluster - the id of the cluster that the messages are for, or '' if the sender does not know it yet.
  */
 export function encodePayloads<Message>(
-  family: number,
+  kind: number,
   messages: readonly Message[],
   messagesMax: number,
   write: (to: FieldWriter, message: Message) => void,
   cluster = '',
 ): Uint8Array[] {
   const payloads: Uint8Array[] = []
-  const itemsMax = family === PAYLOAD_KIND.client ? CLIENT_PAYLOAD_LIST_ITEMS_MAX : PAYLOAD_LIST_ITEMS_MAX
-  let to = begin(family, cluster)
+  const itemsMax = kind === PAYLOAD_KIND.client ? CLIENT_PAYLOAD_LIST_ITEMS_MAX : PAYLOAD_LIST_ITEMS_MAX
+  let to = begin(kind, cluster)
   let count = 0
   for (const message of messages) {
     const { length } = to
@@ -44,7 +44,7 @@ export function encodePayloads<Message>(
     if (count > 0 && (count >= messagesMax || to.length > PAYLOAD_BYTES_MAX || to.items > itemsMax)) {
       to.rewind(length)
       payloads.push(to.end())
-      to = begin(family, cluster)
+      to = begin(kind, cluster)
       write(to, message)
       count = 0
     }
@@ -54,12 +54,12 @@ export function encodePayloads<Message>(
   return payloads
 }
 
-function begin(family: number, cluster: string): FieldWriter {
+function begin(kind: number, cluster: string): FieldWriter {
   const to = beginPayload()
   if (cluster !== '') {
     to.byte(PAYLOAD_KIND.cluster)
     to.name(cluster)
   }
-  to.byte(family)
+  to.byte(kind)
   return to
 }

@@ -81,7 +81,10 @@ const MULTI_HEADER = defineRecordLayout('MultiHeader', [
   ['err', 'int'],
 ])
 const ERROR_RESULT = defineRecordLayout('ErrorResult', [['err', 'int']])
-const TERMINATOR = { type: -1, done: true, err: -1 }
+const ERROR_RESULT_CODE = -1
+/** ZooKeeper writes this into a field of a header that has no meaning there. */
+const UNUSED_FIELD = -1
+const TERMINATOR = { type: UNUSED_FIELD, done: true, err: UNUSED_FIELD }
 
 function opsField<Table extends MultiTable>(table: Table): JuteCustomFieldType<readonly OpIn<Table>[]> {
   const names = new Map<number, string>(Object.entries(table).map(([name, { code }]) => [code, name]))
@@ -96,7 +99,7 @@ function opsField<Table extends MultiTable>(table: Table): JuteCustomFieldType<r
     write(writer, ops) {
       for (const op of ops) {
         const row = table[op.type] as MultiRow
-        writeRecord(writer, MULTI_HEADER, { type: row.code, done: false, err: -1 })
+        writeRecord(writer, MULTI_HEADER, { type: row.code, done: false, err: UNUSED_FIELD })
         writeUntypedRecord(writer, row.request, op)
       }
       writeRecord(writer, MULTI_HEADER, TERMINATOR)
@@ -117,7 +120,7 @@ function resultsField<Table extends MultiTable>(
   return {
     read: (reader) =>
       readUntilDone(reader, (code) => {
-        if (code === -1) return { type: 'error', ...readRecord(reader, ERROR_RESULT) }
+        if (code === ERROR_RESULT_CODE) return { type: 'error', ...readRecord(reader, ERROR_RESULT) }
         const type = names.get(code) ?? ''
         const row = table[type]
         if (row === undefined) throw new JuteError(`no such result in a multi: ${code}`)
@@ -138,7 +141,7 @@ function resultsField<Table extends MultiTable>(
 }
 
 function writeError(writer: JuteWriter, err: number): void {
-  writeRecord(writer, MULTI_HEADER, { type: -1, done: false, err })
+  writeRecord(writer, MULTI_HEADER, { type: ERROR_RESULT_CODE, done: false, err })
   writeRecord(writer, ERROR_RESULT, { err })
 }
 

@@ -12,6 +12,8 @@ export const DEFAULT_PACKET_BYTES_MAX = 0xfffff
  */
 export const CONFIGURABLE_PACKET_BYTES_MAX = 16 * 1024 * 1024
 
+const LENGTH_BYTES = 4
+
 /** Cuts a byte stream into packets. It holds at most one incomplete packet and the last chunk. */
 export class PacketSplitter {
   readonly #packetBytesMax: number
@@ -59,13 +61,14 @@ export class PacketSplitter {
    */
   #cut(bytes: Uint8Array, end: number, packets: Uint8Array[]): number {
     let at = 0
-    while (end - at >= 4) {
+    while (end - at >= LENGTH_BYTES) {
       const length = readInt32At(bytes, at)
       if (length < 0 || length > this.#packetBytesMax) throw new JuteError(`bad packet length: ${length}`)
-      if (end - at - 4 < length) break
+      const start = at + LENGTH_BYTES
+      if (end - start < length) break
       // Copy with the constructor, because `slice` of a Node Buffer does not copy.
-      packets.push(new Uint8Array(bytes.subarray(at + 4, at + 4 + length)))
-      at += 4 + length
+      packets.push(new Uint8Array(bytes.subarray(start, start + length)))
+      at = start + length
     }
     return at
   }

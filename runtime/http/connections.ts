@@ -5,6 +5,7 @@ import { connectionLimitKeyOfAddress } from '../../transport/per-address-limiter
 
 interface Connection {
   readonly socket: Socket
+  readonly remote: string
   readonly network: string
   /** The requests without an answer. */
   readonly unanswered: Set<IncomingMessage>
@@ -41,6 +42,7 @@ export class HttpConnectionLimiter {
     const remote = formatRemoteAddress(socket)
     const connection = {
       socket,
+      remote,
       network: connectionLimitKeyOfAddress(socket.remoteAddress ?? ''),
       unanswered: new Set<IncomingMessage>(),
       hasSentRequest: false,
@@ -55,24 +57,16 @@ export class HttpConnectionLimiter {
   }
 
   #makeRoom({ network }: Connection): boolean {
-    const counted = [...this.#open].filter(
-      ([, { unanswered, exemptRequest }]) => !exemptRequest || !unanswered.has(exemptRequest),
+    const counted = [...this.#open.values()].filter(
+      ({ unanswered, exemptRequest }) => !exemptRequest || !unanswered.has(exemptRequest),
     )
-    const sameNetwork = counted.filter(([, other]) => other.network === network)
+    const sameNetwork = counted.filter((other) => other.network === network)
     const isFull = counted.length >= this.#max
     if (!isFull && sameNetwork.length < Math.ceil(this.#max / 2)) return true
-    const candidates = isFull ? counted : sameNetwork
-    const idle = candidates.filter(([, { unanswered }]) => ![...unanswered].some(({ complete }) => complete))
-    const unused = idle.filter(([, { hasSentRequest }]) => !hasSentRequest)
-    // Choose an idle connection to close. If most connections have never sent a request, close one of those.
-    // Otherwise prefer a connection that has been used before, because an unused one is probably new, and its
-    // first request is in flight.
-    const [firstIdle] = unused.length > candidates.length / 2 ? unused : [...idle].sort(usedFirst)
-    const victim = firstIdle ?? candidates.find(([, { isAuthenticated }]) => !isAuthenticated)
+    const victim = chooseConnectionToClose(isFull ? counted : sameNetwork)
     if (victim === undefined) return false
-    const [remote, { socket }] = victim
-    this.#open.delete(remote)
-    socket.destroy()
+    this.#open.delete(victim.remote)
+    victim.socket.destroy()
     return true
   }
 
@@ -107,8 +101,13 @@ export class HttpConnectionLimiter {
 }
 
 /**
- * A comparator that puts connections that have sent a request before those that never have. Otherwise it
- * keeps the order.
+ * Prefers an idle connection. If most connections have never sent a request, it takes one of those. Otherwise
+ * it prefers a used one, because an unused one is probably new, and its first request is in flight.
  */
-const usedFirst = ([, one]: [string, Connection], [, other]: [string, Connection]): number =>
-  Number(other.hasSentRequest) - Number(one.hasSentRequest)
+function chooseConnectionToClose(candidates: readonly Connection[]): Connection | undefined {
+  const idle = candidates.filter(({ unanswered }) => ![...unanswered].some(({ complete }) => complete))
+  if (idle.length === 0) return candidates.find(({ isAuthenticated }) => !isAuthenticated)
+  const unused = idle.filter(({ hasSentRequest }) => !hasSentRequest)
+  if (unused.length > candidates.length / 2) return unused[0]
+  return idle.find(({ hasSentRequest }) => hasSentRequest) ?? unused[0]
+}

@@ -27,6 +27,8 @@ const HEADER_BYTES_MAX = 32 * 1024
  * memory until the client reads them.
  */
 const UNANSWERED_MAX = 8
+/** `127.x.x.x`, also mapped into IPv6, or `::1`. */
+const LOOPBACK_ADDRESS = /^(::ffff:)?127\.|^::1$/
 
 export const PLAIN_TEXT = { 'content-type': 'text/plain; charset=utf-8' }
 
@@ -91,9 +93,7 @@ export async function openGuardedHttpServer(
   const server = createServer(limits, (request, response) => {
     connections.trackRequest(request, response)
     if (connections.unansweredCount(request.socket) > UNANSWERED_MAX) return void request.socket.destroy()
-    // Do not use `new URL`: it throws for some paths that a client may send, such as `//`.
-    const target = (request.url ?? '/').replace(/^https?:\/\/[^/]*/i, '')
-    const path = target.replace(/[?#].*$/s, '')
+    const { path, query } = splitUrl(request.url ?? '/')
     const refuse = (why: string) => void response.writeHead(403, PLAIN_TEXT).end(`${why}\n`)
     if (tls !== null && !(request.socket instanceof TLSSocket) && !allowsPlain?.(path))
       return refuse('this port speaks TLS: use https, and give --tls-ca to a command')
@@ -101,7 +101,6 @@ export async function openGuardedHttpServer(
       return refuse('this port serves only this machine: use the name localhost, or its address')
     const markAuthenticated = () => connections.markAuthenticated(request.socket)
     const exemptFromLimit = () => connections.exempt(request)
-    const query = target.replace(/^[^?]*\??/s, '')
     handle(request, response, { path, query, markAuthenticated, exemptFromLimit })
   })
   server.headersTimeout = HEADERS_TIMEOUT_MS
@@ -118,7 +117,7 @@ export async function openGuardedHttpServer(
     else handshakes.begin(socket)
   })
   const bound = await listen(server, { host, port: options.port }, () => {})
-  isOnLoopback = /^(::ffff:)?127\.|^::1$/.test(bound.host)
+  isOnLoopback = LOOPBACK_ADDRESS.test(bound.host)
   return {
     port: bound.port,
     close: () =>
@@ -128,6 +127,14 @@ export async function openGuardedHttpServer(
         server.closeAllConnections()
       }),
   }
+}
+
+/** Avoids `new URL`, which throws for some paths that a client may send, such as `//`. */
+function splitUrl(url: string): Pick<RequestTarget, 'path' | 'query'> {
+  const withoutOrigin = url.replace(/^https?:\/\/[^/]*/i, '')
+  const [path = ''] = withoutOrigin.split(/[?#]/, 1)
+  const questionMarkAt = withoutOrigin.indexOf('?')
+  return { path, query: questionMarkAt < 0 ? '' : withoutOrigin.slice(questionMarkAt + 1) }
 }
 
 /**

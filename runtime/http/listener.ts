@@ -99,7 +99,7 @@ export function openHttpListener(options: HttpListenerOptions): Promise<HttpList
   const isProtected = (path: string) =>
     logins !== null || certificates !== null || allowsPlain(path) || Object.hasOwn(posts, path)
   return openGuardedHttpServer({ ...options, isProtected, allowsPlain }, (request, response, target) => {
-    const { path, query, markAuthenticated } = target
+    const { path, query } = target
     if (keys?.serves(path))
       return void keys.answer(
         request,
@@ -118,27 +118,36 @@ export function openHttpListener(options: HttpListenerOptions): Promise<HttpList
         response,
         options.unhealthy() ?? (options.unsynced ?? options.unready)(new URLSearchParams(query)),
       )
-    const route = Object.hasOwn(options.routes ?? {}, path) ? options.routes?.[path] : undefined
-    if (route === undefined && path !== '/metrics' && path !== '/status')
-      return void response
-        .writeHead(404, PLAIN_TEXT)
-        .end(
-          `try ${keys === undefined ? '' : '/kv, /changes, '}/healthz, /readyz, /syncedz, /metrics or /status\n`,
-        )
-    const answer = (principal: Principal | null) => {
-      if (route !== undefined && principal !== null && !isAdmin(principal))
-        return refuse(
-          response,
-          new StoreError('FORBIDDEN', `user ${principal.name} is not an admin of all keys`),
-        )
-      markAuthenticated()
-      if (path === '/metrics') return void sendMetrics(response, options.metrics)
-      if (path === '/status') return sendStatus(response, { version: packageVersion(), ...options.status() })
-      if (principal !== null) options.onAdminRequest?.(principal, request, { path, query })
-      route?.(request, response, new URLSearchParams(query))
-    }
-    void logIn(request, options).then(answer, (error: StoreError) => refuse(response, error))
+    answerAfterLogin(request, response, target, options)
   })
+}
+
+/** Answers a request for `/metrics`, `/status` or one of `routes`. Any other path gets a 404 at once. */
+function answerAfterLogin(
+  request: IncomingMessage,
+  response: ServerResponse,
+  { path, query, markAuthenticated }: RequestTarget,
+  options: HttpListenerOptions,
+): void {
+  const route = Object.hasOwn(options.routes ?? {}, path) ? options.routes?.[path] : undefined
+  if (route === undefined && path !== '/metrics' && path !== '/status') {
+    const keyPaths = options.keys === undefined ? '' : '/kv, /changes, '
+    const advice = `try ${keyPaths}/healthz, /readyz, /syncedz, /metrics or /status\n`
+    return void response.writeHead(404, PLAIN_TEXT).end(advice)
+  }
+  const answer = (principal: Principal | null) => {
+    if (route !== undefined && principal !== null && !isAdmin(principal))
+      return refuse(
+        response,
+        new StoreError('FORBIDDEN', `user ${principal.name} is not an admin of all keys`),
+      )
+    markAuthenticated()
+    if (path === '/metrics') return void sendMetrics(response, options.metrics)
+    if (path === '/status') return sendStatus(response, { version: packageVersion(), ...options.status() })
+    if (principal !== null) options.onAdminRequest?.(principal, request, { path, query })
+    route?.(request, response, new URLSearchParams(query))
+  }
+  void logIn(request, options).then(answer, (error: StoreError) => refuse(response, error))
 }
 
 /**

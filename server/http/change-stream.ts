@@ -18,6 +18,8 @@ type Positions = Readonly<Record<string, number>>
 const HEARTBEAT_MS = 5_000
 /** The id after `POSITION_LOST`. A browser reconnects with it, gets the status 410, and gives up. */
 const LOST_ID = 'lost'
+/** The cluster and a position in each chain, such as `5f1c09ab,c0:17,c1:4`. */
+const EVENT_ID = /^[\w-]+(,[\w-]+:[1-9]\d{0,14})+$/
 const BEGIN_AGAIN = 'open a stream without an id, and then list the keys again'
 
 export async function streamChanges(call: KeyCall): Promise<void> {
@@ -30,6 +32,7 @@ export async function streamChanges(call: KeyCall): Promise<void> {
   const client = await call.client()
   const cluster = shortClusterId(client.clusterId)
   const fromSeq = parseId(String(request.headers['last-event-id'] ?? ''), cluster)
+
   const idLine = (positions: Positions) =>
     `id: ${[cluster, ...Object.entries(positions).map(([chain, seq]) => `${chain}:${seq}`)].join(',')}\n`
   function* eventsOf(changes: readonly [Change, Positions][]): Generator<string> {
@@ -40,6 +43,7 @@ export async function streamChanges(call: KeyCall): Promise<void> {
       yield `\n${idLine(after)}\n` // the id comes last, so a script that notes each id has its change
     }
   }
+
   // A watch waits without a limit while a chain is down. This read fails then, so the caller gets an error.
   await client.scan({ prefix, pageSize: 1, signal }).next()
   const watch = client.watch(prefix, { signal, ...(fromSeq !== null && { fromSeq }) })
@@ -48,7 +52,8 @@ export async function streamChanges(call: KeyCall): Promise<void> {
     writeHead(response, 200, { 'content-type': 'text/event-stream', 'x-accel-buffering': 'no' })
     let { positions } = watch
     response.write(`retry: 1000\nevent: ready\ndata: {}\n${idLine(positions)}\n`)
-    for (let page = watch.nextPage(); ; ) {
+    let page = watch.nextPage()
+    for (;;) {
       const changes = await orNullAfter(page, HEARTBEAT_MS)
       demandRead()
       if (changes?.length === 0) return void response.end()
@@ -68,17 +73,19 @@ export async function streamChanges(call: KeyCall): Promise<void> {
     }
   } catch (error) {
     if (!response.headersSent || !(error instanceof StoreError)) throw error
-    const isLost = error.code === 'POSITION_LOST'
-    const reported = isLost
-      ? positionLostError('the changes since this id are no longer kept, or were rolled back')
-      : error
-    const id = isLost ? `id: ${LOST_ID}\n` : ''
-    response.end(
-      signal.aborted ? '' : `event: failure\n${id}data: ${JSON.stringify(errorToJson(reported))}\n\n`,
-    )
+    response.end(signal.aborted ? '' : failureEvent(error))
   } finally {
     watch.close()
   }
+}
+
+function failureEvent(error: StoreError): string {
+  const isLost = error.code === 'POSITION_LOST'
+  const reported = isLost
+    ? positionLostError('the changes since this id are no longer kept, or were rolled back')
+    : error
+  const id = isLost ? `id: ${LOST_ID}\n` : ''
+  return `event: failure\n${id}data: ${JSON.stringify(errorToJson(reported))}\n\n`
 }
 
 const positionLostError = (why: string) => new StoreError('POSITION_LOST', `${why}; ${BEGIN_AGAIN}`)
@@ -86,8 +93,7 @@ const positionLostError = (why: string) => new StoreError('POSITION_LOST', `${wh
 function parseId(id: string, cluster: string): Positions | null {
   if (id === '') return null
   if (id === LOST_ID) throw positionLostError('this stream has missed changes')
-  if (!/^[\w-]+(,[\w-]+:[1-9]\d{0,14})+$/.test(id))
-    throw badArgumentError('Last-Event-ID: give the id of an earlier event')
+  if (!EVENT_ID.test(id)) throw badArgumentError('Last-Event-ID: give the id of an earlier event')
   const [origin, ...pairs] = id.split(',')
   if (origin !== cluster) throw positionLostError('this id is from another cluster')
   return Object.fromEntries(pairs.map((pair) => pair.split(':')).map(([chain, seq]) => [chain, Number(seq)]))

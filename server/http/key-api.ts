@@ -59,7 +59,8 @@ export class KeyApi implements KeyRoutes {
   }
 
   serves(path: string): boolean {
-    return /^\/(kv(\/|$)|changes$)/.test(path) || Object.hasOwn(this.#options.routes ?? {}, path)
+    const isBuiltIn = path === '/kv' || path.startsWith('/kv/') || path === '/changes'
+    return isBuiltIn || Object.hasOwn(this.#options.routes ?? {}, path)
   }
 
   async answer(
@@ -106,11 +107,14 @@ export class KeyApi implements KeyRoutes {
         `you have too many ${isStream ? 'streams' : 'requests'} at this server`,
       )
     target.exemptFromLimit()
+
     let heldBytes = 0
     const counted = (bytes: number) => Math.max(0, bytes - UNCOUNTED_BYTES)
     const ending = new AbortController()
     const closed = once(response, 'close').then(
-      () => response.writableFinished || ending.abort(),
+      () => {
+        if (!response.writableFinished) ending.abort()
+      },
       () => ending.abort(),
     )
     const call: KeyCall = {
@@ -135,6 +139,7 @@ export class KeyApi implements KeyRoutes {
         heldBytes = 0
       },
     }
+
     const done = handle(call).catch((error: unknown) => this.#sendError(response, error))
     this.#running.set(done, isStream ? ending : null)
     await Promise.all([done, closed])
@@ -169,7 +174,10 @@ export class KeyApi implements KeyRoutes {
     this.#isStopping = true
     for (const stream of this.#running.values()) stream?.abort()
     await Promise.race([Promise.all(this.#running.keys()), sleep(STOP_MS, null, { ref: false })])
-    for (const client of this.#clients.values()) await (await client.catch(() => null))?.close()
+    for (const connecting of this.#clients.values()) {
+      const client = await connecting.catch(() => null)
+      await client?.close()
+    }
   }
 }
 

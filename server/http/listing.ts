@@ -59,11 +59,16 @@ export async function listKeys(call: KeyCall): Promise<void> {
   }
   // The grant may have been revoked during the scan.
   call.demand('read', parsePrefixArgument(listing.prefix))
-  const otherParameters = call.query.split('&').filter((pair) => !/^(after(=|$)|$)/.test(pair))
-  const next = hasMore ? `/kv?${[...otherParameters, `after=${lastName}`].join('&')}` : null
+  const next = hasMore ? nextPageUrl(call.query, lastName) : null
   writeHead(call.response, 200, { 'content-type': 'application/json' })
   await sendPieces(call, pageToJson(entries, next, keysOnly, call.etags(client)))
   call.response.end()
+}
+
+/** Repeats the query, with another value for the parameter `after`. */
+function nextPageUrl(query: string, after: string): string {
+  const otherParameters = query.split('&').filter((pair) => pair !== '' && pair.split('=')[0] !== 'after')
+  return `/kv?${[...otherParameters, `after=${after}`].join('&')}`
 }
 
 /** Yields the keys in order, but a whole group as one entry. A new scan skips the rest of a large group. */
@@ -71,7 +76,8 @@ async function* entriesOf(client: Client, listing: Listing, signal: AbortSignal)
   const { prefix, separators, limit } = listing
   const pageSize = separators.length === 0 ? limit + 1 : 2 * SKIPPED_KEYS_MAX
   let group = listing.after === undefined ? null : groupOf(listing.after, listing)
-  for (let needsNewScan = true; needsNewScan; ) {
+  let needsNewScan = true
+  while (needsNewScan) {
     const after = group === null ? listing.after : lastKeyOf(group)
     let skipped = 0
     needsNewScan = false
@@ -79,7 +85,8 @@ async function* entriesOf(client: Client, listing: Listing, signal: AbortSignal)
       const key = Buffer.from(item.keyBytes)
       const name = groupOf(key, listing)
       if (name !== null && group?.equals(name)) {
-        needsNewScan = ++skipped === SKIPPED_KEYS_MAX
+        skipped++
+        needsNewScan = skipped === SKIPPED_KEYS_MAX
         if (needsNewScan) break
       } else {
         group = name

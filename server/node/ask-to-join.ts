@@ -65,12 +65,14 @@ export async function askToJoinCluster(
 
 function checkTlsMatchesToken(token: JoinToken, tls: ProcessTlsCertificates | null): void {
   const needsFiles = token.usesTls && token.caPin === null
-  if (needsFiles !== (tls !== null))
+  if (needsFiles && tls === null)
     throw new Error(
-      needsFiles
-        ? 'the cluster uses TLS with certificates of its operator: give this node --tls-cert, --tls-key and --tls-ca'
-        : `the cluster ${token.usesTls ? 'makes its own certificates' : 'does not use TLS'}: leave out --tls-cert, or restart all its nodes with it`,
+      'the cluster uses TLS with certificates of its operator: give this node --tls-cert, --tls-key and --tls-ca',
     )
+  if (!needsFiles && tls !== null) {
+    const reason = token.usesTls ? 'makes its own certificates' : 'does not use TLS'
+    throw new Error(`the cluster ${reason}: leave out --tls-cert, or restart all its nodes with it`)
+  }
 }
 
 /** @throws if the node cannot be reached. */

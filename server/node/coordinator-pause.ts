@@ -23,9 +23,9 @@ import { withTemporarySession } from './sessions.ts'
 /** How often the node and the command look for each other's next step. */
 export const PAUSE_POLL_MS = 250
 /** The coordinators count as having no majority if none answers in this time, which covers an election. */
-const MAJORITY_MS = 10_000
+const MAJORITY_TIMEOUT_MS = 10_000
 /** The longest wait for the node to end its coordinator, and for that coordinator to serve again. */
-const NODE_MS = 60_000
+const NODE_TIMEOUT_MS = 60_000
 
 /** Returns the running node whose coordinator has this directory, or null if there is no such node. */
 export function findRunningNode(coordinatorPath: string): NodeDirectory | null {
@@ -58,14 +58,14 @@ export async function recoverAtRunningNode<Result>(
   try {
     endPause(directory) // an earlier command may have been killed
     // This check comes before the pause, which could itself take the majority away.
-    if (await serves(coordinators, MAJORITY_MS))
+    if (await serves(coordinators, MAJORITY_TIMEOUT_MS))
       throw new Error(
         'the coordinators have a majority, so they need no recovery: nothing was changed. See `catenary health`',
       )
     const result = await requestPause(directory)
       .then(recover)
       .finally(() => endPause(directory))
-    if (await serves(coordinators, NODE_MS)) return result
+    if (await serves(coordinators, NODE_TIMEOUT_MS)) return result
     throw new Error('the coordinator was recovered, but does not serve yet: see the log of its node')
   } finally {
     lock.release()
@@ -91,11 +91,14 @@ export function confirmPause(directory: NodeDirectory): void {
 async function requestPause(directory: NodeDirectory): Promise<void> {
   const { requested, paused } = pauseFiles(directory)
   writeFileSync(requested, '', { mode: 0o600 })
-  for (const endMs = performance.now() + NODE_MS; !existsSync(paused); await sleep(PAUSE_POLL_MS))
+  const endMs = performance.now() + NODE_TIMEOUT_MS
+  while (!existsSync(paused)) {
     if (performance.now() > endMs)
       throw new Error(
-        `the node in ${directory.path} has not paused its coordinator in ${NODE_MS / 1000} s: nothing was changed. It may hang, or run an earlier release. Stop or restart it, and repeat the command`,
+        `the node in ${directory.path} has not paused its coordinator in ${NODE_TIMEOUT_MS / 1000} s: nothing was changed. It may hang, or run an earlier release. Stop or restart it, and repeat the command`,
       )
+    await sleep(PAUSE_POLL_MS)
+  }
 }
 
 function endPause(directory: NodeDirectory): void {

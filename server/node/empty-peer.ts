@@ -32,8 +32,8 @@ interface EmptyPeerParts {
   readonly say: (text: string) => void
 }
 
-const PAUSE_MS = 1000
-const REMOVAL_MS = 30_000
+const RETRY_MS = 1000
+const REMOVAL_TIMEOUT_MS = 30_000
 
 export class EmptyPeer {
   readonly #parts: EmptyPeerParts
@@ -47,7 +47,7 @@ export class EmptyPeer {
 
   /** Resolves when the directory has a node. Until then it says what it waits for, also at `/syncedz`. */
   async run(): Promise<void> {
-    for (; ; await sleep(PAUSE_MS)) {
+    for (;;) {
       const token = await this.#listenUntilReadyToJoin()
       if (token === null) return
       // The listener is closed, because the peer dials back at all ports.
@@ -56,6 +56,7 @@ export class EmptyPeer {
         (error) => this.#reportWaiting(asError(error).message),
       )
       if (hasJoined) return
+      await sleep(RETRY_MS)
     }
   }
 
@@ -73,9 +74,10 @@ export class EmptyPeer {
       posts: { [JOIN_HTTP_PATH]: this.#onRequest },
     })
     try {
-      for (; this.#state !== 'founded'; await sleep(PAUSE_MS)) {
+      while (this.#state !== 'founded') {
         const token = await this.#prepareJoin().catch((error) => this.#reportWaiting(asError(error).message))
         if (token) return token
+        await sleep(RETRY_MS)
       }
       return null
     } finally {
@@ -115,7 +117,7 @@ export class EmptyPeer {
     const access = { ...deriveZnodeAuthAndAcl(peers.secret), tls: peers.tls.dial }
     const cluster = { clusterId: member.clusterId, access }
     const isDone = await withTemporarySession(
-      { ...cluster, members: member.coordinators, timeoutMs: REMOVAL_MS },
+      { ...cluster, members: member.coordinators, timeoutMs: REMOVAL_TIMEOUT_MS },
       (client) => this.#removeFormerNodes(client, cluster),
     )
     if (isDone === null) throw new Error('the coordinators do not answer. A majority of them must run')

@@ -48,7 +48,7 @@ export async function askPeers(peers: Peers): Promise<PeerAnswer[]> {
     return Promise.all(
       found.map(async ({ address }) => {
         const token = peerToken(peers, { host: address, port }, host)
-        const decision = await ask(peers, token, { timeoutMs: ANSWER_TIMEOUT_MS })
+        const decision = await askPeer(peers, token, { timeoutMs: ANSWER_TIMEOUT_MS })
         return { peer: found.length === 1 ? peer : `${peer} at ${address}`, decision, token }
       }),
     )
@@ -65,7 +65,7 @@ export async function askPeers(peers: Peers): Promise<PeerAnswer[]> {
 export async function askFirstPeerToFound(peers: Peers): Promise<void> {
   const [first] = peers.addresses
   if (first === undefined) throw new Error('--peers names no peer')
-  const decision = await ask(peers, peerToken(peers, first, first.host), {
+  const decision = await askPeer(peers, peerToken(peers, first, first.host), {
     founds: true,
     timeoutMs: 3 * ANSWER_TIMEOUT_MS,
   })
@@ -73,10 +73,10 @@ export async function askFirstPeerToFound(peers: Peers): Promise<void> {
   throw new Error(`no cluster was founded: ${describeAnswer({ peer: formatAddress(first), decision })}`)
 }
 
-export const describeAnswer = ({ peer, decision }: PeerAnswer): string =>
-  'problem' in decision
-    ? `${peer}: ${decision.problem}`
-    : `${peer} ${'isEmpty' in decision ? 'is empty' : 'belongs to a cluster'}`
+export function describeAnswer({ peer, decision }: PeerAnswer): string {
+  if ('problem' in decision) return `${peer}: ${decision.problem}`
+  return 'isEmpty' in decision ? `${peer} is empty` : `${peer} belongs to a cluster`
+}
 
 const peerToken = ({ secret, tls }: Peers, address: Address, name: string): JoinToken => ({
   ...PEER_TOKEN,
@@ -87,7 +87,7 @@ const peerToken = ({ secret, tls }: Peers, address: Address, name: string): Join
   ...(isIP(name) === 0 && { servername: name }),
 })
 
-async function ask(
+async function askPeer(
   { host, tls }: Peers,
   token: JoinToken,
   { founds, timeoutMs }: { readonly founds?: true; readonly timeoutMs: number },

@@ -88,7 +88,7 @@ export interface NodeSetupOptions extends NodeAddressOptions {
 }
 
 const COORDINATORS_TIMEOUT_MS = 15_000
-const WAIT_MS = 500
+const JOIN_RETRY_MS = 500
 
 /**
  * Prepares the directory of a new cluster's first node, and locks it. Returns the token for the other nodes.
@@ -212,7 +212,8 @@ export async function prepareNodeDirectory(
   }
   readJoinToken(join) // report a damaged token before any other problem
   const listening = await checkNewNode(directory, options, tls)
-  for (let lastMessage = ''; ; await sleep(WAIT_MS)) {
+  let lastReason: string | null = null
+  for (;;) {
     const token = readJoinToken(join)
     let reason = `there is no file ${'file' in join ? join.file : ''} yet`
     if (token !== null) checkTokenFile(options, token.cluster)
@@ -223,8 +224,9 @@ export async function prepareNodeDirectory(
       if (!(error instanceof JoinTargetUnreachableError && 'file' in join)) throw error
       reason = error.message
     }
-    if (reason !== lastMessage) say(`Waiting to join: ${reason}.`)
-    lastMessage = reason
+    if (reason !== lastReason) say(`Waiting to join: ${reason}.`)
+    lastReason = reason
+    await sleep(JOIN_RETRY_MS)
   }
 }
 
@@ -268,9 +270,9 @@ export function adoptGivenSecret(
   if (!directory.hasNode || directory.state.isRemoved) return
   const { tls } = readSecretFile(secretFile)
   const given = readSecretWordIn(secretFile) ?? ''
-  const nodeTls = directory.readSecretWord()
-  if (given === nodeTls) return
-  if (nodeTls !== null && !isChanging)
+  const stored = directory.readSecretWord()
+  if (given === stored) return
+  if (stored !== null && !isChanging)
     throw new Error(
       `${secretFile} is not the secret that this node has used so far. If you are changing the secret of all nodes, give --former-secret-file`,
     )
@@ -342,17 +344,7 @@ async function reopen(
     )
   checkTokenFile(options, state.cluster)
   const ports = portsAfterRestart(state, options)
-  // The ensemble's log has these three, and the other coordinators dial them.
-  const fixed = [
-    ['host', state.host, options.host],
-    ['coordinator-port', state.ports['coordinator-port'], ports['coordinator-port']],
-    ['peer-port', state.ports['peer-port'], ports['peer-port']],
-  ]
-  for (const [name, before, now] of fixed)
-    if (before !== now)
-      throw new Error(
-        `${path} belongs to a node with --${name} ${before}, not ${now}. If the node has moved, run \`catenary node move\` once, with the new options. A new node needs an empty directory`,
-      )
+  checkCoordinatorAddressIsUnchanged(directory, options.host, ports)
   readSecretFile(directory.secretFile) // throws if the file is invalid, or others can read it
   directory.lock()
   await checkServerPortsFree({ ...options, ports, tls })
@@ -367,6 +359,24 @@ async function reopen(
   const secretHash = directory.hashSecret()
   directory.update({ ports, usesTls: tls !== null, hasClusterCa, tlsFiles, binding, secretHash })
   directory.writeSecret(directory.readSecretWord() ?? '', tls)
+}
+
+function checkCoordinatorAddressIsUnchanged(
+  { state, path }: NodeDirectory,
+  host: string,
+  ports: NodePorts,
+): void {
+  // The ensemble's log has these three, and the other coordinators dial them.
+  const fixed = [
+    ['host', state.host, host],
+    ['coordinator-port', state.ports['coordinator-port'], ports['coordinator-port']],
+    ['peer-port', state.ports['peer-port'], ports['peer-port']],
+  ]
+  for (const [name, before, now] of fixed)
+    if (before !== now)
+      throw new Error(
+        `${path} belongs to a node with --${name} ${before}, not ${now}. If the node has moved, run \`catenary node move\` once, with the new options. A new node needs an empty directory`,
+      )
 }
 
 const bindingText = ({ host, ports }: Binding): string =>

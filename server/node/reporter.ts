@@ -49,25 +49,17 @@ export function startReadinessReporter(parts: ReporterParts): () => void {
       sayIfChanged(`Not ready yet: ${reason}.`)
     if (reason === null && !isReady) {
       isReady = true
-      const { host, ports, isNew } = directory.state
-      const role = isMember(status) ? '' : ', as a spare'
-      say(`Node ${status.server} is ready at ${formatAddress({ host, port: ports.port })}${role}.`)
-      if (isNew) say(welcomeText(parts))
-      try {
-        directory.update({ isNew: false })
-      } catch {
-        // A full disk must not end the node. The next start only prints the welcome text again.
-      }
+      announceReady(parts, status)
     }
     const { seen } = parts.reconciler
     if (isReady && !status.hearsCoordinators)
       sayIfChanged('Cluster: this node does not reach the coordinators.')
     else if (isReady && seen !== null && registered.includes(status.server)) {
-      const known = registered
-      if (redundancyText(status, seen, known) !== lastMessage)
-        sayIfChanged(
-          redundancyText(status, seen, known, await findIdleCoordinators(seen.rows, known, parts.tls)),
-        )
+      const servers = registered // the watch may replace the list during the probes
+      if (redundancyText(status, seen, servers) !== lastMessage) {
+        const idleCoordinators = await findIdleCoordinators(seen.rows, servers, parts.tls)
+        sayIfChanged(redundancyText(status, seen, servers, idleCoordinators))
+      }
     }
     if (!isStopped) timer = setTimeout(poll, isReady ? RUNNING_POLL_MS : STARTING_POLL_MS)
   }
@@ -78,6 +70,19 @@ export function startReadinessReporter(parts: ReporterParts): () => void {
   return () => {
     isStopped = true
     clearTimeout(timer)
+  }
+}
+
+function announceReady(parts: ReporterParts, status: DataServerStatus): void {
+  const { directory, say } = parts
+  const { host, ports, isNew } = directory.state
+  const role = isMember(status) ? '' : ', as a spare'
+  say(`Node ${status.server} is ready at ${formatAddress({ host, port: ports.port })}${role}.`)
+  if (isNew) say(welcomeText(parts))
+  try {
+    directory.update({ isNew: false })
+  } catch {
+    // A full disk must not end the node. The next start only prints the welcome text again.
   }
 }
 

@@ -122,11 +122,8 @@ export async function markRemovedInRoster(
       node.number === number ? { ...node, isRemoved: true, ...confirmation } : node,
     )
     try {
-      return void (await client.setData(
-        CLUSTER_ZNODE_PATHS.nodes,
-        JSON.stringify(marked),
-        rosterVersion ?? 0,
-      ))
+      await client.setData(CLUSTER_ZNODE_PATHS.nodes, JSON.stringify(marked), rosterVersion ?? 0)
+      return
     } catch (error) {
       if (!isCoordinatorError(error, 'BAD_VERSION')) throw error
     }

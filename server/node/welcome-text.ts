@@ -19,33 +19,45 @@ export interface WelcomeOptions {
 }
 
 /** Only the first node has the passwords, and shows one only here. */
-export function welcomeText({
-  directory,
-  isLoopback,
-  hasPeers,
-  isRedisProxy,
-  showsToken,
-}: WelcomeOptions): string {
-  const { host, ports, number, usesTls, tlsFiles, firstTokens } = directory.state
+export function welcomeText(options: WelcomeOptions): string {
+  const { directory, hasPeers } = options
+  const store = storeUrlParts(directory)
+  const login = `  catenary login ${quoteForShell(formatStoreUrl(store))} --secret-file ${quoteForShell(directory.secretFile)}`
+  const forCommands = ['For commands on this machine, such as `catenary health`, run once:', login, '']
+  const stored = directory.state.number === 1 ? readTrimmedFile(directory.passwordFile('app')) : null
+  if (stored === null) return ['', ...forCommands].join('\n')
+  // Other output than a terminal is usually kept, for example in a journal, and must not have the password.
+  const password = process.stdout.isTTY ? stored : 'PASSWORD'
+  return [
+    '',
+    ...(hasPeers ? [] : addNodeLines(options)),
+    'Only this node has the first passwords: keep a copy elsewhere.',
+    `Applications connect to this URL; the password is in ${directory.passwordFile('app')}:`,
+    `  ${formatStoreUrl({ ...store, user: 'app', password })}`,
+    'Later, add the other nodes to it with commas, so that applications can start while this one is down.',
+    ...redisAndHttpLines(options, password),
+    '',
+    ...forCommands,
+  ].join('\n')
+}
+
+function storeUrlParts(directory: NodeDirectory) {
+  const { host, ports, usesTls, tlsFiles } = directory.state
   const fingerprint = directory.caFingerprint
   const files = {
     ...(fingerprint !== null && { fingerprint }),
     ...(tlsFiles?.ca && { ca: tlsFiles.ca }),
     ...(tlsFiles?.mutual && { cert: tlsFiles.cert, key: tlsFiles.key }),
   }
-  const store = { servers: [formatAddress({ host, port: ports.port })], ...(usesTls && { tls: files }) }
-  const login = `  catenary login ${quoteForShell(formatStoreUrl(store))} --secret-file ${quoteForShell(directory.secretFile)}`
-  const forCommands = ['For commands on this machine, such as `catenary health`, run once:', login, '']
-  const stored = number === 1 ? readTrimmedFile(directory.passwordFile('app')) : null
-  if (stored === null) return ['', ...forCommands].join('\n')
-  // Other output than a terminal is usually kept, for example in a journal, and must not have the password.
-  const password = process.stdout.isTTY ? stored : 'PASSWORD'
+  return { servers: [formatAddress({ host, port: ports.port })], ...(usesTls && { tls: files }) }
+}
+
+function addNodeLines({ directory, isLoopback, showsToken }: WelcomeOptions): string[] {
+  const { tlsFiles, firstTokens } = directory.state
   const record = showsToken ? firstTokens.find((one) => !hasExpired(one)) : undefined
   const token = record === undefined ? '<token>' : directory.token(record)
   const tlsOptions = tlsFiles === null ? '' : ' --tls-cert <file> --tls-key <file> --tls-ca <file>'
-  const ca = tlsFiles === null ? directory.caFile : tlsFiles.ca
-  const redis = formatAddress({ host, port: ports['redis-port'] })
-  const forNodes = [
+  return [
     isLoopback
       ? 'To add a node, run this with its own directory and loopback address; other machines cannot join:'
       : 'To add a node, run this on another machine:',
@@ -53,14 +65,17 @@ export function welcomeText({
     `A token expires after an hour. \`catenary node token --data ${quoteForShell(directory.path)}\` prints a new one.`,
     '',
   ]
+}
+
+function redisAndHttpLines({ directory, isRedisProxy }: WelcomeOptions, password: string): string[] {
+  const { host, ports, usesTls, tlsFiles } = directory.state
+  const ca = tlsFiles === null ? directory.caFile : tlsFiles.ca
+  const redis = formatAddress({ host, port: ports['redis-port'] })
+  const http = formatAddress({ host, port: ports['http-port'] })
+  const caHint = usesTls && ca ? `, with the CA ${ca}` : ''
+  const caOption = usesTls && ca ? `--cacert ${quoteForShell(ca)} ` : ''
   return [
-    '',
-    ...(hasPeers ? [] : forNodes),
-    'Only this node has the first passwords: keep a copy elsewhere.',
-    `Applications connect to this URL; the password is in ${directory.passwordFile('app')}:`,
-    `  ${formatStoreUrl({ ...store, user: 'app', password })}`,
-    'Later, add the other nodes to it with commas, so that applications can start while this one is down.',
-    `Redis clients ${isRedisProxy ? 'without' : 'in'} cluster mode connect to any node${usesTls && ca ? `, with the CA ${ca}` : ''}:`,
+    `Redis clients ${isRedisProxy ? 'without' : 'in'} cluster mode connect to any node${caHint}:`,
     `  redis${usesTls ? 's' : ''}://app:${encodeURIComponent(password)}@${redis}`,
     ...(isRedisProxy
       ? [
@@ -68,8 +83,6 @@ export function welcomeText({
         ]
       : []),
     'Any node also serves keys over HTTP:',
-    `  curl ${usesTls && ca ? `--cacert ${quoteForShell(ca)} ` : ''}-u app http${usesTls ? 's' : ''}://${formatAddress({ host, port: ports['http-port'] })}/kv`,
-    '',
-    ...forCommands,
-  ].join('\n')
+    `  curl ${caOption}-u app http${usesTls ? 's' : ''}://${http}/kv`,
+  ]
 }

@@ -101,13 +101,16 @@ const byHash = new Map<number, SessionCommand>()
  * The maximum number of arguments of a command that does not access keys. The limit on CPU work does not
  * apply to these commands, so their size is limited instead.
  */
-const ARGUMENTS_UNCOUNTED_MAX = 16_384
-const LOWER = 0x20
+const KEYLESS_ARGUMENTS_MAX = 16_384
+const LOWER_CASE_BIT = 0x20
+const UPPER_A = 65
+const UPPER_Z = 90
+const HASHED_BYTES_MAX = 32
 
 function hashOf(buffer: Buffer, start: number, length: number): number {
   let hash = length
-  for (let i = 0; i < length && i < 32; i++)
-    hash = (Math.imul(hash, 31) + ((buffer[start + i] ?? 0) | LOWER)) | 0
+  for (let i = 0; i < length && i < HASHED_BYTES_MAX; i++)
+    hash = (Math.imul(hash, 31) + ((buffer[start + i] ?? 0) | LOWER_CASE_BIT)) | 0
   return hash
 }
 
@@ -129,8 +132,8 @@ export function lookUpCommand(args: RespRequestArguments): SessionCommand {
   const command = findCommand(args)
   if (command === null) throw new ReplyError(unknownCommandMessage(args))
   checkArity(command, args, command.name)
-  const most = command.run === undefined ? ARGUMENTS_UNCOUNTED_MAX : REDIS_LISTENER_LIMITS.argumentsMax
-  if (args.count > most) throw new ReplyError(`ERR '${command.name}' takes at most ${most} arguments`)
+  const countMax = command.run === undefined ? KEYLESS_ARGUMENTS_MAX : REDIS_LISTENER_LIMITS.argumentsMax
+  if (args.count > countMax) throw new ReplyError(`ERR '${command.name}' takes at most ${countMax} arguments`)
   if (args.byteLength > REDIS_LISTENER_LIMITS.commandBytesMax)
     throw new ReplyError(`ERR a command has at most ${REDIS_LISTENER_LIMITS.commandBytesMax} bytes`)
   return command
@@ -148,19 +151,19 @@ function findCommand(args: RespRequestArguments): SessionCommand | null {
 function isNamed(name: string, buffer: Buffer, start: number): boolean {
   for (let i = 0; i < name.length; i++) {
     const byte = buffer[start + i] ?? 0
-    const lower = byte >= 65 && byte <= 90 ? byte | LOWER : byte
+    const lower = byte >= UPPER_A && byte <= UPPER_Z ? byte | LOWER_CASE_BIT : byte
     if (lower !== name.charCodeAt(i)) return false
   }
   return true
 }
 
 /** Text up to its first zero byte, as C prints it. */
-const shownText = (text: string, most: number) => text.slice(0, most).replace(/\0.*$/s, '')
+const truncateAsC = (text: string, lengthMax: number) => text.slice(0, lengthMax).replace(/\0.*$/s, '')
 
 /** Redis's message for an unknown command, with the beginning of its arguments. */
 function unknownCommandMessage(args: RespRequestArguments): string {
   let shown = ''
   for (let i = 1; i < args.count && shown.length < QUOTED_NAME_LENGTH_MAX; i++)
-    shown += `'${shownText(args.text(i), QUOTED_NAME_LENGTH_MAX - shown.length)}' `
-  return `ERR unknown command '${shownText(args.text(0), QUOTED_NAME_LENGTH_MAX)}', with args beginning with: ${shown}`
+    shown += `'${truncateAsC(args.text(i), QUOTED_NAME_LENGTH_MAX - shown.length)}' `
+  return `ERR unknown command '${truncateAsC(args.text(0), QUOTED_NAME_LENGTH_MAX)}', with args beginning with: ${shown}`
 }

@@ -40,10 +40,8 @@ export class EntryReader {
     const batches: EntryBatch[] = []
     let lastReadSeq = range.after
     let bytes = 0
-    let bookmark: Bookmark | null = null
-    for (const candidate of this.#bookmarks)
-      if (candidate.span === span && candidate.seq <= lastReadSeq && candidate.seq >= (bookmark?.seq ?? 0))
-        bookmark = candidate
+    let bookmark = this.#nearestBookmark(span, lastReadSeq)
+
     for await (const records of readRecords(this.#source, bookmark?.cursor ?? span.walPosition)) {
       const chainRecords = records.filter(
         ({ type, payload }) =>
@@ -58,11 +56,9 @@ export class EntryReader {
         const entries = all.between(lastReadSeq, upTo)
         if (unreadable !== null) throw new Error(`entry ${unreadable.seq}: ${unreadable.reason}`)
         if (entries.length === 0) continue
-        const isInSpan = [entries.positionAt(entries.firstSeq), entries.lastPosition].every(
-          ({ epoch }) => epoch === span.epoch,
-        )
-        if (!isInSpan || !entries.isInOrder || entries.firstSeq !== lastReadSeq + 1)
+        if (!continuesSpan(entries, span, lastReadSeq))
           throw new Error(`entry ${lastReadSeq + 1} is not where the index says`)
+
         batches.push(entries)
         bytes += entries.size
         lastReadSeq = entries.lastSeq
@@ -71,10 +67,32 @@ export class EntryReader {
       }
       if (lastReadSeq === upTo || bytes >= READ_BYTES) break
     }
+
     if (batches.length === 0) throw new Error(`entry ${lastReadSeq + 1} is damaged or missing`)
-    if (bookmark !== null && this.#bookmarks.push(bookmark) > BOOKMARKS_MAX) this.#bookmarks.shift()
+    if (bookmark !== null) this.#addBookmark(bookmark)
     return batches
   }
+
+  /** Returns the span's last bookmark at or before `seq`. */
+  #nearestBookmark(span: EntrySpan, seq: number): Bookmark | null {
+    let nearest: Bookmark | null = null
+    for (const candidate of this.#bookmarks)
+      if (candidate.span === span && candidate.seq <= seq && candidate.seq >= (nearest?.seq ?? 0))
+        nearest = candidate
+    return nearest
+  }
+
+  #addBookmark(bookmark: Bookmark): void {
+    this.#bookmarks.push(bookmark)
+    if (this.#bookmarks.length > BOOKMARKS_MAX) this.#bookmarks.shift()
+  }
+}
+
+/** Whether the entries have the span's epoch, and follow `afterSeq` without a gap. */
+function continuesSpan(entries: EntryBatch, span: EntrySpan, afterSeq: number): boolean {
+  const ends = [entries.positionAt(entries.firstSeq), entries.lastPosition]
+  const isInSpan = ends.every(({ epoch }) => epoch === span.epoch)
+  return isInSpan && entries.isInOrder && entries.firstSeq === afterSeq + 1
 }
 
 /** An entry begins with its epoch and its seq. */

@@ -90,11 +90,8 @@ export class ChainLogIndex implements LogOnDisk {
 
   /** Forgets the spans that begin before this position of the server's log. */
   dropBefore(walPosition: number): void {
-    for (
-      let span = this.spans[0];
-      span !== undefined && span.walPosition < walPosition;
-      span = this.spans[0]
-    ) {
+    while (this.spans[0] !== undefined && this.spans[0].walPosition < walPosition) {
+      const span = this.spans[0]
       this.start = { epoch: span.epoch, seq: span.lastSeq }
       this.spans.shift()
       if (span === this.#open) this.#open = null

@@ -39,10 +39,11 @@ function openLargeFiles(path: string): number[] {
 
 /** Frees and closes a deleted file in the background. */
 export function closeDeletedFile(fd: number): void {
+  const continueAfterPause = () => sleep(0, true, { ref: false })
   // After an error, the kernel still frees the file when it is closed.
   const ignore = () => {}
   queue = queue
-    .then(() => cutDeletedFile(fd, FREED_AT_ONCE_BYTES, () => sleep(0, true, { ref: false })))
+    .then(() => cutDeletedFile(fd, FREED_AT_ONCE_BYTES, continueAfterPause))
     .catch(ignore)
     .then(() => promisify(fs.close)(fd))
     .catch(ignore)
@@ -59,8 +60,10 @@ export async function cutDeletedFile(
   shouldContinue: () => boolean | Promise<boolean>,
 ): Promise<void> {
   const { size, nlink } = fs.fstatSync(fd)
-  for (let left = size; nlink === 0 && left > keptBytes && (await shouldContinue()); ) {
-    left = Math.max(left - TRUNCATE_STEP_BYTES, keptBytes)
-    await promisify(fs.ftruncate)(fd, left)
+  if (nlink !== 0) return
+  let remainingBytes = size
+  while (remainingBytes > keptBytes && (await shouldContinue())) {
+    remainingBytes = Math.max(remainingBytes - TRUNCATE_STEP_BYTES, keptBytes)
+    await promisify(fs.ftruncate)(fd, remainingBytes)
   }
 }

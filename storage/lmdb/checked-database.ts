@@ -124,17 +124,19 @@ export class CheckedDatabase {
   *from(start: PhysicalKey, transaction?: LmdbTransaction): Generator<StoredRow, void> {
     this.#lastKeys?.note(this.#databaseIndex, start)
     let previous = this.#keyAtOrBefore(start, transaction)
-    const first = previous === null ? this.#firstKey(undefined, false, transaction) : null
+    const first = previous === null ? this.#firstKey(undefined, 'forward', transaction) : null
     let rows: Iterator<StoredRow> | undefined
     try {
       rows = this.#range({ start, end: undefined, transaction })[Symbol.iterator]()
-      for (let next = rows.next(), isFirst = true; next.done !== true; next = rows.next(), isFirst = false) {
+      let isFirst = true
+      for (let next = rows.next(); next.done !== true; next = rows.next()) {
         const { key, value } = next.value
         this.#checkKey(key, value)
         // The first row may equal `previous`, if `start` itself is a key.
         const isOutOfOrder = previous === null ? key !== first : key < start || (key <= previous && !isFirst)
         if (isOutOfOrder) throw this.#outOfOrder()
         previous = key
+        isFirst = false
         yield next.value
         this.#lastKeys?.note(this.#databaseIndex, key)
       }
@@ -159,20 +161,23 @@ export class CheckedDatabase {
       throw this.#asDamage(error)
     }
     let count = 0
-    for (const _ of this.from(start)) if (++count > 2 * ROWS_AROUND) return
+    for (const _ of this.from(start)) {
+      count++
+      if (count > 2 * ROWS_AROUND) return
+    }
   }
 
   #checkAbsent(key: PhysicalKey): void {
     if (this.#gap !== null && isInGap(key, this.#gap)) return
-    const gap = { before: this.#firstKey(key, true), after: this.#firstKey(key, false) }
+    const gap = { before: this.#firstKey(key, 'backward'), after: this.#firstKey(key, 'forward') }
     if (!isInGap(key, gap)) throw this.#outOfOrder()
-    if (gap.before === null && gap.after !== this.#firstKey(undefined, false)) throw this.#outOfOrder()
+    if (gap.before === null && gap.after !== this.#firstKey(undefined, 'forward')) throw this.#outOfOrder()
     if (gap.after === null) this.#checkIsLast(gap.before)
     this.#gap = gap
   }
 
   #keyAtOrBefore(start: PhysicalKey, transaction?: LmdbTransaction): PhysicalKey | null {
-    const key = this.#firstKey(start, true, transaction)
+    const key = this.#firstKey(start, 'backward', transaction)
     if (key !== null && key > start) throw this.#outOfOrder()
     return key
   }
@@ -180,7 +185,7 @@ export class CheckedDatabase {
   /** @param key - null if the sub-database seems to be empty. */
   #checkIsLast(key: PhysicalKey | null, transaction?: LmdbTransaction): void {
     const isLast =
-      key === this.#firstKey(undefined, true, transaction) &&
+      key === this.#firstKey(undefined, 'backward', transaction) &&
       (key !== null || transaction !== undefined || this.stats.entryCount === 0)
     if (!isLast) throw new DamagedRowError(`some rows of the table "${this.name}" cannot be reached`)
   }
@@ -188,14 +193,14 @@ export class CheckedDatabase {
   /** Returns the checked key of the first row of a range. Without `start`, it begins at the edge. */
   #firstKey(
     start: PhysicalKey | undefined,
-    reverse: boolean,
+    direction: 'forward' | 'backward',
     transaction?: LmdbTransaction,
   ): PhysicalKey | null {
     let rows: Iterator<StoredRow> | undefined
     try {
       const probe = this.#probe
       probe.start = start
-      probe.reverse = reverse
+      probe.reverse = direction === 'backward'
       probe.transaction = transaction
       rows = this.#probedRows[Symbol.iterator]()
       const next = rows.next()

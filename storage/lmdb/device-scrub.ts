@@ -98,19 +98,21 @@ export class FileDeviceScrub implements DeviceScrub {
       const state = this.#state
       const begunMs = performance.now()
       const fileBytes = storeFileBytes(this.#path)
-      const pauseMsMax = PAUSE_MS_MAX * Math.max(conditions.runningCount, 1)
-      const pauseMs = Math.min((PASS_MS * STEP_BYTES) / fileBytes, pauseMsMax)
-      this.#dueAtMs = Math.max(this.#dueAtMs, begunMs - CATCH_UP_MS) + pauseMs
+      this.#dueAtMs = Math.max(this.#dueAtMs, begunMs - CATCH_UP_MS) + stepIntervalMs(fileBytes, conditions)
+
       const step = fileBytes === 0 ? null : await runExclusively(() => scrubStep(this.#path, state.readBytes))
       if (step !== null && step.rewritten > 0)
         onRewritten(`the disk had other bytes than the page cache in ${step.rewritten} of the store's pages`)
       if (this.#state !== state) continue // another scrub has begun
+
       const readBytes = state.readBytes + STEP_BYTES
       const isRunning = step !== null && readBytes < fileBytes
       const endedAtWallMs = isRunning ? state.endedAtWallMs : Date.now()
       this.#state = { ...state, readBytes, isRunning, endedAtWallMs }
       if (!isRunning || begunMs - this.#savedAtMs >= SAVE_EVERY_MS) await this.#save()
-      if (conditions.order !== state.scrub) continue
+
+      const isOrdered = conditions.order === state.scrub
+      if (!isOrdered) continue
       this.#dueAtMs = 0
       await sleep((step?.tookMs ?? 0) * ORDERED_PAUSE_FACTORS[conditions.isBusy ? 'busy' : 'idle'])
     }
@@ -128,6 +130,12 @@ export class FileDeviceScrub implements DeviceScrub {
     await this.#stepping
     if (this.#state.isRunning) await this.#save()
   }
+}
+
+/** Returns the time between two steps of a periodic scrub. */
+function stepIntervalMs(fileBytes: number, { runningCount }: ScrubConditions): number {
+  const pauseMsMax = PAUSE_MS_MAX * Math.max(runningCount, 1)
+  return Math.min((PASS_MS * STEP_BYTES) / fileBytes, pauseMsMax)
 }
 
 let queue: Promise<unknown> = Promise.resolve()

@@ -95,7 +95,7 @@ export function beginFileCopy(
   ): RowChange[] {
     const rows: RowChange[] = []
     let bytes = 0
-    for (; cursor.database < source.databases.length; cursor = { database: cursor.database + 1, key: null }) {
+    while (cursor.database < source.databases.length) {
       const { database, key: start } = cursor
       const range = start === null ? {} : { start, exclusiveStart: true }
       let previous = start
@@ -113,6 +113,7 @@ export function beginFileCopy(
         cursor = { database, key }
         return rows
       }
+      cursor = { database: database + 1, key: null }
     }
     return rows
   }

@@ -149,12 +149,19 @@ function* withOldRows(
     let oldRow = nextOld()
     for (const found of present) {
       const row = oldRow !== null && oldRow.key < found.key ? copy(found) : found
-      for (; oldRow !== null && oldRow.key < row.key; oldRow = nextOld()) yield oldRow
-      const isChanged = oldRow?.key === row.key
-      yield isChanged && oldRow !== null ? oldRow : row
-      if (isChanged) oldRow = nextOld()
+      while (oldRow !== null && oldRow.key < row.key) {
+        yield oldRow
+        oldRow = nextOld()
+      }
+      if (oldRow !== null && oldRow.key === row.key) {
+        yield oldRow
+        oldRow = nextOld()
+      } else yield row
     }
-    for (; oldRow !== null; oldRow = nextOld()) yield oldRow
+    while (oldRow !== null) {
+      yield oldRow
+      oldRow = nextOld()
+    }
   } finally {
     old.return()
   }

@@ -109,6 +109,7 @@ export interface LmdbStoreOptions {
   readonly batchDelayMs?: number
 }
 
+const WRITE_WORK_UNITS = 2
 const BATCH = { bytes: 32 * 1024 * 1024, keys: 16_384, delayMs: 5000 }
 const memoryQuotas = new Set<WriteBatchMemoryQuota>()
 /**
@@ -259,8 +260,8 @@ export class LmdbStore implements DurableStore {
       if (first.copied !== undefined) this.#active.hasCopiedKeys = true
     },
     onWrite: (write, version) => {
-      if (!isChangefeedHintKey(write.key)) this.#write(write, version)
-      this.#options.onWork?.(2)
+      if (!isChangefeedHintKey(write.key)) this.#write(write, version, 'entry')
+      this.#options.onWork?.(WRITE_WORK_UNITS)
     },
   } satisfies BatchVisitor
 
@@ -279,12 +280,12 @@ export class LmdbStore implements DurableStore {
   }
 
   putSnapshotItem(item: StoredItem): void {
-    this.#write(inPlace(item), item.version, true)
+    this.#write(inPlace(item), item.version, 'snapshot')
     this.#schedule()
   }
 
   deleteSnapshotItem(key: Key): void {
-    this.#write(inPlace({ key, value: null, expiresAtWallMs: NEVER }), NO_SEQ, true)
+    this.#write(inPlace({ key, value: null, expiresAtWallMs: NEVER }), NO_SEQ, 'snapshot')
     this.#schedule()
   }
 
@@ -509,15 +510,16 @@ export class LmdbStore implements DurableStore {
   }
 
   /** Puts or deletes a key, unless the stored version is newer and the write comes from an entry. */
-  #write(write: WriteInPlace, version: Seq, isCopy = false): void {
+  #write(write: WriteInPlace, version: Seq, source: 'entry' | 'snapshot'): void {
     const { key } = write
     const isDeletion = write.bytes === null
     const activeItem = this.#active.items.get(key)
-    const stored = activeItem === undefined ? this.#stampBelow(key) : activeItem.isDeleted ? null : activeItem
+    const stored = activeItem?.isDeleted ? null : (activeItem ?? this.#stampBelow(key))
     if (stored === null && isDeletion) return
-    if (stored !== null && stored.version > version && !isCopy) return
+    if (stored !== null && stored.version > version && source === 'entry') return
     const hadRow = stored !== null && stored !== HIDDEN_ROW
-    if (hadRow === isDeletion) this.#count(key, hadRow ? -1 : 1)
+    if (hadRow && isDeletion) this.#count(key, -1)
+    if (!hadRow && !isDeletion) this.#count(key, 1)
     if (activeItem === undefined) this.#readCache.forget(key)
     const item = activeItem ?? this.#active.add(key, stored === null ? NEVER : stored.expiresAtWallMs)
     this.#active.change(item, write, version)

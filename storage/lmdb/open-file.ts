@@ -144,9 +144,11 @@ export class OpenFile {
         if (error !== null) onDamage(error)
         count++
         bytes += key.length + value.length
-        if (bytes + ++rows * ROW_OVERHEAD_BYTES < CHECKED_AT_ONCE_BYTES) continue
+        rows++
+        if (bytes + rows * ROW_OVERHEAD_BYTES < CHECKED_AT_ONCE_BYTES) continue
         yield bytes
-        rows = bytes = 0
+        rows = 0
+        bytes = 0
       }
       counts.set(name, count)
     }

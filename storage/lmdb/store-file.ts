@@ -177,7 +177,8 @@ export class StoreFile implements CompactableFile {
       let count = 0
       for (const { key, at } of this.expiries.until(asMillis(Infinity), EXPIRY_INDEX_START)) {
         if (overlay.items.get(key)?.beneathExpiresAtWallMs === null) found.set(key, at)
-        if (++count % ENCODED_AT_ONCE.keys === 0) await nextIteration()
+        count++
+        if (count % ENCODED_AT_ONCE.keys === 0) await nextIteration()
       }
     } catch (error) {
       this.#reportDamageOrThrow(error)
@@ -310,8 +311,11 @@ async function encodeBatch(
     )
     onWork?.(1)
     bytes += key.length + item.length
-    if ((++keys < ENCODED_AT_ONCE.keys && bytes < ENCODED_AT_ONCE.bytes) || isUrgent()) continue
-    keys = bytes = 0
+    keys++
+    const hasEncodedEnough = keys >= ENCODED_AT_ONCE.keys || bytes >= ENCODED_AT_ONCE.bytes
+    if (!hasEncodedEnough || isUrgent()) continue
+    keys = 0
+    bytes = 0
     await nextIteration()
   }
   for (const [session, record] of sessions) {

@@ -145,22 +145,22 @@ export const isSyncMark = (bytes: Uint8Array, offset: number): boolean =>
 export const syncedPositionOfMark = (bytes: Uint8Array, offset: number): number =>
   viewOf(bytes).getFloat64(offset + RECORD_HEADER_BYTES, true)
 
-/** Returns the offset after the record at `offset`, or -1 if no valid record begins there. */
+export const NO_VALID_RECORD = -1
+
+/** Returns the offset after the record at `offset`, or `NO_VALID_RECORD` if none begins there. */
 export function findValidRecordEnd(
   bytes: Uint8Array,
   offset: number,
   { salt, crc32 }: RecordChecksum,
 ): number {
-  if (offset + RECORD_HEADER_BYTES > bytes.length) return -1
+  if (offset + RECORD_HEADER_BYTES > bytes.length) return NO_VALID_RECORD
   const lengthField = readUint32(bytes, offset)
-  if ((lengthField ^ salt) >>> 0 !== readUint32(bytes, offset + LENGTH_CHECK_OFFSET)) return -1
+  if ((lengthField ^ salt) >>> 0 !== readUint32(bytes, offset + LENGTH_CHECK_OFFSET)) return NO_VALID_RECORD
   const length = lengthField & LENGTH_MASK
   const end = offset + RECORD_HEADER_BYTES + length
-  if (length > RECORD_PAYLOAD_BYTES_MAX || end > bytes.length) return -1
-  return crc32(bytes.subarray(offset + RECORD_TYPE_OFFSET, end), salt) ===
-    readUint32(bytes, offset + RECORD_CRC_OFFSET)
-    ? end
-    : -1
+  if (length > RECORD_PAYLOAD_BYTES_MAX || end > bytes.length) return NO_VALID_RECORD
+  const checksum = crc32(bytes.subarray(offset + RECORD_TYPE_OFFSET, end), salt)
+  return checksum === readUint32(bytes, offset + RECORD_CRC_OFFSET) ? end : NO_VALID_RECORD
 }
 
 /** Returns the size that the record at `offset` claims, or the size of a header if its length is invalid. */

@@ -7,6 +7,7 @@ import {
   decodeSegmentHeader,
   findValidRecordEnd,
   isSyncMark,
+  NO_VALID_RECORD,
   RECORD_HEADER_BYTES,
   RECORD_TYPE_OFFSET,
 } from './format.ts'
@@ -51,12 +52,14 @@ export async function* readRecords(
     salt: 0,
   })
   let cursor = typeof from === 'number' ? cursorAtSegmentStart(segmentAt(from)?.firstPosition ?? from) : from
-  for (let length = CHUNK_BYTES; ; ) {
+  let length = CHUNK_BYTES
+  for (;;) {
     let { position, segmentStart, offset, salt } = cursor
     const segment = segmentAt(segmentStart)
     if (segment?.firstPosition !== segmentStart) return
     const file = files.open(segment.file, 'to-read')
     const bytes = await file.readAsync(length, offset).finally(() => file.close())
+
     let at = 0
     if (offset === 0) {
       const { header, headerBytes } = decodeSegmentHeader(segment.file, bytes, owner)
@@ -64,19 +67,24 @@ export async function* readRecords(
       salt = header.salt
       at = headerBytes
     }
+
     const records = []
-    for (let end = 0; ; at = end) {
-      cursor = { position, segmentStart, offset: offset + at, salt }
-      end = findValidRecordEnd(bytes, at, { salt, crc32 })
-      if (end === -1) break
-      if (isSyncMark(bytes, at)) continue
+    for (;;) {
+      const end = findValidRecordEnd(bytes, at, { salt, crc32 })
+      if (end === NO_VALID_RECORD) break
+      const start = at
+      at = end
+      if (isSyncMark(bytes, start)) continue
       const recordPosition = position++
       if (recordPosition < firstWanted) continue
-      const payload = bytes.subarray(at + RECORD_HEADER_BYTES, end)
+      const type = bytes[start + RECORD_TYPE_OFFSET] ?? 0
+      const payload = bytes.subarray(start + RECORD_HEADER_BYTES, end)
       const next = { position, segmentStart, offset: offset + end, salt }
-      records.push({ type: bytes[at + RECORD_TYPE_OFFSET] ?? 0, payload, position: recordPosition, next })
+      records.push({ type, payload, position: recordPosition, next })
     }
+    cursor = { position, segmentStart, offset: offset + at, salt }
     yield records
+
     const nextRecordBytes = claimedRecordBytes(bytes, at, salt)
     // If the read has ended inside a record, read again from that record. Otherwise try the next segment.
     const endsInsideRecord = bytes.length === length && at + nextRecordBytes > length

@@ -5,6 +5,7 @@ import {
   decodeSegmentHeader,
   findValidRecordEnd,
   isSyncMark,
+  NO_VALID_RECORD,
   RECORD_HEADER_BYTES,
   RECORD_TYPE_OFFSET,
   type RecordChecksum,
@@ -72,18 +73,21 @@ export function* replaySegments(
         throw new WalCorruptError(previous.file, end.lastBytes, what)
       }
       end.segments.push({ number, file, firstPosition, salt })
+
       let offset = headerBytes
       for (;;) {
         const next = findValidRecordEnd(bytes, offset, checksum)
-        if (next === -1) break
+        if (next === NO_VALID_RECORD) break
         if (!isSyncMark(bytes, offset)) {
           const payload = new Uint8Array(bytes.subarray(offset + RECORD_HEADER_BYTES, next))
-          yield { type: bytes[offset + RECORD_TYPE_OFFSET] ?? 0, payload, position: ++end.lastPosition }
+          end.lastPosition++
+          yield { type: bytes[offset + RECORD_TYPE_OFFSET] ?? 0, payload, position: end.lastPosition }
         }
         offset = next
       }
       end.lastBytes = offset
       if (number < lastNumber) continue
+
       const rest = bytes.subarray(offset)
       const restBytes = lengthWithoutTrailingZeros(rest)
       const synced = Math.max(extent?.syncedPosition ?? 0, highestSyncMark(rest, restBytes, checksum))
@@ -115,9 +119,9 @@ function highestSyncMark(bytes: Uint8Array, to: number, checksum: RecordChecksum
   let highest = 0
   for (let offset = 0; offset < to; ) {
     const next = findValidRecordEnd(bytes, offset, checksum)
-    if (next !== -1 && isSyncMark(bytes, offset))
+    if (next !== NO_VALID_RECORD && isSyncMark(bytes, offset))
       highest = Math.max(highest, syncedPositionOfMark(bytes, offset))
-    offset = next === -1 ? offset + 1 : next
+    offset = next === NO_VALID_RECORD ? offset + 1 : next
   }
   return highest
 }

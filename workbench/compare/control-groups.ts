@@ -16,6 +16,9 @@ export interface ControlGroupLists {
 
 /** The longest wait for a process in a group to finish its exit. */
 const EXIT_MS = 5000
+const EXIT_POLL_MS = 10
+
+const sleepSync = (ms: number) => Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, ms)
 
 /**
  * @param tryLimit - sets a limit in the group named `trial`, to see whether that is allowed.
@@ -67,11 +70,12 @@ function findParentGroup(
     .split('\n')
     .map((line) => line.split(':'))
     .find(([number, controllers = '']) => (version === 1 ? isIn(controllers) : number === '0'))
-  const folder = join(root, own?.[2] ?? '')
+  const [, , ownPath = ''] = own ?? []
+  const folder = join(root, ownPath)
   if (version === 2 && !isListed(join(root, 'cgroup.controllers'), controller)) return null
   // Inside a container, the kernel may report our control group's path on the host, which does not exist
   // here. The container's own group is then the root of the mount.
-  if (!existsSync(folder) || own?.[2] === '/') return root
+  if (!existsSync(folder) || ownPath === '/') return root
   // In version 2, a group that has processes cannot limit the memory of its children.
   return version === 2 && controller === 'memory' ? dirname(folder) : folder
 }
@@ -132,7 +136,7 @@ function removeGroup(group: string): void {
       return rmdirSync(group)
     } catch (error) {
       if ((error as NodeJS.ErrnoException).code !== 'EBUSY') return
-      Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 10)
+      sleepSync(EXIT_POLL_MS)
     }
 }
 

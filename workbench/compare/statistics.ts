@@ -10,8 +10,9 @@ export interface MedianAndRange {
 export function medianAndRange(values: readonly number[]): MedianAndRange | null {
   if (values.length === 0) return null
   const sorted = [...values].sort((a, b) => a - b)
-  const middle = sorted.length >> 1
-  const [low = 0, high = 0] = [sorted[sorted.length % 2 === 1 ? middle : middle - 1], sorted[middle]]
+  const middle = (sorted.length - 1) / 2
+  const low = sorted[Math.floor(middle)] ?? 0
+  const high = sorted[Math.ceil(middle)] ?? 0
   return { median: (low + high) / 2, min: sorted[0] ?? 0, max: sorted.at(-1) ?? 0 }
 }
 
@@ -29,7 +30,7 @@ const CLIMB_MIN = 1.05
 
 /** Whether the later half of some rates, in the order of time, is clearly above the earlier half. */
 export function isClimbing(rates: readonly number[]): boolean {
-  const half = rates.length >> 1
+  const half = Math.floor(rates.length / 2)
   const sum = (part: readonly number[]) => part.reduce((total, rate) => total + rate, 0)
   return sum(rates.slice(rates.length - half)) > CLIMB_MIN * sum(rates.slice(0, half))
 }

@@ -109,7 +109,7 @@ export class ClusterStatusPoller {
    */
   async attach(): Promise<void> {
     const { addresses } = this.#options
-    const answers = await Promise.all(addresses.map((address) => this.#ask(address)))
+    const answers = await Promise.all(addresses.map((address) => this.#fetchStatus(address)))
     const seeds = addresses.filter((_, i) => answers[i]?.type !== 'answered')
     this.#client = await this.#connect(seeds)
     if (this.#client !== null) this.#httpAddresses = addresses.filter((address) => !seeds.includes(address))
@@ -152,32 +152,16 @@ export class ClusterStatusPoller {
   /** Polls all processes once. It never throws: a process that does not answer is reported as such. */
   async poll(): Promise<ClusterPollResult> {
     const [viaHttp, viaClient] = await Promise.all([
-      Promise.all(this.#httpAddresses.map((address) => this.#askHttp(address))),
-      this.#askClient(),
+      Promise.all(this.#httpAddresses.map((address) => this.#pollViaHttp(address))),
+      this.#pollViaClient(),
     ])
     const names = viaHttp.map(({ known, address }) =>
       known?.type === 'server' ? known.server.name : this.#nameOf(address),
     )
     const processes = [...viaHttp, ...viaClient.filter(({ address }) => !names.includes(address))]
-    const rated = this.#rates(processes)
-    const servers = processes
-      .flatMap(({ known, answers, isLate, error }): LiveServerStatus[] => {
-        if (known?.type !== 'server') return []
-        const rates = rated.by.get(known.server.address) ?? null
-        return [
-          answers
-            ? { ...known.server, isLate, rates }
-            : { ...silentServer(known.server, error), rates: null },
-        ]
-      })
-      .sort(byName)
-    const coordinators = processes
-      .flatMap(({ known, answers, isLate, error }): LiveCoordinatorStatus[] => {
-        if (known?.type !== 'coordinator') return []
-        const { coordinator } = known
-        return [answers ? { ...coordinator, isLate } : { ...coordinator, answers, error, role: 'silent' }]
-      })
-      .sort(byName)
+    const rates = this.#updateRates(processes)
+    const servers = processes.flatMap((polled) => toServerStatus(polled, rates.byAddress) ?? []).sort(byName)
+    const coordinators = processes.flatMap((polled) => toCoordinatorStatus(polled) ?? []).sort(byName)
     const snapshot: LiveClusterSnapshot = {
       atMs: Date.now(),
       servers,
@@ -186,8 +170,9 @@ export class ClusterStatusPoller {
         .filter(({ known }) => known === null)
         .map(({ address, error }) => ({ name: this.#nameOf(address), address, answers: false, error })),
       chains: newestChains(processes),
-      rates: rated.all,
+      rates: rates.all,
     }
+
     const story = describeClusterChanges(this.#last, snapshot)
     this.#last = snapshot
     this.#searchForMembers(snapshot)
@@ -198,13 +183,13 @@ export class ClusterStatusPoller {
 
   #nameOf = (address: string): string => this.#options.names?.get(address) ?? address
 
-  #ask(address: string): Promise<StatusFetchResult> {
+  #fetchStatus(address: string): Promise<StatusFetchResult> {
     const { authorization = null, tls = null } = this.#options
     return fetchStatusText({ address, path: '/status', timeoutMs: STATUS_TIMEOUT_MS, authorization, tls })
   }
 
-  async #askHttp(address: string): Promise<PolledProcess> {
-    const status = await this.#ask(address)
+  async #pollViaHttp(address: string): Promise<PolledProcess> {
+    const status = await this.#fetchStatus(address)
     if (status.type === 'answered')
       return this.#recordAnswer(address, parseProcessStatus(status.text, address), { error: null })
     return this.#recordAnswer(address, null, { error: status.error, isLate: status.type === 'timed-out' })
@@ -236,7 +221,7 @@ export class ClusterStatusPoller {
   }
 
   /** Returns the servers that the store client knows, by name, including servers that are down. */
-  async #askClient(): Promise<PolledProcess[]> {
+  async #pollViaClient(): Promise<PolledProcess[]> {
     if (this.#nextClient !== null) {
       await this.#client?.close()
       this.#client = this.#nextClient
@@ -263,8 +248,8 @@ export class ClusterStatusPoller {
    * Computes the request rates since the previous poll: for each server by its address, and for all servers
    * together.
    */
-  #rates(processes: readonly PolledProcess[]): {
-    by: ReadonlyMap<string, LiveRatesAndLatencies>
+  #updateRates(processes: readonly PolledProcess[]): {
+    byAddress: ReadonlyMap<string, LiveRatesAndLatencies>
     all: LiveRatesAndLatencies | null
   } {
     const before = this.#previousHistograms
@@ -273,17 +258,20 @@ export class ClusterStatusPoller {
     )
     this.#previousHistograms = { atMs: performance.now(), times }
     const seconds = (this.#previousHistograms.atMs - before.atMs) / 1000
-    const grown = new Map<string, RequestLatencyHistograms>()
+    const increases = new Map<string, RequestLatencyHistograms>()
     for (const [address, now] of times) {
       const old = before.times.get(address)
       const between = old === undefined ? null : subtractRequestHistograms(old, now)
-      if (between !== null) grown.set(address, between)
+      if (between !== null) increases.set(address, between)
     }
     return {
-      by: new Map(
-        [...grown].map(([address, between]) => [address, computeLiveRatesAndLatencies([between], seconds)]),
+      byAddress: new Map(
+        [...increases].map(([address, between]) => [
+          address,
+          computeLiveRatesAndLatencies([between], seconds),
+        ]),
       ),
-      all: grown.size === 0 ? null : computeLiveRatesAndLatencies([...grown.values()], seconds),
+      all: increases.size === 0 ? null : computeLiveRatesAndLatencies([...increases.values()], seconds),
     }
   }
 }
@@ -296,6 +284,21 @@ interface PolledProcess {
   readonly error: string | null
   /** The latency histograms. Null if the process is not a data server, or did not answer this poll. */
   readonly times: RequestLatencyHistograms | null
+}
+
+function toServerStatus(
+  { known, answers, isLate, error }: PolledProcess,
+  ratesByAddress: ReadonlyMap<string, LiveRatesAndLatencies>,
+): LiveServerStatus | null {
+  if (known?.type !== 'server') return null
+  if (!answers) return { ...silentServer(known.server, error), rates: null }
+  return { ...known.server, isLate, rates: ratesByAddress.get(known.server.address) ?? null }
+}
+
+function toCoordinatorStatus({ known, answers, isLate, error }: PolledProcess): LiveCoordinatorStatus | null {
+  if (known?.type !== 'coordinator') return null
+  const { coordinator } = known
+  return answers ? { ...coordinator, isLate } : { ...coordinator, answers, error, role: 'silent' }
 }
 
 const silentServer = (

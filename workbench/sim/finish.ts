@@ -39,6 +39,7 @@ export async function stopClientsAndRunFinalChecks(cluster: SimCluster): Promise
     all.every(({ open }) => open === 0),
   )
   await finishZnodes(cluster)
+
   const { workloads, groups } = cluster
   let finishedReaders = 0
   workloads.forEach((workload, i) => {
@@ -53,24 +54,29 @@ export async function stopClientsAndRunFinalChecks(cluster: SimCluster): Promise
     READ_WITHIN_S,
     () => finishedReaders === workloads.length,
   )
+
   // A late order may have begun a slot move meanwhile, which copies parts before their root.
   await cluster.until(() => cluster.slotsRest, READ_WITHIN_S)
   if (cluster.failure !== null) return
   try {
     cluster.observer.check()
     cluster.groupObserver?.check()
-    for (const server of cluster.servers)
-      for (const chain of cluster.chains) {
-        const copy = server.hosted(chain)
-        if (copy?.status.receivingSnapshot !== false) continue
-        // A member that has left during a slot move keeps the collections that were only half copied or
-        // deleted.
-        const hasLeftDuringMove = !copy.status.serving && copy.keyCount === null
-        if (!hasLeftDuringMove) checkNoLeakedCollectionParts(copy.store, `${server.name} ${chain}`)
-      }
+    checkStoresForLeaks(cluster)
   } catch (error) {
     cluster.fail('invariant', error instanceof Error ? error.message : String(error))
   }
+}
+
+function checkStoresForLeaks(cluster: SimCluster): void {
+  for (const server of cluster.servers)
+    for (const chain of cluster.chains) {
+      const copy = server.hosted(chain)
+      if (copy?.status.receivingSnapshot !== false) continue
+      // A member that has left during a slot move keeps the collections that were only half copied or
+      // deleted.
+      const hasLeftDuringMove = !copy.status.serving && copy.keyCount === null
+      if (!hasLeftDuringMove) checkNoLeakedCollectionParts(copy.store, `${server.name} ${chain}`)
+    }
 }
 
 /** Checks that every client has a working session, and that no ended session has left an ephemeral znode. */
@@ -140,12 +146,12 @@ function failIfNotLinearizable(
   what: 'keys' | 'znodes',
   verdict: LinearizabilityVerdict,
 ): LinearizabilityVerdict {
-  const wrong = verdict.parts.find(({ conclusion }) => conclusion === 'not-linearizable')
-  if (wrong !== undefined)
+  const failedPart = verdict.parts.find(({ conclusion }) => conclusion === 'not-linearizable')
+  if (failedPart !== undefined)
     cluster.failure = {
       kind: 'history',
-      what: `${what} ${wrong.name}: ${wrong.reason}`,
-      details: (wrong.smallest ?? []).map((operation) => JSON.stringify(operation)).join('\n'),
+      what: `${what} ${failedPart.name}: ${failedPart.reason}`,
+      details: (failedPart.smallest ?? []).map((operation) => JSON.stringify(operation)).join('\n'),
       atSeconds: null,
       verdict,
     }

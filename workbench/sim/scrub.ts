@@ -8,6 +8,8 @@ import type { SimDataServer } from './server/sim-data-server.ts'
 
 const SCRUB_WITHIN_S = 180
 const SCRUBS_MAX = 3
+const CANDIDATE_ROWS_MAX = 1000
+const VERSIONS_AGREE_WITHIN_S = 10
 
 /**
  * Orders a scrub as `catenary scrub` does. Waits until it has ended in every chain, and until the members that
@@ -15,21 +17,21 @@ const SCRUBS_MAX = 3
  */
 export async function scrubAllChains(cluster: SimCluster): Promise<void> {
   const order = `at ${cluster.scheduler.nowUs}`
-  const isFixed = !rebuildsDamagedMembers(cluster.shape.replication)
+  const keepsDamagedMembers = !rebuildsDamagedMembers(cluster.shape.replication)
   const hasEnded = (member: SimDataServer, chain: ChainId) => {
-    if (member.server?.damage.reasonFor(chain)) return isFixed
+    if (member.server?.damage.reasonFor(chain)) return keepsDamagedMembers
     const progress = member.hosted(chain)?.store.scrubProgress
     return progress?.order === order && !progress.isRunning
   }
   // A rebuilt member may hear of the scrub's end only much later.
   const isChainDone = (chain: ChainId) =>
-    isFixed
+    keepsDamagedMembers
       ? cluster.members(chain).every((member) => hasEnded(member, chain))
       : cluster.members(chain).some((member) => hasEnded(member, chain)) &&
         cluster.members(chain).every(({ server }) => server?.damage.reasonFor(chain) === null)
   await advanceTimeUntilOrFail(cluster, 'the scrub ends, and the chains are whole', SCRUB_WITHIN_S, () => {
     for (const { server } of cluster.servers) if (server !== null) server.scrubs.order = order
-    return cluster.chains.every(isChainDone) && (isFixed || cluster.isWhole)
+    return cluster.chains.every(isChainDone) && (keepsDamagedMembers || cluster.isWhole)
   })
   for (const { server } of cluster.servers) if (server !== null) server.scrubs.order = null
 }
@@ -45,16 +47,18 @@ export async function checkScrubRepairsRow(cluster: SimCluster): Promise<void> {
   const chain = rng.pick(cluster.chains)
   const members = cluster.members(chain)
   if (cluster.failure !== null || members.length < 2) return
+
   const victim = rng.pick(members)
-  const lasting = (
-    victim.hosted(chain)?.store.scan({ prefix: asKey(''), after: null, limit: 1000 }) ?? []
+  const rowsWithoutExpiry = (
+    victim.hosted(chain)?.store.scan({ prefix: asKey(''), after: null, limit: CANDIDATE_ROWS_MAX }) ?? []
   ).filter(({ key, expiresAtWallMs }) => expiresAtWallMs === 0 && slotOfStoredKey(key) !== null)
-  if (lasting.length === 0) return
-  const { key } = rng.pick(lasting)
+  if (rowsWithoutExpiry.length === 0) return
+  const { key } = rng.pick(rowsWithoutExpiry)
   const versionAt = (member: SimDataServer) => member.hosted(chain)?.store.get(key)?.version
   const how = rng.chance(0.5) ? 'stale' : 'missing'
   victim.process.note('row', () => `${JSON.stringify(key)} of ${chain} is ${how}`)
   victim.stores.get(chain)?.tamperWithRow(key, how)
+
   const versions = () => new Set(cluster.members(chain).map(versionAt))
   // While the manager reorders the chain, a scrub may miss the member with the wrong row.
   for (let tries = 0; tries < SCRUBS_MAX; tries++) {
@@ -63,5 +67,5 @@ export async function checkScrubRepairsRow(cluster: SimCluster): Promise<void> {
     if (cluster.failure !== null || versions().size === 1 || cluster.config(chain)?.epoch === epoch) break
   }
   const what = `the scrub repairs the ${how} row ${JSON.stringify(key)} of ${chain} at ${victim.name}`
-  await advanceTimeUntilOrFail(cluster, what, 10, () => versions().size === 1)
+  await advanceTimeUntilOrFail(cluster, what, VERSIONS_AGREE_WITHIN_S, () => versions().size === 1)
 }

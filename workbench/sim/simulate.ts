@@ -105,7 +105,9 @@ export async function simulate(given: SimulationOptions): Promise<SimulationResu
   const rng = new Rng(given.seed)
   const options = withProfile(rng.fork('profile'), given)
   const usesRedis = hasRedis(rng, options)
-  const draw = usesRedis ? drawRedisShape : isStorm(rng, options) ? drawStormShape : drawShape
+  let draw = drawShape
+  if (usesRedis) draw = drawRedisShape
+  else if (isStorm(rng, options)) draw = drawStormShape
   const shape = withSites(rng.fork('sites'), draw(rng.fork('shape'), options), options)
   const plan = options.plan ?? drawPlan(rng, shape, options, usesRedis ? REDIS_CLIENT_COUNT : 0)
   const isProxy = drawProxyModePredicate(rng.fork('proxies'))

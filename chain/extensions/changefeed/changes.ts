@@ -387,25 +387,30 @@ export function answerChangefeedRequests(replica: Replica, out: ReplicaOutbox): 
     for (const prefix of changed) wakeMirrorsWithNews(replica, prefix)
     changed.clear()
   }
-  if (waiting.isDue || log.commit.seq !== changefeed.shownUpTo) {
-    const count = waiting.active.length
-    const lag = log.commit.seq - (waiting.active[0]?.after.seq ?? 0)
-    if (count * lag > SCANNED_PER_ITERATION_MAX)
-      skipUnwatchedEntries(
-        log,
-        waiting.active.filter((one) => maySkip(replica, one)),
-      )
-    let handledCount = 0
-    for (const one of waiting.active) {
-      if (handledCount === count || changefeed.lookedAt >= SCANNED_PER_ITERATION_MAX) break
-      handledCount++
-      if (out.isWanted?.(one.request) !== false) answerOrKeep(replica, one, out)
-    }
-    if (handledCount > 0) waiting.active.splice(0, handledCount)
-    waiting.isDue = handledCount < count
-    changefeed.shownUpTo = log.commit.seq
-  }
+  if (waiting.isDue || log.commit.seq !== changefeed.shownUpTo) answerActiveRequests(replica, out)
   changefeed.lookedAt = 0
+}
+
+/** Handles each request that is not idle at most once. One that stays active moves to the end of the list. */
+function answerActiveRequests(replica: Replica, out: ReplicaOutbox): void {
+  const { log, changefeed } = replica
+  const { waiting } = changefeed
+  const count = waiting.active.length
+  const lag = log.commit.seq - (waiting.active[0]?.after.seq ?? 0)
+  if (count * lag > SCANNED_PER_ITERATION_MAX)
+    skipUnwatchedEntries(
+      log,
+      waiting.active.filter((one) => maySkip(replica, one)),
+    )
+  let handledCount = 0
+  for (const one of waiting.active) {
+    if (handledCount === count || changefeed.lookedAt >= SCANNED_PER_ITERATION_MAX) break
+    handledCount++
+    if (out.isWanted?.(one.request) !== false) answerOrKeep(replica, one, out)
+  }
+  if (handledCount > 0) waiting.active.splice(0, handledCount)
+  waiting.isDue = handledCount < count
+  changefeed.shownUpTo = log.commit.seq
 }
 
 /** Whether a request is behind in this log, and gets only writes. The empty prefix may get events, too. */

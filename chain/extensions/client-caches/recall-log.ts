@@ -13,11 +13,13 @@ export class RecallLog {
 
   begin(nowMs: Millis): void {
     this.count++
-    if (this.#openCount++ === 0) this.#waitingSinceMs = nowMs
+    if (this.#openCount === 0) this.#waitingSinceMs = nowMs
+    this.#openCount++
   }
 
   end(recall: EndedRecall, nowMs: Millis): void {
     this.ended.push(recall)
-    if (--this.#openCount === 0) this.waitedMs += nowMs - this.#waitingSinceMs
+    this.#openCount--
+    if (this.#openCount === 0) this.waitedMs += nowMs - this.#waitingSinceMs
   }
 }

@@ -2,8 +2,18 @@ import { isReservedKey, RESERVED_KEYS_END } from '../../../protocol/collections.
 import type { Key } from '../../../protocol/ids.ts'
 import type { CleanStore, StoredItem } from '../../store/clean-store.ts'
 
-export type PageOptions = Parameters<typeof scanWithinSizeLimits>[1]
-type Page = ReturnType<typeof scanWithinSizeLimits>
+export interface PageOptions {
+  prefix: Key
+  after: Key | null
+  limit: number
+  bytesMax: number
+}
+
+interface Page {
+  items: StoredItem[]
+  /** Whether more keys follow. */
+  more: boolean
+}
 
 /**
  * A scan skips stored keys that belong to other chains, and a slot move may have copied millions of them
@@ -45,20 +55,18 @@ export function scanPageOfClientVisibleKeys(
  */
 function pageWithoutParts(store: CleanStore, options: PageOptions): Page {
   const page = scanWithinSizeLimits(store, options)
-  const hidden = isReservedKey(options.prefix) ? -1 : page.items.findIndex(({ key }) => isReservedKey(key))
-  if (hidden < 0) return page
+  if (isReservedKey(options.prefix)) return page
+  const firstPartIndex = page.items.findIndex(({ key }) => isReservedKey(key))
+  if (firstPartIndex < 0) return page
   // The internal keys share one prefix, so they are adjacent in key order. One more scan that starts after
   // them skips them all.
-  return hidden === 0
+  return firstPartIndex === 0
     ? pageWithoutParts(store, { ...options, after: RESERVED_KEYS_END })
-    : { items: page.items.slice(0, hidden), more: true }
+    : { items: page.items.slice(0, firstPartIndex), more: true }
 }
 
 /** Scans up to `limit` items or `bytesMax` bytes, and reports whether more keys follow. */
-export function scanWithinSizeLimits(
-  store: CleanStore,
-  options: { prefix: Key; after: Key | null; limit: number; bytesMax: number },
-): { items: StoredItem[]; more: boolean } {
+export function scanWithinSizeLimits(store: CleanStore, options: PageOptions): Page {
   const items = store.scan(options)
   const last = items.at(-1)
   if (last === undefined) return { items, more: false }

@@ -248,6 +248,7 @@ function onReply(
   if (isBusy) scrub.stepsLeft = 0
   round.summaries.set(from, summary)
   if (round.summaries.size < voters.length) return
+
   scrub.round = null
   const before = store.meta.scrub
   const refusedCount = store.refusalCount
@@ -259,13 +260,19 @@ function onReply(
   if (store.refusalCount < refusedCount) resumeWorkThatNeededRow(replica)
   const progress = store.meta.scrub
   if (before === undefined || progress === undefined) return
+  noteFindings(before, progress, out)
+  if (!progress.isRunning) announceEnd(replica, progress, out)
+}
+
+/** Logs the differences that a step has found. At the end of a scrub, it logs all that remain. */
+function noteFindings(before: ScrubProgress, progress: ScrubProgress, out: ReplicaOutbox): void {
   const hasEnded = before.isRunning && !progress.isRunning
-  for (const difference of progress.differences.slice(hasEnded ? 0 : before.differences.length))
-    out.note(`the members differ: ${describeDifference(difference)}`)
-  for (const { first, last } of hasEnded ? (progress.refusedRanges ?? []) : [])
+  const differences = hasEnded ? progress.differences : progress.differences.slice(before.differences.length)
+  for (const difference of differences) out.note(`the members differ: ${describeDifference(difference)}`)
+  if (!hasEnded) return
+  for (const { first, last } of progress.refusedRanges ?? [])
     out.note(
       `the members differ in more keys: all from ${JSON.stringify(first)} to ${JSON.stringify(last)} are refused`,
     )
-  if (hasEnded) out.note(`a scrub of ${progress.rows} rows has ended`)
-  if (!progress.isRunning) announceEnd(replica, progress, out)
+  out.note(`a scrub of ${progress.rows} rows has ended`)
 }

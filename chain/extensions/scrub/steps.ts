@@ -21,6 +21,7 @@ import {
   type ScrubProgress,
   type ScrubRange,
   type ScrubRowId,
+  type ScrubSummary,
   type ScrubTable,
   serverGivenUpBy,
 } from '../../../protocol/scrub.ts'
@@ -56,7 +57,7 @@ export function planScrubSteps(
   voters: readonly ServerId[],
 ): ScrubProgress | null {
   const { scrub, store, limits, nowMs, wallMs } = member
-  const { order, isBusy, runningCount } = conditions
+  const { order } = conditions
   scrub.stepsLeft = 0
   scrub.nextStepAtMs ??= nowMs + limits.scrubDelayMs
   if (scrub.pacedAtMs !== null) addOwedBytes(member)
@@ -64,6 +65,7 @@ export function planScrubSteps(
   let progress = store.meta.scrub
   const mustRepeat = hasSkippedVoter(progress, voters)
   if (nowMs < scrub.nextStepAtMs && !isNewOrder && !mustRepeat) return null
+
   scrub.order = order
   const isOrdered = order !== null && order !== progress?.order
   // The difference is negative if the wall clock was set back.
@@ -75,6 +77,16 @@ export function planScrubSteps(
   if (progress === undefined || isOrdered || (isDue && !progress.isRunning))
     progress = beginScrub(member, order)
   else if (mustRepeat) progress = resumeForMissedRanges(member, progress, voters)
+  scheduleSteps(member, progress, conditions)
+  return progress
+}
+
+/** Sets how many steps may begin now, and how long the pause after them is. */
+function scheduleSteps(
+  { scrub, limits, nowMs }: ScrubbedMember,
+  progress: ScrubProgress,
+  { order, isBusy, runningCount }: ScrubConditions,
+): void {
   const { isRunning, differences } = progress
   scrub.pacedAtMs = isRunning ? nowMs : null
   const isUrgent = (order !== null && order === progress.order) || hasOpenFindings(progress)
@@ -85,7 +97,6 @@ export function planScrubSteps(
     nowMs + (isAwaited ? pauseMs : Math.min(IDLE_CHECK_INTERVAL_MS, limits.scrubIntervalMs))
   if (isRunning) scrub.stepsLeft = isUrgent && !isBusy ? URGENT_STEPS : 1
   else scrub.stepsLeft = differences.length
-  return progress
 }
 
 /** Whether the list has become empty, and a new scrub would find the rows for which it had no room. */
@@ -186,9 +197,9 @@ export function endScrubStep(
     const verdict = listed && compareRow({ at, ...listed }, summaries)
     if (verdict) progress = withVerdict(progress, verdict, wallMs)
     if (verdict && progress.cursor === null) scrub.rechecked.push(verdict)
-    if (scrub.repairing !== null && (verdict?.type !== 'newest-wins' || --scrub.repairing.triesLeft === 0))
-      scrub.repairing = null
+    countRepairTry(member, verdict)
   }
+
   let accused = NOBODY
   if (progress.cursor === null && nextRowToRecheck(member, progress) === undefined) {
     const verdicts = scrub.rechecked.splice(0)
@@ -205,6 +216,14 @@ export function endScrubStep(
   // This does not wait for the next tick, so that an operator never sees an end that leaves a member out.
   if (hasSkippedVoter(progress, voters)) resumeForMissedRanges(member, progress, voters)
   return accused
+}
+
+/** Ends the repair of a stale row once the row is no longer stale, or the tries are used up. */
+function countRepairTry({ scrub }: ScrubbedMember, verdict: RowVerdict | undefined): void {
+  if (scrub.repairing === null) return
+  const isStillStale = verdict?.type === 'newest-wins'
+  if (isStillStale) scrub.repairing.triesLeft--
+  if (!isStillStale || scrub.repairing.triesLeft === 0) scrub.repairing = null
 }
 
 /** Ends a scrub, and forgets the keys that were settled a whole interval before it began. */
@@ -235,12 +254,7 @@ function advanceCursor(
 ): ScrubProgress {
   const { scrub, limits } = member
   const all = [...summaries.values()]
-  // The members' ranges may end at different rows. Find the earliest end, which all of them have reached.
-  let row: ScrubRowId | null = null
-  let count = 0
-  for (const summary of all)
-    if (summary.last !== null && (row === null || isRowBefore(summary.last, row)))
-      ({ last: row, count } = summary)
+  const { row, count } = earliestEnd(all)
   const keys = { after: after?.key ?? null, upTo: row?.key ?? null }
   const released = table === 'items' ? withoutComparedKeys(progress, keys, [...summaries.keys()]) : progress
   if (row === null) {
@@ -259,6 +273,19 @@ function advanceCursor(
   }
   scrub.narrowedLimit = 2 * limit < limits.scrubRowsMax ? 2 * limit : null
   return differs ? withUnlisted(passed, membersOutsideMajority(summaries)) : passed
+}
+
+/** Returns the last row that all members have reached, because their ranges may end at different rows. */
+function earliestEnd(summaries: readonly ScrubSummary[]): { row: ScrubRowId | null; count: number } {
+  let row: ScrubRowId | null = null
+  let count = 0
+  for (const summary of summaries) {
+    if (summary.last !== null && (row === null || isRowBefore(summary.last, row))) {
+      row = summary.last
+      count = summary.count
+    }
+  }
+  return { row, count }
 }
 
 interface FoundRow {

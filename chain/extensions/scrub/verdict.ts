@@ -140,7 +140,7 @@ export const describeDifference = ({ table, row, text }: ScrubDifference): strin
   `${text}. ${table === 'sessions' ? `Its id is ${row.number}` : `The key is ${JSON.stringify(row.key)}`}`
 
 function describeVote({ found, members }: Vote): string {
-  const state =
-    found === null ? 'is missing' : found.version === 0 ? 'exists' : `has version ${found.version}`
-  return `${state} at ${members.join(' and ')}`
+  const where = members.join(' and ')
+  if (found === null) return `is missing at ${where}`
+  return found.version === 0 ? `exists at ${where}` : `has version ${found.version} at ${where}`
 }

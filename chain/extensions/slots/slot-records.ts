@@ -120,12 +120,12 @@ export function slotMoveInEntry({ writes, copied }: Entry): ChangefeedSlotMove |
   // The record of a slot move is the last write of its entry.
   const last = writes.at(-1)
   if (last?.value == null) return null
-  if (copied === undefined)
-    return last.key === SLOT_HANDOVER_KEY
-      ? { chain: decodeSlotRecord<SlotHandover>(last.value).to, upTo: null }
-      : null
-  const copy =
-    last.key === SLOT_MOVE_STATE_KEY ? decodeSlotRecord<StoredSlotMoveState>(last.value).copy : null
+  if (copied === undefined) {
+    if (last.key !== SLOT_HANDOVER_KEY) return null
+    return { chain: decodeSlotRecord<SlotHandover>(last.value).to, upTo: null }
+  }
+  if (last.key !== SLOT_MOVE_STATE_KEY) return null
+  const { copy } = decodeSlotRecord<StoredSlotMoveState>(last.value)
   return copy?.wholeIn == null ? null : { chain: copy.from, upTo: copy.version }
 }
 

@@ -1,3 +1,4 @@
+import type { CoordinatorClient } from '../../../client/coordinator/client.ts'
 import { asServerId } from '../../../protocol/ids.ts'
 import { nullIfNoNode } from '../../../runtime/cluster-session.ts'
 import {
@@ -52,18 +53,12 @@ export const chainAddCommand = defineCommand({
         throw new Error(
           `${removed.name} was removed for good. To use its machine again, join with an empty directory and a new token`,
         )
+
       const unknown: string[] = []
       for (const server of servers) {
-        const wasDrained = (await nullIfNoNode(client.delete(drainOrderPath(server)))) !== null
-        if (wasDrained) printToStdout(`${server} is no longer drained`)
-        const isOnProbation = metadata.probations.some((record) => record.server === server && !record.isOver)
-        if (isOnProbation) {
-          await client.ensurePath(CLUSTER_ZNODE_PATHS.orders)
-          await submitChainManagerOrder(client, liftProbationOrderPath(server), null)
-          printToStdout(`the manager lifts the probation of ${server}`)
-        }
+        const wasExcluded = await endDrainAndProbation(client, metadata, server)
         // Refuse a server that is not registered, unless it was drained or on probation: it may be restarting.
-        if (!metadata.servers.has(server) && !wasDrained && !isOnProbation) unknown.push(server)
+        if (!metadata.servers.has(server) && !wasExcluded) unknown.push(server)
       }
       if (unknown.length > 0) {
         const how = nodes.length > 0 ? 'catenary node' : `catenary server --id ${unknown[0]} --data DIRECTORY`
@@ -71,23 +66,45 @@ export const chainAddCommand = defineCommand({
           `${unknown.join(', ')} not running (${describeRegisteredServers(metadata)}): start it with ${how}; the manager then adds it by itself`,
         )
       }
+
       if (!wait) return
       for (const server of servers) {
-        await waitForClusterState(
-          client,
-          (now) => describePendingJoin(now, server),
-          'The manager continues in the background',
-        )
-        const chains = chainsWithServer(await readClusterMetadata(client), server).map(({ chain }) => chain)
-        printToStdout(
-          chains.length > 0
-            ? `${server} is a member of ${chains.join(', ')}`
-            : `${server} is a spare: every chain has all its members`,
-        )
+        await waitUntilMemberOrSpare(client, server)
       }
     })
   },
 })
+
+/** @returns whether the server was drained or on probation. */
+async function endDrainAndProbation(
+  client: CoordinatorClient,
+  metadata: ClusterMetadata,
+  server: string,
+): Promise<boolean> {
+  const wasDrained = (await nullIfNoNode(client.delete(drainOrderPath(server)))) !== null
+  if (wasDrained) printToStdout(`${server} is no longer drained`)
+  const isOnProbation = metadata.probations.some((record) => record.server === server && !record.isOver)
+  if (isOnProbation) {
+    await client.ensurePath(CLUSTER_ZNODE_PATHS.orders)
+    await submitChainManagerOrder(client, liftProbationOrderPath(server), null)
+    printToStdout(`the manager lifts the probation of ${server}`)
+  }
+  return wasDrained || isOnProbation
+}
+
+async function waitUntilMemberOrSpare(client: CoordinatorClient, server: string): Promise<void> {
+  await waitForClusterState(
+    client,
+    (now) => describePendingJoin(now, server),
+    'The manager continues in the background',
+  )
+  const chains = chainsWithServer(await readClusterMetadata(client), server).map(({ chain }) => chain)
+  printToStdout(
+    chains.length > 0
+      ? `${server} is a member of ${chains.join(', ')}`
+      : `${server} is a spare: every chain has all its members`,
+  )
+}
 
 /**
  * Returns the reason why `catenary chain add` must still wait for this server, or null if the command is

@@ -1,5 +1,6 @@
+import type { CoordinatorClient } from '../../../client/coordinator/client.ts'
 import { whyCannotBeHead } from '../../../coordinator/manager/step/reordering.ts'
-import { headOf } from '../../../protocol/chain-config.ts'
+import { type ChainConfig, headOf } from '../../../protocol/chain-config.ts'
 import { asChainId, asServerId } from '../../../protocol/ids.ts'
 import { hasFixedMembers } from '../../../protocol/replication.ts'
 import {
@@ -53,20 +54,17 @@ export const moveHeadCommand = defineCommand({
         throw new Error('the members of a quorum elect their leader themselves: nothing was changed')
       if (config === null) throw new Error(`the znode of ${chain} has no valid configuration`)
       if (headOf(config)?.server === to) return printToStdout(`${to} is the head of ${chain} already`)
-      const report = metadata.servers.has(to)
-        ? healthReportFromJson((await textAt(client, healthReportPath(to))) ?? '')
-        : null
-      const health = new Map(report === null ? [] : [[report.server, report]])
-      const refusal = whyCannotBeHead({ ...buildChainManagerView(metadata), health }, config, asServerId(to))
-      if (refusal !== null) throw new Error(refusal)
+      await checkMayBeHead(client, metadata, config, to)
+
       await client.ensurePath(CLUSTER_ZNODE_PATHS.orders)
       await submitChainManagerOrder(client, headChangeOrderPath(chain), to)
       if (!wait) return printToStdout(`${to} will become the head of ${chain}`)
       await waitForClusterState(
         client,
-        (now) => stillMoving(now, chain, to),
+        (now) => describePendingMove(now, chain, to),
         'The manager continues in the background',
       )
+
       const { config: after } = requireChainByName(await readClusterMetadata(client), chain)
       if (after === null || headOf(after)?.server !== to)
         throw new Error(`${to} could not become the head of ${chain}: the manager's log says why`)
@@ -75,11 +73,26 @@ export const moveHeadCommand = defineCommand({
   },
 })
 
+/** @throws if the manager would refuse to make `to` the head. */
+async function checkMayBeHead(
+  client: CoordinatorClient,
+  metadata: ClusterMetadata,
+  config: ChainConfig,
+  to: string,
+): Promise<void> {
+  const report = metadata.servers.has(to)
+    ? healthReportFromJson((await textAt(client, healthReportPath(to))) ?? '')
+    : null
+  const health = new Map(report === null ? [] : [[report.server, report]])
+  const refusal = whyCannotBeHead({ ...buildChainManagerView(metadata), health }, config, asServerId(to))
+  if (refusal !== null) throw new Error(refusal)
+}
+
 /**
  * Returns a progress message while the request to make `to` the head is pending, or null once the chain
  * manager has finished with it.
  */
-function stillMoving(metadata: ClusterMetadata, chain: string, to: string): string | null {
+function describePendingMove(metadata: ClusterMetadata, chain: string, to: string): string | null {
   if (!metadata.orders.heads.has(asChainId(chain))) return null
   const { config } = requireChainByName(metadata, chain)
   return `${to} is not the head yet${config === null ? '' : `; ${describeChainProgress(metadata, config)}`}`

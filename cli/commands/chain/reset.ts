@@ -63,11 +63,13 @@ export const resetChainCommand = defineCommand({
       printToStderr(formatChainResetCandidates(metadata, znode))
       if (registration === undefined)
         throw new Error(`${to} is not registered (${describeRegisteredServers(metadata)}): start it first`)
+
       const order: ChainResetOrder = { server: asServerId(to), incarnation: registration.incarnation }
       const outcome = predictChainReset(metadata, znode, order, await readHealthOfMembers(client, znode))
       if ('refused' in outcome) throw new Error(outcome.refused)
       printToStderr(`\nACKNOWLEDGED WRITES MAY BE LOST.\n${outcome.reason}.\n`)
       if (!yes) await confirm(chain)
+
       await submitChainManagerOrder(client, chainResetOrderPath(chain), JSON.stringify(order))
       await waitUntilResetIsHandled(client, chain)
       const { config = null } = (await readChainZnode(client, chain)) ?? {}
@@ -115,34 +117,35 @@ export function formatChainResetCandidates(metadata: ClusterMetadata, { chain, c
     return { server: server.server as string, held, role }
   })
   rows.sort((a, b) => {
-    const x = lastEntryOf(a.held)
-    const y = lastEntryOf(b.held)
-    return y.epoch - x.epoch || y.seq - x.seq
+    const lastOfA = lastEntryOf(a.held)
+    const lastOfB = lastEntryOf(b.held)
+    return lastOfB.epoch - lastOfA.epoch || lastOfB.seq - lastOfA.seq
   })
   const known = config === null ? [] : [...lastMembersOf(config), ...toServerIds(config.members)]
   const silent = [...new Set(known)].filter((server) => !metadata.servers.has(server))
   const cells = [
     ...rows.map(({ server, held, role }) =>
       held === undefined
-        ? [server, '', '', '', `${role === '' ? '' : `${role}; `}has no data of this chain`]
+        ? [server, '', '', '', joinRemarks([role, 'has no data of this chain'])]
         : [server, held.last, lastEntryOf(held).epoch, held.commit, roleText(role, held)],
     ),
     ...silent.map((server) => [server, '', '', '', 'a member, not registered: its data is unknown']),
   ]
-  return [
-    `${chain}${config === null ? ': no configuration' : `, epoch ${config.epoch}: ${formatChainMembers(config.members, config.joining)}`}`,
-    formatTable(['server', 'last', 'of epoch', 'commit', 'in the chain'], cells),
-  ].join('\n')
+  const heading =
+    config === null
+      ? `${chain}: no configuration`
+      : `${chain}, epoch ${config.epoch}: ${formatChainMembers(config.members, config.joining)}`
+  return [heading, formatTable(['server', 'last', 'of epoch', 'commit', 'in the chain'], cells)].join('\n')
 }
 
 const roleText = (role: string, { unreadable, damage }: StoredChainData) =>
-  [
+  joinRemarks([
     role,
     unreadable === undefined ? '' : `cannot read ${unreadable}, which would be empty`,
     damage === undefined ? '' : `damaged: ${damage}`,
-  ]
-    .filter((text) => text !== '')
-    .join('; ')
+  ])
+
+const joinRemarks = (remarks: readonly string[]): string => remarks.filter((text) => text !== '').join('; ')
 
 /**
  * Predicts the result of resetting a chain, by running the chain manager's own code on a copy of the

@@ -39,7 +39,7 @@ export const listCoordinatorsCommand = defineCommand({
       parseCoordinatorAddresses(requireCoordinatorAddresses(target)).addresses,
       tls,
     )
-    if (!named.some(({ serves }) => serves)) return showWithoutMajority(named, args.json)
+    if (!named.some(({ serves }) => serves)) return printWithoutMajority(named, args.json)
     const { config, nodes } = await withCoordinatorSession(target, args, async (client) => ({
       config: await readEnsembleConfig(client),
       nodes: await readClusterNodes(client).catch(() => []), // unlike the members, they need a login
@@ -47,9 +47,9 @@ export const listCoordinatorsCommand = defineCommand({
     const others = ensembleClientAddresses(config).filter(
       (address) => !named.some(({ client }) => client === formatAddress(address)),
     )
-    const seen = [...named, ...(await probeCoordinators(others, tls))]
-    show(config, nodes, seen, args.json)
-    await warnOfOthers(target, config, seen)
+    const probes = [...named, ...(await probeCoordinators(others, tls))]
+    printMembers(config, nodes, probes, args.json)
+    await warnOfOtherEnsembles(target, config, probes)
   },
 })
 
@@ -58,12 +58,12 @@ export const listCoordinatorsCommand = defineCommand({
  * happen if some were started with empty directories. Data servers would refuse the second ensemble, but
  * other clients could connect to either.
  */
-async function warnOfOthers(
+async function warnOfOtherEnsembles(
   target: DiscoveredClusterTarget,
   config: EnsembleConfig,
-  seen: readonly CoordinatorProbeResult[],
+  probes: readonly CoordinatorProbeResult[],
 ): Promise<void> {
-  const foreign = await findForeignCoordinators(target, config, seen)
+  const foreign = await findForeignCoordinators(target, config, probes)
   if (foreign.length === 0) return
   printErrorAndSetExitCode(
     `there are several ensembles: ${foreign.map(({ client }) => client).join(', ')} ${foreign.length > 1 ? 'belong' : 'belongs'} to a different ensemble than the one shown here. \`catenary chain list --coordinator ...\` shows which one serves the cluster. Stop the members of the other one, empty their directories, and add them with --join`,
@@ -74,7 +74,7 @@ async function warnOfOthers(
  * Prints only the coordinators that an option or a data server names. The full list of coordinators cannot be
  * read while they have no leader.
  */
-function showWithoutMajority(members: readonly CoordinatorProbeResult[], json: boolean): void {
+function printWithoutMajority(members: readonly CoordinatorProbeResult[], json: boolean): void {
   const rows = members.map(({ client, state }) => [client, state])
   if (json) printJson({ majority: false, members })
   else printToStdout(formatTable(['clients', 'state'], rows))
@@ -84,13 +84,14 @@ function showWithoutMajority(members: readonly CoordinatorProbeResult[], json: b
   )
 }
 
-function show(
+function printMembers(
   config: EnsembleConfig,
   nodes: readonly ClusterNode[],
-  seen: readonly CoordinatorProbeResult[],
+  probes: readonly CoordinatorProbeResult[],
   json: boolean,
 ): void {
-  const stateOf = (address: string) => seen.find(({ client }) => client === address)?.state ?? 'was not asked'
+  const stateOf = (address: string) =>
+    probes.find(({ client }) => client === address)?.state ?? 'was not asked'
   const nameOf = (address: string) => nodeNameOfCoordinator(nodes, address)
   if (!json) return printToStdout(formatEnsembleConfig(config, stateOf, nameOf))
   const { version, members } = ensembleConfigToJson(config)

@@ -76,10 +76,10 @@ export const recoverCoordinatorsCommand = defineCommand({
     'their places by themselves within seconds. With --from-servers alone, users, drain marks and znodes of applications are missing: data servers do not',
     'know them. `catenary restore --tree` brings users and znodes back from a backup.',
   ].join(' '),
-  handler: (args) => (args['force-new-cluster'] ? forceNewCluster(args) : fromServers(args)),
+  handler: (args) => (args['force-new-cluster'] ? forceNewCluster(args) : recoverFromServers(args)),
 })
 
-async function fromServers(args: Arguments): Promise<void> {
+async function recoverFromServers(args: Arguments): Promise<void> {
   const { 'from-servers': servers } = args
   if (servers === '') throw new UsageError('give either --from-servers or --force-new-cluster')
   if (args.id !== undefined || args.data !== undefined)
@@ -128,6 +128,7 @@ async function forceNewCluster(args: Arguments): Promise<void> {
       `no running node has its coordinator in ${dataPath}. Name the directory of the coordinator that is left, and give its --id if it is stopped`,
     )
   refuseOptionsIfGiven(['overwrite'], 'has no effect with --force-new-cluster')
+
   // If we run as root, act as the owner of the coordinator's directory, so that the coordinator can read the
   // files that we write. We switch back to root to read secrets and keys, because the owner may not be
   // allowed to read them.
@@ -144,6 +145,7 @@ async function forceNewCluster(args: Arguments): Promise<void> {
     })
   const recovery = node === null ? recover() : recoverAtRunningNode(node, SILENT_LOGGER, recover)
   const founded = await recovery.finally(() => restoreRights())
+
   if (args.json) return printJson(founded)
   const { member, left, znodes } = founded
   const client = parseMemberAddresses(member)?.client
@@ -151,8 +153,12 @@ async function forceNewCluster(args: Arguments): Promise<void> {
   printToStdout(
     `${id} is an ensemble of its own now, with ${znodes} znodes. ${next}. It grows again as nodes join, or by \`catenary coordinator add\`${client ? ` with --coordinator ${formatAddress(client)}` : ''}`,
   )
-  if (left.length > 0)
-    printToStdout(
-      `${left.join(' and ')} no longer ${left.length > 1 ? 'belong' : 'belongs'} to it: never start ${left.length > 1 ? 'them' : 'it'} again with the old ${left.length > 1 ? 'directories' : 'directory'}`,
-    )
+  if (left.length > 0) printToStdout(describeFormerMembers(left))
+}
+
+function describeFormerMembers(ids: readonly string[]): string {
+  const names = ids.join(' and ')
+  return ids.length > 1
+    ? `${names} no longer belong to it: never start them again with the old directories`
+    : `${names} no longer belongs to it: never start it again with the old directory`
 }

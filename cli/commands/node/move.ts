@@ -39,16 +39,8 @@ export const moveNodeCommand = defineCommand({
     const tls = await openNodeTls(directory, { ...address, tls: parseServerTlsOptions(args), logger })
     await moveNode(directory, { ...address, nodes }, tls)
     directory.close()
-    const { number: own, coordinators } = directory.state
-    for (const { number } of nodes)
-      if (number !== own && !coordinators.some(({ id }) => id === coordinatorIdForNode(number)))
-        printToStdout(
-          `This node knows no coordinator on ${serverIdForNode(number)}, so it does not need that address.`,
-        )
-    const named = [own ?? 0, ...nodes.map(({ number }) => number)].map(coordinatorIdForNode)
-    for (const { id, host } of nodes.length === 0 ? [] : coordinators)
-      if (!named.includes(id))
-        printToStdout(`--nodes does not name ${id}, so this node still looks for it at ${host}.`)
+    if (nodes.length > 0) printUnusedAndMissingAddresses(directory, nodes)
+    const own = directory.state.number
     printToStdout(
       `${own === null ? 'This node' : serverIdForNode(own)} now has the address ${address.host}. Start it with that --host.`,
     )
@@ -58,10 +50,27 @@ export const moveNodeCommand = defineCommand({
   },
 })
 
+/** Compares `--nodes` with the coordinators that this node knows. */
+function printUnusedAndMissingAddresses(directory: NodeDirectory, nodes: readonly MovedNode[]): void {
+  const { number: own, coordinators } = directory.state
+  for (const { number } of nodes)
+    if (number !== own && !coordinators.some(({ id }) => id === coordinatorIdForNode(number)))
+      printToStdout(
+        `This node knows no coordinator on ${serverIdForNode(number)}, so it does not need that address.`,
+      )
+
+  const named = [own ?? 0, ...nodes.map(({ number }) => number)].map(coordinatorIdForNode)
+  for (const { id, host } of coordinators)
+    if (!named.includes(id))
+      printToStdout(`--nodes does not name ${id}, so this node still looks for it at ${host}.`)
+}
+
+const MOVED_NODE = /^n(?<number>\d+)=(?<host>\[.+\]|[^:]+)(?::(?<peer>\d+):(?<client>\d+))?$/
+
 /** @throws {UsageError} */
 function parseMovedNodes(text: string): MovedNode[] {
   const nodes = splitCommaList(text).map((part): MovedNode => {
-    const [, number, host, peer, client] = /^n(\d+)=(\[.+\]|[^:]+)(?::(\d+):(\d+))?$/.exec(part) ?? []
+    const { number, host, peer, client } = MOVED_NODE.exec(part)?.groups ?? {}
     if (host === undefined)
       throw new UsageError(
         `--nodes: "${part}" is not like n1=10.1.0.1, n1=[fd00::1] or n1=10.1.0.1:2881:2181`,

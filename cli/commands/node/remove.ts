@@ -101,9 +101,11 @@ async function remove(
 
 async function awaitDeletedSecret(client: CoordinatorClient, node: ClusterNode): Promise<boolean> {
   printToStdout(`Waiting up to ${CONFIRM_MS / 1000} s for ${node.name} to delete the secret.`)
-  for (const untilMs = performance.now() + CONFIRM_MS; ; await sleep(POLL_EVERY_MS)) {
+  const untilMs = performance.now() + CONFIRM_MS
+  for (;;) {
     const { roster } = await readEnsembleAndRoster(client)
     if (roster.some(({ number, hasDeletedSecret }) => number === node.number && hasDeletedSecret)) return true
     if (performance.now() >= untilMs) return false
+    await sleep(POLL_EVERY_MS)
   }
 }

@@ -5,7 +5,7 @@ import {
   type SlotRange,
   sumOverSlots,
 } from '../../../protocol/slots.ts'
-import { readClusterMetadata } from '../../../server/node/cluster/cluster-tree.ts'
+import { type ClusterMetadata, readClusterMetadata } from '../../../server/node/cluster/cluster-tree.ts'
 import { formatChainStatusNotes } from '../../cluster/cluster-status.ts'
 import { fetchChainSlotSizes } from '../../cluster/slot-usage.ts'
 import { defineCommand } from '../../command.ts'
@@ -14,7 +14,7 @@ import {
   withCoordinatorSession,
 } from '../../connection/connect-coordinators.ts'
 import { jsonOption } from '../../connection/connect-store.ts'
-import { discoverCluster } from '../../connection/discover-cluster.ts'
+import { type DiscoveredClusterTarget, discoverCluster } from '../../connection/discover-cluster.ts'
 import { resolveClusterTarget } from '../../connection/target.ts'
 import { formatTable, printJson, printToStderr, printToStdout } from '../../output/print.ts'
 
@@ -29,34 +29,47 @@ export const listSlotsCommand = defineCommand({
   handler: async (args) => {
     const target = await discoverCluster(resolveClusterTarget(args))
     const metadata = await withCoordinatorSession(target, {}, readClusterMetadata)
-    const chains = []
-    for (const { chain, config } of metadata.chains) {
-      const sizes = await fetchChainSlotSizes(target, metadata, chain).catch(({ message }: Error) =>
-        printToStderr(message),
-      )
-      const sizeOf = (slots: readonly SlotRange[]) => ({
-        slots,
-        keys: sizes ? sumOverSlots(slots, sizes.keys) : null,
-        bytes: sizes ? sumOverSlots(slots, sizes.bytes) : null,
-      })
-      const { slots = [], moving = null } = config ?? {}
-      chains.push({ chain, ...sizeOf(slots), ranges: slots.map((range) => sizeOf([range])), moving })
-    }
+    const chains = await fetchChainUsages(target, metadata)
     const receivingChains = [...metadata.slotOrders, ...chains.flatMap(({ moving }) => moving ?? [])].map(
       ({ to }) => to,
     )
     const notes = metadata.notes.filter(({ chain }) => receivingChains.includes(chain))
     if (args.json) return printJson({ chains, orders: metadata.slotOrders, notes })
-    const rows = chains.flatMap((usage) =>
-      (usage.ranges.length > 0 ? usage.ranges : [usage]).map(({ slots, keys, bytes }) => {
-        const leaving = intersectRanges(slots, usage.moving?.slots ?? [])
-        const moveText = leaving.length === 0 ? '' : `${formatSlotRanges(leaving)} go to ${usage.moving?.to}`
-        return [usage.chain, formatSlotRanges(slots), countSlots(slots), keys ?? '?', bytes ?? '?', moveText]
-      }),
-    )
-    printToStdout(formatTable(['chain', 'range', 'slots', 'keys', 'bytes', 'on the way'], rows))
+    printUsageTable(chains)
     for (const { name, to, slots } of metadata.slotOrders)
       printToStdout(`${name}: ${to} will get ${formatSlotRanges(slots)}`)
     for (const line of formatChainStatusNotes(notes)) printToStdout(line)
   },
 })
+
+type ChainUsages = Awaited<ReturnType<typeof fetchChainUsages>>
+
+/** Counts the keys and bytes of each chain, and of each of its ranges. They are null if it does not answer. */
+async function fetchChainUsages(target: DiscoveredClusterTarget, metadata: ClusterMetadata) {
+  const chains = []
+  for (const { chain, config } of metadata.chains) {
+    const sizes = await fetchChainSlotSizes(target, metadata, chain).catch(({ message }: Error) =>
+      printToStderr(message),
+    )
+    const sizeOf = (slots: readonly SlotRange[]) => ({
+      slots,
+      keys: sizes ? sumOverSlots(slots, sizes.keys) : null,
+      bytes: sizes ? sumOverSlots(slots, sizes.bytes) : null,
+    })
+    const { slots = [], moving = null } = config ?? {}
+    chains.push({ chain, ...sizeOf(slots), ranges: slots.map((range) => sizeOf([range])), moving })
+  }
+  return chains
+}
+
+/** Prints a row for each range of slots, and one for each chain that has no slots. */
+function printUsageTable(chains: ChainUsages): void {
+  const rows = chains.flatMap((usage) =>
+    (usage.ranges.length > 0 ? usage.ranges : [usage]).map(({ slots, keys, bytes }) => {
+      const leaving = intersectRanges(slots, usage.moving?.slots ?? [])
+      const moveText = leaving.length === 0 ? '' : `${formatSlotRanges(leaving)} go to ${usage.moving?.to}`
+      return [usage.chain, formatSlotRanges(slots), countSlots(slots), keys ?? '?', bytes ?? '?', moveText]
+    }),
+  )
+  printToStdout(formatTable(['chain', 'range', 'slots', 'keys', 'bytes', 'on the way'], rows))
+}

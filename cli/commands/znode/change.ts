@@ -1,6 +1,7 @@
 /** Commands that change znodes. */
 
 import { OPEN_ACL_UNSAFE } from '../../../client/coordinator/new-znodes.ts'
+import type { Acl } from '../../../protocol/zookeeper/records.ts'
 import { nullIfNoNode } from '../../../runtime/cluster-session.ts'
 import { isClusterOwnedZnodePath } from '../../../runtime/cluster-znodes.ts'
 import { defineCommand } from '../../command.ts'
@@ -44,13 +45,7 @@ export const createZnodeCommand = defineCommand({
     const { sequential, ephemeral, container } = args
     const ttlAndAcl = {
       ...(args.ttl !== undefined && { ttlMs: parseDurationMs(args.ttl, '--ttl') }),
-      // Choose the access list (ACL). Without `--acl`, a znode below Catenary's own path is protected by the
-      // cluster's secret, and any other znode is open to everybody.
-      ...(args.acl !== undefined
-        ? { acl: parseAclText(args.acl) }
-        : isClusterOwnedZnodePath(path)
-          ? {}
-          : { acl: OPEN_ACL_UNSAFE }),
+      ...chooseAcl(path, args.acl),
     }
     return withDiscoveredCoordinatorSession({ ...args, endless: ephemeral }, async (client) => {
       if (args.parents) await client.ensurePath(path.slice(0, path.lastIndexOf('/')))
@@ -73,6 +68,12 @@ export const createZnodeCommand = defineCommand({
     })
   },
 })
+
+/** Without `--acl`, a znode of the cluster gets the session's access list, and any other is open to all. */
+function chooseAcl(path: string, aclText: string | undefined): { acl?: readonly Acl[] } {
+  if (aclText !== undefined) return { acl: parseAclText(aclText) }
+  return isClusterOwnedZnodePath(path) ? {} : { acl: OPEN_ACL_UNSAFE }
+}
 
 export const setZnodeCommand = defineCommand({
   command: 'set <path> <data>',

@@ -72,11 +72,12 @@ export async function* walkZnodeTree(
 /** One line of the tree: `│  └─ n1*  {"server":"n1"...` */
 export function formatZnodeTreeLine({ path, znode, last }: Branch, width: number): string {
   const stems = last.slice(0, -1).map((isLast) => (isLast ? '   ' : '│  '))
-  const fork = last.length === 0 ? '' : last.at(-1) ? '└─ ' : '├─ '
-  const name = last.length === 0 ? path : path.slice(path.lastIndexOf('/') + 1)
+  const fork = last.at(-1) ? '└─ ' : '├─ '
+  const isRoot = last.length === 0
+  const label = isRoot ? path : fork + path.slice(path.lastIndexOf('/') + 1)
   const mark = znode.stat.ephemeralOwner === 0n ? '' : '*'
   const data = escapeToOneLine(znode.data)
-  const shown = data.length > width ? `${data.slice(0, Math.max(0, width - 3))}...` : data
+  const shown = data.length > width ? `${data.slice(0, Math.max(0, width - '...'.length))}...` : data
   const tail = width === 0 || shown === '' ? '' : `  ${shown}`
-  return `${stems.join('')}${fork}${name}${mark}${tail}`
+  return `${stems.join('')}${label}${mark}${tail}`
 }

@@ -52,6 +52,7 @@ export function assessDelays(
   )
   const tracked = isEnabled ? partsOf(staying) : []
   const records = withoutToleratedParts(chain, tracked, trackSlowParts(chain, tracked, quickest))
+
   // A slow spare counts as proven at once, because it costs nothing to skip a spare for a moment.
   const slownessIn = (
     part: Part,
@@ -62,11 +63,12 @@ export function assessDelays(
     const isSlow = delayMs >= state.limits.slowMs && delayMs >= quickest().toleratedMs
     return isSlow ? { delayMs, isProven: true, ...quickest() } : undefined
   }
+
   // The members sync in parallel, so only the slowest counts. The delays of the links add up.
-  const delayOf = (list: readonly ListedServer[], isProvenOnly: boolean): number => {
+  const delayOf = (list: readonly ListedServer[], certainty: 'proven' | 'suspected'): number => {
     const msOf = (part: Part) => {
       const found = slownessIn(part)
-      return found && (found.isProven || !isProvenOnly) ? found.delayMs : 0
+      return found && (found.isProven || certainty === 'suspected') ? found.delayMs : 0
     }
     let ownMs = 0
     let linksMs = 0
@@ -77,6 +79,7 @@ export function assessDelays(
     }
     return ownMs + linksMs
   }
+
   const members = staying.filter(({ role }) => role === 'member')
   const slownessOf = (who: ListedServer): Condition | null => {
     const i = members.indexOf(who)
@@ -88,13 +91,16 @@ export function assessDelays(
   }
   return {
     slownessOf,
-    provenDelayOf: (list) => delayOf(list, true),
-    suspectedDelayOf: (list) => delayOf(list, false),
+    provenDelayOf: (list) => delayOf(list, 'proven'),
+    suspectedDelayOf: (list) => delayOf(list, 'suspected'),
   }
 }
 
-const keyOf = ([a, b]: Part): string =>
-  b === undefined ? a.server : a.server < b.server ? `${a.server},${b.server}` : `${b.server},${a.server}`
+/** Returns a key that is the same for both directions of a link. */
+function keyOf([a, b]: Part): string {
+  if (b === undefined) return a.server
+  return a.server < b.server ? `${a.server},${b.server}` : `${b.server},${a.server}`
+}
 
 /**
  * Updates for how long each part has been slow. A report stays true until the next one, so the time since the
@@ -113,13 +119,10 @@ function trackSlowParts(
     const known = state.slowness.get(config.chain)?.get(key)
     if (delayMs < slowMs && known === undefined) continue
     const last = known?.size === quickest().size ? known : undefined
-    const share = last ? Math.min(1, last.share + (view.nowMs - last.atMs) * last.sharePerMs) : 0
-    const isProven = share === 1 || (share > 0 && last?.isProven === true)
-    const provenForMs = isProven && last?.isProven ? last.provenForMs + view.nowMs - last.atMs : 0
-    const times = { share: Math.max(0, share), atMs: view.nowMs, isProven, provenForMs }
+    const times = advancePatience(last, view.nowMs)
     // The load of a joiner must not excuse the member that it is to replace.
     const keepsEarlierBaseline =
-      last && isProven && config.joining !== null && last.toleratedMs < quickest().toleratedMs
+      last && times.isProven && config.joining !== null && last.toleratedMs < quickest().toleratedMs
     const baseline = keepsEarlierBaseline ? last : quickest()
     // The slower a part is, the sooner the manager loses its patience.
     const patienceMs = Math.max(
@@ -128,11 +131,24 @@ function trackSlowParts(
     )
     if (delayMs >= baseline.toleratedMs)
       records.set(key, { ...baseline, ...times, delayMs, sharePerMs: 1 / patienceMs })
-    else if (last && share > 0) records.set(key, { ...last, ...times, sharePerMs: -1 / SLOWNESS_FADES_MS })
+    else if (last && times.share > 0)
+      records.set(key, { ...last, ...times, sharePerMs: -1 / SLOWNESS_FADES_MS })
   }
   if (records.size === 0) state.slowness.delete(config.chain)
   else state.slowness.set(config.chain, records)
   return records
+}
+
+/** Returns the share of the patience that a part has used up by `nowMs`, and whether that proves it slow. */
+function advancePatience(
+  last: SlownessRecord | undefined,
+  nowMs: number,
+): Pick<SlownessRecord, 'share' | 'atMs' | 'isProven' | 'provenForMs'> {
+  if (last === undefined) return { share: 0, atMs: nowMs, isProven: false, provenForMs: 0 }
+  const share = Math.min(1, last.share + (nowMs - last.atMs) * last.sharePerMs)
+  const isProven = share === 1 || (share > 0 && last.isProven)
+  const provenForMs = isProven && last.isProven ? last.provenForMs + nowMs - last.atMs : 0
+  return { share: Math.max(0, share), atMs: nowMs, isProven, provenForMs }
 }
 
 /** Leaves out the slow parts that the chain still tolerates, because its last replacements gained nothing. */

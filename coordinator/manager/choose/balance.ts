@@ -44,47 +44,64 @@ export const nextBalancingMove = (chains: readonly AssessedChain[]): BalancingMo
   )
 
 function movesOf(chain: AssessedChain): BalancingMove[] {
-  const { state, members: present, config } = chain
-  const presentCost = placementCost(chain, toServerIds(present))
-  // Returns a list with the move to `members`, or an empty list if that gains nothing or harms an aim.
-  const moveIfBetter = (
-    members: Lineup,
-    aims: typeof MEMBER_AIMS,
-    description: string,
-    effort: number,
-    comparedElementCount?: number,
-  ) => {
-    const changes = placementCost(chain, toServerIds(members)).map((cost, i) => cost - (presentCost[i] ?? 0))
-    const firstChangedIndex = changes.slice(0, comparedElementCount).findIndex((change) => change !== 0)
-    if ((changes[firstChangedIndex] ?? 0) >= 0) return []
-    if (compareTuples(costOf(aims, chain, members), costOf(aims, chain, present)) > 0) return []
-    const reason = `${description}: then ${PLACEMENT_GAINS[firstChangedIndex]}`
-    return [{ chain: config.chain, members, reason, rank: [...changes, effort] }]
+  const presentCost = placementCost(chain, toServerIds(chain.members))
+  return [...replacementMoves(chain, presentCost), ...headMoves(chain, presentCost)]
+}
+
+function replacementMoves(chain: AssessedChain, presentCost: readonly number[]): BalancingMove[] {
+  const moves: BalancingMove[] = []
+  for (const joins of chain.spares().filter(canCarry)) {
+    for (const leaves of chain.members) {
+      const move = moveIfBetter(chain, presentCost, {
+        members: [...chain.members.filter((one) => one !== leaves), joins],
+        description: `${joins.server} joins ${chain.config.chain}, and ${leaves.server} leaves it`,
+        aims: MEMBER_AIMS,
+        effort: chain.members.length, // more than any change of the head takes
+        countedGains: GAINS_WORTH_A_COPY,
+      })
+      if (move !== null) moves.push({ joins, ...move })
+    }
   }
-  const replacements = chain
-    .spares()
-    .filter(canCarry)
-    .flatMap((joins) =>
-      present.flatMap((leaves) => {
-        const members = [...present.filter((one) => one !== leaves), joins]
-        const description = `${joins.server} joins ${config.chain}, and ${leaves.server} leaves it`
-        return moveIfBetter(members, MEMBER_AIMS, description, present.length, GAINS_WORTH_A_COPY).map(
-          (move) => ({
-            joins,
-            ...move,
-          }),
-        )
-      }),
-    )
-  const headChanges = rotationsOf(state.rotationBackoffs.has(config.chain) ? [] : present).flatMap(
-    ({ members, rotations }) => {
-      const head = members[0]?.server
-      if (head === undefined) return []
-      const description = `${head} becomes the head of ${config.chain}`
-      return moveIfBetter(members, ORDER_AIMS, description, rotations).map((move) => ({ head, ...move }))
-    },
-  )
-  return [...replacements, ...headChanges]
+  return moves
+}
+
+function headMoves(chain: AssessedChain, presentCost: readonly number[]): BalancingMove[] {
+  if (chain.state.rotationBackoffs.has(chain.config.chain)) return []
+  return rotationsOf(chain.members).flatMap(({ members, rotations }) => {
+    const head = members[0]?.server
+    if (head === undefined) return []
+    const move = moveIfBetter(chain, presentCost, {
+      members,
+      description: `${head} becomes the head of ${chain.config.chain}`,
+      aims: ORDER_AIMS,
+      effort: rotations,
+      countedGains: PLACEMENT_GAINS.length,
+    })
+    return move === null ? [] : [{ head, ...move }]
+  })
+}
+
+interface Candidate {
+  readonly members: Lineup
+  readonly description: string
+  /** The aims that the move must not harm. */
+  readonly aims: typeof MEMBER_AIMS
+  /** Breaks the tie between moves with the same gain. Its unit is one rotation. */
+  readonly effort: number
+  /** How many of the first elements of `placementCost` can justify the move. */
+  readonly countedGains: number
+}
+
+/** Returns the move to the candidate's members, or null if it gains nothing or harms an aim. */
+function moveIfBetter(chain: AssessedChain, presentCost: readonly number[], candidate: Candidate) {
+  const { members, description, aims, effort, countedGains } = candidate
+  const changes = placementCost(chain, toServerIds(members)).map((cost, i) => cost - (presentCost[i] ?? 0))
+  const decidingChange = changes.slice(0, countedGains).find((change) => change !== 0)
+  if (decidingChange === undefined || decidingChange > 0) return null
+  const harmsAim = compareTuples(costOf(aims, chain, members), costOf(aims, chain, chain.members)) > 0
+  if (harmsAim) return null
+  const reason = `${description}: then ${PLACEMENT_GAINS[changes.indexOf(decidingChange)]}`
+  return { chain: chain.config.chain, members, reason, rank: [...changes, effort] }
 }
 
 /** Predicts all balancing moves that the manager would make, in order, if nothing else changed. */

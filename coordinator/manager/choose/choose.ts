@@ -77,6 +77,7 @@ export function chooseAmong(chain: AssessedChain, servers: Lineup): Lineup {
       for (const one of equals) one.tieBreakers ??= tieBreakers(chain, servers, one.members)
     return lowestBy(equals, (one) => one.tieBreakers ?? [])?.members
   }
+
   const present = candidateOf(({ serving }) => serving).members
   for (const first of servers) {
     let { members } = candidateOf((one) => one === first)
@@ -86,6 +87,7 @@ export function chooseAmong(chain: AssessedChain, servers: Lineup): Lineup {
         bestOf(others.map((next) => candidateOf((one) => one === next || members.includes(one)))) ?? servers
     }
   }
+
   // A newcomer begins to serve only if the chain commits. Otherwise it cannot replace the last member.
   const canCommit = present.some((one) => canCarry(one) || one.grade === 'damaged')
   const isReachable = ({ members }: Candidate) =>
@@ -171,26 +173,30 @@ export const rotationsOf = (members: Lineup): Reordering[] =>
  * The site of a member that joins again keeps another one, so two members in two sites serve meanwhile.
  */
 export function chooseOrder(chain: AssessedChain, mayRejoin: boolean): Reordering | undefined {
-  const { view, config } = chain
   if (reachesAll(ORDER_AIMS, chain, chain.members)) return undefined
-  const countStrays = (members: Lineup) =>
-    countMembersOutOfSiteOrder(view, toServerIds(members), view.orders.heads.get(config.chain))
   const rotated = rotationsOf(chain.members)
-  const rejoined = (mayRejoin && countStrays(chain.members) > 0 ? rotated : []).flatMap(
-    ({ rotations, members }) =>
-      members.toReversed().flatMap((rejoins) => {
-        const others = members.filter((one) => one !== rejoins)
-        const isReplaceable =
-          rejoins.server !== view.orders.heads.get(config.chain) &&
-          countServersInSite(view, toServerIds(others), siteOfServer(view, rejoins.server)) > 0
-        const after = [...others, rejoins]
-        return isReplaceable && countStrays(after) < countStrays(members)
-          ? { rotations, rejoins, members: after }
-          : []
-      }),
-  )
+  const triesRejoins = mayRejoin && countStrays(chain, chain.members) > 0
+  const rejoined = triesRejoins ? rotated.flatMap((rotation) => usefulRejoinsAfter(chain, rotation)) : []
   return lowestBy([...rotated, ...rejoined], (one) => [
     ...costOf(ORDER_AIMS, chain, one.members),
     one.rotations,
   ])
+}
+
+/** Counts the members that are apart from the others of their site. */
+const countStrays = ({ view, config }: AssessedChain, members: Lineup): number =>
+  countMembersOutOfSiteOrder(view, toServerIds(members), view.orders.heads.get(config.chain))
+
+/** Returns the rejoins that lower the number of strays in a rotated chain, beginning at its tail. */
+function usefulRejoinsAfter(chain: AssessedChain, { rotations, members }: Reordering): Reordering[] {
+  const { view, config } = chain
+  return members.toReversed().flatMap((rejoins) => {
+    const others = members.filter((one) => one !== rejoins)
+    const isReplaceable =
+      rejoins.server !== view.orders.heads.get(config.chain) &&
+      countServersInSite(view, toServerIds(others), siteOfServer(view, rejoins.server)) > 0
+    const after = [...others, rejoins]
+    const isUseful = isReplaceable && countStrays(chain, after) < countStrays(chain, members)
+    return isUseful ? [{ rotations, rejoins, members: after }] : []
+  })
 }

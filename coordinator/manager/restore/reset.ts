@@ -4,6 +4,7 @@ import {
   protocolVersionOf,
   toServerIds,
 } from '../../../protocol/chain-config.ts'
+import type { ServerRegistration } from '../../../protocol/cluster.ts'
 import { asEpoch, type ChainId } from '../../../protocol/ids.ts'
 import { hasFixedMembers, isLeaderless, rebuildsDamagedMembers } from '../../../protocol/replication.ts'
 import { isOutOfService } from '../assess/reports.ts'
@@ -33,6 +34,7 @@ export function planForcedChainReset(
   // A group without a leader would go on with its old members beside the new one.
   if (hasFixedMembers(view.options.replication) && isLeaderless(view.options.replication))
     return { refused: `reset of ${chain}: the members of a quorum without a leader never change` }
+
   const target = view.servers.get(reset.server)
   if (!target) return { refused: `reset of ${chain}: ${reset.server} is not registered` }
   if (reset.incarnation !== null && reset.incarnation !== target.incarnation) {
@@ -42,6 +44,7 @@ export function planForcedChainReset(
   }
   if (protocolVersionOf(target) < protocolVersionOf(view.options))
     return { refused: `reset of ${chain}: ${target.server} runs an earlier release; upgrade it first` }
+
   const isLastMember = config !== null && lastMembersOf(config).includes(target.server)
   const liveMember = config?.members.find(
     (member) =>
@@ -51,14 +54,25 @@ export function planForcedChainReset(
   )
   if (liveMember)
     return { refused: `reset of ${chain}: member ${liveMember.server} is alive; stop or drain it instead` }
+  return resetToServer(view, target, { chain, config, index })
+}
+
+/** Builds the configuration in which `target` is the only member, and the reason that is logged with it. */
+function resetToServer(
+  view: ManagerClusterView,
+  target: ServerRegistration,
+  { chain, config, index }: { chain: ChainId; config: ChainConfig | null; index: number },
+): ResetOutcome {
   const held = target.holds[chain]
   const dataDescription = held ? `epoch ${held.epoch}, last ${held.last}, commit ${held.commit}` : 'NO DATA'
+
   // Choose an epoch above every epoch that any server has seen, in case the coordinator has lost changes.
   const epochs = [...view.servers.values()].map((server) => newestEpochSeen(server, chain))
   const isInDoubt = config !== null && whyLastMembersMayBeOld(view, config) !== null
   const epoch = asEpoch(
     Math.max(config?.epoch ?? 0, ...epochs) + (isInDoubt ? FORCED_RECOVERY_EPOCH_JUMP : 1),
   )
+
   const former = config === null ? [] : (config.lastMembers ?? toServerIds(config.members))
   const replacedMembers = former.filter((server) => server !== target.server).join(', ') || 'nobody'
   // A member that has served until now, or that the manager has chosen, lacks no acknowledged write.

@@ -109,10 +109,12 @@ function ordersForRemainingSlots(
 ): SlotMoveOrder[] {
   const configs = [...chains.values()].map(({ config }) => config)
   const slots = mergeRanges(configs.flatMap((config) => (takesSlots(view, config) ? [] : config.slots)))
-  const [least] = configs
+  const [smallest] = configs
     .filter((config) => takesSlots(view, config))
     .sort((a, b) => countSlots(a.slots) - countSlots(b.slots))
-  return slots.length === 0 || least === undefined ? [] : [{ name: 'left-behind', to: least.chain, slots }]
+  return slots.length === 0 || smallest === undefined
+    ? []
+    : [{ name: 'left-behind', to: smallest.chain, slots }]
 }
 
 /** Returns the reason why slots cannot move in this cluster, or null if they can. */
@@ -132,7 +134,8 @@ function describeLaggingMember(
   chains: ReadonlyMap<ChainId, VersionedConfig>,
   last: number,
 ): string | null {
-  for (const [chain, { config }] of last === 0 ? [] : chains) {
+  if (last === 0) return null // no slots have moved yet
+  for (const [chain, { config }] of chains) {
     if (lastSlotMoveNumber(config) !== last) continue
     const reports = view.chains.get(chain)?.reports ?? []
     const late = config.members.find((member) => currentReplicaReport(reports, config, member) === null)

@@ -53,17 +53,17 @@ export function planLoadBalancingSlotMoves(
     .sort((a, b) => b.weight - a.weight)
   const mean = loads.reduce((sum, { weight }) => sum + weight, 0) / loads.length
   const takers = loads.filter(({ weight }) => weight < mean).reverse()
-  return loads
-    .filter(({ weight }) => weight > mean)
-    .flatMap((giver) =>
-      takers.flatMap((taker) => {
-        const slots =
-          giver.weight - taker.weight > LOAD_TOLERANCE * mean
-            ? transferSlots(giver, taker, mean, weights)
-            : []
-        return slots.length === 0 ? [] : [{ from: giver.chain, to: taker.chain, slots }]
-      }),
-    )
+  const givers = loads.filter(({ weight }) => weight > mean)
+
+  const moves: WeighedMove[] = []
+  for (const giver of givers) {
+    for (const taker of takers) {
+      if (giver.weight - taker.weight <= LOAD_TOLERANCE * mean) continue
+      const slots = transferSlots(giver, taker, mean, weights)
+      if (slots.length > 0) moves.push({ from: giver.chain, to: taker.chain, slots })
+    }
+  }
+  return moves
 }
 
 /**
@@ -85,7 +85,8 @@ function transferSlots(
     const weight = weights[slot] ?? 0
     // Such a slot would overshoot the mean by at least as much as the chain misses it now.
     if (weight >= 2 * room) {
-      if (++skippedCount > HOLES_MAX) break
+      skippedCount += 1
+      if (skippedCount > HOLES_MAX) break
       continue
     }
     // Moving a slot of weight 0 is useful only to keep a range of slots contiguous. So `count` ends at the

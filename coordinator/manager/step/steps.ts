@@ -108,53 +108,65 @@ function raiseProtocolVersion({ view, config }: AssessedChain): ChainConfigChang
 }
 
 /** Tells operators what is wrong with a chain that no step can improve now. */
-function explainFlaws(assessed: AssessedChain): void {
-  const { config, members, staying, newcomer, spares, wanted, waiting } = assessed
-  const { chain } = config
+function explainFlaws(chain: AssessedChain): void {
+  const { config, members, staying, newcomer, wanted, waiting } = chain
   if (staying.length < members.length) return
-  const describeDecidingAim = (worse: Lineup) => {
-    const aim = decidingAim(assessed, { better: staying, worse })
-    return aim === null ? '' : ` (the aim "${aim}" decides)`
-  }
-  const flawed = staying.findLast(({ condition, whyRetiring }) => condition ?? whyRetiring)
-  const kept = staying.length < wanted ? staying : staying.filter((member) => member !== flawed)
-  const whyNoSpare = () =>
-    spares()
-      .map(
-        (spare) =>
-          `${spare.server} ${whyNotChosen(spare)}${canCarry(spare) ? describeDecidingAim([...kept, spare]) : ''}`,
-      )
-      .join(', ') || 'there is no spare server'
   const missing = wanted - staying.filter(({ whyRetiring }) => !whyRetiring).length
   if (missing > 0 && !newcomer)
-    waiting.push(`${chain} is ${missing} short of ${wanted} members; ${whyNoSpare()}`)
-  if (newcomer?.role === 'joiner')
-    for (const one of [newcomer, ...spares()].filter(({ isOutrun }) => isOutrun)) {
-      const outcome =
-        one === newcomer ? `It goes on trying; ${whyNoSpare()}` : `${newcomer.server} is tried instead`
-      waiting.push(
-        `${one.server} cannot catch up with ${chain}: its disk or link is too slow for the writes, which give up at most a quarter of their rate. ${outcome}`,
-      )
-    }
+    waiting.push(`${config.chain} is ${missing} short of ${wanted} members; ${whyNoSpareJoins(chain)}`)
+  if (newcomer?.role === 'joiner') explainOutrunServers(chain, newcomer)
   for (const member of staying.filter(({ serving }) => serving)) {
-    const { condition, whyRetiring } = member
-    const addNote = (text: string) => waiting.push(`${member.server} ${text}`)
-    const isAlone = !staying.some((other) => other !== member && other.serving && canCarry(other))
-    if (!canCarry(member)) addNote(`${condition?.why}, but no other member can serve ${chain}`)
-    else if (whyRetiring && isAlone)
-      addNote(`${whyRetiring}, but nobody else serves ${chain}: start another server`)
-    else if (whyRetiring)
-      addNote(
-        `${whyRetiring}, and serves ${chain} until ${wanted} others do; \`catenary chain drain --force\` does not wait for that`,
-      )
-    else if (condition)
-      addNote(
-        `${condition.why}, but stays in ${chain} until others can take over${describeDecidingAim(staying.filter((other) => other !== member))}${newcomer ? '' : `; ${whyNoSpare()}`}`,
-      )
+    const why = whyFlawedMemberStays(chain, member)
+    if (why !== null) waiting.push(`${member.server} ${why}`)
   }
 }
 
-const whyNotChosen = (spare: AssessedServer): string | undefined =>
-  spare.grade === 'fine' && spare.probation
-    ? 'is on probation'
-    : (spare.condition?.why ?? (spare.isOutrun ? 'was too slow, too' : 'would not improve the chain'))
+function explainOutrunServers(chain: AssessedChain, joiner: AssessedServer): void {
+  for (const one of [joiner, ...chain.spares()].filter(({ isOutrun }) => isOutrun)) {
+    const outcome =
+      one === joiner ? `It goes on trying; ${whyNoSpareJoins(chain)}` : `${joiner.server} is tried instead`
+    chain.waiting.push(
+      `${one.server} cannot catch up with ${chain.config.chain}: its disk or link is too slow for the writes, which give up at most a quarter of their rate. ${outcome}`,
+    )
+  }
+}
+
+/** Continues a sentence that begins with the member's id. Returns null if nothing is wrong with the member. */
+function whyFlawedMemberStays(chain: AssessedChain, member: AssessedServer): string | null {
+  const { config, staying, newcomer, wanted } = chain
+  const { condition, whyRetiring } = member
+  if (!canCarry(member)) return `${condition?.why}, but no other member can serve ${config.chain}`
+  const others = staying.filter((other) => other !== member)
+  if (whyRetiring) {
+    const isAlone = !others.some((other) => other.serving && canCarry(other))
+    if (isAlone) return `${whyRetiring}, but nobody else serves ${config.chain}: start another server`
+    return `${whyRetiring}, and serves ${config.chain} until ${wanted} others do; \`catenary chain drain --force\` does not wait for that`
+  }
+  if (!condition) return null
+  const aim = describeDecidingAim(chain, others)
+  const spares = newcomer ? '' : `; ${whyNoSpareJoins(chain)}`
+  return `${condition.why}, but stays in ${config.chain} until others can take over${aim}${spares}`
+}
+
+function whyNoSpareJoins(chain: AssessedChain): string {
+  const { staying, wanted } = chain
+  const flawed = staying.findLast(({ condition, whyRetiring }) => condition ?? whyRetiring)
+  const kept = staying.length < wanted ? staying : staying.filter((member) => member !== flawed)
+  const reasons = chain.spares().map((spare) => {
+    const aim = canCarry(spare) ? describeDecidingAim(chain, [...kept, spare]) : ''
+    return `${spare.server} ${whyNotChosen(spare)}${aim}`
+  })
+  return reasons.length > 0 ? reasons.join(', ') : 'there is no spare server'
+}
+
+function whyNotChosen(spare: AssessedServer): string {
+  if (spare.grade === 'fine' && spare.probation) return 'is on probation'
+  if (spare.condition) return spare.condition.why
+  return spare.isOutrun ? 'was too slow, too' : 'would not improve the chain'
+}
+
+/** Returns a remark that names the aim by which the staying members are better than `worse`, if one does. */
+function describeDecidingAim(chain: AssessedChain, worse: Lineup): string {
+  const aim = decidingAim(chain, { better: chain.staying, worse })
+  return aim === null ? '' : ` (the aim "${aim}" decides)`
+}

@@ -63,38 +63,44 @@ export function backupRoute(options: {
   const { server, logger } = options
   let running = 0
   return async (request, response, query) => {
-    const refuse = (status: number, why: string) => void response.writeHead(status, TEXT).end(`${why}\n`)
-    if (request.method !== 'GET') return refuse(405, 'only GET')
+    if (request.method !== 'GET') return refuse(response, 405, 'only GET')
     // An earlier `catenary backup` would write these items into a file that claims to have an older format.
     if (query.get('format') !== String(BACKUP_FORMAT_VERSION))
       return refuse(
+        response,
         400,
         `this server writes backups of format ${BACKUP_FORMAT_VERSION}: use \`catenary backup\` of its version`,
       )
     if (!supportsFeature(server.view.protocol, 'backup'))
-      return refuse(501, unsupportedFeatureMessage('backup'))
-    const name = query.get('chain') ?? ''
+      return refuse(response, 501, unsupportedFeatureMessage('backup'))
+    const chain = asChainId(query.get('chain') ?? '')
     const staleText = query.get('stale-slots')
     const staleSlots = staleText === null ? null : parseJsonWithSchema(slotRangesSchema, staleText)
     if (staleText !== null && staleSlots === null)
-      return refuse(400, 'stale-slots must list ranges of slots, such as [[0,16383]]')
+      return refuse(response, 400, 'stale-slots must list ranges of slots, such as [[0,16383]]')
+
     let backup: ChainBackup
     try {
-      if (staleSlots === null) await catchUp(server, asChainId(name))
+      if (staleSlots === null) await catchUp(server, chain)
       if (running >= BACKUPS_MAX)
-        return refuse(BACKUP_BUSY_STATUS, `${running} backups are being taken here; try again later`)
-      backup = beginBackup(server, options.clusterId, name, staleSlots && mergeRanges(staleSlots))
+        return refuse(
+          response,
+          BACKUP_BUSY_STATUS,
+          `${running} backups are being taken here; try again later`,
+        )
+      backup = beginBackup(server, options.clusterId, chain, staleSlots && mergeRanges(staleSlots))
     } catch (error) {
-      return refuse(503, asError(error).message)
+      return refuse(response, 503, asError(error).message)
     }
+
     const { header, snapshot, mustCountKeys } = backup
     const begunMs = performance.now()
-    const lastScrubFinding = () => server.hosted(asChainId(name))?.store.scrubProgress?.copiesFrom
+    const lastScrubFinding = () => server.hosted(chain)?.store.scrubProgress?.copiesFrom
     const findingAtStart = lastScrubFinding()
     running++
     try {
-      const isDamaged = server.damage.reasonFor(asChainId(name)) !== null
-      if (isDamaged || server.hosted(asChainId(name))?.status.lostRows)
+      const isDamaged = server.damage.reasonFor(chain) !== null
+      if (isDamaged || server.hosted(chain)?.status.lostRows)
         await readWithoutSending(response, header, snapshot)
       let { keys } = header
       if (mustCountKeys) {
@@ -104,29 +110,38 @@ export function backupRoute(options: {
       response.writeHead(200, { 'content-type': 'application/octet-stream' }).flushHeaders()
       const items = await streamItems(response, { ...header, keys }, snapshot)
       if (lastScrubFinding() !== findingAtStart)
-        throw new Error(`a scrub has found meanwhile that the members of ${name} differ; try again`)
+        throw new Error(`a scrub has found meanwhile that the members of ${chain} differ; try again`)
       response.end(encodeJsonBlock('chain-end', { chain: header.chain, items }))
       const ms = Math.round(performance.now() - begunMs)
-      logger.info({ event: 'backup', ...header, items, ms }, `${name} was copied at seq ${header.seq}`)
+      logger.info({ event: 'backup', ...header, items, ms }, `${chain} was copied at seq ${header.seq}`)
     } catch (error) {
       if (error instanceof DamagedRowError && !response.headersSent)
         return refuse(
+          response,
           503,
-          `the data of ${name} on ${server.id} is damaged: ${error.message}. See "Damaged data" in docs/operating/DAMAGED-FILES.md`,
+          `the data of ${chain} on ${server.id} is damaged: ${error.message}. See "Damaged data" in docs/operating/DAMAGED-FILES.md`,
         )
-      logger.warn({ event: 'backup', ...header, err: error }, `the copy of ${name} was aborted`)
-      const why = asError(error).message
-      // A reader that has stalled would never take the end of the answer.
-      if (response.destroyed || response.writableNeedDrain) response.destroy()
-      else if (!response.headersSent) refuse(503, why)
-      else {
-        response.addTrailers({ [BACKUP_ERROR_TRAILER]: encodeURIComponent(why) })
-        response.end()
-      }
+      logger.warn({ event: 'backup', ...header, err: error }, `the copy of ${chain} was aborted`)
+      endWithError(response, asError(error).message)
     } finally {
       running--
       snapshot.close()
     }
+  }
+}
+
+function refuse(response: ServerResponse, status: number, why: string): void {
+  response.writeHead(status, TEXT).end(`${why}\n`)
+}
+
+/** Tells the reader why its backup ends early, if it still reads. */
+function endWithError(response: ServerResponse, why: string): void {
+  // A reader that has stalled would never take the end of the answer.
+  if (response.destroyed || response.writableNeedDrain) response.destroy()
+  else if (!response.headersSent) refuse(response, 503, why)
+  else {
+    response.addTrailers({ [BACKUP_ERROR_TRAILER]: encodeURIComponent(why) })
+    response.end()
   }
 }
 
@@ -192,11 +207,11 @@ function requireStaleSource(server: DataServer, chain: ChainId): ReplicaHost {
 function beginBackup(
   server: DataServer,
   clusterId: string,
-  name: string,
+  chain: ChainId,
   staleSlots: readonly SlotRange[] | null,
 ): ChainBackup {
   const isStale = staleSlots !== null
-  const hosted = (isStale ? requireStaleSource : requireSource)(server, asChainId(name))
+  const hosted = (isStale ? requireStaleSource : requireSource)(server, chain)
   const { holdsForeign = false } = hosted.status
   const entries = isStale ? [...(hosted.uncommittedEntries?.() ?? [])] : []
   const stored = hosted.store.openSnapshot()
@@ -206,7 +221,7 @@ function beginBackup(
   const slots = staleSlots ?? hosted.config?.slots ?? []
   return {
     header: {
-      chain: name,
+      chain,
       clusterId,
       server: server.id,
       epoch,

@@ -137,8 +137,10 @@ export interface BackupBlock {
   readonly bytes: Buffer
 }
 
+const BLOCK_TYPE_OFFSET = 4
 const BLOCK_HEADER_BYTES = 5
 const CHECKSUM_BYTES = 4
+const ITEM_OFFSETS = { valueLength: 2, version: 6, expiry: 14 } as const
 const ITEM_HEADER_BYTES = 22
 /** The approximate size of the keys and values in one block of the backup file. */
 export const ITEM_BLOCK_TARGET_BYTES = 64 * 1024
@@ -164,7 +166,7 @@ export class BackupDamagedError extends Error {
 function encodeBlock(type: BlockType, payload: Uint8Array): Buffer {
   const bytes = Buffer.allocUnsafe(BLOCK_HEADER_BYTES + payload.length + CHECKSUM_BYTES)
   bytes.writeUInt32LE(payload.length, 0)
-  bytes.writeUInt8(BLOCK_TYPES.indexOf(type), 4)
+  bytes.writeUInt8(BLOCK_TYPES.indexOf(type), BLOCK_TYPE_OFFSET)
   bytes.set(payload, BLOCK_HEADER_BYTES)
   const end = BLOCK_HEADER_BYTES + payload.length
   bytes.writeUInt32LE(crc32(bytes.subarray(0, end)), end)
@@ -183,9 +185,9 @@ export function encodeItemBlock(items: readonly StoredItem[]): Buffer {
   let at = 0
   for (const { key, value, version, expiresAtWallMs } of items) {
     payload.writeUInt16LE(key.length, at)
-    payload.writeUInt32LE(value.length, at + 2)
-    payload.writeDoubleLE(version, at + 6)
-    payload.writeDoubleLE(expiresAtWallMs, at + 14)
+    payload.writeUInt32LE(value.length, at + ITEM_OFFSETS.valueLength)
+    payload.writeDoubleLE(version, at + ITEM_OFFSETS.version)
+    payload.writeDoubleLE(expiresAtWallMs, at + ITEM_OFFSETS.expiry)
     at += ITEM_HEADER_BYTES
     at += payload.write(key, at, 'latin1')
     payload.set(value, at)
@@ -200,13 +202,13 @@ export function* decodeItemBlock(payload: Buffer): Generator<StoredItem, void> {
     if (at + ITEM_HEADER_BYTES > payload.length) throw new BackupDamagedError('an item is cut off')
     const keyFrom = at + ITEM_HEADER_BYTES
     const valueFrom = keyFrom + payload.readUInt16LE(at)
-    const end = valueFrom + payload.readUInt32LE(at + 2)
+    const end = valueFrom + payload.readUInt32LE(at + ITEM_OFFSETS.valueLength)
     if (end > payload.length) throw new BackupDamagedError('an item is cut off')
     yield {
       key: asKey(payload.toString('latin1', keyFrom, valueFrom)),
       value: payload.subarray(valueFrom, end),
-      version: asSeq(payload.readDoubleLE(at + 6)),
-      expiresAtWallMs: asMillis(payload.readDoubleLE(at + 14)),
+      version: asSeq(payload.readDoubleLE(at + ITEM_OFFSETS.version)),
+      expiresAtWallMs: asMillis(payload.readDoubleLE(at + ITEM_OFFSETS.expiry)),
     }
     at = end
   }
@@ -299,7 +301,7 @@ export async function* readBlocks(
 
 function decodeBlock(bytes: Buffer, at: number): BackupBlock {
   const end = bytes.length - CHECKSUM_BYTES
-  const type = BLOCK_TYPES[bytes.readUInt8(4)]
+  const type = BLOCK_TYPES[bytes.readUInt8(BLOCK_TYPE_OFFSET)]
   if (crc32(bytes.subarray(0, end)) !== bytes.readUInt32LE(end) || type === undefined)
     throw new BackupDamagedError(`the checksum of the block at byte ${at} is wrong: it is damaged`)
   return { type, payload: bytes.subarray(BLOCK_HEADER_BYTES, end), bytes }

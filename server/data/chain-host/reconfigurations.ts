@@ -79,12 +79,10 @@ export class ReconfigurationLogger {
     const { before, config } = this.#pendingChange
     this.#pendingChange = null
     const why = this.#lastReason?.epoch === config.epoch ? this.#lastReason.reason : null
-    const stalledMs =
-      committedMs === null || this.#committedMs === null ? null : Math.round(committedMs - this.#committedMs)
-    const waitedMs =
-      committedMs === null || this.#waitingSinceMs === null
-        ? null
-        : Math.round(committedMs - this.#waitingSinceMs)
+    const msUntilCommit = (sinceMs: number | null) =>
+      committedMs === null || sinceMs === null ? null : Math.round(committedMs - sinceMs)
+    const stalledMs = msUntilCommit(this.#committedMs)
+    const waitedMs = msUntilCommit(this.#waitingSinceMs)
     const { left, joined } = memberChanges(before, config)
     this.#logger.info(
       {

@@ -56,9 +56,8 @@ export const latencyCategoryOfRead = (
   READS.indexOf(command.type) * CONSISTENCIES.length + INDEX_OF_CONSISTENCY[consistency.type]
 
 /** The categories of the two reads that have a fast path. */
-export const [STRONG_GET, STRONG_CALL] = (['get', 'call'] as const).map(
-  (type) => READS.indexOf(type) * CONSISTENCIES.length,
-) as [RequestLatencyCategory, RequestLatencyCategory]
+export const STRONG_GET = READS.indexOf('get') * CONSISTENCIES.length + INDEX_OF_CONSISTENCY.strong
+export const STRONG_CALL = READS.indexOf('call') * CONSISTENCIES.length + INDEX_OF_CONSISTENCY.strong
 
 export const isReadLatencyCategory = (category: RequestLatencyCategory): boolean =>
   category >= 0 && category < FIRST_WRITE_CATEGORY

@@ -153,52 +153,12 @@ export class NativeProtocolListener {
     const isOverShare = user !== null && this.#pending.weightOf(principal) >= USER_WAITS_MAX
     if (isOverShare || this.#pending.count >= WAITS_MAX) return this.#fail(client, call, TOO_MANY_WAITING)
     switch (message.type) {
-      case 'read': {
-        if (this.#server.outgoing.isFull(client)) return this.#fail(client, call, TOO_MUCH_UNREAD)
-        const hosted = this.#hostOrRefuse(client, message)
-        if (hosted === null) return
-        const { options } = message
-        // `lastMove` is the number of the last slot move that the client knows. Set it to 0 if it is absent,
-        // so that the replica always checks whether the client's cluster map is current. A scan with an
-        // outdated map could miss keys.
-        const command =
-          message.command.type === 'scan'
-            ? { lastMove: 0, ...message.command }
-            : withSenderGrants(principal, message.command)
-        const kind = latencyCategoryOfRead(command, options.consistency)
-        const request = this.#pending.add(client, call, kind, this.times.stamp, user)
-        const event = { type: 'read', request, command, options } as const
-        const delegates = message.delegate === true && this.#mayDelegate(client, user, keysOfCommand(command))
-        hosted.step(delegates ? { holder: { client, call }, ...event } : event)
-        return
-      }
-      case 'write': {
-        const hosted = this.#hostOrRefuse(client, message)
-        if (hosted === null) return
-        const { identity } = message
-        const command = withSenderGrants(principal, message.command)
-        const request = this.#pending.add(
-          client,
-          call,
-          latencyCategoryOfWrite(command),
-          this.times.stamp,
-          user,
-        )
-        hosted.step({ type: 'write', request, owner: sessionOwnerName(principal), identity, command })
-        return
-      }
-      case 'changes': {
-        const hosted = this.#hostOrRefuse(client, message)
-        if (hosted === null) return
-        // A watch counts as a read. Its latency is not measured, so it needs no start time.
-        const request = this.#pending.add(client, call, STRONG_GET, 0, user)
-        const { prefix, mirror } = message.command
-        const event = { type: 'changes', request, command: { lastMove: 0, ...message.command } } as const
-        if (mirror === undefined || !this.#server.delegations.mayReturn(client, principal))
-          return hosted.step(event)
-        hosted.step({ sender: { client, mayDelegate: this.#mayDelegate(client, user, [prefix]) }, ...event })
-        return
-      }
+      case 'read':
+        return this.#onRead(client, message, principal, user)
+      case 'write':
+        return this.#onWrite(client, message, principal, user)
+      case 'changes':
+        return this.#onChanges(client, message, principal, user)
       case 'map-request':
         return this.mapHolders.answer(client, call)
       case 'status-request':
@@ -213,6 +173,64 @@ export class NativeProtocolListener {
         return this.#server.outgoing.toClient(client, { type: 'status-reply', call, json })
       }
     }
+  }
+
+  #onRead(
+    client: string,
+    message: ClientToServerMessage & { type: 'read' },
+    principal: Principal,
+    user: UserAwaitingReply | null,
+  ): void {
+    const { call } = message
+    if (this.#server.outgoing.isFull(client)) return this.#fail(client, call, TOO_MUCH_UNREAD)
+    const hosted = this.#hostOrRefuse(client, message)
+    if (hosted === null) return
+    const { options } = message
+    // `lastMove` is the number of the last slot move that the client knows. Set it to 0 if it is absent,
+    // so that the replica always checks whether the client's cluster map is current. A scan with an
+    // outdated map could miss keys.
+    const command =
+      message.command.type === 'scan'
+        ? { lastMove: 0, ...message.command }
+        : withSenderGrants(principal, message.command)
+    const kind = latencyCategoryOfRead(command, options.consistency)
+    const request = this.#pending.add(client, call, kind, this.times.stamp, user)
+    const event = { type: 'read', request, command, options } as const
+    const delegates = message.delegate === true && this.#mayDelegate(client, user, keysOfCommand(command))
+    hosted.step(delegates ? { holder: { client, call }, ...event } : event)
+  }
+
+  #onWrite(
+    client: string,
+    message: ClientToServerMessage & { type: 'write' },
+    principal: Principal,
+    user: UserAwaitingReply | null,
+  ): void {
+    const { call } = message
+    const hosted = this.#hostOrRefuse(client, message)
+    if (hosted === null) return
+    const { identity } = message
+    const command = withSenderGrants(principal, message.command)
+    const request = this.#pending.add(client, call, latencyCategoryOfWrite(command), this.times.stamp, user)
+    hosted.step({ type: 'write', request, owner: sessionOwnerName(principal), identity, command })
+  }
+
+  #onChanges(
+    client: string,
+    message: ClientToServerMessage & { type: 'changes' },
+    principal: Principal,
+    user: UserAwaitingReply | null,
+  ): void {
+    const { call } = message
+    const hosted = this.#hostOrRefuse(client, message)
+    if (hosted === null) return
+    // A watch counts as a read. Its latency is not measured, so it needs no start time.
+    const request = this.#pending.add(client, call, STRONG_GET, 0, user)
+    const { prefix, mirror } = message.command
+    const event = { type: 'changes', request, command: { lastMove: 0, ...message.command } } as const
+    if (mirror === undefined || !this.#server.delegations.mayReturn(client, principal))
+      return hosted.step(event)
+    hosted.step({ sender: { client, mayDelegate: this.#mayDelegate(client, user, [prefix]) }, ...event })
   }
 
   /** Whether a request may get a delegation of these keys or prefixes. If not, its reply tells a user why. */

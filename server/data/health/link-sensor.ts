@@ -109,7 +109,8 @@ export class PeerLinkHealthSensor {
           : HEALTH_SENSOR_PARAMETERS.silenceRoundTrips * this.#roundTripMs
       // Round to the nearest tick, so that a tiny round trip does not cost a whole one.
       const isLate = this.#quietMs + stepMs / 2 >= silenceMs + allowedMs
-      if (++this.#unansweredTicks >= UNANSWERED_TICKS && isLate && this.#state === 'answers')
+      this.#unansweredTicks++
+      if (this.#unansweredTicks >= UNANSWERED_TICKS && isLate && this.#state === 'answers')
         this.#state = 'silent'
     }
   }
@@ -141,7 +142,8 @@ export class PeerLinkHealthSensor {
     this.#shortestMs = Math.min(this.#shortestMs, ms)
     this.#roundTripDecreases.add(Math.max(0, (this.#roundTrips?.newest ?? 0) - ms))
     this.#roundTrips?.add(ms)
-    if (++this.#sampleCount === FIRST_SAMPLES)
+    this.#sampleCount++
+    if (this.#sampleCount === FIRST_SAMPLES)
       this.#roundTrips = new RecentDurationSamples(SAMPLES, this.#shortestMs)
   }
 

@@ -22,6 +22,8 @@ import type { HostedReplicas } from './hosted-replicas.ts'
 const REASON_CHARACTERS_MAX = 300
 /** The log names at most this many damaged keys of one chain, because clients can ask for any number. */
 const LOGGED_KEYS_MAX = 1000
+/** A chain with this many serving members no longer needs a damaged log. */
+const SAFE_MEMBER_COUNT = 2
 
 export interface DataServerForDamage extends ServerContext {
   readonly iteration: Pick<CurrentIteration, 'schedule'>
@@ -250,7 +252,7 @@ export class DamageTracker {
     // A configuration that names an earlier incarnation may still rely on the records of the damaged log.
     if (serving.some(({ server, incarnation }) => server === id && incarnation !== replicas.incarnation))
       return false
-    const wanted = Math.min(2, desiredChainLength(options, config.chain))
+    const wanted = Math.min(SAFE_MEMBER_COUNT, desiredChainLength(options, config.chain))
     return serving.length >= wanted && serving.some(({ server }) => server !== id)
   }
 

@@ -120,10 +120,14 @@ export class ClientInput implements BufferingConnection {
     const { payload, principal } = waiting
     waiting.messages ??= this.#dispatcher.decodeRequests(this.#client, payload, principal)
     const { messages } = waiting
-    for (let shortCount = 0; waiting.handledCount < messages.length; ) {
+    let shortCount = 0
+    while (waiting.handledCount < messages.length) {
       const message = messages[waiting.handledCount++] as ClientToServerMessage
       this.#server.native.onMessage(this.#client, message, principal)
-      if (isShort(message) && ++shortCount % SHORT_REQUESTS_MAX !== 0) continue
+      if (isShort(message)) {
+        shortCount++
+        if (shortCount % SHORT_REQUESTS_MAX !== 0) continue
+      }
       if (waiting.handledCount < messages.length && this.queue.isOver) return false
     }
     return true
@@ -138,9 +142,8 @@ export class ClientInput implements BufferingConnection {
   }
 }
 
-const isShort = (message: ClientToServerMessage): boolean =>
-  message.type === 'read'
-    ? message.command.type === 'get' && message.command.keys.length === 1
-    : message.type === 'write' &&
-      message.command.type === 'put' &&
-      message.command.value.length <= SHORT_BYTES
+function isShort(message: ClientToServerMessage): boolean {
+  if (message.type === 'read') return message.command.type === 'get' && message.command.keys.length === 1
+  if (message.type !== 'write') return false
+  return message.command.type === 'put' && message.command.value.length <= SHORT_BYTES
+}

@@ -15,6 +15,7 @@ import type { ClusterView } from '../cluster-view.ts'
 const TUNNELS_MAX = { admin: 64, other: 16 }
 /** The first payload of a tunnel is its target, as `host:port`. Only this much of it is read. */
 const TARGET_BYTES_MAX = 300
+const TARGET_FORBIDDEN = 'the forwarded server opens no tunnel to this address for this user'
 
 interface TunnelParts {
   readonly transport: () => Transport | undefined
@@ -35,9 +36,10 @@ export class ServerTunnels {
     if (known !== undefined) return known.tunnel.onPayload(payload)
     const tunnel = new Tunnel((bytes) => this.#parts.transport()?.send(from, bytes)).on('error', () => {})
     const target = parseHostPort(Buffer.from(payload.subarray(0, TARGET_BYTES_MAX)).toString())
-    const refusal = this.#refusal(target === null ? '' : formatAddress(target), principal)
+    const refusal = target === null ? null : this.#refusal(formatAddress(target), principal)
     this.#open.set(from, { tunnel, user: principal.name })
-    if (target === null || refusal !== null) return void tunnel.destroy(new Error(refusal ?? ''))
+    if (target === null) return void tunnel.destroy(new Error(TARGET_FORBIDDEN))
+    if (refusal !== null) return void tunnel.destroy(new Error(refusal))
     pipeline(tunnel, connect({ ...target, lookup, noDelay: true }), tunnel, () => {})
   }
 
@@ -53,7 +55,7 @@ export class ServerTunnels {
       ...Object.values(view.map.addresses).map(formatAddress),
       ...(isOperator ? [...view.httpListeners.values()].map(formatAddress).concat(coordinators()) : []),
     ]
-    if (!allowed.includes(target)) return 'the forwarded server opens no tunnel to this address for this user'
+    if (!allowed.includes(target)) return TARGET_FORBIDDEN
     const count = [...this.#open.values()].filter(({ user }) => user === principal.name).length
     return count < TUNNELS_MAX[isOperator ? 'admin' : 'other'] ? null : 'this user has too many tunnels'
   }

@@ -33,6 +33,10 @@ const LOW_FLUSH_EVERY_MS = 500
 const LOG_EVERY_MS = 10_000
 /** A measurement is due when the writes since the last one exceed both of these fractions. */
 const MEASURE_AFTER = { reserveShare: 1 / 64, roomShare: 1 / 16 }
+/** A registered size is rounded down by up to this fraction of itself or of the reserve. */
+const ROUNDING_SHARE = 1 / 16
+/** Room counts as short below this fraction of the stored data. */
+const SHORT_ROOM_SHARE = 1 / 4
 
 export interface DataServerForSpace extends ServerContext {
   readonly replicas: Pick<HostedReplicas, 'values' | 'stepChain'>
@@ -225,7 +229,10 @@ export class SpaceMonitor {
     if (this.#lastMeasurement === null) return undefined
     const { disk, room, stores } = this.#lastMeasurement
     const rounded = (bytes: number) => {
-      const unit = Math.max(disk.reserveBytes / 16, 2 ** Math.floor(Math.log2(Math.abs(bytes) / 16)))
+      const unit = Math.max(
+        disk.reserveBytes * ROUNDING_SHARE,
+        2 ** Math.floor(Math.log2(Math.abs(bytes) * ROUNDING_SHARE)),
+      )
       return Math.round(unit * Math.floor(bytes / unit))
     }
     const chains = Array.from(stores, ([chain, { level, roomBytes }]) => [
@@ -246,6 +253,10 @@ export class SpaceMonitor {
     const roomBytes = Math.max(0, Math.round(rooms.length === 0 ? room.roomBytes : Math.min(...rooms)))
     const level = this.#worstLevel
     // The room is compared with our data, not with the disk: a small store on a crowded laptop has plenty.
-    return { level, roomBytes, isShort: level !== 'ample' || roomBytes < this.#storedBytes / 4 }
+    return {
+      level,
+      roomBytes,
+      isShort: level !== 'ample' || roomBytes < this.#storedBytes * SHORT_ROOM_SHARE,
+    }
   }
 }

@@ -60,11 +60,11 @@ export async function measureSlotSizes(snapshot: UncountedSnapshot, onPage: () =
  * disconnected.
  */
 export function createHttpProcessingHeartbeat(response: ServerResponse): () => void {
-  let toldMs = performance.now()
+  let sentAtMs = performance.now()
   return () => {
     if (response.destroyed) throw new Error('the reader has disconnected')
-    if (performance.now() - toldMs < 1000) return
-    toldMs = performance.now()
+    if (performance.now() - sentAtMs < 1000) return
+    sentAtMs = performance.now()
     response.writeProcessing()
   }
 }
@@ -75,8 +75,9 @@ export function slotUsageRoutes(server: DataServer): Record<string, RouteHandler
   const route =
     (count: (response: ServerResponse, query: URLSearchParams) => Promise<unknown>): RouteHandler =>
     async (_, response, query) => {
+      running++
       try {
-        if (++running > COUNTS_AT_ONCE_MAX) throw new Error('slots are being counted here; try again later')
+        if (running > COUNTS_AT_ONCE_MAX) throw new Error('slots are being counted here; try again later')
         const json = JSON.stringify(await count(response, query))
         response.writeHead(200, { 'content-type': 'application/json' }).end(json)
       } catch (error) {

@@ -8,7 +8,7 @@ type Statuses = readonly (DataServerStatus | null)[]
 /** Returns the newest configuration of each chain that any of the servers knows. */
 export function newestChainConfigs(statuses: Statuses): Map<string, ChainConfig> {
   const all = statuses.flatMap((status) => status?.configurations ?? [])
-  return new Map(all.sort((a, b) => a.epoch - b.epoch).map((first) => [first.chain, first]))
+  return new Map(all.sort((a, b) => a.epoch - b.epoch).map((config) => [config.chain, config]))
 }
 
 /**

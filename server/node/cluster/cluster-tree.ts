@@ -140,8 +140,13 @@ export const describeRegisteredServers = (metadata: ClusterMetadata): string =>
     : `registered servers: ${[...metadata.servers.keys()].join(', ')}`
 
 /** Sorts c2 before c10. */
-export const compareByTrailingNumber = (a: string, b: string): number =>
-  Number(/\d+$/.exec(a)?.[0] ?? 0) - Number(/\d+$/.exec(b)?.[0] ?? 0) || (a < b ? -1 : a > b ? 1 : 0)
+export function compareByTrailingNumber(a: string, b: string): number {
+  if (a === b) return 0
+  const alphabeticalOrder = a < b ? -1 : 1
+  return trailingNumber(a) - trailingNumber(b) || alphabeticalOrder
+}
+
+const trailingNumber = (name: string): number => Number(/\d+$/.exec(name)?.[0] ?? 0)
 
 interface MemberWithState {
   readonly server: string

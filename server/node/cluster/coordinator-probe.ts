@@ -30,22 +30,22 @@ export interface CoordinatorProbeResult {
 
 /**
  * Asks all addresses.
- * @returns their states in the same order. Each answer may take `answerMs`.
+ * @returns their states in the same order. Each answer may take `timeoutMs`.
  */
 export const probeCoordinators = (
   addresses: readonly Address[],
   tls: TlsSource | null,
-  answerMs = ANSWER_TIMEOUT_MS,
+  timeoutMs = ANSWER_TIMEOUT_MS,
 ): Promise<CoordinatorProbeResult[]> =>
-  Promise.all(addresses.map((address) => probeCoordinator(address, tls, answerMs)))
+  Promise.all(addresses.map((address) => probeCoordinator(address, tls, timeoutMs)))
 
 async function probeCoordinator(
   address: Address,
   tls: TlsSource | null,
-  answerMs: number,
+  timeoutMs: number,
 ): Promise<CoordinatorProbeResult> {
   const client = formatAddress(address)
-  const answer = await ask(address, tls, 'srvr', answerMs)
+  const answer = await sendFourLetterWord(address, tls, 'srvr', timeoutMs)
   if (answer instanceof Error)
     return {
       client,
@@ -76,16 +76,16 @@ export async function fetchCoordinatorEnvironment(
   address: Address,
   tls: TlsSource | null,
 ): Promise<ReadonlyMap<string, string>> {
-  const answer = await ask(address, tls, 'envi')
+  const answer = await sendFourLetterWord(address, tls, 'envi')
   const pairs = answer instanceof Error ? [] : answer.matchAll(/^([\w.]+)=(.*)$/gm)
   return new Map([...pairs].map(([, name = '', value = '']) => [name, value]))
 }
 
-function ask(
+function sendFourLetterWord(
   address: Address,
   tls: TlsSource | null,
   word: 'srvr' | 'envi',
-  answerMs = ANSWER_TIMEOUT_MS,
+  timeoutMs = ANSWER_TIMEOUT_MS,
 ): Promise<string | Error> {
   return new Promise((resolve) => {
     const socket = dialSocket(address, tls)
@@ -95,7 +95,10 @@ function ask(
       socket.destroy()
       resolve(result)
     }
-    const timer = setTimeout(() => end(new ProbeTimeoutError(`no answer in ${answerMs / 1000} s`)), answerMs)
+    const timer = setTimeout(
+      () => end(new ProbeTimeoutError(`no answer in ${timeoutMs / 1000} s`)),
+      timeoutMs,
+    )
     socket.on('error', end)
     socket.on('close', () => end(answer === '' ? new Error('it closed the connection') : answer))
     socket.on('data', (bytes) => {

@@ -68,7 +68,7 @@ interface Location extends ProcessHost, Pick<StoreProcessOptions, 'path' | 'port
   readonly name: string
 }
 
-const PATIENCE_MS = 90_000
+const WAIT_TIMEOUT_MS = 90_000
 const LOG_FOLDER = 'logs'
 const SECRET_FILE = 'cluster.secret'
 const LOOPBACK: ProcessHost = { host: '127.0.0.1', launcher: [] }
@@ -204,7 +204,7 @@ export async function prepareLocalCluster(options: LocalClusterOptions): Promise
     }),
   )
   const processes = [...coordinators, ...managers, ...servers]
-  return new LocalCluster({ patienceMs: PATIENCE_MS, ...options }, { processes, servers, coordinators })
+  return new LocalCluster({ patienceMs: WAIT_TIMEOUT_MS, ...options }, { processes, servers, coordinators })
 }
 
 async function locate(

@@ -13,6 +13,7 @@ export interface LocalNodeOptions extends Omit<StoreProcessOptions, 'args' | 'no
 }
 
 const STOP_GRACE_MS = 120_000
+const KILL_POLL_MS = 10
 const KILL_WAIT_MS = 20_000
 
 /** The child process is the node's data server. It starts the coordinator as a process of its own. */
@@ -85,8 +86,8 @@ export class LocalNode extends StoreProcess {
   override async kill(): Promise<void> {
     const { pids } = this
     await super.kill()
-    for (const endMs = performance.now() + KILL_WAIT_MS; pids.some(isAlive) && performance.now() < endMs; )
-      await sleep(10)
+    const endMs = performance.now() + KILL_WAIT_MS
+    while (pids.some(isAlive) && performance.now() < endMs) await sleep(KILL_POLL_MS)
   }
 
   /** Returns null if the node has caught up, and otherwise what it waits for. */

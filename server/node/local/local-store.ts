@@ -60,10 +60,10 @@ export abstract class LocalStore<Process extends StoreProcess, Options extends L
   }
 
   /** Returns the process whose coordinator has such a status, or null. */
-  async findCoordinator(is: (status: CoordinatorStatus) => boolean): Promise<Process | null> {
+  async findCoordinator(matches: (status: CoordinatorStatus) => boolean): Promise<Process | null> {
     const awake = this.coordinators.filter(({ isAwake }) => isAwake)
     const statuses = await Promise.all(awake.map((process) => process.coordinatorStatus()))
-    return awake[statuses.findIndex((status) => status !== null && is(status))] ?? null
+    return awake[statuses.findIndex((status) => status !== null && matches(status))] ?? null
   }
 
   /** Whether every chain has `members` members, which all serve in the same epoch. */
@@ -94,12 +94,14 @@ export abstract class LocalStore<Process extends StoreProcess, Options extends L
   ): Promise<Result> {
     const { signal, patienceMs = PATIENCE_MS } = this.options
     const { everyMs = 5 * POLL_MS, timeoutMs = patienceMs } = times
-    for (const endMs = performance.now() + timeoutMs; ; await sleep(everyMs, undefined, { signal })) {
+    const endMs = performance.now() + timeoutMs
+    for (;;) {
       try {
         return await action()
       } catch (error) {
         if (performance.now() > endMs) throw error
       }
+      await sleep(everyMs, undefined, { signal })
     }
   }
 

@@ -67,7 +67,8 @@ export class TestStoreInChildProcess implements TestStoreIpcMethods {
     const roleOf = ({ name, isRunning }: StoreProcess): TestMember['role'] => {
       if (!isRunning) return 'down'
       if (!chain.includes(name)) return 'waiting'
-      return name === chain[0] ? 'head' : name === chain.at(-1) ? 'tail' : 'middle'
+      if (name === chain[0]) return 'head'
+      return name === chain.at(-1) ? 'tail' : 'middle'
     }
     const rank = ({ name }: StoreProcess) => (chain.includes(name) ? chain.indexOf(name) : chain.length)
     return cluster.servers

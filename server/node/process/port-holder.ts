@@ -3,6 +3,8 @@ import { readdirSync, readFileSync, readlinkSync } from 'node:fs'
 import { isIPv4 } from 'node:net'
 import type { Address } from '../../../protocol/transport.ts'
 
+/** The positions of the fields in a line of /proc/net/tcp. */
+const TCP_COLUMNS = { localAddress: 1, state: 3, inode: 9 } as const
 /** The state of a listening socket in /proc/net/tcp. */
 const LISTENING = '0A'
 /** Captures the command in one of our command lines, whose words end with a zero byte. */
@@ -34,7 +36,10 @@ function listeningSockets({ host, port }: Address): string[] {
   const own = isIPv4(host) ? new Uint32Array(Uint8Array.from(host.split('.'), Number).buffer)[0] : null
   const isWildcard = host === '0.0.0.0' || host === '::'
   return `${read('/proc/net/tcp')}${read('/proc/net/tcp6')}`.split('\n').flatMap((line) => {
-    const [, local = '', , state, , , , , , inode] = line.trim().split(/\s+/)
+    const columns = line.trim().split(/\s+/)
+    const local = columns[TCP_COLUMNS.localAddress] ?? ''
+    const state = columns[TCP_COLUMNS.state]
+    const inode = columns[TCP_COLUMNS.inode]
     const [theirHost, theirPort] = local.split(':').map((hex) => Number.parseInt(hex, 16))
     const overlaps = isWildcard || theirHost === 0 || theirHost === own
     return state === LISTENING && theirPort === port && overlaps ? `socket:[${inode}]` : []

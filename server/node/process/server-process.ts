@@ -206,6 +206,7 @@ async function startParts(
   })
   const guard = createAccessControl({ secret, tls, logger })
   if (secret !== null) warnIfNatsBypassesLinkAuth(options.transport, logger)
+
   const access = { ...guard.tree, ...(tls && { tls: tls.dial }) }
   const source =
     options.coordinatorSource ?? ownClusterSource(options.coordinators, () => data.clusterId, logger)
@@ -216,6 +217,7 @@ async function startParts(
     source,
     tls === null ? undefined : signs.dial,
   )
+
   const closeAndThrow = async (cause: unknown): Promise<never> => {
     await signs.close()
     tls?.close()
@@ -229,6 +231,7 @@ async function startParts(
   const protocol = protocolNamed(replication)
   const maySetAside = protocol.rebuildsDamagedMembers === true
   const recordCleanStop = await checkStoresAfterDeaths({ dataPath: data.path, maySetAside, logger })
+
   const wiring = new MembershipWiring()
   let redis: NodeRedisListener | null = null
   const programs = new SharedProgramServices(
@@ -274,6 +277,7 @@ async function startParts(
   programs.onWork = server.work.advance
   programs.settings = () => savedState.options ?? {}
   attachBroadcast(server) // a member passes published messages on, even if it has no Redis port
+
   await starting.close()
   const keys = options.servesKeysOverHttp ? createKeyApi(options, server, tls) : undefined
   const http: HttpListener = await openServerHttpListener({
@@ -291,6 +295,7 @@ async function startParts(
   })
   const takesPlain = () => options.isNode === true && !tls?.mutual && savedState.options?.plainRedis !== false
   redis = await openRedis(options, server, cluster.chainCount, { guard, tls, takesPlain, programs })
+
   const compactor = new Compactor(server)
   const copy = { server: id, copyId: directoryCopyId(data.path), host: options.host }
   const installWatches = createWatchInstaller(guard, server, compactor)
@@ -318,6 +323,7 @@ async function startParts(
     },
     environment,
   })
+
   const membership = wiring.agent
   logger.info(
     { id, address: server.address, http: http.port, redis: redis?.port ?? null, durability, replication },
@@ -468,6 +474,7 @@ async function openRedis(
     redisProxy && options.redisReplicaPort == null && !(await isPortFree(replica.port, replica.host))
   if (isTaken)
     logger.warn(`port ${replica.port} is taken, so Redis clients read from replicas at a free port`)
+  const wantedReplicaPort = redisProxy || chainCount > 1 ? replica.port : null
   const security = {
     ...(secret !== null && { credentials: clusterMemberCredentials(secret) }),
     ...(tls !== null && { tls: tls.dial }),
@@ -480,7 +487,7 @@ async function openRedis(
       ? new ProxyingRedisStore({ local, address, site, environment: programs.environment, dial })
       : local,
     ...boundAddress(binding, { host, port: redisPort }),
-    replicaPort: isTaken ? 0 : redisProxy || chainCount > 1 ? replica.port : null,
+    replicaPort: isTaken ? 0 : wantedReplicaPort,
     proxies: redisProxy,
     access: createRedisAuthenticator(guard),
     tls,
@@ -565,14 +572,15 @@ async function waitForClusterOptions(
       'waiting for the coordinators and the cluster options',
     )
   }, REMINDER_EVERY_MS)
-  let loggedInvalidVersion = -1
+  let loggedInvalidVersion: number | null = null
   let hasLoggedDenial = false
   try {
     for (;;) {
       const found = await client.getData(CLUSTER_ZNODE_PATHS.cluster).catch((error: unknown) => {
-        if (isCoordinatorError(error, 'NO_AUTH') && !hasLoggedDenial)
+        if (isCoordinatorError(error, 'NO_AUTH') && !hasLoggedDenial) {
           options.logger.error(COORDINATOR_ACCESS_DENIED_MESSAGE)
-        hasLoggedDenial ||= isCoordinatorError(error, 'NO_AUTH')
+          hasLoggedDenial = true
+        }
         return null
       })
       const cluster = found === null ? null : clusterOptionsFromJson(Buffer.from(found.data).toString('utf8'))

@@ -25,19 +25,18 @@ export function fitsCompactEncoding(type: CollectionType, { size, name, value }:
   return size <= LISTPACK_MEMBERS_MAX && Math.max(name.length, value.length) <= LISTPACK_BYTES_MAX
 }
 
-/** The compact and the general encoding of each type. */
-const ENCODINGS_BY_TYPE: Readonly<Record<CollectionType, readonly [string, string]>> = {
-  hash: ['listpack', 'hashtable'],
-  set: ['intset', 'hashtable'],
-  zset: ['listpack', 'skiplist'],
-  list: ['quicklist', 'quicklist'],
+const ENCODINGS_BY_TYPE: Readonly<Record<CollectionType, { compact: string; general: string }>> = {
+  hash: { compact: 'listpack', general: 'hashtable' },
+  set: { compact: 'intset', general: 'hashtable' },
+  zset: { compact: 'listpack', general: 'skiplist' },
+  list: { compact: 'quicklist', general: 'quicklist' },
 }
 
 /** Returns the encoding that Redis would use for this value. */
 export function redisEncodingName(value: Uint8Array): string {
   const root = decodeCollectionRoot(value)
   // The second count of a hash, a set or a sorted set is 0 while Redis would use the compact encoding.
-  if (root !== null) return ENCODINGS_BY_TYPE[root.type][root.counts[1] === 0 ? 0 : 1]
+  if (root !== null) return ENCODINGS_BY_TYPE[root.type][root.counts[1] === 0 ? 'compact' : 'general']
   if (value.length <= INT64_TEXT_BYTES_MAX && parseInt64OrNull(decodeLatin1(value)) !== null) return 'int'
   return value.length <= EMBSTR_BYTES_MAX ? 'embstr' : 'raw'
 }

@@ -258,9 +258,14 @@ export class HashOrSetCollection {
   #drawRun(length: number, random: () => number): PackedCollectionMember[] {
     const skipped = Math.floor(random() * NEIGHBOURS)
     const read: PackedCollectionMember[] = []
-    for (let position = Math.floor(random() * 2 ** 32); ; position = 0)
-      for (const member of this.members(position, skipped + length - read.length))
-        if (read.push(member) === skipped + length) return read.slice(skipped)
+    let position = Math.floor(random() * 2 ** 32)
+    for (;;) {
+      for (const member of this.members(position, skipped + length - read.length)) {
+        read.push(member)
+        if (read.length === skipped + length) return read.slice(skipped)
+      }
+      position = 0 // wrap around to the first member
+    }
   }
 
   /**

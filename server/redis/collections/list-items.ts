@@ -258,13 +258,12 @@ export class ListItemStorage {
 
   #deleteLargeItems(encoded: EncodedListItems, from: number, to: number): void {
     if (from >= to) return
-    for (
-      let number = from, at = itemOffset(encoded, from);
-      number < to;
-      number++, at = itemEndOffset(encoded.bytes, at)
-    )
+    let at = itemOffset(encoded, from)
+    for (let number = from; number < to; number++) {
       if (isLargeItemAt(encoded.bytes, at))
         this.#keyspace.deleteItemSilently(this.#partKey(largeItemKeySuffix(number)))
+      at = itemEndOffset(encoded.bytes, at)
+    }
   }
 
   #readPart(suffix: string): Uint8Array | null {

@@ -97,14 +97,12 @@ export class RedisList {
     const encoded = this.#items.encodedItemsAt(from)
     const { bytes } = encoded
     const found: number[] = []
-    for (
-      let number = from, at = itemOffset(encoded, from);
-      number < to;
-      number++, at = itemEndOffset(bytes, at)
-    ) {
+    let at = itemOffset(encoded, from)
+    for (let number = from; number < to; number++) {
       let equalBytes = 0
       while (equalBytes < wanted.length && bytes[at + equalBytes] === wanted[equalBytes]) equalBytes++
       if (equalBytes === wanted.length) found.push(number)
+      at = itemEndOffset(bytes, at)
     }
     this.#keyspace.spendOnEachByte(bytes.length)
     this.#keyspace.spend(found.length / MATCHES_PER_UNIT)
@@ -172,8 +170,13 @@ export class RedisList {
       items.write(isLeft ? items.first - 1 : items.first + index, all)
       return items.noteReplaced(items.first + index, item)
     }
-    this.set(isLeft ? 0 : index, isLeft ? all.slice(1) : all.slice(0, -1))
-    this.push(isLeft ? 'left' : 'right', isLeft ? all.slice(0, 1) : all.slice(-1))
+    if (isLeft) {
+      this.set(0, all.slice(1))
+      this.push('left', all.slice(0, 1))
+    } else {
+      this.set(index, all.slice(0, -1))
+      this.push('right', all.slice(-1))
+    }
   }
 
   /** Removes the items at these ascending indices. It renumbers those between and on the shorter side. */

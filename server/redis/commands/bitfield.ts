@@ -38,7 +38,7 @@ interface Step {
  * @param index - the index of the type argument, such as `u8`. The next argument is the offset: a bit number,
  * or `#2` for the third field of that width.
  */
-function fieldAt(args: RespRequestArguments, index: number): Field {
+function parseField(args: RespRequestArguments, index: number): Field {
   const [, sign, width] = /^([iu])([1-9]\d?)$/.exec(args.text(index)) ?? []
   const bits = Number(width)
   if (sign === undefined || bits > (sign === 'i' ? 64 : 63))
@@ -53,7 +53,7 @@ function fieldAt(args: RespRequestArguments, index: number): Field {
   return { isSigned: sign === 'i', bits, at }
 }
 
-function stepsOf(args: RespRequestArguments): readonly Step[] {
+function parseSteps(args: RespRequestArguments): readonly Step[] {
   const steps: Step[] = []
   let overflow: Overflow = 'WRAP'
   for (let i = 2; i < args.count; ) {
@@ -65,10 +65,10 @@ function stepsOf(args: RespRequestArguments): readonly Step[] {
       overflow = wanted
       i += 2
     } else if (type === 'GET' && left >= 2) {
-      steps.push({ type, field: fieldAt(args, i + 1), amount: 0n, overflow })
+      steps.push({ type, field: parseField(args, i + 1), amount: 0n, overflow })
       i += 3
     } else if ((type === 'SET' || type === 'INCRBY') && left >= 3) {
-      steps.push({ type, field: fieldAt(args, i + 1), amount: parseInt64Argument(args, i + 3), overflow })
+      steps.push({ type, field: parseField(args, i + 1), amount: parseInt64Argument(args, i + 3), overflow })
       i += 4
     } else throwSyntaxError()
   }
@@ -90,13 +90,17 @@ function write(value: Uint8Array, { bits, at }: Field, number: bigint): void {
   }
 }
 
+/** A negative number that is written to an unsigned field counts as a large positive number. */
+const numberToSet = (amount: bigint, { isSigned }: Field): bigint =>
+  isSigned ? amount : BigInt.asUintN(64, amount)
+
 /** Applies the overflow rule to a number. Returns null if the number does not fit and must not be written. */
 function applyOverflowRule(number: bigint, { isSigned, bits }: Field, overflow: Overflow): bigint | null {
   const span = 1n << BigInt(bits)
-  const [least, greatest] = isSigned ? [-span / 2n, span / 2n - 1n] : [0n, span - 1n]
-  if (number >= least && number <= greatest) return number
+  const [min, max] = isSigned ? [-span / 2n, span / 2n - 1n] : [0n, span - 1n]
+  if (number >= min && number <= max) return number
   if (overflow === 'FAIL') return null
-  if (overflow === 'SAT') return number < least ? least : greatest
+  if (overflow === 'SAT') return number < min ? min : max
   return isSigned ? BigInt.asIntN(bits, number) : BigInt.asUintN(bits, number)
 }
 
@@ -107,7 +111,7 @@ const BITS_PER_UNIT = 6
 
 /** Executes the operations in order. Each one sees the changes of the earlier ones. */
 const bitField: KeyspaceCommandHandler = (keyspace, args, reply) => {
-  const steps = stepsOf(args)
+  const steps = parseSteps(args)
   for (const { field } of steps) keyspace.spend(1 + field.bits / BITS_PER_UNIT)
   const key = readKeyArgument(args, 1)
   const before = keyspace.get(key)?.value ?? EMPTY
@@ -121,8 +125,7 @@ const bitField: KeyspaceCommandHandler = (keyspace, args, reply) => {
       reply.integer(old)
       continue
     }
-    // A negative number that is written to an unsigned field counts as a large positive number.
-    const wanted = type === 'INCRBY' ? old + amount : field.isSigned ? amount : BigInt.asUintN(64, amount)
+    const wanted = type === 'INCRBY' ? old + amount : numberToSet(amount, field)
     const next = applyOverflowRule(wanted, field, overflow)
     if (next !== null) write(value, field, next)
     if (next === null) reply.null()

@@ -5,6 +5,7 @@ import { type ListenerTask, serveEverywhere } from '../peers/everywhere.ts'
 import type { WorkMeter } from '../programs/work-meter.ts'
 import { parseInt64Argument, parseInt64OrNull } from '../resp/numbers.ts'
 import { ReplyError, throwSyntaxError } from '../resp/reply-error.ts'
+import type { RespRequestArguments } from '../resp/request-reader.ts'
 import { invalidationRedirectClientId } from './tracking.ts'
 
 /** A client is selected if it fits all fields that are given. */
@@ -18,6 +19,7 @@ interface ClientFilter {
   except?: number
 }
 
+const NO_CLIENT_ID = 0
 const CLIENT_TYPE = /^(normal|master|replica|slave|pubsub)$/i
 /** The units of work for testing a client against a filter, and for describing it. */
 const COST_OF_TEST = 1 / 8
@@ -59,7 +61,10 @@ const KILL_CLIENTS: ListenerTask<ClientFilter, number> = {
   run(listener, filter, meter, asker) {
     const found = selectClients(listener, filter, meter)
     // A client that closes its own connection still gets the reply.
-    for (const client of found) client === asker ? client.end() : client.kill()
+    for (const client of found) {
+      if (client === asker) client.end()
+      else client.kill()
+    }
     return found.length
   },
 }
@@ -81,29 +86,34 @@ export const listClients: SessionCommandHandler = (session, args, reply, mayWait
 
 export const killClients: SessionCommandHandler = (session, args, reply, mayWait) => {
   const isOldForm = args.count === 3
-  if (!isOldForm && args.count % 2 !== 0) throwSyntaxError()
-  const input: ClientFilter = isOldForm ? { remote: args.text(2) } : { except: session.id }
-  for (let i = 2; i + 1 < args.count; i += 2) {
-    const option = args.upper(i)
-    const value = args.text(i + 1)
-    if (option === 'ID') {
-      const id = parseInt64OrNull(value)
-      if (id === null || id < 1n) throw new ReplyError('ERR client-id should be greater than 0')
-      input.ids = [Number(id)]
-    } else if (option === 'ADDR') input.remote = value
-    else if (option === 'LADDR') input.local = value
-    else if (option === 'USER') input.user = value
-    else if (option === 'SKIPME' && /^(yes|no)$/i.test(value))
-      input.except = /^yes$/i.test(value) ? session.id : 0
-    else if (option === 'TYPE' && CLIENT_TYPE.test(value)) input.type = value.toLowerCase()
-    else throwSyntaxError()
-  }
+  const input: ClientFilter = isOldForm ? { remote: args.text(2) } : parseKillFilter(session, args)
   return serveEverywhere(session, { task: KILL_CLIENTS, input, mayWait }, reply, (counts, to) => {
     const count = counts.reduce((sum, each) => sum + each, 0)
     if (!isOldForm) return to.integer(count)
     if (count === 0) throw new ReplyError('ERR No such client')
     to.ok()
   })
+}
+
+function parseKillFilter(session: RedisSession, args: RespRequestArguments): ClientFilter {
+  if (args.count % 2 !== 0) throwSyntaxError()
+  const filter: ClientFilter = { except: session.id }
+  for (let i = 2; i + 1 < args.count; i += 2) {
+    const option = args.upper(i)
+    const value = args.text(i + 1)
+    if (option === 'ID') {
+      const id = parseInt64OrNull(value)
+      if (id === null || id < 1n) throw new ReplyError('ERR client-id should be greater than 0')
+      filter.ids = [Number(id)]
+    } else if (option === 'ADDR') filter.remote = value
+    else if (option === 'LADDR') filter.local = value
+    else if (option === 'USER') filter.user = value
+    else if (option === 'SKIPME' && /^(yes|no)$/i.test(value))
+      filter.except = /^yes$/i.test(value) ? session.id : NO_CLIENT_ID
+    else if (option === 'TYPE' && CLIENT_TYPE.test(value)) filter.type = value.toLowerCase()
+    else throwSyntaxError()
+  }
+  return filter
 }
 
 /** Returns a client's line of CLIENT LIST. */

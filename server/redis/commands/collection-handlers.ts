@@ -105,9 +105,27 @@ export const randomMembersHandler =
     }
   }
 
-const DEFAULT_SCAN_COUNT = 10
+interface ScanOptions {
+  readonly pattern: string | null
+  readonly count: number
+}
+
+const DEFAULT_SCAN_OPTIONS: ScanOptions = { pattern: null, count: 10 }
 /** A scan returns fewer members than requested once their total size reaches this limit. */
 const SCANNED_BYTES = 1024 * 1024
+
+function parseScanOptions(args: RespRequestArguments): ScanOptions {
+  let { pattern, count } = DEFAULT_SCAN_OPTIONS
+  for (let i = 3; i < args.count; i += 2) {
+    const option = args.upper(i)
+    if (i + 1 >= args.count) throwSyntaxError()
+    if (option === 'MATCH') pattern = readGlobPatternArgument(args, i + 1)
+    else if (option === 'COUNT') count = parseIntegerArgument(args, i + 1)
+    else throwSyntaxError()
+  }
+  if (count < 1) throwSyntaxError()
+  return { pattern, count }
+}
 
 /**
  * Implements HSCAN, SSCAN or ZSCAN: key cursor [MATCH pattern] [COUNT n]. The cursor is the position of the
@@ -119,40 +137,33 @@ export const scanMembersHandler =
     const cursor = args.text(2)
     if (!/^\d{1,20}$/.test(cursor)) throw new ReplyError('ERR invalid cursor')
     const collection = open(keyspace, readKeyArgument(args, 1))
-    let pattern: string | null = null
-    let count: number = DEFAULT_SCAN_COUNT
     // Redis reads the options only if the key exists.
-    for (let i = 3; i < args.count && collection !== null; i += 2) {
-      const option = args.upper(i)
-      if (i + 1 >= args.count) throwSyntaxError()
-      if (option === 'MATCH') pattern = readGlobPatternArgument(args, i + 1)
-      else if (option === 'COUNT') count = parseIntegerArgument(args, i + 1)
-      else throwSyntaxError()
-    }
-    if (count < 1) throwSyntaxError()
+    const { pattern, count } = collection === null ? DEFAULT_SCAN_OPTIONS : parseScanOptions(args)
+
     const shown: (string | Uint8Array)[] = []
-    let next = 0
-    let seen = 0
-    let last = 0
+    let nextCursor = 0
+    let seenCount = 0
+    let lastPosition = 0
     let seenBytes = 0
     const members = collection?.members(Number(cursor) % 2 ** 32, count + 1) ?? []
     for (const { name, value, position, isStale } of members) {
       // End the page only where the position (the hash of a member's name) changes. The cursor is a position,
       // so it could not point between two members with the same hash.
-      if ((seen >= count || seenBytes >= SCANNED_BYTES) && position !== last) {
-        next = position
+      if ((seenCount >= count || seenBytes >= SCANNED_BYTES) && position !== lastPosition) {
+        nextCursor = position
         break
       }
-      last = position
-      seen++
+      lastPosition = position
+      seenCount++
       seenBytes += name.length + value.length
       keyspace.spendOnEachByte((pattern?.length ?? 0) * name.length)
       if (isStale || (pattern !== null && !matchesGlob(pattern, name))) continue
       shown.push(name)
       if (bytes !== undefined) shown.push(bytes(value))
     }
+
     reply.array(2)
-    reply.text(String(next))
+    reply.text(String(nextCursor))
     reply.array(shown.length)
     for (const each of shown) {
       if (typeof each === 'string') reply.text(each)

@@ -66,15 +66,18 @@ const commandDocs: SessionCommandHandler = ({ listener }, args, reply) => {
   }
 }
 
-const list: SessionCommandHandler = ({ listener }, args, reply) => {
-  const filters: Readonly<Record<string, (command: RedisCommand, value: string) => boolean>> = {
-    aclcat: (command, value) => commandAclCategories(command).includes(`@${value}`),
-    pattern: ({ name }, value) => matchesGlob(value, name),
-    module: () => false,
-  }
+const LIST_FILTERS = new Map<string, (command: RedisCommand, value: string) => boolean>([
+  ['aclcat', (command, value) => commandAclCategories(command).includes(`@${value}`)],
+  ['pattern', ({ name }, value) => matchesGlob(value, name)],
+  ['module', () => false],
+])
+
+/** Implements COMMAND LIST [FILTERBY filter value]. */
+const commandList: SessionCommandHandler = ({ listener }, args, reply) => {
   let shown = [...listener.commands.values()]
   if (args.count > 2) {
-    const filter = args.count === 5 && args.lower(2) === 'filterby' ? filters[args.lower(3)] : undefined
+    if (args.count !== 5 || args.lower(2) !== 'filterby') throwSyntaxError()
+    const filter = LIST_FILTERS.get(args.lower(3))
     if (filter === undefined) throwSyntaxError()
     const value = readGlobPatternArgument(args, 4).toLowerCase()
     shown = shown.filter((command) => filter(command, value))
@@ -95,7 +98,7 @@ function keysOfCommand({ listener }: RedisSession, args: RespRequestArguments) {
 
 const COMMAND: SubcommandTable = {
   count: { arity: 2, serve: ({ listener }, _, reply) => reply.integer(listener.commands.size) },
-  list: { arity: -2, serve: list },
+  list: { arity: -2, serve: commandList },
   info: { arity: -2, serve: commandInfo },
   docs: { arity: -2, serve: commandDocs },
   getkeys: { arity: -4, serve: (session, args, reply) => reply.texts(keysOfCommand(session, args).keys) },

@@ -66,7 +66,7 @@ function writeItems(list: RedisList, writer: DumpPayloadWriter): void {
   writer.count(list.size)
   for (const item of list.between(0, list.size)) {
     writer.string(item)
-    if (writer.length > MULTI_GET_BYTES_MAX) throw new ReplyTooLongError(MULTI_GET_BYTES_MAX)
+    checkFitsInReply(writer)
   }
 }
 
@@ -75,13 +75,11 @@ function writeMembers(collection: HashOrSetCollection, writer: DumpPayloadWriter
   const { type, size } = collection
   writer.count(size)
   for (const { name, value } of collection.members()) {
-    add(encodeLatin1(name))
-    if (type === 'hash') add(value)
-  }
-
-  function add(bytes: Uint8Array): void {
-    writer.string(bytes)
-    if (writer.length > MULTI_GET_BYTES_MAX) throw new ReplyTooLongError(MULTI_GET_BYTES_MAX)
+    writer.string(encodeLatin1(name))
+    checkFitsInReply(writer)
+    if (type !== 'hash') continue
+    writer.string(value)
+    checkFitsInReply(writer)
   }
 }
 
@@ -91,12 +89,16 @@ function writeScored(zset: SortedSet, writer: DumpPayloadWriter): void {
   for (const { name, score } of zset.inOrder()) {
     writer.string(encodeLatin1(name))
     writer.score(score)
-    if (writer.length > MULTI_GET_BYTES_MAX) throw new ReplyTooLongError(MULTI_GET_BYTES_MAX)
+    checkFitsInReply(writer)
   }
 }
 
+function checkFitsInReply(writer: DumpPayloadWriter): void {
+  if (writer.length > MULTI_GET_BYTES_MAX) throw new ReplyTooLongError(MULTI_GET_BYTES_MAX)
+}
+
 interface RestoreOptions {
-  readonly replaces: boolean
+  readonly mayReplace: boolean
   /** True if the time to live is an absolute Unix time. */
   readonly isAbsolute: boolean
 }
@@ -108,22 +110,24 @@ function restoreOptions(args: RespRequestArguments): RestoreOptions {
     const option = args.upper(i)
     const hasValue = i + 1 < args.count
     if (option === 'IDLETIME' && hasValue && !given.has('FREQ')) {
-      if (parseInt64Argument(args, ++i) < 0n) throw new ReplyError('ERR Invalid IDLETIME value, must be >= 0')
+      i++
+      if (parseInt64Argument(args, i) < 0n) throw new ReplyError('ERR Invalid IDLETIME value, must be >= 0')
     } else if (option === 'FREQ' && hasValue && !given.has('IDLETIME')) {
-      const frequency = parseInt64Argument(args, ++i)
+      i++
+      const frequency = parseInt64Argument(args, i)
       if (frequency < 0n || frequency > 255n)
         throw new ReplyError('ERR Invalid FREQ value, must be >= 0 and <= 255')
     } else if (option !== 'REPLACE' && option !== 'ABSTTL') throwSyntaxError()
     given.add(option)
   }
-  return { replaces: given.has('REPLACE'), isAbsolute: given.has('ABSTTL') }
+  return { mayReplace: given.has('REPLACE'), isAbsolute: given.has('ABSTTL') }
 }
 
 /** Runs RESTORE key ttl payload [options]. */
 const restore: KeyspaceCommandHandler = (keyspace, args, reply) => {
-  const { replaces, isAbsolute } = restoreOptions(args)
+  const { mayReplace, isAbsolute } = restoreOptions(args)
   const key = readKeyArgument(args, 1)
-  if (!replaces && keyspace.item(key) !== null)
+  if (!mayReplace && keyspace.item(key) !== null)
     throw new ReplyError('BUSYKEY Target key name already exists.')
   if (parseInt64Argument(args, 2) < 0n) throw new ReplyError('ERR Invalid TTL value, must be >= 0')
   let bytes = 0
@@ -171,8 +175,10 @@ function putValue(keyspace: ProgramKeyspace, key: Key, value: RdbValue | null): 
 /** @throws {RdbError} the items are corrupt. */
 function itemsIn(members: Iterable<RdbMember>): Uint8Array[] {
   const items: Uint8Array[] = []
-  for (const [, item] of members)
-    if (items.push(new Uint8Array(item)) > MEMBERS_MAX) throw new ReplyError(TOO_MANY)
+  for (const [, item] of members) {
+    items.push(new Uint8Array(item))
+    if (items.length > MEMBERS_MAX) throw new ReplyError(TOO_MANY)
+  }
   if (items.length === 0) throw new RdbError('a collection is empty')
   return items
 }

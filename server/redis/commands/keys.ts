@@ -20,10 +20,13 @@ import { absoluteExpiryTime, EXPIRY_NEVER, type ProgramKeyspace } from '../progr
 import { parseIntegerArgument } from '../resp/numbers.ts'
 import { ERR_NO_SUCH_KEY, ReplyError, throwSyntaxError, wrongArityMessage } from '../resp/reply-error.ts'
 import type { RespRequestArguments } from '../resp/request-reader.ts'
-import { parseExpiryArgument } from './set-options.ts'
+import { type ExpiryArgumentFormat, parseExpiryArgument } from './set-options.ts'
 
 const READ = { flags: ['readonly', 'fast'], group: 'generic' } as const
 const WRITE = { flags: ['write', 'fast'], group: 'generic' } as const
+
+const TTL_OF_ABSENT_KEY = -2
+const TTL_WITHOUT_EXPIRY = -1
 
 const remove: KeyspaceCommandHandler = (keyspace, args, reply) => {
   const found = [...new Set(readKeyArguments(args, 1))].filter((key) => keyspace.item(key) !== null)
@@ -54,8 +57,11 @@ const readExpiryCommand = (
   summary: 'Reads when a key expires.',
   run: (keyspace, args, reply) => {
     const value = keyspace.item(readKeyArgument(args, 1))
-    if (value === null) reply.integer(-2)
-    else reply.integer(value.expiresAtWallMs === 0 ? -1 : toReply(value.expiresAtWallMs, keyspace.wallMs))
+    if (value === null) reply.integer(TTL_OF_ABSENT_KEY)
+    else
+      reply.integer(
+        value.expiresAtWallMs === 0 ? TTL_WITHOUT_EXPIRY : toReply(value.expiresAtWallMs, keyspace.wallMs),
+      )
   },
 })
 
@@ -82,7 +88,7 @@ function parseExpireCondition(args: RespRequestArguments): (current: number, nex
   }
 }
 
-const expire = (name: string, unitMs: number, relative: boolean): RedisCommand => ({
+const expireCommand = (name: string, format: ExpiryArgumentFormat): RedisCommand => ({
   ...WRITE,
   name,
   arity: -3,
@@ -92,7 +98,7 @@ const expire = (name: string, unitMs: number, relative: boolean): RedisCommand =
   run: (keyspace, args, reply) => {
     const { wallMs } = keyspace
     const key = readKeyArgument(args, 1)
-    const expiry = parseExpiryArgument(args, 2, { unitMs, relative }, { wallMs, name })
+    const expiry = parseExpiryArgument(args, 2, format, { wallMs, name })
     const allows = args.count > 3 ? parseExpireCondition(args) : () => true
     const old = keyspace.item(key)
     const applies = old !== null && allows(old.expiresAtWallMs, absoluteExpiryTime(expiry, wallMs))
@@ -101,7 +107,11 @@ const expire = (name: string, unitMs: number, relative: boolean): RedisCommand =
   },
 })
 
-function rename(keyspace: ProgramKeyspace, args: RespRequestArguments, onlyIfFree: boolean): boolean {
+function rename(
+  keyspace: ProgramKeyspace,
+  args: RespRequestArguments,
+  { onlyIfFree }: { onlyIfFree: boolean },
+): boolean {
   const from = readKeyArgument(args, 1)
   const to = readKeyArgument(args, 2)
   if (keyspace.item(from) === null) throw new ReplyError(ERR_NO_SUCH_KEY)
@@ -229,10 +239,10 @@ export const KEY_COMMANDS: readonly RedisCommand[] = [
   readExpiryCommand('pttl', (at, now) => Math.max(0, at - Math.floor(now))),
   readExpiryCommand('expiretime', (at) => Math.floor((at + 500) / 1000)),
   readExpiryCommand('pexpiretime', (at) => at),
-  expire('expire', 1000, true),
-  expire('pexpire', 1, true),
-  expire('expireat', 1000, false),
-  expire('pexpireat', 1, false),
+  expireCommand('expire', { unitMs: 1000, relative: true }),
+  expireCommand('pexpire', { unitMs: 1, relative: true }),
+  expireCommand('expireat', { unitMs: 1000, relative: false }),
+  expireCommand('pexpireat', { unitMs: 1, relative: false }),
   {
     ...WRITE,
     name: 'persist',
@@ -256,7 +266,7 @@ export const KEY_COMMANDS: readonly RedisCommand[] = [
     summary: 'Gives a value another key.',
     events: eventsOfRename,
     run: (keyspace, args, reply) => {
-      rename(keyspace, args, false)
+      rename(keyspace, args, { onlyIfFree: false })
       reply.ok()
     },
   },
@@ -267,7 +277,7 @@ export const KEY_COMMANDS: readonly RedisCommand[] = [
     keys: KEY_SPEC_FIRST_TWO_ARGUMENTS,
     summary: 'Gives a value another key, if that one is free.',
     events: eventsOfRename,
-    run: (keyspace, args, reply) => reply.integer(rename(keyspace, args, true) ? 1 : 0),
+    run: (keyspace, args, reply) => reply.integer(rename(keyspace, args, { onlyIfFree: true }) ? 1 : 0),
   },
   {
     ...WRITE,

@@ -26,25 +26,27 @@ interface Match {
 }
 
 function readOptions(args: RespRequestArguments) {
-  let length = false
-  let indexes = false
+  let wantsLength = false
+  let wantsIndexes = false
   let withLength = false
-  let least = 0
+  let matchLengthMin = 0
   for (let i = 3; i < args.count; i++) {
     const option = args.upper(i)
-    if (option === 'LEN') length = true
-    else if (option === 'IDX') indexes = true
+    if (option === 'LEN') wantsLength = true
+    else if (option === 'IDX') wantsIndexes = true
     else if (option === 'WITHMATCHLEN') withLength = true
-    else if (option === 'MINMATCHLEN' && i + 1 < args.count)
-      least = Math.max(0, parseIntegerArgument(args, ++i))
-    else throwSyntaxError()
+    else if (option === 'MINMATCHLEN' && i + 1 < args.count) {
+      i++
+      matchLengthMin = Math.max(0, parseIntegerArgument(args, i))
+    } else throwSyntaxError()
   }
-  if (length && indexes)
+  if (wantsLength && wantsIndexes)
     throw new ReplyError('ERR If you want both the length and indexes, please just use IDX.')
-  return { length, indexes, withLength, least }
+  return { wantsLength, wantsIndexes, withLength, matchLengthMin }
 }
 
-function table(a: Uint8Array, b: Uint8Array): Uint32Array {
+/** Cell (i, j) is the length of the LCS of the first i bytes of `a` and the first j bytes of `b`. */
+function buildLengthTable(a: Uint8Array, b: Uint8Array): Uint32Array {
   const width = b.length + 1
   if ((a.length + 1) * width > CELLS_MAX)
     throw new ReplyError('ERR Insufficient memory, transient memory for LCS exceeds proto-max-bulk-len')
@@ -71,25 +73,25 @@ function trace(a: Uint8Array, b: Uint8Array, cells: Uint32Array) {
   let i = a.length
   let j = b.length
   let at = cells[a.length * width + b.length] as number
-  const found = new Uint8Array(at)
+  const subsequence = new Uint8Array(at)
   const matches: Match[] = []
-  let open: Match | null = null
+  let currentMatch: Match | null = null
   while (i > 0 && j > 0) {
     if (a[i - 1] === b[j - 1]) {
-      found[--at] = a[i - 1] as number
-      if (open !== null && open.a[0] === i && open.b[0] === j) {
-        open.a[0]--
-        open.b[0]--
+      subsequence[--at] = a[i - 1] as number
+      if (currentMatch !== null && currentMatch.a[0] === i && currentMatch.b[0] === j) {
+        currentMatch.a[0]--
+        currentMatch.b[0]--
       } else {
-        open = { a: [i - 1, i - 1], b: [j - 1, j - 1] }
-        matches.push(open)
+        currentMatch = { a: [i - 1, i - 1], b: [j - 1, j - 1] }
+        matches.push(currentMatch)
       }
       i--
       j--
     } else if ((cells[(i - 1) * width + j] as number) > (cells[i * width + j - 1] as number)) i--
     else j--
   }
-  return { found, matches }
+  return { subsequence, matches }
 }
 
 const run: KeyspaceCommandHandler = (keyspace, args, reply) => {
@@ -97,13 +99,13 @@ const run: KeyspaceCommandHandler = (keyspace, args, reply) => {
   if (isCollectionRoot(a) || isCollectionRoot(b))
     throw new ReplyError('ERR The specified keys must contain string values')
   const options = readOptions(args)
-  const cells = table(a, b)
+  const cells = buildLengthTable(a, b)
   keyspace.spend((a.length * b.length) / CELLS_PER_LOOKUP)
   const length = cells[cells.length - 1] as number
-  if (options.length) return reply.integer(length)
-  const { found, matches } = trace(a, b, cells)
-  if (!options.indexes) return reply.bulk(found)
-  const shown = matches.filter(({ a: [first, last] }) => last - first + 1 >= options.least)
+  if (options.wantsLength) return reply.integer(length)
+  const { subsequence, matches } = trace(a, b, cells)
+  if (!options.wantsIndexes) return reply.bulk(subsequence)
+  const shown = matches.filter(({ a: [first, last] }) => last - first + 1 >= options.matchLengthMin)
   reply.map(2)
   reply.text('matches')
   reply.array(shown.length)

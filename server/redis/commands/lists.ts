@@ -28,7 +28,7 @@ const openStoredList = (keyspace: ProgramKeyspace, args: RespRequestArguments): 
   openList(keyspace, readKeyArgument(args, 1))
 
 /** Implements LPUSH and RPUSH and, with `onlyIfExists`, LPUSHX and RPUSHX. */
-const pushCommand = (name: string, end: ListEnd, onlyIfExists = false): RedisCommand => ({
+const pushCommand = (name: string, end: ListEnd, { onlyIfExists = false } = {}): RedisCommand => ({
   ...ADD,
   name,
   arity: -3,
@@ -148,7 +148,12 @@ function skipAndTake(
 ): number[] {
   const found: number[] = []
   let seen = 0
-  for (const index of indices) if (++seen > skipped && found.push(index) === count) break
+  for (const index of indices) {
+    seen++
+    if (seen <= skipped) continue
+    found.push(index)
+    if (found.length === count) break
+  }
   return found
 }
 
@@ -171,8 +176,8 @@ const RANK_ZERO =
 
 /** Runs LPOS key item [RANK rank] [COUNT count] [MAXLEN items]. */
 const position: KeyspaceCommandHandler = (keyspace, args, reply) => {
-  let rank: number = 1
-  let itemsMax: number = 0
+  let rank = 1
+  let itemsMax = 0
   let count: number | null = null
   for (let i = 3; i < args.count; i += 2) {
     const option = args.upper(i)
@@ -232,8 +237,8 @@ function eventsOfMove(
 export const LIST_COMMANDS: readonly RedisCommand[] = [
   pushCommand('lpush', 'left'),
   pushCommand('rpush', 'right'),
-  pushCommand('lpushx', 'left', true),
-  pushCommand('rpushx', 'right', true),
+  pushCommand('lpushx', 'left', { onlyIfExists: true }),
+  pushCommand('rpushx', 'right', { onlyIfExists: true }),
   popCommand('lpop', 'left'),
   popCommand('rpop', 'right'),
   {

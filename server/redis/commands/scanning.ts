@@ -64,7 +64,11 @@ type FoundKey = Pick<RawChainScanItem, 'chain' | 'key'>
 /** Takes the first keys of a scan. */
 async function takeFirstKeys(scan: AsyncIterable<RawChainScanItem>, count: number): Promise<FoundKey[]> {
   const found: FoundKey[] = []
-  if (count > 0) for await (const { chain, key } of scan) if (found.push({ chain, key }) >= count) break
+  if (count <= 0) return found
+  for await (const { chain, key } of scan) {
+    found.push({ chain, key })
+    if (found.length >= count) break
+  }
   return found
 }
 
@@ -161,7 +165,8 @@ async function scan(session: RedisSession, args: RespRequestArguments): Promise<
   let left = Math.min(count, KEYS_PER_SCAN_PAGE)
   const range = { ...position, count: left + 1, hasCursor: true }
   for await (const { key, value } of scanKeysOfSelectedDatabase(session, range)) {
-    if (left-- === 0) return scanPageReply(cursors.add(cursor, { slots: position.slots, after }, key), shown)
+    if (left === 0) return scanPageReply(cursors.add(cursor, { slots: position.slots, after }, key), shown)
+    left--
     after = key
     const name = withoutDatabasePrefix(session, key)
     const isWanted = type === null || type === (decodeCollectionRoot(value.value)?.type ?? 'string')
@@ -270,10 +275,10 @@ async function deleteKeys({ listener: { store } }: RedisSession, found: readonly
 export async function scanKeysInSlot(session: RedisSession, args: RespRequestArguments): Promise<Key[]> {
   const slot = Number(parseInt64OrNull(args.text(2)) ?? -1n)
   if (slot < 0 || slot >= SLOT_COUNT) throw new ReplyError('ERR Invalid slot')
-  const most = args.count > 3 ? Number(parseInt64OrNull(args.text(3)) ?? -1n) : Number.POSITIVE_INFINITY
-  if (most < 0) throw new ReplyError('ERR Invalid number of keys')
+  const countMax = args.count > 3 ? Number(parseInt64OrNull(args.text(3)) ?? -1n) : Number.POSITIVE_INFINITY
+  if (countMax < 0) throw new ReplyError('ERR Invalid number of keys')
   const slots = intersectRanges(slotsVisibleToSession(session), [[slot, slot]])
-  return (await takeFirstKeys(scanKeysOfSelectedDatabase(session, { slots }), most)).map(({ key }) => key)
+  return (await takeFirstKeys(scanKeysOfSelectedDatabase(session, { slots }), countMax)).map(({ key }) => key)
 }
 
 const SCAN = { flags: ['readonly'], group: 'generic', isQueued: () => false } as const

@@ -41,6 +41,7 @@ function* listKeys(keyspace: ProgramKeyspace, range: Range): Generator<Key, void
   else if (!reach?.undeclared.isOnlyChain) throw new ReplyError(NEEDS_ONE_CHAIN)
   reach.undeclared.useAll()
   const skipsOtherDatabases = reach.isOfProxy && area === ''
+  const isSkipped = (key: Key) => skipsOtherDatabases && isOutsideDefaultDatabase(key)
   for (const prefix of permittedReadPrefixesUnder(
     reach.users.at(-1) ?? null,
     asKey(area + (range.prefix ?? '')),
@@ -53,15 +54,8 @@ function* listKeys(keyspace: ProgramKeyspace, range: Range): Generator<Key, void
     do {
       const { keys, last } = keyspace.keysFrom({ prefix, after, limit })
       for (const key of keys)
-        if (
-          !(skipsOtherDatabases && isOutsideDefaultDatabase(key)) &&
-          reach.users.every((user) => mayListKey(user, key))
-        )
-          yield key
-      after =
-        last !== null && skipsOtherDatabases && isOutsideDefaultDatabase(last)
-          ? greatestKeyInDatabase(last)
-          : last
+        if (!isSkipped(key) && reach.users.every((user) => mayListKey(user, key))) yield key
+      after = last !== null && isSkipped(last) ? greatestKeyInDatabase(last) : last
     } while (after !== null)
   }
 }
@@ -123,14 +117,12 @@ export const scanInScript: KeyspaceCommandHandler = (keyspace, args, reply) => {
   let left = count
   const shown: string[] = []
   for (const key of listKeys(keyspace, { ...range, after, pageKeys: Math.min(count + 1, PAGE_KEYS) })) {
-    if (left-- === 0) {
+    if (left === 0) {
       next = cursorForKey(keyspace, key)
-      const { scanCursors } = keyspace.programServices
-      scanCursors.delete(next)
-      scanCursors.set(next, after)
-      if (scanCursors.size > CURSORS_MAX) scanCursors.delete(scanCursors.keys().next().value ?? '')
+      rememberCursor(keyspace, next, after)
       break
     }
+    left--
     after = key
     const name = key.slice(area.length)
     if (matches(keyspace, glob, name) && (type === null || type === typeAt(keyspace, key))) shown.push(name)
@@ -138,6 +130,14 @@ export const scanInScript: KeyspaceCommandHandler = (keyspace, args, reply) => {
   reply.array(2)
   reply.text(next)
   reply.texts(shown)
+}
+
+/** Stores a cursor as the newest one, and evicts the oldest if there are too many. */
+function rememberCursor(keyspace: ProgramKeyspace, cursor: string, after: Key | null): void {
+  const { scanCursors } = keyspace.programServices
+  scanCursors.delete(cursor)
+  scanCursors.set(cursor, after)
+  if (scanCursors.size > CURSORS_MAX) scanCursors.delete(scanCursors.keys().next().value ?? '')
 }
 
 function typeAt(keyspace: ProgramKeyspace, key: Key): string {

@@ -40,6 +40,7 @@ interface Query extends RangeDirectionAndLimit {
   readonly withScores: boolean
 }
 
+const NO_LIMIT = -1
 const RANGE_TYPE_BY_OPTION: Readonly<Record<string, SortedSetRangeType>> = { BYSCORE: 'score', BYLEX: 'name' }
 
 /**
@@ -50,13 +51,14 @@ function parseRangeQuery(args: RespRequestArguments, form: Form): Query {
   let { type, isReverse } = form
   let withScores = false
   let offset = 0
-  let count = -1
+  let count = NO_LIMIT
   for (let i = form.source + 3; i < args.count; i++) {
     const option = args.upper(i)
     if (option === 'WITHSCORES' && form.source === 1) withScores = true
     else if (option === 'LIMIT' && i + 2 < args.count) {
-      offset = parseIntegerArgument(args, ++i)
-      count = parseIntegerArgument(args, ++i)
+      offset = parseIntegerArgument(args, i + 1)
+      count = parseIntegerArgument(args, i + 2)
+      i += 2
     } else if (option === 'REV' && form.isReverse === undefined) isReverse = true
     else if (RANGE_TYPE_BY_OPTION[option] !== undefined && type === undefined)
       type = RANGE_TYPE_BY_OPTION[option]
@@ -64,7 +66,7 @@ function parseRangeQuery(args: RespRequestArguments, form: Form): Query {
   }
   type ??= 'rank'
   isReverse ??= false
-  if (count !== -1 && type === 'rank')
+  if (count !== NO_LIMIT && type === 'rank')
     throw new ReplyError(
       'ERR syntax error, LIMIT is only supported in combination with either BYSCORE or BYLEX',
     )

@@ -52,8 +52,11 @@ interface ZaddArguments {
 function parseZaddArguments(args: RespRequestArguments, given: readonly Option[]): ZaddArguments {
   const options = new Set(given)
   let at = 2
-  for (let option = args.upper(at); at < args.count && isOption(option); option = args.upper(++at))
+  for (; at < args.count; at++) {
+    const option = args.upper(at)
+    if (!isOption(option)) break
     options.add(option)
+  }
   const count = args.count - at
   if (count === 0 || count % 2 !== 0) throwSyntaxError()
   const has = (option: Option) => options.has(option)
@@ -127,7 +130,7 @@ const size: KeyspaceCommandHandler = (keyspace, args, reply) =>
   reply.integer(openStoredSortedSet(keyspace, args)?.size ?? 0)
 
 const rank =
-  (isReverse: boolean): KeyspaceCommandHandler =>
+  ({ isReverse }: { isReverse: boolean }): KeyspaceCommandHandler =>
   (keyspace, args, reply) => {
     const zset = openStoredSortedSet(keyspace, args)
     const name = args.text(2)
@@ -139,7 +142,7 @@ const rank =
 
 /** Implements ZPOPMIN and ZPOPMAX: key [count]. */
 const pop =
-  (isReverse: boolean): KeyspaceCommandHandler =>
+  ({ isReverse }: { isReverse: boolean }): KeyspaceCommandHandler =>
   (keyspace, args, reply) => {
     if (args.count > 3) throwSyntaxError()
     const hasCount = args.count === 3
@@ -228,15 +231,27 @@ export const SORTED_SET_COMMANDS: readonly RedisCommand[] = [
       showScore(openStoredSortedSet(keyspace, args)?.score(args.text(2)) ?? null, reply),
   },
   { ...READ, name: 'zmscore', arity: -3, summary: 'Reads the scores of members.', run: getScores },
-  { ...READ, name: 'zrank', arity: 3, summary: 'Counts the members before one.', run: rank(false) },
-  { ...READ, name: 'zrevrank', arity: 3, summary: 'Counts the members after one.', run: rank(true) },
+  {
+    ...READ,
+    name: 'zrank',
+    arity: 3,
+    summary: 'Counts the members before one.',
+    run: rank({ isReverse: false }),
+  },
+  {
+    ...READ,
+    name: 'zrevrank',
+    arity: 3,
+    summary: 'Counts the members after one.',
+    run: rank({ isReverse: true }),
+  },
   {
     ...REMOVE,
     name: 'zpopmin',
     arity: -2,
     summary: 'Takes the members with the least scores.',
     events: changes('zpopmin'),
-    run: pop(false),
+    run: pop({ isReverse: false }),
   },
   {
     ...REMOVE,
@@ -244,7 +259,7 @@ export const SORTED_SET_COMMANDS: readonly RedisCommand[] = [
     arity: -2,
     summary: 'Takes the members with the greatest scores.',
     events: changes('zpopmax'),
-    run: pop(true),
+    run: pop({ isReverse: true }),
   },
   {
     ...READ_ALL,

@@ -43,9 +43,7 @@ function parseTrackingOptions(session: RedisSession, args: RespRequestArguments)
   const broadcast = given.has('BCAST')
   if (prefixes.length > 0 && !broadcast)
     throw new ReplyError('ERR PREFIX option requires BCAST mode to be enabled')
-  if (given.has('OPTIN') && given.has('OPTOUT'))
-    throw new ReplyError("ERR You can't specify both OPTIN mode and OPTOUT mode")
-  const opt = given.has('OPTIN') ? 'in' : given.has('OPTOUT') ? 'out' : null
+  const opt = parseOptMode(given)
   if (opt !== null && broadcast) throw new ReplyError('ERR OPTIN and OPTOUT are not compatible with BCAST')
   const existing = session.tracking?.prefixes ?? []
   if (existing.length + prefixes.length > PREFIXES_MAX)
@@ -55,6 +53,13 @@ function parseTrackingOptions(session: RedisSession, args: RespRequestArguments)
   refuseOverlap(prefixes, existing)
   const all = [...new Set([...existing, ...prefixes])].sort()
   return { redirect, broadcast, prefixes: all, opt, noLoop: given.has('NOLOOP') }
+}
+
+function parseOptMode(given: ReadonlySet<string>): ClientTrackingOptions['opt'] {
+  if (given.has('OPTIN') && given.has('OPTOUT'))
+    throw new ReplyError("ERR You can't specify both OPTIN mode and OPTOUT mode")
+  if (given.has('OPTIN')) return 'in'
+  return given.has('OPTOUT') ? 'out' : null
 }
 
 /** @throws {ReplyError} one of the prefixes is the beginning of another. */

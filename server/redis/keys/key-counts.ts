@@ -35,8 +35,10 @@ export async function countKeysByDatabase(
     prefix: total === null ? '' : NUMBERED_DATABASE_PREFIX,
   }
   let scanned = 0
-  for await (const { key } of total === null || proxies ? scanKeysOfAllDatabases(session, range) : []) {
-    if (++scanned > scannedMax) return null
+  if (total !== null && !proxies) return counts.set('0', total)
+  for await (const { key } of scanKeysOfAllDatabases(session, range)) {
+    scanned++
+    if (scanned > scannedMax) return null
     const database = proxies ? splitDatabaseKey(key).database : '0'
     counts.set(database, (counts.get(database) ?? 0) + 1)
   }

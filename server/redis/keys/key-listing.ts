@@ -153,8 +153,8 @@ export async function* scanKeysOfSelectedDatabase(
   )) {
     if (after !== null && prefix < after && !after.startsWith(prefix)) continue
     // When the scan meets a key of another database, it starts again after the last key of that database.
-    for (let foreignKey: Key | null = null; ; after = greatestKeyInDatabase(foreignKey)) {
-      foreignKey = null
+    for (;;) {
+      let foreignKey: Key | null = null
       for await (const item of scanKeysOfAllDatabases(session, { ...range, prefix, after })) {
         if (skipsOtherDatabases && isOutsideDefaultDatabase(item.key)) {
           foreignKey = item.key
@@ -163,6 +163,7 @@ export async function* scanKeysOfSelectedDatabase(
         yield item
       }
       if (foreignKey === null) break
+      after = greatestKeyInDatabase(foreignKey)
     }
   }
 }

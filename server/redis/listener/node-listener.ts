@@ -42,11 +42,12 @@ export class NodeRedisListener extends RedisListenerCore {
     this.#addresses = new PerAddressConnectionLimiter(
       options.connectionsPerAddressMax ?? REDIS_LISTENER_LIMITS.connectionsPerAddressMax,
     )
-    this.#server = this.#createServer(false)
-    this.#replicaServer = (options.replicaPort ?? null) === null ? null : this.#createServer(true)
+    this.#server = this.#createServer({ follows: false })
+    this.#replicaServer =
+      (options.replicaPort ?? null) === null ? null : this.#createServer({ follows: true })
   }
 
-  #createServer(follows: boolean): Server {
+  #createServer({ follows }: { follows: boolean }): Server {
     const { tls = null, takesPlain = () => false } = this.#options
     return createSocketServer({
       tls,
@@ -59,8 +60,10 @@ export class NodeRedisListener extends RedisListenerCore {
         socket.setNoDelay(true)
         socket.setKeepAlive(true, KEEP_ALIVE_MS)
         socket.on('error', () => socket.destroy())
-        if (tls !== null && !(socket instanceof TLSSocket))
-          this.#plain.add(socket.once('close', () => this.#plain.delete(socket)))
+        if (tls !== null && !(socket instanceof TLSSocket)) {
+          this.#plain.add(socket)
+          socket.once('close', () => this.#plain.delete(socket))
+        }
         this.accept(socket, follows)
       },
     })

@@ -23,7 +23,8 @@ export class ReplyBursts {
 
   /** Lets a connection send its replies, at the latest when this iteration of the event loop ends. */
   add(connection: ConnectionWithReplies): void {
-    if (this.#connections.push(connection) >= CONNECTIONS_MAX) return this.#send()
+    this.#connections.push(connection)
+    if (this.#connections.length >= CONNECTIONS_MAX) return this.#send()
     if (!this.#isPlanned) this.#loop.nextIteration(this.#endIteration)
     this.#isPlanned = true
   }

@@ -8,6 +8,8 @@ import { LUA_TYPE, type LuaVm } from './lua-vm.ts'
 import type { LuaFunction } from './web-assembly.ts'
 
 const INT_MAX = 2 ** 31 - 1
+/** The ways to encode NaN and infinity, in the order of the options `off`, `on` and `null`. */
+const INVALID_NUMBERS = { refuse: 0, asIs: 1, asNull: 2 } as const
 const SWITCH = ['off', 'on']
 
 /**
@@ -26,10 +28,7 @@ interface JsonSettings {
   decodeDepthMax: number
   precision: number
   keepBuffer: number
-  /**
-   * How NaN and infinity are encoded. 0: they are errors; 1: they are written as they are; 2: they become
-   * `null`.
-   */
+  /** One of `INVALID_NUMBERS`. */
   encodeInvalid: number
   decodeInvalid: number
 }
@@ -43,25 +42,25 @@ const DEFAULTS: JsonSettings = {
   decodeDepthMax: 1000,
   precision: 14,
   keepBuffer: 1,
-  encodeInvalid: 0,
+  encodeInvalid: INVALID_NUMBERS.refuse,
   decodeInvalid: 1,
 }
 
 export function createLuaCjsonLibrary(lua: LuaVm): LuaLibrary {
   let chosen = { ...DEFAULTS }
-  let chosenBy = 0
+  let scriptOfChosen = 0
   const settings = () => {
-    if (chosenBy !== lua.scripts) {
+    if (scriptOfChosen !== lua.scripts) {
       chosen = { ...DEFAULTS }
-      chosenBy = lua.scripts
+      scriptOfChosen = lua.scripts
     }
     return chosen
   }
   const integer =
-    (name: Setting, least: number, greatest: number): LuaFunction =>
+    (name: Setting, min: number, max: number): LuaFunction =>
     (thread) => {
       padArguments(lua, thread, 1)
-      return setInteger(lua, thread, 1, settings(), { name, least, greatest })
+      return setInteger(lua, thread, 1, settings(), { name, min, max })
     }
   const option =
     (name: Setting, options = SWITCH): LuaFunction =>
@@ -87,8 +86,8 @@ export function createLuaCjsonLibrary(lua: LuaVm): LuaLibrary {
     encode_sparse_array: (thread) => {
       padArguments(lua, thread, 3)
       setOption(lua, thread, settings(), 'sparseAsObject', SWITCH)
-      setInteger(lua, thread, 2, settings(), { name: 'sparseRatio', least: 0, greatest: INT_MAX })
-      setInteger(lua, thread, 3, settings(), { name: 'sparseSafe', least: 0, greatest: INT_MAX })
+      setInteger(lua, thread, 2, settings(), { name: 'sparseRatio', min: 0, max: INT_MAX })
+      setInteger(lua, thread, 3, settings(), { name: 'sparseSafe', min: 0, max: INT_MAX })
       return 3
     },
     encode_max_depth: integer('encodeDepthMax', 1, INT_MAX),
@@ -111,8 +110,8 @@ function padArguments(lua: LuaVm, thread: number, count: number): void {
 
 interface IntegerSetting {
   readonly name: Setting
-  readonly least: number
-  readonly greatest: number
+  readonly min: number
+  readonly max: number
 }
 
 /** Changes a setting if the argument is given, and pushes the current value. */
@@ -121,12 +120,11 @@ function setInteger(
   thread: number,
   argument: number,
   settings: JsonSettings,
-  { name, least, greatest }: IntegerSetting,
+  { name, min, max }: IntegerSetting,
 ): number {
   if (lua.api.lua_type(thread, argument) > LUA_TYPE.nil) {
     const value = readLuaIntArgument(lua, thread, argument)
-    if (value < least || value > greatest)
-      return lua.refuse(thread, 1, `expected integer between ${least} and ${greatest}`)
+    if (value < min || value > max) return lua.refuse(thread, 1, `expected integer between ${min} and ${max}`)
     settings[name] = value
   }
   lua.api.lua_pushnumber(thread, settings[name])
@@ -218,8 +216,8 @@ class JsonWriter {
     const number = this.#lua.api.lua_tonumber(this.#thread, index)
     const { encodeInvalid, precision } = this.#settings
     if (Number.isFinite(number)) return formatDouble(number, precision)
-    if (encodeInvalid === 0) return this.#refuse(index, 'must not be NaN or Inf')
-    if (encodeInvalid === 2) return 'null'
+    if (encodeInvalid === INVALID_NUMBERS.refuse) return this.#refuse(index, 'must not be NaN or Inf')
+    if (encodeInvalid === INVALID_NUMBERS.asNull) return 'null'
     return Number.isNaN(number) ? 'nan' : formatDouble(number)
   }
 
@@ -228,7 +226,7 @@ class JsonWriter {
     if (depth > this.#settings.encodeDepthMax || api.lua_checkstack(this.#thread, 3) === 0)
       this.#lua.fail(this.#thread, `Cannot serialise, excessive nesting (${depth})`)
     const length = this.#arrayLength()
-    if (length <= 0) return this.#object(depth)
+    if (length === null || length <= 0) return this.#object(depth)
     let items = ''
     for (let i = 1; i <= length; i++) {
       api.lua_rawgeti(this.#thread, -1, i)
@@ -245,9 +243,9 @@ class JsonWriter {
 
   /**
    * Finds the largest index of the table on top of the stack.
-   * @returns -1 if the table has non-index keys.
+   * @returns null if the table has non-index keys.
    */
-  #arrayLength(): number {
+  #arrayLength(): number | null {
     const { api } = this.#lua
     const thread = this.#thread
     const { sparseAsObject, sparseRatio, sparseSafe } = this.#settings
@@ -259,14 +257,14 @@ class JsonWriter {
       const key = api.lua_type(thread, -1) === LUA_TYPE.number ? api.lua_tonumber(thread, -1) : 0
       if (!(Math.floor(key) === key && key >= 1)) {
         api.lua_settop(thread, -2)
-        return -1
+        return null
       }
       if (key > greatest) greatest = castToInt(key)
       count++
     }
     if (sparseRatio === 0 || greatest <= Math.imul(count, sparseRatio) || greatest <= sparseSafe)
       return greatest
-    return sparseAsObject === 1 ? -1 : this.#refuse(-1, 'excessively sparse array')
+    return sparseAsObject === 1 ? null : this.#refuse(-1, 'excessively sparse array')
   }
 
   #object(depth: number): string {

@@ -1,10 +1,38 @@
-/**
- * The library `cmsgpack`, which converts between Lua values and MessagePack. The hexadecimal numbers are the
- * type bytes of the specification: https://github.com/msgpack/msgpack/blob/master/spec.md#formats
- */
+/** The library `cmsgpack`, which converts between Lua values and MessagePack. */
 import { readLuaLongArgument } from './integers.ts'
 import type { LuaLibrary } from './library.ts'
 import { LUA_TYPE, type LuaVm } from './lua-vm.ts'
+
+/** The type bytes: https://github.com/msgpack/msgpack/blob/master/spec.md#formats */
+const TYPE = {
+  fixMap: 0x80,
+  fixArray: 0x90,
+  fixStr: 0xa0,
+  nil: 0xc0,
+  false: 0xc2,
+  true: 0xc3,
+  float32: 0xca,
+  float64: 0xcb,
+  uint8: 0xcc,
+  uint16: 0xcd,
+  uint32: 0xce,
+  uint64: 0xcf,
+  int8: 0xd0,
+  int16: 0xd1,
+  int32: 0xd2,
+  int64: 0xd3,
+  str8: 0xd9,
+  str16: 0xda,
+  str32: 0xdb,
+  array16: 0xdc,
+  array32: 0xdd,
+  map16: 0xde,
+  map32: 0xdf,
+  negativeFixInt: 0xe0,
+} as const
+const PACKED_NIL = String.fromCharCode(TYPE.nil)
+const PACKED_FALSE = String.fromCharCode(TYPE.false)
+const PACKED_TRUE = String.fromCharCode(TYPE.true)
 
 /** Tables that are nested more deeply become nil, so that encoding a cyclic table terminates. */
 const NESTING_MAX = 16
@@ -66,16 +94,17 @@ class Packer {
     const { api } = this.#lua
     if (type === LUA_TYPE.string) return this.#string()
     if (type === LUA_TYPE.number) return packedNumber(api.lua_tonumber(this.#thread, -1))
-    if (type === LUA_TYPE.boolean) return api.lua_toboolean(this.#thread, -1) === 1 ? '\xc3' : '\xc2'
-    return type === LUA_TYPE.table && depth < NESTING_MAX ? this.#table(depth) : '\xc0'
+    if (type === LUA_TYPE.boolean)
+      return api.lua_toboolean(this.#thread, -1) === 1 ? PACKED_TRUE : PACKED_FALSE
+    return type === LUA_TYPE.table && depth < NESTING_MAX ? this.#table(depth) : PACKED_NIL
   }
 
   #string(): string {
     const text = this.#lua.text(this.#thread, -1)
     const { length } = text
-    if (length < 32) return String.fromCharCode(0xa0 | length) + text
-    if (length < 2 ** 8) return integer(0xd9, 1, length) + text
-    return (length < 2 ** 16 ? integer(0xda, 2, length) : integer(0xdb, 4, length)) + text
+    if (length < 32) return String.fromCharCode(TYPE.fixStr | length) + text
+    if (length < 2 ** 8) return integer(TYPE.str8, 1, length) + text
+    return (length < 2 ** 16 ? integer(TYPE.str16, 2, length) : integer(TYPE.str32, 4, length)) + text
   }
 
   #table(depth: number): string {
@@ -83,7 +112,7 @@ class Packer {
     const thread = this.#thread
     api.luaL_checkstack(thread, 4, this.#lua.name('too deep table'))
     const { count, isArray } = this.#count()
-    let result = isArray ? header(0x90, 0xdc, count) : header(0x80, 0xde, count)
+    let result = isArray ? header(TYPE.fixArray, TYPE.array16, count) : header(TYPE.fixMap, TYPE.map16, count)
     if (isArray) {
       for (let i = 1; i <= count; i++) {
         api.lua_rawgeti(thread, -1, i)
@@ -127,7 +156,7 @@ function header(fixType: number, type16: number, count: number): string {
 function packedNumber(number: number): string {
   if (Number.isInteger(number) && number >= -(2 ** 63) && number < 2 ** 63) return packedInteger(number)
   const fitsFloat32 = Math.fround(number) === number
-  const bytes = Buffer.alloc(fitsFloat32 ? 5 : 9, fitsFloat32 ? 0xca : 0xcb)
+  const bytes = Buffer.alloc(fitsFloat32 ? 5 : 9, fitsFloat32 ? TYPE.float32 : TYPE.float64)
   if (fitsFloat32) bytes.writeFloatBE(number, 1)
   else bytes.writeDoubleBE(number, 1)
   return bytes.toString('latin1')
@@ -136,13 +165,13 @@ function packedNumber(number: number): string {
 function packedInteger(number: number): string {
   if (number >= -32 && number < 128) return String.fromCharCode(number & 0xff)
   if (number >= 0) {
-    if (number < 2 ** 8) return integer(0xcc, 1, number)
-    if (number < 2 ** 16) return integer(0xcd, 2, number)
-    return number < 2 ** 32 ? integer(0xce, 4, number) : integer(0xcf, 8, number)
+    if (number < 2 ** 8) return integer(TYPE.uint8, 1, number)
+    if (number < 2 ** 16) return integer(TYPE.uint16, 2, number)
+    return number < 2 ** 32 ? integer(TYPE.uint32, 4, number) : integer(TYPE.uint64, 8, number)
   }
-  if (number >= -(2 ** 7)) return integer(0xd0, 1, number)
-  if (number >= -(2 ** 15)) return integer(0xd1, 2, number)
-  return number >= -(2 ** 31) ? integer(0xd2, 4, number) : integer(0xd3, 8, number)
+  if (number >= -(2 ** 7)) return integer(TYPE.int8, 1, number)
+  if (number >= -(2 ** 15)) return integer(TYPE.int16, 2, number)
+  return number >= -(2 ** 31) ? integer(TYPE.int32, 4, number) : integer(TYPE.int64, 8, number)
 }
 
 /** Reads up to `limit` values from an offset on. If both numbers are zero, it reads all values. */
@@ -210,26 +239,33 @@ class Unpacker {
     api.luaL_checkstack(thread, 3, this.#lua.name(advice))
     this.#lua.spend(COST_OF_UNPACKED)
     const type = this.#unsigned(1)
-    if (type < 0x80) api.lua_pushnumber(thread, type)
-    else if (type < 0x90) this.#map(type & 15)
-    else if (type < 0xa0) this.#array(type & 15)
-    else if (type < 0xc0) this.#string(type & 31)
-    else if (type >= 0xe0) api.lua_pushnumber(thread, type - 256)
-    else if (type === 0xc0) api.lua_pushnil(thread)
-    else if (type === 0xc2 || type === 0xc3) api.lua_pushboolean(thread, type & 1)
-    else if (type >= 0xca && type <= 0xd3) api.lua_pushnumber(thread, this.#number(type))
-    else if (type >= 0xd9 && type <= 0xdb) this.#string(this.#unsigned(WIDTHS[type - 0xd9] ?? 1))
-    else if (type === 0xdc || type === 0xdd) this.#array(this.#unsigned(type === 0xdc ? 2 : 4))
-    else if (type === 0xde || type === 0xdf) this.#map(this.#unsigned(type === 0xde ? 2 : 4))
+    if (type < TYPE.fixMap) api.lua_pushnumber(thread, type)
+    else if (type < TYPE.fixArray) this.#map(type - TYPE.fixMap)
+    else if (type < TYPE.fixStr) this.#array(type - TYPE.fixArray)
+    else if (type < TYPE.nil) this.#string(type - TYPE.fixStr)
+    else if (type >= TYPE.negativeFixInt) api.lua_pushnumber(thread, type - 256)
+    else if (type === TYPE.nil) api.lua_pushnil(thread)
+    else if (type === TYPE.false || type === TYPE.true)
+      api.lua_pushboolean(thread, type === TYPE.true ? 1 : 0)
+    else if (type >= TYPE.float32 && type <= TYPE.int64) api.lua_pushnumber(thread, this.#number(type))
+    else if (type >= TYPE.str8 && type <= TYPE.str32)
+      this.#string(this.#unsigned(WIDTHS[type - TYPE.str8] ?? 1))
+    else if (type === TYPE.array16 || type === TYPE.array32)
+      this.#array(this.#unsigned(type === TYPE.array16 ? 2 : 4))
+    else if (type === TYPE.map16 || type === TYPE.map32)
+      this.#map(this.#unsigned(type === TYPE.map16 ? 2 : 4))
     else this.#lua.fail(thread, 'Bad data format in input.')
   }
 
   #number(type: number): number {
-    if (type === 0xca) return this.#lua.buffer.readFloatBE(this.#take(4))
-    if (type === 0xcb) return this.#lua.buffer.readDoubleBE(this.#take(8))
+    if (type === TYPE.float32) return this.#lua.buffer.readFloatBE(this.#take(4))
+    if (type === TYPE.float64) return this.#lua.buffer.readDoubleBE(this.#take(8))
     // Redis reads both uint64 and int64 as signed.
-    if (type === 0xcf || type === 0xd3) return Number(this.#lua.buffer.readBigInt64BE(this.#take(8)))
-    return type < 0xd0 ? this.#unsigned(WIDTHS[type - 0xcc] ?? 1) : this.#signed(WIDTHS[type - 0xd0] ?? 1)
+    if (type === TYPE.uint64 || type === TYPE.int64)
+      return Number(this.#lua.buffer.readBigInt64BE(this.#take(8)))
+    return type < TYPE.int8
+      ? this.#unsigned(WIDTHS[type - TYPE.uint8] ?? 1)
+      : this.#signed(WIDTHS[type - TYPE.int8] ?? 1)
   }
 
   #string(length: number): void {

@@ -2,7 +2,7 @@
 import type { LuaVm } from './lua-vm.ts'
 
 /** Single-character tokens, and their names in error messages. */
-const SINGLE: Readonly<Record<string, string>> = {
+const PUNCTUATION: Readonly<Record<string, string>> = {
   '{': 'T_OBJ_BEGIN',
   '}': 'T_OBJ_END',
   '[': 'T_ARR_BEGIN',
@@ -61,9 +61,9 @@ export class JsonReader {
   read(): void {
     const isWide = this.#text.length >= 2 && this.#text.slice(0, 2).includes('\0')
     if (isWide) this.#lua.fail(this.#thread, 'JSON parser does not support UTF-16 or UTF-32')
-    this.#next()
+    this.#nextToken()
     this.#value()
-    this.#next()
+    this.#nextToken()
     this.#require('T_END', 'the end')
   }
 
@@ -87,15 +87,15 @@ export class JsonReader {
   }
 
   /** Reads the next token. For an invalid token, the token's name is the error message. */
-  #next(): void {
+  #nextToken(): void {
     this.#lua.spend(COST_OF_TOKEN)
     if (this.#text.charCodeAt(this.#at) <= 32) this.#take(WHITESPACE)
     this.#start = this.#at
     const first = this.#text[this.#at] ?? '\0'
-    const single = SINGLE[first]
-    if (single !== undefined) {
+    const punctuation = PUNCTUATION[first]
+    if (punctuation !== undefined) {
       this.#at++
-      this.#token = single
+      this.#token = punctuation
     } else if (first === '\0') this.#token = 'T_END'
     else if (first === '"') this.#readString()
     else if (/[-0-9]/.test(first)) this.#readNumber()
@@ -133,22 +133,22 @@ export class JsonReader {
         this.#string = string
         return
       }
-      if (next === '\0') return this.#wrong('unexpected end of string')
+      if (next === '\0') return this.#setInvalidToken('unexpected end of string')
       this.#lua.spend(COST_OF_TOKEN)
       if (this.#text[this.#at + 1] === 'u') {
         const character = this.#readCodePoint()
-        if (character === null) return this.#wrong('invalid unicode escape code')
+        if (character === null) return this.#setInvalidToken('invalid unicode escape code')
         string += character
       } else {
         const character = ESCAPES[this.#text[this.#at + 1] ?? '']
-        if (character === undefined) return this.#wrong('invalid escape code')
+        if (character === undefined) return this.#setInvalidToken('invalid escape code')
         string += character
         this.#at += 2
       }
     }
   }
 
-  #wrong(reason: string): void {
+  #setInvalidToken(reason: string): void {
     this.#token = reason
     this.#start = this.#at
   }
@@ -197,13 +197,13 @@ export class JsonReader {
     const { api } = this.#lua
     this.#descend()
     api.lua_createtable(this.#thread, 0, 0)
-    this.#next()
+    this.#nextToken()
     while (this.#token !== 'T_OBJ_END') {
       this.#require('T_STRING', 'object key string')
       this.#lua.pushText(this.#thread, this.#string)
-      this.#next()
+      this.#nextToken()
       this.#require('T_COLON', 'colon')
-      this.#next()
+      this.#nextToken()
       this.#value()
       api.lua_rawset(this.#thread, -3)
       this.#separator('T_OBJ_END', 'comma or object end')
@@ -215,7 +215,7 @@ export class JsonReader {
     const { api } = this.#lua
     this.#descend()
     api.lua_createtable(this.#thread, 0, 0)
-    this.#next()
+    this.#nextToken()
     for (let i = 1; this.#token !== 'T_ARR_END'; i++) {
       this.#value()
       api.lua_rawseti(this.#thread, -2, i)
@@ -226,10 +226,10 @@ export class JsonReader {
 
   /** Reads a comma and the token after it, or the end of the object or array. */
   #separator(end: string, expected: string): void {
-    this.#next()
+    this.#nextToken()
     if (this.#token === end) return
     this.#require('T_COMMA', expected)
-    this.#next()
+    this.#nextToken()
     // A trailing comma is an error.
     if (this.#token === end) this.#failExpecting(end === 'T_OBJ_END' ? 'object key string' : 'value')
   }

@@ -123,9 +123,9 @@ export class LuaToReplyConverter {
       this.#scalar(',', formatDouble(api.lua_tonumber(this.#thread, -1)))
     else if (this.#pushFieldOfType('big_number', LUA_TYPE.string))
       this.#scalar('(', text().replace(/[\r\n]/g, ' '))
-    else if (this.#pushFieldOfType('verbatim_string', LUA_TYPE.table)) return this.#verbatim()
-    else if (this.#pushFieldOfType('map', LUA_TYPE.table)) this.#pairs(true)
-    else if (this.#pushFieldOfType('set', LUA_TYPE.table)) this.#pairs(false)
+    else if (this.#pushFieldOfType('verbatim_string', LUA_TYPE.table)) return this.#tryWriteVerbatim()
+    else if (this.#pushFieldOfType('map', LUA_TYPE.table)) this.#pairs('map')
+    else if (this.#pushFieldOfType('set', LUA_TYPE.table)) this.#pairs('set')
     else return false
     return true
   }
@@ -136,14 +136,19 @@ export class LuaToReplyConverter {
     else this.#reply.text(text)
   }
 
-  #verbatim(): boolean {
-    const { api } = this.#lua
-    if (!this.#pushFieldOfType('format', LUA_TYPE.string)) return this.#drop(1)
+  #tryWriteVerbatim(): boolean {
+    if (!this.#pushFieldOfType('format', LUA_TYPE.string)) {
+      this.#pop()
+      return false
+    }
     const format = this.#lua.text(this.#thread, -1)
-    api.lua_settop(this.#thread, -2)
-    if (!this.#pushFieldOfType('string', LUA_TYPE.string)) return this.#drop(1)
+    this.#pop()
+    if (!this.#pushFieldOfType('string', LUA_TYPE.string)) {
+      this.#pop()
+      return false
+    }
     const text = this.#lua.text(this.#thread, -1)
-    this.#drop(1)
+    this.#pop()
     if (this.#reply.protocol === 2) this.#reply.text(text)
     else {
       const formatTag = format.slice(0, 3).padEnd(3, ' ')
@@ -152,25 +157,24 @@ export class LuaToReplyConverter {
     return true
   }
 
-  #drop(values: number): false {
-    this.#lua.api.lua_settop(this.#thread, -values - 1)
-    return false
+  #pop(): void {
+    this.#lua.api.lua_settop(this.#thread, -2)
   }
 
   /** Writes the table on top of the stack as a map, or its keys as a set. */
-  #pairs(isMap: boolean): void {
+  #pairs(type: 'map' | 'set'): void {
     const { api } = this.#lua
     const thread = this.#thread
     let count = 0
     api.lua_pushnil(thread)
     for (; api.lua_next(thread, -2) !== 0; count++) api.lua_settop(thread, -2)
-    if (isMap) this.#reply.map(count)
+    if (type === 'map') this.#reply.map(count)
     else this.#reply.set(count)
     api.lua_pushnil(thread)
     while (api.lua_next(thread, -2) !== 0) {
       api.lua_pushvalue(thread, -2)
       this.#value()
-      if (isMap) this.#value()
+      if (type === 'map') this.#value()
       else api.lua_settop(thread, -2)
     }
   }
@@ -179,11 +183,13 @@ export class LuaToReplyConverter {
   #array(): void {
     const { api } = this.#lua
     const thread = this.#thread
-    let count = -1
-    for (let type: number = LUA_TYPE.table; type !== LUA_TYPE.nil; count++) {
-      api.lua_rawgeti(thread, -1, count + 2)
-      type = api.lua_type(thread, -1)
-      api.lua_settop(thread, -2)
+    let count = 0
+    for (;;) {
+      api.lua_rawgeti(thread, -1, count + 1)
+      const type = api.lua_type(thread, -1)
+      this.#pop()
+      if (type === LUA_TYPE.nil) break
+      count++
     }
     this.#reply.array(count)
     for (let i = 1; i <= count; i++) {

@@ -43,6 +43,12 @@ const LINE_BYTES_MAX = 64 * 1024
 /** The first byte of compiled code. */
 const BYTECODE_SIGNATURE = '\x1b'
 
+const NULL_POINTER = 0
+const SIZE_T_BYTES = 4
+const BYTES_TO_WORDS_SHIFT = 2
+/** The level of Lua's call stack that has called the running function. */
+const CALLER_STACK_LEVEL = 1
+
 const FIRST_SCRATCH_BYTES = 64 * 1024
 /** Up to this length, bytes are copied by a loop instead of a native call, and do not count as work. */
 const SHORT_BYTES = 64
@@ -64,12 +70,13 @@ export class LuaVm {
   /** Counts the work of the current script. Null between two scripts. */
   meter: WorkMeter | null = null
   readonly #instance: LuaWasmInstance
+  /** The memory as 32-bit words. */
   #words: Uint32Array
-  #scratch: number
+  #scratchAddress: number
   #scratchBytes = FIRST_SCRATCH_BYTES
   /** The address at which Lua writes the length of a string. */
-  readonly #lengthAt: number
-  readonly #names = new Map<string, number>()
+  readonly #stringLengthAddress: number
+  readonly #constantAddresses = new Map<string, number>()
 
   constructor(memoryBytesMax: number) {
     this.#instance = instantiateLua({
@@ -83,9 +90,9 @@ export class LuaVm {
     this.#words = new Uint32Array(memory.buffer)
     this.main = api.luaL_newstate()
     // The default panic handler would print to a file.
-    api.lua_atpanic(this.main, 0)
-    this.#scratch = api.malloc(FIRST_SCRATCH_BYTES)
-    this.#lengthAt = api.malloc(4)
+    api.lua_atpanic(this.main, NULL_POINTER)
+    this.#scratchAddress = api.malloc(FIRST_SCRATCH_BYTES)
+    this.#stringLengthAddress = api.malloc(SIZE_T_BYTES)
   }
 
   get memoryBytes(): number {
@@ -102,7 +109,7 @@ export class LuaVm {
   begin(meter: WorkMeter): void {
     this.scripts++
     this.meter = meter
-    meter.spend(0)
+    meter.spend(0) // throws if earlier commands have already exceeded the limit
   }
 
   /**
@@ -144,45 +151,56 @@ export class LuaVm {
 
   /** Returns the address of a permanent, zero-terminated copy of a text. Use it for constants only. */
   name(text: string): number {
-    let at = this.#names.get(text)
-    if (at === undefined) {
-      at = this.api.malloc(text.length + 1)
-      this.buffer.write(`${text}\0`, at, 'latin1')
-      this.#names.set(text, at)
+    let address = this.#constantAddresses.get(text)
+    if (address === undefined) {
+      address = this.api.malloc(text.length + 1)
+      this.buffer.write(`${text}\0`, address, 'latin1')
+      this.#constantAddresses.set(text, address)
     }
-    return at
+    return address
   }
 
   /** Returns the address of a scratch buffer, for bytes that are passed to Lua immediately. */
   #reserveScratch(bytes: number): number {
     if (bytes > SHORT_BYTES) this.spendBytes(bytes)
     if (bytes > this.#scratchBytes) {
-      this.api.free(this.#scratch)
-      this.#scratch = this.api.malloc(bytes)
-      this.#scratchBytes = this.#scratch === 0 ? 0 : bytes
-      if (this.#scratch === 0) throw new ScriptLimitError('ERR not enough memory for the script')
+      this.api.free(this.#scratchAddress)
+      this.#scratchAddress = this.api.malloc(bytes)
+      this.#scratchBytes = this.#scratchAddress === NULL_POINTER ? 0 : bytes
+      if (this.#scratchAddress === NULL_POINTER)
+        throw new ScriptLimitError('ERR not enough memory for the script')
     }
-    return this.#scratch
+    return this.#scratchAddress
   }
 
   /** Pushes a string; each character stands for one byte. */
   pushText(thread: number, text: string): void {
     const { length } = text
     this.checkSize(length)
-    const at = this.#reserveScratch(length)
+    const address = this.#reserveScratch(length)
     const { buffer } = this
-    if (length <= SHORT_BYTES) for (let i = 0; i < length; i++) buffer[at + i] = text.charCodeAt(i)
-    else buffer.write(text, at, 'latin1')
-    this.api.lua_pushlstring(thread, at, length)
+    if (length <= SHORT_BYTES) for (let i = 0; i < length; i++) buffer[address + i] = text.charCodeAt(i)
+    else buffer.write(text, address, 'latin1')
+    this.api.lua_pushlstring(thread, address, length)
+  }
+
+  pushBytes(thread: number, bytes: Uint8Array, start: number, end: number): void {
+    const length = end - start
+    const address = this.#reserveScratch(length)
+    const { buffer } = this
+    if (length <= SHORT_BYTES)
+      for (let i = 0; i < length; i++) buffer[address + i] = bytes[start + i] as number
+    else buffer.set(bytes.subarray(start, end), address)
+    this.api.lua_pushlstring(thread, address, length)
   }
 
   /** Pushes `count` repetitions of a text as one string. */
   pushRepeated(thread: number, text: string, count: number): void {
     const length = text.length * count
     this.checkSize(length)
-    const at = this.#reserveScratch(length)
-    if (length > 0) this.buffer.fill(text, at, at + length, 'latin1')
-    this.api.lua_pushlstring(thread, at, length)
+    const address = this.#reserveScratch(length)
+    if (length > 0) this.buffer.fill(text, address, address + length, 'latin1')
+    this.api.lua_pushlstring(thread, address, length)
   }
 
   /**
@@ -195,18 +213,9 @@ export class LuaVm {
   compile(thread: number, source: string, name: string): number {
     // With a leading space, Lua treats bytecode as source text, and reports a syntax error.
     const text = source.startsWith(BYTECODE_SIGNATURE) ? ` ${source}` : source
-    const at = this.#reserveScratch(text.length + name.length + 1)
-    this.buffer.write(`${text}${name}\0`, at, 'latin1')
-    return this.api.luaL_loadbuffer(thread, at, text.length, at + text.length)
-  }
-
-  pushBytes(thread: number, bytes: Uint8Array, start: number, end: number): void {
-    const length = end - start
-    const at = this.#reserveScratch(length)
-    const { buffer } = this
-    if (length <= SHORT_BYTES) for (let i = 0; i < length; i++) buffer[at + i] = bytes[start + i] as number
-    else buffer.set(bytes.subarray(start, end), at)
-    this.api.lua_pushlstring(thread, at, length)
+    const address = this.#reserveScratch(text.length + name.length + 1)
+    this.buffer.write(`${text}${name}\0`, address, 'latin1')
+    return this.api.luaL_loadbuffer(thread, address, text.length, address + text.length)
   }
 
   /**
@@ -214,45 +223,50 @@ export class LuaVm {
    * other type. The address stays valid as long as Lua can reach the string.
    */
   string(thread: number, index: number): number {
-    return this.api.lua_tolstring(thread, index, this.#lengthAt)
+    return this.api.lua_tolstring(thread, index, this.#stringLengthAddress)
   }
 
   /** Returns the address of a string argument. For any other type, it raises an error in the script. */
   argument(thread: number, index: number): number {
-    return this.api.luaL_checklstring(thread, index, this.#lengthAt)
+    return this.api.luaL_checklstring(thread, index, this.#stringLengthAddress)
   }
 
-  /** Length of the string that `string` or `argument` has found last. */
+  /**
+   * The length of the string that `string` or `argument` has found last. Read it before the next such call.
+   * Lua's C API returns it through a pointer, and a separate getter saves an object for each string.
+   */
   get stringLength(): number {
-    return this.#words[this.#lengthAt >>> 2] as number
+    return this.#words[this.#stringLengthAddress >>> BYTES_TO_WORDS_SHIFT] as number
   }
 
   /** Reads a string as text with one character for each byte. */
   text(thread: number, index: number): string {
-    const at = this.string(thread, index)
-    return at === 0 ? '' : this.#read(at, this.stringLength)
+    const address = this.string(thread, index)
+    return address === NULL_POINTER ? '' : this.#decodeLatin1(address, this.stringLength)
   }
 
   argumentText(thread: number, index: number): string {
-    const at = this.argument(thread, index)
-    return this.#read(at, this.stringLength)
+    const address = this.argument(thread, index)
+    return this.#decodeLatin1(address, this.stringLength)
   }
 
   /** Reads a string that becomes an error or a status. */
   line(thread: number, index: number): string {
-    const at = this.string(thread, index)
-    return at === 0 ? '' : this.#read(at, Math.min(this.stringLength, LINE_BYTES_MAX))
+    const address = this.string(thread, index)
+    return address === NULL_POINTER
+      ? ''
+      : this.#decodeLatin1(address, Math.min(this.stringLength, LINE_BYTES_MAX))
   }
 
-  #read(at: number, length: number): string {
+  #decodeLatin1(address: number, length: number): string {
     this.checkSize(length)
     this.spendBytes(length)
-    return this.buffer.toString('latin1', at, at + length)
+    return this.buffer.toString('latin1', address, address + length)
   }
 
   /** Reads a zero-terminated string from the memory. */
-  textAt(at: number): string {
-    return this.#read(at, Math.min(this.buffer.indexOf(0, at) - at, LINE_BYTES_MAX))
+  textAt(address: number): string {
+    return this.#decodeLatin1(address, Math.min(this.buffer.indexOf(0, address) - address, LINE_BYTES_MAX))
   }
 
   /** Returns Lua's name for the type of a value on the stack. */
@@ -261,13 +275,13 @@ export class LuaVm {
   }
 
   /** Reads a 32-bit integer in the memory. */
-  integerAt(at: number): number {
-    return this.buffer.readInt32LE(at)
+  integerAt(address: number): number {
+    return this.buffer.readInt32LE(address)
   }
 
   /** Raises a Lua error whose message begins with the location in the script. */
   fail(thread: number, message: string): never {
-    this.api.luaL_where(thread, 1)
+    this.api.luaL_where(thread, CALLER_STACK_LEVEL)
     this.pushText(thread, message)
     this.api.lua_concat(thread, 2)
     return this.raise(thread)
@@ -281,9 +295,9 @@ export class LuaVm {
 
   /** Raises a "bad argument" error, in the format of Lua's own library. */
   refuse(thread: number, argument: number, message: string): never {
-    const at = this.#reserveScratch(message.length + 1)
-    this.buffer.write(`${message}\0`, at, 'latin1')
-    this.api.luaL_argerror(thread, argument, at)
+    const address = this.#reserveScratch(message.length + 1)
+    this.buffer.write(`${message}\0`, address, 'latin1')
+    this.api.luaL_argerror(thread, argument, address)
     throw new Error('luaL_argerror has returned')
   }
 }

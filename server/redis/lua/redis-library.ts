@@ -33,6 +33,8 @@ export type RedisCallHandler = (args: RespRequestArguments, protocol: 2 | 3) => 
 
 /** Arguments up to this total size use a shared buffer, and need no allocation. */
 const ARGUMENTS_BYTES = 16 * 1024
+/** Up to this length, a loop copies faster than a native call. */
+const LOOP_COPY_BYTES_MAX = 64
 /** The units of work for calling a command, for an argument that is a number, and for a hash. */
 const COST_OF_COMMAND = 1
 const COST_OF_NUMBER = 0.3
@@ -90,8 +92,8 @@ export class LuaRedisLibrary {
         REPL_ALL: REPLICATE_ALL,
         REDIS_VERSION,
         REDIS_VERSION_NUM: (major << 16) | (minor << 8) | patch,
-        call: (thread) => this.#command(thread, true),
-        pcall: (thread) => this.#command(thread, false),
+        call: (thread) => this.#command(thread, 'raise'),
+        pcall: (thread) => this.#command(thread, 'return'),
         error_reply: (thread) => this.#errorReply(thread),
         status_reply: (thread) => this.#statusReply(thread),
         acl_check_cmd: (thread) => this.#checkRights(thread),
@@ -125,22 +127,19 @@ export class LuaRedisLibrary {
     return 1
   }
 
-  /**
-   * Executes a command. If `raises` is set (`redis.call`), an error reply raises a Lua error. Otherwise it is
-   * returned.
-   */
-  #command(thread: number, raises: boolean): number {
+  /** Executes the command of a `redis.call` or `redis.pcall`. */
+  #command(thread: number, onError: 'raise' | 'return'): number {
     const lua = this.#lua
     const problem = this.#collectArguments(thread)
     if (problem !== null) {
       pushLuaErrorTable(lua, thread, problem)
-      return raises ? lua.raise(thread) : 1
+      return onError === 'raise' ? lua.raise(thread) : 1
     }
     if (this.#call === null) throw new Error('a script runs, but nothing carries out its commands')
     const reply = this.#call(this.#args, this.protocol)
     const isError = reply[0] === RESP_ERROR_BYTE
     this.#replies.push(thread, reply)
-    return raises && isError ? lua.raise(thread) : 1
+    return onError === 'raise' && isError ? lua.raise(thread) : 1
   }
 
   #checkRights(thread: number): number {
@@ -190,8 +189,7 @@ export class LuaRedisLibrary {
       const start = starts[i] as number
       const end = ends[i] as number
       starts[i] = at
-      // For a few bytes, a loop is faster than a native call.
-      if (end - start > 64) at += from.copy(to, at, start, end)
+      if (end - start > LOOP_COPY_BYTES_MAX) at += from.copy(to, at, start, end)
       else for (let j = start; j < end; j++) to[at++] = from[j] as number
       ends[i] = at
     }
@@ -272,10 +270,10 @@ export class LuaRedisLibrary {
       api.lua_pushnumber(thread, fraction)
       return 1
     }
-    const least = count === 1 ? 1 : readLuaIntArgument(lua, thread, 1)
-    const greatest = readLuaIntArgument(lua, thread, count)
-    if (least > greatest) return lua.refuse(thread, count, 'interval is empty')
-    api.lua_pushnumber(thread, Math.floor(fraction * ((greatest - least + 1) | 0)) + least)
+    const min = count === 1 ? 1 : readLuaIntArgument(lua, thread, 1)
+    const max = readLuaIntArgument(lua, thread, count)
+    if (min > max) return lua.refuse(thread, count, 'interval is empty')
+    api.lua_pushnumber(thread, Math.floor(fraction * ((max - min + 1) | 0)) + min)
     return 1
   }
 }

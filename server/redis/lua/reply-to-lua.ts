@@ -4,7 +4,9 @@ import type { LuaVm } from './lua-vm.ts'
 const CR = 13
 const MINUS = 45
 const ZERO = 48
-const TRUE = 116
+const CRLF_BYTES = 2
+/** A verbatim string begins with its format, such as `txt`. */
+const VERBATIM_FORMAT_BYTES = 3
 /** A double represents an integer with this many digits exactly. */
 const EXACT_DIGITS = 15
 
@@ -47,12 +49,12 @@ export class ReplyToLuaConverter {
       case '-':
         return pushLuaErrorTable(lua, thread, `-${this.#line()}`)
       default:
-        return this.#newer(thread, type)
+        return this.#resp3Value(thread, type)
     }
   }
 
   /** Reads a type that only RESP3 has. */
-  #newer(thread: number, type: string): void {
+  #resp3Value(thread: number, type: string): void {
     const { api } = this.#lua
     switch (type) {
       case '_':
@@ -60,7 +62,7 @@ export class ReplyToLuaConverter {
         api.lua_pushnil(thread)
         return
       case '#':
-        api.lua_pushboolean(thread, this.#line().charCodeAt(0) === TRUE ? 1 : 0)
+        api.lua_pushboolean(thread, this.#line().startsWith('t') ? 1 : 0)
         return
       case ',':
         api.lua_createtable(thread, 0, 1)
@@ -84,7 +86,7 @@ export class ReplyToLuaConverter {
   #bulk(thread: number, length: number): void {
     const end = this.#at + length
     this.#lua.pushBytes(thread, this.#bytes, this.#at, end)
-    this.#at = end + 2
+    this.#at = end + CRLF_BYTES
   }
 
   #array(thread: number, count: number): void {
@@ -125,13 +127,13 @@ export class ReplyToLuaConverter {
     this.#lua.pushText(thread, 'verbatim_string')
     api.lua_createtable(thread, 0, 2)
     this.#lua.pushText(thread, 'format')
-    this.#lua.pushBytes(thread, this.#bytes, start, start + 3)
+    this.#lua.pushBytes(thread, this.#bytes, start, start + VERBATIM_FORMAT_BYTES)
     api.lua_rawset(thread, -3)
     this.#lua.pushText(thread, 'string')
-    this.#lua.pushBytes(thread, this.#bytes, start + 4, start + length)
+    this.#lua.pushBytes(thread, this.#bytes, start + VERBATIM_FORMAT_BYTES + ':'.length, start + length)
     api.lua_rawset(thread, -3)
     api.lua_rawset(thread, -3)
-    this.#at = start + length + 2
+    this.#at = start + length + CRLF_BYTES
   }
 
   /** Reads a number up to the end of the line. */
@@ -143,7 +145,7 @@ export class ReplyToLuaConverter {
     if (bytes[at] === MINUS) at++
     for (; bytes[at] !== CR; at++) number = number * 10 + ((bytes[at] as number) - ZERO)
     if (at - start > EXACT_DIGITS) return Number(this.#line())
-    this.#at = at + 2
+    this.#at = at + CRLF_BYTES
     return bytes[start] === MINUS ? -number : number
   }
 
@@ -151,7 +153,7 @@ export class ReplyToLuaConverter {
     const start = this.#at
     let end = start
     while (this.#bytes[end] !== CR) end++
-    this.#at = end + 2
+    this.#at = end + CRLF_BYTES
     return Buffer.from(this.#bytes.buffer, this.#bytes.byteOffset + start, end - start).toString('latin1')
   }
 }

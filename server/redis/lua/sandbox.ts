@@ -53,7 +53,7 @@ export class LuaSandbox {
   readonly #replies: LuaToReplyConverter
   readonly #debugAt: number
   /** The location of the error that ended the script, in Redis's format. */
-  #location = ''
+  #location: string | null = null
 
   constructor(memoryBytesMax: number) {
     this.lua = new LuaVm(memoryBytesMax)
@@ -99,7 +99,7 @@ export class LuaSandbox {
     reply: ReplyWriter,
   ): string | null {
     const { api, main } = this.lua
-    this.#location = ''
+    this.#location = null
     this.#redis.begin(call, isAllowed)
     this.#setList(KEYS, keys)
     this.#setList(ARGV, args)
@@ -147,7 +147,7 @@ export class LuaSandbox {
   }
 
   /** Finds the line of the error. For an error in a C function, that is the line of the call. */
-  #findLocation(thread: number): string {
+  #findLocation(thread: number): string | null {
     const { api } = this.lua
     const what = this.lua.name('Sl')
     const field = (offset: number) => this.lua.integerAt(this.#debugAt + offset)
@@ -156,7 +156,7 @@ export class LuaSandbox {
       if (this.lua.textAt(field(WHAT_OFFSET)) !== 'C')
         return `${this.lua.textAt(field(SOURCE_OFFSET))}:${field(LINE_OFFSET)}`
     }
-    return ''
+    return null
   }
 
   #errorText(source: string): string {
@@ -169,7 +169,7 @@ export class LuaSandbox {
       api.lua_rawget(main, -2)
       if (api.lua_isstring(main, -1) === 1) text = lua.line(main, -1)
     }
-    if (this.#location === '') return text
+    if (this.#location === null) return text
     lua.spendBytes(source.length)
     const name = sha1(Buffer.from(source, 'latin1'))
     return `${text} script: ${name}, on ${this.#location}.`

@@ -41,6 +41,7 @@ export function createLuaStringLibraryOverrides(lua: LuaVm): LuaLibrary {
 /** A directive of a format: flags, width, precision and conversion, as far as Lua accepts them. */
 const DIRECTIVE = /%(?:%|([-+ #0]{0,5})(?!0)(\d{0,2})(?:\.(\d{0,2}))?([^-+ #0-9.]))/g
 
+const RADIX_BY_CONVERSION: Readonly<Record<string, number>> = { o: 8, x: 16, X: 16 }
 const COST_OF_DIRECTIVE = 0.5
 
 interface Directive {
@@ -73,7 +74,8 @@ function format(lua: LuaVm, thread: number, nativeFormat: LuaFunction): number {
     lua.spend(COST_OF_DIRECTIVE)
     const [whole, flags = '', width, precision, conversion] = match
     if (conversion === undefined) continue
-    if (++index > count) break
+    index++
+    if (index > count) break
     if (!'diouxX'.includes(conversion) || !isWide(index)) continue
     const digits = precision === undefined ? null : Number(precision)
     const directive = { flags, width: Number(width), precision: digits, conversion }
@@ -92,7 +94,7 @@ function printInteger(number: number, { flags, width, precision, conversion }: D
   const isSigned = conversion === 'd' || conversion === 'i'
   const integer = isSigned ? castToLong(number) : castToUnsignedLong(number)
   const isHex = conversion === 'x' || conversion === 'X'
-  const magnitude = (integer < 0n ? -integer : integer).toString(isHex ? 16 : conversion === 'o' ? 8 : 10)
+  const magnitude = (integer < 0n ? -integer : integer).toString(RADIX_BY_CONVERSION[conversion] ?? 10)
   let digits = (integer === 0n ? '' : magnitude).padStart(precision ?? 1, '0')
   if (flags.includes('#') && conversion === 'o' && !digits.startsWith('0')) digits = `0${digits}`
   let prefix = flags.includes('#') && isHex && integer !== 0n ? '0x' : ''

@@ -9,6 +9,8 @@ import { ReplyError } from '../resp/reply-error.ts'
 import type { RedisStore } from '../routing/redis-store.ts'
 import { encodeListenerMessage, type ListenerMessage } from './messages.ts'
 
+/** The id of a request whose sender does not wait. */
+const NO_ANSWER_WANTED = 0
 const RESEND_MS = 1000
 const DEADLINE_MS = 10_000
 /** Requests and answers share the links with the chains, so they must not fill them. */
@@ -48,12 +50,12 @@ export class PeerRequests {
 
   /**
    * @param firstId - a random number, so that a late answer to an earlier process fits no request.
-   * @param answer - carries out the request of another server. It throws `ReplyError` to refuse it.
+   * @param runTask - carries out the request of another server. It throws `ReplyError` to refuse it.
    */
-  constructor(store: RedisStore, firstId: number, answer: (name: string, input: unknown) => unknown) {
+  constructor(store: RedisStore, firstId: number, runTask: (name: string, input: unknown) => unknown) {
     this.#store = store
     this.#lastId = firstId
-    this.#runTask = answer
+    this.#runTask = runTask
     this.#queue = store.scheduler.queue()
   }
 
@@ -66,7 +68,7 @@ export class PeerRequests {
   ask(name: string, input: unknown, skipsSilent = false): Promise<unknown[]> {
     const id = ++this.#lastId
     const payload = encodeListenerMessage({ type: 'request', id, name, input })
-    const waitsFor = this.#peersToAwait(skipsSilent)
+    const waitsFor = this.#peersToAwait({ skipsSilent })
     if (waitsFor.size === 0) return Promise.resolve([])
     if (payload.length > REQUEST_BYTES_MAX)
       return Promise.reject(
@@ -85,18 +87,18 @@ export class PeerRequests {
   tellProxies(name: string, input: unknown): void {
     const proxies = this.#store.peers.list().filter(({ isProxy }) => isProxy)
     if (proxies.length === 0) return
-    const payload = encodeListenerMessage({ type: 'request', id: 0, name, input })
+    const payload = encodeListenerMessage({ type: 'request', id: NO_ANSWER_WANTED, name, input })
     this.#store.peers.tell(payload, toServerIds(proxies))
   }
 
-  #peersToAwait(skipsSilent: boolean): Set<ServerId> {
+  #peersToAwait({ skipsSilent }: { skipsSilent: boolean }): Set<ServerId> {
     const peers = this.#store.peers.list().filter(({ isReady }) => isReady || !skipsSilent)
     return new Set(peers.map(({ server }) => server))
   }
 
   onRequest(from: ServerId, { id, name, input }: Extract<ListenerMessage, { type: 'request' }>): void {
     this.#queue.add(() => {
-      if (id === 0) return void this.#runAndEncodeAnswer(id, name, input)
+      if (id === NO_ANSWER_WANTED) return void this.#runAndEncodeAnswer(id, name, input)
       const key = `${from} ${id}`
       const [newer, older] = this.#answerCaches
       const answer = newer.get(key) ?? older.get(key) ?? this.#runAndEncodeAnswer(id, name, input)
@@ -134,8 +136,8 @@ export class PeerRequests {
       this.#sinceCacheRotationMs = 0
     }
     if (this.#pending.size === 0) return
-    const present = this.#peersToAwait(false)
-    const ready = this.#peersToAwait(true)
+    const present = this.#peersToAwait({ skipsSilent: false })
+    const ready = this.#peersToAwait({ skipsSilent: true })
     for (const [id, pending] of this.#pending) {
       const { waitsFor, payload } = pending
       const isResendDue =

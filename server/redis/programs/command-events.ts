@@ -29,7 +29,10 @@ export function changes(name: string): EventRule {
 
 /** Creates the rule of a command that either does what its event says, or deletes the key. */
 export const replaces = (name: string): EventRule =>
-  eachKey(({ existed, exists }) => (exists ? [name] : existed ? ['del'] : []))
+  eachKey(({ existed, exists }) => {
+    if (exists) return [name]
+    return existed ? ['del'] : []
+  })
 
 /** The rule of a command that changes no key by itself. The commands of a script have their own events. */
 export const NO_KEY_EVENTS: EventRule = () => []

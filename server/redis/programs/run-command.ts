@@ -51,8 +51,9 @@ export function runCommandInProgram(
  * @returns whether the read has ended.
  */
 export function runSteps(keyspace: ProgramKeyspace, steps: Iterator<void>, untilCost: number): boolean {
-  do if (steps.next().done === true) return true
-  while (keyspace.cost < untilCost)
+  do {
+    if (steps.next().done === true) return true
+  } while (keyspace.cost < untilCost)
   return false
 }
 

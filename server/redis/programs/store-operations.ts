@@ -149,7 +149,7 @@ export function storeResultToBatchOutcome(
     const prefix = result.code === 'DISK_FULL' ? 'OOM command not allowed when' : 'ERR'
     return { type: 'refused', reason: `${prefix} ${result.message}` }
   }
-  const at = 'at' in result ? result.at : 'version' in result ? result.version : NO_SEQ
+  const at = commitPointOf(result)
   if (result.type === 'unmatched')
     return { type: 'done', count: 1, at, messages: NONE, read: NONE, changed: NONE, show: showNull }
   if (command.type === 'put')
@@ -167,6 +167,11 @@ export function storeResultToBatchOutcome(
     changed: NONE,
     show,
   }
+}
+
+function commitPointOf(result: ReadResult | WriteResult): Seq {
+  if ('at' in result) return result.at
+  return 'version' in result ? result.version : NO_SEQ
 }
 
 const showNull = (_: number, reply: ReplyWriter): void => reply.null()

@@ -130,7 +130,9 @@ export class PubSubChannels implements BroadcastSubscribers {
     map.set(name, new Set([client]))
     if (kind === 'patterns') this.#patternBytes += name.length
     if (canMatchPublishedChannel(kind, name)) this.#publishedNames++
-    if (canMatchKeyspaceEventChannel(kind, name) && ++this.#eventNames === 1) this.onEventsWanted()
+    if (!canMatchKeyspaceEventChannel(kind, name)) return
+    this.#eventNames++
+    if (this.#eventNames === 1) this.onEventsWanted()
   }
 
   unsubscribe(client: RedisClientState, kind: SubscriptionKind, name: string): void {
@@ -207,7 +209,8 @@ export class PubSubChannels implements BroadcastSubscribers {
         const onDelivered = (count: number) => {
           receivers[i] =
             count + (message === null ? 0 : this.remote.receiversOf(message.kind, message.channel))
-          if (--left === 0) done(receivers)
+          left--
+          if (left === 0) done(receivers)
         }
         if (message === null) onDelivered(0)
         else this.tell(message, onDelivered)
@@ -349,9 +352,9 @@ function runToEnd(delivery: PubSubDelivery): number {
 }
 
 function checkName(kind: SubscriptionKind, name: string): void {
-  const [what, most] =
-    kind === 'patterns' ? ['pattern', GLOB_PATTERN_BYTES_MAX] : ['channel', CHANNEL_BYTES_MAX]
-  if (name.length > most) throw new ReplyError(`ERR the ${what} has more than ${most} bytes`)
+  const what = kind === 'patterns' ? 'pattern' : 'channel'
+  const bytesMax = kind === 'patterns' ? GLOB_PATTERN_BYTES_MAX : CHANNEL_BYTES_MAX
+  if (name.length > bytesMax) throw new ReplyError(`ERR the ${what} has more than ${bytesMax} bytes`)
 }
 
 function writeMessage(reply: ReplyWriter, words: readonly string[], message: Uint8Array): void {

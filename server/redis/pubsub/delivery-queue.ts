@@ -63,7 +63,8 @@ export class PubSubDeliveryQueue {
   #work(): void {
     for (const waiting of this.#waiting) {
       waiting.delivery ??= this.#subscribers.deliver(waiting.message)
-      for (let step = waiting.delivery.next(); ; step = waiting.delivery.next()) {
+      for (;;) {
+        const step: IteratorResult<void, number> = waiting.delivery.next()
         if (step.done) this.#end(waiting, step.value)
         if (this.#queue.isOver) return this.#queue.wake()
         if (step.done) break

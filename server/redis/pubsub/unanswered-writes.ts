@@ -51,11 +51,14 @@ export class UnansweredWrites {
   end(key: Key, ownSeq: number | null): boolean {
     const written = this.#keys.get(key)
     if (written === undefined) return false
-    if (--written.writeCount === 0) this.#keys.delete(key)
+    written.writeCount--
+    if (written.writeCount === 0) this.#keys.delete(key)
     const { held, writeCount } = written
     let isReleased = false
-    while (held[0] !== undefined && (held[0].seq <= (ownSeq ?? 0) || held.length > writeCount))
-      if (held.shift()?.seq !== ownSeq) isReleased = true
+    while (held[0] !== undefined && (held[0].seq <= (ownSeq ?? 0) || held.length > writeCount)) {
+      const oldest = held.shift()
+      if (oldest?.seq !== ownSeq) isReleased = true
+    }
     return isReleased
   }
 

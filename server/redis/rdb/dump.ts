@@ -85,10 +85,15 @@ export class DumpPayloadWriter {
   }
 }
 
+/** The high bits of the first byte of a length or a string, which give its form. */
+const LENGTH_14_BITS = 0x40
+const LENGTH_32_BITS = 0x80
+const INTEGER_STRING = 0xc0
+
 function lengthBytes(length: number): Uint8Array {
-  if (length < 0x40) return Uint8Array.of(length)
-  if (length < 0x4000) return Uint8Array.of(0x40 | (length >>> 8), length & 0xff)
-  return Uint8Array.of(0x80, length >>> 24, length >>> 16, length >>> 8, length)
+  if (length < 2 ** 6) return Uint8Array.of(length)
+  if (length < 2 ** 14) return Uint8Array.of(LENGTH_14_BITS | (length >>> 8), length & 0xff)
+  return Uint8Array.of(LENGTH_32_BITS, length >>> 24, length >>> 16, length >>> 8, length)
 }
 
 /**
@@ -100,7 +105,7 @@ function integerBytes(number: number): Uint8Array | null {
     const isWide = number < -(2 ** (8 * byteCount - 1)) || number >= 2 ** (8 * byteCount - 1)
     if (isWide) continue
     const bytes = Buffer.allocUnsafe(1 + byteCount)
-    bytes[0] = 0xc0 | form
+    bytes[0] = INTEGER_STRING | form
     bytes.writeIntLE(number, 1, byteCount)
     return bytes
   }

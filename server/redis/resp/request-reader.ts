@@ -43,6 +43,11 @@ const ARGUMENTS_KEPT = 1024
 const ARGUMENT_OVERHEAD_BYTES = 16
 /** The largest buffer that a short request may keep alive. One read from a socket fits into it. */
 const SHARED_BYTES_MAX = 128 * 1024
+/** Up to these lengths, a loop is faster than a native call. */
+const SHORT_COPY_BYTES = 48
+const SHORT_TEXT_BYTES = 24
+const SHORT_LINE_BYTES = 12
+const CRLF_BYTES = 2
 const NO_KEYS: readonly Key[] = []
 
 /** The arguments of a request, the command's name first, as positions in a buffer. */
@@ -102,8 +107,7 @@ export class RespRequestArguments {
     const start = this.starts[index] ?? 0
     const length = (this.ends[index] ?? 0) - start
     const bytes = slab.allocate(length)
-    // For a few bytes, a loop is faster than a native call.
-    if (length <= 48) for (let i = 0; i < length; i++) bytes[i] = this.buffer[start + i] ?? 0
+    if (length <= SHORT_COPY_BYTES) for (let i = 0; i < length; i++) bytes[i] = this.buffer[start + i] ?? 0
     else bytes.set(this.buffer.subarray(start, start + length))
     return bytes
   }
@@ -269,7 +273,7 @@ export class RespRequestReader {
   peekGet(): string | null {
     const buffer = this.#buffer
     let at = this.#at
-    if (!this.#complete || at + GET_START.length + 3 > this.#end) return null
+    if (!this.#complete || at + GET_START.length + 1 + CRLF_BYTES > this.#end) return null
     for (let i = 0; i < GET_START.length; i++) {
       const byte = buffer[at++] as number
       if (byte !== GET_START[i] && byte !== LOWER_GET_START[i]) return null
@@ -279,10 +283,10 @@ export class RespRequestReader {
     // The key has at most 999 bytes, which is below every limit.
     for (let digits = 1; digits < 3 && isDigit(buffer[at]); digits++)
       length = 10 * length + (buffer[at++] as number) - ZERO
-    const keyEnd = at + 2 + length
-    if (keyEnd + 2 > this.#end || buffer[at] !== CR) return null
-    this.#getEnd = keyEnd + 2
-    return textOf(buffer, at + 2, keyEnd)
+    const keyEnd = at + CRLF_BYTES + length
+    if (keyEnd + CRLF_BYTES > this.#end || buffer[at] !== CR) return null
+    this.#getEnd = keyEnd + CRLF_BYTES
+    return textOf(buffer, at + CRLF_BYTES, keyEnd)
   }
 
   /** Reads past the request that `peekGet` has just found. */
@@ -316,7 +320,7 @@ export class RespRequestReader {
     if (count === null || count > ARGUMENTS_MAX) throw new RespProtocolError('invalid multibulk length')
     if (this.isUnauthenticated && count > UNAUTHENTICATED_ARGUMENTS_MAX)
       throw new RespProtocolError('unauthenticated multibulk length')
-    this.#at = end + 2
+    this.#at = end + CRLF_BYTES
     this.#argumentsLeft = Math.max(0, count)
     this.#bulkLength = -1
     return true
@@ -337,14 +341,14 @@ export class RespRequestReader {
           throw new RespProtocolError('invalid bulk length')
         if (this.isUnauthenticated && length > UNAUTHENTICATED_BULK_BYTES_MAX)
           throw new RespProtocolError('unauthenticated bulk length')
-        this.#at = end + 2
+        this.#at = end + CRLF_BYTES
         this.#bulkLength = length
         if (this.#at - this.#start + length > this.#limits.requestBytesMax)
           throw new RespProtocolError('too big request')
       }
-      if (this.#end - this.#at < this.#bulkLength + 2) return false
+      if (this.#end - this.#at < this.#bulkLength + CRLF_BYTES) return false
       args.add(this.#at, this.#at + this.#bulkLength)
-      this.#at += this.#bulkLength + 2
+      this.#at += this.#bulkLength + CRLF_BYTES
       this.#bulkLength = -1
       this.#argumentsLeft--
     }
@@ -355,7 +359,7 @@ export class RespRequestReader {
   #lineEnd(tooLong: string): number {
     const buffer = this.#buffer
     // Most lines are short, and then a loop is faster than `indexOf`.
-    const near = Math.min(this.#end - 1, this.#at + 12)
+    const near = Math.min(this.#end - 1, this.#at + SHORT_LINE_BYTES)
     let at = this.#at
     while (at < near && buffer[at] !== CR) at++
     if (buffer[at] !== CR) {
@@ -387,9 +391,9 @@ export class RespRequestReader {
 
 const isDigit = (byte = 0): boolean => byte >= ZERO && byte <= ZERO + 9
 
-/** Reads text with one character for each byte. For a few bytes, a loop is faster than a native call. */
+/** Reads text with one character for each byte. */
 const textOf = (buffer: Buffer, start: number, end: number): string =>
-  end - start <= 24 ? latin1(buffer, start, end) : buffer.toString('latin1', start, end)
+  end - start <= SHORT_TEXT_BYTES ? latin1(buffer, start, end) : buffer.toString('latin1', start, end)
 
 const printable = (byte: number) => (byte >= 32 && byte < 127 ? String.fromCharCode(byte) : '?')
 

@@ -82,6 +82,10 @@ export class RedisClusterTopology {
     this.#heads = new Set(
       map.chains.flatMap(({ members }) => members.slice(0, 1).map(({ server }) => server)),
     )
+    this.#indexRoutesBySlot()
+  }
+
+  #indexRoutesBySlot(): void {
     const [route] = this.#routes
     const [range] = route?.config.slots ?? []
     const isWhole = this.#routes.length === 1 && range?.[0] === 0 && range[1] === SLOT_COUNT - 1
@@ -207,12 +211,13 @@ export class RedisClusterTopology {
     this.#refresh()
     return config.members.flatMap((member, i) => {
       if (i > 0 && !serves(member)) return []
-      const endpoint = this.#endpointOf(member.server, i > 0 && this.#heads.has(member.server))
+      const follows = i > 0 && this.#heads.has(member.server)
+      const endpoint = this.#endpointOf(member.server, { follows })
       return endpoint === null ? [] : [endpoint]
     })
   }
 
-  #endpointOf(server: ServerId, follows: boolean): ChainMemberRedisEndpoint | null {
+  #endpointOf(server: ServerId, { follows }: { follows: boolean }): ChainMemberRedisEndpoint | null {
     const { view } = this.#store
     const address = follows ? view.redisReplicaAddress(server) : view.redisAddress(server)
     return address === null ? null : { server, id: this.idOf(server, follows), address }
@@ -230,12 +235,14 @@ export class RedisClusterTopology {
       // the masters.
       const master = followed[i % Math.max(1, followed.length)]?.config.members[0]?.server ?? null
       const slots = led.flatMap(({ config }) => config.slots)
-      const own = this.#endpointOf(server, false)
-      const second = led.length > 0 && followed.length > 0 ? this.#endpointOf(server, true) : null
-      return [
-        ...(own === null ? [] : [{ ...own, follows: false, slots, master: led.length > 0 ? null : master }]),
-        ...(second === null ? [] : [{ ...second, follows: true, slots: [], master }]),
-      ]
+      const own = this.#endpointOf(server, { follows: false })
+      const second =
+        led.length > 0 && followed.length > 0 ? this.#endpointOf(server, { follows: true }) : null
+
+      const nodes: RedisClusterNode[] = []
+      if (own !== null) nodes.push({ ...own, follows: false, slots, master: led.length > 0 ? null : master })
+      if (second !== null) nodes.push({ ...second, follows: true, slots: [], master })
+      return nodes
     })
   }
 

@@ -94,6 +94,16 @@ export interface MeasurementPoint {
 }
 
 const DEFAULT_PROTOCOLS = ['craq', 'raft-lease', 'abd']
+const DEFAULTS = {
+  starts: 3,
+  simulatedStarts: 2,
+  warmUpSeconds: 10,
+  replicas: 3,
+  outstanding: 64,
+  valueBytes: 100,
+  ycsbValueBytes: 1000,
+  readPercent: 95,
+}
 const POINTS_MAX = 200
 /** The keys and values of one replica may have this size. */
 const DATA_BYTES_MAX = 16e9
@@ -133,12 +143,12 @@ export function buildExperiment(description: ExperimentDescription): Experiment 
     contenders,
     cases,
     points,
-    starts: description.starts ?? (isSimulated ? 2 : 3),
+    starts: description.starts ?? (isSimulated ? DEFAULTS.simulatedStarts : DEFAULTS.starts),
     roundsAt: (point) => {
       if (point.faults.length > 0) return 1
       return description.rounds ?? (isSimulated ? 1 : defaultRounds(point, points, contenders.length + 1))
     },
-    warmUpMs: (description.warmUp ?? 10) * 1000,
+    warmUpMs: (description.warmUp ?? DEFAULTS.warmUpSeconds) * 1000,
     seed: description.seed ?? 1,
     costs: isSimulated ? withDefaultHardwareCosts(description.costs) : null,
   }
@@ -256,7 +266,7 @@ function buildPoint(settings: ExperimentCaseSettings, x: number | null): Measure
     const given = settings[name]
     return given === undefined ? null : (parseSweepParameterValues(name, given)[0] ?? null)
   }
-  const replicas = parameter('replicas') ?? 3
+  const replicas = parameter('replicas') ?? DEFAULTS.replicas
   const clients = parameter('clients') ?? (settings.route === 'own' ? replicas : 1)
   const network = parseNetworkConditions({
     replicas,
@@ -275,7 +285,7 @@ function buildPoint(settings: ExperimentCaseSettings, x: number | null): Measure
   if (hasSlowDisk({ syncDelaysMs }) && (settings.durability ?? 'durable') !== 'durable')
     throw new ExperimentError('disk: only durable writes wait for the disk; leave durability out')
   const perSecond = parameter('rate')
-  const outstanding = parameter('outstanding') ?? 64
+  const outstanding = parameter('outstanding') ?? DEFAULTS.outstanding
   if (perSecond === null && outstanding < clients)
     throw new ExperimentError(`outstanding: each of the ${clients} clients needs at least one request`)
   const hasFarHosts = (settings.link ?? []).length > 0 && network.links.some(({ delayMs }) => delayMs > 0)
@@ -303,14 +313,15 @@ function buildWorkload(
   settings: ExperimentCaseSettings,
   parameter: (name: SweepParameterName) => number | null,
 ): WorkloadSpec {
-  const valueBytes = parameter('values') ?? (settings.ycsb === undefined ? 100 : 1000)
+  const valueBytes =
+    parameter('values') ?? (settings.ycsb === undefined ? DEFAULTS.valueBytes : DEFAULTS.ycsbValueBytes)
   const recordCount =
     parameter('records') ?? Math.min(RECORD_COUNT_DEFAULT, Math.ceil(DEFAULT_DATA_BYTES / valueBytes))
   if (recordCount * valueBytes > DATA_BYTES_MAX)
     throw new ExperimentError(`records and values make more than ${DATA_BYTES_MAX / 1e9} GB for each replica`)
   const workload =
     settings.ycsb === undefined
-      ? readWriteWorkload(parameter('reads') ?? 95, { valueBytes, recordCount })
+      ? readWriteWorkload(parameter('reads') ?? DEFAULTS.readPercent, { valueBytes, recordCount })
       : ycsbWorkload(settings.ycsb, { valueBytes, recordCount })
   const { keys: type } = settings
   if (type === undefined) return workload

@@ -11,6 +11,13 @@ export type ReplicaFault =
 const SLOWNESS_MAX = 100
 const SYNC_DELAY_MS_MAX = 500
 
+const NAME = String.raw`\w+`
+const NUMBER = String.raw`\d+(?:\.\d+)?`
+const TIME = `${NUMBER}m?s`
+const KILL_PATTERN = new RegExp(`^(${NAME})@(${TIME})$`)
+const SLOW_PATTERN = new RegExp(`^(${NAME})=(${NUMBER})x(?:@(${TIME}))?$`)
+const DISK_PATTERN = new RegExp(`^(${NAME})=(${TIME})$`)
+
 /**
  * Reads texts such as `n3@2s` (kills), and `n2=10x` or `last=10x@500ms` (slow replicas).
  *
@@ -24,13 +31,13 @@ export function parseReplicaFaults(settings: {
 }): ReplicaFault[] {
   const { replicas } = settings
   const kills = settings.kills.map((text): ReplicaFault => {
-    const [, name, time] = /^(\w+)@(\d+(?:\.\d+)?m?s)$/.exec(text) ?? []
+    const [, name, time] = KILL_PATTERN.exec(text) ?? []
     if (name === undefined || time === undefined)
       throw new ExperimentError(`kill: write "${text}" like n3@2s or last@500ms`)
     return { type: 'kill', replica: positionOf(name, replicas), atMs: msOf(time) }
   })
   const slows = settings.slows.map((text): ReplicaFault => {
-    const [, name, factor, time = '0s'] = /^(\w+)=(\d+(?:\.\d+)?)x(?:@(\d+(?:\.\d+)?m?s))?$/.exec(text) ?? []
+    const [, name, factor, time = '0s'] = SLOW_PATTERN.exec(text) ?? []
     const times = Number(factor)
     if (name === undefined || times <= 1 || times > SLOWNESS_MAX)
       throw new ExperimentError(
@@ -54,7 +61,7 @@ export function parseReplicaFaults(settings: {
 export function parseSlowDisks(texts: readonly string[], replicas: number): number[] {
   const delaysMs = new Array<number>(replicas).fill(0)
   for (const text of texts) {
-    const [, name, time = '0s'] = /^(\w+)=(\d+(?:\.\d+)?m?s)$/.exec(text) ?? []
+    const [, name, time = '0s'] = DISK_PATTERN.exec(text) ?? []
     if (name === undefined || msOf(time) < 1 || msOf(time) > SYNC_DELAY_MS_MAX)
       throw new ExperimentError(`disk: write "${text}" like n1=20ms, with 1 to ${SYNC_DELAY_MS_MAX} ms`)
     const position = positionOf(name, replicas)

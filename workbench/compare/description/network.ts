@@ -37,6 +37,8 @@ interface NetworkSettings {
   readonly links: readonly string[]
 }
 
+const BYTES_PER_MEGABIT = 125_000
+
 /** Returns the name of a replica. `index` counts from 0. */
 export const replicaNameAtIndex = (index: number): string => `n${index + 1}`
 export const clientNameAtIndex = (index: number): string => `client${index + 1}`
@@ -60,7 +62,7 @@ export function valuesPerSecondOfReplica(point: {
   )
   const [megabits] = all
   if (megabits === undefined || all.some((other) => other !== megabits)) return null
-  return (megabits * 125_000) / point.workload.valueBytes
+  return (megabits * BYTES_PER_MEGABIT) / point.workload.valueBytes
 }
 
 export const findLinkConditions = (

@@ -16,13 +16,21 @@ interface Parameter {
 }
 
 const THOUSANDS = { k: 1e3, m: 1e6 }
-const commas = (value: number) => value.toLocaleString('en')
-const bytes = (value: number) =>
-  value >= 1e6 ? `${value / 1e6} MB` : value >= 1000 ? `${value / 1000} kB` : `${value} B`
+const formatCount = (value: number) => value.toLocaleString('en')
+
+function formatBytes(value: number): string {
+  if (value >= 1e6) return `${value / 1e6} MB`
+  return value >= 1000 ? `${value / 1000} kB` : `${value} B`
+}
+
+function describeReadShare(percent: number): string {
+  if (percent === 0) return 'only writes'
+  return percent === 100 ? 'only reads' : `${percent} % reads`
+}
 
 function counted(title: string, one: string, max: number): Parameter {
-  const phrase = (value: number) => `${commas(value)} ${value === 1 ? one : title}`
-  return { title, min: 1, max, isWhole: true, units: THOUSANDS, text: commas, phrase }
+  const phrase = (value: number) => `${formatCount(value)} ${value === 1 ? one : title}`
+  return { title, min: 1, max, isWhole: true, units: THOUSANDS, text: formatCount, phrase }
 }
 
 export const SWEEP_PARAMETERS = {
@@ -35,7 +43,7 @@ export const SWEEP_PARAMETERS = {
     isWhole: false,
     units: { '%': 1 },
     text: (value) => `${value} %`,
-    phrase: (value) => (value === 0 ? 'only writes' : value === 100 ? 'only reads' : `${value} % reads`),
+    phrase: describeReadShare,
   },
   records: counted('keys', 'key', 10_000_000),
   values: {
@@ -44,8 +52,8 @@ export const SWEEP_PARAMETERS = {
     max: 1_000_000,
     isWhole: true,
     units: { b: 1, kb: 1e3, mb: 1e6 },
-    text: bytes,
-    phrase: (value) => `values of ${bytes(value)}`,
+    text: formatBytes,
+    phrase: (value) => `values of ${formatBytes(value)}`,
   },
   outstanding: counted('outstanding requests', 'outstanding request', 10_000),
   rate: counted('offered requests a second', 'offered request a second', 10_000_000),
@@ -65,8 +73,8 @@ export const SWEEP_PARAMETERS = {
     max: 1_000_000,
     isWhole: false,
     units: { kbit: 0.001, mbit: 1, gbit: 1000 },
-    text: (value) => `${commas(value)} Mbit/s`,
-    phrase: (value) => `${commas(value)} Mbit/s for each replica`,
+    text: (value) => `${formatCount(value)} Mbit/s`,
+    phrase: (value) => `${formatCount(value)} Mbit/s for each replica`,
   },
   cpu: {
     title: 'share of a core for each replica',
@@ -87,6 +95,8 @@ export type SweepParameterInput = number | string | readonly (number | string)[]
 
 /** A range is divided into at most this many values. */
 const STEPS_MAX = 7
+/** The powers of ten from 0.001 to 10 million. */
+const DECADES = Array.from({ length: 11 }, (_, i) => 10 ** (i - 3))
 
 /**
  * Returns the values of a parameter in ascending order, each once.
@@ -122,11 +132,10 @@ function divideRange(low: number, high: number): number[] {
   if (low === high) return [low]
   if (low === 0 || high < 10 * low)
     return [0, 1, 2, 3, 4, 5].map((i) => rounded(low + ((high - low) * i) / 5))
-  const decades = Array.from({ length: 11 }, (_, i) => 10 ** (i - 3))
   const between = (factors: readonly number[]) =>
-    decades
-      .flatMap((decade) => factors.map((factor) => rounded(factor * decade)))
-      .filter((value) => value > low && value < high)
+    DECADES.flatMap((decade) => factors.map((factor) => rounded(factor * decade))).filter(
+      (value) => value > low && value < high,
+    )
   const inner = [between([1, 2, 5]), between([1, 3])].find((steps) => steps.length + 2 <= STEPS_MAX)
   return [low, ...(inner ?? between([1])), high]
 }

@@ -26,6 +26,9 @@ export interface RemoteHosts {
 /** The settings that need the relay, or signals and control groups on this machine. */
 const LOCAL_ONLY_SETTINGS = ['cpu', 'delay', 'bandwidth', 'link', 'disk', 'slow'] as const
 const ANSWER_MS_MAX = 30_000
+const QUOTED_ERROR_LENGTH_MAX = 600
+/** Matches `ADDRESS=COMMAND`. An IPv6 address may be in brackets. */
+const ADDRESS_AND_PREFIX = /^\[?(\w[\w.:-]*|::[\w:]*)\]?=\s*(\S.*)$/
 
 /**
  * Reads texts such as `10.0.0.1=ssh m1`.
@@ -34,7 +37,7 @@ const ANSWER_MS_MAX = 30_000
  */
 export function parseRemoteHosts(texts: readonly string[]): RemoteHost[] {
   const hosts = texts.map((one) => {
-    const [, address, prefix] = /^\[?(\w[\w.:-]*|::[\w:]*)\]?=\s*(\S.*)$/.exec(one) ?? []
+    const [, address, prefix] = ADDRESS_AND_PREFIX.exec(one) ?? []
     if (address === undefined || prefix === undefined)
       throw new ExperimentError(`host: write "${one}" as ADDRESS=COMMAND, such as '10.0.0.1=ssh m1'`)
     return { address, prefix }
@@ -75,17 +78,20 @@ export async function inspectHost({ address, prefix }: RemoteHost, folder: strin
   const child = spawnOnHost(prefix, { type: 'describe', folder })
   child.stdin.end()
   const answer = Promise.all([text(child.stdout), text(child.stderr), once(child, 'close')])
-  const late = once(AbortSignal.timeout(ANSWER_MS_MAX), 'abort').then(() => null)
-  const [output, errors, [status]] = (await Promise.race([answer, late])) ?? ['', '', [null]]
+  const timeout = once(AbortSignal.timeout(ANSWER_MS_MAX), 'abort').then(() => null)
+  const result = await Promise.race([answer, timeout])
   child.kill('SIGKILL')
   const failure = (why: string) => new ExperimentError(`host: ${address} (${prefix}) ${why}`)
-  if (status === null)
-    throw failure(`gave no answer in ${ANSWER_MS_MAX / 1000} s; it must not ask for a password`)
+  const noAnswer = `gave no answer in ${ANSWER_MS_MAX / 1000} s; it must not ask for a password`
+  if (result === null) throw failure(noAnswer)
+  const [output, errors, [status]] = result
+  if (status === null) throw failure(noAnswer)
+
   // A login may print a greeting before the report.
   const line = output.trim().split('\n').at(-1) ?? ''
   if (status !== 0 || !line.startsWith('{"machine"'))
     throw failure(
-      `could not run ${hostProgramPath()} with Node.js: ${errors.trim().slice(0, 600) || 'it printed nothing'}`,
+      `could not run ${hostProgramPath()} with Node.js: ${errors.trim().slice(0, QUOTED_ERROR_LENGTH_MAX) || 'it printed nothing'}`,
     )
   const report: HostReport = JSON.parse(line)
   if (report.build !== digestOfBuild()) throw failure('has another build of Catenary; copy this one there')
@@ -98,7 +104,8 @@ export async function inspectHost({ address, prefix }: RemoteHost, folder: strin
 export const siteOnHosts =
   ({ list, folder }: RemoteHosts, env: Readonly<Record<string, string>>) =>
   (name: string): ProcessHost => {
-    const host = list[Number(/^n(\d+)$/.exec(name)?.[1] ?? 1) - 1]
+    const hostNumber = Number(/^n(\d+)$/.exec(name)?.[1] ?? 1)
+    const host = list[hostNumber - 1]
     if (host === undefined) throw new RangeError(`${name} has no host`)
     // The servers have no secret, and would otherwise refuse to listen on any address but loopback.
     const request: HostRequest = {

@@ -71,7 +71,7 @@ export class NetworkEmulator {
       const callers = names.filter((name) => name !== server).map((name) => ({ name, via: this.viaOf(name) }))
       return own.map((port) => ({ server, port, callers }))
     })
-    return this.#ask({ type: 'open', ports })
+    return this.#sendToRelay({ type: 'open', ports })
   }
 
   /**
@@ -90,7 +90,7 @@ export class NetworkEmulator {
       ),
       sites: {},
     }
-    return this.#ask({ type: 'network', network })
+    return this.#sendToRelay({ type: 'network', network })
   }
 
   /** Ends the relay, and with it all connections. Never throws. */
@@ -101,7 +101,7 @@ export class NetworkEmulator {
     remove(this.#directory)
   }
 
-  async #ask(request: RelayControlRequest): Promise<void> {
+  async #sendToRelay(request: RelayControlRequest): Promise<void> {
     const answered = new Promise<boolean>((resolve) => this.#relay.once('message', () => resolve(true)))
     this.#relay.send(request)
     if (!(await Promise.race([answered, this.#exited]))) throw new Error('the relay of the links has ended')

@@ -20,6 +20,8 @@ const SLICE_MS_MAX = 10_000
 
 /** The first requests of a closed loop have all started after this time. */
 const START_MS_MAX = 2000
+/** The gap between two first requests is this many times the time that one value needs. */
+const START_GAP_MARGIN = 1.2
 
 /** Returns the load of one slice at a point. */
 export function loadSpecForPoint(point: MeasurementPoint, seed: number): LoadSpec {
@@ -69,6 +71,8 @@ function startGapMsOf({ network, workload }: MeasurementPoint, outstanding: numb
     ...Object.values(network.bandwidths),
     ...network.links.flatMap((link) => link.megabits ?? []),
   ]
-  const valueMs = (8 * workload.valueBytes) / (1000 * Math.min(...limits))
-  return Math.min(1.2 * valueMs, START_MS_MAX / outstanding)
+  const valueBits = 8 * workload.valueBytes
+  const bitsPerMs = 1000 * Math.min(...limits)
+  const valueMs = valueBits / bitsPerMs
+  return Math.min(START_GAP_MARGIN * valueMs, START_MS_MAX / outstanding)
 }

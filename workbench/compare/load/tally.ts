@@ -19,13 +19,15 @@ const INTERVAL_MS = 250
 /** A long timeline has longer intervals, and not more than this many. */
 const INTERVALS_MAX = 400
 
+type Outcome = 'succeeded' | 'failed' | 'unanswered'
+
 class Outcomes {
   readonly reads = createPreciseHistogram()
   readonly writes = createPreciseHistogram()
   errors = 0
 
-  add(isWrite: boolean, latencyMs: number | null, isError: boolean): void {
-    if (isError) this.errors++
+  add(isWrite: boolean, latencyMs: number | null, outcome: Outcome): void {
+    if (outcome === 'failed') this.errors++
     if (latencyMs !== null) (isWrite ? this.writes : this.reads).add(latencyMs)
   }
 
@@ -86,19 +88,19 @@ export class RequestTally {
 
   succeeded(request: RequestTimingSample, nowMs: number): void {
     this.#succeeded += this.#shareInSlice(request.startedMs, nowMs)
-    this.#add(request, nowMs - request.startedMs, false)
+    this.#add(request, nowMs - request.startedMs, 'succeeded')
     if (this.#beganInSlice(request)) this.#completed[request.isWrite ? 'writes' : 'reads']++
   }
 
   failed(request: RequestTimingSample, nowMs: number): void {
-    this.#add(request, this.#isOpenLoop ? nowMs - request.startedMs : null, true)
+    this.#add(request, this.#isOpenLoop ? nowMs - request.startedMs : null, 'failed')
   }
 
   /**
    * Counts a request with the time that it has waited so far. To leave it out would improve the latencies.
    */
   unanswered(request: RequestTimingSample, nowMs: number): void {
-    this.#add(request, nowMs - request.startedMs, false)
+    this.#add(request, nowMs - request.startedMs, 'unanswered')
   }
 
   figures(): TimeSliceLoadStatistics {
@@ -127,11 +129,11 @@ export class RequestTally {
     return startedMs >= this.#beginMs && startedMs - this.#beginMs < this.#measureMs
   }
 
-  #add(request: RequestTimingSample, latencyMs: number | null, isError: boolean): void {
+  #add(request: RequestTimingSample, latencyMs: number | null, outcome: Outcome): void {
     if (!this.#beganInSlice(request)) return
     const { isWrite, startedMs } = request
     const atMs = startedMs - this.#beginMs
-    this.#total.add(isWrite, latencyMs, isError)
-    this.#timeline?.[Math.floor(atMs / this.#intervalMs)]?.add(isWrite, latencyMs, isError)
+    this.#total.add(isWrite, latencyMs, outcome)
+    this.#timeline?.[Math.floor(atMs / this.#intervalMs)]?.add(isWrite, latencyMs, outcome)
   }
 }

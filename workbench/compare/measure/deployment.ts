@@ -56,7 +56,8 @@ export class BenchmarkDeployment {
    */
   async findPositions(): Promise<void> {
     const { replicas } = this.system.record
-    for (const endMs = performance.now() + RECOVERY_TIMEOUT_MS; ; await sleep(POLL_MS)) {
+    const endMs = performance.now() + RECOVERY_TIMEOUT_MS
+    for (;;) {
       this.#signal.throwIfAborted()
       let problem: string | null = null
       this.#members = await this.system.members().catch(({ message }: Error) => {
@@ -66,6 +67,7 @@ export class BenchmarkDeployment {
       if (this.#members.length >= replicas) break
       problem ??= `only ${this.#members.length} of its ${replicas} replicas serve`
       if (performance.now() > endMs) throw new Error(`${problem}, without any fault`)
+      await sleep(POLL_MS)
     }
     await this.#applyToPositions()
   }
@@ -138,8 +140,9 @@ export class BenchmarkDeployment {
   /** @throws if the replica's process has exited. */
   inflict(fault: ReplicaFault): void {
     const server = this.system.servers.find(({ name }) => name === this.#members[fault.replica])
-    const { name = '', pid = 0 } = server ?? {}
-    if (pid <= 0) throw new Error(`${replicaNameAtIndex(fault.replica)} has no process`)
+    if (server === undefined || server.pid <= 0)
+      throw new Error(`${replicaNameAtIndex(fault.replica)} has no process`)
+    const { name, pid } = server
     this.#stopThrottleByPid.get(pid)?.()
     this.#stopThrottleByPid.delete(pid)
     if (fault.type === 'slow') return void this.#stopThrottleByPid.set(pid, throttleProcess(pid, fault))

@@ -198,14 +198,19 @@ function asRunningSystem(
  */
 async function deleteKeys(client: Client, prefix: string, { points }: Experiment): Promise<void> {
   await sleep(LAST_WRITES_MS)
-  const initial = Math.max(...points.map(({ workload }) => workload.recordCount))
-  for (let first = 0; ; ) {
-    const count = first < initial ? Math.min(DELETES_AT_ONCE, initial - first) : DELETES_AT_ONCE
-    const all = Array.from({ length: count }, (_, i) => prefix + ycsbKeyName(first + i))
-    const found = first < initial ? null : await Promise.all(all.map((key) => client.get(key)))
-    const keys = all.filter((_, i) => found?.[i] !== null)
-    if (keys.length === 0) return
-    await Promise.all(keys.map((key) => client.delete(key)))
-    first += count
+  const initialCount = Math.max(...points.map(({ workload }) => workload.recordCount))
+  const batchFrom = (first: number) =>
+    Array.from({ length: DELETES_AT_ONCE }, (_, i) => prefix + ycsbKeyName(first + i))
+  const deleteAll = (keys: readonly string[]) => Promise.all(keys.map((key) => client.delete(key)))
+
+  for (let first = 0; first < initialCount; first += DELETES_AT_ONCE)
+    await deleteAll(batchFrom(first).slice(0, initialCount - first))
+
+  for (let first = initialCount; ; first += DELETES_AT_ONCE) {
+    const keys = batchFrom(first)
+    const values = await Promise.all(keys.map((key) => client.get(key)))
+    const insertedKeys = keys.filter((_, i) => values[i] !== null)
+    if (insertedKeys.length === 0) return
+    await deleteAll(insertedKeys)
   }
 }

@@ -1,5 +1,6 @@
 import type { Contender } from '../description/contenders.ts'
 import type { MeasurementPoint } from '../description/experiment.ts'
+import type { ReplicaFault } from '../description/faults.ts'
 import { dirtyShareBetween } from '../load/dirty-share.ts'
 import type { LoadGenerator } from '../load/load-generator.ts'
 import type { LoadSpec } from '../load/load-spec.ts'
@@ -32,13 +33,16 @@ export async function measureTimeSlice(
   const { deployment } = side
   const hasFaults = point.faults.length > 0
   if (point.faults.some(({ type }) => type === 'slow')) await deployment.system.demoteSlowMembers?.()
+
   const first = hasFaults ? null : await runOnce(side, point, load)
   const before = await deployment.change()
   if (first !== null && before === null) return { ...first, events: [] }
+
   if (before !== null) await deployment.findPositions()
   const measured = await runOnce(side, point, load)
   const after = await deployment.change()
   if (after !== null && !hasFaults) await deployment.findPositions()
+
   const events = [
     ...(before === null ? [] : [{ atMs: 0, what: `Before this slice, ${before}.` }]),
     ...(after === null ? [] : [{ atMs: load.measureMs, what: `At the end, ${after}.` }]),
@@ -51,34 +55,34 @@ async function runOnce(
   point: MeasurementPoint,
   load: LoadSpec,
 ): Promise<Omit<SliceMeasurement, 'events'>> {
-  const relay = deployment.system.links?.pid
+  const relayPid = deployment.system.links?.pid
   const timers: NodeJS.Timeout[] = []
   const samples: Sample[] = []
   let failure: unknown = null
+  const inflict = (fault: ReplicaFault) => {
+    try {
+      deployment.inflict(fault)
+    } catch (error) {
+      failure = error
+    }
+  }
+
   const statuses = async () => (load.hasTimeline ? [] : ((await deployment.system.replicaStatuses?.()) ?? []))
   const before = await statuses()
   const cpuBefore = deployment.cpuUs()
   const result = await generator
     .run(deployment.clients(contender, point), load, {
       onBegin() {
-        for (const fault of point.faults)
-          timers.push(
-            setTimeout(() => {
-              try {
-                deployment.inflict(fault)
-              } catch (error) {
-                failure = error
-              }
-            }, fault.atMs),
-          )
-        samples.push(sample(relay))
+        for (const fault of point.faults) timers.push(setTimeout(() => inflict(fault), fault.atMs))
+        samples.push(sample(relayPid))
       },
-      onEnd: () => samples.push(sample(relay)),
+      onEnd: () => samples.push(sample(relayPid)),
     })
     .finally(() => {
       for (const timer of timers) clearTimeout(timer)
     })
   if (failure !== null) throw failure
+
   const { figures, succeeded, firstError, cpuShare } = result
   if (point.faults.length === 0) {
     if (succeeded === 0 && firstError !== null) throw new Error(`every request failed: ${firstError}`)
@@ -101,11 +105,11 @@ interface Sample extends MachineCpuTimes {
   readonly relayUs: number | null
 }
 
-function sample(relay: number | undefined): Sample {
+function sample(relayPid: number | undefined): Sample {
   return {
     atMs: performance.now(),
     ...readMachineCpuTimes(),
-    relayUs: relay === undefined ? null : readLiveThreadsTotalCpuUs(relay),
+    relayUs: relayPid === undefined ? null : readLiveThreadsTotalCpuUs(relayPid),
   }
 }
 

@@ -109,12 +109,11 @@ class StageRun {
   async #startAll(): Promise<void> {
     const waiting = systemOrderForRound([...this.#stage.clusters.entries()], this.#stage.start)
     const starter = async () => {
-      for (
-        let next = waiting.shift();
-        next !== undefined && !this.#context.signal.aborted;
-        next = waiting.shift()
-      )
+      while (!this.#context.signal.aborted) {
+        const next = waiting.shift()
+        if (next === undefined) return
         await this.#start(...next)
+      }
     }
     await Promise.all(Array.from({ length: STARTS_AT_ONCE }, starter))
     for (const side of this.#sides)
@@ -128,9 +127,12 @@ class StageRun {
 
   async #start(index: number, sides: readonly PlannedSide[]): Promise<void> {
     const { recorder, signal, systemOf, startGenerator } = this.#context
-    const [{ contender, points = [] } = {}] = sides
+    const [firstSide] = sides
+    if (firstSide === undefined) return
+    const { contender, points } = firstSide
     const [point] = points
-    if (contender === undefined || point === undefined) return
+    if (point === undefined) return
+
     const directory = join(this.#directory, String(index))
     const clients = Array.from({ length: Math.max(...points.map((one) => one.clients)) }, (_, i) =>
       clientNameAtIndex(i),
@@ -218,6 +220,7 @@ class StageRun {
     for (const side of sides) await this.#attempt(side, () => this.#fill(side, point, point.workload))
     for (const side of sides) await this.#attempt(side, () => side.deployment.setConditions(point))
     const cold = await this.#levelAt(point, sides)
+
     const rounds = experiment.roundsAt(point)
     for (let round = 0; round < rounds; round++) {
       const usual = loadSpecForPoint(point, experiment.seed + start * rounds + round)
@@ -236,10 +239,8 @@ class StageRun {
           this.#context.signal.throwIfAborted()
           const slice = { contender: contender.name, isControl, point: index, start, round, ...measured }
           recorder.slice(cold.includes(side) ? { ...slice, isCold: true } : slice)
-          if (measured.errors === 0 || point.faults.length > 0 || this.#reportedContenders.has(contender))
-            return
-          this.#reportedContenders.add(contender)
-          this.#reportProblem([side], 'had requests that failed', firstError)
+          if (measured.errors > 0 && point.faults.length === 0)
+            this.#reportFailedRequestsOnce(side, firstError)
         })
         // The repair of a damaged system would take CPU time from the other sides.
         if (point.faults.length > 0) await this.#stop(side)
@@ -260,6 +261,12 @@ class StageRun {
       this.#reportProblem(sharing, 'failed', error)
       await Promise.all(sharing.map((one) => this.#stop(one)))
     }
+  }
+
+  #reportFailedRequestsOnce(side: LiveSide, firstError: string | null): void {
+    if (this.#reportedContenders.has(side.contender)) return
+    this.#reportedContenders.add(side.contender)
+    this.#reportProblem([side], 'had requests that failed', firstError)
   }
 
   #reportProblem(sides: readonly PlannedSide[], how: string, error: unknown): void {

@@ -12,6 +12,7 @@ const TURN_MS = 500
 /** Many outstanding requests run the code for each request, and few run the code for each batch. */
 const OUTSTANDING = [64, 4]
 const BYTES_IN_FLIGHT_MAX = 4e6
+const OPEN_LOOP = { perSecondMax: 5000, perSecondPerSlot: 100, outstandingMax: 64 }
 const LEVELLING_TURNS_MIN = 4
 /** A point's own warm-up lasts at most this many times as long as that of the system. */
 const LEVELLING_WARM_UPS_MAX = 6
@@ -28,15 +29,19 @@ export function buildWarmUpLoads(points: readonly MeasurementPoint[], warmUpMs: 
     shares: Object.fromEntries(types.map((type) => [type, 1 / types.length])),
     scanLengthMax: Math.max(...points.map((point) => point.workload.scanLengthMax)),
   }
-  const fitting = Math.max(first.clients, Math.floor(BYTES_IN_FLIGHT_MAX / workload.valueBytes))
+  const slotsMax = Math.max(first.clients, Math.floor(BYTES_IN_FLIGHT_MAX / workload.valueBytes))
   const turns = Math.ceil(warmUpMs / TURN_MS)
   const open = points.find(({ loop }) => loop.type === 'open')?.loop
   const loopOf = (turn: number): OpenOrClosedLoop => {
     // The load generator has code of its own for an open loop.
     if (open?.type === 'open' && turn === turns - 1 && turn > 0)
-      return { ...open, perSecond: Math.min(5000, 100 * fitting), outstandingMax: Math.min(64, fitting) }
+      return {
+        ...open,
+        perSecond: Math.min(OPEN_LOOP.perSecondMax, OPEN_LOOP.perSecondPerSlot * slotsMax),
+        outstandingMax: Math.min(OPEN_LOOP.outstandingMax, slotsMax),
+      }
     const outstanding = Math.max(first.clients, OUTSTANDING[turn % OUTSTANDING.length] ?? 1)
-    return { type: 'closed', outstanding: Math.min(outstanding, fitting) }
+    return { type: 'closed', outstanding: Math.min(outstanding, slotsMax) }
   }
   return Array.from({ length: turns }, (_, turn) => ({
     workload,
@@ -62,9 +67,10 @@ export async function warmUpUntilLevel<Side>(
 ): Promise<Side[]> {
   const all = sides.map((side) => ({ side, rates: [] as number[], isLevel: false }))
   for (let turns = 1; turns <= turnsMax && all.some(({ isLevel }) => !isLevel); turns++)
-    for (const one of all) {
-      one.rates.push(await turn(one.side))
-      one.isLevel ||= turns >= turnsMin && !isClimbing(one.rates.slice(-Math.max(turnsMin, turns >> 1)))
+    for (const warming of all) {
+      warming.rates.push(await turn(warming.side))
+      const recentRates = warming.rates.slice(-Math.max(turnsMin, Math.floor(turns / 2)))
+      warming.isLevel ||= turns >= turnsMin && !isClimbing(recentRates)
     }
   return all.filter(({ isLevel }) => !isLevel).map(({ side }) => side)
 }

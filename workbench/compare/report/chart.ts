@@ -20,6 +20,17 @@ import { verdictText } from './tables.ts'
 const WIDTH = { bars: 380, lines: 560 }
 const MARGIN = 14
 const LINE_HEIGHT = 16
+const TITLE_WIDTH_SHARE = 0.88
+const TEXT = { baseline: 12, gapBelow: 3 }
+const LEGEND = {
+  top: 14,
+  rowHeight: 18,
+  entryPadding: 56,
+  lineLength: 26,
+  labelLeft: 32,
+  labelBaseline: 4,
+  gapBelow: 10,
+}
 /** A chart has at most as many lines as there are line styles, so that no two lines look alike. */
 const LINES_MAX = SERIES_STYLES.length
 const FIXED_STYLE_CONTENDERS = [
@@ -62,7 +73,7 @@ function renderChart(panel: ChartPanel): string {
   const sheet = new Sheet(isBarChart(panel) ? WIDTH.bars : WIDTH.lines)
   const drawing = renderChartPanel(panel, sheet.width)
 
-  sheet.write(title, { fill: TEXT_COLOUR, 'font-weight': 'bold', 'font-size': 14 }, 0.88)
+  sheet.write(title, { fill: TEXT_COLOUR, 'font-weight': 'bold', 'font-size': 14 }, TITLE_WIDTH_SHARE)
   sheet.write(subtitle, { fill: TEXT_COLOUR })
   if (!isBarChart(panel)) sheet.add(legend(lines, sheet.width))
   sheet.add(drawing)
@@ -113,32 +124,35 @@ class Sheet implements Block {
   write(words: string, attributes = {}, widthShare = 1): void {
     if (words === '') return
     const lines = wrapTextToPixelWidth(words, this.width * widthShare)
-    const parts = lines.map((line, i) => svgText([0, 12 + i * LINE_HEIGHT], line, attributes))
-    this.add({ parts, height: lines.length * LINE_HEIGHT + 3 })
+    const parts = lines.map((line, i) => svgText([0, TEXT.baseline + i * LINE_HEIGHT], line, attributes))
+    this.add({ parts, height: lines.length * LINE_HEIGHT + TEXT.gapBelow })
   }
 }
 
 function legend(lines: ChartPanel['lines'], widthMax: number): Block {
   let x = 0
-  let y = 14
+  let y = LEGEND.top
   const parts = lines.flatMap(({ contender, style }) => {
     const label = comparedSystemLabel(contender)
-    const width = 56 + label.length * SVG_CHARACTER_WIDTH_PX
-    if (x + width > widthMax) [x, y] = [0, y + LINE_HEIGHT + 2]
+    const width = LEGEND.entryPadding + label.length * SVG_CHARACTER_WIDTH_PX
+    if (x + width > widthMax) {
+      x = 0
+      y += LEGEND.rowHeight
+    }
     const left = x
     x += width
     return [
       svgLine(
         [
           [left, y],
-          [left + 26, y],
+          [left + LEGEND.lineLength, y],
         ],
         style.colour,
         { 'stroke-width': 2 },
       ),
-      svgMarker([left + 13, y], style),
-      svgText([left + 32, y + 4], label, { fill: TEXT_COLOUR }),
+      svgMarker([left + LEGEND.lineLength / 2, y], style),
+      svgText([left + LEGEND.labelLeft, y + LEGEND.labelBaseline], label, { fill: TEXT_COLOUR }),
     ]
   })
-  return { parts, height: y + 10 }
+  return { parts, height: y + LEGEND.gapBelow }
 }

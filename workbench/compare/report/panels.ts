@@ -43,7 +43,22 @@ export interface RenderedChartPanel {
 
 const PLOT = { left: 54, top: 8, bottom: 228, marginRight: 16 }
 const HEIGHT = PLOT.bottom + 44
-const BAR = { height: 34, valueWidth: 70, winner: '#0063a6', other: '#aab3bd' }
+/** A text looks vertically centred on a point if its baseline is this many pixels lower. */
+const CENTRED_BASELINE = 4
+const AXIS = { labelGap: 5, labelsBelow: 16, titleBelow: 33 }
+const SWEEP = { inset: 28, markerScaleStep: 0.16, warningRight: 10, warningAbove: 4 }
+const FAULT_LABEL = { headroom: 14, gap: 4, baseline: 8, lineHeight: 13 }
+const BAR = {
+  height: 34,
+  thickness: 12,
+  firstMiddle: 27,
+  labelAbove: 10,
+  gapBelow: 8,
+  valueGap: 6,
+  valueWidth: 70,
+  winner: '#0063a6',
+  other: '#aab3bd',
+}
 
 const FOOTNOTES = {
   formula: '×: the formula.',
@@ -108,13 +123,14 @@ function renderSweep(panel: ChartPanel, width: number): RenderedChartPanel {
   )
   const x = parameterAxisScale(
     experimentCase.points.map((point) => point.x ?? 0),
-    [PLOT.left + 28, width - PLOT.marginRight - 28],
+    [PLOT.left + SWEEP.inset, width - PLOT.marginRight - SWEEP.inset],
   )
   const footnotes = new Set<string>(y.isLogarithmic ? [FOOTNOTES.logarithmic] : [])
   const at = (value: number, height: number): SvgPoint => [x.at(value), y.at(height)]
+
   const drawn = lines.flatMap(({ contender, style }, i) => {
     // Later marks are smaller, so that equal figures do not hide each other.
-    const scale = 1 + 0.16 * (lines.length / 2 - i)
+    const scale = 1 + SWEEP.markerScaleStep * (lines.length / 2 - i)
     const samples = samplesOf(panel, contender)
     const expected = expectationsOf(panel, contender).map((position) =>
       svgCross(at(...position), style.colour),
@@ -132,9 +148,12 @@ function renderSweep(panel: ChartPanel, width: number): RenderedChartPanel {
     const path = samples.map(({ x: value, figure }) => at(value, figure.median))
     return [path.length > 1 ? svgLine(path, style.colour, { 'stroke-width': 2 }) : '', ...marks, ...expected]
   })
+
   const warnings = experimentCase.points
     .filter((point) => analysis.controlHolds(point, metric) === false)
-    .map((point) => controlWarning([x.at(point.x ?? 0) + 10, PLOT.bottom - 4]))
+    .map((point) =>
+      controlWarning([x.at(point.x ?? 0) + SWEEP.warningRight, PLOT.bottom - SWEEP.warningAbove]),
+    )
   if (warnings.length > 0) footnotes.add(FOOTNOTES.noWinner)
   const frame = renderAxes({ x, y, width, metric, title: parameter.title, xText: parameter.text })
   return { parts: [...frame, ...drawn, ...warnings], height: HEIGHT, footnotes: [...footnotes] }
@@ -169,8 +188,9 @@ function timelineOf({ analysis, experimentCase, metric }: ChartPanel, contender:
 function renderTimeline(panel: ChartPanel, point: MeasurementPoint, width: number): RenderedChartPanel {
   const { metric, lines } = panel
   const values = lines.flatMap(({ contender }) => timelineOf(panel, contender)).map(({ median }) => median)
-  const y = valueAxisScale(values, [PLOT.bottom, PLOT.top + 14])
+  const y = valueAxisScale(values, [PLOT.bottom, PLOT.top + FAULT_LABEL.headroom])
   const x = valueAxisScale([point.sliceMs / 1000], [PLOT.left, width - PLOT.marginRight])
+
   const drawn = lines.flatMap(({ contender, style }, i) => {
     const samples = timelineOf(panel, contender)
     if (samples.length === 0) return []
@@ -185,6 +205,7 @@ function renderTimeline(panel: ChartPanel, point: MeasurementPoint, width: numbe
       }),
     ]
   })
+
   const faults = point.faults.flatMap((fault, i) => {
     const at = x.at(fault.atMs / 1000)
     return [
@@ -196,11 +217,16 @@ function renderTimeline(panel: ChartPanel, point: MeasurementPoint, width: numbe
         WARNING_COLOUR,
         { 'stroke-dasharray': '4 3' },
       ),
-      svgText([at + 4, PLOT.top + 8 + 13 * i], describeReplicaFault(fault), {
-        fill: WARNING_COLOUR,
-      }),
+      svgText(
+        [at + FAULT_LABEL.gap, PLOT.top + FAULT_LABEL.baseline + FAULT_LABEL.lineHeight * i],
+        describeReplicaFault(fault),
+        {
+          fill: WARNING_COLOUR,
+        },
+      ),
     ]
   })
+
   const title = 'time at which a request was due'
   const frame = renderAxes({ x, y, width, metric, title, xText: (seconds) => `${seconds} s` })
   const hasErrors = lines.some(({ contender }) =>
@@ -237,16 +263,18 @@ function renderAxes(options: {
     const half = (xText(tick).length * SVG_CHARACTER_WIDTH_PX) / 2
     if (x.at(tick) - half < freeFrom) return []
     freeFrom = x.at(tick) + half
-    return [svgText([x.at(tick), PLOT.bottom + 16], xText(tick), centred)]
+    return [svgText([x.at(tick), PLOT.bottom + AXIS.labelsBelow], xText(tick), centred)]
   })
   return [
     ...y.ticks.flatMap((tick) => [
       rule(y.at(tick), GRID_COLOUR),
-      svgText([PLOT.left - 5, y.at(tick) + 4], tickText(metric, tick), { 'text-anchor': 'end' }),
+      svgText([PLOT.left - AXIS.labelGap, y.at(tick) + CENTRED_BASELINE], tickText(metric, tick), {
+        'text-anchor': 'end',
+      }),
     ]),
     rule(PLOT.bottom, DIM_TEXT_COLOUR),
     ...labels,
-    svgText([(PLOT.left + right) / 2, PLOT.bottom + 33], title, centred),
+    svgText([(PLOT.left + right) / 2, PLOT.bottom + AXIS.titleBelow], title, centred),
   ]
 }
 
@@ -268,12 +296,14 @@ function renderBars(panel: ChartPanel, point: MeasurementPoint, width: number): 
   const highest = Math.max(0, ...rows.map(({ figure }) => figure.max)) || 1
   const at = (value: number) => (value / highest) * (width - BAR.valueWidth)
   const parts = rows.flatMap(({ contender, figure }, i) => {
-    const middle = 27 + i * BAR.height
+    const middle = BAR.firstMiddle + i * BAR.height
     const isWinner = winners.includes(contender)
     const font = { fill: TEXT_COLOUR, 'font-weight': isWinner ? 'bold' : 'normal' }
     return [
-      svgText([0, middle - 10], comparedSystemLabel(contender), font),
-      svgRect([0, middle - 6], [at(figure.median), middle + 6], { fill: isWinner ? BAR.winner : BAR.other }),
+      svgText([0, middle - BAR.labelAbove], comparedSystemLabel(contender), font),
+      svgRect([0, middle - BAR.thickness / 2], [at(figure.median), middle + BAR.thickness / 2], {
+        fill: isWinner ? BAR.winner : BAR.other,
+      }),
       svgLine(
         [
           [at(figure.min), middle],
@@ -281,8 +311,12 @@ function renderBars(panel: ChartPanel, point: MeasurementPoint, width: number): 
         ],
         TEXT_COLOUR,
       ),
-      svgText([at(figure.max) + 6, middle + 4], METRIC_DEFINITIONS[metric].text(figure.median), font),
+      svgText(
+        [at(figure.max) + BAR.valueGap, middle + CENTRED_BASELINE],
+        METRIC_DEFINITIONS[metric].text(figure.median),
+        font,
+      ),
     ]
   })
-  return { parts, height: rows.length * BAR.height + 8, footnotes: [] }
+  return { parts, height: rows.length * BAR.height + BAR.gapBelow, footnotes: [] }
 }

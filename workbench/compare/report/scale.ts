@@ -10,6 +10,14 @@ export interface AxisScale {
 type Span = readonly [from: number, to: number]
 
 const TICKS_MAX = 6
+const ROUND_STEPS = [1, 2, 2.5, 5]
+const ROUNDING_ERROR = 1e-9
+/** A logarithmic axis extends beyond its values by this factor. */
+const LOG_MARGIN = 1.2
+/** The powers of ten from 0.001 to 10^12. */
+const DECADES = Array.from({ length: 16 }, (_, i) => 10 ** (i - 3))
+/** The values of a parameter differ widely from this ratio on. */
+const WIDE_RATIO = 10
 
 const interpolate = ([from, to]: Span, share: number) => from + share * (to - from)
 
@@ -21,22 +29,23 @@ export function valueAxisScale(values: readonly number[], span: Span, logFrom = 
   const positive = values.filter((value) => value > 0 && Number.isFinite(value))
   const low = Math.min(...positive)
   const high = Math.max(...positive, 0)
-  return high > logFrom * low ? logarithmic([low / 1.2, high * 1.2], span) : linear(high || 1, span)
+  return high > logFrom * low
+    ? logarithmic([low / LOG_MARGIN, high * LOG_MARGIN], span)
+    : linear(high || 1, span)
 }
 
 function linear(high: number, span: Span): AxisScale {
   const rough = high / (TICKS_MAX - 1)
   const power = 10 ** Math.floor(Math.log10(rough))
-  const step = power * ([1, 2, 2.5, 5].find((factor) => factor * power >= rough) ?? 10)
-  const steps = Math.ceil(high / step - 1e-9)
+  const step = power * (ROUND_STEPS.find((factor) => factor * power >= rough) ?? 10)
+  const steps = Math.ceil(high / step - ROUNDING_ERROR)
   const ticks = Array.from({ length: steps + 1 }, (_, i) => Number((i * step).toPrecision(6)))
   return { at: (value) => interpolate(span, value / (steps * step)), ticks }
 }
 
 function logarithmic([low, high]: readonly [number, number], span: Span): AxisScale {
-  const decades = Array.from({ length: 16 }, (_, i) => 10 ** (i - 3))
   const ticksOf = (factors: readonly number[]) =>
-    decades.flatMap((decade) => factors.map((factor) => factor * decade)).filter((v) => v >= low && v <= high)
+    DECADES.flatMap((decade) => factors.map((factor) => factor * decade)).filter((v) => v >= low && v <= high)
   const ticks = [ticksOf([1, 2, 5]), ticksOf([1, 3])].find(({ length }) => length <= TICKS_MAX + 1)
   return {
     at: (value) => interpolate(span, Math.log(Math.max(value, low) / low) / Math.log(high / low)),
@@ -50,8 +59,9 @@ function logarithmic([low, high]: readonly [number, number], span: Span): AxisSc
  * is logarithmic, or, if one of them is zero, has equal distances between them.
  */
 export function parameterAxisScale(values: readonly number[], span: Span): AxisScale {
-  const [low = 0, high = 1] = [values[0], values.at(-1)]
-  const isWide = high >= 10 * (values.find((value) => value > 0) ?? high)
+  const low = values[0] ?? 0
+  const high = values.at(-1) ?? 1
+  const isWide = high >= WIDE_RATIO * (values.find((value) => value > 0) ?? high)
   const project = (value: number) => {
     if (!isWide) return value
     return low > 0 ? Math.log(value) : values.indexOf(value)

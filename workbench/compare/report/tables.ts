@@ -78,24 +78,29 @@ function pointRows(
     ...countsOf(analysis.sampleSize(point, contender)),
     remarksOn(analysis, point, contender).join('; '),
   ])
-  const row = (title: string, cellOf: (metric: MetricName) => string, rest = ['', '', '']) => [
+
+  const row = (
+    title: string,
+    cellOf: (metric: MetricName) => string,
+    { counts = ['', ''], remark = '' } = {},
+  ) => [
     title,
     ...experimentCase.show.flatMap((metric) => [hasWinner(metric) ? cellOf(metric) : '', '']),
-    ...rest,
+    ...counts,
+    remark,
   ]
   const controlText = (metric: MetricName) => {
     const ratio = analysis.control(point, metric)
     if (ratio === null) return 'not measured'
     return `${formatMedianAndRange(ratio, formatRatio)}${analysis.controlHolds(point, metric) ? '' : ' FAILS'}`
   }
-  const control = row('control ÷ first', controlText, [
-    ...countsOf(analysis.sampleSize(point, 'control')),
-    '',
-  ])
+  const control = row('control ÷ first', controlText, {
+    counts: countsOf(analysis.sampleSize(point, 'control')),
+  })
   if (analysis.contenders.length === 1) return [...figures, control]
   const winner = row('→ winner', (metric) => verdictText(analysis, experimentCase, point, metric))
   const prices = pricesOf(analysis, experimentCase, point).map((price) =>
-    row('→ price', () => '', ['', '', price]),
+    row('→ price', () => '', { remark: price }),
   )
   return [...figures, control, winner, ...prices]
 }

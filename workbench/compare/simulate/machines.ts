@@ -44,7 +44,7 @@ interface Path {
   readonly delayUs: number
   readonly narrow: BandwidthLimitedLink | null
   /** When the receiver has last read from this path's connection. */
-  readAtUs: number
+  readAtUs: number | null
 }
 
 export class SimulatedMachines implements TransmissionCostModel {
@@ -68,7 +68,7 @@ export class SimulatedMachines implements TransmissionCostModel {
       const paths = hosts.map((to): [string, Path] => {
         const ends = { from: from.name, to: to.name }
         const delayUs = findLinkConditions(point.network, ends).delayMs * 1000
-        return [to.process.name, { from, to, delayUs, narrow: narrowLinks.open(ends), readAtUs: -1 }]
+        return [to.process.name, { from, to, delayUs, narrow: narrowLinks.open(ends), readAtUs: null }]
       })
       this.#paths.set(from.process.name, new Map(paths))
     }

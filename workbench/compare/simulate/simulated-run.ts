@@ -23,6 +23,7 @@ export type SimulatedTimeSliceResult = Omit<
 
 /** The members are looked at, and the caller may interrupt the run, after each step of this length. */
 const STEP_MS = 10
+const CLOCK_RESOLUTION_MS = 0.001
 /** The lead-in lasts for this long, plus the time that a request takes. */
 const LEAD_IN_MS = 5
 /** Records are loaded in waves of at most this many, and of at most this many bytes. */
@@ -143,13 +144,16 @@ export class SimulatedBenchmarkRun {
         testbed.startFaults()
       },
     })
+
     const issue = () => {
       slice.issueDue()
       const { nextDueMs } = slice
-      if (Number.isFinite(nextDueMs)) this.#clock.after(Math.max(0.001, nextDueMs - testbed.nowMs), issue)
+      if (Number.isFinite(nextDueMs))
+        this.#clock.after(Math.max(CLOCK_RESOLUTION_MS, nextDueMs - testbed.nowMs), issue)
     }
     slice.start()
     issue()
+
     const events: { atMs: number; what: string }[] = []
     const positions = testbed.replicas.map(({ name }) => name)
     let members = testbed.members()
@@ -161,6 +165,7 @@ export class SimulatedBenchmarkRun {
       const what = describeReplicaOrderChange(positions, now) ?? 'the members were as in the beginning'
       events.push({ atMs: Math.max(0, Math.round(testbed.nowMs - beganMs)), what })
     }
+
     const figures = slice.finish()
     if (load.hasTimeline || events.length > 0 || slice.inFlight + figures.errors > 0) this.isReusable = false
     // The lead-in and the last answers count too, because a batch is charged long before it is answered.

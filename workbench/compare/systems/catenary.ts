@@ -115,29 +115,18 @@ async function startNodes(options: SystemUnderTestOptions): Promise<RunningSyste
 
 /** Starts a coordinator and data servers as separate processes, without TLS and logins. */
 async function startSeparateProcesses(
-  { replication, deployed }: ProtocolVariant,
+  variant: ProtocolVariant,
   options: SystemUnderTestOptions,
   hosts: RemoteHosts | null,
 ): Promise<RunningSystemUnderTest> {
+  const { replication, deployed } = variant
   const { directory, replicas, chains = 1, relayedClients } = options
   const durability = CATENARY_DURABILITY_BY_LEVEL[options.durability]
   // A comparison of protocols turns off the optimizations that only some of them have.
   const isProtocolOnly = deployed === undefined
   const broker = deployed === 'nats' ? await startNatsBroker(directory) : null
   const links = relayedClients === undefined ? null : new NetworkEmulator()
-  const env = {
-    // Node.js would read these certificates at every start, and nothing here uses TLS.
-    NODE_EXTRA_CA_CERTS: '',
-    ...(isProtocolOnly && {
-      CATENARY_GROUP_COMMIT_MS: '0',
-      CATENARY_FAST_PATH: 'false',
-      CATENARY_STORE_DELAY_MS: `${STORE_DELAY_MS}`,
-    }),
-    ...(options.hasSlowDisk && {
-      NODE_OPTIONS: nodeOptionsWithPreload(),
-      [SYNC_DELAY_FOLDER_VARIABLE]: directory,
-    }),
-  }
+  const env = serverEnvironment(options, { isProtocolOnly })
   let started: LocalCluster | null = null
   const stop = async () => {
     await started?.kill()
@@ -166,21 +155,9 @@ async function startSeparateProcesses(
     const ports = cluster.servers.map(({ name }) => [name, [cluster.port(name), cluster.redisPort(name)]])
     await links?.open({ servers: Object.fromEntries(ports), clients: relayedClients ?? [] })
     await cluster.start()
-    if (isProtocolOnly) await setDemoteSlow(cluster, false)
-    const flags = [
-      `--replication ${replication}`,
-      `--durability ${durability.store}`,
-      ...(isProtocolOnly
-        ? [
-            '--group-commit-ms 0',
-            '--no-fast-path',
-            `--store-delay-ms ${STORE_DELAY_MS}`,
-            '--demote-slow off, unless a member is made slow',
-          ]
-        : []),
-      ...(deployed === 'nats' ? ['--transport nats://..., with one broker'] : []),
-      'one coordinator',
-    ]
+    if (isProtocolOnly) await setDemoteSlow(cluster, { isOn: false })
+
+    const flags = describeFlags(variant, durability.store)
     const client =
       deployed === 'redis' ? 'RESP2, pipelined on one connection to each server' : CATENARY_CLIENT_DESCRIPTION
     const version = packageVersion()
@@ -199,7 +176,7 @@ async function startSeparateProcesses(
         return catenaryLoadTargetSpec({ connect, ...via }, routing)
       },
       ...(links !== null && { links }),
-      ...(isProtocolOnly && { demoteSlowMembers: () => setDemoteSlow(cluster, true) }),
+      ...(isProtocolOnly && { demoteSlowMembers: () => setDemoteSlow(cluster, { isOn: true }) }),
       stop,
     }
   } catch (error) {
@@ -208,7 +185,41 @@ async function startSeparateProcesses(
   }
 }
 
-async function setDemoteSlow(cluster: LocalCluster, isOn: boolean): Promise<void> {
+function serverEnvironment(options: SystemUnderTestOptions, { isProtocolOnly }: { isProtocolOnly: boolean }) {
+  return {
+    // Node.js would read these certificates at every start, and nothing here uses TLS.
+    NODE_EXTRA_CA_CERTS: '',
+    ...(isProtocolOnly && {
+      CATENARY_GROUP_COMMIT_MS: '0',
+      CATENARY_FAST_PATH: 'false',
+      CATENARY_STORE_DELAY_MS: `${STORE_DELAY_MS}`,
+    }),
+    ...(options.hasSlowDisk && {
+      NODE_OPTIONS: nodeOptionsWithPreload(),
+      [SYNC_DELAY_FOLDER_VARIABLE]: options.directory,
+    }),
+  }
+}
+
+function describeFlags({ replication, deployed }: ProtocolVariant, durability: Durability): string[] {
+  const isProtocolOnly = deployed === undefined
+  return [
+    `--replication ${replication}`,
+    `--durability ${durability}`,
+    ...(isProtocolOnly
+      ? [
+          '--group-commit-ms 0',
+          '--no-fast-path',
+          `--store-delay-ms ${STORE_DELAY_MS}`,
+          '--demote-slow off, unless a member is made slow',
+        ]
+      : []),
+    ...(deployed === 'nats' ? ['--transport nats://..., with one broker'] : []),
+    'one coordinator',
+  ]
+}
+
+async function setDemoteSlow(cluster: LocalCluster, { isOn }: { isOn: boolean }): Promise<void> {
   const operator = new LocalOperator(cluster)
   await operator.setDemoteSlow(isOn).finally(() => operator.close())
 }

@@ -26,6 +26,7 @@ const SYNC_ALWAYS: ExecutableVersion = [2, 10, 0]
 /** The oldest version in which we have seen that only one of several updates of a revision wins. */
 const ONE_UPDATE_WINS: ExecutableVersion = [2, 10, 27]
 const REPLICAS_MAX = 5
+const PORT_INDEX = { client: 0, cluster: 1, http: 2 }
 
 const DURABILITY = {
   durable: 'synced on a majority before it is acknowledged (sync_interval: always)',
@@ -57,29 +58,32 @@ export const jetStreamSystemUnderTest = createThirdPartySystemUnderTest({
   portsEach: 3,
   readyMs: READY_MS,
   async command({ name, directory, ports: [clientPort, clusterPort, httpPort] }, all, { durability }) {
-    const routes = all.map(({ ports }) => `nats://127.0.0.1:${ports[1]}`)
+    const routes = all.map(({ ports }) => `nats://127.0.0.1:${ports[PORT_INDEX.cluster]}`)
     const sync = durability === 'durable' ? ', sync_interval: always' : ''
     const lines = [
       `server_name: ${name}`,
       `listen: 127.0.0.1:${clientPort}`,
       `http: 127.0.0.1:${httpPort}`,
       `jetstream { store_dir: ${JSON.stringify(`${directory}/data`)}${sync} }`,
-      `cluster { name: bench, listen: 127.0.0.1:${clusterPort}, routes: ${JSON.stringify(routes)} }`,
     ]
+    if (all.length > 1)
+      lines.push(
+        `cluster { name: bench, listen: 127.0.0.1:${clusterPort}, routes: ${JSON.stringify(routes)} }`,
+      )
     const configuration = `${directory}/nats.conf`
-    await writeFile(configuration, lines.slice(0, all.length === 1 ? -1 : undefined).join('\n'))
+    await writeFile(configuration, lines.join('\n'))
     return ['nats-server', '--config', configuration]
   },
   /** A server is ready when its JetStream runs and has caught up with the other servers. */
   async isReady({ ports }) {
-    const answer = await fetchJson(`http://127.0.0.1:${ports[2]}/healthz`)
+    const answer = await fetchJson(`http://127.0.0.1:${ports[PORT_INDEX.http]}/healthz`)
     return (answer as { status?: unknown } | null)?.status === 'ok'
   },
   prepare: makeBucket,
   /** If there is only one server, it is the leader, although JetStream does not report it as such. */
   async leads({ name, ports }) {
     const status = (await fetchJson(
-      `http://127.0.0.1:${ports[2]}/jsz?accounts=true&streams=true`,
+      `http://127.0.0.1:${ports[PORT_INDEX.http]}/jsz?accounts=true&streams=true`,
     )) as StreamStatus
     const streams = (status.account_details ?? []).flatMap((account) => account.stream_detail ?? [])
     const bucket = streams.find((stream) => stream.name === `KV_${BUCKET}`)
@@ -112,7 +116,7 @@ async function makeBucket(
   members: readonly ThirdPartyServerSpec[],
   options: SystemUnderTestOptions,
 ): Promise<void> {
-  const servers = members.map(({ ports }) => `127.0.0.1:${ports[0]}`)
+  const servers = members.map(({ ports }) => `127.0.0.1:${ports[PORT_INDEX.client]}`)
   const connection = await connect({ servers, timeout: 5000 })
   const stream = {
     name: `KV_${BUCKET}`,

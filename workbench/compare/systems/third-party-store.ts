@@ -66,10 +66,10 @@ export function createThirdPartySystemUnderTest(definition: ThirdPartyStoreDefin
       servers: group.running.map(({ name, pid }) => ({ name, pid })),
       async members() {
         const leads = await Promise.all(members.map((member) => definition.leads(member).catch(() => null)))
-        const named = (isLeader: boolean) =>
-          members.filter((_, i) => leads[i] === isLeader).map(({ name }) => name)
-        if (named(true).length !== 1) throw new Error(`${definition.id} has ${named(true).length} leaders`)
-        return [...named(true), ...named(false)]
+        const leaders = members.filter((_, i) => leads[i] === true)
+        const followers = members.filter((_, i) => leads[i] === false)
+        if (leaders.length !== 1) throw new Error(`${definition.id} has ${leaders.length} leaders`)
+        return [...leaders, ...followers].map(({ name }) => name)
       },
       target: ({ members: [leader], near }) =>
         definition.target(

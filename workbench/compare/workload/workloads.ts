@@ -15,7 +15,7 @@ interface WorkloadOptions {
 export function readWriteWorkload(readPercent: number, shape: WorkloadOptions): WorkloadSpec {
   const read = readPercent / 100
   return {
-    name: readPercent === 100 ? 'reads' : readPercent === 0 ? 'writes' : `${readPercent} % reads`,
+    name: readWriteName(readPercent),
     shares: {
       ...(readPercent > 0 ? { read } : {}),
       ...(readPercent < 100 ? { update: 1 - read } : {}),
@@ -25,6 +25,12 @@ export function readWriteWorkload(readPercent: number, shape: WorkloadOptions): 
     valueBytes: shape.valueBytes,
     scanLengthMax: 0,
   }
+}
+
+function readWriteName(readPercent: number): string {
+  if (readPercent === 100) return 'reads'
+  if (readPercent === 0) return 'writes'
+  return `${readPercent} % reads`
 }
 
 /** Share of the operations that only read. */

@@ -22,7 +22,7 @@ import type {
 } from '../snapshot.ts'
 
 /** The number of log entries that a server's card has room for. */
-const SLOTS_MAX = 9
+const LOG_ENTRIES_MAX = 9
 const NOT_ASKED = 'not among the addresses that are asked'
 
 /** Maps the role names that a server reports in `/status` to the names that the page uses. */
@@ -55,21 +55,22 @@ export function liveSnapshotToClusterView(
   chain: string | null,
   moment: LiveMoment,
 ): DrawnCluster {
-  const configs = snapshot.chains.map((each): ChainConfigView => each)
+  const configs: ChainConfigView[] = [...snapshot.chains]
   const drawn = configs.find((each) => each.chain === chain) ?? configs[0] ?? null
-  const here = new Set(
-    drawn === null ? [] : [...drawn.members.map(({ server }) => server), drawn.joining ?? ''],
-  )
-  const elsewhere = new Set(
+  const inDrawnChain = new Set<string>(drawn?.members.map(({ server }) => server))
+  if (drawn?.joining) inDrawnChain.add(drawn.joining)
+  const onlyInOtherChains = new Set(
     configs
       .flatMap(({ members }) => members.map(({ server }) => server))
-      .filter((server) => !here.has(server)),
+      .filter((server) => !inDrawnChain.has(server)),
   )
   const asked = new Set(snapshot.servers.map(({ name }) => name))
   return {
     servers: [
-      ...snapshot.servers.filter(({ name }) => !elsewhere.has(name)).map((each) => serverView(each, moment)),
-      ...[...here].filter((name) => name !== '' && !asked.has(name)).map(unknownServer),
+      ...snapshot.servers
+        .filter(({ name }) => !onlyInOtherChains.has(name))
+        .map((each) => serverView(each, moment)),
+      ...[...inDrawnChain].filter((name) => !asked.has(name)).map(unknownServer),
     ],
     coordinators: snapshot.coordinators.map(coordinatorView),
     clients: [],
@@ -114,7 +115,7 @@ function replicaView(replica: LiveReplicaStatus): ReplicaView {
     waitingReads,
     role: ROLES[role] ?? raftRole(role) ?? 'outside',
     leaving: replica.leaving,
-    log: slotsOf(replica),
+    log: newestLogEntries(replica),
     keys: [],
     query: null,
   }
@@ -124,8 +125,8 @@ function replicaView(replica: LiveReplicaStatus): ReplicaView {
  * Returns the newest log entries for display. The status reports only sequence numbers, so the entries have
  * no content.
  */
-function slotsOf({ last, commit, epoch }: LiveReplicaStatus): ChainLogEntryView[] {
-  const count = Math.min(SLOTS_MAX, last)
+function newestLogEntries({ last, commit, epoch }: LiveReplicaStatus): ChainLogEntryView[] {
+  const count = Math.min(LOG_ENTRIES_MAX, last)
   return Array.from({ length: count }, (_, i) => {
     const seq = last - count + 1 + i
     return { seq, epoch, text: 'an entry', state: seq > commit ? 'dirty' : 'clean' }

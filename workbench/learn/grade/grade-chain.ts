@@ -3,6 +3,7 @@
  * or a crash, so the same seed gives the same run.
  */
 import { Rng } from '../../sim/kernel/rng.ts'
+import type { LabNumber } from './contract.ts'
 import type { GradedPropertyId } from './properties.ts'
 import type { RunnableSubmission } from './protocol.ts'
 import type { GraderMove, PropertyViolation, TestRunRecord } from './run-record.ts'
@@ -10,6 +11,10 @@ import { StudentCluster } from './student-cluster.ts'
 
 const OPERATION_COUNTS = [1, 2, 3, 4, 6, 8, 12]
 const CLIENTS = 3
+/** One in this many runs uses several keys. The others use one key, so that more requests conflict. */
+const SEVERAL_KEYS_ONE_IN = 4
+/** One in this many requests may go to a replica that does not have to serve it. */
+const ANY_REPLICA_ONE_IN = 4
 /** The chance that a link is slow during one epoch, by what it carries. */
 const SLOW_LINK_PERCENT = { config: 65, message: 15 }
 /** A slow link may deliver in one of this many steps. */
@@ -36,37 +41,15 @@ export async function runRandomChainTest(
   submission: RunnableSubmission,
   { seed, operations }: { readonly seed: number; readonly operations: number },
 ): Promise<TestRunRecord> {
-  const rng = new Rng(seed)
   const cluster = new StudentCluster(submission)
   const { record, clients } = cluster
-  const oneOf = <Item>(items: readonly Item[]) => (items.length === 0 ? undefined : rng.pick(items))
-  const isOnTime = createRandomDelays(rng)
-  const hasOneKey = rng.below(4) > 0
-  const pickRequest = () => {
-    const type = oneOf(['put', 'get'])
-    const isAnywhere = rng.below(4) === 0
-    const fitting = cluster.requests.filter(
-      (move) => move.type === type && (isAnywhere || cluster.mustServe(move)),
-    )
-    return oneOf(fitting.filter((move) => !hasOneKey || ('key' in move && move.key === 'x')))
-  }
-  const pickMove = (): GraderMove | undefined => {
-    const { arrivals, changes, config } = cluster
-    // In lab 3, each new epoch of the chain allows some more client requests. Otherwise all requests could
-    // finish before the chain is reconfigured.
-    const allowed = submission.lab === 3 ? (operations * (config.epoch - 0.5)) / 2 : operations
-    const choices = [
-      ...arrivals.filter((move) => isOnTime(move, config.epoch)),
-      ...(clients.requests.length < allowed && clients.open.length < CLIENTS ? [pickRequest()] : []),
-      ...['crash', 'join'].flatMap((type) => oneOf(changes.filter((move) => move.type === type)) ?? []),
-    ]
-    return oneOf(choices) ?? oneOf(arrivals)
-  }
+  const pickMove = createMovePicker(cluster, new Rng(seed), { lab: submission.lab, operations })
   const runFrom = async (first: GraderMove | undefined) => {
     for (let move = first; move !== undefined && !record.isBroken; move = pickMove()) await cluster.make(move)
   }
   await cluster.start()
   await runFrom(pickMove())
+
   // At the end, check that the chain still works: read every key, then write one key and read it again. These
   // requests are sent one at a time.
   const served = (type: GraderMove['type']) =>
@@ -79,6 +62,40 @@ export async function runRandomChainTest(
     get?.state === 'answered' &&
     cluster.node(get.at).log.includes(put.id)
   return record
+}
+
+/** Returns a function that chooses the next move at random. It returns undefined when the run is over. */
+function createMovePicker(
+  cluster: StudentCluster,
+  rng: Rng,
+  { lab, operations }: { readonly lab: LabNumber; readonly operations: number },
+): () => GraderMove | undefined {
+  const { clients } = cluster
+  const oneOf = <Item>(items: readonly Item[]) => (items.length === 0 ? undefined : rng.pick(items))
+  const isOnTime = createRandomDelays(rng)
+  const hasOneKey = rng.below(SEVERAL_KEYS_ONE_IN) > 0
+
+  const pickRequest = () => {
+    const type = oneOf(['put', 'get'])
+    const goesToAnyReplica = rng.below(ANY_REPLICA_ONE_IN) === 0
+    const fitting = cluster.requests.filter(
+      (move) => move.type === type && (goesToAnyReplica || cluster.mustServe(move)),
+    )
+    return oneOf(fitting.filter((move) => !hasOneKey || ('key' in move && move.key === 'x')))
+  }
+
+  return (): GraderMove | undefined => {
+    const { arrivals, changes, config } = cluster
+    // In lab 3, each new epoch of the chain allows some more client requests. Otherwise all requests could
+    // finish before the chain is reconfigured.
+    const requestsMax = lab === 3 ? (operations * (config.epoch - 0.5)) / 2 : operations
+    const choices = [
+      ...arrivals.filter((move) => isOnTime(move, config.epoch)),
+      ...(clients.requests.length < requestsMax && clients.open.length < CLIENTS ? [pickRequest()] : []),
+      ...['crash', 'join'].flatMap((type) => oneOf(changes.filter((move) => move.type === type)) ?? []),
+    ]
+    return oneOf(choices) ?? oneOf(arrivals)
+  }
 }
 
 /**

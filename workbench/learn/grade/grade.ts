@@ -45,6 +45,7 @@ export async function gradeSubmission(
   const { lab } = submission
   const planned =
     lab === 4 ? createLogBacktrackingTestRunners(submission) : createChainTestRunners(submission, seeds)
+
   const shortest = new Map<GradedPropertyId, PropertyViolation>()
   let runs = 0
   let complete = 0
@@ -52,41 +53,25 @@ export async function gradeSubmission(
     const record = await run()
     runs++
     if (record.isComplete) complete++
-    for (const [id, violation] of record.violations)
-      if (
-        record.endsGrading ||
-        violation.steps.length < (shortest.get(id)?.steps.length ?? Number.POSITIVE_INFINITY)
-      )
-        shortest.set(id, violation)
+    for (const [id, violation] of record.violations) {
+      const known = shortest.get(id)
+      const isShortest = known === undefined || violation.steps.length < known.steps.length
+      if (isShortest || record.endsGrading) shortest.set(id, violation)
+    }
     if (record.endsGrading) break
   }
   if (lab !== 4 && runs === planned.length)
     for (const [id, violation] of shortest) shortest.set(id, await shrinkFailedRun(submission, id, violation))
+
   // If the student's code completed fewer than half of the test runs, no property counts as passed. Otherwise
   // code that does nothing would earn points, because it violates hardly any property.
-  const unproven =
+  const unprovenReason =
     complete * 2 < planned.length
       ? `only ${complete} of ${planned.length} runs did their work to the end`
       : null
-  const properties = (Object.keys(GRADED_PROPERTIES) as GradedPropertyId[]).flatMap(
-    (id): GradedProperty[] => {
-      const pointsMax = GRADED_PROPERTIES[id].points[lab - 1] ?? 0
-      if (pointsMax === 0) return []
-      const { detail = id === 'runs' ? null : unproven, steps = [] } = shortest.get(id) ?? {}
-      const passed = detail === null
-      return [
-        {
-          id,
-          text: GRADED_PROPERTIES[id].text,
-          passed,
-          points: passed ? pointsMax : 0,
-          pointsMax,
-          detail,
-          steps,
-        },
-      ]
-    },
-  )
+  const properties = (Object.keys(GRADED_PROPERTIES) as GradedPropertyId[])
+    .map((id) => gradeProperty(id, lab, shortest.get(id), unprovenReason))
+    .filter(({ pointsMax }) => pointsMax > 0)
   const sum = (field: 'points' | 'pointsMax') => properties.reduce((total, one) => total + one[field], 0)
   const score = {
     passed: properties.every(({ passed }) => passed),
@@ -96,6 +81,29 @@ export async function gradeSubmission(
   return {
     grade: { lab, title: `lab ${lab}, ${LAB_TITLES[lab - 1]}`, ...score, runs, properties },
     verdict: shortest.get('linearizable')?.verdict ?? null,
+  }
+}
+
+/** @param unprovenReason - why a property fails even without a violation, or null if it passes then. */
+function gradeProperty(
+  id: GradedPropertyId,
+  lab: LabNumber,
+  violation: PropertyViolation | undefined,
+  unprovenReason: string | null,
+): GradedProperty {
+  const { text, points: pointsByLab } = GRADED_PROPERTIES[id]
+  const pointsMax = pointsByLab[lab - 1] ?? 0
+  const needsCompleteRuns = id !== 'runs'
+  const detail = violation?.detail ?? (needsCompleteRuns ? unprovenReason : null)
+  const passed = detail === null
+  return {
+    id,
+    text,
+    passed,
+    points: passed ? pointsMax : 0,
+    pointsMax,
+    detail,
+    steps: violation?.steps ?? [],
   }
 }
 

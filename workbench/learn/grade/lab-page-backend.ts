@@ -91,14 +91,7 @@ export class LabPageBackend {
     const answer = this.#queue.then(async () => {
       if (type === 'load') return (await gradeSubmission(await this.open(), this.#seeds)).grade
       const submission = this.#submission ?? (await this.open())
-      if (type === 'random' && submission.lab === 4) {
-        // Pick test cases from the end of the list, because the last ones have the longest logs.
-        const runs = createLogBacktrackingTestRunners(submission)
-        return (await runs.at(-(++this.#seed % runs.length))?.())?.steps ?? []
-      }
-      if (type === 'random')
-        return (await runRandomChainTest(submission, { seed: ++this.#seed, operations: RANDOM_OPERATIONS }))
-          .steps
+      if (type === 'random') return this.#nextRandomRun(submission)
       if (type === 'replay' && Array.isArray(moves))
         return submission.lab === 4
           ? replayLogBacktracking(submission, moves)
@@ -107,6 +100,18 @@ export class LabPageBackend {
     })
     this.#queue = answer.catch(() => {})
     return answer
+  }
+
+  async #nextRandomRun(submission: LoadedSubmission): Promise<readonly RecordedTestStep[]> {
+    this.#seed++
+    if (submission.lab !== 4) {
+      const record = await runRandomChainTest(submission, { seed: this.#seed, operations: RANDOM_OPERATIONS })
+      return record.steps
+    }
+    // Pick test cases from the end of the list, because the last ones have the longest logs.
+    const runs = createLogBacktrackingTestRunners(submission)
+    const run = runs.at(-(this.#seed % runs.length))
+    return run === undefined ? [] : (await run()).steps
   }
 }
 
@@ -133,10 +138,16 @@ async function replayLogBacktracking(
   moves: readonly unknown[],
 ): Promise<LogBacktrackingLabState> {
   const runs = createLogBacktrackingTestRunners(submission)
-  const record = await (runs[Number(Object(moves[0]).pair)] ?? runs[0])?.()
-  if (record === undefined) throw new Error('lab 4 has no cases')
-  const end = record.steps.findIndex(({ move }, i) => i > 0 && !isDeepStrictEqual(move, moves[i - 1]))
-  const steps = end < 0 ? record.steps : record.steps.slice(0, end)
+  const chosenPair = Number(Object(moves[0]).pair)
+  const run = runs[chosenPair] ?? runs[0]
+  if (run === undefined) throw new Error('lab 4 has no cases')
+  const record = await run()
+
+  // Step 0 is the election, which has no move.
+  const firstUnplayed = record.steps.findIndex(
+    ({ move }, i) => i > 0 && !isDeepStrictEqual(move, moves[i - 1]),
+  )
+  const steps = firstUnplayed < 0 ? record.steps : record.steps.slice(0, firstUnplayed)
   const violations = violationsOf(record).filter(({ step }) => step < steps.length)
   const choices = LOG_BACKTRACKING_TEST_CASES.map(
     (_, pair) => ({ type: 'logs', at: 'leader', pair }) as const,

@@ -33,7 +33,9 @@ export interface StudentNodeState {
 const KEYS = ['x', 'y']
 const JOINER = 'n4'
 const MESSAGES_MAX = 3_000
-const CONFIGURATIONS_MAX = 200_000
+const CHECKER_STATES_MAX = 200_000
+/** Matches `(process p, 10 to 20)` in the checker's message, and captures the start time. */
+const OPERATION_MENTION = /\(process [^,]+, \D*(\d+)[^)]*\)/g
 
 export class StudentCluster {
   readonly record = new TestRunRecord()
@@ -49,7 +51,7 @@ export class StudentCluster {
 
   async start(): Promise<void> {
     this.record.begin(`The replicas start in ${configText(this.config)}`)
-    for (const name of this.config.members) await this.#add(name)
+    for (const name of this.config.members) await this.#startNode(name)
     for (const node of this.nodes) await this.#deliverConfig(node, this.config)
   }
 
@@ -130,13 +132,13 @@ export class StudentCluster {
     switch (move.type) {
       case 'put':
       case 'get':
-        return this.#ask(move, move.key)
+        return this.#sendRequest(move, move.key)
       case 'deliver': {
         const node = this.node(move.at)
         const oldestIndex = node.inbox.findIndex(({ from }) => from === move.from)
         const message = node.inbox.splice(oldestIndex, 1)[0]?.message
         this.record.begin(`${move.from} -> ${move.at}: ${messageText(message)}`, move)
-        return this.#turn(node, { type: 'message', from: move.from, message })
+        return this.#deliverEvent(node, { type: 'message', from: move.from, message })
       }
       case 'config': {
         const config = this.node(move.at).configs.shift() ?? this.config
@@ -147,19 +149,19 @@ export class StudentCluster {
         return this.#crash(move)
       case 'join':
         this.record.begin(`${move.at} starts, and the manager lets it join`, move)
-        await this.#add(move.at)
+        await this.#startNode(move.at)
         return this.#reconfigure({ members: this.config.members, joining: move.at })
       default:
         return unreachable(move)
     }
   }
 
-  async #ask(move: GraderMove, key: string): Promise<void> {
+  async #sendRequest(move: GraderMove, key: string): Promise<void> {
     const wasQuiet = this.arrivals.length === 0
     const asked = this.clients.ask(move.at, key, move.type === 'put')
     const { id: request, put: value, at } = asked
     this.record.begin(`${asked.client} asks ${at}: ${describeGraderRequest(asked)}`, move)
-    await this.#turn(
+    await this.#deliverEvent(
       this.node(at),
       value === null ? { type: 'get', request, key } : { type: 'put', request, key, value },
     )
@@ -192,7 +194,7 @@ export class StudentCluster {
     for (const node of this.nodes) if (node.alive) node.configs.push(this.config)
   }
 
-  #add(name: string): Promise<void> {
+  #startNode(name: string): Promise<void> {
     this.nodes.push({
       name,
       alive: true,
@@ -203,18 +205,17 @@ export class StudentCluster {
       configs: [],
       inbox: [],
     })
-    return this.#turn(this.node(name), { type: 'start', self: name })
+    return this.#deliverEvent(this.node(name), { type: 'start', self: name })
   }
 
   #deliverConfig(node: StudentNodeState, config: Config): Promise<void> {
     const { epoch, members, joining } = config
     node.epoch = epoch
-    if (node.name !== joining)
-      node.role = node.name === members[0] ? 'head' : node.name === members.at(-1) ? 'tail' : 'middle'
-    return this.#turn(node, { type: 'config', ...config })
+    if (node.name !== joining) node.role = memberRole(node.name, members)
+    return this.#deliverEvent(node, { type: 'config', ...config })
   }
 
-  async #turn(node: StudentNodeState, event: StudentReplicaInputEvent): Promise<void> {
+  async #deliverEvent(node: StudentNodeState, event: StudentReplicaInputEvent): Promise<void> {
     if (this.record.isBroken) return
     const turn = await this.#submission.turn(node.name, event)
     const done = this.record.endOf(node.name, turn, 'done')
@@ -245,7 +246,8 @@ export class StudentCluster {
       )
     if (target.alive) target.inbox.push({ from, message })
     this.record.note(`${from} sends a message to ${to}`)
-    if (++this.#sent <= MESSAGES_MAX) return
+    this.#sent++
+    if (this.#sent <= MESSAGES_MAX) return
     this.record.violate('quiet', `the replicas have sent ${MESSAGES_MAX} messages, and they go on`)
     this.record.endsGrading = true
   }
@@ -267,14 +269,14 @@ export class StudentCluster {
     if (this.record.violations.has('linearizable')) return
     const verdict = checkLinearizability(this.clients.history(), {
       model: 'key-value',
-      limits: { configurationsMax: CONFIGURATIONS_MAX },
+      limits: { configurationsMax: CHECKER_STATES_MAX },
     })
     if (verdict.conclusion !== 'not-linearizable') return
     const reason = verdict.parts.find((part) => part.reason !== null)?.reason
     // The checker's message identifies operations by their start and end times, which a student would mistake
     // for step numbers. Replace the times with request ids.
     const named = reason?.replace(
-      /\(process [^,]+, \D*(\d+)[^)]*\)/g,
+      OPERATION_MENTION,
       (_, call) => `(#${this.clients.requests.find((request) => request.call === Number(call))?.id})`,
     )
     this.record.violate('linearizable', named ?? 'no order explains the answers', verdict)
@@ -320,6 +322,11 @@ export class StudentCluster {
         `all is quiet, and ${JOINER} has not reported that it caught up in epoch ${this.config.epoch}`,
       )
   }
+}
+
+function memberRole(name: string, members: readonly string[]): StudentNodeState['role'] {
+  if (name === members[0]) return 'head'
+  return name === members.at(-1) ? 'tail' : 'middle'
 }
 
 const messageText = (message: unknown): string => sanitizeForTerminal(JSON.stringify(message))

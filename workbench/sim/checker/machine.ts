@@ -30,6 +30,12 @@ export interface ModelStateMachine {
   describe(state: number): string
 }
 
+/** The cache has between 2 ** BITS_MIN and 2 ** BITS_MAX slots. */
+const BITS_MIN = 6
+const BITS_MAX = 16
+const SLOTS_PER_OPERATION = 64
+const EMPTY_SLOT = -1
+
 /**
  * A small cache of the results of `ModelStateMachine.step`. A new result overwrites the one that has the same
  * position in the cache.
@@ -42,15 +48,19 @@ export class ModelTransitionCache {
   readonly #results: Int32Array
 
   constructor(operationCount: number, step: (state: number, operation: number) => number) {
-    const bits = Math.min(BITS_MAX, Math.max(BITS_MIN, Math.ceil(Math.log2(operationCount * 64 + 1))))
+    const bits = Math.min(
+      BITS_MAX,
+      Math.max(BITS_MIN, Math.ceil(Math.log2(operationCount * SLOTS_PER_OPERATION + 1))),
+    )
     this.#step = step
     this.#shift = 32 - bits
-    this.#states = new Int32Array(1 << bits).fill(-1)
+    this.#states = new Int32Array(1 << bits).fill(EMPTY_SLOT)
     this.#operations = new Int32Array(1 << bits)
     this.#results = new Int32Array(1 << bits)
   }
 
   step(state: number, operation: number): number {
+    // Multiplicative hashing: large odd factors mix both numbers into the top bits, which select the slot.
     const at = (Math.imul(state, 0x9e3779b1) ^ Math.imul(operation, 0x85ebca6b)) >>> this.#shift
     if (this.#states[at] === state && this.#operations[at] === operation)
       return this.#results[at] ?? ILLEGAL_MODEL_TRANSITION
@@ -61,6 +71,3 @@ export class ModelTransitionCache {
     return result
   }
 }
-
-const BITS_MIN = 6
-const BITS_MAX = 16

@@ -9,7 +9,8 @@ export function worstConclusion(
   parts: readonly { readonly conclusion: LinearizabilityConclusion }[],
 ): LinearizabilityConclusion {
   const has = (wanted: LinearizabilityConclusion) => parts.some(({ conclusion }) => conclusion === wanted)
-  return has('not-linearizable') ? 'not-linearizable' : has('unknown') ? 'unknown' : 'linearizable'
+  if (has('not-linearizable')) return 'not-linearizable'
+  return has('unknown') ? 'unknown' : 'linearizable'
 }
 
 /**

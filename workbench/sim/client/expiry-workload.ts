@@ -42,7 +42,14 @@ const READS_MAX = 5
  * key's expiry may be delayed for longer.
  */
 const PAUSE_MS_MAX = 300
+/** The pause before a read is this many times shorter than the pause before the next key. */
+const READ_PAUSE_DIVISOR = 10
+const EXPIRY_WAIT_MS_MAX = 5 * PAUSE_MS_MAX
 const TIMEOUT_MS = 5_000
+const HASH_SHARE = 0.3
+
+/** Lengthens a wait a little, to allow for clocks that drift and round. */
+const withClockMargin = (ms: number): number => ms * 1.1 + 2
 
 export class ExpiryWorkload {
   readonly #options: ExpiringKeysOptions
@@ -74,7 +81,7 @@ export class ExpiryWorkload {
   #put(): void {
     const rng = this.#rng
     const key = asKey(`expiring ${++this.#keyCount}.`)
-    const inHash = rng.chance(0.3)
+    const inHash = rng.chance(HASH_SHARE)
     const expiry = { type: 'span', ms: asMillis(Math.round(rng.scale(...TTL_RANGE_MS))) } as const
     const plain: WriteCommand = {
       type: 'put',
@@ -112,9 +119,12 @@ export class ExpiryWorkload {
   #scheduleNext(tracked: TrackedKey): void {
     const pauseMs = this.#rng.fraction() * PAUSE_MS_MAX
     if (tracked.readsLeft === 0) return this.#after(pauseMs, () => this.#put())
-    const leftMs = (tracked.expiresAtWallMs ?? 0) - this.#slowestClock()()
-    const waitsForExpiry = leftMs > 0 && leftMs < 5 * PAUSE_MS_MAX && this.#rng.chance(0.5)
-    this.#after(waitsForExpiry ? leftMs * 1.1 + 2 : pauseMs / 10, () => this.#read(tracked))
+    const slowestWallMs = this.#slowestClock()
+    const leftMs = (tracked.expiresAtWallMs ?? 0) - slowestWallMs()
+    const waitsForExpiry = leftMs > 0 && leftMs < EXPIRY_WAIT_MS_MAX && this.#rng.chance(0.5)
+    this.#after(waitsForExpiry ? withClockMargin(leftMs) : pauseMs / READ_PAUSE_DIVISOR, () =>
+      this.#read(tracked),
+    )
   }
 
   #read(tracked: TrackedKey): void {

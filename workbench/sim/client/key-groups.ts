@@ -37,12 +37,14 @@ const OPERATIONS_MAX = 120
 const OPEN_MAX = 10
 /** A group of keys is also replaced after this many operations with an unknown outcome. */
 const UNKNOWN_MAX = 6
-const REGISTERS_PER_GROUP = 3
+const HASH_TAG_TRIES_MAX = 100_000
 /**
  * Two kinds of special key groups each occur once in this many groups: those with a key of the maximum
  * length, and those that store their values in Redis hashes.
  */
 const SPECIAL_GROUP_EVERY = 4
+const HASHES_POSITION = 1
+const LONGEST_KEY_POSITION = 3
 
 /** The keys that a run uses. Each chain has one active group at a time. */
 export class WorkloadKeyGroupPool {
@@ -73,7 +75,7 @@ export class WorkloadKeyGroupPool {
   of(chain: ChainId): WorkloadKeyGroup {
     const group = this.#current.get(chain)
     if (group !== undefined && this.#hasRoom(group)) return group
-    const next = this.#make(chain)
+    const next = this.#createGroup(chain)
     this.#current.set(chain, next)
     this.#all.push(next)
     return next
@@ -83,25 +85,29 @@ export class WorkloadKeyGroupPool {
     return operations < OPERATIONS_MAX && open < OPEN_MAX && unknown < UNKNOWN_MAX
   }
 
-  #make(chain: ChainId): WorkloadKeyGroup {
+  #nextHashTag(chain: ChainId): string {
     let tag = ''
     // Try hash tags (the part of a key that selects its slot) until one maps to this chain. That takes about
     // as many tries as there are chains. The limit prevents an endless loop if the chain owns no slots.
-    for (let tries = 0; tries < 100_000; tries++) {
+    for (let tries = 0; tries < HASH_TAG_TRIES_MAX; tries++) {
       tag = `{${this.#tags++}}`
       if (chainOf(this.chains, asKey(`${tag}a`)) === chain) break
     }
-    const longest =
-      this.#all.length % SPECIAL_GROUP_EVERY === SPECIAL_GROUP_EVERY - 1
-        ? BOUNDARY_VALUES_BY_FIELD.keyBytes.greatest
-        : 0
+    return tag
+  }
+
+  #createGroup(chain: ChainId): WorkloadKeyGroup {
+    const tag = this.#nextHashTag(chain)
+    const positionInCycle = this.#all.length % SPECIAL_GROUP_EVERY
+    const firstKey =
+      positionInCycle === LONGEST_KEY_POSITION
+        ? `${tag}a`.padEnd(BOUNDARY_VALUES_BY_FIELD.keyBytes.greatest, '.')
+        : `${tag}a`
     return {
       chain,
-      registers: Array.from({ length: REGISTERS_PER_GROUP }, (_, i) =>
-        asKey((tag + String.fromCharCode(97 + i)).padEnd(i === 0 ? longest : 0, '.')),
-      ),
+      registers: [asKey(firstKey), asKey(`${tag}b`), asKey(`${tag}c`)],
       counter: asKey(`${tag}n`),
-      inHashes: this.#hashes && this.#all.length % SPECIAL_GROUP_EVERY === 1,
+      inHashes: this.#hashes && positionInCycle === HASHES_POSITION,
       shown: new Map(),
       operations: 0,
       open: 0,

@@ -109,7 +109,8 @@ class RegistersInHashes {
   changesOf({ key, value, expiresAtWallMs }: KeyWrite): readonly Mutation[] {
     if (value === null) return this.#deletionOf(key)
     const { seq } = this.#state
-    if (seq % 4 === 0) {
+    const startsPacked = seq % 4 === 0
+    if (startsPacked) {
       const packed = encodeCollectionRoot({
         type: 'hash',
         born: seq,
@@ -124,7 +125,8 @@ class RegistersInHashes {
       })
       return [changefeedHint, toMutation({ key, value: packed, expiresAtWallMs })]
     }
-    const old = seq % 2 === 0 ? null : this.#rootOf(key)
+    const replacesHash = seq % 2 === 0
+    const old = replacesHash ? null : this.#rootOf(key)
     const [born, fieldIndex] = old === null ? [seq, 0] : [old.born, 1 - currentFieldIndex(old)]
     const root = encodeCollectionRoot({ type: 'hash', born, counts: [1, fieldIndex] })
     const record = { key: trimRecordKey(key, born), value: new Uint8Array(0), expiresAtWallMs: NEVER }
@@ -174,8 +176,8 @@ export function programResultToOperationResult(
   result: OperationResult,
 ): OperationResult {
   if (drawn.command.type !== 'call') return result
-  const values = result.type === 'values' ? result.values : result.type === 'read-back' ? result.reads : []
-  const [reply] = values
+  if (result.type !== 'values' && result.type !== 'read-back') return result
+  const [reply] = result.type === 'values' ? result.values : result.reads
   if (reply === undefined || reply === null) return result
   const answer = readWriteResult(new FieldReader(reply.value))
   if (result.type !== 'values' || answer.type !== 'read-back') return answer

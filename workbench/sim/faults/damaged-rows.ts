@@ -12,6 +12,8 @@ const POLL_US = 100_000
 /** Half of the damage hits one of the newest rows or a record of a slot move, because those are in use. */
 const NEWEST_ROWS = 8
 
+const SAME_ROW_SHARE = 0.3
+
 interface Damage {
   readonly server: SimDataServer
   readonly chain: ChainId
@@ -50,11 +52,12 @@ export class DamagedRows {
     const chain = rng.pick([...server.stores.keys()])
     const damage = { server, chain, kind, foundAtUs: scheduler.nowUs + hiddenMs * 1000 }
     const row = this.#damageOne(damage, null, rng)
-    if (row === null || !atlas.isRepairedAlone(kind) || rng.chance(0.5)) return row !== null
+    if (row === null) return false
+    if (!atlas.isRepairedAlone(kind) || rng.chance(0.5)) return true
     for (const { server: name } of this.#cluster.config(chain)?.members ?? []) {
       const other = this.#cluster.repairableServer(name)
       if (other === undefined || other === server || !atlas.mayDamage(other, kind)) continue
-      this.#damageOne({ ...damage, server: other }, rng.chance(0.3) ? row : null, rng)
+      this.#damageOne({ ...damage, server: other }, rng.chance(SAME_ROW_SHARE) ? row : null, rng)
     }
     return true
   }
@@ -93,15 +96,19 @@ export class DamagedRows {
     if (store.damage === null && !isMarked && !store.hasUnflushedRepairs) return
     if (store.damage === 'skipped' && typeof row === 'string')
       atlas.onRowMissing(row, scheduler.nowUs + POLL_US)
+
     const isDetectionDue = this.isHealing || scheduler.nowUs >= foundAtUs
     const replica = server.replicas?.get(chain)
     const isValue = store.damagedValues.has(row)
-    const isUnnoticed = isValue ? replica?.damagedRows.has(row) !== true : (store.damage ?? 'item') !== 'item'
+    const hasOtherDamage = store.damage !== null && store.damage !== 'item'
+    const isUnnoticed = isValue ? replica?.damagedRows.has(row) !== true : hasOtherDamage
     if (isDetectionDue && isUnnoticed && !isMarked && server.process.alive)
       server.process.run(() => store.onDamage('a row is damaged', { key: null, row: isValue ? row : null }))
+
     // There may be no intact copy left. An operator can then overwrite a key, but cannot restore a missing
     // row.
-    if (lastMembersOf(config).join() === server.id) {
+    const isOnlyLastMember = lastMembersOf(config).join() === server.id
+    if (isOnlyLastMember) {
       if (replica?.lacksRows)
         atlas.suspension ??= `${server.name} lacks a row, and is the only last member of ${chain}`
       else if (isDetectionDue && store.damage !== 'position') store.mend()

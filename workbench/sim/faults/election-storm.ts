@@ -21,14 +21,7 @@ export function generateElectionStormPlan(rng: Rng, options: FaultGeneratorOptio
     durationMs: options.durationMs,
   }
   const { seed, durationMs, clients } = options
-  const scenarioRng = rng.fork('scenes')
-  const type = scenarioRng.pick(['scenes', 'scenes', 'scenes', 'echoes', 'trouble'] as const)
-  const actions =
-    type === 'scenes'
-      ? drawScenarios(scenarioRng, durationMs)
-      : type === 'echoes'
-        ? drawDuplicatedMessages(scenarioRng, options)
-        : []
+  const actions = drawScriptedFaults(rng.fork('scenes'), options)
   // Scripted scenarios need quiet periods, so random faults are rare in a run that has them.
   actions.push(...drawRandomFaults(context, actions.length > 0 ? [2_000, 20_000] : [60, 1_500]))
   actions.sort((a, b) => a.atMs - b.atMs)
@@ -58,6 +51,12 @@ interface DrawContext {
 
 /** Time between the starts of two scenarios. A scenario is skipped if another is still running. */
 const SCENARIO_GAP_MS = [500, 4_000] as const
+
+function drawScriptedFaults(rng: Rng, options: FaultGeneratorOptions): ScheduledFault[] {
+  const type = rng.pick(['scenarios', 'scenarios', 'scenarios', 'duplicates', 'none'] as const)
+  if (type === 'none') return []
+  return type === 'scenarios' ? drawScenarios(rng, options.durationMs) : drawDuplicatedMessages(rng, options)
+}
 
 function drawScenarios(rng: Rng, durationMs: number): ScheduledFault[] {
   const actions: ScheduledFault[] = []

@@ -81,11 +81,11 @@ export class NarrowLinks implements TransmissionCostModel {
 
 /** Returns the size of a batch on a real connection. */
 export function wireBytesOf(batch: MessageBatch): number {
-  const payloads =
-    batch.type === 'server'
-      ? encodeServerToClientPayloads(batch.messages)
-      : batch.type === 'client'
-        ? encodeClientPayloads(batch.messages, batch.cluster)
-        : encodePeerPayloads(batch.items, batch.cluster)
-  return payloads.reduce((bytes, { length }) => bytes + FRAME_HEADER_BYTES + length, 0)
+  return encodeBatch(batch).reduce((bytes, { length }) => bytes + FRAME_HEADER_BYTES + length, 0)
+}
+
+function encodeBatch(batch: MessageBatch): readonly Uint8Array[] {
+  if (batch.type === 'server') return encodeServerToClientPayloads(batch.messages)
+  if (batch.type === 'client') return encodeClientPayloads(batch.messages, batch.cluster)
+  return encodePeerPayloads(batch.items, batch.cluster)
 }

@@ -53,40 +53,40 @@ export class OldTermLeaderScenario {
 
   begin(): void {
     const { cluster } = this.#tools
-    const a = findRaftLeader(cluster.view)
-    const raft = a === null ? null : this.#raft(a)
-    if (a === null || raft === null || this.#names.length < 3) return this.#end()
+    const oldLeader = findRaftLeader(cluster.view)
+    const raft = oldLeader === null ? null : this.#raft(oldLeader)
+    if (oldLeader === null || raft === null || this.#names.length < 3) return this.#end()
     const { term } = raft
-    // Cut the leader `a` off from the other coordinators only. It still receives the requests of clients.
-    this.#cutPairs(this.#names.filter((name) => name !== a).map((name) => [a, name]))
+    // Cut the leader off from the other coordinators only. It still receives the requests of clients.
+    this.#cutPairs(this.#names.filter((name) => name !== oldLeader).map((name) => [oldLeader, name]))
     for (const client of cluster.clients) cluster.burst(client, this.#fault.tail)
     const hasTail = () => raft.log.last - raft.commit >= this.#fault.tail
     this.#when(
       hasTail,
       TAIL_WITHIN_MS,
-      () => this.#awaitNewLeader(a, term),
-      () => this.#awaitNewLeader(a, term),
+      () => this.#awaitNewLeader(oldLeader, term),
+      () => this.#awaitNewLeader(oldLeader, term),
     )
   }
 
-  #awaitNewLeader(a: string, term: number): void {
+  #awaitNewLeader(oldLeader: string, term: number): void {
     const isReady = () => {
-      const c = this.#leaderAbove(term)
-      if (c === null) return false
-      const raft = this.#raft(c)
+      const newLeader = this.#leaderAbove(term)
+      if (newLeader === null) return false
+      const raft = this.#raft(newLeader)
       if (raft?.role.type !== 'leader') return false
       return this.#fault.meanwhile === 'nothing' || raft.commit >= raft.role.noopIndex
     }
-    this.#when(isReady, ELECTED_WITHIN_MS, () => this.#reconnectOldLeader(a, this.#leaderAbove(term)))
+    this.#when(isReady, ELECTED_WITHIN_MS, () => this.#reconnectOldLeader(oldLeader, this.#leaderAbove(term)))
   }
 
-  /** Reconnects the old leader `a` to just enough coordinators to form a majority. */
-  #reconnectOldLeader(a: string, c: string | null): void {
-    if (c === null) return this.#end()
-    this.#tools.cluster.note(`old leader ${a} returns, ${c} is cut off`)
-    const term = this.#raft(c)?.term ?? 0
-    const helpers = this.#names.filter((name) => name !== a && name !== c)
-    const majority = [a, ...helpers.slice(0, Math.floor(this.#names.length / 2))]
+  /** Reconnects the old leader to just enough coordinators to form a majority. */
+  #reconnectOldLeader(oldLeader: string, newLeader: string | null): void {
+    if (newLeader === null) return this.#end()
+    this.#tools.cluster.note(`old leader ${oldLeader} returns, ${newLeader} is cut off`)
+    const term = this.#raft(newLeader)?.term ?? 0
+    const helpers = this.#names.filter((name) => name !== oldLeader && name !== newLeader)
+    const majority = [oldLeader, ...helpers.slice(0, Math.floor(this.#names.length / 2))]
     this.#partition(majority)
     if (this.#fault.meanwhile === 'commits')
       return this.#when(
@@ -94,48 +94,48 @@ export class OldTermLeaderScenario {
         ELECTED_WITHIN_MS,
         () => this.#end(),
       )
-    // Wait until the old leader `a` is a candidate and has saved its vote for itself. That is the last write
+    // Wait until the old leader is a candidate and has saved its vote for itself. That is the last write
     // that its disk finishes before it stalls.
-    const hasVoted = () => this.#raft(a)?.role.type === 'candidate' && this.#isDurable(a)
+    const hasVoted = () => this.#raft(oldLeader)?.role.type === 'candidate' && this.#isDurable(oldLeader)
     this.#when(
-      () => hasVoted() || this.#leaderAbove(term) === a,
+      () => hasVoted() || this.#leaderAbove(term) === oldLeader,
       ELECTED_WITHIN_MS,
-      () => this.#stall(a, term, majority),
+      () => this.#stall(oldLeader, term, majority),
     )
   }
 
-  #stall(a: string, term: number, majority: readonly string[]): void {
-    this.#slow(a, STALL_FACTOR)
+  #stall(oldLeader: string, term: number, majority: readonly string[]): void {
+    this.#slow(oldLeader, STALL_FACTOR)
     this.#when(
-      () => this.#leaderAbove(term) === a,
+      () => this.#leaderAbove(term) === oldLeader,
       STEP_WITHIN_MS,
-      () => this.#crashOnceReplicated(a, majority),
-      () => this.#crashOldLeader(a, majority),
+      () => this.#crashOnceReplicated(oldLeader, majority),
+      () => this.#crashOldLeader(oldLeader, majority),
     )
   }
 
   /**
-   * Crashes the re-elected leader `a` once its followers hold the entry that it appended in its new term. Its
+   * Crashes the re-elected leader once its followers hold the entry that it appended in its new term. Its
    * own disk is stalled, and does not hold that entry yet.
    */
-  #crashOnceReplicated(a: string, majority: readonly string[]): void {
+  #crashOnceReplicated(oldLeader: string, majority: readonly string[]): void {
     const isReplicated = () => {
-      const raft = this.#raft(a)
+      const raft = this.#raft(oldLeader)
       if (raft?.role.type !== 'leader') return true
       const { noopIndex, progress } = raft.role
       return [...progress].every(([name, { match }]) => !majority.includes(name) || match >= noopIndex)
     }
-    const crashOldLeader = () => this.#crashOldLeader(a, majority)
+    const crashOldLeader = () => this.#crashOldLeader(oldLeader, majority)
     this.#when(isReplicated, STEP_WITHIN_MS, crashOldLeader, crashOldLeader)
   }
 
-  #crashOldLeader(a: string, majority: readonly string[]): void {
+  #crashOldLeader(oldLeader: string, majority: readonly string[]): void {
     const { cluster } = this.#tools
-    cluster.note(`old leader ${a} crashes`)
-    const term = this.#raft(a)?.term ?? 0
-    this.#slow(a, 1)
-    this.#tools.crash(a, this.#fault.downMs)
-    this.#partition([a, ...this.#names.filter((name) => !majority.includes(name))])
+    cluster.note(`old leader ${oldLeader} crashes`)
+    const term = this.#raft(oldLeader)?.term ?? 0
+    this.#slow(oldLeader, 1)
+    this.#tools.crash(oldLeader, this.#fault.downMs)
+    this.#partition([oldLeader, ...this.#names.filter((name) => !majority.includes(name))])
     this.#when(
       () => this.#leaderAbove(term) !== null,
       ELECTED_WITHIN_MS,

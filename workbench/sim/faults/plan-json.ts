@@ -6,7 +6,8 @@ import { type FaultPlan, validateFaultPlan } from './plan.ts'
 export const planToJson = (plan: FaultPlan): string => {
   const { actions, ...rest } = plan
   const lines = actions.map((action) => `    ${JSON.stringify(action)}`).join(',\n')
-  const head = JSON.stringify(rest, null, 2).slice(0, -2)
+  // Each action gets one line. Reopen the object of the other fields to append them.
+  const head = JSON.stringify(rest, null, 2).slice(0, -'\n}'.length)
   return `${head},\n  "actions": [${lines === '' ? '' : `\n${lines}\n  `}]\n}\n`
 }
 

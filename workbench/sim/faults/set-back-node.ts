@@ -63,14 +63,18 @@ export function setBackNode(
     const files = old.copyFiles()
     const putCoordinatorsBack = copyCoordinators(absentCoordinator)
     const epochsAndTermsAtCopy = epochsAndTerms()
+
+    /** Waits until `absent` has committed an entry that `server` does not hold now. */
     const whenCommitted = (server: typeof old, run: () => void) => {
       const last = server.hosted(chain)?.held?.last ?? 0
       when(() => (absent.hosted(chain)?.held?.commit ?? 0) > last, run)
     }
+
     const setBack = () => {
       // Without a second copy of the newer writes, nothing is promised.
       if (!allChainsHaveMembers(2)) return
-      const returningFirst = [old.name, absent.name, absentCoordinator, ...rest.slice(0, rest.length >> 1)]
+      const restOfMajority = rest.slice(0, Math.floor(rest.length / 2))
+      const returningFirst = [old.name, absent.name, absentCoordinator, ...restOfMajority]
       // An old copy has forgotten the leases, so they run out first (docs/internals/leases.md).
       injector.delayHealing(LEASE_MS_MAX + lateMs)
       for (const { name } of [...coordinators, ...servers])
@@ -80,6 +84,7 @@ export function setBackNode(
       cluster.atlas.onFilesLost(old)
       putCoordinatorsBack()
     }
+
     // The record of the first commit is synced together with the entry of the second.
     whenCommitted(old, () =>
       whenCommitted(absent, () => {

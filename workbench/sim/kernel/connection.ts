@@ -232,7 +232,8 @@ export class SimConnection {
     this.#sendHeld(this.#near)
     if (this.#far !== null) this.#sendHeld(this.#far)
     // If one end closed the link during the network cut, the other end could not be notified. Notify it now.
-    for (const end of [this.#near, this.#far]) if (end?.closed) this.#notifyPeerOfClose(end, 'reset', true)
+    for (const end of [this.#near, this.#far])
+      if (end?.closed) this.#notifyPeerOfClose(end, 'reset', { afterWhatWasSent: true })
   }
 
   #send(from: End, payload: unknown): void {
@@ -358,11 +359,11 @@ export class SimConnection {
       for (const inFlight of end.held)
         if (!inFlight.dropped) views.push(this.#viewOf(end, inFlight, waits ? 'connecting' : 'cut'))
       if (from === null) continue
-      let behind = false
+      let heldByEarlier: 'behind' | null = null
       for (const inFlight of end.coming) {
         if (inFlight.dropped) continue
-        views.push(this.#viewOf(from, inFlight, inFlight.stopped ? 'hand' : behind ? 'behind' : null))
-        behind ||= inFlight.stopped
+        views.push(this.#viewOf(from, inFlight, inFlight.stopped ? 'hand' : heldByEarlier))
+        if (inFlight.stopped) heldByEarlier = 'behind'
       }
     }
     return views
@@ -449,7 +450,7 @@ export class SimConnection {
   #close(end: End): void {
     if (end.closed) return
     end.closed = true
-    this.#notifyPeerOfClose(end, 'closed by the peer', true)
+    this.#notifyPeerOfClose(end, 'closed by the peer', { afterWhatWasSent: true })
   }
 
   /**
@@ -459,10 +460,10 @@ export class SimConnection {
   #endCrashed(end: End): void {
     if (end.closed) return
     end.closed = true
-    this.#notifyPeerOfClose(end, 'reset', this.#network.chance(0.5))
+    this.#notifyPeerOfClose(end, 'reset', { afterWhatWasSent: this.#network.chance(0.5) })
   }
 
-  #notifyPeerOfClose(end: End, reason: string, afterWhatWasSent: boolean): void {
+  #notifyPeerOfClose(end: End, reason: string, { afterWhatWasSent }: { afterWhatWasSent: boolean }): void {
     const other = this.#otherOf(end)
     if (other === null || this.#broken) {
       this.#broken = true

@@ -109,11 +109,16 @@ export class SimDataDirectory {
       files: new SimFileSystem(this.#root, access),
       timers: process.timers,
       wallMs: () => process.wallMs(),
-      nextIteration: (run) => access.isOver || process.atIterationEnd(run),
+      nextIteration: (run) => {
+        if (!access.isOver) process.atIterationEnd(run)
+      },
+      // Spreads 32 random bits over 12 hex digits. Adding 2 ** 48 keeps the leading zeros.
       randomId: () => (2 ** 48 + this.#rng.below(2 ** 32) * 65_537).toString(16).slice(-12),
       timeInName: String,
       crc32,
-      onBug: (error) => access.isOver || process.bug(error),
+      onBug: (error) => {
+        if (!access.isOver) process.bug(error)
+      },
     }
     return openLockedDirectory({
       environment,
@@ -216,7 +221,8 @@ export class SimDataDirectory {
     const { environment, wal } = this.#atRest
     environment.files.remove(wal.directory)
     if (extent === 'lost') environment.files.remove(wal.extentFile)
-    this.#root.beginSync()()
+    const endSync = this.#root.beginSync()
+    endSync()
   }
 
   #readLog() {

@@ -129,7 +129,10 @@ export class SimFileSystem extends SimFileReader implements FileSystem {
       return copy.length
     }
     return {
-      write: (buffers, position) => void buffers.reduce((at, bytes) => at + write(bytes, at), position),
+      write: (buffers, position) => {
+        let at = position
+        for (const bytes of buffers) at += write(bytes, at)
+      },
       writeAsync: (bytes, position) => access.inBackground('write', () => write(bytes, position)),
       readAsync: (length, position) =>
         access.inBackground('sync', () => file().cached.bytes.slice(position, position + length)),

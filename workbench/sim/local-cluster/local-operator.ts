@@ -52,8 +52,11 @@ export class LocalOperator {
   }
 
   async #until(problem: string, holds: () => Promise<boolean>): Promise<void> {
-    for (const endMs = performance.now() + TIMEOUT_MS; performance.now() < endMs; await sleep(POLL_MS))
+    const endMs = performance.now() + TIMEOUT_MS
+    while (performance.now() < endMs) {
       if (await this.#retryOrder(holds)) return
+      await sleep(POLL_MS)
+    }
     throw new Error(`${problem} after ${TIMEOUT_MS} ms`)
   }
 
@@ -63,12 +66,14 @@ export class LocalOperator {
 
   /** Retries an order while the coordinators are unavailable. */
   async #retryOrder<Result>(order: () => Promise<Result>): Promise<Result> {
-    for (const endMs = performance.now() + TIMEOUT_MS; ; await sleep(RETRY_MS)) {
+    const endMs = performance.now() + TIMEOUT_MS
+    for (;;) {
       try {
         return await order()
       } catch (error) {
         if (!isCoordinatorError(error) || error.code === 'CLOSED' || performance.now() > endMs) throw error
       }
+      await sleep(RETRY_MS)
     }
   }
 }

@@ -13,20 +13,20 @@ import type { InvariantObserverOptions, ObservedCluster, ObservedServer } from '
 
 /** The state of one incarnation of a replica when the observer looked at it last. */
 interface LastSeenReplica {
-  last: number
+  lastSeq: number
   walDurable: number
   incoming: Replica['incoming']
   serving: boolean
   leaseUntil: number
   downstream: Replica['downstream']
   /** The configuration and the incarnation for which the replica's right to serve was last verified. */
-  servesBy: ChainConfig | null
-  servesAs: number
+  verifiedConfig: ChainConfig | null
+  verifiedIncarnation: number
   /**
    * When this replica set up its current link to its successor, its log reached at least this seq. The
    * successor must hold the entries up to this seq before it serves.
    */
-  heldAtLink: number
+  lastSeqWhenLinked: number
 }
 
 /** The queries that this observer makes to the chain's observer. */
@@ -45,52 +45,61 @@ interface ChainQueries {
 export class ReplicaRuleObserver {
   readonly #view: ObservedCluster
   readonly #chains: ChainQueries
-  readonly #sync: boolean
+  readonly #hasSyncDurability: boolean
   readonly #leasesHold: boolean
   readonly #seen = new WeakMap<Replica, LastSeenReplica>()
   /** Chains that an operator has ordered to be reset. Their committed entries no longer count. */
   readonly #overridden = new Set<string>()
 
-  constructor(view: ObservedCluster, known: ChainQueries, options: InvariantObserverOptions = {}) {
+  constructor(view: ObservedCluster, chains: ChainQueries, options: InvariantObserverOptions = {}) {
     this.#view = view
-    this.#chains = known
-    this.#sync = (options.durability ?? 'sync') === 'sync'
+    this.#chains = chains
+    this.#hasSyncDurability = (options.durability ?? 'sync') === 'sync'
     this.#leasesHold = options.leasesHold ?? true
   }
 
+  /** Records that an operator has ordered a reset of the chain. */
   overridden(chain: string): void {
     this.#overridden.add(chain)
   }
 
+  /** Checks all replicas of a server. Call it after each step of the server. */
   look(server: ObservedServer): void {
-    for (const replica of server.replicas?.values() ?? []) this.#lookAt(server, replica)
+    for (const replica of server.replicas?.values() ?? []) this.#checkReplica(server, replica)
   }
 
-  #lookAt(server: ObservedServer, replica: Replica): void {
+  #checkReplica(server: ObservedServer, replica: Replica): void {
     let seen = this.#seen.get(replica)
     if (seen === undefined) {
       seen = createLastSeen(replica)
       this.#seen.set(replica, seen)
     }
     seen.leaseUntil = replica.leaseUntil
+
     if (replica.walDurable !== seen.walDurable || replica.incoming !== seen.incoming)
       this.#checkDurable(server, seen, replica)
     if (replica.serving !== seen.serving) this.#checkHandoff(seen, replica)
-    if (replica.serving) {
-      if (!replica.alive || replica.config !== seen.servesBy || replica.incarnation !== seen.servesAs)
-        checkServes(replica)
-      seen.servesBy = replica.config
-      seen.servesAs = replica.incarnation
-      this.#checkCanBecomeTail(replica)
-      if (server.wasSuspended) this.#checkLeaseAfterSuspension(server, replica)
-    }
-    checkQuery(replica)
+    if (replica.serving) this.#checkServing(server, seen, replica)
+    checkVersionQueryIsFresh(replica)
     checkReadAwaitsDirtyVersions(replica)
+
     if (replica.downstream !== seen.downstream) {
       seen.downstream = replica.downstream
-      seen.heldAtLink = Math.min(seen.last, replica.log.last)
+      seen.lastSeqWhenLinked = Math.min(seen.lastSeq, replica.log.last)
     }
-    seen.last = replica.log.last
+    seen.lastSeq = replica.log.last
+  }
+
+  #checkServing(server: ObservedServer, seen: LastSeenReplica, replica: Replica): void {
+    const isVerified =
+      replica.alive &&
+      replica.config === seen.verifiedConfig &&
+      replica.incarnation === seen.verifiedIncarnation
+    if (!isVerified) checkRightToServe(replica)
+    seen.verifiedConfig = replica.config
+    seen.verifiedIncarnation = replica.incarnation
+    this.#checkCanBecomeTail(replica)
+    if (server.wasSuspended) this.#checkLeaseAfterSuspension(server, replica)
   }
 
   /**
@@ -103,9 +112,10 @@ export class ReplicaRuleObserver {
     if (newest === null || newest.removed || newest.epoch <= (replica.config?.epoch ?? 0)) return
     if (!this.#leasesHold || this.#overridden.has(chain)) return
     if (findMemberByIncarnation(newest, { server: self, incarnation }) !== null) return
+    const mayAnswerReads = leaseUntil > server.nowMs() && isStayingMember(replica)
     assertInvariant(
       'ReadUnderLease',
-      leaseUntil <= server.nowMs() || ownMemberRecord(replica)?.leaving !== false,
+      !mayAnswerReads,
       self,
       () =>
         `has a lease on ${chain} after its machine was suspended, and is dropped: ${describeChainConfig(newest)}`,
@@ -114,10 +124,17 @@ export class ReplicaRuleObserver {
 
   /** AckAfterDurable: everything that a replica reports as durable would survive a power cut. */
   #checkDurable(server: ObservedServer, seen: LastSeenReplica, replica: Replica): void {
-    const grows = replica.walDurable > seen.walDurable || seen.incoming !== null
+    const wasReceivingSnapshot = seen.incoming !== null
+    const claimsMore = replica.walDurable > seen.walDurable || wasReceivingSnapshot
     seen.walDurable = replica.walDurable
     seen.incoming = replica.incoming
-    if (!this.#sync || !grows || replica.incoming !== null || server.durablyHolds === undefined) return
+    if (
+      !this.#hasSyncDurability ||
+      !claimsMore ||
+      replica.incoming !== null ||
+      server.durablyHolds === undefined
+    )
+      return
     const position = replica.log.positionAt(replica.walDurable)
     if (position === null || position.seq === 0) return
     assertInvariant(
@@ -137,15 +154,13 @@ export class ReplicaRuleObserver {
     seen.serving = replica.serving
     const { upstream, self } = replica
     if (!replica.serving || upstream === null || !upstream.linked || upstream.target === null) return
-    const view = this.#view.servers.find(({ name }) => name === upstream.server)
-    const source = replicaOf(view, replica.chain)
-    const down = source?.downstream ?? null
-    if (!source?.serving || source.incarnation !== upstream.incarnation || down?.server !== self) return
-    if (down.incarnation !== replica.incarnation || down.attempt !== upstream.attempt) return
-    const held = this.#seen.get(source)?.heldAtLink ?? 0
+    const predecessorServer = this.#view.servers.find(({ name }) => name === upstream.server)
+    const predecessor = findReplica(predecessorServer, replica.chain)
+    if (!predecessor?.serving || !agreeOnLink(predecessor, replica)) return
+    const held = this.#seen.get(predecessor)?.lastSeqWhenLinked ?? 0
     assertInvariant(
       'HandoffBeforeServing',
-      !this.#sync || localDurableSeq(replica) >= held,
+      !this.#hasSyncDurability || localDurableSeq(replica) >= held,
       self,
       () =>
         `serves ${replica.chain} with ${localDurableSeq(replica)} durable; ${upstream.server} held ${held} when it handed off`,
@@ -164,9 +179,11 @@ export class ReplicaRuleObserver {
     if (durableSeqFromHeadToHere(replica) >= committed || this.#overridden.has(chain)) return
     const newest = this.#chains.config(chain)
     if (newest === null || findMemberByIncarnation(newest, { server: self, incarnation }) === null) return
+    // A current member is behind the commit point. Only the weaker durability modes allow that.
+    const mayLagBehindCommit = !this.#hasSyncDurability
     assertInvariant(
       'CleanMeansCommitted',
-      !this.#sync,
+      mayLagBehindCommit,
       self,
       () =>
         `serves in ${describeChainConfig(newest)} and knows only ${durableSeqFromHeadToHere(replica)} to be durable here and above ` +
@@ -190,7 +207,7 @@ export class ReplicaRuleObserver {
     )
     assertInvariant(
       'ReadUnderLease',
-      ownMemberRecord(replica)?.leaving === false,
+      isStayingMember(replica),
       replica.self,
       () => `answers a version query of ${describeChainConfig(replica.config)}, which it leaves`,
     )
@@ -205,9 +222,9 @@ export class ReplicaRuleObserver {
     const { config } = replica
     if (config === null || message.type === 'config' || message.epoch >= config.epoch) return null
     if (message.type.startsWith('slots-')) return null // slot moves carry another chain's epoch
-    const before = stateOf(replica)
+    const before = fencedState(replica)
     return () => {
-      const after = stateOf(replica)
+      const after = fencedState(replica)
       const changed = before.some((value, i) => value !== after[i])
       assertInvariant(
         'EpochFence',
@@ -220,26 +237,41 @@ export class ReplicaRuleObserver {
 }
 
 const createLastSeen = (replica: Replica): LastSeenReplica => ({
-  last: replica.log.last,
+  lastSeq: replica.log.last,
   walDurable: replica.walDurable,
   incoming: null,
   serving: false,
   leaseUntil: 0,
   downstream: null,
-  servesBy: null,
-  servesAs: 0,
-  heldAtLink: 0,
+  verifiedConfig: null,
+  verifiedIncarnation: 0,
+  lastSeqWhenLinked: 0,
 })
 
-function replicaOf(view: ObservedServer | undefined, chain: string): Replica | null {
-  for (const replica of view?.replicas?.values() ?? []) if (replica.chain === chain) return replica
+/** Whether both ends of a link name each other's current incarnation and the same attempt to link. */
+function agreeOnLink(predecessor: Replica, successor: Replica): boolean {
+  const { downstream } = predecessor
+  const { upstream } = successor
+  if (downstream === null || upstream === null) return false
+  return (
+    upstream.incarnation === predecessor.incarnation &&
+    downstream.server === successor.self &&
+    downstream.incarnation === successor.incarnation &&
+    downstream.attempt === upstream.attempt
+  )
+}
+
+const isStayingMember = (replica: Replica): boolean => ownMemberRecord(replica)?.leaving === false
+
+function findReplica(server: ObservedServer | undefined, chain: string): Replica | null {
+  for (const replica of server?.replicas?.values() ?? []) if (replica.chain === chain) return replica
   return null
 }
 
 /**
  * Checks that a serving replica is in its configuration with its current incarnation, and has a live session.
  */
-function checkServes({ chain, self, incarnation, alive, config }: Replica): void {
+function checkRightToServe({ chain, self, incarnation, alive, config }: Replica): void {
   assertInvariant(
     'HandoffBeforeServing',
     alive && config !== null && findMemberByIncarnation(config, { server: self, incarnation }) !== null,
@@ -257,7 +289,7 @@ const FRESH_QUERY_RULE = {
 /**
  * Checks that no read uses a version query that was sent before the read arrived: its answer may be stale.
  */
-function checkQuery({ query, chain, self }: Replica): void {
+function checkVersionQueryIsFresh({ query, chain, self }: Replica): void {
   const read = query?.reads.at(-1)
   if (query === null || read === undefined || read.since <= query.askedAt) return
   const [arrivedMs, sentMs] = [read.since, query.askedAt].map((ms) => ms.toFixed(3))
@@ -289,7 +321,7 @@ function checkReadAwaitsDirtyVersions({ waitingReads, query, log, chain, self }:
 }
 
 /** Everything that a message can change. */
-const stateOf = (replica: Replica): readonly unknown[] => [
+const fencedState = (replica: Replica): readonly unknown[] => [
   replica.config,
   replica.serving,
   replica.log.last,

@@ -99,7 +99,8 @@ export abstract class SimRedisClient implements PluggableSimClient {
   protected anyAddress(which: 'proxy' | 'master' | 'any port'): string {
     const { servers, isProxy } = this.context
     const server = this.rng.pick(which === 'proxy' ? servers.filter(isProxy) : servers)
-    return `${server}:${which === 'any port' && this.rng.chance(0.3) ? SIM_REDIS_REPLICA_PORT : SIM_REDIS_PORT}`
+    const usesReplicaPort = which === 'any port' && this.rng.chance(0.3)
+    return `${server}:${usesReplicaPort ? SIM_REDIS_REPLICA_PORT : SIM_REDIS_PORT}`
   }
 
   /** Returns the connection to this address, and dials if there is none. */
@@ -125,12 +126,14 @@ export abstract class SimRedisClient implements PluggableSimClient {
     words: RedisCommandWithArguments,
     givesUp?: (reply: RespReply) => boolean,
   ): Promise<RespReply> {
-    for (let address = first; ; await this.sleep(SIM_REDIS_RETRY_DELAY_MS)) {
+    let address = first
+    for (;;) {
       const reply = await this.connectionTo(address).ask(words)
       if (reply !== null && !isRetryableError(reply) && !isOutcomeUnknown(reply)) return reply
       if (reply !== null && givesUp?.(reply)) return reply
       this.waitsFor = `${words.join(' ')} at ${address}, which answers ${reply}`
       address = parseMovedAddress(reply) ?? first
+      await this.sleep(SIM_REDIS_RETRY_DELAY_MS)
     }
   }
 

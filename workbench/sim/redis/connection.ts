@@ -55,7 +55,8 @@ export class SimRedisClientConnection {
     this.#options.onSent(words)
     if (this.#output === '') this.#incarnation.timers.after(0, () => this.#flush())
     this.#output += encodeRequest(words)
-    if (this.#waiting.push(onReply) === 1) this.#restartTimeout()
+    this.#waiting.push(onReply)
+    if (this.#waiting.length === 1) this.#restartTimeout()
   }
 
   ask(words: RedisCommandWithArguments): Promise<RespReply | null> {
@@ -91,11 +92,9 @@ export class SimRedisClientConnection {
 
   #onText(text: string): void {
     this.#input += text
-    for (
-      let next = readReply(this.#input, 0);
-      next !== null && this.isOpen;
-      next = readReply(this.#input, 0)
-    ) {
+    while (this.isOpen) {
+      const next = readReply(this.#input, 0)
+      if (next === null) return
       const { reply, end } = next
       this.#input = this.#input.slice(end)
       this.#processAndNetwork.process.note('hears', () => `${this.address}: ${JSON.stringify(reply)}`)

@@ -112,9 +112,12 @@ export class KeyGroupStateMachine implements ModelStateMachine {
   #stateId(contents: readonly Content[]): number {
     const distinct = new Map(contents.map((content) => [serializeContent(content), content]))
     const text = [...distinct.keys()].sort().join(' or ')
-    const number = this.#stateIds.get(text) ?? this.#states.push([...distinct.values()]) - 1
-    this.#stateIds.set(text, number)
-    return number
+    const knownId = this.#stateIds.get(text)
+    if (knownId !== undefined) return knownId
+    const id = this.#states.length
+    this.#states.push([...distinct.values()])
+    this.#stateIds.set(text, id)
+    return id
   }
 
   isRead(index: number): boolean {

@@ -38,6 +38,17 @@ export interface RandomKeyCommandClientOptions {
 const PIPELINE_MAX = 8
 const BURST_MAX = 40
 
+const READONLY_CONNECTION_SHARE = 0.8
+const CHECK_AND_SET_SHARE = 0.1
+const DISCONNECT_SHARE = 0.02
+const KNOWN_MASTER_SHARE = 0.8
+const MIXED_SLOTS_SHARE = 0.1
+const KEYLESS_SHARE = 0.1
+const TRANSACTION_SHARE = 0.12
+const DISCARD_SHARE = 0.01
+const UNSUPPORTED_COMMAND_SHARE = 0.1
+const MODE_SPECIFIC_COMMAND_SHARE = 0.2
+
 export class RandomKeyCommandClient extends SimRedisClient {
   readonly #options: RandomKeyCommandClientOptions
   readonly #protocol = this.rng.pick([2, 3] as const)
@@ -62,7 +73,7 @@ export class RandomKeyCommandClient extends SimRedisClient {
     const { mode, database } = this.#options
     connection.send(['hello', `${this.#protocol}`])
     if (database !== 0) connection.send(['select', `${database}`])
-    if (mode === 'cluster' && this.rng.chance(0.8)) connection.send(['readonly'])
+    if (mode === 'cluster' && this.rng.chance(READONLY_CONNECTION_SHARE)) connection.send(['readonly'])
   }
 
   protected async round(): Promise<void> {
@@ -79,8 +90,8 @@ export class RandomKeyCommandClient extends SimRedisClient {
       if (gapMs > 0) await this.sleep(gapMs * rng.fraction())
     }
     await Promise.all(answered)
-    if (rng.chance(0.1)) await this.#checkAndSet(connection, tagIndex)
-    if (rng.chance(0.02)) await this.#leave(connection)
+    if (rng.chance(CHECK_AND_SET_SHARE)) await this.#checkAndSet(connection, tagIndex)
+    if (rng.chance(DISCONNECT_SHARE)) await this.#leave(connection)
     if (!connection.isOpen) this.#forget(connection.address)
   }
 
@@ -105,10 +116,11 @@ export class RandomKeyCommandClient extends SimRedisClient {
       ...['$a', '$b'].map((key) => FULL_READ_COMMAND_BY_KEY_TYPE[group.type].replace('$', key)),
     ]
     const commands = templates.map((template) => this.#draw(template, { ...group, tags: [tag] }))
-    for (; ; await this.sleep(SIM_REDIS_RETRY_DELAY_MS)) {
+    for (;;) {
       this.waitsFor = `the keys of ${tag}`
       const { outcome } = await this.#perform(this.#connectionFor(tag), group, commands)
       if (outcome === 'done') return
+      await this.sleep(SIM_REDIS_RETRY_DELAY_MS)
     }
   }
 
@@ -120,7 +132,7 @@ export class RandomKeyCommandClient extends SimRedisClient {
     const isPlain = this.#options.mode === 'plain'
     if (this.#defaultAddress === null || this.rng.chance(isPlain ? 0.05 : 0.3))
       this.#defaultAddress = this.anyAddress(isPlain ? 'proxy' : 'any port')
-    const master = this.rng.chance(0.8) ? this.#masters.get(tag) : undefined
+    const master = this.rng.chance(KNOWN_MASTER_SHARE) ? this.#masters.get(tag) : undefined
     return this.connectionTo(master ?? this.#defaultAddress)
   }
 
@@ -144,7 +156,7 @@ export class RandomKeyCommandClient extends SimRedisClient {
     tagIndex: number,
   ): CommandDatabaseAndHashTags {
     if (!this.context.isProxy(connection.server)) return { database, tags: [tags[tagIndex] ?? ''] }
-    return { database, tags: this.rng.chance(0.1) ? tags : [this.rng.pick(tags)] }
+    return { database, tags: this.rng.chance(MIXED_SLOTS_SHARE) ? tags : [this.rng.pick(tags)] }
   }
 
   #draw(template: string, target: CommandDatabaseAndHashTags): GeneratedRedisCommand {
@@ -167,31 +179,31 @@ export class RandomKeyCommandClient extends SimRedisClient {
   }
 
   #sendAny(connection: SimRedisClientConnection, tagIndex: number): Promise<unknown> {
-    if (this.rng.chance(0.1)) return this.#sendKeyless(connection)
+    if (this.rng.chance(KEYLESS_SHARE)) return this.#sendKeyless(connection)
     const group = this.#group
-    const count = this.rng.chance(0.12) ? this.rng.between(2, 4) : 1
+    const count = this.rng.chance(TRANSACTION_SHARE) ? this.rng.between(2, 4) : 1
     const target = this.#targetIn(group, connection, tagIndex)
     const commands = this.#drawCommands(group, target, count)
     // A proxy may split such a command by chain, and the model knows only atomic ones. A transaction is not
     // split.
     const maySplit = target.tags.length > 1 && /^(mget|exists|unlink)$/.test(commands[0]?.words[0] ?? '')
     if (maySplit && count === 1) commands.push(...this.#drawCommands(group, target, 1))
-    if (!this.rng.chance(0.01)) return this.#perform(connection, group, commands)
+    if (!this.rng.chance(DISCARD_SHARE)) return this.#perform(connection, group, commands)
     // This transaction will be discarded, so it is not recorded in the history. If it had any effect, the
     // checker would report that as a violation.
     for (const words of [['multi'], ...commands.map(({ words }) => words)]) connection.send(words)
     return connection.ask(['discard'])
   }
 
+  #drawKeylessTemplates({ server }: SimRedisClientConnection): readonly string[] {
+    const isProxy = this.context.isProxy(server)
+    if (this.rng.chance(UNSUPPORTED_COMMAND_SHARE)) return UNSUPPORTED_COMMAND_TEMPLATES
+    if (!this.rng.chance(MODE_SPECIFIC_COMMAND_SHARE)) return KEYLESS_COMMAND_TEMPLATES
+    return isProxy ? PROXY_ONLY_COMMAND_TEMPLATES : CLUSTER_ONLY_COMMAND_TEMPLATES
+  }
+
   async #sendKeyless(connection: SimRedisClientConnection): Promise<void> {
-    const own = this.context.isProxy(connection.server)
-      ? PROXY_ONLY_COMMAND_TEMPLATES
-      : CLUSTER_ONLY_COMMAND_TEMPLATES
-    const table = this.rng.chance(0.1)
-      ? UNSUPPORTED_COMMAND_TEMPLATES
-      : this.rng.chance(0.2)
-        ? own
-        : KEYLESS_COMMAND_TEMPLATES
+    const table = this.#drawKeylessTemplates(connection)
     const { words } = this.#draw(this.rng.pick(table), { database: 0, tags: [] })
     const reply = await connection.ask(words)
     if (

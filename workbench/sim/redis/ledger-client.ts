@@ -37,13 +37,17 @@ const LIST_MARKS_SCRIPT = `return redis.call('keys', '${MARK_PREFIX}*')`
  */
 const LOOPS_MAX = 6_000_000
 
+const FIELDS_PER_MOVE = 16
+
 export class LedgerClient extends SimRedisClient {
   #master: string | null = null
   #onMoved: () => void = () => {}
 
   constructor(context: RedisWorkloadContext, name: string) {
     super(context, name)
-    context.changeListeners.push(({ key }) => key === MOVE_COUNT_KEY && this.after(0, this.#onMoved))
+    context.changeListeners.push(({ key }) => {
+      if (key === MOVE_COUNT_KEY) this.after(0, this.#onMoved)
+    })
   }
 
   protected greet(connection: SimRedisClientConnection): void {
@@ -79,7 +83,7 @@ export class LedgerClient extends SimRedisClient {
   }
 
   #move(): Promise<unknown> {
-    const fields = Array.from({ length: 16 }, () => `${this.rng.between(1, FIELDS)}`)
+    const fields = Array.from({ length: FIELDS_PER_MOVE }, () => `${this.rng.between(1, FIELDS)}`)
     return this.#ask(['eval', MOVE_SCRIPT, '2', LEDGER_KEY, MOVE_COUNT_KEY, ...fields])
   }
 
@@ -101,15 +105,17 @@ export class LedgerClient extends SimRedisClient {
     await this.connectionTo(address).ask(['ping'])
     const moving = [0, 1, 2, 3].map((i) => this.sleep(i * this.rng.scale(1, 20)).then(() => this.#move()))
     await this.#untilMoved(Promise.all(moving))
-    const leastMoves = this.#committedMoves
+    const movesBeforeRead = this.#committedMoves
     const reply = await this.#ask(['hgetall', LEDGER_KEY], address)
     const words = stringsInArrayReply(reply)
     const moves = Number(words[words.indexOf('moves') + 1] ?? 0)
-    const sum = words.reduce((total, word, i) => (i % 2 === 1 ? total + Number(word) : total), -moves)
-    if (Array.isArray(reply) && (sum !== 0 || moves < leastMoves))
+    // Names and values alternate. The field `moves` is not an amount.
+    const values = words.filter((_, i) => i % 2 === 1).map(Number)
+    const sum = values.reduce((total, value) => total + value, 0) - moves
+    if (Array.isArray(reply) && (sum !== 0 || moves < movesBeforeRead))
       this.fail(
         'a long read answers as of one moment',
-        `the sum is ${sum}, after ${moves} of ${leastMoves} moves`,
+        `the sum is ${sum}, after ${moves} of ${movesBeforeRead} moves`,
       )
     await Promise.all(moving)
   }
@@ -120,13 +126,13 @@ export class LedgerClient extends SimRedisClient {
     await this.connectionTo(address).ask(['ping'])
     const moving = this.#move()
     await this.#untilMoved(moving)
-    const leastMoves = this.#committedMoves
+    const movesBeforeRead = this.#committedMoves
     const reply = await this.#ask(['eval_ro', LIST_MARKS_SCRIPT, '1', LOCK_KEY], address)
     const marks = stringsInArrayReply(reply).map((key) => Number(key.slice(MARK_PREFIX.length)))
-    if (Array.isArray(reply) && (marks.length > 1 || (marks[0] ?? 0) < leastMoves))
+    if (Array.isArray(reply) && (marks.length > 1 || (marks[0] ?? 0) < movesBeforeRead))
       this.fail(
         'a script lists the newest keys',
-        `it has found the marks [${marks}] after ${leastMoves} moves`,
+        `it has found the marks [${marks}] after ${movesBeforeRead} moves`,
       )
     await moving
   }

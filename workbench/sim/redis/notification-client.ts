@@ -43,7 +43,8 @@ export abstract class NotificationClient extends SimRedisClient {
   }
 
   protected async lastRound(): Promise<void> {
-    while ((await this.#listen()) > 0);
+    let expectedCount = await this.#listen()
+    while (expectedCount > 0) expectedCount = await this.#listen()
   }
 
   /**
@@ -59,12 +60,15 @@ export abstract class NotificationClient extends SimRedisClient {
     if ((await connection.ask(['ping'])) === null) return 0
     const expected = await this.work(connection)
     if (!connection.isOpen) return 0
-    const late = expected.find((notification) => ++notification.pings > this.pingsMax)
-    if (late !== undefined)
+    for (const notification of expected) {
+      notification.pings++
+      if (notification.pings <= this.pingsMax) continue
       this.fail(
         this.rule,
-        `${connection.address} has answered ${this.pingsMax} pings and not told ${late.what}`,
+        `${connection.address} has answered ${this.pingsMax} pings and not told ${notification.what}`,
       )
+      break
+    }
     return expected.length
   }
 }

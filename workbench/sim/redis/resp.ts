@@ -10,6 +10,12 @@ export type RedisCommandWithArguments = readonly string[]
 export type RespReply = string | readonly RespReply[]
 
 export const RESP_NULL = '_'
+const CRLF = '\r\n'
+/** The first characters of a bulk string and a verbatim string. */
+const BULK_TYPES = ['$', '=']
+const MAP_TYPE = '%'
+/** The first characters of an array, a set, a push and a map. */
+const AGGREGATE_TYPES = ['*', '~', '>', MAP_TYPE]
 /**
  * Matches the errors of requests that had no effect. The last alternative is the error about a damaged row,
  * before which a proxy puts the name of its request.
@@ -25,19 +31,23 @@ export function readReply(
   text: string,
   from: number,
 ): { readonly reply: RespReply; readonly end: number } | null {
-  const lineEnd = text.indexOf('\r\n', from)
+  const lineEnd = text.indexOf(CRLF, from)
   if (lineEnd < 0) return null
   const type = text.charAt(from)
-  let end = lineEnd + 2
-  if (!'$=*~>%'.includes(type)) return { reply: text.slice(from, lineEnd), end }
+  const isBulk = BULK_TYPES.includes(type)
+  let end = lineEnd + CRLF.length
+  if (!isBulk && !AGGREGATE_TYPES.includes(type)) return { reply: text.slice(from, lineEnd), end }
+
   const size = Number(text.slice(from + 1, lineEnd))
   if (size < 0) return { reply: RESP_NULL, end }
-  if (type === '$' || type === '=')
-    return end + size + 2 > text.length
-      ? null
-      : { reply: `$${text.slice(end, end + size)}`, end: end + size + 2 }
+  if (isBulk) {
+    const bulkEnd = end + size + CRLF.length
+    return bulkEnd > text.length ? null : { reply: `$${text.slice(end, end + size)}`, end: bulkEnd }
+  }
+
+  const itemCount = type === MAP_TYPE ? 2 * size : size
   const reply: RespReply[] = []
-  for (let left = type === '%' ? 2 * size : size; left > 0; left--) {
+  for (let i = 0; i < itemCount; i++) {
     const item = readReply(text, end)
     if (item === null) return null
     reply.push(item.reply)

@@ -98,7 +98,8 @@ export class KeyspaceEventCheckingSubscriber extends NotificationClient {
       ? splitDatabaseKey(key)
       : { database: '0', name: key }
     const channel = `__keyspace@${database}__:${name}`
-    const event = named ?? (value !== null ? 'set' : expiresAtWallMs === 0 ? 'del' : 'expired')
+    const removalEvent = expiresAtWallMs === 0 ? 'del' : 'expired'
+    const event = named ?? (value === null ? removalEvent : 'set')
     const what = `the ${event} of ${key}, which ${chain} has committed at ${(atUs / 1e6).toFixed(6)}`
     this.#expected.set(channel, [...(this.#expected.get(channel) ?? []), { event, what, pings: 0 }])
   }

@@ -24,13 +24,15 @@ export interface TrueCluster {
   readonly placement: readonly { readonly site: string; readonly members: number }[]
 }
 
+type Flaws = Record<string, number | boolean>
+
 /** Lists what a user would miss in a chain of these members, the most important first. */
-export function flawsOf(cluster: TrueCluster, names: readonly string[]): Record<string, number | boolean> {
+export function flawsOf(cluster: TrueCluster, names: readonly string[]): Flaws {
   const { working, wanted, placement } = cluster
   const members = working.filter(({ name }) => names.includes(name))
   const inSite = (site: string) => members.filter((one) => one.site === site).length
   return {
-    'commits nothing': names.some((name) => stalls(cluster, names, name)),
+    'commits nothing': !canCommit(cluster, names),
     'has one copy': names.length < Math.min(2, wanted),
     'is isolated': members.some(({ isIsolated }) => isIsolated),
     'has only drained members': members.every(({ isDrained }) => isDrained),
@@ -45,6 +47,9 @@ export function flawsOf(cluster: TrueCluster, names: readonly string[]): Record<
     ),
   }
 }
+
+const canCommit = (cluster: TrueCluster, names: readonly string[]): boolean =>
+  !names.some((name) => stalls(cluster, names, name))
 
 const stalls = ({ working, isCut }: TrueCluster, names: readonly string[], name: string): boolean =>
   !working.some((one) => one.name === name) || names.some((other) => isCut(name, other))
@@ -62,43 +67,59 @@ export function findBetterChain(
   start: readonly string[],
   end: readonly string[],
 ): string | null {
-  const { working, wanted, isCut } = cluster
-  const presentFlaws = Object.entries(flawsOf(cluster, end))
+  const presentFlaws = flawsOf(cluster, end)
   const reached = new Map([[start.toSorted().join(), start]])
   // This is a breadth-first search: the loop also visits the chains that it adds to the map.
   for (const names of reached.values()) {
-    const flaws = flawsOf(cluster, names)
-    // The most important flaw in which the two chains differ decides which is better.
-    const [flaw, count = 0] =
-      presentFlaws.find(([what, count]) => Number(count) !== Number(flaws[what])) ?? []
-    if (
-      flaw !== undefined &&
-      Number(count) > Number(flaws[flaw]) &&
-      names.length <= wanted &&
-      !flaws['commits nothing']
-    )
+    const flaw = findImprovedFlaw(presentFlaws, flawsOf(cluster, names))
+    if (flaw !== null && names.length <= cluster.wanted && canCommit(cluster, names))
       return `${end.join(' ')} ${flaw}, although ${names.join(' ')} could be the chain`
-    const mayLeave = (name: string) => {
-      const members = working.filter((one) => names.includes(one.name))
-      const canDoWithout = (flaw: 'isSlow' | 'isFull') =>
-        members.some((one) => one.name === name && one[flaw]) &&
-        members.filter((one) => !one[flaw] && !one.isFull).length >= 2
-      if (!flaws['commits nothing'])
-        return names.length > wanted || canDoWithout('isSlow') || canDoWithout('isFull')
-      const cuts = (one: string) => members.filter((other) => isCut(one, other.name)).length
-      if (!members.some((one) => one.name === name)) return members.length > 0
-      return cuts(name) > 0 && members.every((one) => cuts(one.name) <= cuts(name))
-    }
-    const mayJoin = ({ name, isDrained, cannotJoin }: WorkingServer) =>
-      !flaws['commits nothing'] &&
-      !isDrained &&
-      !cannotJoin &&
-      names.every((one) => one !== name && !isCut(one, name))
-    for (const next of [
-      ...names.filter(mayLeave).map((name) => names.filter((other) => other !== name)),
-      ...working.filter(mayJoin).map(({ name }) => [...names, name]),
-    ])
-      reached.set(next.toSorted().join(), next)
+    for (const next of chainsAfterOneStep(cluster, names)) reached.set(next.toSorted().join(), next)
   }
   return null
+}
+
+/** Returns the most important flaw in which two chains differ, if the candidate has less of it. */
+function findImprovedFlaw(present: Flaws, candidate: Flaws): string | null {
+  for (const flaw of Object.keys(present)) {
+    const improvement = Number(present[flaw]) - Number(candidate[flaw])
+    if (improvement !== 0) return improvement > 0 ? flaw : null
+  }
+  return null
+}
+
+function chainsAfterOneStep(cluster: TrueCluster, names: readonly string[]): string[][] {
+  const commits = canCommit(cluster, names)
+  const mayLeave = commits ? mayLeaveCommittingChain : mayLeaveStalledChain
+  const mayJoin = ({ name, isDrained, cannotJoin }: WorkingServer) =>
+    commits && !isDrained && !cannotJoin && names.every((one) => one !== name && !cluster.isCut(one, name))
+  const leavers = names.filter((name) => mayLeave(cluster, names, name))
+  return [
+    ...leavers.map((name) => names.filter((other) => other !== name)),
+    ...cluster.working.filter(mayJoin).map(({ name }) => [...names, name]),
+  ]
+}
+
+function mayLeaveCommittingChain(
+  { working, wanted }: TrueCluster,
+  names: readonly string[],
+  name: string,
+): boolean {
+  const members = working.filter((one) => names.includes(one.name))
+  const canDoWithout = (flaw: 'isSlow' | 'isFull') =>
+    members.some((one) => one.name === name && one[flaw]) &&
+    members.filter((one) => !one[flaw] && !one.isFull).length >= 2
+  return names.length > wanted || canDoWithout('isSlow') || canDoWithout('isFull')
+}
+
+function mayLeaveStalledChain(
+  { working, isCut }: TrueCluster,
+  names: readonly string[],
+  name: string,
+): boolean {
+  const members = working.filter((one) => names.includes(one.name))
+  const hasFailed = !members.some((one) => one.name === name)
+  if (hasFailed) return members.length > 0
+  const cutCount = (one: string) => members.filter((other) => isCut(one, other.name)).length
+  return cutCount(name) > 0 && members.every((one) => cutCount(one.name) <= cutCount(name))
 }

@@ -10,6 +10,14 @@ import {
 import { mayGoBackToRelease04 } from '../../../protocol/release-0-4.ts'
 import { assertInvariant } from './violation.ts'
 
+interface Transition {
+  readonly before: ChainConfig
+  readonly after: ChainConfig
+  /** The name and the text for the report of a violation. */
+  readonly who: string
+  readonly describe: () => string
+}
+
 /**
  * Checks that a chain's configuration `after` may follow `before` (docs/internals/failover.md).
  * `overridden` means that an operator has ordered a reset of the chain, which may skip epochs and replace all
@@ -40,6 +48,14 @@ export function checkConfigTransition(
   const isNext = overridden || isForced ? after.epoch > before.epoch : after.epoch === before.epoch + 1
   assertInvariant('EpochFence', isNext, who, describe)
   if (overridden) return
+
+  const transition = { before, after, who, describe }
+  checkServingMembers(transition)
+  checkSecondCopyFirst(transition)
+  checkMemberOrder(transition)
+}
+
+function checkServingMembers({ before, after, who, describe }: Transition): void {
   const hasServingSurvivor = servingMembers(before).some(
     (member) => findMemberByIncarnation(after, member)?.serving === true,
   )
@@ -68,6 +84,9 @@ export function checkConfigTransition(
       describe,
     )
   }
+}
+
+function checkSecondCopyFirst({ before, after, who, describe }: Transition): void {
   const isListKept = !awaitsSecondMember(after) || `${after.lastMembers}` === `${lastMembersOf(before)}`
   const endsWait = awaitsSecondMember(before) && after.lastMembers === undefined
   assertInvariant(
@@ -76,6 +95,9 @@ export function checkConfigTransition(
     who,
     describe,
   )
+}
+
+function checkMemberOrder({ before, after, who, describe }: Transition): void {
   const inOldOrder = before.members.filter((member) => findMemberByIncarnation(after, member) !== null)
   const inNewOrder = after.members.filter((member) => findMemberByIncarnation(before, member) !== null)
   const inOrder = inOldOrder.every((member, i) => inNewOrder[i]?.server === member.server)

@@ -35,11 +35,12 @@ export class ReserveChecker {
     for (const server of servers)
       for (const chain of chains) {
         const member = isFull(server, chain) ? replicaOf(server, chain) : null
-        const epoch = member?.serving && !member.config?.moving ? member.config?.epoch : undefined
+        if (!member?.serving || member.config === null || member.config.moving) continue
+        const { epoch } = member.config
         const head = servers
           .map((one) => replicaOf(one, chain))
           .find((one) => one?.serving && one.config?.epoch === epoch && isHead(one))
-        if (member === null || epoch === undefined || !head) continue
+        if (!head) continue
         const name = `${server.name} ${chain}`
         const old = before.get(name)
         const episode =

@@ -597,7 +597,10 @@ export class SimDataServer {
     for (const { chain, message } of items) {
       if (message.type !== 'version-reply' || message.commit === null) continue
       const answers = this.#versionAnswers.get(versionQueryKey(chain, to, message))
-      if (answers === undefined || answers.allowedCount-- > 0 || answers.violation === undefined) continue
+      if (answers === undefined) continue
+      const isAllowed = answers.allowedCount > 0
+      answers.allowedCount--
+      if (isAllowed || answers.violation === undefined) continue
       if (this.#hooks.onWrongVersion === undefined) throw answers.violation
       this.#hooks.onWrongVersion(this, answers.violation)
     }

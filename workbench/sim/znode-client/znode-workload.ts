@@ -54,6 +54,10 @@ const READER_SHARE = 0.4
 /** The share of clients that raise the zxid now and then, and the share of their actions that do it. */
 const RAISER_SHARE = 0.2
 const RAISE_SHARE = 0.02
+const FINAL_READ_RETRY_MS = 100
+const ZXID_JUMP = 1e6
+const READER_READ_SHARE = 0.98
+
 /**
  * Range of the time for which a client may be cut off from all coordinators, as a multiple of its session
  * timeout.
@@ -127,14 +131,14 @@ export class ZnodeWorkload {
    */
   readAtLast(done: () => void): void {
     const { process } = this.#options
-    const again = () =>
+    const tryRead = () =>
       this.#runAction(async (session) => {
         const { error } = await session.attempt((client) => client.sync('/'))
         if (error === null) await this.#options.run.ephemerals.look(session)
         if (error === null) done()
-        else session.incarnation.timers.after(100, again)
+        else session.incarnation.timers.after(FINAL_READ_RETRY_MS, tryRead)
       })
-    process.promiseTimers.after(0, again)
+    process.promiseTimers.after(0, tryRead)
   }
 
   /** Id of the present session, while there is one. */
@@ -189,7 +193,7 @@ export class ZnodeWorkload {
   #runRandomAction(session: AutoRenewingZnodeSession): Promise<unknown> {
     const { run } = this.#options
     if (this.#raiseRng?.chance(RAISE_SHARE)) return this.#raiseZxid(session)
-    if (this.#isReader && this.#rng.chance(0.98))
+    if (this.#isReader && this.#rng.chance(READER_READ_SHARE))
       return this.#writer === null && this.#rng.chance(0.3)
         ? this.#readOrWriteConfig(session)
         : this.#syncAndRead(session)
@@ -242,7 +246,7 @@ export class ZnodeWorkload {
   /** Asks the leader to let the zxid jump, as `catenary restore` does. */
   async #raiseZxid(session: AutoRenewingZnodeSession): Promise<void> {
     const path = CLUSTER_ZNODE_PATHS.zxidFloor
-    const floor = String(Math.max(ZXID_FLOOR_MIN, session.observer.zxid) + 1e6)
+    const floor = String(Math.max(ZXID_FLOOR_MIN, session.observer.zxid) + ZXID_JUMP)
     const { error } = await session.attempt((client) => client.create(path, floor))
     if (error !== null) await session.attempt((client) => client.setData(path, floor))
   }

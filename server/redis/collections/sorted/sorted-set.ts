@@ -75,8 +75,10 @@ export const TREE_NODE_ID_BYTES_MAX = 7
 export const parseStoredScore = (value: Uint8Array): number => Number(decodeLatin1(value))
 const encodeScore = (score: number): Uint8Array => encodeLatin1(String(score))
 
-export const compareByScore = (a: ScoredMember, b: ScoredMember): number =>
-  a.score === b.score ? (a.name < b.name ? -1 : 1) : a.score < b.score ? -1 : 1
+export function compareByScore(a: ScoredMember, b: ScoredMember): number {
+  if (a.score !== b.score) return a.score < b.score ? -1 : 1
+  return a.name < b.name ? -1 : 1
+}
 
 /** A sorted set, as one command reads and changes it. */
 export class SortedSet {
@@ -237,7 +239,9 @@ export class SortedSet {
     for (let left = this.size; drawn.length < count && left > 0; ) {
       const at = Math.floor(random() * left)
       drawn.push(memberOf(this.at(moved.get(at) ?? at)))
-      if (!repeats) moved.set(at, moved.get(--left) ?? left)
+      if (repeats) continue
+      left--
+      moved.set(at, moved.get(left) ?? left)
     }
     return drawn
   }

@@ -221,8 +221,12 @@ export class TreeNode {
     const starts = this.#starts
     const fixedBytes = MEMBER_NAME_OFFSET + this.#tailBytes
     let index = from
-    for (let at = this.#start(from); at < length; starts[++index] = at)
+    let at = this.#start(from)
+    while (at < length) {
       at += fixedBytes + uint16At(bytes, at + SCORE_BYTES)
+      index++
+      starts[index] = at
+    }
     if (starts.length > index + 1) starts.length = index + 1
   }
 }
@@ -235,12 +239,8 @@ function writeEntry(bytes: Uint8Array, start: number, entry: ScoredMember | Inne
   let at = writeNumber(bytes, start + SCORE_BYTES, name.length, MEMBER_NAME_OFFSET - SCORE_BYTES)
   for (let i = 0; i < name.length; i++) bytes[at++] = name.charCodeAt(i)
   if (!('child' in entry)) return at
-  return writeNumber(
-    bytes,
-    writeNumber(bytes, at, entry.child, TREE_NODE_ID_BYTES),
-    entry.size,
-    SUBTREE_SIZE_BYTES,
-  )
+  at = writeNumber(bytes, at, entry.child, TREE_NODE_ID_BYTES)
+  return writeNumber(bytes, at, entry.size, SUBTREE_SIZE_BYTES)
 }
 
 /**

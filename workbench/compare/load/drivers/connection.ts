@@ -10,6 +10,9 @@ import { relaySocketPath } from '../../links/relay-dialing.ts'
 import type { LoadOperationCallback, SingleRequestLoadOperation } from '../target.ts'
 import { ByteQueue } from './byte-queue.ts'
 
+/** A driver returns this instead of an offset if the end of a message has not arrived yet. */
+export const INCOMPLETE = -1
+
 const RECONNECT_MS = 100
 const TICK_MS = 1000
 /**
@@ -27,7 +30,7 @@ export interface StoreProtocolDriver {
   /**
    * Parses the message that begins at offset `at`.
    *
-   * @returns the offset of the next message, or -1 if this one is incomplete.
+   * @returns the offset of the next message, or `INCOMPLETE` if this one is incomplete.
    * @throws {StoreProtocolError} the connection is then closed.
    */
   take(bytes: Buffer, at: number): number
@@ -194,7 +197,11 @@ export class ThirdPartyStoreConnection implements DriverConnection {
     const bytes = startsAtMessage ? chunk : this.#partialMessage.peek()
     let at = 0
     try {
-      for (let next = at; next !== -1; next = driver.take(bytes, at)) at = next
+      for (;;) {
+        const next = driver.take(bytes, at)
+        if (next === INCOMPLETE) break
+        at = next
+      }
     } catch (error) {
       if (!(error instanceof StoreProtocolError)) throw error
       return this.#dropConnection(socket, error.message)

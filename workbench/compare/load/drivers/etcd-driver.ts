@@ -5,7 +5,12 @@
  */
 import type { SingleRequestLoadOperation } from '../target.ts'
 import { ByteQueue } from './byte-queue.ts'
-import { type DriverConnection, type StoreProtocolDriver, StoreProtocolError } from './connection.ts'
+import {
+  type DriverConnection,
+  INCOMPLETE,
+  type StoreProtocolDriver,
+  StoreProtocolError,
+} from './connection.ts'
 import {
   encodeGrpcHeaders,
   encodeUint32BigEndian,
@@ -97,13 +102,15 @@ export class EtcdDriver implements StoreProtocolDriver {
   }
 
   take(bytes: Buffer, at: number): number {
-    if (bytes.length - at < HTTP2_FRAME_HEADER_BYTES) return -1
+    if (bytes.length - at < HTTP2_FRAME_HEADER_BYTES) return INCOMPLETE
     // A frame's header has the length (3 bytes), the type (1), the flags (1) and the stream id (4).
     const from = at + HTTP2_FRAME_HEADER_BYTES
     const end = from + bytes.readUIntBE(at, 3)
-    if (end > bytes.length) return -1
+    if (end > bytes.length) return INCOMPLETE
+    const type = bytes[at + 3] ?? 0
+    const flags = bytes[at + 4] ?? 0
     const streamId = bytes.readUInt32BE(at + 5)
-    this.#onFrame(bytes[at + 3] ?? 0, bytes[at + 4] ?? 0, streamId, bytes.subarray(from, end))
+    this.#onFrame(type, flags, streamId, bytes.subarray(from, end))
     return end
   }
 
@@ -144,25 +151,27 @@ export class EtcdDriver implements StoreProtocolDriver {
    * Sends as much as the flow-control windows allow. A stream with a closed window does not block the others.
    */
   #send(): void {
-    this.#unsent = this.#unsent.filter((request) => {
-      while (request.bytes.length > 0) {
-        const bytes = Math.min(request.bytes.length, this.#window, request.window, this.#frameBytes)
-        if (bytes <= 0) return true
-        const flags = bytes === request.bytes.length ? HTTP2_FRAME_FLAGS.endStream : 0
-        writeHttp2Frame(
-          this.#connection.out,
-          HTTP2_FRAME_TYPES.data,
-          flags,
-          request.streamId,
-          request.bytes.subarray(0, bytes),
-        )
-        request.bytes = request.bytes.subarray(bytes)
-        request.window -= bytes
-        this.#window -= bytes
-      }
-      return false
-    })
+    for (const request of this.#unsent) this.#sendDataFrames(request)
+    this.#unsent = this.#unsent.filter(({ bytes }) => bytes.length > 0)
     this.#connection.flushSoon()
+  }
+
+  #sendDataFrames(request: UnsentRequest): void {
+    while (request.bytes.length > 0) {
+      const bytes = Math.min(request.bytes.length, this.#window, request.window, this.#frameBytes)
+      if (bytes <= 0) return
+      const flags = bytes === request.bytes.length ? HTTP2_FRAME_FLAGS.endStream : 0
+      writeHttp2Frame(
+        this.#connection.out,
+        HTTP2_FRAME_TYPES.data,
+        flags,
+        request.streamId,
+        request.bytes.subarray(0, bytes),
+      )
+      request.bytes = request.bytes.subarray(bytes)
+      request.window -= bytes
+      this.#window -= bytes
+    }
   }
 
   #onFrame(type: number, flags: number, streamId: number, payload: Buffer): void {

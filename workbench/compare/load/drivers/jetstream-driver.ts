@@ -3,11 +3,18 @@
  * their acknowledgement.
  */
 import type { SingleRequestLoadOperation } from '../target.ts'
-import { type DriverConnection, type StoreProtocolDriver, StoreProtocolError } from './connection.ts'
+import {
+  type DriverConnection,
+  INCOMPLETE,
+  type StoreProtocolDriver,
+  StoreProtocolError,
+} from './connection.ts'
 
 const CR = 13
 const LF = 10
+const CRLF_BYTES = 2
 const SPACE = 32
+const STATUS = { notFound: '404', noResponders: '503' }
 /**
  * The headers of a reply begin with this. A status code follows only if the reply is not a stored message.
  */
@@ -53,9 +60,9 @@ export class JetStreamDriver implements StoreProtocolDriver {
 
   take(bytes: Buffer, at: number): number {
     const lineEnd = bytes.indexOf(LF, at) - 1
-    if (lineEnd < 0) return -1
+    if (lineEnd < 0) return INCOMPLETE
     if (bytes[lineEnd] !== CR) throw new StoreProtocolError('a line of NATS must end in CR LF')
-    const next = lineEnd + 2
+    const next = lineEnd + CRLF_BYTES
     const line = bytes.toString('latin1', at, lineEnd)
     if (line.startsWith('MSG ') || line.startsWith('HMSG ')) return this.#takeMessage(bytes, next, line)
     if (line === 'PING') {
@@ -70,22 +77,23 @@ export class JetStreamDriver implements StoreProtocolDriver {
   #takeMessage(bytes: Buffer, from: number, line: string): number {
     const [kind, subject = '', ...words] = line.split(' ')
     const end = from + Number(words.at(-1))
-    if (bytes.length < end + 2) return -1
+    if (bytes.length < end + CRLF_BYTES) return INCOMPLETE
     const call = Number(subject.slice(this.#inbox.length))
     if (kind === 'HMSG') this.#onHeaders(call, bytes, from)
     else {
       const isAcknowledged = bytes.toString('latin1', from, from + PUB_ACK.length) === PUB_ACK
       this.#connection.answer(call, isAcknowledged ? null : bytes.toString('utf8', from, end))
     }
-    return end + 2
+    return end + CRLF_BYTES
   }
 
   #onHeaders(call: number, bytes: Buffer, from: number): void {
     const statusAt = from + HEADER_VERSION.length
     const hasStatus = bytes[statusAt] === SPACE
     const status = hasStatus ? bytes.toString('latin1', statusAt + 1, bytes.indexOf(CR, statusAt)) : ''
-    if (!hasStatus || status.startsWith('404')) this.#connection.answer(call, null)
-    else if (!status.startsWith('503')) this.#connection.answer(call, `jetstream answers ${status}`)
+    if (!hasStatus || status.startsWith(STATUS.notFound)) this.#connection.answer(call, null)
+    else if (!status.startsWith(STATUS.noResponders))
+      this.#connection.answer(call, `jetstream answers ${status}`)
     else
       setTimeout(
         () => this.#connection.answer(call, 'jetstream has no responders (503)'),

@@ -2,10 +2,18 @@
  * A minimal Redis (RESP2) client. Commands are buffered for one event-loop iteration; replies come in order.
  */
 import type { SingleRequestLoadOperation } from '../target.ts'
-import { type DriverConnection, type StoreProtocolDriver, StoreProtocolError } from './connection.ts'
+import {
+  type DriverConnection,
+  INCOMPLETE,
+  type StoreProtocolDriver,
+  StoreProtocolError,
+} from './connection.ts'
 
 const CR = 13
 const LF = 10
+const CRLF_BYTES = 2
+const NULL_BULK_LENGTH = '-1'
+const QUOTED_BYTES_MAX = 100
 /** Timeout of WAIT and WAITAOF. After it, Redis reports how many replicas have confirmed so far. */
 const WAIT_TIMEOUT_MS = 5000
 
@@ -59,10 +67,10 @@ export class RedisDriver implements StoreProtocolDriver {
 
   take(bytes: Buffer, at: number): number {
     const lineEnd = bytes.indexOf(LF, at) - 1
-    if (lineEnd < 0) return -1
+    if (lineEnd < 0) return INCOMPLETE
     if (bytes[lineEnd] !== CR) throw new StoreProtocolError('a line of RESP must end in CR LF')
     const line = bytes.toString('latin1', at + 1, lineEnd)
-    const next = lineEnd + 2
+    const next = lineEnd + CRLF_BYTES
     switch (String.fromCharCode(bytes[at] ?? 0)) {
       case '+':
         this.#onSimple()
@@ -78,14 +86,14 @@ export class RedisDriver implements StoreProtocolDriver {
       case '*':
         return this.#takeSynced(bytes, next)
       case '$': {
-        const end = line === '-1' ? next : next + Number(line) + 2
-        if (end > bytes.length) return -1
+        const end = line === NULL_BULK_LENGTH ? next : next + Number(line) + CRLF_BYTES
+        if (end > bytes.length) return INCOMPLETE
         this.#connection.answerOldest(null)
         return end
       }
       default:
         throw new StoreProtocolError(
-          `unexpected reply: ${bytes.toString('latin1', at, Math.min(lineEnd, at + 100))}`,
+          `unexpected reply: ${bytes.toString('latin1', at, Math.min(lineEnd, at + QUOTED_BYTES_MAX))}`,
         )
     }
   }
@@ -94,16 +102,21 @@ export class RedisDriver implements StoreProtocolDriver {
    * Parses the two numbers with which WAITAOF answers: whether the master has synced, and how many replicas.
    */
   #takeSynced(bytes: Buffer, at: number): number {
-    const firstEnd = bytes.indexOf(LF, at) + 1
-    const end = firstEnd === 0 ? 0 : bytes.indexOf(LF, firstEnd) + 1
-    if (end === 0) return -1
-    const master = Number(bytes.toString('latin1', at + 1, firstEnd))
-    const replicas = Number(bytes.toString('latin1', firstEnd + 1, end))
+    const firstNewline = bytes.indexOf(LF, at)
+    if (firstNewline < 0) return INCOMPLETE
+    const secondLineAt = firstNewline + 1
+    const secondNewline = bytes.indexOf(LF, secondLineAt)
+    if (secondNewline < 0) return INCOMPLETE
+    const end = secondNewline + 1
+
+    const master = Number(bytes.toString('latin1', at + ':'.length, secondLineAt))
+    const replicas = Number(bytes.toString('latin1', secondLineAt + ':'.length, end))
     const isSynced = master === 1 && replicas >= this.#replicas
     const error = isSynced
       ? null
       : `WAITAOF: ${master + replicas} of ${1 + this.#replicas} servers have synced`
-    for (let left = this.#batches.shift() ?? 0; left > 0; left--) this.#connection.answerOldest(error)
+    const writeCount = this.#batches.shift() ?? 0
+    for (let i = 0; i < writeCount; i++) this.#connection.answerOldest(error)
     return end
   }
 

@@ -108,15 +108,20 @@ function connectionsTo(
       if (wait === 0) return { all: readers, reader: roundRobin(readers), writer: roundRobin([first]) }
       const driverOf = (connection: DriverConnection) => new RedisDriver(connection, wait)
       const writers = Array.from({ length: WRITERS_WITH_WAIT }, () => dial(endpoint, driverOf))
-      const next = roundRobin(writers)
-      let last: ThirdPartyStoreConnection | undefined
-      const writer = () => {
-        if (!(last?.isOpen && last.isCollecting))
-          last = writers.find(({ isOpen, pending }) => isOpen && pending === 0) ?? next()
-        return last
-      }
+      const writer = collectingOrIdle(writers)
       return { all: [...readers, ...writers], reader: roundRobin(readers), writer }
     }
+  }
+}
+
+/** Keeps to one connection during an event-loop iteration, and then prefers an idle one. */
+function collectingOrIdle(connections: readonly ThirdPartyStoreConnection[]): Chooser {
+  const next = roundRobin(connections)
+  let current: ThirdPartyStoreConnection | undefined
+  return () => {
+    if (current?.isOpen && current.isCollecting) return current
+    current = connections.find(({ isOpen, pending }) => isOpen && pending === 0) ?? next()
+    return current
   }
 }
 

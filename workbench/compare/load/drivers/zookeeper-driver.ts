@@ -4,7 +4,12 @@ import type { ZkRequest } from '../../../../protocol/zookeeper/ops.ts'
 import { RESERVED_XIDS } from '../../../../protocol/zookeeper/ops.ts'
 import { encodeConnectRequest, encodeRequest } from '../../../../protocol/zookeeper/packets.ts'
 import type { SingleRequestLoadOperation } from '../target.ts'
-import { type DriverConnection, type StoreProtocolDriver, StoreProtocolError } from './connection.ts'
+import {
+  type DriverConnection,
+  INCOMPLETE,
+  type StoreProtocolDriver,
+  StoreProtocolError,
+} from './connection.ts'
 
 /** The znode below which the keys are stored. */
 const PARENT = '/bench'
@@ -13,7 +18,8 @@ const PARENT = '/bench'
  * of the parent znode, and each `sync`.
  */
 const HELPER_XID = 0
-const ERR = { noNode: -101, nodeExists: -110 } as const
+const ANY_VERSION = -1
+const ERR = { ok: 0, noNode: -101, nodeExists: -110 } as const
 
 const SESSION_TIMEOUT_MS = 30_000
 /** Every packet begins with its length. The offsets below count from the start of that field. */
@@ -47,14 +53,14 @@ export class ZooKeeperDriver implements StoreProtocolDriver {
       if (this.#syncs) this.#send(HELPER_XID, { type: 'sync', path })
       this.#send(xid, { type: 'getData', path, watch: false })
     } else if (operation.type === 'update')
-      this.#send(xid, { type: 'setData', path, data: operation.value, version: -1 })
+      this.#send(xid, { type: 'setData', path, data: operation.value, version: ANY_VERSION })
     else this.#send(xid, { type: 'create', path, data: operation.value, acl: OPEN_ACL, flags: 0 })
   }
 
   take(bytes: Buffer, at: number): number {
-    if (bytes.length - at < LENGTH_BYTES) return -1
+    if (bytes.length - at < LENGTH_BYTES) return INCOMPLETE
     const end = at + LENGTH_BYTES + bytes.readUInt32BE(at)
-    if (end > bytes.length) return -1
+    if (end > bytes.length) return INCOMPLETE
     if (this.#state === 'connecting') {
       if (end - at < TIMEOUT_FIELD.end || bytes.readInt32BE(at + TIMEOUT_FIELD.offset) <= 0)
         throw new StoreProtocolError('no session was granted')
@@ -74,7 +80,7 @@ export class ZooKeeperDriver implements StoreProtocolDriver {
   #onReply(xid: number, err: number): void {
     if (xid < 0) return // the reply to a ping
     if (xid !== HELPER_XID) return this.#onAnswer(xid - 1, err)
-    if (err !== 0 && !(err === ERR.nodeExists && this.#state !== 'ready'))
+    if (err !== ERR.ok && !(err === ERR.nodeExists && this.#state !== 'ready'))
       throw new StoreProtocolError(`${this.#state === 'ready' ? 'sync' : `create ${PARENT}`}: error ${err}`)
     if (this.#state === 'ready') return
     this.#state = 'ready'
@@ -82,7 +88,7 @@ export class ZooKeeperDriver implements StoreProtocolDriver {
   }
 
   #onAnswer(call: number, err: number): void {
-    if (err === 0) return this.#connection.answer(call, null)
+    if (err === ERR.ok) return this.#connection.answer(call, null)
     const operation = this.#connection.operationOf(call)
     if (operation === undefined || (err === ERR.noNode && operation.type === 'read'))
       return this.#connection.answer(call, null)

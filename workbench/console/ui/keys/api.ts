@@ -57,12 +57,14 @@ async function requestOrThrow(url: string, init: RequestInit & { headers?: Recor
   )
 }
 
+const getJson = async (url: string) => (await requestOrThrow(url)).json()
+
 const toStoredKey = (item: Json) => ({ ...item, name: fromJsonField(item, 'key') }) as unknown as StoredKey
 
 export async function listKeys(prefix: string, after: string | null) {
   const from = after === null ? '' : `&after=${encodeForUrl(after)}`
   const url = `/kv?keysOnly&separators=${encodeForUrl(SEPARATORS)}&prefix=${encodeForUrl(prefix)}${from}`
-  const { items, next }: { items: Json[]; next: string | null } = await (await requestOrThrow(url)).json()
+  const { items, next }: { items: Json[]; next: string | null } = await getJson(url)
   const entries = items.map((item): ListEntry => {
     const name = fromJsonField(item, 'prefix')
     return name === null ? toStoredKey(item) : { name, type: 'group' }
@@ -72,14 +74,11 @@ export async function listKeys(prefix: string, after: string | null) {
 
 /** Reads a key with all that is known about it, in one step. Returns null if it is absent. */
 export async function readKey(name: string): Promise<KeyContent | null> {
-  const [item]: Json[] = (await (await requestOrThrow(`/kv?limit=1&prefix=${encodeForUrl(name)}`)).json())
-    .items
+  const [item]: Json[] = (await getJson(`/kv?limit=1&prefix=${encodeForUrl(name)}`)).items
   if (item === undefined || fromJsonField(item, 'key') !== name) return null
   const key = toStoredKey(item)
   if (key.type === 'string') return { ...key, value: fromJsonField(item, 'value'), members: [] }
-  const found: Json[] = await (
-    await requestOrThrow(`/live/members?type=${key.type}&key=${encodeForUrl(name)}`)
-  ).json()
+  const found: Json[] = await getJson(`/live/members?type=${key.type}&key=${encodeForUrl(name)}`)
   const members = found.map((member) => ({
     field: fromJsonField(member, 'field') ?? '',
     value: fromJsonField(member, 'value') ?? '',
@@ -113,17 +112,30 @@ export async function writeKey(name: string, value: string | null, etag: string 
  */
 export async function* followChanges(prefix: string, signal: AbortSignal): AsyncGenerator<KeyChange[]> {
   const { body } = await requestOrThrow(`/changes?keysOnly&prefix=${encodeForUrl(prefix)}`, { signal })
-  const reader = body?.pipeThrough(new TextDecoderStream()).getReader()
-  let rest = ''
-  for (let part = await reader?.read(); part?.done === false; part = await reader?.read()) {
-    const lines = (rest + part.value).split('\n')
-    rest = lines.pop() ?? ''
-    yield lines.flatMap((line) => {
-      if (!line.startsWith('data: {"chain"')) return []
-      const json: Json = JSON.parse(line.slice('data: '.length))
-      const key = fromJsonField(json, 'key') ?? ''
-      const field = fromJsonField(json, 'field')
-      return [{ key, field, seq: Number(json['seq']), deleted: json['deleted'] === true }]
-    })
+  if (body === null) return
+  const reader = body.pipeThrough(new TextDecoderStream()).getReader()
+  let unfinishedLine = ''
+  for (;;) {
+    const part = await reader.read()
+    if (part.done) return
+    const lines = (unfinishedLine + part.value).split('\n')
+    unfinishedLine = lines.pop() ?? ''
+    yield lines.filter(isChangeLine).map(parseChangeLine)
+  }
+}
+
+const EVENT_DATA_PREFIX = 'data: '
+
+/** The JSON of a change begins with its chain. The stream also has other lines. */
+const isChangeLine = (line: string): boolean => line.startsWith(`${EVENT_DATA_PREFIX}{"chain"`)
+
+function parseChangeLine(line: string): KeyChange {
+  const json: Json = JSON.parse(line.slice(EVENT_DATA_PREFIX.length))
+  const key = fromJsonField(json, 'key') ?? ''
+  return {
+    key,
+    field: fromJsonField(json, 'field'),
+    seq: Number(json['seq']),
+    deleted: json['deleted'] === true,
   }
 }

@@ -34,6 +34,7 @@ export type JumpTargetEventKind =
   | 'answer'
 
 const STEP_AT_MOST_MS = 60_000
+const VIOLATION_MARKS: readonly TimelineMarkKind[] = ['violation', 'not-linearizable']
 
 /**
  * A board is a simulated cluster that runs the real protocol code, and that the page's visitor controls. The
@@ -218,14 +219,10 @@ export class Board {
       const run = this.#run
       const { answers } = run
       const seen = run.marks.at(-1) ?? null
-      const wanted: readonly TimelineMarkKind[] =
-        what === 'violation' ? ['violation', 'not-linearizable'] : what === 'answer' ? [] : [what]
       const ms = Math.max(0, Math.min(atMostMs, RUN_DURATION_MS_MAX - run.atMs))
       found = await this.#advance(Math.round(run.cluster.scheduler.nowUs + ms * 1000), () => {
         if (what === 'answer') return run.answers > answers
-        for (let i = run.marks.length - 1; i >= 0 && run.marks[i] !== seen; i--)
-          if (wanted.includes(run.marks[i]?.kind ?? 'action')) return true
-        return false
+        return hasMarkAfter(run.marks, seen, what === 'violation' ? VIOLATION_MARKS : [what])
       })
     })
     return found
@@ -358,4 +355,14 @@ export class Board {
     this.#busy = done.catch(() => null)
     return done
   }
+}
+
+/** Returns whether a mark of one of these kinds was added after `lastSeen`. */
+function hasMarkAfter<Mark extends { readonly kind: TimelineMarkKind }>(
+  marks: readonly Mark[],
+  lastSeen: Mark | null,
+  kinds: readonly TimelineMarkKind[],
+): boolean {
+  const found = marks.findLast((mark) => mark === lastSeen || kinds.includes(mark.kind))
+  return found !== undefined && found !== lastSeen
 }

@@ -197,8 +197,10 @@ function describeClientMessage(message: ClientToServerMessage | ServerToClientMe
   const { type } = message
   if (type === 'write' || type === 'read') {
     const { command } = message
-    const key = 'key' in command ? ` ${command.key}` : 'keys' in command ? ` ${command.keys.join(' ')}` : ''
-    const described = significant(type, `${command.type}${key}`)
+    const words: string[] = [command.type]
+    if ('key' in command) words.push(`${command.key}`)
+    else if ('keys' in command) words.push(command.keys.join(' '))
+    const described = significant(type, words.join(' '))
     if (type === 'read') return described
     return {
       ...described,
@@ -268,12 +270,12 @@ function decodedMessages(batch: MessageBatch): readonly object[] {
 const fieldViews = (message: object, namePrefix: string): MessageFieldView[] =>
   Object.entries(message).map(([name, value]) => ({
     name: namePrefix + name,
-    value:
-      name === 'entries' && Array.isArray(value)
-        ? value
-            .map((entry) =>
-              'seq' in entry ? describeChainLogEntry(entry) : describeRaftCommand(entry.command),
-            )
-            .join(', ')
-        : formatOnOneLine(value),
+    value: fieldText(name, value),
   }))
+
+function fieldText(name: string, value: unknown): string {
+  if (name !== 'entries' || !Array.isArray(value)) return formatOnOneLine(value)
+  return value
+    .map((entry) => ('seq' in entry ? describeChainLogEntry(entry) : describeRaftCommand(entry.command)))
+    .join(', ')
+}

@@ -33,7 +33,8 @@ const USED_LEASE_MS = SLOW_MOTION_LEASE_MS * (1 - CLOCK_DRIFT_FRACTION_MAX)
 
 export function buildProcessView(process: SimProcess): ProcessView {
   const { name, alive, paused, clockRate, costUs } = process
-  const state = !alive ? 'crashed' : paused ? 'paused' : 'up'
+  const stateIfAlive = paused ? 'paused' : 'up'
+  const state = alive ? stateIfAlive : 'crashed'
   return { name, state, clockRate, slowMs: costUs / 1000 }
 }
 

@@ -54,10 +54,11 @@ export function decodeRunRecordingFromUrl(text: string): RunRecording | Validati
   const data = decodeBase64UrlJson(payload)
   if (!Array.isArray(data) || data.length !== 3)
     return { error: 'This link is damaged: a part of it may be missing. Copy it again, whole.' }
+  const [changedOptions, rows, untilUs] = data
   return parseRunRecording(
-    data[0],
-    rowsToTimedActions(data[1]),
-    typeof data[2] === 'number' ? data[2] / 1000 : data[2],
+    changedOptions,
+    rowsToTimedActions(rows),
+    typeof untilUs === 'number' ? untilUs / 1000 : untilUs,
   )
 }
 
@@ -86,9 +87,10 @@ function rowsToTimedActions(rows: unknown): unknown {
   let after = 0
   return rows.map((row: unknown) => {
     if (!Array.isArray(row) || typeof row[0] !== 'number') return row
-    atUs += row[0]
-    if (row[1] === null) return { atMs: atUs / 1000, action: row[2] }
-    after += Number(row[1])
-    return { atMs: atUs / 1000, after, action: row[2] }
+    const [elapsedUs, eventCount, action] = row
+    atUs += elapsedUs
+    if (eventCount === null) return { atMs: atUs / 1000, action }
+    after += Number(eventCount)
+    return { atMs: atUs / 1000, after, action }
   })
 }

@@ -185,6 +185,8 @@ export interface ClientOperationView {
   /** A description such as `put x=5` or `get x at n2`. */
   readonly text: string
   readonly key: string
+  /** The server that the visitor has chosen for a read, if any. */
+  readonly chosenServer?: string
   readonly calledMs: number
   /** Null while the operation is open. */
   readonly returnedMs: number | null

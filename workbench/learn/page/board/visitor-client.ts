@@ -75,7 +75,7 @@ export class VisitorControlledClient {
   begin(): void {
     this.#connections = new Map()
     this.client.process.onCrash(() => {
-      for (const id of this.#openOperationIds) this.#finish(id, 'unknown', 'the client crashed', 'info')
+      for (const id of this.#openOperationIds) this.#finish(id, 'unknown', 'the client crashed')
       this.#directReads = new Map()
     })
   }
@@ -105,6 +105,7 @@ export class VisitorControlledClient {
       id,
       text: describeClientOperation(operation),
       key: operation.key,
+      ...(operation.type === 'get' && operation.at !== undefined && { chosenServer: operation.at }),
       calledMs: this.#nowMs(),
       returnedMs: null,
       state: 'open',
@@ -115,13 +116,13 @@ export class VisitorControlledClient {
     process.note('invoke', () => `${id} ${describeClientOperation(operation)}`)
     if (operation.type === 'get' && operation.at !== undefined) {
       const chain = this.client.chainOf(operation.key as Key)
-      if (chain === null) this.#finish(id, 'failed', 'the client has no map of the cluster yet', 'fail')
+      if (chain === null) this.#finish(id, 'failed', 'the client has no map of the cluster yet')
       else
         this.#readAtServer({
           id,
           at: operation.at,
           chain,
-          asked: request,
+          request,
           consistency: consistencyOf(operation),
         })
     } else this.#submit(id, operation, request)
@@ -138,7 +139,7 @@ export class VisitorControlledClient {
       done: (result: OperationResult) => this.#onResult(id, input, result),
       failed: (error: { readonly code: string; readonly message: string; readonly outcome: string }) => {
         const definite = operation.type === 'get' || error.outcome === 'definite'
-        this.#finish(id, definite ? 'failed' : 'unknown', error.code, definite ? 'fail' : 'info')
+        this.#finish(id, definite ? 'failed' : 'unknown', error.code)
       },
     }
     if (operation.type === 'get')
@@ -157,18 +158,11 @@ export class VisitorControlledClient {
 
   #onResult(id: number, input: KvInput, result: OperationResult): void {
     const output = toCheckerOutput(input, result)
-    if (output === null)
-      this.#finish(id, 'failed', result.type === 'refused' ? result.message : result.type, 'fail')
-    else this.#finish(id, 'ok', answerText(result), 'ok', output)
+    if (output === null) this.#finish(id, 'failed', result.type === 'refused' ? result.message : result.type)
+    else this.#finish(id, 'ok', answerText(result), output)
   }
 
-  #finish(
-    id: number,
-    state: ClientOperationView['state'],
-    answer: string,
-    historyEvent: 'ok' | 'fail' | 'info',
-    output: KvOutput = {},
-  ): void {
+  #finish(id: number, state: ClientOperationView['state'], answer: string, output: KvOutput = {}): void {
     const index = this.#indexById.get(id)
     const operation = index === undefined ? undefined : this.operations[index]
     if (operation === undefined || index === undefined || !this.#openOperationIds.delete(id)) return
@@ -177,11 +171,11 @@ export class VisitorControlledClient {
     this.operations[index] = { ...operation, state, returnedMs, answer: truncateForDisplay(answer, 120) }
     process.note(state, () => `${id} ${answer}`)
     if (id > 0) {
-      if (historyEvent === 'ok') this.#history.ok(id, output)
-      else if (historyEvent === 'fail') this.#history.fail(id, answer)
+      if (state === 'ok') this.#history.ok(id, output)
+      else if (state === 'failed') this.#history.fail(id, answer)
       else this.#history.info(id, answer)
     }
-    this.#onAnswer(historyEvent === 'ok')
+    this.#onAnswer(state === 'ok')
   }
 
   // Reads at one server.
@@ -190,10 +184,10 @@ export class VisitorControlledClient {
     readonly id: number
     readonly at: string
     readonly chain: ChainId
-    readonly asked: CommandAndInput
+    readonly request: CommandAndInput
     readonly consistency: Consistency
   }): void {
-    const { id, at, chain, asked: request, consistency } = read
+    const { id, at, chain, request, consistency } = read
     const call = ++this.#lastCallId
     const timer = this.client.process.timers.after(TIMEOUT_MS, () => this.#directReads.get(call)?.done(null))
     this.#directReads.set(call, {
@@ -205,8 +199,8 @@ export class VisitorControlledClient {
         // Remove the chain's name from the error message. The early chapters of the guide have only one
         // chain, and never mention its name.
         else if (message?.type === 'failed')
-          this.#finish(id, 'failed', message.failure.message.replace(`tail of ${chain}`, 'tail'), 'fail')
-        else this.#finish(id, 'failed', `no answer from ${at}`, 'fail')
+          this.#finish(id, 'failed', message.failure.message.replace(`tail of ${chain}`, 'tail'))
+        else this.#finish(id, 'failed', `no answer from ${at}`)
       },
     })
     const options = { consistency, atLeast: asSeq(0) }

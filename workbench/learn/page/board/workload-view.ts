@@ -34,10 +34,15 @@ function viewOf(
     key: 'key' in rest ? rest.key : '',
     calledMs: (time - startUs) / 1000,
     returnedMs: end === undefined ? null : (end.time - startUs) / 1000,
-    state: end === undefined ? 'open' : end.type === 'ok' ? 'ok' : end.type === 'fail' ? 'failed' : 'unknown',
+    state: end === undefined ? 'open' : finalState(end),
     answer: end === undefined || end.type === 'invoke' ? null : answerOf(end),
     checked: true,
   }
+}
+
+function finalState({ type }: HistoryEvent): ClientOperationView['state'] {
+  if (type === 'ok') return 'ok'
+  return type === 'fail' ? 'failed' : 'unknown'
 }
 
 const answerOf = (end: Exclude<HistoryEvent, { type: 'invoke' }>): string =>

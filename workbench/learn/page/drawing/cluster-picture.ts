@@ -150,7 +150,7 @@ const isGone = ({ state }: ProcessView): boolean => state === 'crashed' || state
 
 function serverMachine(server: ServerView, context: Context): Machine {
   const { layers, configs, nowMs } = context
-  const { name, state, lease, mayGetLease } = server
+  const { name, state } = server
   const own = configs.find((config) => membersAndJoiner(config).includes(name))
   const config = own ?? configs[0]
   const replica = server.replicas.find(({ chain }) => chain === config?.chain || config === undefined)
@@ -158,13 +158,6 @@ function serverMachine(server: ServerView, context: Context): Machine {
     ? STATE_WORDS[state]
     : (ROLE_WORDS[replica?.role ?? 'outside'] ?? replica?.role ?? '')
   const isRemoved = own === undefined && config !== undefined && !['spare', 'removed', 'dead'].includes(role)
-  const leaseFraction = remainingLeaseFraction(lease, nowMs)
-  const hint =
-    leaseFraction > 0
-      ? `lease: ${Math.round(100 * leaseFraction)} % left`
-      : mayGetLease
-        ? 'idle: needs no lease'
-        : 'no lease'
   const title = isGone(server)
     ? boldText(role, 'bad')
     : plainText(configs.length > 1 && own ? `${role} of ${own.chain}` : role)
@@ -177,9 +170,7 @@ function serverMachine(server: ServerView, context: Context): Machine {
     rows: [
       layers.names ? [boldText(name), title] : [title],
       ...(replica === undefined ? [] : replica.keys.map((key) => keyRow(key, context))),
-      ...(showsLease
-        ? [[{ type: 'bar', parts: [{ share: leaseFraction, tone: 'lease' }], hint } as const]]
-        : []),
+      ...(showsLease ? [[leaseBar(server, nowMs)]] : []),
       ...(replica === undefined || isGone(server)
         ? []
         : replicaDetailRows(replica, config?.epoch ?? 0, layers)),
@@ -187,6 +178,13 @@ function serverMachine(server: ServerView, context: Context): Machine {
       ...faultRows(server),
     ],
   }
+}
+
+function leaseBar({ lease, mayGetLease }: ServerView, nowMs: number): Item {
+  const share = remainingLeaseFraction(lease, nowMs)
+  const hintWithoutLease = mayGetLease ? 'idle: needs no lease' : 'no lease'
+  const hint = share > 0 ? `lease: ${Math.round(100 * share)} % left` : hintWithoutLease
+  return { type: 'bar', parts: [{ share, tone: 'lease' }], hint }
 }
 
 /** The oldest version is at the left. */
@@ -254,7 +252,8 @@ function coordinatorMachines(all: readonly CoordinatorView[], { coordinators, lo
     }))
   return all.map((coordinator) => {
     const { name, state, raft, manages } = coordinator
-    const role = isGone(coordinator) ? STATE_WORDS[state] : logs ? (raft?.role ?? '') : 'coordinator'
+    const runningRole = logs ? (raft?.role ?? '') : 'coordinator'
+    const role = isGone(coordinator) ? STATE_WORDS[state] : runningRole
     const title = isGone(coordinator) ? boldText(role, 'bad') : plainText(role)
     const manager = boldText('manager', 'lease')
     return {
@@ -355,7 +354,8 @@ function commonFault(name: string, { links, coordinators }: DrawnCluster): 'cut'
     ),
   )
   if (faults.length === 0 || faults.includes(undefined)) return null
-  return faults.every((fault) => fault?.cut) ? 'cut' : faults.some((fault) => fault?.cut) ? null : 'slow'
+  if (faults.every((fault) => fault?.cut)) return 'cut'
+  return faults.some((fault) => fault?.cut) ? null : 'slow'
 }
 
 /** A line to each coordinator would cross the whole picture, so a common fault is written into the box. */
@@ -389,8 +389,9 @@ function buildLinks(view: DrawnCluster, { configs, layers }: Context): Link[] {
   const isCoordinator = (name: string) => coordinators.some((each) => each.name === name)
   const otherFaultyLinks = faults.flatMap(({ from, to }, i): Link[] => {
     const isDrawn = (link: Pick<Link, 'from' | 'to'>) => haveSameEnds(link, { from, to })
-    const other = isCoordinator(from) ? to : isCoordinator(to) ? from : null
-    const isHidden = other !== null && (layers.coordinators === 'one' || commonFault(other, view) !== null)
+    const other = isCoordinator(from) ? to : from
+    const isHidden =
+      [from, to].some(isCoordinator) && (layers.coordinators === 'one' || commonFault(other, view) !== null)
     return isHidden || wires.some(isDrawn) || faults.slice(0, i).some(isDrawn)
       ? []
       : [{ from, to, shape: 'trail', tone: 'soft' }]
@@ -430,10 +431,15 @@ function buildMessages(all: readonly MessageView[], context: Context): Message[]
         tone: routine ? 'other' : tone,
         sign: routine ? '' : sign,
         share: held === null ? Math.max(0, Math.min(1, travelled)) : HELD_MESSAGE_POSITION[held],
-        hint: `${label}, ${from} to ${to}${held === null ? '' : held === 'visitor' ? ', held' : `, ${held}`}`,
+        hint: `${label}, ${from} to ${to}${heldSuffix(held)}`,
         isHeld: held === 'visitor',
         isLookedAt: isLookedAt(message),
         ...(hasLabel && { label }),
       }
     })
+}
+
+function heldSuffix(held: MessageView['held']): string {
+  if (held === null) return ''
+  return held === 'visitor' ? ', held' : `, ${held}`
 }

@@ -11,6 +11,12 @@ export type MakeElement<Node> = (
   ...children: (Node | string)[]
 ) => Node
 
+const SERVER_CORNER_RADIUS = 10
+const PILL_RADIUS_MAX = 22
+const SIGN_LENGTH_MAX = 4
+const CROSS_PATH = 'M-5 -5L5 5M5 -5L-5 5'
+const ARROWHEAD_PATH = 'M-7 -4L-1 0L-7 4'
+
 /** @param label - what the picture shows, for screen readers. */
 export function drawPicture<Node>(
   h: MakeElement<Node>,
@@ -71,10 +77,11 @@ function controlAttributes(control: Control | undefined): Record<string, unknown
 
 function drawMachine<Node>(h: MakeElement<Node>, box: Box, isRound: boolean): Node {
   const { name, kind, label, tone, isOut, isLookedAt, timer, control } = box.machine
-  const rx = isRound ? box.width / 2 : kind === 'server' ? 10 : Math.min(22, box.height / 2)
+  const cornerRadius = kind === 'server' ? SERVER_CORNER_RADIUS : Math.min(PILL_RADIUS_MAX, box.height / 2)
+  const rx = isRound ? box.width / 2 : cornerRadius
   const ring = { r: box.width / 2 + 4, pathLength: 1, transform: 'rotate(-90)' }
-  const drawItems = (areButtons: boolean) =>
-    box.items.filter(({ item }) => (item.type === 'button') === areButtons).map((item) => drawItem(h, item))
+  const content = box.items.filter(({ item }) => item.type !== 'button')
+  const buttons = box.items.filter(({ item }) => item.type === 'button')
   return h(
     'g',
     {
@@ -94,9 +101,9 @@ function drawMachine<Node>(h: MakeElement<Node>, box: Box, isRound: boolean): No
     ...(timer === undefined
       ? []
       : [h('circle', { class: 'timer', ...ring, 'stroke-dasharray': `${timer.toFixed(3)} 1` })]),
-    ...drawItems(false),
+    ...content.map((item) => drawItem(h, item)),
     // The buttons have their own group, so that each keeps the keyboard's focus when a row comes or goes.
-    h('g', { key: 'buttons' }, ...drawItems(true)),
+    h('g', { key: 'buttons' }, ...buttons.map((item) => drawItem(h, item))),
   )
 }
 
@@ -159,9 +166,9 @@ function drawLink<Node>(h: MakeElement<Node>, link: Link, layout: Layout): Node[
       'g',
       { class: classes('link', link.shape, link.isCut ? 'is-cut is-bad' : link.tone && `is-${link.tone}`) },
       h('path', { d: `M${from}Q${bend} ${to}` }),
-      ...(link.isCut ? [mark('M-5 -5L5 5M5 -5L-5 5', movedTo(middle))] : []),
+      ...(link.isCut ? [mark(CROSS_PATH, movedTo(middle))] : []),
       ...(link.shape === 'arrow'
-        ? [mark('M-7 -4L-1 0L-7 4', `${movedTo(way.to)} rotate(${round(degrees)})`)]
+        ? [mark(ARROWHEAD_PATH, `${movedTo(way.to)} rotate(${round(degrees)})`)]
         : []),
       ...placeLinkTexts(link, layout).map(({ text, x, y }) => h('text', { x: round(x), y: round(y) }, text)),
     ),
@@ -174,8 +181,9 @@ function drawMessage<Node>(h: MakeElement<Node>, placement: PlacedMessage): Node
   const radius = sign === '' ? dotRadius : MESSAGE_RADIUS
   const { x = 0, y = 0, lines = [] } = placement.label ?? {}
   const top = y - ((lines.length - 1) * LINE_HEIGHT) / 2
+  const shownSign = sign.length > SIGN_LENGTH_MAX ? `${sign.slice(0, SIGN_LENGTH_MAX - 1)}…` : sign
   // A sign of several characters widens the circle.
-  const width = sign.length > 2 ? 8 + 8 * Math.min(sign.length, 4) : 2 * radius
+  const width = sign.length > 2 ? 8 + 8 * Math.min(sign.length, SIGN_LENGTH_MAX) : 2 * radius
   return h(
     'g',
     {
@@ -192,7 +200,7 @@ function drawMessage<Node>(h: MakeElement<Node>, placement: PlacedMessage): Node
     },
     ...(control || isHeld ? [h('circle', { class: 'reach', r: sign === '' ? 9 : 19 })] : []),
     h('rect', { ...centred(width, 2 * radius), rx: radius }),
-    ...(sign === '' ? [] : [h('text', {}, sign.length > 4 ? `${sign.slice(0, 3)}…` : sign)]),
+    ...(sign === '' ? [] : [h('text', {}, shownSign)]),
     ...lines.map((line, i) =>
       h('text', { class: 'label', x: round(x), y: round(top + i * LINE_HEIGHT) }, line),
     ),

@@ -13,6 +13,7 @@ import {
   haveSameEnds,
   type Item,
   type Link,
+  type LogEntryMark,
   type Machine,
   type Message,
   type Picture,
@@ -54,20 +55,24 @@ export function framePicture(frame: SlideshowFrame, played = Infinity): Picture 
   const arrows =
     wave?.arrows ??
     frame.arrows.filter((arrow) => arrow === frame.arrows.findLast((other) => isOnSameWay(arrow, other)))
+
+  const deliveredShare = wave === undefined ? RESTING_SHARE : 1
   const messages = arrows.map((arrow, i): Message => {
     const { from, to, sign, outcome, label, fields } = arrow
-    const end = outcome === 'lost' ? LOST_SHARE : wave === undefined ? RESTING_SHARE : 1
+    const end = outcome === 'lost' ? LOST_SHARE : deliveredShare
     const travelled = wave === undefined ? end : Math.min(end, share)
     const isLost = outcome === 'lost' && travelled === end
     const look = isLost ? ({ tone: 'bad', sign: '✕' } as const) : { tone: toneOf(arrow), sign }
     return { id: i, from, to, ...look, share: travelled, hint: [label, ...fields].join('\n') }
   })
+
   const ways = messages.map(({ from, to, tone }): Link => ({ from, to, tone, shape: 'arrow' }))
   const links = frame.links.map(({ from, to, isCut }): Link => ({ from, to, isCut, shape: 'wire' }))
   const isLinked = (way: Link) => links.some((link) => haveSameEnds(link, way))
   const isRing = nodes.some(({ term }) => term !== null)
+  const rowLayout = isTree ? 'tree' : 'chain'
   return {
-    layout: isRing ? 'ring' : isTree ? 'tree' : 'chain',
+    layout: isRing ? 'ring' : rowLayout,
     machines: nodes.map((node) =>
       isRing ? raftMachine(node, share * (wave?.ticks[node.id] ?? 0)) : plainMachine(node),
     ),
@@ -107,13 +112,14 @@ export function transcriptOf({ arrows }: SlideshowFrame): readonly Phrase[] {
   }))
 }
 
+const KIND_BY_ROLE: Readonly<Record<string, Machine['kind']>> = { client: 'client', manager: 'coordinator' }
 const ROOT: Item = { type: 'branch', depth: 0 }
 
 function plainMachine({ id, role, state, values, notes, znodes }: SlideshowNode): Machine {
-  const kind = role === 'client' ? 'client' : role === 'manager' ? 'coordinator' : 'server'
+  const kind = KIND_BY_ROLE[role] ?? 'server'
   const isDown = state === 'down'
   const title = isDown ? boldText('dead', 'bad') : kind === 'server' && role !== id && plainText(role)
-  const stored = values.flatMap(({ place, value, isDirty, note }): Item[] => [
+  const valueRows = values.map(({ place, value, isDirty, note }): Item[] => [
     ...(place === undefined ? [] : [plainText(place)]),
     { type: 'value', text: value ?? '∅', tone: isDirty ? 'dirty' : 'clean' },
     ...(note === undefined ? [] : [plainText(note)]),
@@ -126,7 +132,7 @@ function plainMachine({ id, role, state, values, notes, znodes }: SlideshowNode)
     isOut: isDown || role === 'removed',
     rows: [
       ...rowIfAny([kind === 'server' ? boldText(id) : plainText(id), title]),
-      ...(hasPlaces ? values.map((_, i) => stored.slice(2 * i, 2 * i + 2)) : rowIfAny(stored)),
+      ...(hasPlaces ? valueRows : rowIfAny(valueRows.flat())),
       ...(znodes === undefined
         ? notes.map((note) => [plainText(note, kind === 'client' ? 'plain' : 'soft')])
         : [[ROOT, boldText('/'), ...notes.map((note) => plainText(note))], ...znodes.map(znodeRow)]),
@@ -153,18 +159,14 @@ function znodeRow({ path, value, version, owner, watchers }: SlideshowZnode): Ro
 function raftMachine(node: SlideshowNode, ticks: number): Machine {
   const { id, role, state, term, slots, dropped, notes, timer } = node
   const tone = toneOfTerm(term ?? 0)
-  const entryOf = ({ index, text, mark }: SlideshowLogEntry, isDropped = false): Item => ({
-    type: 'entry',
-    text,
-    tone: toneOfTerm(Number(text)),
-    mark: isDropped ? 'dropped' : mark,
-    hint: `index ${index}, ${isDropped ? 'deleted' : mark === 'open' ? 'not known to be committed' : mark}`,
-  })
-  const title =
-    state === 'down' ? boldText('dead', 'bad') : role === 'leader' ? boldText(role) : plainText(role)
-  const log = slots.length === 0 ? [plainText('empty log')] : slots.map((slot) => entryOf(slot))
+  const roleText = role === 'leader' ? boldText(role) : plainText(role)
+  const title = state === 'down' ? boldText('dead', 'bad') : roleText
+  const log =
+    slots.length === 0 ? [plainText('empty log')] : slots.map((slot) => logEntryItem(slot, slot.mark))
   const deleted =
-    dropped.length === 0 ? [] : [plainText(' deleted', 'bad'), ...dropped.map((slot) => entryOf(slot, true))]
+    dropped.length === 0
+      ? []
+      : [plainText(' deleted', 'bad'), ...dropped.map((slot) => logEntryItem(slot, 'dropped'))]
   return {
     name: id,
     kind: 'server',
@@ -180,5 +182,22 @@ function raftMachine(node: SlideshowNode, ticks: number): Machine {
         plainText(i < notes.length - 1 ? `${note},` : note, note.startsWith('stopped') ? 'bad' : 'soft'),
       ),
     ],
+  }
+}
+
+const MARK_WORDS: Readonly<Record<LogEntryMark, string>> = {
+  committed: 'committed',
+  open: 'not known to be committed',
+  dropped: 'deleted',
+  snapshot: 'snapshot',
+}
+
+function logEntryItem({ index, text }: SlideshowLogEntry, mark: LogEntryMark): Item {
+  return {
+    type: 'entry',
+    text,
+    tone: toneOfTerm(Number(text)),
+    mark,
+    hint: `index ${index}, ${MARK_WORDS[mark]}`,
   }
 }

@@ -62,31 +62,44 @@ interface Shape {
   readonly perRow: number
 }
 
+const UNUSED_SHAPE: Shape = { width: 0, gap: 0, perRow: 1 }
+
 function shapesOf({ layout, isDetailed, machines }: Picture, isNarrow: boolean): Record<MachineKind, Shape> {
   const serverCount = machines.filter(({ kind }) => kind === 'server').length
-  const shape = (width: number, gap: number, perRow: number) => ({ width, gap, perRow })
   if (layout === 'race')
-    return { server: shape(84, isNarrow ? 14 : 50, 4), coordinator: shape(0, 0, 1), client: shape(112, 6, 2) }
+    return {
+      server: { width: 84, gap: isNarrow ? 14 : 50, perRow: 4 },
+      coordinator: UNUSED_SHAPE,
+      client: { width: 112, gap: 6, perRow: 2 },
+    }
   if (isDetailed)
     return isNarrow
-      ? { server: shape(152, 48, 2), coordinator: shape(152, 8, 3), client: shape(172, 8, 2) }
-      : { server: shape(156, 64, 6), coordinator: shape(156, 40, 5), client: shape(190, 12, 6) }
+      ? {
+          server: { width: 152, gap: 48, perRow: 2 },
+          coordinator: { width: 152, gap: 8, perRow: 3 },
+          client: { width: 172, gap: 8, perRow: 2 },
+        }
+      : {
+          server: { width: 156, gap: 64, perRow: 6 },
+          coordinator: { width: 156, gap: 40, perRow: 5 },
+          client: { width: 190, gap: 12, perRow: 6 },
+        }
   if (layout === 'tree')
     return {
-      server: shape(serverCount === 1 ? 340 : 220, isNarrow ? 28 : 56, 2),
-      coordinator: shape(0, 0, 1),
-      client: shape(124, 6, 4),
+      server: { width: serverCount === 1 ? 340 : 220, gap: isNarrow ? 28 : 56, perRow: 2 },
+      coordinator: UNUSED_SHAPE,
+      client: { width: 124, gap: 6, perRow: 4 },
     }
   return isNarrow
     ? {
-        server: shape(serverCount > 2 ? 84 : 108, 50, 3),
-        coordinator: shape(190, 12, 3),
-        client: shape(150, 12, 3),
+        server: { width: serverCount > 2 ? 84 : 108, gap: 50, perRow: 3 },
+        coordinator: { width: 190, gap: 12, perRow: 3 },
+        client: { width: 150, gap: 12, perRow: 3 },
       }
     : {
-        server: shape(108, 72, 6),
-        coordinator: shape(serverCount > 2 ? 150 : 190, 24, 5),
-        client: shape(160, 12, 6),
+        server: { width: 108, gap: 72, perRow: 6 },
+        coordinator: { width: serverCount > 2 ? 150 : 190, gap: 24, perRow: 5 },
+        client: { width: 160, gap: 12, perRow: 6 },
       }
 }
 
@@ -190,11 +203,11 @@ function layOutRows(picture: Picture, { isNarrow, heights: heightsMin }: LayoutO
   return { width, height: top - rowGap + MARGIN, isRing: false, boxes, beside: [], heights }
 }
 
-const RING = { server: 88, radius: 98, margin: 10, wayGap: 7, wayOffsetRadians: 0.26 }
-const TABLE = { width: 250, gap: 30 }
+const RING = { server: 88, radius: 98, radiusPerServer: 26, margin: 10, wayGap: 7, wayOffsetRadians: 0.26 }
+const TABLE = { width: 250, gap: 30, gapAbove: 12, rowGap: 8 }
 
 function layOutRing({ machines }: Picture, { isNarrow, heights = HEIGHTS_MIN }: LayoutOptions): Layout {
-  const radius = Math.max(RING.radius, 26 * machines.length)
+  const radius = Math.max(RING.radius, RING.radiusPerServer * machines.length)
   const angles = machines.map((_, i) => (2 * Math.PI * i) / machines.length)
   const edge = RING.server / 2 + RING.margin
   const ringWidth = 2 * (edge + radius * Math.max(...angles.map(Math.sin)))
@@ -210,11 +223,11 @@ function layOutRing({ machines }: Picture, { isNarrow, heights = HEIGHTS_MIN }: 
     return [machine.name, { machine, x, y, width: RING.server, height: RING.server, column, items: content }]
   })
   const lines = machines.map(({ beside = [] }) => placeRows(beside, tableWidth, true))
-  const pitch = Math.max(heights.beside, ...lines.map(({ height }) => height + 8))
+  const pitch = Math.max(heights.beside, ...lines.map(({ height }) => height + TABLE.rowGap))
   const tableHeight = pitch * machines.length
-  const height = isNarrow ? ringHeight + 12 + tableHeight : Math.max(ringHeight, tableHeight)
+  const height = isNarrow ? ringHeight + TABLE.gapAbove + tableHeight : Math.max(ringHeight, tableHeight)
   const left = isNarrow ? width / 2 : width - tableWidth / 2
-  const top = isNarrow ? ringHeight + 12 : (height - tableHeight) / 2
+  const top = isNarrow ? ringHeight + TABLE.gapAbove : (height - tableHeight) / 2
   const beside = lines.flatMap(({ items }, i) =>
     items.map((item) => ({ ...item, x: item.x + left, y: item.y + top + i * pitch })),
   )
@@ -227,6 +240,12 @@ function layOutRing({ machines }: Picture, { isNarrow, heights = HEIGHTS_MIN }: 
     heights: { ...heights, beside: pitch },
   }
 }
+
+/** The least distance from the side of a wide box to the end of a way. */
+const WAY_END_INSET = 80
+/** The way between neighbours. Its drop is the distance from the top of the boxes to its ends. */
+const WIRE = { dropMax: 34, dropPerHeight: 0.45, sagMax: 26, sagPerLength: 0.5 }
+const ARCH = { riseMax: 58, risePerLength: 0.22 }
 
 export const areNeighbours = (a: Box, b: Box): boolean => a.y === b.y && Math.abs(a.column - b.column) === 1
 
@@ -257,20 +276,24 @@ export function wayBetween({ isRing }: Layout, a: Box, b: Box): Way {
     const down = Math.sign(b.y - a.y)
     // The ways to a wide box end side by side.
     const endAt = ({ x, y, width, height }: Box, other: Box, side: number) => {
-      const reach = Math.max(0, width / 2 - 80)
+      const reach = Math.max(0, width / 2 - WAY_END_INSET)
       return { x: Math.max(x - reach, Math.min(x + reach, other.x)), y: y + (side * height) / 2 }
     }
     return curve(endAt(a, b, down), endAt(b, a, -down), 0)
   }
   if (areNeighbours(a, b)) {
     const edge = (Math.sign(b.x - a.x) * a.width) / 2
-    const y = a.y - a.height / 2 + Math.min(34, 0.45 * a.height)
-    const sag = Math.min(26, 0.5 * Math.abs(b.x - a.x - 2 * edge))
+    const y = a.y - a.height / 2 + Math.min(WIRE.dropMax, WIRE.dropPerHeight * a.height)
+    const sag = Math.min(WIRE.sagMax, WIRE.sagPerLength * Math.abs(b.x - a.x - 2 * edge))
     return curve({ x: a.x + edge, y }, { x: b.x - edge, y }, a.machine.kind === 'server' ? sag : 0)
   }
   const up = a.machine.kind === 'server' ? 1 : -1
   const y = a.y - (up * a.height) / 2
-  return curve({ x: a.x, y }, { x: b.x, y }, -up * Math.min(58, 0.22 * Math.abs(a.x - b.x)))
+  return curve(
+    { x: a.x, y },
+    { x: b.x, y },
+    -up * Math.min(ARCH.riseMax, ARCH.risePerLength * Math.abs(a.x - b.x)),
+  )
 }
 
 export function pointOnWay({ from, bend, to }: Way, share: number): Point {

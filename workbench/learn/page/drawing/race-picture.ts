@@ -7,7 +7,7 @@ import {
   replicaIndexAtPosition,
 } from '../race/conditions.ts'
 import { type LaneView, MESSAGE_PURPOSES } from '../race/record.ts'
-import { boldText, type Link, type Machine, type Picture, plainText, rowIfAny } from './picture.ts'
+import { boldText, type Item, type Link, type Machine, type Picture, plainText, rowIfAny } from './picture.ts'
 
 interface RaceMoment extends Pick<LaneView, 'members' | 'flying' | 'busy'> {
   readonly protocol: RaceProtocolName
@@ -25,13 +25,15 @@ export function racePicture(moment: RaceMoment): Picture {
   const { replicas } = conditions
   const { first: writerRole } = RACE_PROTOCOLS[protocol]
   const nameOf = (index: number) => String('sharedTitle' in clients ? Math.min(index, replicas) : index)
-  const wires = members.flatMap((to, i) => {
-    const earlier = members.slice(0, i)
-    // Without a leader, all pairs are wired. A chain wires neighbours, and a leader is wired to all others.
-    const senders =
-      writerRole === null ? earlier : writerRole === 'head' ? earlier.slice(-1) : earlier.slice(0, 1)
-    return senders.map((from): Link => ({ from: nameOf(from), to: nameOf(to), shape: 'wire' }))
-  })
+  // Without a leader, all pairs are wired. A chain wires neighbours, and a leader is wired to all others.
+  const sendersTo = (position: number) => {
+    const earlier = members.slice(0, position)
+    if (writerRole === null) return earlier
+    return writerRole === 'head' ? earlier.slice(-1) : earlier.slice(0, 1)
+  }
+  const wires = members.flatMap((to, i) =>
+    sendersTo(i).map((from): Link => ({ from: nameOf(from), to: nameOf(to), shape: 'wire' })),
+  )
   const sharedClientBox = (title: string): Machine => ({
     name: nameOf(replicas),
     kind: 'client',
@@ -80,6 +82,7 @@ function replicaMachine(moment: RaceMoment, replica: number, shares: RaceMoment[
   const isSlow = conditions.slowness > 1 && replicaIndexAtPosition(conditions.slow, conditions) === replica
   const isFar = conditions.distanceMs > 0 && replica >= replicaCountInMajoritySite(conditions)
   const load = 'sharedTitle' in clients ? `${percent(total)} busy` : percent(total)
+  const loadTone = total > SATURATED_SHARE ? 'bad' : 'soft'
   const hint = `This replica spends ${percent(shares.read)} of its time on reads, ${percent(shares.write)} on writes and ${percent(shares.other)} on other messages.`
   const parts = MESSAGE_PURPOSES.map((tone) => ({ tone, share: shares[tone] }))
   return {
@@ -91,7 +94,7 @@ function replicaMachine(moment: RaceMoment, replica: number, shares: RaceMoment[
     rows: [
       [role === 'dead' ? boldText(role, 'bad') : plainText(role)],
       [{ type: 'bar', parts: role === 'dead' ? [] : parts, hint }],
-      [role === 'dead' ? plainText('–') : total > SATURATED_SHARE ? plainText(load, 'bad') : plainText(load)],
+      [role === 'dead' ? plainText('–') : plainText(load, loadTone)],
       ...rowIfAny([isSlow && boldText('slow', 'bad')]),
       ...rowIfAny([isFar && plainText('site B')]),
     ],
@@ -99,13 +102,16 @@ function replicaMachine(moment: RaceMoment, replica: number, shares: RaceMoment[
 }
 
 function clientMachine(name: string, title: string, last: LaneView['clients'][number]): Machine {
-  const text =
-    last === null ? `client ${title}` : last === 'waits' ? `${title} waits` : `${last.kind} ${last.tookMs} ms`
-  const tone = last === null || last === 'waits' ? 'soft' : last.kind
   return {
     name,
     kind: 'client',
     label: `client ${title}`,
-    rows: [[{ ...plainText(text, tone), hint: `The newest answer of client ${title}` }]],
+    rows: [[{ ...newestAnswerText(title, last), hint: `The newest answer of client ${title}` }]],
   }
+}
+
+function newestAnswerText(title: string, last: LaneView['clients'][number]): Item {
+  if (last === null) return plainText(`client ${title}`)
+  if (last === 'waits') return plainText(`${title} waits`)
+  return plainText(`${last.kind} ${last.tookMs} ms`, last.kind)
 }

@@ -20,6 +20,7 @@ export const RACE_SETTING_SLIDERS = [
 
 export const COMPARED_PROTOCOLS_MIN = 2
 export const COMPARED_PROTOCOLS_MAX = 4
+const SEED_RANGE = { min: 0, max: 2 ** 32 - 1 }
 
 const fieldsOf = ({ crash, ...others }: RaceConditions): string[] => [
   ...Object.entries(others).map(([name, value]) => `${name}=${value}`),
@@ -35,29 +36,40 @@ export function encodeRaceSettingChanges({ from, to }: { from: RaceConditions; t
 
 /** Applies changes. Those that are unknown or out of range are ignored. */
 export function applyRaceSettingChanges(conditions: RaceConditions, changes: string): RaceConditions {
-  return Object.assign({}, conditions, ...changes.split('&').map(changeOf))
+  return Object.assign({}, conditions, ...changes.split('&').map(parseChange))
 }
 
-function changeOf(field: string): Partial<RaceConditions> {
+function parseChange(field: string): Partial<RaceConditions> {
   const [name = '', value = ''] = field.split('=')
-  const [where, when] = value.split('@')
-  const position = REPLICA_POSITIONS.find((each) => each === where)
-  const range =
-    name === 'seed' ? { min: 0, max: 2 ** 32 - 1 } : RACE_SETTING_SLIDERS.find((each) => each.name === name)
-  if (range !== undefined) return isWithin(value, range) ? { [name]: Number(value) } : {}
-  if (name === 'slow' && position !== undefined) return { slow: position }
-  if (name === 'crash' && value === 'none') return { crash: null }
-  if (
-    name === 'crash' &&
-    position !== undefined &&
-    isWithin(when ?? '', { min: 0, max: RACE_BASE_DURATION_MS })
-  )
-    return { crash: { position, atMs: Number(when) } }
-  const protocols = RACE_PROTOCOL_NAMES.filter((each) => value.split(',').includes(each)).slice(
-    0,
-    COMPARED_PROTOCOLS_MAX,
-  )
-  return name === 'protocols' && protocols.length >= COMPARED_PROTOCOLS_MIN ? { protocols } : {}
+  if (name === 'crash') return parseCrash(value)
+  if (name === 'slow') return parseSlowReplica(value)
+  if (name === 'protocols') return parseProtocols(value)
+  const range = name === 'seed' ? SEED_RANGE : RACE_SETTING_SLIDERS.find((slider) => slider.name === name)
+  return range !== undefined && isWithin(value, range) ? { [name]: Number(value) } : {}
+}
+
+function parseCrash(value: string): Partial<RaceConditions> {
+  if (value === 'none') return { crash: null }
+  const { position, time } = splitPositionAndTime(value)
+  if (position === undefined || !isWithin(time, { min: 0, max: RACE_BASE_DURATION_MS })) return {}
+  return { crash: { position, atMs: Number(time) } }
+}
+
+function parseSlowReplica(value: string): Partial<RaceConditions> {
+  const { position } = splitPositionAndTime(value)
+  return position === undefined ? {} : { slow: position }
+}
+
+function parseProtocols(value: string): Partial<RaceConditions> {
+  const names = value.split(',')
+  const known = RACE_PROTOCOL_NAMES.filter((name) => names.includes(name))
+  return known.length >= COMPARED_PROTOCOLS_MIN ? { protocols: known.slice(0, COMPARED_PROTOCOLS_MAX) } : {}
+}
+
+/** Splits a text such as `first@1200`. */
+function splitPositionAndTime(value: string) {
+  const [name, time = ''] = value.split('@')
+  return { position: REPLICA_POSITIONS.find((position) => position === name), time }
 }
 
 const isWithin = (text: string, { min, max }: { min: number; max: number }): boolean =>

@@ -30,10 +30,12 @@ export function singleServerPowerLossScene({
     createSlideshowNode('server', 'server', { values: valuesOf(server) }),
   ])
   slideshow.draw('There is one server and one client. The data has no other copy.')
+
   const put = slideshow.call('client', 'put x = A', { f: 'put', key: 'x', value: 'A' })
   slideshow.draw('The client writes.', {
     arrows: [createSlideshowArrow('client', 'server', COMMON_MESSAGES.put('A'))],
   })
+
   server.x = 'A'
   if (durable) server.disk = 'A'
   slideshow.change('server', { values: valuesOf(server) })
@@ -46,9 +48,11 @@ export function singleServerPowerLossScene({
       arrows: [createSlideshowArrow('server', 'client', COMMON_MESSAGES.ok)],
     },
   )
+
   server.x = null
   slideshow.change('server', { state: 'down', values: valuesOf(server) })
   slideshow.draw('The power fails. The content of the memory is lost.', { tone: 'bad' })
+
   const lost = slideshow.call('client', 'get x', { f: 'get', key: 'x' })
   slideshow.draw(
     'The client reads, and gets no answer. With a single server, one failure stops the service.',
@@ -57,6 +61,7 @@ export function singleServerPowerLossScene({
       tone: 'bad',
     },
   )
+
   server.x = server.disk
   slideshow.change('server', { state: 'up', values: valuesOf(server) })
   slideshow.draw(
@@ -64,6 +69,7 @@ export function singleServerPowerLossScene({
       ? 'The power returns. The server reads its disk.'
       : 'The power returns. The server starts with nothing.',
   )
+
   slideshow.answer(lost, { found: server.x === null ? null : { value: server.x } })
   slideshow.draw(
     durable

@@ -28,10 +28,9 @@ function drawFirstWrite({ hasManager }: { readonly hasManager: boolean }): Slide
   slideshow.links = link(false)
   slideshow.draw(
     'n1 is the primary, and sends every write to its backup n2. Ann can reach n1, and Bob can reach n2. x has no value yet.',
-    {
-      cites: 'CR §4',
-    },
+    { cites: 'CR §4' },
   )
+
   const first = slideshow.call('Ann', 'put x = A', { f: 'put', key: 'x', value: 'A' })
   slideshow.draw('Ann writes.', {
     arrows: [
@@ -39,6 +38,7 @@ function drawFirstWrite({ hasManager }: { readonly hasManager: boolean }): Slide
       createSlideshowArrow('n1', 'n2', COMMON_MESSAGES.copy('A')),
     ],
   })
+
   slideshow.change('n1', holding('A'))
   slideshow.change('n2', holding('A'))
   slideshow.answer(first, {})
@@ -48,6 +48,7 @@ function drawFirstWrite({ hasManager }: { readonly hasManager: boolean }): Slide
       createSlideshowArrow('n1', 'Ann', COMMON_MESSAGES.ok),
     ],
   })
+
   slideshow.links = link(true)
   return slideshow
 }
@@ -65,26 +66,29 @@ export function splitBrainScene(): readonly SlideshowFrame[] {
       tone: 'bad',
     },
   )
+
   slideshow.change('n2', { role: 'primary' })
   slideshow.draw(
     'n2 receives nothing for a while, decides that n1 is dead, and becomes a primary. n1 decides that n2 is dead, and continues alone.',
-    {
-      tone: 'bad',
-    },
+    { tone: 'bad' },
   )
+
   const put = slideshow.call('Ann', 'put x = B', { f: 'put', key: 'x', value: 'B' })
   slideshow.change('n1', holding('B'))
   slideshow.draw('Ann writes to n1.', {
     arrows: [createSlideshowArrow('Ann', 'n1', COMMON_MESSAGES.put('B'))],
   })
+
   slideshow.answer(put, {})
   slideshow.draw('n1 answers at once, because it believes that it has no backup.', {
     arrows: [createSlideshowArrow('n1', 'Ann', COMMON_MESSAGES.ok)],
   })
+
   const get = slideshow.call('Bob', 'get x', { f: 'get', key: 'x' })
   slideshow.draw('Bob asks n2, which is a primary now.', {
     arrows: [createSlideshowArrow('Bob', 'n2', COMMON_MESSAGES.get)],
   })
+
   slideshow.answer(get, { found: { value: 'A' } })
   slideshow.draw(
     'Bob gets A, after Ann was told that B is written. Two primaries have different data. This is a split brain.',
@@ -106,6 +110,7 @@ export function managerPicksPrimaryScene(): readonly SlideshowFrame[] {
       createSlideshowArrow('n2', 'manager', { ...COMMON_MESSAGES.heartbeat, label: 'alive' }),
     ],
   })
+
   const put = slideshow.call('Ann', 'put x = B', { f: 'put', key: 'x', value: 'B' })
   slideshow.change('n1', { values: [{ value: 'A' }, { value: 'B', isDirty: true }] })
   slideshow.draw('Ann writes to n1. n1 may not answer before its backup has the write.', {
@@ -114,6 +119,7 @@ export function managerPicksPrimaryScene(): readonly SlideshowFrame[] {
       createSlideshowArrow('n1', 'n2', COMMON_MESSAGES.copy('B'), 'lost'),
     ],
   })
+
   const get = slideshow.call('Bob', 'get x', { f: 'get', key: 'x' })
   slideshow.draw('Bob asks n2. n2 is a backup, so it refuses, whatever it believes about n1.', {
     arrows: [
@@ -121,6 +127,7 @@ export function managerPicksPrimaryScene(): readonly SlideshowFrame[] {
       createSlideshowArrow('n2', 'Bob', { label: 'I am no primary', tone: 'bad', sign: '✕' }, 'refused'),
     ],
   })
+
   slideshow.change('manager', { notes: ['1: primary n1, backup n2', '2: primary n1'] })
   slideshow.change('n2', { role: 'removed' })
   slideshow.draw('Both report the broken link. The manager decides: configuration 2 contains only n1.', {
@@ -131,13 +138,16 @@ export function managerPicksPrimaryScene(): readonly SlideshowFrame[] {
     ],
     cites: 'CR §3',
   })
+
   slideshow.change('n1', holding('B'))
   slideshow.answer(put, {})
   slideshow.draw('Now n1 may answer alone, because configuration 2 has no backup to wait for.', {
     arrows: [createSlideshowArrow('n1', 'Ann', COMMON_MESSAGES.ok)],
     tone: 'good',
   })
+
   slideshow.draw('Bob asks n1.', { arrows: [createSlideshowArrow('Bob', 'n1', COMMON_MESSAGES.get)] })
+
   slideshow.answer(get, { found: { value: 'B' } })
   slideshow.draw('He waited longer, and got the correct value.', {
     arrows: [createSlideshowArrow('n1', 'Bob', COMMON_MESSAGES.got('B'))],

@@ -48,30 +48,25 @@ class Quorum {
     )
   }
 
-  /** A client asks a member to write the value, or to read if there is none. */
-  ask(client: string, name: string, value?: string): void {
-    const text = value === undefined ? 'get x' : `put x = ${value}`
+  write(client: string, member: string, value: string): void {
     const request = asRequestId(
-      this.slideshow.call(
-        client,
-        text,
-        value === undefined ? { f: 'get', key: KEY } : { f: 'put', key: KEY, value },
-      ),
+      this.slideshow.call(client, `put x = ${value}`, { f: 'put', key: KEY, value }),
     )
     this.#clients.push(client)
-    this.#arrows.push(
-      createSlideshowArrow(
-        client,
-        name,
-        value === undefined ? COMMON_MESSAGES.get : COMMON_MESSAGES.put(value),
-      ),
-    )
-    this.#step(
-      NAMES.indexOf(name),
-      value === undefined
-        ? { type: 'read', request, key: KEY }
-        : { type: 'write', request, key: KEY, value: new TextEncoder().encode(value) },
-    )
+    this.#arrows.push(createSlideshowArrow(client, member, COMMON_MESSAGES.put(value)))
+    this.#step(NAMES.indexOf(member), {
+      type: 'write',
+      request,
+      key: KEY,
+      value: new TextEncoder().encode(value),
+    })
+  }
+
+  read(client: string, member: string): void {
+    const request = asRequestId(this.slideshow.call(client, 'get x', { f: 'get', key: KEY }))
+    this.#clients.push(client)
+    this.#arrows.push(createSlideshowArrow(client, member, COMMON_MESSAGES.get))
+    this.#step(NAMES.indexOf(member), { type: 'read', request, key: KEY })
   }
 
   /** Delivers or loses the messages in flight, and then those that they cause, `waves` times in all. */
@@ -129,18 +124,21 @@ export function quorumReadWriteBackScene({
   readonly writesBack: boolean
 }): readonly SlideshowFrame[] {
   const quorum = new Quorum(writesBack)
-  quorum.ask('Ann', 'n1', 'A')
+
+  quorum.write('Ann', 'n1', 'A')
   quorum.deliver(2)
   quorum.draw(
     'Three replicas have no leader, and any two are a quorum. Ann writes A at n1. The value gets a tag: a number above the highest one that n1 and n2 have.',
   )
   quorum.deliver(2)
   quorum.draw('n1 sends the value to the others, and answers Ann as soon as a quorum has stored it.')
-  quorum.ask('Ann', 'n1', 'B')
+
+  quorum.write('Ann', 'n1', 'B')
   quorum.deliver(2)
   quorum.deliver(1, 'lost')
   quorum.draw('Ann writes B, but both copies are lost on the way. Only n1 has B, and Ann waits.')
-  quorum.ask('Bob', 'n1')
+
+  quorum.read('Bob', 'n1')
   quorum.deliver(1)
   quorum.draw(
     'Bob reads at n1. A read asks a quorum, here n1 and n2, and takes the value with the highest tag.',
@@ -151,7 +149,8 @@ export function quorumReadWriteBackScene({
       ? 'The tags differ, so n1 first writes B back to the others. It answers Bob only when a quorum has stored it.'
       : 'n1 has the higher tag, and gives Bob B at once. But still no other replica has it.',
   )
-  quorum.ask('Bob', 'n2')
+
+  quorum.read('Bob', 'n2')
   quorum.deliver(1)
   quorum.draw('Bob reads again, now at n2. This time the quorum is n2 and n3, without n1.')
   quorum.deliver(1)

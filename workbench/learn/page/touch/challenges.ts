@@ -1,5 +1,5 @@
 /** Three things to try on the chain. test/workbench/learn/page/touch.full.test.ts solves each one as its hint says. */
-import type { SimulatedClusterView, SimulationCheckerVerdict } from '../board/view.ts'
+import type { ClientOperationView, SimulatedClusterView, SimulationCheckerVerdict } from '../board/view.ts'
 import { CHAIN_VARIANTS, type Variant } from './start.ts'
 
 export interface Challenge {
@@ -12,7 +12,16 @@ export interface Challenge {
   isSolved(view: SimulatedClusterView, verdict: SimulationCheckerVerdict): boolean
 }
 
-const isWrong: Challenge['isSolved'] = (_, { conclusion }) => conclusion === 'not-linearizable'
+const violatesLinearizability: Challenge['isSolved'] = (_, { conclusion }) =>
+  conclusion === 'not-linearizable'
+
+const ORIGINAL_SERVERS = ['n1', 'n2', 'n3']
+
+const isReadAtAddedServer = ({ state, chosenServer }: ClientOperationView): boolean =>
+  state === 'ok' && chosenServer !== undefined && !ORIGINAL_SERVERS.includes(chosenServer)
+
+const hasReadAtAddedServer: Challenge['isSolved'] = ({ clients }) =>
+  clients.some(({ operations }) => operations.some(isReadAtAddedServer))
 
 export const CHALLENGES: readonly Challenge[] = [
   {
@@ -21,7 +30,7 @@ export const CHALLENGES: readonly Challenge[] = [
     task: 'Here a server answers with its dirty value, and never asks the tail. Make the reader get a new value, and after that an older one.',
     hint: 'Write B, and press it between two servers to hold it. Read at the head, and wait for the answer. Then read at the tail.',
     lesson: 'That is why a server with a dirty value asks the tail.',
-    isSolved: isWrong,
+    isSolved: violatesLinearizability,
   },
   {
     title: 'Ask a removed server',
@@ -29,7 +38,7 @@ export const CHALLENGES: readonly Challenge[] = [
     task: 'Here a server answers even if its lease has ended. Finish a write, and after that make the reader get an older value.',
     hint: 'Cut the middle off, and wait until it is removed. Write B, and wait for the answer. Then read at the removed server.',
     lesson: 'That is why a server stops answering when its lease has ended.',
-    isSolved: isWrong,
+    isSolved: violatesLinearizability,
   },
   {
     title: 'Replace a server',
@@ -37,9 +46,6 @@ export const CHALLENGES: readonly Challenge[] = [
     task: 'All rules are kept. Get a fourth server into the chain, and read there.',
     hint: 'Add a server. It waits as a spare until the chain has fewer than three members, so kill one. Read at the new server when it has become the tail.',
     lesson: 'A new server copies all data, and only then answers reads.',
-    isSolved: ({ clients }) =>
-      clients.some(({ operations }) =>
-        operations.some(({ text, state }) => state === 'ok' && / at n[4-9]/.test(text)),
-      ),
+    isSolved: hasReadAtAddedServer,
   },
 ]

@@ -10,7 +10,14 @@ import { isHolding, repairInWords } from './situation.ts'
 /** Returns the virtual time that passes in one unit of real time, or 0 if time should stand still. */
 export type Pacer = (board: Board) => number
 
-const SPEEDS = { betweenServers: 1 / 90, withClient: 1 / 40, unseen: 0.25, retry: 0.2, waiting: 2 }
+const SPEEDS = {
+  betweenServers: 1 / 90,
+  withClient: 1 / 40,
+  unseen: 0.25,
+  retry: 0.2,
+  waiting: 2,
+  stopped: 0,
+}
 /** After the last message, a disk or a timer may still cause the next one within this time. */
 const SETTLES_MS = 60
 /** A client's message counts as a retry once this much time has passed since the reader's action. */
@@ -31,22 +38,25 @@ export function createPacer(): Pacer {
     if (moving.length > 0) lastMovementMs = atMs
     const isQuorum = isLeaderless(options.replication)
     const isRepairing = !isQuorum && repairInWords(view, options.replicationFactor) !== null
+
     if (visible.some(({ plane }) => plane === 'chain')) return SPEEDS.betweenServers
     // A client repeats its request again and again during a repair. To watch each attempt would take minutes.
     if (visible.length > 0)
       return isRepairing && atMs - lastActionMs > FIRST_ATTEMPT_MS ? SPEEDS.retry : SPEEDS.withClient
+
     const quietMs = atMs - Math.max(Math.min(lastMovementMs, atMs), lastActionMs)
     if (quietMs < SETTLES_MS) return SPEEDS.unseen
+
     const hasOpenOperation = clients.some(({ operations }) =>
       operations.some(({ state }) => state === 'open'),
     )
     // Time stops while a message is held. Otherwise the servers would conclude that its link is broken.
     if (isHolding(view)) {
       const isConnecting = messages.some(({ held }) => held === 'connecting')
-      return (isConnecting || (isQuorum && hasOpenOperation)) && quietMs < QUORUM_SETTLES_MS
-        ? SPEEDS.waiting
-        : 0
+      const expectsProgress = isConnecting || (isQuorum && hasOpenOperation)
+      return expectsProgress && quietMs < QUORUM_SETTLES_MS ? SPEEDS.waiting : SPEEDS.stopped
     }
-    return (hasOpenOperation || isRepairing) && atMs - lastActionMs < WAIT_MAX_MS ? SPEEDS.waiting : 0
+    const isWaiting = hasOpenOperation || isRepairing
+    return isWaiting && atMs - lastActionMs < WAIT_MAX_MS ? SPEEDS.waiting : SPEEDS.stopped
   }
 }

@@ -64,21 +64,28 @@ export function lockWithHerdEffectScene(): LockScene {
   ensemble.draw('All four clients try to create /lock, and only Ann succeeds, so she has the lock.', {
     cites: CITES,
   })
+
   watch()
   ensemble.draw('The other three set a watch on /lock, and wait.')
+
   release()
   ensemble.draw('Ann deletes /lock, and all three wake up.', { tone: 'bad' })
+
   compete()
   ensemble.draw('Bob gets the lock, so Cy and Dan woke up for nothing.')
+
   watch()
   release()
   ensemble.draw('Cy and Dan watch again, and both wake up again when Bob deletes /lock.', { tone: 'bad' })
+
   compete()
   watch()
   ensemble.draw('Cy gets the lock, and Dan has to watch for a third time.')
+
   release()
   compete()
   ensemble.draw('Cy deletes /lock, and Dan gets the lock at last.')
+
   ensemble.draw(
     `${CLIENTS.length - 1} clients had to wait: ${ensemble.wakeUps} wake-ups, and ${CLIENTS.length - 1} of them led to the lock.`,
     { tone: 'bad' },
@@ -104,6 +111,7 @@ export function lockWithoutHerdEffectScene(): LockScene {
     if (reply?.response?.type === 'create') paths.set(client, reply.response.path)
   }
   ensemble.draw('Each client creates an ephemeral znode with a sequence number.', { cites: CITES })
+
   for (const [i, client] of CLIENTS.entries()) {
     const before = paths.get(CLIENTS[i - 1] ?? '')
     if (before !== undefined) askAndApply(ensemble, client, ZOOKEEPER_REQUEST_BUILDERS.exists(before, true))
@@ -111,10 +119,9 @@ export function lockWithoutHerdEffectScene(): LockScene {
   }
   ensemble.draw(
     'The client with the lowest number has the lock. Each other client watches the znode before its own.',
-    {
-      cites: CITES,
-    },
+    { cites: CITES },
   )
+
   for (const [i, client] of CLIENTS.entries()) {
     const next = CLIENTS[i + 1]
     if (next === undefined) break
@@ -124,9 +131,7 @@ export function lockWithoutHerdEffectScene(): LockScene {
     ensemble.note(next, ['has the lock'])
     ensemble.draw(
       `${client} releases the lock, and only ${woken.join(', ')} wakes up, who has the lowest number now.`,
-      {
-        tone: 'good',
-      },
+      { tone: 'good' },
     )
   }
   ensemble.draw(
@@ -147,14 +152,18 @@ export function crashedLockHolderScene(): readonly SlideshowFrame[] {
   ensemble.note('Ann', ['has the lock'])
   ensemble.note('Bob', ['waits'])
   ensemble.draw('/a and /b belong together. Ann takes the lock to change both, and Bob waits for it.')
+
   askAndApply(ensemble, 'Ann', set('/a', 'new'))
   ensemble.draw('Ann changes /a.')
+
   ensemble.crash('Ann')
   ensemble.draw('Ann dies before she has changed /b. Her session still has the lock.', { tone: 'bad' })
+
   ensemble.expire('Ann')
   ensemble.apply('Z1')
   ensemble.note('Ann', [])
   ensemble.draw('Her session times out. Its ephemeral znode is deleted, and Bob is told.', { cites: CITES })
+
   askAndApply(ensemble, 'Bob', create('/lock', '', 'ephemeral'))
   const [a, b] = ['/a', '/b'].map((path) => askAndApply(ensemble, 'Bob', get(path))?.text)
   ensemble.note('Bob', ['has the lock', `a = ${a}`, `b = ${b}`])

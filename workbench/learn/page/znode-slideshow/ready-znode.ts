@@ -54,6 +54,7 @@ function readAThenRewrite(ensemble: ScriptedEnsemble): string {
   const a = takeReaderReply(ensemble)
   ensemble.note('reader', [`a = ${a}`])
   ensemble.draw('It reads /a.')
+
   rewrite(ensemble)
   ensemble.draw(
     'The writer deletes /ready, changes /a and /b, and creates /ready again. Z2 does not know this yet.',
@@ -67,9 +68,11 @@ export function readyZnodeUnwatchedScene(): readonly SlideshowFrame[] {
   ensemble.ask('reader', ZOOKEEPER_REQUEST_BUILDERS.exists('/ready'))
   takeReaderReply(ensemble)
   ensemble.draw('The reader finds /ready. It sets no watch.', { cites: CITES })
+
   const a = readAThenRewrite(ensemble)
   ensemble.apply('Z2')
   ensemble.draw('Z2 applies all these changes.')
+
   ensemble.ask('reader', ZOOKEEPER_REQUEST_BUILDERS.get('/b'))
   const b = takeReaderReply(ensemble)
   ensemble.note('reader', [`a = ${a}`, `b = ${b}`])
@@ -86,6 +89,7 @@ export function readyZnodeWatchedScene(): readonly SlideshowFrame[] {
   ensemble.ask('reader', ZOOKEEPER_REQUEST_BUILDERS.exists('/ready', true))
   takeReaderReply(ensemble)
   ensemble.draw('The reader finds /ready, and sets a watch on it with the same request.', { cites: CITES })
+
   readAThenRewrite(ensemble)
   ensemble.apply('Z2', 1)
   const [event] = ensemble.takeEvents('reader')
@@ -94,6 +98,7 @@ export function readyZnodeWatchedScene(): readonly SlideshowFrame[] {
     `Z2 applies the deletion, and tells the reader at once: ${event ?? 'nothing'}. The reader forgets what it has read.`,
     { tone: 'good', cites: CITES },
   )
+
   ensemble.apply('Z2')
   return readAgain(ensemble)
 }
@@ -109,17 +114,18 @@ export function readyZnodeRecreatedScene(): readonly SlideshowFrame[] {
   ensemble.draw(
     'The writer deletes /ready, changes /a and /b, and creates /ready again. Z2 has only the deletion so far.',
   )
+
   ensemble.ask('reader', ZOOKEEPER_REQUEST_BUILDERS.exists('/ready', true))
   const existsReply = takeReaderReply(ensemble)
   ensemble.note('reader', ['waits'])
   ensemble.draw(
     `The reader looks for /ready (${existsReply}), sets a watch, and waits. It does not read /a or /b.`,
-    {
-      cites: CITES,
-    },
+    { cites: CITES },
   )
+
   ensemble.apply('Z2', 2)
   ensemble.draw('Z2 applies the two changes. The reader gets no event, because it only watches /ready.')
+
   ensemble.apply('Z2')
   const [event] = ensemble.takeEvents('reader')
   ensemble.draw(`Z2 applies the last change, and tells the reader: ${event ?? 'nothing'}.`)
@@ -130,6 +136,7 @@ function readAgain(ensemble: ScriptedEnsemble): readonly SlideshowFrame[] {
   ensemble.ask('reader', ZOOKEEPER_REQUEST_BUILDERS.exists('/ready', true))
   takeReaderReply(ensemble)
   ensemble.draw('The reader looks for /ready and finds it.')
+
   ensemble.ask('reader', ZOOKEEPER_REQUEST_BUILDERS.get('/a'))
   const a = takeReaderReply(ensemble)
   ensemble.ask('reader', ZOOKEEPER_REQUEST_BUILDERS.get('/b'))

@@ -5,7 +5,7 @@
 import type { SlideshowFrame } from '../slideshow/frame.ts'
 import { ScriptedEnsemble, ZOOKEEPER_REQUEST_BUILDERS } from './scripted-ensemble.ts'
 
-const last = (ensemble: ScriptedEnsemble, client: string) => {
+const takeLastReplyText = (ensemble: ScriptedEnsemble, client: string) => {
   const reply = ensemble.takeReplies(client).at(-1)
   return reply === undefined ? 'nothing' : reply.text
 }
@@ -29,7 +29,7 @@ export function staleReadsScene(): readonly SlideshowFrame[] {
   )
   ensemble.ask('Bob', ZOOKEEPER_REQUEST_BUILDERS.get('/x'))
   ensemble.draw(
-    `Bob reads at Z2: ${last(ensemble, 'Bob')}. This value is old. ZooKeeper allows it, and only Z2 had to work for this read.`,
+    `Bob reads at Z2: ${takeLastReplyText(ensemble, 'Bob')}. This value is old. ZooKeeper allows it, and only Z2 had to work for this read.`,
     {
       tone: 'bad',
       cites: 'ZooKeeper §4.4',
@@ -49,6 +49,6 @@ export function staleReadsScene(): readonly SlideshowFrame[] {
     },
   )
   ensemble.ask('Bob', ZOOKEEPER_REQUEST_BUILDERS.get('/x'))
-  ensemble.draw(`Bob reads again: ${last(ensemble, 'Bob')}.`, { tone: 'good' })
+  ensemble.draw(`Bob reads again: ${takeLastReplyText(ensemble, 'Bob')}.`, { tone: 'good' })
   return ensemble.frames
 }

@@ -52,7 +52,12 @@ export function znodeResponseLook(response: ZkResponse | null): MessageLook {
   return { tone: response?.type === 'exists' ? 'read' : 'ack', sign: '✓' }
 }
 
+const EVENT_WORDS: Readonly<Record<string, string>> = {
+  dataChanged: 'changed',
+  childrenChanged: 'has other children',
+}
+
 export function watchEventLabel({ type, path }: WatcherEvent): string {
   const what = Object.entries(WATCH_EVENT_TYPES).find(([, number]) => number === type)?.[0] ?? 'changed'
-  return `${path} ${what === 'dataChanged' ? 'changed' : what === 'childrenChanged' ? 'has other children' : what}`
+  return `${path} ${EVENT_WORDS[what] ?? what}`
 }

@@ -13,6 +13,9 @@ import { escapeUnprintable, formatLabelValue, truncateText } from './text.ts'
 
 type Input = KvInput | RegisterInput | ZnodeInput
 
+const KEY_LENGTH_MAX = 24
+const UNKNOWN_INPUT_LENGTH_MAX = 80
+
 /**
  * The short label of an operation in a chart: `get x → 1 (v7)`, `cas x 1→2 ✗`. `?` marks a missing answer.
  */
@@ -42,7 +45,10 @@ export function operationLabel(operation: HistoryOperation): string {
     case 'sync':
       return znodeLabel(input, output)
     default:
-      return truncateText(escapeUnprintable(JSON.stringify(operation.input) ?? 'unnamed'), 80)
+      return truncateText(
+        escapeUnprintable(JSON.stringify(operation.input) ?? 'unnamed'),
+        UNKNOWN_INPUT_LENGTH_MAX,
+      )
   }
 }
 
@@ -76,24 +82,21 @@ function transactionLabel(
   output: KvOutput | null,
   reads: readonly (KvVersionedValue | null)[] | undefined,
 ): string {
-  const parts = [
-    input.compares
-      .map(({ key, expect }) =>
-        'version' in expect
-          ? `${keyText(key)}@v${expect.version}`
-          : `${keyText(key)}=${formatLabelValue(expect.value)}`,
-      )
-      .join(' '),
-    input.reads.length === 0 ? '' : `read ${keyList(input.reads, reads)}`,
-    input.writes
-      .map(({ key, value }) =>
-        value === null ? `delete ${keyText(key)}` : `${keyText(key)}:=${formatLabelValue(value)}`,
-      )
-      .join(' '),
-  ]
-  const [compares, ...actions] = parts
-  const payload = actions.filter((part) => part !== '').join('; ')
-  return `txn ${compares === '' ? '' : `if ${compares}: `}${payload}${outcomeText(output)}`
+  const compares = input.compares
+    .map(({ key, expect }) =>
+      'version' in expect
+        ? `${keyText(key)}@v${expect.version}`
+        : `${keyText(key)}=${formatLabelValue(expect.value)}`,
+    )
+    .join(' ')
+  const readsText = input.reads.length === 0 ? '' : `read ${keyList(input.reads, reads)}`
+  const writesText = input.writes
+    .map(({ key, value }) =>
+      value === null ? `delete ${keyText(key)}` : `${keyText(key)}:=${formatLabelValue(value)}`,
+    )
+    .join(' ')
+  const actions = [readsText, writesText].filter((part) => part !== '').join('; ')
+  return `txn ${compares === '' ? '' : `if ${compares}: `}${actions}${outcomeText(output)}`
 }
 
 function keyList(keys: readonly string[], values: readonly (KvVersionedValue | null)[] | undefined): string {
@@ -150,5 +153,5 @@ function versionText(version: number | undefined): string {
 }
 
 function keyText(key: string): string {
-  return formatLabelValue(key, 24)
+  return formatLabelValue(key, KEY_LENGTH_MAX)
 }

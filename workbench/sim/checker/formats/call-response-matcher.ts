@@ -15,10 +15,10 @@ export class CallResponseMatcher {
   readonly #open = new Map<string | number, { invocation: Invocation; line: number }>()
   readonly #answered = new Map<string | number, number>()
   readonly #operations: HistoryOperation[] = []
-  readonly #field: string
+  readonly #field: 'op' | 'process'
 
-  /** @param field - the field that links a call to its answer, `op` or `process`. Used in error messages. */
-  constructor(field: string) {
+  /** @param field - the field that links a call to its answer. */
+  constructor(field: 'op' | 'process') {
     this.#field = field
   }
 
@@ -28,10 +28,10 @@ export class CallResponseMatcher {
 
   /**
    * Records a call. `key` links it to its answer, and is either an operation id or a process id.
-   *
-   * @param isUnique - true for an operation id, which may occur only once. A process id may repeat.
+   * An operation id may occur only once. A process id may repeat.
    */
-  invoke(line: number, key: string | number, invocation: Invocation, isUnique: boolean): void {
+  invoke(line: number, key: string | number, invocation: Invocation): void {
+    const isUnique = this.#field === 'op'
     const where = { line, field: this.#field }
     const open = this.#open.get(key)
     if (open !== undefined && isUnique)

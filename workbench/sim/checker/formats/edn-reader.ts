@@ -32,7 +32,12 @@ export class TruncatedEdnError extends HistoryError {}
 const BLANK = /(?:[\s,]|;[^\n]*|#[a-zA-Z][\w./*+!?$%&=<>-]*)*/y
 // Matches a bracket, a string (whose content is group 1), or an atom such as a number or a keyword.
 const TOKEN = /#?[{[(]|[}\])]|"((?:[^"\\]|\\[\s\S])*)"|[^\s,;"{}[\]()]+/y
-const CLOSING_BRACKETS: Readonly<Record<string, string>> = { '{': '}', '#{': '}', '[': ']', '(': ')' }
+const CLOSING_BRACKETS: ReadonlyMap<string, string> = new Map([
+  ['{', '}'],
+  ['#{', '}'],
+  ['[', ']'],
+  ['(', ')'],
+])
 const CONSTANTS: ReadonlyMap<string, EdnValue> = new Map<string, EdnValue>([
   ['nil', null],
   ['true', true],
@@ -85,7 +90,7 @@ export class EdnReader {
 
   #readValue([token, string]: RegExpExecArray): EdnValue {
     if (string !== undefined) return string.replace(/\\([\s\S])/g, (_, char: string) => ESCAPES[char] ?? char)
-    const end = CLOSING_BRACKETS[token]
+    const end = CLOSING_BRACKETS.get(token)
     if (end !== undefined) return this.#readCollection(token, end)
     const constant = CONSTANTS.get(token)
     if (constant !== undefined) return constant

@@ -124,16 +124,11 @@ function buildHistory(events: readonly Event[], initial: string | null, nil: Jep
     if (type === 'invoke') {
       if (isKeyed && key === null)
         throw new HistoryError({ line }, 'has no key, but other operations have one')
-      matcher.invoke(
-        line,
-        process,
-        { id: matcher.count, process, input: parseInput(event), call: line },
-        false,
-      )
+      matcher.invoke(line, process, { id: matcher.count, process, input: parseInput(event), call: line })
       continue
     }
     const answer = parseAnswer(event, matcher.invocationOf(line, process).input as KvInput | RegisterInput)
-    const isNil = event.value === null && answer.type === 'ok' && FUNCTIONS[event.f] === 'read'
+    const isNil = event.value === null && answer.type === 'ok' && FUNCTIONS.get(event.f) === 'read'
     if (isNil) nilReads++
     // A read with an unknown result constrains nothing, so drop it like a failed operation.
     matcher.answer(line, process, line, isNil && nil === 'unknown' ? { type: 'fail' } : answer)
@@ -147,17 +142,17 @@ function buildHistory(events: readonly Event[], initial: string | null, nil: Jep
   }
 }
 
-const FUNCTIONS: Readonly<Record<string, 'read' | 'write' | 'append' | 'cas'>> = {
-  read: 'read',
-  get: 'read',
-  write: 'write',
-  put: 'write',
-  append: 'append',
-  cas: 'cas',
-}
+const FUNCTIONS = new Map<string, 'read' | 'write' | 'append' | 'cas'>([
+  ['read', 'read'],
+  ['get', 'read'],
+  ['write', 'write'],
+  ['put', 'write'],
+  ['append', 'append'],
+  ['cas', 'cas'],
+])
 
 function parseInput({ line, f, key, value }: Event): KvInput | RegisterInput {
-  switch (FUNCTIONS[f]) {
+  switch (FUNCTIONS.get(f)) {
     case 'read':
       return key === null ? { f: 'read' } : { f: 'get', key }
     case 'write': {
@@ -190,7 +185,7 @@ function parseAnswer(
   { line, type, f, key, value }: Event,
   input: KvInput | RegisterInput,
 ): OperationCompletion {
-  if (FUNCTIONS[f] !== FUNCTIONS[input.f])
+  if (FUNCTIONS.get(f) !== FUNCTIONS.get(input.f))
     throw new HistoryError(
       { line, field: 'f' },
       `an answer to ${truncateForErrorMessage(f)}, but the process called ${truncateForErrorMessage(input.f)}`,

@@ -119,7 +119,7 @@ function onEvent(
         'input.f',
         `${input.f} joins several keys: the model of such a history is "transactions"`,
       )
-    matcher.invoke(number, op, { id: op, process: read.process, input, call: time }, true)
+    matcher.invoke(number, op, { id: op, process: read.process, input, call: time })
     return
   }
   const input = matcher.invocationOf(number, op).input as KvInput

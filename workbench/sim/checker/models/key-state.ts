@@ -83,6 +83,8 @@ export function canWriteConditionFail(keyState: ModelKeyState, expect: KvWriteCo
 
 export function describeKeyState({ value, version, isExact }: ModelKeyState): string {
   if (value === null) return 'absent'
-  const known = version === 0 ? '' : isExact ? ` (version ${version})` : ` (version ${version} or later)`
-  return `${value === UNOBSERVED_VALUE_PLACEHOLDER ? 'a value that no answer shows' : JSON.stringify(value)}${known}`
+  const valueText =
+    value === UNOBSERVED_VALUE_PLACEHOLDER ? 'a value that no answer shows' : JSON.stringify(value)
+  if (version === 0) return valueText
+  return `${valueText} (version ${version}${isExact ? '' : ' or later'})`
 }

@@ -45,8 +45,11 @@ export function computeZxidLowerBounds(operations: readonly ZnodeOperation[]): Z
   let seen: ZnodeOperation | null = null
   let next = 0
   for (const operation of calls) {
-    for (let end = returns[next]; end !== undefined && end.return < operation.call; end = returns[++next])
-      if (seen === null || operationZxid(end) > operationZxid(seen)) seen = end
+    for (; next < returns.length; next++) {
+      const answered = returns[next]
+      if (answered === undefined || answered.return >= operation.call) break
+      if (seen === null || operationZxid(answered) > operationZxid(seen)) seen = answered
+    }
     if (seen !== null) bounds.set(operation.id, seen)
   }
   return bounds

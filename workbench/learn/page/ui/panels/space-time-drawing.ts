@@ -102,6 +102,13 @@ export function drawSpaceTimeDiagram(
   context.restore()
 }
 
+const ALPHA = { arrow: 0.85, routineArrow: 0.3, uncheckedOperation: 0.45, mark: 0.5 }
+/** The share of its way that is drawn of a message in flight, and of a lost one. */
+const IN_FLIGHT_SHARE_MAX = 0.9
+const LOST_SHARE = 0.5
+const BAR_CHARACTER_WIDTH_PX = 5.4
+const LABEL_HEIGHT_PX = 12
+const LABEL_SPACING_MIN_PX = 11
 const TIP_LENGTH_PX = 7
 const TIP_ANGLE_RADIANS = 2.7
 const LABELLED_BAR_WIDTH_MIN_PX = 46
@@ -165,11 +172,13 @@ function drawArrows(context: CanvasRenderingContext2D, { x, y, diagram, colours 
     const until = arrived ? (arrow.receivedMs ?? nowMs) : nowMs
     const endMs = arrow.receivedMs ?? until
     const isDrawnInFull = arrived || endMs <= arrow.sentMs
-    const share = isDrawnInFull ? 1 : Math.min(0.9, (nowMs - arrow.sentMs) / (endMs - arrow.sentMs))
+    const share = isDrawnInFull
+      ? 1
+      : Math.min(IN_FLIGHT_SHARE_MAX, (nowMs - arrow.sentMs) / (endMs - arrow.sentMs))
     const startX = x(arrow.sentMs)
     const endX = x(until)
-    const tipY = startY + (endY - startY) * (arrow.lost ? 0.5 : share)
-    context.globalAlpha = arrow.routine ? 0.3 : 0.85
+    const tipY = startY + (endY - startY) * (arrow.lost ? LOST_SHARE : share)
+    context.globalAlpha = arrow.routine ? ALPHA.routineArrow : ALPHA.arrow
     context.strokeStyle = arrow.lost ? colours.bad : (colours[arrow.tone] ?? colours.soft)
     context.fillStyle = context.strokeStyle
     context.lineWidth = 1.3
@@ -218,7 +227,10 @@ function drawLabel(
   const x = Math.max(LEFT_MARGIN_PX + halfWidth, middle.x)
   if (
     labelBoxes.some(
-      (other) => Math.abs(other.y - y) < 11 && x - halfWidth < other.right && x + halfWidth > other.left,
+      (other) =>
+        Math.abs(other.y - y) < LABEL_SPACING_MIN_PX &&
+        x - halfWidth < other.right &&
+        x + halfWidth > other.left,
     )
   )
     return
@@ -226,7 +238,7 @@ function drawLabel(
   const { fillStyle, globalAlpha } = context
   context.globalAlpha = LABEL_BACKGROUND_ALPHA
   context.fillStyle = paper
-  context.fillRect(x - halfWidth, y - 6, 2 * halfWidth, 12)
+  context.fillRect(x - halfWidth, y - LABEL_HEIGHT_PX / 2, 2 * halfWidth, LABEL_HEIGHT_PX)
   context.globalAlpha = globalAlpha
   context.fillStyle = fillStyle
   context.fillText(text, x, y)
@@ -267,15 +279,16 @@ function drawOperation(
   const endX = x(Math.min(operation.returnedMs ?? diagram.nowMs, diagram.nowMs))
   const isCulprit = diagram.culprits.has(operation.id)
   const width = Math.max(3, endX - startX)
-  context.fillStyle = isCulprit ? colours.bad : operation.state === 'ok' ? colours.good : colours.soft
-  context.globalAlpha = isCulprit || operation.checked ? 1 : 0.45
+  const stateColour = operation.state === 'ok' ? colours.good : colours.soft
+  context.fillStyle = isCulprit ? colours.bad : stateColour
+  context.globalAlpha = isCulprit || operation.checked ? 1 : ALPHA.uncheckedOperation
   context.fillRect(startX, middle - BAR_HEIGHT_PX / 2, width, BAR_HEIGHT_PX)
   context.globalAlpha = 1
   const text = operation.answer === null ? operation.text : `${operation.text} → ${operation.answer}`
   context.textAlign = 'left'
   context.fillStyle = isCulprit ? colours.bad : colours.ink
   if (width > LABELLED_BAR_WIDTH_MIN_PX)
-    context.fillText(text.slice(0, Math.floor(width / 5.4)), startX + 2, middle - 9)
+    context.fillText(text.slice(0, Math.floor(width / BAR_CHARACTER_WIDTH_PX)), startX + 2, middle - 9)
   context.textAlign = 'center'
 }
 
@@ -284,7 +297,7 @@ function drawMarksAndCursor(context: CanvasRenderingContext2D, { x, diagram, col
   context.fillStyle = colours.soft
   for (const { atMs, kind } of marks) {
     if (kind === 'action') continue
-    context.globalAlpha = 0.5
+    context.globalAlpha = ALPHA.mark
     context.fillRect(x(atMs), TOP_MARGIN_PX - 4, 1, height)
   }
   context.globalAlpha = 1

@@ -8,7 +8,7 @@ import { decodeRunTraceFromUrl, runTraceToSlideshowFrames } from '../../slidesho
 import { CHAIN_VARIANTS, startOf } from '../../touch/start.ts'
 import { ESSAY_URL_FRAGMENT } from '../essay/essay.tsx'
 import { currentGuidePosition, findChapter, openChapter, openGuidePosition } from '../guide/open-scenario.ts'
-import { type PageStore, showsBoard } from './page.ts'
+import { type PageStore, type Route, showsBoard } from './page.ts'
 
 const FIRST_RUN = startOf(CHAIN_VARIANTS.correct)
 /** Browsers limit how often a page may change its address. */
@@ -68,10 +68,7 @@ export function shareableUrlFragment(page: PageStore): string {
  * opens the essay.
  */
 async function openAddress(page: PageStore, hash: string): Promise<void> {
-  const isEssay = (hash === '' && !page.state.embed) || hash === ESSAY_URL_FRAGMENT
-  page.set({
-    route: { type: isEssay ? 'essay' : hash === 'zookeeper-in-depth' ? hash : 'board' },
-  })
+  page.set({ route: routeOf(page, hash) })
   if (page.state.route.type !== 'board') return page.player.pause()
   if (hash.startsWith('trace=')) return openTrace(page, hash.slice('trace='.length))
   const parameters = new URLSearchParams(hash)
@@ -88,6 +85,11 @@ async function openAddress(page: PageStore, hash: string): Promise<void> {
   )
   if (parsed.type === 'invalid') return showAddressError(page, parsed.error)
   await openGuidePosition(page, parsed.position)
+}
+
+function routeOf({ state }: PageStore, hash: string): Route {
+  if ((hash === '' && !state.embed) || hash === ESSAY_URL_FRAGMENT) return { type: 'essay' }
+  return { type: hash === 'zookeeper-in-depth' ? hash : 'board' }
 }
 
 /** Displays why an address cannot be opened, above a run that the visitor can use. */
