@@ -36,6 +36,7 @@ const WRITES = [
   'transaction',
   'call',
   'open-session',
+  'settle',
 ] as const satisfies readonly WriteCommand['type'][]
 
 /** A number for each write operation, and for each pair of a read operation and its consistency. */
