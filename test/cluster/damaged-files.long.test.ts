@@ -137,7 +137,7 @@ async function startChain(directory: string, replication: 'craq' | 'primary-back
     async start(id: string) {
       const server = await startDataServerInThisProcess({
         ...partOf(id),
-        protocolNamed: replicationProtocolByName,
+        protocolNamed: (name) => replicationProtocolByName(name, () => ({ next: Math.random })),
         host: HOST,
         port: 0,
         httpPort: 0,
