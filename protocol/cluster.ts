@@ -97,7 +97,7 @@ export interface ClusterOptions {
    * ignore servers, that report a lower generation than they know. Absent means 0.
    */
   readonly generation?: number
-  /** How many times an operator has changed these options. Absent means 0. */
+  /** How many times an operator or a backup has changed these options. Absent means 0. */
   readonly revision?: number
   /**
    * The id of another cluster that this one has replaced. That happens if an operator recovers this cluster
@@ -111,6 +111,11 @@ export interface ClusterOptions {
    * it. Read it with `protocolVersionOf`.
    */
   readonly protocolVersion?: number
+  /**
+   * The time at which the last whole backup of this cluster began, by the clock of the machine that took it.
+   * `catenary backup` sets it once the file is durable. Absent if there was none.
+   */
+  readonly lastBackupAtWallMs?: number
 }
 
 export const COORDINATOR_COUNTS = [3, 5] as const
@@ -143,7 +148,13 @@ export const clusterOptionsSchema: Schema<ClusterOptions> = lenientObjectSchema(
   revision: optionalIfValid(positiveCountSchema),
   replaced: optionalIfValid(v.string()),
   protocolVersion: optionalIfValid(countSchema),
+  lastBackupAtWallMs: optionalIfValid(countSchema),
 })
+
+/** Returns when the last whole backup began, in seconds since 1970, or 0 if there was none. */
+export const lastBackupUnixSeconds = ({
+  lastBackupAtWallMs = 0,
+}: Pick<ClusterOptions, 'lastBackupAtWallMs'>): number => Math.floor(lastBackupAtWallMs / 1000)
 
 export const DEFAULT_SERVER_SILENCE_TIMEOUT_MS = 500
 

@@ -87,6 +87,18 @@ export function describeBackupWarnings({
   return warnings
 }
 
+/** Whether a backup lacks nothing, and has every write that was acknowledged before it began. */
+export const isWholeBackup = (head: BackupHeader): boolean =>
+  describeMissingParts(head) === null && describeBackupWarnings(head).length === 0
+
+/** Reads only the header of a file. The rest may be damaged or missing. */
+export async function readBackupHeader(path: string): Promise<BackupHeader> {
+  const start = BACKUP_MAGIC_BYTES.length
+  for await (const block of readBlocks(createReadStream(path, { start }), start))
+    if (block.type === 'head') return parseHeader(block)
+  throw new BackupDamagedError('its header is missing')
+}
+
 export interface BackupSummary {
   readonly head: BackupHeader
   readonly chains: readonly BackupChainHeader[]

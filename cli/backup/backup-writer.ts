@@ -42,10 +42,23 @@ export class BackupWriteError extends Error {}
  * after the current time.
  */
 export function resolveBackupPath(path: string, now: Date): string {
-  const isDirectory = path !== '-' && (path.endsWith('/') || statOf(path)?.isDirectory())
   const stamp = now.toISOString().replace(/[-:]|\.\d+/g, '')
-  return isDirectory ? join(path, `catenary-${stamp}.backup`) : path
+  return namesDirectory(path) ? join(path, `catenary-${stamp}.backup`) : path
 }
+
+export const namesDirectory = (path: string): boolean =>
+  path !== '-' && (path.endsWith('/') || statOf(path)?.isDirectory() === true)
+
+/** Matches the names that `resolveBackupPath` chooses. They sort by time. */
+export const DATED_BACKUP_NAME = /^catenary-\d{8}T\d{6}Z\.backup$/
+
+/** Returns the name that a draft gets when it is complete, or null if this is not the name of a draft. */
+export const finalNameOfDraft = (name: string): string | null =>
+  /^\.(.+)\.\d+\.partial$/.exec(name)?.[1] ?? null
+
+/** Whether a delivered backup is in a file. The reader of a pipe may still lose it, and so may a device. */
+export const isStoredInFile = (path: string): boolean =>
+  (path === '-' ? fstatSync(STDOUT) : statOf(path))?.isFile() === true
 
 /** Whether a path is `-`, or another name of the standard output, such as `/dev/stdout`. */
 export function isStandardOutput(path: string): boolean {

@@ -4,9 +4,16 @@ import { parseCoordinatorAddresses } from '../../../client/coordinator/addresses
 import type { CoordinatorClient } from '../../../client/coordinator/client.ts'
 import { readClusterMetadata } from '../../../server/node/cluster/cluster-tree.ts'
 import { probeCoordinators } from '../../../server/node/cluster/coordinator-probe.ts'
-import { countBackupKeys } from '../../backup/backup-file.ts'
-import { isStandardOutput, resolveBackupPath } from '../../backup/backup-writer.ts'
+import { countBackupKeys, isWholeBackup } from '../../backup/backup-file.ts'
+import {
+  isStandardOutput,
+  isStoredInFile,
+  namesDirectory,
+  resolveBackupPath,
+} from '../../backup/backup-writer.ts'
+import { recordBackup } from '../../backup/last-backup.ts'
 import { toBackupClusterInfo } from '../../backup/read-cluster-from-servers.ts'
+import { deleteOldBackups } from '../../backup/retention.ts'
 import {
   type BackupClusterInfo,
   type BackupResult,
@@ -24,9 +31,10 @@ import {
   discoverCluster,
   toHttpCredentials,
 } from '../../connection/discover-cluster.ts'
-import { resolveClusterTarget } from '../../connection/target.ts'
+import { type ClusterTarget, resolveClusterTarget } from '../../connection/target.ts'
 import { znodeCommandOptions } from '../../coordinators/znodes.ts'
-import { flagOption, requiredStringOption } from '../../options/option-kinds.ts'
+import { flagOption, numberOption, requiredStringOption } from '../../options/option-kinds.ts'
+import { UsageError } from '../../options/parse-values.ts'
 import { exitWithSignalStatus, printToStderr, printToStdout, waitForInterrupt } from '../../output/print.ts'
 import { ProgressIndicator } from '../../records/progress.ts'
 import { surveyServerStatuses } from '../../recover/from-servers.ts'
@@ -37,6 +45,12 @@ const ELECTION_MS = 5000
 const ELECTION_POLL_MS = 250
 
 const options = {
+  keep: {
+    ...numberOption(
+      'After a whole backup into a directory, keep this many whole ones there, and delete older ones',
+    ),
+    requiresArg: true,
+  },
   'allow-stale': flagOption(
     'If no member of a chain can confirm that it has all writes, save the newest copy that is left',
   ),
@@ -59,6 +73,7 @@ export const takeBackupCommand = defineCommand({
   examples: {
     '$0 backup take monday.backup': 'refuses to replace a file',
     '$0 backup take /backups --url catenary://10.0.0.1': 'names the file after the current time',
+    '$0 backup take /backups --keep 7': 'also deletes what is older than the last seven whole backups',
     '$0 backup take - | gzip > monday.gz': 'needs room for the whole backup in TMPDIR',
     '$0 backup take last.backup --allow-stale --secret-file data/cluster.secret':
       'saves what the last node has',
@@ -72,18 +87,46 @@ export const takeBackupCommand = defineCommand({
     'The exit status is 0 only for a whole backup, and 3 if the backup was written, but lacks users or znodes, is stale, or was taken before a restore had ended.',
   ].join(' '),
   handler: async (args) => {
-    const target = await discoverCluster(resolveClusterTarget(args))
-    if (target.silence !== null && target.user !== null && target.secret === null)
-      printToStderr(
-        'catenary: no data server answers this user. One that has started without coordinators needs --secret-file',
-      )
-    if (target.servers.length === 0 || target.silence !== null) return backUpWithCoordinators(args, target)
-    const obstacle = await whyCoordinatorsAreUnusable(target)
-    if (obstacle === null) return backUpWithCoordinators(args, target)
-    printToStderr(`catenary: users and znodes are left out: ${obstacle}`)
-    return backUpWithoutCoordinators(args, target)
+    checkKeepOption(args)
+    const target = resolveClusterTarget(args)
+    const taken = await backUp(args, await discoverCluster(target))
+    printResult(args, taken)
+    if (!isWholeBackup(taken.head)) return
+    // The retention reads the new file back, so a file that it finds damaged is not recorded.
+    if (args.keep !== undefined) await deleteOldBackups(taken.path, args.keep, printToStderr)
+    await recordOrWarn(target, taken)
   },
 })
+
+function checkKeepOption({ keep, path }: Arguments): void {
+  if (keep === undefined) return
+  if (!Number.isSafeInteger(keep) || keep < 1)
+    throw new UsageError('--keep needs a whole number of at least 1')
+  if (!namesDirectory(path)) throw new UsageError(`--keep needs a directory, and ${path} is not one`)
+}
+
+/** A backup is whole even if it cannot be recorded, so the exit status stays 0. */
+async function recordOrWarn(target: ClusterTarget, { path, head }: BackupResult): Promise<void> {
+  if (!isStoredInFile(path))
+    return printToStderr('catenary: LASTSAVE and the metrics do not count a backup into a pipe or a device')
+  await recordBackup(target, head).catch((error: Error) =>
+    printToStderr(
+      `catenary: the backup is whole, but LASTSAVE and the metrics may not count it: ${error.message}`,
+    ),
+  )
+}
+
+async function backUp(args: Arguments, target: DiscoveredClusterTarget): Promise<BackupResult> {
+  if (target.silence !== null && target.user !== null && target.secret === null)
+    printToStderr(
+      'catenary: no data server answers this user. One that has started without coordinators needs --secret-file',
+    )
+  if (target.servers.length === 0 || target.silence !== null) return backUpWithCoordinators(args, target)
+  const obstacle = await whyCoordinatorsAreUnusable(target)
+  if (obstacle === null) return backUpWithCoordinators(args, target)
+  printToStderr(`catenary: users and znodes are left out: ${obstacle}`)
+  return backUpWithoutCoordinators(args, target)
+}
 
 async function readZnodesAndWarn(client: CoordinatorClient): Promise<ZnodeBackup> {
   const znodes = await readZnodesForBackup(client)
@@ -94,26 +137,31 @@ async function readZnodesAndWarn(client: CoordinatorClient): Promise<ZnodeBackup
   return znodes
 }
 
-async function backUpWithCoordinators(args: Arguments, target: DiscoveredClusterTarget): Promise<void> {
+async function backUpWithCoordinators(
+  args: Arguments,
+  target: DiscoveredClusterTarget,
+): Promise<BackupResult> {
   const findSurvivors = async () =>
     (await surveyServerStatuses(await completeTargetWithDataServers(target))).statuses
-  const taken = await withCoordinatorSession(target, { ...args, endless: true }, async (client) =>
+  return withCoordinatorSession(target, { ...args, endless: true }, async (client) =>
     takeWithProgress(args, target, () => readClusterMetadata(client), {
       znodes: await readZnodesAndWarn(client),
       readRestores: () => readUnfinishedRestores(client),
       ...(args['allow-stale'] && { findSurvivors }),
     }),
   )
-  printResult(args, taken)
 }
 
-async function backUpWithoutCoordinators(args: Arguments, target: DiscoveredClusterTarget): Promise<void> {
+async function backUpWithoutCoordinators(
+  args: Arguments,
+  target: DiscoveredClusterTarget,
+): Promise<BackupResult> {
   // Each survey waits for lost servers until its timeout. With --allow-stale some are probably lost, so
   // survey only once.
   const survey = args['allow-stale'] ? await surveyServerStatuses(target) : null
   const readCluster = async () => toBackupClusterInfo(survey ?? (await surveyServerStatuses(target)))
   const sources = survey === null ? {} : { findSurvivors: async () => survey.statuses }
-  printResult(args, await takeWithProgress(args, target, readCluster, sources))
+  return takeWithProgress(args, target, readCluster, sources)
 }
 
 /** Returns why the coordinators cannot tell us about this cluster, or null if they can. */

@@ -1,6 +1,6 @@
 /** The metrics of a data server. docs/operating/METRICS.md explains each one. */
 
-import { desiredChainLength } from '../../../protocol/cluster.ts'
+import { desiredChainLength, lastBackupUnixSeconds } from '../../../protocol/cluster.ts'
 import type { LinkHealth } from '../../../protocol/health.ts'
 import { type DataServerStatus, type HostedReplicaStatus, msWithoutScrub } from '../../../protocol/status.ts'
 import type { LatencyHistogram } from '../../../runtime/latency.ts'
@@ -77,6 +77,16 @@ const SERVER: readonly MetricFamily<ServerMetricsSource>[] = [
     'catenary_storage_ok',
     '0 after the disk has failed',
     ({ status }) => +(status.storage === 'ok'),
+  ),
+  defineGauge(
+    'catenary_backup_timestamp_seconds',
+    'When the last whole backup began; 0 if there was none',
+    ({ status }) => lastBackupUnixSeconds(status.cluster ?? {}),
+  ),
+  defineGauge(
+    'catenary_backup_age_seconds',
+    'Time since the last whole backup began; the time since 1970 if there was none',
+    ({ status }) => Date.now() / 1000 - lastBackupUnixSeconds(status.cluster ?? {}),
   ),
   defineGauge(
     'catenary_other_cluster',

@@ -1,5 +1,6 @@
 /** The text of INFO. */
 import { hasRoleOnPrefix } from '../../../protocol/access.ts'
+import { lastBackupUnixSeconds } from '../../../protocol/cluster.ts'
 import { asKey } from '../../../protocol/ids.ts'
 import {
   type DeferredReply,
@@ -62,11 +63,12 @@ function memory({ listener }: RedisSession): Fields {
   }
 }
 
-const persistence = (): Fields => ({
+const persistence = ({ listener }: RedisSession): Fields => ({
   loading: 0,
   async_loading: 0,
   rdb_changes_since_last_save: 0,
   rdb_bgsave_in_progress: 0,
+  rdb_last_save_time: lastBackupUnixSeconds(listener.programServices.settings()),
   aof_enabled: 1,
   aof_rewrite_in_progress: 0,
   aof_last_write_status: 'ok',

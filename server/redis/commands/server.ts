@@ -1,3 +1,4 @@
+import { lastBackupUnixSeconds } from '../../../protocol/cluster.ts'
 import {
   type RedisSession,
   reportsRedisReplicaRole,
@@ -198,8 +199,9 @@ export const SERVER_COMMANDS: readonly SessionCommand[] = [
   {
     ...FAST,
     name: 'lastsave',
-    summary: 'Returns the current time, because all acknowledged writes are on disk.',
-    serve: ({ listener }, _, reply) => reply.integer(Math.floor(listener.wallMs() / 1000)),
+    summary: 'Returns when the last whole backup began, or 0 if there was none.',
+    serve: ({ listener }, _, reply) =>
+      reply.integer(lastBackupUnixSeconds(listener.programServices.settings())),
   },
   {
     ...FAST,

@@ -17,7 +17,8 @@ export class SharedProgramServices {
   /** Called as the work of a request advances, so that the server can send signs of life. */
   onWork: (units: number) => void = () => {}
   /** Returns the cluster's settings as they are now. */
-  settings: () => Pick<ClusterOptions, 'openSentinel' | 'splitMset' | 'scriptWork'> = () => ({})
+  settings: () => Pick<ClusterOptions, 'openSentinel' | 'splitMset' | 'scriptWork' | 'lastBackupAtWallMs'> =
+    () => ({})
   /** A long read of a collection pauses after this many units of work, so that other clients are served. */
   readSliceUnits = 8000
   readonly #onFault: (error: unknown) => void

@@ -1,0 +1,47 @@
+/**
+ * Records the time of the last whole backup in the cluster's options. Every server watches those and keeps
+ * them on its disk, and a restore does not copy this field. Release 0.4.0 ignores it.
+ */
+
+import { changeClusterOptions } from '../../coordinator/manager-process/cluster-znode.ts'
+import type { ClusterOptions } from '../../protocol/cluster.ts'
+import type { BackupHeader } from '../../server/data/backup/format.ts'
+import { withCoordinatorSession } from '../connection/connect-coordinators.ts'
+import { discoverCluster } from '../connection/discover-cluster.ts'
+import type { ClusterTarget } from '../connection/target.ts'
+
+/** An election may break a connection. The record is safe to write twice. */
+const TRIES_MAX = 3
+
+/**
+ * Records a whole backup that is durable. It looks for the coordinators anew, because a backup may take hours.
+ * @throws if they do not answer within the target's timeout.
+ */
+export async function recordBackup(target: ClusterTarget, head: BackupHeader): Promise<void> {
+  for (let tries = 1; ; tries++) {
+    try {
+      await withCoordinatorSession(await discoverCluster(target), {}, (client) =>
+        changeClusterOptions(client, (options) => ({
+          lastBackupAtWallMs: chooseLastBackupTime(options, head, Date.now()),
+        })),
+      )
+      return
+    } catch (error) {
+      if (tries === TRIES_MAX) throw error
+    }
+  }
+}
+
+/**
+ * Returns the time to record. A slow backup does not replace the record of one that began after it. But a
+ * record from the future is replaced, because a wrong clock would otherwise hide all later backups.
+ */
+export function chooseLastBackupTime(
+  { clusterId, lastBackupAtWallMs = 0 }: Pick<ClusterOptions, 'clusterId' | 'lastBackupAtWallMs'>,
+  head: Pick<BackupHeader, 'clusterId' | 'begunAt'>,
+  nowWallMs: number,
+): number {
+  if (clusterId !== head.clusterId) throw new Error('the coordinators now serve another cluster')
+  const begunAtWallMs = Date.parse(head.begunAt)
+  return lastBackupAtWallMs > nowWallMs ? begunAtWallMs : Math.max(lastBackupAtWallMs, begunAtWallMs)
+}

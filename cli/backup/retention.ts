@@ -1,0 +1,54 @@
+/** Deletes the old backups of a directory, for `catenary backup --keep`. In doubt, a file stays. */
+
+import { readdirSync, rmSync } from 'node:fs'
+import { basename, dirname, join } from 'node:path'
+import { isWholeBackup, openBackup, readAndVerifyBackup, readBackupHeader } from './backup-file.ts'
+import { DATED_BACKUP_NAME, finalNameOfDraft } from './backup-writer.ts'
+
+/**
+ * Keeps `keep` whole backups, counted back from `newest`, and deletes what the same cluster has written before
+ * them. That includes the drafts of commands that were killed.
+ *
+ * - A backup counts only after it has been verified, so a damaged file never displaces a good one.
+ * - Backups of other clusters stay. After a disaster, the schedule may already run for the new, empty cluster.
+ * - Files with a later name than `newest` are ignored, so two commands never delete each other's backups.
+ *
+ * @param newest - the backup that was just written. Nothing is deleted unless it is whole.
+ * @param report - gets one line for each file that is deleted or cannot be read.
+ * @throws if `newest` is damaged, or a file cannot be deleted.
+ */
+export async function deleteOldBackups(
+  newest: string,
+  keep: number,
+  report: (text: string) => void,
+): Promise<void> {
+  const { head } = await readAndVerifyBackup(await openBackup(newest))
+  if (!isWholeBackup(head)) return
+  let kept = 1
+  for (const path of listEarlierFiles(newest)) {
+    const skip = (error: Error) => {
+      report(`${path} cannot be read, so it is neither counted nor deleted: ${error.message}`)
+      return null
+    }
+    const header = await readBackupHeader(path).catch(skip)
+    if (header === null || header.clusterId !== head.clusterId) continue
+    if (kept >= keep) {
+      rmSync(path, { force: true })
+      report(`deleted ${path}`)
+    } else if (DATED_BACKUP_NAME.test(basename(path)) && isWholeBackup(header)) {
+      const verified = await openBackup(path).then(readAndVerifyBackup).catch(skip)
+      if (verified !== null) kept++
+    }
+  }
+}
+
+/** Lists the backups and drafts beside `newest` that are named after an earlier time, the latest first. */
+function listEarlierFiles(newest: string): string[] {
+  const directory = dirname(newest)
+  return readdirSync(directory, { withFileTypes: true })
+    .filter((entry) => entry.isFile())
+    .map(({ name }) => ({ name, finalName: finalNameOfDraft(name) ?? name }))
+    .filter(({ finalName }) => DATED_BACKUP_NAME.test(finalName) && finalName < basename(newest))
+    .sort((a, b) => b.finalName.localeCompare(a.finalName))
+    .map(({ name }) => join(directory, name))
+}
