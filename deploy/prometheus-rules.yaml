@@ -144,6 +144,15 @@ groups:
         annotations:
           summary: No scrub of {{ $labels.chain }} has ended for a week
           action: Run catenary scrub.
+      # This allows a daily backup six hours. It also fires if there never was one, or if a wrong clock has dated
+      # the last one far ahead. `catenary health` does not know your schedule, and does not check this.
+      - alert: CatenaryBackupOverdue
+        expr: abs(min(catenary_backup_age_seconds)) > 30 * 3600
+        for: 1h
+        labels: { severity: warning }
+        annotations:
+          summary: There is no whole backup from the last 30 hours
+          action: Read the log of the backup's job or service. See "Scheduled backups" in docs/operating/BACKUP.md.
       - alert: CatenaryCertificateExpires
         expr: catenary_certificate_seconds < 14 * 86400
         labels: { severity: warning }

@@ -33,6 +33,7 @@ LONG=(
   command:podman-compose:podman-compose
   command:runc:runc
   command:tini:tini
+  command:systemd-analyze:systemd
   command:iptables:iptables
   command:debootstrap:debootstrap
   file:/usr/lib/podman/netavark:netavark
@@ -81,7 +82,7 @@ Needs a Debian or Ubuntu system and the right to install packages (root, or sudo
 
   --peers     only the peers of the comparison
   --long      also what `npm run test:long` needs: PostgreSQL and Patroni, Apache Curator and a Java compiler, promtool,
-              Go for the labs, podman, tini, tcpdump, HAProxy, faketime, the tools for network namespaces and disk images, and
+              Go for the labs, podman, tini, systemd-analyze, tcpdump, HAProxy, faketime, the tools for network namespaces and disk images, and
               applications in PHP, Python and Ruby
   --check     install nothing: name what is missing, and fail if anything is
   --help      show this

@@ -1,10 +1,10 @@
 # docs/operating/KUBERNETES.md has the commands. Write your image and your number of nodes here.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
-resources: [services.yaml, statefulset.yaml]
+resources: [services.yaml, statefulset.yaml, backup-cronjob.yaml]
+# Do not add `includeSelectors`: it would give the pods of backups the label of the nodes.
 labels:
   - pairs: { app.kubernetes.io/name: catenary }
-    includeSelectors: true
 images:
   - { name: catenary, newName: registry.example/catenary, newTag: 0.4.0 }
 # Keep this at the number that you scale to, or the next `kubectl apply` undoes that.

@@ -98,6 +98,7 @@ spec:
   volumeClaimTemplates:
     - metadata:
         name: data
+        labels: { app.kubernetes.io/name: catenary }
       spec:
         accessModes: [ReadWriteOnce]
         resources: { requests: { storage: 50Gi } }

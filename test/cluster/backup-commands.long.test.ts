@@ -1,8 +1,9 @@
 /** Runs `backup` and `restore` in a shell, against nodes with TLS and logins. */
-import { execFile } from 'node:child_process'
-import { copyFileSync, mkdirSync, readFileSync } from 'node:fs'
+import { execFile, spawnSync } from 'node:child_process'
+import { copyFileSync, mkdirSync, readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
+import { readBackupHeader } from '../../cli/backup/backup-file.ts'
 import { coordinator } from '../../client/coordinator/client.ts'
 import { type Client, connect } from '../../client/index.ts'
 import { acquireLock } from '../../client/recipes/index.ts'
@@ -14,6 +15,7 @@ import {
   clientOf,
   directory,
   found,
+  httpPage,
   isCoordinatorRunning,
   passwordOf,
   Run,
@@ -151,6 +153,102 @@ test('a piped backup restores one prefix, and the data, users and settings of tw
     fencingTokens.push(token)
     await run.end('SIGKILL')
   }
+})
+
+const DEPLOY = join(import.meta.dirname, '../../deploy')
+const readDeployFile = (name: string) => readFileSync(join(DEPLOY, name), 'utf8')
+/** Both schedules keep this many backups. */
+const KEPT_COUNT = 7
+
+/** Returns the command lines of the service and of the CronJob, with node a and the directory `backups`. */
+function scheduledCommands(): { service: string; cronJob: string } {
+  const { secretFile } = directory('a')
+  const url = `CATENARY_URL=catenarys://${addressOf('a')}`
+  const [, words = ''] =
+    /^ExecStart=.*main\.js (.*)/m.exec(readDeployFile('systemd/catenary-backup.service')) ?? []
+  const [, args = ''] = /args: \[(.*)\]/.exec(readDeployFile('kubernetes/backup-cronjob.yaml')) ?? []
+  const serviceWords = words
+    .replace('/var/lib/catenary-backups', 'backups')
+    .replace('/var/lib/catenary/cluster.secret', secretFile)
+  const cronJobWords = args.replaceAll(',', '').replace('/backups', 'backups')
+  return {
+    service: `${url} catenary ${serviceWords}`,
+    cronJob: `${url} CATENARY_SECRET_FILE=${secretFile} catenary ${cronJobWords}`,
+  }
+}
+
+/** Waits until LASTSAVE, INFO and the metrics of a node all name this time. */
+async function expectLastBackup(node: string, seconds: number): Promise<void> {
+  const { host, ports } = directory(node).state
+  const url = `redis://admin:${passwordOf('admin')}@${host}:${ports['redis-port']}`
+  const redis = async (words: string) =>
+    (await shell(node, `redis-cli --no-auth-warning -u ${url} ${words}`)).output
+  await expect.poll(() => redis('LASTSAVE')).toBe(`${seconds}\n`)
+  expect(await redis('INFO persistence')).toContain(`rdb_last_save_time:${seconds}\r`)
+
+  const askedAtSeconds = Date.now() / 1000
+  const metrics = await httpPage(node, 'http-port', '/metrics')
+  expect(metrics).toContain(`catenary_backup_timestamp_seconds ${seconds}\n`)
+  const age = Number(/^catenary_backup_age_seconds (.*)/m.exec(metrics)?.[1])
+  expect(age).toBeGreaterThanOrEqual(askedAtSeconds - seconds)
+  expect(age).toBeLessThanOrEqual(Date.now() / 1000 - seconds)
+}
+
+const listBackups = () => readdirSync(join(root, 'work/backups')).sort()
+
+async function newestBackup(): Promise<{ path: string; seconds: number }> {
+  const path = join(root, 'work/backups', listBackups().at(-1) ?? '')
+  return { path, seconds: Math.floor(Date.parse((await readBackupHeader(path)).begunAt) / 1000) }
+}
+
+test('systemd accepts the units', () => {
+  const units = readdirSync(join(DEPLOY, 'systemd')).map((name) => join(DEPLOY, 'systemd', name))
+  const { status, stderr } = spawnSync('systemd-analyze', ['verify', ...units], { encoding: 'utf8' })
+  expect(status, stderr).toBe(0)
+  // A misspelt setting only gives a warning, which names its unit.
+  expect(stderr).not.toContain('catenary')
+})
+
+test('scheduled backups keep seven, and nodes report the last whole one', { timeout: 300_000 }, async () => {
+  const first = await found('a')
+  const { service, cronJob } = scheduledCommands()
+  await (await clientOf(['a'])).put('day', 'monday')
+  await expectSuccess('a', 'mkdir backups; catenary backup - | cat > old', 'do not count')
+  await expectLastBackup('a', 0)
+
+  // Each schedule finds seven old backups, and adds its own.
+  for (const line of [cronJob, service]) {
+    await expectSuccess('a', 'rm -f backups/*; tee backups/catenary-2020010{1..7}T030000Z.backup < old')
+    await expectSuccess('a', line, 'deleted backups/catenary-20200101T030000Z.backup')
+    expect(listBackups()).toHaveLength(KEPT_COUNT)
+    await expectLastBackup('a', (await newestBackup()).seconds)
+  }
+
+  // A full disk and an unfinished restore change neither the good files nor the time.
+  const whole = await newestBackup()
+  const goodFiles = listBackups()
+  const restore = JSON.stringify({ backup: 'old', takenAt: new Date(), part: { type: 'keys', prefix: null } })
+  await expectSuccess('a', `catenary znode create /catenary/restores/killed '${restore}' --parents`)
+  await expect.poll(() => Date.now() / 1000).toBeGreaterThan(whole.seconds + 1) // names differ by the second
+  await expectFailure('a', `ulimit -f 1; ${service}`, 'EFBIG')
+  await expectIncomplete('a', service, 'was taken before the restore')
+  expect(listBackups().slice(0, KEPT_COUNT)).toEqual(goodFiles)
+
+  // The time outlasts a restart, and reaches a node that has had no part in the backup.
+  await first.end('SIGTERM')
+  await startNode('a').says('is ready')
+  await startNode('b', { join: await tokenOf('a') }).says('is ready')
+  for (const node of ['a', 'b']) await expectLastBackup(node, whole.seconds)
+
+  // The service's backup holds the record of the CronJob's, and a restore does not bring that back.
+  await found('c')
+  const asCluster = `--url catenarys://${addressOf('c')} --secret-file ${directory('c').secretFile}`
+  await expectSuccess(
+    'c',
+    `catenary restore ${whole.path} ${asCluster}; catenary get day ${asCluster}`,
+    'monday',
+  )
+  await expectLastBackup('c', 0)
 })
 
 test('the last of three nodes gives a stale backup, also after a restart', { timeout: 300_000 }, async () => {

@@ -1,4 +1,4 @@
-/** Runs a real kube-apiserver, with its etcd and the controllers of StatefulSets, on loopback. */
+/** Runs a real kube-apiserver, with its etcd and the controllers of StatefulSets and Jobs, on loopback. */
 import { type ChildProcess, execFile, spawn } from 'node:child_process'
 import { generateKeyPairSync } from 'node:crypto'
 import { once } from 'node:events'
@@ -11,7 +11,7 @@ import { expect } from 'vitest'
 import { findFreePorts } from '../../server/node/process/free-ports.ts'
 
 const TOKEN = 'test'
-const CONTROLLERS = 'statefulset,serviceaccount,pvc-protection,disruption'
+const CONTROLLERS = 'statefulset,job,serviceaccount,pvc-protection,disruption'
 const PACKAGES = ['kubernetes-server', 'kubernetes-client', 'etcd']
 
 export class ControlPlane {

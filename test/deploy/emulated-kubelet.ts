@@ -60,9 +60,11 @@ export class EmulatedKubelet {
     return kubelet
   }
 
-  /** Returns the newest pod of this name. */
+  /** Returns the newest pod of this name. `job/NAME` stands for the pods of a Job. */
   pod(name: string): EmulatedPod {
-    const found = this.pods.findLast(({ pod }) => pod.metadata.name === name)
+    const found = this.pods.findLast(
+      ({ pod: { metadata } }) => metadata.name === name || `job/${metadata.labels?.['job-name']}` === name,
+    )
     if (found === undefined) throw new Error(`there is no pod ${name}`)
     return found
   }
@@ -140,6 +142,10 @@ export class EmulatedKubelet {
     setTimeout(() => this.#named.set(name, emulated), DNS_LAG_MS)
     while (isWanted()) {
       await this.#runContainer(emulated, isWanted)
+      if (isWanted() && pod.spec.restartPolicy === 'Never') {
+        const status = { phase: emulated.hasSucceeded ? 'Succeeded' : 'Failed' }
+        return this.#call('PATCH', `pods/${name}/status`, { status })
+      }
       if (isWanted()) this.restarts.push(name)
       await sleep(isWanted() ? 3000 : 0)
     }
@@ -168,7 +174,7 @@ export class EmulatedKubelet {
       emulated.signal('SIGTERM')
       if (await pause(terminationGracePeriodSeconds)) emulated.signal('SIGKILL')
     }
-    await this.#report(emulated, false)
+    await this.#report(emulated, containers[0].readinessProbe === undefined)
     await Promise.all([
       emulated.run().then(() => ended.abort()),
       probe(

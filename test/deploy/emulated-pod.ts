@@ -43,6 +43,7 @@ export interface Pod {
   }
   readonly spec: {
     readonly subdomain?: string
+    readonly restartPolicy: 'Always' | 'Never'
     readonly terminationGracePeriodSeconds: number
     readonly securityContext: {
       readonly runAsUser: number
@@ -146,6 +147,11 @@ export class EmulatedPod {
         this.output += chunk
       })
     return new Promise((resolve) => child.once('close', resolve))
+  }
+
+  /** Whether the container has ended with status 0. */
+  get hasSucceeded(): boolean {
+    return this.#child?.exitCode === 0
   }
 
   /** The id of the container's process 1 on this machine, or null if it does not run. */

@@ -16,11 +16,13 @@ const PAGE = readFileSync(join(ROOT, 'docs/operating/KUBERNETES.md'), 'utf8')
 const FIRST_PODS = ['catenary-0', 'catenary-1', 'catenary-2']
 const SERVER_HTTP_PORT = 8001
 const COORDINATOR_HTTP_PORT = 9001
+const BACKUP_FILE = /catenary-\w+\.backup/
 const canRun = process.getuid?.() === 0 && spawnSync('micromamba', ['--version']).error === undefined
 
 /** Returns the commands in the first block below a text of the page. */
 const commandsBelow = (text: string): string[] =>
   (/```sh\n(.*?)\n```/s.exec(PAGE.slice(PAGE.indexOf(text)))?.[1] ?? '')
+    .replaceAll('\\\n', '')
     .split('\n')
     .map((line) => line.replace(/ +#.*/, ''))
 
@@ -37,8 +39,9 @@ async function startKubernetes() {
   })
 
   /** Runs a line in a shell. `kubectl exec` needs a real kubelet, so the emulation takes its place. */
-  const attempt = (line: string): Promise<{ status: unknown; output: string }> => {
+  const attempt = async (line: string): Promise<{ status: unknown; output: string }> => {
     const [, pod, words] = /^kubectl exec (\S+) -- (.*)/.exec(line) ?? []
+    if (pod?.startsWith('job/')) await expect.poll(() => kubelet.pod(pod).pid, POLL_OPTIONS).not.toBeNull()
     if (pod !== undefined) return kubelet.pod(pod).exec(['sh', '-c', words ?? ''])
     const script = `catenary() { node dist/cli/main.js "$@"; }; ${line}`
     return new Promise((resolve) =>
@@ -157,6 +160,19 @@ async function startApplication({ plane, kubelet, run, settle }: Deployment) {
   await settle(FIRST_PODS)
 }
 
+/** A pod of the CronJob takes a backup, and another one restores a deleted key from it. */
+async function backUpAndRestore({ kubelet, run, runAll }: Deployment) {
+  await run('kubectl exec catenary-0 -- catenary put shop:day monday')
+  await runAll('**Create the volume for backups,**')
+  const [file = ''] = BACKUP_FILE.exec(kubelet.pod('job/first-backup').output) ?? []
+  expect(await run('kubectl get pods -l app.kubernetes.io/name=catenary -o name')).not.toContain('backup')
+
+  await run('kubectl exec catenary-0 -- catenary delete shop:day')
+  await runAll('**To reach the files,**')
+  for (const line of commandsBelow('**Restore a file**')) await run(line.replace(BACKUP_FILE, file))
+  expect(await run('kubectl exec catenary-0 -- catenary get shop:day')).toContain('monday')
+}
+
 /** All pods stop at once, and return at new addresses. Then everything is applied again. */
 async function restartAllPods({ kubelet, run, expectFoundingRefused, settle }: Deployment) {
   const since = kubelet.pods.length
@@ -267,6 +283,7 @@ test.runIf(canRun)(
     await startApplication(deployment)
     const firstClusterId = await deployment.clusterId()
 
+    await backUpAndRestore(deployment)
     await restartAllPods(deployment)
     await loseFoundersVolume(deployment)
     expect(await deployment.clusterId()).toBe(firstClusterId)

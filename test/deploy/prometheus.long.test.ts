@@ -16,6 +16,7 @@ interface Values {
   readonly failing: number
 }
 
+const HOUR_SECONDS = 3600
 const DAY_SECONDS = 86_400
 
 /** The series of each alert, with a healthy value and a value that is a problem. */
@@ -49,6 +50,14 @@ const ALERTS: Readonly<Record<string, Readonly<Record<string, Values>>>> = {
   ScrubOverdue: {
     'catenary_scrub_age_seconds{chain="c0"}': { healthy: 7 * DAY_SECONDS, failing: 7 * DAY_SECONDS + 1 },
   },
+  BackupOverdue: {
+    'catenary_backup_age_seconds{instance="n1"}': {
+      healthy: 30 * HOUR_SECONDS,
+      failing: 30 * HOUR_SECONDS + 1,
+    },
+    // A server that is cut off has not heard of the last backups.
+    'catenary_backup_age_seconds{instance="n2"}': { healthy: 7 * DAY_SECONDS, failing: 7 * DAY_SECONDS },
+  },
   CertificateExpires: {
     catenary_certificate_seconds: { healthy: 14 * DAY_SECONDS, failing: 14 * DAY_SECONDS - 1 },
   },
@@ -69,10 +78,11 @@ const seriesOf = (alerts: readonly string[], state: keyof Values): Series =>
  * Expects that exactly these alerts fire after 70 minutes. A series with the value null does not exist, and a
  * counter begins at 0.
  */
-function expectAlerts(alerts: readonly string[]): void {
+function expectAlerts(alerts: readonly string[], overrides: Series = {}): void {
   const input = Object.entries({
     ...seriesOf(Object.keys(ALERTS), 'healthy'),
     ...seriesOf(alerts, 'failing'),
+    ...overrides,
   })
     .filter(([, value]) => value !== null)
     .map(([series, value]) => ({
@@ -100,6 +110,16 @@ test('every alert has a test in this file', () => {
 })
 
 test('a healthy cluster has no alerts', () => expectAlerts([]))
+
+test.each([
+  ['there never was a backup', Date.UTC(2030, 0) / 1000],
+  ['the last backup is dated far ahead', -7 * DAY_SECONDS],
+])('BackupOverdue fires if %s', (_, age) =>
+  expectAlerts(['BackupOverdue'], {
+    'catenary_backup_age_seconds{instance="n1"}': age,
+    'catenary_backup_age_seconds{instance="n2"}': age,
+  }),
+)
 
 test.each(Object.keys(ALERTS))('%s fires for its problem, and no other alert does', (alert) =>
   expectAlerts([alert]),
