@@ -202,6 +202,20 @@ test('reads a bounded number of entries per iteration, and answers all watches t
     expect(member.answerTo(request)).toEqual({ changes: [], next: expect.any(Number) })
 })
 
+test('sends 4 MiB of changes per iteration, however many watches are one large value behind', () => {
+  const member = soleMember()
+  const MIB = 1024 * 1024
+  member.put('a', 'x'.repeat(MIB))
+  member.commit()
+  const watches = Array.from({ length: 8 }, () => member.changes(0))
+  const answered = () => watches.filter((request) => member.replies.has(request))
+
+  member.commit()
+  expect(answered()).toEqual(watches.slice(0, 4))
+  member.commit()
+  expect(answered()).toEqual(watches)
+})
+
 test('thousands of watches that are behind share one pass over the log, and each gets its own changes', () => {
   const member = soleMember()
   for (let i = 0; i < 20_000; i++) member.put(i === 15_000 ? 'p7:k' : 'a', '')

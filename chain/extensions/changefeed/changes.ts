@@ -106,6 +106,11 @@ const SCANNED_ON_ARRIVAL_MAX = 64
  * one for every 8 writes in it.
  */
 const WRITES_PER_ENTRY = 8
+/**
+ * This many bytes of a page count as one entry against the limit of an iteration. Otherwise hundreds of
+ * clients that are a few large values behind would all get their pages at once, while replication waits.
+ */
+const PAGE_BYTES_PER_ENTRY = 2048
 /** A request is answered after this time if its client's position has reached the older half of the log. */
 const AGING_WAIT_MS = 2_000
 /**
@@ -351,7 +356,7 @@ function pageAfter(replica: Replica, { after, command }: WaitingChangefeedReques
       bytes += key.length + (value?.length ?? 0)
     }
   }
-  replica.changefeed.lookedAt += lookedAt
+  replica.changefeed.lookedAt += lookedAt + Math.floor(bytes / PAGE_BYTES_PER_ENTRY)
   return { type: 'changes', changes, next, ...(move !== null && { move }) }
 }
 
