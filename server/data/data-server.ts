@@ -18,6 +18,7 @@ import { CacheDelegationRelay } from './clients/delegations.ts'
 import { collectLatenciesAndFailures } from './clients/listener-times.ts'
 import { LocalCalls } from './clients/local-calls.ts'
 import { NativeProtocolListener } from './clients/native-listener.ts'
+import { ScanQueue } from './clients/scan-queue.ts'
 import { ClusterView } from './cluster-view.ts'
 import type { ServerContext, ServerSettings } from './context.ts'
 import { CurrentIteration } from './current-iteration.ts'
@@ -184,6 +185,7 @@ export class DataServer {
       replicas,
       health,
       delegations,
+      scans: new ScanQueue(scheduler, () => environment.clock.nowMs()),
       queueOf: (client) => this.incoming.queueOf(client),
       status: () => this.status(),
     })

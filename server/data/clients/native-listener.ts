@@ -38,6 +38,7 @@ import {
   STRONG_GET,
 } from './listener-times.ts'
 import { PendingCalls, type UserAwaitingReply, uncertainWriteFailure } from './pending-calls.ts'
+import type { ScanCommand, ScanQueue } from './scan-queue.ts'
 
 /** Most waiting requests of one user. It is a quarter of a replica's limit, so that other users have room. */
 const USER_WAITS_MAX = CHAIN_LIMITS.waitingReadsMax / 4
@@ -58,6 +59,12 @@ const TOO_MUCH_UNREAD: Failure = {
   type: 'failure',
   code: 'OVERLOADED',
   message: 'too many replies are waiting for you; read them, then try again',
+}
+
+const TOO_MANY_SCANS: Failure = {
+  type: 'failure',
+  code: 'OVERLOADED',
+  message: 'this server is busy with other large scans or snapshots; try again later',
 }
 
 function waitingUser(principal: Principal, message: ClientToServerMessage): UserAwaitingReply {
@@ -105,6 +112,7 @@ export interface DataServerForNativeListener extends ServerContext {
   readonly replicas: Pick<HostedReplicas, 'get'>
   readonly health: Pick<HealthMonitor, 'cutOff'>
   readonly delegations: CacheDelegationRelay
+  readonly scans: ScanQueue
   /** Returns the scheduler's queue for a client's work. */
   readonly queueOf: (client: string) => WorkQueue
   readonly status: () => DataServerStatus
@@ -196,8 +204,27 @@ export class NativeProtocolListener {
     const kind = latencyCategoryOfRead(command, options.consistency)
     const request = this.#pending.add(client, call, kind, this.times.stamp, user)
     const event = { type: 'read', request, command, options } as const
+    if (command.type === 'scan')
+      return this.#submitScan(request, command, () => {
+        // The replica may have been removed or replaced while the scan waited.
+        const current = this.#server.replicas.get(message.chain)
+        if (current === undefined) this.reply(request, chainNotHostedFailure(message.chain))
+        else current.step(event)
+      })
     const delegates = message.delegate === true && this.#mayDelegate(client, user, keysOfCommand(command))
     hosted.step(delegates ? { holder: { client, call }, ...event } : event)
+  }
+
+  /** Lets the scan queue decide when a step runs that may build a page. */
+  #submitScan(request: RequestId, scan: ScanCommand, step: () => void): void {
+    const pending = this.#pending.get(request)
+    if (pending === null) return
+    pending.scan = scan
+    const serve = () => {
+      if (this.#server.outgoing.isFull(pending.client)) this.reply(request, TOO_MUCH_UNREAD)
+      else if (this.isWanted(request)) step()
+    }
+    this.#server.scans.submit({ scan, serve, refuse: () => this.reply(request, TOO_MANY_SCANS) })
   }
 
   #onWrite(
@@ -314,7 +341,8 @@ export class NativeProtocolListener {
     const pending = this.#pending.get(request)
     if (pending === null) return
     this.#server.queueOf(pending.client).add(() => {
-      if (this.isWanted(request)) piece()
+      if (pending.scan !== undefined) this.#submitScan(request, pending.scan, piece)
+      else if (this.isWanted(request)) piece()
     })
   }
 
@@ -337,6 +365,8 @@ export class NativeProtocolListener {
     if (result.type === 'changes')
       return this.#server.outgoing.toClient(client, { type: 'changes-reply', call, result })
     this.times.answered(pending.kind, pending.stamp)
+    if (result.type === 'page' && pending.scan !== undefined)
+      this.#server.scans.notePage(pending.scan, result)
     if (result.type === 'values' || result.type === 'page') {
       // Check again whether too many replies are queued for this client. Many of its reads may have waited
       // for the tail, and now be answered together.

@@ -3,6 +3,7 @@ import type { CacheRefusal, Failure } from '../../../protocol/commands.ts'
 import { asRequestId, type RequestId } from '../../../protocol/ids.ts'
 import { ShortLivedEntryMap } from '../../../protocol/short-lived-map.ts'
 import type { RequestLatencyCategory } from './listener-times.ts'
+import type { ScanCommand } from './scan-queue.ts'
 
 /** A request that a replica will answer. */
 interface PendingCall {
@@ -14,6 +15,8 @@ interface PendingCall {
   readonly kind: RequestLatencyCategory
   readonly stamp: number
   readonly user: UserAwaitingReply | null
+  /** The command, if the request is a scan. */
+  scan?: ScanCommand
 }
 
 /** A user who waits for an answer. */

@@ -1,0 +1,104 @@
+/** A fleet of mirrors opens at once on slow servers, beside a writer. The tests count pages, in virtual time. */
+import { expect, test } from 'vitest'
+import { asKey } from '../../../protocol/ids.ts'
+import type { Driver } from '../../client/core/driver.ts'
+import { SlowChain } from '../../support/slow-chain.ts'
+
+const MIRRORS = 40
+/** Each mirrored value fills one page. */
+const PAGE_BYTES = 64 * 1024
+const SMALL_REPLY_MS = 0.2
+const WRITER = { everyMs: 200, bytes: 1000 } as const
+const RUN_MS_MAX = 60_000
+/** A hedged read may build its page once at each replica. */
+const REPLICAS = 3
+
+interface Conditions {
+  readonly pagesPerSnapshot: number
+  readonly pageMs: number
+  /** The log keeps the writes of about this time. */
+  readonly logMs: number
+}
+
+/** One page for each mirror takes four seconds, and a client repeats its request after one. */
+const SLOW_PAGES: Conditions = { pagesPerSnapshot: 4, pageMs: 300, logMs: RUN_MS_MAX }
+/** All snapshots together take four seconds, which is longer than the log reaches. */
+const SHORT_LOG: Conditions = { pagesPerSnapshot: 16, pageMs: 20, logMs: 2000 }
+
+function put(client: Driver, key: string, bytes: number): number {
+  const value = new Uint8Array(bytes)
+  return client.write({ type: 'put', key: asKey(key), value, expiry: { type: 'keep' }, condition: null })
+}
+
+/** Starts the chain, fills the prefixes, and then lets a writer write `writtenKey` for ever. */
+async function startChain(
+  { pagesPerSnapshot, pageMs, logMs }: Conditions,
+  prefixes: readonly string[],
+  writtenKey = 'other',
+) {
+  const built = { pages: 0 }
+  const chain = await SlowChain.start({
+    limits: { pageBytesMax: PAGE_BYTES, retainedBytesMax: (logMs / WRITER.everyMs) * WRITER.bytes },
+    costMs: (reply) => {
+      if (reply.type !== 'read-reply' || reply.result.type !== 'page') return SMALL_REPLY_MS
+      built.pages++
+      return pageMs
+    },
+  })
+  const writer = chain.addClient()
+  for (const prefix of new Set(prefixes)) {
+    const writes = Array.from({ length: pagesPerSnapshot }, (_, n) => put(writer, prefix + n, PAGE_BYTES))
+    chain.runUntil(() => writes.every((write) => writer.results.has(write)), RUN_MS_MAX)
+  }
+  chain.every(WRITER.everyMs, () => put(writer, writtenKey, WRITER.bytes))
+
+  const openMirror = (prefix: string) => {
+    const client = chain.addClient()
+    const mirror = { prefix: asKey(prefix), bytesMax: Infinity }
+    client.step({ type: 'mirror', mirror, isOpen: true })
+    const hasCopy = () => (client.state.mirrors.get(mirror)?.items.byName.size ?? 0) >= pagesPerSnapshot
+    return { client, hasCopy }
+  }
+  return { chain, writer, built, openMirror }
+}
+
+const countCopies = (mirrors: readonly { hasCopy(): boolean }[]) =>
+  mirrors.filter((one) => one.hasCopy()).length
+const ONE_PREFIX = Array.from({ length: MIRRORS }, () => 'flags:')
+const OWN_PREFIXES = Array.from({ length: MIRRORS }, (_, n) => `tenant-${n}:`)
+
+test.each([
+  ['requests wait for longer than an attempt may', SLOW_PAGES, ONE_PREFIX, 'other'],
+  ['pages also wait for the tail, because the prefix is written', SLOW_PAGES, ONE_PREFIX, 'flags:'],
+  ['the log is too short for all snapshots', SHORT_LOG, ONE_PREFIX, 'other'],
+  ['the log is too short, and each mirror has a prefix of its own', SHORT_LOG, OWN_PREFIXES, 'other'],
+])('every mirror gets its copy with bounded work if %s', async (_, conditions, prefixes, writtenKey) => {
+  const { chain, writer, built, openMirror } = await startChain(conditions, prefixes, writtenKey)
+  const mirrors = prefixes.map(openMirror)
+  chain.runUntil(() => countCopies(mirrors) === MIRRORS, RUN_MS_MAX)
+
+  expect(countCopies(mirrors)).toBe(MIRRORS)
+  expect(built.pages).toBeLessThanOrEqual(REPLICAS * MIRRORS * conditions.pagesPerSnapshot)
+  expect([...writer.errors.values()]).toEqual([])
+})
+
+test('mirrors that freeze in the middle of their snapshots hold up no other', async () => {
+  const { chain, built, openMirror } = await startChain(SHORT_LOG, ONE_PREFIX)
+  const frozen = ONE_PREFIX.map(openMirror)
+  chain.runUntil(() => built.pages >= SHORT_LOG.pagesPerSnapshot, RUN_MS_MAX)
+  for (const { client } of frozen) client.step = () => {}
+
+  const late = openMirror('flags:')
+  chain.runUntil(late.hasCopy, SHORT_LOG.logMs)
+  expect(late.hasCopy()).toBe(true)
+})
+
+test('a mirror of a prefix with lower keys does not wait for the whole fleet', async () => {
+  const { chain, openMirror } = await startChain(SLOW_PAGES, ['acl:', 'flags:'])
+  const fleet = ONE_PREFIX.map(openMirror)
+  const other = openMirror('acl:')
+  chain.runUntil(other.hasCopy, RUN_MS_MAX)
+
+  expect(other.hasCopy()).toBe(true)
+  expect(countCopies(fleet)).toBeLessThan(MIRRORS / 2)
+})
