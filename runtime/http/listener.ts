@@ -161,6 +161,8 @@ async function logIn(
 ): Promise<Principal | null> {
   if (certificates) {
     const login = certificates.authenticate(request.socket)
+    if (login.type === 'refused' && certificates.users?.isComplete?.() === false)
+      throw new StoreError('OVERLOADED', 'this server has not loaded the users yet: try again in a second')
     if (login.type === 'refused') throw new StoreError('FORBIDDEN', login.reason)
     return login.principal
   }

@@ -6,7 +6,8 @@ import { badArgumentError, parsePrefixArgument } from '../../client/arguments.ts
 import type { Change, Watch } from '../../client/index.ts'
 import { isSeenField } from '../../client/saved-positions.ts'
 import { StoreError } from '../../protocol/errors.ts'
-import { errorToJson, isExpiryOnlyChange, keyChangeToJson } from '../../runtime/json-records.ts'
+import { EVENT_STREAM_HEADERS, failureEvent, retryLine } from '../../runtime/http/event-stream.ts'
+import { isExpiryOnlyChange, keyChangeToJson } from '../../runtime/json-records.ts'
 import { type KeyCall, writeHead } from './call.ts'
 import { shortClusterId } from './etags.ts'
 import { jsonWithValue, sendPieces } from './long-answer.ts'
@@ -49,9 +50,9 @@ export async function streamChanges(call: KeyCall): Promise<void> {
   const watch = client.watch(prefix, { signal, ...(fromSeq !== null && { fromSeq }) })
   try {
     await watch.ready()
-    writeHead(response, 200, { 'content-type': 'text/event-stream', 'x-accel-buffering': 'no' })
+    writeHead(response, 200, EVENT_STREAM_HEADERS)
     let { positions } = watch
-    response.write(`retry: 1000\nevent: ready\ndata: {}\n${idLine(positions)}\n`)
+    response.write(`${retryLine()}event: ready\ndata: {}\n${idLine(positions)}\n`)
     let page = watch.nextPage()
     for (;;) {
       const changes = await orNullAfter(page, HEARTBEAT_MS)
@@ -73,19 +74,16 @@ export async function streamChanges(call: KeyCall): Promise<void> {
     }
   } catch (error) {
     if (!response.headersSent || !(error instanceof StoreError)) throw error
-    response.end(signal.aborted ? '' : failureEvent(error))
+    response.end(signal.aborted ? '' : lastEvent(error))
   } finally {
     watch.close()
   }
 }
 
-function failureEvent(error: StoreError): string {
-  const isLost = error.code === 'POSITION_LOST'
-  const reported = isLost
-    ? positionLostError('the changes since this id are no longer kept, or were rolled back')
-    : error
-  const id = isLost ? `id: ${LOST_ID}\n` : ''
-  return `event: failure\n${id}data: ${JSON.stringify(errorToJson(reported))}\n\n`
+function lastEvent(error: StoreError): string {
+  if (error.code !== 'POSITION_LOST') return failureEvent(error)
+  const lost = positionLostError('the changes since this id are no longer kept, or were rolled back')
+  return failureEvent(lost, LOST_ID)
 }
 
 const positionLostError = (why: string) => new StoreError('POSITION_LOST', `${why}; ${BEGIN_AGAIN}`)

@@ -9,6 +9,7 @@ import { badArgumentError } from '../../client/arguments.ts'
 import type { Client } from '../../client/index.ts'
 import { type Principal, sessionOwnerName, whyRoleMissing } from '../../protocol/access.ts'
 import { StoreError } from '../../protocol/errors.ts'
+import { askEventSourceToRetry } from '../../runtime/http/event-stream.ts'
 import type { RequestTarget } from '../../runtime/http/guard.ts'
 import { HEADERS_OF_ERRORS, type KeyRoutes } from '../../runtime/http/listener.ts'
 import { errorToJson, httpStatusOfError } from '../../runtime/json-records.ts'
@@ -42,6 +43,7 @@ export const KEY_API_LIMITS = { requests: 1024, streams: 512, bytes: 128 * 1024 
 const UNCOUNTED_BYTES = 16 * 1024
 /** A server that stops waits this long for the requests that are under way. */
 const STOP_MS = 2_000
+const STOPPING = 'this server is stopping'
 
 export class KeyApi implements KeyRoutes {
   readonly #options: KeyApiOptions
@@ -151,8 +153,8 @@ export class KeyApi implements KeyRoutes {
   /** @throws {StoreError} with a definite outcome. */
   async #sharedClient(use: 'requests' | 'streams'): Promise<Client> {
     const { connect, whyCutOff } = this.#options
-    const refusal = this.#isStopping ? 'this server is stopping' : whyCutOff?.()
-    if (refusal) throw new StoreError('NOT_SERVING', `${refusal}; ask another server`)
+    const refusal = this.#isStopping ? STOPPING : whyCutOff?.()
+    if (refusal) throw notServingError(refusal)
     const client =
       this.#clients.get(use) ??
       connect().catch((error: Error) => {
@@ -166,7 +168,11 @@ export class KeyApi implements KeyRoutes {
   #sendError(response: ServerResponse, error: unknown): void {
     if (!(error instanceof StoreError)) this.#options.onFault(error)
     if (response.headersSent || !(error instanceof StoreError)) return void response.destroy()
-    sendJson(response, httpStatusOfError(error), errorToJson(error), HEADERS_OF_ERRORS[error.code])
+    // `close` aborts the streams that are still opening. Their callers have not given up.
+    const isStopped = this.#isStopping && error.code === 'ABORTED' && error.outcome === 'definite'
+    const reported = isStopped ? notServingError(STOPPING) : error
+    if (askEventSourceToRetry(response, reported)) return
+    sendJson(response, httpStatusOfError(reported), errorToJson(reported), HEADERS_OF_ERRORS[reported.code])
   }
 
   /** Ends the streams, refuses new requests, and gives the others a moment to finish. */
@@ -180,6 +186,8 @@ export class KeyApi implements KeyRoutes {
     }
   }
 }
+
+const notServingError = (why: string) => new StoreError('NOT_SERVING', `${why}; ask another server`)
 
 function handlersOf(path: string): Handlers {
   if (path === '/changes') return { GET: streamChanges }

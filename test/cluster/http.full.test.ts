@@ -46,7 +46,9 @@ function follow(node: LocalNode, script: string): Promise<unknown> {
 const events = () => readFileSync(join(cwd, 'events'), 'utf8')
 
 test('each line prints what its comment says, apart from the versions', async () => {
-  const examples = examplesOf(PAGE).filter(({ section }) => section !== '' && section !== 'Changes')
+  const examples = examplesOf(PAGE).filter(
+    ({ section, language }) => language === 'sh' && section !== '' && section !== 'Changes',
+  )
   const script = examples.map(({ code }) => code).join('')
   const promised = Array.from(script.matchAll(/ # (.*)$/gm), ([, line]) => line)
   expect(promised.length).toBeGreaterThan(10)

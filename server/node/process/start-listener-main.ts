@@ -1,39 +1,62 @@
-/** The program of the thread that `start-listener.ts` starts. Each message is a heartbeat of the main thread. */
-import net from 'node:net'
+/** The program of the thread that `start-listener.ts` starts. */
+import { createServer, type ServerResponse } from 'node:http'
+import { Server as TcpServer } from 'node:net'
 import { parentPort, workerData } from 'node:worker_threads'
+import { StoreError } from '../../../protocol/errors.ts'
+import { askEventSourceToRetry } from '../../../runtime/http/event-stream.ts'
+import { errorToJson } from '../../../runtime/json-records.ts'
+import { unidentifiedConnectionsMax } from '../../../transport/descriptor-limits.ts'
+
+/** The thread answers `close` with a message as soon as the port is free. */
+export type StartListenerMessage = { readonly type: 'heartbeat' } | { readonly type: 'close' }
 
 /** An event loop that is held for this long is taken to be in an endless loop. */
 const HELD_MS_MAX = 15 * 60_000
 const CONNECTION_MS_MAX = 5000
-const CONNECTIONS_MAX = 64
-/** This much of a request is enough to recognise the method and the path of a check. */
-const REQUEST_START_BYTES = 16
-/** The rest of a longer chunk is ignored. */
-const CHUNK_BYTES_MAX = 64
+const CONNECTIONS_MAX = unidentifiedConnectionsMax(1024)
+/** The real listener has the same limit. */
+const HEADER_BYTES_MAX = 32 * 1024
+const STARTING = 'this server is starting'
 
 let heardAtMs = performance.now()
-parentPort?.on('message', () => {
-  heardAtMs = performance.now()
-})
 
-const server = net.createServer((socket) => {
-  const timer = setTimeout(() => socket.destroy(), CONNECTION_MS_MAX)
-  let text = ''
-  socket.on('error', () => {}).on('close', () => clearTimeout(timer))
-  socket.on('data', (bytes) => {
-    if (socket.writableEnded) return
-    text += bytes.toString('latin1', 0, CHUNK_BYTES_MAX)
-    if (text.length < REQUEST_START_BYTES) return
-    const [, method, check] = /^(GET|HEAD) \/(health|ready|synced)z[ ?]/.exec(text) ?? []
-    // Every other caller must try again later, as it would if nothing listened.
-    if (check === undefined) return void socket.destroy()
-    const isHung = performance.now() - heardAtMs > HELD_MS_MAX
-    const isOk = check === 'health' && !isHung
-    const problem = isHung ? 'the start hangs\n' : 'this server is starting\n'
-    const body = isOk ? 'ok\n' : problem
-    const head = `HTTP/1.1 ${isOk ? '200 OK' : '503 Service Unavailable'}\r\nconnection: close\r\n`
-    socket.end(`${head}content-length: ${body.length}\r\n\r\n${method === 'GET' ? body : ''}`)
-  })
+const server = createServer({ maxHeaderSize: HEADER_BYTES_MAX }, ({ url = '' }, response) => {
+  response.setHeader('connection', 'close')
+  const [, firstSegment = ''] = url.split(/[/?]/)
+  if (['healthz', 'readyz', 'syncedz'].includes(firstSegment)) return answerCheck(response, firstSegment)
+  if (['kv', 'changes', 'metrics'].includes(firstSegment)) return refuse(response)
+  // The other paths are for our own processes and commands, which try again after a broken connection.
+  response.destroy()
 })
+server.on('connection', (socket) => {
+  const timer = setTimeout(() => socket.destroy(), CONNECTION_MS_MAX)
+  socket.on('close', () => clearTimeout(timer))
+})
+// This also ends a TLS handshake, which would take CPU time from the start. Its caller has sent no request,
+// so it can safely ask another server.
+server.on('clientError', (_, socket) => socket.destroy())
 server.maxConnections = CONNECTIONS_MAX
 server.listen(workerData)
+
+parentPort?.on('message', ({ type }: StartListenerMessage) => {
+  heardAtMs = performance.now()
+  if (type !== 'close') return
+  // The `close` of an http server would also drop the connections whose request is still on its way.
+  TcpServer.prototype.close.call(server, () => parentPort?.close())
+  parentPort?.postMessage(null)
+})
+
+function answerCheck(response: ServerResponse, check: string): void {
+  const isHung = performance.now() - heardAtMs > HELD_MS_MAX
+  const isOk = check === 'healthz' && !isHung
+  const problem = isHung ? 'the start hangs' : STARTING
+  response.statusCode = isOk ? 200 : 503
+  response.end(`${isOk ? 'ok' : problem}\n`)
+}
+
+function refuse(response: ServerResponse): void {
+  const error = new StoreError('NOT_SERVING', `${STARTING}; try again, or ask another server`)
+  if (askEventSourceToRetry(response, error)) return
+  response.writeHead(503, { 'content-type': 'application/json', 'retry-after': '1' })
+  response.end(`${JSON.stringify(errorToJson(error))}\n`)
+}

@@ -5,9 +5,10 @@
 import { Worker } from 'node:worker_threads'
 import type { Address } from '../../../protocol/transport.ts'
 import { resolvePackageFilePath } from '../../../runtime/package-file.ts'
+import type { StartListenerMessage } from './start-listener-main.ts'
 
 export interface StartListener {
-  /** Frees the port. It may be called more than once. */
+  /** Frees the port. Callers that are connected still get their answer. It may be called more than once. */
   readonly close: () => Promise<void>
 }
 
@@ -18,12 +19,17 @@ export function openStartListener({ host, port }: Address): StartListener {
   if (port === 0) return { close: async () => {} }
   const program = resolvePackageFilePath('dist/bundle/start-listener-main.js')
   const worker = new Worker(program, { execArgv: [], workerData: { host, port } })
+  const portIsFree = new Promise((resolve) => worker.once('message', resolve).once('exit', resolve))
   worker.on('error', () => {}).unref()
-  const heartbeat = setInterval(() => worker.postMessage(null), HEARTBEAT_MS).unref()
+  const tell = (message: StartListenerMessage) => worker.postMessage(message)
+  const heartbeat = setInterval(() => tell({ type: 'heartbeat' }), HEARTBEAT_MS).unref()
   return {
     close: async () => {
       clearInterval(heartbeat)
-      await worker.terminate()
+      worker.ref()
+      tell({ type: 'close' })
+      await portIsFree
+      worker.unref()
     },
   }
 }

@@ -124,6 +124,7 @@ test.each<[string, string, Headers, number]>([
   ['GET', '/kv?limit=1001', {}, 400],
   ['GET', '/changes', { 'last-event-id': 'c0:1' }, 400],
   ['GET', '/changes', { 'last-event-id': 'elsewhere,c0:1' }, 410],
+  ['GET', '/changes', { 'last-event-id': 'lost', accept: 'text/event-stream' }, 410],
   ['PUT', '/kv/kept', { origin: 'http://site.example' }, 403],
   ['GET', '/kv/kept', { origin: 'null' }, 403],
   ['GET', '/kv/kept', { 'sec-fetch-site': 'same-site' }, 403],
@@ -287,6 +288,14 @@ test('streams have a quota that does not block other requests, and a closed stre
   }
   while (streams.length < max) await expect.poll(tryOpenStream).toBe(200)
   expect(await tryOpenStream()).toBe(429)
+  const toEventSource = await send('GET', '/changes', {
+    accept: 'text/event-stream',
+    'last-event-id': 'ab,c0:7',
+  })
+  expect(toEventSource.status).toBe(200)
+  expect(String(toEventSource.bytes)).toMatch(
+    /^retry: \d+\nevent: failure\nid: ab,c0:7\ndata: .*"OVERLOADED".*\n\n$/,
+  )
   expect((await send('GET', '/healthz')).status).toBe(200)
   expect((await send('PUT', '/kv/beside', {}, '')).status).toBe(200)
   streams.pop()?.destroy()

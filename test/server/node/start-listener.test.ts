@@ -12,10 +12,10 @@ test('health checks are answered while the event loop is blocked, and the port i
   const script = `
     const ask = (path) => fetch('http://127.0.0.1:${port}/' + path).then(({ status }) => status, () => 'none')
     while ((await ask('healthz')) === 'none');
-    console.log(await ask('healthz'), await ask('readyz'), await ask('syncedz'), await ask('status'))`
+    console.log(await ask('healthz'), await ask('readyz'), await ask('syncedz'), await ask('kv/a'), await ask('status'))`
   // `spawnSync` blocks the event loop of this process while the child sends its requests.
   const { stdout } = spawnSync(process.execPath, ['--input-type=module', '-e', script], { timeout: 60_000 })
-  expect(String(stdout)).toBe('200 503 503 none\n')
+  expect(String(stdout)).toBe('200 503 503 503 none\n')
   await listener.close()
   const server = createServer()
   await listen(server, address, () => {})

@@ -1,0 +1,47 @@
+/**
+ * An `EventSource` connects again when its stream ends, but gives up for good at any status other than 200
+ * (HTML §9.2.3). So it gets a passing failure as a stream whose only event is that failure.
+ */
+import type { ServerResponse } from 'node:http'
+import type { StoreError } from '../../protocol/errors.ts'
+import { errorToJson, httpStatusOfError } from '../json-records.ts'
+
+export const EVENT_STREAM_HEADERS = {
+  'content-type': 'text/event-stream',
+  'cache-control': 'no-store',
+  'x-content-type-options': 'nosniff',
+  'x-accel-buffering': 'no',
+}
+
+/** The statuses of failures that pass without any change by the caller. */
+const PASSING_STATUSES = [429, 503, 504]
+const RETRY_MS_MIN = 1000
+const RETRY_JITTER_MS = 2000
+const CHANGES_URL = /^(https?:\/\/[^/]*)?\/changes(\?|$)/
+
+/** Returns the line that sets the pause before a reconnection. It is random, so that clients return one by one. */
+export const retryLine = (): string =>
+  `retry: ${RETRY_MS_MIN + Math.floor(Math.random() * RETRY_JITTER_MS)}\n`
+
+/** @param id - the id with which the caller is to resume. If it is empty, the event has none. */
+export const failureEvent = (error: StoreError, id = ''): string =>
+  `event: failure\n${id === '' ? '' : `id: ${id}\n`}data: ${JSON.stringify(errorToJson(error))}\n\n`
+
+/**
+ * Tells the caller to connect again, if it has asked for `/changes` as an `EventSource` does, and the failure
+ * will pass.
+ *
+ * @returns whether the request is answered.
+ */
+export function askEventSourceToRetry(response: ServerResponse, error: StoreError): boolean {
+  const { method, url = '', headers } = response.req
+  const isEventSource =
+    method === 'GET' && CHANGES_URL.test(url) && /text\/event-stream/i.test(headers.accept ?? '')
+  if (!isEventSource || !PASSING_STATUSES.includes(httpStatusOfError(error))) return false
+  // Repeat the caller's id. By the standard, a first event without an id would erase it (HTML §9.2.6).
+  const id = String(headers['last-event-id'] ?? '')
+  // A new connection lets a load balancer choose another server.
+  response.writeHead(200, { ...EVENT_STREAM_HEADERS, connection: 'close' })
+  response.end(retryLine() + failureEvent(error, id))
+  return true
+}
