@@ -178,17 +178,20 @@ class MemberHost implements Coordinator {
     await this.#openPeers(member)
     const listener = new ZookeeperSocketServer(member.listener, logger, tls)
     this.#listener = listener
-    const bound = await listener.listen(boundAddress(binding, { host: own.host, port: own.clientPort }))
+    const address = boundAddress(binding, { host: own.host, port: own.clientPort })
+    // A sole member opens its port after its election, because it would drop a client that came earlier.
+    const listensLater = stored.length === 1 && address.port !== 0
+    const bound = listensLater ? address : await listener.listen(address)
     this.#clientAddress = { host: own.host, port: advertisedPort(binding, bound.port) }
     member.start()
     const { lastIndex } = member.applied
     logger.info({ client: this.#clientAddress, peer: this.#peerAddress, snapshot: lastIndex }, 'started')
     const ports = { peerPort: this.#peerAddress?.port ?? null, clientPort: this.#clientAddress.port }
-    if (!member.standIfAlone(ports)) return
-    // The election takes a few syncs. A client that came earlier would be refused, and pause before its
-    // retry.
-    const untilMs = performance.now() + SOLE_ELECTION_MS_MAX
-    while (!member.isServing && performance.now() < untilMs) await sleep(1)
+    if (member.standIfAlone(this.#options.haveMembersMoved ? { ...ports, host: own.host } : ports)) {
+      const untilMs = performance.now() + SOLE_ELECTION_MS_MAX // the election takes a few syncs
+      while (!member.isServing && performance.now() < untilMs) await sleep(1)
+    }
+    if (listensLater) await listener.listen(address)
   }
 
   #recover(): CoordinatorMember {

@@ -79,6 +79,8 @@ export function withDistinctElectionPorts(members: readonly RaftMember[]): reado
 
 /** The ports at which a coordinator listens. `peerPort` is null if the transport needs none. */
 export interface CoordinatorPorts {
+  /** The host of these ports, if it may have changed. Default: the stored one. */
+  readonly host?: string
   readonly peerPort: number | null
   readonly clientPort: number
 }
@@ -89,9 +91,14 @@ export function raftMemberWithPorts(member: RaftMember, ports: CoordinatorPorts)
   if (row === null) return member
   const peerPort = ports.peerPort ?? row.peerPort
   const clientPort = ports.clientPort
-  if (row.peerPort === peerPort && row.clientPort === clientPort) return member
+  const host = bracketedHost(ports.host ?? row.host)
+  const clientHost = host === row.host ? row.clientHost : host
+  if (row.host === host && row.peerPort === peerPort && row.clientPort === clientPort) return member
   const electionPort = placeholderElectionPort(peerPort)
-  return { ...member, address: formatStoredAddress({ ...row, peerPort, electionPort, clientPort }) }
+  return {
+    ...member,
+    address: formatStoredAddress({ ...row, host, peerPort, electionPort, clientHost, clientPort }),
+  }
 }
 
 /**

@@ -34,6 +34,7 @@ export class ClusterView {
   readonly #chains = new Map<ChainId, ChainConfig>()
   readonly #addresses = new Map<ServerId, ServerAddressAndLocation>()
   /** Addresses of the Redis listeners. */
+  readonly #waitingForConfig: (() => void)[] = []
   readonly #redis = new Map<ServerId, { host: string; port: number; replicaPort: number; isProxy: boolean }>()
   #registered: readonly string[] = []
   #map: ClusterMap | null = null
@@ -63,7 +64,13 @@ export class ClusterView {
     this.#chains.set(config.chain, config)
     this.#updateClientMap()
     this.onConfig()
+    for (const run of this.#waitingForConfig.splice(0)) run()
     return true
+  }
+
+  /** Calls `run` once, when a newer configuration of any chain has been learnt. */
+  afterNextConfig(run: () => void): void {
+    this.#waitingForConfig.push(run)
   }
 
   /**

@@ -50,7 +50,7 @@ export async function checkNodeReachesItself(listeners: NodeListeners): Promise<
 }
 
 /**
- * Listens on the node's ports while `work` runs.
+ * Listens on the ports that other nodes dial while `work` runs.
  * @throws if a port is in use, or the address to listen on is not one of this machine.
  */
 export async function withPortsListening<Result>(
@@ -77,7 +77,9 @@ export async function withPortsListening<Result>(
       await listen(server, address, () => {}).catch((error: NodeJS.ErrnoException) => {
         throw new Error(listenProblem(error, address, name, binding), { cause: error })
       })
-      servers.push(server)
+      // The other ports are only checked. Their clients must not take them for open.
+      if (DIALLED_PORTS.some((dialled) => dialled === name)) servers.push(server)
+      else server.close()
     }
     const protocolVersion = SUPPORTED_PROTOCOL_VERSIONS.newest
     return await work({

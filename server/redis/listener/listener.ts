@@ -242,14 +242,17 @@ export class RedisListenerCore implements RedisConnectionServices {
   }
 
   /**
-   * Serves a new connection. `follows` is true if it arrived at the replica port.
-   *
-   * A server that has just started and knows no chains yet refuses clients, so that they ask another server.
-   * Otherwise they would cache an empty cluster map, and some clients never refresh it.
+   * Whether this server knows the chain of every slot. It serves no client before that. A client would cache
+   * an empty cluster map, and some never refresh it.
    */
-  accept(socket: ClientSocket, follows: boolean): void {
+  get knowsCluster(): boolean {
     this.#knowsCluster ||= this.topology.slotsAssigned === SLOT_COUNT
-    if (!this.#knowsCluster) return void socket.destroy()
+    return this.#knowsCluster
+  }
+
+  /** Serves a new connection. `follows` is true if it arrived at the replica port. */
+  accept(socket: ClientSocket, follows: boolean): void {
+    if (!this.knowsCluster) return void socket.destroy()
     const connection = new RedisClientConnection(this, socket, { id: this.#nextId++, follows })
     this.#connections.set(connection.id, connection)
   }

@@ -1,7 +1,8 @@
 /** The Redis listener on the sockets of Node.js. */
 
-import type { AddressInfo, Server, Socket } from 'node:net'
+import { createServer, type Server, type Socket } from 'node:net'
 import { TLSSocket } from 'node:tls'
+import type { Address } from '../../../protocol/transport.ts'
 import type { ProcessTlsCertificates } from '../../../runtime/security/tls.ts'
 import { takeClientDescriptor } from '../../../transport/descriptor-limits.ts'
 import { listen } from '../../../transport/listen.ts'
@@ -27,6 +28,8 @@ export interface TcpRedisListenerOptions extends RedisListenerCoreOptions {
 }
 
 const KEEP_ALIVE_MS = 300_000
+/** The pause between attempts to open a port that another program has taken during our start. */
+const LISTEN_RETRY_MS = 1000
 
 export class NodeRedisListener extends RedisListenerCore {
   readonly #options: TcpRedisListenerOptions
@@ -35,6 +38,9 @@ export class NodeRedisListener extends RedisListenerCore {
   readonly #replicaServer: Server | null
   /** The connections without TLS at a port that has it. */
   readonly #plain = new Set<Socket>()
+  #isClosed = false
+  /** The second port, or 0 if there is none. */
+  replicaPort = 0
 
   constructor(options: TcpRedisListenerOptions) {
     super(options)
@@ -71,20 +77,42 @@ export class NodeRedisListener extends RedisListenerCore {
 
   async listen(): Promise<void> {
     const { host, port, replicaPort } = this.#options
-    const onError = (error: Error) => this.onProtocolError('listener', error.message)
-    await listen(this.#server, { host, port }, onError)
-    this.port = portOf(this.#server)
+    this.port = await this.#open(this.#server, { host, port })
     if (this.#replicaServer !== null)
-      await listen(this.#replicaServer, { host, port: replicaPort ?? 0 }, onError)
+      this.replicaPort = await this.#open(this.#replicaServer, { host, port: replicaPort ?? 0 })
   }
+
+  /**
+   * Checks that a port is free, and opens it once this server can serve. Until then the system refuses
+   * connections, so clients ask another server, and a script that waits for the port goes on waiting. Port 0
+   * opens at once, because no client knows its number yet.
+   *
+   * @returns the number of the port.
+   */
+  async #open(server: Server, address: Address): Promise<number> {
+    if (address.port === 0 || this.knowsCluster) return (await listen(server, address, this.#onError)).port
+    const probe = createServer((socket) => socket.destroy())
+    const bound = await listen(probe, address, this.#onError)
+    probe.close()
+    this.#listenWhenClusterIsKnown(server, bound)
+    return bound.port
+  }
+
+  #listenWhenClusterIsKnown(server: Server, address: Address): void {
+    if (this.#isClosed) return
+    const tryAgain = () => this.#listenWhenClusterIsKnown(server, address)
+    if (!this.knowsCluster) return this.store.view.afterNextConfig(tryAgain)
+    listen(server, address, this.#onError).catch((error: Error) => {
+      this.#onError(error)
+      server.removeAllListeners('listening')
+      setTimeout(tryAgain, LISTEN_RETRY_MS).unref()
+    })
+  }
+
+  readonly #onError = (error: Error) => this.onProtocolError('listener', error.message)
 
   closePlainConnections(): void {
     for (const socket of this.#plain) socket.destroy()
-  }
-
-  /** The second port, or 0 if there is none. */
-  get replicaPort(): number {
-    return portOf(this.#replicaServer)
   }
 
   #admits(socket: Socket): boolean {
@@ -97,14 +125,13 @@ export class NodeRedisListener extends RedisListenerCore {
   }
 
   override async close(): Promise<void> {
+    this.#isClosed = true
     const closed = [this.#server, this.#replicaServer].map(
       (server) => server && new Promise<void>((resolve) => server.close(() => resolve())),
     )
     await Promise.all([...closed, super.close()])
   }
 }
-
-const portOf = (server: Server | null): number => (server?.address() as AddressInfo | null)?.port ?? 0
 
 /**
  * Opens the listener.

@@ -4,6 +4,7 @@ import { expect, test } from 'vitest'
 import { asServerId } from '../../../protocol/ids.ts'
 import { REPLICATION_PROTOCOLS } from '../../../protocol/replication.ts'
 import { ClusterView } from '../../../server/data/cluster-view.ts'
+import { findFreePorts } from '../../../server/node/process/free-ports.ts'
 import { openRedisListener } from '../../../server/redis/listener/node-listener.ts'
 import type { RedisStore } from '../../../server/redis/routing/redis-store.ts'
 import { fakeChain } from '../../support/fake-server.ts'
@@ -37,11 +38,12 @@ test('the Redis listener opens only when the chains of all slots are known', asy
     committed: () => 0,
   }
   const events = { onProtocolError: noop, onBug: noop }
+  const [port = 0] = await findFreePorts(1)
   const listener = await openRedisListener({
     store,
     programs: programServices,
     host: '127.0.0.1',
-    port: 0,
+    port,
     version: '1',
     ...events,
   })
@@ -52,10 +54,10 @@ test('the Redis listener opens only when the chains of all slots are known', asy
     return reply
   }
   try {
-    // An empty reply means that the connection was closed. Each chain below owns half of the slots.
-    expect(await ping()).toBe('')
+    // Each chain below owns half of the slots.
+    await expect(ping()).rejects.toThrow('ECONNREFUSED')
     view.learnConfig(fakeChain({ chain: 'c0', servers: ['n1'], share: [0, 2] }))
-    expect(await ping()).toBe('')
+    await expect(ping()).rejects.toThrow('ECONNREFUSED')
     view.learnConfig(fakeChain({ chain: 'c1', servers: ['n1'], share: [1, 2] }))
     expect(await ping()).toBe('+PONG\r\n')
   } finally {
