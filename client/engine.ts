@@ -29,6 +29,7 @@ import type { MirrorItem } from './core/mirrors/items.ts'
 import type { ClientMirror, ClientState } from './core/state.ts'
 import { readClockAndDetectSuspend } from './core/step.ts'
 import { type Refusal, Refusals } from './refusals.ts'
+import { resolveWildcardsInMap } from './wildcard-addresses.ts'
 
 /** The callbacks of one operation. Exactly one of them is called, once. */
 export interface OperationResultCallbacks {
@@ -408,8 +409,10 @@ export class ClientEngine implements FastPathOutbox<FastReadCallbacks> {
   #onPayload(from: string, payload: Uint8Array): void {
     const nowMs = this.nowMs()
     this.#pendingStart?.refusals.delete(from)
+    const sender = this.#addresses.get(from) ?? this.#bootstrap.get(from)
     try {
-      for (const message of decodeServerToClientBatch(payload)) {
+      for (const decoded of decodeServerToClientBatch(payload)) {
+        const message = resolveWildcardsInMap(decoded, sender)
         if (message.type === 'failed' && message.failure.code === 'OTHER_CLUSTER')
           this.lastFailure = { type: 'other-cluster', reason: `${from}: ${message.failure.message}` }
         this.#fastPath.step({ type: 'message', nowMs, from, message })

@@ -3,7 +3,7 @@
  * not trust the first answer: an address may have changed hands, and then a foreign server answers there.
  */
 
-import { formatAddress } from '../protocol/address.ts'
+import { formatAddress, parseHostPort } from '../protocol/address.ts'
 import type { ClientToServerMessage, ServerToClientMessage } from '../protocol/client-messages.ts'
 import type { ClusterMap } from '../protocol/cluster.ts'
 import { decodeServerToClientBatch, encodeClientBatch } from '../protocol/codec/client-codec.ts'
@@ -17,6 +17,7 @@ import { awaitUnlessAborted } from './abort.ts'
 import { abortedStoreCallError } from './abortable-calls.ts'
 import { describePeer } from './bootstrap-peers.ts'
 import type { Refusal, Refusals } from './refusals.ts'
+import { resolveWildcardsInMap } from './wildcard-addresses.ts'
 
 /** The result of a survey for one server. */
 export interface SurveyedServer {
@@ -123,7 +124,10 @@ export class Survey {
     }
     this.#transport = await open({
       onPayload: (peer, payload) => {
-        for (const message of messagesIn(payload)) update(peer, (server) => this.#read(message, server))
+        for (const message of messagesIn(payload))
+          update(peer, (server) =>
+            this.#read(resolveWildcardsInMap(message, parseHostPort(server.address)), server),
+          )
         // A server that answers the request for the map with something else is not awaited any longer.
         if (this.#requests.length === 0) update(peer, () => ({ state: 'down', error: 'it has sent no map' }))
       },

@@ -22,6 +22,19 @@ export const formatRemoteAddress = (socket: {
 }): string =>
   `${bracketedHost((socket.remoteAddress ?? '').replace(/^::ffff:(?=[\d.]+$)/, ''))}:${socket.remotePort}`
 
+/** Whether a host stands for all addresses of a machine. */
+export const isWildcardHost = (host: string): boolean => host === '0.0.0.0' || host === '::'
+
+/**
+ * Returns where a client finds an advertised address. A server that listens on all addresses cannot know
+ * which of them leads to it. So a wildcard stands for the host at which the client has reached that server.
+ */
+export const resolveWildcard = <Advertised extends Address>(
+  advertised: Advertised,
+  reached: Address | null | undefined,
+): Advertised =>
+  reached && isWildcardHost(advertised.host) ? { ...advertised, host: reached.host } : advertised
+
 /** Matches `[ipv6]` or `name`, and then an optional `:digits`. */
 const HOST_AND_PORT = /^(?:\[(?<ipv6>[^[\]]+)\]|(?<name>[^:[\]]+))(?::(?<digits>\d{1,5}))?$/
 const PORT_MAX = 65_535

@@ -1,5 +1,6 @@
 import { existsSync } from 'node:fs'
 import { resolve } from 'node:path'
+import { bracketedHost, unbracketedHost } from '../../protocol/address.ts'
 import { serverOutput } from '../../runtime/server-output.ts'
 import type { DevStore } from '../../server/node/local/dev-store.ts'
 import { LOOPBACK_ADDRESS } from '../../server/node/local/forwarder.ts'
@@ -10,8 +11,10 @@ import { serveDevPageOnDemand } from '../dev/lazy-page.ts'
 import { chooseDevPorts, DEFAULT_DEV_PORTS } from '../dev/ports.ts'
 import { QuietLog } from '../dev/quiet-log.ts'
 import { requireIntegerInRange } from '../options/number-ranges.ts'
+import { allowInsecureBindOption, refuseInsecureBind } from '../options/open-binds.ts'
 import { numberOption, stringOptionWithDefault } from '../options/option-kinds.ts'
 import { UsageError } from '../options/parse-values.ts'
+import { readSecretOption, secretFileOption } from '../options/secret-option.ts'
 import { logLevelOption } from '../options/shared-options.ts'
 import { printToStderr, printToStdout } from '../output/print.ts'
 import { runServerUntilSignal } from '../run-until-signal.ts'
@@ -27,6 +30,10 @@ export const devCommand = defineCommand({
     replicas: numberOption(
       `Members of the chain, 1 to ${LOCAL_STORE_REPLICAS_MAX}. Default: as at the last start, or 1`,
     ),
+    host: stringOptionWithDefault(
+      LOOPBACK_ADDRESS,
+      'Address to listen on. 0.0.0.0 lets containers connect, and needs --secret-file or --insecure',
+    ),
     port: numberOption(`Port for the client and the commands. Default: ${DEFAULT_DEV_PORTS.port}`),
     'redis-port': numberOption(`Port for any Redis client. Default: ${DEFAULT_DEV_PORTS['redis-port']}`),
     'page-port': numberOption(`Port of the live page. Default: ${DEFAULT_DEV_PORTS['page-port']}`),
@@ -36,6 +43,8 @@ export const devCommand = defineCommand({
     'coordinator-port': numberOption(
       `Port for ZooKeeper clients. Default: ${DEFAULT_DEV_PORTS['coordinator-port']}`,
     ),
+    ...secretFileOption,
+    ...allowInsecureBindOption,
     'log-level': {
       choices: logLevelOption['log-level'].choices,
       describe: 'Log JSON lines on standard error',
@@ -46,23 +55,34 @@ export const devCommand = defineCommand({
     '$0 dev': 'a store for connect(), redis-cli and catenary put',
     '$0 dev --replicas 3': 'a chain of three; the page shows it',
     '$0 dev --data ./other --port 7011': 'a second store',
+    '$0 dev --host 0.0.0.0 --secret-file dev.secret': 'for containers, with logins',
   },
   epilogue: [
     'Port 0 takes a free one. If a default port is taken, the next free one is used.',
-    'It listens on 127.0.0.1 only, and asks for no password. For other machines, use catenary node.',
+    'It encrypts nothing. For other machines, use catenary node.',
   ].join('\n'),
   hostsStore: true,
   handler: async (args) => {
     if (args.data === '') throw new UsageError('--data: name a folder')
     if (args.replicas !== undefined)
       requireIntegerInRange(args.replicas, '--replicas', 1, LOCAL_STORE_REPLICAS_MAX)
-    const ports = await chooseDevPorts(args)
+    const host = unbracketedHost(args.host)
+    const ports = await chooseDevPorts({ ...args, host })
+    await refuseInsecureBind(args, host, '--host')
+    const secretFile = args['secret-file']
+    const secret = readSecretOption(args)
+    if (secret?.tls)
+      throw new UsageError(
+        '--secret-file: this secret belongs to a cluster of nodes. `catenary secret` makes a new one',
+      )
     const log = new QuietLog()
     const start: Parameters<typeof runServerUntilSignal>[1] = async (logger) => {
       const { startDevStore } = await import('../../server/node/local/dev-store.ts')
       const store = await startDevStore({
         directory: resolve(args.data),
         replicas: args.replicas,
+        host,
+        secret,
         ports: {
           native: ports.port,
           http: ports['http-port'],
@@ -71,11 +91,11 @@ export const devCommand = defineCommand({
         },
         logger,
       })
-      const page = await serveDevPageOnDemand(ports['page-port'], store, logger)
+      const page = await serveDevPageOnDemand({ port: ports['page-port'], secretFile }, store, logger)
       log.onReady()
       for (const remark of [...takenPortWarnings(args, store), ...otherStoreWarnings(store)])
         printToStderr(remark)
-      printToStdout(readyText(store, args.data, page.port))
+      printToStdout(readyText(store, { directory: args.data, pageUrl: page.url, secretFile }))
       return {
         async stop() {
           log.onStop()
@@ -105,23 +125,31 @@ function takenPortWarnings(
 }
 
 /** Warns if commands without an address go to another store, which may be one with real data. */
-function otherStoreWarnings({ ports }: DevStore): string[] {
+function otherStoreWarnings({ host, ports }: DevStore): string[] {
   const url = process.env['CATENARY_URL'] ?? ''
-  if (url.includes(`${LOOPBACK_ADDRESS}:${ports.native}`) || url.includes(`localhost:${ports.native}`))
+  if (url.includes(`${bracketedHost(host)}:${ports.native}`) || url.includes(`localhost:${ports.native}`))
     return []
   if (url !== '') return ['CATENARY_URL is set, so connect() and the commands use the store that it names.']
   if (!existsSync(loginProfilePath())) return []
   return ['Commands use the store of `catenary login`. For this one, give --url, or run `catenary logout`.']
 }
 
-function readyText({ replicas, ports }: DevStore, directory: string, pagePort: number): string {
+function readyText(
+  store: DevStore,
+  { directory, pageUrl, secretFile }: { directory: string; pageUrl: string; secretFile: string | undefined },
+): string {
+  const { replicas, ports } = store
+  const host = bracketedHost(store.host)
+  const authority = secretFile === undefined ? host : `USER:PASSWORD@${host}`
+  const addUser = `catenary user add USER write: --url catenary://${host}:${ports.native} --secret-file ${secretFile}`
   const chain = replicas === 1 ? '1 replica' : `a chain of ${replicas} replicas`
   return [
     `Catenary is ready: ${chain}, data in ${directory}. Ctrl-C stops it.`,
     '',
-    `  client  await connect('catenary://${LOOPBACK_ADDRESS}:${ports.native}')`,
-    `  Redis   redis-cli -u redis://${LOOPBACK_ADDRESS}:${ports.redis}`,
-    `  HTTP    curl http://${LOOPBACK_ADDRESS}:${ports.http}/kv`,
-    `  page    http://${LOOPBACK_ADDRESS}:${pagePort}/`,
+    `  client  await connect('catenary://${authority}:${ports.native}')`,
+    `  Redis   redis-cli -u redis://${authority}:${ports.redis}`,
+    `  HTTP    curl http://${authority}:${ports.http}/kv`,
+    `  page    ${pageUrl}`,
+    ...(secretFile === undefined ? [] : [`  users   ${addUser}`]),
   ].join('\n')
 }

@@ -6,7 +6,7 @@ import { Refusals } from '../../client/refusals.ts'
 import type { SurveyedServer } from '../../client/survey.ts'
 import { mapsOfOneCluster } from '../../client/survey.ts'
 import { askServersForStatus } from '../../client/survey-statuses.ts'
-import { formatAddress, parseHostPort } from '../../protocol/address.ts'
+import { formatAddress, parseHostPort, resolveWildcard } from '../../protocol/address.ts'
 import type { AdminTicket } from '../../protocol/ticket.ts'
 import { probeCoordinators } from '../../server/node/cluster/coordinator-probe.ts'
 import { classifyHost } from '../../server/node/dial-back.ts'
@@ -66,7 +66,11 @@ export async function discoverClusterViaServer(given: ClusterTarget): Promise<Di
   const servers = (
     target.transport === 'tcp' ? Object.values(addresses).map(formatAddress) : Object.keys(addresses)
   ).sort()
-  const reportedCoordinators = await withoutRemoteLoopbacks(status.coordinators ?? knownCoordinators, address)
+  const named = status.coordinators?.map((text) => {
+    const coordinator = parseHostPort(text)
+    return coordinator === null ? text : formatAddress(resolveWildcard(coordinator, parseHostPort(address)))
+  })
+  const reportedCoordinators = await withoutRemoteLoopbacks(named ?? knownCoordinators, address)
   const ca = target.learnsCa ? answer?.ca : undefined
 
   // A server without coordinators may have just started, and know few other servers.

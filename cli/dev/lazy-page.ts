@@ -3,22 +3,25 @@ import { pathToFileURL } from 'node:url'
 import type { Logger } from '../../runtime/logger.ts'
 import { resolvePackageFilePath } from '../../runtime/package-file.ts'
 import type { DevStore } from '../../server/node/local/dev-store.ts'
-import { openPortForwarder } from '../../server/node/local/forwarder.ts'
+import { LOOPBACK_ADDRESS, openPortForwarder } from '../../server/node/local/forwarder.ts'
 import type * as DevPage from './page.ts'
 
 /** @throws if the port is taken. */
 export async function serveDevPageOnDemand(
-  port: number,
+  { port, secretFile }: { readonly port: number; readonly secretFile: string | undefined },
   store: DevStore,
   logger: Logger,
-): Promise<{ readonly port: number; close(): Promise<void> }> {
+): Promise<{ readonly url: string; close(): Promise<void> }> {
   let page: ReturnType<typeof DevPage.serveDevWebPage> | null = null
   const load = async () => {
     const loaded: typeof DevPage = await import(
       pathToFileURL(resolvePackageFilePath('dist/bundle/dev-page.js')).href
     )
-    return loaded.serveDevWebPage(store)
+    return loaded.serveDevWebPage(store, secretFile)
   }
+  // The page of a store with logins is loaded at once, because its URL holds a secret.
+  if (secretFile !== undefined) page = load()
+  const fragment = page === null ? '' : new URL((await page).url).hash
   const forwarder = await openPortForwarder(port, async () => {
     page ??= load().catch((err) => {
       logger.error({ err }, 'the page cannot be served')
@@ -28,7 +31,7 @@ export async function serveDevPageOnDemand(
     return [(await page).port]
   })
   return {
-    port: forwarder.port,
+    url: `http://${LOOPBACK_ADDRESS}:${forwarder.port}/${fragment}`,
     async close() {
       forwarder.close()
       await (await page?.catch(() => null))?.close()

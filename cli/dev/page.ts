@@ -1,19 +1,33 @@
 /** The live page of `catenary dev`. It is a separate entry of the bundle, loaded at the first visit. */
+
 import { connect } from '../../client/connect.ts'
+import { formatAddress } from '../../protocol/address.ts'
+import { clusterMemberCredentials } from '../../runtime/security/link-authentication.ts'
 import type { DevStore } from '../../server/node/local/dev-store.ts'
-import { LOOPBACK_ADDRESS } from '../../server/node/local/forwarder.ts'
+import { buildClusterMemberAuthHeader } from '../../transport/basic-authorization.ts'
 import { type RunningLabServer, startLabServer } from '../../workbench/console/lab-server.ts'
 import { collectHealthForLiveView } from '../commands/health.ts'
 import { resolveClusterTarget } from '../connection/target.ts'
+import { readSecretOption } from '../options/secret-option.ts'
 
-/** Serves the page on a free port. */
-export function serveDevWebPage({ ports, httpPorts }: DevStore): Promise<RunningLabServer> {
-  const names = new Map([...httpPorts].map(([name, port]) => [`${LOOPBACK_ADDRESS}:${port}`, name]))
-  const url = `catenary://${LOOPBACK_ADDRESS}:${ports.native}`
+/** Serves the page on a free port. If the store needs a login, only the page's whole URL opens its keys. */
+export function serveDevWebPage(
+  { host, ports, httpPorts }: DevStore,
+  secretFile: string | undefined,
+): Promise<RunningLabServer> {
+  const names = new Map([...httpPorts].map(([name, port]) => [formatAddress({ host, port }), name]))
+  const url = `catenary://${formatAddress({ host, port: ports.native })}`
+  const args = { url, timeout: '3s', 'secret-file': secretFile }
+  const secret = readSecretOption(args)
+  const login = secret === null ? {} : clusterMemberCredentials(secret)
   return startLabServer({
     port: 0,
-    watch: { addresses: [...names.keys()], names },
-    keys: { connect: () => connect(url), areOpen: true },
-    health: () => collectHealthForLiveView(resolveClusterTarget({ url, timeout: '3s' })),
+    watch: {
+      addresses: [...names.keys()],
+      names,
+      authorization: secret && buildClusterMemberAuthHeader(secret),
+    },
+    keys: { connect: () => connect(url, login), areOpen: secret === null },
+    health: () => collectHealthForLiveView(resolveClusterTarget(args)),
   })
 }

@@ -23,12 +23,15 @@ const TRIED_PORTS_MAX = 20
  * Returns the port of each option. If an option was not given and its usual port is taken, it gets the next
  * free one, which is likely to be the same at the next start.
  *
- * @throws if a port that was given is taken, or was given twice.
+ * @throws if the host is not this machine, or a port that was given is taken, or was given twice.
  */
 export async function chooseDevPorts(
-  given: Readonly<Record<PortOption, number | undefined>>,
+  given: Readonly<Record<PortOption, number | undefined> & { host?: string }>,
   usual: Readonly<Record<PortOption, number>> = DEFAULT_DEV_PORTS,
 ): Promise<Record<PortOption, number>> {
+  const { host = LOOPBACK_ADDRESS } = given
+  if (host === '' || !(await isPortFree(0, host)))
+    throw new UsageError(`--host "${host}" is not an address of this machine. 0.0.0.0 stands for all of them`)
   const options = Object.keys(DEFAULT_DEV_PORTS) as PortOption[]
   const ports: Record<PortOption, number> = { ...usual }
   const chosen = new Map<number, PortOption>()
@@ -38,20 +41,24 @@ export async function chooseDevPorts(
     ports[option] = requireIntegerInRange(port, `--${option}`, 0, 65_535)
     if (port === 0) continue
     if (chosen.has(port)) throw new UsageError(`--${chosen.get(port)} and --${option} are both ${port}`)
-    if (!(await isUnused(port)))
+    if (!(await isUnused(port, host)))
       throw new Error(`--${option} ${port} is in use or not permitted: name another, or 0 for a free one`)
     chosen.set(port, option)
   }
   for (const option of options.filter((option) => given[option] === undefined)) {
-    ports[option] = await firstUnused(usual[option], chosen)
+    ports[option] = await firstUnused(usual[option], host, chosen)
     chosen.set(ports[option], option)
   }
   return ports
 }
 
-async function firstUnused(usual: number, chosen: ReadonlyMap<number, unknown>): Promise<number> {
+async function firstUnused(
+  usual: number,
+  host: string,
+  chosen: ReadonlyMap<number, unknown>,
+): Promise<number> {
   for (let port = usual; port < usual + TRIED_PORTS_MAX; port++)
-    if (!chosen.has(port) && (await isUnused(port))) return port
+    if (!chosen.has(port) && (await isUnused(port, host))) return port
   return 0
 }
 
@@ -59,8 +66,8 @@ async function firstUnused(usual: number, chosen: ReadonlyMap<number, unknown>):
  * It is not enough that we can listen. On macOS we can do that beside a program that listens on all
  * addresses, and would then take its clients away.
  */
-async function isUnused(port: number): Promise<boolean> {
+async function isUnused(port: number, host: string): Promise<boolean> {
   const socket = await dialLoopback(port)
   socket?.destroy()
-  return socket === null && (await isPortFree(port, LOOPBACK_ADDRESS))
+  return socket === null && (await isPortFree(port, host))
 }

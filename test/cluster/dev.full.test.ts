@@ -9,6 +9,7 @@ import { Redis } from 'ioredis'
 import { afterEach, beforeEach, expect, test } from 'vitest'
 import { chooseDevPorts, DEFAULT_DEV_PORTS } from '../../cli/dev/ports.ts'
 import { connect } from '../../client/index.ts'
+import { generateSecret } from '../../runtime/security/secret.ts'
 import { builtEntry } from '../support/cluster.ts'
 
 const FREE_PORTS = Object.keys(DEFAULT_DEV_PORTS).flatMap((option) => [`--${option}`, '0'])
@@ -93,6 +94,25 @@ test('a folder with other files is refused, and left as it is', async () => {
   expect(status).toBe(1)
   expect(readdirSync(directory)).toEqual(['notes.txt'])
   expect(errors).toContain('is not empty')
+})
+
+test.each([
+  ['0.0.0.0', 'Give --secret-file'],
+  ['203.0.113.7', 'is not an address of this machine'],
+])('--host %s alone is refused', async (host, advice) => {
+  expect((await (await dev('--host', host)).end('SIGINT')).errors).toContain(advice)
+  expect(readdirSync(directory)).toEqual([])
+})
+
+test('with a secret, the keys need a login, and the next start needs the secret', async () => {
+  writeFileSync(join(directory, 'dev.secret'), generateSecret(), { mode: 0o600 })
+  const store = await dev('--secret-file', 'dev.secret')
+  const keys = /@(\S+\/kv)/.exec(store.said)?.[1]
+  expect((await fetch(`http://${keys}`)).status).toBe(401)
+  const page = /page +(\S+)#secret=/.exec(store.said)?.[1]
+  expect((await fetch(`${page}kv`)).status).toBe(403)
+  await store.end('SIGINT')
+  expect((await (await dev()).end('SIGINT')).errors).toContain('give the --secret-file')
 })
 
 test('a port in use is an error if the user chose it, and is replaced if it is the default', async () => {

@@ -1,6 +1,6 @@
 /**
  * Runs a whole store in this process: one coordinator, its manager, and the data servers n1, n2 and so on.
- * They are the same parts as in a cluster, and talk to each other over loopback.
+ * They are the same parts as in a cluster, and talk to each other over TCP.
  */
 
 import { randomUUID } from 'node:crypto'
@@ -10,12 +10,14 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import type { Logger } from 'pino'
 import type { CoordinatorClient } from '../../../client/coordinator/api.ts'
 import { coordinator as openSession } from '../../../client/coordinator/client.ts'
+import { isCoordinatorError } from '../../../client/coordinator/errors.ts'
 import {
   changeClusterOptions,
   createClusterZnode,
   readClusterOptions,
 } from '../../../coordinator/manager-process/cluster-znode.ts'
 import { startCoordinatorProcess } from '../../../coordinator/process/coordinator-process.ts'
+import { formatAddress, isWildcardHost } from '../../../protocol/address.ts'
 import type { ClusterOptions } from '../../../protocol/cluster.ts'
 import { asChainId, asServerId, type ServerId } from '../../../protocol/ids.ts'
 import type { ChainResetOrder } from '../../../protocol/orders.ts'
@@ -42,6 +44,8 @@ interface DevStoreOptions {
   readonly directory: string
   /** The number of members of the chain. Default: as in the directory, and 1 for a new store. */
   readonly replicas?: number | undefined
+  /** The address that all parts listen on and advertise. It may be a wildcard. Default: 127.0.0.1. */
+  readonly host?: string
   /** Default: free ports. The listeners that are not named here always take free ports. */
   readonly ports?: DevPorts
   /** Default: null, no authentication. */
@@ -53,6 +57,8 @@ interface DevStoreOptions {
 
 export interface DevStore {
   readonly replicas: number
+  /** The host at which programs on this machine reach the store. */
+  readonly host: string
   readonly ports: DevPorts
   /** The http ports of the coordinator and of all data servers, by their names. */
   readonly httpPorts: ReadonlyMap<string, number>
@@ -101,13 +107,25 @@ export async function startDevStore(options: DevStoreOptions): Promise<DevStore>
     return { ...(await startParts(options, stops)), stop }
   } catch (error) {
     await stop()
+    if (isCoordinatorError(error, 'NO_AUTH'))
+      throw new Error(
+        `the store in ${options.directory} has logins: give the --secret-file of its last start`,
+        { cause: error },
+      )
     throw error
   }
 }
 
 /** @param stops - gets a function for each part that has started. */
 async function startParts(options: DevStoreOptions, stops: Stop[]): Promise<Omit<DevStore, 'stop'>> {
-  const { directory, ports = FREE_PORTS, secret = null, tls = null, logger } = options
+  const {
+    directory,
+    host = LOOPBACK_ADDRESS,
+    ports = FREE_PORTS,
+    secret = null,
+    tls = null,
+    logger,
+  } = options
   const isNew = mkdirSync(directory, { recursive: true }) !== undefined
   const storedCount = countStoredServers(directory)
   const lock = lockDirectory(directory)
@@ -125,13 +143,14 @@ async function startParts(options: DevStoreOptions, stops: Stop[]): Promise<Omit
   })
   const coordinator = await startCoordinatorProcess({
     ...partOf(COORDINATOR),
-    members: [{ id: COORDINATOR, host: LOOPBACK_ADDRESS, peerPort: 0, clientPort: ports.coordinator }],
-    httpHost: LOOPBACK_ADDRESS,
+    members: [{ id: COORDINATOR, host, peerPort: 0, clientPort: ports.coordinator }],
+    haveMembersMoved: true, // the last start may have had another host
+    httpHost: host,
     httpPort: 0,
     manager: null,
   })
   stops.push(coordinator.stop)
-  const address = `${LOOPBACK_ADDRESS}:${coordinator.ports.client}`
+  const address = formatAddress({ host, port: coordinator.ports.client })
   const { sessionTimeoutMs } = NEW_STORE
   const session = openSession({ ...coordinator.access, servers: address, sessionTimeoutMs })
   stops.push(() => session.close())
@@ -145,7 +164,7 @@ async function startParts(options: DevStoreOptions, stops: Stop[]): Promise<Omit
     const { native, http, redis } = i === 0 ? ports : FREE_PORTS
     return startDataServerInThisProcess({
       ...partOf(id),
-      host: LOOPBACK_ADDRESS,
+      host,
       port: native,
       httpPort: http,
       redisPort: redis,
@@ -174,6 +193,7 @@ async function startParts(options: DevStoreOptions, stops: Stop[]): Promise<Omit
   const first = servers[0]?.ports
   return {
     replicas,
+    host: isWildcardHost(host) ? LOOPBACK_ADDRESS : host,
     ports: {
       native: first?.native ?? 0,
       http: first?.http ?? 0,

@@ -1,6 +1,7 @@
 /** Finds the process that listens on a port, for error messages. It needs Linux's /proc. */
 import { readdirSync, readFileSync, readlinkSync } from 'node:fs'
 import { isIPv4 } from 'node:net'
+import { isWildcardHost } from '../../../protocol/address.ts'
 import type { Address } from '../../../protocol/transport.ts'
 
 /** The positions of the fields in a line of /proc/net/tcp. */
@@ -34,7 +35,7 @@ export function describePortHolder(address: Address): string | null {
 function listeningSockets({ host, port }: Address): string[] {
   // The kernel prints an IPv4 address as a hexadecimal number, in the byte order of the machine.
   const own = isIPv4(host) ? new Uint32Array(Uint8Array.from(host.split('.'), Number).buffer)[0] : null
-  const isWildcard = host === '0.0.0.0' || host === '::'
+  const isWildcard = isWildcardHost(host)
   return `${read('/proc/net/tcp')}${read('/proc/net/tcp6')}`.split('\n').flatMap((line) => {
     const columns = line.trim().split(/\s+/)
     const local = columns[TCP_COLUMNS.localAddress] ?? ''

@@ -1,15 +1,23 @@
 /** The subcommands of SENTINEL with which clients find their master (`peers/sentinel.ts`). */
+
+import { parseHostPort, resolveWildcard } from '../../../protocol/address.ts'
 import type { RedisSession, SessionCommand, SessionCommandHandler } from '../connection/session.ts'
 import { MASTER_NAME, nameOfReplica, type SentinelNode } from '../peers/sentinel.ts'
 import { ReplyError } from '../resp/reply-error.ts'
 import type { ReplyWriter } from '../resp/reply-writer.ts'
 import { commandWithSubcommands, type Subcommand, type SubcommandTable } from './subcommands.ts'
 
+/** Returns a node with the address at which this client finds it. */
+const asSeenBy = ({ local }: RedisSession, { server, address }: SentinelNode): SentinelNode => ({
+  server,
+  address: resolveWildcard(address, parseHostPort(local)),
+})
+
 /** @throws {ReplyError} this server cannot name a master. */
 function requireMaster(session: RedisSession): SentinelNode {
   const master = session.listener.sentinel.masterOf(session)
   if (master === null) throw new ReplyError('CLUSTERDOWN this server knows no ready node; ask another one')
-  return master
+  return asSeenBy(session, master)
 }
 
 /** Returns the fields that masters, replicas and sentinels have. Predis reads them by their positions. */
@@ -38,7 +46,7 @@ function writeMaster(session: RedisSession, reply: ReplyWriter): void {
 
 function writeReplicas(session: RedisSession, reply: ReplyWriter): void {
   const master = requireMaster(session).address
-  const { replicas } = session.listener.sentinel
+  const replicas = session.listener.sentinel.replicas.map((replica) => asSeenBy(session, replica))
   reply.array(replicas.length)
   for (const replica of replicas)
     reply.fields({
@@ -54,7 +62,14 @@ function writeSentinels(session: RedisSession, reply: ReplyWriter): void {
   const { others } = session.listener.sentinel
   reply.array(others.length)
   for (const other of others)
-    reply.fields(commonFields(session, other, other.server, other.isReady ? 'sentinel' : 's_down,sentinel'))
+    reply.fields(
+      commonFields(
+        session,
+        asSeenBy(session, other),
+        other.server,
+        other.isReady ? 'sentinel' : 's_down,sentinel',
+      ),
+    )
 }
 
 function subcommand(arity: 2 | 3, write: (session: RedisSession, reply: ReplyWriter) => void): Subcommand {
