@@ -177,17 +177,26 @@ export async function connect(
   const timeoutMs = parseTimeoutOption(options.connectTimeoutMs ?? DEFAULT_CONNECT_TIMEOUT_MS)
   const beganMs = nodeEventLoop.timers.nowMs()
   const needsSurvey = transport === 'tcp' && options.servers.length > 1
-  if (!needsSurvey)
-    return connectOverTransport(options, createTransportOpener(options), { maps: [], beganMs })
+  // A login that is cut short would begin again, and might never fit into `timeoutMs` on a slow machine.
+  const createOpener = () => createTransportOpener(options, { isPatientWithAliases: true })
+  if (!needsSurvey) return connectOverTransport(options, createOpener(), { maps: [], beganMs })
   const refusals = new Refusals(addressesOf(options.servers).keys())
-  const maps = mapsOfOneCluster(await surveyServers(options, timeoutMs, refusals), options.clusterId)
-  return connectOverTransport(options, createTransportOpener(options), { maps, refusals, beganMs })
+  const maps = mapsOfOneCluster(
+    await surveyServers(options, timeoutMs, refusals, createOpener()),
+    options.clusterId,
+  )
+  return connectOverTransport(options, createOpener(), { maps, refusals, beganMs })
 }
 
 /** Returns the map of each address in `servers` that answers, by that address. It needs tcp. @internal */
-export function surveyServers(options: ConnectOptions, timeoutMs: number, refusals?: Refusals) {
+export function surveyServers(
+  options: ConnectOptions,
+  timeoutMs: number,
+  refusals?: Refusals,
+  open = createTransportOpener(options),
+) {
   throwIfAborted('connect', options.signal)
-  return surveyAddresses(addressesOf(options.servers), createTransportOpener(options), {
+  return surveyAddresses(addressesOf(options.servers), open, {
     timeoutMs,
     signal: options.signal,
     clusterId: options.clusterId,
@@ -220,7 +229,10 @@ function checkOptions(options: Partial<ConnectOptions>): void {
 }
 
 /** Returns a function that opens the configured transport, under a random client name. @internal */
-export function createTransportOpener(options: ConnectOptions): OpenTransport {
+export function createTransportOpener(
+  options: ConnectOptions,
+  { isPatientWithAliases = false } = {},
+): OpenTransport {
   const { transport = 'tcp', cluster = DEFAULT_CLUSTER, tls } = options
   const self = `client-${randomBytes(8).toString('hex')}`
   const credentials = toCredentials(options)
@@ -229,7 +241,8 @@ export function createTransportOpener(options: ConnectOptions): OpenTransport {
   const security = { ...(credentials !== null && { credentials }), ...(tls !== undefined && { tls }) }
   // An idle client keeps one connection open, to receive updates of the cluster map. `unref` lets the process
   // exit although that connection is open.
-  return (events) => openClientTransport({ transport, self, cluster, events, unref: true, ...security })
+  return (events) =>
+    openClientTransport({ transport, self, cluster, events, unref: true, isPatientWithAliases, ...security })
 }
 
 /** Connects over a transport that the caller provides. @internal */

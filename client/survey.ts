@@ -51,11 +51,13 @@ export type OpenTransport = (events: TransportEvents) => Promise<Transport> | Tr
 
 /** Once one server has sent its map, the others get this long. So a silent address delays us this long. */
 const WAIT_FOR_OTHERS_MS = 1000
+/** While a slow address is awaited, the others are asked again this often. Their servers may be starting. */
+const ASK_AGAIN_MS = 2000
 /** The number of the request for the map. It is the last request, so its answer comes last. */
 const MAP_CALL = 3
 
 /**
- * Asks each address once for its cluster map.
+ * Asks each address for its cluster map.
  *
  * @param options.clusterId - ends the wait as soon as a server of this cluster has sent its chains, and lists
  * all silent addresses as its own. Behind any other address may be a newer generation of the cluster.
@@ -68,13 +70,15 @@ export async function surveyAddresses(
   { refusals, ...options }: SurveyOptions & { readonly refusals?: Refusals | undefined },
 ): Promise<ReadonlyMap<string, ClusterMap>> {
   const survey = new Survey([], options)
-  await survey.run(peers, open, ({ map, refusal }) => {
+  const repeater = nodeTimers.every(ASK_AGAIN_MS, () => survey.askAgain())
+  const running = survey.run(peers, open, ({ map, refusal }) => {
     // The refusal of an unknown server must not shorten the time of the others.
     if (map !== null || refusal?.isProved) survey.endAfter(WAIT_FOR_OTHERS_MS)
     const isWanted = map !== null && map.clusterId === options.clusterId && map.chains.length > 0
     const listed = isWanted ? Object.values(map.addresses).map(formatAddress) : []
     return survey.all.every(({ state, address }) => state !== 'waiting' || listed.includes(address))
   })
+  await running.finally(() => repeater.cancel())
   for (const [peer, { refusal }] of survey.servers) if (refusal !== undefined) refusals?.add(peer, refusal)
   return new Map(survey.all.flatMap(({ address, map }) => (map === null ? [] : [[address, map]])))
 }

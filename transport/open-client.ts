@@ -21,6 +21,8 @@ export interface OpenTransportOptions {
   readonly tls?: TlsSource
   /** True: the process may exit while tcp connections are open. Default: false. */
   readonly unref?: boolean
+  /** True: a login at a peer named `@host:port` gets the longest timeout at once. Default: false. */
+  readonly isPatientWithAliases?: boolean
   /**
    * The protocol versions that this node supports. Default: `SUPPORTED_PROTOCOL_VERSIONS`, those of this
    * build.

@@ -103,7 +103,9 @@ export class TcpConnection {
   readonly #receiver: Pick<TransportEvents, 'onPayload'>
   readonly #flusher: PerIterationOutputFlusher
   readonly #splitter = new FrameSplitter(HANDSHAKE_FRAME_BYTES_MAX)
-  readonly #handshakeTimer: NodeJS.Timeout
+  readonly #helloTimeoutMs: number
+  /** The timeout of the present step of the handshake. */
+  #handshakeTimer: NodeJS.Timeout | undefined
   readonly #frameTimeoutMs: number
   /** The timeout for the frame that is being received. */
   #frameTimer: NodeJS.Timeout | null = null
@@ -131,6 +133,7 @@ export class TcpConnection {
   /**
    * @param options.helloTimeoutMs - the peer's whole hello must arrive within this time after the socket has
    * connected. The connection must then be accepted within the same time again.
+   * @param options.connectTimeoutMs - the socket must connect within this time. Default: `helloTimeoutMs`.
    * @param options.frameTimeoutMs - each later frame must end within this time after its first byte. Default:
    * 60,000.
    * @param options.receiver - the user of the transport, which gets the payloads directly.
@@ -141,6 +144,7 @@ export class TcpConnection {
     options: {
       limits: TransportLimits
       helloTimeoutMs: number
+      connectTimeoutMs?: number
       frameTimeoutMs?: number
       memoryLimit?: BufferMemoryLimit
       flusher: PerIterationOutputFlusher
@@ -155,13 +159,11 @@ export class TcpConnection {
     this.#flusher = options.flusher
     this.#frameTimeoutMs = options.frameTimeoutMs ?? FRAME_TIMEOUT_MS
     this.#memoryLimit = options.memoryLimit ?? null
-    this.#handshakeTimer = setTimeout(
-      () => this.#fail(`no ${this.#hello === null ? 'hello' : 'proof'} within ${options.helloTimeoutMs} ms`),
-      options.helloTimeoutMs,
-    )
+    this.#helloTimeoutMs = options.helloTimeoutMs
+    this.restartHandshakeTimer(socket.connecting ? options.connectTimeoutMs : options.helloTimeoutMs)
     // Each step of dialling takes a round trip, so each has the whole time. Otherwise a far peer is never
     // reached.
-    for (const step of ['connect', 'secureConnect']) socket.once(step, () => this.#handshakeTimer.refresh())
+    for (const step of ['connect', 'secureConnect']) socket.once(step, () => this.restartHandshakeTimer())
     socket.setNoDelay(true)
     socket.setKeepAlive(true, KEEP_ALIVE_MS)
     socket.on('data', (chunk: Uint8Array) => this.#onData(chunk))
@@ -197,9 +199,18 @@ export class TcpConnection {
     if (this.#activity instanceof SilenceDetector) this.#activity.excuse()
   }
 
-  /** Gives the next step of the handshake the whole of `helloTimeoutMs`. */
-  restartHandshakeTimer(): void {
-    if (!this.#isClosed) this.#handshakeTimer.refresh()
+  /** Gives the next step of the handshake a timeout of its own. */
+  restartHandshakeTimer(ms = this.#helloTimeoutMs): void {
+    if (this.#isClosed) return
+    clearTimeout(this.#handshakeTimer)
+    const failIfStuck = () => {
+      if (this.#handshakeTimer === timer && this.#peer === null)
+        this.#fail(`no ${this.#hello === null ? 'hello' : 'proof'} within ${ms} ms`)
+    }
+    // Let the event loop read the socket first. If this process has stood still, the answer may wait there.
+    const timer: NodeJS.Timeout = setTimeout(() => setImmediate(failIfStuck), ms)
+    // The socket decides whether the process stays alive.
+    this.#handshakeTimer = timer.unref()
   }
 
   /**
@@ -414,7 +425,7 @@ export class TcpConnection {
 
   #onHello(hello: Hello): void {
     this.#hello = hello
-    this.#handshakeTimer.refresh()
+    this.restartHandshakeTimer()
     this.#events.onHello(hello)
   }
 

@@ -43,8 +43,10 @@ export interface TcpTransportOptions {
   readonly events: TransportEvents
   /** Size limits of frames and send queues. Default: `TRANSPORT_LIMITS`. */
   readonly limits?: Partial<TransportLimits>
-  /** Timeout of each round trip that opens a connection. Default: 2000. */
+  /** Timeout of each round trip that opens a connection. It grows after a failed login. Default: 2000. */
   readonly connectTimeoutMs?: number
+  /** True: a login at a peer named `@host:port` gets the longest timeout at once. Default: false. */
+  readonly isPatientWithAliases?: boolean
   /**
    * Authenticates this node to the peers that it dials. They must in turn prove that they belong to the
    * cluster. Default: no authentication.
@@ -80,6 +82,8 @@ interface DialledConnection {
 }
 
 const CONNECT_TIMEOUT_MS = 2000
+/** The timeout of a login doubles at most this often. A server needs less, because it is admitted first. */
+const LOGIN_DOUBLINGS_MAX = { client: 2, server: 1 }
 /** When a connection fails after it was up for this long, the backoff is reset. */
 const STABLE_MS = 1000
 /** `close` waits at most this long for queued payloads to be sent. */
@@ -218,6 +222,8 @@ class TcpLink {
   #dialledMs = 0
   #upSinceMs = 0
   #failures = 0
+  /** The number of connections that the peer's machine has accepted since the last successful login. */
+  #unfinishedLogins = 0
   #dialNotBeforeMs = 0
   #timer: NodeJS.Timeout | null = null
   #waiting: Uint8Array[] = []
@@ -310,6 +316,7 @@ class TcpLink {
       !tlsOptions?.isPinned
     const socket = dialSocket(this.address, tlsOptions, { acceptsUnverified })
     if (this.#dialler.unref) socket.unref()
+    socket.once('connect', () => this.#unfinishedLogins++)
     let isRefused = false
     socket.once('error', (error) => {
       isRefused = 'code' in error && error.code === 'ECONNREFUSED'
@@ -323,7 +330,7 @@ class TcpLink {
     const connection = new TcpConnection(socket, {
       limits,
       flusher,
-      helloTimeoutMs: this.#dialler.connectTimeoutMs ?? CONNECT_TIMEOUT_MS,
+      ...this.#timeouts(),
       receiver: events,
       events: {
         onHello: (hello) => this.#onHello({ connection, socket, tlsOptions }, own, hello),
@@ -334,6 +341,19 @@ class TcpLink {
     })
     this.#connection = connection
     connection.sendHello(own)
+  }
+
+  /**
+   * Returns the timeouts of the next attempt. A peer that accepts connections and does not answer is probably
+   * busy, and to dial again would add to its work. So each login gets more time. The time to connect does not
+   * grow, so that a machine which comes back is found as soon as before.
+   */
+  #timeouts(): { connectTimeoutMs: number; helloTimeoutMs: number } {
+    const { connectTimeoutMs = CONNECT_TIMEOUT_MS, isPatientWithAliases, listens } = this.#dialler
+    const doublingsMax = LOGIN_DOUBLINGS_MAX[listens ? 'server' : 'client']
+    const isPatient = isPatientWithAliases && isAlias(this.#peer)
+    const doublings = isPatient ? doublingsMax : Math.min(doublingsMax, this.#unfinishedLogins)
+    return { connectTimeoutMs, helloTimeoutMs: connectTimeoutMs * 2 ** doublings }
   }
 
   #onHello({ connection, socket, tlsOptions }: DialledConnection, own: Hello, hello: Hello): void {
@@ -386,6 +406,7 @@ class TcpLink {
       silenceLimitMs(performance.now() - this.#dialledMs),
     )
     this.#login = null
+    this.#unfinishedLogins = 0
     this.#up = true
     this.#upSinceMs = performance.now()
     const waiting = this.#waiting

@@ -14,7 +14,7 @@ const BOUND_MS = 30_000
 test('a silent address in the list does not make a client or a command wait for its timeout', async () => {
   const store = await startStore({ replicas: 1 })
   onTestFinished(store.stop)
-  // A bare socket would be given up after two seconds anyway. This one greets, and then ignores all requests.
+  // A bare socket would be given up after some seconds anyway. This one greets, and then ignores all requests.
   let requests = 0
   const silent = await openTcpServerTransport({
     self: 'silent',

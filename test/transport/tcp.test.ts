@@ -276,6 +276,17 @@ describe('tcp links', () => {
     expect(recorder.absent).toEqual([])
   })
 
+  test('a login gets more time after each failure, up to a limit', async () => {
+    const recorder = new EventRecorder()
+    const client = dial('client-1', recorder, 'test', { ...PATIENT_HANDSHAKE, connectTimeoutMs: 50 })
+    client.setAddress('n1', await silentServer())
+    for (const [attempt, timeoutMs] of [50, 100, 200, 200].entries()) {
+      client.send('n1', numbered(attempt))
+      await recorder.until('a timeout', () => recorder.downs.length > attempt)
+      expect(recorder.downs[attempt]?.reason).toContain(`no hello within ${timeoutMs} ms`)
+    }
+  })
+
   test('each send to a closed port causes a dial, whose failure is reported', async () => {
     const closed = await silentServer()
     await open.pop()?.close() // stops that server, and leaves its port unused
