@@ -34,6 +34,7 @@ export const TLS_OPTION_FIELDS: OptionsSchema<TlsOptions> = {
   servername: ['string'],
   unit: ['string'],
   isPinned: ['boolean'],
+  isMember: ['boolean'],
 }
 
 /**

@@ -106,6 +106,19 @@ groups:
         annotations:
           summary: '{{ $labels.successor }} lacks many entries of {{ $labels.chain }}'
           action: Look at its disk, its network and its load.
+      - alert: CatenaryConnectionsWait
+        expr: catenary_connections_waiting > 50
+        for: 2m
+        labels: { severity: warning }
+        annotations:
+          summary: Connections wait at the {{ $labels.listener }} port of {{ $labels.instance }}
+          action: Let the clients keep their connections, or give the process more CPU time.
+      - alert: CatenaryConnectionsRefused
+        expr: increase(catenary_connections_refused_total{reason=~"limit|queue-full"}[2h]) > 0
+        labels: { severity: warning }
+        annotations:
+          summary: The {{ $labels.listener }} port of {{ $labels.instance }} has refused connections in the last two hours
+          action: Look for a client that leaks connections, raise the limit of open files, or add nodes.
       - alert: CatenaryUnreadableEntry
         expr: catenary_unreadable_entry >= 0
         labels: { severity: critical }

@@ -12,7 +12,7 @@ import type { Address } from '../protocol/transport.ts'
 import { signingClusterCaOf } from './ca-fingerprint.ts'
 import { lookupForSocket as lookup } from './name-lookup.ts'
 import { WrongCaError } from './tls-mistakes.ts'
-import type { TlsOptions, TlsSource } from './tls-options.ts'
+import { MEMBER_ALPN_PROTOCOL, type TlsOptions, type TlsSource } from './tls-options.ts'
 
 /**
  * Caches TLS contexts, because parsing certificates takes milliseconds and the same options are used often.
@@ -75,6 +75,8 @@ export function dialSocket(
     rejectUnauthorized,
     checkServerIdentity: createServerIdentityChecker(options),
     ...(servername !== undefined && { servername }),
+    // A proxy that ends TLS may refuse a caller that offers no protocol which it knows.
+    ...(options.isMember && { ALPNProtocols: [MEMBER_ALPN_PROTOCOL, 'http/1.1'] }),
   })
   // This listener is the first. It runs in the same call as Node's own check, before buffered data is sent.
   if (fingerprint !== undefined)

@@ -48,6 +48,12 @@ export async function lookUpName(host: string, { hints = 0 }: LookupOptions = {}
   return lastGood.get(host) ?? lookup.result
 }
 
+/** Whether a connection's source address belongs to this host, as far as earlier lookups have shown. */
+export function isAddressOfHost({ address, host }: { address: string; host: string }): boolean {
+  const unmapped = address.replace(/^::ffff:/, '')
+  return host === unmapped || (lastGood.get(host)?.some((known) => known.address === unmapped) ?? false)
+}
+
 function begin(host: string, hints: number): Lookup {
   const result = lookUpHereOrInChild(host, hints)
     .then((addresses) => remember(host, addresses))

@@ -1,6 +1,7 @@
 import type { Address, Transport } from '../protocol/transport.ts'
 import type { ScramAuthenticatorOptions } from './authenticator.ts'
 import type { CertificateAuthenticator } from './certificates.ts'
+import type { ListenerName } from './connection-counts.ts'
 import { type OpenTransportOptions, unknownTransportError } from './open-client.ts'
 import { openTcpServerTransport } from './tcp.ts'
 import type { ListenerTlsCertificates } from './tls-options.ts'
@@ -8,6 +9,8 @@ import type { ListenerTlsCertificates } from './tls-options.ts'
 interface OpenServerTransportOptions extends OpenTransportOptions {
   /** The address on which tcp listens. Port 0 selects a free port. nats does not listen. */
   readonly listen: Address
+  /** The name of this port in the metrics. Default: `native`. */
+  readonly listener?: ListenerName
   /** Requires SCRAM authentication over tcp. Default: every peer is accepted. */
   readonly authenticator?: ScramAuthenticatorOptions
   /**

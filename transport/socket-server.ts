@@ -1,22 +1,23 @@
-/** Accepts connections with or without TLS, for every listener. */
+/** Accepts connections with or without TLS, for every listener (docs/internals/admission.md). */
 
 import { Server, type Socket } from 'node:net'
 import { createServer as createTlsServer, type Server as TlsServer } from 'node:tls'
 import { formatRemoteAddress } from '../protocol/address.ts'
+import { AdmissionQueue, type Caller } from './admission.ts'
+import { type ConnectionCounts, connectionCountsOf, type ListenerName } from './connection-counts.ts'
 import { unidentifiedConnectionsMax } from './descriptor-limits.ts'
-import type { ListenerTlsCertificates } from './tls-options.ts'
+import { isAddressOfHost } from './name-lookup.ts'
+import { nodeEventLoop } from './node-timers.ts'
+import { type ListenerTlsCertificates, MEMBER_ALPN_PROTOCOL } from './tls-options.ts'
 
-/** Says how a TLS port treats clients that connect without TLS. */
-interface PlainClientOptions {
-  /** Whether such a client is served now. Default: never. */
-  readonly takesPlain?: () => boolean
-  /** The text for a client that is not served. Default: an alert of TLS. */
-  readonly plainRefusal?: string
-}
-
-interface SocketServerOptions extends PlainClientOptions {
+interface SocketServerOptions {
+  readonly listener: ListenerName
   /** Null: no TLS. */
   readonly tls: ListenerTlsCertificates | null
+  /** Whether a port with TLS now also serves clients without it. Default: never. */
+  readonly takesPlain?: () => boolean
+  /** The text for a client without TLS that is not served. Default: an alert of TLS. */
+  readonly plainRefusal?: string
   /**
    * Decides whether to accept a connection. It is called before anything is read, so that connection limits
    * also cover connections that are still in their TLS handshake. Default: all are accepted.
@@ -27,42 +28,20 @@ interface SocketServerOptions extends PlainClientOptions {
    * it, because it refuses before the handshake. Default: none.
    */
   readonly farewell?: string
+  /** Replaces `WAITING_CONNECTIONS_MAX`. */
+  readonly waitingMax?: number
+  /** Returns the hosts of the cluster's other processes. They go ahead at all ports of this process. */
+  readonly memberHosts?: () => readonly string[]
   /** Gets each admitted connection; with TLS, after the handshake. */
   readonly onSocket: (socket: Socket) => void
 }
 
-/**
- * Creates a server, on which the caller then calls `listen`. Connections are counted and closed even if their
- * TLS handshake has not finished.
- */
-export function createSocketServer(options: SocketServerOptions): Server {
-  const { tls, admits = () => true, farewell = '', onSocket } = options
-  const handshakes = tls === null ? null : new Handshakes(tls, onSocket, options)
-  return new SocketServer(handshakes, (socket) => {
-    if (admits(socket)) return handshakes === null ? onSocket(socket) : handshakes.begin(socket)
-    socket.on('error', () => {}) // ignore errors: the socket is being closed anyway
-    if (farewell !== '' && (tls === null || options.takesPlain?.()))
-      socket.end(farewell, () => socket.destroy())
-    else socket.destroy()
-  })
-}
-
-/**
- * A server whose `close` also aborts unfinished TLS handshakes. The caller closes the established
- * connections.
- */
-class SocketServer extends Server {
-  readonly #handshakes: Handshakes | null
-
-  constructor(handshakes: Handshakes | null, onSocket: (socket: Socket) => void) {
-    super(onSocket)
-    this.#handshakes = handshakes
-  }
-
-  override close(done?: (error?: Error) => void): this {
-    this.#handshakes?.stop()
-    return super.close(done)
-  }
+/** A connection to a port with TLS that its listener has not got yet. */
+interface WaitingConnection {
+  readonly socket: Socket
+  readonly remote: string
+  /** Null until it asks for a handshake. */
+  caller: Caller | null
 }
 
 /**
@@ -73,64 +52,175 @@ class SocketServer extends Server {
 const HANDSHAKE = 0x16
 const ALERT = Uint8Array.of(0x15, 3, 1, 0, 2, 2, 70) // alert, TLS 1.0, length 2, fatal, protocol_version
 /** A connection that sends nothing is closed after this long. The handshake has its own timeout. */
-const SILENCE_MS = 5000
-/** Most TLS handshakes in progress. When another one begins, the oldest is aborted. */
-const HANDSHAKES_MAX = 1000
+const FIRST_BYTE_TIMEOUT_MS = 10_000
+/** Most connections of a port that have not finished their handshake. A further one closes the oldest. */
+const WAITING_CONNECTIONS_MAX = 4096
+/** A caller that sends more than this before our first answer is closed. It is the size of a TLS record. */
+const CLIENT_HELLO_BYTES_MAX = 16 * 1024
+
+const queue = new AdmissionQueue(nodeEventLoop)
+const memberHostSources = new Set<() => readonly string[]>()
+
+const isMemberAddress = (address: string): boolean =>
+  [...memberHostSources].some((hosts) => hosts().some((host) => isAddressOfHost({ address, host })))
 
 /**
- * Runs the TLS handshakes of connections that a plain TCP server has already accepted. TLS is kept separate
- * from listening so that a connection can be refused before the expensive handshake.
+ * Creates a server, on which the caller then calls `listen`. Its `close` also closes the connections that
+ * have not finished their TLS handshake. The caller closes the established ones.
  */
-export class Handshakes {
-  readonly #tls: ListenerTlsCertificates
-  readonly #onSocket: (socket: Socket) => void
-  readonly #plain: PlainClientOptions
-  readonly #server: TlsServer
-  /** The handshakes in progress by remote address, oldest first. */
-  readonly #sockets = new Map<string, Socket>()
+export function createSocketServer(options: SocketServerOptions): Server {
+  return new SocketServer(new PortAdmission(options))
+}
 
-  constructor(tls: ListenerTlsCertificates, onSocket: (socket: Socket) => void, plain: PlainClientOptions) {
-    this.#tls = tls
-    this.#onSocket = onSocket
-    this.#plain = plain
-    this.#server = createTlsServer(tls.serverOptions(), (socket) => {
-      this.#sockets.delete(formatRemoteAddress(socket))
-      onSocket(socket)
-    })
-    tls.registerServer(this.#server)
+class SocketServer extends Server {
+  readonly #admission: PortAdmission
+
+  constructor(admission: PortAdmission) {
+    super((socket) => admission.accept(socket))
+    this.#admission = admission
   }
 
-  begin(socket: Socket): void {
-    const remote = formatRemoteAddress(socket)
-    const [oldest] = this.#sockets.entries()
-    if (this.#sockets.size >= unidentifiedConnectionsMax(HANDSHAKES_MAX) && oldest !== undefined) {
-      const [oldestRemote, oldestSocket] = oldest
-      this.#sockets.delete(oldestRemote)
-      oldestSocket.destroy()
+  override close(done?: (error?: Error) => void): this {
+    this.#admission.stop()
+    return super.close(done)
+  }
+}
+
+/**
+ * Takes the connections that a plain TCP server has accepted, and passes them to their listener. TLS is kept
+ * separate from listening, so that a connection can wait or be refused before the expensive handshake.
+ */
+export class PortAdmission {
+  readonly #options: SocketServerOptions
+  readonly #counts: ConnectionCounts
+  readonly #tlsServer: TlsServer | null = null
+  /** The oldest comes first. The key is the remote address, because TLS makes a new socket object. */
+  readonly #waiting = new Map<string, WaitingConnection>()
+
+  constructor(options: SocketServerOptions) {
+    const { listener, tls, memberHosts, onSocket } = options
+    this.#options = options
+    this.#counts = connectionCountsOf(listener)
+    if (memberHosts !== undefined) memberHostSources.add(memberHosts)
+    if (tls === null) return
+    this.#tlsServer = createTlsServer(tls.serverOptions(), (socket) => {
+      const connection = this.#waiting.get(formatRemoteAddress(socket))
+      if (connection !== undefined) this.#forget(connection)
+      onSocket(socket)
+    })
+    tls.registerServer(this.#tlsServer)
+  }
+
+  accept(socket: Socket): void {
+    const { tls, admits = () => true, onSocket } = this.#options
+    queue.onAccepted()
+    this.#counts.accepted++
+    this.#counts.open++
+    socket.once('close', () => this.#counts.open--)
+    socket.on('error', () => {}) // a `close` event follows every error
+    if (!admits(socket)) this.#refuse(socket)
+    else if (tls === null) onSocket(socket)
+    else this.#awaitFirstBytes({ socket, remote: formatRemoteAddress(socket), caller: null })
+  }
+
+  #refuse(socket: Socket): void {
+    const { tls, takesPlain, farewell } = this.#options
+    this.#counts.refused.limit++
+    if (farewell !== undefined && (tls === null || takesPlain?.()))
+      socket.end(farewell, () => socket.destroy())
+    else socket.destroy()
+  }
+
+  #awaitFirstBytes(connection: WaitingConnection): void {
+    const { socket, remote } = connection
+    this.#makeRoomFor(remote)
+    this.#waiting.set(remote, connection)
+    this.#counts.waiting++
+    const closeIfSilent = () => socket.bytesRead === 0 && this.#close(connection, 'silent')
+    // Let the event loop read the socket first. If this process has stood still, the bytes may wait there.
+    const { timers, nextIteration } = nodeEventLoop
+    const timer = timers.after(FIRST_BYTE_TIMEOUT_MS, () => nextIteration(closeIfSilent))
+    const onEnd = () => socket.destroy()
+    socket.once('end', onEnd).once('close', () => {
+      timer.cancel()
+      this.#forget(connection)
+    })
+    socket.once('data', (first: Buffer) => {
+      timer.cancel()
+      socket.off('end', onEnd)
+      if (first[0] === HANDSHAKE) this.#awaitHandshake(connection, first)
+      else this.#onPlainBytes(connection, first)
+    })
+  }
+
+  #makeRoomFor(remote: string): void {
+    const { waitingMax = unidentifiedConnectionsMax(WAITING_CONNECTIONS_MAX) } = this.#options
+    const replaced = this.#waiting.get(remote)
+    if (replaced !== undefined) this.#close(replaced, 'left')
+    const [oldest] = this.#waiting.values()
+    if (this.#waiting.size >= waitingMax && oldest !== undefined) this.#close(oldest, 'queue-full')
+  }
+
+  /** A connection without TLS needs no handshake, so it does not wait. */
+  #onPlainBytes(connection: WaitingConnection, first: Buffer): void {
+    const { takesPlain, plainRefusal = ALERT, onSocket } = this.#options
+    const { socket } = connection
+    if (!takesPlain?.()) {
+      socket.write(plainRefusal)
+      return this.#passToTlsServer(socket, first) // it logs the mistake, and closes the connection
     }
-    this.#sockets.set(remote, socket)
-    socket.on('error', () => {}) // the TLS server reports the error
-    socket.once('close', () => {
-      if (this.#sockets.get(remote) === socket) this.#sockets.delete(remote)
-    })
-    socket.setTimeout(SILENCE_MS, () => socket.destroy())
-    socket.once('data', (first) => {
-      socket.setTimeout(0)
-      socket.pause()
-      socket.unshift(first)
-      if (first[0] !== HANDSHAKE && this.#plain.takesPlain?.()) {
-        this.#sockets.delete(remote)
-        this.#onSocket(socket)
-        return void socket.resume()
-      }
-      if (first[0] !== HANDSHAKE) socket.write(this.#plain.plainRefusal ?? ALERT)
-      socket.allowHalfOpen = false // a client that hangs up ends its handshake
-      this.#server.emit('connection', socket)
-    })
+    this.#forget(connection)
+    socket.pause().unshift(first)
+    onSocket(socket)
+    socket.resume()
+  }
+
+  /** Queues a connection, and goes on reading it, because only that shows whether the caller hangs up. */
+  #awaitHandshake(connection: WaitingConnection, first: Buffer): void {
+    const { socket } = connection
+    let received: Buffer = Buffer.alloc(0)
+    const onData = (chunk: Buffer) => {
+      received = Buffer.concat([received, chunk])
+      if (received.length > CLIENT_HELLO_BYTES_MAX) this.#close(connection, 'limit')
+    }
+    const onLeft = () => this.#close(connection, 'left')
+    socket.on('data', onData).on('end', onLeft).on('error', onLeft)
+    connection.caller = {
+      claimsToBeMember: first.includes(MEMBER_ALPN_PROTOCOL),
+      isAtMemberAddress: isMemberAddress(socket.remoteAddress ?? ''),
+      beginHandshake: () => {
+        socket.off('data', onData).off('end', onLeft).off('error', onLeft)
+        if (!socket.destroyed) this.#passToTlsServer(socket, received)
+      },
+    }
+    queue.add(connection.caller)
+    onData(first)
+  }
+
+  #passToTlsServer(socket: Socket, received: Buffer): void {
+    socket.pause().unshift(received)
+    socket.allowHalfOpen = false // a client that hangs up ends its handshake
+    this.#tlsServer?.emit('connection', socket)
+  }
+
+  #close(connection: WaitingConnection, reason: keyof ConnectionCounts['refused']): void {
+    this.#counts.refused[reason]++
+    this.#forget(connection)
+    connection.socket.destroy()
+  }
+
+  #forget(connection: WaitingConnection): void {
+    if (this.#waiting.get(connection.remote) !== connection) return
+    this.#waiting.delete(connection.remote)
+    this.#counts.waiting--
+    if (connection.caller !== null) queue.remove(connection.caller)
+    connection.caller = null // frees its first bytes
   }
 
   stop(): void {
-    for (const socket of this.#sockets.values()) socket.destroy()
-    this.#tls.unregisterServer(this.#server)
+    const { tls, memberHosts } = this.#options
+    for (const { socket } of this.#waiting.values()) socket.destroy()
+    if (memberHosts !== undefined) memberHostSources.delete(memberHosts)
+    if (this.#tlsServer !== null) tls?.unregisterServer(this.#tlsServer)
   }
 }

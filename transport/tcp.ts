@@ -7,6 +7,7 @@ import type { Address, Transport } from '../protocol/transport.ts'
 import { ScramAuthenticator, type ScramAuthenticatorOptions } from './authenticator.ts'
 import { BufferMemoryLimit } from './buffer-memory-limit.ts'
 import type { CertificateAuthenticator } from './certificates.ts'
+import { type ConnectionCounts, connectionCountsOf, type ListenerName } from './connection-counts.ts'
 import { takeClientDescriptor, unidentifiedConnectionsMax } from './descriptor-limits.ts'
 import { InboundConnection } from './inbound.ts'
 import { listen } from './listen.ts'
@@ -20,7 +21,9 @@ export interface TcpServerTransportOptions extends TcpTransportOptions {
   readonly host: string
   /** Port 0 selects a free port. The transport's `address` reports it. */
   readonly port: number
-  /** A peer must send its hello within this time. Default: 5000. */
+  /** The name of this port in the metrics. Default: `native`. */
+  readonly listener?: ListenerName
+  /** A peer must send its hello within this time. Default: 10,000. */
   readonly helloTimeoutMs?: number
   /** A frame must be complete this long after its first byte. Default: 60,000. */
   readonly frameTimeoutMs?: number
@@ -59,7 +62,7 @@ export interface ListeningTransport extends Transport {
   readonly address: Address
 }
 
-const HELLO_TIMEOUT_MS = 5000
+const HELLO_TIMEOUT_MS = 10_000
 const CONNECTIONS_MAX = 10_000
 const UNAUTHENTICATED_MAX = 1000
 const HELD_BYTES_MAX = 256 * 1024 * 1024
@@ -73,6 +76,7 @@ const ADDRESS_LIMIT_REASON = 'its address has too many connections'
 class TcpTransport extends OutboundTcpTransport implements ListeningTransport {
   readonly #options: TcpServerTransportOptions
   readonly #server: Server
+  readonly #counts: ConnectionCounts
   readonly #authenticator: ScramAuthenticator | null
   readonly #stopWatchingUsers: () => void
   /** The newest accepted connection of each peer. */
@@ -89,8 +93,12 @@ class TcpTransport extends OutboundTcpTransport implements ListeningTransport {
     this.#options = options
     const { connectionsMax = CONNECTIONS_MAX, secure = null, authenticator, certificates } = options
     this.#requiresLogin = authenticator !== undefined || (certificates ?? null) !== null
+    const { listener = 'native' } = options
+    this.#counts = connectionCountsOf(listener)
     this.#server = createSocketServer({
+      listener,
       tls: secure,
+      memberHosts: () => [...this.links.values()].map(({ address }) => address.host),
       // If authentication is required, do not apply the connection limit yet. Connections that have not
       // logged in have their own limit, and a user's connections are counted after the login. So clients
       // cannot use up the connections that the cluster's servers need.
@@ -185,7 +193,13 @@ class TcpTransport extends OutboundTcpTransport implements ListeningTransport {
     const [oldest] = this.#unauthenticated
     const limit = this.#options.unauthenticatedMax ?? unidentifiedConnectionsMax(UNAUTHENTICATED_MAX)
     if (this.#unauthenticated.size > limit && oldest !== undefined)
-      oldest.connection.refuse('too many connections have not identified themselves')
+      oldest.connection.refuse(this.#countRefusal('too many connections have not identified themselves'))
+  }
+
+  /** Counts a connection that is refused because of a limit, and returns the reason. */
+  #countRefusal(reason: string): string {
+    this.#counts.refused.limit++
+    return reason
   }
 
   #refusalOf(hello: Hello): string | null {
@@ -207,7 +221,9 @@ class TcpTransport extends OutboundTcpTransport implements ListeningTransport {
     // Without authentication, everybody has the rights of a member. A server then differs only by listening.
     const isClusterProcess = principal.member && (this.#requiresLogin || listens)
     if (!isClusterProcess && !takeClientDescriptor(socket))
-      return 'no file descriptors are left for clients: raise the limit of open files (ulimit -n)'
+      return this.#countRefusal(
+        'no file descriptors are left for clients: raise the limit of open files (ulimit -n)',
+      )
     if (principal.member) return null
     if (listens || this.links.has(peer))
       return `user "${principal.name}" connects as a server, which only the servers of the cluster may do`
@@ -215,9 +231,10 @@ class TcpTransport extends OutboundTcpTransport implements ListeningTransport {
     if (older !== undefined && older.principal.name !== principal.name)
       return `user "${principal.name}" uses the client id of another user's connection`
     if (!this.#requiresLogin) return null
-    if (!this.#addresses.admits(socket)) return ADDRESS_LIMIT_REASON
+    if (!this.#addresses.admits(socket)) return this.#countRefusal(ADDRESS_LIMIT_REASON)
     const owner = sessionOwnerName(principal)
-    if (!this.#users.take(owner)) return `user "${principal.name}" has too many connections`
+    if (!this.#users.take(owner))
+      return this.#countRefusal(`user "${principal.name}" has too many connections`)
     socket.once('close', () => this.#users.leave(owner))
     return null
   }

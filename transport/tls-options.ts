@@ -30,7 +30,19 @@ export interface TlsOptions {
    * @internal
    */
   readonly isPinned?: boolean
+  /**
+   * True if a process of the cluster dials. It then offers `MEMBER_ALPN_PROTOCOL`.
+   * @internal
+   */
+  readonly isMember?: boolean
 }
+
+/**
+ * A member offers this protocol name (ALPN, RFC 7301), which a listener can read before any cryptography. It
+ * earns an earlier handshake, and no trust. No listener selects it.
+ * @internal
+ */
+export const MEMBER_ALPN_PROTOCOL = 'catenary-member'
 
 /**
  * TLS options, or a function that is called for every connection, so that certificates can be replaced while

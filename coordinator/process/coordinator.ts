@@ -240,6 +240,7 @@ class MemberHost implements Coordinator {
       self: id,
       cluster: clusterName,
       listen: boundAddress(binding, { host: own.host, port: own.peerPort }),
+      listener: 'peer',
       ...proof,
       secure,
       // Only processes of the cluster may connect to the peer port, not users of the store.

@@ -5,6 +5,7 @@ import type { Address } from '../../protocol/transport.ts'
 import type { ProcessTlsCertificates } from '../../runtime/security/tls.ts'
 import { MEMBER_CERTIFICATE_ACL_ID } from '../../runtime/security/znode-access.ts'
 import { isClusterMemberSocket } from '../../transport/certificates.ts'
+import { connectionCountsOf } from '../../transport/connection-counts.ts'
 import { listen } from '../../transport/listen.ts'
 import { createSocketServer } from '../../transport/socket-server.ts'
 import type { ZookeeperListener } from './zookeeper-listener.ts'
@@ -20,6 +21,7 @@ export class ZookeeperSocketServer {
     this.#logger = logger
     // No connection limit is set here: `ZookeeperListener` decides which connections to accept.
     this.#server = createSocketServer({
+      listener: 'zookeeper',
       tls,
       takesPlain: () => listener.takesPlain,
       onSocket: (socket) => this.#onSocket(socket),
@@ -39,13 +41,19 @@ export class ZookeeperSocketServer {
       socket,
       isClusterMemberSocket(socket) ? [MEMBER_CERTIFICATE_ACL_ID] : [],
     )
+    const { refused } = connectionCountsOf('zookeeper')
     if (connection === null) {
+      refused.limit++
       socket.destroy()
       return
     }
     socket.setNoDelay(true)
     socket.on('data', (chunk) => connection.onData(chunk))
-    socket.on('close', () => connection.onClosed())
+    const isBeyondLimit = this.#listener.isOnTrial(connection)
+    socket.on('close', () => {
+      if (isBeyondLimit && !connection.isTrusted) refused.limit++
+      connection.onClosed()
+    })
   }
 
   /** Stops listening. Resolves when the connections, which the listener closes, are gone. */

@@ -223,6 +223,11 @@ export class ZookeeperListener {
     return connection
   }
 
+  /** Whether this connection may stay only if it authenticates as a process of the cluster. */
+  isOnTrial(connection: ClientConnection): boolean {
+    return this.#slots.isOnTrial(connection)
+  }
+
   /** Whether a port with TLS now also takes plain connections. */
   get takesPlain(): boolean {
     return this.#options.limits.isClosed && this.#apps === 'plain'

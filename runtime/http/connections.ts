@@ -1,10 +1,15 @@
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import type { Socket } from 'node:net'
 import { formatRemoteAddress } from '../../protocol/address.ts'
+import { StoreError } from '../../protocol/errors.ts'
+import { connectionCountsOf } from '../../transport/connection-counts.ts'
 import { connectionLimitKeyOfAddress } from '../../transport/per-address-limiter.ts'
+import { errorToJson } from '../json-records.ts'
 
 interface Connection {
   readonly socket: Socket
+  /** The socket that carries HTTP. It is absent until a TLS handshake has finished. */
+  established?: Socket
   readonly remote: string
   readonly network: string
   /** The requests without an answer. */
@@ -16,6 +21,20 @@ interface Connection {
   exemptRequest?: IncomingMessage
 }
 
+const REFUSAL_JSON = JSON.stringify(
+  errorToJson(new StoreError('OVERLOADED', 'this port has too many connections')),
+)
+/** The whole answer to a connection for which there is no room. */
+export const TOO_MANY_CONNECTIONS = [
+  'HTTP/1.1 429 Too Many Requests',
+  'connection: close',
+  'retry-after: 1',
+  'content-type: application/json',
+  `content-length: ${Buffer.byteLength(REFUSAL_JSON)}`,
+  '',
+  REFUSAL_JSON,
+].join('\r\n')
+
 /**
  * Limits the connections of an http listener. If there are too many, one that is idle or has an unfinished
  * request is closed, or else one of an unauthenticated client. So nobody without a login can lock out other
@@ -23,6 +42,7 @@ interface Connection {
  */
 export class HttpConnectionLimiter {
   readonly #max: number
+  readonly #networkMax: number
   /**
    * Connections, least recently used first. The key is the remote address, because with TLS a request has a
    * different socket object than its connection.
@@ -30,11 +50,17 @@ export class HttpConnectionLimiter {
   readonly #open = new Map<string, Connection>()
 
   /**
-   * @param max - the total number of connections. The clients of one IPv4 address or IPv6 subnet may use half
-   * of them.
+   * @param max - the total number of connections.
+   * @param options.networkShare - the share of them that one IPv4 address or IPv6 subnet may use.
    */
-  constructor(max: number) {
+  constructor(max: number, { networkShare = 1 / 2 } = {}) {
     this.#max = max
+    this.#networkMax = Math.ceil(networkShare * max)
+  }
+
+  /** Whether more than half of the connections are in use. */
+  get isCrowded(): boolean {
+    return this.#open.size > this.#max / 2
   }
 
   /** Adds a new connection, and closes another one if necessary. Returns false if there is no room. */
@@ -57,17 +83,27 @@ export class HttpConnectionLimiter {
   }
 
   #makeRoom({ network }: Connection): boolean {
+    if (this.#open.size < this.#networkMax) return true
     const counted = [...this.#open.values()].filter(
       ({ unanswered, exemptRequest }) => !exemptRequest || !unanswered.has(exemptRequest),
     )
     const sameNetwork = counted.filter((other) => other.network === network)
     const isFull = counted.length >= this.#max
-    if (!isFull && sameNetwork.length < Math.ceil(this.#max / 2)) return true
+    if (!isFull && sameNetwork.length < this.#networkMax) return true
     const victim = chooseConnectionToClose(isFull ? counted : sameNetwork)
     if (victim === undefined) return false
     this.#open.delete(victim.remote)
+    connectionCountsOf('http').refused.limit++
+    // Its next request may be on the way. That request will not run, so the refusal is definite.
+    if (victim.unanswered.size === 0) victim.established?.write(TOO_MANY_CONNECTIONS)
     victim.socket.destroy()
     return true
+  }
+
+  /** Notes that HTTP can be written to this socket from now on. */
+  markEstablished(socket: Socket): void {
+    const connection = this.#open.get(formatRemoteAddress(socket))
+    if (connection !== undefined) connection.established = socket
   }
 
   /** Keeps a connection from being closed for another one while it waits for an answer. */

@@ -9,9 +9,10 @@ import { parseHostPort } from '../../protocol/address.ts'
 import type { Address } from '../../protocol/transport.ts'
 import { unidentifiedConnectionsMax } from '../../transport/descriptor-limits.ts'
 import { listen } from '../../transport/listen.ts'
-import { Handshakes } from '../../transport/socket-server.ts'
+import { PortAdmission } from '../../transport/socket-server.ts'
 import type { ListenerTlsCertificates } from '../../transport/tls-options.ts'
-import { HttpConnectionLimiter } from './connections.ts'
+import { MAIN_CONNECTION_SHARE } from '../../transport/user-quotas.ts'
+import { HttpConnectionLimiter, TOO_MANY_CONNECTIONS } from './connections.ts'
 
 /** How often Node.js checks the connections for timeouts. */
 const TIMEOUT_CHECK_INTERVAL_MS = 1000
@@ -20,6 +21,8 @@ const REQUEST_TIMEOUT_MS = 10_000
 /** A connection without traffic for so long is closed. */
 const SILENCE_MS = 60_000
 const CONNECTIONS_MAX = 256
+/** A port that serves keys keeps this many connections open. It has room for as many again in a burst. */
+const KEPT_CONNECTIONS_MAX = 2048
 /** The URL of a listing may hold two of the longest keys, with three characters for each byte. */
 const HEADER_BYTES_MAX = 32 * 1024
 /**
@@ -35,7 +38,7 @@ export const PLAIN_TEXT = { 'content-type': 'text/plain; charset=utf-8' }
 export interface GuardedHttpOptions extends Address {
   /**
    * Maximum number of connections. Beyond it, one that waits for no answer is closed. One address may use
-   * half of them. Default: 256.
+   * half of them, or nine tenths at a port that serves keys. Default: 256, or 4096 at such a port.
    */
   readonly connectionsMax?: number
   /** Default: null, no TLS. */
@@ -43,6 +46,8 @@ export interface GuardedHttpOptions extends Address {
 }
 
 interface PathRules {
+  /** Whether applications use this port, and not only operators and their tools. Default: false. */
+  readonly servesKeys?: boolean
   /**
    * Whether this path requires a login or reveals nothing private. For other paths, a listener on a loopback
    * address checks the `Host` header (`isForeignHost`).
@@ -85,14 +90,14 @@ export async function openGuardedHttpServer(
   handle: GuardedHandler,
 ): Promise<HttpListener> {
   const { host, tls = null, isProtected, allowsPlain } = options
-  const connections = new HttpConnectionLimiter(
-    options.connectionsMax ?? unidentifiedConnectionsMax(CONNECTIONS_MAX),
-  )
+  const connections = createConnectionLimiter(options)
   let isOnLoopback = true
   const limits = { connectionsCheckingInterval: TIMEOUT_CHECK_INTERVAL_MS, maxHeaderSize: HEADER_BYTES_MAX }
   const server = createServer(limits, (request, response) => {
     connections.trackRequest(request, response)
     if (connections.unansweredCount(request.socket) > UNANSWERED_MAX) return void request.socket.destroy()
+    // A client that is told to close loses no request, as it may if we close its idle connection later.
+    if (connections.isCrowded) response.setHeader('connection', 'close')
     const { path, query } = splitUrl(request.url ?? '/')
     const refuse = (why: string) => void response.writeHead(403, PLAIN_TEXT).end(`${why}\n`)
     if (tls !== null && !(request.socket instanceof TLSSocket) && !allowsPlain?.(path))
@@ -107,15 +112,23 @@ export async function openGuardedHttpServer(
   server.requestTimeout = REQUEST_TIMEOUT_MS
   // Cut off clients that do not read a long answer.
   server.timeout = SILENCE_MS
+  // With the 5 s of Node.js, an application that asks now and then would need a handshake for each request.
+  if (options.servesKeys) server.keepAliveTimeout = SILENCE_MS
   // The server of Node.js gets a connection only after its first byte has shown whether it speaks TLS.
   const [serveHttp] = server.listeners('connection')
-  const serve = (socket: Socket) => void serveHttp?.call(server, socket)
-  const handshakes = tls && new Handshakes(tls, serve, { takesPlain: () => true })
-  server.removeAllListeners('connection').on('connection', (socket: Socket) => {
-    if (!connections.admit(socket)) socket.destroy()
-    else if (handshakes === null) serve(socket)
-    else handshakes.begin(socket)
+  const admission = new PortAdmission({
+    listener: 'http',
+    tls,
+    takesPlain: () => true,
+    admits: (socket) => connections.admit(socket),
+    farewell: TOO_MANY_CONNECTIONS,
+    waitingMax: Number.POSITIVE_INFINITY, // `connections` counts those that wait, too
+    onSocket: (socket) => {
+      connections.markEstablished(socket)
+      serveHttp?.call(server, socket)
+    },
   })
+  server.removeAllListeners('connection').on('connection', (socket: Socket) => admission.accept(socket))
   const bound = await listen(server, { host, port: options.port }, () => {})
   isOnLoopback = LOOPBACK_ADDRESS.test(bound.host)
   return {
@@ -123,10 +136,18 @@ export async function openGuardedHttpServer(
     close: () =>
       new Promise((resolve) => {
         server.close(() => resolve())
-        handshakes?.stop()
+        admission.stop()
         server.closeAllConnections()
       }),
   }
+}
+
+function createConnectionLimiter({ connectionsMax, servesKeys }: GuardedHttpOptions & PathRules) {
+  if (!servesKeys)
+    return new HttpConnectionLimiter(connectionsMax ?? unidentifiedConnectionsMax(CONNECTIONS_MAX))
+  // Behind a proxy, all applications have one address.
+  const max = connectionsMax ?? 2 * unidentifiedConnectionsMax(KEPT_CONNECTIONS_MAX)
+  return new HttpConnectionLimiter(max, { networkShare: MAIN_CONNECTION_SHARE })
 }
 
 /** Avoids `new URL`, which throws for some paths that a client may send, such as `//`. */

@@ -98,7 +98,8 @@ export function openHttpListener(options: HttpListenerOptions): Promise<HttpList
   const allowsPlain = (path: string) => CHECK_PATHS.includes(path)
   const isProtected = (path: string) =>
     logins !== null || certificates !== null || allowsPlain(path) || Object.hasOwn(posts, path)
-  return openGuardedHttpServer({ ...options, isProtected, allowsPlain }, (request, response, target) => {
+  const rules = { isProtected, allowsPlain, servesKeys: keys !== undefined }
+  return openGuardedHttpServer({ ...options, ...rules }, (request, response, target) => {
     const { path, query } = target
     if (keys?.serves(path))
       return void keys.answer(

@@ -2,6 +2,7 @@
 
 import { Counter, collectDefaultMetrics, Gauge, Histogram, Registry } from 'prom-client'
 import { type CumulativeLatencyHistogram, LATENCY_BUCKET_BOUNDS_MS } from '../../protocol/status.ts'
+import { connectionCountsByListener } from '../../transport/connection-counts.ts'
 import { packageVersion } from '../package-version.ts'
 import { droppedLineCount } from '../server-output.ts'
 
@@ -10,6 +11,7 @@ const LABELS = [
   'chain',
   'listener',
   'code',
+  'reason',
   'role',
   'successor',
   'member',
@@ -68,6 +70,28 @@ const DROPPED_LINES = defineCounter<unknown>(
   droppedLineCount,
 )
 
+const connectionRows = (count: 'accepted' | 'open' | 'waiting') => (): MetricSample[] =>
+  [...connectionCountsByListener].map(([listener, counts]) => [{ listener }, counts[count]])
+
+const CONNECTION_METRICS: readonly MetricFamily<unknown>[] = [
+  defineGauge('catenary_connections_open', 'Incoming connections', connectionRows('open')),
+  defineGauge(
+    'catenary_connections_waiting',
+    'Connections that have not finished their TLS handshake',
+    connectionRows('waiting'),
+  ),
+  defineCounter(
+    'catenary_connections_accepted_total',
+    'Connections that have arrived',
+    connectionRows('accepted'),
+  ),
+  defineCounter('catenary_connections_refused_total', 'Connections that were closed without service', () =>
+    [...connectionCountsByListener].flatMap(([listener, { refused }]) =>
+      Object.entries(refused).map(([reason, count]): MetricSample => [{ listener, reason }, count]),
+    ),
+  ),
+]
+
 /** The answer to `GET /metrics`. */
 export class PrometheusMetricsPage<View> {
   readonly #registry = new Registry()
@@ -80,7 +104,7 @@ export class PrometheusMetricsPage<View> {
 
   /** @param readView - returns the data for all families; called once for each page. */
   constructor(families: readonly MetricFamily<View>[], readView: () => View) {
-    this.#families = [...families, DROPPED_LINES]
+    this.#families = [...families, ...CONNECTION_METRICS, DROPPED_LINES]
     this.#readView = readView
     const registers = [this.#registry]
     const about = { name: 'catenary_version', help: 'Always 1; its label identifies the running program' }

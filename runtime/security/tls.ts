@@ -30,7 +30,7 @@ export interface TlsFilePaths {
 }
 
 /** A handshake that takes longer is cut off. */
-const HANDSHAKE_TIMEOUT_MS = 5000
+const HANDSHAKE_TIMEOUT_MS = 10_000
 const DAY_MS = 86_400_000
 const WARN_DAYS = 14
 /** How often the wall clock is compared with the time of the last renewal. It may have been set meanwhile. */
@@ -142,6 +142,10 @@ export class ProcessTlsCertificates implements ListenerTlsCertificates {
 
   #load(): TlsOptions {
     this.#loadedAtMs = Date.now()
+    return { ...this.#readOrIssue(), isMember: true }
+  }
+
+  #readOrIssue(): TlsOptions {
     if (typeof this.#source === 'function') return this.#source()
     const pem = loadPemFiles(this.#source)
     if (!this.#requiresMemberCertificates) return pem

@@ -42,6 +42,8 @@ const ALERTS: Readonly<Record<string, Readonly<Record<string, Values>>>> = {
   NotReady: { catenary_ready: { healthy: 1, failing: 0 } },
   NoLease: { 'catenary_hears_coordinators{instance="n1"}': { healthy: 1, failing: 0 } },
   ReplicaLags: { catenary_link_lag_entries: { healthy: 10_000, failing: 10_001 } },
+  ConnectionsWait: { catenary_connections_waiting: { healthy: 50, failing: 51 } },
+  ConnectionsRefused: { 'catenary_connections_refused_total{reason="limit"}': { healthy: 0, failing: 1 } },
   UnreadableEntry: { catenary_unreadable_entry: { healthy: null, failing: 7 } },
   ReplicaDamaged: { catenary_replica_damaged: { healthy: 0, failing: 1 } },
   ReplicaRepaired: { catenary_repairs_total: { healthy: 0, failing: 1 } },
@@ -88,7 +90,7 @@ function expectAlerts(alerts: readonly string[], overrides: Series = {}): void {
     .map(([series, value]) => ({
       series,
       // In promtool's notation, `5+0x70` is the value 5, followed by 70 more samples that each add 0.
-      values: series.endsWith('_total') ? `0 ${value}+0x69` : `${value}+0x70`,
+      values: series.includes('_total') ? `0 ${value}+0x69` : `${value}+0x70`,
     }))
   const firing = {
     expr: 'count by (alertname) (ALERTS{alertstate="firing"})',

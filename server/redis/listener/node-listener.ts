@@ -56,6 +56,7 @@ export class NodeRedisListener extends RedisListenerCore {
   #createServer({ follows }: { follows: boolean }): Server {
     const { tls = null, takesPlain = () => false } = this.#options
     return createSocketServer({
+      listener: 'redis',
       tls,
       takesPlain,
       plainRefusal: '-ERR this port takes only TLS: use rediss://, or redis-cli --tls\r\n',

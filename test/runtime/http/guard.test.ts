@@ -1,8 +1,8 @@
 import { once } from 'node:events'
 import { get } from 'node:http'
-import { connect } from 'node:net'
+import { connect, type Socket } from 'node:net'
 import { expect, onTestFinished, test } from 'vitest'
-import { openHttpListener } from '../../../runtime/http/listener.ts'
+import { type KeyRoutes, openHttpListener } from '../../../runtime/http/listener.ts'
 
 async function listener(more: Partial<Parameters<typeof openHttpListener>[0]> = {}): Promise<number> {
   const http = await openHttpListener({
@@ -52,4 +52,38 @@ test('unfinished requests beyond the connection limit do not keep out a health c
     await expect.poll(() => begun, { interval: 2 }).toBe(i)
   }
   expect(await statusOf(port, '/readyz', 'localhost')).toBe(200)
+})
+
+const KEYS: KeyRoutes = {
+  serves: (path) => path === '/kv/k',
+  answer: async (_, response) => void response.end(),
+}
+
+async function openConnection(port: number): Promise<Socket> {
+  const socket = connect(port, '127.0.0.1').on('error', () => {})
+  onTestFinished(() => void socket.destroy())
+  await once(socket, 'connect')
+  return socket
+}
+
+const readAnswer = async (socket: Socket) => String(await once(socket, 'data'))
+
+function askForKey(socket: Socket): Promise<string> {
+  socket.write('GET /kv/k HTTP/1.1\r\nHost: localhost\r\n\r\n')
+  return readAnswer(socket)
+}
+
+test('one address may use nine tenths of a port with keys, and a displaced connection gets 429', async () => {
+  const port = await listener({ keys: KEYS, connectionsMax: 10 })
+  const refusal = readAnswer(await openConnection(port))
+  const sockets: Socket[] = []
+  while (sockets.length < 9) sockets.push(await openConnection(port))
+  expect(await refusal).toMatch(/^HTTP\/1.1 429 .*OVERLOADED/s)
+  for (const socket of sockets) expect(await askForKey(socket)).toContain('200 OK')
+})
+
+test('a port that is more than half full tells its clients to close', async () => {
+  const port = await listener({ keys: KEYS, connectionsMax: 2 })
+  expect(await askForKey(await openConnection(port))).toMatch(/connection: keep-alive/i)
+  expect(await askForKey(await openConnection(port))).toMatch(/connection: close/i)
 })

@@ -87,7 +87,7 @@ test('a client that holds all connections open does not keep out a short request
   const idle: Socket[] = []
   for (let n = 0; n < 5; n++) {
     const socket = connect(small.port, '127.0.0.1').on('error', () => {})
-    idle.push(socket)
+    idle.push(socket.resume())
     await new Promise<void>((resolve) => socket.once('connect', () => resolve()))
     expect(await get('/healthz', small.port)).toBe('HTTP/1.1 200 OK')
   }

@@ -1,0 +1,88 @@
+/** Tests the admission of real connections at a port with TLS. */
+import { once } from 'node:events'
+import { connect, createServer, type Server, type Socket } from 'node:net'
+import { pino } from 'pino'
+import { afterAll, expect, onTestFinished, test } from 'vitest'
+import type { Address } from '../../protocol/transport.ts'
+import { ProcessTlsCertificates } from '../../runtime/security/tls.ts'
+import { ADMISSION_LIMITS } from '../../transport/admission.ts'
+import { connectionCountsOf } from '../../transport/connection-counts.ts'
+import { dialSocket } from '../../transport/dial-socket.ts'
+import { listen } from '../../transport/listen.ts'
+import { createSocketServer } from '../../transport/socket-server.ts'
+import { MEMBER_ALPN_PROTOCOL, type TlsSource } from '../../transport/tls-options.ts'
+import { CertificateAuthority } from '../support/certificates.ts'
+
+const ca = new CertificateAuthority()
+const files = { ...ca.sign('/OU=member/CN=n1'), ca: ca.cert, mutual: false }
+const tls = new ProcessTlsCertificates(files, pino({ level: 'silent' }))
+const CLIENT_TLS = { ca: ca.pem }
+const counts = connectionCountsOf('native')
+
+afterAll(() => {
+  tls.close()
+  ca.remove()
+})
+
+function listenOnFreePort(server: Server): Promise<Address> {
+  onTestFinished(() => void server.close())
+  return listen(server, { host: '127.0.0.1', port: 0 }, () => {})
+}
+
+const openGreetingPort = (limits: { waitingMax?: number } = {}) =>
+  listenOnFreePort(
+    createSocketServer({ listener: 'native', tls, onSocket: (socket) => socket.end('welcome'), ...limits }),
+  )
+
+function closedAfterTest(socket: Socket): Socket {
+  onTestFinished(() => void socket.destroy())
+  return socket.on('error', () => {})
+}
+
+async function readGreeting(address: Address): Promise<string> {
+  const [greeting] = await once(closedAfterTest(dialSocket(address, CLIENT_TLS)), 'data')
+  return String(greeting)
+}
+
+/** Returns the first message of a TLS handshake. */
+async function recordClientHello(options: TlsSource): Promise<Buffer> {
+  const recorder = createServer()
+  closedAfterTest(dialSocket(await listenOnFreePort(recorder), options))
+  const [socket] = await once(recorder, 'connection')
+  const [hello] = await once(closedAfterTest(socket), 'data')
+  return hello
+}
+
+test('a member names itself in its first bytes, and a client does not', async () => {
+  expect(String(await recordClientHello(tls.dial))).toContain(MEMBER_ALPN_PROTOCOL)
+  expect(String(await recordClientHello(CLIENT_TLS))).not.toContain(MEMBER_ALPN_PROTOCOL)
+})
+
+test('a caller that has left gets no handshake', async () => {
+  const hello = await recordClientHello(CLIENT_TLS)
+  const leftBefore = counts.refused.left
+  const socket = connect(await openGreetingPort())
+  await once(socket.end(hello).resume(), 'close')
+  expect(socket.bytesRead).toBe(0)
+  expect(counts.refused.left).toBe(leftBefore + 1)
+})
+
+test('a burst of callers is served beside others that stall in their handshakes', async () => {
+  const hello = await recordClientHello(CLIENT_TLS)
+  const address = await openGreetingPort()
+  const count = 2 * ADMISSION_LIMITS.handshakesMax
+  for (let i = 0; i < count; i++) closedAfterTest(connect(address)).write(hello)
+  const greetings = await Promise.all(Array.from({ length: count }, () => readGreeting(address)))
+  expect(greetings).toEqual(Array(count).fill('welcome'))
+})
+
+test('if too many wait, the oldest makes room', async () => {
+  const address = await openGreetingPort({ waitingMax: 1 })
+  const refusedBefore = counts.refused['queue-full']
+  const silent = closedAfterTest(connect(address))
+  await once(silent, 'connect')
+  expect(await readGreeting(address)).toBe('welcome')
+  await expect.poll(() => silent.closed).toBe(true)
+  expect(counts.refused['queue-full']).toBe(refusedBefore + 1)
+  await expect.poll(() => counts.waiting).toBe(0)
+})
