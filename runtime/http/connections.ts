@@ -1,15 +1,11 @@
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import type { Socket } from 'node:net'
 import { formatRemoteAddress } from '../../protocol/address.ts'
-import { StoreError } from '../../protocol/errors.ts'
 import { connectionCountsOf } from '../../transport/connection-counts.ts'
 import { connectionLimitKeyOfAddress } from '../../transport/per-address-limiter.ts'
-import { errorToJson } from '../json-records.ts'
 
 interface Connection {
   readonly socket: Socket
-  /** The socket that carries HTTP. It is absent until a TLS handshake has finished. */
-  established?: Socket
   readonly remote: string
   readonly network: string
   /** The requests without an answer. */
@@ -20,20 +16,6 @@ interface Connection {
   /** A request that another quota limits. While it is unanswered, this connection is not counted here. */
   exemptRequest?: IncomingMessage
 }
-
-const REFUSAL_JSON = JSON.stringify(
-  errorToJson(new StoreError('OVERLOADED', 'this port has too many connections')),
-)
-/** The whole answer to a connection for which there is no room. */
-export const TOO_MANY_CONNECTIONS = [
-  'HTTP/1.1 429 Too Many Requests',
-  'connection: close',
-  'retry-after: 1',
-  'content-type: application/json',
-  `content-length: ${Buffer.byteLength(REFUSAL_JSON)}`,
-  '',
-  REFUSAL_JSON,
-].join('\r\n')
 
 /**
  * Limits the connections of an http listener. If there are too many, one that is idle or has an unfinished
@@ -94,16 +76,9 @@ export class HttpConnectionLimiter {
     if (victim === undefined) return false
     this.#open.delete(victim.remote)
     connectionCountsOf('http').refused.limit++
-    // Its next request may be on the way. That request will not run, so the refusal is definite.
-    if (victim.unanswered.size === 0) victim.established?.write(TOO_MANY_CONNECTIONS)
+    // It gets no status, because an `EventSource` retries after a closed connection, but not after a 429.
     victim.socket.destroy()
     return true
-  }
-
-  /** Notes that HTTP can be written to this socket from now on. */
-  markEstablished(socket: Socket): void {
-    const connection = this.#open.get(formatRemoteAddress(socket))
-    if (connection !== undefined) connection.established = socket
   }
 
   /** Keeps a connection from being closed for another one while it waits for an answer. */

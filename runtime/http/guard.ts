@@ -12,7 +12,7 @@ import { listen } from '../../transport/listen.ts'
 import { PortAdmission } from '../../transport/socket-server.ts'
 import type { ListenerTlsCertificates } from '../../transport/tls-options.ts'
 import { MAIN_CONNECTION_SHARE } from '../../transport/user-quotas.ts'
-import { HttpConnectionLimiter, TOO_MANY_CONNECTIONS } from './connections.ts'
+import { HttpConnectionLimiter } from './connections.ts'
 
 /** How often Node.js checks the connections for timeouts. */
 const TIMEOUT_CHECK_INTERVAL_MS = 1000
@@ -121,12 +121,8 @@ export async function openGuardedHttpServer(
     tls,
     takesPlain: () => true,
     admits: (socket) => connections.admit(socket),
-    farewell: TOO_MANY_CONNECTIONS,
     waitingMax: Number.POSITIVE_INFINITY, // `connections` counts those that wait, too
-    onSocket: (socket) => {
-      connections.markEstablished(socket)
-      serveHttp?.call(server, socket)
-    },
+    onSocket: (socket) => serveHttp?.call(server, socket),
   })
   server.removeAllListeners('connection').on('connection', (socket: Socket) => admission.accept(socket))
   const bound = await listen(server, { host, port: options.port }, () => {})

@@ -73,12 +73,12 @@ function askForKey(socket: Socket): Promise<string> {
   return readAnswer(socket)
 }
 
-test('one address may use nine tenths of a port with keys, and a displaced connection gets 429', async () => {
+test('one address may use nine tenths of a port with keys, and then displaces its oldest connection', async () => {
   const port = await listener({ keys: KEYS, connectionsMax: 10 })
-  const refusal = readAnswer(await openConnection(port))
+  const oldestIsClosed = once(await openConnection(port), 'close')
   const sockets: Socket[] = []
   while (sockets.length < 9) sockets.push(await openConnection(port))
-  expect(await refusal).toMatch(/^HTTP\/1.1 429 .*OVERLOADED/s)
+  await oldestIsClosed
   for (const socket of sockets) expect(await askForKey(socket)).toContain('200 OK')
 })
 
