@@ -33,9 +33,14 @@ export interface Principal {
   readonly grants: readonly AccessGrant[]
   /**
    * Distinguishes this user from a deleted user who had the same name. It also changes when the password
-   * changes.
+   * changes, unless the old one is kept.
    */
   readonly generation?: string
+  /**
+   * Whether the peer has logged in with a password that `user passwd --keep-old` has replaced. It can change
+   * while a connection is open, so read it when it is needed. Each password of a user has its own principal.
+   */
+  readonly usesOldPassword?: boolean
 }
 
 const EVERYTHING: readonly AccessGrant[] = [{ role: 'admin', prefix: asKey('') }]
