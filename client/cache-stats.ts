@@ -13,10 +13,11 @@ export interface CacheStats {
 const REFUSALS = {
   off: 'the client was connected without the option cache',
   'no-gain': 'the keys are written or evicted before they are read again, so the client caches few of them',
+  'locked-out': 'the servers refuse the user name or password of this client',
   'no-grant': 'the user may only read these keys; caching needs the grant read+cache, or the right to write',
   'late-connection': 'this client has kept writes waiting, so it may not cache for some seconds',
   'late-user': 'the clients of this user keep writes waiting, so new ones may not cache for a minute',
-} as const satisfies Record<CacheRefusal | 'off' | 'no-gain', string>
+} as const satisfies Record<CacheRefusal | 'off' | 'no-gain' | 'locked-out', string>
 
 /** @internal */
 export const describeCacheRefusal = (refusal: keyof typeof REFUSALS | null): string | null =>

@@ -24,6 +24,10 @@ export interface AllChainsFeedSource extends ChangeFeedReadFunctions {
 const isPermanentError = (error: unknown): boolean =>
   !(error instanceof StoreError) || ERRORS[error.code].retry === 'never'
 
+/** Whether the servers have refused the password. A feed reports that, but goes on if it is asked again. */
+export const isRefusedLogin = (error: unknown): boolean =>
+  error instanceof StoreError && error.code === 'UNAUTHENTICATED'
+
 export class AllChainsChangeFeed {
   #feeds: SingleChainChangeFeed[] = []
   readonly #source: SingleChainFeedSource
@@ -82,6 +86,7 @@ export class AllChainsChangeFeed {
 
   /** Resolves once the feed knows its starting position in the log of every chain. */
   async ready(): Promise<void> {
+    this.#resumeAfterRefusedLogin()
     while (!this.#closed && this.#error === null && !this.#feeds.every((feed) => feed.hasBegun))
       await this.#untilWoken()
     if (this.#error !== null) throw this.#error
@@ -93,6 +98,7 @@ export class AllChainsChangeFeed {
    * @returns false if the feed was closed first.
    */
   async caughtUp(): Promise<boolean> {
+    this.#resumeAfterRefusedLogin()
     const goals = new Map<SingleChainChangeFeed, number>()
     const hasReached = async (feed: SingleChainChangeFeed) => {
       try {
@@ -131,13 +137,14 @@ export class AllChainsChangeFeed {
    * Waits for the next change, and marks the earlier ones as handled. Returns null if the feed was closed.
    */
   async next(): Promise<ChangeFeedItem | null> {
+    this.#resumeAfterRefusedLogin()
     while (!this.#closed) {
       // The positions also advance while no change matches, or a later watch would find them too old.
       this.markHandled()
       const item = this.take()
       if (item !== null) return item
       if (this.#error !== null) {
-        this.close()
+        if (!isRefusedLogin(this.#error)) this.close()
         throw this.#error
       }
       // Start to read a new chain as soon as the cluster map lists it. A chain keeps only its recent entries,
@@ -173,6 +180,12 @@ export class AllChainsChangeFeed {
   close(): void {
     this.#closed = true
     this.#wake()
+  }
+
+  #resumeAfterRefusedLogin(): void {
+    if (!isRefusedLogin(this.#error)) return
+    this.#error = null
+    for (const feed of this.#feeds) if (!feed.isFilling && !feed.hasBegun) this.#startFilling(feed)
   }
 
   #find(chain: ChainId): SingleChainChangeFeed | undefined {

@@ -603,6 +603,8 @@ export class Client extends EventEmitter<ClientEvents> {
    * position, or the chain was set back to before it; forget what you know and begin again with
    * `snapshot: true`. `ABORTED`: `signal` has aborted.
    * `CLOSED`: `close` was called. While servers cannot be reached, the watch waits.
+   * `UNAUTHENTICATED`: the servers refuse the password. The watch keeps its position, so close it, or iterate
+   * it again to go on once the password is valid.
    *
    * @example
    * const changes = client.watch('user:', { snapshot: true })

@@ -26,6 +26,7 @@ import type { MirrorHandle, OperationResult, SubmittedOperation } from './core/e
 import { FastPath, type FastPathOutbox, type FastReadOptions } from './core/fast-path.ts'
 import { CLIENT_TICK_MS } from './core/limits.ts'
 import type { MirrorItem } from './core/mirrors/items.ts'
+import { findLockout } from './core/refused-logins.ts'
 import type { ClientMirror, ClientState } from './core/state.ts'
 import { readClockAndDetectSuspend } from './core/step.ts'
 import { type Refusal, Refusals } from './refusals.ts'
@@ -144,6 +145,8 @@ export class ClientEngine implements FastPathOutbox<FastReadCallbacks> {
       onPayload: (from, payload) => this.#onPayload(from, payload),
       onDown: (peer, reason, nothingListens) => this.#onDown(peer, reason, nothingListens),
       onRefused: (peer, reason, code, isProved = false) => this.#onRefused(peer, { reason, code, isProved }),
+      onLoginRefused: (peer, reason) =>
+        this.#fastPath.step({ type: 'login-refused', nowMs: this.nowMs(), peer, reason }),
     }
   }
 
@@ -197,6 +200,11 @@ export class ClientEngine implements FastPathOutbox<FastReadCallbacks> {
 
   get isClosed(): boolean {
     return this.#state.closed
+  }
+
+  /** Whether the servers refuse this client's password at present. */
+  get isLockedOut(): boolean {
+    return findLockout(this.#state) !== null
   }
 
   get servers(): ServerId[] {

@@ -76,7 +76,10 @@ const ASCII = /^[\0-\x7f]+$/
  * A mirror survives outages by itself. It ends only with `close`, or with one of these errors:
  * - `TOO_LARGE`: its keys no longer fit into `bytesMax`.
  * - `FORBIDDEN`: its user has lost the grant.
- * - `DAMAGED`, `OTHER_CLUSTER`, `UNAUTHENTICATED`: as for any read.
+ * - `DAMAGED`, `OTHER_CLUSTER`: as for any read.
+ *
+ * While the servers refuse the client's password, `get` and `entries` throw `UNAUTHENTICATED`. The mirror
+ * catches up when the password is valid again.
  */
 export class Mirror<Value> extends EventEmitter<MirrorEvents<Value>> {
   readonly #prefix: string
@@ -208,7 +211,8 @@ export class Mirror<Value> extends EventEmitter<MirrorEvents<Value>> {
 
   /** Tells how many calls of `get` were answered from memory, and why none is, if a server has said so. */
   get stats(): CacheStats {
-    return { hits: this.#hits, misses: this.#misses, refusal: describeCacheRefusal(this.#state.refusal) }
+    const refusal = this.#engine.isLockedOut ? 'locked-out' : this.#state.refusal
+    return { hits: this.#hits, misses: this.#misses, refusal: describeCacheRefusal(refusal) }
   }
 
   /** Ends the mirror, so that no write waits for it any more. Closing the client does that, too. */

@@ -6,7 +6,7 @@ import { asMillis, type Millis } from '../protocol/ids.ts'
 import { onAbort } from './abort.ts'
 import { abortedStoreCallError } from './abortable-calls.ts'
 import type { ChainFeedStartPosition, ChangeFeedItem, ChangeFeedReadFunctions } from './chain-feed.ts'
-import { AllChainsChangeFeed } from './change-feed.ts'
+import { AllChainsChangeFeed, isRefusedLogin } from './change-feed.ts'
 import { expiryDate, type ValueType } from './stored-value.ts'
 import {
   asBuffer,
@@ -219,7 +219,7 @@ export class Watch<Item = Change> implements AsyncIterableIterator<Item, void, v
   }
 
   /**
-   * Waits for the next change. A `for await` loop calls it. An error ends the watch.
+   * Waits for the next change. A `for await` loop calls it. Every error but `UNAUTHENTICATED` ends the watch.
    *
    * @throws {StoreError} as `client.watch` describes.
    */
@@ -230,7 +230,7 @@ export class Watch<Item = Change> implements AsyncIterableIterator<Item, void, v
       if (item === null) return { value: undefined, done: true }
       return { value: this.#toItem(new Change(item)), done: false }
     } catch (error) {
-      this.close()
+      if (!isRefusedLogin(error)) this.close()
       throw error
     }
   }
@@ -255,7 +255,7 @@ export class Watch<Item = Change> implements AsyncIterableIterator<Item, void, v
       this.#feed.markHandled()
       return page
     } catch (error) {
-      this.close()
+      if (!isRefusedLogin(error)) this.close()
       throw error
     }
   }

@@ -123,6 +123,11 @@ export interface TransportEvents {
    */
   onRefused?(peer: string, reason: string, code: HandshakeRefusal, isProved?: boolean): void
   /**
+   * This peer has refused a user's password, and `onRefused` follows. None of the payloads that have waited for
+   * the login was sent, and none will be.
+   */
+  onLoginRefused?(peer: string, reason: string): void
+  /**
    * A peer has sent malformed bytes, or bytes meant for another node. The connection was closed, so the
    * handler only needs to log it.
    */

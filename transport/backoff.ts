@@ -13,3 +13,13 @@ export function reconnectBackoffMs(failures: number, random: number): number {
   const full = Math.min(LAST_MS, FIRST_MS * 2 ** Math.min(failures - 1, 10))
   return full * (0.5 + random / 2)
 }
+
+const REFUSED_FIRST_MS = 1000
+const REFUSED_LAST_MS = 30_000
+
+/**
+ * Returns the delay in ms after a server has refused a user's password this often. Only an operator can mend
+ * that, and each attempt costs the server a handshake and counts as a guess. So these delays are far longer.
+ */
+export const refusedLoginBackoffMs = (refusals: number, random: number): number =>
+  Math.min(REFUSED_LAST_MS, REFUSED_FIRST_MS * 2 ** (refusals - 1)) * (0.5 + random / 2)

@@ -25,7 +25,7 @@ import {
   type ProtocolVersionRange,
   SUPPORTED_PROTOCOL_VERSIONS,
 } from '../protocol/versions.ts'
-import { reconnectBackoffMs } from './backoff.ts'
+import { reconnectBackoffMs, refusedLoginBackoffMs } from './backoff.ts'
 import { connectionTlsOf, dialSocket, isProvedByClusterCa, isUnverified } from './dial-socket.ts'
 import { PerIterationOutputFlusher } from './iteration-flusher.ts'
 import { silenceLimitMs } from './link-silence.ts'
@@ -72,6 +72,7 @@ interface Dialler extends TcpTransportOptions {
   readonly flusher: PerIterationOutputFlusher
   /** Holds the name and password with which this node logs in at its peers. Null if it does not log in. */
   readonly scramCredentials: ScramCredentials | null
+  readonly links: ReadonlyMap<string, TcpLink>
 }
 
 /** A connection that a link has opened. */
@@ -108,6 +109,7 @@ export class OutboundTcpTransport implements Transport {
       limits: { ...TRANSPORT_LIMITS, ...options.limits },
       versions: options.versions ?? SUPPORTED_PROTOCOL_VERSIONS,
       flusher: new PerIterationOutputFlusher(),
+      links: this.links,
       scramCredentials: options.credentials === undefined ? null : new ScramCredentials(options.credentials),
     }
   }
@@ -229,6 +231,8 @@ class TcpLink {
   #waiting: Uint8Array[] = []
   #waitingBytes = 0
   #closed = false
+  /** The number of failed attempts since the peer has refused a user's password, or null if it has not. */
+  #failuresSinceRefusal: number | null = null
 
   /** @param peer - a node's id, or `@...` for any node that answers at the address. */
   constructor(peer: string, address: Address, dialler: Dialler) {
@@ -387,7 +391,14 @@ class TcpLink {
       hellos: { dialler: own, listener: hello },
       events: {
         onProved: () => this.#accept(connection),
-        onRefused: (reason) => refuseLogin(`as user "${scramCredentials.user}": ${reason}`),
+        onRefused: (why) => {
+          const reason = `as user "${scramCredentials.user}": ${why}`
+          if (scramCredentials.user !== CLUSTER_MEMBER_PRINCIPAL.name) {
+            this.#failuresSinceRefusal ??= 0
+            this.#dialler.events.onLoginRefused?.(this.#peer, reason)
+          }
+          refuseLogin(reason)
+        },
       },
     })
   }
@@ -413,7 +424,28 @@ class TcpLink {
     this.#waiting = []
     this.#waitingBytes = 0
     for (const payload of waiting) connection.send(payload)
+    for (const link of this.#dialler.links.values()) link.#forgetRefusal()
     this.#dialler.events.onUp?.(this.#peer)
+  }
+
+  /** Ends the long backoff, because some server has accepted the password. */
+  #forgetRefusal(): void {
+    if (this.#failuresSinceRefusal === null) return
+    this.#failuresSinceRefusal = null
+    this.#dialNotBeforeMs = 0
+    if (this.#timer === null) return
+    clearTimeout(this.#timer)
+    this.#timer = null
+    this.#dial()
+  }
+
+  /** Lengthens the backoff after a refused password. It grows only while no other server accepts that password. */
+  #backOffIfRefused(): void {
+    if (this.#failuresSinceRefusal === null) return
+    const isAcceptedElsewhere = [...this.#dialler.links.values()].some((link) => link.#up)
+    this.#failuresSinceRefusal = isAcceptedElsewhere ? 1 : this.#failuresSinceRefusal + 1
+    this.#dialNotBeforeMs =
+      performance.now() + refusedLoginBackoffMs(this.#failuresSinceRefusal, Math.random())
   }
 
   #fail(reason: string, isRefused = false): void {
@@ -424,6 +456,7 @@ class TcpLink {
     // immediate.
     this.#dialNotBeforeMs =
       performance.now() + reconnectBackoffMs(this.#up ? this.#failures - 1 : this.#failures, Math.random())
+    this.#backOffIfRefused()
     this.#reset()
     runInMicrotask(() => {
       if (!this.#closed) this.#dialler.events.onDown(this.#peer, reason, isRefused)

@@ -21,6 +21,7 @@ import type {
   WriteOperation,
 } from './events.ts'
 import { requestClusterMapIfDue } from './map-refresh.ts'
+import { findLockout } from './refused-logins.ts'
 import type { ChainRoute } from './routing.ts'
 import {
   type ClientState,
@@ -53,6 +54,8 @@ const TOO_MANY_WRITES = {
  * Sends a request to the server that the newest map names. If that is not possible yet, the request waits.
  */
 export function dispatchRequest(state: ClientState, request: PendingRequest, out: ClientOutbox): void {
+  // The next tick fails the request. If it failed at once, a caller's retry loop would block the event loop.
+  if (findLockout(state) !== null) return backOffBeforeRetry(state, request, { refresh: false }, out)
   const { operation } = request
   switch (operation.type) {
     case 'status':
@@ -228,7 +231,11 @@ function dispatchWrite(state: ClientState, request: PendingRequest, out: ClientO
 
   // 4. Send the write, and let the writes behind it follow.
   const server = route.isLeaderless ? chooseMemberForWrite(state, request, route, out) : route.head
-  if (server === null) return backOffBeforeRetry(state, request, { refresh: true }, out)
+  // A write is not queued for a server that refuses the login, so that its failure stays definite.
+  const refusal = server === null ? undefined : state.loginRefusals.get(server)
+  if (refusal !== undefined) request.lastFailure = refusal
+  if (server === null || refusal !== undefined)
+    return backOffBeforeRetry(state, request, { refresh: true }, out)
   request.epoch = route.config.epoch
   sendRequestAttempt(state, request, server, out)
   state.earlyAnswers.onWriteSent(state, request, route, out)

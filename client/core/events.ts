@@ -103,6 +103,8 @@ export type ClientStateMachineEvent =
     }
   /** The link to this peer broke, so messages in flight may be lost. */
   | { readonly type: 'down'; readonly nowMs: Millis; readonly peer: string; readonly reason: string }
+  /** This peer has refused the password. It has got nothing since its last `down`, and another `down` follows. */
+  | { readonly type: 'login-refused'; readonly nowMs: Millis; readonly peer: string; readonly reason: string }
   /** A timer tick. It must come every few milliseconds while any request is outstanding. */
   | { readonly type: 'tick'; readonly nowMs: Millis }
   /** A timer tick about once a second, even while the client is idle, so that the map stays fresh. */

@@ -13,6 +13,7 @@ import { assignToChain, noteAttemptSent } from './attempts.ts'
 import { CallRing } from './call-ring.ts'
 import type { ClientOutbox, ClientStateMachineEvent, ReadOperation } from './events.ts'
 import type { ReadPolicy } from './read-policy.ts'
+import { findLockout } from './refused-logins.ts'
 import type { ChainRoute } from './routing.ts'
 import {
   type ClientState,
@@ -92,7 +93,8 @@ export class FastPath<Caller> {
     const state = this.#state
     const { routing, nextCall: call } = state
     const hasRoom = this.#ring.hasRoomFor(call) && hasRoomForRequest(state, key.length)
-    const chain = hasRoom && !state.closed ? routing.chainOfSlot(slotOfKey(key)) : null
+    const chain =
+      hasRoom && !state.closed && findLockout(state) === null ? routing.chainOfSlot(slotOfKey(key)) : null
     const route = chain === null ? null : routing.route(chain)
     if (chain === null || route === null) return false
     state.outstandingCount++

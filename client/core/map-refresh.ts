@@ -86,7 +86,10 @@ export function onClusterMapRequestLost(state: ClientState, out: ClientOutbox): 
  */
 export function mergeClusterMap(state: ClientState, map: ClusterMap, out: ClientOutbox): ChainId[] {
   return state.routing.adopt(map, (server, address) => {
-    if (address === null) state.health.forget(server)
+    if (address === null) {
+      state.health.forget(server)
+      state.loginRefusals.delete(server)
+    }
     out.setAddress(server, address)
   })
 }

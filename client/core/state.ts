@@ -149,6 +149,8 @@ export interface ClientState {
   readonly earlyAnswers: EarlyAnswers
   /** Servers that have answered that they belong to another cluster. */
   readonly inOtherCluster: Set<string>
+  /** The servers that have refused the password and have not answered since, each with its refusal. */
+  readonly loginRefusals: Map<string, NonNullable<PendingRequest['lastFailure']>>
   readonly sessions: Map<ChainId, ChainWriteSession<PendingRequest>>
   /**
    * The request of each attempt that may still be answered, by the attempt's id. A reply repeats that id as
@@ -238,6 +240,7 @@ export function createClientState(options: ClientOptions): ClientState {
     hotKeys: new HotKeys(health, !options.cache),
     earlyAnswers: new EarlyAnswers(options),
     inOtherCluster: new Set(),
+    loginRefusals: new Map(),
     sessions: new Map(),
     calls: new ShortLivedEntryMap(),
     waiting: new Set(),

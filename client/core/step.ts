@@ -50,7 +50,9 @@ import {
   sendClusterMapRequest,
 } from './map-refresh.ts'
 import { MirrorState } from './mirrors/mirror.ts'
+import { isUnfinished } from './mirrors/own-reads.ts'
 import { REQUEST_PHASE_TRANSITIONS } from './phases.ts'
+import { findLockout } from './refused-logins.ts'
 import { keepsWaiting, noteWriteProgress } from './resends.ts'
 import { countReadCandidates } from './routing.ts'
 import {
@@ -88,6 +90,9 @@ export function step(state: ClientState, event: ClientStateMachineEvent, out: Cl
       break
     case 'down':
       onDown(state, event.peer, event.reason, out)
+      break
+    case 'login-refused':
+      onLoginRefused(state, event, out)
       break
     case 'tick':
       onTick(state, out)
@@ -201,6 +206,7 @@ function onMessage(
   out: ClientOutbox,
 ): void {
   if (state.inOtherCluster.size > 0) state.inOtherCluster.delete(from)
+  if (state.loginRefusals.size > 0) state.loginRefusals.delete(from)
   switch (message.type) {
     case 'read-reply':
       onResult(state, from, message.call, message.result, out)
@@ -530,9 +536,42 @@ function onAttemptLost(
   onAttemptFailed(state, request, 'lost', out)
 }
 
+/** Notes a refused password. The attempts that have waited for this login were never sent. */
+function onLoginRefused(
+  state: ClientState,
+  { peer, reason }: ClientStateMachineEvent & { type: 'login-refused' },
+  out: ClientOutbox,
+): void {
+  if (!state.routing.servers.some((server) => server === peer)) return
+  const message = `${state.routing.describe(peer)} refuses the login ${reason}`
+  const refusal = { code: 'UNAUTHENTICATED', message } as const
+  state.loginRefusals.set(peer, refusal)
+  state.health.disconnected(peer)
+  for (const [call, request] of [...state.calls]) {
+    if (state.calls.get(call) !== request || request.call !== call || request.server !== peer) continue
+    out.unsend?.(peer, call) // it would otherwise leave over the next connection
+    state.calls.delete(call)
+    endRequestAttempt(request, { mayBeAnswered: false })
+    request.lastFailure = refusal
+    retryElsewhere(state, request, out)
+  }
+}
+
+/** Fails all requests during a lockout. A write in flight first waits to learn whether it was ever sent. */
+function failIfLockedOut(state: ClientState, out: ClientOutbox): void {
+  const lockout = findLockout(state)
+  if (lockout === null) return
+  const reads = [...state.calls.values()].filter(({ operation }) => operation.type !== 'write')
+  for (const request of [...reads, ...state.waiting])
+    if (isUnfinished(state, request)) failRequest(state, request, lockout, out)
+}
+
 function onDown(state: ClientState, peer: string, reason: string, out: ClientOutbox): void {
   state.health.disconnected(peer)
   state.earlyAnswers.onDown(state, peer)
+  // This request makes the transport log in again, and its answer shows that the password is valid again.
+  if (state.loginRefusals.has(peer) && !state.closed)
+    out.send(peer, { type: 'map-request', call: state.nextCall++ })
   if (state.mapFrom === peer) state.mapFrom = null
   if (state.refresh?.peer === peer) onClusterMapRequestLost(state, out)
   for (const [call, request] of [...state.calls]) {
@@ -551,6 +590,7 @@ function onDown(state: ClientState, peer: string, reason: string, out: ClientOut
 
 function onTick(state: ClientState, out: ClientOutbox): void {
   const { nowMs } = state
+  failIfLockedOut(state, out)
   const due: PendingRequest[] = []
   for (const [call, request] of state.calls)
     if (request.wakeAtMs <= nowMs && request.call === call) due.push(request)
@@ -614,6 +654,8 @@ function onDeadline(state: ClientState, request: PendingRequest, out: ClientOutb
     (request.phase === 'queued' ? request.session?.opening : null) ?? request
   const limit = request.opens === null ? ` in ${request.operation.timeoutMs} ms` : ''
   if (request.isInWindow) request.session?.window.adapt(request.operation, request.operation.timeoutMs)
+  const refusal = findLockout(state) ?? state.loginRefusals.get(server ?? '')
+  if (refusal !== undefined) return failRequest(state, request, refusal, out)
   if ((phase === 'held' || phase === 'queued') && lastFailure === null)
     return failRequest(
       state,

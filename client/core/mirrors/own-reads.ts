@@ -51,4 +51,7 @@ export function cancelOwnRead({ state, out }: MirrorContext, request: PendingReq
 
 /** Whether an outcome is an error that no later attempt will avoid, such as a revoked grant. */
 export const isPermanentError = (outcome: PendingRequest['outcome']): outcome is StoreError =>
-  outcome instanceof StoreError && ERRORS[outcome.code].retry === 'never' && outcome.code !== 'POSITION_LOST'
+  outcome instanceof StoreError &&
+  ERRORS[outcome.code].retry === 'never' &&
+  outcome.code !== 'POSITION_LOST' &&
+  outcome.code !== 'UNAUTHENTICATED'

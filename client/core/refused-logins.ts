@@ -1,0 +1,17 @@
+/**
+ * Handles servers that refuse the password of a running client. One refusal proves little: that server may
+ * not have heard of a new password yet, or may be an impostor. So requests go on until most servers refuse.
+ * The client keeps trying to log in, at the transport's pace, and recovers when a server answers.
+ */
+import type { Failure } from '../../protocol/commands.ts'
+import type { ClientState } from './state.ts'
+
+/** Returns the failure of all requests if most servers refuse the login and none is connected, or else null. */
+export function findLockout({ loginRefusals, routing, health }: ClientState): Omit<Failure, 'type'> | null {
+  if (loginRefusals.size === 0) return null
+  const { servers } = routing
+  if (loginRefusals.size <= servers.length / 2) return null
+  if (servers.some((server) => health.contact(server) !== 'none')) return null
+  const [first = null] = loginRefusals.values()
+  return first
+}

@@ -1,0 +1,61 @@
+import { expect, test } from 'vitest'
+import { CLIENT_TICK_MS } from '../../../client/core/limits.ts'
+import { fakeChain, fakeMap } from '../../support/fake-server.ts'
+import { Driver } from './driver.ts'
+
+const HEAD = 'n1'
+const SERVERS = [HEAD, 'n2', 'n3']
+const map = fakeMap([fakeChain({ chain: 'c0', servers: SERVERS })])
+
+function refuseLogin(driver: Driver, servers: readonly string[]): void {
+  for (const peer of servers) {
+    driver.step({ type: 'login-refused', peer, reason: 'wrong password' })
+    driver.down(peer)
+  }
+  driver.after(CLIENT_TICK_MS)
+}
+
+test('a write that has only waited for a refused login fails definitely', () => {
+  const driver = Driver.inSession(map)
+  driver.down(HEAD)
+  const write = driver.put()
+  refuseLogin(driver, SERVERS)
+  expect(driver.errors.get(write)).toMatchObject({ code: 'UNAUTHENTICATED', outcome: 'definite' })
+})
+
+test('a write that was sent before the connection closed may have happened', () => {
+  const driver = Driver.inSession(map)
+  const write = driver.put()
+  driver.down(HEAD)
+  refuseLogin(driver, SERVERS)
+  expect(driver.errors.get(write)).toMatchObject({ code: 'UNAUTHENTICATED', outcome: 'indefinite' })
+})
+
+test('if only the head refuses, reads go on, and a write names the refusal at its deadline', () => {
+  const timeoutMs = 5000
+  const driver = Driver.inSession(map)
+  refuseLogin(driver, [HEAD])
+  const read = driver.get()
+  const write = driver.put('k', timeoutMs)
+  driver.after(CLIENT_TICK_MS)
+  for (const sent of driver.takeRequests()) driver.answerRead(sent)
+  expect(driver.results.has(read)).toBe(true)
+  expect(driver.errors.size).toBe(0)
+
+  driver.after(timeoutMs)
+  expect(driver.errors.get(write)).toMatchObject({ code: 'UNAUTHENTICATED', outcome: 'definite' })
+})
+
+test('a client that is locked out sends no request until the servers answer again', () => {
+  const driver = Driver.knowing(map)
+  refuseLogin(driver, SERVERS)
+  const probes = driver.take()
+  const read = driver.get()
+  driver.after(CLIENT_TICK_MS)
+  expect(driver.errors.get(read)?.code).toBe('UNAUTHENTICATED')
+  expect(driver.takeRequests()).toEqual([])
+
+  for (const { to, message } of probes) driver.reply(to, { type: 'map-reply', call: message.call, map })
+  driver.get()
+  expect(driver.takeRequests()).toHaveLength(1)
+})
