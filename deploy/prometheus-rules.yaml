@@ -166,6 +166,13 @@ groups:
         annotations:
           summary: There is no whole backup from the last 30 hours
           action: Read the log of the backup's job or service. See "Scheduled backups" in docs/operating/BACKUP.md.
+      - alert: CatenaryLoginsRefused
+        expr: sum by (listener) (increase(catenary_logins_refused_total[5m])) > 0
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: The {{ $labels.listener }} ports keep refusing logins
+          action: A client has an outdated password, or somebody guesses. The logs of the nodes name its address.
       - alert: CatenaryCertificateExpires
         expr: catenary_certificate_seconds < 14 * 86400
         labels: { severity: warning }

@@ -41,6 +41,8 @@ export interface Principal {
    * while a connection is open, so read it when it is needed. Each password of a user has its own principal.
    */
   readonly usesOldPassword?: boolean
+  /** Tells apart the passwords of one generation. The first one has no id. */
+  readonly passwordId?: string | undefined
 }
 
 const EVERYTHING: readonly AccessGrant[] = [{ role: 'admin', prefix: asKey('') }]

@@ -39,12 +39,33 @@ export interface ScramPasswordRecord {
   readonly isGenerated?: boolean | undefined
 }
 
+/** A valid password, and the principal of the peers that log in with it. */
+export interface UserPassword extends ScramPasswordRecord {
+  readonly principal: Principal
+}
+
+/**
+ * A user's password, and the old one if it is kept. Both have the same salt and iterations, because a server
+ * names those before it knows which password the client has.
+ */
+export interface UserPasswords extends UserPassword {
+  readonly old?: UserPassword | undefined
+}
+
+export function listPasswords(user: UserPasswords | null): readonly UserPassword[] {
+  if (user === null) return []
+  return user.old === undefined ? [user] : [user, user.old]
+}
+
+/** The end of a login, as the metrics count it. `busy` means that the password was not checked. */
+export type LoginOutcome = 'accepted' | 'refused' | 'busy'
+
 export interface UserDirectory {
   /**
-   * Looks up a user's password record and principal. Returns null if there is no such user.
-   * `principal` is the same object in every call, until the user is removed or gets a new password.
+   * Looks up a user's passwords. Returns null if there is no such user. The `principal` of a password is the
+   * same object in every call, for as long as that password is valid.
    */
-  find(name: string): (ScramPasswordRecord & { readonly principal: Principal }) | null
+  find(name: string): UserPasswords | null
   /**
    * Whether the list of users has been loaded completely. If not, a login that is refused now may succeed
    * later. Default: true.
@@ -52,7 +73,7 @@ export interface UserDirectory {
   isComplete?(): boolean
   /**
    * Registers a callback for changes of a user. `grants` means that the user's rights have changed. `gone`
-   * means that the user was removed or has a new password.
+   * means that the user was removed, or that this principal's password is no longer valid.
    */
   onChange?(listener: (principal: Principal, change: 'grants' | 'gone') => void): () => void
 }
@@ -256,8 +277,8 @@ const INTERCEPTED = 'sent a login that was made for another connection: somethin
 export class ScramServer {
   readonly #options: ScramOptions & { readonly users: UserDirectory; readonly unknownUsersKey: Uint8Array }
   #user = ''
+  /** The record whose salt the challenge has named. */
   #record: ScramPasswordRecord | null = null
-  #principal: Principal | null = null
   #binding = ''
   #firstBare = ''
   #challenge = ''
@@ -276,11 +297,6 @@ export class ScramServer {
   /** The user name that the client has sent, or '' before its first message. */
   get user(): string {
     return this.#user
-  }
-
-  /** Whether the named user has a password that cannot be guessed. */
-  get isPasswordGenerated(): boolean {
-    return this.#record?.isGenerated === true
   }
 
   /**
@@ -303,7 +319,6 @@ export class ScramServer {
     // Compute the fake password record, which only an unknown user needs, for known users too. Then the
     // timing does not reveal whether a user name exists.
     const fakeRecord = this.#unknownUsersRecord(user)
-    this.#principal = found?.principal ?? null
     this.#record = found ?? fakeRecord
     this.#firstBare = text.slice(header.length)
     this.#wholeNonce = `${clientNonce}${nonce ?? toBase64(primitives.random(NONCE_BYTES))}`
@@ -313,11 +328,12 @@ export class ScramServer {
   }
 
   /**
-   * Checks the client's proof.
+   * Checks the client's proof against the passwords that are valid now.
+   * @param options.onlyGenerated - whether a password that could be guessed counts as wrong. Default: false.
    * @throws {ScramError} the text is not a valid final message.
    */
-  onFinal(text: string): ScramVerdict {
-    const { primitives, isEncrypted } = this.#options
+  onFinal(text: string, { onlyGenerated = false } = {}): ScramVerdict {
+    const { primitives, isEncrypted, users } = this.#options
     const found = this.#record
     const [, final = '', clientBinding, nonce, proofText = ''] = CLIENT_FINAL.exec(text) ?? []
     const proof = fromBase64(proofText)
@@ -327,16 +343,24 @@ export class ScramServer {
     if (clientBinding !== this.#binding || (isEncrypted && nonce.startsWith(PLAIN_NONCE_PREFIX)))
       return { type: 'refused', code: 'channel-bindings-dont-match', reason: INTERCEPTED }
     const message = utf8(`${this.#firstBare},${this.#challenge},${final}`)
-    const clientKey = xor(proof, primitives.hmac(found.storedKey, message))
-    const isRight = primitives.areEqual(primitives.sha256(clientKey), found.storedKey)
-    const principal = this.#principal
-    if (!isRight || principal === null)
+    const user = users.find(this.#user)
+    if (user !== null && toBase64(user.salt) !== toBase64(found.salt))
+      return { type: 'refused', code: 'other-error', reason: 'got another password during the login' }
+    // Always make two comparisons, so that the timing does not reveal how many passwords a name has.
+    const [proved] = [user, user?.old].filter((password) => {
+      const { storedKey, isGenerated } = password ?? found
+      const clientKey = xor(proof, primitives.hmac(storedKey, message))
+      const isRight = primitives.areEqual(primitives.sha256(clientKey), storedKey)
+      return password && (isGenerated || !onlyGenerated) && isRight
+    })
+    if (!proved)
       return {
         type: 'refused',
         code: 'invalid-proof',
         reason: 'failed to log in: wrong user name or password',
       }
-    return { type: 'proved', principal, text: `v=${toBase64(primitives.hmac(found.serverKey, message))}` }
+    const { principal, serverKey } = proved
+    return { type: 'proved', principal, text: `v=${toBase64(primitives.hmac(serverKey, message))}` }
   }
 
   /**

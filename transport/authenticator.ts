@@ -1,13 +1,14 @@
 /**
  * Authenticates incoming connections with SCRAM (protocol/scram.ts). To slow down password guessing, the
  * reply to a wrong password is delayed. An attacker could guess over many connections at once, so all logins
- * from an address are refused while it has too many delayed replies. The cluster's own servers and users with
- * a generated password are exempt, because their passwords cannot be guessed.
+ * from an address are refused while it has too many delayed replies. The cluster's own servers and generated
+ * passwords are exempt, because those passwords cannot be guessed.
  */
 
 import { CLUSTER_MEMBER_PRINCIPAL, type Principal } from '../protocol/access.ts'
 import { FrameError } from '../protocol/frame.ts'
 import {
+  type LoginOutcome,
   loginRefusalMessage,
   ScramError,
   type ScramRefusalCode,
@@ -29,6 +30,7 @@ export interface ScramAuthenticatorOptions {
   readonly unknownUsersKey: Uint8Array
   /** A wrong proof is answered after this long. Default: 1000. */
   readonly refusalMs?: number
+  readonly onLogin?: ((outcome: LoginOutcome) => void) | undefined
 }
 
 const REFUSAL_MS = 1000
@@ -38,6 +40,11 @@ const REFUSAL_MS = 1000
  * password.
  */
 const WRONG_PER_ADDRESS_MAX = 16
+/**
+ * The part of that limit that one user name may take. Proofs of the same wrong password all look different, so
+ * a fleet with an outdated password would otherwise lock out the other users at its address.
+ */
+const WRONG_PER_NAME_MAX = 12
 /** Longest user name that we repeat in the log. */
 const QUOTED_NAME_LENGTH_MAX = 64
 
@@ -51,12 +58,17 @@ interface LoginContext {
   readonly onWrong: (reason: string) => void
 }
 
+interface LoginOrigin {
+  readonly network: string
+  readonly user: string
+}
+
 export class ScramAuthenticator {
   readonly #options: ScramAuthenticatorOptions
   /**
-   * For each client address or IPv6 network, the number of failed logins whose reply is still being delayed.
+   * For each client address or IPv6 network, the user name of each failed login whose reply is being delayed.
    */
-  readonly #delayedRefusals = new Map<string, number>()
+  readonly #delayedRefusals = new Map<string, string[]>()
 
   constructor(options: ScramAuthenticatorOptions) {
     this.#options = options
@@ -87,21 +99,30 @@ export class ScramAuthenticator {
     return this.#options.users.isComplete?.() ?? true
   }
 
-  /** Whether this address or network has reached its limit of failed logins. */
-  isBusyWith(network: string): boolean {
-    return (this.#delayedRefusals.get(network) ?? 0) >= WRONG_PER_ADDRESS_MAX
+  /** Whether this address or network has reached its limit of failed logins, in all or for this user name. */
+  isBusyWith({ network, user }: LoginOrigin): boolean {
+    const names = this.#delayedRefusals.get(network) ?? []
+    return (
+      names.length >= WRONG_PER_ADDRESS_MAX ||
+      names.filter((name) => name === user).length >= WRONG_PER_NAME_MAX
+    )
+  }
+
+  count(outcome: LoginOutcome): void {
+    this.#options.onLogin?.(outcome)
   }
 
   /**
    * Delays the reply to a failed login, to slow down password guessing, and then calls `answer`. The failure
    * counts against `network` for the whole delay, even if the client disconnects.
    */
-  delay(network: string, answer: () => void): void {
-    this.#delayedRefusals.set(network, (this.#delayedRefusals.get(network) ?? 0) + 1)
+  delay({ network, user }: LoginOrigin, answer: () => void): void {
+    const names = this.#delayedRefusals.get(network) ?? []
+    names.push(user)
+    this.#delayedRefusals.set(network, names)
     setTimeout(() => {
-      const left = (this.#delayedRefusals.get(network) ?? 1) - 1
-      if (left > 0) this.#delayedRefusals.set(network, left)
-      else this.#delayedRefusals.delete(network)
+      names.shift() // all delays are equally long, so this one is the oldest
+      if (names.length === 0) this.#delayedRefusals.delete(network)
       answer()
     }, this.#options.refusalMs ?? REFUSAL_MS).unref()
   }
@@ -150,27 +171,34 @@ export class InboundConnectionLogin {
       return null
     }
     this.#waitsFor = 'nothing'
-    const isThrottled = this.#authenticator.isBusyWith(this.#network)
-    const isExempt = this.#scram.isPasswordGenerated || this.#scram.user === CLUSTER_MEMBER_PRINCIPAL.name
-    const verdict = isThrottled && !isExempt ? null : this.#scram.onFinal(text)
+    const isThrottled = this.#authenticator.isBusyWith(this.#origin)
+    const onlyGenerated = isThrottled && this.#scram.user !== CLUSTER_MEMBER_PRINCIPAL.name
+    const verdict = this.#scram.onFinal(text, { onlyGenerated })
     // A wrong proof for an exempt user gets the same answer, or it would show that the user exists.
-    if (verdict === null || (isThrottled && verdict.type === 'refused')) {
+    if (isThrottled && verdict.type === 'refused') {
+      this.#authenticator.count('busy')
       connection.sendProof(loginRefusalMessage('other-error'))
       throw new FrameError('too many wrong logins have come from its address')
     }
     if (verdict.type === 'refused') {
-      const isEarly = !this.#wereUsersLoaded && verdict.code === 'invalid-proof'
+      const isEarly = !this.#wereUsersLoaded && verdict.code !== 'channel-bindings-dont-match'
+      this.#authenticator.count(isEarly || verdict.code === 'other-error' ? 'busy' : 'refused')
       this.#refuse(isEarly ? 'came before this process had read its users' : verdict.reason, verdict.code)
       return null
     }
+    this.#authenticator.count('accepted')
     return { principal: verdict.principal, welcome: () => connection.sendProof(verdict.text) }
+  }
+
+  get #origin(): LoginOrigin {
+    return { network: this.#network, user: this.#scram.user }
   }
 
   #refuse(why: string, code: ScramRefusalCode): void {
     const { connection, onWrong } = this.#context
     const reason = `user ${JSON.stringify(this.#scram.user.slice(0, QUOTED_NAME_LENGTH_MAX))} ${why}`
     onWrong(reason)
-    this.#authenticator.delay(this.#network, () => {
+    this.#authenticator.delay(this.#origin, () => {
       connection.sendProof(loginRefusalMessage(this.#wereUsersLoaded ? code : 'other-error'))
       connection.part(reason)
     })

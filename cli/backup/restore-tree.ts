@@ -13,8 +13,10 @@ import {
   userZnodePath,
   zxidFloorFromText,
 } from '../../runtime/cluster-znodes.ts'
+import { hasRotatedPassword, userFromJson } from '../../runtime/security/user-znode.ts'
 import type { BackupHeader, SavedZnode } from '../../server/data/backup/format.ts'
 import { readClusterMetadata } from '../../server/node/cluster/cluster-tree.ts'
+import { whyRotationMustWait } from '../cluster/users.ts'
 import type { DiscoveredClusterTarget } from '../connection/discover-cluster.ts'
 import { printErrorAndSetExitCode, printToStderr } from '../output/print.ts'
 import { planSettings } from './restore-settings.ts'
@@ -142,7 +144,8 @@ export async function restoreUsers(
   // Replacing the user who is logged in would end this session, and may lock the operator out.
   const isOtherUser = (path: string) => ticket === null || path !== userZnodePath(ticket.user)
   await repeatUntilAnswered(() => client.ensurePath(CLUSTER_ZNODE_PATHS.users))
-  const wanted = users.filter(({ path }) => isOtherUser(path)).map((user) => ({ ...user, version: 0 }))
+  const others = users.filter(({ path }) => isOtherUser(path))
+  const wanted = (await selectReadableUsers(client, others)).map((user) => ({ ...user, version: 0 }))
   const { created, replaced, kept, refused } = await restoreZnodes(client, wanted, replaces)
   if (refused.length > 0) throw new Error(`${refused.join(', ')}: only an admin may restore users`)
   printToStderr(`restored ${created + replaced} users${kept.length > 0 ? `; ${kept.length} existed` : ''}`)
@@ -164,4 +167,19 @@ export async function restoreUsers(
   printToStderr(
     `every user now has its password from the backup, whatever a file such as app.password says. ${remark}`,
   )
+}
+
+/** Returns the users that every node can read, and reports the others as an error. */
+async function selectReadableUsers(client: CoordinatorClient, users: SavedZnode[]): Promise<SavedZnode[]> {
+  const rotated = users.filter(({ data }) => {
+    const user = userFromJson(Buffer.from(data ?? '', 'base64').toString())
+    return user !== null && hasRotatedPassword(user)
+  })
+  const reason = rotated.length === 0 ? null : await repeatUntilAnswered(() => whyRotationMustWait(client))
+  if (reason === null) return users
+  const names = rotated.map(({ path }) => path.slice(USER_PATH_PREFIX.length)).join(', ')
+  printErrorAndSetExitCode(
+    `these users were not restored: ${names}. ${reason}. Then repeat with --tree --overwrite`,
+  )
+  return users.filter((user) => !rotated.includes(user))
 }

@@ -1,10 +1,13 @@
 /** Reads and writes users. They are stored in znodes that only the cluster and its admins can access. */
 
+import { randomUUID } from 'node:crypto'
 import type { CoordinatorClient } from '../../client/coordinator/client.ts'
 import { isCoordinatorError } from '../../client/coordinator/errors.ts'
 import { type AccessGrant, grantFromText, grantToText } from '../../protocol/access.ts'
 import { escapeLine } from '../../protocol/escape-text.ts'
+import { describeWaitForUpgrade, mayGoBackToRelease04 } from '../../protocol/release-0-4.ts'
 import { CLUSTER_ZNODE_PATHS, userZnodePath } from '../../runtime/cluster-znodes.ts'
+import { hashPassword, isSamePassword } from '../../runtime/security/passwords.ts'
 import {
   GRANTS_PER_USER_MAX,
   type UserZnode,
@@ -12,6 +15,7 @@ import {
   userToJson,
   whyInvalidUserName,
 } from '../../runtime/security/user-znode.ts'
+import { readClusterMetadata } from '../../server/node/cluster/cluster-tree.ts'
 import {
   type CoordinatorConnectionArguments,
   chooseCoordinatorLoginAndAcl,
@@ -140,7 +144,7 @@ export async function addUser(client: CoordinatorClient, name: string, znode: Us
 export async function changeUser(
   client: CoordinatorClient,
   name: string,
-  change: (znode: UserZnode) => UserZnode,
+  change: (znode: UserZnode) => UserZnode | Promise<UserZnode>,
 ): Promise<UserZnode> {
   for (;;) {
     await client.sync(CLUSTER_ZNODE_PATHS.users)
@@ -152,7 +156,7 @@ export async function changeUser(
       throw new Error(
         `${userZnodePath(name)} is not a valid user record: run \`catenary user remove ${name}\`, and add the user again`,
       )
-    const next = change(znode)
+    const next = await change(znode)
     try {
       await client.setData(userZnodePath(name), jsonOf(next), stat.version)
       return next
@@ -160,6 +164,33 @@ export async function changeUser(
       if (!isCoordinatorError(error, 'BAD_VERSION')) throw error
     }
   }
+}
+
+/** Returns why this cluster may not store the passwords of `--keep-old` yet, or null if it may. */
+export async function whyRotationMustWait(client: CoordinatorClient): Promise<string | null> {
+  const { options } = await readClusterMetadata(client)
+  return mayGoBackToRelease04(options)
+    ? describeWaitForUpgrade('A password that is set with --keep-old')
+    : null
+}
+
+/**
+ * Gives a user a password, and keeps the present one as the old one. If the user has two passwords, it only
+ * chooses which of them is the old one. So the command can be repeated, and a rotation can be turned back.
+ * @throws if the user would have three passwords, or the same one twice.
+ */
+export async function withSecondPassword(user: UserZnode, password: string): Promise<UserZnode> {
+  const { grants, record, oldRecord } = user
+  const added = await hashPassword(password, record)
+  if (oldRecord === undefined) {
+    if (isSamePassword(added, record)) throw new Error('the user has this password already: give a new one')
+    return { grants, record: { ...added, id: randomUUID() }, oldRecord: record }
+  }
+  if (isSamePassword(added, record)) return user
+  if (isSamePassword(added, oldRecord)) return { grants, record: oldRecord, oldRecord: record }
+  throw new Error(
+    'the user still has an old password, and cannot have three. `catenary top` shows who uses it, and --drop-old ends it',
+  )
 }
 
 export async function removeUser(client: CoordinatorClient, name: string): Promise<void> {

@@ -12,13 +12,17 @@ import {
   parseUserName,
   removeUser,
   userPositional,
+  whyRotationMustWait,
   withGrants,
   withoutGrants,
+  withSecondPassword,
   withUserAdminSession,
 } from '../cluster/users.ts'
 import { defineCommand } from '../command.ts'
 import { coordinatorConnectionOptions } from '../connection/connect-coordinators.ts'
 import { jsonOption } from '../connection/connect-store.ts'
+import { flagOption } from '../options/option-kinds.ts'
+import { UsageError } from '../options/parse-values.ts'
 import { passwordFileOption, readNewPassword } from '../options/read-password.ts'
 import { formatTable, printJson, printToStdout } from '../output/print.ts'
 
@@ -49,23 +53,64 @@ const addUserCommand = defineCommand({
   },
 })
 
+const passwdOptions = {
+  ...passwordFileOption,
+  'keep-old': flagOption('Keep the present password and its connections, until --drop-old'),
+  'drop-old': flagOption('End the password that --keep-old has kept, and close its connections'),
+  ...loginOptions,
+} as const
+type PasswdArguments = InferredOptionTypes<typeof passwdOptions>
+
 const passwdUserCommand = defineCommand({
   command: 'passwd <user>',
   describe: 'Change the password of a user, and close connections that used the old one',
   positionals: userPositional,
-  options: { ...passwordFileOption, ...loginOptions },
+  options: passwdOptions,
   examples: {
     '$0 user passwd ann': 'asks for it',
     '$0 user passwd app --password-file app.password': 'takes it from a file',
+    '$0 user passwd app --keep-old': 'both passwords work',
+    '$0 user passwd app --drop-old': 'when all clients have the new one',
   },
   handler: async (args) => {
     const name = parseUserName(args.user)
+    if (args['drop-old']) return dropOldPassword(args, name)
     const password = await readNewPassword({ user: name, file: args['password-file'] ?? null })
+    if (args['keep-old']) return addSecondPassword(args, { name, password })
     const record = await newPasswordRecord(password)
-    await withUserAdminSession(args, (client) => changeUser(client, name, (znode) => ({ ...znode, record })))
+    await withUserAdminSession(args, (client) =>
+      changeUser(client, name, ({ grants }) => ({ grants, record })),
+    )
     printToStdout(`the password of ${name} was changed`)
   },
 })
+
+async function addSecondPassword(
+  args: PasswdArguments,
+  { name, password }: { readonly name: string; readonly password: string },
+): Promise<void> {
+  await withUserAdminSession(args, async (client) => {
+    const reason = await whyRotationMustWait(client)
+    if (reason !== null) throw new Error(reason)
+    await changeUser(client, name, (user) => withSecondPassword(user, password))
+  })
+  printToStdout(
+    `the password of ${name} was changed, and the old one works until \`catenary user passwd ${name} --drop-old\``,
+  )
+}
+
+async function dropOldPassword(args: PasswdArguments, name: string): Promise<void> {
+  if (args['keep-old'] || args['password-file'] !== undefined)
+    throw new UsageError('--drop-old sets no password: give it without --keep-old and --password-file')
+  let hadOld = false
+  await withUserAdminSession(args, (client) =>
+    changeUser(client, name, ({ grants, record, oldRecord }) => {
+      hadOld = oldRecord !== undefined
+      return { grants, record }
+    }),
+  )
+  printToStdout(hadOld ? `the old password of ${name} was dropped` : `${name} has no old password`)
+}
 
 const grantPositionals = { ...userPositional, ...grantsPositional } as const
 type Arguments = InferredOptionTypes<typeof loginOptions & typeof grantPositionals>
@@ -131,7 +176,11 @@ const listUsersCommand = defineCommand({
     const users = await withUserAdminSession(args, listUsers)
     if (args.json)
       return printJson(
-        users.map(({ name, znode }) => ({ name, grants: znode?.grants.map(grantToText) ?? null })),
+        users.map(({ name, znode }) => ({
+          name,
+          grants: znode?.grants.map(grantToText) ?? null,
+          hasOldPassword: znode?.oldRecord !== undefined,
+        })),
       )
     if (users.length === 0) return printToStdout('There are no users yet: `catenary user add` adds one.')
     const rows = users.map(({ name, znode }) => [
@@ -139,6 +188,11 @@ const listUsersCommand = defineCommand({
       znode === null ? 'its znode is not a valid user record: remove the user' : formatGrants(znode.grants),
     ])
     printToStdout(formatTable(['user', 'grants'], rows))
+    for (const { name, znode } of users)
+      if (znode?.oldRecord !== undefined)
+        printToStdout(
+          `${name} still has an old password: \`catenary user passwd ${name} --drop-old\` ends it`,
+        )
   },
 })
 

@@ -8,7 +8,7 @@ import { grantToText } from '../../protocol/access.ts'
 import { parseJsonWithSchema } from '../../protocol/json.ts'
 import { isWriteRequest } from '../../protocol/zookeeper/ops.ts'
 import { isClusterOwnedZnodePath, CLUSTER_ZNODE_PATHS as PATHS } from '../../runtime/cluster-znodes.ts'
-import { type UserZnode, userFromJson, userToJson } from '../../runtime/security/user-znode.ts'
+import { type StoredPassword, userFromJson, userToJson } from '../../runtime/security/user-znode.ts'
 import type { DescribeChanges } from '../zookeeper/zookeeper-listener.ts'
 
 interface Change {
@@ -142,11 +142,15 @@ function describeUserChange({ kind, path, data }: Change, stored: string): strin
   if (after === null) return `store an invalid record for ${user}`
   const grants = `the grants ${JSON.stringify(after.grants.map(grantToText))}`
   if (kind === 'create') return `add ${user}, with ${grants}`
-  const keepsPassword = before !== null && recordText(before) === recordText(after)
-  return `give ${user} ${keepsPassword ? '' : 'a new password, and '}${grants}`
+  const keepsPassword = recordText(before?.record) === recordText(after.record)
+  const keepsOld = recordText(before?.oldRecord) === recordText(after.oldRecord)
+  if (keepsPassword && keepsOld) return `give ${user} ${grants}`
+  if (after.oldRecord !== undefined) return `give ${user} a new password beside the old one, and ${grants}`
+  if (keepsPassword) return `drop the old password of ${user}, with ${grants}`
+  return `give ${user} a new password, and ${grants}`
 }
 
-const recordText = ({ record }: UserZnode) => userToJson({ grants: [], record })
+const recordText = (record?: StoredPassword) => record && userToJson({ grants: [], record })
 const textOf = (data: Uint8Array | null) => new TextDecoder().decode(data ?? undefined)
 const truncate = (text: string) =>
   text.length > SHOWN_LENGTH_MAX ? `${text.slice(0, SHOWN_LENGTH_MAX)}...` : text

@@ -21,6 +21,7 @@ import {
   createLinkAuthentication,
   warnIfNatsBypassesLinkAuth,
 } from '../../runtime/security/link-authentication.ts'
+import type { LoginCounts } from '../../runtime/security/login-counts.ts'
 import type { ClusterSecret } from '../../runtime/security/secret.ts'
 import { openProcessTls, type ProcessTlsCertificates, type TlsFilePaths } from '../../runtime/security/tls.ts'
 import { openDataDirectory } from '../../storage/directory/data-directory.ts'
@@ -127,6 +128,8 @@ export async function startCoordinatorProcess(
     ...options.limits,
     ...(guard.tree.acl && { trusted: guard.tree.acl.map((entry) => entry.id) }),
     checkTicket: (login) => guard.tickets?.checkAdmin(login) ?? 'refused',
+    onTicketLogin: (verdict) =>
+      guard.loginCounts?.add('zookeeper', verdict === 'admin' ? 'accepted' : verdict),
     describeChanges,
     httpPort: () => httpPort,
     logger,
@@ -156,7 +159,13 @@ export async function startCoordinatorProcess(
     logins: guard.logins,
     certificates: guard.certificates,
     tls,
-    ...httpHandlers({ member, manager: () => manager, tls, dataPath: data.path }),
+    ...httpHandlers({
+      member,
+      manager: () => manager,
+      tls,
+      dataPath: data.path,
+      loginCounts: guard.loginCounts,
+    }),
   })
   httpPort = advertisedPort(binding, http.port)
   logger.info(
@@ -234,6 +243,7 @@ function httpHandlers(parts: {
   readonly member: Coordinator
   readonly manager: () => Manager | null
   readonly tls: ProcessTlsCertificates | null
+  readonly loginCounts: LoginCounts | undefined
   readonly dataPath: string
 }) {
   const { member, manager, tls, dataPath } = parts
@@ -253,6 +263,7 @@ function httpHandlers(parts: {
       status: status(),
       operationTimes: member.operationTimes,
       syncTimes: member.syncTimes,
+      loginCounts: parts.loginCounts,
       certificateSeconds: tls?.secondsLeft ?? null,
     })),
   }

@@ -46,6 +46,7 @@ export function zookeeperListenerLimits(
     superDigest: settings.superDigest ?? null,
     trusted: [...(settings.trusted ?? []), ...(settings.superDigest === undefined ? [] : [SUPERUSER])],
     checkTicket: settings.checkTicket,
+    onTicketLogin: settings.onTicketLogin,
     describeChanges: settings.describeChanges,
     isClosed: settings.isClosed ?? false,
     extendedTypesEnabled: settings.extendedTypesEnabled ?? true,

@@ -5,6 +5,7 @@ import {
   CERTIFICATE_METRICS,
   type CertificateMetricsSource,
 } from '../../runtime/metrics/certificate-metrics.ts'
+import { LOGIN_METRICS, type LoginMetricsSource } from '../../runtime/metrics/login-metrics.ts'
 import {
   defineCounter,
   defineGauge,
@@ -16,7 +17,7 @@ import { diskSpaceMetrics } from '../../storage/files/disk-metrics.ts'
 import { MANAGER_METRICS } from '../manager-process/metrics.ts'
 import { type CoordinatorStatus, whyCoordinatorNotReady } from './status.ts'
 
-export interface CoordinatorMetricsSource extends CertificateMetricsSource {
+export interface CoordinatorMetricsSource extends CertificateMetricsSource, LoginMetricsSource {
   readonly status: CoordinatorStatus
   /** Latencies by operation, from the arrival of the packet to the reply. */
   readonly operationTimes: ReadonlyMap<string, LatencyHistogram>
@@ -27,7 +28,7 @@ export const createCoordinatorMetricsPage = (
   readSource: () => CoordinatorMetricsSource,
 ): PrometheusMetricsPage<CoordinatorMetricsSource> =>
   new PrometheusMetricsPage(
-    [...MEMBER_METRICS, ...CERTIFICATE_METRICS, ...RAFT_METRICS, ...MANAGER_METRICS],
+    [...MEMBER_METRICS, ...CERTIFICATE_METRICS, ...LOGIN_METRICS, ...RAFT_METRICS, ...MANAGER_METRICS],
     readSource,
   )
 

@@ -79,6 +79,7 @@ export interface CoordinatorMemberSettings {
   readonly trusted?: readonly AclIdentity[]
   /** Checks a user's ticket, which gives an admin the `trusted` identities. Default: all are refused. */
   readonly checkTicket?: (login: string) => TicketVerdict
+  readonly onTicketLogin?: (verdict: TicketVerdict) => void
   /**
    * Whether only `trusted` clients get a session, unless the cluster's settings admit applications. Default:
    * false.

@@ -124,6 +124,7 @@ export interface ListenerLimits {
   readonly trusted: readonly AclIdentity[]
   /** Checks a user's ticket, which gives an admin the `trusted` identities. Default: all are refused. */
   readonly checkTicket?: ((login: string) => TicketVerdict) | undefined
+  readonly onTicketLogin?: ((verdict: TicketVerdict) => void) | undefined
   /** Default: no audit lines are logged. */
   readonly describeChanges?: DescribeChanges | undefined
   /** Whether only `trusted` clients get a session, unless the cluster's settings admit applications. */
@@ -395,13 +396,15 @@ export class ZookeeperListener {
     identities: AuthIdentities,
     request: ZkRequestOfOp<'auth'>,
   ): AuthIdentities | 'busy' | null {
-    const { superDigest, checkTicket, trusted } = this.#options.limits
+    const { superDigest, checkTicket, onTicketLogin, trusted } = this.#options.limits
     const login = new TextDecoder().decode(request.auth?.subarray(0, TICKET_BYTES_MAX))
     if (request.scheme === OPERATOR_ANNOUNCEMENT.scheme && login.startsWith(OPERATOR_ANNOUNCEMENT.auth))
       this.#onAnnouncement(connection, login.slice(OPERATOR_ANNOUNCEMENT.auth.length))
     if (request.scheme !== ADMIN_TICKET_AUTH_SCHEME)
       return withAuthenticatedIdentity(identities, request, superDigest)
     const verdict = checkTicket?.(login) ?? 'refused'
+    // The login that ends a trial is handled again afterwards, and is counted then.
+    if (verdict !== 'admin' || !this.#slots.isOnTrial(connection)) onTicketLogin?.(verdict)
     if (verdict !== 'admin') return verdict === 'busy' ? verdict : null
     connection.ticket = login
     return trusted.reduce(withIdentity, identities)

@@ -170,8 +170,11 @@ async function logIn(
   if (!logins) return null
   const credentials = parseBasicCredentials(request.headers.authorization ?? '')
   const remote = request.socket.remoteAddress ?? ''
+  const hasLeft = () => request.socket.destroyed
   const result =
-    credentials === null ? 'refused' : await logins.check({ ...credentials, remote, listener: 'http' })
+    credentials === null
+      ? 'refused'
+      : await logins.check({ ...credentials, remote, listener: 'http', hasLeft })
   if (result === 'busy')
     throw new StoreError('OVERLOADED', 'this login was not checked: try again in a second')
   if (result === 'refused') throw new StoreError('UNAUTHENTICATED', 'log in as a user of this cluster')

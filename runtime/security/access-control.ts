@@ -6,6 +6,7 @@ import type { CoordinatorClient } from '../../client/coordinator/api.ts'
 import { CertificateAuthenticator } from '../../transport/certificates.ts'
 import type { ControlPlaneEnvironment } from '../control-environment.ts'
 import type { Logger } from '../logger.ts'
+import { LoginCounts } from './login-counts.ts'
 import { LoginChecker } from './logins.ts'
 import { AdminLoginTickets, type LoginTicketSecret } from './tickets.ts'
 import type { ProcessTlsCertificates } from './tls.ts'
@@ -42,6 +43,8 @@ export interface AccessControl {
   readonly users: ClusterUserCache | null
   /** Issues and checks the tickets of users. Null if the cluster has no secret. */
   readonly tickets: AdminLoginTickets | null
+  /** Absent if passwords are not used. */
+  readonly loginCounts?: LoginCounts
 }
 
 /**
@@ -59,8 +62,15 @@ export function createAccessControl({
   const users = new ClusterUserCache(logger)
   if (secret !== null) {
     const tickets = new AdminLoginTickets(secret, users)
-    const logins = new LoginChecker({ users, memberPassword: secret.httpPassword, tickets, logger })
-    return { tree, users, logins, tickets, certificates: null }
+    const loginCounts = new LoginCounts()
+    const logins = new LoginChecker({
+      users,
+      memberPassword: secret.httpPassword,
+      tickets,
+      logger,
+      onLogin: (listener, outcome) => loginCounts.add(listener, outcome),
+    })
+    return { tree, users, logins, tickets, loginCounts, certificates: null }
   }
   if (tls?.mutual !== true) return { tree, users: null, logins: null, tickets: null, certificates: null }
   tls.relyOnUnit()

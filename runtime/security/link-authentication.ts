@@ -39,6 +39,7 @@ export const clusterMemberCredentials = ({ linkKey }: Pick<LinkSecret, 'linkKey'
 export function createLinkAuthentication(
   secret: LinkSecret,
   users: UserDirectory | null,
+  onLogin?: ScramAuthenticatorOptions['onLogin'],
 ): LinkAuthentication {
   const credentials = clusterMemberCredentials(secret)
   // A random salt and many PBKDF2 iterations protect weak passwords. This password is a 256-bit key that
@@ -55,7 +56,10 @@ export function createLinkAuthentication(
     isComplete: () => users?.isComplete?.() ?? true,
     onChange: (listener) => users?.onChange?.(listener) ?? (() => {}),
   }
-  return { credentials, authenticator: { users: directory, unknownUsersKey: secret.unknownUsersKey } }
+  return {
+    credentials,
+    authenticator: { users: directory, unknownUsersKey: secret.unknownUsersKey, onLogin },
+  }
 }
 
 /**

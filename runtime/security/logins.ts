@@ -14,11 +14,12 @@ import { createHmac, randomBytes, timingSafeEqual } from 'node:crypto'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { CLUSTER_MEMBER_PRINCIPAL, type Principal } from '../../protocol/access.ts'
 import { hasGeneratedForm } from '../../protocol/generated-password.ts'
-import type { UserDirectory } from '../../protocol/scram.ts'
+import { type LoginOutcome, listPasswords, type UserDirectory } from '../../protocol/scram.ts'
 import { connectionLimitKeyOfAddress } from '../../transport/per-address-limiter.ts'
 import { createClosedConnectionLogger } from '../closed-connection-logger.ts'
 import type { Logger } from '../logger.ts'
-import { DUMMY_PASSWORD_RECORD, verifyPassword } from './passwords.ts'
+import { PasswordHasher } from './password-hasher.ts'
+import { DUMMY_PASSWORD_RECORD, isSamePassword } from './passwords.ts'
 import type { AdminLoginTickets } from './tickets.ts'
 
 /**
@@ -31,11 +32,6 @@ const REFUSAL_MS = 1_000
  * of the generated form have as many slots of their own, so guesses at a weak password do not keep them out.
  */
 const PENDING_PER_NETWORK_MAX = 16
-/**
- * Maximum number of passwords that are hashed at the same time. Each hash occupies one of Node's four pool
- * threads, and disk I/O needs the others.
- */
-const CHECKS_MAX = 2
 /**
  * Maximum number of networks whose failed logins are remembered. The network with the oldest last failure is
  * forgotten first.
@@ -54,11 +50,14 @@ export interface LoginAttempt {
   readonly remote: string
   /** The listener, for the log. */
   readonly listener: 'redis' | 'http'
+  /** Whether the caller no longer waits for the answer. Default: it waits. */
+  readonly hasLeft?: (() => boolean) | undefined
 }
 
 /**
  * The logged-in user, or why the login failed. `busy` means that the password was not checked: too many
- * logins from that client's network are waiting, or this process has not loaded the users yet.
+ * logins from that client's network are waiting, this process has not loaded the users yet, or the caller
+ * has left.
  */
 export type LoginResult = Principal | 'refused' | 'busy'
 
@@ -71,16 +70,20 @@ interface LoginsOptions {
   readonly logger: Logger
   /** Delay before a login is refused. Default: 1000. */
   readonly refusalMs?: number
+  readonly onLogin?: (listener: LoginAttempt['listener'], outcome: LoginOutcome) => void
+  /** Default: a hasher of its own. */
+  readonly hasher?: PasswordHasher
 }
 
-/** A login that waits for its check. */
-interface WaitingLogin {
-  /**
-   * Priority of this login; lower is served first. It is the number of failed and pending logins from the
-   * client's network, so password guessers wait longest.
-   */
+/** A login that has a slot of its network. */
+interface PendingLogin {
+  readonly attempt: LoginAttempt
+  readonly fingerprint: Buffer
+  readonly network: string
+  /** The number of failed and pending logins from that network. Password guessers wait longest by it. */
   readonly rank: number
-  readonly begin: () => void
+  /** Whether it shares the slot with an equal attempt that came earlier. */
+  readonly isRepeat: boolean
 }
 
 export class LoginChecker {
@@ -92,26 +95,20 @@ export class LoginChecker {
   readonly #fingerprintKey = randomBytes(32)
   readonly #verified = new WeakMap<Principal, Buffer>()
   readonly #memberFingerprint: Buffer
+  readonly #hasher: PasswordHasher
   /**
-   * Checks in progress, by network and password. If a client opens many connections at once, they share one
-   * check.
+   * The taken slots, by network and form of the password. Equal attempts share a slot, which is the number of
+   * unanswered logins with their fingerprint.
    */
-  readonly #checksInProgress = new Map<string, Promise<LoginResult>>()
-  /** Unanswered logins by network and form of the password. */
-  readonly #pendingCounts = new Map<string, number>()
+  readonly #slots = new Map<string, Map<string, number>>()
   /** Failed logins since the last successful one, by network. */
   readonly #failureCounts = new Map<string, number>()
-  /**
-   * Waiting logins, the newest last. Their number is bounded, because the listeners limit unauthenticated
-   * connections.
-   */
-  readonly #waitingLogins: WaitingLogin[] = []
   readonly #logRepeated: (remote: string, reason: string) => void
   readonly #logUnchecked: (remote: string, reason: string) => void
-  #runningHashCount = 0
 
   constructor(options: LoginsOptions) {
     this.#options = options
+    this.#hasher = options.hasher ?? new PasswordHasher()
     this.#memberFingerprint = this.#fingerprint(CLUSTER_MEMBER_PRINCIPAL.name, options.memberPassword)
     this.#logRepeated = createClosedConnectionLogger(options.logger, REFUSED, 1)
     this.#logUnchecked = createClosedConnectionLogger(options.logger, UNCHECKED, 1)
@@ -119,6 +116,12 @@ export class LoginChecker {
 
   /** Checks a login. It never rejects. A refusal takes a second. */
   async check(attempt: LoginAttempt): Promise<LoginResult> {
+    const result = await this.#checkWithinLimit(attempt)
+    this.#options.onLogin?.(attempt.listener, typeof result === 'string' ? result : 'accepted')
+    return result
+  }
+
+  async #checkWithinLimit(attempt: LoginAttempt): Promise<LoginResult> {
     const { name, password, remote } = attempt
     const { users, tickets } = this.#options
     const holder = attempt.listener === 'http' ? tickets?.holderOf({ user: name, password }) : null
@@ -127,110 +130,86 @@ export class LoginChecker {
     const network = connectionLimitKeyOfAddress(remote)
     const isGenerated = hasGeneratedForm(password)
     const quotaKey = isGenerated ? `${network} generated` : network
-    const pending = this.#pendingCounts.get(quotaKey) ?? 0
-    const isOverLimit = pending >= PENDING_PER_NETWORK_MAX
-    const isUnguessable = isGenerated || name === CLUSTER_MEMBER_PRINCIPAL.name
-    const known = isUnguessable || !isOverLimit ? this.#findByFingerprint(name, fingerprint) : null
+    const slots = this.#slots.get(quotaKey) ?? new Map<string, number>()
+    const isOverLimit = slots.size >= PENDING_PER_NETWORK_MAX
+    const mayCompare = !isOverLimit || isGenerated || name === CLUSTER_MEMBER_PRINCIPAL.name
+    const known = mayCompare ? this.#findByFingerprint(name, fingerprint) : null
     if (known !== null) return known
-    const key = `${network} ${fingerprint.toString('base64')}`
-    const sharedCheck = this.#checksInProgress.get(key)
-    if (sharedCheck !== undefined) {
-      if ((await sharedCheck) === 'refused') this.#logRepeated(remote, describeAttempt(attempt))
-      return sharedCheck
-    }
-    if (isOverLimit) {
+    const slot = fingerprint.toString('base64')
+    const isRepeat = mayCompare && slots.has(slot)
+    if (isOverLimit && !isRepeat) {
       this.#logUnchecked(remote, describeAttempt(attempt))
       return 'busy'
     }
     if (users.isComplete?.() === false && users.find(name) === null) return 'busy'
-    this.#pendingCounts.set(quotaKey, pending + 1)
-    const verified = this.#verify(attempt, fingerprint, (this.#failureCounts.get(network) ?? 0) + pending)
-    this.#checksInProgress.set(key, verified)
-    try {
-      return await verified
-    } finally {
-      this.#checksInProgress.delete(key)
-      const left = (this.#pendingCounts.get(quotaKey) ?? 1) - 1
-      if (left === 0) this.#pendingCounts.delete(quotaKey)
-      else this.#pendingCounts.set(quotaKey, left)
-    }
+    const rank = (this.#failureCounts.get(network) ?? 0) + slots.size
+    slots.set(slot, (slots.get(slot) ?? 0) + 1)
+    this.#slots.set(quotaKey, slots)
+    const result = await this.#verify({ attempt, fingerprint, network, rank, isRepeat })
+    const left = (slots.get(slot) ?? 1) - 1
+    if (left > 0) slots.set(slot, left)
+    else slots.delete(slot)
+    if (slots.size === 0) this.#slots.delete(quotaKey)
+    return result
   }
 
   #findByFingerprint(name: string, fingerprint: Buffer): Principal | null {
     if (name === CLUSTER_MEMBER_PRINCIPAL.name)
       return timingSafeEqual(fingerprint, this.#memberFingerprint) ? CLUSTER_MEMBER_PRINCIPAL : null
-    const principal = this.#options.users.find(name)?.principal
-    const verified = principal === undefined ? undefined : this.#verified.get(principal)
-    return verified !== undefined && timingSafeEqual(fingerprint, verified) ? (principal ?? null) : null
+    for (const { principal } of listPasswords(this.#options.users.find(name))) {
+      const verified = this.#verified.get(principal)
+      if (verified !== undefined && timingSafeEqual(fingerprint, verified)) return principal
+    }
+    return null
   }
 
-  async #verify(attempt: LoginAttempt, fingerprint: Buffer, rank: number): Promise<LoginResult> {
+  async #verify(login: PendingLogin): Promise<LoginResult> {
     const begunMs = performance.now()
-    const network = connectionLimitKeyOfAddress(attempt.remote)
-    const found = this.#options.users.find(attempt.name)
-    await this.#waitForCheck(rank)
-    const principal = await this.#checkPassword(attempt, found).finally(() => this.#endCheck())
-    const failureCount = this.#failureCounts.get(network) ?? 0
-    this.#failureCounts.delete(network)
-    if (principal !== null) {
-      this.#verified.set(principal, fingerprint)
-      return principal
+    const result = await this.#checkPassword(login)
+    if (typeof result !== 'string') {
+      this.#failureCounts.delete(login.network)
+      this.#verified.set(result, login.fingerprint)
+      return result
     }
+    if (result === 'refused') this.#noteFailure(login)
+    // A caller who has left keeps its slot, too. It has learnt that its guess is not a remembered password.
+    const { refusalMs = REFUSAL_MS } = this.#options
+    await sleep(Math.max(0, refusalMs - (performance.now() - begunMs)), undefined, { ref: false })
+    return result
+  }
+
+  async #checkPassword({ attempt, fingerprint, rank }: PendingLogin): Promise<LoginResult> {
+    const { name, password, hasLeft = () => false } = attempt
+    const { users } = this.#options
+    const found = users.find(name)
+    // Hash the password even if the user does not exist. Otherwise the response time would reveal which names
+    // exist.
+    const { salt, iterations } = found ?? DUMMY_PASSWORD_RECORD
+    const hash = await this.#hasher.hash({
+      password: password.slice(0, PASSWORD_LENGTH_MAX),
+      fingerprint: fingerprint.toString('base64'),
+      salt,
+      iterations,
+      rank,
+      hasLeft,
+    })
+    if (hash === null) return 'busy'
+    const principal = listPasswords(found).find((record) => isSamePassword(record, hash))?.principal
+    if (principal === undefined || password.length > PASSWORD_LENGTH_MAX) return 'refused'
+    const isStillValid = listPasswords(users.find(name)).some((valid) => valid.principal === principal)
+    return isStillValid ? principal : 'refused'
+  }
+
+  #noteFailure({ attempt, network, isRepeat }: PendingLogin): void {
+    const { name, remote, listener } = attempt
+    if (isRepeat) return this.#logRepeated(remote, describeAttempt(attempt))
+    const failureCount = this.#failureCounts.get(network) ?? 0
+    this.#failureCounts.delete(network) // this makes it the newest entry
     this.#failureCounts.set(network, failureCount + 1)
     const [oldest] = this.#failureCounts.keys()
     if (this.#failureCounts.size > FAILED_NETWORKS_MAX && oldest !== undefined)
       this.#failureCounts.delete(oldest)
-    const { logger, refusalMs = REFUSAL_MS } = this.#options
-    const { name, remote, listener } = attempt
-    logger.warn({ user: name.slice(0, QUOTED_NAME_LENGTH_MAX), remote, listener }, REFUSED)
-    await sleep(Math.max(0, refusalMs - (performance.now() - begunMs)), undefined, { ref: false })
-    return 'refused'
-  }
-
-  /**
-   * Resolves when this login may have its password hashed. Only a few hashes run at a time, and a lower
-   * `rank` goes first.
-   */
-  #waitForCheck(rank: number): Promise<void> {
-    return new Promise((begin) => {
-      this.#waitingLogins.push({ rank, begin })
-      this.#beginNextCheck()
-    })
-  }
-
-  #endCheck(): void {
-    this.#runningHashCount--
-    this.#beginNextCheck()
-  }
-
-  /**
-   * Starts the password check of the waiting login with the lowest `rank`: the one whose network has the
-   * fewest failed and pending logins. On a tie the newest goes first, so that a backlog of older attempts
-   * does not delay it.
-   */
-  #beginNextCheck(): void {
-    if (this.#runningHashCount >= CHECKS_MAX || this.#waitingLogins.length === 0) return
-    let first = this.#waitingLogins.length - 1
-    for (let i = first - 1; i >= 0; i--)
-      if ((this.#waitingLogins[i]?.rank ?? 0) < (this.#waitingLogins[first]?.rank ?? 0)) first = i
-    const [login] = this.#waitingLogins.splice(first, 1)
-    this.#runningHashCount++
-    login?.begin()
-  }
-
-  async #checkPassword(
-    { name, password }: LoginAttempt,
-    found: ReturnType<UserDirectory['find']>,
-  ): Promise<Principal | null> {
-    // Hash the password even if the user does not exist. Otherwise the response time would reveal which names
-    // exist.
-    const isRight = await verifyPassword(
-      found ?? DUMMY_PASSWORD_RECORD,
-      password.slice(0, PASSWORD_LENGTH_MAX),
-    )
-    if (found === null || password.length > PASSWORD_LENGTH_MAX || !isRight) return null
-    // The user may have been removed meanwhile.
-    return this.#options.users.find(name)?.principal === found.principal ? found.principal : null
+    this.#options.logger.warn({ user: name.slice(0, QUOTED_NAME_LENGTH_MAX), remote, listener }, REFUSED)
   }
 
   #fingerprint(name: string, password: string): Buffer {

@@ -17,12 +17,11 @@ const SALT_BYTES = 16
 const KEY_BYTES = 32
 
 /** Returns what is stored for a new password: a SCRAM record with a new random salt. */
-export async function newPasswordRecord(
+export function newPasswordRecord(
   password: string,
   iterations = DEFAULT_PBKDF2_ITERATIONS,
 ): Promise<ScramPasswordRecord> {
-  const record = await recordWith(password, { salt: randomBytes(SALT_BYTES), iterations })
-  return hasGeneratedForm(password) ? { ...record, isGenerated: true } : record
+  return hashPassword(password, { salt: randomBytes(SALT_BYTES), iterations })
 }
 
 /** A dummy password record, which is checked when the user name is unknown. No password matches it. */
@@ -33,15 +32,16 @@ export const DUMMY_PASSWORD_RECORD: ScramPasswordRecord = {
   serverKey: randomBytes(KEY_BYTES),
 }
 
-export async function verifyPassword(record: ScramPasswordRecord, password: string): Promise<boolean> {
-  const { storedKey } = await recordWith(password, record)
-  return timingSafeEqual(storedKey, record.storedKey)
-}
+/** Whether two records were made from the same password, salt and iterations. */
+export const isSamePassword = (one: ScramPasswordRecord, other: ScramPasswordRecord): boolean =>
+  timingSafeEqual(one.storedKey, other.storedKey)
 
-async function recordWith(
+/** Returns the record of a password for a given salt. That takes tens of milliseconds of CPU time. */
+export async function hashPassword(
   password: string,
   { salt, iterations }: Pick<ScramPasswordRecord, 'salt' | 'iterations'>,
 ): Promise<ScramPasswordRecord> {
   const salted = await derive(password, salt, iterations, KEY_BYTES, 'sha256')
-  return createScramPasswordRecord(NODE_SCRAM_CRYPTO, { salted, salt, iterations })
+  const record = createScramPasswordRecord(NODE_SCRAM_CRYPTO, { salted, salt, iterations })
+  return hasGeneratedForm(password) ? { ...record, isGenerated: true } : record
 }

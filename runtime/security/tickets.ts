@@ -2,9 +2,9 @@
  * A ticket lets a user who has logged in at a data server use the coordinators and the http listeners. Those
  * take a login in plain text, so they are shown the ticket instead of the password.
  *
- * A ticket is a keyed hash of the user's name and the salt of the password. So every process with the secret
- * can check it, and it reveals neither secret nor password. It has no rights of its own: it stands for the
- * user's present grants, and is void once the user is removed or has another password.
+ * A ticket is a keyed hash of the user's name, and of the salt and id of the password. So every process with
+ * the secret can check it, and it reveals neither secret nor password. It has no rights of its own: it stands
+ * for the user's present grants, and is void once the user is removed or that password has ended.
  */
 import { createHmac, timingSafeEqual } from 'node:crypto'
 import { isAdmin, type Principal } from '../../protocol/access.ts'
@@ -40,11 +40,14 @@ export class AdminLoginTickets {
 
   /** Returns the user whose ticket this is, or null if it is not valid. */
   holderOf({ user, password }: Pick<AdminTicket, 'user' | 'password'>): Principal | null {
-    const principal = this.#users.find(user)?.principal ?? null
-    // Compute the hash for an unknown name, too, so that the timing does not reveal which names exist.
-    const expected = Buffer.from(this.#passwordOf(principal ?? { name: user }))
+    const found = this.#users.find(user)
     const shown = Buffer.from(password)
-    return shown.length === expected.length && timingSafeEqual(shown, expected) ? principal : null
+    // A wrong ticket always costs two hashes, so that the timing does not reveal which names exist.
+    const holder = [found?.principal, found?.old?.principal].find((principal) => {
+      const expected = Buffer.from(this.#passwordOf(principal ?? { name: user }))
+      return shown.length === expected.length && timingSafeEqual(shown, expected)
+    })
+    return holder ?? null
   }
 
   /** Checks a login at a coordinator, which has the form `user:password`. */
@@ -55,9 +58,14 @@ export class AdminLoginTickets {
     return this.#users.isComplete?.() === false && this.#users.find(user) === null ? 'busy' : 'refused'
   }
 
-  #passwordOf({ name, generation = '' }: Pick<Principal, 'name' | 'generation'>): string {
+  #passwordOf({
+    name,
+    generation = '',
+    passwordId = '',
+  }: Pick<Principal, 'name' | 'generation' | 'passwordId'>): string {
     return createHmac('sha256', this.#secret.ticketKey)
       .update(JSON.stringify([name, generation]))
+      .update(passwordId)
       .digest('base64url')
   }
 }

@@ -1,5 +1,5 @@
 /**
- * The znode `/catenary/users/<name>`: a user's rights and the record of the password. It is checked
+ * The znode `/catenary/users/<name>`: a user's rights and the records of the passwords. It is checked
  * carefully, because an operator may have written it by hand.
  */
 import * as v from 'valibot'
@@ -9,6 +9,7 @@ import {
   grantFromText,
   grantToText,
 } from '../../protocol/access.ts'
+import { toBase64 } from '../../protocol/base64.ts'
 import { countSchema, parseJsonWithSchema } from '../../protocol/json.ts'
 import { KEY_BYTES_MAX } from '../../protocol/limits.ts'
 import {
@@ -17,10 +18,17 @@ import {
   type ScramPasswordRecord,
 } from '../../protocol/scram.ts'
 
+export interface StoredPassword extends ScramPasswordRecord {
+  /** A random id. Only a password that has taken over the salt of an earlier one has it. */
+  readonly id?: string | undefined
+}
+
 export interface UserZnode {
   readonly grants: readonly AccessGrant[]
   /** The record of the password (RFC 5802 §3), which can check it but does not reveal it. */
-  readonly record: ScramPasswordRecord
+  readonly record: StoredPassword
+  /** The password that `user passwd --keep-old` has kept. It has the salt and iterations of `record`. */
+  readonly oldRecord?: StoredPassword | undefined
 }
 
 export const GRANTS_PER_USER_MAX = 64
@@ -54,32 +62,60 @@ const bytes = v.pipe(
   v.regex(/^[A-Za-z0-9+/]+={0,2}$/),
   v.transform((text) => Buffer.from(text, 'base64')),
 )
-const userSchema = v.object({
+const userFields = {
   // The user's permissions. If one of them is invalid, the whole user is rejected.
   grants: v.pipe(v.array(grant), v.maxLength(GRANTS_PER_USER_MAX)),
   salt: v.pipe(bytes, v.minLength(SALT_BYTES_MIN), v.maxLength(SALT_BYTES_MAX)),
   iterations: v.pipe(countSchema, v.minValue(PBKDF2_ITERATIONS_MIN), v.maxValue(PBKDF2_ITERATIONS_MAX)),
+}
+const passwordFields = {
   storedKey: v.pipe(bytes, v.length(KEY_BYTES)),
   serverKey: v.pipe(bytes, v.length(KEY_BYTES)),
   isGenerated: v.optional(v.boolean()),
-})
+}
+const passwordWithId = v.object({ ...passwordFields, id: v.optional(v.string()) })
+// The fields of rotated passwords are nested, so that a command of 0.4.0 refuses the znode. Otherwise its
+// `user grant` would write the user back without the old password, and without the id that ends old tickets.
+const userSchema = v.union([
+  v.object({ ...userFields, password: passwordWithId, oldPassword: v.optional(passwordWithId) }),
+  v.object({ ...userFields, ...passwordFields }),
+])
+
+/** Whether `user passwd --keep-old` has set a password of this user. Release 0.4.0 cannot read such a user. */
+export const hasRotatedPassword = ({ record, oldRecord }: UserZnode): boolean =>
+  record.id !== undefined || oldRecord !== undefined
 
 /** Parses a user's znode. Returns null if it is invalid. */
 export function userFromJson(json: string): UserZnode | null {
   const user = parseJsonWithSchema(userSchema, json)
   if (user === null) return null
+  if ('password' in user) {
+    const { grants, password, oldPassword, ...shared } = user
+    return {
+      grants,
+      record: { ...shared, ...password },
+      oldRecord: oldPassword && { ...shared, ...oldPassword },
+    }
+  }
   const { grants, ...record } = user
   return { grants, record }
 }
 
-export function userToJson({ grants, record }: UserZnode): string {
-  const base64 = (bytes: Uint8Array) => Buffer.from(bytes).toString('base64')
+export function userToJson(user: UserZnode): string {
+  const { grants, record, oldRecord } = user
+  const password = encodePassword(record)
+  const oldPassword = oldRecord && encodePassword(oldRecord)
   return JSON.stringify({
     grants: grants.map(grantToText),
-    salt: base64(record.salt),
+    salt: toBase64(record.salt),
     iterations: record.iterations,
-    storedKey: base64(record.storedKey),
-    serverKey: base64(record.serverKey),
-    isGenerated: record.isGenerated,
+    ...(hasRotatedPassword(user) ? { password, oldPassword } : password),
   })
 }
+
+const encodePassword = ({ storedKey, serverKey, isGenerated, id }: StoredPassword) => ({
+  storedKey: toBase64(storedKey),
+  serverKey: toBase64(serverKey),
+  isGenerated,
+  id,
+})

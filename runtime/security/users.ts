@@ -4,39 +4,46 @@
  */
 import type { CoordinatorClient, Stop } from '../../client/coordinator/api.ts'
 import type { AccessGrant, Principal } from '../../protocol/access.ts'
-import type { ScramPasswordRecord, UserDirectory } from '../../protocol/scram.ts'
+import type { UserDirectory, UserPassword, UserPasswords } from '../../protocol/scram.ts'
 import { CLUSTER_ZNODE_PATHS } from '../cluster-znodes.ts'
 import type { Logger } from '../logger.ts'
-import { type UserZnode, userFromJson, whyInvalidUserName } from './user-znode.ts'
+import { type StoredPassword, userFromJson, whyInvalidUserName } from './user-znode.ts'
 
 /** Maximum number of users. There is a limit because each user's znode needs its own watch. */
 const USERS_MAX = 10_000
 
 /**
- * A user who has logged in. The user's connections keep a reference to this object, so a change of the user's
- * znode changes their rights immediately. When the user is removed or gets another password, the object loses
- * all rights.
+ * A user who has logged in with one of its passwords. The connections keep a reference to this object, so a
+ * change of the user's znode changes their rights immediately. When the user is removed or this password ends,
+ * the object loses all rights.
  */
 class User implements Principal {
   readonly name: string
   readonly member = false
-  readonly record: ScramPasswordRecord
+  readonly record: StoredPassword
   readonly generation: string
-  grants: readonly AccessGrant[]
+  readonly passwordId: string | undefined
+  grants: readonly AccessGrant[] = []
+  usesOldPassword = false
 
-  constructor(name: string, { grants, record }: UserZnode) {
+  constructor(name: string, record: StoredPassword) {
     this.name = name
-    this.grants = grants
     this.record = record
-    // `generation` changes whenever the password changes, because each password gets a new salt.
+    // A password gets a new salt, and so begins a new generation, unless the old password is kept.
     this.generation = Buffer.from(record.salt).toString('base64url')
+    this.passwordId = record.id
   }
 
-  hasPasswordOf({ record }: UserZnode): boolean {
+  get password(): UserPassword {
+    return { ...this.record, principal: this }
+  }
+
+  hasPassword(record: StoredPassword): boolean {
     return (
       Buffer.compare(record.storedKey, this.record.storedKey) === 0 &&
       Buffer.compare(record.salt, this.record.salt) === 0 &&
-      record.iterations === this.record.iterations
+      record.iterations === this.record.iterations &&
+      record.id === this.record.id
     )
   }
 }
@@ -48,7 +55,8 @@ type UserChange = 'grants' | 'gone'
 
 export class ClusterUserCache implements UserDirectory {
   readonly #logger: Logger
-  readonly #users = new Map<string, User>()
+  /** The principals of each name: that of the password, and then that of the old one if it is kept. */
+  readonly #users = new Map<string, readonly User[]>()
   readonly #watched = new Map<string, Stop>()
   /** Names of the users whose znodes have not been read yet. */
   readonly #awaited = new Set<string>()
@@ -60,10 +68,10 @@ export class ClusterUserCache implements UserDirectory {
     this.#logger = logger
   }
 
-  /** Finds the record that checks a user's password, and the rights of that user. */
-  find(name: string): (ScramPasswordRecord & { readonly principal: Principal }) | null {
-    const user = this.#users.get(name)
-    return user === undefined ? null : { ...user.record, principal: user }
+  /** Finds the records that check a user's passwords, and the rights of that user. */
+  find(name: string): UserPasswords | null {
+    const [user, old] = this.#users.get(name) ?? []
+    return user === undefined ? null : { ...user.password, old: old?.password }
   }
 
   /** Whether all users have been read from the coordinators. */
@@ -73,7 +81,9 @@ export class ClusterUserCache implements UserDirectory {
 
   /** All users, by name. */
   list(): readonly Principal[] {
-    return [...this.#users.values()].sort((a, b) => (a.name < b.name ? -1 : 1))
+    return [...this.#users.values()]
+      .flatMap(([user]) => user ?? [])
+      .sort((a, b) => (a.name < b.name ? -1 : 1))
   }
 
   /** Calls back when the grants of a user have changed, and when a user has lost access. */
@@ -134,19 +144,28 @@ export class ClusterUserCache implements UserDirectory {
       )
       return this.#forget(name)
     }
-    const user = this.#users.get(name)
-    if (user?.hasPasswordOf(znode) === true) {
+    const known = this.#users.get(name) ?? []
+    const records = znode.oldRecord === undefined ? [znode.record] : [znode.record, znode.oldRecord]
+    const principals = records.map((record) => {
+      const user = known.find((one) => one.hasPassword(record)) ?? new User(name, record)
       user.grants = znode.grants
-      return this.#notifyListeners(user, 'grants')
+      user.usesOldPassword = record === znode.oldRecord
+      return user
+    })
+    this.#users.set(name, principals)
+    for (const user of known) {
+      if (principals.includes(user)) this.#notifyListeners(user, 'grants')
+      else this.#revoke(user)
     }
-    this.#forget(name)
-    this.#users.set(name, new User(name, znode))
   }
 
   #forget(name: string): void {
-    const user = this.#users.get(name)
-    if (user === undefined) return
+    const known = this.#users.get(name) ?? []
     this.#users.delete(name)
+    for (const user of known) this.#revoke(user)
+  }
+
+  #revoke(user: User): void {
     user.grants = []
     this.#notifyListeners(user, 'gone')
   }

@@ -1,6 +1,6 @@
 /** Runs real nodes of 0.4.0 together with those of this build. */
 
-import { readFileSync } from 'node:fs'
+import { readFileSync, writeFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -93,6 +93,9 @@ test('every node can go back to 0.4.0 until the upgrade is finished, and none af
   const { oldProgram, runs, start, restartWith, oldClient, newClient } = await startEarlierCluster()
   const health = async () => (await command('health', NAMES)).output
   const finish = () => command('upgrade finish', NAMES)
+  const newPasswordFile = join(root, 'new.password')
+  writeFileSync(newPasswordFile, 'a new password', { mode: 0o600 })
+  const rotatePassword = () => command(`user passwd app --keep-old --password-file ${newPasswordFile}`, NAMES)
   const mirrors = await Promise.all([oldClient, newClient].map((client) => client.view('count').mirror()))
   onTestFinished(() => oldClient.close())
 
@@ -121,6 +124,7 @@ test('every node can go back to 0.4.0 until the upgrade is finished, and none af
     await expect.poll(health).toMatch(/proved itself, run `catenary upgrade finish`.*\nall is well/s)
 
     // What this build writes meanwhile must suit 0.4.0, too.
+    expect(await rotatePassword()).toMatchObject({ status: 1, output: expect.stringContaining(REMINDER) })
     const backup = join(root, 'all.backup')
     for (const words of ['settings --plain-redis off', 'scrub', 'compact', `backup ${backup}`])
       expect(await command(words, NAMES), words).toMatchObject({ status: 0 })
@@ -142,6 +146,7 @@ test('every node can go back to 0.4.0 until the upgrade is finished, and none af
     await expect.poll(versionOfChain).toBe(NEW_VERSIONS.protocol)
     expect(await health()).not.toContain(REMINDER)
     expect(await finish()).toMatchObject({ status: 0, output: expect.stringContaining('nothing to finish') })
+    expect(await rotatePassword()).toMatchObject({ status: 0 })
 
     // From now on, 0.4.0 can neither join nor restart.
     await refused(start('d', oldProgram, { join: await tokenOf('a') }), 'Install that release here')

@@ -60,6 +60,7 @@ const ALERTS: Readonly<Record<string, Readonly<Record<string, Values>>>> = {
     // A server that is cut off has not heard of the last backups.
     'catenary_backup_age_seconds{instance="n2"}': { healthy: 7 * DAY_SECONDS, failing: 7 * DAY_SECONDS },
   },
+  LoginsRefused: { 'catenary_logins_refused_total{listener="redis"}': { healthy: 0, failing: 1 } },
   CertificateExpires: {
     catenary_certificate_seconds: { healthy: 14 * DAY_SECONDS, failing: 14 * DAY_SECONDS - 1 },
   },
@@ -77,6 +78,15 @@ const seriesOf = (alerts: readonly string[], state: keyof Values): Series =>
   )
 
 /**
+ * Returns 71 samples. In promtool's notation, `5+0x70` is the value 5, followed by 70 more samples that each
+ * add 0. A counter with labels grows by the value in every minute, and one without labels does so once.
+ */
+function samplesOf(series: string, value: number | null): string {
+  if (series.includes('_total{')) return `0+${value}x70`
+  return series.endsWith('_total') ? `0 ${value}+0x69` : `${value}+0x70`
+}
+
+/**
  * Expects that exactly these alerts fire after 70 minutes. A series with the value null does not exist, and a
  * counter begins at 0.
  */
@@ -89,8 +99,7 @@ function expectAlerts(alerts: readonly string[], overrides: Series = {}): void {
     .filter(([, value]) => value !== null)
     .map(([series, value]) => ({
       series,
-      // In promtool's notation, `5+0x70` is the value 5, followed by 70 more samples that each add 0.
-      values: series.includes('_total') ? `0 ${value}+0x69` : `${value}+0x70`,
+      values: samplesOf(series, value),
     }))
   const firing = {
     expr: 'count by (alertname) (ALERTS{alertstate="firing"})',

@@ -38,6 +38,8 @@ const MEMBER_LOGIN = clusterMemberCredentials(SECRET)
 const REFUSAL_MS = 150
 /** How many wrong logins of one address may wait for their delayed refusal. */
 const WRONG_LOGINS_MAX = 16
+/** How many of them may name the same user. */
+const WRONG_LOGINS_OF_NAME_MAX = 12
 const ANN_LOGIN = { user: 'ann', password: 'of ann' }
 const BOB_LOGIN = { user: 'bob', password: 'of bob' }
 const RECORDS = new Map(
@@ -287,7 +289,8 @@ describe('failed authentication', () => {
   test('only a few wrong proofs of one address wait at a time, and servers can still connect', async () => {
     const slow = await listen('n1', recorder, linkAuthentication({ refusalMs: 60_000 }))
 
-    for (let n = 0; n < WRONG_LOGINS_MAX + 1; n++) dial(`eve-${n}`, { user: 'ann', password: `${n}` }, slow)
+    for (let n = 0; n < WRONG_LOGINS_MAX + 1; n++)
+      dial(`eve-${n}`, { user: `user-${n}`, password: 'guess' }, slow)
     await recorder.until('one too many', () =>
       reasons().some((reason) => /too many wrong logins/.test(reason)),
     )
@@ -295,6 +298,19 @@ describe('failed authentication', () => {
 
     dial('n7', MEMBER_LOGIN, slow)
     await recorder.until('a server is heard', () => hasPayloadFrom('n7'))
+  })
+
+  test('a fleet with an outdated password does not lock out another user at its address', async () => {
+    const slow = await listen('n1', recorder, linkAuthentication({ refusalMs: 60_000 }))
+
+    for (let n = 0; n < WRONG_LOGINS_MAX; n++) dial(`shop-${n}`, { user: 'shop', password: 'outdated' }, slow)
+    await recorder.until('all have tried', () => reasons().length >= WRONG_LOGINS_MAX)
+    expect(reasons().filter((reason) => /failed to log in/.test(reason))).toHaveLength(
+      WRONG_LOGINS_OF_NAME_MAX,
+    )
+
+    dial('client-7', ANN_LOGIN, slow)
+    await recorder.until('ann is heard', () => hasPayloadFrom('client-7'))
   })
 
   test('after too many wrong logins, a user can log in only with a correct generated password', async () => {
@@ -306,7 +322,8 @@ describe('failed authentication', () => {
     userDirectory.find = (name) => (name === 'app' ? found : (RECORDS.get(name) ?? null))
     const slow = await listen('n1', recorder, linkAuthentication({ refusalMs: 60_000 }))
 
-    for (let n = 0; n < WRONG_LOGINS_MAX; n++) dial(`eve-${n}`, { user: 'member', password: `${n}` }, slow)
+    for (let n = 0; n < WRONG_LOGINS_MAX; n++)
+      dial(`eve-${n}`, { user: `user-${n}`, password: 'guess' }, slow)
     await recorder.until('the limit is reached', () => reasons().length === WRONG_LOGINS_MAX)
 
     for (const [n, login] of [ANN_LOGIN, { ...app, password: 'wrong' }].entries()) {

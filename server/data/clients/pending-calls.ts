@@ -50,7 +50,7 @@ export class PendingCalls {
   readonly #ring: (PendingCall | null)[] = new Array<PendingCall | null>(RING_SIZE).fill(null)
   /** The requests that are not in the ring buffer, because an older request still occupied their position. */
   readonly #overflow = new ShortLivedEntryMap<RequestId, PendingCall>()
-  readonly #weightByUser = new ShortLivedEntryMap<Principal, number>()
+  readonly #weightByUser = new ShortLivedEntryMap<string, number>()
   #lastRequestId = 0
   #count = 0
 
@@ -60,7 +60,7 @@ export class PendingCalls {
 
   /** Returns the total weight of a user's waiting requests, over all connections. */
   weightOf(principal: Principal): number {
-    return this.#weightByUser.get(principal) ?? 0
+    return this.#weightByUser.get(principal.name) ?? 0
   }
 
   add(
@@ -73,7 +73,8 @@ export class PendingCalls {
     const request = asRequestId(++this.#lastRequestId)
     const index = request % RING_SIZE
     this.#count++
-    if (user !== null) this.#weightByUser.set(user.principal, this.weightOf(user.principal) + user.weight)
+    if (user !== null)
+      this.#weightByUser.set(user.principal.name, this.weightOf(user.principal) + user.weight)
     if (this.#ring[index] === null) this.#ring[index] = { request, client, call, kind, stamp, user }
     else this.#overflow.set(request, { request, client, call, kind, stamp, user })
     return request
@@ -97,8 +98,8 @@ export class PendingCalls {
 
   #subtractWeight({ principal, weight }: UserAwaitingReply): void {
     const left = this.weightOf(principal) - weight
-    if (left > 0) this.#weightByUser.set(principal, left)
-    else this.#weightByUser.delete(principal)
+    if (left > 0) this.#weightByUser.set(principal.name, left)
+    else this.#weightByUser.delete(principal.name)
   }
 
   /** Lists all pending requests, in no particular order. */

@@ -28,7 +28,7 @@ export async function openServerHttpListener(options: {
   readonly keys?: KeyApi | undefined
   /** The answer to `/syncedz`. Default: `whyServerNotSynced`. */
   readonly unsynced?: ((status: DataServerStatus, query: URLSearchParams) => string | null) | undefined
-  readonly guard: Pick<AccessControl, 'logins' | 'certificates'>
+  readonly guard: Pick<AccessControl, 'logins' | 'loginCounts' | 'certificates'>
   readonly tls: ProcessTlsCertificates | null
   readonly syncTimes: LatencyHistogram
   readonly logger: Logger
@@ -46,6 +46,7 @@ export async function openServerHttpListener(options: {
     metrics: createServerMetricsPage(() => ({
       status: server.status(),
       syncTimes,
+      loginCounts: guard.loginCounts,
       certificateSeconds: tls?.secondsLeft ?? null,
     })),
     posts: options.posts,

@@ -8,6 +8,7 @@ import {
   CERTIFICATE_METRICS,
   type CertificateMetricsSource,
 } from '../../../runtime/metrics/certificate-metrics.ts'
+import { LOGIN_METRICS, type LoginMetricsSource } from '../../../runtime/metrics/login-metrics.ts'
 import {
   defineCounter,
   defineGauge,
@@ -18,7 +19,7 @@ import {
 import { diskSpaceMetrics } from '../../../storage/files/disk-metrics.ts'
 import { whyServerNotSynced } from './readiness.ts'
 
-export interface ServerMetricsSource extends CertificateMetricsSource {
+export interface ServerMetricsSource extends CertificateMetricsSource, LoginMetricsSource {
   readonly status: DataServerStatus
   readonly syncTimes: LatencyHistogram
 }
@@ -27,7 +28,7 @@ export const createServerMetricsPage = (
   readSource: () => ServerMetricsSource,
 ): PrometheusMetricsPage<ServerMetricsSource> =>
   new PrometheusMetricsPage(
-    [...REQUESTS, ...SERVER, ...HEALTH, ...CERTIFICATE_METRICS, ...REPLICAS, ...DAMAGE],
+    [...REQUESTS, ...SERVER, ...HEALTH, ...CERTIFICATE_METRICS, ...LOGIN_METRICS, ...REPLICAS, ...DAMAGE],
     readSource,
   )
 

@@ -259,7 +259,11 @@ async function startParts(
     transport: options.transport,
     listen: { host: options.host, port: options.port },
     binding,
-    ...(secret !== null && { proof: createLinkAuthentication(secret, guard.users) }),
+    ...(secret !== null && {
+      proof: createLinkAuthentication(secret, guard.users, (outcome) =>
+        guard.loginCounts?.add('native', outcome),
+      ),
+    }),
     tls,
     certificates: guard.certificates,
     coordinators: options.coordinatorSource?.addresses ?? (() => options.coordinators),

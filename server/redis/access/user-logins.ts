@@ -18,11 +18,13 @@ export function createRedisAuthenticator({
         return login.type === 'accepted' ? login.principal : null
       },
     }),
-    login: async (given, password, remote) => {
+    login: async (given, password, remote, hasLeft) => {
       // Many clients cannot send a user's name, at least not to a sentinel.
       const meansApp = given === DEFAULT_USER && !users.list().some(({ name }) => name === DEFAULT_USER)
       const name = meansApp ? 'app' : given
-      return logins === null ? 'refused' : logins.check({ name, password, remote, listener: 'redis' })
+      return logins === null
+        ? 'refused'
+        : logins.check({ name, password, remote, listener: 'redis', hasLeft })
     },
     users: () => users.list(),
     onChange: (listener) => void users.onChange(listener),

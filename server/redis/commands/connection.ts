@@ -34,7 +34,9 @@ const WRONG_PASSWORD = 'WRONGPASS invalid username-password pair or user is disa
 
 async function login(session: RedisSession, user: string, password: string): Promise<void> {
   const address = unbracketedHost(session.remote.replace(/:\d+$/, ''))
-  const result = await session.listener.access.login(user, fromUtf8(password), address)
+  const check = session.listener.access.login(user, fromUtf8(password), address, () => session.hasLeft)
+  session.listener.unauthenticated.waitForCheck(session, check)
+  const result = await check
   if (result === 'refused') throw new ReplyError(WRONG_PASSWORD)
   if (result === 'busy') throw new ReplyError(BUSY)
   session.principal = result

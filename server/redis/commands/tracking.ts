@@ -29,7 +29,11 @@ function parseTrackingOptions(session: RedisSession, args: RespRequestArguments)
     if (option === 'REDIRECT' && value !== null && redirect === null) {
       redirect = parseIntegerArgument(args, i + 1)
       const { principal, listener } = session
-      if (![...listener.sessions].some((other) => other.id === redirect && other.principal === principal))
+      if (
+        ![...listener.sessions].some(
+          (other) => other.id === redirect && other.principal?.name === principal?.name,
+        )
+      )
         throw new ReplyError(
           `ERR The client ID you want redirect to does not exist${isProxyWithPeers(listener) ? PROXY_REDIRECT_HINT : ''}`,
         )

@@ -15,7 +15,6 @@ import type { ClientSocket } from '../listener/environment.ts'
 import { callMarkingErrorsFatal } from '../listener/fatal-errors.ts'
 import type { ReplyBursts } from '../listener/reply-bursts.ts'
 import { REDIS_LISTENER_LIMITS } from '../listener/settings.ts'
-import type { UnauthenticatedClientLimiter } from '../listener/unauthenticated-clients.ts'
 import { fetchScript, mayFindScriptElsewhere } from '../peers/shared-scripts.ts'
 import { ARGUMENTS_PER_UNIT, BYTES_PER_UNIT } from '../programs/work-meter.ts'
 import { lookUpCommand } from '../registry.ts'
@@ -49,7 +48,6 @@ export interface RedisConnectionServices extends RedisListenerServices {
    */
   readonly reply: ReplyWriter
   readonly bursts: ReplyBursts
-  readonly unauthenticated: UnauthenticatedClientLimiter
   /** Counts the replies that clients have not read yet. */
   readonly memoryLimit: BufferMemoryLimit
   /** Bytes that have arrived in all connections and wait to be handled. */
@@ -159,6 +157,7 @@ export class RedisClientConnection extends RedisClientState implements RedisSess
 
   /** @throws {ReplyError} the user has too many connections. */
   set principal(principal: Principal | null) {
+    if (this.#closed) return // the client has left during its login, so nothing would free the slot
     if (!this.listener.takeConnectionSlot(this, principal)) throw new ReplyError(`ERR ${TOO_MANY_OF_USER}`)
     if (principal !== this.#principal) this.listener.tracking.onRightsChanged(this)
     this.#principal = principal
@@ -177,6 +176,14 @@ export class RedisClientConnection extends RedisClientState implements RedisSess
 
   get closed(): boolean {
     return this.#closed
+  }
+
+  get hasLeft(): boolean {
+    return this.#closed || (this.#hasSentAll && !this.#hasRequests)
+  }
+
+  get #hasRequests(): boolean {
+    return this.#waitingRequest !== null || this.#reader.pendingBytes > 0 || this.pipeline.isSplitting
   }
 
   get heldBytes(): number {
@@ -229,9 +236,7 @@ export class RedisClientConnection extends RedisClientState implements RedisSess
 
   /** Closes the connection, unless requests wait behind an unfinished write. Those must still be executed. */
   #closeUnlessWriting(): void {
-    const hasRequests =
-      this.#waitingRequest !== null || this.#reader.pendingBytes > 0 || this.pipeline.isSplitting
-    if (!(hasRequests && this.pipeline.isWriting)) this.#onClose()
+    if (!(this.#hasRequests && this.pipeline.isWriting)) this.#onClose()
   }
 
   #onClose(): void {

@@ -13,6 +13,7 @@ import type { RedisListenerEnvironment } from '../listener/environment.ts'
 import type { PendingReplyMemory } from '../listener/reply-memory.ts'
 import type { RedisConfigValues } from '../listener/settings.ts'
 import type { RedisStatistics, RefusedWork } from '../listener/statistics.ts'
+import type { UnauthenticatedClientLimiter } from '../listener/unauthenticated-clients.ts'
 import type { PeerRequests } from '../peers/peer-requests.ts'
 import type { Sentinel } from '../peers/sentinel.ts'
 import type { SharedProgramServices } from '../programs/program-services.ts'
@@ -98,6 +99,8 @@ export interface RedisTransaction {
 export interface RedisSession extends RedisClientState {
   readonly id: number
   readonly isEncrypted: boolean
+  /** Whether the client has closed its side of the connection, and no further request of it waits. */
+  readonly hasLeft: boolean
   readonly local: string
   readonly openedMs: number
   readonly lastCommand: string
@@ -138,6 +141,7 @@ export interface RedisListenerServices {
   }
   /** The number of passwords that were accepted without TLS. */
   plainLogins: number
+  readonly unauthenticated: UnauthenticatedClientLimiter
   readonly settings: RedisConfigValues
   readonly version: string
   /** True if the listener forwards requests for keys of other servers. */

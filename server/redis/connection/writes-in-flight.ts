@@ -6,13 +6,15 @@ import { REDIS_LISTENER_LIMITS } from '../listener/settings.ts'
  * limited. The cluster's own processes are not counted and have no limit.
  */
 export class InFlightWriteCounter {
-  readonly #counts = new WeakMap<Principal, number>()
+  readonly #counts = new Map<string, number>()
 
   isFull(user: Principal | null): boolean {
-    return user?.member === false && (this.#counts.get(user) ?? 0) >= REDIS_LISTENER_LIMITS.writesOfUserMax
+    return (
+      user?.member === false && (this.#counts.get(user.name) ?? 0) >= REDIS_LISTENER_LIMITS.writesOfUserMax
+    )
   }
 
   add(user: Principal | null, by: 1 | -1): void {
-    if (user?.member === false) this.#counts.set(user, (this.#counts.get(user) ?? 0) + by)
+    if (user?.member === false) this.#counts.set(user.name, (this.#counts.get(user.name) ?? 0) + by)
   }
 }

@@ -106,7 +106,8 @@ export class RedisListenerCore implements RedisConnectionServices {
   readonly onBug: (error: unknown) => void
   /** True if the cluster has no users. Every request is then allowed without a check. */
   readonly #isUnrestricted: boolean
-  readonly #cursors = new WeakMap<Principal, ScanCursorTable>()
+  /** The cursors by user name. A scan may go on over a connection with the user's other password. */
+  readonly #cursors = new Map<string, ScanCursorTable>()
   readonly channels: PubSubChannels
   readonly peerRequests: PeerRequests
   readonly keyCounts: DatabaseKeyCounts
@@ -232,8 +233,9 @@ export class RedisListenerCore implements RedisConnectionServices {
   }
 
   cursorsOf(principal: Principal): ScanCursorTable {
-    const cursors = this.#cursors.get(principal) ?? new ScanCursorTable(principal.name, this.environment.rng)
-    this.#cursors.set(principal, cursors)
+    const cursors =
+      this.#cursors.get(principal.name) ?? new ScanCursorTable(principal.name, this.environment.rng)
+    this.#cursors.set(principal.name, cursors)
     return cursors
   }
 
@@ -338,6 +340,7 @@ export class RedisListenerCore implements RedisConnectionServices {
    * permitted.
    */
   #onAccessChanged(principal: Principal, change: 'grants' | 'gone'): void {
+    if (change === 'gone' && !principal.usesOldPassword) this.#cursors.delete(principal.name)
     for (const connection of [...this.#connections.values()]) {
       if (connection.principal !== principal) continue
       if (change === 'gone' || !mayStaySubscribed(principal, connection)) connection.kill()

@@ -14,7 +14,7 @@ export class UnauthenticatedClientLimiter {
   /** The oldest connection comes first. */
   readonly #waiting = new Map<
     object,
-    { readonly cutOff: (reason: string) => void; readonly timer: TimerHandle }
+    { readonly cutOff: (reason: string) => void; readonly timer: TimerHandle; check?: Promise<unknown> }
   >()
 
   constructor(options: UnauthenticatedClientLimits, timers: Timers) {
@@ -29,10 +29,19 @@ export class UnauthenticatedClientLimiter {
     const [oldest] = this.#waiting.keys()
     if (this.#waiting.size >= countMax && oldest !== undefined)
       this.#cutOff(oldest, 'too many connections have not logged in')
-    const timer = this.#timers.after(timeoutMs, () =>
-      this.#cutOff(connection, `it has not logged in within ${timeoutMs} ms`),
-    )
+    const onLate = () => this.#cutOff(connection, `it has not logged in within ${timeoutMs} ms`)
+    const timer = this.#timers.after(timeoutMs, () => {
+      const check = this.#waiting.get(connection)?.check
+      if (check === undefined) onLate()
+      else void check.then(onLate, onLate)
+    })
     this.#waiting.set(connection, { cutOff, timer })
+  }
+
+  /** Lets the timer wait for the check of a password that came in time. A slow server is not the client's fault. */
+  waitForCheck(connection: object, check: Promise<unknown>): void {
+    const waiting = this.#waiting.get(connection)
+    if (waiting !== undefined) waiting.check = check
   }
 
   /**

@@ -52,6 +52,7 @@ test('metrics need a user, and backups need an admin', async () => {
     expect(refused.headers.get('www-authenticate')).toBe('Basic realm="catenary", charset="UTF-8"')
   }
   expect(loginAttempts.at(-1)).toEqual({
+    hasLeft: expect.any(Function),
     name: 'ann',
     password: 'ge:heim ü',
     remote: '127.0.0.1',

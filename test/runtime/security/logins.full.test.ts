@@ -1,14 +1,14 @@
-import { beforeAll, describe, expect, test } from 'vitest'
+import { beforeAll, describe, expect, test, vi } from 'vitest'
 import { CLUSTER_MEMBER_PRINCIPAL, type Principal } from '../../../protocol/access.ts'
 import type { ScramPasswordRecord } from '../../../protocol/scram.ts'
 import { LoginChecker } from '../../../runtime/security/logins.ts'
-import { newPasswordRecord } from '../../../runtime/security/passwords.ts'
+import { PasswordHasher } from '../../../runtime/security/password-hasher.ts'
+import { hashPassword, newPasswordRecord } from '../../../runtime/security/passwords.ts'
 
 const ANN: Principal = { name: 'ann', member: false, grants: [] }
 const REFUSAL_MS = 50
 
 let record: ScramPasswordRecord
-let lookupCount = 0
 const warnings: unknown[] = []
 const logger = {
   debug: () => {},
@@ -17,10 +17,7 @@ const logger = {
   error: () => {},
 }
 const users = {
-  find: (name: string) => {
-    lookupCount++
-    return name === 'ann' ? { ...record, principal: ANN } : null
-  },
+  find: (name: string) => (name === 'ann' ? { ...record, principal: ANN } : null),
 }
 const newLogins = () => new LoginChecker({ users, memberPassword: 'derived', logger, refusalMs: REFUSAL_MS })
 const attempt = (name: string, password: string, remote = '10.0.0.1') =>
@@ -113,15 +110,6 @@ describe('logins with a plain password', () => {
     expect(await logins.check(attempt('ann', 'right'))).toBe(ANN)
   })
 
-  test('many connections with the same credentials share one check', async () => {
-    const logins = newLogins()
-    lookupCount = 0
-    const results = await Promise.all(Array.from({ length: 50 }, () => logins.check(attempt('ann', 'right'))))
-    expect(new Set(results)).toEqual(new Set([ANN]))
-    // Each login looks the user up once. Separate checks would each add another lookup.
-    expect(lookupCount).toBeLessThan(60)
-  })
-
   test('a user who is replaced meanwhile is not let in', async () => {
     let principal: Principal = ANN
     const logins = new LoginChecker({
@@ -134,5 +122,52 @@ describe('logins with a plain password', () => {
     principal = { ...ANN }
     expect(await pending).toBe('refused')
     expect(await logins.check(attempt('ann', 'right'))).toBe(principal)
+  })
+})
+
+describe('the cost of logins', () => {
+  const FLEET = Array.from({ length: 200 }, (_, i) => `10.2.0.${i}`)
+  const SLOTS_PER_ADDRESS = 16
+
+  function newCountedLogins(refusalMs = REFUSAL_MS) {
+    const hash = vi.fn(hashPassword)
+    const hasher = new PasswordHasher(hash)
+    return { hash, logins: new LoginChecker({ users, memberPassword: 'derived', logger, refusalMs, hasher }) }
+  }
+
+  test.each([
+    ['right', ANN],
+    ['outdated', 'refused'],
+  ])(
+    'a fleet at many addresses that sends the %s password twice costs one hash',
+    async (password, result) => {
+      const { hash, logins } = newCountedLogins()
+      const logInAll = () =>
+        Promise.all(FLEET.map((address) => logins.check(attempt('ann', password, address))))
+      expect(new Set([...(await logInAll()), ...(await logInAll())])).toEqual(new Set([result]))
+      expect(hash).toHaveBeenCalledTimes(1)
+    },
+  )
+
+  test('a waiting hash is computed only if one of its callers is still there', async () => {
+    const { hash, logins } = newCountedLogins()
+    let haveLeft = false
+    const impatient = ['running', 'also running', 'abandoned', 'right'].map((password) =>
+      logins.check({ ...attempt('ann', password), hasLeft: () => haveLeft }),
+    )
+    const patient = logins.check(attempt('ann', 'right', '10.0.0.2'))
+    haveLeft = true
+    expect(await patient).toBe(ANN)
+    await Promise.all(impatient)
+    expect(hash.mock.calls.map(([password]) => password)).toEqual(['running', 'also running', 'right'])
+  })
+
+  test('a guesser does not free its slots by leaving', async () => {
+    const longerThanTheTestMs = 3_600_000
+    const { logins } = newCountedLogins(longerThanTheTestMs)
+    for (let i = 0; i < SLOTS_PER_ADDRESS; i++)
+      void logins.check({ ...attempt('ann', `guess ${i}`), hasLeft: () => true })
+    expect(await logins.check(attempt('ann', 'right', '10.0.0.2'))).toBe(ANN)
+    expect(await logins.check(attempt('ann', 'right'))).toBe('busy')
   })
 })

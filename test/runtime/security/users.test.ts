@@ -2,7 +2,7 @@ import { createHash, createHmac, pbkdf2Sync } from 'node:crypto'
 import { describe, expect, test } from 'vitest'
 import { hasRoleOnPrefix, type Principal, sessionOwnerName } from '../../../protocol/access.ts'
 import { asKey } from '../../../protocol/ids.ts'
-import { newPasswordRecord, verifyPassword } from '../../../runtime/security/passwords.ts'
+import { hashPassword, isSamePassword, newPasswordRecord } from '../../../runtime/security/passwords.ts'
 import { userFromJson, userToJson, whyInvalidUserName } from '../../../runtime/security/user-znode.ts'
 import { ClusterUserCache } from '../../../runtime/security/users.ts'
 
@@ -28,8 +28,8 @@ describe('a stored user', () => {
     const hmac = (text: string) => createHmac('sha256', salted).update(text).digest()
     expect(Buffer.from(record.serverKey)).toEqual(hmac('Server Key'))
     expect(Buffer.from(record.storedKey)).toEqual(createHash('sha256').update(hmac('Client Key')).digest())
-    expect(await verifyPassword(record, 'pencil')).toBe(true)
-    expect(await verifyPassword(record, 'Pencil')).toBe(false)
+    expect(isSamePassword(record, await hashPassword('pencil', record))).toBe(true)
+    expect(isSamePassword(record, await hashPassword('Pencil', record))).toBe(false)
     expect(record.salt).not.toEqual((await newPasswordRecord('pencil', FEW_ITERATIONS)).salt)
   })
 

@@ -1,0 +1,86 @@
+/**
+ * Hashes the passwords of logins. A hash takes tens of milliseconds of CPU time, so only a few run at a time,
+ * equal attempts share one, and none begins for callers who have all left. This file does not know whether a
+ * password is right, and does not limit guessing: logins.ts does that.
+ */
+import { toBase64 } from '../../protocol/base64.ts'
+import type { ScramPasswordRecord } from '../../protocol/scram.ts'
+import { hashPassword } from './passwords.ts'
+
+interface HashRequest extends Pick<ScramPasswordRecord, 'salt' | 'iterations'> {
+  readonly password: string
+  /** A fast hash of the name and the password, by which equal attempts are recognised. */
+  readonly fingerprint: string
+  /** The priority of this caller; lower is served first. */
+  readonly rank: number
+  readonly hasLeft: () => boolean
+}
+
+/** A hash that waits or runs. */
+interface HashJob {
+  readonly key: string
+  readonly request: HashRequest
+  /** The lowest rank of its callers. */
+  rank: number
+  readonly callers: { hasLeft(): boolean; resolve(hash: ScramPasswordRecord | null): void }[]
+}
+
+/** Each running hash occupies one of Node's four pool threads, and disk I/O needs the others. */
+const RUNNING_MAX = 2
+/** The newest results are kept, so that clients which repeat an outdated password cost no further hash. */
+const RESULTS_MAX = 1000
+
+export class PasswordHasher {
+  readonly #hash: typeof hashPassword
+  readonly #jobs = new Map<string, HashJob>()
+  /** The jobs that have not begun, the newest last. */
+  #waiting: HashJob[] = []
+  readonly #results = new Map<string, ScramPasswordRecord>()
+
+  constructor(hash = hashPassword) {
+    this.#hash = hash
+  }
+
+  /** Resolves with the hash, or with null if all who wanted it have left before it began. */
+  hash(request: HashRequest): Promise<ScramPasswordRecord | null> {
+    const { fingerprint, salt, iterations, rank, hasLeft } = request
+    const key = `${fingerprint} ${toBase64(salt)} ${iterations}`
+    const result = this.#results.get(key)
+    if (result !== undefined) return Promise.resolve(result)
+    const job = this.#jobs.get(key) ?? { key, request, rank, callers: [] }
+    if (!this.#jobs.has(key)) this.#waiting.push(job)
+    this.#jobs.set(key, job)
+    job.rank = Math.min(job.rank, rank)
+    return new Promise((resolve) => {
+      job.callers.push({ hasLeft, resolve })
+      this.#beginNext()
+    })
+  }
+
+  /** Begins the job with the lowest rank. On a tie the newest goes first, so that a backlog does not delay it. */
+  #beginNext(): void {
+    const runningCount = this.#jobs.size - this.#waiting.length
+    if (runningCount >= RUNNING_MAX) return
+    let next: HashJob | null = null
+    for (const job of this.#waiting) {
+      if (job.callers.every((caller) => caller.hasLeft())) this.#end(job, null)
+      else if (next === null || job.rank <= next.rank) next = job
+    }
+    this.#waiting = this.#waiting.filter((job) => job !== next && this.#jobs.has(job.key))
+    if (next !== null) void this.#run(next)
+  }
+
+  async #run(job: HashJob): Promise<void> {
+    const result = await this.#hash(job.request.password, job.request)
+    this.#results.set(job.key, result)
+    const [oldest] = this.#results.keys()
+    if (this.#results.size > RESULTS_MAX && oldest !== undefined) this.#results.delete(oldest)
+    this.#end(job, result)
+    this.#beginNext()
+  }
+
+  #end(job: HashJob, result: ScramPasswordRecord | null): void {
+    this.#jobs.delete(job.key)
+    for (const caller of job.callers) caller.resolve(result)
+  }
+}

@@ -1,0 +1,130 @@
+/** Changes the passwords of running clients. */
+import { writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { Redis } from 'ioredis'
+import { afterAll, afterEach, beforeAll, expect, onTestFinished, test } from 'vitest'
+import { catenary as run } from '../cli/run-catenary.ts'
+import { STORY_TIMEOUT_MS, startTestCluster, type TestCluster } from '../support/cluster.ts'
+
+const PATIENCE = { timeout: STORY_TIMEOUT_MS }
+const REFUSED = { code: 'UNAUTHENTICATED', outcome: 'definite' }
+
+let testing: TestCluster
+let failed = false
+
+beforeAll(async () => {
+  const secret = 'of nobody else at all'
+  testing = await startTestCluster({ coordinators: 1, servers: 1, replication: 1, redis: 'cluster', secret })
+}, STORY_TIMEOUT_MS)
+afterEach(({ task }) => {
+  failed ||= task.result?.state === 'fail'
+})
+afterAll(() => testing?.close({ failed }))
+
+const pathOf = (name: string) => join(testing.cluster.options.directory, name)
+
+async function catenary(...words: string[]): Promise<string> {
+  const { coordinatorAddresses, secretFile } = testing.cluster
+  const env = { CATENARY_SECRET_FILE: secretFile ?? '' }
+  const { status, stdout, stderr } = await run([...words, '--coordinator', coordinatorAddresses.join()], {
+    env,
+  })
+  expect(status, stderr).toBe(0)
+  return stdout
+}
+
+function fetchMetrics(user: string, password: string): Promise<Response> {
+  const headers = { authorization: `Basic ${btoa(`${user}:${password}`)}` }
+  return fetch(`http://127.0.0.1:${testing.cluster.httpPort('n1')}/metrics`, { headers })
+}
+const httpStatus = async (user: string, password: string) => (await fetchMetrics(user, password)).status
+
+/** Runs `user add` or `user passwd`, and waits until the server accepts the password. */
+async function setPassword(
+  command: string,
+  user: string,
+  password: string,
+  ...more: string[]
+): Promise<void> {
+  writeFileSync(pathOf('password'), password, { mode: 0o600 })
+  await catenary('user', command, user, ...more, '--password-file', pathOf('password'))
+  await expect.poll(() => httpStatus(user, password), PATIENCE).toBe(200)
+}
+
+/** Connects a native client, and a Redis client that never reconnects. */
+async function connectClients(user: string, password: string) {
+  const options = { username: user, password, retryStrategy: () => null }
+  const redis = new Redis(testing.cluster.redisPort('n1'), '127.0.0.1', options)
+  onTestFinished(() => redis.disconnect())
+  await redis.ping()
+  return { redis, native: await testing.connect({ user, password }) }
+}
+
+test(
+  'both passwords work at all ports until the old one is dropped, and a backup has both',
+  PATIENCE,
+  async () => {
+    await setPassword('add', 'shop', 'old', 'write:')
+    const earlier = await connectClients('shop', 'old')
+
+    await setPassword('passwd', 'shop', 'new', '--keep-old')
+    const outdated = await connectClients('shop', 'old')
+    const updated = await connectClients('shop', 'new')
+    for (const { native, redis } of [earlier, outdated, updated]) {
+      await native.put('cart', 'full')
+      expect(await redis.get('cart')).toBe('full')
+    }
+    expect(await httpStatus('shop', 'old')).toBe(200)
+    expect(await catenary('user', 'list')).toContain('shop still has an old password')
+    await catenary('backup', pathOf('both.backup'))
+
+    await catenary('user', 'passwd', 'shop', '--drop-old')
+    for (const { native, redis } of [earlier, outdated]) {
+      await expect.poll(() => redis.status, PATIENCE).toBe('end')
+      await expect(native.get('cart')).rejects.toMatchObject(REFUSED)
+      await native.close()
+    }
+    expect(await httpStatus('shop', 'old')).toBe(401)
+    await updated.native.put('cart', 'empty')
+    expect(await updated.redis.get('cart')).toBe('empty')
+
+    const metrics = await (await fetchMetrics('shop', 'new')).text()
+    expect(metrics).toContain('catenary_logins_accepted_total{listener="redis"} 3')
+    expect(metrics).toMatch(/catenary_logins_refused_total\{listener="native",code="UNAUTHENTICATED"\} [1-9]/)
+    const logs = JSON.stringify(testing.cluster.processes.map(({ output }) => output))
+    expect(logs).toContain('a new password beside the old one')
+    expect(logs).toContain('drop the old password')
+
+    await catenary('restore', pathOf('both.backup'), '--tree', '--overwrite')
+    await expect.poll(() => httpStatus('shop', 'old'), PATIENCE).toBe(200)
+    expect(await updated.redis.get('cart')).toBe('empty')
+  },
+)
+
+test(
+  'requests, watches and mirrors name a revoked password, and go on when it is back',
+  PATIENCE,
+  async () => {
+    await setPassword('add', 'ann', 'first', 'write:')
+    const client = await testing.connect({ user: 'ann', password: 'first' })
+    await client.put('flag:a', '1')
+    const mirror = await client.view('flag:').mirror()
+    const watch = client.watch('flag:')
+    await watch.ready()
+
+    await setPassword('passwd', 'ann', 'second')
+    const other = await testing.connect({ user: 'ann', password: 'second' })
+    await other.put('flag:a', '2')
+    await other.close()
+    await expect(client.put('flag:a', '3')).rejects.toMatchObject(REFUSED)
+    await expect(mirror.get('a')).rejects.toMatchObject(REFUSED)
+    await expect(mirror.entries()).rejects.toMatchObject(REFUSED)
+    await expect(watch.next()).rejects.toMatchObject(REFUSED)
+
+    await setPassword('passwd', 'ann', 'first')
+    await expect.poll(() => mirror.peek('a'), PATIENCE).toBe(2)
+    expect(String((await watch.next()).value)).toBe('2')
+    await client.put('flag:a', '4')
+    expect(await mirror.get('a')).toBe(4)
+  },
+)

@@ -1,0 +1,96 @@
+import { beforeEach, expect, test } from 'vitest'
+import { parseGrants, withSecondPassword } from '../../../cli/cluster/users.ts'
+import { PBKDF2_ITERATIONS_MIN, ScramClient, ScramServer } from '../../../protocol/scram.ts'
+import { newPasswordRecord } from '../../../runtime/security/passwords.ts'
+import { ClusterSecret } from '../../../runtime/security/secret.ts'
+import { AdminLoginTickets } from '../../../runtime/security/tickets.ts'
+import { type UserZnode, userToJson } from '../../../runtime/security/user-znode.ts'
+import { ClusterUserCache } from '../../../runtime/security/users.ts'
+import { NODE_SCRAM_CRYPTO, ScramCredentials } from '../../../transport/node-scram.ts'
+
+const WEAK = 'summer'
+const GENERATED = '9f86d081884c7d659a2feaa0c55ad015'
+const secret = new ClusterSecret(Buffer.from('a secret of sixteen bytes'))
+const silent = { debug: () => {}, info: () => {}, warn: () => {}, error: () => {} }
+
+let users: ClusterUserCache
+let ann: UserZnode
+
+function store(znode: UserZnode): void {
+  ann = znode
+  users.learn('ann', userToJson(znode))
+}
+const rotateTo = async (password: string) => store(await withSecondPassword(ann, password))
+const dropOld = () => store({ ...ann, oldRecord: undefined })
+const newestPrincipal = () => users.find('ann')?.principal ?? expect.unreachable('ann is unknown')
+
+/** Runs a native login up to its last step. The returned function ends it with the principal, or with null. */
+async function beginLogin(password: string) {
+  const options = { primitives: NODE_SCRAM_CRYPTO, binding: null }
+  const client = new ScramClient({ ...options, user: 'ann' })
+  const server = new ScramServer({ ...options, users, unknownUsersKey: secret.unknownUsersKey })
+  const challenge = client.onChallenge(server.onFirst(client.first))
+  const proof = client.proof(await new ScramCredentials({ user: 'ann', password }).salted(challenge))
+  return (limit = { onlyGenerated: false }) => {
+    const verdict = server.onFinal(proof, limit)
+    if (verdict.type === 'refused') return null
+    client.onVerdict(verdict.text)
+    return verdict.principal
+  }
+}
+
+beforeEach(async () => {
+  users = new ClusterUserCache(silent)
+  store({ grants: parseGrants(['admin:']), record: await newPasswordRecord(WEAK, PBKDF2_ITERATIONS_MIN) })
+})
+
+test('an earlier connection uses the old password, and keeps its rights until that is dropped', async () => {
+  const earlier = newestPrincipal()
+  await rotateTo(GENERATED)
+  const later = newestPrincipal()
+  expect(earlier).toMatchObject({ usesOldPassword: true, grants: ann.grants })
+
+  dropOld()
+  expect(earlier.grants).toEqual([])
+  expect(later).toMatchObject({ usesOldPassword: false, grants: ann.grants })
+})
+
+test('a login with the old password fails if that is dropped before its proof arrives', async () => {
+  await rotateTo(GENERATED)
+  const [endEarly, endLate] = await Promise.all([beginLogin(WEAK), beginLogin(WEAK)])
+  expect(endEarly()).toMatchObject({ usesOldPassword: true })
+  dropOld()
+  expect(endLate()).toBeNull()
+})
+
+test('a generated password does not lift the limit on guessing for its weak partner', async () => {
+  await rotateTo(GENERATED)
+  const [endWeak, endGenerated] = await Promise.all([beginLogin(WEAK), beginLogin(GENERATED)])
+  expect(endWeak({ onlyGenerated: true })).toBeNull()
+  expect(endGenerated({ onlyGenerated: true })).toBe(newestPrincipal())
+})
+
+test('a ticket lasts as long as the password with which it was fetched', async () => {
+  const tickets = new AdminLoginTickets(secret, users)
+  const fetchTicket = () => `ann:${tickets.issue(newestPrincipal())?.password}`
+  const oldTicket = fetchTicket()
+  await rotateTo(GENERATED)
+  const newTicket = fetchTicket()
+  expect(tickets.checkAdmin(oldTicket)).toBe('admin')
+
+  dropOld()
+  expect(tickets.checkAdmin(oldTicket)).toBe('refused')
+  expect(tickets.checkAdmin(newTicket)).toBe('admin')
+})
+
+test('a rotation can be repeated and turned back, but adds no third password', async () => {
+  const first = newestPrincipal()
+  await rotateTo(GENERATED)
+  await rotateTo(GENERATED)
+  expect(users.find('ann')?.old?.principal).toBe(first)
+  await expect(rotateTo('winter')).rejects.toThrow(/cannot have three/)
+
+  await rotateTo(WEAK)
+  expect(newestPrincipal()).toBe(first)
+  expect(first.usesOldPassword).toBe(false)
+})
