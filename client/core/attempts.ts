@@ -163,10 +163,12 @@ function dispatchRead(
   state.routing.nextRead(state)
   const key = avoid === null ? keyOfStrongGet(operation) : null
   const tail = route && key !== null ? state.hotKeys.redirect(key, route, operation.policy) : null
+  // In a long outage a read is not hedged, so the reads together must find the replica that works.
+  const isOutage = state.outages.pauseMs(request, state.nowMs) > 0
   const server =
     route &&
-    (tail ??
-      headForMirror(state, operation, route, avoid) ??
+    (headForMirror(state, operation, route, avoid) ??
+      (isOutage ? state.routing.anyReader(route, operation.policy) : tail) ??
       state.routing.reader(route, operation.policy, state.health, avoid))
   if (route === null || server === null) return backOffBeforeRetry(state, request, { refresh: true }, out)
   request.epoch = route.config.epoch
@@ -424,7 +426,9 @@ export function noteAttemptSent(
     operation.type === 'read' && operation.command.type === 'changes' ? operation.command.waitMs : 0
   const waitsUntilDeadline = request.operation.type === 'status' || !isRequestSafeToRetry(state, request)
   const { limits, health } = state
-  const attemptMs = waitMs + Math.max(limits.tryTimeoutMs, health.patienceMs(server))
+  // A connection loses nothing, so a repeat would only queue behind the work that delays this attempt.
+  const outageMs = state.mayLoseMessages ? 0 : 2 * state.outages.pauseMs(request, sentAtMs)
+  const attemptMs = waitMs + Math.max(limits.tryTimeoutMs, health.patienceMs(server), outageMs)
   request.attemptUntilMs = waitsUntilDeadline
     ? request.deadlineMs
     : Math.min(request.deadlineMs, sentAtMs + attemptMs)
@@ -475,12 +479,30 @@ export function backOffBeforeRetry(
   out: ClientOutbox,
 ): void {
   const { backoffFirstMs, backoffMaxMs } = state.limits
-  const full = Math.min(backoffMaxMs, backoffFirstMs * 2 ** Math.min(request.backoffs++, 16))
+  state.outages.onFailure(request, state.nowMs)
+  const ownMs = Math.min(backoffMaxMs, backoffFirstMs * 2 ** Math.min(request.backoffs++, 16))
+  const full = Math.max(ownMs, outageBackoffMs(state, request))
   request.phase = 'backing-off'
   request.hops = 0
   request.wakeAtMs = Math.min(request.deadlineMs, state.nowMs + full * (0.5 + state.rng.next() / 2))
   state.waiting.add(request)
-  if (refresh) requestClusterMapIfDue(state, out)
+  if (refresh && state.outages.admitsMapRequest(request, state.nowMs)) requestClusterMapIfDue(state, out)
+}
+
+/**
+ * Returns the backoff that a long outage demands, or 0. It leaves time for another attempt. A server without
+ * a connection needs no such protection, because the transport has a backoff for dialling.
+ */
+export function outageBackoffMs({ outages, nowMs }: ClientState, request: PendingRequest): number {
+  if (request.lastFailure?.code === 'CONNECTION_LOST') return 0
+  return Math.min(outages.pauseMs(request, nowMs), request.operation.timeoutMs / 2)
+}
+
+/** Lets the requests of a chain that works again end their backoffs at the next tick. */
+function endBackoffs(state: ClientState, chain: ChainId | null): void {
+  for (const request of state.waiting)
+    if (request.chain === chain && request.phase === 'backing-off' && request.backoffs > 0)
+      request.wakeAtMs = state.nowMs
 }
 
 /**
@@ -541,6 +563,7 @@ export function completeRequest(
   out: ClientOutbox,
 ): void {
   forget(state, request)
+  if (state.outages.onSuccess(request)) endBackoffs(state, request.chain)
   if (request.opens === null) report(state, request, result, out)
   else if (result.type === 'written') {
     request.opens.opening = null

@@ -96,7 +96,7 @@ export class FastPath<Caller> {
     const chain =
       hasRoom && !state.closed && findLockout(state) === null ? routing.chainOfSlot(slotOfKey(key)) : null
     const route = chain === null ? null : routing.route(chain)
-    if (chain === null || route === null) return false
+    if (chain === null || route === null || state.outages.areReadsFailing(chain)) return false
     state.outstandingCount++
     routing.nextRead(state)
     const { policy } = options

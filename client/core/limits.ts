@@ -20,7 +20,7 @@ export interface ClientLimits {
   readonly hedgeMinMs: number
   /** The first pause between two attempts of a request. Later pauses are longer. */
   readonly backoffFirstMs: number
-  /** The longest pause between two attempts. */
+  /** The longest pause between two attempts, unless the chain has failed for several seconds. */
   readonly backoffMaxMs: number
   /** A server is avoided for this long after its connection broke or a request to it timed out. */
   readonly suspectMs: number

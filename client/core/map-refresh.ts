@@ -39,7 +39,11 @@ export function refreshStaleClusterMap(state: ClientState, out: ClientOutbox): v
 
 export function sendClusterMapRequest(state: ClientState, out: ClientOutbox): void {
   const { refresh, nowMs, limits } = state
-  if (refresh !== null && nowMs < refresh.sentAtMs + limits.tryTimeoutMs) return
+  if (
+    refresh !== null &&
+    nowMs < refresh.sentAtMs + Math.max(limits.tryTimeoutMs, state.outages.longestPauseMs(nowMs))
+  )
+    return
   giveUpRefresh(state)
   if (!state.mapWanted || nowMs < state.mapNotBeforeMs) return
   const peer = choosePeer(state)
@@ -94,14 +98,23 @@ export function mergeClusterMap(state: ClientState, map: ClusterMap, out: Client
   })
 }
 
-export function onClusterMapArrived(state: ClientState): void {
-  const { refresh, nowMs, limits } = state
+/**
+ * Whether a map answers an earlier request, after a server was given up. It must end the search. Otherwise a
+ * client of slow servers would ask for ever, and log in again and again at the addresses given to `connect`.
+ */
+export const isLateMapReply = (
+  { refresh, mapFailures, routing }: ClientState,
+  { call, map }: { readonly call: number; readonly map: ClusterMap },
+): boolean => mapFailures > 0 && refresh !== null && call > 0 && call < refresh.call && routing.accepts(map)
+
+export function onClusterMapArrived(state: ClientState, from: string): void {
+  const { nowMs, limits } = state
   state.refresh = null
   state.mapAtMs = nowMs
   state.mapFailures = 0
   // Remember the server that sent this map, because it will also send us updates. If we reached it through an
   // address given to `connect`, remember no server, because that connection is about to be closed.
-  state.mapFrom = state.routing.servers.find((server) => server === refresh?.peer) ?? null
+  state.mapFrom = state.routing.servers.find((server) => server === from) ?? null
   state.mapNotBeforeMs = nowMs + limits.mapPauseMs
   // A server that has just started may send a map without chains. In that case, ask again.
   state.mapWanted = !state.routing.known

@@ -4,6 +4,7 @@
  */
 import type { ClientOutbox } from './events.ts'
 import { requestClusterMapIfDue } from './map-refresh.ts'
+import { OUTAGE_PAUSE_MS_MAX } from './outages.ts'
 import type { ClientState, PendingRequest } from './state.ts'
 
 /** The pause between repeats that bring no answer doubles, up to this multiple of `tryTimeoutMs`. */
@@ -24,6 +25,8 @@ export function keepsWaiting(state: ClientState, request: PendingRequest, out: C
   // probably lost if a later one was answered.
   if (state.mayLoseMessages && progress.call > call) return false
   if (nowMs - progress.atMs < limits.tryTimeoutMs * 2 ** progress.repeats) return true
+  const waitedMs = nowMs - Math.max(progress.atMs, request.sentAtMs)
+  if (!state.mayLoseMessages && waitedMs < expectedSilenceMs(state, request)) return true
   progress.atMs = nowMs
   if (state.mayLoseMessages) {
     // Repeat only one write. If that repeat is answered, and not the first attempt, the others follow.
@@ -35,6 +38,17 @@ export function keepsWaiting(state: ClientState, request: PendingRequest, out: C
   out.send(server, { type: 'map-request', call: state.nextCall++ })
   requestClusterMapIfDue(state, out)
   return true
+}
+
+/**
+ * Returns for how long a request may go unanswered before that suggests a failover. If every write to a slow
+ * chain asked for the map, those requests would keep the chain slow.
+ */
+export function expectedSilenceMs({ outages, nowMs }: ClientState, request: PendingRequest): number {
+  const { operation, session } = request
+  const lastWriteMs = operation.type === 'write' ? (session?.window.latencyMs ?? 0) : 0
+  const expectedMs = Math.max(2 * lastWriteMs, outages.pauseMs(request, nowMs))
+  return Math.min(expectedMs, operation.timeoutMs / 2, OUTAGE_PAUSE_MS_MAX)
 }
 
 /** Notes that an attempt of a write was answered. */

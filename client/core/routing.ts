@@ -335,6 +335,12 @@ export class RequestRouter {
     )
   }
 
+  /** Chooses each replica in turn, whatever its site and its health, unless the read needs the tail. */
+  anyReader(route: ChainRoute, policy: ReadPolicy): ServerId | null {
+    const candidates = mustReadFromTail(route, policy) ? route.readers.tail : route.allReaders
+    return candidates[this.#cursor++ % candidates.length] ?? null
+  }
+
   #roundRobin(
     candidates: readonly ServerId[],
     health: ServerHealthTracker,

@@ -19,6 +19,7 @@ import { HotKeys } from './hot-keys.ts'
 import { type LanePosition, Lanes } from './lanes.ts'
 import { type ClientLimits, checkClientLimits } from './limits.ts'
 import type { MirrorItem, MirrorItems } from './mirrors/items.ts'
+import { Outages } from './outages.ts'
 import type { RequestPhase } from './phases.ts'
 import { type CacheableRead, type CacheLimits, type DelegationExpiry, ReadCache } from './read-cache.ts'
 import { RequestRouter } from './routing.ts'
@@ -145,6 +146,7 @@ export interface ClientState {
   readonly bootstrap: readonly string[]
   readonly routing: RequestRouter
   readonly health: ServerHealthTracker
+  readonly outages: Outages
   readonly hotKeys: HotKeys
   readonly earlyAnswers: EarlyAnswers
   /** Servers that have answered that they belong to another cluster. */
@@ -237,6 +239,7 @@ export function createClientState(options: ClientOptions): ClientState {
     bootstrap,
     routing: new RequestRouter({ zone, site, rng, clusterId: options.clusterId ?? null }),
     health,
+    outages: new Outages(),
     hotKeys: new HotKeys(health, !options.cache),
     earlyAnswers: new EarlyAnswers(options),
     inOtherCluster: new Set(),

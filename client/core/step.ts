@@ -26,6 +26,7 @@ import {
   failRequest,
   isRequestSafeToRetry,
   onSessionExpired,
+  outageBackoffMs,
   releaseWindowBytes,
   restartAsNewWrite,
   sendRequestAttempt,
@@ -41,6 +42,7 @@ import {
 import { describeOperationForError } from './describe.ts'
 import type { ClientOutbox, ClientStateMachineEvent, OperationResult, SubmittedOperation } from './events.ts'
 import {
+  isLateMapReply,
   mergeClusterMap,
   onClusterMapArrived,
   onClusterMapRequestLost,
@@ -236,9 +238,9 @@ function onMessage(
     case 'map-reply':
       onMap(state, message.map, out)
       if (message.call === state.refresh?.call) {
-        if (state.routing.accepts(message.map)) onClusterMapArrived(state)
+        if (state.routing.accepts(message.map)) onClusterMapArrived(state, from)
         else onClusterMapRequestLost(state, out)
-      }
+      } else if (isLateMapReply(state, message)) onClusterMapArrived(state, from)
       releaseBootstrapPeer(state, from, out)
       if (state.routing.isLeaderless) onLeaderlessMemberReached(state, from, out)
       break
@@ -371,6 +373,7 @@ function onMap(state: ClientState, map: ClusterMap, out: ClientOutbox): void {
     distrustDelegations(state, out)
   }
   if (newer.size === 0) return
+  for (const chain of newer) state.outages.onNewConfig(chain, state.nowMs)
   // End all these attempts before any is repeated. A write is then held until the one before it was resent.
   for (const [call, request] of [...state.calls]) {
     if (request.call !== call || !newer.has(request.chain) || !isAtFormerServer(state, request)) continue
@@ -504,9 +507,9 @@ function retryElsewhere(state: ClientState, request: PendingRequest, out: Client
     operation.destination.type === 'slot' && state.routing.chainOfSlot(operation.destination.slot) !== chain
   const hasChoice = route !== null && (operation.type === 'read' || route.isLeaderless)
   const others = hasChoice ? countReadCandidates(route, operation.policy ?? 'spread') - 1 : 0
-  if (!newer && !moved && request.hops >= others)
+  if (!newer && !moved && (request.hops >= others || outageBackoffMs(state, request) > 0))
     return backOffBeforeRetry(state, request, { refresh: true }, out)
-  if (!newer) requestClusterMapIfDue(state, out)
+  if (!newer && state.outages.admitsMapRequest(request, state.nowMs)) requestClusterMapIfDue(state, out)
   request.hops++
   dispatchRequest(state, request, out)
 }
@@ -621,6 +624,7 @@ function onDue(state: ClientState, request: PendingRequest, out: ClientOutbox): 
   if (nowMs < request.attemptUntilMs || keepsWaiting(state, request, out))
     return checkUnansweredAttempt(state, request, out)
   const { server, session, operation } = request
+  state.outages.onFailure(request, nowMs)
   if (server !== null) state.health.suspect(server)
   if (operation.type === 'read') session?.forgetUncommitted()
   onAttemptLost(
@@ -653,6 +657,12 @@ function onDeadline(state: ClientState, request: PendingRequest, out: ClientOutb
   const { lastFailure, phase, server } =
     (request.phase === 'queued' ? request.session?.opening : null) ?? request
   const limit = request.opens === null ? ` in ${request.operation.timeoutMs} ms` : ''
+  state.outages.onFailure(request, state.nowMs)
+  if (phase === 'in-flight' && state.outages.pauseMs(request, state.nowMs) > 0) {
+    // In a long outage an attempt may last until the deadline, so this takes the place of its timeout.
+    if (request.operation.type === 'read') request.session?.forgetUncommitted()
+    if (state.outages.admitsMapRequest(request, state.nowMs)) requestClusterMapIfDue(state, out)
+  }
   if (request.isInWindow) request.session?.window.adapt(request.operation, request.operation.timeoutMs)
   const refusal = findLockout(state) ?? state.loginRefusals.get(server ?? '')
   if (refusal !== undefined) return failRequest(state, request, refusal, out)

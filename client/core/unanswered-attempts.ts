@@ -13,6 +13,7 @@
 
 import { endRequestAttempt, sendRequestAttempt } from './attempts.ts'
 import type { ClientOutbox, ReadOperation } from './events.ts'
+import { expectedSilenceMs } from './resends.ts'
 import { type ChainRoute, mustReadFromTail } from './routing.ts'
 import type { ClientState, PendingRequest } from './state.ts'
 
@@ -33,11 +34,15 @@ export function checkUnansweredAttempt(state: ClientState, request: PendingReque
     !mustReadFromTail(route, operation.policy) &&
     route.allReaders.length > 1
   ) {
-    if (isLate) hedge(state, request, { operation, route, server }, out)
+    if (isLate && state.outages.pauseMs(request, state.nowMs) === 0)
+      hedge(state, request, { operation, route, server }, out)
   } else if (route.isLeaderless) {
     // On narrow links every member is silent for about as long as a write takes.
     if (isLate && silentMs >= 2 * (request.session?.window.latencyMs ?? 0)) health.suspect(server)
-  } else if (silentMs >= limits.hedgeMinMs * WRITE_SILENCE_FACTOR) askOtherMembers(state, route, server, out)
+  } else if (
+    silentMs >= Math.max(limits.hedgeMinMs * WRITE_SILENCE_FACTOR, expectedSilenceMs(state, request))
+  )
+    askOtherMembers(state, request, route, server, out)
 }
 
 function hedge(
@@ -74,15 +79,17 @@ export function recordHedgedReadWinner(state: ClientState, { hedged }: PendingRe
   }
 }
 
-/** Asks a chain's other members for the map, at most once in `tryTimeoutMs`. */
+/** Asks a chain's other members for the map, at most once in `tryTimeoutMs` or an outage's pause. */
 function askOtherMembers(
   state: ClientState,
+  request: PendingRequest,
   { config }: ChainRoute,
   silent: string,
   out: ClientOutbox,
 ): void {
   const { nowMs, membersAskedAtMs } = state
-  if (nowMs - (membersAskedAtMs.get(config.chain) ?? -Infinity) < state.limits.tryTimeoutMs) return
+  const pauseMs = Math.max(state.limits.tryTimeoutMs, state.outages.pauseMs(request, nowMs))
+  if (nowMs - (membersAskedAtMs.get(config.chain) ?? -Infinity) < pauseMs) return
   membersAskedAtMs.set(config.chain, nowMs)
   for (const { server } of config.members)
     if (server !== silent) out.send(server, { type: 'map-request', call: state.nextCall++ })

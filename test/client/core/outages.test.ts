@@ -1,0 +1,104 @@
+/** Counts what a client sends to servers that cannot serve it. A fleet sends a thousand times as much. */
+import { describe, expect, test } from 'vitest'
+import { CLIENT_TICK_MS, DEFAULT_CLIENT_LIMITS } from '../../../client/core/limits.ts'
+import { fakeChain, fakeMap } from '../../support/fake-server.ts'
+import { Driver, type Sent } from './driver.ts'
+
+const mapOf = (epoch: number, ...servers: string[]) => fakeMap([fakeChain({ chain: 'c0', servers, epoch })])
+const map = mapOf(1, 'n1', 'n2', 'n3')
+const SESSION_ID = 100
+/** After this time, the pauses have their full length. */
+const LONG_OUTAGE_SECONDS = 30
+
+/** Returns a client over TCP whose pauses have their average length. */
+const newClient = () => Driver.inSession(map, SESSION_ID, { mayLoseMessages: false, draw: () => 0.5 })
+
+type Servers = (driver: Driver, sent: Sent) => void
+const silent: Servers = () => {}
+const refusing: Servers = (driver, sent) => {
+  if (sent.message.type !== 'map-request') driver.fails(sent, 'NOT_SERVING', map)
+  else driver.reply(sent.to, { type: 'map-reply', call: sent.message.call, map })
+}
+
+/** Lets time pass, and returns what the client has sent. */
+function pass(driver: Driver, ms: number, servers: Servers): Sent[] {
+  const all: Sent[] = []
+  for (let passedMs = 0; passedMs < ms; passedMs += CLIENT_TICK_MS) {
+    driver.after(CLIENT_TICK_MS)
+    for (const sent of driver.take()) {
+      all.push(sent)
+      servers(driver, sent)
+    }
+  }
+  return all
+}
+
+/** Makes one call in each second of a long outage, and returns what the client has sent. */
+function callDuringOutage(driver: Driver, call: 'get' | 'put', servers: Servers): Sent[] {
+  return Array.from({ length: LONG_OUTAGE_SECONDS }).flatMap((_, second) => {
+    if (call === 'get') driver.get()
+    else driver.put(`key-${second}`)
+    return pass(driver, 1000, servers)
+  })
+}
+
+describe('in a long outage', () => {
+  test.each([
+    { call: 'get', name: 'refusing', servers: refusing, messagesMax: 4 },
+    { call: 'put', name: 'refusing', servers: refusing, messagesMax: 4 },
+    { call: 'get', name: 'silent', servers: silent, messagesMax: 2 },
+    { call: 'put', name: 'silent', servers: silent, messagesMax: 2 },
+  ] as const)('a $call costs $name servers under $messagesMax messages', ({ call, servers, messagesMax }) => {
+    const driver = newClient()
+    callDuringOutage(driver, call, servers)
+    const sent = callDuringOutage(driver, call, servers)
+    expect(sent.length / LONG_OUTAGE_SECONDS).toBeLessThan(messagesMax)
+  })
+
+  test('reads try each replica in turn, although they prefer the head', () => {
+    const driver = newClient()
+    callDuringOutage(driver, 'get', refusing)
+    for (let i = 0; i < 3; i++) driver.get({ policy: 'head' })
+    expect(new Set(driver.takeRequests().map(({ to }) => to))).toEqual(new Set(['n1', 'n2', 'n3']))
+  })
+
+  test('the first success ends the pauses of all waiting requests', () => {
+    const driver = newClient()
+    callDuringOutage(driver, 'get', refusing)
+    driver.get()
+    driver.answerRead(driver.takeOne())
+    pass(driver, CLIENT_TICK_MS, (_, sent) => driver.answerRead(sent))
+    expect(driver.state.outstandingCount).toBe(0)
+  })
+
+  test('a new head that is not ready yet costs only the shortest pause', () => {
+    const driver = newClient()
+    driver.put('k', 2 * LONG_OUTAGE_SECONDS * 1000)
+    pass(driver, LONG_OUTAGE_SECONDS * 1000, refusing)
+    driver.reply('n3', { type: 'map-reply', call: 0, map: mapOf(2, 'n2', 'n3') })
+    driver.fails(driver.takeOne(), 'NOT_HEAD')
+    driver.after(DEFAULT_CLIENT_LIMITS.backoffFirstMs)
+    expect(driver.takeRequests()).toMatchObject([{ to: 'n2' }])
+  })
+})
+
+test('a write that is as slow as the last one asks nobody for the map', () => {
+  const latencyMs = 2000
+  const driver = newClient()
+  driver.put()
+  driver.nowMs += latencyMs
+  driver.written(SESSION_ID + 2)
+  driver.put()
+  expect(pass(driver, latencyMs, silent).map(({ message }) => message.type)).toEqual(['write'])
+})
+
+test('a map that comes late ends the search, so the client does not log in at its seed addresses', () => {
+  const { mapAgeMaxMs, tryTimeoutMs } = DEFAULT_CLIENT_LIMITS
+  const driver = newClient()
+  driver.nowMs += mapAgeMaxMs
+  driver.step({ type: 'slow-tick' })
+  const first = driver.takeOne()
+  expect(pass(driver, tryTimeoutMs, silent)).toHaveLength(1)
+  driver.reply(first.to, { type: 'map-reply', call: first.message.call, map })
+  expect(pass(driver, mapAgeMaxMs, silent)).toEqual([])
+})
