@@ -157,8 +157,6 @@ function withProfile(rng: Rng, options: SimulationOptions): SimulationOptions {
   return { ...common, ...variant, ...(shape && { shape }), ...options }
 }
 
-/** Pauses of clients while the cluster recovers, which may take minutes. */
-const RECOVERY_THINK_MS = [10, 300] as const
 /**
  * Range of the pause between two operations of a very busy client, in ms. Such clients fill the servers'
  * batches and queues. A run with them is expensive, so it is shorter.
@@ -419,7 +417,6 @@ async function runPhases(
     const lastedMs = Math.ceil((cluster.scheduler.nowUs - beganUs) / 1000) // the run may have ended early
     done.faultsDone = plan.actions.filter(({ atMs }) => atMs <= lastedMs).length
   }
-  for (const workload of cluster.workloads) workload.rest(RECOVERY_THINK_MS)
   // Only a manager can take a faulty member out, and it needs the tree. The members of a quorum are fixed.
   const { treeStays, writesStay } = guaranteesUnderFaultPlan(plan)
   if (treeStays && writesStay && !hasFixedMembers(cluster.shape.replication)) {

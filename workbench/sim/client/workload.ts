@@ -115,11 +115,9 @@ export class KvClientWorkload {
   readonly #edgeRng: Rng
   readonly #programRng: Rng
   readonly #repeatRng: Rng
-  #thinkMs: readonly [number, number]
   #checker: WeakReadChecker | null = null
   #values = 0
   #incarnation = 0
-  #isResting = false
   #finishing = false
 
   constructor(options: WorkloadOptions) {
@@ -133,7 +131,6 @@ export class KvClientWorkload {
     this.#programRng = options.rng.fork('procedures') // keep this label: it is part of the rng's seed
     this.#repeatRng = options.rng.fork('again')
     this.#history = options.history
-    this.#thinkMs = options.thinkMs
     const { name } = options.client.process
     this.#processes = [{ number: 0, name: `${name}/0`, nameCount: 1, open: null, incarnation: 0 }]
   }
@@ -149,18 +146,9 @@ export class KvClientWorkload {
     this.#incarnation++
     for (const caller of this.#processes) {
       caller.incarnation = this.#incarnation
-      this.#scheduleNext(caller)
+      // The other logical processes belong to bursts. They run one operation, and must not add to the load.
+      if (caller.number === 0) this.#scheduleNext(caller)
     }
-  }
-
-  /**
-   * Makes the pauses between operations at least as long as `thinkMs`, and stops all logical processes but
-   * the first. There may be hundreds, because each restart of the client also starts those of earlier bursts.
-   */
-  rest(thinkMs: readonly [number, number]): void {
-    this.#isResting = true
-    const [from, to] = this.#thinkMs
-    this.#thinkMs = [Math.max(from, thinkMs[0]), Math.max(to, thinkMs[1])]
   }
 
   /** Begins no new operation. */
@@ -225,8 +213,8 @@ export class KvClientWorkload {
   }
 
   #scheduleNext(caller: LogicalProcess): void {
-    if (this.#finishing || (this.#isResting && caller.number > 0)) return
-    const [from, to] = this.#thinkMs
+    if (this.#finishing) return
+    const [from, to] = this.#options.thinkMs
     const { incarnation } = caller
     this.#client.process.timers.after(from + this.#rng.fraction() * (to - from), () => {
       if (!this.#finishing && caller.incarnation === incarnation && caller.open === null) this.#next(caller)

@@ -14,8 +14,6 @@ import {
 
 /** Range of the time without a reply after which a client closes its connection. */
 const REPLY_TIMEOUT_MS = [1_000, 15_000] as const
-/** Clients pause this many times longer while the cluster recovers, which may take minutes. */
-const SLOWER_WHEN_HEALED = 4
 export const SIM_REDIS_RETRY_DELAY_MS = 200
 
 /** A simulated process that speaks to Redis listeners. It works in rounds until the run ends. */
@@ -83,7 +81,7 @@ export abstract class SimRedisClient implements PluggableSimClient {
    * bugs appear during a reconfiguration.
    */
   protected rest([from, to]: readonly [number, number]): Promise<void> {
-    const ms = this.rng.scale(from, to) * (this.context.phase === 'faults' ? 1 : SLOWER_WHEN_HEALED)
+    const ms = this.rng.scale(from, to)
     return new Promise((resolve) => {
       this.#wake = resolve
       this.after(ms, resolve)
