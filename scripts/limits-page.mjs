@@ -120,6 +120,11 @@ const SECTIONS = {
     ['protocol', 'frameBytesMax', 'the payload of a frame'],
     ['protocol', 'queueBytesMax', 'data that waits for one peer'],
     ['protocol', 'CLIENT_MESSAGES_PER_PAYLOAD_MAX', 'requests of a client in one payload'],
+    [
+      'server/data',
+      'QUEUED_MS_MAX',
+      'the wait for its turn after which a read or write is answered `OVERLOADED`',
+    ],
     ['protocol', 'PEER_MESSAGES_PER_PAYLOAD_MAX', 'messages of a server in one payload'],
     ['protocol', 'PAYLOAD_LIST_ITEMS_MAX', 'the items of all lists in one payload'],
     ['protocol', 'CHAIN_CONFIG_JSON_BYTES_MAX', 'the configuration of a chain'],

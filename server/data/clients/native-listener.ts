@@ -67,6 +67,12 @@ const TOO_MANY_SCANS: Failure = {
   message: 'this server is busy with other large scans or snapshots; try again later',
 }
 
+const OVERDUE: Failure = {
+  type: 'failure',
+  code: 'OVERLOADED',
+  message: 'the request has waited too long for its turn at this server; try again later',
+}
+
 function waitingUser(principal: Principal, message: ClientToServerMessage): UserAwaitingReply {
   const bytes = 'command' in message ? bytesOfCommand(message.command) : 0
   if (message.type === 'write')
@@ -309,6 +315,11 @@ export class NativeProtocolListener {
     for (const { call } of messages)
       if (!this.#server.outgoing.refuses(client))
         this.#fail(client, call, { type: 'failure', code: 'OTHER_CLUSTER', message })
+  }
+
+  /** Refuses a request that has waited too long in the scheduler. No replica has seen it. */
+  refuseOverdue(client: string, call: number): void {
+    this.#fail(client, call, OVERDUE)
   }
 
   /** Tells a user that the request is not allowed. */

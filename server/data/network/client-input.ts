@@ -4,11 +4,17 @@ import type { MessageBatch } from '../../../protocol/codec/batch.ts'
 import { FrameError } from '../../../protocol/frame.ts'
 import type { BufferingConnection, BufferMemoryLimit } from '../../../transport/buffer-memory-limit.ts'
 import type { NativeProtocolListener } from '../clients/native-listener.ts'
+import type { ServerContext } from '../context.ts'
 import type { ClientWorkScheduler, WorkQueue } from '../scheduler.ts'
 import type { OutgoingMessageBatcher } from './outgoing.ts'
 
 /** Reading from a connection is paused while more than this many bytes of its requests are queued. */
 const PAUSE_BYTES = 256 * 1024
+/**
+ * A read or write that has been queued for this long is refused. This is the default timeout of a client, so
+ * its caller has probably left. A client that still waits sends it again.
+ */
+export const QUEUED_MS_MAX = 10_000
 /** Memory for a payload besides its bytes; an estimate. */
 const PAYLOAD_OVERHEAD_BYTES = 256
 /**
@@ -22,10 +28,10 @@ const SHORT_BYTES = 4096
 /** A payload as it has arrived, or its messages if it is decoded already. */
 export type Payload = Uint8Array | MessageBatch
 
-interface DataServerForClientInput {
+interface DataServerForClientInput extends Pick<ServerContext, 'environment'> {
   readonly scheduler: ClientWorkScheduler
   readonly outgoing: Pick<OutgoingMessageBatcher, 'sender'>
-  readonly native: Pick<NativeProtocolListener, 'onMessage'>
+  readonly native: Pick<NativeProtocolListener, 'onMessage' | 'refuseOverdue'>
 }
 
 interface Dispatcher {
@@ -41,6 +47,8 @@ interface QueuedPayload {
   /** Null until the payload is decoded. */
   messages: readonly ClientToServerMessage[] | null
   handledCount: number
+  /** Null until the payload has to wait, so that the usual case reads no clock. */
+  queuedAtMs: number | null
 }
 
 /** The requests of one native client, queued in order until the scheduler runs them. */
@@ -64,10 +72,20 @@ export class ClientInput implements BufferingConnection {
 
   push(payload: Payload, principal: Principal): void {
     const bytes = PAYLOAD_OVERHEAD_BYTES + (payload instanceof Uint8Array ? payload.length : 0)
-    this.#waiting.push({ payload, principal, bytes, messages: null, handledCount: 0 })
+    const queued: QueuedPayload = {
+      payload,
+      principal,
+      bytes,
+      messages: null,
+      handledCount: 0,
+      queuedAtMs: null,
+    }
+    this.#waiting.push(queued)
     this.heldBytes += bytes
     this.queue.run()
-    if (this.heldBytes > 0) this.#applyBackpressure()
+    if (this.heldBytes === 0) return
+    queued.queuedAtMs = this.#server.environment.clock.nowMs()
+    this.#applyBackpressure()
   }
 
   /**
@@ -119,11 +137,15 @@ export class ClientInput implements BufferingConnection {
   #handleMessages(waiting: QueuedPayload): boolean {
     const { payload, principal } = waiting
     waiting.messages ??= this.#dispatcher.decodeRequests(this.#client, payload, principal)
-    const { messages } = waiting
+    const { messages, queuedAtMs } = waiting
+    const isOverdue =
+      queuedAtMs !== null && this.#server.environment.clock.nowMs() - queuedAtMs >= QUEUED_MS_MAX
     let shortCount = 0
     while (waiting.handledCount < messages.length) {
       const message = messages[waiting.handledCount++] as ClientToServerMessage
-      this.#server.native.onMessage(this.#client, message, principal)
+      if (isOverdue && (message.type === 'read' || message.type === 'write'))
+        this.#server.native.refuseOverdue(this.#client, message.call)
+      else this.#server.native.onMessage(this.#client, message, principal)
       if (isShort(message)) {
         shortCount++
         if (shortCount % SHORT_REQUESTS_MAX !== 0) continue

@@ -51,7 +51,7 @@ export interface DataServerForIncoming extends ServerContext {
   readonly work: Pick<WorkSigns, 'advance' | 'nextStep'>
   readonly health: Pick<HealthMonitor, 'onHeard' | 'onWorkSign'>
   readonly peers: Pick<PeerRouter, 'receive'>
-  readonly native: Pick<NativeProtocolListener, 'onMessage' | 'refuseCluster'>
+  readonly native: Pick<NativeProtocolListener, 'onMessage' | 'refuseCluster' | 'refuseOverdue'>
 }
 
 export class IncomingMessageDispatcher {

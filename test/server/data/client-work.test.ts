@@ -10,6 +10,7 @@ import { encodeClientPayloads } from '../../../protocol/codec/client-codec.ts'
 import { STRONG_READ_OPTIONS } from '../../../protocol/commands.ts'
 import { asChainId, asEpoch, asIncarnation, asKey, asServerId } from '../../../protocol/ids.ts'
 import { DataServer } from '../../../server/data/data-server.ts'
+import { QUEUED_MS_MAX } from '../../../server/data/network/client-input.ts'
 import { CRAQ } from '../../support/protocols.ts'
 import { environmentWithoutDisk } from '../../support/solo-server.ts'
 
@@ -104,7 +105,7 @@ async function startServer() {
 
   await configure(1)
   iterate()
-  return { server, configure, send, iterate, iterateToEnd, replies, linkEvents }
+  return { server, clock, configure, send, iterate, iterateToEnd, replies, linkEvents }
 }
 
 test('30 scripts in one frame run one in each iteration, in their order', async () => {
@@ -181,4 +182,19 @@ test('if a client cannot be held back, its link is broken before its requests fi
   for (const _ of numbers(32)) server.incoming.onPayload('a', payload, UNRESTRICTED_PRINCIPAL)
   expect(linkEvents).toContain('a refused')
   expect(iterateToEnd()).toEqual(oneInEach(2))
+})
+
+test.each([
+  { name: 'reads', request: readRequest },
+  { name: 'writes', request: writeRequest },
+])('$name that have waited for too long are refused, and the next one runs', async ({ request }) => {
+  const { clock, send, iterateToEnd, replies } = await startServer()
+  // The first script uses up this iteration, so the others wait.
+  for (const call of numbers(30)) send('a', [request(call)])
+  send('a', [{ type: 'map-request', call: 30 }])
+  clock.ms += QUEUED_MS_MAX
+  send('a', [request(31)])
+  expect(iterateToEnd()).toEqual([[0], [31]])
+  expect(replies.filter(({ type }) => type === 'failed')).toHaveLength(29)
+  expect(replies).toContainEqual({ to: 'a', type: 'map-reply' })
 })
