@@ -9,6 +9,10 @@ const PROGRAMS = {
   bench: {
     cache: ['cached-reads.js', 'a client with a cache against one without'],
     failover: ['failover/main.js', 'the failover of builds, etcd and ZooKeeper'],
+    fleet: [
+      'fleet/main.js',
+      'a thousand clients through a restart, a partition, an overload and a new password',
+    ],
     large: [
       'large/main.js',
       'starts, repairs, scrubs and backups of a large store, on nodes with little memory',
