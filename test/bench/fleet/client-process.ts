@@ -5,7 +5,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { asError } from '../../../runtime/as-error.ts'
 import { ScramCredentials } from '../../../transport/node-scram.ts'
 import { type FleetClient, type Kind, type Login, OPEN_CLIENT, TIMEOUT_MS } from './clients.ts'
-import { addCount, emptyTally } from './tally.ts'
+import { addCount, emptyTally, PROMPT_MS } from './tally.ts'
 
 export type Commands = typeof commands
 
@@ -16,10 +16,11 @@ interface Instance {
 }
 
 /** One in this many requests is a write. It is a prime, so that the writes move from client to client. */
-const WRITE_EVERY = 19
+const WRITE_EVERY = 47
 /** The most new clients that connect at a time. */
 const OPENINGS_MAX = 3
-const TICK_MS = 10
+/** Requests are made in batches, because waking the process for each would cost more than the request. */
+const TICK_MS = 100
 /** A process that has stalled for longer does not make up for all the requests that it has missed. */
 const CATCH_UP_MS = 500
 
@@ -29,7 +30,7 @@ let instances: Instance[] = []
 let tally = emptyTally()
 let requestCount = 0
 let ticker: NodeJS.Timeout | undefined
-const stalls = monitorEventLoopDelay()
+const stalls = monitorEventLoopDelay({ resolution: 20 })
 
 /**
  * Real clients derive their keys on their own machines. Here that would take the CPU from everything else, so
@@ -149,6 +150,7 @@ function makeRequest(): Promise<void> {
 async function countRequest({ kind, client }: Instance, operation: 'read' | 'write'): Promise<void> {
   const groups = operation === 'write' ? ['all', kind, 'writes'] : ['all', kind]
   for (const group of groups) addCount(tally.offered, group)
+  const beganMs = performance.now()
   let timer: NodeJS.Timeout | undefined
   try {
     await new Promise((resolve, reject) => {
@@ -156,6 +158,7 @@ async function countRequest({ kind, client }: Instance, operation: 'read' | 'wri
       timer = setTimeout(() => reject(new Error('TIMEOUT')), TIMEOUT_MS)
     })
     for (const group of groups) addCount(tally.served, group)
+    if (performance.now() - beganMs <= PROMPT_MS) for (const group of groups) addCount(tally.prompt, group)
   } catch (error) {
     const { code, message }: NodeJS.ErrnoException = asError(error)
     addCount(tally.failed, `${kind} ${code ?? message.split(' ', 4).join(' ')}`)

@@ -1,6 +1,6 @@
 /** Measures what idle clients cost the data servers, by adding one kind after the other. */
 import { setTimeout as sleep } from 'node:timers/promises'
-import { readFileOrEmpty, readLiveThreadsTotalCpuUs } from '../../../workbench/compare/process-cpu.ts'
+import { readCpuSeconds, readFileOrEmpty } from '../../../workbench/compare/process-cpu.ts'
 import { KINDS, type Kind } from './clients.ts'
 import type { Fleet } from './fleet.ts'
 import type { Run } from './phases.ts'
@@ -51,7 +51,7 @@ async function connectClients(fleet: Fleet, kind: Kind, total: number): Promise<
 
 /** Returns sums over the servers. The CPU time is that of one second. */
 async function measureIdleServers(pids: readonly number[], seconds: number) {
-  const readCpuUs = () => sum(pids.map((pid) => readLiveThreadsTotalCpuUs(pid) ?? 0))
+  const readCpuUs = () => 1e6 * sum(pids.map((pid) => readCpuSeconds(pid) ?? 0))
   const readField = (file: string, pattern: RegExp) =>
     sum(pids.map((pid) => Number(pattern.exec(readFileOrEmpty(`/proc/${pid}/${file}`))?.[1])))
   const beforeUs = readCpuUs()

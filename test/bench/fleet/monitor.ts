@@ -97,7 +97,7 @@ export function mergeSamples(samples: readonly Sample[]): Sample {
   }
 }
 
-export const rateOf = (sample: Sample, field: 'offered' | 'served', group = 'all'): number =>
+export const rateOf = (sample: Sample, field: 'offered' | 'served' | 'prompt', group = 'all'): number =>
   (sample[field][group] ?? 0) / sample.seconds
 
 export function describeSample(sample: Sample): string {
@@ -106,6 +106,7 @@ export function describeSample(sample: Sample): string {
   const failures = Object.entries(sample.failed).map(([error, count]) => `${count} × ${error}`)
   return [
     `served ${rateOf(sample, 'served').toFixed(0)} of ${rateOf(sample, 'offered').toFixed(0)}/s (${groups.join(', ')})`,
+    `promptly ${rateOf(sample, 'prompt').toFixed(0)}/s`,
     `failed: ${failures.join(', ') || 'none'}`,
     `CPU: nodes ${sample.nodeCpuSeconds.map(percent).join('/')} %, clients ${percent(sample.clientCpuSeconds)} %`,
     `clients' stall ${sample.stallMs.toFixed(0)} ms`,

@@ -1,6 +1,7 @@
 /** The phases that run under the steady load. Each throws if the cluster fails it. */
 import { randomUUID } from 'node:crypto'
 import { readFileSync } from 'node:fs'
+import { availableParallelism } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { asError } from '../../../runtime/as-error.ts'
@@ -58,8 +59,10 @@ export async function beginSteadyLoad(run: Run): Promise<void> {
   report(
     `Quota: ${quota.toFixed(0)} % of a core for each node. The busiest uses ${used.toFixed(0)} % of that.`,
   )
+  if (quota * fleet.cluster.nodes.length > 100 * (availableParallelism() - 1))
+    report('  The quotas leave less than one core to the clients. If these stall, lower --rate.')
   report(`Steady load: ${describeSample(steady)}.`)
-  if (rateOf(steady, 'served') < RECOVERED_SHARE * rate) throw new Error('the steady load is not carried')
+  if (rateOf(steady, 'prompt') < RECOVERED_SHARE * rate) throw new Error('the steady load is not carried')
 }
 
 export async function restart(run: Run): Promise<void> {
@@ -91,6 +94,7 @@ export async function overload(run: Run): Promise<void> {
 }
 
 export async function password(run: Run): Promise<void> {
+  await sleep(TIMEOUT_MS) // The requests of the previous phase end meanwhile.
   const total = await run.monitor.during('password', changePassword(run))
   run.report(`Change of password, in ${total.seconds.toFixed(0)} s: ${describeSample(total)}.`)
   if (Object.keys(total.failed).length > 0) throw new Error('requests failed during the change of password')
@@ -125,7 +129,7 @@ async function awaitRecovery(run: Run, label: string): Promise<void> {
   const holds = (name: string, latest: Sample) => {
     if (name === 'chain') return monitor.chain === 'whole'
     const wanted = name === 'all' ? run.rate : rateOf(latest, 'offered', name)
-    return wanted > 0 && rateOf(latest, 'served', name) >= RECOVERED_SHARE * wanted
+    return wanted > 0 && rateOf(latest, 'prompt', name) >= RECOVERED_SHARE * wanted
   }
   const total = await monitor.until(label, (samples) => {
     const { seconds } = mergeSamples(samples)
