@@ -22,6 +22,7 @@ export const CLUSTER_COMMAND_LOADERS = {
   manager: async () => (await import('./commands/manager.ts')).managerCommand,
   status: async () => (await import('./commands/status.ts')).statusCommand,
   health: async () => (await import('./commands/health.ts')).healthCommand,
+  top: async () => (await import('./commands/top.ts')).topCommand,
   get: async () => (await import('./commands/get.ts')).getCommand,
   put: async () => (await import('./commands/put.ts')).putCommand,
   delete: async () => (await import('./commands/delete.ts')).deleteCommand,

@@ -30,7 +30,7 @@ const TASKS = [
     task: 'Operate a cluster',
     rows: [
       [['login', 'logout'], 'Save the address and the user for all commands'],
-      [['health', 'status'], 'Report problems; show the chains and members'],
+      [['health', 'status', 'top'], 'Show problems; chains; busy clients and hot keys'],
       [['user', 'secret'], 'Manage users; make the secret of a cluster'],
       [['scale', 'settings', 'upgrade'], 'Change replicas or settings; finish an upgrade'],
       [['rebalance', 'compact', 'scrub'], 'Balance servers; free disk space; find damage'],

@@ -1,5 +1,6 @@
 import { randomBytes } from 'node:crypto'
 import { parseHostPort } from '../protocol/address.ts'
+import { formatClientId, isValidClientName } from '../protocol/client-id.ts'
 import type { ClusterMap } from '../protocol/cluster.ts'
 import { StoreError } from '../protocol/errors.ts'
 import { isValidNodeId } from '../protocol/ids.ts'
@@ -59,6 +60,11 @@ export interface ConnectOptions {
    * cluster can prove that too. Default: no TLS.
    */
   readonly tls?: TlsSource
+  /**
+   * The name under which `catenary top` shows this client, such as `checkout-7`: 1 to 40 letters, digits, `_`
+   * or `-`. It need not be unique. Default: none.
+   */
+  readonly name?: string
   /** Which replica answers a read. Default: `spread`, round-robin. */
   readonly readPolicy?: ReadPolicy
   /** This machine's failure domain, for `readPolicy: 'nearest'`. */
@@ -112,6 +118,7 @@ const CONNECT_OPTION_FIELDS: OptionsSchema<ConnectOptions> = {
   user: ['string'],
   password: ['string'],
   tls: ['object', 'function'],
+  name: ['string'],
   readPolicy: ['string'],
   zone: ['string'],
   site: ['string'],
@@ -214,7 +221,9 @@ interface SurveyResult {
 
 function checkOptions(options: Partial<ConnectOptions>): void {
   checkOptionFields('connect', options, CONNECT_OPTION_FIELDS)
-  const { servers = [], tls, cache, limits = {} } = options
+  const { servers = [], name, tls, cache, limits = {} } = options
+  if (name !== undefined && !isValidClientName(name))
+    throw badArgumentError('connect: name: use 1 to 40 letters, digits, "_" or "-"')
   if (!servers.every((server) => typeof server === 'string'))
     throw badArgumentError('servers: name them in an array of strings')
   if (servers.some(isUrlOrLogin))
@@ -228,13 +237,13 @@ function checkOptions(options: Partial<ConnectOptions>): void {
   checkOptionFields('connect: limits', limits, buildNumericOptionsSchema(DEFAULT_CLIENT_LIMITS))
 }
 
-/** Returns a function that opens the configured transport, under a random client name. @internal */
+/** Returns a function that opens the configured transport, under a random client id. @internal */
 export function createTransportOpener(
   options: ConnectOptions,
   { isPatientWithAliases = false } = {},
 ): OpenTransport {
   const { transport = 'tcp', cluster = DEFAULT_CLUSTER, tls } = options
-  const self = `client-${randomBytes(8).toString('hex')}`
+  const self = formatClientId({ randomHex: randomBytes(8).toString('hex'), name: options.name })
   const credentials = toCredentials(options)
   if (tls !== undefined && transport !== 'tcp')
     throw badArgumentError('tls is for tcp: over nats, put it into the transport (nats://host:port?ca=FILE)')

@@ -1,4 +1,4 @@
-# Alerts for Prometheus, with the same conditions as `catenary health`. Name the file under `rule_files`.
+# Alerts for Prometheus, with the conditions of `catenary health` and what clients see. Name the file under `rule_files`.
 # Scrape the http ports of all processes in a job with the name `catenary`.
 # docs/operating/METRICS.md explains every metric.
 groups:
@@ -85,6 +85,43 @@ groups:
         annotations:
           summary: '{{ $labels.chain }} has fewer serving members than it should have'
           action: Start another data server.
+      # These codes mean that the store has failed. A redirect or a client's own mistake raises no alert.
+      - alert: CatenaryClientErrors
+        expr: >-
+          sum by (listener) (rate(catenary_client_errors_total{code=~"OVERLOADED|NOT_SERVING|TIMEOUT|CONNECTION_LOST|DISK_FULL|STORAGE_FAILED|DAMAGED|TRYAGAIN|CLUSTERDOWN|UNCERTAIN|OOM|429|5.."}[2m]))
+          > 0.01 * sum by (listener) (rate(catenary_client_request_seconds_count[2m]))
+        for: 5m
+        labels: { severity: critical }
+        annotations:
+          summary: More than 1 % of the requests at the {{ $labels.listener }} port fail
+          action: Run catenary health. catenary top names the clients and their load; see docs/operating/TOP.md.
+      - alert: CatenaryClientLatency
+        expr: >-
+          sum by (listener) (rate(catenary_client_request_seconds_bucket{le="0.5"}[2m]))
+          < 0.99 * sum by (listener) (rate(catenary_client_request_seconds_count[2m]))
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: More than 1 % of the requests at the {{ $labels.listener }} port take over half a second
+          action: catenary top shows the slow requests, the busiest clients and the hottest keys; see docs/operating/TOP.md.
+      - alert: CatenaryCoordinatorErrors
+        expr: >-
+          sum(rate(catenary_coordinator_errors_total{code=~"SystemError|ConnectionLoss|OperationTimeout|RequestTimeout|SessionExpired|QuotaExceeded|ThrottledOp"}[2m]))
+          > 0.01 * sum(rate(catenary_coordinator_request_seconds_count[2m]))
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: More than 1 % of the requests at the ZooKeeper port fail
+          action: Run catenary health. catenary top names the connections that get errors.
+      - alert: CatenaryCoordinatorLatency
+        expr: >-
+          sum(rate(catenary_coordinator_request_seconds_bucket{le="0.5"}[2m]))
+          < 0.99 * sum(rate(catenary_coordinator_request_seconds_count[2m]))
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: More than 1 % of the requests at the ZooKeeper port take over half a second
+          action: Look at the disks of the coordinators. catenary top names their busiest connections.
       - alert: CatenaryNotReady
         expr: catenary_ready == 0
         for: 5m

@@ -86,6 +86,13 @@ export interface Transport {
   close(): PromiseLike<void>
 }
 
+/** Says where an accepted connection comes from, and who has logged in on it. */
+export interface PeerOrigin {
+  /** The peer's address and port. */
+  readonly remote: string
+  readonly principal: Principal
+}
+
 /** Why two nodes refuse each other: authentication has failed, or they have no protocol version in common. */
 export type HandshakeRefusal = 'UNAUTHENTICATED' | 'INCOMPATIBLE_VERSION'
 
@@ -112,8 +119,8 @@ export interface TransportEvents {
    * ended. That is evidence, and no proof: a firewall may refuse connections, too.
    */
   onDown(peer: string, reason: string, isRefused?: boolean): void
-  /** A link to or from this peer is up. */
-  onUp?(peer: string): void
+  /** A link to or from this peer is up. `origin` is given if the peer has dialled us over tcp. */
+  onUp?(peer: string, origin?: PeerOrigin): void
   /**
    * A link to this peer was refused, and `onDown` follows. A retry succeeds only after a change of
    * configuration or version.

@@ -250,7 +250,7 @@ class TcpTransport extends OutboundTcpTransport implements ListeningTransport {
       events.onDown(peer, 'replaced by a newer connection')
     }
     this.#inbound.set(peer, inbound)
-    events.onUp?.(peer)
+    events.onUp?.(peer, { remote: formatRemoteAddress(inbound.socket), principal: inbound.principal })
   }
 
   /** Closes the connections of a user who was removed or has a new password. */

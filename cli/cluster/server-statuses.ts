@@ -5,6 +5,7 @@ import type { SurveyedServer } from '../../client/survey.ts'
 import { askServersForStatus } from '../../client/survey-statuses.ts'
 import { formatAddress } from '../../protocol/address.ts'
 import { type ClusterMetadata, readClusterMetadata } from '../../server/node/cluster/cluster-tree.ts'
+import { readClusterNodes } from '../../server/node/cluster/nodes.ts'
 import { withCoordinatorSession } from '../connection/connect-coordinators.ts'
 import { withStoreClientForTarget } from '../connection/connect-store.ts'
 import { discoverCluster } from '../connection/discover-cluster.ts'
@@ -24,6 +25,20 @@ export async function fetchServerStatuses(given: ClusterTarget): Promise<readonl
   if (members.every(({ server }) => ids.includes(server))) return statuses
   const askedDirectly = toServerStatuses(await askServersForStatus(toConnectOptions(target)))
   return [...statuses, ...askedDirectly.filter(({ server }) => !ids.includes(server))]
+}
+
+/** Servers remember every address until they restart. Only the coordinators know which nodes were removed. */
+export async function withoutRemovedNodes(servers: readonly ServerStatus[], target: ClusterTarget) {
+  const members = collectReportedChains(servers).flatMap((chain) => chain.members)
+  const mayBeRemoved = ({ server, error }: ServerStatus) =>
+    error !== null && !members.some((member) => member.server === server)
+  if (!servers.some(mayBeRemoved) || !servers.some(({ status }) => status?.hearsCoordinators)) return servers
+  // A user who is not an admin may not read the nodes.
+  const nodes = await discoverCluster(target)
+    .then((found) => withCoordinatorSession(found, {}, readClusterNodes))
+    .catch(() => [])
+  const removed = nodes.flatMap(({ name, isRemoved }) => (isRemoved ? name : []))
+  return servers.filter((one) => !(mayBeRemoved(one) && removed.includes(one.server)))
 }
 
 /** Whether a second try would fail in the same way. */

@@ -33,7 +33,7 @@ export const healthCommand = defineCommand({
   },
   epilogue: [
     'One address is enough: the command finds every data server and coordinator, and checks versions, disks, leader, leases, lag, members, certificates, clocks, damage, scrubs. deploy/prometheus-rules.yaml has the',
-    'same conditions as alerts, and `catenary lab --connect` shows them on a page. `catenary status` shows more about the chains.',
+    'same conditions as alerts, and `catenary lab --connect` shows them on a page. `catenary status` shows more about the chains, and `catenary top` about the clients.',
   ].join(' '),
   handler: async (args) => {
     const findings = await collectClusterState(resolveClusterTarget(args))

@@ -1,7 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { InferredOptionTypes } from 'yargs'
-import type { ServerStatus } from '../../client/index.ts'
-import { readClusterNodes } from '../../server/node/cluster/nodes.ts'
 import {
   clusterStatusToJson,
   collectReportedChains,
@@ -12,16 +10,13 @@ import {
   listClusterAlarms,
   newestChainStatusNotes,
 } from '../cluster/cluster-status.ts'
-import { fetchServerStatuses, isPermanentError } from '../cluster/server-statuses.ts'
+import { fetchServerStatuses, isPermanentError, withoutRemovedNodes } from '../cluster/server-statuses.ts'
 import { defineCommand } from '../command.ts'
-import {
-  coordinatorConnectionOptions,
-  withDiscoveredCoordinatorSession,
-} from '../connection/connect-coordinators.ts'
+import { coordinatorConnectionOptions } from '../connection/connect-coordinators.ts'
 import { jsonOption } from '../connection/connect-store.ts'
 import { resolveClusterTarget } from '../connection/target.ts'
 import { flagOption } from '../options/option-kinds.ts'
-import { printToStderr, printToStdout, waitForInterrupt } from '../output/print.ts'
+import { clearTerminal, printToStderr, printToStdout, waitForInterrupt } from '../output/print.ts'
 
 const options = {
   watch: flagOption('Show it again every second until Ctrl-C'),
@@ -33,7 +28,6 @@ const options = {
 type Arguments = InferredOptionTypes<typeof options>
 
 const REFRESH_EVERY_MS = 1_000
-const HOME_AND_CLEAR = '\x1b[H\x1b[J'
 
 export const statusCommand = defineCommand({
   command: 'status',
@@ -67,7 +61,7 @@ async function watch(args: Arguments): Promise<void> {
     if (shown instanceof Error && isPermanentError(shown)) throw shown
     if (shown instanceof Error) printToStderr(`catenary: ${shown.message}`)
     else if (shown !== undefined) {
-      if (onTerminal) process.stdout.write(HOME_AND_CLEAR)
+      if (onTerminal) clearTerminal()
       printToStdout(args.json ? shown : `${new Date().toISOString()}\n${shown}`)
     }
     await Promise.race([stop, sleep(REFRESH_EVERY_MS)])
@@ -76,7 +70,8 @@ async function watch(args: Arguments): Promise<void> {
 }
 
 async function statusText(args: Arguments): Promise<string> {
-  const servers = await withoutRemovedNodes(await fetchServerStatuses(resolveClusterTarget(args)), args)
+  const target = resolveClusterTarget(args)
+  const servers = await withoutRemovedNodes(await fetchServerStatuses(target), target)
   if (servers.every(({ error }) => error !== null)) process.exitCode = 1
   const chains = collectReportedChains(servers)
   if (args.json) return JSON.stringify(clusterStatusToJson(chains, servers))
@@ -87,16 +82,4 @@ async function statusText(args: Arguments): Promise<string> {
     ...servers.filter(({ error }) => error !== null).map(formatUnreachableServer),
     ...listClusterAlarms(chains, servers).map((alarm) => `! ${alarm}`),
   ].join('\n')
-}
-
-/** Servers remember every address until they restart. Only the coordinators know which nodes were removed. */
-async function withoutRemovedNodes(servers: readonly ServerStatus[], args: Arguments) {
-  const members = collectReportedChains(servers).flatMap((chain) => chain.members)
-  const mayBeRemoved = ({ server, error }: ServerStatus) =>
-    error !== null && !members.some((member) => member.server === server)
-  if (!servers.some(mayBeRemoved) || !servers.some(({ status }) => status?.hearsCoordinators)) return servers
-  // A user who is not an admin may not read the nodes.
-  const nodes = await withDiscoveredCoordinatorSession(args, readClusterNodes).catch(() => [])
-  const removed = nodes.flatMap(({ name, isRemoved }) => (isRemoved ? name : []))
-  return servers.filter((one) => !(mayBeRemoved(one) && removed.includes(one.server)))
 }

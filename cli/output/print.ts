@@ -77,6 +77,11 @@ export const printToStdout = (text: string): void => {
   process.stdout.write(`${escapeOutput(text)}\n`)
 }
 
+/** Moves the cursor to the top left corner, and erases the screen. */
+export const clearTerminal = (): void => {
+  process.stdout.write('\x1b[H\x1b[J')
+}
+
 export const printJson = (data: unknown): void => printToStdout(JSON.stringify(data))
 
 /** Prints a message to standard error, so that it does not mix with the data. */

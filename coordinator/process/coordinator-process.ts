@@ -9,7 +9,7 @@ import type { ClusterOptions } from '../../protocol/cluster.ts'
 import { checkClusterNodeOrSiteName } from '../../protocol/transport.ts'
 import { advertisedPort, BIND_AS_ADVERTISED, type Binding, boundAddress } from '../../runtime/binding.ts'
 import { CLUSTER_ZNODE_PATHS, clusterIdInZnodeData } from '../../runtime/cluster-znodes.ts'
-import { openHttpListener } from '../../runtime/http/listener.ts'
+import { jsonRoute, openHttpListener } from '../../runtime/http/listener.ts'
 import type { CoordinatorSource } from '../../runtime/node-control-environment.ts'
 import {
   type CoordinatorSecurityOptions,
@@ -30,6 +30,7 @@ import { diskSpaceAt } from '../../storage/files/disk-space.ts'
 import { checkTransportName } from '../../transport/open-client.ts'
 import type { Manager, ManagerOptions } from '../manager-process/manager-loop.ts'
 import { startManager } from '../manager-process/start-manager.ts'
+import { reportCoordinatorActivity } from './activity.ts'
 import { fetchEnsembleMembers } from './ask-members.ts'
 import { describeChanges } from './audit.ts'
 import { type Coordinator, startCoordinator } from './coordinator.ts'
@@ -159,6 +160,7 @@ export async function startCoordinatorProcess(
     logins: guard.logins,
     certificates: guard.certificates,
     tls,
+    routes: { '/top': jsonRoute(() => reportCoordinatorActivity(() => member.connections)) },
     ...httpHandlers({
       member,
       manager: () => manager,
@@ -262,6 +264,7 @@ function httpHandlers(parts: {
     metrics: createCoordinatorMetricsPage(() => ({
       status: status(),
       operationTimes: member.operationTimes,
+      errorsByCode: member.errorsByCode,
       syncTimes: member.syncTimes,
       loginCounts: parts.loginCounts,
       certificateSeconds: tls?.secondsLeft ?? null,

@@ -22,6 +22,7 @@ import type { RaftMemberId } from '../raft/ids.ts'
 import { asRaftMemberId } from '../raft/ids.ts'
 import { newestMembership, type RaftMember } from '../raft/membership.ts'
 import { DEFAULT_OUTSIDE_CONNECTION_BOUNDS } from '../zookeeper/connection-slots.ts'
+import type { ClientConnectionInfo } from '../zookeeper/server-view.ts'
 import { ZookeeperSocketServer } from '../zookeeper/socket-server.ts'
 import { CoordinatorFileChecker } from './file-check.ts'
 import { CoordinatorMember } from './member.ts'
@@ -52,6 +53,9 @@ export interface Coordinator {
    * ZooKeeper's `srst` command reset the statistics.
    */
   readonly operationTimes: ReadonlyMap<string, LatencyHistogram>
+  /** The number of replies with each of ZooKeeper's errors. */
+  readonly errorsByCode: ReadonlyMap<string, number>
+  readonly connections: readonly ClientConnectionInfo[]
   /** Durations of the log's fdatasync calls. */
   readonly syncTimes: LatencyHistogram
   /**
@@ -159,6 +163,14 @@ class MemberHost implements Coordinator {
 
   get operationTimes(): ReadonlyMap<string, LatencyHistogram> {
     return this.#member?.listener.traffic.byOperation ?? new Map()
+  }
+
+  get errorsByCode(): ReadonlyMap<string, number> {
+    return this.#member?.listener.traffic.errorsByCode ?? new Map()
+  }
+
+  get connections(): readonly ClientConnectionInfo[] {
+    return this.#member?.listener.connections ?? []
   }
 
   status(): CoordinatorMemberStatus {

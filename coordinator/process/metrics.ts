@@ -21,6 +21,7 @@ export interface CoordinatorMetricsSource extends CertificateMetricsSource, Logi
   readonly status: CoordinatorStatus
   /** Latencies by operation, from the arrival of the packet to the reply. */
   readonly operationTimes: ReadonlyMap<string, LatencyHistogram>
+  readonly errorsByCode: ReadonlyMap<string, number>
   readonly syncTimes: LatencyHistogram
 }
 
@@ -57,6 +58,9 @@ const MEMBER_METRICS: readonly MetricFamily<CoordinatorMetricsSource>[] = [
     times: ({ operationTimes }) =>
       [...operationTimes].map(([operation, times]) => [{ operation }, times.summary] as const),
   },
+  defineCounter('catenary_coordinator_errors_total', 'Replies with an error, by code', ({ errorsByCode }) =>
+    Array.from(errorsByCode, ([code, count]) => [{ code }, count] as const),
+  ),
   {
     type: 'histogram',
     name: 'catenary_fsync_seconds',

@@ -54,6 +54,8 @@ interface UnansweredRequest {
 export class ConnectionTrafficCounters {
   received = 0
   sent = 0
+  /** The number of replies with an error since the connection opened. */
+  errors = 0
   /** The abbreviated name of the connection's last operation, or `NA` before its first request. */
   lastOperation = 'NA'
   lastXid = -1
@@ -106,7 +108,7 @@ export class ConnectionTrafficCounters {
     return next
   }
 
-  /** Resets all counters. Unanswered requests are still tracked. */
+  /** Resets the counters that ZooKeeper has. Unanswered requests are still tracked. */
   reset(): void {
     this.received = 0
     this.sent = 0
@@ -124,6 +126,8 @@ export class ListenerTrafficCounters {
   received = 0
   sent = 0
   readonly latency = new LatencyStats()
+  /** The number of replies with each error since the listener opened. */
+  readonly errorsByCode = new Map<string, number>()
   readonly #byOperation = new Map<OpName, LatencyHistogram>()
 
   add(op: OpName | null, ms: number): void {
@@ -135,6 +139,10 @@ export class ListenerTrafficCounters {
       this.#byOperation.set(op, histogram)
     }
     histogram.add(ms)
+  }
+
+  addError(code: string): void {
+    this.errorsByCode.set(code, (this.errorsByCode.get(code) ?? 0) + 1)
   }
 
   get byOperation(): ReadonlyMap<OpName, LatencyHistogram> {

@@ -9,7 +9,7 @@ import type { ZookeeperApps } from '../../protocol/cluster.ts'
 import { escapeOutput } from '../../protocol/escape-text.ts'
 import type { TicketVerdict } from '../../protocol/ticket.ts'
 import type { TimerHandle } from '../../protocol/timers.ts'
-import { ZK_ERRORS, type ZkErrorCode } from '../../protocol/zookeeper/errors.ts'
+import { ZK_ERRORS, type ZkErrorCode, zkErrorName } from '../../protocol/zookeeper/errors.ts'
 import {
   ZK_OPERATIONS,
   type ZkRequest,
@@ -192,6 +192,10 @@ export class ZookeeperListener {
     return this.#allConnections.size
   }
 
+  get connections(): AdminCommandDataSource['connections'] {
+    return [...this.#allConnections]
+  }
+
   /** Number of requests without an answer. */
   get outstanding(): number {
     let sum = 0
@@ -289,7 +293,7 @@ export class ZookeeperListener {
     const { fourLetterWords: allowed } = this.#options.limits
     const answer = answerFourLetterWord(word, argument, {
       allowed,
-      view: { ...this.#services.view(), connections: [...this.#allConnections], traffic: this.traffic },
+      view: { ...this.#services.view(), connections: this.connections, traffic: this.traffic },
       effects: this.#adminCommandState,
     })
     connection.end(escapeOutput(answer))
@@ -498,6 +502,10 @@ export class ZookeeperListener {
     if (connection === null) return
     const answered = connection.traffic.answered(xid, zxid, this.#nowMs)
     if (answered !== null) this.traffic.add(answered.op, answered.ms)
+    if (err !== ZK_ERRORS.Ok) {
+      connection.traffic.errors++
+      this.traffic.addError(zkErrorName(err))
+    }
     this.#send(connection, encodeReply({ xid, zxid, err }, response))
   }
 

@@ -57,6 +57,8 @@ interface HttpListenerOptions extends GuardedHttpOptions {
   readonly metrics: MetricsPage
   /** Handlers of further paths, for GET only. If the cluster requires logins, only admins may read them. */
   readonly routes?: Readonly<Record<string, RouteHandler>>
+  /** Called when somebody has logged in for `/metrics`, `/status` or one of `routes`. */
+  readonly onLogin?: (principal: Principal, request: IncomingMessage) => void
   /** Called before one of `routes` answers an admin who has logged in. */
   readonly onAdminRequest?: (
     admin: Principal,
@@ -84,6 +86,14 @@ export type RouteHandler = (
   response: ServerResponse,
   query: URLSearchParams,
 ) => void
+
+/** Creates a route that answers with the JSON of a report. `report` must not reject. */
+export const jsonRoute =
+  (report: () => Promise<object>): RouteHandler =>
+  async (_, response) => {
+    const json = JSON.stringify(await report())
+    response.writeHead(200, { 'content-type': 'application/json' }).end(json)
+  }
 
 /** The paths that load balancers poll. They accept any `Host` header, and need neither a login nor TLS. */
 const CHECK_PATHS = ['/healthz', '/readyz', '/syncedz']
@@ -137,6 +147,7 @@ function answerAfterLogin(
     return void response.writeHead(404, PLAIN_TEXT).end(advice)
   }
   const answer = (principal: Principal | null) => {
+    if (principal !== null) options.onLogin?.(principal, request)
     if (route !== undefined && principal !== null && !isAdmin(principal))
       return refuse(
         response,

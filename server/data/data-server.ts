@@ -14,6 +14,7 @@ import type { Address } from '../../protocol/transport.ts'
 import type { ServerWal } from '../../storage/chain-log/chain-log.ts'
 import { ChainWalManager, WalDurabilitySetting } from '../../storage/chain-log/chain-log.ts'
 import { isOutOfSpaceError } from '../../storage/directory/reserve.ts'
+import { ClientActivity } from './activity/activity.ts'
 import { CacheDelegationRelay } from './clients/delegations.ts'
 import { collectLatenciesAndFailures } from './clients/listener-times.ts'
 import { LocalCalls } from './clients/local-calls.ts'
@@ -77,6 +78,8 @@ export class DataServer {
   readonly health: HealthMonitor
   /** Routes the messages between servers. */
   readonly peers: PeerRouter
+  /** Records what the clients of all listeners do. */
+  readonly activity: ClientActivity
   /** Decides which clients may answer reads from their caches. */
   readonly delegations: CacheDelegationRelay
   /**
@@ -176,7 +179,8 @@ export class DataServer {
     })
     const peers = new PeerRouter({ id: options.id, view, iteration, outgoing, replicas, configs, health })
     const delegations = new CacheDelegationRelay({ ...context, outgoing, replicas })
-    const local = new LocalCalls({ view, scheduler, replicas, health })
+    const activity = new ClientActivity(environment)
+    const local = new LocalCalls({ view, scheduler, replicas, health, activity })
     const native = new NativeProtocolListener({
       ...context,
       view,
@@ -184,6 +188,7 @@ export class DataServer {
       outgoing,
       replicas,
       health,
+      activity,
       delegations,
       scans: new ScanQueue(scheduler, () => environment.clock.nowMs()),
       queueOf: (client) => this.incoming.queueOf(client),
@@ -246,7 +251,7 @@ export class DataServer {
       makeHost: options.protocol.makeHost,
       forHosts: parts,
     })
-    this.driver = new ServerIterationDriver({ ...parts, lifecycle })
+    this.driver = new ServerIterationDriver({ ...parts, activity, lifecycle })
     this.#wal = wal
     this.view = view
     this.iteration = iteration
@@ -260,6 +265,7 @@ export class DataServer {
     this.work = work
     this.health = health
     this.peers = peers
+    this.activity = activity
     this.delegations = delegations
     this.local = local
     this.native = native
@@ -304,6 +310,7 @@ export class DataServer {
     const nowMs = this.replicas.tellTime()
     this.local.times.arrived(nowMs)
     this.native.times.arrived(nowMs)
+    this.activity.inputBeganMs = nowMs
   }
 
   /**

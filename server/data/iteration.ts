@@ -6,6 +6,7 @@
 
 import type { TimerHandle } from '../../protocol/timers.ts'
 import type { ChainWalManager, WalDurabilitySetting } from '../../storage/chain-log/chain-log.ts'
+import type { ClientActivity } from './activity/activity.ts'
 import type { LocalCalls } from './clients/local-calls.ts'
 import type { NativeProtocolListener } from './clients/native-listener.ts'
 import type { ServerContext } from './context.ts'
@@ -43,6 +44,7 @@ export interface DataServerForIteration extends ServerContext {
   readonly health: Pick<HealthMonitor, 'onTick'>
   readonly peers: Pick<PeerRouter, 'deliverOwn' | 'onTick' | 'broadcast'>
   readonly local: Pick<LocalCalls, 'times' | 'onTick'>
+  readonly activity: Pick<ClientActivity, 'nowMs' | 'endIteration'>
   readonly native: Pick<NativeProtocolListener, 'times' | 'mapHolders' | 'endIteration'>
   readonly scrubs: ScrubDriver
   readonly log: Pick<ChainWalManager, 'write' | 'writeHints'>
@@ -123,12 +125,17 @@ export class ServerIterationDriver {
   }
 
   #send(): void {
-    const { outgoing, native, local, environment } = this.#server
+    const { outgoing, native, local, activity } = this.#server
     if (native.mapHolders.sendNews()) this.#server.iteration.schedule()
     outgoing.flush()
     native.endIteration()
-    if (local.times.hasAnswers) local.times.endIteration(environment.clock.nowMs())
-    if (native.times.hasAnswers) native.times.endIteration(environment.clock.nowMs())
+    if (!local.times.hasAnswers && !native.times.hasAnswers && !native.activity.hasAnswers) return
+    // One reading of the clock times all answers of this iteration.
+    const nowMs = activity.nowMs()
+    local.times.endIteration(nowMs)
+    native.times.endIteration(nowMs)
+    native.activity.endIteration(nowMs)
+    activity.endIteration(nowMs)
   }
 
   /**

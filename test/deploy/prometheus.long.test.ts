@@ -39,6 +39,22 @@ const ALERTS: Readonly<Record<string, Readonly<Record<string, Values>>>> = {
     'catenary_chain_serving_members{chain="c0"}': { healthy: 3, failing: 2 },
     'catenary_chain_wanted_members{chain="c0"}': { healthy: 3, failing: 3 },
   },
+  ClientErrors: {
+    'catenary_client_request_seconds_count{listener="redis"}': { healthy: 1000, failing: 1000 },
+    'catenary_client_errors_total{listener="redis",code="MOVED"}': { healthy: 500, failing: 500 },
+    'catenary_client_errors_total{listener="redis",code="TRYAGAIN"}': { healthy: 9, failing: 11 },
+  },
+  ClientLatency: {
+    'catenary_client_request_seconds_bucket{listener="redis",le="0.5"}': { healthy: 991, failing: 989 },
+  },
+  CoordinatorErrors: {
+    'catenary_coordinator_request_seconds_count{operation="create"}': { healthy: 1000, failing: 1000 },
+    'catenary_coordinator_errors_total{code="NoNode"}': { healthy: 500, failing: 500 },
+    'catenary_coordinator_errors_total{code="QuotaExceeded"}': { healthy: 9, failing: 11 },
+  },
+  CoordinatorLatency: {
+    'catenary_coordinator_request_seconds_bucket{le="0.5"}': { healthy: 991, failing: 989 },
+  },
   NotReady: { catenary_ready: { healthy: 1, failing: 0 } },
   NoLease: { 'catenary_hears_coordinators{instance="n1"}': { healthy: 1, failing: 0 } },
   ReplicaLags: { catenary_link_lag_entries: { healthy: 10_000, failing: 10_001 } },
@@ -82,7 +98,7 @@ const seriesOf = (alerts: readonly string[], state: keyof Values): Series =>
  * add 0. A counter with labels grows by the value in every minute, and one without labels does so once.
  */
 function samplesOf(series: string, value: number | null): string {
-  if (series.includes('_total{')) return `0+${value}x70`
+  if (/_(total|count|bucket)\{/.test(series)) return `0+${value}x70`
   return series.endsWith('_total') ? `0 ${value}+0x69` : `${value}+0x70`
 }
 

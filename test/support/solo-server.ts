@@ -226,6 +226,7 @@ async function listenOverTcp(
     ...proof,
     events: {
       onPayload: server.incoming.onPayload,
+      onUp: (peer, origin) => origin && server.native.activity.onConnected(peer, origin),
       onDown: (peer) => server.onDown(peer),
       onProtocolError,
     },

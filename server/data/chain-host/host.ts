@@ -8,7 +8,7 @@ import { blockingWriteCount } from '../../../chain/extensions/waiting-requests.t
 import { orIfDamaged } from '../../../chain/recovery/damage.ts'
 import { downstreamBytesInFlight, endOfSnapshotPause } from '../../../chain/recovery/snapshot-pace.ts'
 import type { Replica } from '../../../chain/state.ts'
-import { isServingHead } from '../../../chain/state.ts'
+import { isServingHead, isTail } from '../../../chain/state.ts'
 import { step } from '../../../chain/step.ts'
 import { newestVersionOfKey } from '../../../chain/write-path.ts'
 import type { ChainConfig } from '../../../protocol/chain-config.ts'
@@ -146,6 +146,10 @@ export class ChainHost extends ChainOutboxHost {
     return (
       this.#atLastTick?.last === log.last && this.#atLastTick.config === config && isReplicaIdle(this.replica)
     )
+  }
+
+  isDirty(key: Key): boolean {
+    return !isTail(this.replica) && this.replica.log.isDirty(key)
   }
 
   newestSize(key: Key): number | null {

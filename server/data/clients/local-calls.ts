@@ -5,6 +5,7 @@
 
 import type { ProgramStoreView } from '../../../chain/extensions/programs/programs.ts'
 import { NON_USER_SESSION_OWNER } from '../../../protocol/access.ts'
+import { keysOfCommand } from '../../../protocol/command-keys.ts'
 import {
   type ChangefeedCommand,
   type ChangefeedPage,
@@ -18,6 +19,7 @@ import {
 } from '../../../protocol/commands.ts'
 import { asRequestId, type ChainId, type Key, type RequestId } from '../../../protocol/ids.ts'
 import { ShortLivedEntryMap } from '../../../protocol/short-lived-map.ts'
+import type { ClientActivity } from '../activity/activity.ts'
 import type { ClusterView } from '../cluster-view.ts'
 import type { HealthMonitor } from '../health/health-monitor.ts'
 import type { HostedReplicas } from '../hosting/hosted-replicas.ts'
@@ -74,6 +76,7 @@ export interface DataServerForLocalRequests {
   readonly scheduler: ClientWorkScheduler
   readonly replicas: Pick<HostedReplicas, 'get' | 'values'>
   readonly health: Pick<HealthMonitor, 'cutOff'>
+  readonly activity: Pick<ClientActivity, 'window'>
 }
 
 export class LocalCalls {
@@ -116,6 +119,7 @@ export class LocalCalls {
       done as Done,
       latencyCategoryOfRead(command, STRONG_READ_OPTIONS.consistency),
     )
+    this.#server.activity.window?.countDirtyReads(hosted, keysOfCommand(command))
     hosted.step({ type: 'read', request, command, options: STRONG_READ_OPTIONS })
   }
 

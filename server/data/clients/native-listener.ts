@@ -20,6 +20,8 @@ import { ERRORS } from '../../../protocol/errors.ts'
 import type { ChainId, Key, RequestId } from '../../../protocol/ids.ts'
 import { bytesOfCommand } from '../../../protocol/message-bytes.ts'
 import type { DataServerStatus } from '../../../protocol/status.ts'
+import type { ClientActivity } from '../activity/activity.ts'
+import { NativeActivity } from '../activity/native-activity.ts'
 import type { ClusterView } from '../cluster-view.ts'
 import type { ServerContext } from '../context.ts'
 import type { CurrentIteration } from '../current-iteration.ts'
@@ -117,6 +119,7 @@ export interface DataServerForNativeListener extends ServerContext {
   readonly outgoing: OutgoingMessageBatcher
   readonly replicas: Pick<HostedReplicas, 'get'>
   readonly health: Pick<HealthMonitor, 'cutOff'>
+  readonly activity: ClientActivity
   readonly delegations: CacheDelegationRelay
   readonly scans: ScanQueue
   /** Returns the scheduler's queue for a client's work. */
@@ -126,6 +129,7 @@ export interface DataServerForNativeListener extends ServerContext {
 
 export class NativeProtocolListener {
   readonly times = new ListenerLatenciesAndFailures()
+  readonly activity: NativeActivity
   readonly mapHolders: ClusterMapSubscribers
   readonly #pending = new PendingCalls()
   /**
@@ -138,6 +142,7 @@ export class NativeProtocolListener {
 
   constructor(server: DataServerForNativeListener) {
     this.#server = server
+    this.activity = new NativeActivity(server.activity)
     this.mapHolders = new ClusterMapSubscribers(server.view, server.outgoing, () =>
       server.environment.clock.nowMs(),
     )
@@ -152,6 +157,7 @@ export class NativeProtocolListener {
    * @param principal - the authenticated sender.
    */
   onMessage(client: string, message: ClientToServerMessage, principal: Principal): void {
+    this.activity.onMessage(client, message)
     const refusal = principal.member ? null : whyAccessDenied(principal, message)
     if (refusal !== null) return this.#forbid(client, message.call, refusal)
     if (message.type === 'returned') return this.#server.delegations.onReturned(client, message, principal)
@@ -208,7 +214,10 @@ export class NativeProtocolListener {
         ? { lastMove: 0, ...message.command }
         : withSenderGrants(principal, message.command)
     const kind = latencyCategoryOfRead(command, options.consistency)
-    const request = this.#pending.add(client, call, kind, this.times.stamp, user)
+    if (options.consistency.type === 'strong')
+      this.#server.activity.window?.countDirtyReads(hosted, keysOfCommand(command))
+    const begun = this.activity.begin(client, command)
+    const request = this.#pending.add(client, call, kind, this.times.stamp, user, begun)
     const event = { type: 'read', request, command, options } as const
     if (command.type === 'scan')
       return this.#submitScan(request, command, () => {
@@ -244,7 +253,9 @@ export class NativeProtocolListener {
     if (hosted === null) return
     const { identity } = message
     const command = withSenderGrants(principal, message.command)
-    const request = this.#pending.add(client, call, latencyCategoryOfWrite(command), this.times.stamp, user)
+    const kind = latencyCategoryOfWrite(command)
+    const begun = this.activity.begin(client, command)
+    const request = this.#pending.add(client, call, kind, this.times.stamp, user, begun)
     hosted.step({ type: 'write', request, owner: sessionOwnerName(principal), identity, command })
   }
 
@@ -295,6 +306,7 @@ export class NativeProtocolListener {
     const found = fastPath.read(command.keys[0] as Key)
     if (found === undefined) return false
     this.times.answered(STRONG_GET, this.times.stamp)
+    this.activity.onFastRead(client)
     const result = { type: 'values', values: [found], committed: true, at: fastPath.version } as const
     outgoing.toClient(client, { type: 'read-reply', call, result })
     return true
@@ -367,6 +379,8 @@ export class NativeProtocolListener {
     const pending = this.#pending.take(request)
     if (pending === null) return // the client has disconnected
     const { client, call } = pending
+    if (pending.begun !== null) this.activity.onAnswered(pending.begun)
+    if (given.type === 'refused') this.activity.onError(client, given.code)
     const cacheRefusal = pending.user?.cacheRefusal
     const result = cacheRefusal === undefined ? given : { cacheRefusal, ...given }
     if (result.type === 'failure') return this.#fail(client, call, result)
@@ -414,6 +428,7 @@ export class NativeProtocolListener {
     if (failure.code === 'WRONG_CHAIN' && this.#server.view.isBetweenMaps)
       return this.#server.view.afterMove(() => this.#fail(client, call, failure))
     this.times.failed(failure.code)
+    this.activity.onError(client, failure.code)
     // `POSITION_LOST` means that a watch cannot continue from its position. That error also includes the
     // cluster map, because the cause may be a slot move, and a client that knows the move can continue.
     const needsMap = ERRORS[failure.code].retry === 'after-refresh' || failure.code === 'POSITION_LOST'
@@ -432,6 +447,7 @@ export class NativeProtocolListener {
   onClientDown(client: string): void {
     this.#pending.forgetClient(client)
     this.mapHolders.forget(client)
+    this.activity.onDisconnected(client)
     this.#server.outgoing.forgetClient(client)
   }
 }

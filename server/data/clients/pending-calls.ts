@@ -2,6 +2,7 @@ import type { Principal } from '../../../protocol/access.ts'
 import type { CacheRefusal, Failure } from '../../../protocol/commands.ts'
 import { asRequestId, type RequestId } from '../../../protocol/ids.ts'
 import { ShortLivedEntryMap } from '../../../protocol/short-lived-map.ts'
+import type { BegunRequest } from '../activity/native-activity.ts'
 import type { RequestLatencyCategory } from './listener-times.ts'
 import type { ScanCommand } from './scan-queue.ts'
 
@@ -17,6 +18,8 @@ interface PendingCall {
   readonly user: UserAwaitingReply | null
   /** The command, if the request is a scan. */
   scan?: ScanCommand
+  /** The request as the record of clients needs it, or null if it is not timed there. */
+  readonly begun: BegunRequest | null
 }
 
 /** A user who waits for an answer. */
@@ -69,14 +72,15 @@ export class PendingCalls {
     kind: RequestLatencyCategory = 0,
     stamp = 0,
     user: UserAwaitingReply | null = null,
+    begun: BegunRequest | null = null,
   ): RequestId {
     const request = asRequestId(++this.#lastRequestId)
     const index = request % RING_SIZE
     this.#count++
     if (user !== null)
       this.#weightByUser.set(user.principal.name, this.weightOf(user.principal) + user.weight)
-    if (this.#ring[index] === null) this.#ring[index] = { request, client, call, kind, stamp, user }
-    else this.#overflow.set(request, { request, client, call, kind, stamp, user })
+    if (this.#ring[index] === null) this.#ring[index] = { request, client, call, kind, stamp, user, begun }
+    else this.#overflow.set(request, { request, client, call, kind, stamp, user, begun })
     return request
   }
 

@@ -141,6 +141,8 @@ export interface ReplicaHost {
    * unknown.
    */
   newestSize?(key: Key): number | null
+  /** Whether a strong read of this key must ask the tail now. Absent if the protocol has no dirty keys. */
+  isDirty?(key: Key): boolean
   /**
    * Begins or ends the early answers to a client. Absent unless the protocol has the trait `answersEarly`.
    */

@@ -87,6 +87,9 @@ export async function openDataServer(options: OpenDataServerOptions): Promise<Da
     events: {
       onPayload: (from, payload, principal) =>
         (isTunnel(from) ? tunnels : server.incoming).onPayload(from, payload, principal),
+      onUp: (peer, origin) => {
+        if (origin !== undefined && !isTunnel(peer)) server.native.activity.onConnected(peer, origin)
+      },
       onDown: (peer, reason, isRefused) => {
         if (isTunnel(peer)) return tunnels.onDown(peer)
         if (server.view.knows(asServerId(peer))) linkBroke(peer, reason)

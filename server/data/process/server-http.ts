@@ -7,11 +7,17 @@ import type { ClusterOptions } from '../../../protocol/cluster.ts'
 import type { DataServerStatus } from '../../../protocol/status.ts'
 import type { Address } from '../../../protocol/transport.ts'
 import { advertisedPort, type Binding, boundAddress } from '../../../runtime/binding.ts'
-import { type HttpListener, openHttpListener, type RouteHandler } from '../../../runtime/http/listener.ts'
+import {
+  type HttpListener,
+  jsonRoute,
+  openHttpListener,
+  type RouteHandler,
+} from '../../../runtime/http/listener.ts'
 import type { LatencyHistogram } from '../../../runtime/latency.ts'
 import type { AccessControl } from '../../../runtime/security/access-control.ts'
 import type { ProcessTlsCertificates } from '../../../runtime/security/tls.ts'
 import type { KeyApi } from '../../http/key-api.ts'
+import { HttpActivity } from '../activity/http-activity.ts'
 import { backupRoute } from '../backup/backup-listener.ts'
 import type { DataServer } from '../data-server.ts'
 import { createServerMetricsPage } from '../status/metrics.ts'
@@ -34,6 +40,7 @@ export async function openServerHttpListener(options: {
   readonly logger: Logger
 }): Promise<HttpListener> {
   const { server, cluster, listen, binding, guard, tls, syncTimes, logger } = options
+  const callers = new HttpActivity(server.activity)
   const http = await openHttpListener({
     ...boundAddress(binding, listen),
     logins: guard.logins,
@@ -45,12 +52,14 @@ export async function openServerHttpListener(options: {
     unsynced: (query) => (options.unsynced ?? whyServerNotSynced)(server.status(), query),
     metrics: createServerMetricsPage(() => ({
       status: server.status(),
+      activity: server.activity,
       syncTimes,
       loginCounts: guard.loginCounts,
       certificateSeconds: tls?.secondsLeft ?? null,
     })),
     posts: options.posts,
-    keys: options.keys,
+    keys: options.keys && callers.recording(options.keys),
+    onLogin: (principal, request) => callers.onLogin(principal, request),
     onAdminRequest: ({ name, member }, { socket }, { path, query }) => {
       if (path !== '/backup') return
       const who = describeActor(member ? null : name, formatRemoteAddress(socket))
@@ -60,6 +69,7 @@ export async function openServerHttpListener(options: {
     routes: {
       '/backup': backupRoute({ server, clusterId: cluster.clusterId, logger }),
       ...slotUsageRoutes(server),
+      '/top': jsonRoute(() => server.activity.report(Math.random)),
     },
   })
   server.httpPort = advertisedPort(binding, http.port)

@@ -17,11 +17,13 @@ import {
   PrometheusMetricsPage,
 } from '../../../runtime/metrics/metric-page.ts'
 import { diskSpaceMetrics } from '../../../storage/files/disk-metrics.ts'
+import type { ClientActivity } from '../activity/activity.ts'
 import { whyServerNotSynced } from './readiness.ts'
 
 export interface ServerMetricsSource extends CertificateMetricsSource, LoginMetricsSource {
   readonly status: DataServerStatus
   readonly syncTimes: LatencyHistogram
+  readonly activity: ClientActivity
 }
 
 export const createServerMetricsPage = (
@@ -32,7 +34,27 @@ export const createServerMetricsPage = (
     readSource,
   )
 
+const RECORDED_LISTENERS = ['native', 'redis', 'http'] as const
+
 const REQUESTS: readonly MetricFamily<ServerMetricsSource>[] = [
+  {
+    type: 'histogram',
+    name: 'catenary_client_request_seconds',
+    help: 'Time from a request to its answer at the listener of its caller, with any forwarding',
+    times: ({ activity }) =>
+      RECORDED_LISTENERS.map((listener) => [{ listener }, activity[listener].latencies.summary]),
+  },
+  defineCounter(
+    'catenary_client_errors_total',
+    'Errors that callers were sent, by listener and code',
+    ({ activity }) =>
+      RECORDED_LISTENERS.flatMap((listener) =>
+        Array.from(
+          activity[listener].errorsByCode,
+          ([code, count]): MetricSample => [{ listener, code }, count],
+        ),
+      ),
+  ),
   {
     type: 'histogram',
     name: 'catenary_request_seconds',

@@ -7,6 +7,7 @@ import type { CoordinatorClient } from '../../../client/coordinator/api.ts'
 import { isCoordinatorError } from '../../../client/coordinator/errors.ts'
 import { crashOnBug } from '../../../client/crash-on-bug.ts'
 import { formatAddress } from '../../../protocol/address.ts'
+import { FORWARDER_NAME } from '../../../protocol/client-id.ts'
 import type { ClusterOptions } from '../../../protocol/cluster.ts'
 import { asServerId } from '../../../protocol/ids.ts'
 import { checkEarlierUpgradeIsFinished } from '../../../protocol/release-0-4.ts'
@@ -439,6 +440,7 @@ function createKeyApi(
     connect: () =>
       connect({
         servers: [server.address === null ? server.id : formatAddress(server.address)],
+        name: FORWARDER_NAME,
         transport,
         cluster,
         ...(site !== undefined && { site }),

@@ -58,6 +58,7 @@ const ADMIN_COMMANDS = new Set([
   'module|load',
   'module|unload',
   'script|flush',
+  'slowlog|reset',
 ])
 /** The commands that change the server, or delete all keys. */
 const AUDITED = new Set([
@@ -67,6 +68,7 @@ const AUDITED = new Set([
   'flushall',
   'flushdb',
   'script|flush',
+  'slowlog|reset',
 ])
 const AUDITED_NAMES = new Set([...AUDITED].map((name) => name.split('|')[0]))
 /**

@@ -20,11 +20,11 @@ import {
   masterReplicationInfo,
   replicaReplicationInfo,
 } from './info-reply.ts'
+import { SLOWLOG } from './slowlog.ts'
 import {
   alwaysFailingSubcommand,
   commandWithSubcommands,
   replyEmptyArray,
-  replyOk,
   replyZero,
   type SubcommandTable,
 } from './subcommands.ts'
@@ -103,12 +103,6 @@ const LATENCY: SubcommandTable = {
     serve: (_, __, reply) => reply.verbatim('Latencies are in the metrics of the http listener.\n'),
   },
   histogram: { arity: -2, serve: (_, __, reply) => reply.map(0) },
-}
-
-const SLOWLOG: SubcommandTable = {
-  get: { arity: -2, serve: replyEmptyArray },
-  len: { arity: 2, serve: replyZero },
-  reset: { arity: 2, serve: replyOk },
 }
 
 const LONGEST_SLEEP_S = 10
@@ -226,7 +220,7 @@ export const SERVER_COMMANDS: readonly SessionCommand[] = [
     ...commandWithSubcommands('latency', LATENCY),
     summary: 'Answers with no latencies: see the metrics.',
   },
-  { ...ADMIN, ...commandWithSubcommands('slowlog', SLOWLOG), summary: 'Answers with no slow commands.' },
+  { ...ADMIN, ...commandWithSubcommands('slowlog', SLOWLOG), summary: 'Lists the latest slow requests.' },
   {
     ...ADMIN,
     ...commandWithSubcommands('module', { list: { arity: 2, serve: replyEmptyArray } }),

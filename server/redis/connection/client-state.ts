@@ -35,6 +35,7 @@ export const SUBSCRIPTION_KIND_BY_COMMAND: Readonly<Record<string, SubscriptionK
  * of a connection.
  */
 export abstract class RedisClientState {
+  readonly listenerName = 'redis'
   name = ''
   /** The version of RESP. */
   protocol: 2 | 3 = 2

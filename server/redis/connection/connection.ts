@@ -24,6 +24,7 @@ import { isHttpRequest, type RespRequestArguments, RespRequestReader } from '../
 import { RedisClientState } from './client-state.ts'
 import { MultiExecState } from './multi-state.ts'
 import { CommandPipeline } from './pipeline.ts'
+import { countRedisRequest, recordEndedRequest } from './redis-activity.ts'
 import {
   checkCommandAllowedWhileSubscribed,
   type DeferredReply,
@@ -266,6 +267,7 @@ export class RedisClientConnection extends RedisClientState implements RedisSess
     const { reply } = this.listener
     const { takenBytes } = this.#reader
     this.#working = true
+    this.listener.replyingTo = this
     reply.protocol = this.protocol
     try {
       this.#loop(reply)
@@ -277,6 +279,7 @@ export class RedisClientConnection extends RedisClientState implements RedisSess
       this.listener.programServices.errorFor(error)
     } finally {
       this.#working = false
+      this.listener.replyingTo = null
       this.#flush(reply)
       if (this.queue.isAbandoned && !this.#hasMissedTimeSlice(takenBytes)) this.#closeUnlessWriting()
       this.#applyBackpressure()
@@ -311,6 +314,7 @@ export class RedisClientConnection extends RedisClientState implements RedisSess
       if (args === null) {
         if (!this.pipeline.close()) return this.#endIfOver(reply)
       } else if (this.#dispatch(args, reply)) {
+        countRedisRequest(this, args)
         this.#waitingRequest = null
         wasAnswered = this.pipeline.shortReadCount > shortReadCount
         this.#isOnFastPath &&= wasAnswered
@@ -547,11 +551,20 @@ export class RedisClientConnection extends RedisClientState implements RedisSess
     try {
       const task = serve(this, args.keep(), reply, true)
       if (task instanceof Promise) this.#awaitAsyncCommand(task)
+      this.#recordWhenEnded(name, task)
     } catch (error) {
       reply.rewind(replyStart)
       throw this.listener.programServices.errorFor(error)
     }
     return true
+  }
+
+  #recordWhenEnded(operation: string, task: ReturnType<SessionCommandHandler>): void {
+    const beganMs = this.listener.store.activity.inputBeganMs
+    const record = () => recordEndedRequest(this, { operation, beganMs })
+    if (task instanceof Promise) task.then(record, record)
+    // A command such as EXEC continues in the pipeline, which records it.
+    else if (this.pipeline.isEmpty) record()
   }
 
   #awaitAsyncCommand(task: Promise<DeferredReply>): void {

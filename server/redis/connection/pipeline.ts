@@ -37,6 +37,7 @@ import type { RespRequestArguments } from '../resp/request-reader.ts'
 import type { WriteLane } from '../routing/redis-store.ts'
 import type { RedisChainRoute } from '../routing/topology.ts'
 import { keysNamedByWrites, trackAfterReply, trackBeforeReply } from './invalidation-order.ts'
+import { countedErrorCode, recordEndedRequest } from './redis-activity.ts'
 import { isRefusalOfWork, withAdvice } from './refusal-advice.ts'
 import { type ConnectionInputOffsets, RefusedWrites } from './refused-writes.ts'
 import type { ExecutedBatchResult, RedisListenerServices, RedisSession, RedisTransaction } from './session.ts'
@@ -57,6 +58,8 @@ interface Batch extends RequestGroup {
   readonly isAtHead: boolean
   readonly transaction: RedisTransaction | null
   isSent: boolean
+  /** When the batch began to run, by the clock of the server's record of clients. */
+  beganMs: number
   outcome: BatchOutcome | null
   /** The number of receivers of each message of the transaction. */
   receivers: readonly number[]
@@ -98,6 +101,7 @@ export class CommandPipeline {
   #openReadBatch: Batch | null = null
   /** The request whose parts run now, one at a time. No other request is under way then. */
   #split: SplitRequest | null = null
+  #splitBeganMs = 0
   #readKeysMax: number = REDIS_LISTENER_LIMITS.readKeysFirst
   /** The number of reads that were sent to the head since the last write. */
   #readsInRow = 0
@@ -170,6 +174,7 @@ export class CommandPipeline {
         { command, args: args.keep(), keys },
         isNextReadCachedByClient(this.#session),
       )
+      this.#splitBeganMs = this.#listener.store.activity.inputBeganMs
       this.#continueSplit(this.#split, reply)
       return true
     }
@@ -196,6 +201,7 @@ export class CommandPipeline {
       )
         return this.#addRead(command, args, keys, chain)
       this.shortReadCount++
+      this.#listener.store.activity.redis.onFastReads(1)
       return true
     }
     return this.#start(createBatch(this.#groupWith({ command, args, keys }), chain, true))
@@ -219,9 +225,7 @@ export class CommandPipeline {
       messages: [encode()],
       show: showReceivers,
     })
-    this.#batches.push(batch)
-    this.#publishAndSettle(batch, NOTHING_EXECUTED)
-    return true
+    return this.#startKeyless(batch, NOTHING_EXECUTED)
   }
 
   /**
@@ -333,15 +337,27 @@ export class CommandPipeline {
     if (hasMoved && split.mayRetry()) part.held?.end()
     else {
       const replyStart = reply.length
-      this.#show(part, outcome, reply)
+      this.#showPart(part, outcome, reply)
       const shown = Buffer.from(reply.written.subarray(replyStart))
       reply.rewind(replyStart)
       this.#answerSplit(split, reply, () => split.take(shown))
     }
     if (this.#split !== null) this.#continueSplit(split, reply)
-    if (this.#split === null)
-      for (const ended of split.endedParts) trackAfterReply(this.#session, ended.part, ended.outcome)
+    if (this.#split !== null) return true
+    for (const ended of split.endedParts) trackAfterReply(this.#session, ended.part, ended.outcome)
+    recordEndedRequest(this.#session, {
+      operation: split.command.name,
+      key: part.keys[0],
+      beganMs: this.#splitBeganMs,
+    })
     return true
+  }
+
+  /** Writes the reply of a part. The client does not get it, so an error in it is not recorded. */
+  #showPart(part: Batch, outcome: BatchOutcome, reply: ReplyWriter): void {
+    this.#listener.replyingTo = null
+    this.#show(part, outcome, reply)
+    this.#listener.replyingTo = this.#session
   }
 
   /**
@@ -354,9 +370,11 @@ export class CommandPipeline {
       if (!(error instanceof ReplyError)) throw error
       this.#split = null
       const hasWritten = split.hasBegun && isWriteCommand(split.command)
-      reply.error(
-        hasWritten ? `UNCERTAIN only some of the keys were changed: ${error.message}` : error.message,
-      )
+      const text = hasWritten
+        ? `UNCERTAIN only some of the keys were changed: ${error.message}`
+        : error.message
+      this.#listener.store.activity.redis.onError(this.#session, countedErrorCode(text))
+      reply.error(text)
     }
   }
 
@@ -391,7 +409,12 @@ export class CommandPipeline {
     }
     const outcome = runKeylessBatch(work, this.#session)
     if (outcome.type === 'needs-key') return this.#startAlone({ ...work, keys: [outcome.key] }, transaction)
-    const batch = createBatch(work, null, false, transaction)
+    return this.#startKeyless(createBatch(work, null, false, transaction), outcome)
+  }
+
+  /** Adds a batch that has run at this server. Only its messages are left to publish. */
+  #startKeyless(batch: Batch, outcome: BatchOutcome): true {
+    batch.beganMs = this.#listener.store.activity.inputBeganMs
     this.#batches.push(batch)
     this.#publishAndSettle(batch, outcome)
     return true
@@ -456,6 +479,7 @@ export class CommandPipeline {
     const { store, writesInFlight, heldReplies } = this.#listener
     const chain = batch.chain as ChainId
     batch.isSent = true
+    batch.beganMs = store.activity.inputBeganMs
     this.#listener.programServices.onWork(batch.keys.length)
     if (batch.isAtHead) {
       const command = batchToStoreWriteCommand(batch, session)
@@ -510,6 +534,8 @@ export class CommandPipeline {
 
   #settle(batch: Batch, outcome: BatchOutcome): void {
     batch.outcome = outcome
+    if (this.#split === null && !shouldRetrySeparately(batch, outcome))
+      recordEndedRequest(this.#session, describeEndedBatch(batch, outcome))
     this.#onAnswered()
   }
 
@@ -579,6 +605,7 @@ function createBatch(
     isAtHead,
     transaction,
     isSent,
+    beganMs: 0,
     outcome: null,
     receivers: NONE,
     held: null,
@@ -589,6 +616,16 @@ function createBatch(
 const showReceivers: RedisTransaction['show'] = (_, reply, [count = 0]) => reply.integer(count)
 
 const isMessage = ({ transaction }: Batch): boolean => transaction?.show === showReceivers
+
+/** Names a batch for the record of clients. A batch of reads is named after the first that may take long. */
+function describeEndedBatch(batch: Batch, outcome: BatchOutcome) {
+  const { requests, keys, transaction, beganMs } = batch
+  if (transaction !== null)
+    return { operation: isMessage(batch) ? 'publish' : 'exec', key: keys[0], beganMs, count: 1 }
+  const named = requests.find(({ command }) => !command.flags.includes('fast')) ?? requests[0]
+  const count = outcome.type === 'done' ? outcome.count : requests.length
+  return { operation: named?.command.name ?? '', key: named?.keys[0], beganMs, count }
+}
 
 /** The answer to a request that has written, and whose messages have failed. It must not be repeated. */
 const publishFailureAnswer = ({ message }: Failure): Failure => ({

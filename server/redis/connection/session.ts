@@ -170,6 +170,8 @@ export interface RedisListenerServices {
   wallMs(): number
   /** Returns the chain of a key, or null unless `routeFor` would let this server answer a read of it. */
   chainForRead(client: { readOnly: boolean }, key: Key): ChainId | null
+  /** The client whose replies are being written, if any. `refuse` records an error for it. */
+  replyingTo: RedisClientState | null
   /** Answers with an error, and counts it. */
   refuse(reply: ReplyWriter, text: string): void
   /**

@@ -41,6 +41,7 @@ interface RoutedRead {
 export function answerGets(session: RedisSession, reader: RespRequestReader, reply: ReplyWriter): number {
   const { listener, principal, area } = session
   const { store, statistics } = listener
+  const { window, redis } = store.activity
   let count = 0
   while (principal !== null && count < GETS_MAX && reply.length <= REDIS_LISTENER_LIMITS.flushBytes) {
     const name = reader.peekGet()
@@ -53,11 +54,13 @@ export function answerGets(session: RedisSession, reader: RespRequestReader, rep
     if (found === undefined) break
     reader.skipGet()
     count++
+    window?.countRequest(session, 'read', [key])
     if (found === null) statistics.misses++
     else statistics.hits++
     if (found !== null && isCollectionRoot(found.value)) listener.refuse(reply, ERR_WRONG_TYPE)
     else replyWithValue(found, reply)
   }
+  redis.onFastReads(count)
   return count
 }
 

@@ -16,7 +16,9 @@ import {
   mayStaySubscribed,
 } from '../access/permissions.ts'
 import { fullCommandName, isWriteCommand, type RedisCommand } from '../command.ts'
+import type { RedisClientState } from '../connection/client-state.ts'
 import { RedisClientConnection, type RedisConnectionServices } from '../connection/connection.ts'
+import { countedErrorCode } from '../connection/redis-activity.ts'
 import { InFlightWriteCounter } from '../connection/writes-in-flight.ts'
 import { DatabaseKeyCounts } from '../keys/key-counts.ts'
 import { ScanCursorTable } from '../keys/scan-cursors.ts'
@@ -102,6 +104,7 @@ export class RedisListenerCore implements RedisConnectionServices {
   readonly reply = new ReplyWriter()
   readonly bursts: ReplyBursts
   inputBytes = 0
+  replyingTo: RedisClientState | null = null
   readonly onProtocolError: (remote: string, reason: string) => void
   readonly onBug: (error: unknown) => void
   /** True if the cluster has no users. Every request is then allowed without a check. */
@@ -257,6 +260,7 @@ export class RedisListenerCore implements RedisConnectionServices {
     if (!this.knowsCluster) return void socket.destroy()
     const connection = new RedisClientConnection(this, socket, { id: this.#nextId++, follows })
     this.#connections.set(connection.id, connection)
+    this.store.activity.connections.onOpened(connection)
   }
 
   /**
@@ -280,6 +284,7 @@ export class RedisListenerCore implements RedisConnectionServices {
     this.channels.forget(connection)
     this.tracking.end(connection)
     this.#connections.delete(connection.id)
+    this.store.activity.connections.onClosed(connection)
   }
 
   /** @throws {ReplyError} the client has to log in first, or may not do this, or this server is cut off. */
@@ -382,6 +387,7 @@ export class RedisListenerCore implements RedisConnectionServices {
 
   refuse(reply: ReplyWriter, text: string): void {
     this.statistics.countError(text)
+    if (this.replyingTo !== null) this.store.activity.redis.onError(this.replyingTo, countedErrorCode(text))
     reply.error(text)
   }
 

@@ -1,4 +1,6 @@
 /** Limits of this listener, and the settings that CONFIG GET shows because tools ask for them. */
+
+import { ACTIVITY_LIMITS } from '../../../protocol/activity.ts'
 import { VALUE_BYTES_MAX } from '../../../protocol/limits.ts'
 import { DATABASE_COUNT } from '../keys/databases.ts'
 
@@ -104,8 +106,8 @@ export function buildRedisConfigValues(listener: {
     ['port', String(listener.port)],
     ['proto-max-bulk-len', String(REDIS_LISTENER_LIMITS.bulkBytesMax)],
     ['save', ''],
-    ['slowlog-log-slower-than', '-1'],
-    ['slowlog-max-len', '0'],
+    ['slowlog-log-slower-than', String(ACTIVITY_LIMITS.slowMs * 1000)],
+    ['slowlog-max-len', String(ACTIVITY_LIMITS.slowRequestsMax)],
     ['timeout', '0'],
     ['tls-port', '0'],
   ])

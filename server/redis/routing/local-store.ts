@@ -9,6 +9,7 @@ import type {
   WriteCommand,
 } from '../../../protocol/commands.ts'
 import type { ChainId, Key, ServerId } from '../../../protocol/ids.ts'
+import type { ClientActivity } from '../../data/activity/activity.ts'
 import type { ClusterView } from '../../data/cluster-view.ts'
 import type { DataServer } from '../../data/data-server.ts'
 import { attachBroadcast } from '../../data/network/broadcast.ts'
@@ -18,11 +19,13 @@ import type { ReadCallback, RedisPeerLinks, RedisStore, WriteCallback, WriteLane
 import { LocalWriteLane } from './write-lane.ts'
 
 export class LocalReplicaRedisStore implements RedisStore {
+  readonly activity: ClientActivity
   readonly #server: DataServer
   readonly peers: RedisPeerLinks
 
   constructor(server: DataServer) {
     this.#server = server
+    this.activity = server.activity
     this.peers = peerLinksOf(server)
   }
 

@@ -9,6 +9,7 @@ import { createClientState } from '../../../client/core/state.ts'
 import { ClientEngine } from '../../../client/engine.ts'
 import { formatAddress } from '../../../protocol/address.ts'
 import type { ChainConfig } from '../../../protocol/chain-config.ts'
+import { FORWARDER_NAME, formatClientId } from '../../../protocol/client-id.ts'
 import type { ClusterMap } from '../../../protocol/cluster.ts'
 import { keysOfCommand } from '../../../protocol/command-keys.ts'
 import type {
@@ -24,6 +25,7 @@ import type { ChainId, Key, ServerId } from '../../../protocol/ids.ts'
 import { bytesOfCommand } from '../../../protocol/message-bytes.ts'
 import { SLOT_COUNT, slotOfKey } from '../../../protocol/slots.ts'
 import type { Address, Transport, TransportEvents } from '../../../protocol/transport.ts'
+import type { ClientActivity } from '../../data/activity/activity.ts'
 import { LOCAL_REQUEST_DEADLINE_MS, tryAgainFailure } from '../../data/clients/local-calls.ts'
 import { uncertainWriteFailure } from '../../data/clients/pending-calls.ts'
 import type { ClusterView } from '../../data/cluster-view.ts'
@@ -59,6 +61,7 @@ interface ProxyStoreOptions {
 }
 
 export class ProxyingRedisStore implements RedisStore {
+  readonly activity: ClientActivity
   readonly #local: RedisStore
   readonly #options: ProxyStoreOptions
   /**
@@ -78,6 +81,7 @@ export class ProxyingRedisStore implements RedisStore {
   constructor(options: ProxyStoreOptions) {
     this.#local = options.local
     this.#options = options
+    this.activity = options.local.activity
   }
 
   get id(): ServerId {
@@ -269,7 +273,8 @@ export class ProxyingRedisStore implements RedisStore {
 
   async #open(): Promise<ClientEngine> {
     const { address, site, environment, dial } = this.#options
-    const self = `client-${Buffer.from(environment.randomBytes(8)).toString('hex')}`
+    const randomHex = Buffer.from(environment.randomBytes(8)).toString('hex')
+    const self = formatClientId({ randomHex, name: FORWARDER_NAME })
     const peer = address === null ? this.id : `@${formatAddress(address)}`
     const bootstrap = new Map<string, Address>(address === null ? [] : [[peer, address]])
     const state = createClientState({

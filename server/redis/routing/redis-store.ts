@@ -14,6 +14,7 @@ import type {
 } from '../../../protocol/commands.ts'
 import type { ChainId, Key, ServerId } from '../../../protocol/ids.ts'
 import type { Address } from '../../../protocol/transport.ts'
+import type { ClientActivity } from '../../data/activity/activity.ts'
 import type { LocalCalls } from '../../data/clients/local-calls.ts'
 import type { ClusterView } from '../../data/cluster-view.ts'
 import type { ServerBroadcast } from '../../data/network/broadcast.ts'
@@ -70,6 +71,8 @@ export interface RedisStore {
    */
   readonly chains: readonly ChainConfig[]
   readonly scheduler: ClientWorkScheduler
+  /** This server's record of what its clients do. */
+  readonly activity: ClientActivity
   /**
    * Passes the current time to the replicas. Call it before a request to the store, except in work that the
    * scheduler runs.

@@ -8,6 +8,7 @@ import { asKey } from '../../../protocol/ids.ts'
 import type { DataServerStatus } from '../../../protocol/status.ts'
 import { LatencyHistogram } from '../../../runtime/latency.ts'
 import { packageVersion } from '../../../runtime/package-version.ts'
+import { ClientActivity } from '../../../server/data/activity/activity.ts'
 import {
   collectLatenciesAndFailures,
   ListenerLatenciesAndFailures,
@@ -17,6 +18,7 @@ import {
 import { createServerMetricsPage } from '../../../server/data/status/metrics.ts'
 import { whyServerNotSynced } from '../../../server/data/status/readiness.ts'
 import { CLUSTER } from '../../support/cluster-options.ts'
+import { environmentWithoutDisk } from '../../support/solo-server.ts'
 import {
   type ReplicaFields,
   replicaFields,
@@ -88,6 +90,7 @@ const pageOfServer = () =>
       { adoptedConfigurations: 4 },
       collectLatenciesAndFailures({ native: timesOfTwoIterations() }),
     ),
+    activity: new ClientActivity(environmentWithoutDisk(() => {})),
     syncTimes: new LatencyHistogram(),
     certificateSeconds: 86_400,
   }))
@@ -97,6 +100,7 @@ async function allPages(): Promise<string> {
   const coordinator = createCoordinatorMetricsPage(() => ({
     status: statusOfCoordinator('coordinator-1', { peers, disk: { freeBytes: 5, reserveBytes: 6 } }),
     operationTimes: new Map(),
+    errorsByCode: new Map(),
     syncTimes: new LatencyHistogram(),
     certificateSeconds: null,
   }))

@@ -18,6 +18,7 @@ test('a caller that gets WRONG_CHAIN sees the new configuration in the map, even
       calls.reply(event.request, { type: 'failure', code: 'WRONG_CHAIN', message: '' })
   }
   const calls = new LocalCalls({
+    activity: { window: null },
     replicas: new Map([[before.chain, { config: after, step } as ReplicaHost]]),
     view,
     health: { cutOff: null },

@@ -126,7 +126,7 @@ test('the writes of one user leave room for those of others, however many connec
   // The fake store below never answers a write, so every accepted write stays in flight.
   const routeFor = () => ({ chain: asChainId('c0'), isHead: true })
   const listener = {
-    store: { openLane: () => ({ mayFollow: () => true, write: () => {} }) },
+    store: { activity: { inputBeganMs: 0 }, openLane: () => ({ mayFollow: () => true, write: () => {} }) },
     writesInFlight: new InFlightWriteCounter(),
     programServices: { onWork: () => {} },
     wallMs: () => 0,

@@ -3,6 +3,7 @@
 import { expect, test } from 'vitest'
 import { asServerId } from '../../../protocol/ids.ts'
 import { REPLICATION_PROTOCOLS } from '../../../protocol/replication.ts'
+import { ClientActivity } from '../../../server/data/activity/activity.ts'
 import { ClusterView } from '../../../server/data/cluster-view.ts'
 import { findFreePorts } from '../../../server/node/process/free-ports.ts'
 import { openRedisListener } from '../../../server/redis/listener/node-listener.ts'
@@ -12,6 +13,7 @@ import { NO_PEERS } from '../../support/lone-broker.ts'
 import { programServices } from '../../support/program-host.ts'
 import { RedisWire } from '../../support/redis-wire.ts'
 import { handScheduler } from '../../support/scheduler.ts'
+import { environmentWithoutDisk } from '../../support/solo-server.ts'
 
 const noop = () => {}
 
@@ -21,6 +23,7 @@ test('the Redis listener opens only when the chains of all slots are known', asy
     get chains() {
       return view.map.chains
     },
+    activity: new ClientActivity(environmentWithoutDisk(noop)),
     sizeAtHead: () => null,
     scheduler: handScheduler().scheduler,
     openLane: () => ({ mayFollow: () => false, write: noop }),

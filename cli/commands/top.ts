@@ -1,0 +1,84 @@
+import { setTimeout as sleep } from 'node:timers/promises'
+import type { InferredOptionTypes } from 'yargs'
+import { ACTIVITY_LIMITS } from '../../protocol/activity.ts'
+import { defineCommand } from '../command.ts'
+import { coordinatorConnectionOptions } from '../connection/connect-coordinators.ts'
+import { jsonOption } from '../connection/connect-store.ts'
+import { type DiscoveredClusterTarget, discoverCluster } from '../connection/discover-cluster.ts'
+import { resolveClusterTarget } from '../connection/target.ts'
+import { clearTerminal, printJson, printToStdout, runUntilInterrupt } from '../output/print.ts'
+import { fetchReport, findReportSources, type ReportSource } from '../top/fetch-reports.ts'
+import { formatActivity } from '../top/format-activity.ts'
+import { type ClusterActivity, mergeReports } from '../top/merge-reports.ts'
+
+const options = {
+  ...jsonOption,
+  ...coordinatorConnectionOptions,
+  timeout: { ...coordinatorConnectionOptions.timeout, default: '5s' },
+} as const
+
+type Arguments = InferredOptionTypes<typeof options>
+
+interface Cluster {
+  readonly target: DiscoveredClusterTarget
+  readonly sources: readonly ReportSource[]
+}
+
+/** Looking for new processes costs each server a login, so it is not done for every refresh. */
+const REFRESHES_PER_SEARCH = 5
+
+export const topCommand = defineCommand({
+  command: 'top',
+  describe: 'Show the busiest clients, the hottest keys and the latest slow requests',
+  options,
+  examples: {
+    '$0 top': 'refresh until Ctrl-C',
+    '$0 top | cat': 'print once',
+    '$0 top --json | jq .oldPasswordClients': 'all clients that still use an old password',
+  },
+  epilogue: [
+    'It needs an admin, and shows no values. Rates are estimated from samples of two seconds.',
+    'dirty: the share of the reads of a key that had to ask the tail.  share: the part of its requests that its busiest client sent.',
+    'Processes that do not answer are listed. If no data server answers, the exit status is 1. See docs/operating/TOP.md.',
+  ].join('\n'),
+  handler: async (args) => {
+    if (args.json || !process.stdout.isTTY) return printOnce(args)
+    await runUntilInterrupt(() => refreshForever(args))
+    process.exit(0) // do not wait for the pending reports
+  },
+})
+
+async function printOnce(args: Arguments): Promise<void> {
+  const activity = await fetchActivity(await findCluster(args))
+  if (!activity.answered.some(({ kind }) => kind === 'server')) process.exitCode = 1
+  if (args.json) printJson(activity)
+  else printToStdout(formatActivity(activity))
+}
+
+async function refreshForever(args: Arguments): Promise<never> {
+  let cluster = await findCluster(args)
+  for (;;) {
+    for (let i = 0; i < REFRESHES_PER_SEARCH; i++) {
+      const [activity] = await Promise.all([fetchActivity(cluster), sleep(ACTIVITY_LIMITS.windowMs)])
+      const { columns, rows } = process.stdout
+      clearTerminal()
+      // A pseudo-terminal may have no size.
+      printToStdout(formatActivity(activity, columns > 0 && rows > 0 ? { columns, rows } : undefined))
+    }
+    // If the cluster is down, the next refresh says so for each process.
+    cluster = await findCluster(args).catch(() => cluster)
+  }
+}
+
+async function findCluster(args: Arguments): Promise<Cluster> {
+  const target = await discoverCluster(resolveClusterTarget(args))
+  return { target, sources: await findReportSources(target) }
+}
+
+/** @throws if the user is not an admin. */
+async function fetchActivity({ target, sources }: Cluster): Promise<ClusterActivity> {
+  const answers = await Promise.all(sources.map((source) => fetchReport(target, source)))
+  for (const answer of answers)
+    if (answer.type === 'forbidden') throw new Error(`top needs an admin: ${answer.reason}`)
+  return mergeReports(answers)
+}

@@ -1,0 +1,146 @@
+import { ACTIVITY_LIMITS, type ClientIdentity } from '../../protocol/activity.ts'
+import { escapeLine } from '../../protocol/escape-text.ts'
+import { formatShortDuration } from '../output/print.ts'
+import type { ClusterActivity } from './merge-reports.ts'
+
+interface Section {
+  readonly title: string
+  readonly head: readonly string[]
+  readonly rows: readonly (readonly string[])[]
+}
+
+const COLUMNS_MAX = 100
+const SECTION_ROWS_MAX = 10
+/** A section has an empty line, a title and a head above its rows. */
+const SECTION_HEADING_LINES = 3
+/** These columns keep more of their width than others. An address is of little use unless it is whole. */
+const COLUMN_WEIGHTS: Readonly<Record<string, number>> = { key: 2, request: 2, port: 8, address: 8 }
+const CLIENT_HEAD = ['port', 'address', 'user', 'name']
+
+/** Formats the activity as tables that fit a screen of this size, and never more than 100 columns. */
+export function formatActivity(
+  activity: ClusterActivity,
+  screen = { columns: COLUMNS_MAX, rows: Number.POSITIVE_INFINITY },
+): string {
+  const { answered, unanswered, oldPasswordClients } = activity
+  const columns = Math.min(COLUMNS_MAX, screen.columns)
+  const summary = [
+    `${answered.length} of ${answered.length + unanswered.length} data servers and coordinators answered.`,
+    ...unanswered.map(({ kind, name, reason }) => escapeLine(`! ${kind} ${name} did not answer: ${reason}`)),
+  ]
+  const sections = [clientSection(activity), keySection(activity), slowSection(activity)]
+  if (oldPasswordClients.length > 0) sections.push(oldPasswordSection(activity))
+  else if (unanswered.some(({ kind }) => kind === 'server'))
+    summary.push('The servers that did not answer may have clients with an old password.')
+  else summary.push('No client uses an old password.')
+
+  // The cursor needs the last line of the screen.
+  const linesPerSection = Math.floor((screen.rows - summary.length - 1) / sections.length)
+  const rowsMax = Math.max(1, Math.min(SECTION_ROWS_MAX, linesPerSection - SECTION_HEADING_LINES))
+  const tables = sections.flatMap(({ title, head, rows }) =>
+    rows.length === 0
+      ? ['', `${title}: none`]
+      : ['', title, ...alignColumns([head, ...rows.slice(0, rowsMax)], columns)],
+  )
+  return [...summary, ...tables].map((line) => shorten(line, columns)).join('\n')
+}
+
+const clientSection = ({ clients }: ClusterActivity): Section => ({
+  title: 'Busiest clients',
+  head: [...CLIENT_HEAD, 'requests/s', 'writes/s', 'errors/s', 'password'],
+  rows: clients.map(({ client, requestsPerSecond, writesPerSecond, errorsPerSecond }) => [
+    ...clientCells(client),
+    ...[requestsPerSecond, writesPerSecond, errorsPerSecond].map(formatRate),
+    client.usesOldPassword ? 'old' : '',
+  ]),
+})
+
+const keySection = ({ keys }: ClusterActivity): Section => ({
+  title: 'Hottest keys, each with its busiest client',
+  head: ['key', 'reads/s', 'dirty', 'writes/s', 'share', ...CLIENT_HEAD],
+  rows: keys.map(({ key, readsPerSecond, writesPerSecond, dirtyShare, clients: [busiest] }) => {
+    const cells = [key, formatRate(readsPerSecond), formatShare(dirtyShare), formatRate(writesPerSecond)]
+    if (busiest === undefined) return cells
+    const share = busiest.requestsPerSecond / (readsPerSecond + writesPerSecond)
+    return [...cells, formatShare(share), ...clientCells(busiest.client)]
+  }),
+})
+
+const slowSection = ({ slowRequests }: ClusterActivity): Section => ({
+  title: `Latest requests of ${ACTIVITY_LIMITS.slowMs} ms or more`,
+  head: ['ago', 'took', 'server', 'request', ...CLIENT_HEAD],
+  rows: slowRequests.map(({ endedAtWallMs, durationMs, server, operation, key, client }) => [
+    formatAge(Date.now() - endedAtWallMs),
+    formatShortDuration(durationMs),
+    server,
+    key === null ? operation : `${operation} ${key}`,
+    ...clientCells(client),
+  ]),
+})
+
+function oldPasswordSection({ oldPasswordClients: clients }: ClusterActivity): Section {
+  const open = clients.reduce((sum, { openConnections }) => sum + openConnections, 0)
+  return {
+    title: `Clients with an old password: ${clients.length}. Open connections: ${open}. --json lists all.`,
+    head: [...CLIENT_HEAD, 'connections', 'last seen'],
+    rows: clients.map(({ client, openConnections, lastSeenMsAgo }) => [
+      ...clientCells(client),
+      String(openConnections),
+      openConnections > 0 ? 'now' : `${formatAge(lastSeenMsAgo)} ago`,
+    ]),
+  }
+}
+
+const clientCells = ({ listener, address, user, name }: ClientIdentity): string[] => [
+  listener,
+  address,
+  user || '-',
+  name || '-',
+]
+
+const formatRate = (rate: number | null): string => rate?.toFixed(rate > 0 && rate < 10 ? 1 : 0) ?? '-'
+
+const formatShare = (share: number): string => `${Math.round(100 * share)}%`
+
+function formatAge(ms: number): string {
+  const seconds = Math.max(0, Math.round(ms / 1000))
+  if (seconds < 60) return `${seconds} s`
+  return seconds < 3600 ? `${Math.round(seconds / 60)} min` : `${Math.round(seconds / 3600)} h`
+}
+
+/** Aligns the cells of a table whose first row is its head. If it is too wide, the widest columns shrink. */
+function alignColumns(table: Section['rows'], columns: number): string[] {
+  const rows = table.map((row) => row.map(escapeLine))
+  const [head = []] = rows
+  const widths = head.map((_, i) => Math.max(...rows.map((row) => displayWidth(row[i] ?? ''))))
+  const tableWidth = (gap: string) => widths.reduce((sum, width) => sum + gap.length + width)
+  const gap = tableWidth('  ') <= columns ? '  ' : ' '
+  for (let excess = tableWidth(gap) - columns; excess > 0; excess--) {
+    const weighted = head.map((title, i) => ((widths[i] ?? 0) - title.length) / (COLUMN_WEIGHTS[title] ?? 1))
+    const widest = weighted.indexOf(Math.max(...weighted))
+    widths[widest] = Math.max(1, (widths[widest] ?? 0) - 1)
+  }
+  return rows.map((row) =>
+    widths
+      .map((width, i) => pad(shorten(row[i] ?? '', width), width))
+      .join(gap)
+      .trimEnd(),
+  )
+}
+
+const pad = (text: string, width: number): string => text + ' '.repeat(width - displayWidth(text))
+
+/** Cuts out the middle of a long text, because keys and names often differ only at their end. */
+function shorten(text: string, width: number): string {
+  if (displayWidth(text) <= width) return text
+  const characters = [...text]
+  for (let kept = Math.floor(width / 2); kept > 0; kept--) {
+    const short = `${characters.slice(0, kept).join('')}~${characters.slice(-kept).join('')}`
+    if (displayWidth(short) <= width) return short
+  }
+  return '~'
+}
+
+/** Returns the most columns that a text may take. No character below U+1100 takes two. */
+const displayWidth = (text: string): number =>
+  [...text].reduce((sum, character) => sum + (character < '\u1100' ? 1 : 2), 0)

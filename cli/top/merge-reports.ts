@@ -1,0 +1,107 @@
+import {
+  type BusyClient,
+  type ClientIdentity,
+  clientGroupId,
+  type HotKey,
+  type OldPasswordClient,
+  type SlowRequest,
+} from '../../protocol/activity.ts'
+import { escapeToOneLine } from '../output/bytes-as-text.ts'
+import type { ProcessAnswer, Unanswered } from './fetch-reports.ts'
+
+/** The activity of a whole cluster, as `catenary top --json` prints it. Keys and names are escaped text. */
+export interface ClusterActivity {
+  readonly answered: readonly Pick<ProcessAnswer, 'kind' | 'name'>[]
+  readonly unanswered: readonly Omit<Unanswered, 'type'>[]
+  readonly clients: readonly BusyClient[]
+  readonly keys: readonly (HotKey & { readonly dirtyShare: number })[]
+  readonly slowRequests: readonly (SlowRequest & { readonly server: string })[]
+  readonly oldPasswordClients: readonly OldPasswordClient[]
+}
+
+/** Adds up the reports of all processes. Each list begins with its busiest or newest row. */
+export function mergeReports(answers: readonly ProcessAnswer[]): ClusterActivity {
+  const answered = answers.filter((answer) => answer.type === 'answered')
+  return {
+    answered: answered.map(({ kind, name }) => ({ kind, name })),
+    unanswered: answers
+      .filter((answer) => answer.type !== 'answered')
+      .map(({ kind, name, reason }) => ({ kind, name, reason })),
+    clients: mergeClients(answered.flatMap(({ report }) => report.clients)),
+    keys: mergeKeys(answered.flatMap(({ report }) => report.keys)),
+    slowRequests: answered
+      .flatMap(({ name, report }) => report.slowRequests.map((request) => ({ server: name, ...request })))
+      .map((request) => ({ ...withNameAsText(request), key: request.key && asText(request.key) }))
+      .sort((a, b) => b.endedAtWallMs - a.endedAtWallMs),
+    oldPasswordClients: mergeOldPasswordClients(answered.flatMap(({ report }) => report.oldPasswordClients)),
+  }
+}
+
+/** The rows are sorted before they are merged, so that a client keeps the address of its busiest row. */
+const mergeClients = (rows: BusyClient[]): BusyClient[] =>
+  mergeByClient(rows.sort(busiestFirst), (a, b) => ({
+    client: a.client,
+    requestsPerSecond: a.requestsPerSecond + b.requestsPerSecond,
+    writesPerSecond: a.writesPerSecond === null ? null : a.writesPerSecond + (b.writesPerSecond ?? 0),
+    errorsPerSecond: a.errorsPerSecond + b.errorsPerSecond,
+  })).sort(busiestFirst)
+
+const mergeClientsOfKey = (rows: HotKey['clients']): HotKey['clients'] =>
+  mergeByClient([...rows].sort(busiestFirst), (a, b) => ({
+    client: a.client,
+    requestsPerSecond: a.requestsPerSecond + b.requestsPerSecond,
+  })).sort(busiestFirst)
+
+const mergeOldPasswordClients = (rows: readonly OldPasswordClient[]): OldPasswordClient[] =>
+  mergeByClient(rows, (a, b) => ({
+    client: (a.lastSeenMsAgo <= b.lastSeenMsAgo ? a : b).client,
+    openConnections: a.openConnections + b.openConnections,
+    lastSeenMsAgo: Math.min(a.lastSeenMsAgo, b.lastSeenMsAgo),
+  })).sort((a, b) => a.lastSeenMsAgo - b.lastSeenMsAgo)
+
+function mergeKeys(rows: readonly HotKey[]): ClusterActivity['keys'] {
+  const add = (a: HotKey, b: HotKey): HotKey => ({
+    key: a.key,
+    readsPerSecond: a.readsPerSecond + b.readsPerSecond,
+    writesPerSecond: a.writesPerSecond + b.writesPerSecond,
+    dirtyReadsPerSecond: a.dirtyReadsPerSecond + b.dirtyReadsPerSecond,
+    clients: [...a.clients, ...b.clients],
+  })
+  return mergeRows(rows, ({ key }) => key, add)
+    .map((row) => ({
+      ...row,
+      key: asText(row.key),
+      // The two rates are separate estimates, so their ratio can exceed 1.
+      dirtyShare: row.readsPerSecond === 0 ? 0 : Math.min(1, row.dirtyReadsPerSecond / row.readsPerSecond),
+      clients: mergeClientsOfKey(row.clients),
+    }))
+    .sort((a, b) => b.readsPerSecond + b.writesPerSecond - (a.readsPerSecond + a.writesPerSecond))
+}
+
+const mergeByClient = <Row extends { client: ClientIdentity }>(
+  rows: readonly Row[],
+  add: (a: Row, b: Row) => Row,
+): Row[] => mergeRows(rows, ({ client }) => clientGroupId(client), add).map(withNameAsText)
+
+function mergeRows<Row>(
+  rows: readonly Row[],
+  identify: (row: Row) => string,
+  add: (a: Row, b: Row) => Row,
+): Row[] {
+  const merged = new Map<string, Row>()
+  for (const row of rows) {
+    const earlier = merged.get(identify(row))
+    merged.set(identify(row), earlier === undefined ? row : add(earlier, row))
+  }
+  return [...merged.values()]
+}
+
+const busiestFirst = (a: { requestsPerSecond: number }, b: { requestsPerSecond: number }): number =>
+  b.requestsPerSecond - a.requestsPerSecond
+
+const asText = (bytes: string): string => escapeToOneLine(Buffer.from(bytes, 'latin1'))
+
+const withNameAsText = <Row extends { client: ClientIdentity }>(row: Row): Row => ({
+  ...row,
+  client: { ...row.client, name: asText(row.client.name) },
+})

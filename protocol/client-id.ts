@@ -1,0 +1,23 @@
+/**
+ * The id under which a native client connects: `client-`, 16 random hex digits and, if the client has a name,
+ * a hyphen and that name. So every transport carries the name, and a server of any release accepts it.
+ */
+
+const UNNAMED_ID_LENGTH = 'client-'.length + 16
+
+/** The name of the clients through which a server passes on the requests of its Redis and HTTP callers. */
+export const FORWARDER_NAME = 'catenary-forwarder'
+
+/** Whether a name fits into an id, which has at most 64 characters. */
+export const isValidClientName = (name: string): boolean => /^[\w-]{1,40}$/.test(name)
+
+export const formatClientId = ({
+  randomHex,
+  name,
+}: {
+  randomHex: string
+  name: string | undefined
+}): string => (name === undefined ? `client-${randomHex}` : `client-${randomHex}-${name}`)
+
+/** Returns the name in a client's id, or '' if it has none. */
+export const nameInClientId = (id: string): string => id.slice(UNNAMED_ID_LENGTH + 1)

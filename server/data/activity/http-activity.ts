@@ -1,0 +1,92 @@
+import type { IncomingMessage, ServerResponse } from 'node:http'
+import type { Socket } from 'node:net'
+import type { Principal } from '../../../protocol/access.ts'
+import { formatRemoteAddress } from '../../../protocol/address.ts'
+import type { KeyRoutes } from '../../../runtime/http/listener.ts'
+import { percentDecode } from '../../http/request.ts'
+import type { ClientActivity } from './activity.ts'
+import type { Caller } from './caller.ts'
+
+/** An absent key (404) and a condition that does not hold (412) are outcomes, as at the other listeners. */
+const isErrorStatus = (status: number): boolean => status >= 400 && status !== 404 && status !== 412
+
+/** Records the callers of a data server's http listener. A caller's name is its `User-Agent`. */
+export class HttpActivity {
+  readonly #record: ClientActivity
+  /** The last login on each connection. The users behind a proxy share connections. */
+  readonly #lastCallers = new WeakMap<Socket, Caller>()
+
+  constructor(record: ClientActivity) {
+    this.#record = record
+  }
+
+  /** Notes the login of a request for a path other than those of keys, such as `/metrics`. */
+  onLogin(principal: Principal, request: IncomingMessage): void {
+    this.#setCaller(request.socket, { ...callerWithoutLogin(request), principal })
+  }
+
+  /** Returns routes that answer as the given ones do, and record each request. */
+  recording(routes: KeyRoutes): KeyRoutes {
+    return {
+      serves: (path) => routes.serves(path),
+      answer: (request, response, target, logIn) => {
+        const beganMs = this.#record.nowMs()
+        let caller = callerWithoutLogin(request)
+        response.once('close', () => this.#onEnded(caller, response, { path: target.path, beganMs }))
+        return routes.answer(request, response, target, async () => {
+          const principal = await logIn()
+          caller = { ...caller, principal }
+          this.#setCaller(request.socket, caller)
+          return principal
+        })
+      },
+    }
+  }
+
+  #onEnded(
+    caller: Caller,
+    response: ServerResponse,
+    { path, beganMs }: { path: string; beganMs: number },
+  ): void {
+    const { window, http } = this.#record
+    const { method = '' } = response.req
+    const keys = caller.principal === null ? [] : keysInPath(path)
+    window?.countRequest(caller, method === 'PUT' || method === 'DELETE' ? 'write' : 'read', keys)
+    if (isErrorStatus(response.statusCode)) http.onError(caller, String(response.statusCode))
+    // A stream lasts for as long as its caller likes, so it has no latency.
+    if (path === '/changes') return
+    http.onEnded(caller, {
+      operation: method.toLowerCase(),
+      key: keys[0],
+      durationMs: this.#record.nowMs() - beganMs,
+    })
+  }
+
+  #setCaller(socket: Socket, caller: Caller): void {
+    const { connections } = this.#record
+    if (socket.destroyed) return connections.onClosed(caller)
+    const last = this.#lastCallers.get(socket)
+    if (last?.principal === caller.principal) return
+    if (last === undefined)
+      socket.once('close', () => connections.onClosed(this.#lastCallers.get(socket) ?? caller))
+    else connections.onClosed(last)
+    this.#lastCallers.set(socket, caller)
+    connections.onOpened(caller)
+  }
+}
+
+const callerWithoutLogin = ({ socket, headers }: IncomingMessage): Caller => ({
+  listenerName: 'http',
+  remote: formatRemoteAddress(socket),
+  name: headers['user-agent'] ?? '',
+  principal: null,
+})
+
+function keysInPath(path: string): string[] {
+  if (!path.startsWith('/kv/')) return []
+  try {
+    return [percentDecode(path.slice('/kv/'.length)).toString('latin1')]
+  } catch {
+    return [] // the request was refused for its malformed key
+  }
+}

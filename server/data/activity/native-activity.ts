@@ -1,0 +1,102 @@
+import { UNRESTRICTED_PRINCIPAL } from '../../../protocol/access.ts'
+import { FORWARDER_NAME, nameInClientId } from '../../../protocol/client-id.ts'
+import type { ClientToServerMessage } from '../../../protocol/client-messages.ts'
+import { keysOfCommand } from '../../../protocol/command-keys.ts'
+import type { ReadCommand, WriteCommand } from '../../../protocol/commands.ts'
+import type { ErrorCode } from '../../../protocol/errors.ts'
+import type { PeerOrigin } from '../../../protocol/transport.ts'
+import type { ClientActivity } from './activity.ts'
+import type { Caller } from './caller.ts'
+
+/** A request that a replica has been given. */
+export interface BegunRequest {
+  readonly caller: Caller
+  readonly command: ReadCommand | WriteCommand
+  readonly beganMs: number
+}
+
+/** Records the requests of native clients, except those that a server forwards for its own callers. */
+export class NativeActivity {
+  readonly #record: ClientActivity
+  readonly #connected = new Map<string, Caller>()
+  /** The result of the last lookup. Requests come in batches, so most need none. */
+  #last: { readonly client: string; readonly caller: Caller | null } | null = null
+  /** The requests that were answered in this iteration. Their replies leave at its end. */
+  #answered: BegunRequest[] = []
+
+  constructor(record: ClientActivity) {
+    this.#record = record
+  }
+
+  onConnected(client: string, origin: PeerOrigin): void {
+    const caller = createCaller(client, origin)
+    this.#connected.set(client, caller)
+    this.#record.connections.onOpened(caller)
+    this.#last = null
+  }
+
+  onDisconnected(client: string): void {
+    const caller = this.#connected.get(client)
+    if (caller !== undefined) this.#record.connections.onClosed(caller)
+    this.#connected.delete(client)
+  }
+
+  onMessage(client: string, message: ClientToServerMessage): void {
+    const { window } = this.#record
+    if (window === null || !('command' in message)) return
+    const caller = this.#findCaller(client)
+    const keys = message.type === 'changes' ? [] : keysOfCommand(message.command)
+    if (caller !== null) window.countRequest(caller, message.type === 'write' ? 'write' : 'read', keys)
+  }
+
+  onFastRead(client: string): void {
+    if (this.#findCaller(client) !== null) this.#record.native.onFastReads(1)
+  }
+
+  /** Returns what `onAnswered` needs later, or null if the request is not recorded here. */
+  begin(client: string, command: BegunRequest['command']): BegunRequest | null {
+    const caller = this.#findCaller(client)
+    return caller && { caller, command, beganMs: this.#record.inputBeganMs }
+  }
+
+  onAnswered(request: BegunRequest): void {
+    this.#answered.push(request)
+  }
+
+  onError(client: string, code: ErrorCode): void {
+    const caller = this.#findCaller(client)
+    if (caller !== null) this.#record.native.onError(caller, code)
+  }
+
+  get hasAnswers(): boolean {
+    return this.#answered.length > 0
+  }
+
+  endIteration(nowMs: number): void {
+    if (!this.hasAnswers) return
+    for (const { caller, command, beganMs } of this.#answered) {
+      const key = command.type === 'scan' ? command.prefix : keysOfCommand(command)[0]
+      this.#record.native.onEnded(caller, { operation: command.type, key, durationMs: nowMs - beganMs })
+    }
+    this.#answered = []
+  }
+
+  /** Returns null for a forwarder. A user cannot hide under that name, because it is no member. */
+  #findCaller(client: string): Caller | null {
+    if (this.#last?.client === client) return this.#last.caller
+    // Over NATS, a client has neither an address nor a login.
+    const caller =
+      this.#connected.get(client) ??
+      createCaller(client, { remote: client, principal: UNRESTRICTED_PRINCIPAL })
+    const isForwarder = caller.principal?.member && caller.name === FORWARDER_NAME
+    this.#last = { client, caller: isForwarder ? null : caller }
+    return this.#last.caller
+  }
+}
+
+const createCaller = (client: string, { remote, principal }: PeerOrigin): Caller => ({
+  listenerName: 'native',
+  remote,
+  name: nameInClientId(client),
+  principal,
+})

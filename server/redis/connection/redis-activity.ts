@@ -1,0 +1,55 @@
+/** Describes Redis requests and errors to the server's record of its clients (server/data/activity/). */
+
+import type { Key } from '../../../protocol/ids.ts'
+import { extractCommandKeys, isWriteCommand } from '../command.ts'
+import { lookUpCommand } from '../registry.ts'
+import { ReplyError } from '../resp/reply-error.ts'
+import type { RespRequestArguments } from '../resp/request-reader.ts'
+import type { RedisSession } from './session.ts'
+
+const COUNTED_ERROR_CODES = [
+  'MOVED',
+  'TRYAGAIN',
+  'CLUSTERDOWN',
+  'UNCERTAIN',
+  'OOM',
+  'NOAUTH',
+  'WRONGPASS',
+  'NOPERM',
+  'WRONGTYPE',
+  'CROSSSLOT',
+  'NOSCRIPT',
+  'EXECABORT',
+]
+
+/** Returns the code under which an error is counted. A script can make up any code, even from a value. */
+export const countedErrorCode = (error: string): string =>
+  COUNTED_ERROR_CODES.find((code) => error.startsWith(`${code} `)) ?? 'ERR'
+
+/** Counts a request that the connection has executed, queued or refused. */
+export function countRedisRequest(session: RedisSession, args: RespRequestArguments): void {
+  const { window } = session.listener.store.activity
+  if (window === null) return
+  try {
+    const command = lookUpCommand(args)
+    const keys = session.principal === null ? [] : extractCommandKeys(command, args)
+    window.countRequest(session, isWriteCommand(command) ? 'write' : 'read', keys)
+  } catch (error) {
+    if (!(error instanceof ReplyError)) throw error
+    window.countRequest(session, 'read', [])
+  }
+}
+
+/** Records the duration of a request, or of `count` reads that have run as one batch. */
+export function recordEndedRequest(
+  session: RedisSession,
+  {
+    operation,
+    key,
+    beganMs,
+    count = 1,
+  }: { operation: string; key?: Key | undefined; beganMs: number; count?: number },
+): void {
+  const { activity } = session.listener.store
+  activity.redis.onEnded(session, { operation, key, count, durationMs: activity.nowMs() - beganMs })
+}

@@ -1,0 +1,74 @@
+import { expect, test } from 'vitest'
+import type { ProcessAnswer } from '../../cli/top/fetch-reports.ts'
+import { formatActivity } from '../../cli/top/format-activity.ts'
+import { mergeReports } from '../../cli/top/merge-reports.ts'
+import type { ActivityReport, ClientIdentity } from '../../protocol/activity.ts'
+
+const CLIENT: ClientIdentity = {
+  listener: 'native',
+  address: '192.168.100.200:54321',
+  user: 'app',
+  name: 'shop',
+  usesOldPassword: false,
+}
+const EMPTY: ActivityReport = { clients: [], keys: [], slowRequests: [], oldPasswordClients: [] }
+
+const answer = (name: string, report: Partial<ActivityReport>): ProcessAnswer => ({
+  type: 'answered',
+  kind: 'server',
+  name,
+  report: { ...EMPTY, ...report },
+})
+
+/** Returns the rows of a client that reads one key 100 times a second. */
+const reading = (client: ClientIdentity, key: string, dirtyReadsPerSecond = 0) => ({
+  clients: [{ client, requestsPerSecond: 100, writesPerSecond: 0, errorsPerSecond: 0 }],
+  keys: [
+    {
+      key,
+      readsPerSecond: 100,
+      writesPerSecond: 0,
+      dirtyReadsPerSecond,
+      clients: [{ client, requestsPerSecond: 100 }],
+    },
+  ],
+})
+
+test('a client and a key are added up over all servers', () => {
+  const otherConnection = { ...CLIENT, address: '192.168.100.200:40000' }
+  const { clients, keys } = mergeReports([
+    answer('n1', reading(CLIENT, 'k', 50)),
+    answer('n2', reading(otherConnection, 'k')),
+  ])
+  expect(clients).toMatchObject([{ requestsPerSecond: 200 }])
+  expect(keys).toMatchObject([
+    { readsPerSecond: 200, dirtyShare: 0.25, clients: [{ requestsPerSecond: 200 }] },
+  ])
+})
+
+test('hostile keys and names are escaped and shortened, and the address stays whole', () => {
+  const hostile = '\x1b[2J\n\x9b'.repeat(80)
+  const text = formatActivity(mergeReports([answer('n1', reading({ ...CLIENT, name: hostile }, hostile))]))
+  for (const line of text.split('\n')) expect(line).toMatch(/^[ -~]{0,100}$/)
+  expect(text).toMatch(/^\\x1b.*192\.168\.100\.200:54321/m)
+})
+
+test('top does not say that an old password is unused while a server is silent', () => {
+  const silent = { type: 'unanswered', kind: 'server', name: 'n2', reason: 'it is down' } as const
+  expect(formatActivity(mergeReports([answer('n1', {})]))).toContain('No client uses an old password')
+  const text = formatActivity(mergeReports([answer('n1', {}), silent]))
+  expect(text).toContain('! server n2 did not answer: it is down')
+  expect(text).not.toContain('No client uses an old password')
+})
+
+test('a small screen counts all clients with an old password, and shows those that fit', () => {
+  const oldPasswordClients = Array.from({ length: 500 }, (_, i) => ({
+    client: { ...CLIENT, name: `shop-${i}`, usesOldPassword: true },
+    openConnections: 2,
+    lastSeenMsAgo: 0,
+  }))
+  const screen = { columns: 80, rows: 18 }
+  const text = formatActivity(mergeReports([answer('n1', { oldPasswordClients })]), screen)
+  expect(text).toContain('Clients with an old password: 500. Open connections: 1000.')
+  expect(text.split('\n').length).toBeLessThan(screen.rows)
+})

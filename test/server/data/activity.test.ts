@@ -1,0 +1,162 @@
+import { describe, expect, onTestFinished, test } from 'vitest'
+import { connect } from '../../../client/connect.ts'
+import { type Principal, UNRESTRICTED_PRINCIPAL } from '../../../protocol/access.ts'
+import { ACTIVITY_LIMITS } from '../../../protocol/activity.ts'
+import { FORWARDER_NAME, formatClientId } from '../../../protocol/client-id.ts'
+import { asKey } from '../../../protocol/ids.ts'
+import type { Caller } from '../../../server/data/activity/caller.ts'
+import { ConnectedCallers } from '../../../server/data/activity/connected-callers.ts'
+import { ActivityWindow } from '../../../server/data/activity/window.ts'
+import { UNRESTRICTED_AUTHENTICATOR } from '../../../server/redis/access/logins.ts'
+import { RedisWire } from '../../support/redis-wire.ts'
+import { startSoloServer } from '../../support/solo-server.ts'
+
+const ANN: Principal = { name: 'ann', member: false, grants: [{ role: 'write', prefix: asKey('ann/') }] }
+
+const caller = (fields: Partial<Caller> = {}): Caller => ({
+  listenerName: 'redis',
+  remote: '10.0.0.9:4000',
+  name: '',
+  principal: ANN,
+  ...fields,
+})
+
+/** Starts a server that counts, and whose clock moves only when the test moves it. `AUTH` logs in as Ann. */
+async function startCountingServer() {
+  const clock = { ms: 0, nowMs: () => clock.ms, wallMs: Date.now(), wokeAtMs: Number.NEGATIVE_INFINITY }
+  const solo = await startSoloServer({
+    proxies: true,
+    native: { cluster: 'catenary', onProtocolError: () => {} },
+    access: { ...UNRESTRICTED_AUTHENTICATOR, login: async () => ANN },
+    environment: { clock },
+  })
+  const redis = await RedisWire.open(solo.listener.port)
+  onTestFinished(async () => {
+    redis.close()
+    await solo.close()
+  })
+  await expect.poll(() => redis.ask('SET', 'k', 'v')).toBe('+OK\r\n')
+  const { server } = solo
+  const window = new ActivityWindow(Math.random)
+  server.activity.window = window
+  const connectAs = async (name: string) => {
+    const client = await connect({ servers: [`127.0.0.1:${server.address?.port}`], name })
+    onTestFinished(() => client.close())
+    return client
+  }
+  return { server, clock, redis, connectAs, counts: () => window.rates(1) }
+}
+
+describe('the listeners', () => {
+  test('count each Redis request once, on both fast paths and in the pipeline', async () => {
+    const { redis, counts } = await startCountingServer()
+    for (const read of ['GET', 'STRLEN', 'DUMP']) await redis.ask(read, 'k')
+    expect(await redis.ask('INCR', 'k')).toMatch(/^-ERR/)
+    expect(counts().clients).toMatchObject([{ requestsPerSecond: 4, writesPerSecond: 1, errorsPerSecond: 1 }])
+    expect(counts().keys).toMatchObject([{ key: 'k', readsPerSecond: 3, writesPerSecond: 1 }])
+  })
+
+  test('count a native client under its name, and leave out a forwarder', async () => {
+    const { connectAs, counts } = await startCountingServer()
+    for (const name of ['checkout-7', FORWARDER_NAME]) await (await connectAs(name)).get('k')
+    const client = {
+      listener: 'native',
+      name: 'checkout-7',
+      address: expect.stringMatching(/^127\.0\.0\.1:/),
+    }
+    expect(counts().keys).toMatchObject([{ key: 'k', clients: [{ client }] }])
+  })
+
+  test('count a user who takes the name of a forwarder', async () => {
+    const { server, counts } = await startCountingServer()
+    const id = formatClientId({ randomHex: '0123456789abcdef', name: FORWARDER_NAME })
+    server.native.activity.onConnected(id, { remote: '10.0.0.9:4000', principal: ANN })
+    server.native.activity.onError(id, 'FORBIDDEN')
+    expect(counts().clients).toMatchObject([{ client: { user: 'ann' }, errorsPerSecond: 1 }])
+  })
+
+  test('do not let a script make up the code of an error', async () => {
+    const { server, redis } = await startCountingServer()
+    server.activity.redis.errorsByCode.clear()
+    await redis.ask('EVAL', "return redis.error_reply('SECRET value')", '0')
+    expect([...server.activity.redis.errorsByCode]).toEqual([['ERR', 1]])
+  })
+})
+
+test('connect refuses a name that does not fit into an id', async () => {
+  await expect(connect({ name: 'two words' })).rejects.toMatchObject({ code: 'BAD_ARGUMENT' })
+})
+
+describe('SLOWLOG', () => {
+  test('has slow writes without their values, although nobody is counting', async () => {
+    const { server, clock, redis, connectAs } = await startCountingServer()
+    const native = await connectAs('checkout')
+    server.activity.window = null
+    server.activity.nowMs = () => clock.ms + ACTIVITY_LIMITS.slowMs // every request ends this late
+    await native.put('a', 'secret')
+    await redis.ask('SET', 'b', 'secret')
+    const reply = (await redis.ask('SLOWLOG', 'GET', '2')).replaceAll('\r\n', ' ')
+    expect(reply).toMatch(/^\*2 \*6 :\d+ :\d+ :50000 \*2 \$3 set \$1 b \$\d+ 127\.0\.0\.1:\d+ /)
+    expect(reply).toMatch(/\*2 \$3 put \$1 a \$\d+ 127\.0\.0\.1:\d+ \$8 checkout $/)
+  })
+
+  test('shows users only their own requests for keys that they may read', async () => {
+    const { server, redis } = await startCountingServer()
+    const add = (principal: Principal, key: string) =>
+      server.activity.addSlowRequest(caller({ principal }), { operation: 'set', key, durationMs: 60 })
+    add(ANN, 'ann/own')
+    add(ANN, 'revoked')
+    add(UNRESTRICTED_PRINCIPAL, 'ann/by-another')
+    expect(await redis.ask('SLOWLOG', 'LEN')).toBe(':3\r\n')
+    await redis.ask('AUTH', 'ann', 'any')
+    expect(await redis.ask('SLOWLOG', 'GET', '-1')).toMatch(/^\*1\r\n.*ann\/own/s)
+    expect(await redis.ask('SLOWLOG', 'RESET')).toMatch(/^-NOPERM/)
+  })
+
+  test('keeps a bounded number of requests until it is reset', async () => {
+    const { server, redis } = await startCountingServer()
+    for (let i = 0; i <= ACTIVITY_LIMITS.slowRequestsMax; i++)
+      server.activity.addSlowRequest(caller(), { operation: 'set', key: 'k', durationMs: 60 })
+    expect(await redis.ask('SLOWLOG', 'LEN')).toBe(`:${ACTIVITY_LIMITS.slowRequestsMax}\r\n`)
+    await redis.ask('SLOWLOG', 'RESET')
+    expect(await redis.ask('SLOWLOG', 'LEN')).toBe(':0\r\n')
+  })
+})
+
+describe('a window', () => {
+  test('finds a hot key and its client among far more keys and clients than it can hold', () => {
+    const window = new ActivityWindow(Math.random)
+    const rounds = 50_000
+    for (let i = 0; i < rounds; i++) {
+      window.countRequest(caller({ name: `quiet-${i}` }), 'read', ['hot', `cold-${i}`])
+      window.countRequest(caller({ name: 'hammer' }), 'read', ['hot'])
+    }
+    const { clients, keys } = window.rates(rounds)
+    expect(keys).toHaveLength(ACTIVITY_LIMITS.rowsMax)
+    expect(keys[0]).toMatchObject({ key: 'hot', readsPerSecond: expect.closeTo(2, 0) })
+    expect(keys[0]?.clients[0]?.client.name).toBe('hammer')
+    expect(clients[0]?.client.name).toBe('hammer')
+  })
+
+  test('adds up the connections of a client, and names the busiest', () => {
+    const window = new ActivityWindow(Math.random)
+    for (const port of [1, 2, 2, 2, 3]) window.countRequest(caller({ remote: `host:${port}` }), 'read', [])
+    expect(window.rates(1).clients).toMatchObject([{ client: { address: 'host:2' }, requestsPerSecond: 5 }])
+  })
+})
+
+test('an idle client is listed from when its password becomes old until a while after it has left', () => {
+  let nowMs = 0
+  const connections = new ConnectedCallers(() => nowMs)
+  const principal = { ...ANN, usesOldPassword: false }
+  const idle = caller({ principal })
+  connections.onOpened(idle)
+  expect(connections.withOldPassword()).toEqual([])
+  principal.usesOldPassword = true
+  expect(connections.withOldPassword()).toMatchObject([{ client: { user: 'ann' }, openConnections: 1 }])
+  connections.onClosed(idle)
+  nowMs = ACTIVITY_LIMITS.closedClientMs
+  expect(connections.withOldPassword()).toMatchObject([{ openConnections: 0, lastSeenMsAgo: nowMs }])
+  nowMs++
+  expect(connections.withOldPassword()).toEqual([])
+})
