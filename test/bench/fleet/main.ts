@@ -22,7 +22,7 @@ const PHASE_NAMES = ['idle', ...Object.keys(LOADED_PHASES)]
 
 const USAGE = `Usage: npm run bench fleet -- [OPTIONS]
   --clients 1000   the number of clients
-  --rate 300       the requests per second of all clients; an HTTP client needs one in 4 s to stay connected
+  --rate 300       the requests per second of all clients
   --quota PERCENT  each node's share of a core, instead of twice what the busiest node uses
   --window 15      the seconds for which a load is measured, and for which a recovery must last
   --long 60        the seconds of the overload, and the fewest in which the clients are replaced
