@@ -167,6 +167,7 @@ export class ClusterUserCache implements UserDirectory {
 
   #revoke(user: User): void {
     user.grants = []
+    user.usesOldPassword = false
     this.#notifyListeners(user, 'gone')
   }
 

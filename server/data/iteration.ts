@@ -45,7 +45,7 @@ export interface DataServerForIteration extends ServerContext {
   readonly peers: Pick<PeerRouter, 'deliverOwn' | 'onTick' | 'broadcast'>
   readonly local: Pick<LocalCalls, 'times' | 'onTick'>
   readonly activity: Pick<ClientActivity, 'nowMs' | 'endIteration'>
-  readonly native: Pick<NativeProtocolListener, 'times' | 'mapHolders' | 'endIteration'>
+  readonly native: Pick<NativeProtocolListener, 'activity' | 'times' | 'mapHolders' | 'endIteration'>
   readonly scrubs: ScrubDriver
   readonly log: Pick<ChainWalManager, 'write' | 'writeHints'>
   readonly durability: Pick<WalDurabilitySetting, 'policy'>
