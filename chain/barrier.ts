@@ -33,10 +33,10 @@ export function sendReadBarrier(replica: Replica, out: ReplicaOutbox): void {
   replica.barrierNext = false
   counters.barriers++
   counters.barrierReads += query.reads.length
-  askHead(replica, query, out)
+  sendBarrierToHead(replica, query, out)
 }
 
-function askHead(replica: Replica, { id }: ReadQueryInFlight, out: ReplicaOutbox): void {
+function sendBarrierToHead(replica: Replica, { id }: ReadQueryInFlight, out: ReplicaOutbox): void {
   const { config, self } = replica
   const head = config?.members[0]
   if (isHead(replica)) moveBarrier(replica, id, self, out)
@@ -55,7 +55,7 @@ export function resendVersionQueryOrBarrier(replica: Replica, out: ReplicaOutbox
   if (query.reads.length === 0)
     replica.query = null // acks have answered them all
   else if (query.kind === 'version') sendQueryInFlightToTail(replica, query, out)
-  else askHead(replica, query, out)
+  else sendBarrierToHead(replica, query, out)
 }
 
 /**
@@ -68,8 +68,8 @@ export function onReadBarrier(
   message: Extract<ChainMessage, { type: 'barrier' }>,
   out: ReplicaOutbox,
 ): void {
-  const head = replica.config?.members[0]?.server === replica.self
-  if (!head && (replica.upstream?.server !== from || !replica.upstream.linked)) return
+  const isFirstMember = replica.config?.members[0]?.server === replica.self
+  if (!isFirstMember && (replica.upstream?.server !== from || !replica.upstream.linked)) return
   moveBarrier(replica, message.query, message.origin as ServerId, out)
 }
 
@@ -80,7 +80,7 @@ export function onReadBarrier(
 function moveBarrier(replica: Replica, query: number, origin: ServerId, out: ReplicaOutbox): void {
   if (replica.config === null || ownMemberRecord(replica) === null) return
   // Only a tail that already serves clients answers a barrier at once. Other members queue it and pass it on.
-  // A new tail queues it until it has caught up with its predecessor (see `answerHeldReadBarriers`).
+  // A new tail queues it until it has caught up with its predecessor (see `answerQueuedReadBarriers`).
   if (!isTail(replica) || !replica.serving) {
     replica.barriers.set(origin, query)
     return
@@ -103,11 +103,11 @@ export function forwardReadBarriers(replica: Replica, out: ReplicaOutbox): void 
   replica.barriers.clear()
 }
 
-/** Answers the barriers that this replica has held back while it was a new tail that did not serve yet. */
-export function answerHeldReadBarriers(replica: Replica, out: ReplicaOutbox): void {
-  const held = [...replica.barriers]
+/** Answers the barriers that this replica has queued while it was a new tail that did not serve yet. */
+export function answerQueuedReadBarriers(replica: Replica, out: ReplicaOutbox): void {
+  const queued = [...replica.barriers]
   replica.barriers.clear()
-  for (const [origin, query] of held) moveBarrier(replica, query, origin, out)
+  for (const [origin, query] of queued) moveBarrier(replica, query, origin, out)
 }
 
 export function onReadBarrierReply(replica: Replica, id: number, commit: Seq, out: ReplicaOutbox): void {

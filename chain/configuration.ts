@@ -22,7 +22,7 @@ import {
   type Replica,
   upstreamServer,
 } from './state.ts'
-import { failWaitingWrites } from './write-path.ts'
+import { failWritesAwaitingCommit } from './write-path.ts'
 
 export function onConfig(replica: Replica, config: ChainConfig, out: ReplicaOutbox): void {
   if (config.chain !== replica.chain) return
@@ -68,10 +68,10 @@ function takeRole(replica: Replica, previous: PreviousConfigAndRole, out: Replic
   } else if (member.serving && !replica.serving) {
     beginServing(replica, out)
   } else if (!member.serving && replica.serving) {
-    awaitMark(replica, previous.config, out)
+    reportServingAgain(replica, previous.config, out)
   }
   if (previous.wasHead && !isHead(replica) && replica.serving) {
-    failWaitingWrites(replica, 'is no longer the head', out)
+    failWritesAwaitingCommit(replica, 'is no longer the head', out)
     replica.upstreamDurable = replica.log.commit.seq // committed entries are durable at every member
   }
   if (!replica.serving) return
@@ -114,7 +114,7 @@ function beginServing(replica: Replica, out: ReplicaOutbox): void {
  * If its predecessor has changed or restarted, that predecessor may have lost entries. Then the replica stops
  * serving until it has caught up with the predecessor again.
  */
-function awaitMark(replica: Replica, before: ChainConfig | null, out: ReplicaOutbox): void {
+function reportServingAgain(replica: Replica, before: ChainConfig | null, out: ReplicaOutbox): void {
   const source = upstreamServer(replica)
   const known = before !== null && source !== null ? findMember(before, source.server) : null
   if (known !== null && known.incarnation === source?.incarnation) {
@@ -134,7 +134,7 @@ function leaveChain(replica: Replica, reason: string, out: ReplicaOutbox): void 
 function stopServing(replica: Replica, reason: string, out: ReplicaOutbox): void {
   replica.serving = false
   replica.hooks.onStopServing(replica, out)
-  failWaitingWrites(replica, reason, out)
+  failWritesAwaitingCommit(replica, reason, out)
   failAllWaitingReads(replica, reason, out)
 }
 
@@ -227,10 +227,11 @@ export function describeChainRole(replica: Replica): string {
   return isTail(replica) ? 'tail' : 'middle'
 }
 
+/** Describes a configuration for the log. `*` marks a member that does not serve, and `-` one that leaves. */
 export function chainConfigSummary(config: ChainConfig): string {
   if (config.removed) return 'removed'
   const members = config.members
-    .map((m) => `${m.server}${m.serving ? '' : '*'}${m.leaving ? '-' : ''}`)
+    .map((member) => `${member.server}${member.serving ? '' : '*'}${member.leaving ? '-' : ''}`)
     .join(' -> ')
   return config.joining === null ? members : `${members} (joining: ${config.joining.server})`
 }

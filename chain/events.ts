@@ -60,7 +60,7 @@ export type ReplicaEvent =
    * A strong read that has waited, and may now be answered from the clean store if the epoch is still
    * `epoch`.
    */
-  | ({ readonly type: 'cleared-read' } & ReadClearedToAnswerEvent)
+  | ({ readonly type: 'cleared-read' } & ClearedRead)
   /**
    * The write-ahead log is on the disk up to this position.
    *
@@ -192,7 +192,7 @@ export type CleanStoreRead = ClientRead & {
   readonly isConfirmed?: boolean
 }
 
-export type ReadClearedToAnswerEvent = Omit<CleanStoreRead, 'holder'> & { readonly epoch: Epoch }
+export type ClearedRead = Omit<CleanStoreRead, 'holder'> & { readonly epoch: Epoch }
 
 /** A request that has waited in the replica, and may now continue. */
 export type ResumedRequestEvent = Extract<ReplicaEvent, { type: 'read' | 'cleared-read' | 'released-write' }>

@@ -16,7 +16,7 @@ import type { DownstreamLink, Replica } from './state.ts'
 /** The share of their rate that writers keep. We guarantee 3/4, and the margin covers measuring errors. */
 const WRITERS_SHARE = 0.8
 /** A joiner slower than this share of the write rate cannot catch up, so no write waits for it. */
-const HOPELESS_SHARE = 0.5
+const JOINER_SPEED_SHARE_MIN = 0.5
 /** A round lasts this many times `retryMs`. */
 const ROUND_RETRIES = 8
 /** The writers' rate is measured again after this many limited rounds. */
@@ -30,7 +30,7 @@ const DISTANCE_MS_MAX = 200
 /** A round trip of this multiple of the shortest one, or longer, also indicates queueing. */
 const QUEUEING_FACTOR = 1.5
 /** A joiner may lag by a round trip of this length at once, and by a longer one only if that is steady. */
-const EARTH_ROUND_TRIP_MS = 300
+const PLAUSIBLE_ROUND_TRIP_MS = 300
 /** A round trip is steady if it changes by less than this share during a round. */
 const STEADY_SHARE = 0.05
 
@@ -49,7 +49,7 @@ export function countConfirmedBytes(replica: Replica, link: DownstreamLink, byte
 // Mutant: slow-joiner-sets-the-pace
 export function updateJoinPace(replica: Replica, link: DownstreamLink | null, out: ReplicaOutbox): void {
   const { nowMs, limits } = replica
-  const joiner = joinerBesideTwoMembers(replica)
+  const joiner = joinerIfTwoMembersServe(replica)
   const known = replica.joinPace?.joiner
   if (known?.server !== joiner?.server || known?.incarnation !== joiner?.incarnation) replica.joinPace = null
   if (joiner === null) return
@@ -67,6 +67,7 @@ export function updateJoinPace(replica: Replica, link: DownstreamLink | null, ou
     isBehind: false,
     isOutrun: false,
   }
+
   const pace = replica.joinPace
   if (isLinked) measureLag(replica, pace, link)
   const hasUnsent = isLinked && link.sent < replica.log.commit.seq
@@ -75,6 +76,7 @@ export function updateJoinPace(replica: Replica, link: DownstreamLink | null, ou
   // The sender has dropped the link, because its log no longer reaches back to the joiner.
   if (link === null && pace.isBehind) pace.isOutrun = true
   if (nowMs - pace.round.beganAt < ROUND_RETRIES * limits.retryMs) return
+
   const lags = hasUnsent || pace.isBehind
   const next = newRound(replica, link, lags ? nextRate(replica, pace.round) : { type: 'free' })
   pace.isRoundTripSteady = isLinked && !hasUnsent && isRoundTripSteady(link, pace.round)
@@ -105,8 +107,8 @@ function measureLag(replica: Replica, pace: JoinPace, link: DownstreamLink): voi
  * begins small, and grows like the lag of a joiner that takes just `WRITERS_SHARE` of the writes.
  */
 function allowedLagMs({ nowMs, limits }: Replica, pace: JoinPace, link: DownstreamLink): number {
-  const leastMs = link.leastHopMs ?? EARTH_ROUND_TRIP_MS
-  const distanceMs = pace.isRoundTripSteady ? leastMs : Math.min(leastMs, EARTH_ROUND_TRIP_MS)
+  const leastMs = link.leastHopMs ?? PLAUSIBLE_ROUND_TRIP_MS
+  const distanceMs = pace.isRoundTripSteady ? leastMs : Math.min(leastMs, PLAUSIBLE_ROUND_TRIP_MS)
   const marginMs = Math.max(limits.heartbeatMs / 2, (1 - WRITERS_SHARE) * (nowMs - pace.beganAt))
   return distanceMs + Math.min(marginMs, limits.retryMs)
 }
@@ -119,7 +121,7 @@ const isRoundTripSteady = ({ hopMs, leastHopMs }: DownstreamLink, round: Round):
  * Returns the joiner if at least two members serve, and otherwise null. With only one copy of the data,
  * finishing the join matters more than the speed of writes.
  */
-function joinerBesideTwoMembers({ config }: Replica): ServerIncarnation | null {
+function joinerIfTwoMembersServe({ config }: Replica): ServerIncarnation | null {
   if (!config?.joining) return null
   return config.members.filter(({ serving, leaving }) => serving && !leaving).length < 2
     ? null
@@ -153,7 +155,7 @@ function nextRate(replica: Replica, round: Round): CommitRate {
   // The entries that were held back commit in a free round, so only the new ones show the writers' rate.
   const writtenBytes = replica.log.addedBytes - round.addedBytes
   const gainsAnyway = writtenBytes <= WRITERS_SHARE * confirmedBytes
-  if (gainsAnyway || confirmedBytes < HOPELESS_SHARE * writtenBytes) return rate
+  if (gainsAnyway || confirmedBytes < JOINER_SPEED_SHARE_MIN * writtenBytes) return rate
   const bytesPerMs = (WRITERS_SHARE * writtenBytes) / lastedMs
   return { type: 'limited', bytesPerMs, roundsLeft: LIMITED_ROUNDS_MAX }
 }

@@ -185,6 +185,7 @@ export function onLinkRequest(
     if (message.attempt === old.attempt) out.send(from, old.accept)
     return
   }
+
   const { log } = replica
   const isLongReplay =
     message.last.seq === 0 &&
@@ -198,6 +199,7 @@ export function onLinkRequest(
   const rightUpTo = mayContinue ? (message.keptRows?.rightUpTo ?? null) : null
   const start = !needsSnapshot || rightUpTo !== null ? (common ?? log.commit) : log.commit
   if (message.transfer === NEEDS_SNAPSHOT_AFTER_RECOUNT) beginRecount(replica, WHOLE_STORE)
+
   const accept: LinkAccept = {
     type: 'link-accept',
     epoch: replica.config.epoch,
@@ -233,9 +235,9 @@ export function onLinkRequest(
     snapshot: needsSnapshot ? beginOutgoingSnapshot(replica, accept) : null,
   }
   out.send(from, accept)
-  const held = `${message.last.epoch}/${message.last.seq}`
+  const successorLast = `${message.last.epoch}/${message.last.seq}`
   const how = `${describeTransfer(accept)}${start.seq < log.base.seq ? ', with the log from its disk' : ''}`
-  out.note(`links ${from} (it holds ${held}): ${how}, epoch ${replica.config.epoch}`)
+  out.note(`links ${from} (it holds ${successorLast}): ${how}, epoch ${replica.config.epoch}`)
 }
 
 function describeTransfer({ transfer, keptRows, from }: LinkAccept): string {

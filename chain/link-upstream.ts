@@ -7,15 +7,15 @@
 import type { ChainMessage } from '../protocol/chain-messages.ts'
 import { asMillis, asSeq, NO_SEQ, type ServerId } from '../protocol/ids.ts'
 import { invariant } from '../protocol/invariants.ts'
-import { answerHeldReadBarriers } from './barrier.ts'
+import { answerQueuedReadBarriers } from './barrier.ts'
 import { commitToAck, isFarAheadOfDisk } from './catch-up.ts'
 import { advanceCommitPoint, commitAtTail, persistNewEntries } from './commit.ts'
 import type { ReplicaOutbox } from './events.ts'
 import { needsRebuild } from './recovery/damage.ts'
 import { hasCorruptLog, hasRepeatedDecodeFailure } from './recovery/decode-failures.ts'
-import { adoptScrubProgress, mayHoldOnlyGoodCopy, offerNewestRows } from './recovery/differing-keys.ts'
+import { adoptScrubProgress, mayHoldOnlyGoodCopy, offerRightRows } from './recovery/differing-keys.ts'
 import { outranksMemberThatWentOnAlone, setAsideIfDiverged } from './recovery/diverged.ts'
-import { persistTruncateOrReset } from './recovery/rewrite.ts'
+import { persistRewrite } from './recovery/rewrite.ts'
 import { serveOrStandBy } from './recovery/second-member.ts'
 import {
   continuesSnapshot,
@@ -96,7 +96,7 @@ export function advanceCommitAndRecovery(replica: Replica, out: ReplicaOutbox): 
   endSnapshotIfChecked(replica, out)
   if (holdsTarget(replica)) caughtUp(replica, out)
   commitAtTail(replica, out)
-  if (replica.serving && replica.barriers.size > 0 && isTail(replica)) answerHeldReadBarriers(replica, out)
+  if (replica.serving && replica.barriers.size > 0 && isTail(replica)) answerQueuedReadBarriers(replica, out)
 }
 
 /**
@@ -235,7 +235,7 @@ export function onLinkAccept(
   else if (!setAsideIfDiverged(replica, message, out)) return
   if (message.transfer !== 0) {
     replica.standsBy = false
-    if (message.scrub !== undefined) offerNewestRows(replica, message.scrub, out)
+    if (message.scrub !== undefined) offerRightRows(replica, message.scrub, out)
     if (needsRebuild(replica) && mayHoldOnlyGoodCopy(replica, message.scrub, out)) {
       // The handshake is repeated later. Under its old number, it would get the same list of keys again.
       upstream.attempt = ++replica.attempts
@@ -270,7 +270,7 @@ function dropAbove(replica: Replica, { from }: LinkAccept, out: ReplicaOutbox): 
   out.note(`drops ${log.last - from.seq} dirty entries above ${from.seq} that its predecessor does not hold`)
   log.truncate(from.seq)
   replica.upstreamDurable = asSeq(Math.min(replica.upstreamDurable, from.seq))
-  persistTruncateOrReset(replica, { type: 'truncate', to: from }, out)
+  persistRewrite(replica, { type: 'truncate', to: from }, out)
 }
 
 export function onSnapshotPage(

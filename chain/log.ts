@@ -75,7 +75,7 @@ export class InMemoryChainLog {
    */
   #arrivals: { upTo: Seq; readonly atMs: Millis }[] = []
   /** The dirty entries up to this seq are in `#dirtyKeys`. */
-  #keysUpTo = 0
+  #indexedUpTo = 0
   /**
    * The dirty versions of each key. Nearly every dirty key has only one, which is stored without an array to
    * save memory.
@@ -220,8 +220,8 @@ export class InMemoryChainLog {
    * earlier entries too, because every append names the entry before it.
    */
   has(position: LogPosition): boolean {
-    const mine = this.positionAt(position.seq)
-    return mine !== null && isSameLogPosition(mine, position)
+    const own = this.positionAt(position.seq)
+    return own !== null && isSameLogPosition(own, position)
   }
 
   /**
@@ -235,8 +235,8 @@ export class InMemoryChainLog {
     let found: LogPosition | null = null
     for (let low: number = this.start.seq, high = Math.min(last.seq, this.last); low <= high; ) {
       const middle = Math.floor((low + high) / 2)
-      const mine = this.positionAt(asSeq(middle))
-      if (mine !== null && mine.epoch <= last.epoch) [found, low] = [mine, middle + 1]
+      const own = this.positionAt(asSeq(middle))
+      if (own !== null && own.epoch <= last.epoch) [found, low] = [own, middle + 1]
       else high = middle - 1
     }
     return found
@@ -274,13 +274,13 @@ export class InMemoryChainLog {
 
   /** Brings the index of dirty keys up to date, and returns it. */
   #byKey() {
-    if (this.#keysUpTo < this.#last) this.#indexNewEntries()
+    if (this.#indexedUpTo < this.#last) this.#indexNewEntries()
     return this.#dirtyKeys
   }
 
   #indexNewEntries(): void {
     const arrivals = this.#arrivals
-    const after = Math.max(this.#keysUpTo, this.#commit.seq)
+    const after = Math.max(this.#indexedUpTo, this.#commit.seq)
     let arrival = arrivals.findLastIndex(({ upTo }) => upTo <= after) + 1
     for (const entries of this.batchesAfter(after))
       entries.visit({
@@ -291,7 +291,7 @@ export class InMemoryChainLog {
           this.#indexWrite({ seq, version, write: toKeyWrite(write), receivedAt })
         },
       })
-    this.#keysUpTo = this.#last
+    this.#indexedUpTo = this.#last
   }
 
   #indexWrite(version: DirtyVersion): void {
@@ -346,7 +346,7 @@ export class InMemoryChainLog {
   #forgetLookups(): void {
     this.#newest = null
     this.#forgetDecoded()
-    this.#keysUpTo = 0
+    this.#indexedUpTo = 0
     this.#dirtyKeys.clear()
     this.#indexed = []
   }

@@ -16,8 +16,8 @@ import { commitAtTail, learnCommitPoint } from './commit.ts'
 import type {
   CacheDelegationHolder,
   CleanStoreRead,
+  ClearedRead,
   ClientRead,
-  ReadClearedToAnswerEvent,
   ReplicaOutbox,
   WaitingRead,
 } from './events.ts'
@@ -334,11 +334,7 @@ export function scheduleReadAnswer(replica: Replica, read: CleanStoreRead, out: 
   out.defer({ type, request, command, options, epoch, isAsked, isConfirmed, verdictAtWallMs, newestDirtySeq })
 }
 
-export function onReadClearedToAnswer(
-  replica: Replica,
-  read: ReadClearedToAnswerEvent,
-  out: ReplicaOutbox,
-): void {
+export function onClearedRead(replica: Replica, read: ClearedRead, out: ReplicaOutbox): void {
   const { request, command, options } = read
   if (isReadStillAnswerable(replica, read)) answerFromCleanStore(replica, read, out)
   else onRead(replica, { request, command, options }, out)
@@ -348,7 +344,7 @@ export function onReadClearedToAnswer(
  * Whether a read that has waited in the scheduler may still be answered from the store. If the epoch has
  * changed meanwhile, the read must start again, because the store may have been replaced.
  */
-export const isReadStillAnswerable = (replica: Replica, { epoch }: ReadClearedToAnswerEvent): boolean =>
+export const isReadStillAnswerable = (replica: Replica, { epoch }: ClearedRead): boolean =>
   replica.serving && replica.config?.epoch === epoch
 
 // Lost queries, and refusals.

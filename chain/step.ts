@@ -41,9 +41,9 @@ import {
 import { beginLogRead, onLogRead } from './log-reads.ts'
 import {
   forgetUnwantedReads,
+  onClearedRead,
   onLeaseRenewed,
   onRead,
-  onReadClearedToAnswer,
   onVersionQuery,
   onVersionReply,
   sendVersionQuery,
@@ -68,7 +68,7 @@ export function step(replica: Replica, event: ReplicaEvent, out: ReplicaOutbox):
     case 'read':
       return onRead(replica, event, out)
     case 'cleared-read':
-      return onReadClearedToAnswer(replica, event, out)
+      return onClearedRead(replica, event, out)
     case 'message':
       return onMessage(replica, event.from, event.message, out)
     case 'durable':

@@ -174,7 +174,7 @@ export function deferReplyUntilCommit(replica: Replica, write: WriteAwaitingComm
  * Fails the waiting writes when this replica stops being the head. They may still commit, so their outcome is
  * unknown.
  */
-export function failWaitingWrites(replica: Replica, reason: string, out: ReplicaOutbox): void {
+export function failWritesAwaitingCommit(replica: Replica, reason: string, out: ReplicaOutbox): void {
   const failure = newFailure('CONNECTION_LOST', `${replica.self} ${reason}; the write may have happened`)
   for (const { request } of replica.writesAwaitingCommit.splice(0)) out.reply(request, failure)
   replica.awaitedResultBytes = 0

@@ -9,7 +9,7 @@ const COMMANDS: CommandLoadersByName = {
   lab: async () => (await import('./commands/lab.ts')).labCommand,
   sim: async () => (await import('./commands/sim.ts')).simCommand,
   compare: async () => (await import('./commands/compare.ts')).compareCommand,
-  check: async () => (await import('./commands/check.ts')).checkHistoryCommand,
+  check: async () => (await import('./commands/check.ts')).checkCommand,
 }
 
 /** Whether a command line is empty, or asks for help without naming a command. */

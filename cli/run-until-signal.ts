@@ -29,6 +29,7 @@ export async function runServerUntilSignal(
   }
   process.on('uncaughtException', exitOnBug)
   process.on('unhandledRejection', exitOnBug)
+
   const stopRequest = new Promise<string>((resolve) => {
     for (const signal of ['SIGTERM', 'SIGINT'] as const) process.once(signal, () => resolve(signal))
     // If the demo or a test has started this process, stop when that parent process exits.
@@ -36,18 +37,20 @@ export async function runServerUntilSignal(
     if (process.connected === false) resolve('the parent process has ended')
     process.channel?.unref() // the IPC channel must not keep a stopped process alive
   })
-  const first = await Promise.race([
+
+  const outcome = await Promise.race([
     start(logger).then((server) => ({ type: 'started', server }) as const),
     stopRequest.then((signal) => ({ type: 'stop-requested', signal }) as const),
   ])
-  if (first.type === 'stop-requested') {
-    logger.info({ signal: first.signal }, 'stopped before it was up')
+  if (outcome.type === 'stop-requested') {
+    logger.info({ signal: outcome.signal }, 'stopped before it was up')
     process.exit(0) // do not wait for the start, which may never finish
   }
+
   const signal = await stopRequest
-  for (const again of ['SIGTERM', 'SIGINT'] as const) process.once(again, () => process.exit(1))
+  for (const secondSignal of ['SIGTERM', 'SIGINT'] as const) process.once(secondSignal, () => process.exit(1))
   logger.info({ signal }, 'stopping')
-  await first.server.stop()
+  await outcome.server.stop()
   exitDespiteWaitingOutput()
 }
 

@@ -82,5 +82,5 @@ The chain is n1, n2, n3, without a spare. n2 gets slow. The chain n1, n3 is bett
 fills. Now n1, n2 is the best chain, because taking writes counts for more than a probation and speed. n3 is still needed as the second
 member, so n2 joins first, and then n3 leaves. In the other order, the same faults lead to the same chain.
 
-[A test](../../test/coordinator/manager/table.full.test.ts) tries up to three lasting faults in every order, and compares each result with
+[A test](../../test/coordinator/manager/lasting-faults.full.test.ts) tries up to three lasting faults in every order, and compares each result with
 an independent search. It also lets servers with different copies return in every order, and checks who joins.`)

@@ -15,9 +15,10 @@ import type { FileSystem, StorageEnvironment } from './files/storage-environment
 /** A server ends its own marks with this line. A mark without it is a decision of the operator. */
 export const OWN_MARK_SUFFIX = '\n(found by the server)'
 
-const MARKS = 'damaged'
-const ASIDE = 'aside'
+const MARKS_FOLDER = 'damaged'
+const ASIDE_FOLDER = 'aside'
 const ENTRIES_FILE = 'entries.ndjson'
+/** Matches `<time>.log` and `<time>.<cause>.<chain>`, and captures the cause and the chain. */
 const ASIDE_NAME = /^[^.]+\.(?:log|(damaged|unopenable|diverged)\.(.+))$/
 
 /**
@@ -83,7 +84,7 @@ export class DamageFiles implements DamageStorage {
   }
 
   marks(): Map<ChainId, string> {
-    const folder = joinPath(this.#options.path, MARKS)
+    const folder = joinPath(this.#options.path, MARKS_FOLDER)
     const reasonIn = (name: string) => readTextFile(this.#files, joinPath(folder, name)).trim() || 'unknown'
     const names = namesIn(this.#files, folder).filter((name) => !name.endsWith('.tmp'))
     return new Map(names.map((name) => [asChainId(name), reasonIn(name)]))
@@ -91,7 +92,11 @@ export class DamageFiles implements DamageStorage {
 
   mark(chain: ChainId, reason: string): void {
     const { environment, path } = this.#options
-    writeFileAtomically(environment, joinPath(createFolder(this.#files, path, MARKS), chain), `${reason}\n`)
+    writeFileAtomically(
+      environment,
+      joinPath(createFolder(this.#files, path, MARKS_FOLDER), chain),
+      `${reason}\n`,
+    )
   }
 
   /** The mark is deleted last. So a crash in between leaves no old files that nobody would delete. */
@@ -99,7 +104,7 @@ export class DamageFiles implements DamageStorage {
     if ([...this.marks().keys()].every((marked) => marked === chain)) this.deleteLogs()
     for (const { path, cause, chain: owner } of this.listAside())
       if (owner === chain && cause !== 'diverged') this.#files.remove(path)
-    const folder = createFolder(this.#files, this.#options.path, MARKS)
+    const folder = createFolder(this.#files, this.#options.path, MARKS_FOLDER)
     this.#files.remove(joinPath(folder, chain))
     syncPath(this.#files, folder)
   }
@@ -120,8 +125,8 @@ export class DamageFiles implements DamageStorage {
     const isKeptAlready = this.listAside().some(
       (files) => files.chain === chain && files.cause !== 'diverged',
     )
-    const keeps = cause === 'damaged' ? hasRoom && !isKeptAlready : true
-    const folder = keeps ? createAsideFolder(environment, path, `${cause}.${chain}`) : null
+    const shouldKeep = cause !== 'damaged' || (hasRoom && !isKeptAlready)
+    const folder = shouldKeep ? createAsideFolder(environment, path, `${cause}.${chain}`) : null
     if (folder !== null && lines !== '')
       writeFileAtomically(environment, joinPath(folder, ENTRIES_FILE), lines)
     stores.replace(chain, folder)
@@ -129,7 +134,7 @@ export class DamageFiles implements DamageStorage {
   }
 
   listAside(): FilesSetAside[] {
-    const folder = joinPath(this.#options.path, ASIDE)
+    const folder = joinPath(this.#options.path, ASIDE_FOLDER)
     return namesIn(this.#files, folder).flatMap((name): FilesSetAside[] => {
       const match = ASIDE_NAME.exec(name)
       if (match === null) return []
@@ -158,7 +163,7 @@ export function createAsideFolder(
   dataPath: string,
   what: string,
 ): string {
-  const parent = createFolder(files, dataPath, ASIDE)
+  const parent = createFolder(files, dataPath, ASIDE_FOLDER)
   for (let atMs = wallMs(); ; atMs++) {
     const name = `${timeInName(atMs)}.${what}`
     if (files.size(joinPath(parent, name)) === null) return createFolder(files, parent, name)

@@ -25,18 +25,18 @@ import type { CompactableFile, DurableStore, StoreSnapshot } from './durable-sto
  * If no client reads from a store, it collects committed entries until they have this size, and applies them
  * together. That is cheaper than applying a few in each event loop iteration.
  */
-const GATHERED_BYTES = 128 * 1024
+const DEFERRED_BYTES_MAX = 128 * 1024
 
 /**
- * Delays applying committed entries until the next read, or until the iteration's messages have been sent.
+ * Defers applying committed entries until the next read, or until the iteration's messages have been sent.
  * Readers see no difference. But the ack is sent first, so the predecessor works while this replica applies
  * the entries. Otherwise an ack would wait for the store of each replica on its way back to the head.
  */
-export class DeferredApplyStore implements DurableStore {
+export class DeferredStore implements DurableStore {
   readonly #store: DurableStore
   readonly #onWork: (units: number) => void
-  #entries: (Entry | EntryBatch)[] = []
-  #bytes = 0
+  #deferred: (Entry | EntryBatch)[] = []
+  #deferredBytes = 0
   /**
    * Whether the store was used since the last `catchUp`. If so, entries are applied in every iteration, so
    * that the next reader does not wait.
@@ -50,17 +50,18 @@ export class DeferredApplyStore implements DurableStore {
   }
 
   apply(entry: Entry): void {
-    this.#entries.push(entry)
-    this.#bytes += entryBytes(entry)
+    this.#deferred.push(entry)
+    this.#deferredBytes += entryBytes(entry)
   }
 
   applyBatch(entries: EntryBatch): void {
-    this.#entries.push(entries)
-    this.#bytes += entries.size
+    this.#deferred.push(entries)
+    this.#deferredBytes += entries.size
   }
 
   endIteration(): void {
-    if (this.#bytes >= (this.#isUsed ? 1 : GATHERED_BYTES)) this.catchUp()
+    const isDue = this.#isUsed ? this.#deferredBytes > 0 : this.#deferredBytes >= DEFERRED_BYTES_MAX
+    if (isDue) this.catchUp()
   }
 
   catchUp(): void {
@@ -70,10 +71,10 @@ export class DeferredApplyStore implements DurableStore {
 
   #upToDateStore(): DurableStore {
     this.#isUsed = true
-    const entries = this.#entries
+    const entries = this.#deferred
     if (entries.length === 0) return this.#store
-    this.#entries = []
-    this.#bytes = 0
+    this.#deferred = []
+    this.#deferredBytes = 0
     for (const next of entries) {
       if (next instanceof EntryBatch) this.#store.applyBatch(next)
       else this.#store.apply(next)
@@ -134,19 +135,19 @@ export class DeferredApplyStore implements DurableStore {
     return this.#upToDateStore().meta
   }
 
-  /** Returns `meta.scrub`, and does not apply the delayed entries. */
+  /** Returns `meta.scrub`, and does not apply the deferred entries. */
   get scrubProgress(): ScrubProgress | undefined {
     return this.#store.meta.scrub
   }
 
-  /** Returns `meta.receivingSnapshot`, and does not apply the delayed entries. */
+  /** Returns `meta.receivingSnapshot`, and does not apply the deferred entries. */
   get isReceivingSnapshot(): boolean {
     return this.#store.meta.receivingSnapshot
   }
 
-  /** Whether no entry was applied after this position. It does not apply the delayed entries. */
+  /** Whether no entry was applied after this position. It does not apply the deferred entries. */
   isAt(position: LogPosition): boolean {
-    return this.#entries.length === 0 && isSameLogPosition(this.#store.meta.applied, position)
+    return this.#deferred.length === 0 && isSameLogPosition(this.#store.meta.applied, position)
   }
 
   /** Whether the store was set back to before this position, as the beginning of a snapshot does. */
@@ -184,7 +185,7 @@ export class DeferredApplyStore implements DurableStore {
 
   /**
    * Whether the store may hold parts of collections, such as hash fields. Unlike the other getters, this one
-   * does not first apply the delayed entries, because the head calls it at every write. That is safe, because
+   * does not first apply the deferred entries, because the head calls it at every write. That is safe, because
    * the head also checks its log, which has those entries.
    */
   get hasParts(): boolean {
@@ -207,9 +208,9 @@ export class DeferredApplyStore implements DurableStore {
     return this.#store.waitingBatchCount
   }
 
-  /** The size of all changes that are not in the file yet, those of the delayed entries included. */
+  /** The size of all changes that are not in the file yet, those of the deferred entries included. */
   get unwrittenBytes(): number {
-    return this.#bytes + this.#store.overlayBytes
+    return this.#deferredBytes + this.#store.overlayBytes
   }
 
   get file(): CompactableFile | undefined {

@@ -57,7 +57,7 @@ export class BroadcastChain {
   /** Whether the whole log is known to be a prefix of the head's in this epoch, with all earlier commits. */
   #isLinked = false
   /** Whether this server was linked as a member, and has been one since. Then it has every commit. */
-  #isComplete = false
+  #hasAllCommits = false
   /** Whether a `follow` is unanswered. Further entries that do not fit the log then cause no second one. */
   #isFollowPending = false
   /** This server's own batch, from its submission until its delivery. */
@@ -72,7 +72,7 @@ export class BroadcastChain {
   }
 
   get isMember(): boolean {
-    return this.#rank >= 0
+    return this.#memberIndex >= 0
   }
 
   /** Sends this server's batch, and repeats it until it is delivered. Only one batch may be pending. */
@@ -97,10 +97,11 @@ export class BroadcastChain {
   /** Call it with every configuration of the first chain that this server obeys. */
   onRoute(route: BroadcastRoute): void {
     if (this.#route !== null && compareRoutes(route, this.#route) <= 0) return
-    const [wasMember, isSameChain] = [this.isMember, route.chain === this.#route?.chain]
+    const wasMember = this.isMember
+    const isSameChain = route.chain === this.#route?.chain
     this.#route = route
     // Mutant: broadcast-head-lacks-commits
-    if (!wasMember || !this.isMember || !isSameChain) this.#isComplete = false
+    if (!wasMember || !this.isMember || !isSameChain) this.#hasAllCommits = false
     if (!isSameChain) this.#log = []
     this.#isLinked = false
     this.#isFollowPending = false
@@ -153,16 +154,16 @@ export class BroadcastChain {
   #link(): void {
     this.#isWanted = true
     if (this.#route === null || this.#isLinked) return
-    if (this.#rank !== 0) return this.#sendFollow()
+    if (this.#memberIndex !== 0) return this.#sendFollow()
     // The other servers find this position in none of their logs, so all of them report a gap.
-    if (!this.#isComplete) this.#beginAt({ epoch: this.#route.epoch, seq: 0 })
+    if (!this.#hasAllCommits) this.#beginAt({ epoch: this.#route.epoch, seq: 0 })
     this.#becomeLinked()
   }
 
   #becomeLinked(): void {
     this.#isLinked = true
-    this.#isComplete = this.isMember
-    this.#passOn(null)
+    this.#hasAllCommits = this.isMember
+    this.#forward(null)
     this.#sendPendingBatch()
   }
 
@@ -176,7 +177,8 @@ export class BroadcastChain {
   }
 
   #sendPendingBatch(): void {
-    const [head, after] = [this.#route?.members[0], this.#positionAt(this.#committedSeq)]
+    const head = this.#route?.members[0]
+    const after = this.#positionAt(this.#committedSeq)
     if (this.#pending === null || head === undefined || after === null) return
     this.#pending.isSent = true
     const message = { type: 'submit', batch: this.#pending.batch, after } as const
@@ -185,16 +187,16 @@ export class BroadcastChain {
   }
 
   #onSubmit({ batch, after }: Message<'submit'>): void {
-    if (this.#route === null || this.#rank !== 0 || !this.#isLinked) return
+    if (this.#route === null || this.#memberIndex !== 0 || !this.#isLinked) return
     // If this log does not reach back to `after`, an earlier copy of the batch may have been forgotten.
     // Mutant: broadcast-twice
     const isNew = this.#has(after) && !this.#entriesAfter(after.seq).some(({ id }) => id === batch.id)
     // This keeps the log short if the tail's commits do not arrive. `append` passes them on to the others.
     if (this.#has(after)) this.#commit(after.seq)
-    if (!isNew) return this.#passOn(null)
+    if (!isNew) return this.#forward(null)
     const entry = { epoch: this.#route.epoch, seq: this.#lastSeq + 1, id: batch.id, messages: batch.messages }
     this.#push(entry)
-    this.#passOn(entry)
+    this.#forward(entry)
   }
 
   #onAppend(from: ServerId, message: Message<'append'>): void {
@@ -209,7 +211,7 @@ export class BroadcastChain {
       this.#push(entry)
     }
     if (this.#isLinked) {
-      this.#passOn(isNew ? entry : null)
+      this.#forward(isNew ? entry : null)
       this.#commit(committedSeq)
     } else if ((entry ?? previous).seq === lastSeq) {
       this.#dropAfter(lastSeq)
@@ -233,7 +235,7 @@ export class BroadcastChain {
     // An answer to an earlier `follow` would set this server back, and it would deliver entries twice.
     if (asked?.seq !== committed?.seq || asked?.epoch !== committed?.epoch || this.#has(at)) return
     this.#isLinked = false
-    this.#isComplete = false
+    this.#hasAllCommits = false
     this.#beginAt(at)
   }
 
@@ -248,15 +250,15 @@ export class BroadcastChain {
   }
 
   /** Sends the newest entry, or only the end of the log, down the chain. At its end, the log commits. */
-  #passOn(entry: BroadcastEntry | null): void {
+  #forward(entry: BroadcastEntry | null): void {
     const members = this.#route?.members.map(({ server }) => server) ?? []
-    const rank = this.#rank
+    const memberIndex = this.#memberIndex
     // Mutant: broadcast-commits-early
-    const isLast = rank < 0 || rank === members.length - 1
-    if (rank >= 0) this.#send(members.slice(rank + 1, rank + 2), this.#appendOf(entry))
+    const isLast = memberIndex < 0 || memberIndex === members.length - 1
+    if (memberIndex >= 0) this.#send(members.slice(memberIndex + 1, memberIndex + 2), this.#appendOf(entry))
     if (!isLast) return
-    if (rank >= 0) {
-      this.#send(members.slice(0, rank), { type: 'commit', seq: this.#lastSeq })
+    if (memberIndex >= 0) {
+      this.#send(members.slice(0, memberIndex), { type: 'commit', seq: this.#lastSeq })
       this.#send('outside', this.#appendOf(entry))
     }
     this.#commit(this.#lastSeq)
@@ -302,7 +304,7 @@ export class BroadcastChain {
   }
 
   /** This server's index among the members, or -1. A restarted server has no log, and is not a member. */
-  get #rank(): number {
+  get #memberIndex(): number {
     const isSelf = ({ server, incarnation }: BroadcastRoute['members'][number]) =>
       server === this.#server && incarnation === this.#incarnation
     return this.#route?.members.findIndex(isSelf) ?? -1
@@ -311,7 +313,7 @@ export class BroadcastChain {
   /** The predecessor of a member, and the tail for any other server. */
   get #upstream(): ServerId | undefined {
     const members = this.#route?.members ?? []
-    return (this.isMember ? members[this.#rank - 1] : members.at(-1))?.server
+    return (this.isMember ? members[this.#memberIndex - 1] : members.at(-1))?.server
   }
 
   get #firstSeq(): number {

@@ -30,8 +30,8 @@ import {
   timeOutChangefeedRequests,
   wakeMirrorsWithNews,
   wakeRequestsForCommit,
-} from './changefeed/changes.ts'
-import { CacheDelegationTable } from './client-caches/delegation-table.ts'
+} from './changefeed/changefeed.ts'
+import { DelegationTable } from './client-caches/delegation-table.ts'
 import {
   expireCacheDelegations,
   recallAllCacheDelegations,
@@ -46,8 +46,13 @@ import {
   newCollectionsState,
   withCollectionTombstones,
 } from './collections/collections.ts'
-import { forgetListener, newListeners, onListen, sendEarlyAnswers } from './early-answers/listeners.ts'
-import { flagIfEntryHasExpiringKeys, newExpiryState, rewindExpiryScan } from './expiry/expiry.ts'
+import {
+  endEarlyAnswersTo,
+  newEarlyAnswersState,
+  onListen,
+  sendEarlyAnswers,
+} from './early-answers/early-answers.ts'
+import { flagIfEntryHasExpiringKeys, newExpiryState, rewindExpirySearch } from './expiry/expiry.ts'
 import {
   advanceReadsOfExpiredKeys,
   dropReadsOfDisconnectedClients,
@@ -55,7 +60,11 @@ import {
   holdReadIfKeyExpired,
   onExpiryQuery,
 } from './expiry/expiry-reads.ts'
-import { newBatching, readsPerSecondFromHereToTail, releaseBatchIfDue } from './group-commit/group-commit.ts'
+import {
+  newGroupCommitState,
+  readsPerSecondFromHereToTail,
+  releaseBatchIfDue,
+} from './group-commit/group-commit.ts'
 import {
   beginLeavingOrYieldingIfOrdered,
   isOvertakenHead,
@@ -74,6 +83,7 @@ import { onScrubMessage, onScrubTick, readRangeIfAtPosition, runScrub } from './
 import { newScrubState } from './scrub/scrub-state.ts'
 import { newClientSessionsState } from './sessions/session-state.ts'
 import { redirectParkedReads, retryOrRedirectParkedReads, timeOutParkedReads } from './slots/parked-reads.ts'
+import { flushMovedSlots, markSlotMoveDurableIfFlushed } from './slots/slot-durability.ts'
 import { admitReadIfSlotOwner } from './slots/slot-owner.ts'
 import { updateSlotMoveProgress, withSlotMoveProgress } from './slots/slot-progress.ts'
 import {
@@ -82,7 +92,6 @@ import {
   queryTargetForNewParkedReads,
   sendSlotsUnwrittenQuery,
 } from './slots/slot-reads.ts'
-import { flushMovedSlots, markSlotMoveDurableIfFlushed } from './slots/slot-report.ts'
 import {
   answerHeldSlotsPageRequest,
   endRecountsOfOtherMoves,
@@ -96,7 +105,7 @@ import {
   requestSlotsPage,
   sweepAfterSlotMove,
 } from './slots/slot-target.ts'
-import { newestShift, refreshCleanShift } from './slots/version-clock.ts'
+import { newestShift, refreshCleanShift } from './slots/version-shift.ts'
 import {
   abandonJoinWithoutSpace,
   adoptSpaceLimits,
@@ -134,7 +143,7 @@ export function createReplica(options: ReplicaOptions): Replica {
     hooks: HOOKS,
     clientSessions: newClientSessionsState(),
     slots: newSlotMoveState(),
-    delegations: new CacheDelegationTable(),
+    delegations: new DelegationTable(),
     waitingWrites: new WaitingWriteQueue(),
     largeEntries: [],
     expiry: newExpiryState(),
@@ -143,7 +152,7 @@ export function createReplica(options: ReplicaOptions): Replica {
     longReads: new Map(),
     deletions: new RecentDeletions(),
     changefeed: newChangefeedState(),
-    listeners: newListeners(),
+    earlyAnswers: newEarlyAnswersState(),
     readsAwaitingCatchUp: [],
     background: newBackgroundThrottles(),
     scrub: newScrubState(),
@@ -151,7 +160,7 @@ export function createReplica(options: ReplicaOptions): Replica {
     leavingSince: null,
     parkedReads: [],
     space: newSpaceLimits(),
-    batching: newBatching(),
+    groupCommit: newGroupCommitState(),
   })
 }
 
@@ -170,7 +179,7 @@ const HOOKS: ReplicaExtensionHooks<Replica> = {
 
   entryOf(replica, epoch, seq, proposedEntry) {
     const { origin, sessions, copied, events, shift = newestShift(replica) } = proposedEntry
-    if (sessions?.opens) replica.clientSessions.heard.set(asSessionId(seq), replica.nowMs)
+    if (sessions?.opens) replica.clientSessions.lastRequestAt.set(asSessionId(seq), replica.nowMs)
     const writes = withCollectionTombstones(replica, proposedEntry)
     return {
       epoch,
@@ -197,7 +206,7 @@ const HOOKS: ReplicaExtensionHooks<Replica> = {
       for (const entry of entries) recallDelegationsForEntry(replica, entry, out)
   },
 
-  durableBound: (replica) => replica.delegations.freeUpTo,
+  durableBound: (replica) => replica.delegations.committableUpTo,
 
   commitStop: ({ scrub }) => scrub.awaited?.at.seq ?? null,
 
@@ -209,7 +218,7 @@ const HOOKS: ReplicaExtensionHooks<Replica> = {
   onCommit(replica, entries) {
     replica.clientSessions.dirty.remove(entries)
     refreshCleanShift(replica)
-    if (isHead(replica)) for (const entry of entries.unlessPlain()) rewindExpiryScan(replica.expiry, entry)
+    if (isHead(replica)) for (const entry of entries.unlessPlain()) rewindExpirySearch(replica.expiry, entry)
     readRangeIfAtPosition(replica)
     wakeRequestsForCommit(replica, entries)
   },
@@ -225,7 +234,7 @@ const HOOKS: ReplicaExtensionHooks<Replica> = {
     replica.largeEntries.length = 0
     replica.longReads.clear()
     restartRowRepairs(replica)
-    replica.listeners.bySession.clear() // the new log may give their session ids to other users
+    replica.earlyAnswers.bySession.clear() // the new log may give their session ids to other users
   },
 
   // Hooks for acks.
@@ -297,11 +306,11 @@ const HOOKS: ReplicaExtensionHooks<Replica> = {
       case 'listen':
         return runUnlessDamaged(replica, out, () => onListen(replica, event))
       case 'peer-down':
-        return forgetListener(replica, event.server)
+        return endEarlyAnswersTo(replica, event.server)
       case 'released-write':
         return resumeWrite(replica, event.request, out)
       case 'store-flushed':
-        refreshCleanShift(replica) // a snapshot may have replaced the row that has the offset
+        refreshCleanShift(replica) // a snapshot may have replaced the row that has the shift
         return markSlotMoveDurableIfFlushed(replica)
       case 'log-read':
         replica.changefeed.waiting.isDue = true
@@ -398,14 +407,14 @@ const HOOKS: ReplicaExtensionHooks<Replica> = {
   isOvertaken: isOvertakenHead,
 
   onConfig(replica, previous, out) {
-    // A new head does not know when a client session was last heard. It has only the time marks.
+    // A new head does not know when a client session sent its last request. It has only the time marks.
     if (!previous.wasHead) {
-      replica.clientSessions.heard.clear()
-      replica.clientSessions.firstMet.clear()
+      replica.clientSessions.lastRequestAt.clear()
+      replica.clientSessions.firstSeenAt.clear()
     }
     replica.slots.pageRequest = null
     endRecountsOfOtherMoves(replica)
-    replica.expiry.readsAwaitingVerdict.askAnew()
+    replica.expiry.readsAwaitingVerdict.restartQueries()
     resetBackgroundWorkProgress(replica)
     restartRowRepairs(replica)
     adoptSpaceLimits(replica)

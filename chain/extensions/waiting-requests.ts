@@ -1,6 +1,6 @@
 /**
- * Counts the requests that wait in a replica. `waitingRequestCount` includes each place once. Limits, status
- * pages and timers use these sums, so add a new place here.
+ * Counts the requests that wait in a replica. `waitingRequestCount` includes each queue once. Limits, status
+ * pages and timers use these sums, so add a new queue here.
  */
 
 import type { Millis } from '../../protocol/ids.ts'

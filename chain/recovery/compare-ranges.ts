@@ -3,11 +3,11 @@
  * (docs/internals/repair.md).
  *
  * The receiver describes a range of its rows by a *fingerprint* of eight bytes for each. The sender answers
- * with its own rows in that range whose fingerprints are not among them, and marks the ones that are. The
- * receiver deletes its unmarked rows, and stores the new ones.
+ * with its own rows in that range whose fingerprints are not among them, and flags the others as *kept*.
+ * The receiver deletes its rows that are not kept, and stores the new ones.
  *
  * The two stores are read at different positions, and that is safe. An entry holds the whole row that it
- * writes, and the receiver applies all entries in between. So a marked row is right at the later position,
+ * writes, and the receiver applies all entries in between. So a kept row is right at the later position,
  * and so is a row that such an entry has created. The sender has sent every other row that it has.
  */
 import { asKey, type Key } from '../../protocol/ids.ts'
@@ -24,13 +24,15 @@ export interface RowBounds {
 /** The sender's part of a page. */
 export interface DifferingRows {
   readonly items: readonly StoredItem[]
-  /** The last row that was sent or marked, or the end of the range if that was reached. */
+  /** The last row that was sent or kept, or the end of the range if that was reached. */
   readonly last: Key | null
   readonly compared: NonNullable<SnapshotPage['compared']>
 }
 
 /** A fingerprint is a 32-bit hash of the key and the version, followed by the 32-bit checksum of the row. */
 const FINGERPRINT_BYTES = 8
+/** The fingerprint index of a row that the receiver lacks. */
+const NO_MATCH = -1
 const ALL_KEYS = asKey('')
 
 /**
@@ -84,7 +86,7 @@ export function findDifferingRows(
   // If the receiver has no further rows, all rows differ, and their checksums need not be read.
   const ownRows = fingerprints.length === 0 && until === null ? null : store.checksums({ after, ...bounds })
   const inRange = ownRows?.filter(({ key }) => until === null || key <= until)
-  const fingerprintIndexes = inRange?.map(indexOf) ?? new Array<number>(bounds.limit).fill(-1)
+  const fingerprintIndexes = inRange?.map(indexOf) ?? new Array<number>(bounds.limit).fill(NO_MATCH)
 
   const items: StoredItem[] = []
   let last = after
@@ -93,7 +95,7 @@ export function findDifferingRows(
   let isAtEnd = fingerprintIndexes.length === 0
   while (at < fingerprintIndexes.length && bytes < bounds.bytesMax && !isAtEnd) {
     const index = fingerprintIndexes[at] as number
-    if (index >= 0) {
+    if (index !== NO_MATCH) {
       setBit(kept, index)
       last = inRange?.[at]?.key ?? last
       at++
@@ -101,7 +103,7 @@ export function findDifferingRows(
     }
     // Read all consecutive rows that the receiver lacks in one scan.
     let limit = 1
-    while (fingerprintIndexes[at + limit] === -1) limit++
+    while (fingerprintIndexes[at + limit] === NO_MATCH) limit++
     const differingRows = store.scan({
       prefix: ALL_KEYS,
       after: last,
@@ -128,7 +130,7 @@ function hasRowUpTo(store: CleanStore, after: Key | null, until: Key | null): bo
   return next !== undefined && (until === null || next.key <= until)
 }
 
-/** @returns a function that gives the index of a row's fingerprint, or -1 if it is not among these. */
+/** @returns a function that gives the index of a row's fingerprint, or `NO_MATCH`. */
 function indexFingerprints(fingerprints: Uint8Array): (row: RowChecksum) => number {
   const view = new DataView(fingerprints.buffer, fingerprints.byteOffset, fingerprints.length)
   // If two rows have the same hash, one of them is not found, and is sent although the receiver has it.
@@ -136,20 +138,20 @@ function indexFingerprints(fingerprints: Uint8Array): (row: RowChecksum) => numb
   for (let at = 0; at + FINGERPRINT_BYTES <= fingerprints.length; at += FINGERPRINT_BYTES)
     fingerprintIndexes.set(view.getInt32(at), at / FINGERPRINT_BYTES)
   return (row) => {
-    const index = fingerprintIndexes.get(hashOfKeyAndVersion(row)) ?? -1
-    if (index === -1) return index
+    const index = fingerprintIndexes.get(hashOfKeyAndVersion(row)) ?? NO_MATCH
+    if (index === NO_MATCH) return index
     // Mutant: versions-alone-compared
     const isEqual = view.getInt32(index * FINGERPRINT_BYTES + 4) === (row.checksum | 0)
-    return isEqual ? index : -1
+    return isEqual ? index : NO_MATCH
   }
 }
 
 /**
- * Deletes the receiver's rows that a page has passed without marking or replacing them.
+ * Deletes the receiver's rows that a page has passed without keeping or replacing them.
  *
  * @returns the key up to which the page reaches, or null if it has passed no row.
  */
-export function deleteUnmarkedRows(
+export function deleteRowsNotKept(
   store: CleanStore,
   { open }: DescribedRanges,
   { items, compared }: SnapshotPage,

@@ -36,7 +36,10 @@ const isRightElsewhere = (replica: Replica, { rightDigest, witnesses }: ScrubDif
 export function hasLostRow(replica: Replica): boolean {
   const { damagedRows, store } = replica
   if (store.refusesRanges) return true
-  if (store.refused.size > 0 && [...store.refused.values()].some((one) => !isRightElsewhere(replica, one)))
+  if (
+    store.refused.size > 0 &&
+    [...store.refused.values()].some((difference) => !isRightElsewhere(replica, difference))
+  )
     return true
   return damagedRows.size > 0 && [...damagedRows.keys()].some((row) => isRowLost(replica, row))
 }

@@ -1,6 +1,6 @@
 /**
  * Says what each member does about the keys that a scrub has listed (docs/internals/scrub.md). It stores the
- * list, so that `GuardedStore` refuses them, and it replaces a stale row by the version that has won.
+ * list, so that `GuardedStore` refuses them, and it replaces a stale row by the right one.
  *
  * The list names the right row by its digest. So a copy may come from any server and at any time: it is right
  * until an entry writes the key, and that entry takes the key off the list.
@@ -47,16 +47,16 @@ export function scrubFindingsForLink({ store, self }: Replica): { readonly scrub
   const { scrub } = store.meta
   if (scrub === undefined || (scrub.copiesFrom === undefined && scrub.differences.length === 0)) return {}
   // A joiner that has handed a row over learns here that it has arrived, long before the next comparison.
-  const differences = scrub.differences.map((one) => {
-    const { witnesses = [] } = one
-    return !witnesses.includes(self) && hasWinningRow(store, one)
-      ? { ...one, witnesses: [...witnesses, self] }
-      : one
+  const differences = scrub.differences.map((difference) => {
+    const { witnesses = [] } = difference
+    return !witnesses.includes(self) && hasRightRow(store, difference)
+      ? { ...difference, witnesses: [...witnesses, self] }
+      : difference
   })
   return { scrub: { ...scrub, differences } }
 }
 
-function hasWinningRow(store: Replica['store'], { table, row, rightDigest }: ScrubDifference): boolean {
+function hasRightRow(store: Replica['store'], { table, row, rightDigest }: ScrubDifference): boolean {
   if (table !== 'items' || rightDigest === undefined) return false
   const own = orIfDamaged(() => store.unguarded.get(row.key), null)
   return own !== null && digestOfItem(row.key, own) === rightDigest
@@ -73,10 +73,10 @@ export function mayHoldOnlyGoodCopy(
   const { store, self } = replica
   const { differences, refusedRanges = [] } = progress
   const others = otherServingMembers(replica)
-  const isOnlyHere = (one: ScrubDifference) =>
-    one.rightDigest === undefined
-      ? isOnlyHolder(one, self)
-      : hasWinningRow(store, one) && !others.some((server) => one.witnesses?.includes(server))
+  const isOnlyHere = (difference: ScrubDifference) =>
+    difference.rightDigest === undefined
+      ? isOnlyHolder(difference, self)
+      : hasRightRow(store, difference) && !others.some((server) => difference.witnesses?.includes(server))
   return differences.some(isOnlyHere) || refusedRanges.some((range) => isOnlyHolder(range, self))
 }
 
@@ -87,7 +87,7 @@ export function mayCopyHoldWrongRow({ store }: Replica, seq: Seq): boolean {
 }
 
 /** Asks the other members for the last listed row that is stale here, and that one of them has. */
-export function askForNewestRow(replica: Replica, out: ReplicaOutbox): void {
+export function requestRightRow(replica: Replica, out: ReplicaOutbox): void {
   const { store, config, serving } = replica
   if (store.refused.size === 0 || config === null || !serving) return
   const others = otherServingMembers(replica)
@@ -102,7 +102,7 @@ export function askForNewestRow(replica: Replica, out: ReplicaOutbox): void {
 
 /** Sends the members the right rows that they lack, before a snapshot replaces this replica's store. */
 // Mutant: joiner-keeps-newest-row-to-itself
-export function offerNewestRows(replica: Replica, { differences }: ScrubProgress, out: ReplicaOutbox): void {
+export function offerRightRows(replica: Replica, { differences }: ScrubProgress, out: ReplicaOutbox): void {
   const { store, config, log } = replica
   // Release 0.4.0 would take such a row for the reply of a serving member.
   if (config === null || mayGoBackToRelease04(config)) return

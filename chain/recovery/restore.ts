@@ -16,7 +16,7 @@ import { unreachable } from '../../protocol/invariants.ts'
 import type { DecodeFailure, ReplicaOutbox, WriteAheadLogRecord } from '../events.ts'
 import type { Replica } from '../state.ts'
 import { mayHoldOnlyGoodCopy } from './differing-keys.ts'
-import { persistTruncateOrReset } from './rewrite.ts'
+import { persistRewrite } from './rewrite.ts'
 import { interruptedSnapshot } from './snapshot-incoming.ts'
 
 const EMPTY: LogPosition = { epoch: NO_EPOCH, seq: NO_SEQ }
@@ -133,7 +133,7 @@ function forgetPosition(replica: Replica, out: ReplicaOutbox): void {
 
 function emptyLog(replica: Replica, out: ReplicaOutbox): void {
   replica.log.reset(EMPTY)
-  persistTruncateOrReset(replica, { type: 'reset', to: EMPTY }, out)
+  persistRewrite(replica, { type: 'reset', to: EMPTY }, out)
 }
 
 /**
@@ -228,7 +228,7 @@ function appendReplayed(
     // The write-ahead log may end before the last entry in the store, because a joining replica applies
     // committed entries before its own log is synced. The next entry would then leave a gap in the log. So
     // write a `reset` record, which says that the log continues at the store's position.
-    if (last.seq < applied.seq) persistTruncateOrReset(replica, { type: 'reset', to: applied }, out)
+    if (last.seq < applied.seq) persistRewrite(replica, { type: 'reset', to: applied }, out)
     return true
   }
   const positionBeforeFirst = positionBefore(first, base)

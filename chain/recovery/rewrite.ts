@@ -3,10 +3,10 @@ import type { ReplicaOutbox, WriteAheadLogRecord } from '../events.ts'
 import type { Replica } from '../state.ts'
 
 /**
- * Writes a `truncate` or `reset` record to the write-ahead log. From now on, the replica ignores the
- * completion of any disk sync that does not include this record, because such a sync describes the old log.
+ * Writes a *rewrite*, which is a `truncate` or `reset` record, to the write-ahead log. The replica then ignores
+ * the end of any disk sync that does not include this record, because such a sync describes the old log.
  */
-export function persistTruncateOrReset(
+export function persistRewrite(
   replica: Replica,
   record: Extract<WriteAheadLogRecord, { type: 'truncate' | 'reset' }>,
   out: ReplicaOutbox,

@@ -1,8 +1,8 @@
 /**
  * How a chain that was down as a whole comes back (docs/internals/failover.md). The manager chooses one of
- * its last members. That member *stands by* until a second one has its log and the manager has noted that. It
- * takes no write and commits nothing, because a second outage would leave one disk to be trusted. It answers
- * no read either, because it cannot know which of its dirty entries were acknowledged.
+ * its last members, the *restorer*. It *stands by* until a second one has its log and the manager knows that.
+ * It takes no write and commits nothing, because a second outage would leave one disk to be trusted. It
+ * answers no read either, because it cannot know which of its dirty entries were acknowledged.
  */
 import { awaitsSecondMember } from '../../protocol/chain-config.ts'
 import { asSeq } from '../../protocol/ids.ts'
@@ -29,8 +29,8 @@ export function serveOrStandBy(replica: Replica): void {
 export function logFirstEntryOfRestorer(replica: Replica, out: ReplicaOutbox): void {
   const { config, hooks, log } = replica
   if (config?.lastMembers === undefined || !isHead(replica)) return
-  const nothing = { origin: null, writes: [], sessions: null }
-  const entry = orIfDamaged(() => hooks.entryOf(replica, config.epoch, asSeq(log.last + 1), nothing), null)
+  const empty = { origin: null, writes: [], sessions: null }
+  const entry = orIfDamaged(() => hooks.entryOf(replica, config.epoch, asSeq(log.last + 1), empty), null)
   if (entry !== null) persistNewEntries(replica, log.push(entry, replica.nowMs), out)
 }
 

@@ -13,9 +13,9 @@ import { type Key, NO_EPOCH, NO_SEQ } from '../../protocol/ids.ts'
 import type { ReplicaOutbox } from '../events.ts'
 import { takeWhile } from '../log.ts'
 import type { Replica } from '../state.ts'
-import { deleteUnmarkedRows, describeNextRange } from './compare-ranges.ts'
+import { deleteRowsNotKept, describeNextRange } from './compare-ranges.ts'
 import { needsRebuild, orIfDamaged } from './damage.ts'
-import { persistTruncateOrReset } from './rewrite.ts'
+import { persistRewrite } from './rewrite.ts'
 import { ROWS_PER_PAGE } from './snapshot-outgoing.ts'
 import { mergeSnapshotSession } from './snapshot-sessions.ts'
 import type { IncomingSnapshot, SnapshotPage } from './snapshot-state.ts'
@@ -84,7 +84,7 @@ export function expectSnapshotPages(replica: Replica, accept: LinkAccept, out: R
   replica.upstreamDurable = NO_SEQ
   replica.decodeFailure = null
   if (replica.reportState === 'synced') replica.reportState = 'member' // it is no longer caught up
-  persistTruncateOrReset(replica, { type: 'reset', to: accept.from }, out)
+  persistRewrite(replica, { type: 'reset', to: accept.from }, out)
 }
 
 /** Stores the pages that were read at the commit point. Called for each new page, and after each commit. */
@@ -105,7 +105,7 @@ function isAtPositionOf({ log }: Replica, page: SnapshotPage): boolean {
 function storePage({ store, nowMs }: Replica, incoming: IncomingSnapshot, page: SnapshotPage): void {
   const { described, isRebuild } = incoming
   const rightUpTo =
-    described === null ? (page.items.at(-1)?.key ?? null) : deleteUnmarkedRows(store, described, page)
+    described === null ? (page.items.at(-1)?.key ?? null) : deleteRowsNotKept(store, described, page)
   for (const item of page.items) store.putSnapshotItem(item)
   if (rightUpTo !== null) store.setMeta({ snapshotProgress: { rightUpTo, isRebuild } })
   for (const part of page.sessions)

@@ -23,7 +23,7 @@ type PageContent = Pick<SnapshotPage, 'items' | 'sessions' | 'done' | 'compared'
 
 export const ROWS_PER_PAGE = 2048
 /** Pages are smaller while clients use the replica, because their requests wait while a page is read. */
-const ROWS_WHILE_BUSY = 512
+const ROWS_PER_BUSY_PAGE = 512
 /** A receiver without rows describes no range. Its whole store counts as this one. */
 const EMPTY_RANGE = { until: null, fingerprints: new Uint8Array(0) }
 
@@ -94,7 +94,7 @@ function readNextPage({ store, limits }: Replica, snapshot: OutgoingSnapshot): P
   // The sender finds out whether clients use this replica by counting their requests between two
   // confirmations. Before the first one, it assumes that they do.
   const isBusy = snapshot.isBusy || snapshot.nextPage === snapshot.unconfirmed.length
-  const bounds = { limit: isBusy ? ROWS_WHILE_BUSY : ROWS_PER_PAGE, bytesMax }
+  const bounds = { limit: isBusy ? ROWS_PER_BUSY_PAGE : ROWS_PER_PAGE, bytesMax }
   const range = ranges?.[0] ?? EMPTY_RANGE
   const { items, last, compared } = findDifferingRows(store, from.key, range, bounds)
   snapshot.sent = { ...from, key: last, keysDone: compared.endsRange && range.until === null }

@@ -81,9 +81,10 @@ export function pauseAfter(
   if (page === undefined) return
   const flightMs = nowMs - page.sentAt
   const distanceMs = Math.min(snapshot.distanceMs ?? 0, flightMs)
-  const earnedMs = (handledRequestCount(replica) - snapshot.requestsAtConfirmation) * PAUSE_MS_PER_REQUEST
-  const owedMs = (snapshot.owedPauseMs + earnedMs) / pages.length
+  const newPauseMs = (handledRequestCount(replica) - snapshot.requestsAtConfirmation) * PAUSE_MS_PER_REQUEST
+  const owedMs = (snapshot.owedPauseMs + newPauseMs) / pages.length
   const periodFor = (workMs: number) => Math.min(workMs / limits.copyShare, workMs + owedMs)
+
   let workMs = flightMs
   snapshot.busyPagesMax = 1
   if (distanceMs >= FAR_MS) {
@@ -95,6 +96,7 @@ export function pauseAfter(
     snapshot.workMs = workMs
     snapshot.busyPagesMax = Math.ceil(distanceMs / periodFor(workMs))
   }
+
   const periodMs = periodFor(workMs)
   snapshot.owedPauseMs = Math.min(PAUSE_MS_MAX, (workMs + owedMs - periodMs) * pages.length)
   // Ignore a single request, because its pause is shorter than any timer.

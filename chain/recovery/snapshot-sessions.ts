@@ -38,16 +38,16 @@ export function sessionsPage(store: CleanStore, from: SnapshotCursor, bytesMax: 
  */
 function partOf(record: ClientSessionRecord, after: Seq, bytesMax: number) {
   const { session, owner, lastSeq } = record
-  const left = record.origins.filter(({ seq }) => seq > after)
+  const unsent = record.origins.filter(({ seq }) => seq > after)
   let bytes = SESSION_BYTES
   let count = 0
-  for (const { origin } of left) {
+  for (const { origin } of unsent) {
     if (bytes >= bytesMax && count > 0) break
     bytes += entryOriginBytes(origin)
     count++
   }
-  const origins = left.slice(0, count)
-  const next = count < left.length ? (origins.at(-1)?.seq ?? null) : null
+  const origins = unsent.slice(0, count)
+  const next = count < unsent.length ? (origins.at(-1)?.seq ?? null) : null
   // If only a part of the session is sent, `lastSeq` is the seq of the last result in that part. A higher
   // value would lose results, because for this session the receiver skips all entries up to `lastSeq`.
   return { session: { session, owner, lastSeq: next ?? lastSeq, origins }, bytes, next }
@@ -62,11 +62,11 @@ const SESSION_BYTES = 32
  * if a later request says, in `answeredBelow`, that the client has received it.
  */
 export function mergeSnapshotSession(
-  held: ClientSessionRecord | null,
+  stored: ClientSessionRecord | null,
   part: SnapshotClientSession,
 ): ClientSessionRecord {
-  if (held === null) return part
-  const bySeq = new Map([...held.origins, ...part.origins].map((kept) => [kept.seq, kept]))
+  if (stored === null) return part
+  const bySeq = new Map([...stored.origins, ...part.origins].map((result) => [result.seq, result]))
   const newestFirst = [...bySeq.values()].sort((a, b) => b.seq - a.seq)
   let answeredBelow = 0
   const origins = newestFirst.filter(({ origin }) => {
@@ -74,6 +74,6 @@ export function mergeSnapshotSession(
     answeredBelow = Math.max(answeredBelow, origin.answeredBelow)
     return isWanted
   })
-  const lastSeq = asSeq(Math.max(held.lastSeq, part.lastSeq))
+  const lastSeq = asSeq(Math.max(stored.lastSeq, part.lastSeq))
   return { session: part.session, owner: part.owner, lastSeq, origins: origins.reverse() }
 }

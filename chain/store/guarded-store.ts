@@ -40,7 +40,7 @@ export class GuardedStore implements CleanStore {
   /** This store refuses nothing. Use it to compare and count rows, and never to answer a request. */
   readonly unguarded: CleanStore
   #listed: ReadonlyMap<Key, ScrubDifference>
-  #ranges: readonly RefusedRange[]
+  #refusedRanges: readonly RefusedRange[]
   /** The listed keys that are refused here, or null if a change has made that unknown. */
   #refused: ReadonlyMap<Key, ScrubDifference> | null = null
 
@@ -49,16 +49,16 @@ export class GuardedStore implements CleanStore {
     // Mutant: restart-forgets-differences
     const progress = store.meta.scrub
     this.#listed = listedKeys(progress)
-    this.#ranges = progress?.refusedRanges ?? []
+    this.#refusedRanges = progress?.refusedRanges ?? []
   }
 
   get refusesRanges(): boolean {
-    return this.#ranges.length > 0
+    return this.#refusedRanges.length > 0
   }
 
   /** The number of keys and ranges that are refused here. */
   get refusalCount(): number {
-    return this.refused.size + this.#ranges.length
+    return this.refused.size + this.#refusedRanges.length
   }
 
   get refused(): ReadonlyMap<Key, ScrubDifference> {
@@ -79,35 +79,36 @@ export class GuardedStore implements CleanStore {
     const difference = this.#listed.size === 0 ? undefined : this.refused.get(key)
     // Mutant: differing-key-read
     if (difference !== undefined) throw new DifferingKeyError(key, difference)
-    if (this.refusesRanges && findRefusedRange(this.#ranges, key)) throw new DifferingKeyError(key, null)
+    if (this.refusesRanges && findRefusedRange(this.#refusedRanges, key))
+      throw new DifferingKeyError(key, null)
     return this.unguarded.get(key)
   }
 
   scan(options: ScanOptions): StoredItem[] {
     const items = this.unguarded.scan(options)
     // Mutant: differing-key-scanned
-    if (this.#listed.size > 0 || this.refusesRanges) this.#checkRange(options, items)
+    if (this.#listed.size > 0 || this.refusesRanges) this.#checkScan(options, items)
     return items
   }
 
   checksums(options: Pick<ScanOptions, 'after' | 'limit' | 'bytesMax'>): RowChecksum[] {
     const rows = this.unguarded.checksums(options)
-    if (this.#listed.size > 0 || this.refusesRanges) this.#checkRange({ prefix: asKey(''), ...options }, rows)
+    if (this.#listed.size > 0 || this.refusesRanges) this.#checkScan({ prefix: asKey(''), ...options }, rows)
     return rows
   }
 
-  /** Throws if a range has returned a refused key, or has shown it to be absent. */
-  #checkRange({ prefix, after, limit }: ScanOptions, rows: readonly { readonly key: Key }[]): void {
+  /** Throws if a scan has returned a refused key, or has shown it to be absent. */
+  #checkScan({ prefix, after, limit }: ScanOptions, rows: readonly { readonly key: Key }[]): void {
     const last = rows.at(-1)?.key ?? after
     const hasReachedEnd = () =>
       rows.length < limit &&
       this.unguarded.scan({ prefix, after: last, limit: 1, keysOnly: true }).length === 0
     const start = after === null || after < prefix ? prefix : asKey(`${after}\0`)
-    const firstKeysOfRanges = this.#ranges
+    const firstKeysOfRanges = this.#refusedRanges
       .filter((range) => range.last >= start)
       .map(({ first }) => (first > start ? first : start))
     const [key] = [...this.refused.keys(), ...firstKeysOfRanges]
-      .filter((one) => one >= start && one.startsWith(prefix))
+      .filter((refusedKey) => refusedKey >= start && refusedKey.startsWith(prefix))
       .sort()
     if (key === undefined) return
     if ((last !== null && key <= last) || hasReachedEnd())
@@ -136,7 +137,7 @@ export class GuardedStore implements CleanStore {
     if (meta.scrub === undefined) return
     const [before, listed] = [this.#listed, listedKeys(meta.scrub)]
     this.#listed = listed
-    this.#ranges = meta.scrub.refusedRanges ?? []
+    this.#refusedRanges = meta.scrub.refusedRanges ?? []
     // Each step of a scrub stores its progress, and must not make this store read all listed rows again.
     if (JSON.stringify([...before]) !== JSON.stringify([...listed])) this.#refused = null
   }
@@ -144,7 +145,7 @@ export class GuardedStore implements CleanStore {
   clear(): void {
     this.unguarded.clear()
     this.#listed = new Map()
-    this.#ranges = []
+    this.#refusedRanges = []
     this.#refused = null
   }
 

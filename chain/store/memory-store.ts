@@ -358,9 +358,9 @@ export class SessionTable {
     if (opened !== null) onTouched?.(opened)
     if (origin !== null) {
       const buffer = this.#sessions.get(origin.session) ?? this.#open(origin.session)
-      const before = buffer.weight
+      const before = buffer.memoryBytes
       buffer.apply(seq, origin, count)
-      this.#addUsage(buffer.owner, 0, buffer.weight - before)
+      this.#addUsage(buffer.owner, 0, buffer.memoryBytes - before)
       onTouched?.(origin.session)
     }
     if (created !== null) created.lastSeq = seq
@@ -392,16 +392,16 @@ export class SessionTable {
   #set(buffer: SessionResultBuffer): void {
     const old = this.#sessions.get(buffer.session)
     if (old === undefined) this.#ids.add(buffer.session)
-    else this.#addUsage(old.owner, -1, -old.weight)
+    else this.#addUsage(old.owner, -1, -old.memoryBytes)
     this.#sessions.set(buffer.session, buffer)
-    this.#addUsage(buffer.owner, 1, buffer.weight)
+    this.#addUsage(buffer.owner, 1, buffer.memoryBytes)
   }
 
   #delete(session: SessionId): void {
     const buffer = this.#sessions.get(session)
     if (buffer === undefined) return
     this.#sessions.delete(session)
-    this.#addUsage(buffer.owner, -1, -buffer.weight)
+    this.#addUsage(buffer.owner, -1, -buffer.memoryBytes)
     this.#ids.delete(session)
   }
 

@@ -33,7 +33,7 @@ export class SessionResultBuffer implements SessionWriteResults {
   }
 
   /** Approximate size in memory. */
-  get weight(): number {
+  get memoryBytes(): number {
     return this.bytes + this.count * RESULT_BYTES
   }
 

@@ -45,13 +45,13 @@ export async function openBackup(path: string, { isReadTwice = false } = {}): Pr
     const why = first.length === 0 ? 'it is empty' : 'its first bytes are wrong'
     throw new BackupDamagedError(`${name} is not a Catenary backup: ${why}`)
   }
-  if (file === null && !isReadTwice) return { name, bytes: null, read: () => withoutFirst(start, chunks) }
+  if (file === null && !isReadTwice) return { name, bytes: null, read: () => skipBytes(start, chunks) }
   const fd = file?.fd ?? (await spoolToTempFile(chunks))
   const options = { fd, start, autoClose: false, highWaterMark: 512 * 1024 }
   return { name, bytes: fstatSync(fd).size, read: () => createReadStream('', options) }
 }
 
-async function* withoutFirst(count: number, chunks: AsyncIterable<Buffer>): AsyncGenerator<Buffer, void> {
+async function* skipBytes(count: number, chunks: AsyncIterable<Buffer>): AsyncGenerator<Buffer, void> {
   let left = count
   for await (const chunk of chunks) {
     yield chunk.subarray(left)
@@ -88,8 +88,8 @@ export function describeBackupWarnings({
 }
 
 /** Whether a backup lacks nothing, and has every write that was acknowledged before it began. */
-export const isWholeBackup = (head: BackupHeader): boolean =>
-  describeMissingParts(head) === null && describeBackupWarnings(head).length === 0
+export const isWholeBackup = (header: BackupHeader): boolean =>
+  describeMissingParts(header) === null && describeBackupWarnings(header).length === 0
 
 /** Reads only the header of a file. The rest may be damaged or missing. */
 export async function readBackupHeader(path: string): Promise<BackupHeader> {
@@ -99,6 +99,7 @@ export async function readBackupHeader(path: string): Promise<BackupHeader> {
   throw new BackupDamagedError('its header is missing')
 }
 
+/** The output of `catenary backup verify --json`. `head` and `end` are named after their blocks. */
 export interface BackupSummary {
   readonly head: BackupHeader
   readonly chains: readonly BackupChainHeader[]
@@ -150,32 +151,34 @@ export async function readAndVerifyBackup(
  */
 class BlockSequenceChecker {
   #header: BackupHeader | null = null
-  #chain: BackupChainHeader | null = null
+  #currentChain: BackupChainHeader | null = null
   #chains: BackupChainHeader[] = []
   /** Number of items and keys of the current chain that have been read so far. */
   #chainCounts = { items: 0, keys: 0 }
-  #items = 0
-  #znodes = 0
+  #itemCount = 0
+  #znodeCount = 0
   #trailer: BackupTrailer | null = null
 
   /** @returns the number of keys in the block. */
   take(block: BackupBlock, sha256: () => string): number {
     if (this.#trailer !== null) throw new BackupDamagedError('there is data after its end')
-    if ((block.type === 'head') !== (this.#header === null))
+    const expectsHeader = this.#header === null
+    if ((block.type === 'head') !== expectsHeader)
       throw new BackupDamagedError('its header is missing or misplaced')
-    if ((block.type === 'items' || block.type === 'chain-end') !== (this.#chain !== null))
-      throw new BackupDamagedError(`a block "${block.type}" is misplaced`)
+    const belongsInChain = block.type === 'items' || block.type === 'chain-end'
+    const isInChain = this.#currentChain !== null
+    if (belongsInChain !== isInChain) throw new BackupDamagedError(`a block "${block.type}" is misplaced`)
     switch (block.type) {
       case 'head':
         this.#header = parseHeader(block)
         return 0
       case 'znodes':
         if (this.#chains.length > 0) throw new BackupDamagedError('znodes come after the data of a chain')
-        this.#znodes += parseJsonBlock(savedZnodesSchema, block).length
+        this.#znodeCount += parseJsonBlock(savedZnodesSchema, block).length
         return 0
       case 'chain':
-        this.#chain = parseJsonBlock(backupChainHeaderSchema, block)
-        this.#chains.push(this.#chain)
+        this.#currentChain = parseJsonBlock(backupChainHeaderSchema, block)
+        this.#chains.push(this.#currentChain)
         this.#chainCounts = { items: 0, keys: 0 }
         return 0
       case 'items': {
@@ -188,7 +191,7 @@ class BlockSequenceChecker {
         return 0
       case 'end':
         this.#trailer = parseJsonBlock(backupTrailerSchema, block)
-        if (this.#trailer.sha256 !== sha256() || this.#trailer.items !== this.#items)
+        if (this.#trailer.sha256 !== sha256() || this.#trailer.items !== this.#itemCount)
           throw new BackupDamagedError('its SHA-256 or its number of items is wrong')
         return 0
     }
@@ -196,19 +199,23 @@ class BlockSequenceChecker {
 
   #endChain({ chain, items }: BackupChainTrailer): void {
     const chainCounts = this.#chainCounts
-    if (chain !== this.#chain?.chain || items !== chainCounts.items || this.#chain.keys !== chainCounts.keys)
+    if (
+      chain !== this.#currentChain?.chain ||
+      items !== chainCounts.items ||
+      this.#currentChain.keys !== chainCounts.keys
+    )
       throw new BackupDamagedError(`${chain} has ${chainCounts.items} items; it should have ${items}`)
-    this.#items += items
-    this.#chain = null
+    this.#itemCount += items
+    this.#currentChain = null
   }
 
   finish(): Omit<BackupSummary, 'bytes'> {
     const missing = this.#header?.chains.filter((name) => !this.#chains.some(({ chain }) => chain === name))
     if (this.#header === null || this.#trailer === null || missing?.length !== 0)
       throw new BackupDamagedError('it has no end: it is incomplete')
-    if (this.#znodes !== (this.#header.znodes ?? 0))
+    if (this.#znodeCount !== (this.#header.znodes ?? 0))
       throw new BackupDamagedError(
-        `it has ${this.#znodes} znodes; it should have ${this.#header.znodes ?? 0}`,
+        `it has ${this.#znodeCount} znodes; it should have ${this.#header.znodes ?? 0}`,
       )
     return { head: this.#header, chains: this.#chains, end: this.#trailer }
   }

@@ -42,8 +42,8 @@ export class BackupWriteError extends Error {}
  * after the current time.
  */
 export function resolveBackupPath(path: string, now: Date): string {
-  const stamp = now.toISOString().replace(/[-:]|\.\d+/g, '')
-  return namesDirectory(path) ? join(path, `catenary-${stamp}.backup`) : path
+  const timestamp = now.toISOString().replace(/[-:]|\.\d+/g, '')
+  return namesDirectory(path) ? join(path, `catenary-${timestamp}.backup`) : path
 }
 
 export const namesDirectory = (path: string): boolean =>
@@ -64,8 +64,8 @@ export const isStoredInFile = (path: string): boolean =>
 export function isStandardOutput(path: string): boolean {
   if (path === '-') return true
   const named = statOf(path)
-  const own = fstatSync(STDOUT)
-  return named?.dev === own.dev && named.ino === own.ino
+  const stdout = fstatSync(STDOUT)
+  return named?.dev === stdout.dev && named.ino === stdout.ino
 }
 
 const statOf = (path: string) => statSync(path, { throwIfNoEntry: false })
@@ -90,7 +90,7 @@ export class BackupWriter {
   #size = 0
   #items = 0
   /** The point in the file at which the current chain begins (see `rewind`). */
-  #mark: { at: number; items: number; hash: Hash } | null = null
+  #rewindPoint: { offset: number; items: number; hash: Hash } | null = null
 
   /**
    * @param path - a new file, a pipe, a device, or `-` for the standard output.
@@ -106,11 +106,11 @@ export class BackupWriter {
   }
 
   /** Begins the backup, and discards all that was written before. */
-  begin(head: BackupHeader): void {
-    this.#mark = { at: 0, items: 0, hash: createHash('sha256') }
+  begin(header: BackupHeader): void {
+    this.#rewindPoint = { offset: 0, items: 0, hash: createHash('sha256') }
     this.rewind()
     this.write(BACKUP_MAGIC_BYTES)
-    this.write(encodeJsonBlock('head', head))
+    this.write(encodeJsonBlock('head', header))
   }
 
   /** @throws {BackupWriteError} */
@@ -130,25 +130,25 @@ export class BackupWriter {
 
   /** Sets the point that `rewind` returns to. A chain may have to be copied again from another server. */
   beginChain(): void {
-    this.#mark = { at: this.#offset, items: this.#items, hash: this.#hash.copy() }
+    this.#rewindPoint = { offset: this.#offset, items: this.#items, hash: this.#hash.copy() }
   }
 
   rewind(): void {
-    if (this.#mark === null) return
-    this.#offset = this.#mark.at
-    this.#items = this.#mark.items
-    this.#hash = this.#mark.hash.copy()
+    if (this.#rewindPoint === null) return
+    this.#offset = this.#rewindPoint.offset
+    this.#items = this.#rewindPoint.items
+    this.#hash = this.#rewindPoint.hash.copy()
   }
 
-  /** Writes the end of the backup, and delivers it. */
+  /** Writes the trailer of the backup, and delivers it. */
   async finish(): Promise<BackupTrailer> {
     const { fd, location } = this.#destination
-    const end: BackupTrailer = { items: this.#items, sha256: this.#hash.copy().digest('hex') }
-    this.write(encodeJsonBlock('end', end))
+    const trailer: BackupTrailer = { items: this.#items, sha256: this.#hash.copy().digest('hex') }
+    this.write(encodeJsonBlock('end', trailer))
     // Mounts of object stores cannot truncate, so do not ask for it without need.
     if (this.#size > this.#offset) tryWrite(location, () => ftruncateSync(fd, this.#offset))
     await this.#destination.deliver()
-    return end
+    return trailer
   }
 
   /** Call this in any case. It removes an incomplete file. */
@@ -159,10 +159,10 @@ export class BackupWriter {
 
 function openFile(path: string): Destination {
   if (existsSync(path)) throw new Error(`${path} already exists: name another file, or move the existing one`)
-  const partial = join(dirname(path), `.${basename(path)}.${process.pid}.partial`)
-  const fd = tryWrite(path, () => openSync(partial, 'w'))
-  const remove = () => rmSync(partial, { force: true })
-  process.once('exit', remove)
+  const draft = join(dirname(path), `.${basename(path)}.${process.pid}.partial`)
+  const fd = tryWrite(path, () => openSync(draft, 'w'))
+  const removeDraft = () => rmSync(draft, { force: true })
+  process.once('exit', removeDraft)
   let isOpen = true
   let isComplete = false
   return {
@@ -173,20 +173,20 @@ function openFile(path: string): Destination {
       isOpen = false
       tryWrite(path, () => closeSync(fd)) // a network file system may report a full disk only now
       isComplete = true
-      process.off('exit', remove)
+      process.off('exit', removeDraft)
       try {
-        renameWithoutReplacing(partial, path)
+        renameWithoutReplacing(draft, path)
       } catch (cause) {
-        throw new Error(`${(cause as Error).message}; the backup is in ${partial}`, { cause })
+        throw new Error(`${(cause as Error).message}; the backup is in ${draft}`, { cause })
       }
       tryWrite(path, () => syncDirectory(dirname(path)))
     },
     close() {
-      process.off('exit', remove)
+      process.off('exit', removeDraft)
       try {
         if (isOpen) closeSync(fd)
       } catch {} // the error that has ended the backup says more
-      if (!isComplete) remove()
+      if (!isComplete) removeDraft()
     },
   }
 }

@@ -8,28 +8,28 @@ const bytesOf = (text: string): Buffer => Buffer.from(text, 'latin1')
 /** Converts the items of one chain in a backup to the records that `import` stores. */
 export class BackupItemConverter {
   /** The collection whose members are being read. */
-  #open: CollectionRecordBatcher | null = null
+  #collection: CollectionRecordBatcher | null = null
 
   /** Takes the next item, and returns the records that it completes. It copies the bytes that it keeps. */
   take(item: StoredItem): ImportExportRecord[] {
     const name = collectionMemberNameOfItem(item)
     if (name !== null) {
-      const full = this.#open?.add(bytesOf(name), Buffer.from(item.value)) ?? null
-      return full === null ? [] : [full]
+      const fullRecord = this.#collection?.add(bytesOf(name), Buffer.from(item.value)) ?? null
+      return fullRecord === null ? [] : [fullRecord]
     }
     const records = this.end()
     const key = bytesOf(item.key)
     const expiresAt = item.expiresAtWallMs > 0 ? item.expiresAtWallMs : null
     const type = collectionTypeOfItem(item)
     if (type === null) return [...records, { key, value: Buffer.from(item.value), expiresAt }]
-    this.#open = new CollectionRecordBatcher({ key, type, expiresAt })
+    this.#collection = new CollectionRecordBatcher({ key, type, expiresAt })
     return records
   }
 
   /** Returns the records that are still buffered. Call this after the last item of a chain. */
   end(): ImportExportRecord[] {
-    const rest = this.#open?.end() ?? null
-    this.#open = null
-    return rest === null ? [] : [rest]
+    const lastRecord = this.#collection?.end() ?? null
+    this.#collection = null
+    return lastRecord === null ? [] : [lastRecord]
   }
 }

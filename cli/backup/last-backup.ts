@@ -17,12 +17,12 @@ const TRIES_MAX = 3
  * Records a whole backup that is durable. It looks for the coordinators anew, because a backup may take hours.
  * @throws if they do not answer within the target's timeout.
  */
-export async function recordBackup(target: ClusterTarget, head: BackupHeader): Promise<void> {
+export async function recordBackup(target: ClusterTarget, header: BackupHeader): Promise<void> {
   for (let tries = 1; ; tries++) {
     try {
       await withCoordinatorSession(await discoverCluster(target), {}, (client) =>
         changeClusterOptions(client, (options) => ({
-          lastBackupAtWallMs: chooseLastBackupTime(options, head, Date.now()),
+          lastBackupAtWallMs: chooseLastBackupTime(options, header, Date.now()),
         })),
       )
       return
@@ -38,10 +38,10 @@ export async function recordBackup(target: ClusterTarget, head: BackupHeader): P
  */
 export function chooseLastBackupTime(
   { clusterId, lastBackupAtWallMs = 0 }: Pick<ClusterOptions, 'clusterId' | 'lastBackupAtWallMs'>,
-  head: Pick<BackupHeader, 'clusterId' | 'begunAt'>,
+  header: Pick<BackupHeader, 'clusterId' | 'begunAt'>,
   nowWallMs: number,
 ): number {
-  if (clusterId !== head.clusterId) throw new Error('the coordinators now serve another cluster')
-  const begunAtWallMs = Date.parse(head.begunAt)
+  if (clusterId !== header.clusterId) throw new Error('the coordinators now serve another cluster')
+  const begunAtWallMs = Date.parse(header.begunAt)
   return lastBackupAtWallMs > nowWallMs ? begunAtWallMs : Math.max(lastBackupAtWallMs, begunAtWallMs)
 }

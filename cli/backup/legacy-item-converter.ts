@@ -20,7 +20,7 @@ export class LegacyBackupItemConverter {
   /** The key prefixes of deleted collections. Their members may still be in the backup, and are skipped. */
   readonly #deletedPrefixes = new Set<Key>()
   /** The collection whose members are being read. */
-  #open: { readonly siblings: Key; readonly batch: CollectionRecordBatcher } | null = null
+  #collection: { readonly prefix: Key; readonly batcher: CollectionRecordBatcher } | null = null
   /**
    * Records that set a collection's expiry time, but were read before the collection's members. They are held
    * back until the end of the chain, when the members have been restored.
@@ -38,34 +38,32 @@ export class LegacyBackupItemConverter {
     }
     const record = recordOf(item)
     if (record === null) return []
-    if (key > RESERVED_KEYS_START || 'value' in record) return [...this.#close(), record]
+    const isAfterAllMembers = key > RESERVED_KEYS_START
+    if (isAfterAllMembers || 'value' in record) return [...this.#endCollection(), record]
     this.#heldExpiries.push(record)
     return []
   }
 
   /** Returns the records that are still buffered. Call this after the last item of a chain. */
   end(): ImportExportRecord[] {
-    return [...this.#close(), ...this.#heldExpiries]
+    return [...this.#endCollection(), ...this.#heldExpiries]
   }
 
-  #takeMember(
-    { key, siblings, type, member }: LegacyCollectionPart,
-    value: Uint8Array,
-  ): ImportExportRecord[] {
-    if (member === null || this.#deletedPrefixes.has(siblings)) return []
-    const records = this.#open?.siblings === siblings ? [] : this.#close()
-    this.#open ??= {
-      siblings,
-      batch: new CollectionRecordBatcher({ key: bytesOf(key), type, expiresAt: null }),
+  #takeMember({ key, prefix, type, member }: LegacyCollectionPart, value: Uint8Array): ImportExportRecord[] {
+    if (member === null || this.#deletedPrefixes.has(prefix)) return []
+    const records = this.#collection?.prefix === prefix ? [] : this.#endCollection()
+    this.#collection ??= {
+      prefix,
+      batcher: new CollectionRecordBatcher({ key: bytesOf(key), type, expiresAt: null }),
     }
-    const full = this.#open.batch.add(bytesOf(member), Buffer.from(value))
-    return full === null ? records : [...records, full]
+    const fullRecord = this.#collection.batcher.add(bytesOf(member), Buffer.from(value))
+    return fullRecord === null ? records : [...records, fullRecord]
   }
 
-  #close(): ImportExportRecord[] {
-    const rest = this.#open?.batch.end() ?? null
-    this.#open = null
-    return rest === null ? [] : [rest]
+  #endCollection(): ImportExportRecord[] {
+    const lastRecord = this.#collection?.batcher.end() ?? null
+    this.#collection = null
+    return lastRecord === null ? [] : [lastRecord]
   }
 }
 

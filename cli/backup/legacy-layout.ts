@@ -32,7 +32,7 @@ export interface LegacyCollectionPart {
   /** The key of its collection. */
   readonly key: Key
   /** The prefix that it shares with all other parts of the same collection. */
-  readonly siblings: Key
+  readonly prefix: Key
   readonly type: CollectionType
   /** The name of the member, which is empty in a list. Null if this part only repeats a member. */
   readonly member: string | null
@@ -54,7 +54,7 @@ export function decodeLegacyPartKey(key: Key): LegacyCollectionPart | null {
   const name = type === 'list' ? '' : key.slice(letterAt + 1 + POSITION_BYTES)
   return {
     key: asKey(key.slice(keyStart, keyEnd)),
-    siblings: asKey(key.slice(0, letterAt)),
+    prefix: asKey(key.slice(0, letterAt)),
     type,
     member: letter === ORDER_LETTER ? null : name,
   }

@@ -3,7 +3,7 @@
 import type { ClusterOptions } from '../../protocol/cluster.ts'
 import { hasFixedMembers } from '../../protocol/replication.ts'
 import { placementMemberCount, placementToText } from '../../protocol/site-placement.ts'
-import { describeDurabilityReduction } from '../options/weaker-durability.ts'
+import { describeWeakerDurability } from '../options/weaker-durability.ts'
 
 /** The facts that decide whether a cluster can meet a setting. */
 export interface RestoreTarget {
@@ -63,6 +63,7 @@ export function planSettings(saved: SavedSettings, target: RestoreTarget): Setti
   if (replicasObstacle === null) restore('replicationFactor', 'chainReplicas')
   else skipWithWarning(replicas, replicasObstacle)
   if (!hasFixedMembers(current.replication)) restore('autoBalance', 'demoteSlow')
+
   const placementObstacle = obstacleToPlacement(old, { ...target, options: { ...current, ...change } })
   if (placementObstacle === null) restore('placement')
   else {
@@ -75,21 +76,23 @@ export function planSettings(saved: SavedSettings, target: RestoreTarget): Setti
     if (target.hasNodes && target.servers.length >= coordinators) Object.assign(change, { coordinators })
     else skipWithWarning(`coordinators ${coordinators}`, 'see `catenary scale --coordinators`')
   }
+
   // A cluster without nodes has no settings for their ports, so its backup says nothing about them.
-  for (const [name, setting, needsTls] of saved.hasNodes ? portSettings(old) : []) {
+  for (const { name, setting, needsTls } of saved.hasNodes ? portSettings(old) : []) {
     if (old[name] !== undefined && !target.hasNodes) skipWithWarning(setting, 'it is for `catenary node`')
     else if (needsTls && !target.usesTls) skipWithWarning(setting, 'this cluster has no TLS')
     else restore(name)
   }
-  const loss = describeDurabilityReduction(current, { ...current, ...change })
+
+  const loss = describeWeakerDurability(current, { ...current, ...change })
   return { change, warnings: loss === null ? warnings : [...warnings, `as in the old cluster: ${loss}`] }
 }
 
 /** Lists the options of ports, each with its text for warnings, and whether its value needs TLS. */
 const portSettings = ({ plainRedis, zookeeperApps }: ClusterOptions) =>
   [
-    ['plainRedis', 'plain-redis off', plainRedis === false],
-    ['zookeeperApps', `zookeeper-apps ${zookeeperApps}`, zookeeperApps === 'tls'],
+    { name: 'plainRedis', setting: 'plain-redis off', needsTls: plainRedis === false },
+    { name: 'zookeeperApps', setting: `zookeeper-apps ${zookeeperApps}`, needsTls: zookeeperApps === 'tls' },
   ] as const
 
 const countChains = ({ chainCount, unwantedChains = [] }: ClusterOptions) =>

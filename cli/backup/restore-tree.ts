@@ -23,7 +23,7 @@ import { planSettings } from './restore-settings.ts'
 import { repeatUntilAnswered, restoreZnodes } from './znode-backup.ts'
 
 export interface SavedTree {
-  readonly head: BackupHeader
+  readonly header: BackupHeader
   /** Parents come before their children. */
   readonly znodes: readonly SavedZnode[]
 }
@@ -40,16 +40,16 @@ const USER_PATH_PREFIX = `${CLUSTER_ZNODE_PATHS.users}/`
 
 const warn = (text: string) => printToStderr(`warning: ${text}`)
 
-const savedAt = ({ znodes }: SavedTree, path: string) => znodes.find((znode) => znode.path === path)
+const findSavedZnode = ({ znodes }: SavedTree, path: string) => znodes.find((znode) => znode.path === path)
 const savedText = (saved: SavedTree, path: string) =>
-  Buffer.from(savedAt(saved, path)?.data ?? '', 'base64').toString()
+  Buffer.from(findSavedZnode(saved, path)?.data ?? '', 'base64').toString()
 
 /** Makes later fencing tokens greater than all of the old cluster (coordinator/process/zxid-floor.ts). */
 export async function raiseFencingTokens(client: CoordinatorClient, saved: SavedTree): Promise<void> {
   const path = CLUSTER_ZNODE_PATHS.zxidFloor
   const oldFloor = zxidFloorFromText(savedText(saved, path)) ?? 0
   // The floor is a time in microseconds.
-  let floor = 1000 * Math.max(Date.now(), Date.parse(saved.head.begunAt) || 0)
+  let floor = 1000 * Math.max(Date.now(), Date.parse(saved.header.begunAt) || 0)
   if (floor <= oldFloor) {
     warn('the fencing tokens of the old cluster were ahead of the clock of this machine: check that clock')
     floor = oldFloor + ZXID_MARGIN
@@ -82,11 +82,11 @@ export async function restoreApplicationZnodes(
     ({ path }) => !isClusterOwnedZnodePath(path) && !`${path}/`.startsWith(`${CLUSTER_QUOTA_PATH}/`),
   )
   const { created, replaced, kept, refused } = await restoreZnodes(client, wanted, overwrite)
-  const others = kept.filter((path) => path !== '/zookeeper' && path !== '/zookeeper/quota')
+  const keptOfApplications = kept.filter((path) => path !== '/zookeeper' && path !== '/zookeeper/quota')
   printToStderr(`restored ${created + replaced} znodes of applications`)
-  if (others.length > 0)
+  if (keptOfApplications.length > 0)
     warn(
-      `${others.length} znodes exist already and are kept, such as ${others[0]}; --overwrite replaces them`,
+      `${keptOfApplications.length} znodes exist already and are kept, such as ${keptOfApplications[0]}; --overwrite replaces them`,
     )
   if (refused.length > 0)
     printErrorAndSetExitCode(
@@ -102,7 +102,7 @@ export async function restoreSettings(
 ): Promise<void> {
   const options = clusterOptionsFromJson(savedText(saved, CLUSTER_ZNODE_PATHS.cluster))
   if (options === null) return warn('the backup has no settings')
-  const old = { options, hasNodes: savedAt(saved, CLUSTER_ZNODE_PATHS.nodes) !== undefined }
+  const old = { options, hasNodes: findSavedZnode(saved, CLUSTER_ZNODE_PATHS.nodes) !== undefined }
   const warnings = await repeatUntilAnswered(async () => {
     const metadata = await readClusterMetadata(client)
     const servers = [...metadata.servers.values()].filter(({ server }) => !metadata.drains.includes(server))
@@ -111,7 +111,7 @@ export async function restoreSettings(
     await changeClusterOptions(client, () => plan.change)
     // The access list of the cluster's znodes is derived from its secret.
     const { acl } = await client.getAcl(CLUSTER_ZNODE_PATHS.cluster)
-    const isSameSecret = savedAt(saved, CLUSTER_ZNODE_PATHS.cluster)?.acl[0]?.id.id === acl[0]?.id.id
+    const isSameSecret = findSavedZnode(saved, CLUSTER_ZNODE_PATHS.cluster)?.acl[0]?.id.id === acl[0]?.id.id
     if (isSameSecret || !hasNodes || tls === null) return plan.warnings
     return [
       ...plan.warnings,
@@ -124,17 +124,17 @@ export async function restoreSettings(
 
 /**
  * Restores the users with their passwords and grants.
- * @param replaces - whether existing users are replaced, and those that the backup lacks are removed.
+ * @param overwrite - whether existing users are replaced, and those that the backup lacks are removed.
  */
 export async function restoreUsers(
   client: CoordinatorClient,
-  { head, znodes }: SavedTree,
+  { header, znodes }: SavedTree,
   { ticket }: DiscoveredClusterTarget,
-  replaces: boolean,
+  overwrite: boolean,
 ): Promise<void> {
   const users = znodes.filter(({ path }) => path.startsWith(USER_PATH_PREFIX))
   // A backup without users may be one of a cluster without logins, or of somebody who could not read them.
-  if (users.length === 0 && head.znodesLeftOut !== undefined) return
+  if (users.length === 0 && header.znodesLeftOut !== undefined) return
   const present = await repeatUntilAnswered(() => nullIfNoNode(client.getChildren(CLUSTER_ZNODE_PATHS.users)))
   if (users.length === 0) {
     if (present?.length) warn(`the backup has no users, so these stay: ${present.join(', ')}`)
@@ -146,10 +146,10 @@ export async function restoreUsers(
   await repeatUntilAnswered(() => client.ensurePath(CLUSTER_ZNODE_PATHS.users))
   const others = users.filter(({ path }) => isOtherUser(path))
   const wanted = (await selectReadableUsers(client, others)).map((user) => ({ ...user, version: 0 }))
-  const { created, replaced, kept, refused } = await restoreZnodes(client, wanted, replaces)
+  const { created, replaced, kept, refused } = await restoreZnodes(client, wanted, overwrite)
   if (refused.length > 0) throw new Error(`${refused.join(', ')}: only an admin may restore users`)
   printToStderr(`restored ${created + replaced} users${kept.length > 0 ? `; ${kept.length} existed` : ''}`)
-  if (!replaces) return
+  if (!overwrite) return
 
   const saved = new Set(users.map(({ path }) => path))
   for (const name of present ?? []) {

@@ -22,8 +22,8 @@ export async function deleteOldBackups(
   keep: number,
   report: (text: string) => void,
 ): Promise<void> {
-  const { head } = await readAndVerifyBackup(await openBackup(newest))
-  if (!isWholeBackup(head)) return
+  const { head: newestHeader } = await readAndVerifyBackup(await openBackup(newest))
+  if (!isWholeBackup(newestHeader)) return
   let kept = 1
   for (const path of listEarlierFiles(newest)) {
     const skip = (error: Error) => {
@@ -31,7 +31,7 @@ export async function deleteOldBackups(
       return null
     }
     const header = await readBackupHeader(path).catch(skip)
-    if (header === null || header.clusterId !== head.clusterId) continue
+    if (header === null || header.clusterId !== newestHeader.clusterId) continue
     if (kept >= keep) {
       rmSync(path, { force: true })
       report(`deleted ${path}`)

@@ -42,18 +42,18 @@ export function assignSlots(
   chains: readonly { readonly chain: string; readonly config: ChainConfig | null }[],
 ): ReadonlyMap<string, readonly SlotRange[]> {
   const assigned = new Map<string, SlotRange[]>()
-  let free = ALL_SLOTS
-  const claim = (chain: string, slots: readonly SlotRange[] = []) => {
-    assigned.set(chain, mergeRanges([...(assigned.get(chain) ?? []), ...intersectRanges(free, slots)]))
-    free = subtractRanges(free, slots)
+  let unassigned = ALL_SLOTS
+  const assign = (chain: string, slots: readonly SlotRange[] = []) => {
+    assigned.set(chain, mergeRanges([...(assigned.get(chain) ?? []), ...intersectRanges(unassigned, slots)]))
+    unassigned = subtractRanges(unassigned, slots)
   }
   const lastMove = (config: ChainConfig | null) => (config === null ? -1 : lastSlotMoveNumber(config))
   const newestFirst = chains.toSorted((a, b) => lastMove(b.config) - lastMove(a.config))
-  for (const { chain, config } of newestFirst) claim(chain, config?.slots)
+  for (const { chain, config } of newestFirst) assign(chain, config?.slots)
   // A chain gives slots away only after the other chain has copied all their keys.
-  for (const { chain, config } of newestFirst) claim(chain, config?.moving?.slots)
+  for (const { chain, config } of newestFirst) assign(chain, config?.moving?.slots)
   // Any other slot belongs to a chain of which the survivors know too little.
   const oldest = newestFirst.at(-1)
-  if (oldest !== undefined) claim(oldest.chain, free)
+  if (oldest !== undefined) assign(oldest.chain, unassigned)
   return assigned
 }

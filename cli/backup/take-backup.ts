@@ -35,10 +35,10 @@ import { assignSlots, type BackupSource, listStaleSources } from './stale-copies
 import type { ZnodeBackup } from './znode-backup.ts'
 
 /** A server that sends nothing for this long counts as failed. */
-const SILENT_MS = 30_000
+const IDLE_TIMEOUT_MS = 30_000
 const CHAIN_TRIES_MAX = 5
 /** Pause before the second try. Each further pause is twice as long. */
-const PAUSE_MS = 100
+const FIRST_RETRY_PAUSE_MS = 100
 
 /** A backup restarts if the cluster changes meanwhile, but at most this many times. */
 const RESTARTS_MAX = 20
@@ -53,7 +53,7 @@ export class UnconfirmedError extends Error {}
 /** A server has too many backups running. */
 class BusyError extends Error {}
 /** No server of the cluster can or may do what was asked, so another try is useless. */
-class RefusedError extends Error {}
+class BackupRefusedError extends Error {}
 
 export interface TakeOptions {
   /** The header `authorization` for data servers that ask for one. */
@@ -83,6 +83,7 @@ export interface BackupClusterInfo {
   readonly servers: ReadonlyMap<string, { readonly host: string; readonly httpPort: number }>
 }
 
+/** The output of `catenary backup --json`. `head` and `end` are named after their blocks. */
 export interface BackupResult {
   readonly path: string
   readonly head: BackupHeader
@@ -135,16 +136,17 @@ async function takeOnce(
   }: TakeOptions,
   survivors: readonly DataServerStatus[] | null,
 ): Promise<Omit<BackupResult, 'path'>> {
-  const metadata = await readCluster()
-  const all = metadata.chains.map(({ chain }) => chain)
+  const cluster = await readCluster()
+  const all = cluster.chains.map(({ chain }) => chain)
   if (all.length === 0) throw new Error('the cluster has no chains yet: there is nothing to back up')
   const chains = all.filter((chain) => survivors === null || listStaleSources(survivors, chain).length > 0)
   if (chains.length === 0)
     throw new Error(`no server that answers has a complete copy of ${all.join(' or ')}`)
   const chainsLeftOut = all.filter((chain) => !chains.includes(chain))
+
   const restores = await readRestores()
-  const { clusterId } = metadata.options
-  const head = guardAgainstOlderReaders(metadata, {
+  const { clusterId } = cluster.options
+  const header = guardAgainstOlderReaders(cluster, {
     format: BACKUP_FORMAT_VERSION,
     clusterId,
     begunAt: new Date().toISOString(),
@@ -154,7 +156,8 @@ async function takeOnce(
     ...(survivors !== null && { isStale: true, chainsLeftOut }),
     ...(restores.length > 0 && { unfinishedRestores: [...restores] }),
   })
-  writer.begin(head)
+
+  writer.begin(header)
   for (const block of znodes?.blocks ?? []) writer.write(encodeJsonBlock('znodes', block))
   const chainHeaders: BackupChainHeader[] = []
   for (const chain of chains) {
@@ -163,15 +166,16 @@ async function takeOnce(
     if (survivors === null) chainHeaders.push(await copyChain(writer, copy, CHAIN_TRIES_MAX))
     else chainHeaders.push(await copyChainAllowingStale(writer, copy, survivors))
   }
+
   checkSlots(
     chainHeaders,
-    chainsLeftOut.flatMap((chain) => assignSlots(metadata.chains).get(chain) ?? []),
+    chainsLeftOut.flatMap((chain) => assignSlots(cluster.chains).get(chain) ?? []),
   )
   // The loss of the coordinators at this point must not cost a backup that is complete.
   if (restores.length === 0 && (await readRestores().catch(() => [])).length > 0)
     throw new ClusterChangedError('a restore has begun while the chains were copied')
   const end = await writer.finish()
-  return { head, bytes: writer.bytes, chains: chainHeaders, znodes: znodes?.count ?? 0, end }
+  return { head: header, bytes: writer.bytes, chains: chainHeaders, znodes: znodes?.count ?? 0, end }
 }
 
 /**
@@ -180,11 +184,11 @@ async function takeOnce(
  * downgraded, 0.4.0 must be able to restore it. It then gets `znodesLeftOut`, which 0.4.0 reads as
  * incomplete.
  */
-function guardAgainstOlderReaders({ options }: BackupClusterInfo, head: BackupHeader): BackupHeader {
-  if (!head.isStale && head.unfinishedRestores === undefined) return head
+function guardAgainstOlderReaders({ options }: BackupClusterInfo, header: BackupHeader): BackupHeader {
+  if (!header.isStale && header.unfinishedRestores === undefined) return header
   return mayGoBackToRelease04(options)
-    ? { znodesLeftOut: 0, ...head }
-    : { ...head, format: BACKUP_FORMAT_WITH_WARNINGS }
+    ? { znodesLeftOut: 0, ...header }
+    : { ...header, format: BACKUP_FORMAT_WITH_WARNINGS }
 }
 
 /** @throws if slots moved between two chains during the backup, so that keys may be missing or duplicated. */
@@ -206,23 +210,24 @@ interface ChainCopyOptions {
 
 /**
  * Copies a chain from a member that confirms that it has all acknowledged writes.
- * @param unavailableMax - the number of tries after which an unavailable chain is given up.
+ * @param unavailableTriesMax - the number of tries after which an unavailable chain is given up.
  */
 async function copyChain(
   writer: BackupWriter,
   copy: ChainCopyOptions,
-  unavailableMax: number,
+  unavailableTriesMax: number,
 ): Promise<BackupChainHeader> {
   const { chain, readCluster } = copy
   for (let tries = 1; ; tries++) {
-    const metadata = await readCluster()
-    if (!metadata.chains.some((one) => one.chain === chain))
+    const cluster = await readCluster()
+    if (!cluster.chains.some((one) => one.chain === chain))
       throw new ClusterChangedError(`${chain} was removed`)
-    const outcome = await copyFromAny(writer, listBackupSourceServers(metadata, chain), copy, null)
-    if (outcome.type === 'copied') return outcome.head
-    if (outcome.type === 'unavailable' && tries >= unavailableMax) throw new UnconfirmedError(outcome.message)
+    const outcome = await copyFromAnySource(writer, listBackupSourceServers(cluster, chain), copy, null)
+    if (outcome.type === 'copied') return outcome.header
+    if (outcome.type === 'unavailable' && tries >= unavailableTriesMax)
+      throw new UnconfirmedError(outcome.message)
     if (tries === CHAIN_TRIES_MAX) throw new Error(outcome.message)
-    await new Promise((resolve) => setTimeout(resolve, PAUSE_MS * 2 ** (tries - 1)))
+    await new Promise((resolve) => setTimeout(resolve, FIRST_RETRY_PAUSE_MS * 2 ** (tries - 1)))
   }
 }
 
@@ -240,13 +245,13 @@ async function copyChainAllowingStale(
   // A member that has not heard of the end of a slot move leaves out the keys that it has taken over.
   if (confirmed !== null && isDeepStrictEqual(mergeRanges(confirmed.slots ?? []), slots)) return confirmed
   writer.rewind()
-  const outcome = await copyFromAny(writer, listStaleSources(survivors, copy.chain), copy, slots)
+  const outcome = await copyFromAnySource(writer, listStaleSources(survivors, copy.chain), copy, slots)
   if (outcome.type !== 'copied') throw new Error(outcome.message)
-  return outcome.head
+  return outcome.header
 }
 
 type CopyOutcome =
-  | { readonly type: 'copied'; readonly head: BackupChainHeader }
+  | { readonly type: 'copied'; readonly header: BackupChainHeader }
   /** Every server has refused, or cannot be reached. */
   | { readonly type: 'unavailable'; readonly message: string }
   /** A server was only busy, or its copy broke off. That is no reason for a stale backup. */
@@ -256,7 +261,7 @@ type CopyOutcome =
  * Asks each source once.
  * @param staleSlots - the slots of a stale copy, or null for a confirmed one.
  */
-async function copyFromAny(
+async function copyFromAnySource(
   writer: BackupWriter,
   sources: readonly BackupSource[],
   copy: ChainCopyOptions,
@@ -271,9 +276,9 @@ async function copyFromAny(
     try {
       const response = await httpRequestToDataServer(source, path, copy)
       type = 'failed' // the server has answered, so a later error does not mean that the chain is unavailable
-      return { type: 'copied', head: await copyFrom(writer, response, copy) }
+      return { type: 'copied', header: await copyFromResponse(writer, response, copy) }
     } catch (error) {
-      if (error instanceof RefusedError || error instanceof BackupWriteError) throw error
+      if (error instanceof BackupRefusedError || error instanceof BackupWriteError) throw error
       if (error instanceof BusyError) type = 'failed'
       problem = `${source.name}: ${(error as Error).message.trim()}`
       callbacks.onTrouble?.(`${chain} from ${problem}`)
@@ -300,21 +305,21 @@ export function listBackupSourceServers(
   })
 }
 
-async function copyFrom(
+async function copyFromResponse(
   writer: BackupWriter,
   response: IncomingMessage,
   copy: ChainCopyOptions,
 ): Promise<BackupChainHeader> {
   const { chain, clusterId, callbacks } = copy
-  let head: BackupChainHeader | null = null
+  let header: BackupChainHeader | null = null
   let items = 0
   let keys = 0
   for await (const block of readBlocks(response)) {
     if (block.type === 'chain') {
-      head = parseJsonBlock(backupChainHeaderSchema, block)
-      if (head.chain !== chain || head.clusterId !== clusterId)
-        throw new BackupDamagedError(`it sent ${head.chain} of the cluster ${head.clusterId}`)
-      callbacks.onBegun?.(head.keys)
+      header = parseJsonBlock(backupChainHeaderSchema, block)
+      if (header.chain !== chain || header.clusterId !== clusterId)
+        throw new BackupDamagedError(`it sent ${header.chain} of the cluster ${header.clusterId}`)
+      callbacks.onBegun?.(header.keys)
     }
     if (block.type === 'items') {
       const count = countItemsAndKeysInBlock(block.payload)
@@ -324,11 +329,11 @@ async function copyFrom(
     }
     writer.write(block.bytes)
     if (block.type !== 'chain-end') continue
-    const end = parseJsonBlock(backupChainTrailerSchema, block)
-    if (head === null || end.items !== items || head.keys !== keys)
-      throw new BackupDamagedError(`only ${items} of ${end.items} items arrived`)
+    const trailer = parseJsonBlock(backupChainTrailerSchema, block)
+    if (header === null || trailer.items !== items || header.keys !== keys)
+      throw new BackupDamagedError(`only ${items} of ${trailer.items} items arrived`)
     writer.addItems(items)
-    return head
+    return header
   }
   const why = response.trailers[BACKUP_ERROR_TRAILER]
   throw new BackupDamagedError(why === undefined ? 'the connection broke' : decodeURIComponent(why))
@@ -342,7 +347,9 @@ export async function httpRequestToDataServer(
 ): Promise<IncomingMessage> {
   const response = await new Promise<IncomingMessage>((resolve, reject) => {
     const request = httpGet({ host, port, path, authorization, tls }, resolve)
-    request.setTimeout(SILENT_MS, () => request.destroy(new Error(`no data arrived for ${SILENT_MS} ms`)))
+    request.setTimeout(IDLE_TIMEOUT_MS, () =>
+      request.destroy(new Error(`no data arrived for ${IDLE_TIMEOUT_MS} ms`)),
+    )
     request.on('error', (error) => reject(new Error(httpFailureText(error, tls), { cause: error })))
   })
   if (response.statusCode === 200) return response
@@ -350,6 +357,6 @@ export async function httpRequestToDataServer(
   for await (const chunk of response.setEncoding('utf8')) text += chunk
   if (response.statusCode === BACKUP_BUSY_STATUS) throw new BusyError(text)
   throw [HTTP_FORBIDDEN, HTTP_NOT_IMPLEMENTED].includes(response.statusCode ?? 0)
-    ? new RefusedError(text.trim())
+    ? new BackupRefusedError(text.trim())
     : new Error(text)
 }

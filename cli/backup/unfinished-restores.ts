@@ -15,7 +15,7 @@ import {
 } from '../../server/data/backup/format.ts'
 import { repeatUntilAnswered } from './znode-backup.ts'
 
-const PARENT = CLUSTER_ZNODE_PATHS.restores
+const RESTORES_PATH = CLUSTER_ZNODE_PATHS.restores
 
 export async function readUnfinishedRestores(client: CoordinatorClient): Promise<UnfinishedRestore[]> {
   return [...(await readRecordsByPath(client)).values()]
@@ -24,10 +24,10 @@ export async function readUnfinishedRestores(client: CoordinatorClient): Promise
 async function readRecordsByPath(client: CoordinatorClient): Promise<Map<string, UnfinishedRestore>> {
   await client.sync(CLUSTER_ZNODE_PATHS.cluster)
   const records = new Map<string, UnfinishedRestore>()
-  for (const name of (await nullIfNoNode(client.getChildren(PARENT))) ?? []) {
-    const znode = await nullIfNoNode(client.getData(`${PARENT}/${name}`))
+  for (const name of (await nullIfNoNode(client.getChildren(RESTORES_PATH))) ?? []) {
+    const znode = await nullIfNoNode(client.getData(`${RESTORES_PATH}/${name}`))
     const record = znode && parseJsonWithSchema(unfinishedRestoreSchema, Buffer.from(znode.data).toString())
-    if (record !== null) records.set(`${PARENT}/${name}`, record)
+    if (record !== null) records.set(`${RESTORES_PATH}/${name}`, record)
   }
   return records
 }
@@ -45,21 +45,22 @@ export async function recordRestore(
   inherited: readonly UnfinishedRestore[] = [],
 ): Promise<() => Promise<void>> {
   const earlier = await repeatUntilAnswered(() => readRecordsByPath(client))
-  const covered = [...earlier].flatMap(([path, { part }]) => (covers(restore.part, part) ? path : []))
-  const own = await createRecord(client, restore)
+  const coveredPaths = [...earlier].flatMap(([path, { part }]) => (covers(restore.part, part) ? path : []))
+  const ownPath = await createRecord(client, restore)
   return async () => {
     for (const other of inherited) {
       if (covers(restore.part, other.part)) await createRecord(client, other)
       else if (covers(other.part, restore.part)) await createRecord(client, { ...other, part: restore.part })
     }
-    for (const path of [...covered, own]) await repeatUntilAnswered(() => nullIfNoNode(client.delete(path)))
+    for (const path of [...coveredPaths, ownPath])
+      await repeatUntilAnswered(() => nullIfNoNode(client.delete(path)))
   }
 }
 
 async function createRecord(client: CoordinatorClient, restore: UnfinishedRestore): Promise<string> {
-  const path = `${PARENT}/${randomUUID()}`
+  const path = `${RESTORES_PATH}/${randomUUID()}`
   await repeatUntilAnswered(async () => {
-    await client.ensurePath(PARENT)
+    await client.ensurePath(RESTORES_PATH)
     if ((await client.exists(path)) === null) await client.create(path, JSON.stringify(restore))
   })
   return path

@@ -33,30 +33,34 @@ export interface ZnodeBackup {
 export async function readZnodesForBackup(client: CoordinatorClient): Promise<ZnodeBackup> {
   await client.sync('/')
   const paths = await listPaths(client, '/', [])
-  const saved = new Set(['/'])
+  const znodes: SavedZnode[] = []
+  const savedPaths = new Set(['/'])
   const refused: string[] = []
-  const blocks: SavedZnode[][] = []
-  let bytes = ITEM_BLOCK_TARGET_BYTES // so that the first znode begins a block
-  let count = 0
   for (let i = 0; i < paths.length; i += READ_AT_ONCE) {
-    const found = await Promise.all(paths.slice(i, i + READ_AT_ONCE).map((path) => readZnode(client, path)))
-    for (const read of found) {
+    const reads = await Promise.all(paths.slice(i, i + READ_AT_ONCE).map((path) => readZnode(client, path)))
+    for (const read of reads) {
       if (read.type === 'refused') refused.push(read.path)
-      if (read.type !== 'found') continue
-      const { znode } = read
       // A znode cannot be restored without its parent.
-      if (!saved.has(parentPath(znode.path))) continue
-      saved.add(znode.path)
-      if (bytes >= ITEM_BLOCK_TARGET_BYTES) {
-        blocks.push([])
-        bytes = 0
-      }
-      blocks.at(-1)?.push(znode)
-      bytes += znode.path.length + (znode.data?.length ?? 0)
-      count++
+      if (read.type !== 'found' || !savedPaths.has(parentPath(read.znode.path))) continue
+      savedPaths.add(read.znode.path)
+      znodes.push(read.znode)
     }
   }
-  return { blocks, count, refused }
+  return { blocks: splitIntoBlocks(znodes), count: znodes.length, refused }
+}
+
+function splitIntoBlocks(znodes: readonly SavedZnode[]): SavedZnode[][] {
+  const blocks: SavedZnode[][] = []
+  let blockBytes = 0
+  for (const znode of znodes) {
+    if (blocks.length === 0 || blockBytes >= ITEM_BLOCK_TARGET_BYTES) {
+      blocks.push([])
+      blockBytes = 0
+    }
+    blocks.at(-1)?.push(znode)
+    blockBytes += znode.path.length + (znode.data?.length ?? 0)
+  }
+  return blocks
 }
 
 /** Adds the paths below `path`, parents first. `readZnode` reports a znode that cannot be listed. */

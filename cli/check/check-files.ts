@@ -4,7 +4,7 @@ import { text as textOf } from 'node:stream/consumers'
 import { checkLinearizability } from '../../workbench/sim/checker/check.ts'
 import { HistoryError, type ParsedHistory } from '../../workbench/sim/checker/formats/history.ts'
 import type { JepsenNilReadMeaning } from '../../workbench/sim/checker/formats/jepsen.ts'
-import { parseHistoryInAnyFormat } from '../../workbench/sim/checker/formats/read-history.ts'
+import { parseHistoryInAnyFormat } from '../../workbench/sim/checker/formats/parse-history.ts'
 import type { CheckerModelName } from '../../workbench/sim/checker/operations.ts'
 import type {
   LinearizabilityConclusion,
@@ -65,9 +65,9 @@ async function checkFile(
   }
   if (history.isTruncated)
     printToStderr(`${name}: the last line is cut off and was left out: the recording ended early`)
-  const began = performance.now()
-  const verdict = verdictOn(history, options)
-  const seconds = (performance.now() - began) / 1000
+  const startMs = performance.now()
+  const verdict = checkHistory(history, options)
+  const seconds = (performance.now() - startMs) / 1000
   if (options.json) printJson(verdictToJson(name, verdict, history.nilReads, seconds))
   else for (const line of formatVerdictLines(name, verdict, history.nilReads, seconds)) printToStdout(line)
   if (options.html !== null) await writePage(options.html, name, verdict, history)
@@ -77,7 +77,7 @@ async function checkFile(
 const readFileOrStdin = (file: string): Promise<string> =>
   file === '-' ? textOf(process.stdin) : readFile(file, 'utf8')
 
-function verdictOn(history: ParsedHistory, options: CheckFilesOptions): LinearizabilityVerdict {
+function checkHistory(history: ParsedHistory, options: CheckFilesOptions): LinearizabilityVerdict {
   const progress = new SearchProgress()
   const deadlineMs = options.timeoutMs === null ? null : performance.now() + options.timeoutMs
   try {
@@ -87,7 +87,7 @@ function verdictOn(history: ParsedHistory, options: CheckFilesOptions): Lineariz
       initial: history.initial,
       limits: {
         cacheBytesMax: options.cacheBytesMax,
-        progress: (now) => progress.show(now),
+        progress: (update) => progress.show(update),
         ...(deadlineMs === null ? {} : { expired: () => performance.now() > deadlineMs }),
       },
     })
@@ -112,11 +112,13 @@ async function writePage(
  * Refuses to check a history against another consistency model than its file names. The exception: a history
  * of single-key operations may also be checked as transactions.
  */
-function refuseOtherModel(written: CheckerModelName, asked: CheckerModelName | null): void {
-  if (asked === null || asked === written) return
+function refuseOtherModel(fileModel: CheckerModelName, requestedModel: CheckerModelName | null): void {
+  if (requestedModel === null || requestedModel === fileModel) return
   const hasKeys = (model: CheckerModelName) => model === 'key-value' || model === 'transactions'
-  if (hasKeys(asked) && hasKeys(written)) return
-  throw new Error(`its operations are those of the model ${written}, which cannot be checked as ${asked}`)
+  if (hasKeys(requestedModel) && hasKeys(fileModel)) return
+  throw new Error(
+    `its operations are those of the model ${fileModel}, which cannot be checked as ${requestedModel}`,
+  )
 }
 
 function whyUnreadable(error: unknown): string {

@@ -11,7 +11,7 @@ import { whyServerNotSynced } from '../../server/data/status/readiness.ts'
 import { compareByTrailingNumber, formatChainMembers } from '../../server/node/cluster/cluster-tree.ts'
 import { formatTable } from '../output/print.ts'
 
-interface ReplicaRow {
+interface ServerReplica {
   readonly server: string
   readonly replica: HostedReplicaStatus
 }
@@ -25,7 +25,7 @@ export interface ReportedChain {
   /** Number of members that the chain should have, or null if the servers do not report it. */
   readonly wanted: number | null
   /** Members in chain order, then the joiner, then other servers that have a replica. */
-  readonly rows: readonly ReplicaRow[]
+  readonly rows: readonly ServerReplica[]
   /** The seq of the newest log entry that any replica of the chain holds. */
   readonly last: number
 }
@@ -41,12 +41,12 @@ export function collectReportedChains(servers: readonly ServerStatus[]): Reporte
   const options = newestClusterOptions(statuses.flatMap(({ cluster }) => cluster ?? []))
   return names.map((chain) => {
     const wanted = options === null ? null : desiredChainLength(options, chain)
-    const own = rows.filter(({ replica }) => replica.chain === chain)
-    return { ...summarizeChain(chain, own), wanted }
+    const rowsOfChain = rows.filter(({ replica }) => replica.chain === chain)
+    return { ...summarizeChain(chain, rowsOfChain), wanted }
   })
 }
 
-function summarizeChain(chain: string, rows: readonly ReplicaRow[]): Omit<ReportedChain, 'wanted'> {
+function summarizeChain(chain: string, rows: readonly ServerReplica[]): Omit<ReportedChain, 'wanted'> {
   const newest = rows.reduce<ReplicaStatus | null>(
     (best, { replica }) => (best === null || replica.epoch > best.epoch ? replica : best),
     null,
@@ -57,7 +57,7 @@ function summarizeChain(chain: string, rows: readonly ReplicaRow[]): Omit<Report
     ...members.map(({ server }) => server),
     ...(joining === null ? [] : [joining.server]),
   ] as string[]
-  const positionOf = ({ server }: ReplicaRow) =>
+  const positionOf = ({ server }: ServerReplica) =>
     order.includes(server) ? order.indexOf(server) : order.length
   return {
     chain,
@@ -95,10 +95,10 @@ export const formatChainStatusNotes = (notes: readonly ChainStatusNote[]): strin
 export const formatChainStatusLine = ({ chain, epoch, members, joining, wanted }: ReportedChain): string =>
   epoch === 0
     ? `${chain}: these servers do not know its members yet`
-    : `${chain}, epoch ${epoch}: ${formatChainMembers(members, joining)}${progressText(members, wanted)}`
+    : `${chain}, epoch ${epoch}: ${formatChainMembers(members, joining)}${memberCountText(members, wanted)}`
 
 /** Describes how the number of members differs from the wanted number. Empty if they are equal. */
-function progressText(members: ReportedChain['members'], wanted: number | null): string {
+function memberCountText(members: ReportedChain['members'], wanted: number | null): string {
   const serving = members.filter((member) => member.serving && !member.leaving).length
   return wanted === null || serving === wanted ? '' : `; ${serving} of ${wanted} members serve`
 }
@@ -126,7 +126,7 @@ export function formatReplicaTable(
     ...reportedChain.rows.map((row) => replicaRow(reportedChain, row, servers)),
     ...silentMembers(reportedChain).map((server) => silentRow(reportedChain.chain, server, servers)),
   ])
-  const shown = new Set(rows.map((row) => row[1]))
+  const shown = new Set(rows.map((row) => row[COLUMNS.indexOf('server')]))
   const others = servers.filter(({ server }) => !shown.has(server))
   const idle = others.map(({ server, error }) =>
     blankRow('', server, error === null ? 'in no chain' : 'does not answer'),
@@ -134,10 +134,10 @@ export function formatReplicaTable(
   return formatTable(COLUMNS, [...rows, ...idle])
 }
 
-type Row = readonly (string | number)[]
+type TableRow = readonly (string | number)[]
 
 /** A table row with only the chain, the server and a remark. */
-const blankRow = (chain: string, server: string, remark: string): Row => [
+const blankRow = (chain: string, server: string, remark: string): TableRow => [
   chain,
   server,
   ...COLUMNS.slice(2, -1).map(() => ''),
@@ -150,7 +150,7 @@ const blankRow = (chain: string, server: string, remark: string): Row => [
 const silentMembers = ({ members, rows }: ReportedChain): string[] =>
   members.map(({ server }) => server as string).filter((server) => !rows.some((row) => row.server === server))
 
-function silentRow(chain: string, server: string, servers: readonly ServerStatus[]): Row {
+function silentRow(chain: string, server: string, servers: readonly ServerStatus[]): TableRow {
   const asked = servers.find((other) => other.server === server)
   if (asked === undefined) return blankRow(chain, server, 'its address is unknown')
   return blankRow(chain, server, asked.error === null ? 'has no replica of it yet' : 'does not answer')
@@ -158,9 +158,9 @@ function silentRow(chain: string, server: string, servers: readonly ServerStatus
 
 function replicaRow(
   reportedChain: ReportedChain,
-  { server, replica }: ReplicaRow,
+  { server, replica }: ServerReplica,
   servers: readonly ServerStatus[],
-): Row {
+): TableRow {
   const { role, epoch, commit = '', dirty = '', keys, file, leaseMs = 0 } = replica
   const lag = replicaLagInEntries(reportedChain, replica)
   const { storage, hearsCoordinators = false } =
@@ -208,7 +208,6 @@ function leaseText(ms: number, hearsCoordinators: boolean): string {
   return hearsCoordinators ? 'idle' : 'none'
 }
 
-export const MIB = 1024 * 1024
 /** A failed compaction is an alarm only if more than this share of the file is free. */
 const ALARM_FREE_SHARE = 0.5
 

@@ -4,7 +4,7 @@ import { formatAddress } from '../../protocol/address.ts'
 import { fetchCoordinatorEnvironment } from '../../server/node/cluster/coordinator-probe.ts'
 import { fetchStatusText } from '../../workbench/console/fetch-status.ts'
 import { type DiscoveredClusterTarget, toHttpCredentials } from '../connection/discover-cluster.ts'
-import { fetchCoordinatorAddresses } from '../health/collect-findings.ts'
+import { fetchCoordinatorAddresses } from '../health/collect-state.ts'
 import { statusesOfAnsweringServers } from './cluster-status.ts'
 import { fetchServerStatuses } from './server-statuses.ts'
 

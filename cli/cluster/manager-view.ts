@@ -1,12 +1,12 @@
 import type { ChainView, ManagerClusterView } from '../../coordinator/manager/view.ts'
-import { asChainId, asMillis, asServerId } from '../../protocol/ids.ts'
+import { asChainId, asMillis, asServerId, type ChainId } from '../../protocol/ids.ts'
 import type { ClusterMetadata } from '../../server/node/cluster/cluster-tree.ts'
 
 /**
  * Builds the manager's view of the cluster, so that a command can run the manager's rules to predict what it
  * will do. The view lacks short-lived data, such as the replicas' reports.
  */
-export const buildChainManagerView = ({
+export const buildManagerView = ({
   options,
   servers,
   chains,
@@ -22,7 +22,7 @@ export const buildChainManagerView = ({
   fences: new Map(),
   servers: new Map([...servers].map(([id, server]) => [asServerId(id), server])),
   chains: new Map(
-    chains.map(({ chain, config, dataVersion }): [ReturnType<typeof asChainId>, ChainView] => [
+    chains.map(({ chain, config, dataVersion }): [ChainId, ChainView] => [
       asChainId(chain),
       { config, dataVersion, reports: [], reset: null },
     ]),

@@ -1,8 +1,8 @@
 /** `catenary rebalance --by`: moves slots until the chains have about equally many bytes, or requests. */
 
 import type { CoordinatorClient } from '../../client/coordinator/client.ts'
-import { planLoadBalancingSlotMoves } from '../../coordinator/manager/slots/weigh-slots.ts'
-import { slotMoveOrderCreateOp } from '../../coordinator/manager-process/chain-orders.ts'
+import { planWeighedSlotMoves } from '../../coordinator/manager/slots/weigh-slots.ts'
+import { stepToCreateSlotMoveOrder } from '../../coordinator/manager-process/chain-orders.ts'
 import { isChainMeantToExist } from '../../protocol/cluster.ts'
 import { formatSlotRanges, type SlotRange, subtractRanges, sumOverSlots } from '../../protocol/slots.ts'
 import { formatDecimalBytes } from '../../runtime/number-text.ts'
@@ -14,8 +14,8 @@ import { fetchBytesPerSlot, fetchRequestRatePerSlot } from './slot-usage.ts'
 import { waitForClusterState } from './wait-for.ts'
 
 const MEASURES = {
-  bytes: { weigh: fetchBytesPerSlot, text: formatDecimalBytes },
-  load: { weigh: fetchRequestRatePerSlot, text: (rate: number) => `${Math.round(rate)} requests/s` },
+  bytes: { fetchWeights: fetchBytesPerSlot, format: formatDecimalBytes },
+  load: { fetchWeights: fetchRequestRatePerSlot, format: (rate: number) => `${Math.round(rate)} requests/s` },
 } as const
 
 export async function rebalanceSlots(
@@ -26,27 +26,28 @@ export async function rebalanceSlots(
 ): Promise<void> {
   const metadata = await readClusterMetadata(client)
   checkSlotsMayMove(metadata)
-  const weights = await MEASURES[by].weigh(target, metadata)
-  const text = (slots: readonly SlotRange[]) => MEASURES[by].text(sumOverSlots(slots, weights))
+  const weights = await MEASURES[by].fetchWeights(target, metadata)
+  const formatWeight = (slots: readonly SlotRange[]) => MEASURES[by].format(sumOverSlots(slots, weights))
   const configs = metadata.chains
     .flatMap(({ config }) => config ?? [])
     .filter(({ chain }) => isChainMeantToExist(metadata.options, chain))
-  const moves = planLoadBalancingSlotMoves(
-    new Map(configs.map(({ chain, slots }) => [chain, slots])),
-    weights,
-  )
+  const moves = planWeighedSlotMoves(new Map(configs.map(({ chain, slots }) => [chain, slots])), weights)
+
   const moved = moves.flatMap(({ slots }) => slots)
   const rows = configs.map(({ chain, slots }) => {
     const gained = moves.flatMap((move) => (move.to === chain ? move.slots : []))
-    return [chain, text(slots), text([...subtractRanges(slots, moved), ...gained])]
+    return [chain, formatWeight(slots), formatWeight([...subtractRanges(slots, moved), ...gained])]
   })
   printToStdout(formatTable(['chain', 'now', 'afterwards'], rows))
   if (moves.length === 0)
     return printToStdout('nothing to move: no move of slots would make the chains much more even')
   for (const [i, { from, to, slots }] of moves.entries())
-    printToStdout(`${i + 1}. slots ${formatSlotRanges(slots)} go from ${from} to ${to}, with ${text(slots)}`)
+    printToStdout(
+      `${i + 1}. slots ${formatSlotRanges(slots)} go from ${from} to ${to}, with ${formatWeight(slots)}`,
+    )
   if (args.plan) return
-  await client.multi(moves.map(slotMoveOrderCreateOp))
+
+  await client.multi(moves.map(stepToCreateSlotMoveOrder))
   if (!args.wait)
     return printToStdout('the manager continues in the background; `catenary slots list` shows the progress')
   await waitForClusterState(

@@ -16,7 +16,7 @@ import { encodeRequest } from '../../protocol/zookeeper/packets.ts'
 import type { Acl } from '../../protocol/zookeeper/records.ts'
 import { slotMoveOrderPath, slotMoveOrderToJson } from '../../runtime/cluster-znodes.ts'
 import { type ClusterMetadata, readClusterMetadata } from '../../server/node/cluster/cluster-tree.ts'
-import { buildChainManagerView } from './manager-view.ts'
+import { buildManagerView } from './manager-view.ts'
 
 /**
  * Asks the chain manager to change the number of chains to `count`.
@@ -71,7 +71,7 @@ function addedAtOnceMax({ options }: ClusterMetadata, acl: readonly Acl[]): numb
 
 /** @throws if slots cannot be redistributed now. The message says why. */
 export function checkSlotsMayMove(metadata: ClusterMetadata): void {
-  const obstacle = whySlotsCannotMove(buildChainManagerView(metadata)) ?? workUnderWay(metadata)
+  const obstacle = whySlotsCannotMove(buildManagerView(metadata)) ?? workUnderWay(metadata)
   if (obstacle !== null) throw new Error(`${obstacle}: nothing was changed`)
 }
 

@@ -5,7 +5,7 @@ import {
   describeDamageMark,
   describeDifferences,
   describeRepair,
-} from '../health/damage-findings.ts'
+} from '../health/damage.ts'
 import { collectReportedChains, type ReportedChain, statusesOfAnsweringServers } from './cluster-status.ts'
 
 interface ScrubFollowerOptions {
@@ -14,7 +14,7 @@ interface ScrubFollowerOptions {
   /** The statuses from before the order. */
   readonly before: readonly ServerStatus[]
   /** A chain is given up if its scrub makes no progress for this long. */
-  readonly patienceMs: number
+  readonly stallTimeoutMs: number
 }
 
 interface ChainScrub {
@@ -31,15 +31,15 @@ const COMPARED_LATER_TEXT = 'it is compared with the members when it returns'
 
 export class ScrubFollower {
   readonly #options: ScrubFollowerOptions
-  readonly #chains: ReadonlyMap<string, ChainScrub>
+  readonly #scrubsByChain: ReadonlyMap<string, ChainScrub>
   /** The newest sentence about each damaged replica, by server and chain. */
-  readonly #damage = new Map<string, string>()
+  readonly #damageFindings = new Map<string, string>()
   /** Holds one sentence for each server or replica that was not compared with the members of its chain. */
   readonly #skipped = new Set<string>()
 
   constructor(options: ScrubFollowerOptions) {
     this.#options = options
-    this.#chains = new Map(
+    this.#scrubsByChain = new Map(
       options.chains.map((chain) => [
         chain,
         { rows: 0, share: 0, work: 0, progressAtMs: null, findings: null },
@@ -51,7 +51,7 @@ export class ScrubFollower {
     const reported = collectReportedChains(servers)
     this.#noteDamage(servers, reported)
     const configs = statusesOfAnsweringServers(servers).flatMap(({ configurations }) => configurations)
-    for (const [name, scrub] of this.#chains) {
+    for (const [name, scrub] of this.#scrubsByChain) {
       if (configs.some(({ chain, removed }) => chain === name && removed)) scrub.findings ??= []
       const reportedChain = reported.find(({ chain }) => chain === name)
       if (scrub.findings === null)
@@ -70,7 +70,7 @@ export class ScrubFollower {
     servers: readonly ServerStatus[],
     nowMs: number,
   ): string[] | null {
-    const { order, patienceMs } = this.#options
+    const { order, stallTimeoutMs } = this.#options
     const serving =
       reportedChain?.members.filter((member) => member.serving).map(({ server }): string => server) ?? []
     const isDamaged = (member: string) =>
@@ -86,7 +86,7 @@ export class ScrubFollower {
 
     const members = serving.filter((server) => !isDamaged(server))
     // A replica that is out of its chain checks its own rows.
-    const outsiders = (reportedChain?.rows ?? [])
+    const nonMembers = (reportedChain?.rows ?? [])
       .filter(({ server, replica }) => replica.holdsData && !serving.includes(server) && !isDamaged(server))
       .map(({ server }) => server)
 
@@ -95,29 +95,29 @@ export class ScrubFollower {
       scrub.rows = Math.min(...begun.map((state) => state.rows))
       scrub.share = Math.min(...begun.map((state) => state.share))
     }
-    let work = outsiders.reduce((sum, server) => sum + (stateAt(server)?.rows ?? 0), scrub.rows)
-    for (const server of [...members, ...outsiders]) work += stateAt(server)?.deviceBytes ?? 0
+    let work = nonMembers.reduce((sum, server) => sum + (stateAt(server)?.rows ?? 0), scrub.rows)
+    for (const server of [...members, ...nonMembers]) work += stateAt(server)?.deviceBytes ?? 0
     if (work !== scrub.work || scrub.progressAtMs === null) scrub.progressAtMs = nowMs
     scrub.work = work
 
     const running = members.filter(isRunningAt)
     const hasEnded = reportedChain !== undefined && serving.length > 0 && running.length === 0
-    const hasRecentProgress = nowMs - scrub.progressAtMs < patienceMs
-    if (hasRecentProgress && (!hasEnded || outsiders.some(isRunningAt))) return null
+    const hasRecentProgress = nowMs - scrub.progressAtMs < stallTimeoutMs
+    if (hasRecentProgress && (!hasEnded || nonMembers.some(isRunningAt))) return null
 
-    this.#noteSkippedOutsiders(name, outsiders, isRunningAt)
+    this.#noteSkippedNonMembers(name, nonMembers, isRunningAt)
     this.#noteSilentServers(servers)
     if (hasEnded) return describeDifferences(reportedChain)
     const where = running.length === 0 ? '' : ` at ${running.join(' and ')}`
     return [`the scrub of ${name} makes no progress${where}, and did not end: see \`catenary health\``]
   }
 
-  #noteSkippedOutsiders(
+  #noteSkippedNonMembers(
     name: string,
-    outsiders: readonly string[],
+    nonMembers: readonly string[],
     isRunningAt: (server: string) => boolean,
   ): void {
-    for (const server of outsiders) {
+    for (const server of nonMembers) {
       const what = isRunningAt(server) ? 'was skipped' : 'has checked only its own rows'
       this.#skipped.add(`${server} is out of ${name}, and ${what}: ${COMPARED_LATER_TEXT}`)
     }
@@ -136,27 +136,33 @@ export class ScrubFollower {
       const before = this.#options.before.find((other) => other.server === server)?.status?.damage
       const { lastRepair, marks } = damage
       if (lastRepair !== null && lastRepair.atWallMs !== before?.lastRepair?.atWallMs)
-        this.#damage.set(`${server} ${lastRepair.chain}`, describeRepair(server, lastRepair))
-      this.#damage.delete(server)
+        this.#damageFindings.set(`${server} ${lastRepair.chain}`, describeRepair(server, lastRepair))
+      this.#damageFindings.delete(server)
       const rows = describeDamagedRows(status)
-      if (rows.length > 0) this.#damage.set(server, rows.join('. '))
+      if (rows.length > 0) this.#damageFindings.set(server, rows.join('. '))
       for (const mark of marks)
-        this.#damage.set(`${server} ${mark.chain}`, describeDamageMark(status, mark, { chains, servers }))
+        this.#damageFindings.set(
+          `${server} ${mark.chain}`,
+          describeDamageMark(status, mark, { chains, servers }),
+        )
     }
   }
 
   get isOver(): boolean {
-    return [...this.#chains.values()].every(({ findings }) => findings !== null)
+    return [...this.#scrubsByChain.values()].every(({ findings }) => findings !== null)
   }
 
   /** The share of the scrub that is done, from 0 to 1. Each chain counts the same. */
   get share(): number {
-    return [...this.#chains.values()].reduce((sum, { share }) => sum + share / this.#chains.size, 0)
+    return [...this.#scrubsByChain.values()].reduce(
+      (sum, { share }) => sum + share / this.#scrubsByChain.size,
+      0,
+    )
   }
 
   /** The rows that were read. A row counts once, however many members have it. */
   get rows(): number {
-    return [...this.#chains.values()].reduce((sum, { rows }) => sum + rows, 0)
+    return [...this.#scrubsByChain.values()].reduce((sum, { rows }) => sum + rows, 0)
   }
 
   get skipped(): string[] {
@@ -165,6 +171,9 @@ export class ScrubFollower {
 
   /** Returns one sentence for each thing that was found. */
   get findings(): string[] {
-    return [...this.#damage.values(), ...[...this.#chains.values()].flatMap(({ findings }) => findings ?? [])]
+    return [
+      ...this.#damageFindings.values(),
+      ...[...this.#scrubsByChain.values()].flatMap(({ findings }) => findings ?? []),
+    ]
   }
 }

@@ -18,7 +18,7 @@ export async function fetchServerStatuses(given: ClusterTarget): Promise<readonl
   const statuses = await withStoreClientForTarget(target, (client) => client.status()).catch(
     (error: Error) => error,
   )
-  if (statuses instanceof Error) return askOneByOne(target, statuses)
+  if (statuses instanceof Error) return askServersDirectly(target, statuses)
   // A server that has started without coordinators knows the members of its chains, but not their addresses.
   const ids = statuses.map(({ server }) => server)
   const members = collectReportedChains(statuses).flatMap((chain) => chain.members)
@@ -66,15 +66,15 @@ const registeredAddresses = ({ servers }: ClusterMetadata, { transport }: Cluste
  * Asks each server directly. A normal client fails if no server is serving, for example after a restart
  * without coordinators. If no known server answers, the coordinators may know others, or the reason.
  */
-async function askOneByOne(target: ClusterTarget, failure: Error): Promise<ServerStatus[]> {
+async function askServersDirectly(target: ClusterTarget, failure: Error): Promise<ServerStatus[]> {
   if (isPermanentError(failure) || failure instanceof RefusedError) throw failure
   const asked = await askServersForStatus(toConnectOptions(target))
   if (asked.some(({ status }) => status !== null)) return toServerStatuses(asked)
   const metadata = await fetchClusterMetadata(target).catch(() => null)
   if (metadata === null) throw failure
   const others = registeredAddresses(metadata, target).filter((address) => !target.servers.includes(address))
-  const found = await askServersForStatus(toConnectOptions({ ...target, servers: others }))
-  if (found.some(({ status }) => status !== null)) return toServerStatuses(found)
+  const askedOthers = await askServersForStatus(toConnectOptions({ ...target, servers: others }))
+  if (askedOthers.some(({ status }) => status !== null)) return toServerStatuses(askedOthers)
   if (metadata.notes.length === 0) throw failure
   throw new Error(
     [failure.message, 'The manager says:', ...formatChainStatusNotes(metadata.notes)].join('\n'),
@@ -86,8 +86,8 @@ async function askOneByOne(target: ClusterTarget, failure: Error): Promise<Serve
 
 /** Lists each server once, under its id if any server knows that. A server may have several addresses. */
 function toServerStatuses(asked: readonly SurveyedServer[]): ServerStatus[] {
-  const known = asked.flatMap(({ map }) => Object.entries(map?.addresses ?? {}))
-  const ids = new Map(known.map(([id, address]) => [formatAddress(address), id]))
+  const idsAndAddresses = asked.flatMap(({ map }) => Object.entries(map?.addresses ?? {}))
+  const ids = new Map(idsAndAddresses.map(([id, address]) => [formatAddress(address), id]))
   const byId = new Map<string, ServerStatus>()
   for (const { address, status, error } of asked) {
     const server = status?.server ?? ids.get(address) ?? address

@@ -57,7 +57,7 @@ export async function withUserAdminSession<Result>(
   )
   if (chooseCoordinatorLoginAndAcl(target).acl !== undefined)
     return withCoordinatorSession(target, args, work)
-  if (target.silence !== null) throw new Error(target.silence)
+  if (target.whyNoServerAnswered !== null) throw new Error(target.whyNoServerAnswered)
   if (target.user !== null)
     throw new Error(`the user ${target.user.user} may not see or change users: that needs the grant admin:`)
   throw new UsageError(
@@ -83,22 +83,25 @@ export const parseGrants = (texts: readonly string[]): AccessGrant[] =>
 const isSame = (one: AccessGrant) => (other: AccessGrant) => grantToText(one) === grantToText(other)
 
 /** Returns a user's grants with `added` appended, without duplicates. */
-export const withGrants = (had: readonly AccessGrant[], added: readonly AccessGrant[]): AccessGrant[] => [
-  ...had,
-  ...added.filter((grant, i) => !had.some(isSame(grant)) && added.findIndex(isSame(grant)) === i),
+export const withGrants = (current: readonly AccessGrant[], added: readonly AccessGrant[]): AccessGrant[] => [
+  ...current,
+  ...added.filter((grant, i) => !current.some(isSame(grant)) && added.findIndex(isSame(grant)) === i),
 ]
 
 /**
  * Removes grants.
  * @throws {UsageError} the user did not have one of them.
  */
-export function withoutGrants(had: readonly AccessGrant[], removed: readonly AccessGrant[]): AccessGrant[] {
-  const unknown = removed.find((grant) => !had.some(isSame(grant)))
+export function withoutGrants(
+  current: readonly AccessGrant[],
+  removed: readonly AccessGrant[],
+): AccessGrant[] {
+  const unknown = removed.find((grant) => !current.some(isSame(grant)))
   if (unknown !== undefined)
     throw new UsageError(
-      `there is no grant ${grantToText(unknown)}: there ${had.length === 0 ? 'is none' : `are ${formatGrants(had)}`}`,
+      `there is no grant ${grantToText(unknown)}: there ${current.length === 0 ? 'is none' : `are ${formatGrants(current)}`}`,
     )
-  return had.filter((grant) => !removed.some(isSame(grant)))
+  return current.filter((grant) => !removed.some(isSame(grant)))
 }
 
 export const formatGrants = (grants: readonly AccessGrant[]): string =>

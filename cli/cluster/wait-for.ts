@@ -6,11 +6,12 @@ import { exitWithSignalStatus, printToStderr, waitForInterrupt } from '../output
 
 const POLL_EVERY_MS = 250
 
+/** Returns the reason for waiting, or null if the wait is over. */
 type DescribeWait = (metadata: ClusterMetadata) => string | null | Promise<string | null>
 
 /**
- * Polls the cluster's state until `describeWait` returns null. Until then, it returns what we are waiting
- * for, and each new text is printed. Ctrl-C prints `ifInterrupted` and ends the process.
+ * Polls the cluster's state until `describeWait` returns null, and prints each new reason for waiting.
+ * Ctrl-C prints `ifInterrupted` and ends the process.
  */
 export async function waitForClusterState(
   client: CoordinatorClient,

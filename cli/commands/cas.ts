@@ -1,5 +1,6 @@
 import { defineCommand } from '../command.ts'
-import { jsonOption, storeConnectionOptions, withStoreClient } from '../connection/connect-store.ts'
+import { jsonOption, withStoreClient } from '../connection/connect-store.ts'
+import { clusterTargetOptions } from '../connection/options.ts'
 import { requiredStringOption, stringOption } from '../options/option-kinds.ts'
 import { parseWholeNumber, UsageError } from '../options/parse-values.ts'
 import { printConditionalWriteResult } from './put.ts'
@@ -15,7 +16,7 @@ export const casCommand = defineCommand({
   options: {
     version: stringOption('Expect this version instead of a value; then give only KEY and NEXT'),
     ...jsonOption,
-    ...storeConnectionOptions,
+    ...clusterTargetOptions,
   },
   examples: {
     '$0 cas light red green': 'sets green if the value is red',

@@ -10,7 +10,7 @@ import {
 } from '../options/option-kinds.ts'
 import { parseDurationMs, UsageError } from '../options/parse-values.ts'
 
-export const checkHistoryCommand = defineCommand({
+export const checkCommand = defineCommand({
   command: 'check <files..>',
   describe: 'Check a recorded history: is it linearizable?',
   positionals: {

@@ -44,7 +44,7 @@ type Outcome = Extract<CompactionReport, { state: 'done' | 'failed' }>
 
 const POLL_EVERY_MS = 100
 /** The shortest time to wait for a server's report, whatever `--timeout` says. It reports once a second. */
-const ANSWER_MS_MIN = 3000
+const REPORT_TIMEOUT_MS_MIN = 3000
 
 export const compactCommand = defineCommand({
   command: 'compact',
@@ -67,16 +67,14 @@ export const compactCommand = defineCommand({
   ].join('\n'),
   handler: (args) =>
     withDiscoveredCoordinatorSession({ ...args, endless: true }, async (client) => {
-      const timeoutMs = Math.max(parseDurationMs(args.timeout, '--timeout'), ANSWER_MS_MIN)
+      const timeoutMs = Math.max(parseDurationMs(args.timeout, '--timeout'), REPORT_TIMEOUT_MS_MIN)
       const stores = selectStores(await readClusterMetadata(client), args)
-      const outcome = await runUntilInterrupt(() => compactAll(client, stores, timeoutMs, args.json))
-      if (outcome.type === 'finished')
-        return args.json
-          ? printJson({ stores: outcome.result })
-          : printToStdout(formatSummary(outcome.result))
+      const run = await runUntilInterrupt(() => compactAll(client, stores, timeoutMs, args.json))
+      if (run.type === 'finished')
+        return args.json ? printJson({ stores: run.result }) : printToStdout(formatSummary(run.result))
       printToStderr('cancelled: a store that was not finished keeps its file')
       await client.close()
-      exitWithSignalStatus(outcome.signal)
+      exitWithSignalStatus(run.signal)
     }),
 })
 
@@ -122,8 +120,8 @@ function selectStores(
     throw new Error(`no server ${only.server} is registered; ${describeRegisteredServers(metadata)}`)
   const chains = only.chain === undefined ? metadata.chains : [requireChainByName(metadata, only.chain)]
   const stores = chains.flatMap(({ chain, config }) => {
-    const keeps = ({ bytes = {} }: ServerRegistration) => Object.hasOwn(bytes, chain)
-    const holders = [...(config?.members ?? []), ...[...metadata.servers.values()].filter(keeps)]
+    const hasStore = ({ bytes = {} }: ServerRegistration) => Object.hasOwn(bytes, chain)
+    const holders = [...(config?.members ?? []), ...[...metadata.servers.values()].filter(hasStore)]
     return [...new Set(holders.map(({ server }) => server))].map((server) => ({ chain, server }))
   })
   const selected = stores.filter(({ server }) => only.server === undefined || server === only.server)
@@ -140,11 +138,11 @@ async function compactStore(client: CoordinatorClient, store: Store, timeoutMs: 
     sequential: true,
   })
   let lastPrinted = ''
-  let heardMs = performance.now()
+  let lastReportAtMs = performance.now()
   for (;;) {
     const report = await readReport(client, path, registration)
     if (report === null) {
-      if (performance.now() - heardMs < timeoutMs) {
+      if (performance.now() - lastReportAtMs < timeoutMs) {
         await sleep(POLL_EVERY_MS)
         continue
       }
@@ -152,7 +150,7 @@ async function compactStore(client: CoordinatorClient, store: Store, timeoutMs: 
       void client.delete(path).catch(() => {}) // the order also ends with our session
       return { state: 'failed', reason: `${who} has not answered in ${formatShortDuration(timeoutMs)}` }
     }
-    heardMs = performance.now()
+    lastReportAtMs = performance.now()
     if (report.state === 'done' || report.state === 'failed') {
       await client.delete(path).catch(() => {}) // the order also ends with our session
       return report

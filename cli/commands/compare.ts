@@ -6,7 +6,7 @@ import {
 } from '../../workbench/compare/description/description.ts'
 import { METRIC_NAMES } from '../../workbench/compare/description/metrics.ts'
 import { defineCommand } from '../command.ts'
-import { storeConnectionOptions } from '../connection/connect-store.ts'
+import { clusterTargetOptions } from '../connection/options.ts'
 import { resolveClusterTarget, toConnectOptions } from '../connection/target.ts'
 import { ADVANCED_OPTION_GROUP, CONNECTION_OPTION_GROUP, inHelpGroup } from '../options/option-groups.ts'
 import { flagOption, numberOption, stringOption, stringOptionWithDefault } from '../options/option-kinds.ts'
@@ -80,7 +80,7 @@ const MEASUREMENT_OPTIONS = inHelpGroup('Measurement:', {
   }),
 })
 
-const { timeout: _, ...CONNECTION_OPTIONS } = storeConnectionOptions
+const { timeout: _, ...CONNECTION_OPTIONS } = clusterTargetOptions
 const EXISTING_CLUSTER_OPTIONS = {
   ...CONNECTION_OPTIONS,
   url: {
@@ -158,7 +158,7 @@ export const compareCommand = defineCommand({
       files: isCustomExperiment ? given : [DEFAULT_EXPERIMENT],
       flags,
       cluster: usesExistingCluster
-        ? toConnectOptions(resolveClusterTarget({ ...args, timeout: storeConnectionOptions.timeout.default }))
+        ? toConnectOptions(resolveClusterTarget({ ...args, timeout: clusterTargetOptions.timeout.default }))
         : null,
       hosts: args.host ?? [],
       out,

@@ -1,6 +1,7 @@
 import type { Client } from '../../client/index.ts'
 import { defineCommand } from '../command.ts'
-import { jsonOption, storeConnectionOptions, withStoreClient } from '../connection/connect-store.ts'
+import { jsonOption, withStoreClient } from '../connection/connect-store.ts'
+import { clusterTargetOptions } from '../connection/options.ts'
 import { requiredStringListOption, stringOption } from '../options/option-kinds.ts'
 import { parseWholeNumber, UsageError } from '../options/parse-values.ts'
 import { escapeToOneLine } from '../output/bytes-as-text.ts'
@@ -17,7 +18,7 @@ export const deleteCommand = defineCommand({
   options: {
     'if-version': stringOption('Only delete this version; for one key'),
     ...jsonOption,
-    ...storeConnectionOptions,
+    ...clusterTargetOptions,
   },
   examples: {
     '$0 delete user:1 user:2': 'deletes each key separately, not in one transaction',
@@ -45,8 +46,8 @@ async function deleteAll(client: Client, keys: readonly string[], json: boolean)
       const outcome = outcomes[j]
       const version = outcome?.applied ? outcome.version : 0
       const deleted = version > 0
-      if (json) await lines.line(JSON.stringify({ key, deleted, version }))
-      else await lines.line(`${deleted ? 'deleted' : 'absent'}\t${escapeToOneLine(Buffer.from(key))}`)
+      if (json) await lines.writeLine(JSON.stringify({ key, deleted, version }))
+      else await lines.writeLine(`${deleted ? 'deleted' : 'absent'}\t${escapeToOneLine(Buffer.from(key))}`)
     }
   }
   await lines.flush()

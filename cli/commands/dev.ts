@@ -6,7 +6,7 @@ import type { DevStore } from '../../server/node/local/dev-store.ts'
 import { LOOPBACK_ADDRESS } from '../../server/node/local/forwarder.ts'
 import { LOCAL_STORE_REPLICAS_MAX } from '../../server/node/local/test-store-messages.ts'
 import { defineCommand } from '../command.ts'
-import { loginProfilePath } from '../connection/profile.ts'
+import { profilePath } from '../connection/profile.ts'
 import { serveDevPageOnDemand } from '../dev/lazy-page.ts'
 import { chooseDevPorts, DEFAULT_DEV_PORTS } from '../dev/ports.ts'
 import { QuietLog } from '../dev/quiet-log.ts'
@@ -130,7 +130,7 @@ function otherStoreWarnings({ host, ports }: DevStore): string[] {
   if (url.includes(`${bracketedHost(host)}:${ports.native}`) || url.includes(`localhost:${ports.native}`))
     return []
   if (url !== '') return ['CATENARY_URL is set, so connect() and the commands use the store that it names.']
-  if (!existsSync(loginProfilePath())) return []
+  if (!existsSync(profilePath())) return []
   return ['Commands use the store of `catenary login`. For this one, give --url, or run `catenary logout`.']
 }
 

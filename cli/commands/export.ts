@@ -2,15 +2,16 @@ import { createWriteStream, fchmodSync, fstatSync, type WriteStream } from 'node
 import { finished } from 'node:stream/promises'
 import type { Client } from '../../client/index.ts'
 import { defineCommand } from '../command.ts'
-import { storeConnectionOptions, withStoreClient } from '../connection/connect-store.ts'
+import { withStoreClient } from '../connection/connect-store.ts'
+import { clusterTargetOptions } from '../connection/options.ts'
 import { flagOption, stringOptionWithDefault } from '../options/option-kinds.ts'
 import { UsageError } from '../options/parse-values.ts'
 import { keyPrefixOption } from '../options/shared-options.ts'
 import { BufferedLineWriter, exitWithSignalStatus, printToStderr, waitForInterrupt } from '../output/print.ts'
+import { readKeyAsExportRecords } from '../records/export-records.ts'
 import { ProgressIndicator } from '../records/progress.ts'
 import { type ImportExportRecord, recordToJsonLine } from '../records/record.ts'
 import { INCOMPLETE_EXPORT_RESP_MARKER, RespRecordEncoder } from '../records/resp.ts'
-import { readKeyAsExportRecords } from '../records/store-records.ts'
 
 export const exportCommand = defineCommand({
   command: 'export [file]',
@@ -25,7 +26,7 @@ export const exportCommand = defineCommand({
       describe: 'JSON lines, or commands for `redis-cli --pipe`',
     },
     overwrite: flagOption('Replace the file if there is one'),
-    ...storeConnectionOptions,
+    ...clusterTargetOptions,
   },
   examples: {
     '$0 export all.ndjson': 'everything',
@@ -44,43 +45,43 @@ export const exportCommand = defineCommand({
         'export does not connect to a Redis. Use: catenary export --format resp | redis-cli -h HOST --pipe',
       )
     const format = args.format === 'resp' ? respFormat() : JSON_FORMAT
-    const open = () => (file === '-' ? null : openTarget(file, args.overwrite))
+    const open = () => (file === '-' ? null : openOutputFile(file, args.overwrite))
     let isConnected = false
     try {
       await withStoreClient(args, async (client) => {
         isConnected = true
-        await exportAll(client, { file, prefix, format, target: await open() })
+        await exportAll(client, { file, prefix, format, fileStream: await open() })
       })
     } finally {
       // We could not connect, so write a line that marks the export as failed. Otherwise the reader of the
       // pipe would mistake the empty output for an empty store.
-      if (!isConnected && file === '-') process.stdout.write(format.failure)
+      if (!isConnected && file === '-') process.stdout.write(format.failureMarker)
     }
   },
 })
 
 interface Format {
   readonly encoding: BufferEncoding
-  textOf(record: ImportExportRecord): string
+  encode(record: ImportExportRecord): string
   /**
    * The text that is written at the end of a failed export, so that its reader can tell that the output is
    * incomplete.
    */
-  readonly failure: string
+  readonly failureMarker: string
 }
 
 const JSON_FORMAT: Format = {
   encoding: 'utf8',
-  textOf: (record) => `${recordToJsonLine(record)}\n`,
-  failure: '',
+  encode: (record) => `${recordToJsonLine(record)}\n`,
+  failureMarker: '',
 }
 
 function respFormat(): Format {
-  const commands = new RespRecordEncoder()
+  const encoder = new RespRecordEncoder()
   return {
     encoding: 'latin1',
-    textOf: (record) => commands.of(record),
-    failure: INCOMPLETE_EXPORT_RESP_MARKER,
+    encode: (record) => encoder.encode(record),
+    failureMarker: INCOMPLETE_EXPORT_RESP_MARKER,
   }
 }
 
@@ -89,26 +90,26 @@ interface ExportRun {
   readonly prefix: string
   readonly format: Format
   /** The open file, or null for standard output. */
-  readonly target: WriteStream | null
+  readonly fileStream: WriteStream | null
 }
 
-async function exportAll(client: Client, { file, prefix, format, target }: ExportRun): Promise<void> {
-  const lines = new BufferedLineWriter(target ?? process.stdout, format.encoding)
+async function exportAll(client: Client, { file, prefix, format, fileStream }: ExportRun): Promise<void> {
+  const lines = new BufferedLineWriter(fileStream ?? process.stdout, format.encoding)
   const progress = new ProgressIndicator('exporting', null)
-  const close = async (last: string) => {
-    await lines.write(last)
+  const close = async (finalText: string) => {
+    await lines.write(finalText)
     await lines.flush()
-    if (target !== null) await finished(target.end())
+    if (fileStream !== null) await finished(fileStream.end())
     else await new Promise((resolve) => process.stdout.write('', resolve))
   }
-  const incomplete = () =>
-    `${target === null ? 'the output' : file} is incomplete: it ends after ${progress.count} records`
+  const describeIncomplete = () =>
+    `${fileStream === null ? 'the output' : file} is incomplete: it ends after ${progress.recordCount} records`
   let isInterrupted = false
   const copy = async () => {
     for await (const item of client.scan({ prefix })) {
       for await (const record of readKeyAsExportRecords(client, item)) {
         if (isInterrupted) return
-        await lines.write(format.textOf(record))
+        await lines.write(format.encode(record))
       }
       progress.addRecords(1)
     }
@@ -116,14 +117,14 @@ async function exportAll(client: Client, { file, prefix, format, target }: Expor
   try {
     const signal = await Promise.race([copy(), waitForInterrupt()])
     isInterrupted = signal !== undefined
-    await close(isInterrupted ? format.failure : '')
+    await close(isInterrupted ? format.failureMarker : '')
     if (signal !== undefined) {
-      printToStderr(`\n${incomplete()}`)
+      printToStderr(`\n${describeIncomplete()}`)
       exitWithSignalStatus(signal)
     }
   } catch (error) {
-    await close(format.failure).catch(() => {}) // the output itself may be what has failed
-    throw new Error(`${(error as Error).message}\n${incomplete()}`, { cause: error })
+    await close(format.failureMarker).catch(() => {}) // the output itself may be what has failed
+    throw new Error(`${(error as Error).message}\n${describeIncomplete()}`, { cause: error })
   } finally {
     progress.stop()
   }
@@ -131,7 +132,7 @@ async function exportAll(client: Client, { file, prefix, format, target }: Expor
 }
 
 /** Opens the file. An existing one is only replaced if `overwrite` is set. */
-function openTarget(file: string, overwrite: boolean): Promise<WriteStream> {
+function openOutputFile(file: string, overwrite: boolean): Promise<WriteStream> {
   const stream = createWriteStream(file, { flags: overwrite ? 'w' : 'wx' })
   return new Promise((resolve, reject) => {
     stream.once('open', (fd) => {

@@ -3,7 +3,8 @@ import type { StoredValue } from '../../client/index.ts'
 import { COMMAND_KEY_BYTES_MAX, KEY_BYTES_MAX } from '../../protocol/limits.ts'
 import { bytesToJsonField } from '../../runtime/json-records.ts'
 import { defineCommand } from '../command.ts'
-import { jsonOption, storeConnectionOptions, withStoreClient } from '../connection/connect-store.ts'
+import { jsonOption, withStoreClient } from '../connection/connect-store.ts'
+import { clusterTargetOptions } from '../connection/options.ts'
 import { ADVANCED_OPTION_GROUP, inHelpGroup } from '../options/option-groups.ts'
 import { flagOption, requiredStringListOption, stringOptionWithDefault } from '../options/option-kinds.ts'
 import { parseConsistencyOption, UsageError } from '../options/parse-values.ts'
@@ -37,7 +38,7 @@ export const getCommand = defineCommand({
     raw: flagOption('Print the bytes of the value and nothing else, not even a line end; for one key'),
     ...readConsistencyOptions,
     ...jsonOption,
-    ...storeConnectionOptions,
+    ...clusterTargetOptions,
   },
   examples: {
     '$0 get greeting': 'its value; bytes that are not UTF-8 are shown as \\x00',
@@ -58,8 +59,8 @@ export const getCommand = defineCommand({
       const lines = new BufferedLineWriter()
       const printValue = async (key: string, bytes: StoredValue['value']) => {
         if (raw) process.stdout.write(bytes)
-        else if (keys.length === 1) await lines.line(escapeForTerminal(bytes))
-        else await lines.line(`${escapeToOneLine(Buffer.from(key))}\t${escapeToOneLine(bytes)}`)
+        else if (keys.length === 1) await lines.writeLine(escapeForTerminal(bytes))
+        else await lines.writeLine(`${escapeToOneLine(Buffer.from(key))}\t${escapeToOneLine(bytes)}`)
       }
 
       for (let i = 0; i < keys.length; i += KEYS_AT_ONCE) {
@@ -67,7 +68,7 @@ export const getCommand = defineCommand({
         const values = await client.getMany(batch, readOptions)
         for (const [j, key] of batch.entries()) {
           const value = values[j] ?? null
-          if (json) await lines.line(JSON.stringify(storedItemToJson(Buffer.from(key), value)))
+          if (json) await lines.writeLine(JSON.stringify(storedItemToJson(Buffer.from(key), value)))
           else if (value !== null) await printValue(key, value.value)
           if (value === null) printErrorAndSetExitCode(`no such key: ${quoteForMessage(key)}`)
         }

@@ -1,14 +1,13 @@
 import type { DataServerStatus } from '../../protocol/status.ts'
 import { nodeNameOfCoordinator } from '../../server/node/cluster/nodes.ts'
 import type { LiveHealthReport } from '../../workbench/console/snapshot.ts'
-import { MIB } from '../cluster/cluster-status.ts'
 import { defineCommand } from '../command.ts'
 import { coordinatorConnectionOptions } from '../connection/connect-coordinators.ts'
 import { jsonOption } from '../connection/connect-store.ts'
 import { type ClusterTarget, resolveClusterTarget } from '../connection/target.ts'
-import { collectClusterState } from '../health/collect-findings.ts'
-import { describeRepairsAndScrubs } from '../health/damage-findings.ts'
-import { describePlainTraffic } from '../health/encryption-findings.ts'
+import { collectClusterState } from '../health/collect-state.ts'
+import { describeRepairsAndScrubs } from '../health/damage.ts'
+import { describePlainTraffic } from '../health/plain-traffic.ts'
 import {
   type CollectedClusterState,
   describeHealthProblems,
@@ -16,8 +15,10 @@ import {
   describeSingleMachine,
 } from '../health/problems.ts'
 import { describeRefusedWork } from '../health/refused-work.ts'
-import { describeUnfinishedUpgrade } from '../health/upgrade-findings.ts'
+import { describeUnfinishedUpgrade } from '../health/upgrade-progress.ts'
 import { formatTable, printJson, printToStdout } from '../output/print.ts'
+
+const MIB = 1024 * 1024
 
 export const healthCommand = defineCommand({
   command: 'health',
@@ -36,35 +37,35 @@ export const healthCommand = defineCommand({
     'same conditions as alerts, and `catenary lab --connect` shows them on a page. `catenary status` shows more about the chains, and `catenary top` about the clients.',
   ].join(' '),
   handler: async (args) => {
-    const findings = await collectClusterState(resolveClusterTarget(args))
-    const problems = describeHealthProblems(findings)
+    const cluster = await collectClusterState(resolveClusterTarget(args))
+    const problems = describeHealthProblems(cluster)
     if (problems.length > 0) process.exitCode = 1
-    const progress = describeOngoingClusterChanges(findings)
-    const integrity = describeRepairsAndScrubs(findings)
+    const progress = describeOngoingClusterChanges(cluster)
+    const integrity = describeRepairsAndScrubs(cluster)
     if (args.json)
       printJson({
         healthy: problems.length === 0,
         problems,
         progress,
         integrity,
-        upgrade: describeUnfinishedUpgrade(findings),
-        machines: describeSingleMachine(findings),
-        unencrypted: describePlainTraffic(findings),
-        refused: describeRefusedWork(findings),
-        processes: processRows(findings),
+        upgrade: describeUnfinishedUpgrade(cluster),
+        machines: describeSingleMachine(cluster),
+        unencrypted: describePlainTraffic(cluster),
+        refused: describeRefusedWork(cluster),
+        processes: processRows(cluster),
       })
-    else printToStdout(formatHealthReport(findings, problems))
+    else printToStdout(formatHealthReport(cluster, problems))
   },
 })
 
 /** Runs the checks of `catenary health` for the health page of the live view. */
 export async function collectHealthForLiveView(target: ClusterTarget): Promise<LiveHealthReport> {
-  const findings = await collectClusterState(target)
+  const cluster = await collectClusterState(target)
   return {
     command: `catenary health --servers ${target.servers}`,
-    problems: describeHealthProblems(findings),
+    problems: describeHealthProblems(cluster),
     head: COLUMNS,
-    rows: tableCells(findings),
+    rows: tableCells(cluster),
   }
 }
 
@@ -105,8 +106,8 @@ function describeServerState(status: DataServerStatus | null): string {
 
 const COLUMNS = ['process', 'state', 'version', 'MiB free', 'MiB RAM', 'ms session', 'certificate']
 
-const tableCells = (findings: CollectedClusterState) =>
-  processRows(findings).map(({ process, state, version, freeMiB, memoryMiB, sessionMs, certificateDays }) => [
+const tableCells = (cluster: CollectedClusterState) =>
+  processRows(cluster).map(({ process, state, version, freeMiB, memoryMiB, sessionMs, certificateDays }) => [
     process,
     state,
     version ?? '',
@@ -116,15 +117,15 @@ const tableCells = (findings: CollectedClusterState) =>
     certificateDays === null ? '' : `${certificateDays} days`,
   ])
 
-export function formatHealthReport(findings: CollectedClusterState, problems: readonly string[]): string {
+export function formatHealthReport(cluster: CollectedClusterState, problems: readonly string[]): string {
   return [
-    formatTable(COLUMNS, tableCells(findings)),
-    ...describeOngoingClusterChanges(findings),
-    ...describeRepairsAndScrubs(findings),
-    ...describeSingleMachine(findings),
-    ...describePlainTraffic(findings),
-    ...describeRefusedWork(findings),
-    ...describeUnfinishedUpgrade(findings),
+    formatTable(COLUMNS, tableCells(cluster)),
+    ...describeOngoingClusterChanges(cluster),
+    ...describeRepairsAndScrubs(cluster),
+    ...describeSingleMachine(cluster),
+    ...describePlainTraffic(cluster),
+    ...describeRefusedWork(cluster),
+    ...describeUnfinishedUpgrade(cluster),
     ...problems.map((problem) => `! ${problem}`),
     problems.length === 0 ? 'all is well' : `${problems.length} to look at`,
   ].join('\n')

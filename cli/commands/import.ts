@@ -3,8 +3,9 @@ import { BACKUP_MAGIC_BYTES } from '../../server/data/backup/format.ts'
 import { DATABASE_COUNT } from '../../server/redis/keys/databases.ts'
 import { hasRdbSignature, RDB_HEADER_BYTES } from '../../server/redis/rdb/items.ts'
 import { defineCommand } from '../command.ts'
-import { storeConnectionOptions, withStoreClient } from '../connection/connect-store.ts'
-import { checkRdbAndReportImportPlan, importRdb } from '../migration/from-rdb.ts'
+import { withStoreClient } from '../connection/connect-store.ts'
+import { clusterTargetOptions } from '../connection/options.ts'
+import { checkRdbAndReportImportPlan, importRdb } from '../migration/import-rdb.ts'
 import {
   flagOption,
   requiredStringOption,
@@ -12,11 +13,11 @@ import {
   stringOptionWithDefault,
 } from '../options/option-kinds.ts'
 import { parseWholeNumber, UsageError } from '../options/parse-values.ts'
-import { recordsInFlightOption } from '../options/shared-options.ts'
+import { outstandingOption } from '../options/shared-options.ts'
 import { exitWithSignalStatus, printToStderr, waitForInterrupt } from '../output/print.ts'
 import { createImportDestination, RecordImporter } from '../records/importer.ts'
 import { type ImportInputStream, openImportInput } from '../records/input.ts'
-import { type NumberedLine, readNumberedLines } from '../records/ndjson.ts'
+import { type NumberedLine, readNumberedLines } from '../records/numbered-lines.ts'
 import { ProgressIndicator } from '../records/progress.ts'
 import {
   type ImportExportRecord,
@@ -31,7 +32,7 @@ export const importCommand = defineCommand({
   describe: 'Import a file of JSON lines, or an RDB file of Redis or Valkey',
   positionals: { file: requiredStringOption('File to read, or - for standard input') },
   options: {
-    ...recordsInFlightOption,
+    ...outstandingOption,
     'skip-bad': flagOption(
       'Report invalid lines, or keys of an RDB file that cannot be stored here, and do not fail',
     ),
@@ -40,7 +41,7 @@ export const importCommand = defineCommand({
       'For an RDB file: import only this database. Default: all, each into the database with the same number',
     ),
     follow: { type: 'boolean', hidden: true },
-    ...storeConnectionOptions,
+    ...clusterTargetOptions,
   },
   examples: {
     '$0 import users.ndjson': 'with a progress bar on a terminal',
@@ -60,33 +61,33 @@ export const importCommand = defineCommand({
   handler: async (args) => {
     const outstandingMax = parseWholeNumber(args.outstanding, '--outstanding', 1)
     const fromLine = parseWholeNumber(args['from-line'], '--from-line', 1)
-    const database = args.db === undefined ? null : toDatabase(args.db)
+    const database = args.db === undefined ? null : parseDatabase(args.db)
     refuseLiveImport(args)
-    const source = await openImportInput(args.file, RDB_HEADER_BYTES)
-    const run = { source, outstandingMax, fromLine, skipBad: args['skip-bad'] }
+    const input = await openImportInput(args.file, RDB_HEADER_BYTES)
+    const run = { input, outstandingMax, fromLine, skipBad: args['skip-bad'] }
     try {
-      if (source.first.subarray(0, BACKUP_MAGIC_BYTES.length).equals(BACKUP_MAGIC_BYTES))
+      if (input.first.subarray(0, BACKUP_MAGIC_BYTES.length).equals(BACKUP_MAGIC_BYTES))
         throw new UsageError(
-          `${source.name} is a backup: use \`catenary restore\`, with --prefix for some keys`,
+          `${input.name} is a backup: use \`catenary restore\`, with --prefix for some keys`,
         )
       // Also check the file name. An RDB file that was cut off within its first bytes has no recognizable
       // header, and would otherwise be read as an empty text file.
-      if (hasRdbSignature(source.first) || args.file.endsWith('.rdb')) {
-        const { name } = source
-        const fd = source.file?.fd ?? (await spoolToTempFile(source.chunks))
+      if (hasRdbSignature(input.first) || args.file.endsWith('.rdb')) {
+        const { name } = input
+        const fd = input.file?.fd ?? (await spoolToTempFile(input.chunks))
         // Check the file before connecting. The check may block this process for minutes, and during that
         // time an open connection could not answer the servers.
-        const records = checkRdbAndReportImportPlan({ fd, name }, { database, fromKey: fromLine })
-        await withStoreClient(args, (client) => importRdb(client, records, { name, ...run }))
+        const reader = checkRdbAndReportImportPlan({ fd, name }, { database, fromKey: fromLine })
+        await withStoreClient(args, (client) => importRdb(client, reader, { name, ...run }))
       } else if (database === null) await withStoreClient(args, (client) => importAll(client, run))
-      else throw new UsageError(`--db is for RDB files, and ${source.name} is not one`)
+      else throw new UsageError(`--db is for RDB files, and ${input.name} is not one`)
     } finally {
-      source.close()
+      input.close()
     }
   },
 })
 
-function toDatabase(given: string): number {
+function parseDatabase(given: string): number {
   const database = parseWholeNumber(given, '--db', 0)
   if (database < DATABASE_COUNT) return database
   throw new UsageError(`--db ${database}: this store has only the databases 0 to ${DATABASE_COUNT - 1}`)
@@ -104,22 +105,23 @@ function refuseLiveImport({ file, follow }: { file: string; follow: boolean | un
 }
 
 interface ImportRun {
-  readonly source: ImportInputStream
+  readonly input: ImportInputStream
   readonly outstandingMax: number
   readonly fromLine: number
   readonly skipBad: boolean
 }
 
 async function importAll(client: Client, run: ImportRun): Promise<void> {
-  const { source, outstandingMax } = run
-  const progress = new ProgressIndicator('importing', source.file?.bytes ?? null)
+  const { input, outstandingMax } = run
+  const progress = new ProgressIndicator('importing', input.file?.bytes ?? null)
   const importer = new RecordImporter(createImportDestination(client), { outstandingMax })
   let signal: NodeJS.Signals | null = null
   waitForInterrupt().then((received) => {
     signal = received
     importer.stop()
-    source.close()
+    input.close()
   })
+
   let problem: string | null = null
   let skippedCount = 0
   try {
@@ -128,13 +130,14 @@ async function importAll(client: Client, run: ImportRun): Promise<void> {
     // If a signal destroyed the stream, the error is not a problem of the input.
     if (signal === null) problem = (error as Error).message
   }
+
   await importer.drain()
-  progress.records(importer.stored)
+  progress.setRecordCount(importer.stored)
   progress.stop()
   printToStderr(
     `imported ${progress.summary}${skippedCount === 0 ? '' : `; invalid lines skipped: ${skippedCount}`}`,
   )
-  if (importer.error !== null) problem = `${source.name}: ${importer.error.message}`
+  if (importer.error !== null) problem = `${input.name}: ${importer.error.message}`
   const { storedBelow } = importer
   const resumeAdvice = `All lines before ${storedBelow} are stored; continue with --from-line ${storedBelow}`
   if (problem !== null) throw new Error(`${problem}\n${resumeAdvice}`)
@@ -145,27 +148,27 @@ async function importAll(client: Client, run: ImportRun): Promise<void> {
 
 /** Starts a put for each line, until a put fails. Returns the number of invalid lines that were skipped. */
 async function importLines(
-  { source, fromLine, skipBad }: ImportRun,
+  { input, fromLine, skipBad }: ImportRun,
   importer: RecordImporter,
   progress: ProgressIndicator,
 ): Promise<number> {
   let skippedCount = 0
-  const lines = readNumberedLines(source.chunks, RECORD_BYTES_MAX, (count) => progress.addBytes(count))
+  const lines = readNumberedLines(input.chunks, RECORD_BYTES_MAX, (count) => progress.addBytes(count))
   for await (const line of lines) {
-    importer.reach(line.number)
+    importer.advanceTo(line.number)
     if (importer.error !== null) break
     let record: ImportExportRecord | null = null
     try {
       if (line.number >= fromLine) record = parseLine(line)
     } catch (error) {
       if (!(error instanceof InvalidRecordError)) throw error
-      const complaint = `${source.name}:${line.number}: ${error.message}`
-      if (!skipBad) throw new Error(complaint)
-      printToStderr(`catenary: skipped ${complaint}`)
+      const problem = `${input.name}:${line.number}: ${error.message}`
+      if (!skipBad) throw new Error(problem)
+      printToStderr(`catenary: skipped ${problem}`)
       skippedCount++
     }
     if (record !== null) await importer.put(line.number, record)
-    progress.records(importer.stored)
+    progress.setRecordCount(importer.stored)
   }
   return skippedCount
 }

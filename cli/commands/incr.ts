@@ -1,5 +1,6 @@
 import { defineCommand } from '../command.ts'
-import { jsonOption, storeConnectionOptions, withStoreClient } from '../connection/connect-store.ts'
+import { jsonOption, withStoreClient } from '../connection/connect-store.ts'
+import { clusterTargetOptions } from '../connection/options.ts'
 import { requiredStringOption, stringOptionWithDefault } from '../options/option-kinds.ts'
 import { parseWholeNumber } from '../options/parse-values.ts'
 import { printJson, printToStdout } from '../output/print.ts'
@@ -11,7 +12,7 @@ export const incrCommand = defineCommand({
     key: requiredStringOption('Key of a whole number; absent counts as 0'),
     by: stringOptionWithDefault('1', 'Number to add; a negative one subtracts'),
   },
-  options: { ...jsonOption, ...storeConnectionOptions },
+  options: { ...jsonOption, ...clusterTargetOptions },
   examples: {
     '$0 incr visits': 'adds 1, exactly once even if it has to retry',
     '$0 incr stock -5': 'takes 5 away',

@@ -70,7 +70,7 @@ async function serve(args: Arguments): Promise<void> {
   }
   if (connect !== '')
     refuseOptionsIfGiven(['url', 'servers'], 'and --connect both name a store: give one of them')
-  if (connect !== '' && !connect.includes('://')) return serveNamed(args, splitCommaList(connect))
+  if (connect !== '' && !connect.includes('://')) return serveForAddresses(args, splitCommaList(connect))
   const given =
     connect === ''
       ? resolveClusterTarget(args)
@@ -91,7 +91,7 @@ async function serve(args: Arguments): Promise<void> {
 }
 
 /** Shows the processes whose http ports or native ports are named. */
-async function serveNamed(args: Arguments, addresses: readonly string[]): Promise<void> {
+async function serveForAddresses(args: Arguments, addresses: readonly string[]): Promise<void> {
   if (addresses.length === 0) throw new UsageError('--connect: name at least one host:port')
   for (const address of addresses) checkAddress(address)
   const target = resolveClusterTarget({ ...args, url: undefined, servers: addresses.join(',') })
@@ -100,15 +100,15 @@ async function serveNamed(args: Arguments, addresses: readonly string[]): Promis
     throw new UsageError(
       '--connect: the password would be sent to these addresses without verifying them. Give a URL instead, or --tls-ca',
     )
-  const access = target.user
+  const httpCredentials = target.user
     ? { authorization: buildBasicAuthHeader(target.user), tls: target.tls }
-    : toHttpCredentials({ ...target, ticket: null, silence: null })
+    : toHttpCredentials({ ...target, ticket: null, whyNoServerAnswered: null })
   const health = ({ servers, coordinators }: ClientListenerAddresses) =>
     collectHealthForLiveView({ ...target, servers, likelyCoordinators: coordinators })
   const keys = { connect: ({ servers }: ClientListenerAddresses) => connectStore({ ...target, servers }) }
   await serveLabPageUntilInterrupt({
     port: args.port,
-    watch: statusPollerOptions(target, access, addresses),
+    watch: statusPollerOptions(target, httpCredentials, addresses),
     health,
     keys,
   })
@@ -116,11 +116,17 @@ async function serveNamed(args: Arguments, addresses: readonly string[]): Promis
 
 function statusPollerOptions(
   target: ClusterTarget,
-  access: HttpCredentials,
+  httpCredentials: HttpCredentials,
   addresses: readonly string[],
 ): ClusterStatusPollerOptions {
   const { cluster, transport } = target
-  return { addresses, cluster, transport, credentials: nativePortCredentials(target) ?? {}, ...access }
+  return {
+    addresses,
+    cluster,
+    transport,
+    credentials: nativePortCredentials(target) ?? {},
+    ...httpCredentials,
+  }
 }
 
 function checkAddress(address: string): void {

@@ -5,7 +5,7 @@ import { clusterCaFingerprint } from '../../transport/ca-fingerprint.ts'
 import { defineCommand } from '../command.ts'
 import { discoverClusterViaServer } from '../connection/discover-cluster.ts'
 import { clusterTargetOptions } from '../connection/options.ts'
-import { loginProfilePath, writeProfile } from '../connection/profile.ts'
+import { profilePath, writeProfile } from '../connection/profile.ts'
 import { type ConnectionSettings, connectionSettingsFromUrl } from '../connection/settings.ts'
 import { resolveClusterTarget } from '../connection/target.ts'
 import { requiredStringOption } from '../options/option-kinds.ts'
@@ -40,8 +40,10 @@ export const loginCommand = defineCommand({
   handler: async (args) => {
     const settings = await withPassword(connectionSettingsFromUrl(args, args.address))
     const target = await discoverClusterViaServer(resolveClusterTarget(args, settings))
-    const { silence, clusterId, servers, coordinators, ticket } = target
-    if (silence !== null || clusterId === undefined) throw new Error(`${silence}. Nothing was saved`)
+    const { whyNoServerAnswered, clusterId, servers, coordinators, ticket } = target
+    if (whyNoServerAnswered !== null || clusterId === undefined)
+      throw new Error(`${whyNoServerAnswered}. Nothing was saved`)
+
     const { tls, secretFile, user } = settings
     const ca = target.tls?.ca
     const profile = {
@@ -58,9 +60,10 @@ export const loginCommand = defineCommand({
     if (target.learnsCa && fingerprint === null)
       await discoverClusterViaServer(resolveClusterTarget(args, { ...settings, servers, pinnedBy: profile }))
     writeProfile(profile)
+
     const who = user === undefined ? '' : ` as ${user}`
     printToStdout(
-      `Commands now use the store at ${settings.servers.join(',')}${who}. Saved in ${loginProfilePath()}.`,
+      `Commands now use the store at ${settings.servers.join(',')}${who}. Saved in ${profilePath()}.`,
     )
     if (fingerprint !== null)
       printToStdout(`Its CA is pinned. Clients pin it with ?fingerprint=${fingerprint} in their URL.`)
@@ -86,7 +89,7 @@ export const logoutCommand = defineCommand({
   describe: 'Delete the profile that `catenary login` has saved, with its pin',
   examples: { '$0 logout': 'commands use the store of `catenary dev` again' },
   handler: () => {
-    const path = loginProfilePath()
+    const path = profilePath()
     if (!existsSync(path)) return printToStdout(`There is no profile at ${path}.`)
     rmSync(path)
     printToStdout(`Deleted ${path}.`)

@@ -1,5 +1,5 @@
 import { defineCommand } from '../command.ts'
-import { allowInsecureBindOption, refuseInsecureBind } from '../options/open-binds.ts'
+import { allowInsecureBindOption, refuseInsecureBind } from '../options/insecure-bind.ts'
 import { ADVANCED_OPTION_GROUP, inHelpGroup } from '../options/option-groups.ts'
 import {
   formerSecretFileOption,

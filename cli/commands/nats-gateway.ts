@@ -1,7 +1,8 @@
 import { packageVersion } from '../../runtime/package-version.ts'
 import { MEMBER_CERTIFICATE_OU } from '../../transport/certificates.ts'
 import { defineCommand } from '../command.ts'
-import { connectStore, storeConnectionOptions } from '../connection/connect-store.ts'
+import { connectStore } from '../connection/connect-store.ts'
+import { clusterTargetOptions } from '../connection/options.ts'
 import { type ClusterTarget, resolveClusterTarget } from '../connection/target.ts'
 import { flagOption, stringOption } from '../options/option-kinds.ts'
 import { UsageError } from '../options/parse-values.ts'
@@ -17,8 +18,8 @@ const options = {
   ),
   ...httpListenerOptions,
   insecure: flagOption('Let every client of the broker do everything, although the cluster has logins'),
-  ...storeConnectionOptions,
-  timeout: { ...storeConnectionOptions.timeout, default: '4s' },
+  ...clusterTargetOptions,
+  timeout: { ...clusterTargetOptions.timeout, default: '4s' },
   ...logLevelOption,
 } as const
 

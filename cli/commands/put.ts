@@ -1,7 +1,8 @@
 import type { PutOptions, WriteOutcome } from '../../client/index.ts'
 import { VALUE_BYTES_MAX } from '../../protocol/limits.ts'
 import { defineCommand } from '../command.ts'
-import { jsonOption, storeConnectionOptions, withStoreClient } from '../connection/connect-store.ts'
+import { jsonOption, withStoreClient } from '../connection/connect-store.ts'
+import { clusterTargetOptions } from '../connection/options.ts'
 import { flagOption, requiredStringOption, stringOption } from '../options/option-kinds.ts'
 import { parseDurationMs, parseWholeNumber, UsageError } from '../options/parse-values.ts'
 import { quoteForMessage } from '../output/bytes-as-text.ts'
@@ -23,7 +24,7 @@ export const putCommand = defineCommand({
     'expires-in': stringOption('Time after which the key expires, for example 10s'),
     'keep-expiry': flagOption('Keep the present expiry of the key'),
     ...jsonOption,
-    ...storeConnectionOptions,
+    ...clusterTargetOptions,
   },
   examples: {
     '$0 put greeting hello': 'stores it on every replica of its chain',

@@ -3,7 +3,7 @@ import { hasFixedMembers } from '../../protocol/replication.ts'
 import { BALANCE_ORDER_PATH, CLUSTER_ZNODE_PATHS } from '../../runtime/cluster-znodes.ts'
 import { type ClusterMetadata, readClusterMetadata } from '../../server/node/cluster/cluster-tree.ts'
 import { submitChainManagerOrder } from '../../server/node/cluster/manager-orders.ts'
-import { buildChainManagerView } from '../cluster/manager-view.ts'
+import { buildManagerView } from '../cluster/manager-view.ts'
 import { rebalanceSlots } from '../cluster/rebalance-slots.ts'
 import { waitForClusterState } from '../cluster/wait-for.ts'
 import { defineCommand } from '../command.ts'
@@ -52,34 +52,34 @@ export const rebalanceCommand = defineCommand({
         return printToStdout(
           'the manager continues in the background; `catenary chain list` shows the progress',
         )
-      await waitForClusterState(client, stillUneven, 'The manager continues in the background')
+      await waitForClusterState(client, describePendingRebalance, 'The manager continues in the background')
       printToStdout('the servers are as balanced as possible')
     })
   },
 })
 
 /**
- * Returns a progress message while the request to rebalance is pending, or null once the chain manager has
+ * Returns a progress message while the order to rebalance is pending, or null once the chain manager has
  * finished with it.
  */
-function stillUneven(metadata: ClusterMetadata): string | null {
+function describePendingRebalance(metadata: ClusterMetadata): string | null {
   if (!metadata.orders.balance) return null
   return (
     describePendingReplicaScaling(metadata, undefined) ??
-    movesOf(metadata)[0]?.reason ??
+    predictMoves(metadata)[0]?.reason ??
     'waiting for the manager to check again'
   )
 }
 
 /** Predicts all changes that the chain manager would make if it were asked to rebalance the cluster now. */
-const movesOf = (metadata: ClusterMetadata) =>
-  predictBalancingMoves(buildChainManagerView({ ...metadata, orders: { ...metadata.orders, balance: true } }))
+const predictMoves = (metadata: ClusterMetadata) =>
+  predictBalancingMoves(buildManagerView({ ...metadata, orders: { ...metadata.orders, balance: true } }))
 
 export function formatRebalancePlan(metadata: ClusterMetadata): string {
-  const moves = movesOf(metadata).map(({ reason }, i) => `${i + 1}. ${reason}`)
-  const first = describePendingReplicaScaling(metadata, undefined)
+  const moves = predictMoves(metadata).map(({ reason }, i) => `${i + 1}. ${reason}`)
+  const pendingScaling = describePendingReplicaScaling(metadata, undefined)
   return [
-    ...(first === null ? [] : [`nothing is moved until all chains are healthy: ${first}`]),
+    ...(pendingScaling === null ? [] : [`nothing is moved until all chains are healthy: ${pendingScaling}`]),
     ...(moves.length === 0 ? ['nothing to move: the servers are as balanced as possible'] : moves),
   ].join('\n')
 }

@@ -16,7 +16,7 @@ import {
   describeMissingParts,
   openBackup,
 } from '../backup/backup-file.ts'
-import { restoreBackup } from '../backup/restore-backup.ts'
+import { restoreKeys } from '../backup/restore-keys.ts'
 import {
   raiseFencingTokens,
   restoreApplicationZnodes,
@@ -43,7 +43,7 @@ import { type ClusterTarget, resolveClusterTarget } from '../connection/target.t
 import { znodeCommandOptions } from '../coordinators/znodes.ts'
 import { flagOption, requiredStringOption, stringOption } from '../options/option-kinds.ts'
 import { parseWholeNumber } from '../options/parse-values.ts'
-import { recordsInFlightOption } from '../options/shared-options.ts'
+import { outstandingOption } from '../options/shared-options.ts'
 import { refuseOptionsIfGiven } from '../options/unused-options.ts'
 import { quoteForMessage } from '../output/bytes-as-text.ts'
 import { exitWithSignalStatus, printToStderr, waitForInterrupt } from '../output/print.ts'
@@ -57,7 +57,7 @@ const options = {
     'Restore no keys, but only missing users and znodes. With --overwrite, restore everything but the keys',
   ),
   auth: znodeCommandOptions.auth,
-  ...recordsInFlightOption,
+  ...outstandingOption,
   ...coordinatorConnectionOptions,
 } as const
 
@@ -109,13 +109,15 @@ export const restoreCommand = defineCommand({
       args.tree && '--tree',
       args.overwrite && '--overwrite',
     ]
+
     let restore: Restore | null = null
     void explainInterrupt(() => describeProgress(restore?.partsLeft ?? null))
     await announceAction(args, ['restore', ...flags.filter(Boolean), args.file].join(' '))
     const backup = await openBackup(args.file, { isReadTwice: !args.tree })
-    const saved = await verify(backup, args.prefix ?? '')
-    for (const warning of describeBackupWarnings(saved.head))
+    const saved = await verifyAndReadTree(backup, args.prefix ?? '')
+    for (const warning of describeBackupWarnings(saved.header))
       printToStderr(`warning: ${backup.name} ${warning}`)
+
     restore = { args: { ...args, outstandingMax }, target, backup, saved, partsLeft: null }
     try {
       if (args.prefix === undefined || args.tree) await restoreWithTree(restore)
@@ -129,28 +131,28 @@ export const restoreCommand = defineCommand({
 
 async function restoreWithTree(restore: Restore): Promise<void> {
   const { args, backup, saved } = restore
-  const missing = describeMissingParts(saved.head)
-  if (args.tree && saved.head.znodes === undefined) throw new Error(`${backup.name} ${missing}`)
+  const missing = describeMissingParts(saved.header)
+  if (args.tree && saved.header.znodes === undefined) throw new Error(`${backup.name} ${missing}`)
   if (missing !== null) printToStderr(`warning: ${backup.name} ${missing}`)
-  await withDiscoveredCoordinatorSession({ ...args, endless: true }, async (session, found) => {
+  await withDiscoveredCoordinatorSession({ ...args, endless: true }, async (session, target) => {
     await warnOfUnfinishedRestores(session)
     const replaces = args.overwrite || !args.tree
     const treeStep: Step = {
       part: { type: 'tree', replaces },
       async run() {
         await restoreApplicationZnodes(session, saved, args.overwrite)
-        if (replaces) await restoreSettings(session, saved, found)
-        await restoreUsers(session, saved, found, replaces)
+        if (replaces) await restoreSettings(session, saved, target)
+        await restoreUsers(session, saved, target, replaces)
       },
     }
     // Raise the fencing tokens first, and restore the users last. So an application that is already trying to
     // log in succeeds only when everything has been restored.
-    const run = async (...keySteps: Step[]) => {
+    const runAll = async (...keySteps: Step[]) => {
       await raiseFencingTokens(session, saved)
-      await runSteps(restore, session, saved.head.znodes === undefined ? keySteps : [...keySteps, treeStep])
+      await runSteps(restore, session, saved.header.znodes === undefined ? keySteps : [...keySteps, treeStep])
     }
-    if (args.tree) await run()
-    else await withKeysStep(restore, run)
+    if (args.tree) await runAll()
+    else await withKeysStep(restore, runAll)
   })
 }
 
@@ -180,7 +182,7 @@ async function withKeysStep(
     if (!args.overwrite) await checkEmpty(client, args.prefix ?? '')
     await work({
       part: { type: 'keys', prefix: args.prefix ?? null },
-      run: () => storeKeys(client, backup, args),
+      run: () => restoreKeysWithProgress(client, backup, args),
     })
   })
 }
@@ -191,7 +193,7 @@ async function runSteps(
   session: CoordinatorClient | null,
   steps: readonly Step[],
 ): Promise<void> {
-  const { begunAt: takenAt, unfinishedRestores } = restore.saved.head
+  const { begunAt: takenAt, unfinishedRestores } = restore.saved.header
   restore.partsLeft = steps.map(({ part }) => part)
   const recorded = []
   for (const { part, run } of steps) {
@@ -230,18 +232,18 @@ async function explainInterrupt(describe: () => string): Promise<void> {
 }
 
 /** @throws if the backup is damaged, or has no key with the prefix. */
-async function verify(backup: BackupInput, prefix: string): Promise<SavedTree> {
+async function verifyAndReadTree(backup: BackupInput, prefix: string): Promise<SavedTree> {
   const znodes: SavedZnode[] = []
-  const start = Buffer.from(prefix).toString('latin1')
+  const keyPrefix = Buffer.from(prefix).toString('latin1')
   let hasPrefix = prefix === ''
   const { chains, head } = await verifyWithProgress(backup, async (block) => {
     if (block.type === 'znodes') znodes.push(...parseJsonBlock(savedZnodesSchema, block))
     if (block.type === 'items')
-      hasPrefix ||= [...decodeItemBlock(block.payload)].some(({ key }) => key.startsWith(start))
+      hasPrefix ||= [...decodeItemBlock(block.payload)].some(({ key }) => key.startsWith(keyPrefix))
   })
   printToStderr(`${backup.name} is intact: ${countBackupKeys(chains)} keys, ${znodes.length} znodes`)
   if (!hasPrefix) throw new Error(`${backup.name} has no key with the prefix ${JSON.stringify(prefix)}`)
-  return { head, znodes }
+  return { header: head, znodes }
 }
 
 async function checkEmpty(client: Client, prefix: string): Promise<void> {
@@ -256,13 +258,13 @@ async function checkEmpty(client: Client, prefix: string): Promise<void> {
     )
 }
 
-async function storeKeys(
+async function restoreKeysWithProgress(
   client: Client,
   backup: BackupInput,
   { prefix = '', overwrite, outstandingMax }: Restore['args'],
 ): Promise<void> {
   const progress = new ProgressIndicator('restoring', backup.bytes)
-  const { stored, expired } = await restoreBackup(backup, client, {
+  const { stored, expired } = await restoreKeys(backup, client, {
     prefix,
     overwrite,
     outstandingMax,

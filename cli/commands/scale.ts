@@ -79,10 +79,10 @@ export const scaleCommand = defineCommand({
       throw new UsageError(
         '--placement needs --replicas, without --chain. To change only the placement, use `catenary settings`',
       )
-    const placed = args.placement === undefined ? {} : { placement: parsePlacement(args.placement) }
+    const placementChange = args.placement === undefined ? {} : { placement: parsePlacement(args.placement) }
     await withDiscoveredCoordinatorSession({ ...args, endless: args.wait }, async (client, target) => {
       if (coordinators !== undefined) await scaleCoordinators(client, { coordinators }, args.wait)
-      if (replicas !== undefined) await scaleMembers(client, { ...args, replicas }, placed)
+      if (replicas !== undefined) await scaleReplicas(client, { ...args, replicas }, placementChange)
       if (chains !== undefined) await scaleChains(client, target, { ...args, chains })
     })
   },
@@ -121,8 +121,8 @@ async function scaleChains(
   const { chains, wait } = args
   const before = await readClusterMetadata(client)
   const names = await requestChainCount(client, chains, chooseCoordinatorLoginAndAcl(target).acl)
-  const counted = `${chains} ${chains === 1 ? 'chain' : 'chains'}`
-  printToStdout(`the cluster will have ${counted}: the slots are divided among ${names.join(', ')}`)
+  const countText = `${chains} ${chains === 1 ? 'chain' : 'chains'}`
+  printToStdout(`the cluster will have ${countText}: the slots are divided among ${names.join(', ')}`)
   if (chains > 1 && chains !== before.chains.length) printToStderr(COMMON_TAG_WARNING)
   if (!wait)
     return printToStdout('the manager continues in the background; `catenary slots list` shows the progress')
@@ -131,13 +131,13 @@ async function scaleChains(
     createPendingSlotMovesDescriber(),
     'The manager continues in the background',
   )
-  printToStdout(`the cluster has ${counted}`)
+  printToStdout(`the cluster has ${countText}`)
 }
 
-async function scaleMembers(
+async function scaleReplicas(
   client: CoordinatorClient,
   { replicas, chain, wait, yes }: Arguments & { readonly replicas: number },
-  placed: Pick<ClusterOptions, 'placement'>,
+  placementChange: Pick<ClusterOptions, 'placement'>,
 ): Promise<void> {
   const metadata = await readClusterMetadata(client)
   if (hasFixedMembers(metadata.options.replication))
@@ -148,11 +148,14 @@ async function scaleMembers(
   const after = {
     ...metadata.options,
     ...withReplicationFactor(metadata.options, replicas, chain),
-    ...placed,
+    ...placementChange,
   }
   checkPlacementFitsReplicaCount(after)
   refuseUnconfirmedWeakerDurability(metadata.options, after, yes)
-  await changeClusterOptions(client, (now) => ({ ...withReplicationFactor(now, replicas, chain), ...placed }))
+  await changeClusterOptions(client, (current) => ({
+    ...withReplicationFactor(current, replicas, chain),
+    ...placementChange,
+  }))
   printToStdout(`${chain ?? 'every chain'} will have ${replicas} ${replicas === 1 ? 'member' : 'members'}`)
   const usable = [...metadata.servers.keys()].filter((server) => !metadata.drains.includes(server)).length
   if (usable < replicas)
@@ -163,7 +166,7 @@ async function scaleMembers(
     return printToStdout('the manager continues in the background; `catenary status` shows the progress')
   await waitForClusterState(
     client,
-    (now) => describePendingReplicaScaling(now, chain),
+    (current) => describePendingReplicaScaling(current, chain),
     'The manager continues in the background',
   )
   printToStdout(`${chain ?? 'every chain'} has ${replicas} ${replicas === 1 ? 'member' : 'members'}`)
@@ -183,10 +186,10 @@ export function withReplicationFactor(
 /** Describes the chains that do not have their wanted members yet, or returns null if all do. */
 export function describePendingReplicaScaling(
   metadata: ClusterMetadata,
-  only: string | undefined,
+  onlyChain: string | undefined,
 ): string | null {
   const descriptions = metadata.chains.flatMap(({ chain, config }) => {
-    if (only !== undefined && chain !== only) return []
+    if (onlyChain !== undefined && chain !== onlyChain) return []
     if (config === null) return [`${chain}: its znode has no valid configuration`]
     const { members, joining } = config
     const isStable = joining === null && members.every(({ serving, leaving }) => serving && !leaving)

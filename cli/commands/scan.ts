@@ -1,7 +1,8 @@
 import type { ScanItem, ScanOptions } from '../../client/index.ts'
 import { bytesToJsonField } from '../../runtime/json-records.ts'
 import { defineCommand } from '../command.ts'
-import { jsonOption, storeConnectionOptions, withStoreClient } from '../connection/connect-store.ts'
+import { jsonOption, withStoreClient } from '../connection/connect-store.ts'
+import { clusterTargetOptions } from '../connection/options.ts'
 import { flagOption, stringOption } from '../options/option-kinds.ts'
 import { parseConsistencyOption, parseWholeNumber } from '../options/parse-values.ts'
 import { keyPrefixOption } from '../options/shared-options.ts'
@@ -20,7 +21,7 @@ export const scanCommand = defineCommand({
     'keys-only': flagOption('Print keys without values'),
     ...readConsistencyOptions,
     ...jsonOption,
-    ...storeConnectionOptions,
+    ...clusterTargetOptions,
   },
   examples: {
     '$0 scan --prefix user: --limit 10': 'key, tab, value',
@@ -42,8 +43,9 @@ export const scanCommand = defineCommand({
       const lines = new BufferedLineWriter()
       let count = 0
       for await (const item of client.scan(scanOptions)) {
-        await lines.line(itemLine(item, { json: args.json, keysOnly: args['keys-only'] }))
-        if (++count >= limit) break
+        await lines.writeLine(itemLine(item, { json: args.json, keysOnly: args['keys-only'] }))
+        count++
+        if (count >= limit) break
       }
       await lines.flush()
     })

@@ -27,8 +27,9 @@ import {
 } from '../output/print.ts'
 
 const POLL_EVERY_MS = 250
+const BAR_STEPS = 1000
 /** A failover holds a scrub up for some seconds, so a shorter `--timeout` would give up too early. */
-const PATIENCE_MS_MIN = 30_000
+const STALL_TIMEOUT_MS_MIN = 30_000
 
 export const scrubCommand = defineCommand({
   command: 'scrub',
@@ -53,11 +54,11 @@ export const scrubCommand = defineCommand({
   ].join('\n'),
   handler: (args) =>
     withDiscoveredCoordinatorSession({ ...args, endless: true }, async (session) => {
-      const patienceMs = Math.max(parseDurationMs(args.timeout, '--timeout'), PATIENCE_MS_MIN)
+      const stallTimeoutMs = Math.max(parseDurationMs(args.timeout, '--timeout'), STALL_TIMEOUT_MS_MIN)
       const chains = (await readClusterMetadata(session)).chains.map(({ chain }) => chain)
       const target = await completeTargetWithDataServers(resolveClusterTarget(args))
       const outcome = await withStoreClientForTarget(target, (client) =>
-        runUntilInterrupt(() => scrubNow(session, client, { chains, patienceMs, without: args.without })),
+        runUntilInterrupt(() => scrubNow(session, client, { chains, stallTimeoutMs, without: args.without })),
       )
       if (outcome.type === 'interrupted') {
         printToStderr('the scrub continues slowly in the background; `catenary health` shows its result')
@@ -76,7 +77,7 @@ export const scrubCommand = defineCommand({
 
 interface ScrubOptions {
   readonly chains: string[]
-  readonly patienceMs: number
+  readonly stallTimeoutMs: number
   readonly without: string | undefined
 }
 
@@ -84,7 +85,7 @@ interface ScrubOptions {
 async function scrubNow(
   session: CoordinatorClient,
   client: Client,
-  { chains, patienceMs, without }: ScrubOptions,
+  { chains, stallTimeoutMs, without }: ScrubOptions,
 ) {
   const order = without === undefined ? randomUUID() : orderWithout(randomUUID(), without)
   const before = await client.status()
@@ -92,7 +93,7 @@ async function scrubNow(
     throw new Error(`--without is for a server that is lost, but ${without} answers`)
   await placeOrder(session, order)
   const begunMs = performance.now()
-  const follower = new ScrubFollower({ order, chains, before, patienceMs })
+  const follower = new ScrubFollower({ order, chains, before, stallTimeoutMs })
   const progress = showProgress()
   try {
     do {
@@ -124,11 +125,12 @@ async function placeOrder(session: CoordinatorClient, order: string): Promise<vo
 /** Shows a bar on a terminal. Otherwise prints a line for every tenth. */
 function showProgress(): { update(share: number): void; stop(): void } {
   if (!process.stderr.isTTY) {
-    let shown = -1
+    let shownPercent: number | null = null
     const update = (share: number) => {
       const percent = 10 * Math.floor(10 * share)
-      if (percent > shown) printToStderr(`${new Date().toISOString()}  ${percent} % scrubbed`)
-      shown = Math.max(shown, percent)
+      if (shownPercent !== null && percent <= shownPercent) return
+      printToStderr(`${new Date().toISOString()}  ${percent} % scrubbed`)
+      shownPercent = percent
     }
     return { update, stop: () => {} }
   }
@@ -136,6 +138,6 @@ function showProgress(): { update(share: number): void; stop(): void } {
     { format: 'scrubbing |{bar}| {percentage}%  {duration_formatted}', clearOnComplete: true },
     cliProgress.Presets.shades_classic,
   )
-  bar.start(1000, 0)
-  return { update: (share) => bar.update(Math.floor(1000 * share)), stop: () => bar.stop() }
+  bar.start(BAR_STEPS, 0)
+  return { update: (share) => bar.update(Math.floor(BAR_STEPS * share)), stop: () => bar.stop() }
 }

@@ -3,7 +3,7 @@ import { checkBoundPorts, replicaPortFor } from '../../runtime/binding.ts'
 import { packageVersion } from '../../runtime/package-version.ts'
 import { defineCommand } from '../command.ts'
 import { bindOptions, parseBindOptions } from '../options/bind-options.ts'
-import { allowInsecureBindOption, refuseInsecureBind } from '../options/open-binds.ts'
+import { allowInsecureBindOption, refuseInsecureBind } from '../options/insecure-bind.ts'
 import { ADVANCED_OPTION_GROUP, EXPERIMENT_OPTION_GROUP, inHelpGroup } from '../options/option-groups.ts'
 import {
   flagOption,

@@ -13,7 +13,7 @@ import { hasFixedMembers } from '../../protocol/replication.ts'
 import { placementToText } from '../../protocol/site-placement.ts'
 import { CLUSTER_ZNODE_PATHS } from '../../runtime/cluster-znodes.ts'
 import { type ClusterMetadata, readClusterMetadata } from '../../server/node/cluster/cluster-tree.ts'
-import { buildChainManagerView } from '../cluster/manager-view.ts'
+import { buildManagerView } from '../cluster/manager-view.ts'
 import { describeSessionTimeoutMismatches } from '../cluster/session-timeouts.ts'
 import { waitForClusterState } from '../cluster/wait-for.ts'
 import { defineCommand } from '../command.ts'
@@ -109,6 +109,7 @@ export const settingsCommand = defineCommand({
       throw new UsageError(
         `--script-work needs a number from ${SCRIPT_WORK_UNITS} to ${SCRIPT_WORK_UNITS_MAX}, not ${scriptWork}`,
       )
+
     await withDiscoveredCoordinatorSession({ ...args, endless: true }, async (client, { tls }) => {
       const before = await readClusterMetadata(client)
       const hasNodes = (await client.exists(CLUSTER_ZNODE_PATHS.nodes)) !== null
@@ -127,6 +128,7 @@ export const settingsCommand = defineCommand({
         ...(scriptWork !== undefined && { scriptWork }),
         ...(args['zookeeper-apps'] !== undefined && { zookeeperApps: args['zookeeper-apps'] }),
       }
+
       if (Object.keys(change).length > 0) {
         checkChange(before, change)
         checkPortChange(change, { hasNodes, usesTls: tls !== null })
@@ -139,6 +141,7 @@ export const settingsCommand = defineCommand({
             'Running servers apply the change by themselves',
           )
       }
+
       const metadata = await readClusterMetadata(client)
       if (args.json) printJson(metadata.options)
       else printToStdout(formatClusterSettings(metadata, hasNodes))
@@ -186,7 +189,7 @@ export function describePendingDurabilityChange(metadata: ClusterMetadata): stri
 
 /** Names the sites that have too few servers for the placement, so that a misspelt site is seen at once. */
 const placementRemarks = (metadata: ClusterMetadata): string =>
-  underfilledSites(buildChainManagerView(metadata), toServerIds([...metadata.servers.values()]))
+  underfilledSites(buildManagerView(metadata), toServerIds([...metadata.servers.values()]))
     .map(({ site, wanted, count }) => `site ${site} has ${count} of ${wanted} servers`)
     .join(', ')
 

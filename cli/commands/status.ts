@@ -52,19 +52,19 @@ export const statusCommand = defineCommand({
 /** Shows the status repeatedly. It reconnects each time, as a new client would. */
 async function watch(args: Arguments): Promise<void> {
   const onTerminal = process.stdout.isTTY && !args.json
-  let stopped = false
-  const stop = waitForInterrupt().then(() => {
-    stopped = true
+  let isInterrupted = false
+  const interrupted = waitForInterrupt().then(() => {
+    isInterrupted = true
   })
-  while (!stopped) {
-    const shown = await Promise.race([stop, statusText(args).catch((error: Error) => error)])
-    if (shown instanceof Error && isPermanentError(shown)) throw shown
-    if (shown instanceof Error) printToStderr(`catenary: ${shown.message}`)
-    else if (shown !== undefined) {
+  while (!isInterrupted) {
+    const textOrError = await Promise.race([interrupted, statusText(args).catch((error: Error) => error)])
+    if (textOrError instanceof Error && isPermanentError(textOrError)) throw textOrError
+    if (textOrError instanceof Error) printToStderr(`catenary: ${textOrError.message}`)
+    else if (textOrError !== undefined) {
       if (onTerminal) clearTerminal()
-      printToStdout(args.json ? shown : `${new Date().toISOString()}\n${shown}`)
+      printToStdout(args.json ? textOrError : `${new Date().toISOString()}\n${textOrError}`)
     }
-    await Promise.race([stop, sleep(REFRESH_EVERY_MS)])
+    await Promise.race([interrupted, sleep(REFRESH_EVERY_MS)])
   }
   process.exit(0) // do not wait for a pending status request
 }

@@ -7,8 +7,8 @@ import {
   withDiscoveredCoordinatorSession,
 } from '../connection/connect-coordinators.ts'
 import { resolveClusterTarget } from '../connection/target.ts'
-import { collectClusterState } from '../health/collect-findings.ts'
-import { assessUpgrade, type UpgradeProgress } from '../health/upgrade-findings.ts'
+import { collectClusterState } from '../health/collect-state.ts'
+import { assessUpgrade, type UpgradeProgress } from '../health/upgrade-progress.ts'
 import { printToStdout } from '../output/print.ts'
 
 const finishUpgradeCommand = defineCommand({
@@ -19,30 +19,34 @@ const finishUpgradeCommand = defineCommand({
   epilogue:
     'All nodes, data servers and coordinators must run, with the same release. Remove a node that is lost for good. A separate `catenary manager` is not checked: upgrade it first.',
   handler: async (args) => {
-    const findings = await collectClusterState(resolveClusterTarget(args))
+    const cluster = await collectClusterState(resolveClusterTarget(args))
     await withDiscoveredCoordinatorSession(args, async (client) => {
-      if (findings.metadata === undefined)
+      if (cluster.metadata === undefined)
         throw new Error(
           'the registered servers could not be read: nothing was changed. This command needs an admin; if you are one, see `catenary health`',
         )
-      const progress = assessUpgrade(findings)
-      const target = Math.max(progress.newest, SUPPORTED_PROTOCOL_VERSIONS.newest)
-      if (protocolVersionOf(findings.metadata.options) >= target)
+      const progress = assessUpgrade(cluster)
+      const targetVersion = Math.max(progress.newest, SUPPORTED_PROTOCOL_VERSIONS.newest)
+      if (protocolVersionOf(cluster.metadata.options) >= targetVersion)
         return printToStdout('There is nothing to finish: the cluster uses the newest formats.')
-      const obstacle = whyUpgradeCannotFinish(progress, target)
+      const obstacle = whyUpgradeCannotFinish(progress, targetVersion)
       if (obstacle !== null) throw new Error(`${obstacle}. Nothing was changed`)
       await changeClusterOptions(client, (options) => ({
-        protocolVersion: Math.max(protocolVersionOf(options), target),
+        protocolVersion: Math.max(protocolVersionOf(options), targetVersion),
       }))
       printToStdout('The upgrade is finished. The cluster uses the newest formats, and no node can go back.')
     })
   },
 })
 
-function whyUpgradeCannotFinish({ newest, older, absent }: UpgradeProgress, target: number): string | null {
+function whyUpgradeCannotFinish(
+  { newest, older, absent }: UpgradeProgress,
+  targetVersion: number,
+): string | null {
   if (absent.length > 0)
     return `the release of ${absent.join(', ')} is unknown. Start what is down, or remove what is lost for good`
-  if (newest < target) return 'the cluster runs an earlier release than this command. Upgrade its nodes first'
+  if (newest < targetVersion)
+    return 'the cluster runs an earlier release than this command. Upgrade its nodes first'
   return older.length > 0 ? `an earlier release still runs at ${older.join(', ')}` : null
 }
 

@@ -1,7 +1,8 @@
 import type { Change } from '../../client/index.ts'
 import { isExpiryOnlyChange, keyChangeToJson } from '../../runtime/json-records.ts'
 import { defineCommand } from '../command.ts'
-import { jsonOption, storeConnectionOptions, withStoreClient } from '../connection/connect-store.ts'
+import { jsonOption, withStoreClient } from '../connection/connect-store.ts'
+import { clusterTargetOptions } from '../connection/options.ts'
 import { flagOption, stringOption, stringOptionWithDefault } from '../options/option-kinds.ts'
 import { parseWholeNumber, UsageError } from '../options/parse-values.ts'
 import { escapeToOneLine } from '../output/bytes-as-text.ts'
@@ -19,7 +20,7 @@ export const watchCommand = defineCommand({
     limit: stringOption('Stop after this number of changes'),
     'keys-only': flagOption('Print keys without values'),
     ...jsonOption,
-    ...storeConnectionOptions,
+    ...clusterTargetOptions,
   },
   examples: {
     '$0 watch user:': 'chain, seq, put or delete, key, value',
@@ -40,10 +41,11 @@ export const watchCommand = defineCommand({
       void waitForInterrupt().then(() => watch.close())
       let count = 0
       for await (const change of watch) {
-        await lines.line(
+        await lines.writeLine(
           json ? JSON.stringify(keyChangeToJson(change, { keysOnly })) : changeLine(change, keysOnly),
         )
-        if (++count >= limit) break
+        count++
+        if (count >= limit) break
       }
       await lines.flush()
       const positions = Object.entries(watch.positions).map(([chain, seq]) => `${chain}=${seq}`)

@@ -4,6 +4,8 @@
 import cliProgress from 'cli-progress'
 import { printToStderr } from '../output/print.ts'
 
+const BAR_STEPS = 1000
+const CLEAR_LINE = '\r\x1b[2K'
 const LINE_EVERY_MS = 15_000
 /** Before this share of the work is done, its pace says too little about the time that is left. */
 const SHARE_MIN = 0.01
@@ -11,11 +13,11 @@ const SHARE_MIN = 0.01
 export class ComparisonProgressBar {
   readonly #beganMs = performance.now()
   readonly #bar: cliProgress.SingleBar | null
-  #lineMs = Number.NEGATIVE_INFINITY
+  #lastLineAtMs = Number.NEGATIVE_INFINITY
 
   constructor() {
     const options = {
-      format: '{bar} {percentage}%  {left}  {doing}',
+      format: '{bar} {percentage}%  {left}  {activity}',
       barsize: 24,
       clearOnComplete: true,
       linewrap: false,
@@ -24,26 +26,26 @@ export class ComparisonProgressBar {
     }
     const { shades_classic } = cliProgress.Presets
     this.#bar = process.stderr.isTTY ? new cliProgress.SingleBar(options, shades_classic) : null
-    this.#bar?.start(1000, 0, { left: '', doing: '' })
+    this.#bar?.start(BAR_STEPS, 0, { left: '', activity: '' })
   }
 
   /** @param share - how much of the time has probably passed, from 0 to 1. */
-  show(share: number, doing: string): void {
+  show(share: number, activity: string): void {
     const nowMs = performance.now()
     const seconds = Math.ceil(((nowMs - this.#beganMs) * (1 - share)) / share / 1000)
     const left =
       share < SHARE_MIN
         ? 'starting'
         : `${Math.floor(seconds / 60)}:${String(seconds % 60).padStart(2, '0')} left`
-    this.#bar?.update(Math.round(1000 * share), { left, doing })
-    if (this.#bar !== null || nowMs - this.#lineMs < LINE_EVERY_MS) return
-    this.#lineMs = nowMs
-    printToStderr(`${Math.round(100 * share)} %, ${left}: ${doing}`)
+    this.#bar?.update(Math.round(BAR_STEPS * share), { left, activity })
+    if (this.#bar !== null || nowMs - this.#lastLineAtMs < LINE_EVERY_MS) return
+    this.#lastLineAtMs = nowMs
+    printToStderr(`${Math.round(100 * share)} %, ${left}: ${activity}`)
   }
 
   /** Prints a line that stays, above the bar. */
-  say(text: string): void {
-    if (this.#bar !== null) process.stderr.write('\r\x1b[2K')
+  printLine(text: string): void {
+    if (this.#bar !== null) process.stderr.write(CLEAR_LINE)
     printToStderr(text)
   }
 

@@ -13,10 +13,10 @@ import {
 import { buildExperiment, type Experiment } from '../../workbench/compare/description/experiment.ts'
 import { ExperimentError } from '../../workbench/compare/description/experiment-error.ts'
 import {
+  checkExperimentFitsHosts,
   inspectHost,
   parseRemoteHosts,
   type RemoteHosts,
-  refuseExperimentOnHosts,
 } from '../../workbench/compare/hosts/hosts.ts'
 import {
   collectMachineDescription,
@@ -31,7 +31,7 @@ import { measureExperiment } from '../../workbench/compare/measure/measure.ts'
 import { warningsOfBusyMachine, warningsOfSharedCores } from '../../workbench/compare/measure/warnings.ts'
 import { buildComparisonReport } from '../../workbench/compare/report/report.ts'
 import {
-  type ComparedSystemProblem,
+  type ContenderProblem,
   type ExperimentResults,
   type HostDescription,
   RESULTS_FORMAT_VERSION,
@@ -87,7 +87,7 @@ export async function runComparisonExperiments(options: CompareOptions): Promise
     const name = file === null ? 'experiment' : experimentOutputFilePrefix(file)
     if (planned.has(name)) throw new UsageError(`two experiments would write the files ${name}.*`)
     const experiment = await withUsageError(file, () => experimentFrom(file, flags, options.cluster))
-    if (hosts.length > 0) await withUsageError(file, () => refuseExperimentOnHosts(experiment, hosts))
+    if (hosts.length > 0) await withUsageError(file, () => checkExperimentFitsHosts(experiment, hosts))
     planned.set(name, experiment)
   }
 
@@ -162,7 +162,7 @@ async function runExperiment(
   const began = new Date()
   const systems = new Map<string, SystemDescription>()
   const slices: TimeSliceResult[] = []
-  const problems: ComparedSystemProblem[] = []
+  const problems: ContenderProblem[] = []
   let machine: ExperimentResults['machine'] = null
   const progress = new ComparisonProgressBar()
   const recorder: ResultsRecorder = {
@@ -170,7 +170,7 @@ async function runExperiment(
     slice: (slice) => slices.push(slice),
     problem(problem) {
       problems.push(problem)
-      progress.say(`Not measured: ${problem.contender}: ${problem.what}`)
+      progress.printLine(`Not measured: ${problem.contender}: ${problem.what}`)
     },
     progress: (share, doing) => progress.show(share, doing),
   }

@@ -37,8 +37,8 @@ export type CoordinatorConnectionArguments = ClusterTargetArguments & Coordinato
 
 type Work<Result> = (client: CoordinatorClient, target: DiscoveredClusterTarget) => Promise<Result>
 
-const SESSION_MS = 6_000
-const SESSION_MS_MAX = 30_000
+const SESSION_TIMEOUT_MS_MIN = 6_000
+const SESSION_TIMEOUT_MS_MAX = 30_000
 
 /** Finds the coordinators, opens a session, calls `work`, and closes the session in any case. */
 export const withDiscoveredCoordinatorSession = async <Result>(
@@ -66,7 +66,10 @@ export async function withCoordinatorSession<Result>(
     {
       servers: addresses,
       // A session gives up a silent coordinator. With a long --timeout, a busy one gets more time.
-      sessionTimeoutMs: Math.max(SESSION_MS, Math.min(SESSION_MS_MAX, Math.floor(timeoutMs / 4))),
+      sessionTimeoutMs: Math.max(
+        SESSION_TIMEOUT_MS_MIN,
+        Math.min(SESSION_TIMEOUT_MS_MAX, Math.floor(timeoutMs / 4)),
+      ),
       renewExpired: endless,
       ...access,
       // The cluster check already needs the ticket. `logInWithTicket` reports if it is refused.
@@ -78,18 +81,18 @@ export async function withCoordinatorSession<Result>(
     refusalOf,
   )
 
-  let problem = ''
+  let connectionErrorSuffix = ''
   // Send a request only to capture the first connection error, for the timeout's message.
   client.exists('/').catch((error: Error) => {
-    problem = `: ${error.message}`
+    connectionErrorSuffix = `: ${error.message}`
   })
-  const time = `${timeoutMs / 1000} s`
+  const timeoutText = `${timeoutMs / 1000} s`
   try {
     await withTimeout(
       timeoutMs,
       Promise.race([untilConnected(client), allAreForeign]),
       () =>
-        `none of the coordinators ${addresses} has answered in ${time}${problem}. ${adviceOnSilence(target, access)}`,
+        `none of the coordinators ${addresses} has answered in ${timeoutText}${connectionErrorSuffix}. ${adviceOnConnectTimeout(target, access)}`,
     )
     const working = logInWithTicket(client, ticket)
       .then(() => logIn(client, auth))
@@ -100,7 +103,7 @@ export async function withCoordinatorSession<Result>(
       timeoutMs,
       working,
       () =>
-        `the coordinators ${addresses} have not answered in ${time}: a write may have happened. Is a majority of them running?`,
+        `the coordinators ${addresses} have not answered in ${timeoutText}: a write may have happened. Is a majority of them running?`,
     )
   } catch (error) {
     throw withAdvice(error)
@@ -109,11 +112,14 @@ export async function withCoordinatorSession<Result>(
   }
 }
 
-function adviceOnSilence({ silence }: DiscoveredClusterTarget, { acl }: ZnodeAuthAndAcl): string {
+function adviceOnConnectTimeout(
+  { whyNoServerAnswered }: DiscoveredClusterTarget,
+  { acl }: ZnodeAuthAndAcl,
+): string {
   let advice = 'Is a majority of them running? To use others, give --coordinator'
   if (acl === undefined)
     advice += '. The coordinators of nodes answer only an admin, or a command with --secret-file'
-  if (silence !== null) advice += `\nBesides, ${silence}`
+  if (whyNoServerAnswered !== null) advice += `\nBesides, ${whyNoServerAnswered}`
   return advice
 }
 
@@ -121,9 +127,14 @@ function adviceOnSilence({ silence }: DiscoveredClusterTarget, { acl }: ZnodeAut
  * Returns the addresses of the coordinators, comma-separated.
  * @throws if none were found.
  */
-export function requireCoordinatorAddresses({ coordinators, silence }: DiscoveredClusterTarget): string {
+export function requireCoordinatorAddresses({
+  coordinators,
+  whyNoServerAnswered,
+}: DiscoveredClusterTarget): string {
   if (coordinators.length > 0) return coordinators.join(',')
-  throw new Error(silence ?? 'no data server reported the addresses of the coordinators: give --coordinator')
+  throw new Error(
+    whyNoServerAnswered ?? 'no data server reported the addresses of the coordinators: give --coordinator',
+  )
 }
 
 /**
@@ -166,10 +177,10 @@ function createClusterCheck({ clusterId, coordinators }: DiscoveredClusterTarget
   const allAreForeign = new Promise<never>((_, reject) => {
     giveUp = reject
   })
-  const refusalOf = (theirClusterId: string | null, address: string, isClosed: boolean) => {
+  const refusalOf = (theirClusterId: string | null, address: string, deniesAccess: boolean) => {
     // Skip a coordinator that denies our login access to the cluster's znodes. If a majority denies it,
     // stop skipping, so that the command connects and reports the error.
-    if (isClosed && acl !== undefined) {
+    if (deniesAccess && acl !== undefined) {
       deniedAccess.add(address)
       if (deniedAccess.size <= count / 2) return 'it has another secret, or does not accept our login'
     }
@@ -217,9 +228,9 @@ async function logIn(client: CoordinatorClient, auth: readonly string[] = []): P
 function untilConnected(client: CoordinatorClient): Promise<void> {
   if (client.state === 'connected') return Promise.resolve()
   return new Promise((resolve) => {
-    const stop = client.onState((state) => {
+    const unsubscribe = client.onState((state) => {
       if (state !== 'connected') return
-      stop()
+      unsubscribe()
       resolve()
     })
   })
@@ -231,12 +242,12 @@ async function withTimeout<Result>(
   timeoutMessage: () => string,
 ): Promise<Result> {
   let timer: NodeJS.Timeout | undefined
-  const late = new Promise<never>((_, reject) => {
+  const timeout = new Promise<never>((_, reject) => {
     timer = setTimeout(() => reject(new Error(timeoutMessage())), ms)
   })
   work.catch(() => {}) // avoids an unhandled rejection if `work` fails after the timeout
   try {
-    return await Promise.race([work, late])
+    return await Promise.race([work, timeout])
   } finally {
     clearTimeout(timer)
   }

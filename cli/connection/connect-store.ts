@@ -4,10 +4,8 @@ import { type Client, connect, type StoreError } from '../../client/index.ts'
 import { flagOption } from '../options/option-kinds.ts'
 import { discoverCluster, noServerAnsweredMessage } from './discover-cluster.ts'
 import { useForwardedPortIfNeeded } from './forwarded-port.ts'
-import { type ClusterTargetArguments, clusterTargetOptions } from './options.ts'
+import type { ClusterTargetArguments } from './options.ts'
 import { type ClusterTarget, RefusedError, resolveClusterTarget, toConnectOptions } from './target.ts'
-
-export const storeConnectionOptions = clusterTargetOptions
 
 export const jsonOption = {
   json: flagOption('Print JSON, for other programs'),

@@ -13,7 +13,7 @@ import { classifyHost } from '../../server/node/dial-back.ts'
 import { buildBasicAuthHeader, buildClusterMemberAuthHeader } from '../../transport/basic-authorization.ts'
 import type { TlsOptions } from '../../transport/tls-options.ts'
 import { useForwardedPortIfNeeded } from './forwarded-port.ts'
-import { updateSavedLoginProfile } from './profile.ts'
+import { updateProfile } from './profile.ts'
 import { DEFAULT_ORIGIN } from './settings.ts'
 import { type ClusterTarget, describeTargetServers, RefusedError, toConnectOptions } from './target.ts'
 
@@ -22,7 +22,7 @@ export interface DiscoveredClusterTarget extends ClusterTarget {
   /** The user's login for the coordinators and the http listeners. Null if there is no user. */
   readonly ticket: AdminTicket | null
   /** Why no data server has answered, with advice. Null if one has answered, or none was needed. */
-  readonly silence: string | null
+  readonly whyNoServerAnswered: string | null
   /** Whether a node has said that its coordinators serve only the cluster and its admins. */
   readonly areCoordinatorsClosed?: boolean
 }
@@ -39,11 +39,12 @@ const SERVER_WAIT_MS = 3000
 export async function discoverCluster(target: ClusterTarget): Promise<DiscoveredClusterTarget> {
   await useForwardedPortIfNeeded(target)
   const needsServer = target.coordinators.length === 0 || needsTicket(target) || target.learnsCa
-  if (!needsServer || target.servers.length === 0) return { ...target, ticket: null, silence: null }
+  if (!needsServer || target.servers.length === 0)
+    return { ...target, ticket: null, whyNoServerAnswered: null }
   return discoverClusterViaServer(target)
 }
 
-/** Locates a target like `discoverCluster`, but always asks a data server. */
+/** Does what `discoverCluster` does, but always asks a data server. */
 export async function discoverClusterViaServer(given: ClusterTarget): Promise<DiscoveredClusterTarget> {
   await useForwardedPortIfNeeded(given)
   const { profile } = given
@@ -77,7 +78,7 @@ export async function discoverClusterViaServer(given: ClusterTarget): Promise<Di
   if (profile !== null && status.hearsCoordinators) {
     const pin = ca ?? target.secret?.tls?.ca
     const ticketToSave = ticket !== null && ticket.user === profile.ticket?.user ? ticket : profile.ticket
-    updateSavedLoginProfile({
+    updateProfile({
       ...profile,
       servers,
       coordinators: reportedCoordinators,
@@ -95,7 +96,7 @@ export async function discoverClusterViaServer(given: ClusterTarget): Promise<Di
     ...(target.coordinators.length === 0 && { clusterId: status.clusterId }),
     ...(ca && { tls: { ...target.nativeTls, ca } }),
     ticket,
-    silence: null,
+    whyNoServerAnswered: null,
     areCoordinatorsClosed:
       target.coordinators.length === 0 && status.node !== undefined && !status.cluster?.zookeeperApps,
   }
@@ -126,7 +127,7 @@ async function discoverWithoutServer(
     ...target,
     coordinators: knownCoordinators,
     ticket: savedTicket ?? null,
-    silence: noServerAnsweredMessage(target, asked),
+    whyNoServerAnswered: noServerAnsweredMessage(target, asked),
   }
 }
 
@@ -190,8 +191,9 @@ async function checkCaIsKnown(
     coordinators.length === 0
   )
     return
-  const seen = await probeCoordinators(parseCoordinatorAddresses(coordinators).addresses, target.tls)
-  if (seen.some(({ answers }) => answers) || !seen.some(({ state }) => state.includes('certificate'))) return
+  const probes = await probeCoordinators(parseCoordinatorAddresses(coordinators).addresses, target.tls)
+  if (probes.some(({ answers }) => answers) || !probes.some(({ state }) => state.includes('certificate')))
+    return
   throw new Error(
     `${noServerAnsweredMessage(target, asked)}\nSo the CA of the coordinators is not known: give --tls-ca with the ca.pem of a node`,
   )
@@ -210,15 +212,15 @@ export function noServerAnsweredMessage(
   target: ClusterTarget,
   asked: readonly Pick<SurveyedServer, 'error' | 'refusal'>[],
 ): string {
-  const last = asked.find(({ refusal }) => refusal !== undefined) ?? asked[0]
+  const attempt = asked.find(({ refusal }) => refusal !== undefined) ?? asked[0]
   const devHint = target.origin === DEFAULT_ORIGIN ? '; `catenary dev` starts one on this machine' : ''
   // Only a refused connection shows that nothing runs there.
-  const advice = last?.error.includes('ECONNREFUSED')
+  const advice = attempt?.error.includes('ECONNREFUSED')
     ? `Are they running? --url or \`catenary login\` names another store${devHint}`
     : 'A busy or distant store may need a longer --timeout'
   return (
     `none of the servers ${describeTargetServers(target)} has answered as a member of the cluster "${target.cluster}". ` +
-    `${last === undefined ? '' : `Last attempt: ${last.error}. `}${advice}`
+    `${attempt === undefined ? '' : `Last attempt: ${attempt.error}. `}${advice}`
   )
 }
 

@@ -18,7 +18,7 @@ import { type ClusterTarget, nativePortCredentials, toConnectOptions } from './t
 const SURVEY_TIMEOUT_MS = 3000
 const DIRECT_CONNECT_TIMEOUT_MS = 1500
 
-const routeChecks = new Map<string, Promise<void>>()
+const routeChoices = new Map<string, Promise<void>>()
 
 /**
  * Sends all later TLS connections of this process through the target's server, if that is given as one
@@ -30,9 +30,9 @@ export function useForwardedPortIfNeeded(target: ClusterTarget): Promise<void> {
   const [given, ...others] = profile === null ? target.servers : parseStoreUrl(profile.url).servers
   if (given === undefined || others.length > 0 || target.nativeTls === null || target.transport !== 'tcp')
     return Promise.resolve()
-  const decision = routeChecks.get(given) ?? chooseRoute(target, given)
-  routeChecks.set(given, decision)
-  return decision
+  const choice = routeChoices.get(given) ?? chooseRoute(target, given)
+  routeChoices.set(given, choice)
+  return choice
 }
 
 async function chooseRoute(target: ClusterTarget, given: string): Promise<void> {

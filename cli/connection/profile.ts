@@ -28,7 +28,7 @@ const profileSchema = v.object({
 })
 
 /** Returns the path of the profile, by the XDG Base Directory Specification. */
-export function loginProfilePath(): string {
+export function profilePath(): string {
   const named = process.env['XDG_CONFIG_HOME'] ?? ''
   return join(isAbsolute(named) ? named : join(homedir(), '.config'), 'catenary', 'profile.json')
 }
@@ -38,7 +38,7 @@ export function loginProfilePath(): string {
  * @throws if it cannot be read, so that a command does not use another cluster by mistake.
  */
 export function readProfile(): LoginProfile | null {
-  const path = loginProfilePath()
+  const path = profilePath()
   let json: string
   try {
     json = readFileSync(path, 'utf8')
@@ -76,7 +76,7 @@ export function profileThatPins(servers: readonly string[]): LoginProfile | null
  * Replaces the profile atomically. Several commands may do that at once, so each has its own temporary file.
  */
 export function writeProfile(profile: LoginProfile): void {
-  const path = loginProfilePath()
+  const path = profilePath()
   const temporary = `${path}.${process.pid}`
   mkdirSync(dirname(path), { recursive: true, mode: 0o700 })
   try {
@@ -88,7 +88,7 @@ export function writeProfile(profile: LoginProfile): void {
 }
 
 /** Saves what a command has learnt, unless somebody has logged in or out since the command began. */
-export function updateSavedLoginProfile(fresh: LoginProfile): void {
+export function updateProfile(fresh: LoginProfile): void {
   try {
     const saved = readProfile()
     if (saved?.url === fresh.url && JSON.stringify(saved) !== JSON.stringify(fresh)) writeProfile(fresh)

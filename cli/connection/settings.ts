@@ -13,7 +13,7 @@ import { clusterNameOption, splitCommaList } from '../options/shared-options.ts'
 import { checkCertAndKeyGivenTogether } from '../options/tls-options.ts'
 import { optionsOnCommandLine } from '../options/unused-options.ts'
 import type { ClusterTargetArguments } from './options.ts'
-import { type LoginProfile, loginProfilePath, readProfile } from './profile.ts'
+import { type LoginProfile, profilePath, readProfile } from './profile.ts'
 
 /** The result: the parts of a URL, and what a URL cannot express. Files are still named by their paths. */
 export interface ConnectionSettings extends StoreUrl {
@@ -36,6 +36,7 @@ export interface ConnectionSettings extends StoreUrl {
 
 export const DEFAULT_ORIGIN = 'the default'
 
+/** The strength of each source of options. `file` is that of `--config`. */
 const RANKS = { default: 0, profile: 1, file: 2, environment: 3, flag: 4 } as const
 
 type OptionName = Exclude<keyof ClusterTargetArguments, 'timeout'>
@@ -50,28 +51,37 @@ const DEFAULT_COORDINATORS = ['127.0.0.1:2181']
 /** @throws {UsageError} if the options contradict each other. */
 export function resolveConnectionSettings(args: ClusterTargetArguments): ConnectionSettings {
   const overNats = (args.transport ?? 'tcp') !== 'tcp'
-  const names: OptionName[] = ['url', 'servers', ...(overNats ? ['transport' as const] : []), 'coordinator']
-  const rank = Math.max(...names.map((name) => rankOf(args, name)))
-  const [first, second] = names.filter((name) => rankOf(args, name) === rank)
-  if (rank === RANKS.default || first === undefined) return settingsFromProfileOrDefault(args)
-  const origin = originOf(args, first)
+  const addressOptions: OptionName[] = [
+    'url',
+    'servers',
+    ...(overNats ? ['transport' as const] : []),
+    'coordinator',
+  ]
+  const rank = Math.max(...addressOptions.map((name) => rankOf(args, name)))
+  const [strongest, equallyStrong] = addressOptions.filter((name) => rankOf(args, name) === rank)
+  if (rank === RANKS.default || strongest === undefined) return settingsFromProfileOrDefault(args)
+
+  const origin = originOf(args, strongest)
   const coordinators = splitCommaList(args.coordinator ?? [])
-  if (first === 'url') {
-    if (second !== undefined && second !== 'coordinator')
-      throw new UsageError(`${origin} and ${originOf(args, second)} both name a store: give one of them`)
+  if (strongest === 'url') {
+    if (equallyStrong !== undefined && equallyStrong !== 'coordinator')
+      throw new UsageError(
+        `${origin} and ${originOf(args, equallyStrong)} both name a store: give one of them`,
+      )
     const settings = combineUrlWithOptions(args, parseStoreUrl(args.url ?? '', origin), { origin, rank })
-    return second === undefined ? settings : { ...settings, coordinators }
+    return equallyStrong === undefined ? settings : { ...settings, coordinators }
   }
-  const usesIds = overNats && args.servers === undefined && coordinators.length === 0
+
+  const usesDefaultNatsIds = overNats && args.servers === undefined && coordinators.length === 0
   return {
     ...combineUrlWithOptions(
       args,
-      { servers: usesIds ? DEFAULT_NATS_SERVER_IDS : splitCommaList(args.servers ?? []) },
+      { servers: usesDefaultNatsIds ? DEFAULT_NATS_SERVER_IDS : splitCommaList(args.servers ?? []) },
       { origin, rank },
     ),
     transport: args.transport ?? 'tcp',
     coordinators,
-    likelyCoordinators: usesIds ? DEFAULT_COORDINATORS : [],
+    likelyCoordinators: usesDefaultNatsIds ? DEFAULT_COORDINATORS : [],
   }
 }
 
@@ -88,7 +98,7 @@ function settingsFromProfileOrDefault(args: ClusterTargetArguments): ConnectionS
       likelyCoordinators: DEFAULT_COORDINATORS,
     }
   }
-  const origin = `the profile ${loginProfilePath()}`
+  const origin = `the profile ${profilePath()}`
   const url = parseStoreUrl(profile.url, origin)
   const settings = combineUrlWithOptions(args, url, { origin, rank: RANKS.profile })
   const secretFile = settings.secretFile ?? (args.user === undefined ? profile.secretFile : null)
@@ -156,6 +166,7 @@ function chooseLogin(
     throw new UsageError('--user and --password-file must be given together')
   const isFromUrl = url.user !== undefined && rankOf(args, 'user') <= source.rank
   if (user === undefined || (isFromUrl && rankOf(args, 'secret-file') > source.rank)) return { secretFile }
+
   const inUrl = user === url.user ? url.password : undefined
   if (inUrl !== undefined && rankOf(args, 'password-file') === source.rank)
     throw contradiction(args, 'password-file', source)

@@ -56,7 +56,8 @@ export function resolveClusterTarget(
   const savedCa = rest.isSavedLogin ? rest.profile?.ca : undefined
   const ca = givenTls?.fingerprint === undefined ? (secret?.tls?.ca ?? savedCa) : undefined
   const isCaGiven = (givenTls?.ca ?? givenTls?.fingerprint) !== undefined
-  const hasOneLogin = secret === null ? user !== undefined : user === undefined && !secret.tls?.ca
+  const hasOnlyPassword = secret === null && user !== undefined
+  const hasOnlySecretWithoutCa = secret !== null && user === undefined && !secret.tls?.ca
   return {
     ...rest,
     pinnedBy,
@@ -68,7 +69,7 @@ export function resolveClusterTarget(
       rest.transport === 'tcp' &&
       givenTls !== null &&
       givenTls.ca === undefined &&
-      (isCaGiven || hasOneLogin),
+      (isCaGiven || hasOnlyPassword || hasOnlySecretWithoutCa),
     timeoutMs: parseDurationMs(args.timeout, '--timeout'),
   }
 }
@@ -123,7 +124,7 @@ function adviceFor({ profile, pinnedBy = null, tls }: ClusterTarget, reason: str
   return `Log in with \`catenary login catenary${tls ? 's' : ''}://USER@HOST\`, with --user NAME --password-file FILE, or with --secret-file FILE`
 }
 
-/** The time for connecting, unless `--timeout` is shorter. A long `--timeout` gives half of itself. */
+/** The time for connecting, unless `--timeout` is shorter. It grows to half of a long `--timeout`. */
 const CONNECT_MS = 5_000
 
 /** Returns the options for the client's `connect`. */

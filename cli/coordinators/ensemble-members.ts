@@ -4,8 +4,8 @@ import type { CoordinatorClient } from '../../client/coordinator/client.ts'
 import type { EnsembleMember } from '../../coordinator/process/options.ts'
 import {
   type EnsembleConfig,
-  type EnsembleConfigLine,
-  formatEnsembleConfigLine,
+  type EnsembleRow,
+  formatEnsembleRow,
   parseEnsembleConfig,
   placeholderElectionPort,
 } from '../../coordinator/znodes/ensemble-rows.ts'
@@ -16,7 +16,8 @@ import { parseAddress, splitCommaList } from '../options/shared-options.ts'
 import { formatTable } from '../output/print.ts'
 import { znodeCommandOptions } from './znodes.ts'
 
-const CONFIG = '/zookeeper/config'
+const CONFIG_PATH = '/zookeeper/config'
+const COORDINATOR_NUMBER_MAX = 127
 
 export const ensembleCommandOptions = {
   ...znodeCommandOptions,
@@ -46,7 +47,7 @@ export function parseEnsembleMembers(text: string, what: string): EnsembleMember
 /** Parses a coordinator's number from `coordinator-4` or `4`. */
 export function parseCoordinatorNumber(text: string): number {
   const number = Number(/^(?:[A-Za-z0-9_-]+-)?(\d{1,3})$/.exec(text)?.[1] ?? 0)
-  if (number >= 1 && number <= 127) return number
+  if (number >= 1 && number <= COORDINATOR_NUMBER_MAX) return number
   if (/^n\d+$/.test(text))
     throw new UsageError(
       `"${text}" is a node: \`catenary node remove ${text}\` retires it. For only its coordinator, give the number ${text.slice(1)}`,
@@ -57,11 +58,11 @@ export function parseCoordinatorNumber(text: string): number {
 }
 
 /** Formats a coordinator that is to be added, in the notation of ZooKeeper's `reconfig` command. */
-export function formatMemberForReconfig(text: string, role: EnsembleConfigLine['role']): string {
+export function formatMemberForReconfig(text: string, role: EnsembleRow['role']): string {
   const [member, ...others] = parseEnsembleMembers(text, 'member')
   if (member === undefined || others.length > 0) throw new UsageError('name only one member')
-  return formatEnsembleConfigLine({
-    // Beside the coordinators of nodes, another one must have a name like theirs.
+  return formatEnsembleRow({
+    // In a cluster of nodes, coordinators are named n1, n2 and so on, so accept that form here.
     number: parseCoordinatorNumber(member.id.replace(/^n(?=\d+$)/, '')),
     host: bracketedHost(member.host),
     peerPort: member.peerPort,
@@ -73,12 +74,12 @@ export function formatMemberForReconfig(text: string, role: EnsembleConfigLine['
 }
 
 export async function readEnsembleConfig(client: CoordinatorClient): Promise<EnsembleConfig> {
-  await client.sync(CONFIG)
-  const { data } = await client.getData(CONFIG)
+  await client.sync(CONFIG_PATH)
+  const { data } = await client.getData(CONFIG_PATH)
   const config = parseEnsembleConfig(new TextDecoder().decode(data))
   if (config === null)
     throw new Error(
-      `${CONFIG} lists no members: the ensemble has just started, or is a standalone Apache ZooKeeper`,
+      `${CONFIG_PATH} lists no members: the ensemble has just started, or is a standalone Apache ZooKeeper`,
     )
   return config
 }

@@ -9,11 +9,11 @@ const ANSWER_TIMEOUT_MS = 3000
 const membersAsText = (config: EnsembleConfig) => JSON.stringify(ensembleConfigToJson(config).members)
 
 /** Returns the coordinators whose member list differs from `config`. Reading that list needs no login. */
-export async function findForeignCoordinators<Seen extends CoordinatorProbeResult>(
+export async function findForeignCoordinators<Probe extends CoordinatorProbeResult>(
   target: DiscoveredClusterTarget,
   config: EnsembleConfig,
-  probes: readonly Seen[],
-): Promise<Seen[]> {
+  probes: readonly Probe[],
+): Promise<Probe[]> {
   const serving = probes.filter(({ serves }) => serves)
   // Ask each one whatever its cluster is, because a foreign one is what we look for.
   const { clusterId: _, ...anyCluster } = target
@@ -30,16 +30,16 @@ export async function findForeignCoordinators<Seen extends CoordinatorProbeResul
   if (foreign.length === 0) return []
   // The lists also differ if the membership has just changed. To rule that out, ask a coordinator that
   // agreed with `config` again, and report nothing if its list has changed too.
-  const own = serving.find((_, i) => configs[i] != null && !differs(configs[i]))
-  return own === undefined || differs(await fetchConfig(own)) ? [] : foreign
+  const agreeing = serving.find((_, i) => configs[i] != null && !differs(configs[i]))
+  return agreeing === undefined || differs(await fetchConfig(agreeing)) ? [] : foreign
 }
 
 /** Returns `probes`, in which a foreign coordinator counts as a member that does not answer. */
-export async function discountForeignCoordinators<Seen extends CoordinatorProbeResult>(
+export async function markForeignCoordinators<Probe extends CoordinatorProbeResult>(
   target: DiscoveredClusterTarget,
   config: EnsembleConfig,
-  probes: readonly Seen[],
-): Promise<Seen[]> {
+  probes: readonly Probe[],
+): Promise<Probe[]> {
   const foreign = await findForeignCoordinators(target, config, probes)
   return probes.map((probe) =>
     foreign.includes(probe) ? { ...probe, answers: false, serves: false, state: FOREIGN_STATE } : probe,

@@ -15,11 +15,11 @@ export async function loadCities(): Promise<CityRecord[]> {
   const [country = [], admin1 = [], names = [], lat = [], lng = []] = text
     .split('\n')
     .map((line) => line.split('\t'))
-  const seen = new Map<string, number>()
+  const countsByPath = new Map<string, number>()
   return names.map((name, i) => {
     const path = `city/${country[i]}/${admin1[i]}/${name}`
-    const n = (seen.get(path) ?? 0) + 1
-    seen.set(path, n)
+    const n = (countsByPath.get(path) ?? 0) + 1
+    countsByPath.set(path, n)
     return { key: `${path}#${n}`, value: JSON.stringify({ lat: lat[i], lng: lng[i] }) }
   })
 }

@@ -40,9 +40,9 @@ interface DemoOptions {
 }
 
 const CLIENTS = 4
-const PAIRS_PER_CLIENT = 8
+const READER_WRITER_PAIRS_PER_CLIENT = 8
 const OUTSTANDING_PER_CLIENT = 128
-/** The load runs for this long before each fault. */
+/** The workload runs for this long before each fault. */
 const PAUSE_BEFORE_FAULT_MS = 1000
 const AMSTERDAM = 'city/NL/07/Amsterdam#1'
 
@@ -54,7 +54,7 @@ export async function runDemo(options: DemoOptions): Promise<number> {
     )
   const directory = options.data ?? mkdtempSync(join(tmpdir(), 'catenary-demo-'))
   let cluster: LocalNodes | null = null
-  let lab: RunningLabServer | null = null
+  let page: RunningLabServer | null = null
   let busyReason: string | null = 'the demo breaks things by itself until it has printed its result'
   const stop = new AbortController()
   const interrupted = once(stop.signal, 'abort')
@@ -67,8 +67,8 @@ export async function runDemo(options: DemoOptions): Promise<number> {
     cluster = await startLocalNodes({ directory, entry, count: 3, wordsOf, signal: stop.signal })
     const cities = (await loadCities()).slice(0, options.cities)
     await cluster.untilWhole()
-    lab = await serveDemoWebPage(cluster, () => busyReason)
-    printToStdout(`Watch it live: ${lab.url}\n`)
+    page = await serveDemoWebPage(cluster, () => busyReason)
+    printToStdout(`Watch it live: ${page.url}\n`)
 
     const verdict = await Promise.race([runScenario(cluster, cities), interrupted.then(() => null)])
     if (verdict === null) {
@@ -78,7 +78,7 @@ export async function runDemo(options: DemoOptions): Promise<number> {
     printToStdout(`${formatDemoVerdict(verdict)}\n`)
 
     const { key } = cities.find(({ key }) => key === AMSTERDAM) ?? cities[0] ?? { key: AMSTERDAM }
-    if (!options.exit) printToStdout(formatDemoSuggestions(cluster, { page: lab.url, key }))
+    if (!options.exit) printToStdout(formatDemoSuggestions(cluster, { page: page.url, key }))
     printToStdout(DEMO_NEXT_STEPS_TEXT)
     busyReason = null
     if (!options.exit) await interrupted
@@ -87,7 +87,7 @@ export async function runDemo(options: DemoOptions): Promise<number> {
     if (stop.signal.aborted) return EXIT_CODE_INTERRUPTED
     throw error
   } finally {
-    await lab?.close()
+    await page?.close()
     await Promise.all(cluster?.nodes.map((node) => (options.data === null ? node.kill() : node.stop())) ?? [])
     if (options.data === null) await rm(directory, { recursive: true, force: true, maxRetries: 5 })
   }
@@ -96,25 +96,26 @@ export async function runDemo(options: DemoOptions): Promise<number> {
 async function runScenario(cluster: LocalNodes, cities: readonly CityRecord[]): Promise<DemoVerdict> {
   const members = (await cluster.members()).map(({ name }) => name)
   printToStdout(`Started 3 nodes with TLS. They form the chain ${members.join(' -> ')}, and repair it.`)
-  const open = () => connect({ ...cluster.connectOptions, timeoutMs: 20_000, connectTimeoutMs: 60_000 })
-  const clients = await Promise.all([open(), ...Array.from({ length: CLIENTS - 1 }, open)])
+  const connectClient = () =>
+    connect({ ...cluster.connectOptions, timeoutMs: 20_000, connectTimeoutMs: 60_000 })
+  const clients = await Promise.all([connectClient(), ...Array.from({ length: CLIENTS - 1 }, connectClient)])
   try {
     await importCities(clients, cities)
     printToStdout(
       `Stored ${formatCount(cities.length)} cities from GeoNames, each on the disks of all 3 nodes.`,
     )
-    const load = new DemoWorkload(clients, cities)
-    load.start(PAIRS_PER_CLIENT)
+    const workload = new DemoWorkload(clients, cities)
+    workload.start(READER_WRITER_PAIRS_PER_CLIENT)
     printToStdout(`${CLIENTS} clients now read and write all the time, while we:`)
-    for await (const { what, injectAndRepair } of generateDemoFaults(cluster, clients[0])) {
+    for await (const { label, injectAndRepair } of generateDemoFaults(cluster, clients[0])) {
       await sleep(PAUSE_BEFORE_FAULT_MS)
-      process.stdout.write(formatFaultLabel(what))
-      const { cost, result: remark } = await load.measure(injectAndRepair)
-      printToStdout(formatFaultImpact(cost))
+      process.stdout.write(formatFaultLabel(label))
+      const { impact, result: remark } = await workload.measure(injectAndRepair)
+      printToStdout(formatFaultImpact(impact))
       if (remark !== undefined) printToStdout(`    ${remark}`)
     }
-    await load.stop()
-    return await verifyDemoData(clients[0], cities, load)
+    await workload.stop()
+    return await verifyDemoData(clients[0], cities, workload)
   } finally {
     await Promise.all(clients.map((client) => client.close()))
   }

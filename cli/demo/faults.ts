@@ -9,16 +9,21 @@ import { flipBitInStore } from './flip-bit.ts'
 
 export interface DemoFault {
   /** Says what happens, in a few words. */
-  readonly what: string
+  readonly label: string
   /** Injects the fault, and repairs it. It may return a sentence about what the cluster did. */
   injectAndRepair(): Promise<string | undefined>
 }
+
+// Positions in the chain, for `Array.at`.
+const HEAD = 0
+const MIDDLE = 1
+const TAIL = -1
 
 const NODE_DOWN_MS = 1000
 /** This is longer than leases and sessions last, so the servers really go on without coordinators. */
 const COORDINATORS_DOWN_MS = 4000
 const SLOWER_TIMES = 20
-const RUN_MS = 10
+const THROTTLED_RUN_MS = 10
 /** The demo goes on after this time, even if the slow member is still in the chain. */
 const REMOVED_WITHIN_MS = 20_000
 /** A repair takes seconds. This only ends a demo that is stuck. */
@@ -41,20 +46,20 @@ export async function* generateDemoFaults(cluster: LocalNodes, client: Client): 
       throw new Error(`the chain is incomplete; logs are in ${cluster.options.directory}`)
     return member
   }
-  for (const [role, position] of Object.entries({ tail: -1, head: 0 })) {
+  for (const [role, position] of Object.entries({ tail: TAIL, head: HEAD })) {
     const node = await memberAt(position)
-    yield { what: `kill -9 the ${role}, ${node.name}`, injectAndRepair: () => kill(cluster, node) }
+    yield { label: `kill -9 the ${role}, ${node.name}`, injectAndRepair: () => kill(cluster, node) }
   }
-  yield { what: 'freeze all coordinators', injectAndRepair: () => freezeCoordinators(cluster) }
-  const witness = await memberAt(0)
-  const slow = await memberAt(1)
+  yield { label: 'freeze all coordinators', injectAndRepair: () => freezeCoordinators(cluster) }
+  const head = await memberAt(HEAD)
+  const slow = await memberAt(MIDDLE)
   yield {
-    what: `make ${slow.name} ${SLOWER_TIMES} times slower`,
-    injectAndRepair: () => throttle(cluster, { slow, witness }),
+    label: `make ${slow.name} ${SLOWER_TIMES} times slower`,
+    injectAndRepair: () => throttle(cluster, { slow, head }),
   }
-  const damaged = await memberAt(1)
+  const damaged = await memberAt(MIDDLE)
   yield {
-    what: `flip a bit on ${damaged.name}'s disk`,
+    label: `flip a bit on ${damaged.name}'s disk`,
     injectAndRepair: () => flipBit(cluster, damaged, client),
   }
 }
@@ -103,20 +108,20 @@ async function freezeCoordinators(cluster: LocalNodes): Promise<undefined> {
   await cluster.untilWhole()
 }
 
-/** Slows a member down until the coordinators have removed it from the chain, as `witness` reports it. */
+/** Slows a member down until the coordinators have removed it from the chain, as `head` reports it. */
 async function throttle(
   cluster: LocalNodes,
-  { slow, witness }: Record<'slow' | 'witness', LocalNode>,
+  { slow, head }: Record<'slow' | 'head', LocalNode>,
 ): Promise<string> {
   const { pid, name } = slow
   if (pid === null) throw new Error(`${name} has stopped; logs are in ${cluster.options.directory}`)
-  const isOut = async () => {
-    const [chain] = (await witness.status())?.configurations ?? []
+  const isRemoved = async () => {
+    const [chain] = (await head.status())?.configurations ?? []
     return chain?.members.every(({ server }) => server !== name) ?? false
   }
   const startedMs = performance.now()
-  const stopThrottling = throttleProcess(pid, { times: SLOWER_TIMES, runMs: RUN_MS })
-  const wasRemoved = await becomesTrue(isOut, REMOVED_WITHIN_MS).finally(stopThrottling)
+  const stopThrottling = throttleProcess(pid, { times: SLOWER_TIMES, runMs: THROTTLED_RUN_MS })
+  const wasRemoved = await becomesTrue(isRemoved, REMOVED_WITHIN_MS).finally(stopThrottling)
   const seconds = Math.round((performance.now() - startedMs) / 1000)
   await cluster.untilWhole()
   return wasRemoved

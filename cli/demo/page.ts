@@ -28,7 +28,7 @@ export async function serveDemoWebPage(
     servers: cluster.connectOptions.servers.join(','),
     'secret-file': cluster.node('n1').directory.secretFile,
   })
-  const access = toHttpCredentials({ ...target, ticket: null, silence: null })
+  const access = toHttpCredentials({ ...target, ticket: null, whyNoServerAnswered: null })
   const options: Omit<LabServerOptions, 'port'> = {
     watch: {
       addresses: [...names.keys()],

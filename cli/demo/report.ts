@@ -5,22 +5,22 @@ import { formatStoreUrl } from '../../client/url.ts'
 import type { LocalNodes } from '../../server/node/local/local-nodes.ts'
 import { formatShortDuration } from '../output/print.ts'
 import type { DemoVerdict } from './verify.ts'
-import type { FaultImpactOnRequests } from './workload.ts'
+import type { FaultImpact } from './workload.ts'
 
 export const DEMO_INTRODUCTION_TEXT = `Catenary keeps each key on a chain of servers. A write enters at the head, and
 is acknowledged when the tail has it. Every server answers reads. This demo
 takes about a minute. It breaks such a chain, and counts what was lost.`
 
-const WHAT_COLUMNS = 26
+const LABEL_COLUMNS = 26
 
 export const formatCount = (count: number): string => count.toLocaleString('en-US')
 
 /**
  * Returns the beginning of a fault's line. `formatFaultImpact` completes that line when the fault is over.
  */
-export const formatFaultLabel = (what: string): string => `  ${what}`.padEnd(WHAT_COLUMNS + 2)
+export const formatFaultLabel = (label: string): string => `  ${label}`.padEnd(LABEL_COLUMNS + 2)
 
-export const formatFaultImpact = ({ slowestReadMs, slowestWriteMs, errors }: FaultImpactOnRequests): string =>
+export const formatFaultImpact = ({ slowestReadMs, slowestWriteMs, errors }: FaultImpact): string =>
   `slowest read ${formatShortDuration(slowestReadMs).padStart(6)}, write ${formatShortDuration(slowestWriteMs).padStart(6)}, ${errors} failed`
 
 export function formatDemoVerdict({

@@ -15,27 +15,29 @@ export interface DemoVerdict {
 }
 
 const PAGE_KEYS = 500
+const READ_TIMEOUT_MS = 30_000
 
 export async function verifyDemoData(
   client: Client,
   cities: readonly CityRecord[],
-  load: DemoWorkload,
+  workload: DemoWorkload,
 ): Promise<DemoVerdict> {
   let lost = 0
-  const written = [...cities, ...Array.from(load.acknowledged, ([key, value]) => ({ key, value }))]
+  const written = [...cities, ...Array.from(workload.acknowledged, ([key, value]) => ({ key, value }))]
   for (let from = 0; from < written.length; from += PAGE_KEYS) {
     const page = written.slice(from, from + PAGE_KEYS)
     const keys = page.map(({ key }) => key)
-    const found = await client.getMany(keys, { timeoutMs: 30_000 })
+    const found = await client.getMany(keys, { timeoutMs: READ_TIMEOUT_MS })
     lost += page.filter(({ value }, i) => found[i]?.text() !== value).length
   }
-  const counted = { writes: written.length, duplicated: 0, unknown: 0 }
-  for (const [key, { acknowledged, unknown }] of load.counters) {
-    const found = Number((await client.get(key, { timeoutMs: 30_000 }))?.text() ?? 0)
+
+  const totals = { writes: written.length, duplicated: 0, unknown: 0 }
+  for (const [key, { acknowledged, unknown }] of workload.counters) {
+    const found = Number((await client.get(key, { timeoutMs: READ_TIMEOUT_MS }))?.text() ?? 0)
     lost += Math.max(0, acknowledged - found)
-    counted.duplicated += Math.max(0, found - acknowledged - unknown)
-    counted.writes += acknowledged
-    counted.unknown += unknown
+    totals.duplicated += Math.max(0, found - acknowledged - unknown)
+    totals.writes += acknowledged
+    totals.unknown += unknown
   }
-  return { lost, reads: load.reads, wrongReads: load.wrongReads, ...counted }
+  return { lost, reads: workload.reads, wrongReads: workload.wrongReads, ...totals }
 }

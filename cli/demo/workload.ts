@@ -4,7 +4,7 @@ import { type Client, StoreError } from '../../client/index.ts'
 import type { CityRecord } from './cities.ts'
 
 /** The time of the slowest read and of the slowest write in one period, and how many requests failed. */
-export interface FaultImpactOnRequests {
+export interface FaultImpact {
   slowestReadMs: number
   slowestWriteMs: number
   errors: number
@@ -30,8 +30,8 @@ export class DemoWorkload {
   wrongReads = 0
   #stopped = false
   #workers: Promise<void>[] = []
-  #cost = noCost()
-  #written = 0
+  #impact = noImpact()
+  #writeCount = 0
 
   readonly #clients: readonly Client[]
   readonly #cities: readonly CityRecord[]
@@ -43,10 +43,10 @@ export class DemoWorkload {
 
   /** Starts readers and writers. They are separate, so that reads go on while writes have to wait. */
   start(pairsPerClient: number): void {
-    this.#workers = this.#clients.flatMap((client, c) =>
-      Array.from({ length: pairsPerClient }, (_, w) => [
-        this.#work(() => this.#read(client), 'read'),
-        this.#work(() => this.#write(client, `${c}-${w}`), 'write'),
+    this.#workers = this.#clients.flatMap((client, clientIndex) =>
+      Array.from({ length: pairsPerClient }, (_, pairIndex) => [
+        this.#runWorker(() => this.#read(client), 'read'),
+        this.#runWorker(() => this.#write(client, `${clientIndex}-${pairIndex}`), 'write'),
       ]).flat(),
     )
   }
@@ -57,26 +57,24 @@ export class DemoWorkload {
   }
 
   /** Measures the requests that end while `during` runs. */
-  async measure<Result>(
-    during: () => Promise<Result>,
-  ): Promise<{ cost: FaultImpactOnRequests; result: Result }> {
-    this.#cost = noCost()
+  async measure<Result>(during: () => Promise<Result>): Promise<{ impact: FaultImpact; result: Result }> {
+    this.#impact = noImpact()
     const result = await during()
-    return { cost: { ...this.#cost }, result }
+    return { impact: { ...this.#impact }, result }
   }
 
-  async #work(act: () => Promise<void>, kind: 'read' | 'write'): Promise<void> {
+  async #runWorker(sendRequest: () => Promise<void>, kind: 'read' | 'write'): Promise<void> {
     const slowest = kind === 'read' ? 'slowestReadMs' : 'slowestWriteMs'
     while (!this.#stopped) {
       const startedMs = performance.now()
       try {
-        await act()
+        await sendRequest()
       } catch (error) {
         if (!(error instanceof StoreError)) throw error
-        this.#cost.errors++
+        this.#impact.errors++
       }
       const tookMs = performance.now() - startedMs
-      this.#cost[slowest] = Math.max(this.#cost[slowest], tookMs)
+      this.#impact[slowest] = Math.max(this.#impact[slowest], tookMs)
       await sleep(Math.max(0, INTERVAL_MS[kind] - tookMs))
     }
   }
@@ -90,16 +88,16 @@ export class DemoWorkload {
   }
 
   /** Writes a new key, to detect lost writes, or increments a counter, to detect duplicated writes. */
-  async #write(client: Client, name: string): Promise<void> {
-    const n = ++this.#written
-    if (n % 2 === 0) {
-      const key = `demo/write/${n}`
-      const value = `written by worker ${name}`
+  async #write(client: Client, workerName: string): Promise<void> {
+    const writeNumber = ++this.#writeCount
+    if (writeNumber % 2 === 0) {
+      const key = `demo/write/${writeNumber}`
+      const value = `written by worker ${workerName}`
       await client.put(key, value)
       this.acknowledged.set(key, value)
       return
     }
-    const key = `demo/counter/${name}`
+    const key = `demo/counter/${workerName}`
     const counter = this.counters.get(key) ?? { acknowledged: 0, unknown: 0 }
     this.counters.set(key, counter)
     try {
@@ -112,4 +110,4 @@ export class DemoWorkload {
   }
 }
 
-const noCost = (): FaultImpactOnRequests => ({ slowestReadMs: 0, slowestWriteMs: 0, errors: 0 })
+const noImpact = (): FaultImpact => ({ slowestReadMs: 0, slowestWriteMs: 0, errors: 0 })

@@ -1,11 +1,11 @@
-/** Chooses the ports of `catenary dev`, on a machine where other programs may have the usual ones. */
+/** Chooses the ports of `catenary dev`, on a machine where other programs may have the default ones. */
 import { DEFAULT_NATIVE_PORT } from '../../client/url.ts'
 import { dialLoopback, LOOPBACK_ADDRESS } from '../../server/node/local/forwarder.ts'
 import { isPortFree } from '../../server/node/process/free-ports.ts'
 import { requireIntegerInRange } from '../options/number-ranges.ts'
 import { UsageError } from '../options/parse-values.ts'
 
-/** The usual port of each option. */
+/** The default port of each option. */
 export const DEFAULT_DEV_PORTS = {
   port: DEFAULT_NATIVE_PORT,
   'redis-port': 6379,
@@ -16,24 +16,24 @@ export const DEFAULT_DEV_PORTS = {
 
 type PortOption = keyof typeof DEFAULT_DEV_PORTS
 
-/** How many ports are tried, beginning with the usual one. */
+/** How many ports are tried, beginning with the default one. */
 const TRIED_PORTS_MAX = 20
 
 /**
- * Returns the port of each option. If an option was not given and its usual port is taken, it gets the next
+ * Returns the port of each option. If an option was not given and its default port is taken, it gets the next
  * free one, which is likely to be the same at the next start.
  *
  * @throws if the host is not this machine, or a port that was given is taken, or was given twice.
  */
 export async function chooseDevPorts(
   given: Readonly<Record<PortOption, number | undefined> & { host?: string }>,
-  usual: Readonly<Record<PortOption, number>> = DEFAULT_DEV_PORTS,
+  defaults: Readonly<Record<PortOption, number>> = DEFAULT_DEV_PORTS,
 ): Promise<Record<PortOption, number>> {
   const { host = LOOPBACK_ADDRESS } = given
   if (host === '' || !(await isPortFree(0, host)))
     throw new UsageError(`--host "${host}" is not an address of this machine. 0.0.0.0 stands for all of them`)
   const options = Object.keys(DEFAULT_DEV_PORTS) as PortOption[]
-  const ports: Record<PortOption, number> = { ...usual }
+  const ports: Record<PortOption, number> = { ...defaults }
   const chosen = new Map<number, PortOption>()
   for (const option of options) {
     const port = given[option]
@@ -46,18 +46,18 @@ export async function chooseDevPorts(
     chosen.set(port, option)
   }
   for (const option of options.filter((option) => given[option] === undefined)) {
-    ports[option] = await firstUnused(usual[option], host, chosen)
+    ports[option] = await firstUnused(defaults[option], host, chosen)
     chosen.set(ports[option], option)
   }
   return ports
 }
 
 async function firstUnused(
-  usual: number,
+  first: number,
   host: string,
   chosen: ReadonlyMap<number, unknown>,
 ): Promise<number> {
-  for (let port = usual; port < usual + TRIED_PORTS_MAX; port++)
+  for (let port = first; port < first + TRIED_PORTS_MAX; port++)
     if (!chosen.has(port) && (await isUnused(port, host))) return port
   return 0
 }

@@ -1,6 +1,6 @@
 /** The log of a `catenary dev` that was started without `--log-level`. */
 import { serverOutput } from '../../runtime/server-output.ts'
-import { createPrettyLogStream } from '../output/readable-log.ts'
+import { createPrettyLogStream } from '../output/pretty-log.ts'
 
 /** A start that takes longer than this prints its warnings, because they say what it waits for. */
 const SLOW_START_MS = 10_000
@@ -12,28 +12,29 @@ const SLOW_START_MS = 10_000
  */
 export class QuietLog {
   readonly #output = serverOutput().stderr
-  #held: string[] | null = []
-  readonly #slowStart = setTimeout(() => {
-    this.#output.write(this.#held?.join('') ?? '')
-    this.#held = null
+  /** Null while warnings are printed at once. */
+  #heldWarnings: string[] | null = []
+  readonly #slowStartTimer = setTimeout(() => {
+    this.#output.write(this.#heldWarnings?.join('') ?? '')
+    this.#heldWarnings = null
   }, SLOW_START_MS).unref()
-  readonly #readable = createPrettyLogStream((line) => {
-    if (this.#held !== null && line.startsWith('warning')) this.#held.push(line)
+  readonly #prettyLog = createPrettyLogStream((line) => {
+    if (this.#heldWarnings !== null && line.startsWith('warning')) this.#heldWarnings.push(line)
     else this.#output.write(line)
   })
 
   write(json: string): void {
-    this.#readable.write(json)
+    this.#prettyLog.write(json)
   }
 
   onReady(): void {
-    clearTimeout(this.#slowStart)
-    this.#readable.flush()
-    this.#held = null
+    clearTimeout(this.#slowStartTimer)
+    this.#prettyLog.flush()
+    this.#heldWarnings = null
   }
 
   onStop(): void {
-    this.#readable.flush()
-    this.#held = []
+    this.#prettyLog.flush()
+    this.#heldWarnings = []
   }
 }

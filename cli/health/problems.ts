@@ -18,7 +18,7 @@ import {
   statusesOfAnsweringServers,
 } from '../cluster/cluster-status.ts'
 import { FOREIGN_STATE } from '../coordinators/foreign-coordinators.ts'
-import { describeDamageProblems } from './damage-findings.ts'
+import { describeDamageProblems } from './damage.ts'
 
 export interface DetailedCoordinatorProbeResult extends CoordinatorProbeResult {
   /** The coordinator's version, or null if it does not report one. */
@@ -37,7 +37,7 @@ export interface CollectedClusterState {
   readonly chains: readonly ReportedChain[]
   readonly servers: readonly ServerStatus[]
   /** Why no data server has answered, with advice. Absent if one has. */
-  readonly silence?: string
+  readonly whyNoServerAnswered?: string
   /** The coordinators that were asked. Empty if nobody has told us where they are. */
   readonly coordinators: readonly DetailedCoordinatorProbeResult[]
   /** Whether the processes were asked with TLS. */
@@ -69,10 +69,10 @@ const CERTIFICATE_DAYS_MIN = 14
 const LAG_MAX = 10_000
 
 /** Returns one sentence per problem, with its remedy. Empty if the cluster is healthy. */
-export function describeHealthProblems(findings: CollectedClusterState): string[] {
-  const { chains, servers, coordinators } = findings
-  const down = nodesThatAreDown(findings)
-  const drained = drainedServersThatAreNeeded(findings)
+export function describeHealthProblems(cluster: CollectedClusterState): string[] {
+  const { chains, servers, coordinators } = cluster
+  const down = nodesThatAreDown(cluster)
+  const drained = drainedServersThatAreNeeded(cluster)
   const cutOff = statusesOfAnsweringServers(servers).flatMap((status) => status.cutOff ?? [])
   return [
     // Seen from a machine that is cut off, all others seem lost. A repair for that would split the cluster.
@@ -80,24 +80,24 @@ export function describeHealthProblems(findings: CollectedClusterState): string[
     ...(cutOff.length > 0 && !coordinators.some(({ serves }) => serves)
       ? ['the others may be healthy: check the network, and run `catenary health` on another machine']
       : []),
-    ...down.map((node) => describeDownNode(node, findings)),
-    ...drained.map((server) => describeDrainedServer(server, findings)),
-    ...coordinatorProblems(findings, down),
-    ...silentServers(findings, down),
-    ...foreignClusterProblems(findings),
-    ...chainProblems(findings, down.length + drained.length),
-    ...(isOnOneMachine(findings) ? [] : describeSharedMachines(findings)),
-    ...describeUnfinishedRestores(findings.restores ?? []),
-    ...cloneProblems(findings),
-    ...clockProblems(findings),
+    ...down.map((node) => describeDownNode(node, cluster)),
+    ...drained.map((server) => describeDrainedServer(server, cluster)),
+    ...coordinatorProblems(cluster, down),
+    ...silentServerProblems(cluster, down),
+    ...foreignClusterProblems(cluster),
+    ...chainProblems(cluster, down.length + drained.length),
+    ...(isOnOneMachine(cluster) ? [] : describeSharedMachines(cluster)),
+    ...describeUnfinishedRestores(cluster.restores ?? []),
+    ...cloneProblems(cluster),
+    ...clockProblems(cluster),
     ...listClusterAlarms(chains, servers).filter((alarm) => !cutOff.includes(alarm)),
-    ...describeDamageProblems(findings, Date.now()),
-    ...versionProblems(findings),
-    ...chains.flatMap(laggingMembers),
-    ...cutOffServers(findings),
-    ...certificateProblems(findings),
-    ...slowCacheProblems(findings),
-    ...secretProblems(findings),
+    ...describeDamageProblems(cluster, Date.now()),
+    ...versionProblems(cluster),
+    ...chains.flatMap(lagProblems),
+    ...coordinatorLinkProblems(cluster),
+    ...certificateProblems(cluster),
+    ...slowCacheProblems(cluster),
+    ...secretProblems(cluster),
   ]
 }
 
@@ -112,8 +112,8 @@ function describeDownNode(
   return `${name} at ${host} ${state}. If it is lost for good: catenary node remove ${name}`
 }
 
-const describeDrainedServer = (server: string, findings: CollectedClusterState): string =>
-  findings.nodes?.some(({ name }) => name === server)
+const describeDrainedServer = (server: string, cluster: CollectedClusterState): string =>
+  cluster.nodes?.some(({ name }) => name === server)
     ? `${server} is drained: undo that by \`catenary chain add ${server}\`, or finish by \`catenary node remove ${server}\``
     : `${server} is drained: undo that by \`catenary chain add ${server}\`, or start another server`
 
@@ -197,8 +197,8 @@ function describeSharedMachines({ chains, metadata }: CollectedClusterState): st
 }
 
 /** Says that a cluster of several nodes has only one machine. The operator has chosen that. */
-export const describeSingleMachine = (findings: CollectedClusterState): string[] =>
-  findings.nodes?.length && isOnOneMachine(findings) && describeSharedMachines(findings).length > 0
+export const describeSingleMachine = (cluster: CollectedClusterState): string[] =>
+  cluster.nodes?.length && isOnOneMachine(cluster) && describeSharedMachines(cluster).length > 0
     ? ['All copies of the data are on one machine.']
     : []
 
@@ -258,13 +258,14 @@ export const describeOngoingClusterChanges = ({ servers }: CollectedClusterState
  * Reports servers that do not answer, if they are members of a chain, or if a chain lacks members. A server
  * that was replaced is not reported, even if other servers still remember it.
  */
-function silentServers(
-  { chains, servers, silence, metadata, nodes = [] }: CollectedClusterState,
+function silentServerProblems(
+  { chains, servers, whyNoServerAnswered, metadata, nodes = [] }: CollectedClusterState,
   down: readonly ClusterNode[],
 ): string[] {
-  if (servers.length === 0) return [`no data server was asked, because none was found: ${silence}`]
+  if (servers.length === 0)
+    return [`no data server was asked, because none was found: ${whyNoServerAnswered}`]
   if (servers.every(({ error }) => error !== null))
-    return [`no data server answers: ${silence ?? 'are they running?'}`]
+    return [`no data server answers: ${whyNoServerAnswered ?? 'are they running?'}`]
   const members = new Set(chains.flatMap((chain) => chain.members.map(({ server }) => server as string)))
   const areAllNeeded = chains.some(lacksMembers)
   const ignored = [...down, ...nodes.filter(({ isRemoved }) => isRemoved)].map(({ name }) => name)
@@ -285,8 +286,8 @@ const lacksMembers = (chain: ReportedChain) => chain.wanted !== null && servingC
 export const coordinatorText = (nodes: readonly ClusterNode[], client: string): string =>
   `coordinator ${nodeNameOfCoordinator(nodes, client) ?? client}`
 
-function coordinatorProblems(findings: CollectedClusterState, down: readonly ClusterNode[]): string[] {
-  const { coordinators, servers, nodes = [] } = findings
+function coordinatorProblems(cluster: CollectedClusterState, down: readonly ClusterNode[]): string[] {
+  const { coordinators, servers, nodes = [] } = cluster
   if (coordinators.length === 0)
     return [
       'the coordinators were not asked, because no data server reported their addresses: give --coordinator',
@@ -304,7 +305,7 @@ function coordinatorProblems(findings: CollectedClusterState, down: readonly Clu
       : [
           'the coordinators have no leader: start a majority of them. If they are lost for good, see `catenary coordinator recover --help`',
         ]),
-    ...missingVoterProblems(findings, down),
+    ...missingVoterProblems(cluster, down),
     ...coordinators.flatMap(({ client, isDamaged }) =>
       isDamaged
         ? `${coordinatorText(nodes, client)} has damaged files, and could not start again. Take a backup, and ${REPLACE_COORDINATOR_ADVICE}`
@@ -378,7 +379,7 @@ function shortageProblem(reportedChain: ReportedChain, note: string | undefined)
   return `${shortage}${danger}: if this lasts, start another server`
 }
 
-function laggingMembers(reportedChain: ReportedChain): string[] {
+function lagProblems(reportedChain: ReportedChain): string[] {
   const { chain, members, rows } = reportedChain
   return rows.flatMap(({ server, replica }) => {
     const lag = replicaLagInEntries(reportedChain, replica)
@@ -392,7 +393,7 @@ function laggingMembers(reportedChain: ReportedChain): string[] {
  * Reports data servers that do not reach the coordinators although these work. While the coordinators are
  * down, no server reaches them, so that is not reported for each server.
  */
-function cutOffServers({ servers, coordinators }: CollectedClusterState): string[] {
+function coordinatorLinkProblems({ servers, coordinators }: CollectedClusterState): string[] {
   if (!coordinators.some(({ serves }) => serves)) return []
   return statusesOfAnsweringServers(servers).flatMap(({ server, hearsCoordinators }) =>
     hearsCoordinators
@@ -403,11 +404,11 @@ function cutOffServers({ servers, coordinators }: CollectedClusterState): string
 
 /** Reports only the earliest expiry, because all processes may share one CA. The table shows each expiry. */
 function certificateProblems({ certificates, nodes = [] }: CollectedClusterState): string[] {
-  const ending = [...certificates].filter(([, days]) => days < CERTIFICATE_DAYS_MIN)
-  const [first] = ending.sort(([, a], [, b]) => a - b)
+  const expiring = [...certificates].filter(([, days]) => days < CERTIFICATE_DAYS_MIN)
+  const [first] = expiring.sort(([, a], [, b]) => a - b)
   if (first === undefined) return []
   const [processName, daysLeft] = first
   const name = processName.replace(/^coordinator (.*)/, (_, client: string) => coordinatorText(nodes, client))
-  const whose = ending.length === 1 ? name : `${ending.length} processes`
+  const whose = expiring.length === 1 ? name : `${expiring.length} processes`
   return [`the certificate or the CA of ${whose} expires in ${daysLeft} days: replace it, then send SIGHUP`]
 }

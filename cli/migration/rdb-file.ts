@@ -14,9 +14,9 @@ const CHUNK_BYTES = 256 * 1024
  */
 export class RdbFileReader implements RdbSource {
   readonly #fd: number
-  readonly #bytes: number
+  readonly #fileBytes: number
   /** The checksum of all bytes before `#chunk`. */
-  readonly #sum = new Crc64()
+  readonly #crc = new Crc64()
   #chunk: Buffer = Buffer.alloc(0)
   /** Position of `#chunk` in the file. */
   #chunkAt = 0
@@ -25,11 +25,11 @@ export class RdbFileReader implements RdbSource {
 
   constructor(fd: number) {
     this.#fd = fd
-    this.#bytes = fstatSync(fd).size
+    this.#fileBytes = fstatSync(fd).size
   }
 
   get left(): number {
-    return this.#bytes - this.#chunkAt - this.#taken
+    return this.#fileBytes - this.#chunkAt - this.#taken
   }
 
   take(count: number): Buffer {
@@ -40,11 +40,11 @@ export class RdbFileReader implements RdbSource {
 
   checksum(): Buffer {
     this.#dropTaken()
-    return this.#sum.bytes
+    return this.#crc.bytes
   }
 
   #dropTaken(): void {
-    this.#sum.add(this.#chunk.subarray(0, this.#taken))
+    this.#crc.add(this.#chunk.subarray(0, this.#taken))
     this.#chunk = this.#chunk.subarray(this.#taken)
     this.#chunkAt += this.#taken
     this.#taken = 0

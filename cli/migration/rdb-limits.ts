@@ -18,7 +18,7 @@ import { HASH_FIELD_EXPIRY_ERROR_TEXT, type RdbMember } from '../../server/redis
  * Each member of a collection is stored under its own key. That key begins with a prefix that is this many
  * bytes longer than the collection's key.
  */
-const PART_BYTES = collectionPartKeyPrefix(asKey(''), NO_SEQ).length + 1
+const MEMBER_PREFIX_EXTRA_BYTES = collectionPartKeyPrefix(asKey(''), NO_SEQ).length + 1
 /**
  * For each collection type, the extra bytes in a member's storage key besides the prefix and the member's
  * name. They hold the hash of the name, or the item's number in a list.
@@ -58,7 +58,7 @@ export function whyMemberCannotBeStored(key: Key, type: CollectionType, member: 
   if (expiresAt !== undefined) return HASH_FIELD_EXPIRY_ERROR_TEXT
   // The nodes of a sorted set have keys, too.
   const idBytes = Math.max(ID_BYTES[type] + name.length, type === 'zset' ? TREE_NODE_ID_BYTES_MAX : 0)
-  if (PART_BYTES + key.length + idBytes > KEY_BYTES_MAX)
+  if (MEMBER_PREFIX_EXTRA_BYTES + key.length + idBytes > KEY_BYTES_MAX)
     return 'its name and the name of a member are too long together'
   if (value.length <= VALUE_BYTES_MAX) return null
   return `a member has ${value.length} bytes; the limit is ${VALUE_BYTES_MAX}`

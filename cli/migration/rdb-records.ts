@@ -38,7 +38,7 @@ interface Step {
 
 export class RdbRecordReader {
   readonly #fd: number
-  readonly #selection: RdbKeyFilter
+  readonly #filter: RdbKeyFilter
   /**
    * The current time is read only once, so that both passes over the file agree on which keys have expired.
    */
@@ -55,9 +55,9 @@ export class RdbRecordReader {
    * Checks the whole file.
    * @throws {RdbError} it is damaged, or of an unknown format.
    */
-  constructor(fd: number, selection: RdbKeyFilter) {
+  constructor(fd: number, filter: RdbKeyFilter) {
     this.#fd = fd
-    this.#selection = selection
+    this.#filter = filter
     let number = 0
     for (const item of readRdbItems(this.open())) {
       if (item.type !== 'key') continue
@@ -91,7 +91,7 @@ export class RdbRecordReader {
   }
 
   #whyNotNeeded({ database, expiresAt }: RdbKeyWithValue, number: number): 'unwanted' | 'expired' | null {
-    const { database: wanted, fromKey } = this.#selection
+    const { database: wanted, fromKey } = this.#filter
     if (number < fromKey || (wanted !== null && database !== wanted)) return 'unwanted'
     return expiresAt !== null && expiresAt <= this.#nowMs ? 'expired' : null
   }
@@ -121,13 +121,13 @@ export class RdbRecordReader {
     const key = Buffer.from(rdbKeyToStoreKey(item), 'latin1')
     if (value.type === 'string') yield { key, value: value.value, expiresAt }
     if (!('members' in value)) return
-    const batch = new CollectionRecordBatcher({ key, type: value.type, expiresAt })
+    const batcher = new CollectionRecordBatcher({ key, type: value.type, expiresAt })
     for (const [name, bytes] of liveMembers(value.members, this.#nowMs)) {
-      const full = batch.add(name, bytes)
-      if (full !== null) yield full
+      const fullRecord = batcher.add(name, bytes)
+      if (fullRecord !== null) yield fullRecord
     }
-    const rest = batch.end()
-    if (rest !== null) yield rest
+    const lastRecord = batcher.end()
+    if (lastRecord !== null) yield lastRecord
   }
 }
 

@@ -16,8 +16,8 @@ const FAMILIES: readonly MetricFamily<NatsGatewayStatus>[] = [
   defineCounter('catenary_gateway_failed_total', 'Requests answered with an error', ({ failed }) => failed),
 ]
 
-export const createGatewayMetricsPage = (look: () => NatsGatewayStatus) =>
-  new PrometheusMetricsPage(FAMILIES, look)
+export const createGatewayMetricsPage = (readStatus: () => NatsGatewayStatus) =>
+  new PrometheusMetricsPage(FAMILIES, readStatus)
 
 /** @throws if the port is in use. */
 export function openGatewayHttpListener(

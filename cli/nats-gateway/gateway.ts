@@ -28,8 +28,8 @@ interface NatsGatewayOptions {
   /** Whether to publish every change. Enable this on only one gateway of a cluster. */
   readonly feed: boolean
   readonly logger: {
-    info(facts: object, text: string): void
-    warn(facts: object, text: string): void
+    info(fields: object, text: string): void
+    warn(fields: object, text: string): void
   }
 }
 
@@ -86,20 +86,20 @@ export async function openNatsGateway(options: NatsGatewayOptions): Promise<Nats
   }
   const feed = options.feed ? new FeedPublisher(connection, options) : null
   await connection.flush()
-  const check = new StreamCheck({
+  const streamCheck = new StreamCheck({
     connection,
     cluster,
-    warn: (facts, text) => logger.warn(facts, text),
+    warn: (fields, text) => logger.warn(fields, text),
   })
   let connected = true
-  void reportConnection(connection, options, (now) => {
-    connected = now
+  void reportConnection(connection, options, (isConnected) => {
+    connected = isConnected
   })
   return {
     subjects: Object.keys(NATS_GATEWAY_ENDPOINTS).map((name) => `catenary.${cluster}.kv.${name}`),
     status: () => ({ connected, ...requestHandler.counts }),
     async close() {
-      check.close()
+      streamCheck.close()
       feed?.close()
       await stopService(service)
       await connection.drain().catch(() => {})
@@ -209,11 +209,11 @@ function encode(reply: GatewayReply, connection: NatsConnection): Uint8Array {
 /** Leaves out the longest values until the others fit into `bytesMax`. */
 function withoutLongestValues(changes: readonly GatewayReply[], bytesMax: number): GatewayReply[] {
   const lengthOf = (change: GatewayReply) => JSON.stringify(change).length
-  const order = changes.map((change, index) => ({ index, length: lengthOf(change) }))
-  order.sort((a, b) => b.length - a.length)
-  let bytes = order.reduce((sum, { length }) => sum + length, 0)
+  const longestFirst = changes.map((change, index) => ({ index, length: lengthOf(change) }))
+  longestFirst.sort((a, b) => b.length - a.length)
+  let bytes = longestFirst.reduce((sum, { length }) => sum + length, 0)
   const omitted = new Set<number>()
-  for (const { index, length } of order) {
+  for (const { index, length } of longestFirst) {
     if (bytes <= bytesMax) break
     omitted.add(index)
     bytes -= length
@@ -246,29 +246,29 @@ class FeedPublisher {
      * For each chain, the log position up to which its changes have reached the broker. While this is null,
      * the feed starts with the next new change.
      */
-    let sent: Readonly<Record<string, number>> | null = null
+    let sentPositions: Readonly<Record<string, number>> | null = null
     let hasGap = false
     while (!this.#closed) {
-      const watch: Watch = client.watch('', sent === null ? {} : { fromSeq: sent })
+      const watch: Watch = client.watch('', sentPositions === null ? {} : { fromSeq: sentPositions })
       this.#watch = watch
       try {
         await watch.ready()
-        sent = watch.positions
-        if (hasGap) await this.#publishGap(sent)
+        sentPositions = watch.positions
+        if (hasGap) await this.#publishGap(sentPositions)
         hasGap = false
-        logger.info({ positions: sent }, 'publishing changes from this position')
+        logger.info({ positions: sentPositions }, 'publishing changes from this position')
         for (;;) {
           const page = await watch.nextPage()
           if (page.length === 0) return
           this.#publish(page)
           await this.#connection.flush() // backpressure: wait for a slow broker
-          sent = watch.positions
+          sentPositions = watch.positions
         }
       } catch (error) {
         if (this.#closed) return
         watch.close()
         const isLost = error instanceof StoreError && error.code === 'POSITION_LOST'
-        if (isLost) sent = null
+        if (isLost) sentPositions = null
         hasGap ||= isLost
         logger.warn(
           { err: error },
@@ -293,22 +293,22 @@ class FeedPublisher {
 
   #publish(changes: readonly Change[]): void {
     const { client, cluster } = this.#options
-    const positions = new Map<string, number>()
+    const changeCounts = new Map<string, number>()
     for (const change of changes) {
       const { chain, epoch, seq } = change
       // Build a unique message id, because JetStream drops a message whose id it has already seen. The id
       // includes the cluster, because other clusters may share the stream. It includes the epoch, because a
       // chain may reuse a seq after it was reset.
-      const entry = `${client.clusterId}.${chain}.${epoch}.${seq}`
-      const position = positions.get(entry) ?? 0
-      positions.set(entry, position + 1)
+      const entryId = `${client.clusterId}.${chain}.${epoch}.${seq}`
+      const changeIndex = changeCounts.get(entryId) ?? 0
+      changeCounts.set(entryId, changeIndex + 1)
       const json = keyChangeToJson(change)
       const [payload = json] = withoutLongestValues(
         [json],
         payloadMax(this.#connection) - HEADER_RESERVE_BYTES,
       )
       const messageHeaders = headers()
-      messageHeaders.set('Nats-Msg-Id', `${entry}.${position}`)
+      messageHeaders.set('Nats-Msg-Id', `${entryId}.${changeIndex}`)
       this.#connection.publish(`catenary.${cluster}.feed.${chain}`, Buffer.from(JSON.stringify(payload)), {
         headers: messageHeaders,
       })

@@ -13,7 +13,7 @@ type Json = Readonly<Record<string, unknown>>
 export type GatewayReply = Record<string, unknown>
 
 /** Default and longest time for which `readChanges` waits for a change. */
-const WAIT_MS = 1_000
+const DEFAULT_WAIT_MS = 1_000
 const WAIT_MS_MAX = 30_000
 
 export interface NatsGatewayEndpoint {
@@ -23,14 +23,14 @@ export interface NatsGatewayEndpoint {
   answer(client: Client, request: Json): Promise<GatewayReply>
 }
 
-const KEY = ['key', 'keyBase64']
-const VALUE = ['value', 'valueBase64']
+const KEY_FIELDS = ['key', 'keyBase64']
+const VALUE_FIELDS = ['value', 'valueBase64']
 
 /** Handlers by the last word of the subject. */
 export const NATS_GATEWAY_ENDPOINTS: Readonly<Record<string, NatsGatewayEndpoint>> = {
   get: {
     describe: '{key, consistency?} -> {found, value, version, committed}; {keys} -> {values}',
-    fields: [[...KEY, 'keys'], 'consistency', 'timeoutMs'],
+    fields: [[...KEY_FIELDS, 'keys'], 'consistency', 'timeoutMs'],
     answer: async (client, request) => {
       const options = { ...timeoutOption(request), ...consistencyOption(request) }
       if (Array.isArray(request['keys'])) {
@@ -44,7 +44,16 @@ export const NATS_GATEWAY_ENDPOINTS: Readonly<Record<string, NatsGatewayEndpoint
   put: {
     describe:
       '{key, value, ifAbsent?, ifPresent?, ifVersion?, expiresInMs?, keepExpiry?} -> {applied, version}',
-    fields: [KEY, VALUE, 'ifAbsent', 'ifPresent', 'ifVersion', 'expiresInMs', 'keepExpiry', 'timeoutMs'],
+    fields: [
+      KEY_FIELDS,
+      VALUE_FIELDS,
+      'ifAbsent',
+      'ifPresent',
+      'ifVersion',
+      'expiresInMs',
+      'keepExpiry',
+      'timeoutMs',
+    ],
     answer: async (client, request) =>
       writeOutcomeToJson(
         await client.put(bytesField(request, 'key'), bytesField(request, 'value'), {
@@ -56,7 +65,7 @@ export const NATS_GATEWAY_ENDPOINTS: Readonly<Record<string, NatsGatewayEndpoint
   },
   delete: {
     describe: '{key, ifVersion?} -> {applied, version}',
-    fields: [KEY, 'ifVersion', 'timeoutMs'],
+    fields: [KEY_FIELDS, 'ifVersion', 'timeoutMs'],
     answer: async (client, request) =>
       writeOutcomeToJson(
         await client.delete(bytesField(request, 'key'), {
@@ -69,9 +78,9 @@ export const NATS_GATEWAY_ENDPOINTS: Readonly<Record<string, NatsGatewayEndpoint
     describe:
       '{key, expected: value or null, or expectedVersion, value or null: delete} -> {applied, version, current}',
     fields: [
-      KEY,
+      KEY_FIELDS,
       ['expected', 'expectedBase64', 'expectedVersion'],
-      VALUE,
+      VALUE_FIELDS,
       'expiresInMs',
       'keepExpiry',
       'timeoutMs',
@@ -95,7 +104,7 @@ export const NATS_GATEWAY_ENDPOINTS: Readonly<Record<string, NatsGatewayEndpoint
   },
   incr: {
     describe: '{key, by?} -> {value}',
-    fields: [KEY, 'by', 'timeoutMs'],
+    fields: [KEY_FIELDS, 'by', 'timeoutMs'],
     answer: async (client, request) => {
       const { by = 1 } = optionalFields(request, { by: 'number' }) as { by?: number }
       return { value: await client.increment(bytesField(request, 'key'), by, timeoutOption(request)) }
@@ -116,22 +125,22 @@ async function readChanges(client: Client, request: Json): Promise<GatewayReply>
   const from = request['from']
   if (from !== undefined && typeof from !== 'number' && (typeof from !== 'object' || from === null))
     throw badArgument('from must be a seq, or the positions of an earlier answer')
-  const { waitMs = WAIT_MS } = optionalFields(request, { waitMs: 'number' }) as { waitMs?: number }
+  const { waitMs = DEFAULT_WAIT_MS } = optionalFields(request, { waitMs: 'number' }) as { waitMs?: number }
   const prefix = 'prefix' in request || 'prefixBase64' in request ? bytesField(request, 'prefix') : ''
   const watch = client.watch(
     prefix,
     from === undefined ? {} : { fromSeq: from as number | Record<string, number> },
   )
   let waitTimer: NodeJS.Timeout | undefined
-  const waited = new Promise((resolve) => {
+  const waitEnded = new Promise((resolve) => {
     waitTimer = setTimeout(resolve, Math.min(Math.max(0, waitMs), WAIT_MS_MAX))
   })
   // A gateway that cannot reach the chains must not answer "no changes". So before it gives that answer, it
   // runs a scan, which fails unless every chain answers.
-  const reached = waited.then(() => client.scan({ prefix, pageSize: 1 }).next())
+  const allChainsAnswered = waitEnded.then(() => client.scan({ prefix, pageSize: 1 }).next())
   try {
     const next = watch.ready().then(() => watch.nextPage())
-    await Promise.race([next, reached])
+    await Promise.race([next, allChainsAnswered])
     watch.close()
     const page = await next
     return { changes: page.map((change) => keyChangeToJson(change)), positions: watch.positions }

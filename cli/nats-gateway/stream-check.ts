@@ -7,7 +7,7 @@ const TIMEOUT_MS = 2_000
 interface StreamCheckOptions {
   readonly connection: NatsConnection
   readonly cluster: string
-  readonly warn: (facts: object, text: string) => void
+  readonly warn: (fields: object, text: string) => void
 }
 
 /**
@@ -34,9 +34,9 @@ export class StreamCheck {
     const { cluster } = this.#options
     const base = `catenary.${cluster}`
     try {
-      const answering = await this.#streamsOver(`${base}.kv.*`)
+      const streams = await this.#findStreamsCapturing(`${base}.kv.*`)
       const advice = `limit its subjects to ${base}.feed.>`
-      for (const stream of answering)
+      for (const stream of streams)
         this.#warnOnce(stream, `a stream answers requests in place of the gateway: ${advice}`)
     } catch (error) {
       // The request also fails without JetStream, or while the broker is down. Stop checking only if
@@ -51,7 +51,7 @@ export class StreamCheck {
     this.#options.warn({ stream }, text)
   }
 
-  async #streamsOver(subject: string): Promise<readonly string[]> {
+  async #findStreamsCapturing(subject: string): Promise<readonly string[]> {
     const { connection } = this.#options
     const query = JSON.stringify({ subject })
     const answer = await connection.request('$JS.API.STREAM.NAMES', query, { timeout: TIMEOUT_MS })

@@ -1,7 +1,7 @@
 import type { Arguments } from 'yargs'
 
 /** Names of the options in the query of a nats URL. */
-const NAMES = {
+const QUERY_NAMES_BY_FLAG = {
   'nats-user': 'user',
   'nats-password-file': 'password',
   'nats-token-file': 'token',
@@ -12,14 +12,14 @@ const NAMES = {
   'nats-key': 'key',
 } as const
 
-const given = (argv: Arguments) =>
-  Object.entries(NAMES).flatMap(([flag, name]) =>
+const givenNatsFlags = (argv: Arguments) =>
+  Object.entries(QUERY_NAMES_BY_FLAG).flatMap(([flag, name]) =>
     typeof argv[flag] === 'string' ? [{ flag, name, value: argv[flag] }] : [],
   )
 
 /** Adds the `--nats-...` options to the transport's URL. They are names of files, not secrets. */
 export function addNatsOptionsToTransportUrl(argv: Arguments): void {
-  const flags = given(argv)
+  const flags = givenNatsFlags(argv)
   const transport = String(argv['transport'] ?? 'tcp')
   if (flags.length === 0 || !transport.startsWith('nats:')) return
   const query = new URLSearchParams(flags.map(({ name, value }): [string, string] => [name, value]))
@@ -29,7 +29,7 @@ export function addNatsOptionsToTransportUrl(argv: Arguments): void {
 
 /** Refuses `--nats-...` options if the transport is not nats. */
 export function refuseUnusedNatsOptions(argv: Arguments): true {
-  const [first] = given(argv)
+  const [first] = givenNatsFlags(argv)
   if (first === undefined) return true
   throw new Error(`--${first.flag} needs a NATS broker: give --transport nats://host:port`)
 }

@@ -7,7 +7,7 @@ import { UsageError } from './parse-values.ts'
  * The least and greatest allowed value of each numeric option. The check matters, because some of these
  * values are stored as settings of the whole cluster.
  */
-const BOUNDS: Readonly<Record<string, readonly [min: number, max: number]>> = {
+const RANGES: Readonly<Record<string, readonly [min: number, max: number]>> = {
   port: [0, 65_535],
   'http-port': [0, 65_535],
   chains: [1, SLOT_COUNT],
@@ -24,8 +24,9 @@ const BOUNDS: Readonly<Record<string, readonly [min: number, max: number]>> = {
 
 /** Validates all numeric options, because yargs reads `--port abc` as NaN. */
 export function validateNumericOptions(argv: Arguments): true {
-  for (const [name, [min, max]] of Object.entries(BOUNDS)) {
+  for (const [name, [min, max]] of Object.entries(RANGES)) {
     const value = argv[name]
+    // The maximum itself is always valid, although it may be Infinity, which is not an integer.
     if (typeof value === 'number' && value !== max) requireIntegerInRange(value, `--${name}`, min, max)
   }
   return true

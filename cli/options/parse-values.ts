@@ -21,24 +21,30 @@ export function usageErrorMessage(error: unknown): string | null {
   return isUsage ? (error as Error).message : null
 }
 
-const UNITS: Readonly<Record<string, number>> = { ms: 1, s: 1000, m: 60_000, h: 3_600_000, d: 86_400_000 }
+const MS_PER_UNIT: Readonly<Record<string, number>> = {
+  ms: 1,
+  s: 1000,
+  m: 60_000,
+  h: 3_600_000,
+  d: 86_400_000,
+}
 
 /** Reads `500ms`, `10s` or `1.5h` as milliseconds. A unit is required. */
-export function parseDurationMs(text: string, what: string): number {
+export function parseDurationMs(text: string, option: string): number {
   const match = /^(\d+(?:\.\d+)?)(ms|s|m|h|d)$/.exec(text)
-  const ms = Number(match?.[1]) * (UNITS[match?.[2] ?? ''] ?? Number.NaN)
+  const ms = Number(match?.[1]) * (MS_PER_UNIT[match?.[2] ?? ''] ?? Number.NaN)
   if (ms > 0 && ms <= MILLIS_MAX) return ms
   throw new UsageError(
-    `${what} ${JSON.stringify(text)}: use a number above 0 and a unit, such as 500ms, 10s, 5m, 2h or 7d`,
+    `${option} ${JSON.stringify(text)}: use a number above 0 and a unit, such as 500ms, 10s, 5m, 2h or 7d`,
   )
 }
 
 /** Reads a whole number of at least `min`. */
-export function parseWholeNumber(text: string, what: string, min = Number.MIN_SAFE_INTEGER): number {
+export function parseWholeNumber(text: string, option: string, min = Number.MIN_SAFE_INTEGER): number {
   const number = /^[+-]?\d+$/.test(text) ? Number(text) : Number.NaN
   if (Number.isSafeInteger(number) && number >= min) return number
   const from = min === Number.MIN_SAFE_INTEGER ? '' : ` from ${min} on`
-  throw new UsageError(`${what} ${JSON.stringify(text)}: use a whole number${from}`)
+  throw new UsageError(`${option} ${JSON.stringify(text)}: use a whole number${from}`)
 }
 
 /** Reads `strong`, `eventual`, `age:MS` or `versions:N` (CRAQ §2.4). */

@@ -25,10 +25,12 @@ export function checkPlacementFitsReplicaCount({
   replicationFactor,
   chainReplicas = {},
 }: Pick<ClusterOptions, 'placement' | 'replicationFactor' | 'chainReplicas'>): void {
-  const placed = placementMemberCount(placement)
-  const other = [replicationFactor, ...Object.values(chainReplicas)].find((count) => count !== placed)
-  if (placed === 0 || other === undefined) return
+  const placedCount = placementMemberCount(placement)
+  const differingCount = [replicationFactor, ...Object.values(chainReplicas)].find(
+    (count) => count !== placedCount,
+  )
+  if (placedCount === 0 || differingCount === undefined) return
   throw new Error(
-    `the placement ${placementToText(placement)} is for ${placed} members in every chain, not for ${other}. Give --replicas and --placement together, with the same total; in a running cluster, \`catenary scale\` takes both`,
+    `the placement ${placementToText(placement)} is for ${placedCount} members in every chain, not for ${differingCount}. Give --replicas and --placement together, with the same total; in a running cluster, \`catenary scale\` takes both`,
   )
 }

@@ -74,7 +74,7 @@ export const keyPrefixOption = {
   prefix: { type: 'string', default: '', requiresArg: true, describe: 'Only keys with this prefix' },
 } as const
 
-export const recordsInFlightOption = inHelpGroup(ADVANCED_OPTION_GROUP, {
+export const outstandingOption = inHelpGroup(ADVANCED_OPTION_GROUP, {
   outstanding: stringOptionWithDefault('2048', 'Number of records that may wait for an answer'),
 })
 
@@ -124,7 +124,7 @@ export const newClusterOptions = {
 
 /** @throws if the options contradict each other. */
 export function parseNewClusterOptions(args: InferredOptionTypes<typeof newClusterOptions>) {
-  const shape = {
+  const options = {
     chainCount: args.chains,
     replicationFactor: args.replicas,
     ...(args.placement !== undefined && { placement: parsePlacement(args.placement) }),
@@ -133,6 +133,6 @@ export function parseNewClusterOptions(args: InferredOptionTypes<typeof newClust
     sessionTimeoutMs: args['session-timeout'],
     silenceMs: args['silence-timeout'],
   }
-  checkPlacementFitsReplicaCount(shape)
-  return shape
+  checkPlacementFitsReplicaCount(options)
+  return options
 }

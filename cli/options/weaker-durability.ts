@@ -10,7 +10,7 @@ export const confirmWeakerDurabilityOption = {
  * Returns a warning if the new options make it more likely that acknowledged writes are lost, for example
  * because a chain gets only one replica. Otherwise returns null.
  */
-export function describeDurabilityReduction(before: ClusterOptions, after: ClusterOptions): string | null {
+export function describeWeakerDurability(before: ClusterOptions, after: ClusterOptions): string | null {
   if (DURABILITY_MODES.indexOf(after.durability) > DURABILITY_MODES.indexOf(before.durability))
     return `with durability ${after.durability}, the newest acknowledged writes are lost if all machines lose power`
   const fewestReplicas = ({ replicationFactor, chainReplicas = {} }: ClusterOptions) =>
@@ -24,10 +24,11 @@ export function describeDurabilityReduction(before: ClusterOptions, after: Clust
 export function refuseUnconfirmedWeakerDurability(
   before: ClusterOptions,
   after: ClusterOptions,
-  yes: boolean,
+  isConfirmed: boolean,
 ): void {
-  const loss = describeDurabilityReduction(before, after)
-  if (loss === null) return
-  if (!yes) throw new Error(`${loss}. Nothing was changed; repeat the command with --yes if you want that`)
-  printToStderr(loss)
+  const warning = describeWeakerDurability(before, after)
+  if (warning === null) return
+  if (!isConfirmed)
+    throw new Error(`${warning}. Nothing was changed; repeat the command with --yes if you want that`)
+  printToStderr(warning)
 }

@@ -9,9 +9,14 @@ const bufferOf = ({ buffer, byteOffset, byteLength }: Uint8Array) =>
 /** Decodes bytes as UTF-8, or returns null if they are not valid UTF-8. */
 const textOf = (bytes: Uint8Array): string | null => (isUtf8(bytes) ? bufferOf(bytes).toString('utf8') : null)
 
-const NAMED: Readonly<Record<string, string>> = { '\n': '\\n', '\r': '\\r', '\t': '\\t', '\\': '\\\\' }
+const NAMED_ESCAPES: Readonly<Record<string, string>> = {
+  '\n': '\\n',
+  '\r': '\\r',
+  '\t': '\\t',
+  '\\': '\\\\',
+}
 const hex = (code: number) => `\\x${code.toString(16).padStart(2, '0')}`
-const escapeCharacter = (char: string) => NAMED[char] ?? hex(char.charCodeAt(0))
+const escapeCharacter = (char: string) => NAMED_ESCAPES[char] ?? hex(char.charCodeAt(0))
 
 /**
  * Shows text as it is, and other bytes escaped. Control characters are always escaped, because stored data
@@ -19,16 +24,17 @@ const escapeCharacter = (char: string) => NAMED[char] ?? hex(char.charCodeAt(0))
  */
 export function escapeForTerminal(bytes: Uint8Array): string {
   const text = textOf(bytes)
-  return text === null ? showBinary(bytes) : escapeLines(text)
+  return text === null ? escapeBinary(bytes) : escapeLines(text)
 }
 
 /** Shows bytes in one line, for tables and lists. */
 export function escapeToOneLine(bytes: Uint8Array): string {
   const text = textOf(bytes)
-  return text === null ? showBinary(bytes) : escapeLine(text)
+  return text === null ? escapeBinary(bytes) : escapeLine(text)
 }
 
-const showBinary = (bytes: Uint8Array): string =>
+/** Escapes the backslash, and every byte that is not printable ASCII. */
+const escapeBinary = (bytes: Uint8Array): string =>
   bufferOf(bytes)
     .toString('latin1')
     .replace(/[^\x20-\x5b\x5d-\x7e]/g, escapeCharacter)

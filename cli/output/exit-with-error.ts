@@ -4,13 +4,18 @@ import { escapeLine } from '../../protocol/escape-text.ts'
 import { withoutPasswords } from './hide-passwords.ts'
 import { printToStderr } from './print.ts'
 
-/** Ends the process with an error message. A stack trace is printed only for a bug in Catenary. */
+const EXIT_CODE_USAGE = 2
+
+/**
+ * Ends the process with an error message. A stack trace is printed only for a bug in Catenary.
+ * @param error - undefined for a usage error, which `message` then describes.
+ */
 export function exitWithError(message: string | null, error: Error | undefined, usage?: Argv): never {
   if (error === undefined) {
     printToStderr(
-      `${withoutPasswords(message ?? '', true)}\n\nSee ${usage === undefined ? 'catenary' : 'the command with'} --help.`,
+      `${withoutPasswords(message ?? '', { isUsageError: true })}\n\nSee ${usage === undefined ? 'catenary' : 'the command with'} --help.`,
     )
-    process.exit(2)
+    process.exit(EXIT_CODE_USAGE)
   }
   printToStderr(`catenary: ${explain(error)}`)
   process.exit(1)

@@ -7,13 +7,13 @@ const LOGIN_IN_ANY_ARGUMENT = /^(?:.*?:\/\/|--[^=]*=)?([^:]*:.+)@/s
  * Replaces each `user:password` in a message with `***`. The logins are taken from the URLs on the command
  * line and in `CATENARY_` variables. They are matched literally, because a password may have any character.
  *
- * @param isUsage - whether the message may quote a wrong argument. Then `user:password@host` counts as a URL,
- * too. Elsewhere such a word is more likely a key.
+ * @param options.isUsageError - whether the message may quote a wrong argument. Then `user:password@host`
+ * counts as a URL, too. Elsewhere such a word is more likely a key.
  */
-export function withoutPasswords(message: string, isUsage = false): string {
+export function withoutPasswords(message: string, { isUsageError = false } = {}): string {
   const variables = Object.keys(process.env).filter((name) => name.startsWith('CATENARY_'))
   const given = [...process.argv.slice(2), ...variables.map((name) => process.env[name])]
-  const pattern = isUsage ? LOGIN_IN_ANY_ARGUMENT : LOGIN_IN_URL
+  const pattern = isUsageError ? LOGIN_IN_ANY_ARGUMENT : LOGIN_IN_URL
   const logins = given.flatMap((word = '') => pattern.exec(word)?.[1] ?? [])
   // A message may also quote a login with JSON escapes.
   const spellings = logins.flatMap((login) => [login, JSON.stringify(login).slice(1, -1)])

@@ -11,14 +11,14 @@ import { escapeLine, escapeOutput } from '../../protocol/escape-text.ts'
 import { withoutPasswords } from './hide-passwords.ts'
 
 /** Exit status of a program that SIGPIPE has ended, so that a script with `pipefail` notices. */
-const BROKEN_PIPE = 141
-const BUFFERED_MAX = 64 * 1024
+const EXIT_CODE_BROKEN_PIPE = 141
+const BUFFERED_CHARS_MAX = 64 * 1024
 
 /** Exits quietly when the reader of standard output closes the pipe, as `head` does. */
 export function exitOnBrokenPipe(): void {
   for (const stream of [process.stdout, process.stderr]) {
     stream.on('error', (error: NodeJS.ErrnoException) => {
-      if (error.code === 'EPIPE') process.exit(BROKEN_PIPE)
+      if (error.code === 'EPIPE') process.exit(EXIT_CODE_BROKEN_PIPE)
       throw error
     })
   }
@@ -30,7 +30,7 @@ export class BufferedLineWriter {
   readonly #encoding: BufferEncoding
   #buffer: string[] = []
   #length = 0
-  #flush: NodeJS.Immediate | null = null
+  #scheduledWrite: NodeJS.Immediate | null = null
   #error: Error | null = null
 
   constructor(stream: Writable = process.stdout, encoding: BufferEncoding = 'utf8') {
@@ -44,7 +44,7 @@ export class BufferedLineWriter {
   }
 
   /** Adds a line. Await it in a loop, because it waits for a slow reader. */
-  line(text: string): Promise<void> {
+  writeLine(text: string): Promise<void> {
     return this.write(`${escapeOutput(text)}\n`)
   }
 
@@ -53,18 +53,18 @@ export class BufferedLineWriter {
     if (this.#error !== null) throw this.#error
     this.#buffer.push(text)
     this.#length += text.length
-    if (this.#length >= BUFFERED_MAX) await this.flush()
-    else this.#flush ??= setImmediate(() => this.#write())
+    if (this.#length >= BUFFERED_CHARS_MAX) await this.flush()
+    else this.#scheduledWrite ??= setImmediate(() => this.#writeBuffer())
   }
 
   async flush(): Promise<void> {
-    if (!this.#write()) await once(this.#stream, 'drain')
+    if (!this.#writeBuffer()) await once(this.#stream, 'drain')
     if (this.#error !== null) throw this.#error
   }
 
-  #write(): boolean {
-    if (this.#flush !== null) clearImmediate(this.#flush)
-    this.#flush = null
+  #writeBuffer(): boolean {
+    if (this.#scheduledWrite !== null) clearImmediate(this.#scheduledWrite)
+    this.#scheduledWrite = null
     if (this.#buffer.length === 0) return true
     const text = this.#buffer.join('')
     this.#buffer = []
@@ -101,18 +101,18 @@ const cellText = (cell: Cell): string => [cell].flat().map(String).map(escapeLin
 
 /**
  * Formats a table. A text is shown in one line, and a list of texts in one line for each.
- * @param right - whether each column is right-aligned. Default: columns that hold only numbers are.
+ * @param isRightAligned - whether each column is right-aligned. Default: columns that hold only numbers are.
  */
 export function formatTable(
   head: readonly string[],
   rows: readonly (readonly Cell[])[],
-  right = (column: number) =>
+  isRightAligned = (column: number) =>
     rows.length > 0 && rows.every((row) => typeof row[column] === 'number' || row[column] === ''),
 ): string {
-  const colAligns = head.map((_, column) => (right(column) ? 'right' : 'left'))
-  const built = new Table({ head: head.map(escapeLine), style: { head: [], border: [] }, colAligns })
-  built.push(...rows.map((row) => row.map(cellText)))
-  return built.toString()
+  const colAligns = head.map((_, column) => (isRightAligned(column) ? 'right' : 'left'))
+  const table = new Table({ head: head.map(escapeLine), style: { head: [], border: [] }, colAligns })
+  table.push(...rows.map((row) => row.map(cellText)))
+  return table.toString()
 }
 
 /** Formats a short duration for a table: `250 ms`, `1.5 s`. */

@@ -9,8 +9,7 @@ export class CollectionRecordBatcher {
   readonly #collection: Pick<CollectionRecord, 'key' | 'type' | 'expiresAt'>
   #members: [Buffer, Buffer][] = []
   #bytes = 0
-  /** Whether an earlier record of this collection was already returned. */
-  #more = false
+  #hasEarlierRecord = false
 
   constructor(collection: Pick<CollectionRecord, 'key' | 'type' | 'expiresAt'>) {
     this.#collection = collection
@@ -24,19 +23,19 @@ export class CollectionRecordBatcher {
     // and the total size of its keys is limited.
     const bytes = this.#collection.key.length + name.length + value.length
     const isFull = this.#members.length >= MEMBERS_MAX || this.#bytes + bytes > BYTES_MAX
-    const full = isFull ? this.end() : null
+    const fullRecord = isFull ? this.end() : null
     this.#members.push([name, value])
     this.#bytes += bytes
-    return full
+    return fullRecord
   }
 
   /** Returns a record with the remaining members, or null if there are none. */
   end(): CollectionRecord | null {
     if (this.#members.length === 0) return null
-    const record = { ...this.#collection, members: this.#members, more: this.#more }
+    const record = { ...this.#collection, members: this.#members, more: this.#hasEarlierRecord }
     this.#members = []
     this.#bytes = 0
-    this.#more = true
+    this.#hasEarlierRecord = true
     return record
   }
 }

@@ -11,15 +11,15 @@ import { KEY_BYTES_MAX } from '../../protocol/limits.ts'
 import { ShortLivedEntryMap } from '../../protocol/short-lived-map.ts'
 import { quoteForMessage } from '../output/bytes-as-text.ts'
 import { printToStderr } from '../output/print.ts'
-import { recordToRedisCommands } from './commands.ts'
 import type { CollectionRecord, ImportExportRecord } from './record.ts'
+import { recordToRedisCommands } from './redis-commands.ts'
 
-interface ImportLimits {
+interface ImporterOptions {
   /** Number of records that may wait for an answer. */
   readonly outstandingMax: number
   /**
-   * Maximum total size of the keys and values in flight. It is below the client library's own limit. Default:
-   * 16 MiB.
+   * Maximum total size of the outstanding keys and values. It is below the client library's own limit.
+   * Default: 16 MiB.
    */
   readonly outstandingBytesMax?: number
   /** The word for one record in messages. Default: line. */
@@ -49,13 +49,13 @@ export const createImportDestination = (client: Client): ImportDestination => ({
 
 const OUTSTANDING_BYTES_MAX = 16 * 1024 * 1024
 /** The window keeps answers well below this time. After so long without any, the user is told. */
-const SLOW_MS = 10_000
+const SLOW_ANSWER_MS = 10_000
 /** A record counts for this many more bytes in the window, so that it also limits small records. */
 const RECORD_COST_BYTES = 256
 const PAUSE_FIRST_MS = 50
 const PAUSE_MAX_MS = 2000
 /** After an interrupt, outstanding writes get this long. */
-const STOP_MS = 3000
+const STOP_GRACE_MS = 3000
 
 /**
  * Maximum number of small values of one chain that share a transaction. That is cheaper than one put per
@@ -76,24 +76,23 @@ interface AcceptedRecord {
    */
   readonly firstLine: number
   readonly record: ImportExportRecord
-  /** The key as a string. */
-  readonly name: string
+  readonly keyText: string
   readonly bytes: number
 }
 
 export class RecordImporter {
-  readonly #client: ImportDestination
-  readonly #limits: ImportLimits
-  /** For each key with a write in flight, the `firstLine` of that record. The oldest comes first. */
-  readonly #keysInFlight = new ShortLivedEntryMap<string, number>()
+  readonly #destination: ImportDestination
+  readonly #options: ImporterOptions
+  /** For each key with an outstanding write, the `firstLine` of that record. The oldest comes first. */
+  readonly #outstandingKeys = new ShortLivedEntryMap<string, number>()
   /** Records that have not been sent yet, by chain. Records that are sent alone are under the key null. */
   readonly #unsentGroups = new Map<string | null, AcceptedRecord[]>()
   /**
    * The key and input line of the latest record that began a new value. The following records may add more
    * members to that collection.
    */
-  #currentValue = { name: '', line: 0 }
-  #bytes = 0
+  #currentValue = { keyText: '', line: 0 }
+  #outstandingBytes = 0
   readonly #window = new SendWindow()
   /** Whether outstanding writes are no longer awaited. */
   #isStopped = false
@@ -105,9 +104,9 @@ export class RecordImporter {
   /** Number of records that the store has acknowledged. */
   stored = 0
 
-  constructor(client: ImportDestination, limits: ImportLimits) {
-    this.#client = client
-    this.#limits = limits
+  constructor(destination: ImportDestination, options: ImporterOptions) {
+    this.#destination = destination
+    this.#options = options
   }
 
   /** The error of the first put that failed. */
@@ -117,12 +116,12 @@ export class RecordImporter {
 
   /** The line at which an import can resume. Every earlier line is stored or was skipped. */
   get storedBelow(): number {
-    const [first = this.#nextLine] = this.#keysInFlight.values()
+    const [first = this.#nextLine] = this.#outstandingKeys.values()
     return Math.min(first, this.#failedLine ?? first)
   }
 
   /** Tells the importer that all lines before `line` have been given to it or left out. */
-  reach(line: number): void {
+  advanceTo(line: number): void {
     this.#nextLine = line
   }
 
@@ -132,27 +131,29 @@ export class RecordImporter {
    */
   async put(line: number, record: ImportExportRecord): Promise<void> {
     const bytes = bytesOf(record)
-    const name = record.key.toString('latin1')
+    const keyText = record.key.toString('latin1')
     // Wait until earlier writes of this key have finished. Otherwise a retry of an earlier write could
     // overwrite the value from a later input line.
-    while (!this.#isStopped && (this.#keysInFlight.has(name) || this.#isFull(bytes))) await this.#nextAnswer()
+    while (!this.#isStopped && (this.#outstandingKeys.has(keyText) || this.#isFull(bytes)))
+      await this.#nextAnswer()
     if (this.#error !== null || this.#isStopped) return
-    const isSmall = 'value' in record && bytes <= GROUPED_BYTES_MAX && name.length > 0
-    const chain = isSmall ? this.#client.chainOf(record.key) : null
+
+    const isSmall = 'value' in record && bytes <= GROUPED_BYTES_MAX && keyText.length > 0
+    const chain = isSmall ? this.#destination.chainOf(record.key) : null
     const group = this.#unsentGroups.get(chain) ?? this.#newGroup(chain)
-    const continuesCollection = 'more' in record && record.more && this.#currentValue.name === name
-    if (!continuesCollection) this.#currentValue = { name, line }
-    group.push({ line, firstLine: this.#currentValue.line, record, name, bytes })
-    this.#keysInFlight.set(name, this.#currentValue.line)
+    const continuesCollection = 'more' in record && record.more && this.#currentValue.keyText === keyText
+    if (!continuesCollection) this.#currentValue = { keyText, line }
+    group.push({ line, firstLine: this.#currentValue.line, record, keyText, bytes })
+    this.#outstandingKeys.set(keyText, this.#currentValue.line)
     this.#window.usedBytes += bytes + RECORD_COST_BYTES
-    this.#bytes += bytes
+    this.#outstandingBytes += bytes
     this.#nextLine = line + 1
     if (chain === null || group.length >= GROUP_MAX) void this.#send(chain)
   }
 
   /** Resolves when no record is outstanding, or soon after `stop`. */
   async drain(): Promise<void> {
-    while (!this.#isStopped && this.#keysInFlight.size > 0) await this.#nextAnswer()
+    while (!this.#isStopped && this.#outstandingKeys.size > 0) await this.#nextAnswer()
   }
 
   /** Lets `put` and `drain` return within a few seconds, even if the cluster does not answer. */
@@ -160,13 +161,13 @@ export class RecordImporter {
     setTimeout(() => {
       this.#isStopped = true
       this.#wake()
-    }, STOP_MS).unref()
+    }, STOP_GRACE_MS).unref()
   }
 
   async #nextAnswer(): Promise<void> {
     const notice = setTimeout(
       () => printToStderr('catenary: the cluster does not answer; waiting for it. See `catenary health`'),
-      SLOW_MS,
+      SLOW_ANSWER_MS,
     )
     await new Promise<void>((resolve) => this.#waiting.push(resolve))
     clearTimeout(notice)
@@ -177,12 +178,12 @@ export class RecordImporter {
   }
 
   #isFull(bytes: number): boolean {
-    const { outstandingMax, outstandingBytesMax = OUTSTANDING_BYTES_MAX } = this.#limits
-    if (this.#keysInFlight.size === 0) return false
+    const { outstandingMax, outstandingBytesMax = OUTSTANDING_BYTES_MAX } = this.#options
+    if (this.#outstandingKeys.size === 0) return false
     return (
       this.#window.isFull ||
-      this.#keysInFlight.size >= outstandingMax ||
-      this.#bytes + bytes > outstandingBytesMax
+      this.#outstandingKeys.size >= outstandingMax ||
+      this.#outstandingBytes + bytes > outstandingBytesMax
     )
   }
 
@@ -198,13 +199,13 @@ export class RecordImporter {
     if (group === undefined) return
     this.#unsentGroups.delete(chain)
     const sentMs = performance.now()
-    if (group.length === 1 || (await this.#storeTogether(group)) === 'refused')
+    if (group.length === 1 || (await this.#storeGroup(group)) === 'refused')
       await Promise.all(group.map((accepted) => this.#store(accepted)))
     const latencyMs = performance.now() - sentMs
-    for (const { name, bytes } of group) {
-      this.#keysInFlight.delete(name)
-      this.#bytes -= bytes
-      this.#window.adapt({ bytes: bytes + RECORD_COST_BYTES, timeoutMs: SLOW_MS }, latencyMs)
+    for (const { keyText, bytes } of group) {
+      this.#outstandingKeys.delete(keyText)
+      this.#outstandingBytes -= bytes
+      this.#window.adapt({ bytes: bytes + RECORD_COST_BYTES, timeoutMs: SLOW_ANSWER_MS }, latencyMs)
     }
     for (const { bytes } of group) this.#window.usedBytes -= bytes + RECORD_COST_BYTES
     this.#wake()
@@ -232,20 +233,20 @@ export class RecordImporter {
    * Stores a group in one transaction. Returns `refused` if nothing was written, for example because slots
    * have moved or one record is invalid.
    */
-  async #storeTogether(group: readonly AcceptedRecord[]): Promise<'over' | 'refused'> {
+  async #storeGroup(group: readonly AcceptedRecord[]): Promise<'finished' | 'refused'> {
     const write = group.flatMap(({ record }) => {
       if (!('value' in record)) return []
       const { key, value, expiresAt } = record
       return expiresAt === null ? { key, value } : { key, value, expiresAt }
     })
     try {
-      await this.#writeWithRetries(() => this.#client.transaction({ write }))
+      await this.#writeWithRetries(() => this.#destination.transaction({ write }))
       this.stored += group.length
     } catch (error) {
       if (error instanceof StoreError && error.outcome === 'definite') return 'refused'
       for (const accepted of group) this.#fail(accepted, error)
     }
-    return 'over'
+    return 'finished'
   }
 
   async #store(accepted: AcceptedRecord): Promise<void> {
@@ -255,7 +256,7 @@ export class RecordImporter {
       if ('members' in record) await this.#storeMembers(record)
       else
         await this.#writeWithRetries(() =>
-          this.#client.put(key, record.value, expiresAt === null ? {} : { expiresAt }),
+          this.#destination.put(key, record.value, expiresAt === null ? {} : { expiresAt }),
         )
       this.stored++
     } catch (error) {
@@ -270,7 +271,7 @@ export class RecordImporter {
   async #storeMembers(record: CollectionRecord): Promise<void> {
     const { members } = record
     try {
-      await this.#writeWithRetries(() => this.#client.putMembers(record), {
+      await this.#writeWithRetries(() => this.#destination.putMembers(record), {
         isIdempotent: record.type !== 'list' || !record.more,
       })
     } catch (error) {
@@ -284,7 +285,7 @@ export class RecordImporter {
   }
 
   #fail({ line, firstLine, record }: AcceptedRecord, cause: unknown): void {
-    const { unit = 'line' } = this.#limits
+    const { unit = 'line' } = this.#options
     // Resume at the collection's first line. The failed write may have been applied, and repeating only that
     // write would add its items to a list twice.
     this.#failedLine = Math.min(firstLine, this.#failedLine ?? firstLine)

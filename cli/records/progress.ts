@@ -7,17 +7,17 @@ export class ProgressIndicator {
   readonly #bar: cliProgress.SingleBar
   readonly #startMs = performance.now()
   readonly #totalBytes: number | null
-  #count = 0
+  #recordCount = 0
   #bytes = 0
-  #shownAtMs = 0
+  #redrawnAtMs = 0
 
-  /** @param total - size of the whole input; null if it is unknown. */
-  constructor(verb: string, total: number | null) {
-    this.#totalBytes = total
+  /** @param totalBytes - size of the whole input; null if it is unknown. */
+  constructor(verb: string, totalBytes: number | null) {
+    this.#totalBytes = totalBytes
     const formatWithTotal = `${verb} |{bar}| {percentage}%  {count} records  {rate}/s  {eta_formatted} left`
     this.#bar = new cliProgress.SingleBar(
       {
-        format: total === null ? `${verb} {count} records  {rate}/s` : formatWithTotal,
+        format: totalBytes === null ? `${verb} {count} records  {rate}/s` : formatWithTotal,
         stream: process.stderr,
         noTTYOutput: false,
         hideCursor: true,
@@ -27,12 +27,12 @@ export class ProgressIndicator {
       },
       cliProgress.Presets.shades_classic,
     )
-    this.#bar.start(Math.max(total ?? 1, 1), 0, { count: 0, rate: 0 })
+    this.#bar.start(Math.max(totalBytes ?? 1, 1), 0, { count: 0, rate: 0 })
     process.once('exit', this.stop)
   }
 
-  get count(): number {
-    return this.#count
+  get recordCount(): number {
+    return this.#recordCount
   }
 
   addBytes(count: number): void {
@@ -40,37 +40,36 @@ export class ProgressIndicator {
   }
 
   addRecords(count: number): void {
-    this.records(this.#count + count)
+    this.setRecordCount(this.#recordCount + count)
   }
 
-  /** Sets the number of records that are done. */
-  records(count: number): void {
-    this.#count = count
+  setRecordCount(count: number): void {
+    this.#recordCount = count
     const now = performance.now()
-    if (now - this.#shownAtMs < REDRAW_INTERVAL_MS) return
-    this.#shownAtMs = now
-    this.#show()
+    if (now - this.#redrawnAtMs < REDRAW_INTERVAL_MS) return
+    this.#redrawnAtMs = now
+    this.#redraw()
   }
 
   /** Ends the progress bar, and shows the cursor again. This also happens when the process exits. */
   readonly stop = (): void => {
     process.off('exit', this.stop)
-    this.#show()
+    this.#redraw()
     this.#bar.stop()
   }
 
   /** Number of records, time and rate: `1000 records in 1.5 s (667/s)`. */
   get summary(): string {
     const seconds = (performance.now() - this.#startMs) / 1000
-    return `${this.#count} records in ${seconds.toFixed(1)} s (${this.#rate}/s)`
+    return `${this.#recordCount} records in ${seconds.toFixed(1)} s (${this.#rate}/s)`
   }
 
   get #rate(): number {
-    return Math.round((this.#count * 1000) / (performance.now() - this.#startMs))
+    return Math.round((this.#recordCount * 1000) / (performance.now() - this.#startMs))
   }
 
-  #show(): void {
+  #redraw(): void {
     const value = this.#totalBytes === null ? 0 : Math.min(this.#bytes, this.#totalBytes)
-    this.#bar.update(value, { count: this.#count, rate: this.#rate })
+    this.#bar.update(value, { count: this.#recordCount, rate: this.#rate })
   }
 }

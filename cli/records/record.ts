@@ -2,8 +2,8 @@
  * One record of `import` and `export`: `{"key": "a", "value": "b"}`. Bytes that are not UTF-8 are in
  * `keyBase64` and `valueBase64`. `expiresAt` is an ISO 8601 time.
  *
- * A hash is `{"key": "a", "type": "hash", "fields": {"name": "value"}}`, and `MEMBERS` shows the other types.
- * A large collection has several records: those with `"more": true` add members to it.
+ * A hash is `{"key": "a", "type": "hash", "fields": {"name": "value"}}`, and `MEMBER_FIELDS` shows the other
+ * types. A large collection has several records: those with `"more": true` add members to it.
  */
 import { isUtf8 } from 'node:buffer'
 import { COLLECTION_TYPES, type CollectionType } from '../../protocol/collections.ts'
@@ -37,14 +37,14 @@ export type ImportExportRecord = ValueRecord | CollectionRecord
  */
 export const RECORD_BYTES_MAX = 6 * (2 * KEY_BYTES_MAX + VALUE_BYTES_MAX) + 1024
 
-type Pair = readonly [Buffer, Buffer]
+type Member = readonly [Buffer, Buffer]
 type Encoding = 'utf8' | 'base64'
 
 /**
  * The JSON field that holds the members of each type. If the field's name ends in `Base64`, all members are
  * in base64.
  */
-const MEMBERS = {
+const MEMBER_FIELDS = {
   hash: { name: 'fields', example: '{"name": "value"}' },
   zset: { name: 'scores', example: '{"member": "1.5"}' },
   set: { name: 'members', example: '["member"]' },
@@ -66,7 +66,7 @@ export function parseImportRecord(bytes: Buffer): ImportExportRecord {
   if (key.length === 0) throw new InvalidRecordError('the key is empty')
   const expiresAt = parseExpiry(data['expiresAt'])
   if (data['type'] !== undefined) return parseCollection(data, { key, expiresAt })
-  const unused = Object.keys(data).find((name) => name === 'more' || MEMBER_NAMES.includes(name))
+  const unused = Object.keys(data).find((name) => name === 'more' || MEMBER_FIELD_NAMES.includes(name))
   if (unused !== undefined) throw new InvalidRecordError(`"${unused}" needs a "type"`)
   const value = parseBytes(data, 'value', VALUE_BYTES_MAX)
   return { key, value, expiresAt }
@@ -80,23 +80,23 @@ function parseCollection(data: Record<string, unknown>, keyRecord: KeyRecord): C
     )
   const { more = false } = data
   if (typeof more !== 'boolean') throw new InvalidRecordError('"more" must be true or false')
-  const { name, example } = MEMBERS[type]
+  const { name, example } = MEMBER_FIELDS[type]
   const base64 = data[`${name}Base64`]
   const members = parseMembers(type, base64 ?? data[name], base64 === undefined ? 'utf8' : 'base64')
   if (members === null || members.length === 0)
     throw new InvalidRecordError(`a ${type} has "${name}", such as ${example}`)
   const used = base64 === undefined ? name : `${name}Base64`
-  const unused = ['value', 'valueBase64', ...MEMBER_NAMES].find((each) => each !== used && each in data)
+  const unused = ['value', 'valueBase64', ...MEMBER_FIELD_NAMES].find((each) => each !== used && each in data)
   if (unused !== undefined) throw new InvalidRecordError(`has both "${used}" and "${unused}"`)
   return { ...keyRecord, type, members, more }
 }
 
 /** Parses the members of a collection. Returns null if they do not have the form of this type. */
-function parseMembers(type: CollectionType, given: unknown, encoding: Encoding): Pair[] | null {
+function parseMembers(type: CollectionType, given: unknown, encoding: Encoding): Member[] | null {
   if (typeof given !== 'object' || given === null) return null
   const hasNames = type === 'hash' || type === 'zset'
   if (Array.isArray(given) === hasNames) return null
-  const members: Pair[] = []
+  const members: Member[] = []
   for (const [name, text] of Object.entries(given)) {
     const value = typeof text === 'string' ? decodeText(text, encoding) : null
     const field = hasNames ? decodeText(name, encoding) : NO_BYTES
@@ -110,7 +110,7 @@ const NO_BYTES = Buffer.alloc(0)
 const decodeText = (text: string, encoding: Encoding): Buffer | null =>
   encoding === 'utf8' ? Buffer.from(text, 'utf8') : fromBase64(text)
 
-const MEMBER_NAMES = Object.values(MEMBERS).flatMap(({ name }) => [name, `${name}Base64`])
+const MEMBER_FIELD_NAMES = Object.values(MEMBER_FIELDS).flatMap(({ name }) => [name, `${name}Base64`])
 
 /**
  * The field names that a record may have. They include the extra fields that `get --json` and `scan --json`
@@ -126,7 +126,7 @@ const FIELD_NAMES = new Set([
   'committed',
   'type',
   'more',
-  ...MEMBER_NAMES,
+  ...MEMBER_FIELD_NAMES,
 ])
 
 function parseObject(text: string): Record<string, unknown> {
@@ -184,11 +184,11 @@ export function recordToJsonLine(record: ImportExportRecord): string {
 }
 
 function jsonMembers({ type, members, more }: CollectionRecord): Record<string, unknown> {
-  const isText = members.every((pair) => pair.every(isUtf8))
-  const texts = members.map((pair) => pair.map((bytes) => bytes.toString(isText ? 'utf8' : 'base64')))
+  const isText = members.every((member) => member.every(isUtf8))
+  const texts = members.map((member) => member.map((bytes) => bytes.toString(isText ? 'utf8' : 'base64')))
   const shown =
     type === 'hash' || type === 'zset'
       ? Object.fromEntries(texts)
       : texts.map(([name, value]) => (type === 'set' ? name : value))
-  return { type, [`${MEMBERS[type].name}${isText ? '' : 'Base64'}`]: shown, ...(more ? { more } : {}) }
+  return { type, [`${MEMBER_FIELDS[type].name}${isText ? '' : 'Base64'}`]: shown, ...(more ? { more } : {}) }
 }

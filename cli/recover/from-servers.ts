@@ -8,7 +8,7 @@ import {
   recoverChainConfigs,
   withChainCountCoveringKnownChains,
 } from '../../coordinator/manager/restore/recovery.ts'
-import type { RecoveredClusterState } from '../../coordinator/manager-process/write-tree.ts'
+import type { RecoveredClusterState } from '../../coordinator/manager-process/write-recovered-state.ts'
 import { type ClusterOptions, newestClusterOptions } from '../../protocol/cluster.ts'
 import type { DataServerStatus } from '../../protocol/status.ts'
 import { toCoordinatorRecoveryReport } from '../../server/data/status/report.ts'
@@ -67,26 +67,26 @@ export function chooseNewestClusterState(
     chooseNewestOptions(statuses, survivorState, asked),
     statuses.map(toCoordinatorRecoveryReport),
   )
-  const found = recoverChainConfigs(
+  const recovered = recoverChainConfigs(
     chainIdsForCount(options.chainCount),
     statuses.map(toCoordinatorRecoveryReport),
     survivorState?.configurations ?? [],
   )
   // Refuse a chain that no server knows, unless a surviving coordinator's data is available. If that
   // coordinator does not know the chain either, the chain has simply not been created yet.
-  if (found.unknown.length > 0 && survivorState === null)
+  if (recovered.unknown.length > 0 && survivorState === null)
     throw new Error(
-      `no server knows a configuration of ${found.unknown.join(', ')}: name the servers that hold their data\n${formatAnswers(asked)}`,
+      `no server knows a configuration of ${recovered.unknown.join(', ')}: name the servers that hold their data\n${formatAnswers(asked)}`,
     )
-  if (found.doubts.length > 0 && !force)
+  if (recovered.doubts.length > 0 && !force)
     throw new Error(
-      `acknowledged writes might be lost:\n${found.doubts.map((doubt) => `  ${doubt}\n`).join('')}Start those servers with their data directories, and repeat. If they are lost for good, add --force\n${formatAnswers(asked)}`,
+      `acknowledged writes might be lost:\n${recovered.doubts.map((doubt) => `  ${doubt}\n`).join('')}Start those servers with their data directories, and repeat. If they are lost for good, add --force\n${formatAnswers(asked)}`,
     )
-  for (const doubt of found.doubts) printToStderr(`catenary: forced: ${doubt}`)
+  for (const doubt of recovered.doubts) printToStderr(`catenary: forced: ${doubt}`)
   const generations = [options, ...statuses.map(({ cluster }) => cluster)].map((one) => one?.generation ?? 0)
   return {
     options: { ...options, generation: Math.max(...generations) + 1 },
-    configurations: found.configurations,
+    configurations: recovered.configurations,
   }
 }
 

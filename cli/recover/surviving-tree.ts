@@ -41,22 +41,24 @@ export async function updateSurvivingCoordinatorZnodes(
     .map((server) => serverRegistrationFromJson(tree.read(serverRegistrationPath(server)) ?? ''))
     .filter((registration) => registration !== null)
   const isTcp = target.transport === 'tcp'
-  const known = registered.map(({ server, host, port }) => (isTcp ? formatAddress({ host, port }) : server))
-  const servers = [...new Set([...known, ...target.servers])]
+  const registeredAddresses = registered.map(({ server, host, port }) =>
+    isTcp ? formatAddress({ host, port }) : server,
+  )
+  const servers = [...new Set([...registeredAddresses, ...target.servers])]
   const recovered = chooseNewestClusterState(
     await waitUntilServersLoseCoordinators({ ...target, servers }),
     { options, configurations },
     force,
   )
   for (const config of recovered.configurations) {
-    const kept = configurations.find(({ chain }) => chain === config.chain)
-    if (kept !== undefined && kept.epoch >= config.epoch) continue
+    const survivorConfig = configurations.find(({ chain }) => chain === config.chain)
+    if (survivorConfig !== undefined && survivorConfig.epoch >= config.epoch) continue
     const reason = 'recovered from the data servers'
     tree.write(
       chainConfigPath(config.chain),
       JSON.stringify({ ...config, clusterId: options.clusterId, reason }),
     )
-    if (kept === undefined) tree.write(replicaReportsParentPath(config.chain), '')
+    if (survivorConfig === undefined) tree.write(replicaReportsParentPath(config.chain), '')
   }
   tree.write(CLUSTER_ZNODE_PATHS.cluster, JSON.stringify(recovered.options))
 }

@@ -2,21 +2,21 @@ import { SoakRunner } from '../../workbench/sim/soak/soak.ts'
 import type { SoakRunReport } from '../../workbench/sim/soak/task.ts'
 import { SoakTotals } from '../../workbench/sim/soak/totals.ts'
 import { printJson, printToStderr, printToStdout, waitForInterrupt } from '../output/print.ts'
-import { describeCodeRevision } from './code-version.ts'
+import { describeCodeRevision } from './code-revision.ts'
 import type { SimCommandOptions } from './one-seed.ts'
 import { formatSimulationFailure, replayCommandLine } from './replay-command.ts'
 
 /** Time between progress lines on a terminal, and in a log. */
-const TERMINAL_MS = 500
-const LOG_MS = 10_000
+const TERMINAL_PROGRESS_EVERY_MS = 500
+const LOG_PROGRESS_EVERY_MS = 10_000
 const ERASE_LINE = '\r\x1b[K'
 
 export async function simulateManySeeds(
   range: { readonly from: number; readonly seeds: number; readonly minutes: number },
   command: SimCommandOptions,
 ): Promise<void> {
-  const began = performance.now()
-  const untilMs = began + range.minutes * 60_000
+  const startMs = performance.now()
+  const untilMs = startMs + range.minutes * 60_000
   const totals = new SoakTotals()
   const describeRemaining = () => {
     if (range.minutes !== Number.POSITIVE_INFINITY)
@@ -25,7 +25,7 @@ export async function simulateManySeeds(
   }
   const isTerminal = process.stderr.isTTY === true
   const showProgress = () => {
-    const line = totals.progress(performance.now() - began, describeRemaining())
+    const line = totals.progress(performance.now() - startMs, describeRemaining())
     process.stderr.write(isTerminal ? ERASE_LINE + line : `${line}\n`)
   }
 
@@ -44,7 +44,7 @@ export async function simulateManySeeds(
     },
   })
 
-  const ticker = setInterval(showProgress, isTerminal ? TERMINAL_MS : LOG_MS)
+  const ticker = setInterval(showProgress, isTerminal ? TERMINAL_PROGRESS_EVERY_MS : LOG_PROGRESS_EVERY_MS)
   void waitForInterrupt().then(() => soak.stop())
   try {
     await soak.run()
@@ -52,7 +52,7 @@ export async function simulateManySeeds(
     clearInterval(ticker)
     if (isTerminal) process.stderr.write(ERASE_LINE)
   }
-  reportTotals(totals, performance.now() - began, command)
+  reportTotals(totals, performance.now() - startMs, command)
 }
 
 function printReport(report: SoakRunReport, { options }: SimCommandOptions): void {

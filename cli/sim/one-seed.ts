@@ -9,7 +9,7 @@ import { type SimulationOptions, simulate } from '../../workbench/sim/simulate.t
 import { renderVerdictPage } from '../../workbench/sim/verdict-page/render.ts'
 import { writeHistoryFile } from '../../workbench/sim/write-history.ts'
 import { printJson, printToStderr, printToStdout } from '../output/print.ts'
-import { describeCodeRevision } from './code-version.ts'
+import { describeCodeRevision } from './code-revision.ts'
 import { formatSimulationFailure, replayCommandLine } from './replay-command.ts'
 
 export interface SimCommandOptions {
@@ -25,7 +25,7 @@ export interface SimCommandOptions {
 }
 
 export async function simulateOneSeed(seed: number, command: SimCommandOptions): Promise<void> {
-  const began = performance.now()
+  const startMs = performance.now()
   const printTraceLine = (atUs: number, who: string, what: string) =>
     printToStdout(`${(atUs / 1e6).toFixed(6)} ${who.padEnd(14)} ${truncateLongWords(what)}`)
   let result = await simulate({
@@ -34,7 +34,7 @@ export async function simulateOneSeed(seed: number, command: SimCommandOptions):
     ...(command.trace ? { trace: printTraceLine } : {}),
   })
   if (result.failure !== null && command.shrink) result = await shrinkFailingRun(result, command)
-  const seconds = (performance.now() - began) / 1000
+  const seconds = (performance.now() - startMs) / 1000
   if (result.failure !== null) process.exitCode = 1
   if (command.out !== null && result.failure !== null) writeFailure(command.out, result)
 
@@ -50,7 +50,7 @@ export async function simulateOneSeed(seed: number, command: SimCommandOptions):
   if (result.failure === null) return
   printToStdout('')
   printToStdout(`commit: ${describeCodeRevision()}`)
-  printToStdout(`again:  ${replayCommandLineForShrunkRun(seed, command)}`)
+  printToStdout(`again:  ${replayCommandLineForRun(seed, command)}`)
   if (command.out !== null) printToStdout(`more:   ${command.out}`)
 }
 
@@ -58,7 +58,7 @@ export async function simulateOneSeed(seed: number, command: SimCommandOptions):
  * Returns the command line that repeats this simulation run. If its list of faults was shrunk but not saved,
  * the command shrinks the list again and saves it.
  */
-export function replayCommandLineForShrunkRun(
+export function replayCommandLineForRun(
   seed: number,
   { options, planFile, shrink, out }: Pick<SimCommandOptions, 'options' | 'planFile' | 'shrink' | 'out'>,
 ): string {
@@ -69,15 +69,15 @@ export function replayCommandLineForShrunkRun(
 
 function printResult(result: SimulationResult, seconds: number): void {
   const { operations, znodeOperations, failure } = result
-  const counts = ({ ok, failed, unknown }: typeof operations) =>
+  const formatCounts = ({ ok, failed, unknown }: typeof operations) =>
     `${ok} done, ${failed} refused, ${unknown} with an unknown outcome`
   printToStdout(`seed ${result.seed}: ${failure === null ? 'all is well' : 'FAILED'}`)
   printToStdout(
     `  ${result.virtualSeconds.toFixed(1)} virtual seconds in ${seconds.toFixed(2)} s, ${result.events} events, trace ${result.traceHash}`,
   )
-  printToStdout(`  clients of the store: ${counts(operations)}`)
-  printToStdout(`  clients of the coordinators: ${counts(znodeOperations)}`)
-  if (result.redis !== null) printToStdout(`  clients of Redis: ${counts(result.redis.operations)}`)
+  printToStdout(`  clients of the store: ${formatCounts(operations)}`)
+  printToStdout(`  clients of the coordinators: ${formatCounts(znodeOperations)}`)
+  if (result.redis !== null) printToStdout(`  clients of Redis: ${formatCounts(result.redis.operations)}`)
   if (result.suspension !== null) printToStdout(`  the run ended early: ${result.suspension}`)
   if (result.undecided > 0) printToStdout(`  not decided by the checker: ${result.undecided} keys`)
   for (const line of formatInjectedFaults(result)) printToStdout(line)
@@ -108,17 +108,17 @@ async function shrinkFailingRun(
   command: SimCommandOptions,
 ): Promise<SimulationResult> {
   const kind = result.failure?.kind
-  let fewest = result
+  let smallestRun = result
   let tries = 0
   await shrinkFaultPlan(result.plan, async (plan: FaultPlan) => {
     const rerun = await simulate({ ...command.options, seed: result.seed, plan })
     const fails = rerun.failure?.kind === kind
-    if (fails && rerun.plan.actions.length <= fewest.plan.actions.length) fewest = rerun
+    if (fails && rerun.plan.actions.length <= smallestRun.plan.actions.length) smallestRun = rerun
     tries++
-    printToStderr(`shrinking: ${tries} tries, ${fewest.plan.actions.length} faults left`)
+    printToStderr(`shrinking: ${tries} tries, ${smallestRun.plan.actions.length} faults left`)
     return fails
   })
-  return fewest
+  return smallestRun
 }
 
 function writeFailure(folder: string, result: SimulationResult): void {

@@ -15,7 +15,7 @@ import { planEvenSlotMoves } from '../manager/slots/even-slots.ts'
 import { type ChainZnode, readChainZnode } from './chain-znode.ts'
 import { changeClusterOptions } from './cluster-znode.ts'
 
-export const slotMoveOrderCreateOp = (order: Omit<SlotMoveOrder, 'name'>): MultiStep => ({
+export const stepToCreateSlotMoveOrder = (order: Omit<SlotMoveOrder, 'name'>): MultiStep => ({
   type: 'create',
   path: slotMoveOrderPath('order-'),
   data: slotMoveOrderToJson(order),
@@ -44,11 +44,8 @@ export async function submitChainCountOrder(client: CoordinatorClient, count: nu
       if (version !== undefined && !isChainMeantToExist(options, chain))
         steps.push({ type: 'check', path: chainConfigPath(chain), version })
     }
-    steps.push(
-      ...planEvenSlotMoves(
-        new Map(chosen.map((chain) => [chain, znodes.get(chain)?.config?.slots ?? []])),
-      ).map(slotMoveOrderCreateOp),
-    )
+    const ownedSlots = new Map(chosen.map((chain) => [chain, znodes.get(chain)?.config?.slots ?? []]))
+    steps.push(...planEvenSlotMoves(ownedSlots).map(stepToCreateSlotMoveOrder))
     const chainCount = new Set([...chainIdsForCount(options.chainCount), ...chosen]).size
     return {
       chainCount,

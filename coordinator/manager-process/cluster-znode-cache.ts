@@ -1,8 +1,8 @@
 /**
- * The manager's copy of the tree. Each znode is read once, with a watch, and again only after the watch has
+ * The manager's cache of the tree. Each znode is read once, with a watch, and again only after the watch has
  * fired.
  *
- * The order of the reads makes the copy safe to plan from: first configurations, then servers, then the rest.
+ * The order of the reads makes the cache safe to plan from: first configurations, then servers, then the rest.
  * The coordinator delivers a watch event before any reply that reflects a later state. So after the
  * configurations are read, every server that changed earlier is marked as changed, and is read again. If the
  * servers were older than the configurations, a new member could look dead:
@@ -55,7 +55,7 @@ type TreeView = Pick<
 interface CacheEntry<Value> {
   value: Value | null
   /** Whether the znode has changed since it was read, or was never read. */
-  dirty: boolean
+  isStale: boolean
 }
 
 const decoder = new TextDecoder()
@@ -83,7 +83,7 @@ export class ClusterZnodeCache {
   }
 
   /**
-   * Brings the copy up to date.
+   * Brings the cache up to date.
    *
    * @throws {CoordinatorError} the connection broke: what was read stays, the rest is read the next time.
    */
@@ -102,8 +102,8 @@ export class ClusterZnodeCache {
    * no watch would report its creation.
    */
   get isStale(): boolean {
-    for (const { dirty } of this.#data.values()) if (dirty) return true
-    for (const { dirty } of this.#children.values()) if (dirty) return true
+    for (const { isStale } of this.#data.values()) if (isStale) return true
+    for (const { isStale } of this.#children.values()) if (isStale) return true
     return false
   }
 
@@ -136,12 +136,12 @@ export class ClusterZnodeCache {
     ])
     if (!config) return null // the chain was deleted after we listed the chains
     return {
-      ...this.#saidBy(config, (json) => ({
+      ...this.#parse(config, (json) => ({
         config: chainConfigFromJson(chain, json),
         owner: clusterIdFromConfigJson(json),
       })),
       dataVersion: config.stat.version,
-      reset: reset ? this.#saidBy(reset, chainResetOrderFromJson) : null,
+      reset: reset ? this.#parse(reset, chainResetOrderFromJson) : null,
     }
   }
 
@@ -151,7 +151,7 @@ export class ClusterZnodeCache {
     const servers = new Map<ServerId, ServerRegistration>()
     for (const [i, id] of ids.entries()) {
       const znode = znodes[i]
-      const registration = znode ? this.#saidBy(znode, serverRegistrationFromJson) : null
+      const registration = znode ? this.#parse(znode, serverRegistrationFromJson) : null
       // Ignore a registration whose server id differs from the name of its znode. Otherwise the server with
       // that id would be counted twice.
       if (registration?.server !== id) continue
@@ -173,7 +173,7 @@ export class ClusterZnodeCache {
   async #readFence(server: ServerId): Promise<LeaseFenceView | null> {
     const znode = await this.#read(leaseFencePath(server))
     if (znode === null) return null
-    const { isRaised } = this.#saidBy(znode, leaseFenceFromJson)
+    const { isRaised } = this.#parse(znode, leaseFenceFromJson)
     return {
       isRaised,
       version: znode.stat.version,
@@ -184,7 +184,7 @@ export class ClusterZnodeCache {
   // Mutant: lease-read-before-fence
   async #readLease(server: ServerId): Promise<number> {
     const znode = await this.#read(leasePath(server), 'also when missing')
-    return znode === null ? LEASE_MS_MAX : this.#saidBy(znode, leaseMsFromJson)
+    return znode === null ? LEASE_MS_MAX : this.#parse(znode, leaseMsFromJson)
   }
 
   async #readHealth(servers: TreeView['servers']): Promise<Map<ServerId, HealthReport>> {
@@ -193,7 +193,7 @@ export class ClusterZnodeCache {
     const health = new Map<ServerId, HealthReport>()
     for (const [i, id] of ids.entries()) {
       const znode = znodes[i]
-      const report = znode ? this.#saidBy(znode, healthReportFromJson) : null
+      const report = znode ? this.#parse(znode, healthReportFromJson) : null
       if (report?.server === id && servers.get(report.server)?.incarnation === report.incarnation)
         health.set(report.server, report)
     }
@@ -202,7 +202,7 @@ export class ClusterZnodeCache {
 
   async #readProbations(): Promise<ServerDemotionRecord[]> {
     const znode = await this.#read(CLUSTER_ZNODE_PATHS.probations, 'also when missing')
-    return znode ? this.#saidBy(znode, serverProbationsFromJson) : []
+    return znode ? this.#parse(znode, serverProbationsFromJson) : []
   }
 
   async #readDrains(): Promise<Map<ServerId, ServerDrainMode>> {
@@ -211,7 +211,7 @@ export class ClusterZnodeCache {
     return new Map(
       ids.map((id, i) => {
         const znode = znodes[i]
-        return [asServerId(id), znode ? this.#saidBy(znode, drainOrderFromZnodeData) : 'once-replaced']
+        return [asServerId(id), znode ? this.#parse(znode, drainOrderFromZnodeData) : 'once-replaced']
       }),
     )
   }
@@ -221,7 +221,7 @@ export class ClusterZnodeCache {
     const znodes = await Promise.all(names.map((name) => this.#read(slotMoveOrderPath(name))))
     return names.flatMap((name, i) => {
       const znode = znodes[i]
-      return (znode && this.#saidBy(znode, (json) => slotMoveOrderFromJson(name, json))) ?? []
+      return (znode && this.#parse(znode, (json) => slotMoveOrderFromJson(name, json))) ?? []
     })
   }
 
@@ -238,15 +238,15 @@ export class ClusterZnodeCache {
     const ids = await this.#list(path)
     const znodes = await Promise.all(ids.map((id) => this.#read(`${path}/${id}`)))
     return znodes
-      .map((znode) => (znode ? this.#saidBy(znode, replicaReportFromJson) : null))
+      .map((znode) => (znode ? this.#parse(znode, replicaReportFromJson) : null))
       .filter((report) => report !== null)
   }
 
   /** Parses a znode and caches the result. All calls for one znode must use the same parser. */
-  #saidBy<Value>(znode: Znode, read: (json: string) => Value): Value {
-    const known = this.#parsed.get(znode)
-    if (known !== undefined) return known as Value
-    const parsed = read(decoder.decode(znode.data))
+  #parse<Value>(znode: Znode, parser: (json: string) => Value): Value {
+    const cached = this.#parsed.get(znode)
+    if (cached !== undefined) return cached as Value
+    const parsed = parser(decoder.decode(znode.data))
     this.#parsed.set(znode, parsed)
     return parsed
   }
@@ -257,7 +257,7 @@ export class ClusterZnodeCache {
    */
   async #list(path: string): Promise<readonly string[]> {
     const entry = getOrAddEntry(this.#children, path)
-    if (!entry.dirty) return entry.value ?? []
+    if (!entry.isStale) return entry.value ?? []
     const names = await this.#fill(entry, async (watch) => {
       for (;;) {
         try {
@@ -266,7 +266,7 @@ export class ClusterZnodeCache {
           if (!isCoordinatorError(error, 'NO_NODE')) throw error
         }
         if (!(await this.#ensureExists(path))) {
-          entry.dirty = true
+          entry.isStale = true
           return null
         }
       }
@@ -294,7 +294,7 @@ export class ClusterZnodeCache {
     watched: 'while present' | 'also when missing' = 'while present',
   ): Promise<Znode | null> {
     const entry = getOrAddEntry(this.#data, path)
-    if (!entry.dirty) return entry.value
+    if (!entry.isStale) return entry.value
     return this.#fill(entry, async (watch) => {
       for (;;) {
         try {
@@ -303,7 +303,7 @@ export class ClusterZnodeCache {
           if (!isCoordinatorError(error, 'NO_NODE')) throw error
         }
         if (watched === 'while present') {
-          entry.dirty = true
+          entry.isStale = true
           return null
         }
         if ((await this.#client.exists(path, { watch })) === null) return null
@@ -315,17 +315,17 @@ export class ClusterZnodeCache {
     entry: CacheEntry<Value>,
     read: (watch: () => void) => Promise<Value | null>,
   ): Promise<Value | null> {
-    // Clear `dirty` before the request, not after it. A watch event may arrive together with the reply and
+    // Clear `isStale` before the request, not after it. A watch event may arrive together with the reply and
     // set the flag again. Clearing it afterwards would lose that event.
-    entry.dirty = false
+    entry.isStale = false
     try {
       entry.value = await read(() => {
-        entry.dirty = true
+        entry.isStale = true
         this.#onChange()
       })
       return entry.value
     } catch (error) {
-      entry.dirty = true
+      entry.isStale = true
       throw error
     }
   }
@@ -394,9 +394,9 @@ export function withoutOtherClustersChains(
 }
 
 function getOrAddEntry<Value>(entries: Map<string, CacheEntry<Value>>, path: string): CacheEntry<Value> {
-  const known = entries.get(path)
-  if (known) return known
-  const entry: CacheEntry<Value> = { value: null, dirty: true }
+  const cached = entries.get(path)
+  if (cached) return cached
+  const entry: CacheEntry<Value> = { value: null, isStale: true }
   entries.set(path, entry)
   return entry
 }

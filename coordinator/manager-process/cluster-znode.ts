@@ -54,9 +54,9 @@ export async function createClusterZnode(
 export async function ensureClusterParentZnodes(client: CoordinatorClient): Promise<void> {
   const { servers, incarnations, leases, fences, health, chains, manager, drain, orders, slotOrders } =
     CLUSTER_ZNODE_PATHS
-  const folders = [servers, incarnations, leases, fences, health, chains, manager, drain, orders, slotOrders]
+  const parents = [servers, incarnations, leases, fences, health, chains, manager, drain, orders, slotOrders]
   await Promise.all(
-    folders.map(async (path) => {
+    parents.map(async (path) => {
       if ((await client.exists(path)) === null) await client.ensurePath(path)
     }),
   )
@@ -67,14 +67,14 @@ export async function ensureClusterParentZnodes(client: CoordinatorClient): Prom
  * change immediately. Fields that this release does not know are kept.
  *
  * @param change - computes the new values from the present ones. It may be called several times. Steps that
- * it adds to `more` run in the same transaction.
+ * it adds to `extraSteps` run in the same transaction.
  * @returns the options after the change.
  */
 export async function changeClusterOptions(
   client: CoordinatorClient,
   change: (
     options: ClusterOptions,
-    more: MultiStep[],
+    extraSteps: MultiStep[],
   ) => Partial<ClusterOptions> | Promise<Partial<ClusterOptions>>,
 ): Promise<ClusterOptions> {
   for (;;) {
@@ -84,13 +84,13 @@ export async function changeClusterOptions(
     const options = clusterOptionsFromJson(json)
     if (options === null)
       throw new Error(`${CLUSTER_ZNODE_PATHS.cluster} has no valid cluster options: correct it first`)
-    const more: MultiStep[] = []
-    const changed = { ...(await change(options, more)), revision: (options.revision ?? 0) + 1 }
+    const extraSteps: MultiStep[] = []
+    const changed = { ...(await change(options, extraSteps)), revision: (options.revision ?? 0) + 1 }
     try {
       const next = JSON.stringify({ ...JSON.parse(json), ...changed })
       await client.multi([
         { type: 'setData', path: CLUSTER_ZNODE_PATHS.cluster, data: next, version: stat.version },
-        ...more,
+        ...extraSteps,
       ])
       return { ...options, ...changed }
     } catch (error) {

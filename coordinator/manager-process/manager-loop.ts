@@ -48,10 +48,10 @@ import {
 import { ClusterZnodeCache, withoutOtherClustersChains } from './cluster-znode-cache.ts'
 import { ManagerElection } from './manager-election.ts'
 import { PlanScheduler } from './plan-scheduler.ts'
-import { buildConfigWriteTransaction, buildLeaseFenceTransaction } from './proposal-steps.ts'
-import { CLUSTER_QUOTA_PATH, protectQuotaZnode } from './quota-guard.ts'
+import { CLUSTER_QUOTA_PATH, guardQuotaZnode } from './quota-guard.ts'
 import { setAclRecursively } from './recursive-acl.ts'
 import type { ManagerStatus } from './status.ts'
+import { buildConfigWriteTransaction, buildLeaseFenceTransaction } from './transactions.ts'
 
 export interface ManagerOptions {
   /** Addresses of the coordinators. */
@@ -104,10 +104,10 @@ const IDLE_ROUNDS = 20
  * If a session turns out to be with the coordinators of another cluster, the manager waits this long before
  * it opens a new session.
  */
-const OTHER_CLUSTER_MS = 1000
+const OTHER_CLUSTER_PAUSE_MS = 1000
 
 /** Maximum number of paths in the log line that lists the znodes whose ACL we could not change. */
-const REFUSED_SHOWN = 10
+const REFUSED_PATHS_LOGGED_MAX = 10
 
 /** The event that the manager waits for before it plans again. */
 type NextRoundTrigger = 'timer' | 'change'
@@ -134,8 +134,6 @@ interface SessionState {
   leadership: { readonly electedAtMs: number; readonly state: PlannerState } | null
 }
 
-const DONE = Promise.resolve()
-
 export class ManagerLoop implements Manager {
   readonly #options: ManagerOptions
   readonly #environment: ManagerEnvironment
@@ -157,7 +155,7 @@ export class ManagerLoop implements Manager {
   #demoted: readonly ChainStatusNote[] = []
   #move: SlotMoveStatusNote | null = null
   #lastChange: string | null = null
-  #problem: string | null = null
+  #lastLoggedProblem: string | null = null
   #changes = 0
   /** The Raft term in which the coordinator in this process leads, or null. */
   #hostLeaderTerm: number | null = null
@@ -237,8 +235,8 @@ export class ManagerLoop implements Manager {
   async #run(): Promise<void> {
     const { roundEveryMs = ROUND_EVERY_MS } = this.#options
     while (!this.#scheduler.isStopped) {
-      const until = await this.#tryRound()
-      await this.#scheduler.untilNextRound(until === 'timer' ? roundEveryMs : roundEveryMs * IDLE_ROUNDS)
+      const trigger = await this.#tryRound()
+      await this.#scheduler.untilNextRound(trigger === 'timer' ? roundEveryMs : roundEveryMs * IDLE_ROUNDS)
     }
   }
 
@@ -308,23 +306,23 @@ export class ManagerLoop implements Manager {
   async #restrictTreeAcls(session: SessionState): Promise<void> {
     const { treeAcl } = this.#environment
     if (session.areAclsRestricted || treeAcl === null) return
-    const { closed, refused } = await setAclRecursively(this.#client, CLUSTER_ROOT_PATH, treeAcl)
+    const { changedCount, refused } = await setAclRecursively(this.#client, CLUSTER_ROOT_PATH, treeAcl)
     await this.#guardQuota(treeAcl)
     session.areAclsRestricted = true
-    if (closed > 0)
+    if (changedCount > 0)
       this.#logger.warn(
-        { znodes: closed },
-        `${closed} znodes below /catenary were open to others: from now on, reading or writing them needs the cluster's secret`,
+        { znodes: changedCount },
+        `${changedCount} znodes below /catenary were open to others: from now on, reading or writing them needs the cluster's secret`,
       )
     if (refused.length > 0)
       this.#logger.error(
-        { znodes: refused.slice(0, REFUSED_SHOWN) },
+        { znodes: refused.slice(0, REFUSED_PATHS_LOGGED_MAX) },
         `${refused.length} znodes below /catenary have access lists that keep the cluster out: correct or delete them`,
       )
   }
 
   async #guardQuota(treeAcl: readonly Acl[]): Promise<void> {
-    const { isGuarded, deleted } = await protectQuotaZnode(this.#client, treeAcl)
+    const { isGuarded, deleted } = await guardQuotaZnode(this.#client, treeAcl)
     if (deleted.length > 0)
       this.#logger.warn(
         { znodes: deleted },
@@ -370,11 +368,11 @@ export class ManagerLoop implements Manager {
       session.isClusterStale = true
       this.#scheduler.wakeUp()
     })
-    const known = this.#clusterId
+    const ownClusterId = this.#clusterId
     if (found === null) {
-      if (known === null) return await this.#createCluster(session)
+      if (ownClusterId === null) return await this.#createCluster(session)
       this.#logProblem(
-        `${CLUSTER_ZNODE_PATHS.cluster} is gone, and this manager has managed cluster "${known}": it changes nothing until that is back. For a new cluster, restart this manager`,
+        `${CLUSTER_ZNODE_PATHS.cluster} is gone, and this manager has managed cluster "${ownClusterId}": it changes nothing until that is back. For a new cluster, restart this manager`,
       )
       return null
     }
@@ -386,8 +384,10 @@ export class ManagerLoop implements Manager {
     // The cluster id may differ from the one that we know. If it changed during a session, an operator has
     // rewritten the znodes. If it differs at the start of a session, we may have reached the coordinators of
     // another cluster.
-    const isAnother = known !== null && known !== options.clusterId && known !== options.replaced
-    if (isAnother && session.cluster === null) return await this.#leaveOtherCluster(known, options.clusterId)
+    const isOtherCluster =
+      ownClusterId !== null && ownClusterId !== options.clusterId && ownClusterId !== options.replaced
+    if (isOtherCluster && session.cluster === null)
+      return await this.#leaveOtherCluster(ownClusterId, options.clusterId)
     await ensureClusterParentZnodes(this.#client)
     this.#clusterId = options.clusterId
     session.cluster = { options, version: found.version }
@@ -413,12 +413,12 @@ export class ManagerLoop implements Manager {
    * Closes our session, because it is with the coordinators of another cluster. We have written nothing
    * there. The next session may use another address, and reach our own coordinators.
    */
-  async #leaveOtherCluster(known: string, other: string): Promise<null> {
+  async #leaveOtherCluster(ownClusterId: string, other: string): Promise<null> {
     this.#logProblem(
-      `the coordinators serve cluster "${other}", and this manager has managed cluster "${known}": it does nothing there. To manage that one, restart this manager`,
+      `the coordinators serve cluster "${other}", and this manager has managed cluster "${ownClusterId}": it does nothing there. To manage that one, restart this manager`,
     )
     await this.#client.close()
-    await this.#scheduler.pause(OTHER_CLUSTER_MS)
+    await this.#scheduler.pause(OTHER_CLUSTER_PAUSE_MS)
     this.#session = null
     if (!this.#scheduler.isStopped) this.#client = this.#openSession()
     return null
@@ -444,32 +444,32 @@ export class ManagerLoop implements Manager {
       ...(session.foundAtMs !== null && { foundAtMs: session.foundAtMs }),
     }
 
-    const next = planClusterChanges(view, leadership.state)
-    this.#environment.onPlan?.(view, leadership.state, next)
-    this.#logNewNotes(next)
-    this.#move = next.move
-    const work = next.move?.isStalled === false ? [next.move, ...next.joins] : next.joins
+    const plan = planClusterChanges(view, leadership.state)
+    this.#environment.onPlan?.(view, leadership.state, plan)
+    this.#logNewNotes(plan)
+    this.#move = plan.move
+    const work = plan.move?.isStalled === false ? [plan.move, ...plan.joins] : plan.joins
     const progress = work.map((note) => ({ ...note, isProgress: true }))
     const isMoving =
-      next.proposals.length === 0 && [...tree.chains.values()].some(({ config }) => config?.moving)
-    this.#scheduler.isUrgent = isMoving || next.fences.some(({ isRaised }) => isRaised)
-    this.#scheduler.wakeAtMs = next.wakeAtMs
+      plan.proposals.length === 0 && [...tree.chains.values()].some(({ config }) => config?.moving)
+    this.#scheduler.isUrgent = isMoving || plan.fences.some(({ isRaised }) => isRaised)
+    this.#scheduler.wakeAtMs = plan.wakeAtMs
 
     // Write in parallel: requests are pipelined, and the chains do not depend on each other.
     await Promise.all([
-      ...next.fences.map((fence) => this.#writeFence(fence, cluster)),
-      ...next.proposals.map((proposal) =>
+      ...plan.fences.map((fence) => this.#writeFence(fence, cluster)),
+      ...plan.proposals.map((proposal) =>
         this.#writeProposal(withNewHistoryIfDue(proposal, this.#environment.newHistoryId), cluster),
       ),
-      ...next.refusedResets.map((refused) => this.#refuseReset(refused)),
-      ...next.doneOrders.map((order) => this.#endSlotMoveOrder(order)),
-      ...next.endedMoves.map((ended) => this.#endHeadMove(ended)),
-      ...next.lifted.map((server) => this.#endLift(server)),
-      next.isBalanced ? this.#endBalance() : DONE,
-      this.#writeNotes(session, [...next.waiting, ...next.misplaced, ...next.demoted, ...progress]),
-      this.#writeProbations(view, next),
+      ...plan.refusedResets.map((refused) => this.#refuseReset(refused)),
+      ...plan.doneSlotOrders.map((order) => this.#endSlotMoveOrder(order)),
+      ...plan.endedHeadOrders.map((ended) => this.#endHeadOrder(ended)),
+      ...plan.lifted.map((server) => this.#endLiftOrder(server)),
+      plan.isBalanced ? this.#endBalanceOrder() : Promise.resolve(),
+      this.#writeNotes(session, [...plan.waiting, ...plan.misplaced, ...plan.demoted, ...progress]),
+      this.#writeProbations(view, plan),
     ])
-    return canManagerSleep(view, leadership.state, next) && !session.cache.isStale ? 'change' : 'timer'
+    return canManagerSleep(view, leadership.state, plan) && !session.cache.isStale ? 'change' : 'timer'
   }
 
   /**
@@ -513,6 +513,7 @@ export class ManagerLoop implements Manager {
     }
     this.#changes += 1
     this.#lastChange = reason
+    // In the log, `n1*` does not serve yet, and `n1-` is leaving.
     const members = config.members.map(
       ({ server, serving, leaving }) => `${server}${serving ? '' : '*'}${leaving ? '-' : ''}`,
     )
@@ -556,7 +557,7 @@ export class ManagerLoop implements Manager {
     await this.#delete(chainResetOrderPath(chain))
   }
 
-  async #endHeadMove({ chain, reason }: ChainStatusNote): Promise<void> {
+  async #endHeadOrder({ chain, reason }: ChainStatusNote): Promise<void> {
     this.#logger.info({ chain }, `the order to move the head has ended: ${reason}`)
     await this.#delete(headChangeOrderPath(chain))
   }
@@ -566,12 +567,12 @@ export class ManagerLoop implements Manager {
     await this.#delete(slotMoveOrderPath(name))
   }
 
-  async #endLift(server: string): Promise<void> {
+  async #endLiftOrder(server: string): Promise<void> {
     this.#logger.info(`an operator has lifted the probation of ${server}`)
     await this.#delete(liftProbationOrderPath(server))
   }
 
-  async #endBalance(): Promise<void> {
+  async #endBalanceOrder(): Promise<void> {
     this.#logger.info('the servers are as balanced as possible')
     await this.#delete(BALANCE_ORDER_PATH)
   }
@@ -586,8 +587,8 @@ export class ManagerLoop implements Manager {
 
   /** Logs a problem, unless it is the same as the last one that was logged. */
   #logProblem(problem: string): void {
-    if (problem !== this.#problem) this.#logger.error(problem)
-    this.#problem = problem
+    if (problem !== this.#lastLoggedProblem) this.#logger.error(problem)
+    this.#lastLoggedProblem = problem
   }
 
   /**

@@ -28,26 +28,34 @@ export async function startManagerProcess(
     readonly tls?: TlsFilePaths | null
   },
 ): Promise<{ stop(): Promise<void> }> {
-  const { http: listen, secret = null, formerSecret = null, tls: files = null, ...managerOptions } = options
-  const tls = await openProcessTls(files, { secret, host: listen.host, logger: options.logger })
-  const guard = createAccessControl({ secret, former: formerSecret, tls, logger: options.logger })
-  const access = { ...guard.tree, ...(tls && { tls: tls.dial }) }
+  const {
+    http: listen,
+    secret = null,
+    formerSecret = null,
+    tls: tlsFiles = null,
+    ...managerOptions
+  } = options
+  const tls = await openProcessTls(tlsFiles, { secret, host: listen.host, logger: options.logger })
+  const accessControl = createAccessControl({ secret, former: formerSecret, tls, logger: options.logger })
+  const access = { ...accessControl.tree, ...(tls && { tls: tls.dial }) }
   const addresses = [options.coordinator].flat()
   const source = ownClusterSource(addresses, () => manager.clusterId, options.logger)
   const manager: Manager = startManager({ ...managerOptions, access, source })
   const environment = nodeControlPlaneEnvironment(options.logger, access, source)
-  const session = openUserWatchSession(guard, addresses, environment)
+  const userWatchSession = openUserWatchSession(accessControl, addresses, environment)
+
   const stop = async () => {
     await manager.stop()
-    await session?.close()
+    await userWatchSession?.close()
     tls?.close()
   }
   const status = () => manager.status()
+
   try {
     const http = await openHttpListener({
       ...listen,
-      logins: guard.logins,
-      certificates: guard.certificates,
+      logins: accessControl.logins,
+      certificates: accessControl.certificates,
       tls,
       status,
       unhealthy: () => null, // always healthy: a bug would end the process

@@ -9,18 +9,18 @@ import { isCoordinatorError } from '../../client/coordinator/errors.ts'
 import type { Acl } from '../../protocol/zookeeper/records.ts'
 import { setAclRecursively } from './recursive-acl.ts'
 
-const QUOTAS = '/zookeeper/quota'
-export const CLUSTER_QUOTA_PATH = `${QUOTAS}/catenary`
+const QUOTA_ROOT_PATH = '/zookeeper/quota'
+export const CLUSTER_QUOTA_PATH = `${QUOTA_ROOT_PATH}/catenary`
 /**
  * Name of a dummy child that keeps other clients from deleting the znode `CLUSTER_QUOTA_PATH`. Any client may
  * delete a child of `/zookeeper/quota`, but ZooKeeper never deletes a znode that has children.
  */
 const PLACEHOLDER_CHILD = 'kept'
 /**
- * Maximum number of attempts to protect the znode `CLUSTER_QUOTA_PATH`. An attempt fails if another client
+ * Maximum number of attempts to guard the znode `CLUSTER_QUOTA_PATH`. An attempt fails if another client
  * deletes that znode before we have created its child `PLACEHOLDER_CHILD`.
  */
-const TRIES_MAX = 20
+const ATTEMPTS_MAX = 20
 
 interface GuardedQuota {
   /** False if another client controls the quota znode, and so can set limits. */
@@ -30,13 +30,10 @@ interface GuardedQuota {
 }
 
 /** @throws {CoordinatorError} the connection broke. */
-export async function protectQuotaZnode(
-  client: CoordinatorClient,
-  acl: readonly Acl[],
-): Promise<GuardedQuota> {
+export async function guardQuotaZnode(client: CoordinatorClient, acl: readonly Acl[]): Promise<GuardedQuota> {
   // A client with a chroot (a path prefix) cannot see `/zookeeper/quota`, so it has nothing to guard.
-  if ((await client.exists(QUOTAS)) === null) return { isGuarded: true, deleted: [] }
-  for (let tries = 0; tries < TRIES_MAX; tries++) {
+  if ((await client.exists(QUOTA_ROOT_PATH)) === null) return { isGuarded: true, deleted: [] }
+  for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
     try {
       await createIfMissing(client, CLUSTER_QUOTA_PATH, acl)
       const { refused } = await setAclRecursively(client, CLUSTER_QUOTA_PATH, acl)

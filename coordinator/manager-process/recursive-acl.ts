@@ -8,7 +8,7 @@ import type { Acl } from '../../protocol/zookeeper/records.ts'
 
 interface AclChangeResult {
   /** Number of znodes whose ACL we replaced, because the old ACL gave access to other clients. */
-  readonly closed: number
+  readonly changedCount: number
   /** Znodes whose ACL we could not replace, because our session lacks the permission. */
   readonly refused: readonly string[]
 }
@@ -26,24 +26,24 @@ export async function setAclRecursively(
   acl: readonly Acl[],
 ): Promise<AclChangeResult> {
   const refused: string[] = []
-  let closed = 0
-  const restrictSubtree = async (path: string): Promise<void> => {
+  let changedCount = 0
+  const setInSubtree = async (path: string): Promise<void> => {
     try {
       const found = await client.getAcl(path)
       if (!isSameAcl(found.acl, acl)) {
         await client.setAcl(path, acl, found.stat.aversion)
-        closed++
+        changedCount++
       }
       const names = await client.getChildren(path)
       // Handle the children in parallel, because a newly elected manager has other work waiting.
-      await Promise.all(names.map((name) => restrictSubtree(`${path}/${name}`)))
+      await Promise.all(names.map((name) => setInSubtree(`${path}/${name}`)))
     } catch (error) {
       if (isCoordinatorError(error, 'NO_AUTH')) refused.push(path)
       else if (!isCoordinatorError(error, 'NO_NODE')) throw error // NO_NODE: deleted meanwhile
     }
   }
-  await restrictSubtree(rootPath)
-  return { closed, refused }
+  await setInSubtree(rootPath)
+  return { changedCount, refused }
 }
 
 const isSameAcl = (one: readonly Acl[], other: readonly Acl[]): boolean =>

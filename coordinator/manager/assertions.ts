@@ -35,9 +35,11 @@ export function checkConfigProposalSafety(view: ManagerClusterView, proposal: Ch
   const isCreationOrReset = proposal.step === 'create' || proposal.step === 'reset'
   checkEnoughMembersServe(view, proposal)
   const epochIncrease = after.epoch - (before?.epoch ?? 0)
-  const mayJump = after.wentOnAlone?.epoch === after.epoch
-  invariant('EpochFence', isCreationOrReset || epochIncrease === 1 || (mayJump && epochIncrease > 1), () =>
-    describeProposal(proposal),
+  const maySkipEpochs = after.wentOnAlone?.epoch === after.epoch
+  invariant(
+    'EpochFence',
+    isCreationOrReset || epochIncrease === 1 || (maySkipEpochs && epochIncrease > 1),
+    () => describeProposal(proposal),
   )
   checkServersAreOurs(view, proposal)
   if (!before || isCreationOrReset) {
@@ -46,7 +48,7 @@ export function checkConfigProposalSafety(view: ManagerClusterView, proposal: Ch
   }
   checkHandoffs(view, proposal, before)
   checkLastMembers(proposal, before)
-  checkDropped(view, proposal, before)
+  checkOrderAndDrops(view, proposal, before)
   checkSlots(view, proposal, before)
   checkSlotHandover(view, proposal, before)
 }
@@ -54,14 +56,18 @@ export function checkConfigProposalSafety(view: ManagerClusterView, proposal: Ch
 function checkEnoughMembersServe(view: ManagerClusterView, proposal: ChainConfigProposal): void {
   const after = proposal.config
   invariant('ServingNeverEmpty', servingMembers(after).length > 0, () => describeProposal(proposal))
-  const stays = servingMembers(after).some(({ leaving }) => !leaving)
+  const isAnyoneStaying = servingMembers(after).some(({ leaving }) => !leaving)
   invariant(
     'ServingNeverEmpty',
-    stays,
+    isAnyoneStaying,
     () => `all who serve were asked to leave: ${describeProposal(proposal)}`,
   )
-  const staying = servingMembers(after).filter((member) => !member.leaving && isMemberAlive(view, member))
-  invariant('TwoServeOn', proposal.step !== 'demote' || staying.length >= 2, () => describeProposal(proposal))
+  const aliveAndStaying = servingMembers(after).filter(
+    (member) => !member.leaving && isMemberAlive(view, member),
+  )
+  invariant('TwoServeOn', proposal.step !== 'demote' || aliveAndStaying.length >= 2, () =>
+    describeProposal(proposal),
+  )
 }
 
 function checkServersAreOurs(view: ManagerClusterView, proposal: ChainConfigProposal): void {
@@ -129,8 +135,8 @@ function checkLastMembers(proposal: ChainConfigProposal, before: ChainConfig): v
 export function checkDroppedMembersAreFenced(view: ManagerClusterView, proposal: ChainConfigProposal): void {
   for (const server of serversDroppedBy(view, proposal)) {
     const fence = view.fences.get(server)
-    const checked = proposal.fenced?.find((one) => one.server === server)
-    const isFenced = fence?.isRaised === true && checked?.version === fence.version
+    const expectedFence = proposal.fenced?.find((one) => one.server === server)
+    const isFenced = fence?.isRaised === true && expectedFence?.version === fence.version
     invariant(
       'ReadUnderLease',
       isFenced,
@@ -163,8 +169,8 @@ function checkSlots(view: ManagerClusterView, proposal: ChainConfigProposal, bef
     () => `slots are lost or owned twice: ${describeProposal(proposal)}`,
   )
   if (pair === undefined) {
-    const stays = JSON.stringify(config.slots) === JSON.stringify(before.slots)
-    invariant('OneOwner', stays, () => `slots change alone: ${describeProposal(proposal)}`)
+    const keepsSlots = JSON.stringify(config.slots) === JSON.stringify(before.slots)
+    invariant('OneOwner', keepsSlots, () => `slots change alone: ${describeProposal(proposal)}`)
     return
   }
   const sameMembers =
@@ -177,12 +183,16 @@ function checkSlots(view: ManagerClusterView, proposal: ChainConfigProposal, bef
  * Checks two rules. The order of members changes only by a rotation, in which the head becomes the tail. And
  * each dropped member is dead, was marked as leaving, or is out of service and gives way to one that returns.
  */
-function checkDropped(view: ManagerClusterView, proposal: ChainConfigProposal, before: ChainConfig): void {
+function checkOrderAndDrops(
+  view: ManagerClusterView,
+  proposal: ChainConfigProposal,
+  before: ChainConfig,
+): void {
   const after = proposal.config
   const reports = view.chains.get(proposal.chain)?.reports ?? []
-  const remaining = before.members.filter((member) => findSameIncarnation(after, member) !== null)
-  const kept = after.members.filter((member) => findSameIncarnation(before, member) !== null)
-  const inOrder = remaining.every((member, i) => kept[i]?.server === member.server)
+  const keptInOldOrder = before.members.filter((member) => findSameIncarnation(after, member) !== null)
+  const keptInNewOrder = after.members.filter((member) => findSameIncarnation(before, member) !== null)
+  const inOrder = keptInOldOrder.every((member, i) => keptInNewOrder[i]?.server === member.server)
   const isRotation =
     before.yielding === true &&
     before.members.every((member) => currentReplicaReport(reports, before, member) !== null) &&
@@ -195,7 +205,7 @@ function checkDropped(view: ManagerClusterView, proposal: ChainConfigProposal, b
   for (const member of before.members) {
     const isReplacedByReturn = proposal.step === 'return' && isOutOfService(view, before, member)
     const isKeptOrDroppable =
-      remaining.includes(member) || member.leaving || !isMemberAlive(view, member) || isReplacedByReturn
+      keptInOldOrder.includes(member) || member.leaving || !isMemberAlive(view, member) || isReplacedByReturn
     invariant(
       'ReadUnderLease',
       isKeptOrDroppable,

@@ -67,38 +67,38 @@ export const reportedReplicaState = ({ config, reports }: ChainContext, who: Ser
   currentReplicaReport(reports, config, who)?.state
 
 /**
- * Records that this plan finds an incarnation in the state `what`, and returns whether that has lasted for
+ * Records that this plan has made a finding about an incarnation, and returns whether it has lasted for
  * `waitMs`. The time starts again after a plan that does not make this call.
  */
 export function hasLasted(
   { view, state, config }: ChainContext,
   who: ServerIncarnation,
-  what: string,
+  finding: string,
   waitMs: number,
 ): boolean {
-  const key = hearingKey(config, who, what)
+  const key = hearingKey(config, who, finding)
   const sinceMs = state.hearings.get(key)?.sinceMs ?? view.nowMs
   state.hearings.set(key, { sinceMs, isOpen: true })
   return view.nowMs - sinceMs >= waitMs
 }
 
 /**
- * Times a state as `hasLasted` does. Returns its duration in the first plan that no longer finds it, and null in
+ * Times a finding as `hasLasted` does. Returns its duration in the first plan that no longer finds it, and null in
  * all others.
  */
 export function endedAfterMs(
   chain: ChainContext,
   who: ServerIncarnation,
-  what: string,
+  finding: string,
   isFound: boolean,
 ): number | null {
   if (isFound) {
-    hasLasted(chain, who, what, 0)
+    hasLasted(chain, who, finding, 0)
     return null
   }
-  const hearing = chain.state.hearings.get(hearingKey(chain.config, who, what))
+  const hearing = chain.state.hearings.get(hearingKey(chain.config, who, finding))
   return hearing ? chain.view.nowMs - hearing.sinceMs : null
 }
 
-const hearingKey = ({ chain }: ChainConfig, { server, incarnation }: ServerIncarnation, what: string) =>
-  `${chain}/${server}/${incarnation}/${what}`
+const hearingKey = ({ chain }: ChainConfig, { server, incarnation }: ServerIncarnation, finding: string) =>
+  `${chain}/${server}/${incarnation}/${finding}`

@@ -77,8 +77,8 @@ export function deferDropsUntilLeasesExpire(
   }
   for (const proposal of ready) checkDroppedMembersAreFenced(view, proposal)
   // Mutant: fence-never-lifted
-  const found = view.fences.keys()
-  const fences = [...new Set([...serversToFence, ...found])]
+  const serversWithFence = view.fences.keys()
+  const fences = [...new Set([...serversToFence, ...serversWithFence])]
     .filter((server) => serversToFence.has(server) !== (view.fences.get(server)?.isRaised ?? false))
     .map(
       (server): LeaseFenceWrite => ({

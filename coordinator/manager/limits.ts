@@ -3,7 +3,7 @@ export interface PlannerLimits {
   /**
    * For this long, a newly elected manager starts no slot move and restores no chain that is down, so that
    * live servers have time to register. Null means one session timeout. Drops do not wait for it, unless
-   * the manager has only just found the tree (`mayZnodesBeStale`).
+   * the znodes may be out of date (`mayZnodesBeStale`).
    */
   readonly graceMs: number | null
   /**
@@ -25,7 +25,7 @@ export interface PlannerLimits {
   readonly quietMs: number
   /**
    * If further reports could change which member is to blame for a stall, the manager waits for the cluster's
-   * time of silence. It waits this much longer if the evidence is weak, or if only a spare can decide.
+   * silence timeout. It waits this much longer if the evidence is weak, or if only a spare can decide.
    */
   readonly longerHearingMs: number
   /**
@@ -72,7 +72,7 @@ export interface PlannerLimits {
    */
   readonly holdBackMs: number
   readonly holdBackMaxMs: number
-  /** These joins are forgotten this long after the last one. */
+  /** The joins that count for `holdBackMs` are forgotten this long after the last one. */
   readonly holdBackForgottenMs: number
   /** A server that was too slow to catch up with a chain comes after the other spares for this long. */
   readonly outrunForgottenMs: number
@@ -106,14 +106,14 @@ export interface PlannerLimits {
   readonly betweenMovesMs: number
   /** A move of hash slots that has made no progress for this long is reported as stalled. */
   readonly moveStalledMs: number
-  /** A move of hash slots is taken back if its copy has made no progress for this long. */
+  /** A move of hash slots is undone if its copy has made no progress for this long. */
   readonly copyDeadlineMs: number
   /**
-   * A move of hash slots is taken back if it has not ended this long after the order to give the slots up.
+   * A move of hash slots is undone if it has not ended this long after the order to give the slots up.
    * Their writes wait meanwhile, so the value is below a client's default timeout.
    */
   readonly handoverDeadlineMs: number
-  /** Pause before a move that was taken back as stalled begins again. */
+  /** Pause before a move that was undone as stalled begins again. */
   readonly moveBackoffMs: number
 }
 

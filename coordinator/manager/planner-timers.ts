@@ -1,5 +1,5 @@
 import type { ChainConfig } from '../../protocol/chain-config.ts'
-import { updateRejoinProbations } from './assess/probation.ts'
+import { updateProbations } from './assess/probation.ts'
 import {
   type ChainView,
   type ClusterChangePlan,
@@ -23,17 +23,21 @@ export function updatePlannerTimers(view: ManagerClusterView, state: PlannerStat
     observeYielding(view, state, chainView.config)
     if (chainView.config.joining) state.rejoins.delete(chainView.config.chain)
   }
-  updateRejoinProbations(view, state)
+  updateProbations(view, state)
+  // Each plan reopens the hearings that it still needs (`hasLasted`). The others end here.
   for (const [key, hearing] of state.hearings) {
     if (!hearing.isOpen) state.hearings.delete(key)
     hearing.isOpen = false
   }
-  for (const [key, untilMs] of state.backoffs) if (untilMs <= view.nowMs) state.backoffs.delete(key)
   for (const [key, { atMs }] of state.displacers)
     if (view.nowMs - atMs >= state.limits.holdBackForgottenMs) state.displacers.delete(key)
-  for (const [key, untilMs] of state.outrunUntilMs) if (untilMs <= view.nowMs) state.outrunUntilMs.delete(key)
-  for (const [chain, untilMs] of state.rotationBackoffs)
-    if (untilMs <= view.nowMs) state.rotationBackoffs.delete(chain)
+  deleteExpired(state.backoffs, view.nowMs)
+  deleteExpired(state.outrunUntilMs, view.nowMs)
+  deleteExpired(state.rotationBackoffs, view.nowMs)
+}
+
+function deleteExpired<Key>(deadlinesMs: Map<Key, number>, nowMs: number): void {
+  for (const [key, untilMs] of deadlinesMs) if (untilMs <= nowMs) deadlinesMs.delete(key)
 }
 
 function observeLeaving(
@@ -80,8 +84,8 @@ export function canManagerSleep(
   state: PlannerState,
   plan: ClusterChangePlan,
 ): boolean {
-  const { proposals, fences, waiting, demoted, refusedResets, doneOrders, endedMoves } = plan
-  const work = [proposals, fences, waiting, demoted, refusedResets, doneOrders, endedMoves]
+  const { proposals, fences, waiting, demoted, refusedResets, doneSlotOrders, endedHeadOrders } = plan
+  const work = [proposals, fences, waiting, demoted, refusedResets, doneSlotOrders, endedHeadOrders]
   if (work.some(({ length }) => length > 0) || plan.isBalanced || plan.move !== null) return false
   if ([...view.fences.values()].some(({ isRaised }) => isRaised)) return false
   if (isInManagerElectionGracePeriod(view, state) || mayZnodesBeStale(view, state)) return false

@@ -18,7 +18,7 @@ import { checkConfigProposalSafety } from './assertions.ts'
 import { assessChain } from './assess/assess.ts'
 import { countJoin } from './assess/copies.ts'
 import type { AssessedChain } from './assess/grades.ts'
-import { beginRejoinProbation, describeRejoinProbations, liftedProbations } from './assess/probation.ts'
+import { beginProbation, describeProbations, liftedProbations } from './assess/probation.ts'
 import { type ChainConfigChange, type ChainContext, chainContext } from './chain-context.ts'
 import { nextBalancingMove } from './choose/balance.ts'
 import {
@@ -44,7 +44,7 @@ import {
 } from './slots/move-progress.ts'
 import { planChainRemoval } from './slots/removal.ts'
 import { planSlotMoves } from './slots/slot-moves.ts'
-import { describeRunningJoin, joinOf } from './step/joining.ts'
+import { describeRunningJoin, joinStep } from './step/joining.ts'
 import { mayDropLeavers } from './step/leaving.ts'
 import { describeRotationBackoff, mustYield, whyHeadOrderEnds } from './step/reordering.ts'
 import { nextChainConfigChange } from './step/steps.ts'
@@ -95,8 +95,8 @@ export function planClusterChanges(
     misplaced: [],
     refusedResets: [],
     move: null,
-    doneOrders: [],
-    endedMoves: [],
+    doneSlotOrders: [],
+    endedHeadOrders: [],
     isBalanced: false,
   }
   const view = withoutOtherClusters(unfilteredView, draft)
@@ -108,7 +108,7 @@ export function planClusterChanges(
   // configurations may then be wrong about which chain owns which slots.
   const isTrusted = !isStoredEpochStale(view) && !mayZnodesBeStale(view, state)
   if (isTrusted) {
-    planMoves(view, state, draft)
+    planSlotMoveStep(view, state, draft)
     planRemovals(view, state, draft)
   }
   if (isTrusted && isLoadBalancingEnabled(view) && draft.proposals.length === 0)
@@ -119,7 +119,7 @@ export function planClusterChanges(
   return {
     probations,
     lifted: liftedProbations(view),
-    demoted: describeRejoinProbations(view, state),
+    demoted: describeProbations(view, state),
     ...notes,
     ...deferDropsUntilLeasesExpire(view, state, { proposals, leaving }),
   }
@@ -169,7 +169,7 @@ function planBalance(view: ManagerClusterView, state: PlannerState, draft: Draft
   const chain = draft.assessed.find(({ config }) => config.chain === move?.chain)
   if (move && chain) {
     const { reason } = move
-    return propose(chain, 'head' in move ? { step: 'yield', reason } : joinOf(move.joins, reason), draft)
+    return propose(chain, 'head' in move ? { step: 'yield', reason } : joinStep(move.joins, reason), draft)
   }
   for (const chain of state.rotationBackoffs.keys())
     draft.waiting.push({ chain, reason: describeRotationBackoff(chain, state) })
@@ -180,20 +180,30 @@ function planBalance(view: ManagerClusterView, state: PlannerState, draft: Draft
  * Plans the next step of moving hash slots between two chains. The step is skipped if this plan already
  * changes one of the two chains, because both changes would write the same znode.
  */
-function planMoves(view: ManagerClusterView, state: PlannerState, draft: Draft): void {
+function planSlotMoveStep(view: ManagerClusterView, state: PlannerState, draft: Draft): void {
   trackSlotMoveProgress(view, state)
   const { proposal, waiting, done } = planSlotMoves(view, isSlotMoveOverdue(state))
-  draft.doneOrders.push(...done)
+  draft.doneSlotOrders.push(...done)
   if (waiting !== null) draft.waiting.push(waiting)
   const next = proposal?.step === 'begin-move' ? proposal.config.moving : undefined
   const pause = next === undefined ? null : whySlotMoveMustWait(view, state, next)
   draft.move = pause ?? currentSlotMoveStatus(state)
   if (draft.move?.isStalled) draft.waiting.push({ chain: draft.move.chain, reason: draft.move.reason })
   if (pause !== null) return
+
   // The operator has cancelled all orders, so a new order need not wait.
   if (draft.move === null && proposal === null && waiting === null) state.moveBackoff = null
-  const chains = [proposal?.chain, proposal?.pair?.chain]
-  if (proposal === null || draft.proposals.some(({ chain }) => chains.includes(chain))) return
+  if (proposal !== null) proposeSlotMoveIfDue(view, state, proposal, draft)
+}
+
+function proposeSlotMoveIfDue(
+  view: ManagerClusterView,
+  state: PlannerState,
+  proposal: ChainConfigProposal,
+  draft: Draft,
+): void {
+  const chains = [proposal.chain, proposal.pair?.chain]
+  if (draft.proposals.some(({ chain }) => chains.includes(chain))) return
   if (proposal.step === 'begin-move' && isInManagerElectionGracePeriod(view, state)) return
   // If one of the two chains is changing its head, let that finish before moving hash slots.
   if (proposal.config.yielding || proposal.pair?.config.yielding) return
@@ -245,8 +255,8 @@ interface Draft {
   readonly misplaced: ChainStatusNote[]
   readonly refusedResets: ChainStatusNote[]
   move: SlotMoveStatusNote | null
-  readonly doneOrders: SlotMoveOrder[]
-  readonly endedMoves: ChainStatusNote[]
+  readonly doneSlotOrders: SlotMoveOrder[]
+  readonly endedHeadOrders: ChainStatusNote[]
   isBalanced: boolean
 }
 
@@ -264,12 +274,12 @@ function isDoneWaitingForServers(view: ManagerClusterView, state: PlannerState):
   state.gathering = count === 0 ? null : { sinceMs, count, quietSinceMs }
   if (count === 0) return false
   const isLate = nowMs - sinceMs >= limits.gatherMs
-  if (missingServers(view) !== null) return isLate && !hasFixedMembers(view.options.replication)
+  if (describeMissingServers(view) !== null) return isLate && !hasFixedMembers(view.options.replication)
   return isLate || nowMs - quietSinceMs >= limits.quietMs || !wouldMoreServersHelpPlacement(view)
 }
 
 /** Says how many servers a new chain needs, and where. Returns null if they have registered. */
-function missingServers(view: ManagerClusterView): string | null {
+function describeMissingServers(view: ManagerClusterView): string | null {
   const servers = toServerIds(serversEligibleForNewChain(view))
   const { replicationFactor } = view.options
   if (servers.length < replicationFactor) return `${replicationFactor} servers`
@@ -282,7 +292,7 @@ function planCreation(
   loads: ServerLoads,
   chain: ChainId,
   index: number,
-  ready: boolean,
+  readyToCreate: boolean,
   draft: Draft,
 ): void {
   const holders = [...view.servers.values()].filter(
@@ -295,8 +305,8 @@ function planCreation(
     draft.waiting.push({ chain, reason })
     return
   }
-  if (!ready) {
-    const missing = missingServers(view)
+  if (!readyToCreate) {
+    const missing = describeMissingServers(view)
     const reason =
       missing === null
         ? `${chain} waits a moment for more servers, to be spread over them`
@@ -367,7 +377,7 @@ function planChange(context: ChainContext, draft: Draft): void {
       if (leaving) draft.leaving.push(server)
   if (change) return propose(chain, change, draft)
   addNote(draft.joins, describeRunningJoin(chain))
-  addNote(draft.endedMoves, whyHeadOrderEnds(chain))
+  addNote(draft.endedHeadOrders, whyHeadOrderEnds(chain))
   addNote(draft.misplaced, sitePlacementWarning(view, config) ?? zoneSpreadWarning(view, config))
 }
 
@@ -389,7 +399,7 @@ function propose(chain: AssessedChain, change: ChainConfigChange, draft: Draft):
   checkConfigProposalSafety(view, proposal)
   draft.proposals.push(proposal)
   chain.loads.add(next)
-  for (const demotion of demotions) beginRejoinProbation(view, state, { chain: config.chain, ...demotion })
+  for (const demotion of demotions) beginProbation(view, state, { chain: config.chain, ...demotion })
   if (step === 'join' && next.joining) countJoin(chain, next.joining.server)
   if (rejoins !== undefined) state.rejoins.set(config.chain, rejoins)
   if (change.abortsRotation)

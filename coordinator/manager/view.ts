@@ -164,27 +164,27 @@ export interface ClusterChangePlan {
   /** The present slot move, if there is one. A stalled move is also among `waiting`. */
   readonly move: SlotMoveStatusNote | null
   /** Orders to move slots that have been carried out: their znodes are to be deleted. */
-  readonly doneOrders: readonly SlotMoveOrder[]
+  readonly doneSlotOrders: readonly SlotMoveOrder[]
   /**
    * Chains for which an operator's order to change the head is done, or is impossible. The znodes of these
    * orders must be deleted.
    */
-  readonly endedMoves: readonly ChainStatusNote[]
+  readonly endedHeadOrders: readonly ChainStatusNote[]
   /** Whether the order to balance was carried out: its znode is to be deleted. */
   readonly isBalanced: boolean
 }
 
 /** Records how long a server or a link has made a chain slow. All times are in milliseconds. */
 export interface SlownessRecord {
-  /**
-   * Its delay when it was last found slow, that of the quickest chain, and the delay that counted as slow.
-   */
+  /** The delay of the server or link when it was last found slow. */
   readonly delayMs: number
+  /** The delay of the quickest chain at that time. */
   readonly quickestMs: number
+  /** The least delay that counted as slow. */
   readonly toleratedMs: number
-  /** The number of servers in that chain. If it changes, the manager's patience begins anew. */
+  /** The number of servers in the quickest chain. If it changes, `share` starts again from 0. */
   readonly size: number
-  /** The part of the manager's patience that it had used up at `atMs`, from 0 to 1. */
+  /** The part of the patience (assess/delays.ts) that was used up at `atMs`, from 0 to 1. */
   readonly share: number
   readonly atMs: number
   /** How fast `share` has changed since then. It is negative if the server or link is not slow now. */
@@ -196,7 +196,7 @@ export interface SlownessRecord {
 }
 
 /** A probation, with the times that only this manager knows. */
-export interface RejoinProbationTimers {
+export interface ProbationTimers {
   record: ServerDemotionRecord
   /** When the record was made or first read, or when its streak was last confirmed. */
   sinceMs: number
@@ -206,7 +206,7 @@ export interface RejoinProbationTimers {
   hasLeft: boolean
   /** Whether the server was demoted as a member, and has not seemed well outside the chain since. */
   awaitsRecovery: boolean
-  /** The members that were last found slow while this record ended the chain's streak. */
+  /** The members that were last found slow while this record was the newest of the chain's streak. */
   slowMembers: readonly ServerId[]
 }
 
@@ -221,10 +221,10 @@ export interface SlotMoveProgress {
   seenAtMs: number
 }
 
-/** The pause after a slot move that was taken back as stalled. */
+/** The pause after a slot move that was undone as stalled. */
 interface MoveBackoff {
   readonly move: SlotMove
-  /** How many moves in a row between these two chains were taken back. */
+  /** How many moves in a row between these two chains were undone. */
   readonly attempts: number
   readonly pauseMs: number
   readonly untilMs: number
@@ -243,7 +243,7 @@ export interface PlannerState {
   gathering: { readonly sinceMs: number; readonly count: number; readonly quietSinceMs: number } | null
   /** When this manager last proposed to end a move of slots. */
   moveEndedMs: number
-  moveWatch: SlotMoveProgress | null
+  moveProgress: SlotMoveProgress | null
   moveBackoff: MoveBackoff | null
   /** Since when each member has been marked as leaving. The key is `chain/server`. */
   readonly leavingSinceMs: Map<string, number>
@@ -259,7 +259,7 @@ export interface PlannerState {
   /** The servers and links that make each chain slow, or did so a moment ago. */
   readonly slowness: Map<ChainId, ReadonlyMap<string, SlownessRecord>>
   /** The last demotion of each server from each chain. The key is `chain/server`. */
-  readonly probations: Map<string, RejoinProbationTimers>
+  readonly probations: Map<string, ProbationTimers>
   /** Whether the probations that earlier managers have stored were taken over. */
   hasReadProbations: boolean
   /** When each server that has failed to join a chain may try again. The key is `chain/server`. */
@@ -283,7 +283,7 @@ export const newPlannerState = (limits: Partial<PlannerLimits> = {}): PlannerSta
   limits: { ...DEFAULT_PLANNER_LIMITS, ...limits },
   gathering: null,
   moveEndedMs: Number.NEGATIVE_INFINITY,
-  moveWatch: null,
+  moveProgress: null,
   moveBackoff: null,
   leavingSinceMs: new Map(),
   fencesSeen: new Map(),

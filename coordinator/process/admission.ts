@@ -91,14 +91,14 @@ export class AdmissionGuard {
       return { messages: [], isRefraining: false, needsGreeting: true }
 
     // The directory that the sender's log admits for us. If it is not ours, we refrain from answering.
-    const offered = directories?.receiver ?? null
+    const admittedForUs = directories?.receiver ?? null
     // Mutant: emptied-member-answers
-    const isRefraining = offered !== null && offered !== raft.directory
+    const isRefraining = admittedForUs !== null && admittedForUs !== raft.directory
     // With an empty log, we abstain from the elections of an existing ensemble if the sender admits no
     // directories. That sender cannot tell whether this is our first start, or we have lost our disk.
     // Mutant: empty-log-votes
-    const isAbstaining = offered === null && raft.log.last === 0 && !this.mayFound
-    if (isRefraining || isAbstaining) this.#noteProblem(batch, offered)
+    const isAbstaining = admittedForUs === null && raft.log.last === 0 && !this.mayFound
+    if (isRefraining || isAbstaining) this.#noteProblem(batch, admittedForUs)
     else this.#problem = null
 
     const messages = batch.messages.filter((message) => {
@@ -129,11 +129,11 @@ export class AdmissionGuard {
     return false
   }
 
-  #noteProblem({ ensembleId, messages }: CoordinatorMessageBatch, offered: string | null): void {
+  #noteProblem({ ensembleId, messages }: CoordinatorMessageBatch, admittedForUs: string | null): void {
     // If we have a log, only a leader's message shows a problem, because any other sender may be behind.
     const isFromLeader = messages.some((message) => kindOf(message) === 'replication')
     if (!isFromLeader && (this.#raft.log.last > 0 || ensembleId === '')) return
-    const problem = offered === null || offered === NO_DIRECTORY ? 'waiting' : 'refused'
+    const problem = admittedForUs === null || admittedForUs === NO_DIRECTORY ? 'waiting' : 'refused'
     if (problem === 'waiting' && this.#problem === 'refused' && !isFromLeader) return
     this.#problem = problem
     if (this.#loggedProblems.has(problem)) return

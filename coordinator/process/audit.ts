@@ -27,8 +27,8 @@ const VERBS: Record<Change['kind'], string> = {
 /** A phrase shows at most this many characters of a path or a value. */
 const SHOWN_LENGTH_MAX = 300
 
-/** The audit texts for writing and for deleting the znodes that match. The pattern's group replaces `%`. */
-const AUDIT_TEXTS: readonly (readonly [pattern: RegExp, written: string, deleted: string])[] = [
+/** The phrases for writing and for deleting the znodes that match. The pattern's group replaces `%`. */
+const PHRASES: readonly (readonly [pattern: RegExp, written: string, deleted: string])[] = [
   [new RegExp(`^${PATHS.tokens}/(.+)`), 'make the token %', 'revoke the token %'],
   [new RegExp(`^${PATHS.drain}/(.+)`), 'drain the server %', 'end the drain of the server %'],
   [new RegExp(`^${PATHS.chains}/([^/]+)/reset$`), 'reset the chain %', 'cancel the reset of the chain %'],
@@ -42,8 +42,8 @@ export const describeChanges: DescribeChanges = (request, { stored, isOperator }
   if (request.type === 'reconfig') {
     const { joining, leaving, newMembers } = request
     const parts = Object.entries({ add: joining, remove: leaving, 'keep only': newMembers })
-    const words = parts.flatMap(([verb, members]) => (members ? `${verb} ${formatValue(members)}` : []))
-    return isOperator ? [`change the coordinators: ${words.join(', ')}`] : []
+    const clauses = parts.flatMap(([verb, members]) => (members ? `${verb} ${formatValue(members)}` : []))
+    return isOperator ? [`change the coordinators: ${clauses.join(', ')}`] : []
   }
   const changes = (request.type === 'multi' ? request.ops : [request]).flatMap((op): Change[] => {
     if (!('path' in op) || op.type === 'check' || !(isOperator || isAboutUsers(op.path))) return []
@@ -65,10 +65,9 @@ function describeZnodeChanges(
   const phrases = clusterChanges.map((change) => describeClusterChange(change, textOf(stored(change.path))))
   // A restore or a copy writes the znodes of applications in large batches. Each batch gets one phrase.
   const [first, ...more] = changes.filter(({ path }) => !isClusterOwnedZnodePath(path))
+  if (first === undefined) return phrases
   const rest = more.length === 0 ? '' : `, and to make ${more.length} more changes of znodes`
-  return first === undefined
-    ? phrases
-    : [...phrases, `${VERBS[first.kind]} ${formatValue(first.path)}${rest}`]
+  return [...phrases, `${VERBS[first.kind]} ${formatValue(first.path)}${rest}`]
 }
 
 const isAboutUsers = (path: string) => `${path}/`.startsWith(`${PATHS.users}/`)
@@ -91,10 +90,10 @@ function describeClusterChange(change: Change, before: string): string {
   const { kind, path, data } = change
   if (kind === 'set-acl') return `${VERBS[kind]} ${formatValue(path)}`
   if (path.startsWith(`${PATHS.users}/`)) return describeUserChange(change, before)
-  const special = kind === 'set' ? describeNewContent(change, before) : null
-  if (special !== null) return special
+  const difference = kind === 'set' ? describeNewContent(change, before) : null
+  if (difference !== null) return difference
   const content = data === '' ? '' : `: ${truncate(data)}`
-  for (const [pattern, written, deleted] of AUDIT_TEXTS) {
+  for (const [pattern, written, deleted] of PHRASES) {
     const match = pattern.exec(path)
     if (match !== null)
       return (kind === 'delete' ? deleted : written).replace('%', () => formatValue(match[1])) + content
@@ -143,14 +142,14 @@ function describeUserChange({ kind, path, data }: Change, stored: string): strin
   const grants = `the grants ${JSON.stringify(after.grants.map(grantToText))}`
   if (kind === 'create') return `add ${user}, with ${grants}`
   const keepsPassword = recordText(before?.record) === recordText(after.record)
-  const keepsOld = recordText(before?.oldRecord) === recordText(after.oldRecord)
+  const keepsOld = passwordRecordText(before?.oldRecord) === passwordRecordText(after.oldRecord)
   if (keepsPassword && keepsOld) return `give ${user} ${grants}`
   if (after.oldRecord !== undefined) return `give ${user} a new password beside the old one, and ${grants}`
   if (keepsPassword) return `drop the old password of ${user}, with ${grants}`
   return `give ${user} a new password, and ${grants}`
 }
 
-const recordText = (record?: StoredPassword) => record && userToJson({ grants: [], record })
+const passwordRecordText = (record?: StoredPassword) => record && userToJson({ grants: [], record })
 const textOf = (data: Uint8Array | null) => new TextDecoder().decode(data ?? undefined)
 const truncate = (text: string) =>
   text.length > SHOWN_LENGTH_MAX ? `${text.slice(0, SHOWN_LENGTH_MAX)}...` : text

@@ -31,9 +31,9 @@ import { checkTransportName } from '../../transport/open-client.ts'
 import type { Manager, ManagerOptions } from '../manager-process/manager-loop.ts'
 import { startManager } from '../manager-process/start-manager.ts'
 import { reportCoordinatorActivity } from './activity.ts'
-import { fetchEnsembleMembers } from './ask-members.ts'
 import { describeChanges } from './audit.ts'
 import { type Coordinator, startCoordinator } from './coordinator.ts'
+import { fetchEnsembleMembers } from './fetch-members.ts'
 import { createCoordinatorMetricsPage } from './metrics.ts'
 import {
   checkEnsemblePortsAreNonZero,

@@ -24,6 +24,7 @@ import { newestMembership, type RaftMember } from '../raft/membership.ts'
 import { DEFAULT_OUTSIDE_CONNECTION_BOUNDS } from '../zookeeper/connection-slots.ts'
 import type { ClientConnectionInfo } from '../zookeeper/server-view.ts'
 import { ZookeeperSocketServer } from '../zookeeper/socket-server.ts'
+import { NODEJS_ENSEMBLE_CRYPTO } from './ensemble-crypto.ts'
 import { CoordinatorFileChecker } from './file-check.ts'
 import { CoordinatorMember } from './member.ts'
 import { initialRaftMember, parseMemberAddresses } from './member-addresses.ts'
@@ -31,9 +32,8 @@ import type { CoordinatorMemberEnvironment, CoordinatorMessageSender } from './m
 import { type CoordinatorOptions, checkEnsemblePortsAreNonZero, findOwnMember } from './options.ts'
 import { CoordinatorPeerLinks } from './peer-links.ts'
 import { decodeCoordinatorMessageBatch } from './peer-messages.ts'
-import { collectProcessDiagnostics } from './process-facts.ts'
+import { collectProcessDiagnostics } from './process-diagnostics.ts'
 import { openRaftWal } from './raft-wal.ts'
-import { NODEJS_ENSEMBLE_CRYPTO } from './secrets.ts'
 import { SnapshotFiles } from './snapshot-files.ts'
 import { type CoordinatorMemberStatus, REPLACE_COORDINATOR_ADVICE } from './status.ts'
 
@@ -199,7 +199,7 @@ class MemberHost implements Coordinator {
     const { lastIndex } = member.applied
     logger.info({ client: this.#clientAddress, peer: this.#peerAddress, snapshot: lastIndex }, 'started')
     const ports = { peerPort: this.#peerAddress?.port ?? null, clientPort: this.#clientAddress.port }
-    if (member.standIfAlone(this.#options.haveMembersMoved ? { ...ports, host: own.host } : ports)) {
+    if (member.electSelfIfAlone(this.#options.haveMembersMoved ? { ...ports, host: own.host } : ports)) {
       const untilMs = performance.now() + SOLE_ELECTION_MS_MAX // the election takes a few syncs
       while (!member.isServing && performance.now() < untilMs) await sleep(1)
     }

@@ -42,21 +42,20 @@ const FOUNDING = defineRecordLayout('Founding', [
 ])
 
 /**
- * Encodes the log entry that gives a new ensemble its id and secret. If the log has several such entries, the
+ * Encodes the founding entry, which gives a new ensemble its identity. If the log has several such entries, the
  * first one is used.
  */
-export function encodeEnsembleIdentityEntry({ id, secret }: EnsembleIdentity): Uint8Array {
+export function encodeFoundingEntry({ id, secret }: EnsembleIdentity): Uint8Array {
   const writer = new JuteWriter()
   writeRecord(writer, FOUNDING, { magic: MAGIC, format: FORMAT, id, secret })
   return writer.take()
 }
 
 /**
- * Decodes the founding entry: the log entry that gives a new ensemble its id and secret. Returns null for any
- * other entry.
+ * Decodes the founding entry. Returns null for any other log entry.
  * @throws {JuteError} if the founding entry has an unknown format.
  */
-export function decodeEnsembleIdentityEntry(bytes: Uint8Array): EnsembleIdentity | null {
+export function decodeFoundingEntry(bytes: Uint8Array): EnsembleIdentity | null {
   if (bytes.length < 4 || readInt32At(bytes, 0) !== MAGIC) return null
   const { format, id, secret }: RecordOfLayout<typeof FOUNDING> = readRecord(new JuteReader(bytes), FOUNDING)
   if (format !== FORMAT || secret === null) throw new JuteError(`unknown founding entry: format ${format}`)

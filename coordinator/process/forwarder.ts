@@ -17,13 +17,13 @@ import {
   stampCommandWithWallTime,
   type ZnodeCommand,
 } from '../znodes/command.ts'
-import { type EnsembleIdentity, encodeEnsembleIdentityEntry } from './ensemble.ts'
+import { type EnsembleIdentity, encodeFoundingEntry } from './ensemble.ts'
 
 /** The connection number of a command for which no client waits. */
 const NO_CONNECTION = 0
 const NO_SESSION = 0n
 
-export interface CommandForwarderDependencies {
+export interface CommandForwarderServices {
   /** Sends a command to the leader, if that is another member. */
   sendCommand(leader: RaftMemberId, command: Uint8Array): void
   /** Tells the coordinator that forwarded a command that we did not add it to the Raft log. */
@@ -56,7 +56,7 @@ interface Leadership {
 export class CommandForwarder {
   readonly #self: RaftMemberId
   readonly #memberNumber: number
-  readonly #services: CommandForwarderDependencies
+  readonly #services: CommandForwarderServices
   /** The last known leader. Pending commands were sent to it. */
   #leadership: Leadership | null = null
   /** True while this coordinator knows of no current leader, for example during an election. */
@@ -81,7 +81,7 @@ export class CommandForwarder {
   /** Connections whose command to open a session may have been lost. */
   readonly #lostOpenings = new Set<number>()
 
-  constructor(options: { self: RaftMemberId; number: number; services: CommandForwarderDependencies }) {
+  constructor(options: { self: RaftMemberId; number: number; services: CommandForwarderServices }) {
     this.#self = options.self
     this.#memberNumber = options.number
     this.#services = options.services
@@ -182,7 +182,7 @@ export class CommandForwarder {
   /** Proposes the founding entry, which gives a new ensemble its id and secret. */
   found(ensemble: EnsembleIdentity): void {
     this.#queuedProposals.push({
-      bytes: encodeEnsembleIdentityEntry(ensemble),
+      bytes: encodeFoundingEntry(ensemble),
       from: null,
       connection: NO_CONNECTION,
     })

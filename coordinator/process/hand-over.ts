@@ -13,10 +13,13 @@ const HAND_OVER_POLL_MS = 5
  */
 export function handOverLeadership(raftHost: RaftHost, timers: Timers, done: () => void): void {
   const { role, voters } = raftHost.raft
-  const others = role.type === 'leader' ? [...role.progress] : []
-  const [best] = others.filter(([id]) => voters.includes(id)).sort(([, a], [, b]) => b.match - a.match)
-  if (best === undefined || raftHost.isStopped) return done()
-  raftHost.step({ type: 'transfer-leadership', to: best[0] })
+  const followers = role.type === 'leader' ? [...role.progress] : []
+  const [successor] = followers
+    .filter(([id]) => voters.includes(id))
+    .sort(([, a], [, b]) => b.match - a.match)
+    .map(([id]) => id)
+  if (successor === undefined || raftHost.isStopped) return done()
+  raftHost.step({ type: 'transfer-leadership', to: successor })
   const untilMs = timers.nowMs() + HAND_OVER_MS
   const pollTimer = timers.every(HAND_OVER_POLL_MS, () => {
     if (raftHost.raft.role.type === 'leader' && timers.nowMs() < untilMs) return
@@ -42,23 +45,23 @@ const HAND_OVER_INTERVAL_MS_MIN = 60_000
  * to prevent an election, while each request waits for seconds, and a failover takes a minute.
  */
 export class LeaderOverloadDetector {
-  readonly #lateMs: number
+  readonly #lateThresholdMs: number
   #tickedAtMs = 0
-  #late = { ticks: 0, ms: 0 }
+  #lateStreak = { ticks: 0, ms: 0 }
   #handedOverAtMs = Number.NEGATIVE_INFINITY
 
   constructor(tickMs: number) {
-    this.#lateMs = Math.max(LATE_MS, LATE_INTERVALS * tickMs)
+    this.#lateThresholdMs = Math.max(LATE_MS, LATE_INTERVALS * tickMs)
   }
 
   /** Counts a tick. Returns whether this member should hand its leadership over now. */
   onTick(nowMs: number, isLeader: boolean): boolean {
     const gapMs = nowMs - this.#tickedAtMs
-    const { ticks, ms } = this.#late
+    const { ticks, ms } = this.#lateStreak
     this.#tickedAtMs = nowMs
-    this.#late =
-      isLeader && gapMs >= this.#lateMs ? { ticks: ticks + 1, ms: ms + gapMs } : { ticks: 0, ms: 0 }
-    const isOverloaded = this.#late.ticks >= OVERLOAD_TICKS && this.#late.ms >= OVERLOAD_MS
+    this.#lateStreak =
+      isLeader && gapMs >= this.#lateThresholdMs ? { ticks: ticks + 1, ms: ms + gapMs } : { ticks: 0, ms: 0 }
+    const isOverloaded = this.#lateStreak.ticks >= OVERLOAD_TICKS && this.#lateStreak.ms >= OVERLOAD_MS
     if (!isOverloaded || nowMs - this.#handedOverAtMs < HAND_OVER_INTERVAL_MS_MIN) return false
     this.#handedOverAtMs = nowMs
     return true

@@ -3,7 +3,7 @@
  * members, admits their directories, carries out a `reconfig`, expires sessions and znodes, and raises the
  * zxid. All of this goes through the log.
  */
-import { namesDirectories, withKnownDirectories, withNextDirectory } from '../raft/directories.ts'
+import { admitsDirectories, withKnownDirectories, withNextDirectory } from '../raft/directories.ts'
 import { newestMembership, type RaftMember } from '../raft/membership.ts'
 import { TREE_AND_CONNECTION_LIMITS } from '../znodes/limits.ts'
 import { expiredZnodePaths } from '../znodes/reaper.ts'
@@ -18,8 +18,8 @@ import type { CoordinatorStateMachine } from './state-machine.ts'
 import { dueZxidFloor } from './zxid-floor.ts'
 
 const CONTAINER_CHECK_MS = 60_000
-const RECONFIG_PATIENCE_MS = 30_000
-/** A follower that lacks the newest configuration is told the leader's address every so many ticks. */
+const RECONFIG_TIMEOUT_MS = 30_000
+/** A follower that lacks the newest membership is told the leader's address every so many ticks. */
 const ADDRESS_TICKS = 10
 
 interface LeaderParts {
@@ -34,7 +34,7 @@ interface LeaderParts {
 export class LeaderDuties {
   readonly #parts: LeaderParts
   readonly #reconfigurer: EnsembleReconfigurer
-  #reapedMs = 0
+  #reapedAtMs = 0
   #ticks = 0
   /** Whether a tick has passed since the last check for expired sessions. */
   #expiryDue = false
@@ -48,12 +48,12 @@ export class LeaderDuties {
 
   constructor(parts: LeaderParts) {
     this.#parts = parts
-    this.#reconfigurer = new EnsembleReconfigurer(parts.settings.reconfigPatienceMs ?? RECONFIG_PATIENCE_MS)
+    this.#reconfigurer = new EnsembleReconfigurer(parts.settings.reconfigTimeoutMs ?? RECONFIG_TIMEOUT_MS)
   }
 
   /**
-   * Has the log store the ports at which the only member listens. They may differ at each start, and clients
-   * and later members learn them from the log.
+   * Schedules a log entry with the ports of an ensemble's only member. They may differ at each start, and
+   * clients and later members learn them from the log.
    */
   storePorts(ports: CoordinatorPorts): void {
     this.#ownPorts = ports
@@ -66,8 +66,8 @@ export class LeaderDuties {
     this.#raiseZxid()
     const { settings, environment, machine, forwarder, raftHost } = this.#parts
     const { containerCheckMs = CONTAINER_CHECK_MS } = settings
-    if (raftHost.raft.role.type !== 'leader' || nowMs - this.#reapedMs < containerCheckMs) return
-    this.#reapedMs = nowMs
+    if (raftHost.raft.role.type !== 'leader' || nowMs - this.#reapedAtMs < containerCheckMs) return
+    this.#reapedAtMs = nowMs
     forwarder.reap(
       expiredZnodePaths(machine.tree, environment.wallMs(), TREE_AND_CONNECTION_LIMITS.reapedPerCheckMax),
     )
@@ -82,13 +82,13 @@ export class LeaderDuties {
 
   /**
    * A follower that was down while this member joined or moved does not have its address. It could never
-   * answer, and so would never get the configuration that has the address.
+   * answer, and so would never get the membership that has the address.
    */
   #sendAddress(): void {
     const { role, memberships, self } = this.#parts.raftHost.raft
     if (role.type !== 'leader') return
     const { index, members } = newestMembership(memberships)
-    // A leader that removes itself is only in the configuration before.
+    // A leader that removes itself is only in the membership before.
     const own = [...members, ...(memberships.at(-2)?.members ?? [])].find(({ id }) => id === self)
     for (const [follower, { match }] of role.progress)
       if (own !== undefined && match < index)
@@ -141,12 +141,12 @@ export class LeaderDuties {
     else if (step !== null) forwarder.abandonReconfig()
   }
 
-  /** Returns the configuration that admits further directories, if one is due. */
+  /** Returns the membership that admits further directories, if one is due. */
   #nextAdmission(members: readonly RaftMember[]): readonly RaftMember[] | null {
     const { machine, raftHost } = this.#parts
     // Until the ensemble has its id, a member of another one could not be told from a new one.
     if (machine.ensemble === null) return null
-    if (namesDirectories(members)) return withNextDirectory(raftHost.raft)
+    if (admitsDirectories(members)) return withNextDirectory(raftHost.raft)
     return withKnownDirectories(raftHost.raft, members)
   }
 

@@ -10,7 +10,7 @@ const ZOOKEEPER_TICK_MS = 500
  * ZooKeeper's usual tick, 20 ticks are 40 s. With our shorter tick they would be too little: programs such as
  * Patroni ask for 30 s, and do not check what they were granted.
  */
-const LONG_SESSION_MS = 40_000
+const MAX_SESSION_TIMEOUT_FLOOR_MS = 40_000
 const INT_MAX = 0x7fffffff
 const MAX_CLIENT_CONNECTIONS = 60
 /** Default limit on the number of sessions. This many sessions take 100 MB of memory. */
@@ -26,8 +26,10 @@ export function sessionTimeoutBounds(
   >,
 ): ListenerLimits['sessionTimeout'] {
   const { zookeeperTickMs: tickMs = ZOOKEEPER_TICK_MS } = settings
-  const { minSessionTimeoutMs = 2 * tickMs, maxSessionTimeoutMs = Math.max(20 * tickMs, LONG_SESSION_MS) } =
-    settings
+  const {
+    minSessionTimeoutMs = 2 * tickMs,
+    maxSessionTimeoutMs = Math.max(20 * tickMs, MAX_SESSION_TIMEOUT_FLOOR_MS),
+  } = settings
   return { minMs: Math.min(minSessionTimeoutMs, INT_MAX), maxMs: Math.min(maxSessionTimeoutMs, INT_MAX) }
 }
 

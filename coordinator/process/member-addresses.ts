@@ -1,13 +1,13 @@
-/** Converts between the members of a Raft configuration and the rows of ZooKeeper's `/zookeeper/config`. */
+/** Converts between the members of a Raft membership and the rows of ZooKeeper's `/zookeeper/config`. */
 
 import { bracketedHost, unbracketedHost } from '../../protocol/address.ts'
 import type { Address } from '../../protocol/transport.ts'
 import { asRaftMemberId } from '../raft/ids.ts'
 import type { RaftMember } from '../raft/membership.ts'
 import {
-  type EnsembleConfigLine,
-  formatEnsembleConfigLine,
-  parseEnsembleConfigLine,
+  type EnsembleRow,
+  formatEnsembleRow,
+  parseEnsembleRow,
   placeholderElectionPort,
 } from '../znodes/ensemble-rows.ts'
 import { type EnsembleMember, parseMemberNumber } from './options.ts'
@@ -16,12 +16,12 @@ import { type EnsembleMember, parseMemberNumber } from './options.ts'
 const PLACEHOLDER_PORT = 1
 
 /**
- * Returns a coordinator's entry for the first Raft configuration of a new ensemble. If all coordinators run
+ * Returns a coordinator's entry for the first Raft membership of a new ensemble. If all coordinators run
  * in one process, they have no addresses, and placeholders are used.
  */
 export function initialRaftMember(member: Pick<EnsembleMember, 'id'> & Partial<EnsembleMember>): RaftMember {
   const { id, host = id, peerPort = PLACEHOLDER_PORT, clientPort = PLACEHOLDER_PORT } = member
-  const ensembleRow: EnsembleConfigLine = {
+  const row: EnsembleRow = {
     number: parseMemberNumber(id),
     host: bracketedHost(host),
     peerPort: peerPort || PLACEHOLDER_PORT,
@@ -30,7 +30,7 @@ export function initialRaftMember(member: Pick<EnsembleMember, 'id'> & Partial<E
     clientHost: bracketedHost(host),
     clientPort: clientPort || PLACEHOLDER_PORT,
   }
-  return { id: asRaftMemberId(id), voter: true, address: formatStoredAddress(ensembleRow) }
+  return { id: asRaftMemberId(id), voter: true, address: formatStoredAddress(row) }
 }
 
 /**
@@ -38,24 +38,21 @@ export function initialRaftMember(member: Pick<EnsembleMember, 'id'> & Partial<E
  * `server.N=`. The role in the text is always `participant`, because the real role is stored separately, in
  * `voter`.
  */
-const formatStoredAddress = (row: EnsembleConfigLine): string =>
-  formatEnsembleConfigLine({ ...row, role: 'participant' }).replace(/^[^=]*=/, '')
+const formatStoredAddress = (row: EnsembleRow): string =>
+  formatEnsembleRow({ ...row, role: 'participant' }).replace(/^[^=]*=/, '')
 
-const parseStoredAddress = ({ id, address }: RaftMember): EnsembleConfigLine | null =>
-  parseEnsembleConfigLine(`server.${parseMemberNumber(id)}=${address}`)
+const parseStoredAddress = ({ id, address }: RaftMember): EnsembleRow | null =>
+  parseEnsembleRow(`server.${parseMemberNumber(id)}=${address}`)
 
 /**
- * Converts a line of `/zookeeper/config` to a Raft member. A new member's id gets the same prefix as the ids
+ * Converts a row of `/zookeeper/config` to a Raft member. A new member's id gets the same prefix as the ids
  * in `existingMembers`: if they include `coordinator-1`, then number 4 becomes `coordinator-4`.
  */
-export function configLineToRaftMember(
-  row: EnsembleConfigLine,
-  existingMembers: readonly RaftMember[],
-): RaftMember {
+export function rowToRaftMember(row: EnsembleRow, existingMembers: readonly RaftMember[]): RaftMember {
   const known = existingMembers.find(({ id }) => parseMemberNumber(id) === row.number)
-  const name = (existingMembers[0]?.id ?? 'coordinator-1').replace(/\d+$/, '')
+  const idPrefix = (existingMembers[0]?.id ?? 'coordinator-1').replace(/\d+$/, '')
   return {
-    id: known?.id ?? asRaftMemberId(`${name}${row.number}`),
+    id: known?.id ?? asRaftMemberId(`${idPrefix}${row.number}`),
     voter: row.role === 'participant',
     address: formatStoredAddress(row),
   }
@@ -102,10 +99,10 @@ export function raftMemberWithPorts(member: RaftMember, ports: CoordinatorPorts)
 }
 
 /**
- * Converts Raft members to the lines of `/zookeeper/config`. A voter becomes a `participant`, and any other
+ * Converts Raft members to the rows of `/zookeeper/config`. A voter becomes a `participant`, and any other
  * member an `observer`.
  */
-export function toEnsembleConfigLines(members: readonly RaftMember[]): EnsembleConfigLine[] {
+export function toEnsembleRows(members: readonly RaftMember[]): EnsembleRow[] {
   return members.flatMap((member) => {
     const row = parseStoredAddress(member)
     return row === null ? [] : [{ ...row, role: member.voter ? 'participant' : 'observer' } as const]

@@ -20,8 +20,8 @@ export interface MemberStatusSource {
   readonly failure: Error | null
 }
 
-export function buildMemberStatus(view: MemberStatusSource): CoordinatorMemberStatus {
-  const { raft, machine, watches, listener, admission, failure } = view
+export function buildMemberStatus(source: MemberStatusSource): CoordinatorMemberStatus {
+  const { raft, machine, watches, listener, admission, failure } = source
   const { self, role, term, leader, commit, last, snapshot, peers } = raftStatus(raft)
   const { entries, bytes } = machine.sinceSnapshot
   return {
@@ -43,7 +43,7 @@ export function buildMemberStatus(view: MemberStatusSource): CoordinatorMemberSt
     dataBytes: machine.tree.dataBytes,
     logEntries: entries,
     logBytes: bytes,
-    elections: view.elections,
+    elections: source.elections,
     outstanding: listener.outstanding,
     packetsReceived: listener.traffic.received,
     packetsSent: listener.traffic.sent,
@@ -54,10 +54,10 @@ export function buildMemberStatus(view: MemberStatusSource): CoordinatorMemberSt
   }
 }
 
-const TERMS_MAX = 9
+const RECENT_TERMS_MAX = 9
 
 function recentTerms({ log }: RaftNodeState): CoordinatorMemberStatus['recentTerms'] {
-  const from = Math.max(log.base.lastIndex + 1, log.last - TERMS_MAX + 1)
+  const from = Math.max(log.base.lastIndex + 1, log.last - RECENT_TERMS_MAX + 1)
   if (from > log.last) return []
   return log.slice(asLogIndex(from), log.last).map(({ index, term }) => ({ index, term }))
 }

@@ -36,7 +36,7 @@ import { AdmissionGuard, GREETING } from './admission.ts'
 import { clusterOptionsInTree } from './cluster-options.ts'
 import { ConnectionNumberAllocator } from './connection-numbers.ts'
 import type { EnsembleIdentity } from './ensemble.ts'
-import { CommandForwarder, type CommandForwarderDependencies } from './forwarder.ts'
+import { CommandForwarder, type CommandForwarderServices } from './forwarder.ts'
 import { handOverLeadership, LeaderOverloadDetector } from './hand-over.ts'
 import { LeaderDuties } from './leader-duties.ts'
 import { zookeeperListenerLimits } from './listener-limits.ts'
@@ -73,14 +73,14 @@ export class CoordinatorMember {
   readonly #self: RaftMemberId
   readonly #machine = new CoordinatorStateMachine()
   readonly #watches = new ConnectionWatchRegistry()
-  readonly #sessions = new LeaderSessionExpirer(() => this.#machine.tree.sessions.values())
+  readonly #sessionExpirer = new LeaderSessionExpirer(() => this.#machine.tree.sessions.values())
   readonly #connectionNumbers: ConnectionNumberAllocator
   readonly #forwarder: CommandForwarder
   readonly #queue: RequestQueue
   readonly #raftHost: RaftHost
   readonly #admission: AdmissionGuard
   readonly #duties: LeaderDuties
-  readonly #snapshots: SnapshotTaker
+  readonly #snapshotTaker: SnapshotTaker
   readonly #overload: LeaderOverloadDetector
   #membershipsGivenToTransport: RaftNodeState['memberships'] | null = null
   #ticker: TimerHandle | null = null
@@ -131,7 +131,7 @@ export class CoordinatorMember {
     this.#forwarder = new CommandForwarder({
       self: this.#self,
       number,
-      services: this.#forwarderDependencies,
+      services: this.#forwarderServices,
     })
     this.#queue = new RequestQueue({
       member: number,
@@ -157,18 +157,18 @@ export class CoordinatorMember {
       storage: recovered.storage,
       snapshots: environment.snapshots,
       rng: environment.rng,
-      user: this.#raftCallbacks,
+      callbacks: this.#raftCallbacks,
     })
     this.#admission = new AdmissionGuard(this.raft, environment.logger)
     this.#duties = new LeaderDuties({
       settings,
       environment,
       machine: this.#machine,
-      sessions: this.#sessions,
+      sessions: this.#sessionExpirer,
       forwarder: this.#forwarder,
       raftHost: this.#raftHost,
     })
-    this.#snapshots = new SnapshotTaker({
+    this.#snapshotTaker = new SnapshotTaker({
       settings,
       environment,
       machine: this.#machine,
@@ -194,7 +194,7 @@ export class CoordinatorMember {
    * @param ports - where this member listens.
    * @returns whether it is the only voter.
    */
-  standIfAlone(ports: CoordinatorPorts): boolean {
+  electSelfIfAlone(ports: CoordinatorPorts): boolean {
     const { voters, limits } = this.raft
     if (voters.length !== 1 || voters[0] !== this.#self) return false
     this.#duties.storePorts(ports)
@@ -262,7 +262,7 @@ export class CoordinatorMember {
         this.#forwarder.onLost(message.connection)
         break
       case 'heard':
-        for (const session of message.sessions) this.#sessions.heard(session, this.#nowMs)
+        for (const session of message.sessions) this.#sessionExpirer.heard(session, this.#nowMs)
         break
       case 'address':
         // Accept an address only from the leader. A copy of a member that runs at another address cannot
@@ -332,7 +332,7 @@ export class CoordinatorMember {
     const sessions = this.#queue.takeTouched()
     if (sessions.length === 0 || this.#leader === null) return
     if (this.#leader !== this.#self) this.#environment.peers.send(this.#leader, { type: 'heard', sessions })
-    else for (const session of sessions) this.#sessions.heard(session, nowMs)
+    else for (const session of sessions) this.#sessionExpirer.heard(session, nowMs)
   }
 
   /**
@@ -343,8 +343,8 @@ export class CoordinatorMember {
   #disconnectClientsIfLeaderless(nowMs: number): void {
     if (this.#leaderlessSinceMs === null) return
     const { electionTicksMax } = { ...DEFAULT_RAFT_LIMITS, ...this.#settings.raftLimits }
-    const patienceMs = 2 * electionTicksMax * (this.#settings.tickMs ?? TICK_MS)
-    if (nowMs - this.#leaderlessSinceMs < patienceMs) return
+    const timeoutMs = 2 * electionTicksMax * (this.#settings.tickMs ?? TICK_MS)
+    if (nowMs - this.#leaderlessSinceMs < timeoutMs) return
     this.#leaderlessSinceMs = null
     this.#queue.step({ type: 'stop-serving' })
   }
@@ -368,7 +368,7 @@ export class CoordinatorMember {
     this.#duties.onIterationEnd(this.#nowMs)
     this.#raftHost.propose(this.#forwarder.takeProposals())
     this.#raftHost.endIteration()
-    this.#snapshots.takeIfDue()
+    this.#snapshotTaker.takeIfDue()
     this.#updatePeerAddresses()
     this.#isEndingIteration = false
     for (const peer of this.#environment.peers.flush()) this.onLinkLost(peer)
@@ -376,7 +376,7 @@ export class CoordinatorMember {
   }
 
   /**
-   * Passes the members' addresses to the transport as soon as a configuration is in the log, because Raft
+   * Passes the members' addresses to the transport as soon as a membership is in the log, because Raft
    * uses it from then on.
    */
   #updatePeerAddresses(): void {
@@ -394,10 +394,10 @@ export class CoordinatorMember {
       if (!this.#isEndingIteration) this.#scheduleIterationEnd()
     },
     commit: (entries) => {
-      for (const entry of entries) this.#tryRead(`entry ${entry.index}`, () => this.#apply(entry))
+      for (const entry of entries) this.#applyOrFail(`entry ${entry.index}`, () => this.#apply(entry))
     },
     restore: (snapshot) =>
-      this.#tryRead(`the snapshot of entry ${snapshot.meta.lastIndex}`, () => this.#restore(snapshot)),
+      this.#applyOrFail(`the snapshot of entry ${snapshot.meta.lastIndex}`, () => this.#restore(snapshot)),
     proposed: () => {}, // the outcome is known only when the entry is applied
     rejected: (id) => this.#forwarder.onRejected(id),
     readReady: (token) => this.#queue.step({ type: 'read-index-reached', token }),
@@ -406,8 +406,8 @@ export class CoordinatorMember {
       this.#environment.logger.info({ role, term, leader }, 'role')
       if (leader === null) this.#leaderlessSinceMs ??= this.#nowMs
       else this.#leaderlessSinceMs = null
-      if (role === 'leader') this.#sessions.becomeLeader(this.#nowMs)
-      else this.#sessions.stopLeading()
+      if (role === 'leader') this.#sessionExpirer.becomeLeader(this.#nowMs)
+      else this.#sessionExpirer.stopLeading()
       if (leader !== null && leader !== this.#leader) this.#elections += 1
       this.#leader = leader
       this.#forwarder.onRole(leader, term)
@@ -418,14 +418,14 @@ export class CoordinatorMember {
   }
 
   /**
-   * Runs `read`, which decodes and applies a log entry or a snapshot. If the data cannot be decoded, this
+   * Runs `apply`, which decodes and applies a log entry or a snapshot. If the data cannot be decoded, this
    * coordinator stops. It must not skip the data, because its znodes would then differ from those of the
    * other coordinators.
    */
-  #tryRead(what: string, read: () => void): void {
+  #applyOrFail(what: string, apply: () => void): void {
     if (this.#failure !== null) return
     try {
-      read()
+      apply()
     } catch (cause) {
       if (!(cause instanceof JuteError)) throw cause
       const advice = 'a newer version of this program may have written it: start that one'
@@ -440,7 +440,7 @@ export class CoordinatorMember {
   #apply(entry: LogEntry): void {
     const { command, result } = this.#machine.apply(entry)
     this.#updateIdentity()
-    this.#sessions.onApplied(command, result, this.#nowMs)
+    this.#sessionExpirer.onApplied(command, result, this.#nowMs)
     this.#forwarder.onApplied(command)
     this.#queue.step({ type: 'applied', command, result })
   }
@@ -480,11 +480,11 @@ export class CoordinatorMember {
     }
   }
 
-  readonly #forwarderDependencies: CommandForwarderDependencies = {
+  readonly #forwarderServices: CommandForwarderServices = {
     sendCommand: (leader, command) => this.#environment.peers.send(leader, { type: 'forward', command }),
     sendRejected: (member, connection) =>
       this.#environment.peers.send(member, { type: 'rejected', connection }),
-    heard: (session) => this.#sessions.heard(session, this.#nowMs),
+    heard: (session) => this.#sessionExpirer.heard(session, this.#nowMs),
     closeClient: (connection) => this.listener.drop(connection),
     touched: () => this.#scheduleIterationEnd(),
     wallMs: () => this.#environment.wallMs(),
@@ -524,7 +524,7 @@ export class CoordinatorMember {
     isPasswordOf: (session, password) =>
       this.#environment.secrets.isPasswordOf(this.#ensemble, session, password),
     view: () => ({
-      facts: collectZookeeperServerStats(this.#view),
+      facts: collectZookeeperServerStats(this.#statusSource),
       processFacts: this.#environment.processFacts ?? EMPTY_PROCESS_DIAGNOSTICS,
       sessions: [...this.#machine.tree.sessions.values()],
       watches: this.#watches,
@@ -588,7 +588,7 @@ export class CoordinatorMember {
     return this.#leader !== null && this.#machine.ensemble !== null && this.#failure === null
   }
 
-  get #view(): MemberStatusSource {
+  get #statusSource(): MemberStatusSource {
     return {
       raft: this.raft,
       machine: this.#machine,
@@ -603,7 +603,7 @@ export class CoordinatorMember {
   }
 
   status(): CoordinatorMemberStatus {
-    return buildMemberStatus(this.#view)
+    return buildMemberStatus(this.#statusSource)
   }
 
   // Shutdown.
@@ -636,7 +636,7 @@ export class CoordinatorMember {
   #stopParts(): void {
     this.#ticker?.cancel()
     this.#raftHost.stop()
-    this.#snapshots.stop()
+    this.#snapshotTaker.stop()
     this.listener.stop()
     this.#environment.onLeading?.(null)
   }

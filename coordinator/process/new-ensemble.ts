@@ -10,20 +10,21 @@ import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { CREATE_FLAGS } from '../../protocol/zookeeper/ops.ts'
 import { openDataDirectory } from '../../storage/directory/data-directory.ts'
-import { namesDirectories } from '../raft/directories.ts'
+import { admitsDirectories } from '../raft/directories.ts'
 import type { LogEntry } from '../raft/entry.ts'
 import { asDiskWriteId, asLogIndex, asRaftMemberId, asTerm } from '../raft/ids.ts'
 import { encodeMembership, type RaftMember } from '../raft/membership.ts'
 import { encodeZnodeCommand, type ZnodeCommandOp } from '../znodes/command.ts'
 import { parentPath } from '../znodes/paths.ts'
 import { znodeAt } from '../znodes/tree.ts'
+import { NODEJS_ENSEMBLE_CRYPTO } from './ensemble-crypto.ts'
 import { parseMemberNumber } from './options.ts'
 import { openRaftWal } from './raft-wal.ts'
-import { NODEJS_ENSEMBLE_CRYPTO } from './secrets.ts'
 import { SnapshotFiles, type StoredSnapshot } from './snapshot-files.ts'
 import { CoordinatorStateMachine } from './state-machine.ts'
 
 const ANY_VERSION = -1
+const NO_SESSION = 0n
 /** Any value would do, because no session expires while the coordinator is stopped. */
 const EDIT_SESSION_TIMEOUT_MS = 1000
 
@@ -74,10 +75,10 @@ export async function createEnsembleFromDataDirectory(options: {
       snapshots.newest,
     )
     try {
-      const state = new StoppedState(parseMemberNumber(id), stored.hardState.term + 1)
+      const state = new OfflineState(parseMemberNumber(id), stored.hardState.term + 1)
       state.replay(snapshot, stored.entries)
-      const before = state.machine.membership?.members ?? []
-      const own = before.find((member) => member.id === id)
+      const oldMembers = state.machine.membership?.members ?? []
+      const own = oldMembers.find((member) => member.id === id)
       if (own === undefined || state.machine.ensemble === null)
         throw new Error(`${dataPath} has never belonged to an ensemble: name the directory of another member`)
 
@@ -86,7 +87,7 @@ export async function createEnsembleFromDataDirectory(options: {
         ...own,
         id: asRaftMemberId(id),
         voter: true,
-        ...(namesDirectories(before) && { directory: data.dataId }),
+        ...(admitsDirectories(oldMembers) && { directory: data.dataId }),
       }
       state.append(encodeMembership([member]))
       const ensemble = NODEJS_ENSEMBLE_CRYPTO.newEnsemble()
@@ -102,7 +103,7 @@ export async function createEnsembleFromDataDirectory(options: {
       if (failure !== null) throw failure
       data.moveToCluster(ensemble.id)
 
-      const left = before.filter((one) => one !== own).map((one) => one.id)
+      const left = oldMembers.filter((one) => one !== own).map((one) => one.id)
       return { member, left, znodes: state.machine.tree.nodes.size }
     } finally {
       snapshots.close()
@@ -114,7 +115,7 @@ export async function createEnsembleFromDataDirectory(options: {
 }
 
 /** The state machine of a stopped coordinator. Entries are applied to it directly, without Raft. */
-class StoppedState {
+class OfflineState {
   readonly machine = new CoordinatorStateMachine()
   readonly #member: number
   readonly #term: number
@@ -139,7 +140,7 @@ class StoppedState {
   async edit(work: (tree: OfflineZnodeTree) => Promise<void>): Promise<void> {
     const { machine } = this
     const owner = { member: this.#member, connection: Number.MAX_SAFE_INTEGER }
-    let session = 0n
+    let session: bigint = NO_SESSION
     let order = 0
     const run = (op: ZnodeCommandOp) =>
       this.append(
@@ -155,9 +156,9 @@ class StoppedState {
       write: (path, text) => {
         const data = new TextEncoder().encode(text)
         const acl = znodeAt(machine.tree, parentPath(path))?.acl ?? []
-        const isThere = znodeAt(machine.tree, path) !== undefined
+        const exists = znodeAt(machine.tree, path) !== undefined
         const { err } = run(
-          isThere
+          exists
             ? { type: 'setData', path, data, version: ANY_VERSION }
             : { type: 'create', path, data, acl, flags: CREATE_FLAGS.persistent },
         ).result
@@ -165,7 +166,7 @@ class StoppedState {
       },
     })
     run({ type: 'closeSession' })
-    session = 0n
+    session = NO_SESSION
     run({ type: 'abandon-reconfig' })
   }
 

@@ -95,7 +95,7 @@ export interface CoordinatorMemberSettings {
    */
   readonly containerCheckMs?: number
   /** A `reconfig` is aborted if the new members have not caught up within this time. Default: 30,000. */
-  readonly reconfigPatienceMs?: number
+  readonly reconfigTimeoutMs?: number
   /** A client that does not read its replies for this long is closed. Default: 30,000. */
   readonly slowClientMs?: number
   /**

@@ -6,7 +6,6 @@
 import type { Transport } from '../../protocol/transport.ts'
 import { raftEntryBytes } from '../raft/entry.ts'
 import type { RaftMemberId } from '../raft/ids.ts'
-import { asRaftMemberId } from '../raft/ids.ts'
 import {
   type CoordinatorMessage,
   type CoordinatorPayloadHeader,
@@ -35,7 +34,7 @@ export class CoordinatorPeerLinks {
   readonly #headerFor: (to: RaftMemberId) => CoordinatorPayloadHeader
   readonly #batches = new Map<RaftMemberId, Batch>()
   /** Peers whose link was down when we sent to them, so that the transport dropped the payload. */
-  readonly #refused = new Set<RaftMemberId>()
+  readonly #unreachedPeers = new Set<RaftMemberId>()
 
   constructor(transport: Transport, headerFor: (to: RaftMemberId) => CoordinatorPayloadHeader) {
     this.#transport = transport
@@ -60,15 +59,15 @@ export class CoordinatorPeerLinks {
   flush(): RaftMemberId[] {
     for (const [to, batch] of this.#batches) if (batch.arrays.length > 0) this.#sendBatch(to, batch)
     this.#transport.flush()
-    const refused = [...this.#refused]
-    this.#refused.clear()
-    return refused
+    const unreached = [...this.#unreachedPeers]
+    this.#unreachedPeers.clear()
+    return unreached
   }
 
   #sendBatch(to: RaftMemberId, batch: Batch): void {
     const { ensembleId, directories } = this.#headerFor(to)
     if (!this.#transport.send(to, encodeCoordinatorMessageBatch(ensembleId, batch.arrays, directories)))
-      this.#refused.add(asRaftMemberId(to))
+      this.#unreachedPeers.add(to)
     batch.arrays = []
     batch.bytes = 0
   }

@@ -19,7 +19,7 @@ export type CoordinatorMessage =
   | { readonly type: 'rejected'; readonly connection: number }
   /** Tells the leader which sessions were active since the last such message. */
   | { readonly type: 'heard'; readonly sessions: readonly bigint[] }
-  /** Tells a follower the leader's address, as the leader's newest configuration has it. */
+  /** Tells a follower the leader's address, as the leader's newest membership has it. */
   | { readonly type: 'address'; readonly address: string }
 
 /** Message codes. Raft's own messages have lower codes. */

@@ -27,7 +27,7 @@ import type { RaftMessage } from '../raft/messages.ts'
 import { createRaftNodeState, type RaftNodeState } from '../raft/state.ts'
 import { step } from '../raft/step.ts'
 import type { RaftStorage } from './raft-storage.ts'
-import { MessagesAwaitingDisk } from './waiting-messages.ts'
+import { WaitingMessages } from './waiting-messages.ts'
 
 /** The snapshots on disk. An error from these methods means that the disk cannot be trusted. */
 export interface SnapshotStore {
@@ -45,7 +45,7 @@ export interface SnapshotStore {
   /** Whether a chunk for this follower is worth reading now. If not, Raft asks again later. Default: true. */
   isWantedBy?(follower: RaftMemberId): boolean
   /** Stores a chunk of the leader's snapshot. Offset 0 begins a new snapshot. */
-  stage(part: SnapshotChunkFromDisk): void
+  stage(chunk: SnapshotChunkFromDisk): void
   /**
    * Completes the received snapshot, and makes it durable before returning. Returns the state machine's
    * bytes.
@@ -97,7 +97,7 @@ interface RaftHostOptions {
   readonly storage: RaftStorage
   readonly snapshots: SnapshotStore
   readonly rng: Rng
-  readonly user: RaftHostCallbacks
+  readonly callbacks: RaftHostCallbacks
 }
 
 /** The proposal id for membership changes. No client's proposal has this id. */
@@ -108,11 +108,11 @@ export class RaftHost implements RaftOutbox {
   readonly #storage: RaftStorage
   readonly #snapshots: SnapshotStore
   readonly #callbacks: RaftHostCallbacks
-  readonly #messages: MessagesAwaitingDisk
+  readonly #messages: WaitingMessages
   /** Snapshot chunks that followers need. They are read from disk at the end of this event loop iteration. */
   #snapshotReads: {
     readonly to: RaftMemberId
-    readonly part: { readonly meta: SnapshotMeta | null; readonly offset: number; readonly bytesMax: number }
+    readonly chunk: { readonly meta: SnapshotMeta | null; readonly offset: number; readonly bytesMax: number }
   }[] = []
   /**
    * Requests for linearizable reads. They are passed to Raft together, at the end of this event loop
@@ -124,8 +124,8 @@ export class RaftHost implements RaftOutbox {
   constructor(options: RaftHostOptions) {
     this.#storage = options.storage
     this.#snapshots = options.snapshots
-    this.#callbacks = options.user
-    this.#messages = new MessagesAwaitingDisk((to, message) => this.#callbacks.send(to, message))
+    this.#callbacks = options.callbacks
+    this.#messages = new WaitingMessages((to, message) => this.#callbacks.send(to, message))
     this.raft = createRaftNodeState({
       self: options.self,
       voters: options.voters,
@@ -185,10 +185,10 @@ export class RaftHost implements RaftOutbox {
    */
   endIteration(): void {
     for (const id of this.#reads.splice(0)) this.step({ type: 'read-index', id })
-    for (const { to, part } of this.#snapshotReads.splice(0)) {
+    for (const { to, chunk } of this.#snapshotReads.splice(0)) {
       if (this.#snapshots.isWantedBy?.(to) === false) continue
-      const read = this.#stopOnDiskError(() => this.#snapshots.read(part))
-      if (read !== null) this.step({ type: 'snapshot-chunk-read', to, ...read })
+      const chunkFromDisk = this.#stopOnDiskError(() => this.#snapshots.read(chunk))
+      if (chunkFromDisk !== null) this.step({ type: 'snapshot-chunk-read', to, ...chunkFromDisk })
     }
   }
 
@@ -220,27 +220,27 @@ export class RaftHost implements RaftOutbox {
     this.#callbacks.readRefused(id)
   }
 
-  readSnapshot(to: RaftMemberId, part: Parameters<RaftOutbox['readSnapshot']>[1]): void {
-    this.#snapshotReads.push({ to, part })
+  readSnapshot(to: RaftMemberId, chunk: Parameters<RaftOutbox['readSnapshot']>[1]): void {
+    this.#snapshotReads.push({ to, chunk })
     this.#callbacks.touched()
   }
 
   /**
-   * Store the leader's snapshot on disk first, and only then delete the log that it replaces. A crash between
+   * Stores the leader's snapshot on disk first, and only then deletes the log that it replaces. A crash between
    * the two steps is harmless.
    */
-  installSnapshot(part: SnapshotChunkFromDisk, write: DiskWriteId): void {
-    const payload = this.#stage(part)
+  installSnapshot(chunk: SnapshotChunkFromDisk, write: DiskWriteId): void {
+    const payload = this.#stage(chunk)
     if (payload === null) return
-    this.#callbacks.restore({ meta: part.meta, payload })
-    this.#storage.installed(write, part.meta)
+    this.#callbacks.restore({ meta: chunk.meta, payload })
+    this.#storage.installed(write, chunk.meta)
   }
 
-  /** @returns the whole snapshot, if this part was the last one. */
-  #stage(part: SnapshotChunkFromDisk): Uint8Array | null {
+  /** @returns the whole snapshot, if this chunk was the last one. */
+  #stage(chunk: SnapshotChunkFromDisk): Uint8Array | null {
     return this.#stopOnDiskError(() => {
-      this.#snapshots.stage(part)
-      return part.done ? this.#snapshots.finishStaged(part.meta) : null
+      this.#snapshots.stage(chunk)
+      return chunk.done ? this.#snapshots.finishStaged(chunk.meta) : null
     })
   }
 

@@ -61,9 +61,9 @@ export class RaftStorage {
   /** The entries to drop once the records that replace them are durable. */
   #pendingDrop: { readonly afterPosition: number; readonly upTo: LogIndex } | null = null
 
-  private constructor(log: RaftRecordLog, where: string) {
+  private constructor(log: RaftRecordLog, logName: string) {
     this.#log = log
-    this.#logName = where
+    this.#logName = logName
   }
 
   /**
@@ -201,8 +201,8 @@ export class RaftStorage {
 
   #truncateRanges(from: LogIndex): void {
     while ((this.#ranges.at(-1)?.first ?? 0) >= from) this.#ranges.pop()
-    const last = this.#ranges.at(-1)
-    if (last !== undefined && last.last >= from) last.last = from - 1
+    const range = this.#ranges.at(-1)
+    if (range !== undefined && range.last >= from) range.last = from - 1
   }
 
   /**

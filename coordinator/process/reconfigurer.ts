@@ -7,27 +7,28 @@ import type { LogIndex, RaftMemberId } from '../raft/ids.ts'
 import type { Membership, RaftMember } from '../raft/membership.ts'
 import { newestMembership } from '../raft/membership.ts'
 import type { LeaderState, RaftNodeState } from '../raft/state.ts'
-import { parseEnsembleConfigLines } from '../znodes/ensemble-rows.ts'
-import { configLineToRaftMember, withDistinctElectionPorts } from './member-addresses.ts'
+import { parseEnsembleRows } from '../znodes/ensemble-rows.ts'
+import { rowToRaftMember, withDistinctElectionPorts } from './member-addresses.ts'
 
 type ReconfigStep =
   | { readonly type: 'change'; readonly members: readonly RaftMember[] }
-  /** Abort the `reconfig`, because the requested members are not available. */
+  /** Abandon the `reconfig`, because the requested members are not available. */
   | { readonly type: 'abandon' }
 
 /**
  * A learner (a new member that does not vote yet) must catch up before it may vote. To test that, the leader
  * notes its last log index. The learner has caught up if it reaches that index within this time.
  */
-const ROUND_MS = 500
+const CATCH_UP_ROUND_MS = 500
 
 export class EnsembleReconfigurer {
   /**
-   * A change is aborted after this time. That happens if a new member does not catch up, or if too few voters
+   * A change is abandoned after this time. That happens if a new member does not catch up, or if too few voters
    * would be reachable after a removal.
    */
   readonly #timeoutMs: number
-  #wanted: string | null = null
+  /** The members that the running `reconfig` requests, as rows of `/zookeeper/config`. */
+  #goalText: string | null = null
   #sinceMs = 0
   #abandoned = false
   /**
@@ -35,36 +36,37 @@ export class EnsembleReconfigurer {
    * Replies to later rounds prove that the remaining voters are alive.
    */
   #pendingRemoval: { readonly id: RaftMemberId; readonly term: number; readonly round: number } | null = null
-  /** The last Raft configuration in which `#correctElectionPorts` found no port to correct. It is not checked again. */
+  /** The last Raft membership in which `#correctElectionPorts` found no port to correct. It is not checked again. */
   #checkedMembership: Membership | null = null
-  readonly #catchUpRounds = new Map<RaftMemberId, { readonly goal: LogIndex; readonly sinceMs: number }>()
+  readonly #catchUpRounds = new Map<
+    RaftMemberId,
+    { readonly targetIndex: LogIndex; readonly sinceMs: number }
+  >()
 
   constructor(timeoutMs: number) {
     this.#timeoutMs = timeoutMs
   }
 
   /** Returns what the leader should do now, if anything. Call it often. */
-  next(raft: RaftNodeState, wanted: string | null, nowMs: number): ReconfigStep | null {
+  next(raft: RaftNodeState, goalText: string | null, nowMs: number): ReconfigStep | null {
     const { role, memberships } = raft
     const current = newestMembership(memberships)
-    if (wanted === null || role.type !== 'leader') {
-      this.#wanted = null
+    if (goalText === null || role.type !== 'leader') {
+      this.#goalText = null
       this.#pendingRemoval = null
       this.#catchUpRounds.clear()
       return role.type === 'leader' && mayChangeMembers(raft, role)
         ? this.#correctElectionPorts(current)
         : null
     }
-    if (this.#wanted !== wanted) {
-      this.#wanted = wanted
+    if (this.#goalText !== goalText) {
+      this.#goalText = goalText
       this.#sinceMs = nowMs
       this.#abandoned = false
     }
     if (this.#abandoned) return null
     if (!mayChangeMembers(raft, role)) return null
-    const goal = (parseEnsembleConfigLines(wanted) ?? []).map((row) =>
-      configLineToRaftMember(row, current.members),
-    )
+    const goal = (parseEnsembleRows(goalText) ?? []).map((row) => rowToRaftMember(row, current.members))
     const step = this.#step(raft, role, { goal, present: current.members }, nowMs)
     this.#abandoned = step?.type === 'abandon'
     return step
@@ -121,18 +123,18 @@ export class EnsembleReconfigurer {
     if (responsive.length * 2 <= voters.length)
       return nowMs - this.#sinceMs > this.#timeoutMs ? { type: 'abandon' } : null // too few voters replied
     this.#pendingRemoval = null
-    const wanted = goal.find(({ id }) => id === removed.id)
+    const inGoal = goal.find(({ id }) => id === removed.id)
     const others = present.filter(({ id }) => id !== removed.id)
-    return { type: 'change', members: wanted === undefined ? others : [...others, wanted] }
+    return { type: 'change', members: inGoal === undefined ? others : [...others, inGoal] }
   }
 
   #hasCaughtUp(raft: RaftNodeState, leader: LeaderState, id: RaftMemberId, nowMs: number): boolean {
     const progress = leader.progress.get(id)
     if (progress === undefined || progress.mode.type === 'snapshot') return false
     const round = this.#catchUpRounds.get(id)
-    if (round !== undefined && progress.match < round.goal) return false
-    this.#catchUpRounds.set(id, { goal: raft.log.last, sinceMs: nowMs })
-    return round !== undefined && progress.match > 0 && nowMs - round.sinceMs <= ROUND_MS
+    if (round !== undefined && progress.match < round.targetIndex) return false
+    this.#catchUpRounds.set(id, { targetIndex: raft.log.last, sinceMs: nowMs })
+    return round !== undefined && progress.match > 0 && nowMs - round.sinceMs <= CATCH_UP_ROUND_MS
   }
 }
 
@@ -147,21 +149,25 @@ export const mayChangeMembers = (
  * members), updates addresses, and drops unwanted learners. The set of voters does not change.
  */
 function withLearners(present: readonly RaftMember[], goal: readonly RaftMember[]): readonly RaftMember[] {
-  const kept = present.filter(({ id, voter }) => voter || goal.some((row) => row.id === id))
-  const moved = kept.map((row) => {
-    const wanted = goal.find(({ id }) => id === row.id)
-    return wanted === undefined ? row : { ...row, address: wanted.address }
+  const kept = present.filter(({ id, voter }) => voter || goal.some((member) => member.id === id))
+  const moved = kept.map((member) => {
+    const inGoal = goal.find(({ id }) => id === member.id)
+    return inGoal === undefined ? member : { ...member, address: inGoal.address }
   })
-  const added = goal.filter(({ id }) => !present.some((row) => row.id === id))
-  return [...moved, ...added.map((row) => ({ ...row, voter: false }))]
+  const added = goal.filter(({ id }) => !present.some((member) => member.id === id))
+  return [...moved, ...added.map((member) => ({ ...member, voter: false }))]
 }
 
-const isVoterIn = (rows: readonly RaftMember[], id: RaftMemberId): boolean =>
-  rows.some((row) => row.id === id && row.voter)
+const isVoterIn = (members: readonly RaftMember[], id: RaftMemberId): boolean =>
+  members.some((member) => member.id === id && member.voter)
 
-const replaceMember = (rows: readonly RaftMember[], replacement: RaftMember): readonly RaftMember[] =>
-  rows.map((row) => (row.id === replacement.id ? replacement : row))
+const replaceMember = (members: readonly RaftMember[], replacement: RaftMember): readonly RaftMember[] =>
+  members.map((member) => (member.id === replacement.id ? replacement : member))
 
 const isSame = (a: readonly RaftMember[], b: readonly RaftMember[]): boolean =>
   a.length === b.length &&
-  a.every((row) => b.some((o) => o.id === row.id && o.voter === row.voter && o.address === row.address))
+  a.every((member) =>
+    b.some(
+      (other) => other.id === member.id && other.voter === member.voter && other.address === member.address,
+    ),
+  )

@@ -16,7 +16,7 @@ import type { Session } from '../znodes/tree.ts'
 const STALL_MS = 500
 
 export class LeaderSessionExpirer {
-  readonly #activity = new SessionClock()
+  readonly #clock = new SessionClock()
   readonly #sessions: () => Iterable<Session>
   #isLeader = false
   #checkedAtMs = 0
@@ -29,7 +29,7 @@ export class LeaderSessionExpirer {
     this.#isLeader = true
     this.#checkedAtMs = nowMs
     // Mutant: new-leader-keeps-no-clocks
-    this.#activity.restartAll(this.#sessions(), nowMs)
+    this.#clock.restartAll(this.#sessions(), nowMs)
   }
 
   stopLeading(): void {
@@ -37,13 +37,13 @@ export class LeaderSessionExpirer {
   }
 
   heard(session: bigint, nowMs: number): void {
-    if (this.#isLeader) this.#activity.touch(session, nowMs)
+    if (this.#isLeader) this.#clock.touch(session, nowMs)
   }
 
   onApplied({ op }: ZnodeCommand, { opened, closed }: ZnodeCommandResult, nowMs: number): void {
     if (!this.#isLeader) return
-    if (opened !== 0n && 'timeoutMs' in op) this.#activity.open(opened, op.timeoutMs, nowMs)
-    for (const session of closed) this.#activity.close(session)
+    if (opened !== 0n && 'timeoutMs' in op) this.#clock.open(opened, op.timeoutMs, nowMs)
+    for (const session of closed) this.#clock.close(session)
   }
 
   /** Returns the sessions that should be expired now. Call it often, and after the sockets have been read. */
@@ -51,7 +51,7 @@ export class LeaderSessionExpirer {
     if (!this.#isLeader) return []
     const sinceLastCheckMs = nowMs - this.#checkedAtMs
     this.#checkedAtMs = nowMs
-    if (sinceLastCheckMs > STALL_MS) this.#activity.extendDeadlines(2 * sinceLastCheckMs, nowMs)
-    return this.#activity.expired(nowMs)
+    if (sinceLastCheckMs > STALL_MS) this.#clock.extendDeadlines(2 * sinceLastCheckMs, nowMs)
+    return this.#clock.expired(nowMs)
   }
 }

@@ -74,7 +74,7 @@ export class SnapshotFiles {
     }
     const newest = this.#list()[0]
     if (newest === undefined) return null
-    const payload = verify(this.#file(newest), fs.readFileSync(this.#file(newest)), newest)
+    const payload = verify(this.#pathOf(newest), fs.readFileSync(this.#pathOf(newest)), newest)
     this.#newest = newest
     return { meta: newest, payload }
   }
@@ -85,7 +85,7 @@ export class SnapshotFiles {
    */
   async checkNewest(): Promise<void> {
     if (this.#newest.lastIndex === 0) return
-    const path = this.#file(this.#newest)
+    const path = this.#pathOf(this.#newest)
     const file = await fs.promises.open(path)
     try {
       const { buffer: header } = await file.read(Buffer.alloc(HEADER_BYTES), 0, HEADER_BYTES, 0)
@@ -104,7 +104,7 @@ export class SnapshotFiles {
    * until then.
    */
   async write(meta: SnapshotMeta, parts: readonly Uint8Array[]): Promise<void> {
-    const temporary = `${this.#file(meta)}.tmp`
+    const temporary = `${this.#pathOf(meta)}.tmp`
     const file = await fs.promises.open(temporary, 'w')
     try {
       const header = headerOf(meta, bytesIn(parts))
@@ -126,10 +126,10 @@ export class SnapshotFiles {
   }
 
   #publish(temporary: string, meta: SnapshotMeta): void {
-    fs.renameSync(temporary, this.#file(meta))
+    fs.renameSync(temporary, this.#pathOf(meta))
     syncPath(nodeFiles, this.#directory)
     if (meta.lastIndex > this.#newest.lastIndex) this.#newest = meta
-    for (const old of this.#list().slice(KEPT_SNAPSHOTS)) fs.unlinkSync(this.#file(old))
+    for (const old of this.#list().slice(KEPT_SNAPSHOTS)) fs.unlinkSync(this.#pathOf(old))
   }
 
   /**
@@ -141,11 +141,11 @@ export class SnapshotFiles {
     readonly offset: number
     readonly bytesMax: number
   }): SnapshotChunkFromDisk | null {
-    const isStillOnDisk = wanted.meta !== null && fs.existsSync(this.#file(wanted.meta))
+    const isStillOnDisk = wanted.meta !== null && fs.existsSync(this.#pathOf(wanted.meta))
     const meta = isStillOnDisk && wanted.meta !== null ? wanted.meta : this.#newest
     if (meta.lastIndex === 0) return null
     const offset = isStillOnDisk ? wanted.offset : 0
-    const fd = fs.openSync(this.#file(meta), 'r')
+    const fd = fs.openSync(this.#pathOf(meta), 'r')
     try {
       const size = fs.fstatSync(fd).size
       const bytes = new Uint8Array(Math.max(0, Math.min(wanted.bytesMax, size - offset)))
@@ -191,7 +191,7 @@ export class SnapshotFiles {
     this.#dropStaged()
   }
 
-  #file({ lastIndex, lastTerm }: SnapshotMeta): string {
+  #pathOf({ lastIndex, lastTerm }: SnapshotMeta): string {
     return join(this.#directory, `${String(lastIndex).padStart(16, '0')}-${lastTerm}.snapshot`)
   }
 
@@ -208,7 +208,7 @@ export class SnapshotFiles {
 }
 
 /**
- * Builds the header: magic(8) version(u32) lastIndex(f64) lastTerm(f64) payloadBytes(f64) checksum(32). The
+ * Builds the header: magic(8) format(u32) lastIndex(f64) lastTerm(f64) payloadBytes(f64) checksum(32). The
  * checksum is the SHA-256 of the other header fields and the payload. The caller fills it in.
  */
 function headerOf({ lastIndex, lastTerm }: SnapshotMeta, payloadBytes: number): Buffer {
@@ -231,9 +231,9 @@ const beginChecksum = (header: Uint8Array): Hash =>
 function verify(file: string, bytes: Buffer, meta: SnapshotMeta): Uint8Array {
   if (bytes.length < HEADER_BYTES || !bytes.subarray(0, MAGIC.length).equals(MAGIC))
     throw new SnapshotCorruptError(file, 'is not a snapshot')
-  const version = bytes.readUInt32BE(FORMAT_OFFSET)
+  const format = bytes.readUInt32BE(FORMAT_OFFSET)
   const payload = bytes.subarray(HEADER_BYTES)
-  if (version !== FORMAT) {
+  if (format !== FORMAT) {
     // The file has an unknown format number. Either another release wrote it, or the number is corrupt. To
     // tell which, put our own format number into the header and compute the checksum. If the checksum
     // matches, the number is corrupt.
@@ -241,12 +241,12 @@ function verify(file: string, bytes: Buffer, meta: SnapshotMeta): Uint8Array {
     header.writeUInt32BE(FORMAT, FORMAT_OFFSET)
     if (beginChecksum(header).update(payload).digest().equals(header.subarray(CHECKSUM_OFFSET)))
       throw new SnapshotCorruptError(file, 'has a damaged format number')
-    throw new FormatError(`snapshot ${file}`, version, FORMAT)
+    throw new FormatError(`snapshot ${file}`, format, FORMAT)
   }
   if (payload.length !== bytes.readDoubleBE(PAYLOAD_BYTES_OFFSET))
     throw new SnapshotCorruptError(file, 'has the wrong length')
-  const sum = beginChecksum(bytes).update(payload).digest()
-  if (!sum.equals(bytes.subarray(CHECKSUM_OFFSET, HEADER_BYTES)))
+  const checksum = beginChecksum(bytes).update(payload).digest()
+  if (!checksum.equals(bytes.subarray(CHECKSUM_OFFSET, HEADER_BYTES)))
     throw new SnapshotCorruptError(file, 'has a wrong checksum')
   if (
     bytes.readDoubleBE(LAST_INDEX_OFFSET) !== meta.lastIndex ||

@@ -36,27 +36,27 @@ export class SnapshotTaker {
     const { entries, bytes } = machine.sinceSnapshot
     if (this.#isBusy || (entries < snapshotEntries && bytes < snapshotBytes)) return
     this.#isBusy = true
-    this.#copySlice(machine.beginSnapshot(), [])
+    this.#encodeNextSlice(machine.beginSnapshot(), [])
   }
 
   /**
-   * Encodes the next part of the snapshot, and then yields to the event loop, so that a large tree does not
+   * Encodes the next slice of the snapshot, and then yields to the event loop, so that a large tree does not
    * block the clients.
    */
-  #copySlice(snapshot: StateMachineSnapshot, parts: Uint8Array[]): void {
+  #encodeNextSlice(snapshot: StateMachineSnapshot, slices: Uint8Array[]): void {
     if (this.#stopped) return
     const step = snapshot.next()
     if (step.type === 'cancelled') this.#isBusy = false
-    else if (step.type === 'end') this.#write(snapshot.meta, parts)
+    else if (step.type === 'end') this.#write(snapshot.meta, slices)
     else {
-      parts.push(step.bytes)
-      this.#options.environment.timers.after(0, () => this.#copySlice(snapshot, parts))
+      slices.push(step.bytes)
+      this.#options.environment.timers.after(0, () => this.#encodeNextSlice(snapshot, slices))
     }
   }
 
-  #write(meta: SnapshotMeta, parts: readonly Uint8Array[]): void {
+  #write(meta: SnapshotMeta, slices: readonly Uint8Array[]): void {
     const { environment, taken, failed } = this.#options
-    environment.writeSnapshot(meta, parts, (error) => {
+    environment.writeSnapshot(meta, slices, (error) => {
       this.#isBusy = false
       if (error === null) taken(meta)
       else failed(error)

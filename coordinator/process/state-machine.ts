@@ -13,20 +13,20 @@ import {
   writeRecord,
 } from '../../protocol/zookeeper/jute.ts'
 import { ZXID_FLOOR_MIN } from '../../runtime/cluster-znodes.ts'
-import { namesDirectories } from '../raft/directories.ts'
+import { admitsDirectories } from '../raft/directories.ts'
 import type { LogEntry, SnapshotMeta } from '../raft/entry.ts'
 import { asLogIndex } from '../raft/ids.ts'
 import { decodeMembership, encodeMembership, type Membership } from '../raft/membership.ts'
 import { EMPTY_SNAPSHOT_META } from '../raft/state.ts'
 import { applyCommandToTree, type ZnodeCommandResult } from '../znodes/apply.ts'
 import { decodeZnodeCommand, type ZnodeCommand } from '../znodes/command.ts'
-import { formatEnsembleConfigLines } from '../znodes/ensemble-rows.ts'
+import { formatEnsembleRows } from '../znodes/ensemble-rows.ts'
 import { IncrementalSnapshot } from '../znodes/incremental-snapshot.ts'
 import { applyEnsembleMembership } from '../znodes/reconfig.ts'
 import { decodeTreeSnapshot } from '../znodes/snapshot.ts'
 import { newTreeWithBuiltInZnodes, type ZnodeTree } from '../znodes/tree.ts'
-import { decodeEnsembleIdentityEntry, type EnsembleIdentity } from './ensemble.ts'
-import { toEnsembleConfigLines } from './member-addresses.ts'
+import { decodeFoundingEntry, type EnsembleIdentity } from './ensemble.ts'
+import { toEnsembleRows } from './member-addresses.ts'
 
 /**
  * A command that does nothing. It is applied in place of log entries that are not znode commands: a leader's
@@ -75,8 +75,8 @@ export class CoordinatorStateMachine {
   #membership: Membership | null = null
   /** The snapshot that is being taken. */
   #snapshot: IncrementalSnapshot | null = null
-  #entriesSince = 0
-  #bytesSince = 0
+  #entriesSinceSnapshot = 0
+  #bytesSinceSnapshot = 0
 
   get tree(): ZnodeTree {
     return this.#tree
@@ -91,14 +91,14 @@ export class CoordinatorStateMachine {
     return this.#applied
   }
 
-  /** The committed members of the ensemble, or null if the log has no configuration yet. */
+  /** The committed members of the ensemble, or null if the log has no membership yet. */
   get membership(): Membership | null {
     return this.#membership
   }
 
   /** Counts the entries that a restart would have to apply again. */
   get sinceSnapshot(): { readonly entries: number; readonly bytes: number } {
-    return { entries: this.#entriesSince, bytes: this.#bytesSince }
+    return { entries: this.#entriesSinceSnapshot, bytes: this.#bytesSinceSnapshot }
   }
 
   /**
@@ -109,12 +109,12 @@ export class CoordinatorStateMachine {
     readonly command: ZnodeCommand
     readonly result: ZnodeCommandResult
   } {
-    const founding = bytes === null ? null : decodeEnsembleIdentityEntry(bytes)
+    const founding = bytes === null ? null : decodeFoundingEntry(bytes)
     this.#ensemble ??= founding
     const members = decodeMembership(bytes)
     const isInternal = bytes === null || founding !== null || members !== null
     const command = isInternal ? NO_OP_COMMAND : decodeZnodeCommand(bytes)
-    this.#snapshot?.keep(command)
+    this.#snapshot?.saveBeforeApplying(command)
     // The zxid is the log index plus the numbers that earlier `raise-zxid` entries have skipped.
     // Mutant: zxid-falls-back
     const skipped = this.#tree.zxid - this.#applied.lastIndex
@@ -122,17 +122,17 @@ export class CoordinatorStateMachine {
     const zxid = command.op.type === 'raise-zxid' ? Math.max(next, command.op.floor) : next
     let result = applyCommandToTree(this.#tree, zxid, command)
     if (members !== null) {
-      const before = toEnsembleConfigLines(this.#membership?.members ?? [])
-      const rows = toEnsembleConfigLines(members)
+      const before = toEnsembleRows(this.#membership?.members ?? [])
+      const rows = toEnsembleRows(members)
       this.#membership = { index, members }
       // Clients do not see directories, so an admission must not outdate the version in their `reconfig`.
       const isAdmission =
-        namesDirectories(members) && formatEnsembleConfigLines(rows) === formatEnsembleConfigLines(before)
+        admitsDirectories(members) && formatEnsembleRows(rows) === formatEnsembleRows(before)
       if (!isAdmission) result = { ...result, ...applyEnsembleMembership(this.#tree, { rows, zxid }) }
     }
     this.#applied = { lastIndex: index, lastTerm: term }
-    this.#entriesSince += 1
-    this.#bytesSince += bytes?.length ?? 0
+    this.#entriesSinceSnapshot += 1
+    this.#bytesSinceSnapshot += bytes?.length ?? 0
     return { command, result }
   }
 
@@ -152,16 +152,16 @@ export class CoordinatorStateMachine {
   beginSnapshot(): StateMachineSnapshot {
     const snapshot = new IncrementalSnapshot(this.#tree)
     this.#snapshot = snapshot
-    this.#entriesSince = 0
-    this.#bytesSince = 0
+    this.#entriesSinceSnapshot = 0
+    this.#bytesSinceSnapshot = 0
     const header = this.#encodeHeader()
-    let begun = false
+    let isHeaderDone = false
     return {
       meta: this.#applied,
       next: () => {
         if (this.#snapshot !== snapshot) return { type: 'cancelled' }
-        if (!begun) {
-          begun = true
+        if (!isHeaderDone) {
+          isHeaderDone = true
           return { type: 'slice', bytes: header }
         }
         const slice = snapshot.next()
@@ -214,7 +214,7 @@ export class CoordinatorStateMachine {
     this.#membership = members === null ? null : { index: asLogIndex(stored.index), members }
     this.#ensemble = secret === null ? null : { id: ensembleId, secret: secret.slice() }
     this.#applied = meta
-    this.#entriesSince = 0
-    this.#bytesSince = 0
+    this.#entriesSinceSnapshot = 0
+    this.#bytesSinceSnapshot = 0
   }
 }

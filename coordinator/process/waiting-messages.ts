@@ -12,7 +12,7 @@ interface WaitingMessage {
  * Holds back messages that depend on state which is not on disk yet. Each message is sent once its write, and
  * all earlier writes, are durable (Raft, Figure 2).
  */
-export class MessagesAwaitingDisk {
+export class WaitingMessages {
   readonly #send: (to: RaftMemberId, message: RaftMessage) => void
   #durable = NO_DISK_WRITE
   /** Messages that wait for a disk write, oldest first. */

@@ -12,11 +12,11 @@
 import { CLUSTER_ZNODE_PATHS, zxidFloorFromText } from '../../runtime/cluster-znodes.ts'
 import type { ZnodeTree } from '../znodes/tree.ts'
 
-const TEXT = new TextDecoder()
+const decoder = new TextDecoder()
 
 /** Returns the zxid to which the leader must raise this tree, or null. */
 export function dueZxidFloor(tree: ZnodeTree): number | null {
   const data = tree.nodes.get(CLUSTER_ZNODE_PATHS.zxidFloor)?.data
-  const floor = zxidFloorFromText(TEXT.decode(data ?? undefined))
+  const floor = zxidFloorFromText(decoder.decode(data ?? undefined))
   return floor !== null && floor > tree.zxid ? floor : null
 }

@@ -50,13 +50,13 @@ function accept(
   { prevIndex, entries, commit }: AppendEntries,
   out: RaftOutbox,
 ): AppendMatched {
-  const agreed = asLogIndex(prevIndex + entries.length)
-  const fresh = entries.slice(countHeld(raft.log, entries))
-  if (fresh.length > 0) appendFresh(raft, fresh, out)
+  const matchIndex = asLogIndex(prevIndex + entries.length)
+  const newEntries = entries.slice(countHeld(raft.log, entries))
+  if (newEntries.length > 0) appendNewEntries(raft, newEntries, out)
   // Commit only up to the last entry that this message confirms. Beyond it, our log may hold entries that the
   // leader does not have (Raft Figure 2).
-  commitUpTo(raft, asLogIndex(Math.min(commit, agreed)), out)
-  return { type: 'matched', index: agreed }
+  commitUpTo(raft, asLogIndex(Math.min(commit, matchIndex)), out)
+  return { type: 'matched', index: matchIndex }
 }
 
 /**
@@ -85,7 +85,7 @@ function countHeld(log: RaftLog, entries: readonly LogEntry[]): number {
  * Appends entries. If the first one conflicts with an entry in our log, that entry and all later ones are
  * deleted first.
  */
-function appendFresh(raft: RaftNodeState, entries: readonly LogEntry[], out: RaftOutbox): void {
+function appendNewEntries(raft: RaftNodeState, entries: readonly LogEntry[], out: RaftOutbox): void {
   const from = entries[0]?.index ?? NO_LOG_INDEX
   const truncates = from <= raft.log.last
   if (truncates) truncate(raft, from)

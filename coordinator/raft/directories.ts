@@ -1,5 +1,5 @@
 /**
- * Binds each member to one data directory. A configuration names the directory of each member that the
+ * Binds each member to one data directory. A membership names the directory of each member that the
  * ensemble has *admitted*, and only that directory counts towards a majority. Otherwise:
  * 1. A and B commit an entry while C is down.
  * 2. B starts again with an empty directory, and A stops.
@@ -18,22 +18,22 @@ import type { RaftNodeState } from './state.ts'
 /** Stands for the directory of a member that is not admitted. No directory has this id. */
 export const NO_DIRECTORY = ''
 
-/** Whether a configuration admits directories. If it does not, every member counts under its id alone. */
-export const namesDirectories = (members: readonly RaftMember[]): boolean =>
+/** Whether a membership admits directories. If it does not, every member counts under its id alone. */
+export const admitsDirectories = (members: readonly RaftMember[]): boolean =>
   members.some(({ directory }) => directory !== undefined)
 
 /** Returns a member's admitted directory, or `NO_DIRECTORY`. Returns null if our log admits none at all. */
 export function admittedDirectory({ memberships }: RaftNodeState, id: RaftMemberId): string | null {
   const { members } = newestMembership(memberships)
-  if (!namesDirectories(members)) return null
-  // A member that is being removed is only in the configuration before, and must still learn of its removal.
+  if (!admitsDirectories(members)) return null
+  // A member that is being removed is only in the membership before, and must still learn of its removal.
   const member =
     members.find((one) => one.id === id) ?? memberships.at(-2)?.members.find((one) => one.id === id)
   return member?.directory ?? NO_DIRECTORY
 }
 
 /**
- * Whether our own log admits our directory. A member that was added again replays old configurations, in
+ * Whether our own log admits our directory. A member that was added again replays old memberships, in
  * which its id stands for the lost directory. It must not stand for election with those.
  */
 // Mutant: stands-for-lost-directory
@@ -49,8 +49,8 @@ export function notePeerDirectory(raft: RaftNodeState, peer: RaftMemberId, direc
 }
 
 /**
- * Returns the first configuration that admits directories: ours, and those that the others have named.
- * Returns null if they are not a majority, because that configuration could never be committed.
+ * Returns the first membership that admits directories: ours, and those that the others have named.
+ * Returns null if they are not a majority, because that membership could never be committed.
  */
 export function withKnownDirectories(
   raft: RaftNodeState,
@@ -62,7 +62,7 @@ export function withKnownDirectories(
   return count * 2 > voters.length ? admitted : null
 }
 
-/** Returns the configuration that admits one more member at its first start, or null if none waits. */
+/** Returns the membership that admits one more member at its first start, or null if none waits. */
 export function withNextDirectory(raft: RaftNodeState): readonly RaftMember[] | null {
   const { members } = newestMembership(raft.memberships)
   const next = members.find(({ id, directory }) => directory === undefined && raft.peerDirectories.has(id))

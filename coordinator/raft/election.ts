@@ -73,7 +73,7 @@ export function onElectionTick(raft: RaftNodeState, out: RaftOutbox): void {
  * Departs: Raft notices a dead leader only by the election timeout. A wrong report cannot remove a live
  * leader, because a pre-vote needs a majority of members that have all lost the leader.
  */
-export function onMemberProcessEnded(raft: RaftNodeState, member: RaftMemberId, out: RaftOutbox): void {
+export function onMemberGone(raft: RaftNodeState, member: RaftMemberId, out: RaftOutbox): void {
   if (raft.role.type !== 'follower' || raft.leader !== member) return
   raft.leader = null
   raft.vacancy = { leader: member, term: raft.term, ticks: 0 }
@@ -95,11 +95,9 @@ function startPreVoteInTurn(raft: RaftNodeState, out: RaftOutbox): void {
   }
   if (vacancy.ticks % TURN_TICKS !== 0) return
   const remainingVoters = raft.voters.filter((voter) => voter !== vacancy.leader)
-  if (
-    remainingVoters[(vacancy.ticks / TURN_TICKS) % remainingVoters.length] === raft.self &&
-    mayBecomeCandidate(raft)
-  )
-    startPreVote(raft, out)
+  const turn = vacancy.ticks / TURN_TICKS
+  const isOurTurn = remainingVoters[turn % remainingVoters.length] === raft.self
+  if (isOurTurn && mayBecomeCandidate(raft)) startPreVote(raft, out)
 }
 
 /**
@@ -228,8 +226,8 @@ export function onVoteRequest(
   out: RaftOutbox,
 ): void {
   // Mutant: votes-twice
-  const free = raft.votedFor === null || raft.votedFor === from
-  const granted = free && raft.leader === null && isCandidateLogUpToDate(request, raft.log)
+  const mayVote = raft.votedFor === null || raft.votedFor === from
+  const granted = mayVote && raft.leader === null && isCandidateLogUpToDate(request, raft.log)
   if (granted) {
     if (raft.role.type === 'pre-candidate') becomeFollower(raft, raft.term, null, out)
     raft.electionElapsed = 0

@@ -2,17 +2,17 @@ import type { LogEntry } from './entry.ts'
 import { asLogIndex, type LogIndex, type Term } from './ids.ts'
 
 /** Number of consecutive log entries whose commands are stored together in one buffer, to save memory. */
-export const COMMANDS_PER_BUFFER = 256
+export const ENTRIES_PER_RUN = 256
 /**
- * A group of log entries with more bytes than this is not packed into one buffer. Packing saves only the
+ * A run of log entries with more bytes than this is not packed into one buffer. Packing saves only the
  * memory overhead of one object per entry, which matters little when the entries are large.
  */
-const PACKED_BYTES_MAX = COMMANDS_PER_BUFFER * 4096
+const PACKED_BYTES_MAX = ENTRIES_PER_RUN * 4096
 
 /**
  * The newest entries stay objects until this many newer ones exist, because they are still sent and applied.
  */
-const UNPACKED_MIN = 2 * COMMANDS_PER_BUFFER
+const UNPACKED_MIN = 2 * ENTRIES_PER_RUN
 
 /** A run of consecutive entries whose commands are stored in one buffer. */
 interface PackedRun {
@@ -33,7 +33,7 @@ type Run = PackedRun | readonly LogEntry[]
  */
 export class PackedLogEntryList {
   /**
-   * The older entries, in runs of `COMMANDS_PER_BUFFER`. The first `#skipped` entries of the first
+   * The older entries, in runs of `ENTRIES_PER_RUN`. The first `#skipped` entries of the first
    * run have been deleted.
    */
   #runs: Run[] = []
@@ -43,33 +43,33 @@ export class PackedLogEntryList {
   #firstIndex = asLogIndex(0)
 
   get length(): number {
-    return this.#runs.length * COMMANDS_PER_BUFFER - this.#skipped + this.#newest.length
+    return this.#runs.length * ENTRIES_PER_RUN - this.#skipped + this.#newest.length
   }
 
   push(entry: LogEntry): void {
     if (this.length === 0) this.#firstIndex = entry.index
     this.#newest.push(entry)
-    if (this.#newest.length < UNPACKED_MIN + COMMANDS_PER_BUFFER) return
-    this.#runs.push(packRun(this.#newest.slice(0, COMMANDS_PER_BUFFER)))
-    this.#newest = this.#newest.slice(COMMANDS_PER_BUFFER)
+    if (this.#newest.length < UNPACKED_MIN + ENTRIES_PER_RUN) return
+    this.#runs.push(packRun(this.#newest.slice(0, ENTRIES_PER_RUN)))
+    this.#newest = this.#newest.slice(ENTRIES_PER_RUN)
   }
 
   /** Returns the entry at a position, or `null` if the position is outside the list. */
   at(position: number): LogEntry | null {
     if (position < 0) return null
     const offset = position + this.#skipped
-    const run = this.#runs[Math.floor(offset / COMMANDS_PER_BUFFER)]
-    if (run === undefined) return this.#newest[offset - this.#runs.length * COMMANDS_PER_BUFFER] ?? null
-    return entryIn(run, offset % COMMANDS_PER_BUFFER, asLogIndex(this.#firstIndex + position))
+    const run = this.#runs[Math.floor(offset / ENTRIES_PER_RUN)]
+    if (run === undefined) return this.#newest[offset - this.#runs.length * ENTRIES_PER_RUN] ?? null
+    return entryIn(run, offset % ENTRIES_PER_RUN, asLogIndex(this.#firstIndex + position))
   }
 
   /** Returns the term at a position. Cheaper than `at`. */
   termAt(position: number): Term | null {
     if (position < 0) return null
     const offset = position + this.#skipped
-    const run = this.#runs[Math.floor(offset / COMMANDS_PER_BUFFER)]
-    if (run === undefined) return this.#newest[offset - this.#runs.length * COMMANDS_PER_BUFFER]?.term ?? null
-    const at = offset % COMMANDS_PER_BUFFER
+    const run = this.#runs[Math.floor(offset / ENTRIES_PER_RUN)]
+    if (run === undefined) return this.#newest[offset - this.#runs.length * ENTRIES_PER_RUN]?.term ?? null
+    const at = offset % ENTRIES_PER_RUN
     return ('terms' in run ? run.terms[at] : run[at]?.term) ?? null
   }
 
@@ -89,27 +89,26 @@ export class PackedLogEntryList {
   /** Keeps the first `length` entries. */
   truncate(length: number): void {
     const offset = Math.max(0, length) + this.#skipped
-    const whole = Math.floor(offset / COMMANDS_PER_BUFFER)
-    if (whole < this.#runs.length) {
-      // The list now ends inside a packed group of entries. Turn the kept entries of that group back into
+    const keptRuns = Math.floor(offset / ENTRIES_PER_RUN)
+    if (keptRuns < this.#runs.length) {
+      // The list now ends inside a packed run of entries. Turn the kept entries of that run back into
       // objects.
-      this.#newest = this.slice(whole * COMMANDS_PER_BUFFER - this.#skipped, length)
-      this.#runs.length = whole
-      if (whole === 0) this.#skipped = 0
-    } else
-      this.#newest.length = Math.min(this.#newest.length, offset - this.#runs.length * COMMANDS_PER_BUFFER)
+      this.#newest = this.slice(keptRuns * ENTRIES_PER_RUN - this.#skipped, length)
+      this.#runs.length = keptRuns
+      if (keptRuns === 0) this.#skipped = 0
+    } else this.#newest.length = Math.min(this.#newest.length, offset - this.#runs.length * ENTRIES_PER_RUN)
   }
 
   /** Drops the first `count` entries. */
   dropFirst(count: number): void {
     const dropped = Math.min(count, this.length)
     const offset = dropped + this.#skipped
-    const runs = Math.min(Math.floor(offset / COMMANDS_PER_BUFFER), this.#runs.length)
+    const droppedRuns = Math.min(Math.floor(offset / ENTRIES_PER_RUN), this.#runs.length)
     this.#firstIndex = asLogIndex(this.#firstIndex + dropped)
-    this.#runs = this.#runs.slice(runs)
-    if (this.#runs.length > 0) this.#skipped = offset - runs * COMMANDS_PER_BUFFER
+    this.#runs = this.#runs.slice(droppedRuns)
+    if (this.#runs.length > 0) this.#skipped = offset - droppedRuns * ENTRIES_PER_RUN
     else {
-      this.#newest = this.#newest.slice(offset - runs * COMMANDS_PER_BUFFER)
+      this.#newest = this.#newest.slice(offset - droppedRuns * ENTRIES_PER_RUN)
       this.#skipped = 0
     }
   }

@@ -142,7 +142,7 @@ export interface RaftOutbox {
    */
   readSnapshot(
     to: RaftMemberId,
-    part: { readonly meta: SnapshotMeta | null; readonly offset: number; readonly bytesMax: number },
+    chunk: { readonly meta: SnapshotMeta | null; readonly offset: number; readonly bytesMax: number },
   ): void
   /**
    * Store a chunk of the leader's snapshot. Offset 0 begins a new snapshot: discard the chunks stored so far.
@@ -150,7 +150,7 @@ export interface RaftOutbox {
    * is durable when both steps are finished. The snapshot must be durable before the log is deleted. A crash
    * between the two steps is harmless.
    */
-  installSnapshot(part: SnapshotChunkFromDisk, write: DiskWriteId): void
+  installSnapshot(chunk: SnapshotChunkFromDisk, write: DiskWriteId): void
   /** Called at the end of a step in which the role, the term or the leader changed. */
   roleChanged(role: RaftRoleName, term: Term, leader: RaftMemberId | null): void
 }

@@ -73,9 +73,9 @@ export const DEFAULT_RAFT_LIMITS: RaftLimits = {
  */
 export function checkRaftLimits(limits: RaftLimits): void {
   for (const [name, value] of Object.entries(limits)) {
-    const least = name.startsWith('retained') ? 0 : 1
-    if (!Number.isSafeInteger(value) || value < least)
-      throw new RangeError(`${name}: ${value} is not a whole number >= ${least}`)
+    const minimum = name.startsWith('retained') ? 0 : 1
+    if (!Number.isSafeInteger(value) || value < minimum)
+      throw new RangeError(`${name}: ${value} is not a whole number >= ${minimum}`)
   }
   const rules: readonly (readonly [holds: boolean, rule: string])[] = [
     // One lost heartbeat must not look like a dead leader.

@@ -15,7 +15,7 @@ import type { LeaderState, RaftNodeState } from './state.ts'
 import { appendToLog, isSelfVoter } from './state.ts'
 
 /**
- * Proposes a new configuration, and answers with `proposed` or `rejectProposal` in the
+ * Proposes a new membership, and answers with `proposed` or `rejectProposal` in the
  * same step. The leader uses the new list immediately. The other members use it when they receive its log
  * entry.
  */
@@ -24,7 +24,7 @@ export function onChangeMembership(
   { id, members }: { readonly id: ProposalId; readonly members: readonly RaftMember[] },
   out: RaftOutbox,
 ): void {
-  const reason = refusal(raft, members)
+  const reason = rejectReasonOf(raft, members)
   if (reason !== null || raft.role.type !== 'leader')
     return out.rejectProposal(id, raft.leader, reason ?? 'not-leader')
   const { term } = raft
@@ -35,7 +35,7 @@ export function onChangeMembership(
   replicateToAll(raft, raft.role, out)
 }
 
-function refusal(raft: RaftNodeState, members: readonly RaftMember[]): ProposalRejectReason | null {
+function rejectReasonOf(raft: RaftNodeState, members: readonly RaftMember[]): ProposalRejectReason | null {
   const { role, commit } = raft
   if (role.type !== 'leader') return 'not-leader'
   if (role.transfer !== null) return 'transferring'
@@ -45,13 +45,13 @@ function refusal(raft: RaftNodeState, members: readonly RaftMember[]): ProposalR
   // first version of the thesis, corrected in 2015).
   if (current.index > commit || role.noopIndex > commit) return 'change-pending'
   const ids = new Set(members.map(({ id }) => id))
-  const usable = ids.size === members.length && members.some(({ voter }) => voter)
-  return usable && countChangedVoters(current, members) <= 1 ? null : 'not-one-change'
+  const isValid = ids.size === members.length && members.some(({ voter }) => voter)
+  return isValid && countChangedVoters(current, members) <= 1 ? null : 'not-one-change'
 }
 
 /**
- * Runs at the leader after every step. It replicates to new members, forgets members that a committed change
- * removed, and resigns if it was removed itself.
+ * Runs at the leader after every step. It forgets the members that a committed change has removed, and
+ * resigns if it was removed itself.
  */
 export function advanceMembershipChange(raft: RaftNodeState, leader: LeaderState, out: RaftOutbox): void {
   const { memberships, commit } = raft
@@ -63,10 +63,11 @@ export function advanceMembershipChange(raft: RaftNodeState, leader: LeaderState
   if (isSelfVoter(raft) || index === 0) return
   // The leader's own removal is committed (thesis §4.2.2). It asks the most up-to-date voter to start an
   // election at once, so that the ensemble need not wait for a timeout.
-  const [best] = [...leader.progress]
+  const [successor] = [...leader.progress]
     .filter(([id]) => raft.voters.includes(id))
     .sort(([, a], [, b]) => b.match - a.match)
-  if (best !== undefined) out.send(best[0], { type: 'timeout-now', term: raft.term }, NO_DISK_WRITE)
+    .map(([id]) => id)
+  if (successor !== undefined) out.send(successor, { type: 'timeout-now', term: raft.term }, NO_DISK_WRITE)
   restartElectionTimer(raft)
   stepDown(raft, out)
 }

@@ -1,7 +1,7 @@
 /**
- * The members of the ensemble, which are stored in the log (Raft thesis §4). A configuration is an ordinary
- * log entry. A member uses it as soon as it is in that member's log, committed or not. This file does not
- * decide when a change is allowed.
+ * The members of the ensemble, which are stored in the log as a *membership* (a "configuration" in the Raft
+ * thesis, §4). It is an ordinary log entry. A member uses it as soon as it is in that member's log, committed
+ * or not. This file does not decide when a change is allowed.
  */
 
 import * as v from 'valibot'
@@ -9,7 +9,7 @@ import type { LogEntry } from './entry.ts'
 import type { LogIndex, RaftMemberId } from './ids.ts'
 import { asLogIndex, asRaftMemberId, NO_LOG_INDEX } from './ids.ts'
 
-/** One member in a configuration. */
+/** One member in a membership. */
 export interface RaftMember {
   readonly id: RaftMemberId
   /**
@@ -23,7 +23,7 @@ export interface RaftMember {
 }
 
 /**
- * A configuration and the index of its log entry. Index 0 means the initial configuration, given at startup.
+ * A membership and the index of its log entry. Index 0 means the initial membership, given at startup.
  */
 export interface Membership {
   readonly index: LogIndex
@@ -31,7 +31,7 @@ export interface Membership {
   readonly members: readonly RaftMember[]
 }
 
-/** The initial configuration of a new ensemble. */
+/** The initial membership of a new ensemble. */
 export const initialMembership = (voters: readonly RaftMemberId[]): Membership => ({
   index: NO_LOG_INDEX,
   members: sortById(voters.map((id) => ({ id, voter: true, address: '' }))),
@@ -48,7 +48,7 @@ const MAGIC = 'CTNM'
 const encoder = new TextEncoder()
 const decoder = new TextDecoder()
 
-/** Encodes a configuration as the command of a log entry. No other command begins with `MAGIC`. */
+/** Encodes a membership as the command of a log entry. No other command begins with `MAGIC`. */
 export function encodeMembership(members: readonly RaftMember[]): Uint8Array {
   return encoder.encode(MAGIC + JSON.stringify(sortById(members).map(raftMemberToArray)))
 }
@@ -56,7 +56,7 @@ export function encodeMembership(members: readonly RaftMember[]): Uint8Array {
 export const raftMemberToArray = ({ id, voter, address, directory }: RaftMember): unknown[] =>
   directory === undefined ? [id, voter, address] : [id, voter, address, directory]
 
-/** Returns the members in a configuration entry, or null for any other entry. */
+/** Returns the members in a membership entry, or null for any other entry. */
 export function decodeMembership(command: Uint8Array | null): readonly RaftMember[] | null {
   if (command === null || command.length < MAGIC.length) return null
   for (let n = 0; n < MAGIC.length; n += 1) if (command[n] !== MAGIC.charCodeAt(n)) return null
@@ -80,7 +80,7 @@ export function parseRaftMembers(raw: unknown): readonly RaftMember[] | null {
   return new Set(members.map(({ id }) => id)).size === members.length ? sortById(members) : null
 }
 
-/** Returns the configurations that these entries contain. */
+/** Returns the memberships that these entries contain. */
 function membershipsIn(entries: readonly LogEntry[]): Membership[] {
   const found: Membership[] = []
   for (const { index, command } of entries) {
@@ -91,23 +91,23 @@ function membershipsIn(entries: readonly LogEntry[]): Membership[] {
 }
 
 /**
- * Number of recent configurations that are kept. Old ones are needed to send a snapshot to
- * a follower: it must come with the configuration that was in force at the snapshot's last index.
+ * Number of recent memberships that are kept. Old ones are needed to send a snapshot to
+ * a follower: it must come with the membership that was in force at the snapshot's last index.
  */
-const KEPT_CONFIGURATIONS = 64
+const KEPT_MEMBERSHIPS = 64
 
 /**
- * Adds the configurations in `entries` to a history. A history is ordered oldest first, and is never empty.
+ * Adds the memberships in `entries` to a history. A history is ordered oldest first, and is never empty.
  */
 export function extendMembershipHistory(
   history: readonly Membership[],
   entries: readonly LogEntry[],
 ): readonly Membership[] {
   const added = membershipsIn(entries)
-  return added.length === 0 ? history : [...history, ...added].slice(-KEPT_CONFIGURATIONS)
+  return added.length === 0 ? history : [...history, ...added].slice(-KEPT_MEMBERSHIPS)
 }
 
-/** Drops the configurations at index `from` and later. They were never committed. */
+/** Drops the memberships at index `from` and later. They were never committed. */
 export function truncateMembershipHistory(
   history: readonly Membership[],
   from: LogIndex,
@@ -116,21 +116,21 @@ export function truncateMembershipHistory(
   return kept.length === 0 ? history.slice(0, 1) : kept
 }
 
-/** Returns the newest configuration of a history. */
+/** Returns the newest membership of a history. */
 export function newestMembership(history: readonly Membership[]): Membership {
   return history.at(-1) ?? { index: NO_LOG_INDEX, members: [] }
 }
 
 /**
- * Returns the configuration in force at `lastIndex`. Returns null if it is no longer in the history, or is
- * the initial configuration.
+ * Returns the membership in force at `lastIndex`. Returns null if it is no longer in the history, or is
+ * the initial membership.
  */
 export function membershipAt(history: readonly Membership[], lastIndex: LogIndex): Membership | null {
   const at = history.filter(({ index }) => index <= lastIndex).at(-1)
   return at === undefined || at.index === 0 ? null : { ...at, index: asLogIndex(at.index) }
 }
 
-/** Counts the members that are voters in one of the two configurations but not in the other. */
+/** Counts the members that are voters in one of the two memberships but not in the other. */
 export function countChangedVoters(a: Membership, b: readonly RaftMember[]): number {
   const before = new Set(votersIn(a))
   const after = b.filter(({ voter }) => voter).map(({ id }) => id)

@@ -186,7 +186,7 @@ interface Field<Value> {
  * The wire layout of a message: its code, then its fields in the order of these keys. A new field of a
  * message does not compile until it is listed here.
  */
-interface Shape<Message> {
+interface Layout<Message> {
   readonly code: number
   readonly fields: { readonly [Name in Exclude<keyof Message, 'type'>]: Field<Message[Name]> }
   /** Checks conditions that involve several fields. */
@@ -273,7 +273,7 @@ const entries: Field<readonly LogEntry[]> = {
   },
 }
 
-const SHAPES: { readonly [Type in RaftMessageType]: Shape<Extract<RaftMessage, { type: Type }>> } = {
+const LAYOUTS: { readonly [Type in RaftMessageType]: Layout<Extract<RaftMessage, { type: Type }>> } = {
   'pre-vote-request': { code: 1, fields: { term, lastIndex: index, lastTerm: term } },
   'pre-vote-reply': { code: 2, fields: { term, forTerm: term, granted: flag } },
   'vote-request': { code: 3, fields: { term, lastIndex: index, lastTerm: term, transfer: flag } },
@@ -316,26 +316,26 @@ export function hasConsecutiveEntries(message: AppendEntries): boolean {
 
 /**
  * The wire layout of a message whose type is known only at run time. Casts to this type are safe, because the
- * compiler has checked each entry of `SHAPES` against its own message type.
+ * compiler has checked each entry of `LAYOUTS` against its own message type.
  */
-interface AnyShape {
+interface AnyLayout {
   readonly type: RaftMessageType
   readonly code: number
   readonly fields: readonly (readonly [name: string, field: Field<unknown>])[]
   readonly valid: ((message: RaftMessage) => boolean) | undefined
 }
 
-const BY_TYPE = new Map<string, AnyShape>()
-const BY_CODE = new Map<unknown, AnyShape>()
-for (const [type, shape] of Object.entries(SHAPES)) {
-  const any: AnyShape = {
+const BY_TYPE = new Map<string, AnyLayout>()
+const BY_CODE = new Map<unknown, AnyLayout>()
+for (const [type, layout] of Object.entries(LAYOUTS)) {
+  const erased: AnyLayout = {
     type: type as RaftMessageType,
-    code: shape.code,
-    fields: Object.entries(shape.fields) as [string, Field<unknown>][],
-    valid: shape.valid as AnyShape['valid'],
+    code: layout.code,
+    fields: Object.entries(layout.fields) as [string, Field<unknown>][],
+    valid: layout.valid as AnyLayout['valid'],
   }
-  BY_TYPE.set(type, any)
-  BY_CODE.set(any.code, any)
+  BY_TYPE.set(type, erased)
+  BY_CODE.set(erased.code, erased)
 }
 
 /**
@@ -343,10 +343,10 @@ for (const [type, shape] of Object.entries(SHAPES)) {
  * them. Byte arrays are shared, not copied.
  */
 export function raftMessageToArray(message: RaftMessage): unknown[] {
-  const shape = BY_TYPE.get(message.type)
-  if (shape === undefined) throw new RangeError(`unknown message ${message.type}`)
-  const named = message as unknown as Record<string, unknown>
-  return [shape.code, ...shape.fields.map(([name, field]) => field.pack(named[name]))]
+  const layout = BY_TYPE.get(message.type)
+  if (layout === undefined) throw new RangeError(`unknown message ${message.type}`)
+  const fieldValues = message as unknown as Record<string, unknown>
+  return [layout.code, ...layout.fields.map(([name, field]) => field.pack(fieldValues[name]))]
 }
 
 /**
@@ -355,14 +355,14 @@ export function raftMessageToArray(message: RaftMessage): unknown[] {
  */
 export function raftMessageFromArray(array: unknown): RaftMessage | null {
   if (!Array.isArray(array)) return null
-  const shape = BY_CODE.get(array[0])
-  if (shape === undefined || array.length <= shape.fields.length) return null
-  const named: Record<string, unknown> = { type: shape.type }
-  for (const [position, [name, field]] of shape.fields.entries()) {
+  const layout = BY_CODE.get(array[0])
+  if (layout === undefined || array.length <= layout.fields.length) return null
+  const fieldValues: Record<string, unknown> = { type: layout.type }
+  for (const [position, [name, field]] of layout.fields.entries()) {
     const value = field.unpack(array[position + 1])
     if (value === undefined) return null
-    named[name] = value
+    fieldValues[name] = value
   }
-  const message = named as unknown as RaftMessage
-  return shape.valid === undefined || shape.valid(message) ? message : null
+  const message = fieldValues as unknown as RaftMessage
+  return layout.valid === undefined || layout.valid(message) ? message : null
 }

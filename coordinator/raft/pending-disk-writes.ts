@@ -25,9 +25,11 @@ export class PendingDiskWrites {
     return this.#issued > this.#durable ? this.#issued : null
   }
 
-  /** Returns for how many ticks, with this one, writes have been pending and none has finished. */
+  /** Counts a tick. Returns for how many ticks writes have been pending without one finishing. */
   countTick(): number {
-    return this.lastPending === null ? 0 : ++this.#waitedTicks
+    if (this.lastPending === null) return 0
+    this.#waitedTicks += 1
+    return this.#waitedTicks
   }
 
   issue(): DiskWriteId {
@@ -72,8 +74,9 @@ export class PendingDiskWrites {
     if (write <= this.#durable) return
     this.#durable = write
     this.#waitedTicks = 0
-    const done = this.#pending.findIndex((pending) => pending.write > write)
-    for (const { last } of this.#pending.splice(0, done < 0 ? this.#pending.length : done)) {
+    const firstUnfinished = this.#pending.findIndex((pending) => pending.write > write)
+    const finishedCount = firstUnfinished < 0 ? this.#pending.length : firstUnfinished
+    for (const { last } of this.#pending.splice(0, finishedCount)) {
       this.#durableLast = asLogIndex(Math.max(this.#durableLast, last))
     }
   }

@@ -16,6 +16,7 @@ export interface SnapshotTransfer {
   serial: number
   /** The heartbeat round in which the current chunk was last sent. */
   round: number
+  /** Ticks since the current chunk was last requested from disk or sent. */
   ticks: number
 }
 

@@ -24,7 +24,7 @@ export function onPropose(raft: RaftNodeState, commands: readonly RaftProposal[]
   let bytes = raft.log.bytesBetween(raft.commit, raft.log.last)
   for (const { id, command } of commands) {
     const index = asLogIndex(raft.log.last + 1 + entries.length)
-    const reason = rejection(raft, raft.role, command, { entries: index - 1 - raft.commit, bytes })
+    const reason = rejectReasonOf(raft, raft.role, command, { entries: index - 1 - raft.commit, bytes })
     if (reason !== null) {
       out.rejectProposal(id, raft.role.transfer?.to ?? raft.self, reason)
       continue
@@ -40,7 +40,7 @@ export function onPropose(raft: RaftNodeState, commands: readonly RaftProposal[]
   replicateToAll(raft, raft.role, out)
 }
 
-function rejection(
+function rejectReasonOf(
   raft: RaftNodeState,
   leader: LeaderState,
   command: Uint8Array,
@@ -196,8 +196,9 @@ export function onAppendMatched(
   )
   progress.match = asLogIndex(Math.max(progress.match, index))
   progress.next = asLogIndex(Math.max(progress.next, progress.match + 1))
-  const reaches = progress.mode.type === 'snapshot' ? raft.log.base.lastIndex : progress.next - 1
-  if (index >= reaches) becomePipelining(progress)
+  const indexNeededToPipeline =
+    progress.mode.type === 'snapshot' ? raft.log.base.lastIndex : progress.next - 1
+  if (index >= indexNeededToPipeline) becomePipelining(progress)
   advanceCommit(raft, leader, out)
   replicateTo(raft, leader, from, out)
 }

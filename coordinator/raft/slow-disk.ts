@@ -61,9 +61,13 @@ export function onCommitWaitTick(raft: RaftNodeState): void {
     raft.commitWait = { term, commit, ticks: 0, leaderless: new Set(), ignoredTicks: 0 }
   } else {
     wait.ticks += 1
-    const others = raft.voters.filter((voter) => wait.leaderless.has(voter))
+    const leaderlessVoters = raft.voters.filter((voter) => wait.leaderless.has(voter))
     // Mutant: follows-stalled-leader
-    if (wait.ticks > limits.electionTicksMax && isSelfVoter(raft) && others.length + 1 >= quorumSize(raft))
+    if (
+      wait.ticks > limits.electionTicksMax &&
+      isSelfVoter(raft) &&
+      leaderlessVoters.length + 1 >= quorumSize(raft)
+    )
       wait.ignoredTicks = 1
   }
 }

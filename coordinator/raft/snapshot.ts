@@ -87,19 +87,20 @@ function readChunk(raft: RaftNodeState, to: RaftMemberId, transfer: SnapshotTran
 export function onSnapshotChunkRead(
   raft: RaftNodeState,
   to: RaftMemberId,
-  part: SnapshotChunkFromDisk,
+  chunk: SnapshotChunkFromDisk,
   out: RaftOutbox,
 ): void {
   if (raft.role.type !== 'leader') return
   const mode = raft.role.progress.get(to)?.mode
   if (mode?.type !== 'snapshot' || !mode.transfer.reading) return // the chunk is no longer needed
   const { transfer } = mode
-  const isRequestedChunk = transfer.meta?.lastIndex === part.meta.lastIndex && transfer.offset === part.offset
+  const isRequestedChunk =
+    transfer.meta?.lastIndex === chunk.meta.lastIndex && transfer.offset === chunk.offset
   // Ignore a chunk that is neither the requested one nor the start of a newer snapshot.
-  if (!isRequestedChunk && part.offset !== 0) return
-  if (part.bytes.length > raft.limits.snapshotChunkBytesMax) {
+  if (!isRequestedChunk && chunk.offset !== 0) return
+  if (chunk.bytes.length > raft.limits.snapshotChunkBytesMax) {
     throw new RangeError(
-      `snapshot chunk of ${part.bytes.length} bytes, asked for ${raft.limits.snapshotChunkBytesMax}`,
+      `snapshot chunk of ${chunk.bytes.length} bytes, asked for ${raft.limits.snapshotChunkBytesMax}`,
     )
   }
   // A chunk that is resent keeps its serial, so the reply to the earlier copy still counts. With a new one, a
@@ -108,18 +109,18 @@ export function onSnapshotChunkRead(
   if (!isResent) raft.role.snapshotSerial += 1
   const serial = isResent ? transfer.serial : raft.role.snapshotSerial
   Object.assign(transfer, {
-    meta: part.meta,
-    offset: part.offset,
+    meta: chunk.meta,
+    offset: chunk.offset,
     reading: false,
     serial,
     round: raft.role.round,
     ticks: 0,
   })
-  const { meta, offset, bytes, done } = part
+  const { meta, offset, bytes, done } = chunk
   const { term, memberships } = raft
   const { round } = raft.role
   const membership = membershipAt(memberships, meta.lastIndex)
-  const chunk: SnapshotChunk = {
+  const message: SnapshotChunk = {
     type: 'snapshot-chunk',
     term,
     round,
@@ -130,7 +131,7 @@ export function onSnapshotChunkRead(
     bytes,
     done,
   }
-  out.send(to, chunk, NO_DISK_WRITE)
+  out.send(to, message, NO_DISK_WRITE)
 }
 
 /**

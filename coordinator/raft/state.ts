@@ -1,7 +1,7 @@
 import type { LogEntry, SnapshotMeta } from './entry.ts'
 import type { HardState, RaftOutbox, RaftRoleName, Rng } from './events.ts'
 import type { DiskWriteId, LogIndex, RaftMemberId, ReadIndexRequestId, Term } from './ids.ts'
-import { asDiskWriteId, asLogIndex, asTerm, NO_LOG_INDEX } from './ids.ts'
+import { asLogIndex, asTerm, NO_DISK_WRITE, NO_LOG_INDEX } from './ids.ts'
 import type { RaftLimits } from './limits.ts'
 import { checkRaftLimits } from './limits.ts'
 import { isLogReplacedBySnapshot, RaftLog } from './log.ts'
@@ -30,9 +30,9 @@ export interface RaftNodeState {
   readonly directory: string | null
   /** The members of a new ensemble, with their addresses (see `RaftOptions`). */
   readonly founders: readonly RaftMember[]
-  /** The voters of the newest configuration in the log, sorted. */
+  /** The voters of the newest membership in the log, sorted. */
   voters: readonly RaftMemberId[]
-  /** The recent configurations, from the snapshot and from the log, oldest first. */
+  /** The recent memberships, from the snapshot and from the log, oldest first. */
   memberships: readonly Membership[]
 
   // Persistent (Raft, Figure 2). Changed only together with a `persist`.
@@ -166,17 +166,17 @@ export interface IncomingSnapshot {
 interface RaftOptions {
   readonly self: RaftMemberId
   /**
-   * The voters of a new ensemble, or empty if this member joins an existing one. A configuration in the log
+   * The voters of a new ensemble, or empty if this member joins an existing one. A membership in the log
    * or in the snapshot overrides this list.
    */
   readonly voters: readonly RaftMemberId[]
   /**
    * The id of our data directory, and `voters` with their addresses. If both are given, the first entry of a
-   * new ensemble is a configuration that admits directories (directories.ts).
+   * new ensemble is a membership that admits directories (directories.ts).
    */
   readonly directory?: string | undefined
   readonly founders?: readonly RaftMember[] | undefined
-  /** The configuration stored with the snapshot. */
+  /** The membership stored with the snapshot. */
   readonly membership?: Membership | null
   readonly hardState: HardState
   /** The entries as read from disk. Those that the snapshot covers are skipped. */
@@ -215,8 +215,8 @@ export function createRaftNodeState(options: RaftOptions): RaftNodeState {
   if (new Set(voters).size !== voters.length)
     throw new RangeError(`voters: ${voters.join(', ')}: one is named twice`)
   const log = new RaftLog(snapshot, options.entries)
-  const held = log.slice(asLogIndex(log.base.lastIndex + 1), log.last)
-  const memberships = extendMembershipHistory([options.membership ?? initialMembership(voters)], held)
+  const entries = log.slice(asLogIndex(log.base.lastIndex + 1), log.last)
+  const memberships = extendMembershipHistory([options.membership ?? initialMembership(voters)], entries)
   return {
     self,
     limits,
@@ -302,13 +302,13 @@ export function appendToLog(
   raft.log.append(entries)
   setMembershipHistory(raft, extendMembershipHistory(raft.memberships, entries))
   const write = raft.writes.issueLog(raft.log.last)
-  const drop = raft.staleLogFrom ?? truncateFrom
+  const dropFrom = raft.staleLogFrom ?? truncateFrom
   raft.staleLogFrom = null
-  out.persist(drop === null ? { write, entries } : { write, truncateFrom: drop, entries })
+  out.persist(dropFrom === null ? { write, entries } : { write, truncateFrom: dropFrom, entries })
 }
 
 /**
- * Drops this entry and all after it from the log in memory, with the configurations among them (thesis §4.1).
+ * Drops this entry and all after it from the log in memory, with the memberships among them (thesis §4.1).
  */
 export function truncateLog(raft: RaftNodeState, from: LogIndex): void {
   raft.log.truncateFrom(from)
@@ -317,7 +317,7 @@ export function truncateLog(raft: RaftNodeState, from: LogIndex): void {
 }
 
 /**
- * Switches to the newest configuration. A configuration is used as soon as it is in the log, committed or
+ * Switches to the newest membership. A membership is used as soon as it is in the log, committed or
  * not.
  */
 export function setMembershipHistory(raft: RaftNodeState, memberships: readonly Membership[]): void {
@@ -346,7 +346,7 @@ export function commitUpTo(raft: RaftNodeState, index: LogIndex, out: RaftOutbox
  * wait for this write.
  */
 export const newestPendingDiskWrite = (raft: RaftNodeState): DiskWriteId =>
-  raft.writes.lastPending ?? asDiskWriteId(0)
+  raft.writes.lastPending ?? NO_DISK_WRITE
 
 /** A member's state, for status pages and metrics. */
 export interface RaftStatus {

@@ -9,7 +9,7 @@ import {
   becomeFollower,
   hasLiveLeader,
   onElectionTick,
-  onMemberProcessEnded,
+  onMemberGone,
   onOwnVoteDurable,
   onPreVoteReply,
   onPreVoteRequest,
@@ -78,7 +78,7 @@ function dispatch(raft: RaftNodeState, event: RaftEvent, out: RaftOutbox): void 
     case 'transfer-leadership':
       return onTransferLeadership(raft, event.to, out)
     case 'member-gone':
-      return onMemberProcessEnded(raft, event.member, out)
+      return onMemberGone(raft, event.member, out)
     case 'change-membership':
       return onChangeMembership(raft, event, out)
     default:
@@ -163,10 +163,10 @@ function onCurrentMessage(
 
 /** Accepts `from` as the leader. Only the elected leader sends entries or snapshots in our term. */
 function followLeader(raft: RaftNodeState, from: RaftMemberId, out: RaftOutbox): void {
-  const only = raft.role.type !== 'leader' && (raft.leader === null || raft.leader === from)
+  const isOnlyLeader = raft.role.type !== 'leader' && (raft.leader === null || raft.leader === from)
   invariant(
     'ElectionSafety',
-    only,
+    isOnlyLeader,
     () => `${from} and ${raft.leader ?? raft.self} both lead term ${raft.term}`,
   )
   if (raft.role.type !== 'follower') becomeFollower(raft, raft.term, from, out)
@@ -232,6 +232,6 @@ function deposeStaleLeader(
     const outcome = { type: 'matched', index: NO_LOG_INDEX } as const
     return out.send(from, { type: 'append-reply', term, round: 0, outcome }, after)
   }
-  const nothing = { round: 0, serial: 0, lastIndex: NO_LOG_INDEX, installed: false, nextOffset: 0 }
-  out.send(from, { type: 'snapshot-reply', term, ...nothing }, after)
+  const emptyFields = { round: 0, serial: 0, lastIndex: NO_LOG_INDEX, installed: false, nextOffset: 0 }
+  out.send(from, { type: 'snapshot-reply', term, ...emptyFields }, after)
 }

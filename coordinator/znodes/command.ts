@@ -101,8 +101,8 @@ const COMMAND_OPS: {
   'raise-zxid': { code: -1006, layout: FLOOR },
 }
 
-const names = Object.keys(COMMAND_OPS) as ZnodeCommandOp['type'][]
-const byCode = new Map(names.map((name) => [COMMAND_OPS[name].code, name]))
+const OP_TYPES = Object.keys(COMMAND_OPS) as ZnodeCommandOp['type'][]
+const OP_TYPE_BY_CODE = new Map(OP_TYPES.map((name) => [COMMAND_OPS[name].code, name]))
 
 /**
  * The format numbers of an encoded command. Format 1 is for commands without a client's identities.
@@ -148,7 +148,7 @@ export function decodeZnodeCommand(bytes: Uint8Array): ZnodeCommand {
   if (format !== FORMATS.anonymous && format !== FORMATS.identified)
     throw new JuteError(`unknown command format: ${format}`)
   const identities = format === FORMATS.anonymous ? null : asAuthIdentities(reader.ustring())
-  const type = byCode.get(code)
+  const type = OP_TYPE_BY_CODE.get(code)
   if (type === undefined) throw new JuteError(`unknown command: ${code}`)
   const op = { type, ...readRecord(reader, COMMAND_OPS[type].layout) } as ZnodeCommandOp
   if (reader.remaining > 0) throw new JuteError(`${reader.remaining} bytes after the command`)

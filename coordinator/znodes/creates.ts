@@ -11,7 +11,7 @@ import {
   type ZnodeOpOutcome,
   type ZnodeTransaction,
 } from './transaction.ts'
-import { newZnode, type ZnodeAutoDeleteMode, znodeAt, znodeStat } from './tree.ts'
+import { newZnode, type ZnodeLifetime, znodeAt, znodeStat } from './tree.ts'
 
 export type CreateRequest = Extract<MultiOp, { readonly acl: unknown }>
 
@@ -20,7 +20,7 @@ type CreateResponse = ZkResponseOfOp<'create' | 'create2' | 'createContainer' | 
 interface CreateMode {
   readonly ephemeral: boolean
   readonly sequential: boolean
-  readonly lifetime: ZnodeAutoDeleteMode
+  readonly lifetime: ZnodeLifetime
 }
 
 const ORDINARY: CreateMode = { ephemeral: false, sequential: false, lifetime: 'endless' }

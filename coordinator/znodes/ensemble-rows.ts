@@ -3,7 +3,7 @@
  * `server.4=host:peer:election:participant;clientHost:clientPort`.
  */
 
-export interface EnsembleConfigLine {
+export interface EnsembleRow {
   /** The member's number is between 1 and 127. */
   readonly number: number
   readonly host: string
@@ -23,7 +23,7 @@ const ELECTION_PORT_DISTANCE = 1000
 
 /**
  * Returns the election port to show for a coordinator in `/zookeeper/config`. We do not listen on it. It must
- * differ from the peer port, because ZooKeeper's own clients reject a line with equal ports; the client
+ * differ from the peer port, because ZooKeeper's own clients reject a row with equal ports; the client
  * library Curator would then find no coordinators. The two ports differ by 1000, like ZooKeeper's usual 2888
  * and 3888.
  */
@@ -46,10 +46,10 @@ const ROW = new RegExp(
 const NUMBER_MAX = 127
 
 /**
- * Parses one `server.N=...` line of `/zookeeper/config`, or returns null if it is invalid. The default role
+ * Parses one `server.N=...` row of `/zookeeper/config`, or returns null if it is invalid. The default role
  * is participant. The default client host is 0.0.0.0.
  */
-export function parseEnsembleConfigLine(text: string): EnsembleConfigLine | null {
+export function parseEnsembleRow(text: string): EnsembleRow | null {
   const {
     number,
     host,
@@ -75,78 +75,78 @@ export function parseEnsembleConfigLine(text: string): EnsembleConfigLine | null
   return usable ? row : null
 }
 
-export function formatEnsembleConfigLine(row: EnsembleConfigLine): string {
+export function formatEnsembleRow(row: EnsembleRow): string {
   const { number, host, peerPort, electionPort, role, clientHost, clientPort } = row
   return `server.${number}=${host}:${peerPort}:${electionPort}:${role};${clientHost}:${clientPort}`
 }
 
 /** Formats the rows, one per line, sorted by member number. */
-export const formatEnsembleConfigLines = (rows: readonly EnsembleConfigLine[]): string =>
+export const formatEnsembleRows = (rows: readonly EnsembleRow[]): string =>
   [...rows]
     .sort((a, b) => a.number - b.number)
-    .map(formatEnsembleConfigLine)
+    .map(formatEnsembleRow)
     .join('\n')
 
 /** The data of `/zookeeper/config`. */
 export interface EnsembleConfig {
-  readonly rows: readonly EnsembleConfigLine[]
+  readonly rows: readonly EnsembleRow[]
   /** zxid of the log entry that holds this configuration. */
   readonly version: number
 }
 
 export const ensembleConfigToText = ({ rows, version }: EnsembleConfig): string =>
-  `${formatEnsembleConfigLines(rows)}\nversion=${version.toString(16)}`
+  `${formatEnsembleRows(rows)}\nversion=${version.toString(16)}`
 
 /** Parses the data of `/zookeeper/config`, or returns null if it is invalid. */
 export function parseEnsembleConfig(text: string): EnsembleConfig | null {
   const lines = text.split('\n').filter((line) => line.trim() !== '')
   const [, version] = /^version=([0-9a-f]{1,13})$/i.exec(lines.pop() ?? '') ?? []
-  const rows = lines.map(parseEnsembleConfigLine)
+  const rows = lines.map(parseEnsembleRow)
   if (version === undefined || !rows.every((row) => row !== null) || rows.length === 0) return null
   return { rows, version: Number.parseInt(version, 16) }
 }
 
-const partsOf = (text: string): string[] => text.split(/[,\n]/).filter((part) => part.trim() !== '')
+const splitRows = (text: string): string[] => text.split(/[,\n]/).filter((part) => part.trim() !== '')
 
 /**
- * Whether the text is a list of `server.N=...` entries with valid syntax. The ranges of the numbers are not
+ * Whether the text is a list of `server.N=...` rows with valid syntax. The ranges of the numbers are not
  * checked.
  */
-export const hasEnsembleConfigLineSyntax = (text: string): boolean =>
-  partsOf(text).every((part) => ROW.test(part.trim()))
+export const hasEnsembleRowSyntax = (text: string): boolean =>
+  splitRows(text).every((part) => ROW.test(part.trim()))
 
 /**
  * Parses rows separated by commas or newlines. Returns null if a row is invalid, or a member number occurs
  * twice.
  */
-export function parseEnsembleConfigLines(text: string): readonly EnsembleConfigLine[] | null {
-  const rows = partsOf(text).map(parseEnsembleConfigLine)
+export function parseEnsembleRows(text: string): readonly EnsembleRow[] | null {
+  const rows = splitRows(text).map(parseEnsembleRow)
   if (!rows.every((row) => row !== null)) return null
   return new Set(rows.map(({ number }) => number)).size === rows.length ? rows : null
 }
 
 /** Returns the members that a `reconfig` request asks for, or null if the request is invalid. */
-export function configLinesAfterReconfig(
-  current: readonly EnsembleConfigLine[],
+export function rowsAfterReconfig(
+  current: readonly EnsembleRow[],
   {
     joining,
     leaving,
     newMembers,
   }: { readonly joining: string; readonly leaving: string; readonly newMembers: string },
-): readonly EnsembleConfigLine[] | null {
+): readonly EnsembleRow[] | null {
   const replacesAll = newMembers !== ''
   // A request must give either a complete new list or changes to the current one, and not both.
   if (replacesAll === (joining !== '' || leaving !== '')) return null
-  const rows = replacesAll ? parseEnsembleConfigLines(newMembers) : changedRows(current, joining, leaving)
+  const rows = replacesAll ? parseEnsembleRows(newMembers) : changedRows(current, joining, leaving)
   return rows?.some(({ role }) => role === 'participant') ? rows : null
 }
 
 function changedRows(
-  current: readonly EnsembleConfigLine[],
+  current: readonly EnsembleRow[],
   joining: string,
   leaving: string,
-): readonly EnsembleConfigLine[] | null {
-  const added = parseEnsembleConfigLines(joining)
+): readonly EnsembleRow[] | null {
+  const added = parseEnsembleRows(joining)
   const leavingNumbers = leaving.split(',').filter((part) => part.trim() !== '')
   if (added === null || leavingNumbers.some((part) => !/^\s*\d{1,3}\s*$/.test(part))) return null
   const numbers = new Set([...added.map(({ number }) => number), ...leavingNumbers.map(Number)])

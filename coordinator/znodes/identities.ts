@@ -18,8 +18,12 @@ export const NO_IDENTITIES = '' as AuthIdentities
 export const identitiesOfIpAddress = (address: string): AuthIdentities =>
   withIdentity(NO_IDENTITIES, { scheme: 'ip', id: plainAddress(address) })
 
+const IPV4_MAPPED_PREFIX = /^::ffff:(?=\d+\.\d+\.\d+\.\d+$)/i
+/** Matches `%eth0` in `fe80::1%eth0`. */
+const IPV6_ZONE_SUFFIX = /%.*$/
+
 const plainAddress = (address: string): string =>
-  address.replace(/^::ffff:(?=\d+\.\d+\.\d+\.\d+$)/i, '').replace(/%.*$/, '')
+  address.replace(IPV4_MAPPED_PREFIX, '').replace(IPV6_ZONE_SUFFIX, '')
 
 /** Adds an identity, unless it is there already. No part of `id` may hold a NUL. */
 export function withIdentity(identities: AuthIdentities, { scheme, id }: AclIdentity): AuthIdentities {
@@ -40,8 +44,8 @@ export function parseIdentities(identities: AuthIdentities): AclIdentity[] {
 }
 
 export const hasAnyIdentity = (identities: AuthIdentities, wanted: readonly AclIdentity[]): boolean =>
-  parseIdentities(identities).some((shown) =>
-    wanted.some(({ scheme, id }) => shown.scheme === scheme && shown.id === id),
+  parseIdentities(identities).some((identity) =>
+    wanted.some(({ scheme, id }) => identity.scheme === scheme && identity.id === id),
   )
 
 const entriesOf = (identities: AuthIdentities): string[] =>

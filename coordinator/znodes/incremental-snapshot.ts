@@ -31,9 +31,9 @@ export class IncrementalSnapshot {
    * enough, because a snapshot does not store a znode's set of children.
    */
   readonly #savedCopies = new Map<Znode, Znode>()
-  #next = 0
+  #nextIndex = 0
 
-  /** Starts a snapshot of the current state. From now on, call `keep` before each entry is applied. */
+  /** Starts a snapshot of the current state. From now on, call `saveBeforeApplying` before each entry is applied. */
   constructor(tree: ZnodeTree) {
     this.#tree = tree
     this.#paths = [...tree.nodes.keys()]
@@ -44,13 +44,13 @@ export class IncrementalSnapshot {
 
   /** Returns the next slice of the snapshot, or null at its end. */
   next(): Uint8Array | null {
-    if (this.#next >= this.#nodes.length) return null
-    const writer = this.#next === 0 ? this.#headerWriter : new JuteWriter()
-    const end = Math.min(this.#nodes.length, this.#next + SLICE_NODES)
-    while (this.#next < end && writer.length < SLICE_BYTES) {
-      const node = this.#nodes[this.#next]
-      const path = this.#paths[this.#next]
-      this.#next += 1
+    if (this.#nextIndex >= this.#nodes.length) return null
+    const writer = this.#nextIndex === 0 ? this.#headerWriter : new JuteWriter()
+    const end = Math.min(this.#nodes.length, this.#nextIndex + SLICE_NODES)
+    while (this.#nextIndex < end && writer.length < SLICE_BYTES) {
+      const node = this.#nodes[this.#nextIndex]
+      const path = this.#paths[this.#nextIndex]
+      this.#nextIndex += 1
       if (node === undefined || path === undefined) continue
       writeZnodeToSnapshot(writer, path, this.#savedCopies.get(node) ?? node)
       this.#savedCopies.delete(node)
@@ -59,7 +59,7 @@ export class IncrementalSnapshot {
   }
 
   /** Copies the znodes that this command may change. Call it before the command is applied. */
-  keep({ op, session }: ZnodeCommand): void {
+  saveBeforeApplying({ op, session }: ZnodeCommand): void {
     switch (op.type) {
       case 'noop': // also used for a change of the coordinators, which rewrites `/zookeeper/config`
         return this.#saveZnode(ENSEMBLE_CONFIG_PATH)

@@ -49,7 +49,7 @@ interface LocalContext {
 const TOO_MANY_WATCHES = errorReply(ZK_ERRORS.ThrottledOp, { thenClose: true })
 
 /** Answers a request that needs neither the log nor the leader, from the present state of the tree. */
-export function serveRequestWithoutLeader(
+export function serveLocalRequest(
   context: LocalContext,
   request: Exclude<ZkNonWriteRequest, { type: 'sync' }>,
 ): LocalReply {
@@ -96,12 +96,12 @@ export function serveRequestWithoutLeader(
 
 function readAndWatch(context: LocalContext, request: ZnodeReadRequest): LocalReply {
   const { tree, watches, connection, identities } = context
-  const answer: LocalReply = { thenClose: false, ...answerZnodeRead(tree, request, identities) }
-  if (!request.watch) return answer
+  const reply: LocalReply = { thenClose: false, ...answerZnodeRead(tree, request, identities) }
+  if (!request.watch) return reply
   // Only `exists` can set a watch on a znode that does not exist.
-  if (answer.err !== 0 && request.type !== 'exists') return answer
+  if (reply.err !== 0 && request.type !== 'exists') return reply
   const kind = request.type === 'exists' || request.type === 'getData' ? 'data' : 'child'
-  return watches.add(kind, request.path, connection) ? answer : TOO_MANY_WATCHES
+  return watches.add(kind, request.path, connection) ? reply : TOO_MANY_WATCHES
 }
 
 /** Adds a persistent watch. The znode need not exist. */

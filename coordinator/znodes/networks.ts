@@ -25,13 +25,18 @@ export function parseCidrNetwork(text: string): Network | null {
 /** Whether `address` belongs to `network`, both as text. False where one of them is malformed. */
 export function isAddressInCidrNetwork(address: string, network: string): boolean {
   if (address === network) return true
-  const wanted = parseCidrNetwork(network)
-  const own = parseCidrNetwork(address)
-  if (wanted === null || own === null || own.bytes.length !== wanted.bytes.length) return false
-  return wanted.bytes.every((byte, i) => {
-    const bits = Math.min(8, Math.max(0, wanted.bits - i * 8))
+  const parsedNetwork = parseCidrNetwork(network)
+  const parsedAddress = parseCidrNetwork(address)
+  if (
+    parsedNetwork === null ||
+    parsedAddress === null ||
+    parsedAddress.bytes.length !== parsedNetwork.bytes.length
+  )
+    return false
+  return parsedNetwork.bytes.every((byte, i) => {
+    const bits = Math.min(8, Math.max(0, parsedNetwork.bits - i * 8))
     const mask = (0xff00 >> bits) & 0xff
-    return (byte & mask) === ((own.bytes[i] ?? 0) & mask)
+    return (byte & mask) === ((parsedAddress.bytes[i] ?? 0) & mask)
   })
 }
 
@@ -44,7 +49,7 @@ function ipv4Bytes(text: string): number[] | null {
 function ipv6Bytes(text: string): number[] | null {
   const halves = text.split('::')
   if (halves.length > 2) return null
-  const [head, tail] = halves.map(groupsOf)
+  const [head, tail] = halves.map(ipv6GroupBytes)
   if (head === undefined || head === null || tail === null) return null
   const given = [...head, ...(tail ?? [])]
   if (tail === undefined) return given.length === IPV6_BYTES ? given : null
@@ -53,7 +58,7 @@ function ipv6Bytes(text: string): number[] | null {
 }
 
 /** Converts colon-separated IPv6 groups to bytes. The last group may be an IPv4 address. */
-function groupsOf(text: string): number[] | null {
+function ipv6GroupBytes(text: string): number[] | null {
   const bytes: number[] = []
   if (text === '') return bytes
   const groups = text.split(':')

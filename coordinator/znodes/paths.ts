@@ -13,24 +13,26 @@ export const BUILT_IN_PATHS: readonly string[] = ['/', '/zookeeper', '/zookeeper
 export const QUOTA_ROOT = '/zookeeper/quota'
 export const QUOTA_LIMITS_ZNODE_NAME = 'zookeeper_limits'
 export const QUOTA_STATS_ZNODE_NAME = 'zookeeper_stats'
-const QUOTA_BEGIN = `${QUOTA_ROOT}/`
-const LIMITS_END = `/${QUOTA_LIMITS_ZNODE_NAME}`
-const STATS_END = `/${QUOTA_STATS_ZNODE_NAME}`
+const QUOTA_PREFIX = `${QUOTA_ROOT}/`
+const LIMITS_SUFFIX = `/${QUOTA_LIMITS_ZNODE_NAME}`
+const STATS_SUFFIX = `/${QUOTA_STATS_ZNODE_NAME}`
 
 /**
  * Returns the subtree that a quota's `zookeeper_limits` znode limits: `/app` for
  * `/zookeeper/quota/app/zookeeper_limits`. Returns `null` for any other path. The root cannot have limits.
  */
-export const subtreeOfQuotaLimitsZnode = (path: string): string | null => quotaOwner(path, LIMITS_END)
+export const subtreeOfQuotaLimitsZnode = (path: string): string | null =>
+  subtreeOfQuotaZnode(path, LIMITS_SUFFIX)
 /**
  * Returns the subtree whose usage a quota's `zookeeper_stats` znode counts: `/app` for
  * `/zookeeper/quota/app/zookeeper_stats`. Returns `null` for any other path.
  */
-export const subtreeOfQuotaStatsZnode = (path: string): string | null => quotaOwner(path, STATS_END)
+export const subtreeOfQuotaStatsZnode = (path: string): string | null =>
+  subtreeOfQuotaZnode(path, STATS_SUFFIX)
 
-function quotaOwner(path: string, end: string): string | null {
-  if (!path.startsWith(QUOTA_BEGIN) || !path.endsWith(end)) return null
-  return path.slice(QUOTA_ROOT.length, -end.length) || null
+function subtreeOfQuotaZnode(path: string, suffix: string): string | null {
+  if (!path.startsWith(QUOTA_PREFIX) || !path.endsWith(suffix)) return null
+  return path.slice(QUOTA_ROOT.length, -suffix.length) || null
 }
 
 /**

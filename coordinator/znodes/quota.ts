@@ -29,14 +29,14 @@ const statsPath = (quotaPath: string) => `${QUOTA_ROOT}${quotaPath}/${QUOTA_STAT
 
 /** Whether the tree may grow by this much at `path`. A change that shrinks it is always allowed. */
 export function fitsQuota(tree: ZnodeTree, path: string, growth: Usage): boolean {
-  const quotaPath = governingPath(tree, path)
+  const quotaPath = nearestQuotaPath(tree, path)
   if (quotaPath === null) return true
   const limits = numbersIn(tree, `${QUOTA_ROOT}${quotaPath}/${QUOTA_LIMITS_ZNODE_NAME}`)
   const used = numbersIn(tree, statsPath(quotaPath))
   if (limits === null || used === null) return true
-  const fits = (grows: number, usedName: string, limitName: string) => {
+  const fits = (increase: number, usedName: string, limitName: string) => {
     const limit = limits.get(limitName) ?? NO_LIMIT
-    return grows <= 0 || limit < 0 || (used.get(usedName) ?? 0) + grows <= limit
+    return increase <= 0 || limit < 0 || (used.get(usedName) ?? 0) + increase <= limit
   }
   return fits(growth.count, 'count', 'countHardLimit') && fits(growth.bytes, 'bytes', 'byteHardLimit')
 }
@@ -44,9 +44,9 @@ export function fitsQuota(tree: ZnodeTree, path: string, growth: Usage): boolean
 /** Updates the quota's usage after a change at `path`. This update fires no watch and changes no version. */
 export function updateQuotaUsage(edit: TreeEdit, path: string, change: Usage): void {
   const { tree } = edit
-  const counted = countedFrom(path)
-  if (counted !== null && change.count > 0) setStats(edit, counted, usageOf(tree, counted))
-  const quotaPath = governingPath(tree, path)
+  const subtree = subtreeToRecount(path)
+  if (subtree !== null && change.count > 0) setStats(edit, subtree, usageOf(tree, subtree))
+  const quotaPath = nearestQuotaPath(tree, path)
   if (quotaPath === null) return
   const used = numbersIn(tree, statsPath(quotaPath))
   if (used === null) return
@@ -59,14 +59,14 @@ export function updateQuotaUsage(edit: TreeEdit, path: string, change: Usage): v
  * Creating a quota's `zookeeper_limits` or `zookeeper_stats` znode makes us count the usage of its subtree
  * from scratch. Returns that subtree's path, or null if `path` is neither kind of znode.
  */
-const countedFrom = (path: string): string | null =>
+const subtreeToRecount = (path: string): string | null =>
   subtreeOfQuotaLimitsZnode(path) ?? subtreeOfQuotaStatsZnode(path)
 
 /**
  * Returns the path whose quota applies to this znode: the nearest one at or above it that has limits. Returns
  * null if there is none.
  */
-function governingPath(tree: ZnodeTree, path: string): string | null {
+function nearestQuotaPath(tree: ZnodeTree, path: string): string | null {
   if (tree.quotaPaths.size === 0) return null
   for (let at = path; at !== ROOT_ZNODE_PATH; at = parentPath(at)) {
     if (tree.quotaPaths.has(at)) return at

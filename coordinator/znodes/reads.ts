@@ -14,7 +14,7 @@ export interface ZnodeReadResult {
   readonly response: ZkResponse | null
 }
 
-const refused = (err: ZkErrorCode): ZnodeReadResult => ({ err, response: null })
+const errorResult = (err: ZkErrorCode): ZnodeReadResult => ({ err, response: null })
 
 /**
  * Answers a read from the local tree, at `tree.zxid`. Paths are not validated: an invalid path is simply not
@@ -26,9 +26,9 @@ export function answerZnodeRead(
   identities: AuthIdentities,
 ): ZnodeReadResult {
   const node = znodeAt(tree, request.path)
-  if (node === undefined) return refused(ZK_ERRORS.NoNode)
+  if (node === undefined) return errorResult(ZK_ERRORS.NoNode)
   if (request.type === 'exists') return { err: 0, response: { type: 'exists', stat: znodeStat(node) } }
-  if (!isAllowedByAcl(node.acl, ACL_PERMISSION_BITS.read, identities)) return refused(ZK_ERRORS.NoAuth)
+  if (!isAllowedByAcl(node.acl, ACL_PERMISSION_BITS.read, identities)) return errorResult(ZK_ERRORS.NoAuth)
   switch (request.type) {
     case 'getData':
       return { err: 0, response: { type: 'getData', data: node.data, stat: znodeStat(node) } }
@@ -65,13 +65,15 @@ export function answerMultiRead(
   return { err: 0, response: { type: 'multiRead', results } }
 }
 
-const bytesOf = (names: readonly string[]) => names.reduce((sum, { length }) => sum + length + 4, 0)
+const LENGTH_PREFIX_BYTES = 4
+const bytesOf = (names: readonly string[]) =>
+  names.reduce((sum, { length }) => sum + length + LENGTH_PREFIX_BYTES, 0)
 
 export function answerGetAcl(tree: ZnodeTree, path: string, identities: AuthIdentities): ZnodeReadResult {
   const node = znodeAt(tree, path)
-  if (node === undefined) return refused(ZK_ERRORS.NoNode)
+  if (node === undefined) return errorResult(ZK_ERRORS.NoNode)
   if (!isAllowedByAcl(node.acl, ACL_PERMISSION_BITS.read | ACL_PERMISSION_BITS.admin, identities))
-    return refused(ZK_ERRORS.NoAuth)
+    return errorResult(ZK_ERRORS.NoAuth)
   const acl = isAllowedByAcl(node.acl, ACL_PERMISSION_BITS.admin, identities)
     ? node.acl
     : aclWithoutPasswordDigests(node.acl)
@@ -84,8 +86,8 @@ export function answerGetAllChildrenNumber(
   identities: AuthIdentities,
 ): ZnodeReadResult {
   const node = znodeAt(tree, path)
-  if (node === undefined) return refused(ZK_ERRORS.NoNode)
-  if (!isAllowedByAcl(node.acl, ACL_PERMISSION_BITS.read, identities)) return refused(ZK_ERRORS.NoAuth)
+  if (node === undefined) return errorResult(ZK_ERRORS.NoNode)
+  if (!isAllowedByAcl(node.acl, ACL_PERMISSION_BITS.read, identities)) return errorResult(ZK_ERRORS.NoAuth)
   return { err: 0, response: { type: 'getAllChildrenNumber', total: node.descendants } }
 }
 

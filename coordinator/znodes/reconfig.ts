@@ -7,17 +7,17 @@ import { ZK_ERRORS, type ZkErrorCode } from '../../protocol/zookeeper/errors.ts'
 import { ACL_PERMISSION_BITS, type ZkRequestOfOp, type ZkResponse } from '../../protocol/zookeeper/ops.ts'
 import { isAllowedByAcl } from './acl.ts'
 import {
-  configLinesAfterReconfig,
   type EnsembleConfig,
-  type EnsembleConfigLine,
+  type EnsembleRow,
   ensembleConfigToText,
-  formatEnsembleConfigLines,
-  hasEnsembleConfigLineSyntax,
+  formatEnsembleRows,
+  hasEnsembleRowSyntax,
   parseEnsembleConfig,
+  rowsAfterReconfig,
 } from './ensemble-rows.ts'
 import type { ZnodeTransaction } from './transaction.ts'
 import { replaceZnodeData, type ZnodeChange, type ZnodeTree, znodeAt, znodeStat } from './tree.ts'
-import { nextZnodeVersion } from './writes.ts'
+import { ANY_VERSION, nextZnodeVersion } from './writes.ts'
 
 export const ENSEMBLE_CONFIG_PATH = '/zookeeper/config'
 
@@ -25,7 +25,7 @@ export const ENSEMBLE_CONFIG_PATH = '/zookeeper/config'
 export type ReconfigTransition =
   /** The `reconfig` has started. Its client is answered when it ends. */
   | { readonly type: 'begun' }
-  /** The running `reconfig` has finished, or was aborted. */
+  /** The running `reconfig` has finished, or was abandoned. */
   | { readonly type: 'ended'; readonly err: ZkErrorCode }
 
 interface ReconfigEffects {
@@ -58,23 +58,23 @@ export function beginReconfig(
   if (current === null) return { err: isAuthorized ? ZK_ERRORS.ReconfigInProgress : ZK_ERRORS.NoAuth }
   // Run the checks in ZooKeeper's order, with the ACL last. The tests of kazoo (a Python client) depend on
   // it: they send invalid requests without authenticating, and expect the validation errors.
-  if (request.currentConfigId !== -1 && request.currentConfigId !== current.version)
+  if (request.currentConfigId !== ANY_VERSION && request.currentConfigId !== current.version)
     return { err: ZK_ERRORS.BadVersion }
-  const rows = configLinesAfterReconfig(current.rows, {
+  const rows = rowsAfterReconfig(current.rows, {
     joining: request.joining ?? '',
     leaving: request.leaving ?? '',
     newMembers: request.newMembers ?? '',
   })
   const hasValidSyntax = [request.joining, request.newMembers].every((text) =>
-    hasEnsembleConfigLineSyntax(text ?? ''),
+    hasEnsembleRowSyntax(text ?? ''),
   )
   if (!hasValidSyntax) return { err: ZK_ERRORS.BadArguments }
   if (!isAuthorized) return { err: ZK_ERRORS.NoAuth }
   if (rows === null) return { err: ZK_ERRORS.BadArguments }
   if (tree.reconfig !== null) return { err: ZK_ERRORS.ReconfigInProgress }
-  if (formatEnsembleConfigLines(rows) === formatEnsembleConfigLines(current.rows))
+  if (formatEnsembleRows(rows) === formatEnsembleRows(current.rows))
     return { response: buildReconfigResponse(tree) }
-  tree.reconfig = formatEnsembleConfigLines(rows)
+  tree.reconfig = formatEnsembleRows(rows)
   return { reconfig: { type: 'begun' } }
 }
 
@@ -90,7 +90,7 @@ export function buildReconfigResponse(tree: ZnodeTree): ZkResponse | null {
  */
 export function applyEnsembleMembership(
   tree: ZnodeTree,
-  { rows, zxid }: { readonly rows: readonly EnsembleConfigLine[]; readonly zxid: number },
+  { rows, zxid }: { readonly rows: readonly EnsembleRow[]; readonly zxid: number },
 ): ReconfigEffects {
   const node = znodeAt(tree, ENSEMBLE_CONFIG_PATH)
   if (node === undefined) return {}
@@ -100,12 +100,12 @@ export function applyEnsembleMembership(
   const changes: ZnodeChange[] = [
     { type: 'data-changed', path: ENSEMBLE_CONFIG_PATH, acl: node.acl, parentAcl: node.acl },
   ]
-  if (tree.reconfig !== formatEnsembleConfigLines(rows)) return { changes }
+  if (tree.reconfig !== formatEnsembleRows(rows)) return { changes }
   tree.reconfig = null
   return { changes, reconfig: { type: 'ended', err: 0 } }
 }
 
-/** Aborts the running `reconfig`. Membership changes that were already made are not undone. */
+/** Abandons the running `reconfig`. Membership changes that were already made are not undone. */
 export function abandonReconfig(tree: ZnodeTree): ReconfigEffects {
   if (tree.reconfig === null) return {}
   tree.reconfig = null

@@ -25,7 +25,7 @@ import type { ZnodeCommandResult } from './apply.ts'
 import type { ZnodeCommand } from './command.ts'
 import { type AuthIdentities, NO_IDENTITIES } from './identities.ts'
 import { TREE_AND_CONNECTION_LIMITS } from './limits.ts'
-import { errorReply, type LocalReply, serveRequestWithoutLeader, successReply } from './local-requests.ts'
+import { errorReply, type LocalReply, serveLocalRequest, successReply } from './local-requests.ts'
 import type { RequestQueueEvent, RequestQueueOutbox } from './queue-events.ts'
 import { buildReconfigResponse } from './reconfig.ts'
 import type { SessionOwnerConnection, ZnodeTree } from './tree.ts'
@@ -49,14 +49,14 @@ interface PendingRequest {
    * True for a `reconfig` request that has begun. The client is
    * answered only when the change ends.
    */
-  underWay: boolean
+  isReconfigRunning: boolean
   /**
    * The id that the `read-index-reached` event of a `sync` request will carry. It is 0 until we
    * have asked the leader for its commit index.
    */
   token: number
-  /** Set as soon as the answer is known. It is sent only after the answers to earlier requests. */
-  answer: LocalReply | null
+  /** Set as soon as the reply is known. It is sent only after the replies to earlier requests. */
+  reply: LocalReply | null
 }
 
 interface Connection {
@@ -91,7 +91,7 @@ export class RequestQueue {
   readonly #watches: ConnectionWatchRegistry
   readonly #connections = new Map<number, Connection>()
   readonly #bySession = new Map<bigint, Connection>()
-  readonly #syncs = new Map<number, Connection>()
+  readonly #bySyncToken = new Map<number, Connection>()
   #lastToken = 0
   /** The watches have fired for all changes up to this zxid. */
   #firedZxid: number
@@ -117,11 +117,11 @@ export class RequestQueue {
         this.#onConnect(event)
         break
       case 'request':
-        this.#onRequest(event.connection, { answer: null, ...event })
+        this.#onRequest(event.connection, { reply: null, ...event })
         break
       case 'refuse': {
-        const answer = errorReply(event.err, { thenClose: event.thenClose })
-        this.#onRequest(event.connection, { xid: event.xid, request: null, bytes: 0, answer })
+        const reply = errorReply(event.err, { thenClose: event.thenClose })
+        this.#onRequest(event.connection, { xid: event.xid, request: null, bytes: 0, reply })
         break
       }
       case 'auth':
@@ -219,20 +219,20 @@ export class RequestQueue {
     const connection = this.#connections.get(id)
     if (connection === undefined || connection.ending) return
     if (identities !== null) connection.identities = identities
-    const answer =
+    const reply =
       identities === null
         ? errorReply(ZK_ERRORS.AuthFailed, { thenClose: true })
         : successReply({ type: 'auth' })
     if (connection.opening !== null) {
-      this.#onRequest(id, { xid, request: null, bytes: 0, answer })
+      this.#onRequest(id, { xid, request: null, bytes: 0, reply })
       return
     }
     this.#touched.add(connection.session)
-    this.#out.reply(id, xid, 0, answer.err, answer.response)
-    if (answer.thenClose) this.#close(connection)
+    this.#out.reply(id, xid, 0, reply.err, reply.response)
+    if (reply.thenClose) this.#close(connection)
   }
 
-  #onRequest(id: number, arrived: Pick<PendingRequest, 'xid' | 'request' | 'bytes' | 'answer'>): void {
+  #onRequest(id: number, arrived: Pick<PendingRequest, 'xid' | 'request' | 'bytes' | 'reply'>): void {
     const connection = this.#connections.get(id)
     // Ignore the request if we have closed its connection meanwhile, or are about to close it.
     if (connection === undefined || connection.ending) return
@@ -240,7 +240,7 @@ export class RequestQueue {
       this.#close(connection)
       return
     }
-    const { xid, request, bytes, answer } = arrived
+    const { xid, request, bytes, reply } = arrived
     const { identities } = connection
     const item: PendingRequest = {
       xid,
@@ -248,9 +248,9 @@ export class RequestQueue {
       bytes,
       identities,
       command: null,
-      underWay: false,
+      isReconfigRunning: false,
       token: 0,
-      answer,
+      reply,
     }
     connection.pending.push(item)
     connection.pendingBytes += item.bytes
@@ -280,7 +280,7 @@ export class RequestQueue {
     } else if (request.type === 'sync') {
       this.#lastToken += 1
       item.token = this.#lastToken
-      this.#syncs.set(item.token, connection)
+      this.#bySyncToken.set(item.token, connection)
       connection.syncs += 1
       this.#out.askReadIndex(item.token)
     }
@@ -324,9 +324,11 @@ export class RequestQueue {
   #onReconfigured(err: ZkErrorCode): void {
     const response = err === 0 ? buildReconfigResponse(this.#tree) : null
     for (const connection of [...this.#connections.values()]) {
-      const item = connection.pending.find(({ underWay, answer }) => underWay && answer === null)
+      const item = connection.pending.find(
+        ({ isReconfigRunning, reply }) => isReconfigRunning && reply === null,
+      )
       if (item === undefined) continue
-      item.answer = { err, response, thenClose: false }
+      item.reply = { err, response, thenClose: false }
       this.#drain(connection)
       this.#pauseOrResume(connection)
     }
@@ -357,7 +359,7 @@ export class RequestQueue {
     }
     if (connection.ending) return // the command came after the connection's closeSession
     const item = connection.pending.find(
-      ({ command: sent, underWay, answer }) => sent !== null && !underWay && answer === null,
+      ({ command: sent, isReconfigRunning, reply }) => sent !== null && !isReconfigRunning && reply === null,
     )
     invariant(
       'SessionFifo',
@@ -365,12 +367,12 @@ export class RequestQueue {
       () => `${command.order} applied before ${item?.command?.order} of connection ${connection.id}`,
     )
     if (result.reconfig?.type === 'begun') {
-      item.underWay = true
+      item.isReconfigRunning = true
       return
     }
     const { err, response } = result
-    item.answer = { err, response, thenClose: op.type === 'closeSession' }
-    if (op.type === 'closeSession') this.#endOfSession(connection, item)
+    item.reply = { err, response, thenClose: op.type === 'closeSession' }
+    if (op.type === 'closeSession') this.#endSession(connection, item)
     this.#drain(connection)
     this.#pauseOrResume(connection)
   }
@@ -405,19 +407,19 @@ export class RequestQueue {
   }
 
   /** Drops the requests that came after a closeSession: they have no session. */
-  #endOfSession(connection: Connection, last: PendingRequest): void {
+  #endSession(connection: Connection, last: PendingRequest): void {
     connection.ending = true
     this.#bySession.delete(connection.session)
     connection.pending.length = connection.pending.indexOf(last) + 1
   }
 
   #onReadIndexReached(token: number): void {
-    const connection = this.#syncs.get(token)
+    const connection = this.#bySyncToken.get(token)
     if (connection === undefined) return // a duplicate event, or the connection is closed
-    this.#syncs.delete(token)
+    this.#bySyncToken.delete(token)
     const item = connection.pending.find((candidate) => candidate.token === token)
     if (item?.request?.type !== 'sync') return
-    item.answer = successReply({ type: 'sync', path: item.request.path })
+    item.reply = successReply({ type: 'sync', path: item.request.path })
     connection.syncs -= 1
     this.#drain(connection)
     this.#forwardHeldWrites(connection)
@@ -430,7 +432,7 @@ export class RequestQueue {
    */
   #forwardHeldWrites(connection: Connection): void {
     if (!this.#connections.has(connection.id)) return
-    const unanswered = connection.pending.findIndex(({ token, answer }) => token !== 0 && answer === null)
+    const unanswered = connection.pending.findIndex(({ token, reply }) => token !== 0 && reply === null)
     const releasable = unanswered < 0 ? connection.pending : connection.pending.slice(0, unanswered)
     for (const item of releasable) {
       if (item.command !== null || item.request === null || !isWriteRequest(item.request)) continue
@@ -442,12 +444,12 @@ export class RequestQueue {
   #drain(connection: Connection): void {
     let served = 0
     for (const item of connection.pending) {
-      const answer = item.answer ?? this.#serveLocally(connection, item)
-      if (answer === null) break
+      const reply = item.reply ?? this.#serveLocally(connection, item)
+      if (reply === null) break
       served += 1
       connection.pendingBytes -= item.bytes
-      this.#reply(connection, item.xid, answer)
-      if (answer.thenClose) {
+      this.#sendReply(connection, item.xid, reply)
+      if (reply.thenClose) {
         this.#close(connection)
         return
       }
@@ -455,11 +457,11 @@ export class RequestQueue {
     connection.pending.splice(0, served)
   }
 
-  #reply(connection: Connection, xid: number, answer: LocalReply): void {
+  #sendReply(connection: Connection, xid: number, reply: LocalReply): void {
     const { zxid } = this.#tree
     invariant('ZxidMonotone', zxid >= connection.zxid, () => `reply at ${zxid} after ${connection.zxid}`)
     connection.zxid = zxid
-    this.#out.reply(connection.id, xid, zxid, answer.err, answer.response)
+    this.#out.reply(connection.id, xid, zxid, reply.err, reply.response)
   }
 
   #serveLocally(connection: Connection, { request, identities }: PendingRequest): LocalReply | null {
@@ -477,7 +479,7 @@ export class RequestQueue {
       identities,
       notify: this.#notify,
     }
-    return serveRequestWithoutLeader(context, request)
+    return serveLocalRequest(context, request)
   }
 
   /** Sends a watch event to a connection, unless the connection may not read the znode. */
@@ -488,8 +490,8 @@ export class RequestQueue {
   }
 
   #forwardAgain({ pending }: Connection): void {
-    for (const { command, underWay, answer } of pending)
-      if (command !== null && !underWay && answer === null) this.#out.forward(command)
+    for (const { command, isReconfigRunning, reply } of pending)
+      if (command !== null && !isReconfigRunning && reply === null) this.#out.forward(command)
   }
 
   #pauseOrResume(connection: Connection): void {
@@ -508,11 +510,12 @@ export class RequestQueue {
   }
 
   /**
-   * Answers every request that waits, with its own answer if there is one, else with `err`. Then closes the
+   * Answers every request that waits, with its own reply if there is one, else with `err`. Then closes the
    * connection.
    */
   #failAll(connection: Connection, err: ZkErrorCode): void {
-    for (const item of connection.pending) this.#reply(connection, item.xid, item.answer ?? errorReply(err))
+    for (const item of connection.pending)
+      this.#sendReply(connection, item.xid, item.reply ?? errorReply(err))
     this.#close(connection)
   }
 
@@ -528,7 +531,7 @@ export class RequestQueue {
   #forget(connection: Connection): void {
     this.#connections.delete(connection.id)
     if (this.#bySession.get(connection.session) === connection) this.#bySession.delete(connection.session)
-    for (const { token } of connection.pending) this.#syncs.delete(token)
+    for (const { token } of connection.pending) this.#bySyncToken.delete(token)
     this.#watches.drop(connection.id)
   }
 }

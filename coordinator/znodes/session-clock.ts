@@ -9,13 +9,13 @@ export const negotiateSessionTimeout = (
   bounds: { readonly minMs: number; readonly maxMs: number },
 ) => Math.min(bounds.maxMs, Math.max(bounds.minMs, askedMs))
 
-interface Deadline {
+interface SessionTimer {
   timeoutMs: number
-  heardMs: number
+  lastActiveAtMs: number
 }
 
 export class SessionClock {
-  readonly #sessions = new Map<bigint, Deadline>()
+  readonly #sessions = new Map<bigint, SessionTimer>()
 
   /**
    * Restarts the timeout of every session. A new leader calls this, because it does not know when the
@@ -23,7 +23,7 @@ export class SessionClock {
    */
   restartAll(sessions: Iterable<{ readonly id: bigint; readonly timeoutMs: number }>, nowMs: number): void {
     this.#sessions.clear()
-    for (const { id, timeoutMs } of sessions) this.#sessions.set(id, { timeoutMs, heardMs: nowMs })
+    for (const { id, timeoutMs } of sessions) this.#sessions.set(id, { timeoutMs, lastActiveAtMs: nowMs })
   }
 
   /**
@@ -31,13 +31,13 @@ export class SessionClock {
    * heartbeats.
    */
   extendDeadlines(forMs: number, nowMs: number): void {
-    for (const deadline of this.#sessions.values())
-      deadline.heardMs = Math.min(nowMs, deadline.heardMs + forMs)
+    for (const timer of this.#sessions.values())
+      timer.lastActiveAtMs = Math.min(nowMs, timer.lastActiveAtMs + forMs)
   }
 
   /** A session was created or resumed. */
   open(session: bigint, timeoutMs: number, nowMs: number): void {
-    this.#sessions.set(session, { timeoutMs, heardMs: nowMs })
+    this.#sessions.set(session, { timeoutMs, lastActiveAtMs: nowMs })
   }
 
   /** The session ended. */
@@ -50,8 +50,8 @@ export class SessionClock {
    * meanwhile.
    */
   touch(session: bigint, nowMs: number): void {
-    const deadline = this.#sessions.get(session)
-    if (deadline !== undefined && nowMs > deadline.heardMs) deadline.heardMs = nowMs
+    const timer = this.#sessions.get(session)
+    if (timer !== undefined && nowMs > timer.lastActiveAtMs) timer.lastActiveAtMs = nowMs
   }
 
   /**
@@ -61,12 +61,12 @@ export class SessionClock {
    */
   expired(nowMs: number): bigint[] {
     const expired: bigint[] = []
-    for (const [session, deadline] of this.#sessions) {
+    for (const [session, timer] of this.#sessions) {
       // A silence of exactly the timeout does not expire the session, because times are rounded and can be
       // off by almost 1 ms.
-      if (nowMs - deadline.heardMs <= deadline.timeoutMs) continue
+      if (nowMs - timer.lastActiveAtMs <= timer.timeoutMs) continue
       expired.push(session)
-      deadline.heardMs = nowMs
+      timer.lastActiveAtMs = nowMs
     }
     return expired
   }

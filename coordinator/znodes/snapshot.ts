@@ -17,7 +17,7 @@ import {
   insertZnodeIntoTree,
   newZnode,
   type Znode,
-  type ZnodeAutoDeleteMode,
+  type ZnodeLifetime,
   type ZnodeTree,
 } from './tree.ts'
 
@@ -118,15 +118,17 @@ export function decodeTreeSnapshot(bytes: Uint8Array): ZnodeTree {
   return tree
 }
 
-const CONTAINER = -1
+const CONTAINER_LIFETIME = -1
 
-function storedLifetime({ lifetime, ttlMs }: { lifetime: ZnodeAutoDeleteMode; ttlMs: number }): number {
-  return lifetime === 'container' ? CONTAINER : ttlMs
+function storedLifetime({ lifetime, ttlMs }: { lifetime: ZnodeLifetime; ttlMs: number }): number {
+  return lifetime === 'container' ? CONTAINER_LIFETIME : ttlMs
 }
 
-function restoredLifetime(stored: number): { lifetime: ZnodeAutoDeleteMode; ttlMs: number } {
+function restoredLifetime(stored: number): { lifetime: ZnodeLifetime; ttlMs: number } {
   if (stored === 0) return { lifetime: 'endless', ttlMs: 0 }
-  return stored === CONTAINER ? { lifetime: 'container', ttlMs: 0 } : { lifetime: 'ttl', ttlMs: stored }
+  return stored === CONTAINER_LIFETIME
+    ? { lifetime: 'container', ttlMs: 0 }
+    : { lifetime: 'ttl', ttlMs: stored }
 }
 
 function restoreNode(tree: ZnodeTree, stored: RecordOfLayout<typeof NODE>): void {

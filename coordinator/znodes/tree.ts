@@ -13,7 +13,7 @@ import {
  * When a znode is deleted automatically: never (`endless`), after its last child is deleted (`container`), or
  * when it was not written within its TTL (`ttl`). Ephemerals are marked by `ephemeralOwner` instead.
  */
-export type ZnodeAutoDeleteMode = 'endless' | 'container' | 'ttl'
+export type ZnodeLifetime = 'endless' | 'container' | 'ttl'
 
 /** One znode. Versions are ZooKeeper's counters, signed 32-bit. */
 export interface Znode {
@@ -34,7 +34,7 @@ export interface Znode {
    * child. ZooKeeper's `cversion` is also computed from it (see `znodeStat`).
    */
   createCount: number
-  readonly lifetime: ZnodeAutoDeleteMode
+  readonly lifetime: ZnodeLifetime
   /** Lifetime of a TTL znode; 0 for all others. */
   readonly ttlMs: number
   readonly children: Set<string>

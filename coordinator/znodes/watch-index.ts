@@ -1,11 +1,14 @@
 import { parentPath, ROOT_ZNODE_PATH } from './paths.ts'
 
-/** The modes of a watch, as bits. A connection may watch one path in several modes at once. */
+/**
+ * The modes of a watch, as bits. A `standard` watch is one-shot. A connection may watch one path in several
+ * modes at once.
+ */
 export const WATCH_MODES = { standard: 1, persistent: 2, recursive: 4 } as const
 export type WatchMode = (typeof WATCH_MODES)[keyof typeof WATCH_MODES]
 
 const NOBODY: ReadonlySet<number> = new Set()
-const ALL_MODES = WATCH_MODES.standard | WATCH_MODES.persistent | WATCH_MODES.recursive
+export const ALL_MODES = WATCH_MODES.standard | WATCH_MODES.persistent | WATCH_MODES.recursive
 
 /** The watches of one connection. `bytes` is the size of their paths. */
 interface ConnectionWatches {
@@ -60,13 +63,13 @@ export class WatchIndex {
   }
 
   #addToConnection(path: string, connection: number): void {
-    let held = this.#byConnection.get(connection)
-    if (held === undefined) {
-      held = { paths: new Set(), bytes: 0 }
-      this.#byConnection.set(connection, held)
+    let watches = this.#byConnection.get(connection)
+    if (watches === undefined) {
+      watches = { paths: new Set(), bytes: 0 }
+      this.#byConnection.set(connection, watches)
     }
-    held.paths.add(path)
-    held.bytes += path.length
+    watches.paths.add(path)
+    watches.bytes += path.length
     this.#bytes += path.length
     this.#count += 1
   }
@@ -88,13 +91,13 @@ export class WatchIndex {
   }
 
   #removeFromConnection(path: string, connection: number): void {
-    const held = this.#byConnection.get(connection)
-    if (held === undefined) return
-    held.paths.delete(path)
-    held.bytes -= path.length
+    const watches = this.#byConnection.get(connection)
+    if (watches === undefined) return
+    watches.paths.delete(path)
+    watches.bytes -= path.length
     this.#bytes -= path.length
     this.#count -= 1
-    if (held.paths.size === 0) this.#byConnection.delete(connection)
+    if (watches.paths.size === 0) this.#byConnection.delete(connection)
   }
 
   #countRecursive(before: number, after: number): void {

@@ -16,7 +16,7 @@ import type { Acl } from '../../protocol/zookeeper/records.ts'
 import { TREE_AND_CONNECTION_LIMITS } from './limits.ts'
 import { parentPath } from './paths.ts'
 import { type Znode, type ZnodeChange, type ZnodeTree, znodeAt } from './tree.ts'
-import { WATCH_MODES, WatchIndex, type WatchMode } from './watch-index.ts'
+import { ALL_MODES, WATCH_MODES, WatchIndex, type WatchMode } from './watch-index.ts'
 
 export type WatchKind = 'data' | 'child'
 type PersistentMode = 'persistent' | 'recursive'
@@ -44,7 +44,6 @@ interface Tables {
 const WATCH_BYTES = 300
 
 const { standard, persistent, recursive } = WATCH_MODES
-const ANY_MODE = standard | persistent | recursive
 
 /**
  * The requests removeWatches and checkWatches name a type of watcher. This maps each type to the watch tables
@@ -56,8 +55,8 @@ const TABLES_OF_TYPE: Readonly<
   [WATCHER_TYPES.children]: [{ kind: 'child', modes: standard }],
   [WATCHER_TYPES.data]: [{ kind: 'data', modes: standard }],
   [WATCHER_TYPES.any]: [
-    { kind: 'data', modes: ANY_MODE },
-    { kind: 'child', modes: ANY_MODE },
+    { kind: 'data', modes: ALL_MODES },
+    { kind: 'child', modes: ALL_MODES },
   ],
   [WATCHER_TYPES.persistent]: [
     { kind: 'data', modes: persistent },
@@ -77,12 +76,12 @@ export class ConnectionWatchRegistry {
   readonly #memoryMax: number
 
   constructor(
-    perConnectionMax: number = TREE_AND_CONNECTION_LIMITS.watchesPerConnectionMax,
+    countMax: number = TREE_AND_CONNECTION_LIMITS.watchesPerConnectionMax,
     bytesMax: number = TREE_AND_CONNECTION_LIMITS.watchBytesPerConnectionMax,
     memoryMax: number = TREE_AND_CONNECTION_LIMITS.watchMemoryMax,
   ) {
     this.#memoryMax = memoryMax
-    this.#countMax = perConnectionMax
+    this.#countMax = countMax
     this.#bytesMax = bytesMax
   }
 
@@ -103,12 +102,12 @@ export class ConnectionWatchRegistry {
     const { data, child } = this.#tables
     if (this.count * WATCH_BYTES + data.bytes + child.bytes <= this.#memoryMax) return null
     let greediest: number | null = null
-    let most = 0
+    let mostMemory = 0
     for (const connection of new Set([...data.connections(), ...child.connections()])) {
       const memory =
         this.countOf(connection) * WATCH_BYTES + data.bytesOf(connection) + child.bytesOf(connection)
-      if (memory <= most) continue
-      most = memory
+      if (memory <= mostMemory) continue
+      mostMemory = memory
       greediest = connection
     }
     return greediest
@@ -222,31 +221,31 @@ export class ConnectionWatchRegistry {
   ): boolean {
     const { relativeZxid } = request
     const { dataChanged, created, childrenChanged } = WATCH_EVENT_TYPES
-    const missed: {
+    const oneShotWatches: {
       readonly kind: WatchKind
       readonly paths: readonly string[]
-      readonly eventOf: (node: Znode | undefined) => WatchEventTypeCode | null
+      readonly missedEventOf: (node: Znode | undefined) => WatchEventTypeCode | null
     }[] = [
       {
         kind: 'data',
         paths: request.data,
-        eventOf: (node) => missedEvent(node?.mzxid, relativeZxid, dataChanged),
+        missedEventOf: (node) => missedEvent(node?.mzxid, relativeZxid, dataChanged),
       },
       {
         kind: 'data',
         paths: request.exist,
-        eventOf: (node) => (node === undefined ? null : created),
+        missedEventOf: (node) => (node === undefined ? null : created),
       },
       {
         kind: 'child',
         paths: request.child,
-        eventOf: (node) => missedEvent(node?.pzxid, relativeZxid, childrenChanged),
+        missedEventOf: (node) => missedEvent(node?.pzxid, relativeZxid, childrenChanged),
       },
     ]
-    for (const { kind, paths, eventOf } of missed) {
+    for (const { kind, paths, missedEventOf } of oneShotWatches) {
       for (const path of paths) {
         const node = znodeAt(tree, path)
-        const type = eventOf(node)
+        const type = missedEventOf(node)
         if (type !== null) notify({ connection, type, path, acl: node?.acl ?? null })
         else if (!this.add(kind, path, connection)) return false
       }

@@ -20,6 +20,9 @@ import {
 } from './transaction.ts'
 import { replaceZnodeData, znodeAt, znodeStat } from './tree.ts'
 
+/** In a request, this version matches every znode. */
+export const ANY_VERSION = -1
+
 /**
  * Applies all operations or none. On the first failure every operation answers with an error, and nothing has
  * changed.
@@ -140,12 +143,13 @@ function checkVersion(
   return okOutcome({ type: 'check' })
 }
 
-const versionMatches = (wanted: number, actual: number): boolean => wanted === -1 || wanted === actual
+const versionMatches = (wanted: number, actual: number): boolean =>
+  wanted === ANY_VERSION || wanted === actual
 
-/** Counters wrap at 32 bits and skip -1, which means "any version". */
+/** Counters wrap at 32 bits and skip `ANY_VERSION`. */
 export function nextZnodeVersion(version: number): number {
   const next = (version + 1) | 0
-  return next === -1 ? 0 : next
+  return next === ANY_VERSION ? 0 : next
 }
 
 /** Deletes a session and its ephemeral znodes. */

@@ -12,7 +12,7 @@ import type { ChainStatusNote } from '../../protocol/orders.ts'
 import type { DataServerStatus } from '../../protocol/status.ts'
 import type { Address } from '../../protocol/transport.ts'
 import type { ServerWal } from '../../storage/chain-log/chain-log.ts'
-import { ChainWalManager, WalDurabilitySetting } from '../../storage/chain-log/chain-log.ts'
+import { ChainLog, WalDurabilitySetting } from '../../storage/chain-log/chain-log.ts'
 import { isOutOfSpaceError } from '../../storage/directory/reserve.ts'
 import { ClientActivity } from './activity/activity.ts'
 import { CacheDelegationRelay } from './clients/delegations.ts'
@@ -97,7 +97,7 @@ export class DataServer {
   /** Sets the pace of scrubs, and holds the operator's order to scrub now. */
   readonly scrubs: ScrubDriver
   /** The write-ahead log that all replicas share. */
-  readonly log: ChainWalManager
+  readonly log: ChainLog
   readonly durability: WalDurabilitySetting
   /** Opens and removes the replicas. */
   readonly lifecycle: ReplicaLifecycle
@@ -213,7 +213,7 @@ export class DataServer {
       onDamage: (chain, reason) => damage.report(chain, reason),
       onFailure: context.failStorage,
     })
-    const log = new ChainWalManager(wal, writer, {
+    const log = new ChainLog(wal, writer, {
       askFlush: (chain) => replicas.get(chain)?.store.setMeta({}),
       lagBytes: options.logLagBytes,
     })

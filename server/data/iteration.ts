@@ -5,7 +5,8 @@
  */
 
 import type { TimerHandle } from '../../protocol/timers.ts'
-import type { ChainWalManager, WalDurabilitySetting } from '../../storage/chain-log/chain-log.ts'
+import type { ChainLog } from '../../storage/chain-log/chain-log.ts'
+import type { WalDurabilitySetting } from '../../storage/chain-log/chain-log.ts'
 import type { ClientActivity } from './activity/activity.ts'
 import type { LocalCalls } from './clients/local-calls.ts'
 import type { NativeProtocolListener } from './clients/native-listener.ts'
@@ -47,7 +48,7 @@ export interface DataServerForIteration extends ServerContext {
   readonly activity: Pick<ClientActivity, 'nowMs' | 'endIteration'>
   readonly native: Pick<NativeProtocolListener, 'activity' | 'times' | 'mapHolders' | 'endIteration'>
   readonly scrubs: ScrubDriver
-  readonly log: Pick<ChainWalManager, 'write' | 'writeHints'>
+  readonly log: Pick<ChainLog, 'write' | 'writeHints'>
   readonly durability: Pick<WalDurabilitySetting, 'policy'>
   readonly lifecycle: Pick<ReplicaLifecycle, 'remember' | 'remove' | 'confirmDurable'>
 }

@@ -220,7 +220,7 @@ export class MembershipWiring {
           return server.durability.present
         },
       },
-      nextIncarnation: () => data.nextIncarnationAside(),
+      nextIncarnation: () => data.nextIncarnationAsync(),
     })
     savedState.onOptions = (changed) => {
       server.durability.follow(changed)

@@ -8,10 +8,10 @@ import type { Logger } from 'pino'
 import type { CoordinatorClient } from '../../client/coordinator/api.ts'
 import { isCoordinatorError } from '../../client/coordinator/errors.ts'
 import { readClusterOptions } from '../../coordinator/manager-process/cluster-znode.ts'
-import { configLineToEnsembleMember } from '../../coordinator/process/ask-members.ts'
+import { rowToEnsembleMember } from '../../coordinator/process/fetch-members.ts'
 import {
-  type EnsembleConfigLine,
-  formatEnsembleConfigLine,
+  type EnsembleRow,
+  formatEnsembleRow,
   parseEnsembleConfig,
   placeholderElectionPort,
 } from '../../coordinator/znodes/ensemble-rows.ts'
@@ -95,7 +95,7 @@ export class EnsembleReconciler {
     clearTimeout(this.#timer)
   }
 
-  #storeAddresses(rows: readonly EnsembleConfigLine[]): void {
+  #storeAddresses(rows: readonly EnsembleRow[]): void {
     const { directory, number } = this.#parts
     try {
       directory.update({ coordinators: coordinatorsToRemember(rows, { ...directory.state, number }) })
@@ -140,7 +140,7 @@ export class EnsembleReconciler {
       return true
     }
     const view = { rows: config.rows, roster, options: cluster?.options ?? {}, registered, drained }
-    const members = config.rows.map(configLineToEnsembleMember)
+    const members = config.rows.map(rowToEnsembleMember)
     directory.update({
       format: directoryFormatFor(view.options, directory.state.format),
       coordinators: coordinatorsToRemember(config.rows, { ...directory.state, number }),
@@ -160,9 +160,9 @@ export class EnsembleReconciler {
     const { client, directory, child, say } = this.#parts
     switch (step.type) {
       case 'add':
-        return void (await client.reconfig({ joining: formatEnsembleConfigLine(this.#learnerRow), version }))
+        return void (await client.reconfig({ joining: formatEnsembleRow(this.#learnerRow), version }))
       case 'move': {
-        const joining = formatEnsembleConfigLine({ ...this.#learnerRow, role: step.role })
+        const joining = formatEnsembleRow({ ...this.#learnerRow, role: step.role })
         return void (await client.reconfig({ joining, version }))
       }
       case 'start':
@@ -174,7 +174,7 @@ export class EnsembleReconciler {
         // The leader promotes one learner at a time. If the second were dead, two voters would remain.
         if ((await this.#countWorking(step.learners)) < step.learners.length) return
         const joining = step.learners
-          .map((row) => formatEnsembleConfigLine({ ...row, role: 'participant' }))
+          .map((row) => formatEnsembleRow({ ...row, role: 'participant' }))
           .join(',')
         return void (await client.reconfig({ joining, version }))
       }
@@ -199,7 +199,7 @@ export class EnsembleReconciler {
     }
   }
 
-  get #learnerRow(): EnsembleConfigLine {
+  get #learnerRow(): EnsembleRow {
     const { host, ports } = this.#parts.directory.state
     return {
       number: this.#parts.number,
@@ -212,7 +212,7 @@ export class EnsembleReconciler {
     }
   }
 
-  #countWorking(rows: readonly EnsembleConfigLine[]): Promise<number> {
+  #countWorking(rows: readonly EnsembleRow[]): Promise<number> {
     const { access, directory } = this.#parts
     return countWorkingCoordinators(rows, { access, clusterId: directory.state.clusterId })
   }

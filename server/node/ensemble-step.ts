@@ -1,9 +1,9 @@
 /** Decides what one node does next about the ensemble. The decision depends only on the present state. */
 
 import { lowestBy } from '../../coordinator/manager/view.ts'
-import { configLineToEnsembleMember } from '../../coordinator/process/ask-members.ts'
+import { rowToEnsembleMember } from '../../coordinator/process/fetch-members.ts'
 import type { EnsembleMember } from '../../coordinator/process/options.ts'
-import type { EnsembleConfigLine } from '../../coordinator/znodes/ensemble-rows.ts'
+import type { EnsembleRow } from '../../coordinator/znodes/ensemble-rows.ts'
 import { unbracketedHost } from '../../protocol/address.ts'
 import type { ClusterOptions } from '../../protocol/cluster.ts'
 import type { PersistedNodeState } from './node-directory.ts'
@@ -20,9 +20,9 @@ export type EnsembleReconcileAction =
   /** Start the coordinator, because the ensemble has it. */
   | { readonly type: 'start' }
   /** Give the ensemble the new address of this node's coordinator, which keeps its role. */
-  | { readonly type: 'move'; readonly role: EnsembleConfigLine['role'] }
+  | { readonly type: 'move'; readonly role: EnsembleRow['role'] }
   /** Give these learners their votes, if all of them have caught up. */
-  | { readonly type: 'promote'; readonly learners: readonly EnsembleConfigLine[] }
+  | { readonly type: 'promote'; readonly learners: readonly EnsembleRow[] }
   /** Remove this coordinator from the ensemble, if a majority of the voters works without it. */
   | { readonly type: 'remove'; readonly number: number }
   /** Stop the coordinator and move its directory aside, because the ensemble no longer has it. */
@@ -36,7 +36,7 @@ export type LocalNodeInfo = Pick<PersistedNodeState, 'host' | 'ports' | 'coordin
 
 /** The state of the ensemble, as a node has read it from the coordinators. */
 export interface EnsembleView {
-  readonly rows: readonly EnsembleConfigLine[]
+  readonly rows: readonly EnsembleRow[]
   readonly roster: NodeRoster
   readonly options: Pick<ClusterOptions, 'coordinators'>
   /** The names of the data servers that have a session, and of those that an operator has drained. */
@@ -65,7 +65,7 @@ export function chooseEnsembleReconcileAction(
       node.number <= NUMBER_MAX && !clashes && !view.drained.includes(serverIdForNode(node.number))
     return members.length < wanted && mayAdd ? { type: 'add' } : null
   }
-  if (hasMoved && !isSameCoordinator(configLineToEnsembleMember(own), coordinatorOfNode(node)))
+  if (hasMoved && !isSameCoordinator(rowToEnsembleMember(own), coordinatorOfNode(node)))
     return { type: 'move', role: own.role }
   if (node.coordinator === 'none') return { type: 'start' }
   if (node.hasLostCoordinator) return { type: 'remove', number: node.number }
@@ -80,7 +80,7 @@ export function chooseEnsembleReconcileAction(
 /** Learners leave first, then the coordinators of nodes that are down or drained, and then the newest. */
 function removeSurplus(
   { roster, registered, drained }: EnsembleView,
-  members: readonly EnsembleConfigLine[],
+  members: readonly EnsembleRow[],
 ): EnsembleReconcileAction | null {
   const surplus = lowestBy(
     members.filter((row) => isCoordinatorInRoster(row, roster)),
@@ -95,7 +95,7 @@ function removeSurplus(
 }
 
 /** Whether a coordinator belongs to a node. After a move, the roster has the new host before the ensemble. */
-export const isCoordinatorInRoster = (row: EnsembleConfigLine, roster: NodeRoster): boolean =>
+export const isCoordinatorInRoster = (row: EnsembleRow, roster: NodeRoster): boolean =>
   roster.some(
     ({ number, host, moveId }) =>
       number === row.number && (moveId !== undefined || host === unbracketedHost(row.host)),
@@ -118,13 +118,13 @@ export const isSameCoordinator = (a: EnsembleMember, b: EnsembleMember): boolean
 
 /** Returns the addresses that a node remembers of this ensemble, which may not know of all moves yet. */
 export function coordinatorsToRemember(
-  rows: readonly EnsembleConfigLine[],
+  rows: readonly EnsembleRow[],
   node: Pick<PersistedNodeState, 'host' | 'ports' | 'moveIds' | 'movedCoordinators'> & {
     readonly number: number
   },
 ): EnsembleMember[] {
   const own = coordinatorOfNode(node)
-  return rows.map(configLineToEnsembleMember).map((member) => {
+  return rows.map(rowToEnsembleMember).map((member) => {
     if (member.id === own.id && node.moveIds.length > 0) return own
     return node.movedCoordinators.find(({ from }) => isSameCoordinator(from, member))?.to ?? member
   })
@@ -133,7 +133,7 @@ export function coordinatorsToRemember(
 /** Whether a coordinator has a port that this node's coordinator would listen on. */
 export const hasPortConflictWithNode = (
   { host, ports }: Pick<PersistedNodeState, 'host' | 'ports'>,
-  row: EnsembleConfigLine,
+  row: EnsembleRow,
 ): boolean =>
   unbracketedHost(row.host) === host &&
   (row.peerPort === ports['peer-port'] || row.clientPort === ports['coordinator-port'])

@@ -11,7 +11,11 @@ import { clusterMemberCredentials } from '../../runtime/security/link-authentica
 import { readSecretFile } from '../../runtime/security/secret.ts'
 import type { ProcessTlsCertificates } from '../../runtime/security/tls.ts'
 import { deriveZnodeAuthAndAcl } from '../../runtime/security/znode-access.ts'
-import { checkIsNoClone, directoryCopyId, markAsClone } from '../../storage/directory/directory-copies.ts'
+import {
+  directoryCopyId,
+  markAsClone,
+  refuseIfMarkedAsClone,
+} from '../../storage/directory/directory-copies.ts'
 import { openTcpClientTransport } from '../../transport/tcp-outbound.ts'
 import type { NodeDirectory } from './node-directory.ts'
 import { checkIsNewestCopy, readEnsembleAndRoster, serverIdForNode } from './roster.ts'
@@ -36,7 +40,7 @@ export async function refuseIfClone(
   if (!directory.hasNode || !existsSync(serverPath)) return
   const { number, clusterId, coordinators, isRemoved, movedFrom, movedCoordinators, ports } = directory.state
   if (number === null || isRemoved) return
-  checkIsNoClone(serverPath)
+  refuseIfMarkedAsClone(serverPath)
   const access = {
     ...deriveZnodeAuthAndAcl(readSecretFile(directory.secretFile)),
     ...(tls && { tls: tls.dial }),

@@ -1,6 +1,6 @@
 /** Removes a node for good: for `catenary node remove`, and for a node that has lost its directory. */
 import type { CoordinatorClient } from '../../client/coordinator/api.ts'
-import type { EnsembleConfig, EnsembleConfigLine } from '../../coordinator/znodes/ensemble-rows.ts'
+import type { EnsembleConfig, EnsembleRow } from '../../coordinator/znodes/ensemble-rows.ts'
 import { lastMembersOf, servingMembers } from '../../protocol/chain-config.ts'
 import { desiredChainLength } from '../../protocol/cluster.ts'
 import {
@@ -18,7 +18,7 @@ export interface NodeRemoval {
   /** Whether the operator accepts that the data has only one copy afterwards. */
   readonly yes: boolean
   /** Counts how many of these coordinators follow a leader of this ensemble. */
-  readonly countWorking: (rows: readonly EnsembleConfigLine[], config: EnsembleConfig) => Promise<number>
+  readonly countWorking: (rows: readonly EnsembleRow[], config: EnsembleConfig) => Promise<number>
   /** Is called once the node is drained. It waits until `describe` returns null, or throws. */
   readonly awaitDrain: (describe: (metadata: ClusterMetadata) => string | null) => Promise<void>
 }

@@ -1,8 +1,8 @@
 /** Polls a node's status, and reports when it is ready, and whenever the cluster's redundancy changes. */
 
 import type { CoordinatorClient } from '../../client/coordinator/api.ts'
-import { configLineToEnsembleMember } from '../../coordinator/process/ask-members.ts'
-import type { EnsembleConfigLine } from '../../coordinator/znodes/ensemble-rows.ts'
+import { rowToEnsembleMember } from '../../coordinator/process/fetch-members.ts'
+import type { EnsembleRow } from '../../coordinator/znodes/ensemble-rows.ts'
 import { formatAddress } from '../../protocol/address.ts'
 import { type ChainConfig, servingMembers } from '../../protocol/chain-config.ts'
 import { desiredChainLength } from '../../protocol/cluster.ts'
@@ -91,13 +91,13 @@ function announceReady(parts: ReporterParts, status: DataServerStatus): void {
  * coordinator that has lost its data, even before it learns that the others refuse it.
  */
 async function findIdleCoordinators(
-  rows: readonly EnsembleConfigLine[],
+  rows: readonly EnsembleRow[],
   registered: readonly string[],
   tls: TlsSource | null,
 ): Promise<number[]> {
   const running = rows.filter(({ number }) => registered.includes(serverIdForNode(number)))
   const probes = await probeCoordinators(
-    running.map(configLineToEnsembleMember).map(({ host, clientPort }) => ({ host, port: clientPort })),
+    running.map(rowToEnsembleMember).map(({ host, clientPort }) => ({ host, port: clientPort })),
     tls,
   )
   return running.flatMap(({ number }, i) => (probes[i]?.serves ? [] : number))

@@ -3,9 +3,9 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { CoordinatorClient } from '../../client/coordinator/api.ts'
 import { isCoordinatorError } from '../../client/coordinator/errors.ts'
-import { configLineToEnsembleMember } from '../../coordinator/process/ask-members.ts'
+import { rowToEnsembleMember } from '../../coordinator/process/fetch-members.ts'
 import type { EnsembleMember } from '../../coordinator/process/options.ts'
-import type { EnsembleConfigLine } from '../../coordinator/znodes/ensemble-rows.ts'
+import type { EnsembleRow } from '../../coordinator/znodes/ensemble-rows.ts'
 import { formatAddress } from '../../protocol/address.ts'
 import { foreignCoordinatorRefusal, openClusterSession } from '../../runtime/cluster-session.ts'
 import type { CoordinatorSecurityOptions } from '../../runtime/node-control-environment.ts'
@@ -59,12 +59,12 @@ export async function withTemporarySession<Result>(
 
 /** Counts the coordinators that answer `sync`, which they do once they have applied all that is committed. */
 export async function countWorkingCoordinators(
-  rows: readonly EnsembleConfigLine[],
+  rows: readonly EnsembleRow[],
   cluster: { readonly clusterId: string | null; readonly access: CoordinatorSecurityOptions },
 ): Promise<number> {
   const answers = rows.map((row) =>
     withTemporarySession(
-      { ...cluster, members: [configLineToEnsembleMember(row)], timeoutMs: CATCH_UP_MS },
+      { ...cluster, members: [rowToEnsembleMember(row)], timeoutMs: CATCH_UP_MS },
       (client) => client.sync(),
     ),
   )

@@ -4,10 +4,10 @@ import { type ClusterOptions, DURABILITY_MODES, type Durability } from '../../pr
 import type { ChainId, LogPosition } from '../../protocol/ids.ts'
 import { ShortLivedEntryMap } from '../../protocol/short-lived-map.ts'
 import type { FsyncPolicy } from '../wal/wal.ts'
-import type { ChainRecordWriter, ChainWalRecord, WalCopyForwardMarker } from './chain-records.ts'
-import { estimateRecordBytes, UnflushedRecords, type WalRecordPosition } from './unflushed-records.ts'
+import type { ChainRecordWriter, ChainWalRecord, CopyMark } from './chain-records.ts'
+import { estimateRecordBytes, type RecordLocation, UnflushedRecords } from './unflushed-records.ts'
 
-/** A chain holds the log back if the other chains have appended this much after a record that it needs. */
+/** A chain is *lagging* if the other chains have appended this much after a record that it needs. */
 const LAG_BYTES = 64 * 1024 * 1024
 /** Records are released in spans, each of which covers `LAG_BYTES / SPANS_PER_LAG` of the log. */
 const SPANS_PER_LAG = 64
@@ -47,6 +47,7 @@ interface PendingPosition extends ChainDurablePosition {
   rewrites: number
 }
 
+/** The state of one chain's part of the log. */
 interface ChainTrack {
   /**
    * The positions of this chain that were written to the log but are not reported as durable yet. There is
@@ -74,15 +75,15 @@ type NonCommitRecord = Exclude<WriteAheadLogRecord, { type: 'commit' }>
  * iteration is written.
  *
  * The log is trimmed only at its front, so one chain that is idle or stuck could keep the records of all the
- * others. If a chain holds the log back, its store is asked for a flush. If the chain needs old records even
+ * others. If a chain is lagging, its store is asked for a flush. If the chain needs old records even
  * after that flush, they are copied to the end of the log.
  */
-export class ChainWalManager {
+export class ChainLog {
   readonly #wal: ServerWal
   readonly #writer: ChainRecordWriter
-  /** The records of this iteration, and earlier ones of the chains in `#held`. */
+  /** The records of this iteration, and earlier ones of the chains in `#heldChains`. */
   #queued: { readonly chain: ChainId; record: NonCommitRecord }[] = []
-  readonly #held = new Set<ChainId>()
+  readonly #heldChains = new Set<ChainId>()
   readonly #tracks = new Map<ChainId, ChainTrack>()
   readonly #commits = new ShortLivedEntryMap<ChainId, LogPosition>()
   readonly #lagBytes: number
@@ -90,7 +91,7 @@ export class ChainWalManager {
   /** The size of all records so far. Copies do not count, so that one copy never causes another. */
   #bytes = 0
   /** The position of the newest record that cancels earlier ones. Nothing is dropped until it is synced. */
-  #cancelledAt = 0
+  #lastCancellingPosition = 0
 
   /** @param options.askFlush - makes the store of a chain flush soon, even if nothing has changed. */
   constructor(
@@ -125,16 +126,16 @@ export class ChainWalManager {
   }
 
   /**
-   * Writes this iteration's records to the disk (see `Wal.write`). The commit watermarks follow the entries.
+   * Writes this iteration's records to the disk (see `Wal.write`). The commit points follow the entries.
    */
   write(): void {
-    if (this.#queued.some(({ chain }) => !this.#held.has(chain))) {
+    if (this.#queued.some(({ chain }) => !this.#heldChains.has(chain))) {
       for (const { chain, record } of this.#queued) {
         const walPosition = this.#writer.append(chain, record)
         const track = this.#track(chain)
         track.needed.add(record, { walPosition, atBytes: this.#bytes })
         this.#bytes += estimateRecordBytes(record)
-        if (record.type === 'truncate' || record.type === 'reset') this.#cancelledAt = walPosition
+        if (record.type === 'truncate' || record.type === 'reset') this.#lastCancellingPosition = walPosition
         if (record.type === 'encoded' && record.needsSync === true) this.#wal.requireSync?.()
         // Under any durability, the chain can restart after a power cut only if some disk proves a membership.
         if (record.type === 'member') this.#wal.syncSoon?.()
@@ -154,17 +155,17 @@ export class ChainWalManager {
    * another chain causes one.
    */
   hold(chain: ChainId): void {
-    this.#held.add(chain)
+    this.#heldChains.add(chain)
   }
 
   release(chain: ChainId): void {
-    if (this.#held.size > 0) this.#held.delete(chain)
+    if (this.#heldChains.size > 0) this.#heldChains.delete(chain)
   }
 
   /** Forgets a removed chain, so that its records no longer prevent the deletion of old parts of the log. */
   forget(chain: ChainId): void {
     this.#tracks.delete(chain)
-    this.#queued = this.#queued.filter((one) => one.chain !== chain)
+    this.#queued = this.#queued.filter((queued) => queued.chain !== chain)
   }
 
   /**
@@ -218,9 +219,9 @@ export class ChainWalManager {
     let oldestNeeded = this.#wal.lastPosition
     for (const [other, { needed }] of this.#tracks) {
       oldestNeeded = Math.min(oldestNeeded, needed.oldest?.walPosition ?? oldestNeeded)
-      if (other !== chain && this.#holdsBack(needed)) this.#askFlush(other)
+      if (other !== chain && this.#isLagging(needed)) this.#askFlush(other)
     }
-    if (this.#wal.syncedPosition < this.#cancelledAt) return
+    if (this.#wal.syncedPosition < this.#lastCancellingPosition) return
     this.#wal.dropBefore(oldestNeeded)
   }
 
@@ -229,35 +230,35 @@ export class ChainWalManager {
    * it needs, the other chains have appended `#lagBytes` more than it has. So copying its records forward
    * never writes more than it frees.
    */
-  #holdsBack({ oldest, bytes }: UnflushedRecords): boolean {
+  #isLagging({ oldest, bytes }: UnflushedRecords): boolean {
     return oldest !== null && this.#bytes - oldest.atBytes >= this.#lagBytes + 2 * bytes
   }
 
   /**
-   * Replaces all records of a chain by a copy at the end of the log, if the chain holds the log back. The
+   * Replaces all records of a chain by a copy at the end of the log, if the chain is lagging. The
    * copy causes no sync and no `durable` event. It counts only if it reaches the disk whole (see `collect`).
    *
    * @param restate - returns the records of the copy, or null if there can be none now.
    */
   copyForward(chain: ChainId, restate: () => readonly WriteAheadLogRecord[] | null): void {
     const track = this.#track(chain)
-    if (!this.#holdsBack(track.needed) || track.needed.hasMember) return
-    if (this.#queued.some((one) => one.chain === chain)) return // they would follow the copy, which has them
+    if (!this.#isLagging(track.needed) || track.needed.hasMember) return
+    if (this.#queued.some((queued) => queued.chain === chain)) return // they would follow the copy, which has them
     const records = restate()
     if (records === null) return
     track.needed = new UnflushedRecords(this.#lagBytes / SPANS_PER_LAG)
     this.#mark(chain, 'begin')
     for (const record of records) {
       this.#writer.appendHint(chain, record)
-      const place = { walPosition: this.#wal.lastPosition, atBytes: this.#bytes }
-      track.needed.add(record, place)
+      const location = { walPosition: this.#wal.lastPosition, atBytes: this.#bytes }
+      track.needed.add(record, location)
     }
     this.#mark(chain, 'end')
   }
 
-  #mark(chain: ChainId, step: WalCopyForwardMarker['step']): void {
+  #mark(chain: ChainId, step: CopyMark['step']): void {
     this.#writer.appendHint(chain, { type: 'copy', step })
-    this.#cancelledAt = this.#wal.lastPosition
+    this.#lastCancellingPosition = this.#wal.lastPosition
   }
 
   /**
@@ -266,33 +267,35 @@ export class ChainWalManager {
    * `abort`, so that later starts can tell it from the records that follow it.
    */
   collect(records: Iterable<ChainWalRecord>): Map<ChainId, WriteAheadLogRecord[]> {
-    const found = new Map<ChainId, (WalRecordPosition & { readonly record: WriteAheadLogRecord })[]>()
+    const located = new Map<ChainId, (RecordLocation & { readonly record: WriteAheadLogRecord })[]>()
     /** The index at which a chain's open copy begins. If the mark `begin` was trimmed, that is 0. */
-    const copies = new Map<ChainId, number>()
+    const copyStarts = new Map<ChainId, number>()
     for (const { chain, record, walPosition } of records) {
-      const list = found.get(chain) ?? []
-      found.set(chain, list)
+      const chainRecords = located.get(chain) ?? []
+      located.set(chain, chainRecords)
       if (record.type !== 'copy') {
-        list.push({ record, walPosition, atBytes: this.#bytes })
+        chainRecords.push({ record, walPosition, atBytes: this.#bytes })
         this.#bytes += estimateRecordBytes(record)
-      } else if (record.step === 'begin') copies.set(chain, list.length)
+      } else if (record.step === 'begin') copyStarts.set(chain, chainRecords.length)
       else {
-        if (record.step === 'end') list.splice(0, copies.get(chain) ?? 0)
-        else list.length = copies.get(chain) ?? 0
-        copies.delete(chain)
+        if (record.step === 'end') chainRecords.splice(0, copyStarts.get(chain) ?? 0)
+        else chainRecords.length = copyStarts.get(chain) ?? 0
+        copyStarts.delete(chain)
       }
     }
-    for (const [chain, begin] of copies) {
-      found.get(chain)?.splice(begin)
+
+    for (const [chain, begin] of copyStarts) {
+      located.get(chain)?.splice(begin)
       this.#mark(chain, 'abort')
     }
+
     const byChain = new Map<ChainId, WriteAheadLogRecord[]>()
-    for (const [chain, list] of found) {
+    for (const [chain, chainRecords] of located) {
       const { needed } = this.#track(chain)
-      for (const one of list) needed.add(one.record, one)
+      for (const { record, ...location } of chainRecords) needed.add(record, location)
       byChain.set(
         chain,
-        list.map(({ record }) => record),
+        chainRecords.map(({ record }) => record),
       )
     }
     return byChain

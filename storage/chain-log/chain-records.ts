@@ -12,10 +12,10 @@ import type { WalRecord } from '../wal/replay.ts'
 import type { Wal } from '../wal/wal.ts'
 
 /**
- * A mark around the copy of a chain's records (see `ChainWalManager.copyForward`). `end` cancels the chain's
+ * A mark around the copy of a chain's records (see `ChainLog.copyForward`). `end` cancels the chain's
  * records before the copy, and `abort` cancels the copy. Replicas never see these marks.
  */
-export interface WalCopyForwardMarker {
+export interface CopyMark {
   readonly type: 'copy'
   readonly step: 'begin' | 'end' | 'abort'
 }
@@ -23,7 +23,7 @@ export interface WalCopyForwardMarker {
 /** A record of the log, and the chain whose replica wrote it. */
 export interface ChainWalRecord {
   readonly chain: ChainId
-  readonly record: WriteAheadLogRecord | WalCopyForwardMarker
+  readonly record: WriteAheadLogRecord | CopyMark
   readonly walPosition: number
 }
 
@@ -32,7 +32,7 @@ export interface ChainRecordWriter {
   /** @returns the position of the record. */
   append(chain: ChainId, record: WriteAheadLogRecord): number
   /** Appends a record that may be lost, so it causes no write and no fdatasync of its own. */
-  appendHint(chain: ChainId, record: WriteAheadLogRecord | WalCopyForwardMarker): void
+  appendHint(chain: ChainId, record: WriteAheadLogRecord | CopyMark): void
 }
 
 export const WAL_RECORD_TYPE = {
@@ -49,35 +49,35 @@ const COPY_STEPS = ['begin', 'end', 'abort'] as const
 
 /** Appends records to a log on the disk. */
 export function createChainRecordWriter(wal: Wal): ChainRecordWriter {
-  const headers = new Map<ChainId, Uint8Array>()
-  const headerOf = (chain: ChainId): Uint8Array => {
-    let header = headers.get(chain)
-    if (header === undefined) {
-      header = encodeChainNamePrefix(chain)
-      headers.set(chain, header)
+  const prefixes = new Map<ChainId, Uint8Array>()
+  const prefixOf = (chain: ChainId): Uint8Array => {
+    let prefix = prefixes.get(chain)
+    if (prefix === undefined) {
+      prefix = encodeChainNamePrefix(chain)
+      prefixes.set(chain, prefix)
     }
-    return header
+    return prefix
   }
   return {
     append: (chain, record) =>
-      wal.append(WAL_RECORD_TYPE[record.type], encodeChainRecord(record), headerOf(chain)),
+      wal.append(WAL_RECORD_TYPE[record.type], encodeChainRecord(record), prefixOf(chain)),
     appendHint: (chain, record) =>
-      wal.appendHint(WAL_RECORD_TYPE[record.type], encodeChainRecord(record), headerOf(chain)),
+      wal.appendHint(WAL_RECORD_TYPE[record.type], encodeChainRecord(record), prefixOf(chain)),
   }
 }
 
 /** Returns the prefix of each record of a chain: the length of the chain's name, and the name. */
 export function encodeChainNamePrefix(chain: ChainId): Uint8Array {
-  const header = new Uint8Array(1 + chain.length)
-  header[0] = chain.length
-  for (let i = 0; i < chain.length; i++) header[1 + i] = chain.charCodeAt(i)
-  return header
+  const prefix = new Uint8Array(1 + chain.length)
+  prefix[0] = chain.length
+  for (let i = 0; i < chain.length; i++) prefix[1 + i] = chain.charCodeAt(i)
+  return prefix
 }
 
 /**
  * Encodes a record's content. The log must copy the result at once, because the next call may overwrite it.
  */
-export function encodeChainRecord(record: WriteAheadLogRecord | WalCopyForwardMarker): Uint8Array {
+export function encodeChainRecord(record: WriteAheadLogRecord | CopyMark): Uint8Array {
   switch (record.type) {
     case 'entries':
       return record.entries.bytes
@@ -117,9 +117,11 @@ export function* decodeWalRecord({
     const { entries, unreadable } = decodeEntries(new Uint8Array(payload))
     if (entries.length > 0) yield { chain, record: { type: 'entries', entries }, walPosition: position }
     if (unreadable === null) return
+
+    // An empty entry stands in for the unreadable one, so that recovery learns where it is.
     const { epoch, reason } = unreadable
-    const seq =
-      unreadable.seq === NO_SEQ ? asSeq((entries.length > 0 ? entries.lastSeq : 0) + 1) : unreadable.seq
+    const lastReadableSeq = entries.length > 0 ? entries.lastSeq : 0
+    const seq = unreadable.seq === NO_SEQ ? asSeq(lastReadableSeq + 1) : unreadable.seq
     const placeholder = EntryBatch.of([emptyEntry(epoch, seq)])
     yield {
       chain,
@@ -134,7 +136,7 @@ export function* decodeWalRecord({
   yield { chain, record, walPosition: position }
 }
 
-function decodeRecord(type: number, payload: Uint8Array): WriteAheadLogRecord | WalCopyForwardMarker | null {
+function decodeRecord(type: number, payload: Uint8Array): WriteAheadLogRecord | CopyMark | null {
   switch (type) {
     case WAL_RECORD_TYPE.truncate:
       return { type: 'truncate', to: decodePosition(payload) }

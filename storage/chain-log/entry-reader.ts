@@ -98,6 +98,6 @@ function continuesSpan(entries: EntryBatch, span: EntrySpan, afterSeq: number): 
 /** An entry begins with its epoch and its seq. */
 function firstSeqIn(entries: Uint8Array): number {
   const reader = new FieldReader(entries)
-  reader.count()
+  reader.count() // skips the epoch
   return reader.count()
 }

@@ -4,7 +4,8 @@ import type { EntryHeader } from '../../protocol/entry.ts'
 import { asSeq, type Epoch, type LogPosition, NO_EPOCH, NO_SEQ, type Seq } from '../../protocol/ids.ts'
 
 /**
- * Consecutive entries with one epoch and one shift. Each span begins after the last entry of the one before.
+ * Consecutive entries with one epoch and one shift, which is the difference between their versions and their
+ * seqs. Each span begins after the last entry of the one before.
  */
 export interface EntrySpan {
   readonly epoch: Epoch
@@ -23,7 +24,7 @@ export class ChainLogIndex implements LogOnDisk {
   /** The position before the first span, or null if nothing is known. */
   start: LogPosition | null
   spans: EntrySpan[]
-  /** The last span, unless the files have dropped entries after it. */
+  /** The last span, if it may still grow. It may not if dropped entries follow it in the files. */
   #open: EntrySpan | null = null
 
   constructor(start: LogPosition | null = null, spans: EntrySpan[] = []) {
@@ -59,6 +60,8 @@ export class ChainLogIndex implements LogOnDisk {
       // Mutant: index-keeps-dropped-entries
       this.continueAt(follows ? { epoch, seq: before } : first)
     }
+
+    // Each round takes the next entries that share an epoch and a shift.
     let seq = this.spans.at(-1)?.lastSeq ?? this.start?.seq ?? before
     while (seq < entries.lastSeq) {
       const { epoch, shift = 0 } = entries.headerAt(asSeq(seq + 1))
@@ -66,6 +69,7 @@ export class ChainLogIndex implements LogOnDisk {
         other.epoch === epoch && (other.shift ?? 0) === shift
       if (isAlike(entries.headerAt(entries.lastSeq))) seq = entries.lastSeq
       else while (isAlike(entries.headerAt(asSeq(seq + 1)))) seq++
+
       const open = this.#open
       if (open !== null && open.walPosition >= segmentStart && isAlike(open)) open.lastSeq = seq
       else {

@@ -63,7 +63,9 @@ export class RetainedLog {
     this.#options = options
     this.#indexFile = joinPath(options.directory, INDEX_FILE)
     const segmentAt = (position: number) =>
-      [...this.#segments, ...(this.#wal?.segments ?? [])].findLast((one) => one.firstPosition <= position)
+      [...this.#segments, ...(this.#wal?.segments ?? [])].findLast(
+        (segment) => segment.firstPosition <= position,
+      )
     this.#reader = new EntryReader({ ...options, segmentAt })
   }
 
@@ -87,6 +89,7 @@ export class RetainedLog {
   open(wal: Wal, replayed: readonly ChainWalRecord[]): void {
     const { environment, directory } = this.#options
     this.#wal = wal
+
     const logStart = wal.segments[0]?.firstPosition ?? 1
     let upTo = 0
     this.#tryOrReport(() => {
@@ -99,15 +102,18 @@ export class RetainedLog {
           this.#indexes.set(asChainId(chain), new ChainLogIndex(start, spans))
       } else this.#deleteIndex()
     })
+
     this.#tryOrReport(() => {
-      for (const name of namesIn(environment.files, directory).filter((one) => one !== INDEX_FILE)) {
+      for (const name of namesIn(environment.files, directory).filter((listed) => listed !== INDEX_FILE)) {
         const file = joinPath(directory, name)
         const firstPosition = Number.parseInt(name, 10)
-        const files = upTo > 0 && firstPosition < logStart ? this.#segments : this.#toDelete
-        files.push({ file, firstPosition, bytes: environment.files.size(file) ?? 0 })
+        const isIndexed = upTo > 0 && firstPosition < logStart
+        const list = isIndexed ? this.#segments : this.#toDelete
+        list.push({ file, firstPosition, bytes: environment.files.size(file) ?? 0 })
       }
     })
     this.#segments.sort((a, b) => a.firstPosition - b.firstPosition)
+
     // A copy at the end of the log only repeats entries, and a crash may have cut it off.
     const copying = new Set<ChainId>()
     for (const { chain, record, walPosition } of replayed) {
@@ -139,7 +145,8 @@ export class RetainedLog {
   async retain(segments: readonly Segment[]): Promise<void> {
     const { environment, directory, onProblem } = this.#options
     const { files } = environment
-    const bytesMax = [...this.#indexes.values()].some(({ spans }) => spans.length > 0) ? this.#bytesMax : 0
+    const hasEntries = [...this.#indexes.values()].some(({ spans }) => spans.length > 0)
+    const bytesMax = hasEntries ? this.#bytesMax : 0
     for (const { file: from, firstPosition } of segments) {
       const isKept = this.#tryOrReport(() => {
         const bytes = files.size(from) ?? 0
@@ -150,6 +157,7 @@ export class RetainedLog {
         this.#segments.push({ file, firstPosition, bytes })
         return true
       })
+      // Older segments are useless after a gap.
       if (!isKept) this.#toDelete.push(...this.#segments.splice(0))
     }
     this.#trim()

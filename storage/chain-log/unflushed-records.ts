@@ -2,15 +2,15 @@
 import type { WriteAheadLogRecord } from '../../chain/events.ts'
 import type { Epoch } from '../../protocol/ids.ts'
 
-/** The place of a record in the log. */
-export interface WalRecordPosition {
+/** The location of a record in the log. */
+export interface RecordLocation {
   readonly walPosition: number
   /** The size of all records that the chains of this server had appended before. */
   readonly atBytes: number
 }
 
-/** Consecutive records of one chain, which are released together. The place is that of the first one. */
-interface Span extends WalRecordPosition {
+/** Consecutive records of one chain, which are released together. The location is that of the first one. */
+interface Span extends RecordLocation {
   /** The records are no longer needed once the store has flushed this seq. */
   lastSeq: number
   bytes: number
@@ -32,15 +32,15 @@ export class UnflushedRecords {
    * was a serving member. Without that proof, the replica could not restart the chain after all members have
    * failed.
    */
-  #member: (WalRecordPosition & { readonly epoch: Epoch }) | null = null
+  #member: (RecordLocation & { readonly epoch: Epoch }) | null = null
 
   /** @param spanBytes - a new span begins when the log has grown by this much, by whichever chain. */
   constructor(spanBytes: number) {
     this.#spanBytes = spanBytes
   }
 
-  /** The place of the oldest record that is needed, or null if none is. */
-  get oldest(): WalRecordPosition | null {
+  /** The location of the oldest record that is needed, or null if none is. */
+  get oldest(): RecordLocation | null {
     const [span = null] = this.#spans
     const member = this.#member
     return member !== null && (span === null || member.walPosition < span.walPosition) ? member : span
@@ -54,7 +54,7 @@ export class UnflushedRecords {
     return this.#member !== null
   }
 
-  add(record: WriteAheadLogRecord, { walPosition, atBytes }: WalRecordPosition): void {
+  add(record: WriteAheadLogRecord, { walPosition, atBytes }: RecordLocation): void {
     if (record.type === 'commit') return
     if (record.type === 'member') {
       this.#member = { epoch: record.epoch, walPosition, atBytes }

@@ -53,8 +53,8 @@ export function openDataDirectory(options: {
       segmentBytesMax: reserveShares(reserveBytes).segmentBytes,
       release: () => lock.release(),
     })
-    const exposure = restrictToOwner(path)
-    if (exposure !== null) logger?.warn(exposure)
+    const warning = restrictToOwner(path)
+    if (warning !== null) logger?.warn(warning)
     return data
   } catch (error) {
     lock.release()
@@ -85,8 +85,8 @@ function readText(file: string): string {
 /** Returns advice if the file belongs to another account, such as root. Otherwise returns an empty string. */
 function ownershipAdvice(file: string): string {
   const { uid } = fs.statSync(file)
-  const own = process.geteuid?.() ?? uid
-  return uid === own
+  const processUid = process.geteuid?.() ?? uid
+  return uid === processUid
     ? ''
-    : `. It belongs to account ${uid}, and this process runs as ${own}: \`chown -R\` the directory`
+    : `. It belongs to account ${uid}, and this process runs as ${processUid}: \`chown -R\` the directory`
 }

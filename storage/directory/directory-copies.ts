@@ -39,7 +39,7 @@ export function markAsClone(
 }
 
 /** @throws if `markAsClone` has marked the directory. */
-export function checkIsNoClone(path: string): void {
+export function refuseIfMarkedAsClone(path: string): void {
   const file = join(path, CLONE_FILE)
   if (existsSync(file)) throw new Error(readFileSync(file, 'utf8').trimEnd())
 }

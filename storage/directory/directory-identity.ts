@@ -14,6 +14,9 @@ import { directoryFormatFor, READABLE_DIRECTORY_FORMATS } from './directory-form
 
 export const IDENTITY_FILE = 'identity.json'
 
+/** The names that a new directory may have: the lock, an unfinished identity file, and `lost+found`. */
+const HARMLESS_NAME = /^(lock|identity\.json\..*\.tmp|lost\+found)$/
+
 export const KEEP_DIRECTORY_ADVICE =
   'Keep the directory: it may hold the last copy. "A small file is damaged" in docs/operating/DAMAGED-FILES.md has the steps.'
 
@@ -66,7 +69,7 @@ export interface DataDirectory {
    */
   nextIncarnation(): Incarnation
   /** Does what `nextIncarnation` does, but does not block the event loop. Calls must not overlap. */
-  nextIncarnationAside(): Promise<Incarnation>
+  nextIncarnationAsync(): Promise<Incarnation>
   /**
    * Runs a function that opens the data, and then records durably that this release used it last.
    *
@@ -144,11 +147,11 @@ class LockedDataDirectory implements DataDirectory {
   }
 
   adoptCluster(clusterId: string): void {
-    const known = this.#identity.clusterId
-    if (known === clusterId) return
-    if (known !== null) {
+    const boundId = this.#identity.clusterId
+    if (boundId === clusterId) return
+    if (boundId !== null) {
       throw new Error(
-        `data directory ${this.path} holds data of cluster "${known}", but the coordinator serves cluster "${clusterId}". Check the coordinator addresses. ` +
+        `data directory ${this.path} holds data of cluster "${boundId}", but the coordinator serves cluster "${clusterId}". Check the coordinator addresses. ` +
           'If the coordinators have lost their disks, `catenary coordinator recover` gives them the old cluster back: keep this directory for it',
       )
     }
@@ -169,10 +172,11 @@ class LockedDataDirectory implements DataDirectory {
     return asIncarnation(this.#identity.incarnation)
   }
 
-  async nextIncarnationAside(): Promise<Incarnation> {
+  async nextIncarnationAsync(): Promise<Incarnation> {
     this.#identity = this.#nextIdentity()
     // If another change was written meanwhile, this write may have replaced it, and is repeated.
-    for (let written = null; written !== this.#identity; ) {
+    let written: Identity | null = null
+    while (written !== this.#identity) {
       written = this.#identity
       await writeFileAtomicallyAsync(this.environment, this.#file, identityText(written))
     }
@@ -188,14 +192,14 @@ class LockedDataDirectory implements DataDirectory {
 
   read<Result>(read: () => Result): Result {
     const { version } = this.#identity
-    const own = this.#options.version
+    const ownVersion = this.#options.version
     try {
       const result = read()
-      if (version !== own) this.#update({ ...this.#identity, version: own })
+      if (version !== ownVersion) this.#update({ ...this.#identity, version: ownVersion })
       return result
     } catch (error) {
-      if (error instanceof Error && version !== own)
-        error.message += ` ${this.path} was last used by version ${version}; this is version ${own}.`
+      if (error instanceof Error && version !== ownVersion)
+        error.message += ` ${this.path} was last used by version ${version}; this is version ${ownVersion}.`
       throw error
     }
   }
@@ -230,7 +234,7 @@ export function readIdentity(files: FileSystem, file: string): Identity | null {
  * that file was lost.
  */
 function refuseForeignFiles(files: FileSystem, path: string): void {
-  const found = files.list(path).filter((name) => !/^(lock|identity\.json\..*\.tmp|lost\+found)$/.test(name))
+  const found = files.list(path).filter((name) => !HARMLESS_NAME.test(name))
   if (found.length === 0) return
   throw new DamagedFilesError(
     `data directory ${path} is not empty (${found.slice(0, 3).join(', ')}) and has no identity.json`,

@@ -69,6 +69,7 @@ const tryLock = (directory: string): number | null =>
 
 function lockOnLinux(directory: string): number | null {
   const fd = fs.openSync(directory, 'r')
+  // -x: exclusive. -n: do not wait. 3: the child's number for `fd`, which is its index in `stdio`.
   const { status, stderr, error } = spawnSync('flock', ['-x', '-n', '3'], {
     stdio: ['ignore', 'ignore', 'pipe', fd],
     env: { PATH: `/usr/bin:/bin:${process.env['PATH'] ?? '/sbin'}` },

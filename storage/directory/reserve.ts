@@ -10,7 +10,7 @@ export const RETAINED_LOG_FOLDER = 'wal-retained'
 export const reserveBytesForDisk = (totalBytes: number): number =>
   Math.floor(Math.min(totalBytes / 4, 64 * MIB + totalBytes / 64, RESERVE_BYTES_MAX))
 
-/** Returns the sizes of what lives in the reserve. They shrink with it, so that it suffices on a small disk. */
+/** Divides the reserve among its uses. The shares are proportional, so that they also fit on a small disk. */
 export function reserveShares(reserveBytes: number) {
   const sixteenth = Math.max(64 * 1024, Math.floor(reserveBytes / 16))
   return {

@@ -1,6 +1,6 @@
 /**
  * Starts a server or a coordinator again after its disk was full to the last byte. A failed write or sync is
- * never retried, so the only safe way on is the usual recovery from the files. This class does it without an
+ * never retried, so the only safe way to continue is the usual recovery from the files. This class does it without an
  * operator, as soon as the disk has room.
  */
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -72,13 +72,15 @@ export class RestartWithRoom<Running extends { stop(): Promise<void> }> {
       if (this.#isStopped) return
       logger.warn('the disk has room again: restarting from the files on it')
       this.#running = this.#stopNewest().then(() => this.#start())
-      if ((await this.#running.catch(nullIfNoRoom)) !== null) return
+      const restarted = await this.#running.catch(nullIfNoRoom)
+      if (restarted !== null) return
       logger.error('the disk has filled again during the restart: waiting for room')
     }
   }
 
   async #stopNewest(): Promise<void> {
-    await (await this.#running.catch(nullIfNoRoom))?.stop()
+    const running = await this.#running.catch(nullIfNoRoom)
+    await running?.stop()
   }
 
   /** A quarter of the reserve is enough to write what the log holds into the stores. */

@@ -94,7 +94,7 @@ function writeAndSync(files: FileSystem, path: string, content: string): void {
 }
 
 /**
- * Only the sync runs in a pool thread. The write fills the page cache, which is quicker than the handover.
+ * Only the sync runs in a pool thread. The write only fills the page cache, so it is fast enough here.
  */
 async function writeAndSyncAsync(
   files: FileSystem,

@@ -43,7 +43,7 @@ export function closeDeletedFile(fd: number): void {
   // After an error, the kernel still frees the file when it is closed.
   const ignore = () => {}
   queue = queue
-    .then(() => cutDeletedFile(fd, FREED_AT_ONCE_BYTES, continueAfterPause))
+    .then(() => truncateDeletedFile(fd, FREED_AT_ONCE_BYTES, continueAfterPause))
     .catch(ignore)
     .then(() => promisify(fs.close)(fd))
     .catch(ignore)
@@ -54,7 +54,7 @@ export function closeDeletedFile(fd: number): void {
  *
  * @param shouldContinue - is asked before each step.
  */
-export async function cutDeletedFile(
+export async function truncateDeletedFile(
   fd: number,
   keptBytes: number,
   shouldContinue: () => boolean | Promise<boolean>,

@@ -21,19 +21,19 @@ const RECENT_BATCH_MS = 5000
 const batchSizeBeside = (busyStores: number): number => 1 / (1 + 4 * busyStores)
 
 /** One store's part of the memory for batches: an even share, and more while other stores are not busy. */
-export class WriteBatchMemoryQuota {
-  readonly #all: Set<WriteBatchMemoryQuota>
+export class BatchMemoryQuota {
+  readonly #quotas: Set<BatchMemoryQuota>
   /** The size of the batch that the store is collecting. */
   #size = 0
   /** The size up to which the batch may grow before the other stores are looked at again. */
-  #granted = 0
+  #grantedSize = 0
   #lastSize = 0
   #lastAtMs = 0
   #largestSize = 0
 
-  /** @param all - the quotas of all open stores. This one is a member until it is closed. */
-  constructor(all: Set<WriteBatchMemoryQuota>) {
-    this.#all = all.add(this)
+  /** @param quotas - the quotas of all open stores. This one is a member until it is closed. */
+  constructor(quotas: Set<BatchMemoryQuota>) {
+    this.#quotas = quotas.add(this)
   }
 
   /**
@@ -42,17 +42,17 @@ export class WriteBatchMemoryQuota {
    */
   mayGrow(size: number): boolean {
     this.#size = size
-    if (size >= this.#granted) this.#granted = Math.min(size + SIZE_MIN, this.#limit())
-    return size < this.#granted
+    if (size >= this.#grantedSize) this.#grantedSize = Math.min(size + SIZE_MIN, this.#limit())
+    return size < this.#grantedSize
   }
 
   /** Returns the size that this store's batch may reach, given what the other stores need now. */
   #limit(): number {
-    const evenShare = Math.max(SIZE_MIN, batchSizeBeside(this.#all.size - 1))
+    const evenShare = Math.max(SIZE_MIN, batchSizeBeside(this.#quotas.size - 1))
     const nowMs = performance.now()
     let busyStores = 0
     let excessLeft = EXCESS_MAX
-    for (const other of this.#all) {
+    for (const other of this.#quotas) {
       if (other === this) continue
       const needed = Math.max(other.#size, nowMs - other.#lastAtMs < RECENT_BATCH_MS ? other.#lastSize : 0)
       busyStores += Math.min(1, needed / evenShare) // a store that needs less than its share counts in part
@@ -68,11 +68,11 @@ export class WriteBatchMemoryQuota {
     this.#lastSize = this.#size
     this.#lastAtMs = performance.now()
     // One large entry can take a batch far beyond its limit. That must not count as a right to this size.
-    this.#largestSize = Math.max(this.#largestSize, Math.min(this.#size, this.#granted))
-    this.#size = this.#granted = 0
+    this.#largestSize = Math.max(this.#largestSize, Math.min(this.#size, this.#grantedSize))
+    this.#size = this.#grantedSize = 0
   }
 
   close(): void {
-    this.#all.delete(this)
+    this.#quotas.delete(this)
   }
 }

@@ -13,6 +13,7 @@ import type { Database, RangeOptions, RootDatabase, RootDatabaseOptions } from '
 import { DamagedRowError } from '../../chain/store/clean-store.ts'
 import { asKey, asSessionId, type RowId } from '../../protocol/ids.ts'
 import { asError } from '../../runtime/as-error.ts'
+import { SUB_DATABASE_NAMES, type SubDatabaseName } from './encoded-write-batch.ts'
 import type { LastKeys } from './last-keys.ts'
 import {
   decodeOrderedNumber,
@@ -21,7 +22,6 @@ import {
   PHYSICAL_KEY_ENCODER,
   type PhysicalKey,
 } from './physical-keys.ts'
-import { SUB_DATABASE_NAMES, type SubDatabaseName } from './prepared-writes.ts'
 import { hasSoundKey, hasSoundPayload } from './row-checksums.ts'
 
 /** The library does not export this type by name. */
@@ -55,7 +55,7 @@ type Range = Omit<RangeOptions, 'start' | 'end' | 'transaction'> &
  * With this encoder, a cursor returns the library's own buffer. Otherwise it allocates a buffer for each
  * value.
  */
-const UNCOPIED = { encode: (bytes: Uint8Array) => bytes, decode: (bytes: Uint8Array) => bytes }
+const ZERO_COPY_ENCODER = { encode: (bytes: Uint8Array) => bytes, decode: (bytes: Uint8Array) => bytes }
 
 /** A page holds fewer rows than this. */
 const ROWS_AROUND = 256
@@ -67,7 +67,7 @@ export class CheckedDatabase {
   readonly #databaseIndex: number
   readonly #database: Database<Buffer, PhysicalKey>
   /** The last gap that was checked. New keys often arrive in order, and then all fall into one gap. */
-  #gap: Gap | null = null
+  #lastGap: Gap | null = null
   /**
    * The range with which `#firstKey` reads. Creating a range costs more than reading a row, and each absent key
    * needs two. The library reads a range's options anew whenever an iteration begins, so one range serves all.
@@ -85,7 +85,7 @@ export class CheckedDatabase {
       name,
       create,
       encoding: 'binary',
-      encoder: UNCOPIED,
+      encoder: ZERO_COPY_ENCODER,
       keyEncoder: PHYSICAL_KEY_ENCODER,
     }
     const database: Database<Buffer, PhysicalKey> | undefined = root.openDB(options)
@@ -100,7 +100,7 @@ export class CheckedDatabase {
 
   /** Must be called after each write to the file. */
   onWritten(): void {
-    this.#gap = null
+    this.#lastGap = null
   }
 
   /** Returns the value of a `StoredRow`, or undefined if the key is certainly absent. */
@@ -168,12 +168,12 @@ export class CheckedDatabase {
   }
 
   #checkAbsent(key: PhysicalKey): void {
-    if (this.#gap !== null && isInGap(key, this.#gap)) return
+    if (this.#lastGap !== null && isInGap(key, this.#lastGap)) return
     const gap = { before: this.#firstKey(key, 'backward'), after: this.#firstKey(key, 'forward') }
     if (!isInGap(key, gap)) throw this.#outOfOrder()
     if (gap.before === null && gap.after !== this.#firstKey(undefined, 'forward')) throw this.#outOfOrder()
     if (gap.after === null) this.#checkIsLast(gap.before)
-    this.#gap = gap
+    this.#lastGap = gap
   }
 
   #keyAtOrBefore(start: PhysicalKey, transaction?: LmdbTransaction): PhysicalKey | null {

@@ -15,9 +15,10 @@ import { asError } from '../../runtime/as-error.ts'
 import type { CompactionProgress } from '../durable-store.ts'
 import { syncPathAsync } from '../files/directories.ts'
 import { isDiskFull } from '../files/disk-space.ts'
-import { closeDeletedFile, cutDeletedFile, removePath } from '../files/large-files.ts'
+import { closeDeletedFile, removePath, truncateDeletedFile } from '../files/large-files.ts'
 import { nodeFiles } from '../files/node-storage.ts'
 import { damagedValueErrorAt } from './checked-database.ts'
+import { SUB_DATABASE_NAMES } from './encoded-write-batch.ts'
 import { padToLastPage } from './file-length.ts'
 import {
   buildLmdbOpenOptions,
@@ -26,8 +27,7 @@ import {
   prepareStoreDirectory,
   storeFileBytes,
 } from './file-options.ts'
-import { OpenFile } from './open-file.ts'
-import { SUB_DATABASE_NAMES } from './prepared-writes.ts'
+import { StoreReader } from './store-reader.ts'
 import { runInWriterThread, type WriterJobRunner, withExclusiveWriter } from './writer-thread.ts'
 
 /** The store's side of a compaction. */
@@ -40,16 +40,16 @@ export interface StoreCompactionHooks {
   /**
    * Makes the store read from the copy, which now has the name of its file.
    *
-   * @param old - a descriptor of the replaced file. The store must pass it to `closeReplacedFile`.
+   * @param oldFd - a descriptor of the replaced file. The store must pass it to `closeReplacedFile`.
    */
-  adopt(copy: OpenFile, old: number): void
+  adopt(copy: StoreReader, oldFd: number): void
   /** Called if the rename may not be durable. The store must write nothing more. */
   onBroken(error: Error): void
   /** Called for each damaged value that is copied. */
   onDamage(error: DamagedRowError): void
 }
 
-/** After each step, the disk and the core rest for as long as the step took, but at most for this long. */
+/** After each step, the compaction pauses for as long as the step took, but at most for this long. */
 const PAUSE_MS_MAX = 100
 /** LMDB reads the first pages of a file when it closes it. */
 const KEPT_BYTES = 64 * 1024
@@ -105,14 +105,14 @@ async function replaceFile(store: StoreCompactionHooks, run: WriterJobRunner): P
   const copyPath = copyPathOf(path)
   await run({ type: 'copy', file }) // throws if the copy has missed a batch since the last step
   if (padToLastPage(copyPath)) await syncPathAsync(nodeFiles, join(copyPath, DATA_FILE))
-  const old = fs.openSync(join(path, DATA_FILE), 'r+')
-  let copy: OpenFile | null = null
+  const oldFd = fs.openSync(join(path, DATA_FILE), 'r+')
+  let copy: StoreReader | null = null
   try {
-    copy = new OpenFile(copyPath)
+    copy = new StoreReader(copyPath)
     copy.checkCounts(copy.readMeta())
     await fs.promises.rename(join(copyPath, DATA_FILE), join(path, DATA_FILE))
   } catch (error) {
-    fs.closeSync(old)
+    fs.closeSync(oldFd)
     await copy?.close()
     throw error
   }
@@ -123,23 +123,23 @@ async function replaceFile(store: StoreCompactionHooks, run: WriterJobRunner): P
   } catch (error) {
     // A power cut may bring the old file back. So it stays whole, and no later batch may count as durable.
     store.onBroken(asError(error))
-    fs.closeSync(old)
+    fs.closeSync(oldFd)
     await copy.close()
     throw error
   }
-  store.adopt(copy, old)
+  store.adopt(copy, oldFd)
 }
 
 /**
- * Closes a replaced file that nobody reads any more. It is cut first, in the background. Otherwise closing it
+ * Closes a replaced file that nobody reads any more. It is truncated first, in the background. Otherwise closing it
  * would unmap all its pages at once, on the event loop.
  *
  * @param mayWait - false once the store is being closed, which must not wait for the disk to free a large
  * file.
  */
-export async function closeReplacedFile(old: OpenFile, fd: number, mayWait: () => boolean): Promise<void> {
+export async function closeReplacedFile(old: StoreReader, fd: number, mayWait: () => boolean): Promise<void> {
   try {
-    await cutDeletedFile(fd, KEPT_BYTES, mayWait)
+    await truncateDeletedFile(fd, KEPT_BYTES, mayWait)
   } finally {
     await old.close()
     closeDeletedFile(fd)

@@ -33,12 +33,18 @@ export interface RowChange {
   readonly value: Buffer | null
 }
 
+/** A row whose value is damaged. `key` lacks the first byte, which all keys share. */
+interface DamagedRow {
+  readonly database: number
+  readonly key: string
+}
+
 export interface CopyProgress {
   /** The share of the rows that the copy has, from 0 to 1. */
   readonly share: number
   readonly isComplete: boolean
-  /** The rows of this step whose values are damaged. `key` lacks the first byte, which all keys share. */
-  readonly damaged: readonly { readonly database: number; readonly key: string }[]
+  /** The damaged rows that this step has copied. */
+  readonly damaged: readonly DamagedRow[]
 }
 
 export interface IncrementalFileCopy {
@@ -91,7 +97,7 @@ export function beginFileCopy(
   function nextRows(
     bytesMax: number,
     onRow: (database: number, key: Buffer) => void,
-    damaged: CopyProgress['damaged'][number][],
+    damaged: DamagedRow[],
   ): RowChange[] {
     const rows: RowChange[] = []
     let bytes = 0
@@ -127,7 +133,7 @@ export function beginFileCopy(
   function step(onRow: (database: number, key: Buffer) => void): CopyProgress {
     if (failure !== null) throw failure
     let rows: RowChange[]
-    const damaged: CopyProgress['damaged'][number][] = []
+    const damaged: DamagedRow[] = []
     try {
       rows = nextRows(Math.min(stepBytes + 2 * addedBytes, STEPS_AT_ONCE_MAX * stepBytes), onRow, damaged)
     } catch (error) {

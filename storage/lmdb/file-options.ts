@@ -2,7 +2,7 @@
 import fs from 'node:fs'
 import { dirname, join } from 'node:path'
 import { asError } from '../../runtime/as-error.ts'
-import { SUB_DATABASE_NAMES } from './prepared-writes.ts'
+import { SUB_DATABASE_NAMES } from './encoded-write-batch.ts'
 
 /** The file names that LMDB uses. */
 export const DATA_FILE = 'data.mdb'

@@ -15,12 +15,12 @@ import { asError } from '../../runtime/as-error.ts'
 import { diskSpaceAt } from '../files/disk-space.ts'
 import { removePath } from '../files/large-files.ts'
 import { CheckedDatabase, type StoredRow } from './checked-database.ts'
+import { SUB_DATABASE_NAMES, type SubDatabaseName } from './encoded-write-batch.ts'
 import { buildLmdbOpenOptions, prepareStoreDirectory } from './file-options.ts'
 import { SNAPSHOT_PROBLEMS } from './old-rows.ts'
-import type { OpenFile } from './open-file.ts'
 import { PHYSICAL_KEY_ENCODER } from './physical-keys.ts'
-import { SUB_DATABASE_NAMES, type SubDatabaseName } from './prepared-writes.ts'
 import { PAYLOAD_OFFSET, ROW_LAYOUT } from './row-checksums.ts'
+import type { StoreReader } from './store-reader.ts'
 import { runInWriterThread, withExclusiveWriter } from './writer-thread.ts'
 
 const FOLDER_PREFIX = 'snapshot-'
@@ -45,7 +45,7 @@ export function deleteSnapshotFiles(path: string): void {
 
 export class FileSnapshot {
   readonly #storePath: string
-  readonly #file: () => OpenFile
+  readonly #reader: () => StoreReader
   readonly #options
   /** The writer thread reports a problem in this shared number (see `SNAPSHOT_PROBLEMS`). */
   readonly #state = new Int32Array(new SharedArrayBuffer(4))
@@ -60,12 +60,12 @@ export class FileSnapshot {
   /**
    * Takes the snapshot after the jobs that already wait for the writer thread.
    *
-   * @param file - returns the store's file, which a compaction may replace.
+   * @param reader - returns the reader of the store's file, which a compaction may replace.
    */
-  constructor(storePath: string, file: () => OpenFile) {
+  constructor(storePath: string, reader: () => StoreReader) {
     const path = join(storePath, `${FOLDER_PREFIX}${++snapshotCount}`)
     this.#storePath = storePath
-    this.#file = file
+    this.#reader = reader
     this.#options = { ...buildLmdbOpenOptions(path), noSync: true }
     this.#opening = this.#open().catch((error: unknown) => {
       this.#failure = `the old values of changed keys cannot be kept: ${asError(error).message}`
@@ -104,7 +104,7 @@ export class FileSnapshot {
    * new keys. The caller must end the iteration before it returns to the event loop.
    */
   *from(start: Key): Generator<StoredRow, void> {
-    const { root, items } = this.#file()
+    const { root, items } = this.#reader()
     const transaction = root.useReadTransaction()
     try {
       // Read the state and the old rows only after the transaction has begun. They then cover every change

@@ -1,6 +1,6 @@
 /**
- * Notes the keys that LMDB is about to read or write, so that the next start can find out whether they have
- * ended the process. Each note costs a system call. So a store notes keys only while its directory has the
+ * Notes the keys that LMDB is about to read or write, so that the next start can find out whether their pages
+ * crashed the process. Each note costs a system call. So a store notes keys only while its directory has the
  * file for them, which the launcher creates when the server seems to be in a crash loop.
  *
  * The file has a slot for each sub-database, first for the main thread and then for the writer thread. A slot
@@ -8,8 +8,8 @@
  */
 import fs from 'node:fs'
 import { join } from 'node:path'
+import { SUB_DATABASE_NAMES, type SubDatabaseName } from './encoded-write-batch.ts'
 import type { PhysicalKey } from './physical-keys.ts'
-import { SUB_DATABASE_NAMES, type SubDatabaseName } from './prepared-writes.ts'
 
 export interface LastKey {
   readonly table: SubDatabaseName

@@ -53,7 +53,7 @@ import {
 import { asError } from '../../runtime/as-error.ts'
 import type { CompactableFile, DurableStore, DurableStoreCallbacks, StoreSnapshot } from '../durable-store.ts'
 import { isDiskFull } from '../files/disk-space.ts'
-import { WriteBatchMemoryQuota } from './batch-memory-quota.ts'
+import { BatchMemoryQuota } from './batch-memory-quota.ts'
 import { damagedValueError } from './checked-database.ts'
 import { PAGE_BYTES } from './file-options.ts'
 import { isAbsentItem } from './file-snapshot.ts'
@@ -65,22 +65,22 @@ import {
   type RangeReader,
   scanOverlaysAndLmdb,
 } from './merged-items.ts'
-import { checkCount } from './open-file.ts'
 import { Overlay, type SealedOverlay, type UnflushedItem } from './overlay.ts'
 import { StoreFile } from './store-file.ts'
+import { checkCount } from './store-reader.ts'
 
 const NEVER = asMillis(0)
 
 /** The version and expiry time of a stored item. */
-interface Stamp {
+interface ItemHeader {
   readonly version: Seq
   readonly expiresAtWallMs: Millis | null
 }
 
 /** Stands in for a damaged row, which every write replaces. */
-const DAMAGED_ROW: Stamp = { version: NO_SEQ, expiresAtWallMs: null }
+const DAMAGED_ROW: ItemHeader = { version: NO_SEQ, expiresAtWallMs: null }
 /** Stands in for a key that was not found, but may be hidden by damage. */
-const HIDDEN_ROW: Stamp = { version: NO_SEQ, expiresAtWallMs: null }
+const HIDDEN_ROW: ItemHeader = { version: NO_SEQ, expiresAtWallMs: null }
 
 export interface LmdbStoreOptions {
   /** A directory for this store alone, used by one process. It is created if absent. */
@@ -98,7 +98,7 @@ export interface LmdbStoreOptions {
   readonly onWork?: (units: number) => void
   /**
    * Changes are written to LMDB in a batch when they reach this size, number of keys or age. Defaults: 32
-   * MiB, 16,384 keys, 5 s. Beside other busy stores, batches are smaller (see `WriteBatchMemoryQuota`).
+   * MiB, 16,384 keys, 5 s. Beside other busy stores, batches are smaller (see `BatchMemoryQuota`).
    *
    * Batches are rare on purpose. Each batch costs an fsync, which delays the write-ahead log's own sync, and
    * rewrites a page for nearly every key. In a large batch, a key that changes often is also written only
@@ -110,14 +110,14 @@ export interface LmdbStoreOptions {
 }
 
 const WRITE_WORK_UNITS = 2
-const BATCH = { bytes: 32 * 1024 * 1024, keys: 16_384, delayMs: 5000 }
-const memoryQuotas = new Set<WriteBatchMemoryQuota>()
+const DEFAULT_BATCH_LIMITS = { bytes: 32 * 1024 * 1024, keys: 16_384, delayMs: 5000 }
+const memoryQuotas = new Set<BatchMemoryQuota>()
 /**
  * Keys that are copied from another chain in a slot move are written in smaller batches of this many keys,
  * which delay clients less. Small batches cost little here: the keys arrive in order, so few LMDB pages are
  * written twice.
  */
-const COPIED_KEYS = 2048
+const SLOT_MOVE_BATCH_KEYS = 2048
 const SNAPSHOT_PAGE_ITEMS_MAX = 2048
 const SNAPSHOT_PAGE_BYTES = 128 * 1024
 
@@ -139,8 +139,8 @@ export class LmdbStore implements DurableStore {
    * hides a newer value that is still only in memory.
    */
   readonly #readCache = new ItemReadCache()
-  readonly #batch: typeof BATCH
-  readonly #memoryQuota: WriteBatchMemoryQuota
+  readonly #batchLimits: typeof DEFAULT_BATCH_LIMITS
+  readonly #memoryQuota: BatchMemoryQuota
   /** The metadata except `applied`, which is kept apart because it changes with every entry. */
   #meta: Omit<StoreMeta, 'applied'> = EMPTY_STORE_META
   #applied: LogPosition = EMPTY_LOG_POSITION
@@ -164,7 +164,7 @@ export class LmdbStore implements DurableStore {
    */
   #resumeWriting: (() => void) | null = null
   /** A function that closes each open snapshot. All must be called before the file is closed. */
-  readonly #snapshots = new Set<() => void>()
+  readonly #snapshotClosers = new Set<() => void>()
   #closed = false
 
   /**
@@ -172,17 +172,17 @@ export class LmdbStore implements DurableStore {
    */
   constructor(options: LmdbStoreOptions) {
     this.#options = options
-    this.#batch = {
-      bytes: options.batchBytes ?? BATCH.bytes,
-      keys: options.batchKeys ?? BATCH.keys,
-      delayMs: options.batchDelayMs ?? BATCH.delayMs,
+    this.#batchLimits = {
+      bytes: options.batchBytes ?? DEFAULT_BATCH_LIMITS.bytes,
+      keys: options.batchKeys ?? DEFAULT_BATCH_LIMITS.keys,
+      delayMs: options.batchDelayMs ?? DEFAULT_BATCH_LIMITS.delayMs,
     }
     this.#file = new StoreFile(options.path, this.#onDamage)
     // If there is no file yet, mark the overlay as if the store had just been
     // cleared. Reads then skip LMDB. The file is created when changes are first written to the disk.
     if (this.#file.exists) this.#load(this.#file.readSessions())
     else this.#active.clear()
-    this.#memoryQuota = new WriteBatchMemoryQuota(memoryQuotas)
+    this.#memoryQuota = new BatchMemoryQuota(memoryQuotas)
     for (const session of this.#damagedSessions) this.#onDamage(damagedValueError('sessions', session))
   }
 
@@ -234,9 +234,9 @@ export class LmdbStore implements DurableStore {
   }
 
   #readRange<Row>(options: ScanOptions, read: RangeReader<Row>): Row[] {
-    const layers = this.#layers()
-    const stored = layers.at(-1)?.cleared === true ? null : this.#file.items.from(scanStartKey(options))
-    const rows = this.#withDamageReport(() => read(layers, stored, options))
+    const overlays = this.#overlays()
+    const stored = overlays.at(-1)?.cleared === true ? null : this.#file.items.from(scanStartKey(options))
+    const rows = this.#withDamageReport(() => read(overlays, stored, options))
     this.#file.readAhead.onScanned(rows.length)
     return rows
   }
@@ -333,7 +333,7 @@ export class LmdbStore implements DurableStore {
    * and is then kept or deleted as `orderFileReplacement` has ordered. Open snapshots are closed.
    */
   startOver(): void {
-    for (const end of [...this.#snapshots]) end()
+    for (const closeSnapshot of [...this.#snapshotClosers]) closeSnapshot()
     this.#seal()
     this.#firstOverlaysOfNewFile.add(this.#active)
     this.clear()
@@ -356,7 +356,7 @@ export class LmdbStore implements DurableStore {
     const above: Overlay[] = []
     const isNewest = ({ key }: ExpiryIndexEntry) => !above.some((overlay) => overlay.items.has(key))
     const found: ExpiryIndexEntry[][] = []
-    for (const overlay of this.#layers()) {
+    for (const overlay of this.#overlays()) {
       found.push(takeFirstMatching(overlay.due(wallMs, from), limit, isNewest))
       above.push(overlay)
     }
@@ -391,10 +391,10 @@ export class LmdbStore implements DurableStore {
   }
 
   checkStoredSessions(range: { after: SessionId; upTo: SessionId | null }): void {
-    const layers = this.#layers()
-    if (layers.at(-1)?.cleared === true) return
+    const overlays = this.#overlays()
+    if (overlays.at(-1)?.cleared === true) return
     for (const session of this.#withDamageReport(() => this.#file.checkSessions(range)))
-      if (!layers.some(({ sessions }) => sessions.has(session)))
+      if (!overlays.some(({ sessions }) => sessions.has(session)))
         this.#onDamage(damagedValueError('sessions', session))
   }
 
@@ -456,7 +456,7 @@ export class LmdbStore implements DurableStore {
     this.#resumeWriting?.()
     this.#readCache.close()
     this.#memoryQuota.close()
-    for (const end of [...this.#snapshots]) end()
+    for (const closeSnapshot of [...this.#snapshotClosers]) closeSnapshot()
     try {
       if (this.#failure === null) await this.flush()
     } catch (error) {
@@ -488,20 +488,20 @@ export class LmdbStore implements DurableStore {
     return undefined
   }
 
-  /** Returns the overlays (sets of changes that are not in LMDB yet) that a read must check, newest first. */
-  #layers(): readonly Overlay[] {
+  /** Returns the overlays that a read must check, newest first. */
+  #overlays(): readonly Overlay[] {
     return overlaysSinceLastClear([this.#active, ...this.#sealed.map(({ overlay }) => overlay)])
   }
 
-  #stampBelow(key: Key): Stamp | null {
+  #headerBelow(key: Key): ItemHeader | null {
     const overlaid = this.#overlaidBelow(key)
-    if (overlaid === undefined) return this.#readCache.get(key) ?? this.#readStamp(key)
+    if (overlaid === undefined) return this.#readCache.get(key) ?? this.#readHeader(key)
     return overlaid?.isDeleted ? null : overlaid
   }
 
-  #readStamp(key: Key): Stamp | null {
+  #readHeader(key: Key): ItemHeader | null {
     try {
-      return this.#file.items.stamp(key)
+      return this.#file.items.header(key)
     } catch (error) {
       if (!(error instanceof DamagedRowError)) throw error
       this.#onDamage(error)
@@ -514,7 +514,7 @@ export class LmdbStore implements DurableStore {
     const { key } = write
     const isDeletion = write.bytes === null
     const activeItem = this.#active.items.get(key)
-    const stored = activeItem?.isDeleted ? null : (activeItem ?? this.#stampBelow(key))
+    const stored = activeItem?.isDeleted ? null : (activeItem ?? this.#headerBelow(key))
     if (stored === null && isDeletion) return
     if (stored !== null && stored.version > version && source === 'entry') return
     const hadRow = stored !== null && stored !== HIDDEN_ROW
@@ -542,25 +542,25 @@ export class LmdbStore implements DurableStore {
     const rowCount = this.#rowCount
     this.#seal()
     void this.#writeSealed()
-    const layers = overlaysSinceLastClear(this.#sealed.map(({ overlay }) => overlay))
+    const overlays = overlaysSinceLastClear(this.#sealed.map(({ overlay }) => overlay))
     const file = this.#file
-    const fileSnapshot = layers.at(-1)?.cleared === true ? null : file.openSnapshot()
-    let open = true
+    const fileSnapshot = overlays.at(-1)?.cleared === true ? null : file.openSnapshot()
+    let isOpen = true
     const close = () => {
-      if (!open) return
-      open = false
-      this.#snapshots.delete(close)
+      if (!isOpen) return
+      isOpen = false
+      this.#snapshotClosers.delete(close)
       if (fileSnapshot !== null) file.closeSnapshot(fileSnapshot)
     }
-    this.#snapshots.add(close)
+    this.#snapshotClosers.add(close)
     const read = <Result>(work: () => Result): Result => {
-      if (!open) throw new Error(`the store in ${this.#options.path} was closed while it was copied`)
+      if (!isOpen) throw new Error(`the store in ${this.#options.path} was closed while it was copied`)
       return this.#withDamageReport(work)
     }
     const page = (prefix: Key, after: Key | null, bytesMax: number) => {
       const options = { prefix, after, limit: SNAPSHOT_PAGE_ITEMS_MAX, bytesMax }
       const found = read(() =>
-        scanOverlaysAndLmdb(layers, fileSnapshot?.from(scanStartKey(options)) ?? null, options),
+        scanOverlaysAndLmdb(overlays, fileSnapshot?.from(scanStartKey(options)) ?? null, options),
       )
       this.#file.readAhead.onScanned(found.length)
       return found
@@ -596,9 +596,9 @@ export class LmdbStore implements DurableStore {
 
   #schedule(): void {
     if (this.#failure !== null || this.#closed) return
-    const { bytes, keys, delayMs } = this.#batch
+    const { bytes, keys, delayMs } = this.#batchLimits
     const active = this.#active
-    const keysMax = active.hasCopiedKeys ? Math.min(keys, COPIED_KEYS) : keys
+    const keysMax = active.hasCopiedKeys ? Math.min(keys, SLOT_MOVE_BATCH_KEYS) : keys
     // Each key may change a page of its own, unless the store has fewer pages.
     const pageBytes = Math.min(active.items.size * PAGE_BYTES, this.storedBytes)
     const mayGrow = this.#memoryQuota.mayGrow((active.bytes + pageBytes) / (bytes + keys * PAGE_BYTES))

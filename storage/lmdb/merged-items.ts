@@ -18,11 +18,11 @@ export function overlaysSinceLastClear(overlays: readonly Overlay[]): readonly O
 /**
  * Scans the overlays and LMDB together. A newer version of a key hides an older one.
  *
- * @param layers - the overlays, newest first.
+ * @param overlays - the overlays, newest first.
  * @param stored - LMDB's rows from `scanStartKey` on, or null if a cleared overlay hides them.
  */
 export function scanOverlaysAndLmdb(
-  layers: readonly Overlay[],
+  overlays: readonly Overlay[],
   stored: Generator<StoredRow, void> | null,
   options: ScanOptions,
 ): StoredItem[] {
@@ -30,7 +30,7 @@ export function scanOverlaysAndLmdb(
   const found: StoredItem[] = []
   let bytes = 0
   if (limit <= 0) return found
-  for (const [key, newest] of newestVersions(layers, stored, options)) {
+  for (const [key, newest] of newestVersions(overlays, stored, options)) {
     const item = key === after ? null : itemOf(key, newest, keysOnly)
     if (item === null) continue
     found.push(item)
@@ -46,11 +46,11 @@ export type RangeReader<Row> = (...range: Parameters<typeof scanOverlaysAndLmdb>
  * Returns the checksums of the items in a range. A large row counts as only one page towards `bytesMax`, so
  * that a range still has dozens of rows.
  */
-export const checksumsOfOverlaysAndLmdb: RangeReader<RowChecksum> = (layers, stored, options) => {
+export const checksumsOfOverlaysAndLmdb: RangeReader<RowChecksum> = (overlays, stored, options) => {
   const { after, limit, bytesMax = Infinity } = options
   const found: RowChecksum[] = []
   let bytes = 0
-  for (const [key, newest] of newestVersions(layers, stored, options)) {
+  for (const [key, newest] of newestVersions(overlays, stored, options)) {
     const { value } = newest
     if (key === after || value === null) continue
     found.push('key' in newest ? checksumOfRow(newest) : checksumOfItem(key, value, newest))
@@ -65,11 +65,11 @@ export const checksumsOfOverlaysAndLmdb: RangeReader<RowChecksum> = (layers, sto
  * without the prefix, so that a scan does not walk through deleted keys after its range.
  */
 function* newestVersions(
-  layers: readonly Overlay[],
+  overlays: readonly Overlay[],
   stored: Generator<StoredRow, void> | null,
   options: ScanOptions,
 ): Generator<readonly [Key, UnflushedItem | StoredRow], void> {
-  const cursors = layers.map((overlay) => {
+  const cursors = overlays.map((overlay) => {
     const source = overlay.from(scanStartKey(options))
     return { overlay, source, key: nextOf(source) }
   })

@@ -1,13 +1,13 @@
 import type { CheckedDatabase, StoredRow } from './checked-database.ts'
+import { type EncodedWriteBatch, type LongKeyMarkerRow, SUB_DATABASE_NAMES } from './encoded-write-batch.ts'
 import { PAGE_BYTES } from './file-options.ts'
 import {
-  hashKeyThroughSegment,
+  branchOfSegment,
   isLongKey,
   KEY_SEGMENT_BYTES,
   longKeyMarkerRowKey,
   type PhysicalKey,
 } from './physical-keys.ts'
-import { type EncodedWriteBatch, type LongKeyMarkerRow, SUB_DATABASE_NAMES } from './prepared-writes.ts'
 import { checksumOfKey } from './row-checksums.ts'
 
 type TableName = 'items' | 'expiries'
@@ -25,7 +25,7 @@ interface Level {
   /**
    * The beginning that all keys in this level share: the earlier segments of the long key, joined together.
    */
-  readonly before: string
+  readonly keyPrefix: string
   /**
    * The hash with which this level's rows begin in the sub-database `tails`, which holds the ends of long
    * keys. It is empty at the top level, whose rows are in the table's own database.
@@ -36,23 +36,25 @@ interface Level {
 /** Keeps values under keys of any length, in the order of the keys. `physical-keys.ts` has the layout. */
 export class OrderedTable {
   readonly #name: TableName
-  readonly #own: CheckedDatabase
+  readonly #database: CheckedDatabase
   readonly #tails: CheckedDatabase
 
-  constructor(name: TableName, own: CheckedDatabase, tails: CheckedDatabase) {
+  constructor(name: TableName, database: CheckedDatabase, tails: CheckedDatabase) {
     this.#name = name
-    this.#own = own
+    this.#database = database
     this.#tails = tails
   }
 
   /** Returns the value of a `StoredRow`. The next read reuses its memory. */
   get(key: string): Buffer | undefined {
-    return isLongKey(key) ? this.#tails.get(pathOf(this.#name, key).row) : this.#own.get(key)
+    return isLongKey(key) ? this.#tails.get(pathOf(this.#name, key).row) : this.#database.get(key)
   }
 
   /** Whether a write to this key would replace a row, sound or not. */
   hasRow(key: string): boolean {
-    const [database, row] = isLongKey(key) ? [this.#tails, pathOf(this.#name, key).row] : [this.#own, key]
+    const [database, row] = isLongKey(key)
+      ? [this.#tails, pathOf(this.#name, key).row]
+      : [this.#database, key]
     try {
       return database.getUnchecked(row) !== undefined
     } catch {
@@ -65,25 +67,25 @@ export class OrderedTable {
    * tables share. The file also has free pages, so it may be larger.
    */
   get bytes(): number {
-    return bytesOf(this.#own) + bytesOf(this.#tails)
+    return bytesOf(this.#database) + bytesOf(this.#tails)
   }
 
   /** Yields everything from `start` in byte order. */
   from(start: string, source = presentRows): Generator<StoredRow, void> {
-    return this.#rows({ before: '', branch: '' }, start, source)
+    return this.#rows({ keyPrefix: '', branch: '' }, start, source)
   }
 
-  *#rows({ before, branch }: Level, start: string, source: RowSource): Generator<StoredRow, void> {
+  *#rows({ keyPrefix, branch }: Level, start: string, source: RowSource): Generator<StoredRow, void> {
     const first = branch + (isLongKey(start) ? longKeyMarkerRowKey(start) : start)
-    for (const { key: row, value } of source(branch === '' ? this.#own : this.#tails, first)) {
+    for (const { key: row, value } of source(branch === '' ? this.#database : this.#tails, first)) {
       if (!row.startsWith(branch)) return
       const rest = row.slice(branch.length)
       if (!isLongKey(rest)) {
-        yield { key: before + rest, value }
+        yield { key: keyPrefix + rest, value }
         continue
       }
       const segment = rest.slice(0, KEY_SEGMENT_BYTES)
-      const below = { before: before + segment, branch: hashKeyThroughSegment(branch || this.#name, segment) }
+      const below = { keyPrefix: keyPrefix + segment, branch: branchOfSegment(branch || this.#name, segment) }
       yield* this.#rows(below, start.startsWith(segment) ? start.slice(KEY_SEGMENT_BYTES) : '', source)
     }
   }
@@ -127,7 +129,7 @@ function pathOf(
   let rest = key
   while (isLongKey(rest)) {
     const row = branch + longKeyMarkerRowKey(rest)
-    branch = hashKeyThroughSegment(branch || name, rest.slice(0, KEY_SEGMENT_BYTES))
+    branch = branchOfSegment(branch || name, rest.slice(0, KEY_SEGMENT_BYTES))
     markers.push({ database: markers.length === 0 ? name : 'tails', row, branch })
     rest = rest.slice(KEY_SEGMENT_BYTES)
   }

@@ -16,7 +16,7 @@ export class UnflushedItem {
    * The expiry time of the older version that this item replaces, or 0. It is needed to delete that version's
    * row from the expiry index. It is null if that version is damaged.
    */
-  readonly beneathExpiresAtWallMs: Millis | null
+  readonly replacedExpiresAtWallMs: Millis | null
   /** Whether this item repairs a row, so that its row in the expiry index is written anew, too. */
   isRepair = false
   /** The length of the value; 0 if the key was deleted. */
@@ -25,8 +25,8 @@ export class UnflushedItem {
   #bytes: Uint8Array | null = null
   #from = 0
 
-  constructor(beneathExpiresAtWallMs: Millis | null) {
-    this.beneathExpiresAtWallMs = beneathExpiresAtWallMs
+  constructor(replacedExpiresAtWallMs: Millis | null) {
+    this.replacedExpiresAtWallMs = replacedExpiresAtWallMs
   }
 
   get isDeleted(): boolean {
@@ -82,7 +82,7 @@ export class Overlay {
   readonly items = new Map<Key, UnflushedItem>()
   /** Sessions that changed. */
   readonly sessions = new Set<SessionId>()
-  /** Whether some item's `beneathExpiresAtWallMs` is null. */
+  /** Whether some item's `replacedExpiresAtWallMs` is null. */
   replacesDamagedRow = false
   /** Whether a slot move has copied keys into this overlay. */
   hasCopiedKeys = false
@@ -109,22 +109,22 @@ export class Overlay {
     return this.#bytes
   }
 
-  /** Adds an item that is deleted so far. The caller then gives it its write with `change`. */
-  add(key: Key, beneathExpiresAtWallMs: Millis | null): UnflushedItem {
-    const item = new UnflushedItem(beneathExpiresAtWallMs)
+  /** Adds an item without a value. The caller then sets it with `change`. */
+  add(key: Key, replacedExpiresAtWallMs: Millis | null): UnflushedItem {
+    const item = new UnflushedItem(replacedExpiresAtWallMs)
     this.#keys.add(key)
     this.items.set(key, item)
-    if (beneathExpiresAtWallMs === null) this.replacesDamagedRow = true
+    if (replacedExpiresAtWallMs === null) this.replacesDamagedRow = true
     this.#bytes += ITEM_OVERHEAD_BYTES + key.length
     return item
   }
 
-  /** Updates `own`, which is this overlay's item for the key of the write. */
-  change(own: UnflushedItem, write: WriteInPlace, version: Seq): void {
-    const { length, expiresAtWallMs } = own
-    own.set(write, version)
-    this.#bytes += own.length - length
-    if (own.expiresAtWallMs !== expiresAtWallMs) this.#expiries.set(write.key, own.expiresAtWallMs)
+  /** Updates `item`, which is this overlay's item for the key of the write. */
+  change(item: UnflushedItem, write: WriteInPlace, version: Seq): void {
+    const { length, expiresAtWallMs } = item
+    item.set(write, version)
+    this.#bytes += item.length - length
+    if (item.expiresAtWallMs !== expiresAtWallMs) this.#expiries.set(write.key, item.expiresAtWallMs)
     this.#dirty = true
   }
 

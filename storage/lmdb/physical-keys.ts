@@ -46,7 +46,7 @@ let lastHashed = { parent: '', segment: '', hash: '' }
  *
  * @param parent - the branch of the previous segment. For a first segment, it is the name of the database.
  */
-export function hashKeyThroughSegment(parent: string, segment: string): string {
+export function branchOfSegment(parent: string, segment: string): string {
   if (lastHashed.segment !== segment || lastHashed.parent !== parent) {
     const hash = createHash('sha256').update(parent, 'latin1').update(segment, 'latin1').digest()
     lastHashed = { parent, segment, hash: hash.toString('latin1') }

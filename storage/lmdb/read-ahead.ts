@@ -21,14 +21,14 @@ const CHUNK_BYTES = 1024 * 1024
 const CHUNKS_AT_ONCE = 64
 /** The files of all stores fit if they need at most this share of the memory that the process may use. */
 const MEMORY_SHARE = 1 / 2
-/** A scan counts as cold if the process has waited for this many pages during so many of its items. */
+/** A scan is cold (it reads from the disk) if `items` items have caused `pageFaults` major page faults. */
 const COLD_SCAN = { items: 1024, pageFaults: 16 }
 /**
  * A file is not read again for this long. If it has left the cache so soon, other programs need the memory.
  */
-const PAUSE_MS = 10 * 60_000
+const REREAD_AFTER_MS = 10 * 60_000
 
-const all = new Set<FileReadAhead>()
+const openReadAheads = new Set<FileReadAhead>()
 /** The files are read one after the other. This promise never rejects. */
 let queue = Promise.resolve()
 
@@ -36,9 +36,9 @@ export class FileReadAhead {
   readonly #path: string
   readonly #fileBytes: () => number
   readonly #closing = new AbortController()
-  /** The read that has left the queue last. This promise never rejects. */
+  /** The newest read of this file that has begun. This promise never rejects. */
   #reading = Promise.resolve()
-  #items = 0
+  #scannedItems = 0
   #pageFaults = 0
   #begunAtMs = Number.NEGATIVE_INFINITY
 
@@ -46,16 +46,16 @@ export class FileReadAhead {
   constructor(path: string, fileBytes: () => number) {
     this.#path = path
     this.#fileBytes = fileBytes
-    all.add(this)
+    openReadAheads.add(this)
     if (fileBytes() <= SMALL_FILE_BYTES) this.begin()
   }
 
   /** Notes that a scan has returned this many items. */
   onScanned(items: number): void {
-    this.#items += items
-    if (this.#items < COLD_SCAN.items) return
+    this.#scannedItems += items
+    if (this.#scannedItems < COLD_SCAN.items) return
     const before = this.#pageFaults
-    this.#items = 0
+    this.#scannedItems = 0
     this.#pageFaults = process.resourceUsage().majorPageFault
     if (before > 0 && this.#pageFaults - before >= COLD_SCAN.pageFaults) this.begin()
   }
@@ -63,9 +63,9 @@ export class FileReadAhead {
   /** Reads the file in the background, unless it does not fit into memory or has just been read. */
   begin(): void {
     const nowMs = performance.now()
-    const bytes = [...all].reduce((sum, one) => sum + one.#fileBytes(), 0)
+    const bytes = [...openReadAheads].reduce((sum, readAhead) => sum + readAhead.#fileBytes(), 0)
     if (this.#fileBytes() <= CHUNK_BYTES || bytes > MEMORY_SHARE * memoryBytes()) return
-    if (nowMs - this.#begunAtMs < PAUSE_MS) return
+    if (nowMs - this.#begunAtMs < REREAD_AFTER_MS) return
     this.#begunAtMs = nowMs
     queue = queue.then(() => {
       // An error needs no report here. A request that needs the same page meets it, too.
@@ -76,7 +76,7 @@ export class FileReadAhead {
 
   /** Stops reading. Resolves when the file is closed, and never rejects. */
   close(): Promise<void> {
-    all.delete(this)
+    openReadAheads.delete(this)
     this.#closing.abort()
     return this.#reading
   }

@@ -6,6 +6,7 @@ import { asError } from '../../runtime/as-error.ts'
 import type { CompactableFile, CompactionProgress, StoreFileUsage } from '../durable-store.ts'
 import { closeReplacedFile, compactFile, deleteUnfinishedCompactionCopy } from './compaction.ts'
 import { FileDeviceScrub } from './device-scrub.ts'
+import { EncodedWriteBatch } from './encoded-write-batch.ts'
 import { padToLastPage } from './file-length.ts'
 import {
   buildLmdbOpenOptions,
@@ -17,12 +18,11 @@ import {
 import { replaceFileIfOrdered } from './file-replacement.ts'
 import { deleteSnapshotFiles, FileSnapshot } from './file-snapshot.ts'
 import type { LastKey } from './last-keys.ts'
-import { OpenFile, putMeta, type StoredMeta } from './open-file.ts'
 import type { SealedOverlay, UnflushedItem } from './overlay.ts'
 import { encodeOrderedNumber } from './physical-keys.ts'
-import { EncodedWriteBatch } from './prepared-writes.ts'
 import { FileReadAhead } from './read-ahead.ts'
 import { encodeClientSessionRecord } from './session-codec.ts'
+import { putMeta, type StoredMeta, StoreReader } from './store-reader.ts'
 import { LmdbExpiryIndex, LmdbItemTable } from './stored-items.ts'
 import { runInWriterThread } from './writer-thread.ts'
 
@@ -30,7 +30,7 @@ import { runInWriterThread } from './writer-thread.ts'
 const ENCODED_AT_ONCE = { keys: 256, bytes: 256 * 1024 }
 const NEVER = asMillis(0)
 /** One step of a compaction copies this many bytes. The batches of all stores wait for it. */
-const STEP_BYTES = 2 * 1024 * 1024
+const COMPACTION_STEP_BYTES = 2 * 1024 * 1024
 
 /** The LMDB file of one store: items, expiries, client sessions, and the log position of this state. */
 export class StoreFile implements CompactableFile {
@@ -39,14 +39,14 @@ export class StoreFile implements CompactableFile {
   readonly readAhead: FileReadAhead
   readonly deviceScrub: FileDeviceScrub
   readonly #snapshots = new Set<FileSnapshot>()
-  #opened: OpenFile | null = null
+  #readerIfOpen: StoreReader | null = null
   #meta: StoredMeta | null = null
   size: StoreFileUsage = { fileBytes: 0, usedBytes: 0, peakUsedBytes: 0 }
   compactions: CompactableFile['compactions'] = { count: 0, share: null, problem: null }
   /** The running compaction, and the files that are being closed. These promises never reject. */
   readonly #background = new Set<Promise<unknown>>()
   /** Set if a compaction has failed after its rename, so that nothing more may be written. */
-  #broken: Error | null = null
+  #fatalError: Error | null = null
   #isClosed = false
 
   /**
@@ -55,7 +55,7 @@ export class StoreFile implements CompactableFile {
    *
    * @param path - a directory for this store alone.
    * @param onDamage - gets the damage that writes and compactions meet. Reads only throw it.
-   * @throws as `OpenFile` does.
+   * @throws as `StoreReader` does.
    */
   constructor(path: string, onDamage: (error: DamagedRowError) => void) {
     this.#path = path
@@ -68,8 +68,8 @@ export class StoreFile implements CompactableFile {
     this.deviceScrub = new FileDeviceScrub(path, onDamage)
     const fileBytes = storeFileBytes(path)
     if (fileBytes > 0) {
-      this.#opened = new OpenFile(path)
-      this.#meta = this.#opened.readMeta()
+      this.#readerIfOpen = new StoreReader(path)
+      this.#meta = this.#readerIfOpen.readMeta()
       this.#checkCounts()
       this.#measure(fileBytes)
     }
@@ -78,20 +78,21 @@ export class StoreFile implements CompactableFile {
 
   /** Whether the file exists. Nothing may be read until it does. */
   get exists(): boolean {
-    return this.#opened !== null
+    return this.#readerIfOpen !== null
   }
 
   get items(): LmdbItemTable {
-    return this.#file.items
+    return this.#reader.items
   }
 
   get expiries(): LmdbExpiryIndex {
-    return this.#file.expiries
+    return this.#reader.expiries
   }
 
-  get #file(): OpenFile {
-    if (this.#opened === null) throw new Error(`the store in ${this.#path} is read before it has a file`)
-    return this.#opened
+  get #reader(): StoreReader {
+    if (this.#readerIfOpen === null)
+      throw new Error(`the store in ${this.#path} is read before it has a file`)
+    return this.#readerIfOpen
   }
 
   /** The metadata of the last batch, or null if nothing has been written to the file yet. */
@@ -102,27 +103,27 @@ export class StoreFile implements CompactableFile {
   /** @throws {DamagedRowError} after it has closed the file. */
   readSessions(): (ClientSessionRecord | SessionId)[] {
     try {
-      return [...this.#file.readSessions()]
+      return [...this.#reader.readSessions()]
     } catch (error) {
       void this.readAhead.close()
-      void this.#file.close()
+      void this.#reader.close()
       throw error
     }
   }
 
   checkSessions(range: { after: SessionId; upTo: SessionId | null }): SessionId[] {
-    return this.#file.checkSessions(range)
+    return this.#reader.checkSessions(range)
   }
 
   /** @param near - the keys around which rows are read. If null, all rows are checked. */
   checkRows(near: readonly LastKey[] | null): Iterable<unknown> {
-    if (this.#opened === null) return []
-    return near === null ? this.#opened.checkRows(this.#onDamage) : this.#opened.readAround(near)
+    if (this.#readerIfOpen === null) return []
+    return near === null ? this.#readerIfOpen.checkRows(this.#onDamage) : this.#readerIfOpen.readAround(near)
   }
 
   /** Opens a snapshot of the file. It may lack batches that are sealed now, but contains no later batch. */
   openSnapshot(): FileSnapshot {
-    const snapshot = new FileSnapshot(this.#path, () => this.#file)
+    const snapshot = new FileSnapshot(this.#path, () => this.#reader)
     this.#snapshots.add(snapshot)
     return snapshot
   }
@@ -144,7 +145,7 @@ export class StoreFile implements CompactableFile {
   ): Promise<void> {
     let meta = this.#meta
     await runInWriterThread(async () => {
-      if (this.#broken !== null) throw this.#broken
+      if (this.#fatalError !== null) throw this.#fatalError
       this.#checkIsOwnFile()
       const writes = new EncodedWriteBatch()
       const clears = batch.overlay.cleared
@@ -159,8 +160,8 @@ export class StoreFile implements CompactableFile {
     padToLastPage(this.#path)
     // A snapshot that has run out of room gives its space back, also if its reader is slow.
     for (const snapshot of this.#snapshots) if (snapshot.problem !== null) this.closeSnapshot(snapshot)
-    this.#opened ??= new OpenFile(this.#path)
-    this.#opened.onWritten()
+    this.#readerIfOpen ??= new StoreReader(this.#path)
+    this.#readerIfOpen.onWritten()
     this.#meta = meta
     this.#checkCounts() // in a damaged file, a write may add a duplicate row, or fail to remove one
     this.#measure(this.size.peakUsedBytes)
@@ -176,7 +177,7 @@ export class StoreFile implements CompactableFile {
     try {
       let count = 0
       for (const { key, at } of this.expiries.until(asMillis(Infinity), EXPIRY_INDEX_START)) {
-        if (overlay.items.get(key)?.beneathExpiresAtWallMs === null) found.set(key, at)
+        if (overlay.items.get(key)?.replacedExpiresAtWallMs === null) found.set(key, at)
         count++
         if (count % ENCODED_AT_ONCE.keys === 0) await nextIteration()
       }
@@ -192,12 +193,12 @@ export class StoreFile implements CompactableFile {
    * because it writes a new position. No batch may be running.
    */
   #checkIsOwnFile(): void {
-    if (this.#opened === null) return
+    if (this.#readerIfOpen === null) return
     try {
-      if (storeFileInode(this.#path) !== this.#opened.inode)
+      if (storeFileInode(this.#path) !== this.#readerIfOpen.inode)
         throw new DamagedRowError('the file of the store was deleted or replaced')
-      this.#opened.root.resetReadTxn() // an older transaction would not see the file as it is now
-      const found = this.#opened.readMeta()?.applied.seq ?? 0
+      this.#readerIfOpen.root.resetReadTxn() // an older transaction would not see the file as it is now
+      const found = this.#readerIfOpen.readMeta()?.applied.seq ?? 0
       const written = this.#meta?.applied.seq ?? 0
       if (found !== written)
         throw new DamagedRowError(`the file of the store was rolled back from seq ${written} to ${found}`)
@@ -208,7 +209,7 @@ export class StoreFile implements CompactableFile {
 
   #checkCounts(): void {
     try {
-      this.#file.checkCounts(this.#meta)
+      this.#reader.checkCounts(this.#meta)
     } catch (error) {
       this.#reportDamageOrThrow(error)
     }
@@ -222,11 +223,14 @@ export class StoreFile implements CompactableFile {
 
   #measure(peakUsedBytes: number): void {
     const fileBytes = storeFileBytes(this.#path)
-    const usedBytes = Math.min(this.#file.usedBytes, fileBytes)
+    const usedBytes = Math.min(this.#reader.usedBytes, fileBytes)
     this.size = { fileBytes, usedBytes, peakUsedBytes: Math.max(peakUsedBytes, usedBytes) }
   }
 
-  async compact(beforeStep: (step: CompactionProgress) => void, stepBytes = STEP_BYTES): Promise<void> {
+  async compact(
+    beforeStep: (step: CompactionProgress) => void,
+    stepBytes = COMPACTION_STEP_BYTES,
+  ): Promise<void> {
     const { count, share } = this.compactions
     if (share !== null) throw new Error('the store is being compacted already')
     if (!this.exists) return
@@ -238,19 +242,19 @@ export class StoreFile implements CompactableFile {
       stepBytes,
       beforeStep: (step) => {
         if (this.#isClosed) throw new Error('the store was closed')
-        if (this.#broken !== null) throw this.#broken
+        if (this.#fatalError !== null) throw this.#fatalError
         this.compactions = { count, share: step.share, problem: null }
         beforeStep(step)
       },
       adopt: (copy, fd) => {
-        const old = this.#file
-        this.#opened = copy
+        const old = this.#reader
+        this.#readerIfOpen = copy
         released = this.#inBackground(closeReplacedFile(old, fd, () => !this.#isClosed))
         this.#measure(0)
       },
       onDamage: this.#onDamage,
       onBroken: (error) => {
-        this.#broken = error
+        this.#fatalError = error
       },
     })
     void this.#inBackground(compaction)
@@ -283,7 +287,7 @@ export class StoreFile implements CompactableFile {
     await this.deviceScrub.close()
     while (this.#background.size > 0) await Promise.all(this.#background)
     await runInWriterThread(async () => ({ type: 'close', file: buildLmdbOpenOptions(this.#path) }))
-    await this.#opened?.close()
+    await this.#readerIfOpen?.close()
   }
 }
 
@@ -306,7 +310,7 @@ async function encodeBatch(
     addedExpiryRows += encodeItem(
       key,
       item,
-      item.beneathExpiresAtWallMs ?? lostTimes.get(key) ?? NEVER,
+      item.replacedExpiresAtWallMs ?? lostTimes.get(key) ?? NEVER,
       writes,
     )
     onWork?.(1)

@@ -5,9 +5,9 @@ import type { VersionedValue } from '../../protocol/commands.ts'
 import { asKey, asMillis, asSeq, type Key, type Millis, type Seq } from '../../protocol/ids.ts'
 import { SlabAllocator } from '../../protocol/slab.ts'
 import { checkPayload, type StoredRow } from './checked-database.ts'
+import type { EncodedWriteBatch } from './encoded-write-batch.ts'
 import { OrderedTable, type RowSource } from './ordered-table.ts'
 import { decodeOrderedNumber, encodeOrderedNumber, ORDERED_NUMBER_BYTES } from './physical-keys.ts'
-import type { EncodedWriteBatch } from './prepared-writes.ts'
 import {
   hasSoundPayload,
   isLargeRow,
@@ -16,13 +16,13 @@ import {
   storedRowChecksum,
 } from './row-checksums.ts'
 
-/** The size of the version and the expiry time, which precede the value in a row. */
-const STAMP_BYTES: typeof ROW_LAYOUT.headBytes = 16
+/** An item's *header* is its version and its expiry time. It precedes the value in a row. */
+const ITEM_HEADER_BYTES: typeof ROW_LAYOUT.headBytes = 16
 const EXPIRY_OFFSET = 8
 
 /**
  * The clean versions in LMDB. Reads are synchronous, and copy the value, because the next read reuses LMDB's
- * memory. Writes are only prepared here, and are applied with their transaction. Every read throws a
+ * memory. Writes are only encoded here, and are applied with their transaction. Every read throws a
  * `DamagedRowError` rather than return or skip a damaged row.
  */
 export class LmdbItemTable {
@@ -45,7 +45,7 @@ export class LmdbItemTable {
   }
 
   /** Reads only version and expiry. */
-  stamp(key: Key): { version: Seq; expiresAtWallMs: Millis } | null {
+  header(key: Key): { version: Seq; expiresAtWallMs: Millis } | null {
     const bytes = this.#table.get(key)
     if (bytes === undefined) return null
     if (!isLargeRow(bytes)) checkPayload('items', bytes, key)
@@ -63,10 +63,10 @@ export class LmdbItemTable {
   }
 
   static put(key: Key, item: VersionedValue, writes: EncodedWriteBatch): void {
-    const bytes = OrderedTable.reserve('items', key, STAMP_BYTES + item.value.length, writes)
+    const bytes = OrderedTable.reserve('items', key, ITEM_HEADER_BYTES + item.value.length, writes)
     bytes.writeDoubleLE(item.version, 0)
     bytes.writeDoubleLE(item.expiresAtWallMs, EXPIRY_OFFSET)
-    bytes.set(item.value, STAMP_BYTES)
+    bytes.set(item.value, ITEM_HEADER_BYTES)
   }
 
   static remove(key: Key, writes: EncodedWriteBatch): void {
@@ -137,24 +137,24 @@ export function checksumOfItem(
   value: Uint8Array,
   { version, expiresAtWallMs }: Omit<VersionedValue, 'value'>,
 ): RowChecksum {
-  const stamp = Buffer.allocUnsafe(STAMP_BYTES)
-  stamp.writeDoubleLE(version, 0)
-  stamp.writeDoubleLE(expiresAtWallMs, EXPIRY_OFFSET)
-  const head = crc32(stamp, OrderedTable.checksumOfKey('items', key) >>> 0)
-  return { key, version, checksum: (value.length === 0 ? head : crc32(value, head)) | 0 }
+  const header = Buffer.allocUnsafe(ITEM_HEADER_BYTES)
+  header.writeDoubleLE(version, 0)
+  header.writeDoubleLE(expiresAtWallMs, EXPIRY_OFFSET)
+  const headerChecksum = crc32(header, OrderedTable.checksumOfKey('items', key) >>> 0)
+  return { key, version, checksum: (value.length === 0 ? headerChecksum : crc32(value, headerChecksum)) | 0 }
 }
 
 const versionIn = (bytes: Buffer) => asSeq(bytes.readDoubleLE(PAYLOAD_OFFSET))
 const expiryIn = (bytes: Buffer) => asMillis(bytes.readDoubleLE(PAYLOAD_OFFSET + EXPIRY_OFFSET))
-const valueIn = (bytes: Buffer) => copyOf(bytes, PAYLOAD_OFFSET + STAMP_BYTES)
+const valueIn = (bytes: Buffer) => copyOf(bytes, PAYLOAD_OFFSET + ITEM_HEADER_BYTES)
 
-const SHORT_BYTES = 32
+const LOOP_COPY_BYTES_MAX = 32
 const slab = new SlabAllocator()
 
 function copyOf(bytes: Buffer, from: number): Uint8Array {
   const copy = slab.allocate(bytes.length - from)
   // For a short value, a loop is faster than the native `copy`.
-  if (copy.length <= SHORT_BYTES) for (let i = 0; i < copy.length; i++) copy[i] = bytes[from + i] ?? 0
+  if (copy.length <= LOOP_COPY_BYTES_MAX) for (let i = 0; i < copy.length; i++) copy[i] = bytes[from + i] ?? 0
   else bytes.copy(copy, 0, from, bytes.length)
   return copy
 }

@@ -6,6 +6,7 @@ import { open } from 'lmdb'
 import { DamagedRowError } from '../../chain/store/clean-store.ts'
 import { unreachable } from '../../protocol/invariants.ts'
 import { asError } from '../../runtime/as-error.ts'
+import { HEADER_BYTES, MARKER_FLAG, SUB_DATABASE_NAMES } from './encoded-write-batch.ts'
 import {
   beginFileCopy,
   type CopyProgress,
@@ -17,7 +18,6 @@ import {
 import { isDamageErrorCode } from './file-options.ts'
 import { createKeyWriter } from './last-keys.ts'
 import { createOldRowsWriter, type OldRowsWriter } from './old-rows.ts'
-import { HEADER_BYTES, MARKER_FLAG, SUB_DATABASE_NAMES } from './prepared-writes.ts'
 import { PAYLOAD_OFFSET, sealRow } from './row-checksums.ts'
 import {
   type FileOptions,
@@ -118,7 +118,7 @@ function run(job: Job, noteKey: (database: number, key: Buffer) => void): CopyPr
 }
 
 /**
- * Carries out prepared writes within a transaction. `EncodedWriteBatch` describes their layout.
+ * Carries out encoded writes within a transaction. `EncodedWriteBatch` describes their layout.
  *
  * @param databases - those of `SUB_DATABASE_NAMES`, opened with binary keys.
  * @param beforeChange - is called before each row is put or removed.
@@ -130,7 +130,7 @@ function writeChunks(
   beforeChange: (database: number, key: Buffer) => void,
   changes?: RowChange[],
 ): void {
-  const tails = databases.at(-1) as RawLmdbDatabase
+  const tails = databases[SUB_DATABASE_NAMES.indexOf('tails')] as RawLmdbDatabase
   for (const { buffer, length } of chunks) {
     const chunk = Buffer.from(buffer, 0, length)
     for (let at = 0; at < length; ) {

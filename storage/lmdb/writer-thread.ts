@@ -22,15 +22,15 @@ import { type Job, type JobOutcome, transferredBuffers, type WriterThreadOptions
 export type WriterJobRunner = (job: Job) => Promise<CopyProgress | null>
 
 /** An exiting process waits this long for the running job, and then kills itself. */
-const EXIT_MS = 10_000
+const EXIT_WAIT_MS = 10_000
 
 let worker: Worker | null = null
 const busy = new Int32Array(new SharedArrayBuffer(4))
 let lastJob: Promise<unknown> = Promise.resolve()
-let openJobs = 0
+let pendingJobCount = 0
 
 /** Whether any store of this process is writing a batch to the disk. */
-export const isAnyStoreWritingToDisk = (): boolean => openJobs > 0
+export const isAnyStoreWritingToDisk = (): boolean => pendingJobCount > 0
 
 /**
  * Prepares and runs a job after all earlier jobs have finished. So the stores of many chains, whose timers
@@ -44,8 +44,8 @@ export const runInWriterThread = (prepare: () => Promise<Job>): Promise<CopyProg
 export function withExclusiveWriter<Result>(
   work: (run: WriterJobRunner) => Promise<Result>,
 ): Promise<Result> {
-  openJobs++
-  const done = lastJob.then(() => work(handOver)).finally(() => openJobs--)
+  pendingJobCount++
+  const done = lastJob.then(() => work(handOver)).finally(() => pendingJobCount--)
   lastJob = done.catch(() => {}) // the caller gets the error through `done`
   return done
 }
@@ -80,5 +80,5 @@ function startWorker(): Worker {
  * transaction.
  */
 function awaitJob(): void {
-  if (Atomics.wait(busy, 0, 1, EXIT_MS) === 'timed-out') process.kill(process.pid, 'SIGKILL')
+  if (Atomics.wait(busy, 0, 1, EXIT_WAIT_MS) === 'timed-out') process.kill(process.pid, 'SIGKILL')
 }

@@ -31,7 +31,7 @@ export interface TornTail {
 }
 
 /** Where the readable part of the log ends, so that the writer can continue there. */
-export interface WalEndPosition {
+export interface ReplayEnd {
   readonly segments: Segment[]
   lastPosition: number
   /** Valid length of the last of `segments`, or 0 if there is none. */
@@ -54,11 +54,11 @@ export function* replaySegments(
   { files, crc32 }: StorageEnvironment,
   { directory, owner }: { readonly directory: string; readonly owner: string },
   extent: WalExtent | null,
-): Generator<WalRecord, WalEndPosition> {
+): Generator<WalRecord, ReplayEnd> {
   const numbers = listSegmentNumbers(files, directory)
   if (extent !== null) numbers.push(extent.firstSegment, extent.lastSegment)
   const lastNumber = Math.max(...numbers)
-  const end: WalEndPosition = { segments: [], lastPosition: 0, lastBytes: 0, tornTail: null, damage: null }
+  const end: ReplayEnd = { segments: [], lastPosition: 0, lastBytes: 0, tornTail: null, damage: null }
   try {
     for (let number = Math.min(...numbers); number <= lastNumber; number++) {
       const file = segmentFile(directory, number)

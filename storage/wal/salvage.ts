@@ -1,7 +1,7 @@
 import { baseName, joinPath, syncPath } from '../files/directories.ts'
 import type { FileSystem } from '../files/storage-environment.ts'
 import type { WalExtentFile } from './extent.ts'
-import type { WalEndPosition } from './replay.ts'
+import type { ReplayEnd } from './replay.ts'
 import { listSegmentNumbers, segmentFile } from './segments.ts'
 
 /**
@@ -9,15 +9,15 @@ import { listSegmentNumbers, segmentFile } from './segments.ts'
  * The caller then creates the next segment, whose header says where the readable records end.
  *
  * The kept files are hard links, so this needs no room on the disk, and no segment may be written again. The
- * extent file sees to that: from before the first deletion, it names the segment that is yet to be created.
+ * extent file ensures that: from before the first deletion, it names the segment that is yet to be created.
  * So a start after a crash finds the log damaged again, and does not take the damage for a torn tail.
  *
  * @returns the number of the next segment.
  */
-export function keepDamagedLogAside(
+export function salvageLog(
   files: FileSystem,
   { directory, aside }: { readonly directory: string; readonly aside: string },
-  { segments, lastPosition }: WalEndPosition,
+  { segments, lastPosition }: ReplayEnd,
   extentFile: WalExtentFile,
 ): number {
   const paths = listSegmentNumbers(files, directory).map((number) => segmentFile(directory, number))

@@ -19,7 +19,7 @@ export interface WritableSegment extends Segment, RecordChecksum {
   /** Size of the header and the records. */
   bytes: number
   /** Length of the file, which is filled with zeros after the records. */
-  reservedBytes: number
+  allocatedBytes: number
 }
 
 /** The options that are needed to create a segment. */
@@ -37,7 +37,7 @@ export interface NewSegmentOptions {
 export const randomChecksumSalt = (environment: StorageEnvironment): number =>
   Number.parseInt(environment.randomId().slice(0, 8), 16) || 1
 
-const NAME = /^\d{8,}\.wal$/
+const SEGMENT_NAME = /^\d{8,}\.wal$/
 
 export const segmentFile = (directory: string, number: number): string =>
   joinPath(directory, `${String(number).padStart(8, '0')}.wal`)
@@ -49,7 +49,7 @@ export function deleteUnfinishedSegments(files: FileSystem, directory: string): 
 }
 
 export const listSegmentNumbers = (files: Pick<FileSystem, 'list'>, directory: string): number[] =>
-  files.list(directory).flatMap((name) => (NAME.test(name) ? [Number.parseInt(name, 10)] : []))
+  files.list(directory).flatMap((name) => (SEGMENT_NAME.test(name) ? [Number.parseInt(name, 10)] : []))
 
 /**
  * Creates an empty segment. It gets its name only when its header and the directory are on the disk, so after
@@ -106,7 +106,7 @@ function beginSegment(
     throw error
   }
   const bytes = header.length
-  return { number, file, firstPosition, salt, crc32, handle, bytes, reservedBytes: bytes }
+  return { number, file, firstPosition, salt, crc32, handle, bytes, allocatedBytes: bytes }
 }
 
 /**
@@ -121,13 +121,13 @@ export function reopenSegment(
   const handle = files.open(segment.file, 'existing')
   if (files.size(segment.file) !== validBytes) handle.truncate(validBytes)
   handle.sync()
-  return { ...segment, crc32, handle, bytes: validBytes, reservedBytes: validBytes }
+  return { ...segment, crc32, handle, bytes: validBytes, allocatedBytes: validBytes }
 }
 
 /** Returns the zeros to add to a segment, or null while it has at least as many left. */
 export function zerosToPreallocate(segment: WritableSegment, segmentBytesMax: number): Uint8Array | null {
   const count = Math.min(ZEROS.length, Math.ceil(segmentBytesMax / 4))
-  return segment.reservedBytes - segment.bytes < count ? ZEROS.subarray(0, count) : null
+  return segment.allocatedBytes - segment.bytes < count ? ZEROS.subarray(0, count) : null
 }
 
 /**
@@ -137,12 +137,12 @@ export function zerosToPreallocate(segment: WritableSegment, segmentBytesMax: nu
  * blocks.
  *
  * The zeros are written in a pool thread, because a write that extends a file may block while the file system
- * commits its journal. Until this resolves, nothing may be written beyond `reservedBytes`.
+ * commits its journal. Until this resolves, nothing may be written beyond `allocatedBytes`.
  */
 export async function preallocate(segment: WritableSegment, zeros: Uint8Array): Promise<void> {
-  const from = Math.max(segment.reservedBytes, segment.bytes)
+  const from = Math.max(segment.allocatedBytes, segment.bytes)
   try {
-    segment.reservedBytes = from + (await segment.handle.writeAsync(zeros, from))
+    segment.allocatedBytes = from + (await segment.handle.writeAsync(zeros, from))
   } catch {
     // Ignore a failure to preallocate. A disk without room for the zeros may still have room for records. If
     // it has not, writing the next record will fail and report the error.
@@ -151,7 +151,7 @@ export async function preallocate(segment: WritableSegment, zeros: Uint8Array): 
 
 /** Cuts the unused preallocated zeros off the end of a log file that will get no more records. */
 export function trimPreallocation(segment: WritableSegment): void {
-  if (segment.reservedBytes <= segment.bytes) return
+  if (segment.allocatedBytes <= segment.bytes) return
   segment.handle.truncate(segment.bytes)
-  segment.reservedBytes = segment.bytes
+  segment.allocatedBytes = segment.bytes
 }

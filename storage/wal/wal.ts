@@ -13,8 +13,8 @@ import {
   RECORD_PAYLOAD_BYTES_MAX,
   SYNC_MARK_BYTES,
 } from './format.ts'
-import { replaySegments, type TornTail, type WalEndPosition, type WalRecord } from './replay.ts'
-import { keepDamagedLogAside } from './salvage.ts'
+import { type ReplayEnd, replaySegments, type TornTail, type WalRecord } from './replay.ts'
+import { salvageLog } from './salvage.ts'
 import {
   createSegment,
   createSegmentAsync,
@@ -124,17 +124,18 @@ export class Wal {
   #segment: WritableSegment | null = null
   #chunks: Chunk[] = []
   #spareBuffer: Uint8Array | null = null
+  /** The position of the newest appended record. `#written` and `#synced` are positions, too. */
   #appended = 0
   /**
    * Position of the newest record that must be written soon. Any later records came from `appendHint`, and
    * can wait for the next write.
    */
-  #wanted = 0
+  #writeRequired = 0
   #written = 0
   #synced = 0
   /** The position that the newest sync mark names. */
   #marked = 0
-  readonly #mark = new Uint8Array(SYNC_MARK_BYTES)
+  readonly #syncMarkBuffer = new Uint8Array(SYNC_MARK_BYTES)
   /** The position of the newest record that `requireSync` covers. */
   #syncRequired = 0
   /** The last position reported to `onDurable`. */
@@ -142,8 +143,8 @@ export class Wal {
   #tornTail: TornTail | null = null
   #isWriting = false
   #writeLoop: Promise<void> = Promise.resolve()
-  #scheduled = false
-  #syncAsked = false
+  #isScheduled = false
+  #isSyncRequested = false
   /** The background fdatasync of the policies `interval` and `never`. No write waits for it. */
   #backgroundSync: Promise<void> | null = null
   /** Whether another sync was requested while that one ran. */
@@ -188,7 +189,7 @@ export class Wal {
   usePolicy(policy: FsyncPolicy): void {
     this.#nextPolicy = policy
     if (policy === this.#policy) return
-    this.#syncAsked = true
+    this.#isSyncRequested = true
     this.#schedule()
   }
 
@@ -221,31 +222,27 @@ export class Wal {
 
   /** See {@link openWal}. */
   *replay(): Generator<WalRecord, void> {
-    const end: WalEndPosition = yield* replaySegments(
-      this.#environment,
-      this.#options,
-      this.#extentFile.read(),
-    )
-    const segment = this.#segmentAt(end)
+    const end: ReplayEnd = yield* replaySegments(this.#environment, this.#options, this.#extentFile.read())
+    const segment = this.#openLastSegment(end)
     this.#segment = segment
     this.#closedSegments = end.segments.filter(({ number }) => number !== segment.number)
     this.#tornTail = end.tornTail
     syncPath(this.#environment.files, this.#directory)
-    this.#appended = this.#wanted = this.#written = end.lastPosition
+    this.#appended = this.#writeRequired = this.#written = end.lastPosition
     this.#synced = this.#marked = this.#durable = end.lastPosition
     this.#extentFile.write(this.#extent(segment))
     this.#setTimer()
   }
 
   /** Opens or creates the segment in which the log goes on after the replay. */
-  #segmentAt(end: WalEndPosition): WritableSegment {
+  #openLastSegment(end: ReplayEnd): WritableSegment {
     const { environment, directory, owner, onDamage } = this.#options
     const last = end.segments.at(-1)
     let number = 1
     if (end.damage !== null) {
       if (onDamage === undefined) throw end.damage
       const aside = onDamage(end.damage)
-      number = keepDamagedLogAside(environment.files, { directory, aside }, end, this.#extentFile)
+      number = salvageLog(environment.files, { directory, aside }, end, this.#extentFile)
     } else if (last !== undefined) return reopenSegment(environment, last, end.lastBytes)
     const firstPosition = end.lastPosition + 1
     const salt = randomChecksumSalt(environment)
@@ -275,7 +272,7 @@ export class Wal {
    */
   append(type: number, payload: Uint8Array, prefix: Uint8Array = NO_BYTES): number {
     this.#encode(type, payload, prefix)
-    this.#wanted = this.#appended
+    this.#writeRequired = this.#appended
     this.#schedule()
     return this.#appended
   }
@@ -297,7 +294,7 @@ export class Wal {
   /** Starts a sync of the records appended so far, whatever the policy is. */
   syncSoon(): void {
     if (this.#synced === this.#appended) return
-    this.#syncAsked = true
+    this.#isSyncRequested = true
     this.#schedule()
   }
 
@@ -327,7 +324,7 @@ export class Wal {
    * running. The records are then part of the next write.
    */
   write(): void {
-    if (!this.#isWriting && this.#wanted > this.#written) this.#writeLoop = this.#writePending()
+    if (!this.#isWriting && this.#writeRequired > this.#written) this.#writeLoop = this.#writePending()
   }
 
   /**
@@ -425,11 +422,11 @@ export class Wal {
   }
 
   #schedule(): void {
-    if (this.#isWriting || this.#scheduled) return
-    this.#scheduled = true
+    if (this.#isWriting || this.#isScheduled) return
+    this.#isScheduled = true
     this.#environment.nextIteration(() => {
-      this.#scheduled = false
-      if (!this.#isWriting && (this.#wanted > this.#written || this.#syncAsked))
+      this.#isScheduled = false
+      if (!this.#isWriting && (this.#writeRequired > this.#written || this.#isSyncRequested))
         this.#writeLoop = this.#writePending()
     })
   }
@@ -446,22 +443,22 @@ export class Wal {
         if (this.#nextPolicy !== this.#policy) await this.#changePolicy(this.#segment)
         if (this.#segment.bytes >= this.#segmentBytesMax && this.#chunks.length > 0)
           this.#segment = await this.#nextSegment(this.#segment)
-        const asked = this.#syncAsked || this.#waiters.length > 0
-        this.#syncAsked = false
+        const isSyncRequested = this.#isSyncRequested || this.#waiters.length > 0
+        this.#isSyncRequested = false
         if (this.#preallocating !== null && !this.#fits(this.#segment)) await this.#preallocating
         this.#writeChunks(this.#segment)
         if (this.#syncRequired > this.#synced) {
           await this.#backgroundSync // of two syncs at once, only one would report an error of the disk
           if (this.#failure === null) await this.#sync(this.#segment)
         } else if (this.#policy === 'sync') {
-          if (!asked && this.#wanted <= this.#synced) continue
+          if (!isSyncRequested && this.#writeRequired <= this.#synced) continue
           await this.#sync(this.#segment)
         } else {
-          if (asked) this.#syncInBackground(this.#segment)
+          if (isSyncRequested) this.#syncInBackground(this.#segment)
           this.#reportDurable(this.#written)
           this.#answerWaiters()
         }
-      } while (this.#wanted > this.#written || this.#syncAsked)
+      } while (this.#writeRequired > this.#written || this.#isSyncRequested)
     } catch (error) {
       this.#fail(error)
     } finally {
@@ -473,7 +470,7 @@ export class Wal {
   #fits(segment: WritableSegment): boolean {
     let end = segment.bytes + SYNC_MARK_BYTES
     for (const chunk of this.#chunks) end += chunk.used
-    return end <= segment.reservedBytes
+    return end <= segment.allocatedBytes
   }
 
   /**
@@ -488,8 +485,8 @@ export class Wal {
       if (count > 0 && segment.bytes >= this.#segmentBytesMax) break
       if (this.#marked < this.#synced) {
         this.#marked = this.#synced
-        encodeSyncMark(this.#mark, this.#marked, segment)
-        buffers.push(this.#mark)
+        encodeSyncMark(this.#syncMarkBuffer, this.#marked, segment)
+        buffers.push(this.#syncMarkBuffer)
         segment.bytes += SYNC_MARK_BYTES
       }
       buffers.push(chunk.bytes.subarray(0, chunk.used))
@@ -507,13 +504,13 @@ export class Wal {
    * Syncs in a pool thread, even on a fast disk, so that the process can still report a disk that hangs. It
    * also preallocates space, unless the segment is being closed.
    */
-  async #sync(segment: WritableSegment, when?: 'the last time'): Promise<void> {
+  async #sync(segment: WritableSegment, options?: { readonly isClosing: true }): Promise<void> {
     const written = this.#written
     this.#syncs++
     const begunMs = this.#environment.timers.nowMs()
     const onEnded = this.#options.beginSync?.()
     const done = segment.handle.syncAsync('data')
-    if (when === undefined) this.#preallocateIfLow(segment)
+    if (!options?.isClosing) this.#preallocateIfLow(segment)
     try {
       await done
     } finally {
@@ -550,11 +547,11 @@ export class Wal {
     await this.#backgroundSync
     await this.#preallocating
     trimPreallocation(segment)
-    await this.#sync(segment, 'the last time')
+    await this.#sync(segment, { isClosing: true })
     const onEnded = this.#options.beginSync?.()
     try {
       const directory = this.#existingDirectory()
-      const next = await createSegmentAsync(this.#environment, directory, this.#headerAfter(segment))
+      const next = await createSegmentAsync(this.#environment, directory, this.#nextSegmentOptions(segment))
       return this.#switchSegment(segment, next)
     } finally {
       onEnded?.()
@@ -571,7 +568,7 @@ export class Wal {
     await this.#sync(segment)
   }
 
-  #headerAfter({ number, salt }: WritableSegment): NewSegmentOptions {
+  #nextSegmentOptions({ number, salt }: WritableSegment): NewSegmentOptions {
     return { owner: this.#options.owner, number: number + 1, firstPosition: this.#written + 1, salt }
   }
 

@@ -1,10 +1,10 @@
 /**
  * A delegation allows a client to cache a key. An entry that writes the key waits until the client gives the
- * delegation back. `freeUpTo` is the highest seq up to which no entry waits.
+ * delegation back. `committableUpTo` is the highest seq up to which no entry waits.
  */
 import { expect, test } from 'vitest'
 import type { ReplicaOutbox } from '../../chain/events.ts'
-import { CacheDelegationTable } from '../../chain/extensions/client-caches/delegation-table.ts'
+import { DelegationTable } from '../../chain/extensions/client-caches/delegation-table.ts'
 import { recallDelegationsForEntry } from '../../chain/extensions/client-caches/delegations.ts'
 import { createReplica } from '../../chain/extensions/create-replica.ts'
 import { encodeSlotRecord, SLOT_HANDOVER_KEY } from '../../chain/extensions/slots/slot-records.ts'
@@ -17,7 +17,7 @@ const annsCall = (call: number) => ({ client: 'ann', call })
 const [a, b] = [asKey('a'), asKey('b')]
 
 test('an entry that replaces a dropped entry waits for the same caching clients', () => {
-  const delegations = new CacheDelegationTable()
+  const delegations = new DelegationTable()
   delegations.add(a, annsCall(1), at(0), at(1000))
   delegations.add(b, annsCall(2), at(0), at(1000))
   delegations.waitFor(a, asSeq(8))
@@ -25,9 +25,9 @@ test('an entry that replaces a dropped entry waits for the same caching clients'
   // Entries 8 and 9 are dropped from the log. A new entry takes seq 8, and writes `b` instead of `a`.
   delegations.waitFor(b, asSeq(8))
   delegations.giveBack(a, annsCall(1), at(0))
-  expect(delegations.freeUpTo).toBe(7)
+  expect(delegations.committableUpTo).toBe(7)
   delegations.giveBack(b, annsCall(2), at(0))
-  expect(delegations.freeUpTo).toBe(Number.MAX_SAFE_INTEGER)
+  expect(delegations.committableUpTo).toBe(Number.MAX_SAFE_INTEGER)
 })
 
 test('an entry that gives up slots waits for their delegations, because another chain will write their keys', () => {
@@ -55,5 +55,5 @@ test('an entry that gives up slots waits for their delegations, because another 
     out,
   )
   expect(recalledKeys).toEqual(['a'])
-  expect(replica.delegations.freeUpTo).toBe(0)
+  expect(replica.delegations.committableUpTo).toBe(0)
 })

@@ -4,7 +4,7 @@
  */
 import assert from 'node:assert/strict'
 import type { ReplicaEvent } from '../../chain/events.ts'
-import { readAtOnce } from '../../chain/extensions/fast-path/clean-reads.ts'
+import { readAtOnce } from '../../chain/extensions/fast-path/fast-path.ts'
 import { discardDamagedData } from '../../chain/recovery/restore.ts'
 import { NON_USER_SESSION_OWNER } from '../../protocol/access.ts'
 import type { ReadCommand, WriteCommand } from '../../protocol/commands.ts'

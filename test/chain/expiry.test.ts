@@ -45,12 +45,12 @@ function headsAfterHandover(seed: (source: LoneHead) => void): readonly [LoneHea
   seed(source)
   source.configure({ moving: { ...MOVE, handover: true } })
   target.configure({ moving: MOVE, slots: [] })
-  for (let page = 0; page < 100 && target.replica.slots.kept === null; page++) {
+  for (let page = 0; page < 100 && target.replica.slots.completeMove === null; page++) {
     source.hear(target)
     target.hear(source)
   }
   expect(source.has(SLOT_HANDOVER_KEY)).toBe(true)
-  expect(target.replica.slots.kept).not.toBeNull()
+  expect(target.replica.slots.completeMove).not.toBeNull()
   return [source, target]
 }
 

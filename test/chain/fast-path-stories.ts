@@ -5,7 +5,7 @@
 import assert from 'node:assert/strict'
 import type { ReplicaEvent, ReplicaOutbox } from '../../chain/events.ts'
 import { createReplica, type ReplicaOptions } from '../../chain/extensions/create-replica.ts'
-import { readAtOnce, runAtOnce } from '../../chain/extensions/fast-path/clean-reads.ts'
+import { readAtOnce, runAtOnce } from '../../chain/extensions/fast-path/fast-path.ts'
 import { SLOT_HANDOVER_KEY } from '../../chain/extensions/slots/slot-records.ts'
 import { step } from '../../chain/step.ts'
 import { MemoryStore } from '../../chain/store/memory-store.ts'

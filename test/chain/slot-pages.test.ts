@@ -3,7 +3,7 @@
  * page (docs/internals/shards.md).
  *
  * Keys with the hash tag `{k}` are in a slot that moves.
- * `slots.kept` is set at the target once it has all data of the move.
+ * `slots.completeMove` is set at the target once it has all data of the move.
  */
 import { expect, test, vi } from 'vitest'
 import { trimLogToBytes } from '../../chain/commit.ts'
@@ -123,7 +123,7 @@ test('the copying ends although more is written between two pages than a chain k
     source.receiveFrom(target)
     target.receiveFrom(source)
   }
-  expect(target.replica.slots.kept).not.toBeNull()
+  expect(target.replica.slots.completeMove).not.toBeNull()
   expect(target.replica.store.get(key)).toEqual(source.replica.store.get(key))
 })
 
@@ -162,7 +162,7 @@ test('the copying ends although every answer comes after its request was repeate
     target.iterate(clockAt(second * 1000))
     target.receiveFrom(source)
   }
-  expect(target.replica.slots.kept).not.toBeNull()
+  expect(target.replica.slots.completeMove).not.toBeNull()
 })
 
 test('HandoverOnOrder: without a manager, the copy follows the writes at the pace of the retries', () => {
@@ -429,7 +429,7 @@ test('a move waits at a damaged row, and goes on when that is overwritten', () =
   source.store.mend()
   exchange(source, target)
   expect(target.store.keyCount).toBe(3)
-  expect(target.replica.slots.kept?.move).toBe(1)
+  expect(target.replica.slots.completeMove?.move).toBe(1)
 })
 
 test('a target that meets a damaged row asks for the page again after a while, and not at once', () => {
@@ -444,7 +444,7 @@ test('a target that meets a damaged row asks for the page again after a while, a
   expect(target.toOtherChain).toEqual([])
   target.store.mend()
   exchange(source, target)
-  expect(target.replica.slots.kept?.move).toBe(1)
+  expect(target.replica.slots.completeMove?.move).toBe(1)
   expect(target.store.get(damaged)).toEqual(source.store.get(damaged))
 })
 
@@ -454,7 +454,7 @@ test('a source that skips a row finds itself damaged, and never gives its slots 
   exchange(source, target)
   expect(source.damage).toEqual(['the store should have 3 rows, but 2 can be read'])
   expect(source.store.get(SLOT_HANDOVER_KEY)).toBeNull()
-  expect(target.replica.slots.kept).toBeNull()
+  expect(target.replica.slots.completeMove).toBeNull()
 })
 
 test('a copy begins again if an earlier head of the source has skipped a row', () => {
@@ -469,7 +469,7 @@ test('a copy begins again if an earlier head of the source has skipped a row', (
   source.replica.recounts.clear()
   exchange(source, target, 30)
   expect(target.store.keyCount).toBe(1200)
-  expect(target.replica.slots.kept?.move).toBe(1)
+  expect(target.replica.slots.completeMove?.move).toBe(1)
   expect([...source.damage, ...target.damage]).toEqual([])
 })
 

@@ -1,6 +1,6 @@
 import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import { type ImportDestination, RecordImporter } from '../../cli/records/importer.ts'
-import { readNumberedLines } from '../../cli/records/ndjson.ts'
+import { readNumberedLines } from '../../cli/records/numbered-lines.ts'
 import { type ImportExportRecord, parseImportRecord } from '../../cli/records/record.ts'
 import type { WriteOutcome } from '../../client/index.ts'
 import { StoreError } from '../../protocol/errors.ts'

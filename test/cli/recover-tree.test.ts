@@ -4,7 +4,7 @@ import { createClusterZnode } from '../../coordinator/manager-process/cluster-zn
 import {
   readZnodesBeforeRecovery,
   writeRecoveredClusterState,
-} from '../../coordinator/manager-process/write-tree.ts'
+} from '../../coordinator/manager-process/write-recovered-state.ts'
 import type { ChainConfig } from '../../protocol/chain-config.ts'
 import { asChainId, asEpoch, asIncarnation, asServerId } from '../../protocol/ids.ts'
 import { Ensemble } from '../coordinator/process/ensemble.ts'

@@ -5,7 +5,7 @@
 
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { type CoordinatorClient, coordinator } from '../../client/coordinator/client.ts'
-import { slotMoveOrderCreateOp } from '../../coordinator/manager-process/chain-orders.ts'
+import { stepToCreateSlotMoveOrder } from '../../coordinator/manager-process/chain-orders.ts'
 import { ensureClusterParentZnodes } from '../../coordinator/manager-process/cluster-znode.ts'
 import { asChainId } from '../../protocol/ids.ts'
 import { CLUSTER_ZNODE_PATHS, chainConfigPath } from '../../runtime/cluster-znodes.ts'
@@ -67,7 +67,7 @@ test('an order that is too long is refused with the number of chains that fit, a
 
 test('`slots cancel` deletes all orders at once', async () => {
   const cancel = () => catenary(['slots', 'cancel', '--wait', '--coordinator', servers, '--timeout', '60s'])
-  await client.multi([slotMoveOrderCreateOp({ to: asChainId('c2'), slots: [[0, 9]] })])
+  await client.multi([stepToCreateSlotMoveOrder({ to: asChainId('c2'), slots: [[0, 9]] })])
   expect(await cancel()).toMatchObject({
     status: 0,
     stdout: expect.stringContaining('is cancelled: c2 will not get 0-9\n'),

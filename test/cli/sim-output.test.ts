@@ -1,7 +1,7 @@
 import { resolve } from 'node:path'
 import { expect, test } from 'vitest'
 import { formatVerdictLines } from '../../cli/check/verdict-text.ts'
-import { formatInjectedFaults, replayCommandLineForShrunkRun } from '../../cli/sim/one-seed.ts'
+import { formatInjectedFaults, replayCommandLineForRun } from '../../cli/sim/one-seed.ts'
 import {
   cliInvocationCommand,
   formatSimulationFailure,
@@ -25,14 +25,14 @@ test('the command that repeats a seed starts the same program', () => {
 
 test('a run that was shrunk is repeated with the faults that are left', () => {
   const choice = { options: {}, planFile: null, shrink: false, out: 'failure' }
-  expect(replayCommandLineForShrunkRun(1, choice)).toMatch(/ sim --seed 1$/)
-  expect(replayCommandLineForShrunkRun(1, { ...choice, shrink: true })).toMatch(
+  expect(replayCommandLineForRun(1, choice)).toMatch(/ sim --seed 1$/)
+  expect(replayCommandLineForRun(1, { ...choice, shrink: true })).toMatch(
     / sim --seed 1 --plan failure\/plan.json$/,
   )
-  expect(replayCommandLineForShrunkRun(1, { ...choice, planFile: 'a.json' })).toMatch(
+  expect(replayCommandLineForRun(1, { ...choice, planFile: 'a.json' })).toMatch(
     / sim --seed 1 --plan a.json$/,
   )
-  expect(replayCommandLineForShrunkRun(1, { ...choice, shrink: true, out: null })).toMatch(
+  expect(replayCommandLineForRun(1, { ...choice, shrink: true, out: null })).toMatch(
     / --seed 1 --shrink --out failure$/,
   )
 })

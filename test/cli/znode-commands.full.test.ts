@@ -31,7 +31,7 @@ describe('as text', () => {
     })
     // `last` says for each level below the root whether the path takes the last child there.
     const text = (path: string, last: boolean[], data: string, owner = 0n) =>
-      formatZnodeTreeLine({ path, last, znode: znode(data, owner) }, 10)
+      formatZnodeTreeLine({ path, isLastChildByLevel: last, znode: znode(data, owner) }, 10)
     expect(text('/a', [], '')).toBe('/a')
     expect(text('/a/b', [false], 'short')).toBe('├─ b  short')
     expect(text('/a/b/c', [false, true], '0123456789x', 7n)).toBe('│  └─ c*  0123456...')

@@ -2,7 +2,7 @@
 
 import { connect as dial } from 'node:net'
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest'
-import type { CacheDelegationTable } from '../../chain/extensions/client-caches/delegation-table.ts'
+import type { DelegationTable } from '../../chain/extensions/client-caches/delegation-table.ts'
 import { type Client, connect } from '../../client/index.ts'
 import { asChainId } from '../../protocol/ids.ts'
 import type { WorkQueue } from '../../server/data/scheduler.ts'
@@ -106,7 +106,7 @@ test('a client gives its delegations back when it closes', async () => {
   const brief = await connect({ servers: [`127.0.0.1:${solo.server.address?.port}`], cache: true })
   const [chain] = solo.server.view.chains
   const delegations = replicaIn(solo.server, chain?.chain ?? asChainId(''))?.delegations
-  const giveBack = vi.spyOn(delegations as CacheDelegationTable, 'giveBack')
+  const giveBack = vi.spyOn(delegations as DelegationTable, 'giveBack')
   await brief.get('brief')
   await brief.close()
   await expect.poll(() => giveBack.mock.calls.map(([key]) => key)).toContain('brief')

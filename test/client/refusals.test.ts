@@ -99,6 +99,6 @@ test('connect and commands keep trying after one unknown server refuses, and rep
     message: expect.stringContaining(`${unknown.address}: as user "member": wrong user name or password`),
   })
   const target = resolveClusterTarget({ url: `catenarys://${servers}`, timeout: '2s' })
-  const { silence } = await discoverCluster({ ...target, user: login })
-  expect(silence).toContain('wrong user name or password')
+  const { whyNoServerAnswered } = await discoverCluster({ ...target, user: login })
+  expect(whyNoServerAnswered).toContain('wrong user name or password')
 })

@@ -6,7 +6,7 @@ import { createHash } from 'node:crypto'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import { openBackup, readAndVerifyBackup } from '../../cli/backup/backup-file.ts'
-import { restoreBackup } from '../../cli/backup/restore-backup.ts'
+import { restoreKeys } from '../../cli/backup/restore-keys.ts'
 import { takeBackup } from '../../cli/backup/take-backup.ts'
 import { parseImportRecord, recordToJsonLine } from '../../cli/records/record.ts'
 import { type Client, StoreError } from '../../client/index.ts'
@@ -166,7 +166,7 @@ test(
 
         await deleteAllKeys(client)
         expect(await contents(client)).toEqual([])
-        expect(await restoreBackup(await openBackup(later), client, { outstandingMax: 64 })).toMatchObject({
+        expect(await restoreKeys(await openBackup(later), client, { outstandingMax: 64 })).toMatchObject({
           stored: before.length,
         })
         expect(await contents(client)).toEqual(before)

@@ -3,7 +3,7 @@ import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { afterAll, describe, expect, test } from 'vitest'
-import { parseHistoryInAnyFormat } from '../../workbench/sim/checker/formats/read-history.ts'
+import { parseHistoryInAnyFormat } from '../../workbench/sim/checker/formats/parse-history.ts'
 import { type Ended, eachOf } from '../cli/run-catenary.ts'
 import { builtEntry, until } from '../support/cluster.ts'
 

@@ -10,7 +10,7 @@ import { MemoryStore } from '../../chain/store/memory-store.ts'
 import { EntryBatch } from '../../protocol/codec/entry-batch.ts'
 import type { Entry, EntryOriginRequest } from '../../protocol/entry.ts'
 import { asEpoch, asKey, asMillis, asSeq, asSessionId, asSessionRequestNumber } from '../../protocol/ids.ts'
-import { DeferredApplyStore } from '../../storage/deferred-store.ts'
+import { DeferredStore } from '../../storage/deferred-store.ts'
 import type { DurableStore } from '../../storage/durable-store.ts'
 import { DATA_FILE, PAGE_BYTES } from '../../storage/lmdb/file-options.ts'
 import { openLmdbStore } from '../../storage/lmdb/lmdb-store.ts'
@@ -155,7 +155,7 @@ function edgeCaseKeys(): string[] {
 describe.each([
   { name: 'memory', start: memory },
   { name: 'lmdb', start: () => lmdb() },
-  { name: 'lmdb, deferred', start: () => lmdb((store) => new DeferredApplyStore(store)) },
+  { name: 'lmdb, deferred', start: () => lmdb((store) => new DeferredStore(store)) },
 ])('a clean store: $name', ({ start }) => {
   function begin(): Subject {
     const subject = start()
@@ -444,7 +444,7 @@ describe.each([
 
 describe.each([
   { name: 'lmdb', wrap: (store: DurableStore) => store },
-  { name: 'lmdb, deferred', wrap: (store: DurableStore) => new DeferredApplyStore(store) },
+  { name: 'lmdb, deferred', wrap: (store: DurableStore) => new DeferredStore(store) },
 ])('a store that crashes: $name', ({ wrap }) => {
   const crash = fc.record({ type: fc.constant('crash' as const), afterMs: fc.constantFrom(0, 0, 1, 5) })
   const steps = () =>

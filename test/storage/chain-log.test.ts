@@ -7,7 +7,7 @@ import { EntryBatch } from '../../protocol/codec/entry-batch.ts'
 import { emptyEntry } from '../../protocol/entry.ts'
 import { asChainId, asEpoch, asSeq, type ChainId } from '../../protocol/ids.ts'
 import type { ServerWal } from '../../storage/chain-log/chain-log.ts'
-import { ChainWalManager } from '../../storage/chain-log/chain-log.ts'
+import { ChainLog } from '../../storage/chain-log/chain-log.ts'
 import type { ChainWalRecord } from '../../storage/chain-log/chain-records.ts'
 
 /** A log in memory that records up to where it was truncated. */
@@ -47,13 +47,13 @@ const entry = (seq: number) =>
   }) as const
 
 /** Tells the log how much of a chain's store is on the disk. */
-function reportFlush(log: ChainWalManager, chain: ChainId, flushed: { seq: number; memberEpoch: number }) {
+function reportFlush(log: ChainLog, chain: ChainId, flushed: { seq: number; memberEpoch: number }) {
   log.onStoreFlushed(chain, flushed.seq, flushed.memberEpoch)
 }
 
-function logWith(...records: readonly [ChainId, Parameters<ChainWalManager['append']>[1]][]) {
+function logWith(...records: readonly [ChainId, Parameters<ChainLog['append']>[1]][]) {
   const wal = new MemoryWal()
-  const log = new ChainWalManager(wal, wal)
+  const log = new ChainLog(wal, wal)
   for (const [chain, record] of records) log.append(chain, record)
   log.write()
   return { wal, log }
@@ -80,7 +80,7 @@ test('the record of a replica’s membership stays in the log until its own stor
 test('a restart remembers which records a store may lack', () => {
   const wal = new MemoryWal()
   wal.lastPosition = 7
-  const log = new ChainWalManager(wal, wal)
+  const log = new ChainLog(wal, wal)
   log.collect([
     { chain: A, record: entry(1), walPosition: 5 },
     { chain: B, record: { type: 'member', epoch: asEpoch(2) }, walPosition: 6 },
@@ -116,7 +116,7 @@ test('records of a removed chain that were held back do not stay in the log', ()
 function logWithCopiedRecords() {
   const wal = new MemoryWal()
   const asked: ChainId[] = []
-  const log = new ChainWalManager(wal, wal, { lagBytes: 100, askFlush: (chain) => asked.push(chain) })
+  const log = new ChainLog(wal, wal, { lagBytes: 100, askFlush: (chain) => asked.push(chain) })
   for (const seq of [1, 2, 3]) log.append(B, entry(seq))
   for (let seq = 1; seq <= 50; seq++) log.append(A, entry(seq))
   log.write()
@@ -144,7 +144,7 @@ test.each([0, 1, 2, 3, 4])('a power cut that takes the last %i records of a copy
     const wal = new MemoryWal()
     wal.records.push(...records)
     wal.lastPosition = records.at(-1)?.walPosition ?? 0
-    const log = new ChainWalManager(wal, wal)
+    const log = new ChainLog(wal, wal)
     return { wal, log, found: log.collect(records).get(B) }
   }
   const { records } = logWithCopiedRecords().wal

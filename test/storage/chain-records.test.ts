@@ -11,8 +11,8 @@ import type { WriteAheadLogRecord } from '../../chain/events.ts'
 import { EntryPacker } from '../../protocol/codec/entry-batch.ts'
 import type { Entry } from '../../protocol/entry.ts'
 import { asChainId, asEpoch, asKey, asMillis, asSeq } from '../../protocol/ids.ts'
-import { ChainWalManager } from '../../storage/chain-log/chain-log.ts'
-import type { WalCopyForwardMarker } from '../../storage/chain-log/chain-records.ts'
+import { ChainLog } from '../../storage/chain-log/chain-log.ts'
+import type { CopyMark } from '../../storage/chain-log/chain-records.ts'
 import { createChainRecordWriter, decodeWalRecord } from '../../storage/chain-log/chain-records.ts'
 import { nodeStorage } from '../../storage/files/node-storage.ts'
 import { openWal } from '../../storage/wal/wal.ts'
@@ -56,7 +56,7 @@ describe('records', () => {
     ]
     // Eight appends make six records, because the first three entries share one. The commit is the seventh.
     const positions = [1, 2, 3, 4, 5, 6]
-    const log = new ChainWalManager(wal, createChainRecordWriter(wal))
+    const log = new ChainLog(wal, createChainRecordWriter(wal))
     for (const [chain, record] of appended) log.append(chain, record)
     log.append(c0, commit)
     log.write()
@@ -64,7 +64,7 @@ describe('records', () => {
 
     const again = open()
     const stored = again.records.flatMap((record) => [...decodeWalRecord(record)])
-    const flatten = (chain: string, record: WriteAheadLogRecord | WalCopyForwardMarker): unknown[] =>
+    const flatten = (chain: string, record: WriteAheadLogRecord | CopyMark): unknown[] =>
       record.type === 'entries' ? [...record.entries].map((one) => [chain, one]) : [[chain, record]]
     expect(stored.flatMap(({ chain, record }) => flatten(chain, record))).toEqual(
       [...appended, [c0, commit] as const].flatMap(([chain, record]) => flatten(chain, record)),
@@ -75,7 +75,7 @@ describe('records', () => {
 
   test('the end of an iteration ends a record', async () => {
     const { wal } = open()
-    const log = new ChainWalManager(wal, createChainRecordWriter(wal))
+    const log = new ChainLog(wal, createChainRecordWriter(wal))
     for (const seq of [1, 2]) {
       log.append(c0, entry(seq))
       log.write()

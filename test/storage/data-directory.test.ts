@@ -118,7 +118,7 @@ describe('identity', () => {
     // Release 0.4 has the protocol version 10 and the format 7. The next version needs the format 8.
     data.raiseFormatFor({ protocolVersion: 10 })
     expect(stored().format).toBe(7)
-    const next = data.nextIncarnationAside()
+    const next = data.nextIncarnationAsync()
     data.raiseFormatFor({ protocolVersion: 11 })
     const incarnation = await next
     data.raiseFormatFor({})

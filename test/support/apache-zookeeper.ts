@@ -6,7 +6,7 @@ import { join } from 'node:path'
 import { startThirdPartyServers } from '../../workbench/compare/systems/third-party-store.ts'
 import {
   createZooKeeperStoreDefinition,
-  fetchZooKeeperServerRole,
+  fetchZooKeeperMode,
 } from '../../workbench/compare/systems/zookeeper.ts'
 
 const SMALL_HEAP = ['-Xms16m', '-Xmx64m', '-XX:+UseSerialGC', '-XX:TieredStopAtLevel=1', '-Xshare:auto']
@@ -41,7 +41,7 @@ export async function withApacheZooKeeper(
       tickMs,
       leader: async () => {
         for (const [index, { ports }] of members.entries())
-          if ((await fetchZooKeeperServerRole(ports[0]).catch(() => null)) === 'leader') return index
+          if ((await fetchZooKeeperMode(ports[0]).catch(() => null)) === 'leader') return index
         throw new Error('Apache ZooKeeper has no leader')
       },
       kill: (index) => group.kill(nameAt(index)),

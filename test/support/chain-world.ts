@@ -23,7 +23,7 @@ import {
 import { ChainLogIndex } from '../../storage/chain-log/log-index.ts'
 import { deepFreeze } from '../../workbench/sim/deep-freeze.ts'
 import { Rng } from '../../workbench/sim/kernel/rng.ts'
-import { checkAdjacentReplicaInvariants } from '../../workbench/sim/rules/neighbours.ts'
+import { checkNeighbourInvariants } from '../../workbench/sim/rules/neighbours.ts'
 import { FAR_FUTURE_MS, type ProtocolCore, StandaloneReplica } from './bare-replica.ts'
 import { IterationStore } from './iteration-store.ts'
 
@@ -311,7 +311,7 @@ export class ChainWorld {
   afterIteration(server: ChainServer): void {
     const { replica } = server
     if (replica !== null && !this.#siblings)
-      checkAdjacentReplicaInvariants(replica, (name) => this.server(asServerId(name)).replica)
+      checkNeighbourInvariants(replica, (name) => this.server(asServerId(name)).replica)
     this.onIteration?.(server)
   }
 

@@ -4,7 +4,7 @@ import { checkLinearizability } from '../../workbench/sim/checker/check.ts'
 import { keyValueModel } from '../../workbench/sim/checker/models/key-value.ts'
 import type { HistoryEvent } from '../../workbench/sim/checker/operations.ts'
 import { combineVerdicts, type LinearizabilityVerdict } from '../../workbench/sim/checker/verdict.ts'
-import { eventsToOperations } from '../../workbench/sim/client/history.ts'
+import { eventsToOperations } from '../../workbench/sim/client/history-recorder.ts'
 
 /**
  * Greatest number of search states that the linearizability checker may visit for one group of keys. If it is

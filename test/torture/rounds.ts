@@ -3,7 +3,7 @@
  * is back at full strength, and every client works again.
  */
 import { setTimeout as sleep } from 'node:timers/promises'
-import type { HistoryRecorder } from '../../workbench/sim/client/history.ts'
+import type { HistoryRecorder } from '../../workbench/sim/client/history-recorder.ts'
 import type { Rng } from '../../workbench/sim/kernel/rng.ts'
 import { timeUs } from './clock.ts'
 import { MIRROR_CLIENT } from './drivers.ts'

@@ -15,7 +15,7 @@ export interface ControlGroupLists {
 }
 
 /** The longest wait for a process in a group to finish its exit. */
-const EXIT_MS = 5000
+const EXIT_TIMEOUT_MS = 5000
 const EXIT_POLL_MS = 10
 
 const sleepSync = (ms: number) => Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, ms)
@@ -46,11 +46,11 @@ export function openControlGroups(
       reasons.push(`version ${version} at ${folder}: ${(error as Error).message}`)
     }
   }
-  const why =
+  const reason =
     reasons.length === 0
       ? `no control group with a ${controller} controller is mounted`
       : `no control group can be made here: ${reasons.join('; ')}`
-  throw new Error(`${controller === 'cpu' ? 'CPU' : controller} cannot be limited: ${why}`)
+  throw new Error(`${controller === 'cpu' ? 'CPU' : controller} cannot be limited: ${reason}`)
 }
 
 /** Finds the folder in which new groups are made. That is usually the group of this process. */
@@ -59,18 +59,22 @@ function findParentGroup(
   controller: Controller,
   version: 1 | 2,
 ): string | null {
-  const isIn = (controllers: string) => controllers.split(',').includes(controller)
+  const hasController = (controllers: string) => controllers.split(',').includes(controller)
+  // A line of the mounts is `device mount-point type flags ...`.
   const mount = mounts
     .split('\n')
     .map((line) => line.split(' '))
-    .find(([, , type, flags = '']) => (version === 1 ? type === 'cgroup' && isIn(flags) : type === 'cgroup2'))
+    .find(([, , type, flags = '']) =>
+      version === 1 ? type === 'cgroup' && hasController(flags) : type === 'cgroup2',
+    )
   const root = mount?.[1]
   if (root === undefined) return null
-  const own = ownGroups
+  // A line of the groups is `hierarchy:controllers:path`. Version 2 has hierarchy 0.
+  const ownGroup = ownGroups
     .split('\n')
     .map((line) => line.split(':'))
-    .find(([number, controllers = '']) => (version === 1 ? isIn(controllers) : number === '0'))
-  const [, , ownPath = ''] = own ?? []
+    .find(([hierarchy, controllers = '']) => (version === 1 ? hasController(controllers) : hierarchy === '0'))
+  const [, , ownPath = ''] = ownGroup ?? []
   const folder = join(root, ownPath)
   if (version === 2 && !isListed(join(root, 'cgroup.controllers'), controller)) return null
   // Inside a container, the kernel may report our control group's path on the host, which does not exist
@@ -80,7 +84,7 @@ function findParentGroup(
   return version === 2 && controller === 'memory' ? dirname(folder) : folder
 }
 
-let opened = 0
+let setCount = 0
 
 /** A set of control groups, each with a name. */
 export class ControlGroups {
@@ -91,7 +95,7 @@ export class ControlGroups {
   constructor(version: 1 | 2, parent: string) {
     this.version = version
     this.#parent = parent
-    this.#folder = join(parent, `catenary-${process.pid}-${Date.now().toString(36)}-${++opened}`)
+    this.#folder = join(parent, `catenary-${process.pid}-${Date.now().toString(36)}-${++setCount}`)
   }
 
   /** Makes the folder of the set. @throws if that is denied. */
@@ -130,7 +134,7 @@ export class ControlGroups {
  * because groups are also removed while this program exits.
  */
 function removeGroup(group: string): void {
-  const endMs = performance.now() + EXIT_MS
+  const endMs = performance.now() + EXIT_TIMEOUT_MS
   while (performance.now() < endMs)
     try {
       return rmdirSync(group)

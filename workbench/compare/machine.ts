@@ -54,7 +54,9 @@ export async function measureBusyCores(): Promise<number> {
   const busyShare = busyShareBetween(before, readMachineCpuTimes()) ?? 0
   const usage = process.cpuUsage()
   const beganMs = performance.now()
-  while (performance.now() - beganMs < BUSY_SAMPLE_MS);
+  while (performance.now() - beganMs < BUSY_SAMPLE_MS) {
+    // Spin.
+  }
   const { user, system } = process.cpuUsage(usage)
   const lostShare = 1 - (user + system) / 1000 / (performance.now() - beganMs)
   return cpus().length * Math.max(busyShare, lostShare)
@@ -65,13 +67,13 @@ function medianSyncUs(directory: string): number {
   const file = openSync(path, 'w')
   try {
     const block = Buffer.alloc(BLOCK_BYTES, 7)
-    const took = Array.from({ length: SYNC_SAMPLE_COUNT }, () => {
-      const began = performance.now()
+    const durationsUs = Array.from({ length: SYNC_SAMPLE_COUNT }, () => {
+      const startMs = performance.now()
       writeSync(file, block)
       fdatasyncSync(file)
-      return (performance.now() - began) * 1000
+      return (performance.now() - startMs) * 1000
     })
-    return Math.round(medianOrZero(took))
+    return Math.round(medianOrZero(durationsUs))
   } finally {
     closeSync(file)
     rmSync(path, { force: true })
@@ -91,16 +93,16 @@ const FILE_SYSTEMS: Readonly<Record<number, string>> = {
 }
 
 function fileSystemOf(directory: string): string {
-  const { type: number } = statfsSync(directory)
-  return FILE_SYSTEMS[number] ?? `type 0x${number.toString(16)}`
+  const { type: magic } = statfsSync(directory)
+  return FILE_SYSTEMS[magic] ?? `type 0x${magic.toString(16)}`
 }
 
 /**
  * The git commit of the checkout at `directory`, or `unknown` if there is none, as in an installed package.
  */
 export function readGitCommit(directory: string): string {
-  const git = (...words: string[]) =>
-    execFileSync('git', ['-C', directory, ...words], {
+  const git = (...args: string[]) =>
+    execFileSync('git', ['-C', directory, ...args], {
       encoding: 'utf8',
       stdio: ['ignore', 'pipe', 'ignore'],
     }).trim()

@@ -24,7 +24,7 @@ export interface ExperimentResults {
   readonly systems: readonly SystemDescription[]
   readonly slices: readonly TimeSliceResult[]
   /** The reasons why something was not measured. */
-  readonly problems: readonly ComparedSystemProblem[]
+  readonly problems: readonly ContenderProblem[]
 }
 
 /** Receives what a run finds out, as soon as it is known. */
@@ -32,7 +32,7 @@ export interface ResultsRecorder {
   /** Describes a contender. A later record of the same contender replaces the earlier one. */
   system(record: SystemDescription): void
   slice(slice: TimeSliceResult): void
-  problem(problem: ComparedSystemProblem): void
+  problem(problem: ContenderProblem): void
   /** @param share - how much of the run's time has probably passed, from 0 to 1. */
   progress(share: number, doing: string): void
 }
@@ -101,7 +101,7 @@ export interface TimelineIntervalStatistics {
   readonly writes: LatencySummary | null
 }
 
-export interface ComparedSystemProblem {
+export interface ContenderProblem {
   readonly contender: string
   readonly what: string
 }

@@ -19,10 +19,10 @@ export function medianAndRange(values: readonly number[]): MedianAndRange | null
 /** The median; 0 where nothing was measured. */
 export const medianOrZero = (values: readonly number[]): number => medianAndRange(values)?.median ?? 0
 
-export function formatMedianAndRange(spread: MedianAndRange, text: (value: number) => string): string {
-  return spread.min === spread.max
-    ? text(spread.median)
-    : `${text(spread.median)} (${text(spread.min)} … ${text(spread.max)})`
+export function formatMedianAndRange(summary: MedianAndRange, format: (value: number) => string): string {
+  return summary.min === summary.max
+    ? format(summary.median)
+    : `${format(summary.median)} (${format(summary.min)} … ${format(summary.max)})`
 }
 
 /** A rate that rises by less than this factor is level. */

@@ -1,21 +1,21 @@
 /** Compares two snapshots of a cluster, and describes in words what happened between them. */
 import { formatSlotRanges } from '../../protocol/slots.ts'
 import type {
-  ClusterChangeLogLine,
   LiveChainConfig,
   LiveClusterSnapshot,
   LiveCoordinatorStatus,
   LiveServerStatus,
+  LiveStoryLine,
 } from './snapshot.ts'
 
-type Line = Omit<ClusterChangeLogLine, 'atMs'>
+type Line = Omit<LiveStoryLine, 'atMs'>
 
 /** @param before - the previous snapshot, or null at the first poll. */
 export function describeClusterChanges(
   before: LiveClusterSnapshot | null,
   after: LiveClusterSnapshot,
-): ClusterChangeLogLine[] {
-  const lines = before === null ? describeFirstSnapshot(after) : changes(before, after)
+): LiveStoryLine[] {
+  const lines = before === null ? describeFirstSnapshot(after) : describeDifferences(before, after)
   return lines.map((line) => ({ atMs: after.atMs, ...line }))
 }
 
@@ -26,19 +26,19 @@ function describeFirstSnapshot({ chains, coordinators, servers, unidentified }: 
       plain(`${chain.chain} is ${formatLiveChainMembers(chain)}, epoch ${chain.epoch}`),
     ),
     ...(leader === null ? [] : [plain(`${leader.name} leads the coordinators, term ${leader.term}`)]),
-    ...demotions([], coordinators),
+    ...newDemotions([], coordinators),
     ...[...servers, ...coordinators, ...unidentified]
       .filter(({ answers }) => !answers)
       .map(({ name }) => bad(`${name} does not answer`)),
   ]
 }
 
-function changes(before: LiveClusterSnapshot, after: LiveClusterSnapshot): Line[] {
+function describeDifferences(before: LiveClusterSnapshot, after: LiveClusterSnapshot): Line[] {
   return [
-    ...pairs(before.coordinators, after.coordinators).flatMap(([old, now]) => presence(old, now)),
-    ...pairs(before.servers, after.servers).flatMap(([old, now]) => serverChanges(old, now)),
-    ...leadership(before.coordinators, after.coordinators),
-    ...demotions(before.coordinators, after.coordinators),
+    ...pairByName(before.coordinators, after.coordinators).flatMap(([old, now]) => presenceChanges(old, now)),
+    ...pairByName(before.servers, after.servers).flatMap(([old, now]) => serverChanges(old, now)),
+    ...leaderChanges(before.coordinators, after.coordinators),
+    ...newDemotions(before.coordinators, after.coordinators),
     ...after.chains.flatMap((now) => {
       const old = before.chains.find(({ chain }) => chain === now.chain)
       return [...chainChanges(old, now, after.servers), ...slotChanges(old, now)]
@@ -54,18 +54,18 @@ interface NamedProcess {
   readonly answers: boolean
 }
 
-function pairs<Process extends NamedProcess>(before: readonly Process[], after: readonly Process[]) {
+function pairByName<Process extends NamedProcess>(before: readonly Process[], after: readonly Process[]) {
   return after.map((now) => [before.find(({ name }) => name === now.name), now] as const)
 }
 
-function presence(old: NamedProcess | undefined, now: NamedProcess): Line[] {
+function presenceChanges(old: NamedProcess | undefined, now: NamedProcess): Line[] {
   if (old === undefined) return now.answers ? [good(`${now.name} answers`)] : []
   if (old.answers === now.answers) return []
   return [now.answers ? good(`${now.name} answers again`) : bad(`${now.name} no longer answers`)]
 }
 
 function serverChanges(old: LiveServerStatus | undefined, now: LiveServerStatus): Line[] {
-  const lines = presence(old, now)
+  const lines = presenceChanges(old, now)
   if (old === undefined || !now.answers) return lines
   if (now.incarnation > old.incarnation && old.incarnation > 0)
     lines.push(plain(`${now.name} begins a new incarnation`))
@@ -86,7 +86,7 @@ const leaderOf = (coordinators: readonly LiveCoordinatorStatus[]): LiveCoordinat
     null,
   )
 
-function leadership(
+function leaderChanges(
   before: readonly LiveCoordinatorStatus[],
   after: readonly LiveCoordinatorStatus[],
 ): Line[] {
@@ -98,7 +98,7 @@ function leadership(
 }
 
 /** Repeats what the manager says about each new demotion, with the numbers that decided it. */
-function demotions(
+function newDemotions(
   before: readonly LiveCoordinatorStatus[],
   after: readonly LiveCoordinatorStatus[],
 ): Line[] {
@@ -127,28 +127,28 @@ function chainChanges(
   now: LiveChainConfig,
   servers: readonly LiveServerStatus[],
 ): Line[] {
-  const shape = `${now.chain} is now ${formatLiveChainMembers(now)} at epoch ${now.epoch}`
-  if (old === undefined) return [plain(shape)]
+  const summary = `${now.chain} is now ${formatLiveChainMembers(now)} at epoch ${now.epoch}`
+  if (old === undefined) return [plain(summary)]
   if (now.epoch <= old.epoch) return []
-  const gone = old.members.filter(({ server }) => !now.members.some((member) => member.server === server))
-  const came = now.members.filter(({ server }) => !old.members.some((member) => member.server === server))
-  const serves = now.members.filter(
+  const removed = old.members.filter(({ server }) => !now.members.some((member) => member.server === server))
+  const added = now.members.filter(({ server }) => !old.members.some((member) => member.server === server))
+  const newlyServing = now.members.filter(
     ({ server, serving }) =>
       serving && old.members.some((member) => member.server === server && !member.serving),
   )
   // Every member is marked as leaving before it is dropped. Only one that still answers has left by itself.
-  const isThere = (server: string) =>
+  const stillAnswers = (server: string) =>
     servers.some(({ name, answers, isLate }) => name === server && answers && !isLate)
   const causes = [
-    ...gone.map(({ server }) => `${server} ${isThere(server) ? 'has left' : 'was dropped'}`),
+    ...removed.map(({ server }) => `${server} ${stillAnswers(server) ? 'has left' : 'was dropped'}`),
     ...(now.joining !== null && now.joining !== old.joining ? [`${now.joining} begins to join`] : []),
-    ...came.map(
+    ...added.map(
       ({ server, serving }) => `${server} ${serving ? 'has joined' : 'is a member, not serving yet'}`,
     ),
-    ...serves.map(({ server }) => `${server} got the handoff and serves`),
+    ...newlyServing.map(({ server }) => `${server} got the handoff and serves`),
   ]
-  const text = causes.length === 0 ? shape : `${causes.join('; ')}; ${shape}`
-  return [gone.length > 0 ? bad(text) : good(text)]
+  const text = causes.length === 0 ? summary : `${causes.join('; ')}; ${summary}`
+  return [removed.length > 0 ? bad(text) : good(text)]
 }
 
 export function formatLiveChainMembers({ members, joining }: LiveChainConfig): string {

@@ -11,8 +11,8 @@ import { StoreError } from '../../protocol/errors.ts'
 import { type HttpListener, openGuardedHttpServer, PLAIN_TEXT } from '../../runtime/http/guard.ts'
 import { KeyApi } from '../../server/http/key-api.ts'
 import { builtPageDirectory, readPageFileResponse } from '../learn/page/serve/page-files.ts'
-import { sendFirstMembers } from './members.ts'
-import type { ClusterChangeLogLine, LiveHealthReport, LiveStreamEvent } from './snapshot.ts'
+import { sendFirstMembers } from './collection-members.ts'
+import type { LiveHealthReport, LiveStoryLine, LiveStreamEvent } from './snapshot.ts'
 import {
   type ClientListenerAddresses,
   ClusterStatusPoller,
@@ -31,6 +31,7 @@ interface Controls {
 export interface LabServerOptions {
   /** The port to listen on. 0 picks a free port. */
   readonly port: number
+  /** The cluster to poll. Without it, only the course is served. */
   readonly watch?: ClusterStatusPollerOptions
   readonly controls?: Controls
   /** Runs the checks of `catenary health`. It is called only while a viewer has the health page open. */
@@ -45,6 +46,7 @@ export interface LabServerOptions {
   readonly student?: (body: unknown) => Promise<unknown>
   /** The directory of the built page. Default: the build's output directory. */
   readonly pageDirectory?: string
+  /** The time between two polls. */
   readonly everyMs?: number
 }
 
@@ -55,14 +57,14 @@ export interface RunningLabServer {
 }
 
 const HOST = '127.0.0.1'
-const EVERY_MS = 500
+const POLL_INTERVAL_MS = 500
 /** While no browser has the page open, the interval for polling the cluster is multiplied by this factor. */
 const IDLE_POLL_FACTOR = 2
 const CONTROL_REQUEST_CHARACTERS_MAX = 1024
-const MOVES_CHARACTERS_MAX = 1024 * 1024
+const STUDENT_REQUEST_CHARACTERS_MAX = 1024 * 1024
 const VIEWERS_MAX = 32
 /** A viewer is disconnected when this many bytes are waiting to be sent to it. */
-const BEHIND_BYTES_MAX = 4 * 1024 * 1024
+const UNSENT_BYTES_MAX = 4 * 1024 * 1024
 
 /** @throws if the web server cannot listen on the port, for example with `EADDRINUSE`. */
 export async function startLabServer(options: LabServerOptions): Promise<RunningLabServer> {
@@ -78,7 +80,7 @@ class LabServer implements RunningLabServer {
   /** The secret that gives access to the keys, or null if none is needed. Only the fragment of `url` has it. */
   readonly #keysSecret: string | null
   readonly #poller: ClusterStatusPoller | null
-  readonly #keys: KeyApi | null
+  readonly #keyApi: KeyApi | null
   #server: HttpListener | null = null
   readonly #viewers = new Set<ServerResponse>()
   readonly #closing = new AbortController()
@@ -89,14 +91,14 @@ class LabServer implements RunningLabServer {
   constructor(options: LabServerOptions) {
     this.#options = options
     const { keys } = options
-    const watch = options.watch === undefined ? null : new ClusterStatusPoller(options.watch)
-    this.#poller = watch
+    const poller = options.watch === undefined ? null : new ClusterStatusPoller(options.watch)
+    this.#poller = poller
     this.#keysSecret = keys === undefined || keys.areOpen ? null : randomBytes(16).toString('hex')
-    this.#keys =
-      keys === undefined || watch === null
+    this.#keyApi =
+      keys === undefined || poller === null
         ? null
         : new KeyApi({
-            connect: () => keys.connect(watch.clientAddresses),
+            connect: () => keys.connect(poller.clientAddresses),
             routes: { '/live/members': sendFirstMembers },
             onFault: crashOnBug,
           })
@@ -106,8 +108,8 @@ class LabServer implements RunningLabServer {
     this.#server = await openGuardedHttpServer(
       { host: HOST, port: this.#options.port, isProtected: () => false },
       (request, response, target) =>
-        void (this.#keys?.serves(target.path)
-          ? this.#keys.answer(request, response, target, () => this.#logIn(request))
+        void (this.#keyApi?.serves(target.path)
+          ? this.#keyApi.answer(request, response, target, () => this.#logIn(request))
           : this.#answer(request, response, target.path)),
     )
     if (this.#poller === null) return
@@ -130,7 +132,7 @@ class LabServer implements RunningLabServer {
   async close(): Promise<void> {
     this.#closing.abort()
     for (const viewer of this.#viewers) viewer.end()
-    await this.#keys?.close()
+    await this.#keyApi?.close()
     await this.#server?.close()
     await this.#polling
     await this.#poller?.close()
@@ -146,19 +148,19 @@ class LabServer implements RunningLabServer {
     throw new StoreError('FORBIDDEN', 'to see keys, open the whole address that the command has printed')
   }
 
-  async #pollUntilClosed(watch: ClusterStatusPoller): Promise<void> {
+  async #pollUntilClosed(poller: ClusterStatusPoller): Promise<void> {
     const { signal } = this.#closing
-    const everyMs = this.#options.everyMs ?? EVERY_MS
+    const everyMs = this.#options.everyMs ?? POLL_INTERVAL_MS
     while (!signal.aborted) {
-      const { story } = await watch.poll()
+      const { story } = await poller.poll()
       for (const viewer of this.#viewers) this.#sendEvent(viewer, story)
       const pause = this.#viewers.size === 0 ? everyMs * IDLE_POLL_FACTOR : everyMs
       await sleep(pause, undefined, { signal }).catch(() => {})
     }
   }
 
-  #sendEvent(viewer: ServerResponse, story: readonly ClusterChangeLogLine[]): void {
-    if (viewer.writableLength > BEHIND_BYTES_MAX) {
+  #sendEvent(viewer: ServerResponse, story: readonly LiveStoryLine[]): void {
+    if (viewer.writableLength > UNSENT_BYTES_MAX) {
       viewer.destroy()
       return
     }
@@ -217,7 +219,7 @@ class LabServer implements RunningLabServer {
       return void response
         .writeHead(403, PLAIN_TEXT)
         .end('only the page of `catenary lab board` may ask this\n')
-    await sendJson(response, student(await readJson(request, MOVES_CHARACTERS_MAX)))
+    await sendJson(response, student(await readJson(request, STUDENT_REQUEST_CHARACTERS_MAX)))
   }
 
   #addViewer(request: IncomingMessage, response: ServerResponse): void {

@@ -22,7 +22,7 @@ export interface ParsedServerStatus {
   readonly chains: readonly LiveChainConfig[]
   /** The address of the server's client port, or null if it has none (with the nats transport). */
   readonly clientAddress: string | null
-  readonly times: RequestLatencyHistograms
+  readonly histograms: RequestLatencyHistograms
 }
 
 export interface ParsedCoordinatorStatus {
@@ -44,7 +44,9 @@ export function parseProcessStatus(
 ): ParsedServerStatus | ParsedCoordinatorStatus | null {
   const status = parseJsonWithSchema(statusSchema, json)
   if (status === null) return null
-  return 'server' in status ? toParsedServerStatus(status, address) : coordinatorAnswer(status, address)
+  return 'server' in status
+    ? toParsedServerStatus(status, address)
+    : toParsedCoordinatorStatus(status, address)
 }
 
 export function toParsedServerStatus(status: DataServerStatus, address: string): ParsedServerStatus {
@@ -55,7 +57,7 @@ export function toParsedServerStatus(status: DataServerStatus, address: string):
     storage,
     pendingRequests,
     residentBytes,
-    address: own,
+    address: reportedAddress,
   } = status
   return {
     type: 'server',
@@ -70,16 +72,16 @@ export function toParsedServerStatus(status: DataServerStatus, address: string):
       storage,
       pendingRequests,
       residentBytes,
-      replicas: status.replicas.map(liveReplica),
+      replicas: status.replicas.map(toLiveReplica),
     },
-    chains: status.configurations.map(liveChain),
-    clientAddress: own && usableAddress(own.host, own.port),
-    times: extractRequestHistograms(status),
+    chains: status.configurations.map(toLiveChain),
+    clientAddress: reportedAddress && usableAddress(reportedAddress.host, reportedAddress.port),
+    histograms: extractRequestHistograms(status),
   }
 }
 
-function coordinatorAnswer(status: CoordinatorStatus, address: string): ParsedCoordinatorStatus {
-  // Both processes of a node have its name, and the page knows each card by its name.
+function toParsedCoordinatorStatus(status: CoordinatorStatus, address: string): ParsedCoordinatorStatus {
+  // A node's server and coordinator share a name such as `n1`, but the page needs distinct names.
   const name = /^n\d+$/.test(status.member) ? `coordinator ${status.member}` : status.member
   return {
     type: 'coordinator',
@@ -92,7 +94,7 @@ function coordinatorAnswer(status: CoordinatorStatus, address: string): ParsedCo
  * Converts a replica's status for the page, which draws every replication protocol as a chain. Fields that a
  * protocol does not report, such as `dirty`, become 0, false or null.
  */
-function liveReplica(replica: ReplicaStatus): LiveReplicaStatus {
+function toLiveReplica(replica: ReplicaStatus): LiveReplicaStatus {
   const { chain, role, epoch, serving, keys, waitingReads, counters } = replica
   return {
     chain,
@@ -112,7 +114,7 @@ function liveReplica(replica: ReplicaStatus): LiveReplicaStatus {
   }
 }
 
-const liveChain = ({
+const toLiveChain = ({
   chain,
   epoch,
   members,

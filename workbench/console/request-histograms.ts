@@ -16,14 +16,19 @@ export interface RequestLatencyHistograms {
   readonly writes: Buckets
 }
 
-const READS = new Set(['get', 'scan'])
+const READ_OPERATIONS = new Set(['get', 'scan'])
 
 export function extractRequestHistograms({
   requests,
 }: Pick<DataServerStatus, 'requests'>): RequestLatencyHistograms {
   // Do not count `open-session` as a write. Clients send it for their own bookkeeping, and it changes no key.
-  const writes = requests.filter(({ operation }) => !READS.has(operation) && operation !== 'open-session')
-  return { reads: sumOf(requests.filter(({ operation }) => READS.has(operation))), writes: sumOf(writes) }
+  const writes = requests.filter(
+    ({ operation }) => !READ_OPERATIONS.has(operation) && operation !== 'open-session',
+  )
+  return {
+    reads: sumOf(requests.filter(({ operation }) => READ_OPERATIONS.has(operation))),
+    writes: sumOf(writes),
+  }
 }
 
 /**
@@ -45,8 +50,8 @@ export function computeLiveRatesAndLatencies(
   servers: readonly RequestLatencyHistograms[],
   seconds: number,
 ): LiveRatesAndLatencies {
-  const reads = sumOf(servers.map((times) => times.reads))
-  const writes = sumOf(servers.map((times) => times.writes))
+  const reads = sumOf(servers.map((histograms) => histograms.reads))
+  const writes = sumOf(servers.map((histograms) => histograms.writes))
   return {
     readsPerSecond: reads.count / seconds,
     writesPerSecond: writes.count / seconds,

@@ -95,7 +95,8 @@ export interface LiveClusterSnapshot {
   readonly rates: LiveRatesAndLatencies | null
 }
 
-export interface ClusterChangeLogLine {
+/** One line of the story, which lists the changes of the cluster in words. */
+export interface LiveStoryLine {
   readonly atMs: number
   readonly kind: 'good' | 'bad' | 'plain'
   readonly text: string
@@ -105,8 +106,8 @@ export interface ClusterChangeLogLine {
 export interface LiveStreamEvent {
   readonly type: 'look'
   readonly snapshot: LiveClusterSnapshot
-  /** The new lines of the event log. The first event carries all lines that are still kept. */
-  readonly story: readonly ClusterChangeLogLine[]
+  /** The new lines of the story. The first event carries all lines that are still kept. */
+  readonly story: readonly LiveStoryLine[]
   readonly controls: LiveProcessControls | null
 }
 

@@ -15,12 +15,12 @@ import {
   subtractRequestHistograms,
 } from './request-histograms.ts'
 import type {
-  ClusterChangeLogLine,
   LiveChainConfig,
   LiveClusterSnapshot,
   LiveCoordinatorStatus,
   LiveRatesAndLatencies,
   LiveServerStatus,
+  LiveStoryLine,
 } from './snapshot.ts'
 
 export interface ClusterStatusPollerOptions {
@@ -52,35 +52,36 @@ export interface ClientListenerAddresses {
 
 export interface ClusterPollResult {
   readonly snapshot: LiveClusterSnapshot
-  /** The events since the previous poll. */
-  readonly story: readonly ClusterChangeLogLine[]
+  /** The lines that this poll has added to the story. */
+  readonly story: readonly LiveStoryLine[]
 }
 
 const STATUS_TIMEOUT_MS = 900
 const CONNECT_MS = 2_000
-const SEARCH_PAUSE_MS = 1_000
+const RECONNECT_PAUSE_MS = 1_000
 const STORY_MAX = 500
-/** A process counts as silent after this many consecutive timeouts. */
+/** A process counts as silent after this many missed answers in a row. */
 const MISSES_MAX = 3
 
 type ParsedStatus = ParsedServerStatus | ParsedCoordinatorStatus
 
 export class ClusterStatusPoller {
   readonly #options: ClusterStatusPollerOptions
-  readonly #known = new Map<string, ParsedStatus>()
-  /** The number of consecutive timeouts of each address. */
-  readonly #timeoutCounts = new Map<string, number>()
+  readonly #lastStatusByAddress = new Map<string, ParsedStatus>()
+  /** The missed answers in a row, by address. A timeout adds one, and any other failure sets `MISSES_MAX`. */
+  readonly #missCounts = new Map<string, number>()
   /** The latency histograms of the servers that answered the previous poll, and the time of that poll. */
-  #previousHistograms = { atMs: 0, times: new Map<string, RequestLatencyHistograms>() }
+  #previousPoll = { atMs: 0, histograms: new Map<string, RequestLatencyHistograms>() }
   /** A store client that polls the servers whose http addresses were not given. */
   #client: Client | null = null
   /** A client with a newer list of servers. The next poll switches to it. */
   #nextClient: Client | null = null
-  #search: Promise<void> | null = null
-  #searchedMs = Number.NEGATIVE_INFINITY
+  #reconnecting: Promise<void> | null = null
+  #reconnectedAtMs = Number.NEGATIVE_INFINITY
   #httpAddresses: readonly string[]
   #last: LiveClusterSnapshot | null = null
-  readonly story: ClusterChangeLogLine[] = []
+  /** The changes of the cluster in words, oldest first. */
+  readonly story: LiveStoryLine[] = []
 
   constructor(options: ClusterStatusPollerOptions) {
     this.#options = options
@@ -92,13 +93,13 @@ export class ClusterStatusPoller {
   }
 
   get clientAddresses(): ClientListenerAddresses {
-    const known = [...this.#known.values()]
+    const statuses = [...this.#lastStatusByAddress.values()]
     const { transport = 'tcp' } = this.#options
     const addressOf = (one: ParsedServerStatus) =>
       transport === 'tcp' ? (one.clientAddress ?? []) : one.server.name
     return {
-      servers: [...new Set(known.flatMap((one) => (one.type === 'server' ? addressOf(one) : [])))],
-      coordinators: [...new Set(known.flatMap((one) => (one.type === 'coordinator' ? one.ensemble : [])))],
+      servers: [...new Set(statuses.flatMap((one) => (one.type === 'server' ? addressOf(one) : [])))],
+      coordinators: [...new Set(statuses.flatMap((one) => (one.type === 'coordinator' ? one.ensemble : [])))],
     }
   }
 
@@ -131,21 +132,21 @@ export class ClusterStatusPoller {
   }
 
   /** Reconnects in the background if a chain has a member that is not polled yet. */
-  #searchForMembers({ chains, servers, unidentified }: LiveClusterSnapshot): void {
-    const asked = new Set([...servers, ...unidentified].map(({ name }) => name))
+  #reconnectForNewMembers({ chains, servers, unidentified }: LiveClusterSnapshot): void {
+    const polledNames = new Set([...servers, ...unidentified].map(({ name }) => name))
     const names = chains.flatMap(({ members, joining }) => [...members.map(({ server }) => server), joining])
-    if (names.every((name) => name === null || asked.has(name))) return
-    if (this.#search !== null || this.#nextClient !== null) return
-    if (performance.now() < this.#searchedMs + SEARCH_PAUSE_MS) return
-    this.#search = this.#connect(this.clientAddresses.servers).then((client) => {
+    if (names.every((name) => name === null || polledNames.has(name))) return
+    if (this.#reconnecting !== null || this.#nextClient !== null) return
+    if (performance.now() < this.#reconnectedAtMs + RECONNECT_PAUSE_MS) return
+    this.#reconnecting = this.#connect(this.clientAddresses.servers).then((client) => {
       this.#nextClient = client
-      this.#search = null
-      this.#searchedMs = performance.now()
+      this.#reconnecting = null
+      this.#reconnectedAtMs = performance.now()
     })
   }
 
   async close(): Promise<void> {
-    await this.#search
+    await this.#reconnecting
     await Promise.all([this.#client?.close(), this.#nextClient?.close()])
   }
 
@@ -155,8 +156,8 @@ export class ClusterStatusPoller {
       Promise.all(this.#httpAddresses.map((address) => this.#pollViaHttp(address))),
       this.#pollViaClient(),
     ])
-    const names = viaHttp.map(({ known, address }) =>
-      known?.type === 'server' ? known.server.name : this.#nameOf(address),
+    const names = viaHttp.map(({ lastStatus, address }) =>
+      lastStatus?.type === 'server' ? lastStatus.server.name : this.#nameOf(address),
     )
     const processes = [...viaHttp, ...viaClient.filter(({ address }) => !names.includes(address))]
     const rates = this.#updateRates(processes)
@@ -167,7 +168,7 @@ export class ClusterStatusPoller {
       servers,
       coordinators,
       unidentified: processes
-        .filter(({ known }) => known === null)
+        .filter(({ lastStatus }) => lastStatus === null)
         .map(({ address, error }) => ({ name: this.#nameOf(address), address, answers: false, error })),
       chains: newestChains(processes),
       rates: rates.all,
@@ -175,7 +176,7 @@ export class ClusterStatusPoller {
 
     const story = describeClusterChanges(this.#last, snapshot)
     this.#last = snapshot
-    this.#searchForMembers(snapshot)
+    this.#reconnectForNewMembers(snapshot)
     this.story.push(...story)
     this.story.splice(0, this.story.length - STORY_MAX)
     return { snapshot, story }
@@ -201,22 +202,22 @@ export class ClusterStatusPoller {
     parsed: ParsedStatus | null,
     answer: { readonly error: string | null; readonly isLate?: boolean },
   ): PolledProcess {
-    if (parsed !== null) this.#known.set(address, parsed)
-    const known = this.#known.get(address) ?? null
+    if (parsed !== null) this.#lastStatusByAddress.set(address, parsed)
+    const lastStatus = this.#lastStatusByAddress.get(address) ?? null
     const error = answer.error ?? (parsed === null ? 'what answers there is no process of a cluster' : null)
     let misses = parsed === null ? MISSES_MAX : 0
-    if (answer.isLate === true) misses = (this.#timeoutCounts.get(address) ?? 0) + 1
-    this.#timeoutCounts.set(address, misses)
+    if (answer.isLate === true) misses = (this.#missCounts.get(address) ?? 0) + 1
+    this.#missCounts.set(address, misses)
     // Up to `MISSES_MAX - 1` timeouts in a row do not count as a failure, because the process may only be
     // busy.
-    const isLate = misses > 0 && misses < MISSES_MAX && known !== null
+    const isLate = misses > 0 && misses < MISSES_MAX && lastStatus !== null
     return {
       address,
-      known,
+      lastStatus,
       answers: parsed !== null || isLate,
       isLate,
       error,
-      times: parsed?.type === 'server' ? parsed.times : null,
+      histograms: parsed?.type === 'server' ? parsed.histograms : null,
     }
   }
 
@@ -228,7 +229,9 @@ export class ClusterStatusPoller {
       this.#nextClient = null
     }
     if (this.#client === null) return []
-    const names = [...this.#known.keys()].filter((address) => !this.#httpAddresses.includes(address))
+    const names = [...this.#lastStatusByAddress.keys()].filter(
+      (address) => !this.#httpAddresses.includes(address),
+    )
     const all = await this.#client.status({ timeoutMs: STATUS_TIMEOUT_MS }).catch(() => [])
     const answered = all.map(({ server, status, error }): PolledProcess => {
       const isLate = error instanceof StoreError && error.code === 'TIMEOUT'
@@ -252,23 +255,23 @@ export class ClusterStatusPoller {
     byAddress: ReadonlyMap<string, LiveRatesAndLatencies>
     all: LiveRatesAndLatencies | null
   } {
-    const before = this.#previousHistograms
-    const times = new Map(
-      processes.flatMap(({ address, times }) => (times === null ? [] : [[address, times]])),
+    const before = this.#previousPoll
+    const histograms = new Map(
+      processes.flatMap(({ address, histograms }) => (histograms === null ? [] : [[address, histograms]])),
     )
-    this.#previousHistograms = { atMs: performance.now(), times }
-    const seconds = (this.#previousHistograms.atMs - before.atMs) / 1000
+    this.#previousPoll = { atMs: performance.now(), histograms }
+    const seconds = (this.#previousPoll.atMs - before.atMs) / 1000
     const increases = new Map<string, RequestLatencyHistograms>()
-    for (const [address, now] of times) {
-      const old = before.times.get(address)
-      const between = old === undefined ? null : subtractRequestHistograms(old, now)
-      if (between !== null) increases.set(address, between)
+    for (const [address, now] of histograms) {
+      const old = before.histograms.get(address)
+      const increase = old === undefined ? null : subtractRequestHistograms(old, now)
+      if (increase !== null) increases.set(address, increase)
     }
     return {
       byAddress: new Map(
-        [...increases].map(([address, between]) => [
+        [...increases].map(([address, increase]) => [
           address,
-          computeLiveRatesAndLatencies([between], seconds),
+          computeLiveRatesAndLatencies([increase], seconds),
         ]),
       ),
       all: increases.size === 0 ? null : computeLiveRatesAndLatencies([...increases.values()], seconds),
@@ -278,26 +281,31 @@ export class ClusterStatusPoller {
 
 interface PolledProcess {
   readonly address: string
-  readonly known: ParsedStatus | null
+  readonly lastStatus: ParsedStatus | null
   readonly answers: boolean
   readonly isLate: boolean
   readonly error: string | null
   /** The latency histograms. Null if the process is not a data server, or did not answer this poll. */
-  readonly times: RequestLatencyHistograms | null
+  readonly histograms: RequestLatencyHistograms | null
 }
 
 function toServerStatus(
-  { known, answers, isLate, error }: PolledProcess,
+  { lastStatus, answers, isLate, error }: PolledProcess,
   ratesByAddress: ReadonlyMap<string, LiveRatesAndLatencies>,
 ): LiveServerStatus | null {
-  if (known?.type !== 'server') return null
-  if (!answers) return { ...silentServer(known.server, error), rates: null }
-  return { ...known.server, isLate, rates: ratesByAddress.get(known.server.address) ?? null }
+  if (lastStatus?.type !== 'server') return null
+  if (!answers) return { ...silentServer(lastStatus.server, error), rates: null }
+  return { ...lastStatus.server, isLate, rates: ratesByAddress.get(lastStatus.server.address) ?? null }
 }
 
-function toCoordinatorStatus({ known, answers, isLate, error }: PolledProcess): LiveCoordinatorStatus | null {
-  if (known?.type !== 'coordinator') return null
-  const { coordinator } = known
+function toCoordinatorStatus({
+  lastStatus,
+  answers,
+  isLate,
+  error,
+}: PolledProcess): LiveCoordinatorStatus | null {
+  if (lastStatus?.type !== 'coordinator') return null
+  const { coordinator } = lastStatus
   return answers ? { ...coordinator, isLate } : { ...coordinator, answers, error, role: 'silent' }
 }
 
@@ -318,7 +326,7 @@ const silentServer = (
  * down.
  */
 function newestChains(processes: readonly PolledProcess[]): LiveChainConfig[] {
-  const chainsOf = ({ known }: PolledProcess) => (known?.type === 'server' ? known.chains : [])
+  const chainsOf = ({ lastStatus }: PolledProcess) => (lastStatus?.type === 'server' ? lastStatus.chains : [])
   const newest = new Map<string, LiveChainConfig>()
   for (const chain of processes.flatMap(chainsOf))
     if (chain.epoch > (newest.get(chain.chain)?.epoch ?? -1)) newest.set(chain.chain, chain)

@@ -13,14 +13,16 @@ import { QuorumHost } from './quorum/quorum-host.ts'
 /** Returns random numbers for one purpose. The simulator derives them from its seed and the label. */
 type RngFor = (label: string) => Rng
 
-const quorumHost = (lease: boolean) => (options: ReplicaHostOptions, rngFor: RngFor) =>
-  new QuorumHost({ ...options, lease, rng: rngFor(`quorum ${options.chain}`) })
+const quorumHost =
+  ({ lease }: { readonly lease: boolean }) =>
+  (options: ReplicaHostOptions, rngFor: RngFor) =>
+    new QuorumHost({ ...options, lease, rng: rngFor(`quorum ${options.chain}`) })
 
 const HOSTS: Record<ReplicationProtocolName, (options: ReplicaHostOptions, rngFor: RngFor) => ReplicaHost> = {
   craq: (options) => new ChainHost(options),
   chain: (options) => new ChainHost({ ...options, tailReadsOnly: true }),
-  raft: quorumHost(false),
-  'raft-lease': quorumHost(true),
+  raft: quorumHost({ lease: false }),
+  'raft-lease': quorumHost({ lease: true }),
   'primary-backup': (options) => new PrimaryBackupHost(options),
   'primary-backup-local': (options) => new PrimaryBackupHost({ ...options, localReads: true }),
   abd: (options) => new AbdHost({ ...options, writesBack: true }),

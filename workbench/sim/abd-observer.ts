@@ -7,17 +7,22 @@ import { GenericGroupObserver } from './generic-group-observer.ts'
 import { assertInvariant } from './rules/violation.ts'
 
 /** Observes ABD groups. Whenever an operation succeeds, it looks at the key's register at every member. */
-export class AbdInvariantObserver extends GenericGroupObserver {
+export class AbdObserver extends GenericGroupObserver {
   /** Begins to watch the replicas that a server has opened. */
-  override look(name: string): void {
-    const server = this.servers.find((one) => one.name === name)
+  override look(serverName: string): void {
+    const server = this.servers.find((one) => one.name === serverName)
     for (const chain of this.logs.keys()) {
       const host = server?.hosted(chain)
-      if (host instanceof AbdHost) host.outbox.onSuccess ??= (operation) => this.#check(name, host, operation)
+      if (host instanceof AbdHost)
+        host.outbox.onSuccess ??= (operation) => this.#check(serverName, host, operation)
     }
   }
 
-  #check(name: string, { chain, config, abd }: AbdHost, { key, register, isWrite }: AbdOperation): void {
+  #check(
+    serverName: string,
+    { chain, config, abd }: AbdHost,
+    { key, register, isWrite }: AbdOperation,
+  ): void {
     if (abd === null || config === null) return
     const describeOperation = () =>
       `${isWrite ? 'a write' : 'a read'} of "${key}" with ${JSON.stringify(register.tag)}`
@@ -25,16 +30,16 @@ export class AbdInvariantObserver extends GenericGroupObserver {
     const syncedRegisters = config.members.flatMap(
       ({ server }) => this.#hostAt(server, chain)?.registers.synced(key) ?? [],
     )
-    checkOneValue(name, register, syncedRegisters, describeOperation)
+    checkOneValue(serverName, register, syncedRegisters, describeOperation)
     // Without the write-back, reads break this invariant by design. The checker reports the stale reads.
     if (!isWrite && !abd.writesBack) return
-    const holders =
+    const holderCount =
       abd.memberCount - syncedRegisters.filter(({ tag }) => isHigherTag(register.tag, tag)).length
     assertInvariant(
       'SyncedAtMajority',
-      holders >= abd.majority,
-      name,
-      () => `${describeOperation()} ends with ${holders} holders`,
+      holderCount >= abd.majority,
+      serverName,
+      () => `${describeOperation()} ends with ${holderCount} holders`,
     )
   }
 
@@ -45,17 +50,17 @@ export class AbdInvariantObserver extends GenericGroupObserver {
 }
 
 function checkOneValue(
-  name: string,
-  ours: TaggedRegister,
+  serverName: string,
+  register: TaggedRegister,
   syncedRegisters: readonly TaggedRegister[],
   describeOperation: () => string,
 ): void {
   const differs = ({ tag, value }: TaggedRegister) =>
-    sameTag(tag, ours.tag) && !areBytesEqual(value, ours.value)
+    sameTag(tag, register.tag) && !areBytesEqual(value, register.value)
   assertInvariant(
     'OneValuePerTag',
     !syncedRegisters.some(differs),
-    name,
+    serverName,
     () => `a member has another value than ${describeOperation()}`,
   )
 }

@@ -10,7 +10,7 @@ import type { SimDataServer } from './server/sim-data-server.ts'
 const HEAD_MOVES_WITHIN_S = 60
 
 /**
- * Call this when the chains are whole. If one server's clock is far from all others, which agree, it must not
+ * Call this when no chain lacks members. If one server's clock is far from all others, which agree, it must not
  * stay the head of a chain in which two members outvote it.
  */
 export async function checkHeadsHaveRightClocks(cluster: SimCluster): Promise<void> {
@@ -37,7 +37,7 @@ export async function checkHeadsHaveRightClocks(cluster: SimCluster): Promise<vo
   )
 }
 
-/** Sets the clocks of all servers to the latest one. A clock that is set back could hide a suspension. */
+/** Sets the clocks of all servers to the latest one, so that none jumps backwards. */
 export function setWallClocks({ servers }: SimCluster): void {
   const latestMs = Math.max(...servers.map(({ process }) => process.wallMs()))
   for (const { process } of servers) process.skewWallClock(latestMs - process.wallMs())

@@ -9,13 +9,13 @@ import type { MessageFaultRates } from './kernel/transport.ts'
 import { ReserveChecker } from './rules/reserve.ts'
 import { Violation } from './rules/violation.ts'
 
-export type FaultInjectorClusterAccess = ReturnType<typeof createFaultInjectorClusterAccess>
+export type ClusterFaults = ReturnType<typeof createClusterFaults>
 
 /**
  * The interface through which the nemesis inspects and acts on the cluster. Faults of single
  * processes, disks and links are injected directly, not through it.
  */
-export function createFaultInjectorClusterAccess(cluster: SimCluster) {
+export function createClusterFaults(cluster: SimCluster) {
   const server = (name: string) => cluster.servers.find((one) => one.name === name)
   const coordinator = (name: string) => cluster.coordinators.find((one) => one.name === name)
   const reserves = new ReserveChecker()
@@ -28,7 +28,7 @@ export function createFaultInjectorClusterAccess(cluster: SimCluster) {
     clients: [
       ...cluster.clients.map(({ process }) => process.name),
       ...cluster.znodeClients.map(({ name }) => name),
-      ...cluster.furtherClients.map(({ name }) => name),
+      ...cluster.pluggableClients.map(({ name }) => name),
     ],
     get chains() {
       return cluster.chains
@@ -103,35 +103,36 @@ export function createFaultInjectorClusterAccess(cluster: SimCluster) {
       const index = cluster.clients.findIndex(({ process }) => process.name === name)
       cluster.workloads[index]?.burst(requests)
       cluster.znodeClients.find((one) => one.name === name)?.burst(requests)
-      cluster.furtherClients.find((one) => one.name === name)?.burst(requests)
+      cluster.pluggableClients.find((one) => one.name === name)?.burst(requests)
     },
   }
 }
 
-/** The operator commands that the fault injector can issue. */
+/** The operator commands that the nemesis can issue. */
 function createOperatorCommands(cluster: SimCluster) {
-  let drains = 0
-  let wanted = cluster.shape.replicationFactor
+  let drainCount = 0
+  let replicationFactor = cluster.shape.replicationFactor
   return {
     /**
      * Drains a server: removes it from its chains. Drains alternate between removing the server immediately
      * and waiting for a replacement first.
      */
-    drain: (name: string) => cluster.operator.drain(name, drains++ % 2 === 0 ? 'at-once' : 'once-replaced'),
+    drain: (name: string) =>
+      cluster.operator.drain(name, drainCount++ % 2 === 0 ? 'at-once' : 'once-replaced'),
     undrain: (name: string) => cluster.operator.undrain(name),
     /** Sets the replication factor of all chains. Null restores the initial value. */
     scale: (replicas: number | null) => {
       const next = replicas ?? cluster.shape.replicationFactor
-      if (next !== wanted) cluster.operator.scale(next)
-      wanted = next
+      if (next !== replicationFactor) cluster.operator.scale(next)
+      replicationFactor = next
     },
     /**
      * Orders that a range of hash slots moves to the chain `to`. The range includes keys that clients are
      * using. @returns a function that cancels the order.
      */
     moveSlots: ({ to, from, share }: { to: string; from: number; share: number }): (() => void) => {
-      const used = cluster.groups.inUse.map(({ counter }) => slotOfKey(counter))
-      const middle = used[Math.floor(from * used.length)] ?? 0
+      const slotsInUse = cluster.groups.inUse.map(({ counter }) => slotOfKey(counter))
+      const middle = slotsInUse[Math.floor(from * slotsInUse.length)] ?? 0
       const first = Math.max(0, Math.floor(middle - (share * SLOT_COUNT) / 2))
       const last = Math.min(SLOT_COUNT - 1, Math.ceil(middle + (share * SLOT_COUNT) / 2))
       return cluster.operator.moveSlots(resolveFaultTargetChain(cluster, to), [[first, last]])
@@ -191,11 +192,10 @@ function override(cluster: SimCluster, chain: string): boolean {
   if (config.members.some(({ server, serving }) => serving && isUp(server))) return false
   const candidates = cluster.servers
     .filter(({ name }) => isUp(name))
-    .map((server) => ({
-      server,
-      last: server.replicas?.get(config.chain)?.log.last ?? -1,
-    }))
-    .filter(({ last }) => last >= 0)
+    .flatMap((server) => {
+      const last = server.replicas?.get(config.chain)?.log.last
+      return last === undefined ? [] : [{ server, last }]
+    })
     .sort((a, b) => b.last - a.last)
   const best = candidates[0]?.server
   if (best === undefined) return false

@@ -3,7 +3,7 @@ import type { EarlyAnswerOptions } from '../../client/core/early-answers.ts'
 import type { Durability } from '../../protocol/cluster.ts'
 import type { Key } from '../../protocol/ids.ts'
 import type { ReplicationProtocolName } from '../../protocol/replication.ts'
-import type { SimNetworkDiskClockSettings } from './faults/plan.ts'
+import type { SimEnvironment } from './faults/plan.ts'
 import { SSD_LATENCY_MODEL } from './kernel/disk.ts'
 import { LAN_TIMING_MODEL } from './kernel/network-model.ts'
 import type { SiteLayout } from './sites.ts'
@@ -151,7 +151,7 @@ export const SMALL_CLUSTER_SHAPE: SimClusterShape = {
 }
 
 /** Fast links and disks, and clocks that agree. */
-export const FAULT_FREE_ENVIRONMENT: SimNetworkDiskClockSettings = {
+export const FAULT_FREE_ENVIRONMENT: SimEnvironment = {
   latencyUs: LAN_TIMING_MODEL.latencyUs,
   slowMessageShare: LAN_TIMING_MODEL.slowShare,
   breakAfterUs: LAN_TIMING_MODEL.breakAfterUs,

@@ -16,11 +16,11 @@ import {
   supportsFeature,
 } from '../../protocol/replication.ts'
 import { CLUSTER_ZNODE_PATHS } from '../../runtime/cluster-znodes.ts'
-import { AbdInvariantObserver } from './abd-observer.ts'
+import { AbdObserver } from './abd-observer.ts'
 import { SIM_VALUE_BYTES_MAX } from './client/boundary-values.ts'
-import { HistoryRecorder } from './client/history.ts'
+import { HistoryRecorder } from './client/history-recorder.ts'
 import { WorkloadKeyGroupPool } from './client/key-groups.ts'
-import type { PipelinedWriteWorkload } from './client/pipelines.ts'
+import type { PipelinedWriteWorkload } from './client/pipelined-write-workload.ts'
 import type { PluggableSimClient } from './client/pluggable-client.ts'
 import { SimClient } from './client/sim-client.ts'
 import { CommittedWritesByKey, WeakReadViolation } from './client/weak-reads.ts'
@@ -32,12 +32,12 @@ import {
   SMALL_CLUSTER_SHAPE,
 } from './cluster-shape.ts'
 import type { SimProcessAndNetwork } from './control/session-environment.ts'
-import { SimChainManager } from './control/sim-manager.ts'
+import { SimManager } from './control/sim-manager.ts'
 import { SimCoordinator } from './coordinator/sim-coordinator.ts'
-import { FaultAtlas, PromiseSuspended } from './faults/fault-atlas.ts'
-import type { SimNetworkDiskClockSettings } from './faults/plan.ts'
+import { FaultAtlas, GuaranteeSuspended } from './faults/fault-atlas.ts'
+import type { SimEnvironment } from './faults/plan.ts'
 import { GenericGroupObserver } from './generic-group-observer.ts'
-import { HermesInvariantObserver } from './hermes-observer.ts'
+import { HermesObserver } from './hermes-observer.ts'
 import type { DiskLatencyModel } from './kernel/disk.ts'
 import type { SimProcess } from './kernel/process.ts'
 import type { Rng } from './kernel/rng.ts'
@@ -46,11 +46,11 @@ import { AdjustableMessageFaultRates } from './kernel/transport.ts'
 import { SimWorld } from './kernel/world.ts'
 import { ClusterInvariantObserver } from './observer/observer.ts'
 import type { ObservedCluster } from './observer/view.ts'
-import { SimHumanOperator } from './operator.ts'
-import { PrimaryBackupInvariantObserver } from './primary-backup-observer.ts'
-import { QuorumInvariantObserver } from './quorum-observer.ts'
+import { SimOperator } from './operator.ts'
+import { PrimaryBackupObserver } from './primary-backup-observer.ts'
+import { QuorumObserver } from './quorum-observer.ts'
 import {
-  isReplicaGroupFullyFormed,
+  isReplicaGroupWhole,
   type ReplicaGroupObserver,
   type SimReplicaHostFactory,
 } from './replica-group-observer.ts'
@@ -91,7 +91,7 @@ const QUORUM_BATCH_MS = 500
  * A limit on the results of earlier writes that the head remembers for one client session. It is so low that
  * pipelined writes reach it, and the head answers OVERLOADED.
  */
-const SESSION_RESULTS_FEW = 16
+const SESSION_RESULTS_MAX = 16
 
 /** Limits with which scrubs follow each other closely, and take several steps even in a small store. */
 const FREQUENT_SCRUB_LIMITS = {
@@ -106,7 +106,7 @@ export interface SimClusterOptions {
   /** Missing fields default to those of `SMALL_CLUSTER_SHAPE`. */
   readonly shape?: Partial<SimClusterShape>
   /** Default: `FAULT_FREE_ENVIRONMENT`. */
-  readonly environment?: SimNetworkDiskClockSettings
+  readonly environment?: SimEnvironment
   readonly trace?: HashedEventTrace
   /**
    * If false, clocks may drift by more than leases allow, so lease guarantees do not apply. Default: true.
@@ -155,13 +155,13 @@ const GROUP_OBSERVERS: {
 } = {
   craq: null,
   chain: null,
-  raft: QuorumInvariantObserver,
-  'raft-lease': QuorumInvariantObserver,
-  abd: AbdInvariantObserver,
-  'abd-no-write-back': AbdInvariantObserver,
-  'primary-backup': PrimaryBackupInvariantObserver,
-  hermes: HermesInvariantObserver,
-  'primary-backup-local': PrimaryBackupInvariantObserver,
+  raft: QuorumObserver,
+  'raft-lease': QuorumObserver,
+  abd: AbdObserver,
+  'abd-no-write-back': AbdObserver,
+  'primary-backup': PrimaryBackupObserver,
+  hermes: HermesObserver,
+  'primary-backup-local': PrimaryBackupObserver,
 }
 
 /**
@@ -187,15 +187,15 @@ export class SimCluster extends SimWorld {
   /** Checks the invariants of the other replication protocols. Null for CRAQ and chain replication. */
   readonly groupObserver: ReplicaGroupObserver | null
   readonly coordinators: SimCoordinator[]
-  readonly managers = new Map<string, SimChainManager>()
+  readonly managers = new Map<string, SimManager>()
   readonly servers: SimDataServer[] = []
   readonly workloads: readonly KvClientWorkload[]
   readonly clients: readonly SimClient[]
   /** The pipelined writes that `simulate` gives to the last `shape.pipeliningClients` of `clients`. */
   readonly pipelines = new Map<SimClient, PipelinedWriteWorkload>()
   readonly znodeClients: ZnodeWorkload[] = []
-  readonly furtherClients: PluggableSimClient[] = []
-  readonly operator: SimHumanOperator
+  readonly pluggableClients: PluggableSimClient[] = []
+  readonly operator: SimOperator
   readonly history: HistoryRecorder
   readonly groups: WorkloadKeyGroupPool
   readonly atlas: FaultAtlas = new FaultAtlas(this)
@@ -252,7 +252,7 @@ export class SimCluster extends SimWorld {
     this.groups = new WorkloadKeyGroupPool(this.chains, shape)
     this.clients = Array.from({ length: clients }, (_, i) => this.#makeClient(i))
     this.workloads = this.clients.map((client, i) => this.#makeWorkload(client, i))
-    this.operator = new SimHumanOperator(this.addProcess('operator'), this.network, this.coordinatorNames)
+    this.operator = new SimOperator(this.addProcess('operator'), this.network, this.coordinatorNames)
   }
 
   // Chains and processes.
@@ -297,18 +297,19 @@ export class SimCluster extends SimWorld {
   }
 
   #createGroupObserver(): ReplicaGroupObserver | null {
-    const { [this.shape.replication]: Observer = GenericGroupObserver } = GROUP_OBSERVERS
+    const Observer = GROUP_OBSERVERS[this.shape.replication]
+    if (Observer === undefined) return new GenericGroupObserver(this.servers, this.chains)
     return Observer === null ? null : new Observer(this.servers, this.chains)
   }
 
   /** Adds a coordinator with a new id that waits to be added to the ensemble, but does not start it. */
   addCoordinator(): SimCoordinator {
-    const coordinator = this.#makeCoordinator(`coordinator-${this.coordinators.length + 1}`, true)
+    const coordinator = this.#makeCoordinator(`coordinator-${this.coordinators.length + 1}`, { joins: true })
     this.coordinators.push(coordinator)
     return coordinator
   }
 
-  #makeCoordinator(name: string, joins = false): SimCoordinator {
+  #makeCoordinator(name: string, { joins = false } = {}): SimCoordinator {
     const { snapshotEntries, pace } = this.shape
     return new SimCoordinator({
       process: this.addProcess(name),
@@ -371,7 +372,7 @@ export class SimCluster extends SimWorld {
         onVersionAnswered: (_, replica, epoch) => this.observer.versionAnswered(replica, epoch),
         ...(onFailure === undefined
           ? {}
-          : { onWrongVersion: ({ process }, wrong) => this.onBug(process, wrong) }),
+          : { onWrongVersion: ({ process }, violation) => this.onBug(process, violation) }),
         onEarlyAnswer: (server, sent) =>
           this.#runCheck(server.process, () => this.observer.answeredEarly(server, sent)),
         fence: (replica, message) => this.#fence(replica, message),
@@ -417,7 +418,7 @@ export class SimCluster extends SimWorld {
       process: this.addProcess(`client-${index + 1}`),
       servers: this.servers.map(({ name }) => name),
       exactlyOnce: index >= plainClients * clients || this.#clientPipelines(index),
-      ...(this.#clientPipelines(index) && { limits: { sessionWindowMax: 2 * SESSION_RESULTS_FEW } }),
+      ...(this.#clientPipelines(index) && { limits: { sessionWindowMax: 2 * SESSION_RESULTS_MAX } }),
       mayLoseMessages: index % 3 === 2,
       caches: this.#clientHasCache(index),
       mirrors: this.#mirroredPrefix(index),
@@ -458,13 +459,13 @@ export class SimCluster extends SimWorld {
 
   startClients(): void {
     for (const { process } of this.clients) this.start(process.name)
-    for (const { name } of [...this.znodeClients, ...this.furtherClients]) this.start(name)
+    for (const { name } of [...this.znodeClients, ...this.pluggableClients]) this.start(name)
   }
 
   /**
-   * Starts the cluster, and then the clients once all chains are complete.
+   * Starts the cluster, and then the clients once all chains are whole.
    *
-   * @returns whether the chains became complete within a virtual minute.
+   * @returns whether the chains became whole within a virtual minute.
    */
   async begin(): Promise<boolean> {
     this.boot()
@@ -480,7 +481,7 @@ export class SimCluster extends SimWorld {
     const server = this.servers.find((one) => one.name === name)
     if (server !== undefined) return server.boot()
     this.znodeClients.find((one) => one.name === name)?.start()
-    this.furtherClients.find((one) => one.name === name)?.start()
+    this.pluggableClients.find((one) => one.name === name)?.start()
     const index = this.clients.findIndex(({ process }) => process.name === name)
     this.workloads[index]?.start()
     for (const [client, pipelines] of this.pipelines) if (client.process.name === name) pipelines.start()
@@ -495,7 +496,7 @@ export class SimCluster extends SimWorld {
 
   /** The manager runs in the coordinator's process, as in production. */
   #startManager(process: SimProcess): void {
-    const manager = new SimChainManager(
+    const manager = new SimManager(
       { process, network: this.network },
       {
         coordinators: this.coordinatorNames,
@@ -530,11 +531,7 @@ export class SimCluster extends SimWorld {
     return this.chains.every((chain) => {
       const config = this.observer.tree.config(chain)
       if (this.groupObserver !== null) return this.groupObserver.isWhole(chain, config, wanted)
-      return isReplicaGroupFullyFormed(
-        config,
-        wanted,
-        (name) => this.server(name).replicas?.get(chain) ?? null,
-      )
+      return isReplicaGroupWhole(config, wanted, (name) => this.server(name).replicas?.get(chain) ?? null)
     })
   }
 
@@ -583,8 +580,8 @@ export class SimCluster extends SimWorld {
     if (this.#options.onFailure === undefined) return this.observer.replicas.fence(replica, message)
     const process = this.process(replica.self)
     if (this.failure !== null || process === null) return null
-    const handled = this.observer.replicas.fence(replica, message)
-    return handled === null ? null : () => this.#runCheck(process, handled)
+    const checkAfterHandling = this.observer.replicas.fence(replica, message)
+    return checkAfterHandling === null ? null : () => this.#runCheck(process, checkAfterHandling)
   }
 
   protected override onRan(process: SimProcess): void {
@@ -626,11 +623,11 @@ export class SimCluster extends SimWorld {
     return this.failure !== null || this.atlas.suspension !== null
   }
 
-  /** @throws {PromiseSuspended} a member that has lost files goes on alone, so nothing more can be checked. */
+  /** @throws {GuaranteeSuspended} a member that has lost files goes on alone, so nothing more can be checked. */
   override async seconds(count: number): Promise<void> {
     await super.seconds(count)
     if (this.failure === null && this.atlas.suspension !== null)
-      throw new PromiseSuspended(this.atlas.suspension)
+      throw new GuaranteeSuspended(this.atlas.suspension)
   }
 }
 
@@ -658,7 +655,7 @@ function chainLimitsFor(shape: SimClusterShape): ChainLimits {
     snapshotPageBytes: Math.min(CHAIN_LIMITS.snapshotPageBytes, retainedBytesMax / 20),
     ...(retainedBytesMax < CHAIN_LIMITS.snapshotPageBytes && { snapshotPagesInFlight: 1 }),
     busyReadsPerSecond: shape.busyReadsPerSecond,
-    ...(shape.pipeliningClients > 0 && { sessionResultsMax: SESSION_RESULTS_FEW }),
+    ...(shape.pipeliningClients > 0 && { sessionResultsMax: SESSION_RESULTS_MAX }),
     ...(shape.scrubsOften && FREQUENT_SCRUB_LIMITS),
     heartbeatMs: CHAIN_LIMITS.heartbeatMs * pace,
     retryMs: CHAIN_LIMITS.retryMs * pace,

@@ -33,22 +33,22 @@ export function startExpiryWorkload(cluster: SimCluster, plan: FaultPlan): Expir
     codec,
     tickMs: CLIENT_TICK_MS,
   })
-  const keys = new ExpiryWorkload({
+  const workload = new ExpiryWorkload({
     client,
     rng,
     servers: () => cluster.servers.map(({ process }) => process),
     asksHead: !hasFixedMembers(replication),
   })
-  keys.start()
-  return keys
+  workload.start()
+  return workload
 }
 
 /** Checks that a key which has expired on all clocks is deleted soon, even if no client reads it. */
 export async function checkExpiredKeysDeleted(cluster: SimCluster): Promise<void> {
   const wallMs = asMillis(Math.min(...cluster.servers.map(({ process }) => process.wallMs())))
-  const copies = () =>
+  const replicas = () =>
     cluster.servers.flatMap((server) => cluster.chains.flatMap((chain) => server.hosted(chain) ?? []))
   await advanceTimeUntilOrFail(cluster, 'expired keys are deleted', DELETED_WITHIN_S, () =>
-    copies().every(({ status, store }) => !status.serving || store.expired(wallMs, 1).length === 0),
+    replicas().every(({ status, store }) => !status.serving || store.expired(wallMs, 1).length === 0),
   )
 }

@@ -2,8 +2,8 @@ import { checkLinearizability } from './checker/check.ts'
 import { keyValueModel } from './checker/models/key-value.ts'
 import type { HistoryOperation } from './checker/operations.ts'
 import { combineVerdicts, type LinearizabilityVerdict } from './checker/verdict.ts'
-import type { HistoryRecorder } from './client/history.ts'
-import { eventsToOperations } from './client/history.ts'
+import type { HistoryRecorder } from './client/history-recorder.ts'
+import { eventsToOperations } from './client/history-recorder.ts'
 import type { SimCluster } from './cluster.ts'
 import { checkNoLeakedCollectionParts } from './rules/collection-parts.ts'
 import { sessionsOwningEphemerals } from './znode-client/ephemerals.ts'
@@ -70,28 +70,28 @@ export async function stopClientsAndRunFinalChecks(cluster: SimCluster): Promise
 function checkStoresForLeaks(cluster: SimCluster): void {
   for (const server of cluster.servers)
     for (const chain of cluster.chains) {
-      const copy = server.hosted(chain)
-      if (copy?.status.receivingSnapshot !== false) continue
+      const replica = server.hosted(chain)
+      if (replica?.status.receivingSnapshot !== false) continue
       // A member that has left during a slot move keeps the collections that were only half copied or
       // deleted.
-      const hasLeftDuringMove = !copy.status.serving && copy.keyCount === null
-      if (!hasLeftDuringMove) checkNoLeakedCollectionParts(copy.store, `${server.name} ${chain}`)
+      const hasLeftDuringMove = !replica.status.serving && replica.keyCount === null
+      if (!hasLeftDuringMove) checkNoLeakedCollectionParts(replica.store, `${server.name} ${chain}`)
     }
 }
 
 /** Checks that every client has a working session, and that no ended session has left an ephemeral znode. */
 async function finishZnodes(cluster: SimCluster): Promise<void> {
   const { znodeClients, observer } = cluster
-  let working = 0
+  let workingSessions = 0
   for (const client of znodeClients)
-    client.readAtLast(() => {
-      working++
+    client.runFinalRead(() => {
+      workingSessions++
     })
   await advanceTimeUntilOrFail(
     cluster,
     'every session works or is renewed',
     READ_WITHIN_S,
-    () => working === znodeClients.length,
+    () => workingSessions === znodeClients.length,
   )
   await advanceTimeUntilOrFail(cluster, 'ephemerals of sessions that are over are gone', READ_WITHIN_S, () =>
     sessionsOwningEphemerals(observer.tree.tree).every((owner) =>

@@ -1,6 +1,6 @@
 import { CLUSTER_ZNODE_PATHS } from '../../runtime/cluster-znodes.ts'
 import type { SimCluster } from './cluster.ts'
-import { SimChainManager } from './control/sim-manager.ts'
+import { SimManager } from './control/sim-manager.ts'
 import { SimCoordinator } from './coordinator/sim-coordinator.ts'
 import type { SimProcess } from './kernel/process.ts'
 import { assertInvariant } from './rules/violation.ts'
@@ -68,7 +68,7 @@ export class ForeignSimCluster {
   }
 
   #startManager(): void {
-    void new SimChainManager(
+    void new SimManager(
       { network: this.#ours.network, process: this.#process },
       {
         coordinators: [COORDINATOR],

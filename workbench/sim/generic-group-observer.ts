@@ -1,6 +1,6 @@
 import type { ChainConfig } from '../../protocol/chain-config.ts'
 import type { ChainId } from '../../protocol/ids.ts'
-import { isReplicaGroupFullyFormed, ReplicaGroupObserver } from './replica-group-observer.ts'
+import { isReplicaGroupWhole, ReplicaGroupObserver } from './replica-group-observer.ts'
 import type { SimDataServer } from './server/sim-data-server.ts'
 
 /**
@@ -15,16 +15,19 @@ export class GenericGroupObserver extends ReplicaGroupObserver {
   /**
    * Whether all members serve. A fixed member stays a member when it restarts, so incarnations are ignored.
    */
-  isWhole(chain: ChainId, formed: ChainConfig | null, wanted: number): boolean {
-    return isReplicaGroupFullyFormed(formed, wanted, (name) => {
+  isWhole(chain: ChainId, committedConfig: ChainConfig | null, wanted: number): boolean {
+    return isReplicaGroupWhole(committedConfig, wanted, (name) => {
       const status = this.servers.find(({ id }) => id === name)?.hosted(chain)?.status
-      const member = formed?.members.find(({ server }) => server === name)
+      const member = committedConfig?.members.find(({ server }) => server === name)
       if (status === undefined || member === undefined) return null
-      return { serving: status.serving && status.epoch === formed?.epoch, incarnation: member.incarnation }
+      return {
+        serving: status.serving && status.epoch === committedConfig?.epoch,
+        incarnation: member.incarnation,
+      }
     })
   }
 
-  protected describeCopy(server: SimDataServer, chain: ChainId): string | null {
+  protected describeReplica(server: SimDataServer, chain: ChainId): string | null {
     const status = server.hosted(chain)?.status
     return status === undefined ? null : JSON.stringify(status)
   }

@@ -8,27 +8,28 @@ import { GenericGroupObserver } from './generic-group-observer.ts'
 import { assertInvariant } from './rules/violation.ts'
 
 /** Observes Hermes groups. It checks a key whenever a member has made it invalid, or valid again. */
-export class HermesInvariantObserver extends GenericGroupObserver {
+export class HermesObserver extends GenericGroupObserver {
   /** The keys that were invalid at a member after its last event, with their registers. */
   readonly #invalid = new WeakMap<HermesState, ReadonlyMap<Key, TaggedRegister>>()
 
   override look(name: string): void {
     const server = this.servers.find((one) => one.name === name)
     for (const chain of this.logs.keys()) {
-      const hosted = server?.hosted(chain)
-      if (hosted instanceof HermesHost) this.#lookAt(hosted.state)
+      const host = server?.hosted(chain)
+      if (host instanceof HermesHost) this.#checkChangedKeys(host.state)
     }
   }
 
-  #lookAt(state: HermesState): void {
+  #checkChangedKeys(state: HermesState): void {
     const before = this.#invalid.get(state)
     if (state.keys.size === 0 && before === undefined) return
     const invalid = new Map<Key, TaggedRegister>()
     for (const { key, register, isValid } of state.keys.values()) if (!isValid) invalid.set(key, register)
     if (invalid.size === 0) this.#invalid.delete(state)
     else this.#invalid.set(state, invalid)
-    for (const [key, register] of invalid) if (before?.get(key) !== register) this.#checkTag(state, key)
-    for (const key of before?.keys() ?? []) if (!invalid.has(key)) this.#checkValid(state, key)
+    for (const [key, register] of invalid)
+      if (before?.get(key) !== register) this.#checkOneValuePerTag(state, key)
+    for (const key of before?.keys() ?? []) if (!invalid.has(key)) this.#checkValidMeansSynced(state, key)
   }
 
   /** Checks all keys, also those that a member has copied or read from its disk. */
@@ -36,12 +37,12 @@ export class HermesInvariantObserver extends GenericGroupObserver {
     for (const chain of this.logs.keys())
       for (const state of this.#statesOf(chain))
         for (const { key } of state.registers.page(null, Number.POSITIVE_INFINITY).items) {
-          this.#checkTag(state, key)
-          if (state.keys.get(key)?.isValid ?? true) this.#checkValid(state, key)
+          this.#checkOneValuePerTag(state, key)
+          if (state.keys.get(key)?.isValid ?? true) this.#checkValidMeansSynced(state, key)
         }
   }
 
-  #checkValid(state: HermesState, key: Key): void {
+  #checkValidMeansSynced(state: HermesState, key: Key): void {
     const { tag } = state.registers.newest(key)
     for (const other of this.#servingWith(state))
       assertInvariant(
@@ -52,7 +53,7 @@ export class HermesInvariantObserver extends GenericGroupObserver {
       )
   }
 
-  #checkTag(state: HermesState, key: Key): void {
+  #checkOneValuePerTag(state: HermesState, key: Key): void {
     const { tag, value } = state.registers.newest(key)
     for (const other of this.#servingWith(state)) {
       const theirs = other.registers.newest(key)
@@ -79,8 +80,8 @@ export class HermesInvariantObserver extends GenericGroupObserver {
 
   #statesOf(chain: ChainId): HermesState[] {
     return this.servers.flatMap((server) => {
-      const hosted = server.hosted(chain)
-      return hosted instanceof HermesHost ? [hosted.state] : []
+      const host = server.hosted(chain)
+      return host instanceof HermesHost ? [host.state] : []
     })
   }
 }

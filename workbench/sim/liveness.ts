@@ -101,12 +101,12 @@ function whyChainCouldBeBetter(cluster: SimCluster, chain: ChainId): string | nu
   const view = manager?.lastView
   if (!view?.chains.get(chain)?.config) return null
   const isManagerHealthy = coordinators.some((one) => one.name === host && isHealthy(one))
-  const waitsLong = view.probations?.some(
+  const hasLongProbation = view.probations?.some(
     (one) =>
       Math.max(one.isOver ? 0 : one.lengthMs, waitAfterStreakMs(DEFAULT_PLANNER_LIMITS, one)) >
       1000 * PROBATION_AWAITED_S,
   )
-  if (!isManagerHealthy || waitsLong) return null
+  if (!isManagerHealthy || hasLongProbation) return null
   const isCut = (a: string, b: string) => network.isCut(a, b) || network.isCut(b, a)
   const members: string[] = toServerIds(config.members)
   const working: WorkingServer[] = []
@@ -135,8 +135,8 @@ function whyChainCouldBeBetter(cluster: SimCluster, chain: ChainId): string | nu
   // An idle spare may be quick only for lack of load, so only a quick member shows that another is slow.
   if (working.every(({ name, isSlow }) => isSlow || !members.includes(name))) return null
   const { placement = [] } = view.options
-  const truth = { working, isCut, placement, wanted: desiredChainLength(view.options, chain) }
-  const why = findBetterChain(truth, toServerIds(servingMembers(config)), members)
+  const trueCluster = { working, isCut, placement, wanted: desiredChainLength(view.options, chain) }
+  const why = findBetterChain(trueCluster, toServerIds(servingMembers(config)), members)
   return why && `${chain} with ${why}`
 }
 

@@ -18,7 +18,7 @@ import {
   slotMoveOrderPath,
   slotMoveOrderToJson,
 } from '../../runtime/cluster-znodes.ts'
-import { rebuildZnodeTreeFromServers } from './control/recover-tree.ts'
+import { recoverZnodeTree } from './control/recover-tree.ts'
 import { openSimCoordinatorSession } from './control/sim-session.ts'
 import type { Network } from './kernel/network.ts'
 import type { SimProcess } from './kernel/process.ts'
@@ -35,7 +35,7 @@ const NOTICED_MS = [2_000, 30_000] as const
  * example, to remove a server from its chains or to reset a dead chain. Each order is retried until it
  * succeeds.
  */
-export class SimHumanOperator {
+export class SimOperator {
   readonly process: SimProcess
   readonly #network: Network
   readonly #coordinators: readonly string[]
@@ -43,8 +43,8 @@ export class SimHumanOperator {
   /** The newest order for each path. */
   readonly #orders = new Map<string, 'create' | 'delete'>()
   /** The replication factor that was ordered last, or null if none was. */
-  #replicas: number | null = null
-  #slotOrders = 0
+  #orderedReplicas: number | null = null
+  #slotOrderCount = 0
   #isRecovering = false
 
   constructor(process: SimProcess, network: Network, coordinators: readonly string[]) {
@@ -62,8 +62,8 @@ export class SimHumanOperator {
     })
   }
 
-  drain(server: string, order: ServerDrainMode = 'at-once'): void {
-    this.#order(drainOrderPath(server), 'create', drainOrderToZnodeData(order))
+  drain(server: string, mode: ServerDrainMode = 'at-once'): void {
+    this.#order(drainOrderPath(server), 'create', drainOrderToZnodeData(mode))
   }
 
   undrain(server: string): void {
@@ -80,16 +80,18 @@ export class SimHumanOperator {
 
   /** Changes the replication factor of all chains. */
   scale(replicas: number): void {
-    this.#replicas = replicas
+    this.#orderedReplicas = replicas
     this.process.kernel.scheduler.promised()
     void this.#scale(replicas)
   }
 
   async #scale(replicas: number): Promise<void> {
-    if (this.#session === null || this.#replicas !== replicas) return // a newer order has replaced this one
+    if (this.#session === null || this.#orderedReplicas !== replicas) return // a newer order has replaced this one
     try {
       // Use the newest value, because `changeClusterOptions` may retry after a newer order has succeeded.
-      await changeClusterOptions(this.#session, () => ({ replicationFactor: this.#replicas ?? replicas }))
+      await changeClusterOptions(this.#session, () => ({
+        replicationFactor: this.#orderedReplicas ?? replicas,
+      }))
     } catch (error) {
       if (!isCoordinatorError(error)) throw error
       this.process.promiseTimers.after(RETRY_MS, () => void this.#scale(replicas))
@@ -107,7 +109,7 @@ export class SimHumanOperator {
 
   /** Orders a slot move, as `catenary slots move` does. @returns a function that cancels the order. */
   moveSlots(to: string, slots: readonly SlotRange[]): () => void {
-    const path = slotMoveOrderPath(`order-${String(++this.#slotOrders).padStart(10, '0')}-by-hand`)
+    const path = slotMoveOrderPath(`order-${String(++this.#slotOrderCount).padStart(10, '0')}-by-hand`)
     this.#order(path, 'create', slotMoveOrderToJson({ to: asChainId(to), slots }))
     return () => this.#order(path, 'delete')
   }
@@ -142,11 +144,11 @@ export class SimHumanOperator {
 
   async #recover(servers: readonly SimDataServer[]): Promise<void> {
     try {
-      if (this.#session !== null && (await rebuildZnodeTreeFromServers(this.#session, servers))) {
+      if (this.#session !== null && (await recoverZnodeTree(this.#session, servers))) {
         this.#isRecovering = false
         // Repeat the last order to change the replication factor. If no data server had seen that order, it
         // was lost with the coordinators' data, and the recovery could not restore it.
-        if (this.#replicas !== null) void this.#scale(this.#replicas)
+        if (this.#orderedReplicas !== null) void this.#scale(this.#orderedReplicas)
         return
       }
     } catch (error) {

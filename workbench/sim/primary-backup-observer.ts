@@ -3,7 +3,7 @@ import type { Entry } from '../../protocol/entry.ts'
 import type { ChainId } from '../../protocol/ids.ts'
 import { PrimaryBackupHost } from '../protocols/primary-backup/host.ts'
 import { isPrimary, type PrimaryBackupState } from '../protocols/primary-backup/state.ts'
-import { isReplicaGroupFullyFormed, ReplicaGroupObserver } from './replica-group-observer.ts'
+import { isReplicaGroupWhole, ReplicaGroupObserver } from './replica-group-observer.ts'
 import { checkEntrySurvivesPowerCut } from './rules/committed-entries.ts'
 import { assertInvariant } from './rules/violation.ts'
 import type { SimDataServer } from './server/sim-data-server.ts'
@@ -12,7 +12,7 @@ import type { SimDataServer } from './server/sim-data-server.ts'
  * Observes primary/backup groups, which the manager forms and changes like chains. Checks that no entry is
  * committed while a member could still lose it, and that backups with local reads never commit first.
  */
-export class PrimaryBackupInvariantObserver extends ReplicaGroupObserver {
+export class PrimaryBackupObserver extends ReplicaGroupObserver {
   protected readonly agreementInvariant = 'CleanMeansCommitted'
   /** The highest commit point that any member of a group has had. */
   readonly #commits = new Map<ChainId, number>()
@@ -63,14 +63,14 @@ export class PrimaryBackupInvariantObserver extends ReplicaGroupObserver {
     }
   }
 
-  isWhole(chain: ChainId, formed: ChainConfig | null, wanted: number): boolean {
-    return isReplicaGroupFullyFormed(formed, wanted, (name) => {
+  isWhole(chain: ChainId, committedConfig: ChainConfig | null, wanted: number): boolean {
+    return isReplicaGroupWhole(committedConfig, wanted, (name) => {
       const server = this.servers.find(({ id }) => id === name)
       return server === undefined ? null : (stateAt(server, chain)?.replica ?? null)
     })
   }
 
-  protected describeCopy(server: SimDataServer, chain: ChainId): string | null {
+  protected describeReplica(server: SimDataServer, chain: ChainId): string | null {
     const state = stateAt(server, chain)
     if (state === null) return null
     const { serving, log, walDurable, reportState } = state.replica

@@ -1,6 +1,6 @@
 /**
- * Small simulations with one subject. A large seed draws from all features and faults, so it rarely meets
- * the one that a change concerns. A seed of a profile meets it often, in a fraction of the time.
+ * Small simulations with one subject. A run without a profile draws from all features and faults, so it
+ * rarely tests a given one. A profile tests its subject often, in a fraction of the time.
  */
 import {
   isLinearizable,
@@ -11,7 +11,7 @@ import type { SimClusterShape } from './cluster-shape.ts'
 import { CLIENT_CACHE_FAULT_KINDS, type FaultKind } from './faults/kinds.ts'
 
 export interface SimulationProfile {
-  /** The settings that all seeds share. The others are drawn as for a large seed. */
+  /** The settings that all seeds share. The others are drawn as without a profile. */
   readonly shape?: Partial<SimClusterShape>
   /** Whether Redis listeners and their clients take part. Default: false. */
   readonly redis?: boolean
@@ -24,7 +24,7 @@ export interface SimulationProfile {
 }
 
 interface ProfileVariant {
-  /** The kinds of faults. Unlike a large seed, a seed of a profile turns none of them off. */
+  /** The kinds of faults. All of them are enabled in every run. */
   readonly faults: readonly FaultKind[]
   /** The settings that differ from the profile's. */
   readonly shape?: Partial<SimClusterShape>

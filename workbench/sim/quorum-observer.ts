@@ -8,23 +8,23 @@ import { ReplicaGroupObserver } from './replica-group-observer.ts'
 import type { SimDataServer } from './server/sim-data-server.ts'
 
 /** Observes groups that replicate with Raft, and checks Raft's five properties in each group. */
-export class QuorumInvariantObserver extends ReplicaGroupObserver {
+export class QuorumObserver extends ReplicaGroupObserver {
   protected readonly agreementInvariant = 'StateMachineSafety'
-  readonly #rafts = new Map(
+  readonly #raftObservers = new Map(
     Array.from(this.logs.keys(), (chain) => [
       chain,
-      new RaftInvariantObserver(membersOf(this.servers, chain)),
+      new RaftInvariantObserver(asObservedCluster(this.servers, chain)),
     ]),
   )
 
   override look(name: string): void {
     const server = this.servers.find((one) => one.name === name)
     if (server === undefined) return
-    for (const [chain, observer] of this.#rafts) observer.look(memberAt(server, chain))
+    for (const [chain, observer] of this.#raftObservers) observer.look(memberAt(server, chain))
   }
 
   check(): void {
-    for (const observer of this.#rafts.values()) observer.check()
+    for (const observer of this.#raftObservers.values()) observer.check()
   }
 
   /** The newest configuration that a member knows, leader first. */
@@ -38,9 +38,9 @@ export class QuorumInvariantObserver extends ReplicaGroupObserver {
   }
 
   /** Whether all members are up, follow one leader, and have applied what that leader has committed. */
-  isWhole(chain: ChainId, formed: ChainConfig | null): boolean {
-    if (formed === null || formed.members.length === 0) return false
-    const rafts = formed.members.map(({ server }) => {
+  isWhole(chain: ChainId, committedConfig: ChainConfig | null): boolean {
+    if (committedConfig === null || committedConfig.members.length === 0) return false
+    const rafts = committedConfig.members.map(({ server }) => {
       const found = this.servers.find(({ id }) => id === server)
       return found === undefined ? null : raftAt(found, chain)
     })
@@ -52,7 +52,7 @@ export class QuorumInvariantObserver extends ReplicaGroupObserver {
     )
   }
 
-  protected describeCopy(server: SimDataServer, chain: ChainId): string | null {
+  protected describeReplica(server: SimDataServer, chain: ChainId): string | null {
     const raft = raftAt(server, chain)
     if (raft === null) return null
     const { role, term, leader, log, commit, writes } = raft
@@ -79,7 +79,7 @@ const memberAt = (server: SimDataServer, chain: ChainId) => ({
 })
 
 /** Presents the servers of one Raft group in the form that `RaftInvariantObserver` expects. */
-const membersOf = (servers: readonly SimDataServer[], chain: ChainId) => ({
+const asObservedCluster = (servers: readonly SimDataServer[], chain: ChainId) => ({
   servers: [],
   get coordinators() {
     return servers.map((server) => memberAt(server, chain))

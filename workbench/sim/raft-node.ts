@@ -96,7 +96,7 @@ type EffectOf<Type extends RaftEffect['type']> = Extract<RaftEffect, { type: Typ
  * The effects that Raft requested while it handled one event, in order: messages to send, disk writes and so
  * on.
  */
-export class RaftEffectRecorder {
+export class RaftEffects {
   readonly all: readonly RaftEffect[]
 
   constructor(all: readonly RaftEffect[]) {
@@ -200,22 +200,22 @@ export class RaftNode {
   // Events.
 
   /** Hands an event to the core. While the member is down, nothing happens. */
-  step(event: RaftEvent): RaftEffectRecorder {
-    if (!this.up) return new RaftEffectRecorder([])
+  step(event: RaftEvent): RaftEffects {
+    if (!this.up) return new RaftEffects([])
     const { broken } = this.#options
-    const recorder = new RecordingOutbox()
-    const before = this.pending.length
+    const outbox = new RecordingOutbox()
+    const pendingCountBefore = this.pending.length
     step(
       this.raft,
       deepFreeze(broken?.hears === undefined ? event : withRewrittenMessage(broken.hears, this.raft, event)),
-      recorder,
+      outbox,
     )
-    for (const effect of recorder.effects) this.#perform(effect)
+    for (const effect of outbox.effects) this.#perform(effect)
     if (broken === undefined) this.checkPersisted()
     const last = this.pending.at(-1)
-    if (broken?.diskLies !== true || last === undefined || this.pending.length === before)
-      return new RaftEffectRecorder(recorder.effects)
-    return new RaftEffectRecorder([...recorder.effects, ...this.#reportDurable(last.write).all])
+    if (broken?.diskLies !== true || last === undefined || this.pending.length === pendingCountBefore)
+      return new RaftEffects(outbox.effects)
+    return new RaftEffects([...outbox.effects, ...this.#reportDurable(last.write).all])
   }
 
   #perform(effect: RaftEffect): void {
@@ -250,22 +250,22 @@ export class RaftNode {
   // The disk.
 
   /** Makes the oldest `count` writes durable, and releases the messages that waited for them. */
-  sync(count = this.pending.length): RaftEffectRecorder {
+  sync(count = this.pending.length): RaftEffects {
     const done = this.pending.slice(0, count)
     const last = done.at(-1)
-    if (last === undefined) return new RaftEffectRecorder([])
+    if (last === undefined) return new RaftEffects([])
     this.pending = this.pending.slice(count)
     for (const write of done) this.#store(write)
-    return last.write > this.lastDurable ? this.#reportDurable(last.write) : new RaftEffectRecorder([])
+    return last.write > this.lastDurable ? this.#reportDurable(last.write) : new RaftEffects([])
   }
 
   #store(write: RaftWrite): void {
     const { hardState, ...rest } = afterWrite(this.disk, write)
-    const forgets = this.#options.broken?.forgetsVote === true
-    this.disk = { ...rest, hardState: forgets ? { ...hardState, votedFor: null } : hardState }
+    const forgetsVote = this.#options.broken?.forgetsVote === true
+    this.disk = { ...rest, hardState: forgetsVote ? { ...hardState, votedFor: null } : hardState }
   }
 
-  #reportDurable(write: DiskWriteId): RaftEffectRecorder {
+  #reportDurable(write: DiskWriteId): RaftEffects {
     this.lastDurable = write
     const released = this.held.filter(({ after }) => after <= write)
     this.held = this.held.filter(({ after }) => after > write)
@@ -278,17 +278,14 @@ export class RaftNode {
    *
    * @param options.keepsLog - if true, the log on the disk keeps the entries that the snapshot covers.
    */
-  compact(
-    snapshot: StoredSnapshot,
-    { keepsLog = false }: { readonly keepsLog?: boolean } = {},
-  ): RaftEffectRecorder {
+  compact(snapshot: StoredSnapshot, { keepsLog = false }: { readonly keepsLog?: boolean } = {}): RaftEffects {
     this.disk = diskContentWithSnapshot(this.disk, snapshot, keepsLog)
     this.written = diskContentWithSnapshot(this.written, snapshot, false)
     return this.step({ type: 'compacted', meta: snapshot.meta })
   }
 
   /** Reads the part of the snapshot that the core wants to send, or the first part of a newer snapshot. */
-  readSnapshot({ to, meta: wanted, offset: from, bytesMax }: EffectOf<'read-snapshot'>): RaftEffectRecorder {
+  readSnapshot({ to, meta: wanted, offset: from, bytesMax }: EffectOf<'read-snapshot'>): RaftEffects {
     const { meta, bytes } = this.written.snapshot
     const offset = wanted?.lastIndex === meta.lastIndex ? from : 0
     const end = offset + bytesMax
@@ -310,9 +307,9 @@ export class RaftNode {
       )
     const from = asLogIndex(log.snapshot.lastIndex + 1)
     const stored = staleLogFrom === null ? entries.filter(({ index }) => index >= from) : []
-    const held = log.slice(from, log.last)
-    if (held.length !== stored.length || held.some((entry, n) => !isSameRaftEntry(entry, stored[n])))
-      throw new Error(`AckAfterDurable: log ${printEntries(held)} not persisted: ${printEntries(stored)}`)
+    const inMemory = log.slice(from, log.last)
+    if (inMemory.length !== stored.length || inMemory.some((entry, n) => !isSameRaftEntry(entry, stored[n])))
+      throw new Error(`AckAfterDurable: log ${printEntries(inMemory)} not persisted: ${printEntries(stored)}`)
   }
 }
 

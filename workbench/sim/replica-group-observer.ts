@@ -71,25 +71,25 @@ export abstract class ReplicaGroupObserver {
   /**
    * Whether all members serve, and no membership change is in progress.
    *
-   * @param formed - the configuration that the coordinators have committed.
+   * @param committedConfig - the configuration that the coordinators have committed.
    */
-  abstract isWhole(chain: ChainId, formed: ChainConfig | null, wanted: number): boolean
+  abstract isWhole(chain: ChainId, committedConfig: ChainConfig | null, wanted: number): boolean
 
   describe(): string[] {
     return this.servers.flatMap((server) =>
       [...this.logs.keys()].map(
-        (chain) => `${server.name} ${chain}: ${this.describeCopy(server, chain) ?? 'no part in it'}`,
+        (chain) => `${server.name} ${chain}: ${this.describeReplica(server, chain) ?? 'no part in it'}`,
       ),
     )
   }
 
-  protected abstract describeCopy(server: SimDataServer, chain: ChainId): string | null
+  protected abstract describeReplica(server: SimDataServer, chain: ChainId): string | null
 }
 
 /**
  * Whether a configuration has the wanted number of members, all of them serve, and no change is in progress.
  */
-export function isReplicaGroupFullyFormed(
+export function isReplicaGroupWhole(
   config: ChainConfig | null,
   wanted: number,
   replicaAt: (server: string) => { readonly serving: boolean; readonly incarnation: number } | null,

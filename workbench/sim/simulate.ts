@@ -7,15 +7,15 @@ import {
   supportsFeature,
 } from '../../protocol/replication.ts'
 import type { LinearizabilityVerdict } from './checker/verdict.ts'
-import { PipelinedWriteWorkload } from './client/pipelines.ts'
+import { PipelinedWriteWorkload } from './client/pipelined-write-workload.ts'
 import { checkHeadsHaveRightClocks, setWallClocks } from './clocks.ts'
 import { SimCluster, SMALL_COPIES_S } from './cluster.ts'
-import { createFaultInjectorClusterAccess } from './cluster-faults.ts'
+import { createClusterFaults } from './cluster-faults.ts'
 import { hasCachesOrMirrors, type SimClusterShape, SMALL_CLUSTER_SHAPE } from './cluster-shape.ts'
 import { checkExpiredKeysDeleted, startExpiryWorkload } from './expiry.ts'
 import { hasSlowLinksInSites } from './faults/bad-environments.ts'
 import { generateElectionStormPlan } from './faults/election-storm.ts'
-import { PromiseSuspended } from './faults/fault-atlas.ts'
+import { GuaranteeSuspended } from './faults/fault-atlas.ts'
 import { generateFaultPlan } from './faults/generate-plan.ts'
 import {
   DEFAULT_FAULT_KINDS,
@@ -137,7 +137,7 @@ export async function simulate(given: SimulationOptions): Promise<SimulationResu
   const redis = usesRedis ? new RedisWorkload(cluster, rng.fork('redis clients'), isProxy) : null
   const faults = { faultsDone: 0, faultsFromSeconds: 0 }
   await runPhases(cluster, plan, redis, faults).catch((error) => {
-    if (!(error instanceof PromiseSuspended)) throw error
+    if (!(error instanceof GuaranteeSuspended)) throw error
     cluster.trace.add(cluster.scheduler.nowUs, 'nemesis', `the run ends early: ${error.message}`)
   })
   const { leasesHold, writesStay } = guaranteesUnderFaultPlan(plan)
@@ -346,7 +346,7 @@ function drawPlan(
   rng: Rng,
   shape: SimClusterShape,
   options: SimulationOptions,
-  furtherClients: number,
+  pluggableClients: number,
 ): FaultPlan {
   const names = (prefix: string, count: number) =>
     Array.from({ length: count }, (_, i) => `${prefix}${i + 1}`)
@@ -354,27 +354,29 @@ function drawPlan(
   const hasBusyClients = shape.thinkMs === BUSY_THINK_MS && shape.clients > 0
   const seconds =
     options.faultSeconds ?? (hasBusyClients ? usualSeconds / BUSY_RUN_DURATION_DIVISOR : usualSeconds)
-  const drawn = {
+  const generatorOptions = {
     seed: options.seed,
     durationMs: seconds * 1000,
     coordinators: names('coordinator-', shape.coordinators),
     servers: names('n', shape.servers),
-    clients: shape.clients + shape.znodeClients + furtherClients,
+    clients: shape.clients + shape.znodeClients + pluggableClients,
     chains: Array.from({ length: shape.chains }, (_, i) => `c${i}`),
     sessionTimeoutMs: shape.sessionTimeoutMs,
     clientsCache: hasCachesOrMirrors(shape),
     faultsPerSecond: options.faultsPerSecond,
     everyKind: options.faultsPerSecond !== undefined,
-    ...drawKinds(options),
+    ...supportedKinds(options),
   }
   const plan = (shape.servers === 0 ? generateElectionStormPlan : generateFaultPlan)(
     rng.fork('faults'),
-    drawn,
+    generatorOptions,
   )
   return { ...plan, clients: shape.clients }
 }
 
-function drawKinds({ faults, replication = 'craq' }: SimulationOptions): { kinds?: readonly FaultKind[] } {
+function supportedKinds({ faults, replication = 'craq' }: SimulationOptions): {
+  kinds?: readonly FaultKind[]
+} {
   const unsupported = [
     ...(supportsFeature(REPLICATION_PROTOCOLS[replication], 'slot-moves') ? [] : SLOT_MOVE_FAULT_KINDS),
     ...(hasFixedMembers(replication) ? MEMBERSHIP_FAULT_KINDS : []),
@@ -392,7 +394,7 @@ type FaultsDone = { -readonly [Field in 'faultsDone' | 'faultsFromSeconds']: Sim
  * Runs the phases of a simulation: the faults, the check of progress, and the recovery. It notes the faults
  * that happened in `done`.
  *
- * @throws {PromiseSuspended} a member that has lost files goes on alone.
+ * @throws {GuaranteeSuspended} a member that has lost files goes on alone.
  */
 async function runPhases(
   cluster: SimCluster,
@@ -402,11 +404,11 @@ async function runPhases(
 ): Promise<void> {
   cluster.boot()
   await advanceTimeUntilOrFail(cluster, 'the chains begin', BEGIN_WITHIN_S, () => cluster.isWhole)
-  const nemesis = new Nemesis(createFaultInjectorClusterAccess(cluster), plan)
+  const nemesis = new Nemesis(createClusterFaults(cluster), plan)
   cluster.startClients()
   // Start the client that tests key expiry, unless the run has Redis clients, which test expiry themselves.
   // The expiry client needs `runKvOperationProgram`, and servers with a Redis listener do not run that.
-  const expiring = redis === null ? startExpiryWorkload(cluster, plan) : null
+  const expiryWorkload = redis === null ? startExpiryWorkload(cluster, plan) : null
   const beganUs = cluster.scheduler.nowUs
   nemesis.begin()
   redis?.onBegun()
@@ -445,10 +447,10 @@ async function runPhases(
     withinS,
     () => isWhole() && (cluster.hasSitesInOrder || hasSlowLinksInSites(cluster.network.model)),
   )
-  expiring?.finish()
+  expiryWorkload?.finish()
   await redis?.finish()
   await stopClientsAndRunFinalChecks(cluster)
-  if (expiring !== null) await checkExpiredKeysDeleted(cluster)
+  if (expiryWorkload !== null) await checkExpiredKeysDeleted(cluster)
   await redis?.flushAll()
   if (cluster.shape.scrubsOften && cluster.shape.servers > 0) await checkScrubRepairsRow(cluster)
 }

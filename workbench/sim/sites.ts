@@ -13,7 +13,11 @@ export interface SiteLayout {
 
 /** Draws two or three sites. The placement may ask for more servers than a site has. */
 export function generateSiteLayout(rng: Rng, replicationFactor: number): SiteLayout {
-  const homes = [...rng.pick(['aab', 'ab', 'abc'])]
+  const homes = rng.pick([
+    ['a', 'a', 'b'],
+    ['a', 'b'],
+    ['a', 'b', 'c'],
+  ])
   const members = Array.from({ length: replicationFactor }, (_, i) => homes[i % homes.length] ?? '')
   const placement = [...new Set(members)].map((site) => ({
     site,
@@ -35,9 +39,10 @@ export function siteOfProcess({ homes }: SiteLayout, process: string): string {
 export const createSiteDelayFunction = (sites: SiteLayout) => (a: string, b: string) =>
   siteOfProcess(sites, a) === siteOfProcess(sites, b) ? 0 : sites.distanceUs
 
-/** Whether each site is one piece of the chain, and the head is in the placement's first site that it has. */
+/** Whether the members of each site are adjacent, and the head is in the most preferred of their sites. */
 export function isChainOrderedBySite(sites: SiteLayout, config: ChainConfig | null): boolean {
   const homes = config?.members.map(({ server }) => siteOfProcess(sites, server)) ?? []
-  const first = sites.placement.find(({ site }) => homes.includes(site))?.site ?? homes[0]
-  return homes[0] === first && homes.every((site, i) => homes.indexOf(site) === i || homes[i - 1] === site)
+  const headSite = sites.placement.find(({ site }) => homes.includes(site))?.site ?? homes[0]
+  const areSitesContiguous = homes.every((site, i) => homes.indexOf(site) === i || homes[i - 1] === site)
+  return homes[0] === headSite && areSitesContiguous
 }

@@ -1,7 +1,7 @@
 import type { Seq } from '../../../protocol/ids.ts'
 
 /** Limits how fast the head runs one kind of background work, such as the deletion of expired keys. */
-export interface BackgroundWorkThrottle {
+export interface BackgroundThrottle {
   /** How many more steps this kind of background work may run before the next timer tick. */
   stepsLeft: number
   /** Whether the last step of this kind of background work stopped before all work was done. */
@@ -12,7 +12,7 @@ export interface BackgroundWorkThrottle {
 
 /** The throttles of a head's background work in one epoch (see `background.ts`). */
 export type BackgroundThrottles = Readonly<
-  Record<'expiry' | 'parts' | 'trims' | 'sessions', BackgroundWorkThrottle>
+  Record<'expiry' | 'purge' | 'trims' | 'sessions', BackgroundThrottle>
 >
 
 declare module '../../events.ts' {
@@ -31,11 +31,11 @@ declare module '../../state.ts' {
   }
 }
 
-const newThrottle = (): BackgroundWorkThrottle => ({ stepsLeft: 0, isBehind: false, uncommitted: [] })
+const newThrottle = (): BackgroundThrottle => ({ stepsLeft: 0, isBehind: false, uncommitted: [] })
 
 export const newBackgroundThrottles = (): BackgroundThrottles => ({
   expiry: newThrottle(),
-  parts: newThrottle(),
+  purge: newThrottle(),
   trims: newThrottle(),
   sessions: newThrottle(),
 })

@@ -25,7 +25,7 @@ type Step = (replica: Replica, out: ReplicaOutbox) => boolean
 
 const STEPS = [
   ['expiry', deleteExpiredKeysStep],
-  ['parts', purgeDeletedCollections],
+  ['purge', purgeDeletedCollections],
   ['trims', deleteTrimmedCollectionParts],
   ['sessions', expireIdleSessions],
 ] as const satisfies readonly (readonly [keyof BackgroundThrottles, Step])[]
@@ -75,7 +75,7 @@ export function runBackgroundWork(replica: Replica, out: ReplicaOutbox): void {
  */
 export function resetBackgroundWorkProgress(replica: Replica): void {
   replica.background = newBackgroundThrottles()
-  replica.expiry.expiryFrom = EXPIRY_INDEX_START
-  replica.collections.partsFrom = null
+  replica.expiry.searchCursor = EXPIRY_INDEX_START
+  replica.collections.purgeCursor = null
   replica.clientSessions.searchAfter = null
 }

@@ -48,20 +48,20 @@ export function writesForChangefeed(writes: readonly KeyWrite[]): readonly KeyWr
     else if (siblings === undefined) parts.set(part.siblings, [write])
     else siblings.push(write)
   }
-  const shown: KeyWrite[] = []
+  const visible: KeyWrite[] = []
   for (const write of writes) {
     const { key, value, expiresAtWallMs } = write
     if (isReservedKey(key)) continue
     const deletedPrefix = deletedPrefixes.get(key)
-    if (deletedPrefix !== undefined) shown.push(...(parts.get(deletedPrefix) ?? []))
+    if (deletedPrefix !== undefined) visible.push(...(parts.get(deletedPrefix) ?? []))
     const root = value === null ? null : decodeCollectionRoot(value)
     if (root !== null && deletedPrefix !== undefined)
-      shown.push({ key, value: null, expiresAtWallMs: asMillis(0) })
+      visible.push({ key, value: null, expiresAtWallMs: asMillis(0) })
     const changed = root === null ? [] : (parts.get(collectionPartKeyPrefix(key, root.born)) ?? [])
-    if (changed.length === 0) shown.push(write)
-    for (const part of changed) shown.push({ ...part, expiresAtWallMs })
+    if (changed.length === 0) visible.push(write)
+    for (const part of changed) visible.push({ ...part, expiresAtWallMs })
   }
-  return shown
+  return visible
 }
 
 /** Returns the writes of one entry as a mirror sees them. It holds no members, so it gets only the roots. */

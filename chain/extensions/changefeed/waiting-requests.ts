@@ -55,7 +55,10 @@ export class WaitingChangefeedRequests {
 
   /** Returns the requests of exactly this prefix. */
   of(prefix: Key): WaitingChangefeedRequest[] {
-    return [...(this.#idle.get(prefix) ?? []), ...this.active.filter((one) => one.command.prefix === prefix)]
+    return [
+      ...(this.#idle.get(prefix) ?? []),
+      ...this.active.filter((waiting) => waiting.command.prefix === prefix),
+    ]
   }
 
   /** Wakes the idle requests that watch `key`. They have seen everything up to `at`. */

@@ -1,4 +1,4 @@
-/** Finds the log entries that concern a prefix, without decoding the plain ones. */
+/** Finds the log entries that concern a prefix, and decodes as few of them as possible. */
 import type { EntryBatch } from '../../../protocol/codec/entry-batch.ts'
 import { decodeCollectionPartKey } from '../../../protocol/collections.ts'
 import { asSeq, type Key, type Seq } from '../../../protocol/ids.ts'
@@ -45,6 +45,7 @@ export function skipUnwatchedEntries(
   )
   const from = nearbyRequests.reduce((least, { after }) => Math.min(least, after.seq), Infinity)
   const upTo = Math.min(from + SKIPPED_MAX, log.commit.seq)
+
   const seqsByPrefix = new PrefixIndex<Seq[]>()
   for (const { command } of nearbyRequests)
     if (!seqsByPrefix.get(command.prefix)) seqsByPrefix.add(command.prefix, [])
@@ -53,6 +54,7 @@ export function skipUnwatchedEntries(
       for (const seqs of key === null ? seqsByPrefix.values() : seqsByPrefix.matching(key)) seqs.push(seq)
     })
   for (const seqs of seqsByPrefix.values()) seqs.sort((a, b) => a - b)
+
   for (const waiting of nearbyRequests) {
     const nextWatchedSeq =
       seqsByPrefix.get(waiting.command.prefix)?.find((seq) => seq > waiting.after.seq) ?? upTo + 1

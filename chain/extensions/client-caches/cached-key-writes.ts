@@ -34,7 +34,7 @@ export function holdWriteOfCachedKeys(
   // Mutant: recall-inside-the-log
   if (replica.delegations.count === 0) return false
   const cached: Key[] = []
-  for (const one of writes) if (recallForWrite(replica, one, null, out)) cached.push(one.key)
+  for (const keyWrite of writes) if (recallForWrite(replica, keyWrite, null, out)) cached.push(keyWrite.key)
   if (cached.length === 0) return false
   const waiting = holdWrite(replica, write, 'cached-key', out)
   if (waiting === null) return true

@@ -28,7 +28,7 @@ interface Delegation {
   readonly keyEndsAt: Millis
 }
 
-interface Client {
+interface ClientState {
   /**
    * When this client's delegations expire. All share this time, so granting a new one also renews the others.
    */
@@ -42,10 +42,10 @@ interface Client {
  * The delegations that one replica has granted. Those of whole prefixes are in `mirrors`, and count here too.
  * An expired delegation stays in the table until `expire` is called.
  */
-export class CacheDelegationTable {
+export class DelegationTable {
   readonly recalls = new RecallLog()
   readonly mirrors = new MirrorTable(this.recalls)
-  readonly #clients = new Map<string, Client>()
+  readonly #clients = new Map<string, ClientState>()
   /** All delegations by key, and then by client. */
   readonly #byKey = new Map<Key, Map<string, Delegation>>()
   /** The delegations that their clients were asked to return, and when. */
@@ -53,7 +53,7 @@ export class CacheDelegationTable {
   /** The delegations that keep a write from committing, ordered by the seq of that write. */
   readonly #awaited = new Set<Delegation>()
   /** The seq of the newest write that has had to wait until a client stopped caching its key. */
-  #newestWaiting = NO_SEQ
+  #newestWaitingSeq = NO_SEQ
   #count = 0
 
   get count(): number {
@@ -84,9 +84,10 @@ export class CacheDelegationTable {
    * The highest seq that may commit as far as client caches are concerned. It is just below the first entry
    * that writes a key which a client still caches.
    */
-  get freeUpTo(): Seq {
+  get committableUpTo(): Seq {
     // Mutant: commit-passes-mirror
-    const forMirrors = this.mirrors.count === 0 ? NO_BOUND : Math.min(NO_BOUND, this.mirrors.firstWaiting - 1)
+    const forMirrors =
+      this.mirrors.count === 0 ? NO_BOUND : Math.min(NO_BOUND, this.mirrors.firstWaitingSeq - 1)
     // Mutant: write-does-not-wait
     if (this.#awaited.size > 0)
       for (const { awaitedBy } of this.#awaited) return asSeq(Math.min(awaitedBy - 1, forMirrors))
@@ -109,10 +110,10 @@ export class CacheDelegationTable {
   ): number {
     const old = this.#byKey.get(key)?.get(client)
     if (old !== undefined) this.#remove(old, nowMs)
-    const owner = this.#clients.get(client) ?? { untilMs, recalls: 0, keys: new Set() }
-    if (untilMs > owner.untilMs) owner.untilMs = untilMs
-    this.#clients.set(client, owner)
-    owner.keys.add(key)
+    const clientState = this.#clients.get(client) ?? { untilMs, recalls: 0, keys: new Set() }
+    if (untilMs > clientState.untilMs) clientState.untilMs = untilMs
+    this.#clients.set(client, clientState)
+    clientState.keys.add(key)
     const holders = this.#byKey.get(key) ?? new Map<string, Delegation>()
     // If the client may already cache this key, keep the later of the old and the new expiry time of the key.
     // The new time is earlier if the wall clock has jumped forward meanwhile. But the client may still rely
@@ -121,7 +122,7 @@ export class CacheDelegationTable {
     holders.set(client, { key, client, call, awaitedBy: NO_SEQ, endsAt: untilMs, keyEndsAt })
     this.#byKey.set(key, holders)
     this.#count++
-    return owner.recalls
+    return clientState.recalls
   }
 
   /**
@@ -131,29 +132,29 @@ export class CacheDelegationTable {
    * @returns the clients that must be asked to stop caching the key. Each is named only once.
    */
   recall(key: Key, nowMs: Millis): readonly CacheDelegationHolder[] {
-    const asked: Delegation[] = []
+    const recalled: Delegation[] = []
     for (const delegation of this.#byKey.get(key)?.values() ?? []) {
-      const owner = this.#clients.get(delegation.client)
-      if (owner === undefined || delegation.keyEndsAt <= nowMs) this.#remove(delegation, nowMs)
+      const clientState = this.#clients.get(delegation.client)
+      if (clientState === undefined || delegation.keyEndsAt <= nowMs) this.#remove(delegation, nowMs)
       else if (!this.#recalled.has(delegation)) {
         this.recalls.begin(nowMs)
-        delegation.endsAt = asMillis(Math.min(owner.untilMs, delegation.keyEndsAt))
+        delegation.endsAt = asMillis(Math.min(clientState.untilMs, delegation.keyEndsAt))
         this.#recalled.set(delegation, nowMs)
-        owner.recalls++
-        asked.push(delegation)
+        clientState.recalls++
+        recalled.push(delegation)
       }
     }
-    return asked
+    return recalled
   }
 
   /** Makes the new entry at `seq` wait until no client caches `key` any more. Call `recall` first. */
   waitFor(key: Key, seq: Seq): void {
-    if (seq < this.#newestWaiting) this.#replaceFrom(seq)
+    if (seq < this.#newestWaitingSeq) this.#replaceFrom(seq)
     for (const delegation of this.#byKey.get(key)?.values() ?? []) {
       if (delegation.awaitedBy !== NO_SEQ) continue
       delegation.awaitedBy = seq
       this.#awaited.add(delegation)
-      this.#newestWaiting = seq
+      this.#newestWaitingSeq = seq
     }
   }
 
@@ -164,7 +165,7 @@ export class CacheDelegationTable {
    */
   #replaceFrom(seq: Seq): void {
     for (const delegation of this.#awaited) if (delegation.awaitedBy > seq) delegation.awaitedBy = seq
-    this.#newestWaiting = seq
+    this.#newestWaitingSeq = seq
   }
 
   /**
@@ -173,7 +174,7 @@ export class CacheDelegationTable {
    */
   giveBack(key: Key, { client, call }: CacheDelegationHolder, nowMs: Millis): void {
     const found = this.#byKey.get(key)?.get(client)
-    if (found?.call === call) this.#remove(found, nowMs, true)
+    if (found?.call === call) this.#remove(found, nowMs, { isAnswered: true })
   }
 
   /** Removes the delegations that have expired. */
@@ -191,7 +192,7 @@ export class CacheDelegationTable {
     }
   }
 
-  #remove(delegation: Delegation, nowMs: Millis, isAnswered = false): void {
+  #remove(delegation: Delegation, nowMs: Millis, { isAnswered } = { isAnswered: false }): void {
     const { key, client } = delegation
     this.#count--
     this.#clients.get(client)?.keys.delete(key)

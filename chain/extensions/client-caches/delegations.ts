@@ -24,11 +24,11 @@ import { orIfDamaged } from '../../recovery/damage.ts'
 import { isHead, type Replica } from '../../state.ts'
 import { usesHandedOverSlots } from '../slots/slot-owner.ts'
 import { decodeSlotRecord, SLOT_HANDOVER_KEY, type SlotHandover } from '../slots/slot-records.ts'
-import type { CacheDelegationTable } from './delegation-table.ts'
+import type { DelegationTable } from './delegation-table.ts'
 
 declare module '../../state.ts' {
   interface ReplicaExtensionState {
-    readonly delegations: CacheDelegationTable
+    readonly delegations: DelegationTable
   }
 }
 

@@ -44,7 +44,7 @@ interface MirroredPrefix {
   /** The keys of the notices that some delegation does not list, oldest first. */
   readonly unconfirmed: Set<Key>
   /** The value of the counter when a notice last began or ended. */
-  changedAt: number
+  lastChangeNumber: number
 }
 
 /** The number of a notice that waits for no delegation, because no mirror answers reads of its key. */
@@ -75,7 +75,7 @@ export class MirrorTable {
   }
 
   /** The seq of the first entry that waits for a mirror, or infinity. */
-  get firstWaiting(): number {
+  get firstWaitingSeq(): number {
     let first = Infinity
     for (const { seq } of this.#waitingEntries) first = Math.min(first, seq)
     return first
@@ -92,7 +92,7 @@ export class MirrorTable {
     const own = holder.returnsBelow < holder.round ? mirrored?.byMirror.get(mirrorName(holder)) : undefined
     const used = own?.find((delegation) => delegation.holder.round === holder.returnsBelow)
     if (mirrored === undefined || used === undefined) return 'none'
-    return used.number > mirrored.changedAt && nowMs < used.renewAtMs ? 'current' : 'outdated'
+    return used.number > mirrored.lastChangeNumber && nowMs < used.renewAtMs ? 'current' : 'outdated'
   }
 
   hasRoomFor(holder: MirrorRound): boolean {
@@ -125,7 +125,7 @@ export class MirrorTable {
       unrecalled: new Set(),
       notices: new Map(dirty.map((key) => [key, CONFIRMED])),
       unconfirmed: new Set(),
-      changedAt: CONFIRMED,
+      lastChangeNumber: CONFIRMED,
     })
     if (dirty.length > 0) this.#prefixesWithNotices.add(mirrored)
     return mirrored
@@ -162,7 +162,7 @@ export class MirrorTable {
     this.#noteChange(mirrored)
     this.#prefixesWithNotices.add(mirrored)
     // Mutant: mirror-write-not-held
-    const number = isConfirmed ? CONFIRMED : mirrored.changedAt
+    const number = isConfirmed ? CONFIRMED : mirrored.lastChangeNumber
     mirrored.notices.set(key, number)
     if (number === CONFIRMED) return
     mirrored.unconfirmed.add(key)
@@ -174,7 +174,7 @@ export class MirrorTable {
   }
 
   #noteChange(mirrored: MirroredPrefix): void {
-    mirrored.changedAt = ++this.#counter
+    mirrored.lastChangeNumber = ++this.#counter
     this.changed.add(mirrored.prefix)
   }
 
@@ -195,7 +195,7 @@ export class MirrorTable {
   recallAll(seq: Seq | null = null): void {
     for (const mirrored of this.#prefixes.values()) {
       this.#noteChange(mirrored)
-      if (seq !== null) this.#waitingEntries.push({ mirrored, number: mirrored.changedAt, seq })
+      if (seq !== null) this.#waitingEntries.push({ mirrored, number: mirrored.lastChangeNumber, seq })
     }
   }
 
@@ -204,7 +204,7 @@ export class MirrorTable {
     const mirrored = this.#prefixes.get(holder.prefix)
     const own = mirrored?.byMirror.get(mirrorName(holder)) ?? []
     const returned = own.filter((delegation) => delegation.holder.round < holder.returnsBelow)
-    return mirrored === undefined ? [] : this.#remove(mirrored, returned, nowMs, true)
+    return mirrored === undefined ? [] : this.#remove(mirrored, returned, nowMs, { isAnswered: true })
   }
 
   /** Removes the delegations of the round `call`. @returns the keys whose notices are now confirmed. */
@@ -214,17 +214,22 @@ export class MirrorTable {
     const returned = [...mirrored.delegations].filter(
       ({ holder }) => holder.round === call && holder.client === client,
     )
-    return this.#remove(mirrored, returned, nowMs, true)
+    return this.#remove(mirrored, returned, nowMs, { isAnswered: true })
   }
 
   expire(nowMs: Millis): void {
     for (const mirrored of this.#prefixes.values()) {
       const expired = [...mirrored.delegations].filter(({ untilMs }) => untilMs <= nowMs)
-      this.#remove(mirrored, expired, nowMs, false)
+      this.#remove(mirrored, expired, nowMs, { isAnswered: false })
     }
   }
 
-  #remove(mirrored: MirroredPrefix, ended: readonly Delegation[], nowMs: Millis, isAnswered: boolean): Key[] {
+  #remove(
+    mirrored: MirroredPrefix,
+    ended: readonly Delegation[],
+    nowMs: Millis,
+    { isAnswered }: { isAnswered: boolean },
+  ): Key[] {
     if (ended.length === 0) return []
     for (const delegation of ended) {
       const { holder, recalledAtMs } = delegation

@@ -98,7 +98,7 @@ export function hasNewsForMirror(replica: Replica, request: MirrorRequest): bool
   const round = roundOf(request)
   if (round === null) return false
   const state = replica.delegations.mirrors.stateOf(round, replica.nowMs)
-  return state === 'none' ? offer(replica, request) !== null : state === 'outdated'
+  return state === 'none' ? possibleDelegation(replica, request) !== null : state === 'outdated'
 }
 
 /** Returns the mirror's part of a page that is about to be sent. It grants a delegation if it may. */
@@ -114,16 +114,16 @@ export function pageForMirror(
   const wallMs = asMillis(Math.max(0, Math.ceil(waiting.since + wallLeadMs)))
   // Mutant: mirror-delegated-behind
   const isUpToDate = next.seq === log.commit.seq
-  const offered = isUpToDate ? offer(replica, waiting) : null
-  if (offered === null) return { wallMs }
-  const { round, ms, dirty } = offered
+  const delegation = isUpToDate ? possibleDelegation(replica, waiting) : null
+  if (delegation === null) return { wallMs }
+  const { round, ms, dirty } = delegation
   const times = { renewAtMs: nowMs + ms * RENEW_SHARE, untilMs: nowMs + ms, wallLeadMs }
   delegations.mirrors.add(round, times, dirty)
   return { wallMs, delegation: { ms: waitedMs + ms, dirty } }
 }
 
 /** Returns the delegation that a request may get now, or null. */
-function offer(replica: Replica, request: MirrorRequest) {
+function possibleDelegation(replica: Replica, request: MirrorRequest) {
   const { command, sender } = request
   const round = roundOf(request)
   if (round === null || round.round === 0 || sender?.mayDelegate !== true) return null
@@ -136,8 +136,8 @@ function offer(replica: Replica, request: MirrorRequest) {
     return null
   const dirty: Key[] = []
   let bytes = 0
-  for (const key of replica.delegations.mirrors.noticesOf(command.prefix) ??
-    keysBeingWritten(replica, command)) {
+  const notices = replica.delegations.mirrors.noticesOf(command.prefix)
+  for (const key of notices ?? keysBeingWritten(replica, command)) {
     bytes += DIRTY_KEYS.bytesEach + key.length
     if (bytes > DIRTY_KEYS.bytesMax) return null
     dirty.push(key)
@@ -149,7 +149,7 @@ function offer(replica: Replica, request: MirrorRequest) {
 // Mutant: mirror-misses-open-writes
 function keysBeingWritten({ log, waitingWrites }: Replica, { prefix }: ChangefeedCommand): Iterable<Key> {
   const keys = new Set<Key>()
-  for (const some of [log.dirtyKeys(), waitingWrites.keys])
-    for (const key of some) if (key.startsWith(prefix) && !isReservedKey(key)) keys.add(key)
+  for (const keySource of [log.dirtyKeys(), waitingWrites.keys])
+    for (const key of keySource) if (key.startsWith(prefix) && !isReservedKey(key)) keys.add(key)
   return keys
 }

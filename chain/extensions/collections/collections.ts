@@ -1,7 +1,7 @@
 /**
  * Cleans up after a collection, such as a hash, is deleted. The head first writes only a *tombstone*, a
- * record that names the deleted collection. It deletes the collection's parts (the fields of the hash) later,
- * in the background.
+ * record that names the deleted collection. Later it *purges* the collection in the background: it deletes
+ * its parts, such as the fields of the hash.
  */
 
 import { isChangefeedHintKey, isReservedKey } from '../../../protocol/collections.ts'
@@ -15,15 +15,15 @@ import { appendAtHead, versionToOverwrite } from '../../write-path.ts'
 import { BackgroundStepBudget } from '../background/budget.ts'
 import { ownedKeyFilter } from '../slots/slot-owner.ts'
 import {
-  findPurgeablePartsAndTombstones,
-  type TombstoneCleanupCursor,
+  findKeysToPurge,
+  type PurgeCursor,
   tombstonesForDeletedCollections,
   tombstonesForStoredParts,
 } from './tombstones.ts'
 
-interface Collections {
+interface CollectionsState {
   /**
-   * Whether the log has ever had a write to an internal key, such as a field of a hash. This saves a lookup:
+   * Whether the log has ever had a write to a reserved key, such as a field of a hash. This saves a lookup:
    * as long as no collection (such as a hash) exists, a write need not check whether it replaces one.
    */
   hasLoggedParts: boolean
@@ -31,16 +31,16 @@ interface Collections {
    * Where the background deletion of the parts of deleted collections continues. Null means that it starts at
    * the first tombstone.
    */
-  partsFrom: TombstoneCleanupCursor | null
+  purgeCursor: PurgeCursor | null
 }
 
 declare module '../../state.ts' {
   interface ReplicaExtensionState {
-    readonly collections: Collections
+    readonly collections: CollectionsState
   }
 }
 
-export const newCollectionsState = (): Collections => ({ hasLoggedParts: false, partsFrom: null })
+export const newCollectionsState = (): CollectionsState => ({ hasLoggedParts: false, purgeCursor: null })
 
 export function flagIfEntryHasCollectionParts({ collections }: Replica, entry: Entry): void {
   for (const { key } of entry.writes)
@@ -64,33 +64,33 @@ export function withCollectionTombstones(
   // Mutant: hashes-without-tombstones
   const mayEndCollections =
     copied === undefined &&
-    (replica.store.hasParts || replica.collections.hasLoggedParts || writes.some(isInternal))
+    (replica.store.hasParts || replica.collections.hasLoggedParts || writes.some(writesReservedKey))
   if (!mayEndCollections) return writes
-  const lostKeys: Key[] = []
+  const damagedKeys: Key[] = []
   const tombstones = tombstonesForDeletedCollections(writes, (key) => {
     const before = versionToOverwrite(replica, key)
-    if (before === UNKNOWN_VERSION) lostKeys.push(key)
+    if (before === UNKNOWN_VERSION) damagedKeys.push(key)
     return before
   })
-  for (const key of lostKeys) tombstones.push(...tombstonesForStoredParts(replica.store, key))
+  for (const key of damagedKeys) tombstones.push(...tombstonesForStoredParts(replica.store, key))
   return tombstones.length === 0 ? writes : [...writes, ...tombstones]
 }
 
-const isInternal = ({ key }: KeyWrite): boolean => isReservedKey(key)
+const writesReservedKey = ({ key }: KeyWrite): boolean => isReservedKey(key)
 
 /** Runs one step of background work. @returns whether parts of deleted collections are left. */
 export function purgeDeletedCollections(replica: Replica, out: ReplicaOutbox): boolean {
   const { background, collections, store, log, limits } = replica
   if (!store.hasParts) return false
-  const from = collections.partsFrom
-  // The cleanup makes passes over the tombstones. Do not start a new pass while the deletions of the last pass
+  const from = collections.purgeCursor
+  // The purge makes passes over the tombstones. Do not start a new pass while the deletions of the last pass
   // are uncommitted. The store does not show those deletions yet, so the new pass would find the same keys.
-  if (from === null && background.parts.uncommitted.length > 0) return false
-  const { keys, next } = findPurgeablePartsAndTombstones(store, new BackgroundStepBudget(limits), {
+  if (from === null && background.purge.uncommitted.length > 0) return false
+  const { keys, next } = findKeysToPurge(store, new BackgroundStepBudget(limits), {
     from,
     isOwn: ownedKeyFilter(replica),
   })
-  collections.partsFrom = next
+  collections.purgeCursor = next
   const writes = keys
     .filter((key) => !log.isDirty(key)) // a previous head's deletion is already in the log
     .map((key) => ({ key, value: null, expiresAtWallMs: asMillis(0) }))

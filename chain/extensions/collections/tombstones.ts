@@ -35,24 +35,24 @@ export function tombstonesForDeletedCollections(
   newest: (key: Key) => VersionedValue | null,
 ): KeyWrite[] {
   const tombstones: KeyWrite[] = []
-  /** The prefixes of the parts that these writes change, with null for any other internal key. */
-  let written: Set<Key | null> | undefined
+  /** The prefixes of the parts that these writes change, with null for any other reserved key. */
+  let writtenPrefixes: Set<Key | null> | undefined
   for (const { key, value } of writes) {
     if (isReservedKey(key)) continue
     const before = newest(key)
     const root = before === null ? null : decodeCollectionRoot(before.value)
     if (root === null || (value !== null && decodeCollectionRoot(value)?.born === root.born)) continue
     const tombstone = tombstoneKey(key, root.born)
-    written ??= new Set(
+    writtenPrefixes ??= new Set(
       writes.flatMap(({ key }) =>
         isReservedKey(key) ? [decodeCollectionPartKey(key)?.siblings ?? null] : [],
       ),
     )
     // The same entry may have unpacked the collection before it deleted it.
     // Mutant: unpacked-without-tombstone
-    const isUnpacked = written.has(partPrefixOfTombstoneOrTrim(tombstone))
+    const isUnpacked = writtenPrefixes.has(partPrefixOfTombstoneOrTrim(tombstone))
     const hasParts = !root.isPacked || isUnpacked
-    if (hasParts || written.size > 0)
+    if (hasParts || writtenPrefixes.size > 0)
       tombstones.push({
         key: hasParts ? tombstone : changefeedHintKey(tombstone),
         value: EMPTY,
@@ -79,17 +79,18 @@ export function tombstonesForStoredParts(store: CleanStore, key: Key): KeyWrite[
     return found === undefined ? null : decodeCollectionPartKey(found)
   }
   const tombstones: KeyWrite[] = []
-  // In the key of a part, a letter follows the prefix that it shares with its siblings.
+  // In the key of a part, a letter follows the prefix that it shares with its siblings. So a search after
+  // that prefix plus 0xff finds the first part of the next collection.
   for (let part = partAfter(null); part !== null; part = partAfter(asKey(`${part.siblings}\xff`)))
     tombstones.push({ key: tombstoneKeyForPart(part), value: EMPTY, expiresAtWallMs: NEVER })
   return tombstones
 }
 
 /**
- * How far the cleanup of deleted collections has come. Each deleted collection has a tombstone record, and
+ * How far the purge of deleted collections has come. Each deleted collection has a tombstone record, and
  * its parts (such as hash fields) are deleted in key order.
  */
-export interface TombstoneCleanupCursor {
+export interface PurgeCursor {
   readonly tombstone: Key
   /** The key of the last part that was chosen for deletion, or null if this collection has no parts left. */
   readonly part: Key | null
@@ -104,14 +105,11 @@ export interface TombstoneCleanupCursor {
  * @param options.isOwn - whether a tombstone belongs to this chain and not to a slot move. If null, all do.
  * @returns the keys, and the cursor for the next step, which is null after the last tombstone.
  */
-export function findPurgeablePartsAndTombstones(
+export function findKeysToPurge(
   store: CleanStore,
   budget: BackgroundStepBudget,
-  {
-    from,
-    isOwn,
-  }: { readonly from: TombstoneCleanupCursor | null; readonly isOwn: ((key: Key) => boolean) | null },
-): { readonly keys: Key[]; readonly next: TombstoneCleanupCursor | null } {
+  { from, isOwn }: { readonly from: PurgeCursor | null; readonly isOwn: ((key: Key) => boolean) | null },
+): { readonly keys: Key[]; readonly next: PurgeCursor | null } {
   const keys: Key[] = []
   let next = from
   while (!budget.isSpent) {

@@ -19,7 +19,7 @@ import type { Replica } from '../../state.ts'
 import { appendAtHead, newestVersionOfKey } from '../../write-path.ts'
 import { BackgroundStepBudget } from '../background/budget.ts'
 import type { ProgramRunner, ProgramStoreView } from '../programs/programs.ts'
-import { scanPageWithDirtyVersions } from '../scans/newest-page.ts'
+import { scanPageWithDirtyVersions } from '../scans/dirty-scan.ts'
 import { ownedKeyFilter } from '../slots/slot-owner.ts'
 
 /**
@@ -31,22 +31,22 @@ export type TrimCleanupStoreView = Pick<ProgramStoreView, 'newest' | 'newestFrom
 const NEVER = asMillis(0)
 const NO_PAYLOAD = new Uint8Array(0)
 /** The head looks at this many records to find one that it may work on. */
-const RECORDS_LOOKED_AT = 64
+const SCANNED_RECORDS_MAX = 64
 
 /** Returns the writes of the next step for one trim record. */
 export function nextTrimCleanupWrites(
   record: Key,
-  keys: TrimCleanupStoreView,
+  view: TrimCleanupStoreView,
   programRunner: ProgramRunner,
   budget: BackgroundStepBudget,
 ): KeyWrite[] {
   const { key, born } = collectionOfTrimRecord(record)
-  const found = keys.newest(key)
+  const found = view.newest(key)
   // If the collection has ended, its tombstone covers all its parts.
   if (found === null || decodeCollectionRoot(found.value)?.born !== born)
     return [{ key: record, value: null, expiresAtWallMs: NEVER }]
   const call = { type: 'call', keys: [key], payload: NO_PAYLOAD } as const
-  const { writes } = programRunner(call, { trimBudget: budget, wallMs: NEVER, ...keys })
+  const { writes } = programRunner(call, { trimBudget: budget, wallMs: NEVER, ...view })
   invariant(
     'TrimUnseen',
     writes.every((write) => isReservedKey(write.key)),
@@ -65,7 +65,7 @@ export function deleteTrimmedCollectionParts(replica: Replica, out: ReplicaOutbo
   if (!store.hasParts) return false
   const isOwn = ownedKeyFilter(replica)
   const record = store
-    .scan({ prefix: TRIM_RECORD_KEY_PREFIX, after: null, limit: RECORDS_LOOKED_AT })
+    .scan({ prefix: TRIM_RECORD_KEY_PREFIX, after: null, limit: SCANNED_RECORDS_MAX })
     .find(({ key }) => isOwn?.(key) !== false && newestVersionOfKey(replica, key) !== null)
   if (record === undefined) return false
   // A step must see the uncommitted writes, too:
@@ -73,7 +73,7 @@ export function deleteTrimmedCollectionParts(replica: Replica, out: ReplicaOutbo
   // 2. A push writes one of the trimmed parts again, and has not committed yet.
   // 3. By the committed root, the part is unreachable. Its deletion would follow the push, and lose the item.
   // Mutant: trims-see-the-clean-store
-  const keys: TrimCleanupStoreView = {
+  const view: TrimCleanupStoreView = {
     newest: (key) => newestVersionOfKey(replica, key),
     newestFrom: (options) =>
       scanPageWithDirtyVersions(replica, options, (key) => log.newestDirtyVersion(key)).items,
@@ -81,7 +81,7 @@ export function deleteTrimmedCollectionParts(replica: Replica, out: ReplicaOutbo
   }
   const writes = nextTrimCleanupWrites(
     record.key,
-    keys,
+    view,
     replica.programRunner,
     new BackgroundStepBudget(limits),
   )

@@ -69,20 +69,20 @@ export function findExpiredItems(
 export function holdReadIfKeyExpired(
   replica: Replica,
   read: CleanStoreRead,
-  seen: readonly StoredItem[],
+  items: readonly StoredItem[],
 ): boolean {
   // The rare case of expired keys is in a separate function. It has closures, which would allocate memory at
   // every call if they were written here.
-  return seen.length > 0 && holdReadOfExpiredItems(replica, read, seen)
+  return items.length > 0 && holdReadOfExpiredItems(replica, read, items)
 }
 
 function holdReadOfExpiredItems(
   replica: Replica,
   read: CleanStoreRead,
-  seen: readonly StoredItem[],
+  items: readonly StoredItem[],
 ): boolean {
   const wallMs = expiryCutoffWallMs(replica, read)
-  const expired = seen.filter((item) => isExpired(item, wallMs))
+  const expired = items.filter((item) => isExpired(item, wallMs))
   // Mutant: expired-key-shown
   if (expired.length === 0) return false
   const { request, command, options, verdictAtWallMs } = read
@@ -95,7 +95,7 @@ function holdReadOfExpiredItems(
   }
   replica.expiry.readsAwaitingVerdict.add({
     read: { request, command, options, since: replica.nowMs, verdictAtWallMs },
-    found: expired.map(({ key, value }) => ({ key, bytes: key.length + value.length })),
+    expired: expired.map(({ key, value }) => ({ key, bytes: key.length + value.length })),
   })
   return true
 }
@@ -131,9 +131,9 @@ export function advanceReadsOfExpiredKeys(
       const { request, command, options } = read
       if (out.isWanted?.(request) === false) continue
       const verdictAtWallMs = asMillis(Math.min(read.verdictAtWallMs ?? wallMs, wallMs))
-      const again = { type: 'read', request, command, options, verdictAtWallMs } as const
-      if (out.defer === undefined) repeat(replica, again, out)
-      else out.defer(again)
+      const event = { type: 'read', request, command, options, verdictAtWallMs } as const
+      if (out.defer === undefined) repeat(replica, event, out)
+      else out.defer(event)
     }
   }
   repeatDecided()
@@ -145,14 +145,14 @@ function askHeadAboutExpiredKeys(replica: Replica, out: ReplicaOutbox): void {
   const { config, limits, nowMs } = replica
   const { readsAwaitingVerdict } = replica.expiry
   const head = config?.members[0]
-  const open = readsAwaitingVerdict.query(new BackgroundStepBudget(limits))
-  if (config === null || head === undefined || open === null) return
-  const query = { type: 'expiry-query', epoch: config.epoch, query: open.id, keys: open.keys } as const
+  const pending = readsAwaitingVerdict.query(new BackgroundStepBudget(limits))
+  if (config === null || head === undefined || pending === null) return
+  const query = { type: 'expiry-query', epoch: config.epoch, query: pending.id, keys: pending.keys } as const
   if (isHead(replica)) {
     const verdict = verdictOn(replica, query, out)
     if (verdict !== null) readsAwaitingVerdict.decide(verdict)
-  } else if (open.sentAt === null || nowMs - open.sentAt >= limits.retryMs) {
-    open.sentAt = nowMs
+  } else if (pending.sentAt === null || nowMs - pending.sentAt >= limits.retryMs) {
+    pending.sentAt = nowMs
     out.send(head.server, query)
   }
 }

@@ -20,35 +20,35 @@ import { BackgroundStepBudget } from '../background/budget.ts'
 import { ownedKeyFilter } from '../slots/slot-owner.ts'
 import { ReadsAwaitingVerdict } from './reads-awaiting-verdict.ts'
 
-interface KeyExpiry {
+interface ExpiryState {
   readonly readsAwaitingVerdict: ReadsAwaitingVerdict<WaitingRead>
   /**
    * Where the search for expired keys continues, in the index of keys by expiry time. All keys before this
    * point were deleted, or belong to other chains.
    */
-  expiryFrom: ExpiryIndexEntry
+  searchCursor: ExpiryIndexEntry
   /** Whether any key may have a time to live. Null until the store has been asked. */
   hasExpiringKeys: boolean | null
 }
 
 declare module '../../state.ts' {
   interface ReplicaExtensionState {
-    readonly expiry: KeyExpiry
+    readonly expiry: ExpiryState
   }
 }
 
-export const newExpiryState = (): KeyExpiry => ({
+export const newExpiryState = (): ExpiryState => ({
   readsAwaitingVerdict: new ReadsAwaitingVerdict(),
-  expiryFrom: EXPIRY_INDEX_START,
+  searchCursor: EXPIRY_INDEX_START,
   hasExpiringKeys: null,
 })
 
 /** The index of expiries is read in pages of this many keys. */
-const DUE_PER_PAGE = 128
+const INDEX_PAGE_KEYS = 128
 
 /**
  * Returns a deletion for each of these distinct keys that has expired, until the budget is spent. It skips
- * keys in slots that this chain does not own or has given up, because another chain decides about them and
+ * keys in slots that this chain does not own or has handed over, because another chain decides about them and
  * may still return them.
  */
 export function deletionsForExpiredKeys(
@@ -77,22 +77,22 @@ export function deleteExpiredKeysStep(replica: Replica, out: ReplicaOutbox): boo
   if (!mayHaveExpiringKeys(replica)) return false
   const { expiry, store, wallMs } = replica
   const budget = new BackgroundStepBudget(replica.limits)
-  function* dueKeys() {
+  function* expiredKeys() {
     for (;;) {
       // The search passes over a damaged page of the index. Its keys are deleted when they are next used.
-      const page = orIfDamaged(() => store.expired(wallMs, DUE_PER_PAGE, expiry.expiryFrom), [])
+      const page = orIfDamaged(() => store.expired(wallMs, INDEX_PAGE_KEYS, expiry.searchCursor), [])
       for (const { key, at } of page) {
-        expiry.expiryFrom = { key: asKey(`${key}\0`), at }
+        expiry.searchCursor = { key: asKey(`${key}\0`), at }
         yield key
       }
-      if (page.length < DUE_PER_PAGE) break
+      if (page.length < INDEX_PAGE_KEYS) break
     }
     // Move the search cursor forward to the current time. The expiry index on disk may still have outdated
     // rows, for keys that were overwritten. The store never returns those rows, so without this move the
     // cursor would not get past them.
-    if (wallMs > expiry.expiryFrom.at) expiry.expiryFrom = { key: EXPIRY_INDEX_START.key, at: wallMs }
+    if (wallMs > expiry.searchCursor.at) expiry.searchCursor = { key: EXPIRY_INDEX_START.key, at: wallMs }
   }
-  const writes = deletionsForExpiredKeys(replica, dueKeys(), budget)
+  const writes = deletionsForExpiredKeys(replica, expiredKeys(), budget)
   if (writes.length > 0) appendAtHead(replica, { origin: null, writes, sessions: null }, out)
   return budget.isSpent
 }
@@ -103,11 +103,11 @@ export function deleteExpiredKeysStep(replica: Replica, out: ReplicaOutbox): boo
  * miss that key. This happens if the commit took longer than the key's time to live, or if the clock was set
  * back.
  */
-export function rewindExpiryScan(expiry: KeyExpiry, entry: Entry): void {
+export function rewindExpirySearch(expiry: ExpiryState, entry: Entry): void {
   if (entry.copied !== undefined) return // keys of a slot move: the next epoch restarts the search
   for (const { value, expiresAtWallMs: at } of entry.writes)
-    if (at !== 0 && value !== null && at <= expiry.expiryFrom.at)
-      expiry.expiryFrom = { key: EXPIRY_INDEX_START.key, at }
+    if (at !== 0 && value !== null && at <= expiry.searchCursor.at)
+      expiry.searchCursor = { key: EXPIRY_INDEX_START.key, at }
 }
 
 /**
@@ -133,7 +133,7 @@ export function isHeadWithKeyExpiringSoon(replica: Replica): boolean {
   const { store, wallMs, limits, expiry } = replica
   if (!isHead(replica)) return false
   return (
-    orIfDamaged(() => store.expired(asMillis(wallMs + limits.stallMs), 1, expiry.expiryFrom), []).length > 0
+    orIfDamaged(() => store.expired(asMillis(wallMs + limits.stallMs), 1, expiry.searchCursor), []).length > 0
   )
 }
 
@@ -147,20 +147,20 @@ const expires = ({ expiresAtWallMs }: KeyWrite): boolean => expiresAtWallMs !== 
  * Returns the events of a write: `expired` for each key that it has found or replaced after the key's end,
  * and then those of its program. A write that replaces such a key would otherwise hide that it has expired.
  *
- * @param found - the expired keys that the write has read.
+ * @param readExpiredKeys - the expired keys that the write has read.
  */
 export function eventsOfWrite(
   replica: Replica,
   command: WriteCommand,
   { writes, events = NO_EVENTS }: CommandOutcome,
-  found: readonly Key[] | null,
+  readExpiredKeys: readonly Key[] | null,
 ): readonly KeyEvent[] {
   // A program has read each key that it writes.
   const mayReplace = command.type !== 'call' && mayHaveExpiringKeys(replica)
   const replaced = mayReplace ? writesOverExpiredKeys(replica, writes) : NO_EVENTS
-  if (found === null && replaced.length === 0)
-    return events.length === writes.length && areImplied(events, writes) ? NO_EVENTS : events
-  const expired = new Set([...(found ?? []), ...replaced.map(({ key }) => key)])
+  if (readExpiredKeys === null && replaced.length === 0)
+    return events.length === writes.length && areEventsImplied(events, writes) ? NO_EVENTS : events
+  const expired = new Set([...(readExpiredKeys ?? []), ...replaced.map(({ key }) => key)])
   return [...Array.from(expired, (key) => ({ key, name: 'expired' })), ...events]
 }
 
@@ -170,7 +170,7 @@ const writesOverExpiredKeys = (replica: Replica, writes: readonly KeyWrite[]): K
   writes.filter(({ key }) => isExpired(versionToOverwrite(replica, key), replica.wallMs))
 
 /** Whether the writes show their events by themselves, as those of MSET do, so that the entry needs none. */
-const areImplied = (events: readonly KeyEvent[], writes: readonly KeyWrite[]): boolean =>
+const areEventsImplied = (events: readonly KeyEvent[], writes: readonly KeyWrite[]): boolean =>
   writes.every(({ key, value, expiresAtWallMs }, i) => {
     return value !== null && expiresAtWallMs === 0 && events[i]?.name === 'set' && events[i].key === key
   })

@@ -9,7 +9,7 @@ import type { BackgroundStepBudget } from '../background/budget.ts'
 interface HeldRead<Read> {
   readonly read: Read
   /** `bytes` is the size of key and value together, because the head reads both. */
-  readonly found: readonly { readonly key: Key; readonly bytes: number }[]
+  readonly expired: readonly { readonly key: Key; readonly bytes: number }[]
 }
 
 interface ExpiryQuery<Read> {
@@ -28,7 +28,7 @@ interface ExpiryQuery<Read> {
 export class ReadsAwaitingVerdict<Read> {
   #unasked: HeldRead<Read>[] = []
   #query: ExpiryQuery<Read> | null = null
-  #queries = 0
+  #lastQueryId = 0
   /**
    * The reads that the head has answered, oldest first. Each group waits until the head's entries up to
    * `upTo`, which delete the expired keys, have committed here.
@@ -54,16 +54,21 @@ export class ReadsAwaitingVerdict<Read> {
     if (this.#query !== null || this.#unasked.length === 0) return this.#query
     const keys = new Set<Key>()
     let taken = 0
-    for (const { found } of this.#unasked) {
+    for (const { expired } of this.#unasked) {
       if (budget.isSpent) break
       taken++
-      for (const { key, bytes } of found) {
+      for (const { key, bytes } of expired) {
         if (budget.isSpent) break
         if (!keys.has(key)) budget.spend(bytes)
         keys.add(key)
       }
     }
-    this.#query = { id: ++this.#queries, keys: [...keys], held: this.#unasked.splice(0, taken), sentAt: null }
+    this.#query = {
+      id: ++this.#lastQueryId,
+      keys: [...keys],
+      held: this.#unasked.splice(0, taken),
+      sentAt: null,
+    }
     return this.#query
   }
 
@@ -90,8 +95,8 @@ export class ReadsAwaitingVerdict<Read> {
    * committed. @returns each read with the time at which the head checked its keys.
    */
   takeDecided(commit: Seq): { readonly read: Read; readonly wallMs: Millis }[] {
-    const waiting = this.#decided.findIndex(({ upTo }) => upTo > commit)
-    const done = this.#decided.splice(0, waiting < 0 ? Infinity : waiting)
+    const firstUncommitted = this.#decided.findIndex(({ upTo }) => upTo > commit)
+    const done = this.#decided.splice(0, firstUncommitted < 0 ? Infinity : firstUncommitted)
     const reads = done.flatMap(({ wallMs, held }) => held.map(({ read }) => ({ read, wallMs })))
     this.#count -= reads.length
     return reads
@@ -107,7 +112,7 @@ export class ReadsAwaitingVerdict<Read> {
    * ask the head again. This is needed in a new epoch: each answer names a seq to wait for, and that seq may
    * now belong to another entry.
    */
-  askAnew(): void {
+  restartQueries(): void {
     const asked = [...this.#decided.flatMap(({ held }) => held), ...(this.#query?.held ?? [])]
     this.#unasked = [...asked, ...this.#unasked]
     this.#query = null
@@ -115,7 +120,7 @@ export class ReadsAwaitingVerdict<Read> {
   }
 
   takeAll(): Read[] {
-    this.askAnew()
+    this.restartQueries()
     this.#count = 0
     return this.#unasked.splice(0).map(({ read }) => read)
   }

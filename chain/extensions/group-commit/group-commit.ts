@@ -14,14 +14,14 @@ import type { Replica } from '../../state.ts'
 import { isServingHead } from '../../state.ts'
 
 /** The newest batch, and the rate of reads that decides when the next one starts. */
-interface Batching {
+interface GroupCommitState {
   /** The last seq of the newest batch. Later entries are neither written nor sent yet. */
-  started: Seq
+  startedUpTo: Seq
   startedAt: Millis
   /** The log's `addedBytes` when the newest batch started. */
   startedBytes: number
   /** Whether more than one entry was dirty when the newest batch started. */
-  wasShared: boolean
+  hadConcurrentWrites: boolean
   /** The rate of reads at this replica, as a moving average. */
   readsPerSecond: number
   /** The number of all reads of this replica at `countedAt`. */
@@ -31,7 +31,7 @@ interface Batching {
 
 declare module '../../state.ts' {
   interface ReplicaExtensionState {
-    readonly batching: Batching
+    readonly groupCommit: GroupCommitState
   }
 }
 
@@ -46,11 +46,11 @@ declare module '../../events.ts' {
   }
 }
 
-export const newBatching = (): Batching => ({
-  started: NO_SEQ,
+export const newGroupCommitState = (): GroupCommitState => ({
+  startedUpTo: NO_SEQ,
   startedAt: asMillis(0),
   startedBytes: 0,
-  wasShared: false,
+  hadConcurrentWrites: false,
   readsPerSecond: 0,
   countedReads: 0,
   countedAt: asMillis(0),
@@ -64,19 +64,22 @@ const WAIT_MS_MIN = 0.5
 const AVERAGE_MS = 20
 
 /** Updates this replica's rate of reads. */
-function measureReads({ batching, counters, nowMs }: Replica): void {
-  const passedMs = nowMs - batching.countedAt
-  if (passedMs < 1) return
+function measureReads({ groupCommit, counters, nowMs }: Replica): void {
+  const elapsedMs = nowMs - groupCommit.countedAt
+  if (elapsedMs < 1) return
   const reads = counters.localReads + counters.versionQueryReads
-  const recent = (1000 * (reads - batching.countedReads)) / passedMs
-  batching.readsPerSecond += (recent - batching.readsPerSecond) * Math.min(1, passedMs / AVERAGE_MS)
-  batching.countedReads = reads
-  batching.countedAt = nowMs
+  const recentRate = (1000 * (reads - groupCommit.countedReads)) / elapsedMs
+  groupCommit.readsPerSecond +=
+    (recentRate - groupCommit.readsPerSecond) * Math.min(1, elapsedMs / AVERAGE_MS)
+  groupCommit.countedReads = reads
+  groupCommit.countedAt = nowMs
 }
 
 /** Returns the rate of reads at this replica and at all members after it. Acks carry it to the head. */
-export const readsPerSecondFromHereToTail = ({ batching, downstream, limits }: Replica): number =>
-  Math.round(batching.readsPerSecond + Math.min(downstream?.readsPerSecond ?? 0, limits.busyReadsPerSecond))
+export const readsPerSecondFromHereToTail = ({ groupCommit, downstream, limits }: Replica): number =>
+  Math.round(
+    groupCommit.readsPerSecond + Math.min(downstream?.readsPerSecond ?? 0, limits.busyReadsPerSecond),
+  )
 
 /**
  * Starts the next batch if its time has come, and otherwise asks for a `flush` at that time. Call it once in
@@ -85,31 +88,35 @@ export const readsPerSecondFromHereToTail = ({ batching, downstream, limits }: R
  * @returns the last seq that may go to the successor now.
  */
 export function releaseBatchIfDue(replica: Replica, out: ReplicaOutbox): Seq {
-  const { batching, log, nowMs } = replica
+  const { groupCommit, log, nowMs } = replica
   if (out.holdLog === undefined || replica.limits.batchIntervalMsMax === 0) return log.last
   measureReads(replica)
-  if (log.last === batching.started) return log.last
-  const startAt = asMillis(batching.startedAt + batchIntervalMs(replica))
+  if (log.last === groupCommit.startedUpTo) return log.last
+  const startAt = asMillis(groupCommit.startedAt + batchIntervalMs(replica))
   if (startAt - nowMs >= WAIT_MS_MIN) {
     out.holdLog(startAt)
-    return batching.started
+    return groupCommit.startedUpTo
   }
-  batching.wasShared = log.dirtyCount > 1
-  batching.started = log.last
-  batching.startedBytes = log.addedBytes
-  batching.startedAt = nowMs
+  groupCommit.hadConcurrentWrites = log.dirtyCount > 1
+  groupCommit.startedUpTo = log.last
+  groupCommit.startedBytes = log.addedBytes
+  groupCommit.startedAt = nowMs
   return log.last
 }
 
 /** Returns the least time between the last batch and the next one. It grows with the rate of reads. */
 function batchIntervalMs(replica: Replica): number {
-  const { batching, log, limits } = replica
+  const { groupCommit, log, limits } = replica
   if (!isServingHead(replica)) return 0
-  const count = log.last - batching.started // negative if the log has been truncated
-  if (count < 0 || count >= FULL_BATCH.entries || log.addedBytes - batching.startedBytes >= FULL_BATCH.bytes)
+  const count = log.last - groupCommit.startedUpTo // negative if the log has been truncated
+  if (
+    count < 0 ||
+    count >= FULL_BATCH.entries ||
+    log.addedBytes - groupCommit.startedBytes >= FULL_BATCH.bytes
+  )
     return 0
   // If writes come one after the other, waiting would only slow the writer down.
-  if (!batching.wasShared && log.dirtyCount <= 1) return 0
+  if (!groupCommit.hadConcurrentWrites && log.dirtyCount <= 1) return 0
   return (
     limits.batchIntervalMsMax * Math.min(1, readsPerSecondFromHereToTail(replica) / limits.busyReadsPerSecond)
   )

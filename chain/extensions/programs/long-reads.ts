@@ -13,7 +13,7 @@ import { SortedList } from '../../store/sorted-list.ts'
 import type { PausedProgram, ProgramPageOptions } from './programs.ts'
 
 /** The estimated memory of a kept value, in addition to its bytes and its key. */
-const OLD_VALUE_BYTES = 150
+const OLD_VALUE_OVERHEAD_BYTES = 150
 
 /** A paused read, with the collection as it was at its start. */
 export class LongRead {
@@ -24,7 +24,7 @@ export class LongRead {
   failure: Failure | null = null
   oldBytes = 0
   /** The parts that have changed since the start, each with its old value, or with null if it is new. */
-  #old = new Map<Key, VersionedValue | null>()
+  #oldValues = new Map<Key, VersionedValue | null>()
   #oldKeys = new SortedList<Key>((a, b) => a < b)
 
   constructor(program: PausedProgram, at: Seq) {
@@ -37,7 +37,7 @@ export class LongRead {
   keepOldValues(store: CleanStore, { writes }: Entry, bytesMax: number): void {
     for (const { key } of writes) {
       if (this.failure !== null) return
-      if (!key.startsWith(this.program.prefix) || this.#old.has(key)) continue
+      if (!key.startsWith(this.program.prefix) || this.#oldValues.has(key)) continue
       try {
         this.#keep(key, store.get(key))
       } catch (error) {
@@ -54,20 +54,20 @@ export class LongRead {
   }
 
   #keep(key: Key, old: VersionedValue | null): void {
-    this.#old.set(key, old)
+    this.#oldValues.set(key, old)
     if (old !== null) this.#oldKeys.add(key)
-    this.oldBytes += OLD_VALUE_BYTES + key.length + (old?.value.length ?? 0)
+    this.oldBytes += OLD_VALUE_OVERHEAD_BYTES + key.length + (old?.value.length ?? 0)
   }
 
   #fail(failure: Failure): void {
     this.failure = failure
-    this.#old = new Map()
+    this.#oldValues = new Map()
     this.#oldKeys = new SortedList((a, b) => a < b)
     this.oldBytes = 0
   }
 
   get(store: CleanStore, key: Key): VersionedValue | null {
-    const old = this.#old.get(key)
+    const old = this.#oldValues.get(key)
     return old === undefined ? store.get(key) : old
   }
 
@@ -75,14 +75,14 @@ export class LongRead {
   scan(store: CleanStore, { prefix, after, limit }: ProgramPageOptions, bytesMax: number): StoredItem[] {
     for (let from = after; ; ) {
       const stored = store.scan({ prefix, after: from, limit, bytesMax })
-      if (this.#old.size === 0) return stored
+      if (this.#oldValues.size === 0) return stored
       // Replace the changed parts with their old values, but only up to the last key of the stored page.
       const last = stored.at(-1)?.key ?? null
-      const items = stored.filter(({ key }) => !this.#old.has(key))
+      const items = stored.filter(({ key }) => !this.#oldValues.has(key))
       const itemsMax = items.length + limit
       for (const key of this.#oldKeys.from(from ?? prefix)) {
         if (items.length === itemsMax || !key.startsWith(prefix) || (last !== null && key > last)) break
-        const old = this.#old.get(key)
+        const old = this.#oldValues.get(key)
         if (old != null && key !== from) items.push({ key, ...old })
       }
       if (items.length > 0 || last === null)

@@ -35,21 +35,24 @@ export function answerReadOnlyProgram(
 ): void {
   const paused = replica.longReads.size === 0 ? undefined : replica.longReads.get(read.request)
   if (paused !== undefined) return resumeLongRead(replica, read, paused, out)
-  const used = new UndeclaredKeyCollector(call, replica.config)
+  const undeclared = new UndeclaredKeyCollector(call, replica.config)
   const expired: StoredItem[] = []
   const outcome = runReadOnlyProgram(call, replica, {
     at,
-    undeclared: used,
+    undeclared,
     absentKeys: () => absentKeyHistory(replica),
     mayPause: out.defer !== undefined && mayPauseRead(replica.longReads, replica.limits),
     onExpired: (item) => expired.push(item),
     isOwn: () => ownedKeyFilter(replica),
   })
-  if (refuseOrHoldForUsedKeys(replica, read, used.all, out) || holdReadIfKeyExpired(replica, read, expired))
+  if (
+    refuseOrHoldForUsedKeys(replica, read, undeclared.usedKeys, out) ||
+    holdReadIfKeyExpired(replica, read, expired)
+  )
     return
   if (outcome.paused !== undefined) return pauseLongRead(replica, read, new LongRead(outcome.paused, at), out)
   const answer = readOnlyProgramAnswer(outcome, at, replica.limits)
-  const mayBeCached = holder !== undefined && answer.type === 'values' && used.all === null
+  const mayBeCached = holder !== undefined && answer.type === 'values' && undeclared.usedKeys === null
   out.reply(read.request, mayBeCached ? withCacheDelegation(replica, call, holder, answer) : answer)
 }
 

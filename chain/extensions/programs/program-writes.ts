@@ -6,7 +6,7 @@ import type { ClientWrite, ReplicaOutbox } from '../../events.ts'
 import type { WriteEvaluationContext } from '../../hooks.ts'
 import type { Replica } from '../../state.ts'
 import type { StoredItem } from '../../store/clean-store.ts'
-import { scanPageWithDirtyVersions } from '../scans/newest-page.ts'
+import { scanPageWithDirtyVersions } from '../scans/dirty-scan.ts'
 import { isAboutToOwnMovedKeys, refuseOrHoldIfNotSlotOwner } from '../slots/slot-owner.ts'
 import { absentKeyHistory } from './absent-keys.ts'
 import type {
@@ -32,7 +32,7 @@ export function runProgramAtHead(
   // Mutant: programs-see-the-clean-store
   const run = new ProgramRun(replica, call, context)
   const outcome = replica.programRunner(call, run)
-  context.usedKeys = run.all
+  context.usedKeys = run.usedKeys
   return outcome
 }
 

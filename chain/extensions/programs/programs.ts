@@ -19,7 +19,7 @@ import { newFailure } from '../../commands/validation.ts'
 import type { ChainLimits } from '../../limits.ts'
 import type { CleanStore, StoredItem } from '../../store/clean-store.ts'
 import type { BackgroundStepBudget } from '../background/budget.ts'
-import { scanPageOfClientVisibleKeys } from '../scans/visible-keys.ts'
+import { scanVisibleKeys } from '../scans/visible-keys.ts'
 
 /**
  * Lets a program, such as a Lua script, use keys that the request does not list in advance
@@ -106,19 +106,19 @@ export interface PausedProgram {
   /** The size of its reply so far. */
   readonly bytes: number
   /** Goes on. The view must show those keys as they were when the program began. */
-  resume(state: Pick<ProgramStoreView, 'newest' | 'newestFrom' | 'mayPause'>): ProgramOutcome
+  resume(view: Pick<ProgramStoreView, 'newest' | 'newestFrom' | 'mayPause'>): ProgramOutcome
 }
 
 /**
  * Runs a program, such as a Lua script. It must not throw. If `isRepeated` is set, as with Raft, every
  * replica runs the program, so the result must be deterministic.
  */
-export type ProgramRunner = (call: ProgramCall, state: ProgramStoreView) => ProgramOutcome
+export type ProgramRunner = (call: ProgramCall, view: ProgramStoreView) => ProgramOutcome
 
-const NOTHING: ProgramOutcome = { writes: [], reply: new Uint8Array(0) }
+const EMPTY_OUTCOME: ProgramOutcome = { writes: [], reply: new Uint8Array(0) }
 
 /** The default runner, which answers every program with an empty reply. */
-export const noOpProgramRunner = (): ProgramOutcome => NOTHING
+export const noOpProgramRunner = (): ProgramOutcome => EMPTY_OUTCOME
 
 export interface ReadOnlyProgramOptions
   extends Pick<ProgramStoreView, 'undeclared' | 'absentKeys' | 'mayPause'> {
@@ -133,7 +133,7 @@ export interface ReadOnlyProgramOptions
 /** Runs a read-only program on the clean store. */
 export function runReadOnlyProgram(
   call: ProgramCall,
-  on: {
+  replica: {
     readonly store: CleanStore
     readonly programRunner: ProgramRunner
     readonly wallMs: Millis
@@ -141,8 +141,8 @@ export function runReadOnlyProgram(
   },
   { at, undeclared, absentKeys, mayPause, onExpired, isOwn }: ReadOnlyProgramOptions,
 ): ProgramOutcome {
-  const { store, wallMs, limits } = on
-  return on.programRunner(call, {
+  const { store, wallMs, limits } = replica
+  return replica.programRunner(call, {
     newest: (key) => {
       const found = store.get(key)
       if (found !== null && isExpired(found, wallMs)) onExpired?.({ key, ...found })
@@ -151,7 +151,7 @@ export function runReadOnlyProgram(
     newestFrom: (options) => store.scan({ bytesMax: limits.pageBytesMax, ...options }),
     keysFrom: (options) => {
       const range = { bytesMax: limits.pageBytesMax, isOwn: isOwn?.() ?? null, ...options }
-      return { items: scanPageOfClientVisibleKeys(store, range).items, passed: 0 }
+      return { items: scanVisibleKeys(store, range).items, passed: 0 }
     },
     seq: at,
     wallMs,

@@ -52,10 +52,10 @@ export class UndeclaredKeyCollector implements UndeclaredKeyAccess {
 
   /**
    * A command that reads all keys that the run has used, or null if it has used only declared keys. If the
-   * program has listed keys, this is a scan. But if it has also used a key of another chain, it is a `get`,
+   * program has scanned keys, this is a scan. But if it has also used a key of another chain, it is a `get`,
    * because the checks of a scan would not find that key.
    */
-  get all(): UsedKeysReadCommand | null {
+  get usedKeys(): UsedKeysReadCommand | null {
     if (this.#keys === null && !this.#usesAll) return null
     const keys = [...(this.#keys ?? [])]
     const isOwn = (key: Key) => rangesContainSlot(this.#config?.slots ?? [], slotOfKey(key))
@@ -71,12 +71,13 @@ export class UndeclaredKeyCollector implements UndeclaredKeyAccess {
  * @param isAboutToOwn - whether this chain is about to become the owner of the slots of all these keys.
  */
 export function validateKeysUsedByProgram(
-  all: UsedKeysReadCommand,
+  usedKeys: UsedKeysReadCommand,
   { config, limits }: { readonly config: ChainConfig | null; readonly limits: ChainLimits },
   isAboutToOwn = false,
 ): Failure | null {
-  const isHere =
-    isAboutToOwn || keysOfCommand(all).every((key) => rangesContainSlot(config?.slots ?? [], slotOfKey(key)))
+  const ownsAllKeys =
+    isAboutToOwn ||
+    keysOfCommand(usedKeys).every((key) => rangesContainSlot(config?.slots ?? [], slotOfKey(key)))
   const message = 'the script has used a key of another chain, and was undone; give all keys one {tag}'
-  return validateReadFields(all, limits) ?? (isHere ? null : newFailure('CROSS_CHAIN', message))
+  return validateReadFields(usedKeys, limits) ?? (ownsAllKeys ? null : newFailure('CROSS_CHAIN', message))
 }

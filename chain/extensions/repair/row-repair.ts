@@ -153,7 +153,7 @@ function finishRepair(replica: Replica, row: RowId, copy: RowCopy, out: ReplicaO
 
 export function resumeWorkThatNeededRow(replica: Replica): void {
   // The search for expired keys may have passed the key while its expiry was not known.
-  replica.expiry.expiryFrom = EXPIRY_INDEX_START
+  replica.expiry.searchCursor = EXPIRY_INDEX_START
   if (replica.downstream?.snapshot) replica.downstream.snapshot.blockedUntil = asMillis(0)
 }
 

@@ -5,7 +5,7 @@ import type { CleanStoreRead, ReplicaOutbox } from '../../events.ts'
 import type { Replica } from '../../state.ts'
 import { cutPageAtExpiredKey, holdReadIfKeyExpired } from '../expiry/expiry-reads.ts'
 import { countOwnedKeys, ownedKeyFilter } from '../slots/slot-owner.ts'
-import { SCAN_SKIPPED_KEYS_MAX, scanPageOfClientVisibleKeys } from './visible-keys.ts'
+import { SCAN_SKIPPED_KEYS_MAX, scanVisibleKeys } from './visible-keys.ts'
 
 /** Answers a scan with one page of the clean store, whose commit point is `at`. */
 export function answerScan(
@@ -15,7 +15,7 @@ export function answerScan(
   at: Seq,
   out: ReplicaOutbox,
 ): void {
-  const page = scanPageOfClientVisibleKeys(replica.store, {
+  const page = scanVisibleKeys(replica.store, {
     prefix,
     after,
     limit,

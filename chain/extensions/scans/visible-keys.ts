@@ -30,7 +30,7 @@ const SKIPPED_AT_ONCE = 512
  * @param options.skippedMax - after this many keys of other chains, an empty page with `skippedTo` is
  * returned. Default: no limit.
  */
-export function scanPageOfClientVisibleKeys(
+export function scanVisibleKeys(
   store: CleanStore,
   options: PageOptions & { readonly isOwn?: ((key: Key) => boolean) | null; readonly skippedMax?: number },
 ): Page & { readonly skippedTo?: Key } {
@@ -50,7 +50,7 @@ export function scanPageOfClientVisibleKeys(
 }
 
 /**
- * Scans the store, but leaves out the internal keys that hold the parts of collections, such as hash fields.
+ * Scans the store, but leaves out the reserved keys that hold the parts of collections, such as hash fields.
  * They are included only if the prefix asks for them.
  */
 function pageWithoutParts(store: CleanStore, options: PageOptions): Page {
@@ -58,7 +58,7 @@ function pageWithoutParts(store: CleanStore, options: PageOptions): Page {
   if (isReservedKey(options.prefix)) return page
   const firstPartIndex = page.items.findIndex(({ key }) => isReservedKey(key))
   if (firstPartIndex < 0) return page
-  // The internal keys share one prefix, so they are adjacent in key order. One more scan that starts after
+  // The reserved keys share one prefix, so they are adjacent in key order. One more scan that starts after
   // them skips them all.
   return firstPartIndex === 0
     ? pageWithoutParts(store, { ...options, after: RESERVED_KEYS_END })

@@ -1,4 +1,7 @@
-/** Keeps the lists of a scrub's progress: the rows that differ, and the keys that were settled lately. */
+/**
+ * Updates the *findings* in a scrub's progress: the rows that differ, the keys whose difference was settled
+ * lately, and the members that had stale rows.
+ */
 import type { ServerId } from '../../../protocol/ids.ts'
 import {
   isOnlyHolder,
@@ -28,7 +31,7 @@ export function withVerdict(progress: ScrubProgress, verdict: RowVerdict, wallMs
   const differences = [...progress.differences]
   const listedIndex = differences.findIndex(isSame)
   const index = listedIndex === -1 ? differences.length : listedIndex
-  const settled = (progress.settled ?? []).filter((one) => !isSame(one))
+  const settled = (progress.settled ?? []).filter((row) => !isSame(row))
   const stale = [...(progress.stale ?? [])]
   if (verdict.type === 'agreed') differences.splice(index, 1)
   else differences[index] = difference
@@ -38,14 +41,15 @@ export function withVerdict(progress: ScrubProgress, verdict: RowVerdict, wallMs
   }
   if (verdict.type === 'newest-wins')
     for (const server of verdict.outvoted)
-      if (!stale.some((one) => one.server === server)) stale.push({ server, text: difference.text })
+      if (!stale.some((member) => member.server === server)) stale.push({ server, text: difference.text })
   return { ...progress, differences, settled, stale }
 }
 
 /**
  * Returns the progress without the votes of a server that is to be rebuilt. The rows whose right value has
  * already been decided are not changed. Damage elsewhere in a store does not show that a sound row is wrong,
- * so only the operator can give up a row that no other witness has.
+ * so only the operator can give up a row that no other *witness* has. A witness is a member that may have
+ * the right row.
  */
 export function withoutVotesOf(
   progress: ScrubProgress,
@@ -53,17 +57,19 @@ export function withoutVotesOf(
   { isOperatorDecision }: { readonly isOperatorDecision: boolean },
 ): ScrubProgress {
   const { differences, stale, refusedRanges } = progress
-  const withdraw = <Finding extends ScrubDifference | RefusedRange>(one: Finding): Finding => {
+  const withdraw = <Finding extends ScrubDifference | RefusedRange>(finding: Finding): Finding => {
     // Mutant: damage-decides-tie
-    const keepsVote = !isOperatorDecision && isOnlyHolder(one, server)
-    if (keepsVote || one.witnesses === undefined) return one
-    return { ...one, witnesses: one.witnesses.filter((witness) => witness !== server) }
+    const keepsVote = !isOperatorDecision && isOnlyHolder(finding, server)
+    if (keepsVote || finding.witnesses === undefined) return finding
+    return { ...finding, witnesses: finding.witnesses.filter((witness) => witness !== server) }
   }
   return {
     ...progress,
-    differences: differences.map((one) => (one.rightDigest === undefined ? withdraw(one) : one)),
+    differences: differences.map((finding) =>
+      finding.rightDigest === undefined ? withdraw(finding) : finding,
+    ),
     ...(refusedRanges && { refusedRanges: refusedRanges.map(withdraw) }),
-    ...(stale && { stale: stale.filter((one) => one.server !== server) }),
+    ...(stale && { stale: stale.filter((member) => member.server !== server) }),
   }
 }
 

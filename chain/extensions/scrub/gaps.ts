@@ -1,6 +1,7 @@
 /**
  * Notes which ranges of a scrub each member has missed, so that only those are read again when it is back
- * (docs/internals/scrub.md).
+ * (docs/internals/scrub.md). The *voters* are the members that take part in the current step. The *readers* are
+ * all that have taken part in any step. A *gap* is the span that one reader has missed.
  */
 import type { ServerId } from '../../../protocol/ids.ts'
 import { isCursorBefore, SCRUB_START, type ScrubProgress, type ScrubSpan } from '../../../protocol/scrub.ts'
@@ -13,13 +14,13 @@ export function withReaders(
 ): ScrubProgress {
   const { readers = voters, gaps = [], until } = progress
   const newcomers = voters.filter((voter) => !readers.includes(voter))
-  const all = [...readers, ...newcomers]
+  const allReaders = [...readers, ...newcomers]
   // A scrub that only fills gaps never comes to the ranges after `until`.
   const missedByNewcomer = { from: SCRUB_START, to: until === undefined ? span.from : null }
   return {
     ...progress,
-    readers: all,
-    gaps: all.flatMap((server) => {
+    readers: allReaders,
+    gaps: allReaders.flatMap((server) => {
       const missed: ScrubSpan[] = gaps.filter((gap) => gap.server === server)
       if (newcomers.includes(server)) missed.push(missedByNewcomer)
       if (!voters.includes(server)) missed.push(span)

@@ -19,7 +19,7 @@ export const ROW_OVERHEAD_BYTES = 24
  * An extra step may have this many times `scrubRowsMax` rows. Each step takes a round trip through the
  * chain, so short steps could not keep the pace in a store of small rows.
  */
-export const OWED_ROWS_FACTOR = 4
+export const EXTRA_STEP_ROWS_FACTOR = 4
 
 /** Adds the bytes that are due since the last call. Called at each tick, once the scrub may take steps. */
 export function addOwedBytes({ scrub, store, limits, nowMs }: ScrubbedMember): void {

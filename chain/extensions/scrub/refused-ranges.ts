@@ -1,20 +1,26 @@
 /**
- * Remembers the differing keys for which the list has no room, as a few ranges of keys (docs/internals/scrub.md).
+ * Remembers the differing keys that do not fit into a scrub's list of differences, as a few ranges of keys
+ * (docs/internals/scrub.md).
  * All members refuse such a range as a whole, until a later scrub has compared its keys again.
  */
 import { asKey, type Key, type ServerId } from '../../../protocol/ids.ts'
 import type { RefusedRange, ScrubProgress } from '../../../protocol/scrub.ts'
 
 const RANGES_MAX = 8
+/** A closeness below that of any two ranges. */
+const NOT_MERGEABLE = -1
 
 /** Returns the progress with one more range. If that makes too many, the two closest ones are merged. */
 export function withRefusedRange(progress: ScrubProgress, added: RefusedRange): ScrubProgress {
   const ranges = [...(progress.refusedRanges ?? []), added].sort((a, b) => (a.first < b.first ? -1 : 1))
   if (ranges.length > RANGES_MAX) {
-    // The scrub is about to compare the range after the added one, and can release it only from its beginning.
+    // Never merge the added range with the next one. The scrub is about to compare that one, and can release
+    // a range only from its beginning.
     const closeness = ranges.map((range, i) => {
       const next = ranges[i + 1]
-      return next === undefined || range === added ? -1 : commonPrefixLength(range.last, next.first)
+      return next === undefined || range === added
+        ? NOT_MERGEABLE
+        : commonPrefixLength(range.last, next.first)
     })
     const index = closeness.lastIndexOf(Math.max(...closeness))
     ranges.splice(index, 2, ranges.slice(index, index + 2).reduce(mergeRefusedRanges))

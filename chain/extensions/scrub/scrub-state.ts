@@ -28,12 +28,12 @@ export interface ScrubState {
   rechecked: RowVerdict[]
   /** The stale row that was just found. It is read again until it is repaired, or the tries are used up. */
   repairing: { readonly row: ScrubRowId; triesLeft: number } | null
-  /** The epoch to which `rechecked` and `round` belong. */
+  /** The epoch to which `rechecked` and `pendingStep` belong. */
   epoch: Epoch | null
   /** Number of requests that this member has sent. */
   requests: number
   /** The step that waits for the members' summaries. */
-  round: {
+  pendingStep: {
     readonly request: number
     readonly range: ScrubRange
     readonly at: LogPosition
@@ -102,7 +102,7 @@ export const newScrubState = (): ScrubState => ({
   retryAtMs: 0,
   epoch: null,
   requests: 0,
-  round: null,
+  pendingStep: null,
   awaited: null,
   reply: null,
   damage: null,

@@ -13,7 +13,7 @@ import { mayGoBackToRelease04 } from '../../../protocol/release-0-4.ts'
 import { listedKeys, type ScrubProgress } from '../../../protocol/scrub.ts'
 import type { ReplicaOutbox } from '../../events.ts'
 import { isRowLost, otherServingMembers, runUnlessDamaged } from '../../recovery/damage.ts'
-import { adoptScrubProgress, askForNewestRow } from '../../recovery/differing-keys.ts'
+import { adoptScrubProgress, requestRightRow } from '../../recovery/differing-keys.ts'
 import { isHead, isMemberOrJoiner, type Replica } from '../../state.ts'
 import { appendAtHead } from '../../write-path.ts'
 import { recallAllCacheDelegations } from '../client-caches/delegations.ts'
@@ -29,7 +29,7 @@ import { describeDifference } from './verdict.ts'
 type ScrubMessage = Extract<ChainMessage, { type: `scrub-${string}` }>
 type ScrubRequest = Extract<ScrubMessage, { type: 'scrub-request' }>
 
-const ALONE_AND_IDLE: ScrubConditions = { order: null, isBusy: false, runningCount: 1 }
+const DEFAULT_CONDITIONS: ScrubConditions = { order: null, isBusy: false, runningCount: 1 }
 
 /** Whether this replica's store is the chain's state at its commit point, as far as the replica knows. */
 const mayVote = ({ serving, incoming, damage, decodeFailure, scrub }: Replica): boolean =>
@@ -45,13 +45,14 @@ export function onScrubTick(replica: Replica, out: ReplicaOutbox): void {
   if (replica.damage !== null) withdrawVotes(replica, out)
   else if (nowMs >= scrub.retryAtMs) {
     scrub.retryAtMs = nowMs + limits.retryMs
-    askForNewestRow(replica, out)
+    requestRightRow(replica, out)
   }
   if (!leadsScrub(replica)) return
   reopenSettledKeys(replica)
-  if (scrub.round !== null && nowMs - scrub.round.sentAt >= limits.stallMs) scrub.round = null
+  if (scrub.pendingStep !== null && nowMs - scrub.pendingStep.sentAt >= limits.stallMs)
+    scrub.pendingStep = null
   const voters = [replica.self, ...otherServingMembers(replica)]
-  const progress = planScrubSteps(replica, out.scrubConditions ?? ALONE_AND_IDLE, voters)
+  const progress = planScrubSteps(replica, out.scrubConditions ?? DEFAULT_CONDITIONS, voters)
   // The end of a scrub is repeated now and then, because members change and messages get lost.
   if (progress?.isRunning === false) announceEnd(replica, progress, out)
 }
@@ -89,7 +90,7 @@ function onVotesWithdrawn(
  * Tells a damaged server outside the chain which keys differ. It may have lost its own list in a crash, and
  * deletes nothing before this answer. An empty reply means that no scrub has begun.
  */
-function sendListToOutsider(replica: Replica, to: ServerId, out: ReplicaOutbox): void {
+function sendDifferencesToNonMember(replica: Replica, to: ServerId, out: ReplicaOutbox): void {
   const { config, store } = replica
   if (config === null || !leadsScrub(replica)) return
   const { epoch, members, joining } = config
@@ -119,7 +120,13 @@ function reopenSettledKeys({ store, wallMs }: Replica): void {
 function forgetStepsOfOldEpoch(replica: Replica): void {
   const { scrub, config } = replica
   if (config === null || scrub.epoch === config.epoch) return
-  Object.assign(scrub, { epoch: config.epoch, round: null, rechecked: [], repairing: null, order: null })
+  Object.assign(scrub, {
+    epoch: config.epoch,
+    pendingStep: null,
+    rechecked: [],
+    repairing: null,
+    order: null,
+  })
   // A member that has come or gone may decide a listed row.
   if (replica.store.meta.scrub?.differences.length) scrub.nextStepAtMs = replica.nowMs
   pauseSteps(replica)
@@ -129,7 +136,7 @@ function forgetStepsOfOldEpoch(replica: Replica): void {
 export function runScrub(replica: Replica, out: ReplicaOutbox): void {
   const { scrub } = replica
   if (scrub.reply !== null) sendReply(replica, out)
-  while (isStepDue(replica) && scrub.round === null && beginStep(replica, out)) sendReply(replica, out)
+  while (isStepDue(replica) && scrub.pendingStep === null && beginStep(replica, out)) sendReply(replica, out)
 }
 
 /** @returns false if no step may begin now. */
@@ -146,7 +153,7 @@ function beginStep(replica: Replica, out: ReplicaOutbox): boolean {
   const progress = needsEntry ? { ...stored, copiesFrom: log.last + 1 } : stored
   const request = ++scrub.requests
   const at = log.lastPosition
-  scrub.round = { request, range, at, sentAt: nowMs, summaries: new Map() }
+  scrub.pendingStep = { request, range, at, sentAt: nowMs, summaries: new Map() }
   onRequest(replica, { type: 'scrub-request', epoch: config.epoch, request, at, range, progress }, out)
   if (needsEntry) {
     // This empty entry follows the request, so a member that has it refuses the key that was just listed.
@@ -175,7 +182,7 @@ export function onScrubMessage(
 ): void {
   if (message.type === 'scrub-reply' && message.withdraws) {
     onVotesWithdrawn(replica, from, message.withdraws)
-    return sendListToOutsider(replica, from, out)
+    return sendDifferencesToNonMember(replica, from, out)
   }
   if (replica.damage !== null) replica.scrub.listEpoch = message.epoch
   if (message.type === 'scrub-reply') return onReply(replica, from, message, out)
@@ -194,7 +201,7 @@ function onRequest(replica: Replica, message: ScrubRequest, out: ReplicaOutbox):
   if (hasPrimary && isHead(replica))
     for (const backup of otherServingMembers(replica)) out.send(backup, message)
   else if (successor !== null) out.send(successor.server, message)
-  if (message.range.type === 'row') askForNewestRow(replica, out)
+  if (message.range.type === 'row') requestRightRow(replica, out)
   scrub.awaited = message
   readRangeIfAtPosition(replica)
 }
@@ -236,23 +243,27 @@ function onReply(
 ): void {
   forgetStepsOfOldEpoch(replica)
   const { scrub, config, self, store } = replica
-  const { round } = scrub
+  const { pendingStep } = scrub
   const voters = [self, ...otherServingMembers(replica)]
-  if (config === null || round?.request !== request || !voters.includes(from)) return
+  if (config === null || pendingStep?.request !== request || !voters.includes(from)) return
   if (summary === null || !leadsScrub(replica)) {
     // The step is repeated after the next pause. By then a damaged member has its row, or has left.
-    scrub.round = null
+    scrub.pendingStep = null
     pauseSteps(replica)
     return
   }
   if (isBusy) scrub.stepsLeft = 0
-  round.summaries.set(from, summary)
-  if (round.summaries.size < voters.length) return
+  pendingStep.summaries.set(from, summary)
+  if (pendingStep.summaries.size < voters.length) return
 
-  scrub.round = null
+  scrub.pendingStep = null
   const before = store.meta.scrub
   const refusedCount = store.refusalCount
-  const membersToRebuild = endScrubStep(replica, { range: round.range, at: round.at.seq }, round.summaries)
+  const membersToRebuild = endScrubStep(
+    replica,
+    { range: pendingStep.range, at: pendingStep.at.seq },
+    pendingStep.summaries,
+  )
   for (const [server, reason] of membersToRebuild)
     if (server === self) out.reportDamage?.(reason)
     else out.send(server, { type: 'scrub-verdict', epoch: config.epoch, reason })

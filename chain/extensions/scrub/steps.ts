@@ -27,7 +27,7 @@ import {
 } from '../../../protocol/scrub.ts'
 import { hasOpenFindings, isAbout, isListFull, withoutVotesOf, withVerdict } from './findings.ts'
 import { findMissedSpan, withReaders } from './gaps.ts'
-import { addOwedBytes, isStepDue, OWED_ROWS_FACTOR, owesStep, pauseSteps } from './pace.ts'
+import { addOwedBytes, EXTRA_STEP_ROWS_FACTOR, isStepDue, owesStep, pauseSteps } from './pace.ts'
 import { readScrubRange } from './read-range.ts'
 import { canCompareRange, withoutComparedKeys, withRefusedRange } from './refused-ranges.ts'
 import type { RowVerdict, ScrubbedMember, ScrubConditions } from './scrub-state.ts'
@@ -71,9 +71,9 @@ export function planScrubSteps(
   // The difference is negative if the wall clock was set back.
   const isOld = Math.abs(wallMs - (progress?.endedAtWallMs ?? 0)) >= limits.scrubIntervalMs
   const isDue = isOld || (progress !== undefined && canListMoreRows(progress, voters))
-  const givenUp = isOrdered ? serverGivenUpBy(order) : null
-  if (progress !== undefined && givenUp !== null && !voters.includes(givenUp))
-    saveScrubProgress(member, withoutVotesOf(progress, givenUp, { isOperatorDecision: true }))
+  const givenUpServer = isOrdered ? serverGivenUpBy(order) : null
+  if (progress !== undefined && givenUpServer !== null && !voters.includes(givenUpServer))
+    saveScrubProgress(member, withoutVotesOf(progress, givenUpServer, { isOperatorDecision: true }))
   if (progress === undefined || isOrdered || (isDue && !progress.isRunning))
     progress = beginScrub(member, order)
   else if (mustRepeat) progress = resumeForMissedRanges(member, progress, voters)
@@ -155,7 +155,7 @@ function beginScrub({ scrub, store, wallMs }: ScrubbedMember, order: string | nu
     ...(copiesFrom !== undefined && { copiesFrom }),
   }
   store.setMeta({ scrub: progress })
-  Object.assign(scrub, { narrowedLimit: null, rechecked: [], repairing: null, round: null })
+  Object.assign(scrub, { narrowedLimit: null, rechecked: [], repairing: null, pendingStep: null })
   return progress
 }
 
@@ -166,7 +166,7 @@ export function takeNextScrubRange(member: ScrubbedMember): ScrubRange | null {
   if (!progress?.cursor) scrub.owedBytes = 0
   if (progress === undefined || !isStepDue(member)) return null
   scrub.stepsLeft = Math.max(scrub.stepsLeft - 1, 0)
-  const rowsMax = limits.scrubRowsMax * (owesStep(member) ? OWED_ROWS_FACTOR : 1)
+  const rowsMax = limits.scrubRowsMax * (owesStep(member) ? EXTRA_STEP_ROWS_FACTOR : 1)
   if (scrub.repairing !== null) return { type: 'row', table: 'items', row: scrub.repairing.row }
   if (progress.cursor !== null)
     return { type: 'rows', ...progress.cursor, limit: scrub.narrowedLimit ?? rowsMax }
@@ -191,7 +191,7 @@ export function endScrubStep(
   if (range.type === 'rows') {
     progress = advanceCursor(member, progress, { ...range, at }, summaries)
     const from = { table: range.table, after: range.after }
-    progress = endAtGap(withReaders(progress, { from, to: progress.cursor }, voters))
+    progress = stopAfterLastGap(withReaders(progress, { from, to: progress.cursor }, voters))
   } else {
     const listed = progress.differences.find(isAbout(range))
     const verdict = listed && compareRow({ at, ...listed }, summaries)
@@ -238,7 +238,7 @@ function endScrub({ wallMs, limits }: ScrubbedMember, progress: ScrubProgress): 
  * Stops a scrub that was resumed for missed ranges, once it has passed the last of them. If it has found a
  * difference, it starts again and reads all rows.
  */
-function endAtGap(progress: ScrubProgress): ScrubProgress {
+function stopAfterLastGap(progress: ScrubProgress): ScrubProgress {
   const { until, readers: _, gaps: __, ...whole } = progress
   if (until === undefined) return progress
   if (hasOpenFindings(progress)) return { ...whole, cursor: SCRUB_START, rows: 0 }
@@ -262,17 +262,17 @@ function advanceCursor(
     const next = SCRUB_TABLES[SCRUB_TABLES.indexOf(table) + 1]
     return { ...released, cursor: next === undefined ? null : { table: next, after: null } }
   }
-  const passed = { ...released, cursor: { table, after: row }, rows: progress.rows + count }
+  const advanced = { ...released, cursor: { table, after: row }, rows: progress.rows + count }
   const differs = all.some(({ digest }) => digest !== all[0]?.digest)
   // Keys are compared one by one even if the list is full, because any member may have the only good copy of one.
   if (differs && (table === 'items' || !isListFull(progress.differences))) {
     const mostRows = Math.max(...all.map((summary) => summary.count))
     scrub.narrowedLimit = Math.ceil(mostRows / 2)
     const refusedIn = table === 'items' ? findRefusedRange(progress.refusedRanges ?? [], row.key) : undefined
-    return mostRows > 1 ? progress : listRow(member, passed, { table, row, at, refusedIn }, summaries)
+    return mostRows > 1 ? progress : listRow(member, advanced, { table, row, at, refusedIn }, summaries)
   }
   scrub.narrowedLimit = 2 * limit < limits.scrubRowsMax ? 2 * limit : null
-  return differs ? withUnlisted(passed, membersOutsideMajority(summaries)) : passed
+  return differs ? withUnlisted(advanced, membersOutsideMajority(summaries)) : advanced
 }
 
 /** Returns the last row that all members have reached, because their ranges may end at different rows. */

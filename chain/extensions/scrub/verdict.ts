@@ -36,12 +36,14 @@ export function compareRow(listed: ScrubDifference, summaries: SummariesByMember
     else same.members.push(member)
   }
   if (table === 'items' && mayRightRowBeAway(listed, votes)) return { type: 'undecided', difference: listed }
+
   const version = Math.max(...votes.map(({ found }) => found?.version ?? 0))
   const text = `${ROW_NAMES[table]} ${votes.map(describeVote).join(', and ')}`
   // A joiner builds its own expiry index, so its vote there is never a copy of another vote.
   const mayBeCopied = wasUndecided && table !== 'expiries'
   const newest = onlyVoteWithVersion(votes, version)
-  const winner = newest ?? believedMajority(votes, mayBeCopied)
+  const winner = newest ?? trustedMajority(votes, mayBeCopied)
+
   const holders = (winner ? [winner] : votes)
     .filter(({ found }) => table === 'items' && found !== null)
     .map(({ members }) => members)
@@ -80,7 +82,7 @@ function onlyVoteWithVersion(votes: readonly Vote[], newest: number): Vote | und
   return winners.length === 1 ? winners[0] : undefined
 }
 
-function believedMajority(votes: readonly Vote[], mayBeCopied: boolean): Vote | undefined {
+function trustedMajority(votes: readonly Vote[], mayBeCopied: boolean): Vote | undefined {
   const voterCount = votes.flatMap(({ members }) => members).length
   const majority = votes.find(({ members }) => 2 * members.length > voterCount)
   return majority && votes.every((vote) => vote === majority || outvotes(majority, vote, mayBeCopied))
@@ -92,12 +94,12 @@ function believedMajority(votes: readonly Vote[], mayBeCopied: boolean): Vote | 
 export function membersOutsideMajority(summaries: SummariesByMember): ServerId[] {
   const all = [...summaries.values()]
   const isMajority = ({ digest }: ScrubSummary) =>
-    2 * all.filter((one) => one.digest === digest).length > all.length
+    2 * all.filter((other) => other.digest === digest).length > all.length
   return [...summaries].flatMap(([member, summary]) => (isMajority(summary) ? [] : member))
 }
 
 /**
- * Whether a majority may be believed. It may consist of copies of one bad row:
+ * Whether a majority may be trusted. It may consist of copies of one bad row:
  * 1. A row of n2 is set back, and its checksum is valid.
  * 2. n3 is replaced, and the new member copies n2.
  * 3. n2 and n3 now agree, but only n1 is right.

@@ -21,19 +21,19 @@ const NO_RESULTS = new ResultRanges()
 export class DirtySessionIndex {
   /** The dirty entries up to this seq are in the index. */
   #upTo = 0
-  readonly #requests = new ShortLivedEntryMap<SessionId, ResultRanges>()
+  readonly #results = new ShortLivedEntryMap<SessionId, ResultRanges>()
   readonly #openers = new Map<SessionId, string>()
   readonly #openingCounts = new Map<string, number>()
   readonly #expiring = new Set<SessionId>()
 
   /** Returns the seq of the dirty entry that answers this request, or null. */
   seqOf(session: SessionId, requestNumber: SessionRequestNumber): Seq | null {
-    return this.#requests.get(session)?.seqOf(requestNumber) ?? null
+    return this.#results.get(session)?.seqOf(requestNumber) ?? null
   }
 
   /** Counts the results of a session's dirty entries, and the bytes of the values in them. */
   resultsOf(session: SessionId): { readonly count: number; readonly bytes: number } {
-    return this.#requests.get(session) ?? NO_RESULTS
+    return this.#results.get(session) ?? NO_RESULTS
   }
 
   isExpiring(session: SessionId): boolean {
@@ -72,9 +72,9 @@ export class DirtySessionIndex {
     }
     if (sessions?.expired) for (const session of sessions.expired) this.#expiring.add(session)
     if (origin === null) return
-    const requests = this.#requests.get(origin.session) ?? new ResultRanges()
-    if (requests.count === 0) this.#requests.set(origin.session, requests)
-    requests.add(seq, origin)
+    const results = this.#results.get(origin.session) ?? new ResultRanges()
+    if (results.count === 0) this.#results.set(origin.session, results)
+    results.add(seq, origin)
   }
 
   /** Removes entries from this index, because they have committed. */
@@ -89,14 +89,14 @@ export class DirtySessionIndex {
     }
     if (sessions?.expired) for (const session of sessions.expired) this.#expiring.delete(session)
     if (origin === null) return
-    const requests = this.#requests.get(origin.session)
-    requests?.delete(origin.requestNumber, origin.requestNumber + count)
-    if (requests?.count === 0) this.#requests.delete(origin.session)
+    const results = this.#results.get(origin.session)
+    results?.delete(origin.requestNumber, origin.requestNumber + count)
+    if (results?.count === 0) this.#results.delete(origin.session)
   }
 
   clear(): void {
     this.#upTo = 0
-    this.#requests.clear()
+    this.#results.clear()
     this.#openers.clear()
     this.#openingCounts.clear()
     this.#expiring.clear()

@@ -44,23 +44,23 @@ export function answerWriteIfRetried(
     refuseAfterNextCommit(replica, write, newFailure('SESSION_EXPIRED', message), out)
     return true
   }
-  replica.clientSessions.heard.set(session, replica.nowMs)
+  replica.clientSessions.lastRequestAt.set(session, replica.nowMs)
   // Mutant: forget-dirty-requests
-  const dirty = dirtySessions.seqOf(session, requestNumber)
-  if (dirty !== null) {
-    const result = replica.log.headerAt(dirty)?.origin?.result
+  const dirtySeq = dirtySessions.seqOf(session, requestNumber)
+  if (dirtySeq !== null) {
+    const result = replica.log.headerAt(dirtySeq)?.origin?.result
     invariant(
       'ExactlyOnce',
       result !== undefined,
-      () => `${replica.chain}: entry ${dirty} has lost its origin`,
+      () => `${replica.chain}: entry ${dirtySeq} has lost its origin`,
     )
-    deferReplyUntilCommit(replica, { seq: dirty, request, result })
+    deferReplyUntilCommit(replica, { seq: dirtySeq, request, result })
     return true
   }
   // Mutant: forget-first-results
-  const first = results?.result(requestNumber) ?? null
-  if (first !== null) {
-    out.reply(request, first)
+  const storedResult = results?.result(requestNumber) ?? null
+  if (storedResult !== null) {
+    out.reply(request, storedResult)
     return true
   }
   // The client has confirmed the replies to all requests below `answeredBelow`, so those must not run again.
@@ -83,12 +83,12 @@ export function answerWriteIfRetried(
 function refuseAfterNextCommit(
   replica: Replica,
   write: ClientWrite,
-  answer: Failure,
+  refusal: Failure,
   out: ReplicaOutbox,
 ): void {
   if (holdWriteWhileLeaving(replica, write, out)) return
   appendAtHead(replica, { origin: null, writes: [], sessions: null }, out)
-  deferReplyUntilCommit(replica, { seq: replica.log.last, request: write.request, result: answer })
+  deferReplyUntilCommit(replica, { seq: replica.log.last, request: write.request, result: refusal })
 }
 
 /**

@@ -27,13 +27,13 @@ export const sessionSearchIntervalMs = ({ sessionIdleMs }: Replica['limits']): n
 interface SessionSearch extends Pick<Replica, 'limits' | 'nowMs'> {
   readonly store: CleanStore
   /** When each session sent its last request. */
-  readonly heard: Map<SessionId, Millis>
+  readonly lastRequestAt: Map<SessionId, Millis>
   /** When a search first found each session that has sent no request. Each step adds to this map. */
-  readonly firstMet: Map<SessionId, Millis>
+  readonly firstSeenAt: Map<SessionId, Millis>
 }
 
-const silenceMs = ({ heard, firstMet, nowMs }: SessionSearch, session: SessionId): number =>
-  nowMs - (heard.get(session) ?? firstMet.get(session) ?? nowMs)
+const idleMs = ({ lastRequestAt, firstSeenAt, nowMs }: SessionSearch, session: SessionId): number =>
+  nowMs - (lastRequestAt.get(session) ?? firstSeenAt.get(session) ?? nowMs)
 
 /**
  * Runs one step of the search for idle client sessions. The id of an expired session is never reused, so no
@@ -43,11 +43,11 @@ const silenceMs = ({ heard, firstMet, nowMs }: SessionSearch, session: SessionId
  * @returns `idle`: the sessions to expire. `others`: the rest of those that this step has read. `next`: the
  * cursor for the next step, which is null when the search is complete.
  */
-export function scanForIdleSessionsStep(
+export function findIdleSessions(
   search: SessionSearch,
   after: SessionId | null,
 ): { readonly idle: SessionId[]; readonly others: ClientSessionRecord[]; readonly next: SessionId | null } {
-  const { store, limits, nowMs, heard, firstMet } = search
+  const { store, limits, nowMs, lastRequestAt, firstSeenAt } = search
   const budget = new BackgroundStepBudget(limits)
   const idle: SessionId[] = []
   const others: ClientSessionRecord[] = []
@@ -57,12 +57,12 @@ export function scanForIdleSessionsStep(
     if (record === undefined) return { idle, others, next: null }
     budget.spend(record.origins.length * RESULT_BYTES)
     next = record.session
-    if (silenceMs(search, next) >= sessionIdleTimeoutMs(record.owner, store, limits)) {
-      heard.delete(next)
-      firstMet.delete(next)
+    if (idleMs(search, next) >= sessionIdleTimeoutMs(record.owner, store, limits)) {
+      lastRequestAt.delete(next)
+      firstSeenAt.delete(next)
       idle.push(next)
     } else {
-      if (!heard.has(next) && !firstMet.has(next)) firstMet.set(next, nowMs)
+      if (!lastRequestAt.has(next) && !firstSeenAt.has(next)) firstSeenAt.set(next, nowMs)
       others.push(record)
     }
   }
@@ -82,21 +82,21 @@ export function expireIdleSessions(replica: Replica, out: ReplicaOutbox): boolea
     if (nowMs - clientSessions.searchedAt < sessionSearchIntervalMs(limits)) return false
     clientSessions.searchedAt = nowMs
   }
-  const { heard, firstMet } = clientSessions
-  const search = { store, limits, nowMs, heard, firstMet }
-  const { idle, others, next } = scanForIdleSessionsStep(search, clientSessions.searchAfter)
+  const { lastRequestAt, firstSeenAt } = clientSessions
+  const search = { store, limits, nowMs, lastRequestAt, firstSeenAt }
+  const { idle, others, next } = findIdleSessions(search, clientSessions.searchAfter)
   clientSessions.searchAfter = next
-  clientSessions.timeMarks =
-    others.findLast(({ owner }) => owner === TIME_MARKS_OWNER)?.session ?? clientSessions.timeMarks
+  clientSessions.timeMarksSession =
+    others.findLast(({ owner }) => owner === TIME_MARKS_OWNER)?.session ?? clientSessions.timeMarksSession
   const marks = readTimeMarks(replica)
   // Mutant: sessions-outlive-heads
   const idleUpTo = seqAtTime(marks, wallMs - limits.sessionIdleMs)
   const dirty = dirtySessionIndex(replica)
   for (const { session, lastSeq } of others) {
-    if (silenceMs(search, session) < sessionSearchIntervalMs(limits)) continue
+    if (idleMs(search, session) < sessionSearchIntervalMs(limits)) continue
     clientSessions.needsTimeMark ||= lastSeq > (marks?.lastSeq ?? NO_SEQ)
-    if (lastSeq > idleUpTo || heard.has(session) || dirty.resultsOf(session).count > 0) continue
-    firstMet.delete(session)
+    if (lastSeq > idleUpTo || lastRequestAt.has(session) || dirty.resultsOf(session).count > 0) continue
+    firstSeenAt.delete(session)
     idle.push(session)
   }
   if (idle.length > 0) appendAtHead(replica, { origin: null, writes: [], sessions: { expired: idle } }, out)

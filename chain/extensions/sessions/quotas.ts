@@ -18,7 +18,7 @@ import { dirtySessionIndex } from './session-state.ts'
  * A user's quota is one tenth of the capacity that the other users leave free. So some capacity always
  * remains for a new user.
  */
-const USERS_SHARE = 10
+const USER_QUOTA_DIVISOR = 10
 
 /**
  * Returns an owner's quota.
@@ -29,7 +29,7 @@ const USERS_SHARE = 10
  */
 export function sessionOwnerQuota(owner: string, own: number, all: number, max: number): number {
   const left = Math.max(0, max - (all - own))
-  return owner === NON_USER_SESSION_OWNER ? left : Math.ceil(left / USERS_SHARE)
+  return owner === NON_USER_SESSION_OWNER ? left : Math.ceil(left / USER_QUOTA_DIVISOR)
 }
 
 /**
@@ -41,13 +41,13 @@ export function sessionOwnerQuota(owner: string, own: number, all: number, max: 
  */
 export function sessionIdleTimeoutMs(owner: string, store: CleanStore, limits: ChainLimits): number {
   const [own, all] = [store.sessionUse(owner), store.sessionUse()]
-  const isCrowded =
+  const isOverHalfOfQuota =
     own.count * 2 > sessionOwnerQuota(owner, own.count, all.count, limits.sessionsMax) ||
     own.bytes * 2 > sessionOwnerQuota(owner, own.bytes, all.bytes, limits.resultBytesMax)
-  return isCrowded ? limits.sessionIdleMs / CROWDED_TIMEOUT_DIVISOR : limits.sessionIdleMs
+  return isOverHalfOfQuota ? limits.sessionIdleMs / SHORT_TIMEOUT_DIVISOR : limits.sessionIdleMs
 }
 
-const CROWDED_TIMEOUT_DIVISOR = 60
+const SHORT_TIMEOUT_DIVISOR = 60
 
 /** Refuses to open a session if the owner's quota is used up. */
 export function validateSessionQuota(replica: Replica, command: WriteCommand, owner: string): Failure | null {
@@ -102,8 +102,8 @@ export function validateStoredResultQuota(
 ): Failure | null {
   const own = store.sessionUse(owner).bytes
   if (own < sessionOwnerQuota(owner, own, store.sessionUse().bytes, limits.resultBytesMax)) return null
-  const held = store.results(session)?.bytes ?? 0
-  if (requestNumber === answeredBelow && bytesOfWriteResult(result) <= held) return null
+  const freedBytes = store.results(session)?.bytes ?? 0
+  if (requestNumber === answeredBelow && bytesOfWriteResult(result) <= freedBytes) return null
   return newFailure(
     'OVERLOADED',
     `${chain}: the results that are kept for your client sessions take ${own} bytes, and there is no room for more; those of idle ones expire`,

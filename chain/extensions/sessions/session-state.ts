@@ -3,41 +3,41 @@ import type { Replica } from '../../state.ts'
 import { DirtySessionIndex } from './dirty-sessions.ts'
 
 /** A head's state of client sessions, beyond the results in its store. */
-interface ClientSessions {
+interface ClientSessionsState {
   /**
    * The index of what dirty entries do to client sessions. Read it through `dirtySessionIndex`, which first
    * brings it up to date.
    */
   readonly dirty: DirtySessionIndex
   /** When the head last received a request of each session. */
-  readonly heard: Map<SessionId, Millis>
+  readonly lastRequestAt: Map<SessionId, Millis>
   /** When a search first found each session that has sent this head no request. */
-  readonly firstMet: Map<SessionId, Millis>
+  readonly firstSeenAt: Map<SessionId, Millis>
   /** When the last search for idle sessions began. */
   searchedAt: Millis
   /** The session after which the search continues, or null if no search is in progress. */
   searchAfter: SessionId | null
   /** The session in which a search has last found the time marks, or 0. */
-  timeMarks: SessionId
-  /** Whether the search has met a silent session that is newer than all time marks. */
+  timeMarksSession: SessionId
+  /** Whether the search has found an idle session that is newer than all time marks. */
   needsTimeMark: boolean
 }
 
 declare module '../../state.ts' {
   interface ReplicaExtensionState {
-    readonly clientSessions: ClientSessions
+    readonly clientSessions: ClientSessionsState
   }
 }
 
-export const newClientSessionsState = (): ClientSessions => ({
+export const newClientSessionsState = (): ClientSessionsState => ({
   dirty: new DirtySessionIndex(),
-  heard: new Map(),
-  firstMet: new Map(),
+  lastRequestAt: new Map(),
+  firstSeenAt: new Map(),
   // Start with a fraction, not an integer. Otherwise the first real time would change the object's layout,
   // and Node.js would recompile the write path while clients wait.
   searchedAt: asMillis(0.5),
   searchAfter: null,
-  timeMarks: asSessionId(0),
+  timeMarksSession: asSessionId(0),
   needsTimeMark: false,
 })
 

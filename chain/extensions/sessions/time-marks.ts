@@ -22,7 +22,7 @@ export const SEARCHES_PER_TIMEOUT = 60
 
 /** Returns the committed marks, or null if there are none, or if no search has met them yet. */
 export function readTimeMarks({ store, clientSessions }: Replica): ClientSessionRecord | null {
-  const record = store.session(clientSessions.timeMarks)
+  const record = store.session(clientSessions.timeMarksSession)
   return record?.owner === TIME_MARKS_OWNER ? record : null
 }
 
@@ -39,7 +39,7 @@ export function appendTimeMark(replica: Replica, out: ReplicaOutbox): void {
   const isOpen = marks !== null && !dirtySessionIndex(replica).isExpiring(marks.session)
   const session = isOpen ? marks.session : asSessionId(seq)
   const oldestKept = isOpen ? (marks.origins.at(-SEARCHES_PER_TIMEOUT) ?? marks.origins[0])?.seq : seq
-  replica.clientSessions.heard.set(session, replica.nowMs)
+  replica.clientSessions.lastRequestAt.set(session, replica.nowMs)
   const origin = {
     session,
     requestNumber: asSessionRequestNumber(seq),

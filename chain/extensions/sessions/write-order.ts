@@ -18,9 +18,9 @@ export function validateWriteOrder(replica: Replica, identity: ExactlyOnceWriteI
   const { log, store } = replica
   const { session } = identity
   return validateEarlierWritesExecuted(identity, (earlier) => {
-    const dirty = dirtySessionIndex(replica).seqOf(session, earlier)
+    const dirtySeq = dirtySessionIndex(replica).seqOf(session, earlier)
     const result =
-      dirty === null ? store.results(session)?.result(earlier) : log.headerAt(dirty)?.origin?.result
+      dirtySeq === null ? store.results(session)?.result(earlier) : log.headerAt(dirtySeq)?.origin?.result
     return result ?? null
   })
 }

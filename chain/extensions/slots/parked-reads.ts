@@ -15,10 +15,10 @@ import { isNextConfigLate } from '../waiting-requests.ts'
 type ParkReason =
   /** This chain is about to own the slots. The read begins again in the next configuration. */
   | { readonly type: 'incoming-slots' }
-  /** This chain has given the slots up. The read is redirected in the next configuration. */
+  /** This chain has handed the slots over. The read is redirected in the next configuration. */
   | { readonly type: 'outgoing-slots' }
   /**
-   * This chain has given the slots up, but answers the read if the target chain confirms, in its reply to
+   * This chain has handed the slots over, but answers the read if the target chain confirms, in its reply to
    * `query`, that it has not written them (`slot-reads.ts`).
    */
   | { readonly type: 'unconfirmed'; readonly query: number }
@@ -69,9 +69,9 @@ export function timeOutParkedReads(replica: Replica, out: ReplicaOutbox): void {
   if (parkedReads.length === 0) return
   const oldest = parkedReads.find(({ reason }) => reason.type !== 'unconfirmed')
   const isLate = oldest !== undefined && isNextConfigLate(replica, oldest.since)
-  const isOver = ({ reason, since }: ParkedRead) =>
+  const hasTimedOut = ({ reason, since }: ParkedRead) =>
     reason.type === 'unconfirmed' ? nowMs - since >= timeoutWithRoundTripMs(replica, limits.stallMs) : isLate
-  for (const { request } of take(replica, isOver)) out.reply(request, wrongChainFailure(replica))
+  for (const { request } of take(replica, hasTimedOut)) out.reply(request, wrongChainFailure(replica))
 }
 
 export const wrongChainFailure = ({ chain }: Replica): Failure =>

@@ -3,7 +3,7 @@
  * hash, and can move from one chain to another.
  *
  * The configuration names the owner of each slot, with one exception. Near the end of a move, the old chain
- * appends an entry that *gives up* the slots. From then on, no chain writes them until a new configuration
+ * appends an entry that *hands over* the slots. From then on, no chain writes them until a new configuration
  * names their owner. Writes wait here for that configuration. Reads continue (`slot-reads.ts`).
  */
 
@@ -24,7 +24,7 @@ import {
   type SlotHandover,
   slotOfStoredKey,
 } from './slot-records.ts'
-import { versionAtCommitPoint } from './version-clock.ts'
+import { versionAtCommitPoint } from './version-shift.ts'
 
 /**
  * Decodes the stored record which says that this chain has stopped writing the slots that move to another
@@ -92,7 +92,7 @@ export const slotHandoverVersion = (replica: Replica): Seq =>
   replica.store.get(SLOT_HANDOVER_KEY)?.version ?? versionAtCommitPoint(replica)
 
 /**
- * Refuses or holds a request if this chain does not own all of its slots, or is giving some of them up.
+ * Refuses or holds a request if this chain does not own all of its slots, or is handing some of them over.
  *
  * @param command - names the keys. After a program has run, these are all keys that it has used.
  * @returns whether the request was refused or held.
@@ -166,7 +166,7 @@ export function admitReadIfSlotOwner(
   const { isConfirmed } = read
   if (version !== null && isConfirmed) return version
   if (version === null) parkRead(replica, read, { type: 'outgoing-slots' })
-  else parkRead(replica, read, { type: 'unconfirmed', query: replica.slots.queries + 1 })
+  else parkRead(replica, read, { type: 'unconfirmed', query: replica.slots.lastQuery + 1 })
   return null
 }
 
@@ -177,7 +177,7 @@ export function admitReadIfSlotOwner(
  */
 export function isAboutToOwnMovedKeys({ config, chain, slots }: Replica, keys: readonly Key[]): boolean {
   const move = config?.moving
-  if (config === null || move?.to !== chain || slots.kept === null || keys.length === 0) return false
+  if (config === null || move?.to !== chain || slots.completeMove === null || keys.length === 0) return false
   return keys.every((key) => rangesContainSlot([...config.slots, ...move.slots], slotOfKey(key)))
 }
 

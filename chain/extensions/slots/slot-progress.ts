@@ -7,8 +7,8 @@
 import type { ReplicaReport } from '../../../protocol/cluster.ts'
 import { isHead, type Replica } from '../../state.ts'
 import { isInSlots } from '../client-caches/delegations.ts'
+import { durableSlotMoveReport } from './slot-durability.ts'
 import { decodeStoredSlotMoveState, SLOT_MOVE_STATE_KEY } from './slot-records.ts'
-import { durableSlotMoveReport } from './slot-report.ts'
 
 /** Counts one step that has brought the copy of slots to this chain nearer to its end. */
 export function recordSlotCopyStep({ config, chain, slots, nowMs }: Replica): void {
@@ -55,7 +55,7 @@ function copyProgressToReport(replica: Replica): ReplicaReport['copied'] {
 }
 
 /**
- * Returns the number of the move for which the source's head awaits the order to give the slots up. The head
+ * Returns the number of the move for which the source's head awaits the order to hand the slots over. The head
  * asks for the order only when no client caches keys of those slots, because the whole log would wait for
  * that client.
  */

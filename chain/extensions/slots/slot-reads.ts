@@ -1,5 +1,5 @@
 /**
- * Reads of slots that a chain has given up (docs/internals/shards.md). The keys no longer change here, but
+ * Reads of slots that a chain has handed over (docs/internals/shards.md). The keys no longer change here, but
  * the target chain may already own and write them:
  * 1. The manager gives the slots to c1. The members of c1 adopt that configuration, and commit x = 2.
  * 2. n1 of c0 does not have the new configuration yet, and would answer x = 1.
@@ -23,8 +23,9 @@ type SlotsUnwritten = Extract<ChainMessage, { type: 'slots-unwritten' }>
  */
 export function queryTargetForNewParkedReads(replica: Replica, out: ReplicaOutbox): void {
   const { slots, parkedReads } = replica
-  if (!parkedReads.some(({ reason }) => reason.type === 'unconfirmed' && reason.query > slots.queries)) return
-  slots.queries++
+  if (!parkedReads.some(({ reason }) => reason.type === 'unconfirmed' && reason.query > slots.lastQuery))
+    return
+  slots.lastQuery++
   sendSlotsUnwrittenQuery(replica, out)
 }
 
@@ -35,7 +36,7 @@ export function queryTargetForNewParkedReads(replica: Replica, out: ReplicaOutbo
 export function sendSlotsUnwrittenQuery({ config, slots, parkedReads }: Replica, out: ReplicaOutbox): void {
   if (config?.moving === undefined || !parkedReads.some(({ reason }) => reason.type === 'unconfirmed')) return
   const { to, number: move } = config.moving
-  out.tellChain?.(to, 'members', { type: 'slots-query', epoch: config.epoch, move, query: slots.queries })
+  out.tellChain?.(to, 'members', { type: 'slots-query', epoch: config.epoch, move, query: slots.lastQuery })
 }
 
 /**

@@ -1,7 +1,7 @@
 /**
  * Moves slots (groups of keys) away from this chain, the *source*, to another chain, the *target*. The head
  * sends the pages of keys that the target's head requests. When the target has caught up, the head tells the
- * manager. On the manager's order it appends an entry that *gives up* the slots: it accepts no more writes to
+ * manager. On the manager's order it appends an entry that *hands over* the slots: it accepts no more writes to
  * them. Only a manager can end that state, so a head must not enter it while there may be no manager.
  */
 
@@ -19,7 +19,7 @@ import { BackgroundStepBudget } from '../background/budget.ts'
 import { recallSlots } from '../client-caches/delegations.ts'
 import { newestSlotHandover, slotHandoverVersion } from './slot-owner.ts'
 import { encodeSlotRecord, SLOT_HANDOVER_KEY, slotOfStoredKey } from './slot-records.ts'
-import { versionAtCommitPoint } from './version-clock.ts'
+import { versionAtCommitPoint } from './version-shift.ts'
 
 type SlotsRequest = Extract<ChainMessage, { type: 'slots-request' }>
 type SlotsPage = Extract<ChainMessage, { type: 'slots-page' }>
@@ -73,16 +73,16 @@ export function onSlotsPageRequest(
   }
   const isUpToDate = page.hasAll && message.isChecked && page.upTo?.seq === commit.seq
   // Mutant: whole-before-given-up
-  const hasGivenUp = handover !== null
+  const hasHandedOver = handover !== null
   if (isUpToDate && handover === null) {
     if (replica.slots.caughtUp?.move !== move.number) recallSlots(replica, move.slots, out)
     replica.slots.caughtUp = { move: move.number, heardAt: replica.nowMs }
   }
-  const isHeld = isUpToDate && !hasGivenUp && waitsForOrder(replica, message)
+  const isHeld = isUpToDate && !hasHandedOver && waitsForOrder(replica, message)
   replica.slots.heldRequest = isHeld ? { from, message, awaitsOrder: true } : null
   if (isHeld) return
   const answer =
-    isUpToDate && hasGivenUp ? { ...page, isLast: true, version: slotHandoverVersion(replica) } : page
+    isUpToDate && hasHandedOver ? { ...page, isLast: true, version: slotHandoverVersion(replica) } : page
   out.tellChain?.(message.chain, { server: from }, answer)
 }
 

@@ -43,10 +43,10 @@ interface SlotMoveState {
   } | null
   /**
    * The progress of the sweep after a slot move, which deletes the keys that belong to other chains.
-   * `ended` is the number of that move. `upTo` is the last key that was scanned.
+   * `lastMove` is the number of that move. `upTo` is the last key that was scanned.
    */
   sweep: {
-    readonly ended: number
+    readonly lastMove: number
     readonly upTo: Key | null
     readonly isOver: boolean
     /**
@@ -60,14 +60,14 @@ interface SlotMoveState {
    * Set once this replica has all data that it must keep for a slot move. `isOnDisk` says whether that data
    * is durable, so that the move may be reported to the manager.
    */
-  kept: (NonNullable<ReplicaReport['took']> & { isOnDisk: boolean }) | null
+  completeMove: (NonNullable<ReplicaReport['took']> & { isOnDisk: boolean }) | null
   /**
    * The number of our last query to the chain that takes over our slots. Such a query asks whether that chain
    * has written the slots yet (`slot-reads.ts`).
    */
-  queries: number
+  lastQuery: number
   /**
-   * The cached shift at the commit point (see `version-clock.ts`), or null if it must be read from the store.
+   * The cached shift at the commit point (see `version-shift.ts`), or null if it must be read from the store.
    */
   cleanShift: number | null
 }
@@ -97,8 +97,8 @@ export const newSlotMoveState = (): SlotMoveState => ({
   copied: null,
   pageRequest: null,
   sweep: null,
-  kept: null,
-  queries: 0,
+  completeMove: null,
+  lastQuery: 0,
   cleanShift: null,
 })
 

@@ -29,7 +29,7 @@ import {
   type StoredSlotMoveState,
   slotOfStoredKey,
 } from './slot-records.ts'
-import { newestShift } from './version-clock.ts'
+import { newestShift } from './version-shift.ts'
 
 type SlotsPage = Extract<ChainMessage, { type: 'slots-page' }>
 
@@ -213,14 +213,14 @@ export function sweepAfterSlotMove(replica: Replica, out: ReplicaOutbox): void {
   // the pages of copied keys, or the entry that stopped writes to the slots and all writes before it.
   if (log.isDirty(SLOT_MOVE_STATE_KEY) || log.isDirty(SLOT_HANDOVER_KEY)) return
   const state = newestState(replica)
-  const ended = lastSlotMoveNumber(config)
-  if (state.swept === ended) return
-  const sweep = slots.sweep?.ended === ended ? slots.sweep : { upTo: null, isOver: false, last: null }
+  const lastMove = lastSlotMoveNumber(config)
+  if (state.swept === lastMove) return
+  const sweep = slots.sweep?.lastMove === lastMove ? slots.sweep : { upTo: null, isOver: false, last: null }
   const { copy } = state
-  const isTaken = copy?.move === ended && rangesContainRanges(config.slots, copy.slots)
-  if (isTaken || sweep.isOver) {
+  const ownsCopiedSlots = copy?.move === lastMove && rangesContainRanges(config.slots, copy.slots)
+  if (ownsCopiedSlots || sweep.isOver) {
     slots.sweep = null
-    return writeState(replica, { ...state, swept: ended, copy: null }, [], out)
+    return writeState(replica, { ...state, swept: lastMove, copy: null }, [], out)
   }
   // Delete only keys whose slots the configuration does not list for this chain. It is not enough that the
   // chain has stopped writing a slot: until a configuration names a new owner, the keys here are the only
@@ -241,7 +241,7 @@ export function sweepAfterSlotMove(replica: Replica, out: ReplicaOutbox): void {
     expiresAtWallMs: asMillis(0),
   }))
   if (deletes.length > 0) appendCopies(replica, deletes, newestShift(replica), out)
-  slots.sweep = { ended, upTo, isOver: upTo === null, last: log.last, hasDeleted: deletes.length > 0 }
+  slots.sweep = { lastMove, upTo, isOver: upTo === null, last: log.last, hasDeleted: deletes.length > 0 }
 }
 
 /**
@@ -290,9 +290,9 @@ export function summarizeKeysOfOtherChains({ config, store }: Replica): {
 } {
   if (config === null || !hasPastOrCurrentSlotMove(config)) return { copied: 0, any: false }
   const { copy, swept } = decodeStoredSlotMoveState(store.get(SLOT_MOVE_STATE_KEY))
-  const isTaken = copy !== null && rangesContainRanges(config.slots, copy.slots)
+  const ownsCopiedSlots = copy !== null && rangesContainRanges(config.slots, copy.slots)
   return {
-    copied: isTaken ? 0 : (copy?.keys ?? 0),
+    copied: ownsCopiedSlots ? 0 : (copy?.keys ?? 0),
     any: copy !== null || swept !== lastSlotMoveNumber(config),
   }
 }

@@ -1,7 +1,7 @@
 /**
  * Keeps a chain from filling the disk of any member (docs/internals/space.md). Each ack carries the limits
  * of its sender and of the members after it. So the head hears of a filling disk with the same ack that
- * commits the writes which have filled it, and no writer can be faster than that news.
+ * commits the writes which have filled it, before it accepts many more.
  */
 
 import { findMember } from '../../../protocol/chain-config.ts'

@@ -26,9 +26,9 @@ export function holdWriteBehindEarlierOnes(
   if (earlier.length === 0) return false
   const waiting = holdWrite(replica, write, 'earlier-write', out)
   if (waiting === null) return true
-  for (const one of earlier) {
-    waiting.earlier.add(one)
-    one.later.add(waiting)
+  for (const earlierWrite of earlier) {
+    waiting.earlier.add(earlierWrite)
+    earlierWrite.later.add(waiting)
   }
   // Recall its keys now, so that the recalls of a pipeline take one round trip together. A transaction may
   // only read some of its keys, and its user may have no right to write those.

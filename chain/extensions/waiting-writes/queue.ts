@@ -17,7 +17,7 @@ import type { ClientWrite } from '../../events.ts'
 export const KIND_OF_REASON = {
   /** This chain has copied the slots of the write's keys, and is about to own them. */
   'incoming-slots': 'configuration',
-  /** This chain has given up the slots of the write's keys. */
+  /** This chain has handed over the slots of the write's keys. */
   'outgoing-slots': 'configuration',
   /** This head is about to become the tail, but it may remain the head after all. */
   'yielding-head': 'configuration',

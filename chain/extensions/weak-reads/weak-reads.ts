@@ -28,10 +28,10 @@ import { failureForDamagedRow, runUnlessDamaged } from '../../recovery/damage.ts
 import { timeoutWithRoundTripMs } from '../../round-trip.ts'
 import { isHead, isLeaseValid, ownMemberRecord, type Replica } from '../../state.ts'
 import { isYieldingHead } from '../leaving/leaving.ts'
-import { scanPageWithDirtyVersions } from '../scans/newest-page.ts'
+import { scanPageWithDirtyVersions } from '../scans/dirty-scan.ts'
 import { SCAN_SKIPPED_KEYS_MAX } from '../scans/visible-keys.ts'
 import { refuseOrHoldIfNotSlotOwner, usesHandedOverSlots } from '../slots/slot-owner.ts'
-import { versionAtCommitPoint, versionOfLastEntry } from '../slots/version-clock.ts'
+import { versionAtCommitPoint, versionOfLastEntry } from '../slots/version-shift.ts'
 
 declare module '../../state.ts' {
   interface ReplicaExtensionState {
@@ -83,23 +83,23 @@ export function answerWeakRead(replica: Replica, read: WaitingRead, out: Replica
   const { command, options } = read
   const { consistency } = options
   if (consistency.type === 'bounded-age' && !heardWithin(replica, consistency.maxAgeMs))
-    return readStrongly(replica, read, out)
+    return fallBackToStrongRead(replica, read, out)
   // If the keys are moving to another chain, use a strong read. That chain may already have written them, and
   // only the strong read checks this, so only it can report a correct version.
   if (usesHandedOverSlots(replica, command) && options.atLeast <= versionAtCommitPoint(replica))
     return serveStrongRead(replica, read, out)
   if (refuseOrHoldIfNotSlotOwner(replica, read, out)) return
-  if (command.type === 'scan') return weakScan(replica, read, out)
+  if (command.type === 'scan') return answerWeakScan(replica, read, out)
   if (command.type === 'call') return serveStrongRead(replica, read, out)
   let committed = true
   const values = readValuesWithinLimit(replica, command.keys, (key) => {
-    const dirty = visibleDirty(replica, key, options)
+    const dirty = visibleDirtyVersion(replica, key, options)
     if (dirty === null) return replica.store.get(key)
     committed = false
     return dirtyVersionToValue(dirty)
   })
   if (values === null) return out.reply(read.request, replyTooLargeFailure(replica))
-  if (isTooOld(replica, consistency, values)) return readStrongly(replica, read, out)
+  if (isTooOld(replica, consistency, values)) return fallBackToStrongRead(replica, read, out)
   const at = committed ? versionAtCommitPoint(replica) : versionOfLastEntry(replica)
   out.reply(read.request, { type: 'values', values, committed, at })
 }
@@ -108,7 +108,7 @@ export function answerWeakRead(replica: Replica, read: WaitingRead, out: Replica
  * Handles a bounded read as a strong read, because this replica cannot guarantee that its data is as fresh as
  * the read requires.
  */
-function readStrongly(replica: Replica, read: WaitingRead, out: ReplicaOutbox): void {
+function fallBackToStrongRead(replica: Replica, read: WaitingRead, out: ReplicaOutbox): void {
   if (read.options.atLeast <= versionAtCommitPoint(replica)) return serveStrongRead(replica, read, out)
   // A strong read returns only committed data, but the client has already seen a newer version. Wait until
   // that version has committed here.
@@ -128,7 +128,7 @@ const isTooOld = (
  * Returns the newest dirty version of a key that the read's consistency allows, or null if the read must
  * return the clean version.
  */
-function visibleDirty(
+function visibleDirtyVersion(
   replica: Replica,
   key: Key,
   { consistency, atLeast }: ReadOptions,
@@ -178,13 +178,13 @@ function heardWithin(replica: Replica, maxAgeMs: number): boolean {
   return replica.upstream?.linked === true && replica.nowMs - replica.upstream.heardAt <= maxAgeMs
 }
 
-function weakScan(replica: Replica, read: WaitingRead, out: ReplicaOutbox): void {
+function answerWeakScan(replica: Replica, read: WaitingRead, out: ReplicaOutbox): void {
   if (read.command.type !== 'scan') return
   const range = { skippedMax: SCAN_SKIPPED_KEYS_MAX, ...read.command }
   const { items, more, committed, skippedTo } = scanPageWithDirtyVersions(replica, range, (key) =>
-    visibleDirty(replica, key, read.options),
+    visibleDirtyVersion(replica, key, read.options),
   )
-  if (isTooOld(replica, read.options.consistency, items)) return readStrongly(replica, read, out)
+  if (isTooOld(replica, read.options.consistency, items)) return fallBackToStrongRead(replica, read, out)
   out.reply(read.request, {
     type: 'page',
     keys: items.map(({ key }) => key),

@@ -11,8 +11,8 @@ import {
   namesDirectory,
   resolveBackupPath,
 } from '../../backup/backup-writer.ts'
+import { toBackupClusterInfo } from '../../backup/cluster-info.ts'
 import { recordBackup } from '../../backup/last-backup.ts'
-import { toBackupClusterInfo } from '../../backup/read-cluster-from-servers.ts'
 import { deleteOldBackups } from '../../backup/retention.ts'
 import {
   type BackupClusterInfo,
@@ -89,12 +89,12 @@ export const takeBackupCommand = defineCommand({
   handler: async (args) => {
     checkKeepOption(args)
     const target = resolveClusterTarget(args)
-    const taken = await backUp(args, await discoverCluster(target))
-    printResult(args, taken)
-    if (!isWholeBackup(taken.head)) return
+    const backup = await backUp(args, await discoverCluster(target))
+    printResult(args, backup)
+    if (!isWholeBackup(backup.head)) return
     // The retention reads the new file back, so a file that it finds damaged is not recorded.
-    if (args.keep !== undefined) await deleteOldBackups(taken.path, args.keep, printToStderr)
-    await recordOrWarn(target, taken)
+    if (args.keep !== undefined) await deleteOldBackups(backup.path, args.keep, printToStderr)
+    await recordOrWarn(target, backup)
   },
 })
 
@@ -117,11 +117,12 @@ async function recordOrWarn(target: ClusterTarget, { path, head }: BackupResult)
 }
 
 async function backUp(args: Arguments, target: DiscoveredClusterTarget): Promise<BackupResult> {
-  if (target.silence !== null && target.user !== null && target.secret === null)
+  if (target.whyNoServerAnswered !== null && target.user !== null && target.secret === null)
     printToStderr(
       'catenary: no data server answers this user. One that has started without coordinators needs --secret-file',
     )
-  if (target.servers.length === 0 || target.silence !== null) return backUpWithCoordinators(args, target)
+  if (target.servers.length === 0 || target.whyNoServerAnswered !== null)
+    return backUpWithCoordinators(args, target)
   const obstacle = await whyCoordinatorsAreUnusable(target)
   if (obstacle === null) return backUpWithCoordinators(args, target)
   printToStderr(`catenary: users and znodes are left out: ${obstacle}`)
@@ -170,7 +171,8 @@ async function whyCoordinatorsAreUnusable(target: DiscoveredClusterTarget): Prom
   const addresses = coordinators.length === 0 ? [] : parseCoordinatorAddresses(coordinators).addresses
   let probes = await probeCoordinators(addresses, tls)
   const isElecting = () => probes.some(({ answers }) => answers) && !probes.some(({ serves }) => serves)
-  for (const endMs = performance.now() + ELECTION_MS; isElecting() && performance.now() < endMs; ) {
+  const endMs = performance.now() + ELECTION_MS
+  while (isElecting() && performance.now() < endMs) {
     await sleep(ELECTION_POLL_MS)
     probes = await probeCoordinators(addresses, tls)
   }
@@ -190,12 +192,12 @@ async function takeWithProgress(
   readCluster: () => Promise<BackupClusterInfo>,
   sources: Pick<TakeOptions, 'znodes' | 'readRestores' | 'findSurvivors'>,
 ): Promise<BackupResult> {
-  const access = toHttpCredentials(target)
+  const credentials = toHttpCredentials(target)
   const progress = new ProgressIndicator('copying', null)
   // The incomplete file is removed when the process ends.
   waitForInterrupt().then(exitWithSignalStatus)
   return takeBackup(resolveBackupPath(args.path, new Date()), readCluster, {
-    ...access,
+    ...credentials,
     ...sources,
     callbacks: {
       onKeys: (count) => progress.addRecords(count),
@@ -212,14 +214,14 @@ async function takeWithProgress(
     .finally(progress.stop)
 }
 
-function printResult(args: Arguments, { head, ...taken }: BackupResult): void {
+function printResult(args: Arguments, { head, ...backup }: BackupResult): void {
   const isPiped = isStandardOutput(args.path)
   const print = isPiped ? printToStderr : printToStdout
-  if (args.json) print(JSON.stringify({ ...taken, head }))
+  if (args.json) print(JSON.stringify({ ...backup, head }))
   else {
-    print(formatBackupChainTable(taken.chains))
+    print(formatBackupChainTable(backup.chains))
     print(
-      `${isPiped ? 'standard output' : taken.path}: ${countBackupKeys(taken.chains)} keys, ${taken.znodes} znodes, ${taken.bytes} bytes, sha256 ${taken.end.sha256}`,
+      `${isPiped ? 'standard output' : backup.path}: ${countBackupKeys(backup.chains)} keys, ${backup.znodes} znodes, ${backup.bytes} bytes, sha256 ${backup.end.sha256}`,
     )
   }
   reportMissingParts(head, args['allow-incomplete'])

@@ -51,17 +51,17 @@ export const verifyBackupCommand = defineCommand({
 
 /**
  * Says why a backup is not whole, if it is not, and sets the exit status.
- * @param isAllowed - accepts missing users and znodes, but never keys that may be wrong.
+ * @param allowIncomplete - accepts missing users and znodes, but never keys that may be wrong.
  */
-export function reportMissingParts(head: BackupHeader, isAllowed: boolean): void {
-  const warnings = describeBackupWarnings(head)
+export function reportMissingParts(header: BackupHeader, allowIncomplete: boolean): void {
+  const warnings = describeBackupWarnings(header)
   for (const warning of warnings) printToStderr(`catenary: the backup ${warning}`)
   if (warnings.length > 0) process.exitCode = EXIT_INCOMPLETE
-  const missing = describeMissingParts(head)
+  const missing = describeMissingParts(header)
   if (missing === null) return
-  const advice = isAllowed || warnings.length > 0 ? '' : '. --allow-incomplete accepts that'
+  const advice = allowIncomplete || warnings.length > 0 ? '' : '. --allow-incomplete accepts that'
   printToStderr(`catenary: the backup ${missing}${advice}`)
-  if (!isAllowed) process.exitCode = EXIT_INCOMPLETE
+  if (!allowIncomplete) process.exitCode = EXIT_INCOMPLETE
 }
 
 /**

@@ -95,7 +95,7 @@ async function endDrainAndProbation(
 async function waitUntilMemberOrSpare(client: CoordinatorClient, server: string): Promise<void> {
   await waitForClusterState(
     client,
-    (now) => describePendingJoin(now, server),
+    (current) => describePendingJoin(current, server),
     'The manager continues in the background',
   )
   const chains = chainsWithServer(await readClusterMetadata(client), server).map(({ chain }) => chain)

@@ -49,7 +49,7 @@ export const drainCommand = defineCommand({
       if (!wait) return printToStdout(`${server} is marked for draining`)
       await waitForClusterState(
         client,
-        (now) => describeChainsLeftToDrain(now, server),
+        (current) => describeChainsLeftToDrain(current, server),
         `${server} is still marked for draining; \`catenary chain add ${server}\` undoes that`,
       )
       printToStdout(`${server} is in no chain`)

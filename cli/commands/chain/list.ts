@@ -28,7 +28,7 @@ export const listChainsCommand = defineCommand({
   },
   handler: async (args) => {
     const metadata = await withDiscoveredCoordinatorSession(args, readClusterMetadata)
-    if (args.json) printJson(treeJson(metadata))
+    if (args.json) printJson(metadataToJson(metadata))
     else
       printToStdout(
         [chainTable(metadata), ...formatChainStatusNotes(metadata.notes), serverTable(metadata)].join('\n'),
@@ -60,7 +60,7 @@ const zoneText = ({ site, zone }: ServerRegistration) =>
   site === undefined ? zone : `${zone} in site ${site}`.trim()
 
 function serverTable(metadata: ClusterMetadata): string {
-  const gone = metadata.chains
+  const unregistered = metadata.chains
     .flatMap(({ config }) => config?.members.map((member) => member.server as string) ?? [])
     .filter((server) => !metadata.servers.has(server))
   const rows = [...metadata.servers.values()].map((server) => [
@@ -70,14 +70,14 @@ function serverTable(metadata: ClusterMetadata): string {
     chainsText(metadata, server.server),
     metadata.drains.includes(server.server) ? 'is being drained' : '',
   ])
-  const goneRows = [...new Set(gone)].map((server) => [
+  const unregisteredRows = [...new Set(unregistered)].map((server) => [
     server,
     '',
     '',
     chainsText(metadata, server),
     'not registered',
   ])
-  return formatTable(['server', 'address', 'zone', 'chains', 'remarks'], [...rows, ...goneRows])
+  return formatTable(['server', 'address', 'zone', 'chains', 'remarks'], [...rows, ...unregisteredRows])
 }
 
 const chainsText = (metadata: ClusterMetadata, server: string) =>
@@ -85,7 +85,7 @@ const chainsText = (metadata: ClusterMetadata, server: string) =>
     .map(({ chain }) => chain)
     .join(' ')
 
-const treeJson = ({ options: cluster, chains, servers, drains, notes }: ClusterMetadata) => ({
+const metadataToJson = ({ options: cluster, chains, servers, drains, notes }: ClusterMetadata) => ({
   cluster,
   chains: chains.map(
     ({ chain, config }) => config ?? { chain, error: 'its znode has no valid configuration' },

@@ -18,7 +18,7 @@ import {
   textAt,
 } from '../../../server/node/cluster/cluster-tree.ts'
 import { submitChainManagerOrder } from '../../../server/node/cluster/manager-orders.ts'
-import { buildChainManagerView } from '../../cluster/manager-view.ts'
+import { buildManagerView } from '../../cluster/manager-view.ts'
 import { waitForClusterState } from '../../cluster/wait-for.ts'
 import { defineCommand } from '../../command.ts'
 import {
@@ -61,7 +61,7 @@ export const moveHeadCommand = defineCommand({
       if (!wait) return printToStdout(`${to} will become the head of ${chain}`)
       await waitForClusterState(
         client,
-        (now) => describePendingMove(now, chain, to),
+        (current) => describePendingMove(current, chain, to),
         'The manager continues in the background',
       )
 
@@ -84,12 +84,12 @@ async function checkMayBeHead(
     ? healthReportFromJson((await textAt(client, healthReportPath(to))) ?? '')
     : null
   const health = new Map(report === null ? [] : [[report.server, report]])
-  const refusal = whyCannotBeHead({ ...buildChainManagerView(metadata), health }, config, asServerId(to))
+  const refusal = whyCannotBeHead({ ...buildManagerView(metadata), health }, config, asServerId(to))
   if (refusal !== null) throw new Error(refusal)
 }
 
 /**
- * Returns a progress message while the request to make `to` the head is pending, or null once the chain
+ * Returns a progress message while the order to make `to` the head is pending, or null once the chain
  * manager has finished with it.
  */
 function describePendingMove(metadata: ClusterMetadata, chain: string, to: string): string | null {

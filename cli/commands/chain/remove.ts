@@ -31,8 +31,10 @@ export const removeChainCommand = defineCommand({
           `${chain} has slots ${formatSlotRanges(slots)}: give them to other chains first, with catenary slots move`,
         )
       checkSlotsMayMove(metadata)
-      await changeClusterOptions(client, (now) =>
-        isChainMeantToExist(now, chain) ? { unwantedChains: [...(now.unwantedChains ?? []), chain] } : {},
+      await changeClusterOptions(client, (current) =>
+        isChainMeantToExist(current, chain)
+          ? { unwantedChains: [...(current.unwantedChains ?? []), chain] }
+          : {},
       )
       if (!args.wait)
         return printToStdout(`the manager will remove ${chain}; \`catenary chain list\` shows the progress`)

@@ -23,7 +23,7 @@ import {
   textAt,
 } from '../../../server/node/cluster/cluster-tree.ts'
 import { submitChainManagerOrder } from '../../../server/node/cluster/manager-orders.ts'
-import { buildChainManagerView } from '../../cluster/manager-view.ts'
+import { buildManagerView } from '../../cluster/manager-view.ts'
 import { defineCommand } from '../../command.ts'
 import {
   coordinatorConnectionOptions,
@@ -31,10 +31,13 @@ import {
 } from '../../connection/connect-coordinators.ts'
 import { flagOption, requiredStringOption } from '../../options/option-kinds.ts'
 import { UsageError } from '../../options/parse-values.ts'
-import { formatTable, printToStderr, printToStdout, waitForInterrupt } from '../../output/print.ts'
-
-/** The exit status by which shells report SIGINT. */
-const EXIT_INTERRUPTED = 130
+import {
+  EXIT_CODE_INTERRUPTED,
+  formatTable,
+  printToStderr,
+  printToStdout,
+  waitForInterrupt,
+} from '../../output/print.ts'
 
 export const resetChainCommand = defineCommand({
   command: 'reset <chain>',
@@ -86,20 +89,20 @@ export const resetChainCommand = defineCommand({
 })
 
 /**
- * Waits until the chain manager has handled the request to reset this chain. The manager deletes the
- * request's znode, whether it carries out the reset or refuses it.
+ * Waits until the chain manager has handled the order to reset this chain. The manager deletes the
+ * order's znode, whether it carries out the reset or refuses it.
  */
 async function waitUntilResetIsHandled(client: CoordinatorClient, chain: string): Promise<void> {
   const path = chainResetOrderPath(chain)
   waitForInterrupt().then(() => {
     printToStderr(`The reset is still pending; catenary znode delete ${path} cancels it`)
-    process.exit(EXIT_INTERRUPTED)
+    process.exit(EXIT_CODE_INTERRUPTED)
   })
   printToStderr('The reset is requested; waiting for the manager.')
   await new Promise<void>((resolve) => {
-    const stop = client.watchData(path, (znode) => {
+    const stopWatching = client.watchData(path, (znode) => {
       if (znode !== null) return
-      stop()
+      stopWatching()
       resolve()
     })
   })
@@ -107,35 +110,42 @@ async function waitUntilResetIsHandled(client: CoordinatorClient, chain: string)
 
 /** Lists all servers with the data that they have of the chain, the most complete first. */
 export function formatChainResetCandidates(metadata: ClusterMetadata, { chain, config }: ChainZnode): string {
-  const rows = [...metadata.servers.values()].map((server) => {
-    const held = server.holds[asChainId(chain)]
+  const candidates = [...metadata.servers.values()].map((server) => {
+    const storedData = server.holds[asChainId(chain)]
     const member = config?.members.find((other) => other.server === server.server)
     let role = ''
     if (member !== undefined)
       role = member.incarnation === server.incarnation ? 'a member, alive' : 'a member, restarted'
     else if (config?.lastMembers?.includes(server.server)) role = 'a last member'
-    return { server: server.server as string, held, role }
+    return { server: server.server as string, storedData, role }
   })
-  rows.sort((a, b) => {
-    const lastOfA = lastEntryOf(a.held)
-    const lastOfB = lastEntryOf(b.held)
+  candidates.sort((a, b) => {
+    const lastOfA = lastEntryOf(a.storedData)
+    const lastOfB = lastEntryOf(b.storedData)
     return lastOfB.epoch - lastOfA.epoch || lastOfB.seq - lastOfA.seq
   })
+
   const known = config === null ? [] : [...lastMembersOf(config), ...toServerIds(config.members)]
-  const silent = [...new Set(known)].filter((server) => !metadata.servers.has(server))
-  const cells = [
-    ...rows.map(({ server, held, role }) =>
-      held === undefined
+  const unregistered = [...new Set(known)].filter((server) => !metadata.servers.has(server))
+  const rows = [
+    ...candidates.map(({ server, storedData, role }) =>
+      storedData === undefined
         ? [server, '', '', '', joinRemarks([role, 'has no data of this chain'])]
-        : [server, held.last, lastEntryOf(held).epoch, held.commit, roleText(role, held)],
+        : [
+            server,
+            storedData.last,
+            lastEntryOf(storedData).epoch,
+            storedData.commit,
+            roleText(role, storedData),
+          ],
     ),
-    ...silent.map((server) => [server, '', '', '', 'a member, not registered: its data is unknown']),
+    ...unregistered.map((server) => [server, '', '', '', 'a member, not registered: its data is unknown']),
   ]
   const heading =
     config === null
       ? `${chain}: no configuration`
       : `${chain}, epoch ${config.epoch}: ${formatChainMembers(config.members, config.joining)}`
-  return [heading, formatTable(['server', 'last', 'of epoch', 'commit', 'in the chain'], cells)].join('\n')
+  return [heading, formatTable(['server', 'last', 'of epoch', 'commit', 'in the chain'], rows)].join('\n')
 }
 
 const roleText = (role: string, { unreadable, damage }: StoredChainData) =>
@@ -159,12 +169,7 @@ export function predictChainReset(
 ) {
   const index = metadata.chains.findIndex((other) => other.chain === chain)
   const chainView = { config, dataVersion, reports: [], reset: order }
-  return planForcedChainReset(
-    { ...buildChainManagerView(metadata), health },
-    asChainId(chain),
-    chainView,
-    index,
-  )
+  return planForcedChainReset({ ...buildManagerView(metadata), health }, asChainId(chain), chainView, index)
 }
 
 /** Reads the members' health reports, because a member whose disk hangs does not prevent a reset. */
@@ -180,7 +185,7 @@ async function readHealthOfMembers(client: CoordinatorClient, { config }: ChainZ
 async function confirm(chain: string): Promise<void> {
   if (!process.stdin.isTTY) throw new UsageError('there is no terminal to ask for confirmation: give --yes')
   const terminal = createInterface({ input: process.stdin, output: process.stderr })
-  terminal.once('SIGINT', () => process.exit(EXIT_INTERRUPTED))
+  terminal.once('SIGINT', () => process.exit(EXIT_CODE_INTERRUPTED))
   const closed = once(terminal, 'close').then(() => '')
   const question = `Type the name of the chain (${chain}) to continue, or anything else to cancel: `
   const typed = await Promise.race([terminal.question(question), closed])

@@ -1,5 +1,5 @@
 import { parseCoordinatorAddresses } from '../../../client/coordinator/addresses.ts'
-import { ensembleClientAddresses } from '../../../coordinator/process/ask-members.ts'
+import { ensembleClientAddresses } from '../../../coordinator/process/fetch-members.ts'
 import type { EnsembleConfig } from '../../../coordinator/znodes/ensemble-rows.ts'
 import { formatAddress } from '../../../protocol/address.ts'
 import {

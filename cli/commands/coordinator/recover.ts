@@ -3,7 +3,7 @@ import { chainConfigSummary } from '../../../chain/configuration.ts'
 import {
   readZnodesBeforeRecovery,
   writeRecoveredClusterState,
-} from '../../../coordinator/manager-process/write-tree.ts'
+} from '../../../coordinator/manager-process/write-recovered-state.ts'
 import { parseMemberAddresses } from '../../../coordinator/process/member-addresses.ts'
 import { createEnsembleFromDataDirectory } from '../../../coordinator/process/new-ensemble.ts'
 import { formatAddress } from '../../../protocol/address.ts'
@@ -87,22 +87,24 @@ async function recoverFromServers(args: Arguments): Promise<void> {
   const { recovered, written } = await withDiscoveredCoordinatorSession(
     { ...args, servers, endless: true },
     async (client, target) => {
-      const old = await readZnodesBeforeRecovery(client)
+      const storedZnodes = await readZnodesBeforeRecovery(client)
       let survey = await surveyServerStatuses(target)
-      const storedOptions = old.cluster?.options ?? null
+      const storedOptions = storedZnodes.cluster?.options ?? null
       const isSameCluster = survey.statuses.some(({ clusterId }) => clusterId === storedOptions?.clusterId)
-      if (storedOptions !== null && !isSameCluster && old.chains.length > 0 && !args.overwrite)
+      if (storedOptions !== null && !isSameCluster && storedZnodes.chains.length > 0 && !args.overwrite)
         throw new Error(
           `the coordinators serve another cluster (${storedOptions.clusterId}), which has chains: nothing was changed. Name other coordinators with --coordinator, or add --overwrite, if nothing of that cluster is needed`,
         )
+
       if (!isSameCluster) survey = await waitUntilServersLoseCoordinators(target)
-      const configurations = old.chains.flatMap(({ config }) => (config === null ? [] : [config]))
-      const kept =
+      const configurations = storedZnodes.chains.flatMap(({ config }) => (config === null ? [] : [config]))
+      const storedState =
         storedOptions === null || !isSameCluster ? null : { options: storedOptions, configurations }
-      const newest = chooseNewestClusterState(survey, kept, args.force)
-      return { recovered: newest, written: await writeRecoveredClusterState(client, old, newest) }
+      const newest = chooseNewestClusterState(survey, storedState, args.force)
+      return { recovered: newest, written: await writeRecoveredClusterState(client, storedZnodes, newest) }
     },
   )
+
   if (args.json) return printJson({ ...recovered, written: written.map(({ chain }) => chain) })
   const rows = recovered.configurations.map((config) => [
     config.chain,
@@ -132,22 +134,22 @@ async function forceNewCluster(args: Arguments): Promise<void> {
   // If we run as root, act as the owner of the coordinator's directory, so that the coordinator can read the
   // files that we write. We switch back to root to read secrets and keys, because the owner may not be
   // allowed to read them.
-  let restoreRights = actAsDirectoryOwner(dataPath)
+  let switchBackToRoot = actAsDirectoryOwner(dataPath)
   const recover = () =>
     createEnsembleFromDataDirectory({
       id,
       dataPath,
       revise: async (tree) => {
-        restoreRights()
+        switchBackToRoot()
         await updateSurvivingCoordinatorZnodes(tree, resolveClusterTarget({ ...args, servers }), args.force)
-        restoreRights = actAsDirectoryOwner(dataPath)
+        switchBackToRoot = actAsDirectoryOwner(dataPath)
       },
     })
   const recovery = node === null ? recover() : recoverAtRunningNode(node, SILENT_LOGGER, recover)
-  const founded = await recovery.finally(() => restoreRights())
+  const ensemble = await recovery.finally(() => switchBackToRoot())
 
-  if (args.json) return printJson(founded)
-  const { member, left, znodes } = founded
+  if (args.json) return printJson(ensemble)
+  const { member, left, znodes } = ensemble
   const client = parseMemberAddresses(member)?.client
   const next = node === null ? 'Start it as before' : 'Its node has started it again'
   printToStdout(

@@ -16,8 +16,8 @@ import { DamagedFilesError } from '../../../storage/files/damaged-files-error.ts
 import { defineCommand } from '../../command.ts'
 import { parseEnsembleMembers } from '../../coordinators/ensemble-members.ts'
 import { bindOptions, parseBindOptions } from '../../options/bind-options.ts'
+import { allowInsecureBindOption, refuseInsecureBind } from '../../options/insecure-bind.ts'
 import { requireIntegerInRange } from '../../options/number-ranges.ts'
-import { allowInsecureBindOption, refuseInsecureBind } from '../../options/open-binds.ts'
 import { ADVANCED_OPTION_GROUP, inHelpGroup, ZOOKEEPER_OPTION_GROUP } from '../../options/option-groups.ts'
 import {
   flagOption,
@@ -184,16 +184,16 @@ const REPORT_EVERY_MS = 250
 async function reportToNode(restarts: { readonly running: Promise<CoordinatorProcess> }): Promise<void> {
   const send = (report: CoordinatorReport) =>
     new Promise((resolve) => (process.send === undefined ? resolve(null) : process.send(report, resolve)))
-  const report = () =>
+  const sendReport = () =>
     restarts.running.then(
       (running) => send(running.report()),
       (error) => error instanceof DamagedFilesError && send({ unsynced: error.finding, loss: error.finding }),
     )
-  await report()
+  await sendReport()
   void (async () => {
     for (;;) {
       await sleep(REPORT_EVERY_MS, null, { ref: false })
-      await report()
+      await sendReport()
     }
   })()
 }

@@ -15,13 +15,13 @@ export const labBoardCommand = defineCommand({
       const timeoutMs = parseDurationMs(timeout, '--timeout')
       const { loadSubmission } = await import('../../../workbench/learn/grade/load-submission.ts')
       const { LabPageBackend } = await import('../../../workbench/learn/grade/lab-page-backend.ts')
-      const board = new LabPageBackend(() => loadSubmission(file, timeoutMs))
-      await board.open()
+      const backend = new LabPageBackend(() => loadSubmission(file, timeoutMs))
+      await backend.open()
       const pageDirectory = resolvePackageFilePath('dist/student-page')
       await serveLabPageUntilInterrupt({
         port,
         pageDirectory,
-        student: (body) => board.answer(body),
-      }).finally(() => board.close())
+        student: (body) => backend.answer(body),
+      }).finally(() => backend.close())
     }),
 })

@@ -43,20 +43,22 @@ export const gradeCommand = defineCommand({
           `${file} says that it is lab ${submission.lab}, but lab ${lab} was assigned`,
         )
       }
+
       const { grade, verdict } = await gradeSubmission(submission).finally(submission.close)
       if (json) printJson(grade)
       else printToStdout(formatGrade(grade))
       if (grade.passed) return
+
       process.exitCode = 1
       if (!json) printToStderr(`To go through the runs step by step: catenary lab board ${file}`)
-      const [first] = violatedProperties(grade)
-      if (link && first !== undefined) {
+      const [violation] = violatedProperties(grade)
+      if (link && violation !== undefined) {
         const { encodeRunTraceForUrl } = await import('../../../workbench/learn/page/slideshow/trace.ts')
-        const failure = `This violates "${first.text}": ${first.detail}`
+        const failure = `This violates "${violation.text}": ${violation.detail}`
         const trace = encodeRunTraceForUrl({
           title: grade.title,
           failure,
-          steps: first.steps.flatMap(formatRecordedStepLines),
+          steps: violation.steps.flatMap(formatRecordedStepLines),
         })
         const print = json ? printToStderr : printToStdout
         print(`\n${pathToFileURL(resolvePackageFilePath('dist/page/index.html'))}#trace=${trace}`)

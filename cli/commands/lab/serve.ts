@@ -3,22 +3,22 @@ import { numberOption } from '../../options/option-kinds.ts'
 import { printToStderr, printToStdout, waitForInterrupt } from '../../output/print.ts'
 
 /** `catenary dev` and `catenary demo` serve their pages on this port, too. */
-const USUAL_PORT = 8300
+const DEFAULT_PORT = 8300
 
 export const labPortOption = {
   port: {
     ...numberOption('Port of the page on 127.0.0.1; 0 takes a free one'),
-    defaultDescription: `${USUAL_PORT}, or a free one if that is taken`,
+    defaultDescription: `${DEFAULT_PORT}, or a free one if that is taken`,
   },
 } as const
 
-/** Serves a page until Ctrl-C. If no port was asked for and the usual one is taken, it takes a free one. */
+/** Serves a page until Ctrl-C. If no port was asked for and the default one is taken, it takes a free one. */
 export async function serveLabPageUntilInterrupt({
   port,
   ...options
 }: Omit<LabServerOptions, 'port'> & { readonly port: number | undefined }): Promise<void> {
   const { startLabServer } = await import('../../../workbench/console/lab-server.ts')
-  const lab = await startLabServer({ port: port ?? USUAL_PORT, ...options }).catch(
+  const lab = await startLabServer({ port: port ?? DEFAULT_PORT, ...options }).catch(
     (error: NodeJS.ErrnoException) => {
       if (error.code !== 'EADDRINUSE') throw error
       if (port === undefined) return startLabServer({ port: 0, ...options })

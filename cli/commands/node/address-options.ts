@@ -15,7 +15,7 @@ import { numberOption, requiredStringOption } from '../../options/option-kinds.t
 import { UsageError } from '../../options/parse-values.ts'
 import { splitCommaList } from '../../options/shared-options.ts'
 
-const port = (name: keyof NodePorts, describe: string) =>
+const portOption = (name: keyof NodePorts, describe: string) =>
   ({
     ...numberOption(describe),
     requiresArg: true,
@@ -27,12 +27,18 @@ export const nodeAddressOptions = {
   host: requiredStringOption(
     'Advertised address or name, under which other machines and clients reach this one',
   ),
-  port: port('port', 'Port for clients and for the other servers'),
-  'http-port': port('http-port', 'Port of /readyz, /syncedz, /metrics and /status, and for nodes that join'),
-  'redis-port': port('redis-port', 'Port for clients of Redis'),
-  'coordinator-port': port('coordinator-port', 'Port for clients of the coordinator'),
-  'peer-port': port('peer-port', 'Port for the other coordinators'),
-  'coordinator-http-port': port('coordinator-http-port', 'Port of the coordinator’s /metrics and /status'),
+  port: portOption('port', 'Port for clients and for the other servers'),
+  'http-port': portOption(
+    'http-port',
+    'Port of /readyz, /syncedz, /metrics and /status, and for nodes that join',
+  ),
+  'redis-port': portOption('redis-port', 'Port for clients of Redis'),
+  'coordinator-port': portOption('coordinator-port', 'Port for clients of the coordinator'),
+  'peer-port': portOption('peer-port', 'Port for the other coordinators'),
+  'coordinator-http-port': portOption(
+    'coordinator-http-port',
+    'Port of the coordinator’s /metrics and /status',
+  ),
   ...bindOptions,
 } as const
 

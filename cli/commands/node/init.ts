@@ -35,6 +35,7 @@ export const initNodeCommand = defineCommand({
     const directory = new NodeDirectory(args.data)
     const options = { ...address, isPlain: args.insecure, logger: SILENT_LOGGER }
     const tls = tlsFiles && (await openNodeTls(directory, { ...options, tls: tlsFiles }))
+
     if (args.peers !== undefined) {
       if (args.insecure) throw new UsageError('nodes with --peers always use TLS: leave out --insecure')
       const addresses = parsePeers({ ...args, peers: args.peers })
@@ -43,6 +44,7 @@ export const initNodeCommand = defineCommand({
         'A new cluster was created. The nodes join it now: `catenary health` shows when they have.',
       )
     }
+
     const token = await foundCluster(directory, options, tls)
     directory.close()
     const kind = args.insecure ? 'without encryption ' : ''

@@ -1,4 +1,4 @@
-import { ensembleClientAddresses } from '../../../coordinator/process/ask-members.ts'
+import { ensembleClientAddresses } from '../../../coordinator/process/fetch-members.ts'
 import {
   type ClusterMetadata,
   chainsWithServer,
@@ -16,7 +16,7 @@ import {
 } from '../../connection/connect-coordinators.ts'
 import { jsonOption } from '../../connection/connect-store.ts'
 import { readEnsembleConfig } from '../../coordinators/ensemble-members.ts'
-import { discountForeignCoordinators } from '../../coordinators/foreign-coordinators.ts'
+import { markForeignCoordinators } from '../../coordinators/foreign-coordinators.ts'
 import { formatTable, printJson, printToStdout } from '../../output/print.ts'
 
 export const listNodesCommand = defineCommand({
@@ -30,8 +30,8 @@ export const listNodesCommand = defineCommand({
       if (nodes.length === 0)
         throw new Error('no process of this cluster was started by `catenary node`: see `catenary health`')
       const config = await readEnsembleConfig(client)
-      const probed = await probeCoordinators(ensembleClientAddresses(config), target.tls)
-      const seen = await discountForeignCoordinators(target, config, probed)
+      const rawProbes = await probeCoordinators(ensembleClientAddresses(config), target.tls)
+      const probes = await markForeignCoordinators(target, config, rawProbes)
       const rows = nodes
         .filter(({ isRemoved }) => !isRemoved)
         .map(({ name, host, coordinator }) => ({
@@ -39,7 +39,7 @@ export const listNodesCommand = defineCommand({
           host,
           data: describeServer(metadata, name),
           coordinator: describeCoordinator(
-            seen.find((one) => one.client === coordinator),
+            probes.find((one) => one.client === coordinator),
             metadata.servers.has(name),
           ),
         }))
@@ -56,14 +56,16 @@ export function describeServer(metadata: ClusterMetadata, server: string): strin
   const memberships = chains.flatMap(({ members }) => members.filter((one) => one.server === server))
   // A chain that is down still lists the member as it was before its restart.
   if (memberships.some((one) => one.incarnation !== incarnation)) return 'restarted, not serving yet'
-  const serves = chains.filter(({ members }) => members.some((one) => one.server === server && one.serving))
-  const count = serves.length === 1 ? serves[0]?.chain : `${serves.length} chains`
-  if (serves.length === chains.length) return `serves ${count}`
-  return serves.length === 0 ? 'joining' : `serves ${count}, is joining others`
+  const servedChains = chains.filter(({ members }) =>
+    members.some((one) => one.server === server && one.serving),
+  )
+  const servedText = servedChains.length === 1 ? servedChains[0]?.chain : `${servedChains.length} chains`
+  if (servedChains.length === chains.length) return `serves ${servedText}`
+  return servedChains.length === 0 ? 'joining' : `serves ${servedText}, is joining others`
 }
 
-function describeCoordinator(seen: CoordinatorProbeResult | undefined, hasSession: boolean): string {
-  if (seen === undefined) return 'none'
-  if (!seen.answers) return hasSession ? 'does not answer' : 'down'
-  return seen.state === 'observer' ? 'learner, no vote' : seen.state
+function describeCoordinator(probe: CoordinatorProbeResult | undefined, hasSession: boolean): string {
+  if (probe === undefined) return 'none'
+  if (!probe.answers) return hasSession ? 'does not answer' : 'down'
+  return probe.state === 'observer' ? 'learner, no vote' : probe.state
 }

@@ -40,9 +40,9 @@ export const moveNodeCommand = defineCommand({
     await moveNode(directory, { ...address, nodes }, tls)
     directory.close()
     if (nodes.length > 0) printUnusedAndMissingAddresses(directory, nodes)
-    const own = directory.state.number
+    const ownNumber = directory.state.number
     printToStdout(
-      `${own === null ? 'This node' : serverIdForNode(own)} now has the address ${address.host}. Start it with that --host.`,
+      `${ownNumber === null ? 'This node' : serverIdForNode(ownNumber)} now has the address ${address.host}. Start it with that --host.`,
     )
     printToStdout(
       'If this directory is a copy, delete the old one: old directories can form a second cluster.',
@@ -52,14 +52,14 @@ export const moveNodeCommand = defineCommand({
 
 /** Compares `--nodes` with the coordinators that this node knows. */
 function printUnusedAndMissingAddresses(directory: NodeDirectory, nodes: readonly MovedNode[]): void {
-  const { number: own, coordinators } = directory.state
+  const { number: ownNumber, coordinators } = directory.state
   for (const { number } of nodes)
-    if (number !== own && !coordinators.some(({ id }) => id === coordinatorIdForNode(number)))
+    if (number !== ownNumber && !coordinators.some(({ id }) => id === coordinatorIdForNode(number)))
       printToStdout(
         `This node knows no coordinator on ${serverIdForNode(number)}, so it does not need that address.`,
       )
 
-  const named = [own ?? 0, ...nodes.map(({ number }) => number)].map(coordinatorIdForNode)
+  const named = [ownNumber ?? 0, ...nodes.map(({ number }) => number)].map(coordinatorIdForNode)
   for (const { id, host } of coordinators)
     if (!named.includes(id))
       printToStdout(`--nodes does not name ${id}, so this node still looks for it at ${host}.`)
@@ -75,12 +75,12 @@ function parseMovedNodes(text: string): MovedNode[] {
       throw new UsageError(
         `--nodes: "${part}" is not like n1=10.1.0.1, n1=[fd00::1] or n1=10.1.0.1:2881:2181`,
       )
-    const port = (word = '') =>
+    const parsePort = (word = '') =>
       requireIntegerInRange(Number(word), `--nodes: a port of n${number}`, 1, 65_535)
     return {
       number: Number(number),
       host: unbracketedHost(host),
-      ...(peer !== undefined && { ports: { peerPort: port(peer), clientPort: port(client) } }),
+      ...(peer !== undefined && { ports: { peerPort: parsePort(peer), clientPort: parsePort(client) } }),
     }
   })
   if (new Set(nodes.map(({ number }) => number)).size < nodes.length)

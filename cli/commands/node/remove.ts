@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { CoordinatorClient } from '../../../client/coordinator/api.ts'
-import { ensembleClientAddresses } from '../../../coordinator/process/ask-members.ts'
+import { ensembleClientAddresses } from '../../../coordinator/process/fetch-members.ts'
 import { probeCoordinators } from '../../../server/node/cluster/coordinator-probe.ts'
 import { type ClusterNode, readClusterNodes } from '../../../server/node/cluster/nodes.ts'
 import { ENSEMBLE_SIZE } from '../../../server/node/ensemble-step.ts'
@@ -14,7 +14,7 @@ import {
   withDiscoveredCoordinatorSession,
 } from '../../connection/connect-coordinators.ts'
 import type { DiscoveredClusterTarget } from '../../connection/discover-cluster.ts'
-import { discountForeignCoordinators } from '../../coordinators/foreign-coordinators.ts'
+import { markForeignCoordinators } from '../../coordinators/foreign-coordinators.ts'
 import { requiredStringOption } from '../../options/option-kinds.ts'
 import { confirmWeakerDurabilityOption } from '../../options/weaker-durability.ts'
 import { printToStdout } from '../../output/print.ts'
@@ -87,9 +87,9 @@ async function remove(
     number: node.number,
     yes: removal.yes,
     countWorking: async (rows, config) => {
-      const seen = await probeCoordinators(ensembleClientAddresses({ ...config, rows }), target.tls)
+      const probes = await probeCoordinators(ensembleClientAddresses({ ...config, rows }), target.tls)
       // A coordinator that answers but has no leader does not count, because it cannot confirm a change.
-      return (await discountForeignCoordinators(target, config, seen)).filter(({ serves }) => serves).length
+      return (await markForeignCoordinators(target, config, probes)).filter(({ serves }) => serves).length
     },
     awaitDrain: (describe) => {
       removal.hasBegun = true

@@ -12,7 +12,7 @@ import { UsageError } from '../../options/parse-values.ts'
 import { logLevelOption, splitCommaList } from '../../options/shared-options.ts'
 import { parseServerTlsOptions, serverTlsOptions } from '../../options/tls-options.ts'
 import { refuseOptionsIfGiven } from '../../options/unused-options.ts'
-import { createPrettyLogStream } from '../../output/readable-log.ts'
+import { createPrettyLogStream } from '../../output/pretty-log.ts'
 import { runServerUntilSignal, stopServerWithError } from '../../run-until-signal.ts'
 import { nodeAddressOptions, parseNodeAddressOptions, parsePeers } from './address-options.ts'
 
@@ -65,11 +65,12 @@ export const runNodeCommand = defineCommand({
     const { join: token, 'join-file': file, 'token-file': tokenFile = null, 'log-level': level } = args
     if ([token, file, args.peers].filter((one) => one !== undefined).length > 1)
       throw new UsageError('give only one of --join, --join-file and --peers')
-    const peers = peersOf(args)
+    const peers = parsePeerOptions(args)
     const tlsNames = parseTlsNames(args['tls-names'] ?? '')
     const address = parseNodeAddressOptions(args)
     if (tokenFile !== null) checkWritable(tokenFile, args.data)
     const tls = parseServerTlsOptions(args)
+
     const { stdout, stderr } = serverOutput()
     const pretty = createPrettyLogStream()
     process.once('exit', pretty.flush)
@@ -102,7 +103,7 @@ export const runNodeCommand = defineCommand({
 })
 
 /** @throws {UsageError} */
-function peersOf(args: InferredOptionTypes<typeof options>): NodeSetupOptions['peers'] {
+function parsePeerOptions(args: InferredOptionTypes<typeof options>): NodeSetupOptions['peers'] {
   const { peers, 'secret-file': secretFile } = args
   if (peers === undefined) {
     refuseOptionsIfGiven(['secret-file'], 'needs --peers. Otherwise a node gets the secret with its token')
@@ -115,9 +116,9 @@ function peersOf(args: InferredOptionTypes<typeof options>): NodeSetupOptions['p
 /** @throws {UsageError} */
 function parseTlsNames(text: string): string[] {
   const names = splitCommaList(text).map(unbracketedHost)
-  const wrong = names.find((name) => isIP(name) === 0 && !/^(\*\.)?[\w-]{1,63}(\.[\w-]{1,63})*$/.test(name))
-  if (wrong !== undefined)
-    throw new UsageError(`--tls-names: "${wrong}" is neither a host name nor an IP address`)
+  const invalid = names.find((name) => isIP(name) === 0 && !/^(\*\.)?[\w-]{1,63}(\.[\w-]{1,63})*$/.test(name))
+  if (invalid !== undefined)
+    throw new UsageError(`--tls-names: "${invalid}" is neither a host name nor an IP address`)
   return names
 }
 

@@ -28,13 +28,13 @@ export const cancelSlotMoveCommand = defineCommand({
         printToStdout(`${chain} is no longer being removed, because it still has slots`)
       if (orders.length + kept.length === 0) printToStdout('no move of slots is pending')
       if (!args.wait) return
-      await waitForClusterState(client, stillMoving, 'the manager continues to undo the move')
+      await waitForClusterState(client, describePendingMove, 'the manager continues to undo the move')
       printToStdout('no slots are moving; catenary slots list shows which chain has which')
     })
   },
 })
 
-function stillMoving({ chains }: ClusterMetadata): string | null {
+function describePendingMove({ chains }: ClusterMetadata): string | null {
   const [move] = chains.flatMap(({ config }) => config?.moving ?? [])
   return move === undefined
     ? null

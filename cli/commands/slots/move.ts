@@ -1,4 +1,4 @@
-import { slotMoveOrderCreateOp } from '../../../coordinator/manager-process/chain-orders.ts'
+import { stepToCreateSlotMoveOrder } from '../../../coordinator/manager-process/chain-orders.ts'
 import { isChainMeantToExist } from '../../../protocol/cluster.ts'
 import { asChainId } from '../../../protocol/ids.ts'
 import { formatSlotRanges, SLOT_COUNT, type SlotRange, subtractRanges } from '../../../protocol/slots.ts'
@@ -42,14 +42,14 @@ export const moveSlotsCommand = defineCommand({
       if (!isChainMeantToExist(metadata.options, asChainId(to)))
         throw new Error(`${to} is being removed, and takes no slots`)
       await client.ensurePath(CLUSTER_ZNODE_PATHS.slotOrders)
-      await client.multi([slotMoveOrderCreateOp({ to: asChainId(to), slots })])
+      await client.multi([stepToCreateSlotMoveOrder({ to: asChainId(to), slots })])
       if (!wait)
         return printToStdout(
           `slots ${formatSlotRanges(slots)} will move to ${to}; catenary slots list shows the progress`,
         )
       await waitForClusterState(
         client,
-        (now) => describeMissingSlots(now, to, slots),
+        (current) => describeMissingSlots(current, to, slots),
         'the cluster continues the move',
       )
       printToStdout(`${to} has slots ${formatSlotRanges(slots)}`)

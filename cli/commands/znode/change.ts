@@ -122,11 +122,12 @@ export const deleteZnodeCommand = defineCommand({
       throw new UsageError('use --recursive or --version, not both')
     const version = parseDataVersionOption(args.version)
     return withDiscoveredCoordinatorSession(args, async (client) => {
-      const below: string[] = []
-      if (args.recursive) for await (const found of listDescendants(client, path)) below.push(found)
+      const descendants: string[] = []
+      if (args.recursive)
+        for await (const descendant of listDescendants(client, path)) descendants.push(descendant)
       // Delete children before their parents. Ignore a znode that another client has deleted meanwhile.
-      for (const found of below.reverse()) await nullIfNoNode(client.delete(found))
-      const count = below.length
+      for (const descendant of descendants.reverse()) await nullIfNoNode(client.delete(descendant))
+      const count = descendants.length
       await client.delete(path, version)
       if (args.json) printJson({ path, deleted: count + 1 })
       else printToStdout(count === 0 ? `deleted ${path}` : `deleted ${path} and ${count} below it`)
@@ -155,9 +156,9 @@ export const aclZnodeCommand = defineCommand({
   handler: async (args) => {
     const path = parseZnodePath(args.path)
     const version = parseDataVersionOption(args.version)
-    const next = args.acl === undefined ? null : parseAclText(args.acl)
+    const newAcl = args.acl === undefined ? null : parseAclText(args.acl)
     return withDiscoveredCoordinatorSession(args, async (client) => {
-      if (next !== null) await client.setAcl(path, next, version)
+      if (newAcl !== null) await client.setAcl(path, newAcl, version)
       else await client.sync(path)
       const { acl, stat } = await client.getAcl(path)
       const entries = acl.map(({ perms, id }) => ({ ...id, permissions: formatPermissions(perms) }))

@@ -4,8 +4,8 @@ import {
   withDiscoveredCoordinatorSession,
 } from '../../connection/connect-coordinators.ts'
 import { parseZnodePath, znodeAuthOption } from '../../coordinators/znodes.ts'
-import { ZnodeCopier } from '../../migration/copy-znodes.ts'
-import { throwIfItemsSkipped } from '../../migration/skipped-items.ts'
+import { throwIfItemsLeftOut } from '../../migration/left-out-items.ts'
+import { ZnodeCopier } from '../../migration/znode-copier.ts'
 import { requiredStringOption, stringOptionWithDefault } from '../../options/option-kinds.ts'
 import { printToStderr } from '../../output/print.ts'
 import { ProgressIndicator } from '../../records/progress.ts'
@@ -29,16 +29,16 @@ export const copyZnodeCommand = defineCommand({
   ].join(' '),
   handler: async (args) => {
     const path = parseZnodePath(args.path)
-    const other = { coordinator: args.from, timeout: args.timeout, auth: args.auth, endless: true }
+    const sourceArgs = { coordinator: args.from, timeout: args.timeout, auth: args.auth, endless: true }
     const progress = new ProgressIndicator('copying', null)
-    const { ephemerals, leftOut } = await withDiscoveredCoordinatorSession(other, (from) =>
+    const { ephemerals, leftOut } = await withDiscoveredCoordinatorSession(sourceArgs, (from) =>
       withDiscoveredCoordinatorSession({ ...args, endless: true }, async (to) => {
-        const copy = new ZnodeCopier(from, to, () => progress.addRecords(1))
-        await copy.all(path)
-        return copy
+        const copier = new ZnodeCopier(from, to, () => progress.addRecords(1))
+        await copier.copyTree(path)
+        return copier
       }),
     ).finally(progress.stop)
     printToStderr(`copied ${progress.summary}; ephemeral znodes left out: ${ephemerals}`)
-    throwIfItemsSkipped(leftOut)
+    throwIfItemsLeftOut(leftOut)
   },
 })

@@ -37,7 +37,7 @@ export const lsZnodeCommand = defineCommand({
       const list = args.recursive
         ? listDescendants(client, path)
         : [...(await client.getChildren(path))].sort()
-      for await (const name of list) await lines.line(args.json ? JSON.stringify(name) : name)
+      for await (const name of list) await lines.writeLine(args.json ? JSON.stringify(name) : name)
       await lines.flush()
     })
   },

@@ -31,10 +31,10 @@ export const treeZnodeCommand = defineCommand({
     return withDiscoveredCoordinatorSession(args, async (client) => {
       await client.sync(path)
       const lines = new BufferedLineWriter()
-      for await (const branch of walkZnodeTree(client, path, depth)) {
-        const { znode } = branch
-        await lines.line(
-          args.json ? JSON.stringify(znodeToJson(branch.path, znode)) : formatZnodeTreeLine(branch, width),
+      for await (const entry of walkZnodeTree(client, path, depth)) {
+        const { znode } = entry
+        await lines.writeLine(
+          args.json ? JSON.stringify(znodeToJson(entry.path, znode)) : formatZnodeTreeLine(entry, width),
         )
       }
       await lines.flush()
@@ -42,11 +42,11 @@ export const treeZnodeCommand = defineCommand({
   },
 })
 
-interface Branch {
+interface TreeEntry {
   readonly path: string
   readonly znode: Znode
   /** Says for each znode on the path down to this one whether it is the last child of its parent. */
-  readonly last: readonly boolean[]
+  readonly isLastChildByLevel: readonly boolean[]
 }
 
 /**
@@ -56,28 +56,31 @@ export async function* walkZnodeTree(
   client: CoordinatorClient,
   path: string,
   depth: number,
-  last: readonly boolean[] = [],
-): AsyncGenerator<Branch, void, void> {
+  isLastChildByLevel: readonly boolean[] = [],
+): AsyncGenerator<TreeEntry, void, void> {
   let names: readonly string[] = []
   try {
-    yield { path, znode: await client.getData(path), last }
-    if (last.length < depth) names = [...(await client.getChildren(path))].sort()
+    yield { path, znode: await client.getData(path), isLastChildByLevel }
+    if (isLastChildByLevel.length < depth) names = [...(await client.getChildren(path))].sort()
   } catch (error) {
-    if (last.length === 0 || !isCoordinatorError(error, 'NO_NODE')) throw error
+    if (isLastChildByLevel.length === 0 || !isCoordinatorError(error, 'NO_NODE')) throw error
   }
   for (const [i, name] of names.entries())
-    yield* walkZnodeTree(client, childPath(path, name), depth, [...last, i === names.length - 1])
+    yield* walkZnodeTree(client, childPath(path, name), depth, [
+      ...isLastChildByLevel,
+      i === names.length - 1,
+    ])
 }
 
 /** One line of the tree: `│  └─ n1*  {"server":"n1"...` */
-export function formatZnodeTreeLine({ path, znode, last }: Branch, width: number): string {
-  const stems = last.slice(0, -1).map((isLast) => (isLast ? '   ' : '│  '))
-  const fork = last.at(-1) ? '└─ ' : '├─ '
-  const isRoot = last.length === 0
-  const label = isRoot ? path : fork + path.slice(path.lastIndexOf('/') + 1)
-  const mark = znode.stat.ephemeralOwner === 0n ? '' : '*'
+export function formatZnodeTreeLine({ path, znode, isLastChildByLevel }: TreeEntry, width: number): string {
+  const indents = isLastChildByLevel.slice(0, -1).map((isLast) => (isLast ? '   ' : '│  '))
+  const connector = isLastChildByLevel.at(-1) ? '└─ ' : '├─ '
+  const isRoot = isLastChildByLevel.length === 0
+  const label = isRoot ? path : connector + path.slice(path.lastIndexOf('/') + 1)
+  const ephemeralMark = znode.stat.ephemeralOwner === 0n ? '' : '*'
   const data = escapeToOneLine(znode.data)
   const shown = data.length > width ? `${data.slice(0, Math.max(0, width - '...'.length))}...` : data
-  const tail = width === 0 || shown === '' ? '' : `  ${shown}`
-  return `${stems.join('')}${label}${mark}${tail}`
+  const dataSuffix = width === 0 || shown === '' ? '' : `  ${shown}`
+  return `${indents.join('')}${label}${ephemeralMark}${dataSuffix}`
 }

@@ -24,9 +24,9 @@ export const watchZnodeCommand = defineCommand({
     'It first shows the present state. If changes follow each other fast, some may be skipped, but never the last.',
   handler: async (args) => {
     const path = parseZnodePath(args.path)
-    const follow = args.recursive ? watchBelow : watch
+    const watch = args.recursive ? watchRecursively : watchOneZnode
     return withDiscoveredCoordinatorSession({ ...args, endless: true }, (client) =>
-      follow(client, path, args.json),
+      watch(client, path, args.json),
     )
   },
 })
@@ -37,7 +37,7 @@ type ZnodeEvent =
   | { readonly type: 'children'; readonly children: readonly string[] }
   | { readonly type: 'child-created' | 'child-deleted'; readonly child: string }
 
-async function watch(client: CoordinatorClient, path: string, json: boolean): Promise<void> {
+async function watchOneZnode(client: CoordinatorClient, path: string, json: boolean): Promise<void> {
   const printEvent = (event: ZnodeEvent) => {
     const time = new Date().toISOString()
     if (json) printJson({ time, path, ...eventJson(event) })
@@ -58,7 +58,7 @@ async function watch(client: CoordinatorClient, path: string, json: boolean): Pr
  * Prints every change of the znodes below a path. A znode's data is read after the change is reported, so the
  * printed data may come from a later change.
  */
-async function watchBelow(client: CoordinatorClient, path: string, json: boolean): Promise<void> {
+async function watchRecursively(client: CoordinatorClient, path: string, json: boolean): Promise<void> {
   const printEvent = (event: WatchEvent, znode: Znode | null) => {
     const time = new Date().toISOString()
     const znodeEvent: ZnodeEvent = { type: event.type, znode } as ZnodeEvent
@@ -99,32 +99,35 @@ async function watchBelow(client: CoordinatorClient, path: string, json: boolean
 /** Describes the changes of a znode's data between two reads. */
 export class ZnodeDataChangeDescriber {
   /** The result of the previous read: null if the znode was absent, undefined before the first read. */
-  #last: Znode | null | undefined
+  #previous: Znode | null | undefined
 
   next(znode: Znode | null): ZnodeEvent[] {
-    const last = this.#last
-    this.#last = znode
-    if (znode === null) return last === null ? [] : [{ type: last === undefined ? 'absent' : 'deleted' }]
-    if (last === undefined) return [{ type: 'present', znode }]
-    if (last === null) return [{ type: 'created', znode }]
-    if (last.stat.czxid !== znode.stat.czxid) return [{ type: 'deleted' }, { type: 'created', znode }]
-    return last.stat.mzxid === znode.stat.mzxid ? [] : [{ type: 'data-changed', znode }]
+    const previous = this.#previous
+    this.#previous = znode
+    if (znode === null)
+      return previous === null ? [] : [{ type: previous === undefined ? 'absent' : 'deleted' }]
+    if (previous === undefined) return [{ type: 'present', znode }]
+    if (previous === null) return [{ type: 'created', znode }]
+    if (previous.stat.czxid !== znode.stat.czxid) return [{ type: 'deleted' }, { type: 'created', znode }]
+    return previous.stat.mzxid === znode.stat.mzxid ? [] : [{ type: 'data-changed', znode }]
   }
 }
 
 /** Describes the changes of a znode's children between two reads. */
 export class ZnodeChildrenChangeDescriber {
-  #last: readonly string[] | null = null
+  #previous: readonly string[] | null = null
 
   next(names: readonly string[] | null): ZnodeEvent[] {
-    const last = this.#last
-    this.#last = names ?? []
-    if (last === null)
+    const previous = this.#previous
+    this.#previous = names ?? []
+    if (previous === null)
       return names === null || names.length === 0 ? [] : [{ type: 'children', children: names }]
     const now = new Set(names)
-    const before = new Set(last)
+    const before = new Set(previous)
     return [
-      ...last.filter((child) => !now.has(child)).map((child) => ({ type: 'child-deleted' as const, child })),
+      ...previous
+        .filter((child) => !now.has(child))
+        .map((child) => ({ type: 'child-deleted' as const, child })),
       ...[...now]
         .filter((child) => !before.has(child))
         .map((child) => ({ type: 'child-created' as const, child })),

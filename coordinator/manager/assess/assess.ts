@@ -34,7 +34,7 @@ export function assessChain(chain: ChainContext): AssessedChain {
     faults.set(who, fault)
   // If exactly one member is to blame for a stall, that is its fault. A tie becomes `dispute` below.
   const stall = blameStall(chain, members.filter(isHealthyAndStaying))
-  if (stall?.equals.length === 0) faults.set(stall.who, stall.condition)
+  if (stall?.tiedWith.length === 0) faults.set(stall.who, stall.condition)
 
   const spares = once(() =>
     [...view.servers.values()]
@@ -44,9 +44,9 @@ export function assessChain(chain: ChainContext): AssessedChain {
   const lowRoomOf = assessRoom(chain, () => [...listed, ...spares()].filter(isHealthyAndStaying))
   // Keep tracking a member's slowness during its hearing, because the member may stay after all.
   const staying = listed.filter(({ leaving }) => !leaving)
-  const rivals = () =>
+  const candidates = () =>
     [...staying, ...spares().filter(isHealthyAndStaying)].filter((who) => lowRoomOf(who) === null)
-  const { slownessOf, ...delays } = assessDelays(chain, staying, rivals, isHealthyAndStaying)
+  const { slownessOf, ...delays } = assessDelays(chain, staying, candidates, isHealthyAndStaying)
 
   const isInHearing = (who: ListedServer, condition: Condition | null) =>
     condition?.hearingMs !== undefined && !hasLasted(chain, who, `${condition.cause}`, condition.hearingMs)
@@ -71,17 +71,17 @@ export function assessChain(chain: ChainContext): AssessedChain {
   // The probation of a spare advances only when that spare is assessed.
   if (hasRunningProbation(chain)) assessedSpares()
 
-  const dispute = stall?.equals.length === 0 ? null : stall
+  const dispute = stall?.tiedWith.length === 0 ? null : stall
   const isDisputeInHearing = dispute !== null && isInHearing(dispute.who, dispute.condition)
-  const among = servers.filter(({ server }) =>
-    [dispute?.who, ...(dispute?.equals ?? [])].some((who) => who?.server === server),
+  const disputants = servers.filter(({ server }) =>
+    [dispute?.who, ...(dispute?.tiedWith ?? [])].some((who) => who?.server === server),
   )
   return {
     members: servers.filter(({ role }) => role === 'member'),
     staying: servers.filter(({ role, leaving }) => role === 'member' && !leaving),
     newcomer: servers.find(({ serving, leaving }) => !serving && !leaving),
     spares: assessedSpares,
-    dispute: dispute && !isDisputeInHearing ? { among, condition: dispute.condition } : null,
+    dispute: dispute && !isDisputeInHearing ? { among: disputants, condition: dispute.condition } : null,
     isInHearing: isDisputeInHearing || servers.some((one) => one.isInHearing),
     isCut: (a, b) => isLinkCut(view, a, b),
     ...delays,

@@ -19,7 +19,7 @@ interface Blame {
   readonly who: ListedServer
   readonly condition: Condition
   /** The accusers of `who` against which the evidence is just as strong. */
-  readonly equals: readonly ListedServer[]
+  readonly tiedWith: readonly ListedServer[]
 }
 
 /**
@@ -37,29 +37,29 @@ export function blameStall(chain: ChainContext, members: readonly ListedServer[]
   const accused = replaceable
     .map((who) => {
       const accusers = members.filter((other) => reportsUnreachable(view, other.server, who.server))
-      const cut = [...view.servers.values()].filter((other) => isLinkCut(view, other, who))
-      return { who, accusers, cut, rank: [accusers.length, cut.length, Number(!who.serving)] }
+      const cutOffPeers = [...view.servers.values()].filter((other) => isLinkCut(view, other, who))
+      return { who, accusers, cutOffPeers, rank: [accusers.length, cutOffPeers.length, Number(!who.serving)] }
     })
     .filter(({ accusers }) => accusers.length > 0)
     .sort((a, b) => compareTuples(a.rank, b.rank))
   const worst = accused.at(-1)
   if (worst === undefined) return null
-  const { who, accusers, cut, rank } = worst
-  const equals = accused
+  const { who, accusers, cutOffPeers, rank } = worst
+  const tiedWith = accused
     .filter((one) => accusers.includes(one.who) && one.accusers.includes(who))
     .flatMap((one) => (compareTuples(one.rank, rank) === 0 ? one.who : []))
-  return { who, equals, condition: cutOffFrom(cut, hearingDurationMs(chain, members, who, accusers)) }
+  return { who, tiedWith, condition: cutOffFrom(cutOffPeers, chooseHearingMs(chain, members, who, accusers)) }
 }
 
 /** Returns how long the manager waits for further reports before it acts on the silence of `who`. */
-function hearingDurationMs(
+function chooseHearingMs(
   chain: ChainContext,
   members: readonly ListedServer[],
   who: ListedServer,
   accusers: readonly ListedServer[],
 ): number {
   const { view } = chain
-  const { hearingMs, longHearingMs } = hearingsOf(chain)
+  const { hearingMs, longHearingMs } = hearingDurations(chain)
   const [accuser] = accusers
   if (accuser === undefined || accusers.length > 1)
     return accusers.length === members.length - 1 ? 0 : hearingMs
@@ -94,7 +94,11 @@ function blameStuckLink(
     const reporter = members.find((other) => other !== who && stuckNeighbourOf(chain, other) === who.server)
     if (reporter === undefined) continue
     const why = `sends nothing to ${reporter.server}, although it answers probes`
-    return { who, equals: [], condition: { ...cutOffFrom([reporter], hearingsOf(chain).longHearingMs), why } }
+    return {
+      who,
+      tiedWith: [],
+      condition: { ...cutOffFrom([reporter], hearingDurations(chain).longHearingMs), why },
+    }
   }
   return null
 }
@@ -117,7 +121,7 @@ export function blameStayingMembers(
       !reportsUnreachable(view, who.server, leaver.server)
     return (
       findRefusedBy(chain, [leaver], who) ??
-      (isFrozen ? cutOffFrom([leaver], hearingsOf(chain).hearingMs) : null)
+      (isFrozen ? cutOffFrom([leaver], hearingDurations(chain).hearingMs) : null)
     )
   }
   const accusationsByLeaver = leavers
@@ -125,7 +129,9 @@ export function blameStayingMembers(
     .map((leaver) =>
       staying.filter(({ serving }) => serving).map((who) => [who, accuse(leaver, who)] as const),
     )
-  return accusationsByLeaver.find((found) => found.every(([, condition]) => condition !== null)) ?? []
+  return (
+    accusationsByLeaver.find((accusations) => accusations.every(([, condition]) => condition !== null)) ?? []
+  )
 }
 
 /**
@@ -154,7 +160,7 @@ export const cutOffFrom = (others: readonly ServerIncarnation[], hearingMs: numb
  * Returns the durations of a normal and a long hearing. A normal one lasts for the cluster's silence timeout,
  * because all servers notice a silent peer within that time of each other.
  */
-export function hearingsOf({ view, state }: ChainContext) {
+export function hearingDurations({ view, state }: ChainContext) {
   const hearingMs = serverSilenceTimeoutMs(view.options)
   return { hearingMs, longHearingMs: hearingMs + state.limits.longerHearingMs }
 }

@@ -1,6 +1,6 @@
 /**
  * Everything that can be wrong with a server by itself. A new condition needs only this file:
- * - If the server cannot work for a chain, add a row to `FAULTS`.
+ * - If the server cannot work for a chain, add a check to `FAULTS`.
  * - If it works, but is to be replaced, extend `whyRetiring`.
  * - If it works, but must not be the head, extend `whyUnfitAsHead`.
  */
@@ -8,7 +8,7 @@ import { protocolVersionOf, type ServerIncarnation } from '../../../protocol/cha
 import type { ServerId } from '../../../protocol/ids.ts'
 import { type ChainContext, reportedReplicaState } from '../chain-context.ts'
 import { isMemberAlive, isServerDraining, type ManagerClusterView, reportedDamage } from '../view.ts'
-import { cutOffFrom, findRefusedBy, hearingsOf, stuckNeighbourOf } from './blame.ts'
+import { cutOffFrom, findRefusedBy, hearingDurations, stuckNeighbourOf } from './blame.ts'
 import { hungMemberWaitMs } from './futile-replacements.ts'
 import type { Condition, ListedServer } from './grades.ts'
 import { hasHungDisk, isLinkCut, registeredMembersNotLeaving, reportedHealth } from './reports.ts'
@@ -16,7 +16,7 @@ import { roomOf } from './room.ts'
 
 type FaultCheck = (chain: ChainContext, who: ListedServer) => Condition | false | null
 
-/** The first row that finds something decides, so the worse conditions come first. */
+/** The first check that finds something decides, so the worse conditions come first. */
 const FAULTS: readonly FaultCheck[] = [
   ({ view }, who) =>
     !isMemberAlive(view, who) && {
@@ -39,7 +39,7 @@ const FAULTS: readonly FaultCheck[] = [
   function hungDisk(chain, who) {
     if (!hasHungDisk(chain.view, who)) return null
     const evidence = `a sync has run for ${Math.round(reportedHealth(chain.view, who.server)?.syncMs ?? 0)} ms`
-    const hearingMs = hearingsOf(chain).hearingMs + hungMemberWaitMs(chain, who)
+    const hearingMs = hearingDurations(chain).hearingMs + hungMemberWaitMs(chain, who)
     return { grade: 'blocks-commits', why: 'has a hung disk', evidence, cause: 'hung', hearingMs }
   },
 
@@ -61,7 +61,7 @@ const FAULTS: readonly FaultCheck[] = [
   (chain, who) => {
     if (who.role === 'member') return null
     const members = registeredMembersNotLeaving(chain.view, chain.config)
-    const { hearingMs, longHearingMs } = hearingsOf(chain)
+    const { hearingMs, longHearingMs } = hearingDurations(chain)
     const cut = members.filter((member) => isLinkCut(chain.view, member, who))
     if (cut.length > 0) return cutOffFrom(cut, hearingMs)
     const isStuck = (member: ServerIncarnation) =>
@@ -95,8 +95,8 @@ const FAULTS: readonly FaultCheck[] = [
 ]
 
 export function findOwnFault(chain: ChainContext, who: ListedServer): Condition | null {
-  for (const row of FAULTS) {
-    const condition = row(chain, who)
+  for (const check of FAULTS) {
+    const condition = check(chain, who)
     if (condition) return condition
   }
   return null

@@ -38,19 +38,19 @@ export function estimateLackingBytes(chain: ChainContext, who: ListedServer): nu
   const heldBy = ({ server }: { server: ServerId }) => view.servers.get(server)?.holds[config.chain]
   const held = heldBy(who)
   const chainBytes = chainBytesOf(chain)
-  const fullCopyBytes = Math.max(WHOLE_COPY_BYTES_MIN, chainBytes)
+  const wholeCopyBytes = Math.max(WHOLE_COPY_BYTES_MIN, chainBytes)
   const ownBytes = Math.min(chainBytes, view.servers.get(who.server)?.bytes?.[config.chain] ?? 0)
   if (held === undefined || held.damage !== undefined || held.unreadable !== undefined) {
     if (config.members.some((one) => !one.leaving && currentReplicaReport(reports, config, one)?.hasLostRow))
       return Number.POSITIVE_INFINITY
-    return held === undefined ? fullCopyBytes - (1 - UNCOMPARED_SHARE) * ownBytes : fullCopyBytes
+    return held === undefined ? wholeCopyBytes - (1 - UNCOMPARED_SHARE) * ownBytes : wholeCopyBytes
   }
-  const last = Math.max(held.last, ...config.members.map((one) => heldBy(one)?.last ?? 0))
-  const missedEntries = last - held.last
+  const chainLastSeq = Math.max(held.last, ...config.members.map((one) => heldBy(one)?.last ?? 0))
+  const missedEntries = chainLastSeq - held.last
   // Two stores with the same rows may differ much in size, so the missed entries must explain the growth.
-  const grownBytes = Math.min(chainBytes - ownBytes, (chainBytes * missedEntries) / Math.max(1, last))
+  const grownBytes = Math.min(chainBytes - ownBytes, (chainBytes * missedEntries) / Math.max(1, chainLastSeq))
   // However old a whole copy is, it counts as better than an empty disk, because some rows may still be right.
-  return Math.min(fullCopyBytes - 1, grownBytes + missedEntries * ENTRY_BYTES)
+  return Math.min(wholeCopyBytes - 1, grownBytes + missedEntries * ENTRY_BYTES)
 }
 
 /**
@@ -91,8 +91,8 @@ export function holdBackMsOf(chain: ChainContext, who: ListedServer): number {
 /** Counts a proposed join, if its server displaces a joiner or has recently done so. */
 export function countJoin({ view, state, config }: ChainContext, server: ServerId): void {
   const key = `${config.chain}/${server}`
-  const known = state.displacers.get(key)
-  if (known === undefined && config.joining === null) return
-  if (known?.epoch === config.epoch) return // the same proposal again, because its write has failed
-  state.displacers.set(key, { joins: (known?.joins ?? 0) + 1, epoch: config.epoch, atMs: view.nowMs })
+  const previous = state.displacers.get(key)
+  if (previous === undefined && config.joining === null) return
+  if (previous?.epoch === config.epoch) return // the same proposal again, because its write has failed
+  state.displacers.set(key, { joins: (previous?.joins ?? 0) + 1, epoch: config.epoch, atMs: view.nowMs })
 }

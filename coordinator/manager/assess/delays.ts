@@ -36,19 +36,19 @@ type Part = readonly [ListedServer] | readonly [ListedServer, ListedServer]
  * it or a link to a neighbour is, and any other server if it or its link to the tail is.
  *
  * @param staying - the staying members, and then the joiner.
- * @param rivals - returns these and the spares, as far as they have room. Only those that are well are
+ * @param candidates - returns these and the spares, as far as they have room. Only those that are healthy are
  * compared.
  */
 export function assessDelays(
   chain: ChainContext,
   staying: readonly ListedServer[],
-  rivals: () => readonly ListedServer[],
-  isWell: (who: ListedServer) => boolean,
+  candidates: () => readonly ListedServer[],
+  isHealthy: (who: ListedServer) => boolean,
 ): Delays & { slownessOf: (who: ListedServer) => Condition | null } {
   const { view, state } = chain
   const isEnabled = view.options.demoteSlow !== false
   const quickest = once(() =>
-    findQuickestChain(chain, rivals().filter(isWell), alternativeSize(chain, rivals())),
+    findQuickestChain(chain, candidates().filter(isHealthy), alternativeSize(chain, candidates())),
   )
   const tracked = isEnabled ? partsOf(staying) : []
   const records = withoutToleratedParts(chain, tracked, trackSlowParts(chain, tracked, quickest))
@@ -59,7 +59,7 @@ export function assessDelays(
   ): Pick<SlownessRecord, 'delayMs' | 'quickestMs' | 'isProven'> | undefined => {
     if (part.every(({ role }) => role !== 'spare'))
       return records.size === 0 ? undefined : records.get(keyOf(part))
-    const delayMs = isEnabled ? ownPartDelayOf(view, part) : 0
+    const delayMs = isEnabled ? attributableDelayOf(view, part) : 0
     const isSlow = delayMs >= state.limits.slowMs && delayMs >= quickest().toleratedMs
     return isSlow ? { delayMs, isProven: true, ...quickest() } : undefined
   }
@@ -70,14 +70,14 @@ export function assessDelays(
       const found = slownessIn(part)
       return found && (found.isProven || certainty === 'suspected') ? found.delayMs : 0
     }
-    let ownMs = 0
+    let serverMs = 0
     let linksMs = 0
     for (const [i, one] of list.entries()) {
       const next = list[i + 1]
-      ownMs = Math.max(ownMs, msOf([one]))
+      serverMs = Math.max(serverMs, msOf([one]))
       if (next) linksMs += msOf([one, next])
     }
-    return ownMs + linksMs
+    return serverMs + linksMs
   }
 
   const members = staying.filter(({ role }) => role === 'member')
@@ -109,30 +109,33 @@ function keyOf([a, b]: Part): string {
 function trackSlowParts(
   { view, state, config }: ChainContext,
   parts: readonly Part[],
-  quickest: () => Quickest,
+  quickest: () => Baseline,
 ): ReadonlyMap<string, SlownessRecord> {
   const { slowMs, slowPatienceMinMs, slowPatienceMaxMs } = state.limits
   const records = new Map<string, SlownessRecord>()
   for (const part of parts) {
     const key = keyOf(part)
-    const delayMs = ownPartDelayOf(view, part)
-    const known = state.slowness.get(config.chain)?.get(key)
-    if (delayMs < slowMs && known === undefined) continue
-    const last = known?.size === quickest().size ? known : undefined
-    const times = advancePatience(last, view.nowMs)
+    const delayMs = attributableDelayOf(view, part)
+    const stored = state.slowness.get(config.chain)?.get(key)
+    if (delayMs < slowMs && stored === undefined) continue
+    const previous = stored?.size === quickest().size ? stored : undefined
+    const progress = advancePatience(previous, view.nowMs)
     // The load of a joiner must not excuse the member that it is to replace.
     const keepsEarlierBaseline =
-      last && times.isProven && config.joining !== null && last.toleratedMs < quickest().toleratedMs
-    const baseline = keepsEarlierBaseline ? last : quickest()
+      previous &&
+      progress.isProven &&
+      config.joining !== null &&
+      previous.toleratedMs < quickest().toleratedMs
+    const baseline = keepsEarlierBaseline ? previous : quickest()
     // The slower a part is, the sooner the manager loses its patience.
     const patienceMs = Math.max(
       slowPatienceMinMs,
       (slowPatienceMaxMs * slowMs) / (delayMs - baseline.quickestMs),
     )
     if (delayMs >= baseline.toleratedMs)
-      records.set(key, { ...baseline, ...times, delayMs, sharePerMs: 1 / patienceMs })
-    else if (last && times.share > 0)
-      records.set(key, { ...last, ...times, sharePerMs: -1 / SLOWNESS_FADES_MS })
+      records.set(key, { ...baseline, ...progress, delayMs, sharePerMs: 1 / patienceMs })
+    else if (previous && progress.share > 0)
+      records.set(key, { ...previous, ...progress, sharePerMs: -1 / SLOWNESS_FADES_MS })
   }
   if (records.size === 0) state.slowness.delete(config.chain)
   else state.slowness.set(config.chain, records)
@@ -141,13 +144,13 @@ function trackSlowParts(
 
 /** Returns the share of the patience that a part has used up by `nowMs`, and whether that proves it slow. */
 function advancePatience(
-  last: SlownessRecord | undefined,
+  previous: SlownessRecord | undefined,
   nowMs: number,
 ): Pick<SlownessRecord, 'share' | 'atMs' | 'isProven' | 'provenForMs'> {
-  if (last === undefined) return { share: 0, atMs: nowMs, isProven: false, provenForMs: 0 }
-  const share = Math.min(1, last.share + (nowMs - last.atMs) * last.sharePerMs)
-  const isProven = share === 1 || (share > 0 && last.isProven)
-  const provenForMs = isProven && last.isProven ? last.provenForMs + nowMs - last.atMs : 0
+  if (previous === undefined) return { share: 0, atMs: nowMs, isProven: false, provenForMs: 0 }
+  const share = Math.min(1, previous.share + (nowMs - previous.atMs) * previous.sharePerMs)
+  const isProven = share === 1 || (share > 0 && previous.isProven)
+  const provenForMs = isProven && previous.isProven ? previous.provenForMs + nowMs - previous.atMs : 0
   return { share: Math.max(0, share), atMs: nowMs, isProven, provenForMs }
 }
 
@@ -167,17 +170,20 @@ function withoutToleratedParts(
     kept.delete(keyOf(part))
     if (record.isProven || (part.length === 1 && hasHungDisk(chain.view, part[0]))) slow.push(...part)
     if (!record.isProven) continue
-    const what = `${part.length === 1 ? '' : 'the link between '}${formatServerIds(part, ' and ')}`
+    const subject = `${part.length === 1 ? '' : 'the link between '}${formatServerIds(part, ' and ')}`
     chain.waiting.push(
-      `${what} is slow, but replacing slow members has gained ${chain.config.chain} nothing, so it waits until that has lasted for ${waitMs / 1000} s. \`catenary chain drain\` does not wait`,
+      `${subject} is slow, but replacing slow members has gained ${chain.config.chain} nothing, so it waits until that has lasted for ${waitMs / 1000} s. \`catenary chain drain\` does not wait`,
     )
   }
   noteSlowMembers(chain, slow)
   return kept
 }
 
-/** The copying of the data loads a joiner's disk and links, so only the lag of its event loop is its own. */
-function ownPartDelayOf(view: ManagerClusterView, part: Part): number {
+/**
+ * Returns the delay for which a part is to blame. The copying of the data loads a joiner's disk and links, so
+ * only the lag of its event loop counts.
+ */
+function attributableDelayOf(view: ManagerClusterView, part: Part): number {
   if (part.every(({ role }) => role !== 'joiner')) return partDelayOf(view, part)
   return part.length === 1 ? (reportedHealth(view, part[0].server)?.lagMs ?? 0) : 0
 }
@@ -189,7 +195,7 @@ const partsOf = (servers: readonly ListedServer[]): Part[] =>
     ...(one.role === 'member' ? servers.slice(i + 1).map((other) => [one, other] as const) : []),
   ])
 
-type Quickest = Pick<SlownessRecord, 'size' | 'quickestMs' | 'toleratedMs'>
+type Baseline = Pick<SlownessRecord, 'size' | 'quickestMs' | 'toleratedMs'>
 
 /**
  * Finds the baseline for slowness: the chain of `size` servers that gives the lowest tolerated delay. It must
@@ -200,15 +206,15 @@ type Quickest = Pick<SlownessRecord, 'size' | 'quickestMs' | 'toleratedMs'>
 // Mutant: slow-members-shield-each-other
 function findQuickestChain(
   { view, state }: ChainContext,
-  well: readonly ListedServer[],
+  healthy: readonly ListedServer[],
   size: number,
-): Quickest {
+): Baseline {
   const { slowMs, slowFactor } = state.limits
   const jitterMs = sharedJitterOf(view)
   let best = { size, quickestMs: Number.POSITIVE_INFINITY, toleratedMs: Number.POSITIVE_INFINITY }
-  for (const [a, b] of partsOf(well).filter((part) => part.length === size && part[0].role === 'member')) {
-    const ownMs = Math.max(ownDelayOf(view, a.server), b ? ownDelayOf(view, b.server) : 0)
-    const quickestMs = Math.max(jitterMs, ownMs + (b ? partDelayOf(view, [a, b]) : 0))
+  for (const [a, b] of partsOf(healthy).filter((part) => part.length === size && part[0].role === 'member')) {
+    const serverMs = Math.max(serverDelayOf(view, a.server), b ? serverDelayOf(view, b.server) : 0)
+    const quickestMs = Math.max(jitterMs, serverMs + (b ? partDelayOf(view, [a, b]) : 0))
     const distanceMs = b ? distanceOf(view, a.server, b.server) : 0
     const toleratedMs = Math.max(quickestMs + slowMs, slowFactor * (distanceMs + quickestMs) - distanceMs)
     if (toleratedMs < best.toleratedMs) best = { size, quickestMs, toleratedMs }
@@ -228,13 +234,13 @@ function sharedJitterOf({ health }: ManagerClusterView): number {
 }
 
 const partDelayOf = (view: ManagerClusterView, [a, b]: Part): number =>
-  b === undefined ? ownDelayOf(view, a.server) : linkDelayOf(view, a.server, b.server)
+  b === undefined ? serverDelayOf(view, a.server) : linkDelayOf(view, a.server, b.server)
 
 /**
  * Returns the delay of a server's disk or event loop. A busy server notices the end of a sync as late as it
  * answers a probe. That part is load, which would move on to the next head, so it does not count.
  */
-function ownDelayOf(view: ManagerClusterView, server: ServerId): number {
+function serverDelayOf(view: ManagerClusterView, server: ServerId): number {
   const report = reportedHealth(view, server)
   if (report === undefined) return 0
   if (!report.isBusy) return Math.max(report.syncMs, report.lagMs)
@@ -274,11 +280,11 @@ function lesserMeasurement(
   view: ManagerClusterView,
   a: ServerId,
   b: ServerId,
-  what: 'roundTripMs' | 'shortestMs',
+  field: 'roundTripMs' | 'shortestMs',
 ): number | null {
   const links = [reportedLinkHealth(view, a, b), reportedLinkHealth(view, b, a)]
   if (links.some((link) => link !== undefined && link.state !== 'answers')) return null
-  const times = links.flatMap((link) => link?.[what] ?? [])
+  const times = links.flatMap((link) => link?.[field] ?? [])
   return times.length === 0 ? null : Math.min(...times)
 }
 

@@ -11,13 +11,13 @@ import { toServerIds } from '../../../protocol/chain-config.ts'
 import type { ServerDemotionRecord } from '../../../protocol/probation.ts'
 import { type ChainContext, endedAfterMs, reportedReplicaState } from '../chain-context.ts'
 import type { PlannerLimits } from '../limits.ts'
-import { lowestBy, type RejoinProbationTimers } from '../view.ts'
-import { hearingsOf } from './blame.ts'
+import { lowestBy, type ProbationTimers } from '../view.ts'
+import { hearingDurations } from './blame.ts'
 import type { ListedServer } from './grades.ts'
 import { hasHungDisk, registeredMembersNotLeaving, reportsUnreachable } from './reports.ts'
 
 /** Returns the probation of the server that has last made the chain's streak longer. */
-const lastProbationOfStreak = ({ state, config }: ChainContext): RejoinProbationTimers | undefined =>
+const lastProbationOfStreak = ({ state, config }: ChainContext): ProbationTimers | undefined =>
   lowestBy(
     [...state.probations.values()].filter(({ record }) => record.chain === config.chain && record.streak),
     ({ record }) => [-(record.streak ?? 0)],
@@ -60,19 +60,15 @@ export function hungMemberWaitMs(chain: ChainContext, who: ListedServer): number
  *
  * @param running - the server's probation, if one is running.
  */
-export function noteHang(
-  chain: ChainContext,
-  who: ListedServer,
-  running: RejoinProbationTimers | undefined,
-): void {
+export function noteHang(chain: ChainContext, who: ListedServer, running: ProbationTimers | undefined): void {
   if (who.role !== 'member' && !running?.awaitsRecovery) return
   const hangMs = endedAfterMs(chain, who, 'timed hang', hasHungDisk(chain.view, who))
-  if (hangMs === null || hangMs > hearingsOf(chain).hearingMs + chain.state.limits.passingHangMs) return
+  if (hangMs === null || hangMs > hearingDurations(chain).hearingMs + chain.state.limits.passingHangMs) return
   const probation = running ?? lastProbationOfStreak(chain)
   if (probation) keepLongestHang(probation, Math.ceil(hangMs))
 }
 
-function keepLongestHang(probation: RejoinProbationTimers, hangMs: number): void {
+function keepLongestHang(probation: ProbationTimers, hangMs: number): void {
   const { record } = probation
   if (hangMs > (record.longestHangMs ?? 0)) probation.record = { ...record, longestHangMs: hangMs }
 }
@@ -81,7 +77,7 @@ function keepLongestHang(probation: RejoinProbationTimers, hangMs: number): void
  * Adds a demoted member that seems well now to the streak, if it has recovered as soon as it was idle. A server
  * does not count twice in a row, because a chain does gain if it loses its only bad server.
  */
-export function noteRecovery(chain: ChainContext, probation: RejoinProbationTimers): void {
+export function noteRecovery(chain: ChainContext, probation: ProbationTimers): void {
   const { record, sinceMs } = probation
   const { passingHangMs, passingSlownessMs } = chain.state.limits
   if (record.cause !== 'slow' && record.cause !== 'hung') return

@@ -1,4 +1,4 @@
-/** The result of the first stage. The other two stages know nothing else about the health of a server. */
+/** The result of assess.ts. The later stages, choose/ and step/, know nothing else about a server's health. */
 import type { Member } from '../../../protocol/chain-config.ts'
 import type { DemotionCause } from '../../../protocol/probation.ts'
 import { type ChainContext, SERVING_MEMBERS_MIN } from '../chain-context.ts'

@@ -11,7 +11,7 @@ import type { ChainStatusNote } from '../../../protocol/orders.ts'
 import type { DemotionCause, ServerDemotionRecord } from '../../../protocol/probation.ts'
 import type { ChainContext } from '../chain-context.ts'
 import type { PlannerLimits } from '../limits.ts'
-import type { ManagerClusterView, PlannerState, RejoinProbationTimers } from '../view.ts'
+import type { ManagerClusterView, PlannerState, ProbationTimers } from '../view.ts'
 import { noteHang, noteRecovery, waitAfterStreakMs } from './futile-replacements.ts'
 import type { Condition, ListedServer } from './grades.ts'
 import { hasHungDisk, registeredMembersNotLeaving } from './reports.ts'
@@ -23,23 +23,23 @@ const WHY_LENGTH_MAX = 400
 const keyOf = (chain: ChainId, server: ServerId) => `${chain}/${server}`
 
 /** Begins a server's probation, which is twice as long as its last one. */
-export function beginRejoinProbation(
+export function beginProbation(
   view: ManagerClusterView,
   { probations, limits }: PlannerState,
   demotion: Pick<ServerDemotionRecord, 'chain' | 'server' | 'cause' | 'why'>,
 ): void {
   const key = keyOf(demotion.chain, demotion.server)
-  const known = probations.get(key)?.record
+  const previous = probations.get(key)?.record
   // A probation for a full disk is not shortened while the chain lacks a member. So it must not inherit the
   // length of a probation with another cause.
-  const last = demotion.cause === 'full' && known?.cause !== 'full' ? undefined : known
+  const inherited = demotion.cause === 'full' && previous?.cause !== 'full' ? undefined : previous
   // If the last probation still runs, this is the same demotion again, because its write has failed.
-  const doubledMs = (last?.lengthMs ?? 0) * (last?.isOver ? 2 : 1)
+  const doubledMs = (inherited?.lengthMs ?? 0) * (inherited?.isOver ? 2 : 1)
   const firstMs = demotion.cause === 'slow' ? limits.slowProbationMs : limits.probationMs
   const lengthMs = Math.max(firstMs, doubledMs)
   probations.set(
     key,
-    startTimers(view, clampRecord(limits, { ...known, ...demotion, lengthMs, isOver: false })),
+    startTimers(view, clampRecord(limits, { ...previous, ...demotion, lengthMs, isOver: false })),
   )
 }
 
@@ -53,7 +53,7 @@ const clampRecord = (
   lengthMs: Math.min(record.lengthMs, probationMaxMs),
 })
 
-const startTimers = ({ nowMs }: ManagerClusterView, record: ServerDemotionRecord): RejoinProbationTimers => ({
+const startTimers = ({ nowMs }: ManagerClusterView, record: ServerDemotionRecord): ProbationTimers => ({
   record,
   sinceMs: nowMs,
   well: null,
@@ -66,7 +66,7 @@ const startTimers = ({ nowMs }: ManagerClusterView, record: ServerDemotionRecord
  * Takes over the stored probations in the first plan. Forgets old ones, and those that an operator has
  * lifted.
  */
-export function updateRejoinProbations(view: ManagerClusterView, state: PlannerState): void {
+export function updateProbations(view: ManagerClusterView, state: PlannerState): void {
   const { probations, limits } = state
   if (!state.hasReadProbations)
     for (const record of view.probations ?? [])
@@ -163,7 +163,7 @@ function presentLengthMs(
 }
 
 /** Tells operators which of the running servers are on probation, and why. */
-export const describeRejoinProbations = (
+export const describeProbations = (
   view: ManagerClusterView,
   { probations, limits }: PlannerState,
 ): ChainStatusNote[] =>
@@ -172,9 +172,9 @@ export const describeRejoinProbations = (
     const config = view.chains.get(chain)?.config
     if (isOver || !view.servers.has(server) || config?.removed) return []
     const lengthMs = config ? presentLengthMs(view, limits, config, record) : record.lengthMs
-    const condition = cause === 'full' ? 'it has room' : 'its probes are good'
+    const requirement = cause === 'full' ? 'it has room' : 'its probes are good'
     const reason =
       `${server} was demoted from ${chain}, because it ${why}. It may return after ${lengthMs / 1000} s, ` +
-      `once ${condition}. \`catenary chain add ${server}\` lifts this probation`
+      `once ${requirement}. \`catenary chain add ${server}\` lifts this probation`
     return [{ chain, reason }]
   })

@@ -22,14 +22,14 @@ const SMALL_COPY_FRACTION = 1 / 8
  * Returns a function that finds a nearly full disk, if the chain could do clearly better without that server.
  * The disks of a chain usually fill together, and then no change would gain anything.
  *
- * @param rivals - returns the members and spares with which nothing else is wrong.
+ * @param candidates - returns the members and spares with which nothing else is wrong.
  */
 // Mutant: full-member-stays
 export function assessRoom(
   chain: ChainContext,
-  rivals: () => readonly ListedServer[],
+  candidates: () => readonly ListedServer[],
 ): (who: ListedServer) => Condition | null {
-  const canDoBetter = once(() => countAmple(chain, rivals()) >= alternativeSize(chain, rivals()))
+  const canDoBetter = once(() => countAmple(chain, candidates()) >= alternativeSize(chain, candidates()))
   const hearingMs = chain.state.limits.spaceHearingMs
   return (who) =>
     roomOf(chain, who) === 'low' && canDoBetter()
@@ -42,12 +42,8 @@ const countAmple = (chain: ChainContext, servers: readonly ListedServer[]): numb
 
 export function haveMembersAmpleRoom(chain: ChainContext): boolean {
   const members = registeredMembersNotLeaving(chain.view, chain.config)
-  return (
-    countAmple(
-      chain,
-      members.map((member) => ({ role: 'member', ...member })),
-    ) >= AMPLE_MEMBERS_TO_LEAVE
-  )
+  const listed = members.map((member): ListedServer => ({ role: 'member', ...member }))
+  return countAmple(chain, listed) >= AMPLE_MEMBERS_TO_LEAVE
 }
 
 /**
@@ -56,13 +52,12 @@ export function haveMembersAmpleRoom(chain: ChainContext): boolean {
  * because all disks may be full together, and the chain must still get its members back.
  */
 export function roomOf(
-  context: ChainContext,
+  chain: ChainContext,
   { server, role }: ListedServer,
 ): 'ample' | 'enough' | 'low' | 'none' {
-  const { view, config } = context
-  const { chain } = config
+  const { view, config } = chain
   const { space, full, holds, bytes } = view.servers.get(server) ?? {}
-  const store = space?.chains[chain]
+  const store = space?.chains[config.chain]
   const level = store?.level ?? 'ample'
   if (role === 'member') {
     if (level === 'ample') return 'ample'
@@ -70,20 +65,18 @@ export function roomOf(
   }
   // A joiner's old copy may still fill its disk. It gives up by itself if it runs out of room.
   if (role === 'joiner') return 'ample'
-  const holdsData = holds?.[chain] !== undefined
+  const holdsData = holds?.[config.chain] !== undefined
   if (full && !holdsData && store === undefined) return 'none' // the server would refuse to create a store
   if (space === undefined) return 'ample'
-  const chainBytes = chainBytesOf(context)
-  const ownBytes = bytes?.[chain] ?? 0
+  const chainBytes = chainBytesOf(chain)
+  const ownBytes = bytes?.[config.chain] ?? 0
   const lackingBytes = Math.max(0, chainBytes - ownBytes)
   // One store may need more pages than another for the same keys. So an old copy counts as freeing room
   // only as far as it is over twice as large.
   const freedBytes = Math.max(0, ownBytes - 2 * chainBytes)
   const roomAfterCopyBytes = (store ?? space).roomBytes - lackingBytes + freedBytes
-  if (
-    roomAfterCopyBytes >= space.reserveBytes * ENOUGH_ROOM_FRACTION &&
-    (level !== 'exhausted' || freedBytes > 0)
-  )
+  const staysExhausted = level === 'exhausted' && freedBytes === 0
+  if (roomAfterCopyBytes >= space.reserveBytes * ENOUGH_ROOM_FRACTION && !staysExhausted)
     return roomAfterCopyBytes >= space.reserveBytes ? 'ample' : 'enough'
   // A former member may lack less than the sizes suggest. And a chain that was down serves nobody, not even
   // deletes, until a second member is back.
@@ -91,7 +84,6 @@ export function roomOf(
     level !== 'exhausted' ||
     lackingBytes <= space.reserveBytes * SMALL_COPY_FRACTION ||
     awaitsSecondMember(config)
-  return roomAfterCopyBytes >= -space.reserveBytes * USABLE_RESERVE_FRACTION || (holdsData && mayFit)
-    ? 'low'
-    : 'none'
+  const fitsIntoReserve = roomAfterCopyBytes >= -space.reserveBytes * USABLE_RESERVE_FRACTION
+  return fitsIntoReserve || (holdsData && mayFit) ? 'low' : 'none'
 }

@@ -15,7 +15,7 @@ import { isChainMeantToExist } from '../../../protocol/cluster.ts'
 import type { ChainId, ServerId } from '../../../protocol/ids.ts'
 import { assessChain } from '../assess/assess.ts'
 import { type AssessedChain, type AssessedServer, canCarry } from '../assess/grades.ts'
-import { updateRejoinProbations } from '../assess/probation.ts'
+import { updateProbations } from '../assess/probation.ts'
 import { chainContext } from '../chain-context.ts'
 import { ServerLoads } from '../server-loads.ts'
 import { compareTuples, lowestBy, type ManagerClusterView, newPlannerState } from '../view.ts'
@@ -110,7 +110,7 @@ export function predictBalancingMoves(initialView: ManagerClusterView): Balancin
   const view = { ...initialView, chains }
   const state = newPlannerState()
   const moves: BalancingMove[] = []
-  updateRejoinProbations(view, state)
+  updateProbations(view, state)
   for (;;) {
     const cluster = { view, state, loads: new ServerLoads(view) }
     const configs = [...chains.values()].flatMap(({ config }) => config ?? [])

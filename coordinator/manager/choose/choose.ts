@@ -13,7 +13,7 @@ import {
   reachesAll,
 } from './cost.ts'
 import { countInZoneOf, placementCost } from './placement.ts'
-import { countMembersOutOfSiteOrder, countServersInSite, rankSiteForTail, siteOfServer } from './sites.ts'
+import { countServersInSite, countStrays, rankSiteForTail, siteOfServer } from './sites.ts'
 
 /**
  * Returns the best members for the chain, if any spare may join. The newcomers come last, the next one first.
@@ -72,10 +72,9 @@ export function chooseAmong(chain: AssessedChain, servers: Lineup): Lineup {
   }
   const bestOf = (candidates: readonly Candidate[]): Lineup | undefined => {
     const lowest = lowestBy(candidates, ({ cost }) => cost)?.cost ?? []
-    const equals = candidates.filter(({ cost }) => compareTuples(cost, lowest) === 0)
-    if (equals.length > 1)
-      for (const one of equals) one.tieBreakers ??= tieBreakers(chain, servers, one.members)
-    return lowestBy(equals, (one) => one.tieBreakers ?? [])?.members
+    const tied = candidates.filter(({ cost }) => compareTuples(cost, lowest) === 0)
+    if (tied.length > 1) for (const one of tied) one.tieBreakers ??= tieBreakers(chain, servers, one.members)
+    return lowestBy(tied, (one) => one.tieBreakers ?? [])?.members
   }
 
   const present = candidateOf(({ serving }) => serving).members
@@ -175,7 +174,7 @@ export const rotationsOf = (members: Lineup): Reordering[] =>
 export function chooseOrder(chain: AssessedChain, mayRejoin: boolean): Reordering | undefined {
   if (reachesAll(ORDER_AIMS, chain, chain.members)) return undefined
   const rotated = rotationsOf(chain.members)
-  const triesRejoins = mayRejoin && countStrays(chain, chain.members) > 0
+  const triesRejoins = mayRejoin && countStraysOfChain(chain, chain.members) > 0
   const rejoined = triesRejoins ? rotated.flatMap((rotation) => usefulRejoinsAfter(chain, rotation)) : []
   return lowestBy([...rotated, ...rejoined], (one) => [
     ...costOf(ORDER_AIMS, chain, one.members),
@@ -184,8 +183,8 @@ export function chooseOrder(chain: AssessedChain, mayRejoin: boolean): Reorderin
 }
 
 /** Counts the members that are apart from the others of their site. */
-const countStrays = ({ view, config }: AssessedChain, members: Lineup): number =>
-  countMembersOutOfSiteOrder(view, toServerIds(members), view.orders.heads.get(config.chain))
+const countStraysOfChain = ({ view, config }: AssessedChain, members: Lineup): number =>
+  countStrays(view, toServerIds(members), view.orders.heads.get(config.chain))
 
 /** Returns the rejoins that lower the number of strays in a rotated chain, beginning at its tail. */
 function usefulRejoinsAfter(chain: AssessedChain, { rotations, members }: Reordering): Reordering[] {
@@ -196,7 +195,7 @@ function usefulRejoinsAfter(chain: AssessedChain, { rotations, members }: Reorde
       rejoins.server !== view.orders.heads.get(config.chain) &&
       countServersInSite(view, toServerIds(others), siteOfServer(view, rejoins.server)) > 0
     const after = [...others, rejoins]
-    const isUseful = isReplaceable && countStrays(chain, after) < countStrays(chain, members)
+    const isUseful = isReplaceable && countStraysOfChain(chain, after) < countStraysOfChain(chain, members)
     return isUseful ? [{ rotations, rejoins, members: after }] : []
   })
 }

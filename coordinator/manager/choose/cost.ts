@@ -6,12 +6,7 @@
 import { awaitsSecondMember, lastMembersOf, toServerIds } from '../../../protocol/chain-config.ts'
 import { type AssessedChain, type AssessedServer, canCarry } from '../assess/grades.ts'
 import { SERVING_MEMBERS_MIN } from '../chain-context.ts'
-import {
-  countAvoidablySharedHosts,
-  countMembersMissingInSites,
-  countMembersOutOfSiteOrder,
-  isInSiteOrder,
-} from './sites.ts'
+import { countAvoidablySharedHosts, countMembersMissingInSites, countStrays, isInSiteOrder } from './sites.ts'
 
 /** The members of a possible chain, head first. */
 export type Lineup = readonly AssessedServer[]
@@ -95,6 +90,9 @@ export const MEMBER_AIMS: readonly Aim[] = [
   },
 ]
 
+/** A member that is apart from the others of its site (sites.ts) costs more than a wrong head, which costs 1. */
+const STRAY_COST = 2
+
 /** The aims that decide the order of the members. They count once the members are settled. */
 export const ORDER_AIMS: readonly Aim[] = [
   { name: 'a fit head', aim: 'The first member may be the head.', missed: ([head]) => !head?.mayBeHead },
@@ -104,8 +102,8 @@ export const ORDER_AIMS: readonly Aim[] = [
     missed(members, { view, config }) {
       const head = view.orders.heads.get(config.chain)
       if (!members.some(({ server }) => server === head)) return 0
-      const strays = countMembersOutOfSiteOrder(view, toServerIds(members), head)
-      return 2 * strays + Number(members[0]?.server !== head)
+      const strays = countStrays(view, toServerIds(members), head)
+      return STRAY_COST * strays + Number(members[0]?.server !== head)
     },
   },
   {
@@ -118,7 +116,7 @@ export const ORDER_AIMS: readonly Aim[] = [
     aim: 'Each site is in one piece, and the head is in the first site of the placement.',
     missed(members, { view }) {
       const servers = toServerIds(members)
-      return 2 * countMembersOutOfSiteOrder(view, servers) + Number(!isInSiteOrder(view, servers))
+      return STRAY_COST * countStrays(view, servers) + Number(!isInSiteOrder(view, servers))
     },
   },
 ]

@@ -88,11 +88,11 @@ export function sitePlacementWarning(view: ManagerClusterView, config: ChainConf
 export function zoneSpreadWarning(view: ManagerClusterView, config: ChainConfig): string | null {
   const staying = config.members.filter(({ server, leaving }) => !leaving && !isServerDraining(view, server))
   const registrations = registrationsOf(view, toServerIds(staying))
-  const members = desiredChainLength(view.options, config.chain)
-  const wanted = zonesPossible(view, members)
+  const length = desiredChainLength(view.options, config.chain)
+  const possible = zonesPossible(view, length)
   const used = zoneCount(registrations)
-  if (used >= wanted || registrations.length < members) return null
-  return `${config.chain} has its members in ${used} of ${wanted} zones that it could use; catenary rebalance moves some of them`
+  if (used >= possible || registrations.length < length) return null
+  return `${config.chain} has its members in ${used} of ${possible} zones that it could use; catenary rebalance moves some of them`
 }
 
 /**
@@ -151,8 +151,8 @@ export function buildInitialChainConfig(
 function groupBySiteAndZone(chosen: readonly ServerRegistration[], loads: ServerLoads): ServerRegistration[] {
   const bySite = groupAdjacentBy(chosen, ({ site }) => site)
   const byZone = groupAdjacentBy(bySite, failureDomain)
-  const tailsOf = ([tail]: readonly ServerRegistration[]) => (tail ? loads.of(tail.server).tails : 0)
-  return tailsOf(byZone.slice(-1)) > tailsOf(bySite.slice(-1)) ? bySite : byZone
+  const tailLoadOf = (tail: ServerRegistration | undefined) => (tail ? loads.of(tail.server).tails : 0)
+  return tailLoadOf(byZone.at(-1)) > tailLoadOf(bySite.at(-1)) ? bySite : byZone
 }
 
 /** Says what a change gains if it lowers each element of `placementCost`. */

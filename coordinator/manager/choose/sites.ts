@@ -10,6 +10,8 @@ import type { ServerRegistration } from '../../../protocol/cluster.ts'
 import type { ServerId } from '../../../protocol/ids.ts'
 import type { ManagerClusterView } from '../view.ts'
 
+const RANK_BEFORE_ALL = -1
+
 export const siteOfServer = (view: ManagerClusterView, server: ServerId): string | undefined =>
   view.servers.get(server)?.site
 
@@ -18,9 +20,9 @@ export function countAvoidablySharedHosts(view: ManagerClusterView, servers: rea
   const countHosts = (ids: Iterable<ServerId>) =>
     new Set(Array.from(ids, (server) => view.servers.get(server)?.host ?? server)).size
   const used = countHosts(servers)
-  return used === servers.length
-    ? 0
-    : Math.max(0, Math.min(servers.length, countHosts(view.servers.keys())) - used)
+  if (used === servers.length) return 0
+  const possible = Math.min(servers.length, countHosts(view.servers.keys()))
+  return Math.max(0, possible - used)
 }
 
 /** Returns a server's failure domain. Zones of different sites differ, even if they have the same name. */
@@ -52,11 +54,12 @@ export function rankSiteForTail(
   members: readonly ServerId[],
   site: string | undefined,
 ): number {
-  const short = underfilledSites(view, members)
-  const position = short.findIndex((one) => one.site === site)
+  const underfilled = underfilledSites(view, members)
+  const position = underfilled.findIndex((one) => one.site === site)
   const tail = members.at(-1)
-  if (position < 0) return short.length
-  return tail !== undefined && siteOfServer(view, tail) === site ? -1 : position
+  if (position < 0) return underfilled.length
+  const isSiteOfTail = tail !== undefined && siteOfServer(view, tail) === site
+  return isSiteOfTail ? RANK_BEFORE_ALL : position
 }
 
 /** Returns the site in which the head belongs: the first of the placement that has one of these members. */
@@ -89,11 +92,7 @@ export function isInSiteOrder(view: ManagerClusterView, members: readonly Server
  *
  * @param head - the member that is to be the head, if any. The piece of its site must begin with it.
  */
-export function countMembersOutOfSiteOrder(
-  view: ManagerClusterView,
-  members: readonly ServerId[],
-  head?: ServerId,
-): number {
+export function countStrays(view: ManagerClusterView, members: readonly ServerId[], head?: ServerId): number {
   const sites = sitesOf(view, members)
   const longest = new Map<string, number>()
   for (const [start, site] of sites.entries()) {

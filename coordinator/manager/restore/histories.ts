@@ -10,8 +10,8 @@ export function withNewHistoryIfDue(proposal: ChainConfigProposal, newId: () => 
   const { config, step } = proposal
   // Mutant: history-survives-outage
   const wasDown = step === 'return' || step === 'reset'
-  if (mayGoBackToRelease04(config) || !(wasDown || step === 'create' || step === 'raise-version'))
-    return proposal
+  const isFirstHistory = step === 'create' || step === 'raise-version'
+  if (mayGoBackToRelease04(config) || !(wasDown || isFirstHistory)) return proposal
   const histories = [...(config.histories ?? []), { since: config.epoch, id: newId() }].slice(-HISTORIES_MAX)
   return { ...proposal, config: { ...config, histories } }
 }

@@ -19,7 +19,7 @@ import {
 import { goOnAloneAfterMs, type ServerRegistration, type StoredChainData } from '../../../protocol/cluster.ts'
 import { asSeq, type LogPosition, NO_EPOCH, type ServerId } from '../../../protocol/ids.ts'
 import { rebuildsDamagedMembers } from '../../../protocol/replication.ts'
-import { hearingsOf } from '../assess/blame.ts'
+import { hearingDurations } from '../assess/blame.ts'
 import type { AssessedChain, AssessedServer } from '../assess/grades.ts'
 import { hasHungDisk, reportsUnreachable } from '../assess/reports.ts'
 import { type ChainConfigChange, hasLasted, reportedReplicaState } from '../chain-context.ts'
@@ -52,7 +52,7 @@ export interface Restorer {
  */
 export function restoreFromLastMembers(chain: AssessedChain): ChainConfigChange | 'wait' | null {
   // Mutant: last-one-dropped
-  if (isChainDown(chain)) return restoreDeadChain(chain) ?? 'wait'
+  if (isChainDown(chain)) return restoreDownChain(chain) ?? 'wait'
   return goOnAloneIfDue(chain) ?? replaceHungMembers(chain)
 }
 
@@ -77,7 +77,7 @@ const givesWay = (chain: AssessedChain, member: AssessedServer): boolean =>
   (awaitsSecondMember(chain.config) && reportedReplicaState(chain, member) === 'failed')
 
 /** Lets the best of the last members restore a chain that is down. The others join behind it. */
-function restoreDeadChain(chain: AssessedChain): ChainConfigChange | null {
+function restoreDownChain(chain: AssessedChain): ChainConfigChange | null {
   const { config } = chain
   const back = lastMembersBack(chain.view, config)
   const restorer = restorerOfUnusedChain(chain, back) ?? chooseRestorer(chain, back)
@@ -101,18 +101,22 @@ function replaceHungMembers(chain: AssessedChain): ChainConfigChange | null {
   const { config, view } = chain
   const live = liveServingMembers(chain)
   const hung = live.filter((member) => hasHungDisk(view, member))
-  const mayHaveMore = view.options.durability !== 'sync' && !awaitsSecondMember(config)
-  if (mayHaveMore || hung.length === 0 || live.some((one) => !hung.includes(one) && one.grade !== 'damaged'))
+  const mayLoseWrites = view.options.durability !== 'sync' && !awaitsSecondMember(config)
+  if (
+    mayLoseWrites ||
+    hung.length === 0 ||
+    live.some((one) => !hung.includes(one) && one.grade !== 'damaged')
+  )
     return null
   const back = lastMembersBack(view, config).filter((registration) => !hasHungDisk(view, registration))
   const restorer = back.length === 0 ? null : chooseRestorer(chain, back)
   if (restorer === null) return null
   // If a hung member cannot reach that server, it may have died again. It is alive if its session outlasts
   // two timeouts.
-  const isInDoubt = hung.some((member) =>
+  const mayHaveDied = hung.some((member) =>
     reportsUnreachable(view, member.server, restorer.registration.server),
   )
-  const waitMs = hearingsOf(chain).hearingMs + (isInDoubt ? 2 * longestSessionTimeoutMs(view) : 0)
+  const waitMs = hearingDurations(chain).hearingMs + (mayHaveDied ? 2 * longestSessionTimeoutMs(view) : 0)
   if (!hasLasted(chain, restorer.registration, 'replaces', waitMs)) return null
   const change = restoreChainFromMember(chain, restorer)
   const why = 'has a hung disk'
@@ -150,17 +154,17 @@ function restoreChainFromMember(
   const isOtherLiveServer = (who: ServerIncarnation) => who.server !== server && isMemberAlive(view, who)
   const isChainOfOne = last.length === 1 && chain.wanted === 1
   const recordsLastMembers = rebuildsDamagedMembers(view.options.replication) && !isChainOfOne
-  const isShared = basis === 'compared' && chain.wanted > 1
+  const needsSecondMember = basis === 'compared' && chain.wanted > 1
   // Mutant: one-copy-commits
-  const lastMembers = isShared ? last : [server]
-  const back = `${server} is back${held === undefined ? '' : ' with its data'}`
+  const lastMembers = needsSecondMember ? last : [server]
+  const arrival = `${server} is back${held === undefined ? '' : ' with its data'}`
   const loss = isInDoubt ? `. Writes that only ${lastMembersAway(chain).join(', ')} held are lost` : ''
   const describeReturn = (): string => {
     if (basis === 'alone')
-      return `${back} and GOES ON ALONE in ${config.chain}: writes that only ${others} held are lost`
-    if (isShared)
-      return `${back}, and has the newest log of ${config.chain}; the chain serves when a second member has it${loss}`
-    return `${back} and serves ${config.chain} again${others === '' ? '' : `; ${others} must rejoin`}`
+      return `${arrival} and GOES ON ALONE in ${config.chain}: writes that only ${others} held are lost`
+    if (needsSecondMember)
+      return `${arrival}, and has the newest log of ${config.chain}; the chain serves when a second member has it${loss}`
+    return `${arrival} and serves ${config.chain} again${others === '' ? '' : `; ${others} must rejoin`}`
   }
   return {
     step: 'return',

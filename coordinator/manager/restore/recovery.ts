@@ -13,7 +13,7 @@
  *    C, and by (1) these would remember D. They do not.
  *
  * The last members of a chain that was down count as members of C, because any of them may restore it.
- * An operator's reset is the only exception to (2): it makes a server the seed without a handoff. It is
+ * An operator's reset is the only exception to (2): it lets a server serve without a handoff. It is
  * refused while a member is alive.
  */
 import { type ChainConfig, lastMembersOf, toServerIds } from '../../../protocol/chain-config.ts'
@@ -93,29 +93,33 @@ export function withChainCountCoveringKnownChains(
 ): ClusterOptions {
   const chainCount = reports
     .flatMap(({ configurations }) => configurations)
-    .reduce((count, { chain }) => Math.max(count, Number(chain.slice(1)) + 1 || 0), options.chainCount)
+    .reduce((count, { chain }) => Math.max(count, chainCountToInclude(chain)), options.chainCount)
   return chainCount === options.chainCount
     ? options
     : { ...options, chainCount, revision: (options.revision ?? 0) + 1 }
 }
 
+/** Chain ids count from `c0`, so `c2` needs 3 chains. An id of another form needs none. */
+const chainCountToInclude = (chain: ChainId): number => Number(chain.slice(1)) + 1 || 0
+
 function doubtsAbout(newest: ChainConfig, reports: readonly ServerChainsReport[]): string[] {
   const { chain, epoch, members } = newest
   const doubts: string[] = []
   for (const server of new Set([...toServerIds(members), ...lastMembersOf(newest)])) {
-    const one = reports.find((other) => other.server === server)
-    const remembers = one?.held.has(chain) || one?.configurations.some((config) => config.chain === chain)
+    const report = reports.find((one) => one.server === server)
+    const remembers =
+      report?.held.has(chain) || report?.configurations.some((config) => config.chain === chain)
     if (remembers) continue
-    const what = one === undefined ? 'did not answer' : 'has no record of it'
+    const problem = report === undefined ? 'did not answer' : 'has no record of it'
     doubts.push(
-      `${chain}: ${server}, a member in epoch ${epoch}, ${what}; it may have served alone since, and hold acknowledged writes that nobody else has`,
+      `${chain}: ${server}, a member in epoch ${epoch}, ${problem}; it may have served alone since, and hold acknowledged writes that nobody else has`,
     )
   }
   for (const { server, held } of reports) {
-    const seen = held.get(chain) ?? 0
-    if (seen > epoch)
+    const seenEpoch = held.get(chain) ?? 0
+    if (seenEpoch > epoch)
       doubts.push(
-        `${chain}: the data of ${server} has seen epoch ${seen}, and the newest configuration that anybody knows is that of epoch ${epoch}`,
+        `${chain}: the data of ${server} has seen epoch ${seenEpoch}, and the newest configuration that anybody knows is that of epoch ${epoch}`,
       )
   }
   return doubts

@@ -23,12 +23,13 @@ export function planEvenSlotMoves(
     slots,
     surplus: countSlots(slots) - (shares[i] ?? 0),
   }))
-  const others = subtractRanges(splitSlotsEvenly(1), [...owned.values()].flat())
-  let free = [...others, ...chains.flatMap(({ slots, surplus }) => lastSlots(slots, surplus))]
+  const allSlots = splitSlotsEvenly(1)
+  const unowned = subtractRanges(allSlots, [...owned.values()].flat())
+  let free = [...unowned, ...chains.flatMap(({ slots, surplus }) => lastSlots(slots, surplus))]
   return chains.flatMap(({ chain: to, surplus }) => {
     if (surplus >= 0) return []
     const slots = lastSlots(free, -surplus)
-    free = withoutLast(free, -surplus)
+    free = withoutLastSlots(free, -surplus)
     return [{ to, slots: mergeRanges(slots) }]
   })
 }
@@ -36,24 +37,24 @@ export function planEvenSlotMoves(
 /** The last `count` slots of some ranges; none if `count` is not above 0. */
 function lastSlots(ranges: readonly SlotRange[], count: number): SlotRange[] {
   const taken: SlotRange[] = []
-  let left = count
+  let remaining = count
   for (const [first, last] of [...ranges].reverse()) {
-    if (left <= 0) break
-    const from = Math.max(first, last - left + 1)
+    if (remaining <= 0) break
+    const from = Math.max(first, last - remaining + 1)
     taken.unshift([from, last])
-    left -= last - from + 1
+    remaining -= last - from + 1
   }
   return taken
 }
 
-function withoutLast(ranges: readonly SlotRange[], count: number): SlotRange[] {
+function withoutLastSlots(ranges: readonly SlotRange[], count: number): SlotRange[] {
   const kept: SlotRange[] = []
-  let left = countSlots(ranges) - count
+  let remaining = countSlots(ranges) - count
   for (const [first, last] of ranges) {
-    if (left <= 0) break
-    const to = Math.min(last, first + left - 1)
+    if (remaining <= 0) break
+    const to = Math.min(last, first + remaining - 1)
     kept.push([first, to])
-    left -= to - first + 1
+    remaining -= to - first + 1
   }
   return kept
 }

@@ -1,6 +1,6 @@
 /**
- * Watches the progress of a slot move, and decides when it has stalled (docs/internals/shards.md). A move
- * that stays stalled until its deadline is taken back, and begins again after a pause.
+ * Tracks the progress of a slot move, and decides when it has stalled (docs/internals/shards.md). A move
+ * that stays stalled until its deadline is undone, and begins again after a pause.
  *
  * The deadline and the pause double with each attempt. So a move that is only slow ends at last, and a move
  * that cannot end disturbs its chains less and less often.
@@ -26,49 +26,49 @@ const GAP_MS_MAX = 1_000
 export const describeSlotMove = ({ number, from, to, slots }: SlotMove): string =>
   `move ${number}: slots ${formatSlotRanges(slots)} go from ${from} to ${to}`
 
-/** Updates `state.moveWatch` and `state.moveBackoff` from the znodes. It is called once in each plan. */
+/** Updates `state.moveProgress` and `state.moveBackoff` from the znodes. It is called once in each plan. */
 export function trackSlotMoveProgress(view: ManagerClusterView, state: PlannerState): void {
   // Read the move from its source chain, because only that configuration shows the handover.
   const [move] = [...view.chains].flatMap(([chain, { config }]) =>
     config?.moving?.from === chain ? config.moving : [],
   )
-  if (state.moveWatch !== null && state.moveWatch.move.number !== move?.number)
-    endWatch(view, state, state.moveWatch)
+  if (state.moveProgress !== null && state.moveProgress.move.number !== move?.number)
+    stopTracking(view, state, state.moveProgress)
   if (move === undefined) return
   const { nowMs } = view
-  state.moveWatch ??= { move, steps: 0, copiedBytes: 0, idleMs: 0, seenAtMs: nowMs }
-  const watch = state.moveWatch
-  watch.idleMs += Math.min(nowMs - watch.seenAtMs, GAP_MS_MAX)
-  watch.seenAtMs = nowMs
-  if (move.handover !== watch.move.handover) watch.idleMs = 0
-  watch.move = move
-  const copied = copiedOf(view, move)
-  if (copied === null || copied.steps === watch.steps) return
-  watch.steps = copied.steps
-  watch.copiedBytes = copied.bytes
+  state.moveProgress ??= { move, steps: 0, copiedBytes: 0, idleMs: 0, seenAtMs: nowMs }
+  const progress = state.moveProgress
+  progress.idleMs += Math.min(nowMs - progress.seenAtMs, GAP_MS_MAX)
+  progress.seenAtMs = nowMs
+  if (move.handover !== progress.move.handover) progress.idleMs = 0
+  progress.move = move
+  const copied = reportedCopyProgress(view, move)
+  if (copied === null || copied.steps === progress.steps) return
+  progress.steps = copied.steps
+  progress.copiedBytes = copied.bytes
   // Writes wait during the handover, so no progress extends its deadline.
-  if (!move.handover) watch.idleMs = 0
+  if (!move.handover) progress.idleMs = 0
 }
 
-function copiedOf(view: ManagerClusterView, { number, to }: SlotMove) {
+function reportedCopyProgress(view: ManagerClusterView, { number, to }: SlotMove) {
   const { config = null, reports = [] } = view.chains.get(to) ?? {}
   const head = config && headOf(config)
   const copied = config && head && currentReplicaReport(reports, config, head)?.copied
   return copied?.move === number ? copied : null
 }
 
-/** Ends the watch of a move that is over. If the move was taken back as stalled, its pause begins. */
-function endWatch(view: ManagerClusterView, state: PlannerState, { move }: SlotMoveProgress): void {
-  const isTakenBack =
+/** Stops tracking a move that is over. If the move was undone as stalled, its pause begins. */
+function stopTracking(view: ManagerClusterView, state: PlannerState, { move }: SlotMoveProgress): void {
+  const isUndone =
     isSlotMoveOverdue(state) &&
     rangesContainRanges(view.chains.get(move.from)?.config?.slots ?? [], move.slots)
   const pauseMs = withBackoff(state, move, state.limits.moveBackoffMs)
   const attempts = failedAttempts(state, move) + 1
-  state.moveBackoff = isTakenBack ? { move, attempts, pauseMs, untilMs: view.nowMs + pauseMs } : null
-  state.moveWatch = null
+  state.moveBackoff = isUndone ? { move, attempts, pauseMs, untilMs: view.nowMs + pauseMs } : null
+  state.moveProgress = null
 }
 
-/** Returns how many moves in a row between the same two chains were taken back as stalled. */
+/** Returns how many moves in a row between the same two chains were undone as stalled. */
 const failedAttempts = ({ moveBackoff }: PlannerState, { from, to }: SlotMove): number =>
   moveBackoff?.move.from === from && moveBackoff.move.to === to ? moveBackoff.attempts : 0
 
@@ -78,17 +78,17 @@ const withBackoff = (state: PlannerState, move: SlotMove, ms: number): number =>
 const deadlineMsOf = (state: PlannerState, move: SlotMove): number =>
   withBackoff(state, move, move.handover ? state.limits.handoverDeadlineMs : state.limits.copyDeadlineMs)
 
-/** Whether the present move has made no progress until its deadline, and must be taken back. */
+/** Whether the present move has made no progress until its deadline, and must be undone. */
 export const isSlotMoveOverdue = (state: PlannerState): boolean =>
-  state.moveWatch !== null && state.moveWatch.idleMs >= deadlineMsOf(state, state.moveWatch.move)
+  state.moveProgress !== null && state.moveProgress.idleMs >= deadlineMsOf(state, state.moveProgress.move)
 
 /**
  * Describes the present move for operators, or returns null if there is none. The text contains no elapsed
  * time, because each new text is a write at the coordinators.
  */
 export function currentSlotMoveStatus(state: PlannerState): SlotMoveStatusNote | null {
-  if (state.moveWatch === null) return null
-  const { move, steps, copiedBytes, idleMs } = state.moveWatch
+  if (state.moveProgress === null) return null
+  const { move, steps, copiedBytes, idleMs } = state.moveProgress
   const { from, to, handover } = move
   const deadlineMs = deadlineMsOf(state, move)
   // A repeated attempt counts as stalled until it shows progress, so that an alert does not end in between.

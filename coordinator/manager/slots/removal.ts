@@ -25,7 +25,7 @@ export function planChainRemoval(
     config.removed ||
     isChainMeantToExist(view.options, chain) ||
     slots.length > 0 ||
-    isMoving(view, chain)
+    isInSlotMove(view, chain)
   ) {
     emptySinceMs.delete(chain)
     return null
@@ -40,11 +40,11 @@ export function planChainRemoval(
   // Wait until all members of the chain that received the hash slots know that the move has ended. Otherwise
   // a recovery from the servers' configurations could give the slots back to the removed chain.
   const { config: target = null, reports = [] } = (moved && view.chains.get(moved.with)) ?? {}
-  const late = target?.members.find((member) => currentReplicaReport(reports, target, member) === null)
-  if (late !== undefined)
+  const lagging = target?.members.find((member) => currentReplicaReport(reports, target, member) === null)
+  if (lagging !== undefined)
     return {
       type: 'wait',
-      reason: `${chain} will be removed when ${late.server} has heard where its slots are`,
+      reason: `${chain} will be removed when ${lagging.server} has heard where its slots are`,
     }
   const proposal: ChainConfigProposal = {
     chain,
@@ -56,5 +56,5 @@ export function planChainRemoval(
   return { type: 'propose', proposal }
 }
 
-const isMoving = ({ chains }: ManagerClusterView, chain: ChainId): boolean =>
+const isInSlotMove = ({ chains }: ManagerClusterView, chain: ChainId): boolean =>
   [...chains.values()].some(({ config }) => config?.moving?.from === chain || config?.moving?.to === chain)

@@ -1,6 +1,6 @@
 /**
  * Moves slots between chains, as operators have ordered (docs/internals/shards.md). The chains copy the
- * keys themselves. The planner begins a move, orders the handover, and ends the move or takes it back. To
+ * keys themselves. The planner begins a move, orders the handover, and ends the move or undoes it. To
  * begin and to end, it writes the configurations of both chains in one transaction, so a slot always belongs
  * to exactly one chain.
  */
@@ -79,15 +79,15 @@ function beginNextMove(view: ManagerClusterView, chains: ReadonlyMap<ChainId, Ve
       done.push(order)
       continue
     }
-    const last = Math.max(...[...chains.values()].map(({ config }) => lastSlotMoveNumber(config)))
-    const obstacle = whySlotsCannotMove(view) ?? describeLaggingMember(view, chains, last)
+    const lastMoveNumber = Math.max(...[...chains.values()].map(({ config }) => lastSlotMoveNumber(config)))
+    const obstacle = whySlotsCannotMove(view) ?? describeLaggingMember(view, chains, lastMoveNumber)
     if (obstacle !== null) return { ...waitingPlan(order.to, obstacle), done }
     const slots = intersectRanges(from.config.slots, order.slots)
-    const move = { number: last + 1, from: from.config.chain, to: order.to, slots }
-    const begun = ({ config }: VersionedConfig) => ({ ...config, moving: move })
+    const move = { number: lastMoveNumber + 1, from: from.config.chain, to: order.to, slots }
+    const withMove = ({ config }: VersionedConfig) => ({ ...config, moving: move })
     const reason = `${describeSlotMove(move)}: the copying begins`
     return {
-      proposal: proposeForBothChains(from, to, begun(from), begun(to), 'begin-move', reason),
+      proposal: proposeForBothChains(from, to, withMove(from), withMove(to), 'begin-move', reason),
       waiting: null,
       done,
     }
@@ -132,14 +132,14 @@ export function whySlotsCannotMove({ options }: ManagerClusterView): string | nu
 function describeLaggingMember(
   view: ManagerClusterView,
   chains: ReadonlyMap<ChainId, VersionedConfig>,
-  last: number,
+  lastMoveNumber: number,
 ): string | null {
-  if (last === 0) return null // no slots have moved yet
+  if (lastMoveNumber === 0) return null // no slots have moved yet
   for (const [chain, { config }] of chains) {
-    if (lastSlotMoveNumber(config) !== last) continue
+    if (lastSlotMoveNumber(config) !== lastMoveNumber) continue
     const reports = view.chains.get(chain)?.reports ?? []
-    const late = config.members.find((member) => currentReplicaReport(reports, config, member) === null)
-    if (late !== undefined) return `${late.server} has not seen the end of move ${last} yet`
+    const lagging = config.members.find((member) => currentReplicaReport(reports, config, member) === null)
+    if (lagging !== undefined) return `${lagging.server} has not seen the end of move ${lastMoveNumber} yet`
   }
   return null
 }
@@ -154,7 +154,7 @@ function continueMove(
   const to = chains.get(move.to)
   if (from === undefined || to === undefined)
     return waitingPlan(move.to, `${describeSlotMove(move)}, and one of the two has no configuration`)
-  const decided = outcomeAtOneChain(from.config, to.config, move)
+  const earlierOutcome = outcomeAtOneChain(from.config, to.config, move)
   const isOrdered =
     takesSlots(view, to.config) &&
     [...(view.slotOrders ?? []), ...ordersForRemainingSlots(view, chains)].some(
@@ -164,29 +164,46 @@ function continueMove(
   const ifUnfinished = isOverdue ? 'cancel' : null
   const decide = () => {
     if (!isOrdered) return 'cancel'
-    return isWhole(view, from.config, to.config, move) ? 'end' : ifUnfinished
+    return isHandoverDurable(view, from.config, to.config, move) ? 'end' : ifUnfinished
   }
-  const decision = decided ?? decide()
+  const decision = earlierOutcome ?? decide()
   if (decision === null)
     return { proposal: proposeHandover(view, from, to.config, move), waiting: null, done: [] }
-  const isEnd = decision === 'end'
-  const fromSlots = subtractRanges(from.config.slots, move.slots)
-  const toSlots = subtractRanges(to.config.slots, move.slots)
-  const proposal = proposeForBothChains(
-    from,
-    to,
-    withMoveEnded(
-      isEnd ? withGivenUpTo(view, from.config, move) : from.config,
-      move,
-      isEnd ? fromSlots : mergeRanges([...fromSlots, ...move.slots]),
-    ),
-    withMoveEnded(to.config, move, isEnd ? mergeRanges([...toSlots, ...move.slots]) : toSlots),
-    isEnd ? 'end-move' : 'cancel-move',
-    isEnd
-      ? `${describeSlotMove(move)}: ${move.to} has them now`
-      : `${describeSlotMove(move)}: undone${isOverdue ? ' because it has stalled' : ''}, ${move.from} keeps them`,
-  )
+  const proposal =
+    decision === 'end' ? proposeEnd(view, from, to, move) : proposeCancel(from, to, move, isOverdue)
   return { proposal, waiting: null, done: [] }
+}
+
+function proposeEnd(
+  view: ManagerClusterView,
+  from: VersionedConfig,
+  to: VersionedConfig,
+  move: SlotMove,
+): ChainConfigProposal {
+  const nextFrom = withMoveEnded(withGivenUpTo(view, from.config, move), move, slotsWithout(from, move))
+  const nextTo = withMoveEnded(to.config, move, slotsWith(to, move))
+  const reason = `${describeSlotMove(move)}: ${move.to} has them now`
+  return proposeForBothChains(from, to, nextFrom, nextTo, 'end-move', reason)
+}
+
+function proposeCancel(
+  from: VersionedConfig,
+  to: VersionedConfig,
+  move: SlotMove,
+  isOverdue: boolean,
+): ChainConfigProposal {
+  const nextFrom = withMoveEnded(from.config, move, slotsWith(from, move))
+  const nextTo = withMoveEnded(to.config, move, slotsWithout(to, move))
+  const reason = `${describeSlotMove(move)}: undone${isOverdue ? ' because it has stalled' : ''}, ${move.from} keeps them`
+  return proposeForBothChains(from, to, nextFrom, nextTo, 'cancel-move', reason)
+}
+
+function slotsWithout({ config }: VersionedConfig, move: SlotMove): ChainConfig['slots'] {
+  return subtractRanges(config.slots, move.slots)
+}
+
+function slotsWith(chain: VersionedConfig, move: SlotMove): ChainConfig['slots'] {
+  return mergeRanges([...slotsWithout(chain, move), ...move.slots])
 }
 
 /**
@@ -241,7 +258,12 @@ function outcomeAtOneChain(from: ChainConfig, to: ChainConfig, move: SlotMove): 
  * Otherwise that chain may have lost the handover in a power cut, and accepted more writes to those slots.
  */
 // Mutant: moved-before-whole
-const isWhole = (view: ManagerClusterView, from: ChainConfig, to: ChainConfig, move: SlotMove): boolean =>
+const isHandoverDurable = (
+  view: ManagerClusterView,
+  from: ChainConfig,
+  to: ChainConfig,
+  move: SlotMove,
+): boolean =>
   [from, to].every((config) =>
     config.members.every((member) => {
       const took = currentReplicaReport(view.chains.get(config.chain)?.reports ?? [], config, member)?.took

@@ -1,6 +1,6 @@
 /**
  * Balances chains by moving hash slots between them. Each slot has a weight: its bytes, or its number of
- * requests.
+ * requests. A chain's load is the sum of the weights of its slots.
  */
 import type { ChainId } from '../../../protocol/ids.ts'
 import { mergeRanges, type SlotRange, sumOverSlots } from '../../../protocol/slots.ts'
@@ -28,15 +28,15 @@ const NEAR_MEAN_TOLERANCE = LOAD_TOLERANCE / 10
  * How many hash slots a move may skip because they are too heavy. The limit exists because each skipped slot
  * splits a range of slots, and every client must know all ranges.
  */
-const HOLES_MAX = 3
+const SKIPPED_SLOTS_MAX = 3
 
 /**
  * Returns moves of hash slots from chains with more than the mean load to chains with less. No slot moves
  * twice, and every move reduces the difference in load between its two chains.
  *
- * @param weights - the load of each slot.
+ * @param weights - the weight of each slot.
  */
-export function planLoadBalancingSlotMoves(
+export function planWeighedSlotMoves(
   owned: ReadonlyMap<ChainId, readonly SlotRange[]>,
   weights: readonly number[],
 ): WeighedMove[] {
@@ -77,26 +77,26 @@ function transferSlots(
   weights: readonly number[],
 ): SlotRange[] {
   const taken: number[] = []
-  let count = 0
+  let movedCount = 0
   let skippedCount = 0
   for (const slot of [...giver.slots].reverse()) {
-    const room = Math.min(giver.weight - mean, mean - taker.weight)
-    if (room <= NEAR_MEAN_TOLERANCE * mean) break
+    const gapToMean = Math.min(giver.weight - mean, mean - taker.weight)
+    if (gapToMean <= NEAR_MEAN_TOLERANCE * mean) break
     const weight = weights[slot] ?? 0
     // Such a slot would overshoot the mean by at least as much as the chain misses it now.
-    if (weight >= 2 * room) {
+    if (weight >= 2 * gapToMean) {
       skippedCount += 1
-      if (skippedCount > HOLES_MAX) break
+      if (skippedCount > SKIPPED_SLOTS_MAX) break
       continue
     }
-    // Moving a slot of weight 0 is useful only to keep a range of slots contiguous. So `count` ends at the
+    // Moving a slot of weight 0 is useful only to keep a range of slots contiguous. So `movedCount` ends at the
     // last slot that has weight, and later slots in `taken` do not move.
     taken.push(slot)
-    if (weight > 0) count = taken.length
+    if (weight > 0) movedCount = taken.length
     giver.weight -= weight
     taker.weight += weight
   }
-  const movedSlots = new Set(taken.slice(0, count))
+  const movedSlots = new Set(taken.slice(0, movedCount))
   giver.slots = giver.slots.filter((slot) => !movedSlots.has(slot))
   return mergeRanges([...movedSlots].map((slot) => [slot, slot]))
 }

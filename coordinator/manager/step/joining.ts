@@ -12,7 +12,7 @@ export function beginJoin(chain: AssessedChain): ChainConfigChange | null {
   if (chain.newcomer || staying.length < chain.members.length) return null
   const spare = chooseJoiner(chain)
   if (spare === undefined) return null
-  return joinOf(spare, `${spare.server} joins ${config.chain} at its tail${describePurpose(chain)}`)
+  return joinStep(spare, `${spare.server} joins ${config.chain} at its tail${describePurpose(chain)}`)
 }
 
 /** Continues a sentence about a join with the aim that has decided it. It is empty if no aim has. */
@@ -40,7 +40,7 @@ export function describeRunningJoin(chain: AssessedChain): string | null {
   return `${joiner.server} joins ${config.chain}${describePurpose(chain)}${heldBack.join('')}`
 }
 
-export const joinOf = ({ server, incarnation }: AssessedServer, reason: string): ChainConfigChange => ({
+export const joinStep = ({ server, incarnation }: AssessedServer, reason: string): ChainConfigChange => ({
   step: 'join',
   joining: { server, incarnation },
   reason,
@@ -65,7 +65,7 @@ export function advanceJoin(chain: AssessedChain): ChainConfigChange | null {
     }
   }
   if (chosen !== joiner && joiner.isOutrun)
-    return joinOf(
+    return joinStep(
       chosen,
       `${server} cannot catch up with the writes: ${chosen.server} joins ${config.chain} instead`,
     )
@@ -73,7 +73,7 @@ export function advanceJoin(chain: AssessedChain): ChainConfigChange | null {
     const why = Number.isFinite(joiner.lackingBytes)
       ? 'lacks less'
       : 'may have a row that the members have lost'
-    return joinOf(
+    return joinStep(
       chosen,
       `${chosen.server} ${why}: it joins ${config.chain} ahead of ${server}, which keeps what it has copied`,
     )

@@ -48,10 +48,10 @@ export function keepBetterLeavers(chain: AssessedChain): ChainConfigChange | nul
  */
 export function evictAtOnce(chain: AssessedChain): ChainConfigChange | null {
   const { staying, dispute } = chain
-  const last = lowestBy(staying.filter(isServing), (one) => [unfitness(one)])
+  const fittest = lowestBy(staying.filter(isServing), (one) => [unfitness(one)])
   // Mutant: last-member-blamed
   const isReplaceable = (one: AssessedServer) =>
-    one !== last && (!one.serving || one.grade === 'damaged' || unfitness(one) > leastUnfitness(staying))
+    one !== fittest && (!one.serving || one.grade === 'damaged' || unfitness(one) > leastUnfitness(staying))
   const unfit = staying.filter((one) => !canCarry(one) && !one.isInHearing && isReplaceable(one))
   if (unfit.length > 0) return askToLeave(chain, unfit, 'cannot serve')
   const carriers = staying.filter(canCarry)
@@ -140,10 +140,10 @@ export function dropLeavers(chain: AssessedChain): ChainConfigChange | null {
     return null
   }
   const members = config.members.filter((member) => !isAmong(dropped, member))
-  const areGone = dropped.every(({ grade }) => grade === 'expired')
-  const why = areGone ? dismissalOf(dropped, '').why : `${formatServerIds(dropped)} has no lease any more`
+  const haveExpired = dropped.every(({ grade }) => grade === 'expired')
+  const why = haveExpired ? dismissalOf(dropped, '').why : `${formatServerIds(dropped)} has no lease any more`
   return {
-    step: areGone ? 'drop-gone' : 'drop-left',
+    step: haveExpired ? 'drop-gone' : 'drop-left',
     members,
     joining: newcomer?.grade === 'expired' ? null : config.joining,
     reason: `${why}: dropped from ${config.chain}; ${formatServerIds(members, ' -> ')} remain`,

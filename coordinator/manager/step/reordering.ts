@@ -12,7 +12,7 @@ import { mayBeHead, whyUnfitAsHead } from '../assess/conditions.ts'
 import { type AssessedChain, isDelayInDoubt } from '../assess/grades.ts'
 import { type ChainConfigChange, reportedReplicaState } from '../chain-context.ts'
 import { chooseOrder } from '../choose/choose.ts'
-import { countMembersOutOfSiteOrder, preferredHeadSite, siteOfServer } from '../choose/sites.ts'
+import { countStrays, preferredHeadSite, siteOfServer } from '../choose/sites.ts'
 import { isChainSettled, isChainSteady, type ManagerClusterView, type PlannerState } from '../view.ts'
 import { askToLeave } from './leaving.ts'
 
@@ -32,10 +32,10 @@ export function mustYield(
   { view, state }: Pick<AssessedChain, 'view' | 'state'>,
   config: ChainConfig,
 ): boolean {
-  const [mayFirst, ...mayOthers] = config.members.map(({ server }) => mayBeHead(view, server))
+  const [isHeadFit, ...areOthersFit] = config.members.map(({ server }) => mayBeHead(view, server))
   return (
-    !mayFirst &&
-    mayOthers.includes(true) &&
+    !isHeadFit &&
+    areOthersFit.includes(true) &&
     isChainSettled(view, config) &&
     !state.rotationBackoffs.has(config.chain)
   )
@@ -49,13 +49,13 @@ export function mustYield(
 function finishRotation(chain: AssessedChain): ChainConfigChange | 'wait' {
   const { config, state, view } = chain
   const [head, next] = config.members
-  const haveHeard = config.members.every((member) => reportedReplicaState(chain, member) !== undefined)
-  if (haveHeard && head && reportedReplicaState(chain, head) === 'yielded') {
+  const haveAllReported = config.members.every((member) => reportedReplicaState(chain, member) !== undefined)
+  if (haveAllReported && head && reportedReplicaState(chain, head) === 'yielded') {
     const reason = `${head.server} has ended its writes: it is the tail of ${config.chain}, and ${next?.server} the head`
     return { step: 'rotate', members: rotateHeadToTail(config.members), reason }
   }
   if (view.nowMs - (state.yields.get(config.chain)?.sinceMs ?? view.nowMs) >= state.limits.yieldMs) {
-    const why = haveHeard ? 'it did not stop in time' : 'not all members have reported in time'
+    const why = haveAllReported ? 'it did not stop in time' : 'not all members have reported in time'
     return {
       step: 'stay',
       abortsRotation: true,
@@ -107,7 +107,7 @@ export function whyHeadOrderEnds(chain: AssessedChain): string | null {
   if (head === undefined || !isChainSettled(view, config) || config.yielding) return null
   const refusal = whyCannotBeHead(view, config, head)
   if (refusal !== null) return refusal
-  if (countMembersOutOfSiteOrder(view, toServerIds(config.members), head) === 0)
+  if (countStrays(view, toServerIds(config.members), head) === 0)
     return config.members[0]?.server === head ? `${head} is the head of ${config.chain}` : null
   return canSpareMember(chain)
     ? null

@@ -95,8 +95,8 @@ export function nextChainConfigChange(chain: AssessedChain): ChainConfigChange |
 
 /**
  * The version is part of the configuration, because an entry must be readable by every member, also by one
- * that joins later (docs/internals/wire.md). The members are checked again, because one may have gone back
- * while the operator's command was on its way.
+ * that joins later (docs/internals/wire.md). The members are checked again, because one may have been
+ * downgraded while the operator's command was on its way.
  */
 function raiseProtocolVersion({ view, config }: AssessedChain): ChainConfigChange | null {
   const protocolVersion = protocolVersionOf(view.options)

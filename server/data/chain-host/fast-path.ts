@@ -1,6 +1,6 @@
-import { readAtOnce, runAtOnce } from '../../../chain/extensions/fast-path/clean-reads.ts'
+import { readAtOnce, runAtOnce } from '../../../chain/extensions/fast-path/fast-path.ts'
 import type { ProgramStoreView } from '../../../chain/extensions/programs/programs.ts'
-import { versionAtCommitPoint } from '../../../chain/extensions/slots/version-clock.ts'
+import { versionAtCommitPoint } from '../../../chain/extensions/slots/version-shift.ts'
 import type { Replica } from '../../../chain/state.ts'
 import type { VersionedValue } from '../../../protocol/commands.ts'
 import type { Key, Seq } from '../../../protocol/ids.ts'

@@ -1,6 +1,6 @@
 import type { ReplicaEvent } from '../../../chain/events.ts'
 import { createReplica } from '../../../chain/extensions/create-replica.ts'
-import type { ListenEvent } from '../../../chain/extensions/early-answers/listeners.ts'
+import type { ListenEvent } from '../../../chain/extensions/early-answers/early-answers.ts'
 import { isHeadWithKeyExpiringSoon } from '../../../chain/extensions/expiry/expiry.ts'
 import { countOwnedKeys, newestSlotHandover } from '../../../chain/extensions/slots/slot-owner.ts'
 import { isReplicaIdle, replicaStatus } from '../../../chain/extensions/status/replica-status.ts'

@@ -18,7 +18,7 @@ import {
 import type { ReplicaMessage } from '../../../protocol/peer-messages.ts'
 import type { ReplicaStatus } from '../../../protocol/status.ts'
 import { estimateRecordBytes } from '../../../storage/chain-log/unflushed-records.ts'
-import type { DeferredApplyStore } from '../../../storage/deferred-store.ts'
+import type { DeferredStore } from '../../../storage/deferred-store.ts'
 import type { DataServerForHost, ReplicaHostOptions } from './host-options.ts'
 import type { ReplicaHost, ReplicaHostEvent } from './replica-host.ts'
 
@@ -86,7 +86,7 @@ export abstract class BaseHost<Message, OwnEvent extends { readonly type: string
   implements ReplicaHost
 {
   readonly chain: ChainId
-  readonly store: DeferredApplyStore
+  readonly store: DeferredStore
   protected readonly server: DataServerForHost
   readonly #messages: MessageCodec<Message>
   #isTouched = false

@@ -6,8 +6,8 @@ import type { ChainLimits } from '../../../chain/limits.ts'
 import type { LogOnDisk } from '../../../chain/log.ts'
 import type { ChainId, Incarnation, ServerId } from '../../../protocol/ids.ts'
 import type { ReplicationProtocolTraits } from '../../../protocol/replication.ts'
-import type { ChainWalManager, WalDurabilitySetting } from '../../../storage/chain-log/chain-log.ts'
-import type { DeferredApplyStore } from '../../../storage/deferred-store.ts'
+import type { ChainLog, WalDurabilitySetting } from '../../../storage/chain-log/chain-log.ts'
+import type { DeferredStore } from '../../../storage/deferred-store.ts'
 import type { CacheDelegationRelay } from '../clients/delegations.ts'
 import type { LocalCalls } from '../clients/local-calls.ts'
 import type { NativeProtocolListener } from '../clients/native-listener.ts'
@@ -39,7 +39,7 @@ export interface ReplicaHostOptions {
   readonly chain: ChainId
   readonly self: ServerId
   readonly incarnation: Incarnation
-  readonly store: DeferredApplyStore
+  readonly store: DeferredStore
   /** Describes the chain's entries in the server's log. If absent, the log cannot be read. */
   readonly logOnDisk?: LogOnDisk | undefined
   readonly limits: Partial<ChainLimits>
@@ -63,7 +63,7 @@ export interface DataServerForHost extends ServerContext {
   readonly delegations: Pick<CacheDelegationRelay, 'recall' | 'onRecallEnded'>
   readonly local: Pick<LocalCalls, 'reply' | 'isWanted' | 'later' | 'failAll'>
   readonly native: Pick<NativeProtocolListener, 'reply' | 'isWanted' | 'later' | 'onHeld'>
-  readonly log: Pick<ChainWalManager, 'append' | 'hold' | 'release' | 'onStoreFlushed'>
+  readonly log: Pick<ChainLog, 'append' | 'hold' | 'release' | 'onStoreFlushed'>
   readonly durability: Pick<WalDurabilitySetting, 'policy'>
   readonly scrubs: ScrubConditions
 }

@@ -5,7 +5,7 @@ import { asMillis, type ChainId, type Incarnation, type Millis } from '../../../
 import type { HostedReplicaStatus, ScrubStatus, StoreFileStatus } from '../../../protocol/status.ts'
 import { UNDETECTED_SUSPEND_MS_MAX } from '../../../protocol/suspend-detector.ts'
 import type { Logger } from '../../../runtime/logger.ts'
-import type { DeferredApplyStore } from '../../../storage/deferred-store.ts'
+import type { DeferredStore } from '../../../storage/deferred-store.ts'
 import type { CompactableFile } from '../../../storage/durable-store.ts'
 import type { ServerContext } from '../context.ts'
 import type { DataServerEnvironment } from '../environment.ts'
@@ -203,7 +203,7 @@ function fileStatusOf({ size: { fileBytes, usedBytes }, compactions }: Compactab
 }
 
 /** Describes the running or last scrub of a store. Returns null if the store knows of none. */
-function scrubStatus({ scrubProgress, rowCount, file }: DeferredApplyStore): ScrubStatus | null {
+function scrubStatus({ scrubProgress, rowCount, file }: DeferredStore): ScrubStatus | null {
   if (scrubProgress === undefined) return null
   const { cursor, differences, order, isRunning, rows, beganAtWallMs, endedAtWallMs } = scrubProgress
   const { refusedRanges = [] } = scrubProgress

@@ -7,7 +7,7 @@
  */
 import type { CacheDelegationHolder, WriteAheadLogRecord } from '../../../chain/events.ts'
 import type { MirrorSender } from '../../../chain/extensions/client-caches/cache-events.ts'
-import type { ListenEvent } from '../../../chain/extensions/early-answers/listeners.ts'
+import type { ListenEvent } from '../../../chain/extensions/early-answers/early-answers.ts'
 import type { ProgramStoreView } from '../../../chain/extensions/programs/programs.ts'
 import type { ChainConfig } from '../../../protocol/chain-config.ts'
 import type { ExactlyOnceWriteId } from '../../../protocol/client-messages.ts'
@@ -35,7 +35,7 @@ import type {
 import type { ReplicaMessage } from '../../../protocol/peer-messages.ts'
 import type { MemberSpaceLimit } from '../../../protocol/space.ts'
 import type { ReplicaStatus } from '../../../protocol/status.ts'
-import type { DeferredApplyStore } from '../../../storage/deferred-store.ts'
+import type { DeferredStore } from '../../../storage/deferred-store.ts'
 
 /**
  * Runs one replica in a data server. `BaseHost` implements the part that all protocols share.
@@ -62,7 +62,7 @@ import type { DeferredApplyStore } from '../../../storage/deferred-store.ts'
 export interface ReplicaHost {
   readonly chain: ChainId
   /** The committed keys of this replica. Backups and the operator's tools read it. */
-  readonly store: DeferredApplyStore
+  readonly store: DeferredStore
   /**
    * The configuration that clients get, or null until it is known. The epoch must grow with each change. The
    * server stores a configuration of the manager before it gives it to a replica that has a part in it.
@@ -155,7 +155,7 @@ export interface ReplicaHost {
   readonly fastPath?: FastReadPath | undefined
 }
 
-/** The fast path of a replica. `chain/extensions/fast-path/clean-reads.ts` describes these calls. */
+/** The fast path of a replica. `chain/extensions/fast-path/fast-path.ts` describes these calls. */
 export interface FastReadPath {
   /** The commit point, as the version that clients see. It is valid after a read that has succeeded. */
   readonly version: Seq

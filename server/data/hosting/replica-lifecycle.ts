@@ -4,9 +4,9 @@ import { DamagedRowError } from '../../../chain/store/clean-store.ts'
 import { type ChainConfig, findMember } from '../../../protocol/chain-config.ts'
 import type { ChainId, Epoch, LogPosition } from '../../../protocol/ids.ts'
 import { asError } from '../../../runtime/as-error.ts'
-import type { ChainWalManager } from '../../../storage/chain-log/chain-log.ts'
+import type { ChainLog } from '../../../storage/chain-log/chain-log.ts'
 import type { ChainWalRecord } from '../../../storage/chain-log/chain-records.ts'
-import { DeferredApplyStore } from '../../../storage/deferred-store.ts'
+import { DeferredStore } from '../../../storage/deferred-store.ts'
 import type { ClusterView } from '../cluster-view.ts'
 import type { ServerContext } from '../context.ts'
 import type { WorkSigns } from '../health/work-signs.ts'
@@ -24,7 +24,7 @@ export interface DataServerForLifecycle extends ServerContext {
   readonly space: Pick<SpaceMonitor, 'isDiskFull' | 'mustPause' | 'overlayBytesMax'>
   readonly configs: Pick<ChainConfigReceiver, 'store'>
   readonly work: Pick<WorkSigns, 'advance'>
-  readonly log: ChainWalManager
+  readonly log: ChainLog
   readonly makeHost: ReplicaHostFactory
   readonly forHosts: DataServerForHost
 }
@@ -198,7 +198,7 @@ export class ReplicaLifecycle {
       chain,
       self: server.id,
       incarnation: this.#replicas.incarnation,
-      store: new DeferredApplyStore(store, server.work.advance),
+      store: new DeferredStore(store, server.work.advance),
       logOnDisk: server.environment.retainedLog?.indexOf(chain),
       limits,
       programRunner,

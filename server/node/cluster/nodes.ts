@@ -1,6 +1,6 @@
 /** Says which server and which coordinator belong to each machine that runs `catenary node`. */
 import type { CoordinatorClient } from '../../../client/coordinator/api.ts'
-import { ensembleClientAddresses } from '../../../coordinator/process/ask-members.ts'
+import { ensembleClientAddresses } from '../../../coordinator/process/fetch-members.ts'
 import { formatAddress } from '../../../protocol/address.ts'
 import { isCoordinatorInRoster } from '../ensemble-step.ts'
 import { readEnsembleAndRoster, serverIdForNode } from '../roster.ts'

@@ -51,7 +51,11 @@ import {
 } from '../../../runtime/security/tls.ts'
 import { FSYNC_BY_DURABILITY } from '../../../storage/chain-log/chain-log.ts'
 import { openDataDirectory } from '../../../storage/directory/data-directory.ts'
-import { checkIsNoClone, directoryCopyId, markAsClone } from '../../../storage/directory/directory-copies.ts'
+import {
+  directoryCopyId,
+  markAsClone,
+  refuseIfMarkedAsClone,
+} from '../../../storage/directory/directory-copies.ts'
 import type { DataDirectory } from '../../../storage/directory/directory-identity.ts'
 import { isOutOfSpaceError } from '../../../storage/directory/reserve.ts'
 import { NoRoomToStartError, RestartWithRoom } from '../../../storage/directory/restart-with-room.ts'
@@ -196,7 +200,7 @@ async function startParts(
 ): Promise<RunningDataServer> {
   const { id, logger, binding = BIND_AS_ADVERTISED, protocolNamed = onlyCraq } = options
   checkOptions(options)
-  checkIsNoClone(options.dataPath)
+  refuseIfMarkedAsClone(options.dataPath)
   const data = openDataDirectory({ path: options.dataPath, kind: 'server', id })
   const secret = options.secret ?? null
   const tls = await openProcessTls(options.tls ?? null, {

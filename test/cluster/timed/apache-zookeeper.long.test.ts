@@ -6,7 +6,7 @@ import { addTo } from '../../../client/recipes/counter.ts'
 import { enterBarrier } from '../../../client/recipes/double-barrier.ts'
 import { acquireLock, acquireSimpleLock } from '../../../client/recipes/lock.ts'
 import { dequeue, enqueue } from '../../../client/recipes/queue.ts'
-import { protectQuotaZnode } from '../../../coordinator/manager-process/quota-guard.ts'
+import { guardQuotaZnode } from '../../../coordinator/manager-process/quota-guard.ts'
 import { sessionTimeoutBounds } from '../../../coordinator/process/listener-limits.ts'
 import { negotiateSessionTimeout } from '../../../coordinator/znodes/session-clock.ts'
 import { parseHostPort } from '../../../protocol/address.ts'
@@ -161,7 +161,7 @@ test(
         coordinator({ servers: addresses, ...access }),
       ]
       await operator.ensurePath('/catenary')
-      expect(await protectQuotaZnode(operator, access.acl ?? [])).toEqual({ isGuarded: true, deleted: [] })
+      expect(await guardQuotaZnode(operator, access.acl ?? [])).toEqual({ isGuarded: true, deleted: [] })
       await expectGuarded(unauthenticated, operator)
       await Promise.all([unauthenticated.close(), operator.close()])
     }),

@@ -7,14 +7,14 @@ import { startManager } from '../../../coordinator/manager-process/start-manager
 import { parseChainConfigJson } from '../../../protocol/chain-config.ts'
 import { asChainId } from '../../../protocol/ids.ts'
 import { useCountedTime } from '../../support/counted-time.ts'
-import { PretendServer } from './pretend-server.ts'
+import { FakeDataServer } from './fake-data-server.ts'
 import { TinyCoordinator } from './tiny-coordinator.ts'
 
 useCountedTime()
 
 let zk: TinyCoordinator
 let managers: Manager[]
-let servers: PretendServer[]
+let servers: FakeDataServer[]
 let logLines: string[]
 
 beforeEach(async () => {
@@ -52,8 +52,8 @@ function addManager(name: string, chainCount = 1): Manager {
   return manager
 }
 
-async function addServer(id: string, holds: PretendServer['holds'] = {}): Promise<PretendServer> {
-  const server = new PretendServer(id, zk.address, holds)
+async function addServer(id: string, holds: FakeDataServer['holds'] = {}): Promise<FakeDataServer> {
+  const server = new FakeDataServer(id, zk.address, holds)
   servers.push(server)
   await server.register()
   return server
@@ -66,17 +66,17 @@ function expireSessionOf(id: string): void {
 }
 
 /** Describes a chain as `n1 n2* +n3`: `*` does not serve yet, `-` is leaving, and `+` is joining. */
-function chain(id = 'c0'): string {
+function describeChain(id = 'c0'): string {
   const config = parseChainConfigJson(zk.text(`/catenary/chains/${id}`) ?? '')
   if (!config) return 'none'
   const members = config.members.map((m) => `${m.server}${m.serving ? '' : '*'}${m.leaving ? '-' : ''}`)
   return [...members, ...(config.joining ? [`+${config.joining.server}`] : [])].join(' ')
 }
 
-const chainLength = () => chain().split(' ').length
-const isChainSettled = () => !/[*+-]/.test(chain())
+const chainLength = () => describeChain().split(' ').length
+const isChainSettled = () => !/[*+-]/.test(describeChain())
 
-const until = (read: () => unknown, value: unknown) => expect.poll(read, { interval: 10 }).toEqual(value)
+const untilEqual = (read: () => unknown, value: unknown) => expect.poll(read, { interval: 10 }).toEqual(value)
 
 const untilLogged = (line: string) => expect.poll(() => logLines).toContain(line)
 
@@ -84,20 +84,20 @@ describe('one manager', () => {
   test('leaves a chain of another cluster alone, and manages its own', async () => {
     addManager('m1', 2)
     const [n1, , n3] = [await addServer('n1'), await addServer('n2'), await addServer('n3')]
-    await until(() => [chain('c0'), chain('c1')], ['n1 n2 n3', 'n2 n3 n1'])
+    await untilEqual(() => [describeChain('c0'), describeChain('c1')], ['n1 n2 n3', 'n2 n3 n1'])
     const path = '/catenary/chains/c0'
     const foreign = JSON.stringify({ ...JSON.parse(zk.text(path) ?? ''), clusterId: 'another' })
     await n1.client.setData(path, foreign)
     await n3.client.close()
-    await until(() => chain('c1'), 'n2 n1')
+    await untilEqual(() => describeChain('c1'), 'n2 n1')
     expect(zk.text(path)).toBe(foreign)
   })
 
   test('founds the cluster, creates chains, replaces dead servers, and empties drained ones', async () => {
     const manager = addManager('m1', 2)
     for (const id of ['n1', 'n2', 'n3']) await addServer(id)
-    await until(() => chain('c0'), 'n1 n2 n3')
-    await until(() => chain('c1'), 'n2 n3 n1')
+    await untilEqual(() => describeChain('c0'), 'n1 n2 n3')
+    await untilEqual(() => describeChain('c1'), 'n2 n3 n1')
     expect(JSON.parse(zk.text('/catenary/cluster') ?? '')).toMatchObject({
       chainCount: 2,
       replicationFactor: 3,
@@ -105,16 +105,16 @@ describe('one manager', () => {
 
     await addServer('n4')
     expireSessionOf('n1')
-    await until(() => chain('c0'), 'n2 n3 n4')
-    await until(() => chain('c1'), 'n2 n3 n4')
+    await untilEqual(() => describeChain('c0'), 'n2 n3 n4')
+    await untilEqual(() => describeChain('c1'), 'n2 n3 n4')
     await untilLogged('n1 has lost its session: dropped from c0; n2 -> n3 remain')
     await untilLogged('n4 got the handoff and now serves c0')
 
     const operator = coordinator({ servers: zk.address })
     await addServer('n5')
     await operator.create('/catenary/drain/n2', null)
-    await until(() => chain('c0'), 'n3 n4 n5')
-    await until(() => chain('c1'), 'n3 n4 n5')
+    await untilEqual(() => describeChain('c0'), 'n3 n4 n5')
+    await untilEqual(() => describeChain('c1'), 'n3 n4 n5')
     await operator.close()
     expect(manager.status()).toMatchObject({ leads: true, waiting: [] })
     expect(manager.status().changes).toBeGreaterThan(10)
@@ -123,18 +123,18 @@ describe('one manager', () => {
   test('follows when an operator changes the number of members', async () => {
     addManager('m1')
     for (const id of ['n1', 'n2', 'n3', 'n4', 'n5']) await addServer(id)
-    await until(chainLength, 3)
+    await untilEqual(chainLength, 3)
 
     const operator = coordinator({ servers: zk.address })
     await changeClusterOptions(operator, () => ({ replicationFactor: 5 }))
-    await until(chainLength, 5)
-    await until(isChainSettled, true)
+    await untilEqual(chainLength, 5)
+    await untilEqual(isChainSettled, true)
 
     await changeClusterOptions(operator, () => ({
       replicationFactor: 4,
       chainReplicas: { [asChainId('c0')]: 2 },
     }))
-    await until(() => isChainSettled() && chainLength() === 2, true)
+    await untilEqual(() => isChainSettled() && chainLength() === 2, true)
     expect(JSON.parse(zk.text('/catenary/cluster') ?? '')).toMatchObject({
       revision: 2,
       chainReplicas: { c0: 2 },
@@ -145,13 +145,13 @@ describe('one manager', () => {
   test('ServingNeverEmpty: waits for the last members to return, and lets the one with the data go on', async () => {
     const manager = addManager('m1')
     for (const id of ['n1', 'n2', 'n3']) await addServer(id)
-    await until(() => chain(), 'n1 n2 n3')
-    await until(() => servers.every(({ holds }) => holds['c0']), true)
+    await untilEqual(() => describeChain(), 'n1 n2 n3')
+    await untilEqual(() => servers.every(({ holds }) => holds['c0']), true)
     for (const { client } of servers) zk.expire(client.session.sessionId)
-    await until(() => manager.status().waiting.map(({ chain: id }) => id), ['c0'])
-    expect(chain()).toMatch(/n\d/)
+    await untilEqual(() => manager.status().waiting.map(({ chain: id }) => id), ['c0'])
+    expect(describeChain()).toMatch(/n\d/)
 
-    const [wiped = '', second = '', third = ''] = chain().split(' ')
+    const [wiped = '', second = '', third = ''] = describeChain().split(' ')
     await addServer(wiped)
     await expect
       .poll(() => manager.status().waiting[0]?.reason)
@@ -159,43 +159,43 @@ describe('one manager', () => {
     await addServer(second, servers.find(({ id }) => id === second)?.holds)
     await expect.poll(() => manager.status().waiting[0]?.reason).toContain(`it waits for ${third}`)
     await addServer(third, servers.find(({ id }) => id === third)?.holds)
-    await until(() => chain(), `${second} ${third} ${wiped}`)
+    await untilEqual(() => describeChain(), `${second} ${third} ${wiped}`)
   })
 
   test('goes on after an outage of the coordinator, and after the loss of its own session', async () => {
     const manager = addManager('m1')
     for (const id of ['n1', 'n2', 'n3']) await addServer(id)
-    await until(() => chain(), 'n1 n2 n3')
+    await untilEqual(() => describeChain(), 'n1 n2 n3')
     await zk.stop()
-    await until(() => manager.status().leads, false)
+    await untilEqual(() => manager.status().leads, false)
     expireSessionOf('n2')
     await zk.start()
-    await until(() => chain(), 'n1 n3')
+    await untilEqual(() => describeChain(), 'n1 n3')
 
     const [candidate] = [...zk.tree.nodes]
       .filter(([path]) => path.startsWith('/catenary/manager/'))
       .map(([, n]) => n)
     zk.expire(candidate?.ephemeralOwner ?? 0n)
-    await until(() => logLines.filter((line) => line.startsWith('elected')).length, 2)
+    await untilEqual(() => logLines.filter((line) => line.startsWith('elected')).length, 2)
     await addServer('n9')
-    await until(() => chain(), 'n1 n3 n9')
+    await untilEqual(() => describeChain(), 'n1 n3 n9')
   })
 
   test('obeys an operator’s reset once, and refuses one beside a living member', async () => {
     addManager('m1')
     for (const id of ['n1', 'n2', 'n3']) await addServer(id)
-    await until(() => chain(), 'n1 n2 n3')
+    await untilEqual(() => describeChain(), 'n1 n2 n3')
     const operator = coordinator({ servers: zk.address })
     await operator.create('/catenary/chains/c0/reset', JSON.stringify({ server: 'n1' }))
-    await until(() => zk.tree.nodes.has('/catenary/chains/c0/reset'), false)
+    await untilEqual(() => zk.tree.nodes.has('/catenary/chains/c0/reset'), false)
     await untilLogged('refused: reset of c0: member n1 is alive; stop or drain it instead')
 
     for (const { client } of servers) zk.expire(client.session.sessionId)
     await addServer('n7')
     await operator.create('/catenary/chains/c0/reset', JSON.stringify({ server: 'n7' }))
-    await until(() => chain(), 'n7')
-    await until(() => zk.tree.nodes.has('/catenary/chains/c0/reset'), false)
-    await until(() => logLines.filter((line) => line.startsWith('OPERATOR RESET')).length, 1)
+    await untilEqual(() => describeChain(), 'n7')
+    await untilEqual(() => zk.tree.nodes.has('/catenary/chains/c0/reset'), false)
+    await untilEqual(() => logLines.filter((line) => line.startsWith('OPERATOR RESET')).length, 1)
     await operator.close()
   })
 })
@@ -203,23 +203,23 @@ describe('one manager', () => {
 describe('several managers', () => {
   test('one leads; the next takes over, and nothing is done twice', async () => {
     const first = addManager('m1')
-    await until(() => first.status().leads, true)
+    await untilEqual(() => first.status().leads, true)
     const second = addManager('m2')
     const third = addManager('m3')
     for (const id of ['n1', 'n2', 'n3', 'n4']) await addServer(id)
-    await until(() => chain(), 'n1 n2 n3')
+    await untilEqual(() => describeChain(), 'n1 n2 n3')
     expect(second.status().leads).toBe(false)
     expect(third.status().leads).toBe(false)
 
     await first.stop()
-    await until(() => [second, third].filter((m) => m.status().leads).length, 1)
+    await untilEqual(() => [second, third].filter((m) => m.status().leads).length, 1)
     expireSessionOf('n1')
-    await until(() => chain(), 'n2 n3 n4')
+    await untilEqual(() => describeChain(), 'n2 n3 n4')
 
     const epochs = parseChainConfigJson(zk.text('/catenary/chains/c0') ?? '')?.epoch
     // Exactly one manager wrote each epoch, so their counts of changes add up to the number of epochs. Poll,
     // because a manager updates its count shortly after its write is applied.
-    await until(() => [first, second, third].reduce((sum, m) => sum + m.status().changes, 0), epochs)
+    await untilEqual(() => [first, second, third].reduce((sum, m) => sum + m.status().changes, 0), epochs)
     const ids = new Set([second, third].map((m) => m.status().cluster?.clusterId))
     expect(ids.size).toBe(1)
   })

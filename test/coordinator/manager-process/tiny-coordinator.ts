@@ -2,7 +2,7 @@ import { createServer, type Server, type Socket } from 'node:net'
 import { applyCommandToTree } from '../../../coordinator/znodes/apply.ts'
 import type { ZnodeCommandOp } from '../../../coordinator/znodes/command.ts'
 import { NO_IDENTITIES } from '../../../coordinator/znodes/identities.ts'
-import { serveRequestWithoutLeader } from '../../../coordinator/znodes/local-requests.ts'
+import { serveLocalRequest } from '../../../coordinator/znodes/local-requests.ts'
 import { newTreeWithBuiltInZnodes, type SessionOwnerConnection } from '../../../coordinator/znodes/tree.ts'
 import { ConnectionWatchRegistry } from '../../../coordinator/znodes/watches.ts'
 import {
@@ -37,7 +37,7 @@ export class TinyCoordinator {
   readonly #connections = new Map<number, Connection>()
   #server: Server | null = null
   #port = 0
-  #count = 0
+  #lastConnectionNumber = 0
 
   async start(): Promise<void> {
     const server = createServer((socket) => this.#onConnection(socket))
@@ -92,14 +92,14 @@ export class TinyCoordinator {
   }
 
   #onConnection(socket: Socket): void {
-    this.#count += 1
+    this.#lastConnectionNumber += 1
     const connection: Connection = {
       socket,
-      owner: { member: 1, connection: this.#count },
+      owner: { member: 1, connection: this.#lastConnectionNumber },
       session: 0n,
       order: 0,
     }
-    const number = this.#count
+    const number = this.#lastConnectionNumber
     this.#connections.set(number, connection)
     socket.on('error', () => {})
     socket.on('close', () => {
@@ -141,7 +141,7 @@ export class TinyCoordinator {
       return this.#apply({ op: request, session, owner, order: connection.order })
     }
     if (request.type === 'sync') return { err: 0, response: { type: 'sync', path: request.path } }
-    return serveRequestWithoutLeader(
+    return serveLocalRequest(
       {
         tree: this.tree,
         watches: this.#watches,

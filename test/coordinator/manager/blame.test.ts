@@ -2,8 +2,8 @@
  * Tests which member the planner removes when servers report each other as unreachable.
  *
  * - `config(epoch, members, joiner)` lists the members from head to tail.
- * - `next` plans once, and returns `<step>: <new members>` or `nothing: <reason>`.
- * - `first` plans for up to 12 s, and returns the first step with its delay: `500 ms, <step>: ...`.
+ * - `planOnce` returns `<step>: <new members>` or `nothing: <reason>`.
+ * - `planUntilStep` plans for up to 12 s, and also returns the delay: `500 ms, <step>: ...`.
  * - Among the members, `n1-` is leaving, `n1*` does not serve yet, and `+n1` is joining.
  * - `health('n1', { n2: 'silent' })` is n1's report that n2 does not answer. A dead server `refuses`.
  * - The option `silent` lists the members that have not reported in the chain's epoch.
@@ -12,7 +12,7 @@
 import { describe, expect, test } from 'vitest'
 import { newPlannerState } from '../../../coordinator/manager/view.ts'
 import { asIncarnation } from '../../../protocol/ids.ts'
-import { config, first, four, health, next, report, three } from './sketch.ts'
+import { config, FOUR_SERVERS, health, planOnce, planUntilStep, report, THREE_SERVERS } from './sketch.ts'
 
 const IDS = ['n1', 'n2', 'n3']
 const chain = config(5, 'n1 n2 n3')
@@ -27,11 +27,15 @@ describe.each(IDS)('the member %s in a chain of three', (id) => {
 
   test('leaves at the first report that it is dead, even just after an election', () => {
     const reports = others.slice(0, 1).map((other) => health(other, { [id]: 'refuses' }))
-    expect(next({ servers: three, chain, health: reports, electedAtMs: 100_000 })).toBe(leaveDecision(id))
+    expect(planOnce({ servers: THREE_SERVERS, chain, health: reports, electedAtMs: 100_000 })).toBe(
+      leaveDecision(id),
+    )
   })
 
   test('leaves as soon as both others find it silent, although its last report says that all is well', () => {
-    expect(next({ servers: three, chain, health: [health(id), ...accusations] })).toBe(leaveDecision(id))
+    expect(planOnce({ servers: THREE_SERVERS, chain, health: [health(id), ...accusations] })).toBe(
+      leaveDecision(id),
+    )
   })
 
   test('leaves alone if it is cut off, in whatever order the reports arrive', () => {
@@ -46,14 +50,16 @@ describe.each(IDS)('the member %s in a chain of three', (id) => {
       const state = newPlannerState()
       const decisions = [...order].map((_, i) => {
         const arrived = [...order.slice(0, i + 1)].flatMap((k) => events[Number(k)] ?? [])
-        return next({ servers: three, chain, health: arrived, nowMs: 100_000 + 150 * i }, state)
+        return planOnce({ servers: THREE_SERVERS, chain, health: arrived, nowMs: 100_000 + 150 * i }, state)
       })
       expect(decisions.find((one) => !one.startsWith('nothing'))).toBe(leaveDecision(id))
     }
   })
 
   test('leaves if its disk hangs', () => {
-    expect(first({ servers: three, chain, health: [hung(id)] })).toBe(`500 ms, ${leaveDecision(id)}`)
+    expect(planUntilStep({ servers: THREE_SERVERS, chain, health: [hung(id)] })).toBe(
+      `500 ms, ${leaveDecision(id)}`,
+    )
   })
 })
 
@@ -67,27 +73,31 @@ describe('a cut between two members', () => {
   ])(
     'if %s and %s are cut off from each other but not from the third member, the later one leaves',
     (a, b) => {
-      expect(first({ servers: three, chain, health: cut(a, b) })).toBe(`500 ms, ${leaveDecision(b)}`)
+      expect(planUntilStep({ servers: THREE_SERVERS, chain, health: cut(a, b) })).toBe(
+        `500 ms, ${leaveDecision(b)}`,
+      )
     },
   )
 
   test('a member that cannot report leaves, and not the one that accuses it', () => {
-    expect(first({ servers: three, chain, health: [health('n2', { n1: 'silent' })] })).toBe(
+    expect(planUntilStep({ servers: THREE_SERVERS, chain, health: [health('n2', { n1: 'silent' })] })).toBe(
       `500 ms, ${leaveDecision('n1')}`,
     )
   })
 
   test('a chain of two goes down to its head', () => {
-    const servers = three.slice(0, 2)
-    expect(first({ servers, chain: pair, health: cut('n1', 'n2') })).toBe('0 ms, leave: n1 n2-')
-    expect(first({ servers, chain: pair, health: cut('n1', 'n2').slice(1) })).toBe('500 ms, leave: n1- n2')
+    const servers = THREE_SERVERS.slice(0, 2)
+    expect(planUntilStep({ servers, chain: pair, health: cut('n1', 'n2') })).toBe('0 ms, leave: n1 n2-')
+    expect(planUntilStep({ servers, chain: pair, health: cut('n1', 'n2').slice(1) })).toBe(
+      '500 ms, leave: n1- n2',
+    )
   })
 
   test('in a chain of two, the report of a spare decides which member leaves', () => {
-    const sketch = { servers: three, chain: pair, factor: 2 }
-    expect(first({ ...sketch, health: cut('n1', 'n2') })).toBe('3000 ms, leave: n1 n2-')
+    const sketch = { servers: THREE_SERVERS, chain: pair, factor: 2 }
+    expect(planUntilStep({ ...sketch, health: cut('n1', 'n2') })).toBe('3000 ms, leave: n1 n2-')
     const witness = health('n3', { n1: 'silent' })
-    expect(first({ ...sketch, health: [...cut('n1', 'n2'), witness] })).toBe('0 ms, leave: n1- n2')
+    expect(planUntilStep({ ...sketch, health: [...cut('n1', 'n2'), witness] })).toBe('0 ms, leave: n1- n2')
   })
 
   test('a firewall that refuses connections counts as a cut link, not as a dead server', () => {
@@ -96,70 +106,83 @@ describe('a cut between two members', () => {
       health('n2', { n1: 'refuses' }),
       health('n3', { n1: 'refuses' }),
     ]
-    expect(next({ servers: three, chain, health: reports })).toBe(leaveDecision('n1'))
+    expect(planOnce({ servers: THREE_SERVERS, chain, health: reports })).toBe(leaveDecision('n1'))
   })
 
   test('a withdrawn accusation restarts the wait for evidence', () => {
     const state = newPlannerState()
-    const sketch = { servers: three, chain, health: cut('n1', 'n2') }
-    next(sketch, state)
-    next({ servers: three, chain, nowMs: 100_400 }, state)
-    expect(first({ ...sketch, nowMs: 100_450 }, state)).toMatch(/^500 ms/)
+    const sketch = { servers: THREE_SERVERS, chain, health: cut('n1', 'n2') }
+    planOnce(sketch, state)
+    planOnce({ servers: THREE_SERVERS, chain, nowMs: 100_400 }, state)
+    expect(planUntilStep({ ...sketch, nowMs: 100_450 }, state)).toMatch(/^500 ms/)
   })
 
   test('the successor leaves if two replicas suspect each other, although their servers answer probes', () => {
     const reports = [report('n1', 5, 'member', 'n2'), report('n2', 5, 'member', 'n1')]
-    expect(first({ servers: three, chain, reports })).toBe(`3000 ms, ${leaveDecision('n2')}`)
+    expect(planUntilStep({ servers: THREE_SERVERS, chain, reports })).toBe(`3000 ms, ${leaveDecision('n2')}`)
   })
 })
 
 describe('ServingNeverEmpty', () => {
   test('two dead members leave together, without a wait', () => {
     const reports = [health('n2', { n1: 'refuses', n3: 'refuses' })]
-    expect(next({ servers: three, chain, health: reports })).toBe('leave: n1- n2 n3-')
-    const later = { servers: three, chain: config(6, 'n1- n2 n3'), health: reports, silent: ['n2', 'n3'] }
-    expect(next(later)).toBe('leave: n1- n2 n3-')
+    expect(planOnce({ servers: THREE_SERVERS, chain, health: reports })).toBe('leave: n1- n2 n3-')
+    const later = {
+      servers: THREE_SERVERS,
+      chain: config(6, 'n1- n2 n3'),
+      health: reports,
+      silent: ['n2', 'n3'],
+    }
+    expect(planOnce(later)).toBe('leave: n1- n2 n3-')
   })
 
   test('a member that accuses all others is believed only after a long wait', () => {
     const reports = [health('n1', { n2: 'silent', n3: 'silent' })]
-    expect(first({ servers: three, chain, health: reports })).toBe('3000 ms, leave: n1 n2 n3-')
+    expect(planUntilStep({ servers: THREE_SERVERS, chain, health: reports })).toBe(
+      '3000 ms, leave: n1 n2 n3-',
+    )
   })
 
   test('the last serving member stays, whatever is said about it', () => {
-    const sketch = { servers: three.slice(0, 2), chain: config(5, 'n1 n2*') }
-    expect(first({ ...sketch, health: [health('n2', { n1: 'refuses' })] })).toMatch(/^nothing/)
-    expect(first({ ...sketch, health: [hung('n1')] })).toMatch(/n1 has a hung disk, but no other member/)
+    const sketch = { servers: THREE_SERVERS.slice(0, 2), chain: config(5, 'n1 n2*') }
+    expect(planUntilStep({ ...sketch, health: [health('n2', { n1: 'refuses' })] })).toMatch(/^nothing/)
+    expect(planUntilStep({ ...sketch, health: [hung('n1')] })).toMatch(
+      /n1 has a hung disk, but no other member/,
+    )
   })
 
   test('if all disks hang, all members stay', () => {
-    expect(first({ servers: three, chain, health: IDS.map(hung) })).toMatch(/^nothing/)
+    expect(planUntilStep({ servers: THREE_SERVERS, chain, health: IDS.map(hung) })).toMatch(/^nothing/)
   })
 })
 
 describe('evidence that does not count', () => {
   test('a report against an earlier incarnation is ignored', () => {
     const old = { n3: { state: 'refuses', incarnation: asIncarnation(0) } } as const
-    expect(first({ servers: three, chain, health: [health('n1', old)] })).toMatch(/^nothing/)
+    expect(planUntilStep({ servers: THREE_SERVERS, chain, health: [health('n1', old)] })).toMatch(/^nothing/)
   })
 
   test('a report that only a spare makes is ignored', () => {
     const reports = [health('n4', { n1: 'refuses', n2: 'silent' })]
-    expect(first({ servers: four, chain, health: reports })).toMatch(/^nothing/)
+    expect(planUntilStep({ servers: FOUR_SERVERS, chain, health: reports })).toMatch(/^nothing/)
   })
 })
 
 describe('joiners, newcomers and spares', () => {
   test('a joiner that is cut off from a member is dropped, whichever of them reports it', () => {
-    const sketch = { servers: three, chain: config(5, 'n1 n2', 'n3') }
-    expect(first({ ...sketch, health: [health('n3', { n2: 'silent' })] })).toBe('500 ms, cancel-join: n1 n2')
-    expect(first({ ...sketch, health: [health('n2', { n3: 'refuses' })] })).toBe('0 ms, cancel-join: n1 n2')
+    const sketch = { servers: THREE_SERVERS, chain: config(5, 'n1 n2', 'n3') }
+    expect(planUntilStep({ ...sketch, health: [health('n3', { n2: 'silent' })] })).toBe(
+      '500 ms, cancel-join: n1 n2',
+    )
+    expect(planUntilStep({ ...sketch, health: [health('n2', { n3: 'refuses' })] })).toBe(
+      '0 ms, cancel-join: n1 n2',
+    )
   })
 
   test('a newcomer that stalls the chain is dropped, even if only one member is left', () => {
     const reports = [health('n1', { n2: 'silent' }), health('n2', { n1: 'silent' })]
-    const sketch = { servers: three.slice(0, 2), chain: config(5, 'n1 n2*'), health: reports }
-    expect(next(sketch)).toBe('leave: n1 n2*-')
+    const sketch = { servers: THREE_SERVERS.slice(0, 2), chain: config(5, 'n1 n2*'), health: reports }
+    expect(planOnce(sketch)).toBe('leave: n1 n2*-')
   })
 
   test.each([
@@ -167,7 +190,11 @@ describe('joiners, newcomers and spares', () => {
     ['has a hung disk', hung('n3')],
     ['is slow', health('n3', {}, { syncMs: 200 })],
   ])('a spare that %s is not chosen', (why, unhealthyReport) => {
-    expect(next({ servers: four, chain: pair, health: [unhealthyReport] })).toBe('join: n1 n2 +n4')
-    expect(next({ servers: three, chain: pair, health: [unhealthyReport] })).toContain(`n3 ${why}`)
+    expect(planOnce({ servers: FOUR_SERVERS, chain: pair, health: [unhealthyReport] })).toBe(
+      'join: n1 n2 +n4',
+    )
+    expect(planOnce({ servers: THREE_SERVERS, chain: pair, health: [unhealthyReport] })).toContain(
+      `n3 ${why}`,
+    )
   })
 })

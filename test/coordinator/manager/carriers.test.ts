@@ -2,8 +2,8 @@
  * Tests that the planner keeps or takes back a leaving member when no other member can serve the chain.
  *
  * - `config(epoch, members, joiner)` lists the members from head to tail.
- * - `next` plans once, and returns `<step>: <new members>` or `nothing: <reason>`.
- * - `first` plans for up to 12 s, and returns the first step with its delay: `500 ms, <step>: ...`.
+ * - `planOnce` returns `<step>: <new members>` or `nothing: <reason>`.
+ * - `planUntilStep` plans for up to 12 s, and also returns the delay: `500 ms, <step>: ...`.
  * - Among the members, `n1-` is leaving, and `n1@2` is in its second incarnation.
  * - `health('n1', { n2: 'silent' })` is n1's report that n2 does not answer. A dead server `refuses`.
  * - The option `silent` lists the members that have not reported in the chain's epoch.
@@ -13,7 +13,7 @@
 import { describe, expect, test } from 'vitest'
 import { planClusterChanges } from '../../../coordinator/manager/planner.ts'
 import { newPlannerState } from '../../../coordinator/manager/view.ts'
-import { config, first, health, next, report, server, three, view } from './sketch.ts'
+import { config, health, planOnce, planUntilStep, report, server, THREE_SERVERS, view } from './sketch.ts'
 
 const hungDisk = (id: string, links = {}) => health(id, links, { isDiskHung: true, syncMs: 2_000 })
 const chainWithN1Leaving = config(6, 'n1- n2')
@@ -21,35 +21,37 @@ const chainWithN1Leaving = config(6, 'n1- n2')
 // The planner waits 500 ms for further reports before it acts on a hung disk or a silent server.
 describe('a leaving member', () => {
   const reports = [report('n1', 6, 'left')]
-  const sketch = { servers: three.slice(0, 2), chain: chainWithN1Leaving, reports, silent: ['n2'] }
+  const sketch = { servers: THREE_SERVERS.slice(0, 2), chain: chainWithN1Leaving, reports, silent: ['n2'] }
 
   test.each([
     ['has a hung disk', hungDisk('n2'), 500],
     ['is frozen', health('n1', { n2: 'silent' }), 500],
     ['is dead', health('n1', { n2: 'refuses' }), 0],
   ])('stays if the only other one %s', (_, evidence, ms) => {
-    expect(first({ ...sketch, health: [evidence] })).toBe(`${ms} ms, stay: n1 n2-`)
+    expect(planUntilStep({ ...sketch, health: [evidence] })).toBe(`${ms} ms, stay: n1 n2-`)
   })
 
   test('stays if the disk of the other member hangs after that member has reported in the current epoch', () => {
-    expect(first({ ...sketch, silent: [], health: [hungDisk('n2')] })).toBe('500 ms, stay: n1 n2-')
+    expect(planUntilStep({ ...sketch, silent: [], health: [hungDisk('n2')] })).toBe('500 ms, stay: n1 n2-')
   })
 
   test('stays only if none of the others can serve the chain', () => {
-    const longer = { ...sketch, servers: three, chain: config(6, 'n1- n2 n3') }
-    expect(first({ ...longer, health: [hungDisk('n2'), hungDisk('n3')] })).toBe('500 ms, stay: n1 n2- n3-')
-    expect(first({ ...longer, health: [hungDisk('n2')] })).toBe('500 ms, leave: n1- n2- n3')
+    const longer = { ...sketch, servers: THREE_SERVERS, chain: config(6, 'n1- n2 n3') }
+    expect(planUntilStep({ ...longer, health: [hungDisk('n2'), hungDisk('n3')] })).toBe(
+      '500 ms, stay: n1 n2- n3-',
+    )
+    expect(planUntilStep({ ...longer, health: [hungDisk('n2')] })).toBe('500 ms, leave: n1- n2- n3')
   })
 
   test('leaves if the only evidence is that both members report each other as silent', () => {
     const cut = [health('n1', { n2: 'silent' }), health('n2', { n1: 'silent' })]
     // The planner waits two session timeouts of 6 s for a report from n2.
-    expect(first({ ...sketch, health: cut })).toBe('12000 ms, drop-left: n2')
+    expect(planUntilStep({ ...sketch, health: cut })).toBe('12000 ms, drop-left: n2')
   })
 
   test('is neither kept nor dropped if it has not reported, or if its own disk hangs too', () => {
-    expect(first({ ...sketch, reports: [], health: [hungDisk('n2')] })).toMatch(/^nothing/)
-    expect(first({ ...sketch, health: [hungDisk('n1'), hungDisk('n2')] })).toMatch(/^nothing/)
+    expect(planUntilStep({ ...sketch, reports: [], health: [hungDisk('n2')] })).toMatch(/^nothing/)
+    expect(planUntilStep({ ...sketch, health: [hungDisk('n1'), hungDisk('n2')] })).toMatch(/^nothing/)
   })
 
   test('is not fenced while it cannot be dropped, so that it has a lease in its other chains', () => {
@@ -58,10 +60,10 @@ describe('a leaving member', () => {
   })
 
   test('gets no time to finish its writes if it dies during its drain', () => {
-    const drained = { servers: three, chain: config(6, 'n1- n2 n3'), drains: ['n1'] }
+    const drained = { servers: THREE_SERVERS, chain: config(6, 'n1- n2 n3'), drains: ['n1'] }
     // A live member gets 2 s to finish its writes.
-    expect(first(drained)).toBe('2000 ms, drop-left: n2 n3')
-    expect(next({ ...drained, health: [health('n2', { n1: 'refuses' })] })).toBe('drop-left: n2 n3')
+    expect(planUntilStep(drained)).toBe('2000 ms, drop-left: n2 n3')
+    expect(planOnce({ ...drained, health: [health('n2', { n1: 'refuses' })] })).toBe('drop-left: n2 n3')
   })
 })
 
@@ -78,12 +80,12 @@ describe('a restarted member in a chain whose serving member has a hung disk', (
   }
 
   test('waits like any member that returns alone, because the hung one cannot give it a second copy', () => {
-    expect(first({ ...sketch, aloneAfterMs: 3_000 })).toBe('3500 ms, return: n1@2')
+    expect(planUntilStep({ ...sketch, aloneAfterMs: 3_000 })).toBe('3500 ms, return: n1@2')
   })
 
   test('takes over when the lease of the hung one is over', () => {
-    expect(first(sketch)).toBe('500 ms, return: n1@2')
-    expect(first({ ...sketch, fenced: { n1: 0, n2: 1_000 } })).toBe('1000 ms, return: n1@2')
+    expect(planUntilStep(sketch)).toBe('500 ms, return: n1@2')
+    expect(planUntilStep({ ...sketch, fenced: { n1: 0, n2: 1_000 } })).toBe('1000 ms, return: n1@2')
   })
 
   test('does not wait for a second member to return if a damaged third member is present', () => {
@@ -95,21 +97,21 @@ describe('a restarted member in a chain whose serving member has a hung disk', (
       fenced: { n1: 0, n2: 0, n3: 0 },
       aloneAfterMs: 300_000,
     }
-    expect(first(withThird)).toBe('500 ms, return: n1@2')
-    expect(first({ ...withThird, fenced: { n1: 0, n2: 0, n3: 1_000 } })).toBe('1000 ms, return: n1@2')
+    expect(planUntilStep(withThird)).toBe('500 ms, return: n1@2')
+    expect(planUntilStep({ ...withThird, fenced: { n1: 0, n2: 0, n3: 1_000 } })).toBe('1000 ms, return: n1@2')
   })
 
   test('must stay registered for two session timeouts first, if the hung member cannot reach it', () => {
     const unreachable = { ...sketch, health: [hungDisk('n2', { n1: { state: 'silent', incarnation: 2 } })] }
     const state = newPlannerState()
-    expect(first(unreachable, state)).toMatch(/^nothing/)
+    expect(planUntilStep(unreachable, state)).toMatch(/^nothing/)
     // Two session timeouts of 6 s have passed, and the 500 ms for further reports.
-    expect(next({ ...unreachable, nowMs: 112_500 }, state)).toBe('return: n1@2')
+    expect(planOnce({ ...unreachable, nowMs: 112_500 }, state)).toBe('return: n1@2')
   })
 
   test('does not take over without its data, or if a power cut may have cost it writes', () => {
     const wiped = server('n1', { incarnation: 2 })
-    expect(first({ ...sketch, servers: [wiped, server('n2')] })).toMatch(/^nothing/)
-    expect(first({ ...sketch, durability: 'interval' })).toMatch(/^nothing/)
+    expect(planUntilStep({ ...sketch, servers: [wiped, server('n2')] })).toMatch(/^nothing/)
+    expect(planUntilStep({ ...sketch, durability: 'interval' })).toMatch(/^nothing/)
   })
 })

@@ -2,8 +2,8 @@
  * Tests that the planner avoids a head whose clock is wrong.
  *
  * - `config(epoch, members, joiner)` lists the members from head to tail.
- * - `next` plans once, and returns `<step>: <new members>` or `nothing: <reason>`.
- * - `first` plans for up to 12 s, and returns the first step with its delay: `500 ms, <step>: ...`.
+ * - `planOnce` returns `<step>: <new members>` or `nothing: <reason>`.
+ * - `planUntilStep` plans for up to 12 s, and also returns the delay: `500 ms, <step>: ...`.
  * - Among the members, `+n1` is joining, and `yielding` means that the head is about to become the tail.
  * - The time is 100,000 ms unless `nowMs` is given.
  */
@@ -11,42 +11,54 @@ import { expect, test } from 'vitest'
 import { predictBalancingMoves } from '../../../coordinator/manager/choose/balance.ts'
 import { newPlannerState } from '../../../coordinator/manager/view.ts'
 import { asChainId } from '../../../protocol/ids.ts'
-import { C0, config, first, four, health, next, report, three, view } from './sketch.ts'
+import {
+  C0,
+  config,
+  FOUR_SERVERS,
+  health,
+  planOnce,
+  planUntilStep,
+  report,
+  THREE_SERVERS,
+  view,
+} from './sketch.ts'
 
 const wrongClocks = (...ids: string[]) => ids.map((id) => health(id, {}, { isClockWrong: true }))
 
 test('a new chain does not begin with a head whose clock is wrong', () => {
-  expect(first({ servers: three })).toMatch(/create: n1 /)
-  expect(first({ servers: three, health: wrongClocks('n1') })).toMatch(/create: n[23] /)
+  expect(planUntilStep({ servers: THREE_SERVERS })).toMatch(/create: n1 /)
+  expect(planUntilStep({ servers: THREE_SERVERS, health: wrongClocks('n1') })).toMatch(/create: n[23] /)
 })
 
 test('the head stays if no other clock is better, or while a server joins', () => {
   expect(
-    next({ servers: three, chain: config(5, 'n1 n2 n3'), health: wrongClocks('n1', 'n2', 'n3') }),
+    planOnce({ servers: THREE_SERVERS, chain: config(5, 'n1 n2 n3'), health: wrongClocks('n1', 'n2', 'n3') }),
   ).toMatch(/^nothing/)
-  expect(next({ servers: three, chain: config(5, 'n1 n2', 'n3'), health: wrongClocks('n1') })).toMatch(
-    /^nothing/,
-  )
+  expect(
+    planOnce({ servers: THREE_SERVERS, chain: config(5, 'n1 n2', 'n3'), health: wrongClocks('n1') }),
+  ).toMatch(/^nothing/)
 })
 
 test('a join waits for the rotation, but only until that has failed', () => {
-  const short = { servers: four, health: wrongClocks('n1') }
+  const twoMembers = { servers: FOUR_SERVERS, health: wrongClocks('n1') }
   const state = newPlannerState()
-  expect(next({ ...short, chain: config(5, 'n1 n2') }, state)).toBe('yield: n1 n2 yielding')
+  expect(planOnce({ ...twoMembers, chain: config(5, 'n1 n2') }, state)).toBe('yield: n1 n2 yielding')
   const chain = { ...config(6, 'n1 n2'), yielding: true as const }
   // A rotation is aborted after 5 s.
-  expect(first({ ...short, chain }, state)).toBe('5000 ms, stay: n1 n2')
-  expect(next({ ...short, chain: config(7, 'n1 n2'), nowMs: 105_100 }, state)).toBe('join: n1 n2 +n3')
+  expect(planUntilStep({ ...twoMembers, chain }, state)).toBe('5000 ms, stay: n1 n2')
+  expect(planOnce({ ...twoMembers, chain: config(7, 'n1 n2'), nowMs: 105_100 }, state)).toBe(
+    'join: n1 n2 +n3',
+  )
 })
 
 test('each of two rotations in a row has its own timeout', () => {
-  const sketch = { servers: three, health: wrongClocks('n1', 'n2') }
+  const sketch = { servers: THREE_SERVERS, health: wrongClocks('n1', 'n2') }
   const state = newPlannerState()
   const chain = { ...config(6, 'n1 n2 n3'), yielding: true as const }
   const reports = [report('n1', 6, 'yielded'), report('n2', 6, 'member'), report('n3', 6, 'member')]
-  next({ ...sketch, chain, nowMs: 96_000 }, state)
-  expect(next({ ...sketch, chain, reports }, state)).toBe('rotate: n2 n3 n1 yielding')
-  expect(first({ ...sketch, chain: { ...config(7, 'n2 n3 n1'), yielding: true } }, state)).toMatch(
+  planOnce({ ...sketch, chain, nowMs: 96_000 }, state)
+  expect(planOnce({ ...sketch, chain, reports }, state)).toBe('rotate: n2 n3 n1 yielding')
+  expect(planUntilStep({ ...sketch, chain: { ...config(7, 'n2 n3 n1'), yielding: true } }, state)).toMatch(
     /^5000 ms, stay/,
   )
 })
@@ -54,8 +66,8 @@ test('each of two rotations in a row has its own timeout', () => {
 test('balancing moves no head to a server whose clock is wrong', () => {
   const moves = (...ids: string[]) => {
     const chain = config(5, 'n1 n2')
-    const one = view({
-      servers: three.slice(0, 2),
+    const oneChainView = view({
+      servers: THREE_SERVERS.slice(0, 2),
       chain,
       factor: 2,
       chainCount: 2,
@@ -64,7 +76,7 @@ test('balancing moves no head to a server whose clock is wrong', () => {
     const chains = [C0, asChainId('c1')].map(
       (id) => [id, { config: { ...chain, chain: id }, dataVersion: 1, reports: [], reset: null }] as const,
     )
-    return predictBalancingMoves({ ...one, chains: new Map(chains) })
+    return predictBalancingMoves({ ...oneChainView, chains: new Map(chains) })
   }
   expect(moves()).toMatchObject([{ head: 'n2' }])
   expect(moves('n2')).toEqual([])

@@ -2,7 +2,7 @@
  * Tests which server the planner lets join a chain, and when it replaces the current joiner.
  *
  * - `config(epoch, members, joiner)` lists the members from head to tail.
- * - `next` plans once, and returns `<step>: <new members>` or `nothing: <reason>`.
+ * - `planOnce` returns `<step>: <new members>` or `nothing: <reason>`.
  * - Among the members, `n1*` does not serve yet, and `+n1` is joining.
  * - The time is 100,000 ms unless `nowMs` is given.
  */
@@ -10,7 +10,7 @@ import { describe, expect, test } from 'vitest'
 import { planClusterChanges } from '../../../coordinator/manager/planner.ts'
 import { newPlannerState } from '../../../coordinator/manager/view.ts'
 import { asServerId } from '../../../protocol/ids.ts'
-import { C0, config, health, next, report, server, type ViewSketch, view } from './sketch.ts'
+import { C0, config, health, planOnce, report, server, type ViewSketch, view } from './sketch.ts'
 
 const GB = 2 ** 30
 const LAST_SEQ = 1e9
@@ -34,19 +34,19 @@ describe('a returning member', () => {
     ['is replaying a long log', withFullCopy('n3', { missed: 1e6 })],
   ])('displaces a joiner that %s, even if its own store is more compact', (_, n3) => {
     const servers = [n1, withFullCopy('n2', { missed: 5_000, gb: 55 }), n3]
-    expect(next({ ...copying, servers })).toBe('join: n1 +n2')
+    expect(planOnce({ ...copying, servers })).toBe('join: n1 +n2')
   })
 
   test('does not displace a joiner that has caught up, or that is only slightly further behind', () => {
-    expect(next({ ...copying, reports: [report('n3', 5, 'synced')] })).toBe('append: n1 n3*')
-    expect(next({ ...copying, servers: [n1, returned, withFullCopy('n3', { missed: 5_100 })] })).toMatch(
+    expect(planOnce({ ...copying, reports: [report('n3', 5, 'synced')] })).toBe('append: n1 n3*')
+    expect(planOnce({ ...copying, servers: [n1, returned, withFullCopy('n3', { missed: 5_100 })] })).toMatch(
       /^nothing/,
     )
   })
 
   test('is preferred to an empty spare in a better zone', () => {
     const servers = [n1, withFullCopy('n2', { zone: 'n1' }), server('n3')]
-    expect(next({ servers, chain: config(5, 'n1') })).toBe('join: n1 +n2')
+    expect(planOnce({ servers, chain: config(5, 'n1') })).toBe('join: n1 +n2')
   })
 
   test('waits for its probation only if the chain has two other members (RedundancyFirst)', () => {
@@ -60,16 +60,16 @@ describe('a returning member', () => {
         isOver: false,
       } as const,
     ]
-    expect(next({ ...copying, probations })).toBe('join: n1 +n2')
+    expect(planOnce({ ...copying, probations })).toBe('join: n1 +n2')
     const servers = [...copying.servers, withFullCopy('n4')]
-    expect(next({ servers, chain: config(5, 'n1 n4', 'n3'), probations })).toMatch(/^nothing/)
+    expect(planOnce({ servers, chain: config(5, 'n1 n4', 'n3'), probations })).toMatch(/^nothing/)
   })
 
   test('with a very old copy displaces the joiner only if the members have lost a row', () => {
     const servers = [n1, withFullCopy('n2', { missed: LAST_SEQ - 1 }), withPartialCopy('n3', 90)]
-    expect(next({ ...copying, servers })).toMatch(/^nothing/)
+    expect(planOnce({ ...copying, servers })).toMatch(/^nothing/)
     const reports = [{ ...report('n1', 5, 'member'), hasLostRow: true } as const]
-    expect(next({ ...copying, servers, reports })).toBe('join: n1 +n2')
+    expect(planOnce({ ...copying, servers, reports })).toBe('join: n1 +n2')
   })
 })
 
@@ -78,7 +78,7 @@ describe('a server that has displaced a joiner twice', () => {
   function stateAfter(...epochs: number[]) {
     const state = newPlannerState()
     for (const epoch of epochs)
-      expect(next({ ...copying, chain: config(epoch, 'n1', 'n3') }, state)).toBe('join: n1 +n2')
+      expect(planOnce({ ...copying, chain: config(epoch, 'n1', 'n3') }, state)).toBe('join: n1 +n2')
     return state
   }
 
@@ -86,20 +86,20 @@ describe('a server that has displaced a joiner twice', () => {
     // An epoch repeats when the proposal could not be written. The first wait is 5 s, and the second 10 s.
     const state = stateAfter(1, 1, 1, 3)
     expect(joinNotes(copying, state)[0]).toMatch(/n2 lacks less, but .* must first run for 5 s$/)
-    expect(next({ ...copying, nowMs: 105_000 }, state)).toBe('join: n1 +n2')
-    next({ ...copying, chain: config(6, 'n1', 'n2'), nowMs: 105_000 }, state)
-    const at = (nowMs: number) => next({ ...copying, chain: config(8, 'n1', 'n3'), nowMs }, state)
+    expect(planOnce({ ...copying, nowMs: 105_000 }, state)).toBe('join: n1 +n2')
+    planOnce({ ...copying, chain: config(6, 'n1', 'n2'), nowMs: 105_000 }, state)
+    const at = (nowMs: number) => planOnce({ ...copying, chain: config(8, 'n1', 'n3'), nowMs }, state)
     expect([106_000, 115_000, 116_000].map(at)).toEqual(['nothing: ', 'nothing: ', 'join: n1 +n2'])
   })
 
   test('lets the other server join first, but does not wait if there is none', () => {
     const chain = config(5, 'n1')
-    expect(next({ ...copying, chain }, stateAfter(1, 3))).toBe('join: n1 +n3')
-    expect(next({ servers: [n1, returned], chain }, stateAfter(1, 3))).toBe('join: n1 +n2')
+    expect(planOnce({ ...copying, chain }, stateAfter(1, 3))).toBe('join: n1 +n3')
+    expect(planOnce({ servers: [n1, returned], chain }, stateAfter(1, 3))).toBe('join: n1 +n2')
   })
 
   test('is not held back half an hour later', () => {
-    expect(next({ ...copying, nowMs: 1_900_000 }, stateAfter(1, 3))).toBe('join: n1 +n2')
+    expect(planOnce({ ...copying, nowMs: 1_900_000 }, stateAfter(1, 3))).toBe('join: n1 +n2')
   })
 })
 
@@ -113,7 +113,7 @@ test('the notes for operators name the aim that has decided', () => {
   expect(joinNotes({ servers, chain, factor: 2, drains: ['n2'] })).toEqual([
     'n3 joins c0 for the aim "no retiring member", to replace n2, which is being drained',
   ])
-  expect(next({ servers, chain: config(5, 'n1 n2'), health: [health('n3', {}, { syncMs: 300 })] })).toBe(
+  expect(planOnce({ servers, chain: config(5, 'n1 n2'), health: [health('n3', {}, { syncMs: 300 })] })).toBe(
     'nothing: c0 is 1 short of 3 members; n3 is slow (the aim "speed" decides)',
   )
 })

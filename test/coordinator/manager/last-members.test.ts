@@ -3,8 +3,8 @@
  * test/workbench/sim/failures/restore-stories.ts has the same rules with replicas.
  *
  * - `config(epoch, members, joiner)` lists the members from head to tail.
- * - `next` plans once, and returns `<step>: <new members>` or `nothing: <reason>`.
- * - `first` plans for up to 12 s, and returns the first step with its delay: `500 ms, <step>: ...`.
+ * - `planOnce` returns `<step>: <new members>` or `nothing: <reason>`.
+ * - `planUntilStep` plans for up to 12 s, and also returns the delay: `500 ms, <step>: ...`.
  * - Among the members, `n1*` does not serve yet, `+n1` is joining, and `n1@2` is in its second incarnation.
  * - `fenced` gives the remaining lease, in ms, of each server that may not renew it.
  * - The time is 100,000 ms unless `nowMs` is given.
@@ -15,7 +15,7 @@ import { recoverChainConfigs } from '../../../coordinator/manager/restore/recove
 import { newPlannerState } from '../../../coordinator/manager/view.ts'
 import { chainConfigToJson, parseChainConfigJson } from '../../../protocol/chain-config.ts'
 import { asIncarnation, asServerId } from '../../../protocol/ids.ts'
-import { C0, config, first, next, report, server, type ViewSketch, view } from './sketch.ts'
+import { C0, config, planOnce, planUntilStep, report, server, type ViewSketch, view } from './sketch.ts'
 
 type StoredData = NonNullable<NonNullable<Parameters<typeof server>[1]>['holds']>[string]
 
@@ -31,7 +31,7 @@ const proposedConfig = (sketch: ViewSketch, state = newPlannerState()) =>
 
 describe('SecondCopyFirst: a chain that is down', () => {
   test('waits for two of its last members, and says for whom', () => {
-    expect(next({ servers: [restarted('n2')], chain })).toBe(
+    expect(planOnce({ servers: [restarted('n2')], chain })).toBe(
       'nothing: c0 is down: it waits for n1 or n3 to return with its data; n2 goes on alone after a wait of 300 s, or by `catenary chain reset c0 --to n2`',
     )
     const servers = [restarted('n1', { last: 10 }), restarted('n2', { last: 10 }), restarted('n3')]
@@ -42,33 +42,42 @@ describe('SecondCopyFirst: a chain that is down', () => {
   })
 
   test('counts no other server, whatever it holds', () => {
-    expect(next({ servers: [restarted('n2'), restarted('n4', { last: 30 })], chain })).toMatch(/^nothing/)
+    expect(planOnce({ servers: [restarted('n2'), restarted('n4', { last: 30 })], chain })).toMatch(/^nothing/)
   })
 
   test('counts an empty or damaged member, but never chooses it', () => {
     for (const held of [null, { last: 30, damage: 'a bad row' }]) {
       const servers = [restarted('n1', held), restarted('n2')]
-      expect(next({ servers, chain })).toMatch(/^nothing: c0 is down: it waits for n3, because n1 has/)
-      expect(next({ servers: [...servers, restarted('n3')], chain })).toBe('return: n2@2')
-      expect(first({ servers: [restarted('n1', held)], chain, aloneAfterMs: 0 })).toMatch(/n1 is back, but/)
+      expect(planOnce({ servers, chain })).toMatch(/^nothing: c0 is down: it waits for n3, because n1 has/)
+      expect(planOnce({ servers: [...servers, restarted('n3')], chain })).toBe('return: n2@2')
+      expect(planUntilStep({ servers: [restarted('n1', held)], chain, aloneAfterMs: 0 })).toMatch(
+        /n1 is back, but/,
+      )
     }
   })
 
   test('chooses by the epoch of the last entry, not by the length or the epoch of membership', () => {
     const whole = restarted('n2', { epoch: 4, last: 20 })
     expect(
-      next({ servers: [restarted('n1', { epoch: 3, last: 99 }), whole, restarted('n3', null)], chain }),
+      planOnce({ servers: [restarted('n1', { epoch: 3, last: 99 }), whole, restarted('n3', null)], chain }),
     ).toBe('return: n2@2')
     expect(
-      next({ servers: [restarted('n1', { lastEpoch: 4, last: 19 }), whole, restarted('n3', null)], chain }),
+      planOnce({
+        servers: [restarted('n1', { lastEpoch: 4, last: 19 }), whole, restarted('n3', null)],
+        chain,
+      }),
     ).toBe('return: n2@2')
   })
 
   test('waits for all last members if one lacks a commit of another, and then skips the lost epochs', () => {
     const state = newPlannerState()
     const servers = [restarted('n2', { last: 10 }), restarted('n3')]
-    expect(next({ servers, chain }, state)).toMatch(/waits for n1, because n2 lacks writes of c0 that n3 has/)
-    expect(next({ servers: [restarted('n1', { epoch: 8 }), ...servers], chain })).toMatch(/have lost changes/)
+    expect(planOnce({ servers, chain }, state)).toMatch(
+      /waits for n1, because n2 lacks writes of c0 that n3 has/,
+    )
+    expect(planOnce({ servers: [restarted('n1', { epoch: 8 }), ...servers], chain })).toMatch(
+      /have lost changes/,
+    )
     expect(proposedConfig({ servers, chain, nowMs: 400_000 }, state)).toMatchObject({
       // The wait of 300 s is over. The planner skips a million epochs, so that it reuses no lost one.
       epoch: 1_000_006,
@@ -84,12 +93,12 @@ describe('SecondCopyFirst: a chain that is down', () => {
     expect(proposedConfig({ servers, chain: restored('n1@2 n2@2*'), reports })).not.toHaveProperty(
       'lastMembers',
     )
-    expect(next({ servers: [restarted('n2'), restarted('n3')], chain: restored() })).toBe('return: n2@2')
+    expect(planOnce({ servers: [restarted('n2'), restarted('n3')], chain: restored() })).toBe('return: n2@2')
   })
 
   test('lets an undamaged last member join first', () => {
     const servers = [restarted('n1'), restarted('n2', null), restarted('n3'), restarted('n0')]
-    expect(next({ servers, chain: restored() })).toBe('join: n1@2 +n3')
+    expect(planOnce({ servers, chain: restored() })).toBe('join: n1@2 +n3')
   })
 
   test('keeps the list in its znode, and asks the last members when the tree is recovered', () => {
@@ -114,24 +123,26 @@ describe('a damaged member is replaced by one that returns', () => {
       reports,
       fenced: { n1: 0 },
     }
-    expect(next(sketch)).toBe('return: n2@2')
+    expect(planOnce(sketch)).toBe('return: n2@2')
   })
 
   test('if it has survived the others, which are not dropped', () => {
     const survivor = server('n1', { holds: { c0: { epoch: 6, last: 20, damage: 'a bad row' } } })
     const sketch = { chain, reports: [{ ...report('n1', 6, 'member'), damage: 'a bad row' }] }
     const fenced = { n1: 0, n2: 0, n3: 0 }
-    expect(next({ ...sketch, servers: [survivor] })).toMatch(/^nothing: c0 is down: it waits for n2 or n3/)
-    expect(next({ ...sketch, servers: [survivor, restarted('n3')], fenced })).toBe('return: n3@2')
+    expect(planOnce({ ...sketch, servers: [survivor] })).toMatch(
+      /^nothing: c0 is down: it waits for n2 or n3/,
+    )
+    expect(planOnce({ ...sketch, servers: [survivor, restarted('n3')], fenced })).toBe('return: n3@2')
     const reset = { server: survivor.server, incarnation: null }
-    expect(next({ ...sketch, servers: [survivor], reset })).toBe('reset: n1')
+    expect(planOnce({ ...sketch, servers: [survivor], reset })).toBe('reset: n1')
   })
 
   test('unless it is the only last member and has lost only rows', () => {
     const alone = config(6, 'n1')
     const damage = 'a bad row'
-    expect(next({ servers: [restarted('n1', { damage })], chain: alone })).toBe('return: n1@2')
-    expect(next({ servers: [restarted('n1', { damage, mayLackWrites: true })], chain: alone })).toMatch(
+    expect(planOnce({ servers: [restarted('n1', { damage })], chain: alone })).toBe('return: n1@2')
+    expect(planOnce({ servers: [restarted('n1', { damage, mayLackWrites: true })], chain: alone })).toMatch(
       /its data is damaged.*chain reset c0 --to n1/,
     )
   })
@@ -142,10 +153,10 @@ describe('a member goes on alone', () => {
 
   test('when it has waited, and the configuration notes where its log ended', () => {
     const state = newPlannerState()
-    expect(next({ servers: [], chain, nowMs: 100_000 }, state)).toMatch(/^nothing/)
+    expect(planOnce({ servers: [], chain, nowMs: 100_000 }, state)).toMatch(/^nothing/)
     // The wait of 300 s begins here, when n2 returns.
-    expect(next({ servers, chain, nowMs: 500_000 }, state)).toMatch(/^nothing/)
-    expect(next({ servers, chain, nowMs: 799_999 }, state)).toMatch(/^nothing/)
+    expect(planOnce({ servers, chain, nowMs: 500_000 }, state)).toMatch(/^nothing/)
+    expect(planOnce({ servers, chain, nowMs: 799_999 }, state)).toMatch(/^nothing/)
     expect(proposedConfig({ servers, chain, nowMs: 800_000 }, state)).toMatchObject({
       lastMembers: ['n2'],
       wentOnAlone: { epoch: 7, last: { epoch: 6, seq: 20 } },
@@ -153,7 +164,7 @@ describe('a member goes on alone', () => {
   })
 
   test('also if it was chosen, and no second member begins to serve', () => {
-    expect(first({ servers: [restarted('n1')], chain: restored(), aloneAfterMs: 2_000 })).toBe(
+    expect(planUntilStep({ servers: [restarted('n1')], chain: restored(), aloneAfterMs: 2_000 })).toBe(
       '2000 ms, go-alone: n1@2',
     )
   })
@@ -162,7 +173,7 @@ describe('a member goes on alone', () => {
     const state = newPlannerState()
     const sketch = { servers, chain, aloneAfterMs: 'never' as const }
     for (const nowMs of [100_000, 1e12])
-      expect(next({ ...sketch, nowMs }, state)).toMatch(/goes on alone only by/)
+      expect(planOnce({ ...sketch, nowMs }, state)).toMatch(/goes on alone only by/)
     const reset = { server: asServerId('n1'), incarnation: null }
     expect(proposedConfig({ servers: [restarted('n1')], chain: restored(), reset })?.lastMembers).toEqual([
       'n1',
@@ -173,7 +184,7 @@ describe('a member goes on alone', () => {
     // `servedAs` says that the process has not restarted since it served in incarnation 1.
     const survivor = restarted('n2', { servedAs: 1 })
     expect(proposedConfig({ servers: [survivor], chain })?.lastMembers).toEqual(['n2'])
-    expect(next({ servers: [restarted('n1'), survivor, restarted('n3', { last: 21 })], chain })).toBe(
+    expect(planOnce({ servers: [restarted('n1'), survivor, restarted('n3', { last: 21 })], chain })).toBe(
       'return: n3@2',
     )
   })
@@ -181,11 +192,11 @@ describe('a member goes on alone', () => {
   test('not at once if another member has more entries, whose acks it never got', () => {
     const [head, survivor] = [restarted('n1', { last: 21, commit: 20 }), restarted('n2', { servedAs: 1 })]
     const servers = [head, survivor, restarted('n3')]
-    expect(next({ servers, chain })).toBe('return: n1@2')
+    expect(planOnce({ servers, chain })).toBe('return: n1@2')
     expect(proposedConfig({ servers, chain })?.lastMembers).toEqual(['n1', 'n2', 'n3'])
   })
 
   test('at once in a chain of one', () => {
-    expect(next({ servers, chain, factor: 1 })).toBe('return: n2@2')
+    expect(planOnce({ servers, chain, factor: 1 })).toBe('return: n2@2')
   })
 })

@@ -15,7 +15,7 @@ import {
 import type { ReplicaReport, ServerRegistration } from '../../../protocol/cluster.ts'
 import { asChainId, asMillis, type ServerId } from '../../../protocol/ids.ts'
 import type { TrueCluster } from '../../../workbench/sim/rules/best-chain.ts'
-import { config, health, report, server, show, view } from './sketch.ts'
+import { config, formatMembers, health, report, server, view } from './sketch.ts'
 
 /** A server that is `isolated` reaches only the coordinators. */
 export const CONDITIONS = ['dead', 'hung', 'isolated', 'slow', 'full', 'damaged', 'clock', 'drain'] as const
@@ -46,7 +46,7 @@ const ENTRIES = 1_000_000
 const ROUND_MS = 500
 /** The manager is at rest if it has changed nothing for this long. A first probation is shorter. */
 const QUIET_MS = 16_000
-const RESTLESS_MS = 200_000
+const SETTLE_MS_MAX = 200_000
 
 export class LastingFaultCluster {
   readonly log: string[] = []
@@ -118,7 +118,7 @@ export class LastingFaultCluster {
     )
     const faults = this.#faults.map((fault) => JSON.stringify(fault))
     return JSON.stringify([
-      this.#configs.map(show),
+      this.#configs.map(formatMembers),
       ...[faults, probations, [...this.#copies], [...this.#damaged]].map((list) => list.toSorted()),
     ])
   }
@@ -133,7 +133,7 @@ export class LastingFaultCluster {
         name,
         isFull: this.#has(name, 'full'),
         // An idle spare may be quick only for lack of load, so nothing shows that an only member is slow.
-        isSlow: this.#has(name, 'slow') && this.#wishes.wanted > 1,
+        isSlow: this.#has(name, 'slow') && this.#desiredLayout.wanted > 1,
         isDrained: this.#has(name, 'drain'),
         hasWrongClock: this.#has(name, 'clock'),
         isIsolated: this.#live.every((other) => other === name || this.#isCut(name, other)),
@@ -141,7 +141,7 @@ export class LastingFaultCluster {
         cannotJoin: this.#has(name, 'full') && !this.#copies.has(`${chain}/${name}`),
       })),
       isCut: this.#isCut,
-      ...this.#wishes,
+      ...this.#desiredLayout,
     }
   }
 
@@ -150,11 +150,11 @@ export class LastingFaultCluster {
     const beganMs = this.#nowMs
     const health = this.#health()
     for (let changedMs = beganMs; this.#nowMs - changedMs < QUIET_MS; ) {
-      if (this.#nowMs - beganMs > RESTLESS_MS)
+      if (this.#nowMs - beganMs > SETTLE_MS_MAX)
         throw new Error(`the manager never rests:\n${this.log.join('\n')}`)
       this.#nowMs += Math.max(ROUND_MS, this.#nowMs - changedMs)
-      const seen = { ...this.#view(), health }
-      const plan = planClusterChanges(seen, this.#state)
+      const clusterView = { ...this.#view(), health }
+      const plan = planClusterChanges(clusterView, this.#state)
       for (const { server, isRaised, version } of plan.fences)
         this.#fences.set(server, { isRaised, version: version + 1, leaseMs: 0 })
       for (const { chain, config, reason } of plan.proposals) {
@@ -162,7 +162,7 @@ export class LastingFaultCluster {
         this.log.push(`${this.#nowMs} ms: ${reason}`)
         changedMs = this.#nowMs
       }
-      if (canManagerSleep(seen, this.#state, plan)) return
+      if (canManagerSleep(clusterView, this.#state, plan)) return
     }
   }
 
@@ -177,7 +177,7 @@ export class LastingFaultCluster {
 
   #siteOf = (name: string): string | undefined => this.#layout.sites?.[this.#names.indexOf(name)]
 
-  get #wishes() {
+  get #desiredLayout() {
     const members = this.#layout.chains[0]?.split(' ') ?? []
     const sites = members.flatMap((name) => this.#siteOf(name) ?? [])
     const placement = [...new Set(sites)].map((site) => ({
@@ -197,7 +197,8 @@ export class LastingFaultCluster {
         to === name ? [] : [[to, this.#isCut(name, to) ? 'silent' : 'answers']],
       )
       const isDiskHung = this.#has(name, 'hung')
-      const syncMs = isDiskHung ? 5_000 : this.#has(name, 'slow') ? 300 : 1
+      const workingSyncMs = this.#has(name, 'slow') ? 300 : 1
+      const syncMs = isDiskHung ? 5_000 : workingSyncMs
       return health(name, Object.fromEntries(links), {
         syncMs,
         isDiskHung,
@@ -213,16 +214,16 @@ export class LastingFaultCluster {
       const reports = listed.flatMap((who) => this.#reportOf(config, who) ?? [])
       return [config.chain, { config, dataVersion: config.epoch, reports, reset: null }] as const
     })
-    const { wanted, placement } = this.#wishes
-    const seen = view({
+    const { wanted, placement } = this.#desiredLayout
+    const clusterView = view({
       servers: this.#live.map((name) => this.#registrationOf(name)),
       drains: this.#names.filter((name) => this.#has(name, 'drain')),
       factor: wanted,
       chainCount: chains.length,
     })
-    const options = { ...seen.options, placement }
+    const options = { ...clusterView.options, placement }
     return {
-      ...seen,
+      ...clusterView,
       options,
       nowMs: asMillis(this.#nowMs),
       chains: new Map(chains),
@@ -236,12 +237,12 @@ export class LastingFaultCluster {
     const shareOf = (config: ChainConfig) => (isCurrent(config) ? 1 : 1 - this.lacks(config, name))
     const stored = this.#configs.filter((config) => shareOf(config) > 0)
     const whole = stored.filter((config) => isCurrent(config) || old?.isWhole)
-    const each = <Value>(configs: readonly ChainConfig[], value: (config: ChainConfig) => Value) =>
+    const byChain = <Value>(configs: readonly ChainConfig[], value: (config: ChainConfig) => Value) =>
       Object.fromEntries(configs.map((config) => [config.chain, value(config)]))
     const room = this.#has(name, 'full')
       ? ({ level: 'full', roomBytes: 0 } as const)
       : ({ level: 'ample', roomBytes: 100 * GB } as const)
-    const holds = each(whole, (config) => ({
+    const holds = byChain(whole, (config) => ({
       epoch: 1,
       last: Math.round(shareOf(config) * ENTRIES),
       ...(this.isDamaged(config, name) && { damage: 'a row' }),
@@ -250,8 +251,8 @@ export class LastingFaultCluster {
     return {
       ...server(name, { holds }),
       ...(site !== undefined && { site }),
-      bytes: each(stored, (config) => shareOf(config) * GB),
-      space: { reserveBytes: GB, roomBytes: room.roomBytes, chains: each(stored, () => room) },
+      bytes: byChain(stored, (config) => shareOf(config) * GB),
+      space: { reserveBytes: GB, roomBytes: room.roomBytes, chains: byChain(stored, () => room) },
     }
   }
 

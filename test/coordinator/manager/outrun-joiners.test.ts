@@ -2,13 +2,13 @@
  * Tests joiners that are "outrun": the chain writes faster than they can catch up.
  *
  * - `config(epoch, members, joiner)` lists the members from head to tail.
- * - `next` plans once, and returns `<step>: <new members>` or `nothing: <reason>`.
+ * - `planOnce` returns `<step>: <new members>` or `nothing: <reason>`.
  * - Among the members, `+n1` is joining.
  * - The time is 100,000 ms unless `nowMs` is given.
  */
 import { expect, test } from 'vitest'
 import { newPlannerState } from '../../../coordinator/manager/view.ts'
-import { config, health, next, report, server } from './sketch.ts'
+import { config, health, planOnce, report, server } from './sketch.ts'
 
 const formerMember = (id: string) => server(id, { holds: { c0: { epoch: 1, last: 9 } } })
 const servers = [formerMember('n1'), formerMember('n2'), formerMember('n3'), server('n4')]
@@ -20,37 +20,37 @@ const outrun = (epoch: number, joiner: string) => ({
 
 function afterChangeToSpare() {
   const state = newPlannerState()
-  expect(next(outrun(5, 'n3'), state)).toBe('join: n1 n2 +n4')
+  expect(planOnce(outrun(5, 'n3'), state)).toBe('join: n1 n2 +n4')
   return state
 }
 
 test('an outrun server does not displace the next joiner for ten minutes, although it lacks less', () => {
   const state = afterChangeToSpare()
   const chain = config(6, 'n1 n2', 'n4')
-  expect(next({ servers, chain }, state)).toMatch(/^nothing: n3 cannot catch up.*n4 is tried instead/)
-  expect(next({ servers, chain, nowMs: 700_000 }, state)).toBe('join: n1 n2 +n3')
+  expect(planOnce({ servers, chain }, state)).toMatch(/^nothing: n3 cannot catch up.*n4 is tried instead/)
+  expect(planOnce({ servers, chain, nowMs: 700_000 }, state)).toBe('join: n1 n2 +n3')
 })
 
 test('two outrun servers do not take turns, and a third one is tried', () => {
   const state = afterChangeToSpare()
-  expect(next(outrun(6, 'n4'), state)).toMatch(/^nothing: n4 cannot catch up.*n3 was too slow, too/)
-  expect(next({ ...outrun(6, 'n4'), servers: [...servers, server('n5')] }, state)).toBe('join: n1 n2 +n5')
+  expect(planOnce(outrun(6, 'n4'), state)).toMatch(/^nothing: n4 cannot catch up.*n3 was too slow, too/)
+  expect(planOnce({ ...outrun(6, 'n4'), servers: [...servers, server('n5')] }, state)).toBe('join: n1 n2 +n5')
 })
 
 test('an outrun server that lacks less returns to a chain with one copy', () => {
   const sketch = { servers: servers.slice(1), chain: config(8, 'n2', 'n4') }
-  expect(next(sketch, afterChangeToSpare())).toBe('join: n2 +n3')
+  expect(planOnce(sketch, afterChangeToSpare())).toBe('join: n2 +n3')
 })
 
 test('a spare that is known to be slow is not tried', () => {
   const sketch = { ...outrun(5, 'n3'), health: [health('n4', {}, { syncMs: 300 })] }
-  expect(next(sketch)).toMatch(/It goes on trying; n4 is slow/)
+  expect(planOnce(sketch)).toMatch(/It goes on trying; n4 is slow/)
 })
 
 test('a joiner that thinks it has caught up is appended only if its sender does not report it as behind', () => {
   const chain = config(5, 'n1 n2', 'n3')
   const synced = report('n3', 5, 'synced')
   const behind = { ...report('n2', 5, 'member'), isJoinerBehind: true } as const
-  expect(next({ servers, chain, reports: [synced, behind] })).toMatch(/^nothing/)
-  expect(next({ servers, chain, reports: [synced] })).toMatch(/^append/)
+  expect(planOnce({ servers, chain, reports: [synced, behind] })).toMatch(/^nothing/)
+  expect(planOnce({ servers, chain, reports: [synced] })).toMatch(/^append/)
 })

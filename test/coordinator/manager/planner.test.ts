@@ -2,8 +2,8 @@
  * Tests the planner's basic steps: it creates chains, adds and removes members, and restores chains.
  *
  * - `config(epoch, members, joiner)` lists the members from head to tail.
- * - `next` plans once, and returns `<step>: <new members>` or `nothing: <reason>`.
- * - `first` plans for up to 12 s, and returns the first step with its delay: `500 ms, <step>: ...`.
+ * - `planOnce` returns `<step>: <new members>` or `nothing: <reason>`.
+ * - `planUntilStep` plans for up to 12 s, and also returns the delay: `500 ms, <step>: ...`.
  * - Among the members, `n1-` is leaving, `n1*` does not serve yet, `+n1` is joining, and `n1@2` is in its
  *   second incarnation.
  * - The option `silent` lists the members that have not reported in the chain's epoch.
@@ -19,7 +19,17 @@ import type { ChainConfig } from '../../../protocol/chain-config.ts'
 import { asEpoch, asIncarnation, asServerId } from '../../../protocol/ids.ts'
 import { InvariantViolation } from '../../../protocol/invariants.ts'
 import { SLOT_COUNT } from '../../../protocol/slots.ts'
-import { C0, config, first, next, report, server, three, type ViewSketch, view } from './sketch.ts'
+import {
+  C0,
+  config,
+  planOnce,
+  planUntilStep,
+  report,
+  server,
+  THREE_SERVERS,
+  type ViewSketch,
+  view,
+} from './sketch.ts'
 
 /**
  * Returns the plan that creates the chains. The planner first waits two seconds for more servers to register,
@@ -35,12 +45,12 @@ describe('creation', () => {
   test('waits for further servers if they could matter, and starts the wait again with each new one', () => {
     const inA = ['n1', 'n2', 'n3'].map((id) => server(id, { zone: 'a' }))
     const state = newPlannerState()
-    expect(next({ servers: inA }, state)).toMatch(/^nothing: c0 waits a moment for more servers/)
+    expect(planOnce({ servers: inA }, state)).toMatch(/^nothing: c0 waits a moment for more servers/)
     const withB = [...inA, server('n4', { zone: 'b' })]
-    expect(next({ servers: withB, nowMs: 101_900 }, state)).toMatch(/^nothing/)
+    expect(planOnce({ servers: withB, nowMs: 101_900 }, state)).toMatch(/^nothing/)
     const all = [...withB, server('n5', { zone: 'c' })]
     // Servers of all three zones have registered, so the planner creates the chain without waiting for more.
-    expect(next({ servers: all, nowMs: 103_800 }, state)).toBe('create: n1 n4 n5')
+    expect(planOnce({ servers: all, nowMs: 103_800 }, state)).toBe('create: n1 n4 n5')
     // If no server of a third zone appears, the planner waits only until no new server has registered for
     // `quietMs`.
     expect(
@@ -80,11 +90,11 @@ describe('creation', () => {
 
   test('waits for as many servers as a chain needs, but for ten seconds at most', () => {
     const state = newPlannerState()
-    expect(next({ servers: [server('n1')] }, state)).toBe('nothing: c0 waits for 3 servers to register')
-    expect(next({ servers: [server('n1')], nowMs: 109_999 }, state)).toMatch(/^nothing/)
-    expect(next({ servers: [server('n1')], nowMs: 110_000 }, state)).toBe('create: n1')
-    expect(next({ servers: three })).toBe('create: n1 n2 n3')
-    expect(next({ servers: [] }, state)).toMatch(/^nothing/)
+    expect(planOnce({ servers: [server('n1')] }, state)).toBe('nothing: c0 waits for 3 servers to register')
+    expect(planOnce({ servers: [server('n1')], nowMs: 109_999 }, state)).toMatch(/^nothing/)
+    expect(planOnce({ servers: [server('n1')], nowMs: 110_000 }, state)).toBe('create: n1')
+    expect(planOnce({ servers: THREE_SERVERS })).toBe('create: n1 n2 n3')
+    expect(planOnce({ servers: [] }, state)).toMatch(/^nothing/)
   })
 
   test('spreads zones first, then heads, tails and members', () => {
@@ -117,8 +127,8 @@ describe('creation', () => {
   })
 
   test('creates no chain whose data a server holds, as after the coordinators have lost their tree', () => {
-    const servers = [...three, server('n4', { holds: { c0: { epoch: 3, last: 9 } } })]
-    expect(next({ servers })).toMatch(
+    const servers = [...THREE_SERVERS, server('n4', { holds: { c0: { epoch: 3, last: 9 } } })]
+    expect(planOnce({ servers })).toMatch(
       /^nothing: c0 has no configuration, but n4 holds data.*coordinator recover/,
     )
   })
@@ -128,21 +138,23 @@ describe('OneCluster: servers with data of another cluster', () => {
   const unknownServer = server('n4', { clusterId: 'y' })
 
   test('get no chain, whichever other servers are there', () => {
-    expect(next({ servers: [server('n1'), server('n2'), unknownServer] })).toMatch(
+    expect(planOnce({ servers: [server('n1'), server('n2'), unknownServer] })).toMatch(
       /^nothing: n4 holds data of cluster "y"/,
     )
-    expect(next({ servers: [...three, unknownServer], factor: 4 })).toMatch(/^nothing: n4 holds data/)
+    expect(planOnce({ servers: [...THREE_SERVERS, unknownServer], factor: 4 })).toMatch(
+      /^nothing: n4 holds data/,
+    )
   })
 
   test('count neither as spares nor as live members', () => {
     const servers = [server('n1'), server('n2'), unknownServer]
-    expect(next({ servers, chain: config(4, 'n1 n2') })).toMatch(/^nothing: n4 holds data/)
-    expect(next({ servers, chain: config(4, 'n1 n2 n4') })).toBe('leave: n1 n2 n4-')
+    expect(planOnce({ servers, chain: config(4, 'n1 n2') })).toMatch(/^nothing: n4 holds data/)
+    expect(planOnce({ servers, chain: config(4, 'n1 n2 n4') })).toBe('leave: n1 n2 n4-')
   })
 
   test('do not include a server whose registration names no cluster', () => {
     const { clusterId: _, ...unnamed } = server('n3')
-    expect(next({ servers: [server('n1'), server('n2'), unnamed], chain: config(4, 'n1 n2') })).toBe(
+    expect(planOnce({ servers: [server('n1'), server('n2'), unnamed], chain: config(4, 'n1 n2') })).toBe(
       'join: n1 n2 +n3',
     )
   })
@@ -154,7 +166,7 @@ describe('a tree that is older than what servers have seen: its coordinators wer
   test('lets no server join, return or be dropped, because that might overwrite the newest copy', () => {
     const behind = server('n1', { incarnation: 2, holds: { c0: { epoch: 3, last: 5 } } })
     for (const chain of [config(4, 'n1 n2'), config(4, 'n1@2 n2'), config(4, 'n2 n3')])
-      expect(next({ servers: [behind, server('n2'), ahead], chain })).toMatch(
+      expect(planOnce({ servers: [behind, server('n2'), ahead], chain })).toMatch(
         /^nothing: c0: n3 has seen a newer epoch.*coordinator recover/,
       )
   })
@@ -162,7 +174,7 @@ describe('a tree that is older than what servers have seen: its coordinators wer
   test('is also noticed through a spare that has seen the newer epoch', () => {
     const spare = { ...server('n3'), seen: { c0: asEpoch(5) } }
     const back = server('n1', { incarnation: 2, holds: { c0: { epoch: 4, last: 9 } } })
-    expect(next({ servers: [back, spare], chain: config(4, 'n1 n2') })).toMatch(
+    expect(planOnce({ servers: [back, spare], chain: config(4, 'n1 n2') })).toMatch(
       /^nothing: c0: n3 has seen a newer epoch/,
     )
   })
@@ -180,7 +192,7 @@ describe('chains that use fewer zones than they could', () => {
     expect(zoneWarnings('n1 n2 n3')).toEqual([
       'c0 has its members in 1 of 3 zones that it could use; catenary rebalance moves some of them',
     ])
-    expect(next({ servers, drains: ['n2'], chain: config(5, 'n1 n2 n3') })).toBe('join: n1 n2 n3 +n4')
+    expect(planOnce({ servers, drains: ['n2'], chain: config(5, 'n1 n2 n3') })).toBe('join: n1 n2 n3 +n4')
     expect(zoneWarnings('n1 n3 n4')).toEqual([expect.stringMatching(/2 of 3 zones/)])
     expect(zoneWarnings('n1 n4 n5')).toEqual([])
   })
@@ -200,16 +212,16 @@ describe('members that are gone', () => {
 
   test('are marked and then dropped, all in one configuration, also by a manager that was just elected', () => {
     const alone = { servers: [server('n2')], electedAtMs: 100_000 }
-    expect(next({ ...alone, chain })).toBe('leave: n1- n2 n3-')
-    expect(next({ ...alone, chain: config(5, 'n1- n2 n3-') })).toBe('drop-gone: n2')
+    expect(planOnce({ ...alone, chain })).toBe('leave: n1- n2 n3-')
+    expect(planOnce({ ...alone, chain: config(5, 'n1- n2 n3-') })).toBe('drop-gone: n2')
   })
 
   test('include those that are registered in another incarnation, which may join again at once', () => {
     const state = newPlannerState()
     const all = [server('n1', { incarnation: 2 }), ...servers]
-    expect(next({ servers: all, chain }, state)).toBe('leave: n1- n2 n3')
-    expect(next({ servers: all, chain: marked }, state)).toBe('drop-gone: n2 n3')
-    expect(next({ servers: all, chain: config(6, 'n2 n3') }, state)).toBe('join: n2 n3 +n1')
+    expect(planOnce({ servers: all, chain }, state)).toBe('leave: n1- n2 n3')
+    expect(planOnce({ servers: all, chain: marked }, state)).toBe('drop-gone: n2 n3')
+    expect(planOnce({ servers: all, chain: config(6, 'n2 n3') }, state)).toBe('join: n2 n3 +n1')
   })
 
   test('ReadUnderLease: are fenced, and dropped when the stated lease has run out; then the fence is lifted', () => {
@@ -231,10 +243,10 @@ describe('members that are gone', () => {
   test('ReadUnderLease: the wait begins anew if a deleted fence comes back with its old version', () => {
     const state = newPlannerState()
     const fenced = { servers, chain: marked, fenced: { n1: 250 } }
-    expect(next({ ...fenced, nowMs: 100_000 }, state)).toMatch(/^nothing/)
-    expect(next({ ...fenced, nowMs: 100_100, fenced: {} }, state)).toMatch(/^nothing/)
-    expect(next({ ...fenced, nowMs: 100_300 }, state)).toMatch(/^nothing/)
-    expect(next({ ...fenced, nowMs: 100_550 }, state)).toBe('drop-gone: n2 n3')
+    expect(planOnce({ ...fenced, nowMs: 100_000 }, state)).toMatch(/^nothing/)
+    expect(planOnce({ ...fenced, nowMs: 100_100, fenced: {} }, state)).toMatch(/^nothing/)
+    expect(planOnce({ ...fenced, nowMs: 100_300 }, state)).toMatch(/^nothing/)
+    expect(planOnce({ ...fenced, nowMs: 100_550 }, state)).toBe('drop-gone: n2 n3')
   })
 
   test('ReadUnderLease: a return and a reset wait for the leases of the former members, too', () => {
@@ -247,8 +259,8 @@ describe('members that are gone', () => {
         fences: { length: 3 },
       })
       const fenced = { n1: 0, n2: 1_250, n3: 250 }
-      expect(next({ ...down, fenced }, state)).toMatch(/^nothing/)
-      expect(next({ ...down, fenced, nowMs: 101_250 }, state)).toBe(
+      expect(planOnce({ ...down, fenced }, state)).toMatch(/^nothing/)
+      expect(planOnce({ ...down, fenced, nowMs: 101_250 }, state)).toBe(
         `${reset === null ? 'return' : 'reset'}: n1@2`,
       )
     }
@@ -257,29 +269,29 @@ describe('members that are gone', () => {
   test('are not dropped before those that are left have been heard from: they may have died in the same moment', () => {
     const state = newPlannerState()
     const unheard = { servers, chain: marked, silent: ['n2', 'n3'] }
-    expect(next(unheard, state)).toMatch(/^nothing/)
-    expect(next({ ...unheard, nowMs: 100_500 }, state)).toMatch(
+    expect(planOnce(unheard, state)).toMatch(/^nothing/)
+    expect(planOnce({ ...unheard, nowMs: 100_500 }, state)).toMatch(
       /^nothing: c0 goes on without n1 once the manager has heard from n2, n3/,
     )
     // The sessions of n2 and n3 expire, too. Now any of the three servers may restart the chain, even n1,
     // which died first.
     const alone = [server('n1', { incarnation: 2, holds: { c0: { epoch: 4, last: 9 } } })]
-    expect(next({ servers: alone, chain: marked, nowMs: 101_000, aloneAfterMs: 0 }, state)).toBe(
+    expect(planOnce({ servers: alone, chain: marked, nowMs: 101_000, aloneAfterMs: 0 }, state)).toBe(
       'return: n1@2',
     )
-    expect(next({ servers, chain: marked, nowMs: 101_000 }, state)).toBe('drop-gone: n2 n3')
+    expect(planOnce({ servers, chain: marked, nowMs: 101_000 }, state)).toBe('drop-gone: n2 n3')
   })
 
   test('are dropped after twelve seconds, even if another member has not reported', () => {
     const state = newPlannerState()
     const stuck = { servers, chain: marked, silent: ['n2'] }
-    expect(next(stuck, state)).toMatch(/^nothing/)
-    expect(next({ ...stuck, nowMs: 111_999 }, state)).toMatch(/^nothing/)
-    expect(next({ ...stuck, nowMs: 112_000 }, state)).toBe('drop-gone: n2 n3')
+    expect(planOnce(stuck, state)).toMatch(/^nothing/)
+    expect(planOnce({ ...stuck, nowMs: 111_999 }, state)).toMatch(/^nothing/)
+    expect(planOnce({ ...stuck, nowMs: 112_000 }, state)).toBe('drop-gone: n2 n3')
   })
 
   test('make the last live member stay, although it was asked to leave', () => {
-    expect(next({ servers: [server('n2')], chain: config(4, 'n1- n2-') })).toBe('stay: n1- n2')
+    expect(planOnce({ servers: [server('n2')], chain: config(4, 'n1- n2-') })).toBe('stay: n1- n2')
   })
 })
 
@@ -287,16 +299,16 @@ describe('ServingNeverEmpty: all serving members are gone', () => {
   const chain = config(4, 'n1 n2 n3*')
 
   test('nothing changes until a member returns', () => {
-    expect(next({ servers: [], chain })).toBe(
+    expect(planOnce({ servers: [], chain })).toBe(
       'nothing: c0 is down: it waits for n1 or n2 to return with its data',
     )
-    expect(next({ servers: [server('n3'), server('n4')], chain })).toMatch(/^nothing: c0 is down/)
+    expect(planOnce({ servers: [server('n3'), server('n4')], chain })).toMatch(/^nothing: c0 is down/)
   })
 
   test('the one that returns with its data goes on alone; a living newcomer stays behind it', () => {
     const back = server('n2', { incarnation: 2, holds: { c0: { epoch: 4, last: 8 } } })
-    expect(next({ servers: [back, server('n3')], chain, aloneAfterMs: 0 })).toBe('return: n2@2 n3*')
-    expect(next({ servers: [back], chain, aloneAfterMs: 0 })).toBe('return: n2@2')
+    expect(planOnce({ servers: [back, server('n3')], chain, aloneAfterMs: 0 })).toBe('return: n2@2 n3*')
+    expect(planOnce({ servers: [back], chain, aloneAfterMs: 0 })).toBe('return: n2@2')
   })
 
   test('the most advanced of several returning members is chosen', () => {
@@ -304,12 +316,12 @@ describe('ServingNeverEmpty: all serving members are gone', () => {
       server('n1', { incarnation: 2, holds: { c0: { epoch: 3, last: 99 } } }),
       server('n2', { incarnation: 2, holds: { c0: { epoch: 4, last: 8 } } }),
     ]
-    expect(next({ servers: returned, chain })).toBe('return: n2@2')
+    expect(planOnce({ servers: returned, chain })).toBe('return: n2@2')
   })
 
   test('a server is not chosen if its directory is wiped, was never a member’s, or has a future epoch', () => {
     for (const holds of [{}, { c0: { epoch: 0, last: 5 } }, { c0: { epoch: 9, last: 5 } }]) {
-      expect(next({ servers: [server('n1', { incarnation: 2, holds })], chain })).toMatch(
+      expect(planOnce({ servers: [server('n1', { incarnation: 2, holds })], chain })).toMatch(
         /^nothing: c0.*n1 (is back, but|has seen a newer epoch)/,
       )
     }
@@ -317,78 +329,94 @@ describe('ServingNeverEmpty: all serving members are gone', () => {
 
   test('a server that cannot read its log is not chosen', () => {
     const back = server('n1', { incarnation: 2, holds: { c0: { epoch: 4, last: 8, unreadable: 7 } } })
-    expect(next({ servers: [back], chain })).toMatch(/n1 is back, but cannot read entry 7 of its log/)
+    expect(planOnce({ servers: [back], chain })).toMatch(/n1 is back, but cannot read entry 7 of its log/)
   })
 
   test('a new manager waits before it chooses among several members, but not if there is only one', () => {
     const back = server('n1', { incarnation: 2, holds: { c0: { epoch: 4, last: 8 } } })
-    expect(next({ servers: [back], chain, electedAtMs: 99_000, aloneAfterMs: 0 })).toMatch(
+    expect(planOnce({ servers: [back], chain, electedAtMs: 99_000, aloneAfterMs: 0 })).toMatch(
       /^nothing: c0 is down: n1 may return/,
     )
-    expect(next({ servers: [back], chain: config(4, 'n1'), electedAtMs: 99_000 })).toBe('return: n1@2')
+    expect(planOnce({ servers: [back], chain: config(4, 'n1'), electedAtMs: 99_000 })).toBe('return: n1@2')
   })
 
   test('a newcomer that has received the handoff is marked first, and continues the chain', () => {
     const state = newPlannerState()
-    expect(next({ servers: [server('n3')], chain, reports: [report('n3', 4, 'serving')] }, state)).toBe(
+    expect(planOnce({ servers: [server('n3')], chain, reports: [report('n3', 4, 'serving')] }, state)).toBe(
       'serve: n1 n2 n3',
     )
-    expect(next({ servers: [server('n3')], chain: config(5, 'n1 n2 n3') }, state)).toBe('leave: n1- n2- n3')
+    expect(planOnce({ servers: [server('n3')], chain: config(5, 'n1 n2 n3') }, state)).toBe(
+      'leave: n1- n2- n3',
+    )
   })
 })
 
 describe('joining', () => {
-  const servers = [...three, server('n4')]
+  const servers = [...THREE_SERVERS, server('n4')]
 
   test('a spare joins, is appended when synced, serves when handed off to (HandoffBeforeServing)', () => {
-    expect(next({ servers, chain: config(4, 'n1 n2') })).toBe('join: n1 n2 +n3')
+    expect(planOnce({ servers, chain: config(4, 'n1 n2') })).toBe('join: n1 n2 +n3')
     const joining = config(5, 'n1 n2', 'n3')
-    expect(next({ servers, chain: joining })).toMatch(/^nothing/)
-    expect(next({ servers, chain: joining, reports: [report('n3', 5, 'synced')] })).toBe('append: n1 n2 n3*')
+    expect(planOnce({ servers, chain: joining })).toMatch(/^nothing/)
+    expect(planOnce({ servers, chain: joining, reports: [report('n3', 5, 'synced')] })).toBe(
+      'append: n1 n2 n3*',
+    )
     const appended = config(6, 'n1 n2 n3*')
-    expect(next({ servers, chain: appended, reports: [report('n3', 6, 'serving')] })).toBe('serve: n1 n2 n3')
+    expect(planOnce({ servers, chain: appended, reports: [report('n3', 6, 'serving')] })).toBe(
+      'serve: n1 n2 n3',
+    )
   })
 
   test('a report of another epoch, or of another incarnation, is ignored', () => {
-    expect(next({ servers, chain: config(5, 'n1 n2', 'n3'), reports: [report('n3', 4, 'synced')] })).toMatch(
-      /^nothing/,
-    )
+    expect(
+      planOnce({ servers, chain: config(5, 'n1 n2', 'n3'), reports: [report('n3', 4, 'synced')] }),
+    ).toMatch(/^nothing/)
     const appended = config(6, 'n1 n2 n3*')
-    expect(next({ servers, chain: appended, reports: [report('n3', 5, 'serving')] })).toMatch(/^nothing/)
+    expect(planOnce({ servers, chain: appended, reports: [report('n3', 5, 'serving')] })).toMatch(/^nothing/)
     const other = { ...report('n3', 6, 'serving'), incarnation: asIncarnation(3) }
-    expect(next({ servers, chain: appended, reports: [other] })).toMatch(/^nothing/)
+    expect(planOnce({ servers, chain: appended, reports: [other] })).toMatch(/^nothing/)
   })
 
   test('a joiner or newcomer that failed is dropped, and another one is tried before it', () => {
     const state = newPlannerState()
     const chain = config(5, 'n1 n2', 'n3')
-    expect(next({ servers, chain, reports: [report('n3', 5, 'failed')] }, state)).toBe('cancel-join: n1 n2')
-    expect(next({ servers, chain: config(6, 'n1 n2') }, state)).toBe('join: n1 n2 +n4')
-    expect(next({ servers: three, chain: config(6, 'n1 n2') }, state)).toMatch(/n3 could not join/)
+    expect(planOnce({ servers, chain, reports: [report('n3', 5, 'failed')] }, state)).toBe(
+      'cancel-join: n1 n2',
+    )
+    expect(planOnce({ servers, chain: config(6, 'n1 n2') }, state)).toBe('join: n1 n2 +n4')
+    expect(planOnce({ servers: THREE_SERVERS, chain: config(6, 'n1 n2') }, state)).toMatch(
+      /n3 could not join/,
+    )
     // A server may try again 5 s after a failed join.
-    expect(next({ servers: three, chain: config(6, 'n1 n2'), nowMs: 105_001 }, state)).toBe('join: n1 n2 +n3')
+    expect(planOnce({ servers: THREE_SERVERS, chain: config(6, 'n1 n2'), nowMs: 105_001 }, state)).toBe(
+      'join: n1 n2 +n3',
+    )
     const appended = config(6, 'n1 n2 n3*')
-    expect(next({ servers, chain: appended, reports: [report('n3', 6, 'failed')] })).toBe('leave: n1 n2 n3*-')
+    expect(planOnce({ servers, chain: appended, reports: [report('n3', 6, 'failed')] })).toBe(
+      'leave: n1 n2 n3*-',
+    )
   })
 
   test('a server without room on its disk is no spare', () => {
     const servers = [server('n1'), server('n2'), server('n4', { full: true })]
-    expect(next({ servers, chain: config(5, 'n1 n2') })).toContain('n4 has no room on its disk')
+    expect(planOnce({ servers, chain: config(5, 'n1 n2') })).toContain('n4 has no room on its disk')
     const roomy = [...servers, server('n5')]
-    expect(next({ servers: roomy, chain: config(5, 'n1 n2') })).toBe('join: n1 n2 +n5')
+    expect(planOnce({ servers: roomy, chain: config(5, 'n1 n2') })).toBe('join: n1 n2 +n5')
   })
 
   test('a server with a full disk gets back the chain that it holds', () => {
     const n3 = server('n3', { full: true, holds: { c0: { epoch: 4, last: 9 } } })
-    expect(next({ servers: [server('n1'), server('n2'), n3], chain: config(5, 'n1 n2') })).toBe(
+    expect(planOnce({ servers: [server('n1'), server('n2'), n3], chain: config(5, 'n1 n2') })).toBe(
       'join: n1 n2 +n3',
     )
   })
 
   test('a joiner that is gone, drained, or no longer needed is dropped', () => {
-    expect(next({ servers: three, chain: config(5, 'n1 n2', 'n4') })).toBe('cancel-join: n1 n2')
-    expect(next({ servers, chain: config(5, 'n1 n2', 'n4'), drains: ['n4'] })).toBe('cancel-join: n1 n2')
-    expect(first({ servers, chain: config(5, 'n1 n2 n3', 'n4') })).toBe('10000 ms, cancel-join: n1 n2 n3')
+    expect(planOnce({ servers: THREE_SERVERS, chain: config(5, 'n1 n2', 'n4') })).toBe('cancel-join: n1 n2')
+    expect(planOnce({ servers, chain: config(5, 'n1 n2', 'n4'), drains: ['n4'] })).toBe('cancel-join: n1 n2')
+    expect(planUntilStep({ servers, chain: config(5, 'n1 n2 n3', 'n4') })).toBe(
+      '10000 ms, cancel-join: n1 n2 n3',
+    )
   })
 
   test('prefers a zone of its own, then data on the disk', () => {
@@ -399,66 +427,74 @@ describe('joining', () => {
       server('n4', { zone: 'c' }),
       server('n5', { zone: 'c', holds: { c0: { epoch: 2, last: 5 } } }),
     ]
-    expect(next({ servers: spares, chain: config(5, 'n1 n2') })).toBe('join: n1 n2 +n5')
+    expect(planOnce({ servers: spares, chain: config(5, 'n1 n2') })).toBe('join: n1 n2 +n5')
   })
 })
 
 describe('leaving', () => {
-  const servers = [...three, server('n4')]
+  const servers = [...THREE_SERVERS, server('n4')]
 
   test('a drain: the replacement serves first, then the member stops, then it is dropped', () => {
     const drains = ['n2']
-    expect(next({ servers, drains, chain: config(5, 'n1 n2 n3') })).toBe('join: n1 n2 n3 +n4')
-    expect(next({ servers, drains, chain: config(6, 'n1 n2 n3', 'n4') })).toMatch(
+    expect(planOnce({ servers, drains, chain: config(5, 'n1 n2 n3') })).toBe('join: n1 n2 n3 +n4')
+    expect(planOnce({ servers, drains, chain: config(6, 'n1 n2 n3', 'n4') })).toMatch(
       /n2 is being drained, and serves c0 until 3 others do; `catenary chain drain --force`/,
     )
-    expect(next({ servers, drains, chain: config(8, 'n1 n2 n3 n4') })).toBe('leave: n1 n2- n3 n4')
+    expect(planOnce({ servers, drains, chain: config(8, 'n1 n2 n3 n4') })).toBe('leave: n1 n2- n3 n4')
     const leaving = config(9, 'n1 n2- n3 n4')
-    expect(next({ servers, drains, chain: leaving })).toMatch(/^nothing/)
-    expect(next({ servers, drains, chain: leaving, reports: [report('n2', 8, 'left')] })).toMatch(/^nothing/)
-    expect(next({ servers, drains, chain: leaving, reports: [report('n2', 9, 'left')] })).toBe(
+    expect(planOnce({ servers, drains, chain: leaving })).toMatch(/^nothing/)
+    expect(planOnce({ servers, drains, chain: leaving, reports: [report('n2', 8, 'left')] })).toMatch(
+      /^nothing/,
+    )
+    expect(planOnce({ servers, drains, chain: leaving, reports: [report('n2', 9, 'left')] })).toBe(
       'drop-left: n1 n3 n4',
     )
   })
 
   test('without a spare a drained member stays unless it is forced out, and a registration can ask for a drain', () => {
     const chain = config(5, 'n1 n2 n3')
-    expect(next({ servers: three, drains: ['n2'], chain })).toMatch(
+    expect(planOnce({ servers: THREE_SERVERS, drains: ['n2'], chain })).toMatch(
       /^nothing.*there is no spare server.*until 3 others do/,
     )
     const stopping = [server('n1'), server('n2', { draining: true }), server('n3')]
-    expect(next({ servers: stopping, chain })).toMatch(/^nothing/)
+    expect(planOnce({ servers: stopping, chain })).toMatch(/^nothing/)
     // `!` marks a forced drain.
-    expect(next({ servers: three, drains: ['n2!'], chain })).toBe('leave: n1 n2- n3')
-    expect(next({ servers: three, drains: ['n1', 'n2!'], chain })).toBe('leave: n1 n2- n3')
+    expect(planOnce({ servers: THREE_SERVERS, drains: ['n2!'], chain })).toBe('leave: n1 n2- n3')
+    expect(planOnce({ servers: THREE_SERVERS, drains: ['n1', 'n2!'], chain })).toBe('leave: n1 n2- n3')
   })
 
   test('a drained member stays if its only replacement fails to join, and that one is tried again later', () => {
     const state = newPlannerState()
     const drains = ['n2']
     const reports = [report('n4', 6, 'failed')]
-    expect(next({ servers, drains, reports, chain: config(6, 'n1 n2 n3', 'n4') }, state)).toBe(
+    expect(planOnce({ servers, drains, reports, chain: config(6, 'n1 n2 n3', 'n4') }, state)).toBe(
       'cancel-join: n1 n2 n3',
     )
     const chain = config(7, 'n1 n2 n3')
-    expect(next({ servers, drains, chain }, state)).toMatch(
+    expect(planOnce({ servers, drains, chain }, state)).toMatch(
       /^nothing.*n4 could not join.*will be tried again/,
     )
-    expect(next({ servers, drains, chain, nowMs: 105_000 }, state)).toBe('join: n1 n2 n3 +n4')
+    expect(planOnce({ servers, drains, chain, nowMs: 105_000 }, state)).toBe('join: n1 n2 n3 +n4')
   })
 
   test('the last serving member stays', () => {
-    expect(next({ servers: [server('n1')], drains: ['n1'], chain: config(5, 'n1') })).toMatch(/^nothing/)
+    expect(planOnce({ servers: [server('n1')], drains: ['n1'], chain: config(5, 'n1') })).toMatch(/^nothing/)
     const chain = config(6, 'n1 n2-')
     const gone = { servers: [server('n2')], chain, electedAtMs: 99_000, reports: [report('n2', 6, 'left')] }
-    expect(next(gone)).toBe('stay: n1- n2')
+    expect(planOnce(gone)).toBe('stay: n1- n2')
   })
 
   test('a serving member that fails also leaves in two steps', () => {
     const chain = config(5, 'n1 n2 n3')
-    expect(next({ servers: three, chain, reports: [report('n3', 5, 'failed')] })).toBe('leave: n1 n2 n3-')
+    expect(planOnce({ servers: THREE_SERVERS, chain, reports: [report('n3', 5, 'failed')] })).toBe(
+      'leave: n1 n2 n3-',
+    )
     expect(
-      next({ servers: three, chain: config(6, 'n1 n2 n3-'), reports: [report('n3', 6, 'failed')] }),
+      planOnce({
+        servers: THREE_SERVERS,
+        chain: config(6, 'n1 n2 n3-'),
+        reports: [report('n3', 6, 'failed')],
+      }),
     ).toBe('drop-left: n1 n2')
   })
 })
@@ -468,16 +504,16 @@ describe('the operator’s reset', () => {
   const reset = { server: asServerId('n3'), incarnation: null }
 
   test('seeds a chain whose members are all lost', () => {
-    expect(next({ servers: [server('n3')], chain, reset })).toBe('reset: n3')
+    expect(planOnce({ servers: [server('n3')], chain, reset })).toBe('reset: n3')
     const { proposals } = planClusterChanges(view({ servers: [server('n3')], chain, reset }))
     expect(proposals[0]?.reason).toMatch(/^OPERATOR RESET of c0: it restarts from n3, which has NO DATA/)
   })
 
   test('is refused beside a living member, for an absent server, for another incarnation', () => {
-    expect(next({ servers: three, chain, reset })).toMatch(/member n1 is alive/)
-    expect(next({ servers: [server('n4')], chain, reset })).toMatch(/n3 is not registered/)
+    expect(planOnce({ servers: THREE_SERVERS, chain, reset })).toMatch(/member n1 is alive/)
+    expect(planOnce({ servers: [server('n4')], chain, reset })).toMatch(/n3 is not registered/)
     const stale = { server: asServerId('n3'), incarnation: asIncarnation(9) }
-    expect(next({ servers: [server('n3')], chain, reset: stale })).toMatch(/has restarted since/)
+    expect(planOnce({ servers: [server('n3')], chain, reset: stale })).toMatch(/has restarted since/)
   })
 
   test('goes beyond every epoch that the chosen server has seen', () => {
@@ -489,7 +525,7 @@ describe('the operator’s reset', () => {
 
 describe('production assertions', () => {
   const check = (before: ChainConfig, after: ChainConfig, step: ChainConfigProposal['step'] = 'serve') =>
-    checkConfigProposalSafety(view({ servers: three, chain: before }), {
+    checkConfigProposalSafety(view({ servers: THREE_SERVERS, chain: before }), {
       chain: C0,
       config: after,
       expectedVersion: 7,
@@ -516,7 +552,7 @@ describe('at rest: only a change of the tree can change the next plan', () => {
     const seen = view(sketch)
     return canManagerSleep(seen, state, planClusterChanges(seen, state))
   }
-  const whole = { servers: three, chain: config(4, 'n1 n2 n3') }
+  const whole = { servers: THREE_SERVERS, chain: config(4, 'n1 n2 n3') }
 
   test('the planner rests if the chain is whole', () => {
     expect(canSleep(whole)).toBe(true)
@@ -532,6 +568,6 @@ describe('at rest: only a change of the tree can change the next plan', () => {
     state.backoffs.set('c0/n4', 100_001)
     expect(canSleep(whole, state)).toBe(false)
     expect(canSleep({ servers: [server('n1')] })).toBe(false)
-    expect(canSleep({ ...whole, servers: [...three.slice(1)] })).toBe(false)
+    expect(canSleep({ ...whole, servers: [...THREE_SERVERS.slice(1)] })).toBe(false)
   })
 })

@@ -2,17 +2,14 @@
  * Tests probation: the time for which a demoted server may not join its chain again.
  *
  * - `config(epoch, members, joiner)` lists the members from head to tail.
- * - `next` plans once, and returns `<step>: <new members>` or `nothing: <reason>`.
- * - `first` plans for up to 12 s, and returns the first step with its delay: `500 ms, <step>: ...`.
+ * - `planOnce` returns `<step>: <new members>` or `nothing: <reason>`.
+ * - `planUntilStep` plans for up to 12 s, and also returns the delay: `500 ms, <step>: ...`.
  * - Among the members, `n1-` is leaving, and `+n1` is joining.
  * - `health('n1', { n2: 'silent' })` is n1's report that n2 does not answer. A dead server `refuses`.
  * - The time is 100,000 ms unless `nowMs` is given.
  */
 import { describe, expect, test } from 'vitest'
-import {
-  beginRejoinProbation,
-  updateRejoinProbations,
-} from '../../../coordinator/manager/assess/probation.ts'
+import { beginProbation, updateProbations } from '../../../coordinator/manager/assess/probation.ts'
 import { planClusterChanges } from '../../../coordinator/manager/planner.ts'
 import { newPlannerState, type PlannerState } from '../../../coordinator/manager/view.ts'
 import { asChainId, asServerId } from '../../../protocol/ids.ts'
@@ -22,42 +19,44 @@ import {
   serverProbationsFromJson,
   serverProbationsToJson,
 } from '../../../runtime/cluster-znodes.ts'
-import { config, first, four, health, next, three, view } from './sketch.ts'
+import { config, FOUR_SERVERS, health, planOnce, planUntilStep, THREE_SERVERS, view } from './sketch.ts'
 
-const fullChain = { servers: three, chain: config(5, 'n1 n2 n3') }
-const withoutN3 = { servers: three, chain: config(7, 'n1 n2') }
+const fullChain = { servers: THREE_SERVERS, chain: config(5, 'n1 n2 n3') }
+const withoutN3 = { servers: THREE_SERVERS, chain: config(7, 'n1 n2') }
 const N3_SILENT = [health('n1', { n3: 'silent' }), health('n2', { n3: 'silent' })]
 const N3_SLOW = [health('n3', {}, { syncMs: 300 })]
 
 /** Returns the state of a manager that has demoted n3 for its slow disk, at 100,000 ms. */
 function afterSlowness(): PlannerState {
   const state = newPlannerState()
-  expect(first({ ...fullChain, health: N3_SLOW, nowMs: 98_000 }, state)).toBe('2000 ms, demote: n1 n2 n3-')
+  expect(planUntilStep({ ...fullChain, health: N3_SLOW, nowMs: 98_000 }, state)).toBe(
+    '2000 ms, demote: n1 n2 n3-',
+  )
   return state
 }
 
 describe('probation', () => {
   test('does not apply to a killed server', () => {
     const state = newPlannerState()
-    next({ ...fullChain, health: [health('n1', { n3: 'refuses' })] }, state)
-    expect(next(withoutN3, state)).toBe('join: n1 n2 +n3')
+    planOnce({ ...fullChain, health: [health('n1', { n3: 'refuses' })] }, state)
+    expect(planOnce(withoutN3, state)).toBe('join: n1 n2 +n3')
   })
 
   test('doubles with each demotion, and is forgotten after half an hour without one', () => {
     const state = newPlannerState()
     const waits = [100_000, 200_000, 300_000, 2_200_000].map((nowMs) => {
-      next({ ...fullChain, health: N3_SILENT, nowMs }, state)
-      next({ ...fullChain, health: N3_SILENT, nowMs }, state) // the first write has failed
-      return Number.parseInt(first({ ...withoutN3, nowMs }, state), 10)
+      planOnce({ ...fullChain, health: N3_SILENT, nowMs }, state)
+      planOnce({ ...fullChain, health: N3_SILENT, nowMs }, state) // the first write has failed
+      return Number.parseInt(planUntilStep({ ...withoutN3, nowMs }, state), 10)
     })
     expect(waits).toEqual([1_000, 2_000, 4_000, 1_000])
   })
 
   test('ends only after good probes', () => {
     const state = afterSlowness()
-    expect(first({ ...withoutN3, health: N3_SLOW }, state)).toMatch(/n3 is on probation/)
+    expect(planUntilStep({ ...withoutN3, health: N3_SLOW }, state)).toMatch(/n3 is on probation/)
     // The probes must be good for a quarter of the probation of 10 s.
-    expect(first({ ...withoutN3, nowMs: 200_000 }, state)).toBe('2500 ms, join: n1 n2 +n3')
+    expect(planUntilStep({ ...withoutN3, nowMs: 200_000 }, state)).toBe('2500 ms, join: n1 n2 +n3')
   })
 
   test('survives a change of the manager, and its report names the measured delay and its length', () => {
@@ -65,7 +64,7 @@ describe('probation', () => {
     expect(demoted[0]?.reason).toMatch(/^n3 was demoted from c0, because it is slow \(sync 300 ms.* 10 s/)
     const stored = serverProbationsFromJson(serverProbationsToJson(probations))
     expect(serverProbationsToJson(stored)).toBe(serverProbationsToJson(probations))
-    expect(first({ ...withoutN3, probations: stored })).toBe('10000 ms, join: n1 n2 +n3')
+    expect(planUntilStep({ ...withoutN3, probations: stored })).toBe('10000 ms, join: n1 n2 +n3')
   })
 
   test('keeps its limits, whatever the znode holds', () => {
@@ -86,17 +85,17 @@ describe('probation', () => {
   )
 
   test('is cut to 10 s while no spare replaces the server', () => {
-    expect(first({ ...withoutN3, probations: LONGEST_PROBATION })).toBe('10000 ms, join: n1 n2 +n3')
+    expect(planUntilStep({ ...withoutN3, probations: LONGEST_PROBATION })).toBe('10000 ms, join: n1 n2 +n3')
   })
 
   test('does not keep a server with good probes from a chain that has one copy', () => {
     const alone = {
-      servers: three.filter(({ server }) => server !== 'n2'),
+      servers: THREE_SERVERS.filter(({ server }) => server !== 'n2'),
       chain: config(7, 'n1'),
       probations: LONGEST_PROBATION,
     }
-    expect(next(alone)).toBe('join: n1 +n3')
-    expect(next({ ...alone, health: [health('n1', { n3: 'silent' })] })).not.toMatch(/^join/)
+    expect(planOnce(alone)).toBe('join: n1 +n3')
+    expect(planOnce({ ...alone, health: [health('n1', { n3: 'silent' })] })).not.toMatch(/^join/)
   })
 
   test('is lifted by an order, which stays until the stored record is gone', () => {
@@ -108,13 +107,15 @@ describe('probation', () => {
 
   test('does not hold while the chain commits nothing', () => {
     const hung = ['n1', 'n2'].map((id) => health(id, {}, { isDiskHung: true, syncMs: 2_000 }))
-    expect(first({ ...withoutN3, health: hung }, afterSlowness())).toBe('500 ms, join: n1 n2 +n3')
+    expect(planUntilStep({ ...withoutN3, health: hung }, afterSlowness())).toBe('500 ms, join: n1 n2 +n3')
   })
 
   test('for slowness does not hold while one member serves alone, or if demotions are turned off', () => {
-    const servers = three.filter(({ server }) => server !== 'n2')
-    expect(next({ servers, chain: config(7, 'n1'), health: N3_SLOW }, afterSlowness())).toBe('join: n1 +n3')
-    expect(next({ ...withoutN3, health: N3_SLOW, demoteSlow: false }, afterSlowness())).toBe(
+    const servers = THREE_SERVERS.filter(({ server }) => server !== 'n2')
+    expect(planOnce({ servers, chain: config(7, 'n1'), health: N3_SLOW }, afterSlowness())).toBe(
+      'join: n1 +n3',
+    )
+    expect(planOnce({ ...withoutN3, health: N3_SLOW, demoteSlow: false }, afterSlowness())).toBe(
       'join: n1 n2 +n3',
     )
   })
@@ -129,14 +130,16 @@ describe('two slow members', () => {
   ]
 
   test('do not prevent each other from being replaced by a quick spare', () => {
-    expect(first({ ...fullChain, servers: four, health: healthWith(1) })).toBe('2000 ms, demote: n1 n2- n3')
+    expect(planUntilStep({ ...fullChain, servers: FOUR_SERVERS, health: healthWith(1) })).toBe(
+      '2000 ms, demote: n1 n2- n3',
+    )
   })
 
   test.each([
-    ['there is no spare', three, 1],
-    ['only the idle spare is quick', four, 150],
+    ['there is no spare', THREE_SERVERS, 1],
+    ['only the idle spare is quick', FOUR_SERVERS, 150],
   ])('stay if %s', (_, servers, n1SyncMs) => {
-    expect(first({ ...fullChain, servers, health: healthWith(n1SyncMs) })).not.toMatch(/demote/)
+    expect(planUntilStep({ ...fullChain, servers, health: healthWith(n1SyncMs) })).not.toMatch(/demote/)
   })
 })
 
@@ -146,8 +149,8 @@ test('a probation for a full disk doubles only after another one for a full disk
     const demotion = { chain: asChainId('c0'), server: asServerId('n3'), why: '' }
     const probations = [{ ...demotion, cause, lengthMs: 256_000, isOver: true }]
     const now = view({ ...withoutN3, probations })
-    updateRejoinProbations(now, state)
-    beginRejoinProbation(now, state, { ...demotion, cause: 'full' })
+    updateProbations(now, state)
+    beginProbation(now, state, { ...demotion, cause: 'full' })
     return [...state.probations.values()].map(({ record }) => record.lengthMs)
   }
   expect(lengthAfter('unreachable')).toEqual([1000])

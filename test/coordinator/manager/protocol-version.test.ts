@@ -3,15 +3,15 @@ import { planClusterChanges } from '../../../coordinator/manager/planner.ts'
 import { newPlannerState } from '../../../coordinator/manager/view.ts'
 import { asServerId } from '../../../protocol/ids.ts'
 import { FIRST_UPGRADABLE_PROTOCOL_VERSION } from '../../../protocol/versions.ts'
-import { config, next, server, type ViewSketch, view } from './sketch.ts'
+import { config, planOnce, server, type ViewSketch, view } from './sketch.ts'
 
 const [OLD, NEW] = [FIRST_UPGRADABLE_PROTOCOL_VERSION, FIRST_UPGRADABLE_PROTOCOL_VERSION + 1]
 /** Registers n1, n2 and so on, with the protocol versions that they support. */
 const servers = (...versions: number[]) =>
   versions.map((protocolVersion, i) => ({ ...server(`n${i + 1}`), protocolVersion }))
-// `config` takes an epoch and the members. `next` prints `nothing: <reason>` if the planner changes nothing.
-const whole = config(4, 'n1 n2 n3')
-const raised = { ...whole, protocolVersion: NEW }
+// `config` takes an epoch and the members. `planOnce` prints `nothing: <reason>` if the planner changes nothing.
+const oldChain = config(4, 'n1 n2 n3')
+const upgradedChain = { ...oldChain, protocolVersion: NEW }
 
 const proposed = (sketch: ViewSketch) =>
   planClusterChanges(view(sketch), newPlannerState()).proposals.map(({ config }) => config)
@@ -19,14 +19,18 @@ const upgradeFinished = { protocolVersion: NEW }
 
 test('a chain gets a new version once, and only after the operator has finished the upgrade', () => {
   const upgraded = servers(NEW, NEW, NEW)
-  expect(proposed({ servers: upgraded, chain: whole })).toEqual([])
-  expect(proposed({ servers: upgraded, chain: whole, ...upgradeFinished })).toEqual([{ ...raised, epoch: 5 }])
-  expect(proposed({ servers: upgraded, chain: raised, ...upgradeFinished })).toEqual([])
+  expect(proposed({ servers: upgraded, chain: oldChain })).toEqual([])
+  expect(proposed({ servers: upgraded, chain: oldChain, ...upgradeFinished })).toEqual([
+    { ...upgradedChain, epoch: 5 },
+  ])
+  expect(proposed({ servers: upgraded, chain: upgradedChain, ...upgradeFinished })).toEqual([])
 })
 
 test('a chain keeps its version while a member is old, but not because a spare is', () => {
-  expect(proposed({ servers: servers(NEW, NEW, OLD), chain: whole, ...upgradeFinished })).toEqual([])
-  expect(proposed({ servers: servers(NEW, NEW, NEW, OLD), chain: whole, ...upgradeFinished })).toHaveLength(1)
+  expect(proposed({ servers: servers(NEW, NEW, OLD), chain: oldChain, ...upgradeFinished })).toEqual([])
+  expect(
+    proposed({ servers: servers(NEW, NEW, NEW, OLD), chain: oldChain, ...upgradeFinished }),
+  ).toHaveLength(1)
 })
 
 test('a new chain begins with the version of its cluster, on servers that have it', () => {
@@ -44,7 +48,7 @@ test('a reset keeps the version, and needs a server that has it', () => {
 
 test('an older server does not join a chain that uses the new version, and the version does not fall', () => {
   const chain = { ...config(4, 'n1 n2'), protocolVersion: NEW }
-  expect(next({ servers: servers(NEW, NEW, OLD), chain })).toMatch(/^nothing: .*upgrade n3/)
+  expect(planOnce({ servers: servers(NEW, NEW, OLD), chain })).toMatch(/^nothing: .*upgrade n3/)
   expect(proposed({ servers: servers(NEW, NEW, OLD, NEW), chain })).toMatchObject([
     { joining: { server: 'n4' }, protocolVersion: NEW },
   ])
@@ -53,8 +57,10 @@ test('an older server does not join a chain that uses the new version, and the v
 test('a server from before the first version neither restarts a chain, nor gets a new one', () => {
   const back = server('n1', { incarnation: 2, holds: { c0: { epoch: 4, last: 9 } } })
   const chain = config(4, 'n1')
-  expect(next({ servers: [back], chain })).not.toMatch(/^nothing/)
-  expect(next({ servers: [{ ...back, protocolVersion: OLD - 1 }], chain })).toMatch(/^nothing: .*upgrade it/)
+  expect(planOnce({ servers: [back], chain })).not.toMatch(/^nothing/)
+  expect(planOnce({ servers: [{ ...back, protocolVersion: OLD - 1 }], chain })).toMatch(
+    /^nothing: .*upgrade it/,
+  )
   expect(proposed({ servers: servers(OLD, OLD, OLD) })).toHaveLength(1)
   expect(proposed({ servers: servers(OLD - 1, OLD - 1, OLD - 1) })).toEqual([])
 })

@@ -9,6 +9,25 @@ import { checkSites, drawPlacement, drawSites } from './site-checks.ts'
 import { type Chain, type Server, World } from './world.ts'
 
 const STEPS = 500
+/** Each run disables about a third of these. */
+const FAULTS = [
+  'crash',
+  'expire',
+  'wipe',
+  'drain',
+  'draining',
+  'fail',
+  'suspect',
+  'health',
+  'slow',
+  'failover',
+  'power-cut',
+  'reset',
+  'scale',
+  'move-head',
+  'balance',
+  'add-chain',
+]
 
 /**
  * Checks a configuration that a chain manager writes. The check uses the true state of the simulated servers,
@@ -36,6 +55,7 @@ function checkWrite(world: World, chain: Chain, proposal: ChainConfigProposal): 
   } else {
     expect(after.epoch, `epochs grow by one: ${where}`).toBe(before.epoch + 1)
   }
+
   const incarnation = (m: { server: string; incarnation: number }) => `${m.server}/${m.incarnation}`
   const incarnations = after.members.map(incarnation)
   const kept = before.members.map(incarnation).filter((one) => incarnations.includes(one))
@@ -43,22 +63,26 @@ function checkWrite(world: World, chain: Chain, proposal: ChainConfigProposal): 
     incarnations.filter((one) => kept.includes(one)),
     `order: ${where}`,
   ).toEqual(step === 'rotate' && before.yielding ? [...kept.slice(1), kept[0]] : kept)
+
   for (const member of serving) {
     const was = before.members.find((m) => incarnation(m) === incarnation(member))
     if (was?.serving || step === 'reset') continue
     const handedOff = chain.handoffs.has(`${incarnation(member)}/${before.epoch}`)
-    const seed = world.server(member.server)?.disk.get(after.chain)
+    const disk = world.server(member.server)?.disk.get(after.chain)
     const returns =
       step === 'return' &&
       lastMembersOf(before).includes(member.server) &&
-      (seed !== undefined || hasNeverOwnedSlots(before))
+      (disk !== undefined || hasNeverOwnedSlots(before))
     // The manager's view may be stale: the server may have died since, or even lost its disk.
     const server = world.server(member.server)
     if (step === 'return' && !(server?.up && server.registered === member.incarnation)) continue
     expect(handedOff || returns, `HandoffBeforeServing: ${where}`).toBe(true)
     if (returns)
-      expect(seed?.last ?? 0, `the seed holds all that was committed: ${where}`).toBe(chain.committed)
+      expect(disk?.last ?? 0, `the returning member holds all that was committed: ${where}`).toBe(
+        chain.committed,
+      )
   }
+
   for (const member of before.members) {
     if (kept.includes(incarnation(member))) continue
     const fence = world.fences.get(member.server)
@@ -92,20 +116,21 @@ function checkData(world: World, wiped: ReadonlySet<string>): void {
  */
 function checkRecovery(world: World, wiped: ReadonlySet<string>, step: number): number {
   // Do not draw from the world's rng, because that would change the rest of the run.
-  const rng = Math.imul(world.options.seed * STEPS + step, 0x9e3779b1) >>> 8
-  const heard = world.servers
-    .filter((_, i) => ((rng >>> (2 * i)) & 3) > 0)
+  const hash = Math.imul(world.options.seed * STEPS + step, 0x9e3779b1) >>> 8
+  // Each server gets two bits of the hash, so about three of four are reachable.
+  const reports = world.servers
+    .filter((_, i) => ((hash >>> (2 * i)) & 3) > 0)
     .map(({ id, memory, disk }) => ({
       server: id,
       configurations: [...memory.values()],
       held: new Map([...disk].map(([chain, { epoch }]) => [chain, epoch])),
     }))
-  let certain = 0
+  let checkedCount = 0
   for (const [id, chain] of world.chains) {
-    const { configurations, doubts } = recoverChainConfigs([id], heard)
+    const { configurations, doubts } = recoverChainConfigs([id], reports)
     const [config] = configurations
     if (chain.resetEpoch > 0 || config === undefined || doubts.length > 0) continue
-    certain += 1
+    checkedCount += 1
     for (const { server, incarnation } of servingMembers(config)) {
       if (wiped.has(`${id}/${server}/${incarnation}`)) continue
       const last = world.server(server)?.disk.get(id)?.last ?? 0
@@ -113,7 +138,7 @@ function checkRecovery(world: World, wiped: ReadonlySet<string>, step: number): 
       expect(last, `${server} would serve ${where}`).toBe(chain.committed)
     }
   }
-  return certain
+  return checkedCount
 }
 
 function wipe(world: World, server: Server, wiped: Set<string>): void {
@@ -126,42 +151,42 @@ function wipe(world: World, server: Server, wiped: Set<string>): void {
   }
 }
 
-function randomEvent(world: World, wiped: Set<string>, faults: (fault: string) => boolean): void {
+function randomEvent(world: World, wiped: Set<string>, isEnabled: (fault: string) => boolean): void {
   world.nowMs += world.draw(120)
   const server = world.pick(world.servers)
   const chainId = world.pick([...world.chains.keys()]) ?? ('c0' as ChainId)
   if (!server) return
   const replica = server.replicas.get(chainId)
-  const rng = world.draw(1000)
-  if (rng < 420) world.manage(world.draw(world.managers.length))
-  else if (rng < 600) world.adopt(server, chainId)
-  else if (rng < 780) world.act(server, chainId)
-  else if (rng < 880) world.commit(chainId)
-  else if (rng < 910) world.register(server)
-  else if (rng < 920) world.nowMs += world.draw(8_000)
-  else if (rng < 930 && faults('crash')) world.crash(server)
-  else if (rng < 945 && faults('expire') && (!server.up || world.draw(3) === 0)) world.expire(server)
-  else if (rng < 948 && faults('wipe')) wipe(world, server, wiped)
-  else if (rng < 956 && faults('drain')) {
+  const roll = world.draw(1000)
+  if (roll < 420) world.manage(world.draw(world.managers.length))
+  else if (roll < 600) world.adopt(server, chainId)
+  else if (roll < 780) world.act(server, chainId)
+  else if (roll < 880) world.commit(chainId)
+  else if (roll < 910) world.register(server)
+  else if (roll < 920) world.nowMs += world.draw(8_000)
+  else if (roll < 930 && isEnabled('crash')) world.crash(server)
+  else if (roll < 945 && isEnabled('expire') && (!server.up || world.draw(3) === 0)) world.expire(server)
+  else if (roll < 948 && isEnabled('wipe')) wipe(world, server, wiped)
+  else if (roll < 956 && isEnabled('drain')) {
     if (world.drains.has(server.id)) world.drains.delete(server.id)
     else world.drains.set(server.id, world.draw(2) === 0 ? 'at-once' : 'once-replaced')
-  } else if (rng < 960 && faults('draining')) server.draining = !server.draining
-  else if (rng < 962 && faults('scale')) world.wanted = 1 + world.draw(4)
-  else if (rng < 963 && faults('balance')) world.balance = true
-  else if (rng === 991 && faults('add-chain')) world.chainCount = Math.min(5, world.chainCount + 1)
-  else if (rng < 965 && faults('move-head')) world.heads.set(chainId, server.id)
-  else if (rng < 972 && faults('fail')) {
+  } else if (roll < 960 && isEnabled('draining')) server.draining = !server.draining
+  else if (roll < 962 && isEnabled('scale')) world.wanted = 1 + world.draw(4)
+  else if (roll < 963 && isEnabled('balance')) world.balance = true
+  else if (roll === 991 && isEnabled('add-chain')) world.chainCount = Math.min(5, world.chainCount + 1)
+  else if (roll < 965 && isEnabled('move-head')) world.heads.set(chainId, server.id)
+  else if (roll < 972 && isEnabled('fail')) {
     // Prefer a member that is still joining. Such members are rare, so a random choice would seldom hit one.
     const newcomer = world.chains.get(chainId)?.config?.members.find((m) => !m.serving)
-    const ill = newcomer && rng > 960 ? world.server(newcomer.server)?.replicas.get(chainId) : replica
-    if (ill) ill.failed = true
-  } else if (rng < 982 && faults('health')) world.reportHealth(server)
-  else if (rng < 985 && faults('suspect')) {
+    const failing = newcomer && roll > 960 ? world.server(newcomer.server)?.replicas.get(chainId) : replica
+    if (failing) failing.failed = true
+  } else if (roll < 982 && isEnabled('health')) world.reportHealth(server)
+  else if (roll < 985 && isEnabled('suspect')) {
     const suspect = world.pick(world.servers)
     if (suspect) world.report(server, chainId, 'member', suspect.id)
-  } else if (rng < 990 && faults('failover')) world.failover(world.draw(2))
-  else if (rng < 991 && faults('power-cut')) for (const one of world.servers) world.crash(one)
-  else if (rng < 993 && faults('reset')) {
+  } else if (roll < 990 && isEnabled('failover')) world.failover(world.draw(2))
+  else if (roll < 991 && isEnabled('power-cut')) for (const one of world.servers) world.crash(one)
+  else if (roll < 993 && isEnabled('reset')) {
     const chain = world.chains.get(chainId)
     if (chain) chain.reset = { server: server.id, incarnation: null }
   }
@@ -172,7 +197,7 @@ function resetWhereLost(world: World): void {
   for (const [id, chain] of world.chains) {
     const { config } = chain
     if (!config) continue
-    const hopeless = servingMembers(config).every(({ server, incarnation }) => {
+    const isLost = servingMembers(config).every(({ server, incarnation }) => {
       const one = world.server(server)
       return one?.registered !== incarnation && !((one?.disk.get(id)?.epoch ?? 0) >= 1)
     })
@@ -182,41 +207,23 @@ function resetWhereLost(world: World): void {
       (newcomer && world.server(newcomer.server)) ??
       world.servers.find((s) => (s.disk.get(id)?.epoch ?? 0) >= 1) ??
       world.servers[0]
-    if (hopeless && candidate) chain.reset = { server: candidate.id, incarnation: null }
+    if (isLost && candidate) chain.reset = { server: candidate.id, incarnation: null }
   }
 }
 
 function runSeed(seed: number, totals: Record<string, number>): void {
-  const first = new Rng(seed)
+  const rng = new Rng(seed)
   const world = new World({
     seed,
-    serverCount: 2 + first.below(5),
-    chainCount: 1 + first.below(3),
-    replicationFactor: 1 + first.below(3),
+    serverCount: 2 + rng.below(5),
+    chainCount: 1 + rng.below(3),
+    replicationFactor: 1 + rng.below(3),
   })
-  const off = new Set(
-    [
-      'crash',
-      'expire',
-      'wipe',
-      'drain',
-      'draining',
-      'fail',
-      'suspect',
-      'health',
-      'slow',
-      'failover',
-      'power-cut',
-      'reset',
-      'scale',
-      'move-head',
-      'balance',
-      'add-chain',
-    ].filter(() => first.below(3) === 0),
-  )
-  const siteRng = first.fork('sites')
+  const disabledFaults = new Set(FAULTS.filter(() => rng.below(3) === 0))
+  const siteRng = rng.fork('sites')
   const hasSites = siteRng.chance(0.5)
   if (hasSites) drawSites(world, siteRng)
+
   const wiped = new Set<string>()
   world.onWrite = (chain, proposal) => {
     checkWrite(world, chain, proposal)
@@ -226,13 +233,14 @@ function runSeed(seed: number, totals: Record<string, number>): void {
   }
   for (const server of world.servers) world.register(server)
   for (let step = 0; step < STEPS; step++) {
-    const slow = step === 50 && !off.has('slow') && world.pick(world.servers)
+    const slow = step === 50 && !disabledFaults.has('slow') && world.pick(world.servers)
     if (slow) world.reportHealth(slow, true)
-    randomEvent(world, wiped, (fault) => !off.has(fault))
+    randomEvent(world, wiped, (fault) => !disabledFaults.has(fault))
     if (hasSites && siteRng.chance(0.005)) drawPlacement(world, siteRng)
     checkData(world, wiped)
     if (step % 20 === 0) totals['recovered'] = (totals['recovered'] ?? 0) + checkRecovery(world, wiped, step)
   }
+
   world.heal()
   for (let round = 0; round < 400; round++) {
     if (round % 60 === 59) resetWhereLost(world)
@@ -260,7 +268,7 @@ export function checkRandomRuns(seedCount: number): void {
     }
   }
   // The random runs prove little unless they made the manager take each of these difficult steps.
-  const steps = [
+  const requiredEvents = [
     'create',
     'join',
     'append',
@@ -271,9 +279,6 @@ export function checkRandomRuns(seedCount: number): void {
     'leave',
     'demote',
     'return',
-  ]
-  for (const step of [
-    ...steps,
     'stay',
     'reset',
     'cancel-join',
@@ -281,7 +286,8 @@ export function checkRandomRuns(seedCount: number): void {
     'commits',
     'recovered',
     'moves ended',
-  ]) {
-    expect(totals[step] ?? 0, `${step} of ${JSON.stringify(totals)}`).toBeGreaterThan(5)
+  ]
+  for (const event of requiredEvents) {
+    expect(totals[event] ?? 0, `${event} of ${JSON.stringify(totals)}`).toBeGreaterThan(5)
   }
 }

@@ -2,8 +2,8 @@
  * Tests how free disk space decides which servers leave and join a chain.
  *
  * - `config(epoch, members, joiner)` lists the members from head to tail.
- * - `next` plans once, and returns `<step>: <new members>` or `nothing: <reason>`.
- * - `first` plans for up to 12 s, and returns the first step with its delay: `500 ms, <step>: ...`.
+ * - `planOnce` returns `<step>: <new members>` or `nothing: <reason>`.
+ * - `planUntilStep` plans for up to 12 s, and also returns the delay: `500 ms, <step>: ...`.
  * - Among the members, `n1-` is leaving, and `+n1` is joining.
  * - The time is 100,000 ms unless `nowMs` is given.
  */
@@ -12,7 +12,7 @@ import { newPlannerState } from '../../../coordinator/manager/view.ts'
 import type { ServerRegistration } from '../../../protocol/cluster.ts'
 import { asServerId } from '../../../protocol/ids.ts'
 import type { SpaceLevel } from '../../../protocol/space.ts'
-import { C0, config, first, next, server } from './sketch.ts'
+import { C0, config, planOnce, planUntilStep, server } from './sketch.ts'
 
 /**
  * A server with `roomBytes` of room and a reserve of 100 bytes. One with `storedBytes` has been a member.
@@ -31,7 +31,7 @@ function withSpace(
 }
 const ample = (id: string) => withSpace(id, 'ample', { roomBytes: 5000, storedBytes: 1000 })
 const full = (id: string) => withSpace(id, 'full', { roomBytes: -5, storedBytes: 1000 })
-const joinDecision = (...servers: ServerRegistration[]) => next({ servers, chain: config(5, 'n1 n2') })
+const joinDecision = (...servers: ServerRegistration[]) => planOnce({ servers, chain: config(5, 'n1 n2') })
 const JOINS = 'join: n1 n2 +n3'
 const STAYS_OUT = expect.stringMatching(/^nothing.*n3 has (no|hardly any) room on its disk/)
 
@@ -39,14 +39,14 @@ test('a member that is low on space leaves only if two others have ample room', 
   const chain = config(5, 'n1 n2 n3')
   const low = withSpace('n2', 'low', { roomBytes: 20, storedBytes: 1000 })
   // The planner waits 750 ms, in case the others are about to report low space too.
-  expect(first({ servers: [ample('n1'), low, ample('n3')], chain })).toBe('750 ms, demote: n1 n2- n3')
+  expect(planUntilStep({ servers: [ample('n1'), low, ample('n3')], chain })).toBe('750 ms, demote: n1 n2- n3')
   expect(
-    first({
+    planUntilStep({
       servers: [ample('n1'), low, withSpace('n3', 'enough', { roomBytes: 90, storedBytes: 1000 })],
       chain,
     }),
   ).toMatch(/^nothing/)
-  expect(first({ servers: [full('n1'), full('n2'), full('n3')], chain })).toMatch(/^nothing/)
+  expect(planUntilStep({ servers: [full('n1'), full('n2'), full('n3')], chain })).toMatch(/^nothing/)
 })
 
 test('a join that replaces a member goes on while that member alternates between low and enough space', () => {
@@ -60,7 +60,7 @@ test('a join that replaces a member goes on while that member alternates between
       factor: 2,
       nowMs: 100_000 + 1000 * second,
     }
-    expect(next(sketch, state)).toMatch(/^nothing/)
+    expect(planOnce(sketch, state)).toMatch(/^nothing/)
   }
 })
 
@@ -92,5 +92,5 @@ test('a full chain takes a former member back, and a new one with an equal disk'
 test('a chain that was down takes its second member back, however full that is', () => {
   const chain = { ...config(5, 'n1'), lastMembers: ['n1', 'n2'].map(asServerId) }
   const servers = [full('n1'), withSpace('n2', 'exhausted', { roomBytes: -60, storedBytes: 500 })]
-  expect(next({ servers, chain })).toBe('join: n1 +n2')
+  expect(planOnce({ servers, chain })).toBe('join: n1 +n2')
 })

@@ -5,6 +5,9 @@ import type { Rng } from '../../../workbench/sim/kernel/rng.ts'
 import type { World } from './world.ts'
 
 const SITES = ['a', 'b', 'c']
+/** Matches a site that appears again after another one, as in `aba`. */
+const SPLIT_SITE = /(.)(?!\1).+\1/
+const HOUR_MS = 3_600_000
 
 export function drawSites(world: World, rng: Rng): void {
   const sites = SITES.slice(0, rng.pick([2, 2, 3]))
@@ -34,7 +37,7 @@ export function checkSites(world: World): void {
   for (const [id, { config }] of world.chains) {
     const sites = sitesOf(world, config)
     const where = `${id} is ${sites.join('')}, placed as ${JSON.stringify(placement)}`
-    expect(sites.join(''), `one piece: ${where}`).not.toMatch(/(.)(?!\1).+\1/)
+    expect(sites.join(''), `one piece: ${where}`).not.toMatch(SPLIT_SITE)
     expect(sites[0], `head: ${where}`).toBe(
       placement.find(({ site }) => sites.includes(site))?.site ?? sites[0],
     )
@@ -47,7 +50,7 @@ export function checkSites(world: World): void {
   }
   const epochs = epochsOf(world)
   for (let round = 0; round < 5; round++) {
-    world.nowMs += 3_600_000
+    world.nowMs += HOUR_MS
     world.healthyRound()
   }
   expect(epochsOf(world), 'nothing changes any more').toEqual(epochs)

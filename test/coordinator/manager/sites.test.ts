@@ -4,7 +4,7 @@ import { newPlannerState } from '../../../coordinator/manager/view.ts'
 import { asServerId } from '../../../protocol/ids.ts'
 import { placementFromText } from '../../../protocol/site-placement.ts'
 import { checkSites, sitesOf } from './site-checks.ts'
-import { C0, config, next, server, view } from './sketch.ts'
+import { C0, config, planOnce, server, view } from './sketch.ts'
 import { World } from './world.ts'
 
 const QUIET_ROUNDS_MIN = 12
@@ -99,14 +99,14 @@ describe('a new chain', () => {
     expect(membersOf(startWorld({ sites: 'aba', replicationFactor: 3, placement: 'none' }))).toBe('n1 n3 n2')
     const servers = [...'aab'].map((zone, i) => server(`n${i + 1}`, { zone }))
     const state = newPlannerState({ quietMs: 0 })
-    expect(next({ servers }, state)).toBe('create: n1 n2 n3')
+    expect(planOnce({ servers }, state)).toBe('create: n1 n2 n3')
   })
 
   test('waits for the servers of its sites', () => {
-    const sketch = view({ servers: ['n1', 'n2', 'n3'].map((id) => ({ ...server(id), site: 'a' })) })
+    const baseView = view({ servers: ['n1', 'n2', 'n3'].map((id) => ({ ...server(id), site: 'a' })) })
     const { waiting } = planClusterChanges({
-      ...sketch,
-      options: { ...sketch.options, placement: parsePlacement('a:2,b:1') },
+      ...baseView,
+      options: { ...baseView.options, placement: parsePlacement('a:2,b:1') },
     })
     expect(waiting[0]?.reason).toBe('c0 waits for 1 of its servers in site b to register')
   })
@@ -187,9 +187,9 @@ describe('a lost site', () => {
 
   test('is named for the operator', () => {
     const servers = ['n1', 'n2', 'n3'].map((id) => ({ ...server(id), site: 'a' }))
-    const sketch = view({ servers, chain: config(5, 'n1 n2 n3') })
-    const options = { ...sketch.options, placement: parsePlacement('a:2,b:1') }
-    expect(planClusterChanges({ ...sketch, options }, newPlannerState()).misplaced[0]?.reason).toMatch(
+    const baseView = view({ servers, chain: config(5, 'n1 n2 n3') })
+    const options = { ...baseView.options, placement: parsePlacement('a:2,b:1') }
+    expect(planClusterChanges({ ...baseView, options }, newPlannerState()).misplaced[0]?.reason).toMatch(
       /^c0 has 0 of 1 members in site b: start a server with --site b/,
     )
   })

@@ -18,6 +18,7 @@ import type { ServerDemotionRecord } from '../../../protocol/probation.ts'
 import { SLOT_COUNT } from '../../../protocol/slots.ts'
 
 export const C0 = asChainId('c0')
+const CONFIG_DATA_VERSION = 7
 
 interface HeldSketch extends Pick<StoredChainData, 'unreadable' | 'damage' | 'mayLackWrites'> {
   readonly epoch: number
@@ -93,15 +94,16 @@ export function config(epoch: number, members: string, joining: string | null = 
   return { chain: C0, epoch: asEpoch(epoch), members: parsed, joining: joiner, slots: [[0, SLOT_COUNT - 1]] }
 }
 
-export const show = (c: ChainConfig) =>
-  c.members
-    .map(
-      ({ server: id, incarnation, serving, leaving }) =>
-        `${id}${incarnation === 1 ? '' : `@${incarnation}`}${serving ? '' : '*'}${leaving ? '-' : ''}`,
-    )
-    .join(' ') +
-  (c.joining ? ` +${c.joining.server}` : '') +
-  (c.yielding ? ' yielding' : '')
+/** Prints a configuration in the notation of `config`. `+n1` is the joiner. */
+export function formatMembers({ members, joining, yielding }: ChainConfig): string {
+  const words = members.map(
+    ({ server: id, incarnation, serving, leaving }) =>
+      `${id}${incarnation === 1 ? '' : `@${incarnation}`}${serving ? '' : '*'}${leaving ? '-' : ''}`,
+  )
+  if (joining) words.push(`+${joining.server}`)
+  if (yielding) words.push('yielding')
+  return words.join(' ')
+}
 
 export function report(
   id: string,
@@ -199,7 +201,7 @@ export const view = (sketch: ViewSketch): ManagerClusterView => ({
           C0,
           {
             config: sketch.chain,
-            dataVersion: 7,
+            dataVersion: CONFIG_DATA_VERSION,
             reports: [...(sketch.reports ?? []), ...signsOfLife(sketch)],
             reset: sketch.reset ?? null,
           },
@@ -239,29 +241,29 @@ function returnedLeases({ chain, servers }: ViewSketch): Record<string, number> 
 }
 
 /** Returns the planner's decision for c0, as `step: members`. */
-export function next(sketch: ViewSketch, state = newPlannerState()): string {
-  const { proposals, waiting, refusedResets, endedMoves } = planClusterChanges(view(sketch), state)
+export function planOnce(sketch: ViewSketch, state = newPlannerState()): string {
+  const { proposals, waiting, refusedResets, endedHeadOrders } = planClusterChanges(view(sketch), state)
   const [proposal] = proposals
   if (!proposal)
-    return `nothing: ${[...refusedResets, ...endedMoves, ...waiting].map(({ reason }) => reason).join(' | ')}`
+    return `nothing: ${[...refusedResets, ...endedHeadOrders, ...waiting].map(({ reason }) => reason).join(' | ')}`
   if (sketch.chain) {
-    expect(proposal.expectedVersion).toBe(7)
+    expect(proposal.expectedVersion).toBe(CONFIG_DATA_VERSION)
     expect(proposal.config.epoch).toBe(sketch.chain.epoch + 1)
   }
-  return `${proposal.step}: ${show(proposal.config)}`
+  return `${proposal.step}: ${formatMembers(proposal.config)}`
 }
 
 /**
  * Plans every 50 ms from an unchanged view, for 12 s at most.
  * @returns the first decision with its time, such as `500 ms, leave: n1 n2- n3`, or else the last refusal.
  */
-export function first(sketch: ViewSketch, state = newPlannerState()): string {
+export function planUntilStep(sketch: ViewSketch, state = newPlannerState()): string {
   for (let ms = 0; ; ms += 50) {
-    const decision = next({ ...sketch, nowMs: (sketch.nowMs ?? 100_000) + ms }, state)
+    const decision = planOnce({ ...sketch, nowMs: (sketch.nowMs ?? 100_000) + ms }, state)
     if (!decision.startsWith('nothing')) return `${ms} ms, ${decision}`
     if (ms === 12_000) return decision
   }
 }
 
-export const three = [server('n1'), server('n2'), server('n3')]
-export const four = [...three, server('n4')]
+export const THREE_SERVERS = [server('n1'), server('n2'), server('n3')]
+export const FOUR_SERVERS = [...THREE_SERVERS, server('n4')]

@@ -162,8 +162,8 @@ describe('moves of slots', () => {
           reports,
         }),
       )
-    const { proposals, doneOrders } = planWith(storedHandover('n1', 5), storedHandover('n2', 5))
-    expect(doneOrders).toEqual([ORDER])
+    const { proposals, doneSlotOrders } = planWith(storedHandover('n1', 5), storedHandover('n2', 5))
+    expect(doneSlotOrders).toEqual([ORDER])
     expect(proposals[0]?.config.moving).toEqual({ number: 5, from: C1, to: C0, slots: [HIGH] })
     const late = planWith(storedHandover('n1', 5))
     expect(late.proposals).toEqual([])
@@ -342,7 +342,7 @@ describe('a chain that is not wanted', () => {
 
   test('gets no slots', () => {
     expect(
-      planClusterChanges(withUnwanted(C1, viewOf([chain(C0, [ALL]), chain(C1, [])]))).doneOrders,
+      planClusterChanges(withUnwanted(C1, viewOf([chain(C0, [ALL]), chain(C1, [])]))).doneSlotOrders,
     ).toEqual([ORDER])
     const moving = viewOf([chain(C0, [ALL], WITH_MOVE), chain(C1, [], WITH_MOVE)], { reports: storedByAll })
     expect(steps(withUnwanted(C1, moving))).toEqual({ now: ['cancel-move'], later: ['cancel-move'] })

@@ -2,8 +2,8 @@
  * Tests when the planner demotes a member whose disk, links or CPU are slow.
  *
  * - `config(epoch, members, joiner)` lists the members from head to tail.
- * - `next` plans once, and returns `<step>: <new members>` or `nothing: <reason>`.
- * - `first` plans for up to 12 s, and returns the first step with its delay: `500 ms, <step>: ...`.
+ * - `planOnce` returns `<step>: <new members>` or `nothing: <reason>`.
+ * - `planUntilStep` plans for up to 12 s, and also returns the delay: `500 ms, <step>: ...`.
  * - Among the members, `n1-` is leaving, `n1*` does not serve yet, and `+n1` is joining.
  * - The time is 100,000 ms unless `nowMs` is given.
  */
@@ -13,7 +13,18 @@ import { planClusterChanges } from '../../../coordinator/manager/planner.ts'
 import { newPlannerState } from '../../../coordinator/manager/view.ts'
 import type { ServerRegistration } from '../../../protocol/cluster.ts'
 import { Rng } from '../../../workbench/sim/kernel/rng.ts'
-import { C0, config, first, four, health, next, report, server, three, view } from './sketch.ts'
+import {
+  C0,
+  config,
+  FOUR_SERVERS,
+  health,
+  planOnce,
+  planUntilStep,
+  report,
+  server,
+  THREE_SERVERS,
+  view,
+} from './sketch.ts'
 
 const chain = config(5, 'n1 n2 n3')
 const slowDisk = (id: string, syncMs = 300) => health(id, {}, { syncMs })
@@ -28,16 +39,18 @@ describe('a slow member', () => {
     [5_000, /^20[05]0 ms, demote/],
   ])('leaves sooner the slower it is: syncs of %i ms', (syncMs, expected) => {
     const reports = [health('n1'), slowDisk('n2', syncMs), health('n3')]
-    expect(first({ servers: three, chain, health: reports })).toMatch(expected)
+    expect(planUntilStep({ servers: THREE_SERVERS, chain, health: reports })).toMatch(expected)
   })
 
   test('stays if an operator has turned demotions off', () => {
-    expect(first({ servers: three, chain, health: [slowDisk('n2')], demoteSlow: false })).toMatch(/^nothing/)
+    expect(
+      planUntilStep({ servers: THREE_SERVERS, chain, health: [slowDisk('n2')], demoteSlow: false }),
+    ).toMatch(/^nothing/)
   })
 
   test('is demoted for a slow disk even if it is busy', () => {
     const busy = health('n1', { n2: { roundTripMs: 10 } }, { syncMs: 210, isBusy: true })
-    expect(first({ servers: three, chain, health: [busy] })).toMatch(/demote: n1- n2 n3/)
+    expect(planUntilStep({ servers: THREE_SERVERS, chain, health: [busy] })).toMatch(/demote: n1- n2 n3/)
   })
 
   test('is demoted for slow links even if it is busy', () => {
@@ -48,7 +61,7 @@ describe('a slow member', () => {
       health('n2', { n1: slow, n3: slow }, busy),
       health('n3', { n1: {}, n2: slow }, busy),
     ]
-    expect(first({ servers: three, chain, health: reports })).toMatch(/demote: n1 n2- n3/)
+    expect(planUntilStep({ servers: THREE_SERVERS, chain, health: reports })).toMatch(/demote: n1 n2- n3/)
   })
 
   test.each([
@@ -61,66 +74,70 @@ describe('a slow member', () => {
       health('n2', { n1: slow, n3: slow }),
       health('n3', { n1: quick, n2: slow }),
     ]
-    expect(first({ servers: three, chain, health: reports })).toMatch(expected)
+    expect(planUntilStep({ servers: THREE_SERVERS, chain, health: reports })).toMatch(expected)
   })
 
   test('TwoServeOn: in a chain of two, a spare serves first', () => {
     const state = newPlannerState()
-    const sketch = { servers: three, factor: 2, health: [slowDisk('n1')] }
+    const sketch = { servers: THREE_SERVERS, factor: 2, health: [slowDisk('n1')] }
     const pair = config(5, 'n1 n2')
-    expect(first({ ...sketch, servers: three.slice(0, 2), chain: pair })).toMatch(/n1 is slow, but stays/)
-    expect(first({ ...sketch, chain: pair }, state)).toMatch(/join: n1 n2 \+n3/)
+    expect(planUntilStep({ ...sketch, servers: THREE_SERVERS.slice(0, 2), chain: pair })).toMatch(
+      /n1 is slow, but stays/,
+    )
+    expect(planUntilStep({ ...sketch, chain: pair }, state)).toMatch(/join: n1 n2 \+n3/)
     const later = { ...sketch, nowMs: 103_000 }
-    expect(next({ ...later, chain: config(6, 'n1 n2', 'n3') }, state)).toMatch(/^nothing/)
-    expect(next({ ...later, chain: config(7, 'n1 n2 n3*') }, state)).toMatch(/^nothing/)
-    expect(next({ ...later, chain: config(8, 'n1 n2 n3') }, state)).toBe('demote: n1- n2 n3')
+    expect(planOnce({ ...later, chain: config(6, 'n1 n2', 'n3') }, state)).toMatch(/^nothing/)
+    expect(planOnce({ ...later, chain: config(7, 'n1 n2 n3*') }, state)).toMatch(/^nothing/)
+    expect(planOnce({ ...later, chain: config(8, 'n1 n2 n3') }, state)).toBe('demote: n1- n2 n3')
   })
 
   test('a head finishes its writes before it is dropped', () => {
     const state = newPlannerState()
-    const sketch = { servers: three, health: [slowDisk('n1')] }
-    expect(first({ ...sketch, chain }, state)).toMatch(/demote: n1- n2 n3/)
+    const sketch = { servers: THREE_SERVERS, health: [slowDisk('n1')] }
+    expect(planUntilStep({ ...sketch, chain }, state)).toMatch(/demote: n1- n2 n3/)
     const later = { ...sketch, chain: config(6, 'n1- n2 n3'), nowMs: 103_000 }
-    expect(next(later, state)).toMatch(/^nothing/)
-    expect(next({ ...later, reports: [report('n1', 6, 'left')] }, state)).toBe('drop-left: n2 n3')
+    expect(planOnce(later, state)).toMatch(/^nothing/)
+    expect(planOnce({ ...later, reports: [report('n1', 6, 'left')] }, state)).toBe('drop-left: n2 n3')
   })
 
   test('is the one that leaves a chain that is to have one member', () => {
-    const sketch = { servers: three, factor: 1, chain: config(5, 'n1 n2'), health: [slowDisk('n1')] }
-    expect(first(sketch)).toMatch(/leave: n1- n2$/)
+    const sketch = { servers: THREE_SERVERS, factor: 1, chain: config(5, 'n1 n2'), health: [slowDisk('n1')] }
+    expect(planUntilStep(sketch)).toMatch(/leave: n1- n2$/)
   })
 
   test('is chosen as surplus only once its slowness is proven', () => {
-    const sketch = { servers: four, chain: config(5, 'n1 n2 n3 n4'), health: [slowDisk('n2', 101)] }
-    expect(first(sketch)).toMatch(/^40[05]0 ms, demote: n1 n2- n3 n4$/)
+    const sketch = { servers: FOUR_SERVERS, chain: config(5, 'n1 n2 n3 n4'), health: [slowDisk('n2', 101)] }
+    expect(planUntilStep(sketch)).toMatch(/^40[05]0 ms, demote: n1 n2- n3 n4$/)
   })
 
   test('TwoServeOn is asserted', () => {
     const proposal = { chain: C0, config: config(6, 'n1 n2-'), expectedVersion: 7, reason: 'wrong' }
-    const seen = view({ servers: three, chain: config(5, 'n1 n2') })
+    const seen = view({ servers: THREE_SERVERS, chain: config(5, 'n1 n2') })
     expect(() => checkConfigProposalSafety(seen, { ...proposal, step: 'demote' })).toThrow(/TwoServeOn/)
   })
 
   test('in a chain of two, the spare shows whose links are slow', () => {
     const state = newPlannerState()
     const slow = { roundTripMs: 200 }
-    const sketch = { servers: three, factor: 2, health: [health('n1', { n2: slow, n3: slow })] }
+    const sketch = { servers: THREE_SERVERS, factor: 2, health: [health('n1', { n2: slow, n3: slow })] }
     const withSpare = { ...sketch, health: [...sketch.health, health('n2', { n3: 'answers' })] }
-    expect(first({ ...withSpare, chain: config(5, 'n1 n2') }, state)).toMatch(/join: n1 n2 \+n3/)
-    expect(first({ ...withSpare, chain, nowMs: 103_000 }, state)).toMatch(/demote: n1- n2 n3/)
+    expect(planUntilStep({ ...withSpare, chain: config(5, 'n1 n2') }, state)).toMatch(/join: n1 n2 \+n3/)
+    expect(planUntilStep({ ...withSpare, chain, nowMs: 103_000 }, state)).toMatch(/demote: n1- n2 n3/)
   })
 
   test('in a chain of two, no spare joins that would leave again as surplus', () => {
     const far = { roundTripMs: 300, shortestMs: 300 }
     const reports = [health('n1', { n2: { roundTripMs: 200 } }), health('n3', { n1: far, n2: far })]
-    const sketch = { servers: three, factor: 2, health: reports, chain: config(5, 'n1 n2') }
-    expect(first(sketch)).toMatch(/^nothing/)
+    const sketch = { servers: THREE_SERVERS, factor: 2, health: reports, chain: config(5, 'n1 n2') }
+    expect(planUntilStep(sketch)).toMatch(/^nothing/)
   })
 
   test('a join is cancelled if the joiner lacks CPU time, but not if its syncs are slow while it copies', () => {
-    const sketch = { servers: four, chain: config(5, 'n1 n2', 'n3') }
-    expect(first({ ...sketch, health: [health('n3', {}, { lagMs: 190 })] })).toMatch(/cancel-join: n1 n2/)
-    expect(first({ ...sketch, health: [slowDisk('n3')] })).toMatch(/^nothing/)
+    const sketch = { servers: FOUR_SERVERS, chain: config(5, 'n1 n2', 'n3') }
+    expect(planUntilStep({ ...sketch, health: [health('n3', {}, { lagMs: 190 })] })).toMatch(
+      /cancel-join: n1 n2/,
+    )
+    expect(planUntilStep({ ...sketch, health: [slowDisk('n3')] })).toMatch(/^nothing/)
   })
 })
 
@@ -132,38 +149,48 @@ describe('a tail that is 400 ms away', () => {
   const serversInSites = (sites: string) => [...sites].map((site, i) => ({ ...server(`n${i + 1}`), site }))
 
   test('stays if it is in another site, even if that site used to be nearer', () => {
-    expect(first({ servers: serversInSites('aab'), chain, health: distantTailReports(1) })).toMatch(
+    expect(planUntilStep({ servers: serversInSites('aab'), chain, health: distantTailReports(1) })).toMatch(
       /^nothing/,
     )
   })
 
   test('is demoted if it is in the same site, or if its neighbour is much nearer', () => {
-    expect(first({ servers: serversInSites('aaa'), chain, health: distantTailReports(400) })).toMatch(
+    expect(planUntilStep({ servers: serversInSites('aaa'), chain, health: distantTailReports(400) })).toMatch(
       /demote: n1 n2 n3-/,
     )
     const neighbour = health('n4', { n2: { roundTripMs: 80 } })
     expect(
-      first({ servers: serversInSites('aabb'), chain, health: [...distantTailReports(80), neighbour] }),
+      planUntilStep({
+        servers: serversInSites('aabb'),
+        chain,
+        health: [...distantTailReports(80), neighbour],
+      }),
     ).toMatch(/n3-/)
   })
 
   test('keeps a member in the chain whose own delay is small beside that distance', () => {
     const withSyncs = (syncMs: number) => [slowDisk('n1', syncMs), ...distantTailReports(400).slice(1)]
-    expect(first({ servers: serversInSites('aab'), chain, health: withSyncs(1_100) })).toMatch(/^nothing/)
-    expect(first({ servers: serversInSites('aab'), chain, health: withSyncs(1_300) })).toMatch(
+    expect(planUntilStep({ servers: serversInSites('aab'), chain, health: withSyncs(1_100) })).toMatch(
+      /^nothing/,
+    )
+    expect(planUntilStep({ servers: serversInSites('aab'), chain, health: withSyncs(1_300) })).toMatch(
       /demote: n1- n2 n3/,
     )
   })
 
   test('is not put next to a member of its site if their link is slow', () => {
     const reports = [health('n1', { n3: { roundTripMs: 200 } })]
-    expect(first({ servers: serversInSites('aba'), chain, health: [] })).toMatch(/^0 ms, yield/)
-    expect(first({ servers: serversInSites('aba'), chain, health: reports })).toMatch(/^nothing/)
+    expect(planUntilStep({ servers: serversInSites('aba'), chain, health: [] })).toMatch(/^0 ms, yield/)
+    expect(planUntilStep({ servers: serversInSites('aba'), chain, health: reports })).toMatch(/^nothing/)
   })
 
   test('without sites, stays only if it has always been that far', () => {
-    expect(first({ servers: three, chain, health: distantTailReports(400) })).toMatch(/^nothing/)
-    expect(first({ servers: three, chain, health: distantTailReports(1) })).toMatch(/demote: n1 n2 n3-/)
+    expect(planUntilStep({ servers: THREE_SERVERS, chain, health: distantTailReports(400) })).toMatch(
+      /^nothing/,
+    )
+    expect(planUntilStep({ servers: THREE_SERVERS, chain, health: distantTailReports(1) })).toMatch(
+      /demote: n1 n2 n3-/,
+    )
   })
 })
 
@@ -257,7 +284,7 @@ function demotionsIn(
   serverCount: number,
 ): { serverIndex: number; second: number }[] {
   const rng = new Rng(serverCount)
-  const servers = four.slice(0, serverCount)
+  const servers = FOUR_SERVERS.slice(0, serverCount)
   const state = newPlannerState()
   const demotions: { serverIndex: number; second: number }[] = []
   let members = ['n1', 'n2', 'n3']

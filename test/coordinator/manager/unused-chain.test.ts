@@ -5,13 +5,13 @@
 import { expect, test } from 'vitest'
 import { planClusterChanges } from '../../../coordinator/manager/planner.ts'
 import type { ChainConfig } from '../../../protocol/chain-config.ts'
-import { C0, config, server, show, view } from './sketch.ts'
+import { C0, config, formatMembers, server, view } from './sketch.ts'
 
 const ADDED: ChainConfig = { ...config(1, 'n1 n2'), slots: [] }
 const [N1, N2] = [server('n1', { incarnation: 2 }), server('n2', { incarnation: 2 })]
 /** Returns the members of each proposed configuration. `n1@2` is n1 in its second incarnation. */
 const proposedMembers = (chain: ChainConfig, servers = [N1, N2]) =>
-  planClusterChanges(view({ chain, servers })).proposals.map((proposal) => show(proposal.config))
+  planClusterChanges(view({ chain, servers })).proposals.map((proposal) => formatMembers(proposal.config))
 
 test('an unused chain is created again once all its members are back without its data', () => {
   expect(proposedMembers(ADDED, [N1])).toEqual([])

@@ -374,7 +374,7 @@ export class World {
         checkRest(seen, manager.state)
       manager.proposals = [...next.proposals]
       for (const fence of next.fences) this.#writeFence(fence)
-      for (const { chain } of next.endedMoves) {
+      for (const { chain } of next.endedHeadOrders) {
         this.heads.delete(chain)
         this.count('moves ended')
       }

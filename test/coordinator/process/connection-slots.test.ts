@@ -57,11 +57,11 @@ test('a client with the id of a session but not its password cannot end that ses
 })
 
 test('unauthenticated clients that take all connection slots of an address do not keep out the cluster’s processes', async () => {
-  const earlyMember = clusterClient()
-  await earlyMember.create('/before', null, { ephemeral: true })
+  const earlyClusterClient = clusterClient()
+  await earlyClusterClient.create('/before', null, { ephemeral: true })
 
   const rawClients: RawClient[] = []
-  // An authenticated member of the cluster uses no connection slot, so all slots are still free.
+  // An authenticated process of the cluster uses no connection slot, so all slots are still free.
   while (rawClients.length < CONNECTION_SLOTS) rawClients.push(await ensemble.connect(1, LONG_SESSION))
   await expect(RawClient.connect(ensemble.addressOf(1))).rejects.toThrow(Disconnected)
 
@@ -69,10 +69,10 @@ test('unauthenticated clients that take all connection slots of an address do no
     const { host, port } = ensemble.addressOf(1)
     return connect(port, host).on('error', () => {})
   })
-  const lateMember = clusterClient()
-  await lateMember.create('/after', null, { ephemeral: true })
-  expect(await lateMember.whoAmI()).toContainEqual({ scheme: 'digest', user: 'catenary' })
-  await earlyMember.setData('/before', 'still there')
+  const lateClusterClient = clusterClient()
+  await lateClusterClient.create('/after', null, { ephemeral: true })
+  expect(await lateClusterClient.whoAmI()).toContainEqual({ scheme: 'digest', user: 'catenary' })
+  await earlyClusterClient.setData('/before', 'still there')
 
   // A wrong password does not get past the limit.
   const guesser = coordinator({

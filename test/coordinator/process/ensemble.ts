@@ -11,14 +11,14 @@ import type { DataDirectory } from '../../../storage/directory/directory-identit
 import { Disconnected, RawClient, type SessionOfClient } from './raw-client.ts'
 
 const HOST = '127.0.0.1'
-const PATIENCE_MS = 60_000
+const POLL_TIMEOUT_MS = 60_000
 
 /** Polls until `check` returns a result. After a timeout, the test fails with the message `what`. */
 export async function eventually<Value>(
   what: string,
   check: () => Promise<Value | null | undefined | false> | Value | null | undefined | false,
 ): Promise<Value> {
-  const untilMs = performance.now() + PATIENCE_MS
+  const untilMs = performance.now() + POLL_TIMEOUT_MS
   for (;;) {
     const value = await check()
     if (value !== null && value !== undefined && value !== false) return value

@@ -8,6 +8,8 @@ import type { RawClient } from './raw-client.ts'
 
 useCountedTime()
 
+const WITH_WATCH = true
+
 let ensemble: Ensemble
 let client: RawClient
 
@@ -18,8 +20,8 @@ beforeAll(async () => {
   // With the four built-in znodes, the tree then has six.
   await client.create('/a/mine', '', CREATE_FLAGS.ephemeral)
   // Set a data watch, a child watch, and a recursive watch.
-  await client.getReply('/a', true)
-  await client.children('/a', true)
+  await client.getReply('/a', WITH_WATCH)
+  await client.children('/a', WITH_WATCH)
   await client.request<'addWatch'>({
     type: 'addWatch',
     path: '/a',

@@ -12,6 +12,7 @@ useCountedTime()
 
 /** A long session timeout, because these clients send no pings. */
 const LONG_SESSION = { timeoutMs: 40_000 }
+const WITH_WATCH = true
 const CONNECTIONS_MAX = 40
 const PACKET_BYTES_MAX = 2_000_000
 const BIG_ZNODE_BYTES = 500_000
@@ -96,7 +97,7 @@ test('a client that floods watches is closed; others do not wait for it', async 
   const setWatches = { type: 'setWatches', relativeZxid: 0, data: [], exist, child: [] } as const
   expect((await flood.request<'setWatches'>(setWatches)).err).toBe(0)
   expect(ensemble.at(1).status().watches).toBe(100_000)
-  await client.stat('/watched-by-another', true)
+  await client.stat('/watched-by-another', WITH_WATCH)
   const refused = await flood.request<'addWatch'>({
     type: 'addWatch',
     path: '/',

@@ -52,7 +52,7 @@ describe('the log', () => {
     return { ...opened, durable: () => durable }
   }
   /** Prints each entry's index and term: `4t2` is index 4 of term 2. */
-  const indexes = (entries: readonly LogEntry[]) => entries.map(({ index, term }) => `${index}t${term}`)
+  const positions = (entries: readonly LogEntry[]) => entries.map(({ index, term }) => `${index}t${term}`)
   const segmentCount = () => fs.readdirSync(join(directory, 'wal')).length
 
   test('a restart finds hard state, entries and truncations', async () => {
@@ -70,7 +70,7 @@ describe('the log', () => {
 
     const { stored, wal } = open()
     expect(stored.hardState).toEqual(hardState)
-    expect(indexes(stored.entries)).toEqual(['1t1', '2t1', '3t1', '4t2', '5t2'])
+    expect(positions(stored.entries)).toEqual(['1t1', '2t1', '3t1', '4t2', '5t2'])
     expect(stored.entries.map(({ command }) => (command === null ? null : textOf(command)))).toEqual([
       'e1',
       'e2',
@@ -110,7 +110,7 @@ describe('the log', () => {
     storage.persist({ write: asDiskWriteId(3), entries: entryRange(101, 103, 3) })
     await wal.close()
     const reopened = open({ snapshot: metaOf(100, 3) })
-    expect(indexes(reopened.stored.entries)).toEqual(['101t3', '102t3', '103t3'])
+    expect(positions(reopened.stored.entries)).toEqual(['101t3', '102t3', '103t3'])
     await reopened.wal.close()
     expect(() => open()).toThrow(WalCorruptError)
   })
@@ -145,11 +145,11 @@ describe('snapshot files', () => {
     let offset = 0
     let done = false
     while (!done) {
-      const part = from.read({ meta: offset === 0 ? null : metaOf(7, 2), offset, bytesMax: 100 })
-      if (part === null) throw new Error('no part')
-      to.stage(part)
-      offset += part.bytes.length
-      done = part.done
+      const chunk = from.read({ meta: offset === 0 ? null : metaOf(7, 2), offset, bytesMax: 100 })
+      if (chunk === null) throw new Error('no chunk')
+      to.stage(chunk)
+      offset += chunk.bytes.length
+      done = chunk.done
     }
     expect(textOf(to.finishStaged(metaOf(7, 2)))).toBe('x'.repeat(1_000))
     expect(to.newest).toEqual(metaOf(7, 2))

@@ -25,7 +25,7 @@ export interface Reply<N extends OpName = OpName> {
   readonly response: ZkResponseOfOp<N> | null
 }
 
-interface Awaited {
+interface PendingRequest {
   readonly xid: number
   /** The expected type of the reply, or null to decode only its header. */
   readonly type: OpName | null
@@ -52,7 +52,7 @@ export class RawClient {
   readonly events: WatcherEvent[] = []
   readonly closed: Promise<void>
   readonly #socket: Socket
-  readonly #waiting: Awaited[] = []
+  readonly #pending: PendingRequest[] = []
   #lastXid = 0
   lastZxid = 0
 
@@ -62,7 +62,7 @@ export class RawClient {
     this.timeoutMs = greeting.timeoutMs
     this.closed = new Promise((resolve) => {
       socket.once('close', () => {
-        for (const { reject, type } of this.#waiting.splice(0)) reject(new Disconnected(type ?? 'raw'))
+        for (const { reject, type } of this.#pending.splice(0)) reject(new Disconnected(type ?? 'raw'))
         resolve()
       })
     })
@@ -123,7 +123,7 @@ export class RawClient {
       this.arrivals.push(event)
       return
     }
-    const next = this.#waiting.shift()
+    const next = this.#pending.shift()
     if (next === undefined || next.xid !== header.xid)
       throw new Error(`reply ${header.xid}, awaited ${next?.xid}`)
     this.lastZxid = Math.max(this.lastZxid, header.zxid)
@@ -138,7 +138,7 @@ export class RawClient {
     const xid = request.type === 'ping' ? RESERVED_XIDS.ping : this.#lastXid
     return new Promise<Reply>((resolve, reject) => {
       if (this.#socket.destroyed) return reject(new Disconnected(request.type))
-      this.#waiting.push({ xid, type: request.type, resolve, reject })
+      this.#pending.push({ xid, type: request.type, resolve, reject })
       this.#socket.write(encodeRequest(xid, request as ZkRequest))
     }) as Promise<Reply<N>>
   }
@@ -151,7 +151,7 @@ export class RawClient {
     packet.writeInt32BE(code, 8)
     packet.set(payload, 12)
     return new Promise((resolve, reject) => {
-      this.#waiting.push({ xid, type: null, resolve, reject })
+      this.#pending.push({ xid, type: null, resolve, reject })
       this.#socket.write(packet)
     })
   }

@@ -4,7 +4,7 @@ import { type CoordinatorClient, coordinator } from '../../../client/coordinator
 import type { CoordinatorOptions } from '../../../coordinator/process/options.ts'
 import { whyCoordinatorNotSynced } from '../../../coordinator/process/status.ts'
 import {
-  formatEnsembleConfigLine,
+  formatEnsembleRow,
   parseEnsembleConfig,
   placeholderElectionPort,
 } from '../../../coordinator/znodes/ensemble-rows.ts'
@@ -40,7 +40,7 @@ function rowOf(ensemble: Ensemble, number: number, role: 'participant' | 'observ
   const member = ensemble.members[number - 1]
   if (member === undefined) throw new RangeError(`${number}`)
   const { host, peerPort, clientPort } = member
-  return formatEnsembleConfigLine({
+  return formatEnsembleRow({
     number,
     host,
     peerPort,
@@ -190,7 +190,7 @@ describe('reconfig', () => {
   })
 
   test('is refused for a wrong version, bad syntax, another change under way, or too few members', async () => {
-    const ensemble = await startThree(4, { reconfigPatienceMs: 300 })
+    const ensemble = await startThree(4, { reconfigTimeoutMs: 300 })
     const client = clientOf(ensemble)
     await untilFirstConfig(client)
     expect(await outcomeOf(client.reconfig({ leaving: '3', version: 1_000_000 }))).toBe('BAD_VERSION')

@@ -8,6 +8,7 @@ import { Disconnected, Expired, type RawClient } from './raw-client.ts'
 useCountedTime()
 
 const EPHEMERAL = 1
+const WITH_WATCH = true
 const TIMEOUT_MS = 1_000
 
 let ensemble: Ensemble
@@ -23,16 +24,16 @@ afterAll(() => ensemble.stop())
 test('an ephemeral outlives its connection, not its session, and its watchers hear of its end', async () => {
   const shortLived = await ensemble.connect(await ensemble.follower(), { timeoutMs: TIMEOUT_MS })
   await shortLived.create('/short-lived', '', EPHEMERAL)
-  const heardMs = nodeTimers.nowMs()
+  const lastActiveAtMs = nodeTimers.nowMs()
   await shortLived.ping()
   await shortLived.hangUp()
 
   await observer.sync()
-  await observer.stat('/short-lived', true)
+  await observer.stat('/short-lived', WITH_WATCH)
   await eventually('the ephemeral is gone', () =>
     observer.events.some(({ type, path }) => type === WATCH_EVENT_TYPES.deleted && path === '/short-lived'),
   )
-  const livedMs = nodeTimers.nowMs() - heardMs
+  const livedMs = nodeTimers.nowMs() - lastActiveAtMs
   expect(livedMs).toBeGreaterThan(TIMEOUT_MS)
   expect(livedMs).toBeLessThan(TIMEOUT_MS * 20)
   await expect(ensemble.connect(1, { session: shortLived.session })).rejects.toThrow(Expired)
@@ -74,16 +75,16 @@ test('closing a session removes its ephemerals at once', async () => {
 
 test('a session resumed at another member ends the old connection, which can no longer change anything', async () => {
   const [from, to] = [await ensemble.leader(), await ensemble.follower()]
-  const before = await ensemble.connect(from, { timeoutMs: 40_000 })
-  await before.create('/moving', 'before', EPHEMERAL)
-  const after = await ensemble.connect(to, { session: before.session, lastZxid: before.lastZxid })
-  expect(after.session).toEqual(before.session)
-  expect(await after.get('/moving')).toBe('before')
-  await before.closed
-  await expect(before.set('/moving', 'stale')).rejects.toThrow(Disconnected)
-  await after.set('/moving', 'after')
-  expect(await after.get('/moving')).toBe('after')
-  await after.close()
+  const oldClient = await ensemble.connect(from, { timeoutMs: 40_000 })
+  await oldClient.create('/moving', 'before', EPHEMERAL)
+  const newClient = await ensemble.connect(to, { session: oldClient.session, lastZxid: oldClient.lastZxid })
+  expect(newClient.session).toEqual(oldClient.session)
+  expect(await newClient.get('/moving')).toBe('before')
+  await oldClient.closed
+  await expect(oldClient.set('/moving', 'stale')).rejects.toThrow(Disconnected)
+  await newClient.set('/moving', 'after')
+  expect(await newClient.get('/moving')).toBe('after')
+  await newClient.close()
 })
 
 test('a wrong password gets no session, and the right one still does', async () => {

@@ -27,7 +27,7 @@ import type { ObservedCoordinator } from '../../../workbench/sim/observer/view.t
 import {
   diskContentWithSnapshot,
   type RaftEffect,
-  type RaftEffectRecorder,
+  type RaftEffects,
   RaftNode,
 } from '../../../workbench/sim/raft-node.ts'
 import {
@@ -374,7 +374,7 @@ export class Cluster {
     this.#perform(node, node.member.step(event))
   }
 
-  #perform(node: Node, effects: RaftEffectRecorder): void {
+  #perform(node: Node, effects: RaftEffects): void {
     if (!node.member.up) return
     this.#observer.look(node)
     for (const effect of effects.all) this.#check(node, effect)

@@ -154,9 +154,9 @@ describe('votes (Raft §5.2)', () => {
   })
 
   test('election timeouts are drawn between the limits (Raft §5.2)', () => {
-    for (const rng of [0, 0.5, 0.999]) {
-      const member = new Member({ rng: { next: () => rng } })
-      const due = electionTicksMin + Math.floor(rng * (electionTicksMax - electionTicksMin + 1))
+    for (const draw of [0, 0.5, 0.999]) {
+      const member = new Member({ rng: { next: () => draw } })
+      const due = electionTicksMin + Math.floor(draw * (electionTicksMax - electionTicksMin + 1))
       expect(member.tick(due - 1).sent('pre-vote-request')).toEqual([])
       expect(member.tick().sent('pre-vote-request')).toHaveLength(2)
     }
@@ -305,7 +305,7 @@ describe('a leader whose process has ended', () => {
     return steps.flatMap((effects, tick) => (effects.sent('pre-vote-request').length > 0 ? [tick] : []))
   }
 
-  test('the others ask for pre-votes in rotation, for one election timeout', () => {
+  test('the others ask for pre-votes in turns, for one election timeout', () => {
     // The two followers ask alternately, two ticks apart, so that they do not split the vote.
     expect(preVoteTicks(followerOfA('b'))).toEqual([0, 4, 8])
     expect(preVoteTicks(followerOfA('c'))).toEqual([2, 6, 10])
@@ -324,7 +324,7 @@ describe('a leader whose process has ended', () => {
   test.each([
     ['the leader is heard again', A, heartbeat(1)],
     ['an election begins', B, voteRequest({ term: 2 })],
-  ])('the rotation ends when %s', (_, from, message) => {
+  ])('the turns end when %s', (_, from, message) => {
     const member = followerOfA('c')
     member.step(gone)
     member.receive(from, message)

@@ -1,7 +1,7 @@
 /** Compares the entry list with a plain array under random operations. */
 import { describe, expect, test } from 'vitest'
 import type { LogEntry } from '../../../coordinator/raft/entry.ts'
-import { COMMANDS_PER_BUFFER, PackedLogEntryList } from '../../../coordinator/raft/entry-list.ts'
+import { ENTRIES_PER_RUN, PackedLogEntryList } from '../../../coordinator/raft/entry-list.ts'
 import { asLogIndex, asTerm } from '../../../coordinator/raft/ids.ts'
 import { Rng } from '../../../workbench/sim/kernel/rng.ts'
 
@@ -47,7 +47,7 @@ test.each([1, 2, 3, 4])('an entry list behaves like an array: seed %i', (seed) =
   let nextIndex = 1 + rng.below(1000)
 
   const append = () => {
-    const count = rng.below(3 * COMMANDS_PER_BUFFER)
+    const count = rng.below(3 * ENTRIES_PER_RUN)
     for (let i = 0; i < count; i++) {
       const entry = entryAt(nextIndex + i, rng)
       list.push(entry)
@@ -56,13 +56,13 @@ test.each([1, 2, 3, 4])('an entry list behaves like an array: seed %i', (seed) =
     nextIndex += count
   }
   const truncate = () => {
-    const length = Math.max(0, model.length - rng.below(2 * COMMANDS_PER_BUFFER))
+    const length = Math.max(0, model.length - rng.below(2 * ENTRIES_PER_RUN))
     list.truncate(length)
     nextIndex -= model.length - length
     model.length = length
   }
   const dropFirst = () => {
-    const count = rng.below(2 * COMMANDS_PER_BUFFER)
+    const count = rng.below(2 * ENTRIES_PER_RUN)
     list.dropFirst(count)
     model = model.slice(count)
   }
@@ -75,7 +75,7 @@ test.each([1, 2, 3, 4])('an entry list behaves like an array: seed %i', (seed) =
 
     expect(list.length).toBe(model.length)
     const from = rng.below(model.length + 2)
-    const to = from + rng.below(2 * COMMANDS_PER_BUFFER)
+    const to = from + rng.below(2 * ENTRIES_PER_RUN)
     const entries = list.slice(from, to)
     expect(entries.map(summarize)).toEqual(model.slice(from, to).map(summarize))
     returnedSlices.push({ entries, summaries: entries.map(summarize) })

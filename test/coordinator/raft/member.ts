@@ -13,7 +13,7 @@ import type { LeaderState } from '../../../coordinator/raft/state.ts'
 import {
   EMPTY_RAFT_DISK_CONTENT,
   type RaftDiskContent,
-  RaftEffectRecorder,
+  RaftEffects,
   RaftNode,
   type RaftNodeOptions,
 } from '../../../workbench/sim/raft-node.ts'
@@ -75,7 +75,7 @@ export class Member extends RaftNode {
   }
 }
 
-export class Effects extends RaftEffectRecorder {
+export class Effects extends RaftEffects {
   /** Returns the sent messages of one type, each with its receiver and the disk write that it waits for. */
   sent<Type extends RaftMessageType>(type: Type, to?: RaftMemberId) {
     return this.of('send').flatMap((effect) =>

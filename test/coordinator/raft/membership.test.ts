@@ -158,8 +158,8 @@ describe('learners (thesis §4.2.1)', () => {
       index: asLogIndex(1),
       command: encodeMembership([learner(A), voter(B), voter(C)]),
     }
-    const own = new Member({ disk: diskOf(1, [], founding), voters: [] })
-    expect(own.tick(100).of('send')).toEqual([])
+    const learnerMember = new Member({ disk: diskOf(1, [], founding), voters: [] })
+    expect(learnerMember.tick(100).of('send')).toEqual([])
     const leader = settledLeader()
     change(leader, voter(A), voter(B), voter(C), learner(D))
     leader.step({ type: 'transfer-leadership', to: D })
@@ -215,13 +215,13 @@ describe('removal', () => {
       index: asLogIndex(2),
       command: encodeMembership([voter(B), voter(C)]),
     }
-    const left = new Member({ disk: diskOf(1, [1], removal) })
-    elect(left)
-    expect(left.raft.role.type).toBe('leader')
+    const removedMember = new Member({ disk: diskOf(1, [1], removal) })
+    elect(removedMember)
+    expect(removedMember.raft.role.type).toBe('leader')
   })
 })
 
-test('a snapshot brings the configuration that it was taken under', () => {
+test('a snapshot brings the membership that it was taken under', () => {
   const leader = settledLeader()
   change(leader, voter(A), voter(B), voter(C), learner(D))
   const { memberships } = leader.raft
@@ -242,7 +242,7 @@ test('a snapshot brings the configuration that it was taken under', () => {
   expect(joiner.raft.memberships.at(-1)?.members.map(({ address }) => address)).toContain('at d')
 })
 
-test('other commands are not taken for configurations', () => {
+test('other commands are not taken for memberships', () => {
   expect(decodeMembership(null)).toBeNull()
   expect(decodeMembership(bytesOf('CT'))).toBeNull()
   expect(decodeMembership(encodeMembership([voter(B), learner(A)]))).toEqual([learner(A), voter(B)])

@@ -18,18 +18,18 @@ const appendEntries = fc
   .record({ prevTerm: fc.nat(5), round, prevIndex: index, commit: index })
   .chain((fixed) =>
     fc.array(fc.tuple(fc.nat(2), fc.option(bytes, { nil: null })), { maxLength: 5 }).map((items) => {
-      let last = fixed.prevTerm
-      const entries = items.map(([step, command], n) => {
-        last += step
-        return { term: asTerm(last), index: asLogIndex(fixed.prevIndex + n + 1), command }
+      let entryTerm = fixed.prevTerm
+      const entries = items.map(([termIncrease, command], n) => {
+        entryTerm += termIncrease
+        return { term: asTerm(entryTerm), index: asLogIndex(fixed.prevIndex + n + 1), command }
       })
-      const ours = {
+      const derived = {
         type: 'append-entries',
-        term: asTerm(last),
+        term: asTerm(entryTerm),
         prevTerm: asTerm(fixed.prevTerm),
         entries,
       } as const
-      return { ...fixed, ...ours }
+      return { ...fixed, ...derived }
     }),
   )
 const membership = fc
@@ -133,8 +133,8 @@ describe('the wire form of messages', () => {
   test('every message survives a round trip through msgpack', () => {
     fc.assert(
       fc.property(anyMessage, (message) => {
-        const read = raftMessageFromArray(packr.unpack(packr.pack(raftMessageToArray(message))))
-        expect(read === null ? null : raftMessageToArray(read).flat(3)).toEqual(
+        const decoded = raftMessageFromArray(packr.unpack(packr.pack(raftMessageToArray(message))))
+        expect(decoded === null ? null : raftMessageToArray(decoded).flat(3)).toEqual(
           raftMessageToArray(message).flat(3).map(asBuffer),
         )
       }),
@@ -171,8 +171,8 @@ describe('the wire form of messages', () => {
         const array = raftMessageToArray(message)
         expect(raftMessageFromArray(array.slice(0, -1))).toBe(null)
         array[at % array.length] = garbage
-        const read = raftMessageFromArray(array)
-        if (read !== null) expect(raftMessageFromArray(raftMessageToArray(read))).toEqual(read)
+        const decoded = raftMessageFromArray(array)
+        if (decoded !== null) expect(raftMessageFromArray(raftMessageToArray(decoded))).toEqual(decoded)
       }),
     )
   })

@@ -19,7 +19,7 @@ const establishedLeader = (): Member => {
   return leader
 }
 /** Delivers the entries 1 to 3 from the leader `b`, with this commit index. */
-const appendFromLeader = (member: Member, term: number, commit = 0) =>
+const appendFromLeader = (member: Member, { term, commit = 0 }: { term: number; commit?: number }) =>
   member.receive(B, {
     type: 'append-entries',
     term: asTerm(term),
@@ -88,7 +88,7 @@ describe('ReadIndex at the leader (Raft §8, thesis §6.4)', () => {
 
   test('a late reply from an earlier term confirms no read of the current term', () => {
     const follower = new Member({ self: 'b' })
-    appendFromLeader(follower, 5)
+    appendFromLeader(follower, { term: 5 })
     const stale = {
       type: 'append-entries',
       term: asTerm(3),
@@ -107,7 +107,7 @@ describe('ReadIndex at a follower', () => {
 
   test('batches go to the leader, and are served once committed that far', () => {
     const member = new Member(followerOptions)
-    appendFromLeader(member, 1, 1)
+    appendFromLeader(member, { term: 1, commit: 1 })
     const [request] = read(member, 1).sent('read-index-request', B)
     // A read-index request to the leader is already in flight, so this read waits for the next request.
     expect(read(member, 2).sent('read-index-request')).toEqual([])
@@ -120,7 +120,7 @@ describe('ReadIndex at a follower', () => {
       incarnation,
       batch: batch + 1,
     })
-    const reached = appendFromLeader(member, 1, 3)
+    const reached = appendFromLeader(member, { term: 1, commit: 3 })
     expect(reached.committed).toEqual([2, 3])
     // The read becomes ready last, after the entries are reported as committed.
     expect(reached.all.at(-1)).toEqual({ type: 'read-ready', id: 1, index: 3 })
@@ -129,7 +129,7 @@ describe('ReadIndex at a follower', () => {
 
   test('a reply to an earlier incarnation of this process is ignored', () => {
     const member = new Member(followerOptions)
-    appendFromLeader(member, 1, 1)
+    appendFromLeader(member, { term: 1, commit: 1 })
     const [request] = read(member, 1).sent('read-index-request')
     const incarnation = (request?.message.incarnation ?? 0) + 1
     const staleReply = {
@@ -144,7 +144,7 @@ describe('ReadIndex at a follower', () => {
 
   test('a lost request is repeated, and given up in the end', () => {
     const member = new Member(followerOptions)
-    appendFromLeader(member, 1, 1)
+    appendFromLeader(member, { term: 1, commit: 1 })
     read(member, 1)
     expect(member.tick(2).sent('read-index-request')).toHaveLength(1)
     expect(member.tick(6).of('read-refused')).toEqual([{ type: 'read-refused', id: 1 }])
@@ -153,7 +153,7 @@ describe('ReadIndex at a follower', () => {
   test('a read is refused without a leader, at a change of leader, at the leader’s refusal, and beyond the limit', () => {
     const member = new Member(followerOptions)
     expect(read(member, 1).of('read-refused')).toHaveLength(1)
-    appendFromLeader(member, 1, 1)
+    appendFromLeader(member, { term: 1, commit: 1 })
     const [request] = read(member, 2).sent('read-index-request')
     read(member, 3)
     expect(

@@ -15,16 +15,16 @@ const TIMEOUT_TICKS = DEFAULT_RAFT_LIMITS.electionTicksMax
  * finishes no write from then on. Returns the members, functions that let time pass and propose another
  * entry, and the set of links that are cut, such as "ac".
  */
-function begin(running: readonly string[], stalled: string) {
+function begin({ running, stalled }: { running: readonly string[]; stalled?: string }) {
   const members = running.map((self) => new Member({ self }))
   const [leader] = members
   assert.ok(leader !== undefined)
-  const cuts = new Set<string>()
+  const cutLinks = new Set<string>()
   const deliver = (from: Member, effects: Effects) => {
     for (const { to, message, after } of effects.of('send')) {
       const receiver = members.find(({ id }) => id === to)
       const isHeld = from.id === stalled && after !== NO_DISK_WRITE && !from.raft.writes.isDurable(after)
-      if (receiver === undefined || isHeld || cuts.has([from.id, to].sort().join(''))) continue
+      if (receiver === undefined || isHeld || cutLinks.has([from.id, to].sort().join(''))) continue
       deliver(receiver, receiver.receive(from.id, message))
     }
     if (from.id !== stalled && from.raft.writes.lastPending !== null) deliver(from, from.durable())
@@ -32,74 +32,74 @@ function begin(running: readonly string[], stalled: string) {
   const elected = elect(leader)
   deliver(leader, leader.propose('x'))
   deliver(leader, elected)
-  const pass = (ticks: number) => {
+  const runTicks = (ticks: number) => {
     for (let tick = 0; tick < ticks; tick++) for (const member of members) deliver(member, member.tick())
   }
-  return { leader, members, pass, cuts, propose: () => deliver(leader, leader.propose('y')) }
+  return { leader, members, runTicks, cutLinks, propose: () => deliver(leader, leader.propose('y')) }
 }
 
 export const SLOW_DISK_STORIES = {
   async 'a leader stays while the disk of its only follower stalls, and commits nothing'() {
-    const { leader, pass } = begin(['a', 'b'], 'b')
-    pass(4 * TIMEOUT_TICKS)
+    const { leader, runTicks } = begin({ running: ['a', 'b'], stalled: 'b' })
+    runTicks(4 * TIMEOUT_TICKS)
     assert.equal(leader.raft.role.type, 'leader')
     assert.equal(leader.raft.commit, 0)
   },
 
   async 'a hung follower keeps no leader from stepping down'() {
-    const { leader, pass } = begin(['a', 'b'], 'b')
-    pass(7 * TIMEOUT_TICKS)
+    const { leader, runTicks } = begin({ running: ['a', 'b'], stalled: 'b' })
+    runTicks(7 * TIMEOUT_TICKS)
     assert.notEqual(leader.raft.role.type, 'leader')
   },
 
   async 'a hung leader makes way for the members that commit without it'() {
-    const { leader, members, pass } = begin(['a', 'b', 'c'], 'a')
-    pass(4 * TIMEOUT_TICKS)
+    const { leader, members, runTicks } = begin({ running: ['a', 'b', 'c'], stalled: 'a' })
+    runTicks(4 * TIMEOUT_TICKS)
     assert.equal(leader.raft.role.type, 'leader')
     assert.equal(leader.raft.commit, 2)
-    pass(4 * TIMEOUT_TICKS)
+    runTicks(4 * TIMEOUT_TICKS)
     assert.notEqual(leader.raft.role.type, 'leader')
     assert.ok(members.some(({ raft }) => raft.role.type === 'leader'))
   },
 
   async 'a hung leader stays if the others are no majority, because it still answers reads'() {
-    const { leader, pass } = begin(['a', 'b'], 'a')
-    pass(8 * TIMEOUT_TICKS)
+    const { leader, runTicks } = begin({ running: ['a', 'b'], stalled: 'a' })
+    runTicks(8 * TIMEOUT_TICKS)
     assert.equal(leader.raft.role.type, 'leader')
   },
 
   async 'a follower leaves a stalled leader for a member that is cut off from it'() {
-    const { members, pass, cuts, propose } = begin(['a', 'b', 'c'], 'a')
-    cuts.add('ac')
+    const { members, runTicks, cutLinks, propose } = begin({ running: ['a', 'b', 'c'], stalled: 'a' })
+    cutLinks.add('ac')
     propose()
-    pass(TIMEOUT_TICKS)
+    runTicks(TIMEOUT_TICKS)
     assert.equal(members[1]?.raft.leader, 'a')
-    pass(3 * TIMEOUT_TICKS)
+    runTicks(3 * TIMEOUT_TICKS)
     assert.equal(members[1]?.raft.role.type, 'leader')
     assert.equal(members[1]?.raft.commit, 4)
   },
 
   async 'a follower stays with a leader that commits, although a member is cut off from it'() {
-    const { leader, pass, cuts, propose } = begin(['a', 'b', 'c'], 'nobody')
-    cuts.add('ac')
+    const { leader, runTicks, cutLinks, propose } = begin({ running: ['a', 'b', 'c'] })
+    cutLinks.add('ac')
     for (let tick = 0; tick < 8 * TIMEOUT_TICKS; tick++) {
       propose()
-      pass(1)
+      runTicks(1)
     }
     assert.equal(leader.raft.role.type, 'leader')
     assert.equal(leader.raft.term, 1)
   },
 
   async 'a follower returns to a stalled leader if nobody else can be elected'() {
-    const { members, pass, cuts, propose } = begin(['a', 'b', 'c'], 'a')
+    const { members, runTicks, cutLinks, propose } = begin({ running: ['a', 'b', 'c'], stalled: 'a' })
     const [, follower] = members
     assert.ok(follower !== undefined)
-    cuts.add('ac')
+    cutLinks.add('ac')
     propose()
-    pass(TIMEOUT_TICKS + 3)
+    runTicks(TIMEOUT_TICKS + 3)
     assert.ok(isIgnoringLeader(follower.raft))
-    cuts.add('bc')
-    pass(3 * TIMEOUT_TICKS)
+    cutLinks.add('bc')
+    runTicks(3 * TIMEOUT_TICKS)
     assert.ok(!isIgnoringLeader(follower.raft))
   },
 }

@@ -3,7 +3,7 @@ import { asLogIndex, asRaftMemberId, asTerm } from '../../../coordinator/raft/id
 import { DEFAULT_RAFT_LIMITS } from '../../../coordinator/raft/limits.ts'
 import { A, B, C, elect, Member } from './member.ts'
 
-const matched = (leader: Member, index: number) =>
+const receiveAckFromB = (leader: Member, index: number) =>
   leader.receive(B, {
     type: 'append-reply',
     term: leader.raft.term,
@@ -17,7 +17,7 @@ describe('leadership transfer (Raft thesis §3.10)', () => {
     elect(leader)
     expect(leader.step({ type: 'transfer-leadership', to: B }).sent('timeout-now')).toEqual([])
     expect(
-      matched(leader, 1)
+      receiveAckFromB(leader, 1)
         .sent('timeout-now')
         .map(({ to }) => to),
     ).toEqual([B])
@@ -38,7 +38,7 @@ describe('leadership transfer (Raft thesis §3.10)', () => {
     leader.step({ type: 'transfer-leadership', to: B })
     for (let n = 0; n < DEFAULT_RAFT_LIMITS.electionTicksMax; n += 1) {
       leader.tick()
-      matched(leader, 0)
+      receiveAckFromB(leader, 0)
     }
     expect(leader.propose('x').of('proposed')).toHaveLength(1)
   })

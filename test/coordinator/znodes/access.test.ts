@@ -169,11 +169,11 @@ describe('ACLs', () => {
 
   test('a reader who is no administrator sees digests without their secret', () => {
     const { driver, write } = openTree()
-    const world = { perms: ACL_PERMISSION_BITS.read, id: { scheme: 'world', id: 'anyone' } }
-    write(create('/a', CREATE_FLAGS.persistent, [...aclForAnn(ACL_PERMISSION_BITS.all), world]))
+    const anyoneMayRead = { perms: ACL_PERMISSION_BITS.read, id: { scheme: 'world', id: 'anyone' } }
+    write(create('/a', CREATE_FLAGS.persistent, [...aclForAnn(ACL_PERMISSION_BITS.all), anyoneMayRead]))
     const shown = (identities: typeof ANN) => answerGetAcl(driver.tree, '/a', identities).response
-    expect(shown(ANN)).toMatchObject({ acl: [{ id: digest('ann:1') }, world] })
-    expect(shown(BOB)).toMatchObject({ acl: [{ id: { scheme: 'digest', id: 'ann:x' } }, world] })
+    expect(shown(ANN)).toMatchObject({ acl: [{ id: digest('ann:1') }, anyoneMayRead] })
+    expect(shown(BOB)).toMatchObject({ acl: [{ id: { scheme: 'digest', id: 'ann:x' } }, anyoneMayRead] })
     write(setAcl('/a', aclForAnn(ACL_PERMISSION_BITS.all)), ANN)
     expect(answerGetAcl(driver.tree, '/a', BOB).err).toBe(ZK_ERRORS.NoAuth)
     expect(answerGetAcl(driver.tree, '/none', BOB).err).toBe(ZK_ERRORS.NoNode)

@@ -1,7 +1,7 @@
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { CREATE_FLAGS } from '../../../protocol/zookeeper/ops.ts'
-import { type Log, MemberDriver } from './queue-driver.ts'
+import { type Log, QueueDriver } from './queue-driver.ts'
 import { create } from './tree-driver.ts'
 
 const CONNECTIONS = [1, 2]
@@ -40,7 +40,7 @@ const stepArbitrary: fc.Arbitrary<Step> = fc.oneof(
  */
 class World {
   readonly log: Log = []
-  readonly members = [new MemberDriver(this.log, 1), new MemberDriver(this.log, 2)]
+  readonly members = [new QueueDriver(this.log, 1), new QueueDriver(this.log, 2)]
   /** The requests of each client, by its directory. Their xids count from 1. */
   readonly sent = new Map<string, ('write' | 'read')[]>()
 

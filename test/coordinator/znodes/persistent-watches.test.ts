@@ -9,7 +9,7 @@ import {
   type WatcherTypeCode,
 } from '../../../protocol/zookeeper/ops.ts'
 import { WatchList } from '../../models/watch-list.ts'
-import { MemberDriver } from './queue-driver.ts'
+import { QueueDriver } from './queue-driver.ts'
 import { create, OPEN, openTree, remove, setData } from './tree-driver.ts'
 
 const EVENT_NAMES = new Map<number, string>(
@@ -123,7 +123,7 @@ describe('persistent watches', () => {
   })
 })
 
-test('setWatches2 restores persistent watches, and reports missed changes only for one-time watches', () => {
+test('setWatches2 restores persistent watches, and reports missed changes only for one-shot watches', () => {
   const { driver, write } = openTree()
   write(create('/p'))
   write(create('/p/n'))
@@ -153,7 +153,7 @@ test('setWatches2 restores persistent watches, and reports missed changes only f
 })
 
 test('addWatch, removeWatches and checkWatches answer according to the type of watch', () => {
-  const member = new MemberDriver([])
+  const member = new QueueDriver([])
   member.open(1)
   member.take()
   /** Returns the end of the reply: the request's name if it succeeds, and otherwise the error's name. */

@@ -8,7 +8,7 @@ import type { ConnectionWatchRegistry } from '../../../coordinator/znodes/watche
 import { zkErrorName } from '../../../protocol/zookeeper/errors.ts'
 import type { ZkRequest, ZkResponse } from '../../../protocol/zookeeper/ops.ts'
 
-const EVENTS = ['', 'created', 'deleted', 'data-changed', 'children-changed']
+const EVENT_NAMES_BY_CODE = ['', 'created', 'deleted', 'data-changed', 'children-changed']
 
 /** The ensemble's log, which the tests fill by hand. Every entry in it is committed. */
 export type Log = ZnodeCommand[]
@@ -17,7 +17,7 @@ export type Log = ZnodeCommand[]
  * Runs the request queue of one coordinator without sockets. It returns the effects as text. Commands for the
  * leader are kept until the test commits them.
  */
-export class MemberDriver {
+export class QueueDriver {
   readonly tree = newTreeWithBuiltInZnodes()
   readonly queue: RequestQueue
   readonly #log: Log
@@ -96,24 +96,25 @@ export class MemberDriver {
   }
 
   #outbox(): RequestQueueOutbox {
-    const say = (text: string) => this.#effects.push(text)
+    const record = (text: string) => this.#effects.push(text)
     return {
       forward: (command) => {
         this.forwarded.push(command)
-        say(`forward ${command.owner?.connection}#${command.order} ${command.op.type}`)
+        record(`forward ${command.owner?.connection}#${command.order} ${command.op.type}`)
       },
-      askReadIndex: (token) => say(`read-index ${token}`),
-      connected: (connection, session) => say(`connected ${connection} ${session.toString(16)}`),
-      refused: (connection) => say(`refused ${connection}`),
+      askReadIndex: (token) => record(`read-index ${token}`),
+      connected: (connection, session) => record(`connected ${connection} ${session.toString(16)}`),
+      refused: (connection) => record(`refused ${connection}`),
       reply: (connection, xid, zxid, err, response) => {
         this.replies.push({ connection, xid, err, response })
         const what = err === 0 ? describeResponse(response) : zkErrorName(err)
-        say(`reply ${connection} xid=${xid} zxid=${zxid} ${what}`)
+        record(`reply ${connection} xid=${xid} zxid=${zxid} ${what}`)
       },
-      notify: (connection, event) => say(`notify ${connection} ${EVENTS[event.type]} ${event.path}`),
-      pause: (connection) => say(`pause ${connection}`),
-      resume: (connection) => say(`resume ${connection}`),
-      close: (connection) => say(`close ${connection}`),
+      notify: (connection, event) =>
+        record(`notify ${connection} ${EVENT_NAMES_BY_CODE[event.type]} ${event.path}`),
+      pause: (connection) => record(`pause ${connection}`),
+      resume: (connection) => record(`resume ${connection}`),
+      close: (connection) => record(`close ${connection}`),
     }
   }
 }

@@ -17,7 +17,7 @@ import { ConnectionWatchRegistry } from '../../../coordinator/znodes/watches.ts'
 import { InvariantViolation } from '../../../protocol/invariants.ts'
 import { ZK_ERRORS } from '../../../protocol/zookeeper/errors.ts'
 import { CREATE_FLAGS } from '../../../protocol/zookeeper/ops.ts'
-import { type Log, MemberDriver } from './queue-driver.ts'
+import { type Log, QueueDriver } from './queue-driver.ts'
 import { create, remove, setData } from './tree-driver.ts'
 
 // ZooKeeper reserves these request ids.
@@ -33,7 +33,7 @@ const closeSession = { type: 'closeSession' } as const
 
 function openMember() {
   const log: Log = []
-  const member = new MemberDriver(log)
+  const member = new QueueDriver(log)
   const session = member.open(1)
   member.take()
   return { log, member, session }
@@ -41,7 +41,7 @@ function openMember() {
 
 describe('connecting', () => {
   test('a new session answers once it is committed; requests sent right behind wait for it', () => {
-    const member = new MemberDriver([])
+    const member = new QueueDriver([])
     expect(member.connect(1)).toEqual(['forward 1#0 create-session'])
     expect(member.request(1, 1, create('/a'))).toEqual([])
     expect(member.request(1, 2, exists('/a'))).toEqual([])
@@ -57,7 +57,7 @@ describe('connecting', () => {
 
   test('a client that has seen a later state is answered once the member has caught up (ZxidMonotone)', () => {
     const log: Log = []
-    const [ahead, behind] = [new MemberDriver(log, 1), new MemberDriver(log, 2)]
+    const [ahead, behind] = [new QueueDriver(log, 1), new QueueDriver(log, 2)]
     const session = ahead.open(1)
     ahead.request(1, 1, create('/a'))
     ahead.commit()
@@ -99,7 +99,7 @@ describe('connecting', () => {
   })
 
   test('a session whose connection is lost before it opens is left to expire', () => {
-    const member = new MemberDriver([])
+    const member = new QueueDriver([])
     member.connect(1)
     member.do({ type: 'connection-lost', connection: 1 })
     member.commit()
@@ -245,8 +245,8 @@ describe('watches', () => {
   // that saw `ready` must be notified of the deletion before it can read any of the new configuration.
   test('a watch event arrives before any read that shows a later change', () => {
     const log: Log = []
-    const leader = new MemberDriver(log, 1)
-    const reader = new MemberDriver(log, 2)
+    const leader = new QueueDriver(log, 1)
+    const reader = new QueueDriver(log, 2)
     leader.open(1)
     for (const [xid, op] of [create('/ready'), create('/config')].entries()) leader.request(1, xid, op)
     leader.commit()
@@ -275,7 +275,7 @@ describe('watches', () => {
 
   test('a read behind a pending write is held until that write’s events are out', () => {
     const log: Log = []
-    const member = new MemberDriver(log)
+    const member = new QueueDriver(log)
     member.open(1)
     member.open(2)
     member.request(1, 1, create('/a'))
@@ -311,7 +311,7 @@ describe('watches', () => {
 
   test('one watch too many ends the connection, set alone or by setWatches', () => {
     const log: Log = []
-    const member = new MemberDriver(log, 1, new ConnectionWatchRegistry(1))
+    const member = new QueueDriver(log, 1, new ConnectionWatchRegistry(1))
     member.open(1)
     expect(member.request(1, 1, exists('/a', { watch: true }))).toEqual(['reply 1 xid=1 zxid=1 NoNode'])
     expect(member.request(1, 2, exists('/b', { watch: true }))).toEqual([
@@ -328,7 +328,7 @@ describe('watches', () => {
 
   test('where all watches together take too much memory, the connection with most of them is closed', () => {
     // The last limit allows 1,000 bytes of memory for all watches, which is enough for three of them.
-    const member = new MemberDriver([], 1, new ConnectionWatchRegistry(100, 10_000, 1_000))
+    const member = new QueueDriver([], 1, new ConnectionWatchRegistry(100, 10_000, 1_000))
     member.open(1)
     member.open(2)
     member.request(1, 1, exists('/a', { watch: true }))
@@ -432,8 +432,8 @@ describe('the end of a session', () => {
 
   test('a session that moves to another member: what waits here fails with SessionMoved, then close', () => {
     const log: Log = []
-    const here = new MemberDriver(log, 1)
-    const there = new MemberDriver(log, 2)
+    const here = new QueueDriver(log, 1)
+    const there = new QueueDriver(log, 2)
     const session = here.open(1)
     there.applyAll()
     here.request(1, 1, create('/before'))
@@ -484,7 +484,7 @@ describe('commands that get lost or come twice', () => {
   })
 
   test('a connect that arrives twice opens one session', () => {
-    const member = new MemberDriver([])
+    const member = new QueueDriver([])
     member.connect(1)
     member.forwarded.push(...member.forwarded)
     member.take()
@@ -497,7 +497,7 @@ describe('commands that get lost or come twice', () => {
     member.open(2)
     member.take()
     expect(member.do({ type: 'stop-serving' })).toEqual(['close 1', 'close 2'])
-    const other = new MemberDriver(log, 2)
+    const other = new QueueDriver(log, 2)
     other.connect(1)
     const tree = decodeTreeSnapshot(encodeTreeSnapshot(member.tree))
     other.take()

@@ -6,13 +6,19 @@ import { openTree } from './tree-driver.ts'
 export const SESSION_STORIES = {
   async 'a connection that lost the session never gets it back by a late copy of its resume'() {
     const { driver, session } = openTree()
-    const resumes = (member: number, connection: number) => {
-      const { err, opened } = driver.move(session, { member, connection })
+    const resumes = (owner: { member: number; connection: number }) => {
+      const { err, opened } = driver.move(session, owner)
       assert.deepEqual([err, opened], err === 0 ? [0, session] : [ZK_ERRORS.SessionMoved, 0n])
       return err === 0
     }
-    assert.ok(resumes(1, 2) && resumes(2, 1))
-    assert.ok(!resumes(1, 1) && !resumes(1, 2), 'an old connection gets the session back')
-    assert.ok(resumes(2, 1) && resumes(1, 3))
+    // The session was opened on connection 1 of member 1.
+    assert.ok(resumes({ member: 1, connection: 2 }))
+    assert.ok(resumes({ member: 2, connection: 1 }))
+
+    for (const connection of [1, 2])
+      assert.ok(!resumes({ member: 1, connection }), 'an old connection gets the session back')
+
+    assert.ok(resumes({ member: 2, connection: 1 }), 'the present connection may repeat its resume')
+    assert.ok(resumes({ member: 1, connection: 3 }), 'a newer connection may resume')
   },
 } as const

@@ -50,12 +50,12 @@ const step = fc.record({
    * The writes of a connection are numbered 1, 2, 3 and so on. This offset is added to the correct number, so
    * 0 means no mistake.
    */
-  slip: fc.constantFrom(0, 0, 0, 0, 0, 0, -1, 1),
+  orderOffset: fc.constantFrom(0, 0, 0, 0, 0, 0, -1, 1),
 })
 type Step = typeof step extends fc.Arbitrary<infer T> ? T : never
 
 /** Converts a random step into a command for the current state of the tree. */
-function commandOf(tree: ZnodeTree, { op, session: pick, wrongOwner, slip }: Step): ZnodeCommand {
+function commandOf(tree: ZnodeTree, { op, session: pick, wrongOwner, orderOffset }: Step): ZnodeCommand {
   const timeWallMs = 1_000 + tree.zxid
   const sessions = [...tree.sessions.values()]
   const session = sessions[pick % Math.max(1, sessions.length)]
@@ -74,17 +74,24 @@ function commandOf(tree: ZnodeTree, { op, session: pick, wrongOwner, slip }: Ste
     return { timeWallMs, session: session.id, owner: null, order: 0, identities: null, op }
   }
   const owner = wrongOwner === 0 ? session.owner : { member: wrongOwner, connection: tree.zxid + 1 }
-  return { timeWallMs, session: session.id, owner, order: session.order + 1 + slip, identities: null, op }
+  return {
+    timeWallMs,
+    session: session.id,
+    owner,
+    order: session.order + 1 + orderOffset,
+    identities: null,
+    op,
+  }
 }
 
 describe('the same log gives the same tree', () => {
   test('a member that restored a snapshot anywhere on the way gives the same results and ends equal', () => {
     fc.assert(
-      fc.property(fc.array(step, { minLength: 1, maxLength: 60 }), fc.nat(59), (steps, cut) => {
+      fc.property(fc.array(step, { minLength: 1, maxLength: 60 }), fc.nat(59), (steps, snapshotAt) => {
         const direct = newTreeWithBuiltInZnodes()
         let other = newTreeWithBuiltInZnodes()
         for (const [i, next] of steps.entries()) {
-          if (i === cut) other = decodeTreeSnapshot(encodeTreeSnapshot(other))
+          if (i === snapshotAt) other = decodeTreeSnapshot(encodeTreeSnapshot(other))
           // `direct` applies the command as it was built. `other` applies it after encoding and decoding, as
           // if it came from the log. Both trees must behave the same.
           const command = commandOf(direct, next)
@@ -179,9 +186,9 @@ describe('snapshots are checked', () => {
     const withoutParent = decodeTreeSnapshot(bytes)
     withoutParent.nodes.delete('/a')
     expect(() => decodeTreeSnapshot(encodeTreeSnapshot(withoutParent))).toThrow('node before its parent')
-    const withoutFixed = decodeTreeSnapshot(bytes)
-    withoutFixed.nodes.delete('/zookeeper/quota')
-    expect(() => decodeTreeSnapshot(encodeTreeSnapshot(withoutFixed))).toThrow(
+    const withoutBuiltIn = decodeTreeSnapshot(bytes)
+    withoutBuiltIn.nodes.delete('/zookeeper/quota')
+    expect(() => decodeTreeSnapshot(encodeTreeSnapshot(withoutBuiltIn))).toThrow(
       'snapshot without /zookeeper/quota',
     )
   })

@@ -34,7 +34,7 @@ const TRIGGERS: Record<
   'data-changed': { nodeData: ['1:data /p/n'], nodeChild: [], parentChild: [] },
 }
 
-describe('one-time watches', () => {
+describe('one-shot watches', () => {
   for (const type of ['created', 'deleted', 'data-changed'] as const) {
     test(`a change of type ${type} fires each matching watch once, and no other`, () => {
       const rows = [

@@ -1,7 +1,7 @@
 /** One data server in the exhaustive search: a real replica and its disk, and how both react to an event. */
 
 import type { ReplicaEvent, WriteAheadLogRecord } from '../../../chain/events.ts'
-import { CacheDelegationTable } from '../../../chain/extensions/client-caches/delegation-table.ts'
+import { DelegationTable } from '../../../chain/extensions/client-caches/delegation-table.ts'
 import { createReplica } from '../../../chain/extensions/create-replica.ts'
 import { CHAIN_LIMITS } from '../../../chain/extensions/limits.ts'
 import { WaitingWriteQueue } from '../../../chain/extensions/waiting-writes/queue.ts'
@@ -162,7 +162,7 @@ function rulesAt(nowMs: number): CanonicalRules {
       counters: 'skip',
       selfCache: 'skip',
       hopMs: 'skip',
-      batching: 'skip', // no head collects writes here
+      groupCommit: 'skip', // no head collects writes here
       confirmedAt: 'skip', // it matters only for a measured distance
       limits: 'skip',
       hooks: 'skip',
@@ -195,7 +195,7 @@ function rulesAt(nowMs: number): CanonicalRules {
       clientSessions: 'skip', // no session expires here, and the rest follows from the log
       background: 'skip', // no key expires here, and no collection is deleted
       collections: 'skip',
-      expiryFrom: 'skip',
+      searchCursor: 'skip',
       hasExpiringKeys: 'skip',
       deletions: 'skip', // only Redis's WATCH asks for them
       readsAwaitingVerdict: 'skip',
@@ -207,7 +207,7 @@ function rulesAt(nowMs: number): CanonicalRules {
       if (value instanceof ShortLivedEntryMap) return new Map(value)
       // No client of this model caches keys, so the table of delegations (permissions to cache) should be
       // empty. For any other object, return undefined, which makes the serializer throw.
-      return value instanceof CacheDelegationTable && value.count === 0 ? {} : undefined
+      return value instanceof DelegationTable && value.count === 0 ? {} : undefined
     },
   }
 }

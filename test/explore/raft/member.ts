@@ -11,7 +11,7 @@ import type { RaftNodeState } from '../../../coordinator/raft/state.ts'
 import type { BrokenRaftBehaviour } from '../../../workbench/sim/broken/rule.ts'
 import { deepFreeze } from '../../../workbench/sim/deep-freeze.ts'
 import type { StringInterner } from '../../../workbench/sim/interner.ts'
-import { type RaftEffectRecorder, RaftNode } from '../../../workbench/sim/raft-node.ts'
+import { type RaftEffects, RaftNode } from '../../../workbench/sim/raft-node.ts'
 import type { EntryWithPreviousTerm } from '../../../workbench/sim/rules/raft.ts'
 import { type CanonicalRules, serializeCanonically, serializePlainData } from '../canonical.ts'
 import type { ProcessStateMachine } from '../process-states.ts'
@@ -151,7 +151,7 @@ function createMember({ ids, broken, packets }: MemberOptions, root: number): Ex
 
 function applyEvent(member: ExploredMember, event: MemberEvent): void {
   const { node } = member
-  const note = (effects: RaftEffectRecorder) => {
+  const note = (effects: RaftEffects) => {
     for (const { entries } of effects.of('commit')) member.effects.applied.push(...entries)
   }
   switch (event.type) {

@@ -208,7 +208,7 @@ test('a Redis node whose writes are slow begins to listen at its own replica', a
   }
   await vi.waitUntil(isAnsweredEarly, PATIENCE)
   const listeners = (id: string) =>
-    getChainReplica(cluster.node(id).server.hosted(C0))?.listeners.bySession.size
+    getChainReplica(cluster.node(id).server.hosted(C0))?.earlyAnswers.bySession.size
   expect(listeners('n2')).toBe(1)
   expect(listeners('n3')).toBe(0)
 })

@@ -1,5 +1,5 @@
 import { afterEach, describe, expect, test, vi } from 'vitest'
-import { parseEnsembleConfigLines } from '../../../coordinator/znodes/ensemble-rows.ts'
+import { parseEnsembleRows } from '../../../coordinator/znodes/ensemble-rows.ts'
 import { ClusterSecret } from '../../../runtime/security/secret.ts'
 import {
   chooseEnsembleReconcileAction,
@@ -117,7 +117,7 @@ describe('the next step of a node', () => {
     const lines = ensemble.split(' ').map(([n, learns]) => {
       return `server.${n}=h${n}:2881:3881:${learns ? 'observer' : 'participant'};h${n}:2181`
     })
-    const rows = parseEnsembleConfigLines(lines.join(',')) ?? []
+    const rows = parseEnsembleRows(lines.join(',')) ?? []
     const registered = roster.map((node) => `n${node.number}`)
     const next = chooseEnsembleReconcileAction(
       { rows, roster, options: {}, registered, drained: [], ...more },

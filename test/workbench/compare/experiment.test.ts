@@ -8,7 +8,7 @@ import { buildExperiment } from '../../../workbench/compare/description/experime
 import { ExperimentError } from '../../../workbench/compare/description/experiment-error.ts'
 import { findLinkConditions } from '../../../workbench/compare/description/network.ts'
 import { parseSweepParameterValues } from '../../../workbench/compare/description/parameters.ts'
-import { replicaIndexesServingClient } from '../../../workbench/compare/description/route.ts'
+import { routeOfClient } from '../../../workbench/compare/description/route.ts'
 
 const experiment = (data: unknown) => buildExperiment(parseExperimentDescription(data))
 function onlyPoint(data: unknown) {
@@ -127,5 +127,5 @@ test.each([
   const data = { protocols: [protocol], route: 'spread', ...fields }
   const [contender] = experiment(data).contenders
   if (contender === undefined) throw new Error('expected a contender')
-  expect(replicaIndexesServingClient(contender, onlyPoint(data), 0).positions).toEqual(positions)
+  expect(routeOfClient(contender, onlyPoint(data), 0).positions).toEqual(positions)
 })

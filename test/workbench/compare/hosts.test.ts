@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import type { ExperimentDescription } from '../../../workbench/compare/description/description.ts'
 import { buildExperiment } from '../../../workbench/compare/description/experiment.ts'
-import { parseRemoteHosts, refuseExperimentOnHosts } from '../../../workbench/compare/hosts/hosts.ts'
+import { checkExperimentFitsHosts, parseRemoteHosts } from '../../../workbench/compare/hosts/hosts.ts'
 import { warningsOfBusyMachine, warningsOfSharedCores } from '../../../workbench/compare/measure/warnings.ts'
 
 const HOSTS = parseRemoteHosts(['10.0.0.1=ssh -o A=b m1', 'm2.example=ssh m2', '[fd00::3]=ip netns exec n3'])
@@ -32,7 +32,7 @@ test.each<[ExperimentDescription, string]>([
   [{ protocols: ['craq', 'etcd'] }, 'etcd cannot be started'],
   [{ protocols: ['catenary-nats'] }, 'catenary-nats cannot be started'],
 ])('on other machines, %j is refused', (description, message) => {
-  expect(() => refuseExperimentOnHosts(buildExperiment(description), HOSTS)).toThrow(message)
+  expect(() => checkExperimentFitsHosts(buildExperiment(description), HOSTS)).toThrow(message)
 })
 
 test('a machine that is busy gets a warning', () => {

@@ -1,5 +1,5 @@
 import type {
-  ComparedSystemProblem,
+  ContenderProblem,
   ResultsRecorder,
   SystemDescription,
   TimeSliceResult,
@@ -10,7 +10,7 @@ export function keptResults() {
   const kept = {
     systems: [] as SystemDescription[],
     slices: [] as TimeSliceResult[],
-    problems: [] as ComparedSystemProblem[],
+    problems: [] as ContenderProblem[],
     shares: [] as number[],
   }
   const recorder: ResultsRecorder = {

@@ -11,7 +11,7 @@ import {
 import { admittedDirectory } from '../../../coordinator/raft/directories.ts'
 import { asRaftMemberId } from '../../../coordinator/raft/ids.ts'
 import type { RaftMessage } from '../../../coordinator/raft/messages.ts'
-import type { RaftPeerMessageCodec } from '../../../workbench/sim/coordinator/peers.ts'
+import type { RaftPeerMessageCodec } from '../../../workbench/sim/coordinator/peer-transport.ts'
 import { Ensemble } from './ensemble.ts'
 
 const [ONE, TWO, THREE, FOUR] = ['coordinator-1', 'coordinator-2', 'coordinator-3', 'coordinator-4'] as const

@@ -46,7 +46,7 @@ export async function chaos(options: {
     messageFaults: options.messageFaults === undefined ? null : messageFaults,
     settings: {
       snapshotEntries: 60,
-      reconfigPatienceMs: 2_000,
+      reconfigTimeoutMs: 2_000,
       raftLimits: { retainedEntriesMax: 30, snapshotChunkBytesMax: 1_000 },
     },
     ...options.coordinator,

@@ -4,7 +4,7 @@ import {
   decodeCoordinatorMessageBatch,
   encodeCoordinatorMessageBatch,
 } from '../../../coordinator/process/peer-messages.ts'
-import type { RaftPeerMessageCodec } from '../../../workbench/sim/coordinator/peers.ts'
+import type { RaftPeerMessageCodec } from '../../../workbench/sim/coordinator/peer-transport.ts'
 import { chaos } from './coordinator-chaos.ts'
 import { Ensemble, type Session } from './ensemble.ts'
 

@@ -1,7 +1,7 @@
 /** Tests the nemesis, which injects the faults of a plan into a simulated cluster. */
 import { describe, expect, test } from 'vitest'
 import { SimCluster } from '../../../workbench/sim/cluster.ts'
-import { createFaultInjectorClusterAccess } from '../../../workbench/sim/cluster-faults.ts'
+import { createClusterFaults } from '../../../workbench/sim/cluster-faults.ts'
 import { generateFaultPlan } from '../../../workbench/sim/faults/generate-plan.ts'
 import { DEFAULT_FAULT_KINDS, type FaultKind } from '../../../workbench/sim/faults/kinds.ts'
 import { Nemesis } from '../../../workbench/sim/faults/nemesis.ts'
@@ -27,7 +27,7 @@ async function startWithFaults(plan: FaultPlan) {
     shape: { coordinators: 3, servers: 4, clients: plan.clients, sessionTimeoutMs: SESSION_TIMEOUT_MS },
   })
   expect(await cluster.begin()).toBe(true)
-  const nemesis = new Nemesis(createFaultInjectorClusterAccess(cluster), plan)
+  const nemesis = new Nemesis(createClusterFaults(cluster), plan)
   nemesis.begin()
   return { cluster, nemesis, faults }
 }

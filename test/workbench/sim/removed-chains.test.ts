@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { SimCluster } from '../../../workbench/sim/cluster.ts'
-import { createFaultInjectorClusterAccess } from '../../../workbench/sim/cluster-faults.ts'
+import { createClusterFaults } from '../../../workbench/sim/cluster-faults.ts'
 import { checkKvClientHistory, stopClientsAndRunFinalChecks } from '../../../workbench/sim/finish.ts'
 import { Rng } from '../../../workbench/sim/kernel/rng.ts'
 
@@ -42,7 +42,7 @@ test('a removed chain leaves no store, also at a server that was away, and its n
 
 test('a recovery finds the chains that were removed and added since the coordinators were copied', async () => {
   const { cluster, untilChains, finishAndCheck } = await startCluster()
-  const restoreCoordinators = createFaultInjectorClusterAccess(cluster).copyCoordinators('disks')
+  const restoreCoordinators = createClusterFaults(cluster).copyCoordinators('disks')
   cluster.operator.scaleChains(1)
   await untilChains('c0')
   cluster.operator.scaleChains(2)

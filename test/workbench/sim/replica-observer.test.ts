@@ -50,7 +50,7 @@ test('a lease must end within 90 % of the length that its server has stated', ()
   const { replica, leases, server } = world()
   const look = () => leases.look(server)
   // At 1000 ms, n2 states a lease of 1000 ms. With 10 % taken off for clock drift, it may last until 1900 ms.
-  leases.onStated('n2', 1_000, true)
+  leases.onLeaseStated('n2', 1_000, true)
   replica.leaseUntil = asMillis(1_900)
   expect(look).not.toThrow()
   replica.leaseUntil = asMillis(1_950)

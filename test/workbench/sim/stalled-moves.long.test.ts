@@ -27,7 +27,7 @@ async function startCluster({ coordinators = 1 } = {}) {
     'the copy has caught up': () => headReplicaOf('c0')?.slots.caughtUp != null,
     'the handover is ordered': () => cluster.config('c0')?.moving?.handover === true,
     'the slots are given up': isGivenUp,
-    'the copy is whole': () => headReplicaOf('c1')?.slots.kept != null,
+    'the copy is whole': () => headReplicaOf('c1')?.slots.completeMove != null,
   }
   return {
     cluster,

@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest'
 import { checkLinearizability } from '../../../workbench/sim/checker/check.ts'
 import type { HistoryEvent, ZnodeInput } from '../../../workbench/sim/checker/operations.ts'
-import { eventsToOperations } from '../../../workbench/sim/client/history.ts'
+import { eventsToOperations } from '../../../workbench/sim/client/history-recorder.ts'
 import { simulate } from '../../../workbench/sim/simulate.ts'
 import { emptyConfigReadOutcomeCounts } from '../../../workbench/sim/znode-client/ready-znode.ts'
 

@@ -37,7 +37,7 @@ export interface CatenaryContender extends ContenderBase {
   readonly deployed?: 'tcp' | 'nats' | 'redis'
 }
 
-/** Another project's store. */
+/** A third-party store. The results file fixes the name of its `kind`. */
 export interface ThirdPartyContender extends ContenderBase {
   readonly kind: 'peer'
 }
@@ -56,7 +56,7 @@ const TITLES: Readonly<Record<string, string>> = {
 
 function protocol(
   replication: ReplicationProtocolName,
-  changes: Partial<CatenaryContender> = {},
+  overrides: Partial<CatenaryContender> = {},
 ): CatenaryContender {
   return {
     kind: 'catenary',
@@ -67,11 +67,11 @@ function protocol(
     readsAt: replication.startsWith('raft') ? 'head' : REPLICATION_PROTOCOLS[replication].readers,
     consistency: 'strong',
     leaderSendsAllCopies: /^(raft|primary-backup)/.test(replication),
-    ...changes,
+    ...overrides,
   }
 }
 
-const peer = (name: string, title: string, reads: 'linearizable' | 'stale'): ThirdPartyContender => ({
+const thirdParty = (name: string, title: string, reads: 'linearizable' | 'stale'): ThirdPartyContender => ({
   kind: 'peer',
   name,
   title,
@@ -101,13 +101,13 @@ export const CONTENDERS: readonly Contender[] = [
   protocol('craq', { name: 'catenary', title: 'Catenary', deployed: 'tcp' }),
   protocol('craq', { name: 'catenary-nats', title: 'Catenary over NATS', deployed: 'nats' }),
   protocol('craq', { name: 'catenary-redis', title: 'Catenary, Redis port', deployed: 'redis' }),
-  peer('etcd', 'etcd', 'linearizable'),
-  peer('etcd-serializable', 'etcd, serializable reads', 'stale'),
-  peer('zookeeper', 'ZooKeeper', 'stale'),
+  thirdParty('etcd', 'etcd', 'linearizable'),
+  thirdParty('etcd-serializable', 'etcd, serializable reads', 'stale'),
+  thirdParty('zookeeper', 'ZooKeeper', 'stale'),
   // A deposed leader can still answer a sync.
-  peer('zookeeper-sync', 'ZooKeeper, sync and read', 'stale'),
-  peer('jetstream', 'JetStream', 'stale'),
-  peer('redis', 'Redis, one server', 'linearizable'),
+  thirdParty('zookeeper-sync', 'ZooKeeper, sync and read', 'stale'),
+  thirdParty('jetstream', 'JetStream', 'stale'),
+  thirdParty('redis', 'Redis, one server', 'linearizable'),
   // All reads go to the master, and there is no failover.
-  peer('redis-waitaof', 'Redis, WAITAOF', 'linearizable'),
+  thirdParty('redis-waitaof', 'Redis, WAITAOF', 'linearizable'),
 ]

@@ -37,18 +37,18 @@ export const DEFAULT_SIMULATED_HARDWARE_COSTS: SimulatedHardwareCosts = {
 }
 
 const US_MAX = 100_000
-const micros = v.optional(
+const microsecondsSchema = v.optional(
   v.message(v.pipe(v.number(), v.minValue(0), v.maxValue(US_MAX)), `microseconds from 0 to ${US_MAX}`),
 )
 
 const FIELDS = {
-  readUs: micros,
-  writeUs: micros,
-  storeUs: micros,
-  messageUs: micros,
-  kilobyteUs: micros,
-  syncUs: micros,
-  latencyUs: micros,
+  readUs: microsecondsSchema,
+  writeUs: microsecondsSchema,
+  storeUs: microsecondsSchema,
+  messageUs: microsecondsSchema,
+  kilobyteUs: microsecondsSchema,
+  syncUs: microsecondsSchema,
+  latencyUs: microsecondsSchema,
   batching: v.optional(v.boolean()),
 }
 

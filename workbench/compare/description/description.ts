@@ -24,9 +24,10 @@ const numbers = v.optional(
   v.union([numberOrText, v.array(numberOrText)], 'a number, a list of numbers, or a range such as "1..64"'),
 )
 const texts = v.optional(v.array(v.string()))
-const within = (min: number, max: number) =>
+const numberInRange = (min: number, max: number) =>
   v.message(v.pipe(v.number(), v.minValue(min), v.maxValue(max)), `a number from ${min} to ${max}`)
-const wholeWithin = (min: number, max: number) => v.pipe(within(min, max), v.integer('a whole number'))
+const integerInRange = (min: number, max: number) =>
+  v.pipe(numberInRange(min, max), v.integer('a whole number'))
 
 /** The fields that can differ between the cases of one experiment. */
 const SETTINGS = {
@@ -55,7 +56,7 @@ const SETTINGS = {
   slow: texts,
   kill: texts,
 
-  seconds: v.optional(within(0.05, 3600)),
+  seconds: v.optional(numberInRange(0.05, 3600)),
   show: v.optional(v.pipe(v.array(v.picklist(METRIC_NAMES)), v.nonEmpty('a list with at least one figure'))),
 }
 
@@ -68,18 +69,18 @@ const EXPERIMENT = {
   protocols: v.optional(v.array(v.string())),
   ...SETTINGS,
   vary: v.optional(v.picklist(SWEEP_PARAMETER_NAMES)),
-  cases: v.optional(v.pipe(v.array(onlyFields(CASE)), v.nonEmpty('a list with at least one case'))),
-  starts: v.optional(wholeWithin(1, 100)),
-  rounds: v.optional(wholeWithin(1, 1000)),
-  warmUp: v.optional(within(0, 600)),
-  seed: v.optional(wholeWithin(0, 2 ** 31)),
+  cases: v.optional(v.pipe(v.array(strictObjectSchema(CASE)), v.nonEmpty('a list with at least one case'))),
+  starts: v.optional(integerInRange(1, 100)),
+  rounds: v.optional(integerInRange(1, 1000)),
+  warmUp: v.optional(numberInRange(0, 600)),
+  seed: v.optional(integerInRange(0, 2 ** 31)),
   simulate: v.optional(v.boolean()),
   costs: v.optional(simulatedHardwareCostsSchema),
   /** The points `[x, y]` that a paper reports for each protocol, in the first figure of the first case. */
   published: v.optional(recordSchema(v.array(v.strictTuple([v.number(), v.number()], 'a pair of numbers')))),
 }
 
-const descriptionSchema = onlyFields(EXPERIMENT)
+const descriptionSchema = strictObjectSchema(EXPERIMENT)
 
 export type ExperimentDescription = SchemaOutput<typeof descriptionSchema>
 export type ExperimentCaseSettings = Pick<ExperimentDescription, keyof typeof SETTINGS>
@@ -100,7 +101,7 @@ export function parseExperimentDescription(data: unknown): ExperimentDescription
 }
 
 /** An object in which an unknown field is an error, so that a misspelled setting is never ignored. */
-function onlyFields<Entries extends v.ObjectEntries>(entries: Entries) {
+function strictObjectSchema<Entries extends v.ObjectEntries>(entries: Entries) {
   return v.pipe(
     nonArrayObjectSchema,
     v.transform((data): unknown => data),
@@ -119,7 +120,9 @@ export function overrideExperimentWithFlags(
   file: ExperimentDescription,
   flags: ExperimentDescription,
 ): ExperimentDescription {
-  const cases = file.cases?.map((one) => overrideExperimentSettings(one, settingsIn(flags)))
+  const cases = file.cases?.map((experimentCase) =>
+    overrideExperimentSettings(experimentCase, settingsIn(flags)),
+  )
   return { ...overrideExperimentSettings(file, flags), ...(cases && { cases }) }
 }
 

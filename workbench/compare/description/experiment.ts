@@ -112,13 +112,13 @@ const DEFAULT_DATA_BYTES = 10e6
 /** An open loop sends no more while this many requests are in flight. They still count as late. */
 const OUTSTANDING_MAX = 1000
 const SLICE_MS = 400
-/** By default, all points and contenders of one start share `slicesInStart` slices. */
-const USUAL_SAMPLE = { slicesInStart: 40, roundsMax: 5 }
+/** By default, all points and contenders of one start share `slicesPerStart` slices. */
+const DEFAULT_BUDGET = { slicesPerStart: 40, roundsMax: 5 }
 /**
  * The speed of a shared CPU changes from second to second. On ours, two slices of the same system differed by
  * more than 10 % in two of three rounds. So where the CPU is the limit, each system gets many slices.
  */
-const CPU_BOUND_SAMPLE = { slicesInStart: 400, msOfSystem: 8000 }
+const CPU_BOUND_BUDGET = { slicesPerStart: 400, msPerSystem: 8000 }
 /** A slice lasts for at least this many delays of its slowest link. */
 const SLICE_DELAYS = 25
 /** The default time for which a measurement goes on after the last fault. */
@@ -138,6 +138,7 @@ export function buildExperiment(description: ExperimentDescription): Experiment 
     throw new ExperimentError(`the experiment has ${points.length} points, and may have ${POINTS_MAX}`)
   const contenders = findContenders(description.protocols ?? DEFAULT_PROTOCOLS)
   for (const contender of contenders) checkContenderCanRun(contender, points, isSimulated)
+  const systemCount = contenders.length + 1 // with the control
   return {
     description,
     contenders,
@@ -146,7 +147,7 @@ export function buildExperiment(description: ExperimentDescription): Experiment 
     starts: description.starts ?? (isSimulated ? DEFAULTS.simulatedStarts : DEFAULTS.starts),
     roundsAt: (point) => {
       if (point.faults.length > 0) return 1
-      return description.rounds ?? (isSimulated ? 1 : defaultRounds(point, points, contenders.length + 1))
+      return description.rounds ?? (isSimulated ? 1 : defaultRounds(point, points, systemCount))
     },
     warmUpMs: (description.warmUp ?? DEFAULTS.warmUpSeconds) * 1000,
     seed: description.seed ?? 1,
@@ -155,12 +156,14 @@ export function buildExperiment(description: ExperimentDescription): Experiment 
 }
 
 /** A small experiment gets more rounds, and a large one still ends within minutes. */
-function defaultRounds(point: MeasurementPoint, points: readonly MeasurementPoint[], sides: number) {
+function defaultRounds(point: MeasurementPoint, points: readonly MeasurementPoint[], systemCount: number) {
   const slicesPerPoint = isCpuBound(point)
-    ? CPU_BOUND_SAMPLE.slicesInStart / points.filter(isCpuBound).length
-    : USUAL_SAMPLE.slicesInStart / points.length
-  const roundsMax = isCpuBound(point) ? CPU_BOUND_SAMPLE.msOfSystem / point.sliceMs : USUAL_SAMPLE.roundsMax
-  return Math.max(1, Math.min(Math.ceil(roundsMax), Math.floor(slicesPerPoint / sides)))
+    ? CPU_BOUND_BUDGET.slicesPerStart / points.filter(isCpuBound).length
+    : DEFAULT_BUDGET.slicesPerStart / points.length
+  const roundsMax = isCpuBound(point)
+    ? CPU_BOUND_BUDGET.msPerSystem / point.sliceMs
+    : DEFAULT_BUDGET.roundsMax
+  return Math.max(1, Math.min(Math.ceil(roundsMax), Math.floor(slicesPerPoint / systemCount)))
 }
 
 function findContenders(names: readonly string[]): Contender[] {
@@ -183,9 +186,9 @@ function checkContenderCanRun(
   const { name } = contender
   if (isSimulated && (contender.kind === 'peer' || contender.deployed !== undefined))
     throw new ExperimentError(`protocols: ${name} runs only on real processes, so it cannot be simulated`)
-  const scans = points.some(({ workload }) => workload.shares.scan !== undefined)
+  const hasScans = points.some(({ workload }) => workload.shares.scan !== undefined)
   if (
-    scans &&
+    hasScans &&
     contender.kind === 'catenary' &&
     !supportsFeature(REPLICATION_PROTOCOLS[contender.replication], 'scan')
   )
@@ -218,16 +221,17 @@ function checkExclusiveSettings(settings: ExperimentCaseSettings): void {
 
 /** Finds the parameter of the horizontal axis, and a second one that has several values. */
 function findVaryingParameters(settings: ExperimentCaseSettings, chosen: SweepParameterName | undefined) {
-  const lists = SWEEP_PARAMETER_NAMES.filter((name) => {
+  const varying = SWEEP_PARAMETER_NAMES.filter((name) => {
     const given = settings[name]
     return given !== undefined && parseSweepParameterValues(name, given).length > 1
   })
-  const names = lists.join(' and ')
-  if (lists.length > 2) throw new ExperimentError(`${names} have several values, but only two parameters may`)
-  if (lists.length === 2 && !lists.some((name) => name === chosen))
+  const names = varying.join(' and ')
+  if (varying.length > 2)
+    throw new ExperimentError(`${names} have several values, but only two parameters may`)
+  if (varying.length === 2 && !varying.some((name) => name === chosen))
     throw new ExperimentError(`${names} have several values; --vary chooses one for the horizontal axis`)
-  const varies = (lists.length === 2 ? chosen : lists[0]) ?? null
-  return { varies, second: lists.find((name) => name !== varies) ?? null }
+  const varies = (varying.length === 2 ? chosen : varying[0]) ?? null
+  return { varies, second: varying.find((name) => name !== varies) ?? null }
 }
 
 function buildCase(
@@ -333,11 +337,11 @@ function sliceMsOf(
   { links }: NetworkConditions,
   faults: readonly ReplicaFault[],
 ): number {
-  const lastMs = faults.at(-1)?.atMs ?? null
-  if (seconds === undefined && lastMs !== null) return lastMs + AFTER_FAULT_MS
+  const lastFaultMs = faults.at(-1)?.atMs ?? null
+  if (seconds === undefined && lastFaultMs !== null) return lastFaultMs + AFTER_FAULT_MS
   if (seconds === undefined) return Math.max(SLICE_MS, ...links.map(({ delayMs }) => SLICE_DELAYS * delayMs))
-  if (lastMs !== null && lastMs >= seconds * 1000)
-    throw new ExperimentError(`seconds: the measurement ends before its fault at ${lastMs / 1000} s`)
+  if (lastFaultMs !== null && lastFaultMs >= seconds * 1000)
+    throw new ExperimentError(`seconds: the measurement ends before its fault at ${lastFaultMs / 1000} s`)
   return seconds * 1000
 }
 

@@ -8,7 +8,7 @@ export type ReplicaFault =
   /** The replica works `times` as slowly from then on. */
   | { readonly type: 'slow'; readonly replica: number; readonly atMs: number; readonly times: number }
 
-const SLOWNESS_MAX = 100
+const SLOWDOWN_MAX = 100
 const SYNC_DELAY_MS_MAX = 500
 
 const NAME = String.raw`\w+`
@@ -34,16 +34,16 @@ export function parseReplicaFaults(settings: {
     const [, name, time] = KILL_PATTERN.exec(text) ?? []
     if (name === undefined || time === undefined)
       throw new ExperimentError(`kill: write "${text}" like n3@2s or last@500ms`)
-    return { type: 'kill', replica: positionOf(name, replicas), atMs: msOf(time) }
+    return { type: 'kill', replica: parsePosition(name, replicas), atMs: parseMs(time) }
   })
   const slows = settings.slows.map((text): ReplicaFault => {
     const [, name, factor, time = '0s'] = SLOW_PATTERN.exec(text) ?? []
     const times = Number(factor)
-    if (name === undefined || times <= 1 || times > SLOWNESS_MAX)
+    if (name === undefined || times <= 1 || times > SLOWDOWN_MAX)
       throw new ExperimentError(
-        `slow: write "${text}" like n2=10x or last=10x@2s, with a factor above 1 and up to ${SLOWNESS_MAX}`,
+        `slow: write "${text}" like n2=10x or last=10x@2s, with a factor above 1 and up to ${SLOWDOWN_MAX}`,
       )
-    return { type: 'slow', replica: positionOf(name, replicas), atMs: msOf(time), times }
+    return { type: 'slow', replica: parsePosition(name, replicas), atMs: parseMs(time), times }
   })
   const faults = [...kills, ...slows].sort((a, b) => a.atMs - b.atMs)
   for (const [i, { type, replica }] of faults.entries())
@@ -62,11 +62,11 @@ export function parseSlowDisks(texts: readonly string[], replicas: number): numb
   const delaysMs = new Array<number>(replicas).fill(0)
   for (const text of texts) {
     const [, name, time = '0s'] = DISK_PATTERN.exec(text) ?? []
-    if (name === undefined || msOf(time) < 1 || msOf(time) > SYNC_DELAY_MS_MAX)
+    if (name === undefined || parseMs(time) < 1 || parseMs(time) > SYNC_DELAY_MS_MAX)
       throw new ExperimentError(`disk: write "${text}" like n1=20ms, with 1 to ${SYNC_DELAY_MS_MAX} ms`)
-    const position = positionOf(name, replicas)
+    const position = parsePosition(name, replicas)
     if (delaysMs[position] !== 0) throw new ExperimentError(`disk: n${position + 1} is named twice`)
-    delaysMs[position] = msOf(time)
+    delaysMs[position] = parseMs(time)
   }
   return delaysMs
 }
@@ -77,7 +77,7 @@ export const hasSlowDisk = ({ syncDelaysMs }: { readonly syncDelaysMs: readonly 
 export const describeReplicaFault = (fault: ReplicaFault): string =>
   `n${fault.replica + 1} ${fault.type === 'kill' ? 'is killed' : `turns ${fault.times} times slower`}`
 
-function positionOf(name: string, replicas: number): number {
+function parsePosition(name: string, replicas: number): number {
   const number = name === 'last' ? replicas : Number(/^n(\d+)$/.exec(name)?.[1])
   if (number >= 1 && number <= replicas) return number - 1
   throw new ExperimentError(
@@ -85,4 +85,4 @@ function positionOf(name: string, replicas: number): number {
   )
 }
 
-const msOf = (time: string) => Number.parseFloat(time) * (time.endsWith('ms') ? 1 : 1000)
+const parseMs = (time: string) => Number.parseFloat(time) * (time.endsWith('ms') ? 1 : 1000)

@@ -1,8 +1,8 @@
 /**
- * The figures that a table or chart can show.
+ * The metrics that a table or chart can show.
  * - `relative-throughput` is the throughput in multiples of the values that one replica's link can carry.
  * - `dirty-reads` is the share of the reads for which a replica had to ask the tail, the primary or the
- * leader.
+ *   leader.
  * - `cpu` is the CPU time of all replicas together for one request.
  */
 export const METRIC_NAMES = [

@@ -56,12 +56,12 @@ export function valuesPerSecondOfReplica(point: {
   readonly network: NetworkConditions
   readonly workload: { readonly valueBytes: number }
 }): number | null {
-  const all = Array.from(
+  const limits = Array.from(
     { length: point.replicas },
     (_, i) => point.network.bandwidths[replicaNameAtIndex(i)],
   )
-  const [megabits] = all
-  if (megabits === undefined || all.some((other) => other !== megabits)) return null
+  const [megabits] = limits
+  if (megabits === undefined || limits.some((other) => other !== megabits)) return null
   return (megabits * BYTES_PER_MEGABIT) / point.workload.valueBytes
 }
 
@@ -91,20 +91,20 @@ export function parseNetworkConditions(settings: NetworkSettings): NetworkCondit
     ['clients', clients],
   ])
   const sites = addSites(groups, settings.sites)
-  const rules = settings.links.map((text) => ruleOf(text, groups))
+  const rules = settings.links.map((text) => parseLinkRule(text, groups))
 
   const bandwidths: Record<string, number> = {}
   for (const host of hosts) {
-    const own = rules.filter(({ host: limited }) => limited === host).map(({ megabits }) => megabits)
-    const megabits = lowest([...own, replicas.includes(host) ? settings.megabits : null])
+    const hostLimits = rules.filter(({ host: limited }) => limited === host).map(({ megabits }) => megabits)
+    const megabits = lowest([...hostLimits, replicas.includes(host) ? settings.megabits : null])
     if (megabits !== null) bandwidths[host] = megabits
   }
   const links = hosts.flatMap((from) =>
     hosts.flatMap((to): LinkConditions[] => {
       if (from === to || (clients.includes(from) && clients.includes(to))) return []
-      const fitting = rules.filter((rule) => rule.joins(from, to) || rule.joins(to, from))
-      const delayMs = fitting.reduce((sum, rule) => sum + rule.delayMs, settings.delayMs)
-      const megabits = lowest(fitting.filter(({ host }) => host === null).map((rule) => rule.megabits))
+      const matchingRules = rules.filter((rule) => rule.appliesTo(from, to) || rule.appliesTo(to, from))
+      const delayMs = matchingRules.reduce((sum, rule) => sum + rule.delayMs, settings.delayMs)
+      const megabits = lowest(matchingRules.filter(({ host }) => host === null).map((rule) => rule.megabits))
       return delayMs === 0 && megabits === null ? [] : [{ from, to, delayMs, megabits }]
     }),
   )
@@ -121,7 +121,7 @@ function addSites(groups: HostGroups, texts: readonly string[]): Record<string, 
     if (site === undefined || list === undefined)
       throw new ExperimentError(`site: write "${text}" as NAME=HOSTS, such as east=n1,n2,client1`)
     if (groups.has(site)) throw new ExperimentError(`site: the name ${site} is in use already`)
-    const members = list.split(',').flatMap((name) => groupOf(groups, { name, setting: 'site' }))
+    const members = list.split(',').flatMap((name) => findHostGroup(groups, { name, setting: 'site' }))
     for (const host of members) {
       if (sites[host] !== undefined) throw new ExperimentError(`site: ${host} is in ${sites[host]} already`)
       sites[host] = site
@@ -131,38 +131,42 @@ function addSites(groups: HostGroups, texts: readonly string[]): Record<string, 
   return sites
 }
 
-/** One text of `link`. */
+/** One parsed value of the `link` setting. */
 interface LinkRule {
   readonly delayMs: number
   readonly megabits: number | null
   /** The host, if the text names only one. Its bandwidth is then shared by all its links. */
   readonly host: string | null
-  joins(from: string, to: string): boolean
+  appliesTo(from: string, to: string): boolean
 }
 
-function ruleOf(text: string, groups: HostGroups): LinkRule {
+function parseLinkRule(text: string, groups: HostGroups): LinkRule {
   const [, first, second, list] = /^(\w+)(?:-(\w+))?=(.+)$/.exec(text) ?? []
   const amounts = list?.split(',') ?? []
   const [delay, ...moreDelays] = amounts.filter((amount) => /[mu]s$/i.test(amount))
   const [bandwidth, ...moreBandwidths] = amounts.filter((amount) => /bit$/i.test(amount))
-  const understood = [delay, bandwidth].filter((amount) => amount !== undefined).length
-  if (first === undefined || understood !== amounts.length || moreDelays.length + moreBandwidths.length > 0)
+  const recognizedCount = [delay, bandwidth].filter((amount) => amount !== undefined).length
+  if (
+    first === undefined ||
+    recognizedCount !== amounts.length ||
+    moreDelays.length + moreBandwidths.length > 0
+  )
     throw new ExperimentError(
       `link: write "${text}" like n5=20ms, n1=100Mbit, n1-n2=5ms,10Mbit or east-west=40ms`,
     )
-  const near = groupOf(groups, { name: first, setting: 'link' })
-  const far = second === undefined ? null : groupOf(groups, { name: second, setting: 'link' })
+  const near = findHostGroup(groups, { name: first, setting: 'link' })
+  const far = second === undefined ? null : findHostGroup(groups, { name: second, setting: 'link' })
   if (near.length === 1 && far?.length === 1 && near[0] === far[0])
     throw new ExperimentError(`link: both ends of "${text}" are ${near[0]}`)
   return {
     delayMs: delay === undefined ? 0 : parseSweepParameterValue('delay', delay),
     megabits: bandwidth === undefined ? null : parseSweepParameterValue('bandwidth', bandwidth),
     host: far === null && near.length === 1 ? (near[0] ?? null) : null,
-    joins: (from, to) => near.includes(from) && (far === null ? !near.includes(to) : far.includes(to)),
+    appliesTo: (from, to) => near.includes(from) && (far === null ? !near.includes(to) : far.includes(to)),
   }
 }
 
-function groupOf(
+function findHostGroup(
   groups: HostGroups,
   { name, setting }: { name: string; setting: string },
 ): readonly string[] {

@@ -15,7 +15,7 @@ interface Parameter {
   phrase(value: number): string
 }
 
-const THOUSANDS = { k: 1e3, m: 1e6 }
+const COUNT_UNITS = { k: 1e3, m: 1e6 }
 const formatCount = (value: number) => value.toLocaleString('en')
 
 function formatBytes(value: number): string {
@@ -28,14 +28,14 @@ function describeReadShare(percent: number): string {
   return percent === 100 ? 'only reads' : `${percent} % reads`
 }
 
-function counted(title: string, one: string, max: number): Parameter {
-  const phrase = (value: number) => `${formatCount(value)} ${value === 1 ? one : title}`
-  return { title, min: 1, max, isWhole: true, units: THOUSANDS, text: formatCount, phrase }
+function countParameter(title: string, singular: string, max: number): Parameter {
+  const phrase = (value: number) => `${formatCount(value)} ${value === 1 ? singular : title}`
+  return { title, min: 1, max, isWhole: true, units: COUNT_UNITS, text: formatCount, phrase }
 }
 
 export const SWEEP_PARAMETERS = {
-  replicas: counted('replicas', 'replica', 15),
-  chains: counted('chains', 'chain', 64),
+  replicas: countParameter('replicas', 'replica', 15),
+  chains: countParameter('chains', 'chain', 64),
   reads: {
     title: 'share of reads',
     min: 0,
@@ -45,7 +45,7 @@ export const SWEEP_PARAMETERS = {
     text: (value) => `${value} %`,
     phrase: describeReadShare,
   },
-  records: counted('keys', 'key', 10_000_000),
+  records: countParameter('keys', 'key', 10_000_000),
   values: {
     title: 'size of a value',
     min: 1,
@@ -55,9 +55,9 @@ export const SWEEP_PARAMETERS = {
     text: formatBytes,
     phrase: (value) => `values of ${formatBytes(value)}`,
   },
-  outstanding: counted('outstanding requests', 'outstanding request', 10_000),
-  rate: counted('offered requests a second', 'offered request a second', 10_000_000),
-  clients: counted('clients', 'client', 64),
+  outstanding: countParameter('outstanding requests', 'outstanding request', 10_000),
+  rate: countParameter('offered requests a second', 'offered request a second', 10_000_000),
+  clients: countParameter('clients', 'client', 64),
   delay: {
     title: 'delay of every link, one way',
     min: 0,
@@ -120,7 +120,7 @@ export function parseSweepParameterValues(name: SweepParameterName, given: Sweep
 export function parseSweepParameterValue(name: SweepParameterName, text: string): number {
   const { min, max, isWhole, units }: Parameter = SWEEP_PARAMETERS[name]
   const [, digits, unit = ''] = /^(\d+(?:\.\d+)?) ?([a-z%]*)$/i.exec(text.trim()) ?? []
-  const factor = unit === '' ? 1 : Object.entries(units).find(([one]) => one === unit.toLowerCase())?.[1]
+  const factor = unit === '' ? 1 : Object.entries(units).find(([known]) => known === unit.toLowerCase())?.[1]
   const value = rounded(Number(digits) * (factor ?? Number.NaN))
   if (value >= min && value <= max && (!isWhole || Number.isInteger(value))) return value
   const bounds = `from ${SWEEP_PARAMETERS[name].text(min)} to ${SWEEP_PARAMETERS[name].text(max)}`

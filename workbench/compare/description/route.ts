@@ -12,9 +12,9 @@ import {
  * Returns the positions of the replicas that a client asks, if any replica can take the request. A client
  * whose site has replicas asks only those. `seeksFastest` lets the client choose by measured latency.
  */
-export function replicaIndexesServingClient(contender: Contender, point: MeasurementPoint, client: number) {
+export function routeOfClient(contender: Contender, point: MeasurementPoint, client: number) {
   const { route, replicas, network } = point
-  const firstPosition = sparesLeader(contender, point) ? 1 : 0
+  const firstPosition = shouldSpareLeader(contender, point) ? 1 : 0
   const eligible = Array.from({ length: replicas }, (_, position) => position).slice(firstPosition)
   if (route === 'own')
     return {
@@ -41,14 +41,15 @@ export function replicaIndexesServingClient(contender: Contender, point: Measure
  * alone make the leader's link the busiest, and so do we. No such rule is known for the CPU, so some
  * contenders always do it.
  */
-function sparesLeader(contender: Contender, point: MeasurementPoint): boolean {
+function shouldSpareLeader(contender: Contender, point: MeasurementPoint): boolean {
   if (contender.kind !== 'catenary' || !contender.leaderSendsAllCopies || contender.readsAt !== 'any')
     return false
   const { replicas, chains, network, workload } = point
   if (chains > 1 || replicas === 1) return false
   if (contender.sparesLeader) return true
   if (network.links.length > 0 || valuesPerSecondOfReplica(point) === null) return false
-  // The leader sends n - 1 copies of each write, and each follower answers one of n - 1 reads.
+  // The leader sends n - 1 copies of each write, and each follower answers one of n - 1 reads. So the
+  // leader's link is the busiest if writes * (n - 1) >= reads / (n - 1).
   const readPercent = Math.round(100 * workloadReadFraction(workload))
   return (100 - readPercent) * (replicas - 1) ** 2 >= readPercent
 }

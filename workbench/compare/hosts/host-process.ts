@@ -14,7 +14,7 @@ import { digestOfBuild } from '../systems/built-files.ts'
 import { type HostReport, type HostRequest, spawnOnHost } from './remote-command.ts'
 
 const HEARTBEAT_MS = 1000
-const SILENCE_MS_MAX = 30_000
+const HEARTBEAT_TIMEOUT_MS = 30_000
 
 type Request<Type> = Extract<HostRequest, { readonly type: Type }>
 
@@ -64,15 +64,15 @@ function forward({ prefix, folder, env }: Request<'forward'>, [, ...args]: reado
 
 function run({ args, folder, env }: Request<'run'>): void {
   const directory = newDirectoryIn(folder)
-  const withData = args.map((word, i) => (args[i - 1] === '--data' ? directory : word))
+  const serverArgs = args.map((arg, i) => (args[i - 1] === '--data' ? directory : arg))
   // The IPC channel carries no messages. The server sees it close if this process is killed.
-  const child = spawn(process.execPath, withData, {
+  const child = spawn(process.execPath, serverArgs, {
     stdio: ['ignore', 'inherit', 'inherit', 'ipc'],
     env: { ...process.env, ...env },
   })
   const kill = () => void child.kill('SIGKILL')
-  const silence = setTimeout(kill, SILENCE_MS_MAX)
-  process.stdin.on('data', () => silence.refresh())
+  const heartbeatTimer = setTimeout(kill, HEARTBEAT_TIMEOUT_MS)
+  process.stdin.on('data', () => heartbeatTimer.refresh())
   process.stdin.on('end', kill).on('error', kill)
   for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) process.on(signal, kill)
   child.once('exit', (status) => {

@@ -1,6 +1,6 @@
 /**
  * Runs the replicas of an experiment on other machines. Each host has an address, and a command prefix that
- * runs a program there. It needs the same build of Catenary at the same path, and no listener of ours.
+ * runs a program there. It needs the same build of Catenary at the same path. No agent has to run on it.
  */
 import { once } from 'node:events'
 import { text } from 'node:stream/consumers'
@@ -25,7 +25,7 @@ export interface RemoteHosts {
 
 /** The settings that need the relay, or signals and control groups on this machine. */
 const LOCAL_ONLY_SETTINGS = ['cpu', 'delay', 'bandwidth', 'link', 'disk', 'slow'] as const
-const ANSWER_MS_MAX = 30_000
+const ANSWER_TIMEOUT_MS = 30_000
 const QUOTED_ERROR_LENGTH_MAX = 600
 /** Matches `ADDRESS=COMMAND`. An IPv6 address may be in brackets. */
 const ADDRESS_AND_PREFIX = /^\[?(\w[\w.:-]*|::[\w:]*)\]?=\s*(\S.*)$/
@@ -50,7 +50,7 @@ export function parseRemoteHosts(texts: readonly string[]): RemoteHost[] {
 /**
  * @throws {ExperimentError} the experiment needs more hosts, or something that works only on this machine.
  */
-export function refuseExperimentOnHosts(experiment: Experiment, hosts: readonly RemoteHost[]): void {
+export function checkExperimentFitsHosts(experiment: Experiment, hosts: readonly RemoteHost[]): void {
   const { costs, cases, contenders, points } = experiment
   if (costs !== null) throw new ExperimentError('simulate: a simulation runs here; leave --host out')
   const setting = LOCAL_ONLY_SETTINGS.find((name) =>
@@ -78,11 +78,11 @@ export async function inspectHost({ address, prefix }: RemoteHost, folder: strin
   const child = spawnOnHost(prefix, { type: 'describe', folder })
   child.stdin.end()
   const answer = Promise.all([text(child.stdout), text(child.stderr), once(child, 'close')])
-  const timeout = once(AbortSignal.timeout(ANSWER_MS_MAX), 'abort').then(() => null)
+  const timeout = once(AbortSignal.timeout(ANSWER_TIMEOUT_MS), 'abort').then(() => null)
   const result = await Promise.race([answer, timeout])
   child.kill('SIGKILL')
   const failure = (why: string) => new ExperimentError(`host: ${address} (${prefix}) ${why}`)
-  const noAnswer = `gave no answer in ${ANSWER_MS_MAX / 1000} s; it must not ask for a password`
+  const noAnswer = `gave no answer in ${ANSWER_TIMEOUT_MS / 1000} s; it must not ask for a password`
   if (result === null) throw failure(noAnswer)
   const [output, errors, [status]] = result
   if (status === null) throw failure(noAnswer)
@@ -101,9 +101,10 @@ export async function inspectHost({ address, prefix }: RemoteHost, folder: strin
 /**
  * Tells a local cluster how to start its processes: `n1` and the coordinator on the first host, and so on.
  */
-export const siteOnHosts =
+export const placeOnHosts =
   ({ list, folder }: RemoteHosts, env: Readonly<Record<string, string>>) =>
   (name: string): ProcessHost => {
+    // The coordinator's name does not match, so it gets the first host.
     const hostNumber = Number(/^n(\d+)$/.exec(name)?.[1] ?? 1)
     const host = list[hostNumber - 1]
     if (host === undefined) throw new RangeError(`${name} has no host`)

@@ -29,7 +29,7 @@ export class BandwidthLimiter<Item> {
   #network: NetworkConditions = { links: [], bandwidths: {}, sites: {} }
   readonly #bottlenecks = new Map<string, Bottleneck>()
   readonly #paths = new Map<Ends, readonly Bottleneck[]>()
-  readonly #busy = new Set<BandwidthLimitedFlow<Item>>()
+  readonly #busyFlows = new Set<BandwidthLimitedFlow<Item>>()
   #nowMs = 0
 
   /** @param onSent - is told when the last byte of an item has passed. It must not call this object. */
@@ -40,7 +40,7 @@ export class BandwidthLimiter<Item> {
   /** The time at which the next item will have passed, or Infinity if none waits. */
   get nextMs(): number {
     let waitMs = Number.POSITIVE_INFINITY
-    for (const flow of this.#busy) waitMs = Math.min(waitMs, waitMsOf(flow))
+    for (const flow of this.#busyFlows) waitMs = Math.min(waitMs, waitMsOf(flow))
     return this.#nowMs + waitMs
   }
 
@@ -50,7 +50,7 @@ export class BandwidthLimiter<Item> {
     this.#network = network
     this.#bottlenecks.clear()
     this.#paths.clear()
-    this.#share()
+    this.#assignShares()
   }
 
   open(ends: Ends): BandwidthLimitedFlow<Item> {
@@ -74,22 +74,22 @@ export class BandwidthLimiter<Item> {
       return
     }
     flow.queue.push({ item, bytesLeft: bytes })
-    if (this.#busy.has(flow)) return
-    this.#busy.add(flow)
-    this.#share()
+    if (this.#busyFlows.has(flow)) return
+    this.#busyFlows.add(flow)
+    this.#assignShares()
   }
 
   /** Lets time pass, and reports the items that have passed until then, in order. */
   advance(nowMs: number): void {
-    while (this.#busy.size > 0) {
+    while (this.#busyFlows.size > 0) {
       let first: BandwidthLimitedFlow<Item> | null = null
-      for (const flow of this.#busy) if (first === null || waitMsOf(flow) < waitMsOf(first)) first = flow
+      for (const flow of this.#busyFlows) if (first === null || waitMsOf(flow) < waitMsOf(first)) first = flow
       if (first === null || this.#nowMs + waitMsOf(first) > nowMs) break
       this.#drainUntil(this.#nowMs + waitMsOf(first))
       const sent = first.queue.shift()
       if (first.queue.length === 0) {
-        this.#busy.delete(first)
-        this.#share()
+        this.#busyFlows.delete(first)
+        this.#assignShares()
       }
       if (sent !== undefined) this.#onSent(sent.item, this.#nowMs)
     }
@@ -99,7 +99,7 @@ export class BandwidthLimiter<Item> {
   #drainUntil(atMs: number): void {
     const passedMs = atMs - this.#nowMs
     if (passedMs <= 0) return
-    for (const { queue, bytesPerMs } of this.#busy) {
+    for (const { queue, bytesPerMs } of this.#busyFlows) {
       const [head] = queue
       if (head !== undefined) head.bytesLeft = Math.max(0, head.bytesLeft - passedMs * bytesPerMs)
     }
@@ -110,27 +110,30 @@ export class BandwidthLimiter<Item> {
    * Gives each busy flow its share. The bottleneck that offers its flows the least decides their share. What
    * they leave of their other bottlenecks goes to the remaining flows in the same way.
    */
-  #share(): void {
-    const uses = new Map<Bottleneck, { left: number; readonly flows: Set<BandwidthLimitedFlow<Item>> }>()
-    for (const flow of this.#busy) {
+  #assignShares(): void {
+    const uses = new Map<
+      Bottleneck,
+      { spareBytesPerMs: number; readonly flows: Set<BandwidthLimitedFlow<Item>> }
+    >()
+    for (const flow of this.#busyFlows) {
       flow.bytesPerMs = Number.POSITIVE_INFINITY
       for (const bottleneck of this.#pathOf(flow.ends)) {
-        const use = uses.get(bottleneck) ?? { left: bottleneck.bytesPerMs, flows: new Set() }
+        const use = uses.get(bottleneck) ?? { spareBytesPerMs: bottleneck.bytesPerMs, flows: new Set() }
         uses.set(bottleneck, use)
         use.flows.add(flow)
       }
     }
     while (uses.size > 0) {
-      const { left, flows } = [...uses.values()].reduce((a, b) =>
-        a.left / a.flows.size <= b.left / b.flows.size ? a : b,
+      const { spareBytesPerMs, flows } = [...uses.values()].reduce((a, b) =>
+        a.spareBytesPerMs / a.flows.size <= b.spareBytesPerMs / b.flows.size ? a : b,
       )
-      const share = left / flows.size
+      const share = spareBytesPerMs / flows.size
       for (const flow of [...flows]) {
         flow.bytesPerMs = share
         for (const bottleneck of this.#pathOf(flow.ends)) {
           const use = uses.get(bottleneck)
           if (use === undefined) continue
-          use.left -= share
+          use.spareBytesPerMs -= share
           use.flows.delete(flow)
           if (use.flows.size === 0) uses.delete(bottleneck)
         }
@@ -139,14 +142,14 @@ export class BandwidthLimiter<Item> {
   }
 
   #pathOf(ends: Ends): readonly Bottleneck[] {
-    const known = this.#paths.get(ends)
-    if (known !== undefined) return known
+    const cached = this.#paths.get(ends)
+    if (cached !== undefined) return cached
     const { from, to } = ends
     const { bandwidths } = this.#network
     const path = [
-      this.#bottleneck(`${from}>`, bandwidths[from] ?? null),
-      this.#bottleneck(`${from}>${to}`, findLinkConditions(this.#network, ends).megabits),
-      this.#bottleneck(`>${to}`, bandwidths[to] ?? null),
+      this.#bottleneck(`out of ${from}`, bandwidths[from] ?? null),
+      this.#bottleneck(`link ${from} to ${to}`, findLinkConditions(this.#network, ends).megabits),
+      this.#bottleneck(`into ${to}`, bandwidths[to] ?? null),
     ].filter((bottleneck) => bottleneck !== null)
     this.#paths.set(ends, path)
     return path

@@ -23,11 +23,12 @@ process.on('exit', () => {
 
 /**
  * @example
- * const links = new NetworkEmulator()
- * const cluster = await prepareLocalCluster({ ...options, site: links.siteOf })
- * await links.open({ servers: { n1: [cluster.port('n1')], n2: [cluster.port('n2')] }, clients: ['client1'] })
+ * const emulator = new NetworkEmulator()
+ * const cluster = await prepareLocalCluster({ ...options, site: emulator.siteOf })
+ * const servers = { n1: [cluster.port('n1')], n2: [cluster.port('n2')] }
+ * await emulator.open({ servers, clients: ['client1'] })
  * for (const process of cluster.processes) process.start()
- * await links.setNetwork(network, ['n2', 'n1'])
+ * await emulator.setNetwork(network, ['n2', 'n1'])
  */
 export class NetworkEmulator {
   /** The path of a Unix socket may have only about 100 bytes, so the sockets are not beside the data. */
@@ -46,7 +47,7 @@ export class NetworkEmulator {
     return this.#relay.pid ?? 0
   }
 
-  /** Returns what a client needs to dial through the relay: see `createRelayedTransportFactory`. */
+  /** Returns a caller's `via`: the path prefix of its Unix sockets at the relay. */
   viaOf(name: string): string {
     return join(this.#directory, name)
   }
@@ -67,9 +68,9 @@ export class NetworkEmulator {
     readonly clients: readonly string[]
   }): Promise<void> {
     const names = [...Object.keys(hosts.servers), ...hosts.clients]
-    const ports = Object.entries(hosts.servers).flatMap(([server, own]) => {
+    const ports = Object.entries(hosts.servers).flatMap(([server, serverPorts]) => {
       const callers = names.filter((name) => name !== server).map((name) => ({ name, via: this.viaOf(name) }))
-      return own.map((port) => ({ server, port, callers }))
+      return serverPorts.map((port) => ({ server, port, callers }))
     })
     return this.#sendToRelay({ type: 'open', ports })
   }

@@ -44,13 +44,13 @@ export class TrafficShaper {
   readonly #streams = new Set<Stream>()
   /** The streams that have bytes on their way. */
   readonly #busy = new Set<Stream>()
-  readonly #bandwidth = new BandwidthLimiter<Piece>((piece, atMs) => this.#onSent(piece, atMs))
+  readonly #limiter = new BandwidthLimiter<Piece>((piece, atMs) => this.#onSent(piece, atMs))
   readonly #timer = new PreciseTimer(() => this.#deliver())
 
   /** The new network also applies to open connections. Their bytes stay in order. */
   setNetwork(network: NetworkConditions): void {
     this.#network = network
-    this.#bandwidth.setNetwork(network, preciseNowMs())
+    this.#limiter.setNetwork(network, preciseNowMs())
     for (const stream of this.#streams) this.#configure(stream)
     this.#deliver()
   }
@@ -65,7 +65,7 @@ export class TrafficShaper {
     sink,
     ...ends
   }: { source: Socket; sink: Socket } & Pick<LinkConditions, 'from' | 'to'>): () => void {
-    const flow = this.#bandwidth.open(ends)
+    const flow = this.#limiter.open(ends)
     const stream: Stream = {
       source,
       sink,
@@ -82,14 +82,14 @@ export class TrafficShaper {
     sink.on('drain', () => applyBackpressure(stream))
     sink.on('close', () => applyBackpressure(stream))
     return () => {
-      this.#bandwidth.send(flow, { item: { stream, bytes: null }, bytes: 0 }, preciseNowMs())
+      this.#limiter.send(flow, { item: { stream, bytes: null }, bytes: 0 }, preciseNowMs())
       this.#deliver()
     }
   }
 
   #configure(stream: Stream): void {
     stream.delayMs = findLinkConditions(this.#network, stream.flow.ends).delayMs
-    stream.bytesPerMsMax = this.#bandwidth.bytesPerMsMax(stream.flow)
+    stream.bytesPerMsMax = this.#limiter.bytesPerMsMax(stream.flow)
   }
 
   #onData(stream: Stream, chunk: Buffer): void {
@@ -98,7 +98,7 @@ export class TrafficShaper {
     stream.unsentBytes += chunk.length
     for (let start = 0; start < chunk.length; start += pieceBytes) {
       const bytes = chunk.subarray(start, start + pieceBytes)
-      this.#bandwidth.send(stream.flow, { item: { stream, bytes }, bytes: bytes.length }, atMs)
+      this.#limiter.send(stream.flow, { item: { stream, bytes }, bytes: bytes.length }, atMs)
     }
     this.#deliver()
     applyBackpressure(stream)
@@ -114,8 +114,8 @@ export class TrafficShaper {
   /** Writes what has arrived, and sets the timer for the rest. */
   #deliver(): void {
     const atMs = preciseNowMs()
-    this.#bandwidth.advance(atMs)
-    let nextMs = this.#bandwidth.nextMs
+    this.#limiter.advance(atMs)
+    let nextMs = this.#limiter.nextMs
     for (const stream of this.#busy) {
       this.#deliverUntil(stream, atMs + EARLY_MS)
       const [next] = stream.inFlight
@@ -128,10 +128,11 @@ export class TrafficShaper {
 
   #deliverUntil(stream: Stream, untilMs: number): void {
     const { inFlight, sink } = stream
-    const waiting = inFlight.findIndex(({ arrivalMs }) => arrivalMs > untilMs)
-    if (waiting === 0) return
+    const firstNotDue = inFlight.findIndex(({ arrivalMs }) => arrivalMs > untilMs)
+    if (firstNotDue === 0) return
+    const dueCount = firstNotDue === -1 ? inFlight.length : firstNotDue
     sink.cork()
-    for (const { bytes } of inFlight.splice(0, waiting === -1 ? inFlight.length : waiting)) {
+    for (const { bytes } of inFlight.splice(0, dueCount)) {
       stream.inFlightBytes -= bytes?.length ?? 0
       if (bytes === null) {
         this.#streams.delete(stream)

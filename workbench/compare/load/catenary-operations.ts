@@ -8,9 +8,9 @@ import type { LoadOperationCallback, LoadTarget } from './target.ts'
 
 /** An operation fails after this time. It equals the default timeout of the client that applications use. */
 export const LOAD_OPERATION_TIMEOUT_MS = 10_000
-/** An open loop has a window for its reads, and another for its writes. */
+/** High enough that the client never refuses what an open loop has in flight, reads and writes together. */
 export const LOAD_CLIENT_IN_FLIGHT_LIMITS = { outstandingMax: 20_000 }
-const NEVER = { type: 'set', atWallMs: asMillis(0) } as const
+const NO_EXPIRY = { type: 'set', atWallMs: asMillis(0) } as const
 
 export interface CatenaryLoadClient {
   newId(): RequestId
@@ -19,13 +19,17 @@ export interface CatenaryLoadClient {
   submit(operation: SubmittedOperation, done: LoadOperationCallback): void
 }
 
-/** @param how.policy - where reads go, and writes if any member takes them. */
+/** @param options.policy - where reads go, and writes if any member takes them. */
 export function createCatenaryOperationSender(
   client: CatenaryLoadClient,
-  how: { readonly policy: ReadPolicy; readonly consistency: 'strong' | 'eventual'; readonly prefix?: string },
+  options: {
+    readonly policy: ReadPolicy
+    readonly consistency: 'strong' | 'eventual'
+    readonly prefix?: string
+  },
 ): LoadTarget['submit'] {
-  const { policy, prefix = '' } = how
-  const consistency = { type: how.consistency }
+  const { policy, prefix = '' } = options
+  const consistency = { type: options.consistency }
   const timeoutMs = LOAD_OPERATION_TIMEOUT_MS
   const read = (destination: RequestDestination, command: ReadCommand, done: LoadOperationCallback) => {
     const id = client.newId()
@@ -41,12 +45,12 @@ export function createCatenaryOperationSender(
       const { limit } = operation
       const command = { type: 'scan', prefix: asKey(prefix), after: keyBefore(key), limit } as const
       const chains = client.chains()
-      const gather = onceAll(chains.length, done)
-      for (const chain of chains) read({ type: 'chain', chain }, command, gather)
+      const onChainDone = joinCallbacks(chains.length, done)
+      for (const chain of chains) read({ type: 'chain', chain }, command, onChainDone)
       return
     }
     const { value } = operation
-    const command = { type: 'put', key, value, expiry: NEVER, condition: null } as const
+    const command = { type: 'put', key, value, expiry: NO_EXPIRY, condition: null } as const
     const bytes = key.length + value.length
     client.submit({ type: 'write', id: client.newId(), destination, command, timeoutMs, bytes, policy }, done)
   }
@@ -56,12 +60,12 @@ export function createCatenaryOperationSender(
  * Returns a callback for several parallel requests. After `calls` calls, it calls `done` with the first
  * error, if there was one.
  */
-function onceAll(calls: number, done: LoadOperationCallback): LoadOperationCallback {
-  let left = calls
-  let first: string | null = null
+function joinCallbacks(calls: number, done: LoadOperationCallback): LoadOperationCallback {
+  let remaining = calls
+  let firstError: string | null = null
   return (error) => {
-    first ??= error
-    if (--left === 0) done(first)
+    firstError ??= error
+    if (--remaining === 0) done(firstError)
   }
 }
 

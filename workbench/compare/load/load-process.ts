@@ -4,7 +4,7 @@
  */
 import { Rng } from '../../sim/kernel/rng.ts'
 import { WorkloadOperationGenerator } from '../workload/operation-generator.ts'
-import { insertInitialRecords } from './load-records.ts'
+import { insertInitialRecords } from './initial-records.ts'
 import type { LoadSpec, WorkloadSpec } from './load-spec.ts'
 import { openLoadTarget } from './open-target.ts'
 import { type LoadResult, runLoad } from './run-load.ts'
@@ -52,7 +52,8 @@ function generatorFor({ workload, seed }: LoadSpec): WorkloadOperationGenerator 
 async function handleRequest(request: LoadProcessRequest): Promise<LoadResult | null> {
   const targets = await connectTo(request.clients)
   if (request.type === 'fill') {
-    for (const target of targets.slice(0, 1)) await insertInitialRecords(target, request.workload)
+    const [target] = targets
+    if (target !== undefined) await insertInitialRecords(target, request.workload)
     return null
   }
   const result = await runLoad(request.load, targets, {

@@ -5,16 +5,16 @@ import type { LoadSpec } from './load-spec.ts'
 const LEAD_IN_MS = 60
 /** Under a CPU quota, a replica begins with the unused time of its period, and its queues fill slowly. */
 const QUOTA_LEAD_IN_MS = 100
-/** A client's session takes 8,192 writes. */
-const WINDOW_MAX = 8000
+/** Stays below the 8,192 writes that a client's session may have in flight. */
+const OUTSTANDING_MAX = 8000
 
 /** A slice without faults needs this many reads and this many writes, if its workload has both. */
 const SLICE_REQUESTS_MIN = 100
 /**
- * Each slot of a closed loop also completes about this many of each kind. Otherwise the requests that are in
+ * A closed loop also completes this many of each kind per outstanding request. Otherwise the requests in
  * flight at the two ends of the slice would weigh too much.
  */
-const REQUESTS_OF_SLOT_MIN = 3
+const COMPLETIONS_PER_OUTSTANDING_MIN = 3
 /** A slice ends after this time even if it has too few requests, unless its description asks for more. */
 const SLICE_MS_MAX = 10_000
 
@@ -31,26 +31,26 @@ export function loadSpecForPoint(point: MeasurementPoint, seed: number): LoadSpe
   const travelMs = delays.slice(0, 2 * replicas).reduce((sum, ms) => sum + ms, 0)
   const leadInMs = point.cpuPercent === null ? LEAD_IN_MS : QUOTA_LEAD_IN_MS
   const hasTimeline = point.faults.length > 0
-  const timed = { workload, loop, leadInMs, measureMs: point.sliceMs, seed, hasTimeline }
-  const load = hasTimeline ? timed : { ...timed, enough: enoughAt(point) }
+  const fixedLengthLoad = { workload, loop, leadInMs, measureMs: point.sliceMs, seed, hasTimeline }
+  const load = hasTimeline ? fixedLengthLoad : { ...fixedLengthLoad, enough: enoughRequestsAt(point) }
   // A closed loop without a timeline extends its lead-in by itself, until its first requests have ended.
   if (loop.type === 'closed' && hasTimeline) return { ...load, leadInMs: leadInMs + travelMs }
   if (loop.type === 'closed') {
-    // If writes are the bottleneck, more and more slots wait for one. Until that has settled, the loop sends
-    // more writes than it completes, and the reads between them would make the throughput too high.
+    // If writes are the bottleneck, their share of the outstanding requests grows. Until it is stable, the
+    // loop sends more writes than it completes, and the reads between them would inflate the throughput.
     const leadInWrites = workloadReadFraction(workload) < 1 ? loop.outstanding : 0
     return { ...load, leadInWrites, startGapMs: startGapMsOf(point, loop.outstanding) }
   }
-  // The window must hold the requests that are only travelling, or it would limit the rate.
+  // `outstandingMax` must cover the requests that are only travelling, or it would limit the rate.
   const travelling = Math.ceil((loop.perSecond * travelMs) / 1000)
-  const outstandingMax = Math.min(WINDOW_MAX, loop.outstandingMax + travelling)
+  const outstandingMax = Math.min(OUTSTANDING_MAX, loop.outstandingMax + travelling)
   return { ...load, loop: { ...loop, outstandingMax }, leadInMs: leadInMs + travelMs }
 }
 
-function enoughAt({ workload, loop, sliceMs }: MeasurementPoint): NonNullable<LoadSpec['enough']> {
+function enoughRequestsAt({ workload, loop, sliceMs }: MeasurementPoint): NonNullable<LoadSpec['enough']> {
   const count = Math.max(
     SLICE_REQUESTS_MIN,
-    loop.type === 'closed' ? REQUESTS_OF_SLOT_MIN * loop.outstanding : 0,
+    loop.type === 'closed' ? COMPLETIONS_PER_OUTSTANDING_MIN * loop.outstanding : 0,
   )
   const reads = workloadReadFraction(workload)
   return {

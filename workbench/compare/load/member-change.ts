@@ -1,20 +1,17 @@
 import { replicaNameAtIndex } from '../description/network.ts'
 
 /**
- * Describes how the members of a system differ from the positions that they had. Returns null if they do not.
+ * Describes how the members of a system differ from their earlier order. Returns null if they do not.
  *
  * @example
- * describeReplicaOrderChange(['b', 'a', 'c'], ['c', 'a'])
+ * describeMemberChange(['b', 'a', 'c'], ['c', 'a'])
  * // 'the members were n3, n2, with the head or leader first'
  */
-export function describeReplicaOrderChange(
-  positions: readonly string[],
-  now: readonly string[],
-): string | null {
-  if (now.join() === positions.join()) return null
+export function describeMemberChange(before: readonly string[], now: readonly string[]): string | null {
+  if (now.join() === before.join()) return null
   if (now.length === 0) return 'no replica served'
   const names = now.map((server) =>
-    positions.includes(server) ? replicaNameAtIndex(positions.indexOf(server)) : 'a new one',
+    before.includes(server) ? replicaNameAtIndex(before.indexOf(server)) : 'a new one',
   )
   return `the members were ${names.join(', ')}, with the head or leader first`
 }

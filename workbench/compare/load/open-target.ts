@@ -12,17 +12,17 @@ import type { LoadTarget, LoadTargetSpec } from './target.ts'
 export function openLoadTarget(spec: LoadTargetSpec, options = { retries: false }): Promise<LoadTarget> {
   if (spec.kind === 'catenary') return openCatenaryLoadTarget(spec)
   if (spec.kind === 'clients')
-    return Promise.all(spec.clients.map((client) => openLoadTarget(client, options))).then(inTurn)
+    return Promise.all(spec.clients.map((client) => openLoadTarget(client, options))).then(rotateAmong)
   return openThirdPartyLoadTarget(spec, options)
 }
 
-/** The native client stays this long with one replica, because that keeps its batches large. */
-const TURN_MS = 20
+/** How long one client gets all operations. Catenary's own client stays as long with one replica. */
+const ROTATION_MS = 20
 
-function inTurn(clients: readonly LoadTarget[]): LoadTarget {
+function rotateAmong(clients: readonly LoadTarget[]): LoadTarget {
   return {
     submit: (operation, done) =>
-      clients[Math.floor(performance.now() / TURN_MS) % clients.length]?.submit(operation, done),
+      clients[Math.floor(performance.now() / ROTATION_MS) % clients.length]?.submit(operation, done),
     close: async () => void (await Promise.all(clients.map((client) => client.close()))),
   }
 }

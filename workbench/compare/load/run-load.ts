@@ -1,13 +1,13 @@
 /** Runs the load of one slice in this process, in real time. */
 
 import type { LoadSpec } from './load-spec.ts'
-import { type LoadRunnerOptions, TimeSliceLoadRunner } from './slice-load.ts'
-import type { TimeSliceLoadStatistics } from './tally.ts'
+import { type LoadRunnerOptions, SliceLoadRunner } from './slice-load.ts'
+import type { SliceFigures } from './tally.ts'
 import type { LoadTarget } from './target.ts'
 import { OpenLoopTicker } from './ticker.ts'
 
 export interface LoadResult {
-  readonly figures: TimeSliceLoadStatistics
+  readonly figures: SliceFigures
   /** The number of requests that succeeded, also before and after the measurement. */
   readonly succeeded: number
   /** The number of requests that were sent and never answered. */
@@ -27,17 +27,17 @@ export async function runLoad(
 ): Promise<LoadResult> {
   if (load.loop.type === 'open') ticker ??= await OpenLoopTicker.open()
   const timers = new Set<NodeJS.Timeout>()
-  const after = (ms: number, act: () => void) => {
+  const after = (ms: number, callback: () => void) => {
     const timer = setTimeout(() => {
       timers.delete(timer)
-      act()
+      callback()
     }, Math.ceil(ms))
     timers.add(timer)
   }
   let began = { atMs: 0, cpu: process.cpuUsage() }
   let cpuShare = 0
-  const slice = await new Promise<TimeSliceLoadRunner>((resolve) => {
-    const running: TimeSliceLoadRunner = new TimeSliceLoadRunner(
+  const drainedRunner = await new Promise<SliceLoadRunner>((resolve) => {
+    const runner: SliceLoadRunner = new SliceLoadRunner(
       load,
       targets,
       { now: () => performance.now(), after },
@@ -52,18 +52,18 @@ export async function runLoad(
           cpuShare = (user + system) / 1000 / (performance.now() - began.atMs)
           options.onEnd?.()
         },
-        onDrained: () => resolve(running),
+        onDrained: () => resolve(runner),
       },
     )
-    running.start()
+    runner.start()
     if (load.loop.type === 'open')
       ticker?.start(() => {
-        running.issueDue()
-        return running.nextDueMs
+        runner.issueDue()
+        return runner.nextDueMs
       })
   })
   ticker?.stop()
   for (const timer of timers) clearTimeout(timer)
-  const { succeeded, inFlight: unanswered, firstError } = slice
-  return { figures: slice.finish(), succeeded, unanswered, firstError, cpuShare }
+  const { succeeded, inFlight: unanswered, firstError } = drainedRunner
+  return { figures: drainedRunner.finish(), succeeded, unanswered, firstError, cpuShare }
 }

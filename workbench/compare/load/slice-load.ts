@@ -7,7 +7,7 @@ import { WorkloadOperationGenerator } from '../workload/operation-generator.ts'
 import { workloadReadFraction } from '../workload/workloads.ts'
 import { OpenLoopArrivalSchedule } from './arrivals.ts'
 import type { LoadSpec, OpenOrClosedLoop } from './load-spec.ts'
-import { RequestTally, type TimeSliceLoadStatistics } from './tally.ts'
+import { RequestTally, type SliceFigures } from './tally.ts'
 import type {
   LoadOperation,
   LoadOperationCallback,
@@ -22,7 +22,7 @@ const AFTER_ERROR_MS = 10
 const CATCH_UP_MS = 100
 const FULL_WINDOW_POLL_MS = 0.1
 /** The wait for the last answers ends when none has come for this long, plus the lead-in. */
-const SILENCE_MS = 2000
+const DRAIN_TIMEOUT_MS = 2000
 /** A closed loop begins its measurement after this time even if some first requests have no answer. */
 const FIRST_ANSWERS_MS_MAX = 10_000
 /** The values that an open loop has in flight stay below this size, because a client accepts 48 MiB. */
@@ -30,7 +30,7 @@ const WRITTEN_BYTES_MAX = 32e6
 
 export interface LoadClock {
   now(): number
-  after(ms: number, act: () => void): void
+  after(ms: number, callback: () => void): void
 }
 
 export interface LoadRunnerOptions {
@@ -48,19 +48,19 @@ export interface LoadRunnerOptions {
  * The reads, or the writes, of one client in an open loop. Each has its own window, so that blocked writes do
  * not hold the reads back.
  */
-interface Lane {
+interface Window {
   readonly target: LoadTarget
   readonly isWrite: boolean
   readonly arrivals: OpenLoopArrivalSchedule
-  /** The slots of the window that are free. */
-  readonly free: Slot[]
+  /** The request states that are not in use. If there is none, the window is full. */
+  readonly free: RequestState[]
 }
 
 /** The state of one request in flight. It is reused, so that a request allocates nothing. */
-interface Slot {
+interface RequestState {
   readonly target: LoadTarget
   /** Null in a closed loop. */
-  readonly lane: Lane | null
+  readonly window: Window | null
   readonly done: LoadOperationCallback
   type: LoadOperationType
   isWrite: boolean
@@ -68,19 +68,19 @@ interface Slot {
   /** During the read of a read-modify-write, the write that will follow it. */
   update: SingleRequestLoadOperation | null
   isBusy: boolean
-  /** Whether this is the first request of a slot in a closed loop. */
+  /** Whether this is one of the requests with which a closed loop starts. */
   isFirst: boolean
 }
 
-export class TimeSliceLoadRunner {
+export class SliceLoadRunner {
   readonly #load: LoadSpec
   readonly #targets: readonly LoadTarget[]
   readonly #clock: LoadClock
   readonly #options: LoadRunnerOptions
   readonly #generator: WorkloadOperationGenerator
   readonly #tally: RequestTally
-  readonly #slots: Slot[] = []
-  readonly #lanes: Lane[] = []
+  readonly #requests: RequestState[] = []
+  readonly #windows: Window[] = []
   /**
    * In the phase `extended`, the minimum duration has passed, and the measurement waits for enough requests.
    */
@@ -88,7 +88,7 @@ export class TimeSliceLoadRunner {
   #inFlight = 0
   #firstInFlight = 0
   #endedWrites = 0
-  #answeredMs = 0
+  #lastAnswerMs = 0
   /** The number of requests that have succeeded, also before and after the measurement. */
   succeeded = 0
   firstError: string | null = null
@@ -110,8 +110,8 @@ export class TimeSliceLoadRunner {
 
   start(): void {
     const { loop, leadInMs, hasTimeline } = this.#load
-    if (loop.type === 'closed') this.#addSlots(loop.outstanding)
-    else this.#addLanes(loop)
+    if (loop.type === 'closed') this.#addClosedLoopRequests(loop.outstanding)
+    else this.#addWindows(loop)
     const nowMs = this.#clock.now()
     if (loop.type === 'closed') this.#issueFirst(nowMs)
     if (loop.type === 'open' || hasTimeline) {
@@ -134,7 +134,7 @@ export class TimeSliceLoadRunner {
    */
   get nextDueMs(): number {
     let dueMs = Number.POSITIVE_INFINITY
-    for (const { arrivals, free } of this.#lanes) {
+    for (const { arrivals, free } of this.#windows) {
       // A full window may have room again at any time, so its caller looks again soon.
       const atMs =
         free.length > 0 ? arrivals.dueMs : Math.max(arrivals.dueMs, this.#clock.now() + FULL_WINDOW_POLL_MS)
@@ -146,7 +146,7 @@ export class TimeSliceLoadRunner {
   /** Sends the requests of an open loop that are due, as far as their windows have room. */
   issueDue(): void {
     const nowMs = this.#clock.now()
-    for (const lane of this.#lanes) this.#issueDueIn(lane, nowMs)
+    for (const window of this.#windows) this.#issueDueIn(window, nowMs)
   }
 
   /** Whether the measurement is over, and all requests have ended or have been given up. */
@@ -160,25 +160,25 @@ export class TimeSliceLoadRunner {
   }
 
   /** Ends the load, if it has not ended by itself, and returns its figures. */
-  finish(): TimeSliceLoadStatistics {
+  finish(): SliceFigures {
     this.#becomeDrained()
     return this.#tally.figures()
   }
 
-  #addSlots(outstanding: number): void {
+  #addClosedLoopRequests(outstanding: number): void {
     for (let first = 0; first < outstanding; first += this.#targets.length)
-      for (const target of this.#targets.slice(0, outstanding - first)) this.#newSlot(target, null)
+      for (const target of this.#targets.slice(0, outstanding - first)) this.#newRequest(target, null)
     this.#firstInFlight = outstanding
   }
 
   #issueFirst(nowMs: number): void {
     const { startGapMs = 0 } = this.#load
-    for (const [i, slot] of this.#slots.entries())
-      if (i * startGapMs < 1) this.#issue(slot, this.#generator.next(), nowMs)
-      else this.#clock.after(i * startGapMs, () => this.#issueNext(slot, this.#clock.now()))
+    for (const [i, request] of this.#requests.entries())
+      if (i * startGapMs < 1) this.#issue(request, this.#generator.next(), nowMs)
+      else this.#clock.after(i * startGapMs, () => this.#issueNext(request, this.#clock.now()))
   }
 
-  #addLanes(loop: OpenOrClosedLoop & { type: 'open' }): void {
+  #addWindows(loop: OpenOrClosedLoop & { type: 'open' }): void {
     const { workload, seed } = this.#load
     const clients = this.#targets.length
     const rng = new Rng(seed).fork('arrivals')
@@ -186,85 +186,85 @@ export class TimeSliceLoadRunner {
     for (const isWrite of [false, true]) {
       const share = isWrite ? 1 - workloadReadFraction(workload) : workloadReadFraction(workload)
       if (share <= 0) continue
-      const fitting = isWrite ? WRITTEN_BYTES_MAX / workload.valueBytes : loop.outstandingMax
-      const window = Math.ceil(Math.min(loop.outstandingMax / clients, fitting))
+      const sizeMax = isWrite ? WRITTEN_BYTES_MAX / workload.valueBytes : loop.outstandingMax
+      const size = Math.ceil(Math.min(loop.outstandingMax / clients, sizeMax))
       const perSecond = (loop.perSecond * share) / clients
       for (const [i, target] of this.#targets.entries()) {
         const arrivals = new OpenLoopArrivalSchedule({ startMs, perSecond, rng: rng.fork(`${isWrite} ${i}`) })
-        const lane: Lane = { target, isWrite, arrivals, free: [] }
-        for (let slot = 0; slot < window; slot++) lane.free.push(this.#newSlot(target, lane))
-        this.#lanes.push(lane)
+        const window: Window = { target, isWrite, arrivals, free: [] }
+        for (let added = 0; added < size; added++) window.free.push(this.#newRequest(target, window))
+        this.#windows.push(window)
       }
     }
   }
 
-  #newSlot(target: LoadTarget, lane: Lane | null): Slot {
-    const slot: Slot = {
+  #newRequest(target: LoadTarget, window: Window | null): RequestState {
+    const request: RequestState = {
       target,
-      lane,
-      done: (error) => this.#onDone(slot, error),
+      window,
+      done: (error) => this.#onDone(request, error),
       type: 'read',
       isWrite: false,
       startedMs: 0,
       update: null,
       isBusy: false,
-      isFirst: lane === null,
+      isFirst: window === null,
     }
-    this.#slots.push(slot)
-    return slot
+    this.#requests.push(request)
+    return request
   }
 
-  #issueDueIn({ arrivals, free, isWrite }: Lane, nowMs: number): void {
+  #issueDueIn({ arrivals, free, isWrite }: Window, nowMs: number): void {
     while (arrivals.dueMs <= nowMs && arrivals.dueMs < this.#tally.endMs) {
-      const slot = free.pop()
-      if (slot === undefined) return
-      this.#issue(slot, this.#generator.nextOfKind(isWrite), arrivals.take())
+      const request = free.pop()
+      if (request === undefined) return
+      this.#issue(request, this.#generator.nextOfKind(isWrite), arrivals.take())
     }
   }
 
-  #issue(slot: Slot, operation: LoadOperation, startedMs: number): void {
-    slot.type = operation.type
-    slot.isWrite = operation.type !== 'read' && operation.type !== 'scan'
-    slot.startedMs = startedMs
-    slot.isBusy = true
+  #issue(request: RequestState, operation: LoadOperation, startedMs: number): void {
+    request.type = operation.type
+    request.isWrite = operation.type !== 'read' && operation.type !== 'scan'
+    request.startedMs = startedMs
+    request.isBusy = true
     this.#inFlight++
-    if (operation.type !== 'read-modify-write') return slot.target.submit(operation, slot.done)
+    if (operation.type !== 'read-modify-write') return request.target.submit(operation, request.done)
     const { key, value } = operation
-    slot.update = { type: 'update', key, value }
-    slot.target.submit({ type: 'read', key }, slot.done)
+    request.update = { type: 'update', key, value }
+    request.target.submit({ type: 'read', key }, request.done)
   }
 
-  #onDone(slot: Slot, error: string | null): void {
+  #onDone(request: RequestState, error: string | null): void {
     if (this.#phase === 'drained') return
-    const { update, lane } = slot
-    slot.update = null
-    if (update !== null && error === null) return slot.target.submit(update, slot.done)
+    const { update, window } = request
+    request.update = null
+    if (update !== null && error === null) return request.target.submit(update, request.done)
     const nowMs = this.#clock.now()
-    this.#recordOutcome(slot, error, nowMs)
-    if (lane !== null) {
-      lane.free.push(slot)
-      this.#issueDueIn(lane, nowMs)
-    } else if (error === null) this.#issueNext(slot, nowMs)
-    else this.#clock.after(AFTER_ERROR_MS, () => this.#issueNext(slot, this.#clock.now()))
+    this.#recordOutcome(request, error, nowMs)
+    if (window !== null) {
+      window.free.push(request)
+      this.#issueDueIn(window, nowMs)
+    } else if (error === null) this.#issueNext(request, nowMs)
+    else this.#clock.after(AFTER_ERROR_MS, () => this.#issueNext(request, this.#clock.now()))
     if (this.#phase === 'extended') this.#endIfEnough()
     else if (this.#phase === 'draining') this.#finishIfAllAnswered()
   }
 
-  #recordOutcome(slot: Slot, error: string | null, nowMs: number): void {
-    slot.isBusy = false
+  #recordOutcome(request: RequestState, error: string | null, nowMs: number): void {
+    request.isBusy = false
     this.#inFlight--
-    this.#answeredMs = nowMs
+    this.#lastAnswerMs = nowMs
     if (error === null) {
       this.succeeded++
-      this.#tally.succeeded(slot, nowMs)
-      if (slot.type === 'insert') this.#generator.inserted()
+      this.#tally.succeeded(request, nowMs)
+      if (request.type === 'insert') this.#generator.inserted()
     } else {
       this.firstError ??= error
-      this.#tally.failed(slot, nowMs)
+      this.#tally.failed(request, nowMs)
     }
-    if (slot.isWrite) this.#endedWrites++
-    if (slot.isFirst) this.#firstInFlight--
-    slot.isFirst = false
+    if (request.isWrite) this.#endedWrites++
+    if (request.isFirst) this.#firstInFlight--
+    request.isFirst = false
     if (this.#phase === 'first-answers' && this.#hasSettled) this.#beginNow(nowMs)
   }
 
@@ -272,9 +272,9 @@ export class TimeSliceLoadRunner {
     return this.#firstInFlight === 0 && this.#endedWrites >= (this.#load.leadInWrites ?? 0)
   }
 
-  #issueNext(slot: Slot, nowMs: number): void {
+  #issueNext(request: RequestState, nowMs: number): void {
     if (nowMs < this.#tally.endMs && this.#phase !== 'drained')
-      this.#issue(slot, this.#generator.next(), nowMs)
+      this.#issue(request, this.#generator.next(), nowMs)
   }
 
   #beginNow(nowMs = this.#clock.now()): void {
@@ -306,20 +306,20 @@ export class TimeSliceLoadRunner {
     if (this.#phase === 'draining' || this.#phase === 'drained') return
     this.#phase = 'draining'
     this.#options.onEnd?.()
-    this.#answeredMs = this.#clock.now()
+    this.#lastAnswerMs = this.#clock.now()
     this.issueDue()
     this.#clock.after(CATCH_UP_MS, () => {
       this.#countUnsent()
       this.#finishIfAllAnswered()
     })
-    this.#watchSilence()
+    this.#watchDrainTimeout()
     this.#finishIfAllAnswered()
   }
 
-  #watchSilence(): void {
-    const leftMs = this.#answeredMs + SILENCE_MS + this.#load.leadInMs - this.#clock.now()
+  #watchDrainTimeout(): void {
+    const leftMs = this.#lastAnswerMs + DRAIN_TIMEOUT_MS + this.#load.leadInMs - this.#clock.now()
     if (leftMs < 1) this.#becomeDrained()
-    else if (this.#phase === 'draining') this.#clock.after(leftMs, () => this.#watchSilence())
+    else if (this.#phase === 'draining') this.#clock.after(leftMs, () => this.#watchDrainTimeout())
   }
 
   #finishIfAllAnswered(): void {
@@ -328,7 +328,7 @@ export class TimeSliceLoadRunner {
 
   #countUnsent(): void {
     const nowMs = this.#clock.now()
-    for (const { arrivals, isWrite } of this.#lanes)
+    for (const { arrivals, isWrite } of this.#windows)
       while (arrivals.dueMs < this.#tally.endMs) {
         const startedMs = arrivals.take()
         if (startedMs <= nowMs) this.#tally.unanswered({ isWrite, startedMs }, nowMs)
@@ -340,7 +340,7 @@ export class TimeSliceLoadRunner {
     this.#phase = 'drained'
     this.#countUnsent()
     const nowMs = this.#clock.now()
-    for (const slot of this.#slots) if (slot.isBusy) this.#tally.unanswered(slot, nowMs)
+    for (const request of this.#requests) if (request.isBusy) this.#tally.unanswered(request, nowMs)
     this.#options.onDrained?.()
   }
 }

@@ -3,7 +3,7 @@ import { createPreciseHistogram, summarizeLatencies } from './latencies.ts'
 import type { LoadSpec } from './load-spec.ts'
 
 /** The figures of a slice that the load generator finds out by itself. */
-export type TimeSliceLoadStatistics = Pick<
+export type SliceFigures = Pick<
   TimeSliceResult,
   'perSecond' | 'errors' | 'all' | 'reads' | 'writes' | 'timeline' | 'isCapped'
 >
@@ -53,7 +53,7 @@ export class RequestTally {
   readonly #total = new Outcomes()
   readonly #timeline: readonly Outcomes[] | null
   #beginMs = Number.POSITIVE_INFINITY
-  #succeeded = 0
+  #weightedSuccesses = 0
   /** The successful requests that began in the slice. */
   readonly #completed = { reads: 0, writes: 0 }
 
@@ -87,7 +87,7 @@ export class RequestTally {
   }
 
   succeeded(request: RequestTimingSample, nowMs: number): void {
-    this.#succeeded += this.#shareInSlice(request.startedMs, nowMs)
+    this.#weightedSuccesses += this.#shareInSlice(request.startedMs, nowMs)
     this.#add(request, nowMs - request.startedMs, 'succeeded')
     if (this.#beganInSlice(request)) this.#completed[request.isWrite ? 'writes' : 'reads']++
   }
@@ -103,10 +103,10 @@ export class RequestTally {
     this.#add(request, nowMs - request.startedMs, 'unanswered')
   }
 
-  figures(): TimeSliceLoadStatistics {
+  figures(): SliceFigures {
     const atMs = (i: number) => Math.round(i * this.#intervalMs)
     return {
-      perSecond: Math.round((this.#succeeded / this.#measureMs) * 1e5) / 100, // with two decimal places
+      perSecond: Math.round((this.#weightedSuccesses / this.#measureMs) * 1e5) / 100, // with two decimal places
       ...this.#total.summary(),
       ...(!this.hasEnough && { isCapped: true }),
       timeline: this.#timeline?.map((interval, i) => ({ atMs: atMs(i), ...interval.summary() })) ?? null,

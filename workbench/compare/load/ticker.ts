@@ -2,15 +2,15 @@ import { once } from 'node:events'
 import { Worker } from 'node:worker_threads'
 
 /**
- * The source code of the timer thread. It waits until `flags[0]` names a time in microseconds, sleeps for
- * that long, and then wakes the main thread.
+ * The source code of the timer thread. It waits until `cells[0]` holds a time in microseconds, sleeps for
+ * that long, and then wakes the main thread. `cells[1]` never changes, so a wait on it is a plain sleep.
  */
-const SOURCE = `
-const { workerData: flags, parentPort } = require('node:worker_threads')
+const TIMER_THREAD_SOURCE = `
+const { workerData: cells, parentPort } = require('node:worker_threads')
 for (;;) {
   parentPort.postMessage(null)
-  Atomics.wait(flags, 0, 0)
-  Atomics.wait(flags, 1, 0, Atomics.exchange(flags, 0, 0) / 1000)
+  Atomics.wait(cells, 0, 0)
+  Atomics.wait(cells, 1, 0, Atomics.exchange(cells, 0, 0) / 1000)
 }
 `
 /** Shorter sleeps would cost more CPU time than the requests that they send. */
@@ -23,8 +23,8 @@ const SLEEP_MS_MAX = 5
  * the latencies. A sleeping thread wakes the main thread within about 0.1 ms.
  */
 export class OpenLoopTicker {
-  readonly #flags = new Int32Array(new SharedArrayBuffer(8))
-  readonly #worker = new Worker(SOURCE, { eval: true, workerData: this.#flags })
+  readonly #cells = new Int32Array(new SharedArrayBuffer(8))
+  readonly #worker = new Worker(TIMER_THREAD_SOURCE, { eval: true, workerData: this.#cells })
   #onTick: (() => number) | null = null
   #isSleeping = false
 
@@ -54,7 +54,7 @@ export class OpenLoopTicker {
     if (this.#onTick === null) return
     const sleepMs = Math.min(SLEEP_MS_MAX, Math.max(SLEEP_MS_MIN, this.#onTick() - performance.now()))
     this.#isSleeping = true
-    Atomics.store(this.#flags, 0, Math.round(sleepMs * 1000))
-    Atomics.notify(this.#flags, 0)
+    Atomics.store(this.#cells, 0, Math.round(sleepMs * 1000))
+    Atomics.notify(this.#cells, 0)
   }
 }

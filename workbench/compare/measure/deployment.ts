@@ -5,15 +5,15 @@ import type { Contender } from '../description/contenders.ts'
 import type { MeasurementPoint } from '../description/experiment.ts'
 import type { ReplicaFault } from '../description/faults.ts'
 import { clientNameAtIndex, type NetworkConditions, replicaNameAtIndex } from '../description/network.ts'
-import { replicaIndexesServingClient } from '../description/route.ts'
+import { routeOfClient } from '../description/route.ts'
 import type { WorkloadSpec } from '../load/load-spec.ts'
-import { describeReplicaOrderChange } from '../load/member-change.ts'
+import { describeMemberChange } from '../load/member-change.ts'
 import type { LoadTargetSpec } from '../load/target.ts'
 import { readLiveThreadsTotalCpuUs } from '../process-cpu.ts'
 import type { RunningSystemUnderTest } from '../systems/system.ts'
 
 const UNSHAPED_NETWORK: NetworkConditions = { links: [], bandwidths: {}, sites: {} }
-/** A system that has lost a member without a fault gets this long to become whole again. */
+/** A system that has lost a member without a fault gets this long to get it back. */
 const RECOVERY_TIMEOUT_MS = 15_000
 const POLL_MS = 100
 /**
@@ -35,7 +35,7 @@ export class BenchmarkDeployment {
   #members: readonly string[] = []
   #network = UNSHAPED_NETWORK
   #syncDelaysMs: readonly number[] = []
-  #quota: CpuQuotaGroups | null = null
+  #quotaGroups: CpuQuotaGroups | null = null
   #cpuPercent: number | null = null
   readonly #stopThrottleByPid = new Map<number, () => void>()
   /** The last known CPU time of each server. A server that was killed keeps it. */
@@ -52,7 +52,7 @@ export class BenchmarkDeployment {
   /**
    * Waits until the system has all its members, and names them by their positions.
    *
-   * @throws if it does not become whole.
+   * @throws if a member stays missing.
    */
   async findPositions(): Promise<void> {
     const { replicas } = this.system.record
@@ -73,8 +73,8 @@ export class BenchmarkDeployment {
   }
 
   /** Describes how the members differ from their positions. Returns null if they do not. */
-  async change(): Promise<string | null> {
-    return describeReplicaOrderChange(this.#members, await this.system.members().catch(() => []))
+  async memberChange(): Promise<string | null> {
+    return describeMemberChange(this.#members, await this.system.members().catch(() => []))
   }
 
   /** Applies the links, the slow disks and the CPU quota of a point. With null, it removes them. */
@@ -82,8 +82,8 @@ export class BenchmarkDeployment {
     const cpuPercent = point?.cpuPercent ?? null
     if (cpuPercent === null) this.#liftQuota()
     else if (cpuPercent !== this.#cpuPercent) {
-      this.#quota ??= openCpuQuotaGroups()
-      for (const { name, pid } of this.system.servers) this.#quota.limit(name, pid, cpuPercent)
+      this.#quotaGroups ??= openCpuQuotaGroups()
+      for (const { name, pid } of this.system.servers) this.#quotaGroups.limit(name, pid, cpuPercent)
     }
     this.#cpuPercent = cpuPercent
     this.#network = point?.network ?? UNSHAPED_NETWORK
@@ -101,7 +101,7 @@ export class BenchmarkDeployment {
   clients(contender: Contender, point: MeasurementPoint): LoadTargetSpec[] {
     const members = this.#members
     return Array.from({ length: point.clients }, (_, client) => {
-      const { positions, seeksFastest } = replicaIndexesServingClient(contender, point, client)
+      const { positions, seeksFastest } = routeOfClient(contender, point, client)
       return this.system.target({
         name: clientNameAtIndex(client),
         members,
@@ -119,19 +119,19 @@ export class BenchmarkDeployment {
       const us = readLiveThreadsTotalCpuUs(pid)
       if (us !== null) this.#cpuUs.set(name, us)
     }
-    const known = this.#members.flatMap((server) => this.#cpuUs.get(server) ?? [])
-    return known.length === this.#members.length ? known : null
+    const timesUs = this.#members.flatMap((server) => this.#cpuUs.get(server) ?? [])
+    return timesUs.length === this.#members.length ? timesUs : null
   }
 
   /** Waits until the servers have finished the work that a slice has left, such as a flush of their store. */
   async settle({ stepMs = SETTLE_STEP_MS, msMax = SETTLE_MS_MAX } = {}): Promise<void> {
-    const total = () => ({ us: this.cpuUs()?.reduce((sum, us) => sum + us, 0), atMs: performance.now() })
+    const sampleCpu = () => ({ us: this.cpuUs()?.reduce((sum, us) => sum + us, 0), atMs: performance.now() })
     const share = SETTLED_SHARE + HEARTBEAT_SHARE * this.#members.length
-    let before = total()
+    let before = sampleCpu()
     const endMs = before.atMs + msMax
     while (before.us !== undefined && before.atMs < endMs) {
       await sleep(stepMs)
-      const after = total()
+      const after = sampleCpu()
       if ((after.us ?? 0) - before.us < share * 1000 * (after.atMs - before.atMs)) return
       before = after
     }
@@ -148,14 +148,14 @@ export class BenchmarkDeployment {
     if (fault.type === 'slow') return void this.#stopThrottleByPid.set(pid, throttleProcess(pid, fault))
     this.cpuUs() // remembers the CPU time, which cannot be read after the kill
     process.kill(pid, 'SIGKILL')
-    this.#quota?.raise(name)
+    this.#quotaGroups?.raise(name)
   }
 
   /**
    * Lets the processes run freely again. It is synchronous, so that it can be called when the program exits.
    */
   release(): void {
-    for (const resume of this.#stopThrottleByPid.values()) resume()
+    for (const stopThrottle of this.#stopThrottleByPid.values()) stopThrottle()
     this.#stopThrottleByPid.clear()
     this.#liftQuota()
   }
@@ -168,7 +168,7 @@ export class BenchmarkDeployment {
   }
 
   #liftQuota(): void {
-    this.#quota?.close()
-    this.#quota = null
+    this.#quotaGroups?.close()
+    this.#quotaGroups = null
   }
 }

@@ -44,7 +44,7 @@ const DELETES_AT_ONCE = 1000
  * The writes of a load generator that was interrupted get this long to arrive before the keys are deleted.
  */
 const LAST_WRITES_MS = 300
-const STATUS_MS = 3000
+const STATUS_TIMEOUT_MS = 3000
 
 /**
  * Returns the description with the protocol, replicas, chains and durability that the cluster has.
@@ -121,7 +121,7 @@ function checkNeedsNoOwnProcesses(description: ExperimentDescription): void {
 type ClusterFacts = Awaited<ReturnType<typeof fetchClusterFacts>>
 
 async function fetchClusterFacts(client: Client) {
-  const answers = await client.status({ timeoutMs: STATUS_MS })
+  const answers = await client.status({ timeoutMs: STATUS_TIMEOUT_MS })
   const status = answers.find((answer) => answer.status?.cluster != null)?.status
   if (status?.cluster == null) {
     const why = answers.find(({ error }) => error !== null)?.error?.message ?? 'none has joined it yet'
@@ -149,15 +149,17 @@ function fitToCluster(description: ExperimentDescription, facts: ClusterFacts): 
     (one) => one.kind === 'catenary' && one.replication === replication && one.deployed === undefined,
   ).map(({ name }) => name)
   const { protocols = [replication] } = description
-  const other = protocols.find((name) => !fitting.includes(name))
-  if (other !== undefined)
+  const misfit = protocols.find((name) => !fitting.includes(name))
+  if (misfit !== undefined)
     throw new ExperimentError(
-      `protocols: the cluster runs ${replication}, so it can be ${fitting.join(' or ')}, but not ${other}`,
+      `protocols: the cluster runs ${replication}, so it can be ${fitting.join(' or ')}, but not ${misfit}`,
     )
-  const all: readonly ExperimentCaseSettings[] = [description, ...(description.cases ?? [])]
+  const allSettings: readonly ExperimentCaseSettings[] = [description, ...(description.cases ?? [])]
   for (const name of ['replicas', 'chains', 'durability'] as const)
     if (
-      all.some((settings) => settings[name] !== undefined && String(settings[name]) !== String(facts[name]))
+      allSettings.some(
+        (settings) => settings[name] !== undefined && String(settings[name]) !== String(facts[name]),
+      )
     )
       throw new ExperimentError(`${name}: the cluster has ${facts[name]}, and is not changed; leave this out`)
   return { ...description, protocols, replicas, chains, durability }
@@ -169,7 +171,7 @@ function asRunningSystem(
   connection: Parameters<typeof catenaryLoadTargetSpec>[0],
 ): RunningSystemUnderTest {
   const { version, replicas, replication, durability } = facts
-  const { says, store } = CATENARY_DURABILITY_BY_LEVEL[durability]
+  const { description, store } = CATENARY_DURABILITY_BY_LEVEL[durability]
   const flags = [
     `--replication ${replication}`,
     `--durability ${store}`,
@@ -180,14 +182,16 @@ function asRunningSystem(
       kind: 'catenary',
       version,
       replicas,
-      durability: says,
+      durability: description,
       flags,
       client: CATENARY_CLIENT_DESCRIPTION,
     },
     servers: [],
     members: async () =>
-      servingMembersInOrder((await client.status({ timeoutMs: STATUS_MS })).map(({ status }) => status)),
-    target: (place) => catenaryLoadTargetSpec(connection, { ...place, near: place.members }),
+      servingMembersInOrder(
+        (await client.status({ timeoutMs: STATUS_TIMEOUT_MS })).map(({ status }) => status),
+      ),
+    target: (routing) => catenaryLoadTargetSpec(connection, { ...routing, near: routing.members }),
     stop: async () => {},
   }
 }

@@ -9,7 +9,8 @@ import { readLiveThreadsTotalCpuUs } from '../process-cpu.ts'
 import type { TimeSliceResult } from '../results.ts'
 import type { BenchmarkDeployment } from './deployment.ts'
 
-export interface SystemWithLoadGenerator {
+/** A contender, or the control, with its running system and its own load generator. */
+export interface MeasuredSide {
   readonly contender: Contender
   readonly deployment: BenchmarkDeployment
   readonly generator: LoadGenerator
@@ -26,7 +27,7 @@ type SliceMeasurement = Omit<TimeSliceResult, 'contender' | 'isControl' | 'point
  * @throws if the system cannot be reached, refuses every request, or has lost a member for good.
  */
 export async function measureTimeSlice(
-  side: SystemWithLoadGenerator,
+  side: MeasuredSide,
   point: MeasurementPoint,
   load: LoadSpec,
 ): Promise<SliceMeasurement> {
@@ -34,54 +35,55 @@ export async function measureTimeSlice(
   const hasFaults = point.faults.length > 0
   if (point.faults.some(({ type }) => type === 'slow')) await deployment.system.demoteSlowMembers?.()
 
-  const first = hasFaults ? null : await runOnce(side, point, load)
-  const before = await deployment.change()
-  if (first !== null && before === null) return { ...first, events: [] }
+  // A fault damages the cluster, so a slice with faults gets only the final try.
+  const firstTry = hasFaults ? null : await runOnce(side, point, load)
+  const changeBefore = await deployment.memberChange()
+  if (firstTry !== null && changeBefore === null) return { ...firstTry, events: [] }
 
-  if (before !== null) await deployment.findPositions()
-  const measured = await runOnce(side, point, load)
-  const after = await deployment.change()
-  if (after !== null && !hasFaults) await deployment.findPositions()
+  if (changeBefore !== null) await deployment.findPositions()
+  const finalTry = await runOnce(side, point, load)
+  const changeAfter = await deployment.memberChange()
+  if (changeAfter !== null && !hasFaults) await deployment.findPositions()
 
   const events = [
-    ...(before === null ? [] : [{ atMs: 0, what: `Before this slice, ${before}.` }]),
-    ...(after === null ? [] : [{ atMs: load.measureMs, what: `At the end, ${after}.` }]),
+    ...(changeBefore === null ? [] : [{ atMs: 0, what: `Before this slice, ${changeBefore}.` }]),
+    ...(changeAfter === null ? [] : [{ atMs: load.measureMs, what: `At the end, ${changeAfter}.` }]),
   ]
-  return { ...measured, events }
+  return { ...finalTry, events }
 }
 
 async function runOnce(
-  { contender, deployment, generator }: SystemWithLoadGenerator,
+  { contender, deployment, generator }: MeasuredSide,
   point: MeasurementPoint,
   load: LoadSpec,
 ): Promise<Omit<SliceMeasurement, 'events'>> {
   const relayPid = deployment.system.links?.pid
   const timers: NodeJS.Timeout[] = []
-  const samples: Sample[] = []
-  let failure: unknown = null
+  const samples: CpuSample[] = []
+  let faultError: unknown = null
   const inflict = (fault: ReplicaFault) => {
     try {
       deployment.inflict(fault)
     } catch (error) {
-      failure = error
+      faultError = error
     }
   }
 
   const statuses = async () => (load.hasTimeline ? [] : ((await deployment.system.replicaStatuses?.()) ?? []))
-  const before = await statuses()
+  const statusesBefore = await statuses()
   const cpuBefore = deployment.cpuUs()
   const result = await generator
     .run(deployment.clients(contender, point), load, {
       onBegin() {
         for (const fault of point.faults) timers.push(setTimeout(() => inflict(fault), fault.atMs))
-        samples.push(sample(relayPid))
+        samples.push(sampleCpu(relayPid))
       },
-      onEnd: () => samples.push(sample(relayPid)),
+      onEnd: () => samples.push(sampleCpu(relayPid)),
     })
     .finally(() => {
       for (const timer of timers) clearTimeout(timer)
     })
-  if (failure !== null) throw failure
+  if (faultError !== null) throw faultError
 
   const { figures, succeeded, firstError, cpuShare } = result
   if (point.faults.length === 0) {
@@ -92,20 +94,20 @@ async function runOnce(
   const cpuUs = deployment.cpuUs()?.map((us, i) => rounded((us - (cpuBefore?.[i] ?? 0)) / succeeded))
   return {
     ...figures,
-    ...dirtyShareBetween(before, await statuses()),
+    ...dirtyShareBetween(statusesBefore, await statuses()),
     firstError,
     cpuUs: cpuUs === undefined || cpuBefore === null || succeeded === 0 ? null : cpuUs,
     clientCpuShare: rounded(cpuShare),
-    ...sharesOf(samples),
+    ...cpuSharesBetween(samples),
   }
 }
 
-interface Sample extends MachineCpuTimes {
+interface CpuSample extends MachineCpuTimes {
   readonly atMs: number
   readonly relayUs: number | null
 }
 
-function sample(relayPid: number | undefined): Sample {
+function sampleCpu(relayPid: number | undefined): CpuSample {
   return {
     atMs: performance.now(),
     ...readMachineCpuTimes(),
@@ -113,7 +115,10 @@ function sample(relayPid: number | undefined): Sample {
   }
 }
 
-function sharesOf([from, to]: readonly Sample[]): Pick<TimeSliceResult, 'machineCpuShare' | 'relayCpuShare'> {
+function cpuSharesBetween([from, to]: readonly CpuSample[]): Pick<
+  TimeSliceResult,
+  'machineCpuShare' | 'relayCpuShare'
+> {
   if (from === undefined || to === undefined) return { machineCpuShare: null }
   const busyShare = busyShareBetween(from, to)
   const machineCpuShare = busyShare === null ? null : rounded(busyShare)

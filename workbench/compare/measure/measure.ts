@@ -27,7 +27,7 @@ export interface MeasureExperimentOptions {
    * `adaptExperimentToExistingCluster`.
    */
   readonly cluster: ExistingClusterOptions | null
-  /** The machines of the replicas, which `refuseExperimentOnHosts` has accepted. Default: this machine. */
+  /** The machines of the replicas, which `checkExperimentFitsHosts` has accepted. Default: this machine. */
   readonly hosts?: RemoteHosts | null
 }
 
@@ -44,38 +44,38 @@ export async function measureExperiment(
   options: MeasureExperimentOptions,
 ): Promise<void> {
   const { cluster, hosts = null, ...rest } = options
-  const run = { ...rest, experiment, startGenerator: startLoadGenerator }
+  const context = { ...rest, experiment, startGenerator: startLoadGenerator }
   if (cluster !== null)
-    return withExistingCluster(cluster, run, (system) =>
-      measureExperimentOnSystems({ ...run, systemOf: () => system }),
+    return withExistingCluster(cluster, context, (system) =>
+      measureExperimentOnSystems({ ...context, systemOf: () => system }),
     )
   if (experiment.points.some(({ cpuPercent }) => cpuPercent !== null)) checkCpuQuota()
-  await measureExperimentOnSystems({ ...run, systemOf: (contender) => systemOf(contender, hosts) })
+  await measureExperimentOnSystems({ ...context, systemOf: (contender) => systemOf(contender, hosts) })
 }
 
 /** Runs an experiment with the given systems and load generators. */
-export async function measureExperimentOnSystems(run: MeasurementContext): Promise<void> {
-  const { experiment, recorder, signal } = run
-  const able = new Map<Contender, readonly MeasurementPoint[]>()
+export async function measureExperimentOnSystems(context: MeasurementContext): Promise<void> {
+  const { experiment, recorder, signal } = context
+  const supportedPoints = new Map<Contender, readonly MeasurementPoint[]>()
   for (const contender of experiment.contenders) {
-    const system = run.systemOf(contender)
+    const system = context.systemOf(contender)
     const missing = await system.missing()
     const reasons = experiment.points.map((point) => missing ?? refusalOf(system, point))
     for (const what of new Set(reasons))
       if (what !== null) recorder.problem({ contender: contender.name, what })
-    able.set(
+    supportedPoints.set(
       contender,
       experiment.points.filter((_, i) => reasons[i] === null),
     )
   }
   const stages = planMeasurementStages(
     experiment,
-    (contender, point) => able.get(contender)?.includes(point) === true,
+    (contender, point) => supportedPoints.get(contender)?.includes(point) === true,
   )
   const progress = new ProgressEstimator(experiment, stages, recorder)
   for (const stage of stages) {
     signal.throwIfAborted()
-    await runMeasurementStage(run, stage, progress)
+    await runMeasurementStage(context, stage, progress)
     progress.endStage()
   }
   recorder.progress(1, 'done')

@@ -23,13 +23,13 @@ export interface MeasurementStage {
  * Returns the stages of an experiment in order. All stages of one start come before the next start, so that a
  * run that is interrupted has measured every point.
  *
- * @param canDo - whether a contender can be measured at a point.
+ * @param canMeasure - whether a contender can be measured at a point.
  */
 export function planMeasurementStages(
   experiment: Experiment,
-  canDo: (contender: Contender, point: MeasurementPoint) => boolean,
+  canMeasure: (contender: Contender, point: MeasurementPoint) => boolean,
 ): MeasurementStage[] {
-  const groups = groupsOf(experiment)
+  const groups = groupPoints(experiment)
   const stages = Array.from({ length: experiment.starts }, (_, start) =>
     groups.flatMap((group) => {
       const faultFree = group.filter(({ faults }) => faults.length === 0)
@@ -42,7 +42,7 @@ export function planMeasurementStages(
       return [firstStage, ...laterStages].map((points) => ({
         start,
         points,
-        clusters: clustersOf(experiment.contenders, points, canDo),
+        clusters: assignSidesToClusters(experiment.contenders, points, canMeasure),
       }))
     }),
   )
@@ -53,7 +53,7 @@ export function planMeasurementStages(
  * Groups the points that need the same cluster. The relay of shaped links costs time, so cases with and
  * without it never share a cluster. A point with a delay of 0 is grouped with the other delays of its case.
  */
-function groupsOf({ cases }: Experiment): MeasurementPoint[][] {
+function groupPoints({ cases }: Experiment): MeasurementPoint[][] {
   return groupedBy(
     cases.flatMap(({ points, settings }) => {
       const isRelayed =
@@ -65,15 +65,15 @@ function groupsOf({ cases }: Experiment): MeasurementPoint[][] {
 }
 
 /** Contenders that differ only in how they read share a cluster, unless a fault damages it. */
-function clustersOf(
+function assignSidesToClusters(
   contenders: readonly Contender[],
   points: readonly MeasurementPoint[],
-  canDo: (contender: Contender, point: MeasurementPoint) => boolean,
+  canMeasure: (contender: Contender, point: MeasurementPoint) => boolean,
 ): PlannedSide[][] {
   const sides = contenders.map((contender) => ({
     contender,
     isControl: false,
-    points: points.filter((point) => canDo(contender, point)),
+    points: points.filter((point) => canMeasure(contender, point)),
   }))
   const controls = sides.slice(0, 1).map((side) => ({ ...side, isControl: true }))
   const mayShare = points.every(({ faults }) => faults.length === 0)
@@ -96,7 +96,7 @@ function groupedBy<Item>(items: readonly Item[], keyOf: (item: Item) => string):
  * Returns the order of the sides in a round. It rotates, and every second round goes backwards, so that no
  * side is always the first, and none always follows the same one.
  */
-export function systemOrderForRound<Item>(sides: readonly Item[], round: number): Item[] {
+export function orderForRound<Item>(sides: readonly Item[], round: number): Item[] {
   const first = round % Math.max(1, sides.length)
   const rotated = [...sides.slice(first), ...sides.slice(0, first)]
   return round % 2 === 0 ? rotated : [...rotated.slice(0, 1), ...rotated.slice(1).reverse()]

@@ -1,5 +1,5 @@
 /**
- * Estimates how much of a run's time has passed. Each step has a guessed duration, and the guesses for the
+ * Estimates how much of a run's time has passed. Each step has an estimated duration. The estimates for the
  * steps to come are corrected by how long the steps of their kind have really taken.
  */
 import type { Experiment, MeasurementPoint } from '../description/experiment.ts'
@@ -10,15 +10,15 @@ import { levellingTurnsAt } from './warm-up.ts'
 
 export interface StepDurationEstimate {
   readonly kind: (typeof KINDS)[number]
-  readonly guessedMs: number
+  readonly estimatedMs: number
 }
 const KINDS = ['start', 'warm-up', 'slice'] as const
 
 const REPORT_EVERY_MS = 1000
-/** The first guesses have the same weight as measured steps of this total duration. */
+/** The first estimates have the same weight as measured steps of this total duration. */
 const PRIOR_WEIGHT_MS = 1000
-/** Rough guesses, which affect only the progress that is shown. */
-const GUESSES = { stageMs: 1000, processMs: 450, extraProcesses: 2, warmUpFactor: 1.1, sliceOverheadMs: 60 }
+/** Rough estimates, which affect only the progress that is shown. */
+const ESTIMATES = { stageMs: 1000, processMs: 450, extraProcesses: 2, warmUpFactor: 1.1, sliceOverheadMs: 60 }
 
 /** The start of a stage includes the writing of its first records. */
 export const estimateStageStartupDuration = ({
@@ -26,32 +26,32 @@ export const estimateStageStartupDuration = ({
   points,
 }: MeasurementStage): StepDurationEstimate => ({
   kind: 'start',
-  guessedMs:
-    GUESSES.stageMs +
-    clusters.length * GUESSES.processMs * (GUESSES.extraProcesses + (points[0]?.replicas ?? 0)),
+  estimatedMs:
+    ESTIMATES.stageMs +
+    clusters.length * ESTIMATES.processMs * (ESTIMATES.extraProcesses + (points[0]?.replicas ?? 0)),
 })
 
 export const estimateWarmUpDuration = (ms: number): StepDurationEstimate => ({
   kind: 'warm-up',
-  guessedMs: GUESSES.warmUpFactor * ms,
+  estimatedMs: ESTIMATES.warmUpFactor * ms,
 })
 
 export function estimateTimeSliceDuration(point: MeasurementPoint): StepDurationEstimate {
   const { leadInMs, measureMs } = loadSpecForPoint(point, 0)
-  // A slice may go on until it has enough requests. The steps that have been taken correct this guess.
-  return { kind: 'slice', guessedMs: 2 * leadInMs + measureMs + GUESSES.sliceOverheadMs }
+  // A slice may go on until it has enough requests. The finished steps correct this estimate.
+  return { kind: 'slice', estimatedMs: 2 * leadInMs + measureMs + ESTIMATES.sliceOverheadMs }
 }
 
 function stepsOf(experiment: Experiment, stage: MeasurementStage): StepDurationEstimate[] {
-  const ofSides = stage.clusters.flat().flatMap(({ points }) => [
+  const sideSteps = stage.clusters.flat().flatMap(({ points }) => [
     estimateWarmUpDuration(experiment.warmUpMs),
     ...points.map((point) => {
       const step = estimateTimeSliceDuration(point)
       const levellingSlices = 2 * (levellingTurnsAt(point, experiment.warmUpMs)?.turnsMin ?? 0)
-      return { ...step, guessedMs: step.guessedMs * (levellingSlices + experiment.roundsAt(point)) }
+      return { ...step, estimatedMs: step.estimatedMs * (levellingSlices + experiment.roundsAt(point)) }
     }),
   ])
-  return [estimateStageStartupDuration(stage), ...ofSides]
+  return [estimateStageStartupDuration(stage), ...sideSteps]
 }
 
 export class ProgressEstimator {
@@ -59,10 +59,10 @@ export class ProgressEstimator {
   readonly #beganMs = performance.now()
   /** The steps of each stage that has not ended. */
   readonly #stages: StepDurationEstimate[][]
-  /** Sums over the finished steps of each kind. `inStageMs` is the present stage's part of `guessedMs`. */
-  readonly #past = KINDS.map((kind) => ({
+  /** Sums over the finished steps of each kind. `inStageMs` is the present stage's part of `estimatedMs`. */
+  readonly #totalsByKind = KINDS.map((kind) => ({
     kind,
-    guessedMs: PRIOR_WEIGHT_MS,
+    estimatedMs: PRIOR_WEIGHT_MS,
     tookMs: PRIOR_WEIGHT_MS,
     inStageMs: 0,
   }))
@@ -75,21 +75,21 @@ export class ProgressEstimator {
   /** Runs one step, and reports the progress while it runs. */
   async during<Result>(
     step: StepDurationEstimate,
-    doing: string,
+    activity: string,
     work: () => Promise<Result>,
   ): Promise<Result> {
     const beganMs = performance.now()
-    const report = () => this.#report(doing, step, performance.now() - beganMs)
+    const report = () => this.#report(activity, step, performance.now() - beganMs)
     const timer = setInterval(report, REPORT_EVERY_MS)
     report()
     try {
       return await work()
     } finally {
       clearInterval(timer)
-      for (const past of this.#past.filter(({ kind }) => kind === step.kind)) {
-        past.guessedMs += step.guessedMs
-        past.inStageMs += step.guessedMs
-        past.tookMs += performance.now() - beganMs
+      for (const totals of this.#totalsByKind.filter(({ kind }) => kind === step.kind)) {
+        totals.estimatedMs += step.estimatedMs
+        totals.inStageMs += step.estimatedMs
+        totals.tookMs += performance.now() - beganMs
       }
     }
   }
@@ -97,19 +97,19 @@ export class ProgressEstimator {
   /** Forgets the steps of the stage, including those that were left out because a system failed. */
   endStage(): void {
     this.#stages.shift()
-    for (const past of this.#past) past.inStageMs = 0
+    for (const totals of this.#totalsByKind) totals.inStageMs = 0
   }
 
-  #report(doing: string, current: StepDurationEstimate, currentMs: number): void {
+  #report(activity: string, current: StepDurationEstimate, currentMs: number): void {
     let leftMs = 0
-    for (const { kind, guessedMs, tookMs, inStageMs } of this.#past) {
+    for (const { kind, estimatedMs, tookMs, inStageMs } of this.#totalsByKind) {
       const steps = this.#stages.flat().filter((step) => step.kind === kind)
-      const factor = tookMs / guessedMs
-      // A warm-up can take more slices than were guessed.
-      leftMs += factor * Math.max(0, steps.reduce((sum, step) => sum + step.guessedMs, 0) - inStageMs)
-      if (kind === current.kind) leftMs -= Math.min(currentMs, factor * current.guessedMs)
+      const factor = tookMs / estimatedMs
+      // A warm-up can take more slices than were estimated.
+      leftMs += factor * Math.max(0, steps.reduce((sum, step) => sum + step.estimatedMs, 0) - inStageMs)
+      if (kind === current.kind) leftMs -= Math.min(currentMs, factor * current.estimatedMs)
     }
     const passedMs = performance.now() - this.#beganMs
-    this.#recorder.progress(passedMs / (passedMs + Math.max(1, leftMs)), doing)
+    this.#recorder.progress(passedMs / (passedMs + Math.max(1, leftMs)), activity)
   }
 }

@@ -12,8 +12,8 @@ import { loadSpecForPoint } from '../load/load-spec-for-point.ts'
 import type { ResultsRecorder } from '../results.ts'
 import type { SystemUnderTest } from '../systems/system.ts'
 import { BenchmarkDeployment } from './deployment.ts'
-import { measureTimeSlice, type SystemWithLoadGenerator } from './measure-time-slice.ts'
-import { type MeasurementStage, type PlannedSide, systemOrderForRound } from './plan.ts'
+import { type MeasuredSide, measureTimeSlice } from './measure-time-slice.ts'
+import { type MeasurementStage, orderForRound, type PlannedSide } from './plan.ts'
 import {
   estimateStageStartupDuration,
   estimateTimeSliceDuration,
@@ -32,10 +32,10 @@ export interface MeasurementContext {
   startGenerator(): LoadGenerator
 }
 
-type LiveSide = PlannedSide & SystemWithLoadGenerator
+type StageSide = PlannedSide & MeasuredSide
 
 /**
- * A start mostly computes and sometimes waits. More starts at once would make servers miss their timeouts.
+ * Starting a system takes much CPU time. With more at once, servers would miss their timeouts.
  */
 const STARTS_AT_ONCE = 3
 /** The first slice at a point has a longer lead-in, in which the clients connect and learn the latencies. */
@@ -44,11 +44,11 @@ const AFTER_WARM_UP = { stepMs: 500, msMax: 20_000 }
 
 /** @throws the signal's reason. A system that fails becomes a problem in the results. */
 export function runMeasurementStage(
-  run: MeasurementContext,
+  context: MeasurementContext,
   stage: MeasurementStage,
   progress: ProgressEstimator,
 ): Promise<void> {
-  return new StageRun(run, stage, progress).run()
+  return new StageRun(context, stage, progress).run()
 }
 
 class StageRun {
@@ -56,16 +56,16 @@ class StageRun {
   readonly #stage: MeasurementStage
   readonly #progress: ProgressEstimator
   readonly #directory: string
-  readonly #clusters: LiveSide[][] = []
+  readonly #clusters: StageSide[][] = []
   /** The contenders whose failed requests have been reported. */
   readonly #reportedContenders = new Set<Contender>()
 
-  constructor(run: MeasurementContext, stage: MeasurementStage, progress: ProgressEstimator) {
-    this.#context = run
+  constructor(context: MeasurementContext, stage: MeasurementStage, progress: ProgressEstimator) {
+    this.#context = context
     this.#stage = stage
     this.#progress = progress
-    mkdirSync(run.directory, { recursive: true })
-    this.#directory = mkdtempSync(join(run.directory, 'stage-'))
+    mkdirSync(context.directory, { recursive: true })
+    this.#directory = mkdtempSync(join(context.directory, 'stage-'))
   }
 
   async run(): Promise<void> {
@@ -98,7 +98,7 @@ class StageRun {
   }
 
   /** The sides whose systems are running, in the order of the plan. */
-  get #sides(): LiveSide[] {
+  get #sides(): StageSide[] {
     return this.#clusters.flat().filter(({ deployment }) => !deployment.isStopped)
   }
 
@@ -107,15 +107,15 @@ class StageRun {
   }
 
   async #startAll(): Promise<void> {
-    const waiting = systemOrderForRound([...this.#stage.clusters.entries()], this.#stage.start)
-    const starter = async () => {
+    const waiting = orderForRound([...this.#stage.clusters.entries()], this.#stage.start)
+    const startWaitingClusters = async () => {
       while (!this.#context.signal.aborted) {
         const next = waiting.shift()
         if (next === undefined) return
         await this.#start(...next)
       }
     }
-    await Promise.all(Array.from({ length: STARTS_AT_ONCE }, starter))
+    await Promise.all(Array.from({ length: STARTS_AT_ONCE }, startWaitingClusters))
     for (const side of this.#sides)
       await this.#attempt(side, async () => {
         await side.deployment.findPositions()
@@ -163,7 +163,7 @@ class StageRun {
   }
 
   /** Writes the records of a workload, unless the system has them. Catenary needs none for mere writes. */
-  async #fill(side: LiveSide, point: MeasurementPoint, workload: WorkloadSpec): Promise<void> {
+  async #fill(side: StageSide, point: MeasurementPoint, workload: WorkloadSpec): Promise<void> {
     const { deployment, contender } = side
     const { records } = deployment
     const isSameSize = records?.valueBytes === workload.valueBytes
@@ -179,9 +179,14 @@ class StageRun {
   async #warmUp(): Promise<void> {
     const { warmUpMs } = this.#context.experiment
     // A system that serves two sides must not get twice the warm-up.
-    const sharing = (side: LiveSide) => this.#sides.filter((one) => one.deployment === side.deployment).length
+    const sidesOnSystem = (side: StageSide) =>
+      this.#sides.filter((one) => one.deployment === side.deployment).length
     const turns = this.#sides.flatMap((side) =>
-      buildWarmUpLoads(side.points, warmUpMs / sharing(side)).map((load, turn) => ({ side, load, turn })),
+      buildWarmUpLoads(side.points, warmUpMs / sidesOnSystem(side)).map((load, turn) => ({
+        side,
+        load,
+        turn,
+      })),
     )
     for (const { side, load } of turns.sort((a, b) => a.turn - b.turn)) {
       const [point] = side.points
@@ -192,12 +197,12 @@ class StageRun {
         ),
       )
     }
-    // The servers go on compiling what the warm-up has shown them. That would slow the first slices down.
+    // The servers' JIT compilers are still busy after the warm-up, which would slow the first slices down.
     await Promise.all(this.#sides.map(({ deployment }) => deployment.settle(AFTER_WARM_UP)))
   }
 
   /** Warms the sides up under the load of a point. Returns those whose rate has not become level. */
-  async #levelAt(point: MeasurementPoint, sides: readonly LiveSide[]): Promise<LiveSide[]> {
+  async #warmUpAt(point: MeasurementPoint, sides: readonly StageSide[]): Promise<StageSide[]> {
     const turns = levellingTurnsAt(point, this.#context.experiment.warmUpMs)
     if (turns === null) return []
     const load = loadSpecForPoint(point, 0)
@@ -205,8 +210,8 @@ class StageRun {
       let perSecond = 0
       await this.#attempt(side, async () => {
         const slice = () => measureTimeSlice(side, point, load)
-        const doing = this.#progressText(`warming ${side.contender.name} up until its rate is level`)
-        perSecond = (await this.#progress.during(estimateTimeSliceDuration(point), doing, slice)).perSecond
+        const activity = this.#progressText(`warming ${side.contender.name} up until its rate is level`)
+        perSecond = (await this.#progress.during(estimateTimeSliceDuration(point), activity, slice)).perSecond
       })
       return perSecond
     })
@@ -219,26 +224,26 @@ class StageRun {
     const sides = this.#sides.filter(({ points }) => points.includes(point))
     for (const side of sides) await this.#attempt(side, () => this.#fill(side, point, point.workload))
     for (const side of sides) await this.#attempt(side, () => side.deployment.setConditions(point))
-    const cold = await this.#levelAt(point, sides)
+    const coldSides = await this.#warmUpAt(point, sides)
 
     const rounds = experiment.roundsAt(point)
     for (let round = 0; round < rounds; round++) {
-      const usual = loadSpecForPoint(point, experiment.seed + start * rounds + round)
-      const load = round > 0 ? usual : { ...usual, leadInMs: usual.leadInMs + FIRST_LEAD_IN_MS }
-      for (const side of systemOrderForRound(sides, (start + index) * rounds + round)) {
+      const baseLoad = loadSpecForPoint(point, experiment.seed + start * rounds + round)
+      const load = round > 0 ? baseLoad : { ...baseLoad, leadInMs: baseLoad.leadInMs + FIRST_LEAD_IN_MS }
+      for (const side of orderForRound(sides, (start + index) * rounds + round)) {
         const { contender, isControl } = side
-        const doing = this.#progressText(
+        const activity = this.#progressText(
           `point ${index + 1} of ${experiment.points.length}, ${contender.name}`,
         )
         await this.#attempt(side, async () => {
           const { firstError, ...measured } = await this.#progress.during(
             estimateTimeSliceDuration(point),
-            doing,
+            activity,
             () => measureTimeSlice(side, point, load),
           )
           this.#context.signal.throwIfAborted()
           const slice = { contender: contender.name, isControl, point: index, start, round, ...measured }
-          recorder.slice(cold.includes(side) ? { ...slice, isCold: true } : slice)
+          recorder.slice(coldSides.includes(side) ? { ...slice, isCold: true } : slice)
           if (measured.errors > 0 && point.faults.length === 0)
             this.#reportFailedRequestsOnce(side, firstError)
         })
@@ -249,7 +254,7 @@ class StageRun {
   }
 
   /** Does something with a side. If that fails, its system is stopped, and the other sides go on. */
-  async #attempt(side: LiveSide, work: () => Promise<unknown>): Promise<void> {
+  async #attempt(side: StageSide, work: () => Promise<unknown>): Promise<void> {
     const { signal } = this.#context
     signal.throwIfAborted()
     if (side.deployment.isStopped) return
@@ -263,7 +268,7 @@ class StageRun {
     }
   }
 
-  #reportFailedRequestsOnce(side: LiveSide, firstError: string | null): void {
+  #reportFailedRequestsOnce(side: StageSide, firstError: string | null): void {
     if (this.#reportedContenders.has(side.contender)) return
     this.#reportedContenders.add(side.contender)
     this.#reportProblem([side], 'had requests that failed', firstError)
@@ -281,7 +286,7 @@ class StageRun {
       })
   }
 
-  async #stop({ generator, deployment }: LiveSide): Promise<void> {
+  async #stop({ generator, deployment }: StageSide): Promise<void> {
     await generator.end()
     await deployment.stop()
   }

@@ -9,10 +9,10 @@ import { isClimbing } from '../statistics.ts'
 
 /** The sides take turns of about this length, and each compiles in the background while the others work. */
 const TURN_MS = 500
-/** Many outstanding requests run the code for each request, and few run the code for each batch. */
+/** The turns alternate between these: a high load warms the per-request code, a low one the per-batch code. */
 const OUTSTANDING = [64, 4]
 const BYTES_IN_FLIGHT_MAX = 4e6
-const OPEN_LOOP = { perSecondMax: 5000, perSecondPerSlot: 100, outstandingMax: 64 }
+const OPEN_LOOP = { perSecondMax: 5000, perSecondPerInFlight: 100, outstandingMax: 64 }
 const LEVELLING_TURNS_MIN = 4
 /** A point's own warm-up lasts at most this many times as long as that of the system. */
 const LEVELLING_WARM_UPS_MAX = 6
@@ -29,19 +29,19 @@ export function buildWarmUpLoads(points: readonly MeasurementPoint[], warmUpMs: 
     shares: Object.fromEntries(types.map((type) => [type, 1 / types.length])),
     scanLengthMax: Math.max(...points.map((point) => point.workload.scanLengthMax)),
   }
-  const slotsMax = Math.max(first.clients, Math.floor(BYTES_IN_FLIGHT_MAX / workload.valueBytes))
+  const inFlightMax = Math.max(first.clients, Math.floor(BYTES_IN_FLIGHT_MAX / workload.valueBytes))
   const turns = Math.ceil(warmUpMs / TURN_MS)
-  const open = points.find(({ loop }) => loop.type === 'open')?.loop
+  const openLoop = points.find(({ loop }) => loop.type === 'open')?.loop
   const loopOf = (turn: number): OpenOrClosedLoop => {
     // The load generator has code of its own for an open loop.
-    if (open?.type === 'open' && turn === turns - 1 && turn > 0)
+    if (openLoop?.type === 'open' && turn === turns - 1 && turn > 0)
       return {
-        ...open,
-        perSecond: Math.min(OPEN_LOOP.perSecondMax, OPEN_LOOP.perSecondPerSlot * slotsMax),
-        outstandingMax: Math.min(OPEN_LOOP.outstandingMax, slotsMax),
+        ...openLoop,
+        perSecond: Math.min(OPEN_LOOP.perSecondMax, OPEN_LOOP.perSecondPerInFlight * inFlightMax),
+        outstandingMax: Math.min(OPEN_LOOP.outstandingMax, inFlightMax),
       }
     const outstanding = Math.max(first.clients, OUTSTANDING[turn % OUTSTANDING.length] ?? 1)
-    return { type: 'closed', outstanding: Math.min(outstanding, slotsMax) }
+    return { type: 'closed', outstanding: Math.min(outstanding, inFlightMax) }
   }
   return Array.from({ length: turns }, (_, turn) => ({
     workload,
@@ -57,18 +57,18 @@ export function buildWarmUpLoads(points: readonly MeasurementPoint[], warmUpMs: 
  * Lets the sides take turns until the rate of each has been level once. All get the same number of turns.
  * Only the later half of the turns so far is compared, so a slow climb is seen over ever longer times.
  *
- * @param turn - puts load on a side for a short time, and returns its rate.
+ * @param runTurn - puts load on a side for a short time, and returns its rate.
  * @returns the sides that were still getting faster after `turnsMax` turns.
  */
 export async function warmUpUntilLevel<Side>(
   sides: readonly Side[],
   { turnsMin, turnsMax }: { readonly turnsMin: number; readonly turnsMax: number },
-  turn: (side: Side) => Promise<number>,
+  runTurn: (side: Side) => Promise<number>,
 ): Promise<Side[]> {
   const all = sides.map((side) => ({ side, rates: [] as number[], isLevel: false }))
   for (let turns = 1; turns <= turnsMax && all.some(({ isLevel }) => !isLevel); turns++)
     for (const warming of all) {
-      warming.rates.push(await turn(warming.side))
+      warming.rates.push(await runTurn(warming.side))
       const recentRates = warming.rates.slice(-Math.max(turnsMin, Math.floor(turns / 2)))
       warming.isLevel ||= turns >= turnsMin && !isClimbing(recentRates)
     }

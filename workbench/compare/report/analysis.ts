@@ -1,5 +1,6 @@
 /**
- * Turns slices into figures, and decides who wins.
+ * Turns slices into figures, and decides who wins. A figure is the value of one metric for one contender at
+ * one point.
  *
  * Slices of one round meet the same noise, so two contenders are compared by their ratios in each round. The
  * control is the first contender once more: its ratios show how large a difference chance alone makes.
@@ -36,7 +37,7 @@ export interface SampleSize {
   readonly isCapped: boolean
 }
 
-/** The figure in which a winner is furthest behind some rival. */
+/** The metric in which a winner is furthest behind some rival. */
 export interface PriceOfWinner {
   readonly metric: MetricName
   readonly rival: Contender
@@ -45,7 +46,7 @@ export interface PriceOfWinner {
 }
 
 /** Says who is best at one point. */
-export interface BestSystemsAtDataPoint {
+export interface PointVerdict {
   /** The best contender, and all that it does not beat by more than the noise. */
   readonly leaders: readonly Contender[]
   /**
@@ -134,10 +135,10 @@ export class ResultsAnalysis {
       const ratios = this.#controlRatios(at, metric)
       return ratios.length < 2 ? [] : [Math.max(...ratios.map((ratio) => Math.max(ratio, 1 / ratio)))]
     }
-    const [own] = deviationAt(point)
-    return own === undefined
+    const [deviation] = deviationAt(point)
+    return deviation === undefined
       ? null
-      : Math.max(own, medianOrZero(experimentCase.points.flatMap(deviationAt)), NOISE_MIN)
+      : Math.max(deviation, medianOrZero(experimentCase.points.flatMap(deviationAt)), NOISE_MIN)
   }
 
   /**
@@ -145,11 +146,7 @@ export class ResultsAnalysis {
    *
    * @returns null if there is nobody to compare, the noise is unknown, the control fails, or a rate climbs.
    */
-  verdict(
-    experimentCase: ExperimentCase,
-    point: MeasurementPoint,
-    metric: MetricName,
-  ): BestSystemsAtDataPoint | null {
+  verdict(experimentCase: ExperimentCase, point: MeasurementPoint, metric: MetricName): PointVerdict | null {
     if (this.noise(experimentCase, point, metric) === null || !this.controlHolds(point, metric)) return null
     if (this.isClimbing(point)) return null
     const sign = signOf(metric)
@@ -167,16 +164,16 @@ export class ResultsAnalysis {
       return this.#lead(experimentCase, point, { metric, better: best, worse: other })
     })
     // The leaders reach down to the last contender that ties with the best, and include all above it.
-    const tied = leads.lastIndexOf(null) + 1
-    const clear = leads.slice(tied).filter((lead) => lead !== null)
+    const tiedCount = leads.lastIndexOf(null) + 1
+    const clearLeads = leads.slice(tiedCount).filter((lead) => lead !== null)
     return {
-      leaders: [best, ...others.slice(0, tied)],
-      lead: clear.length === 0 ? null : Math.min(...clear),
+      leaders: [best, ...others.slice(0, tiedCount)],
+      lead: clearLeads.length === 0 ? null : Math.min(...clearLeads),
     }
   }
 
   /**
-   * Returns the other figure in which some rival beats a winner by the largest factor, or null if no rival
+   * Returns the metric in which some rival beats a winner by the largest factor, or null if no rival
    * beats it in any. The control need not hold there, because a price that is left out would flatter the
    * winner. The factor must still exceed the control's deviation.
    */
@@ -227,18 +224,20 @@ export class ResultsAnalysis {
     metric: MetricName,
     [dividend, divisor]: readonly [Contender | 'control', Contender],
   ): number[] {
-    const of = (slice?: TimeSliceResult) =>
+    const figureOf = (slice?: TimeSliceResult) =>
       (slice && METRIC_DEFINITIONS[metric].of(slice, point)) ?? Number.NaN
     const others = this.slicesOf(point, divisor)
     return samplesOf(this.slicesOf(point, dividend), (slice) => {
       const ratio =
-        of(slice) / of(others.find(({ start, round }) => start === slice.start && round === slice.round))
+        figureOf(slice) /
+        figureOf(others.find(({ start, round }) => start === slice.start && round === slice.round))
       return Number.isNaN(ratio) ? null : ratio
     })
   }
 }
 
 const isLatency = (metric: MetricName) => metric.endsWith('median') || metric.endsWith('p99')
+/** Multiplied by this sign, the better of two figures is the lower one. */
 const signOf = (metric: MetricName) => (METRIC_DEFINITIONS[metric].better === 'higher' ? -1 : 1)
 
 /**

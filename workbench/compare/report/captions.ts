@@ -16,7 +16,7 @@ import { workloadReadFraction } from '../workload/workloads.ts'
 import { CONTROL_TOLERANCE, type ResultsAnalysis } from './analysis.ts'
 
 /** Returns the name of a contender. It warns of reads that are not linearizable, which are cheaper. */
-export const comparedSystemLabel = ({ title, isLinearizable }: Contender): string =>
+export const contenderLabel = ({ title, isLinearizable }: Contender): string =>
   isLinearizable ? title : `${title} (may be stale)`
 
 function routeText({ route, clients, replicas }: MeasurementPoint): string {

@@ -1,7 +1,7 @@
-/** Draws one picture for each figure of each case. The conditions are in the report's text. */
+/** Draws one chart for each metric of each case. The conditions are in the report's text. */
 import type { Contender } from '../description/contenders.ts'
 import type { ResultsAnalysis } from './analysis.ts'
-import { comparedSystemLabel } from './captions.ts'
+import { contenderLabel } from './captions.ts'
 import { METRIC_DEFINITIONS } from './metrics.ts'
 import { type ChartPanel, isBarChart, renderChartPanel } from './panels.ts'
 import {
@@ -42,18 +42,18 @@ const FIXED_STYLE_CONTENDERS = [
   'primary-backup-local',
 ]
 
-/** Returns the pictures of an experiment as SVG, in the order of its cases. */
+/** Returns the charts of an experiment as SVG, in the order of its cases. */
 export function renderSvgCharts(analysis: ResultsAnalysis): string[] {
   const [first, ...others] = analysis.contenders
   if (first === undefined) return []
   return analysis.experiment.cases.flatMap((experimentCase) =>
     experimentCase.show.flatMap((metric) => {
-      // The first contender is in every picture, as the common measure.
+      // The first contender is in every chart, as the common measure.
       const othersPerChart = isBarChart({ experimentCase, metric })
         ? Math.max(1, others.length)
         : LINES_MAX - 1
       return Array.from({ length: Math.max(1, Math.ceil(others.length / othersPerChart)) }, (_, i) => {
-        const lines = linesOf([first, ...others.slice(i * othersPerChart, (i + 1) * othersPerChart)])
+        const lines = assignStyles([first, ...others.slice(i * othersPerChart, (i + 1) * othersPerChart)])
         return renderChart({ analysis, experimentCase, metric, lines })
       })
     }),
@@ -63,10 +63,10 @@ export function renderSvgCharts(analysis: ResultsAnalysis): string[] {
 function renderChart(panel: ChartPanel): string {
   const { analysis, experimentCase, metric, lines } = panel
   const { description, costs } = analysis.experiment
-  const { title: figure, better } = METRIC_DEFINITIONS[metric]
+  const { title: metricTitle, better } = METRIC_DEFINITIONS[metric]
   const title = experimentCase.name || (description.title ?? '')
   const subtitle = [
-    costs === null ? figure : `SIMULATED ${figure}`,
+    costs === null ? metricTitle : `SIMULATED ${metricTitle}`,
     ...(better === 'neither' ? [] : [`${better} is better`]),
   ].join(', ')
   const [point] = experimentCase.points
@@ -75,7 +75,7 @@ function renderChart(panel: ChartPanel): string {
 
   sheet.write(title, { fill: TEXT_COLOUR, 'font-weight': 'bold', 'font-size': 14 }, TITLE_WIDTH_SHARE)
   sheet.write(subtitle, { fill: TEXT_COLOUR })
-  if (!isBarChart(panel)) sheet.add(legend(lines, sheet.width))
+  if (!isBarChart(panel)) sheet.add(renderLegend(lines, sheet.width))
   sheet.add(drawing)
   if (experimentCase.varies === null && point !== undefined && better !== 'neither' && lines.length > 1)
     sheet.write(`Winner: ${verdictText(analysis, experimentCase, point, metric)}`)
@@ -88,7 +88,7 @@ function renderChart(panel: ChartPanel): string {
 }
 
 /** Gives the usual protocols the same style in every chart, and the others those that are left. */
-function linesOf(contenders: readonly Contender[]): ChartPanel['lines'] {
+function assignStyles(contenders: readonly Contender[]): ChartPanel['lines'] {
   const fixedStyleOf = ({ name }: Contender) => SERIES_STYLES[FIXED_STYLE_CONTENDERS.indexOf(name)]
   const free = SERIES_STYLES.filter(
     (style) => !contenders.some((contender) => fixedStyleOf(contender) === style),
@@ -121,19 +121,19 @@ class Sheet implements Block {
   }
 
   /** Adds wrapped text. A larger font needs a `widthShare` below 1, because wrapping assumes the normal one. */
-  write(words: string, attributes = {}, widthShare = 1): void {
-    if (words === '') return
-    const lines = wrapTextToPixelWidth(words, this.width * widthShare)
+  write(text: string, attributes = {}, widthShare = 1): void {
+    if (text === '') return
+    const lines = wrapTextToPixelWidth(text, this.width * widthShare)
     const parts = lines.map((line, i) => svgText([0, TEXT.baseline + i * LINE_HEIGHT], line, attributes))
     this.add({ parts, height: lines.length * LINE_HEIGHT + TEXT.gapBelow })
   }
 }
 
-function legend(lines: ChartPanel['lines'], widthMax: number): Block {
+function renderLegend(lines: ChartPanel['lines'], widthMax: number): Block {
   let x = 0
   let y = LEGEND.top
   const parts = lines.flatMap(({ contender, style }) => {
-    const label = comparedSystemLabel(contender)
+    const label = contenderLabel(contender)
     const width = LEGEND.entryPadding + label.length * SVG_CHARACTER_WIDTH_PX
     if (x + width > widthMax) {
       x = 0

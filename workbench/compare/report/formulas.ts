@@ -14,7 +14,7 @@ import {
   replicaNameAtIndex,
   valuesPerSecondOfReplica,
 } from '../description/network.ts'
-import { replicaIndexesServingClient } from '../description/route.ts'
+import { routeOfClient } from '../description/route.ts'
 import { medianOrZero } from '../statistics.ts'
 import { workloadReadFraction } from '../workload/workloads.ts'
 
@@ -51,14 +51,14 @@ export function predictMetricByFormula(
   // A replica has another position in each of several chains, so its delay has no single effect.
   const hasDelays = point.network.links.length > 0 || hasSlowDisk(point)
   if (protocol === null || point.faults.length > 0 || (point.chains > 1 && hasDelays)) return null
-  const microseconds = (times: readonly number[]) => 1000 * medianOrZero(times) || null
-  if (metric === 'read-median') return microseconds(readTimesMs(protocol, point))
-  if (metric === 'write-median') return microseconds(writeTimesMs(protocol, point))
+  const medianUsOrNull = (times: readonly number[]) => 1000 * medianOrZero(times) || null
+  if (metric === 'read-median') return medianUsOrNull(readTimesMs(protocol, point))
+  if (metric === 'write-median') return medianUsOrNull(writeTimesMs(protocol, point))
   const perSecond = throughputOf(protocol, point)
   if (metric === 'throughput') return perSecond
-  const ofReplica = valuesPerSecondOfReplica(point)
-  return metric === 'relative-throughput' && perSecond !== null && ofReplica !== null
-    ? perSecond / ofReplica
+  const linkValuesPerSecond = valuesPerSecondOfReplica(point)
+  return metric === 'relative-throughput' && perSecond !== null && linkValuesPerSecond !== null
+    ? perSecond / linkValuesPerSecond
     : null
 }
 
@@ -82,7 +82,7 @@ function roundTripMs({ network }: MeasurementPoint, from: string, to: string): n
 }
 
 /** Returns the time until this many replicas have answered a replica, which counts itself. */
-function roundMs(point: MeasurementPoint, { from, answers }: { from: number; answers: number }): number {
+function broadcastMs(point: MeasurementPoint, { from, answers }: { from: number; answers: number }): number {
   const times = positions(point).map((to) =>
     roundTripMs(point, replicaNameAtIndex(from), replicaNameAtIndex(to)),
   )
@@ -94,7 +94,7 @@ function requestTimesMs(
   protocol: ModelledContender,
   point: MeasurementPoint,
   at: CatenaryContender['readsAt'],
-  insideMs: (replica: number, client: number) => number,
+  replicationMs: (replica: number, client: number) => number,
 ): number[] {
   // One value passes between the client and the replica.
   const valueMs = transmissionMs(point)
@@ -103,9 +103,9 @@ function requestTimesMs(
       roundTripMs(point, clientNameAtIndex(client), replicaNameAtIndex(replica))
     const asked =
       at === 'any'
-        ? replicaIndexesServingClient(protocol, point, client).positions
+        ? routeOfClient(protocol, point, client).positions
         : [at === 'head' ? 0 : point.replicas - 1]
-    return asked.map((replica) => tripMs(replica) + valueMs + insideMs(replica, client))
+    return asked.map((replica) => tripMs(replica) + valueMs + replicationMs(replica, client))
   })
   return times.flat()
 }
@@ -123,7 +123,7 @@ function writeTimesMs(protocol: ModelledContender, point: MeasurementPoint): num
   const travelMs = (from: number, client: number) =>
     writePath === 'chain'
       ? chainTravelMs(point, clientNameAtIndex(client))
-      : (writePath === 'anyone and majority' ? 2 : 1) * roundMs(point, { from, answers })
+      : (writePath === 'anyone and majority' ? 2 : 1) * broadcastMs(point, { from, answers })
   const at = writePath.startsWith('anyone') ? 'any' : 'head'
   return requestTimesMs(protocol, point, at, (from, client) =>
     Math.max(travelMs(from, client) + sendingMs, syncMs),
@@ -152,13 +152,13 @@ function chainTravelMs(point: MeasurementPoint, client: string): number {
 /** Returns the times of a read of a key that is not being written. */
 function readTimesMs(protocol: ModelledContender, point: MeasurementPoint): number[] {
   const { writePath, replication, readsAt } = protocol
-  const majority = (from: number) => roundMs(point, { from, answers: majorityOf(point.replicas) })
+  const majorityMs = (from: number) => broadcastMs(point, { from, answers: majorityOf(point.replicas) })
   return requestTimesMs(protocol, point, readsAt, (from) => {
-    if (writePath === 'anyone and majority') return majority(from)
+    if (writePath === 'anyone and majority') return majorityMs(from)
     if (writePath !== 'leader and majority') return 0
     return (
       roundTripMs(point, replicaNameAtIndex(from), replicaNameAtIndex(0)) +
-      (replication === 'raft' ? majority(0) : 0)
+      (replication === 'raft' ? majorityMs(0) : 0)
     )
   })
 }
@@ -201,9 +201,7 @@ function valuesAtBusiestLink(protocol: ModelledContender, point: MeasurementPoin
   // All other values can be sent by any replica that a client asks. A client of an idle replica sends more
   // requests than one of a busy replica, so at best they even out the load.
   const movableValues = (readsAt === 'any' ? reads : 0) + (isLeaderless ? writes * (replicas - 1) : 0)
-  const routes = Array.from({ length: clients }, (_, client) =>
-    replicaIndexesServingClient(protocol, point, client),
-  )
+  const routes = Array.from({ length: clients }, (_, client) => routeOfClient(protocol, point, client))
   const asked = fixedValues.filter((_, replica) => routes.some((route) => route.positions.includes(replica)))
   const evenShare = asked.reduce((sum, values) => sum + values, movableValues) / asked.length
   // Every replica also receives each written value once.

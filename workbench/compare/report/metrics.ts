@@ -1,4 +1,4 @@
-/** How each figure is read from a slice, and how it is printed. */
+/** How each metric's value is read from a slice, and how it is printed. */
 import {
   formatFactor,
   formatLatencyUs,
@@ -10,24 +10,24 @@ import type { MetricName } from '../description/metrics.ts'
 import { valuesPerSecondOfReplica } from '../description/network.ts'
 import type { LatencySummary, TimelineIntervalStatistics, TimeSliceResult } from '../results.ts'
 
-interface Metric {
+interface MetricDefinition {
   readonly title: string
   readonly unit: 'per second' | 'microseconds' | 'ratio'
-  /** Which figures are better. With `neither`, the figure only explains others, and has no winner. */
+  /** Which values are better. With `neither`, the metric only explains others, and has no winner. */
   readonly better: 'higher' | 'lower' | 'neither'
-  /** Returns the figure, or null if the slice had no such request. */
+  /** Returns the value, or null if the slice had no such request. */
   of(slice: TimeSliceResult, point: MeasurementPoint): number | null
-  /** Returns the figure for one interval of a timeline. Absent if timelines do not have it. */
+  /** Returns the value for one interval of a timeline. Absent if timelines do not have it. */
   during?(interval: TimelineIntervalStatistics): number | null
   text(value: number): string
 }
 
-const latency = (title: string, kind: 'reads' | 'writes', field: keyof LatencySummary): Metric => {
+const latency = (title: string, kind: 'reads' | 'writes', field: keyof LatencySummary): MetricDefinition => {
   const of = (part: TimeSliceResult | TimelineIntervalStatistics) => part[kind]?.[field] ?? null
   return { title, unit: 'microseconds', better: 'lower', of, during: of, text: formatLatencyUs }
 }
 
-export const METRIC_DEFINITIONS: Readonly<Record<MetricName, Metric>> = {
+export const METRIC_DEFINITIONS: Readonly<Record<MetricName, MetricDefinition>> = {
   throughput: {
     title: 'throughput',
     unit: 'per second',
@@ -40,8 +40,8 @@ export const METRIC_DEFINITIONS: Readonly<Record<MetricName, Metric>> = {
     unit: 'ratio',
     better: 'higher',
     of({ perSecond }, point) {
-      const ofReplica = valuesPerSecondOfReplica(point)
-      return ofReplica === null ? null : perSecond / ofReplica
+      const linkValuesPerSecond = valuesPerSecondOfReplica(point)
+      return linkValuesPerSecond === null ? null : perSecond / linkValuesPerSecond
     },
     text: formatFactor,
   },

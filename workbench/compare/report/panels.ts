@@ -1,5 +1,5 @@
 /**
- * Draws one figure of one case: as lines over the parameter that varies, as lines over time if there are
+ * Draws one metric of one case: as lines over the parameter that varies, as lines over time if there are
  * faults, and otherwise as bars.
  */
 import type { Contender } from '../description/contenders.ts'
@@ -8,7 +8,7 @@ import { describeReplicaFault } from '../description/faults.ts'
 import type { MetricName } from '../description/metrics.ts'
 import { medianAndRange } from '../statistics.ts'
 import type { ResultsAnalysis } from './analysis.ts'
-import { axisOf, comparedSystemLabel } from './captions.ts'
+import { axisOf, contenderLabel } from './captions.ts'
 import { predictMetricByFormula } from './formulas.ts'
 import { METRIC_DEFINITIONS } from './metrics.ts'
 import { type AxisScale, parameterAxisScale, valueAxisScale } from './scale.ts'
@@ -62,7 +62,7 @@ const BAR = {
 
 const FOOTNOTES = {
   formula: '×: the formula.',
-  noWinner: '!: the control fails.',
+  controlFails: '!: the control fails.',
   logarithmic: 'The vertical axis is logarithmic.',
   failed: 'Hollow mark: some requests failed.',
   published: '×: the number in the paper.',
@@ -128,7 +128,7 @@ function renderSweep(panel: ChartPanel, width: number): RenderedChartPanel {
   const footnotes = new Set<string>(y.isLogarithmic ? [FOOTNOTES.logarithmic] : [])
   const at = (value: number, height: number): SvgPoint => [x.at(value), y.at(height)]
 
-  const drawn = lines.flatMap(({ contender, style }, i) => {
+  const series = lines.flatMap(({ contender, style }, i) => {
     // Later marks are smaller, so that equal figures do not hide each other.
     const scale = 1 + SWEEP.markerScaleStep * (lines.length / 2 - i)
     const samples = samplesOf(panel, contender)
@@ -154,9 +154,9 @@ function renderSweep(panel: ChartPanel, width: number): RenderedChartPanel {
     .map((point) =>
       controlWarning([x.at(point.x ?? 0) + SWEEP.warningRight, PLOT.bottom - SWEEP.warningAbove]),
     )
-  if (warnings.length > 0) footnotes.add(FOOTNOTES.noWinner)
-  const frame = renderAxes({ x, y, width, metric, title: parameter.title, xText: parameter.text })
-  return { parts: [...frame, ...drawn, ...warnings], height: HEIGHT, footnotes: [...footnotes] }
+  if (warnings.length > 0) footnotes.add(FOOTNOTES.controlFails)
+  const axes = renderAxes({ x, y, width, metric, title: parameter.title, xText: parameter.text })
+  return { parts: [...axes, ...series, ...warnings], height: HEIGHT, footnotes: [...footnotes] }
 }
 
 const controlWarning = (position: SvgPoint) =>
@@ -164,24 +164,27 @@ const controlWarning = (position: SvgPoint) =>
 
 // Lines over time
 
-interface Sample {
+interface TimelineSample {
   readonly x: number
   readonly median: number
   readonly hasErrors: boolean
 }
 
-function timelineOf({ analysis, experimentCase, metric }: ChartPanel, contender: Contender): Sample[] {
+function timelineOf(
+  { analysis, experimentCase, metric }: ChartPanel,
+  contender: Contender,
+): TimelineSample[] {
   const intervals = experimentCase.points
     .flatMap((point) => analysis.slicesOf(point, contender))
     .flatMap((slice) => slice.timeline ?? [])
   return [...new Set(intervals.map(({ atMs }) => atMs))].flatMap((atMs) => {
-    const same = intervals.filter((interval) => interval.atMs === atMs)
+    const simultaneous = intervals.filter((interval) => interval.atMs === atMs)
     const figure = medianAndRange(
-      same.flatMap((interval) => METRIC_DEFINITIONS[metric].during?.(interval) ?? []),
+      simultaneous.flatMap((interval) => METRIC_DEFINITIONS[metric].during?.(interval) ?? []),
     )
     return figure === null
       ? []
-      : [{ x: atMs / 1000, median: figure.median, hasErrors: same.some(({ errors }) => errors > 0) }]
+      : [{ x: atMs / 1000, median: figure.median, hasErrors: simultaneous.some(({ errors }) => errors > 0) }]
   })
 }
 
@@ -191,7 +194,7 @@ function renderTimeline(panel: ChartPanel, point: MeasurementPoint, width: numbe
   const y = valueAxisScale(values, [PLOT.bottom, PLOT.top + FAULT_LABEL.headroom])
   const x = valueAxisScale([point.sliceMs / 1000], [PLOT.left, width - PLOT.marginRight])
 
-  const drawn = lines.flatMap(({ contender, style }, i) => {
+  const series = lines.flatMap(({ contender, style }, i) => {
     const samples = timelineOf(panel, contender)
     if (samples.length === 0) return []
     const path = samples.map((sample): SvgPoint => [x.at(sample.x), y.at(sample.median)])
@@ -199,6 +202,7 @@ function renderTimeline(panel: ChartPanel, point: MeasurementPoint, width: numbe
       svgLine(path, style.colour, { 'stroke-width': 1.6, 'stroke-linejoin': 'round' }),
       ...path.flatMap((position, k) => {
         const hasErrors = samples[k]?.hasErrors === true
+        // The lines take turns with their marks, so that these do not hide each other.
         return hasErrors || k % lines.length === i
           ? [svgMarker(position, style, { isHollow: hasErrors })]
           : []
@@ -228,7 +232,7 @@ function renderTimeline(panel: ChartPanel, point: MeasurementPoint, width: numbe
   })
 
   const title = 'time at which a request was due'
-  const frame = renderAxes({ x, y, width, metric, title, xText: (seconds) => `${seconds} s` })
+  const axes = renderAxes({ x, y, width, metric, title, xText: (seconds) => `${seconds} s` })
   const hasErrors = lines.some(({ contender }) =>
     timelineOf(panel, contender).some((sample) => sample.hasErrors),
   )
@@ -236,7 +240,7 @@ function renderTimeline(panel: ChartPanel, point: MeasurementPoint, width: numbe
     ...(y.isLogarithmic ? [FOOTNOTES.logarithmic] : []),
     ...(hasErrors ? [FOOTNOTES.failed] : []),
   ]
-  return { parts: [...frame, ...faults, ...drawn], height: HEIGHT, footnotes }
+  return { parts: [...axes, ...faults, ...series], height: HEIGHT, footnotes }
 }
 
 function renderAxes(options: {
@@ -258,11 +262,11 @@ function renderAxes(options: {
       colour,
     )
   const centred = { 'text-anchor': 'middle' }
-  let freeFrom = 0
+  let lastLabelRight = 0
   const labels = x.ticks.flatMap((tick) => {
-    const half = (xText(tick).length * SVG_CHARACTER_WIDTH_PX) / 2
-    if (x.at(tick) - half < freeFrom) return []
-    freeFrom = x.at(tick) + half
+    const halfWidth = (xText(tick).length * SVG_CHARACTER_WIDTH_PX) / 2
+    if (x.at(tick) - halfWidth < lastLabelRight) return []
+    lastLabelRight = x.at(tick) + halfWidth
     return [svgText([x.at(tick), PLOT.bottom + AXIS.labelsBelow], xText(tick), centred)]
   })
   return [
@@ -300,7 +304,7 @@ function renderBars(panel: ChartPanel, point: MeasurementPoint, width: number): 
     const isWinner = winners.includes(contender)
     const font = { fill: TEXT_COLOUR, 'font-weight': isWinner ? 'bold' : 'normal' }
     return [
-      svgText([0, middle - BAR.labelAbove], comparedSystemLabel(contender), font),
+      svgText([0, middle - BAR.labelAbove], contenderLabel(contender), font),
       svgRect([0, middle - BAR.thickness / 2], [at(figure.median), middle + BAR.thickness / 2], {
         fill: isWinner ? BAR.winner : BAR.other,
       }),

@@ -22,8 +22,11 @@ export interface ComparisonReport {
 export function buildComparisonReport(results: ExperimentResults, name: string): ComparisonReport {
   const analysis = new ResultsAnalysis(results)
   const { title = name, note } = results.description
-  const hasPeers = analysis.contenders.some(({ kind }) => kind === 'peer')
-  const tables = [...(hasPeers ? [buildSystemGuaranteesTable(analysis)] : []), ...buildResultTables(analysis)]
+  const hasThirdParty = analysis.contenders.some(({ kind }) => kind === 'peer')
+  const tables = [
+    ...(hasThirdParty ? [buildSystemGuaranteesTable(analysis)] : []),
+    ...buildResultTables(analysis),
+  ]
   const remarks = [
     describeResultsProvenance(analysis),
     describeSampleSizes(analysis),

@@ -23,15 +23,19 @@ function element(name: string, attributes: Attributes, content = ''): string {
 
 const rounded = (value: number) => Math.round(value * 100) / 100
 
-/** @param about - describes the drawing for readers who cannot see it. */
-export function svgDocument(about: string, [width, height]: SvgPoint, parts: readonly string[]): string {
+/** @param description - describes the drawing for readers who cannot see it. */
+export function svgDocument(
+  description: string,
+  [width, height]: SvgPoint,
+  parts: readonly string[],
+): string {
   const attributes = {
     xmlns: 'http://www.w3.org/2000/svg',
     viewBox: `0 0 ${width} ${height}`,
     width,
     height,
     role: 'img',
-    'aria-label': about,
+    'aria-label': description,
     'font-family': 'Helvetica, Arial, Liberation Sans, sans-serif',
     'font-size': 12,
   }
@@ -42,8 +46,8 @@ export function svgDocument(about: string, [width, height]: SvgPoint, parts: rea
 export const svgTranslate = ([x, y]: SvgPoint, parts: readonly string[]): string =>
   element('g', { transform: `translate(${rounded(x)} ${rounded(y)})` }, parts.join(''))
 
-export const svgText = ([x, y]: SvgPoint, words: string, attributes: Attributes = {}): string =>
-  element('text', { x, y, fill: DIM_TEXT_COLOUR, ...attributes }, escapeHtml(words))
+export const svgText = ([x, y]: SvgPoint, text: string, attributes: Attributes = {}): string =>
+  element('text', { x, y, fill: DIM_TEXT_COLOUR, ...attributes }, escapeHtml(text))
 
 const pathOf = (positions: readonly SvgPoint[]) =>
   positions.map(([x, y], i) => `${i === 0 ? 'M' : 'L'}${rounded(x)} ${rounded(y)}`).join('')
@@ -60,10 +64,10 @@ const svgFilledArea = (positions: readonly SvgPoint[], fill: string, attributes:
 export const svgRect = ([left, top]: SvgPoint, [right, bottom]: SvgPoint, attributes: Attributes): string =>
   element('rect', { x: left, y: top, width: right - left, height: bottom - top, ...attributes })
 
-/** The colour and the mark of a line. Colour is never the only cue. */
+/** The colour and the marker of a line. Colour is never the only cue. */
 export interface SeriesStyle {
   readonly colour: string
-  /** The mark is a regular polygon with this many corners, turned by this share of a full circle. */
+  /** The marker is a regular polygon with this many corners, turned by this share of a full circle. */
   readonly corners: number
   readonly turn: number
 }
@@ -83,6 +87,7 @@ export function svgMarker(
   { colour, corners, turn }: SeriesStyle,
   { isHollow = false, scale = 1 } = {},
 ): string {
+  // A polygon with few corners needs a larger radius to look equally large.
   const radius = scale * (3.2 + 5 / corners)
   const positions = Array.from({ length: corners }, (_, i): SvgPoint => {
     const angle = 2 * Math.PI * (turn + i / corners)
@@ -98,9 +103,9 @@ export function svgCross([x, y]: SvgPoint, colour: string): string {
 }
 
 /** Breaks a text into lines that fit into this many pixels. */
-export function wrapTextToPixelWidth(words: string, width: number): string[] {
+export function wrapTextToPixelWidth(text: string, width: number): string[] {
   const lines: string[] = []
-  for (const word of words.split(/\s+/)) {
+  for (const word of text.split(/\s+/)) {
     const last = lines.at(-1)
     if (last !== undefined && (last.length + 1 + word.length) * SVG_CHARACTER_WIDTH_PX <= width)
       lines[lines.length - 1] = `${last} ${word}`

@@ -6,13 +6,7 @@ import type { MetricName } from '../description/metrics.ts'
 import type { TimeSliceResult } from '../results.ts'
 import { formatMedianAndRange, medianOrZero } from '../statistics.ts'
 import type { ResultsAnalysis, SampleSize } from './analysis.ts'
-import {
-  axisOf,
-  comparedSystemLabel,
-  describeSharedConditions,
-  formatCount,
-  formatRatio,
-} from './captions.ts'
+import { axisOf, contenderLabel, describeSharedConditions, formatCount, formatRatio } from './captions.ts'
 import { predictMetricByFormula, writesWaitForFaultyReplica } from './formulas.ts'
 import { METRIC_DEFINITIONS } from './metrics.ts'
 
@@ -28,9 +22,9 @@ const BUSY_SHARE = 0.9
 /** Returns one table for each case. If there are several, a last table lists only their winners. */
 export function buildResultTables(analysis: ResultsAnalysis): ReportTable[] {
   const cases = analysis.experiment.cases.filter(({ points }) => points.some(isMeasured(analysis)))
-  const single = cases.filter(({ varies }) => varies === null)
+  const singlePointCases = cases.filter(({ varies }) => varies === null)
   const tables = cases.map((experimentCase) => caseTable(analysis, experimentCase))
-  return single.length > 1 ? [...tables, winnersTable(analysis, single)] : tables
+  return singlePointCases.length > 1 ? [...tables, winnersTable(analysis, singlePointCases)] : tables
 }
 
 const isMeasured = (analysis: ResultsAnalysis) => (point: MeasurementPoint) =>
@@ -65,7 +59,7 @@ function pointRows(
   point: MeasurementPoint,
 ): string[][] {
   const figures = analysis.contenders.map((contender) => [
-    comparedSystemLabel(contender),
+    contenderLabel(contender),
     ...experimentCase.show.flatMap((metric) => {
       const { text } = METRIC_DEFINITIONS[metric]
       const figure = analysis.figure(point, contender, metric)
@@ -124,7 +118,7 @@ function pricesOf(
     const price = analysis.price(experimentCase, point, winner)
     if (price === null) return `${winner.title}: no rival is clearly better in throughput or latency`
     const { rival, factor, metric } = price
-    return `${winner.title}: ${comparedSystemLabel(rival)} is ${formatFactor(factor)} better in ${METRIC_DEFINITIONS[metric].title}`
+    return `${winner.title}: ${contenderLabel(rival)} is ${formatFactor(factor)} better in ${METRIC_DEFINITIONS[metric].title}`
   })
 }
 
@@ -143,36 +137,38 @@ export function verdictText(
   const areOverloaded = leaders.every((contender) => analysis.isOverloaded(point, contender))
   if (lead === null) return areOverloaded ? 'none: all are overloaded' : 'none: within the noise'
   const margin = Number.isFinite(lead) ? `, by ${formatFactor(lead)}` : '; the rest is overloaded'
-  return `${leaders.map(comparedSystemLabel).join(' = ')}${margin}`
+  return `${leaders.map(contenderLabel).join(' = ')}${margin}`
 }
 
 /** Lists what a reader must know before trusting a figure. */
 function remarksOn(analysis: ResultsAnalysis, point: MeasurementPoint, contender: Contender): string[] {
   const slices = analysis.slicesOf(point, contender)
   if (slices.length === 0) return []
-  const typical = (of: (slice: TimeSliceResult) => number | null) =>
+  const median = (of: (slice: TimeSliceResult) => number | null) =>
     medianOrZero(slices.map((slice) => of(slice) ?? 0))
   const errors = slices.reduce((sum, slice) => sum + slice.errors, 0)
   const changed = slices.filter(({ events }) => events.length > 0).length
   const { starts, isCapped } = analysis.sampleSize(point, contender)
   const [fault] = point.faults
   const waits = fault === undefined ? null : writesWaitForFaultyReplica(contender, fault)
-  return [
-    starts < analysis.experiment.starts ? `only ${starts} of ${analysis.experiment.starts} starts` : '',
-    isCapped ? 'capped: a slice ended with too few requests' : '',
-    analysis.isOverloaded(point, contender)
-      ? `overloaded at ${formatRatePerSecond(typical((s) => s.perSecond))}`
-      : '',
-    fault === undefined
-      ? ''
-      : `longest wait ${formatLatencyUs(typical((slice) => slice.all?.maxUs ?? null))}`,
-    waits === null ? '' : `in theory, writes ${waits ? 'wait' : 'go on'}`,
-    errors > 0 ? `${errors} failed in ${slices.length} ${slices.length === 1 ? 'slice' : 'slices'}` : '',
-    fault === undefined && changed > 0 ? `roles changed in ${changed} of ${slices.length} slices` : '',
-    typical((slice) => slice.clientCpuShare) > BUSY_SHARE ? 'the load generator was busy' : '',
-    typical((slice) => slice.relayCpuShare ?? null) > BUSY_SHARE / 2 ? 'the relay was busy' : '',
-    typical((slice) => slice.machineCpuShare) > BUSY_SHARE ? 'all cores were busy' : '',
-  ].filter((remark) => remark !== '')
+
+  const remarks: string[] = []
+  if (starts < analysis.experiment.starts)
+    remarks.push(`only ${starts} of ${analysis.experiment.starts} starts`)
+  if (isCapped) remarks.push('capped: a slice ended with too few requests')
+  if (analysis.isOverloaded(point, contender))
+    remarks.push(`overloaded at ${formatRatePerSecond(median((slice) => slice.perSecond))}`)
+  if (fault !== undefined)
+    remarks.push(`longest wait ${formatLatencyUs(median((slice) => slice.all?.maxUs ?? null))}`)
+  if (waits !== null) remarks.push(`in theory, writes ${waits ? 'wait' : 'go on'}`)
+  if (errors > 0)
+    remarks.push(`${errors} failed in ${slices.length} ${slices.length === 1 ? 'slice' : 'slices'}`)
+  if (fault === undefined && changed > 0)
+    remarks.push(`roles changed in ${changed} of ${slices.length} slices`)
+  if (median((slice) => slice.clientCpuShare) > BUSY_SHARE) remarks.push('the load generator was busy')
+  if (median((slice) => slice.relayCpuShare ?? null) > BUSY_SHARE / 2) remarks.push('the relay was busy')
+  if (median((slice) => slice.machineCpuShare) > BUSY_SHARE) remarks.push('all cores were busy')
+  return remarks
 }
 
 function winnersTable(analysis: ResultsAnalysis, cases: readonly ExperimentCase[]): ReportTable {

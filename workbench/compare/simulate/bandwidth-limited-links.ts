@@ -18,18 +18,18 @@ const ROUNDING_MS = 1e-6
 
 export class BandwidthLimitedLinks {
   readonly #scheduler: VirtualTimeScheduler
-  readonly #bandwidth = new BandwidthLimiter<() => void>((onPassed) => onPassed())
+  readonly #limiter = new BandwidthLimiter<() => void>((onPassed) => onPassed())
   #timer: TimerHandle | null = null
 
   constructor(scheduler: VirtualTimeScheduler, network: NetworkConditions) {
     this.#scheduler = scheduler
-    this.#bandwidth.setNetwork(network, this.#nowMs)
+    this.#limiter.setNetwork(network, this.#nowMs)
   }
 
   /** Returns null if nothing limits the bandwidth between the two hosts. */
   open(ends: { readonly from: string; readonly to: string }): BandwidthLimitedLink | null {
-    const flow = this.#bandwidth.open(ends)
-    if (this.#bandwidth.bytesPerMsMax(flow) === Number.POSITIVE_INFINITY) return null
+    const flow = this.#limiter.open(ends)
+    if (this.#limiter.bytesPerMsMax(flow) === Number.POSITIVE_INFINITY) return null
     let sentBytes = 0
     const waitingBytes = () => {
       this.#advance()
@@ -38,7 +38,7 @@ export class BandwidthLimitedLinks {
     return {
       send: (bytes, item) => {
         sentBytes += bytes
-        this.#bandwidth.send(flow, { item, bytes }, this.#nowMs)
+        this.#limiter.send(flow, { item, bytes }, this.#nowMs)
         this.#advance()
       },
       waitingBytes,
@@ -51,9 +51,9 @@ export class BandwidthLimitedLinks {
   }
 
   readonly #advance = (): void => {
-    this.#bandwidth.advance(this.#nowMs)
+    this.#limiter.advance(this.#nowMs)
     this.#timer?.cancel()
-    const { nextMs } = this.#bandwidth
+    const { nextMs } = this.#limiter
     this.#timer = Number.isFinite(nextMs) ? this.#scheduler.at(Math.ceil(nextMs * 1000), this.#advance) : null
   }
 }

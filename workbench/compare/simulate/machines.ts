@@ -1,5 +1,5 @@
 /**
- * Charges the costs of an experiment to a simulated cluster, and sends its messages over the narrow links.
+ * Charges the costs of an experiment to a simulated cluster, and sends its messages over the limited links.
  */
 import type { MessageBatch } from '../../../protocol/codec/batch.ts'
 import { wireBytesOf } from '../../sim/faults/narrow-links.ts'
@@ -13,7 +13,7 @@ import { findLinkConditions } from '../description/network.ts'
 import { type BandwidthLimitedLink, BandwidthLimitedLinks } from './bandwidth-limited-links.ts'
 
 /** Is told what the machines do, so that a page can draw it. Hosts have their names in the experiment. */
-export interface SimulatedMachineListener {
+export interface MachineWatcher {
   /** A message has passed its link's limits, and begins its latency. `arrivesUs` leaves out the jitter. */
   onMessage(message: {
     from: string
@@ -42,13 +42,13 @@ interface Path {
   readonly from: SimulatedHost
   readonly to: SimulatedHost
   readonly delayUs: number
-  readonly narrow: BandwidthLimitedLink | null
+  readonly limitedLink: BandwidthLimitedLink | null
   /** When the receiver has last read from this path's connection. */
   readAtUs: number | null
 }
 
 export class SimulatedMachines implements TransmissionCostModel {
-  watcher: SimulatedMachineListener | null = null
+  watcher: MachineWatcher | null = null
   readonly #scheduler: VirtualTimeScheduler
   readonly #costs: SimulatedHardwareCosts
   readonly #cpuShare: number
@@ -63,12 +63,12 @@ export class SimulatedMachines implements TransmissionCostModel {
     this.#scheduler = scheduler
     this.#costs = costs
     this.#cpuShare = (point.cpuPercent ?? 100) / 100
-    const narrowLinks = new BandwidthLimitedLinks(scheduler, point.network)
+    const limitedLinks = new BandwidthLimitedLinks(scheduler, point.network)
     for (const from of hosts) {
       const paths = hosts.map((to): [string, Path] => {
         const ends = { from: from.name, to: to.name }
         const delayUs = findLinkConditions(point.network, ends).delayMs * 1000
-        return [to.process.name, { from, to, delayUs, narrow: narrowLinks.open(ends), readAtUs: null }]
+        return [to.process.name, { from, to, delayUs, limitedLink: limitedLinks.open(ends), readAtUs: null }]
       })
       this.#paths.set(from.process.name, new Map(paths))
     }
@@ -81,7 +81,7 @@ export class SimulatedMachines implements TransmissionCostModel {
       leave()
       return null
     }
-    const { from, to, delayUs, narrow } = path
+    const { from, to, delayUs, limitedLink } = path
     const { messageUs, kilobyteUs, latencyUs } = this.#costs
     const batch = message.payload as MessageBatch
     const bytes = wireBytesOf(batch)
@@ -92,17 +92,17 @@ export class SimulatedMachines implements TransmissionCostModel {
       this.watcher?.onMessage({ from: from.name, to: to.name, batch, leftUs, arrivesUs })
       leave()
     }
-    const sentUs = this.#work(from, messageUs + bytesUs, batch)
-    this.#scheduler.at(sentUs, narrow === null ? onPassed : () => narrow.send(bytes, onPassed))
-    return () => this.#work(to, this.#readUs(path) + bytesUs + this.#requestsUs(batch), batch)
+    const sentUs = this.#chargeCpu(from, messageUs + bytesUs, batch)
+    this.#scheduler.at(sentUs, limitedLink === null ? onPassed : () => limitedLink.send(bytes, onPassed))
+    return () => this.#chargeCpu(to, this.#receiveUs(path) + bytesUs + this.#requestsUs(batch), batch)
   }
 
   waitingBytes(from: string, to: string): number {
-    return this.#paths.get(from)?.get(to)?.narrow?.waitingBytes() ?? 0
+    return this.#paths.get(from)?.get(to)?.limitedLink?.waitingBytes() ?? 0
   }
 
   passedBytes(from: string, to: string): number {
-    return this.#paths.get(from)?.get(to)?.narrow?.passedBytes() ?? 0
+    return this.#paths.get(from)?.get(to)?.limitedLink?.passedBytes() ?? 0
   }
 
   /** Returns the delay of the link between two processes. */
@@ -112,11 +112,11 @@ export class SimulatedMachines implements TransmissionCostModel {
 
   /** Charges a replica for values that it has put into its store. */
   onStored(host: SimulatedHost, count: number): void {
-    if (count > 0) this.#work(host, count * this.#costs.storeUs, null)
+    if (count > 0) this.#chargeCpu(host, count * this.#costs.storeUs, null)
   }
 
   /** Keeps a replica busy. @returns the time at which it has done this work. */
-  #work(host: SimulatedHost, us: number, batch: MessageBatch | null): number {
+  #chargeCpu(host: SimulatedHost, us: number, batch: MessageBatch | null): number {
     if (!host.isReplica) return this.#scheduler.nowUs
     host.cpuUs += us
     const takesUs = (us * host.slowness) / this.#cpuShare
@@ -126,7 +126,7 @@ export class SimulatedMachines implements TransmissionCostModel {
   }
 
   /** A real server reads all messages that wait on a connection with one system call, so it pays once. */
-  #readUs(path: Path): number {
+  #receiveUs(path: Path): number {
     const { nowUs } = this.#scheduler
     const isShared = this.#costs.batching && path.readAtUs === nowUs
     path.readAtUs = nowUs

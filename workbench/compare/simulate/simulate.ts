@@ -4,7 +4,7 @@ import { Rng } from '../../sim/kernel/rng.ts'
 import type { CatenaryContender } from '../description/contenders.ts'
 import { DEFAULT_SIMULATED_HARDWARE_COSTS, describeSimulatedHardwareCosts } from '../description/costs.ts'
 import type { Experiment, MeasurementPoint } from '../description/experiment.ts'
-import { replicaIndexesServingClient } from '../description/route.ts'
+import { routeOfClient } from '../description/route.ts'
 import type { ResultsRecorder, SystemDescription } from '../results.ts'
 import { SimulatedBenchmarkRun } from './simulated-run.ts'
 
@@ -40,9 +40,9 @@ class Simulation {
   readonly #options: Options
   readonly #points: readonly MeasurementPoint[]
   readonly #problems = new Set<string>()
-  #slices = 0
+  #sliceCount = 0
   #slicesDone = 0
-  #doing = ''
+  #activity = ''
   #yieldedMs = performance.now()
 
   constructor(experiment: Experiment, options: Options) {
@@ -55,10 +55,10 @@ class Simulation {
     const { starts, points } = this.#experiment
     const contenders = this.#experiment.contenders.filter((contender) => contender.kind === 'catenary')
     const rounds = points.reduce((sum, point) => sum + this.#experiment.roundsAt(point), 0)
-    this.#slices = starts * (contenders.length + 1) * rounds
-    for (const contender of contenders) this.#options.recorder.system(this.#recordOf(contender))
+    this.#sliceCount = starts * (contenders.length + 1) * rounds
+    for (const contender of contenders) this.#options.recorder.system(this.#describeSystem(contender))
     for (let start = 0; start < starts; start++)
-      for (const group of groupsOf(this.#points, contenders))
+      for (const group of groupPoints(this.#points, contenders))
         for (const [i, contender] of [...contenders, ...contenders.slice(0, 1)].entries())
           await this.#measure({ contender, isControl: i === contenders.length, start }, group)
   }
@@ -69,7 +69,7 @@ class Simulation {
     const { recorder, signal } = this.#options
     const hasRecords = group.some(({ workload }) => workload.shares.update !== 1)
     let run: SimulatedBenchmarkRun | null = null
-    this.#doing = `${contender.title}${isControl ? ' (control)' : ''}, start ${start + 1}`
+    this.#activity = `${contender.title}${isControl ? ' (control)' : ''}, start ${start + 1}`
     for (const point of group) {
       const index = this.#points.indexOf(point)
       for (let round = 0; round < this.#experiment.roundsAt(point); round++) {
@@ -78,35 +78,38 @@ class Simulation {
             run = this.#newRun(contenderStart, point, `${index} ${round}`)
             await run.begin({ hasRecords })
           }
-          const measurement = await run.measure(point, { isWhole: this.#hasGivenLength(index) })
+          const measurement = await run.measure(point, { hasFullLength: this.#hasGivenLength(index) })
           recorder.slice({ contender: contender.name, isControl, point: index, start, round, ...measurement })
         } catch (error) {
           signal.throwIfAborted()
           run = null
-          this.#problem(contender, error instanceof Error ? error.message : String(error))
+          this.#reportProblemOnce(contender, error instanceof Error ? error.message : String(error))
         }
         this.#slicesDone++
       }
       const { recordCount } = point.workload
       if (point !== this.#experiment.points[index])
-        this.#problem(contender, `the simulator holds only ${recordCount.toLocaleString('en')} of the keys`)
+        this.#reportProblemOnce(
+          contender,
+          `the simulator holds only ${recordCount.toLocaleString('en')} of the keys`,
+        )
     }
   }
 
   #newRun(
     { contender, isControl, start }: ContenderStart,
     point: MeasurementPoint,
-    slice: string,
+    rngLabel: string,
   ): SimulatedBenchmarkRun {
     const { seed, costs } = this.#experiment
-    const rng = new Rng(seed).fork(`${isControl ? 'control' : contender.name} ${start} ${slice}`)
+    const rng = new Rng(seed).fork(`${isControl ? 'control' : contender.name} ${start} ${rngLabel}`)
     return new SimulatedBenchmarkRun(
       { contender, point, costs: costs ?? DEFAULT_SIMULATED_HARDWARE_COSTS, rng },
       async (share) => {
         const { recorder, signal } = this.#options
         signal.throwIfAborted()
         if (performance.now() - this.#yieldedMs < YIELD_MS) return
-        recorder.progress((this.#slicesDone + share) / this.#slices, this.#doing)
+        recorder.progress((this.#slicesDone + share) / this.#sliceCount, this.#activity)
         await nextIteration()
         this.#yieldedMs = performance.now()
       },
@@ -120,12 +123,12 @@ class Simulation {
     return found?.settings.seconds !== undefined
   }
 
-  #problem({ name: contender }: CatenaryContender, what: string): void {
+  #reportProblemOnce({ name: contender }: CatenaryContender, what: string): void {
     if (!this.#problems.has(`${contender} ${what}`)) this.#options.recorder.problem({ contender, what })
     this.#problems.add(`${contender} ${what}`)
   }
 
-  #recordOf({ name, title, replication, readsAt, consistency }: CatenaryContender): SystemDescription {
+  #describeSystem({ name, title, replication, readsAt, consistency }: CatenaryContender): SystemDescription {
     const { points, costs } = this.#experiment
     const durabilities = new Set(points.map(({ durability }) => durability))
     return {
@@ -152,7 +155,7 @@ function withFewerRecords(point: MeasurementPoint): MeasurementPoint {
 }
 
 /** Groups the points that differ only in their load, so that they can use the same cluster. */
-function groupsOf(
+function groupPoints(
   points: readonly MeasurementPoint[],
   contenders: readonly CatenaryContender[],
 ): MeasurementPoint[][] {
@@ -160,10 +163,11 @@ function groupsOf(
   for (const point of points) {
     const { recordCount, valueBytes } = point.workload
     // The clients are started with the cluster, and their routes may depend on the load.
-    const routes = contenders.map((contender) => replicaIndexesServingClient(contender, point, 0))
+    const routes = contenders.map((contender) => routeOfClient(contender, point, 0))
     const key = JSON.stringify({
       ...point,
       routes,
+      // These fields may differ within a group, so they are blanked out.
       x: 0,
       loop: 0,
       sliceMs: 0,

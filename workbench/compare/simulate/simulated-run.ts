@@ -7,13 +7,13 @@ import { type CatenaryLoadClient, createCatenaryOperationSender } from '../load/
 import { dirtyShareBetween } from '../load/dirty-share.ts'
 import type { LoadSpec } from '../load/load-spec.ts'
 import { loadSpecForPoint } from '../load/load-spec-for-point.ts'
-import { describeReplicaOrderChange } from '../load/member-change.ts'
-import { type LoadClock, TimeSliceLoadRunner } from '../load/slice-load.ts'
+import { describeMemberChange } from '../load/member-change.ts'
+import { type LoadClock, SliceLoadRunner } from '../load/slice-load.ts'
 import type { LoadTarget, SingleRequestLoadOperation } from '../load/target.ts'
 import type { TimeSliceResult } from '../results.ts'
 import { WorkloadOperationGenerator } from '../workload/operation-generator.ts'
 import { workloadReadFraction } from '../workload/workloads.ts'
-import { leastSimulatedSliceMs } from './slice-length.ts'
+import { simulatedSliceMsMin } from './slice-length.ts'
 import { SimulatedTestbed, type TestbedClient, type TestbedOptions } from './testbed.ts'
 
 export type SimulatedTimeSliceResult = Omit<
@@ -52,7 +52,7 @@ export class SimulatedBenchmarkRun {
     this.#clock = {
       now: () => testbed.nowMs,
       // The scheduler has whole microseconds, and a timer must not fire early.
-      after: (ms, act) => testbed.cluster.scheduler.after(Math.ceil(ms * 1000), act),
+      after: (ms, callback) => testbed.cluster.scheduler.after(Math.ceil(ms * 1000), callback),
     }
   }
 
@@ -64,14 +64,14 @@ export class SimulatedBenchmarkRun {
   }
 
   /**
-   * Measures one slice. It has the point's full length if `isWhole` is set or the point has faults. Otherwise
-   * it may be shorter.
+   * Measures one slice. It may be shorter than the point says, unless `hasFullLength` is set or the point
+   * has faults.
    *
    * @throws {Error} the cluster has failed, or does not answer even a few requests.
    */
   async measure(
     point: MeasurementPoint,
-    { isWhole }: { readonly isWhole: boolean },
+    { hasFullLength }: { readonly hasFullLength: boolean },
   ): Promise<SimulatedTimeSliceResult> {
     const latencyMs = await this.#prime(point)
     const load = {
@@ -79,7 +79,7 @@ export class SimulatedBenchmarkRun {
       leadInMs: LEAD_IN_MS + latencyMs,
     }
     return this.#runSlice(
-      isWhole || load.hasTimeline ? load : { ...load, measureMs: leastSimulatedSliceMs(point) },
+      hasFullLength || load.hasTimeline ? load : { ...load, measureMs: simulatedSliceMsMin(point) },
     )
   }
 
@@ -137,7 +137,7 @@ export class SimulatedBenchmarkRun {
     for (const replica of testbed.replicas) replica.cpuUs = 0
     const before = this.#statuses()
     let beganMs = testbed.nowMs + load.leadInMs
-    const slice = new TimeSliceLoadRunner(load, this.#targets(), this.#clock, {
+    const runner = new SliceLoadRunner(load, this.#targets(), this.#clock, {
       generator: this.#generatorFor(load),
       onBegin: () => {
         beganMs = testbed.nowMs
@@ -146,31 +146,32 @@ export class SimulatedBenchmarkRun {
     })
 
     const issue = () => {
-      slice.issueDue()
-      const { nextDueMs } = slice
+      runner.issueDue()
+      const { nextDueMs } = runner
       if (Number.isFinite(nextDueMs))
         this.#clock.after(Math.max(CLOCK_RESOLUTION_MS, nextDueMs - testbed.nowMs), issue)
     }
-    slice.start()
+    runner.start()
     issue()
 
     const events: { atMs: number; what: string }[] = []
-    const positions = testbed.replicas.map(({ name }) => name)
+    const initialMembers = testbed.replicas.map(({ name }) => name)
     let members = testbed.members()
-    while (!slice.isDrained) {
+    while (!runner.isDrained) {
       await this.#step(Math.min(1, Math.max(0, testbed.nowMs - beganMs) / load.measureMs))
       const now = testbed.members()
       if (now.join() === members.join()) continue
       members = now
-      const what = describeReplicaOrderChange(positions, now) ?? 'the members were as in the beginning'
+      const what = describeMemberChange(initialMembers, now) ?? 'the members were as in the beginning'
       events.push({ atMs: Math.max(0, Math.round(testbed.nowMs - beganMs)), what })
     }
 
-    const figures = slice.finish()
-    if (load.hasTimeline || events.length > 0 || slice.inFlight + figures.errors > 0) this.isReusable = false
+    const figures = runner.finish()
+    if (load.hasTimeline || events.length > 0 || runner.inFlight + figures.errors > 0) this.isReusable = false
     // The lead-in and the last answers count too, because a batch is charged long before it is answered.
-    const { succeeded } = slice
-    const cpuUs = succeeded === 0 ? null : testbed.replicas.map((one) => hundredths(one.cpuUs / succeeded))
+    const { succeeded } = runner
+    const cpuUs =
+      succeeded === 0 ? null : testbed.replicas.map((one) => roundToHundredths(one.cpuUs / succeeded))
     const dirty = load.hasTimeline ? {} : dirtyShareBetween(before, this.#statuses())
     return { ...figures, ...dirty, cpuUs, clientCpuShare: null, machineCpuShare: null, events }
   }
@@ -221,4 +222,4 @@ export class SimulatedBenchmarkRun {
   }
 }
 
-const hundredths = (us: number) => Math.round(us * 100) / 100
+const roundToHundredths = (us: number) => Math.round(us * 100) / 100

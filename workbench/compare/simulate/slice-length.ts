@@ -11,7 +11,7 @@ const DELAYS_MIN = 4
  * Returns the least length of a simulated slice. Each request costs real time, so it is shorter than that of
  * a real one. Like a real slice, it goes on until it has enough reads and writes.
  */
-export function leastSimulatedSliceMs({ network, loop, sliceMs }: MeasurementPoint): number {
+export function simulatedSliceMsMin({ network, loop, sliceMs }: MeasurementPoint): number {
   const delaysMs = network.links.map(({ delayMs }) => DELAYS_MIN * delayMs)
   const offeredMs = loop.type === 'open' ? (1000 * REQUESTS_PER_SLICE) / loop.perSecond : 0
   return Math.min(sliceMs, Math.max(SLICE_MS_MIN, offeredMs, ...delaysMs))

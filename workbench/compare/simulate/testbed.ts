@@ -17,10 +17,10 @@ import type { CatenaryContender } from '../description/contenders.ts'
 import type { SimulatedHardwareCosts } from '../description/costs.ts'
 import type { MeasurementPoint } from '../description/experiment.ts'
 import { clientNameAtIndex, replicaNameAtIndex } from '../description/network.ts'
-import { replicaIndexesServingClient } from '../description/route.ts'
+import { routeOfClient } from '../description/route.ts'
 import { LOAD_CLIENT_IN_FLIGHT_LIMITS } from '../load/catenary-operations.ts'
 import { describeUnevenLeaders } from '../load/member-change.ts'
-import { type SimulatedHost, type SimulatedMachineListener, SimulatedMachines } from './machines.ts'
+import { type MachineWatcher, type SimulatedHost, SimulatedMachines } from './machines.ts'
 
 export interface TestbedOptions extends Pick<EarlyAnswerOptions, 'listens'> {
   readonly contender: CatenaryContender
@@ -73,7 +73,7 @@ export class SimulatedTestbed {
 
   constructor(options: TestbedOptions) {
     const { contender, point, costs, rng } = options
-    const around = (us: number) => [us * (1 - JITTER), us * (1 + JITTER)] as const
+    const withJitter = (us: number) => [us * (1 - JITTER), us * (1 + JITTER)] as const
     this.#options = options
     this.cluster = new SimCluster({
       rng,
@@ -89,8 +89,8 @@ export class SimulatedTestbed {
       },
       environment: {
         ...FAULT_FREE_ENVIRONMENT,
-        latencyUs: around(costs.latencyUs),
-        fsyncUs: around(costs.syncUs),
+        latencyUs: withJitter(costs.latencyUs),
+        fsyncUs: withJitter(costs.syncUs),
         slowMessageShare: 0,
         slowSyncShare: 0,
       },
@@ -137,7 +137,7 @@ export class SimulatedTestbed {
   }
 
   /** Switches on the costs, the slow disks, and the delays and bandwidths of the links. */
-  applyConditions(watcher: SimulatedMachineListener | null = null): void {
+  applyConditions(watcher: MachineWatcher | null = null): void {
     const { network, scheduler } = this.cluster
     const clients = this.clients.flatMap(({ name, processes }) =>
       processes.map((process): SimulatedHost => ({ name, process, isReplica: false, cpuUs: 0, slowness: 1 })),
@@ -181,22 +181,23 @@ export class SimulatedTestbed {
   /** A client that keeps to some replicas has one process for each of them, as on real machines. */
   #startClient(index: number): TestbedClient {
     const { contender, point } = this.#options
-    const { positions, seeksFastest } = replicaIndexesServingClient(contender, point, index)
+    const { positions, seeksFastest } = routeOfClient(contender, point, index)
     const name = clientNameAtIndex(index)
     const near = this.replicas.filter((_, position) => positions.includes(position))
-    const isBound = contender.readsAt === 'any' && !seeksFastest && near.length < this.replicas.length
-    const zones = isBound ? near.map(({ server }) => server.name) : [null]
-    const parts = zones.map((zone) => this.#startProcess(zone === null ? name : `${name}-${zone}`, zone))
-    const choice = isBound || seeksFastest ? 'nearest' : 'spread'
-    let turn = 0
+    const keepsToNearReplicas =
+      contender.readsAt === 'any' && !seeksFastest && near.length < this.replicas.length
+    const zones = keepsToNearReplicas ? near.map(({ server }) => server.name) : [null]
+    const simClients = zones.map((zone) => this.#startProcess(zone === null ? name : `${name}-${zone}`, zone))
+    const anyReplicaPolicy = keepsToNearReplicas || seeksFastest ? 'nearest' : 'spread'
+    let submitCount = 0
     return {
       name,
-      policy: contender.readsAt === 'any' ? choice : contender.readsAt,
-      processes: parts.map(({ process }) => process),
+      policy: contender.readsAt === 'any' ? anyReplicaPolicy : contender.readsAt,
+      processes: simClients.map(({ process }) => process),
       submit: (operation, callbacks) => {
-        const part = parts[turn++ % parts.length]
+        const simClient = simClients[submitCount++ % simClients.length]
         // Without batching, this is an iteration of its own, so the request travels alone.
-        part?.process.run(() => part.submit(operation, callbacks))
+        simClient?.process.run(() => simClient.submit(operation, callbacks))
       },
     }
   }

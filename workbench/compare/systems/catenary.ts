@@ -9,7 +9,7 @@ import { LocalOperator } from '../../sim/local-cluster/local-operator.ts'
 import type { CatenaryContender } from '../description/contenders.ts'
 import { hasSlowDisk } from '../description/faults.ts'
 import { hasNoDelaysOrLimits } from '../description/network.ts'
-import { type RemoteHosts, siteOnHosts } from '../hosts/hosts.ts'
+import { placeOnHosts, type RemoteHosts } from '../hosts/hosts.ts'
 import { NetworkEmulator } from '../links/network-emulator.ts'
 import { describeUnevenLeaders } from '../load/member-change.ts'
 import type { LoadTargetSpec } from '../load/target.ts'
@@ -31,11 +31,11 @@ const ENTRY = 'cli/main.js'
 const STORE_DELAY_MS = 600_000
 
 export const CATENARY_DURABILITY_BY_LEVEL: Readonly<
-  Record<SystemUnderTestOptions['durability'], { store: Durability; says: string }>
+  Record<SystemUnderTestOptions['durability'], { store: Durability; description: string }>
 > = {
-  durable: { store: 'sync', says: 'sync: every replica that a write waits for has synced it' },
-  relaxed: { store: 'interval', says: 'interval: in the page cache, which is synced every 100 ms' },
-  memory: { store: 'memory', says: 'memory: never synced' },
+  durable: { store: 'sync', description: 'sync: every replica that a write waits for has synced it' },
+  relaxed: { store: 'interval', description: 'interval: in the page cache, which is synced every 100 ms' },
+  memory: { store: 'memory', description: 'memory: never synced' },
 }
 export const CATENARY_CLIENT_DESCRIPTION =
   'the core of Catenary’s own client, with one connection to each server'
@@ -63,8 +63,8 @@ export function createCatenarySystemUnderTest(
       missingBuildOutputMessage(ENTRY) ?? (deployed === 'nats' ? missingOrOutdatedNatsMessage() : null),
     start(options) {
       // Nodes have no options for other machines, relayed links or slow disks.
-      const isPlain = hosts === null && options.relayedClients === undefined && !options.hasSlowDisk
-      return deployed === 'tcp' && isPlain
+      const canUseNodes = hosts === null && options.relayedClients === undefined && !options.hasSlowDisk
+      return deployed === 'tcp' && canUseNodes
         ? startNodes(options)
         : startSeparateProcesses(variant, options, hosts)
     },
@@ -101,7 +101,7 @@ async function startNodes(options: SystemUnderTestOptions): Promise<RunningSyste
       kind: 'catenary',
       version: packageVersion(),
       replicas,
-      durability: durability.says,
+      durability: durability.description,
       flags,
       client,
     },
@@ -149,7 +149,7 @@ async function startSeparateProcesses(
       signal: options.signal,
       ...(deployed === 'redis' && { redis: 'cluster' }),
       ...(links !== null && { site: links.siteOf }),
-      ...(hosts !== null && { site: siteOnHosts(hosts, env) }),
+      ...(hosts !== null && { site: placeOnHosts(hosts, env) }),
     })
     started = cluster
     const ports = cluster.servers.map(({ name }) => [name, [cluster.port(name), cluster.redisPort(name)]])
@@ -163,7 +163,7 @@ async function startSeparateProcesses(
     const version = packageVersion()
     const statuses = () => Promise.all(cluster.servers.map(({ name }) => cluster.serverStatus(name)))
     return {
-      record: { kind: 'catenary', version, replicas, durability: durability.says, flags, client },
+      record: { kind: 'catenary', version, replicas, durability: durability.description, flags, client },
       servers: cluster.servers.map(({ name, pid }) => ({ name, pid: pid ?? 0 })),
       isRemote: hosts !== null,
       members: async () => membersWithSpreadLeaders(await statuses()),
@@ -244,19 +244,19 @@ export function servingMembersInOrder(statuses: readonly (DataServerStatus | nul
   const replicas = statuses.flatMap(
     (status) => status?.replicas.map((replica) => ({ ...replica, server: status.server })) ?? [],
   )
-  const newest = (chain: string) =>
+  const newestMembers = (chain: string) =>
     replicas.filter((replica) => replica.chain === chain).sort((a, b) => b.epoch - a.epoch)[0]?.members ?? []
   const chains = [...new Set(replicas.map(({ chain }) => chain))].sort()
-  const [first = ''] = chains
+  const [firstChain = ''] = chains
   const serves = (server: string, chain: string) =>
-    newest(chain).some((member) => member.server === server && member.serving) &&
+    newestMembers(chain).some((member) => member.server === server && member.serving) &&
     replicas.some((replica) => replica.server === server && replica.chain === chain && replica.serving)
   // If every server has every chain, it must serve them all.
-  const needed = newest(first).length === statuses.length ? chains : [first]
-  const members = newest(first)
+  const requiredChains = newestMembers(firstChain).length === statuses.length ? chains : [firstChain]
+  const members = newestMembers(firstChain)
     .map(({ server }) => server)
-    .filter((server) => needed.every((chain) => serves(server, chain)))
-  const leader = replicas.find(({ chain, role }) => chain === first && role === 'leader')?.server
+    .filter((server) => requiredChains.every((chain) => serves(server, chain)))
+  const leader = replicas.find(({ chain, role }) => chain === firstChain && role === 'leader')?.server
   return [...members.filter((server) => server === leader), ...members.filter((server) => server !== leader)]
 }
 

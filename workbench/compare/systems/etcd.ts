@@ -14,7 +14,7 @@ import { fetchJson } from './status-requests.ts'
 import type { SystemUnderTest, SystemUnderTestOptions } from './system.ts'
 import {
   createThirdPartySystemUnderTest,
-  type ThirdPartyServerSpec,
+  type ThirdPartyMember,
   type ThirdPartyStoreDefinition,
 } from './third-party-store.ts'
 
@@ -24,7 +24,7 @@ const READS = {
 } as const
 
 /** The first version with the JSON API under /v3, which we use to find the leader. */
-const OLDEST: ExecutableVersion = [3, 4, 0]
+const VERSION_MIN: ExecutableVersion = [3, 4, 0]
 /** etcd keeps every revision, so a long comparison would exceed the default storage quota of 2 GiB. */
 const QUOTA_BYTES = 8 * 1024 ** 3
 
@@ -33,10 +33,10 @@ const version = () => readInstalledExecutableVersion('etcd', ['--version'])
 /** Recent versions can run without fsync. etcd cannot sync periodically: it syncs always or never. */
 const canSkipFsync = () => cachedExecutableOutput('etcd', ['--help'])?.includes('--unsafe-no-fsync') === true
 
-const clientUrl = ({ ports }: ThirdPartyServerSpec) => `http://127.0.0.1:${ports[0]}`
-const peerUrl = ({ ports }: ThirdPartyServerSpec) => `http://127.0.0.1:${ports[1]}`
+const clientUrl = ({ ports }: ThirdPartyMember) => `http://127.0.0.1:${ports[0]}`
+const peerUrl = ({ ports }: ThirdPartyMember) => `http://127.0.0.1:${ports[1]}`
 
-const settings = ({ durability }: SystemUnderTestOptions): string[] => [
+const commonFlags = ({ durability }: SystemUnderTestOptions): string[] => [
   `--quota-backend-bytes=${QUOTA_BYTES}`,
   '--logger=zap',
   '--log-outputs=stderr',
@@ -44,14 +44,14 @@ const settings = ({ durability }: SystemUnderTestOptions): string[] => [
   ...(durability === 'memory' ? ['--unsafe-no-fsync'] : []),
 ]
 
-const SERVERS = {
+const COMMON_DEFINITION = {
   id: 'etcd',
   refusal({ durability }) {
     if (durability === 'relaxed') return 'it cannot sync periodically; use the durability durable or memory'
     return durability === 'memory' && !canSkipFsync() ? 'this version always syncs' : null
   },
-  missing: async () => missingOrOutdatedExecutableMessage('etcd', version(), OLDEST),
-  portsEach: 2,
+  missing: async () => missingOrOutdatedExecutableMessage('etcd', version(), VERSION_MIN),
+  portsPerMember: 2,
   readyMs: 30_000,
   command: (member, all, options) => [
     'etcd',
@@ -63,7 +63,7 @@ const SERVERS = {
     `--initial-advertise-peer-urls=${peerUrl(member)}`,
     `--initial-cluster=${all.map((one) => `${one.name}=${peerUrl(one)}`).join(',')}`,
     '--initial-cluster-state=new',
-    ...settings(options),
+    ...commonFlags(options),
   ],
   /** A member is ready when it knows a leader. */
   async isReady(member) {
@@ -79,7 +79,7 @@ const SERVERS = {
 
 export const createEtcdSystemUnderTest = (reads: keyof typeof READS): SystemUnderTest =>
   createThirdPartySystemUnderTest({
-    ...SERVERS,
+    ...COMMON_DEFINITION,
     describe: (options) => ({
       ...releaseVersionAndYear('etcd', version()),
       reads: READS[reads],
@@ -87,7 +87,7 @@ export const createEtcdSystemUnderTest = (reads: keyof typeof READS): SystemUnde
         options.durability === 'memory'
           ? 'never synced (--unsafe-no-fsync)'
           : 'synced on a majority before it is acknowledged (the default)',
-      flags: [...settings(options), 'everything else as by default (heartbeat 100 ms, election 1000 ms)'],
+      flags: [...commonFlags(options), 'everything else as by default (heartbeat 100 ms, election 1000 ms)'],
       client:
         'gRPC over one plain HTTP/2 connection to each member; reads and writes go to the members in turn, as in etcd’s own benchmark',
     }),

@@ -15,12 +15,12 @@ import {
 import { releaseVersionAndYear } from './releases.ts'
 import { fetchJson } from './status-requests.ts'
 import type { SystemUnderTestOptions } from './system.ts'
-import { createThirdPartySystemUnderTest, type ThirdPartyServerSpec } from './third-party-store.ts'
+import { createThirdPartySystemUnderTest, type ThirdPartyMember } from './third-party-store.ts'
 
 const BUCKET = 'bench'
 const READY_MS = 30_000
 /** The first version with direct gets. */
-const OLDEST: ExecutableVersion = [2, 9, 0]
+const VERSION_MIN: ExecutableVersion = [2, 9, 0]
 /** The first version in which `sync_interval` can be set, including to `always`. */
 const SYNC_ALWAYS: ExecutableVersion = [2, 10, 0]
 /** The oldest version in which we have seen that only one of several updates of a revision wins. */
@@ -35,7 +35,7 @@ const DURABILITY = {
 } as const
 
 const version = () => readInstalledExecutableVersion('nats-server', ['--version'])
-const has = (wanted: ExecutableVersion) => isVersionAtLeast(version() ?? [0, 0, 0], wanted)
+const isInstalledAtLeast = (wanted: ExecutableVersion) => isVersionAtLeast(version() ?? [0, 0, 0], wanted)
 
 interface StreamStatus {
   readonly account_details?: readonly {
@@ -51,11 +51,11 @@ export const jetStreamSystemUnderTest = createThirdPartySystemUnderTest({
   lacks: ['scan'],
   refusal({ durability, replicas }) {
     if (replicas > REPLICAS_MAX) return `a stream has at most ${REPLICAS_MAX} replicas`
-    if (durability !== 'durable' || has(SYNC_ALWAYS)) return null
+    if (durability !== 'durable' || isInstalledAtLeast(SYNC_ALWAYS)) return null
     return `nats-server ${formatExecutableVersion(version())} cannot sync every write; install ${formatExecutableVersion(SYNC_ALWAYS)} or later, or use the durability relaxed`
   },
-  missing: async () => missingOrOutdatedExecutableMessage('nats-server', version(), OLDEST),
-  portsEach: 3,
+  missing: async () => missingOrOutdatedExecutableMessage('nats-server', version(), VERSION_MIN),
+  portsPerMember: 3,
   readyMs: READY_MS,
   async command({ name, directory, ports: [clientPort, clusterPort, httpPort] }, all, { durability }) {
     const routes = all.map(({ ports }) => `nats://127.0.0.1:${ports[PORT_INDEX.cluster]}`)
@@ -93,7 +93,7 @@ export const jetStreamSystemUnderTest = createThirdPartySystemUnderTest({
   describe: ({ durability, replicas }) => ({
     ...releaseVersionAndYear('nats-server', version()),
     reads: `not linearizable: any replica answers from its own copy (direct get)${
-      has(ONE_UPDATE_WINS) || replicas === 1
+      isInstalledAtLeast(ONE_UPDATE_WINS) || replicas === 1
         ? ''
         : '; in 2.9.10, several updates of one revision can also all win, which 2.10.27 has mended'
     }`,
@@ -113,7 +113,7 @@ export const jetStreamSystemUnderTest = createThirdPartySystemUnderTest({
  * leader.
  */
 async function makeBucket(
-  members: readonly ThirdPartyServerSpec[],
+  members: readonly ThirdPartyMember[],
   options: SystemUnderTestOptions,
 ): Promise<void> {
   const servers = members.map(({ ports }) => `127.0.0.1:${ports[PORT_INDEX.client]}`)

@@ -1,7 +1,9 @@
 import { missingOrOutdatedExecutableMessage, readInstalledExecutableVersion } from './installed.ts'
 import { sendTcpRequest } from './status-requests.ts'
 import type { ThirdPartyServerGroup } from './third-party-server-group.ts'
-import { startThirdPartyServers, type ThirdPartyServerSpec } from './third-party-store.ts'
+import { startThirdPartyServers, type ThirdPartyMember } from './third-party-store.ts'
+
+const VERSION_MIN = [2, 9, 0] as const
 
 export interface NatsBroker {
   readonly url: string
@@ -12,23 +14,17 @@ export const missingOrOutdatedNatsMessage = (): string | null =>
   missingOrOutdatedExecutableMessage(
     'nats-server',
     readInstalledExecutableVersion('nats-server', ['--version']),
-    [2, 9, 0],
+    VERSION_MIN,
   )
 
 /** Starts a NATS server that stores nothing and only forwards messages. */
 export async function startNatsBroker(directory: string): Promise<NatsBroker> {
   const broker = {
     id: 'broker',
-    portsEach: 1,
+    portsPerMember: 1,
     readyMs: 10_000,
-    command: ({ ports: [port] }: ThirdPartyServerSpec) => [
-      'nats-server',
-      '-a',
-      '127.0.0.1',
-      '-p',
-      String(port),
-    ],
-    isReady: async ({ ports: [port = 0] }: ThirdPartyServerSpec) =>
+    command: ({ ports: [port] }: ThirdPartyMember) => ['nats-server', '-a', '127.0.0.1', '-p', String(port)],
+    isReady: async ({ ports: [port = 0] }: ThirdPartyMember) =>
       (await sendTcpRequest(port, '', () => true)).startsWith('INFO'),
   }
   const { group, members } = await startThirdPartyServers(broker, {

@@ -12,39 +12,39 @@ import { sendTcpRequest } from './status-requests.ts'
 import type { SystemUnderTestOptions } from './system.ts'
 import { createThirdPartySystemUnderTest, type ThirdPartyStoreDefinition } from './third-party-store.ts'
 
-const OLDEST: ExecutableVersion = [5, 0, 0]
+const VERSION_MIN: ExecutableVersion = [5, 0, 0]
 /** The first version with WAITAOF. */
-const WAITAOF: ExecutableVersion = [7, 2, 0]
+const WAITAOF_VERSION_MIN: ExecutableVersion = [7, 2, 0]
 const WAITAOF_ADVICE =
   'a Redis with WAITAOF (7.2 or later) is not installed: put redis-server 8 or valkey-server 9 on the PATH; conda-forge has both'
 
 const DURABILITY = {
   durable: {
     flags: ['--appendonly yes', '--appendfsync always'],
-    says: 'synced on the only server before it is acknowledged (appendfsync always)',
+    description: 'synced on the only server before it is acknowledged (appendfsync always)',
   },
   relaxed: {
     flags: ['--appendonly yes', '--appendfsync everysec'],
-    says: 'not synced when it is acknowledged, but within about a second (appendfsync everysec)',
+    description: 'not synced when it is acknowledged, but within about a second (appendfsync everysec)',
   },
-  memory: { flags: ['--appendonly no'], says: 'never synced (appendonly no)' },
+  memory: { flags: ['--appendonly no'], description: 'never synced (appendonly no)' },
 } as const
 
 /** Returns the first installed server that has WAITAOF, or else any that is installed. */
-function installed() {
+function findInstalledServer() {
   const servers = ['redis-server', 'valkey-server'].flatMap((program) => {
     const output = cachedExecutableOutput(program, ['--version']) ?? ''
     const version = parseExecutableVersion(output)
     const product = output.startsWith('Valkey') ? 'Valkey' : 'Redis'
     return version === null
       ? []
-      : [{ program, product, version, hasWaitAof: isVersionAtLeast(version, WAITAOF) }]
+      : [{ program, product, version, hasWaitAof: isVersionAtLeast(version, WAITAOF_VERSION_MIN) }]
   })
   const none = { program: 'redis-server', product: 'Redis', version: null, hasWaitAof: false }
   return servers.find(({ hasWaitAof }) => hasWaitAof) ?? servers[0] ?? none
 }
 
-const release = () => releaseVersionAndYear(installed().product, installed().version)
+const release = () => releaseVersionAndYear(findInstalledServer().product, findInstalledServer().version)
 
 const settings = ({ durability }: SystemUnderTestOptions): string[] => [
   // Disable periodic snapshots. They do not make writes durable, and are not part of the comparison.
@@ -55,13 +55,13 @@ const settings = ({ durability }: SystemUnderTestOptions): string[] => [
   '--repl-diskless-sync-delay 0',
 ]
 
-const SERVERS = {
+const COMMON_DEFINITION = {
   id: 'redis',
   lacks: ['scan'],
-  portsEach: 1,
+  portsPerMember: 1,
   readyMs: 30_000,
   command: ({ directory, ports: [port] }, [master], options) => [
-    installed().program,
+    findInstalledServer().program,
     '--port',
     String(port),
     '--bind',
@@ -77,17 +77,18 @@ const SERVERS = {
 
 /** One server, however many replicas the other systems have. It shows what replication costs at all. */
 export const singleRedisSystemUnderTest = createThirdPartySystemUnderTest({
-  ...SERVERS,
+  ...COMMON_DEFINITION,
   size: () => 1,
   refusal: ({ faults }) =>
     faults.some(({ type, replica }) => type === 'kill' || replica > 0)
       ? 'it has only one server, so its only possible fault is a slow n1'
       : null,
-  missing: async () => missingOrOutdatedExecutableMessage('redis-server', installed().version, OLDEST),
+  missing: async () =>
+    missingOrOutdatedExecutableMessage('redis-server', findInstalledServer().version, VERSION_MIN),
   describe: (options) => ({
     ...release(),
     reads: 'linearizable, because there is only one copy',
-    durability: DURABILITY[options.durability].says,
+    durability: DURABILITY[options.durability].description,
     flags: settings(options),
     client: 'RESP2, pipelined on one connection',
   }),
@@ -95,7 +96,7 @@ export const singleRedisSystemUnderTest = createThirdPartySystemUnderTest({
 })
 
 export const redisWaitAofSystemUnderTest = createThirdPartySystemUnderTest({
-  ...SERVERS,
+  ...COMMON_DEFINITION,
   refusal({ durability, replicas, faults }) {
     if (replicas < 2) return 'it needs at least two replicas; the protocol `redis` is a single server'
     if (durability !== 'durable') return 'WAITAOF waits for syncs, so its durability is always `durable`'
@@ -103,7 +104,7 @@ export const redisWaitAofSystemUnderTest = createThirdPartySystemUnderTest({
       return 'it runs without Sentinel, and waits for all replicas, so no write succeeds after a kill'
     return null
   },
-  missing: async () => (installed().hasWaitAof ? null : WAITAOF_ADVICE),
+  missing: async () => (findInstalledServer().hasWaitAof ? null : WAITAOF_ADVICE),
   /** A replica syncs nothing until it has written its first file, some time after its link is up. */
   async prepare([master, ...replicas]) {
     const request = `SET ready 1\r\nDEL ready\r\nWAITAOF 1 ${replicas.length} 30000\r\nQUIT\r\n`
@@ -126,8 +127,8 @@ export const redisWaitAofSystemUnderTest = createThirdPartySystemUnderTest({
 
 /** @throws where the server is still loading. */
 async function redisInfo(port = 0): Promise<string> {
-  const answer = await sendTcpRequest(port, 'INFO replication\r\nQUIT\r\n', (said) =>
-    said.endsWith('+OK\r\n'),
+  const answer = await sendTcpRequest(port, 'INFO replication\r\nQUIT\r\n', (received) =>
+    received.endsWith('+OK\r\n'),
   )
   if (!answer.startsWith('$')) throw new Error(answer.trim() || 'no answer')
   return answer

@@ -3,24 +3,24 @@ import { type ThirdPartyServerCommand, ThirdPartyServerProcess } from './third-p
 
 export class ThirdPartyServerGroup {
   readonly processes: readonly ThirdPartyServerProcess[]
-  readonly #readyMs: number
+  readonly #readyTimeoutMs: number
 
-  constructor(commands: readonly ThirdPartyServerCommand[], readyMs: number) {
+  constructor(commands: readonly ThirdPartyServerCommand[], readyTimeoutMs: number) {
     this.processes = commands.map((command) => new ThirdPartyServerProcess(command))
-    this.#readyMs = readyMs
+    this.#readyTimeoutMs = readyTimeoutMs
   }
 
   get running(): ThirdPartyServerProcess[] {
     return this.processes.filter((process) => process.running)
   }
 
-  /** @throws the error of the first process that fails. The other processes are then stopped. */
+  /** @throws the error of the first process that fails. The other processes are then ended. */
   async start(signal?: AbortSignal): Promise<void> {
     try {
       // Launch the processes one at a time. If they were launched in parallel and one failed, another could
       // start after the cleanup and be left running.
       for (const process of this.processes) await process.launch()
-      await Promise.all(this.processes.map((process) => process.ready(this.#readyMs, signal)))
+      await Promise.all(this.processes.map((process) => process.ready(this.#readyTimeoutMs, signal)))
     } catch (error) {
       await this.end()
       throw error
@@ -28,23 +28,23 @@ export class ThirdPartyServerGroup {
   }
 
   async kill(name: string): Promise<void> {
-    await this.#named(name).kill()
+    await this.#findProcess(name).kill()
   }
 
   /** @throws if the process is not ready in time. */
   async restart(name: string): Promise<void> {
-    const process = this.#named(name)
+    const process = this.#findProcess(name)
     await process.kill()
     await process.launch()
-    await process.ready(this.#readyMs)
+    await process.ready(this.#readyTimeoutMs)
   }
 
-  /** Stops the processes. Never throws. */
+  /** Ends the processes. Never throws. */
   async end(): Promise<void> {
     await Promise.all(this.processes.map((process) => process.end()))
   }
 
-  #named(name: string): ThirdPartyServerProcess {
+  #findProcess(name: string): ThirdPartyServerProcess {
     const found = this.processes.find((process) => process.name === name)
     if (found !== undefined) return found
     throw new Error(

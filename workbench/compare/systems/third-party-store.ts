@@ -9,8 +9,8 @@ import type { SystemDescription } from '../results.ts'
 import type { RunningSystemUnderTest, SystemUnderTest, SystemUnderTestOptions } from './system.ts'
 import { ThirdPartyServerGroup } from './third-party-server-group.ts'
 
-/** One server process, before it is started. */
-export interface ThirdPartyServerSpec {
+/** One member of a store, before its process is started. */
+export interface ThirdPartyMember {
   readonly name: string
   /** The member's folder, which already exists. */
   readonly directory: string
@@ -25,22 +25,22 @@ export interface ThirdPartyServerSpec {
 export interface ThirdPartyStoreDefinition extends Omit<SystemUnderTest, 'start'> {
   /** The beginning of the members' names. */
   readonly id: string
-  readonly portsEach: number
+  readonly portsPerMember: number
   readonly readyMs: number
   /** The number of server processes. Default: one for each replica. */
   readonly size?: (options: SystemUnderTestOptions) => number
   /** The program and its arguments. It may write files into the member's folder first. */
   command(
-    member: ThirdPartyServerSpec,
-    all: readonly ThirdPartyServerSpec[],
+    member: ThirdPartyMember,
+    all: readonly ThirdPartyMember[],
     options: SystemUnderTestOptions,
   ): readonly string[] | Promise<readonly string[]>
   /** Checks whether a member is ready. An exception means "not yet". */
-  isReady(member: ThirdPartyServerSpec, all: readonly ThirdPartyServerSpec[]): Promise<boolean>
+  isReady(member: ThirdPartyMember, all: readonly ThirdPartyMember[]): Promise<boolean>
   /** Prepares the store for a load, after all members are ready. */
-  prepare?(all: readonly ThirdPartyServerSpec[], options: SystemUnderTestOptions): Promise<void>
+  prepare?(all: readonly ThirdPartyMember[], options: SystemUnderTestOptions): Promise<void>
   /** Checks whether a member is the leader now. @throws if the member does not serve. */
-  leads(member: ThirdPartyServerSpec): Promise<boolean>
+  leads(member: ThirdPartyMember): Promise<boolean>
   /** Describes how the store was run, for the report. */
   describe(options: SystemUnderTestOptions): Omit<SystemDescription, 'id' | 'title' | 'kind' | 'replicas'>
   /** @param addresses - the leader, and the members among which the client spreads its requests. */
@@ -65,6 +65,7 @@ export function createThirdPartySystemUnderTest(definition: ThirdPartyStoreDefin
       record: { kind: 'peer', replicas: members.length, ...definition.describe(options) },
       servers: group.running.map(({ name, pid }) => ({ name, pid })),
       async members() {
+        // A member that does not serve gets null, and is left out.
         const leads = await Promise.all(members.map((member) => definition.leads(member).catch(() => null)))
         const leaders = members.filter((_, i) => leads[i] === true)
         const followers = members.filter((_, i) => leads[i] === false)
@@ -90,16 +91,19 @@ export function createThirdPartySystemUnderTest(definition: ThirdPartyStoreDefin
 export async function startThirdPartyServers(
   definition: Pick<
     ThirdPartyStoreDefinition,
-    'id' | 'portsEach' | 'readyMs' | 'size' | 'command' | 'isReady' | 'prepare'
+    'id' | 'portsPerMember' | 'readyMs' | 'size' | 'command' | 'isReady' | 'prepare'
   >,
   options: SystemUnderTestOptions,
-): Promise<{ group: ThirdPartyServerGroup; members: readonly ThirdPartyServerSpec[] }> {
+): Promise<{ group: ThirdPartyServerGroup; members: readonly ThirdPartyMember[] }> {
   const size = definition.size?.(options) ?? options.replicas
-  const ports = await findFreePorts(definition.portsEach * size)
-  const members = Array.from({ length: size }, (_, index): ThirdPartyServerSpec => {
+  const ports = await findFreePorts(definition.portsPerMember * size)
+  const members = Array.from({ length: size }, (_, index): ThirdPartyMember => {
     const name = `${definition.id}-${index + 1}`
-    const own = ports.slice(index * definition.portsEach, (index + 1) * definition.portsEach)
-    return { name, directory: join(options.directory, name), ports: own }
+    const memberPorts = ports.slice(
+      index * definition.portsPerMember,
+      (index + 1) * definition.portsPerMember,
+    )
+    return { name, directory: join(options.directory, name), ports: memberPorts }
   })
   const commands = members.map(async (member) => {
     await mkdir(member.directory, { recursive: true })

@@ -24,9 +24,9 @@ const READS = {
 const JAR = '/usr/share/java/zookeeper.jar'
 const LOGGER_JAR = '/usr/share/java/slf4j-simple.jar'
 /** `ZOOKEEPER_CLASSPATH` chooses another installation, such as the `lib/*` of Apache's own archive. */
-const ownClassPath = () => process.env['ZOOKEEPER_CLASSPATH']
-const classPath = () => ownClassPath() ?? [JAR, LOGGER_JAR].join(delimiter)
-const MAIN = 'org.apache.zookeeper.server.quorum.QuorumPeerMain'
+const customClassPath = () => process.env['ZOOKEEPER_CLASSPATH']
+const classPath = () => customClassPath() ?? [JAR, LOGGER_JAR].join(delimiter)
+const MAIN_CLASS = 'org.apache.zookeeper.server.quorum.QuorumPeerMain'
 /** Generous, because three JVMs may have to start on two busy cores. */
 const READY_MS = 60_000
 
@@ -36,15 +36,16 @@ interface JavaOptions {
 }
 
 /** ZooKeeper keeps its last 500 writes in memory. The heap must hold them even at one megabyte each. */
-const MEASURED: JavaOptions = { heap: ['-Xms256m', '-Xmx2g'], tickMs: 2000 }
+const DEFAULT_JAVA_OPTIONS: JavaOptions = { heap: ['-Xms256m', '-Xmx2g'], tickMs: 2000 }
 
 function missing(): string | null {
-  const absent = ownClassPath() === undefined ? [JAR, LOGGER_JAR].find((jar) => !existsSync(jar)) : undefined
+  const absent =
+    customClassPath() === undefined ? [JAR, LOGGER_JAR].find((jar) => !existsSync(jar)) : undefined
   if (absent !== undefined)
     return `zookeeper is not installed (no ${absent}): ${THIRD_PARTY_SERVER_INSTALL_HINT}`
   if (cachedExecutableOutput('java', ['-version']) === null)
     return `java is not installed: ${THIRD_PARTY_SERVER_INSTALL_HINT}`
-  if (ownClassPath() !== undefined && version() === null) return 'ZOOKEEPER_CLASSPATH has no ZooKeeper'
+  if (customClassPath() !== undefined && version() === null) return 'ZOOKEEPER_CLASSPATH has no ZooKeeper'
   return missingOrOutdatedExecutableMessage('zookeeper', version(), [3, 5, 0])
 }
 
@@ -71,7 +72,7 @@ const javaFlags = ({ heap }: JavaOptions, { durability }: SystemUnderTestOptions
 
 /** @param java - options for the JVMs. Default: those that the comparison uses. */
 export const createZooKeeperStoreDefinition = (
-  java: JavaOptions = MEASURED,
+  java: JavaOptions = DEFAULT_JAVA_OPTIONS,
   reads: keyof typeof READS = 'stale',
 ): ThirdPartyStoreDefinition => ({
   id: 'zookeeper',
@@ -79,7 +80,7 @@ export const createZooKeeperStoreDefinition = (
   refusal: ({ durability }) =>
     durability === 'relaxed' ? 'it cannot sync periodically; use the durability durable or memory' : null,
   missing: async () => missing(),
-  portsEach: 3,
+  portsPerMember: 3,
   readyMs: READY_MS,
   async command({ directory, ports }, all, options) {
     const index = all.findIndex((member) => member.directory === directory)
@@ -97,11 +98,11 @@ export const createZooKeeperStoreDefinition = (
     await writeFile(`${directory}/zoo.cfg`, `${lines.join('\n')}\n`)
     const logLevel = '-Dorg.slf4j.simpleLogger.defaultLogLevel=warn'
     const flags = [...javaFlags(java, options), logLevel, '-cp', classPath()]
-    return ['java', ...flags, MAIN, `${directory}/zoo.cfg`]
+    return ['java', ...flags, MAIN_CLASS, `${directory}/zoo.cfg`]
   },
-  isReady: async ({ ports }) => (await fetchZooKeeperServerRole(ports[0])) !== null,
+  isReady: async ({ ports }) => (await fetchZooKeeperMode(ports[0])) !== null,
   async leads({ name, ports }) {
-    const mode = await fetchZooKeeperServerRole(ports[0])
+    const mode = await fetchZooKeeperMode(ports[0])
     if (mode === null) throw new Error(`${name} does not serve`)
     return mode !== 'follower'
   },
@@ -120,10 +121,10 @@ export const createZooKeeperStoreDefinition = (
 })
 
 export const createZooKeeperSystemUnderTest = (reads: keyof typeof READS): SystemUnderTest =>
-  createThirdPartySystemUnderTest(createZooKeeperStoreDefinition(MEASURED, reads))
+  createThirdPartySystemUnderTest(createZooKeeperStoreDefinition(DEFAULT_JAVA_OPTIONS, reads))
 
 /** Returns `leader`, `follower` or `standalone`, or null while the member does not serve. */
-export async function fetchZooKeeperServerRole(clientPort = 0): Promise<string | null> {
+export async function fetchZooKeeperMode(clientPort = 0): Promise<string | null> {
   const answer = await sendTcpRequest(clientPort, 'srvr', () => false)
   return /^Mode: (\w+)$/m.exec(answer)?.[1] ?? null
 }

@@ -22,9 +22,8 @@ export function fnvHash64(value: number, into: Hash64): void {
   let high = OFFSET_HIGH
   let low = OFFSET_LOW
   let rest = value % TWO_32
-  let above = Math.floor(value / TWO_32)
   for (let i = 0; i < 8; i++) {
-    if (i === 4) [rest, above] = [above, 0]
+    if (i === 4) rest = Math.floor(value / TWO_32) // the upper four bytes
     low = (low ^ (rest & 0xff)) >>> 0
     rest >>>= 8
     // Multiply the hash by the FNV prime (2^40 + PRIME_REST), modulo 2^64. No partial product exceeds 2^53,
@@ -33,6 +32,7 @@ export function fnvHash64(value: number, into: Hash64): void {
     high = (high * PRIME_REST + Math.floor(product / TWO_32) + low * 256) % TWO_32
     low = product % TWO_32
   }
+  // Negate a negative hash, in two's complement.
   if (high >= TWO_32 / 2) {
     low = (~low + 1) >>> 0
     high = (~high + (low === 0 ? 1 : 0)) >>> 0
@@ -41,7 +41,7 @@ export function fnvHash64(value: number, into: Hash64): void {
   into.low = low
 }
 
-/** The hash modulo a count of at most 2^37. */
+/** The hash modulo a count of at most 2^37. It takes in 16 bits at a time, to stay below 2^53. */
 export function hashModulo({ high, low }: Hash64, count: number): number {
   const first = high % count
   const second = (first * 0x10000 + (low >>> 16)) % count

@@ -41,7 +41,7 @@ export class WorkloadOperationGenerator {
   readonly #readTypes: readonly LoadOperationType[]
   readonly #writeTypes: readonly LoadOperationType[]
   /** The cumulative shares of the operation types, from 0 to 1. */
-  readonly #bounds: readonly number[]
+  readonly #cumulativeShares: readonly number[]
   readonly #cache: Readonly<Record<CachedType, (LoadOperation | null)[]>>
   /** The parts of the range from 0 to 1 from which the present block has not drawn yet. */
   #strata: number[] = []
@@ -57,7 +57,7 @@ export class WorkloadOperationGenerator {
     this.#readTypes = this.#types.filter((type) => type === 'read' || type === 'scan')
     this.#writeTypes = this.#types.filter((type) => !this.#readTypes.includes(type))
     let sum = 0
-    this.#bounds = this.#types.map((type) => {
+    this.#cumulativeShares = this.#types.map((type) => {
       sum += shares[type] ?? 0
       return sum
     })
@@ -81,7 +81,7 @@ export class WorkloadOperationGenerator {
   }
 
   next(): LoadOperation {
-    return this.#ofType(this.#types.length === 1 ? this.#types[0] : this.#typeAt(this.#drawInBlock()))
+    return this.#nextOfType(this.#types.length === 1 ? this.#types[0] : this.#typeAt(this.#drawInBlock()))
   }
 
   /** Returns the next operation that writes, or the next one that only reads. The workload must have one. */
@@ -91,10 +91,10 @@ export class WorkloadOperationGenerator {
     if (types.length > 1)
       do type = this.#typeAt(this.#rng.fraction())
       while (type !== undefined && !types.includes(type))
-    return this.#ofType(type)
+    return this.#nextOfType(type)
   }
 
-  #ofType(type: LoadOperationType | undefined): LoadOperation {
+  #nextOfType(type: LoadOperationType | undefined): LoadOperation {
     switch (type) {
       case 'read':
       case 'update':
@@ -135,7 +135,7 @@ export class WorkloadOperationGenerator {
   }
 
   #typeAt(fraction: number): LoadOperationType | undefined {
-    const found = this.#bounds.findIndex((bound) => fraction < bound)
+    const found = this.#cumulativeShares.findIndex((bound) => fraction < bound)
     return this.#types[found < 0 ? this.#types.length - 1 : found]
   }
 

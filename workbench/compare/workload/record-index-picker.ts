@@ -5,7 +5,7 @@ import { type UniformRng, ZIPFIAN_CONSTANT, ZipfianGenerator } from './zipfian.t
 /** Draws the number of an existing record. `recordCount` is the current number of records. */
 export type RecordIndexPicker = (rng: UniformRng, recordCount: number) => number
 
-const below = (rng: UniformRng, count: number) => Math.floor(rng.fraction() * count)
+const pickUniformly = (rng: UniformRng, count: number) => Math.floor(rng.fraction() * count)
 
 /**
  * Returns a function that picks a random record for each operation of a workload. Records are numbered from 0
@@ -17,34 +17,34 @@ const below = (rng: UniformRng, count: number) => Math.floor(rng.fraction() * co
  * which keys are popular (as in YCSB).
  */
 export function createRecordIndexPicker(
-  chooser: KeyDistributionSpec,
+  distribution: KeyDistributionSpec,
   options: { recordCount: number; insertsExpected: number },
 ): RecordIndexPicker {
   const { recordCount, insertsExpected } = options
   if (recordCount < 1) throw new RangeError('a workload needs at least one record')
-  switch (chooser.type) {
+  switch (distribution.type) {
     case 'uniform':
-      return below
+      return pickUniformly
     case 'zipfian': {
       // Add 1 to match YCSB, whose upper bound is inclusive.
-      const draw = createScrambledZipfianPicker(recordCount + insertsExpected + 1, chooser.constant)
+      const draw = createScrambledZipfianPicker(recordCount + insertsExpected + 1, distribution.constant)
       return (rng, count) => {
-        let key = draw(rng)
-        while (key >= count) key = draw(rng)
-        return key
+        let record = draw(rng)
+        while (record >= count) record = draw(rng)
+        return record
       }
     }
     case 'latest': {
-      const zipfian = new ZipfianGenerator(recordCount, { constant: chooser.constant })
+      const zipfian = new ZipfianGenerator(recordCount, { constant: distribution.constant })
       return (rng, count) => {
         zipfian.grow(count)
         return count - 1 - zipfian.next(rng)
       }
     }
     case 'hot': {
-      const keys = Math.min(chooser.keys, recordCount)
+      const keys = Math.min(distribution.keys, recordCount)
       if (keys < 1) throw new RangeError('hot keys: at least one is needed')
-      return (rng) => below(rng, keys)
+      return (rng) => pickUniformly(rng, keys)
     }
   }
 }
@@ -68,8 +68,8 @@ export function createScrambledZipfianPicker(
   // YCSB's upper bound is inclusive, so it picks from `SCRAMBLED_ZIPFIAN_ITEM_COUNT + 1` items. Yet it
   // normalizes with a precomputed sum (zeta) for only `SCRAMBLED_ZIPFIAN_ITEM_COUNT` items. We copy this
   // mismatch.
-  const known = constant === ZIPFIAN_CONSTANT ? { zeta: SCRAMBLED_ZIPFIAN_ZETA } : {}
-  const zipfian = new ZipfianGenerator(SCRAMBLED_ZIPFIAN_ITEM_COUNT + 1, { constant, ...known })
+  const precomputed = constant === ZIPFIAN_CONSTANT ? { zeta: SCRAMBLED_ZIPFIAN_ZETA } : {}
+  const zipfian = new ZipfianGenerator(SCRAMBLED_ZIPFIAN_ITEM_COUNT + 1, { constant, ...precomputed })
   const hash: Hash64 = { high: 0, low: 0 }
   return (rng) => {
     fnvHash64(zipfian.next(rng), hash)

@@ -12,7 +12,7 @@ interface WorkloadOptions {
 }
 
 /** Returns a workload of reads and overwrites in the given proportion. */
-export function readWriteWorkload(readPercent: number, shape: WorkloadOptions): WorkloadSpec {
+export function readWriteWorkload(readPercent: number, options: WorkloadOptions): WorkloadSpec {
   const read = readPercent / 100
   return {
     name: readWriteName(readPercent),
@@ -20,9 +20,9 @@ export function readWriteWorkload(readPercent: number, shape: WorkloadOptions): 
       ...(readPercent > 0 ? { read } : {}),
       ...(readPercent < 100 ? { update: 1 - read } : {}),
     },
-    keys: shape.keys ?? UNIFORM,
-    recordCount: shape.recordCount ?? RECORD_COUNT_DEFAULT,
-    valueBytes: shape.valueBytes,
+    keys: options.keys ?? UNIFORM,
+    recordCount: options.recordCount ?? RECORD_COUNT_DEFAULT,
+    valueBytes: options.valueBytes,
     scanLengthMax: 0,
   }
 }

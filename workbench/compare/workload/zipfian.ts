@@ -12,7 +12,7 @@ export interface UniformRng {
 /** YCSB's default, which most benchmarks use. */
 export const ZIPFIAN_CONSTANT = 0.99
 
-/** `zeta` adds up this many terms one by one, and approximates the remaining terms. */
+/** `zipfianZetaSum` adds up this many terms one by one, and approximates the remaining terms. */
 const EXACT_TERMS = 100_000
 
 /**
@@ -60,7 +60,7 @@ export class ZipfianGenerator {
     this.#weightOfFirstTwo = 1 + 0.5 ** constant
     this.#count = count
     this.#zeta = options.zeta ?? zipfianZetaSum(count, constant)
-    this.#prepare()
+    this.#updateEta()
   }
 
   get zeta(): number {
@@ -72,7 +72,7 @@ export class ZipfianGenerator {
     if (count <= this.#count) return
     this.#zeta += zipfianZetaSum(count, this.#constant, this.#count)
     this.#count = count
-    this.#prepare()
+    this.#updateEta()
   }
 
   next(rng: UniformRng): number {
@@ -84,7 +84,7 @@ export class ZipfianGenerator {
     return Math.min(item, this.#count - 1)
   }
 
-  #prepare(): void {
+  #updateEta(): void {
     const shareOfTwo = this.#zetaTwo / this.#zeta
     // With one or two items, `next` never needs `#eta`, a parameter of its approximation for later items.
     this.#eta = this.#count <= 2 ? 0 : (1 - (2 / this.#count) ** (1 - this.#constant)) / (1 - shareOfTwo)

@@ -20,7 +20,7 @@ interface ChartProps {
 
 const HEIGHT = 190
 /** The possible intervals between labels on the time axis, in seconds. */
-const SECONDS = [1, 2, 5, 10, 15, 30, 60, 120, 300, 600]
+const TIME_LABEL_STEPS = [1, 2, 5, 10, 15, 30, 60, 120, 300, 600]
 
 /** A line chart over time. Its title gives the newest values to screen readers. */
 export function TimeSeriesChart({ title, unit, times, lines }: ChartProps) {
@@ -29,13 +29,13 @@ export function TimeSeriesChart({ title, unit, times, lines }: ChartProps) {
   useEffect(() => {
     const element = container.current
     if (element === null) return
-    const made = new uPlot(optionsOf(element, unit, lines), [[]] as unknown as uPlot.AlignedData, element)
-    plot.current = made
-    const observer = new ResizeObserver(() => made.setSize({ width: element.clientWidth, height: HEIGHT }))
+    const newPlot = new uPlot(optionsOf(element, unit, lines), [[]] as unknown as uPlot.AlignedData, element)
+    plot.current = newPlot
+    const observer = new ResizeObserver(() => newPlot.setSize({ width: element.clientWidth, height: HEIGHT }))
     observer.observe(element)
     return () => {
       observer.disconnect()
-      made.destroy()
+      newPlot.destroy()
       plot.current = null
     }
   }, [])
@@ -53,7 +53,7 @@ export function TimeSeriesChart({ title, unit, times, lines }: ChartProps) {
       <div
         ref={container}
         role="img"
-        aria-label={`${title}: ${lines.map((line) => newest(line, unit)).join(', ')}`}
+        aria-label={`${title}: ${lines.map((line) => describeNewestValue(line, unit)).join(', ')}`}
       />
     </section>
   )
@@ -62,8 +62,8 @@ export function TimeSeriesChart({ title, unit, times, lines }: ChartProps) {
 const timeText = (seconds: number) => new Date(seconds * 1000).toLocaleTimeString('en-GB')
 
 function optionsOf(element: HTMLElement, unit: string, lines: readonly ChartLine[]): uPlot.Options {
-  const colours = getComputedStyle(element)
-  const colour = (name: string) => colours.getPropertyValue(name).trim()
+  const style = getComputedStyle(element)
+  const colour = (name: string) => style.getPropertyValue(name).trim()
   const axis = {
     stroke: colour('--soft'),
     grid: { stroke: colour('--line'), width: 1 },
@@ -77,7 +77,7 @@ function optionsOf(element: HTMLElement, unit: string, lines: readonly ChartLine
     legend: { markers: { dash: (_, series) => (lines[series - 1]?.dashed === true ? 'dashed' : 'solid') } },
     scales: { y: { range: (_, __, max) => [0, Math.max(1, (max ?? 0) * 1.1)] } },
     axes: [
-      { ...axis, incrs: SECONDS, space: 70, values: (_, splits) => splits.map(timeText) },
+      { ...axis, incrs: TIME_LABEL_STEPS, space: 70, values: (_, splits) => splits.map(timeText) },
       { ...axis, size: 56 },
     ],
     series: [
@@ -88,16 +88,16 @@ function optionsOf(element: HTMLElement, unit: string, lines: readonly ChartLine
         width: 2,
         points: { show: false },
         ...(dashed === true ? { dash: [6, 4] } : {}),
-        value: (_: uPlot, value: number | null) => (value === null ? '–' : `${plainNumber(value)} ${unit}`),
+        value: (_: uPlot, value: number | null) => (value === null ? '–' : `${formatValue(value)} ${unit}`),
       })),
     ],
   }
 }
 
-function newest({ label, values }: ChartLine, unit: string): string {
+function describeNewestValue({ label, values }: ChartLine, unit: string): string {
   const value = values.at(-1)
-  return `${label} ${value === null || value === undefined ? 'unknown' : `${plainNumber(value)} ${unit}`}`
+  return `${label} ${value === null || value === undefined ? 'unknown' : `${formatValue(value)} ${unit}`}`
 }
 
-const plainNumber = (value: number) =>
+const formatValue = (value: number) =>
   value >= 100 ? Math.round(value).toLocaleString('en') : value.toFixed(1)

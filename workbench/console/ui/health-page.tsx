@@ -2,7 +2,7 @@
 import { useEffect, useState } from 'preact/hooks'
 import type { LiveHealthReport } from '../snapshot.ts'
 
-const EVERY_MS = 3_000
+const REFRESH_MS = 3_000
 
 type HealthResult = LiveHealthReport | { readonly error: string }
 
@@ -23,9 +23,7 @@ export function HealthPage() {
         <h3>{problems.length === 0 ? 'All is well.' : `${count} an operator.`}</h3>
         <ul>
           {problems.map((problem) => (
-            <li key={problem}>
-              {problem.split('`').map((part, i) => (i % 2 === 0 ? part : <code key={part}>{part}</code>))}
-            </li>
+            <li key={problem}>{withCodeSpans(problem)}</li>
           ))}
         </ul>
       </div>
@@ -56,16 +54,20 @@ export function HealthPage() {
   )
 }
 
+/** Renders the parts between backticks as code. */
+const withCodeSpans = (text: string) =>
+  text.split('`').map((part, i) => (i % 2 === 0 ? part : <code key={part}>{part}</code>))
+
 function useHealth(): HealthResult | null {
   const [health, setHealth] = useState<HealthResult | null>(null)
   useEffect(() => {
-    const timer = setTimeout(() => void check().then(setHealth), health === null ? 0 : EVERY_MS)
+    const timer = setTimeout(() => void fetchHealth().then(setHealth), health === null ? 0 : REFRESH_MS)
     return () => clearTimeout(timer)
   }, [health])
   return health
 }
 
-async function check(): Promise<HealthResult> {
+async function fetchHealth(): Promise<HealthResult> {
   try {
     const response = await fetch('/live/health')
     return response.ok ? ((await response.json()) as LiveHealthReport) : { error: await response.text() }

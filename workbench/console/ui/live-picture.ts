@@ -14,10 +14,10 @@ import type {
   LiveProcessControls,
   LiveServerStatus,
 } from '../snapshot.ts'
+import { missingStatusReason } from './cluster-view.ts'
 import { formatCompactNumber } from './compact-number.ts'
-import { computeLinkTraffic, replicaCounterRatePerSecond } from './flow.ts'
 import { counted } from './keys/words.ts'
-import { missingStatusReason } from './live-board.ts'
+import { computeLinkTraffic, replicaCounterRatePerSecond } from './link-traffic.ts'
 
 export interface LiveFacts {
   readonly snapshot: LiveClusterSnapshot
@@ -26,17 +26,17 @@ export interface LiveFacts {
   readonly chain: LiveChainConfig | null
   readonly controls: LiveProcessControls | null
   readonly isDetailed: boolean
-  act(process: string, what: 'kill' | 'restart'): void
+  act(process: string, action: 'kill' | 'restart'): void
 }
 
 export function withLiveFacts(picture: Picture, facts: LiveFacts): Picture {
   const { snapshot, before, chain, isDetailed } = facts
-  const flows = chain === null || !isDetailed ? [] : computeLinkTraffic(before, snapshot, chain)
+  const allTraffic = chain === null || !isDetailed ? [] : computeLinkTraffic(before, snapshot, chain)
   const rate = (value: number | null) => (value === null ? '–' : `${formatCompactNumber(value)}/s`)
   const withTraffic = (link: Link): Link => {
-    const flow = flows.find(({ from, to }) => from === link.from && to === link.to)
-    if (flow === undefined) return link
-    const { entriesPerSecond, acksPerSecond, hopMs, lag } = flow
+    const traffic = allTraffic.find(({ from, to }) => from === link.from && to === link.to)
+    if (traffic === undefined) return link
+    const { entriesPerSecond, acksPerSecond, hopMs, lag } = traffic
     const texts = [
       `→ ${rate(entriesPerSecond)}`,
       `← ${rate(acksPerSecond)}`,
@@ -56,41 +56,46 @@ export function withLiveFacts(picture: Picture, facts: LiveFacts): Picture {
 }
 
 /** Returns the button that stops or starts a process, if the page's web server has started that process. */
-export function killOrRestart(
+export function processControl(
   name: string,
   { controls, act }: LiveFacts,
-): (Control & { readonly what: string }) | null {
+): (Control & { readonly action: string }) | null {
   const process = controls?.processes.find((each) => each.name === name)
   if (process === undefined) return null
-  const what = process.runs ? 'kill' : 'restart'
-  return { what, label: `${what} ${name}`, isDisabled: controls?.busy != null, press: () => act(name, what) }
+  const action = process.runs ? 'kill' : 'restart'
+  return {
+    action,
+    label: `${action} ${name}`,
+    isDisabled: controls?.busy != null,
+    press: () => act(name, action),
+  }
 }
 
-const LATE = 'Its state is unknown: it has not answered in time. This is what it said before.'
+const LATE_TEXT = 'Its state is unknown: it has not answered in time. This is what it said before.'
 
 function rowsOf(name: string, facts: LiveFacts): Row[] {
   const { snapshot, isDetailed } = facts
   const server = snapshot.servers.find((each) => each.name === name)
   const coordinator = snapshot.coordinators.find((each) => each.name === name)
   const process = server ?? coordinator
-  const why = missingStatusReason(snapshot, name)
-  const control = killOrRestart(name, facts)
+  const missingReason = missingStatusReason(snapshot, name)
+  const control = processControl(name, facts)
   const counts = coordinator && [
     counted(coordinator.sessions, 'session'),
     counted(coordinator.znodes, 'znode'),
     `${coordinator.watches} watched`,
   ]
-  const late = process?.isLate === true && plainText(isDetailed ? LATE : 'state unknown', 'bad')
+  const late = process?.isLate === true && plainText(isDetailed ? LATE_TEXT : 'state unknown', 'bad')
   return [
-    ...rowIfAny([isDetailed && why !== null && plainText(why, 'bad'), late]),
-    ...(why === null && server ? serverRowsOf(server, facts) : []),
-    ...rowIfAny(isDetailed && why === null && counts ? [plainText(counts.join(', '))] : []),
+    ...rowIfAny([isDetailed && missingReason !== null && plainText(missingReason, 'bad'), late]),
+    ...(missingReason === null && server ? serverRowsOf(server, facts) : []),
+    ...rowIfAny(isDetailed && missingReason === null && counts ? [plainText(counts.join(', '))] : []),
     ...rowIfAny([isDetailed && process !== undefined && plainText(process.address)]),
     ...rowIfAny([
       control !== null && {
         type: 'button',
-        text: control.what,
-        tone: control.what === 'kill' ? 'bad' : 'good',
+        text: control.action,
+        tone: control.action === 'kill' ? 'bad' : 'good',
         control,
       },
     ]),

@@ -1,9 +1,9 @@
 import { useEffect, useState } from 'preact/hooks'
 import type {
-  ClusterChangeLogLine,
   LiveClusterSnapshot,
   LiveProcessControls,
   LiveRatesAndLatencies,
+  LiveStoryLine,
   LiveStreamEvent,
 } from '../snapshot.ts'
 
@@ -17,71 +17,72 @@ export interface LiveStreamState {
   readonly isLost: boolean
   readonly snapshot: LiveClusterSnapshot | null
   /** The arrival time of the snapshot, by the browser's clock. */
-  readonly cameMs: number
+  readonly arrivedAtMs: number
   /**
    * The last few snapshots of the cluster. Rates are averaged over several polls, because the timing of a
    * single poll is imprecise.
    */
-  readonly before: readonly LiveClusterSnapshot[]
+  readonly earlierSnapshots: readonly LiveClusterSnapshot[]
   /** The length of a fresh lease, estimated as the longest remaining time seen so far. */
   readonly leaseLengthMs: number
-  readonly story: readonly ClusterChangeLogLine[]
-  readonly points: readonly RatesAndLatenciesSample[]
+  readonly story: readonly LiveStoryLine[]
+  readonly samples: readonly RatesAndLatenciesSample[]
   readonly controls: LiveProcessControls | null
 }
 
 const STORY_MAX = 500
-/** The number of points that a chart keeps: five minutes at two polls per second. */
-const POINTS_MAX = 600
+/** The number of samples that a chart keeps: five minutes at two polls per second. */
+const SAMPLES_MAX = 600
 
 /** The number of earlier snapshots that are kept: two seconds at two polls per second. */
-const BEFORE_MAX = 4
+const EARLIER_SNAPSHOTS_MAX = 4
 
-const NOTHING: LiveStreamState = {
+const INITIAL_STATE: LiveStreamState = {
   isLost: false,
   snapshot: null,
-  cameMs: 0,
-  before: [],
+  arrivedAtMs: 0,
+  earlierSnapshots: [],
   leaseLengthMs: 1,
   story: [],
-  points: [],
+  samples: [],
   controls: null,
 }
 
 /** Subscribes to the web server's event stream. The browser reconnects by itself. */
-export function useLiveStream(isWanted: boolean): LiveStreamState {
-  const [state, setState] = useState(NOTHING)
+export function useLiveStream(isEnabled: boolean): LiveStreamState {
+  const [state, setState] = useState(INITIAL_STATE)
   useEffect(() => {
-    if (!isWanted) return
+    if (!isEnabled) return
     const source = new EventSource('/live/events')
-    let fresh = true
+    let isNewConnection = true
     source.onopen = () => {
-      fresh = true
+      isNewConnection = true
     }
     source.onmessage = ({ data }: MessageEvent<string>) => {
       const event = JSON.parse(data) as LiveStreamEvent
-      const isFirstEvent = fresh
-      fresh = false
+      const isFirstEvent = isNewConnection
+      isNewConnection = false
       setState((old) => applyEvent(old, event, isFirstEvent))
     }
     source.onerror = () => setState((old) => ({ ...old, isLost: true }))
     return () => source.close()
-  }, [isWanted])
+  }, [isEnabled])
   return state
 }
 
-/** @param isFirstEvent - true for the first event of a connection, which carries the whole event log. */
+/** @param isFirstEvent - true for the first event of a connection, which carries the whole story. */
 function applyEvent(old: LiveStreamState, event: LiveStreamEvent, isFirstEvent: boolean): LiveStreamState {
   const { snapshot, story, controls } = event
   return {
     isLost: false,
     snapshot,
-    cameMs: Date.now(),
-    before: old.snapshot === null ? [] : [...old.before, old.snapshot].slice(-BEFORE_MAX),
+    arrivedAtMs: Date.now(),
+    earlierSnapshots:
+      old.snapshot === null ? [] : [...old.earlierSnapshots, old.snapshot].slice(-EARLIER_SNAPSHOTS_MAX),
     leaseLengthMs: Math.max(old.leaseLengthMs, ...snapshot.servers.map(({ leaseMs }) => leaseMs)),
     controls,
     story: isFirstEvent ? story : [...old.story, ...story].slice(-STORY_MAX),
-    points: [...old.points, { atMs: snapshot.atMs, rates: snapshot.rates }].slice(-POINTS_MAX),
+    samples: [...old.samples, { atMs: snapshot.atMs, rates: snapshot.rates }].slice(-SAMPLES_MAX),
   }
 }
 
@@ -89,10 +90,10 @@ function applyEvent(old: LiveStreamState, event: LiveStreamEvent, isFirstEvent: 
 export async function killOrRestartProcess(
   token: string,
   process: string,
-  what: 'kill' | 'restart',
+  action: 'kill' | 'restart',
 ): Promise<string | null> {
   try {
-    const body = JSON.stringify({ token, process, do: what })
+    const body = JSON.stringify({ token, process, do: action })
     const response = await fetch('/live/act', { method: 'POST', body })
     return response.ok ? null : (await response.text()).trim()
   } catch {

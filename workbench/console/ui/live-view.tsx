@@ -5,21 +5,21 @@ import { ALL_LAYERS, clusterPicture, type Layers } from '../../learn/page/drawin
 import { ChainSelector } from '../../learn/page/ui/figure/chain-selector.tsx'
 import { Figure } from '../../learn/page/ui/figure/figure.tsx'
 import type {
-  ClusterChangeLogLine,
   LiveChainConfig,
   LiveClusterSnapshot,
   LiveRatesAndLatencies,
+  LiveStoryLine,
 } from '../snapshot.ts'
 import { TimeSeriesChart } from './chart.tsx'
+import { liveSnapshotToClusterView } from './cluster-view.ts'
 import { counted } from './keys/words.ts'
-import { liveSnapshotToClusterView } from './live-board.ts'
-import { killOrRestart, type LiveFacts, withLiveFacts } from './live-picture.ts'
+import { type LiveFacts, processControl, withLiveFacts } from './live-picture.ts'
 import { killOrRestartProcess, type LiveStreamState, type RatesAndLatenciesSample } from './live-stream.ts'
-import { HashSlotOwnershipMap } from './slot-map.tsx'
+import { SlotMapView } from './slot-map.tsx'
 
-export function ClusterView({ state }: { readonly state: LiveStreamState }) {
+export function LiveView({ state }: { readonly state: LiveStreamState }) {
   const [isDetailed, setIsDetailed] = useState(false)
-  const { isLost, snapshot, story, points } = state
+  const { isLost, snapshot, story, samples } = state
   if (snapshot === null && !isLost) return <p class="loading">The cluster is being asked…</p>
   return (
     <>
@@ -34,8 +34,8 @@ export function ClusterView({ state }: { readonly state: LiveStreamState }) {
           Details
         </button>
       </div>
-      {isDetailed && <HashSlotOwnershipMap chains={snapshot?.chains ?? []} />}
-      <Charts points={points} />
+      {isDetailed && <SlotMapView chains={snapshot?.chains ?? []} />}
+      <Charts samples={samples} />
       <StoryList story={story} />
     </>
   )
@@ -45,7 +45,7 @@ export function ClusterView({ state }: { readonly state: LiveStreamState }) {
 const PLAIN_LAYERS: Layers = { names: true, leases: true, coordinators: 'all' }
 
 /** The figure is redrawn this often, so that each lease keeps running down between two polls. */
-const EVERY_MS = 100
+const REDRAW_MS = 100
 
 function LiveFigure({
   state,
@@ -57,17 +57,17 @@ function LiveFigure({
   readonly snapshot: LiveClusterSnapshot
 }) {
   const [chosen, setChosen] = useState<string | null>(null)
-  const { controls, cameMs, leaseLengthMs } = state
+  const { controls, arrivedAtMs, leaseLengthMs } = state
   const [problem, setProblem] = useState<string | null>(null)
-  const before = state.before[0] ?? null
+  const before = state.earlierSnapshots[0] ?? null
   const chain = snapshot.chains.find((each) => each.chain === chosen) ?? snapshot.chains[0] ?? null
   const view = useMemo(
-    () => liveSnapshotToClusterView(snapshot, chain?.chain ?? null, { atMs: cameMs, leaseLengthMs }),
-    [snapshot, chain?.chain, cameMs, leaseLengthMs],
+    () => liveSnapshotToClusterView(snapshot, chain?.chain ?? null, { atMs: arrivedAtMs, leaseLengthMs }),
+    [snapshot, chain?.chain, arrivedAtMs, leaseLengthMs],
   )
   const [nowMs, setNowMs] = useState(Date.now)
   useEffect(() => {
-    const timer = setInterval(() => setNowMs(Date.now()), EVERY_MS)
+    const timer = setInterval(() => setNowMs(Date.now()), REDRAW_MS)
     return () => clearInterval(timer)
   }, [])
   const facts: LiveFacts = {
@@ -76,7 +76,8 @@ function LiveFigure({
     chain,
     controls,
     isDetailed,
-    act: (process, what) => void killOrRestartProcess(controls?.token ?? '', process, what).then(setProblem),
+    act: (process, action) =>
+      void killOrRestartProcess(controls?.token ?? '', process, action).then(setProblem),
   }
   const layers = isDetailed ? ALL_LAYERS : PLAIN_LAYERS
   const picture = clusterPicture(view, { nowMs, layers, chain: chain?.chain ?? null })
@@ -111,7 +112,7 @@ function Unidentified({ facts }: { readonly facts: LiveFacts }) {
   return (
     <ul class="live-unidentified" aria-label="processes that have not answered yet">
       {facts.snapshot.unidentified.map(({ name, address, error }) => {
-        const control = killOrRestart(name, facts)
+        const control = processControl(name, facts)
         return (
           <li key={address}>
             <b>{name}</b> has not answered yet: {error}{' '}
@@ -122,7 +123,7 @@ function Unidentified({ facts }: { readonly facts: LiveFacts }) {
                 disabled={control.isDisabled}
                 onClick={control.press}
               >
-                {control.what}
+                {control.action}
               </button>
             )}
           </li>
@@ -132,16 +133,16 @@ function Unidentified({ facts }: { readonly facts: LiveFacts }) {
   )
 }
 
-function Charts({ points }: { readonly points: readonly RatesAndLatenciesSample[] }) {
+function Charts({ samples }: { readonly samples: readonly RatesAndLatenciesSample[] }) {
   const { times, rates, latencies } = useMemo(() => {
     const line = (label: string, rate: keyof LiveRatesAndLatencies) => ({
       label,
       colour: rate.startsWith('read') ? '--good' : '--dirty',
       dashed: rate.includes('P99'),
-      values: points.map((point) => point.rates?.[rate] ?? null),
+      values: samples.map((sample) => sample.rates?.[rate] ?? null),
     })
     return {
-      times: points.map(({ atMs }) => atMs / 1000),
+      times: samples.map(({ atMs }) => atMs / 1000),
       rates: [line('reads', 'readsPerSecond'), line('writes', 'writesPerSecond')],
       latencies: [
         line('read p50', 'readP50Ms'),
@@ -150,8 +151,8 @@ function Charts({ points }: { readonly points: readonly RatesAndLatenciesSample[
         line('write p99', 'writeP99Ms'),
       ],
     }
-  }, [points])
-  if (points.every((point) => point.rates === null))
+  }, [samples])
+  if (samples.every((sample) => sample.rates === null))
     return (
       <p class="live-busy">
         Rates and latencies appear when the http ports of the servers have answered twice.
@@ -167,7 +168,7 @@ function Charts({ points }: { readonly points: readonly RatesAndLatenciesSample[
 
 const timeText = (atMs: number) => new Date(atMs).toLocaleTimeString('en-GB')
 
-function StoryList({ story }: { readonly story: readonly ClusterChangeLogLine[] }) {
+function StoryList({ story }: { readonly story: readonly LiveStoryLine[] }) {
   const list = useRef<HTMLOListElement>(null)
   useEffect(() => {
     if (list.current !== null) list.current.scrollTop = list.current.scrollHeight

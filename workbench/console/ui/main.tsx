@@ -11,7 +11,7 @@ import { rememberSecret } from './keys/api.ts'
 import { KeysView } from './keys/keys-view.tsx'
 import './live.css'
 import { useLiveStream } from './live-stream.ts'
-import { ClusterView } from './live-view.tsx'
+import { LiveView } from './live-view.tsx'
 
 const TABS = { keys: 'Keys', cluster: 'Cluster', health: 'Health' }
 type Tab = keyof typeof TABS
@@ -31,18 +31,23 @@ function LivePage({ tab }: { readonly tab: Tab }) {
       </header>
       <main class="page live">
         {tab === 'keys' && <KeysView />}
-        {tab === 'cluster' && <ClusterView state={cluster} />}
+        {tab === 'cluster' && <LiveView state={cluster} />}
         {tab === 'health' && <HealthPage />}
       </main>
     </>
   )
 }
 
-/** The address has the form `#TAB&secret=SECRET`. Any other one names a part of the course. */
+/** Matches `#TAB&secret=SECRET`, with both parts optional. The lookahead keeps `secret` from being a tab. */
+const TAB_AND_SECRET = /^#?(\w+(?![\w=]))?&?(?:secret=(\w+))?$/
+
+/** Shows the tab that the address names. Any other address names a part of the course. */
 function openAddress(): void {
-  const [, name = 'keys', secret] = /^#?(\w+(?![\w=]))?&?(?:secret=(\w+))?$/.exec(location.hash) ?? ['', '']
-  const tab = name === 'live' ? 'cluster' : name
-  if (!Object.hasOwn(TABS, tab)) return location.replace(`/course${location.search}${location.hash}`)
+  const match = TAB_AND_SECRET.exec(location.hash)
+  const [, name = 'keys', secret] = match ?? []
+  const tab = name === 'live' ? 'cluster' : name // `#live` is an alias
+  if (match === null || !Object.hasOwn(TABS, tab))
+    return location.replace(`/course${location.search}${location.hash}`)
   if (secret !== undefined) {
     rememberSecret(secret)
     history.replaceState(null, '', `#${tab}`)

@@ -5,7 +5,7 @@ import type { LiveChainConfig } from '../snapshot.ts'
  * Shows which chain owns which hash slots (groups of keys), and which slots are moving to another chain. If
  * there is only one chain, it owns them all.
  */
-export function HashSlotOwnershipMap({ chains }: { readonly chains: readonly LiveChainConfig[] }) {
+export function SlotMapView({ chains }: { readonly chains: readonly LiveChainConfig[] }) {
   if (chains.length < 2) return null
   return (
     <section aria-label="slots">
@@ -13,8 +13,8 @@ export function HashSlotOwnershipMap({ chains }: { readonly chains: readonly Liv
       {chains.map(({ chain, slots, moving }) => (
         <p key={chain} class="live-slots">
           <span class="bar">
-            {parts(slots, 'owned')}
-            {parts(moving?.slots ?? [], 'moving')}
+            {barSegments(slots, 'owned')}
+            {barSegments(moving?.slots ?? [], 'moving')}
           </span>
           <span>
             <b>{chain}</b> owns{' '}
@@ -27,9 +27,9 @@ export function HashSlotOwnershipMap({ chains }: { readonly chains: readonly Liv
   )
 }
 
-const share = (slots: number) => `${(100 * slots) / SLOT_COUNT}%`
+const cssPercent = (slots: number) => `${(100 * slots) / SLOT_COUNT}%`
 
-const parts = (ranges: readonly SlotRange[], kind: string) =>
+const barSegments = (ranges: readonly SlotRange[], kind: string) =>
   ranges.map(([first, last]) => (
-    <i key={first} class={kind} style={{ left: share(first), width: share(last - first + 1) }} />
+    <i key={first} class={kind} style={{ left: cssPercent(first), width: cssPercent(last - first + 1) }} />
   ))

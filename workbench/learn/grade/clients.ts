@@ -23,7 +23,7 @@ export class GraderClients {
   #logicalTime = 0
 
   /** Starts a request from the first client that is not waiting for an answer. */
-  ask(at: string, key: string, isPut: boolean): GraderClientRequest {
+  startRequest(at: string, key: string, isPut: boolean): GraderClientRequest {
     let number = 1
     while (this.requests.some((request) => request.client === `client-${number}` && isWaiting(request)))
       number++
@@ -45,14 +45,14 @@ export class GraderClients {
   }
 
   /** @returns null if no client waits for this request. */
-  conclude(id: number, state: 'answered' | 'refused', value: string | null): GraderClientRequest | null {
+  finishRequest(id: number, state: 'answered' | 'refused', value: string | null): GraderClientRequest | null {
     const request = this.requests[id - 1]
     if (request === undefined || !isWaiting(request)) return null
     return Object.assign(request, { state, value, returned: ++this.#logicalTime })
   }
 
   /** Marks the open requests at a crashed replica as lost. They may still have been executed. */
-  lose(at: string): void {
+  markLostAt(at: string): void {
     for (const request of this.requests)
       if (request.at === at && request.state === 'open') request.state = 'lost'
   }

@@ -1,6 +1,6 @@
 /**
- * The types that a student's file must export, and those that it receives. docs/learning/labs describes them in words.
- * The skeleton files repeat these types, so that they need no import.
+ * The types that a student's file must export, and those that it receives. docs/learning/labs describes them
+ * in words. The skeleton files repeat these types, so that they need no import.
  */
 
 export interface Config {

@@ -1,5 +1,5 @@
 /**
- * Generates the random test runs for labs 1 to 3. A seed chooses every event, such as a request, a delivery
+ * Generates the random test runs for labs 1 to 3. A seed chooses every move, such as a request, a delivery
  * or a crash, so the same seed gives the same run.
  */
 import { Rng } from '../../sim/kernel/rng.ts'
@@ -45,7 +45,8 @@ export async function runRandomChainTest(
   const { record, clients } = cluster
   const pickMove = createMovePicker(cluster, new Rng(seed), { lab: submission.lab, operations })
   const runFrom = async (first: GraderMove | undefined) => {
-    for (let move = first; move !== undefined && !record.isBroken; move = pickMove()) await cluster.make(move)
+    for (let move = first; move !== undefined && !record.isBroken; move = pickMove())
+      await cluster.makeMove(move)
   }
   await cluster.start()
   await runFrom(pickMove())

@@ -8,6 +8,7 @@ import type { RunnableSubmission } from './protocol.ts'
 import { type GraderMove, TestRunRecord } from './run-record.ts'
 
 const SEEDS = 400
+const SEEDS_PER_LENGTH = 40
 
 interface LogPair {
   readonly leader: readonly LogEntry[]
@@ -18,7 +19,7 @@ interface LogPair {
  * The logs of the leader and the follower between two steps, with the leader's `nextIndex` and the message in
  * flight.
  */
-export interface LogBacktrackingStepState extends LogPair {
+export interface LogBacktrackingMoment extends LogPair {
   readonly nextIndex: number
   /** The message that is in flight. There is at most one. */
   readonly waiting: {
@@ -39,19 +40,19 @@ export const LOG_BACKTRACKING_TEST_CASES = [
   { leader: [4, 4, 6], follower: [4, 4, 6] },
 ] as const
 
-class BacktrackingRecord extends TestRunRecord {
+class LogBacktrackingRecord extends TestRunRecord {
   /** The state before each delivery. */
-  readonly moments: LogBacktrackingStepState[] = []
-  now: LogBacktrackingStepState
+  readonly moments: LogBacktrackingMoment[] = []
+  current: LogBacktrackingMoment
 
   constructor(pair: LogPair) {
     super()
-    this.now = { ...pair, nextIndex: pair.leader.length + 1, waiting: null }
+    this.current = { ...pair, nextIndex: pair.leader.length + 1, waiting: null }
   }
 
   deliver(at: keyof LogPair, text: string): void {
     const move = { type: 'deliver', at, from: at === 'leader' ? 'follower' : 'leader' } as const
-    this.moments.push({ ...this.now, waiting: { move, text } })
+    this.moments.push({ ...this.current, waiting: { move, text } })
     this.begin(`${move.from} -> ${at}: ${text}`, move)
   }
 }
@@ -59,13 +60,15 @@ class BacktrackingRecord extends TestRunRecord {
 /** Returns the runs to grade: first the fixed cases, then random logs of growing length. */
 export function createLogBacktrackingTestRunners(
   submission: RunnableSubmission,
-): (() => Promise<BacktrackingRecord>)[] {
+): (() => Promise<LogBacktrackingRecord>)[] {
   const pairs = [
     ...LOG_BACKTRACKING_TEST_CASES.map(({ leader, follower }) => pairOf(leader, follower)),
-    ...Array.from({ length: SEEDS }, (_, i) => randomPair(new Rng(i + 1), 2 + Math.floor(i / 40))),
+    ...Array.from({ length: SEEDS }, (_, i) =>
+      randomPair(new Rng(i + 1), 2 + Math.floor(i / SEEDS_PER_LENGTH)),
+    ),
   ]
   return pairs.map((pair, i) => async () => {
-    const record = new BacktrackingRecord(pair)
+    const record = new LogBacktrackingRecord(pair)
     const text = `The leader has ${logText(pair.leader)}, and the follower has ${logText(pair.follower)}`
     record.begin('A new leader is elected')
     record.begin(text, { type: 'logs', at: 'leader', pair: i })
@@ -75,20 +78,20 @@ export function createLogBacktrackingTestRunners(
 }
 
 /** @returns whether the follower has the leader's log in the end. */
-async function converge(submission: RunnableSubmission, record: BacktrackingRecord): Promise<boolean> {
-  const { leader, follower } = record.now
+async function converge(submission: RunnableSubmission, record: LogBacktrackingRecord): Promise<boolean> {
+  const { leader, follower } = record.current
   const roundsMax = roundsAllowed({ leader, follower })
   for (let round = 1; ; round++) {
-    const { nextIndex } = record.now
+    const { nextIndex } = record.current
     const answer = await append(submission, messageAt(leader, nextIndex), record)
     if (answer === null) return false
     if (answer.reply.success) break
     record.deliver('leader', 'refused')
     const turn = await submission.turn('n1', { type: 'refusal', log: leader, nextIndex, reply: answer.reply })
-    const next = record.endOf('leader', turn, 'next-index')?.nextIndex
+    const next = record.recordTurn('leader', turn, 'next-index')?.nextIndex
     if (next === undefined) return false
     record.note(`leader: nextIndex ${nextIndex} becomes ${next}`)
-    record.now = { ...record.now, nextIndex: next }
+    record.current = { ...record.current, nextIndex: next }
     if (next < 1 || next >= nextIndex) {
       record.violate(
         'goes-back',
@@ -102,15 +105,18 @@ async function converge(submission: RunnableSubmission, record: BacktrackingReco
         `${round} refusals; with one for each term that the logs disagree on, ${roundsMax - 1} were enough`,
       )
   }
-  const log = record.now.follower
+  const log = record.current.follower
   if (!isSame(log, leader))
     record.violate('log-matching', `after a success the follower holds ${logText(log)}`)
   return isSame(log, leader)
 }
 
 /** Delivers an old message again. The message matches the follower's log, so it must not remove any entry. */
-async function repeatOldMessage(submission: RunnableSubmission, record: BacktrackingRecord): Promise<void> {
-  const log = record.now.follower
+async function repeatOldMessage(
+  submission: RunnableSubmission,
+  record: LogBacktrackingRecord,
+): Promise<void> {
+  const log = record.current.follower
   record.note('The logs agree, but an old message is still on its way')
   const answer = await append(submission, messageAt(log.slice(0, -1), 1), record)
   if (answer === null) return
@@ -119,14 +125,14 @@ async function repeatOldMessage(submission: RunnableSubmission, record: Backtrac
   record.isComplete = true
 }
 
-async function append(submission: RunnableSubmission, message: AppendEntries, record: BacktrackingRecord) {
-  const log = record.now.follower
+async function append(submission: RunnableSubmission, message: AppendEntries, record: LogBacktrackingRecord) {
+  const log = record.current.follower
   const { prevIndex, prevTerm, entries } = message
   record.deliver('follower', `prevIndex ${prevIndex}, prevTerm ${prevTerm}, ${logText(entries)}`)
   const turn = await submission.turn('n2', { type: 'append-entries', log, message })
-  const answer = record.endOf('follower', turn, 'append-reply')
+  const answer = record.recordTurn('follower', turn, 'append-reply')
   if (answer === null) return null
-  record.now = { ...record.now, follower: answer.log }
+  record.current = { ...record.current, follower: answer.log }
   const { success, match = 0 } = answer.reply
   record.note(`follower: ${JSON.stringify(answer.reply)}, log ${logText(answer.log)}`)
   const agrees = prevIndex === 0 || log[prevIndex - 1]?.term === prevTerm

@@ -43,16 +43,16 @@ export async function gradeSubmission(
   seeds = SEEDS,
 ): Promise<{ readonly grade: Grade; readonly verdict: LinearizabilityVerdict | null }> {
   const { lab } = submission
-  const planned =
+  const runners =
     lab === 4 ? createLogBacktrackingTestRunners(submission) : createChainTestRunners(submission, seeds)
 
   const shortest = new Map<GradedPropertyId, PropertyViolation>()
   let runs = 0
-  let complete = 0
-  for (const run of planned) {
+  let completeRuns = 0
+  for (const run of runners) {
     const record = await run()
     runs++
-    if (record.isComplete) complete++
+    if (record.isComplete) completeRuns++
     for (const [id, violation] of record.violations) {
       const known = shortest.get(id)
       const isShortest = known === undefined || violation.steps.length < known.steps.length
@@ -60,19 +60,20 @@ export async function gradeSubmission(
     }
     if (record.endsGrading) break
   }
-  if (lab !== 4 && runs === planned.length)
+  if (lab !== 4 && runs === runners.length)
     for (const [id, violation] of shortest) shortest.set(id, await shrinkFailedRun(submission, id, violation))
 
   // If the student's code completed fewer than half of the test runs, no property counts as passed. Otherwise
   // code that does nothing would earn points, because it violates hardly any property.
   const unprovenReason =
-    complete * 2 < planned.length
-      ? `only ${complete} of ${planned.length} runs did their work to the end`
+    completeRuns * 2 < runners.length
+      ? `only ${completeRuns} of ${runners.length} runs did their work to the end`
       : null
   const properties = (Object.keys(GRADED_PROPERTIES) as GradedPropertyId[])
     .map((id) => gradeProperty(id, lab, shortest.get(id), unprovenReason))
     .filter(({ pointsMax }) => pointsMax > 0)
-  const sum = (field: 'points' | 'pointsMax') => properties.reduce((total, one) => total + one[field], 0)
+  const sum = (field: 'points' | 'pointsMax') =>
+    properties.reduce((total, property) => total + property[field], 0)
   const score = {
     passed: properties.every(({ passed }) => passed),
     points: sum('points'),
@@ -118,12 +119,12 @@ export const formatRecordedStepLines = ({ text, printed, effects }: RecordedTest
 
 export function formatGrade(grade: Grade): string {
   const { passed, title, points, pointsMax, runs, properties } = grade
-  const unproven = properties.filter((one) => !one.passed && one.steps.length === 0)
+  const unproven = properties.filter((property) => !property.passed && property.steps.length === 0)
   return [
     ...violatedProperties(grade).flatMap(violationLines),
-    ...properties.map((one) => {
-      const share = `${one.points}/${one.pointsMax}`.padStart(5)
-      return `${one.passed ? 'passed' : 'FAILED'}  ${share}  ${one.text}${unproven.includes(one) ? ' *' : ''}`
+    ...properties.map((property) => {
+      const share = `${property.points}/${property.pointsMax}`.padStart(5)
+      return `${property.passed ? 'passed' : 'FAILED'}  ${share}  ${property.text}${unproven.includes(property) ? ' *' : ''}`
     }),
     ...unproven.slice(0, 1).map(({ detail }) => `* No run violated this property, but ${detail}.`),
     '',

@@ -1,7 +1,7 @@
 /**
  * The backend of the page of `catenary lab board`. The page keeps the list of moves that the student
  * has chosen, and each request replays them from the start. So the page can step back, and can repeat the
- * same events after the student has edited the code. This works for any programming language.
+ * same moves after the student has edited the code. This works for any programming language.
  */
 import { isDeepStrictEqual } from 'node:util'
 import type { GraderClientRequest } from './clients.ts'
@@ -11,7 +11,7 @@ import { runRandomChainTest } from './grade-chain.ts'
 import {
   createLogBacktrackingTestRunners,
   LOG_BACKTRACKING_TEST_CASES,
-  type LogBacktrackingStepState,
+  type LogBacktrackingMoment,
 } from './grade-log-backtracking.ts'
 import type { LoadedSubmission } from './load-submission.ts'
 import { GRADED_PROPERTIES } from './properties.ts'
@@ -29,12 +29,12 @@ export interface ChainLabState extends RunState {
 
 export interface LogBacktrackingLabState extends RunState {
   /** The state of the two Raft logs. Null until the student has chosen a pair of logs. */
-  readonly moment: LogBacktrackingStepState | null
+  readonly moment: LogBacktrackingMoment | null
 }
 
 interface RunState {
   /**
-   * One step for the start of the run, and one for each replayed event. The replay stops at the first event
+   * One step for the start of the run, and one for each replayed move. The replay stops at the first move
    * that is no longer possible.
    */
   readonly steps: readonly RecordedTestStep[]
@@ -154,7 +154,7 @@ async function replayLogBacktracking(
   )
   if (steps.length === 1) return { steps, violations, moment: null, possible: choices }
   // The first two steps are the election and the choice of the logs. Each later one is a delivery.
-  const moment = record.moments[steps.length - 2] ?? record.now
+  const moment = record.moments[steps.length - 2] ?? record.current
   return { steps, violations, moment, possible: moment.waiting === null ? [] : [moment.waiting.move] }
 }
 

@@ -11,7 +11,7 @@ export interface LoadedSubmission extends RunnableSubmission {
   close(): void
 }
 
-const START_MS_MIN = 30_000
+const START_TIMEOUT_MS_MIN = 30_000
 
 /**
  * @param timeoutMs - the time that a replica may take for one event.
@@ -19,26 +19,29 @@ const START_MS_MIN = 30_000
  */
 export async function loadSubmission(file: string, timeoutMs: number): Promise<LoadedSubmission> {
   const directory = mkdtempSync(join(tmpdir(), 'catenary-grade-'))
-  const programs = new Map<string, StudentProcess>()
+  const children = new Map<string, StudentProcess>()
   const close = () => {
     process.off('exit', close)
-    for (const program of programs.values()) program.end('was stopped')
+    for (const child of children.values()) child.end('was stopped')
     rmSync(directory, { recursive: true, force: true })
   }
   process.on('exit', close)
   try {
     const command = compileSubmissionToCommandLine(file, directory)
     const start = async (name: string) => {
-      const program = new StudentProcess(command)
-      programs.set(name, program)
-      return { program, lab: labIn(file, await program.turn(null, Math.max(START_MS_MIN, timeoutMs))) }
+      const child = new StudentProcess(command)
+      children.set(name, child)
+      return {
+        child,
+        lab: announcedLab(file, await child.turn(null, Math.max(START_TIMEOUT_MS_MIN, timeoutMs))),
+      }
     }
     const { lab } = await start('n1')
     const turn: RunnableSubmission['turn'] = async (name, event) => {
-      const program = programs.get(name) ?? (await start(name)).program
-      const taken = await program.turn(event, timeoutMs)
-      if (taken.isDead) programs.delete(name)
-      return taken
+      const child = children.get(name) ?? (await start(name)).child
+      const result = await child.turn(event, timeoutMs)
+      if (result.isDead) children.delete(name)
+      return result
     }
     return { lab, turn, close }
   } catch (error) {
@@ -48,7 +51,7 @@ export async function loadSubmission(file: string, timeoutMs: number): Promise<L
   }
 }
 
-function labIn(file: string, { effects: [first], printed }: StudentTurn): RunnableSubmission['lab'] {
+function announcedLab(file: string, { effects: [first], printed }: StudentTurn): RunnableSubmission['lab'] {
   if (first?.type === 'hello') return first.lab
   const why = first?.type === 'error' ? first.text : 'must first write a line like {"type":"hello","lab":1}'
   throw new NotGradableError([`${file} ${why}`, ...printed].join('\n'))

@@ -26,14 +26,14 @@ export function detectLabNumber(student: StudentModuleExports): LabNumber {
 
 /**
  * @returns a function that handles one line from the grader, which describes an event. It writes one line for
- * each action of the replica, such as sending a message.
+ * each effect of the replica, such as sending a message.
  */
 export function adaptModuleToLineProtocol(
   student: StudentModuleExports,
   write: (line: string) => void,
 ): (line: string) => void {
   const code = student as unknown as StudentLogBackup & { readonly createReplica: CreateReplica }
-  const emit = (effect: StudentReplicaEffect) => write(JSON.stringify(effect, onlyJson))
+  const emit = (effect: StudentReplicaEffect) => write(JSON.stringify(effect, rejectNonJson))
   const out: Out = {
     send: (to, message) => emit({ type: 'send', to, message }),
     reply: (request, value) => emit({ type: 'reply', request, value }),
@@ -64,9 +64,9 @@ export function adaptModuleToLineProtocol(
 }
 
 /** Refuses values that JSON would silently turn into something else. */
-function onlyJson(name: string, value: unknown): unknown {
-  const isOdd = typeof value === 'number' ? !Number.isFinite(value) : typeof value === 'function'
-  if (isOdd || value instanceof Map || value instanceof Set)
+function rejectNonJson(name: string, value: unknown): unknown {
+  const isLostInJson = typeof value === 'number' ? !Number.isFinite(value) : typeof value === 'function'
+  if (isLostInJson || value instanceof Map || value instanceof Set)
     throw new Error(`"${name}" cannot be sent as JSON: use arrays, plain objects, strings and finite numbers`)
   return value
 }

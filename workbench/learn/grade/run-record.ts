@@ -66,12 +66,12 @@ export class TestRunRecord {
   }
 
   /**
-   * Records what a replica printed while it handled one event, and checks that its response ended with an
-   * output of the expected `type`.
+   * Records what a replica printed while it handled one event, and checks that its turn ended with an
+   * effect of the expected `type`.
    *
-   * @returns that output. Otherwise it records a violation and returns null.
+   * @returns that effect. Otherwise it records a violation and returns null.
    */
-  endOf<Type extends StudentReplicaEffect['type']>(
+  recordTurn<Type extends StudentReplicaEffect['type']>(
     who: string,
     turn: StudentTurn,
     type: Type,

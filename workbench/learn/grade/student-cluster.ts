@@ -1,6 +1,6 @@
 /**
  * A small simulated network of a student's replicas, with FIFO links, one crash, and reconfigurations. It
- * advances by one move at a time. All graded properties are checked after each event, so a run that
+ * advances by one move at a time. All graded properties are checked after each move, so a run that
  * a student steps through by hand gets the same checks as a run of the grader.
  */
 import { unreachable } from '../../../protocol/invariants.ts'
@@ -43,7 +43,7 @@ export class StudentCluster {
   readonly nodes: StudentNodeState[] = []
   config: Config = { epoch: 1, members: ['n1', 'n2', 'n3'], joining: null }
   readonly #submission: RunnableSubmission
-  #sent = 0
+  #sentCount = 0
 
   constructor(submission: RunnableSubmission) {
     this.#submission = submission
@@ -99,7 +99,7 @@ export class StudentCluster {
     const move = this.possible.find((one) =>
       Object.entries(one).every(([name, value]) => fields[name] === value),
     )
-    if (move !== undefined) await this.make(move)
+    if (move !== undefined) await this.makeMove(move)
     return move !== undefined
   }
 
@@ -113,7 +113,7 @@ export class StudentCluster {
   }
 
   /** Executes one of the moves that are possible now. */
-  async make(move: GraderMove): Promise<void> {
+  async makeMove(move: GraderMove): Promise<void> {
     await this.#perform(move)
     if (this.record.isBroken) return
     this.#checkPropagation()
@@ -158,16 +158,16 @@ export class StudentCluster {
 
   async #sendRequest(move: GraderMove, key: string): Promise<void> {
     const wasQuiet = this.arrivals.length === 0
-    const asked = this.clients.ask(move.at, key, move.type === 'put')
-    const { id: request, put: value, at } = asked
-    this.record.begin(`${asked.client} asks ${at}: ${describeGraderRequest(asked)}`, move)
+    const started = this.clients.startRequest(move.at, key, move.type === 'put')
+    const { id: request, put: value, at } = started
+    this.record.begin(`${started.client} asks ${at}: ${describeGraderRequest(started)}`, move)
     await this.#deliverEvent(
       this.node(at),
       value === null ? { type: 'get', request, key } : { type: 'put', request, key, value },
     )
     if (!wasQuiet || this.record.isBroken || !this.mustServe(move)) return
     const { lab } = this.#submission
-    if (lab === 3 && asked.state === 'refused')
+    if (lab === 3 && started.state === 'refused')
       this.record.violate(
         'serves',
         `all is quiet, every replica knows its position in the chain, and ${at} refuses #${request}`,
@@ -184,7 +184,7 @@ export class StudentCluster {
     this.record.begin(`${at} crashes; what it had sent ${losesSent ? 'is lost' : 'still arrives'}`, move)
     Object.assign(this.node(at), { alive: false, inbox: [], configs: [] })
     if (losesSent) for (const node of this.nodes) node.inbox = node.inbox.filter(({ from }) => from !== at)
-    this.clients.lose(at)
+    this.clients.markLostAt(at)
     this.#reconfigure({ members: this.config.members.filter((name) => name !== at), joining: null })
   }
 
@@ -218,7 +218,7 @@ export class StudentCluster {
   async #deliverEvent(node: StudentNodeState, event: StudentReplicaInputEvent): Promise<void> {
     if (this.record.isBroken) return
     const turn = await this.#submission.turn(node.name, event)
-    const done = this.record.endOf(node.name, turn, 'done')
+    const done = this.record.recordTurn(node.name, turn, 'done')
     if (done === null) return
     node.log = done.log
     node.versions = done.versions ?? []
@@ -227,8 +227,9 @@ export class StudentCluster {
 
   #apply(name: string, effect: StudentReplicaEffect): void {
     if (effect.type === 'send') this.#send(name, effect)
-    else if (effect.type === 'reply') this.#conclude(name, effect.request, 'answered', effect.value ?? null)
-    else if (effect.type === 'refuse') this.#conclude(name, effect.request, 'refused', null)
+    else if (effect.type === 'reply')
+      this.#finishRequest(name, effect.request, 'answered', effect.value ?? null)
+    else if (effect.type === 'refuse') this.#finishRequest(name, effect.request, 'refused', null)
     else if (effect.type === 'caught-up') {
       const { members, joining, epoch } = this.config
       this.record.note(`${name} reports that it has caught up in epoch ${effect.epoch}`)
@@ -246,14 +247,14 @@ export class StudentCluster {
       )
     if (target.alive) target.inbox.push({ from, message })
     this.record.note(`${from} sends a message to ${to}`)
-    this.#sent++
-    if (this.#sent <= MESSAGES_MAX) return
+    this.#sentCount++
+    if (this.#sentCount <= MESSAGES_MAX) return
     this.record.violate('quiet', `the replicas have sent ${MESSAGES_MAX} messages, and they go on`)
     this.record.endsGrading = true
   }
 
-  #conclude(name: string, id: number, state: 'answered' | 'refused', value: string | null): void {
-    const request = this.clients.conclude(id, state, value)
+  #finishRequest(name: string, id: number, state: 'answered' | 'refused', value: string | null): void {
+    const request = this.clients.finishRequest(id, state, value)
     const isRead = state === 'answered' && request?.put === null
     const what = isRead ? `: ${sanitizeForTerminal(value ?? 'nothing')}` : ''
     this.record.note(`${name} ${state === 'answered' ? 'answers' : 'refuses'} #${id}${what}`)
@@ -300,11 +301,11 @@ export class StudentCluster {
   #checkAcknowledged(): void {
     for (const { id, put, state } of this.clients.requests) {
       if (put === null || state !== 'answered') continue
-      const without = this.config.members.find((name) => !this.node(name).log.includes(id))
-      if (without !== undefined)
+      const lackingMember = this.config.members.find((name) => !this.node(name).log.includes(id))
+      if (lackingMember !== undefined)
         this.record.violate(
           'acknowledged',
-          `put #${id} was acknowledged, and it is not in the log of ${without}`,
+          `put #${id} was acknowledged, and it is not in the log of ${lackingMember}`,
         )
     }
   }

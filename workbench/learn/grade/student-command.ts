@@ -8,7 +8,7 @@ import { NotGradableError } from './contract.ts'
 
 type StripTypes = (text: string) => string
 
-const NODE = [
+const NODE_COMMAND = [
   process.execPath,
   '--max-old-space-size=1024',
   fileURLToPath(new URL('./module-main.js', import.meta.url)),
@@ -22,16 +22,16 @@ export function compileSubmissionToCommandLine(file: string, directory: string):
   const path = resolve(file)
   const found = statSync(path, { throwIfNoEntry: false })
   if (!found?.isFile()) throw new NotGradableError(`there is no file ${file}`)
-  if (/\.[mc]?js$/.test(path)) return [...NODE, path]
-  if (/\.[mc]?ts$/.test(path)) return [...NODE, withoutTypes(path, directory)]
+  if (/\.[mc]?js$/.test(path)) return [...NODE_COMMAND, path]
+  if (/\.[mc]?ts$/.test(path)) return [...NODE_COMMAND, compileTypeScript(path, directory)]
   // Without a fixed seed, the order of Python's sets would differ from one grading to the next.
   if (path.endsWith('.py')) return ['env', 'PYTHONHASHSEED=0', 'python3', '-u', '-B', path]
-  if (path.endsWith('.go')) return [builtByGo(path, directory)]
+  if (path.endsWith('.go')) return [compileGo(path, directory)]
   if ((found.mode & 0o111) !== 0) return [path]
   throw new NotGradableError(`${file} must end in .ts, .js, .py or .go, or be executable (chmod +x)`)
 }
 
-function builtByGo(path: string, directory: string): string {
+function compileGo(path: string, directory: string): string {
   const program = join(directory, 'replica')
   const { error, status, stderr } = spawnSync('go', ['build', '-o', program, path], {
     cwd: dirname(path),
@@ -44,14 +44,14 @@ function builtByGo(path: string, directory: string): string {
 }
 
 /** Node before 22.18 cannot read TypeScript, so a compiler on this machine removes the types. */
-function withoutTypes(path: string, directory: string): string {
+function compileTypeScript(path: string, directory: string): string {
   const { stripTypeScriptTypes } = nodeModule as { readonly stripTypeScriptTypes?: StripTypes }
   const script = join(directory, `${basename(path).replace(/\.[mc]?ts$/, '')}.mjs`)
   if (stripTypeScriptTypes !== undefined) {
     writeFileSync(script, stripTypeScriptTypes(readFileSync(path, 'utf8')))
     return script
   }
-  const compiler = compilerFrom(path)
+  const compiler = findTypeScriptCompiler(path)
   if (compiler === null)
     throw new NotGradableError(
       `this Node (${process.version}) reads no TypeScript. Either install it beside the file (npm install typescript), or use Node 22.18 or newer, or give a .js file`,
@@ -66,29 +66,29 @@ function withoutTypes(path: string, directory: string): string {
     '--skipLibCheck',
     '--noResolve',
   ]
-  const run = (more: readonly string[]) =>
-    spawnSync(process.execPath, [compiler, path, ...args, '--moduleResolution', 'bundler', ...more], {
+  const run = (extraArgs: readonly string[]) =>
+    spawnSync(process.execPath, [compiler, path, ...args, '--moduleResolution', 'bundler', ...extraArgs], {
       encoding: 'utf8',
     })
-  const emitted = () => readdirSync(directory).find((name) => /\.[mc]?js$/.test(name))
+  const findOutputFile = () => readdirSync(directory).find((name) => /\.[mc]?js$/.test(name))
   let { stdout } = run(['--noCheck', '--ignoreConfig'])
   // If the compiler produced no output file, try again without the extra options. TypeScript before version 6
   // does not know `--ignoreConfig`, and does not need it.
-  if (emitted() === undefined) stdout = run([]).stdout
-  const made = emitted()
+  if (findOutputFile() === undefined) stdout = run([]).stdout
+  const outputFile = findOutputFile()
   // The compiler emits a script even if the file has syntax errors. So search its messages for the codes of
   // syntax errors, TS1000 to TS1999. Type errors do not matter here.
-  const isBroken = /error TS1\d{3}:/.test(stdout)
-  if (made === undefined || isBroken)
+  const hasSyntaxError = /error TS1\d{3}:/.test(stdout)
+  if (outputFile === undefined || hasSyntaxError)
     throw new NotGradableError(`TypeScript cannot read it:\n${stdout.trim()}`)
-  writeFileSync(script, readFileSync(join(directory, made), 'utf8'))
+  writeFileSync(script, readFileSync(join(directory, outputFile), 'utf8'))
   return script
 }
 
 /**
  * Looks for the compiler beside the file, in the current folder, and where the grader itself is installed.
  */
-function compilerFrom(path: string): string | null {
+function findTypeScriptCompiler(path: string): string | null {
   for (const from of [
     pathToFileURL(path).href,
     pathToFileURL(join(process.cwd(), 'x')).href,

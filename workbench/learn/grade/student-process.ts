@@ -46,13 +46,13 @@ export class StudentProcess {
     this.#child.stdout.setEncoding('utf8').on('data', (text: string) => this.#onOutput(text))
     this.#child.stderr.setEncoding('utf8').on('data', (text: string) => {
       this.#printed += text
-      this.#count(text)
+      this.#enforceOutputLimit(text)
     })
   }
 
   /** @param event - null to wait for the program's first line, which names its lab. */
   async turn(event: StudentReplicaInputEvent | null, timeoutMs: number): Promise<StudentTurn> {
-    const timer = setTimeout(() => this.end(lateText(event, timeoutMs)), timeoutMs)
+    const timer = setTimeout(() => this.end(timeoutMessage(event, timeoutMs)), timeoutMs)
     if (this.#exitReason === null)
       await new Promise<void>((resolve) => {
         this.#wake = resolve
@@ -76,9 +76,9 @@ export class StudentProcess {
     return turn
   }
 
-  end(why: string): void {
+  end(reason: string): void {
     if (this.#exitReason !== null) return
-    this.#exitReason = why
+    this.#exitReason = reason
     try {
       if (this.#child.pid !== undefined) process.kill(-this.#child.pid, 'SIGKILL')
     } catch {
@@ -91,7 +91,7 @@ export class StudentProcess {
     const lines = (this.#unfinishedLine + text).split(/\r?\n/)
     this.#unfinishedLine = lines.pop() ?? ''
     for (const line of lines) if (line.trim() !== '' && this.#exitReason === null) this.#onLine(line)
-    this.#count(text)
+    this.#enforceOutputLimit(text)
   }
 
   #onLine(line: string): void {
@@ -108,7 +108,7 @@ export class StudentProcess {
     this.#wake = null
   }
 
-  #count(text: string): void {
+  #enforceOutputLimit(text: string): void {
     this.#characters += text.length
     if (this.#characters <= TURN_CHARACTERS_MAX) return
     this.#effects = []
@@ -116,7 +116,7 @@ export class StudentProcess {
   }
 }
 
-const lateText = (event: StudentReplicaInputEvent | null, timeoutMs: number): string =>
+const timeoutMessage = (event: StudentReplicaInputEvent | null, timeoutMs: number): string =>
   event === null
     ? `did not write {"type":"hello","lab":1} within ${timeoutMs / 1000} s. End that line, and flush standard output.`
     : `did not finish the event "${event.type}" within ${timeoutMs / 1000} s. Is there an endless loop?\nA program must also end each turn with a line such as "done", and flush standard output.`

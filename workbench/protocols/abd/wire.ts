@@ -2,7 +2,7 @@
 import { beginPayload, type FieldWriter } from '../../../protocol/codec/field-writer.ts'
 import { FieldReader, throwUnknownKind } from '../../../protocol/codec/fields.ts'
 import { decodeRegisterFields, encodeRegisterFields } from '../leaderless/register.ts'
-import type { KeyedRegister } from '../leaderless/registers.ts'
+import type { KeyedRegister } from '../leaderless/register-store.ts'
 import { decodeTagFields, encodeTagFields } from '../leaderless/tag.ts'
 import type { AbdMessage, RegisterQuery } from './core/messages.ts'
 

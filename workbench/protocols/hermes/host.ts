@@ -58,7 +58,7 @@ export class HermesHost extends RegisterHost<HermesMessage> implements HermesOut
   get isIdle(): boolean {
     const { keys, rounds, peers, phase } = this.state
     const hasNoWork = keys.size + rounds.size === 0 && phase !== 'copying'
-    return hasNoWork && peers.every(({ owesSinceMs }) => owesSinceMs === null)
+    return hasNoWork && peers.every(({ echoAwaitedSinceMs }) => echoAwaitedSinceMs === null)
   }
 
   get status(): ReplicaStatus {

@@ -1,6 +1,6 @@
 import type { WriteAheadLogRecord } from '../../../chain/events.ts'
 import { BaseHost, type ProtocolEvent, payloadToWalRecord } from '../../../server/data/hosting/base-host.ts'
-import { RegisterStore } from './registers.ts'
+import { RegisterStore } from './register-store.ts'
 
 /**
  * The part of a host that joins `RegisterStore` to the server's log and store. A subclass only calls `put`. The
@@ -26,7 +26,7 @@ export abstract class RegisterHost<
 
   override step(event: ProtocolEvent<Message> | OwnEvent): void {
     if (isDurable(event)) this.registers.onDurable(event.position.seq)
-    // No member is rebuilt: an empty one would forget what it has acknowledged.
+    // A damaged member stops. If it started over with an empty store, it would forget acknowledged writes.
     if (event.type === 'damaged') this.stopForDamage()
     super.step(event)
   }

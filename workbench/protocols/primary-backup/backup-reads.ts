@@ -23,11 +23,11 @@ export function startVersionQueryForReads(replica: Replica, out: ReplicaOutbox):
   if (query === null) return
   replica.counters.versionQueries++
   replica.counters.versionQueryReads += query.reads.length
-  transmitPendingVersionQuery(replica, out)
+  sendPendingVersionQuery(replica, out)
 }
 
 /** Sends the version query in flight, or repeats it. The reply to an earlier copy still counts. */
-export function transmitPendingVersionQuery(replica: Replica, out: ReplicaOutbox): void {
+export function sendPendingVersionQuery(replica: Replica, out: ReplicaOutbox): void {
   const { query, config, upstream } = replica
   if (query === null || config === null || upstream === null) return
   query.requestedAt = replica.nowMs

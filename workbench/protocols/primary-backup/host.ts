@@ -31,7 +31,8 @@ export class PrimaryBackupHost extends ChainOutboxHost {
   get status(): ReplicaStatus {
     const { state, config } = this
     const status = replicaStatus(state.replica)
-    const role = isPrimary(state) ? 'primary' : status.role === 'joining' ? 'joining' : 'backup'
+    const nonPrimaryRole = status.role === 'joining' ? 'joining' : 'backup'
+    const role = isPrimary(state) ? 'primary' : nonPrimaryRole
     return { ...status, role, members: config?.members ?? [], joining: config?.joining ?? null }
   }
 

@@ -35,8 +35,8 @@ export function updateBackupLinks(state: PrimaryBackupState, config: ChainConfig
     const link = links.get(server)
     if (link === undefined || (link.downstream !== null && link.downstream.incarnation !== incarnation))
       links.set(server, newLink(replica))
-    const view = links.get(server)
-    if (view !== undefined) view.config = configAsChain(config, server)
+    const currentLink = links.get(server)
+    if (currentLink !== undefined) currentLink.config = configAsChain(config, server)
   }
 }
 
@@ -149,10 +149,11 @@ export function sendEntriesToBackups(state: PrimaryBackupState, out: ReplicaOutb
   for (const [server, link] of state.links) {
     const { downstream } = link
     if (downstream === null) continue
-    const due = replica.nowMs - downstream.sentAt >= replica.limits.heartbeatMs
+    const isHeartbeatDue = replica.nowMs - downstream.sentAt >= replica.limits.heartbeatMs
     // Mutant: backup-commits-first
     if (state.localReads) link.walDurable = replica.log.commit.seq
-    else if (due || downstream.sent < replica.log.last) link.walDurable = leastDurable(state, server)
+    else if (isHeartbeatDue || downstream.sent < replica.log.last)
+      link.walDurable = leastDurable(state, server)
     sendEntriesDownstream(link, out)
     if (!isStoreDistrusted(replica)) sendSnapshotPages(link, out)
   }

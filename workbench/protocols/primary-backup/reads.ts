@@ -5,7 +5,7 @@
  */
 
 import { newFailure } from '../../../chain/commands/validation.ts'
-import type { ReadClearedToAnswerEvent, ReplicaEvent, ReplicaOutbox } from '../../../chain/events.ts'
+import type { ClearedRead, ReplicaEvent, ReplicaOutbox } from '../../../chain/events.ts'
 import { onWeakRead } from '../../../chain/extensions/weak-reads/weak-reads.ts'
 import {
   answerFromCleanStore,
@@ -19,10 +19,10 @@ import {
   validateRead,
 } from '../../../chain/read-path.ts'
 import type { Seq, ServerId } from '../../../protocol/ids.ts'
-import { isPrimary, type PrimaryBackupState, type PrimaryConfirmationRound } from './state.ts'
+import { type BarrierRound, isPrimary, type PrimaryBackupState } from './state.ts'
 
 type Read = Extract<ReplicaEvent, { type: 'read' }>
-type WaitingRequests = Pick<PrimaryConfirmationRound, 'reads' | 'queries'>
+type WaitingRequests = Pick<BarrierRound, 'reads' | 'queries'>
 
 export function onRead(state: PrimaryBackupState, read: Read, out: ReplicaOutbox): void {
   const { replica } = state
@@ -54,11 +54,7 @@ function onStrongRead(state: PrimaryBackupState, read: Read, out: ReplicaOutbox)
   }
 }
 
-export function onClearedRead(
-  state: PrimaryBackupState,
-  read: ReadClearedToAnswerEvent,
-  out: ReplicaOutbox,
-): void {
+export function onClearedRead(state: PrimaryBackupState, read: ClearedRead, out: ReplicaOutbox): void {
   const { request, command, options } = read
   if (isReadStillAnswerable(state.replica, read)) answerFromCleanStore(state.replica, read, out)
   else onRead(state, { type: 'read', request, command, options }, out)
@@ -92,7 +88,7 @@ export function onVersionQuery(state: PrimaryBackupState, from: ServerId, query:
   if (isPrimary(state)) queries.set(from, query)
 }
 
-function answer(
+function answerRequests(
   { replica, config }: PrimaryBackupState,
   { reads, queries }: WaitingRequests,
   out: ReplicaOutbox,
@@ -114,21 +110,21 @@ function takeWaiting(state: PrimaryBackupState): WaitingRequests {
 
 /**
  * Answers the waiting reads and version queries at the end of an event loop iteration. A primary without a
- * lease first asks all backups to confirm that it is still the primary (a barrier). Reads that arrive
- * meanwhile share the next barrier.
+ * lease first asks all backups to confirm that it is still the primary (a round of barriers). Reads that
+ * arrive meanwhile share the next round.
  */
 export function answerReadsOrConfirmPrimary(state: PrimaryBackupState, out: ReplicaOutbox): void {
   const { replica, config } = state
   if (replica.waitingReads.length + state.waitingQueries.size === 0 && state.round === null) return
   if (config === null || !replica.serving || !isReadable(state)) return
   if (isSurelyPrimary(state)) {
-    if (state.round !== null) answer(state, state.round, out) // the lease has come before the replies
+    if (state.round !== null) answerRequests(state, state.round, out) // the lease has come before the replies
     state.round = null
-    return answer(state, takeWaiting(state), out)
+    return answerRequests(state, takeWaiting(state), out)
   }
   if (state.round !== null) return
   const backups = config.members.filter(({ server }) => server !== replica.self)
-  const query = ++state.rounds
+  const query = ++state.roundCount
   state.round = {
     query,
     waitsFor: new Set(backups.map(({ server }) => server)),
@@ -139,7 +135,7 @@ export function answerReadsOrConfirmPrimary(state: PrimaryBackupState, out: Repl
   replica.counters.barrierReads += state.round.reads.length
   for (const { server } of backups)
     out.send(server, { type: 'barrier', epoch: config.epoch, query, origin: replica.self })
-  answerRound(state, out)
+  finishRoundIfConfirmed(state, out)
 }
 
 export function onBarrierReply(
@@ -150,18 +146,18 @@ export function onBarrierReply(
 ): void {
   if (state.round?.query !== query) return
   state.round.waitsFor.delete(from)
-  answerRound(state, out)
+  finishRoundIfConfirmed(state, out)
 }
 
 /**
  * Answers the reads of a round once all backups have replied. They confirmed this primary after the reads had
  * begun, so no newer primary can have committed anything before the reads.
  */
-function answerRound(state: PrimaryBackupState, out: ReplicaOutbox): void {
+function finishRoundIfConfirmed(state: PrimaryBackupState, out: ReplicaOutbox): void {
   const { round } = state
   if (round === null || round.waitsFor.size > 0) return
   state.round = null
-  answer(state, round, out)
+  answerRequests(state, round, out)
 }
 
 /** Replies to the primary's barrier, which confirms that this backup is still in the same epoch. */

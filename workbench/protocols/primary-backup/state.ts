@@ -18,10 +18,11 @@ import { type Millis, NO_SEQ, type Seq, type ServerId } from '../../../protocol/
 export type WaitingVersionQueries = Map<ServerId, number>
 
 /**
- * One barrier that asks all backups whether they still follow the primary. It proves that a primary without a
- * lease has not been replaced.
+ * One round of barriers, which ask all backups whether they still follow the primary. It proves that a
+ * primary without a lease has not been replaced.
  */
-export interface PrimaryConfirmationRound {
+export interface BarrierRound {
+  /** The number of the round. Barriers and their replies carry it in their field `query`. */
   readonly query: number
   readonly waitsFor: Set<ServerId>
   readonly reads: readonly WaitingRead[]
@@ -53,8 +54,8 @@ export interface PrimaryBackupState {
   readableFrom: Seq
   /** The version queries that wait for the next round. The primary's own reads wait in `replica`. */
   waitingQueries: WaitingVersionQueries
-  round: PrimaryConfirmationRound | null
-  rounds: number
+  round: BarrierRound | null
+  roundCount: number
 }
 
 export function createPrimaryBackupState(
@@ -68,7 +69,7 @@ export function createPrimaryBackupState(
     readableFrom: NO_SEQ,
     waitingQueries: new Map(),
     round: null,
-    rounds: 0,
+    roundCount: 0,
   }
 }
 
@@ -100,10 +101,10 @@ export function configWithPrimaryFirst(config: ChainConfig): ChainConfig {
  */
 export function configAsChain(config: ChainConfig, server: ServerId): ChainConfig {
   const primary = primaryOf(config)
-  const whole = configWithPrimaryFirst(config)
-  if (primary === server) return whole
-  const part = config.members.filter((member) => member.server === primary || member.server === server)
+  const fullChain = configWithPrimaryFirst(config)
+  if (primary === server) return fullChain
+  const pair = config.members.filter((member) => member.server === primary || member.server === server)
   const joining = config.joining?.server === server ? config.joining : null
-  if (joining === null && findMember(config, server) === null) return whole
-  return { ...configWithPrimaryFirst({ ...config, members: part }), joining }
+  if (joining === null && findMember(config, server) === null) return fullChain
+  return { ...configWithPrimaryFirst({ ...config, members: pair }), joining }
 }

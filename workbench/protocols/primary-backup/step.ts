@@ -45,7 +45,7 @@ import type { ChainConfig } from '../../../protocol/chain-config.ts'
 import type { ChainMessage } from '../../../protocol/chain-messages.ts'
 import { asMillis, type ServerId } from '../../../protocol/ids.ts'
 import { unreachable } from '../../../protocol/invariants.ts'
-import { onVersionReply, startVersionQueryForReads, transmitPendingVersionQuery } from './backup-reads.ts'
+import { onVersionReply, sendPendingVersionQuery, startVersionQueryForReads } from './backup-reads.ts'
 import {
   commitDurableEntries,
   forgetBackupAcks,
@@ -239,7 +239,7 @@ function repeatDropped(
   resendAfterEpochMismatch(replica, from, message, out)
   const downstream = state.links.get(from)?.downstream ?? null
   if (downstream !== null) downstream.sentAt = asMillis(0) // a heartbeat is due
-  if (replica.upstream?.server === from) transmitPendingVersionQuery(replica, out)
+  if (replica.upstream?.server === from) sendPendingVersionQuery(replica, out)
 }
 
 /** Takes entries and the news of a commit, which may answer reads before their version query does. */
@@ -279,7 +279,7 @@ function onTick(state: PrimaryBackupState, out: ReplicaOutbox): void {
   replica.log.onTick()
   resendBarrier(state, out)
   const { upstream, query, limits, nowMs } = replica
-  if (query !== null && nowMs - query.requestedAt >= limits.retryMs) transmitPendingVersionQuery(replica, out)
+  if (query !== null && nowMs - query.requestedAt >= limits.retryMs) sendPendingVersionQuery(replica, out)
   const stalledPrimary =
     upstream !== null && neighbourSilenceMs(replica, upstream, out) >= limits.stallMs ? upstream.server : null
   replica.suspects = stalledBackup(state, out) ?? stalledPrimary

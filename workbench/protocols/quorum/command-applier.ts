@@ -14,18 +14,18 @@ export class CommandApplier {
     this.#queue = scheduler.queue()
   }
 
-  /** The number of steps that wait. */
+  /** The number of tasks that wait. */
   get count(): number {
     return this.#count
   }
 
-  /** Runs a step after all earlier ones. A short step runs at once if the queue is empty. */
-  run(step: () => void, { mayBeLong }: { readonly mayBeLong: boolean }): void {
-    if (this.#count === 0 && !mayBeLong) return step()
+  /** Runs a task (a command or a read) after all earlier ones. A short one runs at once if none waits. */
+  run(task: () => void, { mayBeLong }: { readonly mayBeLong: boolean }): void {
+    if (this.#count === 0 && !mayBeLong) return task()
     this.#count++
     this.#queue.add(() => {
       this.#count--
-      step()
+      task()
     })
   }
 }

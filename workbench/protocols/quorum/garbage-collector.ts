@@ -4,7 +4,7 @@
  */
 import { BackgroundStepBudget } from '../../../chain/extensions/background/budget.ts'
 import {
-  scanForIdleSessionsStep,
+  findIdleSessions,
   sessionSearchIntervalMs,
 } from '../../../chain/extensions/sessions/idle-sessions.ts'
 import type { ChainLimits } from '../../../chain/limits.ts'
@@ -15,9 +15,9 @@ import type { QuorumCommand } from './commands.ts'
 
 export class LeaderGarbageCollector {
   readonly #sessionUsedAt = new Map<SessionId, Millis>()
-  #scannedAt: Millis | null = null
+  #searchBeganAt: Millis | null = null
   /** The session after which the search for idle sessions continues, or null if no search is in progress. */
-  #sessionsAfter: SessionId | null = null
+  #searchCursor: SessionId | null = null
   /**
    * How many cleanup commands the leader has proposed that are not applied yet. It proposes no new ones until
    * this is 0, because they would find the same keys and sessions again.
@@ -43,8 +43,8 @@ export class LeaderGarbageCollector {
   reset(): void {
     this.#sessionUsedAt.clear()
     this.#pendingCount = 0
-    this.#scannedAt = null
-    this.#sessionsAfter = null
+    this.#searchBeganAt = null
+    this.#searchCursor = null
   }
 
   /** Returns the cleanup commands to propose now, and counts them as pending. */
@@ -63,15 +63,16 @@ export class LeaderGarbageCollector {
   }
 
   #idleSessions(store: CleanStore, limits: ChainLimits, nowMs: Millis): SessionId[] {
-    if (this.#sessionsAfter === null) {
-      if (this.#scannedAt !== null && nowMs - this.#scannedAt < sessionSearchIntervalMs(limits)) return []
-      this.#scannedAt = nowMs
+    if (this.#searchCursor === null) {
+      if (this.#searchBeganAt !== null && nowMs - this.#searchBeganAt < sessionSearchIntervalMs(limits))
+        return []
+      this.#searchBeganAt = nowMs
     }
-    const { idle, next } = scanForIdleSessionsStep(
-      { store, limits, nowMs, heard: this.#sessionUsedAt, firstMet: this.#sessionUsedAt },
-      this.#sessionsAfter,
+    const { idle, next } = findIdleSessions(
+      { store, limits, nowMs, lastRequestAt: this.#sessionUsedAt, firstSeenAt: this.#sessionUsedAt },
+      this.#searchCursor,
     )
-    this.#sessionsAfter = next
+    this.#searchCursor = next
     return idle
   }
 }

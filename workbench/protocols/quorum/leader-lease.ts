@@ -1,6 +1,6 @@
 /**
  * Lets the leader answer reads without a round of messages (Raft thesis §6.4.1). A follower promises not to
- * vote for a while after each message from the leader. So for that time after a quorum has received the
+ * vote for a while after each message from the leader. So for that time after a majority has received the
  * leader's heartbeat, no other leader can commit anything.
  *
  * Departs: the length of the promise is not the follower's election timeout. The leader states it in each
@@ -21,12 +21,12 @@ interface Round {
   readonly promiseMs: number
 }
 
-/** Computes the leader's lease from the rounds of heartbeats that a quorum has answered. */
+/** Computes the leader's lease from the rounds of heartbeats that a majority has answered. */
 export class LeaderLease {
   /** The rounds of the current term that no majority has answered yet, oldest first. */
-  #open: Round[] = []
-  #newest: Round | null = null
-  #term = -1
+  #unconfirmedRounds: Round[] = []
+  #newestRound: Round | null = null
+  #term: number | null = null
   #endsAtMs = 0
   #wokeAtMs = Number.NEGATIVE_INFINITY
   /** When the newest round began that a majority has answered, or null if there is none. */
@@ -51,11 +51,11 @@ export class LeaderLease {
       this.resign()
       this.#term = term
     }
-    if (this.#newest === null || this.#newest.round < round) {
-      this.#newest = { round, atMs: nowMs, promiseMs: wantedMs }
-      this.#open.push(this.#newest)
+    if (this.#newestRound === null || this.#newestRound.round < round) {
+      this.#newestRound = { round, atMs: nowMs, promiseMs: wantedMs }
+      this.#unconfirmedRounds.push(this.#newestRound)
     }
-    return this.#newest.promiseMs
+    return this.#newestRound.promiseMs
   }
 
   /** Extends the lease if a majority has answered a newer round. */
@@ -67,18 +67,21 @@ export class LeaderLease {
       this.confirmedAtMs = nowMs
       this.#endsAtMs = Number.MAX_SAFE_INTEGER
     }
-    if (this.#open.length === 0) return
+    if (this.#unconfirmedRounds.length === 0) return
     const confirmed = highestValueReachedByQuorum(raft, (voter) =>
       voter === raft.self ? role.round : (role.progress.get(voter)?.round ?? 0),
     )
-    const answered = this.#open.find(({ round }) => round === confirmed)
+    const answered = this.#unconfirmedRounds.find(({ round }) => round === confirmed)
     if (answered === undefined) return
-    this.#open = this.#open.filter(({ round }) => round > confirmed)
+    this.#unconfirmedRounds = this.#unconfirmedRounds.filter(({ round }) => round > confirmed)
     this.confirmedAtMs = answered.atMs
     this.roundTripMs = nowMs - answered.atMs
     if (answered.atMs <= this.#wokeAtMs) return
     // A member of the majority may have missed this round, and answered a later one with a shorter promise.
-    const endsAtMs = this.#open.reduce((least, round) => Math.min(least, endOf(round)), endOf(answered))
+    const endsAtMs = this.#unconfirmedRounds.reduce(
+      (least, round) => Math.min(least, leaseEndOf(round)),
+      leaseEndOf(answered),
+    )
     this.#endsAtMs = Math.max(this.#endsAtMs, endsAtMs)
   }
 
@@ -89,14 +92,14 @@ export class LeaderLease {
   }
 
   resign(): void {
-    this.#open = []
-    this.#newest = null
+    this.#unconfirmedRounds = []
+    this.#newestRound = null
     this.#endsAtMs = 0
     this.confirmedAtMs = null
   }
 }
 
-const endOf = ({ atMs, promiseMs }: Round): number =>
+const leaseEndOf = ({ atMs, promiseMs }: Round): number =>
   atMs + promiseMs * (1 - CLOCK_DRIFT_BOUND) - UNDETECTED_SUSPEND_MS_MAX
 
 /** Keeps a member from voting while a leader may still have a lease. */

@@ -9,7 +9,7 @@ export const CLOCK_DRIFT_BOUND = 0.1
 
 const MiB = 1024 * 1024
 
-/** The length of a tick of the Raft core. The server's timer usually passes several at once. */
+/** The length of a tick of the Raft core. Several are usually due when the server's timer fires. */
 export const RAFT_TICK_MS = 25
 
 /** The timeouts and the heartbeat are not here, because `RaftTimeouts` sets them. */
@@ -26,17 +26,20 @@ export const QUORUM_RAFT_LIMITS: RaftLimits = {
   readTicksMax: 80,
 }
 
-export const RAFT_TIMING_PARAMETERS = {
-  /** A shorter silence timeout is raised to this value, which is four ticks. */
+export const QUORUM_TIMING = {
+  /** The lower bound (four ticks) of the silence timeout, after which a silent server counts as failed. */
   silenceMsMin: 100,
   /** An election timeout is drawn between the silence timeout and this multiple of it (Raft §5.2). */
   electionSpread: 1.5,
-  firstElectionMsMax: 500,
-  /** How many elections after a leader's death have the short timeout. Slow disks may need a longer one. */
-  quickTerms: 3,
-  /** The heartbeat is that of a chain, unless the silence timeout is too short for it. */
+  /** Caps the timeout of a quick election: the first one after a start, and those after a leader's death. */
+  quickElectionMsMax: 500,
+  /** How many elections after a leader's death are quick. Later ones allow more time, for slow disks. */
+  quickElectionCount: 3,
+  /** The longest interval between heartbeats. It equals a chain's interval, for a fair comparison. */
   heartbeatMsMax: 100,
+  /** The interval is shortened so that this many heartbeats fit into the silence timeout. */
   heartbeatsPerTimeout: 5,
+  /** The server's timer is this much slower than the heartbeats, so that one is due whenever it fires. */
   timerSlackMs: 5,
   /**
    * After this long without reads, a leader stops asking for promises not to vote. If it has had no writes
@@ -47,22 +50,23 @@ export const RAFT_TIMING_PARAMETERS = {
    * The minimum election timeout under an idle leader, in heartbeat intervals. An idle leader sends only
    * every fourth heartbeat.
    */
-  idleHeartbeats: 15,
-  /** The least election timeout while bulk data is on its way. */
-  saturatedMs: 5_000,
-  /** A leader is sending bulk data while this many bytes are uncommitted. */
-  bulkBytes: 128 * 1024,
-  /** A follower is receiving bulk data while this many bytes arrive in one tick. */
-  bulkBytesPerTick: 2 * 1024,
-  /** The usual length of a promise, and its minimum in round trips. A chain's lease has the same. */
+  idleElectionHeartbeatsMin: 15,
+  /** The minimum election timeout during bulk traffic, which can delay heartbeats. */
+  bulkElectionMsMin: 5_000,
+  /** A leader has bulk traffic while this many bytes are uncommitted. */
+  bulkUncommittedBytesMin: 128 * 1024,
+  /** A follower has bulk traffic while this many bytes arrive in one tick. */
+  bulkBytesPerTickMin: 2 * 1024,
+  /** How long a follower usually promises not to vote. The leader's lease rests on these promises. */
   promiseMs: 250,
-  promiseRoundTrips: 4,
+  /** On a slow network, a promise is extended to this many round trips. */
+  promiseRoundTripsMin: 4,
 } as const
 
 /** Only a follower that has sent something within this time gets a snapshot, or the leadership. */
 export const FOLLOWER_LIVENESS_WINDOW_MS = 1_000
 
-/** The longest promise not to vote. A member that starts keeps one of this length. */
+/** The longest promise not to vote. After a start, a member does not vote for this long. */
 export const NO_VOTE_PROMISE_MS_MAX = 1_000
 /**
  * A read that the leader has not confirmed within this time is refused, and the client asks another member.

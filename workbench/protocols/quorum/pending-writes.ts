@@ -17,10 +17,10 @@ export class PendingWrites {
   readonly #sessions = new ShortLivedEntryMap<SessionId, Map<number, PendingWrite>>()
 
   /** Returns the pending write that this command repeats, or null. */
-  firstOf(command: QuorumCommand): PendingWrite | null {
+  originalOf(command: QuorumCommand): PendingWrite | null {
     if (command.type !== 'write' || command.identity === null) return null
-    const first = this.#sessions.get(command.identity.session)?.get(command.identity.requestNumber)
-    return first?.decoded.type === 'write' && first.decoded.owner === command.owner ? first : null
+    const original = this.#sessions.get(command.identity.session)?.get(command.identity.requestNumber)
+    return original?.decoded.type === 'write' && original.decoded.owner === command.owner ? original : null
   }
 
   add(write: PendingWrite): void {

@@ -52,7 +52,7 @@ import {
   FOLLOWER_LIVENESS_WINDOW_MS,
   NO_VOTE_PROMISE_MS_MAX,
   QUORUM_RAFT_LIMITS,
-  RAFT_TIMING_PARAMETERS,
+  QUORUM_TIMING,
 } from './limits.ts'
 import { type PendingWrite, PendingWrites } from './pending-writes.ts'
 import { QuorumLog } from './quorum-log.ts'
@@ -72,7 +72,7 @@ interface QuorumOptions extends ReplicaHostOptions {
 /** A command that this leader has proposed, or will propose at the end of this iteration. */
 interface OwnProposal extends RaftProposal, PendingWrite {
   /** The request to answer. It is null for cleanup commands, and for the entries of earlier leaders. */
-  readonly asker: RequestId | null
+  readonly request: RequestId | null
   /** The term of its entry, or 0 until it has one. */
   term: number
 }
@@ -82,7 +82,7 @@ type WriteEvent = Extract<ReplicaHostEvent, { type: 'write' }>
 export class QuorumHost extends BaseHost<QuorumMessage> {
   readonly limits: ChainLimits
   readonly programRunner: ProgramRunner
-  readonly committed = new CommandApplier(this.server.scheduler)
+  readonly applier = new CommandApplier(this.server.scheduler)
   readonly #self: RaftMemberId
   readonly #rng: Rng
   readonly #withLease: boolean
@@ -92,7 +92,7 @@ export class QuorumHost extends BaseHost<QuorumMessage> {
   readonly #garbageCollector = new LeaderGarbageCollector()
   readonly #snapshots: QuorumSnapshotStore
   readonly #noVotePromise = new NoVotePromise()
-  readonly #handOver = new HandOverBackoff()
+  readonly #handOverBackoff = new HandOverBackoff()
   /** When each other member last sent a message. */
   readonly #heardAt = new Map<RaftMemberId, Millis>()
   #ticker: RaftTicker | null = null
@@ -107,12 +107,12 @@ export class QuorumHost extends BaseHost<QuorumMessage> {
   #readAtMs = Number.NEGATIVE_INFINITY
   #proposedAtMs = Number.NEGATIVE_INFINITY
   /** The proposals of this iteration. Their ids are their positions here. */
-  #proposals: OwnProposal[] = []
+  #newProposals: OwnProposal[] = []
   #proposalCount = 0
   /** The proposals that are in the log and not applied yet, by index. */
-  readonly #waiters = new ShortLivedEntryMap<number, OwnProposal>()
-  readonly #pending = new PendingWrites()
-  #writes = 0
+  readonly #proposalsByIndex = new ShortLivedEntryMap<number, OwnProposal>()
+  readonly #pendingWrites = new PendingWrites()
+  #appliedWriteCount = 0
 
   constructor(options: QuorumOptions) {
     super(options, QUORUM_CODEC)
@@ -189,7 +189,7 @@ export class QuorumHost extends BaseHost<QuorumMessage> {
   }
 
   #isRecent(atMs: number): boolean {
-    return this.#nowMs - atMs < RAFT_TIMING_PARAMETERS.idleAfterMs
+    return this.#nowMs - atMs < QUORUM_TIMING.idleAfterMs
   }
 
   get tickMsMax(): number | undefined {
@@ -223,9 +223,9 @@ export class QuorumHost extends BaseHost<QuorumMessage> {
       sessions: store.sessionCount,
       isLeaseValid: leaseMs > 0,
       leaseMs,
-      receivingSnapshot: this.#log.isWaiting || raft?.incoming != null,
+      receivingSnapshot: this.#log.isHoldingRecords || raft?.incoming != null,
       waitingReads: this.#reads.waiting,
-      counters: { writes: this.#writes, ...this.#reads.counters },
+      counters: { writes: this.#appliedWriteCount, ...this.#reads.counters },
     }
   }
 
@@ -257,7 +257,7 @@ export class QuorumHost extends BaseHost<QuorumMessage> {
       storage,
       snapshots: this.#snapshots,
       rng: this.#rng,
-      user: this.#raftCallbacks,
+      callbacks: this.#raftCallbacks,
     })
     this.#ticker = new RaftTicker(this.server, this.#raftHost, this.#nowMs)
   }
@@ -283,7 +283,7 @@ export class QuorumHost extends BaseHost<QuorumMessage> {
           this.#recovered?.storage.onDurable(event.position.seq, (write) => host.onDurable(write)),
         )
       case 'store-flushed':
-        return this.#failed ? undefined : this.#log.stateFlushed()
+        return this.#failed ? undefined : this.#log.onStoreFlushed()
       case 'config':
         return this.#onConfig(event.config)
       case 'storage-failed':
@@ -363,8 +363,12 @@ export class QuorumHost extends BaseHost<QuorumMessage> {
    */
   #handOverToFirstMember(leader: LeaderState, last: LogIndex): void {
     const first = asRaftMemberId(this.#group?.members[0]?.server ?? this.#self)
-    if (!this.#isAlive(first)) return this.#handOver.postpone(this.#nowMs)
-    if (!this.isIdle || leader.progress.get(first)?.match !== last || !this.#handOver.tryBegin(this.#nowMs))
+    if (!this.#isAlive(first)) return this.#handOverBackoff.postpone(this.#nowMs)
+    if (
+      !this.isIdle ||
+      leader.progress.get(first)?.match !== last ||
+      !this.#handOverBackoff.tryBegin(this.#nowMs)
+    )
       return
     this.#withRaftHost((host) => host.step({ type: 'transfer-leadership', to: first }))
   }
@@ -403,9 +407,9 @@ export class QuorumHost extends BaseHost<QuorumMessage> {
 
   #onFlush(): void {
     this.#withRaftHost((host) => {
-      host.propose(this.#proposals)
-      this.#proposals = []
-      this.#reads.ask((id) => host.askRead(id))
+      host.propose(this.#newProposals)
+      this.#newProposals = []
+      this.#reads.requestReadIndex((id) => host.askRead(id))
       host.endIteration()
     })
   }
@@ -425,7 +429,7 @@ export class QuorumHost extends BaseHost<QuorumMessage> {
   restate(): readonly WriteAheadLogRecord[] | null {
     const log = this.raft?.log
     const storage = this.#recovered?.storage
-    if (log === undefined || storage === undefined || this.#log.isWaiting) return null
+    if (log === undefined || storage === undefined || this.#log.isHoldingRecords) return null
     const { snapshot, last } = log
     const entries = log.slice(asLogIndex(snapshot.lastIndex + 1), last)
     return this.#log.capture(() => storage.restate(snapshot, entries))
@@ -434,8 +438,8 @@ export class QuorumHost extends BaseHost<QuorumMessage> {
   #onStorageFailed(reason: string): void {
     this.#failed = true
     this.#abandonWrites(`has left the quorum: ${reason}`)
-    for (const { id } of this.#proposals) this.#reject(id, this.#notServing())
-    this.#proposals = []
+    for (const { id } of this.#newProposals) this.#reject(id, this.#notServing())
+    this.#newProposals = []
     this.#reads.failAll(this.#notServing())
   }
 
@@ -447,7 +451,7 @@ export class QuorumHost extends BaseHost<QuorumMessage> {
     if (raft.role.type !== 'leader') return this.reply(request, this.#notLeader())
     const refusal = validateWriteFields(command, this.limits)
     if (refusal !== null) return this.reply(request, refusal)
-    if (this.committed.count >= this.limits.dirtyEntriesMax) return this.reply(request, this.#overloaded())
+    if (this.applier.count >= this.limits.dirtyEntriesMax) return this.reply(request, this.#overloaded())
     const results = identity === null ? null : this.store.results(identity.session)
     if (identity !== null && results?.owner === owner) {
       this.#garbageCollector.onSessionUsed(identity.session, this.#nowMs)
@@ -456,16 +460,16 @@ export class QuorumHost extends BaseHost<QuorumMessage> {
     }
     const decoded = { type: 'write', wallMs: this.wallMs, owner, identity, command } as const
     // Mutant: replicates-repeats
-    const first = this.#pending.firstOf(decoded)
-    if (first === null) return this.#propose(decoded, request)
-    first.repeats ??= []
-    first.repeats.push(request)
+    const original = this.#pendingWrites.originalOf(decoded)
+    if (original === null) return this.#propose(decoded, request)
+    original.repeats ??= []
+    original.repeats.push(request)
   }
 
   /** Answers the request of a proposal, and its repeats. */
   #answer(proposal: OwnProposal, answer: WriteResult | Failure): void {
-    this.#pending.delete(proposal)
-    if (proposal.asker !== null) this.reply(proposal.asker, answer)
+    this.#pendingWrites.delete(proposal)
+    if (proposal.request !== null) this.reply(proposal.request, answer)
     if (proposal.repeats !== null) for (const request of proposal.repeats) this.reply(request, answer)
   }
 
@@ -475,24 +479,24 @@ export class QuorumHost extends BaseHost<QuorumMessage> {
     for (const { index, term, command } of log.slice(asLogIndex(applied + 1), log.last)) {
       if (command === null) continue
       const decoded = decodeQuorumCommand(command)
-      const proposal = { id: asProposalId(0), command, decoded, asker: null, repeats: null, term }
-      this.#waiters.set(index, proposal)
-      this.#pending.add(proposal)
+      const proposal = { id: asProposalId(0), command, decoded, request: null, repeats: null, term }
+      this.#proposalsByIndex.set(index, proposal)
+      this.#pendingWrites.add(proposal)
     }
   }
 
-  #propose(decoded: QuorumCommand, asker: RequestId | null): void {
-    const id = asProposalId(this.#proposals.length)
+  #propose(decoded: QuorumCommand, request: RequestId | null): void {
+    const id = asProposalId(this.#newProposals.length)
     this.#proposalCount++
     this.#proposedAtMs = this.#nowMs
-    const proposal = { id, command: encodeQuorumCommand(decoded), decoded, asker, repeats: null, term: 0 }
-    this.#proposals.push(proposal)
-    this.#pending.add(proposal)
+    const proposal = { id, command: encodeQuorumCommand(decoded), decoded, request, repeats: null, term: 0 }
+    this.#newProposals.push(proposal)
+    this.#pendingWrites.add(proposal)
   }
 
   #reject(id: ProposalId, answer: Failure): void {
-    const proposal = this.#proposals[id]
-    if (proposal === undefined || proposal.asker === null) this.#garbageCollector.onCommandEnded()
+    const proposal = this.#newProposals[id]
+    if (proposal === undefined || proposal.request === null) this.#garbageCollector.onCommandEnded()
     else this.#answer(proposal, answer)
   }
 
@@ -531,26 +535,27 @@ export class QuorumHost extends BaseHost<QuorumMessage> {
    * Fails the pending writes when this member stops being the leader. A later leader may still commit them.
    */
   #abandonWrites(reason: string): void {
-    const waiters = [...this.#waiters.values()]
-    this.#waiters.clear()
+    const proposals = [...this.#proposalsByIndex.values()]
+    this.#proposalsByIndex.clear()
     const message = `${this.#self} ${reason}; the write may have happened`
-    for (const waiter of waiters) this.#answer(waiter, newFailure('CONNECTION_LOST', message))
+    for (const proposal of proposals) this.#answer(proposal, newFailure('CONNECTION_LOST', message))
   }
 
   #onCommit(entries: readonly LogEntry[]): void {
     for (const { term, index, command } of entries) {
       const at = { epoch: asEpoch(term), seq: asSeq(index) }
-      const decoded = this.#waiterAt(at)?.decoded ?? (command === null ? null : decodeQuorumCommand(command))
+      const decoded =
+        this.#proposalAt(at)?.decoded ?? (command === null ? null : decodeQuorumCommand(command))
       const mayBeLong = decoded?.type === 'write' && decoded.command.type === 'call'
-      if (this.committed.count === 0 && !mayBeLong) this.#apply(at, decoded)
-      else this.committed.run(() => this.#apply(at, decoded), { mayBeLong })
+      if (this.applier.count === 0 && !mayBeLong) this.#apply(at, decoded)
+      else this.applier.run(() => this.#apply(at, decoded), { mayBeLong })
     }
   }
 
   /** Returns the proposal that became this entry, unless the entry is another leader's. */
-  #waiterAt({ epoch, seq }: LogPosition): OwnProposal | null {
-    const waiter = this.#waiters.get(seq)
-    return waiter?.term === epoch ? waiter : null
+  #proposalAt({ epoch, seq }: LogPosition): OwnProposal | null {
+    const proposal = this.#proposalsByIndex.get(seq)
+    return proposal?.term === epoch ? proposal : null
   }
 
   #apply(at: LogPosition, command: QuorumCommand | null): void {
@@ -569,11 +574,11 @@ export class QuorumHost extends BaseHost<QuorumMessage> {
     if (command !== null && command.type !== 'write') this.#garbageCollector.onCommandEnded()
     if (entry.sessions?.opens)
       this.#garbageCollector.onSessionUsed(at.seq as number as SessionId, this.#nowMs)
-    const waiter = this.#waiterAt(at)
-    if (waiter === null) return
-    this.#waiters.delete(at.seq)
-    if (waiter.asker !== null) this.#writes++
-    if (answer !== null) this.#answer(waiter, answer)
+    const proposal = this.#proposalAt(at)
+    if (proposal === null) return
+    this.#proposalsByIndex.delete(at.seq)
+    if (proposal.request !== null) this.#appliedWriteCount++
+    if (answer !== null) this.#answer(proposal, answer)
   }
 
   // Effects that the Raft core requests.
@@ -582,18 +587,18 @@ export class QuorumHost extends BaseHost<QuorumMessage> {
     send: (to, message) => this.#send(to, message),
     commit: (entries) => this.#onCommit(entries),
     proposed: (id, { index, term }) => {
-      const proposal = this.#proposals[id]
+      const proposal = this.#newProposals[id]
       if (proposal === undefined) return
       proposal.term = term
-      this.#waiters.set(index, proposal)
+      this.#proposalsByIndex.set(index, proposal)
     },
     rejected: (id, reason) => this.#onRejected(id, reason),
-    readReady: (id) => this.committed.run(() => this.#reads.onReady(id), { mayBeLong: false }),
+    readReady: (id) => this.applier.run(() => this.#reads.onReady(id), { mayBeLong: false }),
     readRefused: (id) => this.#reads.onRefused(id),
     roleChanged: (role, term, leader) => this.#onRole(role, term, leader),
     restore: ({ meta, payload }) => {
       this.note(`takes over the leader's state at ${meta.lastIndex}`)
-      this.#log.awaitState()
+      this.#log.holdUntilStoreFlushed()
       replaceStoreFromSnapshot(this.store, payload, meta)
       this.flushStore()
     },
@@ -605,7 +610,7 @@ export class QuorumHost extends BaseHost<QuorumMessage> {
 
   #onRole(role: string, term: number, leader: RaftMemberId | null): void {
     this.note(`${role} of term ${term}${leader === null ? '' : `, led by ${leader}`}`)
-    this.#handOver.postpone(this.#nowMs)
+    this.#handOverBackoff.postpone(this.#nowMs)
     if (role !== 'leader') {
       this.#lease.resign()
       this.#abandonWrites('is no longer the leader')

@@ -25,7 +25,7 @@ export class QuorumLog implements RaftRecordLog {
   #lastPosition = 0
   /** The bytes of the newest record of term and vote, as text. */
   #termAndVote = ''
-  #forgetAt: number | null = null
+  #forgetRecordPosition: number | null = null
   /**
    * Log records that are held back while a snapshot from the leader is written to the disk, with one list for
    * each such snapshot. They include the record which says that the snapshot has replaced the log. That
@@ -53,9 +53,9 @@ export class QuorumLog implements RaftRecordLog {
     writer.copy(payload)
     const encoded = payloadToWalRecord(this.#lastPosition, writer.end())
     const record = this.#isNewTermOrVote(type, payload) ? { ...encoded, needsSync: true } : encoded
-    const waiting = this.#heldRecords.at(-1)
-    if (waiting === undefined) this.#persist(record)
-    else waiting.push(record)
+    const held = this.#heldRecords.at(-1)
+    if (held === undefined) this.#persist(record)
+    else held.push(record)
     return this.#lastPosition
   }
 
@@ -82,9 +82,9 @@ export class QuorumLog implements RaftRecordLog {
   }
 
   /**
-   * Holds back new log records while a snapshot is being written to the disk. `stateFlushed` releases them.
+   * Holds back new log records until the store is on the disk. `onStoreFlushed` releases them.
    */
-  awaitState(): void {
+  holdUntilStoreFlushed(): void {
     this.#heldRecords.push([])
   }
 
@@ -92,7 +92,7 @@ export class QuorumLog implements RaftRecordLog {
    * Called when the oldest pending snapshot from the leader is on the disk. Appends the log records that were
    * held back until then.
    */
-  stateFlushed(): void {
+  onStoreFlushed(): void {
     for (const record of this.#heldRecords.shift() ?? []) this.#persist(record)
   }
 
@@ -103,7 +103,7 @@ export class QuorumLog implements RaftRecordLog {
     return this.#heldRecords.pop() ?? []
   }
 
-  get isWaiting(): boolean {
+  get isHoldingRecords(): boolean {
     return this.#heldRecords.length > 0
   }
 
@@ -119,8 +119,8 @@ export class QuorumLog implements RaftRecordLog {
    * 3. It forgets the entries that it has acknowledged.
    */
   forget(): void {
-    this.#forgetAt = this.append(FORGET_RECORD_TYPE, NO_BYTES)
-    this.awaitState()
+    this.#forgetRecordPosition = this.append(FORGET_RECORD_TYPE, NO_BYTES)
+    this.holdUntilStoreFlushed()
   }
 
   /**
@@ -128,31 +128,31 @@ export class QuorumLog implements RaftRecordLog {
    * returns true only once. The caller may then write the emptied store to the disk.
    */
   hasForgotten(durable: number): boolean {
-    if (this.#forgetAt === null || durable < this.#forgetAt) return false
-    this.#forgetAt = null
+    if (this.#forgetRecordPosition === null || durable < this.#forgetRecordPosition) return false
+    this.#forgetRecordPosition = null
     return true
   }
 
   /** Converts the log's records for `RaftStorage` after a restart. New records continue their numbering. */
   read(records: readonly WriteAheadLogRecord[]): WalRecord[] {
-    let found: WalRecord[] = []
+    let raftRecords: WalRecord[] = []
     for (const record of records) {
       if (record.type !== 'encoded') continue
       const type = record.payload[0] ?? 0
       const position = record.to.seq
       this.#lastPosition = position
       if (type === FORGET_RECORD_TYPE)
-        found = found.filter((one) => one.type === RAFT_RECORD_TYPES['hard-state'])
+        raftRecords = raftRecords.filter((one) => one.type === RAFT_RECORD_TYPES['hard-state'])
       else if (type !== ENTRIES_RECORD_TYPE)
-        found.push({ type, payload: record.payload.subarray(1), position })
+        raftRecords.push({ type, payload: record.payload.subarray(1), position })
       else
         for (const entry of decodeRaftEntryBatch(record.payload.subarray(1)))
-          found.push({
+          raftRecords.push({
             type: RAFT_RECORD_TYPES.entry,
             payload: encodeRaftRecordPayload({ type: 'entry', entry }),
             position,
           })
     }
-    return found
+    return raftRecords
   }
 }

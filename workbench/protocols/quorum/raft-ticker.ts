@@ -9,7 +9,7 @@ import type { RaftNodeState } from '../../../coordinator/raft/state.ts'
 import { serverSilenceTimeoutMs } from '../../../protocol/cluster.ts'
 import { asServerId, type Millis } from '../../../protocol/ids.ts'
 import type { DataServerForHost } from '../../../server/data/hosting/host-options.ts'
-import { RAFT_TICK_MS, RAFT_TIMING_PARAMETERS } from './limits.ts'
+import { QUORUM_TIMING, RAFT_TICK_MS } from './limits.ts'
 import { type ElectionTimeoutInputs, RaftTimeouts } from './timeouts.ts'
 
 /** A follower misses its leader after this many heartbeat intervals without a message. */
@@ -25,9 +25,9 @@ export class RaftTicker {
   /** The ticks of the clock that have been passed to the core, or skipped. */
   #ticks: number
   /** The term of the last leader whose process was found to have ended. */
-  #deathTerm = Number.NEGATIVE_INFINITY
+  #deadLeaderTerm = Number.NEGATIVE_INFINITY
   #isLeaderIdle = false
-  #isSaturated = false
+  #hasBulkTraffic = false
   /** The transport's count of the bytes from the leader, as of the last tick. */
   #receivedBytes = 0
 
@@ -51,7 +51,7 @@ export class RaftTicker {
   /** Handles the server's timer. */
   onTick(nowMs: Millis): void {
     this.timeouts = this.#currentTimeouts()
-    this.#isSaturated = this.#carriesBulk(this.#raftHost.raft)
+    this.#hasBulkTraffic = this.#detectBulkTraffic(this.#raftHost.raft)
     this.catchUp(nowMs)
     this.checkLeader(nowMs)
   }
@@ -64,12 +64,13 @@ export class RaftTicker {
     const { raft } = this.#raftHost
     const timeoutInputs: ElectionTimeoutInputs = {
       isNew: this.leaderHeardAtMs === null && raft.term === this.#firstTerm,
-      isLeaderDead: raft.leader === null && raft.term <= this.#deathTerm + RAFT_TIMING_PARAMETERS.quickTerms,
+      isLeaderDead:
+        raft.leader === null && raft.term <= this.#deadLeaderTerm + QUORUM_TIMING.quickElectionCount,
       isLeaderIdle: this.#isLeaderIdle && raft.role.type === 'follower' && raft.leader !== null,
-      isSaturated: this.#isSaturated,
+      hasBulkTraffic: this.#hasBulkTraffic,
     }
     const electionTicksMin = timeouts.electionTicks(timeoutInputs)
-    const electionTicksMax = Math.ceil(electionTicksMin * RAFT_TIMING_PARAMETERS.electionSpread)
+    const electionTicksMax = Math.ceil(electionTicksMin * QUORUM_TIMING.electionSpread)
     setRaftTimeouts(raft, { electionTicksMin, electionTicksMax, heartbeatTicks: timeouts.heartbeatTicks })
     const due = Math.min(ticks - this.#ticks, timeouts.ticksAtOnceMax(raft, timeoutInputs))
     this.#ticks = ticks
@@ -83,20 +84,21 @@ export class RaftTicker {
       return
     // Followers become candidates some ticks apart. Overdue ticks would make all of them start at once.
     this.catchUp(nowMs)
-    this.#deathTerm = term
+    this.#deadLeaderTerm = term
     this.#raftHost.step({ type: 'member-gone', member: leader })
   }
 
   /**
    * Whether much data is on its way from the leader to its followers. On a narrow link, one message may take
-   * longer than the election timeout. A chain also takes a part of a large payload as a sign of life.
+   * longer than the election timeout.
    */
-  #carriesBulk({ role, leader, log, commit }: RaftNodeState): boolean {
-    if (role.type === 'leader') return log.bytesBetween(commit, log.last) >= RAFT_TIMING_PARAMETERS.bulkBytes
+  #detectBulkTraffic({ role, leader, log, commit }: RaftNodeState): boolean {
+    if (role.type === 'leader')
+      return log.bytesBetween(commit, log.last) >= QUORUM_TIMING.bulkUncommittedBytesMin
     const before = this.#receivedBytes
     this.#receivedBytes =
       leader === null ? 0 : (this.#server.outgoing.sender.receivedBytes?.(asServerId(leader)) ?? 0)
-    return this.#receivedBytes - before >= RAFT_TIMING_PARAMETERS.bulkBytesPerTick
+    return this.#receivedBytes - before >= QUORUM_TIMING.bulkBytesPerTickMin
   }
 
   /** Whether this member follows a leader that is idle, and whose heartbeats arrive. */
@@ -108,7 +110,7 @@ export class RaftTicker {
   tickMs(nowMs: Millis): number {
     const hasLeader = this.#raftHost.raft.role.type === 'leader' || !this.#missesLeader(nowMs)
     // The timer is a little slower than the heartbeats, so that one is due at every tick.
-    return hasLeader ? this.timeouts.heartbeatMs + RAFT_TIMING_PARAMETERS.timerSlackMs : RAFT_TICK_MS
+    return hasLeader ? this.timeouts.heartbeatMs + QUORUM_TIMING.timerSlackMs : RAFT_TICK_MS
   }
 
   #missesLeader(nowMs: Millis): boolean {

@@ -16,7 +16,7 @@ import {
   UndeclaredKeyCollector,
   validateKeysUsedByProgram,
 } from '../../../chain/extensions/programs/undeclared-keys.ts'
-import { scanPageOfClientVisibleKeys } from '../../../chain/extensions/scans/visible-keys.ts'
+import { scanVisibleKeys } from '../../../chain/extensions/scans/visible-keys.ts'
 import type { ChainLimits } from '../../../chain/limits.ts'
 import { orIfDamaged } from '../../../chain/recovery/damage.ts'
 import type { ReadIndexRequestId } from '../../../coordinator/raft/ids.ts'
@@ -31,14 +31,14 @@ import type {
 } from '../../../protocol/commands.ts'
 import type { Millis, RequestId } from '../../../protocol/ids.ts'
 import { unreachable } from '../../../protocol/invariants.ts'
-import type { DeferredApplyStore } from '../../../storage/deferred-store.ts'
-import { ReadIndexRounds, type WaitingRead } from './read-rounds.ts'
+import type { DeferredStore } from '../../../storage/deferred-store.ts'
+import { ReadIndexRequests, type WaitingRead } from './read-index-requests.ts'
 
 /** The fields and methods of `QuorumHost` that the read path uses. */
 interface ReadingHost {
   readonly raft: RaftNodeState | null
-  readonly store: DeferredApplyStore
-  readonly committed: { readonly count: number }
+  readonly store: DeferredStore
+  readonly applier: { readonly count: number }
   readonly limits: ChainLimits
   readonly config: ChainConfig | null
   readonly programRunner: ProgramRunner
@@ -48,7 +48,7 @@ interface ReadingHost {
   readonly heardAtMs: number | null
   reply(request: RequestId, result: ReadResult | Failure): void
   isWanted(request: RequestId): boolean
-  later(request: RequestId, piece: () => void): void
+  later(request: RequestId, work: () => void): void
 }
 
 type ReadEvent = Extract<ReplicaEvent, { type: 'read' | 'cleared-read' }>
@@ -63,7 +63,7 @@ export class QuorumReadHandler {
   readonly counters = { localReads: 0, versionQueries: 0, versionQueryReads: 0 }
   readonly #quorumHost: ReadingHost
   readonly #limits: ChainLimits
-  readonly #rounds = new ReadIndexRounds()
+  readonly #readIndexRequests = new ReadIndexRequests()
 
   constructor(options: { readonly quorumHost: ReadingHost; readonly limits: ChainLimits }) {
     this.#quorumHost = options.quorumHost
@@ -71,7 +71,7 @@ export class QuorumReadHandler {
   }
 
   get waiting(): number {
-    return this.#rounds.count
+    return this.#readIndexRequests.count
   }
 
   onRead({ request, command, options }: ReadEvent): void {
@@ -82,13 +82,13 @@ export class QuorumReadHandler {
       this.counters.localReads++
       return quorumHost.reply(request, this.#answer(command))
     }
-    this.#rounds.add({ request, command, since: quorumHost.nowMs })
+    this.#readIndexRequests.add({ request, command, since: quorumHost.nowMs })
   }
 
   #refusal(command: ReadCommand): Failure | null {
     if (this.#quorumHost.raft === null) return STOPPED
-    if (this.#rounds.count >= this.#limits.waitingReadsMax)
-      return newFailure('OVERLOADED', `${this.#rounds.count} reads wait; try again later`)
+    if (this.#readIndexRequests.count >= this.#limits.waitingReadsMax)
+      return newFailure('OVERLOADED', `${this.#readIndexRequests.count} reads wait; try again later`)
     return validateReadFields(command, this.#limits)
   }
 
@@ -105,7 +105,7 @@ export class QuorumReadHandler {
       case 'bounded-versions': // a quorum never returns uncommitted values
         return atLeast <= store.meta.applied.seq
       case 'bounded-age':
-        if (this.#quorumHost.committed.count > 0) return false
+        if (this.#quorumHost.applier.count > 0) return false
         return (
           atLeast <= store.meta.applied.seq && heardAtMs !== null && nowMs - heardAtMs <= consistency.maxAgeMs
         )
@@ -121,39 +121,39 @@ export class QuorumReadHandler {
   #mayAnswerAsLeader(): boolean {
     // Do not answer while committed entries still wait to be applied here. A follower may already have
     // applied one of them, and returned its value to a client.
-    return this.#quorumHost.committed.count === 0 && this.#quorumHost.leadsUnderLease
+    return this.#quorumHost.applier.count === 0 && this.#quorumHost.leadsUnderLease
   }
 
   /**
    * Asks Raft for one read index for all reads that have arrived since the last call. Called at the end of
    * each event loop iteration.
    */
-  ask(askRead: (id: ReadIndexRequestId) => void): void {
-    const id = this.#rounds.beginRequest()
+  requestReadIndex(askRead: (id: ReadIndexRequestId) => void): void {
+    const id = this.#readIndexRequests.beginRequest()
     if (id === null) return
     this.counters.versionQueries++
     askRead(id)
   }
 
   onReady(id: ReadIndexRequestId): void {
-    const reads = this.#rounds.take(id)
+    const reads = this.#readIndexRequests.take(id)
     this.counters.versionQueryReads += reads.length
     for (const { request, command } of reads)
       this.#quorumHost.later(request, () => this.#quorumHost.reply(request, this.#answer(command)))
   }
 
   onRefused(id: ReadIndexRequestId): void {
-    this.#rounds.onRefused(id)
+    this.#readIndexRequests.onRefused(id)
   }
 
   retry(): void {
     const { nowMs } = this.#quorumHost
-    const late = this.#rounds.retry(nowMs, (request) => this.#quorumHost.isWanted(request))
+    const late = this.#readIndexRequests.retry(nowMs, (request) => this.#quorumHost.isWanted(request))
     this.#fail(late, newFailure('NOT_SERVING', 'no leader of the quorum is known here; ask another member'))
   }
 
   failAll(failure: Failure): void {
-    this.#fail(this.#rounds.takeAll(), failure)
+    this.#fail(this.#readIndexRequests.takeAll(), failure)
   }
 
   #fail(reads: readonly WaitingRead[], failure: Failure): void {
@@ -170,7 +170,7 @@ export class QuorumReadHandler {
     const at = store.meta.applied.seq
     if (command.type === 'scan') {
       const { prefix, after, limit } = command
-      const { items, more } = scanPageOfClientVisibleKeys(store, {
+      const { items, more } = scanVisibleKeys(store, {
         prefix,
         after,
         limit,
@@ -181,11 +181,11 @@ export class QuorumReadHandler {
       return { type: 'page', keys, values: items, more, committed: true, at, ...counted }
     }
     if (command.type === 'call') {
-      const used = new UndeclaredKeyCollector(command, this.#quorumHost.config)
-      const outcome = runReadOnlyProgram(command, this.#quorumHost, { at, undeclared: used })
-      const { all } = used
+      const undeclared = new UndeclaredKeyCollector(command, this.#quorumHost.config)
+      const outcome = runReadOnlyProgram(command, this.#quorumHost, { at, undeclared })
+      const usedKeys = undeclared.usedKeys
       return (
-        (all && validateKeysUsedByProgram(all, this.#quorumHost)) ??
+        (usedKeys && validateKeysUsedByProgram(usedKeys, this.#quorumHost)) ??
         readOnlyProgramAnswer(outcome, at, this.#limits)
       )
     }

@@ -8,7 +8,7 @@ import { type EvaluationContext, evaluateWriteCommand } from '../../../chain/com
 import { newFailure } from '../../../chain/commands/validation.ts'
 import { BackgroundStepBudget } from '../../../chain/extensions/background/budget.ts'
 import {
-  findPurgeablePartsAndTombstones,
+  findKeysToPurge,
   tombstonesForDeletedCollections,
 } from '../../../chain/extensions/collections/tombstones.ts'
 import {
@@ -48,7 +48,7 @@ interface Rules {
   readonly programRunner: ProgramRunner
 }
 
-/** The entry that a command produces, and the reply to its client, if there is a client. */
+/** The entry that a command produces, and the answer to its client, if there is a client. */
 interface CommandResult {
   readonly entry: Entry
   readonly answer: WriteResult | Failure | null
@@ -78,7 +78,7 @@ export function raftCommandToStoreEntry(
       return { entry: { ...emptyEntry(at), writes }, answer: null }
     }
     case 'empty-tombstones': {
-      const writes = findPurgeablePartsAndTombstones(store, new BackgroundStepBudget(rules.limits), {
+      const writes = findKeysToPurge(store, new BackgroundStepBudget(rules.limits), {
         from: null,
         isOwn: null,
       }).keys.map(deletionOf)
@@ -130,11 +130,11 @@ function evaluateWrite(
   rules: Rules,
 ): CommandResult {
   const { limits } = rules
-  const opens = command.type === 'open-session'
-  const refusal = opens ? refuseSession(store, owner, limits) : null
-  const earlyReply =
+  const opensSession = command.type === 'open-session'
+  const refusal = opensSession ? refuseSession(store, owner, limits) : null
+  const answer =
     refusal ?? (identity === null ? null : answerWithoutExecuting(store, identity, owner, limits))
-  if (earlyReply !== null) return { entry: emptyEntry(at), answer: earlyReply }
+  if (answer !== null) return { entry: emptyEntry(at), answer }
   const context = new CommittedContext(store, rules, { seq: at.seq, wallMs, keepsResult: identity !== null })
   const { writes, result } = evaluateWriteCommand(command, context)
   const { expired } = context
@@ -148,7 +148,7 @@ function evaluateWrite(
       store,
       expired === null ? writes : [...writes, ...[...expired].map(deletionOf)],
     ),
-    sessions: opens ? newSessionOpeningChange(owner) : null,
+    sessions: opensSession ? newSessionOpeningChange(owner) : null,
   }
   return { entry, answer: result }
 }
@@ -192,13 +192,15 @@ class CommittedContext implements EvaluationContext, ProgramStoreView {
 }
 
 function refuseSession(store: CleanStore, owner: string, limits: ChainLimits): Failure | null {
-  const own = store.sessionUse(owner).count
-  const hasRoom = own < sessionOwnerQuota(owner, own, store.sessionCount, limits.sessionsMax)
-  return hasRoom ? null : newFailure('OVERLOADED', `you have ${own} client sessions open; idle ones expire`)
+  const ownedCount = store.sessionUse(owner).count
+  const hasRoom = ownedCount < sessionOwnerQuota(owner, ownedCount, store.sessionCount, limits.sessionsMax)
+  return hasRoom
+    ? null
+    : newFailure('OVERLOADED', `you have ${ownedCount} client sessions open; idle ones expire`)
 }
 
 /**
- * Returns the reply to a request that must not be executed. For example, a retry gets the stored result of
+ * Returns the answer to a request that must not be executed. For example, a retry gets the stored result of
  * its first attempt (docs/internals/PROTOCOL.md, trap 13). Returns null if the request may be executed.
  */
 function answerWithoutExecuting(
@@ -214,8 +216,8 @@ function answerWithoutExecuting(
       'SESSION_EXPIRED',
       `client session ${session} expired after being idle, or is not yours`,
     )
-  const first = results.result(requestNumber)
-  if (first !== null) return first
+  const storedResult = results.result(requestNumber)
+  if (storedResult !== null) return storedResult
   if (requestNumber < results.answeredBelow) {
     const message = `request ${requestNumber} of session ${session} was answered before; its result is forgotten`
     return newFailure('BAD_ARGUMENT', message)

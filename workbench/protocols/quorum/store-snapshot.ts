@@ -12,7 +12,7 @@ import type { RaftMemberId } from '../../../coordinator/raft/ids.ts'
 import { decodePeerBatch, encodePeerBatch } from '../../../protocol/codec/chain-codec.ts'
 import { CodecError } from '../../../protocol/codec/fields.ts'
 import { concatBytes } from '../../../protocol/concat-bytes.ts'
-import { asChainId, asEpoch, asKey, asSeq, asSessionId, NO_SEQ } from '../../../protocol/ids.ts'
+import { asChainId, asEpoch, asKey, asSeq, asSessionId, type Key, NO_SEQ } from '../../../protocol/ids.ts'
 
 const PAGE_BYTES = 256 * 1024
 const ITEMS_PER_PAGE = 1_000
@@ -31,7 +31,7 @@ export const storeSnapshotMeta = ({ meta }: CleanStore): SnapshotMeta =>
 export function encodeStoreSnapshot(store: CleanStore): Uint8Array {
   const pages: Uint8Array[] = []
   let rows = 0
-  for (let after = null as ReturnType<typeof asKey> | null; ; ) {
+  for (let after = null as Key | null; ; ) {
     const items = store.scan({ prefix: asKey(''), after, limit: ITEMS_PER_PAGE, bytesMax: PAGE_BYTES })
     const last = items.at(-1)
     if (last === undefined) break
@@ -109,26 +109,26 @@ export function replaceStoreFromSnapshot(store: CleanStore, bytes: Uint8Array, m
  */
 export class QuorumSnapshotStore implements SnapshotStore {
   readonly #store: CleanStore
-  readonly #logBegins: () => number
+  readonly #logBaseIndex: () => number
   readonly isWantedBy: (follower: RaftMemberId) => boolean
   /** The snapshot that followers are being sent. It is kept as long as a follower needs it. */
   #outgoing: { readonly meta: SnapshotMeta; readonly bytes: Uint8Array } | null = null
   #incoming: Uint8Array[] = []
 
   /**
-   * @param logBegins - returns the index after which the leader's log begins. A snapshot older than that is
+   * @param logBaseIndex - returns the index after which the leader's log begins. An older snapshot is
    * useless.
-   * @param isAlive - whether a follower answers. Making a snapshot stalls the leader, so a dead one gets
+   * @param isWantedBy - whether a follower answers. Making a snapshot stalls the leader, so a dead one gets
    * none.
    */
   constructor(
     store: CleanStore,
-    logBegins: () => number,
-    isAlive: (follower: RaftMemberId) => boolean = () => true,
+    logBaseIndex: () => number,
+    isWantedBy: (follower: RaftMemberId) => boolean = () => true,
   ) {
-    this.isWantedBy = isAlive
+    this.isWantedBy = isWantedBy
     this.#store = store
-    this.#logBegins = logBegins
+    this.#logBaseIndex = logBaseIndex
   }
 
   get newest(): SnapshotMeta {
@@ -142,7 +142,8 @@ export class QuorumSnapshotStore implements SnapshotStore {
   }: Parameters<SnapshotStore['read']>[0]): SnapshotChunkFromDisk {
     const cached = this.#outgoing
     const continuesTransfer = wanted !== null && cached?.meta.lastIndex === wanted.lastIndex
-    const isCacheUsable = cached !== null && (continuesTransfer || cached.meta.lastIndex >= this.#logBegins())
+    const isCacheUsable =
+      cached !== null && (continuesTransfer || cached.meta.lastIndex >= this.#logBaseIndex())
     const { meta, bytes } = isCacheUsable
       ? cached
       : { meta: this.newest, bytes: encodeStoreSnapshot(this.#store) }

@@ -4,7 +4,7 @@
  * depend on these timeouts.
  */
 import type { RaftNodeState } from '../../../coordinator/raft/state.ts'
-import { NO_VOTE_PROMISE_MS_MAX, RAFT_TICK_MS, RAFT_TIMING_PARAMETERS } from './limits.ts'
+import { NO_VOTE_PROMISE_MS_MAX, QUORUM_TIMING, RAFT_TICK_MS } from './limits.ts'
 
 /** The facts on which a member's election timeout depends. */
 export interface ElectionTimeoutInputs {
@@ -14,8 +14,8 @@ export interface ElectionTimeoutInputs {
   readonly isLeaderDead: boolean
   /** The leader has said that it is idle, so its heartbeats may be four times rarer. */
   readonly isLeaderIdle: boolean
-  /** Heartbeats or their answers may wait behind bulk data. */
-  readonly isSaturated: boolean
+  /** Heartbeats or their answers may wait behind bulk traffic. */
+  readonly hasBulkTraffic: boolean
 }
 
 /** An idle leader sends only every fourth heartbeat. This is that interval, plus one as a margin. */
@@ -27,10 +27,10 @@ export class RaftTimeouts {
   readonly heartbeatTicks: number
 
   constructor(silenceMs: number) {
-    this.silenceMs = Math.max(silenceMs, RAFT_TIMING_PARAMETERS.silenceMsMin)
+    this.silenceMs = Math.max(silenceMs, QUORUM_TIMING.silenceMsMin)
     const heartbeatMs = Math.min(
-      RAFT_TIMING_PARAMETERS.heartbeatMsMax,
-      this.silenceMs / RAFT_TIMING_PARAMETERS.heartbeatsPerTimeout,
+      QUORUM_TIMING.heartbeatMsMax,
+      this.silenceMs / QUORUM_TIMING.heartbeatsPerTimeout,
     )
     this.heartbeatTicks = Math.max(1, Math.floor(heartbeatMs / RAFT_TICK_MS))
   }
@@ -40,13 +40,13 @@ export class RaftTimeouts {
   }
 
   /** Returns the shortest election timeout, in ticks. A leader resigns after this long without a majority. */
-  electionTicks({ isNew, isLeaderDead, isLeaderIdle, isSaturated }: ElectionTimeoutInputs): number {
+  electionTicks({ isNew, isLeaderDead, isLeaderIdle, hasBulkTraffic }: ElectionTimeoutInputs): number {
     let ms = this.silenceMs
     // Pre-votes protect a leader that is alive, so neither the first election nor a split vote after a death
     // needs a long timeout.
-    if (isNew || isLeaderDead) ms = Math.min(ms, RAFT_TIMING_PARAMETERS.firstElectionMsMax)
-    else if (isSaturated) ms = Math.max(ms, RAFT_TIMING_PARAMETERS.saturatedMs)
-    else if (isLeaderIdle) ms = Math.max(ms, RAFT_TIMING_PARAMETERS.idleHeartbeats * this.heartbeatMs)
+    if (isNew || isLeaderDead) ms = Math.min(ms, QUORUM_TIMING.quickElectionMsMax)
+    else if (hasBulkTraffic) ms = Math.max(ms, QUORUM_TIMING.bulkElectionMsMin)
+    else if (isLeaderIdle) ms = Math.max(ms, QUORUM_TIMING.idleElectionHeartbeatsMin * this.heartbeatMs)
     return Math.ceil(ms / RAFT_TICK_MS)
   }
 
@@ -64,8 +64,8 @@ export class RaftTimeouts {
    * and never longer than the election timeout.
    */
   promiseMs(roundTripMs: number): number {
-    const usualMs = Math.min(RAFT_TIMING_PARAMETERS.promiseMs, this.silenceMs / 2)
-    const wantedMs = Math.max(usualMs, RAFT_TIMING_PARAMETERS.promiseRoundTrips * roundTripMs)
+    const usualMs = Math.min(QUORUM_TIMING.promiseMs, this.silenceMs / 2)
+    const wantedMs = Math.max(usualMs, QUORUM_TIMING.promiseRoundTripsMin * roundTripMs)
     return Math.ceil(Math.min(wantedMs, this.silenceMs, NO_VOTE_PROMISE_MS_MAX))
   }
 }

@@ -1,7 +1,7 @@
 /** The rules of ABD, and how to disable each. The scenarios are in test/workbench/protocols/abd/abd-stories.ts. */
 import type { Key } from '../../../protocol/ids.ts'
 import type { AbdState } from '../../protocols/abd/core/state.ts'
-import type { RegisterStore } from '../../protocols/leaderless/registers.ts'
+import type { RegisterStore } from '../../protocols/leaderless/register-store.ts'
 import type { BreakableRule } from './rule.ts'
 
 export const BREAKABLE_ABD_RULES = {

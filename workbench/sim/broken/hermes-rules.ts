@@ -1,7 +1,7 @@
 /** The rules of Hermes (workbench/protocols/hermes), and how to disable each. */
 
 import { newFailure } from '../../../chain/commands/validation.ts'
-import { answerClientWrite, closeInvalidationRound } from '../../protocols/hermes/core/coordinator.ts'
+import { answerUpdate, closeInvalidationRound } from '../../protocols/hermes/core/coordinator.ts'
 import type {
   BusyKey,
   HermesOutbox,
@@ -71,5 +71,5 @@ function tellingAbort(
 ): void {
   closeInvalidationRound(state, round)
   for (const { update } of round.answers)
-    answerClientWrite(state, update, newFailure('OVERLOADED', 'aborted'), out)
+    answerUpdate(state, update, newFailure('OVERLOADED', 'aborted'), out)
 }

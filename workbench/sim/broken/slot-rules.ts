@@ -3,7 +3,7 @@
 import type { ClientRequest, ClientWrite, ReplicaOutbox } from '../../../chain/events.ts'
 import { isAboutToOwnMovedKeys } from '../../../chain/extensions/slots/slot-owner.ts'
 import { SLOT_HANDOVER_KEY } from '../../../chain/extensions/slots/slot-records.ts'
-import { newestShift } from '../../../chain/extensions/slots/version-clock.ts'
+import { newestShift } from '../../../chain/extensions/slots/version-shift.ts'
 import type { Replica } from '../../../chain/state.ts'
 import { appendAtHead } from '../../../chain/write-path.ts'
 import type { ChainMessage } from '../../../protocol/chain-messages.ts'
@@ -165,10 +165,11 @@ function pretendMoveIsActive(_real: unknown, { chain }: Replica, _from: unknown,
 
 /**
  * Makes the source chain of a slot move report its part as done too early, before that part is on disk. Only
- * at the source chain does `kept` have no `version`.
+ * at the source chain does `completeMove` have no `version`.
  */
-function reportSourceDoneEarly(real: () => unknown, { slots: { kept } }: Replica): unknown {
-  return kept !== null && kept.version === undefined ? { move: kept.move, epoch: kept.epoch } : real()
+function reportSourceDoneEarly(real: () => unknown, { slots: { completeMove } }: Replica): unknown {
+  if (completeMove === null || completeMove.version !== undefined) return real()
+  return { move: completeMove.move, epoch: completeMove.epoch }
 }
 
 function appendOutdatedPage(

@@ -116,16 +116,16 @@ class PartitionSearch {
   verdict(): HistoryPartitionVerdict {
     const { part } = this
     const result = this.result ?? this.#search.giveUp(SKIPPED_PARTITION_REASON)
-    const isWrong = result.outcome === 'not-linearizable'
-    const explained = isWrong ? explain(this.#model, part, this.#initial, this.#budget) : null
+    const isViolation = result.outcome === 'not-linearizable'
+    const explanation = isViolation ? explain(this.#model, part, this.#initial, this.#budget) : null
     return {
       name: part.name,
       conclusion: result.outcome,
-      reason: result.limit ?? explained?.reason ?? null,
+      reason: result.limit ?? explanation?.reason ?? null,
       operations: part.operations,
       longestPrefix: result.path.map((index) => this.#indexedHistory.operations[index]?.id ?? -1),
       stateAfter: this.#machine.describe(result.stateAfter),
-      smallest: explained?.smallest ?? null,
+      smallest: explanation?.smallest ?? null,
       configurationsVisited: result.configurations,
     }
   }
@@ -146,9 +146,9 @@ function explain(
   initial: string | null,
   budget: SearchBudget,
 ): { reason: string; smallest: readonly HistoryOperation[] } {
-  let spent = 0
+  let configurationsSpent = 0
   const fails = (operations: readonly HistoryOperation[]): boolean => {
-    if (spent > SHRINK_CONFIGURATIONS_MAX || budget.isTimeUp) return false
+    if (configurationsSpent > SHRINK_CONFIGURATIONS_MAX || budget.isTimeUp) return false
     const indexedHistory = indexHistory(operations)
     const configurationsMax = Math.max(ATTEMPT_CONFIGURATIONS_MAX, 4 * operations.length)
     const limits = { configurationsMax, cacheBytesMax: ATTEMPT_CACHE_BYTES_MAX }
@@ -158,12 +158,12 @@ function explain(
       new SearchBudget(limits),
       part.name,
     )
-    spent += result.configurations
+    configurationsSpent += result.configurations
     return result.outcome === 'not-linearizable'
   }
   // With `partition: false`, this part of the history may hold several independent keys. One failing key is
   // enough to explain the failure, so find one.
-  const culprit = model.partition(part.operations).find(({ operations }) => fails(operations))
-  const smallest = shrinkHistory(culprit?.operations ?? part.operations, fails)
+  const failingPart = model.partition(part.operations).find(({ operations }) => fails(operations))
+  const smallest = shrinkHistory(failingPart?.operations ?? part.operations, fails)
   return { reason: explainLinearizabilityViolation(part.operations, smallest, initial), smallest }
 }

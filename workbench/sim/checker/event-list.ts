@@ -8,24 +8,27 @@ import type { HistoryOperation } from './operations.ts'
 export interface IndexedHistory {
   readonly operations: readonly HistoryOperation[]
   readonly completedCount: number
-  /** The event numbers of each operation's call and return. 0 means that there is no such event. */
+  /** The event numbers of each operation's call and return, or `NO_EVENT`. */
   readonly calls: Int32Array
   readonly returns: Int32Array
   /** Maps each event to the index of its operation. A return event is stored as `-1 - index`. */
   readonly events: Int32Array
   /**
    * Maps each operation to the same client's previous operation if it returned at exactly the time of this
-   * call, or else -1. Equal times normally mean "concurrent", but one client's operations must keep their
+   * call, or `NO_OPERATION`. Equal times normally mean "concurrent", but one client's operations must keep their
    * order.
    */
   readonly predecessors: Int32Array
   /**
-   * Maps each operation with an unknown outcome to its twin, or -1. A twin is an earlier operation with the
-   * same input, whose outcome is unknown too. Twins are interchangeable, so the search may assume that the
-   * earlier one takes effect first.
+   * Maps each operation with an unknown outcome to its twin, or `NO_OPERATION`. A twin is an earlier
+   * operation with the same input, whose outcome is unknown too. Twins are interchangeable, so the search may
+   * assume that the earlier one takes effect first.
    */
   readonly twins: Int32Array
 }
+
+const NO_EVENT = 0
+export const NO_OPERATION = -1
 
 interface TimedEvent {
   readonly time: number
@@ -70,10 +73,13 @@ export const isOperationCompleted = (operation: HistoryOperation): boolean =>
   operation.return !== Number.POSITIVE_INFINITY
 
 function findPredecessors(operations: readonly HistoryOperation[]): Int32Array {
-  const ends = new Map<string, number>()
+  const indexByReturn = new Map<string, number>()
   for (const [i, operation] of operations.entries())
-    if (operation.call < operation.return) ends.set(processTimeKey(operation, operation.return), i)
-  return Int32Array.from(operations, (operation) => ends.get(processTimeKey(operation, operation.call)) ?? -1)
+    if (operation.call < operation.return) indexByReturn.set(processTimeKey(operation, operation.return), i)
+  return Int32Array.from(
+    operations,
+    (operation) => indexByReturn.get(processTimeKey(operation, operation.call)) ?? NO_OPERATION,
+  )
 }
 
 const processTimeKey = (operation: HistoryOperation, time: number): string => `${time} ${operation.process}`
@@ -83,12 +89,12 @@ const processTimeKey = (operation: HistoryOperation, time: number): string => `$
  * effect, we may assume that it is the one that was called first.
  */
 function findTwins(operations: readonly HistoryOperation[]): Int32Array {
-  const last = new Map<string, number>()
+  const lastIndexByInput = new Map<string, number>()
   return Int32Array.from(operations, (operation, i) => {
-    if (isOperationCompleted(operation)) return -1
+    if (isOperationCompleted(operation)) return NO_OPERATION
     const inputJson = JSON.stringify(operation.input)
-    const twin = last.get(inputJson) ?? -1
-    last.set(inputJson, i)
+    const twin = lastIndexByInput.get(inputJson) ?? NO_OPERATION
+    lastIndexByInput.set(inputJson, i)
     return twin
   })
 }
@@ -129,16 +135,16 @@ export class UnlinearizedEventList {
 
   /** Unlinks the events of an operation. They keep their own links, so that `unlift` can put them back. */
   lift(operation: number): void {
-    this.#takeOut(this.#indexedHistory.calls[operation] ?? 0)
-    const end = this.#indexedHistory.returns[operation] ?? 0
-    if (end !== 0) this.#takeOut(end)
+    this.#unlink(this.#indexedHistory.calls[operation] ?? NO_EVENT)
+    const returnEvent = this.#indexedHistory.returns[operation] ?? NO_EVENT
+    if (returnEvent !== NO_EVENT) this.#unlink(returnEvent)
   }
 
   /** Undoes the most recent `lift`: puts the operation's events back into their list. */
   unlift(operation: number): void {
-    const end = this.#indexedHistory.returns[operation] ?? 0
-    if (end !== 0) this.#putBack(end)
-    this.#putBack(this.#indexedHistory.calls[operation] ?? 0)
+    const returnEvent = this.#indexedHistory.returns[operation] ?? NO_EVENT
+    if (returnEvent !== NO_EVENT) this.#relink(returnEvent)
+    this.#relink(this.#indexedHistory.calls[operation] ?? NO_EVENT)
   }
 
   #link(from: number, to: number): number {
@@ -147,11 +153,11 @@ export class UnlinearizedEventList {
     return to
   }
 
-  #takeOut(event: number): void {
+  #unlink(event: number): void {
     this.#link(this.#previous[event] ?? 0, this.#next[event] ?? 0)
   }
 
-  #putBack(event: number): void {
+  #relink(event: number): void {
     this.#next[this.#previous[event] ?? 0] = event
     this.#previous[this.#next[event] ?? 0] = event
   }

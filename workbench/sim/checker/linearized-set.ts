@@ -14,7 +14,7 @@ export class LinearizedOperationSet {
   /** A pseudo-random number for each operation. The set's hash is the XOR of those of its members. */
   readonly #salts: Int32Array
   /** Index of the highest 32-bit word that may have the bit of a completed operation set. */
-  #top = 0
+  #topWord = 0
   #hash = 0
 
   constructor(indexedHistory: IndexedHistory) {
@@ -35,29 +35,38 @@ export class LinearizedOperationSet {
 
   add(operation: number): void {
     this.#flip(operation)
-    if (operation < this.#completedCount && operation >>> 5 > this.#top) this.#top = operation >>> 5
+    if (operation < this.#completedCount && operation >>> 5 > this.#topWord) this.#topWord = operation >>> 5
   }
 
   delete(operation: number): void {
     this.#flip(operation)
-    while (this.#top > 0 && this.#completed[this.#top] === 0) this.#top--
+    while (this.#topWord > 0 && this.#completed[this.#topWord] === 0) this.#topWord--
   }
 
   /**
    * Writes the cache key for this set and a model state into `key`. Its words are: the three arguments, the
    * bits of the completed operations, the position where those end, and the bits of the open operations.
    *
-   * @param low - the first completed operation that is not in the set.
-   * @param unnoticed - if the operation taken last is open, its index plus one. Otherwise 0.
+   * @param firstMissing - the first completed operation that is not in the set.
+   * @param lastOpenPlusOne - if the operation taken last is open, its index plus one. Otherwise 0.
    * @returns the key's length in 32-bit words.
    */
-  writeKey({ low, state, unnoticed }: { low: number; state: number; unnoticed: number }): number {
+  writeKey({
+    firstMissing,
+    state,
+    lastOpenPlusOne,
+  }: {
+    firstMissing: number
+    state: number
+    lastOpenPlusOne: number
+  }): number {
     const key = this.key
     key[0] = state
-    key[1] = low
-    key[2] = unnoticed
+    key[1] = firstMissing
+    key[2] = lastOpenPlusOne
     let length = 3
-    for (let word = low >>> 5; word <= this.#top; word++) key[length++] = this.#completed[word] ?? 0
+    for (let word = firstMissing >>> 5; word <= this.#topWord; word++)
+      key[length++] = this.#completed[word] ?? 0
     key[length] = length
     length++
     for (let word = 0; word < this.#open.length; word++) key[length++] = this.#open[word] ?? 0

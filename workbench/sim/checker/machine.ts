@@ -10,8 +10,8 @@ export interface ModelStateMachine {
   /** Approximate memory of the states created so far, in bytes. */
   readonly bytes: number
   /**
-   * Returns the state after the operation with this index, or `ILLEGAL_MODEL_TRANSITION` if its recorded answer cannot
-   * occur in `state`. An operation without a recorded answer is always possible.
+   * Returns the state after the operation with this index, or `ILLEGAL_MODEL_TRANSITION` if its recorded
+   * answer cannot occur in `state`. An operation without a recorded answer is always possible.
    */
   step(state: number, operation: number): number
   /** Whether the operation is read-only: given its recorded answer, it cannot change any state. */
@@ -20,12 +20,12 @@ export interface ModelStateMachine {
    * Whether the operation `next` may observe the effect of `open`, if `next` runs directly after `open`.
    * `open` has an unknown outcome, and the search tries it only where its effect can matter.
    */
-  mayNotice(next: number, open: number): boolean
+  mayObserve(next: number, open: number): boolean
   /**
-   * Returns an operation that must come before this one, or -1 if none is known. For example, the write of
+   * Returns an operation that must come before this one, or `NO_OPERATION`. For example, the write of
    * version 5 of a key comes before that of version 7.
    */
-  after(operation: number): number
+  prerequisiteOf(operation: number): number
   /** Describes a state. */
   describe(state: number): string
 }
@@ -61,13 +61,13 @@ export class ModelTransitionCache {
 
   step(state: number, operation: number): number {
     // Multiplicative hashing: large odd factors mix both numbers into the top bits, which select the slot.
-    const at = (Math.imul(state, 0x9e3779b1) ^ Math.imul(operation, 0x85ebca6b)) >>> this.#shift
-    if (this.#states[at] === state && this.#operations[at] === operation)
-      return this.#results[at] ?? ILLEGAL_MODEL_TRANSITION
+    const slot = (Math.imul(state, 0x9e3779b1) ^ Math.imul(operation, 0x85ebca6b)) >>> this.#shift
+    if (this.#states[slot] === state && this.#operations[slot] === operation)
+      return this.#results[slot] ?? ILLEGAL_MODEL_TRANSITION
     const result = this.#step(state, operation)
-    this.#states[at] = state
-    this.#operations[at] = operation
-    this.#results[at] = result
+    this.#states[slot] = state
+    this.#operations[slot] = operation
+    this.#results[slot] = result
     return result
   }
 }

@@ -11,7 +11,7 @@
  * - An open operation is taken only just before the operation that observes it.
  */
 
-import { type IndexedHistory, UnlinearizedEventList } from './event-list.ts'
+import { type IndexedHistory, NO_OPERATION, UnlinearizedEventList } from './event-list.ts'
 import type { SearchBudget } from './limits.ts'
 import { LinearizedOperationSet } from './linearized-set.ts'
 import { ILLEGAL_MODEL_TRANSITION, type ModelStateMachine } from './machine.ts'
@@ -38,8 +38,8 @@ export function searchLinearization(
 ): LinearizationSearchResult {
   const search = new LinearizationSearch(indexedHistory, machine, budget, name)
   for (;;) {
-    const found = search.advance(Number.POSITIVE_INFINITY)
-    if (found !== null) return found
+    const result = search.advance(Number.POSITIVE_INFINITY)
+    if (result !== null) return result
   }
 }
 
@@ -59,13 +59,13 @@ export class LinearizationSearch {
   readonly #states: Int32Array
   /** Holds 1 for each read that was taken at once. Backtracking tries no alternative to it. */
   readonly #isForced: Uint8Array
-  readonly #boundaries: Int32Array
+  readonly #firstReturns: Int32Array
   /**
-   * Where the search resumes. `#nextEvent` is the next event to try. `#boundary` is the first return event in
+   * Where the search resumes. `#nextEvent` is the next event to try. `#firstReturn` is the first return event in
    * the list, or 0 until the search has reached it.
    */
   #nextEvent: number
-  #boundary = 0
+  #firstReturn = 0
   #depth = 0
   #completedTaken = 0
   #configurations = 0
@@ -76,7 +76,7 @@ export class LinearizationSearch {
    * The longest order of operations found so far, and the length of the prefix that it shares with the
    * current order. When the current order becomes the longest, only the part after that prefix is copied.
    */
-  readonly #best: Int32Array
+  readonly #bestPath: Int32Array
   #bestDepth = 0
   #sharedPrefixLength = 0
   #bestCompleted = -1
@@ -99,8 +99,8 @@ export class LinearizationSearch {
     this.#states = new Int32Array(count + 1)
     this.#states[0] = machine.start
     this.#isForced = new Uint8Array(count)
-    this.#boundaries = new Int32Array(count)
-    this.#best = new Int32Array(count)
+    this.#firstReturns = new Int32Array(count)
+    this.#bestPath = new Int32Array(count)
     this.#bestState = machine.start
     this.#nextEvent = this.#list.after(this.#list.completed)
   }
@@ -112,17 +112,20 @@ export class LinearizationSearch {
     while (this.#completedTaken < completedCount) {
       // An operation may come next only if it was called before any remaining operation returned. Operations
       // with an unknown outcome are tried last. If no candidate is left, backtrack.
-      if (this.#nextEvent === this.#list.open || (this.#boundary > 0 && this.#nextEvent > this.#boundary)) {
+      if (
+        this.#nextEvent === this.#list.open ||
+        (this.#firstReturn > 0 && this.#nextEvent > this.#firstReturn)
+      ) {
         if (!this.#backtrack()) return this.#result('not-linearizable', null)
         continue
       }
       const operation = events[this.#nextEvent] ?? 0
       if (operation < 0) {
-        this.#boundary = this.#nextEvent
+        this.#firstReturn = this.#nextEvent
         this.#nextEvent = this.#list.after(this.#list.open)
       } else if (this.#tryTake(operation)) {
         this.#nextEvent = this.#list.after(this.#list.completed)
-        this.#boundary = 0
+        this.#firstReturn = 0
         const limit = this.#spend()
         if (limit !== null) return this.#result('unknown', limit)
         if (this.#configurations >= pauseAt) return null
@@ -132,8 +135,8 @@ export class LinearizationSearch {
   }
 
   /** Ends the search without a result. */
-  giveUp(why: string): LinearizationSearchResult {
-    return this.#result('unknown', why)
+  giveUp(reason: string): LinearizationSearchResult {
+    return this.#result('unknown', reason)
   }
 
   #spend(): string | null {
@@ -153,14 +156,12 @@ export class LinearizationSearch {
    */
   #tryTake(operation: number): boolean {
     const { predecessors, twins, completedCount } = this.#indexedHistory
-    const before = predecessors[operation] ?? -1
-    const twin = twins[operation] ?? -1
-    if ((before >= 0 && !this.#taken.has(before)) || (twin >= 0 && !this.#taken.has(twin))) return false
-    const after = this.#machine.after(operation)
-    if (after >= 0 && !this.#taken.has(after)) return false
+    if (this.#isUntaken(predecessors[operation] ?? NO_OPERATION)) return false
+    if (this.#isUntaken(twins[operation] ?? NO_OPERATION)) return false
+    if (this.#isUntaken(this.#machine.prerequisiteOf(operation))) return false
     if (
-      this.#unobservedOpenOperation >= 0 &&
-      !this.#machine.mayNotice(operation, this.#unobservedOpenOperation)
+      this.#unobservedOpenOperation !== NO_OPERATION &&
+      !this.#machine.mayObserve(operation, this.#unobservedOpenOperation)
     )
       return false
     const state = this.#states[this.#depth] ?? 0
@@ -177,7 +178,7 @@ export class LinearizationSearch {
     }
     this.#path[this.#depth] = operation
     this.#isForced[this.#depth] = isForced ? 1 : 0
-    this.#boundaries[this.#depth] = this.#boundary
+    this.#firstReturns[this.#depth] = this.#firstReturn
     this.#depth++
     this.#states[this.#depth] = next
     if (!isOpen) this.#completedTaken++
@@ -185,23 +186,27 @@ export class LinearizationSearch {
     return true
   }
 
+  #isUntaken(operation: number): boolean {
+    return operation !== NO_OPERATION && !this.#taken.has(operation)
+  }
+
   /**
-   * The last operation of the current order, if that operation has an unknown outcome; otherwise -1. The
+   * The last operation of the current order, if it is open; otherwise `NO_OPERATION`. The
    * search may follow it only with an operation that can observe its effect.
    */
   get #unobservedOpenOperation(): number {
-    const last = this.#depth === 0 ? -1 : (this.#path[this.#depth - 1] ?? -1)
-    return last >= this.#indexedHistory.completedCount ? last : -1
+    const last = this.#depth === 0 ? NO_OPERATION : (this.#path[this.#depth - 1] ?? NO_OPERATION)
+    return last >= this.#indexedHistory.completedCount ? last : NO_OPERATION
   }
 
   /** Adds the current configuration to the cache. Returns false if it was visited before. */
-  #markVisited(state: number, unnoticed: number): boolean {
+  #markVisited(state: number, lastOpenPlusOne: number): boolean {
     const first = this.#list.after(this.#list.completed)
-    const low =
+    const firstMissing =
       first === this.#list.completed
         ? this.#indexedHistory.completedCount
         : (this.#indexedHistory.events[first] ?? 0)
-    const length = this.#taken.writeKey({ low, state, unnoticed })
+    const length = this.#taken.writeKey({ firstMissing, state, lastOpenPlusOne })
     return this.#cache.add(this.#taken.hash(state), this.#taken.key, length)
   }
 
@@ -221,7 +226,7 @@ export class LinearizationSearch {
       if (operation < this.#indexedHistory.completedCount) this.#completedTaken--
       if (this.#isForced[this.#depth] === 1) continue
       this.#nextEvent = this.#list.after(this.#indexedHistory.calls[operation] ?? 0)
-      this.#boundary = this.#boundaries[this.#depth] ?? 0
+      this.#firstReturn = this.#firstReturns[this.#depth] ?? 0
       return true
     }
   }
@@ -229,7 +234,7 @@ export class LinearizationSearch {
   #keepBest(): void {
     if (this.#completedTaken <= this.#bestCompleted) return
     this.#bestCompleted = this.#completedTaken
-    this.#best.set(this.#path.subarray(this.#sharedPrefixLength, this.#depth), this.#sharedPrefixLength)
+    this.#bestPath.set(this.#path.subarray(this.#sharedPrefixLength, this.#depth), this.#sharedPrefixLength)
     this.#bestDepth = this.#depth
     this.#sharedPrefixLength = this.#depth
     this.#bestState = this.#states[this.#depth] ?? 0
@@ -238,7 +243,7 @@ export class LinearizationSearch {
   #result(outcome: LinearizationSearchResult['outcome'], limit: string | null): LinearizationSearchResult {
     this.#keepBest()
     this.#chargeCacheBytes(0)
-    const path = [...this.#best.subarray(0, this.#bestDepth)]
+    const path = [...this.#bestPath.subarray(0, this.#bestDepth)]
     return { outcome, limit, path, stateAfter: this.#bestState, configurations: this.#configurations }
   }
 

@@ -6,7 +6,7 @@ import type { Expiry, WriteCommand } from '../../../protocol/commands.ts'
 import { asMillis } from '../../../protocol/ids.ts'
 import { BOUNDARY_VALUES_BY_FIELD } from '../boundary-values.ts'
 import type { Rng } from '../kernel/rng.ts'
-import type { GeneratedKvOperation } from './kv-operations.ts'
+import type { DrawnKvOperation } from './kv-operations.ts'
 
 /** Longest value in a simulated cluster. One value of 8 MiB would cost more than the rest of a run. */
 export const SIM_VALUE_BYTES_MAX = 2048
@@ -15,7 +15,7 @@ export const SIM_VALUE_BYTES_MAX = 2048
  * Replaces a time or a number in an operation with a boundary value. Expiry times are always in the far
  * future, because the linearizability checker does not model expiry.
  */
-export function withBoundaryValues(rng: Rng, drawn: GeneratedKvOperation): GeneratedKvOperation {
+export function withBoundaryValues(rng: Rng, drawn: DrawnKvOperation): DrawnKvOperation {
   if (drawn.type === 'read') return drawn
   const { input, command } = drawn
   if (input.f === 'increment' && command.type === 'increment') {

@@ -9,11 +9,11 @@ import { slotOfKey } from '../../../protocol/slots.ts'
 import type { SimProcess } from '../kernel/process.ts'
 import type { Rng } from '../kernel/rng.ts'
 import { assertInvariant } from '../rules/violation.ts'
-import { buildGetOperation, type GeneratedKvOperation } from './kv-operations.ts'
+import { buildGetOperation, type DrawnKvOperation } from './kv-operations.ts'
 import { operationToProgram, programResultToOperationResult } from './programs.ts'
 import type { SimClient } from './sim-client.ts'
 
-interface ExpiringKeysOptions {
+interface ExpiryWorkloadOptions {
   readonly client: SimClient
   readonly rng: Rng
   /** Returns the processes of all data servers. */
@@ -52,12 +52,12 @@ const HASH_SHARE = 0.3
 const withClockMargin = (ms: number): number => ms * 1.1 + 2
 
 export class ExpiryWorkload {
-  readonly #options: ExpiringKeysOptions
+  readonly #options: ExpiryWorkloadOptions
   readonly #rng: Rng
   #keyCount = 0
-  #finishing = false
+  #isFinishing = false
 
-  constructor(options: ExpiringKeysOptions) {
+  constructor(options: ExpiryWorkloadOptions) {
     this.#options = options
     this.#rng = options.rng
   }
@@ -69,12 +69,12 @@ export class ExpiryWorkload {
 
   /** Begins no new operation. */
   finish(): void {
-    this.#finishing = true
+    this.#isFinishing = true
   }
 
   #after(ms: number, next: () => void): void {
     this.#options.client.process.timers.after(ms, () => {
-      if (!this.#finishing) next()
+      if (!this.#isFinishing) next()
     })
   }
 
@@ -90,12 +90,12 @@ export class ExpiryWorkload {
       expiry,
       condition: null,
     }
-    const drawn: GeneratedKvOperation = {
+    const drawn: DrawnKvOperation = {
       type: 'write',
       input: { f: 'put', key, value: '1' },
       command: plain,
     }
-    const { command } = inHash ? operationToProgram(drawn, true) : drawn
+    const { command } = inHash ? operationToProgram(drawn, inHash) : drawn
     const tracked = {
       key,
       inHash,

@@ -17,7 +17,7 @@ export interface WorkloadKeyGroup {
    */
   readonly inHashes: boolean
   /** The last version of each key that a client has seen. Conditional writes use it as their condition. */
-  readonly shown: Map<string, { readonly version: number; readonly value: string }>
+  readonly lastSeen: Map<string, { readonly version: number; readonly value: string }>
   operations: number
   /** Number of operations on the group that wait for their answer. */
   open: number
@@ -51,8 +51,8 @@ export class WorkloadKeyGroupPool {
   readonly chains: readonly ChainId[]
   readonly #current = new Map<ChainId, WorkloadKeyGroup>()
   readonly #all: WorkloadKeyGroup[] = []
-  readonly #hashes: boolean
-  #tags = 0
+  readonly #usesHashes: boolean
+  #nextTagNumber = 0
 
   /**
    * @param hashes - whether some groups store their values in hashes. The servers must then run
@@ -60,7 +60,7 @@ export class WorkloadKeyGroupPool {
    */
   constructor(chains: readonly ChainId[], { hashes = false } = {}) {
     this.chains = chains
-    this.#hashes = hashes
+    this.#usesHashes = hashes
   }
 
   get all(): readonly WorkloadKeyGroup[] {
@@ -90,7 +90,7 @@ export class WorkloadKeyGroupPool {
     // Try hash tags (the part of a key that selects its slot) until one maps to this chain. That takes about
     // as many tries as there are chains. The limit prevents an endless loop if the chain owns no slots.
     for (let tries = 0; tries < HASH_TAG_TRIES_MAX; tries++) {
-      tag = `{${this.#tags++}}`
+      tag = `{${this.#nextTagNumber++}}`
       if (chainOf(this.chains, asKey(`${tag}a`)) === chain) break
     }
     return tag
@@ -107,8 +107,8 @@ export class WorkloadKeyGroupPool {
       chain,
       registers: [asKey(firstKey), asKey(`${tag}b`), asKey(`${tag}c`)],
       counter: asKey(`${tag}n`),
-      inHashes: this.#hashes && positionInCycle === HASHES_POSITION,
-      shown: new Map(),
+      inHashes: this.#usesHashes && positionInCycle === HASHES_POSITION,
+      lastSeen: new Map(),
       operations: 0,
       open: 0,
       unknown: 0,

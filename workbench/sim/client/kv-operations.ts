@@ -28,7 +28,7 @@ interface DrawnRead {
   readonly command: ReadCommand
 }
 
-export type GeneratedKvOperation = DrawnWrite | DrawnRead
+export type DrawnKvOperation = DrawnWrite | DrawnRead
 
 /** How often each kind of operation is drawn, relative to the others. */
 const WEIGHTS = {
@@ -48,41 +48,43 @@ const KINDS = (Object.keys(WEIGHTS) as KvOperationKind[]).flatMap((kind) =>
   new Array<KvOperationKind>(WEIGHTS[kind]).fill(kind),
 )
 
-/** The operation that a protocol must support for a kind, where the two names differ. */
-const NEEDS = { cas: 'conditions', txn: 'transaction' } as const
+/** The feature that a protocol must support for a kind, where the two names differ. */
+const FEATURE_BY_KIND = { cas: 'conditions', txn: 'transaction' } as const
 
 /** Returns the kinds of operations that a protocol supports, each as often as its weight says. */
 export const supportedKindsRepeatedByWeight = (
   protocol: ReplicationProtocolTraits,
 ): readonly KvOperationKind[] =>
-  KINDS.filter((kind) => supportsFeature(protocol, kind === 'cas' || kind === 'txn' ? NEEDS[kind] : kind))
+  KINDS.filter((kind) =>
+    supportsFeature(protocol, kind === 'cas' || kind === 'txn' ? FEATURE_BY_KIND[kind] : kind),
+  )
 
 const encoder = new TextEncoder()
 const decoder = new TextDecoder()
-const KEEP: Expiry = { type: 'keep' }
-const NEVER: Expiry = { type: 'set', atWallMs: asMillis(0) }
+const KEEP_EXPIRY: Expiry = { type: 'keep' }
+const NO_EXPIRY: Expiry = { type: 'set', atWallMs: asMillis(0) }
 
 /**
  * Draws a random operation on the keys of `group`.
  *
  * @param value - a unique value, which no earlier write has used.
  */
-export function generateKvOperation(
+export function drawKvOperation(
   rng: Rng,
   group: WorkloadKeyGroup,
   value: string,
   kinds: readonly KvOperationKind[] = KINDS,
-): GeneratedKvOperation {
+): DrawnKvOperation {
   const key = rng.pick(group.registers)
   switch (rng.pick(kinds)) {
     case 'get':
-      return generateRandomGet(rng, group)
+      return drawGet(rng, group)
     case 'multi-get':
       return buildGetOperation(rng.shuffled(group.registers).slice(0, 2))
     case 'put':
       return write(
         { f: 'put', key, value },
-        { type: 'put', key, value: encoder.encode(value), expiry: NEVER, condition: null },
+        { type: 'put', key, value: encoder.encode(value), expiry: NO_EXPIRY, condition: null },
       )
     case 'append':
       return write({ f: 'append', key, value }, { type: 'append', key, value: encoder.encode(value) })
@@ -93,22 +95,22 @@ export function generateKvOperation(
       return write({ f: 'increment', key: group.counter, by }, { type: 'increment', key: group.counter, by })
     }
     case 'cas': {
-      const expect = expectation(rng, group, key)
+      const expect = drawCondition(rng, group, key)
       return write(
         { f: 'cas', key, expect, value },
         {
           type: 'put',
           key,
           value: encoder.encode(value),
-          expiry: KEEP,
-          condition: conditionOf(expect),
+          expiry: KEEP_EXPIRY,
+          condition: toCommandCondition(expect),
         },
       )
     }
     case 'get-and-set':
       return write(
         { f: 'txn', compares: [], reads: [key], writes: [{ key, value }] },
-        { type: 'get-and-set', key, value: encoder.encode(value), expiry: NEVER },
+        { type: 'get-and-set', key, value: encoder.encode(value), expiry: NO_EXPIRY },
       )
     case 'txn':
       return drawTransaction(rng, group, value)
@@ -116,7 +118,7 @@ export function generateKvOperation(
 }
 
 /** Draws a read of one key of the group, which may be its counter key. */
-export const generateRandomGet = (rng: Rng, group: WorkloadKeyGroup): DrawnRead =>
+export const drawGet = (rng: Rng, group: WorkloadKeyGroup): DrawnRead =>
   buildGetOperation([rng.chance(0.2) ? group.counter : rng.pick(group.registers)])
 
 export function buildGetOperation(keys: readonly Key[]): DrawnRead {
@@ -131,20 +133,20 @@ const write = (input: KvInput, command: WriteCommand): DrawnWrite => ({ type: 'w
 /**
  * Draws a write's condition. It usually expects the last seen state, so some conditions hold and some fail.
  */
-function expectation(rng: Rng, group: WorkloadKeyGroup, key: Key): KvWriteCondition {
-  const shown = group.shown.get(key)
-  if (shown === undefined || rng.chance(0.1)) return { value: null }
-  return rng.chance(0.5) ? { version: shown.version } : { value: shown.value }
+function drawCondition(rng: Rng, group: WorkloadKeyGroup, key: Key): KvWriteCondition {
+  const lastSeen = group.lastSeen.get(key)
+  if (lastSeen === undefined || rng.chance(0.1)) return { value: null }
+  return rng.chance(0.5) ? { version: lastSeen.version } : { value: lastSeen.value }
 }
 
-function conditionOf(expect: KvWriteCondition): WriteCondition {
+function toCommandCondition(expect: KvWriteCondition): WriteCondition {
   if ('version' in expect) return { type: 'version', version: asSeq(expect.version) }
   return expect.value === null ? { type: 'absent' } : { type: 'value', value: encoder.encode(expect.value) }
 }
 
 function drawTransaction(rng: Rng, group: WorkloadKeyGroup, value: string): DrawnWrite {
   const [first = group.counter, second = group.counter] = rng.shuffled(group.registers)
-  const compares = rng.chance(0.5) ? [{ key: first, expect: expectation(rng, group, first) }] : []
+  const compares = rng.chance(0.5) ? [{ key: first, expect: drawCondition(rng, group, first) }] : []
   const writes = [
     { key: first, value: value as string | null },
     { key: second, value: rng.chance(0.2) ? null : `${value}b` },
@@ -153,12 +155,12 @@ function drawTransaction(rng: Rng, group: WorkloadKeyGroup, value: string): Draw
     { f: 'txn', compares, reads: [second], writes },
     {
       type: 'transaction',
-      compares: compares.map(({ key, expect }) => ({ key, condition: conditionOf(expect) })),
+      compares: compares.map(({ key, expect }) => ({ key, condition: toCommandCondition(expect) })),
       reads: [second],
       writes: writes.map(({ key, value: next }) =>
         next === null
           ? { type: 'delete', key }
-          : { type: 'put', key, value: encoder.encode(next), expiry: NEVER },
+          : { type: 'put', key, value: encoder.encode(next), expiry: NO_EXPIRY },
       ),
     },
   )
@@ -193,7 +195,7 @@ export const toCheckerValue = (found: VersionedValue | null): KvVersionedValue |
   found === null ? null : { value: decoder.decode(found.value), version: found.version }
 
 /** Draws the consistency level of a weak read. The linearizability checker ignores such reads. */
-export function pickWeakConsistencyLevel(rng: Rng): Consistency {
+export function drawWeakConsistency(rng: Rng): Consistency {
   switch (rng.below(3)) {
     case 0:
       return { type: 'eventual' }

@@ -37,13 +37,13 @@ import type {
 } from '../../../protocol/commands.ts'
 import type { KeyWrite } from '../../../protocol/entry.ts'
 import { asKey, asMillis, type Key, type Seq } from '../../../protocol/ids.ts'
-import type { GeneratedKvOperation } from './kv-operations.ts'
+import type { DrawnKvOperation } from './kv-operations.ts'
 
 /**
  * Converts a random operation into a program (a batch that a replica runs atomically) with the same effect
  * and answer. With `inHashes`, the program stores each value inside a hash.
  */
-export function operationToProgram<D extends GeneratedKvOperation>(drawn: D, inHashes: boolean): D {
+export function operationToProgram<D extends DrawnKvOperation>(drawn: D, inHashes: boolean): D {
   const keys = keysOfCommand(drawn.command)
   const command: WriteCommand | ReadCommand =
     drawn.type === 'write' ? drawn.command : { type: 'transaction', compares: [], reads: keys, writes: [] }
@@ -172,7 +172,7 @@ const fieldKey = (key: Key, born: Seq, fieldIndex: number): Key =>
 
 /** Converts a program's result into the result that the plain command would have returned. */
 export function programResultToOperationResult(
-  drawn: GeneratedKvOperation,
+  drawn: DrawnKvOperation,
   result: OperationResult,
 ): OperationResult {
   if (drawn.command.type !== 'call') return result

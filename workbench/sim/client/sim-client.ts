@@ -32,7 +32,7 @@ import type { Network } from '../kernel/network.ts'
 import type { SimProcess } from '../kernel/process.ts'
 import type { Rng } from '../kernel/rng.ts'
 import { SimTransport } from '../kernel/transport.ts'
-import { RepeatedWriteChecker } from '../rules/repeats.ts'
+import { RepeatedWriteChecker } from '../rules/repeated-writes.ts'
 import { DATA_SERVER_LISTENER_NAME } from '../server/sim-data-server.ts'
 
 interface SimClientOptions extends Pick<EarlyAnswerOptions, 'listens'> {
@@ -96,7 +96,7 @@ export class SimClient implements FastPathOutbox<OperationCallbacks> {
   #mirror: MirrorHandle | null = null
   #clock: SuspendDetector | null = null
   #transport: SimTransport | null = null
-  #waiters = new Map<RequestId, OperationCallbacks>()
+  #callbacksById = new Map<RequestId, OperationCallbacks>()
   #batches = new Map<string, ClientToServerMessage[]>()
   /**
    * Answers that the client's state machine has produced while handling the current event. They are delivered
@@ -104,7 +104,7 @@ export class SimClient implements FastPathOutbox<OperationCallbacks> {
    * reentrant.
    */
   #answers: (() => void)[] = []
-  #repeats = new RepeatedWriteChecker()
+  #repeatedWrites = new RepeatedWriteChecker()
   #nextId = 1
   #ticker: TimerHandle | null = null
 
@@ -176,10 +176,10 @@ export class SimClient implements FastPathOutbox<OperationCallbacks> {
     this.#state = null
     this.#fastPath = null
     this.#transport = null
-    this.#waiters = new Map()
+    this.#callbacksById = new Map()
     this.#batches = new Map()
     this.#answers = []
-    this.#repeats = new RepeatedWriteChecker()
+    this.#repeatedWrites = new RepeatedWriteChecker()
     this.#ticker = null
   }
 
@@ -201,7 +201,7 @@ export class SimClient implements FastPathOutbox<OperationCallbacks> {
     const [submitted, callbacks] = this.#throughMirror({ ...operation, id }, caller)
     if (this.#tryFastPath(submitted, callbacks)) this.#deliverAnswers()
     else {
-      this.#waiters.set(id, callbacks)
+      this.#callbacksById.set(id, callbacks)
       this.#step({ type: 'submit', nowMs: this.#now(), operation: submitted })
     }
     if (this.#isWaiting) this.#startTicking()
@@ -233,7 +233,7 @@ export class SimClient implements FastPathOutbox<OperationCallbacks> {
   }
 
   get #isWaiting(): boolean {
-    return this.#mirror !== null || this.#waiters.size + (this.#fastPath?.count ?? 0) > 0
+    return this.#mirror !== null || this.#callbacksById.size + (this.#fastPath?.count ?? 0) > 0
   }
 
   /**
@@ -266,12 +266,12 @@ export class SimClient implements FastPathOutbox<OperationCallbacks> {
 
   register(callbacks: OperationCallbacks): RequestId {
     const id = asRequestId(this.#nextId++)
-    this.#waiters.set(id, callbacks)
+    this.#callbacksById.set(id, callbacks)
     return id
   }
 
   send(to: string, message: ClientToServerMessage): void {
-    if (this.#state?.mayLoseMessages === false) this.#repeats.onSend(this.#state, to, message)
+    if (this.#state?.mayLoseMessages === false) this.#repeatedWrites.onSend(this.#state, to, message)
     const batch = this.#batches.get(to)
     if (batch !== undefined) batch.push(message)
     else this.#batches.set(to, [message])
@@ -283,21 +283,21 @@ export class SimClient implements FastPathOutbox<OperationCallbacks> {
   release(): void {}
 
   complete(id: RequestId, result: OperationResult): void {
-    const callbacks = this.#waiters.get(id)
-    this.#waiters.delete(id)
+    const callbacks = this.#callbacksById.get(id)
+    this.#callbacksById.delete(id)
     if (callbacks !== undefined) this.#answers.push(() => callbacks.done(result))
   }
 
   fail(id: RequestId, error: StoreError): void {
-    const callbacks = this.#waiters.get(id)
-    this.#waiters.delete(id)
+    const callbacks = this.#callbacksById.get(id)
+    this.#callbacksById.delete(id)
     if (callbacks !== undefined) this.#answers.push(() => callbacks.failed(error))
   }
 
   #step(event: ClientStateMachineEvent): void {
     if (this.#state === null) return
-    if (event.type === 'down') this.#repeats.onDown(event.peer)
-    if (event.type === 'message') this.#repeats.onAnswer(event.from, event.message.call)
+    if (event.type === 'down') this.#repeatedWrites.onDown(event.peer)
+    if (event.type === 'message') this.#repeatedWrites.onAnswer(event.from, event.message.call)
     this.#fastPath?.step(event)
     this.#deliverAnswers()
   }

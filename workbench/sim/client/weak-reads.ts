@@ -37,11 +37,11 @@ export class WeakReadChecker {
 
   /** Records an answer to this client, whether strong or weak. */
   saw(chain: ChainId, result: OperationResult): void {
-    if (result.type === 'values' && result.committed) this.#raise(chain, result.at)
-    else if (result.type === 'written' || result.type === 'read-back') this.#raise(chain, result.version)
+    if (result.type === 'values' && result.committed) this.#raiseFloor(chain, result.at)
+    else if (result.type === 'written' || result.type === 'read-back') this.#raiseFloor(chain, result.version)
   }
 
-  #raise(chain: ChainId, seq: number): void {
+  #raiseFloor(chain: ChainId, seq: number): void {
     if (seq > this.floor(chain)) this.#floors.set(chain, seq)
   }
 
@@ -71,23 +71,23 @@ export class WeakReadChecker {
    * it has no version to compare, and its deletion may be uncommitted.
    */
   #checkNotOlder(chain: ChainId, key: Key, value: VersionedValue | null, floor: number): void {
-    const seen = this.#committed.newest(chain, key, floor)
-    if (value === null || seen === null || value.version >= seen.seq) return
-    throw this.#violation(chain, `${key} is said to be ${value.version} after ${seen.seq}`)
+    const writeAtFloor = this.#committed.newest(chain, key, floor)
+    if (value === null || writeAtFloor === null || value.version >= writeAtFloor.seq) return
+    throw this.#violation(chain, `${key} is said to be ${value.version} after ${writeAtFloor.seq}`)
   }
 
   /** A value that is returned as committed must come from the key's newest committed write up to `at`. */
   #checkCommitted(chain: ChainId, key: Key, value: VersionedValue | null, at: number): void {
     const newest = this.#committed.newest(chain, key, at)
-    const same =
+    const matchesNewest =
       value === null
         ? (newest?.value ?? null) === null
         : newest?.seq === value.version && String(newest.value) === String(value.value)
-    if (same) return
-    const shown = value === null ? 'absent' : `${value.version}`
+    if (matchesNewest) return
+    const versionText = value === null ? 'absent' : `${value.version}`
     throw this.#violation(
       chain,
-      `${key} is said to be ${shown} at ${at}; ${newest?.seq ?? 'nobody'} wrote it`,
+      `${key} is said to be ${versionText} at ${at}; ${newest?.seq ?? 'nobody'} wrote it`,
     )
   }
 
@@ -102,7 +102,7 @@ export class WeakReadChecker {
  */
 export class CommittedWritesByKey {
   readonly #committed: CommittedEntries
-  readonly #writes = new Map<ChainId, CommittedWrites>()
+  readonly #indexByChain = new Map<ChainId, ChainWriteIndex>()
 
   constructor(committed: CommittedEntries) {
     this.#committed = committed
@@ -110,10 +110,10 @@ export class CommittedWritesByKey {
 
   /** The newest write of this key up to `at`. */
   newest(chain: ChainId, key: Key, at: number): CommittedWrite | null {
-    let writes = this.#writes.get(chain)
+    let writes = this.#indexByChain.get(chain)
     if (writes === undefined) {
-      writes = new CommittedWrites((seq) => this.#committed(chain, seq))
-      this.#writes.set(chain, writes)
+      writes = new ChainWriteIndex((seq) => this.#committed(chain, seq))
+      this.#indexByChain.set(chain, writes)
     }
     return writes.newest(key, at)
   }
@@ -128,10 +128,10 @@ interface CommittedWrite {
  * The committed writes of one chain, indexed by key. The index is extended as entries commit. It is rebuilt
  * if committed entries were lost and replaced, which a power cut can cause when the durability is not `sync`.
  */
-class CommittedWrites {
+class ChainWriteIndex {
   readonly #entryAt: (seq: number) => Entry | null
   #byKey = new Map<Key, CommittedWrite[]>()
-  #last: Entry | null = null
+  #lastIndexed: Entry | null = null
 
   constructor(entryAt: (seq: number) => Entry | null) {
     this.#entryAt = entryAt
@@ -143,14 +143,17 @@ class CommittedWrites {
   }
 
   #readUpTo(at: number): void {
-    if (this.#last !== null && this.#entryAt(this.#last.seq)?.epoch !== this.#last.epoch) {
+    if (
+      this.#lastIndexed !== null &&
+      this.#entryAt(this.#lastIndexed.seq)?.epoch !== this.#lastIndexed.epoch
+    ) {
       this.#byKey = new Map()
-      this.#last = null
+      this.#lastIndexed = null
     }
-    for (let seq = (this.#last?.seq ?? 0) + 1; seq <= at; seq++) {
+    for (let seq = (this.#lastIndexed?.seq ?? 0) + 1; seq <= at; seq++) {
       const entry = this.#entryAt(seq)
       if (entry === null) return
-      this.#last = entry
+      this.#lastIndexed = entry
       for (const { key, value } of entry.writes) {
         const writes = this.#byKey.get(key)
         if (writes === undefined) this.#byKey.set(key, [{ seq, value }])

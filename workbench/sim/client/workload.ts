@@ -12,15 +12,15 @@ import { slotOfKey } from '../../../protocol/slots.ts'
 import type { SimProcess } from '../kernel/process.ts'
 import type { Rng } from '../kernel/rng.ts'
 import { padToBoundaryLength, withBoundaryValues } from './boundary-values.ts'
-import type { HistoryRecorder } from './history.ts'
+import type { HistoryRecorder } from './history-recorder.ts'
 import type { WorkloadKeyGroup, WorkloadKeyGroupPool } from './key-groups.ts'
 import {
   buildGetOperation,
-  type GeneratedKvOperation,
-  generateKvOperation,
-  generateRandomGet,
+  type DrawnKvOperation,
+  drawGet,
+  drawKvOperation,
+  drawWeakConsistency,
   type KvOperationKind,
-  pickWeakConsistencyLevel,
   supportedKindsRepeatedByWeight,
   toCheckerOutput,
 } from './kv-operations.ts'
@@ -85,7 +85,7 @@ const TIMEOUT_MS = [2_000, 8_000] as const
  * A process in the checker's sense: it runs one operation at a time. After an operation with an unknown
  * outcome it takes a new name, because that operation may still be running.
  */
-interface LogicalProcess {
+interface Caller {
   readonly number: number
   name: string
   nameCount: number
@@ -106,19 +106,19 @@ export class KvClientWorkload {
   readonly #client: WorkloadClient
   readonly #rng: Rng
   readonly #history: HistoryRecorder
-  readonly #processes: LogicalProcess[]
-  /** Logical processes that do nothing but use keys while another client is writing them. */
-  readonly #echoes: LogicalProcess[] = []
+  readonly #callers: Caller[]
+  /** Callers that do nothing but use keys while another client is writing them. */
+  readonly #echoCallers: Caller[] = []
   readonly #protocol: ReplicationProtocolTraits
   readonly #kinds: readonly KvOperationKind[]
   readonly #echoRng: Rng
   readonly #edgeRng: Rng
   readonly #programRng: Rng
   readonly #repeatRng: Rng
-  #checker: WeakReadChecker | null = null
-  #values = 0
+  #weakReadChecker: WeakReadChecker | null = null
+  #valueCount = 0
   #incarnation = 0
-  #finishing = false
+  #isFinishing = false
 
   constructor(options: WorkloadOptions) {
     this.#options = options
@@ -132,7 +132,7 @@ export class KvClientWorkload {
     this.#repeatRng = options.rng.fork('again')
     this.#history = options.history
     const { name } = options.client.process
-    this.#processes = [{ number: 0, name: `${name}/0`, nameCount: 1, open: null, incarnation: 0 }]
+    this.#callers = [{ number: 0, name: `${name}/0`, nameCount: 1, open: null, incarnation: 0 }]
   }
 
   /** Boots the client and starts the workload. It is called again after a crash of the client's process. */
@@ -141,35 +141,35 @@ export class KvClientWorkload {
     const { process } = this.#client
     process.onCrash(() => this.#abandon())
     const { committed } = this.#options
-    this.#checker =
+    this.#weakReadChecker =
       committed === null ? null : new WeakReadChecker(`${process.name}.${process.incarnation}`, committed)
     this.#incarnation++
-    for (const caller of this.#processes) {
+    for (const caller of this.#callers) {
       caller.incarnation = this.#incarnation
-      // The other logical processes belong to bursts. They run one operation, and must not add to the load.
+      // The other callers belong to bursts. They run one operation, and must not add to the load.
       if (caller.number === 0) this.#scheduleNext(caller)
     }
   }
 
   /** Begins no new operation. */
   finish(): void {
-    this.#finishing = true
+    this.#isFinishing = true
   }
 
   /** Starts a burst of this many extra operations, all at the same time. */
   burst(operations: number): void {
-    if (this.#finishing || !this.#client.process.alive) return
+    if (this.#isFinishing || !this.#client.process.alive) return
     for (let i = 0; i < operations; i++) {
-      const number = this.#processes.length
+      const number = this.#callers.length
       const name = `${this.#client.process.name}/${number}`
-      const caller: LogicalProcess = {
+      const caller: Caller = {
         number,
         name,
         nameCount: 1,
         open: null,
         incarnation: this.#incarnation,
       }
-      this.#processes.push(caller)
+      this.#callers.push(caller)
       const { groups } = this.#options
       const group = groups.of(this.#rng.pick(groups.chains))
       this.#run(caller, group, this.#draw(group, this.#newValue(caller)), () => {})
@@ -178,7 +178,7 @@ export class KvClientWorkload {
 
   /** Number of operations that wait for their answer. */
   get open(): number {
-    return [...this.#processes, ...this.#echoes].filter(({ open }) => open !== null).length
+    return [...this.#callers, ...this.#echoCallers].filter(({ open }) => open !== null).length
   }
 
   /**
@@ -186,7 +186,7 @@ export class KvClientWorkload {
    * read until it is answered.
    */
   readAll(groups: readonly WorkloadKeyGroup[], done: () => void): void {
-    const [caller] = this.#processes
+    const [caller] = this.#callers
     if (caller === undefined) return
     const reads = groups.flatMap((group) => {
       const keys = [...group.registers, group.counter]
@@ -207,21 +207,21 @@ export class KvClientWorkload {
    * answer.
    */
   #abandon(): void {
-    for (const caller of [...this.#processes, ...this.#echoes])
+    for (const caller of [...this.#callers, ...this.#echoCallers])
       if (caller.open !== null) this.#endUnknown(caller, 'the client crashed')
-    this.#checker = null
+    this.#weakReadChecker = null
   }
 
   #scheduleNext(caller: LogicalProcess): void {
-    if (this.#finishing) return
+    if (this.#isFinishing) return
     const [from, to] = this.#options.thinkMs
     const { incarnation } = caller
     this.#client.process.timers.after(from + this.#rng.fraction() * (to - from), () => {
-      if (!this.#finishing && caller.incarnation === incarnation && caller.open === null) this.#next(caller)
+      if (!this.#isFinishing && caller.incarnation === incarnation && caller.open === null) this.#next(caller)
     })
   }
 
-  #next(caller: LogicalProcess): void {
+  #next(caller: Caller): void {
     const { groups } = this.#options
     const group = groups.of(this.#rng.pick(groups.chains))
     if (this.#rng.chance(WEAK_SHARE)) return this.#readWeakly(caller, group)
@@ -232,30 +232,30 @@ export class KvClientWorkload {
     this.#run(caller, group, drawn, () => this.#scheduleNext(caller))
   }
 
-  #draw(group: WorkloadKeyGroup, value: string): GeneratedKvOperation {
-    const edges = this.#edgeRng
+  #draw(group: WorkloadKeyGroup, value: string): DrawnKvOperation {
+    const edgeRng = this.#edgeRng
     const share = this.#options.edgeShare
-    const drawn = generateKvOperation(
+    const drawn = drawKvOperation(
       this.#rng,
       group,
-      edges.chance(share / 2) ? padToBoundaryLength(edges, value) : value,
+      edgeRng.chance(share / 2) ? padToBoundaryLength(edgeRng, value) : value,
       this.#kinds,
     )
-    const extreme = edges.chance(share) ? withBoundaryValues(edges, drawn) : drawn
-    const supported = findUnsupportedFeature(this.#protocol, extreme.command) === null ? extreme : drawn
+    const withEdges = edgeRng.chance(share) ? withBoundaryValues(edgeRng, drawn) : drawn
+    const supported = findUnsupportedFeature(this.#protocol, withEdges.command) === null ? withEdges : drawn
     const hasPrograms = this.#options.programs && supportsFeature(this.#protocol, 'call')
     const isProgram = hasPrograms && this.#programRng.chance(PROGRAM_SHARE)
     return isProgram && !group.inHashes ? operationToProgram(supported, false) : supported
   }
 
-  /** Schedules an operation, by another process, on the key that is about to be written. */
+  /** Schedules an operation, by another caller, on the key that is about to be written. */
   #echo(group: WorkloadKeyGroup, key: Key): void {
     const { share, afterMs } = this.#options.echoes
     if (!this.#echoRng.chance(share)) return
     const [from, to] = afterMs
     this.#client.process.timers.after(from + this.#echoRng.fraction() * (to - from), () => {
-      if (this.#finishing) return
-      const caller = this.#idleEcho()
+      if (this.#isFinishing) return
+      const caller = this.#idleEchoCaller()
       const isRival = this.#protocol.writers === 'any' && this.#echoRng.chance(RIVAL_SHARE)
       const registers = key === group.counter ? group.registers : [key]
       const drawn = isRival
@@ -271,26 +271,26 @@ export class KvClientWorkload {
    */
   #readAgain(group: WorkloadKeyGroup, key: Key, times: number): void {
     this.#client.process.timers.after(this.#repeatRng.fraction() * REPEATED_READS.withinMs, () => {
-      if (this.#finishing || times === 0) return
-      this.#run(this.#idleEcho(), group, buildGetOperation([key]), () =>
+      if (this.#isFinishing || times === 0) return
+      this.#run(this.#idleEchoCaller(), group, buildGetOperation([key]), () =>
         this.#readAgain(group, key, times - 1),
       )
     })
   }
 
-  #idleEcho(): LogicalProcess {
-    const idle = this.#echoes.find(({ open }) => open === null)
+  #idleEchoCaller(): Caller {
+    const idle = this.#echoCallers.find(({ open }) => open === null)
     if (idle !== undefined) return idle
-    const number = this.#echoes.length
+    const number = this.#echoCallers.length
     const name = `${this.#client.process.name}/echo-${number}`
-    const caller: LogicalProcess = { number, name, nameCount: 1, open: null, incarnation: this.#incarnation }
-    this.#echoes.push(caller)
+    const caller: Caller = { number, name, nameCount: 1, open: null, incarnation: this.#incarnation }
+    this.#echoCallers.push(caller)
     return caller
   }
 
   /** Creates a value that no other write of the run uses. */
-  #newValue(caller: LogicalProcess): string {
-    return `${this.#client.process.name.replace(/\D+/g, '')}.${caller.number}.${++this.#values}`
+  #newValue(caller: Caller): string {
+    return `${this.#client.process.name.replace(/\D+/g, '')}.${caller.number}.${++this.#valueCount}`
   }
 
   #timeoutMs(): number {
@@ -298,9 +298,9 @@ export class KvClientWorkload {
   }
 
   #run(
-    caller: LogicalProcess,
+    caller: Caller,
     group: WorkloadKeyGroup,
-    wanted: GeneratedKvOperation,
+    wanted: DrawnKvOperation,
     then: (answered: boolean) => void,
   ): void {
     const drawn = group.inHashes ? operationToProgram(wanted, true) : wanted
@@ -318,18 +318,18 @@ export class KvClientWorkload {
       timeoutMs: this.#timeoutMs(),
       bytes: 64,
     }
-    const waiter = {
+    const callbacks = {
       done: (result: Parameters<typeof toCheckerOutput>[1]) => {
         closeOperation(caller)
         // Without a leader, a delete may store a tombstone even if the key is absent. The checker's model
         // gives such a delete no version.
-        const isBlind = this.#protocol.writers === 'any' && drawn.input.f === 'delete'
+        const isUnversionedDelete = this.#protocol.writers === 'any' && drawn.input.f === 'delete'
         const output =
-          isBlind && result.type === 'written'
+          isUnversionedDelete && result.type === 'written'
             ? {}
             : toCheckerOutput(drawn.input, programResultToOperationResult(drawn, result))
         process.note('ok', () => `${op} ${JSON.stringify(output)}`)
-        this.#checker?.saw(group.chain, result)
+        this.#weakReadChecker?.saw(group.chain, result)
         if (output === null) this.#history.fail(op, result.type)
         else {
           this.#history.ok(op, output)
@@ -348,17 +348,17 @@ export class KvClientWorkload {
     }
     if (drawn.type === 'write') {
       const policy = this.#protocol.writers === 'any' ? this.#rng.pick(READ_POLICIES) : 'head'
-      this.#client.submit({ ...common, type: 'write', command: drawn.command, policy }, waiter)
+      this.#client.submit({ ...common, type: 'write', command: drawn.command, policy }, callbacks)
       return
     }
     const policy = this.#rng.pick(READ_POLICIES)
     this.#client.submit(
       { ...common, type: 'read', command: drawn.command, consistency: STRONG, policy },
-      waiter,
+      callbacks,
     )
   }
 
-  #endUnknown(caller: LogicalProcess, reason: string): void {
+  #endUnknown(caller: Caller, reason: string): void {
     const { open } = caller
     if (open === null) return
     closeOperation(caller)
@@ -368,10 +368,10 @@ export class KvClientWorkload {
     caller.name = `${caller.name.replace(/\.\d+$/, '')}.${++caller.nameCount}`
   }
 
-  #readWeakly(caller: LogicalProcess, group: WorkloadKeyGroup): void {
+  #readWeakly(caller: Caller, group: WorkloadKeyGroup): void {
     const { chain } = group
-    const checker = this.#checker
-    const read = generateRandomGet(this.#rng, group)
+    const checker = this.#weakReadChecker
+    const read = drawGet(this.#rng, group)
     const floor = checker?.floor(chain) ?? 0
     this.#client.submit(
       {
@@ -380,7 +380,7 @@ export class KvClientWorkload {
         timeoutMs: this.#timeoutMs(),
         bytes: 64,
         command: read.command,
-        consistency: pickWeakConsistencyLevel(this.#rng),
+        consistency: drawWeakConsistency(this.#rng),
         policy: this.#rng.pick(READ_POLICIES),
       },
       {
@@ -396,12 +396,12 @@ export class KvClientWorkload {
   }
 }
 
-function closeOperation(caller: LogicalProcess): void {
+function closeOperation(caller: Caller): void {
   if (caller.open !== null) caller.open.group.open--
   caller.open = null
 }
 
-function keyOf({ command }: GeneratedKvOperation): Key {
+function keyOf({ command }: DrawnKvOperation): Key {
   if (command.type === 'transaction') return (command.writes[0]?.key ?? command.reads[0]) as Key
   return keysOfCommand(command)[0] as Key
 }
@@ -409,20 +409,20 @@ function keyOf({ command }: GeneratedKvOperation): Key {
 /** Remembers the returned values and versions, for the conditions of later writes. */
 function rememberVersions(
   group: WorkloadKeyGroup,
-  drawn: GeneratedKvOperation,
+  drawn: DrawnKvOperation,
   output: ReturnType<typeof toCheckerOutput>,
 ): void {
   const { input } = drawn
   if (output === null) return
-  const note = (key: string, value: string | null, version: number | undefined) => {
-    if (value === null || version === undefined) group.shown.delete(key)
-    else group.shown.set(key, { version, value })
+  const remember = (key: string, value: string | null, version: number | undefined) => {
+    if (value === null || version === undefined) group.lastSeen.delete(key)
+    else group.lastSeen.set(key, { version, value })
   }
   if (input.f === 'get' && 'found' in output)
-    note(input.key, output.found?.value ?? null, output.found?.version)
-  else if (input.f === 'put' && 'version' in output) note(input.key, input.value, output.version)
+    remember(input.key, output.found?.value ?? null, output.found?.version)
+  else if (input.f === 'put' && 'version' in output) remember(input.key, input.value, output.version)
   else if (input.f === 'cas' && 'matched' in output) {
-    if (output.matched) note(input.key, input.value, output.version)
-    else note(input.key, output.current?.value ?? null, output.current?.version)
+    if (output.matched) remember(input.key, input.value, output.version)
+    else remember(input.key, output.current?.value ?? null, output.current?.version)
   }
 }

@@ -4,7 +4,7 @@ import type { Logger } from '../../../runtime/logger.ts'
 import type { SimProcess } from '../kernel/process.ts'
 import {
   createSimSessionEnvironment,
-  SimIncarnationTimersAndLinks,
+  SimIncarnation,
   type SimProcessAndNetwork,
 } from './session-environment.ts'
 
@@ -14,7 +14,7 @@ import {
  */
 export function createSimControlPlaneEnvironment(
   processAndNetwork: SimProcessAndNetwork,
-  incarnation = new SimIncarnationTimersAndLinks(processAndNetwork),
+  incarnation = new SimIncarnation(processAndNetwork),
 ): ControlPlaneEnvironment {
   const platform = createSimSessionEnvironment(processAndNetwork, incarnation)
   return {
@@ -27,11 +27,11 @@ export function createSimControlPlaneEnvironment(
 
 /** A logger that writes a process's log lines into the trace. */
 export function traceLogger(process: SimProcess): Logger {
-  const line = (fields: object | string, text?: string) => {
+  const log = (fields: object | string, text?: string) => {
     if (typeof fields === 'string') process.note(fields)
     else process.note(text ?? '', () => JSON.stringify(fields, jsonReplacer))
   }
-  return { debug: line, info: line, warn: line, error: line }
+  return { debug: log, info: log, warn: log, error: log }
 }
 
 /** A JSON replacer for values that JSON cannot express. */

@@ -7,7 +7,7 @@ import {
 import {
   readZnodesBeforeRecovery,
   writeRecoveredClusterState,
-} from '../../../coordinator/manager-process/write-tree.ts'
+} from '../../../coordinator/manager-process/write-recovered-state.ts'
 import { newestClusterOptions } from '../../../protocol/cluster.ts'
 import { toCoordinatorRecoveryReport } from '../../../server/data/status/report.ts'
 import type { SimDataServer } from '../server/sim-data-server.ts'
@@ -19,34 +19,34 @@ import type { SimDataServer } from '../server/sim-data-server.ts'
  * @returns false if a server that is down may have newer state. The operator then starts it and tries again.
  * @throws {CoordinatorError} the tree has changed meanwhile, or cannot be reached.
  */
-export async function rebuildZnodeTreeFromServers(
+export async function recoverZnodeTree(
   client: CoordinatorClient,
   servers: readonly SimDataServer[],
 ): Promise<boolean> {
-  const old = await readZnodesBeforeRecovery(client)
+  const oldTree = await readZnodesBeforeRecovery(client)
   const statuses = servers.flatMap(({ server }) => (server === null ? [] : [server.status()]))
-  const optionsInTree = old.cluster?.options ?? null
-  const newest = newestClusterOptions(statuses.flatMap(({ cluster }) => cluster ?? []))
-  if (newest === null) return false
+  const isSomeServerDown = statuses.length < servers.length
+  const optionsInTree = oldTree.cluster?.options ?? null
+  const newestOptions = newestClusterOptions(statuses.flatMap(({ cluster }) => cluster ?? []))
+  if (newestOptions === null) return false
   const reports = statuses.map(toCoordinatorRecoveryReport)
-  const options = withChainCountCoveringKnownChains(newest, reports)
+  const options = withChainCountCoveringKnownChains(newestOptions, reports)
   const configsInTree =
-    optionsInTree?.clusterId === options.clusterId ? old.chains.flatMap(({ config }) => config ?? []) : []
+    optionsInTree?.clusterId === options.clusterId ? oldTree.chains.flatMap(({ config }) => config ?? []) : []
   const recovered = recoverChainConfigs(chainIdsForCount(options.chainCount), reports, configsInTree)
-  if (recovered.unknown.length > 0 && statuses.length < servers.length) return false
+  if (recovered.unknown.length > 0 && isSomeServerDown) return false
   // A server may have been assigned to a new chain without knowing it yet. Recovery then suspects that the
   // server has lost its disk, and retrying does not help. So once all servers have answered, ignore this
   // suspicion for chains that own no slots, as an operator would with `--force`.
   const chainsWithSlots = recovered.configurations
     .filter(({ slots }) => slots.length > 0)
     .map(({ chain }) => chain)
-  const { doubts } =
-    statuses.length < servers.length
-      ? recovered
-      : recoverChainConfigs(chainsWithSlots, reports, configsInTree)
+  const { doubts } = isSomeServerDown
+    ? recovered
+    : recoverChainConfigs(chainsWithSlots, reports, configsInTree)
   if (doubts.length > 0) return false
   const generation = (options.generation ?? 0) + 1
-  await writeRecoveredClusterState(client, old, {
+  await writeRecoveredClusterState(client, oldTree, {
     options: { ...options, generation },
     configurations: recovered.configurations,
   })

@@ -17,6 +17,7 @@ const SESSION_TIMEOUT_MS = 4000
 export function replaceCoordinator(cluster: SimCluster, old: string): () => boolean {
   const { name } = cluster.addCoordinator()
   cluster.start(name)
+  // In the syntax of ZooKeeper's `reconfig`. The simulated network ignores the ports.
   const change = {
     joining: `server.${parseMemberNumber(name)}=${name}:1:1001;${name}:1`,
     leaving: String(parseMemberNumber(old)),

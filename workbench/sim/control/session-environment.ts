@@ -28,33 +28,30 @@ const NO_LINK: CoordinatorSocket = { write: () => {}, destroy: () => {} }
  * crash). A promise callback may still run just after the crash, and must not affect the next incarnation. So
  * this class ignores all calls once its incarnation has ended.
  */
-export class SimIncarnationTimersAndLinks {
-  readonly #processAndNetwork: SimProcessAndNetwork
+export class SimIncarnation {
+  readonly #process: SimProcess
+  readonly #network: Network
   readonly #incarnation: number
 
-  constructor(processAndNetwork: SimProcessAndNetwork) {
-    this.#processAndNetwork = processAndNetwork
-    this.#incarnation = processAndNetwork.process.incarnation
+  constructor({ process, network }: SimProcessAndNetwork) {
+    this.#process = process
+    this.#network = network
+    this.#incarnation = process.incarnation
   }
 
   get isOver(): boolean {
-    return (
-      !this.#processAndNetwork.process.alive ||
-      this.#processAndNetwork.process.incarnation !== this.#incarnation
-    )
+    return !this.#process.alive || this.#process.incarnation !== this.#incarnation
   }
 
   /** Timers that run by the process's own clock. */
   readonly timers: Timers = {
-    nowMs: () => this.#processAndNetwork.process.nowMs(),
-    after: (ms, run) =>
-      this.isOver ? NO_TIMER : this.#processAndNetwork.process.promiseTimers.after(ms, run),
-    every: (ms, run) =>
-      this.isOver ? NO_TIMER : this.#processAndNetwork.process.promiseTimers.every(ms, run),
+    nowMs: () => this.#process.nowMs(),
+    after: (ms, run) => (this.isOver ? NO_TIMER : this.#process.promiseTimers.after(ms, run)),
+    every: (ms, run) => (this.isOver ? NO_TIMER : this.#process.promiseTimers.every(ms, run)),
   }
 
   readonly onBug = (error: unknown): void => {
-    if (!this.isOver) this.#processAndNetwork.process.bug(error)
+    if (!this.isOver) this.#process.bug(error)
   }
 
   /**
@@ -62,15 +59,14 @@ export class SimIncarnationTimersAndLinks {
    * resolves or rejects promises. The timers and links of this class call it automatically.
    */
   promised(): void {
-    this.#processAndNetwork.process.kernel.scheduler.promised()
+    this.#process.kernel.scheduler.promised()
   }
 
   dial(host: string, events: CoordinatorSocketEvents): CoordinatorSocket {
     if (this.isOver) return NO_LINK
-    const { network, process } = this.#processAndNetwork
-    const link: SimConnectionEndpoint = network.dial(
-      process,
-      network.standIn(process.name, host),
+    const link: SimConnectionEndpoint = this.#network.dial(
+      this.#process,
+      this.#network.standIn(this.#process.name, host),
       COORDINATOR_CLIENT_LISTENER_NAME,
       {
         onOpen: () => events.onConnect(),
@@ -102,7 +98,7 @@ export class SimIncarnationTimersAndLinks {
  */
 export function createSimSessionEnvironment(
   processAndNetwork: SimProcessAndNetwork,
-  incarnation = new SimIncarnationTimersAndLinks(processAndNetwork),
+  incarnation = new SimIncarnation(processAndNetwork),
 ): SessionPlatform {
   return {
     timers: {

@@ -9,7 +9,7 @@ import { toHistoryId } from '../../../protocol/history.ts'
 import { checkRedundancyFirst } from '../rules/probation.ts'
 import { DEFAULT_SIM_CLUSTER_ID } from '../server/sim-data-server.ts'
 import { createSimControlPlaneEnvironment } from './control-environment.ts'
-import { SimIncarnationTimersAndLinks, type SimProcessAndNetwork } from './session-environment.ts'
+import { SimIncarnation, type SimProcessAndNetwork } from './session-environment.ts'
 
 type SimManagerOptions = Omit<ManagerOptions, 'coordinator'> & {
   /** Names of the coordinators' processes. */
@@ -22,17 +22,17 @@ type SimManagerOptions = Omit<ManagerOptions, 'coordinator'> & {
  * Runs the real chain manager in a simulated process, until that process ends. The process may be a
  * coordinator, as in production, or a separate one.
  */
-export class SimChainManager {
+export class SimManager {
   /** The cluster as this manager saw it in its last plan, or null if it has made none. */
   lastView: ManagerClusterView | null = null
-  readonly #incarnation: SimIncarnationTimersAndLinks
+  readonly #incarnation: SimIncarnation
   readonly #manager: Manager
 
   constructor(
     processAndNetwork: SimProcessAndNetwork,
     { coordinators, clusterId = DEFAULT_SIM_CLUSTER_ID, ...options }: SimManagerOptions,
   ) {
-    this.#incarnation = new SimIncarnationTimersAndLinks(processAndNetwork)
+    this.#incarnation = new SimIncarnation(processAndNetwork)
     const { process } = processAndNetwork
     const rng = process.rng.fork(`histories ${process.incarnation}`)
     this.#manager = new ManagerLoop(

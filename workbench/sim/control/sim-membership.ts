@@ -3,19 +3,19 @@ import type { ChainId, Incarnation, ServerId } from '../../../protocol/ids.ts'
 import { ClusterMembershipAgent } from '../../../server/data/membership/membership.ts'
 import type { MembershipOptions } from '../../../server/data/membership/membership-options.ts'
 import { createSimControlPlaneEnvironment } from './control-environment.ts'
-import { SimIncarnationTimersAndLinks, type SimProcessAndNetwork } from './session-environment.ts'
+import { SimIncarnation, type SimProcessAndNetwork } from './session-environment.ts'
 
 /**
  * Runs the real membership code of a data server (its session with the coordinators, and its lease) in a
  * simulated process, until that process ends.
  */
 export class SimMembershipAgent {
-  readonly #incarnation: SimIncarnationTimersAndLinks
+  readonly #incarnation: SimIncarnation
   readonly #membership: ClusterMembershipAgent
 
   /** @param options.coordinators - names of the coordinators' processes. */
   constructor(processAndNetwork: SimProcessAndNetwork, options: Omit<MembershipOptions, 'environment'>) {
-    this.#incarnation = new SimIncarnationTimersAndLinks(processAndNetwork)
+    this.#incarnation = new SimIncarnation(processAndNetwork)
     this.#membership = new ClusterMembershipAgent({
       ...options,
       environment: createSimControlPlaneEnvironment(processAndNetwork, this.#incarnation),

@@ -22,7 +22,7 @@ import { type DiskLatencyModel, SimDisk } from '../kernel/disk.ts'
 import { type MessageFaultRates, SimTransport } from '../kernel/transport.ts'
 import type { ObservedCoordinator } from '../observer/view.ts'
 import { acceptCoordinatorClient } from './client-socket.ts'
-import { type RaftPeerMessageCodec, SimRaftPeerTransport, unpackRaftPeerMessages } from './peers.ts'
+import { type RaftPeerMessageCodec, SimRaftPeerTransport, unpackRaftPeerMessages } from './peer-transport.ts'
 import { createSimSecrets } from './sim-secrets.ts'
 import { CorruptSimSnapshotError, SimSnapshotStorage } from './snapshot-storage.ts'
 

@@ -2,6 +2,8 @@ import type { EnsembleCrypto, EnsembleIdentity } from '../../../coordinator/proc
 import type { Rng } from '../kernel/rng.ts'
 
 const PASSWORD_BYTES = 16
+const GOLDEN_RATIO_32 = 0x9e3779b1
+const FNV_PRIME = 0x01000193
 
 /**
  * Insecure replacements for the cryptography: seeded random numbers and a trivial hash. They are good enough
@@ -23,9 +25,9 @@ export function createSimSecrets(rng: Rng): EnsembleCrypto {
 function passwordOf({ secret }: EnsembleIdentity, session: bigint): Uint8Array {
   const low = Number(BigInt.asUintN(32, session))
   const high = Number(BigInt.asUintN(32, session >> 32n))
-  let hash = low ^ Math.imul(high, 0x9e3779b1)
+  let hash = low ^ Math.imul(high, GOLDEN_RATIO_32)
   return secret.slice(0, PASSWORD_BYTES).map((byte) => {
-    hash = Math.imul(hash ^ byte, 0x01000193)
+    hash = Math.imul(hash ^ byte, FNV_PRIME)
     return hash >>> 24
   })
 }

@@ -58,8 +58,8 @@ export class SimSnapshotStorage implements SnapshotStore {
   write(meta: SnapshotMeta, parts: readonly Uint8Array[], done: (error: Error | null) => void): void {
     const { process } = this.#disk
     const bytes = withChecksum(parts)
-    const us = this.#disk.fsyncUs() + (bytes.length / BYTES_PER_US) * this.#disk.slowness
-    process.timers.after(us / 1000, () => {
+    const durationUs = this.#disk.fsyncUs() + (bytes.length / BYTES_PER_US) * this.#disk.slowness
+    process.timers.after(durationUs / 1000, () => {
       try {
         this.#publish({ meta, bytes })
         done(null)
@@ -83,10 +83,10 @@ export class SimSnapshotStorage implements SnapshotStore {
     offset: wantedOffset,
     bytesMax,
   }: Parameters<SnapshotStore['read']>[0]): SnapshotChunkFromDisk | null {
-    const same = wanted === null ? undefined : this.#stored.find(({ meta }) => isSame(meta, wanted))
-    const found = same ?? this.#stored[0]
+    const requested = wanted === null ? undefined : this.#stored.find(({ meta }) => isSame(meta, wanted))
+    const found = requested ?? this.#stored[0]
     if (found === undefined) return null
-    const offset = same === undefined ? 0 : wantedOffset
+    const offset = requested === undefined ? 0 : wantedOffset
     const bytes = found.bytes.slice(offset, offset + bytesMax)
     return { meta: found.meta, offset, bytes, done: offset + bytes.length >= found.bytes.length }
   }
@@ -94,9 +94,9 @@ export class SimSnapshotStorage implements SnapshotStore {
   stage({ offset, bytes }: SnapshotChunkFromDisk): void {
     this.#throwIfDiskFull()
     if (offset === 0) this.#staged = []
-    const staged = this.#staged?.reduce((sum, part) => sum + part.length, 0)
-    if (this.#staged === null || staged !== offset)
-      throw new RangeError(`part of a snapshot at ${offset}, staged ${staged ?? 'nothing'}`)
+    const stagedBytes = this.#staged?.reduce((sum, part) => sum + part.length, 0)
+    if (this.#staged === null || stagedBytes !== offset)
+      throw new RangeError(`part of a snapshot at ${offset}, staged ${stagedBytes ?? 'nothing'}`)
     this.#staged.push(bytes)
   }
 

@@ -1,12 +1,13 @@
 /** Damages rows in the stores of data servers, and follows them until the damage is gone. */
 import { SLOT_HANDOVER_KEY, SLOT_MOVE_STATE_KEY } from '../../../chain/extensions/slots/slot-records.ts'
 import { isRowLost } from '../../../chain/recovery/damage.ts'
-import { findMember, lastMembersOf } from '../../../protocol/chain-config.ts'
+import { findMember } from '../../../protocol/chain-config.ts'
 import type { ChainId, RowId } from '../../../protocol/ids.ts'
-import type { FaultInjectorClusterAccess } from '../cluster-faults.ts'
+import type { ClusterFaults } from '../cluster-faults.ts'
 import type { Rng } from '../kernel/rng.ts'
 import type { RowDamageKind } from '../server/damageable-store.ts'
 import type { SimDataServer } from '../server/sim-data-server.ts'
+import { isOnlyLastMember } from './fault-atlas.ts'
 
 const POLL_US = 100_000
 /** Half of the damage hits one of the newest rows or a record of a slot move, because those are in use. */
@@ -18,15 +19,15 @@ interface Damage {
   readonly server: SimDataServer
   readonly chain: ChainId
   readonly kind: RowDamageKind
-  readonly foundAtUs: number
+  readonly detectedByUs: number
 }
 
 export class DamagedRows {
   /** Set when the faults are over. Undetected damage is then reported, as the next scrub would do. */
   isHealing = false
-  readonly #cluster: FaultInjectorClusterAccess
+  readonly #cluster: ClusterFaults
 
-  constructor(cluster: FaultInjectorClusterAccess) {
+  constructor(cluster: ClusterFaults) {
     this.#cluster = cluster
   }
 
@@ -50,10 +51,10 @@ export class DamagedRows {
     if (server.stores.size === 0) return false
     const { atlas, scheduler } = this.#cluster
     const chain = rng.pick([...server.stores.keys()])
-    const damage = { server, chain, kind, foundAtUs: scheduler.nowUs + hiddenMs * 1000 }
+    const damage = { server, chain, kind, detectedByUs: scheduler.nowUs + hiddenMs * 1000 }
     const row = this.#damageOne(damage, null, rng)
     if (row === null) return false
-    if (!atlas.isRepairedAlone(kind) || rng.chance(0.5)) return true
+    if (!atlas.isRepairedInPlace(kind) || rng.chance(0.5)) return true
     for (const { server: name } of this.#cluster.config(chain)?.members ?? []) {
       const other = this.#cluster.repairableServer(name)
       if (other === undefined || other === server || !atlas.mayDamage(other, kind)) continue
@@ -68,11 +69,13 @@ export class DamagedRows {
     const store = server.stores.get(chain)
     if (store === undefined) return null
     const rows: RowId[] = kind === 'session' ? store.sessionsToDamage.reverse() : store.keysToDamage(kind)
-    const mayAdd = store.damage === 'item' && this.#cluster.atlas.isRepairedAlone(kind)
-    if (rows.length === 0 || (store.damage !== null && !mayAdd)) return null
-    const records = rows.filter((one) => one === SLOT_HANDOVER_KEY || one === SLOT_MOVE_STATE_KEY)
+    const mayAddDamage = store.damage === 'item' && this.#cluster.atlas.isRepairedInPlace(kind)
+    if (rows.length === 0 || (store.damage !== null && !mayAddDamage)) return null
+    const slotMoveRecords = rows.filter((one) => one === SLOT_HANDOVER_KEY || one === SLOT_MOVE_STATE_KEY)
     const rowsInUse =
-      kind === 'item' && records.length > 0 && rng.chance(0.5) ? records : rows.slice(0, NEWEST_ROWS)
+      kind === 'item' && slotMoveRecords.length > 0 && rng.chance(0.5)
+        ? slotMoveRecords
+        : rows.slice(0, NEWEST_ROWS)
     const row = rows.find((one) => one === wanted) ?? rng.pick(rng.chance(0.5) ? rowsInUse : rows)
     server.process.note('damaged row', () => `${chain} ${kind} ${JSON.stringify(row)}`)
     store.wasTamperedWith = true
@@ -86,7 +89,7 @@ export class DamagedRows {
    * Reports the damage to its server when that is due, and acts as the operator if no member can repair it.
    */
   #pollUntilRepaired(damage: Damage, row: RowId): void {
-    const { server, chain, foundAtUs } = damage
+    const { server, chain, detectedByUs } = damage
     const { scheduler, atlas } = this.#cluster
     const store = server.stores.get(chain)
     const config = this.#cluster.config(chain)
@@ -97,18 +100,19 @@ export class DamagedRows {
     if (store.damage === 'skipped' && typeof row === 'string')
       atlas.onRowMissing(row, scheduler.nowUs + POLL_US)
 
-    const isDetectionDue = this.isHealing || scheduler.nowUs >= foundAtUs
+    const isDetectionDue = this.isHealing || scheduler.nowUs >= detectedByUs
     const replica = server.replicas?.get(chain)
-    const isValue = store.damagedValues.has(row)
+    const isValueDamaged = store.damagedValues.has(row)
     const hasOtherDamage = store.damage !== null && store.damage !== 'item'
-    const isUnnoticed = isValue ? replica?.damagedRows.has(row) !== true : hasOtherDamage
-    if (isDetectionDue && isUnnoticed && !isMarked && server.process.alive)
-      server.process.run(() => store.onDamage('a row is damaged', { key: null, row: isValue ? row : null }))
+    const isUndetected = isValueDamaged ? replica?.damagedRows.has(row) !== true : hasOtherDamage
+    if (isDetectionDue && isUndetected && !isMarked && server.process.alive)
+      server.process.run(() =>
+        store.onDamage('a row is damaged', { key: null, row: isValueDamaged ? row : null }),
+      )
 
     // There may be no intact copy left. An operator can then overwrite a key, but cannot restore a missing
     // row.
-    const isOnlyLastMember = lastMembersOf(config).join() === server.id
-    if (isOnlyLastMember) {
+    if (isOnlyLastMember(config, server)) {
       if (replica?.lacksRows)
         atlas.suspension ??= `${server.name} lacks a row, and is the only last member of ${chain}`
       else if (isDetectionDue && store.damage !== 'position') store.mend()

@@ -1,13 +1,7 @@
 import type { Rng } from '../kernel/rng.ts'
-import { type FaultGeneratorOptions, generateOldTermLeaderFault } from './generate-plan.ts'
+import { type FaultGeneratorOptions, generateOldLeaderFault } from './generate-plan.ts'
 import type { FaultKind } from './kinds.ts'
-import type {
-  Fault,
-  FaultPlan,
-  FaultTargetSelector,
-  ScheduledFault,
-  SimNetworkDiskClockSettings,
-} from './plan.ts'
+import type { Fault, FaultPlan, FaultTargetSelector, ScheduledFault, SimEnvironment } from './plan.ts'
 
 /**
  * Draws an election storm: a run with only coordinators and their clients, and several faults per election.
@@ -17,13 +11,13 @@ import type {
 export function generateElectionStormPlan(rng: Rng, options: FaultGeneratorOptions): FaultPlan {
   const context: DrawContext = {
     rng: rng.fork('storm'),
-    names: options.coordinators,
+    coordinators: options.coordinators,
     durationMs: options.durationMs,
   }
   const { seed, durationMs, clients } = options
   const actions = drawScriptedFaults(rng.fork('scenes'), options)
   // Scripted scenarios need quiet periods, so random faults are rare in a run that has them.
-  actions.push(...drawRandomFaults(context, actions.length > 0 ? [2_000, 20_000] : [60, 1_500]))
+  actions.push(...drawRandomFaults(context, actions.length > 0 ? RARE_FAULT_GAP_MS : FREQUENT_FAULT_GAP_MS))
   actions.sort((a, b) => a.atMs - b.atMs)
   const environment = drawEnvironment(rng.fork('environment'))
   return { seed, durationMs, clients, kinds: KINDS, storm: true, environment, actions }
@@ -43,9 +37,12 @@ const KINDS: readonly FaultKind[] = [...RANDOM_FAULT_KINDS, 'elections']
 /** Faults begin only in this share of a run. The rest is left for recovery. */
 const FAULT_PERIOD_SHARE = 0.95
 
+const RARE_FAULT_GAP_MS = [2_000, 20_000] as const
+const FREQUENT_FAULT_GAP_MS = [60, 1_500] as const
+
 interface DrawContext {
   readonly rng: Rng
-  readonly names: readonly string[]
+  readonly coordinators: readonly string[]
   readonly durationMs: number
 }
 
@@ -66,16 +63,16 @@ function drawScenarios(rng: Rng, durationMs: number): ScheduledFault[] {
 }
 
 function drawScenario(rng: Rng, atMs: number): ScheduledFault[] {
-  if (rng.chance(0.7)) return [{ kind: 'elections', atMs, fault: generateOldTermLeaderFault(rng) }]
+  if (rng.chance(0.7)) return [{ kind: 'elections', atMs, fault: generateOldLeaderFault(rng) }]
   // Pause the Raft leader, so that a new leader is elected and commits entries. When the old leader resumes,
   // its clients' requests reach it before it learns of the new leader (Raft §8).
   const target: FaultTargetSelector = { role: 'leader' }
-  const asleepMs = rng.scale(400, 2_500)
+  const pauseMs = rng.scale(400, 2_500)
   const shape = { type: 'alone', target, clientsToo: false } as const
-  const forMs = asleepMs + rng.scale(200, 1_000)
+  const forMs = pauseMs + rng.scale(200, 1_000)
   return [
     { kind: 'partition', atMs, fault: { type: 'partition', shape, forMs } },
-    { kind: 'pause', atMs, fault: { type: 'pause', target, forMs: asleepMs } },
+    { kind: 'pause', atMs, fault: { type: 'pause', target, forMs: pauseMs } },
   ]
 }
 
@@ -103,29 +100,32 @@ function drawDuplicatedMessages(
   return actions
 }
 
-function drawRandomFaults(context: DrawContext, gaps: readonly [number, number]): ScheduledFault[] {
+function drawRandomFaults(context: DrawContext, gapRangeMs: readonly [number, number]): ScheduledFault[] {
   const { rng, durationMs } = context
-  const gapMs = rng.scale(...gaps)
+  const gapMs = rng.scale(...gapRangeMs)
   const kinds = RANDOM_FAULT_KINDS.filter(() => rng.chance(0.6))
   const actions: ScheduledFault[] = []
   if (kinds.length === 0) return actions
   for (let atMs = 0; ; ) {
+    // Exponentially distributed gaps make the faults a Poisson process.
     atMs += -Math.log(1 - rng.fraction()) * gapMs
     if (atMs > durationMs * FAULT_PERIOD_SHARE) return actions
     const kind = rng.pick(kinds)
-    actions.push({ kind, atMs: Math.round(atMs), fault: FAULTS[kind](context) })
+    actions.push({ kind, atMs: Math.round(atMs), fault: DRAW_FAULT_BY_KIND[kind](context) })
   }
 }
 
 /** Draws the coordinator that a fault hits. It is the Raft leader more than half of the time. */
-function drawTargetCoordinator({ rng, names }: DrawContext): FaultTargetSelector {
-  return rng.chance(0.55) ? { role: 'leader' } : { role: 'process', name: rng.pick(names) }
+function drawTargetCoordinator({ rng, coordinators }: DrawContext): FaultTargetSelector {
+  return rng.chance(0.55) ? { role: 'leader' } : { role: 'process', name: rng.pick(coordinators) }
 }
 
 /** Draws the duration of a fault: from less than one election to a few elections. */
 const drawDurationMs = ({ rng }: DrawContext) => rng.scale(20, 3_000)
 
-const FAULTS: { readonly [K in (typeof RANDOM_FAULT_KINDS)[number]]: (context: DrawContext) => Fault } = {
+const DRAW_FAULT_BY_KIND: {
+  readonly [K in (typeof RANDOM_FAULT_KINDS)[number]]: (context: DrawContext) => Fault
+} = {
   crash: (context) => ({
     type: 'crash',
     targets: [drawTargetCoordinator(context)],
@@ -173,7 +173,7 @@ const FAULTS: { readonly [K in (typeof RANDOM_FAULT_KINDS)[number]]: (context: D
   }),
 }
 
-function drawEnvironment(rng: Rng): SimNetworkDiskClockSettings {
+function drawEnvironment(rng: Rng): SimEnvironment {
   const latency = rng.scale(500, 20_000)
   const sync = rng.scale(100, 3_000)
   return {

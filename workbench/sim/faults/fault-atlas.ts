@@ -1,10 +1,10 @@
 /**
- * Decides whose files may be damaged, like TigerBeetle's fault atlas. The store promises to survive one
+ * Decides whose files may be damaged, like TigerBeetle's fault atlas. The store guarantees to survive one
  * damaged server at a time. So a second server may be damaged only when the first is repaired and serves
  * again, or when no chain relies on it. The exception: values may be damaged at several servers at once, if
  * their chains repair single rows.
  *
- * The promise is suspended while a chain runs with a single member (docs/using/GUARANTEES.md), so the atlas
+ * The guarantee is suspended while a chain runs with a single member (docs/using/GUARANTEES.md), so the atlas
  * never damages such a member. If a damaged member later becomes the only one, the run cannot be checked.
  */
 import {
@@ -26,10 +26,15 @@ interface AtlasCluster {
 }
 
 /** Ends a run in which the only member of a chain may have lost acknowledged writes. */
-export class PromiseSuspended extends Error {}
+export class GuaranteeSuspended extends Error {}
+
+export function isOnlyLastMember(config: ChainConfig, server: SimDataServer): boolean {
+  const lastMembers = lastMembersOf(config)
+  return lastMembers.length === 1 && lastMembers[0] === server.id
+}
 
 export class FaultAtlas {
-  /** Why the promise is suspended, or null while it holds. */
+  /** Why the guarantee is suspended, or null while it holds. */
   suspension: string | null = null
   readonly #cluster: AtlasCluster
   /** The servers that have lost files, each with the chains that it has not joined again since. */
@@ -50,25 +55,28 @@ export class FaultAtlas {
    * (docs/using/GUARANTEES.md).
    */
   wasMissingSince(key: Key, sinceUs: number): boolean {
-    return (this.#missingUntilUs.get(key) ?? -1) >= sinceUs
+    const untilUs = this.#missingUntilUs.get(key)
+    return untilUs !== undefined && untilUs >= sinceUs
   }
 
   /** Whether every chain repairs this kind of damage without a rebuild of its member. */
-  isRepairedAlone(kind: RowDamageKind | null): boolean {
+  isRepairedInPlace(kind: RowDamageKind | null): boolean {
     const { shape } = this.#cluster
     const isChain = shape.replication === 'craq' || shape.replication === 'chain'
     return (kind === 'item' || kind === 'session') && isChain
   }
 
   /**
-   * Whether the files of this server may be damaged now. @param kind - null unless a row is to be damaged.
+   * Whether the files of this server may be damaged now.
+   *
+   * @param kind - null unless a row is to be damaged.
    */
   mayDamage(server: SimDataServer, kind: RowDamageKind | null = null): boolean {
     const { chains, servers } = this.#cluster
-    const ignoresValues = this.isRepairedAlone(kind)
+    const ignoresValues = this.isRepairedInPlace(kind)
     return chains.every((chain) => {
       const config = this.#cluster.config(chain)
-      if (config === null || lastMembersOf(config).join() === server.id) return false
+      if (config === null || isOnlyLastMember(config, server)) return false
       const isReliedOn = ({ id }: SimDataServer) =>
         lastMembersOf(config).includes(id) || findMember(config, id) !== null || config.joining?.server === id
       return !servers.some(
@@ -104,7 +112,7 @@ export class FaultAtlas {
         const member = findMember(config, server.id)
         const isRunning = member?.serving && member.incarnation === server.server?.replicas.incarnation
         if (isRunning && servingMembers(config).length > 1) chains.delete(chain)
-        else if (lastMembersOf(config).join() === server.id)
+        else if (isOnlyLastMember(config, server))
           this.suspension ??= `${server.name} has lost files, and is the only last member of ${chain}`
       }
       if (chains.size === 0) this.#chainsToRejoin.delete(server)

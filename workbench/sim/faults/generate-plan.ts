@@ -15,7 +15,7 @@ import type {
   FaultTargetSelector,
   NetworkPartitionShape,
   ScheduledFault,
-  SimNetworkDiskClockSettings,
+  SimEnvironment,
 } from './plan.ts'
 
 export interface FaultGeneratorOptions {
@@ -80,7 +80,8 @@ export function generateFaultPlan(rng: Rng, options: FaultGeneratorOptions): Fau
       : withoutConflictingKinds(drawn, rng.fork('losses'), options.kinds === undefined ? LOSS_SHARE : 1)
   const environment = drawEnvironment({ ...context, rng: rng.fork('environment') }, kinds)
   const actions: ScheduledFault[] = []
-  for (const kind of kinds) actions.push(...drawKind({ ...context, rng: rng.fork(kind) }, kind, kinds.length))
+  for (const kind of kinds)
+    actions.push(...drawFaultsOfKind({ ...context, rng: rng.fork(kind) }, kind, kinds.length))
   if (kinds.includes('crash') || kinds.includes('pause'))
     actions.push(...drawFollowUpFaults({ ...context, rng: rng.fork('aftershocks') }, kinds, actions))
   if (kinds.includes('full-disk'))
@@ -172,7 +173,7 @@ const MEAN_GAP_RANGES_MS: { readonly [K in FaultKind]: readonly [number, number]
   'lossy-power-cut': [4_000, 20_000],
 }
 
-function drawKind(context: DrawContext, kind: FaultKind, kindCount: number): ScheduledFault[] {
+function drawFaultsOfKind(context: DrawContext, kind: FaultKind, kindCount: number): ScheduledFault[] {
   const { rng, durationMs, faultsPerSecond } = context
   const gapMs =
     faultsPerSecond === undefined
@@ -185,7 +186,7 @@ function drawKind(context: DrawContext, kind: FaultKind, kindCount: number): Sch
   for (;;) {
     atMs += -Math.log(1 - rng.fraction()) * gapMs
     if (atMs > durationMs * FAULT_PERIOD_SHARE) return actions
-    actions.push({ kind, atMs: Math.round(atMs), fault: FAULTS[kind](context) })
+    actions.push({ kind, atMs: Math.round(atMs), fault: DRAW_FAULT_BY_KIND[kind](context) })
   }
 }
 
@@ -206,7 +207,8 @@ function drawFollowUpFaults(
     if (!rng.chance(share)) continue
     const kind = rng.pick(followUpKinds)
     const at = Math.round(atMs + rng.scale(1, 3_000))
-    if (at < durationMs * FAULT_PERIOD_SHARE) scheduled.push({ kind, atMs: at, fault: FAULTS[kind](context) })
+    if (at < durationMs * FAULT_PERIOD_SHARE)
+      scheduled.push({ kind, atMs: at, fault: DRAW_FAULT_BY_KIND[kind](context) })
   }
   return scheduled
 }
@@ -243,7 +245,7 @@ function lastingFaults(context: DrawContext, kinds: readonly FaultKind[]): Sched
   const lasting = kinds.filter((kind) => POSSIBLY_PERMANENT_FAULT_KINDS.includes(kind))
   return Array.from({ length: lasting.length === 0 ? 0 : rng.below(3) }, () => {
     const kind = rng.pick(lasting)
-    const fault = FAULTS[kind](context)
+    const fault = DRAW_FAULT_BY_KIND[kind](context)
     const atMs = Math.floor(durationMs * (0.9 + 0.05 * rng.fraction()))
     return { kind, atMs, fault: 'forMs' in fault ? { ...fault, forMs: Math.ceil(durationMs) } : fault }
   })
@@ -258,16 +260,16 @@ const drawMs = ({ rng }: DrawContext, from: number, to: number) => rng.scale(fro
 function anyNode(context: DrawContext): FaultTargetSelector {
   const { rng, coordinators, servers } = context
   if (rng.chance(0.5)) return { role: 'process', name: rng.pick([...coordinators, ...servers]) }
-  return rng.chance(0.7) ? inChain(context) : inEnsemble(context)
+  return rng.chance(0.7) ? anyMember(context) : anyCoordinator(context)
 }
 
 function anyServer(context: DrawContext): FaultTargetSelector {
   return context.rng.chance(0.5)
     ? { role: 'process', name: context.rng.pick(context.servers) }
-    : inChain(context)
+    : anyMember(context)
 }
 
-function inChain({ rng, chains, servers }: DrawContext, role = rng.pick(POSITIONS)): FaultTargetSelector {
+function anyMember({ rng, chains, servers }: DrawContext, role = rng.pick(POSITIONS)): FaultTargetSelector {
   return chains.length === 0
     ? { role: 'process', name: rng.pick(servers) }
     : { role, chain: rng.pick(chains) }
@@ -291,7 +293,7 @@ function twoMembers({ rng, chains }: DrawContext): FaultTargetSelector[] {
     .map((role) => ({ role, chain }))
 }
 
-const inEnsemble = ({ rng }: DrawContext): FaultTargetSelector => ({
+const anyCoordinator = ({ rng }: DrawContext): FaultTargetSelector => ({
   role: rng.pick(['leader', 'leader', 'follower', 'manager'] as const),
 })
 
@@ -306,7 +308,7 @@ function anyPair(context: DrawContext): readonly [FaultTargetSelector, FaultTarg
   const client = anyClient(context)
   const pairs: readonly (() => readonly [FaultTargetSelector, FaultTargetSelector])[] = [
     () => [anyNode(context), anyNode(context)],
-    () => [inChain(context), inChain(context)],
+    () => [anyMember(context), anyMember(context)],
     () => [{ role: 'leader' }, { role: 'follower' }],
     () => [
       { role: 'process', name: rng.pick(context.coordinators) },
@@ -320,7 +322,7 @@ function anyPair(context: DrawContext): readonly [FaultTargetSelector, FaultTarg
 
 const fromTo = ([from, to]: readonly [FaultTargetSelector, FaultTargetSelector]) => ({ from, to })
 
-const FAULTS: { readonly [K in FaultKind]: (context: DrawContext) => Fault } = {
+const DRAW_FAULT_BY_KIND: { readonly [K in FaultKind]: (context: DrawContext) => Fault } = {
   crash: (context) => ({ type: 'crash', targets: [anyNode(context)], downMs: [drawMs(context, 5, 15_000)] }),
   'crash-pair': (context) => ({
     type: 'crash',
@@ -329,7 +331,7 @@ const FAULTS: { readonly [K in FaultKind]: (context: DrawContext) => Fault } = {
   }),
   'crash-with-leader': (context) => ({
     type: 'crash',
-    targets: [inChain(context), { role: 'leader' }],
+    targets: [anyMember(context), { role: 'leader' }],
     downMs: [drawMs(context, 200, 15_000), drawMs(context, 200, 15_000)],
   }),
   vanish: (context) => ({ type: 'vanish', target: anyNode(context), forMs: drawMs(context, 200, 15_000) }),
@@ -338,7 +340,7 @@ const FAULTS: { readonly [K in FaultKind]: (context: DrawContext) => Fault } = {
   pause: (context) => ({ type: 'pause', target: anyNode(context), forMs: drawMs(context, 10, 500) }),
   'long-pause': (context) => ({
     type: 'pause',
-    target: context.rng.chance(0.4) ? inChain(context, 'asker') : anyNode(context),
+    target: context.rng.chance(0.4) ? anyMember(context, 'asker') : anyNode(context),
     forMs: Math.round(context.sessionTimeoutMs * (1.05 + 3 * context.rng.fraction())),
   }),
   stalls: (context) => ({
@@ -351,7 +353,7 @@ const FAULTS: { readonly [K in FaultKind]: (context: DrawContext) => Fault } = {
   suspend: (context) => ({ type: 'suspend', target: anyNode(context), forMs: drawMs(context, 20, 8_000) }),
   partition: (context) => ({
     type: 'partition',
-    shape: drawShape(context),
+    shape: drawPartitionShape(context),
     forMs: drawMs(context, 50, 20_000),
   }),
   'one-way': (context) => ({
@@ -364,7 +366,7 @@ const FAULTS: { readonly [K in FaultKind]: (context: DrawContext) => Fault } = {
   'server-cut': (context) => ({
     type: 'server-cut',
     target: anyServer(context),
-    ...(context.rng.chance(0.5) && { peer: inChain(context) }),
+    ...(context.rng.chance(0.5) && { peer: anyMember(context) }),
     mute: context.rng.pick(['out', 'in', 'both', 'both'] as const),
     forMs: drawMs(context, 300, 20_000),
   }),
@@ -376,7 +378,7 @@ const FAULTS: { readonly [K in FaultKind]: (context: DrawContext) => Fault } = {
   }),
   'held-acks': (context) => ({
     type: 'held-acks',
-    target: inChain(context, context.rng.pick(['head', 'head', 'middle'] as const)),
+    target: anyMember(context, context.rng.pick(['head', 'head', 'middle'] as const)),
     extraMs: drawMs(context, 20, 600),
     forMs: drawMs(context, 200, 5_000),
   }),
@@ -406,8 +408,8 @@ const FAULTS: { readonly [K in FaultKind]: (context: DrawContext) => Fault } = {
   }),
   'narrow-link': (context) => ({
     type: 'narrow-link',
-    from: context.rng.chance(0.5) ? anyClient(context) : inChain(context),
-    to: inChain(context),
+    from: context.rng.chance(0.5) ? anyClient(context) : anyMember(context),
+    to: anyMember(context),
     bytesPerSecond: context.rng.scale(500, 50_000),
     forMs: drawMs(context, 1_000, 20_000),
   }),
@@ -462,7 +464,7 @@ const FAULTS: { readonly [K in FaultKind]: (context: DrawContext) => Fault } = {
   }),
   'bit-rot': (context) => ({
     type: 'bit-rot',
-    target: context.rng.chance(0.6) ? anyServer(context) : inEnsemble(context),
+    target: context.rng.chance(0.6) ? anyServer(context) : anyCoordinator(context),
     // The server must stay down long enough to be replaced in its chains. Until it is replaced, the chains
     // may still need its disk, so the corruption would be skipped.
     downMs: drawMs(context, context.sessionTimeoutMs * 1.2, context.sessionTimeoutMs * 6),
@@ -486,7 +488,7 @@ const FAULTS: { readonly [K in FaultKind]: (context: DrawContext) => Fault } = {
   'clock-rate': (context) => ({
     type: 'clock-rate',
     target: anyNode(context),
-    rate: drawRate(context.rng),
+    rate: drawClockRate(context.rng),
   }),
   'wall-jump': (context) => ({
     type: 'wall-jump',
@@ -516,7 +518,7 @@ const FAULTS: { readonly [K in FaultKind]: (context: DrawContext) => Fault } = {
     model: drawMessageFaultRates(context.rng),
     forMs: drawMs(context, 500, 20_000),
   }),
-  elections: ({ rng }) => generateOldTermLeaderFault(rng),
+  elections: ({ rng }) => generateOldLeaderFault(rng),
   operator: (context) =>
     context.rng.chance(0.2)
       ? { type: 'add-server' }
@@ -574,7 +576,7 @@ const FAULTS: { readonly [K in FaultKind]: (context: DrawContext) => Fault } = {
   'client-clock': (context) => ({
     type: 'clock-rate',
     target: anyClient(context),
-    rate: drawRate(context.rng),
+    rate: drawClockRate(context.rng),
   }),
   'drift-beyond': (context) => ({
     type: 'clock-rate',
@@ -612,9 +614,9 @@ function moveHead({ rng, chains, servers }: DrawContext): Fault {
  * queries to it.
  */
 const drawServerToDrain = (context: DrawContext): FaultTargetSelector =>
-  context.rng.chance(0.6) ? inChain(context, 'tail') : anyServer(context)
+  context.rng.chance(0.6) ? anyMember(context, 'tail') : anyServer(context)
 
-function drawShape(context: DrawContext): NetworkPartitionShape {
+function drawPartitionShape(context: DrawContext): NetworkPartitionShape {
   const { rng } = context
   const order = rng.below(1_000_000)
   const share = roundForReading(0.2 + 0.6 * rng.fraction())
@@ -629,24 +631,24 @@ function drawShape(context: DrawContext): NetworkPartitionShape {
 }
 
 function drawMessageFaultRates(rng: Rng): MessageFaultRates {
-  const sometimes = (most: number) => (rng.chance(0.7) ? roundForReading(most * rng.fraction()) : 0)
+  const drawShare = (max: number) => (rng.chance(0.7) ? roundForReading(max * rng.fraction()) : 0)
   return {
-    duplicate: sometimes(0.3),
-    late: sometimes(0.3),
+    duplicate: drawShare(0.3),
+    late: drawShare(0.3),
     lateUs: rng.scale(1_000, 3_000_000),
-    lose: sometimes(0.3),
+    lose: drawShare(0.3),
   }
 }
 
 function drawEnvironment(
   { rng, coordinators, servers }: DrawContext,
   kinds: readonly FaultKind[],
-): SimNetworkDiskClockSettings {
+): SimEnvironment {
   const latency = rng.scale(50, 20_000)
   const sync = rng.scale(20, 10_000)
   const clockRates: Record<string, number> = {}
   if (kinds.includes('clock-rate'))
-    for (const name of [...coordinators, ...servers]) clockRates[name] = drawRate(rng)
+    for (const name of [...coordinators, ...servers]) clockRates[name] = drawClockRate(rng)
   return {
     latencyUs: [latency, Math.round(latency * (1 + 4 * rng.fraction()))],
     slowMessageShare: rng.pick([0, 0.01, 0.1]),
@@ -662,18 +664,18 @@ function drawEnvironment(
  * bound`, so it is safe if no clock runs more than `1 / (1 - bound)` times as fast as another. One clock may
  * be slow while another is fast. So each may be off by a little less than half of the bound.
  */
-function drawRate(rng: Rng): number {
-  const most = 0.47 * DRIFT_BOUND
+function drawClockRate(rng: Rng): number {
+  const max = 0.47 * DRIFT_BOUND
   // Prefer the extreme rates, because they expose bugs.
-  const off = rng.chance(0.4) ? rng.pick([-1, 1]) : 2 * rng.fraction() - 1
-  return roundForReading(1 + most * off)
+  const deviation = rng.chance(0.4) ? rng.pick([-1, 1]) : 2 * rng.fraction() - 1
+  return roundForReading(1 + max * deviation)
 }
 
 /** Rounds to few digits, so that a plan is easy to read. */
 const roundForReading = (value: number) => Math.round(value * 10_000) / 10_000
 
-/** Draws the parameters of the `OldTermLeaderScenario` scenario. */
-export function generateOldTermLeaderFault(rng: Rng): Fault {
+/** Draws the parameters of the `OldLeaderScenario`. */
+export function generateOldLeaderFault(rng: Rng): Fault {
   return {
     type: 'old-leader',
     meanwhile: rng.pick(['commits', 'nothing'] as const),

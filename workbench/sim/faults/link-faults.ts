@@ -1,4 +1,6 @@
-import type { Network } from '../kernel/network.ts'
+import { linkKey, type Network } from '../kernel/network.ts'
+
+type Link = readonly [from: string, to: string]
 
 /**
  * Tracks network cuts and delays, which may overlap. A link between two processes recovers only when all its
@@ -14,47 +16,47 @@ export class LinkFaultTracker {
     this.#network = network
   }
 
-  /** Messages from the first process of each pair do not reach the second from now on. */
-  cut(pairs: readonly (readonly [string, string])[]): void {
-    for (const [a, b] of pairs) {
-      const count = this.#cutCounts.get(`${a}>${b}`) ?? 0
-      this.#cutCounts.set(`${a}>${b}`, count + 1)
-      if (count === 0) this.#network.cut(a, b)
+  /** Messages on these links do not arrive from now on. */
+  cut(links: readonly Link[]): void {
+    for (const [from, to] of links) {
+      const count = this.#cutCounts.get(linkKey(from, to)) ?? 0
+      this.#cutCounts.set(linkKey(from, to), count + 1)
+      if (count === 0) this.#network.cut(from, to)
     }
   }
 
-  /** Ends one cut of each pair. */
-  restore(pairs: readonly (readonly [string, string])[]): void {
-    for (const [a, b] of pairs) {
-      const left = (this.#cutCounts.get(`${a}>${b}`) ?? 1) - 1
-      if (left > 0) this.#cutCounts.set(`${a}>${b}`, left)
+  /** Ends one cut of each link. */
+  restore(links: readonly Link[]): void {
+    for (const [from, to] of links) {
+      const left = (this.#cutCounts.get(linkKey(from, to)) ?? 1) - 1
+      if (left > 0) this.#cutCounts.set(linkKey(from, to), left)
       else {
-        this.#cutCounts.delete(`${a}>${b}`)
-        this.#network.heal(a, b)
+        this.#cutCounts.delete(linkKey(from, to))
+        this.#network.heal(from, to)
       }
     }
   }
 
   slow(from: string, to: string, factor: number): void {
-    this.#slowdownCounts.set(`${from}>${to}`, (this.#slowdownCounts.get(`${from}>${to}`) ?? 0) + 1)
+    this.#slowdownCounts.set(linkKey(from, to), (this.#slowdownCounts.get(linkKey(from, to)) ?? 0) + 1)
     this.#network.slow(from, to, factor)
   }
 
   endSlow(from: string, to: string): void {
-    const left = (this.#slowdownCounts.get(`${from}>${to}`) ?? 1) - 1
-    if (left > 0) this.#slowdownCounts.set(`${from}>${to}`, left)
+    const left = (this.#slowdownCounts.get(linkKey(from, to)) ?? 1) - 1
+    if (left > 0) this.#slowdownCounts.set(linkKey(from, to), left)
     else {
-      this.#slowdownCounts.delete(`${from}>${to}`)
+      this.#slowdownCounts.delete(linkKey(from, to))
       this.#network.slow(from, to, 1)
     }
   }
 
-  /** Adds a time to the latency from the first process of each pair to the second. It may be negative. */
-  delay(pairs: readonly (readonly [string, string])[], us: number): void {
-    for (const [a, b] of pairs) {
-      const extraUs = (this.#extraUs.get(`${a}>${b}`) ?? 0) + us
-      this.#extraUs.set(`${a}>${b}`, extraUs)
-      this.#network.delay(a, b, extraUs)
+  /** Adds a time to the latency of each link. It may be negative. */
+  delay(links: readonly Link[], us: number): void {
+    for (const [from, to] of links) {
+      const extraUs = (this.#extraUs.get(linkKey(from, to)) ?? 0) + us
+      this.#extraUs.set(linkKey(from, to), extraUs)
+      this.#network.delay(from, to, extraUs)
     }
   }
 

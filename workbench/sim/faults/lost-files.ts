@@ -19,14 +19,16 @@ export type CopyOfFiles = ReturnType<SimDataServer['copyFiles']>
 /** @param copy - the old copy that is put back, if the loss needs one. */
 export function loseFiles(server: SimDataServer, loss: FileLoss, copy: CopyOfFiles, rng: Rng): void {
   server.process.note(loss)
-  const extent = () => rng.pick(['kept', 'lost'] as const)
+  const drawExtentFileFate = () => rng.pick(['kept', 'lost'] as const)
   switch (loss) {
     case 'cut-log':
-      return server.damageLog((log) => log.cutLogShort(rng.pick([rng.fraction(), 0.9, 0.99]), extent()))
+      return server.damageLog((log) =>
+        log.cutLogShort(rng.pick([rng.fraction(), 0.9, 0.99]), drawExtentFileFate()),
+      )
     case 'rotten-log':
       return server.damageLog((log) => log.flipLogBit('anywhere'))
     case 'delete-log':
-      return server.damageLog((log) => log.deleteLog(extent()))
+      return server.damageLog((log) => log.deleteLog(drawExtentFileFate()))
     case 'delete-stores':
       for (const store of server.stores.values()) store.wipe()
       return

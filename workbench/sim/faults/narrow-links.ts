@@ -1,8 +1,10 @@
 /** Links of low bandwidth to and from data servers. A message waits until the bytes before it have passed. */
+
 import type { MessageBatch } from '../../../protocol/codec/batch.ts'
 import { encodePeerPayloads } from '../../../protocol/codec/chain-codec.ts'
 import { encodeClientPayloads, encodeServerToClientPayloads } from '../../../protocol/codec/client-codec.ts'
 import { FRAME_HEADER_BYTES } from '../../../protocol/frame.ts'
+import { linkKey } from '../kernel/network.ts'
 import type { TransmissionCostModel } from '../kernel/network-model.ts'
 import type { VirtualTimeScheduler } from '../kernel/scheduler.ts'
 import { DATA_SERVER_LISTENER_NAME } from '../server/sim-data-server.ts'
@@ -26,14 +28,14 @@ export class NarrowLinks implements TransmissionCostModel {
 
   /** Narrows one direction of a link. @returns false if it is narrow already. */
   narrow(from: string, to: string, bytesPerSecond: number): boolean {
-    const pair = `${from}>${to}`
+    const pair = linkKey(from, to)
     if (this.#links.has(pair)) return false
     this.#links.set(pair, { bytesPerUs: bytesPerSecond / 1e6, waiting: [], sentBytes: 0, freeAtUs: 0 })
     return true
   }
 
   widen(from: string, to: string): void {
-    this.#widen(`${from}>${to}`)
+    this.#widen(linkKey(from, to))
   }
 
   widenAll(): void {
@@ -75,7 +77,7 @@ export class NarrowLinks implements TransmissionCostModel {
   }
 
   #link(from: string, to: string): Link | undefined {
-    return this.#links.size === 0 ? undefined : this.#links.get(`${from}>${to}`)
+    return this.#links.size === 0 ? undefined : this.#links.get(linkKey(from, to))
   }
 }
 

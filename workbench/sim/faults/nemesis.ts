@@ -1,13 +1,13 @@
 import { LEASE_MS_MAX } from '../../../protocol/leases.ts'
 import type { TimerHandle } from '../../../protocol/timers.ts'
-import type { FaultInjectorClusterAccess } from '../cluster-faults.ts'
+import type { ClusterFaults } from '../cluster-faults.ts'
 import { Rng } from '../kernel/rng.ts'
 import { DamagedRows } from './damaged-rows.ts'
 import { FAULTS_ALLOWED_AFTER_OLD_RESTORE } from './kinds.ts'
 import { LinkFaultTracker } from './link-faults.ts'
 import { type CopyOfFiles, loseFiles } from './lost-files.ts'
 import { NarrowLinks } from './narrow-links.ts'
-import { type OldTermLeaderFault, OldTermLeaderScenario } from './old-leader.ts'
+import { type OldLeaderFault, OldLeaderScenario } from './old-leader.ts'
 import {
   describeScheduledFault,
   type Fault,
@@ -28,10 +28,10 @@ import {
 const OPERATOR_POLL_MS = 200
 /**
  * Some faults target a replica that is waiting for the tail's reply to a version query. The wait is brief, so
- * the fault injector polls for such a replica at this interval, for at most `ASKER_WITHIN_MS`.
+ * the nemesis polls for such a replica at this interval, for at most `ROLE_WITHIN_MS`.
  */
 const ASKER_POLL_MS = 0.5
-const ASKER_WITHIN_MS = 2_000
+const ROLE_WITHIN_MS = 2_000
 /**
  * An `ambush` fault waits until some process has a given role, for example in a slot move. This is its poll
  * interval. It is longer than `ASKER_POLL_MS`, because a slot move lasts longer than a version query.
@@ -40,6 +40,7 @@ const AMBUSH_POLL_MS = 10
 /** Snapshots are rare, so a fault waits longer for one. */
 const COPIER_WITHIN_MS = 15_000
 const FILL_STEPS = 10
+const FILL_FROM_RESERVES = 3
 const RESERVE_CHECK_MS = 100
 
 /**
@@ -55,35 +56,35 @@ const RESERVE_CHECK_MS = 100
  * nemesis.heal()
  */
 export class Nemesis {
-  readonly #cluster: FaultInjectorClusterAccess
+  readonly #cluster: ClusterFaults
   readonly #plan: FaultPlan
   readonly #links: LinkFaultTracker
-  readonly #narrow: NarrowLinks
-  readonly #rows: DamagedRows
+  readonly #narrowLinks: NarrowLinks
+  readonly #damagedRows: DamagedRows
   readonly #timers = new Set<TimerHandle>()
   /** Processes that a fault has stopped, with the time at which they may start again. */
   readonly #downUntilUs = new Map<string, number>()
   // The following maps count the active faults of one type for each target (see `#keepActive`).
   readonly #paused = new Map<string, number>()
-  readonly #slow = new Map<string, number>()
+  readonly #slowProcesses = new Map<string, number>()
   readonly #suspended = new Map<string, number>()
   readonly #throttled = new Map<string, number>()
   readonly #slowDisks = new Map<string, number>()
   readonly #slowSyncs = new Map<string, number>()
   readonly #deadNames = new Map<string, number>()
-  readonly #hung = new Map<string, number>()
-  readonly #full = new Map<string, number>()
-  readonly #filling = new Map<string, number>()
+  readonly #hungDisks = new Map<string, number>()
+  readonly #fullDisks = new Map<string, number>()
+  readonly #fillingDisks = new Map<string, number>()
   #isCheckingReserves = false
   readonly #drained = new Map<string, number>()
   readonly #scaled = new Map<string, number>()
   readonly #reassignedAddresses = new Map<string, number>()
   readonly #corruptDisks = new Set<string>()
   /** Old copies of the files of each data server. One from a crash may have entries that never committed. */
-  readonly #copies = new Map<string, CopyOfFiles[]>()
-  #oldLeaderScenario: OldTermLeaderScenario | null = null
+  readonly #fileCopies = new Map<string, CopyOfFiles[]>()
+  #oldLeaderScenario: OldLeaderScenario | null = null
   /** The coordinator that has lost its disk. `isReplaced` is null until its replacement begins. */
-  #emptied: { readonly name: string; isReplaced: (() => boolean) | null } | null = null
+  #emptiedCoordinator: { readonly name: string; isReplaced: (() => boolean) | null } | null = null
   #hasLostCoordinators = false
   #hasOldCopy = false
   /** The time until which coordinators stay down after they have got an old copy of their disks. */
@@ -91,12 +92,12 @@ export class Nemesis {
   #lastMessageFaultId = 0
   #healing = false
 
-  constructor(cluster: FaultInjectorClusterAccess, plan: FaultPlan) {
+  constructor(cluster: ClusterFaults, plan: FaultPlan) {
     this.#cluster = cluster
     this.#plan = plan
     this.#links = new LinkFaultTracker(cluster.network)
-    this.#narrow = new NarrowLinks(cluster.scheduler)
-    this.#rows = new DamagedRows(cluster)
+    this.#narrowLinks = new NarrowLinks(cluster.scheduler)
+    this.#damagedRows = new DamagedRows(cluster)
   }
 
   /** Sets the clock rates from the plan, and schedules all its actions relative to now. */
@@ -119,7 +120,7 @@ export class Nemesis {
       this.#applyWhenRoleExists(
         fault,
         fault.target,
-        fault.target.role === 'copier' ? COPIER_WITHIN_MS : ASKER_WITHIN_MS,
+        fault.target.role === 'copier' ? COPIER_WITHIN_MS : ROLE_WITHIN_MS,
       )
     else this.#apply(fault)
   }
@@ -137,8 +138,9 @@ export class Nemesis {
 
   /** True once all repairs that `heal` has started are complete. */
   get healed(): boolean {
-    const isEnsembleWhole = this.#emptied === null || this.#emptied.isReplaced?.() === true
-    return this.#healing && isEnsembleWhole && this.#downUntilUs.size === 0 && this.#rows.areRepaired
+    const isEnsembleWhole =
+      this.#emptiedCoordinator === null || this.#emptiedCoordinator.isReplaced?.() === true
+    return this.#healing && isEnsembleWhole && this.#downUntilUs.size === 0 && this.#damagedRows.areRepaired
   }
 
   /**
@@ -152,10 +154,10 @@ export class Nemesis {
     if (waitUs > 0) return this.#after(Math.ceil(waitUs / 1000), () => this.heal())
     this.#cluster.note('heal')
     this.#healing = true
-    this.#rows.isHealing = true
+    this.#damagedRows.isHealing = true
     this.#cancelTimers()
     this.#links.end()
-    this.#narrow.widenAll()
+    this.#narrowLinks.widenAll()
     this.#cluster.harshRaft(null)
     this.#cluster.giveAddressesAway(false)
     // Cancel the drain (removal from the chains) of every server, not only the active drains. Coordinators
@@ -173,12 +175,12 @@ export class Nemesis {
         disk.extraUs = 0
         disk.release()
       }
-      if (this.#slow.has(name)) process?.slowDown(0)
+      if (this.#slowProcesses.has(name)) process?.slowDown(0)
       if (hasExcessDrift) process?.setClockRate(1)
       process?.unthrottle()
       process?.wake()
       process?.resume()
-      if (this.#full.has(name)) process?.crash('restart by the operator')
+      if (this.#fullDisks.has(name)) process?.crash('restart by the operator')
       if (process?.alive === false && !this.#corruptDisks.has(name)) this.#cluster.start(name)
     }
     this.#downUntilUs.clear()
@@ -272,11 +274,11 @@ export class Nemesis {
         if (!this.#cluster.override(fault.chain)) this.#cluster.note(`override of ${fault.chain} is refused`)
         return
       case 'move-slots': {
-        const takeBack = this.#cluster.moveSlots(fault)
-        return this.#after(fault.forMs, takeBack)
+        const cancelMove = this.#cluster.moveSlots(fault)
+        return this.#after(fault.forMs, cancelMove)
       }
       case 'in-move':
-        return this.#inMove(fault, ASKER_WITHIN_MS)
+        return this.#inMove(fault, ROLE_WITHIN_MS)
       case 'client-crash':
         return this.#crashAll([this.#client(fault.client)], [fault.downMs])
       case 'client-burst': {
@@ -300,8 +302,7 @@ export class Nemesis {
     } else if (what === 'outage') this.#coordinatorOutage(forMs)
     else if (heads[0] !== heads[1]) {
       const pairs = bothWays(...heads)
-      this.#links.cut(pairs)
-      this.#after(forMs, () => this.#links.restore(pairs))
+      this.#cutFor(pairs, forMs)
     }
   }
 
@@ -314,10 +315,10 @@ export class Nemesis {
         )
   }
 
-  /** Runs the `OldTermLeaderScenario` scenario. Only one runs at a time, because it has several steps. */
-  #oldLeader(fault: OldTermLeaderFault): void {
+  /** Runs the `OldLeaderScenario`. Only one runs at a time, because it has several steps. */
+  #oldLeader(fault: OldLeaderFault): void {
     if (this.#oldLeaderScenario?.over === false) return
-    this.#oldLeaderScenario = new OldTermLeaderScenario(
+    this.#oldLeaderScenario = new OldLeaderScenario(
       {
         cluster: this.#cluster,
         after: (ms, run) => this.#after(ms, run),
@@ -366,14 +367,14 @@ export class Nemesis {
         return this.#after(fault.afterMs, () => this.#crash(name, fault.downMs))
       case 'slow-process':
         process.slowDown(fault.costUs)
-        return this.#keepActive(this.#slow, name, fault.forMs, () => process.slowDown(0))
+        return this.#keepActive(this.#slowProcesses, name, fault.forMs, () => process.slowDown(0))
       case 'slow-disk':
         return this.#slowDisk(name, fault)
       case 'slow-sync':
         return this.#slowSync(name, fault)
       case 'hung-disk':
         this.#cluster.disk(name)?.hang()
-        return this.#keepActive(this.#hung, name, fault.forMs, () => this.#cluster.disk(name)?.release())
+        return this.#keepActive(this.#hungDisks, name, fault.forMs, () => this.#cluster.disk(name)?.release())
       case 'filling-disk':
         return this.#fillingDisk(name, fault)
       case 'full-disk':
@@ -392,7 +393,7 @@ export class Nemesis {
       case 'move-head': {
         const { chain, cutMs: forMs, crashes } = fault
         const target = { role: 'yielder', chain } as const
-        const atRotation = (then: Fault) => this.#applyWhenRoleExists(then, target, ASKER_WITHIN_MS)
+        const atRotation = (then: Fault) => this.#applyWhenRoleExists(then, target, ROLE_WITHIN_MS)
         if (forMs)
           atRotation({ type: 'partition', shape: { type: 'alone', target, clientsToo: false }, forMs })
         if (crashes) atRotation({ type: 'crash', targets: [crashes], downMs: [500] })
@@ -438,7 +439,7 @@ export class Nemesis {
    * coordinator's disk counts as such a loss.
    */
   #loseCoordinators(copied: 'disks' | 'nothing', copyAgeMs: number, downMs: number): void {
-    if (this.#hasLostCoordinators || this.#emptied !== null) return
+    if (this.#hasLostCoordinators || this.#emptiedCoordinator !== null) return
     this.#hasLostCoordinators = true
     const putBack = this.#cluster.copyCoordinators(copied)
     const [chain] = this.#cluster.chains
@@ -460,7 +461,7 @@ export class Nemesis {
   }
 
   #setBackNode(fault: Extract<Fault, { type: 'node-set-back' }>): void {
-    if (this.#hasLostCoordinators || this.#emptied !== null) return
+    if (this.#hasLostCoordinators || this.#emptiedCoordinator !== null) return
     this.#hasLostCoordinators = true
     this.#hasOldCopy = true
     this.#cluster.setBackNode(
@@ -522,6 +523,11 @@ export class Nemesis {
 
   // Links.
 
+  #cutFor(pairs: readonly [string, string][], forMs: number): void {
+    this.#links.cut(pairs)
+    this.#after(forMs, () => this.#links.restore(pairs))
+  }
+
   /**
    * Spares the connections of Redis clients, whose listeners are named by ports. Those clients are not ours.
    */
@@ -536,8 +542,7 @@ export class Nemesis {
   #partition(shape: NetworkPartitionShape, forMs: number): void {
     const names = this.#allProcessNames()
     const pairs = this.#pairsOf(shape, names)
-    this.#links.cut(pairs)
-    this.#after(forMs, () => this.#links.restore(pairs))
+    this.#cutFor(pairs, forMs)
   }
 
   /** Returns the pairs (sender, receiver) of processes between which the partition blocks messages. */
@@ -568,8 +573,7 @@ export class Nemesis {
     const rng = this.#rng(`one-way ${name}`)
     const others = this.#allProcessNames().filter((other) => other !== name && rng.chance(share))
     const pairs = others.map((other): [string, string] => (mute === 'out' ? [name, other] : [other, name]))
-    this.#links.cut(pairs)
-    this.#after(forMs, () => this.#links.restore(pairs))
+    this.#cutFor(pairs, forMs)
   }
 
   #serverCut({ target, peer, mute, forMs }: Extract<Fault, { type: 'server-cut' }>): void {
@@ -579,8 +583,7 @@ export class Nemesis {
       .filter((other) => peer === undefined || other === this.#resolve(peer))
       .flatMap((other) => bothWays(name, other))
       .filter(([from]) => mute === 'both' || (from === name) === (mute === 'out'))
-    this.#links.cut(pairs)
-    this.#after(forMs, () => this.#links.restore(pairs))
+    this.#cutFor(pairs, forMs)
   }
 
   #distance(name: string, { extraMs, forMs }: Extract<Fault, { type: 'distance' }>): void {
@@ -613,9 +616,9 @@ export class Nemesis {
     if (a === null || b === null || a === b) return
     if (fault.type === 'link-break') return this.#cluster.network.break(a, b)
     if (fault.type === 'narrow-link') {
-      this.#cluster.network.transit = this.#narrow
-      if (!this.#narrow.narrow(a, b, fault.bytesPerSecond)) return
-      this.#after(fault.forMs, () => this.#narrow.widen(a, b))
+      this.#cluster.network.transit = this.#narrowLinks
+      if (!this.#narrowLinks.narrow(a, b, fault.bytesPerSecond)) return
+      this.#after(fault.forMs, () => this.#narrowLinks.widen(a, b))
     }
     // A narrow link has more latency, too. So the checks do not count it as healthy.
     this.#links.slow(a, b, fault.type === 'slow-link' ? fault.factor : 2)
@@ -657,16 +660,18 @@ export class Nemesis {
       const disk = this.#cluster.disk(name)
       for (let step = 0; step <= FILL_STEPS; step++) {
         const share = step / FILL_STEPS
-        this.#after(share * fillMs, () => disk?.fill(3 + share * (leftReserves - 3)))
+        this.#after(share * fillMs, () =>
+          disk?.fill(FILL_FROM_RESERVES + share * (leftReserves - FILL_FROM_RESERVES)),
+        )
       }
-      this.#keepActive(this.#filling, name, fillMs + forMs + 1, () => disk?.free())
+      this.#keepActive(this.#fillingDisks, name, fillMs + forMs + 1, () => disk?.free())
     }
     if (!this.#isCheckingReserves) this.#checkReserves()
   }
 
   #checkReserves(): void {
     this.#cluster.checkReserves()
-    this.#isCheckingReserves = this.#filling.size > 0
+    this.#isCheckingReserves = this.#fillingDisks.size > 0
     if (this.#isCheckingReserves) this.#after(RESERVE_CHECK_MS, () => this.#checkReserves())
   }
 
@@ -678,7 +683,7 @@ export class Nemesis {
     const disk = this.#cluster.disk(name)
     if (disk === null) return
     disk.full = true
-    this.#keepActive(this.#full, name, forMs, () => {
+    this.#keepActive(this.#fullDisks, name, forMs, () => {
       disk.full = false
       this.#crash(name, downMs)
     })
@@ -689,7 +694,7 @@ export class Nemesis {
     if (server === undefined) return
     if (!guaranteesUnderFaultPlan(this.#plan).treeStays || !this.#cluster.atlas.mayDamage(server, row))
       return this.#noteSkipped(name)
-    if (!this.#rows.damage(server, row, forMs, this.#rng('damaged-row'))) return
+    if (!this.#damagedRows.damage(server, row, forMs, this.#rng('damaged-row'))) return
     if (row !== 'session' && row !== 'position') return
     this.#crash(name, forMs / 10)
     if (row === 'position') this.#cluster.atlas.onFilesLost(server)
@@ -697,7 +702,7 @@ export class Nemesis {
 
   #copyFiles(name: string): void {
     const copy = this.#cluster.repairableServer(name)?.copyFiles()
-    if (copy !== undefined) this.#copies.set(name, [...(this.#copies.get(name) ?? []), copy])
+    if (copy !== undefined) this.#fileCopies.set(name, [...(this.#fileCopies.get(name) ?? []), copy])
   }
 
   #lostFiles(name: string, fault: Extract<Fault, { type: 'lost-files' }>): void {
@@ -707,7 +712,7 @@ export class Nemesis {
     this.#copyFiles(name)
     this.#after(copyAgeMs, () => {
       const rng = this.#rng('lost-files')
-      const copy = rng.pick(this.#copies.get(name) ?? [])
+      const copy = rng.pick(this.#fileCopies.get(name) ?? [])
       const { coordinators, servers } = this.#cluster.view
       const others = { target: [], servers, all: [...coordinators, ...servers] }[dying].map((one) => one.name)
       // A tree that was lost is rebuilt from what the servers remember, so their files must be whole for that.
@@ -742,12 +747,12 @@ export class Nemesis {
       })
     }
     if (!this.#isServer(name)) {
-      const isFirstLoss = this.#emptied === null && !this.#hasLostCoordinators
+      const isFirstLoss = this.#emptiedCoordinator === null && !this.#hasLostCoordinators
       if (!isFirstLoss || !isDiskLossTolerable(this.#cluster, name, this.#corruptDisks))
         return this.#noteSkipped(name)
       const emptyAfterMs = Math.ceil(this.#rng('bit-rot').scale(1, downMs + 1))
       this.#crash(name, emptyAfterMs / 2)
-      this.#emptied = { name, isReplaced: null }
+      this.#emptiedCoordinator = { name, isReplaced: null }
       this.#corruptDisks.add(name)
       this.#cluster.rot(name)
       this.#after(emptyAfterMs, () => this.#wipeDisk(name))
@@ -777,7 +782,7 @@ export class Nemesis {
 
   /** Replaces the emptied coordinator under a new id, unless that has begun. */
   #replaceEmptied(): void {
-    const emptied = this.#emptied
+    const emptied = this.#emptiedCoordinator
     if (emptied === null || emptied.isReplaced !== null) return
     this.#cluster.note(`the operator replaces ${emptied.name}`)
     emptied.isReplaced = this.#cluster.replaceCoordinator(emptied.name)

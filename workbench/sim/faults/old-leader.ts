@@ -1,16 +1,16 @@
 import type { RaftNodeState } from '../../../coordinator/raft/state.ts'
-import type { FaultInjectorClusterAccess } from '../cluster-faults.ts'
+import type { ClusterFaults } from '../cluster-faults.ts'
 import type { Fault } from './plan.ts'
 import { findRaftLeader } from './targets.ts'
 
-export type OldTermLeaderFault = Extract<Fault, { readonly type: 'old-leader' }>
+export type OldLeaderFault = Extract<Fault, { readonly type: 'old-leader' }>
 
 /**
  * Functions with which this scenario injects faults. The nemesis provides them, and ends
  * these faults when it heals the cluster.
  */
 interface OldLeaderTools {
-  readonly cluster: FaultInjectorClusterAccess
+  readonly cluster: ClusterFaults
   after(ms: number, run: () => void): void
   cut(pairs: readonly (readonly [string, string])[]): void
   restore(pairs: readonly (readonly [string, string])[]): void
@@ -22,7 +22,7 @@ interface OldLeaderTools {
  * leader off before its first message arrives.
  */
 const POLL_MS = 0.2
-const TAIL_WITHIN_MS = 600
+const UNCOMMITTED_WITHIN_MS = 600
 const ELECTED_WITHIN_MS = 6_000
 const STEP_WITHIN_MS = 1_000
 const STALL_FACTOR = 10_000
@@ -38,32 +38,34 @@ const STALL_FACTOR = 10_000
  * 4. In Figure 8, A's disk stalls: a majority holds A's old entries before A's own disk holds what A appended
  *    in its new term. At that moment A crashes, and restarts on C's side of the partition.
  */
-export class OldTermLeaderScenario {
+export class OldLeaderScenario {
   readonly #tools: OldLeaderTools
-  readonly #fault: OldTermLeaderFault
-  readonly #names: readonly string[]
+  readonly #fault: OldLeaderFault
+  readonly #coordinators: readonly string[]
   over = false
-  #pairs: readonly [string, string][] = []
+  #currentCuts: readonly [string, string][] = []
 
-  constructor(tools: OldLeaderTools, fault: OldTermLeaderFault) {
+  constructor(tools: OldLeaderTools, fault: OldLeaderFault) {
     this.#tools = tools
     this.#fault = fault
-    this.#names = tools.cluster.view.coordinators.map(({ name }) => name)
+    this.#coordinators = tools.cluster.view.coordinators.map(({ name }) => name)
   }
 
   begin(): void {
     const { cluster } = this.#tools
     const oldLeader = findRaftLeader(cluster.view)
     const raft = oldLeader === null ? null : this.#raft(oldLeader)
-    if (oldLeader === null || raft === null || this.#names.length < 3) return this.#end()
+    if (oldLeader === null || raft === null || this.#coordinators.length < 3) return this.#end()
     const { term } = raft
     // Cut the leader off from the other coordinators only. It still receives the requests of clients.
-    this.#cutPairs(this.#names.filter((name) => name !== oldLeader).map((name) => [oldLeader, name]))
+    this.#replaceCuts(
+      this.#coordinators.filter((name) => name !== oldLeader).map((name) => [oldLeader, name]),
+    )
     for (const client of cluster.clients) cluster.burst(client, this.#fault.tail)
-    const hasTail = () => raft.log.last - raft.commit >= this.#fault.tail
+    const hasUncommittedEntries = () => raft.log.last - raft.commit >= this.#fault.tail
     this.#when(
-      hasTail,
-      TAIL_WITHIN_MS,
+      hasUncommittedEntries,
+      UNCOMMITTED_WITHIN_MS,
       () => this.#awaitNewLeader(oldLeader, term),
       () => this.#awaitNewLeader(oldLeader, term),
     )
@@ -85,8 +87,8 @@ export class OldTermLeaderScenario {
     if (newLeader === null) return this.#end()
     this.#tools.cluster.note(`old leader ${oldLeader} returns, ${newLeader} is cut off`)
     const term = this.#raft(newLeader)?.term ?? 0
-    const helpers = this.#names.filter((name) => name !== oldLeader && name !== newLeader)
-    const majority = [oldLeader, ...helpers.slice(0, Math.floor(this.#names.length / 2))]
+    const others = this.#coordinators.filter((name) => name !== oldLeader && name !== newLeader)
+    const majority = [oldLeader, ...others.slice(0, Math.floor(this.#coordinators.length / 2))]
     this.#partition(majority)
     if (this.#fault.meanwhile === 'commits')
       return this.#when(
@@ -100,12 +102,12 @@ export class OldTermLeaderScenario {
     this.#when(
       () => hasVoted() || this.#leaderAbove(term) === oldLeader,
       ELECTED_WITHIN_MS,
-      () => this.#stall(oldLeader, term, majority),
+      () => this.#stallDisk(oldLeader, term, majority),
     )
   }
 
-  #stall(oldLeader: string, term: number, majority: readonly string[]): void {
-    this.#slow(oldLeader, STALL_FACTOR)
+  #stallDisk(oldLeader: string, term: number, majority: readonly string[]): void {
+    this.#slowDisk(oldLeader, STALL_FACTOR)
     this.#when(
       () => this.#leaderAbove(term) === oldLeader,
       STEP_WITHIN_MS,
@@ -133,9 +135,9 @@ export class OldTermLeaderScenario {
     const { cluster } = this.#tools
     cluster.note(`old leader ${oldLeader} crashes`)
     const term = this.#raft(oldLeader)?.term ?? 0
-    this.#slow(oldLeader, 1)
+    this.#slowDisk(oldLeader, 1)
     this.#tools.crash(oldLeader, this.#fault.downMs)
-    this.#partition([oldLeader, ...this.#names.filter((name) => !majority.includes(name))])
+    this.#partition([oldLeader, ...this.#coordinators.filter((name) => !majority.includes(name))])
     this.#when(
       () => this.#leaderAbove(term) !== null,
       ELECTED_WITHIN_MS,
@@ -144,14 +146,14 @@ export class OldTermLeaderScenario {
   }
 
   #end(): void {
-    this.#cutPairs([])
+    this.#replaceCuts([])
     this.over = true
   }
 
   /** Partitions the coordinators into `side` and the rest. */
   #partition(side: readonly string[]): void {
-    const others = this.#names.filter((name) => !side.includes(name))
-    this.#cutPairs(
+    const others = this.#coordinators.filter((name) => !side.includes(name))
+    this.#replaceCuts(
       side.flatMap((a) =>
         others.flatMap((b): [string, string][] => [
           [a, b],
@@ -162,13 +164,13 @@ export class OldTermLeaderScenario {
   }
 
   /** Replaces all earlier cuts atomically, so that no message slips through in between. */
-  #cutPairs(pairs: readonly [string, string][]): void {
+  #replaceCuts(pairs: readonly [string, string][]): void {
     this.#tools.cut(pairs)
-    this.#tools.restore(this.#pairs)
-    this.#pairs = pairs
+    this.#tools.restore(this.#currentCuts)
+    this.#currentCuts = pairs
   }
 
-  #slow(name: string, factor: number): void {
+  #slowDisk(name: string, factor: number): void {
     const disk = this.#tools.cluster.disk(name)
     if (disk !== null) disk.slowness = factor
   }

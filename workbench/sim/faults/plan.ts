@@ -197,7 +197,7 @@ const fault = v.variant('type', [
     lateMs: nonNegativeSchema,
   }),
   v.object({ type: v.literal('harsh-raft'), model: messageFaults, forMs: nonNegativeSchema }),
-  // A scripted scenario in which a Raft leader is cut off and later returns (see `OldTermLeaderScenario`).
+  // A scripted scenario in which a Raft leader is cut off and later returns (see `OldLeaderScenario`).
   // `tail`: the number of requests that fill its log meanwhile. `meanwhile`: what the next leader does before
   // it is cut off too.
   v.object({
@@ -261,7 +261,7 @@ const environment = v.object({
   // Rate of each process's clock, by name. Default: 1.
   clockRates: recordSchema(positiveNumberSchema),
 })
-export type SimNetworkDiskClockSettings = SchemaOutput<typeof environment>
+export type SimEnvironment = SchemaOutput<typeof environment>
 
 const plan = v.object({
   seed: countSchema,
@@ -283,11 +283,11 @@ export type FaultPlan = SchemaOutput<typeof plan> & {
 
 /** Validates a plan that was parsed from JSON. @throws {RangeError} with the field and its allowed values. */
 export function validateFaultPlan(data: unknown, where: string): FaultPlan {
-  const read = validateFields(plan, data, where)
-  for (const [i, { fault: done }] of read.actions.entries())
-    if (done.type === 'crash' && done.targets.length !== done.downMs.length)
+  const validated = validateFields(plan, data, where)
+  for (const [i, { fault: planned }] of validated.actions.entries())
+    if (planned.type === 'crash' && planned.targets.length !== planned.downMs.length)
       throw new FieldValidationError(`${where}.actions.${i}.fault.downMs`, 'has not one time for each target')
-  return read
+  return validated
 }
 
 /** Describes an action in one line of a trace. */

@@ -51,21 +51,21 @@ export function setBackNode(
       ...cluster.chains.map((chain) => cluster.config(chain)?.epoch),
       ...coordinators.map(({ raft }) => raft?.term),
     ].join()
-  const isCalm = () =>
+  const isStable = () =>
     cluster.isWhole && cluster.slotsRest && allChainsHaveMembers(3) && processes.every(isUp)
 
   const begin = () => {
     const [chain] = cluster.chains
     const members = cluster.members(chain)
-    const [old, absent] = [0, 1].map((i) => members[(firstMember + i) % members.length])
-    const [absentCoordinator, ...rest] = coordinators.map(({ name }) => name)
-    if (chain === undefined || !old || !absent || absentCoordinator === undefined) return
-    const files = old.copyFiles()
+    const [restored, absent] = [0, 1].map((i) => members[(firstMember + i) % members.length])
+    const [absentCoordinator, ...otherCoordinators] = coordinators.map(({ name }) => name)
+    if (chain === undefined || !restored || !absent || absentCoordinator === undefined) return
+    const files = restored.copyFiles()
     const putCoordinatorsBack = copyCoordinators(absentCoordinator)
     const epochsAndTermsAtCopy = epochsAndTerms()
 
     /** Waits until `absent` has committed an entry that `server` does not hold now. */
-    const whenCommitted = (server: typeof old, run: () => void) => {
+    const whenCommitted = (server: typeof restored, run: () => void) => {
       const last = server.hosted(chain)?.held?.last ?? 0
       when(() => (absent.hosted(chain)?.held?.commit ?? 0) > last, run)
     }
@@ -73,27 +73,31 @@ export function setBackNode(
     const setBack = () => {
       // Without a second copy of the newer writes, nothing is promised.
       if (!allChainsHaveMembers(2)) return
-      const restOfMajority = rest.slice(0, Math.floor(rest.length / 2))
-      const returningFirst = [old.name, absent.name, absentCoordinator, ...restOfMajority]
+      const restOfMajority = otherCoordinators.slice(0, Math.floor(otherCoordinators.length / 2))
+      const returningFirst = [restored.name, absent.name, absentCoordinator, ...restOfMajority]
       // An old copy has forgotten the leases, so they run out first (docs/internals/leases.md).
       injector.delayHealing(LEASE_MS_MAX + lateMs)
       for (const { name } of [...coordinators, ...servers])
         injector.crash(name, LEASE_MS_MAX + (returningFirst.includes(name) ? 0 : lateMs))
-      cluster.trace.add(cluster.scheduler.nowUs, 'nemesis', `sets back ${old.name} beside ${absent.name}`)
+      cluster.trace.add(
+        cluster.scheduler.nowUs,
+        'nemesis',
+        `sets back ${restored.name} beside ${absent.name}`,
+      )
       files.machine()
-      cluster.atlas.onFilesLost(old)
+      cluster.atlas.onFilesLost(restored)
       putCoordinatorsBack()
     }
 
     // The record of the first commit is synced together with the entry of the second.
-    whenCommitted(old, () =>
+    whenCommitted(restored, () =>
       whenCommitted(absent, () => {
-        if (!isCalm() || epochsAndTerms() !== epochsAndTermsAtCopy) return when(isCalm, begin)
+        if (!isStable() || epochsAndTerms() !== epochsAndTermsAtCopy) return when(isStable, begin)
         for (const name of [absent.name, absentCoordinator]) injector.crash(name, absentMs + 1)
         injector.delayHealing(absentMs + 1)
         injector.after(absentMs, setBack)
       }),
     )
   }
-  when(isCalm, begin)
+  when(isStable, begin)
 }

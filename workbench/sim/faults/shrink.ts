@@ -78,18 +78,18 @@ class PlanShrinker {
  * needs every part, it doubles n.
  */
 async function dropActions(shrinker: PlanShrinker): Promise<void> {
-  let parts = 1
+  let partCount = 1
   while (shrinker.best.actions.length > 0 && !shrinker.isExhausted) {
-    const size = Math.ceil(shrinker.best.actions.length / parts)
+    const size = Math.ceil(shrinker.best.actions.length / partCount)
     let dropped = false
     for (let start = 0; start < shrinker.best.actions.length; ) {
-      const without: ScheduledFault[] = [...shrinker.best.actions]
-      without.splice(start, size)
-      if (await shrinker.tryChanges({ actions: without })) dropped = true
+      const remaining: ScheduledFault[] = [...shrinker.best.actions]
+      remaining.splice(start, size)
+      if (await shrinker.tryChanges({ actions: remaining })) dropped = true
       else start += size
     }
     if (size === 1 && !dropped) return
-    parts = dropped ? Math.max(1, parts - 1) : Math.min(parts * 2, shrinker.best.actions.length)
+    partCount = dropped ? Math.max(1, partCount - 1) : Math.min(partCount * 2, shrinker.best.actions.length)
   }
 }
 

@@ -1,7 +1,7 @@
 import type { Replica } from '../../../chain/state.ts'
 import type { ChainConfig } from '../../../protocol/chain-config.ts'
 import { CLUSTER_ZNODE_PATHS } from '../../../runtime/cluster-znodes.ts'
-import { type FaultInjectorClusterAccess, resolveFaultTargetChain } from '../cluster-faults.ts'
+import { type ClusterFaults, resolveFaultTargetChain } from '../cluster-faults.ts'
 import type { ObservedCluster } from '../observer/view.ts'
 import { findMemberByIncarnation } from '../rules/configurations.ts'
 import type { FaultTargetSelector } from './plan.ts'
@@ -10,10 +10,7 @@ import type { FaultTargetSelector } from './plan.ts'
  * Finds the process that a symbolic target refers to now. Returns null if there is none: the fault is
  * skipped.
  */
-export function resolveFaultTarget(
-  cluster: FaultInjectorClusterAccess,
-  target: FaultTargetSelector,
-): string | null {
+export function resolveFaultTarget(cluster: ClusterFaults, target: FaultTargetSelector): string | null {
   switch (target.role) {
     case 'process':
       return cluster.process(target.name) === null ? null : target.name
@@ -41,10 +38,7 @@ export function resolveFaultTarget(
   }
 }
 
-function findSlotMoveParticipant(
-  cluster: FaultInjectorClusterAccess,
-  part: 'manager' | 'from' | 'to',
-): string | null {
+function findSlotMoveParticipant(cluster: ClusterFaults, part: 'manager' | 'from' | 'to'): string | null {
   const [move] = cluster.chains.flatMap((chain) => cluster.config(chain)?.moving ?? [])
   if (move === undefined) return null
   return part === 'manager'
@@ -54,7 +48,7 @@ function findSlotMoveParticipant(
 
 /** Returns the heads of the old and the new chain, if a slot move is in this stage. */
 export function findChainHeadsOfSlotMove(
-  cluster: FaultInjectorClusterAccess,
+  cluster: ClusterFaults,
   stage: 'copy' | 'handover',
 ): [string, string] | null {
   const moves = cluster.chains.flatMap((chain) => cluster.config(chain)?.moving ?? [])
@@ -112,7 +106,7 @@ function memberAt(
  * A server counts as present if it is connected with a live session, and has heard of its drops. A session
  * alone is not enough, because a frozen member is dropped before its session ends.
  */
-export function mayRestoreStaleBackup(cluster: FaultInjectorClusterAccess): boolean {
+export function mayRestoreStaleBackup(cluster: ClusterFaults): boolean {
   const { view } = cluster
   const trees = view.coordinators.flatMap(({ tree }) => tree ?? [])
   const [newest] = trees.sort((a, b) => b.zxid - a.zxid)
@@ -125,10 +119,7 @@ export function mayRestoreStaleBackup(cluster: FaultInjectorClusterAccess): bool
   )
 }
 
-function hasMissedItsDrop(
-  cluster: FaultInjectorClusterAccess,
-  { chain, serving, self, incarnation }: Replica,
-): boolean {
+function hasMissedItsDrop(cluster: ClusterFaults, { chain, serving, self, incarnation }: Replica): boolean {
   const config = cluster.config(chain)
   return serving && config !== null && findMemberByIncarnation(config, { server: self, incarnation }) === null
 }
@@ -141,10 +132,10 @@ function hasMissedItsDrop(
  *   all committed entries. Before that, the server's session may still be valid, so it could become the last
  *   serving member although its disk is gone. Only one server's disk may be lost at a time.
  * - A coordinator's disk may be lost at any moment after all coordinators were admitted, if the others are a
- *   majority. The fault injector lets that happen once in a run.
+ *   majority. The nemesis lets that happen once in a run.
  */
 export function isDiskLossTolerable(
-  cluster: FaultInjectorClusterAccess,
+  cluster: ClusterFaults,
   name: string,
   corruptDisks: ReadonlySet<string>,
 ): boolean {

@@ -2,7 +2,7 @@ import type {
   InFlightMessage,
   InFlightMessageAction,
   InFlightMessageView,
-  NetworkEventListener,
+  NetworkWatcher,
 } from './in-flight-message.ts'
 import type { NetworkTimingModel, TransmissionCostModel } from './network-model.ts'
 import type { SimProcess } from './process.ts'
@@ -40,12 +40,12 @@ export type ConnectionAcceptor = (
 /** The part of the network that a connection uses. */
 interface Medium {
   readonly model: NetworkTimingModel
-  readonly watcher: NetworkEventListener | null
+  readonly watcher: NetworkWatcher | null
   readonly transit: TransmissionCostModel | null
   delivered: number
   isCut(a: string, b: string): boolean
   latencyUs(a: string, b: string): number
-  patienceUs(): number
+  drawBreakAfterUs(): number
   chance(probability: number): boolean
   nextMessageId(): number
   forget(connection: SimConnection): void
@@ -62,17 +62,17 @@ interface End {
   /** Messages that wait because the network between the two ends is cut, in the order of sending. */
   readonly held: InFlightMessage[]
   /** Messages in flight to this end, in the order of arrival. */
-  readonly coming: InFlightMessage[]
+  readonly incoming: InFlightMessage[]
   /** Messages that have arrived and are not handled yet: the process may be busy or paused. */
   readonly arrived: InFlightMessage[]
   sent: number
   /** Number of the last message that was delivered to the process. */
   received: number
   /** Messages that arrived out of order. They wait for an earlier message that is still missing. */
-  readonly early: Map<number, InFlightMessage>
+  readonly outOfOrder: Map<number, InFlightMessage>
   closed: boolean
   /**
-   * Number of overdue messages at the front of `coming`. They should have arrived already, but a user of the
+   * Number of overdue messages at the front of `incoming`. They should have arrived already, but a user of the
    * teaching page was holding the first of them back.
    */
   overdueCount: number
@@ -119,11 +119,11 @@ export class SimConnection {
     this.#to = to
     this.#listener = listener
     this.#near = newEnd(from, events)
-    this.dialler = this.#linkOf(this.#near, to)
+    this.dialler = this.#createEndpoint(this.#near, to)
     from.onCrash(() => this.#endCrashed(this.#near))
   }
 
-  #linkOf(end: End, peer: string): SimConnectionEndpoint {
+  #createEndpoint(end: End, peer: string): SimConnectionEndpoint {
     const isOpen = () => this.#opened && (!this.#broken || this.#isForgotten) && !end.closed
     const isForgotten = () => this.#isForgotten
     return {
@@ -152,7 +152,7 @@ export class SimConnection {
       const found = find()
       const far = found === null ? null : newEnd(found.process, null)
       far?.process.onCrash(() => this.#endCrashed(far))
-      const events = far === null ? null : (found?.accept(this.#linkOf(far, name), as) ?? null)
+      const events = far === null ? null : (found?.accept(this.#createEndpoint(far, name), as) ?? null)
       const returnUs = this.#network.latencyUs(this.#to, name)
       if (far === null || events === null) {
         this.#scheduler.after(returnUs, () => this.break('refused'))
@@ -221,7 +221,7 @@ export class SimConnection {
    */
   #startCutTimeout(): void {
     const cut = ++this.#cutNumber
-    this.#scheduler.after(this.#network.patienceUs(), () => {
+    this.#scheduler.after(this.#network.drawBreakAfterUs(), () => {
       if (this.#cutNumber === cut && this.#isCut()) this.break('timed out')
     })
   }
@@ -246,7 +246,7 @@ export class SimConnection {
       payload,
       sentUs: this.#scheduler.nowUs,
       dueUs: -1,
-      stops: 0,
+      manualChangeCount: 0,
       stopped: false,
       dropped: false,
       onHandled: null,
@@ -275,7 +275,7 @@ export class SimConnection {
   #scheduleArrival(from: End, to: End, inFlight: InFlightMessage): void {
     const arrivalUs = this.#scheduler.nowUs + this.#network.latencyUs(from.process.name, to.process.name)
     to.lastArrivalUs = Math.max(to.lastArrivalUs + 1, arrivalUs)
-    to.coming.push(inFlight)
+    to.incoming.push(inFlight)
     inFlight.dueUs = to.lastArrivalUs
     this.#scheduler.at(to.lastArrivalUs, to === this.#near ? this.#arriveNear : this.#arriveFar)
   }
@@ -283,14 +283,14 @@ export class SimConnection {
   #arrive(to: End): void {
     if (this.#broken || to.closed) return
     if (to.arrivalsToSkip > 0) to.arrivalsToSkip--
-    else if (to.coming[0]?.stopped) to.overdueCount++
-    else this.#take(to)
+    else if (to.incoming[0]?.stopped) to.overdueCount++
+    else this.#takeOldest(to)
   }
 
   /** Called when the oldest message in flight to this end arrives. */
-  #take(to: End): void {
+  #takeOldest(to: End): void {
     const from = this.#otherOf(to)
-    const inFlight = to.coming.shift()
+    const inFlight = to.incoming.shift()
     if (inFlight === undefined || from === null) return
     // A message that hits a cut is retransmitted after the cut, before all later messages.
     if (this.#network.isCut(from.process.name, to.process.name)) {
@@ -301,16 +301,16 @@ export class SimConnection {
     // An earlier message may still be waiting for its retransmission after a cut. TCP keeps the order, so
     // this message waits too.
     if (inFlight.number !== to.received + 1) {
-      to.early.set(inFlight.number, inFlight)
+      to.outOfOrder.set(inFlight.number, inFlight)
       return
     }
     this.#deliver(to, inFlight)
-    while (to.early.size > 0) {
+    while (to.outOfOrder.size > 0) {
       const next = to.received + 1
-      const early = to.early.get(next)
-      if (early === undefined) break
-      to.early.delete(next)
-      this.#deliver(to, early)
+      const outOfOrder = to.outOfOrder.get(next)
+      if (outOfOrder === undefined) break
+      to.outOfOrder.delete(next)
+      this.#deliver(to, outOfOrder)
     }
   }
 
@@ -360,7 +360,7 @@ export class SimConnection {
         if (!inFlight.dropped) views.push(this.#viewOf(end, inFlight, waits ? 'connecting' : 'cut'))
       if (from === null) continue
       let heldByEarlier: 'behind' | null = null
-      for (const inFlight of end.coming) {
+      for (const inFlight of end.incoming) {
         if (inFlight.dropped) continue
         views.push(this.#viewOf(from, inFlight, inFlight.stopped ? 'hand' : heldByEarlier))
         if (inFlight.stopped) heldByEarlier = 'behind'
@@ -375,21 +375,21 @@ export class SimConnection {
    * @returns null on success, the reason if it is impossible, or undefined if the message is not on this
    * link.
    */
-  byHand(id: number, fault: InFlightMessageAction): string | null | undefined {
+  byHand(id: number, action: InFlightMessageAction): string | null | undefined {
     if (this.#broken) return undefined
     for (const end of [this.#near, this.#far]) {
       if (end === null) continue
       const waiting = end.held.find((inFlight) => inFlight.id === id)
-      if (waiting !== undefined && fault.type === 'deliver') return 'its link is cut, or not yet open'
-      const index = end.coming.findIndex((inFlight) => inFlight.id === id)
-      const inFlight = waiting ?? end.coming[index]
+      if (waiting !== undefined && action.type === 'deliver') return 'its link is cut, or not yet open'
+      const index = end.incoming.findIndex((inFlight) => inFlight.id === id)
+      const inFlight = waiting ?? end.incoming[index]
       if (inFlight === undefined || inFlight.dropped) continue
-      inFlight.stops++
-      inFlight.stopped = fault.type === 'hold' || fault.type === 'delay'
-      if (fault.type === 'break') this.break('reset')
-      else if (fault.type === 'drop') this.#drop(inFlight)
-      else if (fault.type === 'deliver') this.#deliverUpTo(end, index)
-      else if (fault.type === 'delay') this.#delay(inFlight, fault.byUs)
+      inFlight.manualChangeCount++
+      inFlight.stopped = action.type === 'hold' || action.type === 'delay'
+      if (action.type === 'break') this.break('reset')
+      else if (action.type === 'drop') this.#drop(inFlight)
+      else if (action.type === 'deliver') this.#deliverUpTo(end, index)
+      else if (action.type === 'delay') this.#delay(inFlight, action.byUs)
       this.#deliverOverdue(this.#near)
       if (this.#far !== null) this.#deliverOverdue(this.#far)
       return null
@@ -403,10 +403,10 @@ export class SimConnection {
   }
 
   #delay(inFlight: InFlightMessage, byUs: number): void {
-    const { stops } = inFlight
+    const { manualChangeCount } = inFlight
     const { nowUs } = this.#scheduler
     this.#scheduler.at(Math.max(inFlight.dueUs, nowUs) + byUs, () => {
-      if (inFlight.stops !== stops) return
+      if (inFlight.manualChangeCount !== manualChangeCount) return
       inFlight.stopped = false
       this.#deliverOverdue(this.#near)
       if (this.#far !== null) this.#deliverOverdue(this.#far)
@@ -416,20 +416,20 @@ export class SimConnection {
   /** Delivers the message at `index` and all earlier ones, so that messages still arrive in order. */
   #deliverUpTo(to: End, index: number): void {
     for (let i = 0; i <= index && !this.#broken && !to.closed; i++) {
-      const first = to.coming[0]
+      const first = to.incoming[0]
       if (first === undefined) return
       first.stopped = false
       if (to.overdueCount > 0) to.overdueCount--
       else to.arrivalsToSkip++
-      this.#take(to)
+      this.#takeOldest(to)
     }
   }
 
   /** Delivers the messages that are overdue because a user of the teaching page held them back. */
   #deliverOverdue(to: End): void {
-    while (to.overdueCount > 0 && to.coming[0]?.stopped === false && !this.#broken && !to.closed) {
+    while (to.overdueCount > 0 && to.incoming[0]?.stopped === false && !this.#broken && !to.closed) {
       to.overdueCount--
-      this.#take(to)
+      this.#takeOldest(to)
     }
   }
 
@@ -506,11 +506,11 @@ const newEnd = (process: SimProcess, events: ConnectionEndpointHandlers | null):
   isOpening: false,
   lastArrivalUs: 0,
   held: [],
-  coming: [],
+  incoming: [],
   arrived: [],
   sent: 0,
   received: 0,
-  early: new Map(),
+  outOfOrder: new Map(),
   closed: false,
   overdueCount: 0,
   arrivalsToSkip: 0,

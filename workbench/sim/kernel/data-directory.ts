@@ -21,7 +21,7 @@ const POOL_THREAD_US = 10
 /** The share of crashes that end only the process, if the disk `keeps` some writes. */
 const KILL_SHARE = 0.25
 
-const RETAINED = joinPath('/', RETAINED_LOG_FOLDER)
+const RETAINED_LOG_PATH = joinPath('/', RETAINED_LOG_FOLDER)
 
 /** The access of an operator or an observer, which takes no time and needs no room. */
 const FROM_OUTSIDE: DiskAccess = {
@@ -99,7 +99,7 @@ export class SimDataDirectory {
     if (space === null) return undefined
     const { environment, wal } = this.#atRest
     const logBytes =
-      directoryBytes(environment.files, wal.directory) + directoryBytes(environment.files, RETAINED)
+      directoryBytes(environment.files, wal.directory) + directoryBytes(environment.files, RETAINED_LOG_PATH)
     return { ...space, freeBytes: Math.max(0, space.freeBytes - logBytes) }
   }
 
@@ -148,15 +148,15 @@ export class SimDataDirectory {
   /** Copies what is synced. Each function puts a part of the copy back. */
   copy(): Readonly<Record<'all' | 'log', () => void>> {
     const { dataId } = this.#atRest
-    const copy = this.#root.copy()
+    const backup = this.#root.copy()
     const isOfLog = ([name]: readonly [string, unknown]) => name.startsWith('wal')
     const log = () => {
       const others = [...this.#root.cached].filter((entry) => !isOfLog(entry))
       // A server refuses the log of a directory that was wiped since, so an operator would delete that log.
-      const old = dataId === this.#atRest.dataId ? [...copy.copy().cached].filter(isOfLog) : []
+      const old = dataId === this.#atRest.dataId ? [...backup.copy().cached].filter(isOfLog) : []
       this.#replaceRoot(new SimDirectory([...others, ...old]))
     }
-    return { all: () => this.#replaceRoot(copy.copy()), log }
+    return { all: () => this.#replaceRoot(backup.copy()), log }
   }
 
   #replaceRoot(root: SimDirectory): void {
@@ -206,8 +206,8 @@ export class SimDataDirectory {
   /** Deletes some files of the retained log, and flips a bit in others. The process may be running. */
   damageRetainedLog(): void {
     const { files } = this.#atRest.environment
-    for (const name of namesIn(files, RETAINED).filter(() => this.#rng.chance(0.5))) {
-      const file = joinPath(RETAINED, name)
+    for (const name of namesIn(files, RETAINED_LOG_PATH).filter(() => this.#rng.chance(0.5))) {
+      const file = joinPath(RETAINED_LOG_PATH, name)
       const bytes = files.read(file).slice()
       files.remove(file) // it may still be a hard link to a segment of the log, which must stay whole
       if (bytes.length === 0 || this.#rng.chance(0.3)) continue

@@ -9,14 +9,13 @@ export interface DiskLatencyModel {
 
 /**
  * Longest time that one sync may take. Without this limit, a sync that begins during a slow-disk fault could
- * last longer than the time in which the cluster must recover. The run with seed 920001623 failed in that
- * way.
+ * last longer than the time in which the cluster must recover.
  */
 const SYNC_US_MAX = 20_000_000
 
 /** The reserve is small, so that the few small writes of a run reach the limits that depend on it. */
 const RESERVE_BYTES = 64 * 1024
-const EMPTY_BYTES = 2 ** 40
+const CAPACITY_BYTES = 2 ** 40
 
 export const SLOW_SYNC_FACTOR_MAX = 50
 export const SSD_LATENCY_MODEL: DiskLatencyModel = { fsyncUs: [100, 2_000], slowShare: 0.01 }
@@ -77,19 +76,22 @@ export class SimDisk {
   }
 
   get isHealthy(): boolean {
-    const hasRoom = !this.full && (this.space?.freeBytes ?? EMPTY_BYTES) === EMPTY_BYTES
+    const hasRoom = !this.full && (this.space?.freeBytes ?? CAPACITY_BYTES) === CAPACITY_BYTES
     return hasRoom && !this.isHung && this.slowness === 1 && this.extraUs === 0
   }
 
   /** Lets another program fill the disk, until at most this many times the reserve is free. */
   fill(leftReserves: number): void {
-    const freeBytes = Math.min(this.space?.freeBytes ?? EMPTY_BYTES, Math.floor(leftReserves * RESERVE_BYTES))
+    const freeBytes = Math.min(
+      this.space?.freeBytes ?? CAPACITY_BYTES,
+      Math.floor(leftReserves * RESERVE_BYTES),
+    )
     this.space = { freeBytes, reserveBytes: RESERVE_BYTES }
   }
 
   /** Gives back the room that `fill` has taken. */
   free(): void {
-    this.space &&= { freeBytes: EMPTY_BYTES, reserveBytes: RESERVE_BYTES }
+    this.space &&= { freeBytes: CAPACITY_BYTES, reserveBytes: RESERVE_BYTES }
   }
 
   /** Makes the disk hang: no sync ends until `release`, and none fails. */

@@ -67,12 +67,12 @@ export class SimFileSystem extends SimFileReader implements FileSystem {
   }
 
   open(path: string, mode: OpenMode): OpenFile {
-    if (this.#access.isOver) return this.#handle(new SimFile())
+    if (this.#access.isOver) return this.#createHandle(new SimFile())
     const found = this.find(path)
-    if (mode === 'to-sync' && found !== undefined) return this.#handle(found)
+    if (mode === 'to-sync' && found !== undefined) return this.#createHandle(found)
     const creates = mode === 'new' || (found === undefined && (mode === 'any' || mode === 'emptied'))
     if (creates) this.#add(path, new SimFile())
-    const handle = this.#handle(this.file(path))
+    const handle = this.#createHandle(this.file(path))
     if (mode === 'emptied') handle.truncate(0)
     return handle
   }
@@ -109,15 +109,15 @@ export class SimFileSystem extends SimFileReader implements FileSystem {
     this.directory(parentPath(path)).change((entries) => entries.set(baseName(path), inode))
   }
 
-  #handle(inode: SimInode): OpenFile {
+  #createHandle(inode: SimInode): OpenFile {
     const access = this.#access
     let isOpen = true
-    const opened = (): SimInode => {
+    const requireOpen = (): SimInode => {
       if (!isOpen) throw systemError('EBADF', 'the file is closed')
       return access.isOver ? new SimFile() : inode
     }
     const file = (): SimFile => {
-      const found = opened()
+      const found = requireOpen()
       if (found instanceof SimFile) return found
       throw systemError('EISDIR', 'a directory cannot be written')
     }
@@ -137,12 +137,15 @@ export class SimFileSystem extends SimFileReader implements FileSystem {
       readAsync: (length, position) =>
         access.inBackground('sync', () => file().cached.bytes.slice(position, position + length)),
       truncate: (length) => file().change((content) => content.resize(length)),
-      sync: () => opened().beginSync()(),
+      sync: () => {
+        const endSync = requireOpen().beginSync()
+        endSync()
+      },
       syncAsync: () => {
-        const end = opened().beginSync()
+        const endSync = requireOpen().beginSync()
         return access.inBackground('sync', () => {
-          opened()
-          end()
+          requireOpen()
+          endSync()
         })
       },
       close: () => {

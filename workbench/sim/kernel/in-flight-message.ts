@@ -16,7 +16,7 @@ export interface InFlightMessage {
    * Counts how often a user has changed this message by hand. The timer of a manual delay does nothing if
    * this count has changed since the timer was started.
    */
-  stops: number
+  manualChangeCount: number
   /** True while the user holds the message. All later messages on the link wait too. */
   stopped: boolean
   /** True if the user has dropped the message. Later messages still arrive, which TCP would not allow. */
@@ -40,6 +40,7 @@ export interface InFlightMessageView {
   readonly sentUs: number
   /** Time of its arrival; null while it is held. */
   readonly dueUs: number | null
+  /** Why it waits: the user holds it (`hand`) or one before it (`behind`), or its link is not usable. */
   readonly held: 'hand' | 'behind' | 'cut' | 'connecting' | null
 }
 
@@ -51,7 +52,7 @@ export type InFlightMessageAction =
   | { readonly type: 'drop' | 'deliver' | 'hold' | 'break' }
   | { readonly type: 'delay'; readonly byUs: number }
 
-export interface NetworkEventListener {
+export interface NetworkWatcher {
   sent(inFlight: InFlightMessageView): void
   /**
    * Called when the receiver handles the message. @returns the payload to deliver: the original or a

@@ -60,13 +60,13 @@ export class LogFileReader {
   *#readRecords(): Generator<LogFilePart, void> {
     if (this.#segment === null) return
     const { file, salt } = this.#segment
-    const all = this.#files.read(file)
+    const content = this.#files.read(file)
     for (;;) {
       const offset = this.#offset
-      const end = findValidRecordEnd(all, offset, { salt, crc32 })
+      const end = findValidRecordEnd(content, offset, { salt, crc32 })
       if (end === -1) return
       this.#offset = end
-      const bytes = all.subarray(offset, end)
+      const bytes = content.subarray(offset, end)
       if (isSyncMark(bytes, 0))
         yield { type: 'sync-mark', file, offset, bytes, position: syncedPositionOfMark(bytes, 0) }
       else yield { type: 'record', file, offset, bytes, position: ++this.#position }
@@ -78,15 +78,15 @@ export class LogFileReader {
     if (number === null) return null
     const file = segmentFile(this.#log.directory, number)
     if (this.#files.size(file) === null) return null
-    const all = this.#files.read(file)
+    const content = this.#files.read(file)
     try {
-      const { header, headerBytes } = decodeSegmentHeader(file, all, this.#log.owner)
+      const { header, headerBytes } = decodeSegmentHeader(file, content, this.#log.owner)
       const position = header.firstPosition - 1
       if (this.#segment !== null && position !== this.#position) return null
       this.#segment = { number, file, salt: header.salt }
       this.#offset = headerBytes
       this.#position = position
-      return { type: 'header', file, offset: 0, bytes: all.subarray(0, headerBytes), position }
+      return { type: 'header', file, offset: 0, bytes: content.subarray(0, headerBytes), position }
     } catch (error) {
       if (error instanceof WalCorruptError) return null
       throw error

@@ -4,7 +4,7 @@ import {
   SimConnection,
   type SimConnectionEndpoint,
 } from './connection.ts'
-import type { InFlightMessageAction, InFlightMessageView, NetworkEventListener } from './in-flight-message.ts'
+import type { InFlightMessageAction, InFlightMessageView, NetworkWatcher } from './in-flight-message.ts'
 import { LAN_TIMING_MODEL, type NetworkTimingModel, type TransmissionCostModel } from './network-model.ts'
 import type { SimProcess } from './process.ts'
 import type { Rng } from './rng.ts'
@@ -35,7 +35,7 @@ export class Network {
   /** Number of messages that have arrived. */
   delivered = 0
   /** Observes every message, for runs that are displayed to a user. */
-  watcher: NetworkEventListener | null = null
+  watcher: NetworkWatcher | null = null
   /** If null, messages cost nothing but their latency. */
   transit: TransmissionCostModel | null = null
   #lastMessageId = 0
@@ -96,18 +96,18 @@ export class Network {
 
   /** Messages from `a` do not reach `b` from now on. */
   cut(a: string, b: string): void {
-    this.#cuts.add(`${a}>${b}`)
+    this.#cuts.add(linkKey(a, b))
     for (const connection of this.#connections) connection.cutBegan(a, b)
   }
 
   heal(a: string, b: string): void {
-    if (!this.#cuts.delete(`${a}>${b}`)) return
+    if (!this.#cuts.delete(linkKey(a, b))) return
     for (const connection of this.#connections) connection.cutEnded(a, b)
   }
 
   healAll(): void {
     for (const pair of [...this.#cuts]) {
-      const [a = '', b = ''] = pair.split('>')
+      const [a, b] = parseLinkKey(pair)
       this.heal(a, b)
     }
     this.deadNames.clear()
@@ -117,21 +117,21 @@ export class Network {
 
   /** Makes messages from `a` to `b` take this many times as long. 1: as usual. */
   slow(a: string, b: string, factor: number): void {
-    if (factor === 1) this.#slowFactors.delete(`${a}>${b}`)
-    else this.#slowFactors.set(`${a}>${b}`, factor)
+    if (factor === 1) this.#slowFactors.delete(linkKey(a, b))
+    else this.#slowFactors.set(linkKey(a, b), factor)
   }
 
   /** Makes messages from `a` to `b` take this much longer. 0: as usual. */
   delay(a: string, b: string, extraUs: number): void {
-    if (extraUs === 0) this.#extraUs.delete(`${a}>${b}`)
-    else this.#extraUs.set(`${a}>${b}`, extraUs)
+    if (extraUs === 0) this.#extraUs.delete(linkKey(a, b))
+    else this.#extraUs.set(linkKey(a, b), extraUs)
   }
 
   /** Whether messages between `a` and `b` arrive in both directions, and in the usual time. */
   isHealthy(a: string, b: string): boolean {
     if (this.deadNames.has(a) || this.deadNames.has(b)) return false
     const faults = [this.#cuts, this.#slowFactors, this.#extraUs]
-    return faults.every((pairs) => !pairs.has(`${a}>${b}`) && !pairs.has(`${b}>${a}`))
+    return faults.every((pairs) => !pairs.has(linkKey(a, b)) && !pairs.has(linkKey(b, a)))
   }
 
   /** Breaks every connection between the processes `a` and `b`. They can reconnect immediately. */
@@ -154,7 +154,7 @@ export class Network {
   /** Ordered pairs of processes that are cut or slower than usual. */
   faults(): { from: string; to: string; cut: boolean; slow: number }[] {
     return [...new Set([...this.#cuts, ...this.#slowFactors.keys()])].sort().map((pair) => {
-      const [from = '', to = ''] = pair.split('>')
+      const [from, to] = parseLinkKey(pair)
       return { from, to, cut: this.#cuts.has(pair), slow: this.#slowFactors.get(pair) ?? 1 }
     })
   }
@@ -169,7 +169,7 @@ export class Network {
   }
 
   isCut(a: string, b: string): boolean {
-    return this.#cuts.size > 0 && this.#cuts.has(`${a}>${b}`)
+    return this.#cuts.size > 0 && this.#cuts.has(linkKey(a, b))
   }
 
   // Connections use the following methods.
@@ -182,15 +182,15 @@ export class Network {
     const [from, to] = this.model.latencyUs
     let us = from + this.#rng.fraction() * (to - from)
     if (this.#rng.chance(this.model.slowShare)) us *= 1 + (SLOW_MESSAGE_FACTOR_MAX - 1) * this.#rng.fraction()
-    const extraUs = this.#extraUs.size === 0 ? 0 : (this.#extraUs.get(`${a}>${b}`) ?? 0)
+    const extraUs = this.#extraUs.size === 0 ? 0 : (this.#extraUs.get(linkKey(a, b)) ?? 0)
     if (this.#slowFactors.size === 0) return us + extraUs
     // Limit the latency of a slowed link. A message in flight keeps its arrival time when the link becomes
     // fast again, so one very slow message would block all later ones long after the fault.
-    return extraUs + Math.max(us, Math.min(us * (this.#slowFactors.get(`${a}>${b}`) ?? 1), LATENCY_US_MAX))
+    return extraUs + Math.max(us, Math.min(us * (this.#slowFactors.get(linkKey(a, b)) ?? 1), LATENCY_US_MAX))
   }
 
   /** How long a cut or a silence must last before an end closes the link. */
-  patienceUs(): number {
+  drawBreakAfterUs(): number {
     const [from, to] = this.model.breakAfterUs
     return this.#rng.scale(from, to)
   }
@@ -209,3 +209,11 @@ export class Network {
 }
 
 const lookupKey = (from: SimProcess, to: string): string => `${from.name}.${from.incarnation}>${to}`
+
+/** Identifies one direction of a link, as a key of a map or a set. */
+export const linkKey = (from: string, to: string): string => `${from}>${to}`
+
+function parseLinkKey(key: string): [from: string, to: string] {
+  const [from = '', to = ''] = key.split('>')
+  return [from, to]
+}

@@ -10,7 +10,7 @@ const WALL_START_MS = 1_700_000_000_000
 const ITERATION_US = 20
 /**
  * Limit on consecutive iterations at the same virtual time. Exceeding it indicates an endless loop. A queue
- * that is worked off one item in each iteration can take more than a thousand (seed 520100969).
+ * that is worked off one item in each iteration can take more than a thousand.
  */
 const ITERATIONS_MAX = 20_000
 
@@ -57,7 +57,7 @@ export class SimProcess {
   #cpuUs = 0
   #suspendedAtUs: number | null = null
   /** The length of all suspensions that have ended. */
-  #sleptUs = 0
+  #suspendedUs = 0
   /** The time of the monotonic clock at the last suspension, or null if this incarnation has had none. */
   suspendedAtMs: number | null = null
   /** The process is paused or busy until this time. */
@@ -72,7 +72,7 @@ export class SimProcess {
    */
   leastWallSkewMs = 0
   readonly #iterationUs: number
-  #iterationEnds: (() => void)[] = []
+  #iterationEndCallbacks: (() => void)[] = []
   /**
    * True while the process runs an action. If `iterationUs` is 0, the event-loop iteration ends
    * as soon as that action returns.
@@ -133,7 +133,7 @@ export class SimProcess {
     this.wake()
     this.suspendedAtMs = null
     this.#throttle = null
-    this.#iterationEnds = []
+    this.#iterationEndCallbacks = []
     this.#busyUntilUs = 0
     this.#costUs = 0
     for (const listener of this.#crashListeners.splice(0)) listener()
@@ -154,12 +154,12 @@ export class SimProcess {
 
   /** Ends one reason for a stop. The process continues if no other reason is left. */
   resume(reason: StopReason = 'pause'): void {
-    const held = this.#pausedActions
+    const waitingActions = this.#pausedActions
     this.#stoppedBy.delete(reason)
-    if (held === null || this.#stoppedBy.size > 0) return
+    if (waitingActions === null || this.#stoppedBy.size > 0) return
     this.note('resume')
     this.#pausedActions = null
-    for (const run of held) this.run(run)
+    for (const run of waitingActions) this.run(run)
   }
 
   /** Suspends the machine until `wake`. The process and its monotonic clock stop, but not its wall clock. */
@@ -173,7 +173,7 @@ export class SimProcess {
   wake(): void {
     if (this.#suspendedAtUs === null) return
     // The clock gains a microsecond, so that observers can tell the times before and after the suspension.
-    this.#sleptUs += this.kernel.scheduler.nowUs - this.#suspendedAtUs - 1
+    this.#suspendedUs += this.kernel.scheduler.nowUs - this.#suspendedAtUs - 1
     this.#suspendedAtUs = null
     this.resume('suspend')
   }
@@ -288,7 +288,8 @@ export class SimProcess {
     try {
       action()
       this.kernel.ran?.(this)
-      if (outermost && this.#iterationUs === 0 && this.#iterationEnds.length > 0) this.#endIterations()
+      if (outermost && this.#iterationUs === 0 && this.#iterationEndCallbacks.length > 0)
+        this.#endIterations()
     } catch (error) {
       this.bug(error)
     } finally {
@@ -307,9 +308,9 @@ export class SimProcess {
    * moment. A function that is passed twice in one iteration is called once.
    */
   atIterationEnd(run: () => void): void {
-    if (!this.#alive || this.#iterationEnds.includes(run)) return
-    this.#iterationEnds.push(run)
-    if (this.#iterationEnds.length > 1 || (this.#isInAction && this.#iterationUs === 0)) return
+    if (!this.#alive || this.#iterationEndCallbacks.includes(run)) return
+    this.#iterationEndCallbacks.push(run)
+    if (this.#iterationEndCallbacks.length > 1 || (this.#isInAction && this.#iterationUs === 0)) return
     const { incarnation } = this
     this.kernel.scheduler.after(this.#iterationUs, () => {
       if (this.incarnation === incarnation) this.run(this.#endIteration)
@@ -318,8 +319,8 @@ export class SimProcess {
 
   readonly #endIteration = (): void => {
     const { incarnation } = this
-    const ends = this.#iterationEnds
-    this.#iterationEnds = []
+    const ends = this.#iterationEndCallbacks
+    this.#iterationEndCallbacks = []
     for (const end of ends) {
       if (this.incarnation !== incarnation || !this.#alive) return
       end()
@@ -327,7 +328,7 @@ export class SimProcess {
   }
 
   #endIterations(): void {
-    for (let iterations = 0; this.#iterationEnds.length > 0; iterations++) {
+    for (let iterations = 0; this.#iterationEndCallbacks.length > 0; iterations++) {
       if (iterations === ITERATIONS_MAX)
         throw new Error(`${this.name}: ${iterations} iterations, and no end to them`)
       this.#endIteration()
@@ -339,7 +340,7 @@ export class SimProcess {
 
   /** The true time for which the machine has not been suspended. */
   get awakeUs(): number {
-    return (this.#suspendedAtUs ?? this.kernel.scheduler.nowUs) - this.#sleptUs
+    return (this.#suspendedAtUs ?? this.kernel.scheduler.nowUs) - this.#suspendedUs
   }
 
   /** Time in ms on the process's own monotonic clock. */
@@ -353,8 +354,8 @@ export class SimProcess {
 
   /** Returns the wall clock's time without any injected skew. */
   unskewedWallMs(): number {
-    const sleptMs = (this.kernel.scheduler.nowUs - this.awakeUs) / 1000
-    return Math.floor(WALL_START_MS + this.nowMs() + sleptMs)
+    const suspendedMs = (this.kernel.scheduler.nowUs - this.awakeUs) / 1000
+    return Math.floor(WALL_START_MS + this.nowMs() + suspendedMs)
   }
 
   /** Creates the clock that real code measures leases with, on top of this machine's two clocks. */

@@ -1,3 +1,6 @@
+const FNV_OFFSET_BASIS = 0x811c9dc5
+const FNV_PRIME = 0x01000193
+
 /**
  * A seeded random number generator (mulberry32): the same seed gives the same numbers on every machine.
  * `fork` gives each part of a run its own generator, so that an extra draw in one part does not affect the
@@ -14,8 +17,8 @@ export class Rng {
 
   /** Creates a generator that depends only on this seed and the name, not on earlier draws. */
   fork(name: string): Rng {
-    let hash = this.#seed ^ 0x811c9dc5
-    for (let i = 0; i < name.length; i++) hash = Math.imul(hash ^ name.charCodeAt(i), 0x01000193)
+    let hash = this.#seed ^ FNV_OFFSET_BASIS
+    for (let i = 0; i < name.length; i++) hash = Math.imul(hash ^ name.charCodeAt(i), FNV_PRIME)
     const forked = new Rng(hash)
     forked.fraction() // discard the first number, which is similar for similar seeds
     return forked
@@ -27,7 +30,7 @@ export class Rng {
     let t = this.#state
     t = Math.imul(t ^ (t >>> 15), t | 1)
     t ^= t + Math.imul(t ^ (t >>> 7), t | 61)
-    return ((t ^ (t >>> 14)) >>> 0) / 4294967296
+    return ((t ^ (t >>> 14)) >>> 0) / 2 ** 32
   }
 
   /** An alias of `fraction`, under the name that the protocol code (Raft, the client) expects. */

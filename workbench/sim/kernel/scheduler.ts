@@ -33,7 +33,7 @@ const PROMISE_CHAIN_MAX = 64
 export class VirtualTimeScheduler {
   #nowUs = 0
   #order = 0
-  #promised = false
+  #hasPromises = false
   #afterPromises: (() => void)[] = []
   readonly #heap: ScheduledEvent[] = []
   /** Number of events so far. */
@@ -68,7 +68,7 @@ export class VirtualTimeScheduler {
    * @param then - is called after them.
    */
   promised(then?: () => void): void {
-    this.#promised = true
+    this.#hasPromises = true
     if (then !== undefined) this.#afterPromises.push(then)
   }
 
@@ -105,11 +105,11 @@ export class VirtualTimeScheduler {
   }
 
   get hasPromises(): boolean {
-    return this.#promised
+    return this.#hasPromises
   }
 
   async runPromises(): Promise<void> {
-    this.#promised = false
+    this.#hasPromises = false
     if (this.settle !== null) await this.settle()
     else for (let hop = 0; hop < PROMISE_CHAIN_MAX; hop++) await null
     if (this.#afterPromises.length > 0) for (const then of this.#afterPromises.splice(0)) then()
@@ -120,8 +120,8 @@ export class VirtualTimeScheduler {
    * event.
    */
   async runUntil(untilUs: number, stop: () => boolean = () => false): Promise<void> {
-    if (this.#promised) await this.runPromises()
-    while (!stop() && this.step(untilUs)) if (this.#promised) await this.runPromises()
+    if (this.#hasPromises) await this.runPromises()
+    while (!stop() && this.step(untilUs)) if (this.#hasPromises) await this.runPromises()
     if (!stop()) this.#nowUs = Math.max(this.#nowUs, untilUs)
   }
 

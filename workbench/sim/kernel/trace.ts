@@ -18,7 +18,7 @@ export class HashedEventTrace {
 
   /** Adds an event to the trace. `details` is called only if a `TraceLineCallback` is attached. */
   add(atUs: number, who: string, what: string, details?: () => string): void {
-    this.#mix(atUs % 4294967296)
+    this.#mix(atUs % 2 ** 32)
     this.#mix(this.#idOfName(who))
     this.#mix(this.#idOfName(what))
     this.#onLine?.(atUs, who, details === undefined ? what : `${what} ${details()}`)
@@ -40,6 +40,7 @@ export class HashedEventTrace {
     return hex(this.#hashHigh) + hex(this.#hashLow)
   }
 
+  /** The high half is FNV-1a. The low half rotates and multiplies, like MurmurHash3. */
   #mix(n: number): void {
     this.#hashHigh = Math.imul(this.#hashHigh ^ n, 0x01000193)
     this.#hashLow = Math.imul((this.#hashLow << 13) | (this.#hashLow >>> 19), 5) ^ (n + 0x52dce729)

@@ -51,11 +51,11 @@ export class AdjustableMessageFaultRates implements MessageFaultRates {
     this.era++
   }
 
-  set(model: MessageFaultRates | null): void {
-    this.duplicate = model?.duplicate ?? 0
-    this.late = model?.late ?? 0
-    this.lateUs = model?.lateUs ?? 0
-    this.lose = model?.lose ?? 0
+  set(rates: MessageFaultRates | null): void {
+    this.duplicate = rates?.duplicate ?? 0
+    this.late = rates?.late ?? 0
+    this.lateUs = rates?.lateUs ?? 0
+    this.lose = rates?.lose ?? 0
   }
 }
 
@@ -76,7 +76,7 @@ export class SimTransport {
   readonly #events: MessageEvents
   readonly #dialled = new Map<string, SimConnectionEndpoint>()
   readonly #accepted = new Map<string, SimConnectionEndpoint>()
-  readonly #silences = new WeakMap<SimConnectionEndpoint, SilenceDetector>()
+  readonly #silenceDetectors = new WeakMap<SimConnectionEndpoint, SilenceDetector>()
   readonly #messageFaults: MessageFaultRates | null
 
   constructor(options: {
@@ -159,20 +159,20 @@ export class SimTransport {
       this.#dialled.set(to, link)
     }
     // Keep-alives are not simulated. So a connection is watched only if none could arrive on it.
-    if (link.isForgotten) this.#silenceOf(link).onSent()
+    if (link.isForgotten) this.#silenceDetectorOf(link).onSent()
     return link
   }
 
-  #silenceOf(link: SimConnectionEndpoint): SilenceDetector {
+  #silenceDetectorOf(link: SimConnectionEndpoint): SilenceDetector {
     const loop = { timers: this.#process.timers, nextIteration: (run: () => void) => run() }
     const detector =
-      this.#silences.get(link) ??
+      this.#silenceDetectors.get(link) ??
       new SilenceDetector(loop, silenceLimitMs(0), () => {
         if (this.#dialled.get(link.peer) !== link) return
         this.hangUp(link.peer)
         this.#events.onDown(link.peer, 'silent')
       })
-    this.#silences.set(link, detector)
+    this.#silenceDetectors.set(link, detector)
     return detector
   }
 

@@ -1,11 +1,11 @@
 /**
- * Sends operator commands to the manager of a local cluster. The comparison and tests use it.
+ * Sends operator commands to the manager of a local cluster.
  */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { type CoordinatorClient, coordinator } from '../../../client/coordinator/client.ts'
 import { isCoordinatorError } from '../../../client/coordinator/errors.ts'
 import {
-  slotMoveOrderCreateOp,
+  stepToCreateSlotMoveOrder,
   submitChainCountOrder,
 } from '../../../coordinator/manager-process/chain-orders.ts'
 import { changeClusterOptions } from '../../../coordinator/manager-process/cluster-znode.ts'
@@ -31,16 +31,16 @@ export class LocalOperator {
 
   /** Decides whether the manager replaces members that make their chain slow. */
   async setDemoteSlow(demoteSlow: boolean): Promise<void> {
-    await this.#retryOrder(() => changeClusterOptions(this.#client, () => ({ demoteSlow })))
+    await this.#retry(() => changeClusterOptions(this.#client, () => ({ demoteSlow })))
   }
 
   /** Orders a new number of chains, and returns the chains that the cluster will have. */
   scaleChains(count: number): Promise<ChainId[]> {
-    return this.#retryOrder(() => submitChainCountOrder(this.#client, count))
+    return this.#retry(() => submitChainCountOrder(this.#client, count))
   }
 
   async moveSlots(order: Omit<SlotMoveOrder, 'name'>): Promise<void> {
-    await this.#retryOrder(() => this.#client.multi([slotMoveOrderCreateOp(order)]))
+    await this.#retry(() => this.#client.multi([stepToCreateSlotMoveOrder(order)]))
   }
 
   /** Waits until the manager has completed all requested slot moves. */
@@ -54,7 +54,7 @@ export class LocalOperator {
   async #until(problem: string, holds: () => Promise<boolean>): Promise<void> {
     const endMs = performance.now() + TIMEOUT_MS
     while (performance.now() < endMs) {
-      if (await this.#retryOrder(holds)) return
+      if (await this.#retry(holds)) return
       await sleep(POLL_MS)
     }
     throw new Error(`${problem} after ${TIMEOUT_MS} ms`)
@@ -64,12 +64,12 @@ export class LocalOperator {
     return this.#client.close()
   }
 
-  /** Retries an order while the coordinators are unavailable. */
-  async #retryOrder<Result>(order: () => Promise<Result>): Promise<Result> {
+  /** Retries a request while the coordinators are unavailable. */
+  async #retry<Result>(request: () => Promise<Result>): Promise<Result> {
     const endMs = performance.now() + TIMEOUT_MS
     for (;;) {
       try {
-        return await order()
+        return await request()
       } catch (error) {
         if (!isCoordinatorError(error) || error.code === 'CLOSED' || performance.now() > endMs) throw error
       }

@@ -30,7 +30,7 @@ import {
   findMemberByIncarnation,
 } from '../rules/configurations.ts'
 import { checkCopiedRows } from '../rules/copied-rows.ts'
-import { checkAdjacentReplicaInvariants } from '../rules/neighbours.ts'
+import { checkNeighbourInvariants } from '../rules/neighbours.ts'
 import { assertInvariant } from '../rules/violation.ts'
 import { dumpStoreContent } from '../server/crashable-store.ts'
 import { CommittedLog } from './committed-log.ts'
@@ -44,7 +44,7 @@ import {
 import type { InvariantObserverOptions, ObservedCluster, ObservedServer } from './view.ts'
 
 /** One chain: its history, its configurations, and its replicas as they were seen last. */
-interface Chain {
+interface ObservedChain {
   readonly log: CommittedLog
   /** Every configuration that the coordinators committed, by epoch. */
   readonly configs: Map<number, ChainConfig>
@@ -75,13 +75,13 @@ export class ChainInvariantObserver {
   onCommitted: (chain: string, entry: Entry) => void = () => {}
   readonly #checkedSnapshots = new WeakSet<IncomingSnapshot>()
   readonly #view: ObservedCluster
-  readonly #sync: boolean
+  readonly #hasSyncDurability: boolean
   readonly #leasesHold: boolean
-  readonly #chains = new Map<string, Chain>()
+  readonly #chains = new Map<string, ObservedChain>()
 
   constructor(view: ObservedCluster, options: InvariantObserverOptions = {}) {
     this.#view = view
-    this.#sync = (options.durability ?? 'sync') === 'sync'
+    this.#hasSyncDurability = (options.durability ?? 'sync') === 'sync'
     this.#leasesHold = options.leasesHold ?? true
   }
 
@@ -100,8 +100,8 @@ export class ChainInvariantObserver {
     // keys.
     if (config.removed) chain.isRemoved = true
     else chain.newest = config
-    if (!isRepeated) this.#checkMoved(before, config)
-    if (!this.#sync && before !== null) this.#followRestorer(chain, before, config)
+    if (!isRepeated) this.#checkMovedSlots(before, config)
+    if (!this.#hasSyncDurability && before !== null) this.#followRestorer(chain, before, config)
   }
 
   /** Returns how many members a chain has dropped since it was created. */
@@ -116,7 +116,7 @@ export class ChainInvariantObserver {
   }
 
   /** Without `sync`, an outage may lose entries. Resets the history to the log of the restoring member. */
-  #followRestorer(chain: Chain, before: ChainConfig, config: ChainConfig): void {
+  #followRestorer(chain: ObservedChain, before: ChainConfig, config: ChainConfig): void {
     const restorer = config.members.find(
       (one) => one.serving && findMemberByIncarnation(before, one) === null,
     )
@@ -133,7 +133,7 @@ export class ChainInvariantObserver {
    * OneOwner: a chain that receives slots has committed exactly the same data in them as the old owner. The
    * old owner has given the slots up, so its data can no longer change.
    */
-  #checkMoved(before: ChainConfig | null, { chain, slots, moved }: ChainConfig): void {
+  #checkMovedSlots(before: ChainConfig | null, { chain, slots, moved }: ChainConfig): void {
     const gained = before === null ? [] : subtractRanges(slots, before.slots)
     if (gained.length === 0 || moved === undefined) return
     const [oldOwnerContent, newOwnerContent] = [moved.with, chain].map((one) =>
@@ -167,13 +167,13 @@ export class ChainInvariantObserver {
    */
   #checkHandover(name: string, { epoch, writes }: Entry): void {
     const { key, value = null } = writes.at(-1) ?? {}
-    if (key === SLOT_HANDOVER_KEY) this.#checkOrdered(name, epoch)
+    if (key === SLOT_HANDOVER_KEY) this.#checkHandoverOrdered(name, epoch)
     const copy =
       key === SLOT_MOVE_STATE_KEY && value !== null ? decodeStoredSlotMoveState({ value }).copy : null
-    if (copy?.wholeIn != null) this.#checkOrdered(copy.from, copy.wholeIn)
+    if (copy?.wholeIn != null) this.#checkHandoverOrdered(copy.from, copy.wholeIn)
   }
 
-  #checkOrdered(name: string, epoch: number): void {
+  #checkHandoverOrdered(name: string, epoch: number): void {
     const config = this.#chain(name).configs.get(epoch)
     const isOrdered = config === undefined || config.moving?.handover === true
     assertInvariant(
@@ -199,7 +199,7 @@ export class ChainInvariantObserver {
     return this.#chain(chain).log
   }
 
-  #chain(name: string): Chain {
+  #chain(name: string): ObservedChain {
     let chain = this.#chains.get(name)
     if (chain === undefined) {
       chain = {
@@ -239,12 +239,12 @@ export class ChainInvariantObserver {
     if (replica.log.commit.seq !== seen.commit) this.#checkCommit(chain, seen, replica)
     if (chain.newest !== null && replica.config?.epoch === chain.newest.epoch) checkTail(chain.log, replica)
     this.#checkReads(chain, seen, replica)
-    checkAdjacentReplicaInvariants(replica, (name) => chain.seen.get(name)?.replica ?? null)
+    checkNeighbourInvariants(replica, (name) => chain.seen.get(name)?.replica ?? null)
     updateObservedState(seen, replica)
   }
 
   /** Checks the rows of a snapshot whenever it goes on after a restart or with a new link. That is slow. */
-  #checkSnapshot({ log }: Chain, { stores, name }: ObservedServer, incoming: IncomingSnapshot): void {
+  #checkSnapshot({ log }: ObservedChain, { stores, name }: ObservedServer, incoming: IncomingSnapshot): void {
     if (this.#checkedSnapshots.has(incoming)) return
     this.#checkedSnapshots.add(incoming)
     const store = stores?.get(asChainId(log.chain))
@@ -258,7 +258,7 @@ export class ChainInvariantObserver {
    * EpochFence: no replica goes back to an older configuration, and each uses exactly the configuration that
    * the coordinators have committed for its epoch.
    */
-  #checkConfig(chain: Chain, seen: ObservedReplicaState, { config, self }: Replica): void {
+  #checkConfig(chain: ObservedChain, seen: ObservedReplicaState, { config, self }: Replica): void {
     if (config === null) return
     const before = seen.config
     assertInvariant(
@@ -279,7 +279,7 @@ export class ChainInvariantObserver {
   /**
    * HandoffBeforeServing: a replica that begins to serve durably holds every entry that was ever committed.
    */
-  #checkStartOfServing(chain: Chain, replica: Replica): void {
+  #checkStartOfServing(chain: ObservedChain, replica: Replica): void {
     const { log, self, config, incarnation } = replica
     // A joining replica may still receive its predecessor's data and begin to serve after the newest
     // configuration has removed it. That is harmless: it has no lease, and it commits only entries that the
@@ -300,17 +300,17 @@ export class ChainInvariantObserver {
       (one) => one.epoch > chain.beganInEpoch && awaitsSecondMember(one),
     )
     chain.beganInEpoch = Math.max(chain.beganInEpoch, config?.epoch ?? 0)
-    if ((alone && chain.overridden) || ((alone || wasDown) && !this.#sync)) {
+    if ((alone && chain.overridden) || ((alone || wasDown) && !this.#hasSyncDurability)) {
       // Data loss is allowed here, after an operator's reset or a power cut without `sync`.
       chain.log.forgetAbove(newestSharedSeq(chain.log, replica))
       chain.overridden = false
     }
     const { last } = chain.log
     const newest = chain.log.at(last)
-    const holdsIt = newest === null || holdsEntry(replica, newest)
+    const holdsNewest = newest === null || holdsEntry(replica, newest)
     assertInvariant(
       'HandoffBeforeServing',
-      holdsIt && (!this.#sync || localDurableSeq(replica) >= last),
+      holdsNewest && (!this.#hasSyncDurability || localDurableSeq(replica) >= last),
       self,
       () =>
         `serves from epoch ${config?.epoch} on with ${localDurableSeq(replica)} durable of ${log.last}; ` +
@@ -319,7 +319,7 @@ export class ChainInvariantObserver {
     chain.wiped.delete(self)
   }
 
-  #checkCommit(chain: Chain, seen: ObservedReplicaState, replica: Replica): void {
+  #checkCommit(chain: ObservedChain, seen: ObservedReplicaState, replica: Replica): void {
     const { log, self } = replica
     const upTo = log.commit.seq
     // A replica's commit point may go back only while it is not serving. That happens when it restarts from a
@@ -331,7 +331,7 @@ export class ChainInvariantObserver {
       () => `${replica.chain}: commit ${upTo} after ${seen.commit}`,
     )
     // A server that returns late may have committed what a power cut has taken from the others.
-    if (!this.#sync && !replica.serving && chain.log.isLost(log.commit)) return
+    if (!this.#hasSyncDurability && !replica.serving && chain.log.isLost(log.commit)) return
     // Entries that the replica has already trimmed from its log can be taken from `seen.receivedEntries`.
     // Do that only for a serving replica. A joining replica's commit point may be ahead of
     // its log, and that log may still hold entries that the chain has discarded.
@@ -351,7 +351,7 @@ export class ChainInvariantObserver {
     if (first !== null) this.#checkFirstCommit(chain, seen, replica, first)
   }
 
-  #checkSame(chain: Chain, entry: Entry, self: string): void {
+  #checkSame(chain: ObservedChain, entry: Entry, self: string): void {
     assertInvariant('CleanMeansCommitted', chain.log.isSame(entry), self, () => {
       const known = chain.log.at(entry.seq)
       return `calls ${entry.seq} of epoch ${entry.epoch} committed; committed before: that of epoch ${known?.epoch}`
@@ -362,7 +362,7 @@ export class ChainInvariantObserver {
    * Checks that the epoch and seq of a committed entry match the chain's history. Used when the entries
    * themselves are not available, because they were trimmed or came in a snapshot.
    */
-  #checkPosition(chain: Chain, position: LogPosition, self: string): void {
+  #checkPosition(chain: ObservedChain, position: LogPosition, self: string): void {
     if (position.seq === 0) return
     const known = chain.log.at(position.seq)
     assertInvariant(
@@ -377,7 +377,7 @@ export class ChainInvariantObserver {
    * Checks the first replica that commits an entry. It must be a tail, and the whole chain must hold the
    * entry.
    */
-  #checkFirstCommit(chain: Chain, seen: ObservedReplicaState, replica: Replica, first: Entry): void {
+  #checkFirstCommit(chain: ObservedChain, seen: ObservedReplicaState, replica: Replica, first: Entry): void {
     const { self } = replica
     const epochBefore = seen.config?.epoch ?? 0
     const epochNow = replica.config?.epoch ?? 0
@@ -404,7 +404,7 @@ export class ChainInvariantObserver {
         (member.serving || member.server === self) &&
         (!wasTailInBothEpochs || (before !== null && findMemberByIncarnation(before, member) !== null)),
     )
-    if (this.#sync && !chain.isRemoved)
+    if (this.#hasSyncDurability && !chain.isRemoved)
       checkEntrySurvivesPowerCut(newest, self, { members }, (member) =>
         this.#survivesAt(chain, member, newest, config.epoch),
       )
@@ -412,7 +412,7 @@ export class ChainInvariantObserver {
   }
 
   /** Whether a member of this epoch has the entry on disk, or is no longer responsible for keeping it. */
-  #survivesAt(chain: Chain, member: Member, entry: Entry, epoch: number): boolean {
+  #survivesAt(chain: ObservedChain, member: Member, entry: Entry, epoch: number): boolean {
     const { server, incarnation } = member
     const replica = chain.seen.get(server)?.replica
     if (replica === undefined || chain.wiped.has(server)) return true
@@ -433,7 +433,7 @@ export class ChainInvariantObserver {
    * Checks the invariant UpdatePropagation: every replica that serves in the newest configuration holds all
    * committed entries. That includes entries that a tail commits while it is still in an older epoch.
    */
-  #checkServing(chain: Chain, newest: Entry, self: string): void {
+  #checkServing(chain: ObservedChain, newest: Entry, self: string): void {
     if (chain.newest === null) return
     for (const { server, incarnation } of chain.newest.members) {
       const replica = chain.seen.get(server)?.replica
@@ -452,11 +452,14 @@ export class ChainInvariantObserver {
    * Checks the invariant ReadUnderLease: once a committed configuration has removed a replica, that replica
    * answers no strong read locally, and lets no new read wait for acks alone.
    */
-  #checkReads(chain: Chain, seen: ObservedReplicaState, replica: Replica): void {
+  #checkReads(chain: ObservedChain, seen: ObservedReplicaState, replica: Replica): void {
     const { counters, query, self, incarnation } = replica
-    const asked = seen.query
+    const previousQuery = seen.query
     const answered =
-      asked !== null && asked !== query && asked.kind === 'version' && hasAnsweredReads(replica, asked)
+      previousQuery !== null &&
+      previousQuery !== query &&
+      previousQuery.kind === 'version' &&
+      hasAnsweredReads(replica, previousQuery)
     const waitsForAcks = findNewReadWaitingForTail(seen, replica)?.newestDirtySeq !== undefined
     if (counters.localReads === seen.localReads && !answered && !waitsForAcks) return
     if (!this.#leasesHold || chain.newest === null) return
@@ -493,12 +496,12 @@ export class ChainInvariantObserver {
     for (const chain of this.#chains.values()) {
       for (const { replicas, name } of this.#view.servers) {
         const replica = [...(replicas?.values() ?? [])].find((one) => one.chain === chain.log.chain)
-        if (replica !== undefined) this.#checkWhole(chain, replica, name)
+        if (replica !== undefined) this.#checkLogAndStore(chain, replica, name)
       }
     }
   }
 
-  #checkWhole(chain: Chain, replica: Replica, self: string): void {
+  #checkLogAndStore(chain: ObservedChain, replica: Replica, self: string): void {
     const { log, store } = replica
     for (let seq = log.base.seq + 1; seq <= log.commit.seq; seq++) {
       const entry = log.entryAt(asSeq(seq))

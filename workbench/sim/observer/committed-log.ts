@@ -52,12 +52,12 @@ export class CommittedLog {
       who,
       () => `commits ${entry.seq} after ${this.last}`,
     )
-    if (entry.origin !== null) this.#index(entry, who)
+    if (entry.origin !== null) this.#recordRequest(entry, who)
     this.#entries.push(entry)
     this.#store.apply(entry)
   }
 
-  #index({ origin, seq }: Entry, who: string): void {
+  #recordRequest({ origin, seq }: Entry, who: string): void {
     if (origin === null) return
     const { session, requestNumber } = origin
     let requests = this.#requests.get(session)
@@ -114,21 +114,24 @@ export class CommittedLog {
   /** The keys in these slots, with their versions and values, as one text. */
   contentOf(slots: readonly SlotRange[]): string {
     const all = this.#store.scan({ prefix: '' as Key, after: null, limit: Number.MAX_SAFE_INTEGER })
-    const own = all.filter(({ key }) => {
+    const itemsInSlots = all.filter(({ key }) => {
       const slot = slotOfStoredKey(key)
       return slot !== null && rangesContainSlot(slots, slot)
     })
     const quoted = (bytes: Uint8Array) =>
       JSON.stringify(Array.from(bytes, (byte) => String.fromCharCode(byte)).join(''))
-    return own
+    return itemsInSlots
       .map(({ key, value, version }) => `${JSON.stringify(key)} = ${quoted(value)} (version ${version})`)
       .join('\n')
   }
 
   /** Whether this entry is the committed one at its seq, and not a different one that another head wrote. */
   isSame(entry: Entry): boolean {
-    const known = this.at(entry.seq)
-    return known !== null && (known === entry || (known.epoch === entry.epoch && sameWrites(known, entry)))
+    const committed = this.at(entry.seq)
+    return (
+      committed !== null &&
+      (committed === entry || (committed.epoch === entry.epoch && sameWrites(committed, entry)))
+    )
   }
 
   /**
@@ -150,12 +153,12 @@ export class CommittedLog {
         `committed are ${expected.length} and ${this.#store.sessionCount}`,
     )
     for (const { key, version, value, expiresAtWallMs } of expected) {
-      const held = store.get(key)
+      const item = store.get(key)
       const same =
-        held !== null &&
-        held.version === version &&
-        held.expiresAtWallMs === expiresAtWallMs &&
-        sameBytes(held.value, value)
+        item !== null &&
+        item.version === version &&
+        item.expiresAtWallMs === expiresAtWallMs &&
+        sameBytes(item.value, value)
       assertInvariant('CleanMeansCommitted', same, who, describeMismatch(key))
     }
   }

@@ -26,7 +26,7 @@ export class LeaseInvariantObserver {
   readonly #leasesHold: boolean
   /** The latest time at which each server's lease may end, by that server's own clock. */
   readonly #statedUntilMs = new Map<string, number>()
-  readonly #leaseUntil = new WeakMap<Replica, number>()
+  readonly #lastSeenLeaseUntil = new WeakMap<Replica, number>()
 
   constructor(view: ObservedCluster, tree: CommittedTreeQueries, options: InvariantObserverOptions = {}) {
     this.#view = view
@@ -38,15 +38,15 @@ export class LeaseInvariantObserver {
    * Called when the coordinators commit the lease length that a server has stated. Checks that no replica's
    * lease outlasts it, that a length of 0 leaves no delegation, and that a fenced server does not renew.
    */
-  onStated(name: string, ms: number, isRenewal: boolean): void {
+  onLeaseStated(name: string, leaseMs: number, isRenewal: boolean): void {
     const server = this.#view.servers.find((one) => one.name === name)
     if (server === undefined || !this.#leasesHold) return
     const nowMs = server.nowMs()
-    this.#statedUntilMs.set(name, nowMs + ms * (1 - DRIFT_BOUND))
-    const passesFence = isRenewal && ms > 0 && this.#tree.isFenced(name)
+    this.#statedUntilMs.set(name, nowMs + leaseMs * (1 - DRIFT_BOUND))
+    const renewsWhileFenced = isRenewal && leaseMs > 0 && this.#tree.isFenced(name)
     assertInvariant(
       'ReadUnderLease',
-      !passesFence,
+      !renewsWhileFenced,
       name,
       () => 'renews its lease although its fence is raised',
     )
@@ -54,10 +54,10 @@ export class LeaseInvariantObserver {
       if (config?.removed) continue // the server no longer runs this replica
       assertInvariant(
         'ReadUnderLease',
-        leaseUntil <= nowMs + ms && (ms > 0 || delegations.count === 0),
+        leaseUntil <= nowMs + leaseMs && (leaseMs > 0 || delegations.count === 0),
         name,
         () =>
-          `states a lease of ${ms} ms, while ${chain} has one for another ${Math.round(leaseUntil - nowMs)} ms ` +
+          `states a lease of ${leaseMs} ms, while ${chain} has one for another ${Math.round(leaseUntil - nowMs)} ms ` +
           `and ${delegations.count} delegations`,
       )
     }
@@ -83,8 +83,8 @@ export class LeaseInvariantObserver {
   look(server: ObservedServer): void {
     if (!this.#leasesHold) return
     for (const replica of server.replicas?.values() ?? []) {
-      if (replica.leaseUntil === (this.#leaseUntil.get(replica) ?? 0)) continue
-      this.#leaseUntil.set(replica, replica.leaseUntil)
+      if (replica.leaseUntil === (this.#lastSeenLeaseUntil.get(replica) ?? 0)) continue
+      this.#lastSeenLeaseUntil.set(replica, replica.leaseUntil)
       if (replica.leaseUntil > server.nowMs()) this.#checkRenewed(server.name, replica)
     }
   }

@@ -30,6 +30,9 @@ export interface ObservedReplicaState {
   linked: boolean
 }
 
+/** Less than any time or seq, so that the first observation counts as a change. */
+const NOT_OBSERVED = -1
+
 export const createObservedReplicaState = (replica: Replica): ObservedReplicaState => ({
   replica,
   config: null,
@@ -38,58 +41,59 @@ export const createObservedReplicaState = (replica: Replica): ObservedReplicaSta
   commit: 0,
   localReads: replica.counters.localReads,
   query: null,
-  waitingSince: -1,
+  waitingSince: NOT_OBSERVED,
   receivedEntries: uncommittedEntries(replica),
-  last: -1,
+  last: NOT_OBSERVED,
   sent: 0,
   received: 0,
   linked: false,
 })
 
 /** True if nothing that the observer checks has changed, which is the case after most events. */
-export const matchesObservedState = (seen: ObservedReplicaState, replica: Replica): boolean =>
-  seen.last === replica.log.last &&
-  seen.commit === replica.log.commit.seq &&
-  seen.localReads === replica.counters.localReads &&
-  seen.query === replica.query &&
-  findNewReadWaitingForTail(seen, replica) === null &&
-  seen.config === replica.config &&
-  seen.serving === replica.serving &&
-  seen.incarnation === replica.incarnation &&
-  seen.sent === (replica.downstream?.sent ?? 0) &&
-  seen.received === (replica.downstream?.received ?? 0) &&
-  seen.linked === (replica.upstream?.linked ?? false)
+export const matchesObservedState = (observed: ObservedReplicaState, replica: Replica): boolean =>
+  observed.last === replica.log.last &&
+  observed.commit === replica.log.commit.seq &&
+  observed.localReads === replica.counters.localReads &&
+  observed.query === replica.query &&
+  findNewReadWaitingForTail(observed, replica) === null &&
+  observed.config === replica.config &&
+  observed.serving === replica.serving &&
+  observed.incarnation === replica.incarnation &&
+  observed.sent === (replica.downstream?.sent ?? 0) &&
+  observed.received === (replica.downstream?.received ?? 0) &&
+  observed.linked === (replica.upstream?.linked ?? false)
 
-export function updateObservedState(seen: ObservedReplicaState, replica: Replica): void {
-  seen.config = replica.config
-  seen.incarnation = replica.incarnation
-  seen.serving = replica.serving
-  seen.commit = replica.log.commit.seq
-  seen.localReads = replica.counters.localReads
-  seen.query = replica.query
-  seen.waitingSince = findNewReadWaitingForTail(seen, replica)?.since ?? seen.waitingSince
-  for (const seq of seen.receivedEntries.keys()) if (seq <= seen.commit) seen.receivedEntries.delete(seq)
-  seen.last = replica.log.last
-  seen.sent = replica.downstream?.sent ?? 0
-  seen.received = replica.downstream?.received ?? 0
-  seen.linked = replica.upstream?.linked ?? false
+export function updateObservedState(observed: ObservedReplicaState, replica: Replica): void {
+  observed.config = replica.config
+  observed.incarnation = replica.incarnation
+  observed.serving = replica.serving
+  observed.commit = replica.log.commit.seq
+  observed.localReads = replica.counters.localReads
+  observed.query = replica.query
+  observed.waitingSince = findNewReadWaitingForTail(observed, replica)?.since ?? observed.waitingSince
+  for (const seq of observed.receivedEntries.keys())
+    if (seq <= observed.commit) observed.receivedEntries.delete(seq)
+  observed.last = replica.log.last
+  observed.sent = replica.downstream?.sent ?? 0
+  observed.received = replica.downstream?.received ?? 0
+  observed.linked = replica.upstream?.linked ?? false
 }
 
 /** Returns the newest read that waits for the tail, if it has arrived since the observer looked last. */
 export function findNewReadWaitingForTail(
-  seen: ObservedReplicaState,
+  observed: ObservedReplicaState,
   { waitingReads, query }: Replica,
 ): WaitingRead | null {
   const read = waitingReads.at(-1) ?? query?.reads.at(-1)
-  return read !== undefined && read.since > seen.waitingSince ? read : null
+  return read !== undefined && read.since > observed.waitingSince ? read : null
 }
 
 /** The uncommitted entries in a replica's log, by seq. Used when the replica has just started. */
 function uncommittedEntries({ log }: Replica): Map<number, Entry> {
-  const dirty = new Map<number, Entry>()
+  const entries = new Map<number, Entry>()
   for (let seq = log.commit.seq + 1; seq <= log.last; seq++) {
     const entry = log.entryAt(asSeq(seq))
-    if (entry !== null) dirty.set(seq, entry)
+    if (entry !== null) entries.set(seq, entry)
   }
-  return dirty
+  return entries
 }

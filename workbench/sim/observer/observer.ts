@@ -5,7 +5,7 @@ import { ChainInvariantObserver } from './chain-observer.ts'
 import { LeaseInvariantObserver } from './lease-observer.ts'
 import { RaftInvariantObserver } from './raft-observer.ts'
 import { ReplicaRuleObserver } from './replica-observer.ts'
-import { CommittedZnodeTreeObserver, type CoordinatorCommitCallbacks } from './tree-observer.ts'
+import { CommittedZnodeTreeObserver, type TreeCommitListener } from './tree-observer.ts'
 import type { InvariantObserverOptions, ObservedCluster, ObservedServer } from './view.ts'
 
 /**
@@ -31,23 +31,23 @@ export class ClusterInvariantObserver {
   constructor(view: ObservedCluster, options: InvariantObserverOptions = {}) {
     this.#view = view
     this.chains = new ChainInvariantObserver(view, options)
-    const known = {
+    const committedState = {
       committed: (chain: string) => this.chains.committed(chain).last,
       config: (chain: string) => this.tree.config(chain),
       isFenced: (server: string) => this.tree.isFenced(server),
     }
-    this.replicas = new ReplicaRuleObserver(view, known, options)
-    this.leases = new LeaseInvariantObserver(view, known, options)
+    this.replicas = new ReplicaRuleObserver(view, committedState, options)
+    this.leases = new LeaseInvariantObserver(view, committedState, options)
     this.tree = new CommittedZnodeTreeObserver(view, this.#treeListener)
     this.raft = new RaftInvariantObserver(view, (entry, who) => this.tree.commit(entry, who))
   }
 
-  readonly #treeListener: CoordinatorCommitCallbacks = {
+  readonly #treeListener: TreeCommitListener = {
     onConfig: (before, config) => {
       this.chains.onConfig(before, config)
       this.leases.onConfig(before, config)
     },
-    onStated: (server, ms, isRenewal) => this.leases.onStated(server, ms, isRenewal),
+    onLeaseStated: (server, ms, isRenewal) => this.leases.onLeaseStated(server, ms, isRenewal),
   }
 
   /** Checks one process after it has handled an event. Unknown names are ignored. */
@@ -129,23 +129,23 @@ export class ClusterInvariantObserver {
   }
 
   /**
-   * Called when all coordinators have lost data, and keep only their first `kept` committed entries.
-   * `remembered` returns the newest configuration of a chain that any data server knows. The chain's history
-   * continues from that configuration.
+   * Called when all coordinators have lost data, and keep only their first `keptCount` committed entries.
+   * `configOnServers` returns the newest configuration of a chain that any data server knows. The chain's
+   * history continues from that configuration.
    */
-  coordinatorsSetBack(kept: number, remembered: (chain: string) => ChainConfig | null): void {
-    const entries = this.raft.committed.slice(0, kept)
-    const { onStated, onConfig } = this.#treeListener
+  coordinatorsSetBack(keptCount: number, configOnServers: (chain: string) => ChainConfig | null): void {
+    const entries = this.raft.committed.slice(0, keptCount)
+    const { onLeaseStated, onConfig } = this.#treeListener
     const newest = new Map<string, ChainConfig>()
     let isReplaying = true
     this.tree = new CommittedZnodeTreeObserver(this.#view, {
-      onStated: (server, ms, isRenewal) => {
-        if (!isReplaying) onStated?.(server, ms, isRenewal)
+      onLeaseStated: (server, ms, isRenewal) => {
+        if (!isReplaying) onLeaseStated?.(server, ms, isRenewal)
       },
       onConfig: (_, config) => {
         if (isReplaying) return
-        const known = [newest.get(config.chain) ?? null, remembered(config.chain)]
-        const before = known.reduce((a, b) => ((a?.epoch ?? 0) >= (b?.epoch ?? 0) ? a : b))
+        const candidates = [newest.get(config.chain) ?? null, configOnServers(config.chain)]
+        const before = candidates.reduce((a, b) => ((a?.epoch ?? 0) >= (b?.epoch ?? 0) ? a : b))
         if (before !== null && config.epoch <= before.epoch) return this.chains.onConfigInLostEpoch(config)
         newest.set(config.chain, config)
         onConfig(before, config)

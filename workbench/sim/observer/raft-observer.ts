@@ -29,7 +29,7 @@ interface LastSeenMember {
    * The term in which this member was the leader, and the last entry of its log at that time. Null if it was
    * not the leader.
    */
-  led: { readonly term: Term; readonly last: LogEntry | null; readonly lastIndex: number } | null
+  leadership: { readonly term: Term; readonly last: LogEntry | null; readonly lastIndex: number } | null
 }
 
 /**
@@ -87,7 +87,7 @@ export class RaftInvariantObserver {
     const seen = this.#seenOf(name, raft)
     if (isUnchanged(seen, raft)) return
     if (this.#wiped.has(name)) this.#checkAbstains(name, raft)
-    if (seen.raft === raft) this.#checkPromises(name, seen, raft)
+    if (seen.raft === raft) this.#checkTermAndVote(name, seen, raft)
     this.#checkRole(name, seen, raft)
     this.#checkLog(name, seen, raft)
     this.#checkCommit(name, seen, raft)
@@ -109,13 +109,13 @@ export class RaftInvariantObserver {
         terms: [],
         last: 0,
         lastTerm: -1,
-        led: null,
+        leadership: null,
       }
       this.#seen.set(name, seen)
     } else if (seen.raft !== raft) {
       // The member has restarted. It has forgotten what was committed, and may have lost unsynced entries.
       seen.commit = 0
-      seen.led = null
+      seen.leadership = null
     }
     return seen
   }
@@ -124,17 +124,17 @@ export class RaftInvariantObserver {
    * Checks that a member's term never decreases and that its vote in a term never changes. This holds only
    * between two restarts, because a crash may lose a vote that was never sent.
    */
-  #checkPromises(name: string, seen: LastSeenMember, raft: RaftNodeState): void {
+  #checkTermAndVote(name: string, seen: LastSeenMember, raft: RaftNodeState): void {
     assertInvariant(
       'ElectionSafety',
       raft.term >= seen.term,
       name,
       () => `term ${raft.term} after term ${seen.term}`,
     )
-    const keeps = raft.term > seen.term || seen.votedFor === null || raft.votedFor === seen.votedFor
+    const keepsVote = raft.term > seen.term || seen.votedFor === null || raft.votedFor === seen.votedFor
     assertInvariant(
       'ElectionSafety',
-      keeps,
+      keepsVote,
       name,
       () => `voted for ${seen.votedFor} and then for ${raft.votedFor} in term ${raft.term}`,
     )
@@ -153,7 +153,7 @@ export class RaftInvariantObserver {
 
   #checkRole(name: string, seen: LastSeenMember, raft: RaftNodeState): void {
     if (raft.role.type !== 'leader') {
-      seen.led = null
+      seen.leadership = null
       return
     }
     const { term, log } = raft
@@ -161,21 +161,21 @@ export class RaftInvariantObserver {
     checkElectionSafety(name, term, known)
     if (known === undefined) {
       this.#leaders.set(term, name)
-      checkLeaderCompleteness(name, term, this.#committed, (entry) => holds(raft, entry))
+      checkLeaderCompleteness(name, term, this.#committed, (entry) => hasEntry(raft, entry))
     }
-    if (seen.led?.term === term) {
-      const { last, lastIndex } = seen.led
+    if (seen.leadership?.term === term) {
+      const { last, lastIndex } = seen.leadership
       const held = log.slice(asLogIndex(lastIndex), asLogIndex(lastIndex))[0]
-      const kept = lastIndex <= log.base.lastIndex || last === null || isSameRaftEntry(last, held)
+      const keepsLastEntry = lastIndex <= log.base.lastIndex || last === null || isSameRaftEntry(last, held)
       assertInvariant(
         'LeaderAppendOnly',
-        log.last >= lastIndex && kept,
+        log.last >= lastIndex && keepsLastEntry,
         name,
         () =>
           `led term ${term} with ${lastIndex} entries, of which the last is no longer in its log (${log.last})`,
       )
     }
-    seen.led = { term, last: log.slice(log.last, log.last)[0] ?? null, lastIndex: log.last }
+    seen.leadership = { term, last: log.slice(log.last, log.last)[0] ?? null, lastIndex: log.last }
   }
 
   /** Checks each entry that is new in this log. */
@@ -198,14 +198,14 @@ export class RaftInvariantObserver {
     const entry = raft.log.slice(asLogIndex(index), asLogIndex(index))[0]
     if (entry === undefined) return
     const held = { entry, previousTerm: raft.log.termAt(asLogIndex(index - 1)) }
-    let ofIndex = this.#firstSeenEntries.get(index)
-    if (ofIndex === undefined) {
-      ofIndex = new Map()
-      this.#firstSeenEntries.set(index, ofIndex)
+    let entriesByTerm = this.#firstSeenEntries.get(index)
+    if (entriesByTerm === undefined) {
+      entriesByTerm = new Map()
+      this.#firstSeenEntries.set(index, entriesByTerm)
     }
-    const known = ofIndex.get(term)
+    const known = entriesByTerm.get(term)
     if (known !== undefined) return checkLogMatching(name, held, known)
-    ofIndex.set(term, held)
+    entriesByTerm.set(term, held)
     for (const { directory } of decodeMembership(entry.command) ?? [])
       if (directory !== undefined) this.#admitted.add(directory)
   }
@@ -221,11 +221,11 @@ export class RaftInvariantObserver {
           name,
           () => `commits entry ${index} of term ${term}; committed before: that of term ${known.term}`,
         )
-      } else this.#firstCommit(name, raft, index)
+      } else this.#onFirstCommit(name, raft, index)
     }
   }
 
-  #firstCommit(name: string, raft: RaftNodeState, index: number): void {
+  #onFirstCommit(name: string, raft: RaftNodeState, index: number): void {
     const entry = raft.log.slice(asLogIndex(index), asLogIndex(index))[0]
     assertInvariant(
       'StateMachineSafety',
@@ -237,7 +237,7 @@ export class RaftInvariantObserver {
     const committed = { entry, inTerm: raft.term }
     for (const { name: other, raft: leader } of this.#view.coordinators)
       if (leader?.role.type === 'leader')
-        checkLeaderCompleteness(other, leader.term, [committed], () => holds(leader, entry))
+        checkLeaderCompleteness(other, leader.term, [committed], () => hasEntry(leader, entry))
     this.#committed.push(committed)
     this.#members = decodeMembership(entry.command) ?? this.#members
     // The entry is final, so report it as committed. A lagging member may still hold an entry of another term
@@ -249,7 +249,7 @@ export class RaftInvariantObserver {
     const view = this.#view.coordinators.find((one) => one.name === voter)
     // An acknowledgement may arrive after its sender's disk was emptied.
     return [view?.raft ?? this.#seen.get(voter)?.raft, this.#wiped.get(voter)].some(
-      (member) => member !== undefined && member.writes.durableLast >= entry.index && holds(member, entry),
+      (member) => member !== undefined && member.writes.durableLast >= entry.index && hasEntry(member, entry),
     )
   }
 
@@ -261,10 +261,10 @@ export class RaftInvariantObserver {
         const term = raft.log.termAt(asLogIndex(index))
         const committed = this.#committed[index - 1]?.entry
         if (term !== null) this.#checkEntry(name, raft, index, term)
-        const same = index > raft.commit || committed === undefined || committed.term === term
+        const matchesCommitted = index > raft.commit || committed === undefined || committed.term === term
         assertInvariant(
           'StateMachineSafety',
-          same,
+          matchesCommitted,
           name,
           () => `entry ${index} is of term ${term} in its log`,
         )
@@ -284,9 +284,9 @@ const isUnchanged = (seen: LastSeenMember, raft: RaftNodeState): boolean =>
   seen.lastTerm === raft.log.lastTerm &&
   seen.term === raft.term &&
   seen.votedFor === raft.votedFor &&
-  (seen.led !== null) === (raft.role.type === 'leader')
+  (seen.leadership !== null) === (raft.role.type === 'leader')
 
 /** Whether a log has this very entry, or a snapshot of it. */
-function holds({ log }: RaftNodeState, { index, term }: LogEntry): boolean {
+function hasEntry({ log }: RaftNodeState, { index, term }: LogEntry): boolean {
   return index < log.base.lastIndex || log.termAt(index) === term
 }

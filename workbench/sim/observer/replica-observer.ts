@@ -157,13 +157,13 @@ export class ReplicaRuleObserver {
     const predecessorServer = this.#view.servers.find(({ name }) => name === upstream.server)
     const predecessor = findReplica(predecessorServer, replica.chain)
     if (!predecessor?.serving || !agreeOnLink(predecessor, replica)) return
-    const held = this.#seen.get(predecessor)?.lastSeqWhenLinked ?? 0
+    const handoffSeq = this.#seen.get(predecessor)?.lastSeqWhenLinked ?? 0
     assertInvariant(
       'HandoffBeforeServing',
-      !this.#hasSyncDurability || localDurableSeq(replica) >= held,
+      !this.#hasSyncDurability || localDurableSeq(replica) >= handoffSeq,
       self,
       () =>
-        `serves ${replica.chain} with ${localDurableSeq(replica)} durable; ${upstream.server} held ${held} when it handed off`,
+        `serves ${replica.chain} with ${localDurableSeq(replica)} durable; ${upstream.server} held ${handoffSeq} when it handed off`,
     )
   }
 

@@ -32,7 +32,7 @@ interface SentRequest {
   readonly xid: number
   readonly request: ZkRequest
   /** The newest zxid (ZooKeeper's transaction id) that was committed when the request was sent. */
-  readonly committed: number
+  readonly committedZxid: number
 }
 
 /**
@@ -71,7 +71,7 @@ export class SessionGuaranteeObserver {
     return this.#zxid
   }
 
-  get committed(): number {
+  get committedZxid(): number {
     return this.#tree.zxid
   }
 
@@ -84,7 +84,7 @@ export class SessionGuaranteeObserver {
       ...platform,
       dial: (address, events) => {
         const connection = new ObservedConnection(this)
-        return connection.over((inner) => platform.dial(address, inner), events)
+        return connection.wrap((inner) => platform.dial(address, inner), events)
       },
     }
   }
@@ -101,7 +101,7 @@ export class SessionGuaranteeObserver {
 
   // Packets of a connection.
 
-  replied(header: ReplyHeader): void {
+  recordReplyHeader(header: ReplyHeader): void {
     this.#replies.set(header.xid, header)
   }
 
@@ -109,7 +109,7 @@ export class SessionGuaranteeObserver {
    * Called when the coordinator answers the client's connect request. It has resumed the session, opened a
    * new one, or refused it (with the timeout 0).
    */
-  opened(session: bigint): void {
+  onSessionOpened(session: bigint): void {
     this.#previousWatches = { data: new Map(this.#watches.data), child: new Map(this.#watches.child) }
     this.#watches.data.clear()
     this.#watches.child.clear()
@@ -125,10 +125,13 @@ export class SessionGuaranteeObserver {
    * Called when the client sets its watches again after a reconnect. That is needed because a coordinator
    * forgets the watches of a closed connection.
    */
-  setAgain(request: Extract<ZkRequest, { type: 'setWatches' }>): void {
-    const kinds = { data: [...(request.data ?? []), ...(request.exist ?? [])], child: request.child ?? [] }
+  onSetWatches(request: Extract<ZkRequest, { type: 'setWatches' }>): void {
+    const pathsByKind = {
+      data: [...(request.data ?? []), ...(request.exist ?? [])],
+      child: request.child ?? [],
+    }
     for (const kind of ['data', 'child'] as const) {
-      for (const path of kinds[kind]) {
+      for (const path of pathsByKind[kind]) {
         if (path !== null)
           this.#watches[kind].set(path, this.#previousWatches[kind].get(path) ?? request.relativeZxid)
       }
@@ -140,7 +143,7 @@ export class SessionGuaranteeObserver {
    * Departs from the watch guarantee: if a znode was created and deleted again while the client was
    * disconnected, its watch does not fire. ZooKeeper behaves the same.
    */
-  stillAbsent(paths: readonly string[], zxid: number): void {
+  onStillAbsent(paths: readonly string[], zxid: number): void {
     for (const path of paths) if (this.#watches.data.has(path)) this.#watches.data.set(path, zxid)
   }
 
@@ -149,7 +152,7 @@ export class SessionGuaranteeObserver {
    * lower zxid, a lagging coordinator would accept the session, and the client could read older data than
    * before.
    */
-  offered(session: bigint, lastZxidSeen: number): void {
+  onConnectRequest(session: bigint, lastZxidSeen: number): void {
     if (session === 0n || session !== this.#session) return
     assertInvariant(
       'ZxidMonotone',
@@ -159,13 +162,13 @@ export class SessionGuaranteeObserver {
     )
   }
 
-  event({ type, path }: WatcherEvent): void {
+  onWatchEvent({ type, path }: WatcherEvent): void {
     if (type !== WATCH_EVENT_TYPES.childrenChanged) this.#watches.data.delete(path)
     if (type === WATCH_EVENT_TYPES.childrenChanged || type === WATCH_EVENT_TYPES.deleted)
       this.#watches.child.delete(path)
   }
 
-  reply(
+  onReply(
     sent: SentRequest,
     answer: { readonly zxid: number; readonly err: number; readonly stat: StatSeen | null },
   ): void {
@@ -182,9 +185,9 @@ export class SessionGuaranteeObserver {
     // §8).
     assertInvariant(
       'ZxidMonotone',
-      sent.request.type !== 'sync' || err !== 0 || zxid >= sent.committed,
+      sent.request.type !== 'sync' || err !== 0 || zxid >= sent.committedZxid,
       this.name,
-      () => `sync is answered at ${zxid}, and ${sent.committed} was committed when it was sent`,
+      () => `sync is answered at ${zxid}, and ${sent.committedZxid} was committed when it was sent`,
     )
     this.#checkWatches(sent, zxid)
     this.#recordWatch(sent, err, zxid)
@@ -242,7 +245,7 @@ export class SessionGuaranteeObserver {
   }
 
   /** SessionFifo: replies come in the order of the requests. */
-  inOrder(next: SentRequest | undefined, xid: number): asserts next is SentRequest {
+  checkReplyOrder(next: SentRequest | undefined, xid: number): asserts next is SentRequest {
     assertInvariant(
       'SessionFifo',
       next?.xid === xid,
@@ -252,6 +255,8 @@ export class SessionGuaranteeObserver {
   }
 }
 
+const REPLY_BYTES_MAX = 64 * 1024 * 1024
+
 interface StatSeen {
   readonly path: string
   readonly mzxid: number
@@ -260,14 +265,14 @@ interface StatSeen {
 /** Reads both directions of one connection, packet by packet. */
 class ObservedConnection {
   readonly #observer: SessionGuaranteeObserver
-  readonly #sent: SentRequest[] = []
+  readonly #pendingRequests: SentRequest[] = []
   /**
    * Maps each unanswered `setWatches` request to the paths of absent znodes whose creation the client is
    * watching for.
    */
-  readonly #absent: string[][] = []
-  readonly #out = new PacketSplitter()
-  readonly #in = new PacketSplitter(64 * 1024 * 1024)
+  readonly #absentPaths: string[][] = []
+  readonly #sentPackets = new PacketSplitter()
+  readonly #receivedPackets = new PacketSplitter(REPLY_BYTES_MAX)
   #hasSentConnect = false
   #hasConnectResponse = false
 
@@ -275,7 +280,7 @@ class ObservedConnection {
     this.#observer = observer
   }
 
-  over(
+  wrap(
     dial: (events: CoordinatorSocketEvents) => CoordinatorSocket,
     events: CoordinatorSocketEvents,
   ): CoordinatorSocket {
@@ -283,13 +288,13 @@ class ObservedConnection {
       onConnect: () => events.onConnect(),
       onClose: (reason) => events.onClose(reason),
       onData: (chunk) => {
-        for (const packet of this.#in.push(chunk)) this.#onPacketReceived(packet)
+        for (const packet of this.#receivedPackets.push(chunk)) this.#onPacketReceived(packet)
         events.onData(chunk)
       },
     })
     return {
       write: (bytes) => {
-        for (const packet of this.#out.push(bytes)) this.#onPacketSent(packet)
+        for (const packet of this.#sentPackets.push(bytes)) this.#onPacketSent(packet)
         link.write(bytes)
       },
       destroy: () => link.destroy(),
@@ -300,39 +305,40 @@ class ObservedConnection {
     if (!this.#hasSentConnect) {
       this.#hasSentConnect = true
       const { sessionId, lastZxidSeen } = decodeConnectRequest(packet)
-      this.#observer.offered(sessionId, lastZxidSeen)
+      this.#observer.onConnectRequest(sessionId, lastZxidSeen)
       return
     }
     const decoded = decodeRequest(packet)
     if (decoded.type !== 'request') return
     if (decoded.request.type === 'setWatches') {
-      this.#observer.setAgain(decoded.request)
-      this.#absent.push((decoded.request.exist ?? []).filter((path) => path !== null))
+      this.#observer.onSetWatches(decoded.request)
+      this.#absentPaths.push((decoded.request.exist ?? []).filter((path) => path !== null))
     }
     // Do not track pings and `setWatches`, which have negative xids. Their replies show no
     // state of the tree.
-    const { committed } = this.#observer
-    if (decoded.xid >= 0) this.#sent.push({ xid: decoded.xid, request: decoded.request, committed })
+    const { committedZxid } = this.#observer
+    if (decoded.xid >= 0)
+      this.#pendingRequests.push({ xid: decoded.xid, request: decoded.request, committedZxid })
   }
 
   #onPacketReceived(packet: Uint8Array): void {
     if (!this.#hasConnectResponse) {
       this.#hasConnectResponse = true
       const { sessionId, timeoutMs } = decodeConnectResponse(packet)
-      if (timeoutMs > 0) this.#observer.opened(sessionId)
+      if (timeoutMs > 0) this.#observer.onSessionOpened(sessionId)
       return
     }
     const { header, body: payload } = splitReplyHeaderAndBody(packet)
-    if (header.xid === -1) {
-      this.#observer.event(decodeWatchNotification(payload))
+    if (header.xid === RESERVED_XIDS.notification) {
+      this.#observer.onWatchEvent(decodeWatchNotification(payload))
       return
     }
     if (header.xid === RESERVED_XIDS.setWatches)
-      this.#observer.stillAbsent(this.#absent.shift() ?? [], header.zxid)
+      this.#observer.onStillAbsent(this.#absentPaths.shift() ?? [], header.zxid)
     if (header.xid < 0) return
-    this.#observer.replied(header)
-    const next = this.#sent.shift()
-    this.#observer.inOrder(next, header.xid)
+    this.#observer.recordReplyHeader(header)
+    const next = this.#pendingRequests.shift()
+    this.#observer.checkReplyOrder(next, header.xid)
     const { request } = next
     let stat: StatSeen | null = null
     if (
@@ -342,6 +348,6 @@ class ObservedConnection {
       const { mzxid } = decodeResponseBody(request.type, payload).stat
       stat = { path: request.path ?? '', mzxid }
     }
-    this.#observer.reply(next, { zxid: header.zxid, err: header.err, stat })
+    this.#observer.onReply(next, { zxid: header.zxid, err: header.err, stat })
   }
 }

@@ -18,16 +18,16 @@ import {
 import { assertInvariant } from '../rules/violation.ts'
 import type { ObservedCluster, ObservedCoordinator } from './view.ts'
 
-const CHAINS = `${CLUSTER_ZNODE_PATHS.chains}/`
-const LEASES = `${CLUSTER_ZNODE_PATHS.leases}/`
-const TEXT = new TextDecoder()
+const CHAINS_PREFIX = `${CLUSTER_ZNODE_PATHS.chains}/`
+const LEASES_PREFIX = `${CLUSTER_ZNODE_PATHS.leases}/`
+const decoder = new TextDecoder()
 
 /** Receives the changes that the coordinators have committed. */
-export interface CoordinatorCommitCallbacks {
+export interface TreeCommitListener {
   /** A configuration was written. `before` is the one that it replaces. */
   onConfig(before: ChainConfig | null, config: ChainConfig): void
   /** A server has stated the length of its lease. `isRenewal` is false if that has created the znode. */
-  onStated?(server: string, ms: number, isRenewal: boolean): void
+  onLeaseStated?(server: string, ms: number, isRenewal: boolean): void
 }
 
 /** Kinds of watches that a member of the ensemble distinguishes. */
@@ -39,7 +39,7 @@ export type WatchKind = 'data' | 'child'
  */
 export class CommittedZnodeTreeObserver {
   readonly #view: ObservedCluster
-  readonly #listener: CoordinatorCommitCallbacks
+  readonly #listener: TreeCommitListener
   readonly #machine = new CoordinatorStateMachine()
   readonly #configs = new Map<string, ChainConfig>()
   /** The zxids of all changes, ascending, by kind and path. */
@@ -47,15 +47,15 @@ export class CommittedZnodeTreeObserver {
 
   /**
    * The state of each session. `owner`: the client connection that uses the session now. `order`: the
-   * sequence number of that connection's last write. `newest`: for each coordinator, the newest connection
-   * there that has used the session.
+   * sequence number of that connection's last write. `newestByMember`: for each coordinator, the newest
+   * connection there that has used the session.
    */
-  readonly #owners = new Map<
+  readonly #sessions = new Map<
     bigint,
-    { owner: SessionOwnerConnection; order: number; readonly newest: Map<number, number> }
+    { owner: SessionOwnerConnection; order: number; readonly newestByMember: Map<number, number> }
   >()
 
-  constructor(view: ObservedCluster, listener: CoordinatorCommitCallbacks) {
+  constructor(view: ObservedCluster, listener: TreeCommitListener) {
     this.#view = view
     this.#listener = listener
   }
@@ -117,10 +117,10 @@ export class CommittedZnodeTreeObserver {
    */
   #checkOrder(command: ZnodeCommand, result: ZnodeCommandResult, who: string): void {
     const { owner, order } = command
-    for (const session of result.closed) this.#owners.delete(session)
+    for (const session of result.closed) this.#sessions.delete(session)
     if (owner === null || result.status !== 'applied' || result.err === ZK_ERRORS.SessionMoved) return
     if (result.opened !== 0n) return this.#checkOwner(result.opened, owner, who)
-    const current = this.#owners.get(command.session)
+    const current = this.#sessions.get(command.session)
     if (current === undefined || result.err === ZK_ERRORS.SessionExpired) return
     assertInvariant(
       'SessionFifo',
@@ -133,10 +133,10 @@ export class CommittedZnodeTreeObserver {
   }
 
   #checkOwner(session: bigint, owner: SessionOwnerConnection, who: string): void {
-    const current = this.#owners.get(session)
+    const current = this.#sessions.get(session)
     if (current !== undefined && isSameConnection(current.owner, owner)) return // this connection already owns the session
-    const newest = current?.newest ?? new Map<number, number>()
-    const before = newest.get(owner.member) ?? -1
+    const newestByMember = current?.newestByMember ?? new Map<number, number>()
+    const before = newestByMember.get(owner.member) ?? -1
     assertInvariant(
       'SessionFifo',
       owner.connection > before,
@@ -144,12 +144,12 @@ export class CommittedZnodeTreeObserver {
       () =>
         `${describeConnection(owner)} gets session ${session.toString(16)} back, which went on to its connection ${before}`,
     )
-    newest.set(owner.member, owner.connection)
-    this.#owners.set(session, { owner, order: 0, newest })
+    newestByMember.set(owner.member, owner.connection)
+    this.#sessions.set(session, { owner, order: 0, newestByMember })
   }
 
   #textOf(path: string): string {
-    return TEXT.decode(this.tree.nodes.get(path)?.data ?? new Uint8Array(0))
+    return decoder.decode(this.tree.nodes.get(path)?.data ?? new Uint8Array(0))
   }
 
   #onChange({ type, path }: ZnodeChange, zxid: number): void {
@@ -158,14 +158,14 @@ export class CommittedZnodeTreeObserver {
     if (type !== 'data-changed')
       this.#recordChange('child', path.slice(0, path.lastIndexOf('/')) || '/', zxid)
     if (type === 'deleted') return
-    if (path.startsWith(LEASES))
-      this.#listener.onStated?.(
-        path.slice(LEASES.length),
+    if (path.startsWith(LEASES_PREFIX))
+      this.#listener.onLeaseStated?.(
+        path.slice(LEASES_PREFIX.length),
         leaseMsFromJson(this.#textOf(path)),
         type === 'data-changed',
       )
-    if (!path.startsWith(CHAINS)) return
-    const name = path.slice(CHAINS.length)
+    if (!path.startsWith(CHAINS_PREFIX)) return
+    const name = path.slice(CHAINS_PREFIX.length)
     const config = name.includes('/') ? null : parseChainConfigJson(this.#textOf(path))
     if (config === null || config.chain !== name) return
     const before = this.config(name)

@@ -6,7 +6,7 @@ import type { SimRedisClientConnection } from './connection.ts'
 import type { RedisWorkloadContext } from './context.ts'
 import { formatRepliesForComparison, type RedisModelInput } from './model.ts'
 import { type ExpectedNotification, NotificationClient } from './notification-client.ts'
-import { type GeneratedRedisCommand, redisOperationKeys } from './operation.ts'
+import { type DrawnRedisCommand, redisOperationKeys } from './operation.ts'
 import { isErrorReply, RESP_NULL, type RespReply, stringsInArrayReply } from './resp.ts'
 import {
   ANY_KEY_TYPE_COMMAND_TEMPLATES,
@@ -26,10 +26,10 @@ interface CachedRead {
   expectedNotification: ExpectedNotification | null
 }
 
-const MODES = [[], ['OPTIN'], ['OPTOUT'], ['BCAST'], ['BCAST', 'PREFIX', '{']]
+const TRACKING_MODES = [[], ['OPTIN'], ['OPTOUT'], ['BCAST'], ['BCAST', 'PREFIX', '{']]
 const READS_PER_ROUND = 2
 
-export class CacheInvalidationCheckingClient extends NotificationClient {
+export class SimCacheClient extends NotificationClient {
   protected readonly rule = 'a cached key that changes is invalidated'
   /**
    * An invalidation must arrive before the server has answered this many pings. That takes longer than 3 s.
@@ -40,7 +40,7 @@ export class CacheInvalidationCheckingClient extends NotificationClient {
   #database = 0
   #isOptIn = false
   /** The connection on which the server has confirmed CLIENT TRACKING, or null if there is none yet. */
-  #tracked: SimRedisClientConnection | null = null
+  #trackedConnection: SimRedisClientConnection | null = null
 
   constructor(context: RedisWorkloadContext, name: string) {
     super(context, name)
@@ -49,19 +49,19 @@ export class CacheInvalidationCheckingClient extends NotificationClient {
 
   protected greet(connection: SimRedisClientConnection): void {
     const { rng, context } = this
-    const mode = rng.pick(MODES)
+    const mode = rng.pick(TRACKING_MODES)
     const databases = context.isProxy(connection.server)
       ? context.groups.inUse.map(({ database }) => database)
       : []
     this.#cache = []
     this.#database = rng.pick([0, ...databases])
     this.#isOptIn = mode.includes('OPTIN')
-    this.#tracked = null
+    this.#trackedConnection = null
     connection.onPush = ([, names]) => this.#invalidate(names)
     connection.send(['hello', '3'])
     connection.send(this.#database === 0 ? ['readonly'] : ['select', `${this.#database}`])
     connection.send(['client', 'tracking', 'on', ...mode], (reply) => {
-      if (reply === '+OK') this.#tracked = connection
+      if (reply === '+OK') this.#trackedConnection = connection
       else connection.close()
     })
   }
@@ -73,7 +73,7 @@ export class CacheInvalidationCheckingClient extends NotificationClient {
   }
 
   protected async work(connection: SimRedisClientConnection): Promise<readonly ExpectedNotification[]> {
-    if (this.#tracked === connection && this.context.phase !== 'ending')
+    if (this.#trackedConnection === connection && this.context.phase !== 'ending')
       for (let i = 0; i < READS_PER_ROUND; i++)
         this.#read(connection, this.#drawReads(this.rng.chance(0.3) ? 2 : 1))
     for (const cached of this.#cache) cached.expectedNotification ??= this.#expectedNotificationFor(cached)
@@ -82,7 +82,7 @@ export class CacheInvalidationCheckingClient extends NotificationClient {
 
   /** Reads a cached key again at the moment of its change, so that the reply races with the invalidation. */
   #onChange(key: Key): void {
-    const connection = this.#tracked
+    const connection = this.#trackedConnection
     if (connection === null || !this.#cache.some(({ keys }) => keys.includes(key)) || this.rng.chance(0.5))
       return
     const words = ['exists', splitDatabaseKey(key).name]
@@ -94,13 +94,13 @@ export class CacheInvalidationCheckingClient extends NotificationClient {
    * Reads keys and caches the replies. It sends a single command, or a MULTI transaction as the Go client
    * rueidis does.
    */
-  #read(connection: SimRedisClientConnection, commands: readonly GeneratedRedisCommand[]): void {
+  #read(connection: SimRedisClientConnection, commands: readonly DrawnRedisCommand[]): void {
     const isTransaction = commands.length > 1
     const input = { commands, area: databaseKeyPrefix(this.#database), protocol: 3 } as const
     const askedUs = this.context.nowUs
     const sent = commands.map(({ words }) => words)
     const requests = isTransaction ? [['multi'], ...sent, ['exec']] : sent
-    const keep = (reply: RespReply | null) => {
+    const cacheReply = (reply: RespReply | null) => {
       const replies = isTransaction && Array.isArray(reply) ? reply : [reply ?? RESP_NULL]
       if (reply === null || replies.some(isErrorReply)) return
       this.#cache.push({
@@ -113,14 +113,14 @@ export class CacheInvalidationCheckingClient extends NotificationClient {
     }
     if (this.#isOptIn) connection.send(['client', 'caching', 'yes'])
     for (const [i, words] of requests.entries())
-      connection.send(words, i === requests.length - 1 ? keep : undefined)
+      connection.send(words, i === requests.length - 1 ? cacheReply : undefined)
   }
 
-  #drawReads(count: number): GeneratedRedisCommand[] {
+  #drawReads(count: number): DrawnRedisCommand[] {
     const { rng, context } = this
     const { database, tags, type } = context.groups.of(this.#database)
     const target = { database, tags: [rng.pick(tags)] }
-    const reads: GeneratedRedisCommand[] = []
+    const reads: DrawnRedisCommand[] = []
     while (reads.length < count) {
       const command = context.groups.draw(
         rng,

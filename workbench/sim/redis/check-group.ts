@@ -14,6 +14,7 @@ export type KeyGroupVerdict =
  * all groups need fewer than two hundred.
  */
 const CONFIGURATIONS_MAX = 30_000
+const UNEXPLAINED_LISTED_MAX = 12
 
 /**
  * Looks for an order of a group's operations that agrees with real time, with the order of each connection
@@ -27,6 +28,7 @@ export function checkKeyGroupHistory(
   const isRelevant = ({ outcome, commands }: RedisOperation) =>
     outcome === 'done' || (outcome === 'open' && commands.some(({ writes }) => writes))
   const relevant = history.filter(isRelevant)
+  // Each operation gets its own process and input, because the state machine keeps the order of a connection.
   const indexedHistory = indexHistory(
     relevant.map(({ client, callUs, returnUs }, id) => ({
       id,
@@ -39,20 +41,20 @@ export function checkKeyGroupHistory(
   )
   const operations = indexedHistory.operations.flatMap(({ id }) => relevant[id] ?? [])
   const machine = new KeyGroupStateMachine(model, operations, clockErrorUs)
-  const found = searchLinearization(
+  const result = searchLinearization(
     indexedHistory,
     machine,
     new SearchBudget({ configurationsMax: CONFIGURATIONS_MAX }),
     'redis',
   )
-  if (found.outcome !== 'not-linearizable') return { outcome: found.outcome }
-  const explained = found.path.flatMap((index) => operations[index] ?? [])
-  const rest = relevant.filter((operation) => !explained.includes(operation))
+  if (result.outcome !== 'not-linearizable') return { outcome: result.outcome }
+  const explained = result.path.flatMap((index) => operations[index] ?? [])
+  const unexplained = relevant.filter((operation) => !explained.includes(operation))
   const details = [
     'the longest order that explains the replies:',
     ...explained.map(describeRedisOperation),
-    `then the keys hold ${machine.describe(found.stateAfter)}, and none of these can come next:`,
-    ...rest.slice(0, 12).map(describeRedisOperation),
+    `then the keys hold ${machine.describe(result.stateAfter)}, and none of these can come next:`,
+    ...unexplained.slice(0, UNEXPLAINED_LISTED_MAX).map(describeRedisOperation),
   ]
   return { outcome: 'not-linearizable', details: details.join('\n') }
 }

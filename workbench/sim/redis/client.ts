@@ -1,14 +1,14 @@
 import type { PluggableSimClient } from '../client/pluggable-client.ts'
-import { SimIncarnationTimersAndLinks, type SimProcessAndNetwork } from '../control/session-environment.ts'
+import { SimIncarnation, type SimProcessAndNetwork } from '../control/session-environment.ts'
 import type { Rng } from '../kernel/rng.ts'
 import { SimRedisClientConnection } from './connection.ts'
 import type { RedisWorkloadContext } from './context.ts'
 import { SIM_REDIS_PORT, SIM_REDIS_REPLICA_PORT } from './listener.ts'
 import {
+  type CommandWords,
   isOutcomeUnknown,
   isRetryableError,
   parseMovedAddress,
-  type RedisCommandWithArguments,
   type RespReply,
 } from './resp.ts'
 
@@ -25,9 +25,9 @@ export abstract class SimRedisClient implements PluggableSimClient {
   protected readonly rng: Rng
   readonly #processAndNetwork: SimProcessAndNetwork
   readonly #replyTimeoutMs: number
-  #incarnation: SimIncarnationTimersAndLinks
+  #incarnation: SimIncarnation
   #connections = new Map<string, SimRedisClientConnection>()
-  #wake: (() => void) | null = null
+  #endPause: (() => void) | null = null
 
   constructor(context: RedisWorkloadContext, name: string) {
     const { cluster } = context
@@ -37,7 +37,7 @@ export abstract class SimRedisClient implements PluggableSimClient {
     this.context = context
     this.rng = process.rng.fork('work')
     this.#processAndNetwork = { process, network: cluster.network }
-    this.#incarnation = new SimIncarnationTimersAndLinks(this.#processAndNetwork)
+    this.#incarnation = new SimIncarnation(this.#processAndNetwork)
     this.#replyTimeoutMs = this.rng.scale(...REPLY_TIMEOUT_MS)
     context.reconfigurationListeners.push(() => this.#endPauseSoon())
   }
@@ -53,9 +53,9 @@ export abstract class SimRedisClient implements PluggableSimClient {
 
   start(): void {
     this.#processAndNetwork.process.start(() => {
-      this.#incarnation = new SimIncarnationTimersAndLinks(this.#processAndNetwork)
+      this.#incarnation = new SimIncarnation(this.#processAndNetwork)
       this.#connections = new Map()
-      this.#wake = null
+      this.#endPause = null
       this.#work().catch(this.#incarnation.onBug)
     })
   }
@@ -80,21 +80,21 @@ export abstract class SimRedisClient implements PluggableSimClient {
    * Pauses between two rounds of requests. The pause ends early when a chain is reconfigured, because most
    * bugs appear during a reconfiguration.
    */
-  protected rest([from, to]: readonly [number, number]): Promise<void> {
+  protected pause([from, to]: readonly [number, number]): Promise<void> {
     const ms = this.rng.scale(from, to)
     return new Promise((resolve) => {
-      this.#wake = resolve
+      this.#endPause = resolve
       this.after(ms, resolve)
     })
   }
 
   #endPauseSoon(): void {
-    if (this.#wake !== null) this.after(this.rng.scale(1, 200), this.#wake)
-    this.#wake = null
+    if (this.#endPause !== null) this.after(this.rng.scale(1, 200), this.#endPause)
+    this.#endPause = null
   }
 
   /** Draws the address of a proxy, or of any server. */
-  protected anyAddress(which: 'proxy' | 'master' | 'any port'): string {
+  protected drawAddress(which: 'proxy' | 'master' | 'any port'): string {
     const { servers, isProxy } = this.context
     const server = this.rng.pick(which === 'proxy' ? servers.filter(isProxy) : servers)
     const usesReplicaPort = which === 'any port' && this.rng.chance(0.3)
@@ -107,8 +107,8 @@ export abstract class SimRedisClient implements PluggableSimClient {
     if (known?.isOpen) return known
     const connection = new SimRedisClientConnection(this.#processAndNetwork, {
       address,
-      patienceMs: () => (this.context.phase === 'faults' ? this.#replyTimeoutMs : null),
-      onSent: ([name = '']) => this.context.sent.add(name),
+      replyTimeoutMs: () => (this.context.phase === 'faults' ? this.#replyTimeoutMs : null),
+      onSent: ([name = '']) => this.context.sentCommands.add(name),
     })
     this.#connections.set(address, connection)
     this.greet(connection)
@@ -120,22 +120,22 @@ export abstract class SimRedisClient implements PluggableSimClient {
    * returned. Follows `MOVED` redirects.
    */
   protected async askUntilAccepted(
-    first: string,
-    words: RedisCommandWithArguments,
+    firstAddress: string,
+    words: CommandWords,
     givesUp?: (reply: RespReply) => boolean,
   ): Promise<RespReply> {
-    let address = first
+    let address = firstAddress
     for (;;) {
       const reply = await this.connectionTo(address).ask(words)
       if (reply !== null && !isRetryableError(reply) && !isOutcomeUnknown(reply)) return reply
       if (reply !== null && givesUp?.(reply)) return reply
       this.waitsFor = `${words.join(' ')} at ${address}, which answers ${reply}`
-      address = parseMovedAddress(reply) ?? first
+      address = parseMovedAddress(reply) ?? firstAddress
       await this.sleep(SIM_REDIS_RETRY_DELAY_MS)
     }
   }
 
-  protected fail(rule: string, words: string): void {
-    this.context.fail(this.name, rule, words)
+  protected fail(rule: string, details: string): void {
+    this.context.fail(this.name, rule, details)
   }
 }

@@ -6,7 +6,7 @@ import { decodeKeyEvents } from '../../../protocol/key-events.ts'
 import type { RedisModelKeyspace } from './model.ts'
 
 /** A committed write of a key that clients can see, as opposed to one of the store's internal keys. */
-export interface CommittedKeyWrite extends KeyWrite {
+export interface CommittedKeyChange extends KeyWrite {
   readonly atUs: number
   readonly chain: string
   /** The last keyspace event that the entry holds for this key, if its command has named one. */
@@ -18,9 +18,9 @@ export interface CommittedKeyWrite extends KeyWrite {
  * seen.
  */
 export class CommittedKeyHistory {
-  readonly #changes = new Map<Key, CommittedKeyWrite[]>()
+  readonly #changes = new Map<Key, CommittedKeyChange[]>()
   readonly #store = new MemoryStore()
-  #entries = 0
+  #entryCount = 0
 
   /** The keys as they are now. */
   readonly now: RedisModelKeyspace = {
@@ -32,10 +32,10 @@ export class CommittedKeyHistory {
    * Applies the next committed entry of a chain, and returns the changes of keys. An entry that only copies
    * keys from another chain changes nothing.
    */
-  add(chain: string, { epoch, writes, copied, events }: Entry, atUs: number): CommittedKeyWrite[] {
+  add(chain: string, { epoch, writes, copied, events }: Entry, atUs: number): CommittedKeyChange[] {
     if (copied !== undefined || writes.length === 0) return []
-    this.#store.apply({ ...emptyEntry(epoch, asSeq(++this.#entries)), writes })
-    const named = (events === undefined ? [] : decodeKeyEvents(events)).filter(
+    this.#store.apply({ ...emptyEntry(epoch, asSeq(++this.#entryCount)), writes })
+    const commandEvents = (events === undefined ? [] : decodeKeyEvents(events)).filter(
       ({ name }) => name !== 'expired',
     )
     const changes = writes
@@ -43,7 +43,7 @@ export class CommittedKeyHistory {
       .map((write) => ({
         atUs,
         chain,
-        event: named.findLast(({ key }) => key === write.key)?.name,
+        event: commandEvents.findLast(({ key }) => key === write.key)?.name,
         ...write,
       }))
     for (const change of changes) {
@@ -75,7 +75,7 @@ export class CommittedKeyHistory {
   }
 
   /** Returns the last change before `sinceUs` (undefined if there was none), and all later changes. */
-  #statesSince(key: Key, sinceUs: number): (CommittedKeyWrite | undefined)[] {
+  #statesSince(key: Key, sinceUs: number): (CommittedKeyChange | undefined)[] {
     const changes = this.#changes.get(key) ?? []
     const last = changes.findLastIndex(({ atUs }) => atUs < sinceUs)
     return [changes[last], ...changes.slice(last + 1)]

@@ -1,17 +1,17 @@
 import type { TimerHandle } from '../../../protocol/timers.ts'
-import { SimIncarnationTimersAndLinks, type SimProcessAndNetwork } from '../control/session-environment.ts'
+import { SimIncarnation, type SimProcessAndNetwork } from '../control/session-environment.ts'
 import type { SimConnectionEndpoint } from '../kernel/connection.ts'
-import { encodeRequest, type RedisCommandWithArguments, type RespReply, readReply } from './resp.ts'
+import { type CommandWords, encodeRequest, type RespReply, readReply } from './resp.ts'
 
 interface ConnectionOptions {
   /** The server's address, as `server:port`. */
   readonly address: string
   /** Returns how long the client waits for a reply before it closes the connection, or null for no limit. */
-  patienceMs(): number | null
-  onSent(words: RedisCommandWithArguments): void
+  replyTimeoutMs(): number | null
+  onSent(words: CommandWords): void
 }
 
-const PUSHES = ['$message', '$pmessage', '$smessage', '$invalidate']
+const PUSH_TYPES = ['$message', '$pmessage', '$smessage', '$invalidate']
 /** Share of the socket writes whose bytes reach the server in two separate pieces. */
 const SPLIT_SHARE = 0.1
 
@@ -23,10 +23,10 @@ export class SimRedisClientConnection {
   /** Receives the server's push messages. */
   onPush: (message: readonly RespReply[]) => void = () => {}
   readonly #processAndNetwork: SimProcessAndNetwork
-  readonly #incarnation: SimIncarnationTimersAndLinks
+  readonly #incarnation: SimIncarnation
   readonly #options: ConnectionOptions
   readonly #link: SimConnectionEndpoint
-  readonly #waiting: ((reply: RespReply | null) => void)[] = []
+  readonly #replyCallbacks: ((reply: RespReply | null) => void)[] = []
   #input = ''
   #output = ''
   #timeout: TimerHandle | null = null
@@ -36,7 +36,7 @@ export class SimRedisClientConnection {
     this.address = options.address
     this.server = server
     this.#processAndNetwork = processAndNetwork
-    this.#incarnation = new SimIncarnationTimersAndLinks(processAndNetwork)
+    this.#incarnation = new SimIncarnation(processAndNetwork)
     this.#options = options
     this.#link = processAndNetwork.network.dial(processAndNetwork.process, server, port, {
       onReceive: (payload) => this.#onText(String(payload)),
@@ -49,17 +49,17 @@ export class SimRedisClientConnection {
    * reply is read, before any push message that follows it is handled. It receives null if the connection
    * closes first.
    */
-  send(words: RedisCommandWithArguments, onReply: (reply: RespReply | null) => void = () => {}): void {
+  send(words: CommandWords, onReply: (reply: RespReply | null) => void = () => {}): void {
     if (!this.isOpen) return onReply(null)
     this.#processAndNetwork.process.note('asks', () => `${this.address}: ${words.join(' ')}`)
     this.#options.onSent(words)
     if (this.#output === '') this.#incarnation.timers.after(0, () => this.#flush())
     this.#output += encodeRequest(words)
-    this.#waiting.push(onReply)
-    if (this.#waiting.length === 1) this.#restartTimeout()
+    this.#replyCallbacks.push(onReply)
+    if (this.#replyCallbacks.length === 1) this.#restartTimeout()
   }
 
-  ask(words: RedisCommandWithArguments): Promise<RespReply | null> {
+  ask(words: CommandWords): Promise<RespReply | null> {
     return new Promise((resolve) => this.send(words, resolve))
   }
 
@@ -69,24 +69,24 @@ export class SimRedisClientConnection {
     this.isOpen = false
     this.#link.close()
     this.#timeout?.cancel()
-    for (const onReply of this.#waiting.splice(0)) onReply(null)
+    for (const onReply of this.#replyCallbacks.splice(0)) onReply(null)
   }
 
   #flush(): void {
     const { rng } = this.#processAndNetwork.process
     const text = this.#output
-    const cut = rng.chance(SPLIT_SHARE) ? rng.below(text.length) : 0
+    const splitAt = rng.chance(SPLIT_SHARE) ? rng.below(text.length) : 0
     this.#output = ''
-    if (cut > 0) this.#link.send(text.slice(0, cut))
-    this.#link.send(text.slice(cut))
+    if (splitAt > 0) this.#link.send(text.slice(0, splitAt))
+    this.#link.send(text.slice(splitAt))
   }
 
   #restartTimeout(): void {
-    const ms = this.#waiting.length === 0 ? null : this.#options.patienceMs()
+    const ms = this.#replyCallbacks.length === 0 ? null : this.#options.replyTimeoutMs()
     this.#timeout?.cancel()
     if (ms === null) return
     this.#timeout = this.#incarnation.timers.after(ms, () => {
-      if (this.#options.patienceMs() !== null) this.close()
+      if (this.#options.replyTimeoutMs() !== null) this.close()
     })
   }
 
@@ -98,13 +98,13 @@ export class SimRedisClientConnection {
       const { reply, end } = next
       this.#input = this.#input.slice(end)
       this.#processAndNetwork.process.note('hears', () => `${this.address}: ${JSON.stringify(reply)}`)
-      if (typeof reply !== 'string' && PUSHES.includes(String(reply[0]))) this.onPush(reply)
+      if (typeof reply !== 'string' && PUSH_TYPES.includes(String(reply[0]))) this.onPush(reply)
       else this.#onReply(reply)
     }
   }
 
   #onReply(reply: RespReply): void {
-    const onReply = this.#waiting.shift()
+    const onReply = this.#replyCallbacks.shift()
     if (onReply === undefined) throw new Error(`${this.address} answers no request: ${JSON.stringify(reply)}`)
     this.#restartTimeout()
     onReply(reply)

@@ -1,7 +1,7 @@
 import type { Entry } from '../../../protocol/entry.ts'
 import type { SimCluster } from '../cluster.ts'
 import type { Rng } from '../kernel/rng.ts'
-import { CommittedKeyHistory, type CommittedKeyWrite } from './committed-keys.ts'
+import { type CommittedKeyChange, CommittedKeyHistory } from './committed-keys.ts'
 import { createSimRedisListenerEnvironment } from './environment.ts'
 import { RedisKeyGroupPool } from './key-groups.ts'
 import { RedisReferenceModel } from './model.ts'
@@ -36,16 +36,16 @@ export class RedisWorkloadContext {
    * clients do their final checks.
    */
   phase: 'faults' | 'healed' | 'ending' = 'faults'
-  /** The messages of all `MessageCheckingClient`s, by their texts. */
+  /** The messages of all `MessageClient`s, by their texts. */
   readonly messages = new Map<string, PublishedMessageRecord>()
   /** Names of the commands that were sent. */
-  readonly sent = new Set<string>()
+  readonly sentCommands = new Set<string>()
   /**
    * Written values whose commit a client wants to know about. Each maps to the first commit that wrote it, or
    * to null while it is not committed.
    */
   readonly commits = new Map<string, ObservedCommit | null>()
-  readonly changeListeners: ((change: CommittedKeyWrite) => void)[] = []
+  readonly changeListeners: ((change: CommittedKeyChange) => void)[] = []
   /** Functions that are called when a chain has a new epoch or moves slots. */
   readonly reconfigurationListeners: (() => void)[] = []
   readonly #epochs = new Map<string, number>()
@@ -69,8 +69,8 @@ export class RedisWorkloadContext {
   }
 
   /** Fails the run, because a guarantee of docs/using/REDIS-GUARANTEES.md was violated. */
-  fail(client: string, rule: string, words: string): void {
-    this.cluster.fail('rule', `${client}: ${rule} (REDIS): ${words}`)
+  fail(client: string, rule: string, details: string): void {
+    this.cluster.fail('rule', `${client}: ${rule} (REDIS): ${details}`)
   }
 
   #onCommitted(chain: string, entry: Entry): void {

@@ -1,5 +1,5 @@
 import type { RedisListenerEnvironment } from '../../../server/redis/listener/environment.ts'
-import { SimIncarnationTimersAndLinks, type SimProcessAndNetwork } from '../control/session-environment.ts'
+import { SimIncarnation, type SimProcessAndNetwork } from '../control/session-environment.ts'
 
 const FACTS = {
   pid: 1,
@@ -20,7 +20,7 @@ export function createSimRedisListenerEnvironment(
   processAndNetwork: SimProcessAndNetwork,
 ): RedisListenerEnvironment {
   const { process } = processAndNetwork
-  const incarnation = new SimIncarnationTimersAndLinks(processAndNetwork)
+  const incarnation = new SimIncarnation(processAndNetwork)
   const rng = process.rng.fork(`redis ${process.incarnation}`)
   return {
     timers: incarnation.timers,

@@ -12,6 +12,7 @@ import {
 import type { Mutation, VersionedValue } from '../../../protocol/commands.ts'
 import { asMillis, asSeq, type Key } from '../../../protocol/ids.ts'
 import { absoluteExpiryTime } from '../../../server/redis/programs/program-keyspace.ts'
+import { NO_OPERATION } from '../checker/event-list.ts'
 import { ILLEGAL_MODEL_TRANSITION, type ModelStateMachine, ModelTransitionCache } from '../checker/machine.ts'
 import {
   formatRepliesForComparison,
@@ -38,7 +39,7 @@ export class KeyGroupStateMachine implements ModelStateMachine {
   readonly #model: RedisReferenceModel
   readonly #operations: readonly RedisOperation[]
   readonly #keys: readonly (readonly Key[])[]
-  readonly #after: readonly number[]
+  readonly #prerequisites: readonly number[]
   /**
    * Maps each expiry time that the model stores with a key to the interval of the run in which the key may
    * expire.
@@ -46,7 +47,7 @@ export class KeyGroupStateMachine implements ModelStateMachine {
   readonly #windows = new Map<number, ExpiryWindow>()
   readonly #states: (readonly Content[])[] = []
   readonly #stateIds = new Map<string, number>()
-  readonly #steps: ModelTransitionCache
+  readonly #transitions: ModelTransitionCache
 
   /**
    * @param operations - in the order of `IndexedHistory.operations`.
@@ -58,9 +59,9 @@ export class KeyGroupStateMachine implements ModelStateMachine {
     this.#keys = operations.map(redisOperationKeys)
     // An operation must take effect after the previous one on its connection. A write with an unknown outcome
     // is exempt from that.
-    this.#after = operations.map(({ connection, outcome }, i) =>
+    this.#prerequisites = operations.map(({ connection, outcome }, i) =>
       outcome === 'open'
-        ? -1
+        ? NO_OPERATION
         : operations.findLastIndex((other, j) => j < i && other.connection === connection),
     )
     for (const { commands, callUs, returnUs } of operations)
@@ -69,12 +70,14 @@ export class KeyGroupStateMachine implements ModelStateMachine {
           earliestUs: callUs + ms * 1000 - 2 * clockErrorUs,
           latestUs: returnUs + ms * 1000 + 2 * clockErrorUs,
         })
-    this.#steps = new ModelTransitionCache(operations.length, (state, index) => this.#step(state, index))
+    this.#transitions = new ModelTransitionCache(operations.length, (state, index) =>
+      this.#step(state, index),
+    )
     this.start = this.#stateId([new Map()])
   }
 
   step(state: number, index: number): number {
-    return this.#steps.step(state, index)
+    return this.#transitions.step(state, index)
   }
 
   #step(state: number, index: number): number {
@@ -86,7 +89,7 @@ export class KeyGroupStateMachine implements ModelStateMachine {
     const next: Content[] = []
     for (const before of this.#states[state] ?? [])
       for (const content of this.#withExpiries(before, operation, this.#keys[index] ?? []))
-        for (const variant of possibleOutcomes(operation)) {
+        for (const variant of possibleVariants(operation)) {
           const { replies, writes } = this.#model.run(variant, asKeyspace(content), index + 1)
           if (recordedReplies === null || recordedReplies === formatRepliesForComparison(commands, replies))
             next.push(applyWrites(content, writes))
@@ -125,15 +128,15 @@ export class KeyGroupStateMachine implements ModelStateMachine {
     return operation?.outcome === 'done' && operation.commands.every(({ writes }) => !writes)
   }
 
-  mayNotice(next: number, open: number): boolean {
+  mayObserve(next: number, open: number): boolean {
     // Normally an operation with an unknown outcome is tried only just before an operation that can observe
     // it. But a multi-key operation may observe several of them, so allow several in a row.
     if (this.#operations[next]?.outcome === 'open') return true
     return this.#keys[open]?.some((key) => this.#keys[next]?.includes(key)) ?? false
   }
 
-  after(index: number): number {
-    return this.#after[index] ?? -1
+  prerequisiteOf(index: number): number {
+    return this.#prerequisites[index] ?? NO_OPERATION
   }
 
   describe(state: number): string {
@@ -145,7 +148,7 @@ export class KeyGroupStateMachine implements ModelStateMachine {
  * Lists what an operation may have done. As in Redis, an `EVALSHA` in a transaction can fail with `NOSCRIPT`
  * while the other commands take effect. Without a reply, it is unknown which of them failed.
  */
-function possibleOutcomes(operation: RedisOperation): RedisOperation[] {
+function possibleVariants(operation: RedisOperation): RedisOperation[] {
   let variants = [operation]
   if (operation.outcome !== 'open' || operation.commands.length === 1) return variants
   for (const script of operation.commands.filter(({ words }) => words[0] === 'evalsha')) {

@@ -3,9 +3,9 @@ import { databaseKeyPrefix } from '../../../server/redis/keys/databases.ts'
 import { SIM_REDIS_RETRY_DELAY_MS, SimRedisClient } from './client.ts'
 import type { SimRedisClientConnection } from './connection.ts'
 import type { RedisWorkloadContext } from './context.ts'
-import type { CommandDatabaseAndHashTags, RedisKeyGroup } from './key-groups.ts'
+import type { DrawTarget, RedisKeyGroup } from './key-groups.ts'
 import { SIM_REDIS_PORT } from './listener.ts'
-import type { GeneratedRedisCommand, RedisOperation } from './operation.ts'
+import type { DrawnRedisCommand, RedisOperation } from './operation.ts'
 import {
   isErrorReply,
   isOutcomeUnknown,
@@ -25,7 +25,7 @@ import {
   UNSUPPORTED_COMMAND_TEMPLATES,
 } from './templates.ts'
 
-export interface RandomKeyCommandClientOptions {
+export interface KeyClientOptions {
   /**
    * A `plain` client talks to a proxy, which serves all keys. A `cluster` client follows Redis Cluster's
    * `MOVED` redirects, and also reads at replicas.
@@ -37,6 +37,7 @@ export interface RandomKeyCommandClientOptions {
 
 const PIPELINE_MAX = 8
 const BURST_MAX = 40
+const SPLITTABLE_COMMANDS = ['mget', 'exists', 'unlink']
 
 const READONLY_CONNECTION_SHARE = 0.8
 const CHECK_AND_SET_SHARE = 0.1
@@ -49,8 +50,8 @@ const DISCARD_SHARE = 0.01
 const UNSUPPORTED_COMMAND_SHARE = 0.1
 const MODE_SPECIFIC_COMMAND_SHARE = 0.2
 
-export class RandomKeyCommandClient extends SimRedisClient {
-  readonly #options: RandomKeyCommandClientOptions
+export class KeyClient extends SimRedisClient {
+  readonly #options: KeyClientOptions
   readonly #protocol = this.rng.pick([2, 3] as const)
   /**
    * Maps each hash tag (the `{...}` part of a key) to the server address that the last `MOVED` redirect has
@@ -58,15 +59,15 @@ export class RandomKeyCommandClient extends SimRedisClient {
    */
   readonly #masters = new Map<string, string>()
   #defaultAddress: string | null = null
-  #burst = 0
+  #nextBurstLength = 0
 
-  constructor(context: RedisWorkloadContext, name: string, options: RandomKeyCommandClientOptions) {
+  constructor(context: RedisWorkloadContext, name: string, options: KeyClientOptions) {
     super(context, name)
     this.#options = options
   }
 
   override burst(requests: number): void {
-    this.#burst = Math.min(requests, BURST_MAX)
+    this.#nextBurstLength = Math.min(requests, BURST_MAX)
   }
 
   protected greet(connection: SimRedisClientConnection): void {
@@ -78,12 +79,12 @@ export class RandomKeyCommandClient extends SimRedisClient {
 
   protected async round(): Promise<void> {
     const { rng } = this
-    await this.rest(this.#options.thinkMs)
+    await this.pause(this.#options.thinkMs)
     const tagIndex = rng.below(2)
     const connection = this.#connectionFor(this.#group.tags[tagIndex] ?? '')
-    const length = Math.max(this.#burst, rng.scale(1, PIPELINE_MAX))
-    const gapMs = this.#burst > 0 ? 0 : rng.pick([0, 0, 3, 30, 100])
-    this.#burst = 0
+    const length = Math.max(this.#nextBurstLength, rng.scale(1, PIPELINE_MAX))
+    const gapMs = this.#nextBurstLength > 0 ? 0 : rng.pick([0, 0, 3, 30, 100])
+    this.#nextBurstLength = 0
     const answered: Promise<unknown>[] = []
     for (let i = 0; i < length && connection.isOpen; i++) {
       answered.push(this.#sendAny(connection, tagIndex))
@@ -91,8 +92,8 @@ export class RandomKeyCommandClient extends SimRedisClient {
     }
     await Promise.all(answered)
     if (rng.chance(CHECK_AND_SET_SHARE)) await this.#checkAndSet(connection, tagIndex)
-    if (rng.chance(DISCONNECT_SHARE)) await this.#leave(connection)
-    if (!connection.isOpen) this.#forget(connection.address)
+    if (rng.chance(DISCONNECT_SHARE)) await this.#disconnect(connection)
+    if (!connection.isOpen) this.#forgetAddress(connection.address)
   }
 
   /** Checks that every server accepts a write, and that every key of this client's groups can be read. */
@@ -131,17 +132,17 @@ export class RandomKeyCommandClient extends SimRedisClient {
   #connectionFor(tag: string): SimRedisClientConnection {
     const isPlain = this.#options.mode === 'plain'
     if (this.#defaultAddress === null || this.rng.chance(isPlain ? 0.05 : 0.3))
-      this.#defaultAddress = this.anyAddress(isPlain ? 'proxy' : 'any port')
+      this.#defaultAddress = this.drawAddress(isPlain ? 'proxy' : 'any port')
     const master = this.rng.chance(KNOWN_MASTER_SHARE) ? this.#masters.get(tag) : undefined
     return this.connectionTo(master ?? this.#defaultAddress)
   }
 
-  #forget(address: string): void {
+  #forgetAddress(address: string): void {
     if (this.#defaultAddress === address) this.#defaultAddress = null
     for (const [tag, master] of this.#masters) if (master === address) this.#masters.delete(tag)
   }
 
-  async #leave(connection: SimRedisClientConnection): Promise<void> {
+  async #disconnect(connection: SimRedisClientConnection): Promise<void> {
     await connection.ask([this.rng.pick(['quit', 'reset'])])
     connection.close()
   }
@@ -150,24 +151,20 @@ export class RandomKeyCommandClient extends SimRedisClient {
    * Draws the hash tags for the keys of a request. A request to a proxy may mix keys of two slots, which the
    * proxy accepts if one chain owns both.
    */
-  #targetIn(
+  #drawTarget(
     { database, tags }: RedisKeyGroup,
     connection: SimRedisClientConnection,
     tagIndex: number,
-  ): CommandDatabaseAndHashTags {
+  ): DrawTarget {
     if (!this.context.isProxy(connection.server)) return { database, tags: [tags[tagIndex] ?? ''] }
     return { database, tags: this.rng.chance(MIXED_SLOTS_SHARE) ? tags : [this.rng.pick(tags)] }
   }
 
-  #draw(template: string, target: CommandDatabaseAndHashTags): GeneratedRedisCommand {
+  #draw(template: string, target: DrawTarget): DrawnRedisCommand {
     return this.context.groups.draw(this.rng, template, target)
   }
 
-  #drawCommands(
-    group: RedisKeyGroup,
-    target: CommandDatabaseAndHashTags,
-    count: number,
-  ): GeneratedRedisCommand[] {
+  #drawCommands(group: RedisKeyGroup, target: DrawTarget, count: number): DrawnRedisCommand[] {
     const tables = [
       FREQUENT_COMMAND_TEMPLATES,
       FREQUENT_COMMAND_TEMPLATES,
@@ -182,11 +179,11 @@ export class RandomKeyCommandClient extends SimRedisClient {
     if (this.rng.chance(KEYLESS_SHARE)) return this.#sendKeyless(connection)
     const group = this.#group
     const count = this.rng.chance(TRANSACTION_SHARE) ? this.rng.between(2, 4) : 1
-    const target = this.#targetIn(group, connection, tagIndex)
+    const target = this.#drawTarget(group, connection, tagIndex)
     const commands = this.#drawCommands(group, target, count)
     // A proxy may split such a command by chain, and the model knows only atomic ones. A transaction is not
     // split.
-    const maySplit = target.tags.length > 1 && /^(mget|exists|unlink)$/.test(commands[0]?.words[0] ?? '')
+    const maySplit = target.tags.length > 1 && SPLITTABLE_COMMANDS.includes(commands[0]?.words[0] ?? '')
     if (maySplit && count === 1) commands.push(...this.#drawCommands(group, target, 1))
     if (!this.rng.chance(DISCARD_SHARE)) return this.#perform(connection, group, commands)
     // This transaction will be discarded, so it is not recorded in the history. If it had any effect, the
@@ -205,13 +202,9 @@ export class RandomKeyCommandClient extends SimRedisClient {
   async #sendKeyless(connection: SimRedisClientConnection): Promise<void> {
     const table = this.#drawKeylessTemplates(connection)
     const { words } = this.#draw(this.rng.pick(table), { database: 0, tags: [] })
+    const expectsError = table === UNSUPPORTED_COMMAND_TEMPLATES
     const reply = await connection.ask(words)
-    if (
-      isOutcomeUnknown(reply) ||
-      isRetryableError(reply) ||
-      isErrorReply(reply) === (table === UNSUPPORTED_COMMAND_TEMPLATES)
-    )
-      return
+    if (isOutcomeUnknown(reply) || isRetryableError(reply) || isErrorReply(reply) === expectsError) return
     this.fail('a command without keys has its usual reply', `${words.join(' ')}: ${JSON.stringify(reply)}`)
   }
 
@@ -221,7 +214,7 @@ export class RandomKeyCommandClient extends SimRedisClient {
    */
   async #checkAndSet(connection: SimRedisClientConnection, tagIndex: number): Promise<void> {
     const group = this.#group
-    const target = this.#targetIn(group, connection, tagIndex)
+    const target = this.#drawTarget(group, connection, tagIndex)
     const template = this.rng.pick([
       'get $s',
       'get $n',
@@ -250,7 +243,7 @@ export class RandomKeyCommandClient extends SimRedisClient {
   #perform(
     connection: SimRedisClientConnection,
     group: RedisKeyGroup,
-    commands: readonly GeneratedRedisCommand[],
+    commands: readonly DrawnRedisCommand[],
   ): Promise<RedisOperation> {
     const operation: RedisOperation = {
       client: this.name,

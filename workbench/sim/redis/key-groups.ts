@@ -4,7 +4,7 @@ import { databaseKeyPrefix } from '../../../server/redis/keys/databases.ts'
 import { sha1 } from '../../../server/redis/programs/sha1.ts'
 import { REDIS_COMMANDS_BY_NAME } from '../../../server/redis/registry.ts'
 import type { Rng } from '../kernel/rng.ts'
-import type { GeneratedRedisCommand, RedisOperation, TtlWithModelPlaceholder } from './operation.ts'
+import type { CodedTtl, DrawnRedisCommand, RedisOperation } from './operation.ts'
 import { COMMAND_TEMPLATES_BY_KEY_TYPE, LUA_SCRIPT_TEMPLATES } from './templates.ts'
 
 /** Keys whose history is checked together. They have two hash tags, so they may be in two chains. */
@@ -19,7 +19,7 @@ export interface RedisKeyGroup {
  * Selects the keys for a random command: their database and their hash tags. If there are several hash tags,
  * each key gets a random one.
  */
-export interface CommandDatabaseAndHashTags {
+export interface DrawTarget {
   readonly database: number
   readonly tags: readonly string[]
 }
@@ -34,11 +34,13 @@ const OPERATIONS_MAX = 80
  * have to try too many orders of them.
  */
 const OPEN_MAX = 7
+/** An underscore in a template, except in a command name such as `eval_ro`. */
+const WORD_SEPARATOR = /_(?!ro$)/
 const KEY_NAMES = ['a', 'b', 's', 'n']
 const TYPES = Object.keys(COMMAND_TEMPLATES_BY_KEY_TYPE) as (keyof typeof COMMAND_TEMPLATES_BY_KEY_TYPE)[]
 /**
  * The clock of the reference model stands still, so the model replaces each short time to live with a unique
- * number of seconds, its code (see `TtlWithModelPlaceholder`). This is the first code. It is far above the run's real
+ * number of seconds, its code (see `CodedTtl`). This is the first code. It is far above the run's real
  * times to live, but a key with it still expires before the year 2100.
  */
 const FIRST_TTL_CODE = 1_000_000
@@ -78,9 +80,9 @@ export class RedisKeyGroupPool {
   }
 
   /** Fills in a template from templates.ts. */
-  draw(rng: Rng, template: string, { database, tags }: CommandDatabaseAndHashTags): GeneratedRedisCommand {
+  draw(rng: Rng, template: string, { database, tags }: DrawTarget): DrawnRedisCommand {
     const keys: Key[] = []
-    const timesToLive: TtlWithModelPlaceholder[] = []
+    const timesToLive: CodedTtl[] = []
     const fill = (token: string): readonly [word: string, modelWord?: string] => {
       const name = token.slice(1)
       if (token.startsWith('@')) return [LUA_SCRIPT_TEMPLATES[name] ?? '']
@@ -101,7 +103,7 @@ export class RedisKeyGroupPool {
     }
     const tokens = template
       .split(' ')
-      .flatMap((choice) => rng.pick(choice.split('|')).split(/_(?!ro$)/))
+      .flatMap((choice) => rng.pick(choice.split('|')).split(WORD_SEPARATOR))
       .flatMap((token) => (token.startsWith('$many') ? manyWords(rng, token) : token))
     const filled = tokens.filter((token) => token !== '').map(fill)
     const modelWords = filled.map(([word, modelWord = word]) => modelWord)

@@ -6,12 +6,7 @@ import { asKey } from '../../../protocol/ids.ts'
 import { SimRedisClient } from './client.ts'
 import type { SimRedisClientConnection } from './connection.ts'
 import type { RedisWorkloadContext } from './context.ts'
-import {
-  parseMovedAddress,
-  type RedisCommandWithArguments,
-  type RespReply,
-  stringsInArrayReply,
-} from './resp.ts'
+import { type CommandWords, parseMovedAddress, type RespReply, stringsInArrayReply } from './resp.ts'
 
 const LEDGER_KEY = '{ledger}'
 const MOVE_COUNT_KEY = '{ledger}moves'
@@ -19,7 +14,7 @@ const LOCK_KEY = '{ledger}lock'
 /** One key with this prefix exists at any time. Its name ends with the number of moves so far. */
 const MARK_PREFIX = '{ledger}mark:'
 /** More fields than one page of a long read holds. */
-const FIELDS = 300
+const FIELD_COUNT = 300
 
 /**
  * Makes one move: it adds 1 and -1 alternately to the fields in ARGV, so that their sum stays 0. It also
@@ -27,7 +22,7 @@ const FIELDS = 300
  */
 const MOVE_SCRIPT = `
   local moves = redis.call('incr', KEYS[2])
-  for field = 1, moves == 1 and ${FIELDS} or 0 do redis.call('hset', KEYS[1], field, 0) end
+  for field = 1, moves == 1 and ${FIELD_COUNT} or 0 do redis.call('hset', KEYS[1], field, 0) end
   for i, field in ipairs(ARGV) do redis.call('hincrby', KEYS[1], field, i % 2 * 2 - 1) end
   redis.call('hset', KEYS[1], 'moves', moves)
   redis.call('del', '${MARK_PREFIX}' .. moves - 1) redis.call('set', '${MARK_PREFIX}' .. moves, '')`
@@ -41,12 +36,12 @@ const FIELDS_PER_MOVE = 16
 
 export class LedgerClient extends SimRedisClient {
   #master: string | null = null
-  #onMoved: () => void = () => {}
+  #onMoveCommitted: () => void = () => {}
 
   constructor(context: RedisWorkloadContext, name: string) {
     super(context, name)
     context.changeListeners.push(({ key }) => {
-      if (key === MOVE_COUNT_KEY) this.after(0, this.#onMoved)
+      if (key === MOVE_COUNT_KEY) this.after(0, this.#onMoveCommitted)
     })
   }
 
@@ -55,7 +50,7 @@ export class LedgerClient extends SimRedisClient {
   }
 
   protected async round(): Promise<void> {
-    await this.rest([200, 3_000])
+    await this.pause([200, 3_000])
     if (this.context.phase !== 'faults') return
     const step = this.rng.pick([this.#runLongScript, this.#readLedger, this.#listMarks, this.#watchLock])
     await step.call(this)
@@ -73,8 +68,8 @@ export class LedgerClient extends SimRedisClient {
 
   /** Sends a request, and follows one redirect. */
   async #ask(
-    words: RedisCommandWithArguments,
-    address = this.#master ?? this.anyAddress('master'),
+    words: CommandWords,
+    address = this.#master ?? this.drawAddress('master'),
   ): Promise<RespReply | null> {
     const reply = await this.connectionTo(address).ask(words)
     const master = parseMovedAddress(reply)
@@ -83,28 +78,28 @@ export class LedgerClient extends SimRedisClient {
   }
 
   #move(): Promise<unknown> {
-    const fields = Array.from({ length: FIELDS_PER_MOVE }, () => `${this.rng.between(1, FIELDS)}`)
+    const fields = Array.from({ length: FIELDS_PER_MOVE }, () => `${this.rng.between(1, FIELD_COUNT)}`)
     return this.#ask(['eval', MOVE_SCRIPT, '2', LEDGER_KEY, MOVE_COUNT_KEY, ...fields])
   }
 
   /** Waits until a move has committed, or until these moves have ended. */
-  #untilMoved(moving: Promise<unknown>): Promise<void> {
+  #untilMoveCommitted(moving: Promise<unknown>): Promise<void> {
     return new Promise((resolve) => {
-      this.#onMoved = resolve
+      this.#onMoveCommitted = resolve
       void moving.then(() => resolve())
     })
   }
 
   async #runLongScript(): Promise<void> {
     const loop = `for i = 1, ${Math.round(LOOPS_MAX * this.rng.fraction())} do end`
-    await this.#ask([this.rng.pick(['eval', 'eval_ro']), loop, '1', LOCK_KEY], this.anyAddress('any port'))
+    await this.#ask([this.rng.pick(['eval', 'eval_ro']), loop, '1', LOCK_KEY], this.drawAddress('any port'))
   }
 
   async #readLedger(): Promise<void> {
-    const address = this.anyAddress('any port')
+    const address = this.drawAddress('any port')
     await this.connectionTo(address).ask(['ping'])
     const moving = [0, 1, 2, 3].map((i) => this.sleep(i * this.rng.scale(1, 20)).then(() => this.#move()))
-    await this.#untilMoved(Promise.all(moving))
+    await this.#untilMoveCommitted(Promise.all(moving))
     const movesBeforeRead = this.#committedMoves
     const reply = await this.#ask(['hgetall', LEDGER_KEY], address)
     const words = stringsInArrayReply(reply)
@@ -122,10 +117,10 @@ export class LedgerClient extends SimRedisClient {
 
   /** Lists keys just when a move has committed, and the members before the tail do not know that yet. */
   async #listMarks(): Promise<void> {
-    const address = this.anyAddress('any port')
+    const address = this.drawAddress('any port')
     await this.connectionTo(address).ask(['ping'])
     const moving = this.#move()
-    await this.#untilMoved(moving)
+    await this.#untilMoveCommitted(moving)
     const movesBeforeRead = this.#committedMoves
     const reply = await this.#ask(['eval_ro', LIST_MARKS_SCRIPT, '1', LOCK_KEY], address)
     const marks = stringsInArrayReply(reply).map((key) => Number(key.slice(MARK_PREFIX.length)))
@@ -138,7 +133,7 @@ export class LedgerClient extends SimRedisClient {
   }
 
   async #watchLock(): Promise<void> {
-    const watcher = this.connectionTo(this.#master ?? this.anyAddress('master'))
+    const watcher = this.connectionTo(this.#master ?? this.drawAddress('master'))
     if ((await watcher.ask(['watch', LOCK_KEY])) !== '+OK') return
     const watchedAtUs = this.context.nowUs
     await this.#ask(['set', LOCK_KEY, 'held'])

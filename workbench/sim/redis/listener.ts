@@ -11,7 +11,7 @@ import { createProgramRunner } from '../../../server/redis/programs/program.ts'
 import { SharedProgramServices } from '../../../server/redis/programs/program-services.ts'
 import { LocalReplicaRedisStore } from '../../../server/redis/routing/local-store.ts'
 import { ProxyingRedisStore } from '../../../server/redis/routing/proxy-store.ts'
-import { SimIncarnationTimersAndLinks, type SimProcessAndNetwork } from '../control/session-environment.ts'
+import { SimIncarnation, type SimProcessAndNetwork } from '../control/session-environment.ts'
 import { SimTransport } from '../kernel/transport.ts'
 import type { SimServerExtension } from '../server/extension.ts'
 import { DATA_SERVER_LISTENER_NAME } from '../server/sim-data-server.ts'
@@ -25,7 +25,7 @@ const PROXY_NAME_PREFIX = 'proxy-'
 /** Makes the Redis parts of one incarnation of a server. */
 export function createSimRedisServerExtension(
   processAndNetwork: SimProcessAndNetwork,
-  proxies: boolean,
+  isProxy: boolean,
 ): SimServerExtension {
   processAndNetwork.process.usesPromises = true
   const programs = new SharedProgramServices(createSimRedisListenerEnvironment(processAndNetwork))
@@ -43,7 +43,7 @@ export function createSimRedisServerExtension(
     registration: {
       redisPort: SIM_REDIS_PORT,
       redisReplicaPort: SIM_REDIS_REPLICA_PORT,
-      isRedisProxy: proxies,
+      isRedisProxy: isProxy,
     },
     isMember: (client) => client.startsWith(PROXY_NAME_PREFIX),
     open: (server) => {
@@ -51,7 +51,7 @@ export function createSimRedisServerExtension(
         process.occupy(Math.round(units * usPerUnit))
         server.work.advance(units)
       }
-      listen(processAndNetwork, server, programs, proxies)
+      listen(processAndNetwork, server, programs, isProxy)
     },
   }
 }
@@ -60,7 +60,7 @@ function listen(
   processAndNetwork: SimProcessAndNetwork,
   server: DataServer,
   programs: SharedProgramServices,
-  proxies: boolean,
+  isProxy: boolean,
 ): void {
   const { network, process } = processAndNetwork
   const { environment } = programs
@@ -68,13 +68,13 @@ function listen(
   const dial = (self: string, events: TransportEvents) =>
     proxyTransport(processAndNetwork, PROXY_NAME_PREFIX + self, events)
   const listener = new RedisListenerCore({
-    store: proxies ? new ProxyingRedisStore({ local, environment, address: null, dial }) : local,
+    store: isProxy ? new ProxyingRedisStore({ local, environment, address: null, dial }) : local,
     programs,
     host: process.name,
-    proxies,
+    proxies: isProxy,
     version: 'simulated',
     onProtocolError: (remote, reason) => process.note('redis closes', () => `${remote}: ${reason}`),
-    onBug: new SimIncarnationTimersAndLinks(processAndNetwork).onBug,
+    onBug: new SimIncarnation(processAndNetwork).onBug,
   })
   listener.port = SIM_REDIS_PORT
   for (const port of [SIM_REDIS_PORT, SIM_REDIS_REPLICA_PORT])

@@ -6,10 +6,10 @@ import { type ExpectedNotification, NotificationClient } from './notification-cl
 import { isErrorReply, isOutcomeUnknown, type RespReply, stringsInArrayReply } from './resp.ts'
 
 const CHANNEL = 'ordered'
-const SCRIPT = `return redis.call('publish', '${CHANNEL}', ARGV[1])`
+const PUBLISH_SCRIPT = `return redis.call('publish', '${CHANNEL}', ARGV[1])`
 const ORDER_RULE = 'a message that is published after another was acknowledged arrives after it'
 
-export class MessageCheckingClient extends NotificationClient {
+export class MessageClient extends NotificationClient {
   protected readonly rule = 'a subscriber that stays connected hears every acknowledged message'
   /** The pings take longer than the 10 s after which a server that hears nothing closes its subscribers. */
   protected readonly pingsMax = 40
@@ -17,8 +17,8 @@ export class MessageCheckingClient extends NotificationClient {
   #subscribedUs = Number.POSITIVE_INFINITY
   #received = new Set<PublishedMessageRecord>()
   #expected = new Map<PublishedMessageRecord, ExpectedNotification>()
-  /** The message that began last, among those that were heard. */
-  #newest: PublishedMessageRecord | null = null
+  /** The message that began last, among those that were received. */
+  #newestReceived: PublishedMessageRecord | null = null
   #publisher: SimRedisClientConnection | null = null
 
   protected greet(): void {}
@@ -27,7 +27,7 @@ export class MessageCheckingClient extends NotificationClient {
     this.#subscribedUs = Number.POSITIVE_INFINITY
     this.#received = new Set()
     this.#expected = new Map()
-    this.#newest = null
+    this.#newestReceived = null
     connection.onPush = (message) => this.#onMessage(stringsInArrayReply(message).at(-1) ?? '')
     connection.send(['hello', '3'])
     connection.send([this.rng.pick(['subscribe', 'psubscribe']), CHANNEL], (reply) => {
@@ -51,7 +51,7 @@ export class MessageCheckingClient extends NotificationClient {
 
   #publishSome(): void {
     if (!this.#publisher?.isOpen || this.rng.chance(0.3))
-      this.#publisher = this.connectionTo(this.anyAddress('any port'))
+      this.#publisher = this.connectionTo(this.drawAddress('any port'))
     const { messages } = this.context
     for (let left = this.rng.between(1, 3); left > 0; left--) {
       const text = `message ${messages.size}`
@@ -66,7 +66,7 @@ export class MessageCheckingClient extends NotificationClient {
       const requests = this.rng.pick([
         [publish],
         [publish],
-        [['eval', SCRIPT, '0', text]],
+        [['eval', PUBLISH_SCRIPT, '0', text]],
         [['multi'], publish, ['exec']],
       ])
       for (const words of requests)
@@ -75,7 +75,8 @@ export class MessageCheckingClient extends NotificationClient {
   }
 
   /**
-   * Returns the messages that began after the subscription, were acknowledged before a time, and are unheard.
+   * Returns the messages that began after the subscription, were acknowledged before a time, and have not
+   * been received.
    */
   #missing(beforeUs: number): PublishedMessageRecord[] {
     return [...this.context.messages.values()].filter(
@@ -92,9 +93,10 @@ export class MessageCheckingClient extends NotificationClient {
     const [missing] = this.#missing(message.beganUs)
     if (missing !== undefined)
       return this.fail(ORDER_RULE, `${text} has arrived, and ${missing.text} has not`)
-    if (this.#newest !== null && message.ackedUs < this.#newest.beganUs)
-      return this.fail(ORDER_RULE, `${text} has arrived after ${this.#newest.text}`)
-    if (this.#newest === null || message.beganUs > this.#newest.beganUs) this.#newest = message
+    if (this.#newestReceived !== null && message.ackedUs < this.#newestReceived.beganUs)
+      return this.fail(ORDER_RULE, `${text} has arrived after ${this.#newestReceived.text}`)
+    if (this.#newestReceived === null || message.beganUs > this.#newestReceived.beganUs)
+      this.#newestReceived = message
     this.#received.add(message)
     this.#expected.delete(message)
   }

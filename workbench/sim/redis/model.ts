@@ -11,7 +11,7 @@ import type { RedisListenerEnvironment } from '../../../server/redis/listener/en
 import { createProgramRunner } from '../../../server/redis/programs/program.ts'
 import { SharedProgramServices } from '../../../server/redis/programs/program-services.ts'
 import { RespRequestArguments } from '../../../server/redis/resp/request-reader.ts'
-import { type GeneratedRedisCommand, type RedisOperation, redisOperationKeys } from './operation.ts'
+import { type DrawnRedisCommand, type RedisOperation, redisOperationKeys } from './operation.ts'
 import { type RespReply, readReply } from './resp.ts'
 
 export type RedisModelInput = Pick<RedisOperation, 'commands' | 'area' | 'protocol'>
@@ -30,8 +30,9 @@ export class RedisReferenceModel {
   }
 
   /**
-   * Runs commands atomically. @param seq - a unique number, which becomes the id of any collection (such as a
-   * hash or a set) that the commands create.
+   * Runs commands atomically.
+   *
+   * @param seq - a unique number, which becomes the id of any collection that the commands create.
    */
   run(
     input: RedisModelInput,
@@ -80,18 +81,18 @@ export class RedisReferenceModel {
   }
 }
 
-const TIMES = ['ttl', 'pttl', 'expiretime', 'pexpiretime']
-const IN_ANY_ORDER = ['spop', 'srandmember', 'hrandfield', 'zrandmember']
+const TIME_COMMANDS = ['ttl', 'pttl', 'expiretime', 'pexpiretime']
+const RANDOM_ORDER_COMMANDS = ['spop', 'srandmember', 'hrandfield', 'zrandmember']
 
 /** Formats the replies for comparison, without the parts that depend on a clock or on randomness. */
 export function formatRepliesForComparison(
-  commands: readonly GeneratedRedisCommand[],
+  commands: readonly DrawnRedisCommand[],
   replies: readonly RespReply[],
 ): string {
-  const plain = (reply: RespReply, i: number): RespReply => {
+  const normalize = (reply: RespReply, i: number): RespReply => {
     const name = commands[i]?.words[0] ?? ''
-    if (typeof reply === 'string') return TIMES.includes(name) && /^:\d/.test(reply) ? ':some' : reply
-    return IN_ANY_ORDER.includes(name) ? [...reply].sort() : reply
+    if (typeof reply === 'string') return TIME_COMMANDS.includes(name) && /^:\d/.test(reply) ? ':some' : reply
+    return RANDOM_ORDER_COMMANDS.includes(name) ? [...reply].sort() : reply
   }
-  return JSON.stringify(replies.map(plain))
+  return JSON.stringify(replies.map(normalize))
 }

@@ -39,21 +39,21 @@ export abstract class NotificationClient extends SimRedisClient {
   }
 
   protected async round(): Promise<void> {
-    await this.#listen()
+    await this.#pingAndCheck()
   }
 
   protected async lastRound(): Promise<void> {
-    let expectedCount = await this.#listen()
-    while (expectedCount > 0) expectedCount = await this.#listen()
+    let expectedCount = await this.#pingAndCheck()
+    while (expectedCount > 0) expectedCount = await this.#pingAndCheck()
   }
 
   /**
    * Runs one round of work on the connection. @returns the number of notifications that are still expected.
    */
-  async #listen(): Promise<number> {
+  async #pingAndCheck(): Promise<number> {
     await this.sleep(PING_MS)
     if (!this.#connection?.isOpen) {
-      this.#connection = this.connectionTo(this.anyAddress('any port'))
+      this.#connection = this.connectionTo(this.drawAddress('any port'))
       this.onListening(this.#connection)
     }
     const connection = this.#connection

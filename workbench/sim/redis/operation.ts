@@ -1,19 +1,19 @@
 import type { Key } from '../../../protocol/ids.ts'
-import type { RedisCommandWithArguments, RespReply } from './resp.ts'
+import type { CommandWords, RespReply } from './resp.ts'
 
 /** A command with its keys and values filled in. */
-export interface GeneratedRedisCommand {
-  readonly words: RedisCommandWithArguments
+export interface DrawnRedisCommand {
+  readonly words: CommandWords
   /**
    * The command as the reference model runs it. A script's hash is replaced by the script's text, and each
-   * time to live by its code (see `TtlWithModelPlaceholder`).
+   * time to live by its code (see `CodedTtl`).
    */
-  readonly modelWords: RedisCommandWithArguments
+  readonly modelWords: CommandWords
   /** Whether it may change keys. */
   readonly writes: boolean
   /** The keys that it may use, by their names in the store. */
   readonly keys: readonly Key[]
-  readonly timesToLive: readonly TtlWithModelPlaceholder[]
+  readonly timesToLive: readonly CodedTtl[]
 }
 
 /**
@@ -21,7 +21,7 @@ export interface GeneratedRedisCommand {
  * use the real value. It stores a unique number (`codeMs`) instead, which identifies the operation that set the
  * time to live.
  */
-export interface TtlWithModelPlaceholder {
+export interface CodedTtl {
   readonly ms: number
   readonly codeMs: number
 }
@@ -29,7 +29,7 @@ export interface TtlWithModelPlaceholder {
 /** Commands that take effect at one moment: a single one, or a transaction. */
 export interface RedisOperation {
   readonly client: string
-  commands: readonly GeneratedRedisCommand[]
+  commands: readonly DrawnRedisCommand[]
   /** The prefix of the keys of the selected database. */
   readonly area: string
   readonly protocol: 2 | 3

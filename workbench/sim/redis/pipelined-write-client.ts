@@ -13,7 +13,7 @@ const THINK_MS = [1_000, 10_000] as const
 const KEY_COUNT = 50
 
 export class PipelinedWriteClient extends SimRedisClient {
-  #writes = 0
+  #writeCount = 0
 
   protected greet(): void {}
 
@@ -21,13 +21,13 @@ export class PipelinedWriteClient extends SimRedisClient {
 
   protected async round(): Promise<void> {
     const { rng, context } = this
-    await this.rest(THINK_MS)
+    await this.pause(THINK_MS)
     const keys = rng.chance(0.5) ? [this.#drawKey()] : [this.#drawKey(), this.#drawKey()]
-    const first = this.anyAddress(
+    const address = this.drawAddress(
       context.servers.some(context.isProxy) && rng.chance(0.7) ? 'proxy' : 'master',
     )
-    const master = parseMovedAddress(await this.connectionTo(first).ask(['del', keys[0] ?? '']))
-    await this.#stream(this.connectionTo(master ?? first), keys)
+    const master = parseMovedAddress(await this.connectionTo(address).ask(['del', keys[0] ?? '']))
+    await this.#stream(this.connectionTo(master ?? address), keys)
   }
 
   /** Draws a key, if possible one whose slot is moving. */
@@ -42,9 +42,9 @@ export class PipelinedWriteClient extends SimRedisClient {
     const { rng, context } = this
     const gapMs = rng.scale(3, 60)
     let last: { readonly value: string; readonly commit: ObservedCommit } | null = null
-    for (let left = rng.between(5, 20); left > 0 && connection.isOpen; left--) {
-      for (let together = rng.between(1, 3); together > 0; together--) {
-        const value = `${this.name}.${++this.#writes}`
+    for (let batchesLeft = rng.between(5, 20); batchesLeft > 0 && connection.isOpen; batchesLeft--) {
+      for (let writesLeft = rng.between(1, 3); writesLeft > 0; writesLeft--) {
+        const value = `${this.name}.${++this.#writeCount}`
         context.commits.set(value, null)
         connection.send(['set', rng.pick(keys), value], (reply) => {
           if (reply !== '+OK') return

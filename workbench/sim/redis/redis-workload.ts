@@ -10,18 +10,18 @@ import { advanceTimeUntilOrFail } from '../finish.ts'
 import type { Rng } from '../kernel/rng.ts'
 import type { RedisWorkloadResult } from '../result.ts'
 import { describeChainConfig } from '../rules/configurations.ts'
-import { CacheInvalidationCheckingClient } from './cache-client.ts'
+import { SimCacheClient } from './cache-client.ts'
 import { checkKeyGroupHistory } from './check-group.ts'
 import type { SimRedisClient } from './client.ts'
 import { RedisWorkloadContext } from './context.ts'
 import { drainMicrotasks } from './drain-microtasks.ts'
-import { RandomKeyCommandClient } from './key-client.ts'
+import { KeyClient } from './key-client.ts'
 import { LedgerClient } from './ledger-client.ts'
 import { createSimRedisServerExtension } from './listener.ts'
-import { MessageCheckingClient } from './message-client.ts'
+import { MessageClient } from './message-client.ts'
 import { PipelinedWriteClient } from './pipelined-write-client.ts'
-import { ScanGuaranteeCheckingClient } from './scan-client.ts'
-import { KeyspaceEventCheckingSubscriber } from './subscriber.ts'
+import { ScanClient } from './scan-client.ts'
+import { KeyspaceSubscriber } from './subscriber.ts'
 
 /** Number of the clients that a `RedisWorkload` adds. */
 export const REDIS_CLIENT_COUNT = 14
@@ -52,8 +52,8 @@ export class RedisWorkload {
   readonly #context: RedisWorkloadContext
   readonly #rng: Rng
   readonly #clients: readonly SimRedisClient[]
-  readonly #scanner: ScanGuaranteeCheckingClient
-  #firstConfigs = ''
+  readonly #scanner: ScanClient
+  #initialConfigsText = ''
 
   /** Adds the Redis clients to a cluster whose servers were created with `createRedisExtensionFactory`. */
   constructor(cluster: SimCluster, rng: Rng, isProxy: (server: string) => boolean) {
@@ -66,7 +66,7 @@ export class RedisWorkload {
     const database = rng.pick([0, 0, 2])
     const keyClients = [1, 2, 3, 4].map((number) => {
       const mode = hasProxy && number <= 3 ? 'plain' : 'cluster'
-      return new RandomKeyCommandClient(context, `redis-${number}`, {
+      return new KeyClient(context, `redis-${number}`, {
         mode,
         thinkMs,
         database: mode === 'plain' ? database : 0,
@@ -74,23 +74,23 @@ export class RedisWorkload {
     })
     this.#context = context
     this.#rng = rng
-    this.#scanner = new ScanGuaranteeCheckingClient(context, 'scanner-1')
+    this.#scanner = new ScanClient(context, 'scanner-1')
     this.#clients = [
       ...keyClients,
       new PipelinedWriteClient(context, 'stream-1'),
       this.#scanner,
-      new ScanGuaranteeCheckingClient(context, 'scanner-2'),
-      ...[1, 2].map((number) => new CacheInvalidationCheckingClient(context, `cache-${number}`)),
-      ...[1, 2].map((number) => new KeyspaceEventCheckingSubscriber(context, `subscriber-${number}`)),
-      ...[1, 2].map((number) => new MessageCheckingClient(context, `messages-${number}`)),
+      new ScanClient(context, 'scanner-2'),
+      ...[1, 2].map((number) => new SimCacheClient(context, `cache-${number}`)),
+      ...[1, 2].map((number) => new KeyspaceSubscriber(context, `subscriber-${number}`)),
+      ...[1, 2].map((number) => new MessageClient(context, `messages-${number}`)),
       new LedgerClient(context, 'ledger-1'),
     ]
-    cluster.furtherClients.push(...this.#clients)
+    cluster.pluggableClients.push(...this.#clients)
     cluster.scheduler.settle = drainMicrotasks
   }
 
   onBegun(): void {
-    this.#firstConfigs = this.#configs
+    this.#initialConfigsText = this.#configsText
   }
 
   /** Ends the time of the faults. If there were none, long work must not have changed any chain. */
@@ -98,20 +98,20 @@ export class RedisWorkload {
     const { cluster } = this.#context
     this.#context.phase = 'healed'
     // A chain across sites changes by itself, to put them in order.
-    const isCalm = actions.length === 0 && cluster.shape.sites === undefined
-    const isSound = !hasHangingDisks(cluster.diskModel) && !hasLossyLinks(cluster.network.model)
-    const hasChurned = isSound
-      ? this.#configs !== this.#firstConfigs
+    const shouldStayUnchanged = actions.length === 0 && cluster.shape.sites === undefined
+    const isEnvironmentHealthy = !hasHangingDisks(cluster.diskModel) && !hasLossyLinks(cluster.network.model)
+    const hasChurned = isEnvironmentHealthy
+      ? this.#configsText !== this.#initialConfigsText
       : cluster.chains.some((chain) => cluster.observer.chains.dropCount(chain) > FUTILE_DROPS_MAX)
-    if (isCalm && hasChurned)
+    if (shouldStayUnchanged && hasChurned)
       this.#context.fail(
         'ledger-1',
         'no request gets a member dropped or demoted',
-        `${this.#firstConfigs} became ${this.#configs}`,
+        `${this.#initialConfigsText} became ${this.#configsText}`,
       )
   }
 
-  get #configs(): string {
+  get #configsText(): string {
     const { cluster } = this.#context
     return cluster.chains
       .flatMap((chain) => cluster.config(chain) ?? [])
@@ -148,7 +148,7 @@ export class RedisWorkload {
 
   /** Checks the history of each group of keys, unless the run has failed before. */
   check(plan: FaultPlan): RedisWorkloadResult {
-    const { cluster, groups, model, sent } = this.#context
+    const { cluster, groups, model, sentCommands } = this.#context
     const clockErrorUs = this.#clockErrorUs(plan)
     let undecided = 0
     for (const { operations, tags } of groups.all) {
@@ -162,7 +162,7 @@ export class RedisWorkload {
     const all = groups.all.flatMap(({ operations }) => operations)
     const count = (wanted: string) => all.filter(({ outcome }) => outcome === wanted).length
     const operations = { ok: count('done'), failed: count('refused'), unknown: count('open') }
-    return { operations, undecided, commands: [...sent].sort() }
+    return { operations, undecided, commands: [...sentCommands].sort() }
   }
 
   /** Returns a bound on the distance of any server's wall clock from the true time. */

@@ -1,7 +1,7 @@
 /** Redis's protocol as a client speaks it. Each character of a text is one byte. */
 
 /** A command with its arguments. */
-export type RedisCommandWithArguments = readonly string[]
+export type CommandWords = readonly string[]
 
 /**
  * A reply of RESP2 or RESP3. A single value begins with the character of its type: `+OK`, `:1`, `$text`,
@@ -23,7 +23,7 @@ const AGGREGATE_TYPES = ['*', '~', '>', MAP_TYPE]
 const RETRYABLE_ERROR =
   /^-(MOVED|TRYAGAIN|CLUSTERDOWN|CROSSSLOT|EXECABORT|NOSCRIPT|OOM|READONLY|ERR WAIT cannot|ERR (.+: )?a row that) /
 
-export const encodeRequest = (words: RedisCommandWithArguments): string =>
+export const encodeRequest = (words: CommandWords): string =>
   `*${words.length}\r\n${words.map((word) => `$${word.length}\r\n${word}\r\n`).join('')}`
 
 /** Reads the reply that begins at `from`. @returns null if it is not complete yet. */

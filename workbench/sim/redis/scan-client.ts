@@ -6,11 +6,11 @@ import { SIM_REDIS_RETRY_DELAY_MS, SimRedisClient } from './client.ts'
 import type { SimRedisClientConnection } from './connection.ts'
 import { SIM_REDIS_PORT } from './listener.ts'
 import {
+  type CommandWords,
   isErrorReply,
   isOutcomeUnknown,
   isRetryableError,
   parseMovedAddress,
-  type RedisCommandWithArguments,
   type RespReply,
   stringsInArrayReply,
 } from './resp.ts'
@@ -24,7 +24,7 @@ const BULK_KEYS = 60
 const THINK_MS = [100, 3_000] as const
 /** The client gives a scan up after the server has refused this many of its requests. */
 const REFUSALS_MAX = 10
-const LOST_SLOTS = /^-ERR (invalid cursor|some slots have left)/
+const LOST_SLOTS_ERROR = /^-ERR (invalid cursor|some slots have left)/
 
 /** The keys that a request covers. */
 interface Scope {
@@ -35,21 +35,21 @@ interface Scope {
   has(key: Key): boolean
 }
 
-export class ScanGuaranteeCheckingClient extends SimRedisClient {
+export class ScanClient extends SimRedisClient {
   protected greet(): void {}
 
   protected async round(): Promise<void> {
     const { rng, context } = this
-    await this.rest(THINK_MS)
-    const address = this.anyAddress('master')
+    await this.pause(THINK_MS)
+    const address = this.drawAddress('master')
     const bulk = context.committed.now.newestFrom({
       prefix: databaseKeyPrefix(BULK_DATABASE),
       after: null,
       limit: BULK_KEYS,
     })
-    if (bulk.length < BULK_KEYS / 2) return this.#change(address, BULK_KEYS / 2)
-    if (rng.chance(0.2)) return this.#change(address, 4)
-    const work = rng.pick([
+    if (bulk.length < BULK_KEYS / 2) return this.#changeBulkKeys(address, BULK_KEYS / 2)
+    if (rng.chance(0.2)) return this.#changeBulkKeys(address, 4)
+    const command = rng.pick([
       'scan',
       'scan',
       'scan',
@@ -60,14 +60,18 @@ export class ScanGuaranteeCheckingClient extends SimRedisClient {
       'dbsize',
       'flushdb',
     ] as const)
-    await this.#try(work, address, work === 'flushdb' ? BULK_DATABASE : rng.pick([0, BULK_DATABASE]))
+    await this.#runAndCheck(
+      command,
+      address,
+      command === 'flushdb' ? BULK_DATABASE : rng.pick([0, BULK_DATABASE]),
+    )
   }
 
   /** Checks that every server can scan and count again. */
   protected async lastRound(): Promise<void> {
     for (const server of this.context.servers) {
-      const work = this.rng.pick(['scan', 'keys', 'dbsize'] as const)
-      while (!(await this.#try(work, `${server}:${SIM_REDIS_PORT}`, BULK_DATABASE)))
+      const command = this.rng.pick(['scan', 'keys', 'dbsize'] as const)
+      while (!(await this.#runAndCheck(command, `${server}:${SIM_REDIS_PORT}`, BULK_DATABASE)))
         await this.sleep(SIM_REDIS_RETRY_DELAY_MS)
     }
   }
@@ -82,7 +86,7 @@ export class ScanGuaranteeCheckingClient extends SimRedisClient {
     const slotsBefore = slotsNow()
     const masters = new Set(cluster.chains.map((chain) => cluster.members(chain)[0]?.name))
     const addresses = servers.some(isProxy)
-      ? [this.anyAddress('proxy')]
+      ? [this.drawAddress('proxy')]
       : [...masters].map((name) => `${name}:${SIM_REDIS_PORT}`)
     // A server that is no longer a head refuses for good. Then begin again, with the present heads.
     const isReadOnly = (reply: RespReply) => isErrorReply(reply) && reply.startsWith('-READONLY')
@@ -97,8 +101,8 @@ export class ScanGuaranteeCheckingClient extends SimRedisClient {
   }
 
   /** Sets or deletes keys that are spread over many hash slots. */
-  async #change(address: string, count: number): Promise<void> {
-    const change = async (words: RedisCommandWithArguments) => {
+  async #changeBulkKeys(address: string, count: number): Promise<void> {
+    const change = async (words: CommandWords) => {
       const master = parseMovedAddress(await this.#inDatabase(address, 0).ask(words))
       if (master !== null) await this.#inDatabase(master, 0).ask(words)
     }
@@ -120,38 +124,35 @@ export class ScanGuaranteeCheckingClient extends SimRedisClient {
   }
 
   /** @returns whether the request has succeeded. */
-  async #try(
-    work: 'scan' | 'keys' | 'dbsize' | 'flushdb',
+  async #runAndCheck(
+    command: 'scan' | 'keys' | 'dbsize' | 'flushdb',
     address: string,
     database: number,
   ): Promise<boolean> {
     const connection = this.#inDatabase(address, database)
     const isProxy = this.context.isProxy(connection.server)
     const scope = isProxy ? this.#databaseScope(database) : this.#masterScope(connection.server)
-    if (work === 'scan') return this.#scan(connection, scope)
+    if (command === 'scan') return this.#scan(connection, scope)
     // Send FLUSHDB only to proxies. On a server that is not a proxy, it would also delete the keys whose
     // histories are checked.
-    if (work === 'flushdb' && !isProxy) return false
-    const reply = await this.#ask(connection, work === 'keys' ? ['keys', '*'] : [work])
+    if (command === 'flushdb' && !isProxy) return false
+    const reply = await this.#ask(connection, command === 'keys' ? ['keys', '*'] : [command])
     if (reply === null) return false
-    const what = `${work.toUpperCase()} at ${address}`
-    if (work === 'keys') this.#checkShown(what, scope, stringsInArrayReply(reply))
-    else if (work === 'flushdb') this.#checkFlushed(what, scope)
+    const what = `${command.toUpperCase()} at ${address}`
+    if (command === 'keys') this.#checkListed(what, scope, stringsInArrayReply(reply))
+    else if (command === 'flushdb') this.#checkFlushed(what, scope)
     else if (isProxy) this.#checkCount(what, scope, Number(reply.slice(1)))
     return true
   }
 
   /** @returns null if the request did not succeed. */
-  async #ask(
-    connection: SimRedisClientConnection,
-    words: RedisCommandWithArguments,
-  ): Promise<RespReply | null> {
+  async #ask(connection: SimRedisClientConnection, words: CommandWords): Promise<RespReply | null> {
     const reply = await connection.ask(words)
     if (reply !== null && !isErrorReply(reply)) return reply
     this.waitsFor = `${words.join(' ')} at ${connection.address}, which answers ${reply}`
     // One error is expected: a server that is not a proxy aborts a scan when some of its slots move to
     // another server.
-    const hasLostSlots = !this.context.isProxy(connection.server) && LOST_SLOTS.test(reply ?? '')
+    const hasLostSlots = !this.context.isProxy(connection.server) && LOST_SLOTS_ERROR.test(reply ?? '')
     if (!isOutcomeUnknown(reply) && !isRetryableError(reply) && !hasLostSlots)
       this.fail('a scan can be repeated after an error', this.waitsFor)
     return null
@@ -160,16 +161,16 @@ export class ScanGuaranteeCheckingClient extends SimRedisClient {
   async #scan(connection: SimRedisClientConnection, scope: Scope): Promise<boolean> {
     const count = `${this.rng.scale(8, 200)}`
     const gapMs = this.rng.pick([0, 10, 100])
-    const shown: string[] = []
+    const listed: string[] = []
     let cursor = '0'
     for (let refusals = 0; refusals < REFUSALS_MAX && connection.isOpen; ) {
       const page = await this.#ask(connection, ['scan', cursor, 'COUNT', count])
       if (page === null) refusals++
       else {
         cursor = String(page[0]).slice(1)
-        shown.push(...stringsInArrayReply(page[1]))
+        listed.push(...stringsInArrayReply(page[1]))
         if (cursor === '0') {
-          this.#checkShown(`SCAN at ${connection.address}`, scope, shown)
+          this.#checkListed(`SCAN at ${connection.address}`, scope, listed)
           return true
         }
       }
@@ -194,20 +195,22 @@ export class ScanGuaranteeCheckingClient extends SimRedisClient {
   #masterScope(name: string): Scope {
     const mapNow = () => this.context.cluster.server(name).server?.view.map
     const map = mapNow()
-    const led = map?.chains.filter(({ members, moving }) => members[0]?.server === name && !moving) ?? []
+    const headedChains =
+      map?.chains.filter(({ members, moving }) => members[0]?.server === name && !moving) ?? []
     return {
       sinceUs: this.context.nowUs,
       keyOf: asKey,
-      has: (key) => mapNow() === map && led.some(({ slots }) => rangesContainSlot(slots, slotOfKey(key))),
+      has: (key) =>
+        mapNow() === map && headedChains.some(({ slots }) => rangesContainSlot(slots, slotOfKey(key))),
     }
   }
 
-  #checkShown(what: string, { sinceUs, keyOf, has }: Scope, names: readonly string[]): void {
+  #checkListed(what: string, { sinceUs, keyOf, has }: Scope, names: readonly string[]): void {
     const { committed, cluster } = this.context
-    const shown = new Set(names.map(keyOf))
+    const listed = new Set(names.map(keyOf))
     const missing = committed.keys.filter(
       (key) =>
-        !shown.has(key) &&
+        !listed.has(key) &&
         has(key) &&
         committed.stayedSince(key, sinceUs) &&
         !cluster.atlas.wasMissingSince(key, sinceUs),
@@ -217,7 +220,7 @@ export class ScanGuaranteeCheckingClient extends SimRedisClient {
         'a scan shows every key that stayed',
         `${what} has left out ${missing.length} keys, such as ${missing[0]}`,
       )
-    const absent = [...shown].find((key) => !committed.existedSince(key, sinceUs))
+    const absent = [...listed].find((key) => !committed.existedSince(key, sinceUs))
     if (absent !== undefined) this.fail('a scan shows only keys that exist', `${what} has shown ${absent}`)
   }
 
@@ -225,12 +228,15 @@ export class ScanGuaranteeCheckingClient extends SimRedisClient {
     const { committed, cluster } = this.context
     const keys = committed.keys.filter(has)
     // A store that lacks a row lacks it in a count as in a scan (docs/using/GUARANTEES.md).
-    const least = keys.filter(
+    const countMin = keys.filter(
       (key) => committed.stayedSince(key, sinceUs) && !cluster.atlas.wasMissingSince(key, sinceUs),
     ).length
-    const most = keys.filter((key) => committed.existedSince(key, sinceUs)).length
-    if (count < least || count > most)
-      this.fail('each key counts once', `${what} answers ${count}; there were ${least} to ${most} keys`)
+    const countMax = keys.filter((key) => committed.existedSince(key, sinceUs)).length
+    if (count < countMin || count > countMax)
+      this.fail(
+        'each key counts once',
+        `${what} answers ${count}; there were ${countMin} to ${countMax} keys`,
+      )
   }
 
   #checkFlushed(what: string, { sinceUs, has }: Scope): void {

@@ -10,7 +10,7 @@ import {
   slotOfKey,
 } from '../../../protocol/slots.ts'
 import { splitDatabaseKey } from '../../../server/redis/keys/databases.ts'
-import type { CommittedKeyWrite } from './committed-keys.ts'
+import type { CommittedKeyChange } from './committed-keys.ts'
 import type { SimRedisClientConnection } from './connection.ts'
 import type { RedisWorkloadContext } from './context.ts'
 import { type ExpectedNotification, NotificationClient } from './notification-client.ts'
@@ -20,7 +20,7 @@ interface ExpectedEvent extends ExpectedNotification {
   readonly event: string
 }
 
-export class KeyspaceEventCheckingSubscriber extends NotificationClient {
+export class KeyspaceSubscriber extends NotificationClient {
   protected readonly rule = 'a subscriber that stays connected hears every event'
   /**
    * An expected event must arrive before the server has answered this many pings. That takes longer than 6 s.
@@ -76,21 +76,24 @@ export class KeyspaceEventCheckingSubscriber extends NotificationClient {
   #slotsPublishedBy(name: string): readonly SlotRange[] {
     if (this.context.isProxy(name)) return [[0, SLOT_COUNT - 1]]
     const chains = this.context.cluster.server(name).server?.view.map.chains ?? []
-    const leadsAny = chains.some(({ members }) => members[0]?.server === name)
-    const reports = ({ server, serving, leaving }: Member) => server === name && serving && !leaving
-    const reported = chains.filter(({ members }) => members.slice(0, leadsAny ? 1 : undefined).some(reports))
-    return mergeRanges(reported.flatMap(({ slots }) => slots))
+    const isHeadOfAny = chains.some(({ members }) => members[0]?.server === name)
+    const isThisServing = ({ server, serving, leaving }: Member) => server === name && serving && !leaving
+    const published = chains.filter(({ members }) => {
+      const publishers = isHeadOfAny ? members.slice(0, 1) : members
+      return publishers.some(isThisServing)
+    })
+    return mergeRanges(published.flatMap(({ slots }) => slots))
   }
 
   /**
    * Expects a keyspace event for each change. The tests against redis-server check which event a command
    * names.
    */
-  #onChange({ key, value, expiresAtWallMs, chain, atUs, event: named }: CommittedKeyWrite): void {
+  #onChange({ key, value, expiresAtWallMs, chain, atUs, event: commandEvent }: CommittedKeyChange): void {
     const connection = this.#subscribed
     if (
       !connection?.isOpen ||
-      (named === undefined && value !== null && isCollectionRoot(value)) ||
+      (commandEvent === undefined && value !== null && isCollectionRoot(value)) ||
       !rangesContainSlot(this.#slots, slotOfKey(key))
     )
       return
@@ -99,7 +102,7 @@ export class KeyspaceEventCheckingSubscriber extends NotificationClient {
       : { database: '0', name: key }
     const channel = `__keyspace@${database}__:${name}`
     const removalEvent = expiresAtWallMs === 0 ? 'del' : 'expired'
-    const event = named ?? (value === null ? removalEvent : 'set')
+    const event = commandEvent ?? (value === null ? removalEvent : 'set')
     const what = `the ${event} of ${key}, which ${chain} has committed at ${(atUs / 1e6).toFixed(6)}`
     this.#expected.set(channel, [...(this.#expected.get(channel) ?? []), { event, what, pings: 0 }])
   }

@@ -11,31 +11,32 @@
  * - `@name`: a script of `LUA_SCRIPT_TEMPLATES`; `#name`: its hash.
  */
 
-const lines = (text: string): readonly string[] => text.split(/[;\n]/).flatMap((line) => line.trim() || [])
+const splitTemplates = (text: string): readonly string[] =>
+  text.split(/[;\n]/).flatMap((line) => line.trim() || [])
 
 /** Commands on the keys of one type. Each group of keys has one of these types. */
 export const COMMAND_TEMPLATES_BY_KEY_TYPE = {
-  string: lines(`
+  string: splitTemplates(`
     get $a; strlen $a; mget $a $b $s; getrange $a $i $i; substr $a 0 $i; set $a $v NX|XX| GET|; setnx $a $v
     setex $a $seconds $v; psetex $a $ms $v; getset $a $v; getdel $a; getex $a PX_$ms|PERSIST|
     mset $a $v $b $v; msetnx $a $v $b $v; append $a $v; setrange $a $c xy; incrbyfloat $b 0.5; lcs $a $b LEN|`),
-  bits: lines(`
+  bits: splitTemplates(`
     setbit $a $c 0|1; getbit $a $c; bitcount $a; bitpos $a 0|1; bitop AND|OR|XOR $b $a $s; bitop NOT $a $b
     bitfield $a INCRBY u8 0 $c GET u4 0; bitfield_ro $a GET u8 0`),
-  hash: lines(`
+  hash: splitTemplates(`
     hset $a $m $v; hset $b $m $v $m $v; hmset $a $m $v; hsetnx $a $m $v; hincrby $a count $i; hdel $a $m $m
     hincrbyfloat $b count 0.5; hget $a $m; hmget $a $m $m; hgetall $a; hkeys $a; hvals $b; hlen $a
     hexists $a $m; hstrlen $a $m; hrandfield $a 1000; hscan $a 0 COUNT 1000; hset $a $manyFields`),
-  list: lines(`
+  list: splitTemplates(`
     lpush $a $v $m; rpush $a $v; rpush $b $m; lpushx $a $v; rpushx $b $v; lpop $a $c|; rpop $a; llen $a
     lrange $a 0 -1; lindex $a $i; lpos $a $m; lset $a $i $v; linsert $a BEFORE|AFTER $m $v; lrem $a $i $m
     ltrim $a $i $i; lmove $a $b LEFT|RIGHT LEFT|RIGHT; rpoplpush $b $a; lpush $a $many`),
-  set: lines(`
+  set: splitTemplates(`
     sadd $a $m $v; sadd $b $m $m; srem $a $m; scard $a; sismember $a $m; smismember $a $m $m; spop $b 1000
     srandmember $a 1000; sscan $a 0 COUNT 1000; smove $a $b $m; smembers $a; sinter $a $b; sunion $a $b
     sdiff $a $b; sinterstore $b $a $b; sunionstore $a $a $b; sdiffstore $b $a $b; sintercard 2 $a $b
     sadd $a $many`),
-  zset: lines(`
+  zset: splitTemplates(`
     zadd $a NX|XX|GT|CH| $i $m; zadd $a $i $m $i $m; zadd $b 0 $m 0 $m; zincrby $a $i $m; zrem $a $m; zcard $a
     zscore $a $m; zmscore $a $m $m; zrank $a $m; zrevrank $a $m; zpopmin $a; zpopmax $a $c
     zrandmember $a 1000; zscan $a 0 COUNT 1000; zadd $a $manyScores; zadd $b $manyScores
@@ -47,12 +48,12 @@ export const COMMAND_TEMPLATES_BY_KEY_TYPE = {
 }
 
 /** Commands that every group runs often, because they expose ordering bugs fastest. */
-export const FREQUENT_COMMAND_TEMPLATES = lines(`
+export const FREQUENT_COMMAND_TEMPLATES = splitTemplates(`
   get $s; get $s; get $n; set $s $v; set $s $v; set $s $v; set $s $v PX_$ms|KEEPTTL; incr $n; decr $n
   incrby $n $i; decrby $n $c`)
 
 /** Commands on keys of any type, and scripts. */
-export const ANY_KEY_TYPE_COMMAND_TEMPLATES = lines(`
+export const ANY_KEY_TYPE_COMMAND_TEMPLATES = splitTemplates(`
   del $k; unlink $a $b; exists $k $k; touch $k; type $k; ttl $k; pttl $k; expiretime $k; pexpiretime $k
   expire $k $seconds NX|XX|; pexpire $k $ms; expireat $k 1|4102444800; pexpireat $k 4102444800000; persist $k
   rename $a $b; renamenx $b $a; copy $a $b REPLACE|; object encoding $k; memory usage $k; dump $s
@@ -74,7 +75,7 @@ export const LUA_SCRIPT_TEMPLATES: Readonly<Record<string, string>> = {
 }
 
 /** Commands without keys. The only check is that their replies are not errors. */
-export const KEYLESS_COMMAND_TEMPLATES = lines(`
+export const KEYLESS_COMMAND_TEMPLATES = splitTemplates(`
   ping; echo $v; wait 0 0; time; lastsave; role; lolwut; info server|keyspace|replication|; unwatch
   auth default any; client id|info|list|trackinginfo; config get maxmemory; latency latest; slowlog len
   module list; debug sleep 0.01; acl whoami|genpass; command count; script load @swap|@limit|@peek
@@ -82,16 +83,16 @@ export const KEYLESS_COMMAND_TEMPLATES = lines(`
   publish news $v; publish news $v; spublish shard-news $v; pubsub channels|numpat|numsub_news`)
 
 /** Commands without keys that only a Redis Cluster node answers, and a proxy does not. */
-export const CLUSTER_ONLY_COMMAND_TEMPLATES = lines(
+export const CLUSTER_ONLY_COMMAND_TEMPLATES = splitTemplates(
   'asking; readonly; readwrite; cluster slots|shards|nodes|info|myid|countkeysinslot_1',
 )
 
-export const PROXY_ONLY_COMMAND_TEMPLATES = lines(
+export const PROXY_ONLY_COMMAND_TEMPLATES = splitTemplates(
   'sentinel masters; sentinel get-master-addr-by-name|master|replicas|sentinels mymaster',
 )
 
 /** Commands that the listener knows and always refuses. */
-export const UNSUPPORTED_COMMAND_TEMPLATES = lines(`
+export const UNSUPPORTED_COMMAND_TEMPLATES = splitTemplates(`
   blpop q 0; brpop q 0; blmove q q LEFT LEFT 0; brpoplpush q q 0; blmpop 0 1 q LEFT; bzpopmin q 0
   bzpopmax q 0; bzmpop 0 1 q MIN; function list; fcall f 0; fcall_ro f 0`)
 

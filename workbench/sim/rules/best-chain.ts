@@ -49,9 +49,9 @@ export function flawsOf(cluster: TrueCluster, names: readonly string[]): Flaws {
 }
 
 const canCommit = (cluster: TrueCluster, names: readonly string[]): boolean =>
-  !names.some((name) => stalls(cluster, names, name))
+  !names.some((name) => isStalling(cluster, names, name))
 
-const stalls = ({ working, isCut }: TrueCluster, names: readonly string[], name: string): boolean =>
+const isStalling = ({ working, isCut }: TrueCluster, names: readonly string[], name: string): boolean =>
   !working.some((one) => one.name === name) || names.some((other) => isCut(name, other))
 
 /**

@@ -6,56 +6,58 @@ import { assertInvariant } from './violation.ts'
 type FindReplica = (server: string) => Replica | null
 
 /** Checks the invariants between neighbouring replicas, after either has changed (Chain Replication §3). */
-export function checkAdjacentReplicaInvariants(replica: Replica, find: FindReplica): void {
+export function checkNeighbourInvariants(replica: Replica, find: FindReplica): void {
   const { config, self } = replica
   if (config === null || !replica.alive) return
-  const above = incarnationOf(predecessorOf(config, self), find)
-  if (above !== null) checkPair(above, replica)
-  const below = incarnationOf(successorOf(config, self), find)
-  if (below !== null) checkPair(replica, below)
+  const predecessor = findLiveReplica(predecessorOf(config, self), find)
+  if (predecessor !== null) checkPair(predecessor, replica)
+  const successor = findLiveReplica(successorOf(config, self), find)
+  if (successor !== null) checkPair(replica, successor)
 }
 
-function incarnationOf(member: ServerIncarnation | null, find: FindReplica): Replica | null {
+function findLiveReplica(member: ServerIncarnation | null, find: FindReplica): Replica | null {
   const replica = member === null ? null : find(member.server)
   return replica?.alive === true && replica.incarnation === member?.incarnation ? replica : null
 }
 
-function checkPair(above: Replica, below: Replica): void {
-  if (above.config === null || above.config.epoch !== below.config?.epoch) return
-  if (predecessorOf(above.config, below.self)?.server !== above.self) return
-  if (above.serving && below.serving) {
-    const last = below.log.lastPosition
+function checkPair(predecessor: Replica, successor: Replica): void {
+  if (predecessor.config === null || predecessor.config.epoch !== successor.config?.epoch) return
+  if (predecessorOf(predecessor.config, successor.self)?.server !== predecessor.self) return
+  if (predecessor.serving && successor.serving) {
+    const last = successor.log.lastPosition
     assertInvariant(
       'UpdatePropagation',
-      last.seq < above.log.base.seq || above.log.has(last),
-      `${below.chain}: ${below.self}`,
+      last.seq < predecessor.log.base.seq || predecessor.log.has(last),
+      `${successor.chain}: ${successor.self}`,
       () =>
-        `holds ${last.epoch}/${last.seq}, which its predecessor ${above.self} does not (${above.log.last})`,
+        `holds ${last.epoch}/${last.seq}, which its predecessor ${predecessor.self} does not (${predecessor.log.last})`,
     )
   }
-  checkInprocess(above, below)
+  checkInprocess(predecessor, successor)
 }
 
 /**
- * Checks the Inprocess Requests Invariant of chain replication. The successor (`below`) holds at least the
- * entries that its predecessor (`above`) counts as received, and at most those that it has sent.
+ * Checks the Inprocess Requests Invariant of chain replication. The successor holds at least the
+ * entries that its predecessor counts as received, and at most those that it has sent.
  */
-function checkInprocess(above: Replica, below: Replica): void {
-  const down = above.downstream
-  const up = below.upstream
-  if (down === null || up === null || !up.linked) return
+function checkInprocess(predecessor: Replica, successor: Replica): void {
+  const downstream = predecessor.downstream
+  const upstream = successor.upstream
+  if (downstream === null || upstream === null || !upstream.linked) return
   const sameLink =
-    down.server === below.self &&
-    up.server === above.self &&
-    down.incarnation === below.incarnation &&
-    up.incarnation === above.incarnation &&
-    down.attempt === up.attempt
+    downstream.server === successor.self &&
+    upstream.server === predecessor.self &&
+    downstream.incarnation === successor.incarnation &&
+    upstream.incarnation === predecessor.incarnation &&
+    downstream.attempt === upstream.attempt
   if (!sameLink) return
   assertInvariant(
     'InprocessRequests',
-    down.received <= below.log.last && below.log.last <= down.sent && down.sent <= above.log.last,
-    `${above.chain}: ${above.self} to ${below.self}`,
+    downstream.received <= successor.log.last &&
+      successor.log.last <= downstream.sent &&
+      downstream.sent <= predecessor.log.last,
+    `${predecessor.chain}: ${predecessor.self} to ${successor.self}`,
     () =>
-      `received ${down.received} <= held ${below.log.last} <= sent ${down.sent} <= held above ${above.log.last} does not hold`,
+      `received ${downstream.received} <= held ${successor.log.last} <= sent ${downstream.sent} <= held above ${predecessor.log.last} does not hold`,
   )
 }

@@ -77,8 +77,8 @@ export function checkDurableOnMajority<Voter>(
   isDurableAt: (voter: Voter, position: number) => boolean,
 ): void {
   const count = voters.filter(isDurableAt).length
-  const words = () => `commits entry ${index} of term ${term}, durable at ${count} of ${voters.length}`
-  assertInvariant('AckAfterDurable', count * 2 > voters.length, who, words)
+  const describe = () => `commits entry ${index} of term ${term}, durable at ${count} of ${voters.length}`
+  assertInvariant('AckAfterDurable', count * 2 > voters.length, who, describe)
 }
 
 export function isSameRaftEntry(one: LogEntry, other: LogEntry | undefined): boolean {

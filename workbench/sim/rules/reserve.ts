@@ -12,9 +12,9 @@ interface FullDiskEpisode {
   readonly head: Replica
   readonly epoch: number
   /** The member's last entry at that time. Every ack of a later entry says that the disk is full. */
-  readonly lastBefore: number
+  readonly lastSeqBeforeFull: number
   /** The head's last entry when such an ack had arrived. No later entry may grow the store. */
-  lastGrowing: number | null
+  lastGrowingSeq: number | null
   size: StoreSize | null
 }
 
@@ -42,11 +42,11 @@ export class ReserveChecker {
           .find((one) => one?.serving && one.config?.epoch === epoch && isHead(one))
         if (!head) continue
         const name = `${server.name} ${chain}`
-        const old = before.get(name)
+        const previous = before.get(name)
         const episode =
-          old?.head === head && old.epoch === epoch
-            ? old
-            : { head, epoch, lastBefore: member.log.last, lastGrowing: null, size: null }
+          previous?.head === head && previous.epoch === epoch
+            ? previous
+            : { head, epoch, lastSeqBeforeFull: member.log.last, lastGrowingSeq: null, size: null }
         this.#episodes.set(name, episode)
         checkNoGrowth(episode, name)
       }
@@ -57,16 +57,16 @@ function checkNoGrowth(episode: FullDiskEpisode, who: string): void {
   const { log, downstream } = episode.head
   // A head may also learn of a commit from a version reply, which says nothing about disks.
   const acked = Math.min(log.commit.seq, downstream?.commit ?? log.commit.seq)
-  if (episode.lastGrowing === null && acked > episode.lastBefore) episode.lastGrowing = log.last
-  if (episode.lastGrowing === null || log.commit.seq < episode.lastGrowing) return
-  const old = episode.size
+  if (episode.lastGrowingSeq === null && acked > episode.lastSeqBeforeFull) episode.lastGrowingSeq = log.last
+  if (episode.lastGrowingSeq === null || log.commit.seq < episode.lastGrowingSeq) return
+  const previous = episode.size
   const size = sizeOfStore(episode.head)
   episode.size = size
   assertInvariant(
     'ReserveKept',
-    old === null || old.collections !== size.collections || size.bytes <= old.bytes,
+    previous === null || previous.collections !== size.collections || size.bytes <= previous.bytes,
     who,
-    () => `the store has grown from ${old?.bytes} to ${size.bytes} bytes at seq ${log.commit.seq}`,
+    () => `the store has grown from ${previous?.bytes} to ${size.bytes} bytes at seq ${log.commit.seq}`,
   )
 }
 
@@ -88,6 +88,6 @@ function isFull({ disk: { space }, server }: SimDataServer, chain: ChainId): boo
 /** Returns a replica of a chain or of primary/backup. A damaged one is left out, because it cannot be read. */
 function replicaOf(server: SimDataServer, chain: ChainId): Replica | null {
   const host = server.hosted(chain)
-  const isWhole = server.stores.get(chain)?.damage === null
-  return host instanceof ChainOutboxHost && isWhole && host.replica.damage === null ? host.replica : null
+  const isIntact = server.stores.get(chain)?.damage === null
+  return host instanceof ChainOutboxHost && isIntact && host.replica.damage === null ? host.replica : null
 }

@@ -4,7 +4,7 @@ import { listedKeys } from '../../../protocol/scrub.ts'
 import type { SimDataServer } from '../server/sim-data-server.ts'
 
 /** Checks the invariants ScrubSparesHealthy and StaleRowRefused at one server. */
-export function checkScrubInvariants(server: SimDataServer, all: readonly SimDataServer[]): void {
+export function checkScrubInvariants(server: SimDataServer, allServers: readonly SimDataServer[]): void {
   for (const [chain, store] of server.stores) {
     const replica = server.replicas?.get(chain)
     if (replica?.serving && store.wasTamperedWith)
@@ -23,7 +23,7 @@ export function checkScrubInvariants(server: SimDataServer, all: readonly SimDat
     const difference = store.meta.scrub?.differences[0]
     invariant(
       'ScrubSparesHealthy',
-      difference === undefined || all.some(({ stores }) => stores.get(chain)?.wasTamperedWith),
+      difference === undefined || allServers.some(({ stores }) => stores.get(chain)?.wasTamperedWith),
       () => `${chain}: ${difference?.text}`,
     )
   }

@@ -29,7 +29,7 @@ export interface AtomicStoreWriteBatch {
  */
 export class CrashableStore extends DamageableStore {
   #flushed = new MemoryStore()
-  #open: DeferredStoreWrite[] = []
+  #unsealedWrites: DeferredStoreWrite[] = []
   #sealed: AtomicStoreWriteBatch[] = []
   #sealCount = 0
   /** The rows whose repairs are not on the disk yet. They are damaged again after a crash. */
@@ -73,7 +73,7 @@ export class CrashableStore extends DamageableStore {
 
   /** Whether some writes are not on the disk yet. */
   get hasUnflushed(): boolean {
-    return this.#open.length + this.#sealed.length > 0
+    return this.#unsealedWrites.length + this.#sealed.length > 0
   }
 
   get hasUnflushedRepairs(): boolean {
@@ -87,9 +87,9 @@ export class CrashableStore extends DamageableStore {
 
   /** Seals the writes since the last batch into a new batch. Does nothing if there are none. */
   seal(): void {
-    if (this.#open.length === 0) return
-    this.#sealed.push({ number: ++this.#sealCount, writes: this.#open, meta: this.meta })
-    this.#open = []
+    if (this.#unsealedWrites.length === 0) return
+    this.#sealed.push({ number: ++this.#sealCount, writes: this.#unsealedWrites, meta: this.meta })
+    this.#unsealedWrites = []
   }
 
   /** Writes the oldest `count` sealed batches to the disk. Default: all. */
@@ -100,7 +100,7 @@ export class CrashableStore extends DamageableStore {
   /** Drops the writes that are not on the disk, except for the first `kept` sealed batches. */
   forget(kept: number): void {
     this.flushSealed(kept)
-    this.#open = []
+    this.#unsealedWrites = []
     this.#sealed = []
     this.#lostRowCount = 0
     const { items, sessions, meta } = dumpStoreContent(this.#flushed)
@@ -137,7 +137,7 @@ export class CrashableStore extends DamageableStore {
 
   /** Records a write, so that it can be replayed on the disk's copy. */
   protected wrote(write: DeferredStoreWrite): void {
-    this.#open.push(write)
+    this.#unsealedWrites.push(write)
   }
 
   override apply(entry: Entry): void {

@@ -24,7 +24,7 @@ import type { DurableStoreCallbacks } from '../../../storage/durable-store.ts'
 /**
  * The kinds of damage in a store's file.
  * - `item`, `session`: a bit in the value of a key or of a client session has flipped. Only these are
- *   repaired alone, and a store may have several.
+ *   repaired in place, and a store may have several.
  * - `file`: no item can be read any more, as when the root of the tree is damaged.
  * - `expiry`: the key of a row in the index of expiries is damaged.
  * - `skipped`: long ranges of the whole store leave the key out, without an error. Copies read those.

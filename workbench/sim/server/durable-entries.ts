@@ -12,7 +12,7 @@ import { WalRecoveryReplayer } from './recovery-replayer.ts'
  */
 export class DurableEntryIndex {
   readonly #directory: SimDataDirectory
-  readonly #chains = new Map<ChainId, WalRecoveryReplayer>()
+  readonly #replayers = new Map<ChainId, WalRecoveryReplayer>()
   #reader: LogFileReader | null = null
 
   constructor(directory: SimDataDirectory) {
@@ -31,14 +31,14 @@ export class DurableEntryIndex {
   holds(chain: ChainId, position: LogPosition): 'entry' | 'state' | null {
     if (this.#reader?.hasSameStart !== true) {
       this.#reader = new LogFileReader(this.#directory.durableFiles, this.#directory.atRest.wal)
-      this.#chains.clear()
+      this.#replayers.clear()
     }
     for (const next of readChainRecords(this.#reader)) {
-      const held = this.#chains.get(next.chain) ?? new WalRecoveryReplayer()
-      this.#chains.set(next.chain, held)
-      if (next.record.type !== 'copy') held.add(next.record)
+      const replayer = this.#replayers.get(next.chain) ?? new WalRecoveryReplayer()
+      this.#replayers.set(next.chain, replayer)
+      if (next.record.type !== 'copy') replayer.add(next.record)
     }
-    return this.#chains.get(chain)?.holds(position) ?? null
+    return this.#replayers.get(chain)?.holds(position) ?? null
   }
 }
 

@@ -36,7 +36,7 @@ import { DamageFiles, type StoreFiles } from '../../../storage/damage-files.ts'
 import { replicationProtocolByName } from '../../protocols/hosts.ts'
 import { runKvOperationProgram } from '../client/programs.ts'
 import { createSimControlPlaneEnvironment, traceLogger } from '../control/control-environment.ts'
-import { SimIncarnationTimersAndLinks, type SimProcessAndNetwork } from '../control/session-environment.ts'
+import { SimIncarnation, type SimProcessAndNetwork } from '../control/session-environment.ts'
 import { isReasonNotToStart, SimDataDirectory } from '../kernel/data-directory.ts'
 import { type DiskLatencyModel, SimDisk } from '../kernel/disk.ts'
 import { LogFileReader } from '../kernel/log-file-reader.ts'
@@ -49,7 +49,7 @@ import { DurableEntryIndex, readChainRecords } from './durable-entries.ts'
 import type { SimServerExtension } from './extension.ts'
 import { SimStore } from './sim-store.ts'
 import { addLeasesToTrace, describeMessageBatch } from './trace-lines.ts'
-import { createSimUserPrincipal, INTRUDER_USER_NAME, maybeForgeRequestInOthersSession } from './users.ts'
+import { createSimUserPrincipal, INTRUDER_USER_NAME, maybeForgeRequest } from './users.ts'
 
 /** Name of the listener at which data servers accept each other and native clients. */
 export const DATA_SERVER_LISTENER_NAME = 'store'
@@ -126,7 +126,7 @@ interface ServerHooks {
    * Called when the server sends a version reply in which `onVersionAnswered` has found a violation. Without
    * this hook, the violation crashes the process.
    */
-  onWrongVersion?(server: SimDataServer, wrong: unknown): void
+  onWrongVersion?(server: SimDataServer, violation: unknown): void
   /**
    * Called before the replica handles a message from another server. The function that it returns is called
    * afterwards.
@@ -148,7 +148,7 @@ export class SimDataServer {
   readonly #options: SimDataServerOptions
   readonly #hooks: ServerHooks
   readonly #directory: SimDataDirectory
-  readonly #index: DurableEntryIndex
+  readonly #durableEntries: DurableEntryIndex
   readonly #forgeryRng: Rng
   /** The newest epoch of each chain that was found on the disk in this incarnation. */
   readonly #storedEpochs = new Map<ChainId, number>()
@@ -174,7 +174,7 @@ export class SimDataServer {
     this.#options = options
     this.#hooks = options.hooks ?? {}
     this.#directory = new SimDataDirectory(this.disk, 'server', options.segmentBytes)
-    this.#index = new DurableEntryIndex(this.#directory)
+    this.#durableEntries = new DurableEntryIndex(this.#directory)
     this.#forgeryRng = options.process.rng.fork('guesses')
   }
 
@@ -193,7 +193,7 @@ export class SimDataServer {
         if (!isReasonNotToStart(error)) throw error
         this.process.crash('refuses to start')
       }
-      this.#index.reset()
+      this.#durableEntries.reset()
     })
   }
 
@@ -220,7 +220,7 @@ export class SimDataServer {
     if (this.process.alive) throw new Error(`${this.id} runs: only the disk of one that is down is emptied`)
     this.process.note('wipe')
     this.#directory.wipe()
-    this.#index.reset()
+    this.#durableEntries.reset()
     for (const store of this.stores.values()) store.wipe()
     this.stores.clear()
   }
@@ -228,7 +228,7 @@ export class SimDataServer {
   /** Damages the log of a process that is down. */
   damageLog(damage: (directory: SimDataDirectory) => void): void {
     damage(this.#directory)
-    this.#index.reset()
+    this.#durableEntries.reset()
   }
 
   /** Damages the old entries that the server keeps, which must do no harm. The process may be running. */
@@ -329,7 +329,7 @@ export class SimDataServer {
 
   /** Whether this exact entry, or a state of the store that includes it, would survive a power cut now. */
   durablyHolds(chain: ChainId, position: LogPosition): 'entry' | 'state' | null {
-    const held = this.#index.holds(chain, position)
+    const held = this.#durableEntries.holds(chain, position)
     if (held !== null) return held
     const { applied, receivingSnapshot } = this.stores.get(chain)?.flushed.meta ?? EMPTY_STORE_META
     return !receivingSnapshot && applied.seq >= position.seq ? 'state' : null
@@ -340,7 +340,7 @@ export class SimDataServer {
   #begin(): void {
     const { network, process, coordinators, sessionTimeoutMs, settings, makeHost } = this.#options
     const processAndNetwork = { network, process }
-    const running = new SimIncarnationTimersAndLinks(processAndNetwork)
+    const simIncarnation = new SimIncarnation(processAndNetwork)
     const data = this.#directory.open()
     const savedState = openSavedClusterState(data)
     data.adoptCluster(this.clusterId)
@@ -361,7 +361,7 @@ export class SimDataServer {
         programRunner: this.#extension?.programRunner ?? runKvOperationProgram,
         ...settings,
         protocol: makeHost === undefined ? protocol : { ...protocol, makeHost: makeHost(process) },
-        ...wiring.callbacks(running.onBug),
+        ...wiring.callbacks(simIncarnation.onBug),
         noticesCutOff: this.#options.noticesCutOff ?? true,
         // Only the work of an extension takes time.
         ...(this.#extension && {
@@ -374,7 +374,7 @@ export class SimDataServer {
           },
         }),
       },
-      this.#machine(running),
+      this.#createMachine(simIncarnation),
     )
     const transport = new SimTransport({
       network,
@@ -389,7 +389,7 @@ export class SimDataServer {
     this.#server = server
     this.#savedState = savedState
     addLeasesToTrace(server, process)
-    server.listen(this.#sender(transport), null)
+    server.listen(this.#createSender(transport), null)
     this.#extension?.open(server)
     wiring.join(incarnation, {
       server,
@@ -406,7 +406,7 @@ export class SimDataServer {
         ...(this.#options.site !== undefined && { site: this.#options.site }),
         ...this.#extension?.registration,
       },
-      environment: createSimControlPlaneEnvironment(processAndNetwork, running),
+      environment: createSimControlPlaneEnvironment(processAndNetwork, simIncarnation),
     })
     this.#membership = wiring.agent
   }
@@ -418,7 +418,7 @@ export class SimDataServer {
     this.#savedState = null
     this.#storedEpochs.clear()
     this.#replicas = new Map()
-    this.#index.reset()
+    this.#durableEntries.reset()
   }
 
   /** The simulated stores take no room, and one that is replaced is not kept. */
@@ -427,7 +427,7 @@ export class SimDataServer {
     replace: (chain) => this.stores.get(chain)?.startOver(),
   }
 
-  #machine(running: SimIncarnationTimersAndLinks): ServerMachine {
+  #createMachine(simIncarnation: SimIncarnation): ServerMachine {
     const { process } = this
     return {
       clock: process.newClock(),
@@ -435,7 +435,7 @@ export class SimDataServer {
       timers: process.timers,
       logger: traceLogger(process),
       atIterationEnd: (run) => process.atIterationEnd(run),
-      onBug: running.onBug,
+      onBug: simIncarnation.onBug,
       watchWriter: (writer) => ({
         ...writer,
         append: (chain, record) => {
@@ -530,21 +530,20 @@ export class SimDataServer {
    * client's session, to test that the server refuses that.
    */
   #onRequest(server: DataServer, client: string, message: ClientToServerMessage, cluster?: string): void {
-    const forged =
-      this.#options.hasIntruder === false ? null : maybeForgeRequestInOthersSession(this.#forgeryRng, message)
-    const pass = (from: string, request: ClientToServerMessage, principal: Principal) => {
+    const forged = this.#options.hasIntruder === false ? null : maybeForgeRequest(this.#forgeryRng, message)
+    const deliver = (from: string, request: ClientToServerMessage, principal: Principal) => {
       if (request.type === 'listen')
         this.#listens.set(`${from} ${request.call}`, { ...request, owner: sessionOwnerName(principal) })
       const named = from === client ? cluster : undefined
       server.incoming.onBatch(from, { type: 'client', cluster: named, messages: [request] }, principal)
     }
     const intrude = () =>
-      forged && pass(INTRUDER_USER_NAME, forged, createSimUserPrincipal(INTRUDER_USER_NAME))
+      forged && deliver(INTRUDER_USER_NAME, forged, createSimUserPrincipal(INTRUDER_USER_NAME))
     const isMember = this.#options.trustsClients === true || this.#extension?.isMember(client) === true
     // The intruder sends at the moment when it could do harm. Of two writes with one request number the first
     // wins, but of two `listen` requests the last wins.
     if (message.type !== 'listen') intrude()
-    pass(client, message, isMember ? CLUSTER_MEMBER_PRINCIPAL : createSimUserPrincipal(client))
+    deliver(client, message, isMember ? CLUSTER_MEMBER_PRINCIPAL : createSimUserPrincipal(client))
     if (message.type === 'listen') intrude()
   }
 
@@ -556,7 +555,7 @@ export class SimDataServer {
     }
   }
 
-  #sender(transport: SimTransport): MessageSender {
+  #createSender(transport: SimTransport): MessageSender {
     const codec = this.#options.codec ?? false
     const cluster = this.clusterId
     const { network } = this.#options

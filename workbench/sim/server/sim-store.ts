@@ -24,12 +24,12 @@ export class SimStore extends CrashableStore implements DurableStore {
   readonly #disk: SimDisk
   readonly #batchDelayMs: number
   readonly #hasSmallCopies: () => boolean
-  #writing = false
+  #isWriting = false
   #timer: TimerHandle | null = null
-  #failed = false
+  #hasFailed = false
   #snapshotRowCount = 0
   #waiters: { readonly number: number; readonly resolve: () => void }[] = []
-  #events: DurableStoreCallbacks | null = null
+  #callbacks: DurableStoreCallbacks | null = null
   /** The number of the first batch after `startOver`, or 0. */
   #firstBatchOfNewFile = 0
 
@@ -42,20 +42,20 @@ export class SimStore extends CrashableStore implements DurableStore {
   }
 
   /** Opens the store for a new incarnation of its process. */
-  begin(events: DurableStoreCallbacks & { onApply(entry: Entry): void }): this {
-    this.onDamage = events.onDamage
+  begin(callbacks: DurableStoreCallbacks & { onApply(entry: Entry): void }): this {
+    this.onDamage = callbacks.onDamage
     this.checkAtOpen()
-    this.#events = events
-    this.onApply = events.onApply
-    this.#writing = false
-    this.#failed = false
+    this.#callbacks = callbacks
+    this.onApply = callbacks.onApply
+    this.#isWriting = false
+    this.#hasFailed = false
     this.#disk.process.onCrash(() => this.#crash())
     return this
   }
 
   /** Empties the store like `LmdbStore.startOver`: no crash brings the old content back. */
   startOver(): void {
-    if (this.#events === null) return this.wipe()
+    if (this.#callbacks === null) return this.wipe()
     this.seal()
     this.#firstBatchOfNewFile = this.sealCount + 1
     this.clear()
@@ -69,7 +69,7 @@ export class SimStore extends CrashableStore implements DurableStore {
     this.#firstBatchOfNewFile = 0
     this.#waiters = []
     this.#timer = null
-    this.#events = null
+    this.#callbacks = null
     this.onDamage = () => {}
   }
 
@@ -92,16 +92,16 @@ export class SimStore extends CrashableStore implements DurableStore {
 
   #writeOldest(): void {
     const [batch] = this.sealed
-    if (batch === undefined || this.#writing || this.#failed) return
+    if (batch === undefined || this.#isWriting || this.#hasFailed) return
     const { process } = this.#disk
     const { incarnation } = process
-    this.#writing = true
+    this.#isWriting = true
     this.#disk.afterSync(() => {
       if (process.incarnation !== incarnation || !process.alive) return
-      this.#writing = false
+      this.#isWriting = false
       if (this.#disk.full) {
-        this.#failed = true
-        process.run(() => this.#events?.onFailure(new Error('the store: no space left on device')))
+        this.#hasFailed = true
+        process.run(() => this.#callbacks?.onFailure(new Error('the store: no space left on device')))
         return
       }
       this.flushSealed(1)
@@ -111,7 +111,7 @@ export class SimStore extends CrashableStore implements DurableStore {
   }
 
   #onFlushed({ number, meta }: AtomicStoreWriteBatch): void {
-    this.#events?.onFlushed(meta.applied, meta.memberEpoch)
+    this.#callbacks?.onFlushed(meta.applied, meta.memberEpoch)
     const satisfied = this.#waiters.filter((waiter) => waiter.number <= number)
     if (satisfied.length === 0) return
     this.#waiters = this.#waiters.filter((waiter) => waiter.number > number)
@@ -132,7 +132,7 @@ export class SimStore extends CrashableStore implements DurableStore {
   }
 
   async close(): Promise<void> {
-    if (!this.#failed) await this.flush()
+    if (!this.#hasFailed) await this.flush()
   }
 
   get waitingBatchCount(): number {

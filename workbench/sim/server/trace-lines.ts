@@ -10,9 +10,9 @@ export function addLeasesToTrace(server: DataServer, process: SimProcess): void 
   const { trace, scheduler } = process.kernel
   const renew = server.renewLease.bind(server)
   server.renewLease = (untilMs, sentAtMs) => {
-    const words = () =>
+    const describeLease = () =>
       `lease until ${untilMs.toFixed(3)} ms, its clock shows ${process.nowMs().toFixed(3)} ms`
-    trace.remark(scheduler.nowUs, process.name, words)
+    trace.remark(scheduler.nowUs, process.name, describeLease)
     renew(untilMs, sentAtMs)
   }
 }

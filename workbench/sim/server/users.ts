@@ -31,10 +31,7 @@ const FORGED_SHARE = 0.02
  * Sometimes forges a request that uses the session of `message`, for another user to send. Every attempt to
  * listen is copied, because those are rare. @returns the forged request, or null.
  */
-export function maybeForgeRequestInOthersSession(
-  rng: Rng,
-  message: ClientToServerMessage,
-): ClientToServerMessage | null {
+export function maybeForgeRequest(rng: Rng, message: ClientToServerMessage): ClientToServerMessage | null {
   if (message.type === 'listen') return message.isOn ? message : null
   if (message.type !== 'write' || message.identity === null || !('key' in message.command)) return null
   if (!rng.chance(FORGED_SHARE)) return null

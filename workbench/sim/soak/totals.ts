@@ -6,7 +6,7 @@ const SECONDS_PER_HOUR = 3600
 export class SoakTotals {
   seeds = 0
   failures: SoakRunReport[] = []
-  /** The seeds whose runs have ended early, because the store's promise was suspended. */
+  /** The seeds whose runs have ended early, because the store's guarantee was suspended. */
   suspendedSeeds: number[] = []
   virtualSeconds = 0
   events = 0

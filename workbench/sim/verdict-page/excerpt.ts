@@ -2,7 +2,7 @@
 import { operationLabel } from '../checker/explain/labels.ts'
 import { escapeUnprintable, truncateText } from '../checker/explain/text.ts'
 import { CHARACTER_WIDTH_PX, type ChartOperation } from './history-chart.ts'
-import type { ExplainedOperation } from './steps.ts'
+import type { ExplanationStep } from './steps.ts'
 
 const STEPS_MAX = 40
 const LABEL_MAX = 48
@@ -14,13 +14,11 @@ const EVENT_GAP_PX_MIN = 12
  * last cause. If no operation is marked as a cause, it selects the last operations of the order that the
  * checker found.
  */
-export function selectOperationsNearFailure(
-  steps: readonly ExplainedOperation[],
-): readonly ExplainedOperation[] {
+export function selectExcerpt(steps: readonly ExplanationStep[]): readonly ExplanationStep[] {
   const focus =
     steps.findLast(({ isCulprit }) => isCulprit) ?? steps.findLast(({ position }) => position !== null)
   const at = focus?.operation.call ?? 0
-  const distance = ({ operation: { call, return: end } }: ExplainedOperation) =>
+  const distance = ({ operation: { call, return: end } }: ExplanationStep) =>
     Math.max(0, call - at, at - (end === Infinity ? call : end))
   const ranked = steps.toSorted(
     (a, b) => Number(b.isCulprit) - Number(a.isCulprit) || distance(a) - distance(b),
@@ -34,7 +32,7 @@ export function selectOperationsNearFailure(
  * their times, because only the order matters for linearizability. A call is moved right until it no longer
  * overlaps the previous label of its client.
  */
-export function layOutOperations(steps: readonly ExplainedOperation[]): {
+export function layOutOperations(steps: readonly ExplanationStep[]): {
   operations: ChartOperation[]
   width: number
 } {
@@ -47,7 +45,7 @@ export function layOutOperations(steps: readonly ExplainedOperation[]): {
   const inOrder = moments
     .filter(({ time }) => time !== Infinity)
     .sort((a, b) => a.time - b.time || Number(b.isCall) - Number(a.isCall))
-  const bars = new Map<ExplainedOperation, ChartOperation>()
+  const bars = new Map<ExplanationStep, ChartOperation>()
   const labelEnds = new Map<string, number>()
   let x = -EVENT_GAP_PX_MIN
   for (const { step } of inOrder) {

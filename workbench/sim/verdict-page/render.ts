@@ -7,10 +7,10 @@ import type {
   LinearizabilityConclusion,
   LinearizabilityVerdict,
 } from '../checker/verdict.ts'
-import { layOutOperations, selectOperationsNearFailure } from './excerpt.ts'
+import { layOutOperations, selectExcerpt } from './excerpt.ts'
 import { renderHistoryChart } from './history-chart.ts'
 import { type EscapedHtml, htmlElement } from './html.ts'
-import { type ExplainedOperation, explainFullHistory, explainShrunkHistory } from './steps.ts'
+import { type ExplanationStep, explainFullHistory, explainShrunkHistory } from './steps.ts'
 
 interface PageOptions {
   readonly title: string
@@ -19,7 +19,9 @@ interface PageOptions {
 }
 
 const PARTS_MAX = 10
-const WORDS: Record<LinearizabilityConclusion, string> = {
+const NAME_LENGTH_MAX = 80
+const LABEL_LENGTH_MAX = 200
+const HEADLINES: Record<LinearizabilityConclusion, string> = {
   linearizable: 'Linearizable',
   'not-linearizable': 'Not linearizable',
   unknown: 'Not decided',
@@ -60,7 +62,7 @@ export function renderVerdictPage(verdict: LinearizabilityVerdict, { title, sour
   const body = htmlElement(
     'body',
     {},
-    htmlElement('h1', { class: conclusion }, WORDS[conclusion]),
+    htmlElement('h1', { class: conclusion }, HEADLINES[conclusion]),
     htmlElement(
       'p',
       {},
@@ -74,7 +76,7 @@ export function renderVerdictPage(verdict: LinearizabilityVerdict, { title, sour
   )
   return `<!doctype html>
 <html lang="en"><head><meta charset="utf-8"><meta name="viewport" content="width=device-width">
-<link rel="icon" href="data:,">${htmlElement('title', {}, `${escapeUnprintable(title)}: ${WORDS[conclusion]}`).markup}
+<link rel="icon" href="data:,">${htmlElement('title', {}, `${escapeUnprintable(title)}: ${HEADLINES[conclusion]}`).markup}
 <style>${STYLE}</style></head>
 ${body.markup}</html>
 `
@@ -85,19 +87,21 @@ function partSection(model: CheckerModelName, part: HistoryPartitionVerdict): Es
   return htmlElement(
     'section',
     {},
-    htmlElement('h2', {}, truncateText(escapeUnprintable(name), 80)),
+    htmlElement('h2', {}, truncateText(escapeUnprintable(name), NAME_LENGTH_MAX)),
     reason === null ? '' : htmlElement('p', {}, escapeUnprintable(reason)),
-    smallest === null ? '' : history('The smallest failing history', explainShrunkHistory(model, smallest)),
-    history('The whole history', explainFullHistory(model, part)),
+    smallest === null
+      ? ''
+      : historySection('The smallest failing history', explainShrunkHistory(model, smallest)),
+    historySection('The whole history', explainFullHistory(model, part)),
   )
 }
 
 /** Draws an excerpt of a history, and lists its operations in the order that was found. */
-function history(title: string, steps: readonly ExplainedOperation[]): EscapedHtml {
-  const shown = selectOperationsNearFailure(steps)
-  const { operations, width } = layOutOperations(shown)
-  const culprits = new Set(shown.flatMap(({ operation, isCulprit }) => (isCulprit ? operation.id : [])))
-  const share = shown.length < steps.length ? `${shown.length} of ` : ''
+function historySection(title: string, steps: readonly ExplanationStep[]): EscapedHtml {
+  const excerpt = selectExcerpt(steps)
+  const { operations, width } = layOutOperations(excerpt)
+  const culprits = new Set(excerpt.flatMap(({ operation, isCulprit }) => (isCulprit ? operation.id : [])))
+  const share = excerpt.length < steps.length ? `${excerpt.length} of ` : ''
   const head = ['', 'client', 'operation', 'call', 'answer', ''].map((text) => htmlElement('th', {}, text))
   return htmlElement(
     'div',
@@ -108,15 +112,15 @@ function history(title: string, steps: readonly ExplainedOperation[]): EscapedHt
       { tabindex: 0 },
       renderHistoryChart(htmlElement, { operations, culprits, width, until: width }),
     ),
-    htmlElement('table', {}, htmlElement('tr', {}, ...head), ...shown.map(stepRow)),
+    htmlElement('table', {}, htmlElement('tr', {}, ...head), ...excerpt.map(stepRow)),
   )
 }
 
-function stepRow({ operation, position, isCulprit, remark }: ExplainedOperation): EscapedHtml {
+function stepRow({ operation, position, isCulprit, remark }: ExplanationStep): EscapedHtml {
   const cells = [
     position ?? (isCulprit ? '✗' : ''),
     escapeUnprintable(operation.process),
-    truncateText(operationLabel(operation), 200),
+    truncateText(operationLabel(operation), LABEL_LENGTH_MAX),
     operation.call,
     operation.return === Infinity ? 'none' : operation.return,
     remark,

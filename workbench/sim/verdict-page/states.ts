@@ -2,7 +2,7 @@
 import { extractOperationFacts, toKeyValueOperation } from '../checker/explain/facts.ts'
 import { formatLabelValue, truncateText } from '../checker/explain/text.ts'
 import type { ModelKeyState } from '../checker/models/key-state.ts'
-import { applyToKeyValueModel, kvOperationKeys } from '../checker/models/key-value-step.ts'
+import { kvOperationKeys, stepKeyValueModel } from '../checker/models/key-value-step.ts'
 import type { CheckerModelName, HistoryOperation } from '../checker/operations.ts'
 
 /**
@@ -10,6 +10,9 @@ import type { CheckerModelName, HistoryOperation } from '../checker/operations.t
  * ''.
  */
 export type ReplayedKeyValueState = Map<string, ModelKeyState>
+
+const KEY_LENGTH_MAX = 24
+const VALUE_LENGTH_MAX = 80
 
 /** Whether the states of this model can be replayed. */
 export const canReplayModel = (model: CheckerModelName): boolean => model !== 'znodes'
@@ -21,35 +24,38 @@ export const canReplayModel = (model: CheckerModelName): boolean => model !== 'z
  */
 export function replayOperation(state: ReplayedKeyValueState, operation: HistoryOperation): string | null {
   const { input, output } = toKeyValueOperation(operation)
-  const { shows } = extractOperationFacts(operation)
+  const { observations } = extractOperationFacts(operation)
   // In some history formats a key starts with the value '', and in others it starts absent. Accept both here,
   // because the checker has already verified the initial value.
-  const isEmpty = (key: string) => shows.some((shown) => shown.key === key && shown.value === '')
-  const untouched = (key: string): ModelKeyState => ({
+  const isEmpty = (key: string) =>
+    observations.some((observed) => observed.key === key && observed.value === '')
+  const initialState = (key: string): ModelKeyState => ({
     value: isEmpty(key) ? '' : null,
     version: 0,
     isExact: false,
   })
-  const before = new Map(kvOperationKeys(input).map((key) => [key, state.get(key) ?? untouched(key)]))
-  const after = applyToKeyValueModel(before, input, output, true)
+  const before = new Map(kvOperationKeys(input).map((key) => [key, state.get(key) ?? initialState(key)]))
+  const after = stepKeyValueModel(before, input, output, true)
   for (const [key, keyState] of after ?? []) state.set(key, keyState)
   if (after !== null) return null
-  const wrong = shows.find(({ key, value }) => before.get(key)?.value !== value)
-  if (wrong === undefined) return `does not fit here, where ${formatReplayedState(before)}`
-  return `read ${formatLabelValue(wrong.value, 80)}, but here the value is ${cellText(before.get(wrong.key))}`
+  const mismatch = observations.find(({ key, value }) => before.get(key)?.value !== value)
+  if (mismatch === undefined) return `does not fit here, where ${formatReplayedState(before)}`
+  return `read ${formatLabelValue(mismatch.value, VALUE_LENGTH_MAX)}, but here the value is ${formatKeyState(before.get(mismatch.key))}`
 }
 
 /** The whole state in one line, cut to `max` characters. */
 export function formatReplayedState(state: ReadonlyMap<string, ModelKeyState>, max = 160): string {
   const keys = [...state.keys()].sort()
   if (keys.length === 0) return 'nothing written yet'
-  const words = keys.map((key) =>
-    key === '' ? cellText(state.get(key)) : `${formatLabelValue(key, 24)} = ${cellText(state.get(key))}`,
+  const entries = keys.map((key) =>
+    key === ''
+      ? formatKeyState(state.get(key))
+      : `${formatLabelValue(key, KEY_LENGTH_MAX)} = ${formatKeyState(state.get(key))}`,
   )
-  return truncateText(words.join(', '), max)
+  return truncateText(entries.join(', '), max)
 }
 
-function cellText(keyState: ModelKeyState | undefined): string {
+function formatKeyState(keyState: ModelKeyState | undefined): string {
   if (keyState === undefined) return 'absent'
-  return `${formatLabelValue(keyState.value, 80)}${keyState.isExact ? ` (v${keyState.version})` : ''}`
+  return `${formatLabelValue(keyState.value, VALUE_LENGTH_MAX)}${keyState.isExact ? ` (v${keyState.version})` : ''}`
 }

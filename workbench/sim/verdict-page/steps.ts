@@ -7,7 +7,7 @@ import type { CheckerModelName, HistoryOperation } from '../checker/operations.t
 import type { HistoryPartitionVerdict } from '../checker/verdict.ts'
 import { canReplayModel, formatReplayedState, type ReplayedKeyValueState, replayOperation } from './states.ts'
 
-export interface ExplainedOperation {
+export interface ExplanationStep {
   readonly operation: HistoryOperation
   /** The position in the order that was found, from 1. Null: the operation is not in that order. */
   readonly position: number | null
@@ -27,7 +27,7 @@ const SEARCHED_CONFIGURATIONS_MAX = 20_000
 export function explainFullHistory(
   model: CheckerModelName,
   part: HistoryPartitionVerdict,
-): ExplainedOperation[] {
+): ExplanationStep[] {
   if (part.smallest !== null) return unorderedSteps(part.operations, part.smallest)
   return orderedSteps(model, part, part.longestPrefix)
 }
@@ -39,13 +39,13 @@ export function explainFullHistory(
 export function explainShrunkHistory(
   model: CheckerModelName,
   smallest: readonly HistoryOperation[],
-): ExplainedOperation[] {
+): ExplanationStep[] {
   if (!canReplayModel(model) || smallest.length > SEARCHED_OPERATIONS_MAX)
     return unorderedSteps(smallest, smallest)
   const limits = { configurationsMax: SEARCHED_CONFIGURATIONS_MAX }
-  const [again] = checkLinearizability(smallest, { model, partition: false, limits }).parts
-  if (again?.conclusion !== 'not-linearizable') return unorderedSteps(smallest, smallest)
-  return orderedSteps(model, again, extendOrder(smallest, again.longestPrefix))
+  const [recheck] = checkLinearizability(smallest, { model, partition: false, limits }).parts
+  if (recheck?.conclusion !== 'not-linearizable') return unorderedSteps(smallest, smallest)
+  return orderedSteps(model, recheck, extendOrder(smallest, recheck.longestPrefix))
 }
 
 /**
@@ -55,16 +55,20 @@ export function explainShrunkHistory(
 function extendOrder(operations: readonly HistoryOperation[], order: readonly number[]): readonly number[] {
   const state: ReplayedKeyValueState = new Map()
   for (const id of order) for (const one of operations) if (one.id === id) replayOperation(state, one)
-  const rest = operations.filter(({ id }) => !order.includes(id))
-  const fitting = candidates(rest).find((operation) => replayOperation(new Map(state), operation) === null)
-  return fitting === undefined || rest.length === 1 ? order : extendOrder(operations, [...order, fitting.id])
+  const remaining = operations.filter(({ id }) => !order.includes(id))
+  const fitting = candidates(remaining).find(
+    (operation) => replayOperation(new Map(state), operation) === null,
+  )
+  return fitting === undefined || remaining.length === 1
+    ? order
+    : extendOrder(operations, [...order, fitting.id])
 }
 
 /** Lists operations in the order of their calls, and marks those that contradict each other. */
 function unorderedSteps(
   operations: readonly HistoryOperation[],
   culprits: readonly HistoryOperation[],
-): ExplainedOperation[] {
+): ExplanationStep[] {
   const ids = new Set(culprits.map(({ id }) => id))
   return operations.toSorted(byCall).map((operation) => {
     const isCulprit = ids.has(operation.id)
@@ -76,25 +80,31 @@ function orderedSteps(
   model: CheckerModelName,
   { conclusion, operations }: Pick<HistoryPartitionVerdict, 'conclusion' | 'operations'>,
   order: readonly number[],
-): ExplainedOperation[] {
-  const rest = new Map(operations.toSorted(byCall).map((operation) => [operation.id, operation]))
+): ExplanationStep[] {
+  const remaining = new Map(operations.toSorted(byCall).map((operation) => [operation.id, operation]))
   const state: ReplayedKeyValueState | null = canReplayModel(model) ? new Map() : null
-  const steps: ExplainedOperation[] = []
+  const steps: ExplanationStep[] = []
   for (const id of order) {
-    const operation = rest.get(id)
+    const operation = remaining.get(id)
     if (operation === undefined) continue
-    rest.delete(id)
+    remaining.delete(id)
     if (state !== null) replayOperation(state, operation)
     const remark = state === null ? '' : `⇒ ${formatReplayedState(state)}`
     steps.push({ operation, position: steps.length + 1, isCulprit: false, remark })
   }
   // A search that hit a limit has not proved a violation.
-  const stuck = conclusion === 'not-linearizable' ? obstacles([...rest.values()], state) : null
-  for (const operation of rest.values()) {
-    const why = stuck?.get(operation)
-    const otherwise =
+  const culpritReasons =
+    conclusion === 'not-linearizable' ? findCulprits([...remaining.values()], state) : null
+  for (const operation of remaining.values()) {
+    const reason = culpritReasons?.get(operation)
+    const defaultRemark =
       operation.return === Infinity ? 'had no answer, and need not have happened' : 'not reached'
-    steps.push({ operation, position: null, isCulprit: why !== undefined, remark: why ?? otherwise })
+    steps.push({
+      operation,
+      position: null,
+      isCulprit: reason !== undefined,
+      remark: reason ?? defaultRemark,
+    })
   }
   return steps
 }
@@ -103,23 +113,23 @@ function orderedSteps(
  * Finds the operations that real time allows to come next: those that were called before any remaining
  * operation had returned (Wing & Gong 1993, §3).
  */
-function candidates(rest: readonly HistoryOperation[]): HistoryOperation[] {
-  const firstEnd = rest.reduce((first, operation) => Math.min(first, operation.return), Infinity)
-  return rest.filter((operation) => operation.return !== Infinity && operation.call <= firstEnd)
+function candidates(remaining: readonly HistoryOperation[]): HistoryOperation[] {
+  const firstEnd = remaining.reduce((first, operation) => Math.min(first, operation.return), Infinity)
+  return remaining.filter((operation) => operation.return !== Infinity && operation.call <= firstEnd)
 }
 
 /**
  * Finds the operations that prevent the order from continuing, each with the reason. It prefers operations
  * whose answer contradicts the current state.
  */
-function obstacles(
-  rest: readonly HistoryOperation[],
+function findCulprits(
+  remaining: readonly HistoryOperation[],
   state: ReplayedKeyValueState | null,
 ): Map<HistoryOperation, string> {
-  const next = candidates(rest)
+  const next = candidates(remaining)
   const contradicting = next.flatMap((operation) => {
-    const why = state === null ? null : replayOperation(new Map(state), operation)
-    return why === null ? [] : [[operation, why] as const]
+    const reason = state === null ? null : replayOperation(new Map(state), operation)
+    return reason === null ? [] : [[operation, reason] as const]
   })
   return new Map(
     contradicting.length > 0 ? contradicting : next.map((operation) => [operation, 'cannot come next']),

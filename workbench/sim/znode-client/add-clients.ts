@@ -1,4 +1,4 @@
-import { HistoryRecorder } from '../client/history.ts'
+import { HistoryRecorder } from '../client/history-recorder.ts'
 import type { SimCluster } from '../cluster.ts'
 import { SessionGuaranteeObserver } from '../observer/session-observer.ts'
 import { SharedZnodeWorkloadState, ZnodeWorkload } from './znode-workload.ts'
@@ -11,13 +11,16 @@ import { SharedZnodeWorkloadState, ZnodeWorkload } from './znode-workload.ts'
  */
 export function addZnodeClients(cluster: SimCluster): SharedZnodeWorkloadState {
   const { shape, network, observer } = cluster
-  const run = new SharedZnodeWorkloadState(new HistoryRecorder(cluster.scheduler), cluster.rng.fork('znodes'))
+  const shared = new SharedZnodeWorkloadState(
+    new HistoryRecorder(cluster.scheduler),
+    cluster.rng.fork('znodes'),
+  )
   for (let index = 0; index < shape.znodeClients; index++)
     cluster.znodeClients.push(
       new ZnodeWorkload({
         process: cluster.addProcess(`znode-client-${index + 1}`),
         network,
-        run,
+        shared,
         coordinators: cluster.coordinatorNames,
         sessionTimeoutMs: shape.sessionTimeoutMs,
         thinkMs: shape.znodeThinkMs,
@@ -25,5 +28,5 @@ export function addZnodeClients(cluster: SimCluster): SharedZnodeWorkloadState {
         observe: (name) => new SessionGuaranteeObserver(name, observer.tree),
       }),
     )
-  return run
+  return shared
 }

@@ -1,10 +1,10 @@
 import type { CoordinatorClient, WatchCallback } from '../../../client/coordinator/api.ts'
 import { isCoordinatorError } from '../../../client/coordinator/errors.ts'
 import type { ZnodeInput, ZnodeOutput } from '../checker/operations.ts'
-import type { HistoryRecorder } from '../client/history.ts'
+import type { HistoryRecorder } from '../client/history-recorder.ts'
 import type { Rng } from '../kernel/rng.ts'
 import type { WorkloadSubtree } from './subtrees.ts'
-import type { AutoRenewingZnodeSession } from './znode-session.ts'
+import type { ZnodeSession } from './znode-session.ts'
 
 /**
  * Errors that the checker's tree predicts (workbench/sim/checker/znodes/tree.ts). Other refusals tell nothing
@@ -16,62 +16,65 @@ const PREDICTED_ERRORS = ['NO_NODE', 'NODE_EXISTS', 'BAD_VERSION', 'NOT_EMPTY'] 
 type OutputWithoutZxid = Omit<ZnodeOutput, 'zxid'>
 
 /** One operation of a history, and the client call that performs it. */
-export interface ZnodeInputWithClientCall {
+export interface DrawnZnodeOperation {
   readonly input: ZnodeInput
   readonly call: (client: CoordinatorClient) => Promise<OutputWithoutZxid>
 }
 
+const ANY_VERSION = -1
 const SUCCESS = { error: null }
-const TEXT = new TextDecoder()
+const decoder = new TextDecoder()
 
 const isRead = ({ f }: ZnodeInput) => f === 'read' || f === 'children' || f === 'sync'
 
 /**
  * Draws an operation. `watch` is the callback for reads that set a watch. `value` must be unique in the run.
  */
-export function generateZnodeOperation(
+export function drawZnodeOperation(
   rng: Rng,
   subtree: WorkloadSubtree,
   { value, watch }: { readonly value: string; readonly watch: WatchCallback },
-): ZnodeInputWithClientCall {
+): DrawnZnodeOperation {
   const path = subtree.pick(rng)
-  const version = rng.chance(0.5) ? -1 : subtree.versionOf(path) + (rng.chance(0.1) ? 1 : 0)
-  const watching = rng.chance(0.5) ? { watch } : {}
+  const version = rng.chance(0.5) ? ANY_VERSION : subtree.versionOf(path) + (rng.chance(0.1) ? 1 : 0)
+  const watchOption = rng.chance(0.5) ? { watch } : {}
   const draw = rng.fraction()
   if (draw < 0.18) return create(path, value)
   if (draw < 0.26) return createSequential(`${path}/s-`, value)
   if (draw < 0.5) return set(path, value, version)
   if (draw < 0.56) return checkedSet(path, value, Math.max(0, version))
   if (draw < 0.66) return remove(path, version)
-  if (draw < 0.8) return read(path, watching)
-  if (draw < 0.87) return exists(path, watching)
-  if (draw < 0.94) return children(path, watching)
+  if (draw < 0.8) return read(path, watchOption)
+  if (draw < 0.87) return exists(path, watchOption)
+  if (draw < 0.94) return children(path, watchOption)
   return znodeSyncOperation()
 }
 
 /** ZooKeeper's `sync`, which makes the client's coordinator catch up with the leader before the next read. */
-export const znodeSyncOperation = (): ZnodeInputWithClientCall => ({
+export const znodeSyncOperation = (): DrawnZnodeOperation => ({
   input: { f: 'sync' },
   call: (client) => client.sync('/').then(() => SUCCESS),
 })
 
-export function generateZnodeRead(rng: Rng, subtree: WorkloadSubtree): ZnodeInputWithClientCall {
+export function drawZnodeRead(rng: Rng, subtree: WorkloadSubtree): DrawnZnodeOperation {
   const path = subtree.pick(rng)
   return rng.pick([read, exists, children])(path, {})
 }
 
-const create = (path: string, data: string): ZnodeInputWithClientCall => ({
+const create = (path: string, data: string): DrawnZnodeOperation => ({
   input: { f: 'create', path, data },
-  call: (client) => client.create(path, data).then((made) => ({ ...SUCCESS, path: made })),
+  call: (client) => client.create(path, data).then((createdPath) => ({ ...SUCCESS, path: createdPath })),
 })
 
-const createSequential = (path: string, data: string): ZnodeInputWithClientCall => ({
+const createSequential = (path: string, data: string): DrawnZnodeOperation => ({
   input: { f: 'create', path, data, sequential: true },
   call: (client) =>
-    client.create(path, data, { sequential: true }).then((made) => ({ ...SUCCESS, path: made })),
+    client
+      .create(path, data, { sequential: true })
+      .then((createdPath) => ({ ...SUCCESS, path: createdPath })),
 })
 
-const set = (path: string, data: string, version: number): ZnodeInputWithClientCall => ({
+const set = (path: string, data: string, version: number): DrawnZnodeOperation => ({
   input: { f: 'set', path, data, version },
   call: (client) =>
     client.setData(path, data, version).then((stat) => ({ ...SUCCESS, version: stat.version })),
@@ -81,7 +84,7 @@ const set = (path: string, data: string, version: number): ZnodeInputWithClientC
  * A ZooKeeper transaction (`multi`) that checks a znode's version and then sets its data. The checker sees it
  * as one conditional set.
  */
-const checkedSet = (path: string, data: string, version: number): ZnodeInputWithClientCall => ({
+const checkedSet = (path: string, data: string, version: number): DrawnZnodeOperation => ({
   input: { f: 'set', path, data, version },
   call: (client) =>
     client
@@ -96,32 +99,32 @@ const checkedSet = (path: string, data: string, version: number): ZnodeInputWith
       ),
 })
 
-const remove = (path: string, version: number): ZnodeInputWithClientCall => ({
+const remove = (path: string, version: number): DrawnZnodeOperation => ({
   input: { f: 'remove', path, version },
   call: (client) => client.delete(path, version).then(() => SUCCESS),
 })
 
 type WatchOption = { readonly watch?: WatchCallback }
 
-const read = (path: string, watching: WatchOption): ZnodeInputWithClientCall => ({
+const read = (path: string, watchOption: WatchOption): DrawnZnodeOperation => ({
   input: { f: 'read', path },
   call: (client) =>
     client
-      .getData(path, watching)
-      .then(({ data, stat }) => ({ ...SUCCESS, data: TEXT.decode(data), version: stat.version })),
+      .getData(path, watchOption)
+      .then(({ data, stat }) => ({ ...SUCCESS, data: decoder.decode(data), version: stat.version })),
 })
 
-const exists = (path: string, watching: WatchOption): ZnodeInputWithClientCall => ({
+const exists = (path: string, watchOption: WatchOption): DrawnZnodeOperation => ({
   input: { f: 'read', path },
   call: (client) =>
     client
-      .exists(path, watching)
+      .exists(path, watchOption)
       .then((stat) => (stat === null ? { error: 'NO_NODE' } : { ...SUCCESS, version: stat.version })),
 })
 
-const children = (path: string, watching: WatchOption): ZnodeInputWithClientCall => ({
+const children = (path: string, watchOption: WatchOption): DrawnZnodeOperation => ({
   input: { f: 'children', path },
-  call: (client) => client.getChildren(path, watching).then((names) => ({ ...SUCCESS, children: names })),
+  call: (client) => client.getChildren(path, watchOption).then((names) => ({ ...SUCCESS, children: names })),
 })
 
 /** An operation that has begun and not ended. It is given up when its client crashes. */
@@ -134,43 +137,43 @@ export interface PendingZnodeOperation {
 /**
  * Runs the operation with the client, and records the answer.
  *
- * @param context.begins - adds the operation to the pending ones.
- * @param context.ends - removes it from them. It returns false if the client has crashed meanwhile.
+ * @param context.addPending - adds the operation to the pending ones.
+ * @param context.removePending - removes it from them. It returns false if the client has crashed meanwhile.
  */
 export async function runAndRecordZnodeOperation(
-  { input, call }: ZnodeInputWithClientCall,
+  { input, call }: DrawnZnodeOperation,
   context: {
-    readonly session: AutoRenewingZnodeSession
+    readonly session: ZnodeSession
     readonly subtree: WorkloadSubtree
     readonly history: HistoryRecorder
-    readonly begins: (open: PendingZnodeOperation) => void
-    readonly ends: (open: PendingZnodeOperation) => boolean
+    readonly addPending: (pending: PendingZnodeOperation) => void
+    readonly removePending: (pending: PendingZnodeOperation) => boolean
   },
 ): Promise<void> {
   const { session, subtree, history } = context
-  const open = { op: history.invoke(session.process, input), input, subtree }
-  context.begins(open)
+  const pending = { op: history.invoke(session.nameInHistory, input), input, subtree }
+  context.addPending(pending)
   subtree.count++
-  const { xid, result } = session.ask(call)
+  const { xid, result } = session.send(call)
   let received: OutputWithoutZxid
   try {
     received = await result
   } catch (error) {
     if (!isCoordinatorError(error)) throw error
     const zxid = session.observer.takeReply(xid)?.zxid ?? null
-    if (!context.ends(open)) return
+    if (!context.removePending(pending)) return
     if (zxid !== null && isCoordinatorError(error, ...PREDICTED_ERRORS)) {
-      history.ok(open.op, { zxid, error: error.code })
+      history.ok(pending.op, { zxid, error: error.code })
       return
     }
-    if (isRead(input) || error.outcome === 'definite') history.fail(open.op, error.code)
-    else recordUnknownOutcome(open, history, error.code)
+    if (isRead(input) || error.outcome === 'definite') history.fail(pending.op, error.code)
+    else recordUnknownOutcome(pending, history, error.code)
     return
   }
   const zxid = session.observer.takeReply(xid)?.zxid ?? null
-  if (!context.ends(open)) return
+  if (!context.removePending(pending)) return
   if (zxid === null) throw new Error(`${session.name}: request ${xid} has a result, and no reply came`)
-  history.ok(open.op, { ...received, zxid })
+  history.ok(pending.op, { ...received, zxid })
   subtree.learn(input, received)
 }
 

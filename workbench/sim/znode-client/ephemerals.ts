@@ -1,6 +1,6 @@
 import type { ZnodeTree } from '../../../coordinator/znodes/tree.ts'
 import { Violation } from '../rules/violation.ts'
-import type { AutoRenewingZnodeSession } from './znode-session.ts'
+import type { ZnodeSession } from './znode-session.ts'
 
 const ROOT = '/ephemerals'
 
@@ -19,21 +19,21 @@ export class EphemeralOwnerChecker {
   }
 
   /** Creates an ephemeral, and checks whether its session sees it. */
-  async create(session: AutoRenewingZnodeSession): Promise<void> {
+  async create(session: ZnodeSession): Promise<void> {
     const path = `${ROOT}/${session.name.replaceAll('/', '-')}-${++this.#count}`
-    const { process } = session
+    const { nameInHistory } = session
     await session.attempt((client) => client.create(ROOT, null))
-    const made = await session.attempt((client) => client.create(path, null, { ephemeral: true }))
-    if (made.error !== null || session.process !== process) return
+    const created = await session.attempt((client) => client.create(path, null, { ephemeral: true }))
+    if (created.error !== null || session.nameInHistory !== nameInHistory) return
     const { id } = session
     const found = await session.attempt((client) => client.exists(path))
-    if (found.error !== null || session.process !== process || session.closed) return
+    if (found.error !== null || session.nameInHistory !== nameInHistory || session.closed) return
     if (found.value?.ephemeralOwner === id) return
-    const words = found.value === null ? 'is not there' : `belongs to ${hex(found.value.ephemeralOwner)}`
+    const problem = found.value === null ? 'is not there' : `belongs to ${hex(found.value.ephemeralOwner)}`
     throw new Violation(
       'EphemeralOwner',
       session.name,
-      `${path} of session ${hex(id)}, which is alive, ${words}`,
+      `${path} of session ${hex(id)}, which is alive, ${problem}`,
     )
   }
 
@@ -41,8 +41,8 @@ export class EphemeralOwnerChecker {
    * Checks that no ephemeral znode belongs to a session that is known to have ended. It syncs first, so that
    * it does not read a stale tree.
    */
-  async look(session: AutoRenewingZnodeSession): Promise<void> {
-    const over = new Set(this.#ended)
+  async checkNoOrphans(session: ZnodeSession): Promise<void> {
+    const endedSessions = new Set(this.#ended)
     const [synced, listed] = await Promise.all([
       session.attempt((client) => client.sync('/')),
       session.attempt((client) => client.getChildren(ROOT)),
@@ -50,7 +50,7 @@ export class EphemeralOwnerChecker {
     if (synced.error !== null || listed.error !== null) return
     for (const name of listed.value) {
       const found = await session.attempt((client) => client.exists(`${ROOT}/${name}`))
-      if (found.error === null && found.value !== null && over.has(found.value.ephemeralOwner))
+      if (found.error === null && found.value !== null && endedSessions.has(found.value.ephemeralOwner))
         throw new Violation(
           'EphemeralOwner',
           session.name,

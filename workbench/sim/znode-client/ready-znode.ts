@@ -2,7 +2,7 @@ import type { CoordinatorClient } from '../../../client/coordinator/api.ts'
 import { isCoordinatorError } from '../../../client/coordinator/errors.ts'
 import type { Rng } from '../kernel/rng.ts'
 import { Violation } from '../rules/violation.ts'
-import type { AutoRenewingZnodeSession } from './znode-session.ts'
+import type { ZnodeSession } from './znode-session.ts'
 
 /**
  * The znodes of ZooKeeper's "ready znode" recipe: the parent of all configuration values, and the znode that
@@ -13,7 +13,7 @@ const READY = `${ROOT}/ready`
 const VALUE_ZNODE_COUNT = 3
 /** How long a reader of the configuration pauses between reading two of its znodes. */
 const READ_PAUSE_MS_MAX = 30
-const TEXT = new TextDecoder()
+const decoder = new TextDecoder()
 
 /** Counts the outcomes of all reads of the configuration in a run. */
 export interface ConfigReadOutcomeCounts {
@@ -46,12 +46,12 @@ export const emptyConfigReadOutcomeCounts = (): ConfigReadOutcomeCounts => ({
  * be executed, even after newer ones.
  */
 export class ReadyZnodeConfigWriter {
-  readonly #session: AutoRenewingZnodeSession
+  readonly #session: ZnodeSession
   readonly #directory: string
   #hasCreatedZnodes = false
   #generation = 0
 
-  constructor(session: AutoRenewingZnodeSession) {
+  constructor(session: ZnodeSession) {
     this.#session = session
     this.#directory = `${ROOT}/${session.name}`
   }
@@ -82,10 +82,10 @@ export class ReadyZnodeConfigWriter {
 
   async #createZnodes(): Promise<void> {
     const paths = [ROOT, this.#directory, ...znodesOf(this.#directory)]
-    const made = await Promise.all(
+    const results = await Promise.all(
       paths.map((path) => this.#session.attempt((client) => client.create(path, '0'))),
     )
-    this.#hasCreatedZnodes = made.every(
+    this.#hasCreatedZnodes = results.every(
       ({ error }) => error === null || isCoordinatorError(error, 'NODE_EXISTS'),
     )
   }
@@ -102,14 +102,14 @@ const znodesOf = (directory: string) =>
  * @throws {Violation} `WatchBeforeRead`
  */
 export async function readConfigGuardedByReadyZnode(
-  session: AutoRenewingZnodeSession,
+  session: ZnodeSession,
   rng: Rng,
   counts: ConfigReadOutcomeCounts,
 ): Promise<void> {
-  const { process } = session
-  let fired = false
+  const { nameInHistory } = session
+  let hasWatchFired = false
   const watch = () => {
-    fired = true
+    hasWatchFired = true
   }
   const ready = await readText(session, (client) => client.getData(READY, { watch }))
   if (ready === null) {
@@ -125,15 +125,15 @@ export async function readConfigGuardedByReadyZnode(
   if (rng.chance(0.5)) values.push(...(await Promise.all(paths.map(readOne))))
   else
     for (const path of paths) {
-      if (rng.chance(0.5)) await session.pass(rng.scale(1, READ_PAUSE_MS_MAX))
+      if (rng.chance(0.5)) await session.sleep(rng.scale(1, READ_PAUSE_MS_MAX))
       values.push(await readOne(path))
     }
-  if (values.includes(null) || session.process !== process || session.closed) {
+  if (values.includes(null) || session.nameInHistory !== nameInHistory || session.closed) {
     counts.nothing++
     return
   }
   const isTorn = values.some((value) => value !== generation)
-  if (fired) {
+  if (hasWatchFired) {
     counts.warned++
     if (isTorn) counts.torn++
     return
@@ -148,9 +148,9 @@ export async function readConfigGuardedByReadyZnode(
 }
 
 async function readText(
-  session: AutoRenewingZnodeSession,
+  session: ZnodeSession,
   call: (client: CoordinatorClient) => Promise<{ readonly data: Uint8Array }>,
 ): Promise<string | null> {
   const attempted = await session.attempt(call)
-  return attempted.error === null ? TEXT.decode(attempted.value.data) : null
+  return attempted.error === null ? decoder.decode(attempted.value.data) : null
 }

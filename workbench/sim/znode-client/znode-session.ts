@@ -3,7 +3,7 @@ import { type CoordinatorError, isCoordinatorError } from '../../../client/coord
 import { openCoordinatorClient } from '../../../client/coordinator/session-client.ts'
 import {
   createSimSessionEnvironment,
-  SimIncarnationTimersAndLinks,
+  SimIncarnation,
   type SimProcessAndNetwork,
 } from '../control/session-environment.ts'
 import type { SessionGuaranteeObserver } from '../observer/session-observer.ts'
@@ -32,16 +32,16 @@ export interface ZnodeRequestResult<Result> {
 const RENEW_AFTER_MS = 100
 
 /** The real coordinator client. It goes on with a new session when one expires, until it is closed. */
-export class AutoRenewingZnodeSession {
+export class ZnodeSession {
   readonly cable = new SimNetworkCable()
-  readonly incarnation: SimIncarnationTimersAndLinks
+  readonly incarnation: SimIncarnation
   /** The name of the client and of its observer. */
   readonly name: string
   readonly observer: SessionGuaranteeObserver
   readonly #client: CoordinatorClient
   readonly #options: ZnodeSessionOptions
   #xid = 0
-  #sessions = 1
+  #sessionNumber = 1
   #id = 0n
   #closed = false
 
@@ -50,7 +50,7 @@ export class AutoRenewingZnodeSession {
     const { processAndNetwork, servers, sessionTimeoutMs, renewExpired, observer } = options
     this.observer = observer
     this.name = observer.name
-    this.incarnation = new SimIncarnationTimersAndLinks(processAndNetwork)
+    this.incarnation = new SimIncarnation(processAndNetwork)
     const platform = observer.watching(
       this.cable.over(createSimSessionEnvironment(processAndNetwork, this.incarnation)),
     )
@@ -71,15 +71,15 @@ export class AutoRenewingZnodeSession {
   }
 
   /** The client's name in the recorded history. It changes with each new session. */
-  get process(): string {
-    return `${this.name}/${this.#sessions}`
+  get nameInHistory(): string {
+    return `${this.name}/${this.#sessionNumber}`
   }
 
   /**
    * Sends a request, and returns its result with its xid. `call` must send exactly one request,
    * because the id is found by counting the calls.
    */
-  ask<Result>(call: (client: CoordinatorClient) => Promise<Result>): ZnodeRequestResult<Result> {
+  send<Result>(call: (client: CoordinatorClient) => Promise<Result>): ZnodeRequestResult<Result> {
     return { xid: ++this.#xid, result: call(this.#client) }
   }
 
@@ -87,7 +87,7 @@ export class AutoRenewingZnodeSession {
   async attempt<Result>(
     call: (client: CoordinatorClient) => Promise<Result>,
   ): Promise<{ readonly value: Result; readonly error: null } | { readonly error: CoordinatorError }> {
-    const { xid, result } = this.ask(call)
+    const { xid, result } = this.send(call)
     try {
       return { value: await result, error: null }
     } catch (error) {
@@ -98,7 +98,7 @@ export class AutoRenewingZnodeSession {
     }
   }
 
-  pass(ms: number): Promise<void> {
+  sleep(ms: number): Promise<void> {
     return new Promise((resolve) => this.incarnation.timers.after(ms, () => resolve()))
   }
 
@@ -106,7 +106,7 @@ export class AutoRenewingZnodeSession {
   close(): Promise<void> {
     this.#closed = true
     const id = this.#id
-    const { xid, result } = this.ask((client) => client.close())
+    const { xid, result } = this.send((client) => client.close())
     return result.then(() => {
       // Report the session as ended only if the request to close it succeeded. The coordinator refuses that
       // request if the session has meanwhile moved to another connection. The session then lasts until its
@@ -117,7 +117,7 @@ export class AutoRenewingZnodeSession {
 
   #onExpired(): void {
     const id = this.#id
-    this.#sessions++
+    this.#sessionNumber++
     this.#id = 0n
     this.#options.onEnded(id)
     if (!this.#options.renewExpired) this.incarnation.timers.after(RENEW_AFTER_MS, () => this.#client.renew())

@@ -1,15 +1,15 @@
 import { CLUSTER_ZNODE_PATHS, ZXID_FLOOR_MIN } from '../../../runtime/cluster-znodes.ts'
-import type { HistoryRecorder } from '../client/history.ts'
+import type { HistoryRecorder } from '../client/history-recorder.ts'
 import type { SimProcessAndNetwork } from '../control/session-environment.ts'
 import type { Rng } from '../kernel/rng.ts'
 import type { SessionGuaranteeObserver } from '../observer/session-observer.ts'
 import {
-  generateZnodeOperation,
-  generateZnodeRead,
+  type DrawnZnodeOperation,
+  drawZnodeOperation,
+  drawZnodeRead,
   type PendingZnodeOperation,
   recordUnknownOutcome,
   runAndRecordZnodeOperation,
-  type ZnodeInputWithClientCall,
   znodeSyncOperation,
 } from './checked-operations.ts'
 import { EphemeralOwnerChecker } from './ephemerals.ts'
@@ -19,7 +19,7 @@ import {
   readConfigGuardedByReadyZnode,
 } from './ready-znode.ts'
 import { WorkloadSubtreeSequence } from './subtrees.ts'
-import { AutoRenewingZnodeSession } from './znode-session.ts'
+import { ZnodeSession } from './znode-session.ts'
 
 /** The state that all clients of the tree share in a run. */
 export class SharedZnodeWorkloadState {
@@ -35,7 +35,7 @@ export class SharedZnodeWorkloadState {
 }
 
 interface ZnodeWorkloadOptions extends SimProcessAndNetwork {
-  readonly run: SharedZnodeWorkloadState
+  readonly shared: SharedZnodeWorkloadState
   /** Names of coordinators' processes. */
   readonly coordinators: readonly string[]
   readonly sessionTimeoutMs: number
@@ -73,18 +73,18 @@ export class ZnodeWorkload {
   readonly #rng: Rng
   /** Decides when this client raises the zxid. Null if it never does. */
   readonly #raiseRng: Rng | null
-  readonly #open = new Set<PendingZnodeOperation>()
-  #session: AutoRenewingZnodeSession | null = null
+  readonly #pending = new Set<PendingZnodeOperation>()
+  #session: ZnodeSession | null = null
   #writer: ReadyZnodeConfigWriter | null = null
   /**
    * If true, the client rarely writes. This lets it test for stale reads at an isolated leader: a write would
    * block there, and the client's later reads would wait behind it.
    */
   #isReader = false
-  #finishing = false
+  #isFinishing = false
   #runningActionCount = 0
-  #sessions = 0
-  #values = 0
+  #sessionCount = 0
+  #valueCount = 0
 
   constructor(options: ZnodeWorkloadOptions) {
     this.#options = options
@@ -109,7 +109,7 @@ export class ZnodeWorkload {
 
   /** Starts no new actions, and reconnects the client if it is cut off. */
   finish(): void {
-    this.#finishing = true
+    this.#isFinishing = true
     this.#session?.cable.plugIn()
   }
 
@@ -121,7 +121,7 @@ export class ZnodeWorkload {
   /** Sends this many requests together, without waiting for replies. */
   burst(requests: number): void {
     const { process } = this.#options
-    if (this.#finishing || !process.alive) return
+    if (this.#isFinishing || !process.alive) return
     process.promiseTimers.after(0, () => this.#runAction((session) => this.#pipeline(session, requests)))
   }
 
@@ -129,12 +129,12 @@ export class ZnodeWorkload {
    * Checks at the end of a run that the client still works: it retries an up-to-date read until one succeeds.
    * A client whose session has expired must open a new session to pass.
    */
-  readAtLast(done: () => void): void {
+  runFinalRead(done: () => void): void {
     const { process } = this.#options
     const tryRead = () =>
       this.#runAction(async (session) => {
         const { error } = await session.attempt((client) => client.sync('/'))
-        if (error === null) await this.#options.run.ephemerals.look(session)
+        if (error === null) await this.#options.shared.ephemerals.checkNoOrphans(session)
         if (error === null) done()
         else session.incarnation.timers.after(FINAL_READ_RETRY_MS, tryRead)
       })
@@ -147,22 +147,23 @@ export class ZnodeWorkload {
   }
 
   #openSession(): void {
-    const { process, network, coordinators, sessionTimeoutMs, observe, run } = this.#options
+    const { process, network, coordinators, sessionTimeoutMs, observe, shared } = this.#options
     this.#isReader = this.#rng.chance(READER_SHARE)
-    this.#session = new AutoRenewingZnodeSession({
+    this.#session = new ZnodeSession({
       processAndNetwork: { process, network },
       servers: coordinators,
       sessionTimeoutMs,
       renewExpired: this.#rng.chance(0.5),
-      observer: observe(`${process.name}.${++this.#sessions}`),
-      onEnded: (session) => run.ephemerals.ended(session),
+      observer: observe(`${process.name}.${++this.#sessionCount}`),
+      onEnded: (session) => shared.ephemerals.ended(session),
     })
     this.#writer = this.#options.writesConfiguration ? new ReadyZnodeConfigWriter(this.#session) : null
   }
 
   #abandon(): void {
-    for (const open of this.#open) recordUnknownOutcome(open, this.#options.run.history, 'the client crashed')
-    this.#open.clear()
+    for (const pending of this.#pending)
+      recordUnknownOutcome(pending, this.#options.shared.history, 'the client crashed')
+    this.#pending.clear()
     this.#session = null
     this.#runningActionCount = 0
   }
@@ -173,12 +174,12 @@ export class ZnodeWorkload {
   }
 
   #next(): void {
-    if (this.#finishing) return
+    if (this.#isFinishing) return
     this.#runAction((session) => this.#runRandomAction(session)).then(() => this.#think())
   }
 
   /** Runs one action, from its first request to its last answer. An exception is a violation or a bug. */
-  async #runAction(action: (session: AutoRenewingZnodeSession) => Promise<unknown>): Promise<void> {
+  async #runAction(action: (session: ZnodeSession) => Promise<unknown>): Promise<void> {
     const session = this.#session
     if (session === null) return
     this.#runningActionCount++
@@ -190,8 +191,8 @@ export class ZnodeWorkload {
     if (!session.incarnation.isOver) this.#runningActionCount--
   }
 
-  #runRandomAction(session: AutoRenewingZnodeSession): Promise<unknown> {
-    const { run } = this.#options
+  #runRandomAction(session: ZnodeSession): Promise<unknown> {
+    const { shared } = this.#options
     if (this.#raiseRng?.chance(RAISE_SHARE)) return this.#raiseZxid(session)
     if (this.#isReader && this.#rng.chance(READER_READ_SHARE))
       return this.#writer === null && this.#rng.chance(0.3)
@@ -202,49 +203,48 @@ export class ZnodeWorkload {
     if (perMille < 680) return this.#pipeline(session, this.#rng.between(2, BURST_MAX))
     if (perMille < 780) return this.#syncAndRead(session)
     if (perMille < 890) return this.#readOrWriteConfig(session)
-    if (perMille < 915) return run.ephemerals.create(session)
-    if (perMille < 935) return run.ephemerals.look(session)
+    if (perMille < 915) return shared.ephemerals.create(session)
+    if (perMille < 935) return shared.ephemerals.checkNoOrphans(session)
     if (perMille < 980) return this.#switchCoordinator(session)
     return perMille < 988 ? this.#unplugForAWhile(session) : this.#close(session)
   }
 
-  #draw(): ZnodeInputWithClientCall {
-    const value = `${this.#options.process.name.replace(/\D+/g, '')}.${++this.#values}`
-    return generateZnodeOperation(this.#rng, this.#options.run.subtrees.present, { value, watch: () => {} })
+  #draw(): DrawnZnodeOperation {
+    const value = `${this.#options.process.name.replace(/\D+/g, '')}.${++this.#valueCount}`
+    return drawZnodeOperation(this.#rng, this.#options.shared.subtrees.present, { value, watch: () => {} })
   }
 
-  #perform(session: AutoRenewingZnodeSession, operation: ZnodeInputWithClientCall): Promise<void> {
-    const { run, process } = this.#options
-    process.note('asks', () => `${session.process} ${JSON.stringify(operation.input)}`)
+  #perform(session: ZnodeSession, operation: DrawnZnodeOperation): Promise<void> {
+    const { shared, process } = this.#options
+    process.note('asks', () => `${session.nameInHistory} ${JSON.stringify(operation.input)}`)
     return runAndRecordZnodeOperation(operation, {
       session,
-      subtree: run.subtrees.present,
-      history: run.history,
-      begins: (open) => this.#open.add(open),
-      ends: (open) => this.#open.delete(open),
+      subtree: shared.subtrees.present,
+      history: shared.history,
+      addPending: (pending) => this.#pending.add(pending),
+      removePending: (pending) => this.#pending.delete(pending),
     })
   }
 
   /** Sends many requests without waiting. They must take effect in the order in which they were sent. */
-  #pipeline(session: AutoRenewingZnodeSession, count: number): Promise<unknown> {
+  #pipeline(session: ZnodeSession, count: number): Promise<unknown> {
     return Promise.all(Array.from({ length: count }, () => this.#perform(session, this.#draw())))
   }
 
-  async #syncAndRead(session: AutoRenewingZnodeSession): Promise<void> {
-    const read = () =>
-      this.#perform(session, generateZnodeRead(this.#rng, this.#options.run.subtrees.present))
+  async #syncAndRead(session: ZnodeSession): Promise<void> {
+    const read = () => this.#perform(session, drawZnodeRead(this.#rng, this.#options.shared.subtrees.present))
     const synced = this.#perform(session, znodeSyncOperation())
     if (this.#rng.chance(0.5)) await synced
     await Promise.all([synced, read()])
   }
 
-  #readOrWriteConfig(session: AutoRenewingZnodeSession): Promise<unknown> {
+  #readOrWriteConfig(session: ZnodeSession): Promise<unknown> {
     if (this.#writer !== null) return this.#writer.write(this.#rng)
-    return readConfigGuardedByReadyZnode(session, this.#rng, this.#options.run.readings)
+    return readConfigGuardedByReadyZnode(session, this.#rng, this.#options.shared.readings)
   }
 
   /** Asks the leader to let the zxid jump, as `catenary restore` does. */
-  async #raiseZxid(session: AutoRenewingZnodeSession): Promise<void> {
+  async #raiseZxid(session: ZnodeSession): Promise<void> {
     const path = CLUSTER_ZNODE_PATHS.zxidFloor
     const floor = String(Math.max(ZXID_FLOOR_MIN, session.observer.zxid) + ZXID_JUMP)
     const { error } = await session.attempt((client) => client.create(path, floor))
@@ -252,35 +252,35 @@ export class ZnodeWorkload {
   }
 
   /** Reconnects to another coordinator, perhaps with requests in flight. */
-  async #switchCoordinator(session: AutoRenewingZnodeSession): Promise<void> {
-    const underWay = this.#rng.chance(0.5) ? this.#pipeline(session, this.#rng.between(1, 3)) : null
-    await session.pass(underWay === null ? 0 : this.#rng.scale(1, 20))
+  async #switchCoordinator(session: ZnodeSession): Promise<void> {
+    const inFlight = this.#rng.chance(0.5) ? this.#pipeline(session, this.#rng.between(1, 3)) : null
+    await session.sleep(inFlight === null ? 0 : this.#rng.scale(1, 20))
     session.cable.breakConnection()
-    await Promise.all([underWay, this.#syncOrRead(session)])
+    await Promise.all([inFlight, this.#syncOrRead(session)])
   }
 
-  #syncOrRead(session: AutoRenewingZnodeSession): Promise<void> {
-    const { present } = this.#options.run.subtrees
+  #syncOrRead(session: ZnodeSession): Promise<void> {
+    const { present } = this.#options.shared.subtrees
     return this.#perform(
       session,
-      this.#rng.chance(0.2) ? znodeSyncOperation() : generateZnodeRead(this.#rng, present),
+      this.#rng.chance(0.2) ? znodeSyncOperation() : drawZnodeRead(this.#rng, present),
     )
   }
 
   /** Cuts the client off from all coordinators until its session has expired, or nearly so. */
-  async #unplugForAWhile(session: AutoRenewingZnodeSession): Promise<void> {
+  async #unplugForAWhile(session: ZnodeSession): Promise<void> {
     session.cable.unplug()
-    const [least, most] = UNPLUGGED_TIMEOUTS
-    const share = least + this.#rng.fraction() * (most - least)
-    await session.pass(this.#options.sessionTimeoutMs * share)
+    const [min, max] = UNPLUGGED_TIMEOUTS
+    const share = min + this.#rng.fraction() * (max - min)
+    await session.sleep(this.#options.sessionTimeoutMs * share)
     session.cable.plugIn()
     await this.#perform(session, this.#draw())
   }
 
   /** Closes the session gracefully, perhaps with requests in flight, and opens a new one. */
-  async #close(session: AutoRenewingZnodeSession): Promise<void> {
-    const underWay = this.#rng.chance(0.5) ? this.#pipeline(session, this.#rng.between(1, 3)) : null
-    await Promise.all([session.close(), underWay])
+  async #close(session: ZnodeSession): Promise<void> {
+    const inFlight = this.#rng.chance(0.5) ? this.#pipeline(session, this.#rng.between(1, 3)) : null
+    await Promise.all([session.close(), inFlight])
     if (!session.incarnation.isOver) this.#openSession()
   }
 }

@@ -11,7 +11,7 @@ import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 
 import { openBackup, readAndVerifyBackup } from '../../../../cli/backup/backup-file.ts'
 import { resolveBackupPath } from '../../../../cli/backup/backup-writer.ts'
 import { LegacyBackupItemConverter } from '../../../../cli/backup/legacy-item-converter.ts'
-import { restoreBackup } from '../../../../cli/backup/restore-backup.ts'
+import { restoreKeys } from '../../../../cli/backup/restore-keys.ts'
 import { takeBackup } from '../../../../cli/backup/take-backup.ts'
 import { flipBitInStore } from '../../../../cli/demo/flip-bit.ts'
 import { Client } from '../../../../client/client.ts'
@@ -238,7 +238,7 @@ describe('a backup', () => {
 
     const target = await start('to', 'cluster-2')
     try {
-      expect(await restoreBackup(await openBackup(file), target.client, { outstandingMax: 64 })).toEqual({
+      expect(await restoreKeys(await openBackup(file), target.client, { outstandingMax: 64 })).toEqual({
         stored: items.size,
         expired: 0,
       })
@@ -438,7 +438,7 @@ test('collections come back as they were, in a cluster with other data, other se
     const expected = await contentsOf(client)
     expect(taken.chains.reduce((sum, { keys }) => sum + keys, 0)).toBe(expected.size)
 
-    const restored = await restoreBackup(await openBackup(file), target.client, { outstandingMax: 64 })
+    const restored = await restoreKeys(await openBackup(file), target.client, { outstandingMax: 64 })
     expect(restored).toEqual({ stored: expected.size, expired: 0 })
     const contents = await contentsOf(target.client)
     expect(contents.get('other')).toMatchObject({ value: 'stays' })
@@ -460,8 +460,8 @@ test('a restore that overwrites keeps a live key whose copy has expired', async 
     for (const key of ['lease', 'plain']) await client.put(key, 'new')
     const backup = await openBackup(file)
     const clock = vi.spyOn(Date, 'now').mockReturnValue(Number(LATER))
-    const restored = await restoreBackup(backup, client, { overwrite: true, outstandingMax: 64 }).finally(
-      () => clock.mockRestore(),
+    const restored = await restoreKeys(backup, client, { overwrite: true, outstandingMax: 64 }).finally(() =>
+      clock.mockRestore(),
     )
     expect(restored).toEqual({ stored: 1, expired: 1 })
     expect((await client.get('lease'))?.text()).toBe('new')
@@ -618,7 +618,7 @@ describe('a stale backup', () => {
 
       const { client, close } = await start(name, name, { chains: 1 })
       onTestFinished(close)
-      const restored = await restoreBackup(await openBackup(file), client, { outstandingMax: 8 })
+      const restored = await restoreKeys(await openBackup(file), client, { outstandingMax: 8 })
       expect(restored.stored).toBe(6)
       const values = await client.getMany(['added', 'changed', 'deleted', 'kept', 'last'].map(key))
       expect(values.map((value) => value?.text())).toEqual(['new', 'new', undefined, 'old', 'new'])

@@ -5,7 +5,7 @@
 import { describe, expect, test } from 'vitest'
 import { createPreciseHistogram, summarizeLatencies } from '../../../../workbench/compare/load/latencies.ts'
 import type { LoadSpec } from '../../../../workbench/compare/load/load-spec.ts'
-import { TimeSliceLoadRunner } from '../../../../workbench/compare/load/slice-load.ts'
+import { SliceLoadRunner } from '../../../../workbench/compare/load/slice-load.ts'
 import type { LoadTarget, SingleRequestLoadOperation } from '../../../../workbench/compare/load/target.ts'
 import { readWriteWorkload, ycsbWorkload } from '../../../../workbench/compare/workload/workloads.ts'
 import { VirtualTimeScheduler } from '../../../../workbench/sim/kernel/scheduler.ts'
@@ -51,7 +51,7 @@ function run(change: Partial<LoadSpec>, store: FakeStore, { clientCount = 1 } = 
     }),
   )
 
-  const load = new TimeSliceLoadRunner(shortLoad(change), targets, { now, after })
+  const load = new SliceLoadRunner(shortLoad(change), targets, { now, after })
   const tick = () => {
     load.issueDue()
     if (Number.isFinite(load.nextDueMs)) after(Math.max(0.001, load.nextDueMs - now()), tick)

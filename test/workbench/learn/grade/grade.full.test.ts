@@ -58,18 +58,18 @@ const EXPECTED_BY_MUTANT: Readonly<
 }
 
 test.each(LABS.flatMap(({ MUTANTS }, i) => MUTANTS.map((name) => [name, i + 1] as const)))(
-  'the mutant %s of lab %i violates the expected properties, and the board replays each violation',
+  'the mutant %s of lab %i violates the expected properties, and the page’s backend replays each violation',
   async (name, lab) => {
     const { violates, points, seeds } = EXPECTED_BY_MUTANT[name] ?? expect.fail(`no expectation for ${name}`)
     const result = await grade(solution(lab, name), seeds)
     expect(violated(result)).toEqual(violates)
     expect(result.points).toEqual(points)
 
-    const board = new LabPageBackend(async () => inProcess(solution(lab, name)))
+    const backend = new LabPageBackend(async () => inProcess(solution(lab, name)))
     for (const { text, detail, steps } of violatedProperties(result)) {
       expect(steps.length, 'a student can follow the run').toBeLessThan(40)
       const moves = steps.slice(1).map(({ move }) => move)
-      const { violations } = (await board.answer({ type: 'replay', moves })) as LabPageState
+      const { violations } = (await backend.answer({ type: 'replay', moves })) as LabPageState
       expect(violations).toContainEqual({ text, detail, step: moves.length })
     }
   },
@@ -127,13 +127,13 @@ describe('faulty submissions', () => {
   })
 })
 
-test('the board makes only possible moves, and goes on after a wrong request', async () => {
-  const board = new LabPageBackend(async () => inProcess(solution(1, null)))
-  await expect(board.answer(null)).rejects.toThrow('the type of a request')
+test('the page’s backend makes only possible moves, and goes on after a wrong request', async () => {
+  const backend = new LabPageBackend(async () => inProcess(solution(1, null)))
+  await expect(backend.answer(null)).rejects.toThrow('the type of a request')
   const put = { type: 'put', at: 'n1', key: 'x' }
   // The replay stops at the wrong move, so its two steps are the initial state and the first put.
   for (const impossibleMove of [null, { ...put, at: 'n2' }, { type: 'deliver', at: 'n3', from: 'n2' }])
-    expect(await board.answer({ type: 'replay', moves: [put, impossibleMove, put] })).toHaveProperty(
+    expect(await backend.answer({ type: 'replay', moves: [put, impossibleMove, put] })).toHaveProperty(
       'steps.length',
       2,
     )

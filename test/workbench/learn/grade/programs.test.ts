@@ -20,9 +20,9 @@ test.each([
   ['prints for ever', 'yes >&2', /lines are left out.*more than a million characters/s],
   ['writes a line without an end', 'cat /dev/zero', /more than a million characters/],
 ])('a program that %s is told so', async (_, text, message) => {
-  const found = await grade(script(text))
-  expect(found).toMatchObject({ points: 0, runs: 1 })
-  expect(formatGrade(found)).toMatch(message)
+  const result = await grade(script(text))
+  expect(result).toMatchObject({ points: 0, runs: 1 })
+  expect(formatGrade(result)).toMatch(message)
 })
 
 test('a program that hangs is told so', async () => {

@@ -7,9 +7,9 @@ export function testSkeleton(name: 'lab-2.py' | 'lab-3.go', seeds?: number): voi
   const grade = (file: string) => gradeFile(file, seeds)
   describe(name, () => {
     test('the skeleton says what is missing', async () => {
-      const found = await grade(`docs/learning/labs/skeletons/replica${name.slice(-3)}`)
-      expect(found.points).toBe(0)
-      expect(violatedProperties(found)).toMatchObject([
+      const result = await grade(`docs/learning/labs/skeletons/replica${name.slice(-3)}`)
+      expect(result.points).toBe(0)
+      expect(violatedProperties(result)).toMatchObject([
         { id: 'runs', detail: expect.stringContaining('your turn') },
       ])
     })

@@ -15,7 +15,7 @@ import {
 import { parseEffectLine, type StudentReplicaEffect } from '../../../../workbench/learn/grade/protocol.ts'
 
 /** The timeout for one event. It is long, for the tests that do not expect a timeout. */
-export const PATIENCE_MS = 120_000
+export const LONG_TIMEOUT_MS = 120_000
 
 /** Runs a module with the grader's line protocol, but in this process. */
 export function inProcess(exports: StudentModuleExports): LoadedSubmission {
@@ -46,7 +46,7 @@ export function handIn(name: string, text: string): string {
 }
 
 /**
- * Returns a student's program: the starter file of that language, with its first half replaced by a solution.
+ * Returns a student's program: the skeleton of that language, with its first half replaced by a solution.
  */
 export function solved(solution: 'lab-2.py' | 'lab-3.go'): string {
   const skeleton = readFileSync(`docs/learning/labs/skeletons/replica${extname(solution)}`, 'utf8')
@@ -57,7 +57,7 @@ export function solved(solution: 'lab-2.py' | 'lab-3.go'): string {
 }
 
 /** Grades a file as the command does, with this many seeds. */
-export async function gradeFile(file: string, seeds?: number, timeoutMs = PATIENCE_MS) {
+export async function gradeFile(file: string, seeds?: number, timeoutMs = LONG_TIMEOUT_MS) {
   const submission = await loadSubmission(file, timeoutMs)
   return (await gradeSubmission(submission, seeds).finally(submission.close)).grade
 }

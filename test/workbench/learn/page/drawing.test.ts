@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest'
 import { framePicture } from '../../../../workbench/learn/page/drawing/frame-picture.ts'
-import { MESSAGE_RADIUS, placeMessages } from '../../../../workbench/learn/page/drawing/labels.ts'
 import { type Box, layOut } from '../../../../workbench/learn/page/drawing/layout.ts'
+import { MESSAGE_RADIUS, placeMessages } from '../../../../workbench/learn/page/drawing/message-placement.ts'
 import {
   type Machine,
   type MachineKind,
@@ -10,7 +10,7 @@ import {
   plainText,
 } from '../../../../workbench/learn/page/drawing/picture.ts'
 import { textWidth, wrapText } from '../../../../workbench/learn/page/drawing/rows.ts'
-import { leaderCrashScene } from '../../../../workbench/learn/page/raft-board/scenes.ts'
+import { leaderCrashSlideshow } from '../../../../workbench/learn/page/raft-board/slideshows.ts'
 
 const machinesWithLongTexts = (kind: MachineKind, count: number): Machine[] =>
   Array.from({ length: count }, (_, i) => ({
@@ -100,8 +100,8 @@ describe('messages', () => {
     const chosen = message(3, { control: { label: '', isOn: true, press: () => {} } })
     const back = message(4, { from: 'server-2', to: 'client-1' })
     const placed = placeMessages({ messages: [message(1), message(2), chosen, back], links: [] }, layout)
-    // `covers` counts the messages that are hidden behind this one.
-    expect(placed.map(({ message, covers }) => [message.id, covers])).toEqual([
+    // `coveredCount` counts the messages that are hidden behind this one.
+    expect(placed.map(({ message, coveredCount }) => [message.id, coveredCount])).toEqual([
       [1, 1],
       [3, 0],
       [4, 0],
@@ -122,11 +122,11 @@ describe('messages', () => {
 })
 
 test('the timers of Raft’s followers run down while their leader is dead', () => {
-  const silence = leaderCrashScene().find(({ caption }) => caption.includes('heartbeats stop'))
-  if (silence === undefined) throw new Error('the story has changed')
+  const leaderlessFrame = leaderCrashSlideshow().find(({ caption }) => caption.includes('heartbeats stop'))
+  if (leaderlessFrame === undefined) throw new Error('the slideshow has changed')
   // The first server's timeout is 15 ticks. `played` is the share of the frame's animation that has run.
   const ticksLeft = (played?: number) =>
-    Math.round(15 * (framePicture(silence, played).machines[0]?.timer ?? 0))
+    Math.round(15 * (framePicture(leaderlessFrame, played).machines[0]?.timer ?? 0))
   expect(ticksLeft(0)).toBe(15)
   expect(ticksLeft(0.5)).toBe(8)
   expect(ticksLeft()).toBe(1)

@@ -5,7 +5,7 @@ import { pagesFromDisk } from './open-page.ts'
 const { open } = pagesFromDisk()
 
 test('the first screen plays by itself, and leads to the board', async () => {
-  const page = await open({ hash: '', calm: false })
+  const page = await open({ hash: '', reducedMotion: false })
   await page.waitForSelector('.opening .letter.is-write')
   await page.waitForSelector('.opening .letter.is-query')
   await page.getByRole('link', { name: 'The board' }).first().click()

@@ -6,8 +6,8 @@ export const SCREENS = [
   { width: 390, height: 844, textPx: 10, lecture: false },
 ]
 
-/** A browser script that returns the problems of the current screen: of its layout, and too many controls. */
-const FLAWS = `({ textPx, lecture }) => {
+/** A browser script that returns the flaws of the current screen: of its layout, and too many controls. */
+const FIND_FLAWS = `({ textPx, lecture }) => {
   const all = (selector) => [...document.querySelectorAll(selector)].filter((each) => box(each).width > 0)
   const box = (each) => each.getBoundingClientRect()
   const meet = (a, b) => a.left < b.right - 1 && b.left < a.right - 1 && a.top < b.bottom - 1 && b.top < a.bottom - 1
@@ -38,15 +38,15 @@ const FLAWS = `({ textPx, lecture }) => {
   return flaws
 }`
 
-/** A browser script that opens one slide of the guide, and goes through all its steps (stops). */
-const WALK = `async (address, screen) => {
+/** A browser script that opens one slide of the guide, and goes through all its stops. */
+const FIND_FLAWS_AT_EACH_STOP = `async (address, screen) => {
   const frame = () => new Promise((resolve) => requestAnimationFrame(() => setTimeout(resolve)))
   dispatchEvent(new HashChangeEvent('hashchange', { newURL: new URL('#' + address, location).href }))
   const flaws = []
   for (let stop = 1; ; stop++) {
     do await frame()
     while (window.catenary.player.loading || document.querySelector('[aria-busy=true]') !== null)
-    flaws.push(...(${FLAWS})(screen).map((flaw) => address + '/' + stop + ': ' + flaw))
+    flaws.push(...(${FIND_FLAWS})(screen).map((flaw) => address + '/' + stop + ': ' + flaw))
     const next = document.querySelector('.next')
     if (next === null || next.disabled || next.textContent.includes(':')) return flaws
     next.click()
@@ -62,6 +62,10 @@ export async function flawsAt(
   await page.evaluate(`window.catenary.set({ lecture: ${screen.lecture}, details: false })`)
   const flaws: string[] = []
   for (const address of addresses)
-    flaws.push(...(await page.evaluate<string[]>(`(${WALK})('${address}', ${JSON.stringify(screen)})`)))
+    flaws.push(
+      ...(await page.evaluate<string[]>(
+        `(${FIND_FLAWS_AT_EACH_STOP})('${address}', ${JSON.stringify(screen)})`,
+      )),
+    )
   return flaws
 }

@@ -8,7 +8,7 @@ const PAGE_FILE = join(import.meta.dirname, '../../../../dist/page/index.html')
 const ADDRESS = pathToFileURL(PAGE_FILE).href
 const READY = "performance.getEntriesByName('interactive').length > 0 && !window.catenary.player.loading"
 
-export interface Shape {
+export interface PageOptions {
   readonly hash?: string
   readonly width?: number
   readonly height?: number
@@ -16,12 +16,12 @@ export interface Shape {
   /**
    * True turns off animations, as most tests do. A click then need not wait for an element to stop moving.
    */
-  readonly calm?: boolean
+  readonly reducedMotion?: boolean
   /** Whether the reader has asked for all details and controls. */
   readonly details?: boolean
 }
 
-interface Opened {
+interface OpenedPage {
   readonly page: Page
   readonly errors: string[]
   readonly requests: string[]
@@ -33,8 +33,8 @@ interface Opened {
  */
 export function pagesFromDisk() {
   let browser: Browser | null = null
-  let visited: Opened | null = null
-  const opened: Opened[] = []
+  let sharedPage: OpenedPage | null = null
+  const opened: OpenedPage[] = []
   beforeAll(async () => {
     browser = await startBrowser()
   })
@@ -42,22 +42,22 @@ export function pagesFromDisk() {
   afterEach(async () => {
     const pages = opened.splice(0)
     await Promise.all(pages.map(({ page }) => page.context().close()))
-    for (const { errors, requests } of visited === null ? pages : [...pages, visited])
+    for (const { errors, requests } of sharedPage === null ? pages : [...pages, sharedPage])
       expect({ errors, requests }).toEqual({ errors: [], requests: [] })
   })
-  const openAnew = async ({
+  const openNewPage = async ({
     hash = '#board',
     width = 1280,
     height = 800,
     dark = false,
-    calm = true,
+    reducedMotion = true,
     details = false,
-  }: Shape) => {
+  }: PageOptions) => {
     if (browser === null) throw new Error('the browser is not there yet')
     const context = await browser.newContext({
       viewport: { width, height },
       colorScheme: dark ? 'dark' : 'light',
-      reducedMotion: calm ? 'reduce' : 'no-preference',
+      reducedMotion: reducedMotion ? 'reduce' : 'no-preference',
     })
     const page = await context.newPage()
     page.setDefaultTimeout(120_000)
@@ -78,8 +78,8 @@ export function pagesFromDisk() {
   }
   return {
     /** Opens a new page, which is closed after the test. */
-    open: async (shape: Shape = {}): Promise<Page> => {
-      const found = await openAnew(shape)
+    open: async (options: PageOptions = {}): Promise<Page> => {
+      const found = await openNewPage(options)
       opened.push(found)
       return found.page
     },
@@ -88,15 +88,15 @@ export function pagesFromDisk() {
      * visitor.
      */
     goTo: async (hash: string, { details = false } = {}): Promise<Page> => {
-      visited ??= await openAnew({ hash: '#1' })
-      await visited.page.evaluate(`new Promise((resolve) => {
+      sharedPage ??= await openNewPage({ hash: '#1' })
+      await sharedPage.page.evaluate(`new Promise((resolve) => {
         window.catenary.set({ details: ${details}, lecture: false })
         history.replaceState(null, '', '#elsewhere')
         addEventListener('hashchange', () => resolve(), { once: true })
         location.hash = ${JSON.stringify(hash)}
       })`)
-      await ready(visited.page)
-      return visited.page
+      await ready(sharedPage.page)
+      return sharedPage.page
     },
   }
 }

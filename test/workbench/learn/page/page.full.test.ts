@@ -76,7 +76,7 @@ async function sendCasAndBoundedRead(page: Page): Promise<void> {
 
 describe('controls', () => {
   test('each can be clicked, and has a name', async () => {
-    const page = await open({ calm: false })
+    const page = await open({ reducedMotion: false })
     await page.getByRole('button', { name: 'Write B' }).click()
     await page.getByRole('button', { name: 'Details' }).click()
     await page.getByRole('button', { name: 'pause', exact: true }).click()
@@ -204,7 +204,7 @@ describe('a share link', () => {
     await act(page, { type: 'client', client: 'client-2', op: { type: 'get', key: 'x', at: 'n1' } })
     await page.getByRole('button', { name: 'reconfiguration' }).click()
     await page.waitForFunction(
-      "window.catenary.player.history.marks.some(({ kind }) => kind === 'reconfiguration')",
+      "window.catenary.player.timeline.marks.some(({ kind }) => kind === 'reconfiguration')",
     )
 
     await page.getByRole('button', { name: 'Share' }).click()

@@ -1,7 +1,7 @@
 /**
  * Tests two figures in a browser: histories whose operations are draggable bars (chapter 14), and races,
  * which simulate protocols side by side (chapter 15). An address is `chapter/scenario/stop`, and a stop is a
- * pause with a caption.
+ * pause with a sentence.
  */
 import type { Page } from 'playwright-core'
 import { expect, test } from 'vitest'

@@ -6,7 +6,7 @@ import { pagesFromDisk, press } from './open-page.ts'
 const { open } = pagesFromDisk()
 
 const sentenceOf = async (page: Page) => (await page.locator('.sentence').textContent()) ?? ''
-const count = (page: Page, server: RegExp) => page.getByRole('group', { name: server }).count()
+const countServers = (page: Page, server: RegExp) => page.getByRole('group', { name: server }).countServers()
 
 async function stepUntil(page: Page, holds: () => Promise<boolean>): Promise<void> {
   for (let steps = 0; !(await holds()); steps++) {
@@ -35,7 +35,7 @@ test('a command is committed, and outlives its leader', async () => {
 })
 
 test('with motion, the servers run by themselves', async () => {
-  const page = await open({ hash: '#12/live', calm: false })
+  const page = await open({ hash: '#12/live', reducedMotion: false })
   await press(page, 'Submit a command')
   await page.getByText('has committed 2 of 2').waitFor()
 })
@@ -46,7 +46,7 @@ test('two servers lead at once', async () => {
   await press(page, 'choose S2', 'Let its timer run out')
   expect(await sentenceOf(page)).not.toContain('Solved')
   await untilSentence(page, /^Solved/)
-  expect(await count(page, /, leader,/)).toBe(2)
+  expect(await countServers(page, /, leader,/)).toBe(2)
 })
 
 test('an entry on a majority is lost, unless an entry of the leader’s own term follows it', async () => {
@@ -58,7 +58,7 @@ test('an entry on a majority is lost, unless an entry of the leader’s own term
   await stepUntil(page, async () => (await logOf(page, 'S3')) === '1 2')
   await press(page, 'choose S1', 'Stop S1', 'choose S5', 'Start S5')
   await press(page, 'choose S5', 'Let its timer run out', 'Step', 'Step')
-  expect(await count(page, /S5, candidate/)).toBe(1)
+  expect(await countServers(page, /S5, candidate/)).toBe(1)
   await press(page, 'choose S5', 'Let its timer run out')
   await untilSentence(page, /^Solved/)
   expect(await logOf(page, 'S3')).toBe('1 3 5')

@@ -1,4 +1,4 @@
-/** Every step (stop) of the teaching page's guide must fit on a lecture hall's screen, and on a phone. */
+/** Every stop of the teaching page's guide must fit on a lecture hall's screen, and on a phone. */
 import { expect, test } from 'vitest'
 import { CHAPTERS } from '../../../../workbench/learn/page/chapters/chapters.ts'
 import { chapterSlides, formatGuideUrlFragment } from '../../../../workbench/learn/page/chapters/position.ts'

@@ -11,7 +11,7 @@ import {
 } from '../../../../workbench/protocols/abd/core/state.ts'
 import { step } from '../../../../workbench/protocols/abd/core/step.ts'
 import { decodeAbdMessage, encodeAbdMessage } from '../../../../workbench/protocols/abd/wire.ts'
-import { RegisterStore } from '../../../../workbench/protocols/leaderless/registers.ts'
+import { RegisterStore } from '../../../../workbench/protocols/leaderless/register-store.ts'
 import { bytesOf, Stage } from '../leaderless/stage.ts'
 
 export const [A, B, C, D, E] = [0, 1, 2, 3, 4] as const

@@ -18,7 +18,7 @@ import type { HermesMessage } from '../../../../workbench/protocols/hermes/core/
 import { createHermesState, type HermesState } from '../../../../workbench/protocols/hermes/core/state.ts'
 import { type HermesEvent, step } from '../../../../workbench/protocols/hermes/core/step.ts'
 import { HERMES_CODEC } from '../../../../workbench/protocols/hermes/wire.ts'
-import { RegisterStore } from '../../../../workbench/protocols/leaderless/registers.ts'
+import { RegisterStore } from '../../../../workbench/protocols/leaderless/register-store.ts'
 import type { KvInput } from '../../../../workbench/sim/checker/operations.ts'
 import { bytesOf, type Parcel, Stage } from '../leaderless/stage.ts'
 

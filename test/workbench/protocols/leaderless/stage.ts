@@ -10,7 +10,7 @@ import { ERRORS } from '../../../../protocol/errors.ts'
 import { asRequestId, type RequestId } from '../../../../protocol/ids.ts'
 import { checkLinearizability } from '../../../../workbench/sim/checker/check.ts'
 import type { KvInput, KvOutput } from '../../../../workbench/sim/checker/operations.ts'
-import { eventsToOperations, HistoryRecorder } from '../../../../workbench/sim/client/history.ts'
+import { eventsToOperations, HistoryRecorder } from '../../../../workbench/sim/client/history-recorder.ts'
 
 /** Scenarios by title. Each one throws if its history is not linearizable. */
 export type Stories = Readonly<Record<string, () => Promise<void>>>

@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest'
 import { checkLinearizability } from '../../../../workbench/sim/checker/check.ts'
 import { HistoryError } from '../../../../workbench/sim/checker/formats/history.ts'
-import { parseHistoryInAnyFormat } from '../../../../workbench/sim/checker/formats/read-history.ts'
+import { parseHistoryInAnyFormat } from '../../../../workbench/sim/checker/formats/parse-history.ts'
 
 const HEADER = '{"format":"catenary-history","version":1,"model":"key-value"}'
 const PUT = '{"type":"invoke","op":0,"process":"a","time":1,"input":{"f":"put","key":"k","value":"v"}}'

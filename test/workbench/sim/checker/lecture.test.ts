@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs'
 import { describe, expect, test } from 'vitest'
 import { checkLinearizability } from '../../../../workbench/sim/checker/check.ts'
-import { parseHistoryInAnyFormat } from '../../../../workbench/sim/checker/formats/read-history.ts'
+import { parseHistoryInAnyFormat } from '../../../../workbench/sim/checker/formats/parse-history.ts'
 
 function checkExample(name: string) {
   const text = readFileSync(new URL(`../../../../docs/examples/${name}.ndjson`, import.meta.url), 'utf8')

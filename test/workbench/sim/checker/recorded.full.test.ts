@@ -7,7 +7,7 @@ import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, test } from 'vitest'
 import { checkLinearizability } from '../../../../workbench/sim/checker/check.ts'
-import { parseHistoryInAnyFormat } from '../../../../workbench/sim/checker/formats/read-history.ts'
+import { parseHistoryInAnyFormat } from '../../../../workbench/sim/checker/formats/parse-history.ts'
 
 const FOLDER = process.env['CATENARY_TEST_HISTORIES'] ?? ''
 const LINEARIZABLE_ETCD = ['002', '005', '007', '018', '025', '031', '038', '045', '048', '049']

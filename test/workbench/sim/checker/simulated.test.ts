@@ -2,7 +2,7 @@
 import { beforeAll, expect, test } from 'vitest'
 import { checkLinearizability } from '../../../../workbench/sim/checker/check.ts'
 import type { HistoryOperation, KvInput, KvOutput } from '../../../../workbench/sim/checker/operations.ts'
-import { eventsToOperations } from '../../../../workbench/sim/client/history.ts'
+import { eventsToOperations } from '../../../../workbench/sim/client/history-recorder.ts'
 import { simulate } from '../../../../workbench/sim/simulate.ts'
 
 let history: readonly HistoryOperation<KvInput, KvOutput>[]

@@ -10,7 +10,7 @@ import {
   applyToZnodeModel,
   INITIAL_MODEL_ZNODE_TREE,
   type ModelZnodeTree,
-  modelOutcomeMatchesResponse,
+  modelOutcomeMatchesAnswer,
 } from '../../../../workbench/sim/checker/znodes/tree.ts'
 import { historyOf, op } from './histories.ts'
 
@@ -285,7 +285,7 @@ test('the histories of a correct ensemble are accepted, with lagging replicas an
 
 test('the model accepts an error that it does not simulate, such as NO_AUTH', () => {
   expect(
-    modelOutcomeMatchesResponse(
+    modelOutcomeMatchesAnswer(
       applyToZnodeModel(INITIAL_MODEL_ZNODE_TREE, create('/a')),
       failed(3, 'NO_AUTH'),
     ),

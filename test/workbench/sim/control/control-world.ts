@@ -3,7 +3,7 @@ import type { ClusterOptions, ReplicaReport, ServerRegistration } from '../../..
 import { asIncarnation, asServerId, type Incarnation } from '../../../../protocol/ids.ts'
 import type { DataServerForMembership } from '../../../../server/data/membership/membership-options.ts'
 import type { SimProcessAndNetwork } from '../../../../workbench/sim/control/session-environment.ts'
-import { SimChainManager } from '../../../../workbench/sim/control/sim-manager.ts'
+import { SimManager } from '../../../../workbench/sim/control/sim-manager.ts'
 import { SimMembershipAgent } from '../../../../workbench/sim/control/sim-membership.ts'
 import type { SimProcess } from '../../../../workbench/sim/kernel/process.ts'
 import { CLUSTER } from '../../../support/cluster-options.ts'
@@ -29,7 +29,7 @@ export class ControlWorld extends Ensemble {
     const process = this.addProcess(name)
     const start = () => {
       process.start(() => {
-        started.manager = new SimChainManager(
+        started.manager = new SimManager(
           { process, network: this.network },
           {
             coordinators: this.members,
@@ -40,7 +40,7 @@ export class ControlWorld extends Ensemble {
         )
       })
     }
-    const started = { process, start } as { process: SimProcess; start(): void; manager: SimChainManager }
+    const started = { process, start } as { process: SimProcess; start(): void; manager: SimManager }
     start()
     return started
   }
@@ -65,7 +65,7 @@ export class ControlWorld extends Ensemble {
 export interface ManagerProcess {
   readonly process: SimProcess
   /** The manager of the running incarnation, or of the last one if the process is down. */
-  readonly manager: SimChainManager
+  readonly manager: SimManager
   start(): void
 }
 

@@ -13,9 +13,9 @@
  */
 import { expect } from 'vitest'
 import type { KvInput } from '../../../../workbench/sim/checker/operations.ts'
-import { eventsToOperations } from '../../../../workbench/sim/client/history.ts'
+import { eventsToOperations } from '../../../../workbench/sim/client/history-recorder.ts'
 import { SimCluster } from '../../../../workbench/sim/cluster.ts'
-import { createFaultInjectorClusterAccess } from '../../../../workbench/sim/cluster-faults.ts'
+import { createClusterFaults } from '../../../../workbench/sim/cluster-faults.ts'
 import { FAULT_FREE_ENVIRONMENT, type SimClusterShape } from '../../../../workbench/sim/cluster-shape.ts'
 import { Nemesis } from '../../../../workbench/sim/faults/nemesis.ts'
 import type { Fault } from '../../../../workbench/sim/faults/plan.ts'
@@ -81,7 +81,7 @@ export class Bench {
       environment: FAULT_FREE_ENVIRONMENT,
       actions: [],
     }
-    this.#nemesis = new Nemesis(createFaultInjectorClusterAccess(cluster), plan)
+    this.#nemesis = new Nemesis(createClusterFaults(cluster), plan)
     const { chains } = cluster.observer
     const onConfig = chains.onConfig.bind(chains)
     chains.onConfig = (before, config) => {
@@ -94,7 +94,7 @@ export class Bench {
 
   /** The server that has this position now, as the target of a fault. */
   at(role: Position): { readonly role: 'process'; readonly name: string } {
-    const name = resolveFaultTarget(createFaultInjectorClusterAccess(this.cluster), { role, chain: 'c0' })
+    const name = resolveFaultTarget(createClusterFaults(this.cluster), { role, chain: 'c0' })
     return { role: 'process', name: name ?? expect.fail(`the chain has no ${role}`) }
   }
 

@@ -11,7 +11,7 @@ import { slotOfKey } from '../../../../protocol/slots.ts'
 import { leasePath } from '../../../../runtime/cluster-znodes.ts'
 import { SimClient } from '../../../../workbench/sim/client/sim-client.ts'
 import { SimCluster, type SimClusterOptions } from '../../../../workbench/sim/cluster.ts'
-import { createFaultInjectorClusterAccess } from '../../../../workbench/sim/cluster-faults.ts'
+import { createClusterFaults } from '../../../../workbench/sim/cluster-faults.ts'
 import { FAULT_FREE_ENVIRONMENT, type SimClusterShape } from '../../../../workbench/sim/cluster-shape.ts'
 import { Nemesis } from '../../../../workbench/sim/faults/nemesis.ts'
 import type { Fault } from '../../../../workbench/sim/faults/plan.ts'
@@ -49,7 +49,7 @@ async function begin(shape: Partial<SimClusterShape> = {}, options: Pick<SimClus
     environment: FAULT_FREE_ENVIRONMENT,
     actions: [],
   }
-  const nemesis = new Nemesis(createFaultInjectorClusterAccess(cluster), plan)
+  const nemesis = new Nemesis(createClusterFaults(cluster), plan)
   const serving = () =>
     (cluster.config('c0')?.members ?? []).flatMap((one) => (one.serving ? one.server : [])).join(' ')
   return {

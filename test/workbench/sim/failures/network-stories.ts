@@ -8,7 +8,7 @@ import type { Failure, ReadResult, WriteResult } from '../../../../protocol/comm
 import { asChainId, asKey, asMillis } from '../../../../protocol/ids.ts'
 import { whyServerNotReady } from '../../../../server/data/status/readiness.ts'
 import { SimCluster } from '../../../../workbench/sim/cluster.ts'
-import { createFaultInjectorClusterAccess } from '../../../../workbench/sim/cluster-faults.ts'
+import { createClusterFaults } from '../../../../workbench/sim/cluster-faults.ts'
 import { findRaftLeader } from '../../../../workbench/sim/faults/targets.ts'
 import { checkKvClientHistory, stopClientsAndRunFinalChecks } from '../../../../workbench/sim/finish.ts'
 import { Rng } from '../../../../workbench/sim/kernel/rng.ts'
@@ -112,7 +112,7 @@ export const NETWORK_STORIES = {
 
   async 'the others stay ready when the head vanishes together with the leader of the coordinators'() {
     const { cluster, head, middle, tail, spare } = await begin(2)
-    const leader = findRaftLeader(createFaultInjectorClusterAccess(cluster).view)
+    const leader = findRaftLeader(createClusterFaults(cluster).view)
     assert.ok(leader !== null)
     cutBetween(cluster, [head, { name: leader }], [...cluster.servers, ...cluster.coordinators])
     await mustStayReady(cluster, [middle, tail, spare], 15)

@@ -25,7 +25,7 @@ const TIMEOUT_TICKS = { withoutRetries: 15, withRetries: 2 } as const
 export interface StoreProtocolDriver {
   /** Writes the handshake. Operations follow after the driver has called `DriverConnection.ready`. */
   begin(): void
-  /** Writes a request. Call numbers are consecutive. */
+  /** Writes a request. `call` numbers the operations of a connection consecutively. */
   request(call: number, operation: SingleRequestLoadOperation): void
   /**
    * Parses the message that begins at offset `at`.
@@ -77,11 +77,11 @@ export class ThirdPartyStoreConnection implements DriverConnection {
   readonly out = new ByteQueue()
   /** Why the connection was last lost, or null if it never was. */
   lastError: string | null = null
-  readonly #driverOf: (connection: DriverConnection) => StoreProtocolDriver
+  readonly #createDriver: (connection: DriverConnection) => StoreProtocolDriver
   readonly #via: string | undefined
   readonly #timeoutTicks: number
   readonly #ticker = setInterval(() => this.#onTick(), TICK_MS).unref()
-  readonly #waiting = new Map<number, PendingRequest>()
+  readonly #pending = new Map<number, PendingRequest>()
   #socket: Socket | null = null
   #driver: StoreProtocolDriver | null = null
   /** The beginning of a message whose end has not arrived yet. */
@@ -101,32 +101,32 @@ export class ThirdPartyStoreConnection implements DriverConnection {
   constructor(
     endpoint: string,
     { retries, via }: { readonly retries: boolean; readonly via?: string | undefined },
-    driverOf: (connection: DriverConnection) => StoreProtocolDriver,
+    createDriver: (connection: DriverConnection) => StoreProtocolDriver,
   ) {
     this.endpoint = endpoint
     this.#via = via
     this.#timeoutTicks = retries ? TIMEOUT_TICKS.withRetries : TIMEOUT_TICKS.withoutRetries
-    this.#driverOf = driverOf
+    this.#createDriver = createDriver
     this.#connect()
   }
 
-  get isOpen(): boolean {
+  get isReady(): boolean {
     return this.#isReady
   }
 
-  get pending(): number {
-    return this.#waiting.size
+  get pendingCount(): number {
+    return this.#pending.size
   }
 
   /** Whether something will be sent at the end of this event-loop iteration. */
-  get isCollecting(): boolean {
+  get hasUnsentBytes(): boolean {
     return this.out.length > 0
   }
 
-  /** Submits an operation. Call it only while the connection is open. */
+  /** Submits an operation. Call it only while the connection is ready. */
   submit(operation: SingleRequestLoadOperation, done: LoadOperationCallback): void {
     const call = this.#nextCall++
-    this.#waiting.set(call, { operation, done, beganTick: this.#tick })
+    this.#pending.set(call, { operation, done, beganTick: this.#tick })
     this.#driver?.request(call, operation)
     this.flushSoon()
   }
@@ -142,10 +142,10 @@ export class ThirdPartyStoreConnection implements DriverConnection {
   }
 
   answer(call: number, error: string | null): void {
-    const waiting = this.#waiting.get(call)
-    if (waiting === undefined) return
-    this.#waiting.delete(call)
-    waiting.done(error)
+    const request = this.#pending.get(call)
+    if (request === undefined) return
+    this.#pending.delete(call)
+    request.done(error)
   }
 
   answerOldest(error: string | null): void {
@@ -154,7 +154,7 @@ export class ThirdPartyStoreConnection implements DriverConnection {
   }
 
   operationOf(call: number): SingleRequestLoadOperation | undefined {
-    return this.#waiting.get(call)?.operation
+    return this.#pending.get(call)?.operation
   }
 
   /**
@@ -179,7 +179,7 @@ export class ThirdPartyStoreConnection implements DriverConnection {
       this.#via === undefined
         ? connect({ ...address, noDelay: true })
         : connect(relaySocketPath(this.#via, address.port))
-    const driver = this.#driverOf(this)
+    const driver = this.#createDriver(this)
     this.#socket = socket
     this.#driver = driver
     this.#partialMessage.drop()
@@ -215,7 +215,7 @@ export class ThirdPartyStoreConnection implements DriverConnection {
     const overdueTick = this.#tick - this.#timeoutTicks
     if (!this.#isReady && this.#connectedTick < overdueTick)
       this.#dropConnection(this.#socket, 'no greeting in time')
-    for (const [call, { beganTick }] of this.#waiting) {
+    for (const [call, { beganTick }] of this.#pending) {
       if (beganTick > overdueTick) break
       if (this.#driver?.cancel === undefined) return this.#dropConnection(this.#socket, 'no answer in time')
       this.#driver.cancel(call)
@@ -225,18 +225,18 @@ export class ThirdPartyStoreConnection implements DriverConnection {
     this.flushSoon()
   }
 
-  #dropConnection(socket: Socket | null, why: string): void {
+  #dropConnection(socket: Socket | null, reason: string): void {
     if (socket === null || this.#socket !== socket) return
     this.#isReady = false
     this.#driver = null
     this.#socket = null
-    this.lastError = why
+    this.lastError = reason
     this.#oldestCall = this.#nextCall
     this.out.drop()
     socket.destroy()
     if (!this.#isClosed) setTimeout(() => this.#connect(), RECONNECT_MS).unref()
-    const waiting = [...this.#waiting.values()]
-    this.#waiting.clear()
-    for (const { done } of waiting) done(`${this.endpoint}: ${why}`)
+    const requests = [...this.#pending.values()]
+    this.#pending.clear()
+    for (const { done } of requests) done(`${this.endpoint}: ${reason}`)
   }
 }

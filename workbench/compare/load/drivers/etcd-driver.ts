@@ -56,9 +56,9 @@ export class EtcdDriver implements StoreProtocolDriver {
   /** The ids of the HTTP/2 streams on which a response has begun to arrive. */
   readonly #answered = new Set<number>()
   #unsent: UnsentRequest[] = []
-  #window = HTTP2_WINDOW_BYTES_DEFAULT
-  #streamWindow = HTTP2_WINDOW_BYTES_DEFAULT
-  #frameBytes = HTTP2_MAX_FRAME_BYTES_DEFAULT
+  #connectionWindow = HTTP2_WINDOW_BYTES_DEFAULT
+  #initialStreamWindow = HTTP2_WINDOW_BYTES_DEFAULT
+  #frameBytesMax = HTTP2_MAX_FRAME_BYTES_DEFAULT
   #receivedBytes = 0
 
   constructor(
@@ -86,7 +86,7 @@ export class EtcdDriver implements StoreProtocolDriver {
       streamId,
       headers,
     )
-    this.#unsent.push({ streamId, bytes: this.#encode(operation), window: this.#streamWindow })
+    this.#unsent.push({ streamId, bytes: this.#encode(operation), window: this.#initialStreamWindow })
     this.#send()
   }
 
@@ -158,7 +158,12 @@ export class EtcdDriver implements StoreProtocolDriver {
 
   #sendDataFrames(request: UnsentRequest): void {
     while (request.bytes.length > 0) {
-      const bytes = Math.min(request.bytes.length, this.#window, request.window, this.#frameBytes)
+      const bytes = Math.min(
+        request.bytes.length,
+        this.#connectionWindow,
+        request.window,
+        this.#frameBytesMax,
+      )
       if (bytes <= 0) return
       const flags = bytes === request.bytes.length ? HTTP2_FRAME_FLAGS.endStream : 0
       writeHttp2Frame(
@@ -170,7 +175,7 @@ export class EtcdDriver implements StoreProtocolDriver {
       )
       request.bytes = request.bytes.subarray(bytes)
       request.window -= bytes
-      this.#window -= bytes
+      this.#connectionWindow -= bytes
     }
   }
 
@@ -179,10 +184,10 @@ export class EtcdDriver implements StoreProtocolDriver {
       case HTTP2_FRAME_TYPES.data:
         this.#answered.add(streamId)
         this.#onReceived(payload.length)
-        if ((flags & HTTP2_FRAME_FLAGS.endStream) !== 0) this.#onEnd(streamId)
+        if ((flags & HTTP2_FRAME_FLAGS.endStream) !== 0) this.#onStreamEnd(streamId)
         return
       case HTTP2_FRAME_TYPES.headers:
-        if ((flags & HTTP2_FRAME_FLAGS.endStream) !== 0) this.#onEnd(streamId)
+        if ((flags & HTTP2_FRAME_FLAGS.endStream) !== 0) this.#onStreamEnd(streamId)
         return
       case HTTP2_FRAME_TYPES.resetStream:
         return this.#connection.answer(
@@ -199,7 +204,7 @@ export class EtcdDriver implements StoreProtocolDriver {
       case HTTP2_FRAME_TYPES.goAway:
         throw new StoreProtocolError('the server is going away')
       case HTTP2_FRAME_TYPES.windowUpdate:
-        return this.#onWindow(streamId, payload.readUInt32BE())
+        return this.#onWindowUpdate(streamId, payload.readUInt32BE())
       default:
         return // unknown frame types must be ignored (RFC 9113 §5.5)
     }
@@ -213,20 +218,20 @@ export class EtcdDriver implements StoreProtocolDriver {
     this.#connection.flushSoon()
   }
 
-  #onEnd(streamId: number): void {
+  #onStreamEnd(streamId: number): void {
     const isAnswered = this.#answered.delete(streamId)
     this.#connection.answer(callOf(streamId), isAnswered ? null : `${this.#authority} refused: see its log`)
   }
 
   #onSettings(settings: Buffer): void {
     for (let at = 0; at + SETTING_BYTES <= settings.length; at += SETTING_BYTES) {
-      const name = settings.readUInt16BE(at)
+      const id = settings.readUInt16BE(at)
       const value = settings.readUInt32BE(at + 2)
-      if (name === HTTP2_SETTING_IDS.maxFrame) this.#frameBytes = value
-      if (name !== HTTP2_SETTING_IDS.initialWindow) continue
+      if (id === HTTP2_SETTING_IDS.maxFrame) this.#frameBytesMax = value
+      if (id !== HTTP2_SETTING_IDS.initialWindow) continue
       // A new initial window size also applies to streams that are already open (RFC 9113 §6.9.2).
-      for (const request of this.#unsent) request.window += value - this.#streamWindow
-      this.#streamWindow = value
+      for (const request of this.#unsent) request.window += value - this.#initialStreamWindow
+      this.#initialStreamWindow = value
     }
     writeHttp2Frame(
       this.#connection.out,
@@ -239,8 +244,8 @@ export class EtcdDriver implements StoreProtocolDriver {
     this.#send()
   }
 
-  #onWindow(streamId: number, bytes: number): void {
-    if (streamId === 0) this.#window += bytes
+  #onWindowUpdate(streamId: number, bytes: number): void {
+    if (streamId === 0) this.#connectionWindow += bytes
     for (const request of this.#unsent) if (request.streamId === streamId) request.window += bytes
     this.#send()
   }

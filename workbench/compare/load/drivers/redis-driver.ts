@@ -20,9 +20,9 @@ const WAIT_TIMEOUT_MS = 5000
 export class RedisDriver implements StoreProtocolDriver {
   readonly #connection: DriverConnection
   readonly #greeting: string
-  readonly #replicas: number
+  readonly #requiredReplicas: number
   /** How many writes each WAITAOF that is under way confirms, the oldest first. */
-  readonly #batches: number[] = []
+  readonly #writesPerWaitAof: number[] = []
   /** The writes that no WAITAOF follows yet. */
   #unconfirmed = 0
   #isGreeted = false
@@ -35,11 +35,11 @@ export class RedisDriver implements StoreProtocolDriver {
   constructor(connection: DriverConnection, replicas: number, greeting: 'PING' | 'READONLY' = 'PING') {
     this.#connection = connection
     this.#greeting = greeting
-    this.#replicas = replicas
+    this.#requiredReplicas = replicas
   }
 
   begin(): void {
-    this.#connection.out.text(command(this.#greeting))
+    this.#connection.out.text(encodeCommand(this.#greeting))
   }
 
   request(_: number, operation: SingleRequestLoadOperation): void {
@@ -49,7 +49,7 @@ export class RedisDriver implements StoreProtocolDriver {
     out.text(`*3\r\n$3\r\nSET\r\n$${key.length}\r\n${key}\r\n$${operation.value.length}\r\n`)
     out.put(operation.value)
     out.text('\r\n')
-    if (this.#replicas > 0) this.#unconfirmed++
+    if (this.#requiredReplicas > 0) this.#unconfirmed++
   }
 
   /**
@@ -59,9 +59,9 @@ export class RedisDriver implements StoreProtocolDriver {
    */
   onFlush(): void {
     if (this.#unconfirmed === 0) return
-    const limits = [String(this.#replicas), String(WAIT_TIMEOUT_MS)]
-    this.#connection.out.text(command('WAIT', ...limits) + command('WAITAOF', '1', ...limits))
-    this.#batches.push(this.#unconfirmed)
+    const limits = [String(this.#requiredReplicas), String(WAIT_TIMEOUT_MS)]
+    this.#connection.out.text(encodeCommand('WAIT', ...limits) + encodeCommand('WAITAOF', '1', ...limits))
+    this.#writesPerWaitAof.push(this.#unconfirmed)
     this.#unconfirmed = 0
   }
 
@@ -73,18 +73,18 @@ export class RedisDriver implements StoreProtocolDriver {
     const next = lineEnd + CRLF_BYTES
     switch (String.fromCharCode(bytes[at] ?? 0)) {
       case '+':
-        this.#onSimple()
+        this.#onSimpleString()
         return next
       case '-':
         // Reconnect if the greeting failed, or if this connection sends WAITAOF after its SETs. In that case,
         // later replies could no longer be matched to their commands.
-        if (!this.#isGreeted || this.#replicas > 0) throw new StoreProtocolError(line)
+        if (!this.#isGreeted || this.#requiredReplicas > 0) throw new StoreProtocolError(line)
         this.#connection.answerOldest(line)
         return next
       case ':': // the reply to WAIT decides nothing
         return next
       case '*':
-        return this.#takeSynced(bytes, next)
+        return this.#takeWaitAofReply(bytes, next)
       case '$': {
         const end = line === NULL_BULK_LENGTH ? next : next + Number(line) + CRLF_BYTES
         if (end > bytes.length) return INCOMPLETE
@@ -101,7 +101,7 @@ export class RedisDriver implements StoreProtocolDriver {
   /**
    * Parses the two numbers with which WAITAOF answers: whether the master has synced, and how many replicas.
    */
-  #takeSynced(bytes: Buffer, at: number): number {
+  #takeWaitAofReply(bytes: Buffer, at: number): number {
     const firstNewline = bytes.indexOf(LF, at)
     if (firstNewline < 0) return INCOMPLETE
     const secondLineAt = firstNewline + 1
@@ -111,11 +111,11 @@ export class RedisDriver implements StoreProtocolDriver {
 
     const master = Number(bytes.toString('latin1', at + ':'.length, secondLineAt))
     const replicas = Number(bytes.toString('latin1', secondLineAt + ':'.length, end))
-    const isSynced = master === 1 && replicas >= this.#replicas
+    const isSynced = master === 1 && replicas >= this.#requiredReplicas
     const error = isSynced
       ? null
-      : `WAITAOF: ${master + replicas} of ${1 + this.#replicas} servers have synced`
-    const writeCount = this.#batches.shift() ?? 0
+      : `WAITAOF: ${master + replicas} of ${1 + this.#requiredReplicas} servers have synced`
+    const writeCount = this.#writesPerWaitAof.shift() ?? 0
     for (let i = 0; i < writeCount; i++) this.#connection.answerOldest(error)
     return end
   }
@@ -124,13 +124,13 @@ export class RedisDriver implements StoreProtocolDriver {
    * Handles the reply to the greeting or to SET. If WAITAOF follows the SET, its reply decides the
    * result.
    */
-  #onSimple(): void {
+  #onSimpleString(): void {
     if (!this.#isGreeted) {
       this.#isGreeted = true
       this.#connection.ready()
-    } else if (this.#replicas === 0) this.#connection.answerOldest(null)
+    } else if (this.#requiredReplicas === 0) this.#connection.answerOldest(null)
   }
 }
 
-const command = (...words: readonly string[]): string =>
+const encodeCommand = (...words: readonly string[]): string =>
   `*${words.length}\r\n${words.map((word) => `$${word.length}\r\n${word}\r\n`).join('')}`

@@ -22,8 +22,8 @@ type Chooser = () => ThirdPartyStoreConnection | undefined
 
 interface Connections {
   readonly all: readonly ThirdPartyStoreConnection[]
-  readonly reader: Chooser
-  readonly writer: Chooser
+  readonly chooseReader: Chooser
+  readonly chooseWriter: Chooser
 }
 
 /** @throws if a connection fails before it first becomes ready. All connections are then closed. */
@@ -32,14 +32,14 @@ export async function openThirdPartyLoadTarget(
   options: { readonly retries: boolean },
 ): Promise<LoadTarget> {
   const via = spec.kind === 'redis' ? spec.via : undefined
-  const { all, reader, writer } = connectionsTo(
+  const { all, chooseReader, chooseWriter } = connectionsTo(
     spec,
-    (endpoint, driverOf) => new ThirdPartyStoreConnection(endpoint, { ...options, via }, driverOf),
+    (endpoint, createDriver) => new ThirdPartyStoreConnection(endpoint, { ...options, via }, createDriver),
   )
   const close = async () => {
     for (const connection of all) connection.close()
   }
-  while (!all.every(({ isOpen }) => isOpen)) {
+  while (!all.every(({ isReady }) => isReady)) {
     const failed = all.find(({ lastError }) => lastError !== null)
     if (failed !== undefined) {
       await close()
@@ -51,7 +51,7 @@ export async function openThirdPartyLoadTarget(
     submit(operation, done) {
       if (operation.type === 'scan' && spec.kind !== 'etcd')
         return refuse(done, `scan: ${spec.kind} has no range reads`)
-      const connection = 'value' in operation ? writer() : reader()
+      const connection = 'value' in operation ? chooseWriter() : chooseReader()
       if (connection !== undefined) return connection.submit(operation, done)
       const reasons = all.map(({ endpoint, lastError }) => `${endpoint}: ${lastError}`)
       refuse(done, `no member is connected (${reasons.join('; ')})`)
@@ -66,7 +66,7 @@ function connectionsTo(
   spec: ThirdPartyLoadTargetSpec,
   dial: (
     endpoint: string,
-    driverOf: (connection: DriverConnection) => StoreProtocolDriver,
+    createDriver: (connection: DriverConnection) => StoreProtocolDriver,
   ) => ThirdPartyStoreConnection,
 ): Connections {
   switch (spec.kind) {
@@ -76,7 +76,7 @@ function connectionsTo(
       const all = spec.endpoints.map((authority) =>
         dial(authority, (connection) => new EtcdDriver(connection, { authority, serializable })),
       )
-      return { all, reader: roundRobin(all), writer: roundRobin(all) }
+      return { all, chooseReader: roundRobin(all), chooseWriter: roundRobin(all) }
     }
     case 'jetstream': {
       const { bucket } = spec
@@ -84,55 +84,56 @@ function connectionsTo(
         const inbox = `_B.${randomBytes(6).toString('hex')}`
         return dial(endpoint, (connection) => new JetStreamDriver(connection, { bucket, inbox }))
       })
-      return { all, reader: roundRobin(all), writer: roundRobin(all) }
+      return { all, chooseReader: roundRobin(all), chooseWriter: roundRobin(all) }
     }
     // ZooKeeper answers the requests of a session in order, so a read would wait for the commit of earlier
     // writes in its session. Real applications have many sessions, so reads get their own sessions here.
     case 'zookeeper': {
-      const driverOf = (connection: DriverConnection) =>
+      const createDriver = (connection: DriverConnection) =>
         new ZooKeeperDriver(connection, spec.reads === 'sync')
-      const readers = spec.endpoints.map((endpoint) => dial(endpoint, driverOf))
-      const writers = spec.endpoints.map((endpoint) => dial(endpoint, driverOf))
+      const readers = spec.endpoints.map((endpoint) => dial(endpoint, createDriver))
+      const writers = spec.endpoints.map((endpoint) => dial(endpoint, createDriver))
       const all = [...readers, ...writers]
-      return { all, reader: roundRobin(readers), writer: roundRobin(writers) }
+      return { all, chooseReader: roundRobin(readers), chooseWriter: roundRobin(writers) }
     }
     // Without WAITAOF, all writes are pipelined on one connection. WAITAOF blocks its connection until the
     // replicas have synced, so then the writes of each event-loop iteration take an idle connection.
     case 'redis': {
       const { endpoint, replicas = [], wait } = spec
-      const first = dial(endpoint, (connection) => new RedisDriver(connection, 0))
-      const others = replicas.map((one) =>
-        dial(one, (connection) => new RedisDriver(connection, 0, 'READONLY')),
+      const master = dial(endpoint, (connection) => new RedisDriver(connection, 0))
+      const replicaConnections = replicas.map((replica) =>
+        dial(replica, (connection) => new RedisDriver(connection, 0, 'READONLY')),
       )
-      const readers = [first, ...others]
-      if (wait === 0) return { all: readers, reader: roundRobin(readers), writer: roundRobin([first]) }
-      const driverOf = (connection: DriverConnection) => new RedisDriver(connection, wait)
-      const writers = Array.from({ length: WRITERS_WITH_WAIT }, () => dial(endpoint, driverOf))
-      const writer = collectingOrIdle(writers)
-      return { all: [...readers, ...writers], reader: roundRobin(readers), writer }
+      const readers = [master, ...replicaConnections]
+      if (wait === 0)
+        return { all: readers, chooseReader: roundRobin(readers), chooseWriter: roundRobin([master]) }
+      const createDriver = (connection: DriverConnection) => new RedisDriver(connection, wait)
+      const writers = Array.from({ length: WRITERS_WITH_WAIT }, () => dial(endpoint, createDriver))
+      const chooseWriter = currentOrIdle(writers)
+      return { all: [...readers, ...writers], chooseReader: roundRobin(readers), chooseWriter }
     }
   }
 }
 
 /** Keeps to one connection during an event-loop iteration, and then prefers an idle one. */
-function collectingOrIdle(connections: readonly ThirdPartyStoreConnection[]): Chooser {
+function currentOrIdle(connections: readonly ThirdPartyStoreConnection[]): Chooser {
   const next = roundRobin(connections)
   let current: ThirdPartyStoreConnection | undefined
   return () => {
-    if (current?.isOpen && current.isCollecting) return current
-    current = connections.find(({ isOpen, pending }) => isOpen && pending === 0) ?? next()
+    if (current?.isReady && current.hasUnsentBytes) return current
+    current = connections.find(({ isReady, pendingCount }) => isReady && pendingCount === 0) ?? next()
     return current
   }
 }
 
-/** Chooses round-robin among the connections that are up. */
+/** Chooses round-robin among the connections that are ready. */
 function roundRobin(connections: readonly ThirdPartyStoreConnection[]): Chooser {
   let next = 0
   return () => {
     for (let tried = 0; tried < connections.length; tried++) {
       const connection = connections[next]
       next = (next + 1) % connections.length
-      if (connection?.isOpen) return connection
+      if (connection?.isReady) return connection
     }
     return undefined
   }

@@ -32,13 +32,13 @@ const TIMEOUT_FIELD = { offset: 8, end: 12 }
 
 export class ZooKeeperDriver implements StoreProtocolDriver {
   readonly #connection: DriverConnection
-  readonly #syncs: boolean
+  readonly #syncsBeforeRead: boolean
   #state: 'connecting' | 'creating the parent znode' | 'ready' = 'connecting'
 
   /** @param syncs - if true, a read sends `sync` and then `getData`, and completes when both are answered. */
   constructor(connection: DriverConnection, syncs: boolean) {
     this.#connection = connection
-    this.#syncs = syncs
+    this.#syncsBeforeRead = syncs
   }
 
   begin(): void {
@@ -48,9 +48,9 @@ export class ZooKeeperDriver implements StoreProtocolDriver {
 
   request(call: number, operation: SingleRequestLoadOperation): void {
     const path = keyToZnodePath(operation.key)
-    const xid = call + 1
+    const xid = call + 1 // 0 is HELPER_XID
     if (!('value' in operation)) {
-      if (this.#syncs) this.#send(HELPER_XID, { type: 'sync', path })
+      if (this.#syncsBeforeRead) this.#send(HELPER_XID, { type: 'sync', path })
       this.#send(xid, { type: 'getData', path, watch: false })
     } else if (operation.type === 'update')
       this.#send(xid, { type: 'setData', path, data: operation.value, version: ANY_VERSION })
@@ -79,15 +79,18 @@ export class ZooKeeperDriver implements StoreProtocolDriver {
 
   #onReply(xid: number, err: number): void {
     if (xid < 0) return // the reply to a ping
-    if (xid !== HELPER_XID) return this.#onAnswer(xid - 1, err)
-    if (err !== ERR.ok && !(err === ERR.nodeExists && this.#state !== 'ready'))
-      throw new StoreProtocolError(`${this.#state === 'ready' ? 'sync' : `create ${PARENT}`}: error ${err}`)
-    if (this.#state === 'ready') return
+    if (xid !== HELPER_XID) return this.#onOperationReply(xid - 1, err)
+    if (this.#state === 'ready') {
+      if (err !== ERR.ok) throw new StoreProtocolError(`sync: error ${err}`)
+      return
+    }
+    if (err !== ERR.ok && err !== ERR.nodeExists)
+      throw new StoreProtocolError(`create ${PARENT}: error ${err}`)
     this.#state = 'ready'
     this.#connection.ready()
   }
 
-  #onAnswer(call: number, err: number): void {
+  #onOperationReply(call: number, err: number): void {
     if (err === ERR.ok) return this.#connection.answer(call, null)
     const operation = this.#connection.operationOf(call)
     if (operation === undefined || (err === ERR.noNode && operation.type === 'read'))

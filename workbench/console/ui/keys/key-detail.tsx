@@ -24,9 +24,10 @@ export function KeyDetail({ name, content, error, onWritten }: KeyDetailProps) {
   const [draft, setDraft] = useState<Draft | null>(null)
   const { problem, isBusy, write } = useWrite()
   const save = async ({ etag, text, isHex }: Draft) => {
-    const value = () => (text === null ? null : isHex ? parseHex(text) : fromText(text))
+    const parse = isHex ? parseHex : fromText
+    const attempt = () => writeKey(name, text === null ? null : parse(text), etag)
     const conflict = 'Nothing was written, because somebody else has changed this key.'
-    if (await write(() => writeKey(name, value(), etag), conflict)) setDraft(null)
+    if (await write(attempt, conflict)) setDraft(null)
     onWritten()
   }
   const isOutdated = draft !== null && !isBusy && draft.etag !== content?.etag

@@ -14,16 +14,16 @@ const CHANGES_SHOWN = 8
 export function KeysView() {
   const [prefix, setPrefix] = useState('')
   /** The key after which each page begins, from the second page up to the one that is shown. */
-  const [starts, setStarts] = useState<readonly string[]>([])
+  const [pageStarts, setPageStarts] = useState<readonly string[]>([])
   const [chosen, setChosen] = useState<Choice | null>(null)
   const chooseKey = (name: string) => setChosen({ type: 'key', name })
-  const recent = useRef<readonly KeyChange[]>([])
-  const after = starts.at(-1) ?? null
+  const recentChanges = useRef<readonly KeyChange[]>([])
+  const after = pageStarts.at(-1) ?? null
   const name = chosen?.type === 'key' ? chosen.name : null
   const [page, relist] = useFresh(JSON.stringify([prefix, after]), () => listKeys(prefix, after))
   const [content, reread] = useFresh(name ?? '', async () => (name === null ? null : readKey(name)))
   // Here `useFresh` only limits how often the list of changes is redrawn.
-  const [{ value: changes = [] }, showChanges] = useFresh(prefix, async () => recent.current)
+  const [{ value: changes = [] }, showChanges] = useFresh(prefix, async () => recentChanges.current)
   const { entries = [], hasMore = false } = page.value ?? {}
   const affectsPage = ({ key, deleted }: KeyChange) => {
     // Inside a listed group, only a deletion can change the page: it may remove the group.
@@ -34,13 +34,13 @@ export function KeysView() {
     // Null means that changes may have been missed.
     if (arrived === null || arrived.some(affectsPage)) relist()
     if (arrived === null || arrived.some(({ key }) => key === name)) reread()
-    recent.current = [...recent.current, ...(arrived ?? [])].slice(-CHANGES_SHOWN)
+    recentChanges.current = [...recentChanges.current, ...(arrived ?? [])].slice(-CHANGES_SHOWN)
     showChanges()
   })
   const browse = (next: string) => {
-    recent.current = []
+    recentChanges.current = []
     setPrefix(next)
-    setStarts([])
+    setPageStarts([])
     if (!name?.startsWith(next)) setChosen(null)
   }
   const onWritten = () => {
@@ -93,13 +93,17 @@ export function KeysView() {
         </ul>
         {(hasMore || after !== null) && (
           <p class="keys-tools">
-            <button type="button" disabled={after === null} onClick={() => setStarts(starts.slice(0, -1))}>
+            <button
+              type="button"
+              disabled={after === null}
+              onClick={() => setPageStarts(pageStarts.slice(0, -1))}
+            >
               Previous
             </button>
             <button
               type="button"
               disabled={!hasMore}
-              onClick={() => setStarts([...starts, entries.at(-1)?.name ?? ''])}
+              onClick={() => setPageStarts([...pageStarts, entries.at(-1)?.name ?? ''])}
             >
               Next
             </button>
@@ -124,8 +128,11 @@ export function KeysView() {
   )
 }
 
-const parentOf = (prefix: string): string =>
-  prefix.slice(0, [...prefix.slice(0, -1)].findLastIndex((char) => SEPARATORS.includes(char)) + 1)
+/** Returns `user:` for `user:42:`, and the empty prefix for `user:`. */
+function parentOf(prefix: string): string {
+  const separatorAt = [...prefix.slice(0, -1)].findLastIndex((char) => SEPARATORS.includes(char))
+  return prefix.slice(0, separatorAt + 1)
+}
 
 function EntryButton(props: { readonly entry: ListEntry; readonly isChosen: boolean; onPress(): void }) {
   const { entry, isChosen, onPress } = props

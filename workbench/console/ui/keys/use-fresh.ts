@@ -6,9 +6,9 @@ import { followChanges, type KeyChange } from './api.ts'
 const REREAD_MS = 300
 const RECONNECT_MS = 1000
 
-const pause = (ms: number) => new Promise((resolve) => setTimeout(resolve, ms))
+const sleep = (ms: number) => new Promise((resolve) => setTimeout(resolve, ms))
 
-interface Fresh<Value> {
+interface ReadState<Value> {
   /** Undefined until the first answer. */
   readonly value?: Value
   readonly error?: string
@@ -19,34 +19,34 @@ interface Fresh<Value> {
  *
  * @param id - names what is read. When it changes, the old value is dropped.
  */
-export function useFresh<Value>(id: string, read: () => Promise<Value>): [Fresh<Value>, () => void] {
-  const [state, setState] = useState<Fresh<Value> & { readonly id: string }>({ id })
+export function useFresh<Value>(id: string, read: () => Promise<Value>): [ReadState<Value>, () => void] {
+  const [state, setState] = useState<ReadState<Value> & { readonly id: string }>({ id })
   const reread = useRef(() => {})
   useEffect(() => {
-    let isWanted = false
+    let needsRead = false
     let isReading = false
-    let isOver = false
+    let isCancelled = false
     reread.current = async () => {
-      isWanted = true
+      needsRead = true
       if (isReading) return
       isReading = true
-      while (isWanted && !isOver) {
-        isWanted = false
+      while (needsRead && !isCancelled) {
+        needsRead = false
         const result = await read().then(
           (value) => ({ value }),
           ({ message }: Error) => ({ error: message }),
         )
-        if (isOver) return
+        if (isCancelled) return
         // An error keeps the old value, so that an edit in progress stays.
         setState((old) => ({ ...(old.id === id && 'value' in old && { value: old.value }), ...result, id }))
-        isWanted ||= 'error' in result
-        await pause('error' in result ? RECONNECT_MS : REREAD_MS)
+        needsRead ||= 'error' in result
+        await sleep('error' in result ? RECONNECT_MS : REREAD_MS)
       }
       isReading = false
     }
     reread.current()
     return () => {
-      isOver = true
+      isCancelled = true
     }
   }, [id])
   return [state.id === id ? state : {}, () => reread.current()]
@@ -72,10 +72,10 @@ export function useChanges(
     return () => document.removeEventListener('visibilitychange', onVisibilityChange)
   }, [])
   useEffect(() => {
-    const ending = new AbortController()
+    const controller = new AbortController()
     const follow = async () => {
       let isFirst = true
-      for await (const changes of followChanges(prefix, ending.signal)) {
+      for await (const changes of followChanges(prefix, controller.signal)) {
         if (isFirst) listener.current(null)
         isFirst = false
         setIsLive(true)
@@ -83,16 +83,16 @@ export function useChanges(
       }
     }
     const keepFollowing = async () => {
-      while (!ending.signal.aborted) {
+      while (!controller.signal.aborted) {
         await follow().catch(() => {}) // the listing shows the reason
-        if (ending.signal.aborted) return
+        if (controller.signal.aborted) return
         setIsLive(false)
         listener.current(null)
-        await pause(RECONNECT_MS)
+        await sleep(RECONNECT_MS)
       }
     }
     if (!isHidden) void keepFollowing()
-    return () => ending.abort()
+    return () => controller.abort()
   }, [prefix, isHidden])
   return isLive
 }

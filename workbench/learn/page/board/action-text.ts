@@ -15,13 +15,14 @@ export function describeClientOperation(operation: ClientOperation): string {
       return `delete ${key}`
     case 'get': {
       const { at, consistency = 'strong', bound } = operation
-      const how = consistency === 'strong' ? '' : ` ${consistency}${bound === undefined ? '' : ` ${bound}`}`
-      return `get ${key}${at === undefined ? '' : ` at ${at}`}${how}`
+      const read = at === undefined ? `get ${key}` : `get ${key} at ${at}`
+      if (consistency === 'strong') return read
+      return bound === undefined ? `${read} ${consistency}` : `${read} ${consistency} ${bound}`
     }
   }
 }
 
-function znodeText(operation: ZnodeOperation): string {
+function describeZnodeOperation(operation: ZnodeOperation): string {
   const { type, path } = operation
   if (operation.type === 'create') {
     const kind = `${operation.ephemeral === true ? ' ephemeral' : ''}${operation.sequential === true ? ' sequential' : ''}`
@@ -36,7 +37,7 @@ export function describeVisitorAction(action: VisitorAction): string {
     case 'client':
       return `${action.client}: ${describeClientOperation(action.op)}`
     case 'znode':
-      return `visitor: ${znodeText(action.op)}`
+      return `visitor: ${describeZnodeOperation(action.op)}`
     case 'slow':
       return action.costMs === 0
         ? `${action.node} is fast again`

@@ -23,17 +23,19 @@ const path = stringMatchingSchema(/^(\/[A-Za-z0-9._-]{1,40}){1,8}$/, 'must be a 
 const key = stringMatchingSchema(/^[\x20-\x7e]{1,64}$/, 'must be a text of 1 to 64 plain characters')
 const value = stringMatchingSchema(/^[\x20-\x7e]{0,256}$/, 'must be a text of 0 to 256 plain characters')
 
-const kind = <const Type extends string, const Fields extends v.ObjectEntries>(type: Type, fields: Fields) =>
-  v.strictObject({ type: v.literal(type), ...fields })
+const variant = <const Type extends string, const Fields extends v.ObjectEntries>(
+  type: Type,
+  fields: Fields,
+) => v.strictObject({ type: v.literal(type), ...fields })
 
 const CLIENT_OPERATION = v.variant('type', [
-  kind('put', { key, value }),
-  kind('append', { key, value }),
-  kind('increment', { key, by: integerInRangeSchema(-1_000_000, 1_000_000) }),
+  variant('put', { key, value }),
+  variant('append', { key, value }),
+  variant('increment', { key, by: integerInRangeSchema(-1_000_000, 1_000_000) }),
   /** If `expect` is null, the key must be absent. */
-  kind('cas', { key, expect: v.nullable(value), value }),
-  kind('delete', { key }),
-  kind('get', {
+  variant('cas', { key, expect: v.nullable(value), value }),
+  variant('delete', { key }),
+  variant('get', {
     key,
     /** The replica that must answer. By default the client chooses one. */
     at: v.optional(node),
@@ -45,43 +47,43 @@ const CLIENT_OPERATION = v.variant('type', [
 ])
 
 const ZNODE_OPERATION = v.variant('type', [
-  kind('create', {
+  variant('create', {
     path,
     data: value,
     ephemeral: v.optional(v.boolean()),
     sequential: v.optional(v.boolean()),
   }),
-  kind('set', { path, data: value }),
-  kind('get', { path, watch: v.optional(v.boolean()) }),
-  kind('delete', { path }),
-  kind('sync', { path }),
+  variant('set', { path, data: value }),
+  variant('get', { path, watch: v.optional(v.boolean()) }),
+  variant('delete', { path }),
+  variant('sync', { path }),
 ])
 
 const LINK = { from: node, to: node }
 
 const ACTION = v.variant('type', [
-  kind('client', { client: node, op: CLIENT_OPERATION }),
+  variant('client', { client: node, op: CLIENT_OPERATION }),
   /** A request to the coordinators, sent in the visitor's own session. */
-  kind('znode', { op: ZNODE_OPERATION }),
-  kind('crash', { node }),
-  kind('restart', { node }),
-  kind('pause', { node }),
-  kind('resume', { node }),
-  kind('power-cut', { node }),
+  variant('znode', { op: ZNODE_OPERATION }),
+  variant('crash', { node }),
+  variant('restart', { node }),
+  variant('pause', { node }),
+  variant('resume', { node }),
+  variant('power-cut', { node }),
   /** All servers and coordinators lose power at once. */
-  kind('blackout', {}),
+  variant('blackout', {}),
   /** Adds `costMs` to every event that the process handles. 0 restores the normal speed. */
-  kind('slow', { node, costMs: numberInRangeSchema(0, 5_000) }),
+  variant('slow', { node, costMs: numberInRangeSchema(0, 5_000) }),
   /** Sets the rate of the process's clock. A correct clock has rate 1. */
-  kind('skew', { node, rate: numberInRangeSchema(0.2, 5) }),
-  kind('cut', { ...LINK, both: v.boolean() }),
-  kind('heal', { ...LINK, both: v.boolean() }),
+  variant('skew', { node, rate: numberInRangeSchema(0.2, 5) }),
+  variant('cut', { ...LINK, both: v.boolean() }),
+  variant('heal', { ...LINK, both: v.boolean() }),
   /** Cuts a process off from all servers and coordinators. Clients still reach it. */
-  kind('isolate', { node }),
-  kind('rejoin', { node }),
-  kind('heal-all', {}),
-  kind('slow-link', { ...LINK, factor: numberInRangeSchema(1, 1_000) }),
-  kind('message', {
+  variant('isolate', { node }),
+  variant('rejoin', { node }),
+  variant('heal-all', {}),
+  variant('slow-link', { ...LINK, factor: numberInRangeSchema(1, 1_000) }),
+  variant('message', {
     id: integerInRangeSchema(1, EVENT_OR_MESSAGE_NUMBER_MAX),
     /**
      * Links are FIFO. So `deliver` also delivers the earlier messages of the link, and `hold` and `delay`
@@ -92,12 +94,12 @@ const ACTION = v.variant('type', [
     byMs: v.optional(numberInRangeSchema(0, 60_000)),
   }),
   /** The operator asks a server to leave its chains, or lets it come back. */
-  kind('drain', { node }),
-  kind('undrain', { node }),
+  variant('drain', { node }),
+  variant('undrain', { node }),
   /** Adds an empty server. */
-  kind('add-server', {}),
+  variant('add-server', {}),
   /** The operator moves the hash slot (the group of keys) that contains this key to the next chain. */
-  kind('move-slot', { key }),
+  variant('move-slot', { key }),
 ])
 
 export type ClientOperation = SchemaOutput<typeof CLIENT_OPERATION>

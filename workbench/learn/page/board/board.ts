@@ -1,7 +1,7 @@
 import { type TimedVisitorAction, type VisitorAction, validateVisitorAction } from './action.ts'
 import { type TimeSliderFrame, TimeSliderFrameStore } from './frames.ts'
 import type { BoardOptions } from './options.ts'
-import { ForwardOnlySimulationRun, type YieldToBrowser } from './run.ts'
+import { SimulationRun, type YieldToBrowser } from './run.ts'
 import { serializeScenario } from './scenario-text.ts'
 import { decodeRunRecordingFromUrl, encodeRunRecordingForUrl, type RunRecording } from './share-link.ts'
 import {
@@ -48,18 +48,18 @@ const VIOLATION_MARKS: readonly TimelineMarkKind[] = ['violation', 'not-lineariz
  */
 export class Board {
   readonly options: BoardOptions
-  #run: ForwardOnlySimulationRun
+  #run: SimulationRun
   #viewBuilder: SimulatedClusterViewBuilder
   #frames = new TimeSliderFrameStore()
   #actions: TimedVisitorAction[] = []
   /** The past moment that is displayed after a call of `seek`, or null if the present is displayed. */
-  #shown: TimeSliderFrame | null = null
+  #shownFrame: TimeSliderFrame | null = null
   /** Serializes calls: a second call waits until the first has finished. */
-  #busy: Promise<unknown> = Promise.resolve()
+  #queue: Promise<unknown> = Promise.resolve()
   readonly #yieldToBrowser: YieldToBrowser | null
   /**
-   * True if the time slider still needs a snapshot of the view after the visitor's last action. The snapshot
-   * is taken only when time advances, because several actions may happen at the same moment.
+   * True if the time slider still needs a frame after the visitor's last action. The frame
+   * is recorded only when time advances, because several actions may happen at the same moment.
    */
   #isFrameDue = false
   #isGuided = false
@@ -67,7 +67,7 @@ export class Board {
   private constructor(options: BoardOptions, yieldToBrowser: YieldToBrowser | null) {
     this.options = options
     this.#yieldToBrowser = yieldToBrowser
-    this.#run = new ForwardOnlySimulationRun(options, yieldToBrowser)
+    this.#run = new SimulationRun(options, yieldToBrowser)
     this.#viewBuilder = new SimulatedClusterViewBuilder(this.#run)
   }
 
@@ -77,7 +77,7 @@ export class Board {
    *
    * @param yieldToBrowser - called regularly during long runs, so that the page can draw. It may return a
    * promise of the next animation frame.
-   * @param isGuided - true for a guided run. The run then starts with `quiet` set, and the
+   * @param isGuided - true for a guided run. The run then starts with `skipsCoordinatorEvents` set, and the
    * linearizability result is stored for each recorded moment.
    * @throws {RangeError} the options or actions are invalid. `parseBoardOptions` and
    * `fromLink` report this without throwing.
@@ -101,7 +101,7 @@ export class Board {
     if (isValidationFailure(checked)) throw new RangeError(checked.error)
     const board = new Board(options, yieldToBrowser)
     board.#isGuided = isGuided
-    board.quiet = isGuided
+    board.skipsCoordinatorEvents = isGuided
     await board.#replay(checked, untilMs)
     return board
   }
@@ -121,7 +121,7 @@ export class Board {
    * happened.
    */
   get view(): SimulatedClusterView {
-    return this.#shown?.view ?? this.#viewBuilder.build()
+    return this.#shownFrame?.view ?? this.#viewBuilder.build()
   }
 
   /**
@@ -129,10 +129,10 @@ export class Board {
    * Meanwhile the run cannot advance or accept actions.
    */
   get isLive(): boolean {
-    return this.#shown === null
+    return this.#shownFrame === null
   }
 
-  get history(): SimulationTimeline {
+  get timeline(): SimulationTimeline {
     return { spanMs: this.#run.atMs, marks: this.#run.marks }
   }
 
@@ -141,7 +141,7 @@ export class Board {
    * displayed moment.
    */
   get verdict(): SimulationCheckerVerdict {
-    return this.#shown?.verdict ?? this.#run.verdict
+    return this.#shownFrame?.verdict ?? this.#run.verdict
   }
 
   /** A hash of the run. Two runs have the same hash if and only if they are identical. */
@@ -160,8 +160,8 @@ export class Board {
    * If true, stepping does not stop at events of the coordinators, and no caption describes them. The run
    * itself does not change.
    */
-  set quiet(quiet: boolean) {
-    this.#run.quiet = quiet
+  set skipsCoordinatorEvents(skipsCoordinatorEvents: boolean) {
+    this.#run.skipsCoordinatorEvents = skipsCoordinatorEvents
   }
 
   /**
@@ -213,16 +213,16 @@ export class Board {
   /**
    * Runs until just after the next event of the given kind. @returns false if none came within `atMostMs`.
    */
-  async runUntil(what: JumpTargetEventKind, atMostMs: number): Promise<boolean> {
+  async runUntil(eventKind: JumpTargetEventKind, atMostMs: number): Promise<boolean> {
     let found = false
     await this.#runExclusively(async () => {
       const run = this.#run
       const { answers } = run
-      const seen = run.marks.at(-1) ?? null
+      const lastMark = run.marks.at(-1) ?? null
       const ms = Math.max(0, Math.min(atMostMs, RUN_DURATION_MS_MAX - run.atMs))
       found = await this.#advance(Math.round(run.cluster.scheduler.nowUs + ms * 1000), () => {
-        if (what === 'answer') return run.answers > answers
-        return hasMarkAfter(run.marks, seen, what === 'violation' ? VIOLATION_MARKS : [what])
+        if (eventKind === 'answer') return run.answers > answers
+        return hasMarkAfter(run.marks, lastMark, eventKind === 'violation' ? VIOLATION_MARKS : [eventKind])
       })
     })
     return found
@@ -250,7 +250,7 @@ export class Board {
    */
   seek(atMs: number): void {
     this.#recordFrame()
-    this.#shown = atMs >= this.#run.atMs ? null : this.#frames.at(Number.isFinite(atMs) ? atMs : 0)
+    this.#shownFrame = atMs >= this.#run.atMs ? null : this.#frames.at(Number.isFinite(atMs) ? atMs : 0)
   }
 
   /**
@@ -258,7 +258,7 @@ export class Board {
    * it.
    */
   resume(): Promise<void> {
-    const shown = this.#shown
+    const shown = this.#shownFrame
     if (shown === null) return Promise.resolve()
     return this.#runExclusively(
       async () => {
@@ -267,19 +267,19 @@ export class Board {
         const frames = this.#frames
         // Do not record views for the time slider during the replay, because the original run has recorded
         // them.
-        this.#frames = new TimeSliderFrameStore({ records: false })
-        this.#run = new ForwardOnlySimulationRun(this.options, this.#yieldToBrowser)
-        this.quiet = this.#isGuided
+        this.#frames = new TimeSliderFrameStore({ isRecording: false })
+        this.#run = new SimulationRun(this.options, this.#yieldToBrowser)
+        this.skipsCoordinatorEvents = this.#isGuided
         this.#viewBuilder = new SimulatedClusterViewBuilder(this.#run)
         this.#actions = []
         await this.#replay(actions, 0)
         await this.#reach(atMs, events)
         frames.cutAfter(shown)
         this.#frames = frames
-        this.#shown = null
+        this.#shownFrame = null
         this.#recordFrame()
       },
-      { evenPast: true },
+      { runsInPast: true },
     )
   }
 
@@ -342,17 +342,17 @@ export class Board {
 
   #recordFrame(): void {
     this.#isFrameDue = false
-    if (!this.#frames.records) return
+    if (!this.#frames.isRecording) return
     const verdict = this.#isGuided ? this.#run.verdict : null
     this.#frames.add({ view: this.#viewBuilder.build(), actions: this.#actions.length, verdict })
   }
 
-  /** Runs `work` after all earlier calls. While the past is displayed, it is skipped unless `evenPast`. */
-  #runExclusively(work: () => Promise<unknown>, { evenPast = false } = {}): Promise<void> {
-    const done = this.#busy.then(async () => {
-      if (this.isLive || evenPast) await work()
+  /** Runs `work` after all earlier calls. While the past is displayed, it is skipped unless `runsInPast`. */
+  #runExclusively(work: () => Promise<unknown>, { runsInPast = false } = {}): Promise<void> {
+    const done = this.#queue.then(async () => {
+      if (this.isLive || runsInPast) await work()
     })
-    this.#busy = done.catch(() => null)
+    this.#queue = done.catch(() => null)
     return done
   }
 }

@@ -2,7 +2,7 @@ import { checkLinearizability } from '../../../sim/checker/check.ts'
 import { keyValueModel } from '../../../sim/checker/models/key-value.ts'
 import type { HistoryEvent, HistoryOperation } from '../../../sim/checker/operations.ts'
 import type { HistoryPartitionVerdict } from '../../../sim/checker/verdict.ts'
-import { eventsToOperations } from '../../../sim/client/history.ts'
+import { eventsToOperations } from '../../../sim/client/history-recorder.ts'
 import type { InvariantViolationView, SimulationCheckerVerdict } from './view.ts'
 
 /**
@@ -53,14 +53,14 @@ export class IncrementalHistoryChecker {
     const parts = keyValueModel
       .partition(operations)
       .map((part) => this.#checkKey(part.name, part.operations))
-    const wrong = parts.find(({ conclusion }) => conclusion === 'not-linearizable')
+    const violated = parts.find(({ conclusion }) => conclusion === 'not-linearizable')
     const unknown = parts.find(({ conclusion }) => conclusion === 'unknown')
-    const shown = wrong ?? unknown
+    const worst = violated ?? unknown
     return {
-      conclusion: shown?.conclusion ?? 'linearizable',
+      conclusion: worst?.conclusion ?? 'linearizable',
       operations: operations.length,
-      reason: shown === undefined || shown.reason === null ? null : inPageTime(shown.reason, startUs),
-      culprits: wrong === undefined ? [] : culpritsOf(wrong),
+      reason: worst === undefined || worst.reason === null ? null : inPageTime(worst.reason, startUs),
+      culprits: violated === undefined ? [] : culpritsOf(violated),
     }
   }
 

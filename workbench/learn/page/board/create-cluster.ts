@@ -8,7 +8,7 @@ import { stepWithBrokenRule } from '../../../sim/broken/broken-replica.ts'
 import type { BreakableRule, BrokenReplicaBehaviour } from '../../../sim/broken/rule.ts'
 import { SimCluster } from '../../../sim/cluster.ts'
 import type { SimClusterShape } from '../../../sim/cluster-shape.ts'
-import type { SimNetworkDiskClockSettings } from '../../../sim/faults/plan.ts'
+import type { SimEnvironment } from '../../../sim/faults/plan.ts'
 import { Rng } from '../../../sim/kernel/rng.ts'
 import type { SimReplicaHostFactory } from '../../../sim/replica-group-observer.ts'
 import type { SimulationFailure } from '../../../sim/result.ts'
@@ -102,7 +102,7 @@ function shapeOf(options: BoardOptions): Partial<SimClusterShape> {
   }
 }
 
-function environmentOf({ latencyMs, fsyncMs }: BoardOptions): SimNetworkDiskClockSettings {
+function environmentOf({ latencyMs, fsyncMs }: BoardOptions): SimEnvironment {
   return {
     latencyUs: [latencyMs * 500, latencyMs * 1500],
     slowMessageShare: 0,

@@ -21,13 +21,13 @@ const FRAMES_MAX = 8_000
  */
 export class TimeSliderFrameStore {
   /** False if the frames will not be needed, and are therefore not recorded. */
-  readonly records: boolean
+  readonly isRecording: boolean
   #frames: TimeSliderFrame[] = []
   #everyMs = EVERY_MS
   #dueMs = 0
 
-  constructor({ records = true } = {}) {
-    this.records = records
+  constructor({ isRecording = true } = {}) {
+    this.isRecording = isRecording
   }
 
   get last(): TimeSliderFrame | null {
@@ -39,7 +39,7 @@ export class TimeSliderFrameStore {
   }
 
   isDue(atMs: number): boolean {
-    return this.records && atMs >= this.#dueMs
+    return this.isRecording && atMs >= this.#dueMs
   }
 
   add(frame: TimeSliderFrame): void {

@@ -64,9 +64,9 @@ export async function recordGuidedRun(
   const recordedStops: RecordedStop[] = []
   const eventsMs = new Set<number>()
   for (const stop of stops) {
-    board.quiet = !highlightsCoordinators(stop)
+    board.skipsCoordinatorEvents = !highlightsCoordinators(stop)
     while (board.view.atMs === recordedStops.at(-1)?.atMs || !stop.when(board.view, board.verdict)) {
-      if (board.view.atMs >= untilMs) throw new Error(`The run never reaches this stop: ${stop.say}`)
+      if (board.view.atMs >= untilMs) throw new Error(`The run never reaches this stop: ${stop.sentence}`)
       if (await board.recordNext(laterActions, POLL_MS)) eventsMs.add(board.view.atMs)
       await yieldToBrowser?.()
     }
@@ -95,12 +95,12 @@ export function advancePlaybackTime(
   const fromMs = run.stops.findLast(({ atMs }) => atMs <= nowMs)?.atMs ?? 0
   const toMs = run.stops.find(({ atMs }) => atMs > nowMs)?.atMs ?? nowMs
   const events = run.eventsMs.filter((atMs) => atMs > fromMs && atMs <= toMs)
-  const eachMs = Math.min(EVENT_MS_MAX, STOP_MS_MAX / events.length)
+  const realMsPerEvent = Math.min(EVENT_MS_MAX, STOP_MS_MAX / events.length)
   let shownMs = nowMs
   let leftMs = realMs
   for (const [i, eventMs] of events.entries()) {
     if (eventMs <= shownMs) continue
-    const rate = Math.max(speed, (eventMs - (events[i - 1] ?? fromMs)) / eachMs)
+    const rate = Math.max(speed, (eventMs - (events[i - 1] ?? fromMs)) / realMsPerEvent)
     if (shownMs + leftMs * rate < eventMs) return shownMs + leftMs * rate
     leftMs -= (eventMs - shownMs) / rate
     shownMs = eventMs

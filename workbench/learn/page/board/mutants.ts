@@ -85,9 +85,7 @@ export const DEMONSTRATED_MUTANT_NAMES = Object.keys(DEMONSTRATIONS) as readonly
 export const isDemonstratedMutantName = (name: unknown): name is DemonstratedMutantName =>
   typeof name === 'string' && Object.hasOwn(DEMONSTRATIONS, name)
 
-export const getMutantDemoScenario = (
-  name: DemonstratedMutantName,
-): Demonstration & { readonly rule: string } => ({
+export const demonstrationOf = (name: DemonstratedMutantName): Demonstration & { readonly rule: string } => ({
   ...DEMONSTRATIONS[name],
   rule: PAGE_RULES[name].rule,
 })

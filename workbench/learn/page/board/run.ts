@@ -11,15 +11,15 @@ import { Rng } from '../../../sim/kernel/rng.ts'
 import type { SimulationFailure } from '../../../sim/result.ts'
 import type { VisitorAction } from './action.ts'
 import { describeVisitorAction } from './action-text.ts'
-import { SpaceTimeArrowLog } from './arrows.ts'
+import { SpaceTimeArrowLog } from './arrow-log.ts'
 import { findHandlerCaption, TIMER_AND_DISK_HANDLER_CAPTIONS } from './captions.ts'
 import { IncrementalHistoryChecker } from './checker.ts'
 import { createVisitorSimCluster } from './create-cluster.ts'
-import { type ChangedProcessAndCause, TimelineMarkDetector } from './marks.ts'
+import { type ChangedProcessAndCause, TimelineMarkDetector } from './mark-detector.ts'
 import { MessageDescriber, type MessageDescription } from './message-descriptions.ts'
 import { PAGE_RULES } from './mutants.ts'
 import type { BoardOptions } from './options.ts'
-import { performVisitorAction } from './perform.ts'
+import { performVisitorAction } from './perform-action.ts'
 import {
   type HandlerCaptionView,
   type InvariantViolationView,
@@ -28,7 +28,7 @@ import {
   type TimelineMarkKind,
   type TimelineMarkView,
 } from './view.ts'
-import { VisitorControlledClient } from './visitor-client.ts'
+import { VisitorClient } from './visitor-client.ts'
 import { VisitorCoordinatorSession } from './visitor-session.ts'
 
 /**
@@ -59,14 +59,14 @@ const ANSWERS_PER_CHECK = 50
  * One simulated run, which only moves forward in time. It is deterministic: the same options, and the same
  * actions between the same events, give the same run on every machine.
  */
-export class ForwardOnlySimulationRun {
+export class SimulationRun {
   readonly options: BoardOptions
   readonly cluster: SimCluster
   readonly arrows = new SpaceTimeArrowLog()
   /** Each change creates a new array, so that `===` detects the change. */
   marks: readonly TimelineMarkView[] = []
   violations: readonly InvariantViolationView[] = []
-  readonly visitors = new Map<string, VisitorControlledClient>()
+  readonly visitorClients = new Map<string, VisitorClient>()
   readonly session: VisitorCoordinatorSession
   readonly checker: IncrementalHistoryChecker
   /** Descriptions of the messages in flight, by message id. */
@@ -81,7 +81,7 @@ export class ForwardOnlySimulationRun {
   answers = 0
   caption: HandlerCaptionView | null = null
   /** If true, stepping does not stop at events of the coordinators, and no caption describes them. */
-  quiet = false
+  skipsCoordinatorEvents = false
   readonly #yieldToBrowser: YieldToBrowser | null
   readonly #describer = new MessageDescriber()
   readonly #markDetector: TimelineMarkDetector
@@ -106,9 +106,9 @@ export class ForwardOnlySimulationRun {
       },
     }
     for (const client of this.cluster.clients)
-      this.visitors.set(
+      this.visitorClients.set(
         client.process.name,
-        new VisitorControlledClient({
+        new VisitorClient({
           client,
           network: this.cluster.network,
           history: this.cluster.history,
@@ -161,8 +161,9 @@ export class ForwardOnlySimulationRun {
     const { scheduler } = cluster
     cluster.boot()
     await this.advance(BOOT_TIMEOUT_US, () => cluster.isWhole)
-    for (const name of this.visitors.keys()) this.startClient(name)
-    if (this.options.exactlyOnce) for (const visitor of this.visitors.values()) visitor.openSession()
+    for (const name of this.visitorClients.keys()) this.startClient(name)
+    if (this.options.exactlyOnce)
+      for (const visitorClient of this.visitorClients.values()) visitorClient.openSession()
     await this.advance(scheduler.nowUs + WARM_UP_US)
     this.startUs = scheduler.nowUs
     this.startCount = scheduler.count
@@ -171,11 +172,11 @@ export class ForwardOnlySimulationRun {
   }
 
   startClient(name: string): void {
-    const visitor = this.visitors.get(name)
-    if (visitor === undefined) return
+    const visitorClient = this.visitorClients.get(name)
+    if (visitorClient === undefined) return
     if (this.options.workload) this.cluster.start(name)
-    else visitor.client.boot()
-    visitor.begin()
+    else visitorClient.client.boot()
+    visitorClient.begin()
   }
 
   /**
@@ -249,8 +250,8 @@ export class ForwardOnlySimulationRun {
     const isCoordinatorEvent =
       changed === null
         ? handled !== null && isCoordinatorMessage(handled.description)
-        : changed.by === 'coordinator'
-    if (!this.quiet || !isCoordinatorEvent) this.#updateCaption(changed, handled)
+        : changed.cause === 'coordinator'
+    if (!this.skipsCoordinatorEvents || !isCoordinatorEvent) this.#updateCaption(changed, handled)
     const { counts } = this.cluster.history
     if (this.options.workload) {
       const ended = counts.ok + counts.failed + counts.unknown
@@ -273,7 +274,7 @@ export class ForwardOnlySimulationRun {
     const description = this.#describer.describe(inFlight)
     if (this.descriptions.size >= DESCRIPTIONS_MAX) this.#forgetLostMessages()
     this.descriptions.set(inFlight.id, description)
-    if (this.quiet && !description.routine && !isCoordinatorMessage(description))
+    if (this.skipsCoordinatorEvents && !description.routine && !isCoordinatorMessage(description))
       this.#sawSignificantEvent = true
     if (this.#hasBooted) this.arrows.sent(inFlight, description, this.atMs)
   }
@@ -333,14 +334,14 @@ export class ForwardOnlySimulationRun {
   }
 
   #onFailure({ what, kind }: SimulationFailure): void {
-    const [who = '', invariant = '', ...details] = what.split(': ')
-    const text = kind === 'invariant' && details.length > 0 ? [who, ...details].join(': ') : what
+    const [processName = '', invariant = '', ...details] = what.split(': ')
+    const text = kind === 'invariant' && details.length > 0 ? [processName, ...details].join(': ') : what
     const name = kind === 'invariant' ? invariant : null
     this.violations = [...this.violations, { atMs: this.atMs, invariant: name, text }].slice(
       0,
       VIOLATIONS_MAX,
     )
-    this.mark('violation', name === null ? text : `${who} breaks ${name}`)
+    this.mark('violation', name === null ? text : `${processName} breaks ${name}`)
   }
 }
 
@@ -354,7 +355,7 @@ function captionOf({
   }
 }
 
-function captionOfChange({ who, by }: ChangedProcessAndCause): HandlerCaptionView {
-  const text = by === 'disk' ? `the disk of ${who} is done` : `${who} is woken by a timer`
-  return { text, ...TIMER_AND_DISK_HANDLER_CAPTIONS[by] }
+function captionOfChange({ processName, cause }: ChangedProcessAndCause): HandlerCaptionView {
+  const text = cause === 'disk' ? `the disk of ${processName} is done` : `${processName} is woken by a timer`
+  return { text, ...TIMER_AND_DISK_HANDLER_CAPTIONS[cause] }
 }

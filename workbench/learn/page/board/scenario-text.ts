@@ -15,12 +15,12 @@ export const violatedInvariantNames = ({ violations }: SimulationCheckerVerdict)
 
 export function serializeScenario(
   { options, actions, untilMs }: RunRecording,
-  seen: { readonly verdict: SimulationCheckerVerdict; readonly hash: string },
+  observed: { readonly verdict: SimulationCheckerVerdict; readonly hash: string },
 ): string {
   const changedOptions = Object.entries(options).filter(
     ([name, value]) => name === 'seed' || DEFAULT_BOARD_OPTIONS[name as keyof BoardOptions] !== value,
   )
-  const violations = violatedInvariantNames(seen.verdict)
+  const violations = violatedInvariantNames(observed.verdict)
   return [
     SCENARIO_TEXT_HEADER,
     ...changedOptions.map(([name, value]) => `option ${name} ${JSON.stringify(value)}`),
@@ -29,9 +29,9 @@ export function serializeScenario(
       return `at ${atMs}${count} ${JSON.stringify(action)}`
     }),
     `until ${untilMs}`,
-    `expect conclusion ${seen.verdict.conclusion}`,
+    `expect conclusion ${observed.verdict.conclusion}`,
     `expect violations ${violations.length === 0 ? 'none' : violations.join(' ')}`,
-    `expect hash ${seen.hash}`,
+    `expect hash ${observed.hash}`,
     '',
   ].join('\n')
 }

@@ -10,21 +10,21 @@ export type StopCondition = (view: SimulatedClusterView, verdict: SimulationChec
  */
 export interface Stop {
   /** The sentence for the reader, in plain words. */
-  readonly say: string
+  readonly sentence: string
   /**
    * The parts of the picture to highlight at this stop: processes (`n1`), the messages in one direction
    * (`n2>n1`), or `coordinators`. The coordinators' messages are drawn only if the next stop highlights
    * them.
    */
-  readonly look: readonly string[]
+  readonly highlights: readonly string[]
   /** The run pauses at the first moment after the previous stop at which this predicate is true. */
   readonly when: StopCondition
   /**
-   * Further conditions that must hold for the sentence `say` to be true.
+   * Further conditions that must hold for the sentence to be true.
    * test/workbench/learn/page/chapters/stops.full.test.ts checks them at this stop.
    */
   readonly claims: readonly StopCondition[]
 }
 
 export const highlightsCoordinators = (stop: Stop | undefined): boolean =>
-  stop?.look.includes('coordinators') === true
+  stop?.highlights.includes('coordinators') === true

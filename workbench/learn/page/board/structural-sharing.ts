@@ -5,29 +5,29 @@
 export function reuseUnchangedParts<Value>(before: Value | null | undefined, next: Value): Value {
   if (Object.is(before, next)) return next
   if (typeof before !== 'object' || before === null || typeof next !== 'object' || next === null) return next
-  return (Array.isArray(next) ? sharedArray(before, next) : sharedRecord(before, next)) as Value
+  return (Array.isArray(next) ? reuseInArray(before, next) : reuseInRecord(before, next)) as Value
 }
 
-function sharedArray(before: unknown, next: readonly unknown[]): unknown {
+function reuseInArray(before: unknown, next: readonly unknown[]): unknown {
   if (!Array.isArray(before)) return next
-  let same = before.length === next.length
+  let isUnchanged = before.length === next.length
   const parts = next.map((part, i) => {
-    const one = reuseUnchangedParts(before[i], part)
-    if (one !== before[i]) same = false
-    return one
+    const shared = reuseUnchangedParts(before[i], part)
+    if (shared !== before[i]) isUnchanged = false
+    return shared
   })
-  return same ? before : parts
+  return isUnchanged ? before : parts
 }
 
-function sharedRecord(before: object, next: object): unknown {
+function reuseInRecord(before: object, next: object): unknown {
   if (Array.isArray(before)) return next
   const old = before as Record<string, unknown>
   const parts: Record<string, unknown> = {}
-  let same = Object.keys(old).length === Object.keys(next).length
+  let isUnchanged = Object.keys(old).length === Object.keys(next).length
   for (const [name, part] of Object.entries(next)) {
-    const one = reuseUnchangedParts(old[name], part)
-    parts[name] = one
-    if (one !== old[name]) same = false
+    const shared = reuseUnchangedParts(old[name], part)
+    parts[name] = shared
+    if (shared !== old[name]) isUnchanged = false
   }
-  return same ? before : parts
+  return isUnchanged ? before : parts
 }

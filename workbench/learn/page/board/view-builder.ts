@@ -10,7 +10,7 @@ import {
   newestZnodeTree,
 } from './coordinator-view.ts'
 import { buildMessageFieldViews } from './message-descriptions.ts'
-import type { ForwardOnlySimulationRun } from './run.ts'
+import type { SimulationRun } from './run.ts'
 import { buildProcessView, buildServerView } from './server-view.ts'
 import { reuseUnchangedParts } from './structural-sharing.ts'
 import { bytesToDisplayText } from './value-text.ts'
@@ -28,13 +28,13 @@ const ANSWERS_SHOWN_MAX = 20
 
 /** Builds the views of one run. Each view shares all unchanged parts with the previous view. */
 export class SimulatedClusterViewBuilder {
-  readonly #run: ForwardOnlySimulationRun
+  readonly #run: SimulationRun
   #view: SimulatedClusterView | null = null
   #messages = new Map<number, MessageView>()
-  #zxid = -1
-  #actions = -1
+  #lastZxid = -1
+  #lastActionCount = -1
 
-  constructor(run: ForwardOnlySimulationRun) {
+  constructor(run: SimulationRun) {
     this.#run = run
   }
 
@@ -42,9 +42,14 @@ export class SimulatedClusterViewBuilder {
     const run = this.#run
     const before = this.#view
     const { atMs, events, actions } = run
-    if (before !== null && before.atMs === atMs && before.events === events && this.#actions === actions)
+    if (
+      before !== null &&
+      before.atMs === atMs &&
+      before.events === events &&
+      this.#lastActionCount === actions
+    )
       return before
-    this.#actions = actions
+    this.#lastActionCount = actions
     const { cluster } = run
     const messages = this.#buildMessageViews()
     const next: SimulatedClusterView = {
@@ -78,14 +83,14 @@ export class SimulatedClusterViewBuilder {
 
   #clients(): ClientView[] {
     const run = this.#run
-    return [...run.visitors.values()].map(({ client, operations }) => {
+    return [...run.visitorClients.values()].map(({ client, operations }) => {
       const fromVisitor = operations.slice(-OPERATIONS_SHOWN_MAX)
       const { process } = client
-      const copy = client.mirrored(asKey('x'))
+      const mirrored = client.mirrored(asKey('x'))
       const view: Omit<ClientView, 'operations'> = {
         ...buildProcessView(process),
-        ...(copy && {
-          mirror: { value: bytesToDisplayText(copy.value), state: copy.isClean ? 'clean' : 'dirty' },
+        ...(mirrored && {
+          mirror: { value: bytesToDisplayText(mirrored.value), state: mirrored.isClean ? 'clean' : 'dirty' },
         }),
       }
       if (!run.options.workload) return { ...view, operations: fromVisitor }
@@ -102,9 +107,9 @@ export class SimulatedClusterViewBuilder {
   #buildTreeViews(before: SimulatedClusterView | null): Pick<SimulatedClusterView, 'znodes' | 'sessions'> {
     const tree = newestZnodeTree(this.#run.cluster)
     if (tree === null) return { znodes: before?.znodes ?? [], sessions: before?.sessions ?? [] }
-    if (before !== null && tree.zxid === this.#zxid)
+    if (before !== null && tree.zxid === this.#lastZxid)
       return { znodes: before.znodes, sessions: before.sessions }
-    this.#zxid = tree.zxid
+    this.#lastZxid = tree.zxid
     return { znodes: buildZnodeViews(tree), sessions: buildSessionViews(tree) }
   }
 
@@ -130,9 +135,9 @@ export class SimulatedClusterViewBuilder {
     const { startUs, descriptions } = this.#run
     const held = inFlight.held === 'hand' ? 'visitor' : inFlight.held
     const dueMs = inFlight.dueUs === null ? null : (inFlight.dueUs - startUs) / 1000
-    const known = this.#messages.get(inFlight.id)
-    if (known !== undefined)
-      return known.dueMs === dueMs && known.held === held ? known : { ...known, dueMs, held }
+    const cached = this.#messages.get(inFlight.id)
+    if (cached !== undefined)
+      return cached.dueMs === dueMs && cached.held === held ? cached : { ...cached, dueMs, held }
     const description = descriptions.get(inFlight.id)
     return {
       id: inFlight.id,

@@ -5,7 +5,7 @@ import type { Consistency, ReadCommand, WriteCommand } from '../../../../protoco
 import { asMillis, asSeq, type ChainId, type Key } from '../../../../protocol/ids.ts'
 import { slotOfKey } from '../../../../protocol/slots.ts'
 import type { KvInput, KvOutput } from '../../../sim/checker/operations.ts'
-import type { HistoryRecorder } from '../../../sim/client/history.ts'
+import type { HistoryRecorder } from '../../../sim/client/history-recorder.ts'
 import { toCheckerOutput } from '../../../sim/client/kv-operations.ts'
 import type { SimClient } from '../../../sim/client/sim-client.ts'
 import type { SimConnectionEndpoint } from '../../../sim/kernel/connection.ts'
@@ -32,7 +32,7 @@ interface CommandAndInput {
  * A client that the visitor controls. It runs the real client's core. A read at a chosen replica uses a
  * separate connection to that server, and is never retried.
  */
-export class VisitorControlledClient {
+export class VisitorClient {
   readonly client: SimClient
   readonly operations: ClientOperationView[] = []
   readonly #network: Network
@@ -118,7 +118,7 @@ export class VisitorControlledClient {
       const chain = this.client.chainOf(operation.key as Key)
       if (chain === null) this.#finish(id, 'failed', 'the client has no map of the cluster yet')
       else
-        this.#readAtServer({
+        this.#readDirectly({
           id,
           at: operation.at,
           chain,
@@ -135,7 +135,7 @@ export class VisitorControlledClient {
       timeoutMs: TIMEOUT_MS,
       bytes: REQUEST_BYTES,
     }
-    const waiter = {
+    const callbacks = {
       done: (result: OperationResult) => this.#onResult(id, input, result),
       failed: (error: { readonly code: string; readonly message: string; readonly outcome: string }) => {
         const definite = operation.type === 'get' || error.outcome === 'definite'
@@ -151,9 +151,9 @@ export class VisitorControlledClient {
           consistency: consistencyOf(operation),
           policy: 'spread',
         },
-        waiter,
+        callbacks,
       )
-    else this.client.submit({ ...common, type: 'write', command: command as WriteCommand }, waiter)
+    else this.client.submit({ ...common, type: 'write', command: command as WriteCommand }, callbacks)
   }
 
   #onResult(id: number, input: KvInput, result: OperationResult): void {
@@ -178,9 +178,9 @@ export class VisitorControlledClient {
     this.#onAnswer(state === 'ok')
   }
 
-  // Reads at one server.
+  // Direct reads, which go to a chosen server.
 
-  #readAtServer(read: {
+  #readDirectly(read: {
     readonly id: number
     readonly at: string
     readonly chain: ChainId
@@ -209,8 +209,8 @@ export class VisitorControlledClient {
   }
 
   #connectionTo(server: string): SimConnectionEndpoint {
-    const known = this.#connections.get(server)
-    if (known !== undefined) return known
+    const existing = this.#connections.get(server)
+    if (existing !== undefined) return existing
     const { process } = this.client
     const connection = this.#network.dial(
       process,

@@ -12,14 +12,14 @@ export function buildWorkloadOperationViews(
   startUs: number,
 ): ClientOperationView[] {
   const ends = new Map<number, HistoryEvent>()
-  const found: ClientOperationView[] = []
+  const views: ClientOperationView[] = []
   for (let i = events.length - 1; i >= Math.max(0, events.length - EVENTS_MAX); i--) {
     const event = events[i]
-    if (event === undefined || found.length >= OPERATIONS_SHOWN_MAX) break
+    if (event === undefined || views.length >= OPERATIONS_SHOWN_MAX) break
     if (event.type !== 'invoke') ends.set(event.op, event)
-    else if (event.process.startsWith(`${client}/`)) found.push(viewOf(event, ends.get(event.op), startUs))
+    else if (event.process.startsWith(`${client}/`)) views.push(viewOf(event, ends.get(event.op), startUs))
   }
-  return found.reverse()
+  return views.reverse()
 }
 
 function viewOf(

@@ -1,4 +1,4 @@
-import { singleServerPowerLossScene } from '../slideshow/one-server.ts'
+import { oneServerSlideshow } from '../slideshow/one-server.ts'
 import type { Chapter } from './chapter.ts'
 
 export const ONE_SERVER_CHAPTER: Chapter = {
@@ -25,7 +25,7 @@ export const ONE_SERVER_CHAPTER: Chapter = {
       title: 'In memory',
       watch: ['What does the server have when it answers the write, and what after the power cut?'],
       outcome: 'The acknowledged write is lost: the read finds nothing.',
-      frames: () => singleServerPowerLossScene({ durable: false }),
+      frames: () => oneServerSlideshow({ durable: false }),
       expect: 'not-linearizable',
     },
     {
@@ -34,7 +34,7 @@ export const ONE_SERVER_CHAPTER: Chapter = {
       title: 'On a disk',
       watch: ['How long does the read wait?'],
       outcome: 'The read returns A, but only when the server is back.',
-      frames: () => singleServerPowerLossScene({ durable: true }),
+      frames: () => oneServerSlideshow({ durable: true }),
       expect: 'linearizable',
     },
   ],

@@ -1,4 +1,4 @@
-import { managerPicksPrimaryScene, splitBrainScene } from '../slideshow/split-brain.ts'
+import { managerPicksPrimarySlideshow, splitBrainSlideshow } from '../slideshow/split-brain.ts'
 import type { Chapter } from './chapter.ts'
 
 export const SPLIT_BRAIN_CHAPTER: Chapter = {
@@ -22,7 +22,7 @@ export const SPLIT_BRAIN_CHAPTER: Chapter = {
       title: 'Each decides alone',
       watch: ['How many primaries are there after the link has broken?'],
       outcome: 'Bob gets A, after Ann was told that B is written.',
-      frames: splitBrainScene,
+      frames: splitBrainSlideshow,
       expect: 'not-linearizable',
     },
     {
@@ -31,7 +31,7 @@ export const SPLIT_BRAIN_CHAPTER: Chapter = {
       title: 'A third party decides',
       watch: ['Which client waits, and for what?', 'The number of the configuration.'],
       outcome: 'Ann waits until n2 has been removed. Bob is sent to n1, and gets B.',
-      frames: managerPicksPrimaryScene,
+      frames: managerPicksPrimarySlideshow,
       expect: 'linearizable',
     },
   ],

@@ -1,15 +1,15 @@
-import { divergentWriteOrderScene } from '../slideshow/two-orders.ts'
+import { twoOrdersSlideshow } from '../slideshow/two-orders.ts'
 import { SCENARIO_START_MS, timedGetAction, timedPutAction } from './actions.ts'
 import type { Chapter } from './chapter.ts'
 import { createBoardScenario } from './create-scenario.ts'
 import {
   allConditionsHold,
   chainHasMembers,
+  createStop,
   isLinearizable,
   operationHasState,
   replicasHaveFields,
   replicasHaveKeyVersions,
-  stopWhen,
 } from './stop-conditions.ts'
 
 export const CHAIN_REPLICATION_CHAPTER: Chapter = {
@@ -37,7 +37,7 @@ export const CHAIN_REPLICATION_CHAPTER: Chapter = {
       title: 'Clients write to every copy',
       watch: ['In which order does each copy receive the two writes?'],
       outcome: 'One copy ends with A and the other one with B.',
-      frames: divergentWriteOrderScene,
+      frames: twoOrdersSlideshow,
       expect: 'not-linearizable',
     },
     createBoardScenario({
@@ -59,42 +59,48 @@ export const CHAIN_REPLICATION_CHAPTER: Chapter = {
       fromMs: SCENARIO_START_MS - 200,
       untilMs: SCENARIO_START_MS + 2000,
       stops: [
-        stopWhen(
-          'Three servers form a chain. n1 is the head, n3 is the tail, and none of them has any data yet.',
-          'n1 n3',
-          chainHasMembers('n1 n2 n3'),
-          replicasHaveKeyVersions('n1 n2 n3', ''),
-        ),
-        stopWhen(
-          'Two clients write x at the same time, and both send their write to the head.',
-          'client-1 client-2',
-          operationHasState('put x=A', 'open'),
-          operationHasState('put x=B', 'open'),
-        ),
-        stopWhen(
-          'The head has numbered the writes 5 and 6, in the order of their arrival. Lower numbers were used when the clients connected.',
-          'n1 n1>n2',
-          replicasHaveFields('n1', { last: 6 }),
-          replicasHaveFields('n1', { commit: 4 }),
-        ),
-        stopWhen(
-          'Both writes have reached the tail, so every server has them. The tail has committed them, and answers the clients.',
-          'n3 n3>client-1 n3>client-2',
-          replicasHaveFields('n3', { commit: 6 }),
-          replicasHaveFields('n1 n2 n3', { last: 6 }),
-        ),
-        stopWhen(
-          'Both clients have their answers. An acknowledgement has also travelled back, so all servers know of the commit.',
-          'n1 client-1 client-2',
-          replicasHaveFields('n1 n2 n3', { commit: 6 }),
-          allConditionsHold(operationHasState('put x=A', 'ok'), operationHasState('put x=B', 'ok')),
-        ),
-        stopWhen(
-          'Both clients have read x at the tail. Both got version 6, the write that the head numbered last.',
-          'n3 client-1 client-2',
-          ({ clients }) => clients.every(({ operations }) => operations[1]?.answer?.includes('version 6')),
-          isLinearizable,
-        ),
+        createStop({
+          sentence:
+            'Three servers form a chain. n1 is the head, n3 is the tail, and none of them has any data yet.',
+          highlights: ['n1', 'n3'],
+          when: chainHasMembers('n1 n2 n3'),
+          claims: [replicasHaveKeyVersions('n1 n2 n3', '')],
+        }),
+        createStop({
+          sentence: 'Two clients write x at the same time, and both send their write to the head.',
+          highlights: ['client-1', 'client-2'],
+          when: operationHasState('put x=A', 'open'),
+          claims: [operationHasState('put x=B', 'open')],
+        }),
+        createStop({
+          sentence:
+            'The head has numbered the writes 5 and 6, in the order of their arrival. Lower numbers were used when the clients connected.',
+          highlights: ['n1', 'n1>n2'],
+          when: replicasHaveFields('n1', { last: 6 }),
+          claims: [replicasHaveFields('n1', { commit: 4 })],
+        }),
+        createStop({
+          sentence:
+            'Both writes have reached the tail, so every server has them. The tail has committed them, and answers the clients.',
+          highlights: ['n3', 'n3>client-1', 'n3>client-2'],
+          when: replicasHaveFields('n3', { commit: 6 }),
+          claims: [replicasHaveFields('n1 n2 n3', { last: 6 })],
+        }),
+        createStop({
+          sentence:
+            'Both clients have their answers. An acknowledgement has also travelled back, so all servers know of the commit.',
+          highlights: ['n1', 'client-1', 'client-2'],
+          when: replicasHaveFields('n1 n2 n3', { commit: 6 }),
+          claims: [allConditionsHold(operationHasState('put x=A', 'ok'), operationHasState('put x=B', 'ok'))],
+        }),
+        createStop({
+          sentence:
+            'Both clients have read x at the tail. Both got version 6, the write that the head numbered last.',
+          highlights: ['n3', 'client-1', 'client-2'],
+          when: ({ clients }) =>
+            clients.every(({ operations }) => operations[1]?.answer?.includes('version 6')),
+          claims: [isLinearizable],
+        }),
       ],
     }),
   ],

@@ -12,6 +12,7 @@ import type { BoardScenario, Chapter } from './chapter.ts'
 import { createBoardScenario } from './create-scenario.ts'
 import {
   chainHasMembers,
+  createStop,
   isLinearizable,
   linkHasFault,
   operationHasState,
@@ -20,29 +21,28 @@ import {
   processesAreDown,
   replicasHaveFields,
   replicasHaveKeyVersions,
-  stopWhen,
 } from './stop-conditions.ts'
 
-const START = stopWhen(
-  'x is A at all three servers. Client 1 is about to write x = B.',
-  'n1 n2 n3',
-  replicasHaveKeyVersions('n1 n2 n3', 'A clean'),
-)
+const FIRST_STOP = createStop({
+  sentence: 'x is A at all three servers. Client 1 is about to write x = B.',
+  highlights: ['n1', 'n2', 'n3'],
+  when: replicasHaveKeyVersions('n1 n2 n3', 'A clean'),
+})
 
-const ANSWERED_LATE = stopWhen(
-  'The shorter chain has committed the write, and client 1 has its answer.',
-  'client-1',
-  operationHasState('put x=B', 'ok'),
-  operationLatencyInRange('put x=B', [2000, 6000]),
-)
+const LATE_ANSWER_STOP = createStop({
+  sentence: 'The shorter chain has committed the write, and client 1 has its answer.',
+  highlights: ['client-1'],
+  when: operationHasState('put x=B', 'ok'),
+  claims: [operationLatencyInRange('put x=B', [2000, 6000])],
+})
 
-const memberDeathScenario = (
-  id: string,
-  title: string,
-  fault: readonly TimedVisitorAction[],
-  outcome: string,
-  stops: readonly Stop[],
-): BoardScenario =>
+interface MemberDeath extends Pick<BoardScenario, 'id' | 'title' | 'outcome'> {
+  readonly fault: readonly TimedVisitorAction[]
+  /** The stops between the first and the last one, which all three scenarios share. */
+  readonly stops: readonly Stop[]
+}
+
+const memberDeathScenario = ({ id, title, fault, outcome, stops }: MemberDeath): BoardScenario =>
   createBoardScenario({
     id,
     title,
@@ -61,14 +61,15 @@ const memberDeathScenario = (
     ],
     untilMs: SCENARIO_START_MS + 7000,
     stops: [
-      START,
+      FIRST_STOP,
       ...stops,
-      stopWhen(
-        'Client 2 reads x and gets B. The failure has stopped the chain for a few seconds, but has cost no data.',
-        'client-2',
-        operationReturnedValue('get x', 'B'),
-        isLinearizable,
-      ),
+      createStop({
+        sentence:
+          'Client 2 reads x and gets B. The failure has stopped the chain for a few seconds, but has cost no data.',
+        highlights: ['client-2'],
+        when: operationReturnedValue('get x', 'B'),
+        claims: [isLinearizable],
+      }),
     ],
   })
 
@@ -89,7 +90,7 @@ const TAIL_CRASH = [
   timedCrashAction(1250, 'n3'),
 ]
 
-export const REPLICA_FAILURES_CHAPTER: Chapter = {
+export const MEMBERS_DIE_CHAPTER: Chapter = {
   id: '04-members-die',
   number: 4,
   title: 'Head, middle or tail dies',
@@ -121,136 +122,146 @@ export const REPLICA_FAILURES_CHAPTER: Chapter = {
       ],
       untilMs: SCENARIO_START_MS + 9000,
       stops: [
-        START,
-        stopWhen(
-          'The middle server dies. The manager, which would remove it from the chain, is dead too.',
-          'n2',
-          processesAreDown('n2'),
-          processesAreDown(COORDINATOR_NAMES.join(' ')),
-        ),
-        stopWhen(
-          'Client 1 sends its write to the head.',
-          'client-1 client-1>n1',
-          operationHasState('put x=B', 'open'),
-          replicasHaveKeyVersions('n1', 'A clean'),
-        ),
-        stopWhen(
-          'The head has the write, but cannot pass it on. It may not skip n2 by its own decision.',
-          'n1',
-          replicasHaveKeyVersions('n1', 'B dirty, A clean'),
-          replicasHaveKeyVersions('n3', 'A clean'),
-        ),
-        stopWhen(
-          'Seven seconds later, n2 is still a member, and the write still waits. No answer was wrong, but the chain is stuck.',
-          'client-1 n2',
-          ({ atMs }) => atMs >= SCENARIO_START_MS + 8000,
-          replicasHaveFields('n1 n3', { epoch: 1 }),
-          operationHasState('put x=B', 'open'),
-          isLinearizable,
-        ),
+        FIRST_STOP,
+        createStop({
+          sentence: 'The middle server dies. The manager, which would remove it from the chain, is dead too.',
+          highlights: ['n2'],
+          when: processesAreDown('n2'),
+          claims: [processesAreDown(COORDINATOR_NAMES.join(' '))],
+        }),
+        createStop({
+          sentence: 'Client 1 sends its write to the head.',
+          highlights: ['client-1', 'client-1>n1'],
+          when: operationHasState('put x=B', 'open'),
+          claims: [replicasHaveKeyVersions('n1', 'A clean')],
+        }),
+        createStop({
+          sentence: 'The head has the write, but cannot pass it on. It may not skip n2 by its own decision.',
+          highlights: ['n1'],
+          when: replicasHaveKeyVersions('n1', 'B dirty, A clean'),
+          claims: [replicasHaveKeyVersions('n3', 'A clean')],
+        }),
+        createStop({
+          sentence:
+            'Seven seconds later, n2 is still a member, and the write still waits. No answer was wrong, but the chain is stuck.',
+          highlights: ['client-1', 'n2'],
+          when: ({ atMs }) => atMs >= SCENARIO_START_MS + 8000,
+          claims: [
+            replicasHaveFields('n1 n3', { epoch: 1 }),
+            operationHasState('put x=B', 'open'),
+            isLinearizable,
+          ],
+        }),
       ],
     }),
-    memberDeathScenario(
-      'head',
-      'The head dies',
-      HEAD_CRASH,
-      'n2 becomes the head. The client tries again, the write happens once, and the reader gets B.',
-      [
-        stopWhen(
-          'The write has reached the head, and no other server has it yet.',
-          'n1 n1>n2',
-          replicasHaveKeyVersions('n1', 'B dirty, A clean'),
-          replicasHaveKeyVersions('n2 n3', 'A clean'),
-        ),
-        stopWhen(
-          'The head dies, and the write is lost with it. Client 1 has no answer, so no promise is broken.',
-          'n1 client-1',
-          processesAreDown('n1'),
-          replicasHaveKeyVersions('n2 n3', 'A clean'),
-          operationHasState('put x=B', 'open'),
-        ),
-        stopWhen(
-          'After a wait that chapter 9 explains, n1 is removed from the chain, and n2 becomes the head.',
-          'n2',
-          replicasHaveFields('n2', { role: 'head' }),
-          chainHasMembers('n2 n3'),
-        ),
-        stopWhen(
-          'Client 1 has sent its write again, this time to the new head.',
-          'client-1 n2',
-          replicasHaveKeyVersions('n2', 'B dirty, A clean'),
-          operationHasState('put x=B', 'open'),
-        ),
-        ANSWERED_LATE,
+    memberDeathScenario({
+      id: 'head',
+      title: 'The head dies',
+      fault: HEAD_CRASH,
+      outcome: 'n2 becomes the head. The client tries again, the write happens once, and the reader gets B.',
+      stops: [
+        createStop({
+          sentence: 'The write has reached the head, and no other server has it yet.',
+          highlights: ['n1', 'n1>n2'],
+          when: replicasHaveKeyVersions('n1', 'B dirty, A clean'),
+          claims: [replicasHaveKeyVersions('n2 n3', 'A clean')],
+        }),
+        createStop({
+          sentence:
+            'The head dies, and the write is lost with it. Client 1 has no answer, so no promise is broken.',
+          highlights: ['n1', 'client-1'],
+          when: processesAreDown('n1'),
+          claims: [replicasHaveKeyVersions('n2 n3', 'A clean'), operationHasState('put x=B', 'open')],
+        }),
+        createStop({
+          sentence:
+            'After a wait that chapter 9 explains, n1 is removed from the chain, and n2 becomes the head.',
+          highlights: ['n2'],
+          when: replicasHaveFields('n2', { role: 'head' }),
+          claims: [chainHasMembers('n2 n3')],
+        }),
+        createStop({
+          sentence: 'Client 1 has sent its write again, this time to the new head.',
+          highlights: ['client-1', 'n2'],
+          when: replicasHaveKeyVersions('n2', 'B dirty, A clean'),
+          claims: [operationHasState('put x=B', 'open')],
+        }),
+        LATE_ANSWER_STOP,
       ],
-    ),
-    memberDeathScenario(
-      'middle',
-      'The middle dies',
-      MIDDLE_CRASH,
-      'n1 sends n3 what it lacks, the write is answered, and the reader gets B.',
-      [
-        stopWhen(
-          'The write has reached n1 and n2, but not the tail.',
-          'n2 n2>n3',
-          replicasHaveKeyVersions('n1 n2', 'B dirty, A clean'),
-          replicasHaveKeyVersions('n3', 'A clean'),
-        ),
-        stopWhen(
-          'The middle server dies. The head still keeps the write, because it has no acknowledgement for it.',
-          'n1 n2',
-          processesAreDown('n2'),
-          replicasHaveKeyVersions('n1', 'B dirty, A clean'),
-          replicasHaveKeyVersions('n3', 'A clean'),
-        ),
-        stopWhen(
-          'After a wait that chapter 9 explains, n2 is removed from the chain. n1 and n3 are neighbours now.',
-          'n1 n3',
-          replicasHaveFields('n1 n3', { epoch: 3 }),
-          chainHasMembers('n1 n3'),
-        ),
-        stopWhen(
-          'n1 has sent n3 the write that it lacked.',
-          'n3',
-          replicasHaveKeyVersions('n3', 'B dirty, A clean'),
-          operationHasState('put x=B', 'open'),
-        ),
-        ANSWERED_LATE,
+    }),
+    memberDeathScenario({
+      id: 'middle',
+      title: 'The middle dies',
+      fault: MIDDLE_CRASH,
+      outcome: 'n1 sends n3 what it lacks, the write is answered, and the reader gets B.',
+      stops: [
+        createStop({
+          sentence: 'The write has reached n1 and n2, but not the tail.',
+          highlights: ['n2', 'n2>n3'],
+          when: replicasHaveKeyVersions('n1 n2', 'B dirty, A clean'),
+          claims: [replicasHaveKeyVersions('n3', 'A clean')],
+        }),
+        createStop({
+          sentence:
+            'The middle server dies. The head still keeps the write, because it has no acknowledgement for it.',
+          highlights: ['n1', 'n2'],
+          when: processesAreDown('n2'),
+          claims: [
+            replicasHaveKeyVersions('n1', 'B dirty, A clean'),
+            replicasHaveKeyVersions('n3', 'A clean'),
+          ],
+        }),
+        createStop({
+          sentence:
+            'After a wait that chapter 9 explains, n2 is removed from the chain. n1 and n3 are neighbours now.',
+          highlights: ['n1', 'n3'],
+          when: replicasHaveFields('n1 n3', { epoch: 3 }),
+          claims: [chainHasMembers('n1 n3')],
+        }),
+        createStop({
+          sentence: 'n1 has sent n3 the write that it lacked.',
+          highlights: ['n3'],
+          when: replicasHaveKeyVersions('n3', 'B dirty, A clean'),
+          claims: [operationHasState('put x=B', 'open')],
+        }),
+        LATE_ANSWER_STOP,
       ],
-    ),
-    memberDeathScenario(
-      'tail',
-      'The tail dies',
-      TAIL_CRASH,
-      'n3 had committed the write, answered it and shown it to a reader, and no other server knew this. n2 becomes the tail and commits the write before it answers anything. The reader gets B again.',
-      [
-        stopWhen(
-          'The tail has committed B, and answers client 1. Its acknowledgement is slow, so the other servers do not know this.',
-          'n3 n3>n2',
-          replicasHaveKeyVersions('n3', 'B clean'),
-          replicasHaveKeyVersions('n1 n2', 'B dirty, A clean'),
-          linkHasFault('n3>n2', 'slow'),
-        ),
-        stopWhen(
-          'Client 1 has its answer, and client 2 has read B at the tail. So this value must not be lost.',
-          'client-1 client-2 n3',
-          operationReturnedValue('get x at n3', 'B'),
-          operationHasState('put x=B', 'ok'),
-        ),
-        stopWhen(
-          'The tail dies. n1 and n2 have the write, but neither knows that it was committed.',
-          'n1 n2',
-          processesAreDown('n3'),
-          replicasHaveKeyVersions('n1 n2', 'B dirty, A clean'),
-        ),
-        stopWhen(
-          'n3 is removed, and n2 becomes the tail. It commits every write that it has, so B is safe.',
-          'n2',
-          replicasHaveFields('n2', { role: 'tail' }),
-          replicasHaveKeyVersions('n2', 'B clean'),
-          chainHasMembers('n1 n2'),
-        ),
+    }),
+    memberDeathScenario({
+      id: 'tail',
+      title: 'The tail dies',
+      fault: TAIL_CRASH,
+      outcome:
+        'n3 had committed the write, answered it and shown it to a reader, and no other server knew this. n2 becomes the tail and commits the write before it answers anything. The reader gets B again.',
+      stops: [
+        createStop({
+          sentence:
+            'The tail has committed B, and answers client 1. Its acknowledgement is slow, so the other servers do not know this.',
+          highlights: ['n3', 'n3>n2'],
+          when: replicasHaveKeyVersions('n3', 'B clean'),
+          claims: [replicasHaveKeyVersions('n1 n2', 'B dirty, A clean'), linkHasFault('n3>n2', 'slow')],
+        }),
+        createStop({
+          sentence:
+            'Client 1 has its answer, and client 2 has read B at the tail. So this value must not be lost.',
+          highlights: ['client-1', 'client-2', 'n3'],
+          when: operationReturnedValue('get x at n3', 'B'),
+          claims: [operationHasState('put x=B', 'ok')],
+        }),
+        createStop({
+          sentence: 'The tail dies. n1 and n2 have the write, but neither knows that it was committed.',
+          highlights: ['n1', 'n2'],
+          when: processesAreDown('n3'),
+          claims: [replicasHaveKeyVersions('n1 n2', 'B dirty, A clean')],
+        }),
+        createStop({
+          sentence:
+            'n3 is removed, and n2 becomes the tail. It commits every write that it has, so B is safe.',
+          highlights: ['n2'],
+          when: replicasHaveFields('n2', { role: 'tail' }),
+          claims: [replicasHaveKeyVersions('n2', 'B clean'), chainHasMembers('n1 n2')],
+        }),
       ],
-    ),
+    }),
   ],
 }

@@ -2,6 +2,7 @@ import { SCENARIO_START_MS, timedGetAction, timedLinkSlowdownAction, timedPutAct
 import type { Chapter } from './chapter.ts'
 import { createBoardScenario } from './create-scenario.ts'
 import {
+  createStop,
   isLinearizable,
   linkHasFault,
   messageIsInFlight,
@@ -10,7 +11,6 @@ import {
   operationReturnedValue,
   replicasHaveFields,
   replicasHaveKeyVersions,
-  stopWhen,
 } from './stop-conditions.ts'
 
 export const CLEAN_AND_DIRTY_CHAPTER: Chapter = {
@@ -39,33 +39,37 @@ export const CLEAN_AND_DIRTY_CHAPTER: Chapter = {
       fromMs: SCENARIO_START_MS - 200,
       untilMs: SCENARIO_START_MS + 2000,
       stops: [
-        stopWhen(
-          'This is plain chain replication, in which only the tail answers reads. Client 1 writes y = A.',
-          'client-1',
-          operationHasState('put y=A', 'open'),
-        ),
-        stopWhen(
-          'The write has reached n2. It is dirty there (orange): n2 does not know whether it is committed.',
-          'n2',
-          replicasHaveKeyVersions('n2', 'A dirty', 'y'),
-        ),
-        stopWhen(
-          'The acknowledgement of the tail has reached n2. Now y is clean there (blue): n2 knows that it is committed.',
-          'n2',
-          replicasHaveKeyVersions('n2', 'A clean', 'y'),
-          replicasHaveKeyVersions('n3', 'A clean', 'y'),
-        ),
-        stopWhen(
-          'Client 2 asks n2 for y. n2 has exactly the value that the tail would return.',
-          'client-2 n2',
-          operationHasState('get y at n2', 'open'),
-          replicasHaveKeyVersions('n1 n2 n3', 'A clean', 'y'),
-        ),
-        stopWhen(
-          'n2 refuses, because it is not the tail. Three servers have the value, but one must answer all reads.',
-          'client-2 n2',
-          operationHasState('get y at n2', 'failed'),
-        ),
+        createStop({
+          sentence:
+            'This is plain chain replication, in which only the tail answers reads. Client 1 writes y = A.',
+          highlights: ['client-1'],
+          when: operationHasState('put y=A', 'open'),
+        }),
+        createStop({
+          sentence:
+            'The write has reached n2. It is dirty there (orange): n2 does not know whether it is committed.',
+          highlights: ['n2'],
+          when: replicasHaveKeyVersions('n2', 'A dirty', 'y'),
+        }),
+        createStop({
+          sentence:
+            'The acknowledgement of the tail has reached n2. Now y is clean there (blue): n2 knows that it is committed.',
+          highlights: ['n2'],
+          when: replicasHaveKeyVersions('n2', 'A clean', 'y'),
+          claims: [replicasHaveKeyVersions('n3', 'A clean', 'y')],
+        }),
+        createStop({
+          sentence: 'Client 2 asks n2 for y. n2 has exactly the value that the tail would return.',
+          highlights: ['client-2', 'n2'],
+          when: operationHasState('get y at n2', 'open'),
+          claims: [replicasHaveKeyVersions('n1 n2 n3', 'A clean', 'y')],
+        }),
+        createStop({
+          sentence:
+            'n2 refuses, because it is not the tail. Three servers have the value, but one must answer all reads.',
+          highlights: ['client-2', 'n2'],
+          when: operationHasState('get y at n2', 'failed'),
+        }),
       ],
     }),
     createBoardScenario({
@@ -87,50 +91,59 @@ export const CLEAN_AND_DIRTY_CHAPTER: Chapter = {
       ],
       untilMs: SCENARIO_START_MS + 3000,
       stops: [
-        stopWhen(
-          'In CRAQ, every server answers reads. x and y are A, and clean everywhere. One counter gives the versions of all keys.',
-          'n1 n2 n3',
-          replicasHaveKeyVersions('n1 n2 n3', 'A clean'),
-          replicasHaveKeyVersions('n1 n2 n3', 'A clean', 'y'),
-        ),
-        stopWhen(
-          'Client 1 writes x = B. Now n2 has two versions of x: the value B (v7) is dirty, and the value A is clean.',
-          'n2',
-          replicasHaveKeyVersions('n2', 'B dirty, A clean'),
-        ),
-        stopWhen(
-          'The tail has committed x = B as version 7, and answers client 1. Its acknowledgement is slow, so x is still dirty at n2.',
-          'n3 n3>n2',
-          replicasHaveKeyVersions('n3', 'B clean'),
-          replicasHaveKeyVersions('n2', 'B dirty, A clean'),
-          linkHasFault('n3>n2', 'slow'),
-        ),
-        stopWhen(
-          'Client 2 has read y at n2. Because y is clean, n2 answered at once and asked no other server.',
-          'client-2 n2',
-          operationReturnedValue('get y at n2', 'A'),
-          replicasHaveKeyVersions('n2', 'B dirty, A clean'),
-          operationLatencyInRange('get y at n2', [0, 150]),
-        ),
-        stopWhen(
-          'Client 2 reads x at n2. Because x is dirty, the read waits, and n2 asks the tail which version is committed.',
-          'n2 n2>n3',
-          messageIsInFlight('n2>n3', 'version-query'),
-          replicasHaveFields('n2', { waitingReads: 1 }),
-          replicasHaveKeyVersions('n2', 'B dirty, A clean'),
-        ),
-        stopWhen(
-          'The tail replies only that version 7 is committed. n2 already has its value, which is B.',
-          'n3 n3>n2',
-          messageIsInFlight('n3>n2', 'version-reply 7'),
-          operationHasState('get x at n2', 'open'),
-        ),
-        stopWhen(
-          'n2 has answered B, the committed value. Only the read of the dirty key needed the tail.',
-          'client-2 n2',
-          operationReturnedValue('get x at n2', 'B'),
-          isLinearizable,
-        ),
+        createStop({
+          sentence:
+            'In CRAQ, every server answers reads. x and y are A, and clean everywhere. One counter gives the versions of all keys.',
+          highlights: ['n1', 'n2', 'n3'],
+          when: replicasHaveKeyVersions('n1 n2 n3', 'A clean'),
+          claims: [replicasHaveKeyVersions('n1 n2 n3', 'A clean', 'y')],
+        }),
+        createStop({
+          sentence:
+            'Client 1 writes x = B. Now n2 has two versions of x: the value B (v7) is dirty, and the value A is clean.',
+          highlights: ['n2'],
+          when: replicasHaveKeyVersions('n2', 'B dirty, A clean'),
+        }),
+        createStop({
+          sentence:
+            'The tail has committed x = B as version 7, and answers client 1. Its acknowledgement is slow, so x is still dirty at n2.',
+          highlights: ['n3', 'n3>n2'],
+          when: replicasHaveKeyVersions('n3', 'B clean'),
+          claims: [replicasHaveKeyVersions('n2', 'B dirty, A clean'), linkHasFault('n3>n2', 'slow')],
+        }),
+        createStop({
+          sentence:
+            'Client 2 has read y at n2. Because y is clean, n2 answered at once and asked no other server.',
+          highlights: ['client-2', 'n2'],
+          when: operationReturnedValue('get y at n2', 'A'),
+          claims: [
+            replicasHaveKeyVersions('n2', 'B dirty, A clean'),
+            operationLatencyInRange('get y at n2', [0, 150]),
+          ],
+        }),
+        createStop({
+          sentence:
+            'Client 2 reads x at n2. Because x is dirty, the read waits, and n2 asks the tail which version is committed.',
+          highlights: ['n2', 'n2>n3'],
+          when: messageIsInFlight('n2>n3', 'version-query'),
+          claims: [
+            replicasHaveFields('n2', { waitingReads: 1 }),
+            replicasHaveKeyVersions('n2', 'B dirty, A clean'),
+          ],
+        }),
+        createStop({
+          sentence:
+            'The tail replies only that version 7 is committed. n2 already has its value, which is B.',
+          highlights: ['n3', 'n3>n2'],
+          when: messageIsInFlight('n3>n2', 'version-reply 7'),
+          claims: [operationHasState('get x at n2', 'open')],
+        }),
+        createStop({
+          sentence: 'n2 has answered B, the committed value. Only the read of the dirty key needed the tail.',
+          highlights: ['client-2', 'n2'],
+          when: operationReturnedValue('get x at n2', 'B'),
+          claims: [isLinearizable],
+        }),
       ],
     }),
   ],

@@ -3,6 +3,7 @@ import type { Chapter } from './chapter.ts'
 import { createBoardScenario } from './create-scenario.ts'
 import {
   checkerBlamesOperations,
+  createStop,
   isLinearizable,
   linkHasFault,
   messageIsInFlight,
@@ -10,10 +11,9 @@ import {
   operationReturnedValue,
   replicasHaveFields,
   replicasHaveKeyVersions,
-  stopWhen,
 } from './stop-conditions.ts'
 
-const story = [
+const ACTIONS = [
   timedPutAction(0, 'client-1', 'x', 'A'),
   timedLinkSlowdownAction(900, 'n2', 'n1', 50),
   timedPutAction(1000, 'client-1', 'x', 'B'),
@@ -21,29 +21,31 @@ const story = [
   timedGetAction(1500, 'client-2', 'x', 'n1'),
 ]
 
-/** The first stops and their sentences, which two scenarios of this chapter share. */
-const BEGINNING = [
-  stopWhen(
-    'Client 1 writes x = B. The head now has two versions: B is dirty, and A is clean.',
-    'n1',
-    replicasHaveKeyVersions('n1', 'B dirty, A clean'),
-    operationHasState('put x=B', 'open'),
-  ),
-  stopWhen(
-    'n3 has committed B. The head does not know it yet, because the acknowledgement is on a link that is 50 times slower.',
-    'n3 n2>n1',
-    messageIsInFlight('n2>n1', 'ack 6'),
-    replicasHaveKeyVersions('n3', 'B clean'),
-    replicasHaveKeyVersions('n1', 'B dirty, A clean'),
-    linkHasFault('n2>n1', 'slow'),
-  ),
-  stopWhen(
-    'The tail has answered the write. Client 2 has read x there, and got B.',
-    'client-2 n3',
-    operationReturnedValue('get x at n3', 'B'),
-    operationHasState('put x=B', 'ok'),
-    isLinearizable,
-  ),
+/** Both scenarios of this chapter have these stops. */
+const SHARED_STOPS = [
+  createStop({
+    sentence: 'Client 1 writes x = B. The head now has two versions: B is dirty, and A is clean.',
+    highlights: ['n1'],
+    when: replicasHaveKeyVersions('n1', 'B dirty, A clean'),
+    claims: [operationHasState('put x=B', 'open')],
+  }),
+  createStop({
+    sentence:
+      'n3 has committed B. The head does not know it yet, because the acknowledgement is on a link that is 50 times slower.',
+    highlights: ['n3', 'n2>n1'],
+    when: messageIsInFlight('n2>n1', 'ack 6'),
+    claims: [
+      replicasHaveKeyVersions('n3', 'B clean'),
+      replicasHaveKeyVersions('n1', 'B dirty, A clean'),
+      linkHasFault('n2>n1', 'slow'),
+    ],
+  }),
+  createStop({
+    sentence: 'The tail has answered the write. Client 2 has read x there, and got B.',
+    highlights: ['client-2', 'n3'],
+    when: operationReturnedValue('get x at n3', 'B'),
+    claims: [operationHasState('put x=B', 'ok'), isLinearizable],
+  }),
 ]
 
 export const OLD_CLEAN_VALUE_CHAPTER: Chapter = {
@@ -67,29 +69,33 @@ export const OLD_CLEAN_VALUE_CHAPTER: Chapter = {
       watch: ['At the head, A is clean and B is dirty.', 'The order of the two reads.'],
       outcome: 'The first read returns B, and the later one returns A. This is not linearizable.',
       options: { mutant: 'old-clean-value' },
-      actions: story,
+      actions: ACTIONS,
       untilMs: SCENARIO_START_MS + 4000,
       expect: { verdict: 'not-linearizable' },
       stops: [
-        stopWhen(
-          'x is A everywhere. In this run, a server never asks the tail: it answers with its newest clean value.',
-          'n1 n2 n3',
-          replicasHaveKeyVersions('n1 n2 n3', 'A clean'),
-        ),
-        ...BEGINNING,
-        stopWhen(
-          'Now client 2 asks the head, where the newest clean value is still A.',
-          'client-2 n1',
-          operationHasState('get x at n1', 'open'),
-          replicasHaveKeyVersions('n1', 'B dirty, A clean'),
-        ),
-        stopWhen(
-          'The head answers A. That value was once committed, but the write of B is done, and client 2 has even seen B.',
-          'client-2 n1',
-          operationReturnedValue('get x at n1', 'A'),
-          checkerBlamesOperations('put x=B', 'get x at n1'),
-          replicasHaveKeyVersions('n1', 'B dirty, A clean'),
-        ),
+        createStop({
+          sentence:
+            'x is A everywhere. In this run, a server never asks the tail: it answers with its newest clean value.',
+          highlights: ['n1', 'n2', 'n3'],
+          when: replicasHaveKeyVersions('n1 n2 n3', 'A clean'),
+        }),
+        ...SHARED_STOPS,
+        createStop({
+          sentence: 'Now client 2 asks the head, where the newest clean value is still A.',
+          highlights: ['client-2', 'n1'],
+          when: operationHasState('get x at n1', 'open'),
+          claims: [replicasHaveKeyVersions('n1', 'B dirty, A clean')],
+        }),
+        createStop({
+          sentence:
+            'The head answers A. That value was once committed, but the write of B is done, and client 2 has even seen B.',
+          highlights: ['client-2', 'n1'],
+          when: operationReturnedValue('get x at n1', 'A'),
+          claims: [
+            checkerBlamesOperations('put x=B', 'get x at n1'),
+            replicasHaveKeyVersions('n1', 'B dirty, A clean'),
+          ],
+        }),
       ],
     }),
     createBoardScenario({
@@ -97,33 +103,37 @@ export const OLD_CLEAN_VALUE_CHAPTER: Chapter = {
       title: 'Ask the tail',
       watch: ['The version query from the head, and its reply.'],
       outcome: 'Both reads return B.',
-      actions: story,
+      actions: ACTIONS,
       untilMs: SCENARIO_START_MS + 4000,
       stops: [
-        stopWhen(
-          'The same story begins again. This time, a server with a dirty version asks the tail before it answers.',
-          'n1 n2 n3',
-          replicasHaveKeyVersions('n1 n2 n3', 'A clean'),
-        ),
-        ...BEGINNING,
-        stopWhen(
-          'Now client 2 asks the head. x is dirty there, so the read waits, and the head sends the tail a version query.',
-          'n1 n1>n3',
-          messageIsInFlight('n1>n3', 'version-query'),
-          replicasHaveFields('n1', { waitingReads: 1 }),
-          replicasHaveKeyVersions('n1', 'B dirty, A clean'),
-        ),
-        stopWhen(
-          'The tail replies that version 6, which has the value B, is committed.',
-          'n3 n3>n1',
-          messageIsInFlight('n3>n1', 'version-reply 6'),
-        ),
-        stopWhen(
-          'The head answers B. The two reads agree, at the price of one version query to the tail.',
-          'client-2 n1',
-          operationReturnedValue('get x at n1', 'B'),
-          isLinearizable,
-        ),
+        createStop({
+          sentence:
+            'The same story begins again. This time, a server with a dirty version asks the tail before it answers.',
+          highlights: ['n1', 'n2', 'n3'],
+          when: replicasHaveKeyVersions('n1 n2 n3', 'A clean'),
+        }),
+        ...SHARED_STOPS,
+        createStop({
+          sentence:
+            'Now client 2 asks the head. x is dirty there, so the read waits, and the head sends the tail a version query.',
+          highlights: ['n1', 'n1>n3'],
+          when: messageIsInFlight('n1>n3', 'version-query'),
+          claims: [
+            replicasHaveFields('n1', { waitingReads: 1 }),
+            replicasHaveKeyVersions('n1', 'B dirty, A clean'),
+          ],
+        }),
+        createStop({
+          sentence: 'The tail replies that version 6, which has the value B, is committed.',
+          highlights: ['n3', 'n3>n1'],
+          when: messageIsInFlight('n3>n1', 'version-reply 6'),
+        }),
+        createStop({
+          sentence: 'The head answers B. The two reads agree, at the price of one version query to the tail.',
+          highlights: ['client-2', 'n1'],
+          when: operationReturnedValue('get x at n1', 'B'),
+          claims: [isLinearizable],
+        }),
       ],
     }),
   ],

@@ -12,13 +12,13 @@ import { createBoardScenario } from './create-scenario.ts'
 import {
   chainHasMembers,
   checkerBlamesOperations,
+  createStop,
   isLinearizable,
   operationHasState,
   operationReturnedValue,
   processesAreDown,
   replicasHaveFields,
   replicasHaveKeyVersions,
-  stopWhen,
   violatesInvariant,
 } from './stop-conditions.ts'
 
@@ -26,7 +26,7 @@ import {
  * n3 rejoins the chain. n3 receives the new configuration immediately, but n1 and n2 receive it a second
  * later. The links between n2 and n3 are slow too.
  */
-const story = [
+const ACTIONS = [
   timedPutAction(0, 'client-1', 'x', 'A'),
   timedCrashAction(1000, 'n3'),
   timedPutAction(8000, 'client-1', 'x', 'B'),
@@ -45,28 +45,26 @@ const story = [
 /** This seed lets the manager make n3 a member just after the links of n1 and n2 have become slow. */
 const SEED = 5
 
-/** The first stops and their sentences, which two scenarios of this chapter share. */
-const BEGINNING = [
-  stopWhen(
-    'n3 has died and was removed. Since then, n1 and n2 have committed x = B without it.',
-    'n3',
-    operationHasState('put x=B', 'ok'),
-    processesAreDown('n3'),
-    chainHasMembers('n1 n2'),
-    replicasHaveKeyVersions('n1 n2', 'B clean'),
-  ),
-  stopWhen(
-    'n3 is back, with the old value A. The manager lets it join behind the tail.',
-    'coordinators n3',
-    replicasHaveFields('n3', { role: 'joining' }),
-    replicasHaveKeyVersions('n3', 'A clean'),
-  ),
-  stopWhen(
-    'n3 has copied from n2 what it had missed.',
-    'n2 n3',
-    replicasHaveKeyVersions('n3', 'B clean'),
-    replicasHaveFields('n3', { role: 'joining' }),
-  ),
+/** Both scenarios of this chapter have these stops. */
+const SHARED_STOPS = [
+  createStop({
+    sentence: 'n3 has died and was removed. Since then, n1 and n2 have committed x = B without it.',
+    highlights: ['n3'],
+    when: operationHasState('put x=B', 'ok'),
+    claims: [processesAreDown('n3'), chainHasMembers('n1 n2'), replicasHaveKeyVersions('n1 n2', 'B clean')],
+  }),
+  createStop({
+    sentence: 'n3 is back, with the old value A. The manager lets it join behind the tail.',
+    highlights: ['coordinators', 'n3'],
+    when: replicasHaveFields('n3', { role: 'joining' }),
+    claims: [replicasHaveKeyVersions('n3', 'A clean')],
+  }),
+  createStop({
+    sentence: 'n3 has copied from n2 what it had missed.',
+    highlights: ['n2', 'n3'],
+    when: replicasHaveKeyVersions('n3', 'B clean'),
+    claims: [replicasHaveFields('n3', { role: 'joining' })],
+  }),
 ]
 
 export const JOINING_A_CHAIN_CHAPTER: Chapter = {
@@ -92,38 +90,37 @@ export const JOINING_A_CHAIN_CHAPTER: Chapter = {
       ],
       outcome: 'n3 answers B, although C was acknowledged before. This is not linearizable.',
       options: { seed: SEED, mutant: 'no-handoff' },
-      actions: story,
+      actions: ACTIONS,
       fromMs: SCENARIO_START_MS + 9500,
       untilMs: SCENARIO_START_MS + 20_000,
       expect: { verdict: 'not-linearizable', violations: ['UpdatePropagation'] },
       stops: [
-        ...BEGINNING,
-        stopWhen(
-          'Epoch 5 makes n3 the tail, and in this run it serves at once. n2 is still in epoch 4, in which n2 is the tail.',
-          'n2 n3',
-          replicasHaveFields('n3', { role: 'tail', epoch: 5, serving: true }),
-          replicasHaveFields('n2', { role: 'tail', epoch: 4 }),
-        ),
-        stopWhen(
-          'Client 1 writes x = C, and n2 commits it without n3.',
-          'n2 n3',
-          replicasHaveKeyVersions('n2', 'C clean'),
-          replicasHaveKeyVersions('n3', 'B clean'),
-          violatesInvariant('UpdatePropagation'),
-        ),
-        stopWhen(
-          'Client 1 has its answer. Now client 2 reads x at n3, where B is clean.',
-          'client-2 n3',
-          operationHasState('get x at n3', 'open'),
-          operationHasState('put x=C', 'ok'),
-          replicasHaveKeyVersions('n3', 'B clean'),
-        ),
-        stopWhen(
-          'n3 answers B, although the write of C had ended before the read began.',
-          'client-1 client-2',
-          operationReturnedValue('get x at n3', 'B'),
-          checkerBlamesOperations('put x=C', 'get x at n3'),
-        ),
+        ...SHARED_STOPS,
+        createStop({
+          sentence:
+            'Epoch 5 makes n3 the tail, and in this run it serves at once. n2 is still in epoch 4, in which n2 is the tail.',
+          highlights: ['n2', 'n3'],
+          when: replicasHaveFields('n3', { role: 'tail', epoch: 5, serving: true }),
+          claims: [replicasHaveFields('n2', { role: 'tail', epoch: 4 })],
+        }),
+        createStop({
+          sentence: 'Client 1 writes x = C, and n2 commits it without n3.',
+          highlights: ['n2', 'n3'],
+          when: replicasHaveKeyVersions('n2', 'C clean'),
+          claims: [replicasHaveKeyVersions('n3', 'B clean'), violatesInvariant('UpdatePropagation')],
+        }),
+        createStop({
+          sentence: 'Client 1 has its answer. Now client 2 reads x at n3, where B is clean.',
+          highlights: ['client-2', 'n3'],
+          when: operationHasState('get x at n3', 'open'),
+          claims: [operationHasState('put x=C', 'ok'), replicasHaveKeyVersions('n3', 'B clean')],
+        }),
+        createStop({
+          sentence: 'n3 answers B, although the write of C had ended before the read began.',
+          highlights: ['client-1', 'client-2'],
+          when: operationReturnedValue('get x at n3', 'B'),
+          claims: [checkerBlamesOperations('put x=C', 'get x at n3')],
+        }),
       ],
     }),
     createBoardScenario({
@@ -135,43 +132,46 @@ export const JOINING_A_CHAIN_CHAPTER: Chapter = {
       ],
       outcome: 'n3 refuses reads until it has everything. Then it answers C.',
       options: { seed: SEED },
-      actions: story,
+      actions: ACTIONS,
       fromMs: SCENARIO_START_MS + 9500,
       untilMs: SCENARIO_START_MS + 20_000,
       stops: [
-        ...BEGINNING,
-        stopWhen(
-          'Epoch 5 makes n3 the tail, but it does not serve yet. It waits for n2, which is still in epoch 4.',
-          'n2 n3',
-          replicasHaveFields('n3', { role: 'tail', epoch: 5, serving: false }),
-          replicasHaveFields('n2', { epoch: 4 }),
-        ),
-        stopWhen(
-          'Client 1 has written x = C, and n2 has committed it without n3.',
-          'client-1 n2',
-          operationHasState('put x=C', 'ok'),
-          replicasHaveKeyVersions('n2', 'C clean'),
-          replicasHaveKeyVersions('n3', 'B clean'),
-        ),
-        stopWhen(
-          'Client 2 has asked n3 for x. n3 has refused, so its old value does no harm.',
-          'client-2 n3',
-          operationHasState('get x at n3', 'failed'),
-          replicasHaveKeyVersions('n3', 'B clean'),
-        ),
-        stopWhen(
-          'n2 has learnt of epoch 5, and has handed over all that it committed. Only now does n3 serve.',
-          'n2 n3',
-          replicasHaveFields('n3', { serving: true }),
-          replicasHaveKeyVersions('n3', 'C clean'),
-          replicasHaveFields('n2', { role: 'middle', epoch: 5 }),
-        ),
-        stopWhen(
-          'Client 2 asks n3 again, and gets C.',
-          'client-2 n3',
-          operationReturnedValue('get x at n3', 'C'),
-          isLinearizable,
-        ),
+        ...SHARED_STOPS,
+        createStop({
+          sentence:
+            'Epoch 5 makes n3 the tail, but it does not serve yet. It waits for n2, which is still in epoch 4.',
+          highlights: ['n2', 'n3'],
+          when: replicasHaveFields('n3', { role: 'tail', epoch: 5, serving: false }),
+          claims: [replicasHaveFields('n2', { epoch: 4 })],
+        }),
+        createStop({
+          sentence: 'Client 1 has written x = C, and n2 has committed it without n3.',
+          highlights: ['client-1', 'n2'],
+          when: operationHasState('put x=C', 'ok'),
+          claims: [replicasHaveKeyVersions('n2', 'C clean'), replicasHaveKeyVersions('n3', 'B clean')],
+        }),
+        createStop({
+          sentence: 'Client 2 has asked n3 for x. n3 has refused, so its old value does no harm.',
+          highlights: ['client-2', 'n3'],
+          when: operationHasState('get x at n3', 'failed'),
+          claims: [replicasHaveKeyVersions('n3', 'B clean')],
+        }),
+        createStop({
+          sentence:
+            'n2 has learnt of epoch 5, and has handed over all that it committed. Only now does n3 serve.',
+          highlights: ['n2', 'n3'],
+          when: replicasHaveFields('n3', { serving: true }),
+          claims: [
+            replicasHaveKeyVersions('n3', 'C clean'),
+            replicasHaveFields('n2', { role: 'middle', epoch: 5 }),
+          ],
+        }),
+        createStop({
+          sentence: 'Client 2 asks n3 again, and gets C.',
+          highlights: ['client-2', 'n3'],
+          when: operationReturnedValue('get x at n3', 'C'),
+          claims: [isLinearizable],
+        }),
       ],
     }),
   ],

@@ -10,26 +10,26 @@ import type { Chapter } from './chapter.ts'
 import { createBoardScenario } from './create-scenario.ts'
 import {
   checkerBlamesOperations,
+  createStop,
   isLinearizable,
   operationHasState,
   operationReturnedValue,
   processesAreDown,
   replicasHaveFields,
   replicasHaveKeyVersions,
-  stopWhen,
   violatesInvariant,
 } from './stop-conditions.ts'
 
 /**
  * Slow disks, so that the reader can see the time before a write is durable. Without sessions, the log holds
- * only the writes of the story, and no client repeats one.
+ * only the writes of the scenario, and no client repeats one.
  */
 const SLOW_DISKS = { fsyncMs: 200, sessionTimeoutMs: 2000, exactlyOnce: false }
 
 /**
- * The second write comes more than five seconds after the first, which a store has then written to its disk.
+ * The writes are more than five seconds apart, so that the first one is on the disks in every mode.
  */
-const story = [
+const ACTIONS = [
   timedPutAction(0, 'client-1', 'x', 'A'),
   timedPutAction(6000, 'client-1', 'x', 'B'),
   timedAction(6150, { type: 'blackout' }),
@@ -63,41 +63,45 @@ export const POWER_CUTS_CHAPTER: Chapter = {
       watch: ['When does the client get its answer, and when does the power fail?'],
       outcome: 'The acknowledged write is lost. The reader gets A, which is not linearizable.',
       options: { ...SLOW_DISKS, durability: 'memory' },
-      actions: story,
+      actions: ACTIONS,
       fromMs: SCENARIO_START_MS + 5900,
       untilMs: SCENARIO_START_MS + 20_000,
       expect: { verdict: 'not-linearizable' },
       stops: [
-        stopWhen(
-          'x is A everywhere. In this run, a write does not wait for any disk.',
-          'n1 n2 n3',
-          replicasHaveKeyVersions('n1 n2 n3', 'A clean'),
-        ),
-        stopWhen(
-          'Client 1 has written x = B, and has its answer. All three servers have the value in their memory.',
-          'client-1',
-          operationHasState('put x=B', 'ok'),
-          replicasHaveKeyVersions('n1 n2 n3', 'B clean'),
-        ),
-        stopWhen(
-          'The power fails for all machines at once.',
-          'n1 n2 n3',
-          processesAreDown('n1 n2 n3'),
-          processesAreDown(COORDINATOR_NAMES.join(' ')),
-        ),
-        stopWhen(
-          'The servers start again with what their disks hold. None of them has B.',
-          'n1 n2 n3',
-          replicasHaveFields('n1 n2 n3', { serving: false }),
-          ({ servers }) => servers.every(({ replicas }) => replicas.every(({ last }) => last < 2)),
-        ),
-        stopWhen(
-          'The chain starts again when two servers are back, and client 2 reads A. An acknowledged write is lost.',
-          'client-1 client-2',
-          operationReturnedValue('get x', 'A'),
-          checkerBlamesOperations('put x=B', 'get x'),
-          ({ configs }) => (configs[0]?.members.length ?? 0) >= 2,
-        ),
+        createStop({
+          sentence: 'x is A everywhere. In this run, a write does not wait for any disk.',
+          highlights: ['n1', 'n2', 'n3'],
+          when: replicasHaveKeyVersions('n1 n2 n3', 'A clean'),
+        }),
+        createStop({
+          sentence:
+            'Client 1 has written x = B, and has its answer. All three servers have the value in their memory.',
+          highlights: ['client-1'],
+          when: operationHasState('put x=B', 'ok'),
+          claims: [replicasHaveKeyVersions('n1 n2 n3', 'B clean')],
+        }),
+        createStop({
+          sentence: 'The power fails for all machines at once.',
+          highlights: ['n1', 'n2', 'n3'],
+          when: processesAreDown('n1 n2 n3'),
+          claims: [processesAreDown(COORDINATOR_NAMES.join(' '))],
+        }),
+        createStop({
+          sentence: 'The servers start again with what their disks hold. None of them has B.',
+          highlights: ['n1', 'n2', 'n3'],
+          when: replicasHaveFields('n1 n2 n3', { serving: false }),
+          claims: [({ servers }) => servers.every(({ replicas }) => replicas.every(({ last }) => last < 2))],
+        }),
+        createStop({
+          sentence:
+            'The chain starts again when two servers are back, and client 2 reads A. An acknowledged write is lost.',
+          highlights: ['client-1', 'client-2'],
+          when: operationReturnedValue('get x', 'A'),
+          claims: [
+            checkerBlamesOperations('put x=B', 'get x'),
+            ({ configs }) => (configs[0]?.members.length ?? 0) >= 2,
+          ],
+        }),
       ],
     }),
     createBoardScenario({
@@ -114,36 +118,38 @@ export const POWER_CUTS_CHAPTER: Chapter = {
       untilMs: SCENARIO_START_MS + 2000,
       expect: { verdict: 'linearizable', violations: ['AckAfterDurable'] },
       stops: [
-        stopWhen(
-          'The disks are slow, and in this run the tail does not wait for them. Client 1 writes x = A.',
-          'client-1',
-          operationHasState('put x=A', 'open'),
-        ),
-        stopWhen(
-          'Every server has the write in its memory (last 1), and none has it on its disk (durable 0).',
-          'n1 n2 n3',
-          replicasHaveFields('n3', { last: 1 }),
-          replicasHaveFields('n1 n2 n3', { last: 1, durable: 0 }),
-        ),
-        stopWhen(
-          'The tail commits the write too early: commit is 1, while durable is still 0.',
-          'n3',
-          replicasHaveFields('n3', { commit: 1 }),
-          replicasHaveFields('n3', { durable: 0 }),
-          violatesInvariant('AckAfterDurable'),
-        ),
-        stopWhen(
-          'Client 1 has its answer. A power cut at this moment would lose an acknowledged write.',
-          'client-1',
-          operationHasState('put x=A', 'ok'),
-          replicasHaveFields('n1 n2 n3', { durable: 0 }),
-        ),
-        stopWhen(
-          'The disks have caught up. No client has noticed the mistake, but only because the power stayed on.',
-          'n1 n2 n3',
-          replicasHaveFields('n1 n2 n3', { durable: 1 }),
-          isLinearizable,
-        ),
+        createStop({
+          sentence:
+            'The disks are slow, and in this run the tail does not wait for them. Client 1 writes x = A.',
+          highlights: ['client-1'],
+          when: operationHasState('put x=A', 'open'),
+        }),
+        createStop({
+          sentence:
+            'Every server has the write in its memory (last 1), and none has it on its disk (durable 0).',
+          highlights: ['n1', 'n2', 'n3'],
+          when: replicasHaveFields('n3', { last: 1 }),
+          claims: [replicasHaveFields('n1 n2 n3', { last: 1, durable: 0 })],
+        }),
+        createStop({
+          sentence: 'The tail commits the write too early: commit is 1, while durable is still 0.',
+          highlights: ['n3'],
+          when: replicasHaveFields('n3', { commit: 1 }),
+          claims: [replicasHaveFields('n3', { durable: 0 }), violatesInvariant('AckAfterDurable')],
+        }),
+        createStop({
+          sentence: 'Client 1 has its answer. A power cut at this moment would lose an acknowledged write.',
+          highlights: ['client-1'],
+          when: operationHasState('put x=A', 'ok'),
+          claims: [replicasHaveFields('n1 n2 n3', { durable: 0 })],
+        }),
+        createStop({
+          sentence:
+            'The disks have caught up. No client has noticed the mistake, but only because the power stayed on.',
+          highlights: ['n1', 'n2', 'n3'],
+          when: replicasHaveFields('n1 n2 n3', { durable: 1 }),
+          claims: [isLinearizable],
+        }),
       ],
     }),
     createBoardScenario({
@@ -152,41 +158,45 @@ export const POWER_CUTS_CHAPTER: Chapter = {
       watch: ['The mark last moves first, then durable, then commit.', 'The chain starts again by itself.'],
       outcome: 'The write is not acknowledged yet when the power fails. No acknowledged write is lost.',
       options: SLOW_DISKS,
-      actions: story,
+      actions: ACTIONS,
       fromMs: SCENARIO_START_MS + 5900,
       untilMs: SCENARIO_START_MS + 20_000,
       stops: [
-        stopWhen(
-          'x is A on every disk. In this run, the tail commits a write only when all disks have it.',
-          'n1 n2 n3',
-          replicasHaveKeyVersions('n1 n2 n3', 'A clean'),
-          replicasHaveFields('n1 n2 n3', { durable: 1 }),
-        ),
-        stopWhen(
-          'Client 1 writes x = B. Every server has it in its memory (last 2), but the tail waits for the disks (durable 1).',
-          'n3',
-          replicasHaveKeyVersions('n1 n2 n3', 'B dirty, A clean'),
-          replicasHaveFields('n1 n2 n3', { last: 2, durable: 1 }),
-        ),
-        stopWhen(
-          'The power fails for all machines. Client 1 gets no ok, so it knows that its write may be lost.',
-          'client-1',
-          operationHasState('put x=B', 'unknown'),
-          processesAreDown('n1 n2 n3'),
-        ),
-        stopWhen(
-          'The servers start again with what their disks hold. All have the acknowledged A, and none has B.',
-          'n1 n2 n3',
-          replicasHaveFields('n1 n2 n3', { serving: false }),
-          replicasHaveFields('n1 n2 n3', { last: 1 }),
-        ),
-        stopWhen(
-          'The chain starts again when two servers are back, and client 2 reads A. This is correct: B was never acknowledged.',
-          'client-2',
-          operationReturnedValue('get x', 'A'),
-          isLinearizable,
-          ({ configs }) => (configs[0]?.members.length ?? 0) >= 2,
-        ),
+        createStop({
+          sentence:
+            'x is A on every disk. In this run, the tail commits a write only when all disks have it.',
+          highlights: ['n1', 'n2', 'n3'],
+          when: replicasHaveKeyVersions('n1 n2 n3', 'A clean'),
+          claims: [replicasHaveFields('n1 n2 n3', { durable: 1 })],
+        }),
+        createStop({
+          sentence:
+            'Client 1 writes x = B. Every server has it in its memory (last 2), but the tail waits for the disks (durable 1).',
+          highlights: ['n3'],
+          when: replicasHaveKeyVersions('n1 n2 n3', 'B dirty, A clean'),
+          claims: [replicasHaveFields('n1 n2 n3', { last: 2, durable: 1 })],
+        }),
+        createStop({
+          sentence:
+            'The power fails for all machines. Client 1 gets no ok, so it knows that its write may be lost.',
+          highlights: ['client-1'],
+          when: operationHasState('put x=B', 'unknown'),
+          claims: [processesAreDown('n1 n2 n3')],
+        }),
+        createStop({
+          sentence:
+            'The servers start again with what their disks hold. All have the acknowledged A, and none has B.',
+          highlights: ['n1', 'n2', 'n3'],
+          when: replicasHaveFields('n1 n2 n3', { serving: false }),
+          claims: [replicasHaveFields('n1 n2 n3', { last: 1 })],
+        }),
+        createStop({
+          sentence:
+            'The chain starts again when two servers are back, and client 2 reads A. This is correct: B was never acknowledged.',
+          highlights: ['client-2'],
+          when: operationReturnedValue('get x', 'A'),
+          claims: [isLinearizable, ({ configs }) => (configs[0]?.members.length ?? 0) >= 2],
+        }),
       ],
     }),
   ],

@@ -1,4 +1,4 @@
-import { quorumReadWriteBackScene } from '../slideshow/write-back.ts'
+import { writeBackSlideshow } from '../slideshow/write-back.ts'
 import type { OperationTimeBar } from './bars.ts'
 import type { Chapter, DraggableHistoryScenario } from './chapter.ts'
 import { createSlideshowScenario } from './create-scenario.ts'
@@ -65,23 +65,23 @@ export const LINEARIZABILITY_CHAPTER: Chapter = {
       ['R2', 'read', 'B', 16, 22],
     ]),
     {
-      ...createSlideshowScenario(
-        'no-write-back',
-        'A quorum without write-back, and its stale read',
-        'Not linearizable: Bob reads B, and then the older A.',
-        () => quorumReadWriteBackScene({ writesBack: false }),
-        ['Which replicas have B when Bob first gets it?'],
-      ),
+      ...createSlideshowScenario({
+        id: 'no-write-back',
+        title: 'A quorum without write-back, and its stale read',
+        outcome: 'Not linearizable: Bob reads B, and then the older A.',
+        frames: () => writeBackSlideshow({ writesBack: false }),
+        watch: ['Which replicas have B when Bob first gets it?'],
+      }),
       expect: 'not-linearizable',
     },
     {
-      ...createSlideshowScenario(
-        'write-back',
-        'A quorum with write-back',
-        'Linearizable: the first read stores the new value at a quorum, so the second one finds it.',
-        () => quorumReadWriteBackScene({ writesBack: true }),
-        ['What does n1 do before it answers Bob?'],
-      ),
+      ...createSlideshowScenario({
+        id: 'write-back',
+        title: 'A quorum with write-back',
+        outcome: 'Linearizable: the first read stores the new value at a quorum, so the second one finds it.',
+        frames: () => writeBackSlideshow({ writesBack: true }),
+        watch: ['What does n1 do before it answers Bob?'],
+      }),
       expect: 'linearizable',
     },
   ],

@@ -3,15 +3,15 @@ import { SCENARIO_START_MS, timedAction, timedPutAction } from './actions.ts'
 import type { BoardScenario, Chapter } from './chapter.ts'
 import { createBoardScenario } from './create-scenario.ts'
 import {
+  createStop,
   messageIsInFlight,
   operationHasState,
   operationLatencyInRange,
   replicasHaveFields,
   replicasHaveKeyVersions,
-  stopWhen,
 } from './stop-conditions.ts'
 
-const chainOf = (servers: number, id: string, title: string, outcome: string): BoardScenario =>
+const chainLengthScenario = (servers: number, id: string, title: string, outcome: string): BoardScenario =>
   createBoardScenario({
     id,
     title,
@@ -22,36 +22,38 @@ const chainOf = (servers: number, id: string, title: string, outcome: string): B
     fromMs: SCENARIO_START_MS - 100,
     untilMs: SCENARIO_START_MS + 1000,
     stops: [
-      stopWhen(
-        `This chain has ${servers} servers, and a message takes about 20 ms. Client 1 writes x = B.`,
-        'client-1 client-1>n1',
-        operationHasState('put x=B', 'open'),
-        replicasHaveFields(`n${servers}`, { role: 'tail' }),
-      ),
-      stopWhen(
-        'After one message, the write is at the head.',
-        'n1',
-        replicasHaveKeyVersions('n1', 'B dirty, A clean'),
-        replicasHaveKeyVersions('n2', 'A clean'),
-      ),
-      stopWhen(
-        `After ${servers} messages, the tail commits. It answers the client with message ${servers + 1}.`,
-        `n${servers} n${servers}>client-1`,
-        replicasHaveKeyVersions(`n${servers}`, 'B clean'),
-        replicasHaveKeyVersions('n1', 'B dirty, A clean'),
-      ),
-      stopWhen(
-        `Client 1 has its answer after ${servers + 1} messages in a row, or about ${20 * (servers + 1)} ms. At the head, B is still dirty.`,
-        'client-1',
-        operationHasState('put x=B', 'ok'),
-        operationLatencyInRange('put x=B', [15 * (servers + 1), 26 * (servers + 1)]),
-        replicasHaveKeyVersions('n1', 'B dirty, A clean'),
-      ),
-      stopWhen(
-        `The acknowledgement has needed ${servers - 1} messages to reach the head. It answers, too, in case the answer of the tail was lost.`,
-        'n1 n1>client-1',
-        replicasHaveKeyVersions('n1', 'B clean'),
-      ),
+      createStop({
+        sentence: `This chain has ${servers} servers, and a message takes about 20 ms. Client 1 writes x = B.`,
+        highlights: ['client-1', 'client-1>n1'],
+        when: operationHasState('put x=B', 'open'),
+        claims: [replicasHaveFields(`n${servers}`, { role: 'tail' })],
+      }),
+      createStop({
+        sentence: 'After one message, the write is at the head.',
+        highlights: ['n1'],
+        when: replicasHaveKeyVersions('n1', 'B dirty, A clean'),
+        claims: [replicasHaveKeyVersions('n2', 'A clean')],
+      }),
+      createStop({
+        sentence: `After ${servers} messages, the tail commits. It answers the client with message ${servers + 1}.`,
+        highlights: [`n${servers}`, `n${servers}>client-1`],
+        when: replicasHaveKeyVersions(`n${servers}`, 'B clean'),
+        claims: [replicasHaveKeyVersions('n1', 'B dirty, A clean')],
+      }),
+      createStop({
+        sentence: `Client 1 has its answer after ${servers + 1} messages in a row, or about ${20 * (servers + 1)} ms. At the head, B is still dirty.`,
+        highlights: ['client-1'],
+        when: operationHasState('put x=B', 'ok'),
+        claims: [
+          operationLatencyInRange('put x=B', [15 * (servers + 1), 26 * (servers + 1)]),
+          replicasHaveKeyVersions('n1', 'B dirty, A clean'),
+        ],
+      }),
+      createStop({
+        sentence: `The acknowledgement has needed ${servers - 1} messages to reach the head. It answers, too, in case the answer of the tail was lost.`,
+        highlights: ['n1', 'n1>client-1'],
+        when: replicasHaveKeyVersions('n1', 'B clean'),
+      }),
     ],
   })
 
@@ -89,44 +91,46 @@ export const CHAIN_OR_QUORUM_CHAPTER: Chapter = {
       fromMs: SCENARIO_START_MS - 200,
       untilMs: SCENARIO_START_MS + 6000,
       stops: [
-        stopWhen(
-          'n2 is alive but slow: it needs 40 ms for each message.',
-          'n2',
-          ({ servers }) => servers[1]?.slowMs === 40,
-        ),
-        stopWhen(
-          'Client 1 writes x = B. The head has the write at once, and passes it to n2.',
-          'n1 n1>n2',
-          replicasHaveKeyVersions('n1', 'B dirty, A clean'),
-          messageIsInFlight('n1>n2', 'append'),
-        ),
-        stopWhen(
-          'n2 has handled the write at last. The healthy n3 had to wait, because no write can skip a member.',
-          'n2 n3',
-          replicasHaveKeyVersions('n2', 'B dirty, A clean'),
-          replicasHaveKeyVersions('n3', 'A clean'),
-        ),
-        stopWhen(
-          'The tail commits B only now. It had to hear from the slow n2 that B is on the disks.',
-          'n2 n3',
-          replicasHaveKeyVersions('n3', 'B clean'),
-          messageIsInFlight('n3>n2', 'ack'),
-        ),
-        stopWhen(
-          'The write took more than half a second, because messages queue at n2. A majority of n1 and n3 would not have waited for n2.',
-          'client-1',
-          operationHasState('put x=B', 'ok'),
-          operationLatencyInRange('put x=B', [500, 1000]),
-        ),
+        createStop({
+          sentence: 'n2 is alive but slow: it needs 40 ms for each message.',
+          highlights: ['n2'],
+          when: ({ servers }) => servers[1]?.slowMs === 40,
+        }),
+        createStop({
+          sentence: 'Client 1 writes x = B. The head has the write at once, and passes it to n2.',
+          highlights: ['n1', 'n1>n2'],
+          when: replicasHaveKeyVersions('n1', 'B dirty, A clean'),
+          claims: [messageIsInFlight('n1>n2', 'append')],
+        }),
+        createStop({
+          sentence:
+            'n2 has handled the write at last. The healthy n3 had to wait, because no write can skip a member.',
+          highlights: ['n2', 'n3'],
+          when: replicasHaveKeyVersions('n2', 'B dirty, A clean'),
+          claims: [replicasHaveKeyVersions('n3', 'A clean')],
+        }),
+        createStop({
+          sentence: 'The tail commits B only now. It had to hear from the slow n2 that B is on the disks.',
+          highlights: ['n2', 'n3'],
+          when: replicasHaveKeyVersions('n3', 'B clean'),
+          claims: [messageIsInFlight('n3>n2', 'ack')],
+        }),
+        createStop({
+          sentence:
+            'The write took more than half a second, because messages queue at n2. A majority of n1 and n3 would not have waited for n2.',
+          highlights: ['client-1'],
+          when: operationHasState('put x=B', 'ok'),
+          claims: [operationLatencyInRange('put x=B', [500, 1000])],
+        }),
       ],
     }),
-    chainOf(
+    chainLengthScenario(
       3,
       'three',
       'A chain of three',
       'The write takes about 80 ms: four message delays of 20 ms, and the disks.',
     ),
-    chainOf(
+    chainLengthScenario(
       5,
       'five',
       'A chain of five',

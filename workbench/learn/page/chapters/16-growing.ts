@@ -13,6 +13,7 @@ import {
   allConditionsHold,
   chainHasMembers,
   checkerBlamesOperations,
+  createStop,
   isLinearizable,
   linkHasFault,
   messageIsInFlight,
@@ -20,7 +21,6 @@ import {
   operationReturnedValue,
   replicasHaveKeyVersions,
   replicasSatisfy,
-  stopWhen,
   violatesInvariant,
 } from './stop-conditions.ts'
 
@@ -31,7 +31,7 @@ const TWO_CHAINS = { servers: 4, chains: 2, replicationFactor: 2 }
  * chain writes a log entry that gives up the slot. The link from n3 to n4 is slow, so that entry is still
  * uncommitted at n3 when x=B arrives. The last page is slow too, so x=B commits before the move ends.
  */
-const story = [
+const ACTIONS = [
   timedPutAction(0, 'client-1', 'x', 'A'),
   timedAction(1000, { type: 'move-slot', key: 'x' }),
   timedLinkSlowdownAction(1000, 'n3', 'n4', 30),
@@ -43,30 +43,33 @@ const story = [
 const slotIs = (names: string, wanted: KeyView['slot'] | 'owned'): StopCondition =>
   replicasSatisfy(names, ({ keys }) => keys.some(({ slot = 'owned' }) => slot === wanted))
 
-/** The first stops and their sentences, which two scenarios of this chapter share. */
-const BEGINNING = [
-  stopWhen(
-    'Keys are grouped into slots. The slot of x belongs to chain c1, and the operator wants to move it to chain c0.',
-    'n3 n4',
-    slotIs('n3 n4', 'owned'),
-    chainHasMembers('n1 n2'),
-    chainHasMembers('n3 n4'),
-    replicasSatisfy('n3 n4', ({ chain }) => chain === 'c1'),
-    replicasHaveKeyVersions('n1 n2', ''),
-  ),
-  stopWhen(
-    'c0 copies x = A from c1, and shows the copy to no client. c1 still serves x.',
-    'n1',
-    slotIs('n1', 'copy'),
-    replicasHaveKeyVersions('n1', 'A dirty'),
-    slotIs('n3 n4', 'owned'),
-  ),
-  stopWhen(
-    'The copy is up to date, so the manager lets n3 append an entry that gives the slot up. It travels slowly to n4.',
-    'n3',
-    slotIs('n3', 'given up'),
-    linkHasFault('n3>n4', 'slow'),
-  ),
+/** Both scenarios of this chapter have these stops. */
+const SHARED_STOPS = [
+  createStop({
+    sentence:
+      'Keys are grouped into slots. The slot of x belongs to chain c1, and the operator wants to move it to chain c0.',
+    highlights: ['n3', 'n4'],
+    when: slotIs('n3 n4', 'owned'),
+    claims: [
+      chainHasMembers('n1 n2'),
+      chainHasMembers('n3 n4'),
+      replicasSatisfy('n3 n4', ({ chain }) => chain === 'c1'),
+      replicasHaveKeyVersions('n1 n2', ''),
+    ],
+  }),
+  createStop({
+    sentence: 'c0 copies x = A from c1, and shows the copy to no client. c1 still serves x.',
+    highlights: ['n1'],
+    when: slotIs('n1', 'copy'),
+    claims: [replicasHaveKeyVersions('n1', 'A dirty'), slotIs('n3 n4', 'owned')],
+  }),
+  createStop({
+    sentence:
+      'The copy is up to date, so the manager lets n3 append an entry that gives the slot up. It travels slowly to n4.',
+    highlights: ['n3'],
+    when: slotIs('n3', 'given up'),
+    claims: [linkHasFault('n3>n4', 'slow')],
+  }),
 ]
 
 export const GROWING_THE_CLUSTER_CHAPTER: Chapter = {
@@ -93,43 +96,46 @@ export const GROWING_THE_CLUSTER_CHAPTER: Chapter = {
       watch: ['Which servers ever have x = B?'],
       outcome: 'The write of B is acknowledged, and a later read returns A. This is not linearizable.',
       options: { ...TWO_CHAINS, mutant: 'writes-after-giving-up' },
-      actions: story,
+      actions: ACTIONS,
       untilMs: SCENARIO_START_MS + 7000,
       expect: { verdict: 'not-linearizable', violations: ['OneOwner'] },
       stops: [
-        ...BEGINNING,
-        stopWhen(
-          'In this run, a rule is left out: n3 accepts x = B, although it has given the slot up.',
-          'n3 client-1',
-          replicasHaveKeyVersions('n3', 'B dirty, A clean'),
-          slotIs('n3', 'given up'),
-        ),
-        stopWhen(
-          'The entry that gives the slot up has committed, so n3 tells c0 that the copy is complete. But B is not in it.',
-          'n3 n3>n1',
-          messageIsInFlight('n3>n1', 'last page'),
-          replicasHaveKeyVersions('n1 n2', 'A clean'),
-          replicasHaveKeyVersions('n3', 'B dirty, A clean'),
-        ),
-        stopWhen(
-          'The manager gives the slot to c0, although the two chains have different values of x.',
-          'n1 n4',
-          violatesInvariant('OneOwner'),
-          replicasHaveKeyVersions('n1 n2', 'A clean'),
-          replicasHaveKeyVersions('n4', 'B clean'),
-        ),
-        stopWhen(
-          'c1 has answered the write with ok, and has then deleted x. Now no server can return B.',
-          'client-1 n3 n4',
-          allConditionsHold(operationHasState('put x=B', 'ok'), replicasHaveKeyVersions('n3 n4', '')),
-          replicasHaveKeyVersions('n1 n2', 'A clean'),
-        ),
-        stopWhen(
-          'Client 2 reads x, and gets A. An acknowledged write is lost, although no server has failed.',
-          'client-1 client-2',
-          operationReturnedValue('get x', 'A'),
-          checkerBlamesOperations('put x=B', 'get x'),
-        ),
+        ...SHARED_STOPS,
+        createStop({
+          sentence: 'In this run, a rule is left out: n3 accepts x = B, although it has given the slot up.',
+          highlights: ['n3', 'client-1'],
+          when: replicasHaveKeyVersions('n3', 'B dirty, A clean'),
+          claims: [slotIs('n3', 'given up')],
+        }),
+        createStop({
+          sentence:
+            'The entry that gives the slot up has committed, so n3 tells c0 that the copy is complete. But B is not in it.',
+          highlights: ['n3', 'n3>n1'],
+          when: messageIsInFlight('n3>n1', 'last page'),
+          claims: [
+            replicasHaveKeyVersions('n1 n2', 'A clean'),
+            replicasHaveKeyVersions('n3', 'B dirty, A clean'),
+          ],
+        }),
+        createStop({
+          sentence: 'The manager gives the slot to c0, although the two chains have different values of x.',
+          highlights: ['n1', 'n4'],
+          when: violatesInvariant('OneOwner'),
+          claims: [replicasHaveKeyVersions('n1 n2', 'A clean'), replicasHaveKeyVersions('n4', 'B clean')],
+        }),
+        createStop({
+          sentence: 'c1 has answered the write with ok, and has then deleted x. Now no server can return B.',
+          highlights: ['client-1', 'n3', 'n4'],
+          when: allConditionsHold(operationHasState('put x=B', 'ok'), replicasHaveKeyVersions('n3 n4', '')),
+          claims: [replicasHaveKeyVersions('n1 n2', 'A clean')],
+        }),
+        createStop({
+          sentence:
+            'Client 2 reads x, and gets A. An acknowledged write is lost, although no server has failed.',
+          highlights: ['client-1', 'client-2'],
+          when: operationReturnedValue('get x', 'A'),
+          claims: [checkerBlamesOperations('put x=B', 'get x')],
+        }),
       ],
     }),
     createBoardScenario({
@@ -138,36 +144,35 @@ export const GROWING_THE_CLUSTER_CHAPTER: Chapter = {
       watch: ['Which chain commits x = B?'],
       outcome: 'The write waits, and then goes to the new chain. The read returns B.',
       options: TWO_CHAINS,
-      actions: story,
+      actions: ACTIONS,
       untilMs: SCENARIO_START_MS + 7000,
       stops: [
-        ...BEGINNING,
-        stopWhen(
-          'This time, n3 lets the write of B wait. So it is right when it tells c0 that the copy is complete.',
-          'client-1 n3 n3>n1',
-          messageIsInFlight('n3>n1', 'last page'),
-          operationHasState('put x=B', 'open'),
-          replicasHaveKeyVersions('n1 n2 n3 n4', 'A clean'),
-        ),
-        stopWhen(
-          'The manager has given the slot to c0. Client 1 is still waiting.',
-          'n1',
-          slotIs('n1', 'owned'),
-          operationHasState('put x=B', 'open'),
-        ),
-        stopWhen(
-          'n3 has refused the write, and client 1 has sent it to the new owner.',
-          'client-1 n1',
-          replicasHaveKeyVersions('n1', 'B dirty, A clean'),
-        ),
-        stopWhen(
-          'Client 2 reads B from c0, and c1 has deleted x. The move has delayed one write, and has lost nothing.',
-          'client-2',
-          operationReturnedValue('get x', 'B'),
-          replicasHaveKeyVersions('n3 n4', ''),
-          operationHasState('put x=B', 'ok'),
-          isLinearizable,
-        ),
+        ...SHARED_STOPS,
+        createStop({
+          sentence:
+            'This time, n3 lets the write of B wait. So it is right when it tells c0 that the copy is complete.',
+          highlights: ['client-1', 'n3', 'n3>n1'],
+          when: messageIsInFlight('n3>n1', 'last page'),
+          claims: [operationHasState('put x=B', 'open'), replicasHaveKeyVersions('n1 n2 n3 n4', 'A clean')],
+        }),
+        createStop({
+          sentence: 'The manager has given the slot to c0. Client 1 is still waiting.',
+          highlights: ['n1'],
+          when: slotIs('n1', 'owned'),
+          claims: [operationHasState('put x=B', 'open')],
+        }),
+        createStop({
+          sentence: 'n3 has refused the write, and client 1 has sent it to the new owner.',
+          highlights: ['client-1', 'n1'],
+          when: replicasHaveKeyVersions('n1', 'B dirty, A clean'),
+        }),
+        createStop({
+          sentence:
+            'Client 2 reads B from c0, and c1 has deleted x. The move has delayed one write, and has lost nothing.',
+          highlights: ['client-2'],
+          when: operationReturnedValue('get x', 'B'),
+          claims: [replicasHaveKeyVersions('n3 n4', ''), operationHasState('put x=B', 'ok'), isLinearizable],
+        }),
       ],
     }),
   ],

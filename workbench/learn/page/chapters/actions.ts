@@ -12,15 +12,19 @@ export const timedAction = (ms: number, action: VisitorAction): TimedVisitorActi
   action,
 })
 
-const ask = (ms: number, client: string, op: ClientOperation) =>
+const timedClientAction = (ms: number, client: string, op: ClientOperation) =>
   timedAction(ms, { type: 'client', client, op })
 
 export const timedPutAction = (ms: number, client: string, key: string, value: string) =>
-  ask(ms, client, { type: 'put', key, value })
+  timedClientAction(ms, client, { type: 'put', key, value })
 
-/** A read at the replica `where`. By default the client chooses the replica. */
-export const timedGetAction = (ms: number, client: string, key: string, where?: string) =>
-  ask(ms, client, where === undefined ? { type: 'get', key } : { type: 'get', key, at: where })
+/** A read at the replica `server`. By default the client chooses the replica. */
+export const timedGetAction = (ms: number, client: string, key: string, server?: string) =>
+  timedClientAction(
+    ms,
+    client,
+    server === undefined ? { type: 'get', key } : { type: 'get', key, at: server },
+  )
 
 export const timedCrashAction = (ms: number, node: string) => timedAction(ms, { type: 'crash', node })
 

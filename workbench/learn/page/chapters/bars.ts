@@ -21,9 +21,9 @@ const LENGTH_MIN = 3
 /** Moves a bar or one of its ends, within the limits of the time axis and the minimum length of a bar. */
 export function dragOperationBar(bar: OperationTimeBar, handle: BarDragHandle, by: number): OperationTimeBar {
   const slack = bar.to - bar.from - LENGTH_MIN
-  const least = handle === 'to' ? -slack : -bar.from
-  const most = handle === 'from' ? slack : TIME_AXIS_END - bar.to
-  const shift = Math.max(least, Math.min(most, Math.round(by / TIME_AXIS_STEP) * TIME_AXIS_STEP))
+  const shiftMin = handle === 'to' ? -slack : -bar.from
+  const shiftMax = handle === 'from' ? slack : TIME_AXIS_END - bar.to
+  const shift = Math.max(shiftMin, Math.min(shiftMax, Math.round(by / TIME_AXIS_STEP) * TIME_AXIS_STEP))
   return {
     ...bar,
     from: bar.from + (handle === 'to' ? 0 : shift),

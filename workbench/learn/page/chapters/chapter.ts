@@ -8,7 +8,7 @@
  */
 import type { GuidedRunScript } from '../board/guided-run.ts'
 import type { RaceConditions, RaceProtocolName } from '../race/conditions.ts'
-import type { LiveRaftSetup } from '../raft-board/live-ensemble.ts'
+import type { LiveRaftSetup } from '../raft-board/live-raft-cluster.ts'
 import type { SlideshowFrame } from '../slideshow/frame.ts'
 import type { OperationTimeBar } from './bars.ts'
 
@@ -87,7 +87,7 @@ export interface SlideshowScenario extends ScenarioBase {
    */
   readonly logs?: EditableRaftLogs
   /**
-   * Raft servers that the reader drives. `frames` then has only their first picture, for the printed guide.
+   * Raft servers that the reader drives. `frames` then has only their first frame, for the printed guide.
    */
   readonly live?: LiveRaftSetup
 }
@@ -118,7 +118,7 @@ export interface ProtocolRaceScenario extends ScenarioBase {
 
 export interface RaceStop {
   readonly atMs: number
-  readonly text: string
-  /** The protocols to highlight during this pause of the playback. */
-  readonly look: readonly RaceProtocolName[]
+  readonly sentence: string
+  /** The protocols to highlight at this stop. */
+  readonly highlights: readonly RaceProtocolName[]
 }

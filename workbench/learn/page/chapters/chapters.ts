@@ -1,7 +1,7 @@
 import { ONE_SERVER_CHAPTER } from './01-one-server.ts'
 import { SPLIT_BRAIN_CHAPTER } from './02-split-brain.ts'
 import { CHAIN_REPLICATION_CHAPTER } from './03-chain-replication.ts'
-import { REPLICA_FAILURES_CHAPTER } from './04-members-die.ts'
+import { MEMBERS_DIE_CHAPTER } from './04-members-die.ts'
 import { READS_AT_THE_TAIL_CHAPTER } from './05-reads-at-the-tail.ts'
 import { CLEAN_AND_DIRTY_CHAPTER } from './06-clean-and-dirty.ts'
 import { OLD_CLEAN_VALUE_CHAPTER } from './07-old-clean-value.ts'
@@ -21,7 +21,7 @@ export const CHAPTERS: readonly Chapter[] = [
   ONE_SERVER_CHAPTER,
   SPLIT_BRAIN_CHAPTER,
   CHAIN_REPLICATION_CHAPTER,
-  REPLICA_FAILURES_CHAPTER,
+  MEMBERS_DIE_CHAPTER,
   READS_AT_THE_TAIL_CHAPTER,
   CLEAN_AND_DIRTY_CHAPTER,
   OLD_CLEAN_VALUE_CHAPTER,

@@ -1,22 +1,10 @@
 import { SCENARIO_START_MS } from './actions.ts'
 import type { BoardScenario, SlideshowScenario } from './chapter.ts'
 
-/** Creates a scenario that is a series of precomputed pictures. It is not checked for linearizability. */
+/** Creates a slideshow without an expected verdict of the checker. */
 export const createSlideshowScenario = (
-  id: string,
-  title: string,
-  outcome: string,
-  frames: SlideshowScenario['frames'],
-  watch: readonly string[],
-): SlideshowScenario => ({
-  kind: 'slideshow',
-  id,
-  title,
-  watch,
-  outcome,
-  frames,
-  expect: null,
-})
+  scenario: Omit<SlideshowScenario, 'kind' | 'expect'>,
+): SlideshowScenario => ({ kind: 'slideshow', expect: null, ...scenario })
 
 type FieldWithDefault = 'options' | 'fromMs' | 'expect'
 

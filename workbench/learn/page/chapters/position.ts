@@ -10,7 +10,7 @@ export interface GuidePosition {
   readonly chapter: Chapter
   readonly slide: ChapterSlide
   /**
-   * The step within the slide: the index of a stop in a guided run, or of a frame in a slideshow. An index
+   * The index of a stop in a guided run, or of a frame in a slideshow. An index
    * that is too large selects the last one.
    */
   readonly stop: number
@@ -57,20 +57,20 @@ type ParsedGuideUrlFragment =
   | { readonly type: 'valid'; readonly position: GuidePosition }
   | { readonly type: 'invalid'; readonly error: string }
 
-/** Finds the position that an address names. The `error` of an invalid address is written for the reader. */
-export function parseGuideUrlFragment(address: string): ParsedGuideUrlFragment {
-  const [path = '', changes] = address.split('?')
-  const [first, name, number] = path.toLowerCase().split('/')
-  const chapter = CHAPTERS.find(({ id, number }) => number === Number(first) || id === first)
+/** Finds the position that a fragment names. The `error` of an invalid one is written for the reader. */
+export function parseGuideUrlFragment(fragment: string): ParsedGuideUrlFragment {
+  const [path = '', changes] = fragment.split('?')
+  const [chapterName, slideId, stopNumber] = path.toLowerCase().split('/')
+  const chapter = CHAPTERS.find(({ id, number }) => number === Number(chapterName) || id === chapterName)
   if (chapter === undefined)
     return { type: 'invalid', error: `There is no such chapter. The chapters are #1 to #${CHAPTERS.length}.` }
   const slides = chapterSlides(chapter)
-  const slide = slides.find((each) => idOf(each) === (name || 'question'))
+  const slide = slides.find((each) => idOf(each) === (slideId || 'question'))
   if (slide === undefined)
     return {
       type: 'invalid',
       error: `Chapter ${chapter.number} has no such part. Its parts are: ${slides.map(idOf).join(', ')}.`,
     }
-  const stop = Math.max(0, (Number.parseInt(number ?? '', 10) || 1) - 1)
+  const stop = Math.max(0, (Number.parseInt(stopNumber ?? '', 10) || 1) - 1)
   return { type: 'valid', position: { chapter, slide, stop, ...(changes && { changes }) } }
 }

@@ -10,16 +10,10 @@ import {
   type SimulatedClusterView,
 } from '../board/view.ts'
 
-export const stopWhen = (
-  say: string,
-  look: string,
-  when: StopCondition,
-  ...claims: readonly StopCondition[]
-): Stop => ({
-  say,
-  look: look.split(' '),
-  when,
-  claims,
+export const createStop = (stop: Pick<Stop, 'sentence' | 'when'> & Partial<Stop>): Stop => ({
+  highlights: [],
+  claims: [],
+  ...stop,
 })
 
 export const negateCondition =
@@ -102,12 +96,12 @@ export const operationReturnedValue = (text: string, value: string): StopConditi
 
 export const operationLatencyInRange = (
   text: string,
-  [leastMs, mostMs]: readonly [number, number],
+  [minMs, maxMs]: readonly [number, number],
 ): StopCondition =>
   operation(
     text,
     ({ calledMs, returnedMs }) =>
-      returnedMs !== null && returnedMs - calledMs >= leastMs && returnedMs - calledMs <= mostMs,
+      returnedMs !== null && returnedMs - calledMs >= minMs && returnedMs - calledMs <= maxMs,
   )
 
 export const isLinearizable: StopCondition = (_, { conclusion }) => conclusion === 'linearizable'

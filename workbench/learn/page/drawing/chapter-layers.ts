@@ -1,11 +1,11 @@
-/** Says which details the pictures of each chapter show. */
+/** Says which layers the pictures of each chapter show. */
 import type { GuidedRun } from '../board/guided-run.ts'
 import { highlightsCoordinators } from '../board/stop.ts'
 import { clusterPicture, type Layers } from './cluster-picture.ts'
 import type { Picture } from './picture.ts'
 
-/** A chapter shows a detail only if its sentences speak of it. The reader can ask for all the others. */
-const DETAILS: Readonly<Record<number, Layers>> = {
+/** A chapter shows a layer only if its sentences speak of it. The reader can ask for all the others. */
+const EXTRA_LAYERS_BY_CHAPTER: Readonly<Record<number, Layers>> = {
   3: { versions: true },
   6: { versions: true },
   7: { versions: true },
@@ -15,14 +15,18 @@ const DETAILS: Readonly<Record<number, Layers>> = {
   11: { disks: true },
 }
 
-export const layersOfChapter = (number: number): Layers => ({ names: true, dirty: true, ...DETAILS[number] })
+export const layersOfChapter = (number: number): Layers => ({
+  names: true,
+  dirty: true,
+  ...EXTRA_LAYERS_BY_CHAPTER[number],
+})
 
 export const picturesOfStops = ({ stops }: GuidedRun, layers: Layers): Picture[] =>
   stops.map((stop) =>
     clusterPicture(stop.view, {
       nowMs: stop.atMs,
       layers,
-      look: stop.look,
+      highlights: stop.highlights,
       culprits: stop.verdict.culprits,
       showsCoordinatorMessages: highlightsCoordinators(stop),
     }),

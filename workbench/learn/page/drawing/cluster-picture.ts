@@ -66,7 +66,7 @@ export interface ClusterPictureOptions {
   /** The chain to draw. Default: all of them if they share no server, and otherwise the first. */
   readonly chain?: string | null
   /** The processes (`n1`), directions (`n2>n1`) or `coordinators` to highlight. */
-  readonly look?: readonly string[]
+  readonly highlights?: readonly string[]
   /** The ids of the operations that contradict each other. */
   readonly culprits?: readonly number[]
   /** Whether the messages of the coordinators are drawn, and whether heartbeats are. */
@@ -79,7 +79,7 @@ export interface ClusterPictureOptions {
 interface Context extends ClusterPictureOptions {
   readonly configs: readonly ChainConfigView[]
   /** Whether keys other than x exist, so that each value needs its key. */
-  readonly namesKeys: boolean
+  readonly showsKeys: boolean
 }
 
 /** The entries of a log that fit into one line, with short numbers and with three digits. */
@@ -101,11 +101,11 @@ export function areChainsDisjoint(configs: readonly ChainConfigView[]): boolean 
 }
 
 export function clusterPicture(view: DrawnCluster, options: ClusterPictureOptions): Picture {
-  const { layers, chain = null, look = [] } = options
+  const { layers, chain = null, highlights = [] } = options
   const chosen = view.configs.filter((config) => config.chain === (chain ?? view.configs[0]?.chain))
   const configs = chain === null && areChainsDisjoint(view.configs) ? view.configs : chosen
   const keys = view.servers.flatMap(({ replicas }) => replicas.flatMap((replica) => replica.keys))
-  const context = { ...options, configs, namesKeys: layers.logs || keys.some(({ key }) => key !== 'x') }
+  const context = { ...options, configs, showsKeys: layers.logs || keys.some(({ key }) => key !== 'x') }
   const machines = [
     ...coordinatorMachines(view.coordinators, layers),
     ...inChainOrder(view.servers, configs).map((server) => serverMachine(server, context)),
@@ -113,12 +113,13 @@ export function clusterPicture(view: DrawnCluster, options: ClusterPictureOption
   ].map((machine) => ({
     ...machine,
     rows: [...machine.rows, ...coordinatorFaultRows(machine.name, view, layers)],
-    isLookedAt:
-      look.includes(machine.name) || (machine.kind === 'coordinator' && look.includes('coordinators')),
+    isHighlighted:
+      highlights.includes(machine.name) ||
+      (machine.kind === 'coordinator' && highlights.includes('coordinators')),
   }))
   const messages = buildMessages(view.messages, context)
-  const trails = messages.flatMap(({ from, to, tone, sign, isLookedAt }): Link[] =>
-    isLookedAt || (sign !== '' && (tone === 'query' || tone === 'read'))
+  const trails = messages.flatMap(({ from, to, tone, sign, isHighlighted }): Link[] =>
+    isHighlighted || (sign !== '' && (tone === 'query' || tone === 'read'))
       ? [{ from, to, tone, shape: 'trail' }]
       : [],
   )
@@ -146,7 +147,7 @@ function faultRows({ state, slowMs, clockRate }: ProcessView): Row[] {
   ])
 }
 
-const isGone = ({ state }: ProcessView): boolean => state === 'crashed' || state === 'silent'
+const isDown = ({ state }: ProcessView): boolean => state === 'crashed' || state === 'silent'
 
 function serverMachine(server: ServerView, context: Context): Machine {
   const { layers, configs, nowMs } = context
@@ -154,27 +155,27 @@ function serverMachine(server: ServerView, context: Context): Machine {
   const own = configs.find((config) => membersAndJoiner(config).includes(name))
   const config = own ?? configs[0]
   const replica = server.replicas.find(({ chain }) => chain === config?.chain || config === undefined)
-  const role = isGone(server)
+  const role = isDown(server)
     ? STATE_WORDS[state]
     : (ROLE_WORDS[replica?.role ?? 'outside'] ?? replica?.role ?? '')
   const isRemoved = own === undefined && config !== undefined && !['spare', 'removed', 'dead'].includes(role)
-  const title = isGone(server)
+  const title = isDown(server)
     ? boldText(role, 'bad')
     : plainText(configs.length > 1 && own ? `${role} of ${own.chain}` : role)
-  const showsLease = layers.leases && !isGone(server) && replica?.role !== 'member'
+  const showsLease = layers.leases && !isDown(server) && replica?.role !== 'member'
   return {
     name,
     kind: 'server',
     label: `server ${name}, ${role}`,
-    isOut: isGone(server) || own === undefined,
+    isOut: isDown(server) || own === undefined,
     rows: [
       layers.names ? [boldText(name), title] : [title],
       ...(replica === undefined ? [] : replica.keys.map((key) => keyRow(key, context))),
       ...(showsLease ? [[leaseBar(server, nowMs)]] : []),
-      ...(replica === undefined || isGone(server)
+      ...(replica === undefined || isDown(server)
         ? []
         : replicaDetailRows(replica, config?.epoch ?? 0, layers)),
-      ...(isRemoved && !isGone(server) ? [[boldText('removed', 'bad')]] : []),
+      ...(isRemoved && !isDown(server) ? [[boldText('removed', 'bad')]] : []),
       ...faultRows(server),
     ],
   }
@@ -188,7 +189,7 @@ function leaseBar({ lease, mayGetLease }: ServerView, nowMs: number): Item {
 }
 
 /** The oldest version is at the left. */
-function keyRow({ key, versions, slot }: KeyView, { layers, namesKeys }: Context): Row {
+function keyRow({ key, versions, slot }: KeyView, { layers, showsKeys }: Context): Row {
   const values = (layers.dirty ? versions.toReversed() : versions.slice(0, 1)).map(
     ({ version, value, state }): Item => ({
       type: 'value',
@@ -199,7 +200,7 @@ function keyRow({ key, versions, slot }: KeyView, { layers, namesKeys }: Context
     }),
   )
   return [
-    ...(namesKeys ? [boldText(key, 'soft')] : []),
+    ...(showsKeys ? [boldText(key, 'soft')] : []),
     ...values,
     ...(slot ? [plainText(slot, 'write')] : []),
   ]
@@ -253,14 +254,14 @@ function coordinatorMachines(all: readonly CoordinatorView[], { coordinators, lo
   return all.map((coordinator) => {
     const { name, state, raft, manages } = coordinator
     const runningRole = logs ? (raft?.role ?? '') : 'coordinator'
-    const role = isGone(coordinator) ? STATE_WORDS[state] : runningRole
-    const title = isGone(coordinator) ? boldText(role, 'bad') : plainText(role)
+    const role = isDown(coordinator) ? STATE_WORDS[state] : runningRole
+    const title = isDown(coordinator) ? boldText(role, 'bad') : plainText(role)
     const manager = boldText('manager', 'lease')
     return {
       name,
       kind: 'coordinator',
       label: `${name}, ${role}`,
-      isOut: isGone(coordinator),
+      isOut: isDown(coordinator),
       rows: [
         [boldText(shortName(name)), manages && !logs ? manager : title],
         ...rowIfAny([manages && logs === true && manager]),
@@ -306,15 +307,15 @@ function clientMachine(client: ClientView, context: Context): Machine {
   const rows = shown.map((operation) => [
     itemOf(operation, layers.logs ? operationInFull(operation) : operationInWords(operation, context)),
   ])
-  const copy: Item[] = mirror
+  const mirrorItems: Item[] = mirror
     ? [plainText('mirror'), { type: 'value', text: mirror.value ?? '∅', tone: mirror.state }]
     : []
   return {
     name,
     kind: 'client',
     label: title,
-    isOut: isGone(client),
-    rows: [[plainText(title)], ...rowIfAny(copy), ...rows, ...faultRows(client)],
+    isOut: isDown(client),
+    rows: [[plainText(title)], ...rowIfAny(mirrorItems), ...rows, ...faultRows(client)],
   }
 }
 
@@ -324,10 +325,10 @@ const operationInFull = ({ text, state, answer }: ClientOperationView): string =
 /** Says what a put or a get has done, such as `wrote B` or `got A at n1`. */
 export function operationInWords(
   operation: ClientOperationView,
-  { layers, namesKeys = false }: { readonly layers: Layers; readonly namesKeys?: boolean },
+  { layers, showsKeys = false }: { readonly layers: Layers; readonly showsKeys?: boolean },
 ): string {
   const { text, key, state, answer } = operation
-  const keyed = (value: string) => (namesKeys ? `${key} = ${value}` : value)
+  const keyed = (value: string) => (showsKeys ? `${key} = ${value}` : value)
   const written = /^put [^=]*=(.*)$/.exec(text)?.[1]
   if (written !== undefined) {
     const what = keyed(written)
@@ -340,7 +341,7 @@ export function operationInWords(
   }
   if (!text.startsWith('get ')) return operationInFull(operation)
   const at = (layers.names && / at \S+/.exec(text)?.[0]) || ''
-  if (state === 'open') return `reads${namesKeys ? ` ${key}` : ''}${at}…`
+  if (state === 'open') return `reads${showsKeys ? ` ${key}` : ''}${at}…`
   if (state === 'ok') return `got ${keyed(answer?.replace(/ \(version.*/, '') ?? '')}${at}`
   return at === '' || answer?.startsWith('no answer') ? `no answer${at}` : `refused${at}`
 }
@@ -409,8 +410,8 @@ function buildLinks(view: DrawnCluster, { configs, layers }: Context): Link[] {
 const HELD_MESSAGE_POSITION = { visitor: 0.62, behind: 0, cut: 0, connecting: 0 }
 
 function buildMessages(all: readonly MessageView[], context: Context): Message[] {
-  const { layers, nowMs, look = [], showsCoordinatorMessages, showsRoutine } = context
-  const isLookedAt = ({ from, to }: MessageView) => look.includes(`${from}>${to}`)
+  const { layers, nowMs, highlights = [], showsCoordinatorMessages, showsRoutine } = context
+  const isHighlighted = ({ from, to }: MessageView) => highlights.includes(`${from}>${to}`)
   const shown = all.filter((message) => {
     if (message.routine && !showsRoutine) return false
     if (isCoordinatorMessage(message)) return showsCoordinatorMessages && layers.coordinators === 'all'
@@ -423,7 +424,7 @@ function buildMessages(all: readonly MessageView[], context: Context): Message[]
       const { id, from, to, tone, sign, label, sentMs, dueMs, held, routine } = message
       const travelled = dueMs === null || dueMs <= sentMs ? 1 : (nowMs - sentMs) / (dueMs - sentMs)
       const hasLabel =
-        !routine && (layers.logs ? shown.length <= LABELS_MAX : isLookedAt(message) && layers.versions)
+        !routine && (layers.logs ? shown.length <= LABELS_MAX : isHighlighted(message) && layers.versions)
       return {
         id,
         from,
@@ -433,7 +434,7 @@ function buildMessages(all: readonly MessageView[], context: Context): Message[]
         share: held === null ? Math.max(0, Math.min(1, travelled)) : HELD_MESSAGE_POSITION[held],
         hint: `${label}, ${from} to ${to}${heldSuffix(held)}`,
         isHeld: held === 'visitor',
-        isLookedAt: isLookedAt(message),
+        isHighlighted: isHighlighted(message),
         ...(hasLabel && { label }),
       }
     })

@@ -1,6 +1,7 @@
 /** Turns a picture into SVG. drawing.css gives its parts their colours. */
-import { MESSAGE_RADIUS, type PlacedMessage, placeLinkTexts, placeMessages } from './labels.ts'
+
 import { type Box, type Layout, type Point, pointOnWay, wayBetween } from './layout.ts'
+import { MESSAGE_RADIUS, type PlacedMessage, placeLinkTexts, placeMessages } from './message-placement.ts'
 import type { Control, Link, Picture } from './picture.ts'
 import { LINE_HEIGHT, type PlacedItem, VALUE_SIZE } from './rows.ts'
 
@@ -56,8 +57,8 @@ const tooltip = <Node>(h: MakeElement<Node>, hint: string | undefined): Node[] =
 function controlAttributes(control: Control | undefined): Record<string, unknown> {
   if (control === undefined) return {}
   const press = () => control.isDisabled || control.press()
-  const enter = () => control.point?.(true)
-  const leave = () => control.point?.(false)
+  const enter = () => control.hover?.(true)
+  const leave = () => control.hover?.(false)
   return {
     role: 'button',
     tabindex: 0,
@@ -71,12 +72,12 @@ function controlAttributes(control: Control | undefined): Record<string, unknown
       event.preventDefault()
       press()
     },
-    ...(control.point && { onPointerEnter: enter, onPointerLeave: leave, onFocus: enter, onBlur: leave }),
+    ...(control.hover && { onPointerEnter: enter, onPointerLeave: leave, onFocus: enter, onBlur: leave }),
   }
 }
 
 function drawMachine<Node>(h: MakeElement<Node>, box: Box, isRound: boolean): Node {
-  const { name, kind, label, tone, isOut, isLookedAt, timer, control } = box.machine
+  const { name, kind, label, tone, isOut, isHighlighted, timer, control } = box.machine
   const cornerRadius = kind === 'server' ? SERVER_CORNER_RADIUS : Math.min(PILL_RADIUS_MAX, box.height / 2)
   const rx = isRound ? box.width / 2 : cornerRadius
   const ring = { r: box.width / 2 + 4, pathLength: 1, transform: 'rotate(-90)' }
@@ -86,7 +87,7 @@ function drawMachine<Node>(h: MakeElement<Node>, box: Box, isRound: boolean): No
     'g',
     {
       key: name,
-      class: classes('machine', kind, isOut && 'is-out', isLookedAt && 'looked-at'),
+      class: classes('machine', kind, isOut && 'is-out', isHighlighted && 'highlighted'),
       style: `transform:translate(${round(box.x)}px,${round(box.y)}px)`,
       role: 'group',
       'aria-label': label,
@@ -176,7 +177,7 @@ function drawLink<Node>(h: MakeElement<Node>, link: Link, layout: Layout): Node[
 }
 
 function drawMessage<Node>(h: MakeElement<Node>, placement: PlacedMessage): Node {
-  const { id, tone, sign, hint, isHeld, isLookedAt, control } = placement.message
+  const { id, tone, sign, hint, isHeld, isHighlighted, control } = placement.message
   const dotRadius = tone === 'other' ? 3 : 4.5
   const radius = sign === '' ? dotRadius : MESSAGE_RADIUS
   const { x = 0, y = 0, lines = [] } = placement.label ?? {}
@@ -192,8 +193,8 @@ function drawMessage<Node>(h: MakeElement<Node>, placement: PlacedMessage): Node
         'letter',
         `is-${tone}`,
         isHeld && 'held',
-        isLookedAt && 'looked-at',
-        placement.covers > 0 && 'several',
+        isHighlighted && 'highlighted',
+        placement.coveredCount > 0 && 'several',
       ),
       transform: movedTo(placement),
       ...controlAttributes(control),

@@ -1,4 +1,4 @@
-/** Makes the picture of one frame of a precomputed story, such as an election of Raft. */
+/** Makes the picture of one frame of a slideshow, such as an election of Raft. */
 import {
   assignCausalRoundsToMessages,
   type SlideshowFrame,
@@ -29,7 +29,7 @@ const RESTING_SHARE = 0.78
 /** The share of its way after which a lost message turns into a cross. */
 const LOST_SHARE = 0.62
 
-/** Returns the steps in which a frame is played. By default, each round of messages is one. */
+/** Returns the waves in which a frame is played. By default, each round of messages is one. */
 export function wavesOf({ waves, nodes, arrows }: SlideshowFrame): readonly SlideshowWave[] {
   if (waves !== undefined) return waves
   const rounds = assignCausalRoundsToMessages(arrows)
@@ -41,13 +41,13 @@ export function wavesOf({ waves, nodes, arrows }: SlideshowFrame): readonly Slid
 }
 
 /**
- * @param played - how many of its waves have been played, also as a fraction. After the last one, the newest
- * message of each direction rests on its way. Many clients share a coordinator's box, so there it is only the
- * newest of each link.
+ * @param wavesPlayed - how many of its waves have been played, also as a fraction. After the last one, the
+ * newest message of each direction rests on its way. Many clients share a coordinator's box, so there it is
+ * only the newest of each link.
  */
-export function framePicture(frame: SlideshowFrame, played = Infinity): Picture {
-  const wave = wavesOf(frame)[Math.floor(played)]
-  const share = wave === undefined ? 0 : played % 1
+export function framePicture(frame: SlideshowFrame, wavesPlayed = Infinity): Picture {
+  const wave = wavesOf(frame)[Math.floor(wavesPlayed)]
+  const share = wave === undefined ? 0 : wavesPlayed % 1
   const nodes = wave?.nodes ?? frame.nodes
   const isTree = nodes.some(({ znodes }) => znodes !== undefined)
   const isOnSameWay = (a: SlideshowMessageArrow, b: SlideshowMessageArrow) =>
@@ -157,27 +157,27 @@ function znodeRow({ path, value, version, owner, watchers }: SlideshowZnode): Ro
 
 /** @param ticks - the time that has passed since the state of `node`. */
 function raftMachine(node: SlideshowNode, ticks: number): Machine {
-  const { id, role, state, term, slots, dropped, notes, timer } = node
+  const { id, role, state, term, log, dropped, notes, timer } = node
   const tone = toneOfTerm(term ?? 0)
   const roleText = role === 'leader' ? boldText(role) : plainText(role)
   const title = state === 'down' ? boldText('dead', 'bad') : roleText
-  const log =
-    slots.length === 0 ? [plainText('empty log')] : slots.map((slot) => logEntryItem(slot, slot.mark))
+  const logItems =
+    log.length === 0 ? [plainText('empty log')] : log.map((entry) => logEntryItem(entry, entry.mark))
   const deleted =
     dropped.length === 0
       ? []
-      : [plainText(' deleted', 'bad'), ...dropped.map((slot) => logEntryItem(slot, 'dropped'))]
+      : [plainText(' deleted', 'bad'), ...dropped.map((entry) => logEntryItem(entry, 'dropped'))]
   return {
     name: id,
     kind: 'server',
     label: `${id}, ${role}, term ${term}${timer === undefined ? '' : `, timer ${timer.elapsed} of ${timer.timeout}`}`,
     isOut: state === 'down',
-    isLookedAt: role === 'leader',
+    isHighlighted: role === 'leader',
     ...(term !== 0 && { tone }),
     ...(timer && { timer: Math.max(0, 1 - (timer.elapsed + ticks) / timer.timeout) }),
     rows: [[boldText(id)], [title], [plainText(`term ${term}`, term === 0 ? 'soft' : tone)]],
     beside: [
-      [boldText(id), ...log, ...deleted],
+      [boldText(id), ...logItems, ...deleted],
       notes.map((note, i) =>
         plainText(i < notes.length - 1 ? `${note},` : note, note.startsWith('stopped') ? 'bad' : 'soft'),
       ),

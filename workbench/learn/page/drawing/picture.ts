@@ -46,7 +46,7 @@ export interface Machine {
   readonly rows: readonly Row[]
   /** Whether the machine is dead, or is not a member. Its outline is then dashed. */
   readonly isOut?: boolean
-  readonly isLookedAt?: boolean
+  readonly isHighlighted?: boolean
   /** The colour of its box. */
   readonly tone?: Tone
   /** In a ring: the share of its election timeout that is left, from 0 to 1. */
@@ -107,7 +107,7 @@ export interface Message extends MessageLook {
   /** A short text that is written beside it, if there is room. */
   readonly label?: string
   readonly isHeld?: boolean
-  readonly isLookedAt?: boolean
+  readonly isHighlighted?: boolean
   readonly control?: Control
 }
 
@@ -118,7 +118,7 @@ export interface Control {
   readonly isDisabled?: boolean
   press(): void
   /** Is called when the pointer or the focus comes or goes. */
-  point?(isOver: boolean): void
+  hover?(isOver: boolean): void
 }
 
 export const plainText = (text: string, tone: Tone = 'soft'): Item => ({ type: 'text', text, tone })

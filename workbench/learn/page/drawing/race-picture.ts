@@ -23,7 +23,7 @@ const SATURATED_SHARE = 0.92
 export function racePicture(moment: RaceMoment): Picture {
   const { protocol, conditions, nowMs, members, flying, busy, clients } = moment
   const { replicas } = conditions
-  const { first: writerRole } = RACE_PROTOCOLS[protocol]
+  const { writerRole } = RACE_PROTOCOLS[protocol]
   const nameOf = (index: number) => String('sharedTitle' in clients ? Math.min(index, replicas) : index)
   // Without a leader, all pairs are wired. A chain wires neighbours, and a leader is wired to all others.
   const sendersTo = (position: number) => {
@@ -46,7 +46,9 @@ export function racePicture(moment: RaceMoment): Picture {
       ...busy.map((shares, replica) => replicaMachine(moment, replica, shares)),
       ...('sharedTitle' in clients
         ? [sharedClientBox(clients.sharedTitle)]
-        : clients.map((last, i) => clientMachine(nameOf(replicas + i), 'AB'.charAt(i), last))),
+        : clients.map((newestAnswer, i) =>
+            clientMachine(nameOf(replicas + i), 'AB'.charAt(i), newestAnswer),
+          )),
     ],
     links: wires,
     messages: flying.map(({ from, to, purpose, sentMs, arrivesMs }, id) => ({
@@ -62,7 +64,7 @@ export function racePicture(moment: RaceMoment): Picture {
 
 function roleOf({ protocol, conditions, nowMs, members }: RaceMoment, replica: number): string {
   const { crash } = conditions
-  const { first: writerRole } = RACE_PROTOCOLS[protocol]
+  const { writerRole } = RACE_PROTOCOLS[protocol]
   if (crash !== null && crash.atMs <= nowMs && replicaIndexAtPosition(crash.position, conditions) === replica)
     return 'dead'
   if (writerRole !== null && members[0] === replica) return writerRole
@@ -101,17 +103,17 @@ function replicaMachine(moment: RaceMoment, replica: number, shares: RaceMoment[
   }
 }
 
-function clientMachine(name: string, title: string, last: LaneView['clients'][number]): Machine {
+function clientMachine(name: string, title: string, newestAnswer: LaneView['clients'][number]): Machine {
   return {
     name,
     kind: 'client',
     label: `client ${title}`,
-    rows: [[{ ...newestAnswerText(title, last), hint: `The newest answer of client ${title}` }]],
+    rows: [[{ ...newestAnswerText(title, newestAnswer), hint: `The newest answer of client ${title}` }]],
   }
 }
 
-function newestAnswerText(title: string, last: LaneView['clients'][number]): Item {
-  if (last === null) return plainText(`client ${title}`)
-  if (last === 'waits') return plainText(`${title} waits`)
-  return plainText(`${last.kind} ${last.tookMs} ms`, last.kind)
+function newestAnswerText(title: string, newestAnswer: LaneView['clients'][number]): Item {
+  if (newestAnswer === null) return plainText(`client ${title}`)
+  if (newestAnswer === 'waits') return plainText(`${title} waits`)
+  return plainText(`${newestAnswer.kind} ${newestAnswer.tookMs} ms`, newestAnswer.kind)
 }

@@ -2,7 +2,7 @@
 import type { SimulatedClusterView } from '../board/view.ts'
 import { type ClusterPictureOptions, clusterPicture, type DrawnCluster } from '../drawing/cluster-picture.ts'
 import type { Picture } from '../drawing/picture.ts'
-import { CLIENT_TITLES } from './runs.ts'
+import { CLIENT_TITLES } from './scenarios.ts'
 
 const UP = { state: 'up', clockRate: 1, slowMs: 0 } as const
 const ROLES = { n1: 'head', n2: 'middle', n3: 'tail' } as const

@@ -8,19 +8,19 @@ import { Rng } from '../../../sim/kernel/rng.ts'
 interface Protocol {
   readonly title: string
   /** The role of the replica that takes the writes, or null if every replica does. */
-  readonly first: 'head' | 'leader' | 'primary' | null
+  readonly writerRole: 'head' | 'leader' | 'primary' | null
 }
 
 /** The protocols that a visitor can choose, by their names in `catenary compare`. */
 export const RACE_PROTOCOLS = {
-  chain: { title: 'Chain', first: 'head' },
-  craq: { title: 'CRAQ', first: 'head' },
-  'raft-lease': { title: 'Raft, leader reads', first: 'leader' },
-  'raft-followers': { title: 'Raft, reads anywhere', first: 'leader' },
-  'primary-backup': { title: 'Primary/backup', first: 'primary' },
-  'primary-backup-local': { title: 'Primary, local reads', first: 'primary' },
-  hermes: { title: 'Hermes', first: null },
-  abd: { title: 'ABD', first: null },
+  chain: { title: 'Chain', writerRole: 'head' },
+  craq: { title: 'CRAQ', writerRole: 'head' },
+  'raft-lease': { title: 'Raft, leader reads', writerRole: 'leader' },
+  'raft-followers': { title: 'Raft, reads anywhere', writerRole: 'leader' },
+  'primary-backup': { title: 'Primary/backup', writerRole: 'primary' },
+  'primary-backup-local': { title: 'Primary, local reads', writerRole: 'primary' },
+  hermes: { title: 'Hermes', writerRole: null },
+  abd: { title: 'ABD', writerRole: null },
 } as const satisfies Record<string, Protocol>
 export type RaceProtocolName = keyof typeof RACE_PROTOCOLS
 export const RACE_PROTOCOL_NAMES = Object.keys(RACE_PROTOCOLS) as readonly RaceProtocolName[]

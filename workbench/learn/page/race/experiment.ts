@@ -26,8 +26,9 @@ import {
 } from './conditions.ts'
 
 /**
- * Reads a file of workbench/compare/experiments/race. @throws {RangeError} it is not one point with an
- * offered rate.
+ * Reads a file of workbench/compare/experiments/race.
+ *
+ * @throws {RangeError} the experiment does not have exactly one request rate.
  */
 export function experimentToRaceConditions(description: ExperimentDescription): RaceConditions {
   const { seed, contenders, points } = buildExperiment(description)
@@ -36,7 +37,7 @@ export function experimentToRaceConditions(description: ExperimentDescription): 
   const { replicas, faults, network, workload } = point
   const slow = faults.find((fault) => fault.type === 'slow')
   const kill = faults.find((fault) => fault.type === 'kill')
-  const far = findLinkConditions(network, {
+  const firstToLastLink = findLinkConditions(network, {
     from: replicaNameAtIndex(0),
     to: replicaNameAtIndex(replicas - 1),
   })
@@ -49,7 +50,7 @@ export function experimentToRaceConditions(description: ExperimentDescription): 
     valueBytes: workload.valueBytes,
     slowness: slow?.times ?? 1,
     slow: positionAt(slow?.replica ?? 1),
-    distanceMs: far.delayMs - RACE_MACHINE_AND_NETWORK_TIMINGS.delayMs,
+    distanceMs: firstToLastLink.delayMs - RACE_MACHINE_AND_NETWORK_TIMINGS.delayMs,
     crash: kill === undefined ? null : { position: positionAt(kill.replica), atMs: kill.atMs },
   }
 }
@@ -65,7 +66,8 @@ export function raceConditionsToTestbedOptions(
     ...descriptionOf(conditions),
     protocols: [protocol],
   })
-  const [[contender], [point]] = [contenders, points]
+  const [contender] = contenders
+  const [point] = points
   if (contender?.kind !== 'catenary' || point === undefined || costs === null)
     throw new RangeError(`${protocol} cannot be simulated`)
   return { contender, point, costs }
@@ -75,7 +77,7 @@ function descriptionOf(conditions: RaceConditions): ExperimentDescription {
   const { replicas, rate, readPercent, slowness, slow, distanceMs, crash } = conditions
   const nameAt = (position: ReplicaPosition) =>
     replicaNameAtIndex(replicaIndexAtPosition(position, conditions))
-  const atB = Array.from({ length: replicas }, (_, i) => replicaNameAtIndex(i)).slice(
+  const replicasAtSiteB = Array.from({ length: replicas }, (_, i) => replicaNameAtIndex(i)).slice(
     replicaCountInMajoritySite(conditions),
   )
   return {
@@ -87,9 +89,9 @@ function descriptionOf(conditions: RaceConditions): ExperimentDescription {
     seconds: raceDurationMs(conditions) / 1000,
     route: distanceMs > 0 || slowness > 1 ? 'nearest' : 'spread',
     slow: slowness > 1 ? [`${nameAt(slow)}=${slowness}x`] : [],
-    // A replica cannot turn slow at the moment of its death, so no crash is at 0 ms.
+    // The slowdown starts at 0 ms, and the replica must be alive then. So a crash comes at 1 ms or later.
     kill: crash === null ? [] : [`${nameAt(crash.position)}@${Math.max(1, crash.atMs)}ms`],
-    site: distanceMs > 0 ? [`b=${[...atB, clientNameAtIndex(1)].join(',')}`] : [],
+    site: distanceMs > 0 ? [`b=${[...replicasAtSiteB, clientNameAtIndex(1)].join(',')}`] : [],
     link: distanceMs > 0 ? [`b=${distanceMs}ms`] : [],
   }
 }

@@ -25,10 +25,10 @@ import { experimentToRaceConditions } from './experiment.ts'
 /** At this time the lease of the replica that has crashed is not over yet. */
 const OUTAGE_MS = 1240
 
-const stop = (atMs: number, text: string, ...look: RaceProtocolName[]): RaceStop => ({
+const stop = (atMs: number, sentence: string, ...highlights: RaceProtocolName[]): RaceStop => ({
   atMs,
-  text,
-  look,
+  sentence,
+  highlights,
 })
 
 /**
@@ -54,7 +54,7 @@ const race = (
   conditions: experimentToRaceConditions(parseExperimentDescription(file)),
   stops,
   watch: ['Predict the winner, and then press Play.', 'Move a slider, and the race runs again.'],
-  outcome: stops.at(-1)?.text ?? '',
+  outcome: stops.at(-1)?.sentence ?? '',
 })
 
 export const PROTOCOL_RACE_SCENARIOS: readonly ProtocolRaceScenario[] = [

@@ -37,7 +37,7 @@ export interface LaneRecord {
   readonly answers: AnsweredRequest[]
   readonly work: BusyInterval[]
   /** The members, sampled at each step of the simulation. The first member of a list takes the writes. */
-  readonly lineups: { readonly atMs: number; readonly members: readonly number[] }[]
+  readonly memberSamples: { readonly atMs: number; readonly members: readonly number[] }[]
 }
 
 /** Latencies in ms. Each is null until the first answer has arrived. */
@@ -64,13 +64,14 @@ export interface LaneStatistics {
  * The part of one protocol's picture that is redrawn in every animation frame: its members and the messages
  * in flight.
  */
-export interface ProtocolMembersAndMessages {
+export interface LaneTraffic {
   readonly members: readonly number[]
   readonly flying: readonly MessageBatchInFlight[]
 }
 
 /** Everything that the page shows for one protocol at one moment, except its latency chart. */
-export interface LaneView extends ProtocolMembersAndMessages {
+export interface LaneView extends LaneTraffic {
+  /** The name of this field is fixed by the files in stills/. */
   readonly figures: LaneStatistics
   readonly busy: readonly Readonly<Record<MessagePurpose, number>>[]
   /** The newest answer of each client, or null if the client has not sent a request yet. */
@@ -90,13 +91,13 @@ export interface RaceLane {
   readonly conditions: RaceConditions
   readonly recordedMs: number
   readonly record: Pick<LaneRecord, 'answers'>
-  trafficAt(nowMs: number): ProtocolMembersAndMessages
+  trafficAt(nowMs: number): LaneTraffic
   viewAt(nowMs: number): LaneView
 }
 
 const BUSY_WINDOW_MS = 1000
 /** A client whose last answer is older than this is shown as waiting. */
-const SILENCE_MS = 600
+const WAITING_AFTER_MS = 600
 
 export function laneStatisticsAtTime(
   { requests, answers, flights }: LaneRecord,
@@ -105,7 +106,7 @@ export function laneStatisticsAtTime(
   const answersSoFar = answers.filter(({ atMs }) => atMs <= nowMs)
   const messages = flights.reduce((sum, flight) => sum + (flight.sentMs <= nowMs ? flight.messages : 0), 0)
   const answered = new Set(answersSoFar.map(({ request }) => request))
-  const open = requests
+  const unanswered = requests
     .filter((request) => request.atMs < nowMs && !answered.has(request))
     .map((request) => ({ request, atMs: nowMs, tookMs: nowMs - request.atMs }))
   const latency = (kind: RaceWorkloadRequest['kind']) => {
@@ -113,13 +114,13 @@ export function laneStatisticsAtTime(
     const longestMs = completed.length === 0 ? Infinity : Math.max(...completed.map(({ tookMs }) => tookMs))
     // Include an unanswered request in the latencies once it has waited longer than the slowest answered
     // request. Otherwise a protocol that has stopped answering would still show low latencies.
-    const overdue = open.filter(({ request, tookMs }) => request.kind === kind && tookMs > longestMs)
+    const overdue = unanswered.filter(({ request, tookMs }) => request.kind === kind && tookMs > longestMs)
     return latencyOf([...completed, ...overdue])
   }
   return {
     read: latency('read'),
     write: latency('write'),
-    waiting: open.length,
+    waiting: unanswered.length,
     messagesPerAnswer: answersSoFar.length === 0 ? null : messages / answersSoFar.length,
   }
 }
@@ -152,17 +153,20 @@ export function replicaBusyFractionsAtTime(
   return busy
 }
 
-export const memberReplicasAtTime = ({ lineups }: LaneRecord, nowMs: number): readonly number[] =>
-  lineups.findLast(({ atMs }) => atMs <= nowMs)?.members ?? []
+export const memberReplicasAtTime = ({ memberSamples }: LaneRecord, nowMs: number): readonly number[] =>
+  memberSamples.findLast(({ atMs }) => atMs <= nowMs)?.members ?? []
 
 export function raceClientViewAtTime(
   { answers, requests }: LaneRecord,
   { client, nowMs }: { client: number; nowMs: number },
 ): LaneView['clients'][number] {
   const answersSoFar = answers.filter(({ request, atMs }) => request.client === client && atMs <= nowMs)
-  const asked = requests.filter((request) => request.client === client && request.atMs < nowMs)
+  const requestsSoFar = requests.filter((request) => request.client === client && request.atMs < nowMs)
   const last = answersSoFar.at(-1)
-  if (asked.length > answersSoFar.length && (last === undefined || nowMs - last.atMs > SILENCE_MS))
+  if (
+    requestsSoFar.length > answersSoFar.length &&
+    (last === undefined || nowMs - last.atMs > WAITING_AFTER_MS)
+  )
     return 'waits'
   return last === undefined ? null : { kind: last.request.kind, tookMs: Math.round(last.tookMs) }
 }

@@ -13,15 +13,15 @@ import type { LaneView, RaceLane } from './record.ts'
 
 export interface RaceStills {
   readonly protocol: RaceProtocolName
-  /** The picture for each moment at which playback pauses. */
+  /** The view at each stop. */
   readonly views: readonly LaneView[]
   /** The latency of each request in ms, within 5 %, for the chart. Null for a request without an answer. */
   readonly timesMs: readonly (number | null)[]
 }
 
 /**
- * Parses a file of still pictures. Returns one picture for each protocol and each stop of the
- * playback. A picture's `recordedMs` is the time of its stop.
+ * Parses a file of stills. Returns a lane for each protocol and each stop.
+ * A lane's `recordedMs` is the time of its stop.
  */
 export function decodeStills({ conditions, stops }: ProtocolRaceScenario, text: string): RaceLane[] {
   const requests = generateRaceRequests(conditions)

@@ -18,13 +18,13 @@ export function simulateElectionPerCandidate(
 ): readonly SlideshowFrame[] {
   const logs = Object.fromEntries(Object.entries(texts).map(([id, text]) => [id, parseTerms(id, text)]))
   checkLogMatching(logs)
-  const start = new ScriptedRaftCluster({ logs })
-  start.draw(
+  const initialCluster = new ScriptedRaftCluster({ logs })
+  initialCluster.draw(
     'A server votes only for a log that is at least as up to date as its own: the last terms decide, and then the lengths. Each server gets one try, always from these logs.',
     { cites: 'Raft §5.4.1' },
   )
   const winners: string[] = []
-  const tries = Object.keys(logs).flatMap((id) => {
+  const electionFrames = Object.keys(logs).flatMap((id) => {
     const cluster = new ScriptedRaftCluster({ logs })
     cluster.startElection(id)
     const voters = cluster
@@ -41,8 +41,10 @@ export function simulateElectionPerCandidate(
     cluster.draw(`Suppose that ${id} times out first. ${support} ${result}`, { tone: won ? 'good' : 'plain' })
     return cluster.frames
   })
-  start.draw(`With these logs, ${joinWithAnd(winners)} can be elected. The timers decide who tries first.`)
-  return [...start.frames.slice(0, 1), ...tries, ...start.frames.slice(1)]
+  initialCluster.draw(
+    `With these logs, ${joinWithAnd(winners)} can be elected. The timers decide who tries first.`,
+  )
+  return [...initialCluster.frames.slice(0, 1), ...electionFrames, ...initialCluster.frames.slice(1)]
 }
 
 const joinWithAnd = (names: readonly string[]): string => names.join(', ').replace(/, (?=[^,]*$)/, ' and ')

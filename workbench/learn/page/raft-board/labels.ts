@@ -57,7 +57,7 @@ export function raftMessageTooltipLines(message: RaftMessage): readonly string[]
   for (const [name, value] of Object.entries(message)) {
     if (name === 'type') continue
     if (name === 'outcome' || name === 'meta')
-      fields.push(...Object.entries(value as object).map(([part, of]) => `${part}: ${of}`))
+      fields.push(...Object.entries(value as object).map(([part, partValue]) => `${part}: ${partValue}`))
     else if (name === 'entries') fields.push(`entries: ${(value as readonly unknown[]).length}`)
     else if (name !== 'bytes' && name !== 'membership') fields.push(`${name}: ${value}`)
   }

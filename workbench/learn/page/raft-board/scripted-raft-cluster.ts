@@ -1,10 +1,10 @@
 /**
- * A few servers that run the real Raft code step by step, for the guide's pictures. Nothing happens
+ * A few servers that run the real Raft code step by step, for the guide's frames. Nothing happens
  * automatically, and disk writes take no time. All messages in flight are delivered together, as one wave. A
  * frame shows the servers, and the waves that `deliver` has passed on since the previous one.
  *
- * Elections are those of the paper, unless a story asks for our pre-votes. The core always holds a pre-vote,
- * so this class grants it at once, and lets every request for a vote through.
+ * Elections are those of the paper, unless a slideshow asks for our pre-votes. The core always holds a
+ * pre-vote, so this class grants it at once, and lets every request for a vote through.
  */
 
 import type { LogEntry } from '../../../../coordinator/raft/entry.ts'
@@ -16,7 +16,7 @@ import type { RaftNodeState } from '../../../../coordinator/raft/state.ts'
 import { InvariantViolation } from '../../../../protocol/invariants.ts'
 import { BREAKABLE_RAFT_RULES } from '../../../sim/broken/raft-rules.ts'
 import { Rng } from '../../../sim/kernel/rng.ts'
-import { EMPTY_RAFT_DISK_CONTENT, type RaftEffectRecorder, RaftNode } from '../../../sim/raft-node.ts'
+import { EMPTY_RAFT_DISK_CONTENT, type RaftEffects, RaftNode } from '../../../sim/raft-node.ts'
 import type {
   GoodBadOrPlainTone,
   SlideshowFrame,
@@ -66,7 +66,7 @@ export class ScriptedRaftCluster {
   #lastDrawnLogs = new Map<string, readonly SlideshowLogEntry[]>()
   #lastProposalId = 0
   readonly #hasPreVotes: boolean
-  /** The steps that lead to the next frame. */
+  /** The waves that lead to the next frame. */
   readonly #waves: SlideshowWave[] = []
 
   constructor(setup: ScriptedRaftOptions) {
@@ -136,11 +136,11 @@ export class ScriptedRaftCluster {
     this.#cutDirections.add(`${a} ${b}`).add(`${b} ${a}`)
   }
 
-  mend(a: string, b: string): void {
+  healLink(a: string, b: string): void {
     for (const way of [`${a} ${b}`, `${b} ${a}`]) this.#cutDirections.delete(way)
   }
 
-  heal(): void {
+  healAll(): void {
     this.#cutDirections.clear()
   }
 
@@ -162,7 +162,7 @@ export class ScriptedRaftCluster {
     for (let ticks = electionElapsed; ticks < electionTimeout; ticks++) tick(id)
   }
 
-  /** Begins a step in which time passes. @returns a function that lets one tick pass at a server. */
+  /** Begins a wave in which time passes. @returns a function that lets one tick pass at a server. */
   #beginTicks(): (id: string) => void {
     const ticks: Record<string, number> = {}
     this.#waves.push({ nodes: this.#nodes(), arrows: [], ticks })
@@ -224,7 +224,7 @@ export class ScriptedRaftCluster {
     return sent
   }
 
-  /** Delivers waves that no picture shows, until no message is left or `until` returns true. */
+  /** Delivers waves that no frame shows, until no message is left or `until` returns true. */
   settle(until: () => boolean = () => false): void {
     for (let wave = 0; wave < WAVES_MAX && this.#inFlight.length > 0 && !until(); wave++)
       for (const each of this.#inFlight.splice(0)) this.#deliver(each)
@@ -248,8 +248,8 @@ export class ScriptedRaftCluster {
     this.#waves.length = 0
   }
 
-  /** Returns the picture of this moment. Its one wave is the step that `advance` will take. */
-  present(caption: string, tone: GoodBadOrPlainTone): SlideshowFrame {
+  /** Returns the frame of this moment. Its one wave is the step that `advance` will take. */
+  currentFrame(caption: string, tone: GoodBadOrPlainTone): SlideshowFrame {
     const arrows = this.#inFlight.map((each) => this.#arrowOf(each))
     const ticks = Object.fromEntries([...this.#servers.keys()].map((id) => [id, 1]))
     return this.#frame([{ nodes: this.#nodes(), arrows, ticks }], { caption, tone, cites: null })
@@ -267,7 +267,8 @@ export class ScriptedRaftCluster {
   #arrowOf({ from, to, message }: RaftMessageInFlight): SlideshowMessageArrow {
     const content = { label: raftMessageLabel(message), fields: raftMessageTooltipLines(message) }
     const isLost = !this.#server(to).up || this.#cutDirections.has(`${from} ${to}`)
-    const outcome = isLost ? 'lost' : isRefusal(message) ? 'refused' : 'delivered'
+    const outcomeOnArrival = isRefusal(message) ? 'refused' : 'delivered'
+    const outcome = isLost ? 'lost' : outcomeOnArrival
     return { from, to, ...content, ...raftMessageLook(message), outcome }
   }
 
@@ -284,7 +285,7 @@ export class ScriptedRaftCluster {
   /** Passes an event to a server, followed by the completions of the disk writes that it causes. */
   #step(id: string, event: RaftEvent): void {
     const server = this.#server(id)
-    const completeDiskWork = (effects: RaftEffectRecorder) => {
+    const completeDiskWork = (effects: RaftEffects) => {
       for (const wanted of effects.of('read-snapshot')) completeDiskWork(server.readSnapshot(wanted))
       if (server.pending.length > 0) completeDiskWork(server.sync())
     }
@@ -326,8 +327,10 @@ export class ScriptedRaftCluster {
     const { up, raft } = this.#server(id)
     const before = this.#lastDrawnLogs.get(id) ?? []
     const now = this.#logEntries(id)
-    const isStillInLog = (slot: SlideshowLogEntry) =>
-      now.some(({ index, text, mark }) => index === slot.index && (text === slot.text || mark === 'snapshot'))
+    const isStillInLog = (entry: SlideshowLogEntry) =>
+      now.some(
+        ({ index, text, mark }) => index === entry.index && (text === entry.text || mark === 'snapshot'),
+      )
     const notes = [`commit ${raft.commit}`]
     if (raft.votedFor !== null) notes.push(`voted for ${raft.votedFor} in term ${raft.term}`)
     if (raft.log.snapshot.lastIndex > 0) notes.push(`snapshot up to ${raft.log.snapshot.lastIndex}`)
@@ -337,8 +340,8 @@ export class ScriptedRaftCluster {
       role: up ? raft.role.type : 'down',
       state: up ? 'up' : 'down',
       term: raft.term,
-      slots: now,
-      dropped: before.filter((slot) => !isStillInLog(slot)),
+      log: now,
+      dropped: before.filter((entry) => !isStillInLog(entry)),
       values: [],
       notes,
       ...(up &&

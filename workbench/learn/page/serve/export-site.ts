@@ -8,7 +8,7 @@ import { formatGuideUrlFragment } from '../chapters/position.ts'
 import { builtPageDirectory } from './page-files.ts'
 import { renderGuidedRunPictures, renderRacePictures, renderSlideshowPictures } from './pictures/figures.ts'
 import { renderOperationHistoryPictures } from './pictures/history.ts'
-import { type CaptionedPicture, htmlSpan } from './pictures/parts.ts'
+import { htmlSpan, type RenderedStop } from './pictures/parts.ts'
 
 /**
  * The files of docs/learning/guide as HTML, by their names on the site. workbench/learn/page/guide-text.ts
@@ -62,7 +62,7 @@ export async function exportSite(
     const body = html.replace(/<h2>Exercises|$/, (heading) => runs + heading)
     await write(`guide/${name}.html`, renderPage({ title, body }, chapter))
   }
-  return Object.keys(texts).length + 2
+  return Object.keys(texts).length + 2 // the texts, index.html and site.css
 }
 
 /** Sets the permissions of a file or folder, if this account owns it. Bits such as setgid are kept. */
@@ -99,7 +99,7 @@ async function renderScenarios(chapter: Chapter, stills: Stills): Promise<string
   let html = ''
   for (const slide of chapter.scenarios) {
     const stops = (await renderStops(slide, chapter, stills)).map(
-      ({ say, picture }) => `<li>${escapeHtml(say)}<figure>${picture}</figure></li>\n`,
+      ({ sentence, picture }) => `<li>${escapeHtml(sentence)}<figure>${picture}</figure></li>\n`,
     )
     const link = `<a href="../index.html#${formatGuideUrlFragment({ chapter, slide, stop: 0 })}">Run it.</a>`
     html += `<details class="run" id="${slide.id}" open><summary>${escapeHtml(slide.title)}</summary>
@@ -113,7 +113,7 @@ async function renderStops(
   scenario: ChapterScenario,
   { number }: Chapter,
   stills: Stills,
-): Promise<readonly CaptionedPicture[]> {
+): Promise<readonly RenderedStop[]> {
   if (scenario.kind === 'slideshow') return renderSlideshowPictures(scenario.frames())
   if (scenario.kind === 'race') return renderRacePictures(scenario, stills[scenario.id] ?? '')
   if (scenario.kind === 'history') return renderOperationHistoryPictures(scenario.bars)

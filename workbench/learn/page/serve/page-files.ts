@@ -9,7 +9,7 @@ export interface PageFileResponse {
   readonly body: Buffer | string
 }
 
-const TYPES: Readonly<Record<string, string>> = {
+const CONTENT_TYPES: Readonly<Record<string, string>> = {
   '.html': 'text/html; charset=utf-8',
   '.js': 'text/javascript; charset=utf-8',
   '.css': 'text/css; charset=utf-8',
@@ -18,7 +18,7 @@ const TYPES: Readonly<Record<string, string>> = {
   '.json': 'application/json',
   '.map': 'application/json',
 }
-const TEXT = { 'content-type': 'text/plain; charset=utf-8' }
+const PLAIN_TEXT_HEADERS = { 'content-type': 'text/plain; charset=utf-8' }
 
 export async function readPageFileResponse(directory: string, path: string): Promise<PageFileResponse> {
   const wanted = path === '/' ? 'index.html' : path.slice(1)
@@ -30,11 +30,12 @@ export async function readPageFileResponse(directory: string, path: string): Pro
   if (!names.includes('index.html'))
     return {
       status: 503,
-      headers: TEXT,
+      headers: PLAIN_TEXT_HEADERS,
       body: `the page is not built: \`npm run build\` makes ${directory}\n`,
     }
-  if (!names.includes(wanted)) return { status: 404, headers: TEXT, body: 'no such page; try /\n' }
-  const type = TYPES[extname(wanted)] ?? 'application/octet-stream'
+  if (!names.includes(wanted))
+    return { status: 404, headers: PLAIN_TEXT_HEADERS, body: 'no such page; try /\n' }
+  const type = CONTENT_TYPES[extname(wanted)] ?? 'application/octet-stream'
   return { status: 200, headers: { 'content-type': type }, body: await readFile(join(directory, wanted)) }
 }
 

@@ -14,7 +14,7 @@ export interface SlideshowFrame {
   readonly arrows: readonly SlideshowMessageArrow[]
   /** The connections that are drawn, such as that of a client's session. */
   readonly links: readonly SlideshowLink[]
-  /** The steps that lead to this frame, if the scene knows the state before each of them. */
+  /** The waves that lead to this frame, if the scenario knows the state before each of them. */
   readonly waves?: readonly SlideshowWave[]
   /** Whether the frame shows a failure (`bad`), its fix (`good`), or neither. */
   readonly tone: GoodBadOrPlainTone
@@ -31,9 +31,9 @@ export interface SlideshowLink {
   readonly isCut: boolean
 }
 
-/** A step in which some messages travel at the same time, or in which time passes. */
+/** A part of a frame's animation, in which some messages travel at the same time, or in which time passes. */
 export interface SlideshowWave {
-  /** The state before this step. */
+  /** The state before this wave. */
   readonly nodes: readonly SlideshowNode[]
   readonly arrows: readonly SlideshowMessageArrow[]
   /** The ticks that pass at each node. */
@@ -53,8 +53,8 @@ export interface SlideshowNode {
   /** The Raft term, or null in scenarios without Raft. */
   readonly term: number | null
   /** The entries of the node's log, oldest first. Empty if it has no log. */
-  readonly slots: readonly SlideshowLogEntry[]
-  /** The log entries that the node discarded in this picture. They are drawn struck out. */
+  readonly log: readonly SlideshowLogEntry[]
+  /** The log entries that the node discarded in this frame. They are drawn struck out. */
   readonly dropped: readonly SlideshowLogEntry[]
   /** The values of the key x that the node holds. */
   readonly values: readonly SlideshowValue[]
@@ -79,7 +79,7 @@ export interface SlideshowZnode {
   readonly path: string
   /** Null for a znode that does not exist, but is watched or has just been deleted. */
   readonly value: string | null
-  /** Null if the story is not about versions. */
+  /** Null if the scenario is not about versions. */
   readonly version: number | null
   /** The client with whose session an ephemeral znode ends. */
   readonly owner: string | null
@@ -119,7 +119,7 @@ export interface SlideshowClientOperation {
 }
 
 /**
- * Orders the messages of one picture into rounds. A message goes into the first round in which its sender has
+ * Orders the messages of one frame into rounds. A message goes into the first round in which its sender has
  * already received its own incoming messages from earlier in `arrows`.
  *
  * @returns the round of each message, counted from 0.
@@ -127,10 +127,10 @@ export interface SlideshowClientOperation {
 export function assignCausalRoundsToMessages(
   arrows: readonly Pick<SlideshowMessageArrow, 'from' | 'to'>[],
 ): readonly number[] {
-  const free = new Map<string, number>()
+  const nextRoundByNode = new Map<string, number>()
   return arrows.map(({ from, to }) => {
-    const round = free.get(from) ?? 0
-    free.set(to, Math.max(free.get(to) ?? 0, round + 1))
+    const round = nextRoundByNode.get(from) ?? 0
+    nextRoundByNode.set(to, Math.max(nextRoundByNode.get(to) ?? 0, round + 1))
     return round
   })
 }

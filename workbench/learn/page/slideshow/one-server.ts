@@ -19,11 +19,7 @@ const valuesOf = ({ x, disk, durable }: OneServer): readonly SlideshowValue[] =>
 ]
 
 /** A client writes, the server loses power, and the client reads. */
-export function singleServerPowerLossScene({
-  durable,
-}: {
-  readonly durable: boolean
-}): readonly SlideshowFrame[] {
+export function oneServerSlideshow({ durable }: { readonly durable: boolean }): readonly SlideshowFrame[] {
   const server: OneServer = { durable, x: null, disk: null }
   const slideshow = new SlideshowBuilder([
     createSlideshowNode('client', 'client'),
@@ -53,7 +49,7 @@ export function singleServerPowerLossScene({
   slideshow.change('server', { state: 'down', values: valuesOf(server) })
   slideshow.draw('The power fails. The content of the memory is lost.', { tone: 'bad' })
 
-  const lost = slideshow.call('client', 'get x', { f: 'get', key: 'x' })
+  const get = slideshow.call('client', 'get x', { f: 'get', key: 'x' })
   slideshow.draw(
     'The client reads, and gets no answer. With a single server, one failure stops the service.',
     {
@@ -70,7 +66,7 @@ export function singleServerPowerLossScene({
       : 'The power returns. The server starts with nothing.',
   )
 
-  slideshow.answer(lost, { found: server.x === null ? null : { value: server.x } })
+  slideshow.answer(get, { found: server.x === null ? null : { value: server.x } })
   slideshow.draw(
     durable
       ? 'The client tries again, and finds its write. It had to wait until the server was back.'

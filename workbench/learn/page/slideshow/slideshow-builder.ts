@@ -19,7 +19,7 @@ export const createSlideshowNode = (
   role,
   state: 'up',
   term: null,
-  slots: [],
+  log: [],
   dropped: [],
   values: [],
   notes: [],
@@ -29,7 +29,7 @@ export const createSlideshowNode = (
 /** The label and the look of a message. */
 export type MessageContent = MessageLook & { readonly label: string }
 
-/** The messages that many stories have. */
+/** The messages that many slideshows have. */
 export const COMMON_MESSAGES = {
   put: (value: string): MessageContent => ({ label: `put x = ${value}`, tone: 'write', sign: value }),
   copy: (value: string): MessageContent => ({ label: `x = ${value}`, tone: 'write', sign: value }),
@@ -56,7 +56,7 @@ const readText = (output: KvOutput): string =>
   'found' in output ? ` → ${output.found === null ? 'nothing' : output.found.value}` : ''
 
 /**
- * Builds the frames of a scenario one after another. Each picture shows the state changes, client
+ * Builds the frames of a slideshow one after another. Each frame shows the state changes, client
  * calls and answers since the previous one.
  */
 export class SlideshowBuilder {
@@ -72,7 +72,7 @@ export class SlideshowBuilder {
 
   change(id: string, part: Partial<Omit<SlideshowNode, 'id'>>): void {
     const node = this.#nodes.get(id)
-    if (node === undefined) throw new RangeError(`no ${id} on this stage`)
+    if (node === undefined) throw new RangeError(`no ${id} in this slideshow`)
     this.#nodes.set(id, { ...node, ...part })
   }
 
@@ -85,7 +85,7 @@ export class SlideshowBuilder {
   /** Records that an operation is answered in the next frame. */
   answer(id: number, output: KvOutput): void {
     const operation = this.#operations[id]
-    if (operation === undefined) throw new RangeError(`no operation ${id} on this stage`)
+    if (operation === undefined) throw new RangeError(`no operation ${id} in this slideshow`)
     this.#operations[id] = {
       ...operation,
       text: `${operation.text}${readText(output)}`,
@@ -100,7 +100,7 @@ export class SlideshowBuilder {
     this.frames.push({ caption, cites, nodes, arrows, links, tone, operations: [...this.#operations] })
   }
 
-  /** Lets a client say what it has written and read. */
+  /** Gives a client a note for each of its operations. */
   #withOperations(node: SlideshowNode): SlideshowNode {
     const notes = this.#operations.flatMap(({ client, input, output }) => {
       if (client !== node.id) return []

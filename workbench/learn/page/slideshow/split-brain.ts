@@ -1,7 +1,7 @@
 /**
- * The scenes of chapter 2, in which the link between a primary and its backup breaks. In the first scene, the
- * backup decides alone that the primary is dead. In the second, a manager decides, and the primary
- * acknowledges only writes that its backup has.
+ * The slideshows of chapter 2, in which the link between a primary and its backup breaks. In the first
+ * slideshow, the backup decides alone that the primary is dead. In the second, a manager decides, and the
+ * primary acknowledges only writes that its backup has.
  */
 import type { SlideshowFrame } from './frame.ts'
 import {
@@ -12,9 +12,9 @@ import {
 } from './slideshow-builder.ts'
 
 const holding = (value: string) => ({ values: [{ value }] })
-const link = (isCut: boolean) => [{ from: 'n1', to: 'n2', isCut }]
+const link = ({ isCut }: { readonly isCut: boolean }) => [{ from: 'n1', to: 'n2', isCut }]
 
-/** Draws the frames that both scenes share, and then cuts the link. */
+/** Draws the frames that both slideshows share, and then cuts the link. */
 function drawFirstWrite({ hasManager }: { readonly hasManager: boolean }): SlideshowBuilder {
   const slideshow = new SlideshowBuilder([
     createSlideshowNode('Ann', 'client'),
@@ -25,7 +25,7 @@ function drawFirstWrite({ hasManager }: { readonly hasManager: boolean }): Slide
     createSlideshowNode('n2', 'backup'),
     createSlideshowNode('Bob', 'client'),
   ])
-  slideshow.links = link(false)
+  slideshow.links = link({ isCut: false })
   slideshow.draw(
     'n1 is the primary, and sends every write to its backup n2. Ann can reach n1, and Bob can reach n2. x has no value yet.',
     { cites: 'CR §4' },
@@ -49,12 +49,12 @@ function drawFirstWrite({ hasManager }: { readonly hasManager: boolean }): Slide
     ],
   })
 
-  slideshow.links = link(true)
+  slideshow.links = link({ isCut: true })
   return slideshow
 }
 
 /** Each server decides alone, and assumes that the other one is dead because it is silent. */
-export function splitBrainScene(): readonly SlideshowFrame[] {
+export function splitBrainSlideshow(): readonly SlideshowFrame[] {
   const slideshow = drawFirstWrite({ hasManager: false })
   slideshow.draw(
     'The link between n1 and n2 breaks. Both are alive, but neither can tell a dead server from a broken link.',
@@ -101,7 +101,7 @@ export function splitBrainScene(): readonly SlideshowFrame[] {
 }
 
 /** A third party, the manager, decides which server is the primary. */
-export function managerPicksPrimaryScene(): readonly SlideshowFrame[] {
+export function managerPicksPrimarySlideshow(): readonly SlideshowFrame[] {
   const slideshow = drawFirstWrite({ hasManager: true })
   slideshow.draw('The link between n1 and n2 breaks. Both can still reach the manager.', {
     arrows: [

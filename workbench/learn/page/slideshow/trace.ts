@@ -1,4 +1,7 @@
-/** Converts a run of a student's replicas (workbench/learn/grade) to frames for the page, and to a text for a URL. */
+/**
+ * Converts a run of a student's replicas (workbench/learn/grade) to frames for the page, and to a text for a
+ * URL.
+ */
 
 import { decodeBase64UrlJson, encodeBase64UrlJson } from '../board/base64url.ts'
 import type { SlideshowFrame, SlideshowMessageArrow, SlideshowNode } from './frame.ts'
@@ -48,13 +51,13 @@ export function decodeRunTraceFromUrl(text: string): RunTrace | { readonly error
  * Patterns that extract the sender and the receiver from a step's text. Steps that match none get no arrow.
  */
 const MESSAGE_STEP_PATTERNS: readonly {
-  readonly form: RegExp
+  readonly pattern: RegExp
   readonly outcome: SlideshowMessageArrow['outcome']
 }[] = [
-  { form: /^(?<from>\S+) asks (?<to>\S+): (?<label>.*)$/s, outcome: 'delivered' },
-  { form: /^(?<from>\S+) -> (?<to>\S+): (?<label>.*)$/s, outcome: 'delivered' },
-  { form: /^\s+(?<from>\S+) answers #(?<request>\d+)(?<label>.*)$/s, outcome: 'delivered' },
-  { form: /^\s+(?<from>\S+) refuses #(?<request>\d+)(?<label>)$/, outcome: 'refused' },
+  { pattern: /^(?<from>\S+) asks (?<to>\S+): (?<label>.*)$/s, outcome: 'delivered' },
+  { pattern: /^(?<from>\S+) -> (?<to>\S+): (?<label>.*)$/s, outcome: 'delivered' },
+  { pattern: /^\s+(?<from>\S+) answers #(?<request>\d+)(?<label>.*)$/s, outcome: 'delivered' },
+  { pattern: /^\s+(?<from>\S+) refuses #(?<request>\d+)(?<label>)$/, outcome: 'refused' },
 ]
 const SINGLE_NODE_STEP = /^\s*(?<node>\S+?):? (?:learns|reports|crashes|prints|nextIndex|\{)/
 const LABEL_LENGTH_MAX = 40
@@ -95,8 +98,8 @@ export function runTraceToSlideshowFrames({ failure, steps }: RunTrace): readonl
  * recorded in `clientsByRequest`.
  */
 function parseArrow(step: string, clientsByRequest: Map<string, string>): SlideshowMessageArrow | null {
-  for (const { form, outcome } of MESSAGE_STEP_PATTERNS) {
-    const groups = form.exec(step)?.groups
+  for (const { pattern, outcome } of MESSAGE_STEP_PATTERNS) {
+    const groups = pattern.exec(step)?.groups
     if (groups === undefined) continue
     const { from = '', label = '', request } = groups
     const to = groups['to'] ?? clientsByRequest.get(request ?? '') ?? ''
@@ -107,7 +110,8 @@ function parseArrow(step: string, clientsByRequest: Map<string, string>): Slides
     const text = request === undefined ? label : `#${request}${label}`
     const short = summarizeJson(text)
     const truncated = short.length > LABEL_LENGTH_MAX ? `${short.slice(0, LABEL_LENGTH_MAX)}…` : short
-    const sign = outcome === 'refused' ? '✕' : request === undefined ? '≡' : '✓'
+    const deliveredSign = request === undefined ? '≡' : '✓'
+    const sign = outcome === 'refused' ? '✕' : deliveredSign
     return {
       from,
       to,
@@ -163,7 +167,8 @@ function namesIn(
 const isServer = (name: string) => /^n\d+$/.test(name) || name === 'follower'
 
 function nodeOf(id: string, isDown: boolean, note: string | undefined): SlideshowNode {
-  const role = id === 'leader' || id === 'follower' ? id : isServer(id) ? 'replica' : 'client'
+  const chainRole = isServer(id) ? 'replica' : 'client'
+  const role = id === 'leader' || id === 'follower' ? id : chainRole
   return createSlideshowNode(id, role, {
     notes: note === undefined ? [] : [note],
     state: isDown ? 'down' : 'up',

@@ -1,4 +1,4 @@
-/** The scene of chapter 3 in which clients write directly to two copies. */
+/** The slideshow of chapter 3 in which clients write directly to two copies. */
 import type { SlideshowFrame } from './frame.ts'
 import {
   COMMON_MESSAGES,
@@ -21,7 +21,7 @@ const ARRIVALS: readonly { readonly copy: Copy; readonly from: string; readonly 
   { copy: 'n2', from: 'Ann', value: 'A' },
 ]
 
-export function divergentWriteOrderScene(): readonly SlideshowFrame[] {
+export function twoOrdersSlideshow(): readonly SlideshowFrame[] {
   const x: Record<Copy, string> = { n1: '', n2: '' }
   const slideshow = new SlideshowBuilder([
     createSlideshowNode('Ann', 'client'),

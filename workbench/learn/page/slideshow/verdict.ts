@@ -4,8 +4,8 @@ import type { LinearizabilityVerdict } from '../../../sim/checker/verdict.ts'
 import type { SlideshowFrame } from './frame.ts'
 
 /**
- * Converts the clients' calls and answers in an animated scenario into operations for the linearizability
- * checker. The number of the animation frame serves as the time.
+ * Converts the clients' calls and answers in a slideshow into operations for the linearizability
+ * checker. The number of the frame serves as the time.
  */
 function operationsOf(frames: readonly SlideshowFrame[]): readonly HistoryOperation[] {
   return (frames.at(-1)?.operations ?? []).map(({ client, input, output, from, to }, id) => ({
@@ -19,10 +19,10 @@ function operationsOf(frames: readonly SlideshowFrame[]): readonly HistoryOperat
 }
 
 /**
- * Checks the clients' history in an animated scenario for linearizability. Returns null if it has no client
+ * Checks the clients' history in a slideshow for linearizability. Returns null if it has no client
  * operations.
  */
-export function checkSceneLinearizable(frames: readonly SlideshowFrame[]): LinearizabilityVerdict | null {
+export function checkSlideshowLinearizable(frames: readonly SlideshowFrame[]): LinearizabilityVerdict | null {
   const operations = operationsOf(frames)
   return operations.length === 0 ? null : checkLinearizability(operations, { model: 'key-value' })
 }

@@ -12,7 +12,7 @@ import {
   createAbdState,
 } from '../../../protocols/abd/core/state.ts'
 import { step } from '../../../protocols/abd/core/step.ts'
-import { RegisterStore } from '../../../protocols/leaderless/registers.ts'
+import { RegisterStore } from '../../../protocols/leaderless/register-store.ts'
 import { describeAbdMessage } from '../board/abd-descriptions.ts'
 import type { SlideshowFrame, SlideshowFrameOptions, SlideshowMessageArrow } from './frame.ts'
 import {
@@ -21,7 +21,7 @@ import {
   createSlideshowNode,
   SlideshowBuilder,
 } from './slideshow-builder.ts'
-import { checkSceneLinearizable } from './verdict.ts'
+import { checkSlideshowLinearizable } from './verdict.ts'
 
 const NAMES = ['n1', 'n2', 'n3']
 const nameOf = (member: number) => NAMES[member] ?? ''
@@ -36,7 +36,7 @@ class Quorum {
     createSlideshowNode('Bob', 'client'),
   ])
   readonly #members: readonly AbdState[]
-  /** The client of each request. The index is the id of the request, and of the story's operation. */
+  /** The client of each request. The index is the id of the request, and of the slideshow's operation. */
   readonly #clients: string[] = []
   #inFlight: { readonly from: number; readonly to: number; readonly message: AbdMessage }[] = []
   #arrows: SlideshowMessageArrow[] = []
@@ -82,19 +82,19 @@ class Quorum {
       }
   }
 
-  draw(caption: string, drawn: SlideshowFrameOptions = {}): void {
+  draw(caption: string, options: SlideshowFrameOptions = {}): void {
     for (const { self, registers } of this.#members) {
       const { value, tag } = registers.synced(KEY)
       this.slideshow.change(nameOf(self), {
         values: [{ value: value && textOf(value), note: `tag ${tag.counter}` }],
       })
     }
-    this.slideshow.draw(caption, { ...drawn, arrows: this.#arrows.splice(0) })
+    this.slideshow.draw(caption, { ...options, arrows: this.#arrows.splice(0) })
   }
 
   #step(from: number, event: AbdEvent): void {
     const abd = this.#members[from]
-    if (abd === undefined) throw new RangeError(`no member ${from} on this stage`)
+    if (abd === undefined) throw new RangeError(`no member ${from} in this slideshow`)
     const out: AbdOutbox = {
       send: (to, message) => this.#inFlight.push({ from, to, message }),
       reply: (request, result) => {
@@ -118,7 +118,7 @@ class Quorum {
 }
 
 /** A write reaches only n1. Bob reads from n1 and n2, and then from n2 and n3. */
-export function quorumReadWriteBackScene({
+export function writeBackSlideshow({
   writesBack,
 }: {
   readonly writesBack: boolean
@@ -159,7 +159,7 @@ export function quorumReadWriteBackScene({
       ? 'n2 and n3 have B, so Bob gets it again. After the write-back, every quorum would find it.'
       : 'n2 and n3 agree on A, so Bob gets it, after he has seen B. This read is stale.',
   )
-  const isLinearizable = checkSceneLinearizable(quorum.slideshow.frames)?.conclusion === 'linearizable'
+  const isLinearizable = checkSlideshowLinearizable(quorum.slideshow.frames)?.conclusion === 'linearizable'
   quorum.draw(
     isLinearizable
       ? 'The checker says: linearizable. The open write of Ann can take effect before both reads.'

@@ -1,6 +1,9 @@
-/** Three things to try on the chain. test/workbench/learn/page/touch.full.test.ts solves each one as its hint says. */
+/**
+ * Three things to try on the chain. test/workbench/learn/page/touch.full.test.ts solves each one as its hint
+ * says.
+ */
 import type { ClientOperationView, SimulatedClusterView, SimulationCheckerVerdict } from '../board/view.ts'
-import { CHAIN_VARIANTS, type Variant } from './start.ts'
+import { CHAIN_VARIANTS, type Variant } from './variants.ts'
 
 export interface Challenge {
   readonly title: string

@@ -48,15 +48,17 @@ function chainInWords(view: SimulatedClusterView, { replicationFactor }: BoardOp
   const members = view.configs[0]?.members.map(({ server }) => server) ?? []
   const working = workingServers(view).map(({ name }) => name)
   const spare = working.find((name) => !members.includes(name))
-  const asking = view.servers.find(
+  const serverWithoutLease = view.servers.find(
     ({ lease, replicas: [replica] }) =>
       (replica?.waitingReads ?? 0) > 0 && remainingLeaseFraction(lease, view.atMs) === 0,
   )
   if (!members.some((member) => working.includes(member)))
     return `No member works, so nothing is answered. The newest data is only at ${members.join(' and ')}. Bring a member back.`
-  const isOpen = view.clients.some(({ operations }) => operations.some(({ state }) => state === 'open'))
-  if (asking !== undefined && isOpen)
-    return `The lease of ${asking.name} has ended, so it may not answer by itself. The read waits.`
+  const hasOpenOperation = view.clients.some(({ operations }) =>
+    operations.some(({ state }) => state === 'open'),
+  )
+  if (serverWithoutLease !== undefined && hasOpenOperation)
+    return `The lease of ${serverWithoutLease.name} has ended, so it may not answer by itself. The read waits.`
   return (
     repairInWords(view, replicationFactor) ??
     (spare === undefined

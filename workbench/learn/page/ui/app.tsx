@@ -5,32 +5,33 @@ import { isPhone } from './figure/figure.tsx'
 import { ChapterText, GuideText } from './guide/chapter-text.tsx'
 import { DraggableHistoryView } from './guide/history-view.tsx'
 import { LiveRaft } from './guide/live-raft.tsx'
-import { findChapter } from './guide/open-scenario.ts'
+import { findChapter } from './guide/navigation.ts'
 import { Quiz } from './guide/quiz.tsx'
 import { RunView } from './guide/run-view.tsx'
 import { SlideshowView } from './guide/slideshow-view.tsx'
 import { SetupDialog } from './panels/setup-dialog.tsx'
 import { ShareDialog } from './panels/share-dialog.tsx'
-import { KeyboardShortcutsDialog } from './panels/shortcuts-dialog.tsx'
-import { SourceCodeDialog } from './panels/source-dialog.tsx'
+import { ShortcutsDialog } from './panels/shortcuts-dialog.tsx'
+import { SourceDialog } from './panels/source-dialog.tsx'
 import { TopBar } from './panels/top-bar.tsx'
-import { ProtocolRaceView } from './race/race-view.tsx'
+import { RaceView } from './race/race-view.tsx'
 import {
   type PageState,
   type PageStore,
   PageStoreContext,
   usePageStore,
   useRedrawOnPageChange,
-} from './run/page.ts'
+} from './run/page-store.ts'
 
 const DIALOGS = {
   setup: SetupDialog,
   share: ShareDialog,
-  keys: KeyboardShortcutsDialog,
-  source: SourceCodeDialog,
+  keys: ShortcutsDialog,
+  source: SourceDialog,
 } as const
 
 const FONT_SIZE_PX = 14
+const FULL_HD = { width: 1920, height: 1080 }
 
 /**
  * Returns the size of the text. In a lecture, and when the page is embedded in another site, it is the
@@ -38,7 +39,7 @@ const FONT_SIZE_PX = 14
  */
 function fontSizePx({ lecture, embed, route }: PageState): number {
   if ((!lecture && !embed) || isPhone() || route.type === 'essay') return FONT_SIZE_PX
-  const share = Math.min(innerWidth / 1920, innerHeight / 1080)
+  const share = Math.min(innerWidth / FULL_HD.width, innerHeight / FULL_HD.height)
   return FONT_SIZE_PX * (route.type === 'board' ? Math.max(0.75, 2 * share) : Math.max(1, 1.5 * share))
 }
 
@@ -111,7 +112,7 @@ function SlideContent() {
   if (scenario?.kind === 'slideshow' && scenario.live !== undefined)
     return <LiveRaft key={scenario.id} setup={scenario.live} title={scenario.title} />
   if (scenario?.kind === 'slideshow') return <SlideshowView key={scenario.id} scenario={scenario} />
-  if (scenario?.kind === 'race') return <ProtocolRaceView key={scenario.id} scenario={scenario} />
+  if (scenario?.kind === 'race') return <RaceView key={scenario.id} scenario={scenario} />
   if (scenario?.kind === 'history') return <DraggableHistoryView key={scenario.id} scenario={scenario} />
   return <RunView />
 }

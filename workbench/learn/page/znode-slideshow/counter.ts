@@ -3,13 +3,9 @@
  * it has read (ZooKeeper §2.2).
  */
 import type { SlideshowFrame } from '../slideshow/frame.ts'
-import {
-  ScriptedEnsemble,
-  type ScriptedEnsembleReply,
-  ZOOKEEPER_REQUEST_BUILDERS,
-} from './scripted-ensemble.ts'
+import { ScriptedEnsemble, type ScriptedEnsembleReply, ZK_REQUESTS } from './scripted-ensemble.ts'
 
-export function znodeCounterScene(): readonly SlideshowFrame[] {
+export function znodeCounterSlideshow(): readonly SlideshowFrame[] {
   const ensemble = new ScriptedEnsemble({
     members: ['Z1', 'Z2'],
     clients: ['Ann', 'Bob'],
@@ -20,18 +16,18 @@ export function znodeCounterScene(): readonly SlideshowFrame[] {
     ensemble.apply('Z2')
   }
   const read = (client: string): ScriptedEnsembleReply | undefined => {
-    ensemble.ask(client, ZOOKEEPER_REQUEST_BUILDERS.get('/n'))
+    ensemble.send(client, ZK_REQUESTS.get('/n'))
     return ensemble.takeReplies(client).at(-1)
   }
   const addOne = (client: string, reply: ScriptedEnsembleReply | undefined) => {
     if (reply?.response?.type !== 'getData') throw new Error(`${client} has not read /n`)
     const { data, stat } = reply.response
     const value = Number(new TextDecoder().decode(data ?? undefined))
-    ensemble.ask(client, ZOOKEEPER_REQUEST_BUILDERS.set('/n', String(value + 1), stat.version))
+    ensemble.send(client, ZK_REQUESTS.set('/n', String(value + 1), stat.version))
     applyAll()
     ensemble.note(client, [ensemble.takeReplies(client).at(-1)?.isError ? 'starts again' : 'done'])
   }
-  ensemble.ask('Ann', ZOOKEEPER_REQUEST_BUILDERS.create('/n', '10'))
+  ensemble.send('Ann', ZK_REQUESTS.create('/n', '10'))
   applyAll()
   ensemble.forgetArrows()
   ensemble.draw('Ann and Bob each want to add 1 to the counter /n, which is 10.')
@@ -48,10 +44,10 @@ export function znodeCounterScene(): readonly SlideshowFrame[] {
   addOne('Bob', bob)
   ensemble.draw('Bob tries the same, but the version is now 1, so his write is refused.', { tone: 'bad' })
 
-  const again = read('Bob')
+  const bobAgain = read('Bob')
   ensemble.draw('Bob starts again, and reads 11 with version 1.')
 
-  addOne('Bob', again)
+  addOne('Bob', bobAgain)
   ensemble.draw('This time his write succeeds: /n is 12, and no addition was lost.', { tone: 'good' })
   return ensemble.frames
 }

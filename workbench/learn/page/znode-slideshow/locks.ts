@@ -3,11 +3,7 @@
  * (ZooKeeper §2.4).
  */
 import type { SlideshowFrame } from '../slideshow/frame.ts'
-import {
-  ScriptedEnsemble,
-  type ScriptedEnsembleReply,
-  ZOOKEEPER_REQUEST_BUILDERS,
-} from './scripted-ensemble.ts'
+import { ScriptedEnsemble, type ScriptedEnsembleReply, ZK_REQUESTS } from './scripted-ensemble.ts'
 
 const CLIENTS = ['Ann', 'Bob', 'Cy', 'Dan'] as const
 const CITES = 'ZooKeeper §2.4'
@@ -17,32 +13,31 @@ function createEnsemble(): ScriptedEnsemble {
 }
 
 /** Sends a request, lets the leader apply it, and returns the reply. */
-function askAndApply(
+function sendAndApply(
   ensemble: ScriptedEnsemble,
   client: string,
-  request: Parameters<ScriptedEnsemble['ask']>[1],
+  request: Parameters<ScriptedEnsemble['send']>[1],
 ): ScriptedEnsembleReply | undefined {
-  ensemble.ask(client, request)
+  ensemble.send(client, request)
   ensemble.apply('Z1')
   return ensemble.takeReplies(client).at(-1)
 }
 
-interface LockScene {
+interface LockSlideshow {
   readonly frames: readonly SlideshowFrame[]
   /** The total number of watch events that were delivered before the last client got the lock. */
   readonly wakeUps: number
 }
 
 /** The lock is the znode /lock. The client that created it has the lock; all others watch it. */
-export function lockWithHerdEffectScene(): LockScene {
+export function lockWithHerdEffectSlideshow(): LockSlideshow {
   const ensemble = createEnsemble()
   let waiting: string[] = [...CLIENTS]
   let holder = ''
   const compete = () => {
     for (const client of waiting) {
       const hasLock =
-        askAndApply(ensemble, client, ZOOKEEPER_REQUEST_BUILDERS.create('/lock', '', 'ephemeral'))
-          ?.isError === false
+        sendAndApply(ensemble, client, ZK_REQUESTS.create('/lock', '', 'ephemeral'))?.isError === false
       if (hasLock) holder = client
       ensemble.note(client, [hasLock ? 'has the lock' : 'has no lock'])
     }
@@ -50,12 +45,12 @@ export function lockWithHerdEffectScene(): LockScene {
   }
   const watch = () => {
     for (const client of waiting) {
-      askAndApply(ensemble, client, ZOOKEEPER_REQUEST_BUILDERS.exists('/lock', true))
+      sendAndApply(ensemble, client, ZK_REQUESTS.exists('/lock', { watch: true }))
       ensemble.note(client, ['watches /lock'])
     }
   }
   const release = () => {
-    askAndApply(ensemble, holder, ZOOKEEPER_REQUEST_BUILDERS.remove('/lock'))
+    sendAndApply(ensemble, holder, ZK_REQUESTS.remove('/lock'))
     ensemble.note(holder, ['done'])
     for (const client of waiting)
       if (ensemble.takeEvents(client).length > 0) ensemble.note(client, ['wakes up'])
@@ -97,24 +92,20 @@ export function lockWithHerdEffectScene(): LockScene {
  * Every client creates a sequential znode. The client with the lowest number has the lock. Each other client
  * watches the znode with the next lower number.
  */
-export function lockWithoutHerdEffectScene(): LockScene {
+export function lockWithoutHerdEffectSlideshow(): LockSlideshow {
   const ensemble = createEnsemble()
-  askAndApply(ensemble, 'Ann', ZOOKEEPER_REQUEST_BUILDERS.create('/lock'))
+  sendAndApply(ensemble, 'Ann', ZK_REQUESTS.create('/lock'))
   ensemble.forgetArrows()
   const paths = new Map<string, string>()
   for (const client of CLIENTS) {
-    const reply = askAndApply(
-      ensemble,
-      client,
-      ZOOKEEPER_REQUEST_BUILDERS.create('/lock/n-', '', 'ephemeral-sequential'),
-    )
+    const reply = sendAndApply(ensemble, client, ZK_REQUESTS.create('/lock/n-', '', 'ephemeral-sequential'))
     if (reply?.response?.type === 'create') paths.set(client, reply.response.path)
   }
   ensemble.draw('Each client creates an ephemeral znode with a sequence number.', { cites: CITES })
 
   for (const [i, client] of CLIENTS.entries()) {
     const before = paths.get(CLIENTS[i - 1] ?? '')
-    if (before !== undefined) askAndApply(ensemble, client, ZOOKEEPER_REQUEST_BUILDERS.exists(before, true))
+    if (before !== undefined) sendAndApply(ensemble, client, ZK_REQUESTS.exists(before, { watch: true }))
     ensemble.note(client, [before === undefined ? 'has the lock' : `waits for ${CLIENTS[i - 1]}`])
   }
   ensemble.draw(
@@ -125,7 +116,7 @@ export function lockWithoutHerdEffectScene(): LockScene {
   for (const [i, client] of CLIENTS.entries()) {
     const next = CLIENTS[i + 1]
     if (next === undefined) break
-    askAndApply(ensemble, client, ZOOKEEPER_REQUEST_BUILDERS.remove(paths.get(client) ?? ''))
+    sendAndApply(ensemble, client, ZK_REQUESTS.remove(paths.get(client) ?? ''))
     const woken = CLIENTS.filter((each) => ensemble.takeEvents(each).length > 0)
     ensemble.note(client, ['done'])
     ensemble.note(next, ['has the lock'])
@@ -142,18 +133,18 @@ export function lockWithoutHerdEffectScene(): LockScene {
 }
 
 /** The holder of a lock dies between two writes that belong together. */
-export function crashedLockHolderScene(): readonly SlideshowFrame[] {
-  const { create, exists, get, set } = ZOOKEEPER_REQUEST_BUILDERS
+export function crashedLockHolderSlideshow(): readonly SlideshowFrame[] {
+  const { create, exists, get, set } = ZK_REQUESTS
   const ensemble = new ScriptedEnsemble({ members: ['Z1'], clients: ['Ann', 'Bob'] })
-  for (const path of ['/a', '/b']) askAndApply(ensemble, 'Ann', create(path, 'old'))
+  for (const path of ['/a', '/b']) sendAndApply(ensemble, 'Ann', create(path, 'old'))
   ensemble.forgetArrows()
-  askAndApply(ensemble, 'Ann', create('/lock', '', 'ephemeral'))
-  askAndApply(ensemble, 'Bob', exists('/lock', true))
+  sendAndApply(ensemble, 'Ann', create('/lock', '', 'ephemeral'))
+  sendAndApply(ensemble, 'Bob', exists('/lock', { watch: true }))
   ensemble.note('Ann', ['has the lock'])
   ensemble.note('Bob', ['waits'])
   ensemble.draw('/a and /b belong together. Ann takes the lock to change both, and Bob waits for it.')
 
-  askAndApply(ensemble, 'Ann', set('/a', 'new'))
+  sendAndApply(ensemble, 'Ann', set('/a', 'new'))
   ensemble.draw('Ann changes /a.')
 
   ensemble.crash('Ann')
@@ -164,8 +155,8 @@ export function crashedLockHolderScene(): readonly SlideshowFrame[] {
   ensemble.note('Ann', [])
   ensemble.draw('Her session times out. Its ephemeral znode is deleted, and Bob is told.', { cites: CITES })
 
-  askAndApply(ensemble, 'Bob', create('/lock', '', 'ephemeral'))
-  const [a, b] = ['/a', '/b'].map((path) => askAndApply(ensemble, 'Bob', get(path))?.text)
+  sendAndApply(ensemble, 'Bob', create('/lock', '', 'ephemeral'))
+  const [a, b] = ['/a', '/b'].map((path) => sendAndApply(ensemble, 'Bob', get(path))?.text)
   ensemble.note('Bob', ['has the lock', `a = ${a}`, `b = ${b}`])
   ensemble.draw(
     `Bob has the lock, and finds a = ${a} and b = ${b}. The lock has not undone Ann’s half-done work. Bob must detect it and repair it.`,

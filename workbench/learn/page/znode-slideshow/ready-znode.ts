@@ -3,7 +3,7 @@
  * read together. A third znode, /ready, exists only while both are complete.
  */
 import type { SlideshowFrame } from '../slideshow/frame.ts'
-import { ScriptedEnsemble, ZOOKEEPER_REQUEST_BUILDERS } from './scripted-ensemble.ts'
+import { ScriptedEnsemble, ZK_REQUESTS } from './scripted-ensemble.ts'
 
 const CITES = 'ZooKeeper §2.3'
 
@@ -14,11 +14,11 @@ const CITES = 'ZooKeeper §2.3'
 function createEnsemble(): ScriptedEnsemble {
   const ensemble = new ScriptedEnsemble({ members: ['Z1', 'Z2'], clients: ['writer', 'reader'] })
   for (const request of [
-    ZOOKEEPER_REQUEST_BUILDERS.create('/a', 'old'),
-    ZOOKEEPER_REQUEST_BUILDERS.create('/b', 'old'),
-    ZOOKEEPER_REQUEST_BUILDERS.create('/ready'),
+    ZK_REQUESTS.create('/a', 'old'),
+    ZK_REQUESTS.create('/b', 'old'),
+    ZK_REQUESTS.create('/ready'),
   ])
-    ensemble.ask('writer', request)
+    ensemble.send('writer', request)
   ensemble.apply('Z1')
   ensemble.apply('Z2')
   ensemble.takeReplies('writer')
@@ -33,12 +33,12 @@ function createEnsemble(): ScriptedEnsemble {
  */
 function rewrite(ensemble: ScriptedEnsemble): void {
   for (const request of [
-    ZOOKEEPER_REQUEST_BUILDERS.remove('/ready'),
-    ZOOKEEPER_REQUEST_BUILDERS.set('/a', 'new'),
-    ZOOKEEPER_REQUEST_BUILDERS.set('/b', 'new'),
-    ZOOKEEPER_REQUEST_BUILDERS.create('/ready'),
+    ZK_REQUESTS.remove('/ready'),
+    ZK_REQUESTS.set('/a', 'new'),
+    ZK_REQUESTS.set('/b', 'new'),
+    ZK_REQUESTS.create('/ready'),
   ])
-    ensemble.ask('writer', request)
+    ensemble.send('writer', request)
   ensemble.apply('Z1')
 }
 
@@ -50,7 +50,7 @@ const takeReaderReply = (ensemble: ScriptedEnsemble): string =>
  * value of /a that was read.
  */
 function readAThenRewrite(ensemble: ScriptedEnsemble): string {
-  ensemble.ask('reader', ZOOKEEPER_REQUEST_BUILDERS.get('/a'))
+  ensemble.send('reader', ZK_REQUESTS.get('/a'))
   const a = takeReaderReply(ensemble)
   ensemble.note('reader', [`a = ${a}`])
   ensemble.draw('It reads /a.')
@@ -63,9 +63,9 @@ function readAThenRewrite(ensemble: ScriptedEnsemble): string {
 }
 
 /** The reader looks for /ready first, but sets no watch. */
-export function readyZnodeUnwatchedScene(): readonly SlideshowFrame[] {
+export function readyZnodeUnwatchedSlideshow(): readonly SlideshowFrame[] {
   const ensemble = createEnsemble()
-  ensemble.ask('reader', ZOOKEEPER_REQUEST_BUILDERS.exists('/ready'))
+  ensemble.send('reader', ZK_REQUESTS.exists('/ready'))
   takeReaderReply(ensemble)
   ensemble.draw('The reader finds /ready. It sets no watch.', { cites: CITES })
 
@@ -73,7 +73,7 @@ export function readyZnodeUnwatchedScene(): readonly SlideshowFrame[] {
   ensemble.apply('Z2')
   ensemble.draw('Z2 applies all these changes.')
 
-  ensemble.ask('reader', ZOOKEEPER_REQUEST_BUILDERS.get('/b'))
+  ensemble.send('reader', ZK_REQUESTS.get('/b'))
   const b = takeReaderReply(ensemble)
   ensemble.note('reader', [`a = ${a}`, `b = ${b}`])
   ensemble.draw(`It reads /b. It has a = ${a} and b = ${b}, which never belonged together.`, { tone: 'bad' })
@@ -84,9 +84,9 @@ export function readyZnodeUnwatchedScene(): readonly SlideshowFrame[] {
  * First interleaving: /ready is deleted between the reader's steps. The reader receives the watch event
  * before it can see any new data.
  */
-export function readyZnodeWatchedScene(): readonly SlideshowFrame[] {
+export function readyZnodeWatchedSlideshow(): readonly SlideshowFrame[] {
   const ensemble = createEnsemble()
-  ensemble.ask('reader', ZOOKEEPER_REQUEST_BUILDERS.exists('/ready', true))
+  ensemble.send('reader', ZK_REQUESTS.exists('/ready', { watch: true }))
   takeReaderReply(ensemble)
   ensemble.draw('The reader finds /ready, and sets a watch on it with the same request.', { cites: CITES })
 
@@ -107,7 +107,7 @@ export function readyZnodeWatchedScene(): readonly SlideshowFrame[] {
  * The second possible order of events: the reader starts while /ready is deleted. Once it sees the new
  * /ready, it also sees everything that was written before /ready.
  */
-export function readyZnodeRecreatedScene(): readonly SlideshowFrame[] {
+export function readyZnodeRecreatedSlideshow(): readonly SlideshowFrame[] {
   const ensemble = createEnsemble()
   rewrite(ensemble)
   ensemble.apply('Z2', 1)
@@ -115,7 +115,7 @@ export function readyZnodeRecreatedScene(): readonly SlideshowFrame[] {
     'The writer deletes /ready, changes /a and /b, and creates /ready again. Z2 has only the deletion so far.',
   )
 
-  ensemble.ask('reader', ZOOKEEPER_REQUEST_BUILDERS.exists('/ready', true))
+  ensemble.send('reader', ZK_REQUESTS.exists('/ready', { watch: true }))
   const existsReply = takeReaderReply(ensemble)
   ensemble.note('reader', ['waits'])
   ensemble.draw(
@@ -133,13 +133,13 @@ export function readyZnodeRecreatedScene(): readonly SlideshowFrame[] {
 }
 
 function readAgain(ensemble: ScriptedEnsemble): readonly SlideshowFrame[] {
-  ensemble.ask('reader', ZOOKEEPER_REQUEST_BUILDERS.exists('/ready', true))
+  ensemble.send('reader', ZK_REQUESTS.exists('/ready', { watch: true }))
   takeReaderReply(ensemble)
   ensemble.draw('The reader looks for /ready and finds it.')
 
-  ensemble.ask('reader', ZOOKEEPER_REQUEST_BUILDERS.get('/a'))
+  ensemble.send('reader', ZK_REQUESTS.get('/a'))
   const a = takeReaderReply(ensemble)
-  ensemble.ask('reader', ZOOKEEPER_REQUEST_BUILDERS.get('/b'))
+  ensemble.send('reader', ZK_REQUESTS.get('/b'))
   const b = takeReaderReply(ensemble)
   ensemble.note('reader', [`a = ${a}`, `b = ${b}`])
   ensemble.draw(`It reads a = ${a} and b = ${b}. No event has arrived, so the two belong together.`, {

@@ -1,6 +1,6 @@
 /**
- * A few coordinators that share one log, each with the real znode tree, watches and request queue. Every
- * entry in the log is committed, but a member applies it only when the scene says so. So a member can lag
+ * An ensemble whose members share one log, each with the real znode tree, watches and request queue. Every
+ * entry in the log is committed, but a member applies it only when the slideshow says so. So a member can lag
  * behind for as long as a chapter needs.
  */
 import { applyCommandToTree } from '../../../../coordinator/znodes/apply.ts'
@@ -31,7 +31,7 @@ import {
   znodeRequestLook,
   znodeResponseLabel,
   znodeResponseLook,
-} from './texts.ts'
+} from './labels.ts'
 
 interface EnsembleMember {
   readonly name: string
@@ -43,7 +43,7 @@ interface EnsembleMember {
 interface EnsembleOptions {
   readonly members: readonly string[]
   readonly clients: readonly string[]
-  /** Whether the pictures show the version of each znode. Default: false. */
+  /** Whether the frames show the version of each znode. Default: false. */
   readonly showsVersions?: boolean
 }
 
@@ -68,6 +68,9 @@ export interface ScriptedEnsembleReply {
 const SESSION_TIMEOUT_MS = 10_000
 /** A client that reconnects adds this to its connection id, so that the ids of all clients stay distinct. */
 const RECONNECTION_ID_STEP = 100
+const ANY_VERSION = -1
+/** A nominal size, which the request queue counts towards its limit. */
+const REQUEST_BYTES = 50
 const ALL_PERMISSIONS = 31
 const CREATE_FLAGS = { plain: 0, ephemeral: 1, 'ephemeral-sequential': 3 }
 const BUILT_IN_PATHS = ['/', '/zookeeper', '/zookeeper/quota', '/zookeeper/config']
@@ -105,10 +108,10 @@ export class ScriptedEnsemble {
   }
 
   /**
-   * Sends a request to the coordinator that the client is connected to. The coordinator processes it as far
+   * Sends a request to the member that the client is connected to. The member processes it as far
    * as possible without applying more log entries.
    */
-  ask(client: string, request: ZkRequest): void {
+  send(client: string, request: ZkRequest): void {
     const clientState = this.#client(client)
     const content = { label: znodeRequestLabel(request), ...znodeRequestLook(request) }
     this.#arrows.push(createSlideshowArrow(client, clientState.member.name, content))
@@ -119,11 +122,11 @@ export class ScriptedEnsemble {
       connection: clientState.connection,
       xid: clientState.xid,
       request,
-      bytes: 50,
+      bytes: REQUEST_BYTES,
     })
   }
 
-  /** The named coordinator applies the next `count` entries of the log, by default all of them. */
+  /** The named member applies the next `count` entries of the log, by default all of them. */
   apply(name: string, count = Number.POSITIVE_INFINITY): void {
     const member = this.#member(name)
     for (let applied = 0; applied < count && member.tree.zxid < this.#log.length; applied++) {
@@ -136,7 +139,7 @@ export class ScriptedEnsemble {
   }
 
   /**
-   * Moves the client's session to another coordinator. That coordinator answers only after it has applied the
+   * Moves the client's session to another member. That member answers only after it has applied the
    * newest change (zxid) that the client has seen.
    */
   move(client: string, to: string): void {
@@ -189,7 +192,7 @@ export class ScriptedEnsemble {
   /** Sets the client's watch on a znode again, as a client library does after it has reconnected. */
   watchAgain(client: string, path: string): void {
     const relativeZxid = this.#client(client).zxid
-    this.ask(client, { type: 'setWatches', relativeZxid, data: [path], exist: [], child: [] })
+    this.send(client, { type: 'setWatches', relativeZxid, data: [path], exist: [], child: [] })
   }
 
   /** Returns the replies that the client has received since the last call. */
@@ -226,7 +229,7 @@ export class ScriptedEnsemble {
   }
 
   /**
-   * Discards the message arrows collected so far, so that the first picture does not show the messages of the
+   * Discards the message arrows collected so far, so that the first frame does not show the messages of the
    * setup.
    */
   forgetArrows(): void {
@@ -239,13 +242,13 @@ export class ScriptedEnsemble {
 
   #client(name: string): Client {
     const client = this.#clients.get(name)
-    if (client === undefined) throw new RangeError(`no client ${name} on this stage`)
+    if (client === undefined) throw new RangeError(`no client ${name} in this slideshow`)
     return client
   }
 
   #member(name: string): EnsembleMember {
     const member = this.#members.get(name)
-    if (member === undefined) throw new RangeError(`no member ${name} on this stage`)
+    if (member === undefined) throw new RangeError(`no member ${name} in this slideshow`)
     return member
   }
 
@@ -256,7 +259,7 @@ export class ScriptedEnsemble {
     this.#members.set(name, { name, tree, watches, queue })
   }
 
-  /** A znode that was deleted since the last picture is still listed, as absent. */
+  /** A znode that was deleted since the last frame is still listed, as absent. */
   #znodesOf({ name, tree, watches }: EnsembleMember): readonly SlideshowZnode[] {
     const before = this.frames.at(-1)?.nodes.find(({ id }) => id === name)?.znodes ?? []
     const drawn = before.flatMap(({ path, value }) => (value === null ? [] : [path]))
@@ -280,7 +283,7 @@ export class ScriptedEnsemble {
     })
   }
 
-  /** Opens a client's session. Clients are assigned to the coordinators round-robin. */
+  /** Opens a client's session. Clients are assigned to the members round-robin. */
   #openSession(name: string, i: number): void {
     const names = [...this.#members.keys()]
     const member = this.#member(names[i % names.length] ?? '')
@@ -362,8 +365,8 @@ export class ScriptedEnsemble {
   }
 }
 
-/** Constructors for the requests that the scenes send. */
-export const ZOOKEEPER_REQUEST_BUILDERS = {
+/** Constructors for the requests that the slideshows send. */
+export const ZK_REQUESTS = {
   create: (path: string, data = '', flags: keyof typeof CREATE_FLAGS = 'plain'): ZkRequest => ({
     type: 'create',
     path,
@@ -371,15 +374,15 @@ export const ZOOKEEPER_REQUEST_BUILDERS = {
     acl: [{ perms: ALL_PERMISSIONS, id: { scheme: 'world', id: 'anyone' } }],
     flags: CREATE_FLAGS[flags],
   }),
-  remove: (path: string): ZkRequest => ({ type: 'delete', path, version: -1 }),
-  set: (path: string, data: string, version = -1): ZkRequest => ({
+  remove: (path: string): ZkRequest => ({ type: 'delete', path, version: ANY_VERSION }),
+  set: (path: string, data: string, version = ANY_VERSION): ZkRequest => ({
     type: 'setData',
     path,
     data: bytesOf(data),
     version,
   }),
-  get: (path: string, watch = false): ZkRequest => ({ type: 'getData', path, watch }),
-  exists: (path: string, watch = false): ZkRequest => ({ type: 'exists', path, watch }),
+  get: (path: string, { watch = false } = {}): ZkRequest => ({ type: 'getData', path, watch }),
+  exists: (path: string, { watch = false } = {}): ZkRequest => ({ type: 'exists', path, watch }),
   children: (path: string): ZkRequest => ({ type: 'getChildren', path, watch: false }),
   sync: (path: string): ZkRequest => ({ type: 'sync', path }),
 } as const

@@ -3,7 +3,7 @@
  * coordinators, from the log entries that it has applied so far (ZooKeeper §4.4).
  */
 import type { SlideshowFrame } from '../slideshow/frame.ts'
-import { ScriptedEnsemble, ZOOKEEPER_REQUEST_BUILDERS } from './scripted-ensemble.ts'
+import { ScriptedEnsemble, ZK_REQUESTS } from './scripted-ensemble.ts'
 
 const takeLastReplyText = (ensemble: ScriptedEnsemble, client: string) => {
   const reply = ensemble.takeReplies(client).at(-1)
@@ -14,20 +14,22 @@ const takeLastReplyText = (ensemble: ScriptedEnsemble, client: string) => {
  * Ann writes at the leader. Bob reads at a follower that lags, until `sync` brings it up to date. Ann never
  * reads a state older than one that she has seen.
  */
-export function staleReadsScene(): readonly SlideshowFrame[] {
+export function staleReadsSlideshow(): readonly SlideshowFrame[] {
   const ensemble = new ScriptedEnsemble({ members: ['Z1', 'Z2'], clients: ['Ann', 'Bob'] })
-  ensemble.ask('Ann', ZOOKEEPER_REQUEST_BUILDERS.create('/x', 'A'))
+  ensemble.send('Ann', ZK_REQUESTS.create('/x', 'A'))
   ensemble.apply('Z1')
   ensemble.apply('Z2')
   ensemble.forgetArrows()
   ensemble.draw('Ann is connected to the leader Z1, Bob to the follower Z2. /x is A at both.')
-  ensemble.ask('Ann', ZOOKEEPER_REQUEST_BUILDERS.set('/x', 'B'))
+
+  ensemble.send('Ann', ZK_REQUESTS.set('/x', 'B'))
   ensemble.apply('Z1')
   ensemble.takeReplies('Ann')
   ensemble.draw(
     'Ann sets /x to B. The change is committed, and she has her answer. Z2 has not applied it yet.',
   )
-  ensemble.ask('Bob', ZOOKEEPER_REQUEST_BUILDERS.get('/x'))
+
+  ensemble.send('Bob', ZK_REQUESTS.get('/x'))
   ensemble.draw(
     `Bob reads at Z2: ${takeLastReplyText(ensemble, 'Bob')}. This value is old. ZooKeeper allows it, and only Z2 had to work for this read.`,
     {
@@ -35,12 +37,14 @@ export function staleReadsScene(): readonly SlideshowFrame[] {
       cites: 'ZooKeeper §4.4',
     },
   )
+
   ensemble.move('Ann', 'Z2')
   ensemble.draw(
     'Ann moves to Z2. She has seen a higher zxid than Z2 has. So Z2 serves her only when it has applied that change, and she never sees A again.',
     { tone: 'good', cites: 'ZooKeeper §4.4' },
   )
-  ensemble.ask('Bob', ZOOKEEPER_REQUEST_BUILDERS.sync('/x'))
+
+  ensemble.send('Bob', ZK_REQUESTS.sync('/x'))
   ensemble.takeReplies('Bob')
   ensemble.draw(
     'Bob sends a sync. Z2 answers when it has applied everything that was committed at the time of his request.',
@@ -48,7 +52,8 @@ export function staleReadsScene(): readonly SlideshowFrame[] {
       cites: 'ZooKeeper §4.4',
     },
   )
-  ensemble.ask('Bob', ZOOKEEPER_REQUEST_BUILDERS.get('/x'))
+
+  ensemble.send('Bob', ZK_REQUESTS.get('/x'))
   ensemble.draw(`Bob reads again: ${takeLastReplyText(ensemble, 'Bob')}.`, { tone: 'good' })
   return ensemble.frames
 }

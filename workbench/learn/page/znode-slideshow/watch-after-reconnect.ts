@@ -3,27 +3,31 @@
  * to which a client is connected knows its watches (ZooKeeper §4.4).
  */
 import type { SlideshowFrame } from '../slideshow/frame.ts'
-import { ScriptedEnsemble, ZOOKEEPER_REQUEST_BUILDERS } from './scripted-ensemble.ts'
+import { ScriptedEnsemble, ZK_REQUESTS } from './scripted-ensemble.ts'
 
-export function watchAfterReconnectScene(): readonly SlideshowFrame[] {
+export function watchAfterReconnectSlideshow(): readonly SlideshowFrame[] {
   const ensemble = new ScriptedEnsemble({ members: ['Z1', 'Z2'], clients: ['Ann', 'Bob'] })
   const applyAll = () => {
     ensemble.apply('Z1')
     ensemble.apply('Z2')
   }
-  ensemble.ask('Ann', ZOOKEEPER_REQUEST_BUILDERS.create('/x', 'A'))
+  ensemble.send('Ann', ZK_REQUESTS.create('/x', 'A'))
   applyAll()
   ensemble.forgetArrows()
-  ensemble.ask('Bob', ZOOKEEPER_REQUEST_BUILDERS.get('/x', true))
+  ensemble.send('Bob', ZK_REQUESTS.get('/x', { watch: true }))
   ensemble.draw('Bob reads /x at Z2 and sets a watch, which only Z2 knows.', { cites: 'ZooKeeper §4.4' })
+
   ensemble.disconnect('Bob')
   ensemble.draw('His connection breaks, and Z2 forgets the watch.')
-  ensemble.ask('Ann', ZOOKEEPER_REQUEST_BUILDERS.set('/x', 'B'))
+
+  ensemble.send('Ann', ZK_REQUESTS.set('/x', 'B'))
   applyAll()
   ensemble.draw('Ann changes /x, and nobody tells Bob.', { tone: 'bad' })
+
   ensemble.move('Bob', 'Z1')
   applyAll()
   ensemble.draw('Bob continues his session at Z1, which knows nothing of his watch.')
+
   ensemble.watchAgain('Bob', '/x')
   ensemble.draw(
     'His client sends the watch with the last zxid that he saw. /x is newer, so the event comes at once.',
@@ -31,7 +35,8 @@ export function watchAfterReconnectScene(): readonly SlideshowFrame[] {
       tone: 'good',
     },
   )
-  ensemble.ask('Bob', ZOOKEEPER_REQUEST_BUILDERS.get('/x', true))
+
+  ensemble.send('Bob', ZK_REQUESTS.get('/x', { watch: true }))
   ensemble.draw('A watch fires only once, so Bob sets a new one when he reads the new value.')
   return ensemble.frames
 }

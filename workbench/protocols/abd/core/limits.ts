@@ -10,7 +10,7 @@ export const ABD_LIMITS = {
   roundOperationsMax: 1024,
   roundBytesMax: MiB,
   /**
-   * A peer gets only probes while requests of this size wait for its replies. The chain has the same window.
+   * While requests of this total size await a peer's replies, it gets only probes (empty queries).
    */
   inFlightBytesMax: 8 * MiB,
   /**

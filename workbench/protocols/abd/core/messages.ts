@@ -1,7 +1,7 @@
 /** The messages of ABD: the request and the reply of each of its two phases. */
 import type { Key, Millis } from '../../../../protocol/ids.ts'
 import type { TaggedRegister } from '../../leaderless/register.ts'
-import type { KeyedRegister } from '../../leaderless/registers.ts'
+import type { KeyedRegister } from '../../leaderless/register-store.ts'
 import type { LogicalTimestampTag } from '../../leaderless/tag.ts'
 
 export type AbdMessage = AbdRequest | AbdReply

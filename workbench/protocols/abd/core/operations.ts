@@ -91,19 +91,19 @@ function addToArrivals(abd: AbdState, operation: AbdOperation, out: AbdOutbox): 
   arrivals.bytes += operation.bytes
   abd.waitingBytes += operation.bytes
   if (arrivals.operations.length >= limits.roundOperationsMax || arrivals.bytes >= limits.roundBytesMax)
-    beginQueryRoundForNewOperations(abd, out)
+    beginQueryForArrivals(abd, out)
 }
 
 // The query phase.
 
 /** Begins one round for all operations that have arrived since the last one. */
-export function beginQueryRoundForNewOperations(abd: AbdState, out: AbdOutbox): void {
+export function beginQueryForArrivals(abd: AbdState, out: AbdOutbox): void {
   if (abd.arrivals.operations.length === 0) return
-  beginQuery(abd, takeNewOperations(abd), abd.nowMs + abd.limits.giveUpMs, out)
+  beginQuery(abd, takeArrivals(abd), abd.nowMs + abd.limits.giveUpMs, out)
   probeIdlePeers(abd, out)
 }
 
-export function takeNewOperations({ arrivals }: AbdState): AbdOperation[] {
+export function takeArrivals({ arrivals }: AbdState): AbdOperation[] {
   const { operations } = arrivals
   arrivals.operations = []
   arrivals.bytes = 0

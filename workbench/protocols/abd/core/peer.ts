@@ -12,7 +12,7 @@ const SMOOTHING = 1 / 4
 export class PeerLinkState {
   readonly member: number
   readonly #inFlightBytesMax: number
-  /** The requests that are not settled, oldest first. */
+  /** The requests that may still get a reply, oldest first. */
   readonly #inFlight: { readonly serial: number; readonly bytes: number }[] = []
   #inFlightBytes = 0
   #settledSerial = 0

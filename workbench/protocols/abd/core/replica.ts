@@ -4,7 +4,7 @@
  */
 import type { Key } from '../../../../protocol/ids.ts'
 import type { TaggedRegister } from '../../leaderless/register.ts'
-import type { KeyedRegister, RegisterStore } from '../../leaderless/registers.ts'
+import type { KeyedRegister, RegisterStore } from '../../leaderless/register-store.ts'
 import { isHigherTag } from '../../leaderless/tag.ts'
 import type { EchoedRequestHeader, RegisterQuery } from './messages.ts'
 import type { AbdOutbox, AbdState } from './state.ts'
@@ -51,8 +51,9 @@ export function onStoreRequest(
 /** Sends the acks whose registers are synced now. */
 export function sendAcksForDurableWrites(abd: AbdState, out: AbdOutbox): void {
   for (const [asker, held] of abd.heldAcks.entries()) {
-    const waiting = held.findIndex(({ syncPoint }) => syncPoint > abd.registers.durable)
-    for (const { header } of held.splice(0, waiting === -1 ? held.length : waiting))
+    const firstUnsynced = held.findIndex(({ syncPoint }) => syncPoint > abd.registers.durable)
+    const syncedCount = firstUnsynced === -1 ? held.length : firstUnsynced
+    for (const { header } of held.splice(0, syncedCount))
       out.send(asker, { type: 'ack', header, settles: true })
   }
 }

@@ -5,7 +5,7 @@
  * Departs: a query first goes only to the fastest members that make a majority, and a peer that is far behind
  * is left out. Both are safe, because ABD allows any message to be delayed for ever.
  */
-import type { KeyedRegister } from '../../leaderless/registers.ts'
+import type { KeyedRegister } from '../../leaderless/register-store.ts'
 import type { AbdRequest, EchoedRequestHeader } from './messages.ts'
 import type { PeerLinkState } from './peer.ts'
 import {

@@ -10,7 +10,7 @@ import {
 } from '../../../../protocol/ids.ts'
 import { ShortLivedEntryMap } from '../../../../protocol/short-lived-map.ts'
 import type { TaggedRegister } from '../../leaderless/register.ts'
-import type { RegisterStore } from '../../leaderless/registers.ts'
+import type { RegisterStore } from '../../leaderless/register-store.ts'
 import { ABD_LIMITS, type AbdLimits } from './limits.ts'
 import type { AbdMessage, EchoedRequestHeader } from './messages.ts'
 import { PeerLinkState } from './peer.ts'
@@ -151,6 +151,7 @@ export function createAbdState(options: AbdOptions): AbdState {
   // Mutant: abd-answers-without-its-disk
   const hasItsDisk = options.isFounder || registers.memberEpoch !== NO_EPOCH
   if (hasItsDisk) registers.setMemberEpoch(MEMBER_EPOCH)
+  const diskRefusal = hasItsDisk ? null : LOST_DISK
   return {
     self,
     memberCount,
@@ -166,7 +167,7 @@ export function createAbdState(options: AbdOptions): AbdState {
       (_, i) => new PeerLinkState((self + 1 + i) % memberCount, limits.inFlightBytesMax),
     ),
     nowMs: asMillis(0),
-    refusal: memberCount > MEMBERS_MAX ? TOO_MANY_MEMBERS : hasItsDisk ? null : LOST_DISK,
+    refusal: memberCount > MEMBERS_MAX ? TOO_MANY_MEMBERS : diskRefusal,
     arrivals: { operations: [], bytes: 0, reads: new ShortLivedEntryMap() },
     rounds: new ShortLivedEntryMap(),
     lastRound: 0,
@@ -186,10 +187,12 @@ export const bitmaskHasMember = (members: MemberBitmask, member: number): boolea
 
 export function isMajority(abd: AbdState, members: MemberBitmask): boolean {
   let count = 0
+  // Each step clears the lowest set bit.
   for (let rest = members; rest !== 0; rest &= rest - 1) count++
   return count >= abd.majority
 }
 
+/** Returns the link to a member. `peers` begins with the member after this one, and wraps around. */
 export const peerLinkAt = (
   { peers, self, memberCount }: AbdState,
   member: number,

@@ -6,13 +6,13 @@ import { newFailure } from '../../../../chain/commands/validation.ts'
 import { unreachable } from '../../../../protocol/invariants.ts'
 import type { AbdMessage, AbdReply } from './messages.ts'
 import {
-  beginQueryRoundForNewOperations,
+  beginQueryForArrivals,
   failRoundWithoutMajority,
   onQueryAnswer,
   onRead,
   onStoreAck,
   onWrite,
-  takeNewOperations,
+  takeArrivals,
 } from './operations.ts'
 import { onQuery, onStoreRequest, sendAcksForDurableWrites } from './replica.ts'
 import { openRound, probeIdlePeers, sendRoundToPendingPeers } from './rounds.ts'
@@ -37,7 +37,7 @@ export function step(abd: AbdState, event: AbdEvent, out: AbdOutbox): void {
     case 'durable':
       return onDurable(abd, out)
     case 'flush':
-      return beginQueryRoundForNewOperations(abd, out)
+      return beginQueryForArrivals(abd, out)
     case 'tick':
       return onTick(abd, out)
     case 'peer-down':
@@ -121,7 +121,7 @@ function onPeerDown(abd: AbdState, member: number, out: AbdOutbox): void {
 function onStorageFailed(abd: AbdState, reason: string, out: AbdOutbox): void {
   abd.refusal = `its disk has failed: ${reason}`
   // The newest operations get a round only so that the loop below fails them, too.
-  openRound(abd, 'query', takeNewOperations(abd), abd.nowMs)
+  openRound(abd, 'query', takeArrivals(abd), abd.nowMs)
   for (const round of abd.rounds.values()) failRoundWithoutMajority(abd, round, refusalText(abd), out)
 }
 

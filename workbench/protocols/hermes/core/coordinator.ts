@@ -24,7 +24,7 @@ import {
   answerOnceMembershipConfirmed,
   answerWaitingReads,
   refuseUnlessServing,
-  releaseWriteMemoryBudget,
+  releaseUpdate,
 } from './reads.ts'
 import {
   type BusyKey,
@@ -33,7 +33,7 @@ import {
   type HermesOutbox,
   type HermesState,
   type InvalidationRound,
-  type PendingClientWrite,
+  type PendingUpdate,
 } from './state.ts'
 
 type Answer = InvalidationRound['answers'][number]
@@ -50,12 +50,12 @@ export function onWrite(
   if (!('key' in command))
     return out.reply(request, newFailure('BAD_ARGUMENT', 'Hermes writes one key at a time'))
   const { key } = command
-  const known = state.keys.get(key)
-  const register = known?.register ?? state.registers.newest(key)
+  const tracked = state.keys.get(key)
+  const register = tracked?.register ?? state.registers.newest(key)
   if (register.tag.counter >= TAG_COUNTER_MAX)
     return out.reply(request, newFailure('TOO_LARGE', 'the key has used up its versions; use another key'))
-  const busy = known ?? beginTrackingKey(state, key, register)
-  if (known === undefined) state.due.push(busy)
+  const busy = tracked ?? beginTrackingKey(state, key, register)
+  if (tracked === undefined) state.keysWithNewUpdates.push(busy)
   const bytes = REQUEST_OVERHEAD_BYTES + key.length + ('value' in command ? (command.value?.length ?? 0) : 0)
   state.updateCount++
   state.updateBytes += bytes
@@ -70,10 +70,10 @@ function refuseOverload({ updateCount, updateBytes, limits, self, chain }: Herme
   return newFailure('OVERLOADED', `${self}: ${updateCount} writes of ${chain} wait; try again later`)
 }
 
-/** Begins the rounds of the writes that have just arrived for valid keys. */
-export function beginRoundsForNewWrites(state: HermesState, out: HermesOutbox): void {
-  if (state.due.length === 0) return
-  for (const busy of state.due.splice(0)) if (busy.isValid) beginNextRound(state, busy, out)
+/** Begins the rounds of the updates that have just arrived for valid keys. */
+export function beginRoundsForNewUpdates(state: HermesState, out: HermesOutbox): void {
+  if (state.keysWithNewUpdates.length === 0) return
+  for (const busy of state.keysWithNewUpdates.splice(0)) if (busy.isValid) beginNextRound(state, busy, out)
 }
 
 /** Makes a key valid, and serves what has waited for that. */
@@ -264,17 +264,17 @@ export function completeInvalidationRound(
   out: HermesOutbox,
 ): void {
   closeInvalidationRound(state, round)
-  for (const { update, result } of round.answers) answerClientWrite(state, update, result, out)
+  for (const { update, result } of round.answers) answerUpdate(state, update, result, out)
   state.counters.writes += round.answers.length
 }
 
-export function answerClientWrite(
+export function answerUpdate(
   state: HermesState,
-  update: PendingClientWrite,
+  update: PendingUpdate,
   result: WriteResult | Failure,
   out: HermesOutbox,
 ): void {
-  releaseWriteMemoryBudget(state, update)
+  releaseUpdate(state, update)
   out.reply(update.request, result)
 }
 

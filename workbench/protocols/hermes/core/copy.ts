@@ -20,22 +20,22 @@ export function beginStoreCopy(state: HermesState): void {
   // Mutant: hermes-joiner-keeps-store
   state.registers.clear()
   state.phase = 'copying'
-  state.copy = { after: null, asked: null }
+  state.copy = { after: null, openRequest: null }
 }
 
 /** Asks for the next page once the last one is synced, or again if the request or its answer was lost. */
 export function requestStoreCopyPage(state: HermesState, out: HermesOutbox): void {
   const { config, copy } = state
   if (state.phase !== 'copying' || config === null || !isCurrentPhaseSyncedToDisk(state)) return
-  if (copy.asked !== null) {
-    const { source, afterProbe, atMs } = copy.asked
+  if (copy.openRequest !== null) {
+    const { source, afterProbe, atMs } = copy.openRequest
     if (source.echoed <= afterProbe || state.nowMs - atMs < state.limits.retryMs) return
   }
   const serving = config.members.filter((member) => member.serving)
   const chosen = serving.findLast(({ leaving }) => !leaving) ?? serving.at(-1)
   const source = state.peers.find(({ server }) => server === chosen?.server)
-  if (source === undefined || !source.isHeard) return
-  copy.asked = { source, atMs: state.nowMs, afterProbe: state.lastProbe }
+  if (source === undefined || !source.hasReachedEpoch) return
+  copy.openRequest = { source, atMs: state.nowMs, afterProbe: state.lastProbe }
   out.send(source.server, { type: 'copy-request', epoch: config.epoch, after: copy.after })
 }
 
@@ -67,11 +67,11 @@ export function onCopyPage(
     // A key that an INV has made invalid here stays so. A replay validates it.
     if (!isValid || state.keys.has(key)) markKeyInvalid(state, key, register, out)
   }
-  state.copy = { after: next, asked: null }
+  state.copy = { after: next, openRequest: null }
   if (next === null) {
     state.phase = 'copied'
     registers.setMemberEpoch(epoch)
     out.note('has copied the store')
   }
-  state.readyAt = registers.syncPoint
+  state.phaseSyncPoint = registers.syncPoint
 }

@@ -1,9 +1,9 @@
 /** The limits of Hermes. The others are the chain's (chain/limits.ts), so that a comparison is fair. */
 
-/** Most members of a group. A tag has five bits for the position, and a round one bit for each ACK. */
+/** A tag has five bits for a member's position, and a round keeps its ACKs in a 32-bit mask. */
 export const MEMBERS_MAX = 32
 
-/** Most read-modify-writes of one key that share a round. */
+/** At most this many read-modify-writes of one key share a round. */
 export const RMWS_PER_ROUND_MAX = 32
 
 /**

@@ -22,14 +22,14 @@ import {
 export const newPeer = (server: ServerId, position: number): HermesPeer => ({
   server,
   bit: 1 << position,
-  isHeard: false,
+  hasReachedEpoch: false,
   oldestOpen: 0,
   echoed: 0,
-  owesSinceMs: null,
+  echoAwaitedSinceMs: null,
   repeatedAfterProbe: 0,
-  probed: 0,
+  newestProbeReceived: 0,
   isEchoWaiting: false,
-  next: null,
+  nextBatch: null,
 })
 
 export const emptyOutgoingBatch = (): OutgoingPeerBatch => ({
@@ -44,8 +44,8 @@ export const emptyOutgoingBatch = (): OutgoingPeerBatch => ({
 
 /** Returns the batch that a peer gets at the end of this iteration. */
 export function outgoingBatchForPeer(peer: HermesPeer): OutgoingPeerBatch {
-  peer.next ??= emptyOutgoingBatch()
-  return peer.next
+  peer.nextBatch ??= emptyOutgoingBatch()
+  return peer.nextBatch
 }
 
 export const invalidationBytes = ({ key, register }: Invalidation): number =>
@@ -62,7 +62,7 @@ export function sendInvalidation(
   batch.bytes += invalidationBytes(inv)
   if (batch.bytes < Math.min(state.limits.appendBytesMax, BATCH_PART_BYTES)) return
   sendBatch(state, peer.server, batch, out)
-  peer.next = null
+  peer.nextBatch = null
 }
 
 /** Sends a round's INV to the peers that have not acknowledged it. */
@@ -81,7 +81,7 @@ export function sendRoundInvalidations(
  * peers have reached it, because a peer would drop them, and no round can end without it.
  */
 export function sendWaitingInvalidations(state: HermesState, out: HermesOutbox): void {
-  if (state.unsent.length === 0 || !state.peers.every(({ isHeard }) => isHeard)) return
+  if (state.unsent.length === 0 || !state.peers.every(({ hasReachedEpoch }) => hasReachedEpoch)) return
   let count = 0
   for (const round of state.unsent) {
     if (state.inFlightBytes >= state.limits.inFlightBytesMax) break
@@ -94,19 +94,24 @@ export function sendWaitingInvalidations(state: HermesState, out: HermesOutbox):
 }
 
 /** Asks all peers for an echo. */
-export function sendEchoProbeToPeers(state: HermesState): void {
+export function sendProbeToPeers(state: HermesState): void {
   state.lastProbe++
   for (const peer of state.peers) {
     outgoingBatchForPeer(peer).probe = state.lastProbe
-    peer.owesSinceMs ??= state.nowMs
+    peer.echoAwaitedSinceMs ??= state.nowMs
   }
 }
 
 /** Echoes a peer's newest probe, behind the ACKs that wait for a sync. */
-export function replyToEchoProbe(state: HermesState, peer: HermesPeer): void {
+export function echoNewestProbe(state: HermesState, peer: HermesPeer): void {
   if (peer.isEchoWaiting) return
   peer.isEchoWaiting = true
-  replyWhenLogSynced(state, { type: 'echo', peer, number: peer.probed, syncPoint: state.registers.syncPoint })
+  replyWhenLogSynced(state, {
+    type: 'echo',
+    peer,
+    number: peer.newestProbeReceived,
+    syncPoint: state.registers.syncPoint,
+  })
 }
 
 export function replyWhenLogSynced(state: HermesState, reply: ReplyAwaitingSync): void {
@@ -127,14 +132,14 @@ function addReply(state: HermesState, { type, peer, number }: ReplyAwaitingSync)
   else {
     batch.echo = number
     peer.isEchoWaiting = false
-    if (peer.probed > number) replyToEchoProbe(state, peer)
+    if (peer.newestProbeReceived > number) echoNewestProbe(state, peer)
   }
 }
 
 export function sendBatches(state: HermesState, out: HermesOutbox): void {
   for (const peer of state.peers) {
-    if (peer.next !== null) sendBatch(state, peer.server, peer.next, out)
-    peer.next = null
+    if (peer.nextBatch !== null) sendBatch(state, peer.server, peer.nextBatch, out)
+    peer.nextBatch = null
   }
 }
 

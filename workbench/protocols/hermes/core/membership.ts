@@ -12,17 +12,17 @@ import {
   servingMembers,
 } from '../../../../protocol/chain-config.ts'
 import type { ReplicaReport } from '../../../../protocol/cluster.ts'
-import { answerClientWrite } from './coordinator.ts'
+import { answerUpdate } from './coordinator.ts'
 import { beginStoreCopy } from './copy.ts'
 import { MEMBERS_MAX } from './limits.ts'
-import { newPeer, sendEchoProbeToPeers } from './links.ts'
+import { newPeer, sendProbeToPeers } from './links.ts'
 import { restartRoundsInNewEpoch, stalledPeer } from './repair.ts'
 import {
   type HermesOutbox,
   type HermesState,
   isCurrentPhaseSyncedToDisk,
   isSelfJoining,
-  type PendingClientWrite,
+  type PendingUpdate,
   selfMember,
 } from './state.ts'
 
@@ -38,9 +38,9 @@ export function onConfig(state: HermesState, config: ChainConfig, out: HermesOut
   if (state.phase === 'serving') state.registers.setMemberEpoch(config.epoch)
   state.position = memberIndex(config, state.self)
   state.peers = config.members.flatMap(({ server }, at) => (server === state.self ? [] : newPeer(server, at)))
-  state.copy.asked = null
+  state.copy.openRequest = null
   restartRoundsInNewEpoch(state)
-  sendEchoProbeToPeers(state)
+  sendProbeToPeers(state)
 }
 
 function updatePhase(
@@ -66,7 +66,7 @@ function updatePhase(
     if (!mayServeOwnStore(state, config)) return
     state.phase = 'serving'
     state.registers.setMemberEpoch(config.epoch)
-    state.readyAt = state.registers.syncPoint
+    state.phaseSyncPoint = state.registers.syncPoint
   }
 }
 
@@ -94,10 +94,10 @@ export function stopServing(state: HermesState, reason: string, out: HermesOutbo
   const message = `${state.self} ${reason} (${state.chain})`
   const refusal = newFailure('NOT_SERVING', message)
   const indefiniteFailure = newFailure('CONNECTION_LOST', `${message}; the write may have happened`)
-  const fail = (update: PendingClientWrite) =>
-    answerClientWrite(state, update, update.aborts > 0 ? indefiniteFailure : refusal, out)
+  const fail = (update: PendingUpdate) =>
+    answerUpdate(state, update, update.aborts > 0 ? indefiniteFailure : refusal, out)
   for (const { answers } of state.rounds.values())
-    for (const { update } of answers) answerClientWrite(state, update, indefiniteFailure, out)
+    for (const { update } of answers) answerUpdate(state, update, indefiniteFailure, out)
   for (const { reads, writes, rmws } of state.keys.values()) {
     for (const request of reads) out.reply(request, refusal)
     for (const update of [...writes, ...rmws]) fail(update)
@@ -107,10 +107,10 @@ export function stopServing(state: HermesState, reason: string, out: HermesOutbo
     else fail(update)
   state.phase = 'out'
   state.peers = []
-  state.copy.asked = null
+  state.copy.openRequest = null
   state.keys.clear()
   state.rounds.clear()
-  state.due = []
+  state.keysWithNewUpdates = []
   state.waitingReads = 0
   restartRoundsInNewEpoch(state)
 }

@@ -6,7 +6,7 @@ import { newFailure, validateReadFields } from '../../../../chain/commands/valid
 import type { Failure, ReadCommand, ReadResult, WriteResult } from '../../../../protocol/commands.ts'
 import type { RequestId } from '../../../../protocol/ids.ts'
 import { registerToReadResult } from '../../leaderless/register.ts'
-import { sendEchoProbeToPeers } from './links.ts'
+import { sendProbeToPeers } from './links.ts'
 import {
   type BusyKey,
   dequeueWhile,
@@ -14,7 +14,7 @@ import {
   type HermesState,
   hasLease,
   isServing,
-  type PendingClientWrite,
+  type PendingUpdate,
 } from './state.ts'
 
 export function onRead(
@@ -24,7 +24,7 @@ export function onRead(
   out: HermesOutbox,
 ): void {
   const refusal =
-    refuseUnlessServing(state) ?? validateReadFields(command, state.limits) ?? refuseWaiting(state)
+    refuseUnlessServing(state) ?? validateReadFields(command, state.limits) ?? refuseOverload(state)
   if (refusal !== null) return out.reply(request, refusal)
   const key = command.type === 'get' && command.keys.length === 1 ? command.keys[0] : undefined
   if (key === undefined)
@@ -48,7 +48,7 @@ export function refuseUnlessServing(state: HermesState): Failure | null {
   return newFailure('NOT_SERVING', `${state.self} does not serve ${state.chain} now`)
 }
 
-function refuseWaiting({ waitingReads, unconfirmed, limits, self, chain }: HermesState): Failure | null {
+function refuseOverload({ waitingReads, unconfirmed, limits, self, chain }: HermesState): Failure | null {
   const count = waitingReads + unconfirmed.length
   if (count < limits.waitingReadsMax) return null
   return newFailure('OVERLOADED', `${self}: ${count} reads of ${chain} wait; try again later`)
@@ -77,13 +77,13 @@ export function answerOnceMembershipConfirmed(
   state: HermesState,
   request: RequestId,
   result: ReadResult | WriteResult,
-  update: PendingClientWrite | null,
+  update: PendingUpdate | null,
   out: HermesOutbox,
 ): void {
   // Mutant: hermes-read-without-lease
   if (hasLease(state)) {
     state.counters.localReads++
-    if (update !== null) releaseWriteMemoryBudget(state, update)
+    if (update !== null) releaseUpdate(state, update)
     out.reply(request, result)
   } else state.unconfirmed.push({ request, result, probe: state.lastProbe + 1, update })
 }
@@ -95,16 +95,16 @@ export function sendMembershipConfirmedAnswers(state: HermesState, out: HermesOu
   const upTo = hasLease(state) ? Infinity : Math.min(...state.peers.map(({ echoed }) => echoed))
   for (const { request, result, update } of dequeueWhile(unconfirmed, ({ probe }) => probe <= upTo)) {
     counters.barrierReads++
-    if (update !== null) releaseWriteMemoryBudget(state, update)
+    if (update !== null) releaseUpdate(state, update)
     out.reply(request, result)
   }
   if ((unconfirmed.at(-1)?.probe ?? 0) <= state.lastProbe) return
   counters.barriers++
-  sendEchoProbeToPeers(state)
+  sendProbeToPeers(state)
 }
 
 /** Gives back the memory that an update may use, because it gets its answer. */
-export function releaseWriteMemoryBudget(state: HermesState, { bytes }: PendingClientWrite): void {
+export function releaseUpdate(state: HermesState, { bytes }: PendingUpdate): void {
   state.updateCount--
   state.updateBytes -= bytes
 }

@@ -1,7 +1,7 @@
 /** Recovers from lost messages and lost coordinators (Hermes §3.4). */
 import type { ServerId } from '../../../../protocol/ids.ts'
 import { openInvalidationRound, queueInvalidationRound } from './coordinator.ts'
-import { oldestInvalidationRound, sendEchoProbeToPeers, sendInvalidation } from './links.ts'
+import { oldestInvalidationRound, sendInvalidation, sendProbeToPeers } from './links.ts'
 import type { BusyKey, HermesOutbox, HermesPeer, HermesState } from './state.ts'
 
 /** Replays the keys whose VALs will not come, and sends a probe if anything else has waited too long. */
@@ -11,14 +11,14 @@ export function recoverLostMessagesOnTick(state: HermesState): void {
   let isStuck =
     state.unconfirmed.length > 0 ||
     isOld(oldestInvalidationRound(state)?.sentAtMs) ||
-    isOld(state.copy.asked?.atMs) ||
-    state.peers.some(({ owesSinceMs }) => isOld(owesSinceMs))
+    isOld(state.copy.openRequest?.atMs) ||
+    state.peers.some(({ echoAwaitedSinceMs }) => isOld(echoAwaitedSinceMs))
   for (const busy of state.keys.values()) {
     if (busy.isValid || busy.round !== null || !isOld(busy.invalidSinceMs)) continue
     if (isAbandoned(busy)) openInvalidationRound(state, busy, [])
     else isStuck = true
   }
-  if (isStuck) sendEchoProbeToPeers(state)
+  if (isStuck) sendProbeToPeers(state)
 }
 
 /** Whether no round is known that would validate an invalid key. */
@@ -28,7 +28,7 @@ const isAbandoned = ({ coordinator, coordinatorRound }: BusyKey): boolean =>
 /** Repeats the INVs that were sent before a probe, and that the peer has not acknowledged before its echo. */
 export function onProbeEcho(state: HermesState, peer: HermesPeer, echo: number, out: HermesOutbox): void {
   peer.echoed = Math.max(peer.echoed, echo)
-  peer.owesSinceMs = echo < state.lastProbe ? state.nowMs : null
+  peer.echoAwaitedSinceMs = echo < state.lastProbe ? state.nowMs : null
   // INVs were repeated after this probe was sent, so their ACKs may still be on the way.
   if (echo <= peer.repeatedAfterProbe) return
   for (const round of state.rounds.values()) {
@@ -67,7 +67,8 @@ export function restartRoundsInNewEpoch(state: HermesState): void {
  * data on the link does not count.
  */
 export function stalledPeer({ peers, nowMs, limits }: HermesState, out: HermesOutbox): ServerId | null {
-  const isStalled = ({ server, owesSinceMs }: HermesPeer) =>
-    owesSinceMs !== null && (out.deliveredUntilMs?.(server) ?? nowMs) - owesSinceMs >= limits.stallMs
+  const isStalled = ({ server, echoAwaitedSinceMs }: HermesPeer) =>
+    echoAwaitedSinceMs !== null &&
+    (out.deliveredUntilMs?.(server) ?? nowMs) - echoAwaitedSinceMs >= limits.stallMs
   return peers.find(isStalled)?.server ?? null
 }

@@ -22,7 +22,7 @@ import {
 } from '../../../../protocol/ids.ts'
 import { ShortLivedEntryMap } from '../../../../protocol/short-lived-map.ts'
 import type { TaggedRegister } from '../../leaderless/register.ts'
-import type { RegisterStore } from '../../leaderless/registers.ts'
+import type { RegisterStore } from '../../leaderless/register-store.ts'
 import { type HermesMessage, type Invalidation, NO_INVALIDATION_ROUND, type Validation } from './messages.ts'
 
 /** The effects of a step, beside what it puts into `registers`. */
@@ -37,8 +37,8 @@ export interface HermesOutbox {
   deliveredUntilMs?(server: ServerId): number | null
 }
 
-/** A client's write that has no answer yet. */
-export interface PendingClientWrite {
+/** A client's update that has no answer yet. An update is a plain write or a read-modify-write. */
+export interface PendingUpdate {
   readonly request: RequestId
   readonly command: WriteCommand
   readonly bytes: number
@@ -49,7 +49,7 @@ export interface PendingClientWrite {
 /** One INV that this member sends to all, and the ACKs for it. */
 export interface InvalidationRound extends Invalidation, Validation {
   /** The updates that the round answers, each with its result. A replay has none. */
-  readonly answers: readonly { readonly update: PendingClientWrite; readonly result: WriteResult }[]
+  readonly answers: readonly { readonly update: PendingUpdate; readonly result: WriteResult }[]
   /** One bit for each member that has acknowledged in this epoch, by position. This member has one, too. */
   acks: number
   /** Whether a member had a higher tag when it acknowledged. */
@@ -61,7 +61,7 @@ export interface InvalidationRound extends Invalidation, Validation {
 }
 
 /**
- * A key that is invalid, or for which writes wait. Every other key is valid. The paper's states (Hermes
+ * A key that is invalid, or for which updates wait. Every other key is valid. The paper's states (Hermes
  * §3.2):
  * - *valid*: `isValid`.
  * - *invalid*: not valid, and no `round`.
@@ -80,8 +80,8 @@ export interface BusyKey {
   coordinatorRound: number
   invalidSinceMs: Millis
   reads: RequestId[]
-  writes: PendingClientWrite[]
-  rmws: PendingClientWrite[]
+  writes: PendingUpdate[]
+  rmws: PendingUpdate[]
   /** Whether the last round had RMWs. If both kinds of updates wait, they take turns. */
   hadRmws: boolean
 }
@@ -92,20 +92,20 @@ export interface HermesPeer {
   /** Its bit in `InvalidationRound.acks`. */
   readonly bit: number
   /** Whether it is known to have reached this epoch. */
-  isHeard: boolean
+  hasReachedEpoch: boolean
   /** The `oldestOpen` of its last batch. */
   oldestOpen: number
   /** The newest of our probes that it has echoed. */
   echoed: number
-  /** Since when it owes an echo, or null. */
-  owesSinceMs: Millis | null
+  /** Since when we have awaited its echo, or null. */
+  echoAwaitedSinceMs: Millis | null
   /** The number of the last probe before INVs were last repeated to it. */
   repeatedAfterProbe: number
   /** The newest of its own probes, and whether an echo waits for a sync. */
-  probed: number
+  newestProbeReceived: number
   isEchoWaiting: boolean
   /** The next batch for this peer, or null if there is nothing to send. */
-  next: OutgoingPeerBatch | null
+  nextBatch: OutgoingPeerBatch | null
 }
 
 export interface OutgoingPeerBatch {
@@ -129,19 +129,19 @@ export interface ReplyAwaitingSync {
 }
 
 /** The answer to a read that found no lease. It may leave once all peers have echoed `probe`. */
-export interface AnswerAwaitingMembershipProof {
+export interface UnconfirmedAnswer {
   readonly request: RequestId
   readonly result: ReadResult | WriteResult
   readonly probe: number
   /** The read-modify-write that it answers, which has changed nothing. It is null for a read. */
-  readonly update: PendingClientWrite | null
+  readonly update: PendingUpdate | null
 }
 
 /** How far a new member has copied the store. */
 export interface StoreCopyProgress {
   after: Key | null
   /** The open request for the next page, or null. */
-  asked: { readonly source: HermesPeer; readonly atMs: Millis; readonly afterProbe: number } | null
+  openRequest: { readonly source: HermesPeer; readonly atMs: Millis; readonly afterProbe: number } | null
 }
 
 export interface HermesState {
@@ -165,7 +165,7 @@ export interface HermesState {
    */
   phase: 'out' | 'copying' | 'copied' | 'serving'
   /** The record that must be synced before `copied` or `serving` counts, or the next page is requested. */
-  readyAt: number
+  phaseSyncPoint: number
   copy: StoreCopyProgress
   /** This member's position in `config`. */
   position: number
@@ -173,8 +173,8 @@ export interface HermesState {
   lastReport: ReplicaReport | null
 
   readonly keys: ShortLivedEntryMap<Key, BusyKey>
-  /** The valid keys that have got writes in this iteration. */
-  due: BusyKey[]
+  /** The valid keys that have got updates in this iteration. */
+  keysWithNewUpdates: BusyKey[]
   /** The open rounds by number, oldest first. */
   readonly rounds: ShortLivedEntryMap<number, InvalidationRound>
   lastRound: number
@@ -187,7 +187,7 @@ export interface HermesState {
   /** The answers to peers that wait for a sync, in the order of their sync points. */
   replies: ReplyAwaitingSync[]
   lastProbe: number
-  unconfirmed: AnswerAwaitingMembershipProof[]
+  unconfirmed: UnconfirmedAnswer[]
 
   updateCount: number
   updateBytes: number
@@ -221,13 +221,13 @@ export const createHermesState = ({
   leaseUntil: asMillis(0),
   config: null,
   phase: 'out',
-  readyAt: 0,
-  copy: { after: null, asked: null },
+  phaseSyncPoint: 0,
+  copy: { after: null, openRequest: null },
   position: 0,
   peers: [],
   lastReport: null,
   keys: new ShortLivedEntryMap(),
-  due: [],
+  keysWithNewUpdates: [],
   rounds: new ShortLivedEntryMap(),
   lastRound: NO_INVALIDATION_ROUND,
   unsent: [],
@@ -251,8 +251,8 @@ export function selfMember({ config, self, incarnation, alive }: HermesState): M
 export const isSelfJoining = ({ config, self, incarnation, alive }: HermesState): boolean =>
   alive && config?.joining?.server === self && config.joining.incarnation === incarnation
 
-export const isCurrentPhaseSyncedToDisk = ({ registers, readyAt }: HermesState): boolean =>
-  registers.durable >= readyAt
+export const isCurrentPhaseSyncedToDisk = ({ registers, phaseSyncPoint }: HermesState): boolean =>
+  registers.durable >= phaseSyncPoint
 
 export const isServing = (state: HermesState): boolean =>
   state.phase === 'serving' && isCurrentPhaseSyncedToDisk(state)

@@ -3,7 +3,7 @@ import { asMillis, NO_EPOCH, type ServerId } from '../../../../protocol/ids.ts'
 import { unreachable } from '../../../../protocol/invariants.ts'
 import type { ProtocolEvent } from '../../../../server/data/hosting/base-host.ts'
 import {
-  beginRoundsForNewWrites,
+  beginRoundsForNewUpdates,
   countOwnAcks,
   onAckWithHigherTag,
   onInvalidationAck,
@@ -12,9 +12,9 @@ import {
 import { onCopyPage, onCopyRequest, requestStoreCopyPage } from './copy.ts'
 import { onInvalidation, onValidation } from './follower.ts'
 import {
+  echoNewestProbe,
   emptyOutgoingBatch,
   outgoingBatchForPeer,
-  replyToEchoProbe,
   sendBatch,
   sendBatches,
   sendRepliesAfterLogSync,
@@ -92,9 +92,9 @@ function onMessage(state: HermesState, from: ServerId, message: HermesMessage, o
   if (message.epoch !== (state.config?.epoch ?? NO_EPOCH)) return exchangeConfig(state, from, message, out)
   const peer = state.peers.find(({ server }) => server === from)
   if (peer === undefined) return
-  if (!peer.isHeard) repeatNewestProbe(state, peer)
-  // The writes that have just arrived begin first, or the INVs of this message could make them wait.
-  beginRoundsForNewWrites(state, out)
+  if (!peer.hasReachedEpoch) repeatNewestProbe(state, peer)
+  // The updates that have just arrived begin first, or the INVs of this message could make them wait.
+  beginRoundsForNewUpdates(state, out)
   switch (message.type) {
     case 'batch':
       return onBatch(state, peer, message, out)
@@ -124,7 +124,7 @@ function exchangeConfig(
 
 /** Repeats the newest probe to a peer that has just reached this epoch, and may have dropped it. */
 function repeatNewestProbe(state: HermesState, peer: HermesPeer): void {
-  peer.isHeard = true
+  peer.hasReachedEpoch = true
   outgoingBatchForPeer(peer).probe = state.lastProbe
 }
 
@@ -142,15 +142,15 @@ function onBatch(state: HermesState, peer: HermesPeer, batch: HermesBatch, out: 
     if (round !== undefined) onAckWithHigherTag(state, round, peer.bit, out)
   }
   // An echo may wait behind much data on a narrow link. The peer is not stalled while it acknowledges that.
-  if (batch.acks.length > 0 && peer.owesSinceMs !== null) peer.owesSinceMs = state.nowMs
+  if (batch.acks.length > 0 && peer.echoAwaitedSinceMs !== null) peer.echoAwaitedSinceMs = state.nowMs
   if (batch.echo > 0) onProbeEcho(state, peer, batch.echo, out)
-  if (batch.probe <= peer.probed) return
-  peer.probed = batch.probe
-  replyToEchoProbe(state, peer)
+  if (batch.probe <= peer.newestProbeReceived) return
+  peer.newestProbeReceived = batch.probe
+  echoNewestProbe(state, peer)
 }
 
 function flush(state: HermesState, out: HermesOutbox): void {
-  beginRoundsForNewWrites(state, out)
+  beginRoundsForNewUpdates(state, out)
   countOwnAcks(state, out)
   sendMembershipConfirmedAnswers(state, out)
   sendWaitingInvalidations(state, out)

@@ -7,22 +7,22 @@ import type { OperationFacts } from './facts.ts'
  */
 export class WriteDependentsFinder {
   readonly #facts: readonly OperationFacts[]
-  readonly #keys = new Map<string, KeyUsers>()
+  readonly #readersByKey = new Map<string, KeyReaders>()
 
   constructor(facts: readonly OperationFacts[]) {
     this.#facts = facts
-    for (const [i, { writes, shows, misses, vague }] of facts.entries()) {
-      for (const { key, isAppend } of writes) if (isAppend) this.#usersOf(key).isAppended = true
-      for (const { key, value } of shows) {
-        const users = this.#usersOf(key)
-        users.readers.add(i)
-        const readers = users.byValue.get(value) ?? []
-        users.byValue.set(value, readers)
+    for (const [i, { writes, observations, ruledOut, opaqueKeys }] of facts.entries()) {
+      for (const { key, isAppend } of writes) if (isAppend) this.#readersOf(key).isAppended = true
+      for (const { key, value } of observations) {
+        const keyReaders = this.#readersOf(key)
+        keyReaders.all.add(i)
+        const readers = keyReaders.byValue.get(value) ?? []
+        keyReaders.byValue.set(value, readers)
         readers.push(i)
       }
-      for (const key of [...misses.map((missed) => missed.key), ...vague]) {
-        this.#usersOf(key).readers.add(i)
-        this.#usersOf(key).unclear.add(i)
+      for (const key of [...ruledOut.map((excluded) => excluded.key), ...opaqueKeys]) {
+        this.#readersOf(key).all.add(i)
+        this.#readersOf(key).ofUnknownValue.add(i)
       }
     }
   }
@@ -33,18 +33,24 @@ export class WriteDependentsFinder {
    */
   closure(seeds: readonly number[], isPresent: (operation: number) => boolean): ReadonlySet<number> {
     const dropped = new Set(seeds)
-    for (const write of dropped)
-      for (const reader of this.#candidates(write))
-        if (!dropped.has(reader) && isPresent(reader) && this.#mayHaveSeen(reader, write)) dropped.add(reader)
+    for (const writer of dropped)
+      for (const reader of this.#candidates(writer))
+        if (!dropped.has(reader) && isPresent(reader) && this.#mayHaveObserved(reader, writer))
+          dropped.add(reader)
     return dropped
   }
 
-  #usersOf(key: string): KeyUsers {
-    const known = this.#keys.get(key)
+  #readersOf(key: string): KeyReaders {
+    const known = this.#readersByKey.get(key)
     if (known !== undefined) return known
-    const users: KeyUsers = { isAppended: false, readers: new Set(), byValue: new Map(), unclear: new Set() }
-    this.#keys.set(key, users)
-    return users
+    const keyReaders: KeyReaders = {
+      isAppended: false,
+      all: new Set(),
+      byValue: new Map(),
+      ofUnknownValue: new Set(),
+    }
+    this.#readersByKey.set(key, keyReaders)
+    return keyReaders
   }
 
   /**
@@ -54,28 +60,28 @@ export class WriteDependentsFinder {
    */
   *#candidates(writer: number): Iterable<number> {
     for (const { key, value } of this.#facts[writer]?.writes ?? []) {
-      const users = this.#usersOf(key)
-      if (users.isAppended || value === undefined) yield* users.readers
+      const keyReaders = this.#readersOf(key)
+      if (keyReaders.isAppended || value === undefined) yield* keyReaders.all
       else {
-        yield* users.byValue.get(value) ?? []
-        yield* users.unclear
+        yield* keyReaders.byValue.get(value) ?? []
+        yield* keyReaders.ofUnknownValue
       }
     }
   }
 
-  #mayHaveSeen(reader: number, writer: number): boolean {
+  #mayHaveObserved(reader: number, writer: number): boolean {
     const facts = this.#facts[reader]
     if (facts === undefined) return false
     return (this.#facts[writer]?.writes ?? []).some(({ key, value }) => {
-      if (facts.vague.includes(key)) return true
-      const { isAppended } = this.#usersOf(key)
-      const isUnclear = value === undefined || (isAppended && (value === null || value === ''))
-      const isShown = (shown: string | null) =>
-        isUnclear || (isAppended ? (shown?.includes(value ?? '') ?? false) : shown === value)
+      if (facts.opaqueKeys.includes(key)) return true
+      const { isAppended } = this.#readersOf(key)
+      const matchesAnyValue = value === undefined || (isAppended && (value === null || value === ''))
+      const reflectsWrite = (observed: string | null) =>
+        matchesAnyValue || (isAppended ? (observed?.includes(value ?? '') ?? false) : observed === value)
       return (
-        facts.shows.some((shown) => shown.key === key && isShown(shown.value)) ||
-        facts.misses.some(
-          (missed) => missed.key === key && (isUnclear || isAppended || missed.value !== value),
+        facts.observations.some((observed) => observed.key === key && reflectsWrite(observed.value)) ||
+        facts.ruledOut.some(
+          (excluded) => excluded.key === key && (matchesAnyValue || isAppended || excluded.value !== value),
         )
       )
     })
@@ -83,10 +89,10 @@ export class WriteDependentsFinder {
 }
 
 /** Operations that read a key. */
-interface KeyUsers {
+interface KeyReaders {
   isAppended: boolean
-  readonly readers: Set<number>
+  readonly all: Set<number>
   readonly byValue: Map<string | null, number[]>
   /** Operations whose answer does not reveal which value they found. */
-  readonly unclear: Set<number>
+  readonly ofUnknownValue: Set<number>
 }

@@ -33,20 +33,20 @@ export interface OperationFacts {
     readonly version?: number
   }[]
   /** Values that the operation found. Its answer either contains them or implies them. */
-  readonly shows: readonly ObservedKeyValue[]
+  readonly observations: readonly ObservedKeyValue[]
   /**
    * Values that the operation is known not to have found, such as the expected value of a compare-and-set
    * that failed.
    */
-  readonly misses: readonly ObservedKeyValue[]
+  readonly ruledOut: readonly ObservedKeyValue[]
   /**
    * Keys that the answer depends on, although it does not show their values. A condition on a key's version
    * is an example.
    */
-  readonly vague: readonly string[]
+  readonly opaqueKeys: readonly string[]
 }
 
-const NO_FACTS: OperationFacts = { isRead: false, writes: [], shows: [], misses: [], vague: [] }
+const NO_FACTS: OperationFacts = { isRead: false, writes: [], observations: [], ruledOut: [], opaqueKeys: [] }
 
 /**
  * Converts an operation on a single register into a key-value operation on the key ''. Values become text, so
@@ -78,27 +78,27 @@ export function extractOperationFacts(operation: HistoryOperation): OperationFac
   const versionField = version === undefined ? {} : { version }
   switch (input.f) {
     case 'get':
-      return { ...NO_FACTS, isRead: true, shows: observedValues([input.key], [output?.found]) }
+      return { ...NO_FACTS, isRead: true, observations: observedValues([input.key], [output?.found]) }
     case 'multi-get':
-      return { ...NO_FACTS, isRead: true, shows: observedValues(input.keys, output?.values) }
+      return { ...NO_FACTS, isRead: true, observations: observedValues(input.keys, output?.values) }
     case 'put':
     case 'append': {
       const isAppend = input.f === 'append'
       return { ...NO_FACTS, writes: [{ key: input.key, value: input.value, isAppend, ...versionField }] }
     }
     case 'delete':
-      if (version === 0) return { ...NO_FACTS, isRead: true, shows: [{ key: input.key, value: null }] }
+      if (version === 0) return { ...NO_FACTS, isRead: true, observations: [{ key: input.key, value: null }] }
       return {
         ...NO_FACTS,
         writes: [{ key: input.key, value: null, isAppend: false, ...versionField }],
-        vague: version === undefined ? [] : [input.key],
+        opaqueKeys: version === undefined ? [] : [input.key],
       }
     case 'increment': {
       const value = output?.number === undefined ? undefined : String(output.number)
       return {
         ...NO_FACTS,
         writes: [{ key: input.key, value, isAppend: false, ...versionField }],
-        vague: [input.key],
+        opaqueKeys: [input.key],
       }
     }
     case 'cas':
@@ -121,9 +121,9 @@ function casFacts(
       writes: [{ key, value, isAppend: false, ...versionField }],
     }
   if (output.current !== undefined)
-    return { ...NO_FACTS, isRead: true, shows: observedValues([key], [output.current]) }
-  if ('version' in expect) return { ...NO_FACTS, isRead: true, vague: [key] }
-  return { ...NO_FACTS, isRead: true, misses: [{ key, value: expect.value }] }
+    return { ...NO_FACTS, isRead: true, observations: observedValues([key], [output.current]) }
+  if ('version' in expect) return { ...NO_FACTS, isRead: true, opaqueKeys: [key] }
+  return { ...NO_FACTS, isRead: true, ruledOut: [{ key, value: expect.value }] }
 }
 
 function transactionFacts(
@@ -134,23 +134,28 @@ function transactionFacts(
   const compares = input.compares.map(({ key, expect }) => factsOfHeldCondition(key, expect))
   const reads = observedValues(input.reads, output?.reads)
   if (output?.applied === false)
-    return { ...NO_FACTS, isRead: true, shows: reads, vague: input.compares.map(({ key }) => key) }
+    return {
+      ...NO_FACTS,
+      isRead: true,
+      observations: reads,
+      opaqueKeys: input.compares.map(({ key }) => key),
+    }
   return {
     isRead: input.writes.length === 0,
     writes: input.writes.map(({ key, value }) => ({ key, value, isAppend: false, ...versionField })),
-    shows: [...reads, ...compares.flatMap(({ shows }) => shows)],
-    misses: [],
-    vague: compares.flatMap(({ vague }) => vague),
+    observations: [...reads, ...compares.flatMap(({ observations }) => observations)],
+    ruledOut: [],
+    opaqueKeys: compares.flatMap(({ opaqueKeys }) => opaqueKeys),
   }
 }
 
 function factsOfHeldCondition(
   key: string,
   expect: KvWriteCondition,
-): Pick<OperationFacts, 'shows' | 'vague'> {
+): Pick<OperationFacts, 'observations' | 'opaqueKeys'> {
   return 'version' in expect
-    ? { shows: [], vague: [key] }
-    : { shows: [{ key, value: expect.value }], vague: [] }
+    ? { observations: [], opaqueKeys: [key] }
+    : { observations: [{ key, value: expect.value }], opaqueKeys: [] }
 }
 
 /** Pairs the keys with the values in an answer. A value is undefined if the answer does not include it. */

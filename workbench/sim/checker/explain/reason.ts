@@ -15,20 +15,20 @@ interface OperationWithFacts {
  */
 export function explainLinearizabilityViolation(
   part: readonly HistoryOperation[],
-  smallest: readonly HistoryOperation[],
+  shrunkOperations: readonly HistoryOperation[],
   initial: string | null,
 ): string {
   const all = part.map(withFacts)
-  const shrunk = smallest.map(withFacts)
+  const shrunk = shrunkOperations.map(withFacts)
   for (const reader of shrunk) {
     if (!isOperationCompleted(reader.operation)) continue
-    for (const shown of reader.facts.shows) {
-      const found =
-        explainUnwrittenValue(reader, shown, all, initial) ??
-        explainStaleRead(reader, shown, shrunk) ??
-        explainMissedAppend(reader, shown, shrunk) ??
-        explainNonMonotonicRead(reader, shown, shrunk)
-      if (found !== null) return found
+    for (const observed of reader.facts.observations) {
+      const explanation =
+        explainUnwrittenValue(reader, observed, all, initial) ??
+        explainStaleRead(reader, observed, shrunk) ??
+        explainMissedAppend(reader, observed, shrunk) ??
+        explainNonMonotonicRead(reader, observed, shrunk)
+      if (explanation !== null) return explanation
     }
   }
   return (
@@ -57,35 +57,36 @@ const formatInterval = ({ call, return: end }: HistoryOperation) =>
  * the key has appends or writes of unknown values.
  */
 function writersOf(
-  shown: ObservedKeyValue,
+  observed: ObservedKeyValue,
   all: readonly OperationWithFacts[],
   except: OperationWithFacts,
 ): readonly OperationWithFacts[] | null {
-  const writes = all.flatMap((each) => each.facts.writes.filter(({ key }) => key === shown.key))
+  const writes = all.flatMap((each) => each.facts.writes.filter(({ key }) => key === observed.key))
   if (writes.some(({ isAppend, value }) => isAppend || value === undefined)) return null
   return all.filter(
     (each) =>
-      each !== except && each.facts.writes.some((w) => w.key === shown.key && w.value === shown.value),
+      each !== except &&
+      each.facts.writes.some((write) => write.key === observed.key && write.value === observed.value),
   )
 }
 
 function explainUnwrittenValue(
   reader: OperationWithFacts,
-  shown: ObservedKeyValue,
+  observed: ObservedKeyValue,
   all: readonly OperationWithFacts[],
   initial: string | null,
 ): string | null {
   const writers = writersOf(
-    shown,
+    observed,
     all.filter(({ operation }) => operation.id !== reader.operation.id),
     reader,
   )
-  if (writers === null || shown.value === initial) return null
-  const what = `${describeCall(reader)} found ${describeObserved(shown)}`
-  if (writers.length === 0) return `${what}, which nothing wrote`
+  if (writers === null || observed.value === initial) return null
+  const finding = `${describeCall(reader)} found ${describeObserved(observed)}`
+  if (writers.length === 0) return `${finding}, which nothing wrote`
   const [first] = [...writers].sort((a, b) => a.operation.call - b.operation.call)
   if (first === undefined || !endedBefore(reader.operation, first.operation)) return null
-  return `${what} before anything wrote it: ${describeCall(first)} began later`
+  return `${finding} before anything wrote it: ${describeCall(first)} began later`
 }
 
 /**
@@ -94,15 +95,17 @@ function explainUnwrittenValue(
  */
 function explainStaleRead(
   reader: OperationWithFacts,
-  shown: ObservedKeyValue,
+  observed: ObservedKeyValue,
   shrunk: readonly OperationWithFacts[],
 ): string | null {
-  // `shrunk` is the shrunk history. It includes the write of this value, because shrinking never drops a write
+  // The shrunk history includes the write of this value, because shrinking never drops a write
   // while it keeps a read of that write.
-  const writers = writersOf(shown, shrunk, reader)
+  const writers = writersOf(observed, shrunk, reader)
   if (writers === null) return null
   const newer = shrunk.find(({ operation, facts }) => {
-    const writesOtherValue = facts.writes.some(({ key, value }) => key === shown.key && value !== shown.value)
+    const writesOtherValue = facts.writes.some(
+      ({ key, value }) => key === observed.key && value !== observed.value,
+    )
     return (
       writesOtherValue &&
       endedBefore(operation, reader.operation) &&
@@ -110,7 +113,7 @@ function explainStaleRead(
     )
   })
   if (newer === undefined) return null
-  return `${describeCall(reader)} found ${describeObserved(shown)}, although ${describeCall(newer)} had ended before and nothing wrote ${describeObserved(shown)} again`
+  return `${describeCall(reader)} found ${describeObserved(observed)}, although ${describeCall(newer)} had ended before and nothing wrote ${describeObserved(observed)} again`
 }
 
 /**
@@ -119,19 +122,19 @@ function explainStaleRead(
  */
 function explainMissedAppend(
   reader: OperationWithFacts,
-  shown: ObservedKeyValue,
+  observed: ObservedKeyValue,
   shrunk: readonly OperationWithFacts[],
 ): string | null {
-  const value = shown.value ?? ''
+  const value = observed.value ?? ''
   const earlier = shrunk.filter(({ operation }) => endedBefore(operation, reader.operation))
-  const writes = shrunk.flatMap(({ facts }) => facts.writes.filter(({ key }) => key === shown.key))
+  const writes = shrunk.flatMap(({ facts }) => facts.writes.filter(({ key }) => key === observed.key))
   if (writes.length === 0 || writes.some(({ isAppend }) => !isAppend)) return null
   for (const each of earlier) {
     for (const write of each.facts.writes)
-      if (write.key === shown.key && !value.includes(write.value ?? ''))
+      if (write.key === observed.key && !value.includes(write.value ?? ''))
         return `${describeCall(reader)} does not show what ${describeCall(each)} had appended before`
-    for (const before of each.facts.shows)
-      if (before.key === shown.key && !value.startsWith(before.value ?? ''))
+    for (const before of each.facts.observations)
+      if (before.key === observed.key && !value.startsWith(before.value ?? ''))
         return `${describeCall(reader)} does not begin with what ${describeCall(each)} had found before`
   }
   return null
@@ -140,28 +143,31 @@ function explainMissedAppend(
 /** Describes a read that returns an older state than an earlier read did. */
 function explainNonMonotonicRead(
   reader: OperationWithFacts,
-  shown: ObservedKeyValue,
+  observed: ObservedKeyValue,
   shrunk: readonly OperationWithFacts[],
 ): string | null {
   for (const earlier of shrunk) {
     if (!endedBefore(earlier.operation, reader.operation)) continue
-    for (const before of earlier.facts.shows) {
-      if (before.key !== shown.key || before.version === undefined || shown.version === undefined) continue
-      if (shown.version < before.version)
-        return `${describeCall(reader)} found version ${shown.version}, although ${describeCall(earlier)} had found version ${before.version} before`
+    for (const before of earlier.facts.observations) {
+      if (before.key !== observed.key || before.version === undefined || observed.version === undefined)
+        continue
+      if (observed.version < before.version)
+        return `${describeCall(reader)} found version ${observed.version}, although ${describeCall(earlier)} had found version ${before.version} before`
     }
-    const newerValue = earlier.facts.shows.find(
+    const newerValue = earlier.facts.observations.find(
       (before) =>
-        before.key === shown.key && before.value !== shown.value && isOrdered(shrunk, shown, before),
+        before.key === observed.key &&
+        before.value !== observed.value &&
+        wasWrittenBefore(shrunk, observed, before),
     )
     if (newerValue !== undefined)
-      return `${describeCall(reader)} found ${describeObserved(shown)}, although ${describeCall(earlier)} had found the newer ${describeObserved(newerValue)} before`
+      return `${describeCall(reader)} found ${describeObserved(observed)}, although ${describeCall(earlier)} had found the newer ${describeObserved(newerValue)} before`
   }
   return null
 }
 
 /** Whether every write of the value `older` had ended before any write of the value `newer` began. */
-function isOrdered(
+function wasWrittenBefore(
   shrunk: readonly OperationWithFacts[],
   older: ObservedKeyValue,
   newer: ObservedKeyValue,
@@ -180,19 +186,20 @@ function isOrdered(
  * each value was written only once.
  */
 function explainOppositeOrders(shrunk: readonly OperationWithFacts[]): string | null {
-  const steps = shrunk.flatMap((first) =>
+  const transitions = shrunk.flatMap((first) =>
     shrunk.flatMap((second) => {
       if (!endedBefore(first.operation, second.operation)) return []
-      const from = first.facts.shows[0]
-      const to = second.facts.shows[0]
-      const isStep = from !== undefined && to !== undefined && from.key === to.key && from.value !== to.value
-      return isStep && [from, to].every((each) => writersOf(each, shrunk, first)?.length === 1)
+      const from = first.facts.observations[0]
+      const to = second.facts.observations[0]
+      const isTransition =
+        from !== undefined && to !== undefined && from.key === to.key && from.value !== to.value
+      return isTransition && [from, to].every((each) => writersOf(each, shrunk, first)?.length === 1)
         ? [{ first, second, from, to }]
         : []
     }),
   )
-  for (const one of steps) {
-    const other = steps.find(
+  for (const one of transitions) {
+    const other = transitions.find(
       ({ from, to }) =>
         from.key === one.from.key && from.value === one.to.value && to.value === one.from.value,
     )
@@ -215,10 +222,12 @@ function explainLostUpdate(
   )
   for (const [i, one] of conditional.entries())
     for (const two of conditional.slice(i + 1))
-      for (const base of one.facts.shows) {
-        const isSame = two.facts.shows.some(({ key, value }) => key === base.key && value === base.value)
+      for (const base of one.facts.observations) {
+        const isSame = two.facts.observations.some(
+          ({ key, value }) => key === base.key && value === base.value,
+        )
         const replaced = (each: OperationWithFacts) =>
-          each.facts.writes.some((w) => w.key === base.key && w.value !== base.value)
+          each.facts.writes.some((write) => write.key === base.key && write.value !== base.value)
         const writers = writersOf(base, all, one)
         if (isSame && replaced(one) && replaced(two) && writers !== null && writers.length <= 1)
           return `both ${describeCall(one)} and ${describeCall(two)} replaced ${describeObserved(base)}, which was there only once: one of the two updates is lost`

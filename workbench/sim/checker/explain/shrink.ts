@@ -23,12 +23,15 @@ export function shrinkHistory(
   fails: Fails,
 ): readonly HistoryOperation[] {
   let tries = 0
-  const test: Fails = (candidate) => ++tries <= TRIES_MAX && fails(candidate)
-  const cut = shortestPrefix(operations, test)
-  const small = dropUnneededOperations(cut, test)
+  const failsWithinBudget: Fails = (candidate) => {
+    tries++
+    return tries <= TRIES_MAX && fails(candidate)
+  }
+  const prefix = shortestPrefix(operations, failsWithinBudget)
+  const shrunk = dropUnneededOperations(prefix, failsWithinBudget)
   // Shrinking may have removed the answers of some operations. So return the remaining operations in their
   // original form.
-  const ids = new Set(small.map(({ id }) => id))
+  const ids = new Set(shrunk.map(({ id }) => id))
   return operations.filter(({ id }) => ids.has(id))
 }
 
@@ -67,21 +70,22 @@ function dropUnneededOperations(
 ): readonly HistoryOperation[] {
   const dependentsFinder = new WriteDependentsFinder(operations.map(extractOperationFacts))
   let present = operations.map((_, i) => i)
-  let size = Math.max(1, present.length >>> 1)
+  let groupSize = Math.max(1, present.length >>> 1)
   for (;;) {
-    let isSmaller = false
-    for (let from = 0; from < present.length; ) {
+    let hasDroppedAny = false
+    let from = 0
+    while (from < present.length) {
       const kept = new Set(present)
-      const group = present.slice(from, from + size)
+      const group = present.slice(from, from + groupSize)
       const dropped = dependentsFinder.closure(group, (i) => kept.has(i))
       const rest = present.filter((i) => !dropped.has(i))
       if (rest.length > 0 && fails(pick(operations, rest))) {
         present = rest
-        isSmaller = true
-      } else from += size
+        hasDroppedAny = true
+      } else from += groupSize
     }
-    if (size === 1 && !isSmaller) return pick(operations, present)
-    size = Math.max(1, size >>> 1)
+    if (groupSize === 1 && !hasDroppedAny) return pick(operations, present)
+    groupSize = Math.max(1, groupSize >>> 1)
   }
 }
 

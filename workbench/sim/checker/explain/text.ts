@@ -3,7 +3,7 @@
  * invisible characters.
  */
 
-const HTML: Readonly<Record<string, string>> = {
+const HTML_ENTITIES: Readonly<Record<string, string>> = {
   '&': '&amp;',
   '<': '&lt;',
   '>': '&gt;',
@@ -11,9 +11,14 @@ const HTML: Readonly<Record<string, string>> = {
   "'": '&#39;',
 }
 
+const ESCAPED_IN_BYTES = /[\p{C}\x80-\xff]|\\(?=[xun])/gu
+const ESCAPED_IN_TEXT = /[\p{C}\u2028\u2029]|\\(?=[xun])/gu
+const UTF8_CONTINUATION_BYTE = /[\x80-\xbf]/
+const UTF8_CHARACTER_BYTES_MAX = 4
+
 /** Escapes text for the content of an element and for quoted attributes. */
 export function escapeHtml(text: string): string {
-  return text.replace(/[&<>"']/g, (found) => HTML[found] ?? '')
+  return text.replace(/[&<>"']/g, (found) => HTML_ENTITIES[found] ?? '')
 }
 
 /**
@@ -21,8 +26,8 @@ export function escapeHtml(text: string): string {
  * text-direction marks are escaped, and a backslash that looks like such an escape is doubled.
  */
 export function escapeUnprintable(bytes: string): string {
-  const text = decoded(bytes)
-  const pattern = text === null ? /[\p{C}\x80-\xff]|\\(?=[xun])/gu : /[\p{C}\u2028\u2029]|\\(?=[xun])/gu
+  const text = decodeUtf8(bytes)
+  const pattern = text === null ? ESCAPED_IN_BYTES : ESCAPED_IN_TEXT
   return (text ?? bytes).replace(pattern, (found) => {
     const code = found.codePointAt(0) ?? 0
     if (found === '\\') return '\\\\'
@@ -38,17 +43,17 @@ export function truncateText(text: string, max: number): string {
   return points.length <= max && text.length <= max + 1 ? text : `${points.slice(0, max - 1).join('')}…`
 }
 
-const WORD_MAX = 60
+const WORD_LENGTH_MAX = 60
+const KEPT_AT_EACH_END = 25
 
 /**
  * Shortens long words in the middle, so that a very long key or value does not hide the rest of a message.
  */
 export function truncateLongWords(text: string): string {
   return text.replace(/[^\s"“”,/]+/g, (word) => {
-    const letters = word.length <= WORD_MAX ? [] : [...word]
-    if (letters.length <= WORD_MAX) return word
-    const half = WORD_MAX / 2 - 5
-    return `${letters.slice(0, half).join('')}…(${letters.length} characters)…${letters.slice(-half).join('')}`
+    const letters = word.length <= WORD_LENGTH_MAX ? [] : [...word]
+    if (letters.length <= WORD_LENGTH_MAX) return word
+    return `${letters.slice(0, KEPT_AT_EACH_END).join('')}…(${letters.length} characters)…${letters.slice(-KEPT_AT_EACH_END).join('')}`
   })
 }
 
@@ -56,7 +61,7 @@ export function truncateLongWords(text: string): string {
 export function formatLabelValue(value: string | number | null, max = 40): string {
   if (value === null) return 'absent'
   if (typeof value === 'number') return String(value)
-  const text = truncateText(escapeUnprintable(beginning(value, max)), max)
+  const text = truncateText(escapeUnprintable(utf8Prefix(value, max)), max)
   return /^[\p{L}\p{N}_.:/…-]+$/u.test(text) ? text : `“${text}”`
 }
 
@@ -65,17 +70,17 @@ export function formatLabelValue(value: string | number | null, max = 40): strin
  * sees that the value is too long. This avoids decoding whole values, which grow long through appends and are
  * displayed after every step.
  */
-function beginning(bytes: string, max: number): string {
-  let end = 4 * max + 4
+function utf8Prefix(bytes: string, max: number): string {
+  let end = UTF8_CHARACTER_BYTES_MAX * (max + 1)
   if (bytes.length <= end) return bytes
-  while (end > 4 * max && /[\x80-\xbf]/.test(bytes[end] ?? '')) end--
+  while (end > UTF8_CHARACTER_BYTES_MAX * max && UTF8_CONTINUATION_BYTE.test(bytes[end] ?? '')) end--
   return bytes.slice(0, end)
 }
 
 /**
  * Decodes UTF-8, or returns null for invalid bytes. A string with characters above 0xff is already decoded.
  */
-function decoded(bytes: string): string | null {
+function decodeUtf8(bytes: string): string | null {
   if (!/[\x80-\xff]/.test(bytes) || /[^\0-\xff]/.test(bytes)) return bytes
   try {
     const raw = Uint8Array.from(bytes, (char) => char.charCodeAt(0))

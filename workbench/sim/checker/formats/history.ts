@@ -2,7 +2,7 @@ import type { CheckerModelName, HistoryOperation } from '../operations.ts'
 
 type HistoryFormat = 'catenary' | 'jepsen' | 'edn'
 
-/** A history that was parsed from a file, ready for `check`. */
+/** A history that was parsed from a file, ready for `checkLinearizability`. */
 export interface ParsedHistory {
   readonly format: HistoryFormat
   readonly model: CheckerModelName
@@ -58,8 +58,12 @@ export function splitHistoryLines(text: string): readonly HistoryLine[] {
     .filter((line) => line.text.trim() !== '')
 }
 
+const QUOTE_LENGTH_MAX = 60
+const ELLIPSIS = '...'
+
 /** Shortens a piece of the history file, so that an error message can quote it. */
 export function truncateForErrorMessage(text: string): string {
-  const shown = text.length > 60 ? `${text.slice(0, 57)}...` : text
+  const shown =
+    text.length > QUOTE_LENGTH_MAX ? `${text.slice(0, QUOTE_LENGTH_MAX - ELLIPSIS.length)}${ELLIPSIS}` : text
   return JSON.stringify(shown)
 }

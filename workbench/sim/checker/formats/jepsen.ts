@@ -4,7 +4,7 @@
  * injected faults, are ignored.
  */
 import type { KvInput, KvOutput, RegisterInput, RegisterOutput } from '../operations.ts'
-import { CallResponseMatcher, type OperationCompletion } from './call-response-matcher.ts'
+import { CallAnswerMatcher, type OperationAnswer } from './call-answer-matcher.ts'
 import { type EdnMap, EdnReader, EdnSymbol, type EdnValue, TruncatedEdnError } from './edn-reader.ts'
 import { HistoryError, type HistoryLine, type ParsedHistory, truncateForErrorMessage } from './history.ts'
 
@@ -115,7 +115,7 @@ function withKey(event: Event): Event {
 }
 
 function buildHistory(events: readonly Event[], initial: string | null, nil: JepsenNilReadMeaning) {
-  const matcher = new CallResponseMatcher('process')
+  const matcher = new CallAnswerMatcher('process')
   const calls = events.filter(({ type }) => type === 'invoke')
   const isKeyed = calls.some(({ key }) => key !== null)
   let nilReads = 0
@@ -181,10 +181,7 @@ function parseInput({ line, f, key, value }: Event): KvInput | RegisterInput {
  * Converts a Jepsen event into an answer. An operation marked as failed is treated as if it had never
  * happened. That includes a failed compare-and-set, which does not prove that the register had another value.
  */
-function parseAnswer(
-  { line, type, f, key, value }: Event,
-  input: KvInput | RegisterInput,
-): OperationCompletion {
+function parseAnswer({ line, type, f, key, value }: Event, input: KvInput | RegisterInput): OperationAnswer {
   if (FUNCTIONS.get(f) !== FUNCTIONS.get(input.f))
     throw new HistoryError(
       { line, field: 'f' },
@@ -195,7 +192,7 @@ function parseAnswer(
       { line, field: 'key' },
       `${truncateForErrorMessage(key)}, but the process called ${truncateForErrorMessage(input.key)}`,
     )
-  const ok = (output: KvOutput | RegisterOutput): OperationCompletion => ({ type: 'ok', output })
+  const ok = (output: KvOutput | RegisterOutput): OperationAnswer => ({ type: 'ok', output })
   switch (type) {
     case 'ok': {
       if (input.f === 'cas') return ok({ matched: true })

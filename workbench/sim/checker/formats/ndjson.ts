@@ -18,7 +18,7 @@ import {
   znodeInputSchema,
 } from '../operation-schemas.ts'
 import type { CheckerModelName, KvInput } from '../operations.ts'
-import { CallResponseMatcher } from './call-response-matcher.ts'
+import { CallAnswerMatcher } from './call-answer-matcher.ts'
 import { HistoryError, type HistoryLine, type ParsedHistory, truncateForErrorMessage } from './history.ts'
 
 export const CHECKER_MODEL_NAMES: readonly CheckerModelName[] = [
@@ -31,10 +31,10 @@ export const CHECKER_MODEL_NAMES: readonly CheckerModelName[] = [
 export const isNdjson = (line: string): boolean => /^\s*\{\s*("|\})/.test(line)
 
 const SCHEMAS_BY_MODEL = {
-  register: { input: registerInputSchema, answers: REGISTER_OUTPUT_SCHEMAS },
-  'key-value': { input: kvInputSchema, answers: KV_OUTPUT_SCHEMAS },
-  transactions: { input: kvInputSchema, answers: KV_OUTPUT_SCHEMAS },
-  znodes: { input: znodeInputSchema, answers: ZNODE_OUTPUT_SCHEMAS },
+  register: { input: registerInputSchema, outputs: REGISTER_OUTPUT_SCHEMAS },
+  'key-value': { input: kvInputSchema, outputs: KV_OUTPUT_SCHEMAS },
+  transactions: { input: kvInputSchema, outputs: KV_OUTPUT_SCHEMAS },
+  znodes: { input: znodeInputSchema, outputs: ZNODE_OUTPUT_SCHEMAS },
 } as const
 
 const headerSchema = v.object({
@@ -44,12 +44,12 @@ const headerSchema = v.object({
   initial: v.exactOptional(v.nullable(stringSchema)),
   about: v.exactOptional(recordSchema(stringOrNumberSchema)),
 })
-const common = { op: countSchema, time: finiteNumberSchema }
+const commonFields = { op: countSchema, time: finiteNumberSchema }
 const eventSchema = v.variant('type', [
-  v.object({ type: v.literal('invoke'), ...common, process: stringSchema, input: v.unknown() }),
-  v.object({ type: v.literal('ok'), ...common, output: v.unknown() }),
-  v.object({ type: v.literal('fail'), ...common }),
-  v.object({ type: v.literal('info'), ...common }),
+  v.object({ type: v.literal('invoke'), ...commonFields, process: stringSchema, input: v.unknown() }),
+  v.object({ type: v.literal('ok'), ...commonFields, output: v.unknown() }),
+  v.object({ type: v.literal('fail'), ...commonFields }),
+  v.object({ type: v.literal('info'), ...commonFields }),
 ])
 
 /** Reads our own format: a header, then one JSON object for each call and each answer. */
@@ -57,7 +57,7 @@ export function parseNdjsonHistory(lines: readonly HistoryLine[]): ParsedHistory
   const [first, ...rest] = lines
   if (first === undefined) throw new HistoryError({ line: 1 }, 'nothing is there')
   const header = withLineNumber(first, () => validateFields(headerSchema, parseJsonLine(first)))
-  const matcher = new CallResponseMatcher('op')
+  const matcher = new CallAnswerMatcher('op')
   let isTruncated = false
   for (const line of rest) {
     let json: unknown
@@ -90,9 +90,9 @@ function parseJsonLine(line: HistoryLine): unknown {
 }
 
 /** Runs a schema's parser, and adds the line number to its errors. */
-function withLineNumber<Value>(line: HistoryLine, read: () => Value): Value {
+function withLineNumber<Value>(line: HistoryLine, validate: () => Value): Value {
   try {
-    return read()
+    return validate()
   } catch (error) {
     if (!(error instanceof FieldValidationError)) throw error
     const { where, what } = error
@@ -101,17 +101,17 @@ function withLineNumber<Value>(line: HistoryLine, read: () => Value): Value {
 }
 
 function onEvent(
-  matcher: CallResponseMatcher,
+  matcher: CallAnswerMatcher,
   { number }: HistoryLine,
   json: unknown,
   model: CheckerModelName,
 ): void {
-  const read = validateFields(eventSchema, json)
-  const { op, time } = read
-  if (read.type === 'invoke') {
+  const event = validateFields(eventSchema, json)
+  const { op, time } = event
+  if (event.type === 'invoke') {
     const input = validateFields<RegisterInput | KvInput | ZnodeInput>(
       SCHEMAS_BY_MODEL[model].input,
-      read.input,
+      event.input,
       'input',
     )
     if (model === 'key-value' && (input.f === 'multi-get' || input.f === 'txn'))
@@ -119,14 +119,14 @@ function onEvent(
         'input.f',
         `${input.f} joins several keys: the model of such a history is "transactions"`,
       )
-    matcher.invoke(number, op, { id: op, process: read.process, input, call: time })
+    matcher.invoke(number, op, { id: op, process: event.process, input, call: time })
     return
   }
   const input = matcher.invocationOf(number, op).input as KvInput
-  if (read.type !== 'ok') return matcher.answer(number, op, time, { type: read.type })
+  if (event.type !== 'ok') return matcher.answer(number, op, time, { type: event.type })
   const output = validateFields(
-    (SCHEMAS_BY_MODEL[model].answers as typeof KV_OUTPUT_SCHEMAS)[input.f],
-    read.output,
+    (SCHEMAS_BY_MODEL[model].outputs as typeof KV_OUTPUT_SCHEMAS)[input.f],
+    event.output,
     'output',
   )
   checkCount('values', output.values, input.f === 'multi-get' ? input.keys : [])

@@ -15,17 +15,17 @@ export const keyStateFingerprint = ({ value, version, isExact }: ModelKeyState):
   `${version}${isExact ? '=' : '<'}${value === null ? '' : `:${value}`}`
 
 /**
- * Returns the key's state after a read has returned `shown`, or null if a read cannot return that in this
+ * Returns the key's state after a read has returned `observed`, or null if a read cannot return that in this
  * state.
  */
 export function stateAfterRead(
   keyState: ModelKeyState,
-  shown: KvVersionedValue | null,
+  observed: KvVersionedValue | null,
 ): ModelKeyState | null {
-  if (shown === null || keyState.value === null)
-    return shown === null && keyState.value === null ? keyState : null
-  if (shown.value !== keyState.value) return null
-  return shown.version === undefined ? keyState : atVersion(keyState, shown.version)
+  if (observed === null || keyState.value === null)
+    return observed === null && keyState.value === null ? keyState : null
+  if (observed.value !== keyState.value) return null
+  return observed.version === undefined ? keyState : atVersion(keyState, observed.version)
 }
 
 /**

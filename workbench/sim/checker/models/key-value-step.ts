@@ -24,7 +24,7 @@ export function kvOperationKeys(input: KvInput): readonly string[] {
  * operation without an answer (`output` is null) is assumed to succeed. The search covers the other case,
  * that it failed, by leaving the operation out.
  */
-export function applyToKeyValueModel(
+export function stepKeyValueModel(
   keyStates: KeyStates,
   input: KvInput,
   output: KvOutput | null,
@@ -70,8 +70,8 @@ function stepKey(
     }
     case 'cas': {
       if (output?.matched === false) {
-        const shown = output.current === undefined ? keyState : stateAfterRead(keyState, output.current)
-        return shown !== null && canWriteConditionFail(shown, input.expect) ? shown : null
+        const afterRead = output.current === undefined ? keyState : stateAfterRead(keyState, output.current)
+        return afterRead !== null && canWriteConditionFail(afterRead, input.expect) ? afterRead : null
       }
       const matching = stateIfWriteConditionHeld(keyState, input.expect)
       return matching === null ? null : write(matching, input.value, version)
@@ -104,13 +104,13 @@ function stepTransaction(
   // If a key is written several times, the last write wins. All writes get the transaction's version. Even if
   // that version is unknown, it is newer than each key's previous one.
   const writes = new Map(input.writes.map((write) => [write.key, write.value]))
-  const newest = Math.max(0, ...[...writes.keys()].map((key) => keyStates.get(key)?.version ?? 0))
+  const newestVersion = Math.max(0, ...[...writes.keys()].map((key) => keyStates.get(key)?.version ?? 0))
   const version = output?.version
   for (const [key, value] of writes) {
     after = updateKey(after, key, (keyState) => {
       if (!isVersioned) return stateAfterUnversionedWrite(value)
       return stateAfterWrite(
-        version === undefined ? { ...keyState, version: newest } : keyState,
+        version === undefined ? { ...keyState, version: newestVersion } : keyState,
         value,
         version,
       )
@@ -123,11 +123,11 @@ function stepTransaction(
 function applyReads(
   keyStates: KeyStates,
   keys: readonly string[],
-  shown: readonly (KvVersionedValue | null)[],
+  observed: readonly (KvVersionedValue | null)[],
 ): KeyStates | null {
   let after: KeyStates | null = keyStates
   for (const [i, key] of keys.entries()) {
-    const value = shown[i]
+    const value = observed[i]
     if (value === undefined) continue // a transaction that was not applied may omit its reads
     after = updateKey(after, key, (keyState) => stateAfterRead(keyState, value))
     if (after === null) return null

@@ -1,11 +1,12 @@
 import { StringInterner } from '../../interner.ts'
+import { NO_OPERATION } from '../event-list.ts'
 import { extractOperationFacts, toKeyValueOperation } from '../explain/facts.ts'
 import { ILLEGAL_MODEL_TRANSITION, type ModelStateMachine, ModelTransitionCache } from '../machine.ts'
 import type { HistoryOperation, KvInput, KvOutput } from '../operations.ts'
 import { describeKeyState, keyStateFingerprint, type ModelKeyState } from './key-state.ts'
-import { applyToKeyValueModel, kvOperationKeys } from './key-value-step.ts'
+import { kvOperationKeys, stepKeyValueModel } from './key-value-step.ts'
 import type { HistoryPartition, SequentialModel } from './model.ts'
-import { ValuesObservedInHistory } from './observed-values.ts'
+import { ObservedValues } from './observed-values.ts'
 
 type KvOperation = HistoryOperation<KvInput, KvOutput>
 
@@ -33,11 +34,12 @@ function partitionByKeys(operations: readonly KvOperation[]): readonly HistoryPa
   const parents = new Map<string, string>()
   const rootOf = (key: string): string => {
     let root = key
-    for (let up = parents.get(root); up !== undefined && up !== root; up = parents.get(root)) root = up
+    for (let parent = parents.get(root); parent !== undefined && parent !== root; parent = parents.get(root))
+      root = parent
     for (let at = key; at !== root; ) {
-      const up = parents.get(at) ?? root
+      const parent = parents.get(at) ?? root
       parents.set(at, root)
-      at = up
+      at = parent
     }
     return root
   }
@@ -73,11 +75,11 @@ class KeyValueMachine implements ModelStateMachine {
   readonly #keys: readonly string[]
   /** The keys of each operation, as indices into `#keys`. */
   readonly #positions: readonly (readonly number[])[]
-  readonly #reads: readonly boolean[]
-  readonly #after: Int32Array
+  readonly #isReadByOperation: readonly boolean[]
+  readonly #prerequisites: Int32Array
   readonly #isVersioned: boolean
   readonly #hasMultiKeyOperations: boolean
-  readonly #observedValues: ValuesObservedInHistory
+  readonly #observedValues: ObservedValues
   readonly #keyStates = new StringInterner<ModelKeyState>()
   readonly #states = new StringInterner<Int32Array>()
 
@@ -88,9 +90,9 @@ class KeyValueMachine implements ModelStateMachine {
     this.#positions = operations.map(({ input }) =>
       kvOperationKeys(input).map((key) => positions.get(key) ?? 0),
     )
-    this.#reads = operations.map((operation) => extractOperationFacts(operation).isRead)
-    this.#after = versionOrder(operations)
-    this.#observedValues = new ValuesObservedInHistory(operations)
+    this.#isReadByOperation = operations.map((operation) => extractOperationFacts(operation).isRead)
+    this.#prerequisites = versionOrder(operations)
+    this.#observedValues = new ObservedValues(operations)
     this.#hasMultiKeyOperations = this.#positions.some((each) => each.length > 1)
     this.#isVersioned = operations.some(mentionsVersions)
     const isExact = this.#isVersioned && initial === null
@@ -107,10 +109,10 @@ class KeyValueMachine implements ModelStateMachine {
   }
 
   isRead(index: number): boolean {
-    return this.#reads[index] === true
+    return this.#isReadByOperation[index] === true
   }
 
-  mayNotice(next: number, open: number): boolean {
+  mayObserve(next: number, open: number): boolean {
     const positions = this.#positions[open] ?? []
     if (!this.#hasMultiKeyOperations && this.#operations[next]?.input.f === 'put') return false
     if (positions.some((position) => this.#positions[next]?.includes(position))) return true
@@ -120,31 +122,34 @@ class KeyValueMachine implements ModelStateMachine {
     return this.#hasMultiKeyOperations && this.#operations[next]?.output === null
   }
 
-  after(index: number): number {
-    return this.#after[index] ?? -1
+  prerequisiteOf(index: number): number {
+    return this.#prerequisites[index] ?? NO_OPERATION
   }
 
   describe(state: number): string {
     const keyStateIds = this.#states.value(state)
-    const words = this.#keys.map((key, i) => {
+    const descriptions = this.#keys.map((key, i) => {
       const value = describeKeyState(this.#keyStates.value(keyStateIds[i] ?? 0))
       return key === '' ? `value ${value}` : `${key} = ${value}`
     })
-    return words.join(', ')
+    return descriptions.join(', ')
   }
 
   #step(state: number, index: number): number {
     const operation = this.#operations[index]
     const positions = this.#positions[index]
     if (operation === undefined || positions === undefined) return ILLEGAL_MODEL_TRANSITION
-    const now = this.#states.value(state)
+    const current = this.#states.value(state)
     const before = new Map(
-      positions.map((position) => [this.#keys[position] ?? '', this.#keyStates.value(now[position] ?? 0)]),
+      positions.map((position) => [
+        this.#keys[position] ?? '',
+        this.#keyStates.value(current[position] ?? 0),
+      ]),
     )
-    const after = applyToKeyValueModel(before, operation.input, operation.output, this.#isVersioned)
+    const after = stepKeyValueModel(before, operation.input, operation.output, this.#isVersioned)
     if (after === null) return ILLEGAL_MODEL_TRANSITION
     if (after === before) return state
-    const next = now.slice()
+    const next = current.slice()
     for (const position of positions) {
       const key = this.#keys[position] ?? ''
       const keyState = after.get(key)
@@ -180,20 +185,21 @@ function versionOrder(operations: readonly KvOperation[]): Int32Array {
     { operation: number; version: number; isRead: boolean; call: number }[]
   >()
   for (const [i, operation] of operations.entries()) {
-    const { isRead, shows, writes } = extractOperationFacts(operation)
-    const [fact] = isRead ? shows : writes
+    const { isRead, observations, writes } = extractOperationFacts(operation)
+    const [fact] = isRead ? observations : writes
     const hasOneKey = kvOperationKeys(operation.input).length === 1
     if (!hasOneKey || operation.output === null || fact?.version === undefined || fact.version === 0) continue
     const accesses = accessesByKey.get(fact.key) ?? []
     accessesByKey.set(fact.key, accesses)
     accesses.push({ operation: i, version: fact.version, isRead, call: operation.call })
   }
-  const after = new Int32Array(operations.length).fill(-1)
+  const prerequisites = new Int32Array(operations.length).fill(NO_OPERATION)
   for (const accesses of accessesByKey.values()) {
     accesses.sort((a, b) => a.version - b.version || Number(a.isRead) - Number(b.isRead) || a.call - b.call)
-    for (const [i, { operation }] of accesses.entries()) after[operation] = accesses[i - 1]?.operation ?? -1
+    for (const [i, { operation }] of accesses.entries())
+      prerequisites[operation] = accesses[i - 1]?.operation ?? NO_OPERATION
   }
-  return after
+  return prerequisites
 }
 
 function mentionsVersions({ input, output }: KvOperation): boolean {

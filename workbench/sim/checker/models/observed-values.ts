@@ -12,28 +12,29 @@ export const UNOBSERVED_VALUE_PLACEHOLDER = '\uffff'
  * if no answer can tell their values apart. Otherwise ten concurrent appends that are never read would create
  * 10! states.
  */
-export class ValuesObservedInHistory {
+export class ObservedValues {
   /** The values of each key, sorted. So all values that begin with a given prefix are next to each other. */
-  readonly #seen = new Map<string, readonly string[]>()
+  readonly #valuesByKey = new Map<string, readonly string[]>()
 
   constructor(operations: readonly HistoryOperation<KvInput, KvOutput>[]) {
-    const seen = new Map<string, Set<string>>()
+    const observed = new Map<string, Set<string>>()
     const incrementedKeys = new Set<string>()
     for (const operation of operations) {
       const { input } = operation
       // An increment reveals something about the old value without returning it, so this key's values must
       // not be merged.
       if (input.f === 'increment') incrementedKeys.add(input.key)
-      const { shows, misses } = extractOperationFacts(operation)
-      for (const { key, value } of [...shows, ...misses, ...conditionsOf(input)]) {
+      const { observations, ruledOut } = extractOperationFacts(operation)
+      for (const { key, value } of [...observations, ...ruledOut, ...conditionsOf(input)]) {
         if (value === null) continue
-        const values = seen.get(key) ?? new Set()
-        seen.set(key, values.add(value))
+        const values = observed.get(key) ?? new Set()
+        observed.set(key, values.add(value))
       }
     }
     for (const { input } of operations)
-      if ('key' in input && !incrementedKeys.has(input.key)) this.#seen.set(input.key, [])
-    for (const [key, values] of seen) if (!incrementedKeys.has(key)) this.#seen.set(key, [...values].sort())
+      if ('key' in input && !incrementedKeys.has(input.key)) this.#valuesByKey.set(input.key, [])
+    for (const [key, values] of observed)
+      if (!incrementedKeys.has(key)) this.#valuesByKey.set(key, [...values].sort())
   }
 
   /**
@@ -41,16 +42,16 @@ export class ValuesObservedInHistory {
    * `UNOBSERVED_VALUE_PLACEHOLDER`.
    */
   canonicalValue(key: string, value: string): string {
-    const seen = this.#seen.get(key)
-    if (seen === undefined) return value
+    const observed = this.#valuesByKey.get(key)
+    if (observed === undefined) return value
     let low = 0
-    let high = seen.length
+    let high = observed.length
     while (low < high) {
       const middle = (low + high) >>> 1
-      if ((seen[middle] ?? '') < value) low = middle + 1
+      if ((observed[middle] ?? '') < value) low = middle + 1
       else high = middle
     }
-    return seen[low]?.startsWith(value) === true ? value : UNOBSERVED_VALUE_PLACEHOLDER
+    return observed[low]?.startsWith(value) === true ? value : UNOBSERVED_VALUE_PLACEHOLDER
   }
 }
 

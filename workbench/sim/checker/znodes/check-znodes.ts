@@ -43,12 +43,12 @@ export function checkZnodeHistory(
  * possible if an operation counts or lists the root's children.
  */
 function splitBySubtree(operations: readonly ZnodeOperation[]): readonly HistoryPartition[] {
-  const isJoined = operations.some(
+  const usesRootChildren = operations.some(
     ({ input }) =>
       (input.f === 'children' && input.path === '/') ||
       (input.f === 'create' && input.sequential === true && parentZnodePath(input.path) === '/'),
   )
-  if (isJoined || operations.length === 0) return [{ name: 'all', operations }]
+  if (usesRootChildren || operations.length === 0) return [{ name: 'all', operations }]
   const parts = new Map<string, ZnodeOperation[]>()
   for (const operation of operations) {
     const { input } = operation
@@ -71,18 +71,18 @@ function checkTree(
   const indexedHistory = indexHistory(inZxidOrder(operations, bounds))
   const ordered = indexedHistory.operations as readonly ZnodeOperation[]
   const machine = new ZnodeTreeStateMachine(ordered)
-  const found = searchLinearization(indexedHistory, machine, budget, name)
+  const result = searchLinearization(indexedHistory, machine, budget, name)
   const explanation =
-    found.outcome === 'not-linearizable' ? explain(operations, ordered, machine, found) : null
+    result.outcome === 'not-linearizable' ? explain(operations, ordered, machine, result) : null
   return {
     name,
-    conclusion: found.outcome,
-    reason: found.limit ?? explanation?.reason ?? null,
+    conclusion: result.outcome,
+    reason: result.limit ?? explanation?.reason ?? null,
     operations,
-    longestPrefix: found.path.map((index) => ordered[index]?.id ?? -1),
-    stateAfter: machine.describe(found.stateAfter),
+    longestPrefix: result.path.map((index) => ordered[index]?.id ?? -1),
+    stateAfter: machine.describe(result.stateAfter),
     smallest: explanation?.operations ?? null,
-    configurationsVisited: found.configurations,
+    configurationsVisited: result.configurations,
   }
 }
 
@@ -103,7 +103,8 @@ function inZxidOrder(
         Number(isSuccessfulWrite(b)) - Number(isSuccessfulWrite(a)) ||
         a.call - b.call,
     )
-  const moments = answered.map((operation, i) => ({ ...operation, call: 2 * i, return: 2 * i + 1 }))
+  // The i-th answered operation lasts from 2i to 2i + 1. An open write is called in the gap before one.
+  const sequential = answered.map((operation, i) => ({ ...operation, call: 2 * i, return: 2 * i + 1 }))
   const open = operations
     .filter((operation) => operation.output === null && isZnodeWrite(operation))
     .map((operation) => {
@@ -111,7 +112,7 @@ function inZxidOrder(
       const first = bound === undefined ? 0 : countUpTo(answered, operationZxid(bound))
       return { ...operation, call: 2 * first - 0.5, return: Number.POSITIVE_INFINITY }
     })
-  return [...moments, ...open]
+  return [...sequential, ...open]
 }
 
 /** Number of operations with this zxid or a smaller one. */
@@ -135,18 +136,21 @@ function explain(
   operations: readonly ZnodeOperation[],
   ordered: readonly ZnodeOperation[],
   machine: ZnodeTreeStateMachine,
-  found: LinearizationSearchResult,
+  result: LinearizationSearchResult,
 ): ZxidOrderViolation {
-  const taken = new Set(found.path)
-  const stuck = ordered.find((_, index) => !taken.has(index))
-  const original = operations.find(({ id }) => id === stuck?.id)
-  if (stuck === undefined || original === undefined) return { reason: 'no order explains them', operations }
-  const { errors, answer } = machine.outcome(found.stateAfter, stuck)
+  const taken = new Set(result.path)
+  const unexplained = ordered.find((_, index) => !taken.has(index))
+  const original = operations.find(({ id }) => id === unexplained?.id)
+  if (unexplained === undefined || original === undefined)
+    return { reason: 'no order explains them', operations }
+  const { errors, answer } = machine.outcome(result.stateAfter, unexplained)
   const expected = errors.length > 0 ? errors.join(' or ') : describeAnswer(answer)
-  const reported = stuck.output?.error ?? describeAnswer(stuck.output ?? {})
-  const related = operations.filter((operation) => operation === original || mayAffect(operation, stuck))
+  const reported = unexplained.output?.error ?? describeAnswer(unexplained.output ?? {})
+  const related = operations.filter(
+    (operation) => operation === original || mayAffect(operation, unexplained),
+  )
   return {
-    reason: `${describeZnodeOperation(original)} was answered ${reported} at zxid ${operationZxid(stuck)}, where the tree says ${expected}`,
+    reason: `${describeZnodeOperation(original)} was answered ${reported} at zxid ${operationZxid(unexplained)}, where the tree says ${expected}`,
     operations: related,
   }
 }
@@ -158,18 +162,18 @@ function describeAnswer(answer: object): string {
 }
 
 /**
- * Whether the answer of `to` may depend on the write `operation`. The write must not come after `to`, and
- * must concern the same znode, its parent or a child.
+ * Whether the answer of `affected` may depend on the write `operation`. The write must not come after
+ * `affected`, and must concern the same znode, its parent or a child.
  */
-function mayAffect(operation: ZnodeOperation, to: ZnodeOperation): boolean {
-  if (!isZnodeWrite(operation) || !('path' in operation.input) || !('path' in to.input)) return false
+function mayAffect(operation: ZnodeOperation, affected: ZnodeOperation): boolean {
+  if (!isZnodeWrite(operation) || !('path' in operation.input) || !('path' in affected.input)) return false
   if (
     operation.output !== null &&
-    (operation.output.error !== null || operationZxid(operation) > operationZxid(to))
+    (operation.output.error !== null || operationZxid(operation) > operationZxid(affected))
   )
     return false
   const path = operation.output?.path ?? operation.input.path
-  const other = to.input.path
+  const other = affected.input.path
   return path === other || parentZnodePath(path) === other || path === parentZnodePath(other)
 }
 

@@ -42,15 +42,16 @@ export function computeZxidLowerBounds(operations: readonly ZnodeOperation[]): Z
   const calls = [...operations].sort(byCall)
   const returns = operations.filter(isOperationCompleted).sort((a, b) => a.return - b.return)
   const bounds = new Map<number, ZnodeOperation>()
-  let seen: ZnodeOperation | null = null
+  let newestAnswered: ZnodeOperation | null = null
   let next = 0
   for (const operation of calls) {
     for (; next < returns.length; next++) {
       const answered = returns[next]
       if (answered === undefined || answered.return >= operation.call) break
-      if (seen === null || operationZxid(answered) > operationZxid(seen)) seen = answered
+      if (newestAnswered === null || operationZxid(answered) > operationZxid(newestAnswered))
+        newestAnswered = answered
     }
-    if (seen !== null) bounds.set(operation.id, seen)
+    if (newestAnswered !== null) bounds.set(operation.id, newestAnswered)
   }
   return bounds
 }

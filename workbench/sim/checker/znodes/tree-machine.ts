@@ -1,4 +1,5 @@
 import { StringInterner } from '../../interner.ts'
+import { NO_OPERATION } from '../event-list.ts'
 import { ILLEGAL_MODEL_TRANSITION, type ModelStateMachine, ModelTransitionCache } from '../machine.ts'
 import type { HistoryOperation, ZnodeInput, ZnodeOutput } from '../operations.ts'
 import {
@@ -6,7 +7,7 @@ import {
   INITIAL_MODEL_ZNODE_TREE,
   type ModelZnodeOutcome,
   type ModelZnodeTree,
-  modelOutcomeMatchesResponse,
+  modelOutcomeMatchesAnswer,
 } from './tree.ts'
 
 export type ZnodeOperation = HistoryOperation<ZnodeInput, ZnodeOutput>
@@ -34,7 +35,7 @@ export class ZnodeTreeStateMachine implements ModelStateMachine {
 
   constructor(operations: readonly ZnodeOperation[]) {
     this.#operations = operations
-    this.start = this.#idOf({ tree: this.#treeId(INITIAL_MODEL_ZNODE_TREE), zxid: 0 })
+    this.start = this.#stateId({ tree: this.#treeId(INITIAL_MODEL_ZNODE_TREE), zxid: 0 })
     const cache = new ModelTransitionCache(operations.length, (state, operation) =>
       this.#step(state, operation),
     )
@@ -57,12 +58,12 @@ export class ZnodeTreeStateMachine implements ModelStateMachine {
    * Trying it only just before an operation that observes it would not be enough: the write needs an unused
    * zxid, and there may be none at that position.
    */
-  mayNotice(): boolean {
+  mayObserve(): boolean {
     return true
   }
 
-  after(): number {
-    return -1
+  prerequisiteOf(): number {
+    return NO_OPERATION
   }
 
   describe(state: number): string {
@@ -70,10 +71,10 @@ export class ZnodeTreeStateMachine implements ModelStateMachine {
     const nodes = [...this.#trees.value(tree)].filter(
       ([path]) => path !== '/' && !path.startsWith('/zookeeper'),
     )
-    const words = nodes.map(
+    const descriptions = nodes.map(
       ([path, { data, dataVersion }]) => `${path} = ${JSON.stringify(data)} (version ${dataVersion})`,
     )
-    return `at zxid ${zxid}: ${words.length === 0 ? 'an empty tree' : words.sort().join(', ')}`
+    return `at zxid ${zxid}: ${descriptions.length === 0 ? 'an empty tree' : descriptions.sort().join(', ')}`
   }
 
   /** Returns what the operation would do to the tree in this state, and what it would answer. */
@@ -90,16 +91,16 @@ export class ZnodeTreeStateMachine implements ModelStateMachine {
     const outcome = applyToZnodeModel(tree, input)
     if (output === null) {
       if (outcome.tree === tree) return ILLEGAL_MODEL_TRANSITION
-      return this.#idOf({ tree: this.#treeId(outcome.tree), zxid: state.zxid + 1 })
+      return this.#stateId({ tree: this.#treeId(outcome.tree), zxid: state.zxid + 1 })
     }
-    if (!modelOutcomeMatchesResponse(outcome, output)) return ILLEGAL_MODEL_TRANSITION
+    if (!modelOutcomeMatchesAnswer(outcome, output)) return ILLEGAL_MODEL_TRANSITION
     const isWrite = output.error === null && outcome.tree !== tree
     if (isWrite ? output.zxid <= state.zxid : output.zxid < state.zxid) return ILLEGAL_MODEL_TRANSITION
     if (!isWrite && output.zxid === state.zxid) return id
-    return this.#idOf({ tree: isWrite ? this.#treeId(outcome.tree) : state.tree, zxid: output.zxid })
+    return this.#stateId({ tree: isWrite ? this.#treeId(outcome.tree) : state.tree, zxid: output.zxid })
   }
 
-  #idOf(state: State): number {
+  #stateId(state: State): number {
     return this.#states.id(`${state.tree} ${state.zxid}`, state)
   }
 

@@ -61,7 +61,7 @@ export function applyToZnodeModel(tree: ModelZnodeTree, input: ZnodeInput): Mode
 }
 
 /** Whether the model's outcome matches the answer that the client received. */
-export function modelOutcomeMatchesResponse(outcome: ModelZnodeOutcome, reported: ZnodeOutput): boolean {
+export function modelOutcomeMatchesAnswer(outcome: ModelZnodeOutcome, reported: ZnodeOutput): boolean {
   if (reported.error !== null)
     return !PREDICTED_ERRORS.includes(reported.error) || outcome.errors.includes(reported.error)
   if (outcome.errors.length > 0) return false

@@ -27,7 +27,7 @@ class Replica implements StudentReplica {
   readonly #entries: Entry[] = []
   readonly #store = new Map<string, string>()
   #members: readonly string[] = []
-  #kept: Entry | null = null
+  #heldBack: Entry | null = null
 
   constructor(self: string, out: Out, mutant: Mutant) {
     this.#self = self
@@ -40,7 +40,7 @@ class Replica implements StudentReplica {
   }
 
   onPut(request: number, key: string, value: string): void {
-    this.#take({ request, key, value })
+    this.#append({ request, key, value })
     if (this.#mutant === 'head-answers') this.#out.reply(request, null)
   }
 
@@ -49,14 +49,14 @@ class Replica implements StudentReplica {
   }
 
   onMessage(_from: string, message: unknown): void {
-    this.#take(message as Entry)
+    this.#append(message as Entry)
   }
 
   log(): readonly number[] {
     return this.#entries.map(({ request }) => request)
   }
 
-  #take(entry: Entry): void {
+  #append(entry: Entry): void {
     this.#entries.push(entry)
     const successor = this.#members[this.#members.indexOf(this.#self) + 1]
     if (this.#mutant !== 'tail-stores-nothing' || successor !== undefined)
@@ -67,12 +67,12 @@ class Replica implements StudentReplica {
 
   #forward(successor: string, entry: Entry): void {
     if (this.#mutant === 'middle-keeps' && this.#self !== this.#members[0]) return
-    if (this.#mutant === 'overtaking' && this.#kept === null && this.#entries.length === 1) {
-      this.#kept = entry
+    if (this.#mutant === 'overtaking' && this.#heldBack === null && this.#entries.length === 1) {
+      this.#heldBack = entry
       return
     }
     this.#out.send(successor, entry)
-    if (this.#kept !== null) this.#out.send(successor, this.#kept)
-    this.#kept = null
+    if (this.#heldBack !== null) this.#out.send(successor, this.#heldBack)
+    this.#heldBack = null
   }
 }

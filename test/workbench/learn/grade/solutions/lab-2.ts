@@ -51,7 +51,7 @@ class Replica implements StudentReplica {
   }
 
   onPut(request: number, key: string, value: string): void {
-    this.#take({ seq: this.#entries.length + 1, request, key, value })
+    this.#append({ seq: this.#entries.length + 1, request, key, value })
   }
 
   onGet(request: number, key: string): void {
@@ -69,9 +69,9 @@ class Replica implements StudentReplica {
     const message = sent as Message
     switch (message.type) {
       case 'append':
-        return this.#take(message.entry)
+        return this.#append(message.entry)
       case 'ack':
-        return this.#committed(message.seq)
+        return this.#commitUpTo(message.seq)
       case 'version-query':
         return this.#send(from, { ...message, type: 'version-reply', commit: this.#commit })
       case 'version-reply': {
@@ -90,14 +90,14 @@ class Replica implements StudentReplica {
     return this.#members.at(-1) === this.#self
   }
 
-  #take(entry: Entry): void {
+  #append(entry: Entry): void {
     this.#entries.push(entry)
     if (!this.#isTail) return this.#send(this.#neighbour(1), { type: 'append', entry })
     this.#out.reply(entry.request, null)
-    this.#committed(entry.seq)
+    this.#commitUpTo(entry.seq)
   }
 
-  #committed(seq: number): void {
+  #commitUpTo(seq: number): void {
     this.#commit = seq
     if (this.#mutant !== 'no-ack') this.#send(this.#neighbour(-1), { type: 'ack', seq })
   }

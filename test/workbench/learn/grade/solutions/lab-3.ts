@@ -47,9 +47,9 @@ class Replica implements StudentReplica {
    */
   #ready = false
   /** Messages from members that learned of a new epoch before this replica did. */
-  #early: { readonly from: string; readonly message: Message }[] = []
+  #earlyMessages: { readonly from: string; readonly message: Message }[] = []
   /** The head's pending puts, each with the log length that must be acknowledged before the reply. */
-  #waiting: { readonly length: number; readonly request: number }[] = []
+  #pendingPuts: { readonly length: number; readonly request: number }[] = []
 
   constructor(self: string, out: Out, mutant: Mutant) {
     this.#self = self
@@ -62,15 +62,15 @@ class Replica implements StudentReplica {
     this.#ready = false
     const servesAtOnce = this.#mutant === 'serves-before-handoff' && this.#isTail
     if (config.members[0] === this.#self || servesAtOnce) this.#becomeReady()
-    const early = this.#early
-    this.#early = []
+    const early = this.#earlyMessages
+    this.#earlyMessages = []
     for (const { from, message } of early) this.onMessage(from, message)
   }
 
   onPut(request: number, key: string, value: string): void {
     if (this.#config.members[0] !== this.#self) return this.#out.refuse(request)
-    this.#waiting.push({ length: this.#entries.length + 1, request })
-    this.#take({ request, key, value })
+    this.#pendingPuts.push({ length: this.#entries.length + 1, request })
+    this.#append({ request, key, value })
   }
 
   onGet(request: number, key: string): void {
@@ -80,13 +80,13 @@ class Replica implements StudentReplica {
 
   onMessage(from: string, sent: unknown): void {
     const message = sent as Message
-    if (message.epoch > this.#config.epoch) return void this.#early.push({ from, message })
+    if (message.epoch > this.#config.epoch) return void this.#earlyMessages.push({ from, message })
     if (message.epoch < this.#config.epoch && this.#mutant !== 'no-fence') return
     switch (message.type) {
       case 'append':
-        return this.#take(message.entry)
+        return this.#append(message.entry)
       case 'ack':
-        return this.#acked(message.length)
+        return this.#acknowledge(message.length)
       case 'sync':
         if (this.#mutant !== 'no-resend' || this.#entries.length === 0) this.#entries = [...message.entries]
         return this.#becomeReady()
@@ -102,7 +102,7 @@ class Replica implements StudentReplica {
   }
 
   /** The next server in the chain: the successor, or the joiner if this replica is the tail. */
-  get #below(): string | undefined {
+  get #downstream(): string | undefined {
     const { members, joining } = this.#config
     const at = members.indexOf(this.#self)
     return at < 0 ? undefined : (members[at + 1] ?? joining ?? undefined)
@@ -111,22 +111,22 @@ class Replica implements StudentReplica {
   #becomeReady(): void {
     this.#ready = true
     const { epoch, joining } = this.#config
-    this.#send(this.#below, { epoch, type: 'sync', entries: this.#entries })
+    this.#send(this.#downstream, { epoch, type: 'sync', entries: this.#entries })
     if (joining === this.#self && this.#mutant !== 'never-caught-up') this.#out.caughtUp(epoch)
     // The new tail has every entry that the dead tail may have acknowledged.
-    if (this.#isTail && this.#mutant !== 'new-tail-silent') this.#acked(this.#entries.length)
+    if (this.#isTail && this.#mutant !== 'new-tail-silent') this.#acknowledge(this.#entries.length)
   }
 
-  #take(entry: Entry): void {
+  #append(entry: Entry): void {
     this.#entries.push(entry)
-    this.#send(this.#below, { epoch: this.#config.epoch, type: 'append', entry })
-    if (this.#isTail) this.#acked(this.#entries.length)
+    this.#send(this.#downstream, { epoch: this.#config.epoch, type: 'append', entry })
+    if (this.#isTail) this.#acknowledge(this.#entries.length)
   }
 
-  #acked(length: number): void {
-    for (const { request } of this.#waiting.filter((put) => put.length <= length))
+  #acknowledge(length: number): void {
+    for (const { request } of this.#pendingPuts.filter((put) => put.length <= length))
       this.#out.reply(request, null)
-    this.#waiting = this.#waiting.filter((put) => put.length > length)
+    this.#pendingPuts = this.#pendingPuts.filter((put) => put.length > length)
     const { members, epoch } = this.#config
     this.#send(members[members.indexOf(this.#self) - 1], { epoch, type: 'ack', length })
   }

@@ -13,11 +13,14 @@ export const solution = (mutant: Mutant): StudentLogBackup => ({
       const kept = mutant === 'adds-on-refusal' ? [...log, ...entries] : log
       return { log: kept, reply: { success: false, conflict: { xTerm, xIndex, xLen: log.length } } }
     }
-    const differs = entries.findIndex(({ term }, i) => log[prevIndex + i]?.term !== term)
+    const firstConflict = entries.findIndex(({ term }, i) => log[prevIndex + i]?.term !== term)
     const merged =
-      differs < 0 && mutant !== 'truncates'
+      firstConflict < 0 && mutant !== 'truncates'
         ? log
-        : [...log.slice(0, prevIndex + Math.max(0, differs)), ...entries.slice(Math.max(0, differs))]
+        : [
+            ...log.slice(0, prevIndex + Math.max(0, firstConflict)),
+            ...entries.slice(Math.max(0, firstConflict)),
+          ]
     const match = mutant === 'match-too-far' ? merged.length : prevIndex + entries.length
     return { log: merged, reply: { success: true, match } }
   },

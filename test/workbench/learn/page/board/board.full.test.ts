@@ -7,7 +7,7 @@ import {
   TIMER_AND_DISK_HANDLER_CAPTIONS,
 } from '../../../../../workbench/learn/page/board/captions.ts'
 import { remainingLeaseFraction } from '../../../../../workbench/learn/page/board/view.ts'
-import { missed, runScenario } from './run-scenario.ts'
+import { runScenario, unmetExpectations } from './run-scenario.ts'
 
 const put = (key: string, value: string, client = 'client-1'): VisitorAction => ({
   type: 'client',
@@ -101,14 +101,14 @@ describe('a run', () => {
     expect(failures).toEqual([])
 
     // A scenario that expects a violation must report that this run has none.
-    const seen = { verdict: board.verdict, hash: board.hash }
+    const observed = { verdict: board.verdict, hash: board.hash }
     const expected = { conclusion: null, violations: ['ReadUnderLease'], hash: null }
-    expect(missed(expected, seen)).toEqual(['broken promises: none, not ReadUnderLease'])
+    expect(unmetExpectations(expected, observed)).toEqual(['violated invariants: none, not ReadUnderLease'])
   })
 
   test('repeats the same events after a rewind', async () => {
     const board = await runCrashAndRestart()
-    const { spanMs, marks } = board.history
+    const { spanMs, marks } = board.timeline
     expect(marks.map(({ kind }) => kind)).toEqual(
       expect.arrayContaining(['action', 'crash', 'reconfiguration']),
     )
@@ -127,7 +127,7 @@ describe('a run', () => {
       untilMs: board.view.atMs,
     })
     expect(untouched.hash).toBe(board.hash)
-    expect(board.history.spanMs).toBeLessThan(spanMs)
+    expect(board.timeline.spanMs).toBeLessThan(spanMs)
 
     board.seek(0)
     expect(board.view.servers[1]?.state).toBe('up')

@@ -289,10 +289,10 @@ async function findFailingRun(
   throw new Error(`${failure} is not seen with any seed up to ${SEED_COUNT}`, { cause: lastError })
 }
 
-function expectWrongReadIsExplained({ verdict, history }: Board): void {
+function expectWrongReadIsExplained({ verdict, timeline }: Board): void {
   expect(verdict.culprits.length).toBeGreaterThan(1)
   expect(verdict.reason).toMatch(/^get x \(client-2, \d+ to \d+ ms\) found/)
-  expect(history.marks.map(({ kind }) => kind)).toContain('not-linearizable')
+  expect(timeline.marks.map(({ kind }) => kind)).toContain('not-linearizable')
 }
 
 describe('a rule that is left out', () => {

@@ -34,8 +34,8 @@ export function parseScenario(text: string): Scenario | ValidationFailure {
   const parser = new Parser()
   for (const [i, line] of lines.entries()) {
     if (line === '' || line.startsWith('#')) continue
-    const wrong = parser.line(line)
-    if (wrong !== null) return { error: `Line ${i + 1} of this scenario: ${wrong}.` }
+    const error = parser.line(line)
+    if (error !== null) return { error: `Line ${i + 1} of this scenario: ${error}.` }
   }
   const recording = parseRunRecording(parser.options, parser.actions, parser.untilMs)
   if (isValidationFailure(recording)) return recording
@@ -50,37 +50,37 @@ class Parser {
   conclusion: Expected['conclusion'] = null
   violations: readonly string[] | null = null
   hash: string | null = null
-  #titled = false
+  #hasSeenHeader = false
 
   /** Parses one line of a scenario. @returns an error message, or null if the line is valid. */
   line(line: string): string | null {
-    if (!this.#titled) {
-      this.#titled = true
+    if (!this.#hasSeenHeader) {
+      this.#hasSeenHeader = true
       return line === SCENARIO_TEXT_HEADER ? null : `a scenario begins with “${SCENARIO_TEXT_HEADER}”`
     }
-    const [word = '', ...rest] = line.split(/\s+/)
-    if (word === 'option') return this.#option(rest)
-    if (word === 'at') return this.#action(line)
-    if (word === 'until') {
+    const [keyword = '', ...rest] = line.split(/\s+/)
+    if (keyword === 'option') return this.#option(rest)
+    if (keyword === 'at') return this.#action(line)
+    if (keyword === 'until') {
       this.untilMs = Number(rest[0])
       return null
     }
-    return word === 'expect' ? this.#expect(rest) : 'it begins with option, at, until or expect'
+    return keyword === 'expect' ? this.#expect(rest) : 'it begins with option, at, until or expect'
   }
 
   #option([name = '', ...rest]: readonly string[]): string | null {
-    const value = parsed(rest.join(' '))
+    const value = tryParseJson(rest.join(' '))
     if (value === undefined) return `${name}: its value is not JSON`
     this.options[name] = value
     return null
   }
 
   #action(line: string): string | null {
-    const found = /^at\s+([0-9.]+)(?:\s+after\s+([0-9]+))?\s+(\{.*\})$/.exec(line)
-    const action = found === null ? undefined : parsed(found[3] ?? '')
-    if (found === null || action === undefined) return 'an action is “at 1200 {"type":"crash","node":"n1"}”'
-    const atMs = Number(found[1])
-    this.actions.push(found[2] === undefined ? { atMs, action } : { atMs, after: Number(found[2]), action })
+    const match = /^at\s+([0-9.]+)(?:\s+after\s+([0-9]+))?\s+(\{.*\})$/.exec(line)
+    const action = match === null ? undefined : tryParseJson(match[3] ?? '')
+    if (match === null || action === undefined) return 'an action is “at 1200 {"type":"crash","node":"n1"}”'
+    const atMs = Number(match[1])
+    this.actions.push(match[2] === undefined ? { atMs, action } : { atMs, after: Number(match[2]), action })
     return null
   }
 
@@ -98,7 +98,7 @@ class Parser {
   }
 }
 
-function parsed(json: string): unknown {
+function tryParseJson(json: string): unknown {
   try {
     return JSON.parse(json)
   } catch {
@@ -107,23 +107,25 @@ function parsed(json: string): unknown {
 }
 
 /** Describes each expectation that was not met. The result is empty if all were met. */
-export function missed(
+export function unmetExpectations(
   expected: Expected,
-  seen: { readonly verdict: SimulationCheckerVerdict; readonly hash: string },
+  observed: { readonly verdict: SimulationCheckerVerdict; readonly hash: string },
 ): string[] {
-  const wrong: string[] = []
+  const failures: string[] = []
   const { conclusion, violations, hash } = expected
-  if (conclusion !== null && conclusion !== seen.verdict.conclusion)
-    wrong.push(`the history is ${seen.verdict.conclusion}, not ${conclusion}`)
-  const broken = violatedInvariantNames(seen.verdict)
-  if (violations !== null && violations.join(' ') !== broken.join(' '))
-    wrong.push(`broken promises: ${broken.join(' ') || 'none'}, not ${violations.join(' ') || 'none'}`)
-  if (hash !== null && hash !== seen.hash) wrong.push(`the trace is ${seen.hash}, not ${hash}`)
-  return wrong
+  if (conclusion !== null && conclusion !== observed.verdict.conclusion)
+    failures.push(`the history is ${observed.verdict.conclusion}, not ${conclusion}`)
+  const violated = violatedInvariantNames(observed.verdict)
+  if (violations !== null && violations.join(' ') !== violated.join(' '))
+    failures.push(
+      `violated invariants: ${violated.join(' ') || 'none'}, not ${violations.join(' ') || 'none'}`,
+    )
+  if (hash !== null && hash !== observed.hash) failures.push(`the trace is ${observed.hash}, not ${hash}`)
+  return failures
 }
 
 interface ScenarioResult {
-  /** The simulated cluster (board) after the run, or null if the text is not a valid scenario. */
+  /** The board after the run, or null if the text is not a valid scenario. */
   readonly board: Board | null
   /** The expectations that were not met, or why the text is not a valid scenario. Empty on success. */
   readonly failures: readonly string[]
@@ -140,5 +142,5 @@ export async function runScenario(text: string): Promise<ScenarioResult> {
   if (isValidationFailure(scenario)) return { board: null, failures: [scenario.error] }
   const { options, actions, untilMs, expected } = scenario
   const board = await Board.open(options, actions, { untilMs })
-  return { board, failures: missed(expected, { verdict: board.verdict, hash: board.hash }) }
+  return { board, failures: unmetExpectations(expected, { verdict: board.verdict, hash: board.hash }) }
 }

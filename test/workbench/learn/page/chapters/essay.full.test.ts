@@ -2,37 +2,37 @@
 import { expect, test } from 'vitest'
 import { recordGuidedRun } from '../../../../../workbench/learn/page/board/guided-run.ts'
 import {
-  CRAQ_VERSUS_RAFT_RACE_CHOICES,
+  CRAQ_VERSUS_RAFT_LOADS,
   ESSAY_RACE_TIME_RANGE_MS,
-  type EssayRaceChoice,
-  TAIL_BOTTLENECK_RACE_CHOICES,
-} from '../../../../../workbench/learn/page/essay/races.ts'
-import * as runs from '../../../../../workbench/learn/page/essay/runs.ts'
-import { SimulatedLane } from '../../../../../workbench/learn/page/race/lane.ts'
+  type EssayLoad,
+  TAIL_BOTTLENECK_LOADS,
+} from '../../../../../workbench/learn/page/essay/loads.ts'
+import * as essay from '../../../../../workbench/learn/page/essay/scenarios.ts'
 import {
   laneStatisticsAtTime,
   replicaBusyFractionsAtTime,
 } from '../../../../../workbench/learn/page/race/record.ts'
+import { SimulatedLane } from '../../../../../workbench/learn/page/race/simulated-lane.ts'
 import { lateSentences } from './late-sentences.ts'
 
-const ESSAY_SCENARIOS = Object.values(runs)
+const ESSAY_SCENARIOS = Object.values(essay)
   .flat()
-  .filter((one): one is runs.EssayScenario => typeof one === 'object' && 'stops' in one)
+  .filter((exported): exported is essay.EssayScenario => typeof exported === 'object' && 'stops' in exported)
 
 test.each(ESSAY_SCENARIOS)('$title: every sentence is true at its stop', async (scenario) => {
   const { board, stops } = await recordGuidedRun(scenario)
   // A stop is a pause with a sentence. The sentence is late if its condition already held at the stop before.
   expect(lateSentences(stops)).toEqual([])
-  for (const { say, atMs, claims } of stops) {
+  for (const { sentence, atMs, claims } of stops) {
     board.seek(atMs)
     for (const [i, claim] of claims.entries())
-      expect(claim(board.view, board.verdict), `${say} (${i})`).toBe(true)
-    expect(board.verdict.conclusion === 'not-linearizable', say).toBe(say.startsWith('Wrong:'))
+      expect(claim(board.view, board.verdict), `${sentence} (${i})`).toBe(true)
+    expect(board.verdict.conclusion === 'not-linearizable', sentence).toBe(sentence.startsWith('Wrong:'))
   }
 })
 
 /** Returns the median time and the busy shares of each protocol, at the moment of the verdict. */
-async function resultsOf(load: EssayRaceChoice | undefined) {
+async function resultsOf(load: EssayLoad | undefined) {
   if (load === undefined) throw new Error('the essay has no such load')
   const results = []
   for (const protocol of load.conditions.protocols) {
@@ -52,7 +52,7 @@ async function resultsOf(load: EssayRaceChoice | undefined) {
 }
 
 test('the tail keeps up with 100 reads a second but not with 500, and the others answer none', async () => {
-  const [lightLoad, heavyLoad] = TAIL_BOTTLENECK_RACE_CHOICES
+  const [lightLoad, heavyLoad] = TAIL_BOTTLENECK_LOADS
   const [underLightLoad] = await resultsOf(lightLoad)
   const [underHeavyLoad] = await resultsOf(heavyLoad)
   expect(underLightLoad?.medianMs).toBeLessThan(30)
@@ -61,9 +61,9 @@ test('the tail keeps up with 100 reads a second but not with 500, and the others
 })
 
 test.each([
-  { load: CRAQ_VERSUS_RAFT_RACE_CHOICES[0], winner: 'CRAQ', times: 3 },
-  { load: CRAQ_VERSUS_RAFT_RACE_CHOICES[1], winner: 'Raft', times: 1.05 },
-  { load: CRAQ_VERSUS_RAFT_RACE_CHOICES[2], winner: 'Raft', times: 2 },
+  { load: CRAQ_VERSUS_RAFT_LOADS[0], winner: 'CRAQ', times: 3 },
+  { load: CRAQ_VERSUS_RAFT_LOADS[1], winner: 'Raft', times: 1.05 },
+  { load: CRAQ_VERSUS_RAFT_LOADS[2], winner: 'Raft', times: 2 },
 ])('$load.title: $winner is $times times as fast', async ({ load, winner, times }) => {
   const [craq = Number.NaN, raft = Number.NaN] = (await resultsOf(load)).map(({ medianMs }) => medianMs)
   expect(load?.verdict).toMatch(new RegExp(`^${winner} wins`))

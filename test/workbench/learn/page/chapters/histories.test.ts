@@ -8,7 +8,7 @@ import {
   dragOperationBar,
   type OperationTimeBar,
 } from '../../../../../workbench/learn/page/chapters/bars.ts'
-import { parseHistoryInAnyFormat } from '../../../../../workbench/sim/checker/formats/read-history.ts'
+import { parseHistoryInAnyFormat } from '../../../../../workbench/sim/checker/formats/parse-history.ts'
 
 const EXAMPLES = join(import.meta.dirname, '../../../../../docs/examples')
 const FILES = [
@@ -81,7 +81,7 @@ test.each([
   ['from', 99, 7, 10],
   ['to', -99, 4, 7],
   ['to', 99, 4, 24],
-] as const)('a bar from 4 to 10, dragged at "%s" by %d, lasts from %d to %d', (grip, by, from, to) => {
+] as const)('a bar from 4 to 10, dragged at "%s" by %d, lasts from %d to %d', (handle, by, from, to) => {
   const bar: OperationTimeBar = { client: 'R1', kind: 'read', value: 'A', from: 4, to: 10 }
-  expect(dragOperationBar(bar, grip, by)).toEqual({ ...bar, from, to })
+  expect(dragOperationBar(bar, handle, by)).toEqual({ ...bar, from, to })
 })

@@ -8,18 +8,18 @@ import {
   parseGuideUrlFragment,
 } from '../../../../../workbench/learn/page/chapters/position.ts'
 
-/** Parses an address of the form `chapter/slide/stop`. A stop is one step of a slide. */
-function at(address: string): GuidePosition {
-  const parsed = parseGuideUrlFragment(address)
+/** Parses a fragment of the form `chapter/slide/stop`. */
+function positionOf(fragment: string): GuidePosition {
+  const parsed = parseGuideUrlFragment(fragment)
   if (parsed.type === 'invalid') throw new Error(parsed.error)
   return parsed.position
 }
 
-test('every slide has an address that leads back to it, and every chapter has its answer', () => {
+test('every slide has a fragment that leads back to it, and every chapter has its answer', () => {
   for (const chapter of CHAPTERS) {
     expect(chapterSlides(chapter).indexOf('answer'), chapter.id).toBeGreaterThan(1)
     for (const slide of chapterSlides(chapter))
-      expect(at(formatGuideUrlFragment({ chapter, slide, stop: 0 })).slide).toBe(slide)
+      expect(positionOf(formatGuideUrlFragment({ chapter, slide, stop: 0 })).slide).toBe(slide)
   }
 })
 
@@ -29,17 +29,17 @@ test.each([
   ['7/old-clean/-3', '7/old-clean'],
   ['7/old-clean/x', '7/old-clean'],
   ['07-old-clean-value/', '7'],
-])('the address #%s resolves to #%s', (typed, meant) => {
-  expect(formatGuideUrlFragment(at(typed))).toBe(meant)
+])('the fragment #%s resolves to #%s', (typed, meant) => {
+  expect(formatGuideUrlFragment(positionOf(typed))).toBe(meant)
 })
 
-test('the error for a wrong address lists the valid ones', () => {
-  expect(() => at('7/nothing')).toThrow('question, old-clean, answer, ask')
-  expect(() => at('%')).toThrow('no such chapter')
+test('the error for a wrong fragment lists the valid ones', () => {
+  expect(() => positionOf('7/nothing')).toThrow('question, old-clean, answer, ask')
+  expect(() => positionOf('%')).toThrow('no such chapter')
 })
 
 test('the slides continue across chapters', () => {
-  expect(adjacentSlidePosition(at('7/ask'), 1)).toEqual(at('8'))
-  expect(adjacentSlidePosition(at('8'), -1)).toEqual({ ...at('7/ask'), stop: Infinity })
-  expect(adjacentSlidePosition(at('1'), -1)).toBeNull()
+  expect(adjacentSlidePosition(positionOf('7/ask'), 1)).toEqual(positionOf('8'))
+  expect(adjacentSlidePosition(positionOf('8'), -1)).toEqual({ ...positionOf('7/ask'), stop: Infinity })
+  expect(adjacentSlidePosition(positionOf('1'), -1)).toBeNull()
 })

@@ -20,12 +20,12 @@ import {
   experimentToRaceConditions,
   raceConditionsToTestbedOptions,
 } from '../../../../../workbench/learn/page/race/experiment.ts'
-import { SimulatedLane } from '../../../../../workbench/learn/page/race/lane.ts'
 import { PROTOCOL_RACE_SCENARIOS } from '../../../../../workbench/learn/page/race/races.ts'
 import { laneStatisticsAtTime } from '../../../../../workbench/learn/page/race/record.ts'
+import { SimulatedLane } from '../../../../../workbench/learn/page/race/simulated-lane.ts'
 import type { RaceStills } from '../../../../../workbench/learn/page/race/stills.ts'
 import { checkLinearizability } from '../../../../../workbench/sim/checker/check.ts'
-import { eventsToOperations } from '../../../../../workbench/sim/client/history.ts'
+import { eventsToOperations } from '../../../../../workbench/sim/client/history-recorder.ts'
 
 async function run(
   protocol: RaceProtocolName,
@@ -104,9 +104,9 @@ function fileOf(id: string): ExperimentDescription {
 }
 
 /**
- * The claims that the teaching page makes in its races (side-by-side simulations of protocols). A race pauses
- * to display a text. For each pause, this table has a phrase of that text, and the facts that the text claims
- * about each protocol. The innermost keys list the protocols' short names, separated by spaces.
+ * The claims that the teaching page makes in its races (side-by-side simulations of protocols). For each
+ * stop, this table has a phrase of its sentence, and the facts that the sentence claims about each protocol.
+ * The innermost keys list the protocols' short names, separated by spaces.
  */
 const CLAIMS: Record<string, Record<string, Record<string, object>>> = {
   healthy: {
@@ -207,16 +207,18 @@ const CLAIMS: Record<string, Record<string, Record<string, object>>> = {
 function expectClaimsHold({ id, stops }: ProtocolRaceScenario, lane: SimulatedLane): void {
   const claimsByPhrase = CLAIMS[id] ?? {}
   const phrases = Object.keys(claimsByPhrase)
-  expect(stops.map(({ text }) => text)).toEqual(phrases.map((phrase) => expect.stringContaining(phrase)))
+  expect(stops.map(({ sentence }) => sentence)).toEqual(
+    phrases.map((phrase) => expect.stringContaining(phrase)),
+  )
 
   const shortName = SHORT_NAMES[lane.protocol] ?? lane.protocol
   const claimsByStop = Object.values(claimsByPhrase)
-  for (const [index, { atMs, text }] of stops.entries()) {
+  for (const [index, { atMs, sentence }] of stops.entries()) {
     const claims = Object.entries(claimsByStop[index] ?? {}).filter(([protocols]) =>
       protocols.split(' ').includes(shortName),
     )
     for (const [, claim] of claims)
-      expect(viewOf(lane, atMs), `${lane.protocol}: ${text}`).toMatchObject(claim)
+      expect(viewOf(lane, atMs), `${lane.protocol}: ${sentence}`).toMatchObject(claim)
   }
 }
 

@@ -2,8 +2,8 @@ import { expect, test } from 'vitest'
 import { recordGuidedRun } from '../../../../../workbench/learn/page/board/guided-run.ts'
 import { CHAPTERS } from '../../../../../workbench/learn/page/chapters/chapters.ts'
 import {
+  createStop,
   replicasHaveKeyVersions,
-  stopWhen,
 } from '../../../../../workbench/learn/page/chapters/stop-conditions.ts'
 import { lateSentences } from './late-sentences.ts'
 
@@ -23,23 +23,23 @@ test.each(boards)('$name: each stop says what the cores hold at that moment', as
   // A stop is a pause with a sentence. The sentence is late if its condition already held at the stop before.
   expect(lateSentences(stops)).toEqual([])
   expect(board.verdict.conclusion).toBe(scenario.expect.verdict)
-  // Visit the steps (stops) of the guided run from last to first. This checks that going back in time also
-  // removes a verdict that belongs to a later step.
-  for (const { say, look, when, claims, atMs } of stops.toReversed()) {
+  // Visit the stops of the guided run from last to first. This checks that going back in time also
+  // removes a verdict that belongs to a later stop.
+  for (const { sentence, highlights, when, claims, atMs } of stops.toReversed()) {
     board.seek(atMs)
     const { view, verdict } = board
     for (const [i, fact] of [when, ...claims].entries())
-      expect.soft(fact(view, verdict), `fact ${i + 1} of: ${say}`).toBe(true)
-    // Everything that the stop highlights (`look`) must be in the picture. `n1>n2` names a message.
+      expect.soft(fact(view, verdict), `fact ${i + 1} of: ${sentence}`).toBe(true)
+    // Everything that the stop highlights must be in the picture. `n1>n2` names a message.
     const drawn = [
       'coordinators',
       ...[...view.servers, ...view.clients].map(({ name }) => name),
       ...view.messages.filter(({ routine }) => !routine).map(({ from, to }) => `${from}>${to}`),
     ]
-    for (const name of look) expect.soft(drawn, say).toContain(name)
-    expect(say.length, say).toBeLessThanOrEqual(CHARACTERS_MAX)
+    for (const name of highlights) expect.soft(drawn, sentence).toContain(name)
+    expect(sentence.length, sentence).toBeLessThanOrEqual(CHARACTERS_MAX)
   }
-  for (const { kind, text, atMs } of board.history.marks)
+  for (const { kind, text, atMs } of board.timeline.marks)
     if (kind === 'violation' || kind === 'not-linearizable')
       expect(
         stops.map((each) => each.atMs),
@@ -48,7 +48,13 @@ test.each(boards)('$name: each stop says what the cores hold at that moment', as
 })
 
 test('a stop that the cores never reach is refused', async () => {
-  const stops = [stopWhen('x is 5.', 'n1', replicasHaveKeyVersions('n1', '5 clean'))]
+  const stops = [
+    createStop({
+      sentence: 'x is 5.',
+      highlights: ['n1'],
+      when: replicasHaveKeyVersions('n1', '5 clean'),
+    }),
+  ]
   await expect(recordGuidedRun({ options: {}, actions: [], fromMs: 0, untilMs: 300, stops })).rejects.toThrow(
     'x is 5.',
   )

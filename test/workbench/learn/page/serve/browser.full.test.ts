@@ -6,7 +6,7 @@ import { startLabServer } from '../../../../../workbench/console/lab-server.ts'
 import { LabPageBackend } from '../../../../../workbench/learn/grade/lab-page-backend.ts'
 import { startBrowser } from '../../../../support/browser.ts'
 import { coordinatorStatus, fakeProcess, serverStatus } from '../../../console/fake-cluster.ts'
-import { handIn, PATIENCE_MS, solved } from '../../grade/students.ts'
+import { handIn, LONG_TIMEOUT_MS, solved } from '../../grade/students.ts'
 
 // Import from dist/, because a student's module is run by a program that exists only in the build.
 const { loadSubmission }: typeof import('../../../../../workbench/learn/grade/load-submission.ts') =
@@ -72,7 +72,7 @@ async function serveFakeCluster() {
 async function openLivePage(url: string) {
   const errors: string[] = []
   const page = await browser.newPage({ viewport: { width: 1280, height: 900 } })
-  page.setDefaultTimeout(PATIENCE_MS)
+  page.setDefaultTimeout(LONG_TIMEOUT_MS)
   page.on('pageerror', (error) => errors.push(error.message))
   page.on('console', (message) => {
     if (message.type() === 'error') errors.push(message.text())
@@ -128,15 +128,15 @@ test('the page shows a live cluster, reports a death, and kills a process by its
 })
 
 async function openBoard(file: string) {
-  const board = new LabPageBackend(() => loadSubmission(file, PATIENCE_MS), 2)
+  const backend = new LabPageBackend(() => loadSubmission(file, LONG_TIMEOUT_MS), 2)
   const lab = await startLabServer({
     port: 0,
     pageDirectory: `${PAGE}../student-page`,
-    student: (body) => board.answer(body),
+    student: (body) => backend.answer(body),
   })
-  onTestFinished(() => lab.close().finally(() => board.close()))
+  onTestFinished(() => lab.close().finally(() => backend.close()))
   const page = await browser.newPage({ viewport: { width: 1280, height: 900 } })
-  page.setDefaultTimeout(PATIENCE_MS)
+  page.setDefaultTimeout(LONG_TIMEOUT_MS)
   await page.goto(lab.url)
   const box = (name: string) => page.getByRole('group', { name: `replica ${name}` })
   const press = (name: string) => page.getByRole('button', { name }).click()

@@ -83,9 +83,9 @@ describe('the exported site', () => {
     // The value that the caption calls committed is dirty at an earlier server, and clean at the
     // highlighted n3.
     expect(oldClean).toMatch(
-      /n3 has committed (\w).*"value is-dirty".*?<text>\1<.*looked-at[^>]*data-node="n3".*"value is-clean".*?<text>\1</,
+      /n3 has committed (\w).*"value is-dirty".*?<text>\1<.*highlighted[^>]*data-node="n3".*"value is-clean".*?<text>\1</,
     )
-    expect(oldClean).toMatch(/"letter is-ack looked-at".*?<title>ack 6, n2 to n1/)
+    expect(oldClean).toMatch(/"letter is-ack highlighted".*?<title>ack 6, n2 to n1/)
   })
 
   test('shows a violation, but not yet in the first picture', () => {

@@ -1,4 +1,4 @@
-/** Draws the stops of the runs, the precomputed stories and the races, for the exported guide. */
+/** Draws the stops of the runs, the slideshows and the races, for the exported guide. */
 import { escapeHtml } from '../../../../sim/checker/explain/text.ts'
 import { type EscapedHtml, htmlElement } from '../../../../sim/verdict-page/html.ts'
 import { type GuidedRunScript, recordGuidedRun } from '../../board/guided-run.ts'
@@ -13,12 +13,12 @@ import { RACE_PROTOCOLS } from '../../race/conditions.ts'
 import type { RaceLane } from '../../race/record.ts'
 import { decodeStills } from '../../race/stills.ts'
 import type { SlideshowFrame } from '../../slideshow/frame.ts'
-import { type CaptionedPicture, cssPercent, htmlSpan, renderCheckerVerdict } from './parts.ts'
+import { cssPercent, htmlSpan, type RenderedStop, renderCheckerVerdict } from './parts.ts'
 
 const writeElement: MakeElement<EscapedHtml> = (tag, { key: _, ...attributes }, ...children) =>
   htmlElement(tag, attributes as Record<string, string | number>, ...children)
 
-/** Draws the pictures of one story. They are narrow, so that one file serves a desk and a phone. */
+/** Draws the pictures of one scenario. They are narrow, so that one file serves a desktop and a phone. */
 function drawAll(pictures: readonly Picture[]): string[] {
   const heights = heightsForAll(pictures, true)
   return pictures.map(
@@ -30,48 +30,48 @@ function drawAll(pictures: readonly Picture[]): string[] {
 export async function renderGuidedRunPictures(
   runScript: GuidedRunScript,
   chapter: number,
-): Promise<CaptionedPicture[]> {
+): Promise<RenderedStop[]> {
   const run = await recordGuidedRun(runScript)
-  const drawn = drawAll(picturesOfStops(run, layersOfChapter(chapter)))
-  return run.stops.map(({ say, verdict }, i) => ({
-    say,
-    picture: drawn[i] + (verdict.conclusion === 'not-linearizable' ? renderCheckerVerdict(false) : ''),
+  const svgs = drawAll(picturesOfStops(run, layersOfChapter(chapter)))
+  return run.stops.map(({ sentence, verdict }, i) => ({
+    sentence,
+    picture: svgs[i] + (verdict.conclusion === 'not-linearizable' ? renderCheckerVerdict(false) : ''),
   }))
 }
 
-export function renderSlideshowPictures(frames: readonly SlideshowFrame[]): CaptionedPicture[] {
-  const drawn = drawAll(frames.map((frame) => framePicture(frame)))
+export function renderSlideshowPictures(frames: readonly SlideshowFrame[]): RenderedStop[] {
+  const svgs = drawAll(frames.map((frame) => framePicture(frame)))
   return frames.map((frame, i) => {
     const { caption, cites } = frame
     const phrases = transcriptOf(frame).map(
       ({ who, text, tone }) => `<li>${escapeHtml(who)}: ${htmlSpan(`word is-${tone}`, text)}</li>`,
     )
     return {
-      say: cites === null ? caption : `${caption} (${cites})`,
-      picture: `${drawn[i]}<ol class="transcript">${phrases.join('')}</ol>`,
+      sentence: cites === null ? caption : `${caption} (${cites})`,
+      picture: `${svgs[i]}<ol class="transcript">${phrases.join('')}</ol>`,
     }
   })
 }
 
 /** @param stills - the text of the race's file in race/stills/. */
-export function renderRacePictures(race: ProtocolRaceScenario, stills: string): CaptionedPicture[] {
-  const all = decodeStills(race, stills)
-  return race.stops.map(({ atMs: nowMs, text, look }) => {
-    const lanes = all.filter(({ recordedMs }) => recordedMs === nowMs)
-    if (lanes.length === 0) throw new Error(`The race ${race.id} has no still of this stop: ${text}`)
-    const longestMs = Math.max(1, ...lanes.flatMap(timesOf).map(({ ms }) => ms ?? 0))
-    const drawn = drawAll(lanes.map((lane) => racePicture({ ...lane, ...lane.viewAt(nowMs), nowMs })))
+export function renderRacePictures(race: ProtocolRaceScenario, stills: string): RenderedStop[] {
+  const stillLanes = decodeStills(race, stills)
+  return race.stops.map(({ atMs: nowMs, sentence, highlights }) => {
+    const lanes = stillLanes.filter(({ recordedMs }) => recordedMs === nowMs)
+    if (lanes.length === 0) throw new Error(`The race ${race.id} has no still of this stop: ${sentence}`)
+    const longestMs = Math.max(1, ...lanes.flatMap(mediansOf).map(({ ms }) => ms ?? 0))
+    const svgs = drawAll(lanes.map((lane) => racePicture({ ...lane, ...lane.viewAt(nowMs), nowMs })))
     const cards = lanes.map((lane, i) => {
       const title = escapeHtml(RACE_PROTOCOLS[lane.protocol].title)
-      const classes = look.includes(lane.protocol) ? 'lane lane-looked-at' : 'lane'
-      return `<div class="${classes}"><b>${title}</b>${drawn[i]}${drawTimes(lane, longestMs)}</div>`
+      const classes = highlights.includes(lane.protocol) ? 'lane lane-highlighted' : 'lane'
+      return `<div class="${classes}"><b>${title}</b>${svgs[i]}${drawMedians(lane, longestMs)}</div>`
     })
-    return { say: text, picture: `<div class="lanes">${cards.join('')}</div>` }
+    return { sentence, picture: `<div class="lanes">${cards.join('')}</div>` }
   })
 }
 
 /** Returns the median times of the reads and the writes: for each site, if there are two. */
-function timesOf(lane: RaceLane) {
+function mediansOf(lane: RaceLane) {
   const { figures } = lane.viewAt(lane.recordedMs)
   return (['read', 'write'] as const).flatMap((kind) => {
     const { median, medianAtA, medianAtB } = figures[kind]
@@ -83,8 +83,8 @@ function timesOf(lane: RaceLane) {
   })
 }
 
-function drawTimes(lane: RaceLane, longestMs: number): string {
-  const bars = timesOf(lane).map(({ kind, name, ms }) => {
+function drawMedians(lane: RaceLane, longestMs: number): string {
+  const bars = mediansOf(lane).map(({ kind, name, ms }) => {
     if (ms === null) return `<p>${htmlSpan('soft', `${name}: no answer yet`)}</p>`
     const bar = `<i class="time is-${kind}" style="width:${cssPercent(ms / longestMs)}"></i>`
     return `<p>${name}: <b>${Math.round(ms)} ms</b>${bar}</p>`

@@ -6,15 +6,18 @@ import {
   type OperationTimeBar,
   TIME_AXIS_END,
 } from '../../chapters/bars.ts'
-import { type CaptionedPicture, cssPercent, htmlSpan, renderCheckerVerdict } from './parts.ts'
+import { cssPercent, htmlSpan, type RenderedStop, renderCheckerVerdict } from './parts.ts'
 
 /** Draws the history twice: as a question, and with the checker's answer. */
-export function renderOperationHistoryPictures(bars: readonly OperationTimeBar[]): CaptionedPicture[] {
+export function renderOperationHistoryPictures(bars: readonly OperationTimeBar[]): RenderedStop[] {
   const verdict = checkBarsLinearizable(bars)
   return [
-    { say: 'Is this history linearizable? Time runs from left to right.', picture: drawBars(bars, null) },
     {
-      say: `The checker says: ${verdict.why}.`,
+      sentence: 'Is this history linearizable? Time runs from left to right.',
+      picture: drawBars(bars, null),
+    },
+    {
+      sentence: `The checker says: ${verdict.why}.`,
       picture: drawBars(bars, verdict) + renderCheckerVerdict(verdict.isLinearizable),
     },
   ]

@@ -2,8 +2,8 @@
 import { escapeHtml } from '../../../../sim/checker/explain/text.ts'
 
 /** One stop of a run: its sentence as plain text, and its picture as HTML. */
-export interface CaptionedPicture {
-  readonly say: string
+export interface RenderedStop {
+  readonly sentence: string
   readonly picture: string
 }
 

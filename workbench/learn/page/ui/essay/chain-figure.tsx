@@ -3,16 +3,16 @@ import { useEffect, useMemo, useState } from 'preact/hooks'
 import { advancePlaybackTime, type GuidedRun, recordGuidedRun, stopIndexAt } from '../../board/guided-run.ts'
 import type { Layers } from '../../drawing/cluster-picture.ts'
 import { essayPicture, FIRST_CLUSTER, withoutPreparation } from '../../essay/picture.ts'
-import { type EssayScenario, OPENING_FIGURE_SCENARIO } from '../../essay/runs.ts'
+import { type EssayScenario, OPENING_FIGURE_SCENARIO } from '../../essay/scenarios.ts'
 import { Figure } from '../figure/figure.tsx'
-import { StepButtons } from '../parts/step-buttons.tsx'
 import {
   prefersReducedMotion,
   useAnimationFrames,
   useIsNearViewport,
   yieldToBrowser,
-} from '../parts/use-frames.ts'
-import { ChoiceButtons } from './choices.tsx'
+} from '../parts/animation.ts'
+import { StepButtons } from '../parts/step-buttons.tsx'
+import { ChoiceButtons } from './choice-buttons.tsx'
 
 /** The speed of playback. A message of 20 ms travels for 0.8 s. */
 const SPEED = 1 / 40
@@ -20,7 +20,7 @@ const SPEED = 1 / 40
 const READING_MS_PER_CHARACTER = 40
 const OPENING_REST_MS = 1500
 /** A figure records its first run when it comes this close to the window. */
-const AHEAD_PX = 500
+const PRELOAD_MARGIN_PX = 500
 
 const recordings = new Map<EssayScenario, Promise<GuidedRun>>()
 
@@ -31,7 +31,7 @@ const recordings = new Map<EssayScenario, Promise<GuidedRun>>()
 function useRun(
   scenario: EssayScenario | undefined,
 ): { readonly scenario: EssayScenario; readonly run: GuidedRun } | null {
-  const [found, setFound] = useState<{ scenario: EssayScenario; run: GuidedRun } | Error | null>(null)
+  const [result, setResult] = useState<{ scenario: EssayScenario; run: GuidedRun } | Error | null>(null)
   useEffect(() => {
     if (scenario === undefined) return
     let isWanted = true
@@ -40,20 +40,25 @@ function useRun(
       recordings.get(scenario) ??
       recordGuidedRun(scenario, scenario === OPENING_FIGURE_SCENARIO ? null : yieldToBrowser)
     recordings.set(scenario, run)
-    run.then((run) => isWanted && setFound({ scenario, run }), setFound)
+    run.then((run) => isWanted && setResult({ scenario, run }), setResult)
     return () => {
       isWanted = false
     }
   }, [scenario])
-  if (found instanceof Error) throw found
-  return found
+  if (result instanceof Error) throw result
+  return result
 }
 
-function Scene(props: { shown: ReturnType<typeof useRun>; nowMs: number; layers: Layers; look?: boolean }) {
-  const { shown, nowMs, layers, look = false } = props
+function Scene(props: {
+  shown: ReturnType<typeof useRun>
+  nowMs: number
+  layers: Layers
+  showsHighlights?: boolean
+}) {
+  const { shown, nowMs, layers, showsHighlights = false } = props
   const { board, stops = [] } = shown?.run ?? {}
   const fromMs = shown?.scenario.fromMs ?? 0
-  const alike = useMemo(
+  const relatedPictures = useMemo(
     () => stops.map(({ view }) => essayPicture(withoutPreparation(view, fromMs), { nowMs, layers })),
     [shown],
   )
@@ -62,10 +67,17 @@ function Scene(props: { shown: ReturnType<typeof useRun>; nowMs: number; layers:
   const picture = essayPicture(board === undefined ? FIRST_CLUSTER : withoutPreparation(board.view, fromMs), {
     nowMs,
     layers,
-    look: look && stop?.atMs === nowMs ? stop.look : [],
+    highlights: showsHighlights && stop?.atMs === nowMs ? stop.highlights : [],
     culprits: board?.verdict.culprits ?? [],
   })
-  return <Figure picture={picture} alike={alike} label={stop?.say ?? 'Every server holds A.'} isNarrow />
+  return (
+    <Figure
+      picture={picture}
+      relatedPictures={relatedPictures}
+      label={stop?.sentence ?? 'Every server holds A.'}
+      isNarrow
+    />
+  )
 }
 
 /** Plays one write and one dirty read again and again. With reduced motion, it stands at the dirty read. */
@@ -74,11 +86,11 @@ export function OpeningFigure() {
   const shown = useRun(OPENING_FIGURE_SCENARIO)
   const [isPlaying, setPlaying] = useState(!prefersReducedMotion())
   const [at, setAt] = useState<{ ms: number; restedMs: number } | null>(null)
-  const times = shown?.run.stops.map(({ atMs }) => atMs) ?? []
-  const nowMs = at?.ms ?? times[isPlaying ? 0 : 1] ?? 0
+  const stopTimesMs = shown?.run.stops.map(({ atMs }) => atMs) ?? []
+  const nowMs = at?.ms ?? stopTimesMs[isPlaying ? 0 : 1] ?? 0
   useAnimationFrames(isPlaying && isNearViewport && shown !== null, (realMs) => {
     if (shown === null) return
-    const restedMs = nowMs === times.at(-1) ? (at?.restedMs ?? 0) + realMs : 0
+    const restedMs = nowMs === stopTimesMs.at(-1) ? (at?.restedMs ?? 0) + realMs : 0
     const ms = advancePlaybackTime(shown.run, { nowMs, realMs, speed: SPEED })
     setAt(restedMs > OPENING_REST_MS ? null : { ms, restedMs })
   })
@@ -90,6 +102,12 @@ export function OpeningFigure() {
       </button>
     </figure>
   )
+}
+
+/** The sentences of essay/scenarios.ts begin with these words when they judge an answer. */
+function toneOfSentence(sentence: string): 'bad' | 'good' | 'plain' {
+  if (sentence.startsWith('Wrong:')) return 'bad'
+  return sentence.startsWith('Right:') ? 'good' : 'plain'
 }
 
 interface Playback {
@@ -109,7 +127,7 @@ export function InteractiveChainFigure({
   scenarios: readonly EssayScenario[]
   layers?: Layers
 }) {
-  const { element, isNearViewport } = useIsNearViewport(AHEAD_PX)
+  const { element, isNearViewport } = useIsNearViewport(PRELOAD_MARGIN_PX)
   const [playback, setPlayback] = useState<Playback>({
     chosen: null,
     ms: null,
@@ -121,20 +139,20 @@ export function InteractiveChainFigure({
   const shown = useRun(isNearViewport ? scenario : undefined)
   const stops = shown?.run.stops ?? []
   const nowMs = playback.ms ?? stops[0]?.atMs ?? 0
-  const index = stopIndexAt(stops, nowMs)
-  const stop = shown?.scenario === scenario ? stops[index] : undefined
-  const restMs = (stop?.say.length ?? 0) * READING_MS_PER_CHARACTER
+  const stopIndex = stopIndexAt(stops, nowMs)
+  const stop = shown?.scenario === scenario ? stops[stopIndex] : undefined
+  const restMs = (stop?.sentence.length ?? 0) * READING_MS_PER_CHARACTER
   useAnimationFrames(isPlaying && isNearViewport && shown?.scenario === scenario, (realMs) => {
     if (shown === null || stop === undefined) return
-    if (index === stops.length - 1) setPlayback({ ...playback, isPlaying: false })
+    if (stopIndex === stops.length - 1) setPlayback({ ...playback, isPlaying: false })
     else if (stop.atMs === nowMs && restedMs < restMs)
       setPlayback({ ...playback, restedMs: restedMs + realMs })
     else {
       const ms = advancePlaybackTime(shown.run, { nowMs, realMs, speed: SPEED })
-      setPlayback({ ...playback, ms, restedMs: stopIndexAt(stops, ms) === index ? Infinity : 0 })
+      setPlayback({ ...playback, ms, restedMs: stopIndexAt(stops, ms) === stopIndex ? Infinity : 0 })
     }
   })
-  const verdict = stop?.say.startsWith('Wrong:') ? 'bad' : stop?.say.startsWith('Right:') ? 'good' : 'plain'
+  const tone = toneOfSentence(stop?.sentence ?? '')
   return (
     <figure ref={element}>
       <ChoiceButtons
@@ -144,9 +162,9 @@ export function InteractiveChainFigure({
           setPlayback({ chosen, ms: null, restedMs: 0, isPlaying: !prefersReducedMotion() })
         }
       />
-      <Scene shown={shown} nowMs={nowMs} layers={layers} look />
-      <figcaption class={`is-${verdict} ${stop?.atMs === nowMs ? '' : 'is-past'}`} aria-live="polite">
-        {chosen === null ? 'Press a button above.' : stop?.say}
+      <Scene shown={shown} nowMs={nowMs} layers={layers} showsHighlights />
+      <figcaption class={`is-${tone} ${stop?.atMs === nowMs ? '' : 'is-past'}`} aria-live="polite">
+        {chosen === null ? 'Press a button above.' : stop?.sentence}
       </figcaption>
       <div
         class="pills steps"
@@ -157,7 +175,7 @@ export function InteractiveChainFigure({
           <StepButtons
             noun="step"
             count={stops.length}
-            at={index}
+            at={stopIndex}
             onGo={(to) => setPlayback({ chosen, ms: stops[to]?.atMs ?? null, restedMs: 0, isPlaying: false })}
           />
         )}

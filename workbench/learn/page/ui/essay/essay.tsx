@@ -1,7 +1,7 @@
 /** The first screen, and below it the essay "CRAQ in five minutes". */
 import type { ComponentChildren } from 'preact'
 import { useEffect, useLayoutEffect, useState } from 'preact/hooks'
-import { CRAQ_VERSUS_RAFT_RACE_CHOICES, TAIL_BOTTLENECK_RACE_CHOICES } from '../../essay/races.ts'
+import { CRAQ_VERSUS_RAFT_LOADS, TAIL_BOTTLENECK_LOADS } from '../../essay/loads.ts'
 import {
   CLEAN_AND_DIRTY_SCENARIOS,
   DEAD_MEMBER_SCENARIOS,
@@ -9,11 +9,11 @@ import {
   MIRROR_SCENARIOS,
   PLAIN_CHAIN_REPLICATION_SCENARIOS,
   REMOVED_MEMBER_LEASE_SCENARIOS,
-} from '../../essay/runs.ts'
-import { openChapter } from '../guide/open-scenario.ts'
+} from '../../essay/scenarios.ts'
+import { openChapter } from '../guide/navigation.ts'
+import { useIsNearViewport } from '../parts/animation.ts'
 import { memo } from '../parts/memo.tsx'
-import { useIsNearViewport } from '../parts/use-frames.ts'
-import { usePageStore, useRedrawOnPageChange } from '../run/page.ts'
+import { usePageStore, useRedrawOnPageChange } from '../run/page-store.ts'
 import { TouchFigure } from '../touch/touch-figure.tsx'
 import { InteractiveChainFigure, OpeningFigure } from './chain-figure.tsx'
 import { LoadFigure } from './load-figure.tsx'
@@ -107,7 +107,7 @@ const Chain = () => (
         Most applications <Read>read</Read> far more often than they write. We pay for three servers, but only
         one of them answers. Here, a server can answer about 300 reads a second.
       </p>
-      <LoadFigure loads={TAIL_BOTTLENECK_RACE_CHOICES} />
+      <LoadFigure loads={TAIL_BOTTLENECK_LOADS} />
     </section>
   </>
 )
@@ -214,7 +214,7 @@ const Quorum = () => (
       Usually the leader also answers all <Read>reads</Read>. Both protocols get the same requests here. Guess
       the winner first.
     </p>
-    <LoadFigure loads={CRAQ_VERSUS_RAFT_RACE_CHOICES} />
+    <LoadFigure loads={CRAQ_VERSUS_RAFT_LOADS} />
     <p>
       So a chain suits many reads on healthy servers, and a quorum suits writes that must not wait. Raft can
       share its reads, too, but then its followers have to ask the leader before they answer.{' '}

@@ -1,29 +1,29 @@
 /** The figures of the essay that put one or two protocols under load. */
 import { useEffect, useState } from 'preact/hooks'
 import { racePicture } from '../../drawing/race-picture.ts'
-import { ESSAY_RACE_TIME_RANGE_MS, type EssayRaceChoice } from '../../essay/races.ts'
+import { ESSAY_RACE_TIME_RANGE_MS, type EssayLoad } from '../../essay/loads.ts'
 import { RACE_PROTOCOLS, type RaceConditions, type RaceProtocolName } from '../../race/conditions.ts'
-import { SimulatedLane } from '../../race/lane.ts'
 import { laneStatisticsAtTime, replicaBusyFractionsAtTime } from '../../race/record.ts'
+import { SimulatedLane } from '../../race/simulated-lane.ts'
 import { Figure } from '../figure/figure.tsx'
 import {
   prefersReducedMotion,
   useAnimationFrames,
   useIsNearViewport,
   yieldToBrowser,
-} from '../parts/use-frames.ts'
-import { ChoiceButtons } from './choices.tsx'
+} from '../parts/animation.ts'
+import { ChoiceButtons } from './choice-buttons.tsx'
 
 /** The speed of playback. A message of 10 ms travels for a tenth of a second. */
 const SPEED = 1 / 10
 /** A server's bar shows how busy it was during this time. */
 const BUSY_WINDOW_MS = 150
 /** The numbers are computed again after this much virtual time, so that they stay readable. */
-const MEDIAN_EVERY_MS = 25
+const STATISTICS_EVERY_MS = 25
 
 /** Simulates the part of a race that the essay shows. Returns null until that is done. */
-function useLanes(load: EssayRaceChoice | undefined): readonly SimulatedLane[] | null {
-  const [found, setFound] = useState<{ load: EssayRaceChoice; lanes: SimulatedLane[] } | Error | null>(null)
+function useLanes(load: EssayLoad | undefined): readonly SimulatedLane[] | null {
+  const [simulated, setSimulated] = useState<{ load: EssayLoad; lanes: SimulatedLane[] } | Error | null>(null)
   useEffect(() => {
     if (load === undefined) return
     let isWanted = true
@@ -34,18 +34,18 @@ function useLanes(load: EssayRaceChoice | undefined): readonly SimulatedLane[] |
           if (!isWanted || lane.recordedMs >= ESSAY_RACE_TIME_RANGE_MS.until) break
           await yieldToBrowser()
         }
-      if (isWanted) setFound({ load, lanes })
+      if (isWanted) setSimulated({ load, lanes })
     }
-    record().catch(setFound)
+    record().catch(setSimulated)
     return () => {
       isWanted = false
     }
   }, [load])
-  if (found instanceof Error) throw found
-  return found !== null && found.load === load ? found.lanes : null
+  if (simulated instanceof Error) throw simulated
+  return simulated !== null && simulated.load === load ? simulated.lanes : null
 }
 
-export function LoadFigure({ loads }: { readonly loads: readonly EssayRaceChoice[] }) {
+export function LoadFigure({ loads }: { readonly loads: readonly EssayLoad[] }) {
   const { element, isNearViewport } = useIsNearViewport(0)
   const [{ chosen, nowMs }, setShown] = useState<{ chosen: number | null; nowMs: number }>({
     chosen: null,
@@ -58,7 +58,8 @@ export function LoadFigure({ loads }: { readonly loads: readonly EssayRaceChoice
     setShown({ chosen, nowMs: Math.min(ESSAY_RACE_TIME_RANGE_MS.until, nowMs + realMs * SPEED) }),
   )
   const { conditions, shows } = load ?? loads[0] ?? {}
-  const caption = lanes === null ? 'The servers start…' : 'The requests arrive, in slow motion.'
+  const progress = lanes === null ? 'The servers start…' : 'The requests arrive, in slow motion.'
+  const caption = isOver ? load?.verdict : progress
   return (
     <figure ref={element}>
       <ChoiceButtons
@@ -78,9 +79,7 @@ export function LoadFigure({ loads }: { readonly loads: readonly EssayRaceChoice
           nowMs={nowMs}
         />
       ))}
-      <figcaption aria-live="polite">
-        {load === undefined ? 'Press a button above.' : isOver ? load.verdict : caption}
-      </figcaption>
+      <figcaption aria-live="polite">{load === undefined ? 'Press a button above.' : caption}</figcaption>
     </figure>
   )
 }
@@ -90,7 +89,7 @@ interface LaneProps {
   readonly conditions: RaceConditions
   /** Null until the race has been simulated. */
   readonly lane: SimulatedLane | null
-  readonly shows: EssayRaceChoice['shows']
+  readonly shows: EssayLoad['shows']
   readonly nowMs: number
 }
 
@@ -99,8 +98,8 @@ const MEMBERS = [0, 1, 2]
 function Lane({ protocol, conditions, lane, shows, nowMs }: LaneProps) {
   const title = RACE_PROTOCOLS[protocol].title.replace(/,.*/, '')
   const flying = nowMs < ESSAY_RACE_TIME_RANGE_MS.until ? (lane?.trafficAt(nowMs).flying ?? []) : []
-  const steadyMs = nowMs - (nowMs % MEDIAN_EVERY_MS)
-  const median = lane && laneStatisticsAtTime(lane.record, steadyMs)[shows].median
+  const statisticsAtMs = nowMs - (nowMs % STATISTICS_EVERY_MS)
+  const median = lane && laneStatisticsAtTime(lane.record, statisticsAtMs)[shows].median
   const result =
     median === null || nowMs === ESSAY_RACE_TIME_RANGE_MS.from
       ? ''
@@ -108,7 +107,7 @@ function Lane({ protocol, conditions, lane, shows, nowMs }: LaneProps) {
   const busy = MEMBERS.map((replica) =>
     lane === null
       ? { read: 0, write: 0, other: 0 }
-      : replicaBusyFractionsAtTime(lane.record, { replica, nowMs: steadyMs }, BUSY_WINDOW_MS),
+      : replicaBusyFractionsAtTime(lane.record, { replica, nowMs: statisticsAtMs }, BUSY_WINDOW_MS),
   )
   const clients = { sharedTitle: shows === 'read' ? 'readers' : 'writers' }
   return (

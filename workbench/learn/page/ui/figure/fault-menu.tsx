@@ -3,14 +3,14 @@ import type { VisitorAction } from '../../board/action.ts'
 import type { ProcessView } from '../../board/view.ts'
 import { MenuItem, MenuPanel } from '../parts/menu.tsx'
 import { Select } from '../parts/select.tsx'
-import { usePageStore } from '../run/page.ts'
+import { usePageStore } from '../run/page-store.ts'
 
 const SLOW_MS = 50
 
-function CutLink({ name, act }: { readonly name: string; readonly act: (action: VisitorAction) => void }) {
+function LinkFaults({ name, act }: { readonly name: string; readonly act: (action: VisitorAction) => void }) {
   const { view } = usePageStore().player
-  const all = view === null ? [] : [...view.servers, ...view.coordinators, ...view.clients]
-  const others = all.map((each) => each.name).filter((each) => each !== name)
+  const processes = view === null ? [] : [...view.servers, ...view.coordinators, ...view.clients]
+  const others = processes.map((each) => each.name).filter((each) => each !== name)
   const [other, setOther] = useState(others[0] ?? '')
   const choices = [
     ['cut', 'Cut both ways', { type: 'cut', from: name, to: other, both: true }],
@@ -79,7 +79,7 @@ export function FaultMenu({ node, isServer, onClose }: FaultMenuProps) {
           <MenuItem onChoose={() => act({ type: 'undrain', node: name })}>Add to the chain again</MenuItem>
         </>
       )}
-      <CutLink name={name} act={act} />
+      <LinkFaults name={name} act={act} />
     </MenuPanel>
   )
 }

@@ -15,24 +15,31 @@ interface FigureProps {
   /** Default: on a phone. */
   readonly isNarrow?: boolean
   /** Further pictures of the same story. The boxes are high enough for all of them. */
-  readonly alike?: readonly Picture[] | undefined
+  readonly relatedPictures?: readonly Picture[] | undefined
   readonly heights?: Heights
   /** Draws something above the picture, such as a menu. */
-  readonly over?: (layout: Layout) => ComponentChildren
+  readonly renderOverlay?: (layout: Layout) => ComponentChildren
 }
 
 /** Shows a picture as large as figure.css allows. A box that has grown does not shrink again. */
-export function Figure({ picture, label, isNarrow = isPhone(), alike, heights, over }: FigureProps) {
-  const grown = useMemo(
-    () => ({ heights: heights ?? heightsForAll(alike ?? [], isNarrow) }),
-    [alike, heights, isNarrow, picture.isDetailed],
+export function Figure({
+  picture,
+  label,
+  isNarrow = isPhone(),
+  relatedPictures,
+  heights,
+  renderOverlay,
+}: FigureProps) {
+  const tallest = useMemo(
+    () => ({ heights: heights ?? heightsForAll(relatedPictures ?? [], isNarrow) }),
+    [relatedPictures, heights, isNarrow, picture.isDetailed],
   )
-  const layout = layOut(picture, { isNarrow, heights: grown.heights })
-  grown.heights = layout.heights
+  const layout = layOut(picture, { isNarrow, heights: tallest.heights })
+  tallest.heights = layout.heights
   return (
     <div class="figure" style={{ '--width': layout.width, '--height': layout.height }}>
       {drawPicture(h as MakeElement<ComponentChild>, picture, layout, label)}
-      {over?.(layout)}
+      {renderOverlay?.(layout)}
     </div>
   )
 }

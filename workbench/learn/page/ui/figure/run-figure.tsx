@@ -4,15 +4,15 @@ import type { SimulatedClusterView } from '../../board/view.ts'
 import { type ClusterPictureOptions, clusterPicture } from '../../drawing/cluster-picture.ts'
 import { type Heights, type Layout, pointOnWay, wayBetween } from '../../drawing/layout.ts'
 import type { Control, Item, Machine, Message, Picture } from '../../drawing/picture.ts'
-import { usePageStore, useShownTime } from '../run/page.ts'
+import { usePageStore, useShownTime } from '../run/page-store.ts'
 import { FaultMenu } from './fault-menu.tsx'
 import { Figure, Popover } from './figure.tsx'
-import { MessageInspector } from './inspector.tsx'
+import { MessageInspector } from './message-inspector.tsx'
 
 interface RunFigureProps extends Omit<ClusterPictureOptions, 'nowMs' | 'culprits' | 'showsRoutine'> {
   readonly label: string
   readonly isNarrow?: boolean
-  readonly alike?: readonly Picture[] | undefined
+  readonly relatedPictures?: readonly Picture[] | undefined
   readonly heights?: Heights
   /** Makes a machine or a message something to press. With all details, a message opens its inspector. */
   readonly touchMachine?: (machine: Machine, view: SimulatedClusterView) => Machine
@@ -59,7 +59,7 @@ export function RunFigure(props: RunFigureProps) {
     label: hint,
     isOn: id === pinned,
     press: () => page.set({ pinned: id === pinned ? null : Number(id) }),
-    point: (isOver) => setHovered(isOver ? Number(id) : null),
+    hover: (isOver) => setHovered(isOver ? Number(id) : null),
   })
   const controlOf = layers.logs ? inspectorControl : touchMessage
   const picture: Picture = {
@@ -110,5 +110,5 @@ export function RunFigure(props: RunFigureProps) {
       </>
     )
   }
-  return <Figure {...props} picture={picture} {...(layers.logs && { over: renderPopovers })} />
+  return <Figure {...props} picture={picture} {...(layers.logs && { renderOverlay: renderPopovers })} />
 }

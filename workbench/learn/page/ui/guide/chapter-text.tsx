@@ -1,6 +1,6 @@
 import type { Chapter } from '../../chapters/chapter.ts'
 import { memo } from '../parts/memo.tsx'
-import { usePageStore } from '../run/page.ts'
+import { usePageStore } from '../run/page-store.ts'
 
 const FOLDER = '../../../../../docs/learning/guide/'
 /** The texts of the guide, which workbench/learn/page/guide-text.ts converts to HTML. */

@@ -11,12 +11,15 @@ import {
 } from '../../chapters/bars.ts'
 import type { DraggableHistoryScenario } from '../../chapters/chapter.ts'
 import { Select } from '../parts/select.tsx'
-import { usePageStore } from '../run/page.ts'
+import { usePageStore } from '../run/page-store.ts'
 import { ScenarioNotes } from './chapter-text.tsx'
 import { NarrationBar } from './narration-bar.tsx'
 import '../style/bars.css'
 
 const BARS_MAX = 9
+const NEW_BAR = { value: 'A', from: 17, to: 23 }
+/** A linearization point is drawn this far down its row, as a share of the row's height. */
+const POINT_OFFSET_IN_ROW = 0.82
 const VALUES = ['A', 'B', 'C', 'D']
 const DRAG_HANDLES = [
   ['from', 'the call of '],
@@ -34,8 +37,8 @@ const percent = (time: number) => `${(100 * time) / TIME_AXIS_END}%`
 export function DraggableHistoryView({ scenario }: { readonly scenario: DraggableHistoryScenario }) {
   const [bars, setBars] = useState(scenario.bars)
   const page = usePageStore()
-  const showsVerdict = page.state.picture > 0
-  const showVerdict = () => page.set({ picture: 1 })
+  const showsVerdict = page.state.stopIndex > 0
+  const showVerdict = () => page.set({ stopIndex: 1 })
   const verdict = useMemo(() => (showsVerdict ? checkBarsLinearizable(bars) : null), [bars, showsVerdict])
   const change = (next: readonly OperationTimeBar[]) => {
     setBars(next)
@@ -45,7 +48,7 @@ export function DraggableHistoryView({ scenario }: { readonly scenario: Draggabl
     const letter = kind === 'read' ? 'R' : 'W'
     let number = 1
     while (bars.some(({ client }) => client === `${letter}${number}`)) number++
-    change([...bars, { client: `${letter}${number}`, kind, value: 'A', from: 17, to: 23 }])
+    change([...bars, { client: `${letter}${number}`, kind, ...NEW_BAR }])
   }
   return (
     <section class="bars" aria-label="a history">
@@ -55,8 +58,8 @@ export function DraggableHistoryView({ scenario }: { readonly scenario: Draggabl
       <NarrationBar
         at={showsVerdict ? 1 : 0}
         count={2}
-        onGo={(picture) => page.set({ picture })}
-        tone={verdict === null ? 'plain' : verdict.isLinearizable ? 'good' : 'bad'}
+        onGo={(stopIndex) => page.set({ stopIndex })}
+        tone={toneOf(verdict)}
         details="Change the history"
       >
         <Verdict verdict={verdict} />
@@ -110,6 +113,11 @@ export function HistoryBars({ bars, verdict, onChange }: HistoryBarsProps) {
       </p>
     </div>
   )
+}
+
+function toneOf(verdict: OperationBarsVerdict | null): 'plain' | 'good' | 'bad' {
+  if (verdict === null) return 'plain'
+  return verdict.isLinearizable ? 'good' : 'bad'
 }
 
 function Verdict({ verdict }: { readonly verdict: OperationBarsVerdict | null }) {
@@ -211,7 +219,7 @@ function LinearizationLine({
 }: Pick<OperationBarsVerdict, 'points'> & { readonly rows: number }) {
   const positions = points.map(({ index, at }) => ({
     x: percent(at),
-    y: `${(100 * (index + 0.82)) / rows}%`,
+    y: `${(100 * (index + POINT_OFFSET_IN_ROW)) / rows}%`,
   }))
   return (
     <svg class="bars-order" aria-hidden="true">

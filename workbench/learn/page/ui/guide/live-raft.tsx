@@ -3,69 +3,69 @@ import { useState } from 'preact/hooks'
 import { framePicture } from '../../drawing/frame-picture.ts'
 import type { Layout } from '../../drawing/layout.ts'
 import type { Machine } from '../../drawing/picture.ts'
-import { LiveRaftEnsemble, type LiveRaftSetup } from '../../raft-board/live-ensemble.ts'
+import { LiveRaftCluster, type LiveRaftSetup } from '../../raft-board/live-raft-cluster.ts'
 import type { ScriptedRaftCluster } from '../../raft-board/scripted-raft-cluster.ts'
 import type { SlideshowFrame } from '../../slideshow/frame.ts'
 import { Figure, Popover } from '../figure/figure.tsx'
-import { prefersReducedMotion, useAnimationFrames } from '../parts/use-frames.ts'
+import { prefersReducedMotion, useAnimationFrames } from '../parts/animation.ts'
 import { NarrationBar } from './narration-bar.tsx'
 
 type Change = (cluster: ScriptedRaftCluster) => void
 
 /** The real time of one step. While time stands still, the messages rest at this share of their way. */
 const STEP_MS = 800
-const RESTS_AT = 0.4
+const RESTING_SHARE = 0.4
 
 const submitAt = (id: string) => (cluster: ScriptedRaftCluster) => cluster.propose(id, 'a command')
 
 export function LiveRaft({ setup, title }: { readonly setup: LiveRaftSetup; readonly title: string }) {
   const { challenge } = setup
-  const [ensemble, setEnsemble] = useState(() => new LiveRaftEnsemble(setup))
+  const [liveCluster, setLiveCluster] = useState(() => new LiveRaftCluster(setup))
   const [isPlaying, setPlaying] = useState(challenge === undefined && !prefersReducedMotion())
   // Each change sets a new object, so the figure is drawn again.
-  const [{ share }, setMotion] = useState({ share: RESTS_AT })
-  const [menu, setMenu] = useState<string | null>(null)
+  const [{ share }, setMotion] = useState({ share: RESTING_SHARE })
+  const [menuServer, setMenuServer] = useState<string | null>(null)
   const [showsHint, setShowsHint] = useState(false)
   const act = (change: Change, next = share) => {
-    ensemble.act(change)
+    liveCluster.act(change)
     setMotion({ share: next })
   }
-  useAnimationFrames(isPlaying && menu === null, (realMs) => {
+  useAnimationFrames(isPlaying && menuServer === null, (realMs) => {
     const next = share + realMs / STEP_MS
     if (next < 1) setMotion({ share: next })
     else act((cluster) => cluster.advance(), 0)
   })
   const step = () => {
     setPlaying(false)
-    act((cluster) => cluster.advance(), RESTS_AT)
+    act((cluster) => cluster.advance(), RESTING_SHARE)
   }
   const restart = () => {
-    setEnsemble(new LiveRaftEnsemble(setup))
-    setMenu(null)
+    setLiveCluster(new LiveRaftCluster(setup))
+    setMenuServer(null)
     if (challenge !== undefined) setPlaying(false)
   }
-  const { frame, leader } = ensemble
+  const { frame, leader } = liveCluster
   const picture = framePicture(frame, share)
   const withMenu = (machine: Machine): Machine => {
     const { name } = machine
-    const press = () => setMenu(menu === name ? null : name)
-    return { ...machine, control: { label: `choose ${name}`, isOn: menu === name, press } }
+    const press = () => setMenuServer(menuServer === name ? null : name)
+    return { ...machine, control: { label: `choose ${name}`, isOn: menuServer === name, press } }
   }
   const choose = (change: Change) => {
-    setMenu(null)
+    setMenuServer(null)
     act(change)
   }
-  const over = (layout: Layout) => {
-    const box = layout.boxes.get(menu ?? '')
-    if (menu === null || box === undefined) return null
+  const renderOverlay = (layout: Layout) => {
+    const box = layout.boxes.get(menuServer ?? '')
+    if (menuServer === null || box === undefined) return null
     return (
       <Popover
         class="menu-panel"
-        label={`actions of ${menu}`}
+        label={`actions of ${menuServer}`}
         at={{ x: box.x, y: box.y + 20 }}
         layout={layout}
       >
-        {choicesFor(menu, frame).map(([text, change]) => (
+        {choicesFor(menuServer, frame).map(([text, change]) => (
           <button key={text} type="button" class="choice" onClick={() => choose(change)}>
             {text}
           </button>
@@ -73,14 +73,14 @@ export function LiveRaft({ setup, title }: { readonly setup: LiveRaftSetup; read
       </Popover>
     )
   }
-  const isOpen = challenge !== undefined && frame.tone === 'plain'
+  const isUnsolved = challenge !== undefined && frame.tone === 'plain'
   return (
     <section class="stage live-raft">
       <div class="scene">
         <Figure
           picture={{ ...picture, machines: picture.machines.map(withMenu) }}
           label={title}
-          over={over}
+          renderOverlay={renderOverlay}
         />
       </div>
       <div class="pills">
@@ -98,8 +98,8 @@ export function LiveRaft({ setup, title }: { readonly setup: LiveRaftSetup; read
         </button>
       </div>
       <NarrationBar tone={frame.tone} onPlay={() => setPlaying(!isPlaying)}>
-        {isOpen && showsHint ? challenge.hint : frame.caption}{' '}
-        {isOpen && (
+        {isUnsolved && showsHint ? challenge.hint : frame.caption}{' '}
+        {isUnsolved && (
           <button type="button" class="link" onClick={() => setShowsHint(!showsHint)}>
             {showsHint ? 'Show the task' : 'Show a hint'}
           </button>
@@ -116,7 +116,7 @@ function choicesFor(id: string, { nodes, links }: SlideshowFrame): (readonly [st
     links.some(({ from, to }) => [from, to].includes(id) && [from, to].includes(other))
   const linkChoice = (other: string): readonly [string, Change] =>
     isCut(other)
-      ? [`Mend the link to ${other}`, (cluster) => cluster.mend(id, other)]
+      ? [`Mend the link to ${other}`, (cluster) => cluster.healLink(id, other)]
       : [`Cut the link to ${other}`, (cluster) => cluster.cut(id, other)]
   return [
     [`Stop ${id}`, (cluster) => cluster.crash(id)],

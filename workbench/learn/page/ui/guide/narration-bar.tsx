@@ -2,10 +2,10 @@ import type { ComponentChildren } from 'preact'
 import { useEffect, useLayoutEffect } from 'preact/hooks'
 import { type ChapterSlide, type GuidePosition, slideTitle } from '../../chapters/position.ts'
 import type { Tone } from '../../drawing/picture.ts'
+import { prefersReducedMotion } from '../parts/animation.ts'
 import { StepButtons } from '../parts/step-buttons.tsx'
-import { prefersReducedMotion } from '../parts/use-frames.ts'
-import { usePageStore } from '../run/page.ts'
-import { currentGuidePosition, openGuidePosition, slidePositionAdjacentToCurrent } from './open-scenario.ts'
+import { type PageState, usePageStore } from '../run/page-store.ts'
+import { currentGuidePosition, openGuidePosition, slidePositionAdjacentToCurrent } from './navigation.ts'
 
 interface NarrationBarProps {
   /**
@@ -39,6 +39,10 @@ const PREPARE_AFTER_MS = 150
 
 const nameOf = ({ chapter, slide }: GuidePosition): string =>
   slide === 'question' ? `Chapter ${chapter.number}` : slideTitle(slide)
+
+/** After a question, the title of the run is hidden, because it may give the answer away. */
+const nextSlideLabel = (next: GuidePosition, { quiz }: PageState): string =>
+  `Next: ${quiz === 'question' ? 'The run' : nameOf(next)}`
 
 /**
  * Displays the current sentence, and the buttons that step through a slide and on to the next one. The arrow
@@ -107,10 +111,7 @@ export function NarrationBar(props: NarrationBarProps) {
           disabled={isLast && nextSlide === null}
           onClick={() => move(1)}
         >
-          {isLast && nextSlide !== null
-            ? `Next: ${page.state.quiz === 'question' ? 'The run' : nameOf(nextSlide)}`
-            : 'Next'}{' '}
-          ›
+          {isLast && nextSlide !== null ? nextSlideLabel(nextSlide, page.state) : 'Next'} ›
         </button>
         {details !== undefined && <DetailsButton title={details} />}
       </div>
@@ -175,7 +176,7 @@ function Stops({ at, count, onGo }: Required<Pick<NarrationBarProps, 'at' | 'cou
 export function SimulationNarrationBar() {
   const page = usePageStore()
   const { player } = page
-  const { guidedRun, stop, playing, isAtStop, board } = player
+  const { guidedRun, stopIndex, playing, isAtStop, board } = player
   const position = currentGuidePosition(page)
   if (position === null || board === null) return null
   const onGo = (to: number) => void openGuidePosition(page, { ...position, stop: to })
@@ -191,7 +192,7 @@ export function SimulationNarrationBar() {
   const isWrong = board.verdict.conclusion === 'not-linearizable' || board.verdict.violations.length > 0
   return (
     <NarrationBar
-      at={isAtStop ? stop : stop + 0.5}
+      at={isAtStop ? stopIndex : stopIndex + 0.5}
       count={guidedRun.stops.length}
       tone={isWrong ? 'bad' : 'plain'}
       onGo={onGo}
@@ -199,7 +200,7 @@ export function SimulationNarrationBar() {
       playing={playing}
       details="Details"
     >
-      <span class={isAtStop ? '' : 'passed'}>{guidedRun.stops[stop]?.say}</span>
+      <span class={isAtStop ? '' : 'passed'}>{guidedRun.stops[stopIndex]?.sentence}</span>
     </NarrationBar>
   )
 }

@@ -10,7 +10,7 @@ import { FIRST_CLUSTER } from '../../essay/picture.ts'
 import { RACE_PROTOCOLS } from '../../race/conditions.ts'
 import { Figure } from '../figure/figure.tsx'
 import { stillsOf } from '../race/race-player.ts'
-import { usePageStore } from '../run/page.ts'
+import { usePageStore } from '../run/page-store.ts'
 import { HistoryBars } from './history-view.tsx'
 import { NarrationBar } from './narration-bar.tsx'
 
@@ -21,7 +21,10 @@ export function Quiz({ chapter }: { readonly chapter: Chapter }) {
   const { predictions, quiz } = page.state
   const chosen = predictions[id]
   const isAnswer = quiz === 'answer'
-  const markOf = (i: number) => (i === question.answer ? 'right' : i === chosen ? 'wrong' : '')
+  const classOfChoice = (i: number) => {
+    if (i === question.answer) return 'right'
+    return i === chosen ? 'wrong' : ''
+  }
   return (
     <div class="quiz">
       <h2>
@@ -41,7 +44,7 @@ export function Quiz({ chapter }: { readonly chapter: Chapter }) {
             <button
               key={choice}
               type="button"
-              class={isAnswer ? markOf(i) : ''}
+              class={isAnswer ? classOfChoice(i) : ''}
               aria-pressed={chosen === i}
               onClick={() => page.set({ predictions: { ...predictions, [id]: i } })}
             >
@@ -71,7 +74,9 @@ export function Quiz({ chapter }: { readonly chapter: Chapter }) {
 /** Choices have numbers, because letters are the values in the runs. */
 const labelOf = (choice: number): string => `(${choice + 1})`
 
-const LABEL = 'The situation of the question'
+/** An index for `Array.at`. */
+const LAST_STOP = -1
+const PREVIEW_LABEL = 'The situation of the question'
 
 /** Shows the situation of the question, and with the answer, how its run ends. */
 function Preview({ chapter, isAnswer }: { readonly chapter: Chapter; readonly isAnswer: boolean }) {
@@ -82,9 +87,9 @@ function Preview({ chapter, isAnswer }: { readonly chapter: Chapter; readonly is
   )
   const scenario = scenarios[index]
   const frames = useMemo(() => (scenario?.kind === 'slideshow' ? scenario.frames() : []), [scenario])
-  const at = isAnswer ? -1 : (question.picturedAt ?? 0)
+  const at = isAnswer ? LAST_STOP : (question.picturedAt ?? 0)
   const frame = frames.at(at)
-  if (frame !== undefined) return <Figure picture={framePicture(frame)} label={LABEL} isNarrow />
+  if (frame !== undefined) return <Figure picture={framePicture(frame)} label={PREVIEW_LABEL} isNarrow />
   if (scenario?.kind === 'board') return <RunPreview scenario={scenario} number={chapter.number} at={at} />
   if (scenario?.kind === 'race') return <RacePreview scenario={scenario} at={at} />
   return scenarios.slice(0, index + 1).map(
@@ -113,7 +118,7 @@ function RunPreview(props: {
   // The placeholder keeps the room for the picture, so that nothing moves when the run has been recorded.
   return (
     <div class="preview" aria-busy={run === null}>
-      <Figure key={run === null} picture={picture} label={LABEL} isNarrow />
+      <Figure key={run === null} picture={picture} label={PREVIEW_LABEL} isNarrow />
     </div>
   )
 }
@@ -128,7 +133,7 @@ function RacePreview({ scenario, at }: { readonly scenario: ProtocolRaceScenario
       <h3>{RACE_PROTOCOLS[lane.protocol].title}</h3>
       <Figure
         picture={racePicture({ ...lane, ...lane.viewAt(nowMs), nowMs })}
-        label={LABEL}
+        label={PREVIEW_LABEL}
         isNarrow={false}
       />
     </div>

@@ -1,26 +1,26 @@
 /** The simulated cluster on the page: a guided run of a chapter, or the board. */
 import { useMemo } from 'preact/hooks'
 import type { Board } from '../../board/board.ts'
-import { getMutantDemoScenario } from '../../board/mutants.ts'
+import { demonstrationOf } from '../../board/mutants.ts'
 import { highlightsCoordinators } from '../../board/stop.ts'
 import { layersOfChapter, picturesOfStops } from '../../drawing/chapter-layers.ts'
 import { ALL_LAYERS, areChainsDisjoint } from '../../drawing/cluster-picture.ts'
 import { ChainSelector } from '../figure/chain-selector.tsx'
 import { RunFigure } from '../figure/run-figure.tsx'
-import { LastHandlerCaptionBar } from '../panels/caption-bar.tsx'
+import { CaptionBar } from '../panels/caption-bar.tsx'
 import { ClientOperationForm } from '../panels/client-operation-form.tsx'
 import { RunButtons } from '../panels/run-buttons.tsx'
 import { SpaceTimeDiagram } from '../panels/space-time.tsx'
-import { PlaybackControlBar } from '../panels/time-bar.tsx'
+import { TimeBar } from '../panels/time-bar.tsx'
 import { TimelineMarkList } from '../panels/timeline-mark-list.tsx'
-import { VerdictDetails, VerdictLine } from '../panels/verdict-bar.tsx'
+import { VerdictDetails, VerdictLine } from '../panels/verdict.tsx'
 import { ZnodesAndSessionsPanel } from '../panels/znodes.tsx'
 import { Tabs } from '../parts/tabs.tsx'
-import { usePageStore } from '../run/page.ts'
+import { usePageStore } from '../run/page-store.ts'
 import { TouchFigure } from '../touch/touch-figure.tsx'
 import { ScenarioNotes } from './chapter-text.tsx'
 import { DetailsButton, SimulationNarrationBar } from './narration-bar.tsx'
-import { findChapter } from './open-scenario.ts'
+import { findChapter } from './navigation.ts'
 
 const TABS = { 'space-time': 'Space and time', znodes: 'Znodes and sessions', story: 'What happened' }
 
@@ -62,27 +62,27 @@ function GuidedRunView({ board, number }: { readonly board: Board; readonly numb
   const { guidedRun, nowMs } = player
   const { mutant } = board.options
   const layers = useMemo(() => {
-    const own = layersOfChapter(number)
-    const { coordinators: _, ...all } = ALL_LAYERS
-    return state.details ? { ...all, ...own } : own
+    const chapterLayers = layersOfChapter(number)
+    const { coordinators: _, ...detailLayers } = ALL_LAYERS
+    return state.details ? { ...detailLayers, ...chapterLayers } : chapterLayers
   }, [number, state.details])
-  const alike = useMemo(
+  const relatedPictures = useMemo(
     () => (guidedRun === null ? [] : picturesOfStops(guidedRun, layers)),
     [guidedRun, layers],
   )
-  const stop = guidedRun?.stops[player.stop]
+  const stop = guidedRun?.stops[player.stopIndex]
   return (
     <>
-      <p class="mutant" title={mutant === null ? undefined : getMutantDemoScenario(mutant).tryThis}>
-        {mutant !== null && `Deliberate bug: ${getMutantDemoScenario(mutant).bug}`}
+      <p class="mutant" title={mutant === null ? undefined : demonstrationOf(mutant).tryThis}>
+        {mutant !== null && `Deliberate bug: ${demonstrationOf(mutant).bug}`}
       </p>
       <div class="scene" data-moves={player.playing}>
         <RunFigure
           label={state.scenario?.title ?? ''}
           layers={layers}
-          alike={alike}
+          relatedPictures={relatedPictures}
           chain={state.chain}
-          look={(player.isAtStop && stop?.look) || []}
+          highlights={(player.isAtStop && stop?.highlights) || []}
           showsCoordinatorMessages={
             state.routine || highlightsCoordinators(guidedRun?.stops.find(({ atMs }) => atMs >= nowMs))
           }
@@ -106,15 +106,15 @@ function Details({
 }) {
   const page = usePageStore()
   const { tab, client } = page.state
-  const { view, verdict, history } = board
+  const { view, verdict, timeline } = board
   return (
     <div class="details">
-      <PlaybackControlBar />
+      <TimeBar />
       <ScenarioNotes />
       <VerdictDetails verdict={verdict} clients={view.clients} />
       <ClientOperationForm clients={namesOf(view.clients)} servers={namesOf(view.servers)} chosen={client} />
       <RunButtons names={namesOf([...view.servers, ...view.coordinators, ...view.clients])} />
-      <LastHandlerCaptionBar caption={view.caption} />
+      <CaptionBar caption={view.caption} />
       <Tabs label="more" tabs={TABS} chosen={tab} onChoose={(tab) => page.set({ tab })} />
       <div class="tab" role="tabpanel">
         {tab === 'space-time' && (
@@ -124,7 +124,7 @@ function Details({
           />
         )}
         {tab === 'znodes' && <ZnodesAndSessionsPanel view={view} />}
-        {tab === 'story' && <TimelineMarkList marks={history.marks} />}
+        {tab === 'story' && <TimelineMarkList marks={timeline.marks} />}
       </div>
     </div>
   )

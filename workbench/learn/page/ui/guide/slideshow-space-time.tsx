@@ -14,18 +14,20 @@ import {
   type TimeSpan,
   timeAtCanvasX,
 } from '../panels/space-time-drawing.ts'
-import { useElementWidth } from '../parts/use-width.ts'
-import { usePageStore } from '../run/page.ts'
+import { useElementWidth } from '../parts/use-element-width.ts'
+import { usePageStore } from '../run/page-store.ts'
 
 /** How many frames of a scenario fit side by side in the space-time diagram, with their labels. */
 const FRAMES_SHOWN = 10
+const ARROW_IDS_PER_FRAME = 1000
 /**
- * In the space-time diagram, the message arrows of one step together take this fraction of the step's width.
+ * In the space-time diagram, the message arrows of one frame together take this share of the frame's width.
  */
 const ARROW_SHARE_OF_FRAME = 0.8
 
 /**
- * Draws all frames up to the current one as a space-time diagram. Time runs to the right, one step per frame.
+ * Draws all frames up to the current one as a space-time diagram. Each frame takes one unit of its
+ * time axis, so the `Ms` fields here count frames.
  */
 export function SlideshowSpaceTimeDiagram(props: {
   readonly frames: readonly SlideshowFrame[]
@@ -33,7 +35,7 @@ export function SlideshowSpaceTimeDiagram(props: {
   readonly onGo: (to: number) => void
 }) {
   const { frames, at, onGo } = props
-  const { shade } = usePageStore().state
+  const { effectiveTheme } = usePageStore().state
   const { root, width } = useElementWidth<HTMLCanvasElement>()
   const arrows = useMemo(() => arrowsOf(frames), [frames])
   const nodes = frames[at]?.nodes ?? []
@@ -42,7 +44,7 @@ export function SlideshowSpaceTimeDiagram(props: {
   const span: TimeSpan = { fromMs: toMs - FRAMES_SHOWN, toMs }
   useLayoutEffect(() => {
     if (root.current === null || width === 0) return
-    const picture: SpaceTimeDiagramData = {
+    const diagram: SpaceTimeDiagramData = {
       width,
       height,
       span,
@@ -52,14 +54,15 @@ export function SlideshowSpaceTimeDiagram(props: {
       rows: nodes.map(rowOf),
       arrows: arrows.filter(({ sentMs }) => sentMs >= span.fromMs - 1),
       nowMs: at + ARROW_SHARE_OF_FRAME,
-      timeText: (step) => (Number.isInteger(step) && step < frames.length ? String(step + 1) : ''),
+      timeText: (frameIndex) =>
+        Number.isInteger(frameIndex) && frameIndex < frames.length ? String(frameIndex + 1) : '',
     }
-    drawSpaceTimeDiagram(root.current, picture, readDiagramColours(root.current))
-  }, [arrows, at, width, height, shade])
+    drawSpaceTimeDiagram(root.current, diagram, readDiagramColours(root.current))
+  }, [arrows, at, width, height, effectiveTheme])
   if (arrows.length === 0) return null
   const onClick = (event: MouseEvent) => {
-    const step = timeAtCanvasX(event.offsetX, width, span)
-    if (step !== null) onGo(Math.floor(step))
+    const frameIndex = timeAtCanvasX(event.offsetX, width, span)
+    if (frameIndex !== null) onGo(Math.floor(frameIndex))
   }
   return (
     <div class="space-time">
@@ -84,14 +87,14 @@ const rowOf = ({ id, state }: SlideshowNode): SpaceTimeProcessRow => ({
 })
 
 function arrowsOf(frames: readonly SlideshowFrame[]): readonly SpaceTimeArrowView[] {
-  return frames.flatMap(({ arrows }, step) => {
+  return frames.flatMap(({ arrows }, frameIndex) => {
     const rounds = assignCausalRoundsToMessages(arrows)
-    const flight = ARROW_SHARE_OF_FRAME / (Math.max(0, ...rounds) + 1)
+    const roundWidth = ARROW_SHARE_OF_FRAME / (Math.max(0, ...rounds) + 1)
     return arrows.map(({ from, to, label, tone, outcome }, i): SpaceTimeArrowView => {
       const isLost = outcome === 'lost'
-      const sentMs = step + (rounds[i] ?? 0) * flight
+      const sentMs = frameIndex + (rounds[i] ?? 0) * roundWidth
       return {
-        id: step * 1000 + i,
+        id: frameIndex * ARROW_IDS_PER_FRAME + i,
         from,
         to,
         label,
@@ -99,7 +102,7 @@ function arrowsOf(frames: readonly SlideshowFrame[]): readonly SpaceTimeArrowVie
         plane: 'chain',
         tone,
         sentMs,
-        receivedMs: sentMs + flight,
+        receivedMs: sentMs + roundWidth,
         lost: isLost,
         routine: false,
       }

@@ -5,9 +5,9 @@ import type { EditableRaftLogs, SlideshowScenario } from '../../chapters/chapter
 import { framePicture, transcriptOf, wavesOf } from '../../drawing/frame-picture.ts'
 import type { SlideshowFrame } from '../../slideshow/frame.ts'
 import { Figure } from '../figure/figure.tsx'
-import { TextField } from '../parts/field.tsx'
-import { prefersReducedMotion, useAnimationFrames } from '../parts/use-frames.ts'
-import { usePageStore } from '../run/page.ts'
+import { prefersReducedMotion, useAnimationFrames } from '../parts/animation.ts'
+import { TextField } from '../parts/text-field.tsx'
+import { usePageStore } from '../run/page-store.ts'
 import { ScenarioNotes } from './chapter-text.tsx'
 import { NarrationBar } from './narration-bar.tsx'
 import { SlideshowSpaceTimeDiagram } from './slideshow-space-time.tsx'
@@ -23,39 +23,46 @@ export function SlideshowView({ scenario }: { readonly scenario: SlideshowScenar
   const pictures = useMemo(() => frames.map((each) => framePicture(each)), [frames])
   const page = usePageStore()
   const [playing, setPlaying] = useState(false)
-  const [motion, setMotion] = useState<{ readonly at: number; readonly played: number } | null>(null)
-  const last = frames.length - 1
-  const at = Math.min(page.state.picture, last)
+  const [animation, setAnimation] = useState<{ readonly at: number; readonly wavesPlayed: number } | null>(
+    null,
+  )
+  const lastIndex = frames.length - 1
+  const at = Math.min(page.state.stopIndex, lastIndex)
   const frame = frames[at]
   const waves = frame === undefined ? [] : wavesOf(frame)
-  const played = motion?.at === at ? motion.played : Infinity
-  const moves = played < waves.length
+  const wavesPlayed = animation?.at === at ? animation.wavesPlayed : Infinity
+  const isAnimating = wavesPlayed < waves.length
   const go = (to: number) => {
-    setMotion(to === at + 1 && !prefersReducedMotion() ? { at: to, played: 0 } : null)
-    page.set({ picture: Math.max(0, Math.min(last, to)) })
+    setAnimation(to === at + 1 && !prefersReducedMotion() ? { at: to, wavesPlayed: 0 } : null)
+    page.set({ stopIndex: Math.max(0, Math.min(lastIndex, to)) })
   }
-  useAnimationFrames(moves, (realMs) => {
-    const waveMs = waves[Math.floor(played)]?.arrows.length === 0 ? TICKS_MS : FLIGHT_MS
-    setMotion({ at, played: played + realMs / waveMs })
+  useAnimationFrames(isAnimating, (realMs) => {
+    const waveMs = waves[Math.floor(wavesPlayed)]?.arrows.length === 0 ? TICKS_MS : FLIGHT_MS
+    setAnimation({ at, wavesPlayed: wavesPlayed + realMs / waveMs })
   })
   useEffect(() => {
-    if (page.state.scenario === scenario && page.state.picture > last) page.set({ picture: last })
+    if (page.state.scenario === scenario && page.state.stopIndex > lastIndex)
+      page.set({ stopIndex: lastIndex })
   })
   useEffect(() => {
-    if (!playing || moves) return
-    if (at >= last) return setPlaying(false)
+    if (!playing || isAnimating) return
+    if (at >= lastIndex) return setPlaying(false)
     const timer = setTimeout(() => go(at + 1), REST_MS)
     return () => clearTimeout(timer)
-  }, [playing, moves, at, last])
+  }, [playing, isAnimating, at, lastIndex])
   if (frame === undefined) return null
   const skip = () => {
-    setMotion(null)
-    return moves
+    setAnimation(null)
+    return isAnimating
   }
   return (
     <section class="stage" aria-label={scenario.title}>
-      <div class="scene" data-moves={moves}>
-        <Figure picture={framePicture(frame, played)} alike={pictures} label={scenario.title} />
+      <div class="scene" data-moves={isAnimating}>
+        <Figure
+          picture={framePicture(frame, wavesPlayed)}
+          relatedPictures={pictures}
+          label={scenario.title}
+        />
       </div>
       <ol class="transcript" aria-label="messages">
         {transcriptOf(frame).map(({ who, text, tone }, i) => (
@@ -79,8 +86,8 @@ export function SlideshowView({ scenario }: { readonly scenario: SlideshowScenar
       {scenario.logs !== undefined && (
         <Logs
           logs={scenario.logs}
-          onFrames={(made) => {
-            setFrames(made)
+          onFrames={(newFrames) => {
+            setFrames(newFrames)
             go(0)
           }}
         />
@@ -99,7 +106,7 @@ export function SlideshowView({ scenario }: { readonly scenario: SlideshowScenar
   )
 }
 
-/** Lets the reader edit the logs. The story follows each change that makes possible logs. */
+/** Lets the reader edit the logs. The frames are recomputed whenever the edited logs are valid in Raft. */
 function Logs(props: {
   readonly logs: EditableRaftLogs
   readonly onFrames: (frames: readonly SlideshowFrame[]) => void

@@ -1,9 +1,9 @@
 import type { HandlerCaptionView } from '../../board/view.ts'
 import { memo } from '../parts/memo.tsx'
-import { usePageStore } from '../run/page.ts'
+import { usePageStore } from '../run/page-store.ts'
 
 /** Shows the function that has just run, its file, and the section of the paper that it implements. */
-export const LastHandlerCaptionBar = memo(({ caption }: { readonly caption: HandlerCaptionView | null }) => {
+export const CaptionBar = memo(({ caption }: { readonly caption: HandlerCaptionView | null }) => {
   const page = usePageStore()
   if (caption === null && page.state.scenario !== null) return <p class="caption">Time passes.</p>
   if (caption === null) return <p class="caption">Nothing has happened yet. Press play, or send a request.</p>

@@ -1,9 +1,9 @@
 import { useState } from 'preact/hooks'
 import type { ClientOperation, ReadConsistency } from '../../board/action.ts'
-import { TextField } from '../parts/field.tsx'
 import { memo } from '../parts/memo.tsx'
 import { Select } from '../parts/select.tsx'
-import { usePageStore } from '../run/page.ts'
+import { TextField } from '../parts/text-field.tsx'
+import { usePageStore } from '../run/page-store.ts'
 
 const OPERATION_TYPES = ['put', 'get', 'increment', ['cas', 'compare-and-set'], 'append', 'delete'] as const
 const CONSISTENCY_LEVELS: readonly (readonly [ReadConsistency, string])[] = [

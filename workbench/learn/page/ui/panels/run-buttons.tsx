@@ -2,7 +2,7 @@ import { useState } from 'preact/hooks'
 import { memo } from '../parts/memo.tsx'
 import { Menu, MenuItem } from '../parts/menu.tsx'
 import { Select } from '../parts/select.tsx'
-import { usePageStore } from '../run/page.ts'
+import { usePageStore } from '../run/page-store.ts'
 
 /** The buttons that concern a whole run. `names` are those of all processes, separated by spaces. */
 export const RunButtons = memo(({ names }: { readonly names: string }) => {

@@ -1,10 +1,10 @@
 import { useState } from 'preact/hooks'
-import { DEMONSTRATED_MUTANT_NAMES, getMutantDemoScenario } from '../../board/mutants.ts'
+import { DEMONSTRATED_MUTANT_NAMES, demonstrationOf } from '../../board/mutants.ts'
 import { type BoardOptions, DEFAULT_BOARD_OPTIONS } from '../../board/options.ts'
 import { Checkbox } from '../parts/checkbox.tsx'
 import { Dialog } from '../parts/dialog.tsx'
 import { Select } from '../parts/select.tsx'
-import { usePageStore } from '../run/page.ts'
+import { usePageStore } from '../run/page-store.ts'
 
 type NumberName = {
   [Name in keyof BoardOptions]: BoardOptions[Name] extends number ? Name : never
@@ -42,7 +42,7 @@ export function SetupDialog({ onClose }: { readonly onClose: () => void }) {
   const page = usePageStore()
   const [options, setOptions] = useState<BoardOptions>(page.player.board?.options ?? DEFAULT_BOARD_OPTIONS)
   const change = (part: Partial<BoardOptions>) => setOptions({ ...options, ...part })
-  const mutant = options.mutant === null ? null : getMutantDemoScenario(options.mutant)
+  const mutant = options.mutant === null ? null : demonstrationOf(options.mutant)
   const start = (event: Event) => {
     event.preventDefault()
     page.set({
@@ -84,7 +84,7 @@ export function SetupDialog({ onClose }: { readonly onClose: () => void }) {
             value={options.mutant ?? ''}
             options={[
               ['', 'no rule is left out'],
-              ...DEMONSTRATED_MUTANT_NAMES.map((name) => [name, getMutantDemoScenario(name).rule] as const),
+              ...DEMONSTRATED_MUTANT_NAMES.map((name) => [name, demonstrationOf(name).rule] as const),
             ]}
             onChange={(name) => change({ mutant: name === '' ? null : name })}
           />

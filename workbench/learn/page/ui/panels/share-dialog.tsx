@@ -1,7 +1,7 @@
 import { useState } from 'preact/hooks'
 import { Dialog } from '../parts/dialog.tsx'
-import { shareableUrlFragment } from '../run/address.ts'
-import { showsBoard, usePageStore } from '../run/page.ts'
+import { showsBoard, usePageStore } from '../run/page-store.ts'
+import { shareableUrlFragment } from '../run/url-sync.ts'
 
 async function copy(text: string, fallbackArea: HTMLTextAreaElement | null): Promise<boolean> {
   try {

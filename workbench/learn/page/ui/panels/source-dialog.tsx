@@ -1,6 +1,6 @@
 import { useEffect, useRef } from 'preact/hooks'
 import { Dialog } from '../parts/dialog.tsx'
-import { usePageStore } from '../run/page.ts'
+import { usePageStore } from '../run/page-store.ts'
 
 const ROOT = '../../../../../'
 /**
@@ -16,23 +16,26 @@ const SOURCES: Readonly<Record<string, string>> = import.meta.glob(
   { query: '?raw', import: 'default', eager: true },
 )
 
+/** Returns the index of the line that declares a function or method, or -1. */
+function findDeclarationLine(lines: readonly string[], name: string): number {
+  const identifier = name.replace(/[^\w#]/g, '')
+  const functionOrMethod = new RegExp(`(function |^ {2}(async )?)${identifier}\\b`)
+  return lines.findIndex((line) => functionOrMethod.test(line))
+}
+
 /** Shows the source file of the function that has just run. */
-export function SourceCodeDialog({ onClose }: { readonly onClose: () => void }) {
+export function SourceDialog({ onClose }: { readonly onClose: () => void }) {
   const { player } = usePageStore()
-  const marked = useRef<HTMLElement>(null)
+  const markedLine = useRef<HTMLElement>(null)
   const caption = player.view?.caption ?? null
   const text = caption === null ? undefined : SOURCES[ROOT + caption.file]
   const lines = text?.split('\n') ?? []
   const name = caption?.handler ?? ''
-  const at = lines.findIndex((line) =>
-    new RegExp(`(function |^ {2}(async )?)${name.replace(/[^\w#]/g, '')}\\b`).test(line),
-  )
-  useEffect(() => marked.current?.scrollIntoView({ block: 'center' }), [])
+  const markedIndex = findDeclarationLine(lines, name)
+  const lineSuffix = markedIndex < 0 ? '' : `, line ${markedIndex + 1}`
+  useEffect(() => markedLine.current?.scrollIntoView({ block: 'center' }), [])
   return (
-    <Dialog
-      title={caption === null ? 'Source' : `${caption.file}${at < 0 ? '' : `, line ${at + 1}`}`}
-      onClose={onClose}
-    >
+    <Dialog title={caption === null ? 'Source' : `${caption.file}${lineSuffix}`} onClose={onClose}>
       {text === undefined ? (
         <p>
           {name} is in {caption?.file ?? 'no file'}, in the repository.
@@ -41,7 +44,11 @@ export function SourceCodeDialog({ onClose }: { readonly onClose: () => void }) 
         // biome-ignore lint/a11y/noNoninteractiveTabindex: what scrolls must be within reach of the keyboard
         <pre class="source-text" tabIndex={0}>
           {lines.map((line, i) => (
-            <code key={`${i} ${line}`} ref={i === at ? marked : null} class={i === at ? 'here' : ''}>
+            <code
+              key={`${i} ${line}`}
+              ref={i === markedIndex ? markedLine : null}
+              class={i === markedIndex ? 'here' : ''}
+            >
               {line}
               {'\n'}
             </code>

@@ -6,8 +6,8 @@ import {
   type SpaceTimeArrowView,
 } from '../../board/view.ts'
 import { Checkbox } from '../parts/checkbox.tsx'
-import { useElementWidth } from '../parts/use-width.ts'
-import { useAnimationPainter, usePageStore } from '../run/page.ts'
+import { useElementWidth } from '../parts/use-element-width.ts'
+import { useAnimationPainter, usePageStore } from '../run/page-store.ts'
 import {
   type DiagramColours,
   diagramHeightPx,
@@ -19,6 +19,10 @@ import {
 } from './space-time-drawing.ts'
 
 const ZOOM_WIDTHS_MS = [50, 100, 250, 500, 1000, 3000, 10_000, 60_000]
+/** The share of the width that stays empty to the right of the present. */
+const FUTURE_SHARE = 0.06
+/** The speed of a guided run varies, so its zoom is chosen for this fixed speed. */
+const GUIDED_RUN_ZOOM_SPEED = 0.2
 const ARROWS_LISTED_MAX = 12
 const SCROLL_SHARE_BY_KEY: Readonly<Record<string, number>> = { ArrowLeft: 0.2, ArrowRight: -0.2 }
 
@@ -48,11 +52,11 @@ interface SpaceTimeProps {
 interface VisibleRange {
   readonly widthMs: number
   /** How far the diagram is scrolled into the past: the time between its right edge and the present. */
-  readonly back: number
+  readonly scrollBackMs: number
 }
 
-function spanAt(nowMs: number, { widthMs, back }: VisibleRange): TimeSpan {
-  const toMs = Math.max(widthMs, nowMs + widthMs * 0.06) - back
+function spanAt(nowMs: number, { widthMs, scrollBackMs }: VisibleRange): TimeSpan {
+  const toMs = Math.max(widthMs, nowMs + widthMs * FUTURE_SHARE) - scrollBackMs
   return { fromMs: toMs - widthMs, toMs }
 }
 
@@ -64,30 +68,30 @@ export function SpaceTimeDiagram({ view, verdict }: SpaceTimeProps) {
   const { player } = usePageStore()
   /** Null means that the zoom follows the playback speed. */
   const [chosenZoom, setZoom] = useState<number | null>(null)
-  const zoom = chosenZoom ?? zoomFor(player.guidedRun === null ? player.speed : 0.2)
-  const [back, setBack] = useState(0)
+  const zoom = chosenZoom ?? zoomFor(player.guidedRun === null ? player.speed : GUIDED_RUN_ZOOM_SPEED)
+  const [scrollBackMs, setScrollBackMs] = useState(0)
   const widthMs = ZOOM_WIDTHS_MS[zoom] ?? 500
-  const { canvas, width, height } = useDiagram({ view, verdict, widthMs, back })
-  const move = (ms: number) => setBack(Math.max(0, Math.min(player.nowMs, back + ms)))
+  const { canvas, width, height } = useDiagram({ view, verdict, widthMs, scrollBackMs })
+  const scrollBack = (ms: number) => setScrollBackMs(Math.max(0, Math.min(player.nowMs, scrollBackMs + ms)))
   const onKey = (event: KeyboardEvent) => {
     const share = SCROLL_SHARE_BY_KEY[event.key]
     if (share === undefined) return
     event.preventDefault()
-    move(share * widthMs)
+    scrollBack(share * widthMs)
   }
   const onClick = (event: MouseEvent) => {
-    const atMs = timeAtCanvasX(event.offsetX, width, spanAt(player.nowMs, { widthMs, back }))
+    const atMs = timeAtCanvasX(event.offsetX, width, spanAt(player.nowMs, { widthMs, scrollBackMs }))
     if (atMs === null) return
-    setBack(0)
+    setScrollBackMs(0)
     void player.goTo(atMs)
   }
   return (
     <div class="space-time">
       <Tools
         widthMs={widthMs}
-        atEnd={back === 0}
+        atEnd={scrollBackMs === 0}
         onZoom={(by) => setZoom(Math.max(0, Math.min(ZOOM_WIDTHS_MS.length - 1, zoom + by)))}
-        onMove={(by) => move(by * widthMs)}
+        onMove={(by) => scrollBack(by * widthMs)}
       />
       <canvas
         ref={canvas}
@@ -106,7 +110,7 @@ export function SpaceTimeDiagram({ view, verdict }: SpaceTimeProps) {
 }
 
 /** Keeps the canvas painted. */
-function useDiagram({ view, verdict, widthMs, back }: SpaceTimeProps & VisibleRange) {
+function useDiagram({ view, verdict, widthMs, scrollBackMs }: SpaceTimeProps & VisibleRange) {
   const page = usePageStore()
   const { player } = page
   const { root: canvas, width } = useElementWidth<HTMLCanvasElement>()
@@ -121,11 +125,11 @@ function useDiagram({ view, verdict, widthMs, back }: SpaceTimeProps & VisibleRa
       // During playback, redraw only every second frame. That is enough for a diagram.
       if (canvas.current === null || board === null || (player.playing && isOddFrame)) return
       colours ??= readDiagramColours(canvas.current)
-      const span = spanAt(nowMs, { widthMs, back })
+      const span = spanAt(nowMs, { widthMs, scrollBackMs })
       const arrows = board
         .arrows(span.fromMs, Math.min(span.toMs, nowMs))
         .filter((arrow) => player.guidedRun === null || page.state.routine || !isCoordinatorMessage(arrow))
-      const marks = board.history.marks.filter(({ atMs }) => atMs >= span.fromMs && atMs <= nowMs)
+      const marks = board.timeline.marks.filter(({ atMs }) => atMs >= span.fromMs && atMs <= nowMs)
       drawSpaceTimeDiagram(
         canvas.current,
         {
@@ -143,7 +147,16 @@ function useDiagram({ view, verdict, widthMs, back }: SpaceTimeProps & VisibleRa
         colours,
       )
     },
-    [names.join(), width, widthMs, back, page.state.shade, verdict, page.state.routine, page.state.lecture],
+    [
+      names.join(),
+      width,
+      widthMs,
+      scrollBackMs,
+      page.state.effectiveTheme,
+      verdict,
+      page.state.routine,
+      page.state.lecture,
+    ],
   )
   return { canvas, width, height }
 }

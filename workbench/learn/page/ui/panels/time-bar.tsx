@@ -3,7 +3,7 @@ import type { JumpTargetEventKind } from '../../board/board.ts'
 import type { SimulationTimeline, TimelineMarkView } from '../../board/view.ts'
 import { memo } from '../parts/memo.tsx'
 import { Select } from '../parts/select.tsx'
-import { type PageStore, useAnimationPainter, usePageStore } from '../run/page.ts'
+import { type PageStore, useAnimationPainter, usePageStore } from '../run/page-store.ts'
 
 export const PLAYBACK_SPEEDS: readonly (readonly [speed: number, label: string])[] = [
   [0.02, '1/50'],
@@ -65,14 +65,14 @@ const Marks = memo(
   ),
 )
 
-function TimeSlider({ history }: { readonly history: SimulationTimeline }) {
+function TimeSlider({ timeline }: { readonly timeline: SimulationTimeline }) {
   const { player } = usePageStore()
   const input = useRef<HTMLInputElement>(null)
   const time = useRef<HTMLOutputElement>(null)
   let shownSpanMs = -1
   let shownText = ''
   useAnimationPainter((nowMs) => {
-    const { spanMs } = player.history
+    const { spanMs } = player.timeline
     if (input.current !== null) {
       if (spanMs !== shownSpanMs) input.current.max = String(Math.max(1, spanMs))
       shownSpanMs = spanMs
@@ -87,7 +87,7 @@ function TimeSlider({ history }: { readonly history: SimulationTimeline }) {
     <div class="scrub">
       <output ref={time} class="time" aria-label="virtual time" />
       <div class="scrub-track">
-        <Marks marks={history.marks} spanMs={roundUpDuration(history.spanMs)} />
+        <Marks marks={timeline.marks} spanMs={roundUpDuration(timeline.spanMs)} />
         <input
           ref={input}
           type="range"
@@ -104,7 +104,7 @@ function TimeSlider({ history }: { readonly history: SimulationTimeline }) {
   )
 }
 
-export function PlaybackControlBar() {
+export function TimeBar() {
   const page = usePageStore()
   const { player } = page
   const { playing } = player
@@ -133,7 +133,7 @@ export function PlaybackControlBar() {
           onChange={(speed) => player.setSpeed(Number(speed))}
         />
       </label>
-      <TimeSlider history={player.history} />
+      <TimeSlider timeline={player.timeline} />
       {!player.isLive && (
         <button type="button" class="to-now" onClick={() => void player.seek(Number.MAX_SAFE_INTEGER)}>
           To now

@@ -1,6 +1,6 @@
 import type { TimelineMarkView } from '../../board/view.ts'
 import { memo } from '../parts/memo.tsx'
-import { usePageStore } from '../run/page.ts'
+import { usePageStore } from '../run/page-store.ts'
 
 const MARKS_SHOWN_MAX = 200
 

@@ -1,16 +1,16 @@
 import { CHAPTERS } from '../../chapters/chapters.ts'
 import { type ChapterSlide, chapterSlides, type GuidePosition, slideTitle } from '../../chapters/position.ts'
-import { currentGuidePosition, openGuidePosition } from '../guide/open-scenario.ts'
+import { currentGuidePosition, openGuidePosition } from '../guide/navigation.ts'
 import { Logo } from '../parts/logo.tsx'
 import { memo } from '../parts/memo.tsx'
 import { Select } from '../parts/select.tsx'
-import { type PageState, type PageStore, type Theme, usePageStore } from '../run/page.ts'
+import { type PageState, type PageStore, type Theme, usePageStore } from '../run/page-store.ts'
 import { setTheme } from '../run/theme.ts'
 
-const THEMES: Readonly<Record<Theme, readonly [Theme, string]>> = {
-  system: ['light', '◐'],
-  light: ['dark', '☀'],
-  dark: ['system', '☾'],
+const THEMES: Readonly<Record<Theme, { readonly next: Theme; readonly icon: string }>> = {
+  system: { next: 'light', icon: '◐' },
+  light: { next: 'dark', icon: '☀' },
+  dark: { next: 'system', icon: '☾' },
 }
 
 /** The address and the title of each part of the page. */
@@ -23,7 +23,7 @@ const CONTENTS = [
 export const TopBar = memo(({ state }: { readonly state: PageState }) => {
   const page = usePageStore()
   const { theme, lecture, route } = state
-  const [next, sign] = THEMES[theme]
+  const { next, icon } = THEMES[theme]
   const position = route.type === 'board' ? currentGuidePosition(page) : null
   return (
     <header class="top-bar">
@@ -51,7 +51,7 @@ export const TopBar = memo(({ state }: { readonly state: PageState }) => {
         aria-label={`colours: ${theme}`}
         onClick={() => setTheme(page, next)}
       >
-        {sign}
+        {icon}
       </button>
     </header>
   )
@@ -63,9 +63,9 @@ function SlideChoice({ position: { chapter, slide } }: { readonly position: Guid
   const isRevealed = revealed.has(chapter.id)
   const slides = chapterSlides(chapter).filter((each) => each !== 'answer' || isRevealed || lecture)
   // The title of a run may give the answer away, so the runs are only numbered until the reader has chosen.
-  const isAsking = slide === 'question' && predictions[chapter.id] === undefined && !isRevealed
+  const hidesTitles = slide === 'question' && predictions[chapter.id] === undefined && !isRevealed
   const titleOf = (each: ChapterSlide) =>
-    isAsking && typeof each !== 'string' ? `Run ${chapter.scenarios.indexOf(each) + 1}` : slideTitle(each)
+    hidesTitles && typeof each !== 'string' ? `Run ${chapter.scenarios.indexOf(each) + 1}` : slideTitle(each)
   return (
     <Select
       name="slide"

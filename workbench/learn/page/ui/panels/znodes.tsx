@@ -2,10 +2,10 @@ import { useState } from 'preact/hooks'
 import type { ZnodeOperation } from '../../board/action.ts'
 import type { SimulatedClusterView } from '../../board/view.ts'
 import { Checkbox } from '../parts/checkbox.tsx'
-import { TextField } from '../parts/field.tsx'
 import { memo } from '../parts/memo.tsx'
 import { Select } from '../parts/select.tsx'
-import { usePageStore } from '../run/page.ts'
+import { TextField } from '../parts/text-field.tsx'
+import { usePageStore } from '../run/page-store.ts'
 
 const Tree = memo(({ znodes, sessions }: Pick<SimulatedClusterView, 'znodes' | 'sessions'>) => {
   const owners = new Map(sessions.map(({ id, who }) => [id, who ?? id]))
@@ -65,6 +65,12 @@ const Answers = memo(({ answers }: Pick<SimulatedClusterView, 'answers'>) => (
 
 const TYPES: readonly ZnodeOperation['type'][] = ['create', 'set', 'get', 'delete', 'sync']
 
+type Flag = 'ephemeral' | 'sequential' | 'watch'
+const FLAGS_BY_TYPE: Partial<Record<ZnodeOperation['type'], readonly Flag[]>> = {
+  create: ['ephemeral', 'sequential'],
+  get: ['watch'],
+}
+
 function ZnodeOperationForm() {
   const { player } = usePageStore()
   const [type, setType] = useState<ZnodeOperation['type']>('create')
@@ -82,8 +88,7 @@ function ZnodeOperationForm() {
     event.preventDefault()
     void player.act({ type: 'znode', op: buildOperation() })
   }
-  const shownFlags =
-    type === 'create' ? (['ephemeral', 'sequential'] as const) : type === 'get' ? (['watch'] as const) : []
+  const shownFlags = FLAGS_BY_TYPE[type] ?? []
   return (
     <form class="composer" onSubmit={send} aria-label="a znode operation">
       <Select name="znode operation" value={type} options={TYPES} onChange={setType} />

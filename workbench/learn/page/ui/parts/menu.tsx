@@ -45,14 +45,14 @@ export function MenuPanel({
       opener?.focus({ preventScroll: true })
     }
     const onPointer = ({ target }: Event) => {
-      if (
-        ![root.current, opener].some(
-          (element) => element !== document.body && element?.contains(target as Node),
-        )
+      const isInside = [root.current, opener].some(
+        (element) => element !== document.body && element?.contains(target as Node),
       )
-        onClose()
+      if (!isInside) onClose()
     }
-    const onClick = ({ target }: Event) => (target as Element).closest('[data-closes]') !== null && close()
+    const onClick = ({ target }: Event) => {
+      if ((target as Element).closest('[data-closes]') !== null) close()
+    }
     document.addEventListener('pointerdown', onPointer, listening)
     document.addEventListener('keydown', ({ key }) => key === 'Escape' && close(), listening)
     root.current?.addEventListener('click', onClick, listening)

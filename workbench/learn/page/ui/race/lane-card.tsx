@@ -3,7 +3,7 @@ import { racePicture } from '../../drawing/race-picture.ts'
 import { RACE_PROTOCOLS } from '../../race/conditions.ts'
 import type { LaneLatencies, LaneStatistics, LaneView, RaceLane } from '../../race/record.ts'
 import { Figure } from '../figure/figure.tsx'
-import { useShownTime } from '../run/page.ts'
+import { useShownTime } from '../run/page-store.ts'
 import { drawLatencyMarks } from './latency-chart.ts'
 import { useCanvasSurface } from './use-canvas-surface.ts'
 
@@ -16,7 +16,7 @@ interface Moment {
 interface LaneCardProps extends Moment {
   /** The statistics of all protocols in the race. */
   readonly allStatistics: readonly LaneStatistics[]
-  readonly isLookedAt: boolean
+  readonly isHighlighted: boolean
 }
 
 type Columns = readonly (readonly [keyof LaneLatencies, string])[]
@@ -35,7 +35,7 @@ const TIE_MS = 7
 
 /** Displays one protocol: its replicas and clients, a chart of all answers so far, and the statistics. */
 export function LaneCard(props: LaneCardProps) {
-  const { lane, nowMs, view, isLookedAt } = props
+  const { lane, nowMs, view, isHighlighted } = props
   const { title } = RACE_PROTOCOLS[lane.protocol]
   const chartCanvas = useCanvasSurface()
   const chart = useMemo(() => ({ drawnMs: Infinity }), [chartCanvas.surface, lane])
@@ -45,7 +45,7 @@ export function LaneCard(props: LaneCardProps) {
     chart.drawnMs = nowMs
   }, [chartCanvas.surface, lane, nowMs, chart])
   return (
-    <section class={`lane ${isLookedAt ? 'lane-looked-at' : ''}`} aria-label={title}>
+    <section class={`lane ${isHighlighted ? 'lane-highlighted' : ''}`} aria-label={title}>
       <h3>{title}</h3>
       <LaneFigure lane={lane} view={view} />
       <div class="lane-answers">
@@ -75,9 +75,9 @@ function StatisticsTable({ lane, view: { figures }, allStatistics }: LaneCardPro
   const columns = lane.conditions.distanceMs > 0 ? TWO_SITES : ONE_SITE
   const cell = (kind: 'read' | 'write', column: keyof LaneLatencies) => {
     const ms = figures[kind][column]
-    const all = allStatistics.map((each) => each[kind][column] ?? Infinity)
-    const limitMs = Math.max(Math.min(...all) * TIE_FACTOR, Math.min(...all) + TIE_MS)
-    const wins = ms !== null && ms <= limitMs && Math.max(...all) > limitMs
+    const everyLaneMs = allStatistics.map((each) => each[kind][column] ?? Infinity)
+    const tieLimitMs = Math.max(Math.min(...everyLaneMs) * TIE_FACTOR, Math.min(...everyLaneMs) + TIE_MS)
+    const wins = ms !== null && ms <= tieLimitMs && Math.max(...everyLaneMs) > tieLimitMs
     return <td key={column}>{wins ? <mark>{Math.round(ms)}</mark> : (ms?.toFixed(0) ?? '–')}</td>
   }
   return (

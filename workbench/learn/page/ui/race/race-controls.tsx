@@ -9,7 +9,7 @@ import {
 } from '../../race/conditions.ts'
 import { memo } from '../parts/memo.tsx'
 import { Select } from '../parts/select.tsx'
-import type { ProtocolRacePlayer } from './race-player.ts'
+import type { RacePlayer } from './race-player.ts'
 
 const POSITION_TEXTS: Readonly<Record<ReplicaPosition, string>> = {
   first: 'head or leader',
@@ -18,11 +18,11 @@ const POSITION_TEXTS: Readonly<Record<ReplicaPosition, string>> = {
 }
 
 interface ControlsProps {
-  readonly player: ProtocolRacePlayer
+  readonly player: RacePlayer
   readonly conditions: RaceConditions
 }
 
-export const ProtocolRaceControls = memo(({ player, conditions }: ControlsProps) => (
+export const RaceControls = memo(({ player, conditions }: ControlsProps) => (
   <div class="race-controls">
     <div class="race-sliders">
       {RACE_SETTING_SLIDERS.map(({ name, label, unit, ...range }) => (

@@ -8,11 +8,11 @@ import {
   type ReplicaPosition,
   raceDurationMs,
 } from '../../race/conditions.ts'
-import { SimulatedLane } from '../../race/lane.ts'
 import { stopsForCustomRace } from '../../race/races.ts'
 import type { RaceLane } from '../../race/record.ts'
+import { SimulatedLane } from '../../race/simulated-lane.ts'
 import { decodeStills } from '../../race/stills.ts'
-import type { AnimationClock, PageStore } from '../run/page.ts'
+import type { AnimationClock, PageStore } from '../run/page-store.ts'
 import type { AnimationPainter } from '../run/simulation-player.ts'
 
 const STILLS = import.meta.glob<string>('../../race/stills/*', {
@@ -27,11 +27,12 @@ export const stillsOf = (scenario: ProtocolRaceScenario): readonly RaceLane[] =>
 /** The first write and the first read are played so slowly that the eye can follow each message. */
 const OPENING_SPEED = 1 / 50
 /**
- * The real time that Next may take: for the slow opening if the load follows it, for the load, and in all.
- * The last limit applies if the simulation cannot keep up.
+ * Limits on the real time that `advance` takes. A race has two phases: the opening (one write and one read)
+ * and the load. Each is sped up to fit its limit. After `total`, playback jumps to the stop, so that a slow
+ * simulation cannot delay it.
  */
-const ADVANCE_MS_MAX = { opening: 1200, load: 4800, all: 6200 }
-/** Play has no time limit, so it keeps the speed that the visitor has chosen. */
+const ADVANCE_MS_MAX = { opening: 1200, load: 4800, total: 6200 }
+/** The pace of the Play button, which has no time limit and keeps the speed that the visitor has chosen. */
 const PLAY_PACE = { openingSpeed: OPENING_SPEED, loadSpeed: 0, endMs: Infinity }
 /**
  * How long the simulation may run, in real time, before it lets the browser draw. `playing` applies during
@@ -52,20 +53,21 @@ const STATISTICS_EVERY_MS = 160
 /**
  * Plays a race, which is a side-by-side run of several protocols. It simulates and records the run ahead of
  * the displayed moment. Playing and seeking only read the record, so they cannot change the outcome. The
- * page's state, not this class, holds the current step and the settings that the visitor has changed.
+ * page's state, not this class, holds the current stop and the settings that the visitor has changed.
  */
-export class ProtocolRacePlayer implements AnimationClock {
+export class RacePlayer implements AnimationClock {
   conditions: RaceConditions
   /**
-   * The displayed simulation of each protocol. After the visitor changes the conditions, the old simulations
-   * stay on display until the new ones have caught up.
+   * The displayed lane of each protocol. While `#simulations` are behind, these are stills (precomputed
+   * lanes of one stop), or else the lanes that were displayed before.
    */
-  lanes: readonly RaceLane[] = []
+  shownLanes: readonly RaceLane[] = []
   playing = false
   speed = 1
   /** The moment that the visitor wants to see. The simulations may not have reached it yet. */
   #wantedMs = 0
   #simulations: readonly SimulatedLane[] = []
+  /** The encoded changes with which `#simulations` were started. */
   #changes: string | null = null
   #frameRequestId = 0
   /** The lowest speeds of this playback, and the real time at which it jumps to its stop. */
@@ -88,16 +90,16 @@ export class ProtocolRacePlayer implements AnimationClock {
   /** Starts to follow the page's state. @returns a function that stops all work of this player. */
   open(): () => void {
     this.#syncWithPageState()
-    const stop = this.#page.onChange(() => this.#syncWithPageState())
+    const unsubscribe = this.#page.onChange(() => this.#syncWithPageState())
     return () => {
-      stop()
+      unsubscribe()
       cancelAnimationFrame(this.#frameRequestId)
       this.#simulations = []
     }
   }
 
   get nowMs(): number {
-    return Math.max(0, Math.min(this.#wantedMs, ...this.lanes.map(({ recordedMs }) => recordedMs)))
+    return Math.max(0, Math.min(this.#wantedMs, ...this.shownLanes.map(({ recordedMs }) => recordedMs)))
   }
 
   /** True if the simulation has not yet reached the moment that the visitor wants to see. */
@@ -106,7 +108,7 @@ export class ProtocolRacePlayer implements AnimationClock {
   }
 
   /**
-   * True if the visitor has to wait for the simulation. Meanwhile the page can display a precomputed picture,
+   * True if the visitor has to wait for the simulation. Meanwhile the page can display stills,
    * but cannot play.
    */
   get isWaiting(): boolean {
@@ -126,12 +128,12 @@ export class ProtocolRacePlayer implements AnimationClock {
   }
 
   /** The index of the last stop that playback has reached. */
-  get stop(): number {
+  get stopIndex(): number {
     return stopIndexAt(this.stops, this.#wantedMs)
   }
 
   get isAtStop(): boolean {
-    return this.stops[this.stop]?.atMs === this.#wantedMs
+    return this.stops[this.stopIndex]?.atMs === this.#wantedMs
   }
 
   onPaint(painter: AnimationPainter): () => void {
@@ -153,7 +155,7 @@ export class ProtocolRacePlayer implements AnimationClock {
    */
   toggle(): void {
     if (this.playing) return this.goTo(this.#wantedMs)
-    if (this.stop === this.stops.length - 1) this.#wantedMs = this.stops[0]?.atMs ?? 0
+    if (this.stopIndex === this.stops.length - 1) this.#wantedMs = this.stops[0]?.atMs ?? 0
     this.#play(PLAY_PACE)
   }
 
@@ -164,7 +166,7 @@ export class ProtocolRacePlayer implements AnimationClock {
     this.#play({
       openingSpeed: Math.max(OPENING_SPEED, openingMs / ADVANCE_MS_MAX.opening),
       loadSpeed: loadMs / ADVANCE_MS_MAX.load,
-      endMs: performance.now() + ADVANCE_MS_MAX.all,
+      endMs: performance.now() + ADVANCE_MS_MAX.total,
     })
   }
 
@@ -202,10 +204,10 @@ export class ProtocolRacePlayer implements AnimationClock {
   }
 
   #syncWithPageState(): void {
-    const { scenario, changes, picture } = this.#page.state
-    if (scenario !== this.#scenario || (changes === this.#changes && picture === this.stop)) return
+    const { scenario, changes, stopIndex } = this.#page.state
+    if (scenario !== this.#scenario || (changes === this.#changes && stopIndex === this.stopIndex)) return
     if (changes !== this.#changes) this.#startSimulations(changes)
-    this.goTo((this.stops[picture] ?? this.stops.at(-1))?.atMs ?? 0)
+    this.goTo((this.stops[stopIndex] ?? this.stops.at(-1))?.atMs ?? 0)
   }
 
   #startSimulations(changes: string): void {
@@ -214,15 +216,16 @@ export class ProtocolRacePlayer implements AnimationClock {
     this.#simulations = this.conditions.protocols.map(
       (protocol) => new SimulatedLane(protocol, this.conditions),
     )
-    if (this.lanes.length === 0) this.lanes = this.#simulations
+    if (this.shownLanes.length === 0) this.shownLanes = this.#simulations
     this.#record(this.#simulations).catch((error: Error) => {
       this.goTo(this.#wantedMs)
       this.#page.player.fail(`The race has stopped: ${error.message}`)
     })
   }
 
-  async #record(lanes: readonly SimulatedLane[]): Promise<void> {
-    const runs = lanes.map((lane) => lane.run())
+  /** Runs the simulations in turns, until they end or are replaced. */
+  async #record(simulations: readonly SimulatedLane[]): Promise<void> {
+    const runs = simulations.map((simulation) => simulation.run())
     let sliceEndMs = 0
     for (let run = runs.shift(); run !== undefined; run = runs.shift()) {
       if (performance.now() > sliceEndMs) {
@@ -230,7 +233,7 @@ export class ProtocolRacePlayer implements AnimationClock {
         sliceEndMs =
           performance.now() + (this.playing && !this.isBehind ? SLICE_MS.playing : SLICE_MS.waiting)
       }
-      if (lanes !== this.#simulations) return
+      if (simulations !== this.#simulations) return
       const wasBehind = this.isBehind
       if (!(await run.next()).done) runs.push(run)
       if (wasBehind && !this.isBehind) this.#notify()
@@ -255,11 +258,11 @@ export class ProtocolRacePlayer implements AnimationClock {
   #notify(): void {
     const { state } = this.#page
     const changes = this.#changes ?? ''
-    const picture = this.stop
+    const { stopIndex } = this
     if (state.scenario !== this.#scenario) return
-    if (!this.isBehind) this.lanes = this.#simulations
-    else if (this.#stillsAtWantedTime.length > 0) this.lanes = this.#stillsAtWantedTime
-    if (changes !== state.changes || picture !== state.picture) this.#page.set({ changes, picture })
+    if (!this.isBehind) this.shownLanes = this.#simulations
+    else if (this.#stillsAtWantedTime.length > 0) this.shownLanes = this.#stillsAtWantedTime
+    if (changes !== state.changes || stopIndex !== state.stopIndex) this.#page.set({ changes, stopIndex })
     this.#statisticsDueMs = performance.now() + STATISTICS_EVERY_MS
     this.#redraw()
     this.#paint()

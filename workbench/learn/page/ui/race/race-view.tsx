@@ -4,10 +4,10 @@ import { LOAD_START_MS, RACE_MACHINE_AND_NETWORK_TIMINGS, raceDurationMs } from 
 import { ScenarioNotes } from '../guide/chapter-text.tsx'
 import { NarrationBar } from '../guide/narration-bar.tsx'
 import { Select } from '../parts/select.tsx'
-import { AnimationClockContext, usePageStore } from '../run/page.ts'
+import { AnimationClockContext, usePageStore } from '../run/page-store.ts'
 import { LaneCard } from './lane-card.tsx'
-import { ProtocolRaceControls } from './race-controls.tsx'
-import { ProtocolRacePlayer } from './race-player.ts'
+import { RaceControls } from './race-controls.tsx'
+import { RacePlayer } from './race-player.ts'
 import './race.css'
 
 const SPEEDS = [
@@ -17,17 +17,15 @@ const SPEEDS = [
 ] as const
 
 /** Two to four protocols side by side, with the same requests on the same machines. */
-export function ProtocolRaceView({ scenario }: { readonly scenario: ProtocolRaceScenario }) {
+export function RaceView({ scenario }: { readonly scenario: ProtocolRaceScenario }) {
   const page = usePageStore()
   const [, setRenderCount] = useState(0)
-  const [player] = useState(
-    () => new ProtocolRacePlayer(page, scenario, () => setRenderCount((count) => count + 1)),
-  )
+  const [player] = useState(() => new RacePlayer(page, scenario, () => setRenderCount((count) => count + 1)))
   useLayoutEffect(() => player.open(), [player])
-  const { lanes, nowMs, stops, stop, isAtStop, isWaiting } = player
-  const rows = lanes.map((lane) => ({ lane, view: lane.viewAt(nowMs) }))
+  const { shownLanes, nowMs, stops, stopIndex, isAtStop, isWaiting } = player
+  const rows = shownLanes.map((lane) => ({ lane, view: lane.viewAt(nowMs) }))
   const allStatistics = rows.map(({ view }) => view.figures)
-  const look = isAtStop ? (stops[stop]?.look ?? []) : []
+  const highlights = isAtStop ? (stops[stopIndex]?.highlights ?? []) : []
   return (
     <div class="race">
       <AnimationClockContext.Provider value={player}>
@@ -38,7 +36,7 @@ export function ProtocolRaceView({ scenario }: { readonly scenario: ProtocolRace
               {...row}
               nowMs={nowMs}
               allStatistics={allStatistics}
-              isLookedAt={look.includes(row.lane.protocol)}
+              isHighlighted={highlights.includes(row.lane.protocol)}
             />
           ))}
         </div>
@@ -49,7 +47,7 @@ export function ProtocolRaceView({ scenario }: { readonly scenario: ProtocolRace
           : 'A bar shows how busy a replica is. Each dot of a chart is an answer. The best times are framed.'}
       </p>
       <NarrationBar
-        at={isAtStop ? stop : stop + 0.5}
+        at={isAtStop ? stopIndex : stopIndex + 0.5}
         count={stops.length}
         playing={player.playing}
         onGo={(to) => player.goTo(stops[to]?.atMs ?? 0)}
@@ -57,9 +55,9 @@ export function ProtocolRaceView({ scenario }: { readonly scenario: ProtocolRace
         details="Change the race"
         onPlay={() => player.toggle()}
       >
-        <span class={isAtStop ? '' : 'passed'}>{stops[stop]?.text} </span>
+        <span class={isAtStop ? '' : 'passed'}>{stops[stopIndex]?.sentence} </span>
         {player.isChanged && (
-          <button type="button" class="link" onClick={() => page.set({ changes: '', picture: 0 })}>
+          <button type="button" class="link" onClick={() => page.set({ changes: '', stopIndex: 0 })}>
             Undo all changes
           </button>
         )}
@@ -86,7 +84,7 @@ export function ProtocolRaceView({ scenario }: { readonly scenario: ProtocolRace
               />
             )}
           </div>
-          <ProtocolRaceControls player={player} conditions={player.conditions} />
+          <RaceControls player={player} conditions={player.conditions} />
           <Rules />
           <ScenarioNotes />
         </div>

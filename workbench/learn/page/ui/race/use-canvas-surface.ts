@@ -1,19 +1,19 @@
 import { useLayoutEffect, useRef, useState } from 'preact/hooks'
-import { usePageStore } from '../run/page.ts'
+import { usePageStore } from '../run/page-store.ts'
 import type { CanvasSurface } from './latency-chart.ts'
 
 /** Keeps a canvas sharp at any size. `surface` is a new object after each change of size or colours. */
 export function useCanvasSurface() {
   const canvas = useRef<HTMLCanvasElement>(null)
   const [surface, setSurface] = useState<CanvasSurface | null>(null)
-  const { shade } = usePageStore().state
+  const { effectiveTheme } = usePageStore().state
   useLayoutEffect(() => {
     const element = canvas.current
     if (element === null) return
     const observer = new ResizeObserver(() => setSurface(prepareSurface(element)))
     observer.observe(element)
     return () => observer.disconnect()
-  }, [shade])
+  }, [effectiveTheme])
   return { canvas, surface }
 }
 

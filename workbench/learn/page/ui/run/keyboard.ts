@@ -1,8 +1,8 @@
 import { CHAPTERS } from '../../chapters/chapters.ts'
-import { openChapter } from '../guide/open-scenario.ts'
+import { openChapter } from '../guide/navigation.ts'
 import { JUMP_TO_EVENT_CHOICES, jumpToNextEvent, PLAYBACK_SPEEDS } from '../panels/time-bar.tsx'
 import { setLectureMode } from '../panels/top-bar.tsx'
-import { type PageStore, showsBoard } from './page.ts'
+import { type PageStore, showsBoard } from './page-store.ts'
 
 function changeSpeed(page: PageStore, by: number): void {
   const index = PLAYBACK_SPEEDS.findIndex(([speed]) => speed >= page.player.speed)

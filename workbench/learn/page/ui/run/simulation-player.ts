@@ -10,7 +10,7 @@ import {
 import type { BoardOptions } from '../../board/options.ts'
 import type { RunRecording } from '../../board/share-link.ts'
 import type { SimulatedClusterView, SimulationTimeline } from '../../board/view.ts'
-import { createPacer, type Pacer } from '../../touch/pace.ts'
+import { createPacer, type Pacer } from '../../touch/pacer.ts'
 
 /**
  * The real time that the simulation may use in each animation frame. The rest of the frame's 16 ms is left
@@ -30,9 +30,12 @@ const FRAME_MAX_MS = 100
  */
 const GUIDED_RUN_SPEED = 0.05
 /** The number of cached recordings: the displayed run, the previous one and the next one. */
-const RECORDED_MAX = 3
+const CACHED_RUNS_MAX = 3
 /** A pacer is asked again after this much virtual time, so that no message passes unseen. */
 const PACED_CHUNK_MS = 4
+const PAST_STEP_MS = 5
+const MICROSECOND_MS = 0.001
+const ROUNDING_ERROR_MS = 1e-6
 const JUMP_MAX_MS = 60_000
 const JUMP_CHUNK_MS = 500
 
@@ -77,14 +80,14 @@ export class SimulationPlayer {
   /** The moment that is shown. */
   nowMs = 0
   /** Whether the visitor has stopped the time of a run that otherwise follows each touch. */
-  isPaused = false
+  isPausedByVisitor = false
   /** Chooses the speed in place of `speed`, while playback follows the visitor's touches. */
   #pacer: Pacer | null = null
   #script: TimedVisitorAction[] = []
   #queue: Promise<void> = Promise.resolve()
   #pendingLoadCount = 0
   /** The guided runs that were most recently displayed or prepared, oldest first. */
-  readonly #recorded = new Map<GuidedRunScript, Promise<GuidedRun>>()
+  readonly #guidedRunCache = new Map<GuidedRunScript, Promise<GuidedRun>>()
   #advancing = false
   #lastYieldMs = 0
   #lastFrameMs = 0
@@ -97,8 +100,8 @@ export class SimulationPlayer {
     return this.board?.view ?? null
   }
 
-  get history(): SimulationTimeline {
-    return this.board?.history ?? { spanMs: 0, marks: [] }
+  get timeline(): SimulationTimeline {
+    return this.board?.timeline ?? { spanMs: 0, marks: [] }
   }
 
   get isLive(): boolean {
@@ -110,12 +113,12 @@ export class SimulationPlayer {
   }
 
   /** The index of the last stop of the guided run that playback has reached. */
-  get stop(): number {
+  get stopIndex(): number {
     return this.guidedRun === null ? 0 : stopIndexAt(this.guidedRun.stops, this.nowMs)
   }
 
   get isAtStop(): boolean {
-    return this.guidedRun?.stops[this.stop]?.atMs === this.nowMs
+    return this.guidedRun?.stops[this.stopIndex]?.atMs === this.nowMs
   }
 
   get scriptLeft(): number {
@@ -149,7 +152,7 @@ export class SimulationPlayer {
       this.board = await Board.open(options, actions, { untilMs, yieldToBrowser })
       this.guidedRun = null
       this.#script = [...script].sort((a, b) => a.atMs - b.atMs)
-      this.nowMs = this.history.spanMs
+      this.nowMs = this.timeline.spanMs
     })
   }
 
@@ -160,10 +163,11 @@ export class SimulationPlayer {
   }
 
   #record(runScript: GuidedRunScript): Promise<GuidedRun> {
-    const run = this.#recorded.get(runScript) ?? recordGuidedRun(runScript, this.#yieldInBackground)
-    this.#recorded.delete(runScript)
-    this.#recorded.set(runScript, run)
-    for (const old of [...this.#recorded.keys()].slice(0, -RECORDED_MAX)) this.#recorded.delete(old)
+    const run = this.#guidedRunCache.get(runScript) ?? recordGuidedRun(runScript, this.#yieldInBackground)
+    this.#guidedRunCache.delete(runScript)
+    this.#guidedRunCache.set(runScript, run)
+    for (const old of [...this.#guidedRunCache.keys()].slice(0, -CACHED_RUNS_MAX))
+      this.#guidedRunCache.delete(old)
     return run
   }
 
@@ -177,21 +181,21 @@ export class SimulationPlayer {
     this.#lastYieldMs = performance.now()
   }
 
-  /** Simulates and records a scenario of the guide, and displays its stop with the index `stop`. */
-  loadGuidedRun(runScript: GuidedRunScript, stop: number): Promise<void> {
+  /** Simulates and records a scenario of the guide, and displays one of its stops. */
+  loadGuidedRun(runScript: GuidedRunScript, stopIndex: number): Promise<void> {
     return this.#load(async () => {
-      if (!this.#recorded.has(runScript)) await yieldToBrowser()
+      if (!this.#guidedRunCache.has(runScript)) await yieldToBrowser()
       this.guidedRun = await this.#record(runScript)
       this.board = this.guidedRun.board
-      this.#script = runScript.actions.filter(({ atMs }) => atMs > this.history.spanMs)
+      this.#script = runScript.actions.filter(({ atMs }) => atMs > this.timeline.spanMs)
       this.speed = GUIDED_RUN_SPEED
-      this.#seek(this.board, (this.guidedRun.stops[stop] ?? this.guidedRun.stops.at(-1))?.atMs ?? 0)
+      this.#seek(this.board, (this.guidedRun.stops[stopIndex] ?? this.guidedRun.stops.at(-1))?.atMs ?? 0)
     })
   }
 
   #load(open: () => Promise<void>): Promise<void> {
     this.playing = false
-    this.isPaused = false
+    this.isPausedByVisitor = false
     this.error = null
     this.#pendingLoadCount++
     this.#notify({ always: true })
@@ -216,19 +220,19 @@ export class SimulationPlayer {
   /** Performs an action, and plays what follows from it. Holding a message does not end a pause. */
   async touch(action: VisitorAction): Promise<void> {
     await this.act(action)
-    if (!(this.isPaused && action.type === 'message' && action.do === 'hold')) this.follow()
+    if (!(this.isPausedByVisitor && action.type === 'message' && action.do === 'hold')) this.follow()
   }
 
   /** Pauses until the visitor goes on. */
-  hold(): void {
-    this.isPaused = true
+  pauseByVisitor(): void {
+    this.isPausedByVisitor = true
     this.pause()
   }
 
   #start(): void {
     if (this.playing || this.board === null) return
     this.playing = true
-    this.isPaused = false
+    this.isPausedByVisitor = false
     this.#lastFrameMs = performance.now()
     requestAnimationFrame(this.#onFrame)
     this.#notify({ always: true })
@@ -251,7 +255,7 @@ export class SimulationPlayer {
   }
 
   /**
-   * Advances to the next significant event. If the visitor has gone back in time, it advances by 5 ms
+   * Advances to the next significant event. If the visitor has gone back in time, it advances by a fixed time
    * instead, because the times of past events are unknown. Guided runs are an exception: they record
    * those times.
    */
@@ -262,9 +266,13 @@ export class SimulationPlayer {
         // Do not step past the next scheduled action, so that it happens at the same time as during playback.
         const atMostMs = this.#msUntilNextAction()
         if (atMostMs > 0) await board.step({ atMostMs })
-        this.nowMs = this.history.spanMs
+        this.nowMs = this.timeline.spanMs
         this.#performDueActions(board)
-      } else this.#seek(board, this.guidedRun?.eventsMs.find((atMs) => atMs > this.nowMs) ?? this.nowMs + 5)
+      } else
+        this.#seek(
+          board,
+          this.guidedRun?.eventsMs.find((atMs) => atMs > this.nowMs) ?? this.nowMs + PAST_STEP_MS,
+        )
     })
   }
 
@@ -276,16 +284,18 @@ export class SimulationPlayer {
     this.playing = false
     let found = false
     return this.#enqueueOnBoard(async (board) => {
-      const later = board.history.marks.find(({ atMs, kind }) => atMs > this.nowMs + 0.001 && kind === target)
+      const later = board.timeline.marks.find(
+        ({ atMs, kind }) => atMs > this.nowMs + MICROSECOND_MS && kind === target,
+      )
       if (!board.isLive && later !== undefined) {
         found = true
         return this.#seek(board, later.atMs)
       }
-      if (!board.isLive) this.#seek(board, board.history.spanMs)
-      const endMs = this.history.spanMs + JUMP_MAX_MS
-      while (!found && this.history.spanMs < endMs) {
+      if (!board.isLive) this.#seek(board, board.timeline.spanMs)
+      const endMs = this.timeline.spanMs + JUMP_MAX_MS
+      while (!found && this.timeline.spanMs < endMs) {
         found = await board.runUntil(target, Math.min(JUMP_CHUNK_MS, this.#msUntilNextAction()))
-        this.nowMs = this.history.spanMs
+        this.nowMs = this.timeline.spanMs
         this.#performDueActions(board)
         this.#notify({ always: false })
         await yieldToBrowser()
@@ -317,10 +327,10 @@ export class SimulationPlayer {
           .map(({ atMs, action }) => ({ atMs, action }))
         this.#script = this.guidedRun === null ? [] : [...later, ...this.#script]
         await board.resume()
-        this.nowMs = Math.max(atMs, this.history.spanMs)
+        this.nowMs = Math.max(atMs, this.timeline.spanMs)
       }
       this.guidedRun = null
-      this.#recorded.clear()
+      this.#guidedRunCache.clear()
       this.error = board.act(action)
     })
   }
@@ -358,45 +368,45 @@ export class SimulationPlayer {
     if (this.#pacer !== null && board.isLive) return this.#advanceAtPace(board, this.#pacer, realMs)
     const ms = realMs * speed
     if (!board.isLive) return this.#seek(board, this.nowMs + ms)
-    const end = performance.now() + BUDGET_MS
-    let left = ms
-    while (left > 0 && this.playing) {
-      const chunk = Math.min(left, CHUNK_MS, this.#msUntilNextAction())
-      if (chunk > 0 && (await board.runUntil('violation', chunk)) && isNewViolation(board.history))
+    const deadlineMs = performance.now() + BUDGET_MS
+    let leftMs = ms
+    while (leftMs > 0 && this.playing) {
+      const chunkMs = Math.min(leftMs, CHUNK_MS, this.#msUntilNextAction())
+      if (chunkMs > 0 && (await board.runUntil('violation', chunkMs)) && isNewViolation(board.timeline))
         this.playing = false
-      left -= chunk
+      leftMs -= chunkMs
       this.#performDueActions(board)
-      if (performance.now() > end) break
+      if (performance.now() > deadlineMs) break
     }
-    this.nowMs = this.history.spanMs
+    this.nowMs = this.timeline.spanMs
   }
 
   async #advanceAtPace(board: Board, pacer: Pacer, realMs: number): Promise<void> {
-    const end = performance.now() + BUDGET_MS
-    for (let leftMs = realMs; leftMs > 0.01 && this.playing && performance.now() <= end; ) {
+    const deadlineMs = performance.now() + BUDGET_MS
+    for (let leftMs = realMs; leftMs > 0.01 && this.playing && performance.now() <= deadlineMs; ) {
       const speed = pacer(board)
       if (speed === 0) this.playing = false
       else await board.runFor(Math.min(leftMs * speed, PACED_CHUNK_MS))
       leftMs -= PACED_CHUNK_MS / speed
     }
-    this.nowMs = this.history.spanMs
+    this.nowMs = this.timeline.spanMs
   }
 
   #msUntilNextAction(): number {
     const next = this.#script[0]
-    return next === undefined ? Infinity : Math.max(0, next.atMs - this.history.spanMs)
+    return next === undefined ? Infinity : Math.max(0, next.atMs - this.timeline.spanMs)
   }
 
   #performDueActions(board: Board): void {
     for (let next = this.#script[0]; next !== undefined; next = this.#script[0]) {
-      if (next.atMs > board.history.spanMs + 1e-6) return
+      if (next.atMs > board.timeline.spanMs + ROUNDING_ERROR_MS) return
       this.#script.shift()
       board.act(next.action)
     }
   }
 
   #seek(board: Board, atMs: number): void {
-    const span = board.history.spanMs
+    const span = board.timeline.spanMs
     this.nowMs = Math.max(0, Math.min(atMs, span))
     board.seek(this.nowMs)
   }

@@ -1,8 +1,8 @@
-import type { EffectiveTheme, PageStore, Theme } from './page.ts'
+import type { EffectiveTheme, PageStore, Theme } from './page-store.ts'
 
 const DARK = matchMedia('(prefers-color-scheme: dark)')
 
-const shadeOf = (theme: Theme): EffectiveTheme => {
+const effectiveThemeOf = (theme: Theme): EffectiveTheme => {
   if (theme !== 'system') return theme
   return DARK.matches ? 'dark' : 'light'
 }
@@ -12,9 +12,9 @@ const shadeOf = (theme: Theme): EffectiveTheme => {
  * drawings read their colours from the CSS.
  */
 export function setTheme(page: PageStore, theme: Theme): void {
-  const shade = shadeOf(theme)
-  document.documentElement.dataset['theme'] = shade
-  page.set({ theme, shade })
+  const effectiveTheme = effectiveThemeOf(theme)
+  document.documentElement.dataset['theme'] = effectiveTheme
+  page.set({ theme, effectiveTheme })
 }
 
 /** Sets the theme at the start, and whenever the system's theme changes. */

@@ -17,18 +17,18 @@ import { waitingLook } from './waiting-look.ts'
 
 interface Props {
   readonly state: ChainLabState
-  readonly make: (move: StudentMove) => void
+  readonly makeMove: (move: StudentMove) => void
 }
 
 const MESSAGES_MAX = 12
 
-export function ChainLabView({ state, make }: Props) {
+export function ChainLabView({ state, makeMove }: Props) {
   const { nodes, config, requests, possible } = state
   const chain = [...config.members, ...(config.joining === null ? [] : [config.joining])]
   const links = chain.slice(1).map((to, i): Link => ({ from: chain[i] ?? to, to, shape: 'wire' }))
   const messages = nodes.flatMap(({ name: to, inbox }) =>
     inbox.map(({ from, message }, i): Message => {
-      const press = () => make({ type: 'deliver', at: to, from })
+      const press = () => makeMove({ type: 'deliver', at: to, from })
       const isTowardsTail = chain.indexOf(from) < chain.indexOf(to)
       return {
         id: `${to} ${i}`,
@@ -44,7 +44,7 @@ export function ChainLabView({ state, make }: Props) {
       }
     }),
   )
-  const machines = nodes.map((node) => replicaMachine(node, { state, make }))
+  const machines = nodes.map((node) => replicaMachine(node, { state, makeMove }))
   return (
     <>
       <p class="hint">
@@ -56,7 +56,7 @@ export function ChainLabView({ state, make }: Props) {
       />
       <div class="inboxes">
         {nodes.map((node) => (
-          <Inbox key={node.name} node={node} state={state} make={make} />
+          <Inbox key={node.name} node={node} state={state} makeMove={makeMove} />
         ))}
       </div>
       <ul class="transcript" aria-label="requests">
@@ -79,7 +79,7 @@ export function ChainLabView({ state, make }: Props) {
 
 function replicaMachine(
   { name, alive, epoch, role, log, versions }: StudentNodeState,
-  { state, make }: Props,
+  { state, makeMove }: Props,
 ): Machine {
   const { config, requests, possible, steps } = state
   const entries = log.map((id): Item => {
@@ -98,17 +98,17 @@ function replicaMachine(
   ])
   const buttons = possible.flatMap((move): Item[] => {
     const text = move.at === name ? labelOf(move) : null
-    const tone = move.type === 'crash' ? 'bad' : move.type === 'put' ? 'write' : 'read'
+    const tone = toneOf(move)
     return text === null
       ? []
-      : [{ type: 'button', text, tone, control: { label: text, press: () => make(move) } }]
+      : [{ type: 'button', text, tone, control: { label: text, press: () => makeMove(move) } }]
   })
   return {
     name,
     kind: 'server',
     label: `replica ${name}`,
     isOut: !alive,
-    isLookedAt: steps.at(-1)?.move?.at === name,
+    isHighlighted: steps.at(-1)?.move?.at === name,
     rows: [
       [boldText(name), alive ? plainText(role) : boldText('dead', 'bad')],
       ...rowIfAny(buttons),
@@ -117,6 +117,11 @@ function replicaMachine(
       ...rowIfAny(entries),
     ],
   }
+}
+
+function toneOf({ type }: StudentMove): 'bad' | 'write' | 'read' {
+  if (type === 'crash') return 'bad'
+  return type === 'put' ? 'write' : 'read'
 }
 
 function labelOf(move: StudentMove): string | null {
@@ -128,7 +133,7 @@ function labelOf(move: StudentMove): string | null {
 function Inbox({
   node: { name: at, configs, inbox },
   state,
-  make,
+  makeMove,
 }: Props & { readonly node: StudentNodeState }) {
   const waiting = [
     ...configs.map((message) => ({ from: 'the manager', message, move: { type: 'config', at } as const })),
@@ -144,7 +149,7 @@ function Inbox({
             key={`${i} ${from}`}
             type="button"
             disabled={!isNext || state.possible.length === 0}
-            onClick={() => make(move)}
+            onClick={() => makeMove(move)}
           >
             <b>
               {isNext ? 'Deliver' : 'A later message'} from {from} to {at}

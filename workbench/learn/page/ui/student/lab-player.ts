@@ -25,17 +25,18 @@ export class LabPlayer {
   }
 
   /** The number of the step that is shown. */
-  get at(): number {
+  get shownStep(): number {
     return (this.state?.steps.length ?? 1) - 1
   }
 
   /**
-   * The next move of the run. If all recorded events have been played, this is the delivery of a
+   * The next move of the run. If all recorded moves have been played, this is the delivery of a
    * message or configuration that is still in flight.
    */
-  get upcoming(): StudentMove | undefined {
+  get nextMove(): StudentMove | undefined {
     return (
-      this.moves[this.at] ?? this.state?.possible.find(({ type }) => type === 'deliver' || type === 'config')
+      this.moves[this.shownStep] ??
+      this.state?.possible.find(({ type }) => type === 'deliver' || type === 'config')
     )
   }
 
@@ -48,7 +49,7 @@ export class LabPlayer {
       this.grade = await callBackend('load').finally(() => {
         this.isLoading = false
       })
-      await this.#show(this.moves, this.at)
+      await this.#show(this.moves, this.shownStep)
     })
   }
 
@@ -62,8 +63,8 @@ export class LabPlayer {
   }
 
   /** Executes a move that the student chose. It replaces the rest of the run. */
-  make(move: StudentMove): void {
-    this.#enqueue(() => this.#show([...this.moves.slice(0, this.at), move]))
+  makeMove(move: StudentMove): void {
+    this.#enqueue(() => this.#show([...this.moves.slice(0, this.shownStep), move]))
   }
 
   goTo(step: number): void {
@@ -71,18 +72,20 @@ export class LabPlayer {
   }
 
   back(): void {
-    this.#enqueue(() => this.#show(this.moves, Math.max(0, this.at - 1)))
+    this.#enqueue(() => this.#show(this.moves, Math.max(0, this.shownStep - 1)))
   }
 
   /** Executes the next move. With `keepsPlaying`, it continues until the run ends or violates a property. */
-  next(keepsPlaying = false): void {
+  next({ keepsPlaying = false } = {}): void {
     this.#enqueue(async () => {
-      const { upcoming, moves, at } = this
-      if (upcoming === undefined) return
-      await this.#show(at < moves.length ? moves : [...moves, upcoming], at + 1)
+      const { nextMove, moves, shownStep } = this
+      if (nextMove === undefined) return
+      await this.#show(shownStep < moves.length ? moves : [...moves, nextMove], shownStep + 1)
       this.isPlaying =
-        keepsPlaying && this.upcoming !== undefined && !this.state?.violations.some(({ step }) => step > at)
-      if (this.isPlaying) this.#timer = setTimeout(() => this.next(true), PLAY_STEP_MS)
+        keepsPlaying &&
+        this.nextMove !== undefined &&
+        !this.state?.violations.some(({ step }) => step > shownStep)
+      if (this.isPlaying) this.#timer = setTimeout(() => this.next({ keepsPlaying: true }), PLAY_STEP_MS)
     })
   }
 
@@ -109,8 +112,9 @@ export class LabPlayer {
 
   async #show(moves: readonly StudentMove[], step = moves.length): Promise<void> {
     this.state = await callBackend('replay', moves.slice(0, step))
-    this.moves = this.at < step ? moves.slice(0, this.at) : moves
-    if (this.at < step) this.notice = `Step ${this.at + 1} is no longer possible, so the run ends before it.`
+    this.moves = this.shownStep < step ? moves.slice(0, this.shownStep) : moves
+    if (this.shownStep < step)
+      this.notice = `Step ${this.shownStep + 1} is no longer possible, so the run ends before it.`
   }
 }
 

@@ -16,16 +16,16 @@ import { waitingLook } from './waiting-look.ts'
 
 interface Props {
   readonly state: LogBacktrackingLabState
-  readonly make: (move: StudentMove) => void
+  readonly makeMove: (move: StudentMove) => void
 }
 
-export function LogBacktrackingLabView({ state: { moment, steps, possible }, make }: Props) {
+export function LogBacktrackingLabView({ state: { moment, steps, possible }, makeMove }: Props) {
   if (moment === null)
     return (
       <div class="inbox">
         <p class="hint">Choose the two logs. Each number is the term of one entry.</p>
         {possible.map((move, i) => (
-          <button key={i} type="button" onClick={() => make(move)}>
+          <button key={i} type="button" onClick={() => makeMove(move)}>
             The leader has {LOG_BACKTRACKING_TEST_CASES[i]?.leader.join(' ')}, and the follower has{' '}
             {LOG_BACKTRACKING_TEST_CASES[i]?.follower.join(' ')}.
           </button>
@@ -48,7 +48,7 @@ export function LogBacktrackingLabView({ state: { moment, steps, possible }, mak
       name,
       kind: 'server',
       label: `replica ${name}`,
-      isLookedAt: steps.at(-1)?.move?.at === name,
+      isHighlighted: steps.at(-1)?.move?.at === name,
       rows: [
         [boldText(name), ...(name === 'leader' ? [plainText(`nextIndex ${nextIndex}`)] : [])],
         entries.length > 0 ? entries : [plainText('empty log')],
@@ -60,7 +60,7 @@ export function LogBacktrackingLabView({ state: { moment, steps, possible }, mak
     from: move.from,
     to: move.at,
     ...waitingLook(move.at === 'follower'),
-    control: { label: 'the waiting message', press: () => make(move) },
+    control: { label: 'the waiting message', press: () => makeMove(move) },
   }))
   const links = [{ from: 'leader', to: 'follower', shape: 'wire' }] as const
   return (
@@ -72,7 +72,7 @@ export function LogBacktrackingLabView({ state: { moment, steps, possible }, mak
       <Figure picture={{ layout: 'tree', machines, links, messages }} label="The leader and its follower" />
       <div class="inbox">
         {waiting !== null && (
-          <button type="button" onClick={() => make(waiting.move)}>
+          <button type="button" onClick={() => makeMove(waiting.move)}>
             <b>Deliver from the {waiting.move.from}</b> <code>{waiting.text}</code>
           </button>
         )}

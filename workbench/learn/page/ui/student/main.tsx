@@ -62,29 +62,29 @@ function Properties({ grade }: { readonly grade: Grade }) {
 }
 
 function Run({ state }: { readonly state: LabPageState }) {
-  const { at, moves, upcoming, isPlaying } = player
+  const { shownStep, moves, nextMove, isPlaying } = player
   const join = state.possible.find(({ type }) => type === 'join')
   return (
     <>
       <p class="buttons">
-        <button type="button" disabled={at === 0} onClick={() => player.back()}>
+        <button type="button" disabled={shownStep === 0} onClick={() => player.back()}>
           ‹ Back
         </button>
-        <button type="button" class="primary" disabled={upcoming === undefined} onClick={() => player.next()}>
+        <button type="button" class="primary" disabled={nextMove === undefined} onClick={() => player.next()}>
           Next ›
         </button>
         <button
           type="button"
-          disabled={upcoming === undefined}
-          onClick={() => (isPlaying ? player.pause() : player.next(true))}
+          disabled={nextMove === undefined}
+          onClick={() => (isPlaying ? player.pause() : player.next({ keepsPlaying: true }))}
         >
           {isPlaying ? 'Pause' : 'Play'}
         </button>
         <span class="position">
-          Step {at} of {moves.length}
+          Step {shownStep} of {moves.length}
         </span>
         {join !== undefined && (
-          <button type="button" onClick={() => player.make(join)}>
+          <button type="button" onClick={() => player.makeMove(join)}>
             Let {join.at} join
           </button>
         )}
@@ -96,9 +96,9 @@ function Run({ state }: { readonly state: LabPageState }) {
         </button>
       </p>
       {'nodes' in state ? (
-        <ChainLabView state={state} make={(move) => player.make(move)} />
+        <ChainLabView state={state} makeMove={(move) => player.makeMove(move)} />
       ) : (
-        <LogBacktrackingLabView state={state} make={(move) => player.make(move)} />
+        <LogBacktrackingLabView state={state} makeMove={(move) => player.makeMove(move)} />
       )}
       <div role="status">
         {state.violations.length === 0 && (

@@ -1,8 +1,11 @@
 import type { Message } from '../../drawing/picture.ts'
 
-/** Returns the look of a message that waits before its receiver, on its way forward or back. */
+/** A waiting message is drawn at this share of its way. */
+const NEAR_RECEIVER_SHARE = 0.85
+
+/** Returns the look of a message that waits for delivery. Forward is towards the tail or the follower. */
 export const waitingLook = (isForward: boolean): Pick<Message, 'tone' | 'sign' | 'share'> => ({
   tone: isForward ? 'write' : 'ack',
   sign: isForward ? '›' : '‹',
-  share: 0.85,
+  share: NEAR_RECEIVER_SHARE,
 })

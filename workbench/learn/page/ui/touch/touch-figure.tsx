@@ -7,20 +7,20 @@ import type { SimulatedClusterView } from '../../board/view.ts'
 import { ALL_LAYERS, type Layers } from '../../drawing/cluster-picture.ts'
 import type { Heights } from '../../drawing/layout.ts'
 import type { Control, Item, Machine, Message } from '../../drawing/picture.ts'
-import { CLIENT_TITLES, READING_CLIENT_NAME, WRITING_CLIENT_NAME } from '../../essay/runs.ts'
+import { CLIENT_TITLES, READING_CLIENT_NAME, WRITING_CLIENT_NAME } from '../../essay/scenarios.ts'
 import { CHALLENGES, type Challenge } from '../../touch/challenges.ts'
 import { isCutOff, isHolding, situationInWords } from '../../touch/situation.ts'
-import { CHAIN_VARIANTS, QUORUM_VARIANTS, startOf, type Variant } from '../../touch/start.ts'
+import { CHAIN_VARIANTS, QUORUM_VARIANTS, startOf, type Variant } from '../../touch/variants.ts'
 import { isPhone } from '../figure/figure.tsx'
 import { RunFigure } from '../figure/run-figure.tsx'
-import { VerdictLine } from '../panels/verdict-bar.tsx'
+import { VerdictLine } from '../panels/verdict.tsx'
 import { Select } from '../parts/select.tsx'
-import { usePageStore } from '../run/page.ts'
+import { usePageStore } from '../run/page-store.ts'
 import type { SimulationPlayer } from '../run/simulation-player.ts'
 
 const CHAIN_LAYERS: Layers = { names: true, dirty: true, leases: true, coordinators: 'one' }
 const QUORUM_LAYERS: Layers = { names: true, versions: true }
-/** A client begins with room for three operations, so that the figure does not grow under the finger. */
+/** A client begins with room for three operations, so that the figure does not grow while it is used. */
 const HEIGHTS: Heights = { server: 0, coordinator: 0, client: 76, beside: 0 }
 
 /** @param props.isInColumn - whether it stands in the essay's column, whose wide row holds four servers. */
@@ -40,7 +40,7 @@ export function TouchFigure({ isInColumn = false, isDetailed = false }) {
     mutant === options.mutant && replication === options.replication
   const variant = variants.find(isRunning) ?? { title: 'Your own rules', options }
   const activeChallenge = challenge !== null && isRunning(challenge.variant) ? challenge : null
-  const layers = isDetailed ? ALL_LAYERS : isQuorum ? QUORUM_LAYERS : CHAIN_LAYERS
+  const basicLayers = isQuorum ? QUORUM_LAYERS : CHAIN_LAYERS
   return (
     <div class="touch" aria-busy={player.loading}>
       <div class="pills">
@@ -68,7 +68,7 @@ export function TouchFigure({ isInColumn = false, isDetailed = false }) {
       <div class="scene">
         <RunFigure
           label={isQuorum ? 'A quorum that you can touch' : 'A chain that you can touch'}
-          layers={layers}
+          layers={isDetailed ? ALL_LAYERS : basicLayers}
           isNarrow={isPhone() || (isInColumn && view.servers.length !== 4)}
           heights={HEIGHTS}
           chain={state.chain}
@@ -137,9 +137,9 @@ function Requests({ board, onRestart }: { readonly board: Board; readonly onRest
       <button
         type="button"
         class="pause-touch"
-        onClick={() => (player.isPaused ? player.follow() : player.hold())}
+        onClick={() => (player.isPausedByVisitor ? player.follow() : player.pauseByVisitor())}
       >
-        {player.isPaused ? 'Go on' : 'Pause'}
+        {player.isPausedByVisitor ? 'Go on' : 'Pause'}
       </button>
       <button type="button" onClick={addServer}>
         Add a server

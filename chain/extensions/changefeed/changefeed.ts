@@ -1,0 +1,481 @@
+/**
+ * The changefeed returns the changes that have committed after a position of the log. Any serving replica
+ * answers from its own log. Only the start of a watch is a strong read. The rest needs no lease, because
+ * committed entries never change, and a replica that is behind only delivers them late. The client keeps its
+ * own position. So a replica stores only the waiting request, and a slow client costs it nothing.
+ * A mirror's requests also carry its delegations (`client-caches/mirrors.ts`).
+ */
+
+import type { EntryBatch } from '../../../protocol/codec/entry-batch.ts'
+import {
+  type ChangefeedCommand,
+  type ChangefeedPage,
+  type ChangefeedSlotMove,
+  type ChangeRecord,
+  type Failure,
+  STRONG_READ_OPTIONS,
+} from '../../../protocol/commands.ts'
+import { entryVersion } from '../../../protocol/entry.ts'
+import { stampOfEpoch } from '../../../protocol/history.ts'
+import {
+  asKey,
+  asMillis,
+  asSeq,
+  type Epoch,
+  type Key,
+  type LogPosition,
+  NO_EPOCH,
+  NO_SEQ,
+  type RequestId,
+  type Seq,
+} from '../../../protocol/ids.ts'
+import { KEY_EVENTS_CHANGE_KEY } from '../../../protocol/key-events.ts'
+import { newFailure } from '../../commands/validation.ts'
+import type { ReplicaEvent, ReplicaOutbox } from '../../events.ts'
+import { notServingReadsFailure, serveStrongRead, validateRead } from '../../read-path.ts'
+import { mayCopyHoldWrongRow } from '../../recovery/differing-keys.ts'
+import { isLeaseValid, mayAnswerReads, type Replica } from '../../state.ts'
+import type { MirrorSender } from '../client-caches/cache-events.ts'
+import {
+  hasNewsForMirror,
+  isMirrorOfOtherSlots,
+  onMirrorRequest,
+  pageForMirror,
+} from '../client-caches/mirrors.ts'
+import { wrongChainFailure } from '../slots/parked-reads.ts'
+import { slotMoveInEntry } from '../slots/slot-records.ts'
+import { clientPositionToLogPosition, logPositionToClientPosition } from '../slots/version-shift.ts'
+import { isTrimStep, writesForChangefeed, writesForMirror } from './visible-writes.ts'
+import { type WaitingChangefeedRequest, WaitingChangefeedRequests } from './waiting-requests.ts'
+import { skipUnwatchedEntries, visitWatchedKeys, watchedKeyOf } from './watched-keys.ts'
+
+interface ChangefeedState {
+  readonly waiting: WaitingChangefeedRequests
+  /** The commit point at which the active requests were last handled. */
+  handledUpTo: Seq
+  /**
+   * How many log entries all changefeed requests together have scanned in the current event loop iteration.
+   */
+  scannedCount: number
+  /** When the timeouts of the requests were last checked. */
+  timeoutsCheckedAtMs: number
+}
+
+declare module '../../events.ts' {
+  interface ExtensionEventsByType {
+    /** A client watches for changes. */
+    changes: {
+      readonly type: 'changes'
+      readonly request: RequestId
+      readonly command: ChangefeedCommand
+      readonly sender?: MirrorSender
+    }
+  }
+}
+
+declare module '../../state.ts' {
+  interface ReplicaExtensionState {
+    readonly changefeed: ChangefeedState
+  }
+}
+
+export const newChangefeedState = (): ChangefeedState => ({
+  waiting: new WaitingChangefeedRequests(),
+  handledUpTo: NO_SEQ,
+  scannedCount: 0,
+  timeoutsCheckedAtMs: -Infinity,
+})
+
+/**
+ * Most log entries that one changefeed request scans for one reply. If several requests wait, they share this
+ * number. The limit on the reply's size is not enough, because most entries may be for keys that the client
+ * does not watch.
+ */
+const SCANNED_PER_REPLY_MAX = 8192
+/** One request may scan this many entries, however many other requests wait. */
+const SCANNED_PER_REPLY_MIN = 1024
+/**
+ * After this many scanned entries, the remaining requests wait for a later iteration. Otherwise a client that
+ * sends a thousand requests at once would block the server.
+ */
+const SCANNED_PER_ITERATION_MAX = 2048
+/** A request that is further behind waits for the end of the iteration, to share its search with others. */
+const SCANNED_ON_ARRIVAL_MAX = 64
+/**
+ * Large entries count more against the changefeed's limits on scanned entries: an entry counts as one, plus
+ * one for every 8 writes in it.
+ */
+const WRITES_PER_ENTRY = 8
+/**
+ * This many bytes of a page count as one entry against the limit of an iteration. Otherwise hundreds of
+ * clients that are a few large values behind would all get their pages at once, while replication waits.
+ */
+const PAGE_BYTES_PER_ENTRY = 2048
+/** A request is answered after this time if its client's position has reached the older half of the log. */
+const AGING_WAIT_MS = 2_000
+/**
+ * The pause between two checks of the timeouts grows with the number of waiting requests. It stays below the
+ * extra second that a client allows for the reply.
+ */
+const TIMEOUT_CHECK = { requestsPerMs: 5, pauseMsMax: 500 } as const
+/** A client names one position for each epoch in which it has read a page of its snapshot. */
+const SEEN_POSITIONS_MAX = 1024
+const NEVER = asMillis(0)
+const ALL_KEYS = asKey('')
+
+export function onChangefeedRequest(
+  replica: Replica,
+  { request, command, sender }: Extract<ReplicaEvent, { type: 'changes' }>,
+  out: ReplicaOutbox,
+): void {
+  const { changefeed, log, nowMs } = replica
+  onMirrorRequest(replica, { command, sender }, out)
+  const refusal = validateRequest(replica, command)
+  if (refusal !== null) return out.reply(request, refusal)
+  if (command.after === null) return beginWatch(replica, request, command, out)
+  const after = clientPositionToLogPosition(replica, command.after)
+  const seen = [
+    after,
+    ...(command.seen ?? []).map((position) => clientPositionToLogPosition(replica, position)),
+  ]
+  const isBeyondLog = seen.some(({ seq }) => seq > log.last)
+  const waiting = { request, command, after, knownSeq: after.seq, seen, since: nowMs, isBeyondLog, sender }
+  const isNear = log.commit.seq - after.seq <= SCANNED_ON_ARRIVAL_MAX
+  if (isNear && changefeed.scannedCount < SCANNED_PER_ITERATION_MAX)
+    return answerOrKeep(replica, waiting, out)
+  changefeed.waiting.active.push(waiting)
+  changefeed.waiting.isDue = true
+}
+
+function answerOrKeep(replica: Replica, waiting: WaitingChangefeedRequest, out: ReplicaOutbox): void {
+  if (tryAnswer(replica, waiting, out)) return
+  const { commit } = replica.log
+  const isChecked = !waiting.isBeyondLog && waiting.seen.every(({ seq }) => seq <= commit.seq)
+  const isIdle = isChecked && waiting.after.seq === commit.seq
+  if (isIdle) replica.changefeed.waiting.addIdle(waiting)
+  else replica.changefeed.waiting.active.push(waiting)
+}
+
+/**
+ * Finds the position at which a new watch begins, with a strong scan of its prefix. This replica's commit
+ * point would not do. A client may have its answer from the tail while the ack is on its way here, and the
+ * watch would then deliver that earlier write.
+ *
+ * The scan also checks that the client knows this chain's latest slot move. A client with an outdated map may
+ * not watch all chains that own keys, and would miss changes.
+ */
+function beginWatch(
+  replica: Replica,
+  request: RequestId,
+  { prefix, lastMove, seen = [] }: ChangefeedCommand,
+  out: ReplicaOutbox,
+): void {
+  const start = { type: 'scan', prefix, after: null, limit: 1, beginsWatch: { seen } } as const
+  const command = lastMove === undefined ? start : { ...start, lastMove }
+  const refusal = validateRead(replica, command)
+  if (refusal !== null) return out.reply(request, refusal)
+  serveStrongRead(replica, { request, command, options: STRONG_READ_OPTIONS }, out)
+}
+
+/**
+ * Answers the scan with which a watch begins. The client gets the commit point, and no keys. A client that
+ * has a position will compare the two, so both must be of one history. The strong read has proved that this
+ * log has every entry that had committed before the request.
+ */
+export function answerStartOfWatch(
+  replica: Replica,
+  request: RequestId,
+  seen: readonly LogPosition[],
+  out: ReplicaOutbox,
+): void {
+  const { log } = replica
+  const missing = seen
+    .map((position) => clientPositionToLogPosition(replica, position))
+    .find((position) => position.seq > log.last || hasOtherStamp(replica, position))
+  // Mutant: commit-point-of-other-history
+  if (missing !== undefined) return out.reply(request, positionLostFailure(replica, missing))
+  out.reply(request, { type: 'changes', changes: [], next: positionForClient(replica, log.commit) })
+}
+
+/**
+ * Returns the position from which a client continues. It has a version in place of the seq, because the two
+ * can differ after keys have moved here from another chain. It has a stamp in place of the epoch. A position
+ * that has not committed here is the client's own, and keeps its stamp.
+ */
+function positionForClient(replica: Replica, position: LogPosition): LogPosition {
+  const { seq } = position
+  const stamp = seq <= replica.log.commit.seq ? stampAt(replica, seq) : null
+  return logPositionToClientPosition(replica, { epoch: stamp ?? position.epoch, seq })
+}
+
+function stampAt({ config, log }: Replica, seq: Seq): Epoch | null {
+  const entry = log.positionAt(seq)
+  return entry === null ? null : stampOfEpoch(config, entry.epoch)
+}
+
+/** Whether the log has an entry at a client's position, but not the one that the client has seen. */
+const hasOtherStamp = (replica: Replica, { epoch: stamp, seq }: LogPosition): boolean =>
+  stamp !== NO_EPOCH && (stampAt(replica, seq) ?? stamp) !== stamp
+
+function replyWithPage(
+  replica: Replica,
+  waiting: WaitingChangefeedRequest,
+  page: ChangefeedPage,
+  out: ReplicaOutbox,
+): void {
+  const isPlain = waiting.command.mirror === undefined
+  const result = { ...page, next: positionForClient(replica, page.next) }
+  out.reply(waiting.request, isPlain ? result : { mirror: pageForMirror(replica, waiting, page), ...result })
+}
+
+function validateRequest(replica: Replica, command: ChangefeedCommand): Failure | null {
+  const { limits, self, chain } = replica
+  const { count } = replica.changefeed.waiting
+  if (!mayAnswerReads(replica)) return notServingReadsFailure(replica)
+  if (count >= limits.waitingReadsMax)
+    return newFailure('OVERLOADED', `${self}: ${count} watches of ${chain} wait; try again later`)
+  if (command.limit < 1 || command.limit > limits.scanLimitMax)
+    return newFailure(
+      'BAD_ARGUMENT',
+      `watch: limit ${command.limit} is not between 1 and ${limits.scanLimitMax}`,
+    )
+  if ((command.seen?.length ?? 0) > SEEN_POSITIONS_MAX)
+    return newFailure('BAD_ARGUMENT', `watch: name at most ${SEEN_POSITIONS_MAX} positions of one chain`)
+  return null
+}
+
+/** Makes a mirror read its keys again if a scrub has found a difference since. @returns whether it must. */
+function refuseMirrorWithWrongRow(
+  replica: Replica,
+  { request, command, knownSeq }: WaitingChangefeedRequest,
+  out: ReplicaOutbox,
+): boolean {
+  if (command.mirror === undefined || !mayCopyHoldWrongRow(replica, knownSeq)) return false
+  const message = `mirror: the members of ${replica.chain} have differed in a key; read the keys again`
+  out.reply(request, newFailure('POSITION_LOST', message))
+  return true
+}
+
+/** Answers a request if possible. @returns false if there are no changes for it yet. */
+function tryAnswer(replica: Replica, waiting: WaitingChangefeedRequest, out: ReplicaOutbox): boolean {
+  const { log } = replica
+  if (isMirrorOfOtherSlots(replica, waiting.command)) {
+    out.reply(waiting.request, wrongChainFailure(replica))
+    return true
+  }
+  if (!log.reaches(waiting.after.seq) || isOfOtherLog(replica, waiting)) {
+    out.reply(waiting.request, positionLostFailure(replica, waiting.after))
+    return true
+  }
+  if (waiting.isBeyondLog) return false
+  if (refuseMirrorWithWrongRow(replica, waiting, out)) return true
+  if (log.mustRead(waiting.after.seq)) {
+    log.wantedAfter ??= waiting.after.seq
+    return false
+  }
+  const page = pageAfter(replica, waiting)
+  if (page.changes.length === 0 && page.next.seq >= log.commit.seq && page.move === undefined) {
+    waiting.after = page.next
+    const isAtCommitPoint = page.next.seq === log.commit.seq
+    const isDue = waiting.command.waitMs === 0 || hasNewsForMirror(replica, waiting)
+    if (!isAtCommitPoint || !isDue) return false
+  }
+  replyWithPage(replica, waiting, page, out)
+  return true
+}
+
+/**
+ * Whether the client's position belongs to another log, because the chain was set back or reset since. A
+ * client sees only committed entries, and every serving member has all of those. So there are two signs of
+ * another log:
+ * - The position lay beyond this replica's last entry. This counts only with a lease, because a replica
+ *   without one may have been removed from the chain and may just be behind. An idle server has none, so the
+ *   request waits for it. The log may grow past the position meanwhile, which must not hide the sign.
+ * - The committed entry at that seq has another stamp (`protocol/history.ts`).
+ */
+const isOfOtherLog = (replica: Replica, { seen, isBeyondLog }: WaitingChangefeedRequest): boolean => {
+  const { log } = replica
+  if (isBeyondLog && isLeaseValid(replica)) return true
+  return seen.some((position) => position.seq <= log.commit.seq && hasOtherStamp(replica, position))
+}
+
+/**
+ * Whether the log has grown past a position that lay beyond it. If no lease comes in time, the watch must end
+ * all the same: a repeated request would find its position in the log, and silently skip changes. That is not
+ * so if the entry there has another stamp, as at a removed head that still takes writes.
+ */
+const isOvertakenByLog = (replica: Replica, { seen, isBeyondLog }: WaitingChangefeedRequest): boolean =>
+  isBeyondLog &&
+  seen.every((position) => position.seq <= replica.log.last && !hasOtherStamp(replica, position))
+
+const positionLostFailure = ({ self, chain, log }: Replica, { seq }: LogPosition): Failure => {
+  const isDiscarded = !log.reaches(seq)
+  const why = isDiscarded
+    ? `${self} keeps the changes of ${chain} from seq ${log.start.seq + 1} on, and no longer from ${seq + 1} on`
+    : `the log of ${chain} was rolled back since seq ${seq}, by a restore or a reset, and ends with ${log.last} now`
+  return newFailure(
+    isDiscarded ? 'POSITION_LOST' : 'LOG_SET_BACK',
+    `watch: ${why}; discard your copy, and watch again with snapshot: true`,
+  )
+}
+
+/**
+ * Builds the next page of changes for a watching client. A page holds whole entries, so a transaction is
+ * never split. It ends early at an entry that moves slots to or from another chain.
+ */
+function pageAfter(replica: Replica, { after, command }: WaitingChangefeedRequest): ChangefeedPage {
+  const { log, limits, changefeed } = replica
+  const changes: ChangeRecord[] = []
+  let bytes = 0
+  let next = after
+  let move: ChangefeedSlotMove | null = null
+  const scannedMax = Math.max(
+    SCANNED_PER_REPLY_MIN,
+    Math.floor(SCANNED_PER_REPLY_MAX / (changefeed.waiting.active.length + 1)),
+  )
+  const visibleWrites = command.mirror === undefined ? writesForChangefeed : writesForMirror
+  let scannedCount = 0
+  // Mutant: changes-before-commit
+  const upTo = log.commit.seq
+  while (next.seq < upTo && scannedCount < scannedMax) {
+    if (changes.length >= command.limit || bytes >= limits.changesPageBytes) break
+    const entry = log.entryAt((next.seq + 1) as Seq)
+    if (entry === null) break
+    const { epoch } = entry
+    move = slotMoveInEntry(entry)
+    next = { epoch, seq: entry.seq }
+    scannedCount += 1 + Math.floor(entry.writes.length / WRITES_PER_ENTRY)
+    if (move !== null) break
+    if (entry.copied !== undefined) continue
+    const seq = entryVersion(entry)
+    if (command.withEvents && command.prefix === '') {
+      if (isTrimStep(entry.writes)) continue
+      const { events: value } = entry
+      if (value !== undefined)
+        changes.push({ key: KEY_EVENTS_CHANGE_KEY, seq, epoch, value, expiresAtWallMs: NEVER })
+      bytes += value?.length ?? 0
+    }
+    for (const { key, value, expiresAtWallMs } of visibleWrites(entry.writes)) {
+      if (!watchedKeyOf(key).startsWith(command.prefix)) continue
+      changes.push({ key, seq, epoch, value, expiresAtWallMs })
+      bytes += key.length + (value?.length ?? 0)
+    }
+  }
+  replica.changefeed.scannedCount += scannedCount + Math.floor(bytes / PAGE_BYTES_PER_ENTRY)
+  return { type: 'changes', changes, next, ...(move !== null && { move }) }
+}
+
+/** Wakes the idle requests that may get something from entries that have just committed. */
+export function wakeRequestsForCommit({ changefeed: { waiting }, log }: Replica, entries: EntryBatch): void {
+  if (!waiting.hasIdle) return
+  const before = log.positionAt(asSeq(entries.firstSeq - 1)) ?? log.base
+  waiting.wakeWatchersOf(ALL_KEYS, before)
+  visitWatchedKeys(entries, (key) =>
+    key === null ? waiting.wakeIf(() => true, before) : waiting.wakeWatchersOf(key, before),
+  )
+}
+
+/** Wakes the idle requests of mirrors whose delegations must be granted, replaced or ended. */
+export function wakeMirrorsWithNews(replica: Replica, prefix?: Key): void {
+  replica.changefeed.waiting.wakeMirrorsIf(
+    (request) => hasNewsForMirror(replica, request),
+    replica.log.commit,
+    prefix,
+  )
+}
+
+/**
+ * Answers the waiting changefeed requests that now have something to receive. Called at the end of each event
+ * loop iteration. If the limit on scanned entries is reached, the next iteration starts with the remaining
+ * requests.
+ */
+export function answerChangefeedRequests(replica: Replica, out: ReplicaOutbox): void {
+  const { log, changefeed } = replica
+  const { waiting } = changefeed
+  const { changed } = replica.delegations.mirrors
+  if (changed.size > 0) {
+    for (const prefix of changed) wakeMirrorsWithNews(replica, prefix)
+    changed.clear()
+  }
+  if (waiting.isDue || log.commit.seq !== changefeed.handledUpTo) answerActiveRequests(replica, out)
+  changefeed.scannedCount = 0
+}
+
+/** Handles each request that is not idle at most once. One that stays active moves to the end of the list. */
+function answerActiveRequests(replica: Replica, out: ReplicaOutbox): void {
+  const { log, changefeed } = replica
+  const { waiting } = changefeed
+  const count = waiting.active.length
+  const lag = log.commit.seq - (waiting.active[0]?.after.seq ?? 0)
+  if (count * lag > SCANNED_PER_ITERATION_MAX)
+    skipUnwatchedEntries(
+      log,
+      waiting.active.filter((active) => maySkip(replica, active)),
+    )
+  let handledCount = 0
+  for (const active of waiting.active) {
+    if (handledCount === count || changefeed.scannedCount >= SCANNED_PER_ITERATION_MAX) break
+    handledCount++
+    if (out.isWanted?.(active.request) !== false) answerOrKeep(replica, active, out)
+  }
+  if (handledCount > 0) waiting.active.splice(0, handledCount)
+  waiting.isDue = handledCount < count
+  changefeed.handledUpTo = log.commit.seq
+}
+
+/** Whether a request is behind in this log, and gets only writes. The empty prefix may get events, too. */
+const maySkip = (replica: Replica, waiting: WaitingChangefeedRequest): boolean =>
+  waiting.after.seq >= replica.log.base.seq &&
+  waiting.after.seq < replica.log.commit.seq &&
+  waiting.command.prefix !== ALL_KEYS &&
+  !waiting.isBeyondLog &&
+  !isOfOtherLog(replica, waiting)
+
+/**
+ * Ends the changefeed requests that have timed out: each gets an empty page and a newer position. Also drops
+ * the requests of disconnected clients.
+ */
+export function timeOutChangefeedRequests(replica: Replica, out: ReplicaOutbox): void {
+  const { nowMs, limits, log, changefeed } = replica
+  const { count } = changefeed.waiting
+  if (count === 0) return
+  wakeMirrorsWithNews(replica)
+  const pauseMs = Math.min(Math.floor(count / TIMEOUT_CHECK.requestsPerMs), TIMEOUT_CHECK.pauseMsMax)
+  if (nowMs - changefeed.timeoutsCheckedAtMs < pauseMs) return
+  changefeed.timeoutsCheckedAtMs = nowMs
+  // A client that waits for long could not resume at another replica once its position is trimmed.
+  const agingSeq = log.base.seq === 0 ? 0 : (log.base.seq + log.commit.seq) / 2
+  const isLate = (waiting: WaitingChangefeedRequest) => {
+    const { since, command, isBeyondLog, knownSeq } = waiting
+    if (knownSeq < agingSeq && !isBeyondLog && nowMs - since >= AGING_WAIT_MS) return true
+    if (isBeyondLog && isLeaseValid(replica)) return true
+    const waitMs = isBeyondLog && !isOvertakenByLog(replica, waiting) ? Infinity : command.waitMs
+    return nowMs - since >= Math.min(waitMs, limits.changesWaitMsMax)
+  }
+  const isLateOrAbandoned = (waiting: WaitingChangefeedRequest) =>
+    isLate(waiting) || out.isWanted?.(waiting.request) === false
+  for (const waiting of changefeed.waiting.take(isLateOrAbandoned, log.commit))
+    if (isLate(waiting) && out.isWanted?.(waiting.request) !== false) endWait(replica, waiting, out)
+}
+
+/**
+ * Tells a waiting changefeed client that its keys have not changed. A replica cannot be sure of that if it
+ * has no lease and has seen no new entry, because it may have been removed from the chain. In that case it
+ * sends the client to another replica, with a newer cluster map.
+ */
+function endWait(replica: Replica, waiting: WaitingChangefeedRequest, out: ReplicaOutbox): void {
+  const { request, after } = waiting
+  if (!replica.log.reaches(after.seq) || isOfOtherLog(replica, waiting) || isOvertakenByLog(replica, waiting))
+    return out.reply(request, positionLostFailure(replica, after))
+  if (refuseMirrorWithWrongRow(replica, waiting, out)) return
+  if (after.seq > waiting.knownSeq || isLeaseValid(replica))
+    return replyWithPage(replica, waiting, { type: 'changes', changes: [], next: after }, out)
+  const message = `${replica.self} has no lease, so it may be cut off from ${replica.chain}; ask another replica`
+  out.reply(request, newFailure('NOT_SERVING', message))
+}
+
+export function failChangefeedRequests(replica: Replica, reason: string, out: ReplicaOutbox): void {
+  const all = replica.changefeed.waiting.take(() => true, replica.log.commit)
+  const message = `${replica.self} ${reason}; ask another replica`
+  for (const { request } of all) out.reply(request, newFailure('NOT_SERVING', message))
+}

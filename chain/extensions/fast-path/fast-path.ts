@@ -1,0 +1,132 @@
+/**
+ * The fast path of a strong read (docs/internals/chain.md). Nearly every read finds a clean key under a
+ * lease, and needs no request id, event or reply effect. The listeners ask here first. In any other case they
+ * send the usual `read` event, which waits or explains the refusal.
+ */
+
+import { hasPastOrCurrentSlotMove } from '../../../protocol/chain-config.ts'
+import { isExpired, type VersionedValue } from '../../../protocol/commands.ts'
+import type { Key, Millis, Seq } from '../../../protocol/ids.ts'
+import { rangesContainSlot, SLOT_COUNT, slotOfKey } from '../../../protocol/slots.ts'
+import { validateKey } from '../../commands/validation.ts'
+import { isStoreDistrusted } from '../../recovery/damage.ts'
+import { isLeaseValid, isTail, mayAnswerReads, type Replica } from '../../state.ts'
+import { DamagedRowError, type StoredItem } from '../../store/clean-store.ts'
+import type { ProgramPageOptions, ProgramStoreView } from '../programs/programs.ts'
+import { versionAtCommitPoint } from '../slots/version-shift.ts'
+
+/** The one rule of all fast paths: whether the clean store has the answer to a strong read of `key` now. */
+export function mayReadAtOnce(replica: Replica, key: Key): boolean {
+  // Mutant: fast-read-without-lease
+  if (!isLeaseValid(replica)) return false
+  if (!mayAnswerReads(replica)) return false
+  // Mutant: fast-read-of-damaged-store
+  if (isStoreDistrusted(replica)) return false
+  // Mutant: fast-read-of-reserved-key
+  if (validateKey(key, replica.limits.keyBytesMax) !== null) return false
+  // Mutant: fast-read-of-foreign-key
+  if (!isOwnedAndNotMoving(replica, key)) return false
+  if (isTail(replica)) return true
+  // Mutant: fast-read-away-from-tail
+  if (replica.tailReadsOnly) return false
+  // Mutant: fast-read-of-dirty-key
+  if (replica.log.dirtyKeyCount > 0 && replica.log.isDirty(key)) return false
+  return true
+}
+
+/** Whether this chain owns the slot of a key, and is not moving it to another chain. */
+function isOwnedAndNotMoving({ config }: Replica, key: Key): boolean {
+  if (config === null) return false
+  const { slots, moving } = config
+  const range = slots[0]
+  const ownsAllSlots = range?.[0] === 0 && range[1] === SLOT_COUNT - 1
+  if (ownsAllSlots && !hasPastOrCurrentSlotMove(config)) return true
+  const slot = slotOfKey(key)
+  // Mutant: fast-read-of-moving-key
+  if (moving !== undefined && rangesContainSlot(moving.slots, slot)) return false
+  return rangesContainSlot(slots, slot)
+}
+
+/**
+ * Makes a strong read of one key, as of the replica's last `clock` event.
+ *
+ * @returns the value, null if the key is absent, or undefined if the read must take the usual path.
+ */
+export function readAtOnce(replica: Replica, key: Key): VersionedValue | null | undefined {
+  const found = mayReadAtOnce(replica, key) ? readUnlessDamagedOrExpired(replica, key) : undefined
+  if (found !== undefined) replica.counters.localReads++
+  return found
+}
+
+/**
+ * Reads an item. It returns undefined if the row is damaged, or if only the head can say whether it has
+ * expired.
+ */
+function readUnlessDamagedOrExpired({ store, wallMs }: Replica, key: Key): VersionedValue | null | undefined {
+  try {
+    const found = store.get(key)
+    // Mutant: fast-read-of-expired-key
+    if (isExpired(found, wallMs)) return undefined
+    return found
+  } catch (error) {
+    if (error instanceof DamagedRowError) return undefined
+    throw error
+  }
+}
+
+/**
+ * Runs a short read-only command on the clean store, as of the replica's last `clock` event.
+ *
+ * @param keys - all keys that the command reads. It may also read the parts of their collections.
+ * @param run - runs the command, and returns whether it has succeeded.
+ * @returns false if the read must take the usual path. The caller must then discard what `run` has produced.
+ */
+export function runAtOnce(
+  replica: Replica,
+  keys: readonly Key[],
+  run: (view: ProgramStoreView) => boolean,
+): boolean {
+  for (const key of keys) if (!mayReadAtOnce(replica, key)) return false
+  try {
+    if (!run(new ShortReadView(replica))) return false
+  } catch (error) {
+    if (error === NEEDS_USUAL_PATH || error instanceof DamagedRowError) return false
+    throw error
+  }
+  replica.counters.localReads++
+  return true
+}
+
+/** Ends a run. It is created once, because a stack trace costs more than the read. */
+const NEEDS_USUAL_PATH = new Error('this read is not short, or has met an expired or damaged item')
+/**
+ * A short read looks nothing more up once it has this many bytes. The usual path limits the size of a reply.
+ */
+const SHORT_READ_BYTES = 64 * 1024
+
+class ShortReadView implements ProgramStoreView {
+  readonly seq: Seq
+  readonly wallMs: Millis
+  readonly #replica: Replica
+  #bytes = 0
+
+  constructor(replica: Replica) {
+    this.seq = versionAtCommitPoint(replica)
+    this.wallMs = replica.wallMs
+    this.#replica = replica
+  }
+
+  newest(key: Key): VersionedValue | null {
+    const found = this.#bytes < SHORT_READ_BYTES ? readUnlessDamagedOrExpired(this.#replica, key) : undefined
+    if (found === undefined) throw NEEDS_USUAL_PATH
+    this.#bytes += found?.value.length ?? 0
+    return found
+  }
+
+  newestFrom(options: ProgramPageOptions): readonly StoredItem[] {
+    if (this.#bytes >= SHORT_READ_BYTES) throw NEEDS_USUAL_PATH
+    const items = this.#replica.store.scan({ bytesMax: SHORT_READ_BYTES, ...options })
+    for (const { key, value } of items) this.#bytes += key.length + value.length
+    return items
+  }
+}

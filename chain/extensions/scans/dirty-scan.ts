@@ -1,0 +1,81 @@
+import {
+  decodeCollectionPartKey,
+  isReservedKey,
+  trimRecordKeyForPartPrefix,
+} from '../../../protocol/collections.ts'
+import type { VersionedValue } from '../../../protocol/commands.ts'
+import type { Key } from '../../../protocol/ids.ts'
+import { type DirtyVersion, dirtyVersionToValue, type InMemoryChainLog } from '../../log.ts'
+import type { Replica } from '../../state.ts'
+import type { StoredItem } from '../../store/clean-store.ts'
+import { ownedKeyFilter } from '../slots/slot-owner.ts'
+import { type PageOptions, scanVisibleKeys } from './visible-keys.ts'
+
+/**
+ * Returns a page of keys in which dirty versions replace clean ones.
+ *
+ * @param dirtyOf - returns the dirty version to use for a key, or null to use the clean one.
+ */
+export function scanPageWithDirtyVersions(
+  replica: Replica,
+  options: Omit<PageOptions, 'bytesMax'> & { readonly skippedMax?: number },
+  dirtyOf: (key: Key) => DirtyVersion | null,
+): ReturnType<typeof scanVisibleKeys> & { readonly committed: boolean } {
+  const { prefix, after, limit, skippedMax = Number.POSITIVE_INFINITY } = options
+  const versionsByKey = new Map<Key, VersionedValue | null>()
+  const isOwn = ownedKeyFilter(replica)
+  for (const key of dirtyKeysNear(replica.log, prefix)) {
+    if (!key.startsWith(prefix) || (after !== null && key <= after)) continue
+    if ((isReservedKey(key) && !isReservedKey(prefix)) || isOwn?.(key) === false) continue
+    const dirty = dirtyOf(key)
+    if (dirty !== null) versionsByKey.set(key, dirtyVersionToValue(dirty))
+  }
+  const committed = versionsByKey.size === 0
+  const bytesMax = replica.limits.pageBytesMax
+  const dirtyCount = versionsByKey.size
+  let present: StoredItem[] = []
+  let more = true
+  // Usually this loop runs once. It reads further clean keys only if uncommitted deletions hide all keys read
+  // so far. The page must not be empty, because the client continues after the page's last key.
+  for (let from = after; more && present.length === 0; ) {
+    const range = { prefix, after: from, limit: limit + dirtyCount, bytesMax }
+    const clean = scanVisibleKeys(replica.store, { isOwn, skippedMax, ...range })
+    more = clean.more
+    // Keys after the last clean key that was read belong to a later page.
+    const end = more ? (clean.items.at(-1)?.key ?? clean.skippedTo ?? null) : null
+    for (const item of clean.items) if (!versionsByKey.has(item.key)) versionsByKey.set(item.key, item)
+    present = [...versionsByKey]
+      .flatMap(([key, item]) => (item === null || (end !== null && key > end) ? [] : [{ ...item, key }]))
+      .sort((a, b) => (a.key < b.key ? -1 : 1))
+    if (present.length === 0 && clean.skippedTo !== undefined) return { committed, ...clean }
+    from = end
+  }
+  const items = present.slice(0, Math.min(limit, countWithin(present, bytesMax)))
+  return { items, more: more || present.length > items.length, committed }
+}
+
+/**
+ * Returns the dirty keys with this prefix, and perhaps other dirty keys too. If the prefix is that of one
+ * collection's parts, such as the fields of a hash, it looks only at the entries that wrote this collection.
+ * So a scan of one collection does not visit unrelated writes.
+ */
+function dirtyKeysNear(log: InMemoryChainLog, prefix: Key): Iterable<Key> {
+  const part = decodeCollectionPartKey(prefix)
+  if (part === null) return log.dirtyKeys()
+  const keys = new Set<Key>()
+  // An entry that changes a part of a living collection also writes the root or the trim record.
+  for (const written of [part.key, trimRecordKeyForPartPrefix(part.siblings)])
+    for (const { seq } of log.dirtyVersions(written) ?? [])
+      for (const { key } of log.entryAt(seq)?.writes ?? []) keys.add(key)
+  return keys
+}
+
+/** Returns how many items, counted from the first, are needed to reach `bytesMax`. */
+function countWithin(items: readonly StoredItem[], bytesMax: number): number {
+  let bytes = 0
+  const last = items.findIndex(({ key, value }) => {
+    bytes += key.length + value.length
+    return bytes >= bytesMax
+  })
+  return last === -1 ? items.length : last + 1
+}

@@ -1,0 +1,79 @@
+import type { Client } from '../../client/index.ts'
+import { backupChainHeaderSchema, decodeItemBlock, parseJsonBlock } from '../../server/data/backup/format.ts'
+import { createImportDestination, RecordImporter } from '../records/importer.ts'
+import type { ProgressIndicator } from '../records/progress.ts'
+import type { ImportExportRecord } from '../records/record.ts'
+import { type BackupInput, readAndVerifyBackup } from './backup-file.ts'
+import { BackupItemConverter } from './item-converter.ts'
+import { LegacyBackupItemConverter } from './legacy-item-converter.ts'
+
+interface RestoreCounts {
+  readonly stored: number
+  /** Number of keys that have expired according to this machine's clock. */
+  readonly expired: number
+}
+
+/**
+ * Stores the keys of a backup, with their expiry times.
+ * @param options.prefix - leaves out the keys that do not begin with it.
+ * @param options.overwrite - leaves out the keys that have expired, because each would delete a live key of
+ * its name. Otherwise they are written, so that only the cluster's clock decides about them.
+ * @throws if a write fails or the file is corrupt. Earlier writes are not undone.
+ */
+export async function restoreKeys(
+  backup: BackupInput,
+  client: Client,
+  options: {
+    readonly prefix?: string
+    readonly overwrite?: boolean
+    readonly outstandingMax: number
+    readonly progress?: ProgressIndicator
+  },
+): Promise<RestoreCounts> {
+  const { overwrite = false, outstandingMax, progress } = options
+  const prefix = Buffer.from(options.prefix ?? '')
+  const importer = new RecordImporter(createImportDestination(client), { outstandingMax, unit: 'record' })
+
+  let recordCount = 0
+  let keyCount = 0
+  let expired = 0
+  // This is decided once for each key, because a collection may have several records.
+  let hasExpired = false
+  const storeRecords = async (records: readonly ImportExportRecord[]) => {
+    for (const record of records) {
+      if (!record.key.subarray(0, prefix.length).equals(prefix)) continue
+      const continuesCollection = 'more' in record && record.more
+      if (!continuesCollection) {
+        keyCount++
+        hasExpired = record.expiresAt !== null && Number(record.expiresAt) <= Date.now()
+        if (hasExpired) expired++
+      }
+      if (hasExpired && overwrite) continue
+      recordCount++
+      await importer.put(recordCount, record)
+    }
+    if (importer.error !== null) throw importer.error
+  }
+
+  let converter: BackupItemConverter | LegacyBackupItemConverter = new BackupItemConverter()
+  try {
+    await readAndVerifyBackup(backup, {
+      onBytes: (count) => progress?.addBytes(count),
+      onBlock: async (block) => {
+        const { type, payload } = block
+        if (type === 'chain') {
+          const isLegacy = parseJsonBlock(backupChainHeaderSchema, block).format === undefined
+          converter = isLegacy ? new LegacyBackupItemConverter() : new BackupItemConverter()
+        }
+        if (type === 'chain-end') await storeRecords(converter.end())
+        if (type !== 'items') return
+        for (const item of decodeItemBlock(payload)) await storeRecords(converter.take(item))
+        progress?.setRecordCount(importer.stored)
+      },
+    })
+  } finally {
+    await importer.drain()
+  }
+  if (importer.error !== null) throw importer.error
+  return { stored: keyCount - expired, expired }
+}

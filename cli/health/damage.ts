@@ -1,0 +1,169 @@
+/** Says what was damaged or repaired, which files were set aside, and when each chain was scrubbed. */
+import type { ServerStatus } from '../../client/index.ts'
+import { REPLICATION_PROTOCOLS, type ReplicationProtocolTraits } from '../../protocol/replication.ts'
+import {
+  type DamageStatus,
+  type DataServerStatus,
+  type FilesSetAside,
+  msWithoutScrub,
+} from '../../protocol/status.ts'
+import { formatBinaryBytes } from '../../runtime/number-text.ts'
+import { type ReportedChain, statusesOfAnsweringServers } from '../cluster/cluster-status.ts'
+
+interface ReportedCluster {
+  readonly chains: readonly ReportedChain[]
+  readonly servers: readonly ServerStatus[]
+}
+
+const DAY_MS = 86_400_000
+/** deploy/prometheus-rules.yaml has the same limit. */
+const DAYS_WITHOUT_SCRUB_MAX = 7
+const SCRUB_GUIDE = '"Scrubs" in docs/operating/DAMAGED-FILES.md'
+const DAMAGE_GUIDE = '"Damaged data" in docs/operating/DAMAGED-FILES.md'
+
+/** Returns one sentence per problem, with its remedy. */
+export function describeDamageProblems(cluster: ReportedCluster, wallMs: number): string[] {
+  return [
+    ...statusesOfAnsweringServers(cluster.servers).flatMap((status) => [
+      ...(status.damage?.marks ?? []).map((mark) => describeDamageMark(status, mark, cluster)),
+      ...describeDamagedRows(status),
+      ...(status.damage?.aside ?? []).map((files) => describeFilesAside(status, files)),
+    ]),
+    ...cluster.chains.flatMap(describeDifferences),
+    ...cluster.chains.flatMap((chain) => describeOverdueScrub(chain, cluster.servers, wallMs)),
+  ]
+}
+
+/** Returns sentences that need no action: the repairs, and the state of the scrubs. */
+export function describeRepairsAndScrubs({ chains, servers }: ReportedCluster): string[] {
+  const repairs = statusesOfAnsweringServers(servers).flatMap(({ server, damage }) => {
+    if (!damage?.lastRepair) return []
+    const others = damage.repairs > 1 ? `. It has had ${damage.repairs} repairs since its start` : ''
+    return describeRepair(server, damage.lastRepair) + others
+  })
+  const running = chains.flatMap((reportedChain) => {
+    const scrub = scrubsOfMembers(reportedChain)[0]
+    return scrub?.isRunning
+      ? `${reportedChain.chain} is being scrubbed: ${Math.floor(100 * scrub.share)} %`
+      : []
+  })
+  return [...repairs, ...running, ...describeLastScrub(chains)]
+}
+
+export function describeDamageMark(
+  { server, cluster, storage }: DataServerStatus,
+  { chain, reason }: DamageStatus['marks'][number],
+  { chains, servers }: ReportedCluster,
+): string {
+  const problem = `${server} has damaged data of ${chain}: ${reason}`
+  const replication = cluster?.replication ?? 'craq'
+  const traits: ReplicationProtocolTraits = REPLICATION_PROTOCOLS[replication]
+  if (!traits.rebuildsDamagedMembers)
+    return `${problem}. The replication ${replication} does not repair that: see ${DAMAGE_GUIDE}`
+  const { members = [], rows = [] } = chains.find((reportedChain) => reportedChain.chain === chain) ?? {}
+  const hasGoodMember = statusesOfAnsweringServers(servers).some(
+    ({ server: other, damage }) =>
+      members.some((member) => member.server === other && member.serving) &&
+      !damage?.marks.some((mark) => mark.chain === chain),
+  )
+  if (hasGoodMember && storage !== 'ok') return `${problem}. Its disk has failed, so replace that server`
+  const othersRefuseKeys = rows.some(
+    (row) => row.server !== server && row.replica.serving && row.replica.refusedKeys,
+  )
+  if (hasGoodMember && othersRefuseKeys)
+    return `${problem}. It is rebuilt once the keys that differ are decided. Do not empty its directory: see ${SCRUB_GUIDE}`
+  return hasGoodMember
+    ? `${problem}. It is being rebuilt from another member: check its disk`
+    : `${problem}. No good member serves, so it cannot be rebuilt. Do not empty its directory: see ${DAMAGE_GUIDE}`
+}
+
+/** Returns one sentence for each replica whose rows wait for their repair, unless all of it is damaged. */
+export function describeDamagedRows({ server, replicas, damage }: DataServerStatus): string[] {
+  return replicas.flatMap(({ chain, damagedRows = 0, lostRows = 0 }) => {
+    if (damagedRows === 0 || damage?.marks.some((mark) => mark.chain === chain)) return []
+    const problem = `${server} has ${damagedRows} damaged ${damagedRows === 1 ? 'row' : 'rows'} of ${chain}`
+    return lostRows === 0
+      ? `${problem}. It is being repaired from another member: check its disk`
+      : `${problem}. No member has a sound copy of ${lostRows}. Its log names the keys: write them again, or see ${DAMAGE_GUIDE}`
+  })
+}
+
+export const describeRepair = (
+  server: string,
+  { chain, reason, atWallMs }: NonNullable<DamageStatus['lastRepair']>,
+): string => `${server} had damaged data of ${chain}, and was repaired at ${timeText(atWallMs)}: ${reason}`
+
+function describeFilesAside(
+  { server, damage, configurations }: DataServerStatus,
+  { path, cause, chain, bytes }: FilesSetAside,
+): string {
+  const where = `aside in ${path} (${formatBinaryBytes(bytes)})`
+  if (cause === 'diverged')
+    return `${server} keeps writes that ${chain} lacks ${where}: save what you need, and remove that folder`
+  const what = cause === 'log' ? 'a damaged log' : `its damaged store of ${chain}`
+  // An operator may have deleted the mark, and then no rebuild follows.
+  const isMarked = damage?.marks.some((mark) => chain === null || mark.chain === chain)
+  if (isMarked) return `${server} keeps ${what} ${where}: it deletes that folder once it is rebuilt`
+  const next =
+    cause === 'log' && configurations.every(({ wentOnAlone }) => wentOnAlone === undefined)
+      ? 'it deletes that folder once other servers serve all chains'
+      : 'save what you need, and remove that folder'
+  return `${server} keeps ${what} ${where}: ${next}`
+}
+
+/** Returns one sentence if a scrub has found rows in which the members differ. */
+export function describeDifferences(reportedChain: ReportedChain): string[] {
+  const { chain, members } = reportedChain
+  const { differences = [], isRunning = false, refusedRanges } = scrubsOfMembers(reportedChain)[0] ?? {}
+  if (differences.length === 0) return []
+  const count = differences.length > 1 ? ` in at least ${differences.length} rows` : ''
+  const ranges = refusedRanges
+    ? '. Too many keys differ to list them all, so whole ranges of keys are refused until a later scrub has compared them'
+    : ''
+  const problem = `the members of ${chain} differ${count}: ${differences[0]}${ranges}`
+  if (isRunning)
+    return [
+      `${problem}. The running scrub decides at its end which member is damaged. A key that may be wrong is refused meanwhile`,
+    ]
+  return [
+    `${problem}. Nothing shows which is right, so no member is overwritten, and those keys are refused. The log of ${members[0]?.server} names the keys: write them again, or see ${SCRUB_GUIDE}`,
+  ]
+}
+
+function describeOverdueScrub(
+  reportedChain: ReportedChain,
+  servers: readonly ServerStatus[],
+  wallMs: number,
+) {
+  const ages = memberRows(reportedChain).map(({ server, replica }) => {
+    const uptimeMs = servers.find((other) => other.server === server)?.status?.uptimeMs ?? 0
+    return msWithoutScrub(replica, { uptimeMs, wallMs })
+  })
+  const days = Math.min(...ages) / DAY_MS
+  if (ages.length === 0 || days <= DAYS_WITHOUT_SCRUB_MAX) return []
+  return `no scrub of ${reportedChain.chain} has ended for ${Math.floor(days)} days: run \`catenary scrub\``
+}
+
+/** Describes all chains in one sentence, which names the chain that has waited longest. */
+function describeLastScrub(chains: readonly ReportedChain[]): string[] {
+  const [oldest] = chains
+    .filter((reportedChain) => memberRows(reportedChain).length > 0)
+    .map((reportedChain) => ({
+      chain: reportedChain.chain,
+      atWallMs: Math.max(0, ...scrubsOfMembers(reportedChain).map(({ endedAtWallMs }) => endedAtWallMs)),
+    }))
+    .sort((a, b) => a.atWallMs - b.atWallMs)
+  if (oldest === undefined) return []
+  if (oldest.atWallMs === 0) return [`no scrub of ${oldest.chain} has ended yet`]
+  const others = chains.length > 1 ? ', and those of the other chains later' : ''
+  return [`the last scrub of ${oldest.chain} ended at ${timeText(oldest.atWallMs)}${others}`]
+}
+
+const memberRows = ({ rows, members }: ReportedChain) =>
+  rows.filter(({ server }) => members.some((member) => member.server === server))
+
+/** Returns what each member knows of the chain's scrub, the head first. */
+const scrubsOfMembers = (reportedChain: ReportedChain) =>
+  memberRows(reportedChain).flatMap(({ replica }) => replica.scrub ?? [])
+
+const timeText = (wallMs: number): string => `${new Date(wallMs).toISOString().slice(0, 19)}Z`

@@ -1,0 +1,105 @@
+import { setImmediate } from 'node:timers/promises'
+import type { Client } from '../../client/index.ts'
+import { RdbError } from '../../server/redis/rdb/rdb-error.ts'
+import { exitWithSignalStatus, printToStderr, waitForInterrupt } from '../output/print.ts'
+import { createImportDestination, RecordImporter } from '../records/importer.ts'
+import { ProgressIndicator } from '../records/progress.ts'
+import { type RdbKeyFilter, type RdbKeyImportOutcome, RdbRecordReader } from './rdb-records.ts'
+
+interface Options {
+  /** The name of the input, for messages. */
+  readonly name: string
+  readonly outstandingMax: number
+  /** Whether the import succeeds even though it leaves something out. */
+  readonly skipBad: boolean
+}
+
+/**
+ * The import yields to the event loop after this many keys, so that Ctrl-C works even while it only skips
+ * keys.
+ */
+const KEYS_PER_PAUSE = 1000
+
+const OUTCOME_LABELS: readonly (readonly [RdbKeyImportOutcome, string])[] = [
+  ['stored', 'to store'],
+  ['expired', 'expired'],
+  ['refused', 'cannot be stored'],
+  ['unwanted', 'not selected'],
+]
+
+/**
+ * Checks a whole RDB file, and reports what will happen to its keys.
+ * @throws if the file cannot be imported.
+ */
+export function checkRdbAndReportImportPlan(
+  { fd, name }: { fd: number; name: string },
+  filter: RdbKeyFilter,
+): RdbRecordReader {
+  let reader: RdbRecordReader
+  try {
+    reader = new RdbRecordReader(fd, filter)
+  } catch (error) {
+    if (!(error instanceof RdbError)) throw error
+    throw new Error(`${name} cannot be imported, and nothing was stored: ${error.message}`, { cause: error })
+  }
+  for (const [database, counts] of reader.counts) {
+    const shown = OUTCOME_LABELS.filter(([outcome]) => counts[outcome] > 0).map(
+      ([outcome, text]) => `${counts[outcome]} ${text}`,
+    )
+    printToStderr(`keys of database ${database}: ${shown.join(', ')}`)
+  }
+  return reader
+}
+
+/**
+ * Stores what a checked file holds, and lists everything that cannot be stored here.
+ *
+ * @throws if a key could not be stored, or something was left out.
+ */
+export async function importRdb(client: Client, reader: RdbRecordReader, options: Options): Promise<void> {
+  const { name, outstandingMax, skipBad } = options
+  const file = reader.open()
+  const importer = new RecordImporter(createImportDestination(client), { outstandingMax, unit: 'key' })
+  let signal: NodeJS.Signals | null = null
+  void waitForInterrupt().then((received) => {
+    signal = received
+    importer.stop()
+  })
+
+  const progress = new ProgressIndicator('importing', file.left)
+  let bytesLeft = file.left
+  let leftOutCount = 0
+  let problem: string | null = null
+  try {
+    for (const { number, record, leftOut } of reader.steps(file)) {
+      importer.advanceTo(number)
+      if (signal !== null || importer.error !== null) break
+      if (leftOut !== undefined) {
+        printToStderr(`catenary: left out ${leftOut}`)
+        leftOutCount++
+      } else if (record !== undefined) await importer.put(number, record)
+      else if (number % KEYS_PER_PAUSE === 0) await setImmediate()
+      progress.addBytes(bytesLeft - file.left)
+      bytesLeft = file.left
+      progress.setRecordCount(importer.stored)
+    }
+  } catch (error) {
+    problem = `the file has changed since it was checked, or cannot be read: ${(error as Error).message}`
+  }
+
+  await importer.drain()
+  progress.setRecordCount(importer.stored)
+  progress.stop()
+  printToStderr(`imported ${progress.summary}${leftOutCount === 0 ? '' : `; left out: ${leftOutCount}`}`)
+
+  if (problem !== null) throw new Error(`${name}: ${problem}\nImport all of it again`)
+  const { storedBelow } = importer
+  const resumeAdvice = `All keys before number ${storedBelow} are done; continue with --from-line ${storedBelow}`
+  if (importer.error !== null) throw new Error(`${name}: ${importer.error.message}\n${resumeAdvice}`)
+  if (signal !== null) {
+    printToStderr(resumeAdvice)
+    exitWithSignalStatus(signal)
+  }
+  if (leftOutCount > 0 && !skipBad)
+    throw new Error('everything else is stored, but what is named above cannot be stored here')
+}

@@ -1,0 +1,20 @@
+/** Reports the items of another store that cannot be stored here. */
+import { escapeLine } from '../../protocol/escape-text.ts'
+
+/** Maximum number of items that are listed at the end of an import. */
+const LISTED_MAX = 100
+
+/** Formats the items that the import could not store, one line for each. */
+function formatItems(leftOut: readonly string[]): string {
+  const lines = leftOut.slice(0, LISTED_MAX)
+  if (leftOut.length > LISTED_MAX) lines.push(`and ${leftOut.length - LISTED_MAX} more`)
+  return `this cannot be stored here:\n${lines.map((line) => `  ${escapeLine(line)}`).join('\n')}`
+}
+
+/**
+ * Call this at the end of an import.
+ * @throws if any item was left out.
+ */
+export function throwIfItemsLeftOut(leftOut: readonly string[]): void {
+  if (leftOut.length > 0) throw new Error(`everything else is stored, but ${formatItems(leftOut)}`)
+}

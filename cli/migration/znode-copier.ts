@@ -1,0 +1,133 @@
+/** Copies znodes from one ensemble to another. */
+
+import type { CoordinatorClient, CreateOptions } from '../../client/coordinator/client.ts'
+import { CoordinatorError, isCoordinatorError } from '../../client/coordinator/errors.ts'
+import type { Acl, Stat } from '../../protocol/zookeeper/records.ts'
+import { CLUSTER_ROOT_PATH } from '../../runtime/cluster-znodes.ts'
+import {
+  aclHasRedactedDigests,
+  advanceSequenceCounter,
+  childPath,
+  countChildrenEverCreated,
+} from '../coordinators/znodes.ts'
+import { forEachConcurrently } from './for-each-concurrently.ts'
+
+/** Znodes that are copied at a time. */
+const COPIES_IN_FLIGHT_MAX = 32
+/** Subtrees that are not copied, because each ensemble has its own. */
+const EXCLUDED_PATHS: readonly string[] = ['/zookeeper', CLUSTER_ROOT_PATH]
+const SKIPPABLE_ERROR_CODES = new Set(['NO_AUTH', 'INVALID_ACL', 'QUOTA_EXCEEDED', 'BAD_ARGUMENTS'])
+/** Maximum number of children that are created and deleted to restore a parent's sequence counter. */
+const CREATES_MAX = 100_000
+
+/** How Apache ZooKeeper marks containers, and znodes with a TTL, in `ephemeralOwner`. */
+const CONTAINER_OWNER = 0x8000_0000_0000_0000n
+const TTL_MARK = 0xff_0000n
+const TTL_BITS = 40n
+
+export class ZnodeCopier {
+  readonly #from: CoordinatorClient
+  readonly #to: CoordinatorClient
+  readonly #onCopied: () => void
+  /**
+   * Number of children that were ever created, by parent. It gives the number of the next sequential child.
+   */
+  readonly #createdChildCounts = new Map<string, number>()
+  /** Number of ephemeral znodes that were skipped. */
+  ephemerals = 0
+  /** Paths and reasons of what could not be copied. */
+  readonly leftOut: string[] = []
+
+  /** @param onCopied - called for each znode that is copied. */
+  constructor(from: CoordinatorClient, to: CoordinatorClient, onCopied: () => void) {
+    this.#from = from
+    this.#to = to
+    this.#onCopied = onCopied
+  }
+
+  /**
+   * Copies a znode and everything below it, overwriting existing znodes. Ephemeral znodes are skipped,
+   * because they belong to their sessions.
+   */
+  async copyTree(path: string): Promise<void> {
+    await this.#from.sync(path)
+    await this.#to.ensurePath(path.slice(0, path.lastIndexOf('/')))
+    for (let level = [path]; level.length > 0; ) {
+      const nextLevel: string[] = []
+      await forEachConcurrently(level.values(), COPIES_IN_FLIGHT_MAX, async (znodePath) => {
+        nextLevel.push(...(await this.#copyZnode(znodePath)))
+      })
+      level = nextLevel
+    }
+    await forEachConcurrently(this.#createdChildCounts.entries(), COPIES_IN_FLIGHT_MAX, ([parent, creates]) =>
+      this.#restoreSequenceCounter(parent, creates),
+    )
+  }
+
+  /** Copies one znode, and returns the paths of its children. */
+  async #copyZnode(path: string): Promise<readonly string[]> {
+    try {
+      const [{ data, stat }, { acl }, names] = await Promise.all([
+        this.#from.getData(path),
+        this.#from.getAcl(path),
+        this.#from.getChildren(path),
+      ])
+      const kind = kindOf(stat)
+      if (kind === 'ephemeral') {
+        this.ephemerals++
+        return []
+      }
+      if (path !== '/') {
+        await this.#write(path, data, { ...kind, acl })
+        if (countChildrenEverCreated(stat) > 0)
+          this.#createdChildCounts.set(path, countChildrenEverCreated(stat))
+        this.#onCopied()
+      }
+      return names.map((name) => childPath(path, name)).filter((child) => !EXCLUDED_PATHS.includes(child))
+    } catch (error) {
+      if (isCoordinatorError(error, 'NO_NODE') && path !== '/') return [] // deleted meanwhile
+      if (!(error instanceof CoordinatorError && SKIPPABLE_ERROR_CODES.has(error.code))) throw error
+      this.leftOut.push(`${path} and all below it: ${error.message}`)
+      return []
+    }
+  }
+
+  async #write(
+    path: string,
+    data: Uint8Array,
+    options: CreateOptions & { readonly acl: readonly Acl[] },
+  ): Promise<void> {
+    const { acl } = options
+    if (aclHasRedactedDigests(acl))
+      throw new CoordinatorError('NO_AUTH', 'its access list is hidden; log in as its admin with --auth')
+    try {
+      await this.#to.create(path, data, options)
+    } catch (error) {
+      if (!isCoordinatorError(error, 'NODE_EXISTS')) throw error
+      await this.#to.setData(path, data)
+      await this.#to.setAcl(path, acl)
+    }
+  }
+
+  /** Creates and deletes children until the parent's sequence counter equals that of the source ensemble. */
+  async #restoreSequenceCounter(parent: string, wanted: number): Promise<void> {
+    const stat = await this.#to.exists(parent)
+    const missing = stat === null ? 0 : wanted - countChildrenEverCreated(stat)
+    if (missing > CREATES_MAX) {
+      this.leftOut.push(
+        `${parent}: its next sequential child has number ${wanted} in the source, but a lower one in the copy`,
+      )
+      return
+    }
+    await advanceSequenceCounter(this.#to, childPath(parent, 'catenary-copy'), missing)
+  }
+}
+
+function kindOf({ ephemeralOwner }: Stat): 'ephemeral' | Pick<CreateOptions, 'container' | 'ttlMs'> {
+  const owner = BigInt.asUintN(64, ephemeralOwner)
+  if (owner === 0n) return {}
+  if (owner === CONTAINER_OWNER) return { container: true }
+  return owner >> TTL_BITS === TTL_MARK
+    ? { ttlMs: Number(BigInt.asUintN(Number(TTL_BITS), owner)) }
+    : 'ephemeral'
+}

@@ -1,0 +1,25 @@
+import { type Client, type ScanItem, StoreError } from '../../client/index.ts'
+import { CollectionRecordBatcher } from './collection-record-batcher.ts'
+import type { ImportExportRecord } from './record.ts'
+
+/** Yields one record for a plain value, or as many records as a collection needs. */
+export async function* readKeyAsExportRecords(
+  client: Client,
+  item: ScanItem,
+): AsyncGenerator<ImportExportRecord, void, void> {
+  const { type, expiresAt, value } = item
+  const key = Buffer.from(item.keyBytes)
+  if (type === 'string') return yield { key, value: Buffer.from(value), expiresAt }
+  const batcher = new CollectionRecordBatcher({ key, type, expiresAt })
+  try {
+    for await (const { fieldBytes, value: memberValue } of client.members(key, type)) {
+      const record = batcher.add(Buffer.from(fieldBytes), memberValue)
+      if (record !== null) yield record
+    }
+  } catch (error) {
+    // Ignore WRONG_TYPE: the key was overwritten with another type meanwhile.
+    if (!(error instanceof StoreError && error.code === 'WRONG_TYPE')) throw error
+  }
+  const lastRecord = batcher.end()
+  if (lastRecord !== null) yield lastRecord
+}

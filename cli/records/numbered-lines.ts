@@ -1,0 +1,47 @@
+/** Splits a stream into lines. It buffers only one line at a time. */
+
+export interface NumberedLine {
+  /** The line number, counted from 1. */
+  readonly number: number
+  /** The line without its line ending, or null if it is longer than any valid record. */
+  readonly bytes: Buffer | null
+}
+
+const LINE_FEED = 0x0a
+const CARRIAGE_RETURN = 0x0d
+
+/** @param onBytes - called with the number of bytes that were read. */
+export async function* readNumberedLines(
+  stream: AsyncIterable<Buffer>,
+  lineBytesMax: number,
+  onBytes: (count: number) => void = () => {},
+): AsyncGenerator<NumberedLine, void, void> {
+  let number = 1
+  let parts: Buffer[] = []
+  let length = 0
+  const addPart = (part: Buffer) => {
+    length += part.length
+    if (length > lineBytesMax) parts = []
+    else parts.push(part)
+  }
+  const takeLine = (): NumberedLine => {
+    const [first] = parts
+    const whole = parts.length === 1 && first !== undefined ? first : Buffer.concat(parts)
+    const bytes = whole.at(-1) === CARRIAGE_RETURN ? whole.subarray(0, -1) : whole
+    const line = { number: number++, bytes: length > lineBytesMax ? null : bytes }
+    parts = []
+    length = 0
+    return line
+  }
+  for await (const chunk of stream) {
+    let from = 0
+    for (let end = chunk.indexOf(LINE_FEED); end >= 0; end = chunk.indexOf(LINE_FEED, from)) {
+      addPart(chunk.subarray(from, end))
+      from = end + 1
+      yield takeLine()
+    }
+    if (from < chunk.length) addPart(chunk.subarray(from))
+    onBytes(chunk.length)
+  }
+  if (length > 0) yield takeLine()
+}

@@ -1,0 +1,35 @@
+import type { CollectionType } from '../../protocol/collections.ts'
+import type { CollectionRecord, ImportExportRecord } from './record.ts'
+
+/** The name of a command of Redis, and the arguments that follow its key. */
+type RecordCommand = readonly [command: string, ...args: (string | Buffer)[]]
+type RecordMember = CollectionRecord['members'][number]
+
+/** For each type: the Redis command that adds members, and its arguments for one member. */
+const ADD_COMMANDS: Readonly<
+  Record<CollectionType, { command: string; argumentsOf: (member: RecordMember) => readonly Buffer[] }>
+> = {
+  hash: { command: 'HSET', argumentsOf: (member) => member },
+  set: { command: 'SADD', argumentsOf: ([name]) => [name] },
+  zset: { command: 'ZADD', argumentsOf: ([name, score]) => [score, name] },
+  list: { command: 'RPUSH', argumentsOf: ([, value]) => [value] },
+}
+
+/**
+ * Builds the Redis commands that store one import record, whatever its key held before.
+ *
+ * A large collection is split into several records, and each of them sets the expiry time again. If only the
+ * first did, the key could expire between two records, and the next record would create a partial collection
+ * that never expires.
+ */
+export function recordToRedisCommands(record: ImportExportRecord): readonly RecordCommand[] {
+  const commands: RecordCommand[] = []
+  if ('value' in record) commands.push(['SET', record.value])
+  else {
+    const { command, argumentsOf } = ADD_COMMANDS[record.type]
+    if (!record.more) commands.push(['DEL'])
+    if (record.members.length > 0) commands.push([command, ...record.members.flatMap(argumentsOf)])
+  }
+  if (record.expiresAt !== null) commands.push(['PEXPIREAT', String(Math.ceil(Number(record.expiresAt)))])
+  return commands
+}

@@ -1,0 +1,71 @@
+/**
+ * Asks a running ensemble (group of coordinators) for its members. A coordinator that joins it needs their
+ * addresses, and has no Raft log yet to read them from.
+ */
+
+import { coordinator } from '../../client/coordinator/client.ts'
+import { unbracketedHost } from '../../protocol/address.ts'
+import type { CoordinatorSecurityOptions } from '../../runtime/node-control-environment.ts'
+import { type EnsembleConfig, type EnsembleRow, parseEnsembleConfig } from '../znodes/ensemble-rows.ts'
+import type { EnsembleMember } from './options.ts'
+
+const ANSWER_TIMEOUT_MS = 10_000
+const SESSION_TIMEOUT_MS = 6000
+const RETRY_PAUSE_MS = 100
+
+/**
+ * Returns the members of a running ensemble, from `/zookeeper/config`.
+ *
+ * @param access - the TLS settings and credentials for the connection.
+ * @param ownId - this coordinator's id. The znode lists only numbers, so each member's id is built by
+ * replacing the number at the end of `ownId`.
+ * @throws if no server answers within ten seconds, or the znode lists no members.
+ */
+export async function fetchEnsembleMembers(
+  servers: readonly string[],
+  access: CoordinatorSecurityOptions,
+  ownId: string,
+): Promise<readonly EnsembleMember[]> {
+  const client = coordinator({ servers: servers.join(','), sessionTimeoutMs: SESSION_TIMEOUT_MS, ...access })
+  let timer: NodeJS.Timeout | undefined
+  const timeout = new Promise<never>((_, reject) => {
+    const error = new Error(
+      `--join: none of ${servers.join(', ')} has answered in ${ANSWER_TIMEOUT_MS / 1000} s. Give the client addresses of running members`,
+    )
+    timer = setTimeout(() => reject(error), ANSWER_TIMEOUT_MS)
+  })
+  try {
+    const { data } = await Promise.race([readConfigWithRetries(client), timeout])
+    const config = parseEnsembleConfig(new TextDecoder().decode(data))
+    if (config === null) throw new Error(`--join: ${servers.join(', ')} list no members in /zookeeper/config`)
+    return config.rows.map((row) => ({
+      ...rowToEnsembleMember(row),
+      id: ownId.replace(/\d+$/, String(row.number)),
+    }))
+  } finally {
+    clearTimeout(timer)
+    await client.close()
+  }
+}
+
+/** Returns the coordinator of the node that has this row's number. */
+export const rowToEnsembleMember = ({ number, host, peerPort, clientPort }: EnsembleRow): EnsembleMember => ({
+  id: `n${number}`,
+  host: unbracketedHost(host),
+  peerPort,
+  clientPort,
+})
+
+export const ensembleClientAddresses = ({ rows }: EnsembleConfig) =>
+  rows.map(({ clientHost, clientPort }) => ({ host: unbracketedHost(clientHost), port: clientPort }))
+
+async function readConfigWithRetries(client: ReturnType<typeof coordinator>) {
+  for (;;) {
+    try {
+      return await client.getData('/zookeeper/config')
+    } catch (error) {
+      if (client.state === 'expired' || client.state === 'closed') throw error
+    }
+    await new Promise((resolve) => setTimeout(resolve, RETRY_PAUSE_MS))
+  }
+}

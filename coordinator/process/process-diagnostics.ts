@@ -1,0 +1,99 @@
+/** Facts about the process and its machine, for ZooKeeper's admin commands such as `envi` and `conf`. */
+
+import fs from 'node:fs'
+import os from 'node:os'
+import { join } from 'node:path'
+import { bracketedHost } from '../../protocol/address.ts'
+import { SUPPORTED_PROTOCOL_VERSIONS } from '../../protocol/versions.ts'
+import { packageVersion } from '../../runtime/package-version.ts'
+import { residentBytes } from '../../runtime/resident-bytes.ts'
+import { diskSpaceAt } from '../../storage/files/disk-space.ts'
+import { DESCRIPTORS_MAX } from '../../transport/descriptor-limits.ts'
+import { placeholderElectionPort } from '../znodes/ensemble-rows.ts'
+import type { NameValuePairs, ProcessDiagnostics } from '../zookeeper/server-view.ts'
+import { zookeeperListenerLimits } from './listener-limits.ts'
+import { type CoordinatorOptions, findOwnMember, parseMemberNumber } from './options.ts'
+
+export function collectProcessDiagnostics(
+  options: CoordinatorOptions,
+  { clientPort, isDamaged }: { readonly clientPort: () => number; readonly isDamaged: () => boolean },
+): ProcessDiagnostics {
+  const walPath = join(options.data.path, 'wal')
+  const snapshotsPath = join(options.data.path, 'snapshots')
+  return {
+    configuration: () => configurationOf(options, clientPort()),
+    environment: () => [
+      ['host.name', os.hostname()],
+      ['node.version', process.version],
+      ['catenary.version', packageVersion()],
+      ['catenary.protocol.version', SUPPORTED_PROTOCOL_VERSIONS.newest],
+      ...(options.httpPort ? [['catenary.http.port', options.httpPort()] as const] : []),
+      ...(isDamaged() ? [['catenary.files', 'damaged'] as const] : []),
+      ['disk.free', `${megabytes(diskSpaceAt(options.data.path).freeBytes)}MB`],
+      ['os.name', os.type()],
+      ['os.arch', os.arch()],
+      ['os.version', os.release()],
+      ['user.dir', process.cwd()],
+      ['os.memory.free', `${megabytes(os.freemem())}MB`],
+      ['os.memory.max', `${megabytes(os.totalmem())}MB`],
+      ['process.memory', `${megabytes(residentBytes())}MB`],
+    ],
+    dataBytes: () => bytesIn(snapshotsPath),
+    logBytes: () => bytesIn(walPath),
+    fileDescriptors,
+  }
+}
+
+/** The number of open file descriptors and their limit, as Linux reports them. */
+function fileDescriptors(): { readonly open: number; readonly max: number } | null {
+  const open = namesIn('/proc/self/fd').length
+  return open === 0 ? null : { open, max: DESCRIPTORS_MAX ?? 0 }
+}
+
+function configurationOf(options: CoordinatorOptions, clientPort: number): NameValuePairs {
+  const { sessionTimeout, maxClientConnections, packetBytesMax, tickMs } = zookeeperListenerLimits(options)
+  const { path } = options.data
+  return [
+    ['clientPort', clientPort],
+    ['dataDir', join(path, 'snapshots')],
+    ['dataDirSize', bytesIn(join(path, 'snapshots'))],
+    ['dataLogDir', join(path, 'wal')],
+    ['dataLogSize', bytesIn(join(path, 'wal'))],
+    ['tickTime', tickMs],
+    ['maxClientCnxns', maxClientConnections],
+    ['minSessionTimeout', sessionTimeout.minMs],
+    ['maxSessionTimeout', sessionTimeout.maxMs],
+    ['jute.maxbuffer', packetBytesMax],
+    ['serverId', parseMemberNumber(options.id)],
+    ['peerPort', findOwnMember(options).peerPort],
+    ...options.members.map(
+      ({ id, host, peerPort, clientPort: port }) =>
+        [
+          `server.${parseMemberNumber(id)}`,
+          `${bracketedHost(host)}:${peerPort}:${placeholderElectionPort(peerPort)}:participant;${bracketedHost(host)}:${port}`,
+        ] as const,
+    ),
+  ]
+}
+
+const megabytes = (bytes: number) => Math.round(bytes / (1024 * 1024))
+
+/**
+ * Total size of the files in a directory, without subdirectories. A file that is deleted meanwhile counts as
+ * 0.
+ */
+function bytesIn(directory: string): number {
+  let bytes = 0
+  for (const name of namesIn(directory)) {
+    bytes += fs.statSync(join(directory, name), { throwIfNoEntry: false })?.size ?? 0
+  }
+  return bytes
+}
+
+function namesIn(directory: string): readonly string[] {
+  try {
+    return fs.readdirSync(directory)
+  } catch {
+    return [] // the directory does not exist yet
+  }
+}

@@ -1,0 +1,104 @@
+import { PHYSICAL_KEY_ENCODER, type PhysicalKey } from './physical-keys.ts'
+import { PAYLOAD_OFFSET } from './row-checksums.ts'
+
+/** The sub-databases of a store's file. An encoded write names one by its index in this list. */
+export const SUB_DATABASE_NAMES = ['items', 'expiries', 'sessions', 'state', 'branches', 'tails'] as const
+export type SubDatabaseName = (typeof SUB_DATABASE_NAMES)[number]
+
+/**
+ * A row that stands in for all keys that are too long for LMDB and share the same beginning. It keeps their
+ * place in the key order (see `physical-keys.ts`).
+ */
+export interface LongKeyMarkerRow {
+  readonly database: SubDatabaseName
+  readonly row: PhysicalKey
+  /**
+   * The hash under which the rest of those long keys is stored, as a key prefix in the sub-database `tails`.
+   */
+  readonly branch: string
+}
+
+const CHUNK_BYTES = 256 * 1024
+export const HEADER_BYTES = 7
+const REMOVAL = -1
+/**
+ * A flag in the first byte of an encoded write. The other bits hold the number of the database. The flag says
+ * that the write updates a *marker*: a row that stands in for keys that are too long for LMDB (see
+ * `LongKeyMarkerRow`).
+ */
+export const MARKER_FLAG = 0x80
+
+/**
+ * The puts and removals of one transaction, as bytes that can be handed to another thread without a copy.
+ * Each write has the number of its database (1 byte), the lengths of its key (2) and its value (4; -1 for a
+ * removal), the key and the value. A value begins with room for its checksums, which the writer computes. The
+ * update of a marker has its branch as the value. The writer puts the marker if any row of `tails` begins
+ * with the branch, and removes it otherwise.
+ */
+export class EncodedWriteBatch {
+  readonly #fullChunks: Uint8Array<ArrayBuffer>[] = []
+  #chunk = Buffer.allocUnsafeSlow(0)
+  #usedBytes = 0
+  /**
+   * The markers to update at the end of the transaction, by their `branch`. The markers of one key are in the
+   * order of its segments.
+   */
+  readonly #markers = new Map<string, LongKeyMarkerRow>()
+
+  put(database: SubDatabaseName, key: PhysicalKey, value: Uint8Array): void {
+    this.reserve(database, key, value.length).set(value)
+  }
+
+  /** Adds a put. @returns the bytes that the caller must fill with the value. */
+  reserve(database: SubDatabaseName, key: PhysicalKey, valueBytes: number): Buffer {
+    this.#add(SUB_DATABASE_NAMES.indexOf(database), key, PAYLOAD_OFFSET + valueBytes)
+    return this.#chunk.subarray(this.#usedBytes - valueBytes, this.#usedBytes)
+  }
+
+  remove(database: SubDatabaseName, key: PhysicalKey): void {
+    this.#add(SUB_DATABASE_NAMES.indexOf(database), key, REMOVAL)
+  }
+
+  /**
+   * Notes that a long key which this marker row stands for is put or removed. The marker is then created or
+   * deleted as needed, at the end of the transaction.
+   */
+  updateMarker(marker: LongKeyMarkerRow): void {
+    this.#markers.set(marker.branch, marker)
+  }
+
+  /** Returns all writes in their order. No two chunks share memory, and no write spans two chunks. */
+  end(): Uint8Array<ArrayBuffer>[] {
+    // Update the markers of later segments first. A marker is kept only if rows exist under it, and the next
+    // segment's marker is such a row.
+    for (const { database, row, branch } of [...this.#markers.values()].reverse()) {
+      this.#addMarker({ database, row, branch })
+      this.#addMarker({ database: 'branches', row: branch, branch })
+    }
+    return this.#usedBytes === 0
+      ? this.#fullChunks
+      : [...this.#fullChunks, this.#chunk.subarray(0, this.#usedBytes)]
+  }
+
+  #addMarker({ database, row, branch }: LongKeyMarkerRow): void {
+    this.#add(SUB_DATABASE_NAMES.indexOf(database) + MARKER_FLAG, row, 1 + branch.length)
+    PHYSICAL_KEY_ENCODER.writeKey(branch, this.#chunk, this.#usedBytes - 1 - branch.length)
+  }
+
+  #add(kind: number, key: PhysicalKey, valueBytes: number): void {
+    const keyBytes = 1 + key.length
+    const bytes = HEADER_BYTES + keyBytes + Math.max(valueBytes, 0)
+    if (this.#usedBytes + bytes > this.#chunk.length) {
+      if (this.#usedBytes > 0) this.#fullChunks.push(this.#chunk.subarray(0, this.#usedBytes))
+      this.#chunk = Buffer.allocUnsafeSlow(Math.max(bytes, CHUNK_BYTES))
+      this.#usedBytes = 0
+    }
+    const chunk = this.#chunk
+    const at = this.#usedBytes
+    chunk.writeUInt8(kind, at)
+    chunk.writeUInt16LE(keyBytes, at + 1)
+    chunk.writeInt32LE(valueBytes, at + 3)
+    PHYSICAL_KEY_ENCODER.writeKey(key, chunk, at + HEADER_BYTES)
+    this.#usedBytes += bytes
+  }
+}

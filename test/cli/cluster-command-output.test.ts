@@ -1,0 +1,438 @@
+import { describe, expect, test } from 'vitest'
+import {
+  clusterStatusToJson,
+  collectReportedChains,
+  formatChainStatusLine,
+  formatReplicaTable,
+  listClusterAlarms,
+} from '../../cli/cluster/cluster-status.ts'
+import { createPendingSlotMovesDescriber } from '../../cli/cluster/scale-chains.ts'
+import { describeSessionTimeoutMismatches } from '../../cli/cluster/session-timeouts.ts'
+import { describePendingJoin } from '../../cli/commands/chain/add.ts'
+import { formatChainResetCandidates, predictChainReset } from '../../cli/commands/chain/reset.ts'
+import { formatRebalancePlan } from '../../cli/commands/rebalance.ts'
+import { describePendingReplicaScaling, withReplicationFactor } from '../../cli/commands/scale.ts'
+import { describePendingDurabilityChange, formatClusterSettings } from '../../cli/commands/settings.ts'
+import { ZnodeChildrenChangeDescriber, ZnodeDataChangeDescriber } from '../../cli/commands/znode/watch.ts'
+import {
+  describeWeakerDurability,
+  refuseUnconfirmedWeakerDurability,
+} from '../../cli/options/weaker-durability.ts'
+import type { ServerStatus } from '../../client/index.ts'
+import { NO_OPERATOR_ORDERS } from '../../coordinator/manager/view.ts'
+import type { Member } from '../../protocol/chain-config.ts'
+import type { ClusterOptions, ServerRegistration } from '../../protocol/cluster.ts'
+import { asChainId, asEpoch, asIncarnation, asServerId } from '../../protocol/ids.ts'
+import type { Stat } from '../../protocol/zookeeper/records.ts'
+import type { ClusterMetadata } from '../../server/node/cluster/cluster-tree.ts'
+import { describeChainsLeftToDrain } from '../../server/node/cluster/cluster-tree.ts'
+import { CLUSTER } from '../support/cluster-options.ts'
+import { type ReplicaFields, replicaFields, statusOfServer } from '../support/statuses.ts'
+
+const member = (server: string, more: Partial<Member> = {}): Member => ({
+  server: asServerId(server),
+  incarnation: asIncarnation(1),
+  serving: true,
+  leaving: false,
+  ...more,
+})
+
+describe('status', () => {
+  const replica = (more: ReplicaFields) =>
+    replicaFields({
+      chain: asChainId('c0'),
+      role: 'middle',
+      epoch: asEpoch(4),
+      members: [member('n2'), member('n1', { serving: false }), member('n3', { leaving: true })],
+      joining: { server: asServerId('n4'), incarnation: asIncarnation(1) },
+      serving: true,
+      leaving: false,
+      last: 10,
+      commit: 10,
+      dirty: 0,
+      keys: 7,
+      leaseMs: 1500,
+      receivingSnapshot: false,
+      suspects: null,
+      ...more,
+    })
+  const answer = (server: string, ...replicas: ReplicaFields[]): ServerStatus => ({
+    server,
+    status: statusOfServer(server, { replicas }),
+    error: null,
+  })
+  const servers: ServerStatus[] = [
+    answer('n1', replica({ role: 'member, not serving yet', serving: false, last: 6 })),
+    answer('n2', replica({ role: 'head', suspects: asServerId('n3') })),
+    { server: 'n3', status: null, error: new Error('no reply') },
+    answer('n4', replica({ role: 'joining', epoch: asEpoch(3), receivingSnapshot: true })),
+    answer('n5'),
+  ]
+
+  test('shows one line for each chain, from its newest epoch', () => {
+    expect(collectReportedChains(servers).map(formatChainStatusLine)).toEqual([
+      'c0, epoch 4: n2 -> n1 (not serving) -> n3 (leaving)  <- n4 joining',
+    ])
+  })
+
+  test('shows how far a chain is from its wanted number of members', () => {
+    const statusWithFactor = (replicationFactor: number, revision: number): ServerStatus => {
+      const cluster = { ...CLUSTER, replicationFactor, revision }
+      return { server: 'n6', status: statusOfServer('n6', { replicas: [replica({})], cluster }), error: null }
+    }
+    const line = (...statuses: ServerStatus[]) =>
+      collectReportedChains(statuses).map(formatChainStatusLine)[0]
+    expect(line(statusWithFactor(3, 1), statusWithFactor(5, 2))).toMatch(
+      /<- n4 joining; 1 of 5 members serve$/,
+    )
+    expect(line(statusWithFactor(1, 3), statusWithFactor(5, 2))).toMatch(/<- n4 joining$/)
+  })
+
+  test('shows a row for every replica in chain order, and for every server without a replica', () => {
+    const rows = formatReplicaTable(collectReportedChains(servers), servers)
+      .split('\n')
+      .filter((line) => line.startsWith('│'))
+      .slice(1)
+      .map((line) => line.split('│').map((cell) => cell.trim()))
+      .map((cells) => ({ server: cells[2], lag: cells[7], remarks: cells[12] }))
+    expect(rows).toEqual([
+      { server: 'n2', lag: '0', remarks: 'suspects n3' },
+      { server: 'n1', lag: '4', remarks: 'not serving' },
+      { server: 'n4', lag: '0', remarks: 'joining, does not know the newest epoch yet, receives a snapshot' },
+      { server: 'n3', lag: '', remarks: 'does not answer' },
+      { server: 'n5', lag: '', remarks: 'in no chain' },
+    ])
+  })
+
+  test('says which operations wait if the coordinators are down', () => {
+    const running = (leaseMs: number): ServerStatus => ({
+      server: 'n2',
+      status: statusOfServer('n2', { leaseMs, hearsCoordinators: leaseMs > 0, replicas: [replica({})] }),
+      error: null,
+    })
+    const alarms = (...statuses: ServerStatus[]) =>
+      listClusterAlarms(collectReportedChains(statuses), statuses)
+    expect(alarms(running(0))).toEqual([
+      expect.stringContaining('no server reaches a majority'),
+      'c0 takes no writes until n1 and n3, or the coordinators, are back',
+    ])
+    expect(alarms(running(900))).toEqual([])
+  })
+
+  test('warns of a full disk and of mixed versions', () => {
+    const running = (
+      server: string,
+      { version, isFull }: { version: string; isFull: boolean },
+    ): ServerStatus => ({
+      server,
+      status: statusOfServer(server, {
+        version,
+        isFull,
+        space: { level: 'ample', roomBytes: 0, isShort: isFull },
+      }),
+      error: null,
+    })
+    expect(
+      listClusterAlarms(
+        [],
+        [
+          running('n1', { version: '1.0.0', isFull: false }),
+          running('n2', { version: '1.1.0', isFull: true }),
+        ],
+      ),
+    ).toEqual([
+      'n2 is not ready: its disk is full: no chain can use it',
+      expect.stringContaining('n2: its disk has room for 0 KiB more data'),
+      'several versions are running: n1 1.0.0, n2 1.1.0',
+    ])
+  })
+
+  test('lists chains, replicas and servers as JSON', () => {
+    const json = JSON.parse(JSON.stringify(clusterStatusToJson(collectReportedChains(servers), servers)))
+    expect(json.chains[0]).toMatchObject({ chain: 'c0', epoch: 4, joining: { server: 'n4' } })
+    expect(
+      json.chains[0].replicas.map((row: { server: string; lag: number }) => [row.server, row.lag]),
+    ).toEqual([
+      ['n2', 0],
+      ['n1', 4],
+      ['n4', 0],
+    ])
+    expect(json.servers[2]).toMatchObject({ server: 'n3', answers: false, error: 'no reply' })
+  })
+
+  test('sorts chains by number, so that c10 follows c2', () => {
+    const chains = ['c10', 'c2'].map((chain) => replica({ chain: asChainId(chain) }))
+    expect(collectReportedChains([answer('n1', ...chains)]).map(({ chain }) => chain)).toEqual(['c2', 'c10'])
+  })
+})
+
+const registration = (
+  server: string,
+  holds: ServerRegistration['holds'] = {},
+  incarnation = 1,
+): ServerRegistration => ({
+  server: asServerId(server),
+  incarnation: asIncarnation(incarnation),
+  host: '127.0.0.1',
+  port: 7001,
+  httpPort: 8001,
+  zone: '',
+  dataId: server,
+  holds,
+  draining: false,
+})
+
+/** Builds the metadata of a cluster whose only chain, c0, should have two members. */
+function metadataOf(members: readonly Member[], servers: readonly ServerRegistration[]): ClusterMetadata {
+  const slots = [[0, 16_383]] as const
+  return {
+    removed: [],
+    slotOrders: [],
+    options: {
+      clusterId: 'x',
+      chainCount: 1,
+      replicationFactor: 2,
+      durability: 'sync',
+      replication: 'craq',
+      sessionTimeoutMs: 2000,
+    },
+    chains: [
+      {
+        chain: 'c0',
+        dataVersion: 3,
+        config: { chain: asChainId('c0'), epoch: asEpoch(5), members, joining: null, slots: [...slots] },
+      },
+    ],
+    servers: new Map(servers.map((server) => [server.server, server])),
+    drains: [],
+    orders: NO_OPERATOR_ORDERS,
+    notes: [],
+    probations: [],
+  }
+}
+
+describe('what drain and add wait for', () => {
+  test('drain waits until the server is in no chain, and shows the manager’s reason for a delay', () => {
+    const both = metadataOf([member('n1'), member('n2')], [registration('n1'), registration('n2')])
+    expect(describeChainsLeftToDrain(both, 'n1')).toBe('n1 is in c0: n1 -> n2')
+    expect(describeChainsLeftToDrain(both, 'n3')).toBeNull()
+    const notes = [{ chain: asChainId('c0'), reason: 'nobody else serves it' }]
+    expect(describeChainsLeftToDrain({ ...both, notes }, 'n1')).toBe(
+      'n1 is in c0: n1 -> n2; nobody else serves it',
+    )
+  })
+
+  test('add waits until the server serves, or until no chain needs it', () => {
+    const servers = ['n1', 'n2', 'n3'].map((server) => registration(server))
+    expect(describePendingJoin(metadataOf([member('n1'), member('n2')], servers), 'n3')).toBeNull()
+    expect(describePendingJoin(metadataOf([member('n1'), member('n2')], servers), 'n2')).toBeNull()
+    expect(describePendingJoin(metadataOf([member('n1')], servers), 'n2')).toMatch(
+      /members are missing in c0/,
+    )
+    expect(
+      describePendingJoin(metadataOf([member('n1'), member('n2', { serving: false })], servers), 'n2'),
+    ).toMatch(/not serving/)
+    expect(describePendingJoin(metadataOf([member('n1')], []), 'n2')).toMatch(/not registered/)
+    const notes = [{ chain: asChainId('c0'), reason: 'n2 is on probation' }]
+    expect(describePendingJoin({ ...metadataOf([member('n1')], servers), notes }, 'n2')).toMatch(
+      /; n2 is on probation$/,
+    )
+  })
+})
+
+test('scale and rebalance wait until the slots have arrived, and fail if their orders are cancelled', () => {
+  const idle = metadataOf([member('n1')], [])
+  const waitingFor = (to: string) => {
+    const describePending = createPendingSlotMovesDescriber()
+    const slotOrders = [{ name: 'order-1', to: asChainId(to), slots: [[0, 99] as const] }]
+    expect(describePending({ ...idle, slotOrders })).toBe(`${to} will get more slots`)
+    return describePending
+  }
+  expect(waitingFor('c0')(idle)).toBeNull()
+  expect(() => waitingFor('c1')(idle)).toThrow('the order was cancelled: c1 lacks slots 0-99')
+})
+
+describe('scale', () => {
+  const options: ClusterOptions = { ...CLUSTER, replicationFactor: 3 }
+
+  test('changes all chains, or one', () => {
+    expect(withReplicationFactor(options, 5, undefined)).toEqual({ replicationFactor: 5, chainReplicas: {} })
+    const one = withReplicationFactor(options, 5, 'c2')
+    expect(one).toEqual({ chainReplicas: { c2: 5 } })
+    expect(withReplicationFactor({ ...options, ...one }, 4, 'c1')).toEqual({
+      chainReplicas: { c1: 4, c2: 5 },
+    })
+    expect(withReplicationFactor({ ...options, ...one }, 3, 'c2')).toEqual({ chainReplicas: {} })
+  })
+
+  test('waits until each chain has exactly its members', () => {
+    const servers = ['n1', 'n2', 'n3'].map((server) => registration(server))
+    expect(
+      describePendingReplicaScaling(metadataOf([member('n1'), member('n2')], servers), undefined),
+    ).toBeNull()
+    expect(describePendingReplicaScaling(metadataOf([member('n1')], servers), undefined)).toBe(
+      'c0: n1 (2 are wanted)',
+    )
+    expect(describePendingReplicaScaling(metadataOf([member('n1')], servers), 'c1')).toBeNull()
+    const three = [member('n1'), member('n2'), member('n3', { leaving: true })]
+    expect(describePendingReplicaScaling(metadataOf(three, servers), 'c0')).toMatch(
+      /n3 \(leaving\) \(2 are wanted\)$/,
+    )
+  })
+})
+
+describe('settings', () => {
+  test('shows where a change does not apply yet', () => {
+    const servers = [
+      { ...registration('n1'), durability: 'sync' as const, sessionTimeoutMs: 2000 },
+      { ...registration('n2'), durability: 'memory' as const, sessionTimeoutMs: 5000 },
+    ]
+    const now = metadataOf([member('n1'), member('n2')], servers)
+    expect(describePendingDurabilityChange(now)).toBe('n2 has memory, not sync yet')
+    expect(formatClusterSettings(now)).toMatch(/session-timeout .*2000 ms .*n2 keeps its own 5000 ms/)
+    expect(describePendingDurabilityChange(metadataOf([member('n1')], servers.slice(0, 1)))).toBeNull()
+  })
+
+  test('says why a server has another session timeout', () => {
+    const now = metadataOf(
+      [member('n1')],
+      [
+        { ...registration('n1'), sessionTimeoutMs: 4000, followedTimeoutMs: 2000 },
+        { ...registration('n2'), sessionTimeoutMs: 5000, followedTimeoutMs: 5000 },
+        { ...registration('n3'), sessionTimeoutMs: 6000 },
+      ],
+    )
+    expect(describeSessionTimeoutMismatches(now)).toBe(
+      'n1 was granted 4000 ms; n2 has 5000 ms until its next start; n3 keeps its own 6000 ms',
+    )
+  })
+
+  test('asks for confirmation before it makes acknowledged writes less safe', () => {
+    const options: ClusterOptions = { ...CLUSTER, replicationFactor: 3 }
+    const weaker = (change: Partial<ClusterOptions>) =>
+      describeWeakerDurability(options, { ...options, ...change })
+    expect(weaker({ durability: 'memory' })).toMatch(/are lost if all machines lose power/)
+    expect(weaker({ replicationFactor: 1 })).toMatch(/one copy/)
+    expect(weaker({ chainReplicas: { [asChainId('c2')]: 1 } })).toMatch(/one copy/)
+    expect(weaker({ replicationFactor: 2, sessionTimeoutMs: 5 })).toBeNull()
+    expect(describeWeakerDurability({ ...options, durability: 'memory' }, options)).toBeNull()
+    const isConfirmed = false
+    expect(() =>
+      refuseUnconfirmedWeakerDurability(options, { ...options, durability: 'memory' }, isConfirmed),
+    ).toThrow(/--yes/)
+  })
+})
+
+describe('rebalance', () => {
+  test('shows the moves that the manager would make', () => {
+    const servers = ['n1', 'n2', 'n3'].map((server) => registration(server))
+    const crowded = metadataOf([member('n1'), member('n2')], servers)
+    expect(formatRebalancePlan(crowded)).toMatch(/^nothing to move/)
+    const zones = servers.map((server, i) => ({ ...server, zone: i < 2 ? 'a' : 'b' }))
+    const plan = formatRebalancePlan(metadataOf([member('n1'), member('n2')], zones))
+    expect(plan).toBe('1. n3 joins c0, and n1 leaves it: then its members use more zones')
+    const short = formatRebalancePlan(metadataOf([member('n1')], servers.slice(0, 1)))
+    expect(short).toMatch(/^nothing is moved until all chains are healthy: c0: n1 \(2 are wanted\)/)
+  })
+
+  test('shows no move to a server that is on probation', () => {
+    const servers = ['n1', 'n2', 'n3'].map((id, i) => ({ ...registration(id), zone: i < 2 ? 'a' : 'b' }))
+    const demotion = { chain: asChainId('c0'), server: asServerId('n3'), why: '', lengthMs: 10_000 }
+    const planOf = ({ isOver }: { isOver: boolean }) =>
+      formatRebalancePlan({
+        ...metadataOf([member('n1'), member('n2')], servers),
+        probations: [{ ...demotion, cause: 'slow', isOver }],
+      })
+    expect(planOf({ isOver: false })).toMatch(/^nothing to move/)
+    expect(planOf({ isOver: true })).toMatch(/^1. n3 joins c0/)
+  })
+
+  test('moves a head without a spare', () => {
+    const servers = ['n1', 'n2', 'n3'].map((server) => registration(server))
+    const planOf = (...chains: string[][]) => {
+      const { options, ...rest } = metadataOf([], servers)
+      return formatRebalancePlan({
+        ...rest,
+        options: { ...options, chainCount: chains.length, replicationFactor: chains[0]?.length ?? 0 },
+        chains: chains.map((names, i) => {
+          const [chain, members] = [asChainId(`c${i}`), names.map((name) => member(name))]
+          return {
+            chain,
+            dataVersion: 1,
+            config: { chain, epoch: asEpoch(1), members, joining: null, slots: [] },
+          }
+        }),
+      })
+    }
+    expect(planOf(['n1', 'n2', 'n3'], ['n1', 'n2', 'n3'])).toBe(
+      '1. n2 becomes the head of c0: then heads are spread more evenly over the servers',
+    )
+  })
+})
+
+describe('reset', () => {
+  const chain = asChainId('c0')
+  const holding = (server: string, epoch: number, last: number, incarnation = 1) =>
+    registration(server, { [chain]: { epoch: asEpoch(epoch), last, commit: last - 1 } }, incarnation)
+  const lost = metadataOf([member('n1')], [registration('n4'), holding('n2', 4, 90), holding('n3', 5, 80)])
+
+  test('lists the copies of the servers, newest first, and the servers that do not answer', () => {
+    const [znode] = lost.chains
+    if (znode === undefined) throw new Error('no chain')
+    const text = formatChainResetCandidates(lost, znode)
+    const positions = ['n3', 'n2', 'n4', 'n1'].map((server) => text.indexOf(`│ ${server} `))
+    expect(positions).toEqual([...positions].sort((a, b) => a - b))
+    expect(text).toMatch(/n4 .*has no data of this chain/)
+    expect(text).toMatch(/n1 .*not registered: its data is unknown/)
+  })
+
+  test('foresees what the manager will do', () => {
+    const [znode] = lost.chains
+    if (znode === undefined) throw new Error('no chain')
+    const order = { server: asServerId('n3'), incarnation: asIncarnation(1) }
+    expect(predictChainReset(lost, znode, order)).toMatchObject({
+      config: { epoch: 6, members: [{ server: 'n3' }] },
+    })
+    const alive = metadataOf([member('n1')], [holding('n1', 5, 100), holding('n3', 5, 80)])
+    expect(predictChainReset(alive, znode, order)).toMatchObject({
+      refused: expect.stringContaining('n1 is alive'),
+    })
+  })
+})
+
+describe('znode watch', () => {
+  // `czxid` is the zxid of the znode's creation, and `mzxid` is that of its last change.
+  const znode = (czxid: number, mzxid: number) => ({
+    data: new Uint8Array(),
+    stat: { czxid, mzxid, version: mzxid } as Stat,
+  })
+
+  test('reports changes of the data', () => {
+    const describer = new ZnodeDataChangeDescriber()
+    const types = [null, null, znode(1, 1), znode(1, 1), znode(1, 2), znode(5, 5), null].map((next) =>
+      describer.next(next).map(({ type }) => type),
+    )
+    expect(types).toEqual([
+      ['absent'],
+      [],
+      ['created'],
+      [],
+      ['data-changed'],
+      ['deleted', 'created'],
+      ['deleted'],
+    ])
+  })
+
+  test('reports changes of the children', () => {
+    const describer = new ZnodeChildrenChangeDescriber()
+    expect(describer.next(['a', 'b'])).toEqual([{ type: 'children', children: ['a', 'b'] }])
+    expect(describer.next(['b', 'c'])).toEqual([
+      { type: 'child-deleted', child: 'a' },
+      { type: 'child-created', child: 'c' },
+    ])
+    expect(describer.next(null)).toEqual([
+      { type: 'child-deleted', child: 'b' },
+      { type: 'child-deleted', child: 'c' },
+    ])
+  })
+})

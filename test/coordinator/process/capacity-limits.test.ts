@@ -1,0 +1,67 @@
+/**
+ * Tests the limits on what unauthenticated clients can store. The cluster must still work when these limits
+ * are reached.
+ */
+import { afterEach, expect, test } from 'vitest'
+import { type CoordinatorClient, coordinator } from '../../../client/coordinator/client.ts'
+import type { CoordinatorOptions } from '../../../coordinator/process/options.ts'
+import { aclDigestId } from '../../../protocol/zookeeper/digest.ts'
+import { Ensemble } from './ensemble.ts'
+import { Disconnected, RawClient } from './raw-client.ts'
+
+const CLUSTER_LOGIN = { scheme: 'digest', auth: 'catenary:secret' }
+const open: { close(): Promise<void> }[] = []
+afterEach(async () => {
+  for (const each of open.splice(0).reverse()) await each.close()
+})
+
+async function start(options: Partial<CoordinatorOptions>) {
+  const ensemble = await Ensemble.start(1, {
+    trusted: [{ scheme: 'digest', id: aclDigestId(CLUSTER_LOGIN.auth) }],
+    ...options,
+  })
+  open.push({ close: () => ensemble.stop() })
+  const { host, port } = ensemble.addressOf(1)
+  const clientOf = (...auth: (typeof CLUSTER_LOGIN)[]): CoordinatorClient => {
+    const client = coordinator({ servers: `${host}:${port}`, auth })
+    open.push(client)
+    return client
+  }
+  return { ensemble, clientOf }
+}
+
+test('a full tree accepts only the cluster’s own znodes, until something is deleted', async () => {
+  const { ensemble, clientOf } = await start({ treeBytesMax: 100_000 })
+  const [unauthenticated, clusterClient] = [clientOf(), clientOf(CLUSTER_LOGIN)]
+  const refused = { code: 'QUOTA_EXCEEDED' }
+  await unauthenticated.create('/large', 'x'.repeat(100_000))
+  await expect(unauthenticated.create('/one-more', null)).rejects.toMatchObject(refused)
+  await expect(unauthenticated.setData('/large', 'x'.repeat(200_000))).rejects.toMatchObject(refused)
+  const steps = [
+    { type: 'delete', path: '/large' } as const,
+    { type: 'create', path: '/b', data: null } as const,
+  ]
+  await expect(unauthenticated.multi(steps)).rejects.toMatchObject(refused)
+  expect(ensemble.log.filter(({ msg }) => /has reached its memory limit/.test(msg))).toHaveLength(1)
+  expect((await unauthenticated.getData('/large')).data).toHaveLength(100_000)
+
+  await clusterClient.create('/of-the-cluster', 'x')
+  await unauthenticated.ensurePath('/catenary').catch(() => {})
+  await clusterClient.ensurePath('/catenary')
+  // Without a secret, the coordinator cannot distinguish a data server from any other client.
+  await unauthenticated.create('/catenary/server', 'x')
+
+  await unauthenticated.delete('/large')
+  await unauthenticated.create('/one-more', null)
+})
+
+test('at the limit of sessions, a process of the cluster still gets one', async () => {
+  const { ensemble, clientOf } = await start({ sessionsMax: 5 })
+  const abandoned: RawClient[] = []
+  for (let n = 0; n < 5; n++) abandoned.push(await ensemble.connect(1, { timeoutMs: 40_000 }))
+  for (const client of abandoned) await client.hangUp()
+  await expect(RawClient.connect(ensemble.addressOf(1))).rejects.toThrow(Disconnected)
+  expect(await clientOf(CLUSTER_LOGIN).exists('/')).not.toBeNull()
+  for (const { session } of abandoned.slice(0, 2)) await (await ensemble.connect(1, { session })).close()
+  await (await ensemble.connect(1)).close()
+})

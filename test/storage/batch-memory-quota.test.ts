@@ -1,0 +1,67 @@
+/**
+ * Tests how stores share the memory for write batches. Sizes are fractions of a full batch, which is the
+ * batch of a store that is alone. Beside n other busy stores, a store gets 1 / (1 + 4n), but at least 1 / 48.
+ */
+import { afterEach, beforeEach, expect, test, vi } from 'vitest'
+import { BatchMemoryQuota } from '../../storage/lmdb/batch-memory-quota.ts'
+
+const WRITE_SIZE = 1 / 1024
+
+beforeEach(() => void vi.useFakeTimers({ toFake: ['performance'] }))
+afterEach(() => void vi.useRealTimers())
+
+function createQuotas(count: number): BatchMemoryQuota[] {
+  const all = new Set<BatchMemoryQuota>()
+  return Array.from({ length: count }, () => new BatchMemoryQuota(all))
+}
+
+/** Lets these stores write equally fast. @returns the sizes of the batches that they complete. */
+function writeBatches(busy: readonly BatchMemoryQuota[], count: number): number[] {
+  const stores = busy.map((share) => ({ share, size: 0 }))
+  const batches: number[] = []
+  while (batches.length < count)
+    for (const store of stores) {
+      store.size += WRITE_SIZE
+      if (store.share.mayGrow(store.size)) continue
+      store.share.onSealed()
+      batches.push(store.size)
+      store.size = 0
+    }
+  return batches
+}
+
+test.each([1, 8, 256])('one busy store of %i has full batches', (count) => {
+  expect(writeBatches(createQuotas(count).slice(0, 1), 3)).toEqual([1, 1, 1])
+})
+
+test.each([
+  [2, 2, 1 / 5],
+  [2, 8, 1 / 5],
+  [8, 8, 1 / 29],
+  [64, 64, 1 / 48],
+])('%i busy stores of %i have batches of %f', (busy, count, size) => {
+  for (const batch of writeBatches(createQuotas(count).slice(0, busy), 3 * busy)) {
+    expect(batch).toBeGreaterThanOrEqual(size)
+    expect(batch).toBeLessThan(size + 1 / 48) // a store looks at the others in steps of this size
+  }
+})
+
+test('a store gets the memory back when the others are idle or are closed', () => {
+  const shares = createQuotas(8)
+  writeBatches(shares, 8)
+  // A store counts as busy for 5 s after its last batch.
+  vi.advanceTimersByTime(6000)
+  expect(writeBatches(shares.slice(0, 1), 1)[0]).toBeGreaterThan(0.9)
+  for (const share of shares.slice(0, -1)) share.close()
+  expect(writeBatches(shares.slice(-1), 1)).toEqual([1])
+})
+
+test('stores that are busy one after another do not all get the page buffers of a full batch', () => {
+  const largest = createQuotas(8).flatMap((share) => {
+    vi.advanceTimersByTime(6000)
+    return writeBatches([share], 1)
+  })
+  expect(largest.slice(0, 2)).toEqual([1, 1])
+  // Each of the 8 stores has its even share of 1 / 29. Together they may exceed that by 2 full batches.
+  expect(largest.reduce((sum, size) => sum + size)).toBeCloseTo(2 + 8 / 29, 1)
+})

@@ -1,0 +1,335 @@
+/**
+ * Tests the wire protocols of the drivers for third-party stores. An answer such as `0: done` gives the index
+ * of an operation and its outcome.
+ */
+import { createServer, type Socket } from 'node:net'
+import { describe, expect, test } from 'vitest'
+import { ByteQueue } from '../../../workbench/compare/load/drivers/byte-queue.ts'
+import type {
+  DriverConnection,
+  StoreProtocolDriver,
+} from '../../../workbench/compare/load/drivers/connection.ts'
+import { EtcdDriver } from '../../../workbench/compare/load/drivers/etcd-driver.ts'
+import {
+  JetStreamDriver,
+  keyToNatsSubjectToken,
+} from '../../../workbench/compare/load/drivers/jetstream-driver.ts'
+import { RedisDriver } from '../../../workbench/compare/load/drivers/redis-driver.ts'
+import { openThirdPartyLoadTarget } from '../../../workbench/compare/load/drivers/third-party-target.ts'
+import { keyToZnodePath, ZooKeeperDriver } from '../../../workbench/compare/load/drivers/zookeeper-driver.ts'
+import type { SingleRequestLoadOperation } from '../../../workbench/compare/load/target.ts'
+import { bytes, submitAll, submitOne } from './third-party-kit.ts'
+
+/** Runs a driver without a socket, and records its answers and the bytes that it writes. */
+function createHarness(driverOf: (connection: DriverConnection) => StoreProtocolDriver) {
+  const out = new ByteQueue()
+  const answers: string[] = []
+  const operations: SingleRequestLoadOperation[] = []
+  let isReady = false
+  let oldest = 0
+  const answer = (call: number, error: string | null) => answers.push(`${call}: ${error ?? 'done'}`)
+  const driver = driverOf({
+    out,
+    ready: () => {
+      isReady = true
+    },
+    answer,
+    answerOldest: (error) => answer(oldest++, error),
+    operationOf: (call) => operations[call],
+    flushSoon: () => {},
+  })
+  let rest = Buffer.alloc(0)
+  return {
+    driver,
+    answers,
+    submit: (operation: SingleRequestLoadOperation) => {
+      const call = operations.length
+      operations.push(operation)
+      driver.request(call, operation)
+    },
+    takeWritten: () => Buffer.from(out.take()),
+    /** Feeds one byte at a time, because the driver must not depend on chunk boundaries. */
+    feed(bytes: Buffer) {
+      for (const byte of bytes) {
+        rest = Buffer.concat([rest, Buffer.of(byte)])
+        const next = driver.take(rest, 0)
+        if (next !== -1) rest = rest.subarray(next)
+      }
+    },
+    isReady: () => isReady,
+  }
+}
+
+const read = (key: string) => ({ type: 'read', key }) as const
+const update = (key: string, value: string) => ({ type: 'update', key, value: bytes(value) }) as const
+
+describe('redis', () => {
+  test('replies that arrive in chunks are matched in order', () => {
+    const harness = createHarness((connection) => new RedisDriver(connection, 0))
+    harness.feed(Buffer.from('+PONG\r\n'))
+    expect(harness.isReady()).toBe(true)
+    harness.submit(read('a'))
+    harness.submit(update('b', 'x\r\ny'))
+    harness.submit(read('c'))
+    harness.submit(read('d'))
+    expect(harness.takeWritten().toString()).toBe(
+      '*2\r\n$3\r\nGET\r\n$1\r\na\r\n*3\r\n$3\r\nSET\r\n$1\r\nb\r\n$4\r\nx\r\ny\r\n*2\r\n$3\r\nGET\r\n$1\r\nc\r\n*2\r\n$3\r\nGET\r\n$1\r\nd\r\n',
+    )
+    harness.feed(Buffer.from('$5\r\n1\r\n23\r\n+OK\r\n$-1\r\n-LOADING the data\r\n'))
+    expect(harness.answers).toEqual(['0: done', '1: done', '2: done', '3: LOADING the data'])
+  })
+
+  test('the writes of one iteration count once their WAITAOF has told of every server', () => {
+    const harness = createHarness((connection) => new RedisDriver(connection, 2))
+    harness.feed(Buffer.from('+PONG\r\n'))
+    for (const values of [['1', '2'], ['3'], ['4'], []]) {
+      for (const value of values) harness.submit(update('a', value))
+      harness.driver.onFlush?.()
+    }
+    const commands = harness
+      .takeWritten()
+      .toString()
+      .match(/[A-Z]+/g)
+    expect(commands?.join(' ')).toBe('SET SET WAIT WAITAOF SET WAIT WAITAOF SET WAIT WAITAOF')
+    // WAIT answers with a number of replicas. WAITAOF answers with two numbers: synced primaries and
+    // replicas.
+    harness.feed(Buffer.from('+OK\r\n+OK\r\n:2\r\n'))
+    expect(harness.answers).toEqual([])
+    harness.feed(
+      Buffer.from('*2\r\n:1\r\n:2\r\n+OK\r\n:2\r\n*2\r\n:1\r\n:1\r\n+OK\r\n:2\r\n*2\r\n:0\r\n:2\r\n'),
+    )
+    const failed = 'WAITAOF: 2 of 3 servers have synced'
+    expect(harness.answers).toEqual(['0: done', '1: done', `2: ${failed}`, `3: ${failed}`])
+  })
+})
+
+describe('jetstream', () => {
+  const startDriver = () =>
+    createHarness((connection) => new JetStreamDriver(connection, { bucket: 'b', inbox: '_B.x' }))
+
+  test('answers are matched by their subject, whatever their order', () => {
+    const harness = startDriver()
+    harness.feed(Buffer.from('INFO {}\r\nPONG\r\n'))
+    expect(harness.isReady()).toBe(true)
+    harness.submit(read('a'))
+    harness.submit(update('a', 'v'))
+    harness.submit(read('none'))
+    harness.submit(update('a', 'w'))
+    expect(harness.takeWritten().toString()).toContain(
+      'PUB $JS.API.DIRECT.GET.KV_b.$KV.b.a _B.x.0 0\r\n\r\nPUB $KV.b.a _B.x.1 1\r\nv\r\n',
+    )
+    harness.feed(Buffer.from('MSG _B.x.1 1 24\r\n{"stream":"KV_b","seq":1\r\n'))
+    harness.feed(Buffer.from('HMSG _B.x.0 1 20 25\r\nNATS/1.0\r\nNats-A\r\n\r\nh\r\nlo\r\n'))
+    harness.feed(Buffer.from('HMSG _B.x.2 1 32 32\r\nNATS/1.0 404 Message Not Found\r\n\r\n\r\n'))
+    harness.feed(Buffer.from('MSG _B.x.3 1 15\r\n{"error":"full"\r\n'))
+    expect(harness.answers).toEqual(['1: done', '0: done', '2: done', '3: {"error":"full"'])
+    harness.feed(Buffer.from('PING\r\n'))
+    expect(harness.takeWritten().toString()).toBe('PONG\r\n')
+  })
+})
+
+describe('names', () => {
+  test('a key becomes one path component, and one subject token, and no two become the same', () => {
+    expect(keyToZnodePath('user42')).toBe('/bench/user42')
+    expect(keyToZnodePath('a/b%')).toBe('/bench/a%2fb%25')
+    expect(keyToZnodePath('..')).toBe('/bench/%2e%2e')
+    expect(keyToNatsSubjectToken('user-42')).toBe('user-42')
+    expect(keyToNatsSubjectToken('a.b=*')).toBe('a=2eb=3d=2a')
+  })
+})
+
+describe('etcd', () => {
+  // These constants are those of HTTP/2 (RFC 9113).
+  const FRAME = { data: 0, headers: 1, resetStream: 3, settings: 4, windowUpdate: 8 }
+  const FLAG = { endStream: 1, endHeaders: 4 }
+  const HEADER_OFFSET = { length: 0, type: 3, flags: 4, stream: 5 }
+  const HEADER_BYTES = 9
+  const LENGTH_BYTES = 3
+  const FRAME_BYTES_MAX = 16_384
+  const INITIAL_WINDOW_SETTING = [0, 4]
+  const STATUS_200 = [0x88]
+  /** A gRPC message with one key-value: key `a` and value `v`. */
+  const RANGE_RESPONSE = [0, 0, 0, 0, 8, 0x12, 6, 0x0a, 1, 97, 0x2a, 1, 118]
+
+  function uint32(value: number): number[] {
+    const buffer = Buffer.alloc(4)
+    buffer.writeUInt32BE(value)
+    return [...buffer]
+  }
+
+  function frame(type: number, payload: readonly number[], { stream = 0, flags = 0 } = {}) {
+    const header = Buffer.alloc(HEADER_BYTES)
+    header.writeUIntBE(payload.length, HEADER_OFFSET.length, LENGTH_BYTES)
+    header.writeUInt8(type, HEADER_OFFSET.type)
+    header.writeUInt8(flags, HEADER_OFFSET.flags)
+    header.writeUInt32BE(stream, HEADER_OFFSET.stream)
+    return Buffer.from([...header, ...payload])
+  }
+
+  function parseFrameHeaders(written: Buffer) {
+    const headers: { type: number; stream: number; length: number }[] = []
+    let rest = written
+    while (rest.length > 0) {
+      const length = rest.readUIntBE(HEADER_OFFSET.length, LENGTH_BYTES)
+      headers.push({
+        type: rest.readUInt8(HEADER_OFFSET.type),
+        stream: rest.readUInt32BE(HEADER_OFFSET.stream),
+        length,
+      })
+      rest = rest.subarray(HEADER_BYTES + length)
+    }
+    return headers
+  }
+
+  const trailers = (stream: number) =>
+    frame(FRAME.headers, STATUS_200, { stream, flags: FLAG.endHeaders | FLAG.endStream })
+  const answer = (stream: number) => [
+    frame(FRAME.headers, STATUS_200, { stream, flags: FLAG.endHeaders }),
+    frame(FRAME.data, RANGE_RESPONSE, { stream }),
+    trailers(stream),
+  ]
+  const startDriver = () =>
+    createHarness((connection) => new EtcdDriver(connection, { authority: 'h:1', serializable: false }))
+
+  test('a stream that ends after data is an answer, and one that ends without data is an error', () => {
+    const harness = startDriver()
+    harness.feed(frame(FRAME.settings, []))
+    expect(harness.isReady()).toBe(true)
+    harness.submit(read('a'))
+    harness.submit(read('a'))
+    harness.submit(read('a'))
+    // The operations 0, 1 and 2 use the streams 1, 3 and 5.
+    harness.feed(
+      Buffer.concat([...answer(3), trailers(1), frame(FRAME.resetStream, uint32(7), { stream: 5 })]),
+    )
+    expect(harness.answers).toEqual([
+      '1: done',
+      '0: h:1 refused: see its log',
+      '2: h:1 reset the stream with code 7',
+    ])
+  })
+
+  test('a value beyond the window waits for it, in frames of the allowed size', () => {
+    const harness = startDriver()
+    const windowBytes = 20_000
+    const valueBytes = 30_000
+    harness.feed(frame(FRAME.settings, [...INITIAL_WINDOW_SETTING, ...uint32(windowBytes)]))
+    harness.takeWritten()
+
+    harness.submit(update('a', 'x'.repeat(valueBytes)))
+    expect(parseFrameHeaders(harness.takeWritten())).toMatchObject([
+      { type: FRAME.headers },
+      { type: FRAME.data, length: FRAME_BYTES_MAX },
+      { type: FRAME.data, length: windowBytes - FRAME_BYTES_MAX },
+    ])
+
+    harness.feed(frame(FRAME.windowUpdate, uint32(65_536), { stream: 1 }))
+    // The message has a gRPC prefix of 5 bytes, 3 bytes for the key, and 4 for the value's tag and length.
+    const messageBytes = 5 + 3 + 4 + valueBytes
+    expect(parseFrameHeaders(harness.takeWritten())).toEqual([
+      { type: FRAME.data, stream: 1, length: messageBytes - windowBytes },
+    ])
+  })
+})
+
+describe('zookeeper', () => {
+  const NODE_EXISTS = -110
+  const CONNECTION_LOSS = -4
+  const PING_XID = -2
+  const SET_DATA = 5
+  const OP_CODE_OFFSET = 8
+
+  const packet = (...words: readonly number[]) => {
+    const bytes = Buffer.alloc(4 + 4 * words.length)
+    bytes.writeInt32BE(4 * words.length)
+    for (const [i, word] of words.entries()) bytes.writeInt32BE(word, 4 + 4 * i)
+    return bytes
+  }
+  /** Builds a reply header: the request's id, a zxid in two words, and an error code. */
+  const reply = (xid: number, err = 0) => packet(xid, 0, 9, err)
+
+  test('a sync and its read count as one operation, and an insert overwrites an existing znode', () => {
+    const harness = createHarness((connection) => new ZooKeeperDriver(connection, true))
+    // Answer the handshake, and then the creation of the parent znode.
+    harness.feed(packet(0, 30_000, 0, 1, 0))
+    harness.feed(reply(0, NODE_EXISTS))
+    expect(harness.isReady()).toBe(true)
+    harness.submit(read('a'))
+    harness.submit({ type: 'insert', key: 'b', value: bytes('v') })
+
+    harness.feed(reply(0)) // this answers the sync
+    expect(harness.answers).toEqual([])
+    harness.feed(packet(1, 0, 9, 0, 1, 0x61000000)) // the reply to the read, with the one-byte value "a"
+    expect(harness.answers).toEqual(['0: done'])
+    harness.takeWritten()
+    harness.feed(reply(2, NODE_EXISTS))
+    expect(harness.answers).toEqual(['0: done'])
+    expect(harness.takeWritten().readInt32BE(OP_CODE_OFFSET)).toBe(SET_DATA)
+
+    harness.feed(reply(PING_XID))
+    harness.feed(reply(2))
+    expect(harness.answers).toEqual(['0: done', '1: done'])
+
+    expect(() => harness.feed(reply(0, CONNECTION_LOSS))).toThrow('sync: error -4')
+  })
+})
+
+describe('a connection', () => {
+  test('fails waiting operations at once when the server dies, and reconnects for the next one', async () => {
+    const sockets: Socket[] = []
+    const heard: string[] = []
+    let isAnswering = false
+    const server = createServer((socket) => {
+      sockets.push(socket)
+      socket.on('error', () => {})
+      socket.on('data', (chunk) => {
+        heard.push(String(chunk))
+        if (chunk.includes('PING')) socket.write('+PONG\r\n')
+        else if (isAnswering) socket.write('+OK\r\n'.repeat(String(chunk).split('SET').length - 1))
+      })
+    })
+    await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve))
+    const endpoint = `127.0.0.1:${(server.address() as { port: number }).port}`
+    const target = await openThirdPartyLoadTarget({ kind: 'redis', endpoint, wait: 0 }, { retries: true })
+    try {
+      const waiting = submitOne(target, update('a', '1'))
+      await expect.poll(() => sockets.length).toBe(1)
+      sockets[0]?.destroy()
+      expect(await waiting).toMatch(new RegExp(`^${endpoint}: `))
+      expect(await submitOne(target, update('a', '1'))).toMatch(/^no member is connected/)
+
+      isAnswering = true
+      await expect.poll(() => submitOne(target, update('a', '2'))).toBe(null)
+
+      heard.length = 0
+      await submitAll(target, [update('a', '3'), update('b', '3'), update('c', '3')])
+      expect(heard).toHaveLength(1) // operations submitted in one iteration are sent in one write
+    } finally {
+      await target.close()
+      server.close()
+    }
+  })
+
+  test('gives up only the unanswered operation if answers carry ids', async () => {
+    const server = createServer((socket) => {
+      socket.on('error', () => {})
+      socket.on('data', (chunk) => {
+        // Answer only operation 1, whose reply subject ends in `.1`.
+        const [, inbox] = /PUB \S+ (\S+)\.1 /.exec(String(chunk)) ?? []
+        if (chunk.includes('PING')) socket.write('PONG\r\n')
+        if (inbox !== undefined) socket.write(`MSG ${inbox}.1 1 9\r\n{"stream"\r\n`)
+      })
+    })
+    await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve))
+    const endpoint = `127.0.0.1:${(server.address() as { port: number }).port}`
+    const spec = { kind: 'jetstream', endpoints: [endpoint], bucket: 'b' } as const
+    const target = await openThirdPartyLoadTarget(spec, { retries: true })
+    try {
+      const answers = await submitAll(target, [update('a', '1'), update('b', '1')])
+      expect(answers).toEqual([`${endpoint}: no answer in time`, null])
+    } finally {
+      await target.close()
+      server.close()
+    }
+  })
+})

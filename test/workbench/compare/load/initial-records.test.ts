@@ -1,0 +1,51 @@
+import { expect, test } from 'vitest'
+import { insertInitialRecords } from '../../../../workbench/compare/load/initial-records.ts'
+import { runLoad } from '../../../../workbench/compare/load/run-load.ts'
+import type { LoadTarget } from '../../../../workbench/compare/load/target.ts'
+import { ycsbWorkload } from '../../../../workbench/compare/workload/workloads.ts'
+import { shortLoad } from './short-load.ts'
+
+test('a load finds the records that were loaded first', async () => {
+  const keys = new Set<string>()
+  const target: LoadTarget = {
+    submit({ type, key }, done) {
+      if (type === 'insert') keys.add(key)
+      setImmediate(() => done(keys.has(key) ? null : `${key} is missing`))
+    },
+    close: async () => {},
+  }
+  const workload = ycsbWorkload('A', { recordCount: 300, valueBytes: 100 })
+  await insertInitialRecords(target, workload)
+  expect(keys.size).toBe(300)
+  const { figures } = await runLoad(shortLoad({ workload }), [target])
+  expect(figures.errors).toBe(0)
+  expect(figures.all?.count).toBeGreaterThan(100)
+})
+
+test('a target that fails in the middle of a load gives its first error', async () => {
+  let count = 0
+  const target: LoadTarget = {
+    submit(_, done) {
+      const error = ++count < 10 ? null : `error ${count}`
+      setImmediate(() => done(error))
+    },
+    close: async () => {},
+  }
+  expect((await runLoad(shortLoad(), [target])).firstError).toBe('error 10')
+})
+
+test('loading gives up with the last error, and at the signal', async () => {
+  const workload = ycsbWorkload('A', { recordCount: 10, valueBytes: 10 })
+  const failing: LoadTarget = {
+    submit: (_, done) => setImmediate(() => done('no room')),
+    close: async () => {},
+  }
+  await expect(insertInitialRecords(failing, workload)).rejects.toThrow(
+    'was refused 20 times; the last time: no room',
+  )
+  const silent: LoadTarget = { submit() {}, close: async () => {} }
+  const stop = new AbortController()
+  const loading = insertInitialRecords(silent, workload, stop.signal)
+  stop.abort(new Error('enough'))
+  await expect(loading).rejects.toThrow('enough')
+})

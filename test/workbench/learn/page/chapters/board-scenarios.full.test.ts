@@ -1,0 +1,263 @@
+import { describe, expect, test } from 'vitest'
+import { Board } from '../../../../../workbench/learn/page/board/board.ts'
+import type {
+  ClientOperationView,
+  SimulatedClusterView,
+} from '../../../../../workbench/learn/page/board/view.ts'
+import { SCENARIO_START_MS } from '../../../../../workbench/learn/page/chapters/actions.ts'
+import type { BoardScenario } from '../../../../../workbench/learn/page/chapters/chapter.ts'
+import { CHAPTERS } from '../../../../../workbench/learn/page/chapters/chapters.ts'
+
+/** A write is answered with its version. A read is answered with the value first, as in `B ...`. */
+const ACKNOWLEDGED = /^version/
+
+/** The outcome of a scenario, as the reader sees it. */
+interface ScenarioOutcome {
+  readonly board: Board
+  readonly view: SimulatedClusterView
+  /** The operations in the order of their calls. */
+  readonly operations: readonly ClientOperationView[]
+  /**
+   * Returns the answers of the operations with this text. For an unanswered operation it returns the state.
+   */
+  answersTo(text: string): readonly string[]
+  /** Returns the first of those answers. */
+  answerTo(text: string): string | undefined
+  tookMs(text: string): readonly number[]
+  /** Returns the view `ms` milliseconds after the start of the scenario. */
+  viewAt(ms: number): SimulatedClusterView
+  replica(
+    server: string,
+    view?: SimulatedClusterView,
+  ): { epoch: number; role: string; last: number; commit: number }
+  /** The text of each reconfiguration. `n1 > n2` lists the members from head to tail. */
+  readonly reconfigurations: readonly string[]
+}
+
+function scenarioOf(chapter: number, id: string): BoardScenario {
+  const scenario = CHAPTERS[chapter - 1]?.scenarios.find((each) => each.id === id)
+  if (scenario?.kind !== 'board') throw new Error(`no board ${id} in chapter ${chapter}`)
+  return scenario
+}
+
+/** Caches the runs: each scenario runs once, and several tests read its outcome. */
+const outcomes = new Map<BoardScenario, Promise<ScenarioOutcome>>()
+
+function cachedOutcome(scenario: BoardScenario): Promise<ScenarioOutcome> {
+  const outcome = outcomes.get(scenario) ?? simulate(scenario)
+  outcomes.set(scenario, outcome)
+  return outcome
+}
+
+async function simulate({ options, actions, untilMs }: BoardScenario): Promise<ScenarioOutcome> {
+  const board = await Board.open(options, actions, { untilMs })
+  const { view } = board
+  const operations = view.clients
+    .flatMap((client) => client.operations)
+    .sort((a, b) => a.calledMs - b.calledMs || Math.abs(a.id) - Math.abs(b.id))
+  const ofText = (text: string) => operations.filter((each) => each.text === text)
+  const answersTo = (text: string) =>
+    ofText(text).map(({ answer, state }) => (state === 'ok' ? (answer ?? '') : state))
+  return {
+    board,
+    view,
+    operations,
+    answersTo,
+    answerTo: (text) => answersTo(text)[0],
+    tookMs: (text) =>
+      ofText(text).map(({ calledMs, returnedMs }) => (returnedMs ?? Number.POSITIVE_INFINITY) - calledMs),
+    viewAt(ms) {
+      board.seek(SCENARIO_START_MS + ms)
+      const shown = board.view
+      board.seek(Number.POSITIVE_INFINITY)
+      return shown
+    },
+    replica(server, shown = view) {
+      const replica = shown.servers.find(({ name }) => name === server)?.replicas[0]
+      if (replica === undefined) throw new Error(`no replica at ${server}`)
+      return replica
+    },
+    reconfigurations: board.timeline.marks
+      .filter(({ kind }) => kind === 'reconfiguration')
+      .map(({ text }) => text),
+  }
+}
+
+const boardScenarios = CHAPTERS.flatMap(({ id, scenarios }) =>
+  scenarios.flatMap((scenario) =>
+    scenario.kind === 'board' ? [{ name: `${id} ${scenario.id}`, scenario }] : [],
+  ),
+)
+
+test.each(boardScenarios)(
+  '$name: the checker and the observer say what the chapter says',
+  async ({ scenario }) => {
+    const { board } = await cachedOutcome(scenario)
+    expect(board.verdict.conclusion).toBe(scenario.expect.verdict)
+    expect(board.verdict.violations.map(({ invariant }) => invariant)).toEqual(
+      scenario.expect.violations ?? [],
+    )
+    expect(board.actions).toHaveLength(scenario.actions.length)
+  },
+)
+
+describe('the boards show what their chapters say', () => {
+  test('chapter 3: both writes are answered, and both readers find the last one', async () => {
+    const { operations } = await cachedOutcome(scenarioOf(3, 'chain'))
+    expect(operations.map(({ state }) => state)).toEqual(['ok', 'ok', 'ok', 'ok'])
+    const [first, second] = operations.slice(2).map(({ answer }) => answer)
+    expect(second).toBe(first)
+  })
+
+  test('chapter 4: if nobody reconfigures the chain, the write stays open', async () => {
+    const { answerTo, answersTo, reconfigurations } = await cachedOutcome(scenarioOf(4, 'nobody-decides'))
+    expect(answerTo('put x=A')).toMatch(ACKNOWLEDGED)
+    expect(answersTo('put x=B')).toEqual(['open'])
+    expect(reconfigurations).toEqual([])
+  })
+
+  test.each([
+    // The member that dies, the number of writes that n1, n2 and n3 hold at that time, and the final chain.
+    ['head', [2, 1, 1], 'n2 > n3'],
+    ['middle', [2, 2, 1], 'n1 > n3'],
+    ['tail', [2, 2, 2], 'n1 > n2'],
+  ] as const)(
+    'chapter 4: the %s dies during a write, is marked and dropped, and nothing is lost',
+    async (role, writesHeld, members) => {
+      const scenario = scenarioOf(4, role)
+      const { board, answerTo, tookMs, reconfigurations } = await cachedOutcome(scenario)
+      expect(reconfigurations).toHaveLength(2)
+      expect(reconfigurations[1]).toContain(`epoch 3: ${members}`)
+      expect(answerTo('put x=B')).toMatch(ACKNOWLEDGED)
+
+      const reconfiguredAtMs =
+        board.timeline.marks.findLast(({ kind }) => kind === 'reconfiguration')?.atMs ?? 0
+      // The scenario calls this write 1000 ms after its start.
+      const answeredAtMs = 1000 + SCENARIO_START_MS + (tookMs('put x=B')[0] ?? 0)
+      expect(answeredAtMs > reconfiguredAtMs, 'only the tail answers before its death').toBe(role !== 'tail')
+      expect(answerTo('get x')).toMatch(/^B /)
+      if (role === 'tail') expect(answerTo('get x at n3')).toMatch(/^B /)
+
+      // Replay the run until just before the crash, to see how far the write had come.
+      const crashIndex = scenario.actions.findIndex(({ action }) => action.type === 'crash')
+      const untilMs = (scenario.actions[crashIndex]?.atMs ?? 0) - 0.01
+      const { view } = await simulate({
+        ...scenario,
+        actions: scenario.actions.slice(0, crashIndex),
+        untilMs,
+      })
+      const replicas = view.servers.map((server) => server.replicas[0])
+      const sessionEntryCount = 4 // the entries with which the two clients have opened their sessions
+      expect(replicas.map((replica) => (replica?.last ?? 0) - sessionEntryCount)).toEqual(writesHeld)
+      const committed = role === 'tail' ? [1, 1, 2] : [1, 1, 1]
+      expect(replicas.map((replica) => (replica?.commit ?? 0) - sessionEntryCount)).toEqual(committed)
+    },
+  )
+
+  test('chapter 5: a read of uncommitted B at the head precedes A at the tail, unless the head refuses reads', async () => {
+    const unsafe = await cachedOutcome(scenarioOf(5, 'newest'))
+    expect(unsafe.answerTo('get x at n1')).toMatch(/^B .*uncommitted/)
+    expect(unsafe.answerTo('get x at n3')).toMatch(/^A /)
+
+    const safe = await cachedOutcome(scenarioOf(5, 'tail'))
+    expect(safe.answersTo('get x at n1')).toEqual(['failed'])
+    expect(safe.answerTo('get x at n3')).toMatch(/^A /)
+  })
+
+  test('chapter 6: the middle refuses reads in chain replication, and with CRAQ only a dirty read asks the tail', async () => {
+    const chain = await cachedOutcome(scenarioOf(6, 'refused'))
+    expect(chain.answersTo('get y at n2')).toEqual(['failed'])
+
+    const craq = await cachedOutcome(scenarioOf(6, 'craq'))
+    expect(craq.answerTo('get y at n2')).toMatch(/^A /)
+    expect(craq.answerTo('get x at n2')).toMatch(/^[AB] /)
+    const [clean = 0] = craq.tookMs('get y at n2')
+    const [dirty = 0] = craq.tookMs('get x at n2')
+    expect(dirty, 'a message takes at least 10 ms').toBeGreaterThan(clean + 20)
+    expect(craq.board.timeline.marks.filter(({ kind }) => kind === 'dirty-read')).toHaveLength(1)
+  })
+
+  test('chapter 7: reads return B at the tail and then A at the head, but both return B with a version query', async () => {
+    const unsafe = await cachedOutcome(scenarioOf(7, 'old-clean'))
+    expect(unsafe.answerTo('get x at n3')).toMatch(/^B /)
+    expect(unsafe.answerTo('get x at n1')).toMatch(/^A /)
+    expect(unsafe.board.verdict.culprits.length).toBeGreaterThanOrEqual(2)
+
+    const safe = await cachedOutcome(scenarioOf(7, 'ask'))
+    expect(safe.answerTo('get x at n3')).toMatch(/^B /)
+    expect(safe.answerTo('get x at n1')).toMatch(/^B /)
+  })
+
+  test('chapter 8: a broken link removes a live member, and the write completes', async () => {
+    const { answerTo, view, reconfigurations } = await cachedOutcome(scenarioOf(8, 'broken-link'))
+    expect(answerTo('put x=B')).toMatch(ACKNOWLEDGED)
+    expect(view.servers.every(({ state }) => state === 'up')).toBe(true)
+    expect(reconfigurations.at(-1)).toMatch(/: n\d > n\d$/)
+  })
+
+  test('chapter 8: the message of the old epoch’s head is refused, and the new head completes the write', async () => {
+    const outcome = await cachedOutcome(scenarioOf(8, 'old-head'))
+    // At this time, n1 has been dropped but does not know it yet.
+    const before = outcome.viewAt(5900)
+    expect(outcome.replica('n1', before)).toMatchObject({ epoch: 1, role: 'head' })
+    expect(outcome.replica('n2', before)).toMatchObject({ epoch: 3, role: 'head' })
+    expect(outcome.replica('n1')).toMatchObject({ epoch: 3, role: 'removed' })
+    expect(outcome.replica('n1').last).toBeGreaterThan(outcome.replica('n1').commit)
+    expect(outcome.answerTo('put x=B')).toMatch(ACKNOWLEDGED)
+    expect(outcome.tookMs('put x=B')[0]).toBeLessThan(3000)
+  })
+
+  test('chapter 9: a read returns A after B was acknowledged, unless a lease ends before the new epoch', async () => {
+    const unsafe = await cachedOutcome(scenarioOf(9, 'no-lease'))
+    expect(unsafe.answerTo('put x=B')).toMatch(ACKNOWLEDGED)
+    expect(unsafe.answerTo('get x at n2')).toMatch(/^A /)
+    expect(unsafe.replica('n2')).toMatchObject({ epoch: 1 })
+
+    const safe = await cachedOutcome(scenarioOf(9, 'lease'))
+    expect(safe.answersTo('get x at n2')).toEqual(['failed'])
+    const leaseEndsMs =
+      safe.viewAt(4000).servers.find(({ name }) => name === 'n2')?.lease?.untilMs ?? Number.POSITIVE_INFINITY
+    const newEpochMs = safe.board.timeline.marks.findLast(({ kind }) => kind === 'reconfiguration')?.atMs ?? 0
+    expect(leaseEndsMs).toBeLessThan(newEpochMs)
+  })
+
+  test('chapter 10: a read returns B after C was acknowledged, but with the handoff it is refused and then gets C', async () => {
+    const unsafe = await cachedOutcome(scenarioOf(10, 'no-handoff'))
+    expect(unsafe.answerTo('put x=C')).toMatch(ACKNOWLEDGED)
+    expect(unsafe.answerTo('get x at n3')).toMatch(/^B /)
+
+    const safe = await cachedOutcome(scenarioOf(10, 'handoff'))
+    const [first, second] = safe.answersTo('get x at n3')
+    expect(first).toBe('failed')
+    expect(second).toMatch(/^C /)
+    const steps = safe.reconfigurations.slice(-3).map((text) => text.replace(/^.*?: /, ''))
+    expect(steps).toEqual(['n1 > n2, n3 joins', 'n1 > n2 > n3 (not yet serving)', 'n1 > n2 > n3'])
+  })
+
+  test('chapter 11: a write that is acknowledged in memory is lost, and one that is on the disks is not', async () => {
+    const memory = await cachedOutcome(scenarioOf(11, 'memory'))
+    expect(memory.answerTo('put x=B')).toMatch(ACKNOWLEDGED)
+    expect(memory.answerTo('get x')).toMatch(/^A /)
+
+    const early = await cachedOutcome(scenarioOf(11, 'before-disk'))
+    expect(early.answerTo('put x=A')).toMatch(ACKNOWLEDGED)
+
+    const disk = await cachedOutcome(scenarioOf(11, 'after-disk'))
+    expect(disk.answerTo('put x=A')).toMatch(ACKNOWLEDGED)
+    expect(disk.answersTo('put x=B')).toEqual(['unknown'])
+    expect(disk.answerTo('get x')).toMatch(/^[AB] /)
+  })
+
+  test('chapter 15: a slow member slows every write, and more members add hops', async () => {
+    const [slow = 0] = (await cachedOutcome(scenarioOf(15, 'slow-member'))).tookMs('put x=B')
+    const [three = 0] = (await cachedOutcome(scenarioOf(15, 'three'))).tookMs('put x=B')
+    const [five = 0] = (await cachedOutcome(scenarioOf(15, 'five'))).tookMs('put x=B')
+    expect(three).toBeGreaterThan(60)
+    expect(three).toBeLessThan(110)
+    expect(five).toBeGreaterThan(100)
+    expect(five).toBeLessThan(160)
+    expect(slow).toBeGreaterThan(600)
+    // The slow member also spends its 40 ms on each probe that arrives meanwhile.
+    expect(slow).toBeLessThan(1000)
+  })
+})

@@ -1,0 +1,115 @@
+/** Places the messages of a picture on their ways, and their labels where they cover nothing. */
+import { areNeighbours, type Layout, type Point, pointOnWay, wayBetween } from './layout.ts'
+import type { Link, Message, Picture } from './picture.ts'
+import { LINE_HEIGHT, textWidth, wrapText } from './rows.ts'
+
+export interface PlacedMessage extends Point {
+  readonly message: Message
+  /** The number of further messages that are at the same place, and are not drawn. */
+  coveredCount: number
+  /** The lines of its label, and their centre relative to the message. Null if there is no room. */
+  label: (Point & { readonly lines: readonly string[] }) | null
+}
+
+interface Rect extends Point {
+  readonly width: number
+  readonly height: number
+}
+
+export const MESSAGE_RADIUS = 11
+const LABEL_WIDTH_MAX = 120
+const LABEL_LINES_MAX = 3
+
+/** A message from or to a machine that is not drawn is left out. */
+export function placeMessages(
+  { messages, links }: Pick<Picture, 'messages' | 'links'>,
+  layout: Layout,
+): readonly PlacedMessage[] {
+  const placed: PlacedMessage[] = []
+  for (const message of messages) {
+    const from = layout.boxes.get(message.from)
+    const to = layout.boxes.get(message.to)
+    if (from === undefined || to === undefined) continue
+    const way = wayBetween(layout, from, to)
+    // A message keeps clear of the boxes at both ends.
+    const length = Math.hypot(way.to.x - way.from.x, way.to.y - way.from.y)
+    const endMargin = message.sign === '' ? 0 : Math.min(0.3, MESSAGE_RADIUS / length)
+    const { x, y } = pointOnWay(way, endMargin + message.share * (1 - 2 * endMargin))
+    const covering = placed.find(
+      (other) =>
+        other.message.from === message.from &&
+        other.message.to === message.to &&
+        // A dot never covers a message that has a sign.
+        (other.message.sign !== '' || message.sign === '') &&
+        Math.hypot(other.x - x, other.y - y) < (other.message.sign === '' ? 4 : MESSAGE_RADIUS / 2),
+    )
+    if (covering === undefined || message.control?.isOn)
+      placed.push({ message, x, y, coveredCount: 0, label: null })
+    else covering.coveredCount++
+  }
+  const size = 2 * MESSAGE_RADIUS - 2
+  const taken: Rect[] = [
+    ...layout.boxes.values(),
+    ...links.flatMap((link) => placeLinkTexts(link, layout)),
+    ...placed.map(({ x, y }) => ({ x, y, width: size, height: size })),
+  ]
+  for (const each of placed) each.label = findRoomForLabel(each, layout, taken)
+  return placed
+}
+
+/** Places the texts of a link beneath its middle. */
+export function placeLinkTexts(
+  { from, to, texts = [] }: Link,
+  layout: Layout,
+): (Rect & { readonly text: string })[] {
+  const a = layout.boxes.get(from)
+  const b = layout.boxes.get(to)
+  if (a === undefined || b === undefined) return []
+  const { x, y } = pointOnWay(wayBetween(layout, a, b), 0.5)
+  return texts.map((text, i) => ({
+    text,
+    x,
+    y: y + 20 + i * LINE_HEIGHT,
+    width: textWidth(text),
+    height: LINE_HEIGHT,
+  }))
+}
+
+/** Returns the first free place for a message's label, and adds it to `taken`. */
+function findRoomForLabel(at: PlacedMessage, layout: Layout, taken: Rect[]): PlacedMessage['label'] {
+  const { message, coveredCount } = at
+  const from = layout.boxes.get(message.from)
+  const to = layout.boxes.get(message.to)
+  if (message.label === undefined || from === undefined || to === undefined) return null
+  const isBetweenNeighbours = areNeighbours(from, to)
+  const widthMax = isBetweenNeighbours ? Math.abs(from.x - to.x) - from.width - 2 : LABEL_WIDTH_MAX
+  const text = coveredCount === 0 ? message.label : `${message.label} +${coveredCount}`
+  const lines = wrapText(text, widthMax).slice(0, LABEL_LINES_MAX)
+  const width = Math.max(...lines.map((line) => textWidth(line)))
+  const height = LINE_HEIGHT * lines.length
+  const right = MESSAGE_RADIUS + 3 + width / 2
+  const down = MESSAGE_RADIUS + 1 + height / 2
+  const middle = (from.x + to.x) / 2 - at.x
+  const candidateOffsets = isBetweenNeighbours
+    ? [
+        [middle, -down],
+        [middle, down],
+      ]
+    : [
+        [right, 0],
+        [-right, 0],
+        [0, -down],
+        [0, down],
+      ]
+  for (const [x = 0, y = 0] of candidateOffsets) {
+    const rect = { x: at.x + x, y: at.y + y, width, height }
+    const isInside = rect.x >= width / 2 && rect.x <= layout.width - width / 2 && rect.y >= height / 2
+    if (!isInside || taken.some((other) => overlap(rect, other))) continue
+    taken.push(rect)
+    return { x, y, lines }
+  }
+  return null
+}
+
+const overlap = (a: Rect, b: Rect): boolean =>
+  Math.abs(a.x - b.x) < (a.width + b.width) / 2 && Math.abs(a.y - b.y) < (a.height + b.height) / 2

@@ -1,0 +1,31 @@
+interface TextFieldProps {
+  readonly label: string
+  readonly value: string
+  readonly onChange: (value: string) => void
+  readonly hint?: string
+  readonly wide?: boolean
+  readonly charactersMax?: number
+}
+
+/** An input field for a short text. */
+export function TextField({
+  label,
+  value,
+  onChange,
+  hint = '',
+  wide = false,
+  charactersMax = 40,
+}: TextFieldProps) {
+  return (
+    <label class={wide ? 'field wide' : 'field'}>
+      <span>{label}</span>
+      <input
+        type="text"
+        value={value}
+        placeholder={hint}
+        maxLength={charactersMax}
+        onInput={(event) => onChange(event.currentTarget.value)}
+      />
+    </label>
+  )
+}

@@ -1,0 +1,136 @@
+import { createContext } from 'preact'
+import { useContext, useLayoutEffect, useState } from 'preact/hooks'
+import type { ChapterScenario } from '../../chapters/chapter.ts'
+import { type AnimationPainter, SimulationPlayer } from './simulation-player.ts'
+
+export type Route = { readonly type: 'essay' | 'board' | 'zookeeper-in-depth' }
+
+export type Theme = 'system' | 'light' | 'dark'
+export type EffectiveTheme = 'light' | 'dark'
+
+/** The state of the page, apart from the run itself. */
+export interface PageState {
+  readonly route: Route
+  readonly theme: Theme
+  /**
+   * Canvas drawings must be redrawn when this changes.
+   */
+  readonly effectiveTheme: EffectiveTheme
+  readonly lecture: boolean
+  /** If true, the page shows one scene without toolbars, for slides and other sites (`?embed`). */
+  readonly embed: boolean
+  /** Whether the reader has asked for all details and controls. */
+  readonly details: boolean
+  /** The id of the open chapter, or null on the board. */
+  readonly chapter: string | null
+  readonly scenario: ChapterScenario | null
+  /**
+   * The index of the displayed stop of a slideshow, a history or a race. In a guided run,
+   * `SimulationPlayer.stopIndex` holds the position instead.
+   */
+  readonly stopIndex: number
+  /**
+   * The settings that the visitor has changed in a race, such as `replicas=5`
+   * (race/changes.ts).
+   */
+  readonly changes: string
+  /** The chapter's question or its answer, where one of them is shown instead of a scenario. */
+  readonly quiz: 'question' | 'answer' | null
+  /** The choice that the reader has made in each chapter. */
+  readonly predictions: Readonly<Record<string, number>>
+  /** The chapters whose answer the reader has seen. */
+  readonly revealed: ReadonlySet<string>
+  /** The client that sends the visitor's next request. */
+  readonly client: string
+  /** The chain that the visitor has chosen to see, or null for the default. */
+  readonly chain: string | null
+  /** Whether routine messages, such as heartbeats, are drawn. */
+  readonly routine: boolean
+  /** The id of the message whose inspector stays open. */
+  readonly pinned: number | null
+  readonly dialog: 'setup' | 'share' | 'keys' | 'source' | null
+  readonly tab: 'space-time' | 'znodes' | 'story'
+}
+
+const INITIAL_STATE: PageState = {
+  route: { type: 'board' },
+  theme: 'system',
+  effectiveTheme: 'light',
+  lecture: false,
+  embed: false,
+  details: false,
+  chapter: null,
+  scenario: null,
+  stopIndex: 0,
+  changes: '',
+  quiz: null,
+  predictions: {},
+  revealed: new Set(),
+  client: 'client-1',
+  chain: null,
+  routine: false,
+  pinned: null,
+  dialog: null,
+  tab: 'space-time',
+}
+
+/** True if the middle of the page shows the simulated cluster. */
+export const showsBoard = ({ route, quiz, scenario }: PageState): boolean =>
+  route.type === 'board' && quiz === null && (scenario === null || scenario.kind === 'board')
+
+export class PageStore {
+  readonly player = new SimulationPlayer()
+  state: PageState = INITIAL_STATE
+  /**
+   * The handlers of the keyboard shortcuts for playback. `NarrationBar` sets this
+   * field.
+   */
+  playbackKeys: { move(by: -1 | 1): void; readonly toggle: (() => void) | null } | null = null
+  readonly #listeners = new Set<() => void>()
+
+  set(change: Partial<PageState>): void {
+    this.state = { ...this.state, ...change }
+    for (const listener of this.#listeners) listener()
+  }
+
+  onChange(listener: () => void): () => void {
+    this.#listeners.add(listener)
+    const unsubscribe = this.player.onChange(listener)
+    return () => {
+      this.#listeners.delete(listener)
+      unsubscribe()
+    }
+  }
+}
+
+export const PageStoreContext = createContext(new PageStore())
+export const usePageStore = (): PageStore => useContext(PageStoreContext)
+
+/** Redraws the page when anything has changed. Only the roots of the page use it. */
+export function useRedrawOnPageChange(page: PageStore): void {
+  const [, setRenderCount] = useState(0)
+  useLayoutEffect(() => page.onChange(() => setRenderCount((count) => count + 1)), [page])
+}
+
+/** The clock of the animations. It provides the time, and calls each animation when it must be redrawn. */
+export interface AnimationClock {
+  /** @returns a function that unregisters the painter. */
+  onPaint(painter: AnimationPainter): () => void
+}
+
+/** The clock of the animations. Null selects the clock of the simulated run. */
+export const AnimationClockContext = createContext<AnimationClock | null>(null)
+
+/** Registers an animation with the clock. It draws directly, without rendering the component tree. */
+export function useAnimationPainter(painter: AnimationPainter, dependencies: readonly unknown[]): void {
+  const { player } = usePageStore()
+  const clock = useContext(AnimationClockContext) ?? player
+  useLayoutEffect(() => clock.onPaint(painter), [clock, ...dependencies])
+}
+
+/** Returns the time of the clock, and redraws the component whenever that time moves. */
+export function useShownTime(): number {
+  const [nowMs, setNowMs] = useState(0)
+  useAnimationPainter(setNowMs, [])
+  return nowMs
+}

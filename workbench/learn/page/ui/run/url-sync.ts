@@ -1,0 +1,130 @@
+import type { TimedVisitorAction } from '../../board/action.ts'
+import { Board } from '../../board/board.ts'
+import { DEFAULT_BOARD_OPTIONS } from '../../board/options.ts'
+import { encodeRunRecordingForUrl } from '../../board/share-link.ts'
+import type { ChapterScenario } from '../../chapters/chapter.ts'
+import { formatGuideUrlFragment, parseGuideUrlFragment } from '../../chapters/position.ts'
+import { decodeRunTraceFromUrl, runTraceToSlideshowFrames } from '../../slideshow/trace.ts'
+import { CHAIN_VARIANTS, startOf } from '../../touch/variants.ts'
+import { ESSAY_URL_FRAGMENT } from '../essay/essay.tsx'
+import { currentGuidePosition, findChapter, openChapter, openGuidePosition } from '../guide/navigation.ts'
+import { type PageStore, type Route, showsBoard } from './page-store.ts'
+
+const FIRST_RUN = startOf(CHAIN_VARIANTS.correct)
+/** Browsers limit how often a page may change its URL. */
+const WRITE_EVERY_MS = 350
+
+/** Opens what the URL names, and from then on keeps the URL and the page in sync. */
+export function syncPageWithUrl(page: PageStore): Promise<void> {
+  let pendingOpenCount = 0
+  let isWriteScheduled = false
+  const write = () => {
+    isWriteScheduled = false
+    const { player, state } = page
+    if (pendingOpenCount > 0 || player.loading || player.error !== null || state.route.type !== 'board')
+      return
+    const position = player.guidedRun === null ? null : currentGuidePosition(page)
+    const fragment = position === null ? shareableUrlFragment(page) : formatGuideUrlFragment(position)
+    if (fragment !== location.hash.slice(1)) history.replaceState(null, '', `#${fragment}`)
+  }
+  const writeSoon = () => {
+    if (!isWriteScheduled) setTimeout(write, WRITE_EVERY_MS)
+    isWriteScheduled = true
+  }
+  const open = async (url: string) => {
+    pendingOpenCount++
+    await openFragment(page, new URL(url).hash.slice(1)).finally(() => pendingOpenCount--)
+    writeSoon()
+  }
+  page.onChange(writeSoon)
+  addEventListener('hashchange', ({ newURL }) => void open(newURL))
+  return open(location.href)
+}
+
+/**
+ * Returns the part of a link after the `#` that reproduces what the page displays. For a stop of the
+ * guide, it is a short position such as `7/old-clean/4`. Otherwise it is the whole encoded run, with its
+ * chapter and scenario.
+ */
+export function shareableUrlFragment(page: PageStore): string {
+  const { state, player } = page
+  const { recording } = player
+  const position = currentGuidePosition(page)
+  if (position !== null && (!showsBoard(state) || player.isAtStop)) return formatGuideUrlFragment(position)
+  if (!showsBoard(state) || recording === null) return location.hash.slice(1)
+  const run = encodeRunRecordingForUrl(recording)
+  const actions = FIRST_RUN.actions.map((action) => ({ ...action, after: 0 }))
+  const options = { ...DEFAULT_BOARD_OPTIONS, ...FIRST_RUN.options }
+  if (run === encodeRunRecordingForUrl({ ...FIRST_RUN, options, actions })) return 'board'
+  return [
+    `run=${run}`,
+    ...(state.chapter === null ? [] : [`chapter=${state.chapter}`]),
+    ...(state.scenario === null ? [] : [`scenario=${state.scenario.id}`]),
+  ].join('&')
+}
+
+/**
+ * Opens what the URL names: a run, the trace of a graded file, or a chapter with a scenario. An empty
+ * fragment opens the essay.
+ */
+async function openFragment(page: PageStore, hash: string): Promise<void> {
+  page.set({ route: routeOf(page, hash) })
+  if (page.state.route.type !== 'board') return page.player.pause()
+  if (hash.startsWith('trace=')) return openTrace(page, hash.slice('trace='.length))
+  const parameters = new URLSearchParams(hash)
+  const run = parameters.get('run')
+  if (run !== null) {
+    const chapter = findChapter(parameters.get('chapter'))
+    page.set({ chapter: chapter?.id ?? null })
+    return openRun(page, run, chapter?.scenarios.find(({ id }) => id === parameters.get('scenario')) ?? null)
+  }
+  if (hash === '' || hash === 'board') return openChapter(page, null)
+  // Links of earlier versions say `chapter=07-old-clean-value&scenario=ask`.
+  const parsed = parseGuideUrlFragment(
+    parameters.has('chapter') ? `${parameters.get('chapter')}/${parameters.get('scenario') ?? ''}` : hash,
+  )
+  if (parsed.type === 'invalid') return showUrlError(page, parsed.error)
+  await openGuidePosition(page, parsed.position)
+}
+
+function routeOf({ state }: PageStore, hash: string): Route {
+  if ((hash === '' && !state.embed) || hash === ESSAY_URL_FRAGMENT) return { type: 'essay' }
+  return { type: hash === 'zookeeper-in-depth' ? hash : 'board' }
+}
+
+/** Displays why a URL cannot be opened, above a run that the visitor can use. */
+async function showUrlError(page: PageStore, reason: string): Promise<void> {
+  if (page.player.board === null) await page.player.load(FIRST_RUN)
+  page.player.fail(reason)
+}
+
+/** @param scenario - the scenario from which the run was shared, if any. */
+async function openRun(page: PageStore, text: string, scenario: ChapterScenario | null): Promise<void> {
+  const recording = Board.fromLink(text)
+  if ('error' in recording) return showUrlError(page, recording.error)
+  page.set({ scenario, quiz: null, pinned: null, chain: null, details: true })
+  const { options, untilMs, actions } = recording
+  const isDone = ({ atMs }: TimedVisitorAction) => atMs <= untilMs
+  const script = actions.filter((action) => !isDone(action))
+  await page.player.load({ options, untilMs, actions: actions.filter(isDone), script })
+  if (page.player.board === null) await page.player.load(FIRST_RUN)
+}
+
+/** Opens the link that `catenary lab grade --link` has printed. */
+async function openTrace(page: PageStore, text: string): Promise<void> {
+  const trace = decodeRunTraceFromUrl(text)
+  if ('error' in trace) return showUrlError(page, trace.error)
+  const frames = runTraceToSlideshowFrames(trace)
+  page.player.pause()
+  const { title, failure } = trace
+  const scenario: ChapterScenario = {
+    kind: 'slideshow',
+    id: text,
+    title,
+    watch: [],
+    outcome: failure,
+    expect: null,
+    frames: () => frames,
+  }
+  page.set({ pinned: null, chain: null, quiz: null, stopIndex: 0, scenario, chapter: null, details: true })
+}
