@@ -22,5 +22,5 @@ RUN chmod +x dist/cli/main.js && ln -s /catenary/dist/cli/main.js /usr/local/bin
 USER node
 VOLUME /data
 # tini passes signals on, and reaps the processes that probes and commands leave behind.
-# The flags are those of server/node/process/node-args.ts, for shorter pauses.
+# The flags are those of server/node/process/memory-flags.ts, for shorter pauses.
 ENTRYPOINT ["tini", "--", "node", "--max-semi-space-size=8", "--no-allocation-site-pretenuring", "--no-parallel-scavenge", "dist/cli/main.js"]

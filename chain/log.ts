@@ -14,7 +14,7 @@ import {
   NO_SEQ,
   type Seq,
 } from '../protocol/ids.ts'
-import { ShortLivedEntryMap } from '../protocol/short-lived-map.ts'
+import { ShortLivedMap } from '../protocol/short-lived-map.ts'
 
 /** A dirty version of a key: a write in an entry above the commit point. */
 export interface DirtyVersion {
@@ -80,7 +80,7 @@ export class InMemoryChainLog {
    * The dirty versions of each key. Nearly every dirty key has only one, which is stored without an array to
    * save memory.
    */
-  readonly #dirtyKeys = new ShortLivedEntryMap<Key, DirtyVersion | DirtyVersion[]>()
+  readonly #dirtyKeys = new ShortLivedMap<Key, DirtyVersion | DirtyVersion[]>()
   /** Lists the versions of `#dirtyKeys` in the order of the log. */
   #indexed: DirtyVersion[] = []
   readonly #disk: LogOnDisk | null

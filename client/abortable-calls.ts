@@ -2,7 +2,7 @@
 import { StoreError } from '../protocol/errors.ts'
 import type { RequestId } from '../protocol/ids.ts'
 import { onAbort } from './abort.ts'
-import { describeOperationForError } from './core/describe.ts'
+import { describeOperationForError } from './core/describe-operation.ts'
 import type { OperationResult, SubmittedOperation } from './core/events.ts'
 import type { ClientEngine, OperationResultCallbacks } from './engine.ts'
 

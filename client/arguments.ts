@@ -8,7 +8,7 @@ import { KEY_BYTES_MAX, MILLIS_MAX, VALUE_BYTES_MAX } from '../protocol/limits.t
 import type { RedisCommandArguments } from '../protocol/programs.ts'
 import { withoutUrlLogin } from '../protocol/url-login.ts'
 import { READ_POLICIES, type ReadPolicy } from './core/read-policy.ts'
-import { type OptionKind, whyInvalidOptions } from './fields.ts'
+import { type OptionKind, whyInvalidOptions } from './options-schema.ts'
 
 /** Keys and values: a string stands for its UTF-8 bytes. */
 export type Bytes = string | Uint8Array
@@ -103,7 +103,7 @@ export function packRedisArguments(parts: readonly Bytes[]): RedisCommandArgumen
     at += length
     ends.push(at)
   }
-  return { buffer: Buffer.concat(values), starts, ends, count: values.length, area: '' }
+  return { buffer: Buffer.concat(values), starts, ends, count: values.length, databasePrefix: '' }
 }
 
 const STRONG: Consistency = { type: 'strong' }

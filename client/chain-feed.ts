@@ -76,14 +76,14 @@ export interface ChangeFeedReadFunctions {
   pause(): Promise<void>
 }
 
-export interface SingleChainFeedSource extends ChangeFeedReadFunctions {
+export interface ChainFeedSource extends ChangeFeedReadFunctions {
   /**
    * Called when slots (groups of keys) have moved from chain `from` to chain `to`. Later changes of their
    * keys must be read from `to`.
    */
   onSlotsLeft(from: ChainId, to: ChainId): void
   /** Whether all changes of a chain up to this seq have been delivered. */
-  hasShown(chain: ChainId, upTo: number): boolean
+  hasDelivered(chain: ChainId, upTo: number): boolean
 }
 
 export interface ChainFeedStartPosition {
@@ -118,17 +118,17 @@ interface SnapshotRange {
  * Reads the changes of one chain for a watch. It holds the position in the chain's log, and one buffered page
  * of changes.
  */
-export class SingleChainChangeFeed {
+export class ChainFeed {
   readonly chain: ChainId
-  readonly #source: SingleChainFeedSource
+  readonly #source: ChainFeedSource
   #items: readonly ChangeFeedItem[] = []
   #taken = 0
   /** The next request asks for the changes after this position. Null until the feed knows where it starts. */
   #after: LogPosition | null
   #snapshotCursor: Key | null = null
   #snapshotRanges: SnapshotRange[] = []
-  /** The seq at which the latest page of the initial snapshot was read, or -1 before the first page. */
-  #lastPageAt = -1
+  /** The seq at which the latest page of the initial snapshot was read, or null before the first page. */
+  #lastPageSeq: number | null = null
   /** Whether more pages of the snapshot have to be read. */
   #hasSnapshotPages: boolean
   /**
@@ -145,7 +145,7 @@ export class SingleChainChangeFeed {
    * Set when keys have moved here from another chain. That chain's older changes must be delivered before
    * this feed continues, so that each key's changes stay in order.
    */
-  #waitsFor: ChangefeedSlotMove | null = null
+  #awaitedMove: ChangefeedSlotMove | null = null
   /**
    * The seq from which a later watch must start, so that it misses no change that the caller has not handled
    * yet. Null if it is not known yet.
@@ -153,7 +153,7 @@ export class SingleChainChangeFeed {
   position: number | null
   readonly seen: SeenPositions
 
-  constructor({ chain, fromSeq, seen, snapshot }: ChainFeedStartPosition, source: SingleChainFeedSource) {
+  constructor({ chain, fromSeq, seen, snapshot }: ChainFeedStartPosition, source: ChainFeedSource) {
     this.chain = chain
     this.#source = source
     this.position = fromSeq
@@ -186,9 +186,9 @@ export class SingleChainChangeFeed {
   markHandled(): void {
     if (this.isEmpty && this.#after !== null && !this.#isReadingSnapshot)
       // A later watch normally resumes after the last entry that was read. There is one exception: that entry
-      // moved keys here from another chain, and we still wait for that chain's older changes (`#waitsFor`).
+      // moved keys here from another chain, and we still wait for that chain's older changes (`#awaitedMove`).
       // Then the later watch must read the entry again, so that it also waits for those changes.
-      this.position = this.#after.seq + (this.#waitsFor === null ? 1 : 0)
+      this.position = this.#after.seq + (this.#awaitedMove === null ? 1 : 0)
   }
 
   take(): ChangeFeedItem | null {
@@ -206,8 +206,8 @@ export class SingleChainChangeFeed {
    * @throws {StoreError} if a page of the initial snapshot was read after the move, and so lacked the moved
    * keys.
    */
-  hasShown(upTo: number): boolean {
-    if (this.#lastPageAt >= upTo)
+  hasDelivered(upTo: number): boolean {
+    if (this.#lastPageSeq !== null && this.#lastPageSeq >= upTo)
       throw new StoreError(
         'POSITION_LOST',
         `watch: slots left ${this.chain} while its snapshot was read; ${RESTART_ADVICE}`,
@@ -218,10 +218,10 @@ export class SingleChainChangeFeed {
 
   /** Buffers the next page of the snapshot or of changes. It only pauses while another chain must go first. */
   fill(): Promise<void> {
-    const { chain, upTo } = this.#waitsFor ?? {}
-    if (chain !== undefined && upTo != null && !this.#source.hasShown(chain, upTo))
+    const move = this.#awaitedMove
+    if (move !== null && move.upTo !== null && !this.#source.hasDelivered(move.chain, move.upTo))
       return this.#source.pause()
-    this.#waitsFor = null
+    this.#awaitedMove = null
     if (this.#collections.length > 0) return this.#nextMembers()
     const end = this.#source.map.endOf(this.chain)
     if (end !== null) return this.#endAt(end)
@@ -240,7 +240,7 @@ export class SingleChainChangeFeed {
         'POSITION_LOST',
         `watch: ${this.chain} was removed before its changes from seq ${this.#after.seq + 1} on were read; ${RESTART_ADVICE}`,
       )
-    if (this.#hasSnapshotPages) this.#lastPageAt = end
+    if (this.#hasSnapshotPages) this.#lastPageSeq = end
     this.#hasSnapshotPages = false
     this.hasEnded = true
     this.markHandled()
@@ -252,7 +252,7 @@ export class SingleChainChangeFeed {
   }
 
   /** Whether the caller has taken the snapshot, and all changes up to this seq. */
-  async hasDelivered(upTo: number): Promise<boolean> {
+  async isCaughtUpTo(upTo: number): Promise<boolean> {
     if (!this.isEmpty || !this.isFollowing || this.#after === null) return false
     if (this.hasEnded || this.#after.seq >= upTo) return true
     // The feed's pending request waits for a change. A second one, which does not wait, shows that none is left.
@@ -268,7 +268,7 @@ export class SingleChainChangeFeed {
       after,
       limit: PAGE_CHANGES,
       waitMs,
-      ...this.seen.fieldOfRequest(after),
+      ...this.seen.toRequestField(after),
     })
   }
 
@@ -282,7 +282,7 @@ export class SingleChainChangeFeed {
     if (this.#snapshotRanges.every(({ at }) => at <= next.seq)) this.#snapshotRanges = []
     if (move === undefined) return
     if (move.upTo === null) this.#source.onSlotsLeft(this.chain, move.chain)
-    else this.#waitsFor = move
+    else this.#awaitedMove = move
   }
 
   #setBuffer(items: readonly ChangeFeedItem[]): void {
@@ -292,8 +292,8 @@ export class SingleChainChangeFeed {
 
   #isInSnapshot({ key, seq }: ChangeRecord): boolean {
     if (this.#snapshotRanges.length === 0) return false
-    const part = this.#snapshotRanges.find(({ last }) => last === null || key <= last)
-    return part !== undefined && seq <= part.at
+    const range = this.#snapshotRanges.find(({ last }) => last === null || key <= last)
+    return range !== undefined && seq <= range.at
   }
 
   /**
@@ -310,7 +310,7 @@ export class SingleChainChangeFeed {
     this.#after = { epoch: NO_EPOCH, seq: asSeq(Math.min(this.#after?.seq ?? page.at, page.at)) }
     this.seen.add({ epoch: page.stamp ?? NO_EPOCH, seq: page.at })
     this.#snapshotCursor = last
-    this.#lastPageAt = page.at
+    this.#lastPageSeq = page.at
     this.#hasSnapshotPages = page.more
     const plain: ChangeFeedItem[] = []
     for (const [i, key] of page.keys.entries()) {

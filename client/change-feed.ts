@@ -5,15 +5,15 @@
 import { ERRORS, StoreError } from '../protocol/errors.ts'
 import type { ChainId } from '../protocol/ids.ts'
 import {
+  ChainFeed,
+  type ChainFeedSource,
   type ChainFeedStartPosition,
   type ChangeFeedItem,
   type ChangeFeedReadFunctions,
-  SingleChainChangeFeed,
-  type SingleChainFeedSource,
 } from './chain-feed.ts'
 import { toSavedFields } from './saved-positions.ts'
 
-export interface AllChainsFeedSource extends ChangeFeedReadFunctions {
+export interface ChangeFeedSource extends ChangeFeedReadFunctions {
   /**
    * Called when keys move to a chain `to` that is unknown: this feed does not read it, and the cluster map
    * does not list it yet. By default, the feed starts to read that chain from its first entry.
@@ -28,9 +28,9 @@ const isPermanentError = (error: unknown): boolean =>
 export const isRefusedLogin = (error: unknown): boolean =>
   error instanceof StoreError && error.code === 'UNAUTHENTICATED'
 
-export class AllChainsChangeFeed {
-  #feeds: SingleChainChangeFeed[] = []
-  readonly #source: SingleChainFeedSource
+export class ChangeFeed {
+  #feeds: ChainFeed[] = []
+  readonly #source: ChainFeedSource
   readonly #snapshot: boolean
   #nextFeed = 0
   #error: unknown = null
@@ -39,7 +39,7 @@ export class AllChainsChangeFeed {
   #isHandling = false
   #wakers: (() => void)[] = []
 
-  constructor(starts: readonly ChainFeedStartPosition[], source: AllChainsFeedSource) {
+  constructor(starts: readonly ChainFeedStartPosition[], source: ChangeFeedSource) {
     const { onUnknownChain = (_, to) => this.addNew(to) } = source
     this.#source = {
       ...source,
@@ -47,7 +47,7 @@ export class AllChainsChangeFeed {
         if (source.map.chains.includes(to)) this.addNew(to)
         else if (!this.has(to)) onUnknownChain(from, to)
       },
-      hasShown: (chain, upTo) => this.#find(chain)?.hasShown(upTo) ?? true,
+      hasDelivered: (chain, upTo) => this.#find(chain)?.hasDelivered(upTo) ?? true,
     }
     this.#snapshot = starts.some(({ snapshot }) => snapshot)
     for (const start of starts) this.add(start)
@@ -60,7 +60,7 @@ export class AllChainsChangeFeed {
   /** Starts to read the changes of a chain, unless this feed reads them already. */
   add(start: ChainFeedStartPosition): void {
     if (this.has(start.chain)) return
-    const feed = new SingleChainChangeFeed(start, this.#source)
+    const feed = new ChainFeed(start, this.#source)
     this.#feeds.push(feed)
     this.#startFilling(feed)
   }
@@ -80,8 +80,8 @@ export class AllChainsChangeFeed {
    * Whether the caller has taken all changes of this chain up to seq `upTo`. False if the feed does not read
    * that chain.
    */
-  hasShown(chain: ChainId, upTo: number): boolean {
-    return this.#find(chain)?.hasShown(upTo) ?? false
+  hasDelivered(chain: ChainId, upTo: number): boolean {
+    return this.#find(chain)?.hasDelivered(upTo) ?? false
   }
 
   /** Resolves once the feed knows its starting position in the log of every chain. */
@@ -99,12 +99,12 @@ export class AllChainsChangeFeed {
    */
   async caughtUp(): Promise<boolean> {
     this.#resumeAfterRefusedLogin()
-    const goals = new Map<SingleChainChangeFeed, number>()
-    const hasReached = async (feed: SingleChainChangeFeed) => {
+    const goals = new Map<ChainFeed, number>()
+    const hasReached = async (feed: ChainFeed) => {
       try {
         const goal = goals.get(feed) ?? (await feed.commitPoint())
         goals.set(feed, goal)
-        return await feed.hasDelivered(goal)
+        return await feed.isCaughtUpTo(goal)
       } catch (error) {
         if (isPermanentError(error) && !this.#closed) throw error
         return false
@@ -188,11 +188,11 @@ export class AllChainsChangeFeed {
     for (const feed of this.#feeds) if (!feed.isFilling && !feed.hasBegun) this.#startFilling(feed)
   }
 
-  #find(chain: ChainId): SingleChainChangeFeed | undefined {
+  #find(chain: ChainId): ChainFeed | undefined {
     return this.#feeds.find((feed) => feed.chain === chain)
   }
 
-  #startFilling(feed: SingleChainChangeFeed): void {
+  #startFilling(feed: ChainFeed): void {
     feed.isFilling = true
     void this.#fill(feed).then(() => {
       feed.isFilling = false
@@ -201,7 +201,7 @@ export class AllChainsChangeFeed {
   }
 
   /** Reads a feed's next page. While its chain is unavailable, this retries without a deadline. */
-  async #fill(feed: SingleChainChangeFeed): Promise<void> {
+  async #fill(feed: ChainFeed): Promise<void> {
     while (!this.#closed && this.#feeds.includes(feed)) {
       try {
         return await feed.fill()

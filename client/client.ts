@@ -60,7 +60,7 @@ import type {
   WatchOptions,
   WriteOutcome,
 } from './options.ts'
-import { type ScriptValue, toScriptValue } from './replies.ts'
+import { type ScriptValue, toScriptValue } from './redis-replies.ts'
 import {
   incrementedValue,
   toStoredValues,
@@ -548,8 +548,8 @@ export class Client extends EventEmitter<ClientEvents> {
     checkOptionFields('script', options, SCRIPT_OPTION_FIELDS)
     const { keys = [], args = [], ...callOptions } = options
     const request = ['EVAL', source, String(keys.length), ...keys, ...args]
-    const all = { writes: true, refusal: 'SCRIPT_FAILED', ...callOptions } as const
-    const [reply] = await this.#submitter.runRequests(keys.map(parseKeyArgument), [request], all)
+    const runOptions = { writes: true, refusal: 'SCRIPT_FAILED', ...callOptions } as const
+    const [reply] = await this.#submitter.runRequests(keys.map(parseKeyArgument), [request], runOptions)
     return toScriptValue(reply ?? new Uint8Array())
   }
 
@@ -567,20 +567,20 @@ export class Client extends EventEmitter<ClientEvents> {
     checkOptionFields('scan', options, SCAN_OPTION_FIELDS)
     const { prefix = '', pageSize = PAGE_SIZE } = options
     checkPageSize(pageSize)
-    const from = parsePrefixArgument(prefix)
+    const parsedPrefix = parsePrefixArgument(prefix)
     const scan = scanAllChains(
       this.#engine,
       (chain, after, lastMove) =>
         runTracedOperation('scan', prefix, () =>
-          this.#submitter.ask(
+          this.#submitter.readChain(
             chain,
-            { type: 'scan', prefix: from, after, limit: pageSize, lastMove },
+            { type: 'scan', prefix: parsedPrefix, after, limit: pageSize, lastMove },
             options,
           ),
         ),
       {
         timers: this.#engine.loop.timers,
-        patienceMs: this.#submitter.timeoutOf(options),
+        retryTimeoutMs: this.#submitter.timeoutOf(options),
         from: options.after === undefined ? null : parseKeyArgument(options.after),
       },
     )
@@ -619,7 +619,7 @@ export class Client extends EventEmitter<ClientEvents> {
     const { fromSeq, snapshot = false, readPolicy, signal } = options
     throwIfAborted('watch', signal)
     if (snapshot && fromSeq !== undefined) throw badArgumentError('watch: use either fromSeq or snapshot')
-    const from = parsePrefixArgument(prefix)
+    const parsedPrefix = parsePrefixArgument(prefix)
     // The watch's requests end with it. A request that waits for changes would keep the process alive.
     const requests = new AbortController()
     const callOptions = {
@@ -633,20 +633,20 @@ export class Client extends EventEmitter<ClientEvents> {
       snapshot,
     }))
     const source: ChangeFeedReadFunctions = {
-      prefix: from,
+      prefix: parsedPrefix,
       waitMs: () => watchWaitMs(this.#watchCount),
       askChanges: (chain, command) => {
         const lastMove = this.#engine.lastMoveOf(chain)
         const timeoutMs = Math.min(command.waitMs + this.#submitter.timeoutOf(NO_OPTIONS), TIMEOUT_MS_MAX)
-        const asked = command.after === null ? { ...command, lastMove } : command
-        return this.#submitter.ask(chain, asked, { timeoutMs, ...callOptions })
+        const request = command.after === null ? { ...command, lastMove } : command
+        return this.#submitter.readChain(chain, request, { timeoutMs, ...callOptions })
       },
       map: this.#engine,
       readPage: (chain, after) => {
         const lastMove = this.#engine.lastMoveOf(chain)
-        return this.#submitter.ask(
+        return this.#submitter.readChain(
           chain,
-          { type: 'scan', prefix: from, after, limit: PAGE_SIZE, lastMove },
+          { type: 'scan', prefix: parsedPrefix, after, limit: PAGE_SIZE, lastMove },
           callOptions,
         )
       },

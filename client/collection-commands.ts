@@ -4,10 +4,10 @@ import type { Key } from '../protocol/ids.ts'
 import { throwIfAborted } from './abortable-calls.ts'
 import { type Bytes, badArgumentError, checkPageSize } from './arguments.ts'
 import { runTracedOperation } from './diagnostics.ts'
-import type { OptionsSchema } from './fields.ts'
 import { COMMON_CALL_OPTION_FIELDS, checkOptionFields, GET_OPTION_FIELDS } from './option-fields.ts'
 import type { CallOptions, GetOptions } from './options.ts'
-import { parseRedisReply, RedisErrorReply } from './replies.ts'
+import type { OptionsSchema } from './options-schema.ts'
+import { parseRedisReply, RedisErrorReply } from './redis-replies.ts'
 import { addFieldValueMethods, type FieldValue } from './value-formats.ts'
 
 /**

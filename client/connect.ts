@@ -21,8 +21,8 @@ import { type CacheLimits, DEFAULT_CACHE_LIMITS } from './core/read-cache.ts'
 import type { ReadPolicy } from './core/read-policy.ts'
 import { createClientState } from './core/state.ts'
 import { ClientEngine, type ConnectionFailure } from './engine.ts'
-import { buildNumericOptionsSchema, type OptionsSchema, TLS_OPTION_FIELDS } from './fields.ts'
 import { checkOptionFields } from './option-fields.ts'
+import { buildNumericOptionsSchema, type OptionsSchema, TLS_OPTION_FIELDS } from './options-schema.ts'
 import { Refusals } from './refusals.ts'
 import { mapsOfOneCluster, type OpenTransport, surveyAddresses } from './survey.ts'
 import { DEFAULT_NATIVE_PORT, whyInvalidCaFingerprint } from './url.ts'
@@ -184,7 +184,8 @@ export async function connect(
   const timeoutMs = parseTimeoutOption(options.connectTimeoutMs ?? DEFAULT_CONNECT_TIMEOUT_MS)
   const beganMs = nodeEventLoop.timers.nowMs()
   const needsSurvey = transport === 'tcp' && options.servers.length > 1
-  // A login that is cut short would begin again, and might never fit into `timeoutMs` on a slow machine.
+  // Let the transport wait for slow logins at these addresses. If it gave up and dialled again, no login
+  // might finish within `timeoutMs` on a slow machine.
   const createOpener = () => createTransportOpener(options, { isPatientWithAliases: true })
   if (!needsSurvey) return connectOverTransport(options, createOpener(), { maps: [], beganMs })
   const refusals = new Refusals(addressesOf(options.servers).keys())

@@ -2,7 +2,7 @@ import type { ChainConfig } from '../protocol/chain-config.ts'
 import type { ClientToServerMessage } from '../protocol/client-messages.ts'
 import type { ClusterMap } from '../protocol/cluster.ts'
 import { decodeServerToClientBatch, encodeClientPayloads } from '../protocol/codec/client-codec.ts'
-import { CodecError } from '../protocol/codec/fields.ts'
+import { CodecError } from '../protocol/codec/field-reader.ts'
 import type { VersionedValue } from '../protocol/commands.ts'
 import { StoreError } from '../protocol/errors.ts'
 import {
@@ -15,7 +15,7 @@ import {
   type ServerId,
 } from '../protocol/ids.ts'
 import { splitClientBatch } from '../protocol/message-bytes.ts'
-import { ShortLivedEntryMap } from '../protocol/short-lived-map.ts'
+import { ShortLivedMap } from '../protocol/short-lived-map.ts'
 import { slotOfKey } from '../protocol/slots.ts'
 import { SuspendDetector } from '../protocol/suspend-detector.ts'
 import type { EventLoop, TimerHandle } from '../protocol/timers.ts'
@@ -87,7 +87,7 @@ export class ClientEngine implements FastPathOutbox<FastReadCallbacks> {
   readonly #bootstrap: ReadonlyMap<string, Address>
   readonly #addresses = new Map<string, Address>()
   #transport: Transport | null = null
-  readonly #callbacks = new ShortLivedEntryMap<RequestId, OperationResultCallbacks>()
+  readonly #callbacks = new ShortLivedMap<RequestId, OperationResultCallbacks>()
   /**
    * The messages for each server that will be sent together at the end of this iteration of the event loop.
    */
@@ -115,7 +115,7 @@ export class ClientEngine implements FastPathOutbox<FastReadCallbacks> {
   #pendingStart: {
     readonly deadlineMs: number
     readonly endsIfNothingListens: boolean
-    readonly ready: (known: boolean) => void
+    readonly ready: (hasMap: boolean) => void
     readonly refusals: Refusals
   } | null = null
 
@@ -257,8 +257,9 @@ export class ClientEngine implements FastPathOutbox<FastReadCallbacks> {
 
   get cacheStats(): CacheStats {
     const { cache } = this.#state
-    const refusal = cache === null ? 'off' : (cache.refusal ?? (cache.paysOff ? null : 'no-gain'))
-    return { hits: cache?.hits ?? 0, misses: cache?.misses ?? 0, refusal: describeCacheRefusal(refusal) }
+    if (cache === null) return { hits: 0, misses: 0, refusal: describeCacheRefusal('off') }
+    const refusal = cache.refusal ?? (cache.hasCredit ? null : 'no-gain')
+    return { hits: cache.hits, misses: cache.misses, refusal: describeCacheRefusal(refusal) }
   }
 
   /** @throws {StoreError} `CLOSED`: the client is closed. */
@@ -300,7 +301,7 @@ export class ClientEngine implements FastPathOutbox<FastReadCallbacks> {
     const count = ++this.#unsentReadCount
     // Other requests wait for the end of the iteration, because until then their callers may abort them
     // unsent.
-    const isHalf = count >= EARLY_SEND_READS && count === this.#answeredCount >> 1
+    const isHalf = count >= EARLY_SEND_READS && count === Math.floor(this.#answeredCount / 2)
     const hasOnlyUnsentReads = count === this.#unsentCount && count === fastPath.count
     if (isHalf && hasOnlyUnsentReads) this.#sendAll()
     return true
@@ -484,14 +485,15 @@ export class ClientEngine implements FastPathOutbox<FastReadCallbacks> {
   }
 
   #checkReady(): void {
-    const waiting = this.#pendingStart
-    if (waiting === null) return
-    const { known } = this.#state.routing
+    const pendingStart = this.#pendingStart
+    if (pendingStart === null) return
+    const { hasMap } = this.#state.routing
     const nothingListens = this.lastFailure?.type === 'nothing-listens'
     const isOver =
-      this.loop.timers.nowMs() >= waiting.deadlineMs || (waiting.endsIfNothingListens && nothingListens)
-    if (!known && !isOver && waiting.refusals.final === null) return
+      this.loop.timers.nowMs() >= pendingStart.deadlineMs ||
+      (pendingStart.endsIfNothingListens && nothingListens)
+    if (!hasMap && !isOver && pendingStart.refusals.final === null) return
     this.#pendingStart = null
-    waiting.ready(known)
+    pendingStart.ready(hasMap)
   }
 }

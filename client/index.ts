@@ -33,7 +33,7 @@ export type {
   WatchOptions,
   WriteOutcome,
 } from './options.ts'
-export type { ScriptValue } from './replies.ts'
+export type { ScriptValue } from './redis-replies.ts'
 export type { ScanItem, StoredValue, ValueType } from './stored-value.ts'
 export type { Updater } from './update.ts'
 export type { FieldValue } from './value-formats.ts'

@@ -12,10 +12,10 @@ import type { MirrorItem } from './core/mirrors/items.ts'
 import type { ClientMirror } from './core/state.ts'
 import { runTracedOperation } from './diagnostics.ts'
 import type { ClientEngine } from './engine.ts'
-import type { OptionsSchema } from './fields.ts'
 import type { OperationSubmitter } from './operation-submitter.ts'
 import { COMMON_CALL_OPTION_FIELDS, checkOptionFields } from './option-fields.ts'
 import type { CallOptions } from './options.ts'
+import type { OptionsSchema } from './options-schema.ts'
 
 /** The options of `view.mirror`. `timeoutMs` and `signal` apply only until the copy is complete. */
 export interface MirrorOptions extends CallOptions {
@@ -155,7 +155,7 @@ export class Mirror<Value> extends EventEmitter<MirrorEvents<Value>> {
     this.#misses++
     const wholeKey = asKey(this.#state.handle.prefix + name)
     const result = await runTracedOperation('get', this.#prefix + key, () =>
-      this.#environment.submitter.askMirror(this.#state.handle, { type: 'get', keys: [wholeKey] }, options),
+      this.#environment.submitter.readMirror(this.#state.handle, { type: 'get', keys: [wholeKey] }, options),
     )
     const found = result.type === 'values' ? (result.values[0] ?? null) : null
     return found === null ? null : this.#decode(wholeKey, found)
@@ -185,7 +185,7 @@ export class Mirror<Value> extends EventEmitter<MirrorEvents<Value>> {
     this.#throwIfEnded()
     const scan = { type: 'scan', prefix: this.#state.handle.prefix, after: null, limit: Infinity } as const
     const result = await this.#environment.submitter
-      .askMirror(this.#state.handle, scan, options)
+      .readMirror(this.#state.handle, scan, options)
       .catch((error) => {
         throw this.#state.error ?? error
       })

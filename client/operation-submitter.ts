@@ -29,9 +29,9 @@ import type { FastReadOptions } from './core/fast-path.ts'
 import type { ReadPolicy } from './core/read-policy.ts'
 import { runTracedOperation } from './diagnostics.ts'
 import type { ClientEngine, FastReadCallbacks, OperationResultCallbacks } from './engine.ts'
-import type { OptionsSchema } from './fields.ts'
 import { checkOptionFields } from './option-fields.ts'
 import type { CallOptions, GetOptions, ServerStatus } from './options.ts'
+import type { OptionsSchema } from './options-schema.ts'
 import {
   errorIfCommandRefused,
   errorIfKeyHoldsCollection,
@@ -106,23 +106,23 @@ export class OperationSubmitter {
       const all = keys.map(parseKeyArgument)
       checkTotalKeyBytes('getMany', all)
       const values: (StoredValue | null)[] = new Array(keys.length).fill(null)
-      let missing = 0
+      let pendingReads = 0
       const read = (wanted: readonly IndexedKey[]) => {
         const groups = this.#groupByChain(wanted)
-        missing += groups.length
+        pendingReads += groups.length
         for (const group of groups) {
           const done = (result: OperationResult) => {
             const found = toStoredValues(result)
             group.forEach(({ index }, i) => {
               values[index] = found[i] ?? null
             })
-            if (--missing === 0) resolve(values)
+            if (--pendingReads === 0) resolve(values)
           }
           const failed = (error: Error) => {
             // CROSS_CHAIN means that some of these keys have moved to another chain meanwhile. Then group the
             // keys by chain again, and repeat the read.
             if (!(error instanceof StoreError) || error.code !== 'CROSS_CHAIN') return reject(error)
-            missing--
+            pendingReads--
             read(group)
           }
           const keysOfChain = group.map((item) => item.key)
@@ -138,9 +138,9 @@ export class OperationSubmitter {
    * Sends a read to the chain that the caller names. Scans and watches read this way, while other reads are
    * routed by their key.
    */
-  ask(chain: ChainId, command: ChangefeedCommand, options: GetOptions): Promise<ChangefeedPage>
-  ask(chain: ChainId, command: ReadCommand, options: GetOptions): Promise<ReadResult>
-  ask(
+  readChain(chain: ChainId, command: ChangefeedCommand, options: GetOptions): Promise<ChangefeedPage>
+  readChain(chain: ChainId, command: ReadCommand, options: GetOptions): Promise<ReadResult>
+  readChain(
     chain: ChainId,
     command: ReadCommand | ChangefeedCommand,
     options: GetOptions,
@@ -151,7 +151,7 @@ export class OperationSubmitter {
   }
 
   /** Reads one key or, with a `scan`, all keys through a mirror. */
-  askMirror(mirror: MirrorHandle, command: ReadCommand, options: CallOptions): Promise<OperationResult> {
+  readMirror(mirror: MirrorHandle, command: ReadCommand, options: CallOptions): Promise<OperationResult> {
     const destination = { type: 'slot', slot: slotOfKey(keysOfCommand(command)[0] ?? mirror.prefix) } as const
     return new Promise((done, failed) => {
       const operation = { mirror, ...this.#readOperation(destination, command, options) }
@@ -195,13 +195,13 @@ export class OperationSubmitter {
   write<Outcome>(
     call: { readonly name: string; readonly key: unknown; readonly fields: OptionsSchema<CallOptions> },
     options: CallOptions,
-    command: () => WriteCommand,
-    outcome: (result: WriteResult) => Outcome,
+    buildCommand: () => WriteCommand,
+    toOutcome: (result: WriteResult) => Outcome,
   ): Promise<Outcome> {
     const submit = () =>
       new Promise<Outcome>((resolve, reject) => {
         checkOptionFields(call.name, options, call.fields)
-        this.#submitWrite(command(), options, new PendingWrite(outcome, resolve, reject))
+        this.#submitWrite(buildCommand(), options, new PendingWrite(toOutcome, resolve, reject))
       })
     return runTracedOperation(call.name, call.key, submit)
   }
@@ -325,23 +325,23 @@ class PendingGet implements FastReadCallbacks {
 
 /** Turns the result of a write into the outcome that its caller waits for. */
 class PendingWrite<Outcome> implements OperationResultCallbacks {
-  readonly #outcome: (result: WriteResult) => Outcome
+  readonly #toOutcome: (result: WriteResult) => Outcome
   readonly #resolve: (outcome: Outcome) => void
   readonly failed: Failed
 
   constructor(
-    outcome: (result: WriteResult) => Outcome,
+    toOutcome: (result: WriteResult) => Outcome,
     resolve: (outcome: Outcome) => void,
     reject: Failed,
   ) {
-    this.#outcome = outcome
+    this.#toOutcome = toOutcome
     this.#resolve = resolve
     this.failed = reject
   }
 
   done(result: OperationResult): void {
     const refusal = errorIfCommandRefused(result)
-    if (refusal === null) this.#resolve(this.#outcome(result as WriteResult))
+    if (refusal === null) this.#resolve(this.#toOutcome(result as WriteResult))
     else this.failed(refusal)
   }
 }

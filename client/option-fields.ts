@@ -1,6 +1,5 @@
 /** The options that each call of the store's client accepts. All other options are rejected. */
 import { badArgumentError, type ConditionOptions, type ExpiryOptions } from './arguments.ts'
-import { BYTES_ALLOWED_TYPES, type OptionsSchema, whyInvalidOptions } from './fields.ts'
 import type {
   CallOptions,
   DeleteOptions,
@@ -13,6 +12,7 @@ import type {
   TransactionWrite,
   WatchOptions,
 } from './options.ts'
+import { BYTES_KINDS, type OptionsSchema, whyInvalidOptions } from './options-schema.ts'
 
 /** @throws {StoreError} `BAD_ARGUMENT` if `given` has an unknown field, or a value of the wrong type. */
 export function checkOptionFields(
@@ -59,8 +59,8 @@ export const DELETE_OPTION_FIELDS: OptionsSchema<DeleteOptions> = {
 }
 export const SCAN_OPTION_FIELDS: OptionsSchema<ScanOptions> = {
   ...GET_OPTION_FIELDS,
-  prefix: BYTES_ALLOWED_TYPES,
-  after: BYTES_ALLOWED_TYPES,
+  prefix: BYTES_KINDS,
+  after: BYTES_KINDS,
   pageSize: ['number'],
 }
 export const SCRIPT_OPTION_FIELDS: OptionsSchema<ScriptOptions> = {
@@ -81,16 +81,16 @@ export const TRANSACTION_FIELDS: OptionsSchema<Transaction> = {
   write: ['array'],
 }
 export const TRANSACTION_COMPARE_FIELDS: OptionsSchema<TransactionCompare> = {
-  key: BYTES_ALLOWED_TYPES,
-  ifValue: BYTES_ALLOWED_TYPES,
+  key: BYTES_KINDS,
+  ifValue: BYTES_KINDS,
   ...CONDITION,
 }
 export const TRANSACTION_PUT_FIELDS: OptionsSchema<TransactionWrite> = {
-  key: BYTES_ALLOWED_TYPES,
-  value: BYTES_ALLOWED_TYPES,
+  key: BYTES_KINDS,
+  value: BYTES_KINDS,
   ...EXPIRY,
 }
 export const TRANSACTION_DELETE_FIELDS: OptionsSchema<Pick<TransactionWrite, 'key' | 'value'>> = {
-  key: BYTES_ALLOWED_TYPES,
+  key: BYTES_KINDS,
   value: ['null'],
 }

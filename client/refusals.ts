@@ -1,6 +1,7 @@
 /**
  * Decides when refused connections mean that the client is at fault. Anybody may listen at one of the
- * addresses and claim that the password is wrong, so one refusal is decisive only if its peer is authenticated.
+ * addresses and claim that the password is wrong, so one refusal is decisive only if its peer has proved
+ * that it belongs to the cluster.
  */
 import { StoreError } from '../protocol/errors.ts'
 import type { HandshakeRefusal } from '../protocol/transport.ts'
@@ -9,7 +10,7 @@ import { describePeer } from './bootstrap-peers.ts'
 export interface Refusal {
   readonly reason: string
   readonly code: HandshakeRefusal
-  /** Whether the peer is authenticated: before it refused, it has proved that it belongs to the cluster. */
+  /** Whether the peer has proved that it belongs to the cluster, before it refused. */
   readonly isProved: boolean
 }
 
@@ -31,13 +32,13 @@ export class Refusals {
     this.byPeer.delete(peer)
   }
 
-  /** The error if waiting cannot help: every peer has refused, or an authenticated one has. Otherwise null. */
+  /** The error if waiting cannot help: every peer has refused, or a proved one has. Otherwise null. */
   get final(): StoreError | null {
     return this.#errorIf(this.byPeer.size === this.#peers.size)
   }
 
   /**
-   * The error after the time has run out. It is null unless most peers, or an authenticated one, have refused.
+   * The error after the time has run out. It is null unless most peers, or a proved one, have refused.
    */
   get atTimeout(): StoreError | null {
     return this.#errorIf(this.byPeer.size > this.#peers.size / 2)
@@ -56,8 +57,8 @@ export class Refusals {
 
   #errorIf(haveEnoughRefused: boolean): StoreError | null {
     const all = [...this.byPeer.values()]
-    const authenticated = all.find(({ isProved }) => isProved)
-    if (authenticated !== undefined) return new StoreError(authenticated.code, authenticated.reason)
+    const proved = all.find(({ isProved }) => isProved)
+    if (proved !== undefined) return new StoreError(proved.code, proved.reason)
     const [first] = all
     if (first === undefined || !haveEnoughRefused) return null
     const isUnanimous = all.length === this.#peers.size && all.every(({ reason }) => reason === first.reason)

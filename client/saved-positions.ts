@@ -8,6 +8,7 @@ import { asEpoch, asSeq, type ChainId, type LogPosition } from '../protocol/ids.
 
 type SavedPositions = Readonly<Record<string, number>>
 
+/** A stamp is written in this base. A `LogPosition` carries it in its field `epoch`. */
 const RADIX = 36
 
 /** Returns the fields that are saved for one chain. */
@@ -31,6 +32,7 @@ export function parseSeenPositions(saved: SavedPositions, chain: ChainId): LogPo
         `fromSeq: ${name}=${seq} is not from the positions of an earlier watch`,
       )
     // An application that saves each field separately keeps outdated ones. Skip those that the watch has passed.
-    return seq < (saved[chain] ?? 1) - 1 ? [] : [{ epoch: asEpoch(stamp), seq: asSeq(seq) }]
+    const lastHandledSeq = (saved[chain] ?? 1) - 1
+    return seq < lastHandledSeq ? [] : [{ epoch: asEpoch(stamp), seq: asSeq(seq) }]
   })
 }

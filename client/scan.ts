@@ -117,14 +117,14 @@ export interface ClusterMapForScans {
  * map, after the last key that it has returned.
  *
  * @param options.from - the scan begins after this key. Default: at the first key.
- * @param options.patienceMs - the scan fails if its requests are refused for this long.
+ * @param options.retryTimeoutMs - the scan fails if its requests are refused for this long.
  */
 export async function* scanAllChains(
   map: ClusterMapForScans,
   readPage: (chain: ChainId, after: Key | null, lastMove: number) => Promise<ReadResult>,
-  options: { readonly timers: Timers; readonly patienceMs: number; readonly from?: Key | null },
+  options: { readonly timers: Timers; readonly retryTimeoutMs: number; readonly from?: Key | null },
 ): AsyncGenerator<RawChainScanItem, void, void> {
-  const { timers, patienceMs } = options
+  const { timers, retryTimeoutMs } = options
   let after = options.from ?? null
   let refusedSinceMs: number | null = null
   for (;;) {
@@ -141,7 +141,7 @@ export async function* scanAllChains(
     } catch (error) {
       refusedSinceMs ??= timers.nowMs()
       const isMoved = error instanceof StoreError && error.code === 'WRONG_CHAIN'
-      if (!isMoved || timers.nowMs() - refusedSinceMs > patienceMs) throw error
+      if (!isMoved || timers.nowMs() - refusedSinceMs > retryTimeoutMs) throw error
       await sleep(timers, MOVE_PAUSE_MS)
     }
   }

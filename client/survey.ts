@@ -1,13 +1,13 @@
 /**
- * Asks data servers one by one who they are. Unlike a client, a survey needs no chain that serves, and does
- * not trust the first answer: an address may have changed hands, and then a foreign server answers there.
+ * Asks each data server for its cluster map. Unlike a client, a survey needs no chain that serves, and does
+ * not trust the first answer: an address may now belong to a server of another cluster.
  */
 
 import { formatAddress, parseHostPort } from '../protocol/address.ts'
 import type { ClientToServerMessage, ServerToClientMessage } from '../protocol/client-messages.ts'
 import type { ClusterMap } from '../protocol/cluster.ts'
 import { decodeServerToClientBatch, encodeClientBatch } from '../protocol/codec/client-codec.ts'
-import { CodecError } from '../protocol/codec/fields.ts'
+import { CodecError } from '../protocol/codec/field-reader.ts'
 import { StoreError } from '../protocol/errors.ts'
 import type { DataServerStatus } from '../protocol/status.ts'
 import type { AdminTicket } from '../protocol/ticket.ts'
@@ -52,7 +52,7 @@ export type OpenTransport = (events: TransportEvents) => Promise<Transport> | Tr
 /** Once one server has sent its map, the others get this long. So a silent address delays us this long. */
 const WAIT_FOR_OTHERS_MS = 1000
 /** While a slow address is awaited, the others are asked again this often. Their servers may be starting. */
-const ASK_AGAIN_MS = 2000
+const RETRY_MS = 2000
 /** The number of the request for the map. It is the last request, so its answer comes last. */
 const MAP_CALL = 3
 
@@ -70,7 +70,7 @@ export async function surveyAddresses(
   { refusals, ...options }: SurveyOptions & { readonly refusals?: Refusals | undefined },
 ): Promise<ReadonlyMap<string, ClusterMap>> {
   const survey = new Survey([], options)
-  const repeater = nodeTimers.every(ASK_AGAIN_MS, () => survey.askAgain())
+  const retryTimer = nodeTimers.every(RETRY_MS, () => survey.askAgain())
   const running = survey.run(peers, open, ({ map, refusal }) => {
     // The refusal of an unknown server must not shorten the time of the others.
     if (map !== null || refusal?.isProved) survey.endAfter(WAIT_FOR_OTHERS_MS)
@@ -78,7 +78,7 @@ export async function surveyAddresses(
     const listed = isWanted ? Object.values(map.addresses).map(formatAddress) : []
     return survey.all.every(({ state, address }) => state !== 'waiting' || listed.includes(address))
   })
-  await running.finally(() => repeater.cancel())
+  await running.finally(() => retryTimer.cancel())
   for (const [peer, { refusal }] of survey.servers) if (refusal !== undefined) refusals?.add(peer, refusal)
   return new Map(survey.all.flatMap(({ address, map }) => (map === null ? [] : [[address, map]])))
 }
@@ -142,7 +142,9 @@ export class Survey {
     try {
       this.endAfter(this.#options.timeoutMs)
       for (const [peer, address] of peers) this.add(peer, address)
-      await awaitUnlessAborted(ended, this.#options.signal, (by) => abortedStoreCallError('connect', by))
+      await awaitUnlessAborted(ended, this.#options.signal, (signal) =>
+        abortedStoreCallError('connect', signal),
+      )
     } finally {
       for (const timer of this.#timers) timer.cancel()
       const transport = this.#transport

@@ -98,8 +98,8 @@ export class UpdateRunner {
       throwIfAborted(name, deadline.signal)
       const before = current && Buffer.from(current.value) // the updater may change the bytes in place
       const next = await deadline.wait(Promise.resolve(updater(current)), timeoutReason)
-      const isSame = next === current && (current === null || before?.equals(current.value))
-      if (next === undefined || isSame) return current
+      const isUnchanged = next === current && (current === null || before?.equals(current.value))
+      if (next === undefined || isUnchanged) return current
 
       const value = next === null ? null : parseValueArgument(next instanceof StoredValue ? next.value : next)
       const options = { ...deadline.nextCallOptions(timeoutReason), ...(value !== null && expiry) }
@@ -157,13 +157,13 @@ class Deadline {
   /** Waits for something that writes nothing, so a timeout or an abort is definite. */
   async wait<Result>(work: Promise<Result>, timeoutReason: string): Promise<Result> {
     let timer: TimerHandle | undefined
-    const late = new Promise<never>((_, reject) => {
+    const timeout = new Promise<never>((_, reject) => {
       timer = this.#timers.after(Math.max(0, this.#atMs - this.#timers.nowMs()), () =>
         reject(this.#timeout(timeoutReason)),
       )
     })
     try {
-      return await awaitUnlessAborted(Promise.race([work, late]), this.signal, (signal) =>
+      return await awaitUnlessAborted(Promise.race([work, timeout]), this.signal, (signal) =>
         abortedStoreCallError(this.#name, signal),
       )
     } finally {

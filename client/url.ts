@@ -31,6 +31,9 @@ export const DEFAULT_STORE_URL = `catenary://127.0.0.1:${DEFAULT_NATIVE_PORT}`
 
 const TLS_OPTIONS = ['ca', 'cert', 'key', 'servername', 'fingerprint'] as const
 const OPTIONS: readonly string[] = [...TLS_OPTIONS, 'clusterId']
+/** Captures the scheme, the authority (login and servers), and the rest. */
+const URL_PARTS = /^([a-z][a-z\d+.-]*):\/\/([^/?#]*)(.*)$/is
+/** Matches a host name, an IPv4 address, or an IPv6 address with an optional zone. */
 const HOST = /^(?:[\p{L}\p{N}._-]+|[\dA-Fa-f.]*:[\dA-Fa-f:.]+(?:%[\w.-]+)?)$/u
 
 /**
@@ -73,7 +76,7 @@ const encode = (text: string) =>
   encodeURIComponent(text).replace(/[!'()*]/g, (char) => `%${char.charCodeAt(0).toString(16).toUpperCase()}`)
 
 function parse(url: string): StoreUrl {
-  const [, name, authority = '', rest = ''] = /^([a-z][a-z\d+.-]*):\/\/([^/?#]*)(.*)$/is.exec(url) ?? []
+  const [, name, authority = '', rest = ''] = URL_PARTS.exec(url) ?? []
   const scheme = name?.toLowerCase()
   if (scheme !== 'catenary' && scheme !== 'catenarys') throw urlError(helpForScheme(scheme))
   if (/[@#]/.test(rest))

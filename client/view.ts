@@ -5,7 +5,6 @@ import { StoreError } from '../protocol/errors.ts'
 import { isBytes } from '../protocol/is-bytes.ts'
 import { badArgumentError } from './arguments.ts'
 import type { ClientEngine } from './engine.ts'
-import type { OptionsSchema } from './fields.ts'
 import { Mirror, type MirrorOptions } from './mirror.ts'
 import type { OperationSubmitter } from './operation-submitter.ts'
 import { checkOptionFields, SCAN_OPTION_FIELDS } from './option-fields.ts'
@@ -18,6 +17,7 @@ import type {
   WatchOptions,
   WriteOutcome,
 } from './options.ts'
+import type { OptionsSchema } from './options-schema.ts'
 import type { ScanItem, StoredValue } from './stored-value.ts'
 import type { Updater } from './update.ts'
 import {

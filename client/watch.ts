@@ -6,7 +6,7 @@ import { asMillis, type Millis } from '../protocol/ids.ts'
 import { onAbort } from './abort.ts'
 import { abortedStoreCallError } from './abortable-calls.ts'
 import type { ChainFeedStartPosition, ChangeFeedItem, ChangeFeedReadFunctions } from './chain-feed.ts'
-import { AllChainsChangeFeed, isRefusedLogin } from './change-feed.ts'
+import { ChangeFeed, isRefusedLogin } from './change-feed.ts'
 import { expiryDate, type ValueType } from './stored-value.ts'
 import {
   asBuffer,
@@ -17,6 +17,10 @@ import {
   toUtf8OrBase64Field,
 } from './value-formats.ts'
 
+const WAIT_MS_MIN = 2_000
+const WAIT_MS_PER_WATCH = 20
+const WAIT_MS_MAX = 30_000
+
 /**
  * Returns how long a replica may hold a watch's request while its chain has no changes (long polling). If
  * there is still no reply one second later, the replica counts as dead. A client with hundreds of watches
@@ -24,11 +28,11 @@ import {
  * @internal
  */
 export const watchWaitMs = (watchCount: number): Millis =>
-  asMillis(Math.min(Math.max(2_000, watchCount * 20), 30_000))
+  asMillis(Math.min(Math.max(WAIT_MS_MIN, watchCount * WAIT_MS_PER_WATCH), WAIT_MS_MAX))
 
 const EMPTY = new Uint8Array()
-const bytesOf = (text: string): Uint8Array => Buffer.from(text, 'latin1')
-const toText = (text: string): string => Buffer.from(text, 'latin1').toString('utf8')
+const toBytes = (byteString: string): Uint8Array => Buffer.from(byteString, 'latin1')
+const toText = (byteString: string): string => Buffer.from(byteString, 'latin1').toString('utf8')
 
 /** One write of one key, or of one field of a hash, as a watch delivers it. */
 export class Change {
@@ -90,12 +94,12 @@ export class Change {
 
   /** The key as raw bytes, for keys that are not valid UTF-8. */
   get keyBytes(): Uint8Array {
-    return bytesOf(this.#keyBytes)
+    return toBytes(this.#keyBytes)
   }
 
   /** The field's name as raw bytes. */
   get fieldBytes(): Uint8Array | null {
-    return this.#fieldBytes === null ? null : bytesOf(this.#fieldBytes)
+    return this.#fieldBytes === null ? null : toBytes(this.#fieldBytes)
   }
 
   /** The value read as UTF-8, or an empty string after a delete. */
@@ -150,7 +154,7 @@ installJsonInspector(Change.prototype)
  * leaving the block of an `await using`.
  */
 export class Watch<Item = Change> implements AsyncIterableIterator<Item, void, void> {
-  readonly #feed: AllChainsChangeFeed
+  readonly #feed: ChangeFeed
   readonly #toItem: (change: Change) => Item
   readonly #onClose: () => void
   readonly #stopListening: () => void
@@ -167,7 +171,7 @@ export class Watch<Item = Change> implements AsyncIterableIterator<Item, void, v
     } = {},
   ) {
     const { toItem = (change) => change as Item, signal, onClose = () => {} } = options
-    this.#feed = new AllChainsChangeFeed(starts, source)
+    this.#feed = new ChangeFeed(starts, source)
     this.#toItem = toItem
     this.#onClose = onClose
     this.#stopListening = onAbort(signal, (aborted) => {

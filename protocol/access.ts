@@ -118,9 +118,9 @@ export function whyAccessDenied(principal: Principal, message: ClientToServerMes
     case 'read':
       return whyRoleMissing(principal, 'read', prefixesOfRead(message.command))
     case 'changes':
-      return refusalOfChanges(principal, message.command)
+      return whyChangesDenied(principal, message.command)
     case 'write':
-      return refusalOfWrite(principal, message.command)
+      return whyWriteDenied(principal, message.command)
     case 'map-request':
     case 'status-request':
     case 'ticket-request':
@@ -130,7 +130,7 @@ export function whyAccessDenied(principal: Principal, message: ClientToServerMes
   }
 }
 
-function refusalOfChanges(principal: Principal, { prefix, mirror }: ChangefeedCommand): string | null {
+function whyChangesDenied(principal: Principal, { prefix, mirror }: ChangefeedCommand): string | null {
   if (mirror === undefined || mayCachePrefix(principal, prefix))
     return whyRoleMissing(principal, 'read', [prefix])
   const grant = `read+cache:${prefix.slice(0, QUOTED_KEY_BYTES_MAX)}`
@@ -144,21 +144,15 @@ const prefixesOfRead = (command: ReadCommand): readonly Key[] =>
  * Checks the rights for a write. A transaction's condition reveals something about a value, so it needs the
  * right to read.
  */
-function refusalOfWrite(principal: Principal, command: WriteCommand): string | null {
+function whyWriteDenied(principal: Principal, command: WriteCommand): string | null {
   if (command.type === 'open-session' || (command.type === 'call' && command.keys.length === 0)) {
     if (principal.grants.some(({ role }) => role !== 'read')) return null
     return `user ${principal.name} may not write anything${command.type === 'call' ? '' : ', and needs no session'}`
   }
   if (command.type !== 'transaction') return whyRoleMissing(principal, 'write', keysOfCommand(command))
-  const read = [...command.compares.map(({ key }) => key), ...command.reads]
-  return (
-    whyRoleMissing(principal, 'read', read) ??
-    whyRoleMissing(
-      principal,
-      'write',
-      command.writes.map(({ key }) => key),
-    )
-  )
+  const readKeys = [...command.compares.map(({ key }) => key), ...command.reads]
+  const writtenKeys = command.writes.map(({ key }) => key)
+  return whyRoleMissing(principal, 'read', readKeys) ?? whyRoleMissing(principal, 'write', writtenKeys)
 }
 
 /** At most this many bytes of a key are quoted in an error message. */
@@ -170,7 +164,8 @@ export function whyRoleMissing(principal: Principal, role: Role, prefixes: reado
   if (principal.grants.length === 1 && only?.role === 'admin' && only.prefix === '') return null
   const denied = prefixes.find((prefix) => !hasRoleOnPrefix(principal, role, prefix))
   if (denied === undefined) return null
-  return `user ${principal.name} may not ${role} ${denied === '' ? 'all keys' : JSON.stringify(denied.slice(0, QUOTED_KEY_BYTES_MAX))}`
+  const keys = denied === '' ? 'all keys' : JSON.stringify(denied.slice(0, QUOTED_KEY_BYTES_MAX))
+  return `user ${principal.name} may not ${role} ${keys}`
 }
 
 const GRANT = /^(read|read\+cache|write|admin):(.*)$/s

@@ -268,13 +268,14 @@ export interface DecodedCollectionPartKey {
 export function decodeCollectionPartKey(key: Key): DecodedCollectionPartKey | null {
   if (!key.startsWith(PART_PREFIX)) return null
   const from = PART_PREFIX.length + KEY_LENGTH_BYTES
-  const end = from + key.charCodeAt(from - 2) * 0x100 + key.charCodeAt(from - 1)
-  const kindAt = end + NUMBER_BYTES
-  const type = COLLECTION_TYPES.find((each) => MEMBER_KEY_TYPE_TAGS[each] === key[kindAt]) ?? null
+  const keyLength = key.charCodeAt(from - 2) * 0x100 + key.charCodeAt(from - 1)
+  const end = from + keyLength
+  const tagAt = end + NUMBER_BYTES
+  const type = COLLECTION_TYPES.find((each) => MEMBER_KEY_TYPE_TAGS[each] === key[tagAt]) ?? null
   return {
     key: asKey(key.slice(from, end)),
-    siblings: asKey(key.slice(0, kindAt)),
+    siblings: asKey(key.slice(0, tagAt)),
     type,
-    member: type === 'list' ? '' : key.slice(kindAt + 1 + MEMBER_NAME_HASH_BYTES),
+    member: type === 'list' ? '' : key.slice(tagAt + 1 + MEMBER_NAME_HASH_BYTES),
   }
 }

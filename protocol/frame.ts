@@ -7,7 +7,8 @@ import type { ProtocolVersionRange } from './versions.ts'
 
 export const FRAME_HEADER_BYTES = 4
 /**
- * `LIVE` stands in the place of a length, and no payload follows. It only shows that the connection works.
+ * The letters `LIVE` stand in the place of a length, and no payload follows. They only show that the
+ * connection works.
  */
 export const SIGN_OF_LIFE = Uint8Array.of(0x4c, 0x49, 0x56, 0x45)
 const SIGN_OF_LIFE_LENGTH = readU32(SIGN_OF_LIFE, 0)
@@ -16,6 +17,7 @@ const SIGN_OF_LIFE_LENGTH = readU32(SIGN_OF_LIFE, 0)
  * longer payload, the buffer grows as the bytes arrive.
  */
 const PREALLOCATED_BYTES_MAX = 1024 * 1024
+const NO_LENGTH = -1
 
 /** The remote does not speak our protocol, or not our version of it. Its connection is closed. */
 export class FrameError extends Error {
@@ -56,8 +58,8 @@ export class FrameSplitter {
   #at = 0
   readonly #header = new Uint8Array(FRAME_HEADER_BYTES)
   #headerCount = 0
-  /** Length of the payload that is being received; -1 while its header is incomplete. */
-  #length = -1
+  /** Length of the payload that is being received, or `NO_LENGTH` while its header is incomplete. */
+  #length = NO_LENGTH
   #partial: Uint8Array | null = null
   #partialCount = 0
 
@@ -67,7 +69,7 @@ export class FrameSplitter {
 
   /** Whether an incomplete frame is buffered. Valid only after `next` has returned null. */
   get hasPartialFrame(): boolean {
-    return this.#length >= 0 || this.#headerCount > 0
+    return this.#length !== NO_LENGTH || this.#headerCount > 0
   }
 
   /** Memory kept for the payload that is being received. */
@@ -90,13 +92,13 @@ export class FrameSplitter {
    * be found.
    */
   next(): Uint8Array | null {
-    if (this.#length < 0 && !this.#readHeader()) return null
+    if (this.#length === NO_LENGTH && !this.#readHeader()) return null
     const length = this.#length
     const available = this.#chunk.length - this.#at
     if (this.#partial === null && available >= length) {
       const payload = this.#chunk.subarray(this.#at, this.#at + length)
       this.#at += length
-      this.#length = -1
+      this.#length = NO_LENGTH
       return payload
     }
     return this.#readPiece(length, available)
@@ -122,15 +124,15 @@ export class FrameSplitter {
   }
 
   #readPiece(length: number, available: number): Uint8Array | null {
-    const take = Math.min(available, length - this.#partialCount)
-    const partial = this.#roomFor(this.#partialCount + take, length)
-    partial.set(this.#chunk.subarray(this.#at, this.#at + take), this.#partialCount)
-    this.#partialCount += take
-    this.#at += take
+    const pieceBytes = Math.min(available, length - this.#partialCount)
+    const partial = this.#roomFor(this.#partialCount + pieceBytes, length)
+    partial.set(this.#chunk.subarray(this.#at, this.#at + pieceBytes), this.#partialCount)
+    this.#partialCount += pieceBytes
+    this.#at += pieceBytes
     if (this.#partialCount < length) return null
     this.#partial = null
     this.#partialCount = 0
-    this.#length = -1
+    this.#length = NO_LENGTH
     return partial
   }
 
@@ -196,17 +198,17 @@ const FLAGS = { listens: 1, scram: 2 } as const
  * their length (1), and the oldest version (1).
  */
 export function encodeHello(hello: Hello): Uint8Array {
-  const texts = [hello.from, hello.to, hello.cluster].map((text) => new TextEncoder().encode(text))
-  const payload = new Uint8Array(texts.reduce((bytes, text) => bytes + 1 + text.length, FIXED_BYTES + 1))
+  const names = [hello.from, hello.to, hello.cluster].map((name) => new TextEncoder().encode(name))
+  const payload = new Uint8Array(names.reduce((bytes, name) => bytes + 1 + name.length, FIXED_BYTES + 1))
   writeFrameHeader(payload, 0, MAGIC)
   payload[NEWEST_VERSION_AT] = hello.versions.newest
   payload[FLAGS_AT] = (hello.listens ? FLAGS.listens : 0) | (hello.auth === 'scram' ? FLAGS.scram : 0)
   let at = FIXED_BYTES
-  for (const text of texts) {
-    if (text.length > 255) throw new RangeError(`hello: a name of ${text.length} bytes; at most 255`)
-    payload[at] = text.length
-    payload.set(text, at + 1)
-    at += 1 + text.length
+  for (const name of names) {
+    if (name.length > 255) throw new RangeError(`hello: a name of ${name.length} bytes; at most 255`)
+    payload[at] = name.length
+    payload.set(name, at + 1)
+    at += 1 + name.length
   }
   payload[at] = hello.versions.oldest
   return payload
@@ -217,18 +219,18 @@ export function decodeHello(payload: Uint8Array): Hello {
   if (payload.length < FIXED_BYTES || readU32(payload, 0) !== MAGIC) throw new FrameError('not a hello')
   const flags = payload[FLAGS_AT] ?? 0
   if ((flags & ~(FLAGS.listens | FLAGS.scram)) !== 0) throw new FrameError('hello has unknown flags')
-  const texts: string[] = []
+  const names: string[] = []
   let at = FIXED_BYTES
-  while (texts.length < 3) {
+  while (names.length < 3) {
     const end = at + 1 + (payload[at] ?? 0)
     if (at >= payload.length || end > payload.length) throw new FrameError('hello is cut short')
-    texts.push(new TextDecoder().decode(payload.subarray(at + 1, end)))
+    names.push(new TextDecoder().decode(payload.subarray(at + 1, end)))
     at = end
   }
   if (at + 1 < payload.length) throw new FrameError('hello has bytes after its end')
   const newest = payload[NEWEST_VERSION_AT] ?? 0
   const versions = { oldest: payload[at] ?? newest, newest } // a hello may omit `oldest`
-  const [from = '', to = '', cluster = ''] = texts
+  const [from = '', to = '', cluster = ''] = names
   const auth = (flags & FLAGS.scram) !== 0 ? 'scram' : 'none'
   return { from, to, cluster, listens: (flags & FLAGS.listens) !== 0, auth, versions }
 }

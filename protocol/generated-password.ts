@@ -17,6 +17,6 @@ export function hasGeneratedForm(password: string): boolean {
   return hasFormOfGeneratedSecret(password)
 }
 
-/** Whether a word looks like the output of `catenary secret`. */
-export const hasFormOfGeneratedSecret = (word: string): boolean =>
-  BASE64URL.test(word) && new Set(word).size >= BASE64URL_DISTINCT_CHARS_MIN
+/** Whether a text looks like the output of `catenary secret`. */
+export const hasFormOfGeneratedSecret = (text: string): boolean =>
+  BASE64URL.test(text) && new Set(text).size >= BASE64URL_DISTINCT_CHARS_MIN

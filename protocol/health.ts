@@ -7,11 +7,11 @@ export const CLOCK_OFFSET_MS_MAX = 30_000
 
 /** A server's measurements of its link to one other server. */
 export interface LinkHealth {
-  /** The run of the other server that this is about. Evidence against an earlier run counts for nothing. */
+  /** The other server's incarnation. Measurements of an earlier incarnation are ignored. */
   readonly incarnation: Incarnation
   /**
    * - `answers`: the other server answers probes.
-   * - `silent`: it has answered none, and has sent nothing else, for the cluster's time of silence. Or it
+   * - `silent`: it has answered none, and has sent nothing else, for the cluster's `silenceMs`. Or it
    *   says the same about this server.
    * - `refuses`: its connection was reset and a new one was refused, so its process is gone.
    */

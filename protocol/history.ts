@@ -15,16 +15,18 @@ const IDS_PER_SECOND = 2 ** 20
  * Makes the id of a history from the time and a random fraction. The fraction tells two ids apart even if the
  * clock was set back. The time lets a client prefer the later of two histories.
  */
-export const toHistoryId = ({ wallMs, fraction }: { wallMs: number; fraction: number }): number =>
-  Math.floor(((Math.floor(Math.max(0, wallMs) / 1000) % 2 ** 32) + fraction) * IDS_PER_SECOND)
+export function toHistoryId({ wallMs, fraction }: { wallMs: number; fraction: number }): number {
+  const seconds = Math.floor(Math.max(0, wallMs) / 1000) % 2 ** 32
+  return Math.floor((seconds + fraction) * IDS_PER_SECOND)
+}
 
 const historyIdAt = (config: ChainConfig | null, epoch: number): number | undefined =>
   config?.histories?.findLast(({ since }) => since <= epoch)?.id
 
 /**
  * Returns the *stamp* of an epoch: the epoch plus the id of its history. Unlike an epoch, a stamp does not
- * repeat. The positions that clients get have it in place of the epoch. Clients only hand it back, so this
- * protects those of 0.4.0, too.
+ * repeat. The positions that clients get have it in place of the epoch. Clients only send it back, so those
+ * of release 0.4.0 need not know about stamps.
  */
 // Mutant: epoch-names-history
 export function stampOfEpoch(config: ChainConfig | null, epoch: Epoch): Epoch {
@@ -71,7 +73,7 @@ export class SeenPositions {
   }
 
   /** Returns the field `seen` for a request for changes. It is omitted if `after` is the only position. */
-  fieldOfRequest(after: LogPosition | null): { readonly seen?: readonly LogPosition[] } {
+  toRequestField(after: LogPosition | null): { readonly seen?: readonly LogPosition[] } {
     const seen = this.#positions.filter(({ epoch, seq }) => epoch !== after?.epoch || seq !== after.seq)
     return seen.length === 0 ? {} : { seen }
   }

@@ -23,7 +23,7 @@ export interface PublishedLease {
 
 /**
  * The content of `/catenary/fences/<server>`, which the manager changes. The znode is never deleted, so its
- * version names one raise of the fence.
+ * version differs each time that the fence is raised.
  */
 export interface LeaseFence {
   /** While the fence is raised, the server gets no lease. */

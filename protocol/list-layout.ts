@@ -125,26 +125,26 @@ export function encodeListItems(
 /**
  * Yields all items of a list in order.
  *
- * @param part - returns the part whose key is `collectionPartKeyPrefix(key, born)` and then `suffix`.
+ * @param readPart - returns the part whose key is `collectionPartKeyPrefix(key, born)` and then `suffix`.
  * @throws if a part is missing.
  */
 export function* iterateListItems(
   root: CollectionRoot,
-  part: (suffix: string) => Uint8Array | null,
+  readPart: (suffix: string) => Uint8Array | null,
 ): Generator<Uint8Array, void> {
   const { size, first, chunkItems } = listCountersOfRoot(root)
+  const isInBody = chunkItems === 0
   const end = first + size
   for (let number = first; number < end; ) {
-    const start = chunkItems === 0 ? first : number - (number % chunkItems)
-    const encoded =
-      chunkItems === 0
-        ? { bytes: root.body ?? NO_BYTES, at: 0, first }
-        : encodedItemsOfChunk(requireStoredListPart(part(chunkKeySuffix(start))), start)
-    const stop = chunkItems === 0 ? end : Math.min(end, start + chunkItems)
-    for (let at = itemOffset(encoded, number); number < stop; number++) {
+    const start = isInBody ? first : number - (number % chunkItems)
+    const encoded = isInBody
+      ? { bytes: root.body ?? NO_BYTES, at: 0, first }
+      : encodedItemsOfChunk(requireStoredListPart(readPart(chunkKeySuffix(start))), start)
+    const chunkEnd = isInBody ? end : Math.min(end, start + chunkItems)
+    for (let at = itemOffset(encoded, number); number < chunkEnd; number++) {
       const next = itemEndOffset(encoded.bytes, at)
       yield isLargeItemAt(encoded.bytes, at)
-        ? requireStoredListPart(part(largeItemKeySuffix(number)))
+        ? requireStoredListPart(readPart(largeItemKeySuffix(number)))
         : sliceItem(encoded.bytes, at, next)
       at = next
     }

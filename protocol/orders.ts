@@ -38,7 +38,7 @@ export interface OperatorOrders {
   readonly lifts?: readonly ServerId[]
 }
 
-/** A sentence of the manager about one chain, for example why it waits. */
+/** A note of the manager about one chain, for example why it waits. */
 export interface ChainStatusNote {
   readonly chain: ChainId
   readonly reason: string

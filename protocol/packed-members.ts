@@ -96,8 +96,10 @@ export class PackedCollectionMembers {
 
   /** Returns the length that the body has after `with`. */
   bytesWith(found: number, { name, value }: PackedCollectionMember): number {
-    const replaced = found < 0 ? -INDEX_ENTRY_BYTES : this.startOf(found + 1) - this.startOf(found)
-    return this.body.length - replaced + this.#bytesOf(name, value)
+    const bytes = this.body.length + this.#bytesOf(name, value)
+    if (found < 0) return bytes + INDEX_ENTRY_BYTES
+    const replacedBytes = this.startOf(found + 1) - this.startOf(found)
+    return bytes - replacedBytes
   }
 
   /** Returns these members with one more, or with a new value. `found` is what `find` has returned for it. */

@@ -4,8 +4,8 @@
  */
 
 import { type AccessGrant, ROLES } from './access.ts'
+import { CodecError, FieldReader } from './codec/field-reader.ts'
 import { FieldWriter } from './codec/field-writer.ts'
-import { CodecError, FieldReader } from './codec/fields.ts'
 import type { ProgramCall, ReadResult, WriteResult } from './commands.ts'
 import { asSeq, type Key, type Seq } from './ids.ts'
 
@@ -20,7 +20,7 @@ export interface RedisCommandArguments {
    * The prefix that is put before each key in the arguments. It stands for the Redis database that the client
    * has chosen with SELECT.
    */
-  readonly area: string
+  readonly databasePrefix: string
 }
 
 /** The moment at which a key was found absent. */
@@ -113,9 +113,12 @@ function writeWatchedVersion(to: FieldWriter, watched: WatchedVersion): void {
   to.count(watched.lastMove)
 }
 
-function writeArguments(to: FieldWriter, { area, buffer, starts, ends, count }: RedisCommandArguments): void {
+function writeArguments(
+  to: FieldWriter,
+  { databasePrefix, buffer, starts, ends, count }: RedisCommandArguments,
+): void {
   const first = starts[0] ?? 0
-  to.name(area)
+  to.name(databasePrefix)
   to.count(count)
   for (let i = 0; i < count; i++) {
     const start = starts[i] ?? 0

@@ -25,8 +25,8 @@ export interface ReplicationProtocolTraits {
   readonly rebuildsDamagedMembers?: boolean
   /** Whether a member that commits before the head can answer writes, too. Default: false. */
   readonly answersEarly?: boolean
-  /** The supported operations. A server refuses any other operation before it reaches a replica. */
-  readonly operations: readonly ReplicationFeature[]
+  /** The supported features. A server refuses a command that needs another one before it reaches a replica. */
+  readonly features: readonly ReplicationFeature[]
   /** False if strong reads may be stale. Comparisons then say so. Default: true. */
   readonly isLinearizable?: boolean
   /** The interval of a replica's `tick` events. */
@@ -57,8 +57,8 @@ export type ReplicationFeature =
   /** Slots (hash ranges of keys) can move from one shard to another. */
   | 'slot-moves'
 
-/** The operations that any protocol supports if it applies all writes in one order. */
-const ORDERED_OPERATIONS: readonly ReplicationFeature[] = [
+/** The features that any protocol supports if it applies all writes in one order. */
+const ORDERED_LOG_FEATURES: readonly ReplicationFeature[] = [
   'get',
   'put',
   'call',
@@ -80,7 +80,7 @@ const ORDERED_OPERATIONS: readonly ReplicationFeature[] = [
 ]
 
 export const ALL_REPLICATION_FEATURES: readonly ReplicationFeature[] = [
-  ...ORDERED_OPERATIONS,
+  ...ORDERED_LOG_FEATURES,
   'changes',
   'delegations',
   'slot-moves',
@@ -97,7 +97,7 @@ const ABD = {
   writers: 'any',
   readers: 'any',
   members: 'fixed',
-  operations: ['get', 'put', 'delete'],
+  features: ['get', 'put', 'delete'],
   // A query that waits for a slow member goes to the others at the next tick.
   tickMs: 10,
 } as const
@@ -114,7 +114,7 @@ export const REPLICATION_PROTOCOLS = {
     members: 'managed',
     rebuildsDamagedMembers: true,
     answersEarly: true,
-    operations: ALL_REPLICATION_FEATURES,
+    features: ALL_REPLICATION_FEATURES,
     tickMs: CHAIN_TICK_MS,
   },
   chain: {
@@ -125,7 +125,7 @@ export const REPLICATION_PROTOCOLS = {
     rebuildsDamagedMembers: true,
     answersEarly: true,
     // Only a head delegates, and this one answers no reads.
-    operations: ALL_REPLICATION_FEATURES.filter((feature) => feature !== 'delegations'),
+    features: ALL_REPLICATION_FEATURES.filter((feature) => feature !== 'delegations'),
     tickMs: CHAIN_TICK_MS,
   },
   raft: {
@@ -133,7 +133,7 @@ export const REPLICATION_PROTOCOLS = {
     writers: 'head',
     readers: 'any',
     members: 'fixed',
-    operations: ORDERED_OPERATIONS,
+    features: ORDERED_LOG_FEATURES,
     tickMs: CHAIN_TICK_MS,
   },
   'raft-lease': {
@@ -141,7 +141,7 @@ export const REPLICATION_PROTOCOLS = {
     writers: 'head',
     readers: 'any',
     members: 'fixed',
-    operations: ORDERED_OPERATIONS,
+    features: ORDERED_LOG_FEATURES,
     tickMs: CHAIN_TICK_MS,
   },
   'primary-backup': {
@@ -150,7 +150,7 @@ export const REPLICATION_PROTOCOLS = {
     readers: 'head',
     members: 'managed',
     rebuildsDamagedMembers: true,
-    operations: ORDERED_OPERATIONS,
+    features: ORDERED_LOG_FEATURES,
     tickMs: CHAIN_TICK_MS,
   },
   'primary-backup-local': {
@@ -159,7 +159,7 @@ export const REPLICATION_PROTOCOLS = {
     readers: 'any',
     members: 'managed',
     rebuildsDamagedMembers: true,
-    operations: ORDERED_OPERATIONS,
+    features: ORDERED_LOG_FEATURES,
     tickMs: CHAIN_TICK_MS,
   },
   abd: { summary: 'a majority quorum without a leader', ...ABD },
@@ -173,7 +173,7 @@ export const REPLICATION_PROTOCOLS = {
     writers: 'any',
     readers: 'any',
     members: 'managed',
-    operations: ['get', 'put', 'delete', 'conditions', 'append', 'prepend', 'increment', 'get-and-set'],
+    features: ['get', 'put', 'delete', 'conditions', 'append', 'prepend', 'increment', 'get-and-set'],
     tickMs: CHAIN_TICK_MS,
   },
 } as const satisfies Record<string, ReplicationProtocolTraits>
@@ -197,16 +197,16 @@ export const rebuildsDamagedMembers = (replication: ReplicationProtocolName): bo
   (REPLICATION_PROTOCOLS[replication] as ReplicationProtocolTraits).rebuildsDamagedMembers ?? false
 
 export const supportsFeature = (
-  { operations }: ReplicationProtocolTraits,
-  operation: ReplicationFeature,
-): boolean => operations === ALL_REPLICATION_FEATURES || operations.includes(operation)
+  { features }: ReplicationProtocolTraits,
+  feature: ReplicationFeature,
+): boolean => features === ALL_REPLICATION_FEATURES || features.includes(feature)
 
-/** Returns the operation that a command needs and the protocol lacks; null if it lacks none. */
+/** Returns the feature that a command needs and the protocol lacks; null if it lacks none. */
 export function findUnsupportedFeature(
   protocol: ReplicationProtocolTraits,
   command: ReadCommand | WriteCommand | ChangefeedCommand,
 ): ReplicationFeature | null {
-  if (protocol.operations === ALL_REPLICATION_FEATURES) return null
+  if (protocol.features === ALL_REPLICATION_FEATURES) return null
   if (!supportsFeature(protocol, command.type)) return command.type
   if (command.type === 'get')
     return command.keys.length > 1 && !supportsFeature(protocol, 'multi-get') ? 'multi-get' : null
@@ -218,8 +218,8 @@ export function findUnsupportedFeature(
 const expires = (expiry: Expiry): boolean =>
   expiry.type === 'span' || (expiry.type === 'set' && expiry.atWallMs !== 0)
 
-/** The names that messages use for operations whose internal names users do not know. */
-const KNOWN_AS: Partial<Record<ReplicationFeature, string>> = {
+/** The names that messages use for features whose internal names users do not know. */
+const FEATURE_DESCRIPTIONS: Partial<Record<ReplicationFeature, string>> = {
   call: 'scripts, collections, and Redis commands other than GET and SET',
   changes: 'watches',
   delegations: 'a cache in the client',
@@ -227,9 +227,9 @@ const KNOWN_AS: Partial<Record<ReplicationFeature, string>> = {
   'multi-get': 'a read of several keys',
 }
 
-/** Returns the message with which an unsupported operation is refused. */
-export function unsupportedFeatureMessage(operation: ReplicationFeature): string {
-  const words = KNOWN_AS[operation]
-  const explained = words === undefined ? '' : ` (${words})`
-  return `the replication protocol of this cluster does not support "${operation}"${explained}`
+/** Returns the message with which an unsupported feature is refused. */
+export function unsupportedFeatureMessage(feature: ReplicationFeature): string {
+  const description = FEATURE_DESCRIPTIONS[feature]
+  const suffix = description === undefined ? '' : ` (${description})`
+  return `the replication protocol of this cluster does not support "${feature}"${suffix}`
 }

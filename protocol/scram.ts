@@ -315,11 +315,11 @@ export class ScramServer {
     const user = fromSaslName(name)
     if (user === null || clientNonce === '') throw malformed('the first SCRAM message is malformed')
     this.#user = user
-    const found = users.find(user)
+    const record = users.find(user)
     // Compute the fake password record, which only an unknown user needs, for known users too. Then the
     // timing does not reveal whether a user name exists.
-    const fakeRecord = this.#unknownUsersRecord(user)
-    this.#record = found ?? fakeRecord
+    const fakeRecord = this.#createFakeRecord(user)
+    this.#record = record ?? fakeRecord
     this.#firstBare = text.slice(header.length)
     this.#wholeNonce = `${clientNonce}${nonce ?? toBase64(primitives.random(NONCE_BYTES))}`
     const { salt, iterations } = this.#record
@@ -334,21 +334,21 @@ export class ScramServer {
    */
   onFinal(text: string, { onlyGenerated = false } = {}): ScramVerdict {
     const { primitives, isEncrypted, users } = this.#options
-    const found = this.#record
+    const record = this.#record
     const [, final = '', clientBinding, nonce, proofText = ''] = CLIENT_FINAL.exec(text) ?? []
     const proof = fromBase64(proofText)
-    if (found === null || proof?.length !== found.storedKey.length)
+    if (record === null || proof?.length !== record.storedKey.length)
       throw malformed('the final SCRAM message is malformed')
     if (nonce !== this.#wholeNonce) throw malformed('the SCRAM nonce does not match')
     if (clientBinding !== this.#binding || (isEncrypted && nonce.startsWith(PLAIN_NONCE_PREFIX)))
       return { type: 'refused', code: 'channel-bindings-dont-match', reason: INTERCEPTED }
     const message = utf8(`${this.#firstBare},${this.#challenge},${final}`)
     const user = users.find(this.#user)
-    if (user !== null && toBase64(user.salt) !== toBase64(found.salt))
+    if (user !== null && toBase64(user.salt) !== toBase64(record.salt))
       return { type: 'refused', code: 'other-error', reason: 'got another password during the login' }
     // Always make two comparisons, so that the timing does not reveal how many passwords a name has.
     const [proved] = [user, user?.old].filter((password) => {
-      const { storedKey, isGenerated } = password ?? found
+      const { storedKey, isGenerated } = password ?? record
       const clientKey = xor(proof, primitives.hmac(storedKey, message))
       const isRight = primitives.areEqual(primitives.sha256(clientKey), storedKey)
       return password && (isGenerated || !onlyGenerated) && isRight
@@ -367,7 +367,7 @@ export class ScramServer {
    * Creates a fake record for an unknown name. It is the same each time, so that the name looks like a known
    * one. No password matches it.
    */
-  #unknownUsersRecord(user: string): ScramPasswordRecord {
+  #createFakeRecord(user: string): ScramPasswordRecord {
     const { primitives, unknownUsersKey } = this.#options
     const derive = (label: string) => primitives.hmac(unknownUsersKey, utf8(`${label} ${user}`))
     const salt = derive('salt').slice(0, SALT_BYTES)

@@ -12,7 +12,7 @@ const INSERTIONS_MIN = 4096
  * collection, with most of the deleted entries (`findings/node-map-keeps-deleted.sh`). So this class
  * regularly copies its entries to a new `Map`, to which no old table refers.
  */
-export class ShortLivedEntryMap<Key, Value> {
+export class ShortLivedMap<Key, Value> {
   #map = new Map<Key, Value>()
   #insertions = 0
 

@@ -10,6 +10,7 @@ import { isCoordinatorError } from '../client/coordinator/errors.ts'
 import { crashOnBug } from '../client/crash-on-bug.ts'
 import type { ServerRegistration } from '../protocol/cluster.ts'
 import { parseJsonWithSchema, type SchemaOutput } from '../protocol/json.ts'
+import { nullIfNoNode } from './cluster-session.ts'
 import { CLUSTER_ZNODE_PATHS, serverRegistrationFromJson, serverRegistrationPath } from './cluster-znodes.ts'
 
 type Challenge = SchemaOutput<typeof challengeSchema>
@@ -105,8 +106,4 @@ export async function readRefusedClones(client: CoordinatorClient): Promise<Refu
   return clones
 }
 
-const readIfThere = (client: CoordinatorClient, path: string) =>
-  client.getData(path).catch((error: unknown) => {
-    if (isCoordinatorError(error, 'NO_NODE')) return null
-    throw error
-  })
+const readIfThere = (client: CoordinatorClient, path: string) => nullIfNoNode(client.getData(path))

@@ -18,10 +18,10 @@ export function createClosedConnectionLogger(
   let linesThisSecond = 0
   let lastFields = {}
   const endSecond = () => {
-    const suppressedLines = linesThisSecond - linesPerSecond - 1
+    const excessLines = linesThisSecond - linesPerSecond
     linesThisSecond = 0
-    if (suppressedLines === 0) logger.warn(lastFields, text)
-    if (suppressedLines > 0) logger.warn({ ...lastFields, suppressedLines }, text)
+    if (excessLines === 1) logger.warn(lastFields, text)
+    if (excessLines > 1) logger.warn({ ...lastFields, suppressedLines: excessLines - 1 }, text)
   }
   return (remote, reason) => {
     if (linesThisSecond === 0) setTimeout(endSecond, 1000).unref()

@@ -90,14 +90,15 @@ export const replicaReportPath = (chain: string, server: string) =>
 export const userZnodePath = (user: string) => `${CLUSTER_ZNODE_PATHS.users}/${user}`
 export const drainOrderPath = (server: string) => `${CLUSTER_ZNODE_PATHS.drain}/${server}`
 export const slotMoveOrderPath = (name: string) => `${CLUSTER_ZNODE_PATHS.slotOrders}/${name}`
-export const headChangeOrderPath = (chain: string) => `${CLUSTER_ZNODE_PATHS.orders}/${HEAD_ORDER}${chain}`
+export const headChangeOrderPath = (chain: string) =>
+  `${CLUSTER_ZNODE_PATHS.orders}/${HEAD_ORDER_PREFIX}${chain}`
 export const liftProbationOrderPath = (server: string) =>
-  `${CLUSTER_ZNODE_PATHS.orders}/${LIFT_ORDER}${server}`
+  `${CLUSTER_ZNODE_PATHS.orders}/${LIFT_ORDER_PREFIX}${server}`
 export const chainResetOrderPath = (chain: string) => `${chainConfigPath(chain)}/reset`
 
 /** An operator's order to change a chain's head is a znode. Its name is this prefix plus the chain's id. */
-const HEAD_ORDER = 'head-'
-const LIFT_ORDER = 'lift-'
+const HEAD_ORDER_PREFIX = 'head-'
+const LIFT_ORDER_PREFIX = 'lift-'
 const BALANCE_ORDER = 'balance'
 export const BALANCE_ORDER_PATH = `${CLUSTER_ZNODE_PATHS.orders}/${BALANCE_ORDER}`
 
@@ -105,10 +106,10 @@ export const BALANCE_ORDER_PATH = `${CLUSTER_ZNODE_PATHS.orders}/${BALANCE_ORDER
 export function parseOperatorOrders(znodes: ReadonlyMap<string, string>): OperatorOrders {
   const heads = new Map<ChainId, ServerId>()
   for (const [name, data] of znodes)
-    if (name.startsWith(HEAD_ORDER) && isValidNodeId(data))
-      heads.set(asChainId(name.slice(HEAD_ORDER.length)), asServerId(data))
+    if (name.startsWith(HEAD_ORDER_PREFIX) && isValidNodeId(data))
+      heads.set(asChainId(name.slice(HEAD_ORDER_PREFIX.length)), asServerId(data))
   const lifts = [...znodes.keys()].flatMap((name) =>
-    name.startsWith(LIFT_ORDER) ? asServerId(name.slice(LIFT_ORDER.length)) : [],
+    name.startsWith(LIFT_ORDER_PREFIX) ? asServerId(name.slice(LIFT_ORDER_PREFIX.length)) : [],
   )
   return { heads, balance: znodes.has(BALANCE_ORDER), ...(lifts.length > 0 && { lifts }) }
 }

@@ -78,10 +78,10 @@ export class LatencyHistogram extends LatencyStats {
 
   /**
    * Returns a percentile, or 0 if there are no samples.
-   * @param part - for example 0.99 for the 99th percentile.
+   * @param fraction - for example 0.99 for the 99th percentile.
    */
-  percentileMs(part: number): number {
-    let left = Math.ceil(this.count * part)
+  percentileMs(fraction: number): number {
+    let left = Math.ceil(this.count * fraction)
     for (let bucket = 0; bucket < this.#buckets.length; bucket++) {
       left -= this.#buckets[bucket] ?? 0
       if (left > 0) continue

@@ -1,14 +1,14 @@
 import { readFileSync } from 'node:fs'
 
-let known: string | null = null
+let cachedVersion: string | null = null
 
 /**
  * Returns the version of the catenary package, not of an application that contains it. Works from the sources
  * and from dist.
  */
 export function packageVersion(): string {
-  known ??= readVersion()
-  return known
+  cachedVersion ??= readVersion()
+  return cachedVersion
 }
 
 function readVersion(): string {

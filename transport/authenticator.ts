@@ -18,7 +18,7 @@ import {
 import type { ConnectionTls } from './dial-socket.ts'
 import { NODE_SCRAM_CRYPTO } from './node-scram.ts'
 import { computeScramChannelBinding, type HandshakeHelloFrames } from './outbound-login.ts'
-import { connectionLimitKeyOfAddress } from './per-address-limiter.ts'
+import { networkOfAddress } from './per-address-limiter.ts'
 import type { TcpConnection } from './tcp-connection.ts'
 
 export interface ScramAuthenticatorOptions {
@@ -39,12 +39,12 @@ const REFUSAL_MS = 1000
  * time. While this limit is reached, users' logins from that address are refused without checking the
  * password.
  */
-const WRONG_PER_ADDRESS_MAX = 16
+const FAILURES_PER_NETWORK_MAX = 16
 /**
  * The part of that limit that one user name may take. Proofs of the same wrong password all look different, so
  * a fleet with an outdated password would otherwise lock out the other users at its address.
  */
-const WRONG_PER_NAME_MAX = 12
+const FAILURES_PER_USER_MAX = 12
 /** Longest user name that we repeat in the log. */
 const QUOTED_NAME_LENGTH_MAX = 64
 
@@ -55,7 +55,7 @@ interface LoginContext {
   /** The address without a port. */
   readonly address: string
   /** Called with the reason as soon as authentication has failed. The connection is closed only later. */
-  readonly onWrong: (reason: string) => void
+  readonly onFailed: (reason: string) => void
 }
 
 interface LoginOrigin {
@@ -75,12 +75,12 @@ export class ScramAuthenticator {
   }
 
   /** Starts to authenticate a peer that has sent its first frame, the hello. */
-  ask(context: LoginContext): InboundConnectionLogin {
+  beginLogin(context: LoginContext): InboundConnectionLogin {
     return new InboundConnectionLogin(this, context)
   }
 
   /** Creates the server's side of one SCRAM exchange. */
-  server({ hellos, tls }: LoginContext): ScramServer {
+  createScramServer({ hellos, tls }: LoginContext): ScramServer {
     const { users, unknownUsersKey } = this.#options
     return new ScramServer({
       primitives: NODE_SCRAM_CRYPTO,
@@ -95,16 +95,16 @@ export class ScramAuthenticator {
    * Whether the list of users has been loaded completely. If not, a login that is refused now may succeed
    * soon.
    */
-  get isComplete(): boolean {
+  get areUsersLoaded(): boolean {
     return this.#options.users.isComplete?.() ?? true
   }
 
   /** Whether this address or network has reached its limit of failed logins, in all or for this user name. */
-  isBusyWith({ network, user }: LoginOrigin): boolean {
+  isThrottled({ network, user }: LoginOrigin): boolean {
     const names = this.#delayedRefusals.get(network) ?? []
     return (
-      names.length >= WRONG_PER_ADDRESS_MAX ||
-      names.filter((name) => name === user).length >= WRONG_PER_NAME_MAX
+      names.length >= FAILURES_PER_NETWORK_MAX ||
+      names.filter((name) => name === user).length >= FAILURES_PER_USER_MAX
     )
   }
 
@@ -116,7 +116,7 @@ export class ScramAuthenticator {
    * Delays the reply to a failed login, to slow down password guessing, and then calls `answer`. The failure
    * counts against `network` for the whole delay, even if the client disconnects.
    */
-  delay({ network, user }: LoginOrigin, answer: () => void): void {
+  delayRefusal({ network, user }: LoginOrigin, answer: () => void): void {
     const names = this.#delayedRefusals.get(network) ?? []
     names.push(user)
     this.#delayedRefusals.set(network, names)
@@ -144,8 +144,8 @@ export class InboundConnectionLogin {
   constructor(authenticator: ScramAuthenticator, context: LoginContext) {
     this.#authenticator = authenticator
     this.#context = context
-    this.#network = connectionLimitKeyOfAddress(context.address)
-    this.#scram = authenticator.server(context)
+    this.#network = networkOfAddress(context.address)
+    this.#scram = authenticator.createScramServer(context)
   }
 
   /**
@@ -166,12 +166,12 @@ export class InboundConnectionLogin {
     if (this.#waitsFor === 'nothing') return null // the login has failed, and the refusal is being delayed
     if (this.#waitsFor === 'first') {
       this.#waitsFor = 'final'
-      this.#wereUsersLoaded = this.#authenticator.isComplete
+      this.#wereUsersLoaded = this.#authenticator.areUsersLoaded
       connection.sendProof(this.#scram.onFirst(text))
       return null
     }
     this.#waitsFor = 'nothing'
-    const isThrottled = this.#authenticator.isBusyWith(this.#origin)
+    const isThrottled = this.#authenticator.isThrottled(this.#origin)
     const onlyGenerated = isThrottled && this.#scram.user !== CLUSTER_MEMBER_PRINCIPAL.name
     const verdict = this.#scram.onFinal(text, { onlyGenerated })
     // A wrong proof for an exempt user gets the same answer, or it would show that the user exists.
@@ -195,12 +195,12 @@ export class InboundConnectionLogin {
   }
 
   #refuse(why: string, code: ScramRefusalCode): void {
-    const { connection, onWrong } = this.#context
+    const { connection, onFailed } = this.#context
     const reason = `user ${JSON.stringify(this.#scram.user.slice(0, QUOTED_NAME_LENGTH_MAX))} ${why}`
-    onWrong(reason)
-    this.#authenticator.delay(this.#origin, () => {
+    onFailed(reason)
+    this.#authenticator.delayRefusal(this.#origin, () => {
       connection.sendProof(loginRefusalMessage(this.#wereUsersLoaded ? code : 'other-error'))
-      connection.part(reason)
+      connection.closeGracefully(reason)
     })
   }
 }

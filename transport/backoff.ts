@@ -1,5 +1,5 @@
-const FIRST_MS = 50
-const LAST_MS = 1000
+const RECONNECT_MS_MIN = 50
+const RECONNECT_MS_MAX = 1000
 
 /**
  * Returns the delay in ms before connection attempt number `failures + 1`. The first attempt has no delay,
@@ -10,16 +10,16 @@ const LAST_MS = 1000
  */
 export function reconnectBackoffMs(failures: number, random: number): number {
   if (failures <= 0) return 0
-  const full = Math.min(LAST_MS, FIRST_MS * 2 ** Math.min(failures - 1, 10))
+  const full = Math.min(RECONNECT_MS_MAX, RECONNECT_MS_MIN * 2 ** Math.min(failures - 1, 10))
   return full * (0.5 + random / 2)
 }
 
-const REFUSED_FIRST_MS = 1000
-const REFUSED_LAST_MS = 30_000
+const REFUSED_LOGIN_MS_MIN = 1000
+const REFUSED_LOGIN_MS_MAX = 30_000
 
 /**
  * Returns the delay in ms after a server has refused a user's password this often. Only an operator can mend
  * that, and each attempt costs the server a handshake and counts as a guess. So these delays are far longer.
  */
 export const refusedLoginBackoffMs = (refusals: number, random: number): number =>
-  Math.min(REFUSED_LAST_MS, REFUSED_FIRST_MS * 2 ** (refusals - 1)) * (0.5 + random / 2)
+  Math.min(REFUSED_LOGIN_MS_MAX, REFUSED_LOGIN_MS_MIN * 2 ** (refusals - 1)) * (0.5 + random / 2)

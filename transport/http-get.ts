@@ -6,6 +6,9 @@ import { dialSocket } from './dial-socket.ts'
 import { outboundTlsFailureText } from './tls-mistakes.ts'
 import type { TlsOptions } from './tls-options.ts'
 
+/** The error code of Node's parser for a response that does not begin with `HTTP/`. */
+const NOT_HTTP_CODE = 'HPE_INVALID_CONSTANT'
+
 interface HttpRequest extends Address {
   readonly path: string
   /** The `Authorization` header; null: none is sent. */
@@ -19,16 +22,16 @@ interface HttpRequest extends Address {
  * `httpFailureText` explains the error.
  */
 export function httpGet(
-  { tls, authorization, ...where }: HttpRequest,
+  { tls, authorization, ...target }: HttpRequest,
   onResponse: (response: IncomingMessage) => void,
 ): ClientRequest {
   const headers = authorization === null ? {} : { authorization }
-  return get({ ...where, headers, createConnection: () => dialSocket(where, tls) }, onResponse)
+  return get({ ...target, headers, createConnection: () => dialSocket(target, tls) }, onResponse)
 }
 
 /** Describes why a request got no answer. */
 export function httpFailureText(error: Error & { readonly code?: string }, tls: TlsOptions | null): string {
   // A TLS port answers a plain request by closing the connection, or with bytes that are not http.
-  const mayBeTls = tls === null && /socket hang up|Expected HTTP|ECONNRESET/.test(error.message)
+  const mayBeTls = tls === null && (error.code === 'ECONNRESET' || error.code === NOT_HTTP_CODE)
   return mayBeTls ? `${error.message}: if it speaks TLS, give --tls-ca` : outboundTlsFailureText(error)
 }

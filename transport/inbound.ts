@@ -12,7 +12,7 @@ import type { InboundConnectionLogin, ScramAuthenticator } from './authenticator
 import type { BufferMemoryLimit } from './buffer-memory-limit.ts'
 import type { CertificateAuthenticator } from './certificates.ts'
 import { connectionTlsOf } from './dial-socket.ts'
-import type { PerIterationOutputFlusher } from './iteration-flusher.ts'
+import type { IterationFlusher } from './iteration-flusher.ts'
 import { TcpConnection } from './tcp-connection.ts'
 
 /** Events that the listener handles. */
@@ -40,7 +40,7 @@ interface InboundOptions {
   readonly cluster: string
   readonly versions: ProtocolVersionRange
   readonly limits: TransportLimits
-  readonly flusher: PerIterationOutputFlusher
+  readonly flusher: IterationFlusher
   readonly helloTimeoutMs: number
   readonly frameTimeoutMs?: number
   readonly memoryLimit: BufferMemoryLimit
@@ -110,18 +110,17 @@ export class InboundConnection {
     const to = isValidNodeId(hello.from) ? hello.from : ''
     const auth = authenticator === null ? 'none' : 'scram'
     const own: Hello = { from: self, to, cluster, listens: true, versions, auth }
-    // Send our hello even if we then refuse
-    // the peer, so that the peer can log our name and protocol versions.
+    // Send our hello even if we then refuse the peer, so that it can log our name and protocol versions.
     this.connection.sendHello(own)
     const refusal = events.refusalOf(hello) ?? mismatchOf(hello, own)
     if (refusal !== null) return this.connection.refuse(refusal)
     if (authenticator === null) return this.#acceptWithoutPassword()
-    this.#login = authenticator.ask({
+    this.#login = authenticator.beginLogin({
       connection: this.connection,
       hellos: { dialler: hello, listener: own },
       tls: connectionTlsOf(socket),
       address: socket.remoteAddress ?? '',
-      onWrong: (reason) => events.onProtocolError(reason),
+      onFailed: (reason) => events.onProtocolError(reason),
     })
   }
 

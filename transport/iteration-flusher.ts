@@ -12,7 +12,7 @@ interface Flushable {
  * after the callbacks of all readable sockets. So a single request is not delayed, and a thousand requests
  * share one write.
  */
-export class PerIterationOutputFlusher {
+export class IterationFlusher {
   #waiting: Flushable[] = []
   #scheduled: NodeJS.Immediate | null = null
 

@@ -65,7 +65,7 @@ export function splitIntoEnvelopes(head: Head, payload: Uint8Array, payloadBytes
   return envelopes
 }
 
-export const encodeGoodbyeEnvelope = (head: Head) =>
+export const encodeByeEnvelope = (head: Head) =>
   encodeEnvelope({ ...head, index: 0, count: 1, bye: true, fragment: NO_BYTES })
 
 function encodeEnvelope(envelope: Envelope): Uint8Array {

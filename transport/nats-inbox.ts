@@ -5,7 +5,7 @@ import { decodeEnvelope, type Envelope } from './nats-envelope.ts'
 
 /**
  * A sender's stream of messages gets a new incarnation whenever the stream restarts. We remember this
- * many old ids for each sender, so that we can drop late messages from its old streams.
+ * many old incarnations for each sender, so that we can drop late messages from its old streams.
  */
 const RETIRED_MAX = 8
 /** A sender that has been silent for this long is forgotten. */

@@ -12,10 +12,10 @@ import {
   type ProtocolVersionRange,
   SUPPORTED_PROTOCOL_VERSIONS,
 } from '../protocol/versions.ts'
-import { PerIterationOutputFlusher } from './iteration-flusher.ts'
+import { IterationFlusher } from './iteration-flusher.ts'
 import { runInMicrotask } from './microtask.ts'
 import { connectNats } from './nats-connect.ts'
-import { type Envelope, encodeGoodbyeEnvelope, splitIntoEnvelopes } from './nats-envelope.ts'
+import { type Envelope, encodeByeEnvelope, splitIntoEnvelopes } from './nats-envelope.ts'
 import { NatsInbox } from './nats-inbox.ts'
 
 interface NatsOptions {
@@ -47,10 +47,11 @@ const CLOSE_GRACE_MS = 500
  * flight.
  */
 const CONFIRM_BYTES = 256 * 1024
+const NO_RESPONDERS_CODE = 503
 const SWEEP_MS = 10_000
 /**
  * If we send nothing to a peer for this long, we forget the numbering of our messages to it. The next message
- * starts a new stream, with a new id.
+ * starts a new stream, with a new incarnation.
  */
 const IDLE_MS = 10 * 60_000
 /** Invalid messages that the broker delivers to this node cause at most one log line in this interval. */
@@ -89,7 +90,7 @@ class NatsTransport implements Transport {
   readonly #versions: ProtocolVersionRange
   readonly #connection: NatsConnection
   readonly #inbox: NatsInbox
-  readonly #flusher = new PerIterationOutputFlusher()
+  readonly #flusher = new IterationFlusher()
   readonly #sweeper: NodeJS.Timeout
   readonly #streams = new Map<string, Stream>()
   readonly #streamsByIncarnation = new Map<number, Stream>()
@@ -133,7 +134,7 @@ class NatsTransport implements Transport {
       callback: (error, message) => this.#guard(() => this.#onMessage(error, message)),
     })
     this.#connection.subscribe(`catenary.${cluster}.gone.${self}.*`, {
-      callback: (_, message) => this.#guard(() => this.#onNobodyListens(message)),
+      callback: (_, message) => this.#guard(() => this.#onNoResponders(message)),
     })
     await this.#connection.flush() // from here on, messages of peers reach us
   }
@@ -159,11 +160,11 @@ class NatsTransport implements Transport {
    * Handles the broker's "no responders" reply, which means that a peer is not subscribed. Our messages to it
    * are lost, so the stream to that peer is ended and the peer is reported as down.
    */
-  #onNobodyListens(message: Msg): void {
+  #onNoResponders(message: Msg): void {
     const stream = this.#streamsByIncarnation.get(Number(message.subject.split('.').at(-1)))
-    // Ignore a "no responders" reply (code 503) if our stream of messages to that peer has already ended. The
+    // Ignore a "no responders" reply if our stream of messages to that peer has already ended. The
     // loss was reported when the stream ended.
-    if (stream === undefined || message.headers?.code !== 503) return
+    if (stream === undefined || message.headers?.code !== NO_RESPONDERS_CODE) return
     this.#endStream(stream.peer)
     this.#options.events.onDown(stream.peer, 'nobody listens on its subject', true)
   }
@@ -178,7 +179,7 @@ class NatsTransport implements Transport {
     this.#onProtocolError(reason)
     if (!bye) {
       const head = { from: this.self, versions: this.#versions, incarnation: 0, id: 0 }
-      return this.#connection.publish(this.#subjectOf(from), encodeGoodbyeEnvelope(head))
+      return this.#connection.publish(this.#subjectOf(from), encodeByeEnvelope(head))
     }
     this.#endStream(from)
     this.#options.events.onRefused?.(from, reason, 'INCOMPATIBLE_VERSION')
@@ -234,7 +235,7 @@ class NatsTransport implements Transport {
 
   /**
    * Ends our stream of messages to this peer, and drops those that are still queued. The next `send` starts a
-   * new stream with a new id, by which the peer notices the gap.
+   * new stream with a new incarnation, by which the peer notices the gap.
    */
   #endStream(peer: string): void {
     const stream = this.#streams.get(peer)
@@ -368,7 +369,7 @@ class NatsTransport implements Transport {
   async #sayBye(): Promise<void> {
     for (const { subject, incarnation, nextId } of this.#streams.values()) {
       const head = { from: this.self, versions: this.#versions, incarnation, id: nextId }
-      this.#connection.publish(subject, encodeGoodbyeEnvelope(head))
+      this.#connection.publish(subject, encodeByeEnvelope(head))
     }
     let timer: NodeJS.Timeout | undefined
     const grace = new Promise<void>((resolve) => {

@@ -41,7 +41,7 @@ export class ScramCredentials {
    */
   readonly iterationsMin: number
   readonly #password: string
-  #known: { readonly challenge: string; readonly salted: Promise<Uint8Array> } | null = null
+  #cached: { readonly challenge: string; readonly salted: Promise<Uint8Array> } | null = null
 
   constructor({ user, password }: PasswordCredentials) {
     this.user = user
@@ -52,9 +52,9 @@ export class ScramCredentials {
 
   salted({ salt, iterations }: Pick<ScramPasswordRecord, 'salt' | 'iterations'>): Promise<Uint8Array> {
     const challenge = `${iterations} ${Buffer.from(salt).toString('base64')}`
-    if (this.#known?.challenge !== challenge)
-      this.#known = { challenge, salted: derive(this.#password, salt, iterations, KEY_BYTES, 'sha256') }
-    return this.#known.salted
+    if (this.#cached?.challenge !== challenge)
+      this.#cached = { challenge, salted: derive(this.#password, salt, iterations, KEY_BYTES, 'sha256') }
+    return this.#cached.salted
   }
 
   [inspect.custom](): string {

@@ -18,7 +18,7 @@ export function computeScramChannelBinding({ dialler, listener }: HandshakeHello
   return NODE_SCRAM_CRYPTO.sha256(Buffer.concat([encodeHello(dialler), encodeHello(listener)]))
 }
 
-interface DiallerProofEvents {
+interface OutboundLoginEvents {
   onProved(): void
   /** Authentication has failed, and a retry would fail too. */
   onRefused(reason: string): void
@@ -28,7 +28,7 @@ interface DiallerProofEvents {
 export class OutboundConnectionLogin {
   readonly #scramCredentials: ScramCredentials
   readonly #connection: TcpConnection
-  readonly #events: DiallerProofEvents
+  readonly #events: OutboundLoginEvents
   readonly #scram: ScramClient
   #waitsFor: 'challenge' | 'key' | 'verdict' = 'challenge'
 
@@ -37,7 +37,7 @@ export class OutboundConnectionLogin {
     readonly connection: TcpConnection
     readonly hellos: HandshakeHelloFrames
     readonly tls: ConnectionTls
-    readonly events: DiallerProofEvents
+    readonly events: OutboundLoginEvents
   }) {
     this.#scramCredentials = options.scramCredentials
     this.#connection = options.connection

@@ -8,18 +8,18 @@ const IPV6_NETWORK_GROUPS = 4
  */
 export class PerAddressConnectionLimiter {
   readonly #max: number
-  readonly #allMax: number
+  readonly #totalMax: number
   readonly #counts = new Map<string, number>()
-  #all = 0
+  #total = 0
 
   /**
    * @param max - the limit for one address. An IPv6 /64 network counts as one address, because one customer
    * gets a whole network.
-   * @param allMax - the limit for all addresses together.
+   * @param totalMax - the limit for all addresses together.
    */
-  constructor(max: number, allMax = Number.POSITIVE_INFINITY) {
+  constructor(max: number, totalMax = Number.POSITIVE_INFINITY) {
     this.#max = max
-    this.#allMax = allMax
+    this.#totalMax = totalMax
   }
 
   /**
@@ -38,28 +38,28 @@ export class PerAddressConnectionLimiter {
    * @returns false, and counts nothing, if a limit is reached.
    */
   take(address: string): boolean {
-    const network = connectionLimitKeyOfAddress(address)
+    const network = networkOfAddress(address)
     const count = (this.#counts.get(network) ?? 0) + 1
-    if (count > this.#max || this.#all >= this.#allMax) return false
+    if (count > this.#max || this.#total >= this.#totalMax) return false
     this.#counts.set(network, count)
-    this.#all += 1
+    this.#total += 1
     return true
   }
 
   leave(address: string): void {
-    const network = connectionLimitKeyOfAddress(address)
+    const network = networkOfAddress(address)
     const count = (this.#counts.get(network) ?? 0) - 1
     if (count > 0) this.#counts.set(network, count)
     else this.#counts.delete(network)
-    this.#all -= 1
+    this.#total -= 1
   }
 }
 
 /**
- * Returns the key under which connections from this address are counted: the address itself for IPv4, and its
- * /64 network for IPv6.
+ * Returns the network of an address, by which connections and logins are limited: the address itself for
+ * IPv4, and its /64 prefix for IPv6.
  */
-export function connectionLimitKeyOfAddress(address: string): string {
+export function networkOfAddress(address: string): string {
   if (address.startsWith('::ffff:')) return address.slice('::ffff:'.length)
   if (!address.includes(':')) return address
   const [front = '', back = ''] = address.split('::')

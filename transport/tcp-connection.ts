@@ -17,7 +17,7 @@ import {
 } from '../protocol/frame.ts'
 import type { TransportEvents, TransportLimits } from '../protocol/transport.ts'
 import type { BufferMemoryLimit } from './buffer-memory-limit.ts'
-import type { PerIterationOutputFlusher } from './iteration-flusher.ts'
+import type { IterationFlusher } from './iteration-flusher.ts'
 import { type LinkActivityObserver, SignOfLifeSender, SilenceDetector } from './link-silence.ts'
 import { runInMicrotask } from './microtask.ts'
 import { nodeEventLoop } from './node-timers.ts'
@@ -56,7 +56,7 @@ const READ_ITERATION_BYTES = 128 * 1024
 const SERVER_ITERATION_MS = 20
 
 /**
- * The write buffer that all connections share. The kernel nearly always accepts a write immediately, so the
+ * The staging buffer that all connections share. The kernel nearly always accepts a write immediately, so the
  * next write can reuse the buffer.
  */
 let staging = Buffer.allocUnsafeSlow(2 * STAGING_BYTES_MAX)
@@ -71,7 +71,7 @@ function takeStaging(bytes: number): Buffer {
   return staging.subarray(stagingKept, stagingKept + bytes)
 }
 
-/** Protects bytes of the write buffer from reuse, because the kernel has not accepted them yet. */
+/** Protects bytes of the staging buffer from reuse, because the kernel has not accepted them yet. */
 function keepStaging(bytes: number): void {
   stagingKept += bytes
 }
@@ -101,7 +101,7 @@ export class TcpConnection {
   readonly #limits: TransportLimits
   readonly #events: TcpConnectionEvents
   readonly #receiver: Pick<TransportEvents, 'onPayload'>
-  readonly #flusher: PerIterationOutputFlusher
+  readonly #flusher: IterationFlusher
   readonly #splitter = new FrameSplitter(HANDSHAKE_FRAME_BYTES_MAX)
   readonly #helloTimeoutMs: number
   /** The timeout of the present step of the handshake. */
@@ -147,7 +147,7 @@ export class TcpConnection {
       connectTimeoutMs?: number
       frameTimeoutMs?: number
       memoryLimit?: BufferMemoryLimit
-      flusher: PerIterationOutputFlusher
+      flusher: IterationFlusher
       events: TcpConnectionEvents
       receiver: Pick<TransportEvents, 'onPayload'>
     },
@@ -307,24 +307,24 @@ export class TcpConnection {
       if (payload.length > COPY_BYTES_MAX) large = payload
       else bytes += payload.length
     }
-    const staging = takeStaging(bytes)
+    const buffer = takeStaging(bytes)
     let at = 0
     for (let index = start; index < end; index++) {
       const payload = queue[index] as Uint8Array
-      writeFrameHeader(staging, at, payload.length)
+      writeFrameHeader(buffer, at, payload.length)
       at += FRAME_HEADER_BYTES
       if (payload === large) break
-      staging.set(payload, at)
+      buffer.set(payload, at)
       at += payload.length
     }
     if (large === null) {
-      this.#socket.write(staging)
+      this.#socket.write(buffer)
       if (this.#socket.writableLength > 0) keepStaging(bytes)
       return end
     }
     keepStaging(bytes)
     this.#socket.cork()
-    this.#socket.write(staging)
+    this.#socket.write(buffer)
     this.#socket.write(large)
     this.#socket.uncork()
     return end
@@ -437,14 +437,14 @@ export class TcpConnection {
     if (this.#isClosed) return
     const reason = escapeLine(text) // it may quote the peer
     this.#events.onProtocolError(reason)
-    this.part(reason)
+    this.closeGracefully(reason)
   }
 
   /**
    * Closes the connection once the frames that were already written have been sent. It differs from `refuse`
    * only in that it reports no protocol error. The caller has already reported one.
    */
-  part(reason: string): void {
+  closeGracefully(reason: string): void {
     if (this.#isClosed) return
     void this.close(REFUSE_GRACE_MS)
     this.#events.onClosed(reason)

@@ -27,7 +27,7 @@ import {
 } from '../protocol/versions.ts'
 import { reconnectBackoffMs, refusedLoginBackoffMs } from './backoff.ts'
 import { connectionTlsOf, dialSocket, isProvedByClusterCa, isUnverified } from './dial-socket.ts'
-import { PerIterationOutputFlusher } from './iteration-flusher.ts'
+import { IterationFlusher } from './iteration-flusher.ts'
 import { silenceLimitMs } from './link-silence.ts'
 import { runInMicrotask } from './microtask.ts'
 import { type PasswordCredentials, ScramCredentials } from './node-scram.ts'
@@ -69,7 +69,7 @@ interface Dialler extends TcpTransportOptions {
   readonly listens: boolean
   readonly limits: TransportLimits
   readonly versions: ProtocolVersionRange
-  readonly flusher: PerIterationOutputFlusher
+  readonly flusher: IterationFlusher
   /** Holds the name and password with which this node logs in at its peers. Null if it does not log in. */
   readonly scramCredentials: ScramCredentials | null
   readonly links: ReadonlyMap<string, TcpLink>
@@ -108,7 +108,7 @@ export class OutboundTcpTransport implements Transport {
       ...options,
       limits: { ...TRANSPORT_LIMITS, ...options.limits },
       versions: options.versions ?? SUPPORTED_PROTOCOL_VERSIONS,
-      flusher: new PerIterationOutputFlusher(),
+      flusher: new IterationFlusher(),
       links: this.links,
       scramCredentials: options.credentials === undefined ? null : new ScramCredentials(options.credentials),
     }
@@ -220,14 +220,14 @@ class TcpLink {
   #connection: TcpConnection | null = null
   #login: OutboundConnectionLogin | null = null
   /** Whether the peer's hello has arrived and, if required, authentication has succeeded. */
-  #up = false
+  #isUp = false
   #dialledMs = 0
   #upSinceMs = 0
   #failures = 0
   /** The number of connections that the peer's machine has accepted since the last successful login. */
   #unfinishedLogins = 0
   #dialNotBeforeMs = 0
-  #timer: NodeJS.Timeout | null = null
+  #dialTimer: NodeJS.Timeout | null = null
   #waiting: Uint8Array[] = []
   #waitingBytes = 0
   #closed = false
@@ -247,16 +247,16 @@ class TcpLink {
   }
 
   get waitingBytes(): number {
-    return this.#up && this.#connection !== null ? this.#connection.waitingBytes : this.#waitingBytes
+    return this.#isUp && this.#connection !== null ? this.#connection.waitingBytes : this.#waitingBytes
   }
 
   /** The versions that the peer speaks; null while the link is down. */
   get versions(): ProtocolVersionRange | null {
-    return this.#up ? (this.#connection?.hello?.versions ?? null) : null
+    return this.#isUp ? (this.#connection?.hello?.versions ?? null) : null
   }
 
   send(payload: Uint8Array): boolean {
-    if (this.#up && this.#connection !== null) return this.#connection.send(payload)
+    if (this.#isUp && this.#connection !== null) return this.#connection.send(payload)
     const { queueBytesMax } = this.#dialler.limits
     if (this.#waitingBytes > 0 && this.#waitingBytes + payload.length > queueBytesMax) {
       this.#fail(`more than ${queueBytesMax} bytes wait for a connection`)
@@ -273,17 +273,17 @@ class TcpLink {
   }
 
   #dialSoon(): void {
-    if (this.#connection !== null || this.#timer !== null) return
+    if (this.#connection !== null || this.#dialTimer !== null) return
     const delayMs = this.#dialNotBeforeMs - performance.now()
     if (delayMs <= 0) {
       this.#dial()
       return
     }
-    this.#timer = setTimeout(() => {
-      this.#timer = null
+    this.#dialTimer = setTimeout(() => {
+      this.#dialTimer = null
       this.#dial()
     }, delayMs)
-    if (this.#dialler.unref) this.#timer.unref()
+    if (this.#dialler.unref) this.#dialTimer.unref()
   }
 
   #dial(): void {
@@ -418,7 +418,7 @@ class TcpLink {
     )
     this.#login = null
     this.#unfinishedLogins = 0
-    this.#up = true
+    this.#isUp = true
     this.#upSinceMs = performance.now()
     const waiting = this.#waiting
     this.#waiting = []
@@ -433,29 +433,29 @@ class TcpLink {
     if (this.#failuresSinceRefusal === null) return
     this.#failuresSinceRefusal = null
     this.#dialNotBeforeMs = 0
-    if (this.#timer === null) return
-    clearTimeout(this.#timer)
-    this.#timer = null
+    if (this.#dialTimer === null) return
+    clearTimeout(this.#dialTimer)
+    this.#dialTimer = null
     this.#dial()
   }
 
   /** Lengthens the backoff after a refused password. It grows only while no other server accepts that password. */
   #backOffIfRefused(): void {
     if (this.#failuresSinceRefusal === null) return
-    const isAcceptedElsewhere = [...this.#dialler.links.values()].some((link) => link.#up)
+    const isAcceptedElsewhere = [...this.#dialler.links.values()].some((link) => link.#isUp)
     this.#failuresSinceRefusal = isAcceptedElsewhere ? 1 : this.#failuresSinceRefusal + 1
     this.#dialNotBeforeMs =
       performance.now() + refusedLoginBackoffMs(this.#failuresSinceRefusal, Math.random())
   }
 
   #fail(reason: string, isRefused = false): void {
-    const stable = this.#up && performance.now() - this.#upSinceMs >= STABLE_MS
+    const stable = this.#isUp && performance.now() - this.#upSinceMs >= STABLE_MS
     this.#failures = stable ? 0 : this.#failures + 1
     // The backoff grows with the number of failed attempts to connect. Losing an established connection
-    // (`#up`) is not such a failure. So subtract one in that case, which makes the first reconnection
+    // (`#isUp`) is not such a failure. So subtract one in that case, which makes the first reconnection
     // immediate.
     this.#dialNotBeforeMs =
-      performance.now() + reconnectBackoffMs(this.#up ? this.#failures - 1 : this.#failures, Math.random())
+      performance.now() + reconnectBackoffMs(this.#isUp ? this.#failures - 1 : this.#failures, Math.random())
     this.#backOffIfRefused()
     this.#reset()
     runInMicrotask(() => {
@@ -467,11 +467,11 @@ class TcpLink {
     this.#connection?.drop()
     this.#connection = null
     this.#login = null
-    this.#up = false
+    this.#isUp = false
     this.#waiting = []
     this.#waitingBytes = 0
-    if (this.#timer !== null) clearTimeout(this.#timer)
-    this.#timer = null
+    if (this.#dialTimer !== null) clearTimeout(this.#dialTimer)
+    this.#dialTimer = null
   }
 
   /** Closes the link and drops the queued payloads. No event follows. */

@@ -168,7 +168,7 @@ class TcpTransport extends OutboundTcpTransport implements ListeningTransport {
     const remote = formatRemoteAddress(socket)
     const { cluster, events, frameTimeoutMs, helloTimeoutMs = HELLO_TIMEOUT_MS } = this.#options
     const { certificates = null } = this.#options
-    const accepted = new InboundConnection({
+    const newcomer = new InboundConnection({
       socket,
       self: this.self,
       cluster,
@@ -189,7 +189,7 @@ class TcpTransport extends OutboundTcpTransport implements ListeningTransport {
         onClosed: (inbound, reason) => this.#onClosed(inbound, reason),
       },
     })
-    this.#unauthenticated.add(accepted)
+    this.#unauthenticated.add(newcomer)
     const [oldest] = this.#unauthenticated
     const limit = this.#options.unauthenticatedMax ?? unidentifiedConnectionsMax(UNAUTHENTICATED_MAX)
     if (this.#unauthenticated.size > limit && oldest !== undefined)

@@ -197,7 +197,7 @@ const HOOKS: ReplicaExtensionHooks<Replica> = {
 
   onEntries(replica, entries, out) {
     replica.deletions.beginAt(entries)
-    for (const entry of entries.unlessPlain()) {
+    for (const entry of entries.nonPlainEntries()) {
       flagIfEntryHasCollectionParts(replica, entry)
       flagIfEntryHasExpiringKeys(replica, entry)
       replica.deletions.add(entry)
@@ -218,7 +218,8 @@ const HOOKS: ReplicaExtensionHooks<Replica> = {
   onCommit(replica, entries) {
     replica.clientSessions.dirty.remove(entries)
     refreshCleanShift(replica)
-    if (isHead(replica)) for (const entry of entries.unlessPlain()) rewindExpirySearch(replica.expiry, entry)
+    if (isHead(replica))
+      for (const entry of entries.nonPlainEntries()) rewindExpirySearch(replica.expiry, entry)
     readRangeIfAtPosition(replica)
     wakeRequestsForCommit(replica, entries)
   },

@@ -4,7 +4,7 @@ import {
   withChainCountCoveringKnownChains,
 } from '../../coordinator/manager/restore/recovery.ts'
 import { newestClusterOptions } from '../../protocol/cluster.ts'
-import { toCoordinatorRecoveryReport } from '../../server/data/status/report.ts'
+import { toCoordinatorRecoveryReport } from '../../server/data/status/recovery-report.ts'
 import type { ServerStatusSurvey } from '../recover/from-servers.ts'
 import type { BackupClusterInfo } from './take-backup.ts'
 

@@ -15,7 +15,7 @@ import {
 } from '../../runtime/cluster-znodes.ts'
 import { hasRotatedPassword, userFromJson } from '../../runtime/security/user-znode.ts'
 import type { BackupHeader, SavedZnode } from '../../server/data/backup/format.ts'
-import { readClusterMetadata } from '../../server/node/cluster/cluster-tree.ts'
+import { readClusterMetadata } from '../../server/node/cluster/cluster-metadata.ts'
 import { whyRotationMustWait } from '../cluster/users.ts'
 import type { DiscoveredClusterTarget } from '../connection/discover-cluster.ts'
 import { printErrorAndSetExitCode, printToStderr } from '../output/print.ts'

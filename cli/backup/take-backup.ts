@@ -27,7 +27,7 @@ import {
   readBlocks,
   type UnfinishedRestore,
 } from '../../server/data/backup/format.ts'
-import type { ClusterMetadata } from '../../server/node/cluster/cluster-tree.ts'
+import type { ClusterMetadata } from '../../server/node/cluster/cluster-metadata.ts'
 import { httpFailureText, httpGet } from '../../transport/http-get.ts'
 import type { TlsOptions } from '../../transport/tls-options.ts'
 import { BackupWriteError, BackupWriter } from './backup-writer.ts'

@@ -8,7 +8,7 @@ import { isSpaceAtOrBelow } from '../../protocol/space.ts'
 import type { DataServerStatus, HostedReplicaStatus, ReplicaStatus } from '../../protocol/status.ts'
 import { formatBinaryBytes } from '../../runtime/number-text.ts'
 import { whyServerNotSynced } from '../../server/data/status/readiness.ts'
-import { compareByTrailingNumber, formatChainMembers } from '../../server/node/cluster/cluster-tree.ts'
+import { compareByTrailingNumber, formatChainMembers } from '../../server/node/cluster/cluster-metadata.ts'
 import { formatTable } from '../output/print.ts'
 
 interface ServerReplica {

@@ -1,6 +1,9 @@
 import type { ChainView, ManagerClusterView } from '../../coordinator/manager/view.ts'
-import { asChainId, asMillis, asServerId, type ChainId } from '../../protocol/ids.ts'
-import type { ClusterMetadata } from '../../server/node/cluster/cluster-tree.ts'
+import { asChainId } from '../../protocol/ids.ts'
+import { asMillis } from '../../protocol/ids.ts'
+import { asServerId } from '../../protocol/ids.ts'
+import type { ChainId } from '../../protocol/ids.ts'
+import type { ClusterMetadata } from '../../server/node/cluster/cluster-metadata.ts'
 
 /**
  * Builds the manager's view of the cluster, so that a command can run the manager's rules to predict what it

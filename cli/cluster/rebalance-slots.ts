@@ -6,7 +6,7 @@ import { stepToCreateSlotMoveOrder } from '../../coordinator/manager-process/cha
 import { isChainMeantToExist } from '../../protocol/cluster.ts'
 import { formatSlotRanges, type SlotRange, subtractRanges, sumOverSlots } from '../../protocol/slots.ts'
 import { formatDecimalBytes } from '../../runtime/number-text.ts'
-import { readClusterMetadata } from '../../server/node/cluster/cluster-tree.ts'
+import { readClusterMetadata } from '../../server/node/cluster/cluster-metadata.ts'
 import type { DiscoveredClusterTarget } from '../connection/discover-cluster.ts'
 import { formatTable, printToStdout } from '../output/print.ts'
 import { checkSlotsMayMove, createPendingSlotMovesDescriber } from './scale-chains.ts'

@@ -1,4 +1,4 @@
-import type { ClusterMetadata } from '../../server/node/cluster/cluster-tree.ts'
+import type { ClusterMetadata } from '../../server/node/cluster/cluster-metadata.ts'
 
 /** Lists the servers whose session timeout differs from the cluster's setting, and says why. */
 export function describeSessionTimeoutMismatches({

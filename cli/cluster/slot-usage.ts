@@ -10,7 +10,7 @@ import {
   slotSizesSchema,
   zeroForEachSlot,
 } from '../../server/data/status/slot-usage.ts'
-import type { ClusterMetadata } from '../../server/node/cluster/cluster-tree.ts'
+import type { ClusterMetadata } from '../../server/node/cluster/cluster-metadata.ts'
 import { httpRequestToDataServer, listBackupSourceServers } from '../backup/take-backup.ts'
 import { type DiscoveredClusterTarget, toHttpCredentials } from '../connection/discover-cluster.ts'
 

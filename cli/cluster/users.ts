@@ -15,7 +15,7 @@ import {
   userToJson,
   whyInvalidUserName,
 } from '../../runtime/security/user-znode.ts'
-import { readClusterMetadata } from '../../server/node/cluster/cluster-tree.ts'
+import { readClusterMetadata } from '../../server/node/cluster/cluster-metadata.ts'
 import {
   type CoordinatorConnectionArguments,
   chooseCoordinatorLoginAndAcl,

@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { CoordinatorClient } from '../../client/coordinator/client.ts'
 import { isCoordinatorError } from '../../client/coordinator/errors.ts'
-import { type ClusterMetadata, readClusterMetadata } from '../../server/node/cluster/cluster-tree.ts'
+import { type ClusterMetadata, readClusterMetadata } from '../../server/node/cluster/cluster-metadata.ts'
 import { exitWithSignalStatus, printToStderr, waitForInterrupt } from '../output/print.ts'
 
 const POLL_EVERY_MS = 250

@@ -15,7 +15,7 @@ import {
   describeRegisteredServers,
   readClusterMetadata,
   requireChainByName,
-} from '../../server/node/cluster/cluster-tree.ts'
+} from '../../server/node/cluster/cluster-metadata.ts'
 import { defineCommand } from '../command.ts'
 import {
   coordinatorConnectionOptions,

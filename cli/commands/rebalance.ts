@@ -1,7 +1,7 @@
 import { predictBalancingMoves } from '../../coordinator/manager/choose/balance.ts'
 import { hasFixedMembers } from '../../protocol/replication.ts'
 import { BALANCE_ORDER_PATH, CLUSTER_ZNODE_PATHS } from '../../runtime/cluster-znodes.ts'
-import { type ClusterMetadata, readClusterMetadata } from '../../server/node/cluster/cluster-tree.ts'
+import { type ClusterMetadata, readClusterMetadata } from '../../server/node/cluster/cluster-metadata.ts'
 import { submitChainManagerOrder } from '../../server/node/cluster/manager-orders.ts'
 import { buildManagerView } from '../cluster/manager-view.ts'
 import { rebalanceSlots } from '../cluster/rebalance-slots.ts'

@@ -8,7 +8,7 @@ import {
   type SavedZnode,
   savedZnodesSchema,
 } from '../../server/data/backup/format.ts'
-import { readClusterMetadata } from '../../server/node/cluster/cluster-tree.ts'
+import { readClusterMetadata } from '../../server/node/cluster/cluster-metadata.ts'
 import {
   type BackupInput,
   countBackupKeys,

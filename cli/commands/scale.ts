@@ -9,7 +9,7 @@ import {
   describeChainProgress,
   readClusterMetadata,
   requireChainByName,
-} from '../../server/node/cluster/cluster-tree.ts'
+} from '../../server/node/cluster/cluster-metadata.ts'
 import { readClusterNodes } from '../../server/node/cluster/nodes.ts'
 import { createPendingSlotMovesDescriber, requestChainCount } from '../cluster/scale-chains.ts'
 import { waitForClusterState } from '../cluster/wait-for.ts'

@@ -14,7 +14,7 @@ import { formatAddress } from '../../protocol/address.ts'
 import type { DataServerStatus } from '../../protocol/status.ts'
 import type { Address } from '../../protocol/transport.ts'
 import { readRefusedClones } from '../../runtime/clone-znodes.ts'
-import { readClusterMetadata } from '../../server/node/cluster/cluster-tree.ts'
+import { readClusterMetadata } from '../../server/node/cluster/cluster-metadata.ts'
 import {
   fetchCoordinatorEnvironment,
   probeCoordinators,

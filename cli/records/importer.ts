@@ -8,7 +8,7 @@ import { Client } from '../../client/client.ts'
 import { SendWindow } from '../../client/core/send-window.ts'
 import { ERRORS, StoreError } from '../../protocol/errors.ts'
 import { KEY_BYTES_MAX } from '../../protocol/limits.ts'
-import { ShortLivedEntryMap } from '../../protocol/short-lived-map.ts'
+import { ShortLivedMap } from '../../protocol/short-lived-map.ts'
 import { quoteForMessage } from '../output/bytes-as-text.ts'
 import { printToStderr } from '../output/print.ts'
 import type { CollectionRecord, ImportExportRecord } from './record.ts'
@@ -84,7 +84,7 @@ export class RecordImporter {
   readonly #destination: ImportDestination
   readonly #options: ImporterOptions
   /** For each key with an outstanding write, the `firstLine` of that record. The oldest comes first. */
-  readonly #outstandingKeys = new ShortLivedEntryMap<string, number>()
+  readonly #outstandingKeys = new ShortLivedMap<string, number>()
   /** Records that have not been sent yet, by chain. Records that are sent alone are under the key null. */
   readonly #unsentGroups = new Map<string | null, AcceptedRecord[]>()
   /**

@@ -11,7 +11,7 @@ import {
 import type { RecoveredClusterState } from '../../coordinator/manager-process/write-recovered-state.ts'
 import { type ClusterOptions, newestClusterOptions } from '../../protocol/cluster.ts'
 import type { DataServerStatus } from '../../protocol/status.ts'
-import { toCoordinatorRecoveryReport } from '../../server/data/status/report.ts'
+import { toCoordinatorRecoveryReport } from '../../server/data/status/recovery-report.ts'
 import type { ClusterTarget } from '../connection/target.ts'
 import { toConnectOptions } from '../connection/target.ts'
 import { printToStderr } from '../output/print.ts'

@@ -7,7 +7,7 @@ import { ACTIVITY_LIMITS, type ActivityReport, activityReportSchema } from '../.
 import { formatAddress } from '../../protocol/address.ts'
 import { parseJsonOrThrow } from '../../protocol/json.ts'
 import type { Address } from '../../protocol/transport.ts'
-import { readClusterMetadata } from '../../server/node/cluster/cluster-tree.ts'
+import { readClusterMetadata } from '../../server/node/cluster/cluster-metadata.ts'
 import { fetchCoordinatorEnvironment } from '../../server/node/cluster/coordinator-probe.ts'
 import { httpFailureText, httpGet } from '../../transport/http-get.ts'
 import { fetchServerStatuses, withoutRemovedNodes } from '../cluster/server-statuses.ts'

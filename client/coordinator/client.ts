@@ -1,4 +1,4 @@
-import { TLS_OPTION_FIELDS } from '../fields.ts'
+import { TLS_OPTION_FIELDS } from '../options-schema.ts'
 import type { CoordinatorClient, CoordinatorOptions } from './api.ts'
 import { createNodePlatform } from './node-platform.ts'
 import {

@@ -65,10 +65,10 @@ export class CoordinatorConnection {
     )
   }
 
-  send(frame: Uint8Array): void {
+  send(packet: Uint8Array): void {
     if (this.#isClosed) return
     this.sentAtMs = this.#timers.nowMs()
-    this.#socket.write(frame)
+    this.#socket.write(packet)
   }
 
   keepAlive(ping: Uint8Array): void {

@@ -1,5 +1,5 @@
 /** The options that each call of the coordinator client accepts. All other options are rejected. */
-import { BYTES_ALLOWED_TYPES, type OptionsSchema, whyInvalidOptions } from '../fields.ts'
+import { BYTES_KINDS, type OptionsSchema, whyInvalidOptions } from '../options-schema.ts'
 import type {
   AddWatchOptions,
   CallOptions,
@@ -24,7 +24,7 @@ export function checkCoordinatorOptionFields(
   if (mismatch !== null) throw new CoordinatorError('BAD_ARGUMENTS', `${call}: ${mismatch}`)
 }
 
-export const ZNODE_DATA_ALLOWED_TYPES = [...BYTES_ALLOWED_TYPES, 'null'] as const
+export const ZNODE_DATA_KINDS = [...BYTES_KINDS, 'null'] as const
 
 export const COORDINATOR_OPTION_FIELDS: OptionsSchema<CoordinatorOptions> = {
   servers: ['string', 'array', 'function'],
@@ -37,7 +37,7 @@ export const COORDINATOR_OPTION_FIELDS: OptionsSchema<CoordinatorOptions> = {
 }
 export const LOGIN_OPTION_FIELDS: OptionsSchema<Identification> = {
   scheme: ['string'],
-  auth: BYTES_ALLOWED_TYPES,
+  auth: BYTES_KINDS,
 }
 export const ZNODE_CALL_OPTION_FIELDS: OptionsSchema<CallOptions> = { signal: ['AbortSignal'] }
 export const ZNODE_CREATE_OPTION_FIELDS: OptionsSchema<CreateOptions> = {
@@ -63,9 +63,9 @@ export const RECONFIG_FIELDS: OptionsSchema<Reconfiguration> = {
 
 const STEP = { type: ['string'], path: ['string'] } as const
 const STEPS: { readonly [Step in MultiStep as Step['type']]: OptionsSchema<Step> } = {
-  create: { ...STEP, data: ZNODE_DATA_ALLOWED_TYPES, ...ZNODE_CREATE_OPTION_FIELDS },
+  create: { ...STEP, data: ZNODE_DATA_KINDS, ...ZNODE_CREATE_OPTION_FIELDS },
   delete: { ...STEP, version: ['number'] },
-  setData: { ...STEP, data: ZNODE_DATA_ALLOWED_TYPES, version: ['number'] },
+  setData: { ...STEP, data: ZNODE_DATA_KINDS, version: ['number'] },
   check: { ...STEP, version: ['number'] },
 }
 

@@ -23,8 +23,8 @@ import type {
   ZnodeAcl,
   ZnodeData,
 } from './api.ts'
+import { buildCreateZnodeOperation, OPEN_ACL_UNSAFE } from './create-operation.ts'
 import { CoordinatorError, coordinatorErrorFromWireCode, isCoordinatorError } from './errors.ts'
-import { buildCreateZnodeOperation, OPEN_ACL_UNSAFE } from './new-znodes.ts'
 import {
   ADD_WATCH_OPTION_FIELDS,
   checkCoordinatorOptionFields,
@@ -136,7 +136,7 @@ class SessionClient implements CoordinatorClient {
         ...ZNODE_CALL_OPTION_FIELDS,
       })
       const { type, ...request } = this.#newZnode(path, data, options)
-      return this.#session.ask(type, request, call, (response) => this.#clientPath(response.path))
+      return this.#session.request(type, request, call, (response) => this.#clientPath(response.path))
     } catch (error) {
       return Promise.reject(error)
     }
@@ -159,15 +159,15 @@ class SessionClient implements CoordinatorClient {
 
   delete(path: string, version = ANY_VERSION, options: CallOptions = {}): Promise<void> {
     const request = { path: this.#serverPath(path), version: checkVersion(version) }
-    return this.#session.ask('delete', request, checkCall(`delete ${path}`, options), () => undefined)
+    return this.#session.request('delete', request, checkCall(`delete ${path}`, options), () => undefined)
   }
 
   exists(path: string, options: WatchOption = {}): Promise<Stat | null> {
     const serverPath = this.#serverPath(path)
     const oneShot = this.#prepareWatch(serverPath, options)
-    return this.#session.ask<'exists', Stat | null>(
+    return this.#session.request<'exists', Stat | null>(
       'exists',
-      { path: serverPath, watch: oneShot.atServer },
+      { path: serverPath, watch: oneShot.isSetAtServer },
       { what: `exists ${path}`, signal: options.signal },
       ({ stat }) => {
         oneShot.begin('data')
@@ -184,8 +184,8 @@ class SessionClient implements CoordinatorClient {
   getData(path: string, options: WatchOption = {}): Promise<Znode> {
     const serverPath = this.#serverPath(path)
     const oneShot = this.#prepareWatch(serverPath, options)
-    const request = { path: serverPath, watch: oneShot.atServer }
-    return this.#session.ask(
+    const request = { path: serverPath, watch: oneShot.isSetAtServer }
+    return this.#session.request(
       'getData',
       request,
       { what: `getData ${path}`, signal: options.signal },
@@ -205,27 +205,32 @@ class SessionClient implements CoordinatorClient {
     checkCoordinatorOptionFields(`reading ${path}`, options, ZNODE_WATCH_OPTION_FIELDS)
     const { watch, signal } = options
     const { watches } = this.#session
-    const atServer = watch !== undefined && !watches.isCovered(path)
+    const isSetAtServer = watch !== undefined && !watches.isCovered(path)
     return {
-      atServer,
+      isSetAtServer,
       begin: (kind: OneShotWatchKind) => {
         if (watch === undefined || signal?.aborted) return
         watches.add(kind, path, watch)
-        if (!atServer && !watches.isCovered(path)) this.#session.watchAgain(path)
+        if (!isSetAtServer && !watches.isCovered(path)) this.#session.registerWatches(path)
       },
     }
   }
 
   setData(path: string, data: ZnodeData, version = ANY_VERSION, options: CallOptions = {}): Promise<Stat> {
     const request = { path: this.#serverPath(path), data: bytesOf(data), version: checkVersion(version) }
-    return this.#session.ask('setData', request, checkCall(`setData ${path}`, options), ({ stat }) => stat)
+    return this.#session.request(
+      'setData',
+      request,
+      checkCall(`setData ${path}`, options),
+      ({ stat }) => stat,
+    )
   }
 
   getChildren(path: string, options: WatchOption = {}): Promise<readonly string[]> {
     const serverPath = this.#serverPath(path)
     const oneShot = this.#prepareWatch(serverPath, options)
-    const request = { path: serverPath, watch: oneShot.atServer }
-    return this.#session.ask(
+    const request = { path: serverPath, watch: oneShot.isSetAtServer }
+    return this.#session.request(
       'getChildren',
       request,
       { what: `getChildren ${path}`, signal: options.signal },
@@ -240,7 +245,7 @@ class SessionClient implements CoordinatorClient {
     checkCoordinatorOptionFields('reconfig', change, RECONFIG_FIELDS)
     const { joining = '', leaving = '', version = ANY_VERSION } = change
     const request = { joining, leaving, newMembers: '', currentConfigId: version }
-    return this.#session.ask('reconfig', request, checkCall('reconfig', options), ({ data, stat }) => ({
+    return this.#session.request('reconfig', request, checkCall('reconfig', options), ({ data, stat }) => ({
       data: data ?? NO_DATA,
       stat,
     }))
@@ -248,15 +253,15 @@ class SessionClient implements CoordinatorClient {
 
   sync(path = '/', options: CallOptions = {}): Promise<void> {
     const request = { path: this.#serverPath(path) }
-    return this.#session.ask('sync', request, checkCall(`sync ${path}`, options), () => undefined)
+    return this.#session.request('sync', request, checkCall(`sync ${path}`, options), () => undefined)
   }
 
   multi(steps: readonly MultiStep[], options: CallOptions = {}): Promise<readonly MultiStepResult[]> {
     const ops = steps.map((step) => this.#multiOp(step))
     const named = steps.slice(0, NAMED_STEPS_MAX).map(({ type, path }) => `${type} ${path}`)
     const what = `multi of ${named.join(', ')}${steps.length > NAMED_STEPS_MAX ? ' and more' : ''}`
-    return this.#session.ask('multi', { ops }, checkCall(what, options), ({ results }) => {
-      throwFailure(results, what)
+    return this.#session.request('multi', { ops }, checkCall(what, options), ({ results }) => {
+      throwIfMultiFailed(results, what)
       return results.map((result) => this.#stepResult(result))
     })
   }
@@ -269,32 +274,32 @@ class SessionClient implements CoordinatorClient {
     // Callbacks are kept in a set. Wrap the function, so that adding it twice creates two separate watches.
     const callback: WatchCallback = (event) => deliver(event)
     const isCovered = () => watches.isCovered(serverPath, ['persistentRecursive'])
-    const atServer = isCovered() ? 'persistentRecursive' : kind
-    const answered = watches.beginAdding(kind, serverPath)
+    const serverKind = isCovered() ? 'persistentRecursive' : kind
+    const endAdding = watches.beginAdding(kind, serverPath)
     try {
-      return await this.#session.ask(
+      return await this.#session.request(
         'addWatch',
-        { path: serverPath, mode: ADD_WATCH_MODES[atServer] },
+        { path: serverPath, mode: ADD_WATCH_MODES[serverKind] },
         { what: `addWatch ${path}`, signal: options.signal },
         () => {
-          answered()
+          endAdding()
           watches.add(kind, serverPath, callback)
-          if (atServer !== kind && !isCovered()) this.#session.watchAgain(serverPath)
+          if (serverKind !== kind && !isCovered()) this.#session.registerWatches(serverPath)
           const stop = () => {
             const isLast =
               watches.remove(kind, serverPath, callback) && !watches.isCovered(serverPath, [kind])
-            if (isLast) this.#forgetWatch(kind, serverPath)
+            if (isLast) this.#removeWatch(kind, serverPath)
           }
           if (options.signal?.aborted) stop() // the caller has got an error, so it cannot stop the watch
           return stop
         },
         (error) => {
-          answered()
+          endAdding()
           throw error
         },
       )
     } finally {
-      answered() // if the connection broke, neither callback above has run
+      endAdding() // if the connection broke, neither callback above has run
     }
   }
 
@@ -302,36 +307,41 @@ class SessionClient implements CoordinatorClient {
    * Removes a persistent watch at the server. Apache ZooKeeper 3.8 cannot remove such a watch. It keeps
    * sending the watch's events, and we ignore them.
    */
-  #forgetWatch(kind: PersistentWatchKind, path: string): void {
+  #removeWatch(kind: PersistentWatchKind, path: string): void {
     if (this.state !== 'connected') return // the server forgets watches with the connection
     const { watches } = this.#session
-    const forgotten = kind === 'persistentRecursive' ? watches.beginRemoving(path) : () => {}
-    const ask = (type: 'addWatch' | 'removeWatches', request: object) =>
+    const endRemoving = kind === 'persistentRecursive' ? watches.beginRemoving(path) : () => {}
+    const send = (type: 'addWatch' | 'removeWatches', request: object) =>
       this.#session
-        .ask(type, request as never, { what: `${type} ${path}` }, forgotten, forgotten)
+        .request(type, request as never, { what: `${type} ${path}` }, endRemoving, endRemoving)
         .catch((error: unknown) => {
-          forgotten()
+          endRemoving()
           if (!isCoordinatorError(error)) this.platform.onBug(error)
         })
     // The other watches of this path are not registered at the server, because they used the events of the
     // persistent watch that is being removed. So register them now.
     if (watches.isCovered(path, ['persistent']))
-      void ask('addWatch', { path, mode: ADD_WATCH_MODES.persistent })
-    else this.#session.watchAgain(path)
-    void ask('removeWatches', { path, watcherType: WATCHER_TYPES[kind] })
+      void send('addWatch', { path, mode: ADD_WATCH_MODES.persistent })
+    else this.#session.registerWatches(path)
+    void send('removeWatches', { path, watcherType: WATCHER_TYPES[kind] })
   }
 
   getAcl(path: string, options: CallOptions = {}): Promise<ZnodeAcl> {
     const request = { path: this.#serverPath(path) }
-    return this.#session.ask('getACL', request, checkCall(`getAcl ${path}`, options), ({ acl, stat }) => ({
-      acl,
-      stat,
-    }))
+    return this.#session.request(
+      'getACL',
+      request,
+      checkCall(`getAcl ${path}`, options),
+      ({ acl, stat }) => ({
+        acl,
+        stat,
+      }),
+    )
   }
 
   setAcl(path: string, acl: readonly Acl[], version = ANY_VERSION, options: CallOptions = {}): Promise<Stat> {
     const request = { path: this.#serverPath(path), acl, version: checkVersion(version) }
-    return this.#session.ask('setACL', request, checkCall(`setAcl ${path}`, options), ({ stat }) => stat)
+    return this.#session.request('setACL', request, checkCall(`setAcl ${path}`, options), ({ stat }) => stat)
   }
 
   addAuth(scheme: string, auth: string | Uint8Array): Promise<void> {
@@ -339,12 +349,12 @@ class SessionClient implements CoordinatorClient {
   }
 
   whoAmI(options: CallOptions = {}): Promise<readonly Identity[]> {
-    return this.#session.ask('whoAmI', {}, checkCall('whoAmI', options), ({ identities }) => identities)
+    return this.#session.request('whoAmI', {}, checkCall('whoAmI', options), ({ identities }) => identities)
   }
 
   getEphemerals(prefix = '/', options: CallOptions = {}): Promise<readonly string[]> {
     const request = { prefix: this.#serverPath(prefix) }
-    return this.#session.ask(
+    return this.#session.request(
       'getEphemerals',
       request,
       checkCall(`getEphemerals ${prefix}`, options),
@@ -354,7 +364,7 @@ class SessionClient implements CoordinatorClient {
 
   getAllChildrenNumber(path: string, options: CallOptions = {}): Promise<number> {
     const request = { path: this.#serverPath(path) }
-    return this.#session.ask(
+    return this.#session.request(
       'getAllChildrenNumber',
       request,
       checkCall(`getAllChildrenNumber ${path}`, options),
@@ -452,11 +462,11 @@ function checkCall(what: string, options: CallOptions, fields = ZNODE_CALL_OPTIO
  * If a `multi` transaction has failed, throws the error of the step that caused the failure. The server
  * reports code 0 for the steps before that one, and RuntimeInconsistency for the steps after it.
  */
-function throwFailure(results: readonly MultiResult[], what: string): void {
-  const failed = results.map((result) => (result.type === 'error' ? result.err : null))
-  if (failed.every((err) => err === null)) return
-  const index = failed.findIndex((err) => err !== null && err !== 0)
-  throw coordinatorErrorFromWireCode(failed[index] ?? 0, `${what}, at ${index}`, index)
+function throwIfMultiFailed(results: readonly MultiResult[], what: string): void {
+  const codes = results.map((result) => (result.type === 'error' ? result.err : null))
+  if (codes.every((err) => err === null)) return
+  const index = codes.findIndex((err) => err !== null && err !== 0)
+  throw coordinatorErrorFromWireCode(codes[index] ?? 0, `${what}, at ${index}`, index)
 }
 
 /**

@@ -25,7 +25,6 @@ import type { ConnectResponse } from '../../protocol/zookeeper/records.ts'
 import { reconnectBackoffMs } from '../../transport/backoff.ts'
 import { onAbort } from '../abort.ts'
 import type { CoordinatorState, SessionInfo, Stop } from './api.ts'
-import { AuthList } from './auth-list.ts'
 import { CoordinatorConnection } from './connection.ts'
 import {
   abortedCoordinatorCallError,
@@ -33,6 +32,7 @@ import {
   type CoordinatorErrorCode,
   coordinatorErrorFromWireCode,
 } from './errors.ts'
+import { LoginList } from './login-list.ts'
 import type { EnsembleCheck, SessionPlatform } from './platform.ts'
 import { ClientWatchTable, type WatchPathsByKind } from './watch-table.ts'
 
@@ -57,15 +57,15 @@ const NO_PASSWORD = new Uint8Array(16)
 const SET_WATCHES_BYTES_MAX = 128 * 1024
 const CLOSE_WAIT_MS = 1_000
 /** The timeout of the first attempt at each of several addresses, so that a dead one delays us little. */
-const FIRST_ATTEMPT_MS = 1_000
+const SHORT_ATTEMPT_MS = 1_000
 const PENDING_CALLS_MAX = 100_000
 
 export class CoordinatorSession {
   readonly watches: ClientWatchTable
-  readonly #auths = new AuthList()
+  readonly #logins = new LoginList()
   readonly #platform: SessionPlatform
   readonly #addresses: () => readonly Address[]
-  readonly #askedTimeoutMs: number
+  readonly #requestedTimeoutMs: number
   readonly #renewExpired: boolean
   readonly #listeners = new Set<(state: CoordinatorState) => void>()
   #state: CoordinatorState = 'connecting'
@@ -73,9 +73,9 @@ export class CoordinatorSession {
   #isOpen = false
   #nextAddress: number
   #failures = 0
-  /** How many more addresses get only `FIRST_ATTEMPT_MS`. */
+  /** How many more addresses get only `SHORT_ATTEMPT_MS`. */
   #shortAttemptsLeft: number
-  #redial: TimerHandle | null = null
+  #redialTimer: TimerHandle | null = null
   #heartbeat: TimerHandle | null = null
   /** When the heartbeat last ran, and whether long work has held the event loop since. */
   #heartbeatAtMs = 0
@@ -113,7 +113,7 @@ export class CoordinatorSession {
     this.#chroot = options.chroot
     this.#platform = options.platform
     this.#addresses = options.addresses
-    this.#askedTimeoutMs = options.sessionTimeoutMs
+    this.#requestedTimeoutMs = options.sessionTimeoutMs
     this.#timeoutMs = options.sessionTimeoutMs
     this.#renewExpired = options.renewExpired
     const count = options.addresses().length
@@ -143,7 +143,7 @@ export class CoordinatorSession {
    * @param onError - may turn an error of the server into a result. It is called in the order of replies,
    * like `onResult`.
    */
-  ask<N extends OpName, Result>(
+  request<N extends OpName, Result>(
     name: N,
     request: Omit<ZkRequestOfOp<N>, 'type'>,
     { what, signal }: CallNameAndSignal,
@@ -190,7 +190,7 @@ export class CoordinatorSession {
   addAuth(scheme: string, auth: Uint8Array): Promise<void> {
     if (this.#state === 'closed')
       return Promise.reject(new CoordinatorError('CLOSED', `addAuth ${scheme}: the client was closed`))
-    const { request, done } = this.#auths.add({ scheme, auth }, this.#isOpen)
+    const { request, done } = this.#logins.add({ scheme, auth }, this.#isOpen)
     if (this.#isOpen) this.#connection?.send(encodeRequest(RESERVED_XIDS.auth, request))
     return done
   }
@@ -214,7 +214,7 @@ export class CoordinatorSession {
   async close(): Promise<void> {
     if (this.#state === 'closed') return
     if (this.#isOpen && this.#state === 'connected') {
-      const closing = this.ask('closeSession', {}, { what: 'close' }, () => null).catch(() => null)
+      const closing = this.request('closeSession', {}, { what: 'close' }, () => null).catch(() => null)
       // From here on nothing else may be sent, and replies are ignored.
       this.#setState('closed')
       await new Promise<void>((resolve) => {
@@ -225,7 +225,7 @@ export class CoordinatorSession {
         })
       })
     } else this.#setState('closed')
-    this.#redial?.cancel()
+    this.#redialTimer?.cancel()
     this.#drop('closed')
     // A write that was sent and not answered may have happened.
     for (const { onFail } of this.#sent.splice(0))
@@ -269,22 +269,22 @@ export class CoordinatorSession {
     this.#offered = null
     const resumes = this.#checking === null
     const dialledAtMs = this.#platform.timers.nowMs()
-    const isShortAttempt = this.#shortAttemptsLeft-- > 0 && this.#openTimeoutMs > FIRST_ATTEMPT_MS
+    const isShortAttempt = this.#shortAttemptsLeft-- > 0 && this.#openTimeoutMs > SHORT_ATTEMPT_MS
     const connection = new CoordinatorConnection({
       platform: this.#platform,
       address,
-      openTimeoutMs: isShortAttempt ? FIRST_ATTEMPT_MS : this.#openTimeoutMs,
+      openTimeoutMs: isShortAttempt ? SHORT_ATTEMPT_MS : this.#openTimeoutMs,
       request: {
         protocolVersion: 0,
         lastZxidSeen: resumes ? this.#lastZxid : 0,
-        timeoutMs: this.#askedTimeoutMs,
+        timeoutMs: this.#requestedTimeoutMs,
         sessionId: resumes ? this.#sessionId : 0n,
         password: resumes ? this.#password : NO_PASSWORD,
         readOnly: false,
       },
       // Send the credentials together with the connect request. A coordinator that has reached its connection
       // limit accepts a new connection only from a client that logs in as one of the cluster's own processes.
-      authPackets: () => this.#auths.requests().map((request) => encodeRequest(RESERVED_XIDS.auth, request)),
+      authPackets: () => this.#logins.requests().map((request) => encodeRequest(RESERVED_XIDS.auth, request)),
       events: {
         onOpen: (response) => {
           this.#openedInMs = Math.ceil(this.#platform.timers.nowMs() - dialledAtMs)
@@ -331,13 +331,13 @@ export class CoordinatorSession {
     this.#heartbeat = this.#platform.timers.every(Math.max(5, this.#timeoutMs / 12), () =>
       this.#onHeartbeat(),
     )
-    for (const request of this.#auths.takeUnsent())
+    for (const request of this.#logins.takeUnsent())
       this.#connection?.send(encodeRequest(RESERVED_XIDS.auth, request))
     // Only our own ensemble can resume our session, so that needs no check.
     const isResumed = this.#sessionId !== 0n && this.#checking === null
     if (isResumed) this.#useSession(response)
     else if (ensembleCheck !== undefined) this.#checkEnsemble(ensembleCheck, response, address)
-    else if (this.#auths.isWaiting && this.#addresses().length > 1) {
+    else if (this.#logins.isWaiting && this.#addresses().length > 1) {
       // Accept the session only after our logins have succeeded. This server may belong to another ensemble,
       // and our own ensemble would then report its session as expired.
       this.#checking = 'new-session'
@@ -349,10 +349,10 @@ export class CoordinatorSession {
     const unverified = this.#isOpen
       ? null
       : { address: formatAddress(address), count: this.#addresses().length }
-    this.#auths.onReply(err, unverified)
+    this.#logins.onReply(err, unverified)
     if (unverified === null) return
     if (err !== 0) this.#connection?.close('it has refused our login')
-    else if (this.#offered !== null && !this.#auths.isWaiting) this.#useSession(this.#offered)
+    else if (this.#offered !== null && !this.#logins.isWaiting) this.#useSession(this.#offered)
   }
 
   /** Dials the same coordinator again, to find out whether it is one of ours. */
@@ -385,7 +385,7 @@ export class CoordinatorSession {
     this.#sessionId = response.sessionId
     this.#password = response.password?.slice() ?? NO_PASSWORD
     // Logins that were added during the check of the ensemble.
-    for (const request of this.#auths.takeUnsent())
+    for (const request of this.#logins.takeUnsent())
       this.#connection?.send(encodeRequest(RESERVED_XIDS.auth, request))
     // Register the watches on the new connection before the waiting requests are sent. ZooKeeper promises
     // that a client gets a watch's event before any reply that shows the change.
@@ -410,7 +410,7 @@ export class CoordinatorSession {
    * Registers this path's watches at the server, which then reports the changes that they have missed. They
    * were not registered before, because they used the events of a persistent watch that has now been removed.
    */
-  watchAgain(path: string): void {
+  registerWatches(path: string): void {
     const batch = this.#isOpen ? this.watches.batchOfPath(path) : null
     if (batch !== null) this.#setWatches(batch)
   }
@@ -435,8 +435,8 @@ export class CoordinatorSession {
     const roundEnds = this.#failures % count === 0
     if (roundEnds) this.#failWaiting(reason)
     const waitMs = roundEnds ? reconnectBackoffMs(rounds, this.#platform.random()) : 0
-    this.#redial?.cancel()
-    this.#redial = this.#platform.timers.after(waitMs, () => this.#dial())
+    this.#redialTimer?.cancel()
+    this.#redialTimer = this.#platform.timers.after(waitMs, () => this.#dial())
   }
 
   #onExpired(): void {
@@ -465,7 +465,7 @@ export class CoordinatorSession {
     this.#sent = []
     this.#waiting = []
     for (const { onFail } of calls) onFail(new CoordinatorError(code, message))
-    this.#auths.failAll(new CoordinatorError(code, `addAuth: ${message}`))
+    this.#logins.failAll(new CoordinatorError(code, `addAuth: ${message}`))
   }
 
   #failWaiting(reason: string): void {

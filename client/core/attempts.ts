@@ -9,10 +9,9 @@ import { type ErrorCode, StoreError } from '../../protocol/errors.ts'
 import { asSeq, asSessionId, type ChainId, type RequestId, type ServerId } from '../../protocol/ids.ts'
 import { unreachable } from '../../protocol/invariants.ts'
 import { slotOfKey } from '../../protocol/slots.ts'
-import { chooseMemberForWrite } from './any-writer.ts'
-import type { ChainWriteSession } from './chain-session.ts'
+import type { ChainSession } from './chain-session.ts'
 import { keyOfStrongGet, seekDelegation } from './delegated-reads.ts'
-import { describeOperationForError } from './describe.ts'
+import { describeOperationForError } from './describe-operation.ts'
 import type {
   ClientOutbox,
   OperationResult,
@@ -20,24 +19,25 @@ import type {
   SubmittedOperation,
   WriteOperation,
 } from './events.ts'
+import { chooseMemberForWrite } from './leaderless-writes.ts'
 import { requestClusterMapIfDue } from './map-refresh.ts'
 import { findLockout } from './refused-logins.ts'
 import type { ChainRoute } from './routing.ts'
 import {
   type ClientState,
   createPendingRequest,
-  getChainWriteSession,
+  getChainSession,
   mayWriteHaveBeenApplied,
   type PendingRequest,
   type SentAttempt,
   usesWriteSessions,
 } from './state.ts'
 import {
+  blockBehindEarlierWrite,
   buildWriteRequestIdentity,
+  everyPrecedingWrite,
   hasLowerRequestNumber,
-  holdBehindEarlierWrite,
   isEarlierWriteInFlight,
-  isTrueOfDirectlyPrecedingWrites,
   unblockNextWrites,
   willHaveLowerRequestNumber,
 } from './write-order.ts'
@@ -55,7 +55,7 @@ const TOO_MANY_WRITES = {
  */
 export function dispatchRequest(state: ClientState, request: PendingRequest, out: ClientOutbox): void {
   // The next tick fails the request. If it failed at once, a caller's retry loop would block the event loop.
-  if (findLockout(state) !== null) return backOffBeforeRetry(state, request, { refresh: false }, out)
+  if (findLockout(state) !== null) return backOffBeforeRetry(state, request, { requestsMap: false }, out)
   const { operation } = request
   switch (operation.type) {
     case 'status':
@@ -82,7 +82,7 @@ function findChain(
   const { destination } = operation
   const chain = destination.type === 'chain' ? destination.chain : state.routing.chainOfSlot(destination.slot)
   if (chain === null || state.routing.route(chain) === null) {
-    backOffBeforeRetry(state, request, { refresh: true }, out)
+    backOffBeforeRetry(state, request, { requestsMap: true }, out)
     return false
   }
   if (
@@ -100,14 +100,14 @@ function findChain(
   // command, which asks the old chain whether it has applied the write. A write that has begun to
   // settle goes on with that, because the head may still hold its first attempt.
   // Mutant: retry-elsewhere
-  request.settles =
-    (isMoved || request.settles) && request.sessionId !== null && mayWriteHaveBeenApplied(request)
-  if (request.settles && state.routing.endOf(request.chain) !== null) {
+  request.isSettling =
+    (isMoved || request.isSettling) && request.sessionId !== null && mayWriteHaveBeenApplied(request)
+  if (request.isSettling && state.routing.endOf(request.chain) !== null) {
     const message = `${request.chain} was removed, so the result of an earlier try is unknown`
     failRequest(state, request, { code: 'SESSION_EXPIRED', message }, out)
     return false
   }
-  if (request.settles) return true
+  if (request.isSettling) return true
   if (crossChainMessage !== null) {
     failRequest(state, request, { code: 'CROSS_CHAIN', message: crossChainMessage }, out)
     return false
@@ -124,7 +124,7 @@ function findChain(
 export function assignToChain(state: ClientState, request: PendingRequest, chain: ChainId): void {
   releaseRequestNumber(state, request)
   request.chain = chain
-  request.session = getChainWriteSession(state, chain)
+  request.session = getChainSession(state, chain)
 }
 
 /**
@@ -159,20 +159,20 @@ function dispatchRead(
   out: ClientOutbox,
 ): void {
   const route = request.chain === null ? null : state.routing.route(request.chain)
-  const avoid = request.lastFailure === null ? null : request.server
-  state.routing.nextRead(state)
-  const key = avoid === null ? keyOfStrongGet(operation) : null
-  const tail = route && key !== null ? state.hotKeys.redirect(key, route, operation.policy) : null
-  // In a long outage a read is not hedged, so the reads together must find the replica that works.
+  const failedServer = request.lastFailure === null ? null : request.server
+  state.routing.planNextRead(state)
+  const key = failedServer === null ? keyOfStrongGet(operation) : null
+  const hotKeyTail = route && key !== null ? state.hotKeys.redirect(key, route, operation.policy) : null
+  // In a long outage a read is not hedged, so successive reads try each replica in turn.
   const isOutage = state.outages.pauseMs(request, state.nowMs) > 0
   const server =
     route &&
-    (headForMirror(state, operation, route, avoid) ??
-      (isOutage ? state.routing.anyReader(route, operation.policy) : tail) ??
-      state.routing.reader(route, operation.policy, state.health, avoid))
-  if (route === null || server === null) return backOffBeforeRetry(state, request, { refresh: true }, out)
+    (headForMirror(state, operation, route, failedServer) ??
+      (isOutage ? state.routing.chooseAnyReader(route, operation.policy) : hotKeyTail) ??
+      state.routing.chooseReader(route, operation.policy, state.health, failedServer))
+  if (route === null || server === null) return backOffBeforeRetry(state, request, { requestsMap: true }, out)
   request.epoch = route.config.epoch
-  const head = avoid === null ? seekDelegation(state, operation, { route, server }, out) : null
+  const head = failedServer === null ? seekDelegation(state, operation, { route, server }, out) : null
   sendRequestAttempt(state, request, head ?? server, out, head !== null)
 }
 
@@ -190,10 +190,10 @@ function headForMirror(
   { health }: ClientState,
   operation: ReadOperation,
   { head, allReaders }: ChainRoute,
-  avoid: string | null,
+  failedServer: string | null,
 ): ServerId | null {
   if (!asksForPrefixDelegation(operation) || head === null) return null
-  return head !== avoid && allReaders.includes(head) && !health.isSuspect(head) ? head : null
+  return head !== failedServer && allReaders.includes(head) && !health.isSuspect(head) ? head : null
 }
 
 /**
@@ -205,21 +205,21 @@ function dispatchWrite(state: ClientState, request: PendingRequest, out: ClientO
   const { chain, session } = request
   const route = chain === null ? null : state.routing.route(chain)
   if (route === null || session === null || chain === null)
-    return backOffBeforeRetry(state, request, { refresh: true }, out)
+    return backOffBeforeRetry(state, request, { requestsMap: true }, out)
   if (request.sessionId !== null && request.sessionId === session.abandonedId)
     return onSessionExpired(state, request, out)
 
   // 1. Give up a number that has become too low. If an attempt with that number may have been applied, a new
   //    number could apply the write twice. Then only ask the chain what became of that attempt.
   if (hasOutdatedNumber(request, session)) {
-    if (mayWriteHaveBeenApplied(request)) request.settles = true
+    if (mayWriteHaveBeenApplied(request)) request.isSettling = true
     else releaseRequestNumber(state, request)
   }
 
   // 2. Take a number and room in the send window, after the earlier writes have taken theirs.
   if (needsNumber(state, request, session)) {
-    if (!isTrueOfDirectlyPrecedingWrites(request, willHaveLowerRequestNumber))
-      return holdBehindEarlierWrite(state, request)
+    if (!everyPrecedingWrite(request, willHaveLowerRequestNumber))
+      return blockBehindEarlierWrite(state, request)
     if (session.mustQueue) return enqueue(state, request, session, chain, out)
     admit(state, request, session)
   } else if (!usesWriteSessions(state) && !request.isInWindow) {
@@ -228,8 +228,8 @@ function dispatchWrite(state: ClientState, request: PendingRequest, out: ClientO
   }
 
   // 3. Wait until the earlier writes are in flight, or the head would refuse this one.
-  if (namesEarlierWrites(request) && !isTrueOfDirectlyPrecedingWrites(request, isEarlierWriteInFlight))
-    return holdBehindEarlierWrite(state, request)
+  if (namesEarlierWrites(request) && !everyPrecedingWrite(request, isEarlierWriteInFlight))
+    return blockBehindEarlierWrite(state, request)
 
   // 4. Send the write, and let the writes behind it follow.
   const server = route.isLeaderless ? chooseMemberForWrite(state, request, route, out) : route.head
@@ -237,7 +237,7 @@ function dispatchWrite(state: ClientState, request: PendingRequest, out: ClientO
   const refusal = server === null ? undefined : state.loginRefusals.get(server)
   if (refusal !== undefined) request.lastFailure = refusal
   if (server === null || refusal !== undefined)
-    return backOffBeforeRetry(state, request, { refresh: true }, out)
+    return backOffBeforeRetry(state, request, { requestsMap: true }, out)
   request.epoch = route.config.epoch
   sendRequestAttempt(state, request, server, out)
   state.earlyAnswers.onWriteSent(state, request, route, out)
@@ -264,7 +264,7 @@ export function onSessionExpired(state: ClientState, request: PendingRequest, ou
  * request number cannot do so, and a `settle` command does not need to.
  */
 const namesEarlierWrites = (request: PendingRequest): boolean =>
-  request.requestNumber !== null && !request.settles
+  request.requestNumber !== null && !request.isSettling
 
 /**
  * Whether a write has a request number, but needs a higher one. That happens in two cases:
@@ -272,12 +272,9 @@ const namesEarlierWrites = (request: PendingRequest): boolean =>
  * - The write has waited so long that it would soon block all new writes. A session may use only a limited
  *   range of numbers above its lowest unanswered one.
  */
-function hasOutdatedNumber(request: PendingRequest, session: ChainWriteSession<PendingRequest>): boolean {
-  if (request.requestNumber === null || request.settles) return false
-  return (
-    !isTrueOfDirectlyPrecedingWrites(request, hasLowerRequestNumber) ||
-    session.isHeldUpBy(request.requestNumber)
-  )
+function hasOutdatedNumber(request: PendingRequest, session: ChainSession<PendingRequest>): boolean {
+  if (request.requestNumber === null || request.isSettling) return false
+  return !everyPrecedingWrite(request, hasLowerRequestNumber) || session.isStalledBy(request.requestNumber)
 }
 
 /**
@@ -288,10 +285,10 @@ function hasOutdatedNumber(request: PendingRequest, session: ChainWriteSession<P
 const needsNumber = (
   state: ClientState,
   request: PendingRequest,
-  session: ChainWriteSession<PendingRequest>,
+  session: ChainSession<PendingRequest>,
 ): boolean =>
   usesWriteSessions(state) &&
-  request.opens === null &&
+  request.sessionToOpen === null &&
   request.requestNumber === null &&
   (session.mayOpen || !onlyReads(request))
 
@@ -301,11 +298,7 @@ const onlyReads = ({ operation }: PendingRequest): boolean =>
   operation.command.writes.length === 0
 
 /** Gives a write its room in the send window, and its request number if writes have any. */
-function admit(
-  state: ClientState,
-  request: PendingRequest,
-  session: ChainWriteSession<PendingRequest>,
-): void {
+function admit(state: ClientState, request: PendingRequest, session: ChainSession<PendingRequest>): void {
   request.isInWindow = true
   request.windowBytes = request.operation.bytes
   session.window.usedBytes += request.windowBytes
@@ -318,7 +311,7 @@ function admit(
 function enqueue(
   state: ClientState,
   request: PendingRequest,
-  session: ChainWriteSession<PendingRequest>,
+  session: ChainSession<PendingRequest>,
   chain: ChainId,
   out: ClientOutbox,
 ): void {
@@ -340,7 +333,7 @@ function openSession(
     session,
     chain,
     deadlineMs,
-  }: { session: ChainWriteSession<PendingRequest>; chain: ChainId; deadlineMs: number },
+  }: { session: ChainSession<PendingRequest>; chain: ChainId; deadlineMs: number },
   out: ClientOutbox,
 ): void {
   const timeoutMs = deadlineMs - state.nowMs
@@ -370,7 +363,7 @@ export function dispatchUnblockedWrites(state: ClientState, out: ClientOutbox): 
   while (unblocked.length > 0 || draining.length > 0) {
     const request = unblocked.pop()
     const session = request === undefined ? draining.pop() : undefined
-    if (request?.phase === 'held' && state.waiting.has(request)) dispatchRequest(state, request, out)
+    if (request?.phase === 'blocked' && state.waiting.has(request)) dispatchRequest(state, request, out)
     if (session !== undefined) drainQueue(state, session, out)
   }
 }
@@ -379,7 +372,7 @@ export function dispatchUnblockedWrites(state: ClientState, out: ClientOutbox): 
  * Admits the session's queued writes and sends them, for as long as the session has room. A write that has
  * waited too long to be answered in time gives way to a newer one.
  */
-function drainQueue(state: ClientState, session: ChainWriteSession<PendingRequest>, out: ClientOutbox): void {
+function drainQueue(state: ClientState, session: ChainSession<PendingRequest>, out: ClientOutbox): void {
   const isLate = ({ deadlineMs, operation }: PendingRequest) =>
     deadlineMs - state.nowMs < session.window.neededMs(operation.timeoutMs)
   while ((session.id !== null || !usesWriteSessions(state)) && session.queue.length > 0 && session.hasRoom) {
@@ -428,13 +421,13 @@ export function noteAttemptSent(
   const { limits, health } = state
   // A connection loses nothing, so a repeat would only queue behind the work that delays this attempt.
   const outageMs = state.mayLoseMessages ? 0 : 2 * state.outages.pauseMs(request, sentAtMs)
-  const attemptMs = waitMs + Math.max(limits.tryTimeoutMs, health.patienceMs(server), outageMs)
+  const attemptMs = waitMs + Math.max(limits.tryTimeoutMs, health.latencyBoundMs(server), outageMs)
   request.attemptUntilMs = waitsUntilDeadline
     ? request.deadlineMs
     : Math.min(request.deadlineMs, sentAtMs + attemptMs)
   // Check for silence before the attempt times out, unless the server may hold the request on purpose.
-  const isHeld = operation.type === 'read' && operation.command.type === 'changes'
-  request.wakeAtMs = isHeld
+  const isLongPoll = operation.type === 'read' && operation.command.type === 'changes'
+  request.wakeAtMs = isLongPoll
     ? request.attemptUntilMs
     : Math.min(request.attemptUntilMs, sentAtMs + limits.hedgeMinMs)
 }
@@ -445,7 +438,7 @@ export function noteAttemptSent(
  */
 export const isRequestSafeToRetry = (state: ClientState, request: PendingRequest): boolean =>
   request.operation.type === 'read' ||
-  request.opens !== null ||
+  request.sessionToOpen !== null ||
   (request.operation.type === 'write' && usesWriteSessions(state))
 
 function buildAttemptMessage(
@@ -457,7 +450,7 @@ function buildAttemptMessage(
   if (operation.type === 'status') return { type: 'status-request', call }
   if (chain === null || session === null) throw new Error('a request was sent before it had a chain')
   if (operation.type === 'write') {
-    const command: WriteCommand = request.settles ? { type: 'settle' } : operation.command
+    const command: WriteCommand = request.isSettling ? { type: 'settle' } : operation.command
     return { type: 'write', call, chain, identity: buildWriteRequestIdentity(request), command }
   }
   const { command, consistency } = operation
@@ -475,18 +468,18 @@ function buildAttemptMessage(
 export function backOffBeforeRetry(
   state: ClientState,
   request: PendingRequest,
-  { refresh }: { refresh: boolean },
+  { requestsMap }: { requestsMap: boolean },
   out: ClientOutbox,
 ): void {
   const { backoffFirstMs, backoffMaxMs } = state.limits
   state.outages.onFailure(request, state.nowMs)
-  const ownMs = Math.min(backoffMaxMs, backoffFirstMs * 2 ** Math.min(request.backoffs++, 16))
-  const full = Math.max(ownMs, outageBackoffMs(state, request))
+  const exponentialMs = Math.min(backoffMaxMs, backoffFirstMs * 2 ** Math.min(request.backoffs++, 16))
+  const backoffMs = Math.max(exponentialMs, outageBackoffMs(state, request))
   request.phase = 'backing-off'
-  request.hops = 0
-  request.wakeAtMs = Math.min(request.deadlineMs, state.nowMs + full * (0.5 + state.rng.next() / 2))
+  request.immediateRetries = 0
+  request.wakeAtMs = Math.min(request.deadlineMs, state.nowMs + backoffMs * (0.5 + state.rng.next() / 2))
   state.waiting.add(request)
-  if (refresh && state.outages.admitsMapRequest(request, state.nowMs)) requestClusterMapIfDue(state, out)
+  if (requestsMap && state.outages.admitsMapRequest(request, state.nowMs)) requestClusterMapIfDue(state, out)
 }
 
 /**
@@ -564,11 +557,11 @@ export function completeRequest(
 ): void {
   forget(state, request)
   if (state.outages.onSuccess(request)) endBackoffs(state, request.chain)
-  if (request.opens === null) report(state, request, result, out)
+  if (request.sessionToOpen === null) report(state, request, result, out)
   else if (result.type === 'written') {
-    request.opens.opening = null
-    request.opens.open(asSessionId(result.version))
-    drainQueue(state, request.opens, out)
+    request.sessionToOpen.opening = null
+    request.sessionToOpen.open(asSessionId(result.version))
+    drainQueue(state, request.sessionToOpen, out)
   }
 }
 
@@ -584,10 +577,10 @@ export function failRequest(
 ): void {
   const isInDoubt = mayWriteHaveBeenApplied(request)
   forget(state, request)
-  if (request.opens !== null) failQueue(state, request.opens, failure, out)
+  if (request.sessionToOpen !== null) failQueue(state, request.sessionToOpen, failure, out)
   else {
-    const end = isInDoubt ? '; the write may have happened' : ''
-    const message = `${describeOperationForError(request.operation)}: ${failure.message}${end}`
+    const warning = isInDoubt ? '; the write may have happened' : ''
+    const message = `${describeOperationForError(request.operation)}: ${failure.message}${warning}`
     const outcome = isInDoubt ? 'indefinite' : 'definite'
     report(state, request, new StoreError(failure.code, message, { outcome, cause: failure.cause }), out)
   }
@@ -614,7 +607,7 @@ function report(
  */
 function failQueue(
   state: ClientState,
-  session: ChainWriteSession<PendingRequest>,
+  session: ChainSession<PendingRequest>,
   failure: { readonly code: ErrorCode; readonly message: string },
   out: ClientOutbox,
 ): void {
@@ -635,7 +628,7 @@ function forget(state: ClientState, request: PendingRequest): void {
   releaseRequestNumber(state, request)
   unblockNextWrites(state, request)
   for (const position of request.positions) state.lanes.leave(position)
-  if (request.opens !== null) return
+  if (request.sessionToOpen !== null) return
   if (state.abortable.size > 0) state.abortable.delete(request.operation.id)
   state.outstandingCount--
   state.outstandingBytes -= request.operation.bytes

@@ -16,7 +16,7 @@ import { SendWindow } from './send-window.ts'
  * - The newest seq that the client has seen. Reads that are not strong send it, so that they never return an
  *   older state (docs/internals/chain.md).
  */
-export class ChainWriteSession<Request> {
+export class ChainSession<Request> {
   /**
    * The id of the open session, or null. A write opens a session if there is none, or if the last one has
    * expired.
@@ -32,31 +32,38 @@ export class ChainWriteSession<Request> {
   opening: Request | null = null
   /**
    * Writes that wait for a request number, oldest first. They wait while the session is not open, or while it
-   * has no free number. It may use only `#windowMax` numbers above that of its oldest unanswered write. All
+   * has no free number. It may use only `#numbersMax` numbers above that of its oldest unanswered write. All
    * writes, also those without a session, wait here while `window` is full.
    */
   readonly queue: Request[] = []
   readonly window = new SendWindow()
-  /** The newest attempt that was answered, when the last wait began, and the repeats since (`resends.ts`). */
-  readonly progress = { call: 0, atMs: Number.NEGATIVE_INFINITY, repeats: 0 }
-  readonly #windowMax: number
-  #next = 1
+  /** The state from which `resends.ts` decides whether a write is resent. */
+  readonly progress = {
+    /** The newest attempt that was answered. */
+    call: 0,
+    /** When the current wait for an answer began. */
+    atMs: Number.NEGATIVE_INFINITY,
+    /** The number of resends since the last answer. */
+    resends: 0,
+  }
+  readonly #numbersMax: number
+  #nextNumber = 1
   /** Every request number below this one has been answered. */
   #answeredBelow = 1
   /** The request numbers above `#answeredBelow` that have been answered out of order. */
   readonly #answered = new Set<number>()
-  #seen: Seq = NO_SEQ
+  #seenCommitted: Seq = NO_SEQ
   #seenUncommitted: Seq = NO_SEQ
 
-  constructor(windowMax: number) {
-    this.#windowMax = windowMax
+  constructor(numbersMax: number) {
+    this.#numbersMax = numbersMax
   }
 
   open(id: SessionId): void {
     this.id = id
     if (id === this.abandonedId) this.abandonedId = null
     this.mayOpen = true
-    this.#next = 1
+    this.#nextNumber = 1
     this.#answeredBelow = 1
     this.#answered.clear()
   }
@@ -68,7 +75,7 @@ export class ChainWriteSession<Request> {
   }
 
   get hasRoom(): boolean {
-    return this.#next - this.#answeredBelow < this.#windowMax && !this.window.isFull
+    return this.#nextNumber - this.#answeredBelow < this.#numbersMax && !this.window.isFull
   }
 
   /**
@@ -80,16 +87,18 @@ export class ChainWriteSession<Request> {
   }
 
   /**
-   * Whether this unanswered write will soon block all new writes. A session may use only `#windowMax` request
+   * Whether this unanswered write will soon block all new writes. A session may use only `#numbersMax` request
    * numbers above its lowest unanswered one. The method returns true if over half of these numbers are used,
    * and many later writes have already been answered.
    */
-  isHeldUpBy(requestNumber: SessionRequestNumber): boolean {
-    return this.#next - requestNumber > this.#windowMax / 2 && this.#answered.size > this.#windowMax / 4
+  isStalledBy(requestNumber: SessionRequestNumber): boolean {
+    return (
+      this.#nextNumber - requestNumber > this.#numbersMax / 2 && this.#answered.size > this.#numbersMax / 4
+    )
   }
 
   takeNumber(): SessionRequestNumber {
-    return asSessionRequestNumber(this.#next++)
+    return asSessionRequestNumber(this.#nextNumber++)
   }
 
   /**
@@ -122,15 +131,15 @@ export class ChainWriteSession<Request> {
    * lagging replica does not answer with an older state.
    */
   get atLeast(): Seq {
-    return asSeq(Math.max(this.#seen, this.#seenUncommitted))
+    return asSeq(Math.max(this.#seenCommitted, this.#seenUncommitted))
   }
 
-  sawCommitted(at: Seq): void {
-    if (at > this.#seen) this.#seen = at
+  sawCommitted(seq: Seq): void {
+    if (seq > this.#seenCommitted) this.#seenCommitted = seq
   }
 
-  sawUncommitted(at: Seq): void {
-    if (at > this.#seenUncommitted) this.#seenUncommitted = at
+  sawUncommitted(seq: Seq): void {
+    if (seq > this.#seenUncommitted) this.#seenUncommitted = seq
   }
 
   /**

@@ -17,7 +17,7 @@ import { CLOCK_DRIFT_FRACTION_MAX } from '../../protocol/timers.ts'
 import type { ClientOutbox, OperationResult, ReadOperation, SubmittedOperation } from './events.ts'
 import type { CacheableRead, CachedKey, DelegationExpiry, ReadCache, ValueResult } from './read-cache.ts'
 import type { ChainRoute } from './routing.ts'
-import { type CacheFill, type ClientState, getChainWriteSession, type PendingRequest } from './state.ts'
+import { type CacheFill, type ClientState, getChainSession, type PendingRequest } from './state.ts'
 
 /** Returns when a delegation of `ms` expires, if the request was sent at `sentAtMs`. */
 export const delegatedUntilMs = (sentAtMs: number, ms: number): number =>
@@ -52,9 +52,9 @@ const CACHE_FILLS_MAX = 1024
 /** Whether a miss should now ask for a delegation. If not, the miss is counted. */
 export function wantsDelegation({ cache, routing }: ClientState): boolean {
   if (cache === null || !routing.delegates) return false
-  const { paysOff } = cache
-  if (!paysOff) cache.count('plainMiss')
-  return paysOff
+  const { hasCredit } = cache
+  if (!hasCredit) cache.addCredit('plainMiss')
+  return hasCredit
 }
 
 /**
@@ -80,13 +80,13 @@ export function seekDelegation(
   if (command.keys.length > 1) {
     for (const key of new Set(command.keys.slice(0, CACHE_FILLS_MAX))) {
       if (state.cache?.find(key, state.nowMs)?.value || !wantsDelegation(state)) continue
-      state.cache?.count('delegation')
+      state.cache?.addCredit('delegation')
       fillCache(state, { server: head, chain, command: getCommand(key) }, out)
     }
     return null
   }
   if (!wantsDelegation(state)) return null
-  state.cache?.count('delegation')
+  state.cache?.addCredit('delegation')
   const isNear = health.latencyMs(head) <= health.latencyMs(server) + DISTANT_MS
   if (isNear && readers[operation.policy].includes(head)) return head
   fillCache(state, { server: head, chain, command }, out)
@@ -116,9 +116,9 @@ export function onCacheFilled(
   const fill = state.cacheFills.get(call)
   if (fill === undefined || result.type !== 'values') return
   state.cacheFills.delete(call)
-  state.health.answered(fill.server, state.nowMs - fill.sentAtMs, call)
+  state.health.onReadReply(fill.server, state.nowMs - fill.sentAtMs, call)
   // A hit will show this state, so a later eventual read must not show an older one.
-  getChainWriteSession(state, fill.chain).sawCommitted(result.at)
+  getChainSession(state, fill.chain).sawCommitted(result.at)
   keepOrReturn(state, fill, result, out)
 }
 
@@ -139,12 +139,12 @@ export function tryAnswerFromCache(
   const command = cacheableCommand(operation)
   if (command === null) return false
   const program = programCacheKey(command)
-  const found: { key: Key; read: CachedKey; result: ValueResult }[] = []
+  const found: { key: Key; cached: CachedKey; result: ValueResult }[] = []
   for (const key of command.keys) {
-    const read = cache.find(key, state.nowMs)
-    const result = program === null ? read?.value : read?.programs?.get(program)
-    if (!read || !result) break
-    found.push({ key, read, result })
+    const cached = cache.find(key, state.nowMs)
+    const result = program === null ? cached?.value : cached?.programs?.get(program)
+    if (!cached || !result) break
+    found.push({ key, cached, result })
   }
   if (found.length < command.keys.length || found.length === 0) {
     cache.misses++
@@ -153,9 +153,9 @@ export function tryAnswerFromCache(
   // All delegations hold at this moment, so the values are one snapshot.
   cache.hits++
   let at = NO_SEQ
-  for (const { key, read, result } of found) {
-    if (noteHit(cache, read, state.nowMs))
-      renewDelegations(state, program === null ? getCommand(key) : command, read.expiry, state.nowMs, out)
+  for (const { key, cached, result } of found) {
+    if (noteHit(cache, cached, state.nowMs))
+      renewDelegations(state, program === null ? getCommand(key) : command, cached.expiry, state.nowMs, out)
     if (result.at > at) at = result.at
   }
   const values = found.map(({ result }) => cache.copyOf(result.values[0]))
@@ -175,18 +175,18 @@ export function lookUpCachedValue(
   out: ClientOutbox,
 ): VersionedValue | null | undefined {
   const { cache } = state
-  const read = cache?.find(key, nowMs)
-  if (cache === null || !read?.value) return undefined
+  const cached = cache?.find(key, nowMs)
+  if (cache === null || !cached?.value) return undefined
   cache.hits++
-  if (noteHit(cache, read, nowMs)) renewDelegations(state, getCommand(key), read.expiry, nowMs, out)
-  return cache.copyOf(read.value.values[0])
+  if (noteHit(cache, cached, nowMs)) renewDelegations(state, getCommand(key), cached.expiry, nowMs, out)
+  return cache.copyOf(cached.value.values[0])
 }
 
 /** Counts a hit of a key. @returns whether its delegation should be renewed. */
-function noteHit(cache: ReadCache, read: CachedKey, nowMs: number): boolean {
-  read.isUsed = true
-  cache.count('hit')
-  return read.expiry.untilMs - nowMs < read.expiry.lengthMs * RENEW_BELOW_SHARE
+function noteHit(cache: ReadCache, cached: CachedKey, nowMs: number): boolean {
+  cached.isUsed = true
+  cache.addCredit('hit')
+  return cached.expiry.untilMs - nowMs < cached.expiry.lengthMs * RENEW_BELOW_SHARE
 }
 
 /**
@@ -194,7 +194,7 @@ function noteHit(cache: ReadCache, read: CachedKey, nowMs: number): boolean {
  * of its length left. A delegation without cache hits is not renewed, and expires.
  */
 const RENEW_BELOW_SHARE = 0.6
-const RENEW_AGAIN_MS = 200
+const RENEW_INTERVAL_MS_MIN = 200
 
 /**
  * Renews all delegations from one replica. Reading one key again is enough, because
@@ -209,8 +209,8 @@ function renewDelegations(
 ): void {
   const { server, chain } = expiry
   // The next read replaces the one in flight, so wait as long as this replica may need for its answer.
-  const againMs = Math.max(RENEW_AGAIN_MS, state.health.patienceMs(server))
-  if (nowMs - expiry.renewedAtMs < againMs) return
+  const intervalMs = Math.max(RENEW_INTERVAL_MS_MIN, state.health.latencyBoundMs(server))
+  if (nowMs - expiry.renewedAtMs < intervalMs) return
   // Delegations cannot be renewed once newer ones from the same replica have replaced them.
   if (state.delegations.get(replicaName(server, chain)) !== expiry) return
   expiry.renewedAtMs = nowMs
@@ -240,14 +240,14 @@ export function cacheDelegatedRead(
     keepOrReturn(state, { call, server: from, sentAtMs, chain, command }, result, out)
 }
 
-function keepOrReturn(state: ClientState, read: CacheFill, result: ValueResult, out: ClientOutbox): void {
-  const { call, server, sentAtMs, chain, command } = read
+function keepOrReturn(state: ClientState, fill: CacheFill, result: ValueResult, out: ClientOutbox): void {
+  const { call, server, sentAtMs, chain, command } = fill
   const [key] = command.keys
   if (state.cache === null || key === undefined) return
   if (result.cacheRefusal !== undefined) state.cache.refusal = result.cacheRefusal
   if (result.delegation === undefined) return
   state.cache.refusal = null
-  const expiry = state.closed ? null : extendDelegations(state, read, result.delegation)
+  const expiry = state.closed ? null : extendDelegations(state, fill, result.delegation)
   if (expiry === null) {
     // At the replica, this delegation has replaced any earlier one of the key. So a cached answer of an
     // earlier read would be left without a delegation, and no write would wait for it.
@@ -274,9 +274,9 @@ function extendDelegations(
   { server, chain, sentAtMs }: CacheFill,
   { ms, recalls }: CacheDelegation,
 ): DelegationExpiry | null {
-  const { delegations, nowMs, sleptAtMs } = state
+  const { delegations, nowMs, suspendedAtMs } = state
   const untilMs = delegatedUntilMs(sentAtMs, ms)
-  if (untilMs <= nowMs || sentAtMs <= sleptAtMs) return null
+  if (untilMs <= nowMs || sentAtMs <= suspendedAtMs) return null
   const known = delegations.get(replicaName(server, chain))
   // Mutant: lost-recall-forgotten
   const hasAllRecalls = known?.recalls === recalls
@@ -302,7 +302,7 @@ export function onDelegationRecall(
 ): void {
   const expiry = state.delegations.get(replicaName(from, chain))
   if (expiry !== undefined) expiry.recalls++
-  state.cache?.count('recall')
+  state.cache?.addCredit('recall')
   // Mutant: recall-ignored
   state.cache?.take(key)
   out.send(from, { type: 'returned', call, chain, key })
@@ -313,15 +313,15 @@ export function onDelegationRecall(
  * this client.
  */
 export function returnAllDelegations(state: ClientState, out: ClientOutbox): void {
-  for (const [key, read] of state.cache?.takeAll() ?? []) returnDelegation(state, key, read, out)
+  for (const [key, cached] of state.cache?.takeAll() ?? []) returnDelegation(state, key, cached, out)
 }
 
 /**
  * Tells the replica that we no longer cache this key, so that writes of it need not wait. Nothing is sent if
  * the delegation has expired.
  */
-function returnDelegation(state: ClientState, key: Key, read: CachedKey | null, out: ClientOutbox): void {
-  if (read === null || read.expiry.untilMs <= state.nowMs) return
-  const { server, chain } = read.expiry
-  out.send(server, { type: 'returned', call: read.call, chain, key })
+function returnDelegation(state: ClientState, key: Key, cached: CachedKey | null, out: ClientOutbox): void {
+  if (cached === null || cached.expiry.untilMs <= state.nowMs) return
+  const { server, chain } = cached.expiry
+  out.send(server, { type: 'returned', call: cached.call, chain, key })
 }

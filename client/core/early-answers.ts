@@ -51,7 +51,7 @@ interface Registration {
 
 interface ChainListening {
   registration: Registration | null
-  /** The write that is being timed. Its call is 0 if there is none. */
+  /** The write that is being timed. Its call is `NO_CALL` if there is none. */
   readonly timed: { call: number; sentAtMs: number; earlyAtMs: number }
   /** Before the client listens, this counts slow writes. Afterwards it rises and falls with the gain. */
   score: number
@@ -59,6 +59,8 @@ interface ChainListening {
   pausedUntilMs: number
 }
 
+/** The ids of calls begin at 1. */
+const NO_CALL = 0
 /** An early answer must save this share of a write's time. */
 const SAVED_SHARE_MIN = 1 / 8
 /** The way back to the head is only a part of a write's time, so a faster write cannot save enough. */
@@ -100,7 +102,8 @@ export class EarlyAnswers {
       chain.registration.numbers[index] = requestNumber
       chain.registration.calls[index] = call
     }
-    if (nowMs < chain.pausedUntilMs || (timed.call !== 0 && nowMs - timed.sentAtMs < TIMED_MS_MAX)) return
+    if (nowMs < chain.pausedUntilMs || (timed.call !== NO_CALL && nowMs - timed.sentAtMs < TIMED_MS_MAX))
+      return
     this.#byCall.delete(timed.call)
     this.#byCall.set(call, chain)
     timed.call = call
@@ -108,16 +111,17 @@ export class EarlyAnswers {
     timed.earlyAtMs = Number.POSITIVE_INFINITY
   }
 
-  /** Returns the call of the write that an early answer is for, or 0 if the answer is outdated. */
+  /** Returns the call of the write that an early answer is for, or `NO_CALL` if the answer is outdated. */
   onEarlyAnswer(state: ListeningClient, from: string, answer: EarlyAnswer): number {
     const chain = this.#byCall.get(answer.call)
     const registration = chain?.registration
-    if (chain === undefined || registration?.call !== answer.call || registration.server !== from) return 0
+    if (chain === undefined || registration?.call !== answer.call || registration.server !== from)
+      return NO_CALL
     registration.countsFromMs = Math.min(registration.countsFromMs, state.nowMs)
     const index = answer.requestNumber % state.limits.sessionWindowMax
     // Mutant: early-answer-of-another-write
-    if (registration.numbers[index] !== answer.requestNumber) return 0
-    const call = registration.calls[index] ?? 0
+    if (registration.numbers[index] !== answer.requestNumber) return NO_CALL
+    const call = registration.calls[index] ?? NO_CALL
     if (call === chain.timed.call) chain.timed.earlyAtMs = state.nowMs
     return call
   }
@@ -128,7 +132,7 @@ export class EarlyAnswers {
     if (chain?.timed.call !== call) return
     const { registration, timed } = chain
     this.#byCall.delete(call)
-    timed.call = 0
+    timed.call = NO_CALL
     const latencyMs = state.nowMs - timed.sentAtMs
     if (registration === null) chain.score = latencyMs < SLOW_WRITE_MS ? 0 : chain.score + 1
     else if (savesEnough(state.nowMs - timed.earlyAtMs, latencyMs, SAVED_SHARE_MIN)) {
@@ -162,11 +166,12 @@ export class EarlyAnswers {
   ): void {
     const { config } = route
     const others = config.members.slice(1).filter(({ serving, leaving }) => serving && !leaving)
-    const server = (others.find((member) => member.server === this.#options.ownServer) ?? others.at(-1))
-      ?.server
+    const ownMember = others.find((member) => member.server === this.#options.ownServer)
+    const server = (ownMember ?? others.at(-1))?.server
     const previousServer = chain.registration?.server
     // A server that has left the chain may be dead, and has forgotten its listeners anyway.
-    this.#stopListening(chain, others.some((member) => member.server === previousServer) ? out : null)
+    const isStillMember = others.some((member) => member.server === previousServer)
+    this.#stopListening(chain, isStillMember ? out : null)
     if (server === undefined || !state.routing.answersEarly || state.health.isSuspect(server)) {
       chain.score = 0
       return
@@ -196,7 +201,7 @@ export class EarlyAnswers {
   #chainOf(id: ChainId): ChainListening {
     let chain = this.#chains.get(id)
     if (chain === undefined) {
-      const timed = { call: 0, sentAtMs: 0, earlyAtMs: 0 }
+      const timed = { call: NO_CALL, sentAtMs: 0, earlyAtMs: 0 }
       chain = { registration: null, timed, score: 0, pauseMs: PAUSE_FIRST_MS, pausedUntilMs: 0 }
       this.#chains.set(id, chain)
     }

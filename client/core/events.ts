@@ -27,7 +27,7 @@ export type RequestDestination =
   | { readonly type: 'slot'; readonly slot: number }
   | { readonly type: 'chain'; readonly chain: ChainId }
 
-/** Stands for one mirror in events and effects. The caller creates it, and its identity counts. */
+/** Stands for one mirror in events and effects. The caller creates it. Handles are compared by identity. */
 export interface MirrorHandle {
   readonly prefix: Key
   readonly bytesMax: number
@@ -110,7 +110,7 @@ export type ClientStateMachineEvent =
   /** A timer tick about once a second, even while the client is idle, so that the map stays fresh. */
   | { readonly type: 'slow-tick'; readonly nowMs: Millis }
   /** The monotonic clock stopped for an unknown time, because the machine was suspended. */
-  | { readonly type: 'slept'; readonly nowMs: Millis }
+  | { readonly type: 'suspended'; readonly nowMs: Millis }
   /** The application opens or closes a mirror. */
   | {
       readonly type: 'mirror'

@@ -18,7 +18,7 @@ import type { ChainRoute } from './routing.ts'
 import {
   type ClientState,
   createPendingRequest,
-  getChainWriteSession,
+  getChainSession,
   hasRoomForRequest,
   setClientTime,
 } from './state.ts'
@@ -39,7 +39,7 @@ export interface FastPathOutbox<Caller> extends ClientOutbox {
 }
 
 /** The time at which a batch of reads was sent. Until it has left, this is the time of its first read. */
-interface Departure {
+interface SendTime {
   atMs: number
 }
 
@@ -50,7 +50,7 @@ interface FastRead<Caller> {
   readonly options: FastReadOptions
   readonly route: ChainRoute
   readonly server: ServerId
-  readonly departure: Departure
+  readonly sendTime: SendTime
 }
 
 const READS_IN_FLIGHT_MAX = 1024
@@ -61,7 +61,7 @@ export class FastPath<Caller> {
   readonly #out: FastPathOutbox<Caller>
   readonly #ring = new CallRing<FastRead<Caller>>(READS_IN_FLIGHT_MAX)
   /** The reads of one iteration of the event loop share this, so that the clock is seldom read. */
-  #departure: Departure | null = null
+  #sendTime: SendTime | null = null
 
   constructor(state: ClientState, out: FastPathOutbox<Caller>) {
     this.#state = state
@@ -75,7 +75,7 @@ export class FastPath<Caller> {
 
   /** Whether some reads have not left yet. The owner must call `onSent` when they do. */
   get hasUnsent(): boolean {
-    return this.#departure !== null
+    return this.#sendTime !== null
   }
 
   /** Sets the time before the first read of an iteration. */
@@ -84,8 +84,8 @@ export class FastPath<Caller> {
   }
 
   onSent(nowMs: number): void {
-    if (this.#departure !== null) this.#departure.atMs = nowMs
-    this.#departure = null
+    if (this.#sendTime !== null) this.#sendTime.atMs = nowMs
+    this.#sendTime = null
   }
 
   /** Sends a strong read of one key. @returns false if the state machine must take it instead. */
@@ -98,18 +98,18 @@ export class FastPath<Caller> {
     const route = chain === null ? null : routing.route(chain)
     if (chain === null || route === null || state.outages.areReadsFailing(chain)) return false
     state.outstandingCount++
-    routing.nextRead(state)
+    routing.planNextRead(state)
     const { policy } = options
     const server =
-      state.hotKeys.redirect(key, route, policy) ?? routing.reader(route, policy, state.health, null)
+      state.hotKeys.redirect(key, route, policy) ?? routing.chooseReader(route, policy, state.health, null)
     if (server === null) {
       state.outstandingCount--
       return false
     }
     state.nextCall++
     state.outstandingBytes += key.length
-    this.#departure ??= { atMs: state.nowMs }
-    this.#ring.add({ call, key, caller, options, route, server, departure: this.#departure })
+    this.#sendTime ??= { atMs: state.nowMs }
+    this.#ring.add({ call, key, caller, options, route, server, sendTime: this.#sendTime })
     const command = { type: 'get', keys: [key] } as const
     this.#out.send(server, { type: 'read', call, chain, command, options: STRONG_READ_OPTIONS })
     return true
@@ -129,8 +129,8 @@ export class FastPath<Caller> {
     if (event.type === 'down') this.#handOver(({ server }) => server === event.peer)
     // Mutant: fast-read-waits-for-ever
     if (event.type === 'tick')
-      this.#handOver(({ departure, options }) => {
-        return nowMs - departure.atMs >= Math.min(this.#state.limits.hedgeMinMs, options.timeoutMs)
+      this.#handOver(({ sendTime, options }) => {
+        return nowMs - sendTime.atMs >= Math.min(this.#state.limits.hedgeMinMs, options.timeoutMs)
       })
     return false
   }
@@ -153,13 +153,12 @@ export class FastPath<Caller> {
     setClientTime(state, nowMs)
     state.outstandingCount--
     state.outstandingBytes -= read.key.length
-    const latencyMs = nowMs - read.departure.atMs
-    state.health.answered(read.server, latencyMs, read.call)
-    state.hotKeys.answered(read.key, read.server, latencyMs, result.cleanAt)
+    const latencyMs = nowMs - read.sendTime.atMs
+    state.health.onReadReply(read.server, latencyMs, read.call)
+    state.hotKeys.onReadReply(read.key, read.server, latencyMs, result.cleanAt)
     if (state.inOtherCluster.size > 0) state.inOtherCluster.delete(read.server)
     // Mutant: fast-read-forgets-version
-    if (!state.routing.isLeaderless)
-      getChainWriteSession(state, read.route.config.chain).sawCommitted(result.at)
+    if (!state.routing.isLeaderless) getChainSession(state, read.route.config.chain).sawCommitted(result.at)
     this.#out.completeFastRead(read.caller, found, result.at)
     return true
   }
@@ -170,7 +169,7 @@ export class FastPath<Caller> {
 
   /** Turns a read into a request of the state machine whose first attempt is in flight. */
   #handOverRead(read: FastRead<Caller>): void {
-    const { call, key, caller, options, route, server, departure } = read
+    const { call, key, caller, options, route, server, sendTime } = read
     this.#ring.remove(read)
     const operation: ReadOperation = {
       type: 'read',
@@ -183,9 +182,9 @@ export class FastPath<Caller> {
       bytes: key.length,
     }
     const request = createPendingRequest(this.#state, operation, null)
-    request.deadlineMs = departure.atMs + options.timeoutMs
+    request.deadlineMs = sendTime.atMs + options.timeoutMs
     request.epoch = route.config.epoch
     assignToChain(this.#state, request, route.config.chain)
-    noteAttemptSent(this.#state, request, { server, call, sentAtMs: departure.atMs })
+    noteAttemptSent(this.#state, request, { server, call, sentAtMs: sendTime.atMs })
   }
 }

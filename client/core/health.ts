@@ -55,26 +55,26 @@ export class ServerHealthTracker {
     this.#nowMs = nowMs
   }
 
-  latencyMs(peer: string): number {
-    return this.#peers.get(peer)?.latencyMs ?? 0
+  latencyMs(name: string): number {
+    return this.#peers.get(name)?.latencyMs ?? 0
   }
 
   /** Returns the time within which this peer answers nearly every read, or 0 before its first answer. */
-  patienceMs(name: string): number {
+  latencyBoundMs(name: string): number {
     const peer = this.#peers.get(name)
     return peer === undefined ? 0 : 3 * peer.latencyMs + 4 * peer.deviationMs
   }
 
-  heardAtMs(peer: string): number {
-    return this.#peers.get(peer)?.heardAtMs ?? Number.NEGATIVE_INFINITY
+  heardAtMs(name: string): number {
+    return this.#peers.get(name)?.heardAtMs ?? Number.NEGATIVE_INFINITY
   }
 
-  answeredCall(peer: string): number {
-    return this.#peers.get(peer)?.answeredCall ?? 0
+  answeredCall(name: string): number {
+    return this.#peers.get(name)?.answeredCall ?? 0
   }
 
-  isSuspect(peer: string): boolean {
-    return (this.#peers.get(peer)?.suspectUntilMs ?? 0) > this.#nowMs
+  isSuspect(name: string): boolean {
+    return (this.#peers.get(name)?.suspectUntilMs ?? 0) > this.#nowMs
   }
 
   /** Whether reads should go to another replica, because this one is suspect or has been slow. */
@@ -90,17 +90,17 @@ export class ServerHealthTracker {
     if (peer.contact === 'good') peer.contact = 'doubted'
   }
 
-  disconnected(name: string): void {
+  onDisconnected(name: string): void {
     this.suspect(name)
     this.#peer(name).contact = 'none'
   }
 
-  contact(peer: string): Contact {
-    return this.#peers.get(peer)?.contact ?? 'none'
+  contact(name: string): Contact {
+    return this.#peers.get(name)?.contact ?? 'none'
   }
 
   /** Records that the peer has sent a map. So it is reachable, but it may still be unable to serve. */
-  reached(name: string): void {
+  onMapReply(name: string): void {
     const peer = this.#peer(name)
     peer.suspectUntilMs = 0
     peer.contact = 'good'
@@ -110,11 +110,11 @@ export class ServerHealthTracker {
    * Avoids this peer for a while, because another one has answered a read for it. The pause doubles if the
    * peer is slow again soon after the last pause.
    */
-  wasSlow(name: string): void {
+  markSlow(name: string): void {
     const peer = this.#peer(name)
     if (peer.slowUntilMs > this.#nowMs) return
-    const isAgain = peer.slowMs > 0 && this.#nowMs < peer.slowUntilMs + 2 * this.#suspectMs
-    peer.slowMs = isAgain
+    const isSlowAgain = peer.slowMs > 0 && this.#nowMs < peer.slowUntilMs + 2 * this.#suspectMs
+    peer.slowMs = isSlowAgain
       ? Math.min(peer.slowMs * 2, this.#suspectMs * LAST_SLOW_FACTOR)
       : this.#suspectMs * FIRST_SLOW_SHARE
     peer.slowUntilMs = this.#nowMs + peer.slowMs
@@ -124,7 +124,7 @@ export class ServerHealthTracker {
    * Whether a hedged read may go to this peer. If so, its time is recorded. A suspect peer gets only one in
    * `pauseMs`. That shows whether it answers again, and adds no load if all replicas are stalled.
    */
-  admitsHedge(name: string, pauseMs: number): boolean {
+  tryStartHedge(name: string, pauseMs: number): boolean {
     const peer = this.#peer(name)
     if (this.isSuspect(name) && this.#nowMs - peer.hedgedToAtMs < pauseMs) return false
     peer.hedgedToAtMs = this.#nowMs
@@ -132,7 +132,7 @@ export class ServerHealthTracker {
   }
 
   /** Notes an answer to a read, `latencyMs` after the read was sent. */
-  answered(name: string, latencyMs: number, call = 0): void {
+  onReadReply(name: string, latencyMs: number, call = 0): void {
     const peer = this.#peer(name)
     if (call > peer.answeredCall) peer.answeredCall = call
     peer.suspectUntilMs = 0
@@ -145,7 +145,7 @@ export class ServerHealthTracker {
   }
 
   /** Records that the peer is alive, because it sent some reply. */
-  heard(name: string, call = 0): void {
+  onReply(name: string, call = 0): void {
     const peer = this.#peer(name)
     if (call > peer.answeredCall) peer.answeredCall = call
     peer.suspectUntilMs = 0
@@ -153,8 +153,8 @@ export class ServerHealthTracker {
     peer.heardAtMs = this.#nowMs
   }
 
-  forget(peer: string): void {
-    this.#peers.delete(peer)
+  forget(name: string): void {
+    this.#peers.delete(name)
   }
 
   #peer(name: string): Peer {

@@ -68,7 +68,7 @@ export class HotKeys {
   }
 
   /** Notes the answer to a strong read. `cleanAt` names the tail if the replica found the key dirty. */
-  answered(key: Key, server: string, latencyMs: number, cleanAt: ServerId | undefined): void {
+  onReadReply(key: Key, server: string, latencyMs: number, cleanAt: ServerId | undefined): void {
     const hot = this.#keys.size === 0 ? undefined : this.#keys.get(key)
     if (hot === undefined) {
       if (cleanAt !== undefined && this.#isOn)

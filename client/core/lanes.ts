@@ -4,7 +4,7 @@
  * slots is in several lanes.
  */
 import { keysOfCommand } from '../../protocol/command-keys.ts'
-import { ShortLivedEntryMap } from '../../protocol/short-lived-map.ts'
+import { ShortLivedMap } from '../../protocol/short-lived-map.ts'
 import { SLOT_COUNT, slotOfKey } from '../../protocol/slots.ts'
 import type { WriteOperation } from './events.ts'
 
@@ -33,7 +33,7 @@ export class Lanes<Write> {
    * The newest write in each lane that a caller has defined. The default lanes, one
    * per hash slot, are in `#lastOfSlot`. Empty lanes have no entry.
    */
-  readonly #lastOfOther = new ShortLivedEntryMap<number, LanePosition<Write>>()
+  readonly #lastOfOther = new ShortLivedMap<number, LanePosition<Write>>()
 
   /**
    * Appends a write to its lanes. By default there is one lane for each hash slot

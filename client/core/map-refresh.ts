@@ -28,8 +28,8 @@ const IDLE_ATTEMPT_MS = 3_000
  * server that sends us updates.
  */
 export function refreshStaleClusterMap(state: ClientState, out: ClientOutbox): void {
-  const { refresh, nowMs, limits } = state
-  if (state.closed || (refresh !== null && nowMs < refresh.sentAtMs + IDLE_ATTEMPT_MS)) return
+  const { mapRequest, nowMs, limits } = state
+  if (state.closed || (mapRequest !== null && nowMs < mapRequest.sentAtMs + IDLE_ATTEMPT_MS)) return
   // If no server answers or accepts our password, slow down instead of asking every second for ever.
   const hasAskedAll = state.mapFailures > 2 * (state.routing.servers.length + state.bootstrap.length)
   if (hasAskedAll && nowMs < state.mapNotBeforeMs + limits.mapAgeMaxMs) return
@@ -38,26 +38,26 @@ export function refreshStaleClusterMap(state: ClientState, out: ClientOutbox): v
 }
 
 export function sendClusterMapRequest(state: ClientState, out: ClientOutbox): void {
-  const { refresh, nowMs, limits } = state
+  const { mapRequest, nowMs, limits } = state
   if (
-    refresh !== null &&
-    nowMs < refresh.sentAtMs + Math.max(limits.tryTimeoutMs, state.outages.longestPauseMs(nowMs))
+    mapRequest !== null &&
+    nowMs < mapRequest.sentAtMs + Math.max(limits.tryTimeoutMs, state.outages.longestPauseMs(nowMs))
   )
     return
-  giveUpRefresh(state)
+  giveUpMapRequest(state)
   if (!state.mapWanted || nowMs < state.mapNotBeforeMs) return
   const peer = choosePeer(state)
   if (peer === null) return
   const call = state.nextCall++
-  state.refresh = { call, peer, sentAtMs: nowMs }
+  state.mapRequest = { call, peer, sentAtMs: nowMs }
   out.send(peer, { type: 'map-request', call })
 }
 
-function giveUpRefresh(state: ClientState): void {
-  if (state.refresh === null) return
-  state.health.suspect(state.refresh.peer)
+function giveUpMapRequest(state: ClientState): void {
+  if (state.mapRequest === null) return
+  state.health.suspect(state.mapRequest.peer)
   state.mapFailures++
-  state.refresh = null
+  state.mapRequest = null
 }
 
 /**
@@ -77,7 +77,7 @@ function choosePeer(state: ClientState): string | null {
 
 /** Handles a failed request for the cluster map: asks the next server. */
 export function onClusterMapRequestLost(state: ClientState, out: ClientOutbox): void {
-  giveUpRefresh(state)
+  giveUpMapRequest(state)
   // Do not ask a thousand times a second while no server of the cluster listens.
   state.mapNotBeforeMs = Math.max(state.mapNotBeforeMs, state.nowMs + state.limits.mapPauseMs / 2)
   sendClusterMapRequest(state, out)
@@ -99,17 +99,18 @@ export function mergeClusterMap(state: ClientState, map: ClusterMap, out: Client
 }
 
 /**
- * Whether a map answers an earlier request, after a server was given up. It must end the search. Otherwise a
+ * Whether a map answers a request that has timed out. Such a map also ends the current request. Otherwise a
  * client of slow servers would ask for ever, and log in again and again at the addresses given to `connect`.
  */
 export const isLateMapReply = (
-  { refresh, mapFailures, routing }: ClientState,
+  { mapRequest, mapFailures, routing }: ClientState,
   { call, map }: { readonly call: number; readonly map: ClusterMap },
-): boolean => mapFailures > 0 && refresh !== null && call > 0 && call < refresh.call && routing.accepts(map)
+): boolean =>
+  mapFailures > 0 && mapRequest !== null && call > 0 && call < mapRequest.call && routing.accepts(map)
 
 export function onClusterMapArrived(state: ClientState, from: string): void {
   const { nowMs, limits } = state
-  state.refresh = null
+  state.mapRequest = null
   state.mapAtMs = nowMs
   state.mapFailures = 0
   // Remember the server that sent this map, because it will also send us updates. If we reached it through an
@@ -117,10 +118,11 @@ export function onClusterMapArrived(state: ClientState, from: string): void {
   state.mapFrom = state.routing.servers.find((server) => server === from) ?? null
   state.mapNotBeforeMs = nowMs + limits.mapPauseMs
   // A server that has just started may send a map without chains. In that case, ask again.
-  state.mapWanted = !state.routing.known
+  state.mapWanted = !state.routing.hasMap
 }
 
 /** Closes the connection to an address given to `connect`, once it has answered, even if it was late. */
 export function releaseBootstrapPeer(state: ClientState, peer: string, out: ClientOutbox): void {
-  if (state.routing.known && state.refresh?.peer !== peer && state.bootstrap.includes(peer)) out.release(peer)
+  if (state.routing.hasMap && state.mapRequest?.peer !== peer && state.bootstrap.includes(peer))
+    out.release(peer)
 }

@@ -78,7 +78,7 @@ export class Outages {
     return Math.max(0, ...outages.map((outage) => pauseMsDuring(outage, nowMs)))
   }
 
-  /** Whether a failed request may ask for the map, which one may do in each pause. If so, that is recorded. */
+  /** Whether a failed request may ask for the map. Only one may in each pause, so this records the time. */
   admitsMapRequest(request: RoutedRequest, nowMs: number): boolean {
     const outage = this.#byChain(request).get(request.chain)
     if (outage === undefined) return true

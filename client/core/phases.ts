@@ -7,7 +7,7 @@
  *    a write under its identity.
  * 3. After an attempt with an unknown outcome, only `retry-if-harmless` is used. It repeats a write only
  *    under its identity (session and request number). The head recognises the identity and repeats its first
- *    answer (trap 13).
+ *    answer (docs/internals/chain.md, trap 13).
  */
 export type RequestPhase =
   /**
@@ -19,7 +19,7 @@ export type RequestPhase =
    * The write waits for an earlier write that must be applied first, such as one to the same key
    * (`write-order.ts`).
    */
-  | 'held'
+  | 'blocked'
   /** An attempt has been sent, and may still be answered. */
   | 'in-flight'
   /** The request waits for its backoff to end, or for a newer configuration of its chain. */
@@ -35,7 +35,7 @@ type PhaseEvent =
   /** The time that the request may wait in its current phase is over. */
   | 'woken'
 
-type Next =
+type PhaseAction =
   | 'stay'
   /** Send the request to the server that the newest map names. */
   | 'send'
@@ -46,9 +46,11 @@ type Next =
    */
   | 'retry-if-harmless'
 
-export const REQUEST_PHASE_TRANSITIONS: Readonly<Record<RequestPhase, Readonly<Record<PhaseEvent, Next>>>> = {
+export const REQUEST_PHASE_TRANSITIONS: Readonly<
+  Record<RequestPhase, Readonly<Record<PhaseEvent, PhaseAction>>>
+> = {
   queued: { refused: 'stay', lost: 'stay', 'newer-map': 'stay', woken: 'stay' },
-  held: { refused: 'stay', lost: 'stay', 'newer-map': 'stay', woken: 'stay' },
+  blocked: { refused: 'stay', lost: 'stay', 'newer-map': 'stay', woken: 'stay' },
   'in-flight': {
     refused: 'retry',
     lost: 'retry-if-harmless',

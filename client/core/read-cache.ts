@@ -109,12 +109,12 @@ export class ReadCache {
    * Whether a miss should ask for a delegation. If keys are seldom read again before they are written, that
    * would only cost time, and would send all reads to the head.
    */
-  get paysOff(): boolean {
+  get hasCredit(): boolean {
     return this.#credit > 0
   }
 
-  count(what: keyof typeof CREDIT): void {
-    this.#credit = Math.max(-DEBT_MAX, Math.min(this.#creditMax, this.#credit + CREDIT[what]))
+  addCredit(reason: keyof typeof CREDIT): void {
+    this.#credit = Math.max(-DEBT_MAX, Math.min(this.#creditMax, this.#credit + CREDIT[reason]))
   }
 
   /** Returns what is cached of a key, or null if it must be read from a replica. */

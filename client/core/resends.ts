@@ -1,13 +1,13 @@
 /**
- * Decides whether an attempt that has timed out is repeated. On a narrow link it may only be waiting behind
- * earlier requests, and a repeat would take the link away from the others.
+ * Decides whether an attempt that has timed out is resent. On a narrow link it may only be waiting behind
+ * earlier requests, and a resend would take the link away from the others.
  */
 import type { ClientOutbox } from './events.ts'
 import { requestClusterMapIfDue } from './map-refresh.ts'
 import { OUTAGE_PAUSE_MS_MAX } from './outages.ts'
 import type { ClientState, PendingRequest } from './state.ts'
 
-/** The pause between repeats that bring no answer doubles, up to this multiple of `tryTimeoutMs`. */
+/** The pause between resends that bring no answer doubles, up to this multiple of `tryTimeoutMs`. */
 const PAUSE_FACTOR_MAX = 8
 
 /** Whether an attempt that has timed out goes on waiting. */
@@ -24,13 +24,13 @@ export function keepsWaiting(state: ClientState, request: PendingRequest, out: C
   // The head answers writes in order, unless a client caches their keys. So this one, or its answer, is
   // probably lost if a later one was answered.
   if (state.mayLoseMessages && progress.call > call) return false
-  if (nowMs - progress.atMs < limits.tryTimeoutMs * 2 ** progress.repeats) return true
+  if (nowMs - progress.atMs < limits.tryTimeoutMs * 2 ** progress.resends) return true
   const waitedMs = nowMs - Math.max(progress.atMs, request.sentAtMs)
   if (!state.mayLoseMessages && waitedMs < expectedSilenceMs(state, request)) return true
   progress.atMs = nowMs
   if (state.mayLoseMessages) {
-    // Repeat only one write. If that repeat is answered, and not the first attempt, the others follow.
-    if (2 ** progress.repeats < PAUSE_FACTOR_MAX) progress.repeats++
+    // Resend only one write. If that resend is answered, and not the first attempt, the others follow.
+    if (2 ** progress.resends < PAUSE_FACTOR_MAX) progress.resends++
     return false
   }
   // A connection loses nothing unless it breaks. Send something small, so that the transport notices if it
@@ -58,6 +58,6 @@ export function noteWriteProgress(state: ClientState, request: PendingRequest, c
   const { progress, window } = session
   progress.call = Math.max(progress.call, call)
   progress.atMs = state.nowMs
-  progress.repeats = 0
+  progress.resends = 0
   window.adapt(operation, state.nowMs - request.sentAtMs)
 }

@@ -38,7 +38,7 @@ export const countReadCandidates = (route: ChainRoute, policy: ReadPolicy): numb
 export const mustReadFromTail = (route: ChainRoute, policy: ReadPolicy): boolean =>
   policy === 'tail' && !route.isLeaderless
 
-/** The load of a client, from which the router decides whether to keep its batches whole. */
+/** The load of a client, from which the router decides whether to send consecutive reads to one replica. */
 interface ClientLoad {
   readonly nowMs: number
   readonly outstandingCount: number
@@ -101,7 +101,7 @@ export class RequestRouter {
   delegates = false
   /** Whether a client may listen for early answers (see `early-answers.ts`). */
   answersEarly = false
-  /** Whether every member accepts writes (see `any-writer.ts`). */
+  /** Whether every member accepts writes (see `leaderless-writes.ts`). */
   isLeaderless = false
 
   /** `zone` and `site` say where the client is. Reads prefer the replicas there. */
@@ -120,7 +120,7 @@ export class RequestRouter {
     this.#cursor = Math.floor(options.rng.next() * 1_000)
   }
 
-  get known(): boolean {
+  get hasMap(): boolean {
     return this.#chains.size > 0
   }
 
@@ -298,7 +298,7 @@ export class RequestRouter {
   }
 
   /** Decides whether the next read goes to the same replica as the last one. */
-  nextRead({ nowMs, outstandingCount, health }: ClientLoad): void {
+  planNextRead({ nowMs, outstandingCount, health }: ClientLoad): void {
     const hasBatches =
       outstandingCount >= STAY_OUTSTANDING_MIN ||
       (outstandingCount > 1 && health.readLatencyMs > 0 && health.readLatencyMs < STAY_LATENCY_MS_MAX)
@@ -311,7 +311,7 @@ export class RequestRouter {
    *
    * @param avoid - the replica that has just failed this read. It is chosen only if there is no other.
    */
-  reader(
+  chooseReader(
     route: ChainRoute,
     policy: ReadPolicy,
     health: ServerHealthTracker,
@@ -336,7 +336,7 @@ export class RequestRouter {
   }
 
   /** Chooses each replica in turn, whatever its site and its health, unless the read needs the tail. */
-  anyReader(route: ChainRoute, policy: ReadPolicy): ServerId | null {
+  chooseAnyReader(route: ChainRoute, policy: ReadPolicy): ServerId | null {
     const candidates = mustReadFromTail(route, policy) ? route.readers.tail : route.allReaders
     return candidates[this.#cursor++ % candidates.length] ?? null
   }

@@ -10,8 +10,8 @@ import {
   type SessionId,
   type SessionRequestNumber,
 } from '../../protocol/ids.ts'
-import { ShortLivedEntryMap } from '../../protocol/short-lived-map.ts'
-import { ChainWriteSession } from './chain-session.ts'
+import { ShortLivedMap } from '../../protocol/short-lived-map.ts'
+import { ChainSession } from './chain-session.ts'
 import { type EarlyAnswerOptions, EarlyAnswers } from './early-answers.ts'
 import type { ClientOutbox, ClientRng, MirrorHandle, OperationResult, SubmittedOperation } from './events.ts'
 import { ServerHealthTracker } from './health.ts'
@@ -51,7 +51,7 @@ export interface PendingRequest {
    * attempts. It is needed, for example, if the key has moved to another chain while an attempt is
    * unanswered. Sending the write straight to the new chain could apply it twice.
    */
-  settles: boolean
+  isSettling: boolean
   /** The server of the latest attempt. */
   server: string | null
   sentAtMs: number
@@ -59,18 +59,18 @@ export interface PendingRequest {
   /** The chain's epoch at the latest attempt. */
   epoch: Epoch
   /** Number of immediate retries since the last backoff. */
-  hops: number
+  immediateRetries: number
   backoffs: number
   /**
    * The servers that have already discarded the changes that this request of a watch asks for.
    */
-  lostAt: readonly string[]
-  session: ChainWriteSession<PendingRequest> | null
+  serversWithoutChanges: readonly string[]
+  session: ChainSession<PendingRequest> | null
   sessionId: SessionId | null
   requestNumber: SessionRequestNumber | null
   /** Whether the write was admitted to the send window of `session`. */
   isInWindow: boolean
-  /** The bytes that it takes there. They are 0 once the head has held it. */
+  /** The bytes that it takes there. A `held` message from the head frees them early. */
   windowBytes: number
   /**
    * The write's position in each of its lanes (see `lanes.ts`). Empty for a
@@ -79,7 +79,7 @@ export interface PendingRequest {
   positions: readonly LanePosition<PendingRequest>[]
   lastFailure: { readonly code: ErrorCode; readonly message: string } | null
   /** The session that an internal `open-session` request opens. It is null for all other requests. */
-  readonly opens: ChainWriteSession<PendingRequest> | null
+  readonly sessionToOpen: ChainSession<PendingRequest> | null
   /** The outcome of a mirror's own read. It is null until the read ends, and for all other requests. */
   outcome: OperationResult | StoreError | null
 }
@@ -118,7 +118,7 @@ export interface ClientMirror {
    */
   advance(state: ClientState, out: ClientOutbox): void
   /** Returns the delegation of one chain, or of all. The mirror goes on, and asks for new ones. */
-  giveBack(state: ClientState, out: ClientOutbox, chain?: ChainId | null): void
+  returnDelegation(state: ClientState, out: ClientOutbox, chain?: ChainId | null): void
   /** Ends the mirror for good, and frees its memory. Reads that are on their way to a chain go on. */
   end(state: ClientState, error: StoreError, out: ClientOutbox): void
 }
@@ -153,12 +153,12 @@ export interface ClientState {
   readonly inOtherCluster: Set<string>
   /** The servers that have refused the password and have not answered since, each with its refusal. */
   readonly loginRefusals: Map<string, NonNullable<PendingRequest['lastFailure']>>
-  readonly sessions: Map<ChainId, ChainWriteSession<PendingRequest>>
+  readonly sessions: Map<ChainId, ChainSession<PendingRequest>>
   /**
    * The request of each attempt that may still be answered, by the attempt's id. A reply repeats that id as
    * `call`.
    */
-  readonly calls: ShortLivedEntryMap<number, PendingRequest>
+  readonly calls: ShortLivedMap<number, PendingRequest>
   readonly waiting: Set<PendingRequest>
   /** The unfinished requests that their callers may abort. */
   readonly abortable: Map<RequestId, PendingRequest>
@@ -172,7 +172,7 @@ export interface ClientState {
    * Sessions in which a request number has become free. Their queued writes are numbered and sent once the
    * current event has been handled.
    */
-  readonly draining: ChainWriteSession<PendingRequest>[]
+  readonly draining: ChainSession<PendingRequest>[]
   /** The read cache, or null if caching is off. */
   readonly cache: ReadCache | null
   /**
@@ -190,7 +190,7 @@ export interface ClientState {
    * a lease that was requested before this time cannot be trusted. A new generation of the cluster sets it
    * too.
    */
-  sleptAtMs: number
+  suspendedAtMs: number
   nowMs: Millis
   /** The time of the last tick that has been handled. */
   tickedAtMs: number
@@ -198,7 +198,7 @@ export interface ClientState {
   outstandingCount: number
   outstandingBytes: number
   /** The unanswered request for a cluster map, or null. */
-  refresh: MapRequest | null
+  mapRequest: MapRequest | null
   mapWanted: boolean
   mapNotBeforeMs: number
   mapAtMs: number
@@ -245,7 +245,7 @@ export function createClientState(options: ClientOptions): ClientState {
     inOtherCluster: new Set(),
     loginRefusals: new Map(),
     sessions: new Map(),
-    calls: new ShortLivedEntryMap(),
+    calls: new ShortLivedMap(),
     waiting: new Set(),
     abortable: new Map(),
     lanes: new Lanes(),
@@ -256,13 +256,13 @@ export function createClientState(options: ClientOptions): ClientState {
     cacheFills: new Map(),
     mirrors: new Map(),
     dueMirrors: new Set(),
-    sleptAtMs: Number.NEGATIVE_INFINITY,
+    suspendedAtMs: Number.NEGATIVE_INFINITY,
     nowMs: asMillis(0),
     tickedAtMs: 0,
     nextCall: 1,
     outstandingCount: 0,
     outstandingBytes: 0,
-    refresh: null,
+    mapRequest: null,
     mapWanted: false,
     mapNotBeforeMs: 0,
     mapAtMs: 0,
@@ -283,7 +283,7 @@ const NO_POSITIONS: readonly LanePosition<PendingRequest>[] = []
 export const createPendingRequest = (
   state: ClientState,
   operation: SubmittedOperation,
-  opens: ChainWriteSession<PendingRequest> | null,
+  sessionToOpen: ChainSession<PendingRequest> | null,
 ): PendingRequest => ({
   operation,
   phase: 'backing-off',
@@ -294,14 +294,14 @@ export const createPendingRequest = (
   call: 0,
   unanswered: null,
   inDoubt: false,
-  settles: false,
+  isSettling: false,
   server: null,
   sentAtMs: 0,
   chain: null,
   epoch: NO_EPOCH,
-  hops: 0,
+  immediateRetries: 0,
   backoffs: 0,
-  lostAt: NO_SERVERS,
+  serversWithoutChanges: NO_SERVERS,
   session: null,
   sessionId: null,
   requestNumber: null,
@@ -309,7 +309,7 @@ export const createPendingRequest = (
   windowBytes: 0,
   positions: NO_POSITIONS,
   lastFailure: null,
-  opens,
+  sessionToOpen,
   outcome: null,
 })
 
@@ -329,10 +329,10 @@ export const hasRoomForRequest = (
 export const usesWriteSessions = ({ exactlyOnce, routing }: ClientState): boolean =>
   exactlyOnce && !routing.isLeaderless
 
-export function getChainWriteSession(state: ClientState, chain: ChainId): ChainWriteSession<PendingRequest> {
+export function getChainSession(state: ClientState, chain: ChainId): ChainSession<PendingRequest> {
   let session = state.sessions.get(chain)
   if (session === undefined) {
-    session = new ChainWriteSession(state.limits.sessionWindowMax)
+    session = new ChainSession(state.limits.sessionWindowMax)
     state.sessions.set(chain, session)
   }
   return session

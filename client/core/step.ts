@@ -39,7 +39,7 @@ import {
   returnAllDelegations,
   tryAnswerFromCache,
 } from './delegated-reads.ts'
-import { describeOperationForError } from './describe.ts'
+import { describeOperationForError } from './describe-operation.ts'
 import type { ClientOutbox, ClientStateMachineEvent, OperationResult, SubmittedOperation } from './events.ts'
 import {
   isLateMapReply,
@@ -66,11 +66,7 @@ import {
   usesWriteSessions,
 } from './state.ts'
 import { checkUnansweredAttempt, recordHedgedReadWinner } from './unanswered-attempts.ts'
-import {
-  hasLowerRequestNumber,
-  holdBehindEarlierWrite,
-  isTrueOfDirectlyPrecedingWrites,
-} from './write-order.ts'
+import { blockBehindEarlierWrite, everyPrecedingWrite, hasLowerRequestNumber } from './write-order.ts'
 
 /**
  * Applies one event. The same state and event always give the same effects. Mutates only `state` and `out`.
@@ -102,7 +98,7 @@ export function step(state: ClientState, event: ClientStateMachineEvent, out: Cl
     case 'slow-tick':
       refreshStaleClusterMap(state, out)
       break
-    case 'slept':
+    case 'suspended':
       distrustDelegations(state, out)
       break
     case 'mirror':
@@ -237,7 +233,7 @@ function onMessage(
     }
     case 'map-reply':
       onMap(state, message.map, out)
-      if (message.call === state.refresh?.call) {
+      if (message.call === state.mapRequest?.call) {
         if (state.routing.accepts(message.map)) onClusterMapArrived(state, from)
         else onClusterMapRequestLost(state, out)
       } else if (isLateMapReply(state, message)) onClusterMapArrived(state, from)
@@ -248,9 +244,9 @@ function onMessage(
       if (message.failure.code === 'OTHER_CLUSTER') {
         state.inOtherCluster.add(from)
         state.health.suspect(from)
-      } else state.health.heard(from)
+      } else state.health.onReply(from)
       if (message.map !== null) onMap(state, message.map, out)
-      if (message.call === state.refresh?.call) onClusterMapRequestLost(state, out)
+      if (message.call === state.mapRequest?.call) onClusterMapRequestLost(state, out)
       else onFailed(state, message.call, message.failure, out)
       break
     default:
@@ -258,10 +254,10 @@ function onMessage(
   }
 }
 
-/** Sends the writes that have waited for a member of a leaderless cluster to answer (`any-writer.ts`). */
+/** Sends the writes that have waited for a member of a leaderless cluster to answer (`leaderless-writes.ts`). */
 function onLeaderlessMemberReached(state: ClientState, server: string, out: ClientOutbox): void {
   const wasConnected = state.health.contact(server) !== 'none'
-  state.health.reached(server)
+  state.health.onMapReply(server)
   if (wasConnected) return
   for (const request of [...state.waiting])
     if (request.operation.type === 'write' && request.server === null) dispatchRequest(state, request, out)
@@ -269,7 +265,7 @@ function onLeaderlessMemberReached(state: ClientState, server: string, out: Clie
 
 /** Ends a write that another member has committed. The head's answer follows, and is ignored. */
 function onEarlyAnswer(state: ClientState, from: string, answer: EarlyAnswer, out: ClientOutbox): void {
-  state.health.heard(from)
+  state.health.onReply(from)
   const call = state.earlyAnswers.onEarlyAnswer(state, from, answer)
   const request = state.calls.get(call)
   // A write with an earlier attempt in doubt waits for the head, which also settles that attempt.
@@ -303,22 +299,23 @@ function onResult(
   // - It answers an internal read that only fetches a delegation.
   // - It is late: its request has timed out, or another attempt was answered first.
   if (request === undefined) {
-    state.health.heard(from, call)
+    state.health.onReply(from, call)
     return onCacheFilled(state, call, result, out)
   }
   const { operation } = request
   const kind = operationTypeOf(result)
   // Ignore a reply of the wrong kind.
-  if (operation.type !== kind || (request.opens !== null && result.type !== 'written')) return
+  if (operation.type !== kind || (request.sessionToOpen !== null && result.type !== 'written')) return
 
   // Do not measure the latency of a watch's `changes` request, because the replica holds that request until a
   // key changes.
   const isTimed = kind === 'read' && result.type !== 'changes' && call === request.call
   const latencyMs = state.nowMs - request.sentAtMs
-  if (isTimed) state.health.answered(from, latencyMs, call)
-  else state.health.heard(from, call)
+  if (isTimed) state.health.onReadReply(from, latencyMs, call)
+  else state.health.onReply(from, call)
   const key = isTimed ? keyOfStrongGet(operation) : null
-  if (key !== null && result.type === 'values') state.hotKeys.answered(key, from, latencyMs, result.cleanAt)
+  if (key !== null && result.type === 'values')
+    state.hotKeys.onReadReply(key, from, latencyMs, result.cleanAt)
   if (kind === 'write') noteWriteProgress(state, request, call)
   if (request.hedged.length > 0) recordHedgedReadWinner(state, request, call)
 
@@ -364,19 +361,20 @@ function noteSeen({ session }: PendingRequest, result: ServerResult): void {
  * those that wait for a server which has lost its role.
  */
 function onMap(state: ClientState, map: ClusterMap, out: ClientOutbox): void {
-  const { known: wasKnown, resetCount } = state.routing
-  const newer = new Set<ChainId | null>(mergeClusterMap(state, map, out))
-  if (wasKnown && state.routing.resetCount > resetCount) {
+  const { hasMap: hadMap, resetCount } = state.routing
+  const reconfigured = new Set<ChainId | null>(mergeClusterMap(state, map, out))
+  if (hadMap && state.routing.resetCount > resetCount) {
     // The cluster was moved, recovered or restored. Sessions and delegations from before that are no longer
     // valid.
     for (const session of state.sessions.values()) session.abandon()
     distrustDelegations(state, out)
   }
-  if (newer.size === 0) return
-  for (const chain of newer) state.outages.onNewConfig(chain, state.nowMs)
-  // End all these attempts before any is repeated. A write is then held until the one before it was resent.
+  if (reconfigured.size === 0) return
+  for (const chain of reconfigured) state.outages.onNewConfig(chain, state.nowMs)
+  // End all these attempts before any is repeated. A write then waits until the one before it was resent.
   for (const [call, request] of [...state.calls]) {
-    if (request.call !== call || !newer.has(request.chain) || !isAtFormerServer(state, request)) continue
+    if (request.call !== call || !reconfigured.has(request.chain) || !isAtFormerServer(state, request))
+      continue
     endRequestAttempt(request, { mayBeAnswered: true })
     request.lastFailure = { code: 'TIMEOUT', message: `no reply from ${request.server}, which was replaced` }
     state.waiting.add(request)
@@ -385,7 +383,7 @@ function onMap(state: ClientState, map: ClusterMap, out: ClientOutbox): void {
     if (!state.waiting.has(request) || REQUEST_PHASE_TRANSITIONS[request.phase]['newer-map'] !== 'send')
       continue
     if (request.lastFailure?.code === 'OVERLOADED') continue
-    if (wasKnown && !newer.has(request.chain) && request.chain !== null) continue
+    if (hadMap && !reconfigured.has(request.chain) && request.chain !== null) continue
     request.backoffs = 0 // the new head may get the configuration a moment after this client
     dispatchRequest(state, request, out)
   }
@@ -393,12 +391,12 @@ function onMap(state: ClientState, map: ClusterMap, out: ClientOutbox): void {
 
 /** Empties the cache, and ignores the delegations that have been asked for until now. */
 function distrustDelegations(state: ClientState, out: ClientOutbox): void {
-  state.sleptAtMs = state.nowMs
+  state.suspendedAtMs = state.nowMs
   returnAllDelegations(state, out)
   // The next key from a replica would share that replica's old expiry time, which is now too late.
   state.delegations.clear()
   // Mutant: mirror-survives-suspension
-  for (const mirror of state.mirrors.values()) mirror.giveBack(state, out)
+  for (const mirror of state.mirrors.values()) mirror.returnDelegation(state, out)
 }
 
 /** Whether the attempt in flight may be repeated, and went to a server that no longer takes such requests. */
@@ -430,7 +428,7 @@ function onFailed(state: ClientState, call: number, failure: Failure, out: Clien
   // A head that leaves refuses a mirror's request, and waits for its delegation.
   const { operation } = request
   if (code === 'NOT_SERVING' && asksForPrefixDelegation(operation))
-    mirrorOf(state, operation)?.giveBack(state, out, request.chain)
+    mirrorOf(state, operation)?.returnDelegation(state, out, request.chain)
   if (code === 'OTHER_CLUSTER') return onOtherCluster(state, request, failure, out)
   if (code === 'SESSION_EXPIRED') return onSessionExpired(state, request, out)
   if (code === 'POSITION_LOST') return onPositionLost(state, request, failure, out)
@@ -440,17 +438,17 @@ function onFailed(state: ClientState, call: number, failure: Failure, out: Clien
     case 'never':
       return failRequest(state, request, failure, out)
     case 'after-backoff':
-      return backOffBeforeRetry(state, request, { refresh: false }, out)
+      return backOffBeforeRetry(state, request, { requestsMap: false }, out)
     case 'after-earlier':
       // The head has refused this write because an earlier write had not arrived. Normally this write now
       // waits until the earlier writes are resent. But they may all have finished, or have been resent
       // already after this write was sent. Then the wait would never end, so resend this write immediately.
       // An earlier write may also have given up its request number meanwhile. This write must then give up
       // its own, which could otherwise keep the session from having a free number for the earlier write.
-      return isTrueOfDirectlyPrecedingWrites(request, (earlier) => earlier.call > call) ||
-        !isTrueOfDirectlyPrecedingWrites(request, hasLowerRequestNumber)
+      return everyPrecedingWrite(request, (earlier) => earlier.call > call) ||
+        !everyPrecedingWrite(request, hasLowerRequestNumber)
         ? dispatchRequest(state, request, out)
-        : holdBehindEarlierWrite(state, request)
+        : blockBehindEarlierWrite(state, request)
     case 'after-refresh':
     case 'if-idempotent':
       return onAttemptFailed(state, request, isDefinite ? 'refused' : 'lost', out)
@@ -486,9 +484,9 @@ function onPositionLost(
   out: ClientOutbox,
 ): void {
   const { chain, server } = request
-  if (server !== null) request.lostAt = [...request.lostAt, server]
+  if (server !== null) request.serversWithoutChanges = [...request.serversWithoutChanges, server]
   const route = chain === null ? null : state.routing.route(chain)
-  const other = route?.allReaders.find((name) => !request.lostAt.includes(name))
+  const other = route?.allReaders.find((name) => !request.serversWithoutChanges.includes(name))
   if (other === undefined) return failRequest(state, request, failure, out)
   sendRequestAttempt(state, request, other, out)
 }
@@ -502,15 +500,20 @@ function retryElsewhere(state: ClientState, request: PendingRequest, out: Client
     return failRequest(state, request, request.lastFailure ?? NO_ANSWER, out)
   }
   const route = chain === null ? null : state.routing.route(chain)
-  const newer = route !== null && route.config.epoch > request.epoch
-  const moved =
+  const hasNewerConfig = route !== null && route.config.epoch > request.epoch
+  const hasSlotMoved =
     operation.destination.type === 'slot' && state.routing.chainOfSlot(operation.destination.slot) !== chain
   const hasChoice = route !== null && (operation.type === 'read' || route.isLeaderless)
-  const others = hasChoice ? countReadCandidates(route, operation.policy ?? 'spread') - 1 : 0
-  if (!newer && !moved && (request.hops >= others || outageBackoffMs(state, request) > 0))
-    return backOffBeforeRetry(state, request, { refresh: true }, out)
-  if (!newer && state.outages.admitsMapRequest(request, state.nowMs)) requestClusterMapIfDue(state, out)
-  request.hops++
+  const otherServerCount = hasChoice ? countReadCandidates(route, operation.policy ?? 'spread') - 1 : 0
+  if (
+    !hasNewerConfig &&
+    !hasSlotMoved &&
+    (request.immediateRetries >= otherServerCount || outageBackoffMs(state, request) > 0)
+  )
+    return backOffBeforeRetry(state, request, { requestsMap: true }, out)
+  if (!hasNewerConfig && state.outages.admitsMapRequest(request, state.nowMs))
+    requestClusterMapIfDue(state, out)
+  request.immediateRetries++
   dispatchRequest(state, request, out)
 }
 
@@ -549,7 +552,7 @@ function onLoginRefused(
   const message = `${state.routing.describe(peer)} refuses the login ${reason}`
   const refusal = { code: 'UNAUTHENTICATED', message } as const
   state.loginRefusals.set(peer, refusal)
-  state.health.disconnected(peer)
+  state.health.onDisconnected(peer)
   for (const [call, request] of [...state.calls]) {
     if (state.calls.get(call) !== request || request.call !== call || request.server !== peer) continue
     out.unsend?.(peer, call) // it would otherwise leave over the next connection
@@ -570,13 +573,13 @@ function failIfLockedOut(state: ClientState, out: ClientOutbox): void {
 }
 
 function onDown(state: ClientState, peer: string, reason: string, out: ClientOutbox): void {
-  state.health.disconnected(peer)
+  state.health.onDisconnected(peer)
   state.earlyAnswers.onDown(state, peer)
   // This request makes the transport log in again, and its answer shows that the password is valid again.
   if (state.loginRefusals.has(peer) && !state.closed)
     out.send(peer, { type: 'map-request', call: state.nextCall++ })
   if (state.mapFrom === peer) state.mapFrom = null
-  if (state.refresh?.peer === peer) onClusterMapRequestLost(state, out)
+  if (state.mapRequest?.peer === peer) onClusterMapRequestLost(state, out)
   for (const [call, request] of [...state.calls]) {
     if (state.calls.get(call) !== request || request.call !== call || request.server !== peer) continue
     onAttemptLost(
@@ -616,7 +619,7 @@ function onDue(state: ClientState, request: PendingRequest, out: ClientOutbox): 
   const next = REQUEST_PHASE_TRANSITIONS[request.phase].woken
   if (next === 'send') return dispatchRequest(state, request, out)
   if (next === 'stay') return
-  if (blocksSession(state, request)) {
+  if (stallsSession(state, request)) {
     // The next attempt settles this one, and the write then gets a new number.
     endRequestAttempt(request, { mayBeAnswered: true })
     return dispatchRequest(state, request, out)
@@ -640,12 +643,12 @@ function onDue(state: ClientState, request: PendingRequest, out: ClientOutbox): 
  * holds it for a client that caches its key, and answers thousands of later writes meanwhile.
  */
 // Mutant: held-write-blocks-session
-function blocksSession({ tickedAtMs, limits }: ClientState, request: PendingRequest): boolean {
-  const { session, sessionId, requestNumber, settles, call, sentAtMs } = request
-  if (requestNumber === null || settles || session?.id !== sessionId) return false
+function stallsSession({ tickedAtMs, limits }: ClientState, request: PendingRequest): boolean {
+  const { session, sessionId, requestNumber, isSettling, call, sentAtMs } = request
+  if (requestNumber === null || isSettling || session?.id !== sessionId) return false
   // Measure up to the previous tick. If this process has been paused, the reply may wait in its socket now.
   if (tickedAtMs - sentAtMs < limits.hedgeMinMs) return false
-  return session.progress.call > call && session.isHeldUpBy(requestNumber)
+  return session.progress.call > call && session.isStalledBy(requestNumber)
 }
 
 /**
@@ -656,7 +659,7 @@ function onDeadline(state: ClientState, request: PendingRequest, out: ClientOutb
   // A write that waits for its session fails with the reason why the session could not be opened.
   const { lastFailure, phase, server } =
     (request.phase === 'queued' ? request.session?.opening : null) ?? request
-  const limit = request.opens === null ? ` in ${request.operation.timeoutMs} ms` : ''
+  const inTime = request.sessionToOpen === null ? ` in ${request.operation.timeoutMs} ms` : ''
   state.outages.onFailure(request, state.nowMs)
   if (phase === 'in-flight' && state.outages.pauseMs(request, state.nowMs) > 0) {
     // In a long outage an attempt may last until the deadline, so this takes the place of its timeout.
@@ -666,29 +669,29 @@ function onDeadline(state: ClientState, request: PendingRequest, out: ClientOutb
   if (request.isInWindow) request.session?.window.adapt(request.operation, request.operation.timeoutMs)
   const refusal = findLockout(state) ?? state.loginRefusals.get(server ?? '')
   if (refusal !== undefined) return failRequest(state, request, refusal, out)
-  if ((phase === 'held' || phase === 'queued') && lastFailure === null)
+  if ((phase === 'blocked' || phase === 'queued') && lastFailure === null)
     return failRequest(
       state,
       request,
-      { code: 'TIMEOUT', message: `an earlier write has not ended${limit}` },
+      { code: 'TIMEOUT', message: `an earlier write has not ended${inTime}` },
       out,
     )
   if (phase === 'in-flight' || lastFailure === null) {
-    const asked =
+    const reason =
       server === null ? 'no server to ask was found' : `no reply from ${state.routing.describe(server)}`
-    return failRequest(state, request, { code: 'TIMEOUT', message: `${asked}${limit}` }, out)
+    return failRequest(state, request, { code: 'TIMEOUT', message: `${reason}${inTime}` }, out)
   }
   failRequest(
     state,
     request,
-    { code: lastFailure.code, message: `no success${limit}: ${lastFailure.message}` },
+    { code: lastFailure.code, message: `no success${inTime}: ${lastFailure.message}` },
     out,
   )
 }
 
 function onClose(state: ClientState, out: ClientOutbox): void {
   state.closed = true
-  state.refresh = null
+  state.mapRequest = null
   state.mapWanted = false
   returnAllDelegations(state, out)
   for (const mirror of state.mirrors.values())
@@ -696,7 +699,7 @@ function onClose(state: ClientState, out: ClientOutbox): void {
   const requests = new Set([...state.calls.values(), ...state.waiting])
   for (const session of state.sessions.values()) session.queue.length = 0
   for (const request of requests) {
-    if (request.opens !== null) continue
+    if (request.sessionToOpen !== null) continue
     failRequest(state, request, { code: 'CLOSED', message: 'the client was closed' }, out)
   }
   state.calls.clear()
@@ -711,6 +714,6 @@ export function readClockAndDetectSuspend(
 ): Millis {
   const nowMs = asMillis(clock.nowMs())
   // Mutant: cache-survives-suspension
-  if (clock.wokeAtMs > state.sleptAtMs) step(state, { type: 'slept', nowMs }, out)
+  if (clock.wokeAtMs > state.suspendedAtMs) step(state, { type: 'suspended', nowMs }, out)
   return nowMs
 }

@@ -28,12 +28,8 @@ export function checkUnansweredAttempt(state: ClientState, request: PendingReque
   if (server === null || route === null) return
   // Measure up to the previous tick. If this process has been paused, replies may wait in its sockets now.
   const silentMs = state.tickedAtMs - Math.max(request.sentAtMs, health.heardAtMs(server))
-  const isLate = silentMs >= Math.max(limits.hedgeMinMs, health.patienceMs(server))
-  if (
-    operation.type === 'read' &&
-    !mustReadFromTail(route, operation.policy) &&
-    route.allReaders.length > 1
-  ) {
+  const isLate = silentMs >= Math.max(limits.hedgeMinMs, health.latencyBoundMs(server))
+  if (operation.type === 'read' && hasOtherReaders(route, operation)) {
     if (isLate && state.outages.pauseMs(request, state.nowMs) === 0)
       hedge(state, request, { operation, route, server }, out)
   } else if (route.isLeaderless) {
@@ -44,6 +40,9 @@ export function checkUnansweredAttempt(state: ClientState, request: PendingReque
   )
     askOtherMembers(state, request, route, server, out)
 }
+
+const hasOtherReaders = (route: ChainRoute, { policy }: ReadOperation): boolean =>
+  !mustReadFromTail(route, policy) && route.allReaders.length > 1
 
 function hedge(
   state: ClientState,
@@ -60,7 +59,7 @@ function hedge(
   const other =
     unasked.find((name) => !health.isAvoided(name)) ??
     unasked.find((name) => !health.isSuspect(name)) ??
-    unasked.find((name) => health.admitsHedge(name, limits.hedgeMinMs))
+    unasked.find((name) => health.tryStartHedge(name, limits.hedgeMinMs))
   if (other === undefined) return
   request.hedged = [...hedged, { call, server, sentAtMs }]
   request.epoch = route.config.epoch
@@ -74,8 +73,8 @@ function hedge(
  */
 export function recordHedgedReadWinner(state: ClientState, { hedged }: PendingRequest, winner: number): void {
   for (const { call, server, sentAtMs } of hedged) {
-    if (call < winner) state.health.wasSlow(server)
-    else if (call === winner) state.health.answered(server, state.nowMs - sentAtMs)
+    if (call < winner) state.health.markSlow(server)
+    else if (call === winner) state.health.onReadReply(server, state.nowMs - sentAtMs)
   }
 }
 
@@ -84,7 +83,7 @@ function askOtherMembers(
   state: ClientState,
   request: PendingRequest,
   { config }: ChainRoute,
-  silent: string,
+  silentServer: string,
   out: ClientOutbox,
 ): void {
   const { nowMs, membersAskedAtMs } = state
@@ -92,5 +91,5 @@ function askOtherMembers(
   if (nowMs - (membersAskedAtMs.get(config.chain) ?? -Infinity) < pauseMs) return
   membersAskedAtMs.set(config.chain, nowMs)
   for (const { server } of config.members)
-    if (server !== silent) out.send(server, { type: 'map-request', call: state.nextCall++ })
+    if (server !== silentServer) out.send(server, { type: 'map-request', call: state.nextCall++ })
 }

@@ -20,7 +20,7 @@ export function buildWriteRequestIdentity(request: PendingRequest): ExactlyOnceW
   if (session === null || sessionId === null || requestNumber === null) return null
   // A `settle` command only asks whether an earlier attempt of this write was applied. It changes no key, so
   // it need not be ordered after other writes.
-  return session.identity(sessionId, requestNumber, request.settles ? null : numbersBefore(request))
+  return session.identity(sessionId, requestNumber, request.isSettling ? null : numbersBefore(request))
 }
 
 /**
@@ -46,12 +46,12 @@ function numbersBefore(request: PendingRequest): SessionRequestNumber[] | null {
 type Relation = (earlier: PendingRequest, later: PendingRequest) => boolean
 
 /**
- * Whether `holds(earlier, request)` is true for every write that directly precedes `request`. There is at
+ * Whether `relation(earlier, request)` is true for every write that directly precedes `request`. There is at
  * most one such write in each of its lanes.
  */
-export function isTrueOfDirectlyPrecedingWrites(request: PendingRequest, holds: Relation): boolean {
+export function everyPrecedingWrite(request: PendingRequest, relation: Relation): boolean {
   for (const { previous } of request.positions)
-    if (previous !== null && !holds(previous.write, request)) return false
+    if (previous !== null && !relation(previous.write, request)) return false
   return true
 }
 
@@ -78,14 +78,15 @@ export const willHaveLowerRequestNumber: Relation = (earlier, { session }) =>
  * Whether the earlier write is in flight, so that it will probably reach the head before a write that is sent
  * now.
  */
-export const isEarlierWriteInFlight: Relation = (earlier) => earlier.phase === 'in-flight' && !earlier.settles
+export const isEarlierWriteInFlight: Relation = (earlier) =>
+  earlier.phase === 'in-flight' && !earlier.isSettling
 
 /**
- * Holds a write back, because an earlier write must be applied first. The held write is tried again when the
+ * Blocks a write, because an earlier write must be applied first. The blocked write is tried again when the
  * earlier write is sent, loses its request number, or finishes.
  */
-export function holdBehindEarlierWrite(state: ClientState, request: PendingRequest): void {
-  request.phase = 'held'
+export function blockBehindEarlierWrite(state: ClientState, request: PendingRequest): void {
+  request.phase = 'blocked'
   request.wakeAtMs = request.deadlineMs
   state.waiting.add(request)
 }
@@ -95,5 +96,6 @@ export function holdBehindEarlierWrite(state: ClientState, request: PendingReque
  * been handled.
  */
 export function unblockNextWrites(state: ClientState, request: PendingRequest): void {
-  for (const { next } of request.positions) if (next?.write.phase === 'held') state.unblocked.push(next.write)
+  for (const { next } of request.positions)
+    if (next?.write.phase === 'blocked') state.unblocked.push(next.write)
 }

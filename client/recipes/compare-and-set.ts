@@ -61,9 +61,11 @@ async function tryWrite(
     else await client.setData(path, data, version)
     return true
   } catch (error) {
-    if (isCoordinatorError(error, 'BAD_VERSION')) return catchUp(client, path)
-    if (version === null && isCoordinatorError(error, 'NODE_EXISTS')) return catchUp(client, path)
-    if (version !== null && isCoordinatorError(error, 'NO_NODE')) return catchUp(client, path)
+    const conflictCode = version === null ? 'NODE_EXISTS' : 'NO_NODE'
+    if (isCoordinatorError(error, 'BAD_VERSION', conflictCode)) {
+      await catchUp(client, path)
+      return false
+    }
     if (!isCoordinatorError(error, 'CONNECTION_LOSS')) throw error
     if (error.outcome === 'definite' || !(await mayHaveHappened(client, path, version))) return false
     throw error
@@ -74,9 +76,8 @@ async function tryWrite(
  * Waits until the coordinator that we are connected to has the newest version of the znode. Without this
  * wait, the retries of a compare-and-set could read the same stale version many times.
  */
-async function catchUp(client: CoordinatorClient, path: string): Promise<false> {
+async function catchUp(client: CoordinatorClient, path: string): Promise<void> {
   await retryOnConnectionLoss(() => client.sync(path))
-  return false
 }
 
 /**

@@ -67,9 +67,9 @@ export async function enterBarrier(
   await retryOnConnectionLoss(() => client.ensurePath(path), options.signal)
   for (;;) {
     const round = await waitForOpenRound(client, path, options)
-    const enter = async (own: string) => {
-      await untilReady(client, { path, round, count }, options)
-      return new Participant(client, { path, round, own })
+    const enter = async (ownPath: string) => {
+      await waitUntilReady(client, { path, round, count }, options)
+      return new Participant(client, { path, round, ownPath })
     }
     const inside = await createZnodeOnceAndUse(
       client,
@@ -126,9 +126,15 @@ function registrationCreator(
   return {
     find: () => findOwnZnodeByPrefix(client, path, prefix),
     async create() {
-      const own: MultiStep = { type: 'create', path: prefix, data: null, ephemeral: true, sequential: true }
+      const register: MultiStep = {
+        type: 'create',
+        path: prefix,
+        data: null,
+        ephemeral: true,
+        sequential: true,
+      }
       try {
-        const [, created] = await client.multi([{ type: 'check', path, version: round }, own])
+        const [, created] = await client.multi([{ type: 'check', path, version: round }, register])
         return created !== null && created !== undefined && 'path' in created ? created.path : null
       } catch (error) {
         if (isCoordinatorError(error, 'BAD_VERSION')) return null
@@ -138,15 +144,16 @@ function registrationCreator(
   }
 }
 
-async function untilReady(
+async function waitUntilReady(
   client: CoordinatorClient,
   { path, round, count }: Round & { readonly count: number },
   options: WaitOptions,
 ): Promise<void> {
   const { names } = await retryOnConnectionLoss(() => readBarrier(client, path), options.signal)
   if (names.length >= count) await makeReady(client, { path, round }, options)
-  const arm = async (watch: () => void) => (await client.exists(`${path}/${READY}`, { watch })) === null
-  await waitForWatch(client, arm, options)
+  const isNotReady = async (watch: () => void) =>
+    (await client.exists(`${path}/${READY}`, { watch })) === null
+  await waitForWatch(client, isNotReady, options)
 }
 
 async function makeReady(
@@ -171,14 +178,14 @@ async function makeReady(
  */
 async function endRound(
   client: CoordinatorClient,
-  { path, round, own }: Round & { readonly own?: string },
+  { path, round, ownPath }: Round & { readonly ownPath?: string },
   { signal }: WaitOptions,
 ): Promise<void> {
   const steps: MultiStep[] = [
     { type: 'setData', path, data: null, version: round },
     { type: 'delete', path: `${path}/${READY}` },
   ]
-  if (own !== undefined) steps.push({ type: 'delete', path: own })
+  if (ownPath !== undefined) steps.push({ type: 'delete', path: ownPath })
   try {
     await retryOnConnectionLoss(() => client.multi(steps), signal)
   } catch (error) {
@@ -194,12 +201,12 @@ class Participant implements Inside {
 
   constructor(
     client: CoordinatorClient,
-    { path, round, own }: { readonly path: string; readonly round: number; readonly own: string },
+    { path, round, ownPath }: { readonly path: string; readonly round: number; readonly ownPath: string },
   ) {
     this.#client = client
     this.#path = path
     this.round = round
-    this.#ownPath = own
+    this.#ownPath = ownPath
   }
 
   /**
@@ -213,15 +220,15 @@ class Participant implements Inside {
       // The round is read after the names, so that they cannot be those of the next round.
       if ((await retryOnConnectionLoss(() => readRound(this.#client, path), options.signal)) !== this.round)
         return
-      const own = this.#ownPath.slice(path.length + 1)
+      const ownName = this.#ownPath.slice(path.length + 1)
       const [first] = names
       const last = names.at(-1)
       if (first === undefined) await endRound(this.#client, { path, round: this.round }, options)
-      else if (first === own && last === own)
-        await endRound(this.#client, { path, round: this.round, own: this.#ownPath }, options)
-      else if (first === own) await waitUntilDeleted(this.#client, `${path}/${last}`, options)
+      else if (first === ownName && last === ownName)
+        await endRound(this.#client, { path, round: this.round, ownPath: this.#ownPath }, options)
+      else if (first === ownName) await waitUntilDeleted(this.#client, `${path}/${last}`, options)
       else {
-        if (names.includes(own))
+        if (names.includes(ownName))
           await deleteOwnZnode(
             this.#client,
             { path: this.#ownPath, czxid: null, isCertainlyOurs: true },

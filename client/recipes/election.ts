@@ -1,6 +1,6 @@
 import type { CoordinatorClient, ZnodeData } from '../coordinator/api.ts'
 import { isCoordinatorError } from '../coordinator/errors.ts'
-import { checkCoordinatorOptionFields, ZNODE_DATA_ALLOWED_TYPES } from '../coordinator/option-fields.ts'
+import { checkCoordinatorOptionFields, ZNODE_DATA_KINDS } from '../coordinator/option-fields.ts'
 import {
   enqueueAndAwaitTurn,
   type HeldZnode,
@@ -20,8 +20,8 @@ import { checkOptionsAndGetSignal, type RecipeOptions, retryOnConnectionLoss } f
  * @throws as `acquireLock`.
  *
  * @example
- * const office = await becomeLeader(zk, '/app/leader', { data: 'host7:4000' })
- * await lead({ signal: office.signal, term: office.token })
+ * const leadership = await becomeLeader(zk, '/app/leader', { data: 'host7:4000' })
+ * await lead({ signal: leadership.signal, term: leadership.token })
  */
 export async function becomeLeader(
   client: CoordinatorClient,
@@ -30,7 +30,7 @@ export async function becomeLeader(
 ): Promise<HeldZnode> {
   checkCoordinatorOptionFields('becomeLeader', options, {
     ...HOLD_OPTION_FIELDS,
-    data: ZNODE_DATA_ALLOWED_TYPES,
+    data: ZNODE_DATA_KINDS,
   })
   return enqueueAndAwaitTurn(client, {
     ...options,

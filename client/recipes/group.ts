@@ -1,5 +1,5 @@
 import type { CoordinatorClient, Stop, ZnodeData } from '../coordinator/api.ts'
-import { checkCoordinatorOptionFields, ZNODE_DATA_ALLOWED_TYPES } from '../coordinator/option-fields.ts'
+import { checkCoordinatorOptionFields, ZNODE_DATA_KINDS } from '../coordinator/option-fields.ts'
 import { HeldZnode, HOLD_OPTION_FIELDS, type HoldOptions } from './held-znode.ts'
 import { createZnodeOnceAndUse, sequentialZnodeCreator } from './own-znode.ts'
 
@@ -24,7 +24,7 @@ export async function joinGroup(
   checkCoordinatorOptionFields('joinGroup', options, {
     ...HOLD_OPTION_FIELDS,
     name: ['string'],
-    data: ZNODE_DATA_ALLOWED_TYPES,
+    data: ZNODE_DATA_KINDS,
   })
   const { name = 'member', data = null, signal } = options
   const creator = sequentialZnodeCreator(client, { parent: path, label: name, data, ephemeral: true })

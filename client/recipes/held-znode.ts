@@ -5,7 +5,7 @@
 
 import type { CoordinatorClient, Stop, ZnodeData } from '../coordinator/api.ts'
 import { CoordinatorError } from '../coordinator/errors.ts'
-import type { OptionsSchema } from '../fields.ts'
+import type { OptionsSchema } from '../options-schema.ts'
 import { createZnodeOnceAndUse, deleteOwnZnode, sequentialZnodeCreator, waitAtMost } from './own-znode.ts'
 import {
   retryOnConnectionLoss,

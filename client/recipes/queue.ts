@@ -28,6 +28,8 @@ import {
   waitForWatch,
 } from './retry-and-wait.ts'
 
+const ANY_VERSION = -1
+
 /** An item that `dequeue` has claimed for this client. */
 export interface QueueItem {
   readonly data: Uint8Array
@@ -72,25 +74,25 @@ export async function dequeue(
   options: WaitOptions = {},
 ): Promise<QueueItem> {
   checkCoordinatorOptionFields('dequeue', options, WAIT_OPTION_FIELDS)
-  for (const below of ['items', 'claims'])
-    await retryOnConnectionLoss(() => client.ensurePath(`${path}/${below}`), options.signal)
+  for (const folder of ['items', 'claims'])
+    await retryOnConnectionLoss(() => client.ensurePath(`${path}/${folder}`), options.signal)
   for (;;) {
-    let changed = () => {}
+    let onChange = () => {}
     let hasFired = false
     const watch = () => {
       hasFired = true
-      changed()
+      onChange()
     }
     const unclaimed = await retryOnConnectionLoss(
       () => listUnclaimedItems(client, path, watch),
       options.signal,
     )
     for (const name of unclaimed) {
-      const item = await claimOne(client, path, name, options.signal)
+      const item = await tryClaim(client, path, name, options.signal)
       if (item !== null) return item
     }
     const arm = async (wake: () => void) => {
-      changed = wake
+      onChange = wake
       return !hasFired
     }
     await waitForWatch(client, arm, options)
@@ -107,39 +109,45 @@ async function listUnclaimedItems(
   watch: () => void,
 ): Promise<string[]> {
   // Read the items first, and then the consumers' claims on them. If a consumer finishes an item between the
-  // two reads, the item looks unclaimed. That is harmless, because `claimOne` then fails for it.
+  // two reads, the item looks unclaimed. That is harmless, because `tryClaim` then fails for it.
   const items = await client.getChildren(`${path}/items`, { watch })
   const claims = new Set(await client.getChildren(`${path}/claims`, { watch }))
   return sortBySequenceNumber(items.filter((name) => !claims.has(name)))
 }
 
-async function claimOne(
+async function tryClaim(
   client: CoordinatorClient,
   path: string,
   name: string,
   signal: AbortSignal | undefined,
 ): Promise<QueueItem | null> {
-  const item = `${path}/items/${name}`
-  const claim = `${path}/claims/${name}`
+  const itemPath = `${path}/items/${name}`
+  const claimPath = `${path}/claims/${name}`
   const id = client.platform.uniqueId()
   const create = () =>
     unlessTaken(async () => {
       await client.multi([
-        { type: 'check', path: item, version: -1 },
-        { type: 'create', path: claim, data: id, ephemeral: true },
+        { type: 'check', path: itemPath, version: ANY_VERSION },
+        { type: 'create', path: claimPath, data: id, ephemeral: true },
       ])
-      return claim
+      return claimPath
     })
   const read = async () => {
     const [claimStat, znode] = await retryOnConnectionLoss(
-      () => Promise.all([client.exists(claim), client.getData(item)]),
+      () => Promise.all([client.exists(claimPath), client.getData(itemPath)]),
       signal,
     )
     if (claimStat === null) return null
-    const details = { item, claim, claimZxid: claimStat.czxid, data: znode.data, token: znode.stat.czxid }
+    const details = {
+      itemPath,
+      claimPath,
+      claimZxid: claimStat.czxid,
+      data: znode.data,
+      token: znode.stat.czxid,
+    }
     return new ClaimedItem(client, details)
   }
-  const creator = { find: () => findOwnZnodeByData(client, claim, id), create }
+  const creator = { find: () => findOwnZnodeByData(client, claimPath, id), create }
   return unlessTaken(() => createZnodeOnceAndUse(client, creator, read, signal))
 }
 
@@ -154,8 +162,8 @@ async function unlessTaken<Result>(work: () => Promise<Result>): Promise<Result 
 }
 
 interface ClaimDetails {
-  readonly item: string
-  readonly claim: string
+  readonly itemPath: string
+  readonly claimPath: string
   readonly claimZxid: number
   readonly data: Uint8Array
   readonly token: number
@@ -186,7 +194,7 @@ class ClaimedItem implements QueueItem {
   }
 
   async done(): Promise<boolean> {
-    const { item, claim } = this.#details
+    const { itemPath, claimPath } = this.#details
     let hasAttempted = false
     try {
       return await retryOnConnectionLoss(async () => {
@@ -195,8 +203,8 @@ class ClaimedItem implements QueueItem {
         hasAttempted = true
         try {
           await this.#client.multi([
-            { type: 'delete', path: claim },
-            { type: 'delete', path: item },
+            { type: 'delete', path: claimPath },
+            { type: 'delete', path: itemPath },
           ])
         } catch (error) {
           // NO_NODE on a retry means that our earlier attempt succeeded.
@@ -211,8 +219,8 @@ class ClaimedItem implements QueueItem {
   }
 
   async giveBack(): Promise<void> {
-    const { claim, claimZxid } = this.#details
+    const { claimPath, claimZxid } = this.#details
     if (this.#isHeld)
-      await deleteOwnZnode(this.#client, { path: claim, czxid: claimZxid, isCertainlyOurs: true })
+      await deleteOwnZnode(this.#client, { path: claimPath, czxid: claimZxid, isCertainlyOurs: true })
   }
 }

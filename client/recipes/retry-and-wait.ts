@@ -2,7 +2,7 @@ import { awaitUnlessAborted, onAbort } from '../abort.ts'
 import type { CoordinatorClient } from '../coordinator/api.ts'
 import { CoordinatorError, isCoordinatorError } from '../coordinator/errors.ts'
 import { checkCoordinatorOptionFields, ZNODE_CALL_OPTION_FIELDS } from '../coordinator/option-fields.ts'
-import type { OptionsSchema } from '../fields.ts'
+import type { OptionsSchema } from '../options-schema.ts'
 
 /** Options of every recipe that only reads or writes. */
 export interface RecipeOptions {
@@ -47,13 +47,13 @@ export function checkOptionsAndGetSignal(recipe: string, options: RecipeOptions)
  * take effect.
  */
 export async function retryOnConnectionLoss<Result>(
-  act: () => Promise<Result>,
+  request: () => Promise<Result>,
   signal?: AbortSignal,
 ): Promise<Result> {
   for (;;) {
     signal?.throwIfAborted()
     try {
-      return await awaitUnlessAborted(act(), signal)
+      return await awaitUnlessAborted(request(), signal)
     } catch (error) {
       // This retry needs no pause, and is still not a busy loop. The client queues the next request until a
       // coordinator answers, or until it has tried all coordinators.
@@ -75,28 +75,28 @@ export async function waitForWatch(
 ): Promise<void> {
   const { promise, resolve, reject } = withResolvers()
   promise.catch(() => {}) // avoids an unhandled rejection if the promise rejects before the `await`
-  const stop = client.onState((state) => {
+  const removeStateListener = client.onState((state) => {
     if (state === 'expired')
       reject(new CoordinatorError('SESSION_EXPIRED', 'the session expired while waiting'))
     if (state === 'closed') reject(new CoordinatorError('CLOSED', 'the client was closed while waiting'))
   })
-  const stopListening = onAbort(signal, ({ reason }) => reject(reason))
+  const removeAbortListener = onAbort(signal, ({ reason }) => reject(reason))
   try {
     if (!(await retryOnConnectionLoss(() => arm(() => resolve()), signal))) return
     await promise
     onWakeUp?.()
   } finally {
-    stop()
-    stopListening()
+    removeStateListener()
+    removeAbortListener()
   }
 }
 
 function withResolvers() {
   let resolve = () => {}
   let reject: (reason: unknown) => void = () => {}
-  const promise = new Promise<void>((yes, no) => {
-    resolve = yes
-    reject = no
+  const promise = new Promise<void>((onResolve, onReject) => {
+    resolve = onResolve
+    reject = onReject
   })
   return { promise, resolve, reject }
 }

@@ -141,7 +141,7 @@ function describeUserChange({ kind, path, data }: Change, stored: string): strin
   if (after === null) return `store an invalid record for ${user}`
   const grants = `the grants ${JSON.stringify(after.grants.map(grantToText))}`
   if (kind === 'create') return `add ${user}, with ${grants}`
-  const keepsPassword = recordText(before?.record) === recordText(after.record)
+  const keepsPassword = passwordRecordText(before?.record) === passwordRecordText(after.record)
   const keepsOld = passwordRecordText(before?.oldRecord) === passwordRecordText(after.oldRecord)
   if (keepsPassword && keepsOld) return `give ${user} ${grants}`
   if (after.oldRecord !== undefined) return `give ${user} a new password beside the old one, and ${grants}`

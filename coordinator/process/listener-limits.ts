@@ -1,6 +1,6 @@
 import { DEFAULT_PACKET_BYTES_MAX } from '../../protocol/zookeeper/packet-splitter.ts'
 import { SUPERUSER } from '../znodes/identities.ts'
-import { DEFAULT_ENABLED_ADMIN_COMMANDS } from '../zookeeper/four-letter-words.ts'
+import { DEFAULT_FOUR_LETTER_WORDS } from '../zookeeper/four-letter-words.ts'
 import type { ListenerLimits } from '../zookeeper/zookeeper-listener.ts'
 import type { CoordinatorMemberSettings } from './options.ts'
 
@@ -44,7 +44,7 @@ export function zookeeperListenerLimits(
     maxClientConnections: settings.maxClientConnections ?? MAX_CLIENT_CONNECTIONS,
     outsideConnections: settings.outsideConnections,
     packetBytesMax: settings.packetBytesMax ?? DEFAULT_PACKET_BYTES_MAX,
-    fourLetterWords: settings.fourLetterWords ?? DEFAULT_ENABLED_ADMIN_COMMANDS,
+    fourLetterWords: settings.fourLetterWords ?? DEFAULT_FOUR_LETTER_WORDS,
     superDigest: settings.superDigest ?? null,
     trusted: [...(settings.trusted ?? []), ...(settings.superDigest === undefined ? [] : [SUPERUSER])],
     checkTicket: settings.checkTicket,

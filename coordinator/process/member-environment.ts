@@ -10,7 +10,7 @@ import type { SnapshotMeta } from '../raft/entry.ts'
 import type { Rng } from '../raft/events.ts'
 import type { RaftMemberId } from '../raft/ids.ts'
 import type { RaftMember } from '../raft/membership.ts'
-import type { ProcessDiagnostics } from '../zookeeper/server-view.ts'
+import type { ProcessFacts } from '../zookeeper/server-view.ts'
 import type { EnsembleCrypto } from './ensemble.ts'
 import type { CoordinatorMessage } from './peer-messages.ts'
 import type { SnapshotStore } from './raft-host.ts'
@@ -41,7 +41,7 @@ export interface CoordinatorMemberEnvironment {
   writeSnapshot(meta: SnapshotMeta, parts: readonly Uint8Array[], done: (error: Error | null) => void): void
   readonly logger: Logger
   /** Facts about the process, for ZooKeeper's admin commands such as `envi` and `conf`. Default: none. */
-  readonly processFacts?: ProcessDiagnostics
+  readonly processFacts?: ProcessFacts
   /** Called when the role changes, with the Raft term in which this member leads, or null if it does not. */
   onLeading?(term: number | null): void
   /** Called once, when this member has failed and stopped sending messages. */

@@ -2,7 +2,7 @@
 import { asLogIndex } from '../raft/ids.ts'
 import { type RaftNodeState, raftStatus } from '../raft/state.ts'
 import type { ConnectionWatchRegistry } from '../znodes/watches.ts'
-import type { ZookeeperServerStats } from '../zookeeper/server-view.ts'
+import type { ZookeeperServerFacts } from '../zookeeper/server-view.ts'
 import type { ZookeeperListener } from '../zookeeper/zookeeper-listener.ts'
 import type { CoordinatorStateMachine } from './state-machine.ts'
 import type { AdmissionProblem, CoordinatorMemberStatus } from './status.ts'
@@ -92,7 +92,7 @@ export function collectZookeeperServerStats({
   upMs,
   serving,
   admission,
-}: MemberStatusSource): ZookeeperServerStats {
+}: MemberStatusSource): ZookeeperServerFacts {
   const { tree } = machine
   const { peers, commit, snapshot } = raftStatus(raft)
   return {

@@ -30,8 +30,8 @@ import type { RequestQueueEvent, RequestQueueOutbox } from '../znodes/queue-even
 import { RequestQueue } from '../znodes/request-queue.ts'
 import { treeMemoryBytes, type ZnodeTree } from '../znodes/tree.ts'
 import { ConnectionWatchRegistry } from '../znodes/watches.ts'
-import { EMPTY_PROCESS_DIAGNOSTICS } from '../zookeeper/server-view.ts'
-import { ZookeeperListener, type ZookeeperListenerDependencies } from '../zookeeper/zookeeper-listener.ts'
+import { EMPTY_PROCESS_FACTS } from '../zookeeper/server-view.ts'
+import { ZookeeperListener, type ZookeeperListenerServices } from '../zookeeper/zookeeper-listener.ts'
 import { AdmissionGuard, GREETING } from './admission.ts'
 import { clusterOptionsInTree } from './cluster-options.ts'
 import { ConnectionNumberAllocator } from './connection-numbers.ts'
@@ -506,7 +506,7 @@ export class CoordinatorMember {
     },
   }
 
-  readonly #listenerServices: ZookeeperListenerDependencies = {
+  readonly #listenerServices: ZookeeperListenerServices = {
     step: (event: RequestQueueEvent) => {
       if (event.type === 'connection-lost') this.#forwarder.drop(event.connection)
       this.#queue.step(event)
@@ -525,7 +525,7 @@ export class CoordinatorMember {
       this.#environment.secrets.isPasswordOf(this.#ensemble, session, password),
     view: () => ({
       facts: collectZookeeperServerStats(this.#statusSource),
-      processFacts: this.#environment.processFacts ?? EMPTY_PROCESS_DIAGNOSTICS,
+      processFacts: this.#environment.processFacts ?? EMPTY_PROCESS_FACTS,
       sessions: [...this.#machine.tree.sessions.values()],
       watches: this.#watches,
       wallOffsetMs: this.#environment.wallMs() - this.#nowMs,

@@ -10,14 +10,14 @@ import { residentBytes } from '../../runtime/resident-bytes.ts'
 import { diskSpaceAt } from '../../storage/files/disk-space.ts'
 import { DESCRIPTORS_MAX } from '../../transport/descriptor-limits.ts'
 import { placeholderElectionPort } from '../znodes/ensemble-rows.ts'
-import type { NameValuePairs, ProcessDiagnostics } from '../zookeeper/server-view.ts'
+import type { NameValuePairs, ProcessFacts } from '../zookeeper/server-view.ts'
 import { zookeeperListenerLimits } from './listener-limits.ts'
 import { type CoordinatorOptions, findOwnMember, parseMemberNumber } from './options.ts'
 
 export function collectProcessDiagnostics(
   options: CoordinatorOptions,
   { clientPort, isDamaged }: { readonly clientPort: () => number; readonly isDamaged: () => boolean },
-): ProcessDiagnostics {
+): ProcessFacts {
   const walPath = join(options.data.path, 'wal')
   const snapshotsPath = join(options.data.path, 'snapshots')
   return {

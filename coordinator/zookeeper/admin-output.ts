@@ -2,7 +2,7 @@
  * Formats the answers to ZooKeeper's admin commands (four-letter words such as `stat`). Clients and
  * monitoring tools parse them, so the format is ZooKeeper's.
  */
-import type { AdminCommandDataSource, ClientConnectionInfo, NameValuePairs } from './server-view.ts'
+import type { ClientConnectionInfo, NameValuePairs, ZookeeperServerView } from './server-view.ts'
 
 /** Clients match this line with a regular expression, so keep its format. */
 export const ZOOKEEPER_VERSION_TEXT = '3.8.0-catenary, built on 01/01/2025 00:00 UTC'
@@ -16,7 +16,7 @@ export const sumBy = <Item>(items: Iterable<Item>, numberOf: (item: Item) => num
 const hex = (value: number | bigint): string =>
   `0x${(typeof value === 'bigint' ? BigInt.asUintN(64, value) : value).toString(16)}`
 
-const outstanding = ({ connections }: AdminCommandDataSource) =>
+const outstanding = ({ connections }: ZookeeperServerView) =>
   sumBy(connections, ({ traffic }) => traffic.outstanding)
 
 /** Prints a double as Java does. */
@@ -28,7 +28,7 @@ function decimal(value: number): string {
 export const formatNameValueLines = (pairs: NameValuePairs): string =>
   pairs.map(([name, value]) => `${name}=${value}\n`).join('')
 
-export function formatServerStats(view: AdminCommandDataSource): string {
+export function formatServerStats(view: ZookeeperServerView): string {
   const { facts, traffic, connections } = view
   const { latency } = traffic
   const times = `${Math.round(latency.minMs)}/${decimal(latency.meanMs)}/${Math.round(latency.maxMs)}`
@@ -54,10 +54,10 @@ function formatConnectionSummary({ remote, isReading, traffic }: ClientConnectio
   return ` /${remote}[${isReading ? 1 : 0}](queued=${queued},recved=${received},sent=${sent}`
 }
 
-export const formatClientList = ({ connections }: AdminCommandDataSource): string =>
+export const formatClientList = ({ connections }: ZookeeperServerView): string =>
   connections.map((connection) => `${formatConnectionSummary(connection)})\n`).join('')
 
-export const formatConnectionDetails = ({ connections, wallOffsetMs }: AdminCommandDataSource): string =>
+export const formatConnectionDetails = ({ connections, wallOffsetMs }: ZookeeperServerView): string =>
   connections.map((connection) => `${formatConnectionInFull(connection, wallOffsetMs)})\n`).join('')
 
 function formatConnectionInFull(connection: ClientConnectionInfo, wallOffsetMs: number): string {
@@ -82,7 +82,7 @@ function formatConnectionInFull(connection: ClientConnectionInfo, wallOffsetMs: 
   return parts.join(',')
 }
 
-export function formatMntrOutput(view: AdminCommandDataSource): string {
+export function formatMntrOutput(view: ZookeeperServerView): string {
   const { facts, traffic, watches, connections } = view
   const lines: (readonly [name: string, value: string | number])[] = [
     ['version', ZOOKEEPER_VERSION_TEXT],
@@ -128,7 +128,7 @@ export function formatMntrOutput(view: AdminCommandDataSource): string {
  * Answers the admin command `dump`: lists all sessions, their ephemeral znodes, and this coordinator's
  * connections.
  */
-export function formatSessionDump({ sessions, connections }: AdminCommandDataSource): string {
+export function formatSessionDump({ sessions, connections }: ZookeeperServerView): string {
   const owners = sessions.filter(({ ephemerals }) => ephemerals.size > 0)
   const connected = connections.filter(({ session }) => session !== 0n)
   return [
@@ -145,13 +145,13 @@ export function formatSessionDump({ sessions, connections }: AdminCommandDataSou
   ].join('\n')
 }
 
-export function formatWatchSummary({ watches }: AdminCommandDataSource): string {
+export function formatWatchSummary({ watches }: ZookeeperServerView): string {
   const { connections, paths } = watches.countConnectionsAndPaths()
   return `${connections} connections watching ${paths} paths\nTotal watches:${watches.count}\n`
 }
 
 /** Lists the watches by session. The output may be long. */
-export function formatWatchesBySession({ watches, connections }: AdminCommandDataSource): string {
+export function formatWatchesBySession({ watches, connections }: ZookeeperServerView): string {
   const lines: string[] = []
   for (const { greeting, session } of connections) {
     if (greeting === null) continue
@@ -164,7 +164,7 @@ export function formatWatchesBySession({ watches, connections }: AdminCommandDat
 }
 
 /** Lists the watches by path. The output may be long. */
-export function formatWatchesByPath({ watches, connections }: AdminCommandDataSource): string {
+export function formatWatchesByPath({ watches, connections }: ZookeeperServerView): string {
   const byPath = new Map<string, string[]>()
   for (const { greeting, session } of connections) {
     if (greeting === null) continue

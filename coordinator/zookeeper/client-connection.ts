@@ -7,7 +7,7 @@ import type { AclIdentity } from '../../protocol/zookeeper/records.ts'
 import type { BufferMemoryLimit } from '../../transport/buffer-memory-limit.ts'
 import { adviceIfPeerUsesTls } from '../../transport/tls-mistakes.ts'
 import type { AuthIdentities } from '../znodes/identities.ts'
-import { adminCommandArgumentBytes, isFourLetterWord } from './four-letter-words.ts'
+import { argumentBytesOfWord, isFourLetterWord } from './four-letter-words.ts'
 import { ConnectionTrafficCounters } from './traffic.ts'
 
 /**
@@ -51,7 +51,7 @@ export interface ListenerEnvironment {
  * Callbacks of a connection. They are triggered by the socket's events, never by a call of the connection's
  * owner.
  */
-export interface ClientConnectionCallbacks {
+export interface ClientConnectionEvents {
   /**
    * One of ZooKeeper's four-letter admin commands, such as `stat`, has arrived. `argument` holds the bytes
    * that follow it.
@@ -87,7 +87,7 @@ export class ClientConnection {
   readonly isLocal: boolean
   readonly openedMs: number
   /** Identities that the client has without logging in, such as the one from its TLS certificate. */
-  readonly shown: readonly AclIdentity[]
+  readonly initialIdentities: readonly AclIdentity[]
   /** Null until the client's ConnectRequest has been accepted. */
   greeting: Greeting | null = null
   /** Whether the client has authenticated as a process of the cluster. */
@@ -104,10 +104,10 @@ export class ClientConnection {
   readonly traffic = new ConnectionTrafficCounters()
   readonly #socket: ClientSocket
   readonly #environment: ListenerEnvironment
-  readonly #events: ClientConnectionCallbacks
+  readonly #events: ClientConnectionEvents
   readonly #splitter: PacketSplitter
   readonly #memoryLimit: BufferMemoryLimit
-  /** The bytes so far, while they may still be an admin command. Null once that is decided. */
+  /** The bytes so far, while they may still be a four-letter word. Null once that is decided. */
   #firstBytes: Uint8Array | null = new Uint8Array(0)
   /**
    * Packets that were received but are not handled yet, because the connection is paused. The list stays
@@ -117,22 +117,22 @@ export class ClientConnection {
   #isHandlingPackets = false
   /** Whether the connection has more packets, but has yielded to other connections. */
   #hasYielded = false
-  #pausedByQueue = false
+  #isPausedByQueue = false
   /** Whether `mayTake` has refused the next packet, which now waits for `retry`. */
   #isPostponed = false
   #output: Uint8Array[] = []
   #outputBytes = 0
   /** Bytes written to the socket that the operating system has not accepted yet. */
-  #writtenBytes = 0
+  #inFlightBytes = 0
   #progressMs = 0
-  #ended = false
+  #isEnded = false
 
   constructor(options: {
     readonly socket: ClientSocket
     /** Identities that the client has without logging in, such as the one from its TLS certificate. */
-    readonly shown: readonly AclIdentity[]
+    readonly initialIdentities: readonly AclIdentity[]
     readonly environment: ListenerEnvironment
-    readonly events: ClientConnectionCallbacks
+    readonly events: ClientConnectionEvents
     /** Maximum size of a packet from the client. */
     readonly packetBytesMax: number
     /** Tracks the buffer memory of all connections together. */
@@ -140,7 +140,7 @@ export class ClientConnection {
   }) {
     const { socket, environment, events } = options
     this.#socket = socket
-    this.shown = options.shown
+    this.initialIdentities = options.initialIdentities
     this.#splitter = new PacketSplitter(options.packetBytesMax)
     this.#environment = environment
     this.#events = events
@@ -152,12 +152,12 @@ export class ClientConnection {
     this.openedMs = environment.timers.nowMs()
   }
 
-  get #blocked(): boolean {
+  get #isBlocked(): boolean {
     return (
-      this.#ended ||
-      this.#pausedByQueue ||
+      this.#isEnded ||
+      this.#isPausedByQueue ||
       this.#isPostponed ||
-      this.#outputBytes + this.#writtenBytes > OUTPUT_PAUSE_BYTES
+      this.#outputBytes + this.#inFlightBytes > OUTPUT_PAUSE_BYTES
     )
   }
 
@@ -166,16 +166,16 @@ export class ClientConnection {
   }
 
   get isReading(): boolean {
-    return !this.#blocked
+    return !this.#isBlocked
   }
 
   /** Whether nothing more can be sent. */
   get isEnded(): boolean {
-    return this.#ended
+    return this.#isEnded
   }
 
   get isOverfull(): boolean {
-    return this.#outputBytes + this.#writtenBytes > OUTPUT_BYTES_MAX
+    return this.#outputBytes + this.#inFlightBytes > OUTPUT_BYTES_MAX
   }
 
   /**
@@ -183,14 +183,16 @@ export class ClientConnection {
    * nothing to send.
    */
   get stuckSinceMs(): number | null {
-    return this.#writtenBytes > 0 ? this.#progressMs : null
+    return this.#inFlightBytes > 0 ? this.#progressMs : null
   }
 
   onData(chunk: Uint8Array): void {
-    if (this.#ended) return
+    if (this.#isEnded) return
     try {
       const bytes =
-        this.#firstBytes === null ? chunk : this.#checkForAdminCommand(concatBytes([this.#firstBytes, chunk]))
+        this.#firstBytes === null
+          ? chunk
+          : this.#checkForFourLetterWord(concatBytes([this.#firstBytes, chunk]))
       if (bytes === null) return
       for (const packet of this.#splitter.push(bytes)) this.#packets.push(packet)
       this.#handlePackets()
@@ -202,7 +204,7 @@ export class ClientConnection {
 
   /** Bytes buffered for this connection: its incomplete packet and its unsent replies. */
   get heldBytes(): number {
-    return this.#splitter.heldBytes + this.#outputBytes + this.#writtenBytes
+    return this.#splitter.heldBytes + this.#outputBytes + this.#inFlightBytes
   }
 
   /**
@@ -211,13 +213,13 @@ export class ClientConnection {
    */
   giveUp(reason: string): void {
     this.#environment.atIterationEnd(() => {
-      if (!this.#ended) this.#events.malformed(this, reason)
+      if (!this.#isEnded) this.#events.malformed(this, reason)
     })
   }
 
   /** Called exactly once, as the last event. */
   onClosed(): void {
-    this.#ended = true
+    this.#isEnded = true
     this.#memoryLimit.forget(this)
     this.#events.closed(this)
   }
@@ -228,10 +230,10 @@ export class ClientConnection {
   }
 
   /**
-   * Checks whether the first four bytes are a four-letter command. This is unambiguous: as a packet length,
+   * Checks whether the first four bytes are a four-letter word. This is unambiguous: as a packet length,
    * four letters would be far too large.
    */
-  #checkForAdminCommand(head: Uint8Array): Uint8Array | null {
+  #checkForFourLetterWord(head: Uint8Array): Uint8Array | null {
     this.#firstBytes = head
     if (head.length < 4) return null
     const word = String.fromCharCode(...head.subarray(0, 4))
@@ -239,7 +241,7 @@ export class ClientConnection {
       this.#firstBytes = null
       return head
     }
-    const end = 4 + adminCommandArgumentBytes(word)
+    const end = 4 + argumentBytesOfWord(word)
     if (head.length < end) return null
     this.#firstBytes = null
     this.#events.word(this, word, head.subarray(4, end))
@@ -253,7 +255,7 @@ export class ClientConnection {
     const endMs = this.#environment.timers.nowMs() + TIME_SLICE_MS
     try {
       for (const packet of this.#packets) {
-        if (this.#blocked) break
+        if (this.#isBlocked) break
         this.#isPostponed = !this.#events.mayTake(this, packet)
         if (this.#isPostponed) break
         taken += 1
@@ -264,7 +266,7 @@ export class ClientConnection {
       this.#isHandlingPackets = false
       this.#packets.splice(0, taken)
     }
-    if (this.#packets.length > 0 && !this.#blocked) this.#yieldToOthers()
+    if (this.#packets.length > 0 && !this.#isBlocked) this.#yieldToOthers()
     this.#pauseOrResumeSocket()
   }
 
@@ -277,14 +279,14 @@ export class ClientConnection {
   }
 
   #pauseOrResumeSocket(): void {
-    if (this.#ended) return
-    if (this.#blocked || this.#hasYielded) this.#socket.pause()
+    if (this.#isEnded) return
+    if (this.#isBlocked || this.#hasYielded) this.#socket.pause()
     else if (this.#socket.isPaused()) this.#socket.resume()
   }
 
   /** Stops handling requests, because the queue of requests is full. */
   pause(): void {
-    this.#pausedByQueue = true
+    this.#isPausedByQueue = true
     this.#socket.pause()
   }
 
@@ -293,7 +295,7 @@ export class ClientConnection {
    * loop iteration.
    */
   resume(): void {
-    this.#pausedByQueue = false
+    this.#isPausedByQueue = false
     this.#environment.atIterationEnd(() => this.#continueHandling())
   }
 
@@ -305,7 +307,7 @@ export class ClientConnection {
   }
 
   #continueHandling(): void {
-    if (this.#ended || this.#blocked) return
+    if (this.#isEnded || this.#isBlocked) return
     try {
       this.#handlePackets()
     } catch (error) {
@@ -315,7 +317,7 @@ export class ClientConnection {
 
   /** Queues a packet. All packets of one event loop iteration are sent together, by `flush`. */
   send(packet: Uint8Array): void {
-    if (this.#ended) return
+    if (this.#isEnded) return
     this.#output.push(packet)
     this.#outputBytes += packet.length
   }
@@ -332,8 +334,8 @@ export class ClientConnection {
    */
   flush(): void {
     const isSecure = this.isEncrypted
-    if (this.#outputBytes === 0 || this.#ended || (isSecure && this.#writtenBytes > 0)) return
-    if (this.#writtenBytes === 0) this.#progressMs = this.#environment.timers.nowMs()
+    if (this.#outputBytes === 0 || this.#isEnded || (isSecure && this.#inFlightBytes > 0)) return
+    if (this.#inFlightBytes === 0) this.#progressMs = this.#environment.timers.nowMs()
     const last = isSecure && this.#output.length > 1 ? this.#output.pop() : undefined
     this.#write(this.#takeOutput())
     if (last !== undefined) this.#write(last)
@@ -342,9 +344,9 @@ export class ClientConnection {
   }
 
   #write(bytes: Uint8Array): void {
-    this.#writtenBytes += bytes.length
+    this.#inFlightBytes += bytes.length
     this.#socket.write(bytes, () => {
-      this.#writtenBytes -= bytes.length
+      this.#inFlightBytes -= bytes.length
       this.#progressMs = this.#environment.timers.nowMs()
       if (this.isEncrypted) this.flush()
       if (this.#packets.length > 0 || this.#socket.isPaused()) this.#continueHandling()
@@ -361,10 +363,10 @@ export class ClientConnection {
 
   /** Sends what is left, and then closes. Further input is ignored. */
   end(finalText?: string): void {
-    if (this.#ended) return
+    if (this.#isEnded) return
     if (finalText !== undefined) this.send(new TextEncoder().encode(finalText))
     const rest = this.#takeOutput()
-    this.#ended = true
+    this.#isEnded = true
     this.#packets = []
     this.#splitter.forget() // free the buffer now: closing the socket may take a while
     this.#socket.resume() // read and discard further input, or we would not notice the client closing
@@ -372,7 +374,7 @@ export class ClientConnection {
   }
 
   destroy(): void {
-    this.#ended = true
+    this.#isEnded = true
     this.#memoryLimit.forget(this)
     this.#packets = []
     this.#output = []

@@ -10,7 +10,7 @@ import { PerAddressConnectionLimiter } from '../../transport/per-address-limiter
 import type { ClientConnection } from './client-connection.ts'
 
 /** Total number of slots for clients from outside the cluster. One network may use half of them. */
-const UNAUTHENTICATED_MAX = 10_000
+const SLOTS_MAX = 10_000
 /** If more than this many connections are on trial, the oldest is closed. */
 const TRIALS_MAX = 1000
 
@@ -21,7 +21,7 @@ export interface OutsideConnectionBounds {
 }
 
 export const DEFAULT_OUTSIDE_CONNECTION_BOUNDS: OutsideConnectionBounds = {
-  slotsMax: UNAUTHENTICATED_MAX,
+  slotsMax: SLOTS_MAX,
   trialsMax: TRIALS_MAX,
 }
 

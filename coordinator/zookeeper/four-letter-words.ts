@@ -15,27 +15,23 @@ import {
   formatWatchSummary,
   ZOOKEEPER_VERSION_TEXT,
 } from './admin-output.ts'
-import type { AdminCommandDataSource } from './server-view.ts'
+import type { ZookeeperServerView } from './server-view.ts'
 
 /**
- * The state that ZooKeeper's admin commands can change: the listener's counters, and the trace mask.
+ * The state that four-letter words can change: the listener's counters, and the trace mask.
  * ZooKeeper uses that mask to choose what to log; we only store it.
  */
-export interface AdminCommandMutableState {
+export interface FourLetterWordEffects {
   resetServer(): void
   resetConnections(): void
   traceMask: bigint
 }
 
-type Answer = (
-  view: AdminCommandDataSource,
-  effects: AdminCommandMutableState,
-  argument: Uint8Array,
-) => string
+type Answer = (view: ZookeeperServerView, effects: FourLetterWordEffects, argument: Uint8Array) => string
 
 const NOT_SERVING = 'This ZooKeeper instance is not currently serving requests\n'
 const VERSION_LINE = `Zookeeper version: ${ZOOKEEPER_VERSION_TEXT}\n`
-/** Size of the argument of the admin command `stmk` (set trace mask). */
+/** Size of the argument of `stmk` (set trace mask). */
 const MASK_BYTES = 8
 /**
  * ZooKeeper's default trace mask, whose bits choose what it logs: requests, server packets, sessions and
@@ -43,7 +39,7 @@ const MASK_BYTES = 8
  */
 export const DEFAULT_TRACE_MASK = 306n
 
-/** The admin commands (four-letter words) that are answered even while there is no leader. */
+/** The words that are answered even while there is no leader. */
 const ANYTIME: Readonly<Record<string, Answer>> = {
   ruok: () => 'imok',
   isro: ({ facts }) => (facts.serving ? 'rw' : 'null'),
@@ -85,28 +81,28 @@ const WHILE_SERVING: Readonly<Record<string, Answer>> = {
 }
 
 /**
- * ZooKeeper's four-letter admin commands that we do not implement. We still recognise them. Otherwise their
+ * ZooKeeper's words that we do not implement. We still recognise them. Otherwise their
  * four bytes would be read as a packet length, which would give a confusing error.
  */
-const UNIMPLEMENTED_COMMANDS = new Set(['hash', 'lead', 'wcpp'])
+const UNIMPLEMENTED_WORDS = new Set(['hash', 'lead', 'wcpp'])
 
 export const FOUR_LETTER_WORDS: readonly string[] = [...Object.keys(ANYTIME), ...Object.keys(WHILE_SERVING)]
 /**
- * The admin commands (four-letter words) that are enabled by default. ZooKeeper enables only `srvr`. We add
+ * The words that are enabled by default. ZooKeeper enables only `srvr`. We add
  * two that clients need: `isro`, to find a server that has a leader, and `envi`, from which the Python client
  * kazoo reads the version.
  */
-export const DEFAULT_ENABLED_ADMIN_COMMANDS: readonly string[] = ['srvr', 'isro', 'envi']
+export const DEFAULT_FOUR_LETTER_WORDS: readonly string[] = ['srvr', 'isro', 'envi']
 
 export const isFourLetterWord = (word: string): boolean =>
-  FOUR_LETTER_WORDS.includes(word) || UNIMPLEMENTED_COMMANDS.has(word)
+  FOUR_LETTER_WORDS.includes(word) || UNIMPLEMENTED_WORDS.has(word)
 
-/** Number of argument bytes that follow an admin command (four-letter word). Only `stmk` has an argument. */
-export const adminCommandArgumentBytes = (word: string): number => (word === 'stmk' ? MASK_BYTES : 0)
+/** Number of argument bytes that follow a word. Only `stmk` has an argument. */
+export const argumentBytesOfWord = (word: string): number => (word === 'stmk' ? MASK_BYTES : 0)
 
 /**
- * Returns the answer to one of ZooKeeper's four-letter admin commands, such as `stat`.
- * @param allowed - the enabled commands; `*` means all.
+ * Returns the answer to a four-letter word, such as `stat`.
+ * @param allowed - the enabled words; `*` means all.
  */
 export function answerFourLetterWord(
   word: string,
@@ -117,8 +113,8 @@ export function answerFourLetterWord(
     effects,
   }: {
     readonly allowed: readonly string[]
-    readonly view: AdminCommandDataSource
-    readonly effects: AdminCommandMutableState
+    readonly view: ZookeeperServerView
+    readonly effects: FourLetterWordEffects
   },
 ): string {
   if (!FOUR_LETTER_WORDS.includes(word) || !(allowed.includes(word) || allowed.includes('*')))

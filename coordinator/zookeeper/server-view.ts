@@ -7,7 +7,7 @@ import type { ConnectionTrafficCounters, ListenerTrafficCounters } from './traff
 export type NameValuePairs = readonly (readonly [name: string, value: string | number])[]
 
 /** A coordinator's role and counters, for ZooKeeper's admin commands such as `srvr`. */
-export interface ZookeeperServerStats {
+export interface ZookeeperServerFacts {
   readonly serving: boolean
   /** Why the ensemble does not count this coordinator's data directory. Absent if it does. */
   readonly admission?: string
@@ -29,7 +29,7 @@ export interface ZookeeperServerStats {
 }
 
 /** Settings, environment and disk usage of the coordinator's process, for ZooKeeper's admin commands. */
-export interface ProcessDiagnostics {
+export interface ProcessFacts {
   configuration(): NameValuePairs
   environment(): NameValuePairs
   /** Size of snapshots and log on the disk. */
@@ -39,7 +39,7 @@ export interface ProcessDiagnostics {
   fileDescriptors(): { readonly open: number; readonly max: number } | null
 }
 
-export const EMPTY_PROCESS_DIAGNOSTICS: ProcessDiagnostics = {
+export const EMPTY_PROCESS_FACTS: ProcessFacts = {
   configuration: () => [],
   environment: () => [],
   dataBytes: () => 0,
@@ -60,9 +60,9 @@ export interface ClientConnectionInfo {
   readonly traffic: ConnectionTrafficCounters
 }
 
-export interface AdminCommandDataSource {
-  readonly facts: ZookeeperServerStats
-  readonly processFacts: ProcessDiagnostics
+export interface ZookeeperServerView {
+  readonly facts: ZookeeperServerFacts
+  readonly processFacts: ProcessFacts
   readonly connections: readonly ClientConnectionInfo[]
   readonly sessions: readonly Session[]
   readonly watches: ConnectionWatchRegistry

@@ -63,16 +63,16 @@ export class ConnectionTrafficCounters {
   lastReplyMs = 0
   lastLatencyMs = 0
   readonly latency = new LatencyStats()
-  #waiting: UnansweredRequest[] = []
-  /** Number of answered requests at the front of `#waiting`. They are removed in batches. */
-  #answered = 0
+  #requests: UnansweredRequest[] = []
+  /** Number of answered requests at the front of `#requests`. They are removed in batches. */
+  #answeredCount = 0
 
   get outstanding(): number {
-    return this.#waiting.length - this.#answered
+    return this.#requests.length - this.#answeredCount
   }
 
   began(xid: number, op: OpName | null, nowMs: number): void {
-    this.#waiting.push({ xid, op, sinceMs: nowMs })
+    this.#requests.push({ xid, op, sinceMs: nowMs })
   }
 
   /** @returns the operation that was answered, and its latency; `null` if there was no request. */
@@ -81,29 +81,29 @@ export class ConnectionTrafficCounters {
     zxid: number,
     nowMs: number,
   ): { readonly op: OpName | null; readonly ms: number } | null {
-    const waiting = this.#removeRequest(xid)
-    if (waiting === null) return null
-    const ms = Math.max(0, nowMs - waiting.sinceMs)
-    if (waiting.op !== null) this.lastOperation = SHORT_NAMES[waiting.op] ?? waiting.op
+    const request = this.#removeRequest(xid)
+    if (request === null) return null
+    const ms = Math.max(0, nowMs - request.sinceMs)
+    if (request.op !== null) this.lastOperation = SHORT_NAMES[request.op] ?? request.op
     this.lastXid = xid
     this.lastZxid = zxid
     this.lastReplyMs = nowMs
     this.lastLatencyMs = ms
     this.latency.add(ms)
-    return { op: waiting.op, ms }
+    return { op: request.op, ms }
   }
 
   #removeRequest(xid: number): UnansweredRequest | null {
-    const next = this.#waiting[this.#answered]
+    const next = this.#requests[this.#answeredCount]
     if (next?.xid !== xid) {
       // Search by xid, because an auth request may be answered before earlier requests.
-      const position = this.#waiting.findIndex((one, n) => n >= this.#answered && one.xid === xid)
-      return position < 0 ? null : (this.#waiting.splice(position, 1)[0] ?? null)
+      const position = this.#requests.findIndex((one, n) => n >= this.#answeredCount && one.xid === xid)
+      return position < 0 ? null : (this.#requests.splice(position, 1)[0] ?? null)
     }
-    this.#answered += 1
-    if (this.#answered === this.#waiting.length || this.#answered >= ANSWERED_KEPT_MAX) {
-      this.#waiting.splice(0, this.#answered)
-      this.#answered = 0
+    this.#answeredCount += 1
+    if (this.#answeredCount === this.#requests.length || this.#answeredCount >= ANSWERED_KEPT_MAX) {
+      this.#requests.splice(0, this.#answeredCount)
+      this.#answeredCount = 0
     }
     return next
   }

@@ -44,23 +44,19 @@ import { negotiateSessionTimeout } from '../znodes/session-clock.ts'
 import { withAuthenticatedIdentity } from './authentication.ts'
 import {
   ClientConnection,
-  type ClientConnectionCallbacks,
+  type ClientConnectionEvents,
   type ClientSocket,
   type ListenerEnvironment,
 } from './client-connection.ts'
 import { ConnectionSlots, type OutsideConnectionBounds } from './connection-slots.ts'
 import { CountedWarning } from './counted-warning.ts'
-import { DigestLoginLimiter } from './digest-limit.ts'
-import {
-  type AdminCommandMutableState,
-  answerFourLetterWord,
-  DEFAULT_TRACE_MASK,
-} from './four-letter-words.ts'
-import type { AdminCommandDataSource } from './server-view.ts'
+import { DigestLoginLimiter } from './digest-login-limiter.ts'
+import { answerFourLetterWord, DEFAULT_TRACE_MASK, type FourLetterWordEffects } from './four-letter-words.ts'
+import type { ZookeeperServerView } from './server-view.ts'
 import { ListenerTrafficCounters } from './traffic.ts'
 
 /** The parts of the coordinator that the listener needs. */
-export interface ZookeeperListenerDependencies {
+export interface ZookeeperListenerServices {
   /** Gives an event to the request queue. */
   step(event: RequestQueueEvent): void
   /** Whether clients can get sessions, now or after the present election. */
@@ -81,7 +77,7 @@ export interface ZookeeperListenerDependencies {
    * Returns the coordinator's state for ZooKeeper's admin commands, such as `stat`. The listener adds its
    * connections and traffic counters.
    */
-  view(): Omit<AdminCommandDataSource, 'connections' | 'traffic'>
+  view(): Omit<ZookeeperServerView, 'connections' | 'traffic'>
   /**
    * Asks the coordinator to call `flush` at the end of this event loop iteration, because the listener has
    * output to send.
@@ -137,7 +133,7 @@ interface ListenerOptions {
   readonly limits: ListenerLimits
   readonly environment: ListenerEnvironment
   readonly logger: Logger
-  readonly services: ZookeeperListenerDependencies
+  readonly services: ZookeeperListenerServices
 }
 
 /** Time for a new connection to send its ConnectRequest. */
@@ -159,7 +155,7 @@ const NO_PASSWORD = new Uint8Array(16)
 
 export class ZookeeperListener {
   readonly #options: ListenerOptions
-  readonly #services: ZookeeperListenerDependencies
+  readonly #services: ZookeeperListenerServices
   readonly #allConnections = new Set<ClientConnection>()
   /** Connections that have sent their handshake (ConnectRequest), by connection number. */
   readonly #connectionsByNumber = new Map<number, ClientConnection>()
@@ -192,7 +188,7 @@ export class ZookeeperListener {
     return this.#allConnections.size
   }
 
-  get connections(): AdminCommandDataSource['connections'] {
+  get connections(): ZookeeperServerView['connections'] {
     return [...this.#allConnections]
   }
 
@@ -205,15 +201,15 @@ export class ZookeeperListener {
 
   /**
    * Accepts a new connection.
-   * @param shown - identities that are known before the client sends anything.
+   * @param initialIdentities - identities that are known before the client sends anything.
    * @returns null if this address has too many connections. The caller must then close the socket.
    */
-  accept(socket: ClientSocket, shown: readonly AclIdentity[] = []): ClientConnection | null {
+  accept(socket: ClientSocket, initialIdentities: readonly AclIdentity[] = []): ClientConnection | null {
     const { environment, limits } = this.#options
     const { packetBytesMax, trusted } = limits
     const connection = new ClientConnection({
       socket,
-      shown,
+      initialIdentities,
       environment,
       events: this.#connectionEvents,
       packetBytesMax,
@@ -271,7 +267,7 @@ export class ZookeeperListener {
     this.#slots.free(connection)
   }
 
-  readonly #connectionEvents: ClientConnectionCallbacks = {
+  readonly #connectionEvents: ClientConnectionEvents = {
     word: (connection, word, argument) => this.#answerFourLetterWord(connection, word, argument),
     mayTake: (connection, packet) => this.#mayTake(connection, packet),
     packet: (connection, packet) => this.#onPacket(connection, packet),
@@ -294,13 +290,13 @@ export class ZookeeperListener {
     const answer = answerFourLetterWord(word, argument, {
       allowed,
       view: { ...this.#services.view(), connections: this.connections, traffic: this.traffic },
-      effects: this.#adminCommandState,
+      effects: this.#wordEffects,
     })
     connection.end(escapeOutput(answer))
     this.#closing.set(connection, this.#nowMs + CLOSING_MS)
   }
 
-  readonly #adminCommandState: AdminCommandMutableState = {
+  readonly #wordEffects: FourLetterWordEffects = {
     traceMask: DEFAULT_TRACE_MASK,
     resetServer: () => this.traffic.reset(),
     resetConnections: () => {
@@ -328,7 +324,7 @@ export class ZookeeperListener {
     // Keep waiting: the client may log in again with another identity.
     if (identities === null || identities === 'busy' || !this.#isTrusted(identities)) return
     this.#markTrusted(connection)
-    for (const held of packets) if (!connection.isEnded) this.#onPacket(connection, held)
+    for (const buffered of packets) if (!connection.isEnded) this.#onPacket(connection, buffered)
   }
 
   #onPacket(connection: ClientConnection, packet: Uint8Array): void {
@@ -616,8 +612,8 @@ const mayHaveSession = ({ isTrusted, isEncrypted }: ClientConnection, apps: Zook
 const actorOf = ({ ticket, remote }: ClientConnection): string =>
   describeActor(ticket?.split(':')[0] ?? null, remote)
 
-const identitiesOf = ({ shown, address }: ClientConnection): AuthIdentities =>
-  shown.reduce(withIdentity, identitiesOfIpAddress(address))
+const identitiesOf = ({ initialIdentities, address }: ClientConnection): AuthIdentities =>
+  initialIdentities.reduce(withIdentity, identitiesOfIpAddress(address))
 
 /** Returns the `user:password` of a `digest` login, or null for any other packet. */
 function digestLoginIn(packet: Uint8Array): Uint8Array | null {

@@ -7,8 +7,9 @@
  * No message begins with the byte 0xff. So a message without added fields needs no extra byte, and costs its
  * reader only one comparison.
  */
+
+import { CodecError, type FieldReader } from './field-reader.ts'
 import { FieldWriter } from './field-writer.ts'
-import { CodecError, type FieldReader } from './fields.ts'
 
 /** A field that was added to a message after a release. */
 export interface AddedMessageField<Value> {
@@ -58,7 +59,7 @@ export function readAddedField<Value>(
 ): Value | undefined {
   skipUpTo(reader, field.tag - 1)
   if (nextTag(reader) !== field.tag) return undefined
-  reader.skip(2)
+  reader.skip(2) // the mark and the tag
   const length = reader.count()
   const end = reader.at + length
   const value = field.read(reader)
@@ -82,7 +83,7 @@ function skipUpTo(reader: FieldReader, tagMax: number): void {
   for (let tag = nextTag(reader); tag !== null && tag <= tagMax; tag = nextTag(reader)) {
     // Tags must increase. This also limits how many fields one message can make us skip.
     if (tag <= previous) throw new CodecError(`added field ${tag} comes after field ${previous}`)
-    reader.skip(1)
+    reader.skip(1) // the mark
     if ((reader.byte() & REQUIRED) !== 0)
       throw new CodecError(`required field ${tag} is unknown: the sender runs a newer release`)
     reader.skip(reader.count())

@@ -1,8 +1,8 @@
 import type { ClientToServerMessage, ServerToClientMessage } from '../client-messages.ts'
-import { type PeerMessageWithChainId, readPeerMessages } from './chain-codec.ts'
 import { readClientMessages, readServerToClientMessages } from './client-codec.ts'
-import { CodecError, FieldReader, throwUnknownKind } from './fields.ts'
+import { CodecError, FieldReader, throwUnknownKind } from './field-reader.ts'
 import { PAYLOAD_KIND } from './payloads.ts'
+import { type PeerMessageWithChainId, readPeerMessages } from './peer-codec.ts'
 
 /**
  * The decoded messages of one network frame, which are all of one kind. A data server receives those of
@@ -40,17 +40,17 @@ export function decodeClientOrPeerBatch(payload: Uint8Array): ClientOrPeerBatch 
 }
 
 /**
- * Decodes a batch of messages of any family: requests of a client, replies to a client, or messages between
+ * Decodes a batch of messages of any kind: requests of a client, replies to a client, or messages between
  * servers.
  *
- * @throws {CodecError} the payload names an unknown family.
+ * @throws {CodecError} the payload names an unknown kind.
  */
 export function decodeMessageBatch(payload: Uint8Array): MessageBatch {
   const reader = new FieldReader(payload)
   const first = reader.byte()
   const cluster = first === PAYLOAD_KIND.cluster ? reader.name() : undefined
-  const family = cluster === undefined ? first : reader.byte()
-  switch (family) {
+  const kind = cluster === undefined ? first : reader.byte()
+  switch (kind) {
     case PAYLOAD_KIND.client:
       return { type: 'client', cluster, messages: readClientMessages(reader) }
     case PAYLOAD_KIND.server:
@@ -59,6 +59,6 @@ export function decodeMessageBatch(payload: Uint8Array): MessageBatch {
     case PAYLOAD_KIND.chain:
       return { type: 'chain', cluster, items: readPeerMessages(reader) }
     default:
-      return throwUnknownKind('batch', family)
+      return throwUnknownKind('batch', kind)
   }
 }

@@ -10,8 +10,8 @@ import type {
 import { asChainId, asEpoch, asSeq, type Epoch, type LogPosition } from '../ids.ts'
 import type { AddedMessageField } from './added-fields.ts'
 import { readKeyField, readLogPosition, writeKeyField, writeLogPositions } from './command-fields.ts'
+import type { FieldReader } from './field-reader.ts'
 import type { FieldWriter } from './field-writer.ts'
-import type { FieldReader } from './fields.ts'
 
 /** Follows a request for changes. A server that skipped it would send the wrong changes, so it is required. */
 export const MIRROR_REQUEST: AddedMessageField<MirrorRequest> = {

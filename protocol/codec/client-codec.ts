@@ -12,6 +12,7 @@ import {
   type Failure,
   type ReadCommand,
   type ReadResult,
+  STRONG_READ_OPTIONS,
   type WriteResult,
 } from '../commands.ts'
 import { isErrorCode } from '../errors.ts'
@@ -72,8 +73,8 @@ import {
   writeWriteCommand,
   writeWriteResult,
 } from './command-fields.ts'
+import { CodecError, FieldReader, throwUnknownKind, tooManyMessagesError } from './field-reader.ts'
 import { beginPayload, type FieldWriter } from './field-writer.ts'
-import { CodecError, FieldReader, throwUnknownKind, tooManyMessagesError } from './fields.ts'
 import { encodePayloads, PAYLOAD_KIND, readPayloadKind } from './payloads.ts'
 
 /**
@@ -141,8 +142,6 @@ const CACHE_REFUSAL: AddedMessageField<CacheRefusal | undefined> = {
 /** Follows a read-only program that asks for a delegation. */
 const DELEGATE: AddedMessageField<true> = { tag: 0, isRequired: false, write() {}, read: () => true }
 
-const STRONG = { type: 'strong' } as const
-const STRONG_OPTIONS = { consistency: STRONG, atLeast: NO_SEQ } as const
 /**
  * The session id that is sent for a write without a session. A real id is never 0, because it is the seq of
  * the entry that opened the session.
@@ -297,15 +296,15 @@ const onlyKey = (command: ReadCommand): Key | null =>
 
 function writeWrite(to: FieldWriter, message: ClientToServerMessage & { type: 'write' }): void {
   const { command } = message
-  const plain =
+  const isPlainPut =
     command.type === 'put' &&
     command.condition === null &&
     command.expiry.type === 'set' &&
     command.expiry.atWallMs === 0
-  writeKindAndCall(to, plain ? CLIENT['plain-put'] : CLIENT.write, message.call)
+  writeKindAndCall(to, isPlainPut ? CLIENT['plain-put'] : CLIENT.write, message.call)
   to.name(message.chain)
   writeIdentity(to, message.identity)
-  if (!plain) return writeWriteCommand(to, command)
+  if (!isPlainPut) return writeWriteCommand(to, command)
   to.key(command.key)
   to.bytes(command.value)
 }
@@ -360,11 +359,11 @@ function readClientMessage(reader: FieldReader): ClientToServerMessage {
         call,
         chain,
         command: { type: 'get', keys: [reader.key()] },
-        options: STRONG_OPTIONS,
+        options: STRONG_READ_OPTIONS,
       }
     case CLIENT['delegated-get']: {
       const command = { type: 'get', keys: [reader.key()] } as const
-      return { type: 'read', call, chain, command, options: STRONG_OPTIONS, delegate: true }
+      return { type: 'read', call, chain, command, options: STRONG_READ_OPTIONS, delegate: true }
     }
     case CLIENT.returned:
       return { type: 'returned', call, chain, key: reader.key() }
@@ -395,7 +394,7 @@ function readClientMessage(reader: FieldReader): ClientToServerMessage {
         call,
         chain,
         command: readProgramCall(reader),
-        options: STRONG_OPTIONS,
+        options: STRONG_READ_OPTIONS,
       } as const
       return readAddedField(reader, DELEGATE) ? { delegate: true, ...read } : read
     }

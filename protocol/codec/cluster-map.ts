@@ -10,7 +10,7 @@ import {
   recordSchema,
   type Schema,
 } from '../json.ts'
-import { CodecError } from './fields.ts'
+import { CodecError } from './field-reader.ts'
 
 const clusterMapSchema: Schema<ClusterMap> = lenientObjectSchema({
   clusterId: v.string(),

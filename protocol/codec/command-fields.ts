@@ -12,8 +12,8 @@ import type {
 } from '../commands.ts'
 import { asEpoch, asMillis, asSeq, type Key, type LogPosition } from '../ids.ts'
 import { unreachable } from '../invariants.ts'
+import { type FieldReader, throwUnknownKind } from './field-reader.ts'
 import type { FieldWriter } from './field-writer.ts'
-import { type FieldReader, throwUnknownKind } from './fields.ts'
 
 export const NO_EXPIRY: Expiry = { type: 'set', atWallMs: asMillis(0) }
 const KEEP_EXPIRY: Expiry = { type: 'keep' }

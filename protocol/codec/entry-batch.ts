@@ -12,9 +12,9 @@ import {
   WRITE_OVERHEAD_BYTES,
 } from '../entry.ts'
 import { asEpoch, asSeq, type Key, type LogPosition, type Millis, NO_SEQ, type Seq } from '../ids.ts'
-import { positionLastRead, readEntryHeader, resetEntryErrorLocation, writeEntry } from './entry-codec.ts'
+import { lastReadPosition, readEntryHeader, resetLastReadPosition, writeEntry } from './entry-codec.ts'
+import { CodecError, FieldReader } from './field-reader.ts'
 import { beginPayload, FieldWriter } from './field-writer.ts'
-import { CodecError, FieldReader } from './fields.ts'
 
 /** A write whose value is left in a larger array of bytes. */
 export interface WriteInPlace {
@@ -293,7 +293,7 @@ export class EntryBatch implements Iterable<Entry> {
   }
 
   /** Decodes only the entries that delete a key, give it an expiry time, or write a reserved key. */
-  unlessPlain(): readonly Entry[] {
+  nonPlainEntries(): readonly Entry[] {
     let found: Entry[] | null = null
     for (let i = this.#from; i < this.#from + this.length; i++) {
       if ((this.#block.get(i, COLUMN.flags) & PLAIN) !== 0) continue
@@ -355,13 +355,13 @@ export function decodeEntries(bytes: Uint8Array): {
 } {
   const reader = new FieldReader(bytes)
   const block = new EntryBlock(reader, 0)
-  resetEntryErrorLocation()
+  resetLastReadPosition()
   try {
     while (!reader.done) block.read(reader)
     return { entries: new EntryBatch(block), unreadable: null }
   } catch (error) {
     if (!(error instanceof CodecError)) throw error
-    return { entries: new EntryBatch(block), unreadable: { ...positionLastRead(), reason: error.message } }
+    return { entries: new EntryBatch(block), unreadable: { ...lastReadPosition(), reason: error.message } }
   }
 }
 

@@ -13,8 +13,8 @@ import {
   type SessionId,
 } from '../ids.ts'
 import { readWriteResult, writeWriteResult } from './command-fields.ts'
+import { CodecError, type FieldReader, throwUnknownKind, UndecodableMessageError } from './field-reader.ts'
 import type { FieldWriter } from './field-writer.ts'
-import { CodecError, type FieldReader, throwUnknownKind, UndecodableMessageError } from './fields.ts'
 
 /**
  * Written in place of a session id if the entry does not record a client's request (its `origin`). A real id
@@ -35,15 +35,15 @@ const ALL_FLAGS = 0b11_1111
 let lastReadEpoch = NO_EPOCH
 let lastReadSeq = NO_SEQ
 
-export const positionLastRead = (): LogPosition => ({ epoch: lastReadEpoch, seq: lastReadSeq })
+export const lastReadPosition = (): LogPosition => ({ epoch: lastReadEpoch, seq: lastReadSeq })
 
-export function resetEntryErrorLocation(): void {
+export function resetLastReadPosition(): void {
   lastReadEpoch = NO_EPOCH
   lastReadSeq = NO_SEQ
 }
 
 /** Adds the chain and the seq of the entry to a decoding error. Returns any other error unchanged. */
-export const addEntryLocationToError = (chain: ChainId, error: unknown): unknown =>
+export const addLastReadSeqToError = (chain: ChainId, error: unknown): unknown =>
   error instanceof CodecError && !(error instanceof UndecodableMessageError)
     ? new UndecodableMessageError(chain, lastReadSeq, error)
     : error
@@ -110,8 +110,11 @@ function writeOptionalFields(to: FieldWriter, { sessions, shift = 0, copied, eve
   if (sessions === null) to.byte(otherFlags)
   else {
     const { opens = false, expired = null, owner = null } = sessions
-    const bits = SESSIONS.some | (opens ? SESSIONS.opens : 0) | (expired === null ? 0 : SESSIONS.expired)
-    to.byte(otherFlags | bits | (owner === null ? 0 : SESSIONS.owner))
+    let flags = otherFlags | SESSIONS.some
+    if (opens) flags |= SESSIONS.opens
+    if (expired !== null) flags |= SESSIONS.expired
+    if (owner !== null) flags |= SESSIONS.owner
+    to.byte(flags)
     if (owner !== null) to.text(owner)
     if (expired !== null) to.list(expired, writeSessionId)
   }
@@ -123,19 +126,19 @@ function writeOptionalFields(to: FieldWriter, { sessions, shift = 0, copied, eve
 }
 
 function readOptionalFields(reader: FieldReader): OptionalFields {
-  const bits = reader.byte()
-  if (bits === 0) return NO_OPTIONAL_FIELDS
-  if (bits > ALL_FLAGS) return throwUnknownKind('session change', bits)
+  const flags = reader.byte()
+  if (flags === 0) return NO_OPTIONAL_FIELDS
+  if (flags > ALL_FLAGS) return throwUnknownKind('session change', flags)
   const sessions: SessionTableChange | null =
-    (bits & SESSIONS.some) === 0
+    (flags & SESSIONS.some) === 0
       ? null
       : {
-          ...((bits & SESSIONS.owner) !== 0 && { owner: reader.text() }),
-          ...((bits & SESSIONS.opens) !== 0 && { opens: true }),
-          ...((bits & SESSIONS.expired) !== 0 && { expired: reader.list(readSessionId) }),
+          ...((flags & SESSIONS.owner) !== 0 && { owner: reader.text() }),
+          ...((flags & SESSIONS.opens) !== 0 && { opens: true }),
+          ...((flags & SESSIONS.expired) !== 0 && { expired: reader.list(readSessionId) }),
         }
-  const optional = (bits & EVENTS) === 0 ? { sessions } : { sessions, events: reader.bytes() }
-  if ((bits & MOVES) === 0) return optional
+  const optional = (flags & EVENTS) === 0 ? { sessions } : { sessions, events: reader.bytes() }
+  if ((flags & MOVES) === 0) return optional
   const shift = reader.count()
   return {
     ...optional,

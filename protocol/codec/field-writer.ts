@@ -75,8 +75,8 @@ export class FieldWriter {
     this.#bytes[this.#at++] = n
   }
 
-  flag(is: boolean): void {
-    this.byte(is ? 1 : 0)
+  flag(value: boolean): void {
+    this.byte(value ? 1 : 0)
   }
 
   /**
@@ -134,13 +134,13 @@ export class FieldWriter {
     this.#makeRoom(length)
     const bytes = this.#bytes
     let at = this.#at
-    let all = 0
+    let allBits = 0
     for (let i = 0; i < length; i++) {
       const code = key.charCodeAt(i)
-      all |= code
+      allBits |= code
       bytes[at++] = code
     }
-    if (all > 0xff) throw new RangeError('a key has a character that is more than one byte')
+    if (allBits > 0xff) throw new RangeError('a key has a character that is more than one byte')
     this.#at = at
   }
 
@@ -200,11 +200,11 @@ export class FieldWriter {
   }
 
   #makeRoom(bytes: number): void {
-    if (this.#at + bytes > this.#bytes.length) this.#move(bytes)
+    if (this.#at + bytes > this.#bytes.length) this.#grow(bytes)
   }
 
   /** Moves the current payload to a new buffer that has room for `bytes` more, and for further growth. */
-  #move(bytes: number): void {
+  #grow(bytes: number): void {
     const used = this.#at - this.#start
     const needed = used + bytes
     const memory = new Uint8Array(needed <= CHUNK_BYTES / 2 ? CHUNK_BYTES : needed + used + CHUNK_BYTES)

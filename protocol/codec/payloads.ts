@@ -1,6 +1,6 @@
 import { CLIENT_PAYLOAD_LIST_ITEMS_MAX, PAYLOAD_BYTES_MAX, PAYLOAD_LIST_ITEMS_MAX } from '../limits.ts'
+import type { FieldReader } from './field-reader.ts'
 import { beginPayload, type FieldWriter } from './field-writer.ts'
-import type { FieldReader } from './fields.ts'
 
 /**
  * The first byte of every payload (batch of messages). It says what the messages are: requests of a `client`,

@@ -116,7 +116,7 @@ export const readInt32At = (bytes: Uint8Array, at: number): number =>
   ((bytes[at + 2] as number) << 8) |
   (bytes[at + 3] as number)
 
-function putInt(bytes: Uint8Array, at: number, value: number): void {
+function writeInt32At(bytes: Uint8Array, at: number, value: number): void {
   bytes[at] = value >>> 24
   bytes[at + 1] = value >>> 16
   bytes[at + 2] = value >>> 8
@@ -126,8 +126,8 @@ function putInt(bytes: Uint8Array, at: number, value: number): void {
 /** Overwrites the eight bytes at offset `at` with a big-endian 64-bit integer. */
 export function writeInt64At(bytes: Uint8Array, at: number, value: number): void {
   const high = Math.floor(value / TWO_TO_32)
-  putInt(bytes, at, high)
-  putInt(bytes, at + 4, value - high * TWO_TO_32)
+  writeInt32At(bytes, at, high)
+  writeInt32At(bytes, at + 4, value - high * TWO_TO_32)
 }
 
 /** Reads fields from one packet, and checks every bound. It throws only `JuteError`. */
@@ -224,7 +224,7 @@ export class JuteWriter {
 
   int(value: number): void {
     const at = this.#reserve(4)
-    putInt(this.#bytes, at, value)
+    writeInt32At(this.#bytes, at, value)
   }
 
   long(value: number): void {
@@ -234,8 +234,8 @@ export class JuteWriter {
 
   id(value: bigint): void {
     const at = this.#reserve(8)
-    putInt(this.#bytes, at, Number(BigInt.asIntN(32, value >> 32n)))
-    putInt(this.#bytes, at + 4, Number(BigInt.asIntN(32, value)))
+    writeInt32At(this.#bytes, at, Number(BigInt.asIntN(32, value >> 32n)))
+    writeInt32At(this.#bytes, at + 4, Number(BigInt.asIntN(32, value)))
   }
 
   buffer(value: Uint8Array | null): void {
@@ -248,18 +248,18 @@ export class JuteWriter {
   ustring(value: string): void {
     const lengthAt = this.#reserve(4)
     const at = this.#reserve(value.length * 3) // UTF-8 takes at most three bytes per UTF-16 unit
-    const written = this.#putAscii(value, at)
+    const written = this.#tryWriteAscii(value, at)
       ? value.length
       : encoder.encodeInto(value, this.#bytes.subarray(at)).written
     this.#length = at + written
-    putInt(this.#bytes, lengthAt, written)
+    writeInt32At(this.#bytes, lengthAt, written)
   }
 
   /**
    * Fast path for ASCII strings, such as almost all paths.
    * @returns false if the string is not ASCII.
    */
-  #putAscii(value: string, at: number): boolean {
+  #tryWriteAscii(value: string, at: number): boolean {
     for (let i = 0; i < value.length; i++) {
       const unit = value.charCodeAt(i)
       if (unit > 0x7f) return false
@@ -270,7 +270,7 @@ export class JuteWriter {
 
   /** Writes `value` over an earlier int. */
   patchInt(at: number, value: number): void {
-    putInt(this.#bytes, at, value)
+    writeInt32At(this.#bytes, at, value)
   }
 
   /** Returns a copy of everything that was written. */

@@ -1,5 +1,5 @@
 /**
- * Whole packets. Functions that encode return the frame with its length, ready for the socket. Functions that
+ * Whole packets. Functions that encode return a packet with its length, ready for the socket. Functions that
  * decode take one packet as `PacketSplitter` yields it, without the length.
  */
 
@@ -98,8 +98,9 @@ export function decodeResponseBody<N extends OpName>(type: N, body: JuteReader):
 
 export const decodeWatchNotification = (body: JuteReader): WatcherEvent => readRecord(body, WATCHER_EVENT)
 
-export const encodeConnectRequest = (request: ConnectRequest) => framedRecord(CONNECT_REQUEST, request)
-export const encodeConnectResponse = (response: ConnectResponse) => framedRecord(CONNECT_RESPONSE, response)
+export const encodeConnectRequest = (request: ConnectRequest) => encodeRecordPacket(CONNECT_REQUEST, request)
+export const encodeConnectResponse = (response: ConnectResponse) =>
+  encodeRecordPacket(CONNECT_RESPONSE, response)
 /** @throws {JuteError} the packet is malformed. The caller must close the connection. */
 export const decodeConnectRequest = (packet: Uint8Array): ConnectRequest =>
   readRecord(new JuteReader(packet), CONNECT_REQUEST)
@@ -107,7 +108,7 @@ export const decodeConnectRequest = (packet: Uint8Array): ConnectRequest =>
 export const decodeConnectResponse = (packet: Uint8Array): ConnectResponse =>
   readRecord(new JuteReader(packet), CONNECT_RESPONSE)
 
-function framedRecord<L extends RecordLayout>(layout: L, value: RecordOfLayout<L>): Uint8Array {
+function encodeRecordPacket<L extends RecordLayout>(layout: L, value: RecordOfLayout<L>): Uint8Array {
   return encodeWithLength((writer) => writeRecord(writer, layout, value))
 }
 

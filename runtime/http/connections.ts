@@ -2,7 +2,7 @@ import type { IncomingMessage, ServerResponse } from 'node:http'
 import type { Socket } from 'node:net'
 import { formatRemoteAddress } from '../../protocol/address.ts'
 import { connectionCountsOf } from '../../transport/connection-counts.ts'
-import { connectionLimitKeyOfAddress } from '../../transport/per-address-limiter.ts'
+import { networkOfAddress } from '../../transport/per-address-limiter.ts'
 
 interface Connection {
   readonly socket: Socket
@@ -51,7 +51,7 @@ export class HttpConnectionLimiter {
     const connection = {
       socket,
       remote,
-      network: connectionLimitKeyOfAddress(socket.remoteAddress ?? ''),
+      network: networkOfAddress(socket.remoteAddress ?? ''),
       unanswered: new Set<IncomingMessage>(),
       hasSentRequest: false,
       isAuthenticated: false,

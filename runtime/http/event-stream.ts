@@ -1,6 +1,6 @@
 /**
  * An `EventSource` connects again when its stream ends, but gives up for good at any status other than 200
- * (HTML §9.2.3). So it gets a passing failure as a stream whose only event is that failure.
+ * (HTML §9.2.3). So it gets a transient failure as a stream whose only event is that failure.
  */
 import type { ServerResponse } from 'node:http'
 import type { StoreError } from '../../protocol/errors.ts'
@@ -13,8 +13,8 @@ export const EVENT_STREAM_HEADERS = {
   'x-accel-buffering': 'no',
 }
 
-/** The statuses of failures that pass without any change by the caller. */
-const PASSING_STATUSES = [429, 503, 504]
+/** The statuses of failures that end without any change by the caller. */
+const TRANSIENT_STATUSES = [429, 503, 504]
 const RETRY_MS_MIN = 1000
 const RETRY_JITTER_MS = 2000
 const CHANGES_URL = /^(https?:\/\/[^/]*)?\/changes(\?|$)/
@@ -29,7 +29,7 @@ export const failureEvent = (error: StoreError, id = ''): string =>
 
 /**
  * Tells the caller to connect again, if it has asked for `/changes` as an `EventSource` does, and the failure
- * will pass.
+ * is transient.
  *
  * @returns whether the request is answered.
  */
@@ -37,7 +37,7 @@ export function askEventSourceToRetry(response: ServerResponse, error: StoreErro
   const { method, url = '', headers } = response.req
   const isEventSource =
     method === 'GET' && CHANGES_URL.test(url) && /text\/event-stream/i.test(headers.accept ?? '')
-  if (!isEventSource || !PASSING_STATUSES.includes(httpStatusOfError(error))) return false
+  if (!isEventSource || !TRANSIENT_STATUSES.includes(httpStatusOfError(error))) return false
   // Repeat the caller's id. By the standard, a first event without an id would erase it (HTML §9.2.6).
   const id = String(headers['last-event-id'] ?? '')
   // A new connection lets a load balancer choose another server.

@@ -25,8 +25,8 @@ type Labels = Readonly<Record<string, string>>
 /** One value of a Prometheus metric, with its labels, such as `[{ chain: 'c0' }, 42]`. */
 export type MetricSample = readonly [{ readonly [Name in (typeof LABELS)[number]]?: string }, number]
 
-/** Reads a metric's values: rows with labels, a single number, or null if it has no value. */
-type Rows<View> = (view: View) => number | null | readonly MetricSample[]
+/** Reads a metric's values: samples with labels, a single number, or null if it has no value. */
+type ReadSamples<View> = (view: View) => number | null | readonly MetricSample[]
 
 /** The definition of one metric, and how to read it from a `View`. */
 export type MetricFamily<View> =
@@ -34,7 +34,7 @@ export type MetricFamily<View> =
       readonly type: 'counter' | 'gauge'
       readonly name: string
       readonly help: string
-      readonly rows: Rows<View>
+      readonly samples: ReadSamples<View>
     }
   | {
       readonly type: 'histogram'
@@ -44,18 +44,26 @@ export type MetricFamily<View> =
       readonly times: (view: View) => readonly (readonly [Labels, CumulativeLatencyHistogram])[]
     }
 
-export const defineGauge = <View>(name: string, help: string, rows: Rows<View>): MetricFamily<View> => ({
+export const defineGauge = <View>(
+  name: string,
+  help: string,
+  samples: ReadSamples<View>,
+): MetricFamily<View> => ({
   type: 'gauge',
   name,
   help,
-  rows,
+  samples,
 })
 
-export const defineCounter = <View>(name: string, help: string, rows: Rows<View>): MetricFamily<View> => ({
+export const defineCounter = <View>(
+  name: string,
+  help: string,
+  samples: ReadSamples<View>,
+): MetricFamily<View> => ({
   type: 'counter',
   name,
   help,
-  rows,
+  samples,
 })
 
 /**
@@ -70,20 +78,20 @@ const DROPPED_LINES = defineCounter<unknown>(
   droppedLineCount,
 )
 
-const connectionRows = (count: 'accepted' | 'open' | 'waiting') => (): MetricSample[] =>
+const connectionSamples = (count: 'accepted' | 'open' | 'waiting') => (): MetricSample[] =>
   [...connectionCountsByListener].map(([listener, counts]) => [{ listener }, counts[count]])
 
 const CONNECTION_METRICS: readonly MetricFamily<unknown>[] = [
-  defineGauge('catenary_connections_open', 'Incoming connections', connectionRows('open')),
+  defineGauge('catenary_connections_open', 'Incoming connections', connectionSamples('open')),
   defineGauge(
     'catenary_connections_waiting',
     'Connections that have not finished their TLS handshake',
-    connectionRows('waiting'),
+    connectionSamples('waiting'),
   ),
   defineCounter(
     'catenary_connections_accepted_total',
     'Connections that have arrived',
-    connectionRows('accepted'),
+    connectionSamples('accepted'),
   ),
   defineCounter('catenary_connections_refused_total', 'Connections that were closed without service', () =>
     [...connectionCountsByListener].flatMap(([listener, { refused }]) =>
@@ -133,13 +141,13 @@ export class PrometheusMetricsPage<View> {
     for (const family of this.#families) {
       if (family.type === 'histogram') {
         const collected = this.#histograms.get(family.name)
-        if (collected !== undefined) collected.rows = family.times(view)
+        if (collected !== undefined) collected.samples = family.times(view)
       } else {
         const metric = this.#countersAndGauges.get(family.name)
         metric?.reset()
-        const rows = family.rows(view)
-        if (typeof rows === 'number') metric?.inc(rows)
-        else for (const [labels, value] of rows ?? []) metric?.inc(labels, value)
+        const samples = family.samples(view)
+        if (typeof samples === 'number') metric?.inc(samples)
+        else for (const [labels, value] of samples ?? []) metric?.inc(labels, value)
       }
     }
     return this.#registry.metrics()
@@ -147,11 +155,11 @@ export class PrometheusMetricsPage<View> {
 }
 
 /**
- * A Prometheus histogram that does not count samples itself. It prints the counts of our own latency
- * histograms, which are put into `rows`.
+ * A Prometheus histogram that does not count observations itself. It prints the counts of our own latency
+ * histograms, which are put into `samples`.
  */
 class CollectedHistogram extends Histogram {
-  rows: readonly (readonly [Labels, CumulativeLatencyHistogram])[] = []
+  samples: readonly (readonly [Labels, CumulativeLatencyHistogram])[] = []
   readonly #name: string
   readonly #help: string
 
@@ -162,7 +170,7 @@ class CollectedHistogram extends Histogram {
   }
 
   override async get(): ReturnType<Histogram['get']> {
-    const values = this.rows.flatMap(([labels, times]) => this.#valuesOf(labels, times))
+    const values = this.samples.flatMap(([labels, times]) => this.#valuesOf(labels, times))
     return {
       name: this.#name,
       help: this.#help,

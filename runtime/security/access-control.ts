@@ -8,7 +8,7 @@ import type { ControlPlaneEnvironment } from '../control-environment.ts'
 import type { Logger } from '../logger.ts'
 import { LoginCounts } from './login-counts.ts'
 import { LoginChecker } from './logins.ts'
-import { AdminLoginTickets, type LoginTicketSecret } from './tickets.ts'
+import { type LoginTicketSecret, LoginTickets } from './tickets.ts'
 import type { ProcessTlsCertificates } from './tls.ts'
 import { ClusterUserCache } from './users.ts'
 import {
@@ -42,7 +42,7 @@ export interface AccessControl {
   readonly certificates: CertificateAuthenticator | null
   readonly users: ClusterUserCache | null
   /** Issues and checks the tickets of users. Null if the cluster has no secret. */
-  readonly tickets: AdminLoginTickets | null
+  readonly tickets: LoginTickets | null
   /** Absent if passwords are not used. */
   readonly loginCounts?: LoginCounts
 }
@@ -61,7 +61,7 @@ export function createAccessControl({
   const tree = deriveZnodeAuthAndAcl(secret, former)
   const users = new ClusterUserCache(logger)
   if (secret !== null) {
-    const tickets = new AdminLoginTickets(secret, users)
+    const tickets = new LoginTickets(secret, users)
     const loginCounts = new LoginCounts()
     const logins = new LoginChecker({
       users,
@@ -73,7 +73,7 @@ export function createAccessControl({
     return { tree, users, logins, tickets, loginCounts, certificates: null }
   }
   if (tls?.mutual !== true) return { tree, users: null, logins: null, tickets: null, certificates: null }
-  tls.relyOnUnit()
+  tls.requireMemberCertificates()
   return {
     tree: CERTIFICATE_AUTH_AND_ACL,
     users,

@@ -15,12 +15,12 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { CLUSTER_MEMBER_PRINCIPAL, type Principal } from '../../protocol/access.ts'
 import { hasGeneratedForm } from '../../protocol/generated-password.ts'
 import { type LoginOutcome, listPasswords, type UserDirectory } from '../../protocol/scram.ts'
-import { connectionLimitKeyOfAddress } from '../../transport/per-address-limiter.ts'
+import { networkOfAddress } from '../../transport/per-address-limiter.ts'
 import { createClosedConnectionLogger } from '../closed-connection-logger.ts'
 import type { Logger } from '../logger.ts'
 import { PasswordHasher } from './password-hasher.ts'
 import { DUMMY_PASSWORD_RECORD, isSamePassword } from './passwords.ts'
-import type { AdminLoginTickets } from './tickets.ts'
+import type { LoginTickets } from './tickets.ts'
 
 /**
  * A failed login is answered only after this time. The delay is the same for a wrong password and for an
@@ -40,8 +40,8 @@ const FAILED_NETWORKS_MAX = 10_000
 /** A user name is cut to this length in the log. */
 const QUOTED_NAME_LENGTH_MAX = 64
 const PASSWORD_LENGTH_MAX = 1024
-const REFUSED = 'login refused: wrong user name or password'
-const UNCHECKED = 'login not checked: too many logins from this address are pending'
+const REFUSED_WARNING = 'login refused: wrong user name or password'
+const UNCHECKED_WARNING = 'login not checked: too many logins from this address are pending'
 
 export interface LoginAttempt {
   readonly name: string
@@ -61,12 +61,12 @@ export interface LoginAttempt {
  */
 export type LoginResult = Principal | 'refused' | 'busy'
 
-interface LoginsOptions {
+interface LoginCheckerOptions {
   readonly users: UserDirectory
   /** The password of the user `member`, which the cluster's processes use to log in. */
   readonly memberPassword: string
   /** Checks the tickets that the http listener accepts instead of passwords. Default: none are accepted. */
-  readonly tickets?: AdminLoginTickets
+  readonly tickets?: LoginTickets
   readonly logger: Logger
   /** Delay before a login is refused. Default: 1000. */
   readonly refusalMs?: number
@@ -80,14 +80,14 @@ interface PendingLogin {
   readonly attempt: LoginAttempt
   readonly fingerprint: Buffer
   readonly network: string
-  /** The number of failed and pending logins from that network. Password guessers wait longest by it. */
+  /** The number of failed and pending logins from that network. Lower ranks are checked first. */
   readonly rank: number
   /** Whether it shares the slot with an equal attempt that came earlier. */
   readonly isRepeat: boolean
 }
 
 export class LoginChecker {
-  readonly #options: LoginsOptions
+  readonly #options: LoginCheckerOptions
   /**
    * Random key for the fingerprints, the fast hashes by which we recognise a password that was already checked.
    * It makes the hashes useless outside this process.
@@ -97,8 +97,8 @@ export class LoginChecker {
   readonly #memberFingerprint: Buffer
   readonly #hasher: PasswordHasher
   /**
-   * The taken slots, by network and form of the password. Equal attempts share a slot, which is the number of
-   * unanswered logins with their fingerprint.
+   * The taken slots, by network and form of the password. Equal attempts share a slot, which maps their
+   * fingerprint to the number of them that are unanswered.
    */
   readonly #slots = new Map<string, Map<string, number>>()
   /** Failed logins since the last successful one, by network. */
@@ -106,12 +106,12 @@ export class LoginChecker {
   readonly #logRepeated: (remote: string, reason: string) => void
   readonly #logUnchecked: (remote: string, reason: string) => void
 
-  constructor(options: LoginsOptions) {
+  constructor(options: LoginCheckerOptions) {
     this.#options = options
     this.#hasher = options.hasher ?? new PasswordHasher()
     this.#memberFingerprint = this.#fingerprint(CLUSTER_MEMBER_PRINCIPAL.name, options.memberPassword)
-    this.#logRepeated = createClosedConnectionLogger(options.logger, REFUSED, 1)
-    this.#logUnchecked = createClosedConnectionLogger(options.logger, UNCHECKED, 1)
+    this.#logRepeated = createClosedConnectionLogger(options.logger, REFUSED_WARNING, 1)
+    this.#logUnchecked = createClosedConnectionLogger(options.logger, UNCHECKED_WARNING, 1)
   }
 
   /** Checks a login. It never rejects. A refusal takes a second. */
@@ -127,7 +127,7 @@ export class LoginChecker {
     const holder = attempt.listener === 'http' ? tickets?.holderOf({ user: name, password }) : null
     if (holder) return holder
     const fingerprint = this.#fingerprint(name, password)
-    const network = connectionLimitKeyOfAddress(remote)
+    const network = networkOfAddress(remote)
     const isGenerated = hasGeneratedForm(password)
     const quotaKey = isGenerated ? `${network} generated` : network
     const slots = this.#slots.get(quotaKey) ?? new Map<string, number>()
@@ -209,7 +209,10 @@ export class LoginChecker {
     const [oldest] = this.#failureCounts.keys()
     if (this.#failureCounts.size > FAILED_NETWORKS_MAX && oldest !== undefined)
       this.#failureCounts.delete(oldest)
-    this.#options.logger.warn({ user: name.slice(0, QUOTED_NAME_LENGTH_MAX), remote, listener }, REFUSED)
+    this.#options.logger.warn(
+      { user: name.slice(0, QUOTED_NAME_LENGTH_MAX), remote, listener },
+      REFUSED_WARNING,
+    )
   }
 
   #fingerprint(name: string, password: string): Buffer {

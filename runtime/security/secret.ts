@@ -33,8 +33,10 @@ export const generateSecret = (): string => randomBytes(32).toString('base64url'
  * Whether a secret has the form that `generateSecret` gives it, with or without the prefix for TLS. This
  * detects secrets that a person has made up, but cannot prove that a secret is random.
  */
-const isGeneratedSecret = (word: string): boolean =>
-  hasFormOfGeneratedSecret(word.startsWith(TLS_SECRET_PREFIX) ? word.slice(TLS_SECRET_PREFIX.length) : word)
+const isGeneratedSecret = (secretText: string): boolean =>
+  hasFormOfGeneratedSecret(
+    secretText.startsWith(TLS_SECRET_PREFIX) ? secretText.slice(TLS_SECRET_PREFIX.length) : secretText,
+  )
 
 /**
  * The TLS that a secret's file demands. `ca` is in PEM, and null unless the file has the cluster's own CA.
@@ -44,11 +46,18 @@ export type RequiredTls = { readonly ca: string | null } | null
 /**
  * Splits the text of a secret's file. A damaged certificate counts as missing, because a node makes it again.
  */
-export function parseSecretFileText(text: string): { readonly word: string; readonly tls: RequiredTls } {
+export function parseSecretFileText(text: string): {
+  readonly secretText: string
+  readonly tls: RequiredTls
+} {
   const whole = text.trim()
-  const end = whole.indexOf(whole.startsWith(TLS_SECRET_PREFIX) ? '\n' : TLS_LINE)
-  if (end < 0) return { word: whole, tls: whole.startsWith(TLS_SECRET_PREFIX) ? { ca: null } : null }
-  return { word: whole.slice(0, end).trim(), tls: { ca: certificateIn(whole.slice(end)) } }
+  const hasTlsPrefix = whole.startsWith(TLS_SECRET_PREFIX)
+  // A secret with the prefix is one line. Any other may have several lines, so only `TLS_LINE` ends it.
+  const end = whole.indexOf(hasTlsPrefix ? '\n' : TLS_LINE)
+  if (end >= 0)
+    return { secretText: whole.slice(0, end).trim(), tls: { ca: certificateIn(whole.slice(end)) } }
+  // The file holds only the secret. The prefix demands TLS even then.
+  return { secretText: whole, tls: hasTlsPrefix ? { ca: null } : null }
 }
 
 function certificateIn(text: string): string | null {
@@ -59,8 +68,8 @@ function certificateIn(text: string): string | null {
   }
 }
 
-export const formatSecretFileText = (word: string, tls: RequiredTls): string =>
-  tls === null ? `${word}\n` : `${word}${TLS_LINE}\n${tls.ca ?? ''}`
+export const formatSecretFileText = (secretText: string, tls: RequiredTls): string =>
+  tls === null ? `${secretText}\n` : `${secretText}${TLS_LINE}\n${tls.ca ?? ''}`
 
 /**
  * The keys that are derived from the cluster's secret. If this object is logged or turned into JSON, a
@@ -97,14 +106,14 @@ export class ClusterSecret {
   readonly isGuessable: boolean
 
   constructor(secret: Uint8Array, tls: RequiredTls = null) {
-    const derived = (label: string) => createHmac('sha256', secret).update(label).digest()
-    this.linkKey = derived('link')
-    this.joinKey = derived('join')
-    this.unknownUsersKey = derived('strangers')
-    this.coordinatorPassword = derived('coordinator').toString('base64url')
-    this.httpPassword = derived('http').toString('base64url')
-    this.ticketKey = derived('ticket')
-    this.caSeed = derived('ca')
+    const derive = (label: string) => createHmac('sha256', secret).update(label).digest()
+    this.linkKey = derive('link')
+    this.joinKey = derive('join')
+    this.unknownUsersKey = derive('strangers')
+    this.coordinatorPassword = derive('coordinator').toString('base64url')
+    this.httpPassword = derive('http').toString('base64url')
+    this.ticketKey = derive('ticket')
+    this.caSeed = derive('ca')
     this.tls = tls
     this.isGuessable = !isGeneratedSecret(Buffer.from(secret).toString())
   }
@@ -126,15 +135,15 @@ export class ClusterSecret {
  * const secret = readSecretFile('cluster.secret')
  */
 export function readSecretFile(path: string): ClusterSecret {
-  const { mode, uid, text } = read(path)
+  const { mode, uid, text } = readWithPermissions(path)
   // Root can give a file to a service only through its group. Kubernetes mounts a secret in this way.
   const isGivenByRoot = uid === 0 && process.geteuid?.() !== 0
   const forbiddenBits = OPEN_TO_OTHERS & ~(isGivenByRoot ? GROUP_READS : 0)
   // Windows keeps permissions in ACLs, and gives every file a mode that is open to all.
   if (!isWindows() && (mode & forbiddenBits) !== 0)
     throw new Error(`--secret-file ${path}: other users of this machine can read it: run chmod 600 ${path}`)
-  const { word, tls } = parseSecretFileText(text)
-  const secret = Buffer.from(word, 'utf8')
+  const { secretText, tls } = parseSecretFileText(text)
+  const secret = Buffer.from(secretText, 'utf8')
   if (secret.length < BYTES_MIN)
     throw new Error(
       `--secret-file ${path}: the file has ${secret.length} bytes, but a secret needs at least ${BYTES_MIN}; \`catenary secret FILE\` makes one`,
@@ -144,7 +153,11 @@ export function readSecretFile(path: string): ClusterSecret {
   return new ClusterSecret(secret, tls)
 }
 
-function read(path: string): { readonly mode: number; readonly uid: number; readonly text: string } {
+function readWithPermissions(path: string): {
+  readonly mode: number
+  readonly uid: number
+  readonly text: string
+} {
   try {
     const { mode, uid } = statSync(path)
     return { mode, uid, text: readFileSync(path, 'utf8') }

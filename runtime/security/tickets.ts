@@ -16,7 +16,7 @@ export interface LoginTicketSecret extends ZnodeAccessSecret {
   readonly ticketKey: Uint8Array
 }
 
-export class AdminLoginTickets {
+export class LoginTickets {
   readonly #secret: LoginTicketSecret
   readonly #users: UserDirectory
 

@@ -131,7 +131,7 @@ export class ProcessTlsCertificates implements ListenerTlsCertificates {
    * present such a certificate.
    * @throws if this process's own certificate lacks `OU=member`.
    */
-  relyOnUnit(): void {
+  requireMemberCertificates(): void {
     this.#requiresMemberCertificates = true
     this.#pem = this.#load()
   }
@@ -174,11 +174,11 @@ export class ProcessTlsCertificates implements ListenerTlsCertificates {
   /** Registers a TLS server, so that it gets reloaded certificates and its failed handshakes are logged. */
   registerServer(server: TlsServer): void {
     this.#servers.add(server)
-    const refused = createClosedConnectionLogger(this.#logger, 'connection closed: no TLS')
+    const logRefusal = createClosedConnectionLogger(this.#logger, 'connection closed: no TLS')
     server.on('tlsClientError', (error: Error & { code?: string }, socket: TLSSocket) => {
       // A peer that merely hangs up has made no mistake. It may have found another server sooner.
       if (error.code !== 'ECONNRESET' || socket.authorizationError)
-        refused(formatRemoteAddress(socket), inboundTlsFailureText(error, socket.authorizationError))
+        logRefusal(formatRemoteAddress(socket), inboundTlsFailureText(error, socket.authorizationError))
       socket.destroy()
     })
   }

@@ -59,7 +59,7 @@ export class ClusterUserCache implements UserDirectory {
   readonly #users = new Map<string, readonly User[]>()
   readonly #watched = new Map<string, Stop>()
   /** Names of the users whose znodes have not been read yet. */
-  readonly #awaited = new Set<string>()
+  readonly #unreadNames = new Set<string>()
   #hasNames = false
   readonly #listeners = new Set<(principal: Principal, change: UserChange) => void>()
   #stop: Stop = () => {}
@@ -76,7 +76,7 @@ export class ClusterUserCache implements UserDirectory {
 
   /** Whether all users have been read from the coordinators. */
   isComplete(): boolean {
-    return this.#hasNames && this.#awaited.size === 0
+    return this.#hasNames && this.#unreadNames.size === 0
   }
 
   /** All users, by name. */
@@ -100,7 +100,7 @@ export class ClusterUserCache implements UserDirectory {
     this.#stop()
     for (const stop of this.#watched.values()) stop()
     this.#watched.clear()
-    this.#awaited.clear()
+    this.#unreadNames.clear()
     this.#hasNames = false
     this.#stop = client.watchChildren(CLUSTER_ZNODE_PATHS.users, (names) =>
       this.#onNames(client, names ?? []),
@@ -110,20 +110,20 @@ export class ClusterUserCache implements UserDirectory {
   #onNames(client: CoordinatorClient, names: readonly string[]): void {
     if (names.length > USERS_MAX)
       this.#logger.error({ users: names.length }, `more than ${USERS_MAX} users: the last ones cannot log in`)
-    const known = new Set(names.slice(0, USERS_MAX))
+    const listed = new Set(names.slice(0, USERS_MAX))
     this.#hasNames = true
     for (const [name, stop] of this.#watched) {
-      if (known.has(name)) continue
+      if (listed.has(name)) continue
       stop()
       this.#watched.delete(name)
-      this.#awaited.delete(name)
+      this.#unreadNames.delete(name)
     }
-    for (const name of this.#users.keys()) if (!known.has(name)) this.#forget(name)
-    for (const name of known) {
+    for (const name of this.#users.keys()) if (!listed.has(name)) this.#forget(name)
+    for (const name of listed) {
       if (this.#watched.has(name)) continue
-      this.#awaited.add(name)
+      this.#unreadNames.add(name)
       const stop = client.watchData(`${CLUSTER_ZNODE_PATHS.users}/${name}`, (znode) => {
-        this.#awaited.delete(name)
+        this.#unreadNames.delete(name)
         if (znode === null) this.#forget(name)
         else this.learn(name, new TextDecoder().decode(znode.data))
       })

@@ -26,22 +26,25 @@ export class ClusterView {
   readonly httpListeners = new Map<ServerId, Address>()
   readonly protocol: ReplicationProtocolTraits
   /** Counts the configurations that have changed the head or the tail of a chain. */
-  endChanges = 0
+  headOrTailChanges = 0
   /** Called after each newer configuration. */
   onConfig: () => void = () => {}
   readonly #clusterId: string
   readonly #savedState: DataServerEnvironment['savedState']
   readonly #chains = new Map<ChainId, ChainConfig>()
   readonly #addresses = new Map<ServerId, ServerAddressAndLocation>()
-  /** Addresses of the Redis listeners. */
   readonly #waitingForConfig: (() => void)[] = []
-  readonly #redis = new Map<ServerId, { host: string; port: number; replicaPort: number; isProxy: boolean }>()
+  /** Addresses of the Redis listeners. */
+  readonly #redisListeners = new Map<
+    ServerId,
+    { host: string; port: number; replicaPort: number; isProxy: boolean }
+  >()
   #registered: readonly string[] = []
   #map: ClusterMap | null = null
   /** The configurations that the map for clients contains. */
   readonly #configsInMap = new Map<ChainId, ChainConfig>()
   /** Callbacks that wait until the new configurations of both chains of a slot move are known. */
-  #waiting: (() => void)[] = []
+  #waitingForMove: (() => void)[] = []
 
   constructor(
     protocol: ReplicationProtocolTraits,
@@ -60,7 +63,7 @@ export class ClusterView {
   learnConfig(config: ChainConfig): boolean {
     const known = this.#chains.get(config.chain)
     if (known !== undefined && known.epoch >= config.epoch) return false
-    if (known !== undefined && headAndTailOf(known) !== headAndTailOf(config)) this.endChanges++
+    if (known !== undefined && headAndTailOf(known) !== headAndTailOf(config)) this.headOrTailChanges++
     this.#chains.set(config.chain, config)
     this.#updateClientMap()
     this.onConfig()
@@ -82,7 +85,7 @@ export class ClusterView {
     for (const config of this.#chains.values())
       if (!this.#awaitsMovePartner(config)) this.#configsInMap.set(config.chain, config)
     this.#map = null
-    if (!this.isBetweenMaps) for (const run of this.#waiting.splice(0)) run()
+    if (!this.isBetweenMaps) for (const run of this.#waitingForMove.splice(0)) run()
   }
 
   /** Whether this configuration ends a slot move, and the other chain's new one has not arrived yet. */
@@ -104,7 +107,7 @@ export class ClusterView {
    * new configurations of both chains.
    */
   afterMove(run: () => void): void {
-    this.#waiting.push(run)
+    this.#waitingForMove.push(run)
   }
 
   /**
@@ -116,12 +119,12 @@ export class ClusterView {
     const { server, host, port, zone, site, redisPort = 0, redisReplicaPort: replicaPort = 0 } = registration
     this.httpListeners.set(server, { host, port: registration.httpPort })
     const known = this.#addresses.get(server)
-    const listener = this.#redis.get(server)
+    const listener = this.#redisListeners.get(server)
     const sameListener = (listener?.port ?? 0) === redisPort && (listener?.replicaPort ?? 0) === replicaPort
     const samePlace = known?.zone === zone && known.site === site
-    if (redisPort === 0) this.#redis.delete(server)
+    if (redisPort === 0) this.#redisListeners.delete(server)
     else
-      this.#redis.set(server, {
+      this.#redisListeners.set(server, {
         host,
         port: redisPort,
         replicaPort,
@@ -164,12 +167,12 @@ export class ClusterView {
 
   /** The Redis listeners of all servers that have ever been seen. */
   get redisListeners(): ReadonlyMap<ServerId, Address & { readonly isProxy: boolean }> {
-    return this.#redis
+    return this.#redisListeners
   }
 
   /** Returns where Redis clients reach a server; null if it has no such listener. */
   redisAddress(server: ServerId): Address | null {
-    return this.#redis.get(server) ?? null
+    return this.#redisListeners.get(server) ?? null
   }
 
   /**
@@ -177,7 +180,7 @@ export class ClusterView {
    * in which the server is not the head.
    */
   redisReplicaAddress(server: ServerId): Address | null {
-    const { host = '', replicaPort = 0 } = this.#redis.get(server) ?? {}
+    const { host = '', replicaPort = 0 } = this.#redisListeners.get(server) ?? {}
     return replicaPort === 0 ? null : { host, port: replicaPort }
   }
 

@@ -35,7 +35,7 @@ import { HostedReplicas } from './hosting/hosted-replicas.ts'
 import type { ReplicaHost } from './hosting/replica-host.ts'
 import { ReplicaLifecycle } from './hosting/replica-lifecycle.ts'
 import { ScrubDriver } from './hosting/scrub-driver.ts'
-import { ServerIterationDriver } from './iteration.ts'
+import { ServerIterationDriver } from './iteration-driver.ts'
 import type { RegistrationState } from './membership/membership-options.ts'
 import { IncomingMessageDispatcher } from './network/incoming.ts'
 import { OutgoingMessageBatcher } from './network/outgoing.ts'
@@ -357,7 +357,7 @@ export class DataServer {
     const { server, host, port } = registration
     this.health.learnIncarnation(server, registration.incarnation)
     if (!this.view.learnServer(registration) || server === this.id) return
-    this.native.mapHolders.onAddressesChanged()
+    this.native.mapSubscribers.onAddressesChanged()
     this.iteration.schedule()
     this.outgoing.sender.setAddress(server, { host, port })
     this.options.workSignCarrier?.setAddress(server, { host, port })
@@ -375,7 +375,7 @@ export class DataServer {
     this.replicas.registrationState = registrationState
   }
 
-  meetCluster(other: string | null): void {
+  setOtherCluster(other: string | null): void {
     this.#otherCluster = other
   }
 

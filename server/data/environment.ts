@@ -6,7 +6,7 @@
 import type { ChainConfig } from '../../protocol/chain-config.ts'
 import type { ServerToClientMessage } from '../../protocol/client-messages.ts'
 import type { ClusterOptions } from '../../protocol/cluster.ts'
-import type { PeerMessageWithChainId } from '../../protocol/codec/chain-codec.ts'
+import type { PeerMessageWithChainId } from '../../protocol/codec/peer-codec.ts'
 import type { ChainId, ServerId } from '../../protocol/ids.ts'
 import type { WorkSign } from '../../protocol/peer-messages.ts'
 import type { SuspendDetector } from '../../protocol/suspend-detector.ts'

@@ -78,7 +78,7 @@ export class ClientWorkScheduler {
   readonly #waiting: Queue[] = []
   readonly #sparse: Queue[] = []
   /**
-   * How much time the priority queues (`#sparse`: recently idle, with short runs) may still use before the
+   * How much time the sparse queues may still use before the
    * other queues get their turn.
    */
   #sparseMs = BUDGET_MS
@@ -191,7 +191,7 @@ export class ClientWorkScheduler {
     const { lastRunMs } = queue
     if (!isSparse || !queue.isShort) queue.usedMs += lastRunMs
     this.#sparseMs = Math.min(BUDGET_MS, this.#sparseMs + (isSparse ? -lastRunMs : lastRunMs))
-    // The sparse queues have used up their share of the time. Move the remaining priority queues
+    // The sparse queues have used up their share of the time. Move the remaining ones
     // to the normal list. They may turn out to be slow too, and would then delay short requests that arrive
     // later.
     if (isSparse && this.#sparseMs <= 0)

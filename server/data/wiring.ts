@@ -189,7 +189,7 @@ export class MembershipWiring {
       onHealth: (report) => this.#agent?.reportHealth(report) === true,
       isHealthReported: () => this.#agent?.isHealthReported === true,
       onReader: (isCaching) => this.#agent?.noteReader(isCaching),
-      onUnknownServer: (server) => this.#agent?.meet(server),
+      onUnknownServer: (server) => this.#agent?.onUnknownServer(server),
       onStorageFailed: (error) => {
         this.#agent?.abandon().catch(onBug)
         onStorageFailed(error)

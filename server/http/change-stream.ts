@@ -11,7 +11,7 @@ import { isExpiryOnlyChange, keyChangeToJson } from '../../runtime/json-records.
 import { type KeyCall, writeHead } from './call.ts'
 import { shortClusterId } from './etags.ts'
 import { jsonWithValue, sendPieces } from './long-answer.ts'
-import { Parameters } from './request.ts'
+import { QueryParameters } from './request.ts'
 
 type Positions = Readonly<Record<string, number>>
 
@@ -25,7 +25,7 @@ const BEGIN_AGAIN = 'open a stream without an id, and then list the keys again'
 
 export async function streamChanges(call: KeyCall): Promise<void> {
   const { request, response, signal } = call
-  const parameters = new Parameters(call.query, ['prefix', 'keysOnly'])
+  const parameters = new QueryParameters(call.query, ['prefix', 'keysOnly'])
   const prefix = parameters.bytes('prefix') ?? ''
   const keysOnly = parameters.flag('keysOnly')
   const demandRead = () => call.demand('read', parsePrefixArgument(prefix))

@@ -7,9 +7,9 @@ import { bytesToJsonField } from '../../runtime/json-records.ts'
 import { type KeyCall, writeHead } from './call.ts'
 import type { ETags } from './etags.ts'
 import { jsonWithValue, sendPieces } from './long-answer.ts'
-import { Parameters } from './request.ts'
+import { QueryParameters } from './request.ts'
 
-const LIMIT = { usual: 100, max: 1000 }
+const LIMIT = { default: 100, max: 1000 }
 /** A page ends when it has this many bytes, or has taken this long to read, even if `limit` allows more. */
 const PAGE_BYTES = 1024 * 1024
 const PAGE_MS = 500
@@ -31,12 +31,12 @@ interface Entry {
 }
 
 export async function listKeys(call: KeyCall): Promise<void> {
-  const parameters = new Parameters(call.query, ['prefix', 'after', 'limit', 'keysOnly', 'separators'])
+  const parameters = new QueryParameters(call.query, ['prefix', 'after', 'limit', 'keysOnly', 'separators'])
   const listing = {
     prefix: parameters.bytes('prefix') ?? Buffer.alloc(0),
     after: parameters.bytes('after'),
     separators: parameters.bytes('separators') ?? Buffer.alloc(0),
-    limit: parameters.wholeNumber('limit', LIMIT.max) ?? LIMIT.usual,
+    limit: parameters.wholeNumber('limit', LIMIT.max) ?? LIMIT.default,
   }
   if (listing.separators.some((byte) => byte > 0x7f)) throw badArgumentError('separators: use only ASCII')
   const keysOnly = parameters.flag('keysOnly')

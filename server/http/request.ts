@@ -16,7 +16,7 @@ export function percentDecode(text: string): Buffer {
 }
 
 /** The parameters after the question mark. As in a form, `+` stands for a space. */
-export class Parameters<Name extends string> {
+export class QueryParameters<Name extends string> {
   readonly #values = new Map<string, Buffer>()
 
   /** @throws {StoreError} `BAD_ARGUMENT`: a parameter is not among `names`, or is given twice. */

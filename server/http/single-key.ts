@@ -6,7 +6,7 @@ import { MILLIS_MAX } from '../../protocol/limits.ts'
 import { writeOutcomeToJson } from '../../runtime/json-records.ts'
 import { type KeyCall, sendJson, writeHead } from './call.ts'
 import type { ETags } from './etags.ts'
-import { conditionOfWrite, Parameters, readValue } from './request.ts'
+import { conditionOfWrite, QueryParameters, readValue } from './request.ts'
 
 export async function getKey(call: KeyCall, key: Buffer): Promise<void> {
   const { request, response } = call
@@ -35,7 +35,7 @@ export async function getKey(call: KeyCall, key: Buffer): Promise<void> {
 
 export async function putKey(call: KeyCall, key: Buffer): Promise<void> {
   const { request, signal } = call
-  const parameters = new Parameters(call.query, ['expiresInMs', 'keepExpiry'])
+  const parameters = new QueryParameters(call.query, ['expiresInMs', 'keepExpiry'])
   const expiresInMs = parameters.wholeNumber('expiresInMs', MILLIS_MAX)
   const options = {
     signal,
@@ -67,7 +67,7 @@ export async function deleteKey(call: KeyCall, key: Buffer): Promise<void> {
 
 /** @throws {StoreError} `BAD_ARGUMENT` if the URL has any parameter. */
 function refuseParameters({ query }: KeyCall): void {
-  new Parameters(query, [])
+  new QueryParameters(query, [])
 }
 
 /** @param version - the version of the key after the request, if the key is present. */

@@ -14,7 +14,7 @@ import type { Binding } from '../../runtime/binding.ts'
 import type { TlsFilePaths } from '../../runtime/security/tls.ts'
 import { confirmPause, isPauseWanted, PAUSE_POLL_MS } from './coordinator-pause.ts'
 import type { NodeDirectory } from './node-directory.ts'
-import { NODEJS_MEMORY_FLAGS } from './process/node-args.ts'
+import { NODEJS_MEMORY_FLAGS } from './process/memory-flags.ts'
 import { coordinatorIdForNode } from './roster.ts'
 import { coordinatorClientAddresses } from './sessions.ts'
 
@@ -34,7 +34,7 @@ export interface CoordinatorChildProcessOptions {
 /** The delay before a restart doubles between these bounds, while the child ends soon after its start. */
 const RESTART_MS_MIN = 250
 const RESTART_MS_MAX = 10_000
-const STOP_MS = 10_000
+const STOP_GRACE_MS = 10_000
 /** A coordinator whose last report is older than this counts as hanging. */
 const REPORT_MS_MAX = 3000
 
@@ -126,7 +126,7 @@ export class CoordinatorChildProcess {
     clearTimeout(this.#restartTimer)
     const child = this.#child
     if (child === null) return
-    const killTimer = setTimeout(() => child.kill('SIGKILL'), STOP_MS)
+    const killTimer = setTimeout(() => child.kill('SIGKILL'), STOP_GRACE_MS)
     await new Promise((resolve) => child.once('close', resolve).kill('SIGTERM'))
     clearTimeout(killTimer)
   }
@@ -208,11 +208,11 @@ export class CoordinatorChildProcess {
       'tls-names': tlsNames.join(',') || null,
       'log-level': logger.level,
     }
-    const words = Object.entries(options).flatMap(([name, value]) =>
+    const flags = Object.entries(options).flatMap(([name, value]) =>
       value === null || value === undefined ? [] : `--${name}=${value}`,
     )
-    if (tls?.mutual) words.push('--tls-mutual')
-    if (state.movedCoordinators.length > 0) words.push('--moved')
-    return ['coordinator', '--closed', ...words]
+    if (tls?.mutual) flags.push('--tls-mutual')
+    if (state.movedCoordinators.length > 0) flags.push('--moved')
+    return ['coordinator', '--closed', ...flags]
   }
 }

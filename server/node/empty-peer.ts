@@ -6,7 +6,7 @@ import { asError } from '../../runtime/as-error.ts'
 import { boundAddress } from '../../runtime/binding.ts'
 import { openHttpListener, type RouteHandler } from '../../runtime/http/listener.ts'
 import { deriveZnodeAuthAndAcl } from '../../runtime/security/znode-access.ts'
-import { readClusterMetadata } from './cluster/cluster-tree.ts'
+import { readClusterMetadata } from './cluster/cluster-metadata.ts'
 import type { NodeListeners } from './dial-back.ts'
 import {
   type AuthenticatedJoinRequest,
@@ -24,9 +24,9 @@ import { type JoinToken, PEER_TOKEN } from './token.ts'
 
 interface EmptyPeerParts {
   readonly peers: Peers
-  readonly listening: NodeListeners
+  readonly listeners: NodeListeners
   /** Writes the directory of a new cluster's first node. */
-  readonly found: () => void
+  readonly foundCluster: () => void
   /** Joins through the peer of this token, and writes the directory. */
   readonly join: (token: JoinToken) => Promise<unknown>
   readonly say: (text: string) => void
@@ -51,20 +51,21 @@ export class EmptyPeer {
       const token = await this.#listenUntilReadyToJoin()
       if (token === null) return
       // The listener is closed, because the peer dials back at all ports.
-      const hasJoined = await this.#parts.join(token).then(
-        () => true,
-        (error) => this.#reportWaiting(asError(error).message),
-      )
-      if (hasJoined) return
+      try {
+        await this.#parts.join(token)
+        return
+      } catch (error) {
+        this.#reportWaiting(asError(error).message)
+      }
       await sleep(RETRY_MS)
     }
   }
 
   /** Returns the token for a join, or null if this node has founded the cluster. */
   async #listenUntilReadyToJoin(): Promise<JoinToken | null> {
-    const { listening, peers } = this.#parts
+    const { listeners, peers } = this.#parts
     const listener = await openHttpListener({
-      ...boundAddress(listening.binding, { host: listening.host, port: listening.ports['http-port'] }),
+      ...boundAddress(listeners.binding, { host: listeners.host, port: listeners.ports['http-port'] }),
       tls: peers.tls,
       logins: { check: async () => 'refused' },
       status: () => ({}),
@@ -75,7 +76,10 @@ export class EmptyPeer {
     })
     try {
       while (this.#state !== 'founded') {
-        const token = await this.#prepareJoin().catch((error) => this.#reportWaiting(asError(error).message))
+        const token = await this.#prepareJoin().catch((error) => {
+          this.#reportWaiting(asError(error).message)
+          return null
+        })
         if (token) return token
         await sleep(RETRY_MS)
       }
@@ -85,11 +89,10 @@ export class EmptyPeer {
     }
   }
 
-  #reportWaiting(reason: string): false {
+  #reportWaiting(reason: string): void {
     if (reason !== this.#waitReason && this.#state !== 'founded')
       this.#parts.say(`Waiting to join: ${reason}.`)
     this.#waitReason = reason
-    return false
   }
 
   /**
@@ -128,10 +131,10 @@ export class EmptyPeer {
     client: CoordinatorClient,
     cluster: Parameters<typeof countWorkingCoordinators>[1],
   ): Promise<void> {
-    const { listening, say } = this.#parts
+    const { listeners, say } = this.#parts
     const { roster } = await readEnsembleAndRoster(client)
-    for (const { number, host, port = listening.ports.port, isRemoved } of roster) {
-      if (isRemoved || host !== listening.host || port !== listening.ports.port) continue
+    for (const { number, host, port = listeners.ports.port, isRemoved } of roster) {
+      if (isRemoved || host !== listeners.host || port !== listeners.ports.port) continue
       const name = serverIdForNode(number)
       if ((await readClusterMetadata(client)).servers.has(name))
         throw new Error(`${name} had this address, and still has its session`)
@@ -161,14 +164,14 @@ export class EmptyPeer {
   }
 
   async #decide({ application }: AuthenticatedJoinRequest): Promise<JoinDecision> {
-    const { peers, listening, found } = this.#parts
+    const { peers, listeners, foundCluster } = this.#parts
     const checkEmpty = () => {
       if (this.#state !== 'empty')
         throw new Error(`it has ${this.#state === 'joining' ? 'met' : 'founded'} a cluster`)
     }
     checkEmpty()
     if (!application.founds) return { isEmpty: true }
-    const own = formatAddress({ host: listening.host, port: listening.ports['http-port'] })
+    const own = formatAddress({ host: listeners.host, port: listeners.ports['http-port'] })
     if (own !== peers.addresses.map(formatAddress)[0])
       throw new Error(`only the first of its --peers may found a cluster, and it is ${own}`)
     const others = (await askPeers(peers)).filter(({ decision }) => !('isEmpty' in decision))
@@ -177,7 +180,7 @@ export class EmptyPeer {
         `not every peer has answered that it is empty. ${others.map(describeAnswer).join('; ')}`,
       )
     checkEmpty() // another request may have been faster
-    found()
+    foundCluster()
     this.#state = 'founded'
     return { hasFounded: true }
   }

@@ -26,9 +26,9 @@ export function encryptText(key: Buffer, text: string): string {
   return Buffer.concat([iv, cipher.getAuthTag(), body]).toString('base64url')
 }
 
-/** Decrypts the result of `encryptText`. Returns null if it was sealed with another key, or was changed. */
-export function decryptText(key: Buffer, sealed: string): string | null {
-  const bytes = Buffer.from(sealed, 'base64url')
+/** Decrypts the result of `encryptText`. Returns null if it was encrypted with another key, or was changed. */
+export function decryptText(key: Buffer, encrypted: string): string | null {
+  const bytes = Buffer.from(encrypted, 'base64url')
   try {
     const decipher = createDecipheriv(CIPHER, key, bytes.subarray(0, IV_BYTES), { authTagLength: TAG_BYTES })
     decipher.setAuthTag(bytes.subarray(IV_BYTES, IV_BYTES + TAG_BYTES))

@@ -23,12 +23,12 @@ import { CLUSTER_ZNODE_PATHS } from '../../runtime/cluster-znodes.ts'
 import type { CoordinatorSecurityOptions } from '../../runtime/node-control-environment.ts'
 import { directoryFormatFor } from '../../storage/directory/directory-format.ts'
 import { createDirectoryDurably } from '../../storage/files/node-storage.ts'
-import { childrenOf } from './cluster/cluster-tree.ts'
+import { childrenOf } from './cluster/cluster-metadata.ts'
 import type { CoordinatorChildProcess } from './coordinator-child.ts'
 import {
-  chooseEnsembleReconcileAction,
+  chooseEnsembleStep,
   coordinatorsToRemember,
-  type EnsembleReconcileAction,
+  type EnsembleStep,
   type EnsembleView,
   isSameCoordinator,
 } from './ensemble-step.ts'
@@ -54,9 +54,9 @@ const RETRY_MS = 500
 
 export class EnsembleReconciler {
   /** The ensemble, as last read. */
-  seen: EnsembleView | null = null
-  /** The step that this node has yet to take, as of `seen`. */
-  #step: EnsembleReconcileAction | null = null
+  view: EnsembleView | null = null
+  /** The step that this node has yet to take, as of `view`. */
+  #step: EnsembleStep | null = null
   readonly #parts: ReconcilerParts
   #timer: NodeJS.Timeout | undefined
   #isWorking = false
@@ -86,7 +86,7 @@ export class EnsembleReconciler {
   get whyUnsynced(): string | null {
     const reason = this.#parts.child.whyUnsynced
     if (reason !== null) return `its coordinator: ${reason}`
-    if (this.seen === null) return 'it has not read the members of the ensemble yet'
+    if (this.view === null) return 'it has not read the members of the ensemble yet'
     return this.#step === null ? null : 'the members of the ensemble are being changed'
   }
 
@@ -110,7 +110,10 @@ export class EnsembleReconciler {
     clearTimeout(this.#timer)
     this.#isWorking = true
     this.#needsAnotherRound = false
-    const isDone = await this.#round().catch((error: unknown) => this.#logErrorOnce(error))
+    const isDone = await this.#round().catch((error: unknown) => {
+      this.#logErrorOnce(error)
+      return false
+    })
     this.#isWorking = false
     if (this.#isStopped || (isDone && !this.#needsAnotherRound)) return
     this.#timer = setTimeout(() => void this.#reconcile(), this.#needsAnotherRound ? 0 : RETRY_MS)
@@ -149,14 +152,14 @@ export class EnsembleReconciler {
       ),
     })
     const hasLostCoordinator = this.#parts.child.loss !== null
-    const step = chooseEnsembleReconcileAction(view, { ...directory.state, number, hasLostCoordinator })
-    this.seen = view
+    const step = chooseEnsembleStep(view, { ...directory.state, number, hasLostCoordinator })
+    this.view = view
     this.#step = step
     if (step !== null) await this.#takeStep(step, view, config.version)
     return step === null
   }
 
-  async #takeStep(step: EnsembleReconcileAction, { rows }: EnsembleView, version: number): Promise<void> {
+  async #takeStep(step: EnsembleStep, { rows }: EnsembleView, version: number): Promise<void> {
     const { client, directory, child, say } = this.#parts
     switch (step.type) {
       case 'add':
@@ -218,7 +221,7 @@ export class EnsembleReconciler {
   }
 
   /** Logs an error once. Races with other nodes and lost connections are normal. */
-  #logErrorOnce(error: unknown): false {
+  #logErrorOnce(error: unknown): void {
     const isNormal = isCoordinatorError(
       error,
       'BAD_VERSION',
@@ -228,9 +231,8 @@ export class EnsembleReconciler {
       'CLOSED',
     )
     const { message: reason } = asError(error)
-    if (isNormal || reason === this.#lastLoggedError) return false
+    if (isNormal || reason === this.#lastLoggedError) return
     this.#lastLoggedError = reason
     this.#parts.logger.warn({ reason }, 'cannot check or update the members of the ensemble; trying again')
-    return false
   }
 }

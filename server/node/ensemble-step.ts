@@ -14,7 +14,7 @@ export const ENSEMBLE_SIZE = 3
 /** The number of a coordinator is part of its session ids, and cannot be greater. */
 const NUMBER_MAX = 127
 
-export type EnsembleReconcileAction =
+export type EnsembleStep =
   /** Add this node's coordinator to the ensemble, as a learner. */
   | { readonly type: 'add' }
   /** Start the coordinator, because the ensemble has it. */
@@ -44,10 +44,7 @@ export interface EnsembleView {
   readonly drained: readonly string[]
 }
 
-export function chooseEnsembleReconcileAction(
-  view: EnsembleView,
-  node: LocalNodeInfo,
-): EnsembleReconcileAction | null {
+export function chooseEnsembleStep(view: EnsembleView, node: LocalNodeInfo): EnsembleStep | null {
   const { rows, roster, options } = view
   const hasMoved = roster.some(({ number, moveId }) => number === node.number && moveId !== undefined)
   const own = rows.find(
@@ -81,7 +78,7 @@ export function chooseEnsembleReconcileAction(
 function removeSurplus(
   { roster, registered, drained }: EnsembleView,
   members: readonly EnsembleRow[],
-): EnsembleReconcileAction | null {
+): EnsembleStep | null {
   const surplus = lowestBy(
     members.filter((row) => isCoordinatorInRoster(row, roster)),
     ({ role, number }) => [

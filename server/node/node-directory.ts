@@ -182,15 +182,15 @@ export class NodeDirectory {
   }
 
   /** Returns the secret itself, without what its file says about TLS. Null if there is no such file. */
-  readSecretWord(): string | null {
-    return readSecretWordIn(this.secretFile)
+  readSecretText(): string | null {
+    return readSecretTextIn(this.secretFile)
   }
 
   /** Writes the secret's file, which also says how this node encrypts, and the CA's file. */
-  writeSecret(word: string, tls: ProcessTlsCertificates | null): void {
+  writeSecret(secretText: string, tls: ProcessTlsCertificates | null): void {
     const ca = tls?.files === null ? tls.ca : null
     this.#explainingFileErrors(() => createDirectoryDurably(this.path, 0o700))
-    writeIfDifferent(this.secretFile, formatSecretFileText(word, tls && { ca }))
+    writeIfDifferent(this.secretFile, formatSecretFileText(secretText, tls && { ca }))
     if (ca !== null) writeIfDifferent(this.caFile, ca)
   }
 
@@ -228,13 +228,13 @@ export class NodeDirectory {
    * Takes back the rights that Kubernetes gives a group whenever it mounts the volume (`fsGroup`). A secret
    * that everybody could read is left as it is, so that the start reports it.
    */
-  closeToGroup(): void {
+  revokeGroupAccess(): void {
     const mode = statSync(this.secretFile, { throwIfNoEntry: false })?.mode ?? 0
     if ((mode & 0o070) !== 0 && (mode & 0o007) === 0) restrictToOwner(this.path)
   }
 
   hashSecret(): string {
-    return createHash('sha256').update(`${this.readSecretWord()} in node.json`).digest('hex')
+    return createHash('sha256').update(`${this.readSecretText()} in node.json`).digest('hex')
   }
 
   /** @throws if the directory has files that a new node must not be mixed with. */
@@ -306,16 +306,16 @@ export class NodeDirectory {
   }
 }
 
-export function readSecretWordIn(file: string): string | null {
+export function readSecretTextIn(file: string): string | null {
   const text = readTrimmedFile(file)
-  return text === null ? null : parseSecretFileText(text).word
+  return text === null ? null : parseSecretFileText(text).secretText
 }
 
 function writeIfDifferent(file: string, text: string): void {
   if (readTrimmedFile(file) !== text.trim()) writeFileAtomically(nodeStorage, file, text)
 }
 
-/** Reads a file with one word in it, such as the secret. Returns null if there is no such file. */
+/** Reads a file without the white space around its text. Returns null if there is no such file. */
 export function readTrimmedFile(file: string): string | null {
   try {
     return existsSync(file) ? readFileSync(file, 'utf8').trim() : null

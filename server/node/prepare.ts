@@ -48,7 +48,7 @@ import {
   type NodeDirectory,
   type NodePorts,
   type PersistedNodeState,
-  readSecretWordIn,
+  readSecretTextIn,
   readTrimmedFile,
 } from './node-directory.ts'
 import { askFirstPeerToFound, type Peers } from './peers.ts'
@@ -103,22 +103,22 @@ export async function foundCluster(
     throw new Error(
       `${directory.path} has a node already. \`catenary node\` starts it, and \`catenary node token\` prints a token`,
     )
-  const listening = await checkNewNode(directory, options, tls)
-  const { host } = listening
+  const listeners = await checkNewNode(directory, options, tls)
+  const { host } = listeners
   const provided = existsSync(directory.secretFile) ? readSecretFile(directory.secretFile) : null
   if (options.isPlain && provided?.tls)
     throw new Error(`${directory.secretFile} may only be used with TLS: delete it, or leave out --insecure`)
   if (provided !== null && (await isUnfitForNewCluster(provided)))
     throw new Error(`${guessableSecretText(directory)}. Or delete the file, and this command makes one`)
   const prefix = options.isPlain ? '' : TLS_SECRET_PREFIX
-  const secret = directory.readSecretWord() ?? prefix + generateSecret()
+  const secret = directory.readSecretText() ?? prefix + generateSecret()
   const needsCa = tls === null && !options.isPlain
   const nodeTls = needsCa
     ? await certificatesOfClusterCa(provided ?? new ClusterSecret(Buffer.from(secret)), host, options.logger)
     : tls
-  await checkNodeReachesItself({ ...listening, tls: nodeTls })
+  await checkNodeReachesItself({ ...listeners, tls: nodeTls })
   const token = newTokenRecord()
-  createFirstNode(directory, { ...listening, tls: nodeTls }, { secret, firstTokens: [token] })
+  createFirstNode(directory, { ...listeners, tls: nodeTls }, { secret, firstTokens: [token] })
   return directory.token(token)
 }
 
@@ -126,7 +126,7 @@ export async function foundCluster(
 export async function foundAmongPeers(
   directory: NodeDirectory,
   { host, addresses, logger }: Pick<Peers, 'host' | 'addresses'> & { readonly logger: Logger },
-  files: ProcessTlsCertificates | null,
+  operatorTls: ProcessTlsCertificates | null,
 ): Promise<void> {
   if (directory.hasNode) throw new Error(`no cluster was founded: ${directory.path} has a node already`)
   if (!existsSync(directory.secretFile))
@@ -134,27 +134,27 @@ export async function foundAmongPeers(
       `no node waits in ${directory.path}: first start \`catenary node\` with --peers on all machines`,
     )
   const secret = readSecretFile(directory.secretFile)
-  const tls = files ?? (await certificatesOfClusterCa(secret, host, logger))
+  const tls = operatorTls ?? (await certificatesOfClusterCa(secret, host, logger))
   await askFirstPeerToFound({ addresses, host, secret, tls })
 }
 
 function createFirstNode(
   directory: NodeDirectory,
-  listening: NodeListeners,
+  listeners: NodeListeners,
   { secret, firstTokens }: { readonly secret: string; readonly firstTokens: TokenRecord[] },
 ): void {
   directory.create(
     {
-      ...newState(listening),
+      ...newState(listeners),
       format: DIRECTORY_FORMAT_VERSION,
       cluster: randomBytes(CLUSTER_ID_BYTES).toString('hex'),
       clusterId: null,
       number: 1,
       coordinator: 'founding',
-      coordinators: [coordinatorOfNode({ ...listening, number: 1 })],
+      coordinators: [coordinatorOfNode({ ...listeners, number: 1 })],
       firstTokens,
     },
-    { secret, tls: listening.tls },
+    { secret, tls: listeners.tls },
   )
 }
 
@@ -211,14 +211,14 @@ export async function prepareNodeDirectory(
     throw emptyDirectoryError(directory)
   }
   readJoinToken(join) // report a damaged token before any other problem
-  const listening = await checkNewNode(directory, options, tls)
+  const listeners = await checkNewNode(directory, options, tls)
   let lastReason: string | null = null
   for (;;) {
     const token = readJoinToken(join)
     let reason = `there is no file ${'file' in join ? join.file : ''} yet`
     if (token !== null) checkTokenFile(options, token.cluster)
     try {
-      if (token !== null) return await joinCluster(directory, token, listening, options.logger)
+      if (token !== null) return await joinCluster(directory, token, listeners, options.logger)
     } catch (error) {
       // With a file, all nodes may have been started at the same time.
       if (!(error instanceof JoinTargetUnreachableError && 'file' in join)) throw error
@@ -234,22 +234,22 @@ export async function prepareNodeDirectory(
 async function awaitPeers(
   directory: NodeDirectory,
   options: NodeSetupOptions & { readonly peers: NonNullable<NodeSetupOptions['peers']> },
-  files: ProcessTlsCertificates | null,
+  operatorTls: ProcessTlsCertificates | null,
 ): Promise<ProcessTlsCertificates> {
   const { host, logger, say } = options
-  const given = await checkNewNode(directory, options, files)
+  const given = await checkNewNode(directory, options, operatorTls)
   const secret = readSecretFile(options.peers.secretFile)
   if (await isUnfitForNewCluster(secret)) throw new Error(guessableSecretText(options.peers))
-  let tls = files ?? (await certificatesOfClusterCa(secret, host, logger))
-  const listening = { ...given, tls }
-  await checkNodeReachesItself(listening)
+  let tls = operatorTls ?? (await certificatesOfClusterCa(secret, host, logger))
+  const listeners = { ...given, tls }
+  await checkNodeReachesItself(listeners)
   // Commands on this machine, such as `node init`, read the secret and the CA from the directory.
-  const word = readSecretWordIn(options.peers.secretFile) ?? ''
-  directory.writeSecret(word, tls)
+  const secretText = readSecretTextIn(options.peers.secretFile) ?? ''
+  directory.writeSecret(secretText, tls)
   await new EmptyPeer({
     peers: { addresses: options.peers.addresses, host, secret, tls },
-    listening,
-    found: () => createFirstNode(directory, listening, { secret: word, firstTokens: [] }),
+    listeners,
+    foundCluster: () => createFirstNode(directory, listeners, { secret: secretText, firstTokens: [] }),
     join: async (token) => {
       tls = (await joinCluster(directory, token, given, logger)) ?? tls
     },
@@ -269,8 +269,8 @@ export function adoptGivenSecret(
 ): void {
   if (!directory.hasNode || directory.state.isRemoved) return
   const { tls } = readSecretFile(secretFile)
-  const given = readSecretWordIn(secretFile) ?? ''
-  const stored = directory.readSecretWord()
+  const given = readSecretTextIn(secretFile) ?? ''
+  const stored = directory.readSecretText()
   if (given === stored) return
   if (stored !== null && !isChanging)
     throw new Error(
@@ -358,7 +358,7 @@ async function reopen(
   const hasClusterCa = state.hasClusterCa || tls?.files === null
   const secretHash = directory.hashSecret()
   directory.update({ ports, usesTls: tls !== null, hasClusterCa, tlsFiles, binding, secretHash })
-  directory.writeSecret(directory.readSecretWord() ?? '', tls)
+  directory.writeSecret(directory.readSecretText() ?? '', tls)
 }
 
 function checkCoordinatorAddressIsUnchanged(
@@ -423,19 +423,19 @@ const newState = ({ host, ports, binding, tls }: NodeListeners) =>
 async function joinCluster(
   directory: NodeDirectory,
   token: JoinToken,
-  listening: NodeListeners,
+  listeners: NodeListeners,
   logger: Logger,
 ): Promise<ProcessTlsCertificates | null> {
-  const decision = await withPortsListening(listening, (application) =>
-    askToJoinCluster(token, application, listening.tls),
+  const decision = await withPortsListening(listeners, (application) =>
+    askToJoinCluster(token, application, listeners.tls),
   )
   const { clusterId, coordinators } = decision
-  const { word, tls: requiredTls } = parseSecretFileText(decision.secret)
-  if ((directory.readSecretWord() ?? word) !== word)
+  const { secretText, tls: requiredTls } = parseSecretFileText(decision.secret)
+  if ((directory.readSecretText() ?? secretText) !== secretText)
     throw new Error(`${directory.secretFile} is the secret of another cluster. Name another directory`)
-  const secret = new ClusterSecret(Buffer.from(word), requiredTls)
-  const tls = listening.tls ?? (await openProcessTls(null, { secret, host: listening.host, logger }))
-  await checkNodeReachesItself({ ...listening, tls })
+  const secret = new ClusterSecret(Buffer.from(secretText), requiredTls)
+  const tls = listeners.tls ?? (await openProcessTls(null, { secret, host: listeners.host, logger }))
+  await checkNodeReachesItself({ ...listeners, tls })
   const access = { ...deriveZnodeAuthAndAcl(secret), ...(tls && { tls: tls.dial }) }
   const cluster = await withTemporarySession(
     { members: coordinators, clusterId, access, timeoutMs: COORDINATORS_TIMEOUT_MS },
@@ -449,24 +449,24 @@ async function joinCluster(
       `the coordinators ${coordinatorClientAddresses(coordinators).join(', ')} have not answered in ${COORDINATORS_TIMEOUT_MS / 1000} s. A majority of them must run, and this machine must reach them`,
     )
   if (cluster.options) checkEarlierUpgradeIsFinished(cluster.options)
-  const holder = cluster.config.rows.find((row) => hasPortConflictWithNode(listening, row))
+  const holder = cluster.config.rows.find((row) => hasPortConflictWithNode(listeners, row))
   if (holder !== undefined) {
     const id = serverIdForNode(holder.number)
     throw new Error(
-      `${formatAddress({ host: listening.host, port: holder.clientPort })} is the address of ${id}, a member of the cluster. ` +
+      `${formatAddress({ host: listeners.host, port: holder.clientPort })} is the address of ${id}, a member of the cluster. ` +
         `Start that node with its own --data. If its directory is lost for good, run \`catenary node remove ${id}\`, and then join again`,
     )
   }
   directory.create(
     {
-      ...newState({ ...listening, tls }),
+      ...newState({ ...listeners, tls }),
       cluster: decision.cluster ?? token.cluster,
       clusterId,
       number: null,
       coordinator: 'none',
       coordinators,
     },
-    { secret: word, tls },
+    { secret: secretText, tls },
   )
   return tls
 }

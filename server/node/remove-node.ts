@@ -8,7 +8,7 @@ import {
   chainsWithServer,
   describeChainsLeftToDrain,
   readClusterMetadata,
-} from './cluster/cluster-tree.ts'
+} from './cluster/cluster-metadata.ts'
 import { submitDrainOrder } from './cluster/manager-orders.ts'
 import { isCoordinatorInRoster } from './ensemble-step.ts'
 import { markRemovedInRoster, readEnsembleAndRoster, serverIdForNode } from './roster.ts'

@@ -19,7 +19,7 @@ import { type WelcomeOptions, welcomeText } from './welcome-text.ts'
 interface ReporterParts extends WelcomeOptions {
   readonly status: () => DataServerStatus
   readonly client: CoordinatorClient
-  readonly reconciler: Pick<EnsembleReconciler, 'seen'>
+  readonly reconciler: Pick<EnsembleReconciler, 'view'>
   readonly tls: TlsSource | null
   readonly say: (text: string) => void
 }
@@ -51,14 +51,14 @@ export function startReadinessReporter(parts: ReporterParts): () => void {
       isReady = true
       announceReady(parts, status)
     }
-    const { seen } = parts.reconciler
+    const { view } = parts.reconciler
     if (isReady && !status.hearsCoordinators)
       sayIfChanged('Cluster: this node does not reach the coordinators.')
-    else if (isReady && seen !== null && registered.includes(status.server)) {
+    else if (isReady && view !== null && registered.includes(status.server)) {
       const servers = registered // the watch may replace the list during the probes
-      if (redundancyText(status, seen, servers) !== lastMessage) {
-        const idleCoordinators = await findIdleCoordinators(seen.rows, servers, parts.tls)
-        sayIfChanged(redundancyText(status, seen, servers, idleCoordinators))
+      if (redundancyText(status, view, servers) !== lastMessage) {
+        const idleCoordinators = await findIdleCoordinators(view.rows, servers, parts.tls)
+        sayIfChanged(redundancyText(status, view, servers, idleCoordinators))
       }
     }
     if (!isStopped) timer = setTimeout(poll, isReady ? RUNNING_POLL_MS : STARTING_POLL_MS)

@@ -44,10 +44,10 @@ export function checkIsNewestCopy(
   roster: NodeRoster,
   { id, moveIds }: Pick<PersistedNodeState, 'id' | 'moveIds'>,
 ): void {
-  const known = roster.find((node) => node.id === id)
-  if (known?.moveId === undefined || moveIds.includes(known.moveId)) return
+  const existing = roster.find((node) => node.id === id)
+  if (existing?.moveId === undefined || moveIds.includes(existing.moveId)) return
   throw new OutdatedCopyError(
-    `${serverIdForNode(known.number)} has moved to ${known.host}, and this is an outdated copy of its data directory. To add this machine to the cluster, start it with an empty directory`,
+    `${serverIdForNode(existing.number)} has moved to ${existing.host}, and this is an outdated copy of its data directory. To add this machine to the cluster, start it with an empty directory`,
   )
 }
 
@@ -81,24 +81,24 @@ export async function readEnsembleAndRoster(
  */
 export async function addToRoster(
   client: CoordinatorClient,
-  { id, host, ports, number: own, moveIds }: PersistedNodeState,
+  { id, host, ports, number: ownNumber, moveIds }: PersistedNodeState,
 ): Promise<number> {
   const moveId = moveIds.at(-1)
   for (;;) {
     const { config, roster, rosterVersion } = await readEnsembleAndRoster(client)
     checkIsNewestCopy(roster, { id, moveIds })
-    const known = roster.find((node) => node.id === id)
-    if (known !== undefined && known.moveId === moveId) return known.number
+    const existing = roster.find((node) => node.id === id)
+    if (existing !== undefined && existing.moveId === moveId) return existing.number
     // Skip the names of coordinators and servers that were started by their own commands.
     const servers = await client.getChildren(CLUSTER_ZNODE_PATHS.servers)
     const isTaken = (n: number) =>
       config.rows.some((row) => row.number === n) || servers.includes(serverIdForNode(n))
     let next = Math.max(0, ...roster.map((node) => node.number)) + 1
     while (isTaken(next)) next += 1
-    const number = known?.number ?? own ?? next
-    const record = { ...known, number, id, host, port: ports.port, moveId }
+    const number = existing?.number ?? ownNumber ?? next
+    const record = { ...existing, number, id, host, port: ports.port, moveId }
     const data = JSON.stringify(
-      known ? roster.map((node) => (node === known ? record : node)) : [...roster, record],
+      existing ? roster.map((node) => (node === existing ? record : node)) : [...roster, record],
     )
     try {
       if (rosterVersion === null) await client.create(CLUSTER_ZNODE_PATHS.nodes, data)

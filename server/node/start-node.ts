@@ -21,11 +21,11 @@ import { deriveZnodeAuthAndAcl } from '../../runtime/security/znode-access.ts'
 import { waitForInodes } from '../../storage/directory/restart-with-room.ts'
 import { writeFileAtomically } from '../../storage/files/atomic-file.ts'
 import { nodeStorage } from '../../storage/files/node-storage.ts'
-import { joinRequestRoute } from './admission.ts'
 import { CoordinatorChildProcess, type CoordinatorChildProcessOptions } from './coordinator-child.ts'
 import { classifyHost } from './dial-back.ts'
 import { EnsembleReconciler } from './ensemble-reconciler.ts'
 import { JOIN_HTTP_PATH } from './join-messages.ts'
+import { joinRequestRoute } from './join-route.ts'
 import { FIRST_USERS, NodeDirectory, readTrimmedFile } from './node-directory.ts'
 import { openNodeTls } from './node-tls.ts'
 import {
@@ -75,7 +75,7 @@ export async function startNode(options: NodeOptions): Promise<{ stop(): Promise
   if (site !== undefined) checkClusterNodeOrSiteName('site', site)
   if (options.formerSecretFile !== null) readSecretFile(options.formerSecretFile)
   const directory = new NodeDirectory(options.dataPath)
-  directory.closeToGroup()
+  directory.revokeGroupAccess()
   const change = { isChanging: options.formerSecretFile !== null }
   if (options.peers !== null) adoptGivenSecret(directory, options.peers.secretFile, change)
   checkSecret(directory, change)
@@ -136,7 +136,7 @@ export async function startNode(options: NodeOptions): Promise<{ stop(): Promise
   })
 
   const { ports } = directory.state
-  const admission = joinRequestRoute({ directory, client, tls, logger })
+  const joinRoute = joinRequestRoute({ directory, client, tls, logger })
   const server = await startDataServerInThisProcess({
     id: serverIdForNode(number),
     dataPath: directory.serverPath,
@@ -144,12 +144,12 @@ export async function startNode(options: NodeOptions): Promise<{ stop(): Promise
     binding,
     port: ports.port,
     httpPort: ports['http-port'],
-    posts: { [JOIN_HTTP_PATH]: admission },
+    posts: { [JOIN_HTTP_PATH]: joinRoute },
     // `?or-serving` applies only once the node's coordinator has caught up, so a rolling update waits for
     // that.
     unsynced: (status, query) =>
       query.has('or-serving') &&
-      reconciler.seen !== null &&
+      reconciler.view !== null &&
       child.hasCaughtUp &&
       servesWithoutCoordinators(status)
         ? null
@@ -215,14 +215,14 @@ async function answerHealthChecksDuring(
 }
 
 function coordinatorSourceOf(directory: NodeDirectory, { logger }: NodeOptions): CoordinatorSource {
-  const complaints = new Set<string>()
+  const warnings = new Set<string>()
   return {
     addresses: () => coordinatorClientAddresses(directory.state.coordinators),
     refusalOf(theirs, address) {
       const refusal = foreignCoordinatorRefusal(directory.state.clusterId, theirs)
-      const complaint = `the coordinator at ${address} is skipped: ${refusal}`
-      if (refusal !== null && !complaints.has(complaint)) logger.warn(complaint)
-      complaints.add(complaint)
+      const warning = `the coordinator at ${address} is skipped: ${refusal}`
+      if (refusal !== null && !warnings.has(warning)) logger.warn(warning)
+      warnings.add(warning)
       return refusal
     },
   }

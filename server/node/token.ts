@@ -90,12 +90,12 @@ export const looksLikeToken = (text: string): boolean => text.trim().startsWith(
  * @throws if the text is not a complete token. The message does not contain the text.
  */
 export function parseJoinToken(text: string, source: string): JoinToken {
-  const word = text.trim()
-  if (!looksLikeToken(word))
+  const trimmed = text.trim()
+  if (!looksLikeToken(trimmed))
     throw new Error(
       `${source}: this is not a token, because it does not begin with ${PREFIX}. \`catenary node token --data DIR\` prints one on any node`,
     )
-  const bytes = Buffer.from(word.slice(PREFIX.length), 'base64url')
+  const bytes = Buffer.from(trimmed.slice(PREFIX.length), 'base64url')
   const body = bytes.subarray(0, -CHECKSUM_BYTES)
   const has = (flag: keyof typeof FLAGS) => ((body[FLAGS_AT] ?? 0) & FLAGS[flag]) !== 0
   const pinAt = ID_AT + (has('id') ? ID_BYTES : 0)
@@ -103,7 +103,8 @@ export function parseJoinToken(text: string, source: string): JoinToken {
   const address = parseHostPort(body.subarray(addressAt).toString())
   // The decoder skips foreign characters and spare bits, so also compare the text with its own encoding.
   const isWhole =
-    PREFIX + bytes.toString('base64url') === word && checksumOf(body).equals(bytes.subarray(-CHECKSUM_BYTES))
+    PREFIX + bytes.toString('base64url') === trimmed &&
+    checksumOf(body).equals(bytes.subarray(-CHECKSUM_BYTES))
   if (!isWhole || address === null)
     throw new Error(`${source}: the token is cut off or mistyped. Copy all of it`)
   return {

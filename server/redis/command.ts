@@ -5,7 +5,7 @@ import { asKey, type Key } from '../../protocol/ids.ts'
 import { KEY_BYTES_MAX, whyKeysExceedCommandLimit } from '../../protocol/limits.ts'
 import type { EventRule } from './programs/command-events.ts'
 import type { ProgramKeyspace } from './programs/program-keyspace.ts'
-import type { ScriptCacheAndInterpreter } from './programs/script-cache.ts'
+import type { ScriptCache } from './programs/script-cache.ts'
 import { ReplyError, wrongArityMessage } from './resp/reply-error.ts'
 import type { ReplyWriter } from './resp/reply-writer.ts'
 import type { RespRequestArguments } from './resp/request-reader.ts'
@@ -88,20 +88,20 @@ interface CommandFields {
    * Caches the request's script at the server that the client is connected to, even if another server runs
    * it.
    */
-  readonly remember?: (args: RespRequestArguments, scripts: ScriptCacheAndInterpreter) => void
+  readonly cacheScript?: (args: RespRequestArguments, scripts: ScriptCache) => void
   /**
-   * Converts a request that depends on this server's state, such as EVALSHA, to one that any server can run.
+   * Converts an EVALSHA to the EVAL of its script, which any server can run.
    * Returns null if that is impossible.
    */
-  readonly complete?: (
+  readonly expandScriptHash?: (
     args: RespRequestArguments,
-    scripts: ScriptCacheAndInterpreter,
+    scripts: ScriptCache,
   ) => RespRequestArguments | null
 }
 
 /** A command with its arguments. */
-export interface RedisRequest<Known = RedisCommand> {
-  readonly command: Known
+export interface RedisRequest<Command = RedisCommand> {
+  readonly command: Command
   readonly args: RespRequestArguments
 }
 
@@ -159,7 +159,8 @@ function keysNamed(command: RedisCommand, args: RespRequestArguments): Key[] {
   if (command.keys === undefined) return []
   const { first, step } = command.keys
   const last = command.keys.last < 0 ? args.count + command.keys.last : command.keys.last
-  if (first === last && first < args.count) return [readKeyArgument(args, first)] // `push` would reserve room for 17
+  // A single key gets an array of its exact size. After `push`, V8 would reserve room for 17 elements.
+  if (first === last && first < args.count) return [readKeyArgument(args, first)]
   const keys: Key[] = []
   for (let i = first; i <= last && i < args.count; i += step) keys.push(readKeyArgument(args, i))
   return keys
@@ -174,7 +175,8 @@ export function fullCommandName(
 }
 
 export const readKeyArgument = (args: RespRequestArguments, index: number): Key =>
-  args.leadingKeys[index - 1] ?? asKey(args.area === '' ? args.text(index) : args.area + args.text(index))
+  args.leadingKeys[index - 1] ??
+  asKey(args.databasePrefix === '' ? args.text(index) : args.databasePrefix + args.text(index))
 
 /** Whether the keys of a command are its arguments from 1 on, without a gap. */
 export const keysAreLeadingArguments = ({ keys, keysOf }: RedisCommand): boolean =>

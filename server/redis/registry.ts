@@ -9,11 +9,11 @@ import { BITFIELD_COMMANDS } from './commands/bitfield.ts'
 import { BIT_COMMANDS } from './commands/bits.ts'
 import { CLIENT_TASKS } from './commands/clients.ts'
 import { CLUSTER_COMMANDS } from './commands/cluster.ts'
-import { INTROSPECTION_COMMANDS } from './commands/command-table.ts'
 import { CONNECTION_COMMANDS } from './commands/connection.ts'
 import { COUNTER_COMMANDS } from './commands/counters.ts'
 import { DUMP_COMMANDS } from './commands/dumps.ts'
 import { HASH_COMMANDS } from './commands/hashes.ts'
+import { INTROSPECTION_COMMANDS } from './commands/introspection.ts'
 import { KEY_COMMANDS } from './commands/keys.ts'
 import { LCS_COMMANDS } from './commands/lcs.ts'
 import { LIST_COMMANDS } from './commands/lists.ts'
@@ -30,7 +30,7 @@ import { STRING_COMMANDS } from './commands/strings.ts'
 import { TRANSACTION_COMMANDS } from './commands/transactions.ts'
 import type { SessionCommand } from './connection/session.ts'
 import { REDIS_LISTENER_LIMITS } from './listener/settings.ts'
-import type { ListenerTask } from './peers/everywhere.ts'
+import type { ListenerTask } from './peers/listener-tasks.ts'
 import { SCRIPT_TASKS } from './peers/shared-scripts.ts'
 import { ReplyError } from './resp/reply-error.ts'
 import type { RespRequestArguments } from './resp/request-reader.ts'
@@ -84,13 +84,13 @@ function inOneShape(command: SessionCommand): SessionCommand {
     subcommands: undefined,
     run: undefined,
     steps: undefined,
-    remember: undefined,
-    complete: undefined,
+    cacheScript: undefined,
+    expandScriptHash: undefined,
     serve: undefined,
     message: undefined,
     events: undefined,
     joins: undefined,
-    isQueued: undefined,
+    isAllowedInTransaction: undefined,
   }
   return Object.assign(blank, command)
 }

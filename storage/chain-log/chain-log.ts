@@ -2,7 +2,7 @@
 import type { WriteAheadLogRecord } from '../../chain/events.ts'
 import { type ClusterOptions, DURABILITY_MODES, type Durability } from '../../protocol/cluster.ts'
 import type { ChainId, LogPosition } from '../../protocol/ids.ts'
-import { ShortLivedEntryMap } from '../../protocol/short-lived-map.ts'
+import { ShortLivedMap } from '../../protocol/short-lived-map.ts'
 import type { FsyncPolicy } from '../wal/wal.ts'
 import type { ChainRecordWriter, ChainWalRecord, CopyMark } from './chain-records.ts'
 import { estimateRecordBytes, type RecordLocation, UnflushedRecords } from './unflushed-records.ts'
@@ -85,7 +85,7 @@ export class ChainLog {
   #queued: { readonly chain: ChainId; record: NonCommitRecord }[] = []
   readonly #heldChains = new Set<ChainId>()
   readonly #tracks = new Map<ChainId, ChainTrack>()
-  readonly #commits = new ShortLivedEntryMap<ChainId, LogPosition>()
+  readonly #commits = new ShortLivedMap<ChainId, LogPosition>()
   readonly #lagBytes: number
   readonly #askFlush: (chain: ChainId) => void
   /** The size of all records so far. Copies do not count, so that one copy never causes another. */

@@ -1,5 +1,5 @@
 import { decodeEntries, type EntryBatch } from '../../protocol/codec/entry-batch.ts'
-import { FieldReader } from '../../protocol/codec/fields.ts'
+import { FieldReader } from '../../protocol/codec/field-reader.ts'
 import type { ChainId } from '../../protocol/ids.ts'
 import { type RecordCursor, readRecords, type SegmentSource } from '../wal/read-records.ts'
 import { encodeChainNamePrefix, WAL_RECORD_TYPE } from './chain-records.ts'

@@ -1,8 +1,8 @@
 import type { ClientSessionRecord } from '../../chain/store/clean-store.ts'
 import { NON_USER_SESSION_OWNER } from '../../protocol/access.ts'
 import { readWriteResult, writeWriteResult } from '../../protocol/codec/command-fields.ts'
+import { FieldReader } from '../../protocol/codec/field-reader.ts'
 import { beginPayload } from '../../protocol/codec/field-writer.ts'
-import { FieldReader } from '../../protocol/codec/fields.ts'
 import { asSeq, asSessionId, asSessionRequestNumber } from '../../protocol/ids.ts'
 
 /** Encodes a client session for the store. */

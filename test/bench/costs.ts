@@ -17,9 +17,9 @@ import type { Transport } from '../../protocol/transport.ts'
 import type { DataServer } from '../../server/data/data-server.ts'
 import type { DataServerEnvironment } from '../../server/data/environment.ts'
 import { RedisListenerCore } from '../../server/redis/listener/listener.ts'
-import { nodeJsRedisListenerEnvironment } from '../../server/redis/listener/node-environment.ts'
+import { nodeRedisListenerEnvironment } from '../../server/redis/listener/node-environment.ts'
 import { SharedProgramServices } from '../../server/redis/programs/program-services.ts'
-import { LocalReplicaRedisStore } from '../../server/redis/routing/local-store.ts'
+import { LocalRedisStore } from '../../server/redis/routing/local-store.ts'
 import { createMemoryNetwork, type MemoryNetwork } from '../support/memory-network.ts'
 import { startMemoryServers } from '../support/memory-servers.ts'
 import { encodeRequest } from '../support/redis-wire.ts'
@@ -138,8 +138,8 @@ function connectRedis(server: DataServer): (packet: Buffer) => void {
     throw error
   }
   const listener = new RedisListenerCore({
-    programs: new SharedProgramServices({ ...nodeJsRedisListenerEnvironment, timers, wallMs, nextIteration }),
-    store: new LocalReplicaRedisStore(server),
+    programs: new SharedProgramServices({ ...nodeRedisListenerEnvironment, timers, wallMs, nextIteration }),
+    store: new LocalRedisStore(server),
     host: server.id,
     version: 'test',
     onProtocolError: onBug,

@@ -9,7 +9,7 @@ import { MemoryStore } from '../../chain/store/memory-store.ts'
 import { NON_USER_SESSION_OWNER } from '../../protocol/access.ts'
 import type { ChainConfig } from '../../protocol/chain-config.ts'
 import type { ChainMessage } from '../../protocol/chain-messages.ts'
-import { decodePeerBatch, encodePeerBatch } from '../../protocol/codec/chain-codec.ts'
+import { decodePeerBatch, encodePeerBatch } from '../../protocol/codec/peer-codec.ts'
 import type { VersionedValue, WriteResult } from '../../protocol/commands.ts'
 import { entryBytes } from '../../protocol/entry.ts'
 import {

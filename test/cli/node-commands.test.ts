@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { describeServer } from '../../cli/commands/node/list.ts'
-import type { ClusterMetadata } from '../../server/node/cluster/cluster-tree.ts'
+import type { ClusterMetadata } from '../../server/node/cluster/cluster-metadata.ts'
 import { redundancyText } from '../../server/node/redundancy-text.ts'
 import { checkOtherCopies } from '../../server/node/remove-node.ts'
 import { CLUSTER } from '../support/cluster-options.ts'

@@ -2,9 +2,9 @@
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, test } from 'vitest'
-import { BufferByteSource } from '../../server/redis/rdb/bytes.ts'
 import { Crc64 } from '../../server/redis/rdb/crc64.ts'
 import { readRdbItems } from '../../server/redis/rdb/items.ts'
+import { BufferByteSource } from '../../server/redis/rdb/primitive-reader.ts'
 import { RdbError } from '../../server/redis/rdb/rdb-error.ts'
 
 const fixture = (name: string) => readFileSync(join(import.meta.dirname, 'rdb', `${name}.rdb`))

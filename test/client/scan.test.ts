@@ -34,7 +34,7 @@ test('a scan shows each key once while keys move to a chain that it has read alr
   }
   const map = { chains: [C0, C1], lastMoveOf: () => moveKnownToClient, endOf: () => null }
   const shown: Key[] = []
-  for await (const { key } of scanAllChains(map, readPage, { timers: nodeTimers, patienceMs: 1_000 })) {
+  for await (const { key } of scanAllChains(map, readPage, { timers: nodeTimers, retryTimeoutMs: 1_000 })) {
     shown.push(key)
     // After five keys the scan has passed all three keys of c0. Then the keys from k10 on move to c0.
     if (shown.length !== 5) continue

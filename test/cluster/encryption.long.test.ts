@@ -69,7 +69,7 @@ function secretsIn(text: string): string[] {
     value: VALUE,
     'password of admin': passwordOf('admin'),
     'password of app': passwordOf('app'),
-    secret: directory('a').readSecretWord(),
+    secret: directory('a').readSecretText(),
     digest: secret.coordinatorPassword,
     'http password': secret.httpPassword,
     ticket: profile().ticket.password,
@@ -143,7 +143,7 @@ test.runIf(process.getuid?.() === 0).for([
 async function runCommandsAtImpostor(): Promise<void> {
   const { host, ports } = directory('a').state
   const copy = join(root, 'b', 'copy.secret')
-  writeFileSync(copy, directory('b').readSecretWord() ?? '', { mode: 0o600 })
+  writeFileSync(copy, directory('b').readSecretText() ?? '', { mode: 0o600 })
   const secret = `--secret-file ${copy}`
   const admin = `--user admin --password-file ${directory('a').passwordFile('admin')}`
   const coordinator = `--coordinator ${host}:${ports['coordinator-port']}`
@@ -206,7 +206,7 @@ test('a learned CA serves only the login that learned it', async () => {
   const { seen } = await openImpostor({ host, port: ports['coordinator-port'] })
   writeFileSync(join(root, 'catenary', 'profile.json'), JSON.stringify({ ...profile(), ca: FOREIGN_CA.pem }))
   const bare = join(root, 'a', 'bare.secret')
-  writeFileSync(bare, directory('a').readSecretWord() ?? '', { mode: 0o600 })
+  writeFileSync(bare, directory('a').readSecretText() ?? '', { mode: 0o600 })
 
   // A login with the secret does not trust that CA, and sends nothing.
   for (const login of [`--secret-file=${bare}`, `--secret-file=${directory('a').secretFile}`])

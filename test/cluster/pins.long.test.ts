@@ -5,7 +5,7 @@ import { expect, test } from 'vitest'
 import { connect } from '../../client/index.ts'
 import { ClusterCa } from '../../runtime/security/cluster-ca.ts'
 import { ClusterSecret, formatSecretFileText, generateSecret } from '../../runtime/security/secret.ts'
-import { readClusterMetadata } from '../../server/node/cluster/cluster-tree.ts'
+import { readClusterMetadata } from '../../server/node/cluster/cluster-metadata.ts'
 import { withTemporarySession } from '../../server/node/sessions.ts'
 import { openImpostor } from '../support/impostor.ts'
 import {

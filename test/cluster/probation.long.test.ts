@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import type { CoordinatorClient } from '../../client/coordinator/client.ts'
-import { readClusterMetadata } from '../../server/node/cluster/cluster-tree.ts'
+import { readClusterMetadata } from '../../server/node/cluster/cluster-metadata.ts'
 import { catenary } from '../cli/run-catenary.ts'
 import { membersOf, until } from '../support/cluster.ts'
 import { withMemberFaults } from '../support/member-faults.ts'

@@ -1,9 +1,9 @@
 /** Generates valid and invalid payloads of the native protocol. */
 
 import type { ClientToServerMessage, ExactlyOnceWriteId } from '../../protocol/client-messages.ts'
-import { encodePeerBatch, type PeerMessageWithChainId } from '../../protocol/codec/chain-codec.ts'
 import { encodeClientBatch, encodeServerToClientBatch } from '../../protocol/codec/client-codec.ts'
 import { EntryBatch } from '../../protocol/codec/entry-batch.ts'
+import { encodePeerBatch, type PeerMessageWithChainId } from '../../protocol/codec/peer-codec.ts'
 import type { Expiry, ReadOptions, WriteCommand, WriteCondition } from '../../protocol/commands.ts'
 import type { Entry } from '../../protocol/entry.ts'
 import {

@@ -2,7 +2,7 @@
 
 import { decodeClientOrPeerBatch } from '../../protocol/codec/batch.ts'
 import { encodeClientBatch } from '../../protocol/codec/client-codec.ts'
-import { CodecError } from '../../protocol/codec/fields.ts'
+import { CodecError } from '../../protocol/codec/field-reader.ts'
 import { encodeFrame, encodeHello, HANDSHAKE_FRAME_BYTES_MAX, type Hello } from '../../protocol/frame.ts'
 import { TRANSPORT_LIMITS } from '../../protocol/transport.ts'
 import { SUPPORTED_PROTOCOL_VERSIONS } from '../../protocol/versions.ts'

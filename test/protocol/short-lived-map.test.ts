@@ -1,10 +1,10 @@
 import { expect, test } from 'vitest'
-import { ShortLivedEntryMap } from '../../protocol/short-lived-map.ts'
+import { ShortLivedMap } from '../../protocol/short-lived-map.ts'
 import { Rng } from '../../workbench/sim/kernel/rng.ts'
 
 test('a short-lived map holds what a Map holds, in the same order, over many renewals', () => {
   const rng = new Rng(1)
-  const map = new ShortLivedEntryMap<number, string>()
+  const map = new ShortLivedMap<number, string>()
   const model = new Map<number, string>()
   for (let i = 0; i < 50_000; i++) {
     const key = i - Math.floor(rng.next() * 300)

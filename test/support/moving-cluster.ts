@@ -15,12 +15,12 @@ import { mergeRanges, type SlotRange, subtractRanges } from '../../protocol/slot
 import { SUPPORTED_PROTOCOL_VERSIONS } from '../../protocol/versions.ts'
 import { DataServer } from '../../server/data/data-server.ts'
 import { createMessageSender } from '../../server/data/network/outgoing.ts'
-import { nodeJsRedisListenerEnvironment } from '../../server/redis/listener/node-environment.ts'
+import { nodeRedisListenerEnvironment } from '../../server/redis/listener/node-environment.ts'
 import { type NodeRedisListener, openRedisListener } from '../../server/redis/listener/node-listener.ts'
 import { createProgramRunner } from '../../server/redis/programs/program.ts'
 import { SharedProgramServices } from '../../server/redis/programs/program-services.ts'
-import { LocalReplicaRedisStore } from '../../server/redis/routing/local-store.ts'
-import { ProxyingRedisStore } from '../../server/redis/routing/proxy-store.ts'
+import { LocalRedisStore } from '../../server/redis/routing/local-store.ts'
+import { ProxyRedisStore } from '../../server/redis/routing/proxy-store.ts'
 import type { RedisStore } from '../../server/redis/routing/redis-store.ts'
 import { createMemoryNetwork } from './memory-network.ts'
 import { CRAQ } from './protocols.ts'
@@ -88,10 +88,10 @@ export class MovingCluster {
   async #open(id: string, registered: ListenerKind): Promise<void> {
     const onBug = (error: unknown) => void this.#bugs.push(error)
     const timers = {
-      ...nodeJsRedisListenerEnvironment.timers,
+      ...nodeRedisListenerEnvironment.timers,
       nowMs: () => performance.now() + this.#skippedMs,
     }
-    const programs = new SharedProgramServices({ ...nodeJsRedisListenerEnvironment, timers })
+    const programs = new SharedProgramServices({ ...nodeRedisListenerEnvironment, timers })
     const server = new DataServer(
       {
         id: asServerId(id),
@@ -128,8 +128,8 @@ export class MovingCluster {
         onProtocolError: () => {},
         onBug,
       })
-    const proxy = new ProxyingRedisStore({
-      local: new LocalReplicaRedisStore(server),
+    const proxy = new ProxyRedisStore({
+      local: new LocalRedisStore(server),
       environment: programs.environment,
       address: null,
       dial: (self, handlers) => {
@@ -137,7 +137,7 @@ export class MovingCluster {
         return this.network.open(self, handlers)
       },
     })
-    const openCluster = () => open(new LocalReplicaRedisStore(server), false)
+    const openCluster = () => open(new LocalRedisStore(server), false)
     // The listener that is opened last gets the messages.
     const listeners =
       registered === 'proxy'
@@ -175,13 +175,13 @@ export class MovingCluster {
   async client(options: Partial<Parameters<typeof createClientState>[0]> = {}): Promise<Client> {
     const state = createClientState({
       bootstrap: IDS,
-      rng: nodeJsRedisListenerEnvironment.rng,
+      rng: nodeRedisListenerEnvironment.rng,
       zone: null,
       exactlyOnce: true,
       limits: DEFAULT_CLIENT_LIMITS,
       ...options,
     })
-    const engine = new ClientEngine({ state, bootstrap: new Map(), loop: nodeJsRedisListenerEnvironment })
+    const engine = new ClientEngine({ state, bootstrap: new Map(), loop: nodeRedisListenerEnvironment })
     const name = `client-${this.#engines.push(engine)}`
     await engine.start(this.network.open(name, engine.events), PATIENCE.timeout)
     return new Client({ engine, timeoutMs: PATIENCE.timeout, readPolicy: 'head' })

@@ -70,14 +70,14 @@ const STAMP: readonly Patch[] = [
     header: logOnce('stamp'),
     replace: [
       [
-        'writeSessionChange(to, entry);',
+        'writeOptionalFields(to, entry);',
         `if (entry.stamp !== undefined) { to.byte(${STAMPED}); to.count(entry.stamp) } $&`,
       ],
       [
-        'const changes = readSessionChange(reader);',
+        'const optional = readOptionalFields(reader);',
         `let stamp
          if (reader.peek(0) === ${STAMPED}) { reader.skip(1); stamp = reader.count(); logOnce() }
-         const changes = { stamp, ...readSessionChange(reader) };`,
+         const optional = { stamp, ...readOptionalFields(reader) };`,
       ],
     ],
   },

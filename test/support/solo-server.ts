@@ -21,17 +21,17 @@ import { DataServer } from '../../server/data/data-server.ts'
 import type { DataServerEnvironment } from '../../server/data/environment.ts'
 import type { ReplicationProtocol } from '../../server/data/hosting/host-options.ts'
 import { createMessageSender } from '../../server/data/network/outgoing.ts'
-import type { RedisAuthenticator } from '../../server/redis/access/logins.ts'
+import type { RedisAuthenticator } from '../../server/redis/access/authenticator.ts'
 import type { RedisListenerEnvironment } from '../../server/redis/listener/environment.ts'
-import { nodeJsRedisListenerEnvironment } from '../../server/redis/listener/node-environment.ts'
+import { nodeRedisListenerEnvironment } from '../../server/redis/listener/node-environment.ts'
 import {
   type NodeRedisListener,
+  type NodeRedisListenerOptions,
   openRedisListener,
-  type TcpRedisListenerOptions,
 } from '../../server/redis/listener/node-listener.ts'
 import { createProgramRunner } from '../../server/redis/programs/program.ts'
 import { SharedProgramServices } from '../../server/redis/programs/program-services.ts'
-import { LocalReplicaRedisStore } from '../../server/redis/routing/local-store.ts'
+import { LocalRedisStore } from '../../server/redis/routing/local-store.ts'
 import type { DurableStore } from '../../storage/durable-store.ts'
 import { nodeTimers } from '../../transport/node-timers.ts'
 import { openTcpServerTransport } from '../../transport/tcp.ts'
@@ -55,11 +55,11 @@ interface SoloOptions {
   readonly limits?: Partial<ChainLimits>
   /** Overrides for the limits of the Redis listener. */
   readonly bounds?: Pick<
-    TcpRedisListenerOptions,
+    NodeRedisListenerOptions,
     | 'connectionsMax'
     | 'connectionsPerAddressMax'
     | 'unreadBytesMax'
-    | 'heldRepliesBytesMax'
+    | 'pendingReplyBytesMax'
     | 'trackedBytesMax'
     | 'unauthenticated'
   >
@@ -157,8 +157,8 @@ export async function startSoloServer(options: SoloOptions = {}): Promise<SoloSe
   const bugs: unknown[] = []
   const protocolErrors = { count: 0 }
   const onBug = (error: unknown) => void bugs.push(error)
-  const { rng = nodeJsRedisListenerEnvironment.rng } = options
-  const programs = new SharedProgramServices({ ...nodeJsRedisListenerEnvironment, rng }, onBug)
+  const { rng = nodeRedisListenerEnvironment.rng } = options
+  const programs = new SharedProgramServices({ ...nodeRedisListenerEnvironment, rng }, onBug)
   const server = new DataServer(
     {
       id: ID,
@@ -177,7 +177,7 @@ export async function startSoloServer(options: SoloOptions = {}): Promise<SoloSe
   else await listenOverTcp(server, options.native)
   const listener = await openRedisListener({
     programs,
-    store: new LocalReplicaRedisStore(server),
+    store: new LocalRedisStore(server),
     host: '127.0.0.1',
     port: 0,
     proxies: options.proxies ?? false,

@@ -5,7 +5,7 @@ import {
   leasePath,
   replicaReportsParentPath,
 } from '../../runtime/cluster-znodes.ts'
-import { readClusterMetadata } from '../../server/node/cluster/cluster-tree.ts'
+import { readClusterMetadata } from '../../server/node/cluster/cluster-metadata.ts'
 import type { NodeDirectory } from '../../server/node/node-directory.ts'
 import { readEnsembleAndRoster, serverIdForNode } from '../../server/node/roster.ts'
 import { withTemporarySession } from '../../server/node/sessions.ts'

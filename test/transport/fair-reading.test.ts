@@ -5,7 +5,7 @@ import { UNRESTRICTED_PRINCIPAL } from '../../protocol/access.ts'
 import { encodeFrame, encodeHello } from '../../protocol/frame.ts'
 import { TRANSPORT_LIMITS } from '../../protocol/transport.ts'
 import { SUPPORTED_PROTOCOL_VERSIONS } from '../../protocol/versions.ts'
-import { PerIterationOutputFlusher } from '../../transport/iteration-flusher.ts'
+import { IterationFlusher } from '../../transport/iteration-flusher.ts'
 import { TcpConnection } from '../../transport/tcp-connection.ts'
 
 const CHUNK_BYTES = 64 * 1024
@@ -57,7 +57,7 @@ async function peakPayloadsPerIteration({
     const connection = new TcpConnection(socket as unknown as Socket, {
       limits: TRANSPORT_LIMITS,
       helloTimeoutMs: 60_000,
-      flusher: new PerIterationOutputFlusher(),
+      flusher: new IterationFlusher(),
       receiver: {
         onPayload: () => {
           payloads++

@@ -8,7 +8,7 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { SUPPORTED_PROTOCOL_VERSIONS } from '../../protocol/versions.ts'
 import { openNatsTransport } from '../../transport/nats.ts'
 import { connectNats } from '../../transport/nats-connect.ts'
-import { encodeGoodbyeEnvelope, splitIntoEnvelopes } from '../../transport/nats-envelope.ts'
+import { encodeByeEnvelope, splitIntoEnvelopes } from '../../transport/nats-envelope.ts'
 import { NatsInbox } from '../../transport/nats-inbox.ts'
 import { parseNatsUrl } from '../../transport/nats-url.ts'
 import { type NatsServer, startNatsServer } from '../support/nats-server.ts'
@@ -117,9 +117,7 @@ describe('NatsInbox', () => {
     expect(inbox.interrupt()).toEqual(['a'])
     expect(accept(...envelopesOf('y', { id: 5 }))).toEqual(['a up', 'a payload y'])
     expect(
-      accept(
-        encodeGoodbyeEnvelope({ from: 'a', versions: SUPPORTED_PROTOCOL_VERSIONS, incarnation: 1, id: 6 }),
-      ),
+      accept(encodeByeEnvelope({ from: 'a', versions: SUPPORTED_PROTOCOL_VERSIONS, incarnation: 1, id: 6 })),
     ).toEqual(['a down: it has left'])
   })
 

@@ -2,13 +2,13 @@
 import type { CollectionType } from '../../protocol/collections.ts'
 import { bytesToJsonField } from '../../runtime/json-records.ts'
 import { type KeyCall, sendJson } from '../../server/http/call.ts'
-import { Parameters } from '../../server/http/request.ts'
+import { QueryParameters } from '../../server/http/request.ts'
 
 const MEMBERS_MAX = 100
 const BYTES_MAX = 500
 
 export async function sendFirstMembers({ query, response, signal, client }: KeyCall): Promise<void> {
-  const parameters = new Parameters(query, ['key', 'type'])
+  const parameters = new QueryParameters(query, ['key', 'type'])
   const key = parameters.bytes('key') ?? ''
   const type = String(parameters.bytes('type')) as CollectionType
   const members: object[] = []

@@ -20,7 +20,7 @@ export const watchedKeyOf = (key: Key): Key => decodeCollectionPartKey(key)?.key
  */
 export function visitWatchedKeys(entries: EntryBatch, visit: (key: Key | null, seq: Seq) => void): void {
   entries.visit({ onWrite: ({ key }, _version, seq) => visit(key, seq) })
-  for (const entry of entries.unlessPlain()) {
+  for (const entry of entries.nonPlainEntries()) {
     if (slotMoveInEntry(entry) !== null) visit(null, entry.seq)
     // Any other change of a collection also writes its root.
     if (isTrimStep(entry.writes))

@@ -8,7 +8,7 @@ import {
   type SessionId,
   type SessionRequestNumber,
 } from '../../../protocol/ids.ts'
-import { ShortLivedEntryMap } from '../../../protocol/short-lived-map.ts'
+import { ShortLivedMap } from '../../../protocol/short-lived-map.ts'
 import type { InMemoryChainLog } from '../../log.ts'
 import { ResultRanges } from '../../store/result-ranges.ts'
 
@@ -21,7 +21,7 @@ const NO_RESULTS = new ResultRanges()
 export class DirtySessionIndex {
   /** The dirty entries up to this seq are in the index. */
   #upTo = 0
-  readonly #results = new ShortLivedEntryMap<SessionId, ResultRanges>()
+  readonly #results = new ShortLivedMap<SessionId, ResultRanges>()
   readonly #openers = new Map<SessionId, string>()
   readonly #openingCounts = new Map<string, number>()
   readonly #expiring = new Set<SessionId>()

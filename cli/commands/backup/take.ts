@@ -2,7 +2,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import type { InferredOptionTypes } from 'yargs'
 import { parseCoordinatorAddresses } from '../../../client/coordinator/addresses.ts'
 import type { CoordinatorClient } from '../../../client/coordinator/client.ts'
-import { readClusterMetadata } from '../../../server/node/cluster/cluster-tree.ts'
+import { readClusterMetadata } from '../../../server/node/cluster/cluster-metadata.ts'
 import { probeCoordinators } from '../../../server/node/cluster/coordinator-probe.ts'
 import { countBackupKeys, isWholeBackup } from '../../backup/backup-file.ts'
 import {

@@ -13,7 +13,7 @@ import {
   formatChainMembers,
   readClusterMetadata,
   underReplicatedChainNames,
-} from '../../../server/node/cluster/cluster-tree.ts'
+} from '../../../server/node/cluster/cluster-metadata.ts'
 import { submitChainManagerOrder } from '../../../server/node/cluster/manager-orders.ts'
 import { readClusterNodes } from '../../../server/node/cluster/nodes.ts'
 import { waitForClusterState } from '../../cluster/wait-for.ts'

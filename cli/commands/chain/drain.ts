@@ -4,7 +4,7 @@ import {
   describeChainsLeftToDrain,
   describeRegisteredServers,
   readClusterMetadata,
-} from '../../../server/node/cluster/cluster-tree.ts'
+} from '../../../server/node/cluster/cluster-metadata.ts'
 import { submitDrainOrder } from '../../../server/node/cluster/manager-orders.ts'
 import { waitForClusterState } from '../../cluster/wait-for.ts'
 import { defineCommand } from '../../command.ts'

@@ -8,7 +8,7 @@ import {
   chainsWithServer,
   formatChainMembers,
   readClusterMetadata,
-} from '../../../server/node/cluster/cluster-tree.ts'
+} from '../../../server/node/cluster/cluster-metadata.ts'
 import { formatChainStatusNotes } from '../../cluster/cluster-status.ts'
 import { defineCommand } from '../../command.ts'
 import {

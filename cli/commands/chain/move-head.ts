@@ -16,7 +16,7 @@ import {
   readClusterMetadata,
   requireChainByName,
   textAt,
-} from '../../../server/node/cluster/cluster-tree.ts'
+} from '../../../server/node/cluster/cluster-metadata.ts'
 import { submitChainManagerOrder } from '../../../server/node/cluster/manager-orders.ts'
 import { buildManagerView } from '../../cluster/manager-view.ts'
 import { waitForClusterState } from '../../cluster/wait-for.ts'

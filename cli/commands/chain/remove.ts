@@ -2,7 +2,7 @@ import { changeClusterOptions } from '../../../coordinator/manager-process/clust
 import { isChainMeantToExist } from '../../../protocol/cluster.ts'
 import { asChainId } from '../../../protocol/ids.ts'
 import { formatSlotRanges } from '../../../protocol/slots.ts'
-import { readClusterMetadata, requireChainByName } from '../../../server/node/cluster/cluster-tree.ts'
+import { readClusterMetadata, requireChainByName } from '../../../server/node/cluster/cluster-metadata.ts'
 import { checkSlotsMayMove, describePendingChainCountChange } from '../../cluster/scale-chains.ts'
 import { waitForClusterState } from '../../cluster/wait-for.ts'
 import { defineCommand } from '../../command.ts'

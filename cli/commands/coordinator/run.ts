@@ -7,7 +7,7 @@ import { sessionTimeoutBounds } from '../../../coordinator/process/listener-limi
 import type { ZookeeperListenerSettings } from '../../../coordinator/process/options.ts'
 import type { CoordinatorReport } from '../../../coordinator/process/status.ts'
 import {
-  DEFAULT_ENABLED_ADMIN_COMMANDS,
+  DEFAULT_FOUR_LETTER_WORDS,
   FOUR_LETTER_WORDS,
 } from '../../../coordinator/zookeeper/four-letter-words.ts'
 import { CONFIGURABLE_PACKET_BYTES_MAX } from '../../../protocol/zookeeper/packet-splitter.ts'
@@ -83,7 +83,7 @@ const options = {
       'ZooKeeper’s jute.maxbuffer: longest packet of a client in bytes, at most 16777216. It must be the same at all members',
     ),
     'four-letter-words': stringOptionWithDefault(
-      DEFAULT_ENABLED_ADMIN_COMMANDS.join(','),
+      DEFAULT_FOUR_LETTER_WORDS.join(','),
       'ZooKeeper’s 4lw.commands.whitelist: enabled commands, comma-separated; * means all',
     ),
     'super-digest': stringOption(

@@ -3,7 +3,7 @@ import {
   type ClusterMetadata,
   chainsWithServer,
   readClusterMetadata,
-} from '../../../server/node/cluster/cluster-tree.ts'
+} from '../../../server/node/cluster/cluster-metadata.ts'
 import {
   type CoordinatorProbeResult,
   probeCoordinators,

@@ -1,6 +1,6 @@
 import { cancelSlotMoveOrders } from '../../../coordinator/manager-process/chain-orders.ts'
 import { formatSlotRanges } from '../../../protocol/slots.ts'
-import { type ClusterMetadata, readClusterMetadata } from '../../../server/node/cluster/cluster-tree.ts'
+import { type ClusterMetadata, readClusterMetadata } from '../../../server/node/cluster/cluster-metadata.ts'
 import { waitForClusterState } from '../../cluster/wait-for.ts'
 import { defineCommand } from '../../command.ts'
 import {

@@ -5,7 +5,7 @@ import {
   type SlotRange,
   sumOverSlots,
 } from '../../../protocol/slots.ts'
-import { type ClusterMetadata, readClusterMetadata } from '../../../server/node/cluster/cluster-tree.ts'
+import { type ClusterMetadata, readClusterMetadata } from '../../../server/node/cluster/cluster-metadata.ts'
 import { formatChainStatusNotes } from '../../cluster/cluster-status.ts'
 import { fetchChainSlotSizes } from '../../cluster/slot-usage.ts'
 import { defineCommand } from '../../command.ts'

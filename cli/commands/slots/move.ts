@@ -3,7 +3,7 @@ import { isChainMeantToExist } from '../../../protocol/cluster.ts'
 import { asChainId } from '../../../protocol/ids.ts'
 import { formatSlotRanges, SLOT_COUNT, type SlotRange, subtractRanges } from '../../../protocol/slots.ts'
 import { CLUSTER_ZNODE_PATHS } from '../../../runtime/cluster-znodes.ts'
-import { type ClusterMetadata, readClusterMetadata } from '../../../server/node/cluster/cluster-tree.ts'
+import { type ClusterMetadata, readClusterMetadata } from '../../../server/node/cluster/cluster-metadata.ts'
 import { waitForClusterState } from '../../cluster/wait-for.ts'
 import { defineCommand } from '../../command.ts'
 import {

@@ -1,6 +1,6 @@
 /** Commands that change znodes. */
 
-import { OPEN_ACL_UNSAFE } from '../../../client/coordinator/new-znodes.ts'
+import { OPEN_ACL_UNSAFE } from '../../../client/coordinator/create-operation.ts'
 import type { Acl } from '../../../protocol/zookeeper/records.ts'
 import { nullIfNoNode } from '../../../runtime/cluster-session.ts'
 import { isClusterOwnedZnodePath } from '../../../runtime/cluster-znodes.ts'

@@ -123,32 +123,32 @@ export class ChainCopy {
 
   /** Takes the answers that have come, and sends the next requests. */
   advance(context: MirrorContext): void {
-    const next = this.#pageRequest
+    const pending = this.#pageRequest
     const catchUp = this.#catchUp
     if (catchUp?.outcome) {
       this.#catchUp = null
       if (catchUp.outcome instanceof StoreError) this.#onFailure(context, catchUp.outcome)
       else if (catchUp.outcome.type === 'changes') this.#onChanges(context, catchUp.outcome)
     }
-    const outcome = next?.request.outcome
-    if (next && outcome) {
+    const outcome = pending?.request.outcome
+    if (pending && outcome) {
       this.#pageRequest = null
       if (outcome instanceof StoreError) this.#onFailure(context, outcome)
       else if (outcome.type === 'page') this.#onSnapshotPage(outcome)
-      else if (outcome.type === 'changes') this.#onRound(context, outcome, next)
+      else if (outcome.type === 'changes') this.#onRound(context, outcome, pending)
     }
-    this.ask(context)
+    this.sendRequests(context)
   }
 
   /** Sends the requests that are due. */
-  ask(context: MirrorContext): void {
+  sendRequests(context: MirrorContext): void {
     if (this.isLost || context.mirror.error !== null || context.state.nowMs < this.#pausedUntilMs) return
-    if (this.#pageRequest === null) this.#askNext(context)
+    if (this.#pageRequest === null) this.#requestNextPage(context)
     if (this.#catchUp === null && (this.version ?? Infinity) < this.wantedVersion)
-      this.#catchUp = this.#askChanges(context, { round: 0, returnsBelow: 0 }, asMillis(0))
+      this.#catchUp = this.#requestChanges(context, { round: 0, returnsBelow: 0 }, asMillis(0))
   }
 
-  #askNext(context: MirrorContext): void {
+  #requestNextPage(context: MirrorContext): void {
     const { state, mirror } = context
     const { chain, lastMove } = this.layout
     if (this.#snapshot?.hasMorePages) {
@@ -157,18 +157,18 @@ export class ChainCopy {
       this.#pageRequest = { request: beginOwnRead(context, chain, scan), round: 0, atMs: state.nowMs }
       return
     }
-    if (state.nowMs >= this.#untilMs) this.giveBack(context)
+    if (state.nowMs >= this.#untilMs) this.returnDelegation(context)
     // The ids of calls are unique, so that no `returned` message of a cached key can be taken for this round.
     const round = state.nextCall++
     // Once the snapshot is complete, ask for an immediate reply, because the reply installs the snapshot. An
     // idle chain that grants no delegation would otherwise hold the request.
     const isComplete = this.#snapshot !== null && (this.#position?.seq ?? 0) >= this.#changedUpTo
     const returnsBelow = this.#delegation?.round ?? round
-    const request = this.#askChanges(context, { round, returnsBelow }, isComplete ? asMillis(0) : WAIT_MS)
+    const request = this.#requestChanges(context, { round, returnsBelow }, isComplete ? asMillis(0) : WAIT_MS)
     this.#pageRequest = { request, round, atMs: state.nowMs }
   }
 
-  #askChanges(
+  #requestChanges(
     context: MirrorContext,
     rounds: { readonly round: number; readonly returnsBelow: number },
     waitMs: ChangefeedCommand['waitMs'],
@@ -182,7 +182,7 @@ export class ChainCopy {
       waitMs,
       lastMove,
       mirror: { id: this.#id, ...rounds },
-      ...this.seen.fieldOfRequest(this.#position),
+      ...this.seen.toRequestField(this.#position),
     })
   }
 
@@ -210,9 +210,9 @@ export class ChainCopy {
   }
 
   #onChanges(context: MirrorContext, { changes, next }: ChangefeedPage): void {
-    const known = this.#position?.seq ?? 0
+    const appliedSeq = this.#position?.seq ?? 0
     for (const change of changes) {
-      if (change.seq <= known) continue
+      if (change.seq <= appliedSeq) continue
       this.#changedUpTo = Math.max(change.seq, this.#changedUpTo)
       if (this.#snapshot !== null) this.#snapshot.items.set(change.key, itemOf(change))
       else {
@@ -222,7 +222,7 @@ export class ChainCopy {
         applyChange(context, change.key, itemOf(change))
       }
     }
-    if (next.seq < known) return
+    if (next.seq < appliedSeq) return
     this.#position = next
     this.seen.advanceTo(next)
   }
@@ -236,9 +236,9 @@ export class ChainCopy {
     if (this.#snapshot !== null && isNewest) this.#install(context, this.#snapshot)
     const delegation = page.mirror?.delegation
     const { server } = pageRequest.request
-    if (delegation === undefined || !isNewest || pageRequest.atMs <= state.sleptAtMs)
-      return this.giveBack(context)
-    if (server !== this.#delegation?.server) this.giveBack(context)
+    if (delegation === undefined || !isNewest || pageRequest.atMs <= state.suspendedAtMs)
+      return this.returnDelegation(context)
+    if (server !== this.#delegation?.server) this.returnDelegation(context)
     this.#delegation = { round: pageRequest.round, server }
     // Mutant: mirror-lease-from-the-reply
     const sinceMs = pageRequest.atMs
@@ -269,7 +269,7 @@ export class ChainCopy {
   }
 
   /** Stops using the delegation, and tells its head, which the next request may not reach. */
-  giveBack(context: MirrorContext): void {
+  returnDelegation(context: MirrorContext): void {
     this.#untilMs = NEVER
     this.#dirty.clear()
     if (this.#delegation !== null) this.#sendReturned(context, this.#delegation)
@@ -286,11 +286,11 @@ export class ChainCopy {
 
   /** Ends the requests. The head may have answered one of them with a delegation, or may be about to. */
   end(context: MirrorContext): void {
-    const next = this.#pageRequest
-    this.giveBack(context)
-    if (next !== null && next.round !== 0)
-      this.#sendReturned(context, { round: next.round, server: next.request.server })
-    cancelOwnRead(context, next?.request ?? null)
+    const pending = this.#pageRequest
+    this.returnDelegation(context)
+    if (pending !== null && pending.round !== 0)
+      this.#sendReturned(context, { round: pending.round, server: pending.request.server })
+    cancelOwnRead(context, pending?.request ?? null)
     cancelOwnRead(context, this.#catchUp)
   }
 }

@@ -30,10 +30,12 @@ export class MirrorListing {
 
   /** Whether each copy shows a state that its chain has had since the listing began. */
   isReady(context: MirrorContext, copies: readonly ChainCopy[]): boolean {
-    return copies.map((copy) => this.#hasReached(context, copy)).every(Boolean)
+    // Advance all goals, even after one that is not reached, so that the chains are read in parallel.
+    return copies.map((copy) => this.#advanceGoal(context, copy)).every(Boolean)
   }
 
-  #hasReached(context: MirrorContext, copy: ChainCopy): boolean {
+  /** Sends the next reads for a copy, and returns whether it has reached its goal. */
+  #advanceGoal(context: MirrorContext, copy: ChainCopy): boolean {
     const { mirror, state } = context
     if (copy.version === null) return false
     const goal = this.#goals.get(copy) ?? this.#newGoal(copy)
@@ -43,13 +45,16 @@ export class MirrorListing {
       return true
     }
     // A read that has failed, for example while slots move, is repeated at the next tick.
-    if (goal.reads.some(({ outcome }) => outcome instanceof StoreError)) return this.#startOver(context, copy)
-    if (goal.step === 'commit-point' && goal.reads.length === 0) goal.reads = [askCommitPoint(context, copy)]
+    if (goal.reads.some(({ outcome }) => outcome instanceof StoreError)) {
+      this.#startOver(context, copy)
+      return false
+    }
+
+    if (goal.step === 'commit-point' && goal.reads.length === 0) goal.reads = [readCommitPoint(context, copy)]
     for (const { outcome } of goal.reads) {
       if (outcome === null || outcome instanceof StoreError) return false
-      const version =
-        outcome.type === 'changes' ? outcome.next.seq : outcome.type === 'values' ? outcome.at : 0
-      goal.version = Math.max(goal.version, version)
+      if (outcome.type === 'changes') goal.version = Math.max(goal.version, outcome.next.seq)
+      if (outcome.type === 'values') goal.version = Math.max(goal.version, outcome.at)
     }
     copy.wantedVersion = Math.max(copy.wantedVersion, goal.version)
     if (copy.version < goal.version) return false
@@ -64,7 +69,7 @@ export class MirrorListing {
     return goal
   }
 
-  #startOver(context: MirrorContext, copy: ChainCopy): false {
+  #startOver(context: MirrorContext, copy: ChainCopy): void {
     for (const read of this.#goals.get(copy)?.reads ?? []) {
       if (isPermanentError(read.outcome) && read.outcome.code !== 'TOO_LARGE')
         context.mirror.error ??= read.outcome
@@ -72,7 +77,6 @@ export class MirrorListing {
       cancelOwnRead(context, read)
     }
     this.#goals.delete(copy)
-    return false
   }
 
   end(context: MirrorContext): void {
@@ -80,7 +84,7 @@ export class MirrorListing {
   }
 }
 
-function askCommitPoint(
+function readCommitPoint(
   context: MirrorContext,
   { layout: { chain, lastMove }, seen }: ChainCopy,
 ): PendingRequest {
@@ -92,7 +96,7 @@ function askCommitPoint(
     limit: 1,
     waitMs: asMillis(0),
     lastMove,
-    ...seen.fieldOfRequest(null),
+    ...seen.toRequestField(null),
   })
 }
 

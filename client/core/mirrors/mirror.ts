@@ -1,7 +1,7 @@
 /**
  * A mirror: the client's copy of all keys with one prefix, from which it answers strong reads
  * (docs/internals/mirrors.md). Each chain supplies one part (`chain-copy.ts`). Like a replica, the mirror
- * answers a read of a clean key by itself while it has a lease, and otherwise asks.
+ * answers a read of a clean key by itself while it has a delegation, and otherwise asks the chain.
  */
 import { lastSlotMoveNumber } from '../../../protocol/chain-config.ts'
 import type { CacheRefusal } from '../../../protocol/commands.ts'
@@ -27,7 +27,7 @@ export class MirrorState implements ClientMirror {
   #copies: ChainCopy[] = []
   #hasAllSlots = false
   /** The value of the router's `changeCount` for which the copies were made. */
-  #routingCount = -1
+  #routerChangeCount: number | null = null
   /** The reads that were sent to the chain. The mirror answers one if its key becomes clean first. */
   #reads: PendingRequest[] = []
   #listings: MirrorListing[] = []
@@ -86,7 +86,7 @@ export class MirrorState implements ClientMirror {
       )
     if (this.#listings.length === 0) return
     this.#listings = this.#listings.filter((listing) => !this.#tryEndListing(context, listing))
-    for (const copy of this.#copies) copy.ask(context)
+    for (const copy of this.#copies) copy.sendRequests(context)
   }
 
   #tryEndListing(context: MirrorContext, listing: MirrorListing): boolean {
@@ -102,8 +102,8 @@ export class MirrorState implements ClientMirror {
   /** Replaces the copies whose chains have other slots now, or have lost the changes that they need. */
   #followRouting(context: MirrorContext): void {
     const { routing } = context.state
-    if (routing.changeCount === this.#routingCount && !this.#copies.some(({ isLost }) => isLost)) return
-    this.#routingCount = routing.changeCount
+    if (routing.changeCount === this.#routerChangeCount && !this.#copies.some(({ isLost }) => isLost)) return
+    this.#routerChangeCount = routing.changeCount
     const old = this.#copies
     this.#copies = layoutsOf(routing).map(
       (layout) =>
@@ -122,9 +122,9 @@ export class MirrorState implements ClientMirror {
     this.error ??= new StoreError('TOO_LARGE', message)
   }
 
-  giveBack(state: ClientState, out: ClientOutbox, chain: string | null = null): void {
+  returnDelegation(state: ClientState, out: ClientOutbox, chain: string | null = null): void {
     for (const copy of this.#copies)
-      if (chain === null || copy.layout.chain === chain) copy.giveBack({ state, out, mirror: this })
+      if (chain === null || copy.layout.chain === chain) copy.returnDelegation({ state, out, mirror: this })
   }
 
   end(state: ClientState, error: StoreError, out: ClientOutbox): void {

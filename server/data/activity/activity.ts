@@ -99,19 +99,19 @@ export class ClientActivity {
 export class ListenerActivity {
   readonly latencies = new LatencyHistogram()
   readonly errorsByCode = new Map<string, number>()
-  readonly #record: ClientActivity
+  readonly #activity: ClientActivity
   #fastReadCount = 0
   #fastReadsBeganMs = 0
 
-  constructor(record: ClientActivity) {
-    this.#record = record
+  constructor(activity: ClientActivity) {
+    this.#activity = activity
   }
 
   onEnded(caller: Caller, request: EndedRequest): void {
     // A wrong password is answered late on purpose. It must not raise an alert, or push out slow requests.
     if (caller.principal === null) return
     this.latencies.add(request.durationMs, request.count)
-    if (request.durationMs >= ACTIVITY_LIMITS.slowMs) this.#record.addSlowRequest(caller, request)
+    if (request.durationMs >= ACTIVITY_LIMITS.slowMs) this.#activity.addSlowRequest(caller, request)
   }
 
   /**
@@ -119,14 +119,14 @@ export class ListenerActivity {
    * from the first of them until their replies leave.
    */
   onFastReads(count: number): void {
-    if (this.#fastReadCount === 0) this.#fastReadsBeganMs = this.#record.inputBeganMs
+    if (this.#fastReadCount === 0) this.#fastReadsBeganMs = this.#activity.inputBeganMs
     this.#fastReadCount += count
   }
 
   /** @param code - one of a fixed set, because it becomes the label of a metric. */
   onError(caller: Caller, code: string): void {
     this.errorsByCode.set(code, (this.errorsByCode.get(code) ?? 0) + 1)
-    this.#record.window?.countError(caller)
+    this.#activity.window?.countError(caller)
   }
 
   endIteration(nowMs: number): void {

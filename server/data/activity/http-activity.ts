@@ -12,12 +12,12 @@ const isErrorStatus = (status: number): boolean => status >= 400 && status !== 4
 
 /** Records the callers of a data server's http listener. A caller's name is its `User-Agent`. */
 export class HttpActivity {
-  readonly #record: ClientActivity
+  readonly #activity: ClientActivity
   /** The last login on each connection. The users behind a proxy share connections. */
   readonly #lastCallers = new WeakMap<Socket, Caller>()
 
-  constructor(record: ClientActivity) {
-    this.#record = record
+  constructor(activity: ClientActivity) {
+    this.#activity = activity
   }
 
   /** Notes the login of a request for a path other than those of keys, such as `/metrics`. */
@@ -30,7 +30,7 @@ export class HttpActivity {
     return {
       serves: (path) => routes.serves(path),
       answer: (request, response, target, logIn) => {
-        const beganMs = this.#record.nowMs()
+        const beganMs = this.#activity.nowMs()
         let caller = callerWithoutLogin(request)
         response.once('close', () => this.#onEnded(caller, response, { path: target.path, beganMs }))
         return routes.answer(request, response, target, async () => {
@@ -48,7 +48,7 @@ export class HttpActivity {
     response: ServerResponse,
     { path, beganMs }: { path: string; beganMs: number },
   ): void {
-    const { window, http } = this.#record
+    const { window, http } = this.#activity
     const { method = '' } = response.req
     const keys = caller.principal === null ? [] : keysInPath(path)
     window?.countRequest(caller, method === 'PUT' || method === 'DELETE' ? 'write' : 'read', keys)
@@ -58,12 +58,12 @@ export class HttpActivity {
     http.onEnded(caller, {
       operation: method.toLowerCase(),
       key: keys[0],
-      durationMs: this.#record.nowMs() - beganMs,
+      durationMs: this.#activity.nowMs() - beganMs,
     })
   }
 
   #setCaller(socket: Socket, caller: Caller): void {
-    const { connections } = this.#record
+    const { connections } = this.#activity
     if (socket.destroyed) return connections.onClosed(caller)
     const last = this.#lastCallers.get(socket)
     if (last?.principal === caller.principal) return

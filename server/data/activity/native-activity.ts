@@ -17,32 +17,32 @@ export interface BegunRequest {
 
 /** Records the requests of native clients, except those that a server forwards for its own callers. */
 export class NativeActivity {
-  readonly #record: ClientActivity
+  readonly #activity: ClientActivity
   readonly #connected = new Map<string, Caller>()
   /** The result of the last lookup. Requests come in batches, so most need none. */
   #last: { readonly client: string; readonly caller: Caller | null } | null = null
   /** The requests that were answered in this iteration. Their replies leave at its end. */
   #answered: BegunRequest[] = []
 
-  constructor(record: ClientActivity) {
-    this.#record = record
+  constructor(activity: ClientActivity) {
+    this.#activity = activity
   }
 
   onConnected(client: string, origin: PeerOrigin): void {
     const caller = createCaller(client, origin)
     this.#connected.set(client, caller)
-    this.#record.connections.onOpened(caller)
+    this.#activity.connections.onOpened(caller)
     this.#last = null
   }
 
   onDisconnected(client: string): void {
     const caller = this.#connected.get(client)
-    if (caller !== undefined) this.#record.connections.onClosed(caller)
+    if (caller !== undefined) this.#activity.connections.onClosed(caller)
     this.#connected.delete(client)
   }
 
   onMessage(client: string, message: ClientToServerMessage): void {
-    const { window } = this.#record
+    const { window } = this.#activity
     if (window === null || !('command' in message)) return
     const caller = this.#findCaller(client)
     const keys = message.type === 'changes' ? [] : keysOfCommand(message.command)
@@ -50,13 +50,13 @@ export class NativeActivity {
   }
 
   onFastRead(client: string): void {
-    if (this.#findCaller(client) !== null) this.#record.native.onFastReads(1)
+    if (this.#findCaller(client) !== null) this.#activity.native.onFastReads(1)
   }
 
   /** Returns what `onAnswered` needs later, or null if the request is not recorded here. */
   begin(client: string, command: BegunRequest['command']): BegunRequest | null {
     const caller = this.#findCaller(client)
-    return caller && { caller, command, beganMs: this.#record.inputBeganMs }
+    return caller && { caller, command, beganMs: this.#activity.inputBeganMs }
   }
 
   onAnswered(request: BegunRequest): void {
@@ -65,7 +65,7 @@ export class NativeActivity {
 
   onError(client: string, code: ErrorCode): void {
     const caller = this.#findCaller(client)
-    if (caller !== null) this.#record.native.onError(caller, code)
+    if (caller !== null) this.#activity.native.onError(caller, code)
   }
 
   get hasAnswers(): boolean {
@@ -76,7 +76,7 @@ export class NativeActivity {
     if (!this.hasAnswers) return
     for (const { caller, command, beganMs } of this.#answered) {
       const key = command.type === 'scan' ? command.prefix : keysOfCommand(command)[0]
-      this.#record.native.onEnded(caller, { operation: command.type, key, durationMs: nowMs - beganMs })
+      this.#activity.native.onEnded(caller, { operation: command.type, key, durationMs: nowMs - beganMs })
     }
     this.#answered = []
   }

@@ -21,7 +21,7 @@ import type { CrossChainRecipient } from '../../../protocol/chain-config.ts'
 import { findMember, servingMembers } from '../../../protocol/chain-config.ts'
 import type { ChainMessage } from '../../../protocol/chain-messages.ts'
 import type { ReplicaReport } from '../../../protocol/cluster.ts'
-import { CodecError } from '../../../protocol/codec/fields.ts'
+import { CodecError } from '../../../protocol/codec/field-reader.ts'
 import type { Entry } from '../../../protocol/entry.ts'
 import {
   asEpoch,

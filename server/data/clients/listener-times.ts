@@ -73,7 +73,7 @@ export interface OperationLatencies {
   readonly times: LatencyHistogram
 }
 
-export class ListenerLatenciesAndFailures {
+export class ListenerTimes {
   readonly #histograms: (LatencyHistogram | null)[] = new Array<LatencyHistogram | null>(
     FIRST_WRITE_CATEGORY + WRITES.length,
   ).fill(null)
@@ -145,8 +145,8 @@ export class ListenerLatenciesAndFailures {
     return this.#failures
   }
 
-  /** The histogram of each kind of request that has occurred. */
-  get byKind(): readonly OperationLatencies[] {
+  /** The histogram of each category of request that has occurred. */
+  get byCategory(): readonly OperationLatencies[] {
     return this.#histograms.flatMap((times, category) =>
       times === null ? [] : [{ ...nameOf(category), times }],
     )
@@ -155,12 +155,12 @@ export class ListenerLatenciesAndFailures {
 
 /** Returns the latencies and failures of these listeners, for the server's status. */
 export function collectLatenciesAndFailures(
-  listeners: Readonly<Record<string, ListenerLatenciesAndFailures>>,
+  listeners: Readonly<Record<string, ListenerTimes>>,
 ): Pick<DataServerStatus, 'requests' | 'failures'> {
   const named = Object.entries(listeners)
   return {
-    requests: named.flatMap(([listener, { byKind }]) =>
-      byKind.map(({ operation, consistency, times }) => ({
+    requests: named.flatMap(([listener, { byCategory }]) =>
+      byCategory.map(({ operation, consistency, times }) => ({
         listener,
         operation,
         consistency,

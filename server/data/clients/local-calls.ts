@@ -18,7 +18,7 @@ import {
   type WriteResult,
 } from '../../../protocol/commands.ts'
 import { asRequestId, type ChainId, type Key, type RequestId } from '../../../protocol/ids.ts'
-import { ShortLivedEntryMap } from '../../../protocol/short-lived-map.ts'
+import { ShortLivedMap } from '../../../protocol/short-lived-map.ts'
 import type { ClientActivity } from '../activity/activity.ts'
 import type { ClusterView } from '../cluster-view.ts'
 import type { HealthMonitor } from '../health/health-monitor.ts'
@@ -28,7 +28,7 @@ import type { FastReadPath, ReplicaHost } from '../hosting/replica-host.ts'
 import type { ClientWorkScheduler, WorkQueue } from '../scheduler.ts'
 import {
   isReadLatencyCategory,
-  ListenerLatenciesAndFailures,
+  ListenerTimes,
   latencyCategoryOfRead,
   latencyCategoryOfWrite,
   type RequestLatencyCategory,
@@ -71,7 +71,7 @@ export const tryAgainFailure = (message: string): Failure => ({
   message,
 })
 
-export interface DataServerForLocalRequests {
+export interface DataServerForLocalCalls {
   readonly view: ClusterView
   readonly scheduler: ClientWorkScheduler
   readonly replicas: Pick<HostedReplicas, 'get' | 'values'>
@@ -80,14 +80,14 @@ export interface DataServerForLocalRequests {
 }
 
 export class LocalCalls {
-  readonly #server: DataServerForLocalRequests
+  readonly #server: DataServerForLocalCalls
   /**
    * The scheduler queue for reads that do not run in a connection's own queue. They come from asynchronous
    * tasks, such as the Redis command KEYS.
    */
   readonly #taskQueue: WorkQueue
-  readonly times = new ListenerLatenciesAndFailures()
-  readonly #waiting = new ShortLivedEntryMap<RequestId, WaitingCall>()
+  readonly times = new ListenerTimes()
+  readonly #waiting = new ShortLivedMap<RequestId, WaitingCall>()
   /** The last request id. Local ids count down from zero, and those of native clients count up. */
   #lastRequestId = 0
   /** The sum of all ticks. A pause of this process counts as one tick, so it ends no request. */
@@ -95,7 +95,7 @@ export class LocalCalls {
   /** No request reaches its deadline before this value of `#tickedMs`. */
   #nextDeadlineMs = 0
 
-  constructor(server: DataServerForLocalRequests) {
+  constructor(server: DataServerForLocalCalls) {
     this.#server = server
     this.#taskQueue = server.scheduler.queue()
   }

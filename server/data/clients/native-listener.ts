@@ -34,7 +34,7 @@ import type { WorkQueue } from '../scheduler.ts'
 import type { CacheDelegationRelay } from './delegations.ts'
 import {
   isReadLatencyCategory,
-  ListenerLatenciesAndFailures,
+  ListenerTimes,
   latencyCategoryOfRead,
   latencyCategoryOfWrite,
   STRONG_GET,
@@ -128,9 +128,9 @@ export interface DataServerForNativeListener extends ServerContext {
 }
 
 export class NativeProtocolListener {
-  readonly times = new ListenerLatenciesAndFailures()
+  readonly times = new ListenerTimes()
   readonly activity: NativeActivity
-  readonly mapHolders: ClusterMapSubscribers
+  readonly mapSubscribers: ClusterMapSubscribers
   readonly #pending = new PendingCalls()
   /**
    * The clients that have already received the cluster map as part of an error reply in this event loop
@@ -143,7 +143,7 @@ export class NativeProtocolListener {
   constructor(server: DataServerForNativeListener) {
     this.#server = server
     this.activity = new NativeActivity(server.activity)
-    this.mapHolders = new ClusterMapSubscribers(server.view, server.outgoing, () =>
+    this.mapSubscribers = new ClusterMapSubscribers(server.view, server.outgoing, () =>
       server.environment.clock.nowMs(),
     )
   }
@@ -180,7 +180,7 @@ export class NativeProtocolListener {
       case 'changes':
         return this.#onChanges(client, message, principal, user)
       case 'map-request':
-        return this.mapHolders.answer(client, call)
+        return this.mapSubscribers.answer(client, call)
       case 'status-request':
         return this.#server.outgoing.toClient(client, {
           type: 'status-reply',
@@ -213,11 +213,11 @@ export class NativeProtocolListener {
       message.command.type === 'scan'
         ? { lastMove: 0, ...message.command }
         : withSenderGrants(principal, message.command)
-    const kind = latencyCategoryOfRead(command, options.consistency)
+    const category = latencyCategoryOfRead(command, options.consistency)
     if (options.consistency.type === 'strong')
       this.#server.activity.window?.countDirtyReads(hosted, keysOfCommand(command))
     const begun = this.activity.begin(client, command)
-    const request = this.#pending.add(client, call, kind, this.times.stamp, user, begun)
+    const request = this.#pending.add(client, call, category, this.times.stamp, user, begun)
     const event = { type: 'read', request, command, options } as const
     if (command.type === 'scan')
       return this.#submitScan(request, command, () => {
@@ -253,9 +253,9 @@ export class NativeProtocolListener {
     if (hosted === null) return
     const { identity } = message
     const command = withSenderGrants(principal, message.command)
-    const kind = latencyCategoryOfWrite(command)
+    const category = latencyCategoryOfWrite(command)
     const begun = this.activity.begin(client, command)
-    const request = this.#pending.add(client, call, kind, this.times.stamp, user, begun)
+    const request = this.#pending.add(client, call, category, this.times.stamp, user, begun)
     hosted.step({ type: 'write', request, owner: sessionOwnerName(principal), identity, command })
   }
 
@@ -389,7 +389,7 @@ export class NativeProtocolListener {
     // Do not measure the latency of a watch, because it depends on when the next change happens.
     if (result.type === 'changes')
       return this.#server.outgoing.toClient(client, { type: 'changes-reply', call, result })
-    this.times.answered(pending.kind, pending.stamp)
+    this.times.answered(pending.category, pending.stamp)
     if (result.type === 'page' && pending.scan !== undefined)
       this.#server.scans.notePage(pending.scan, result)
     if (result.type === 'values' || result.type === 'page') {
@@ -408,10 +408,10 @@ export class NativeProtocolListener {
 
   /** Fails every request that waits in a replica. The writes among them may still be applied. */
   failWaiting(reason: string): void {
-    for (const { request, kind } of this.#pending.list()) {
+    for (const { request, category } of this.#pending.list()) {
       this.reply(
         request,
-        isReadLatencyCategory(kind) ? notServingFailure(reason) : uncertainWriteFailure(reason),
+        isReadLatencyCategory(category) ? notServingFailure(reason) : uncertainWriteFailure(reason),
       )
       this.#server.iteration.schedule()
     }
@@ -446,7 +446,7 @@ export class NativeProtocolListener {
   /** Forgets a client that has disconnected. Its writes may still be applied. */
   onClientDown(client: string): void {
     this.#pending.forgetClient(client)
-    this.mapHolders.forget(client)
+    this.mapSubscribers.forget(client)
     this.activity.onDisconnected(client)
     this.#server.outgoing.forgetClient(client)
   }
@@ -476,7 +476,7 @@ export class ClusterMapSubscribers {
   readonly #nowMs: () => number
   /** When each client last asked, oldest first. */
   readonly #clients = new Map<string, number>()
-  #endChanges = 0
+  #headOrTailChanges = 0
   /** Clients that have not been sent the newest map yet. */
   #outdated = new Set<string>()
 
@@ -507,9 +507,9 @@ export class ClusterMapSubscribers {
    * Sends the new map to some of the clients that have an outdated one.
    * @returns whether others are left.
    */
-  sendNews(): boolean {
-    if (this.#endChanges !== this.#view.endChanges) {
-      this.#endChanges = this.#view.endChanges
+  sendUpdates(): boolean {
+    if (this.#headOrTailChanges !== this.#view.headOrTailChanges) {
+      this.#headOrTailChanges = this.#view.headOrTailChanges
       const sinceMs = this.#nowMs() - RECENT_REQUEST_MS
       for (const [client, askedAtMs] of this.#clients) if (askedAtMs >= sinceMs) this.#outdated.add(client)
     }

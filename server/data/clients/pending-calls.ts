@@ -1,7 +1,7 @@
 import type { Principal } from '../../../protocol/access.ts'
 import type { CacheRefusal, Failure } from '../../../protocol/commands.ts'
 import { asRequestId, type RequestId } from '../../../protocol/ids.ts'
-import { ShortLivedEntryMap } from '../../../protocol/short-lived-map.ts'
+import { ShortLivedMap } from '../../../protocol/short-lived-map.ts'
 import type { BegunRequest } from '../activity/native-activity.ts'
 import type { RequestLatencyCategory } from './listener-times.ts'
 import type { ScanCommand } from './scan-queue.ts'
@@ -12,13 +12,13 @@ interface PendingCall {
   readonly client: string
   /** The number that the client gave the request. */
   readonly call: number
-  /** The kind of the request, as `ListenerLatenciesAndFailures` counts it. */
-  readonly kind: RequestLatencyCategory
+  /** The category of the request, as `ListenerTimes` counts it. */
+  readonly category: RequestLatencyCategory
   readonly stamp: number
   readonly user: UserAwaitingReply | null
   /** The command, if the request is a scan. */
   scan?: ScanCommand
-  /** The request as the record of clients needs it, or null if it is not timed there. */
+  /** The request as `NativeActivity` needs it, or null if it is not timed there. */
   readonly begun: BegunRequest | null
 }
 
@@ -52,8 +52,8 @@ const RING_SIZE = 4096
 export class PendingCalls {
   readonly #ring: (PendingCall | null)[] = new Array<PendingCall | null>(RING_SIZE).fill(null)
   /** The requests that are not in the ring buffer, because an older request still occupied their position. */
-  readonly #overflow = new ShortLivedEntryMap<RequestId, PendingCall>()
-  readonly #weightByUser = new ShortLivedEntryMap<string, number>()
+  readonly #overflow = new ShortLivedMap<RequestId, PendingCall>()
+  readonly #weightByUser = new ShortLivedMap<string, number>()
   #lastRequestId = 0
   #count = 0
 
@@ -69,7 +69,7 @@ export class PendingCalls {
   add(
     client: string,
     call: number,
-    kind: RequestLatencyCategory = 0,
+    category: RequestLatencyCategory = 0,
     stamp = 0,
     user: UserAwaitingReply | null = null,
     begun: BegunRequest | null = null,
@@ -79,8 +79,9 @@ export class PendingCalls {
     this.#count++
     if (user !== null)
       this.#weightByUser.set(user.principal.name, this.weightOf(user.principal) + user.weight)
-    if (this.#ring[index] === null) this.#ring[index] = { request, client, call, kind, stamp, user, begun }
-    else this.#overflow.set(request, { request, client, call, kind, stamp, user, begun })
+    if (this.#ring[index] === null)
+      this.#ring[index] = { request, client, call, category, stamp, user, begun }
+    else this.#overflow.set(request, { request, client, call, category, stamp, user, begun })
     return request
   }
 

@@ -26,8 +26,8 @@ export class CompactionLock {
   async take(chain: ChainId): Promise<string | null> {
     await this.release()
     const path = compactionLockPath(chain)
-    const held = await this.#read(path)
-    if (held !== null) return new TextDecoder().decode(held.data)
+    const znode = await this.#read(path)
+    if (znode !== null) return new TextDecoder().decode(znode.data)
     await this.#client.ensurePath(CLUSTER_ZNODE_PATHS.compactionLocks)
     this.#path = path
     try {
@@ -44,8 +44,8 @@ export class CompactionLock {
     const path = this.#path
     if (path === null) return
     await this.#client.sync(path)
-    const held = await this.#read(path)
-    if (held?.stat.ephemeralOwner === this.#client.session.sessionId) await this.#client.delete(path)
+    const znode = await this.#read(path)
+    if (znode?.stat.ephemeralOwner === this.#client.session.sessionId) await this.#client.delete(path)
     this.#path = null
   }
 

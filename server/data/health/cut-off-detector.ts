@@ -8,7 +8,7 @@ import type { ChainConfig } from '../../../protocol/chain-config.ts'
 import type { LinkHealth } from '../../../protocol/health.ts'
 import type { ServerId } from '../../../protocol/ids.ts'
 import type { ReplicationProtocolTraits } from '../../../protocol/replication.ts'
-import { HEALTH_SENSOR_PARAMETERS } from './limits.ts'
+import { HEALTH_LIMITS } from './limits.ts'
 
 /** A server's knowledge, at one tick, of what it can reach. */
 export interface Reachability {
@@ -51,13 +51,13 @@ export class CutOffDetector {
     if (!isBlocked) return null
 
     const names = [...new Set(blockersByChain.flat().map(({ server }) => server))].join(', ')
-    const graceMs = HEALTH_SENSOR_PARAMETERS.cutOffSilences * silenceMs
+    const graceMs = HEALTH_LIMITS.cutOffSilences * silenceMs
     if (this.#overruledMs >= graceMs) return `it does not reach ${names}`
     // Wait longer if this server still hears most other servers. The coordinators' leader has then probably
     // died together with the silent member, and they are electing a new one.
     const silentCount = [...links.values()].filter(({ sensor }) => isSilent(sensor.health)).length
     const isInMinority = silentCount > 0 && 2 * silentCount > links.size
-    const waitMs = isInMinority ? graceMs : Math.max(graceMs, HEALTH_SENSOR_PARAMETERS.cutOffInMajorityMs)
+    const waitMs = isInMinority ? graceMs : Math.max(graceMs, HEALTH_LIMITS.cutOffInMajorityMs)
     return this.#unreportedMs >= waitMs ? `it reaches neither ${names} nor the coordinators` : null
   }
 }

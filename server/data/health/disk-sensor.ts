@@ -2,10 +2,10 @@
  * Measures a server's syncs, and decides when to make one only to test the disk (a probe sync). The age of a
  * running sync is counted in ticks, so a pause of the process does not make the disk look hung.
  */
-import { HEALTH_SENSOR_PARAMETERS } from './limits.ts'
+import { HEALTH_LIMITS } from './limits.ts'
 import { RecentDurationSamples } from './recent-samples.ts'
 
-export interface DiskHealthSensorInput {
+export interface DiskSensorTick {
   /** The time since the last tick, without a long pause of the process. */
   readonly stepMs: number
   /** Whether the server is in no chain. */
@@ -20,9 +20,9 @@ export interface DiskHealthSensorInput {
 /** A sample is the mean of the syncs of one tick. So a burst of slow syncs counts by its length in time. */
 const SAMPLES = 7
 /** A running sync is reported from this age on. A younger one may be a single spike. */
-const AGE_SHOWN_MS = 1000
+const REPORTED_AGE_MS_MIN = 1000
 
-export class DiskHealthSensor {
+export class DiskSensor {
   readonly #samples = new RecentDurationSamples(SAMPLES)
   /** The syncs that are running. The age is null until their first tick. */
   readonly #running = new Set<{ ageMs: number | null }>()
@@ -51,22 +51,20 @@ export class DiskHealthSensor {
   }
 
   /** @returns whether the caller must begin a probe sync now. */
-  onTick({ stepMs, isSpare, isWriting }: DiskHealthSensorInput): boolean {
+  onTick({ stepMs, isSpare, isWriting }: DiskSensorTick): boolean {
     for (const sync of this.#running) sync.ageMs = sync.ageMs === null ? 0 : sync.ageMs + stepMs
     this.#unusedMs = this.#endedCount + this.#running.size > 0 ? 0 : this.#unusedMs + stepMs
     if (this.#endedCount > 0) this.#samples.add(this.#endedMs / this.#endedCount)
     this.#endedCount = 0
     this.#endedMs = 0
 
-    const isSlow = this.syncMs >= HEALTH_SENSOR_PARAMETERS.slowSyncMs
+    const isSlow = this.syncMs >= HEALTH_LIMITS.slowSyncMs
     if (isSlow || !isSpare) this.#wasSlow = isSlow
     const isInDoubt =
-      this.#wasSlow ||
-      this.#samples.newest >= HEALTH_SENSOR_PARAMETERS.slowSyncMs ||
-      (isWriting && this.#wasWriting)
+      this.#wasSlow || this.#samples.newest >= HEALTH_LIMITS.slowSyncMs || (isWriting && this.#wasWriting)
     this.#wasWriting = isWriting
-    if (isInDoubt) return this.#unusedMs >= HEALTH_SENSOR_PARAMETERS.diskProbeEveryMs
-    return isSpare && this.#unusedMs >= HEALTH_SENSOR_PARAMETERS.spareDiskProbeEveryMs
+    if (isInDoubt) return this.#unusedMs >= HEALTH_LIMITS.diskProbeEveryMs
+    return isSpare && this.#unusedMs >= HEALTH_LIMITS.spareDiskProbeEveryMs
   }
 
   /** The age of the oldest running sync, or 0 if none runs. */
@@ -79,6 +77,6 @@ export class DiskHealthSensor {
   /** The typical duration of recent syncs, or the age of a running one if that is more. */
   get syncMs(): number {
     const { runningMs } = this
-    return Math.max(this.#samples.median, runningMs >= AGE_SHOWN_MS ? runningMs : 0)
+    return Math.max(this.#samples.median, runningMs >= REPORTED_AGE_MS_MIN ? runningMs : 0)
   }
 }

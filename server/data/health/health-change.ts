@@ -1,5 +1,5 @@
 import type { HealthReport, LinkHealth } from '../../../protocol/health.ts'
-import { HEALTH_SENSOR_PARAMETERS } from './limits.ts'
+import { HEALTH_LIMITS } from './limits.ts'
 
 /**
  * The way in which a report differs from the published one.
@@ -36,5 +36,5 @@ export function classifyHealthReportChange(
 }
 
 const differ = (aMs: number, bMs: number): boolean =>
-  Math.abs(aMs - bMs) >= HEALTH_SENSOR_PARAMETERS.newsMs &&
-  Math.max(aMs, bMs) >= HEALTH_SENSOR_PARAMETERS.newsFactor * Math.min(aMs, bMs)
+  Math.abs(aMs - bMs) >= HEALTH_LIMITS.changeMsMin &&
+  Math.max(aMs, bMs) >= HEALTH_LIMITS.changeFactorMin * Math.min(aMs, bMs)

@@ -21,15 +21,15 @@ import type { HostedReplicas } from '../hosting/hosted-replicas.ts'
 import type { OutgoingMessageBatcher } from '../network/outgoing.ts'
 import { type ClockSample, toClockSample, type WallClockSensor } from './clock-sensor.ts'
 import { CutOffDetector } from './cut-off-detector.ts'
-import { DiskHealthSensor } from './disk-sensor.ts'
+import { DiskSensor } from './disk-sensor.ts'
 import { classifyHealthReportChange } from './health-change.ts'
-import { HEALTH_SENSOR_PARAMETERS } from './limits.ts'
-import { PeerLinkHealthSensor } from './link-sensor.ts'
+import { HEALTH_LIMITS } from './limits.ts'
+import { LinkSensor } from './link-sensor.ts'
 import { type ClockAndCpuTime, EventLoopSensor } from './loop-sensor.ts'
 import type { WorkSigns } from './work-signs.ts'
 
 interface Link {
-  readonly sensor: PeerLinkHealthSensor
+  readonly sensor: LinkSensor
   isNeeded: boolean
   /** The transport's count of the bytes from that server, as of the last tick. */
   receivedBytes: number
@@ -47,7 +47,7 @@ export interface DataServerForHealth extends ServerContext {
   readonly wallClock: WallClockSensor
   readonly replicas: Pick<HostedReplicas, 'incarnation'>
   readonly configs: Pick<ChainConfigReceiver, 'isWriting'>
-  readonly work: Pick<WorkSigns, 'send' | 'hasDelayed' | 'hasBurdened'>
+  readonly work: Pick<WorkSigns, 'send' | 'hasDelayed' | 'mayHaveSlowedSync'>
   readonly durability: () => Durability
   /** Fails every request of a client that waits at this server. */
   readonly failWaiting: (reason: string) => void
@@ -58,7 +58,7 @@ export interface DataServerForHealth extends ServerContext {
 export class HealthMonitor {
   readonly wallClock: WallClockSensor
   readonly #server: DataServerForHealth
-  readonly #disk = new DiskHealthSensor()
+  readonly #disk = new DiskSensor()
   readonly #loop = new EventLoopSensor()
   readonly #cutOffDetector = new CutOffDetector()
   /** A sentence that says why this server is cut off, or null if it is not. */
@@ -100,7 +100,7 @@ export class HealthMonitor {
       incarnation: replicas.incarnation,
       // With a weaker durability no write waits for a sync, so a slow disk does not slow the chain.
       syncMs: durability() === 'sync' ? Math.round(this.#disk.syncMs) : 0,
-      isDiskHung: this.#disk.runningMs >= Math.max(HEALTH_SENSOR_PARAMETERS.hungMs, 4 * this.#silenceMs),
+      isDiskHung: this.#disk.runningMs >= Math.max(HEALTH_LIMITS.hungMs, 4 * this.#silenceMs),
       lagMs: Math.round(this.#loop.lagMs),
       loadMs: Math.round(this.#loop.loadMs),
       isBusy: this.#loop.isBusy,
@@ -120,7 +120,7 @@ export class HealthMonitor {
     if (options.onHealth === undefined || hasStorageFailed()) return
     const nowMs = this.#nowMs
     if (nowMs >= this.#tickLateAtMs) this.#pauseEndedMs = nowMs
-    this.#tickLateAtMs = nowMs + nextMs + HEALTH_SENSOR_PARAMETERS.pauseMs
+    this.#tickLateAtMs = nowMs + nextMs + HEALTH_LIMITS.pauseMs
     this.#chooseLinks()
     const silenceMs = this.#silenceMs
     for (const [server, link] of this.#links) {
@@ -134,9 +134,7 @@ export class HealthMonitor {
       if (link.sensor.onTick({ stepMs, silenceMs, isNeeded: link.isNeeded })) this.#probe(server, link)
     }
     // Count the real time since the last tick, so that late ticks do not delay the report of a hung disk.
-    this.#watchDisk(
-      Math.min(nowMs - this.#tickAtMs, Math.max(stepMs, HEALTH_SENSOR_PARAMETERS.diskStepMsMax)),
-    )
+    this.#watchDisk(Math.min(nowMs - this.#tickAtMs, Math.max(stepMs, HEALTH_LIMITS.diskStepMsMax)))
     this.#tickAtMs = nowMs
     this.#watchLoop()
     this.#voteOnClock()
@@ -174,7 +172,7 @@ export class HealthMonitor {
     const changeKind = classifyHealthReportChange(report, this.#published)
     if (
       changeKind === 'nothing' ||
-      (changeKind === 'numbers' && nowMs - this.#publishedAtMs < HEALTH_SENSOR_PARAMETERS.reportEveryMs)
+      (changeKind === 'numbers' && nowMs - this.#publishedAtMs < HEALTH_LIMITS.reportEveryMs)
     )
       return
     if (this.#server.options.onHealth?.(report) !== true) return
@@ -193,7 +191,7 @@ export class HealthMonitor {
   beginSync(): () => void {
     const beganMs = this.#nowMs
     const onEnded = this.#disk.onSync()
-    return () => onEnded(this.#server.work.hasBurdened(beganMs) ? null : this.#nowMs - beganMs)
+    return () => onEnded(this.#server.work.mayHaveSlowedSync(beganMs) ? null : this.#nowMs - beganMs)
   }
 
   #watchDisk(stepMs: number): void {
@@ -292,7 +290,7 @@ export class HealthMonitor {
         // The first sign opens the connection, so that it is ready when long work begins.
         if (options.workSignCarrier?.isOnlyWay) work.send([server])
         this.#links.set(server, {
-          sensor: new PeerLinkHealthSensor(incarnation, this.#nowMs),
+          sensor: new LinkSensor(incarnation, this.#nowMs),
           isNeeded,
           receivedBytes: 0,
           clock: null,
@@ -334,8 +332,7 @@ export class HealthMonitor {
     if (state === 'refuses') return 'gone'
     if (this.#registered.has(server)) return state === 'silent' ? 'silent' : 'ready'
     const heardMs = this.#heardUnregisteredMs.get(server) ?? Number.NEGATIVE_INFINITY
-    const isHeard =
-      state === 'answers' || this.#nowMs - heardMs < 2 * HEALTH_SENSOR_PARAMETERS.spareProbeEveryMs
+    const isHeard = state === 'answers' || this.#nowMs - heardMs < 2 * HEALTH_LIMITS.spareProbeEveryMs
     return isHeard && state !== 'silent' ? 'ready' : 'gone'
   }
 
@@ -367,8 +364,7 @@ export class HealthMonitor {
     if (link === undefined) return
     // After a pause, the probes of all others say that they did not hear this server. That is no fault of the
     // links, and passing it on would accuse the healthy servers.
-    const wasPaused =
-      nowMs >= this.#tickLateAtMs || nowMs - this.#pauseEndedMs < HEALTH_SENSOR_PARAMETERS.afterPauseMs
+    const wasPaused = nowMs >= this.#tickLateAtMs || nowMs - this.#pauseEndedMs < HEALTH_LIMITS.afterPauseMs
     link.sensor.onProbe(isUnheard && !wasPaused)
     if (isUnheard) this.#publish()
   }
@@ -379,7 +375,7 @@ export class HealthMonitor {
     if (link === undefined) return
     const nowMs = this.#nowMs
     link.sensor.onAnswer(sentAt, nowMs, wasQueued || this.#server.work.hasDelayed)
-    if (clock !== undefined && nowMs - sentAt <= HEALTH_SENSOR_PARAMETERS.clockRoundTripMsMax)
+    if (clock !== undefined && nowMs - sentAt <= HEALTH_LIMITS.clockRoundTripMsMax)
       link.clock = toClockSample(clock, nowMs)
     link.answeredProbeMs = Math.max(link.answeredProbeMs, sentAt)
   }
@@ -394,7 +390,7 @@ export class HealthMonitor {
     if (link === undefined || link.sensor.health?.state === 'silent') return null
     // After long work, this server has not read yet what has arrived meanwhile.
     const isMoving =
-      this.#nowMs - link.receivedAtMs < HEALTH_SENSOR_PARAMETERS.progressMs || this.#server.work.hasDelayed
+      this.#nowMs - link.receivedAtMs < HEALTH_LIMITS.progressMs || this.#server.work.hasDelayed
     return isMoving ? link.answeredProbeMs : null
   }
 
@@ -415,9 +411,7 @@ export class HealthMonitor {
   }
 
   #isSaturated(server: ServerId): boolean {
-    return (
-      (this.#server.outgoing.sender.waitingBytes?.(server) ?? 0) > HEALTH_SENSOR_PARAMETERS.saturatedBytes
-    )
+    return (this.#server.outgoing.sender.waitingBytes?.(server) ?? 0) > HEALTH_LIMITS.saturatedBytes
   }
 
   get #silenceMs(): number {

@@ -1,5 +1,5 @@
 /** The times and thresholds of a server's measurements. docs/internals/health.md explains them. */
-export const HEALTH_SENSOR_PARAMETERS = {
+export const HEALTH_LIMITS = {
   /** A server probes the others in its chains this often, and a spare probes the heads. */
   probeEveryMs: 400,
   /** Such a server is also probed when nothing has arrived from it for this long. */
@@ -58,9 +58,9 @@ export const HEALTH_SENSOR_PARAMETERS = {
   calmCpuShare: 0.15,
   /** An answer that took longer than this says too little about the other server's wall clock. */
   clockRoundTripMsMax: 5000,
-  /** A duration is reported again if it has changed by this many milliseconds, and by `newsFactor`. */
-  newsMs: 10,
-  newsFactor: 1.3,
+  /** A duration is reported again if it has changed by this many milliseconds, and by `changeFactorMin`. */
+  changeMsMin: 10,
+  changeFactorMin: 1.3,
   /** The jitter of a link is reported from this size on. */
   jitterMsMin: 50,
   /** The least time between two reports, unless a link or the disk has changed its state. */

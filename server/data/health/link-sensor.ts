@@ -6,10 +6,10 @@
  */
 import type { LinkHealth } from '../../../protocol/health.ts'
 import type { Incarnation } from '../../../protocol/ids.ts'
-import { HEALTH_SENSOR_PARAMETERS } from './limits.ts'
+import { HEALTH_LIMITS } from './limits.ts'
 import { RecentDurationSamples } from './recent-samples.ts'
 
-export interface PeerLinkHealthSensorInput {
+export interface LinkSensorTick {
   /** The interval of the ticks. */
   readonly stepMs: number
   /** The cluster's timeout after which a server that sends nothing counts as silent. */
@@ -34,7 +34,7 @@ const REDIALS_MAX = 3
  */
 const UNANSWERED_TICKS = 2
 
-export class PeerLinkHealthSensor {
+export class LinkSensor {
   readonly incarnation: Incarnation
   #state: LinkHealth['state'] = 'answers'
   #wasHeard = false
@@ -82,7 +82,7 @@ export class PeerLinkHealthSensor {
   }
 
   /** @returns whether the caller must send a probe now. */
-  onTick(tick: PeerLinkHealthSensorInput): boolean {
+  onTick(tick: LinkSensorTick): boolean {
     const before = this.#state
     this.#countSilence(tick)
     this.#sinceProbeMs += tick.stepMs
@@ -92,7 +92,7 @@ export class PeerLinkHealthSensor {
     return true
   }
 
-  #countSilence({ stepMs, silenceMs }: PeerLinkHealthSensorInput): void {
+  #countSilence({ stepMs, silenceMs }: LinkSensorTick): void {
     if (this.#wasHeard) {
       this.#wasHeard = false
       this.#quietMs = 0
@@ -100,13 +100,13 @@ export class PeerLinkHealthSensor {
       if (this.#state === 'silent') this.#state = 'answers'
     } else if (this.#unansweredTicks === null) {
       // Nobody has asked the other server, so it may have had nothing to say.
-      this.#quietMs = Math.min(this.#quietMs + stepMs, HEALTH_SENSOR_PARAMETERS.quietMs)
+      this.#quietMs = Math.min(this.#quietMs + stepMs, HEALTH_LIMITS.quietMs)
     } else {
       this.#quietMs += stepMs
       const allowedMs =
         this.#sampleCount === 0
-          ? HEALTH_SENSOR_PARAMETERS.firstAnswerMs
-          : HEALTH_SENSOR_PARAMETERS.silenceRoundTrips * this.#roundTripMs
+          ? HEALTH_LIMITS.firstAnswerMs
+          : HEALTH_LIMITS.silenceRoundTrips * this.#roundTripMs
       // Round to the nearest tick, so that a tiny round trip does not cost a whole one.
       const isLate = this.#quietMs + stepMs / 2 >= silenceMs + allowedMs
       this.#unansweredTicks++
@@ -115,13 +115,12 @@ export class PeerLinkHealthSensor {
     }
   }
 
-  #probeEveryMs({ isNeeded }: PeerLinkHealthSensorInput): number {
+  #probeEveryMs({ isNeeded }: LinkSensorTick): number {
     if (this.#state !== 'answers')
-      return isNeeded ? HEALTH_SENSOR_PARAMETERS.probeRetryMs : HEALTH_SENSOR_PARAMETERS.spareProbeEveryMs
-    const isInDoubt =
-      this.#quietMs >= HEALTH_SENSOR_PARAMETERS.quietMs && (isNeeded || this.#unansweredTicks !== null)
-    if (isInDoubt || this.#sampleCount < FIRST_SAMPLES) return HEALTH_SENSOR_PARAMETERS.quietMs
-    return isNeeded ? HEALTH_SENSOR_PARAMETERS.probeEveryMs : HEALTH_SENSOR_PARAMETERS.spareProbeEveryMs
+      return isNeeded ? HEALTH_LIMITS.probeRetryMs : HEALTH_LIMITS.spareProbeEveryMs
+    const isInDoubt = this.#quietMs >= HEALTH_LIMITS.quietMs && (isNeeded || this.#unansweredTicks !== null)
+    if (isInDoubt || this.#sampleCount < FIRST_SAMPLES) return HEALTH_LIMITS.quietMs
+    return isNeeded ? HEALTH_LIMITS.probeEveryMs : HEALTH_LIMITS.spareProbeEveryMs
   }
 
   /**
@@ -177,7 +176,7 @@ export class PeerLinkHealthSensor {
       state,
       roundTripMs: isMeasured ? Math.round(this.#roundTripMs) : 0,
       shortestMs: isMeasured ? Math.round(this.#shortestMs) : 0,
-      ...(jitterMs >= HEALTH_SENSOR_PARAMETERS.jitterMsMin && { jitterMs }),
+      ...(jitterMs >= HEALTH_LIMITS.jitterMsMin && { jitterMs }),
     }
   }
 }

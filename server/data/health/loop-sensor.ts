@@ -3,7 +3,7 @@
  * process that works hard shows its load. In a process that does almost nothing, it shows that the machine
  * does not let the process run.
  */
-import { HEALTH_SENSOR_PARAMETERS } from './limits.ts'
+import { HEALTH_LIMITS } from './limits.ts'
 import { RecentDurationSamples } from './recent-samples.ts'
 
 /** The monotonic clock, and the CPU time that the process has used so far. */
@@ -44,7 +44,7 @@ export class EventLoopSensor {
    * @param hasWorked - whether long work has held the event loop meanwhile.
    */
   onTimer(delayMs: number, began: ClockAndCpuTime, ended: ClockAndCpuTime, hasWorked = false): void {
-    const { idleCpuShare, starvedCpuShare } = HEALTH_SENSOR_PARAMETERS
+    const { idleCpuShare, starvedCpuShare } = HEALTH_LIMITS
     const isIdle = cpuShare(began, ended) < (hasWorked ? starvedCpuShare : idleCpuShare)
     const lateMs = Math.max(0, ended.nowMs - began.nowMs - delayMs)
     this.#lags.add(isIdle ? lateMs : 0)
@@ -53,7 +53,7 @@ export class EventLoopSensor {
     if (ended.nowMs - this.#window.nowMs < CPU_WINDOW_MS) return
     this.#isBusy =
       cpuShare(this.#window, ended) >=
-      (this.#isBusy ? HEALTH_SENSOR_PARAMETERS.calmCpuShare : HEALTH_SENSOR_PARAMETERS.busyCpuShare)
+      (this.#isBusy ? HEALTH_LIMITS.calmCpuShare : HEALTH_LIMITS.busyCpuShare)
     this.#window = ended
   }
 

@@ -55,7 +55,7 @@ export class WorkSigns {
   }
 
   /** Whether bulk work may have slowed a sync that began at this time, so that it must not be measured. */
-  hasBurdened(beganMs: number): boolean {
+  mayHaveSlowedSync(beganMs: number): boolean {
     return this.hasDelayed || this.#bulkAtMs > beganMs - AFTER_BULK_MS
   }
 

@@ -2,7 +2,7 @@ import { newFailure } from '../../../chain/commands/validation.ts'
 import type { WriteAheadLogRecord } from '../../../chain/events.ts'
 import { DamagedRowError } from '../../../chain/store/clean-store.ts'
 import type { ChainConfig } from '../../../protocol/chain-config.ts'
-import { CodecError } from '../../../protocol/codec/fields.ts'
+import { CodecError } from '../../../protocol/codec/field-reader.ts'
 import type { ChangefeedPage, Failure, ReadResult, WriteResult } from '../../../protocol/commands.ts'
 import {
   asEpoch,

@@ -81,7 +81,7 @@ export class ChainConfigReceiver {
    * Keeps a message for later if it must wait for a configuration.
    * @returns false if it need not.
    */
-  holds(from: ServerId, chain: ChainId, message: ReplicaMessage): boolean {
+  holdBack(from: ServerId, chain: ChainId, message: ReplicaMessage): boolean {
     let waiting = this.#waiting.size === 0 ? undefined : this.#waiting.get(chain)
     if (waiting === undefined) {
       if (message.type !== 'config' || message.config.chain !== chain) return false
@@ -150,7 +150,7 @@ export class ChainConfigReceiver {
     this.#waiting.delete(chain)
     const { replicas } = this.#server
     for (const { from, message } of waiting.messages)
-      if (!this.holds(from, chain, message)) replicas.atPresentTime(chain)?.receive(from, message)
+      if (!this.holdBack(from, chain, message)) replicas.atPresentTime(chain)?.receive(from, message)
     for (const server of waiting.lost) replicas.stepChain(chain, { type: 'peer-down', server })
     for (const resolve of waiting.onTaken) resolve()
   }

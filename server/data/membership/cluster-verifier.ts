@@ -65,7 +65,7 @@ export class ClusterIdentityVerifier {
       const isOurs = options?.clusterId === clusterId
       if (znode !== null && options !== null && isOurs && this.#isNewest(options)) {
         this.#lastProblem = ''
-        server.meetCluster(null)
+        server.setOtherCluster(null)
         return { client, askedMs, clusterVersion: znode.stat.version, options }
       }
       if (options !== null && options.clusterId !== clusterId) this.#onOtherCluster(options.clusterId)
@@ -114,7 +114,7 @@ export class ClusterIdentityVerifier {
 
   #onOtherCluster(other: string): void {
     const { clusterId, server, coordinators } = this.#options
-    server.meetCluster(other)
+    server.setOtherCluster(other)
     this.#logProblemOnce(
       `the coordinators at ${coordinators.join(', ')} serve cluster "${other}", and this server holds data of cluster "${clusterId}". ` +
         'It keeps its data and does not join that cluster. Correct the addresses of the coordinators. If they are the right ones and have lost their disks, ' +

@@ -23,11 +23,13 @@ export interface IncarnationState {
   /** The registration as it was last written, or null if that is not known. */
   published: string | null
   /** The timer that rewrites a changed registration and unconfirmed reports. Null until connected. */
-  refreshes: TimerHandle | null
+  refreshTimer: TimerHandle | null
   /** Null until the incarnation has registered. */
   lease: ServerLease | null
   /** The error code of the last refused write. It is kept so that each refusal is logged only once. */
   refusal: string | null
+  /** Whether the watches on the cluster, its servers and its chains are set. */
+  isWatching: boolean
   /** The paths that are watched or being read, so that none is requested twice. */
   readonly watched: Set<string>
   /** The chains whose newest readable configuration names this server, as a member or as the joiner. */

@@ -62,7 +62,7 @@ export class ServerLease {
   #fenceChanges = 0
   /** The latest end of a lease that was asked for, whether or not the answer came. */
   #askedUntilMs = NEVER
-  /** The end of the lease that was stated before this incarnation began, or null until it has been read. */
+  /** The end of the lease that was published before this incarnation began, or null until it has been read. */
   #inheritedUntilMs: number | null = null
   /** Whether the lease's znode is known to state no lease. */
   #isReturned = false
@@ -95,7 +95,7 @@ export class ServerLease {
   }
 
   /** Makes the server read its fence again, because it has changed or the connection is new. */
-  readonly lookAgain = (): void => {
+  readonly rereadFence = (): void => {
     this.#fence = null
     this.#fenceChanges++
     this.#wake()
@@ -158,12 +158,12 @@ export class ServerLease {
     // If the znode is missing although this server has been in a cluster, the coordinators have lost it.
     const lost: PublishedLease = { ms: Object.keys(seen).length > 0 ? this.#lengthMs + delegationMs : 0 }
     const { data } = await this.#readOrCreate(leasePath(id), lost)
-    const statedMs = leaseMsFromJson(decoder.decode(data))
+    const publishedMs = leaseMsFromJson(decoder.decode(data))
     // Mutant: restart-forgets-lease
-    const untilMs = clock.nowMs() + statedMs
+    const untilMs = clock.nowMs() + publishedMs
     this.#inheritedUntilMs = untilMs
     this.#askedUntilMs = Math.max(this.#askedUntilMs, untilMs)
-    this.#isReturned = statedMs === 0
+    this.#isReturned = publishedMs === 0
   }
 
   /**
@@ -173,7 +173,7 @@ export class ServerLease {
   async #readFence(): Promise<void> {
     const changes = this.#fenceChanges
     const lifted: LeaseFence = { isRaised: false }
-    const { data, stat } = await this.#readOrCreate(leaseFencePath(this.#server.id), lifted, this.lookAgain)
+    const { data, stat } = await this.#readOrCreate(leaseFencePath(this.#server.id), lifted, this.rereadFence)
     const { isRaised } = leaseFenceFromJson(decoder.decode(data))
     if (this.#isOver) return
     // Mutant: renewal-before-configuration
@@ -258,7 +258,7 @@ export class ServerLease {
   async #publishLength(ms: number, checks: readonly MultiStep[]): Promise<void> {
     const { client, incarnation } = this.#options
     const { id } = this.#server
-    const stated: PublishedLease = { ms }
+    const published: PublishedLease = { ms }
     // Mutant: statement-outlives-incarnation
     const ofIncarnation: MultiStep[] = [
       { type: 'check', path: incarnationPath(id, incarnation), version: -1 },
@@ -266,7 +266,7 @@ export class ServerLease {
     await client.multi([
       ...ofIncarnation,
       ...checks,
-      { type: 'setData', path: leasePath(id), data: JSON.stringify(stated) },
+      { type: 'setData', path: leasePath(id), data: JSON.stringify(published) },
     ])
   }
 

@@ -47,7 +47,7 @@ export interface DataServerForMembership {
    * Tells the server which cluster the coordinators at its configured address belong to. `other` is the id of
    * a foreign cluster, or null if it is the server's own.
    */
-  meetCluster(other: string | null): void
+  setOtherCluster(other: string | null): void
   /** Handles the loss of the coordinator session. The server must stop serving before this returns. */
   loseSession(): void
   beginIncarnation(incarnation: Incarnation): void

@@ -38,6 +38,9 @@ import { StatusReportPublisher } from './reports.ts'
 const decoder = new TextDecoder()
 /** How often a server looks whether its registration has changed, or a report must be written again. */
 const REFRESH_MS = 500
+/** The pause before the next try to register grows by this step. */
+const REGISTER_PAUSE_STEP_MS = 100
+const REGISTER_PAUSE_MS_MAX = 1000
 /** How many of its former incarnations a process names in its registration. */
 const FORMER_INCARNATIONS_MAX = 16
 
@@ -71,13 +74,13 @@ export class ClusterMembershipAgent {
    * Connects to the coordinators of our own cluster, and then begins an incarnation. Meanwhile the server
    * keeps serving its chains.
    *
-   * @param admit - returns the number of the incarnation, or null if none can begin.
+   * @param nextNumber - returns the number of the incarnation, or null if none can begin.
    */
-  async #connectToOwnCluster(admit: () => Incarnation | Promise<Incarnation | null>): Promise<void> {
+  async #connectToOwnCluster(nextNumber: () => Incarnation | Promise<Incarnation | null>): Promise<void> {
     const found = await this.#clusterVerifier.find()
     if (found === null) return
     this.#options.savedState?.learnOptions(found.options)
-    const incarnation = await admit()
+    const incarnation = await nextNumber()
     if (this.#closed || incarnation === null) return found.client.close()
     this.#beginIncarnation(found, incarnation)
   }
@@ -90,9 +93,10 @@ export class ClusterMembershipAgent {
       clusterVersion,
       registered: false,
       published: null,
-      refreshes: null,
+      refreshTimer: null,
       lease: null,
       refusal: null,
+      isWatching: false,
       watched: new Set(),
       ownChains: new Set(),
       reports: new StatusReportPublisher({
@@ -124,8 +128,8 @@ export class ClusterMembershipAgent {
       incarnation.registered ? this.#publish(incarnation, 'anew') : this.#register(incarnation),
     )
     incarnation.reports.repeatAll()
-    incarnation.lease?.lookAgain()
-    incarnation.refreshes ??= this.#environment.timers.every(REFRESH_MS, () => {
+    incarnation.lease?.rereadFence()
+    incarnation.refreshTimer ??= this.#environment.timers.every(REFRESH_MS, () => {
       this.#inBackground(this.#publish(incarnation, 'if changed'))
       incarnation.reports.repeatUnconfirmed()
     })
@@ -184,7 +188,7 @@ export class ClusterMembershipAgent {
   }
 
   #endIncarnation(incarnation: IncarnationState): void {
-    incarnation.refreshes?.cancel()
+    incarnation.refreshTimer?.cancel()
     incarnation.lease?.end()
     this.#server.setRegistrationState('unregistered')
     if (this.#incarnation === incarnation) this.#incarnation = null
@@ -239,7 +243,7 @@ export class ClusterMembershipAgent {
         // because the watch on that znode checks whether the coordinators still belong to our cluster.
         else if (coordinatorErrorCode(error) !== 'NO_NODE' && coordinatorErrorCode(error) !== 'BAD_VERSION')
           this.#onRefused(incarnation, error)
-        await this.#pause(Math.min(100 * (tries + 1), 1000))
+        await this.#pause(Math.min(REGISTER_PAUSE_STEP_MS * (tries + 1), REGISTER_PAUSE_MS_MAX))
       }
     }
   }
@@ -376,8 +380,8 @@ export class ClusterMembershipAgent {
   }
 
   #watch(incarnation: IncarnationState): void {
-    if (incarnation.watched.has('/')) return
-    incarnation.watched.add('/')
+    if (incarnation.isWatching) return
+    incarnation.isWatching = true
     incarnation.client.watchData(CLUSTER_ZNODE_PATHS.cluster, (znode) => {
       if (this.#isCurrent(incarnation)) this.#onCluster(incarnation, znode)
     })
@@ -424,7 +428,7 @@ export class ClusterMembershipAgent {
    * that server a moment later anyway. But coordinators that were restored from an old backup use old zxids
    * again, and send no events for zxids that this session has already seen.
    */
-  meet(server: ServerId): void {
+  onUnknownServer(server: ServerId): void {
     if (this.#incarnation !== null)
       this.#inBackground(this.#readServerRegistration(this.#incarnation, server))
   }

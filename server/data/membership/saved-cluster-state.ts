@@ -18,8 +18,8 @@ import { hasWrongChecksum, withChecksum } from '../../../storage/files/checked-j
 import { joinPath, namesIn, syncPath, syncPathAsync } from '../../../storage/files/directories.ts'
 import type { FileSystem, StorageEnvironment } from '../../../storage/files/storage-environment.ts'
 
-const OPTIONS = 'cluster.json'
-const CONFIGURATIONS = 'configurations'
+const OPTIONS_FILE = 'cluster.json'
+const CONFIGURATIONS_FOLDER = 'configurations'
 
 export class SavedClusterState {
   readonly #environment: StorageEnvironment
@@ -45,7 +45,7 @@ export class SavedClusterState {
     this.#environment = environment
     this.#directory = directory
     syncSavedFiles(files, directory)
-    const options = joinPath(directory, OPTIONS)
+    const options = joinPath(directory, OPTIONS_FILE)
     if (files.size(options) !== null) this.#options = clusterOptionsFromJson(readChecked(files, options))
     for (const config of readSavedConfigurations(files, directory)) this.#chains.set(config.chain, config)
   }
@@ -64,7 +64,7 @@ export class SavedClusterState {
     const json = JSON.stringify(withChecksum(options))
     this.#write(async () => {
       this.beforeStoring(options)
-      await writeFileAtomicallyAsync(this.#environment, joinPath(this.#directory, OPTIONS), `${json}\n`)
+      await writeFileAtomicallyAsync(this.#environment, joinPath(this.#directory, OPTIONS_FILE), `${json}\n`)
     })
     this.#options = options
     this.onOptions(options)
@@ -73,7 +73,7 @@ export class SavedClusterState {
   /** Stores a configuration if it is the newest of its chain, and calls `onStored` when that is durable. */
   learn(config: ChainConfig, onStored: () => void = () => {}): void {
     const { chain, epoch } = config
-    const directory = joinPath(this.#directory, CONFIGURATIONS)
+    const directory = joinPath(this.#directory, CONFIGURATIONS_FOLDER)
     this.#write(async () => {
       if ((this.#chains.get(chain)?.epoch ?? -1) >= epoch) return
       this.beforeStoring(config)
@@ -119,7 +119,7 @@ export class SavedClusterState {
  * 2. The power fails, and the disk has the older configuration.
  */
 function syncSavedFiles(files: FileSystem, directory: string): void {
-  const folder = joinPath(directory, CONFIGURATIONS)
+  const folder = joinPath(directory, CONFIGURATIONS_FOLDER)
   const paths = namesIn(files, folder).map((name) => joinPath(folder, name))
   for (const path of [...paths, folder, directory]) if (files.size(path) !== null) syncPath(files, path)
 }
@@ -129,7 +129,7 @@ export function readSavedConfigurations(
   files: Pick<FileSystem, 'list' | 'read'>,
   directory: string,
 ): ChainConfig[] {
-  const folder = joinPath(directory, CONFIGURATIONS)
+  const folder = joinPath(directory, CONFIGURATIONS_FOLDER)
   return namesIn(files, folder).flatMap((name) => {
     if (!name.endsWith('.json')) return []
     const chain = asChainId(name.replace(/\.json$/, ''))

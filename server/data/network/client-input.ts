@@ -58,7 +58,7 @@ export class ClientInput implements BufferingConnection {
   readonly #client: string
   readonly #server: DataServerForClientInput
   readonly #dispatcher: Dispatcher
-  #waiting: QueuedPayload[] = []
+  #payloads: QueuedPayload[] = []
   /** The index of the first payload that has not been handled completely. */
   #first = 0
   #isPaused = false
@@ -80,7 +80,7 @@ export class ClientInput implements BufferingConnection {
       handledCount: 0,
       queuedAtMs: null,
     }
-    this.#waiting.push(queued)
+    this.#payloads.push(queued)
     this.heldBytes += bytes
     this.queue.run()
     if (this.heldBytes === 0) return
@@ -92,7 +92,7 @@ export class ClientInput implements BufferingConnection {
    * Drops the queued requests. The client treats them like requests that were in flight when the link broke.
    */
   clear(): void {
-    this.#waiting = []
+    this.#payloads = []
     this.#first = 0
     this.heldBytes = 0
     this.#dispatcher.memoryLimit.forget(this)
@@ -111,18 +111,18 @@ export class ClientInput implements BufferingConnection {
       return this.giveUp(error.message)
     }
     // Drop the handled payloads once they are half of the array, so that the copying stays linear.
-    if (2 * this.#first >= this.#waiting.length) {
-      if (this.#waiting.length === 1)
-        this.#waiting.pop() // the usual case, which allocates nothing
-      else this.#waiting = this.#waiting.slice(this.#first)
+    if (2 * this.#first >= this.#payloads.length) {
+      if (this.#payloads.length === 1)
+        this.#payloads.pop() // the usual case, which allocates nothing
+      else this.#payloads = this.#payloads.slice(this.#first)
       this.#first = 0
     }
-    if (this.#waiting.length > 0) this.queue.wake()
+    if (this.#payloads.length > 0) this.queue.wake()
     this.#applyBackpressure()
   }
 
   #handlePayloads(): void {
-    for (let next = this.#waiting[this.#first]; next !== undefined; next = this.#waiting[this.#first]) {
+    for (let next = this.#payloads[this.#first]; next !== undefined; next = this.#payloads[this.#first]) {
       if (!this.#handleMessages(next)) return
       this.#first++
       this.heldBytes -= next.bytes
@@ -134,15 +134,15 @@ export class ClientInput implements BufferingConnection {
    * Handles the messages of one payload.
    * @returns false if the time slice ended before the last message.
    */
-  #handleMessages(waiting: QueuedPayload): boolean {
-    const { payload, principal } = waiting
-    waiting.messages ??= this.#dispatcher.decodeRequests(this.#client, payload, principal)
-    const { messages, queuedAtMs } = waiting
+  #handleMessages(queued: QueuedPayload): boolean {
+    const { payload, principal } = queued
+    queued.messages ??= this.#dispatcher.decodeRequests(this.#client, payload, principal)
+    const { messages, queuedAtMs } = queued
     const isOverdue =
       queuedAtMs !== null && this.#server.environment.clock.nowMs() - queuedAtMs >= QUEUED_MS_MAX
     let shortCount = 0
-    while (waiting.handledCount < messages.length) {
-      const message = messages[waiting.handledCount++] as ClientToServerMessage
+    while (queued.handledCount < messages.length) {
+      const message = messages[queued.handledCount++] as ClientToServerMessage
       if (isOverdue && (message.type === 'read' || message.type === 'write'))
         this.#server.native.refuseOverdue(this.#client, message.call)
       else this.#server.native.onMessage(this.#client, message, principal)
@@ -150,7 +150,7 @@ export class ClientInput implements BufferingConnection {
         shortCount++
         if (shortCount % SHORT_REQUESTS_MAX !== 0) continue
       }
-      if (waiting.handledCount < messages.length && this.queue.isOver) return false
+      if (queued.handledCount < messages.length && this.queue.isOver) return false
     }
     return true
   }

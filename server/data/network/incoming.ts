@@ -10,7 +10,7 @@ import {
   decodeClientOrPeerBatch,
   type MessageBatch,
 } from '../../../protocol/codec/batch.ts'
-import { CodecError, FieldReader, UndecodableMessageError } from '../../../protocol/codec/fields.ts'
+import { CodecError, FieldReader, UndecodableMessageError } from '../../../protocol/codec/field-reader.ts'
 import { PAYLOAD_KIND, readPayloadKind } from '../../../protocol/codec/payloads.ts'
 import { FrameError } from '../../../protocol/frame.ts'
 import { asServerId, type ServerId } from '../../../protocol/ids.ts'

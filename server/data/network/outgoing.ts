@@ -4,8 +4,8 @@
  */
 
 import type { ServerToClientMessage } from '../../../protocol/client-messages.ts'
-import { encodePeerPayloads, type PeerMessageWithChainId } from '../../../protocol/codec/chain-codec.ts'
 import { encodeServerToClientPayloads } from '../../../protocol/codec/client-codec.ts'
+import { encodePeerPayloads, type PeerMessageWithChainId } from '../../../protocol/codec/peer-codec.ts'
 import type { ChainId, ServerId } from '../../../protocol/ids.ts'
 import {
   BATCH_PART_BYTES,
@@ -43,7 +43,7 @@ interface Batch<Name, Item> {
  * A stand-in for the network that is used until the server listens. It drops all messages, like a broken
  * link.
  */
-const NO_LINKS: MessageSender = {
+const DROPPING_SENDER: MessageSender = {
   toServer: () => {},
   toClient: () => true,
   flush: () => {},
@@ -53,7 +53,7 @@ const NO_LINKS: MessageSender = {
 
 export class OutgoingMessageBatcher {
   /** Sends the batches. It is replaced once, when the server starts to listen. */
-  sender = NO_LINKS
+  sender = DROPPING_SENDER
   readonly #toServers = new Batches<ServerId, PeerMessageWithChainId>()
   readonly #toClients = new Batches<string, ServerToClientMessage>()
   /**
@@ -168,13 +168,13 @@ class Batches<Name, Item> {
 /**
  * Creates the sender of a real server, which encodes messages and sends them over a transport.
  *
- * @param notSent - called with the reason when the transport refuses a payload for another server.
+ * @param onDropped - called with the reason when the transport refuses a payload for another server.
  * @param clusterId - the cluster that receiving servers must belong to. Default: payloads name no cluster.
  */
 export const createMessageSender = (
   transport: Transport,
   sent: SentTrafficCounters,
-  notSent: (to: string, reason: string) => void = () => {},
+  onDropped: (to: string, reason: string) => void = () => {},
   clusterId = '',
 ): MessageSender => ({
   toServer: (to, items) => {
@@ -182,7 +182,7 @@ export const createMessageSender = (
     for (const payload of encodePeerPayloads(items, clusterId)) {
       sent.payloads++
       sent.bytes += payload.length
-      if (!transport.send(to, payload)) notSent(to, refusalOf(payload))
+      if (!transport.send(to, payload)) onDropped(to, refusalOf(payload))
     }
   },
   toClient: (to, messages) =>

@@ -22,7 +22,7 @@ export interface DataServerForPeers extends Pick<ServerContext, 'id'> {
   readonly iteration: Pick<CurrentIteration, 'schedule'>
   readonly outgoing: Pick<OutgoingMessageBatcher, 'toServer' | 'sender'>
   readonly replicas: Pick<HostedReplicas, 'get' | 'atPresentTime'>
-  readonly configs: Pick<ChainConfigReceiver, 'holds'>
+  readonly configs: Pick<ChainConfigReceiver, 'holdBack'>
   readonly health: Pick<HealthMonitor, 'onProbe' | 'onProbeReply' | 'onWorkSign'>
 }
 
@@ -45,7 +45,7 @@ export class PeerRouter {
   /**
    * Messages from one chain to another, where both the sending and the receiving replica are on this server.
    */
-  readonly #own: { readonly chain: ChainId; readonly message: ReplicaMessage }[] = []
+  readonly #ownMessages: { readonly chain: ChainId; readonly message: ReplicaMessage }[] = []
 
   constructor(server: DataServerForPeers) {
     this.#server = server
@@ -59,14 +59,14 @@ export class PeerRouter {
     else if (message.type === 'probe') health.onProbe(from, message)
     else if (message.type === 'probe-reply') health.onProbeReply(from, message)
     else if (message.type === 'work-sign') health.onWorkSign(message)
-    else if (!configs.holds(from, chain, message)) replicas.get(chain)?.receive(from, message)
+    else if (!configs.holdBack(from, chain, message)) replicas.get(chain)?.receive(from, message)
   }
 
   /** Sends a message to replicas of a chain whose members the sender does not know. */
   tellChain(chain: ChainId, to: CrossChainRecipient, message: ReplicaMessage): void {
     const { id, view, outgoing } = this.#server
     for (const { server } of resolveCrossChainRecipients(to, view.config(chain)))
-      if (server === id) this.#own.push({ chain, message })
+      if (server === id) this.#ownMessages.push({ chain, message })
       else outgoing.toServer(server, chain, message)
   }
 
@@ -76,7 +76,8 @@ export class PeerRouter {
    */
   deliverOwn(): void {
     const { id, replicas } = this.#server
-    for (const { chain, message } of this.#own.splice(0)) replicas.atPresentTime(chain)?.receive(id, message)
+    for (const { chain, message } of this.#ownMessages.splice(0))
+      replicas.atPresentTime(chain)?.receive(id, message)
   }
 
   /**

@@ -59,12 +59,12 @@ export async function openDataServer(options: OpenDataServerOptions): Promise<Da
   const { binding = BIND_AS_ADVERTISED } = options
   const sent = { messages: 0, payloads: 0, bytes: 0 }
   const server = recoverDataServer(options, nodeMachine(options, sent))
-  const linkBroke = createClosedConnectionLogger(
+  const logBrokenLink = createClosedConnectionLogger(
     logger,
     'the link with another server broke',
     LINK_LINES_PER_SECOND,
   )
-  const notSent = createClosedConnectionLogger(
+  const logDroppedMessage = createClosedConnectionLogger(
     logger,
     'a message to another server was dropped',
     LINK_LINES_PER_SECOND,
@@ -92,7 +92,7 @@ export async function openDataServer(options: OpenDataServerOptions): Promise<Da
       },
       onDown: (peer, reason, isRefused) => {
         if (isTunnel(peer)) return tunnels.onDown(peer)
-        if (server.view.knows(asServerId(peer))) linkBroke(peer, reason)
+        if (server.view.knows(asServerId(peer))) logBrokenLink(peer, reason)
         server.onDown(peer, isRefused)
       },
       onProtocolError: createClosedConnectionLogger(
@@ -103,7 +103,7 @@ export async function openDataServer(options: OpenDataServerOptions): Promise<Da
   })
   links = opened.transport
   const address = opened.address && { host: listen.host, port: advertisedPort(binding, opened.address.port) }
-  server.listen(createMessageSender(opened.transport, sent, notSent, options.clusterId), address)
+  server.listen(createMessageSender(opened.transport, sent, logDroppedMessage, options.clusterId), address)
   return server
 }
 

@@ -18,7 +18,7 @@ import type { AccessControl } from '../../../runtime/security/access-control.ts'
 import type { ProcessTlsCertificates } from '../../../runtime/security/tls.ts'
 import type { KeyApi } from '../../http/key-api.ts'
 import { HttpActivity } from '../activity/http-activity.ts'
-import { backupRoute } from '../backup/backup-listener.ts'
+import { backupRoute } from '../backup/backup-route.ts'
 import type { DataServer } from '../data-server.ts'
 import { createServerMetricsPage } from '../status/metrics.ts'
 import { whyServerNotReady, whyServerNotSynced } from '../status/readiness.ts'
@@ -34,17 +34,17 @@ export async function openServerHttpListener(options: {
   readonly keys?: KeyApi | undefined
   /** The answer to `/syncedz`. Default: `whyServerNotSynced`. */
   readonly unsynced?: ((status: DataServerStatus, query: URLSearchParams) => string | null) | undefined
-  readonly guard: Pick<AccessControl, 'logins' | 'loginCounts' | 'certificates'>
+  readonly accessControl: Pick<AccessControl, 'logins' | 'loginCounts' | 'certificates'>
   readonly tls: ProcessTlsCertificates | null
   readonly syncTimes: LatencyHistogram
   readonly logger: Logger
 }): Promise<HttpListener> {
-  const { server, cluster, listen, binding, guard, tls, syncTimes, logger } = options
-  const callers = new HttpActivity(server.activity)
+  const { server, cluster, listen, binding, accessControl, tls, syncTimes, logger } = options
+  const activity = new HttpActivity(server.activity)
   const http = await openHttpListener({
     ...boundAddress(binding, listen),
-    logins: guard.logins,
-    certificates: guard.certificates,
+    logins: accessControl.logins,
+    certificates: accessControl.certificates,
     tls,
     status: () => server.status(),
     unhealthy: () => server.storageError?.message ?? null,
@@ -54,12 +54,12 @@ export async function openServerHttpListener(options: {
       status: server.status(),
       activity: server.activity,
       syncTimes,
-      loginCounts: guard.loginCounts,
+      loginCounts: accessControl.loginCounts,
       certificateSeconds: tls?.secondsLeft ?? null,
     })),
     posts: options.posts,
-    keys: options.keys && callers.recording(options.keys),
-    onLogin: (principal, request) => callers.onLogin(principal, request),
+    keys: options.keys && activity.recording(options.keys),
+    onLogin: (principal, request) => activity.onLogin(principal, request),
     onAdminRequest: ({ name, member }, { socket }, { path, query }) => {
       if (path !== '/backup') return
       const who = describeActor(member ? null : name, formatRemoteAddress(socket))

@@ -152,7 +152,7 @@ const SERVER: readonly MetricFamily<ServerMetricsSource>[] = [
   ),
 ]
 
-/** Builds one row for each other server whose link has been measured. */
+/** Builds one sample for each other server whose link has been measured. */
 const eachPeer =
   (value: (link: LinkHealth) => number) =>
   ({ status }: ServerMetricsSource): MetricSample[] =>
@@ -189,7 +189,7 @@ const HEALTH: readonly MetricFamily<ServerMetricsSource>[] = [
 
 type ReplicaValue = (replica: HostedReplicaStatus) => number | boolean | undefined
 
-/** Builds one row for each replica that reports the value. */
+/** Builds one sample for each replica that reports the value. */
 const eachReplica =
   (value: ReplicaValue) =>
   ({ status }: ServerMetricsSource): MetricSample[] =>
@@ -203,7 +203,7 @@ const gaugeOfEach = (name: string, help: string, value: ReplicaValue) =>
 const counterOfEach = (name: string, help: string, value: ReplicaValue) =>
   defineCounter(name, help, eachReplica(value))
 
-/** Builds a gauge with one row for each replica that has a successor. */
+/** Builds a gauge with one sample for each replica that has a successor. */
 const gaugeOfLinks = (
   name: string,
   help: string,

@@ -12,7 +12,7 @@ import type { ReplicationProtocolName } from '../../../protocol/replication.ts'
 import type { DataServerStatus } from '../../../protocol/status.ts'
 import { ClusterSecret } from '../../../runtime/security/secret.ts'
 import { restrictToOwner } from '../../../storage/files/private-files.ts'
-import { NODEJS_MEMORY_FLAGS } from '../process/node-args.ts'
+import { NODEJS_MEMORY_FLAGS } from '../process/memory-flags.ts'
 import { findFreeNodePorts, LocalStore, type LocalStoreOptions } from './local-store.ts'
 import { type Flags, StoreProcess, type StoreProcessOptions, toFlags } from './store-process.ts'
 
@@ -204,7 +204,10 @@ export async function prepareLocalCluster(options: LocalClusterOptions): Promise
     }),
   )
   const processes = [...coordinators, ...managers, ...servers]
-  return new LocalCluster({ patienceMs: WAIT_TIMEOUT_MS, ...options }, { processes, servers, coordinators })
+  return new LocalCluster(
+    { waitTimeoutMs: WAIT_TIMEOUT_MS, ...options },
+    { processes, servers, coordinators },
+  )
 }
 
 async function locate(

@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { readSecretFile } from '../../../runtime/security/secret.ts'
 import { NodeDirectory } from '../node-directory.ts'
-import { NODEJS_MEMORY_FLAGS } from '../process/node-args.ts'
+import { NODEJS_MEMORY_FLAGS } from '../process/memory-flags.ts'
 import { StoreProcess, type StoreProcessOptions, toFlags } from './store-process.ts'
 
 export interface LocalNodeOptions extends Omit<StoreProcessOptions, 'args' | 'nodeArgs' | 'readSecret'> {
@@ -19,18 +19,18 @@ const KILL_WAIT_MS = 20_000
 /** The child process is the node's data server. It starts the coordinator as a process of its own. */
 export class LocalNode extends StoreProcess {
   /** The options that `node init` and `node` share. */
-  readonly addressWords: readonly string[]
+  readonly addressArgs: readonly string[]
   #startedAtMs = 0
 
   constructor({ words = [], ...options }: LocalNodeOptions) {
-    const addressWords = toFlags({ data: options.path, host: options.host, ...options.ports })
+    const addressArgs = toFlags({ data: options.path, host: options.host, ...options.ports })
     super({
       ...options,
-      args: ['node', ...addressWords, ...words],
+      args: ['node', ...addressArgs, ...words],
       nodeArgs: NODEJS_MEMORY_FLAGS.server,
       readSecret: () => readSecretFile(new NodeDirectory(options.path).secretFile),
     })
-    this.addressWords = addressWords
+    this.addressArgs = addressArgs
   }
 
   /** Reads the node's directory as it is now. */
@@ -62,9 +62,9 @@ export class LocalNode extends StoreProcess {
     return [this.pid, this.coordinatorPid].filter((pid) => pid !== null)
   }
 
-  override start(...more: string[]): void {
+  override start(...extraArgs: string[]): void {
     if (!this.isRunning) this.#startedAtMs = Date.now()
-    super.start(...more)
+    super.start(...extraArgs)
   }
 
   /**

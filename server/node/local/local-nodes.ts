@@ -8,7 +8,13 @@ import { join } from 'node:path'
 import { readTrimmedFile } from '../node-directory.ts'
 import { LocalNode } from './local-node.ts'
 import { inheritedVariables } from './local-process.ts'
-import { findFreeNodePorts, LocalStore, type LocalStoreOptions, PATIENCE_MS, POLL_MS } from './local-store.ts'
+import {
+  DEFAULT_WAIT_TIMEOUT_MS,
+  findFreeNodePorts,
+  LocalStore,
+  type LocalStoreOptions,
+  POLL_MS,
+} from './local-store.ts'
 
 export class CommandError extends Error {
   readonly output: string
@@ -40,7 +46,7 @@ export class LocalNodes<Node extends LocalNode = LocalNode> extends LocalStore<N
   ): Promise<void> {
     const [first, ...others] = nodes
     if (first === undefined) throw new Error('a cluster needs a node')
-    const token = tokenIn(await this.#runAt(first, ['node', 'init', ...first.addressWords]))
+    const token = tokenIn(await this.#runAt(first, ['node', 'init', ...first.addressArgs]))
     this.#logins = null
     first.start()
     await this.untilSynced([first])
@@ -100,7 +106,7 @@ export class LocalNodes<Node extends LocalNode = LocalNode> extends LocalStore<N
   }
 
   #run(launcher: readonly string[], entry: string, words: readonly string[], url?: string): Promise<string> {
-    const { directory, signal, patienceMs: timeout = PATIENCE_MS } = this.options
+    const { directory, signal, waitTimeoutMs: timeout = DEFAULT_WAIT_TIMEOUT_MS } = this.options
     const [program = '', ...rest] = [...launcher, process.execPath, entry, ...words]
     const env = { ...inheritedVariables(), XDG_CONFIG_HOME: directory, CATENARY_URL: url }
     const line = `catenary ${words.join(' ')}`

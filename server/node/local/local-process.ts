@@ -65,21 +65,21 @@ export class LocalProcess<Options extends LocalProcessOptions = LocalProcessOpti
 
   /**
    * Starts the process, unless it runs.
-   * @param more - further arguments for this start only.
+   * @param extraArgs - further arguments for this start only.
    */
-  start(...more: string[]): void {
+  start(...extraArgs: string[]): void {
     if (this.isRunning) return
     const { launcher = [], nodeArgs = [], args, env, logFile } = this.options
-    const [program = '', ...words] = [
+    const [program = '', ...programArgs] = [
       ...launcher,
       process.execPath,
       ...nodeArgs,
       this.entry,
       ...args,
-      ...more,
+      ...extraArgs,
     ]
     const log = logFile === undefined ? null : openSync(logFile, 'a', 0o600)
-    const child = spawn(program, words, {
+    const child = spawn(program, programArgs, {
       // The IPC channel carries no messages. The child sees it close when the parent exits.
       stdio: log === null ? 'pipe' : ['ignore', log, log, 'ipc'],
       env: { ...inheritedVariables(), ...env },
@@ -135,7 +135,8 @@ export class LocalProcess<Options extends LocalProcessOptions = LocalProcessOpti
  * Variables that children must not inherit. They may hold the caller's credentials for another cluster, which
  * the children would then join.
  */
-const CREDENTIALS = /^CATENARY_((FORMER_)?SECRET_FILE|USER|PASSWORD_FILE|TLS_\w+|PEERS|JOIN(_FILE)?)$/
+const CREDENTIAL_VARIABLES =
+  /^CATENARY_((FORMER_)?SECRET_FILE|USER|PASSWORD_FILE|TLS_\w+|PEERS|JOIN(_FILE)?)$/
 
 export const inheritedVariables = () =>
-  Object.fromEntries(Object.entries(process.env).filter(([name]) => !CREDENTIALS.test(name)))
+  Object.fromEntries(Object.entries(process.env).filter(([name]) => !CREDENTIAL_VARIABLES.test(name)))

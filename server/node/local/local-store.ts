@@ -17,11 +17,11 @@ export interface LocalStoreOptions {
   /** The number of members of a whole chain. Default: 3. */
   readonly replication?: number
   /** The time limit of each wait and of each command. */
-  readonly patienceMs?: number
+  readonly waitTimeoutMs?: number
   readonly signal?: AbortSignal | undefined
 }
 
-export const PATIENCE_MS = 180_000
+export const DEFAULT_WAIT_TIMEOUT_MS = 180_000
 export const POLL_MS = 100
 
 /**
@@ -92,8 +92,8 @@ export abstract class LocalStore<Process extends StoreProcess, Options extends L
     action: () => Promise<Result>,
     times: { everyMs?: number; timeoutMs?: number | undefined } = {},
   ): Promise<Result> {
-    const { signal, patienceMs = PATIENCE_MS } = this.options
-    const { everyMs = 5 * POLL_MS, timeoutMs = patienceMs } = times
+    const { signal, waitTimeoutMs = DEFAULT_WAIT_TIMEOUT_MS } = this.options
+    const { everyMs = 5 * POLL_MS, timeoutMs = waitTimeoutMs } = times
     const endMs = performance.now() + timeoutMs
     for (;;) {
       try {

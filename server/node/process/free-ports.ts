@@ -6,8 +6,8 @@ import { createServer } from 'node:net'
  * a listening server can occupy a port in this range. A second Redis port is 10,000 higher, and so outside
  * it.
  */
-const FIRST = 10_000
-const LAST = 19_999
+const FIRST_PORT = 10_000
+const LAST_PORT = 19_999
 
 /**
  * Finds unused TCP ports. No other caller of this function on the machine gets them until this process exits,
@@ -18,8 +18,9 @@ const LAST = 19_999
 export async function findFreePorts(count: number, host = '127.0.0.1'): Promise<number[]> {
   const ports: number[] = []
   for (let tries = 0; ports.length < count; tries++) {
-    if (tries > 100 * count) throw new Error(`${host} has no ${count} free ports from ${FIRST} to ${LAST}`)
-    const port = FIRST + Math.floor(Math.random() * (LAST - FIRST + 1))
+    if (tries > 100 * count)
+      throw new Error(`${host} has no ${count} free ports from ${FIRST_PORT} to ${LAST_PORT}`)
+    const port = FIRST_PORT + Math.floor(Math.random() * (LAST_PORT - FIRST_PORT + 1))
     if ((await claimPort(port)) && (await isPortFree(port, host))) ports.push(port)
   }
   return ports

@@ -75,15 +75,15 @@ import { openDataServer } from '../../data/process/open-data-server.ts'
 import { openServerHttpListener } from '../../data/process/server-http.ts'
 import { MembershipWiring, openSavedClusterState } from '../../data/wiring.ts'
 import { KeyApi } from '../../http/key-api.ts'
-import { createRedisAuthenticator } from '../../redis/access/user-logins.ts'
-import { nodeJsRedisListenerEnvironment } from '../../redis/listener/node-environment.ts'
+import { createRedisAuthenticator } from '../../redis/access/user-authenticator.ts'
+import { nodeRedisListenerEnvironment } from '../../redis/listener/node-environment.ts'
 import { type NodeRedisListener, openRedisListener } from '../../redis/listener/node-listener.ts'
 import { createProgramRunner } from '../../redis/programs/program.ts'
 import { SharedProgramServices } from '../../redis/programs/program-services.ts'
-import { LocalReplicaRedisStore } from '../../redis/routing/local-store.ts'
-import { ProxyingRedisStore } from '../../redis/routing/proxy-store.ts'
+import { LocalRedisStore } from '../../redis/routing/local-store.ts'
+import { ProxyRedisStore } from '../../redis/routing/proxy-store.ts'
 import { isPortFree } from './free-ports.ts'
-import { leaveRoomForBuffers } from './node-args.ts'
+import { leaveRoomForBuffers } from './memory-flags.ts'
 import { SignThread } from './signs/sign-thread.ts'
 import { openStartListener, type StartListener } from './start-listener.ts'
 import { checkStoresAfterDeaths } from './store-check.ts'
@@ -177,13 +177,13 @@ export async function startDataServerInThisProcess(
   let newest: RunningDataServer
   const { binding = BIND_AS_ADVERTISED, host, httpPort } = options
   const listen = () => openStartListener(boundAddress(binding, { host, port: httpPort }))
-  let starting: StartListener | null = listen()
+  let startListener: StartListener | null = listen()
   const restarts = new RestartWithRoom({
     path: options.dataPath,
     logger: options.logger,
     start: async (onFailure) => {
-      const listener = starting ?? listen()
-      starting = null
+      const listener = startListener ?? listen()
+      startListener = null
       newest = await startParts(options, onFailure, listener).finally(listener.close)
       return newest
     },
@@ -196,7 +196,7 @@ export async function startDataServerInThisProcess(
 async function startParts(
   options: ServerProcessOptions,
   onFailure: (error: Error) => void,
-  starting: StartListener,
+  startListener: StartListener,
 ): Promise<RunningDataServer> {
   const { id, logger, binding = BIND_AS_ADVERTISED, protocolNamed = onlyCraq } = options
   checkOptions(options)
@@ -209,10 +209,10 @@ async function startParts(
     names: options.tlsNames,
     logger,
   })
-  const guard = createAccessControl({ secret, tls, logger })
+  const accessControl = createAccessControl({ secret, tls, logger })
   if (secret !== null) warnIfNatsBypassesLinkAuth(options.transport, logger)
 
-  const access = { ...guard.tree, ...(tls && { tls: tls.dial }) }
+  const access = { ...accessControl.tree, ...(tls && { tls: tls.dial }) }
   const source =
     options.coordinatorSource ?? ownClusterSource(options.coordinators, () => data.clusterId, logger)
   const signs = signThreadFor(options, tls)
@@ -239,10 +239,7 @@ async function startParts(
 
   const wiring = new MembershipWiring()
   let redis: NodeRedisListener | null = null
-  const programs = new SharedProgramServices(
-    nodeJsRedisListenerEnvironment,
-    createFaultLogger(logger, 'redis'),
-  )
+  const programs = new SharedProgramServices(nodeRedisListenerEnvironment, createFaultLogger(logger, 'redis'))
   const syncTimes = new LatencyHistogram()
   const server = await openDataServer({
     id: asServerId(id),
@@ -265,14 +262,14 @@ async function startParts(
     listen: { host: options.host, port: options.port },
     binding,
     ...(secret !== null && {
-      proof: createLinkAuthentication(secret, guard.users, (outcome) =>
-        guard.loginCounts?.add('native', outcome),
+      proof: createLinkAuthentication(secret, accessControl.users, (outcome) =>
+        accessControl.loginCounts?.add('native', outcome),
       ),
     }),
     tls,
-    certificates: guard.certificates,
+    certificates: accessControl.certificates,
     coordinators: options.coordinatorSource?.addresses ?? (() => options.coordinators),
-    ticketOf: (principal) => guard.tickets?.issue(principal) ?? null,
+    ticketOf: (principal) => accessControl.tickets?.issue(principal) ?? null,
     ca: () => tls?.ca ?? null,
     hasGuessableSecret: secret?.isGuessable ?? false,
     ...(options.isNode && { nodeStatus: () => ({ plainRedisLogins: redis?.plainLogins ?? 0 }) }),
@@ -287,7 +284,7 @@ async function startParts(
   programs.settings = () => savedState.options ?? {}
   attachBroadcast(server) // a member passes published messages on, even if it has no Redis port
 
-  await starting.close()
+  await startListener.close()
   const keys = options.servesKeysOverHttp ? createKeyApi(options, server, tls) : undefined
   const http: HttpListener = await openServerHttpListener({
     server,
@@ -297,17 +294,17 @@ async function startParts(
     posts: options.posts,
     keys,
     unsynced: options.unsynced,
-    guard,
+    accessControl,
     tls,
     syncTimes,
     logger,
   })
   const takesPlain = () => options.isNode === true && !tls?.mutual && savedState.options?.plainRedis !== false
-  redis = await openRedis(options, server, cluster.chainCount, { guard, tls, takesPlain, programs })
+  redis = await openRedis(options, server, cluster.chainCount, { accessControl, tls, takesPlain, programs })
 
   const compactor = new Compactor(server)
   const copy = { server: id, copyId: directoryCopyId(data.path), host: options.host }
-  const installWatches = createWatchInstaller(guard, server, compactor)
+  const installWatches = createWatchInstaller(accessControl, server, compactor)
   wiring.join(incarnation, {
     server,
     data,
@@ -389,12 +386,13 @@ function registrationOf(
  * manager's notes for the server's status.
  */
 const createWatchInstaller =
-  (guard: AccessControl, server: DataServer, compactor: Compactor) => (session: CoordinatorClient) => {
+  (accessControl: AccessControl, server: DataServer, compactor: Compactor) =>
+  (session: CoordinatorClient) => {
     compactor.follow(session)
     session.watchData(CLUSTER_ZNODE_PATHS.scrubOrder, (znode) => {
       server.scrubs.order = znode === null ? null : Buffer.from(znode.data).toString('utf8', 0, 64)
     })
-    guard.users?.follow(session)
+    accessControl.users?.follow(session)
     session.watchData(CLUSTER_ZNODE_PATHS.notes, (znode) => {
       const notes = znode === null ? [] : chainStatusNotesFromJson(Buffer.from(znode.data).toString('utf8'))
       server.managerNotes = { zxid: znode?.stat.mzxid ?? 0, notes }
@@ -462,12 +460,12 @@ async function openRedis(
   server: DataServer,
   chainCount: number,
   {
-    guard,
+    accessControl,
     tls,
     takesPlain,
     programs,
   }: {
-    readonly guard: AccessControl
+    readonly accessControl: AccessControl
     readonly tls: ProcessTlsCertificates | null
     readonly takesPlain: () => boolean
     readonly programs: SharedProgramServices
@@ -476,7 +474,7 @@ async function openRedis(
   const { redisPort = null, redisProxy = false, secret = null, host, logger } = options
   const { transport, clusterName: cluster, site, binding = BIND_AS_ADVERTISED } = options
   if (redisPort === null) return null
-  const local = new LocalReplicaRedisStore(server)
+  const local = new LocalRedisStore(server)
   const { address } = server
   const replica = boundAddress(binding, { host, port: options.redisReplicaPort ?? replicaPortFor(redisPort) })
   // Clients learn a proxy's second port from the sentinels, so it need not be the usual one.
@@ -494,12 +492,12 @@ async function openRedis(
   return openRedisListener({
     programs,
     store: redisProxy
-      ? new ProxyingRedisStore({ local, address, site, environment: programs.environment, dial })
+      ? new ProxyRedisStore({ local, address, site, environment: programs.environment, dial })
       : local,
     ...boundAddress(binding, { host, port: redisPort }),
     replicaPort: isTaken ? 0 : wantedReplicaPort,
     proxies: redisProxy,
-    access: createRedisAuthenticator(guard),
+    access: createRedisAuthenticator(accessControl),
     tls,
     takesPlain,
     version: options.version ?? '',
@@ -595,7 +593,7 @@ async function waitForClusterOptions(
       })
       const cluster = found === null ? null : clusterOptionsFromJson(Buffer.from(found.data).toString('utf8'))
       // If the coordinators serve another cluster or an older generation, start with the options that this
-      // server has stored. The class `ClusterMembershipAgent` handles the mismatch later.
+      // server has stored. `ClusterMembershipAgent` handles the mismatch later.
       if (cluster !== null) {
         const isOurs = cluster.clusterId === remembered?.clusterId
         const isCurrent = isOurs && (cluster.generation ?? 0) >= (remembered.generation ?? 0)

@@ -47,8 +47,8 @@ interface StoreCheckOptions {
   readonly logger: Logger
 }
 
-/** Holds the number of starts since the last clean stop or long run. */
-const STARTS_FILE = 'unfinished-runs'
+/** Holds the number of runs since the last clean stop or long run. */
+const UNFINISHED_RUNS_FILE = 'unfinished-runs'
 const DEATHS_BEFORE_CHECK = 2
 /** After this long, a run is not part of a crash loop. An interrupted scrub resumes much sooner. */
 const LONG_RUN_MS = 15 * 60_000
@@ -64,11 +64,11 @@ const STOP_SIGNALS: readonly string[] = ['SIGINT', 'SIGTERM', 'SIGHUP']
  */
 export async function checkStoresAfterDeaths(options: StoreCheckOptions): Promise<() => void> {
   const { dataPath, logger } = options
-  const file = join(dataPath, STARTS_FILE)
+  const file = join(dataPath, UNFINISHED_RUNS_FILE)
   const deaths = fs.existsSync(file) ? Number(fs.readFileSync(file, 'utf8')) || 0 : 0
   const hasDiedTwice = deaths >= DEATHS_BEFORE_CHECK
   await checkStores(options, hasDiedTwice)
-  const countStarts = (count: number) => {
+  const recordUnfinishedRuns = (count: number) => {
     try {
       // This needs no sync, because it only has to outlast the process.
       fs.writeFileSync(file, `${count}\n`)
@@ -79,8 +79,8 @@ export async function checkStoresAfterDeaths(options: StoreCheckOptions): Promis
       logger.warn({ err }, `cannot write ${file}`) // a full disk must not prevent the start
     }
   }
-  countStarts(deaths + 1)
-  const longRun = setTimeout(() => countStarts(1), LONG_RUN_MS).unref()
+  recordUnfinishedRuns(deaths + 1)
+  const longRun = setTimeout(() => recordUnfinishedRuns(1), LONG_RUN_MS).unref()
   return () => {
     clearTimeout(longRun)
     fs.rmSync(file, { force: true })
@@ -140,19 +140,19 @@ async function checkStores(
 function askChild(child: ChildProcess, request: StoreCheckRequest): Promise<Verdict> {
   return new Promise((resolve) => {
     const end = (verdict: Verdict) => {
-      clearTimeout(silence)
+      clearTimeout(silenceTimer)
       child.off('message', onMessage).off('exit', onExit).off('error', onError)
       resolve(verdict)
     }
     const onMessage = (message: StoreCheckMessage) =>
-      message.type === 'progress' ? silence.refresh() : end(message)
+      message.type === 'progress' ? silenceTimer.refresh() : end(message)
     const onExit = (status: number | null, signal: string | null) =>
       end({
         type: signal === null || STOP_SIGNALS.includes(signal) ? 'unknown' : 'fatal',
         reason: `the process that read the store ended with ${signal ?? `status ${status}`}`,
       })
     const onError = ({ message }: Error) => end({ type: 'unknown', reason: message })
-    const silence = setTimeout(
+    const silenceTimer = setTimeout(
       () => end({ type: 'fatal', reason: 'the process that read the store hung' }),
       SILENCE_MS_MAX,
     )

@@ -61,7 +61,7 @@ const ADMIN_COMMANDS = new Set([
   'slowlog|reset',
 ])
 /** The commands that change the server, or delete all keys. */
-const AUDITED = new Set([
+const AUDITED_COMMANDS = new Set([
   'client|kill',
   'config|resetstat',
   'config|set',
@@ -70,7 +70,7 @@ const AUDITED = new Set([
   'script|flush',
   'slowlog|reset',
 ])
-const AUDITED_NAMES = new Set([...AUDITED].map((name) => name.split('|')[0]))
+const AUDITED_BASE_NAMES = new Set([...AUDITED_COMMANDS].map((name) => name.split('|')[0]))
 /**
  * Commands that need the right to read every key. KEYS and SCAN do not, because they omit unreadable keys.
  */
@@ -96,7 +96,11 @@ export function findPermissionRefusal(
   if (WHOLE_KEYSPACE_READS.has(name))
     return hasRoleOnPrefix(principal, 'read', ALL_KEYS_PREFIX) ? null : refusedCommand(name)
   if (name === 'flushall' || name === 'flushdb')
-    return hasRoleOnPrefix(principal, 'write', name === 'flushdb' ? asKey(args.area) : ALL_KEYS_PREFIX)
+    return hasRoleOnPrefix(
+      principal,
+      'write',
+      name === 'flushdb' ? asKey(args.databasePrefix) : ALL_KEYS_PREFIX,
+    )
       ? null
       : refusedCommand(name)
   if (command.flags.includes('pubsub')) return findChannelRefusal(principal, command, args)
@@ -114,9 +118,9 @@ export function findPermissionRefusal(
  * left out, because they may hold a password.
  */
 export function auditedCommandName(command: RedisCommand, args: RespRequestArguments): string | null {
-  if (!AUDITED_NAMES.has(command.name)) return null
+  if (!AUDITED_BASE_NAMES.has(command.name)) return null
   const name = fullCommandName(command, args)
-  return AUDITED.has(name) ? name.replace('|', ' ').toUpperCase() : null
+  return AUDITED_COMMANDS.has(name) ? name.replace('|', ' ').toUpperCase() : null
 }
 
 const hasRoleOnAnyKey = (principal: Principal, role: Role): boolean =>
@@ -197,8 +201,12 @@ export function mayStaySubscribed(principal: Principal, { subscriptions }: Redis
 export function permittedReadPrefixesUnder(principal: Principal | null, prefix: Key): readonly Key[] {
   if (principal === null) return []
   if (hasRoleOnPrefix(principal, 'read', prefix)) return [prefix]
-  const inside = principal.grants.map((grant) => grant.prefix).filter((area) => area.startsWith(prefix))
-  return inside.sort().filter((area, i) => !inside.slice(0, i).some((wider) => area.startsWith(wider)))
+  const grantedPrefixes = principal.grants
+    .map((grant) => grant.prefix)
+    .filter((granted) => granted.startsWith(prefix))
+  return grantedPrefixes
+    .sort()
+    .filter((granted, i) => !grantedPrefixes.slice(0, i).some((wider) => granted.startsWith(wider)))
 }
 
 /** Whether KEYS and SCAN show this key to a user. */

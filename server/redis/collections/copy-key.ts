@@ -10,7 +10,7 @@ import { SortedSet } from './sorted/sorted-set.ts'
 /**
  * No log entry holds more members than this. A smaller collection is copied if the limit on work allows it.
  */
-const COPIED_MAX = CHAIN_LIMITS.writesPerEntryMax
+const COPIED_MEMBERS_MAX = CHAIN_LIMITS.writesPerEntryMax
 
 export const POINTER_KEY_ADVICE =
   'A collection is copied member by member. Leave a large one under its name, and keep that name in a pointer key, which SET changes at once'
@@ -28,9 +28,9 @@ export function copyKey(keyspace: ProgramKeyspace, from: Key, to: Key): void {
   const root = decodeCollectionRoot(source.value)
   if (root === null) return keyspace.put(to, source.value, expiry)
   const [size = 0] = root.counts
-  if (size > COPIED_MAX)
+  if (size > COPIED_MEMBERS_MAX)
     throw new ReplyError(
-      `ERR this key has ${size} members, and one request may add at most ${COPIED_MAX}. ${POINTER_KEY_ADVICE}`,
+      `ERR this key has ${size} members, and one request may add at most ${COPIED_MEMBERS_MAX}. ${POINTER_KEY_ADVICE}`,
     )
   if (root.type === 'zset') new SortedSet(keyspace, from, root).copyTo(to)
   else if (root.type === 'list')

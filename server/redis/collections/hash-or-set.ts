@@ -24,17 +24,17 @@ import {
 
 export type HashOrSetType = 'hash' | 'set'
 
-/** The parts of each member that a reply lists. A set has only names. */
+/** Says what a reply lists of each member. A set has only names. */
 export type MemberReplyContent = 'names' | 'values' | 'both'
 
 /** If a command removes all members, and they are more than this, the head deletes their parts later. */
 const DELETED_AT_ONCE_MAX = 1000
-/** To pick random members, a collection up to this size is read completely. */
+/** To draw random members, a collection up to this size is read completely. */
 const SHUFFLED_MAX = 256
-/** To pick a random member, we read this many members from a random position on, and choose one of them. */
+/** To draw a random member, we read this many members from a random position on, and choose one of them. */
 const NEIGHBOURS = 16
 /**
- * Random members are picked at no more than this many positions, because each position costs a range scan. If
+ * Random members are drawn at no more than this many positions, because each position costs a range scan. If
  * more members are wanted, each position gives several.
  */
 const RUNS_MAX = 1000
@@ -57,7 +57,7 @@ export class HashOrSetCollection {
   readonly #keyspace: ProgramKeyspace
   readonly #key: Key
   readonly #root: CollectionRoot
-  readonly #parts: CollectionPartKeys
+  readonly #partKeys: CollectionPartKeys
   /** The members if the collection is packed, or null if each of them is a part. */
   #packed: PackedCollectionMembers | null
   /** Whether Redis would still use its compact encoding. It never switches back. */
@@ -70,7 +70,7 @@ export class HashOrSetCollection {
     this.#keyspace = keyspace
     this.#key = key
     this.#root = root
-    this.#parts = new CollectionPartKeys(key, root.born)
+    this.#partKeys = new CollectionPartKeys(key, root.born)
     this.#packed =
       root.body === undefined ? null : new PackedCollectionMembers(this.type, root.body, this.size)
     this.#isCompact = root.counts[1] === 0
@@ -181,7 +181,7 @@ export class HashOrSetCollection {
       }
       return
     }
-    const nameAt = this.#parts.prefix.length + 1 + MEMBER_NAME_HASH_BYTES
+    const nameAt = this.#partKeys.prefix.length + 1 + MEMBER_NAME_HASH_BYTES
     for (const page of this.#pages(position, wanted))
       for (const { key, value } of page) {
         const name = key.slice(nameAt)
@@ -207,7 +207,7 @@ export class HashOrSetCollection {
   }
 
   *#listParts(content: MemberReplyContent, reply: ReplyWriter): Generator<void, void> {
-    const nameAt = this.#parts.prefix.length + 1 + MEMBER_NAME_HASH_BYTES
+    const nameAt = this.#partKeys.prefix.length + 1 + MEMBER_NAME_HASH_BYTES
     for (const page of this.#pages(0, this.size)) {
       for (const { key, value } of page) {
         if (content !== 'values') reply.text(key.slice(nameAt))
@@ -218,15 +218,15 @@ export class HashOrSetCollection {
   }
 
   #pages(position: number, wanted: number): Iterable<readonly StoredItem[]> {
-    return scanCollectionMemberPages(this.#keyspace, this.#parts.of(MEMBER_KEY_TYPE_TAGS[this.type]), {
+    return scanCollectionMemberPages(this.#keyspace, this.#partKeys.of(MEMBER_KEY_TYPE_TAGS[this.type]), {
       position,
       wanted,
-      most: this.size,
+      countMax: this.size,
     })
   }
 
   /**
-   * Picks random members, which are distinct unless `repeats` is set.
+   * Draws random members, which are distinct unless `repeats` is set.
    *
    * @param random - returns a number in [0, 1).
    */
@@ -252,7 +252,7 @@ export class HashOrSetCollection {
   }
 
   /**
-   * Picks `length` adjacent members at a random position in the hash order. It first skips a random number of
+   * Draws `length` adjacent members at a random position in the hash order. It first skips a random number of
    * members. Otherwise it would favour those whose hash follows a large gap.
    */
   #drawRun(length: number, random: () => number): PackedCollectionMember[] {
@@ -283,7 +283,7 @@ export class HashOrSetCollection {
   close(): void {
     if (this.size === 0) {
       this.#keyspace.delete(this.#key)
-      if (this.#deletedPartCount > DELETED_AT_ONCE_MAX) this.#keyspace.forgetParts(this.#parts.prefix)
+      if (this.#deletedPartCount > DELETED_AT_ONCE_MAX) this.#keyspace.forgetParts(this.#partKeys.prefix)
       return
     }
     const { type, born } = this.#root
@@ -293,7 +293,7 @@ export class HashOrSetCollection {
   }
 
   #keyOfMember(name: string): Key {
-    return this.#parts.of(MEMBER_KEY_TYPE_TAGS[this.type] + memberKeySuffix(name))
+    return this.#partKeys.of(MEMBER_KEY_TYPE_TAGS[this.type] + memberKeySuffix(name))
   }
 }
 
@@ -330,7 +330,7 @@ export const openOrCreateHashOrSet = (
     },
   )
 
-/** Picks random items, which are distinct unless `repeats` is set. It may change `all`. */
+/** Draws random items, which are distinct unless `repeats` is set. It may change `all`. */
 function drawFrom<Item>(all: Item[], count: number, random: () => number, repeats: boolean): Item[] {
   const drawn: Item[] = []
   while (drawn.length < count && all.length > 0) {

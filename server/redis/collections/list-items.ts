@@ -56,14 +56,14 @@ export class ListItemStorage {
   #itemsPerChunk: number
   /** The encoded items of a packed list. Until `close`, they may be more than fits into a root. */
   #packedItems: Uint8Array
-  readonly #parts: CollectionPartKeys
+  readonly #partKeys: CollectionPartKeys
 
   constructor(keyspace: ProgramKeyspace, key: Key, root: CollectionRoot) {
     const { size, first, chunkItems } = listCountersOfRoot(root)
     this.#keyspace = keyspace
     this.key = key
     this.born = root.born
-    this.#parts = new CollectionPartKeys(key, root.born)
+    this.#partKeys = new CollectionPartKeys(key, root.born)
     this.first = first
     this.end = first + size
     this.#itemsPerChunk = chunkItems
@@ -272,7 +272,7 @@ export class ListItemStorage {
 
   /** @throws {ReplyError} the list's key leaves no room for the suffix. */
   #partKey(suffix: string): Key {
-    return checkCollectionPartKeyLength(this.#parts.of(suffix))
+    return checkCollectionPartKeyLength(this.#partKeys.of(suffix))
   }
 }
 

@@ -12,7 +12,7 @@ import { decodeLatin1, encodeLatin1 } from '../resp/numbers.ts'
 import type { ReplyWriter } from '../resp/reply-writer.ts'
 import { ListItemStorage } from './list-items.ts'
 import { findCollectionRoot } from './parts.ts'
-import { scheduleTrimCleanup, type TrimmedPartsDeleter } from './trims.ts'
+import { scheduleTrimCleanup, type TrimCleaner } from './trims.ts'
 
 export type ListEnd = 'left' | 'right'
 
@@ -22,7 +22,7 @@ const FIRST_ITEM_NUMBER = 2 ** 52
  * The most removed or renumbered items that one command reports to watchers. A larger removal is finished in
  * the background, and a larger renumbering is not reported.
  */
-const NOTED_MAX = 1000
+const REPORTED_ITEMS_MAX = 1000
 /** Finding this many equal items counts as one unit of work. */
 const MATCHES_PER_UNIT = 8
 
@@ -51,43 +51,43 @@ export class RedisList {
    * Writes the items of a range into a reply, but only as far as one chunk reaches.
    * @returns the index at which to continue.
    */
-  replySome(from: number, to: number, reply: ReplyWriter): number {
+  replyWithChunk(from: number, to: number, reply: ReplyWriter): number {
     const items = this.#items
     const number = items.first + from
     const count = Math.min(to - from, items.endOfChunk(number) - number)
     const encoded = items.encodedItemsAt(number)
     const { bytes } = encoded
     let at = itemOffset(encoded, number)
-    let copied = at
+    let copiedUpTo = at
     for (let i = 0; i < count; i++) {
       const next = itemEndOffset(bytes, at)
       if (isLargeItemAt(bytes, at)) {
-        reply.rawOf(bytes, copied, at)
+        reply.rawOf(bytes, copiedUpTo, at)
         reply.bulk(items.largeItem(number + i))
-        copied = next
+        copiedUpTo = next
       }
       at = next
     }
-    reply.rawOf(bytes, copied, at)
+    reply.rawOf(bytes, copiedUpTo, at)
     return from + count
   }
 
   /** Yields the indices of the items that equal `item`, among the `itemsMax` that are nearest to an end. */
-  *indicesOf(item: Uint8Array, begin: ListEnd, itemsMax = this.size): Generator<number, void> {
+  *indicesOf(item: Uint8Array, fromEnd: ListEnd, itemsMax = this.size): Generator<number, void> {
     const items = this.#items
     const wanted = new Uint8Array(encodedItemsBytes([item], items.inlineMax))
     encodeListItems([item], items.inlineMax, wanted, 0)
     const count = Math.min(itemsMax, this.size)
-    let low = begin === 'left' ? items.first : items.end - count
+    let low = fromEnd === 'left' ? items.first : items.end - count
     for (let high = low + count; low < high; ) {
-      const from = begin === 'left' ? low : Math.max(low, items.startOfChunk(high - 1))
+      const from = fromEnd === 'left' ? low : Math.max(low, items.startOfChunk(high - 1))
       const to = Math.min(high, items.endOfChunk(from))
       const found = this.#findInChunk(wanted, from, to)
       // A chunk knows only the length of a large item.
-      for (const number of begin === 'left' ? found : found.reverse())
+      for (const number of fromEnd === 'left' ? found : found.reverse())
         if (item.length <= items.inlineMax || Buffer.compare(items.largeItem(number), item) === 0)
           yield number - items.first
-      if (begin === 'left') low = to
+      if (fromEnd === 'left') low = to
       else high = from
     }
   }
@@ -130,14 +130,14 @@ export class RedisList {
     return taken
   }
 
-  /** Removes items from an end. It takes constant time for more than `NOTED_MAX` items. */
+  /** Removes items from an end. It takes constant time for more than `REPORTED_ITEMS_MAX` items. */
   drop(end: ListEnd, count: number): void {
     const items = this.#items
     const from = end === 'left' ? items.first : items.end - count
     const to = from + count
     if (end === 'left') items.keep(to, items.end)
     else items.keep(items.first, from)
-    if (count <= NOTED_MAX) return this.#release(from, to)
+    if (count <= REPORTED_ITEMS_MAX) return this.#release(from, to)
     if (this.size === 0) return // the list is deleted, and its tombstone covers all parts
     // Only full chunks are left to the background. At least one item is removed now, so that the entry shows
     // watchers what kind of change it is.
@@ -156,7 +156,7 @@ export class RedisList {
   /** Replaces existing items, from an index on. */
   set(index: number, items: readonly Uint8Array[]): void {
     const from = this.#items.first + index
-    if (items.length <= NOTED_MAX)
+    if (items.length <= REPORTED_ITEMS_MAX)
       for (const [i, item] of items.entries()) this.#items.noteReplaced(from + i, item)
     this.#items.write(from, items)
   }
@@ -165,17 +165,17 @@ export class RedisList {
   insert(index: number, item: Uint8Array): void {
     const items = this.#items
     const isLeft = index < this.size - index
-    const all = isLeft ? [...this.between(0, index), item] : [item, ...this.between(index, this.size)]
-    if (all.length > NOTED_MAX) {
-      items.write(isLeft ? items.first - 1 : items.first + index, all)
+    const rewritten = isLeft ? [...this.between(0, index), item] : [item, ...this.between(index, this.size)]
+    if (rewritten.length > REPORTED_ITEMS_MAX) {
+      items.write(isLeft ? items.first - 1 : items.first + index, rewritten)
       return items.noteReplaced(items.first + index, item)
     }
     if (isLeft) {
-      this.set(0, all.slice(1))
-      this.push('left', all.slice(0, 1))
+      this.set(0, rewritten.slice(1))
+      this.push('left', rewritten.slice(0, 1))
     } else {
-      this.set(index, all.slice(0, -1))
-      this.push('right', all.slice(-1))
+      this.set(index, rewritten.slice(0, -1))
+      this.push('right', rewritten.slice(-1))
     }
   }
 
@@ -228,7 +228,7 @@ export function replaceKeyWithList(keyspace: ProgramKeyspace, key: Key, items: r
 /** Encodes the job of a large trim: the range of numbers that its chunks cover. */
 const encodeTrimJob = (from: number, to: number): Uint8Array => encodeLatin1(`${from} ${to}`)
 
-export const deleteTrimmedListItems: TrimmedPartsDeleter = (keyspace, key, root, job, budget) => {
+export const cleanUpTrimmedList: TrimCleaner = (keyspace, key, root, job, budget) => {
   const items = new ListItemStorage(keyspace, key, root)
   let [from = 0, to = 0] = decodeLatin1(job).split(' ').map(Number)
   do {

@@ -74,12 +74,16 @@ export function checkCollectionPartKeyLength(key: Key): Key {
  * ones grow.
  *
  * @param prefix - what the keys of these parts have before the position.
- * @param options.most - there are no more parts than this.
+ * @param options.countMax - there are no more parts than this.
  */
 export function* scanCollectionMemberPages(
   keyspace: ProgramKeyspace,
   prefix: Key,
-  { position, wanted, most }: { readonly position: number; readonly wanted: number; readonly most: number },
+  {
+    position,
+    wanted,
+    countMax,
+  }: { readonly position: number; readonly wanted: number; readonly countMax: number },
 ): Generator<readonly StoredItem[], void> {
   let after = position === 0 ? null : asKey(prefix + positionText(position))
   // A scan begins after a key, and the member with the empty name may have exactly that key.
@@ -87,7 +91,7 @@ export function* scanCollectionMemberPages(
     const first = keyspace.item(after)
     if (first !== null) yield [{ key: after, ...first }]
   }
-  for (let [left, limit] = [most, wanted]; left > 0; limit *= 4) {
+  for (let [left, limit] = [countMax, wanted]; left > 0; limit *= 4) {
     const page = keyspace.itemsFrom(prefix, after, Math.min(limit, left, PARTS_PER_PAGE))
     after = page.at(-1)?.key ?? null
     if (after === null) return
@@ -99,6 +103,7 @@ export function* scanCollectionMemberPages(
 /** Returns the end of the key of a member's part: its position and its name. */
 export const memberKeySuffix = (name: string): string => positionText(hashMemberName(name)) + name
 
+/** Encodes a member's position, which is the hash of its name, as four bytes that sort like the number. */
 const positionText = (position: number): string =>
   String.fromCharCode(position >>> 24, (position >>> 16) & 0xff, (position >>> 8) & 0xff, position & 0xff)
 

@@ -4,28 +4,28 @@ import { type CollectionType, decodeCollectionRoot } from '../../../protocol/col
 import type { Mutation } from '../../../protocol/commands.ts'
 import type { Key } from '../../../protocol/ids.ts'
 import { ProgramKeyspace } from '../programs/program-keyspace.ts'
-import { deleteTrimmedListItems } from './list.ts'
+import { cleanUpTrimmedList } from './list.ts'
 import { SortedSet } from './sorted/sorted-set.ts'
-import { runTrimCleanupStep, type TrimmedPartsDeleter } from './trims.ts'
+import { runTrimCleanupStep, type TrimCleaner } from './trims.ts'
 
 /** The types whose trims leave jobs for the background. */
-const CLEANERS: Readonly<Partial<Record<CollectionType, TrimmedPartsDeleter>>> = {
-  list: deleteTrimmedListItems,
+const CLEANERS: Readonly<Partial<Record<CollectionType, TrimCleaner>>> = {
+  list: cleanUpTrimmedList,
   zset: (keyspace, key, root, job, budget) => new SortedSet(keyspace, key, root).cleanUp(job, budget),
 }
 
 /** Returns the changes of one background step for a trimmed collection. The step has no time limit. */
 export function computeTrimCleanupMutations(
   keys: readonly Key[],
-  state: ProgramStoreView,
+  view: ProgramStoreView,
   budget: BackgroundStepBudget,
 ): Mutation[] {
-  const keyspace = new ProgramKeyspace(state)
+  const keyspace = new ProgramKeyspace(view)
   for (const key of keys) {
     const found = keyspace.item(key)
     const root = found === null ? null : decodeCollectionRoot(found.value)
-    const clean = root === null ? undefined : CLEANERS[root.type]
-    if (root !== null && clean !== undefined) runTrimCleanupStep(keyspace, key, root, clean, budget)
+    const cleaner = root === null ? undefined : CLEANERS[root.type]
+    if (root !== null && cleaner !== undefined) runTrimCleanupStep(keyspace, key, root, cleaner, budget)
   }
   return keyspace.mutations
 }

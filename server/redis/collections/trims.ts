@@ -23,7 +23,7 @@ import { decodeLatin1, encodeLatin1 } from '../resp/numbers.ts'
  *
  * @returns the rest of the job, or null if the job is done.
  */
-export type TrimmedPartsDeleter = (
+export type TrimCleaner = (
   keyspace: ProgramKeyspace,
   key: Key,
   root: CollectionRoot,
@@ -31,10 +31,10 @@ export type TrimmedPartsDeleter = (
   budget: BackgroundStepBudget,
 ) => Uint8Array | null
 
-const JOB = 'j'
+const JOB_KEY_MARK = 'j'
 
 const jobKey = (key: Key, born: Seq, index: number): Key =>
-  asKey(collectionPartKeyPrefix(key, born) + JOB + encodeSortableNumber(index))
+  asKey(collectionPartKeyPrefix(key, born) + JOB_KEY_MARK + encodeSortableNumber(index))
 
 function jobCount(keyspace: ProgramKeyspace, key: Key, born: Seq): number {
   const record = keyspace.item(trimRecordKey(key, born))
@@ -50,7 +50,7 @@ function setJobCount(keyspace: ProgramKeyspace, key: Key, born: Seq, count: numb
 export const hasPendingTrimCleanup = (keyspace: ProgramKeyspace, key: Key, born: Seq): boolean =>
   jobCount(keyspace, key, born) > 0
 
-/** Adds a job for the `TrimmedPartsDeleter` of the collection's type. */
+/** Adds a job for the `TrimCleaner` of the collection's type. */
 export function scheduleTrimCleanup(keyspace: ProgramKeyspace, key: Key, born: Seq, job: Uint8Array): void {
   const count = jobCount(keyspace, key, born)
   keyspace.putItem(jobKey(key, born, count), job)
@@ -62,15 +62,15 @@ export function runTrimCleanupStep(
   keyspace: ProgramKeyspace,
   key: Key,
   root: CollectionRoot,
-  clean: TrimmedPartsDeleter,
+  cleaner: TrimCleaner,
   budget: BackgroundStepBudget,
 ): void {
   const count = jobCount(keyspace, key, root.born)
-  const at = jobKey(key, root.born, count - 1)
+  const latestJobKey = jobKey(key, root.born, count - 1)
   // A job is missing if one transaction has created, trimmed, deleted and again created the collection.
-  const job = keyspace.item(at)
-  const rest = job === null ? null : clean(keyspace, key, root, job.value, budget)
-  if (rest === null) keyspace.deleteItem(at)
-  else keyspace.putItem(at, rest)
+  const job = keyspace.item(latestJobKey)
+  const rest = job === null ? null : cleaner(keyspace, key, root, job.value, budget)
+  if (rest === null) keyspace.deleteItem(latestJobKey)
+  else keyspace.putItem(latestJobKey, rest)
   setJobCount(keyspace, key, root.born, rest === null ? count - 1 : count)
 }

@@ -7,7 +7,7 @@ import {
   type RedisCommand,
   readKeyArgument,
 } from '../command.ts'
-import { changes } from '../programs/command-events.ts'
+import { changeEvent } from '../programs/command-events.ts'
 import { EXPIRY_UNCHANGED } from '../programs/program-keyspace.ts'
 import { parseInt64Argument, parseInt64OrNull } from '../resp/numbers.ts'
 import { ReplyError, throwSyntaxError } from '../resp/reply-error.ts'
@@ -142,7 +142,7 @@ export const BITFIELD_COMMANDS: readonly RedisCommand[] = [
     keys: KEY_SPEC_FIRST_ARGUMENT,
     group: 'bitmap',
     summary: 'Reads, sets and adds to integers of any size within a value.',
-    events: changes('setbit'),
+    events: changeEvent('setbit'),
     run: bitField,
   },
   {

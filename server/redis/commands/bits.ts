@@ -7,7 +7,7 @@ import {
   type RedisCommand,
   readKeyArgument,
 } from '../command.ts'
-import { changes, replaces } from '../programs/command-events.ts'
+import { changeEvent, eventOrDel } from '../programs/command-events.ts'
 import { EXPIRY_NEVER, EXPIRY_UNCHANGED } from '../programs/program-keyspace.ts'
 import { parseInt64OrNull, parseIntegerArgument } from '../resp/numbers.ts'
 import { ReplyError, throwSyntaxError } from '../resp/reply-error.ts'
@@ -145,7 +145,7 @@ export const BIT_COMMANDS: readonly RedisCommand[] = [
     name: 'setbit',
     arity: 4,
     summary: 'Sets a bit and reads the one before.',
-    events: changes('setbit'),
+    events: changeEvent('setbit'),
     run: setBit,
   },
   {
@@ -168,7 +168,7 @@ export const BIT_COMMANDS: readonly RedisCommand[] = [
     arity: -4,
     keys: { first: 2, last: -1, step: 1 },
     summary: 'Combines values bit by bit.',
-    events: replaces('set'),
+    events: eventOrDel('set'),
     run: bitOperation,
   },
 ]

@@ -1,7 +1,7 @@
 /** CLIENT LIST and CLIENT KILL. At a proxy, they cover the clients of all servers. */
 import type { RedisListenerServices, RedisSession, SessionCommandHandler } from '../connection/session.ts'
 import { splitDatabaseKey } from '../keys/databases.ts'
-import { type ListenerTask, serveEverywhere } from '../peers/everywhere.ts'
+import { type ListenerTask, serveEverywhere } from '../peers/listener-tasks.ts'
 import type { WorkMeter } from '../programs/work-meter.ts'
 import { parseInt64Argument, parseInt64OrNull } from '../resp/numbers.ts'
 import { ReplyError, throwSyntaxError } from '../resp/reply-error.ts'
@@ -38,7 +38,7 @@ function selectClients(
       client.id !== except &&
       (wanted?.has(client.id) ?? true) &&
       (remote === undefined || client.remote === remote) &&
-      (local === undefined || client.local === local) &&
+      (local === undefined || client.localAddress === local) &&
       (user === undefined || client.principal?.name === user) &&
       (type === undefined || type === (client.isSubscribed ? 'pubsub' : 'normal')),
   )
@@ -123,17 +123,17 @@ export function describeClient(session: RedisSession): string {
   const fields: Record<string, string | number> = {
     id: session.id,
     addr: session.remote,
-    laddr: session.local,
+    laddr: session.localAddress,
     fd: session.id,
     name: session.name,
     age: Math.floor((now - session.openedMs) / 1000),
     idle: Math.floor((now - session.lastActiveMs) / 1000),
     flags: flagsOf(session),
-    db: splitDatabaseKey(session.area).database,
+    db: splitDatabaseKey(session.databasePrefix).database,
     sub: channels.size,
     psub: patterns.size,
     ssub: shardChannels.size,
-    multi: session.multi.isOpen ? session.multi.calls.length : -1,
+    multi: session.multi.isOpen ? session.multi.requests.length : -1,
     qbuf: session.inputBytes,
     'qbuf-free': 0,
     'argv-mem': 0,

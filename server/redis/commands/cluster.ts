@@ -3,7 +3,7 @@ import { asKey } from '../../../protocol/ids.ts'
 import { SLOT_COUNT, type SlotRange, slotOfKey } from '../../../protocol/slots.ts'
 import { checkArity } from '../command.ts'
 import {
-  type DeferredReply,
+  type AsyncReply,
   type RedisSession,
   requireClusterMode,
   type SessionCommand,
@@ -84,9 +84,12 @@ const shards: SessionCommandHandler = (session, _, reply) => {
 
 const rangeText = ([first, last]: SlotRange) => (first === last ? `${first}` : `${first}-${last}`)
 
-function nodeLine({ listener: { topology, store }, follows }: RedisSession, node: RedisClusterNode): string {
+function nodeLine(
+  { listener: { topology, store }, isReplicaPort }: RedisSession,
+  node: RedisClusterNode,
+): string {
   const { id, address, master, slots } = node
-  const isMe = node.server === store.id && node.follows === follows
+  const isMe = node.server === store.id && node.isReplicaPort === isReplicaPort
   const flags = [...(isMe ? ['myself'] : []), master === null ? 'master' : 'slave']
   return [
     id,
@@ -163,8 +166,8 @@ const CLUSTER: SubcommandTable = {
   keyslot: { arity: 3, serve: (_, args, reply) => reply.integer(slotOfKey(asKey(args.text(2)))) },
   myid: {
     arity: 2,
-    serve: ({ listener, follows }, _, reply) =>
-      reply.text(listener.topology.idOf(listener.store.id, follows)),
+    serve: ({ listener, isReplicaPort }, _, reply) =>
+      reply.text(listener.topology.idOf(listener.store.id, isReplicaPort)),
   },
   replicas: { arity: 3, serve: listReplicas },
   slaves: { arity: 3, serve: listReplicas },
@@ -177,7 +180,7 @@ const CLUSTER: SubcommandTable = {
 const SLOT_KEY_SUBCOMMANDS = { countkeysinslot: { arity: 3 }, getkeysinslot: { arity: 4 } }
 const ARITIES = new Map(Object.entries({ help: { arity: 2 }, ...CLUSTER, ...SLOT_KEY_SUBCOMMANDS }))
 
-async function cluster(session: RedisSession, args: RespRequestArguments): Promise<DeferredReply> {
+async function cluster(session: RedisSession, args: RespRequestArguments): Promise<AsyncReply> {
   const name = args.lower(1)
   const known = ARITIES.get(name)
   if (known !== undefined) {
@@ -189,7 +192,7 @@ async function cluster(session: RedisSession, args: RespRequestArguments): Promi
     return (reply) => (args.count === 3 ? reply.integer(keys.length) : reply.texts(keys))
   }
   return (reply) =>
-    session.listener.answer(reply, () =>
+    session.listener.writeReplyOrError(reply, () =>
       createSubcommandDispatcher('cluster', CLUSTER)(session, args, reply, false),
     )
 }
@@ -202,7 +205,7 @@ export const CLUSTER_COMMANDS: readonly SessionCommand[] = [
     group: 'cluster',
     summary: 'Shows the cluster: heads as masters, the other members as their replicas.',
     subcommands: Object.keys({ ...CLUSTER, ...SLOT_KEY_SUBCOMMANDS }),
-    isQueued: () => false,
+    isAllowedInTransaction: () => false,
     serve: cluster,
   },
 ]

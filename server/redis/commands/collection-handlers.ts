@@ -30,7 +30,7 @@ export interface CollectionTypeAdapter {
    * whose members have no values.
    */
   readonly option?: string
-  readonly show?: (value: Uint8Array, reply: ReplyWriter) => void
+  readonly writeValue?: (value: Uint8Array, reply: ReplyWriter) => void
   /** Converts the value of a member to the string that a scan returns. */
   readonly bytes?: (value: Uint8Array) => Uint8Array
 }
@@ -79,7 +79,7 @@ const REPEATED_MAX = 10_000
  * may be returned several times.
  */
 export const randomMembersHandler =
-  ({ open, option, show }: CollectionTypeAdapter): KeyspaceCommandHandler =>
+  ({ open, option, writeValue }: CollectionTypeAdapter): KeyspaceCommandHandler =>
   (keyspace, args, reply) => {
     const draw = (count: number, repeats = false) =>
       open(keyspace, readKeyArgument(args, 1))?.draw(count, () => keyspace.random(), repeats) ?? []
@@ -90,18 +90,17 @@ export const randomMembersHandler =
     if (args.count > 4 || (withValues && args.upper(3) !== option)) throwSyntaxError()
     if (count < -REPEATED_MAX || (withValues && count >= 2 ** 62))
       throw new ReplyError('ERR value is out of range')
-    const picked = draw(Math.abs(count), count < 0)
+    const drawn = draw(Math.abs(count), count < 0)
     // With a negative count, a member can be returned many times although it was read only once. Count the
     // work for each copy, so that the work limit also bounds this reply.
     if (count < 0)
-      for (const { name, value } of picked)
-        keyspace.spendOnItem(name.length + (withValues ? value.length : 0))
+      for (const { name, value } of drawn) keyspace.spendOnItem(name.length + (withValues ? value.length : 0))
     const isNested = withValues && reply.protocol === 3
-    reply.array(withValues && !isNested ? 2 * picked.length : picked.length)
-    for (const { name, value } of picked) {
+    reply.array(withValues && !isNested ? 2 * drawn.length : drawn.length)
+    for (const { name, value } of drawn) {
       if (isNested) reply.array(2)
       reply.text(name)
-      if (withValues) show?.(value, reply)
+      if (withValues) writeValue?.(value, reply)
     }
   }
 
@@ -112,7 +111,7 @@ interface ScanOptions {
 
 const DEFAULT_SCAN_OPTIONS: ScanOptions = { pattern: null, count: 10 }
 /** A scan returns fewer members than requested once their total size reaches this limit. */
-const SCANNED_BYTES = 1024 * 1024
+const SCANNED_BYTES_MAX = 1024 * 1024
 
 function parseScanOptions(args: RespRequestArguments): ScanOptions {
   let { pattern, count } = DEFAULT_SCAN_OPTIONS
@@ -140,7 +139,7 @@ export const scanMembersHandler =
     // Redis reads the options only if the key exists.
     const { pattern, count } = collection === null ? DEFAULT_SCAN_OPTIONS : parseScanOptions(args)
 
-    const shown: (string | Uint8Array)[] = []
+    const elements: (string | Uint8Array)[] = []
     let nextCursor = 0
     let seenCount = 0
     let lastPosition = 0
@@ -149,7 +148,7 @@ export const scanMembersHandler =
     for (const { name, value, position, isStale } of members) {
       // End the page only where the position (the hash of a member's name) changes. The cursor is a position,
       // so it could not point between two members with the same hash.
-      if ((seenCount >= count || seenBytes >= SCANNED_BYTES) && position !== lastPosition) {
+      if ((seenCount >= count || seenBytes >= SCANNED_BYTES_MAX) && position !== lastPosition) {
         nextCursor = position
         break
       }
@@ -158,14 +157,14 @@ export const scanMembersHandler =
       seenBytes += name.length + value.length
       keyspace.spendOnEachByte((pattern?.length ?? 0) * name.length)
       if (isStale || (pattern !== null && !matchesGlob(pattern, name))) continue
-      shown.push(name)
-      if (bytes !== undefined) shown.push(bytes(value))
+      elements.push(name)
+      if (bytes !== undefined) elements.push(bytes(value))
     }
 
     reply.array(2)
     reply.text(String(nextCursor))
-    reply.array(shown.length)
-    for (const each of shown) {
+    reply.array(elements.length)
+    for (const each of elements) {
       if (typeof each === 'string') reply.text(each)
       else reply.bulk(each)
     }

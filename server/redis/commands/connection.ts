@@ -2,10 +2,10 @@
 
 import { unbracketedHost } from '../../../protocol/address.ts'
 import { servingMembers } from '../../../protocol/chain-config.ts'
-import { DEFAULT_USER } from '../access/logins.ts'
+import { DEFAULT_USER } from '../access/authenticator.ts'
 import { mayStaySubscribed } from '../access/permissions.ts'
 import {
-  type DeferredReply,
+  type AsyncReply,
   type RedisSession,
   reportedRedisMode,
   reportsRedisReplicaRole,
@@ -51,7 +51,7 @@ async function login(session: RedisSession, user: string, password: string): Pro
  */
 const fromUtf8 = (bytes: string): string => Buffer.from(bytes, 'latin1').toString('utf8')
 
-async function auth(session: RedisSession, args: RespRequestArguments): Promise<DeferredReply> {
+async function auth(session: RedisSession, args: RespRequestArguments): Promise<AsyncReply> {
   if (args.count > 3) throwSyntaxError()
   if (args.count === 2 && session.listener.access.initial !== null) throw new ReplyError(NO_PASSWORD)
   if (args.count === 2) await login(session, DEFAULT_USER, args.text(1))
@@ -59,7 +59,7 @@ async function auth(session: RedisSession, args: RespRequestArguments): Promise<
   return (reply) => reply.ok()
 }
 
-async function hello(session: RedisSession, args: RespRequestArguments): Promise<DeferredReply> {
+async function hello(session: RedisSession, args: RespRequestArguments): Promise<AsyncReply> {
   let protocol: 2 | 3 = session.protocol
   if (args.count > 1) {
     const wanted = parseInt64OrNull(args.text(1))
@@ -143,10 +143,10 @@ const CLIENT: SubcommandTable = {
     serve: (session, args, reply) => {
       const mode = args.upper(2)
       if (mode === 'ON') {
-        session.setReplies('all')
+        session.setReplyMode('all')
         reply.ok()
-      } else if (mode === 'OFF') session.setReplies('none')
-      else if (mode === 'SKIP') session.setReplies('skip-next')
+      } else if (mode === 'OFF') session.setReplyMode('none')
+      else if (mode === 'SKIP') session.setReplyMode('skip-next')
       else throwSyntaxError()
     },
   },
@@ -222,10 +222,17 @@ export const CONNECTION_COMMANDS: readonly SessionCommand[] = [
     name: 'hello',
     arity: -1,
     summary: 'Chooses the protocol.',
-    isQueued: () => false,
+    isAllowedInTransaction: () => false,
     serve: hello,
   },
-  { ...BEFORE_LOGIN, name: 'auth', arity: -2, summary: 'Logs in.', isQueued: () => false, serve: auth },
+  {
+    ...BEFORE_LOGIN,
+    name: 'auth',
+    arity: -2,
+    summary: 'Logs in.',
+    isAllowedInTransaction: () => false,
+    serve: auth,
+  },
   { ...BEFORE_LOGIN, name: 'quit', arity: -1, summary: 'Closes the connection.', serve: quit },
   { ...BEFORE_LOGIN, name: 'reset', arity: 1, summary: 'Makes the connection like a new one.', serve: reset },
   {
@@ -235,13 +242,13 @@ export const CONNECTION_COMMANDS: readonly SessionCommand[] = [
     summary: 'Chooses a database.',
     // A proxy refuses SELECT inside MULTI. A command's keys get the prefix of their database when the command
     // is queued, so a SELECT that runs only at EXEC would come too late.
-    isQueued: ({ proxies }) => !proxies,
+    isAllowedInTransaction: ({ proxies }) => !proxies,
     serve: (session, args, reply) => {
       const database = parseIntegerArgument(args, 1)
       if (!session.listener.proxies && database !== 0)
         throw new ReplyError('ERR SELECT is not allowed in cluster mode')
       if (database < 0 || database >= DATABASE_COUNT) throw new ReplyError('ERR DB index is out of range')
-      session.area = databaseKeyPrefix(database)
+      session.databasePrefix = databaseKeyPrefix(database)
       reply.ok()
     },
   },

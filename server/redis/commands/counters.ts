@@ -6,7 +6,7 @@ import {
   type RedisCommand,
   readKeyArgument,
 } from '../command.ts'
-import { changes } from '../programs/command-events.ts'
+import { changeEvent } from '../programs/command-events.ts'
 import { EXPIRY_UNCHANGED } from '../programs/program-keyspace.ts'
 import {
   addToStoredDecimal,
@@ -33,20 +33,20 @@ const counter = (
   name,
   arity,
   summary: 'Adds to a value that is an integer.',
-  events: changes('incrby'),
+  events: changeEvent('incrby'),
   run: (keyspace, args, reply) => {
     const key = readKeyArgument(args, 1)
-    const by = amountOf(args)
-    const sum = addToStoredInteger(keyspace.get(key)?.value ?? null, by)
+    const amount = amountOf(args)
+    const sum = addToStoredInteger(keyspace.get(key)?.value ?? null, amount)
     keyspace.put(key, encodeLatin1(sum.toString()), EXPIRY_UNCHANGED)
     reply.integer(sum)
   },
 })
 
 function parseNegatedArgument(args: RespRequestArguments): bigint {
-  const by = parseInt64Argument(args, 2)
-  if (!isInt64(-by)) throw new ReplyError('ERR decrement would overflow')
-  return -by
+  const amount = parseInt64Argument(args, 2)
+  if (!isInt64(-amount)) throw new ReplyError('ERR decrement would overflow')
+  return -amount
 }
 
 const addFloat: KeyspaceCommandHandler = (keyspace, args, reply) => {
@@ -66,7 +66,7 @@ export const COUNTER_COMMANDS: readonly RedisCommand[] = [
     name: 'incrbyfloat',
     arity: 3,
     summary: 'Adds to a value that is a decimal number.',
-    events: changes('incrbyfloat'),
+    events: changeEvent('incrbyfloat'),
     run: addFloat,
   },
 ]

@@ -15,7 +15,7 @@ import {
   type RedisCommand,
   readKeyArgument,
 } from '../command.ts'
-import { replaces } from '../programs/command-events.ts'
+import { eventOrDel } from '../programs/command-events.ts'
 import { EXPIRY_NEVER, type ProgramKeyspace } from '../programs/program-keyspace.ts'
 import { DumpPayloadWriter, parseDumpPayload } from '../rdb/dump.ts'
 import { RdbError } from '../rdb/rdb-error.ts'
@@ -30,7 +30,7 @@ import { parseExpiryArgument } from './set-options.ts'
  * which has a limited number of writes.
  */
 const MEMBERS_MAX = CHAIN_LIMITS.writesPerEntryMax - 1
-const TOO_MANY = `ERR more than ${MEMBERS_MAX} members cannot be restored at once`
+const ERR_TOO_MANY_MEMBERS = `ERR more than ${MEMBERS_MAX} members cannot be restored at once`
 /**
  * The maximum size of a payload and its decompressed strings together. The largest allowed value always fits.
  */
@@ -54,15 +54,15 @@ const dump: KeyspaceCommandHandler = (keyspace, args, reply) => {
     (root?.counts[0] ?? 0) * (root?.type === 'list' ? COST_OF_DUMPED_ITEM : COST_OF_DUMPED_MEMBER),
   )
   if (root === null) writer.string(found.value)
-  else if (root.type === 'list') writeItems(new RedisList(keyspace, key, root), writer)
-  else if (root.type === 'zset') writeScored(new SortedSet(keyspace, key, root), writer)
-  else writeMembers(openOrCreateHashOrSet(keyspace, key, root.type), writer)
+  else if (root.type === 'list') writeList(new RedisList(keyspace, key, root), writer)
+  else if (root.type === 'zset') writeSortedSet(new SortedSet(keyspace, key, root), writer)
+  else writeHashOrSet(openOrCreateHashOrSet(keyspace, key, root.type), writer)
   keyspace.spendOnEachByte(writer.length) // the checksum
   reply.bulk(writer.end())
 }
 
 /** @throws {ReplyError} there are too many items for one reply. */
-function writeItems(list: RedisList, writer: DumpPayloadWriter): void {
+function writeList(list: RedisList, writer: DumpPayloadWriter): void {
   writer.count(list.size)
   for (const item of list.between(0, list.size)) {
     writer.string(item)
@@ -71,7 +71,7 @@ function writeItems(list: RedisList, writer: DumpPayloadWriter): void {
 }
 
 /** @throws {ReplyError} there are too many members for one reply. */
-function writeMembers(collection: HashOrSetCollection, writer: DumpPayloadWriter): void {
+function writeHashOrSet(collection: HashOrSetCollection, writer: DumpPayloadWriter): void {
   const { type, size } = collection
   writer.count(size)
   for (const { name, value } of collection.members()) {
@@ -84,7 +84,7 @@ function writeMembers(collection: HashOrSetCollection, writer: DumpPayloadWriter
 }
 
 /** @throws {ReplyError} there are too many members for one reply. */
-function writeScored(zset: SortedSet, writer: DumpPayloadWriter): void {
+function writeSortedSet(zset: SortedSet, writer: DumpPayloadWriter): void {
   writer.count(zset.size)
   for (const { name, score } of zset.inOrder()) {
     writer.string(encodeLatin1(name))
@@ -104,7 +104,7 @@ interface RestoreOptions {
 }
 
 /** Reads REPLACE, ABSTTL, IDLETIME seconds and FREQ frequency. The last two have no effect. */
-function restoreOptions(args: RespRequestArguments): RestoreOptions {
+function parseRestoreOptions(args: RespRequestArguments): RestoreOptions {
   const given = new Set<string>()
   for (let i = 4; i < args.count; i++) {
     const option = args.upper(i)
@@ -125,7 +125,7 @@ function restoreOptions(args: RespRequestArguments): RestoreOptions {
 
 /** Runs RESTORE key ttl payload [options]. */
 const restore: KeyspaceCommandHandler = (keyspace, args, reply) => {
-  const { mayReplace, isAbsolute } = restoreOptions(args)
+  const { mayReplace, isAbsolute } = parseRestoreOptions(args)
   const key = readKeyArgument(args, 1)
   if (!mayReplace && keyspace.item(key) !== null)
     throw new ReplyError('BUSYKEY Target key name already exists.')
@@ -143,8 +143,8 @@ const restore: KeyspaceCommandHandler = (keyspace, args, reply) => {
     throw error instanceof RdbError ? new ReplyError('ERR Bad data format') : error
   }
   if (parseInt64Argument(args, 2) !== 0n) {
-    const unit = { unitMs: 1, relative: !isAbsolute }
-    keyspace.expire(key, parseExpiryArgument(args, 2, unit, { wallMs: keyspace.wallMs, name: 'restore' }))
+    const format = { unitMs: 1, relative: !isAbsolute }
+    keyspace.expire(key, parseExpiryArgument(args, 2, format, { wallMs: keyspace.wallMs, name: 'restore' }))
   }
   reply.ok()
 }
@@ -156,12 +156,12 @@ function putValue(keyspace: ProgramKeyspace, key: Key, value: RdbValue | null): 
   // Copy the data. It may point into the payload, which would then stay in memory.
   if (value.type === 'string') return keyspace.put(key, new Uint8Array(value.value), EXPIRY_NEVER)
   if (value.type === 'list') return replaceKeyWithList(keyspace, key, itemsIn(value.members))
-  if (value.type === 'zset') return putScored(keyspace, key, value.members)
+  if (value.type === 'zset') return putSortedSet(keyspace, key, value.members)
   keyspace.delete(key)
   const collection = openOrCreateHashOrSet(keyspace, key, value.type)
   for (const [name, bytes, expiresAt] of value.members) {
     if (expiresAt !== undefined) throw new ReplyError(`ERR ${HASH_FIELD_EXPIRY_ERROR_TEXT}`)
-    if (collection.size === MEMBERS_MAX) throw new ReplyError(TOO_MANY)
+    if (collection.size === MEMBERS_MAX) throw new ReplyError(ERR_TOO_MANY_MEMBERS)
     const isNew = collection.set(
       decodeLatin1(name),
       value.type === 'set' ? EMPTY_MEMBER_VALUE : new Uint8Array(bytes),
@@ -177,17 +177,17 @@ function itemsIn(members: Iterable<RdbMember>): Uint8Array[] {
   const items: Uint8Array[] = []
   for (const [, item] of members) {
     items.push(new Uint8Array(item))
-    if (items.length > MEMBERS_MAX) throw new ReplyError(TOO_MANY)
+    if (items.length > MEMBERS_MAX) throw new ReplyError(ERR_TOO_MANY_MEMBERS)
   }
   if (items.length === 0) throw new RdbError('a collection is empty')
   return items
 }
 
 /** @throws {RdbError} the members are corrupt. */
-function putScored(keyspace: ProgramKeyspace, key: Key, members: Iterable<RdbMember>): void {
+function putSortedSet(keyspace: ProgramKeyspace, key: Key, members: Iterable<RdbMember>): void {
   const scored = new Map<string, ScoredMember>()
   for (const [bytes, score] of members) {
-    if (scored.size === MEMBERS_MAX) throw new ReplyError(TOO_MANY)
+    if (scored.size === MEMBERS_MAX) throw new ReplyError(ERR_TOO_MANY_MEMBERS)
     const name = decodeLatin1(bytes)
     if (scored.has(name)) throw new RdbError('a member is there twice')
     scored.set(name, { name, score: parseStoredScore(score) })
@@ -203,7 +203,7 @@ const RESTORE = {
   group: 'generic',
   keys: KEY_SPEC_FIRST_ARGUMENT,
   summary: 'Makes a key from what DUMP has returned.',
-  events: replaces('restore'),
+  events: eventOrDel('restore'),
   run: restore,
 } as const
 

@@ -15,7 +15,7 @@ import {
   type RedisCommand,
   readKeyArgument,
 } from '../command.ts'
-import { changes } from '../programs/command-events.ts'
+import { changeEvent } from '../programs/command-events.ts'
 import type { ProgramKeyspace } from '../programs/program-keyspace.ts'
 import {
   addToStoredDecimal,
@@ -112,7 +112,7 @@ const listAll =
 const HASH_ADAPTER: CollectionTypeAdapter = {
   open: (keyspace, key) => openHashOrSet(keyspace, key, 'hash'),
   option: 'WITHVALUES',
-  show: (value, reply) => reply.bulk(value),
+  writeValue: (value, reply) => reply.bulk(value),
   bytes: (value) => value,
 }
 
@@ -122,7 +122,7 @@ export const HASH_COMMANDS: readonly RedisCommand[] = [
     name: 'hset',
     arity: -4,
     summary: 'Sets fields of a hash.',
-    events: changes('hset'),
+    events: changeEvent('hset'),
     run: (keyspace, args, reply) => reply.integer(setFields(keyspace, args, 'hset')),
   },
   {
@@ -130,7 +130,7 @@ export const HASH_COMMANDS: readonly RedisCommand[] = [
     name: 'hmset',
     arity: -4,
     summary: 'Sets fields of a hash.',
-    events: changes('hset'),
+    events: changeEvent('hset'),
     run: (keyspace, args, reply) => {
       setFields(keyspace, args, 'hmset')
       reply.ok()
@@ -141,7 +141,7 @@ export const HASH_COMMANDS: readonly RedisCommand[] = [
     name: 'hsetnx',
     arity: 4,
     summary: 'Sets a field if there is none.',
-    events: changes('hset'),
+    events: changeEvent('hset'),
     run: setIfAbsent,
   },
   {
@@ -149,7 +149,7 @@ export const HASH_COMMANDS: readonly RedisCommand[] = [
     name: 'hincrby',
     arity: 4,
     summary: 'Adds to a field that is an integer.',
-    events: changes('hincrby'),
+    events: changeEvent('hincrby'),
     run: increment,
   },
   {
@@ -157,7 +157,7 @@ export const HASH_COMMANDS: readonly RedisCommand[] = [
     name: 'hincrbyfloat',
     arity: 4,
     summary: 'Adds to a field that is a decimal number.',
-    events: changes('hincrbyfloat'),
+    events: changeEvent('hincrbyfloat'),
     run: incrementFloat,
   },
   {
@@ -166,7 +166,7 @@ export const HASH_COMMANDS: readonly RedisCommand[] = [
     arity: -3,
     flags: ['write', 'fast'],
     summary: 'Deletes fields.',
-    events: changes('hdel'),
+    events: changeEvent('hdel'),
     run: removeMembersHandler('hash'),
   },
   { ...READ, name: 'hget', arity: 3, summary: 'Reads a field.', run: getField },

@@ -3,7 +3,7 @@ import { hasRoleOnPrefix } from '../../../protocol/access.ts'
 import { lastBackupUnixSeconds } from '../../../protocol/cluster.ts'
 import { asKey } from '../../../protocol/ids.ts'
 import {
-  type DeferredReply,
+  type AsyncReply,
   type RedisListenerServices,
   type RedisSession,
   reportedRedisMode,
@@ -119,7 +119,7 @@ export function replicaReplicationInfo(session: RedisSession) {
 
 function replication(session: RedisSession): Fields {
   const { listener } = session
-  const id = listener.topology.idOf(listener.store.id, session.follows)
+  const id = listener.topology.idOf(listener.store.id, session.isReplicaPort)
   if (!reportsRedisReplicaRole(session)) {
     const { replicas, offset } = masterReplicationInfo(listener)
     const fields: Record<string, string | number> = { role: 'master', connected_slaves: replicas.length }
@@ -224,7 +224,7 @@ export function formatInfoReply(
 export function answerInfoAfterKeyCount(
   session: RedisSession,
   wanted: readonly string[],
-): Promise<DeferredReply> | null {
+): Promise<AsyncReply> | null {
   if (!isWanted('Keyspace', wanted) || !mayCount(session)) return null
   const isNamed = wanted.some((name) => name.toLowerCase() === 'keyspace')
   const isKnown = localKeyCount(session) !== null

@@ -15,7 +15,7 @@ import {
   readKeyArguments,
 } from '../command.ts'
 import { databaseKeyPrefix } from '../keys/databases.ts'
-import { changes, type EventRule, replaces } from '../programs/command-events.ts'
+import { changeEvent, type EventRule, eventOrDel } from '../programs/command-events.ts'
 import { absoluteExpiryTime, EXPIRY_NEVER, type ProgramKeyspace } from '../programs/program-keyspace.ts'
 import { parseIntegerArgument } from '../resp/numbers.ts'
 import { ERR_NO_SUCH_KEY, ReplyError, throwSyntaxError, wrongArityMessage } from '../resp/reply-error.ts'
@@ -94,7 +94,7 @@ const expireCommand = (name: string, format: ExpiryArgumentFormat): RedisCommand
   arity: -3,
   keys: KEY_SPEC_FIRST_ARGUMENT,
   summary: 'Sets the time to live of a key.',
-  events: replaces('expire'),
+  events: eventOrDel('expire'),
   run: (keyspace, args, reply) => {
     const { wallMs } = keyspace
     const key = readKeyArgument(args, 1)
@@ -134,7 +134,7 @@ const copy: KeyspaceCommandHandler = (keyspace, args, reply) => {
     if (option === 'REPLACE') replace = true
     else if (option === 'DB' && i + 1 < args.count) {
       i++
-      if (databaseKeyPrefix(parseIntegerArgument(args, i)) !== args.area)
+      if (databaseKeyPrefix(parseIntegerArgument(args, i)) !== args.databasePrefix)
         throw new ReplyError('ERR DB index is out of range')
     } else throwSyntaxError()
   }
@@ -212,7 +212,7 @@ export const KEY_COMMANDS: readonly RedisCommand[] = [
     keys: KEY_SPEC_ALL_ARGUMENTS,
     joins: 'counts',
     summary: 'Deletes keys.',
-    events: replaces('del'),
+    events: eventOrDel('del'),
     run: remove,
   },
   {
@@ -222,7 +222,7 @@ export const KEY_COMMANDS: readonly RedisCommand[] = [
     keys: KEY_SPEC_ALL_ARGUMENTS,
     joins: 'counts',
     summary: 'Deletes keys.',
-    events: replaces('del'),
+    events: eventOrDel('del'),
     run: remove,
   },
   countExistingCommand('exists'),
@@ -249,7 +249,7 @@ export const KEY_COMMANDS: readonly RedisCommand[] = [
     arity: 2,
     keys: KEY_SPEC_FIRST_ARGUMENT,
     summary: 'Removes the time to live.',
-    events: changes('persist'),
+    events: changeEvent('persist'),
     run: (keyspace, args, reply) => {
       const old = keyspace.item(readKeyArgument(args, 1))
       const hadExpiry = old !== null && old.expiresAtWallMs !== 0
@@ -286,7 +286,7 @@ export const KEY_COMMANDS: readonly RedisCommand[] = [
     arity: -3,
     keys: KEY_SPEC_FIRST_TWO_ARGUMENTS,
     summary: 'Copies a value to another key.',
-    events: replaces('copy_to'),
+    events: eventOrDel('copy_to'),
     run: copy,
   },
   {

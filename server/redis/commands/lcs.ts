@@ -15,8 +15,8 @@ import type { RespRequestArguments } from '../resp/request-reader.ts'
  * values. With this limit, other clients wait at most about 10 ms.
  */
 const CELLS_MAX = 4 * 1024 * 1024
-/** The number of table cells that can be computed in the time of one key lookup. */
-const CELLS_PER_LOOKUP = 50
+/** The number of table cells that count as one unit of work. */
+const CELLS_PER_UNIT = 50
 const EMPTY = new Uint8Array(0)
 
 interface Match {
@@ -28,13 +28,13 @@ interface Match {
 function readOptions(args: RespRequestArguments) {
   let wantsLength = false
   let wantsIndexes = false
-  let withLength = false
+  let withMatchLength = false
   let matchLengthMin = 0
   for (let i = 3; i < args.count; i++) {
     const option = args.upper(i)
     if (option === 'LEN') wantsLength = true
     else if (option === 'IDX') wantsIndexes = true
-    else if (option === 'WITHMATCHLEN') withLength = true
+    else if (option === 'WITHMATCHLEN') withMatchLength = true
     else if (option === 'MINMATCHLEN' && i + 1 < args.count) {
       i++
       matchLengthMin = Math.max(0, parseIntegerArgument(args, i))
@@ -42,7 +42,7 @@ function readOptions(args: RespRequestArguments) {
   }
   if (wantsLength && wantsIndexes)
     throw new ReplyError('ERR If you want both the length and indexes, please just use IDX.')
-  return { wantsLength, wantsIndexes, withLength, matchLengthMin }
+  return { wantsLength, wantsIndexes, withMatchLength, matchLengthMin }
 }
 
 /** Cell (i, j) is the length of the LCS of the first i bytes of `a` and the first j bytes of `b`. */
@@ -100,23 +100,23 @@ const run: KeyspaceCommandHandler = (keyspace, args, reply) => {
     throw new ReplyError('ERR The specified keys must contain string values')
   const options = readOptions(args)
   const cells = buildLengthTable(a, b)
-  keyspace.spend((a.length * b.length) / CELLS_PER_LOOKUP)
+  keyspace.spend((a.length * b.length) / CELLS_PER_UNIT)
   const length = cells[cells.length - 1] as number
   if (options.wantsLength) return reply.integer(length)
   const { subsequence, matches } = trace(a, b, cells)
   if (!options.wantsIndexes) return reply.bulk(subsequence)
-  const shown = matches.filter(({ a: [first, last] }) => last - first + 1 >= options.matchLengthMin)
+  const longMatches = matches.filter(({ a: [first, last] }) => last - first + 1 >= options.matchLengthMin)
   reply.map(2)
   reply.text('matches')
-  reply.array(shown.length)
-  for (const match of shown) {
-    reply.array(options.withLength ? 3 : 2)
+  reply.array(longMatches.length)
+  for (const match of longMatches) {
+    reply.array(options.withMatchLength ? 3 : 2)
     for (const [first, last] of [match.a, match.b]) {
       reply.array(2)
       reply.integer(first)
       reply.integer(last)
     }
-    if (options.withLength) reply.integer(match.a[1] - match.a[0] + 1)
+    if (options.withMatchLength) reply.integer(match.a[1] - match.a[0] + 1)
   }
   reply.pairs({ len: length })
 }

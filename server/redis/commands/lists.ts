@@ -10,7 +10,7 @@ import {
   type RedisCommand,
   readKeyArgument,
 } from '../command.ts'
-import { changes, deletionOf, type EventRule } from '../programs/command-events.ts'
+import { changeEvent, deletionOf, type EventRule } from '../programs/command-events.ts'
 import type { ChangedKey } from '../programs/key-changes.ts'
 import type { ProgramKeyspace } from '../programs/program-keyspace.ts'
 import { parseIntegerArgument } from '../resp/numbers.ts'
@@ -33,7 +33,7 @@ const pushCommand = (name: string, end: ListEnd, { onlyIfExists = false } = {}):
   name,
   arity: -3,
   summary: 'Adds items at an end.',
-  events: changes(`${end[0]}push`),
+  events: changeEvent(`${end[0]}push`),
   run: (keyspace, args, reply) => {
     const key = readKeyArgument(args, 1)
     const list = onlyIfExists ? openList(keyspace, key) : openOrCreateList(keyspace, key)
@@ -53,7 +53,7 @@ const popCommand = (name: string, end: ListEnd): RedisCommand => ({
   arity: -2,
   flags: ['write', 'fast'],
   summary: 'Takes items from an end.',
-  events: changes(name),
+  events: changeEvent(name),
   run: (keyspace, args, reply) => {
     if (args.count > 3) throw new ReplyError(wrongArityMessage(name))
     const count = args.count === 3 ? parseCountArgument(args, 2) : null
@@ -89,7 +89,7 @@ const range: PausableCommandHandler = function* (keyspace, args, reply) {
   const { from, to } = rangeOf(start, stop, list)
   reply.array(to - from)
   for (let at = from; at < to; ) {
-    at = list.replySome(at, to, reply)
+    at = list.replyWithChunk(at, to, reply)
     if (at < to) yield
   }
 }
@@ -115,7 +115,7 @@ const get: KeyspaceCommandHandler = (keyspace, args, reply) => {
   if (list === null) return reply.null()
   const index = fromStart(parseIntegerArgument(args, 2), list)
   if (index < 0 || index >= list.size) reply.null()
-  else list.replySome(index, index + 1, reply)
+  else list.replyWithChunk(index, index + 1, reply)
 }
 
 const set: KeyspaceCommandHandler = (keyspace, args, reply) => {
@@ -257,7 +257,7 @@ export const LIST_COMMANDS: readonly RedisCommand[] = [
     name: 'lset',
     arity: 4,
     summary: 'Replaces the item at an index.',
-    events: changes('lset'),
+    events: changeEvent('lset'),
     run: set,
   },
   {
@@ -265,7 +265,7 @@ export const LIST_COMMANDS: readonly RedisCommand[] = [
     name: 'linsert',
     arity: 5,
     summary: 'Adds an item next to another one.',
-    events: changes('linsert'),
+    events: changeEvent('linsert'),
     run: insert,
   },
   {
@@ -274,7 +274,7 @@ export const LIST_COMMANDS: readonly RedisCommand[] = [
     arity: 4,
     flags: ['write'],
     summary: 'Deletes items by value.',
-    events: changes('lrem'),
+    events: changeEvent('lrem'),
     run: remove,
   },
   {
@@ -283,7 +283,7 @@ export const LIST_COMMANDS: readonly RedisCommand[] = [
     arity: 4,
     flags: ['write'],
     summary: 'Keeps a range of items.',
-    events: changes('ltrim'),
+    events: changeEvent('ltrim'),
     run: trim,
   },
   {

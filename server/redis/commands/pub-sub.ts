@@ -10,7 +10,7 @@ import {
 } from '../connection/client-state.ts'
 import type { RedisListenerServices, RedisSession, SessionCommand } from '../connection/session.ts'
 import { matchesGlob, readGlobPatternArgument } from '../keys/glob.ts'
-import { type ListenerTask, serveEverywhere } from '../peers/everywhere.ts'
+import { type ListenerTask, serveEverywhere } from '../peers/listener-tasks.ts'
 import type { WorkMeter } from '../programs/work-meter.ts'
 import {
   canMatchKeyspaceEventChannel,
@@ -49,16 +49,16 @@ export function untilSubscribable(
   return feedStarted === null && messagesArrive === null ? null : Promise.all([feedStarted, messagesArrive])
 }
 
-function confirm(
+function writeConfirmation(
   session: RedisSession,
-  word: string,
+  commandName: string,
   name: string | null,
   kind: SubscriptionKind,
   reply: ReplyWriter,
 ): void {
   const { channels, patterns, shardChannels } = session.subscriptions
   reply.push(3)
-  reply.text(word)
+  reply.text(commandName)
   reply.textOrNull(name)
   reply.integer(kind === 'shardChannels' ? shardChannels.size : channels.size + patterns.size)
 }
@@ -76,7 +76,7 @@ function subscribe(name: string, kind: SubscriptionKind): SessionCommand {
         listener.channels.subscribe(session, kind, channel)
         if (isNew) added.push(channel)
         if (canMatchPublishedChannel(kind, channel)) session.noteUseOfData()
-        confirm(session, name, channel, kind, reply)
+        writeConfirmation(session, name, channel, kind, reply)
       }
     } catch (error) {
       // Undo the subscriptions that this command has already added. The client gets only the error and no
@@ -96,7 +96,7 @@ function subscribe(name: string, kind: SubscriptionKind): SessionCommand {
       const ready = mayWait ? untilSubscribable(listener, [{ command: { name }, args }]) : null
       if (ready === null) return subscribeAll(session, args, reply)
       return ready.then(() => (later) => {
-        listener.answer(later, () => subscribeAll(session, args, later))
+        listener.writeReplyOrError(later, () => subscribeAll(session, args, later))
         // The user may have lost the permission for these channels while we waited.
         if (session.principal === null || !mayStaySubscribed(session.principal, session)) session.kill()
       })
@@ -112,10 +112,10 @@ const unsubscribe = (name: string, kind: SubscriptionKind): SessionCommand => ({
   summary: 'Ends subscriptions.',
   serve: (session, args, reply) => {
     const names = args.count > 1 ? args.texts(1) : [...session.subscriptions[kind]]
-    if (names.length === 0) confirm(session, name, null, kind, reply)
+    if (names.length === 0) writeConfirmation(session, name, null, kind, reply)
     for (const channel of names) {
       session.listener.channels.unsubscribe(session, kind, channel)
-      confirm(session, name, channel, kind, reply)
+      writeConfirmation(session, name, channel, kind, reply)
     }
   },
 })
@@ -139,7 +139,7 @@ function countAtPort(
   if (clients === undefined || asker === null || asker.listener.proxies) return clients?.size ?? 0
   meter.spend(clients.size * COST_OF_SUBSCRIBER)
   let count = 0
-  for (const { follows } of clients) if (follows === asker.follows) count++
+  for (const { isReplicaPort } of clients) if (isReplicaPort === asker.isReplicaPort) count++
   return count
 }
 
@@ -172,13 +172,13 @@ export const PUB_SUB_TASKS = [LIST_NAMES, COUNT_SUBSCRIBERS]
 const listingSubcommand = (
   kind: SubscriptionKind,
   arity: number,
-  show: (names: string[], reply: ReplyWriter) => void,
+  writeReply: (names: string[], reply: ReplyWriter) => void,
 ): Subcommand => ({
   arity,
   serve: (session, args, reply, mayWait) => {
     const input = { kind, pattern: args.count > 2 ? readGlobPatternArgument(args, 2) : '*' }
     return serveEverywhere(session, { task: LIST_NAMES, input, mayWait }, reply, (lists, to) =>
-      show(
+      writeReply(
         [...new Set(lists.flat())].filter((name) => maySeeChannel(session, kind, name)),
         to,
       ),

@@ -11,7 +11,7 @@ import type { Key } from '../../../protocol/ids.ts'
 import { intersectRanges, mergeRanges, SLOT_COUNT } from '../../../protocol/slots.ts'
 import { mayListKey } from '../access/permissions.ts'
 import {
-  type DeferredReply,
+  type AsyncReply,
   type RedisSession,
   reportsRedisReplicaRole,
   type SessionCommand,
@@ -56,7 +56,8 @@ const KEYS_BYTES_MAX = REDIS_LISTENER_LIMITS.outputBytesMax / 2
 /** An upper bound for the bytes that RESP adds to each key in a reply. */
 const KEY_FRAMING_BYTES = 16
 
-const withoutDatabasePrefix = ({ area }: RedisSession, key: Key): string => key.slice(area.length)
+const withoutDatabasePrefix = ({ databasePrefix }: RedisSession, key: Key): string =>
+  key.slice(databasePrefix.length)
 
 /** A key and its chain, without the value, which may be large. */
 type FoundKey = Pick<RawChainScanItem, 'chain' | 'key'>
@@ -72,7 +73,7 @@ async function takeFirstKeys(scan: AsyncIterable<RawChainScanItem>, count: numbe
   return found
 }
 
-async function keys(session: RedisSession, args: RespRequestArguments): Promise<DeferredReply> {
+async function keys(session: RedisSession, args: RespRequestArguments): Promise<AsyncReply> {
   const pattern = readGlobPatternArgument(args, 1)
   // The reply is written incrementally, because a million keys would block the event loop for too long.
   const found = new ReplyWriter(256)
@@ -126,8 +127,8 @@ async function resolveCursor(
   cursor: string,
   cursors: ScanCursorTable,
 ): Promise<ScanPosition> {
-  const shown = slotsVisibleToSession(session)
-  if (cursor === '0') return { slots: shown, after: null }
+  const visibleSlots = slotsVisibleToSession(session)
+  if (cursor === '0') return { slots: visibleSlots, after: null }
   const last = cursors.lastPosition(cursor)
   if (last?.isExact === true) return last.position
   // A failover may have made this server the head of more chains since the scan began. So also accept a
@@ -135,7 +136,7 @@ async function resolveCursor(
   const slotsByChain = session.listener.proxies
     ? []
     : chainRoutesVisibleToSession(session).map(({ config }) => mergeRanges(config.slots))
-  const fitting = [shown, ...slotsByChain].filter((slots) => cursors.belongsToSlots(cursor, slots))
+  const fitting = [visibleSlots, ...slotsByChain].filter((slots) => cursors.belongsToSlots(cursor, slots))
   if (fitting.length === 0) {
     const mayBeOtherShard = session.listener.topology.routes.length > 1 && !session.listener.proxies
     throw new ReplyError(
@@ -143,49 +144,51 @@ async function resolveCursor(
     )
   }
   const start = { slots: mergeRanges(fitting.flat()), after: null }
-  const near =
+  const nearLastPosition =
     last &&
     (await findResumePosition(
       session,
       { ...start, after: last.position.after },
       resumeKeyHashInCursor(cursor),
     ))
-  return near ?? (await findResumePosition(session, start, resumeKeyHashInCursor(cursor))) ?? start
+  return (
+    nearLastPosition ?? (await findResumePosition(session, start, resumeKeyHashInCursor(cursor))) ?? start
+  )
 }
 
-async function scan(session: RedisSession, args: RespRequestArguments): Promise<DeferredReply> {
+async function scan(session: RedisSession, args: RespRequestArguments): Promise<AsyncReply> {
   const { listener, principal } = session
   if (principal === null) return scanPageReply('0', [])
   const cursor = readScanCursor(args)
   const { pattern, count, type } = readScanOptions(args)
   const cursors = listener.cursorsOf(principal)
   const position = await resolveCursor(session, cursor, cursors)
-  const shown: string[] = []
+  const names: string[] = []
   let { after } = position
   let left = Math.min(count, KEYS_PER_SCAN_PAGE)
   const range = { ...position, count: left + 1, hasCursor: true }
   for await (const { key, value } of scanKeysOfSelectedDatabase(session, range)) {
-    if (left === 0) return scanPageReply(cursors.add(cursor, { slots: position.slots, after }, key), shown)
+    if (left === 0) return scanPageReply(cursors.add(cursor, { slots: position.slots, after }, key), names)
     left--
     after = key
     const name = withoutDatabasePrefix(session, key)
     const isWanted = type === null || type === (decodeCollectionRoot(value.value)?.type ?? 'string')
     if (isWanted && (pattern === null || matchesGlob(pattern, name)) && mayListKey(principal, key))
-      shown.push(name)
+      names.push(name)
   }
-  return scanPageReply('0', shown)
+  return scanPageReply('0', names)
 }
 
 const scanPageReply =
-  (cursor: string, shown: readonly string[]): DeferredReply =>
+  (cursor: string, names: readonly string[]): AsyncReply =>
   (reply) => {
     reply.array(2)
     reply.text(cursor)
-    reply.texts(shown)
+    reply.texts(names)
   }
 
 /** Implements RANDOMKEY. It picks only among the first `KEYS_PER_SCAN_PAGE` keys. */
-async function randomKey(session: RedisSession): Promise<DeferredReply> {
+async function randomKey(session: RedisSession): Promise<AsyncReply> {
   const first = await takeFirstKeys(
     scanKeysOfSelectedDatabase(session, { slots: slotsVisibleToSession(session) }),
     KEYS_PER_SCAN_PAGE,
@@ -194,8 +197,8 @@ async function randomKey(session: RedisSession): Promise<DeferredReply> {
   return (reply) => reply.textOrNull(picked === undefined ? null : withoutDatabasePrefix(session, picked.key))
 }
 
-async function countKeys(session: RedisSession): Promise<DeferredReply> {
-  const total = session.area === '' ? await fetchKeyCount(session) : null
+async function countKeys(session: RedisSession): Promise<AsyncReply> {
+  const total = session.databasePrefix === '' ? await fetchKeyCount(session) : null
   let scanned = 0
   if (total === null)
     for await (const _ of scanKeysOfSelectedDatabase(session, { slots: slotsVisibleToSession(session) }))
@@ -214,7 +217,7 @@ function countInTransaction(session: RedisSession, reply: ReplyWriter): void {
  * Deletes keys page by page. This is not atomic, and a key that is set meanwhile may stay. If slots move
  * between the read of a page and its deletion, that page is read again.
  */
-async function flush(session: RedisSession, args: RespRequestArguments): Promise<DeferredReply> {
+async function flush(session: RedisSession, args: RespRequestArguments): Promise<AsyncReply> {
   if (args.count > 2 || (args.count === 2 && !/^(a?sync)$/i.test(args.text(1)))) throwSyntaxError()
   if (!session.listener.proxies && reportsRedisReplicaRole(session))
     throw new ReplyError("READONLY You can't write against a read only replica.")
@@ -250,9 +253,9 @@ async function flush(session: RedisSession, args: RespRequestArguments): Promise
 }
 
 /** Tells a tracking client to flush its cache, right after the reply. Redis does so with NOLOOP, too. */
-function withCacheFlush(session: RedisSession, answer: DeferredReply): DeferredReply {
+function withCacheFlush(session: RedisSession, writeReply: AsyncReply): AsyncReply {
   return (reply) => {
-    answer(reply)
+    writeReply(reply)
     session.listener.tracking.invalidateAll(session)
   }
 }
@@ -281,13 +284,13 @@ export async function scanKeysInSlot(session: RedisSession, args: RespRequestArg
   return (await takeFirstKeys(scanKeysOfSelectedDatabase(session, { slots }), countMax)).map(({ key }) => key)
 }
 
-const SCAN = { flags: ['readonly'], group: 'generic', isQueued: () => false } as const
+const SCAN = { flags: ['readonly'], group: 'generic', isAllowedInTransaction: () => false } as const
 const FLUSH = {
   flags: ['write'],
   group: 'server',
   arity: -1,
   events: NO_KEY_EVENTS,
-  isQueued: () => false,
+  isAllowedInTransaction: () => false,
 } as const
 
 export const SCAN_COMMANDS: readonly SessionCommand[] = [
@@ -315,7 +318,7 @@ export const SCAN_COMMANDS: readonly SessionCommand[] = [
     group: 'server',
     summary: 'Counts the keys.',
     // A proxy refuses this command in a transaction, where it cannot wait for other servers.
-    isQueued: ({ proxies }) => !proxies,
+    isAllowedInTransaction: ({ proxies }) => !proxies,
     serve: (session, _, reply, mayWait) =>
       mayWait ? countKeys(session) : countInTransaction(session, reply),
     run: countKeysInScript,

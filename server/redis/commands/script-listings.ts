@@ -14,15 +14,14 @@ import type { ProgramKeyspace } from '../programs/program-keyspace.ts'
 import { sha1 } from '../programs/sha1.ts'
 import { ReplyError } from '../resp/reply-error.ts'
 
-const PAGE_KEYS = 256
+const KEYS_PER_PAGE = 256
 const COST_OF_CURSOR = 2
 const CURSORS_MAX = 1024
 const NEEDS_ONE_CHAIN =
   'ERR a script may use KEYS, SCAN and DBSIZE only in a cluster of one chain, or at a proxy with a pattern that begins with a {tag}'
 
 interface Range {
-  /** The prefix of the selected database. */
-  readonly area: string
+  readonly databasePrefix: string
   readonly prefix?: string
   readonly after?: Key | null
   readonly pageKeys?: number
@@ -33,18 +32,18 @@ interface Range {
  * @throws {ReplyError} the script may not list keys.
  */
 function* listKeys(keyspace: ProgramKeyspace, range: Range): Generator<Key, void> {
-  const { area, pageKeys: limit = PAGE_KEYS } = range
-  const { reach } = keyspace
+  const { databasePrefix, pageKeys: limit = KEYS_PER_PAGE } = range
+  const policy = keyspace.undeclaredKeyPolicy
   // If the prefix contains a complete `{tag}`, all its keys are in one slot. So only the prefix is checked.
-  const [taggedPrefix] = /^[^{]*\{[^}]+\}/.exec(area + (range.prefix ?? '')) ?? []
-  if (reach?.isOfProxy && taggedPrefix !== undefined) reach.undeclared.use(asKey(taggedPrefix))
-  else if (!reach?.undeclared.isOnlyChain) throw new ReplyError(NEEDS_ONE_CHAIN)
-  reach.undeclared.useAll()
-  const skipsOtherDatabases = reach.isOfProxy && area === ''
+  const [taggedPrefix] = /^[^{]*\{[^}]+\}/.exec(databasePrefix + (range.prefix ?? '')) ?? []
+  if (policy?.isOfProxy && taggedPrefix !== undefined) policy.undeclared.use(asKey(taggedPrefix))
+  else if (!policy?.undeclared.isOnlyChain) throw new ReplyError(NEEDS_ONE_CHAIN)
+  policy.undeclared.useAll()
+  const skipsOtherDatabases = policy.isOfProxy && databasePrefix === ''
   const isSkipped = (key: Key) => skipsOtherDatabases && isOutsideDefaultDatabase(key)
   for (const prefix of permittedReadPrefixesUnder(
-    reach.users.at(-1) ?? null,
-    asKey(area + (range.prefix ?? '')),
+    policy.users.at(-1) ?? null,
+    asKey(databasePrefix + (range.prefix ?? '')),
   )) {
     let after = range.after ?? null
     if (after !== null && !after.startsWith(prefix)) {
@@ -54,7 +53,7 @@ function* listKeys(keyspace: ProgramKeyspace, range: Range): Generator<Key, void
     do {
       const { keys, last } = keyspace.keysFrom({ prefix, after, limit })
       for (const key of keys)
-        if (!isSkipped(key) && reach.users.every((user) => mayListKey(user, key))) yield key
+        if (!isSkipped(key) && policy.users.every((user) => mayListKey(user, key))) yield key
       after = last !== null && isSkipped(last) ? greatestKeyInDatabase(last) : last
     } while (after !== null)
   }
@@ -71,17 +70,17 @@ function matches(
 }
 
 export const listKeysInScript: KeyspaceCommandHandler = (keyspace, args, reply) => {
-  const { area } = args
+  const { databasePrefix } = args
   const pattern = splitGlob(readGlobPatternArgument(args, 1))
-  const names = Array.from(listKeys(keyspace, { area, prefix: pattern.prefix }), (key) =>
-    key.slice(area.length),
+  const names = Array.from(listKeys(keyspace, { databasePrefix, prefix: pattern.prefix }), (key) =>
+    key.slice(databasePrefix.length),
   )
   reply.texts(names.filter((name) => matches(keyspace, pattern, name)))
 }
 
-export const countKeysInScript: KeyspaceCommandHandler = (keyspace, { area }, reply) => {
+export const countKeysInScript: KeyspaceCommandHandler = (keyspace, { databasePrefix }, reply) => {
   let count = 0
-  for (const _ of listKeys(keyspace, { area })) count++
+  for (const _ of listKeys(keyspace, { databasePrefix })) count++
   reply.integer(count)
 }
 
@@ -107,16 +106,16 @@ function resolveCursor(keyspace: ProgramKeyspace, cursor: string, range: Range):
 }
 
 export const scanInScript: KeyspaceCommandHandler = (keyspace, args, reply) => {
-  const { area } = args
+  const { databasePrefix } = args
   const cursor = readScanCursor(args)
   const { pattern, count, type } = readScanOptions(args)
   const glob = splitGlob(pattern ?? '*')
-  const range = { area, prefix: glob.prefix }
+  const range = { databasePrefix, prefix: glob.prefix }
   let after = resolveCursor(keyspace, cursor, range)
   let next = '0'
   let left = count
-  const shown: string[] = []
-  for (const key of listKeys(keyspace, { ...range, after, pageKeys: Math.min(count + 1, PAGE_KEYS) })) {
+  const names: string[] = []
+  for (const key of listKeys(keyspace, { ...range, after, pageKeys: Math.min(count + 1, KEYS_PER_PAGE) })) {
     if (left === 0) {
       next = cursorForKey(keyspace, key)
       rememberCursor(keyspace, next, after)
@@ -124,12 +123,12 @@ export const scanInScript: KeyspaceCommandHandler = (keyspace, args, reply) => {
     }
     left--
     after = key
-    const name = key.slice(area.length)
-    if (matches(keyspace, glob, name) && (type === null || type === typeAt(keyspace, key))) shown.push(name)
+    const name = key.slice(databasePrefix.length)
+    if (matches(keyspace, glob, name) && (type === null || type === typeAt(keyspace, key))) names.push(name)
   }
   reply.array(2)
   reply.text(next)
-  reply.texts(shown)
+  reply.texts(names)
 }
 
 /** Stores a cursor as the newest one, and evicts the oldest if there are too many. */

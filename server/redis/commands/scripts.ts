@@ -4,7 +4,7 @@ import { type Principal, sessionOwnerName } from '../../../protocol/access.ts'
 import type { Key } from '../../../protocol/ids.ts'
 import { MULTI_GET_BYTES_MAX } from '../../../protocol/limits.ts'
 import { findPermissionRefusal } from '../access/permissions.ts'
-import { ScriptKeyGuard } from '../access/script-keys.ts'
+import { ScriptKeyGuard } from '../access/script-key-guard.ts'
 import {
   extractCommandKeys,
   hasValidArity,
@@ -14,7 +14,7 @@ import {
 } from '../command.ts'
 import type { SessionCommand } from '../connection/session.ts'
 import { parseScriptFlags } from '../lua/shebang.ts'
-import { askOthersIfPossible, runTaskHere, serveEverywhere } from '../peers/everywhere.ts'
+import { askOthersIfPossible, runTaskHere, serveEverywhere } from '../peers/listener-tasks.ts'
 import {
   FLUSH_SCRIPTS,
   HAS_SCRIPTS,
@@ -25,7 +25,7 @@ import {
 import { NO_KEY_EVENTS } from '../programs/command-events.ts'
 import type { ProgramKeyspace } from '../programs/program-keyspace.ts'
 import { runCommandInProgram } from '../programs/run-command.ts'
-import type { ScriptCacheAndInterpreter } from '../programs/script-cache.ts'
+import type { ScriptCache } from '../programs/script-cache.ts'
 import { sha1 } from '../programs/sha1.ts'
 import { tooMuchLua, WorkMeter } from '../programs/work-meter.ts'
 import { parseIntegerArgument } from '../resp/numbers.ts'
@@ -44,7 +44,7 @@ const callReply = new ReplyWriter(undefined, MULTI_GET_BYTES_MAX)
  * The keys that a script was given.
  * @throws {ReplyError} their number is wrong.
  */
-function keysGiven(args: RespRequestArguments): Key[] {
+function readAllKeys(args: RespRequestArguments): Key[] {
   const count = parseIntegerArgument(args, 2)
   if (count < 0) throw new ReplyError("ERR Number of keys can't be negative")
   if (count > args.count - 3) throw new ReplyError("ERR Number of keys can't be greater than number of args")
@@ -55,8 +55,8 @@ function keysGiven(args: RespRequestArguments): Key[] {
  * Returns a script's KEYS, leaving out empty strings, because an empty key cannot exist in the store. The
  * library django-cacheops passes an empty prefix as one of the KEYS.
  */
-const keysDeclared = (args: RespRequestArguments): Key[] =>
-  keysGiven(args).filter((_, i) => args.length(3 + i) > 0)
+const readDeclaredKeys = (args: RespRequestArguments): Key[] =>
+  readAllKeys(args).filter((_, i) => args.length(3 + i) > 0)
 
 /** Converts EVALSHA to EVAL, because the head of the chain may not know the script. */
 function asEval(
@@ -65,9 +65,9 @@ function asEval(
   isReadOnly: boolean,
 ): RespRequestArguments | null {
   if (source === undefined) return null
-  const complete = RespRequestArguments.of([isReadOnly ? 'eval_ro' : 'eval', source, ...args.texts(2)])
-  complete.area = args.area
-  return complete
+  const expanded = RespRequestArguments.of([isReadOnly ? 'eval_ro' : 'eval', source, ...args.texts(2)])
+  expanded.databasePrefix = args.databasePrefix
+  return expanded
 }
 
 /** The units of work for a command that a script may not call. */
@@ -78,22 +78,22 @@ function run(
   args: RespRequestArguments,
   reply: ReplyWriter,
   mayWrite: boolean,
-  find: CommandLookup,
+  findCommand: CommandLookup,
 ): void {
   const { scripts } = keyspace.programServices
   const source = args.text(1)
-  const given = keysGiven(args)
-  const keyGuard = new ScriptKeyGuard(keysDeclared(args), keyspace)
-  const { area } = args
-  const writes = mayWrite && parseScriptFlags(source)?.has('no-writes') !== true
+  const allKeys = readAllKeys(args)
+  const keyGuard = new ScriptKeyGuard(readDeclaredKeys(args), keyspace)
+  const { databasePrefix } = args
+  const allowsWrites = mayWrite && parseScriptFlags(source)?.has('no-writes') !== true
   const call = (request: RespRequestArguments, protocol: 2 | 3): Uint8Array => {
-    request.area = area
+    request.databasePrefix = databasePrefix
     callReply.rewind(0)
     callReply.protocol = protocol
     try {
       runCommandInProgram(
         keyspace,
-        { command: checkCalledCommand(find(request), request, keyGuard, writes), args: request },
+        { command: checkCalledCommand(findCommand(request), request, keyGuard, allowsWrites), args: request },
         callReply,
       )
     } catch (error) {
@@ -104,11 +104,16 @@ function run(
     return callReply.memory
   }
   const isAllowed = (request: RespRequestArguments) => {
-    request.area = area
-    return mayRun(keyspace.user, find(request), request)
+    request.databasePrefix = databasePrefix
+    return mayRun(keyspace.user, findCommand(request), request)
   }
   const words = args.texts(3)
-  const script = { source, keys: words.slice(0, given.length), args: words.slice(given.length), isAllowed }
+  const script = {
+    source,
+    keys: words.slice(0, allKeys.length),
+    args: words.slice(allKeys.length),
+    isAllowed,
+  }
   scripts.interpreter.run(script, call, reply, keyspace.beginScript())
 }
 
@@ -157,30 +162,29 @@ function checkCalledCommand(
 
 const isPubSubCommand = ({ flags }: RedisCommand): boolean => flags.includes('pubsub')
 
-function evalCommand(name: string, find: CommandLookup): RedisCommand {
-  const isHash = name.includes('sha')
+function evalCommand(name: string, findCommand: CommandLookup): RedisCommand {
+  const isEvalSha = name.includes('sha')
   const isReadOnly = name.endsWith('_ro')
   return {
     name,
     arity: -3,
     flags: isReadOnly ? ['readonly', 'noscript', 'movablekeys'] : ['write', 'noscript', 'movablekeys'],
     group: 'scripting',
-    summary: isHash ? 'Runs a script that the server knows by its hash.' : 'Runs a script.',
-    keysOf: keysDeclared,
+    summary: isEvalSha ? 'Runs a script that the server knows by its hash.' : 'Runs a script.',
+    keysOf: readDeclaredKeys,
     events: NO_KEY_EVENTS,
-    ...(!isHash && {
-      remember: (args: RespRequestArguments, scripts: ScriptCacheAndInterpreter) =>
-        scripts.remember(args.text(1)),
+    ...(!isEvalSha && {
+      cacheScript: (args: RespRequestArguments, scripts: ScriptCache) => scripts.addEvaluated(args.text(1)),
     }),
-    ...(isHash && {
-      complete: (args: RespRequestArguments, scripts: ScriptCacheAndInterpreter) =>
+    ...(isEvalSha && {
+      expandScriptHash: (args: RespRequestArguments, scripts: ScriptCache) =>
         asEval(args, scripts.sourceOf(args.lower(1)), isReadOnly),
     }),
     run: (keyspace, args, reply) => {
       // If the server had known the hash, it would have replaced EVALSHA by EVAL with the script's text. So
       // an EVALSHA that gets here names an unknown script.
-      if (isHash) throw new ReplyError('NOSCRIPT No matching script. Please use EVAL.')
-      run(keyspace, args, reply, !isReadOnly, find)
+      if (isEvalSha) throw new ReplyError('NOSCRIPT No matching script. Please use EVAL.')
+      run(keyspace, args, reply, !isReadOnly, findCommand)
     },
   }
 }
@@ -202,7 +206,7 @@ const SCRIPT: SubcommandTable = {
         listener.proxies &&
         input.source.length <= SENT_SCRIPT_BYTES_MAX &&
         programServices.scripts.sourceOf(sha1(args.bytes(2))) === undefined
-      reply.text(programServices.scripts.keep(input.source, input.owner))
+      reply.text(programServices.scripts.load(input.source, input.owner))
       if (shouldSendToProxies) listener.peerRequests.tellProxies(KEEP_SCRIPT.name, input)
     },
   },
@@ -213,13 +217,14 @@ const SCRIPT: SubcommandTable = {
       const hashes = args
         .texts(2)
         .map((hash) => (hash.length === SCRIPT_HASH_LENGTH ? hash.toLowerCase() : ''))
-      const show = (others: boolean[][]) => (to: ReplyWriter) => {
+      const writeReply = (others: boolean[][]) => (to: ReplyWriter) => {
         const lists = [runTaskHere(listener, HAS_SCRIPTS, hashes, session), ...others]
         to.array(hashes.length)
         for (const i of hashes.keys()) to.integer(lists.some((has) => has[i]) ? 1 : 0)
       }
-      if (!mayWait || !hashes.some((hash) => mayFindScriptElsewhere(listener, hash))) return show([])(reply)
-      return askOthersIfPossible(listener, HAS_SCRIPTS, hashes).then(show)
+      if (!mayWait || !hashes.some((hash) => mayFindScriptElsewhere(listener, hash)))
+        return writeReply([])(reply)
+      return askOthersIfPossible(listener, HAS_SCRIPTS, hashes).then(writeReply)
     },
   },
   flush: {
@@ -235,12 +240,12 @@ const SCRIPT: SubcommandTable = {
   kill: alwaysFailingSubcommand(2, 'NOTBUSY No scripts in execution right now.'),
 }
 
-export const createLuaScriptCommands = (find: CommandLookup): readonly SessionCommand[] => [
-  ...['eval', 'evalsha', 'eval_ro', 'evalsha_ro'].map((name) => evalCommand(name, find)),
+export const createLuaScriptCommands = (findCommand: CommandLookup): readonly SessionCommand[] => [
+  ...['eval', 'evalsha', 'eval_ro', 'evalsha_ro'].map((name) => evalCommand(name, findCommand)),
   {
     ...commandWithSubcommands('script', SCRIPT),
-    remember: (args, scripts) => {
-      if (args.count === 3 && args.lower(1) === 'load') scripts.remember(args.text(2))
+    cacheScript: (args, scripts) => {
+      if (args.count === 3 && args.lower(1) === 'load') scripts.addEvaluated(args.text(2))
     },
     flags: ['noscript'],
     group: 'scripting',

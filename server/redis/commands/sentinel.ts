@@ -8,9 +8,9 @@ import type { ReplyWriter } from '../resp/reply-writer.ts'
 import { commandWithSubcommands, type Subcommand, type SubcommandTable } from './subcommands.ts'
 
 /** Returns a node with the address at which this client finds it. */
-const asSeenBy = ({ local }: RedisSession, { server, address }: SentinelNode): SentinelNode => ({
+const asSeenBy = ({ localAddress }: RedisSession, { server, address }: SentinelNode): SentinelNode => ({
   server,
-  address: resolveWildcard(address, parseHostPort(local)),
+  address: resolveWildcard(address, parseHostPort(localAddress)),
 })
 
 /** @throws {ReplyError} this server cannot name a master. */

@@ -7,9 +7,9 @@ import {
 } from '../connection/session.ts'
 import { matchesGlob, readGlobPatternArgument } from '../keys/glob.ts'
 import { REDIS_VERSION } from '../listener/settings.ts'
-import { type ListenerTask, serveEverywhere } from '../peers/everywhere.ts'
+import { type ListenerTask, serveEverywhere } from '../peers/listener-tasks.ts'
 import { NO_KEY_EVENTS } from '../programs/command-events.ts'
-import { normalizeKeyspaceEventFlags } from '../pubsub/keyspace-events.ts'
+import { normalizeKeyspaceEventClasses } from '../pubsub/keyspace-events.ts'
 import { parseFloatOrNaN } from '../resp/numbers.ts'
 import { ReplyError } from '../resp/reply-error.ts'
 import type { ReplyWriter } from '../resp/reply-writer.ts'
@@ -31,9 +31,9 @@ import {
 
 /** The maximum number of patterns in one request. Each pattern is compared with every setting. */
 const PATTERNS_MAX = 256
-const NO_EVENT_CLASS =
+const ERR_INVALID_EVENT_CLASS =
   "ERR CONFIG SET failed (possibly related to argument 'notify-keyspace-events') - Invalid event class character. Use 'Ag$lshzxeKEtmdn'."
-const NO_EVENTS =
+const ERR_EVENTS_UNSUPPORTED =
   "ERR CONFIG SET failed (possibly related to argument 'notify-keyspace-events') - there are no keyspace events with this --replication"
 
 export const SET_EVENT_CLASSES: ListenerTask<string, void> = {
@@ -67,9 +67,10 @@ const CONFIG: SubcommandTable = {
         if (value === undefined)
           throw new ReplyError(`ERR Unknown option or number of arguments for CONFIG SET - '${args.text(i)}'`)
         if (name === 'notify-keyspace-events' && i + 1 < args.count) {
-          const wanted = normalizeKeyspaceEventFlags(args.text(i + 1))
-          if (wanted === null) throw new ReplyError(NO_EVENT_CLASS)
-          if (/[KE]/.test(wanted) && !listener.changes.isSupported) throw new ReplyError(NO_EVENTS)
+          const wanted = normalizeKeyspaceEventClasses(args.text(i + 1))
+          if (wanted === null) throw new ReplyError(ERR_INVALID_EVENT_CLASS)
+          if (/[KE]/.test(wanted) && !listener.changes.isSupported)
+            throw new ReplyError(ERR_EVENTS_UNSUPPORTED)
           classes = wanted
           continue
         }
@@ -105,13 +106,13 @@ const LATENCY: SubcommandTable = {
   histogram: { arity: -2, serve: (_, __, reply) => reply.map(0) },
 }
 
-const LONGEST_SLEEP_S = 10
+const SLEEP_SECONDS_MAX = 10
 
 /** Runs DEBUG SLEEP, for tests: only this connection sleeps. */
 async function debug({ listener }: RedisSession, args: RespRequestArguments) {
   const subcommand = args.upper(1)
   if (subcommand === 'SLEEP' && args.count === 3) {
-    const seconds = Math.min(LONGEST_SLEEP_S, Math.max(0, parseFloatOrNaN(args.text(2)) || 0))
+    const seconds = Math.min(SLEEP_SECONDS_MAX, Math.max(0, parseFloatOrNaN(args.text(2)) || 0))
     await new Promise<void>((resolve) => listener.environment.timers.after(seconds * 1000, resolve))
   } else if (subcommand !== 'JMAP') throw new ReplyError(`ERR DEBUG ${args.text(1)} is not known here`)
   return (reply: ReplyWriter) => reply.ok()
@@ -135,8 +136,8 @@ const role: SessionCommandHandler = (session, _, reply) => {
   for (const { host, port } of replicas) reply.texts([host, String(port), String(offset)])
 }
 
-function time(reply: ReplyWriter, now: number): void {
-  reply.texts([String(Math.floor(now / 1000)), String(Math.floor((now % 1000) * 1000))])
+function writeTime(reply: ReplyWriter, wallMs: number): void {
+  reply.texts([String(Math.floor(wallMs / 1000)), String(Math.floor((wallMs % 1000) * 1000))])
 }
 
 const BASE = { flags: ['loading', 'stale'], group: 'server' } as const
@@ -187,8 +188,8 @@ export const SERVER_COMMANDS: readonly SessionCommand[] = [
     ...FAST,
     name: 'time',
     summary: 'Reads the wall clock.',
-    serve: ({ listener }, _, reply) => time(reply, listener.wallMs()),
-    run: (keyspace, _, reply) => time(reply, keyspace.wallMs),
+    serve: ({ listener }, _, reply) => writeTime(reply, listener.wallMs()),
+    run: (keyspace, _, reply) => writeTime(reply, keyspace.wallMs),
   },
   {
     ...FAST,
@@ -226,7 +227,14 @@ export const SERVER_COMMANDS: readonly SessionCommand[] = [
     ...commandWithSubcommands('module', { list: { arity: 2, serve: replyEmptyArray } }),
     summary: 'Answers that there are no modules.',
   },
-  { ...ADMIN, name: 'debug', arity: -2, summary: 'Sleeps, for tests.', isQueued: () => false, serve: debug },
+  {
+    ...ADMIN,
+    name: 'debug',
+    arity: -2,
+    summary: 'Sleeps, for tests.',
+    isAllowedInTransaction: () => false,
+    serve: debug,
+  },
   ...['blpop', 'brpop', 'blmove', 'brpoplpush', 'blmpop', 'bzpopmin', 'bzpopmax', 'bzmpop'].map(
     unsupportedBlockingCommand,
   ),

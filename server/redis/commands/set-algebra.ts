@@ -14,7 +14,7 @@ import {
   readKeyArgument,
   readKeyArguments,
 } from '../command.ts'
-import { replaces } from '../programs/command-events.ts'
+import { eventOrDel } from '../programs/command-events.ts'
 import type { ProgramKeyspace } from '../programs/program-keyspace.ts'
 import { parseIntegerArgument, parseScoreOrNaN } from '../resp/numbers.ts'
 import { ReplyError, throwSyntaxError } from '../resp/reply-error.ts'
@@ -249,7 +249,7 @@ const sortedSetStoreCommand = (operation: Operation): RedisCommand => ({
   group: 'sorted-set',
   keysOf: (args) => [readKeyArgument(args, 1), ...readCountedKeys(args, 2)],
   summary: 'Combines sorted sets and stores the result.',
-  events: replaces(`z${operation}store`),
+  events: eventOrDel(`z${operation}store`),
   run: (keyspace, args, reply) => {
     const allowed = operation === 'diff' ? [] : SCORE_OPTIONS
     const { scores } = combineSorted(keyspace, args, { operation, at: 2, allowed })
@@ -292,7 +292,7 @@ const plainSetStoreCommand = (operation: Operation): RedisCommand => ({
   group: 'set',
   keys: KEY_SPEC_ALL_ARGUMENTS,
   summary: 'Combines sets and stores the result.',
-  events: replaces(`s${operation}store`),
+  events: eventOrDel(`s${operation}store`),
   run: (keyspace, args, reply) => {
     const found = combinePlain(keyspace, operation, readKeyArguments(args, 2))
     const key = readKeyArgument(args, 1)

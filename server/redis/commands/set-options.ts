@@ -13,7 +13,7 @@ interface SetOptions {
   readonly get: boolean
 }
 
-const PLAIN: SetOptions = { condition: null, expiry: EXPIRY_NEVER, get: false }
+const DEFAULT_OPTIONS: SetOptions = { condition: null, expiry: EXPIRY_NEVER, get: false }
 
 /** How a time to live is given: in seconds or milliseconds, from now or since 1970. */
 export interface ExpiryArgumentFormat {
@@ -21,14 +21,14 @@ export interface ExpiryArgumentFormat {
   readonly relative: boolean
 }
 
-const TIMES: Readonly<Record<string, ExpiryArgumentFormat>> = {
+const EXPIRY_FORMATS: Readonly<Record<string, ExpiryArgumentFormat>> = {
   EX: { unitMs: 1000, relative: true },
   PX: { unitMs: 1, relative: true },
   EXAT: { unitMs: 1000, relative: false },
   PXAT: { unitMs: 1, relative: false },
 }
 
-export const isExpiryOption = (option: string): boolean => option in TIMES
+export const isExpiryOption = (option: string): boolean => option in EXPIRY_FORMATS
 
 /** @throws {ReplyError} an option is unknown, or excluded by another one. */
 export function parseSetCommandOptions(
@@ -37,20 +37,21 @@ export function parseSetCommandOptions(
   wallMs: number,
   name = 'set',
 ): SetOptions {
-  if (args.count <= first) return PLAIN
+  if (args.count <= first) return DEFAULT_OPTIONS
   let condition: WriteCondition | null = null
   let expiry: Expiry | null = null
   let get = false
   for (let i = first; i < args.count; i++) {
     const option = args.upper(i)
-    const time = TIMES[option]
-    if (time !== undefined && expiry === null && i + 1 < args.count) {
+    const format = EXPIRY_FORMATS[option]
+    if (format !== undefined && expiry === null && i + 1 < args.count) {
       i++
-      expiry = parsePositiveExpiry(args, i, time, { wallMs, name })
+      expiry = parsePositiveExpiry(args, i, format, { wallMs, name })
     } else if ((option === 'NX' || option === 'XX') && condition === null)
       condition = { type: option === 'NX' ? 'absent' : 'present' }
     else if (option === 'KEEPTTL' && expiry === null) expiry = EXPIRY_UNCHANGED
     else if (option === 'GET') get = true
+    // Redis lets a client repeat its condition.
     else if (option !== (condition?.type === 'absent' ? 'NX' : 'XX')) throwSyntaxError()
   }
   return { condition, expiry: expiry ?? EXPIRY_NEVER, get }
@@ -60,12 +61,12 @@ export function parseSetCommandOptions(
 export function parsePositiveExpiry(
   args: RespRequestArguments,
   index: number,
-  unit: ExpiryArgumentFormat,
+  format: ExpiryArgumentFormat,
   call: { readonly wallMs: number; readonly name: string },
 ): Exclude<Expiry, { type: 'keep' }> {
   if (parseInt64Argument(args, index) <= 0n)
     throw new ReplyError(`ERR invalid expire time in '${call.name}' command`)
-  return parseExpiryArgument(args, index, unit, call)
+  return parseExpiryArgument(args, index, format, call)
 }
 
 /**

@@ -12,7 +12,7 @@ import {
   type RedisCommand,
   readKeyArgument,
 } from '../command.ts'
-import { changes, deletionOf, type EventRule } from '../programs/command-events.ts'
+import { changeEvent, deletionOf, type EventRule } from '../programs/command-events.ts'
 import type { ProgramKeyspace } from '../programs/program-keyspace.ts'
 import { throwSyntaxError } from '../resp/reply-error.ts'
 import type { RespRequestArguments } from '../resp/request-reader.ts'
@@ -102,13 +102,13 @@ export const SET_COMMANDS: readonly RedisCommand[] = [
     summary: 'Lists all members.',
     ...definePausableCommand(listAll),
   },
-  { ...ADD, name: 'sadd', arity: -3, summary: 'Adds members.', events: changes('sadd'), run: add },
+  { ...ADD, name: 'sadd', arity: -3, summary: 'Adds members.', events: changeEvent('sadd'), run: add },
   {
     ...REMOVE,
     name: 'srem',
     arity: -3,
     summary: 'Deletes members.',
-    events: changes('srem'),
+    events: changeEvent('srem'),
     run: removeMembersHandler('set'),
   },
   { ...READ, name: 'scard', arity: 2, summary: 'Counts the members.', run: memberCountHandler('set') },
@@ -120,7 +120,14 @@ export const SET_COMMANDS: readonly RedisCommand[] = [
     run: memberExistsHandler('set'),
   },
   { ...READ, name: 'smismember', arity: -3, summary: 'Tells which members a set has.', run: haveMembers },
-  { ...REMOVE, name: 'spop', arity: -2, summary: 'Takes random members.', events: changes('spop'), run: pop },
+  {
+    ...REMOVE,
+    name: 'spop',
+    arity: -2,
+    summary: 'Takes random members.',
+    events: changeEvent('spop'),
+    run: pop,
+  },
   {
     ...READ_ALL,
     name: 'srandmember',

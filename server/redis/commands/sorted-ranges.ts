@@ -17,7 +17,7 @@ import {
   type RedisCommand,
   readKeyArgument,
 } from '../command.ts'
-import { changes, replaces } from '../programs/command-events.ts'
+import { changeEvent, eventOrDel } from '../programs/command-events.ts'
 import { parseIntegerArgument } from '../resp/numbers.ts'
 import { ReplyError, throwSyntaxError } from '../resp/reply-error.ts'
 import type { RespRequestArguments } from '../resp/request-reader.ts'
@@ -141,7 +141,7 @@ const removeRangeCommand = (name: string, type: SortedSetRangeType): RedisComman
   arity: 4,
   flags: ['write'],
   summary: 'Deletes a range of members.',
-  events: changes(name),
+  events: changeEvent(name),
   run: (keyspace, args, reply) => {
     const range = parseRangeArguments(args, type, { min: 2, max: 3 })
     const zset = openSortedSet(keyspace, readKeyArgument(args, 1))
@@ -174,7 +174,7 @@ export const SORTED_RANGE_COMMANDS: readonly RedisCommand[] = [
     flags: ['write', 'denyoom'],
     keys: KEY_SPEC_FIRST_TWO_ARGUMENTS,
     summary: 'Stores a range of members under another key.',
-    events: replaces('zrangestore'),
+    events: eventOrDel('zrangestore'),
     run: store,
   },
 ]

@@ -14,7 +14,7 @@ import {
   type RedisCommand,
   readKeyArgument,
 } from '../command.ts'
-import { changes, eachKey } from '../programs/command-events.ts'
+import { changeEvent, eventsPerKey } from '../programs/command-events.ts'
 import type { ProgramKeyspace } from '../programs/program-keyspace.ts'
 import { encodeLatin1, formatDouble, parseScoreOrNaN } from '../resp/numbers.ts'
 import { ERR_NOT_FLOAT, ReplyError, throwSyntaxError } from '../resp/reply-error.ts'
@@ -110,13 +110,13 @@ const add =
     else reply.double(newScore)
   }
 
-const showScore = (score: number | null, reply: ReplyWriter): void =>
+const writeScore = (score: number | null, reply: ReplyWriter): void =>
   score === null ? reply.null() : reply.double(score)
 
 const getScores: KeyspaceCommandHandler = (keyspace, args, reply) => {
   const zset = openStoredSortedSet(keyspace, args)
   reply.array(args.count - 2)
-  for (const name of args.texts(2)) showScore(zset?.score(name) ?? null, reply)
+  for (const name of args.texts(2)) writeScore(zset?.score(name) ?? null, reply)
 }
 
 const remove: KeyspaceCommandHandler = (keyspace, args, reply) => {
@@ -195,7 +195,7 @@ export function replyWithRankRange(
 const SORTED_SET_ADAPTER: CollectionTypeAdapter = {
   open: openSortedSet,
   option: 'WITHSCORES',
-  show: (value, reply) => reply.double(parseStoredScore(value)),
+  writeValue: (value, reply) => reply.double(parseStoredScore(value)),
   bytes: (value) => encodeLatin1(formatDouble(parseStoredScore(value))),
 }
 
@@ -206,7 +206,7 @@ const isIncr = (word: string, i: number, words: readonly string[]): boolean =>
 const INCR_ARGUMENTS_MAX = 9
 
 /** INCR is an option only in a request with one score and one member. */
-const eventsOfAdd = eachKey((_, args) => [
+const eventsOfAdd = eventsPerKey((_, args) => [
   args.count <= INCR_ARGUMENTS_MAX && args.texts(2).slice(0, -2).some(isIncr) ? 'zincr' : 'zadd',
 ])
 
@@ -217,10 +217,17 @@ export const SORTED_SET_COMMANDS: readonly RedisCommand[] = [
     name: 'zincrby',
     arity: 4,
     summary: 'Adds to the score of a member.',
-    events: changes('zincr'),
+    events: changeEvent('zincr'),
     run: add('INCR'),
   },
-  { ...REMOVE, name: 'zrem', arity: -3, summary: 'Deletes members.', events: changes('zrem'), run: remove },
+  {
+    ...REMOVE,
+    name: 'zrem',
+    arity: -3,
+    summary: 'Deletes members.',
+    events: changeEvent('zrem'),
+    run: remove,
+  },
   { ...READ, name: 'zcard', arity: 2, summary: 'Counts the members.', run: size },
   {
     ...READ,
@@ -228,7 +235,7 @@ export const SORTED_SET_COMMANDS: readonly RedisCommand[] = [
     arity: 3,
     summary: 'Reads the score of a member.',
     run: (keyspace, args, reply) =>
-      showScore(openStoredSortedSet(keyspace, args)?.score(args.text(2)) ?? null, reply),
+      writeScore(openStoredSortedSet(keyspace, args)?.score(args.text(2)) ?? null, reply),
   },
   { ...READ, name: 'zmscore', arity: -3, summary: 'Reads the scores of members.', run: getScores },
   {
@@ -250,7 +257,7 @@ export const SORTED_SET_COMMANDS: readonly RedisCommand[] = [
     name: 'zpopmin',
     arity: -2,
     summary: 'Takes the members with the least scores.',
-    events: changes('zpopmin'),
+    events: changeEvent('zpopmin'),
     run: pop({ isReverse: false }),
   },
   {
@@ -258,7 +265,7 @@ export const SORTED_SET_COMMANDS: readonly RedisCommand[] = [
     name: 'zpopmax',
     arity: -2,
     summary: 'Takes the members with the greatest scores.',
-    events: changes('zpopmax'),
+    events: changeEvent('zpopmax'),
     run: pop({ isReverse: true }),
   },
   {

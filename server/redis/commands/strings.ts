@@ -13,7 +13,7 @@ import {
   type RedisCommand,
   readKeyArgument,
 } from '../command.ts'
-import { changes, type EventRule, eachKey, replaces } from '../programs/command-events.ts'
+import { changeEvent, type EventRule, eventOrDel, eventsPerKey } from '../programs/command-events.ts'
 import { EXPIRY_NEVER, EXPIRY_UNCHANGED, type ProgramKeyspace } from '../programs/program-keyspace.ts'
 import { parseIntegerArgument } from '../resp/numbers.ts'
 import { ERR_VALUE_TOO_LONG, ReplyError, throwSyntaxError, wrongArityMessage } from '../resp/reply-error.ts'
@@ -53,18 +53,18 @@ const set: KeyspaceCommandHandler = (keyspace, args, reply) => {
 }
 
 /** A value whose time has passed already is never stored. Redis stores it, and finds it expired later. */
-const eventsOfSetWithExpiry = eachKey(({ exists }) =>
+const eventsOfSetWithExpiry = eventsPerKey(({ exists }) =>
   exists ? ['set', 'expire'] : ['set', 'expire', 'expired'],
 )
 
 const eventsOfSet: EventRule = (changed, args) => {
   const hasExpiry = args.texts(3).some((word) => /^[EP]X(AT)?$/i.test(word))
-  const rule = hasExpiry ? eventsOfSetWithExpiry : changes('set')
+  const rule = hasExpiry ? eventsOfSetWithExpiry : changeEvent('set')
   return rule(changed, args)
 }
 
 const eventsOfGetEx: EventRule = (changed, args) =>
-  replaces(args.upper(2) === 'PERSIST' ? 'persist' : 'expire')(changed, args)
+  eventOrDel(args.upper(2) === 'PERSIST' ? 'persist' : 'expire')(changed, args)
 
 /** A key that is named twice has two events. */
 const eventsOfSetAll: EventRule = (_, args) =>
@@ -207,7 +207,7 @@ export const STRING_COMMANDS: readonly RedisCommand[] = [
     name: 'setnx',
     arity: 3,
     summary: 'Sets a value if there is none.',
-    events: changes('set'),
+    events: changeEvent('set'),
     run: setAllIfAbsent,
   },
   setWithTime('setex', 1000),
@@ -217,7 +217,7 @@ export const STRING_COMMANDS: readonly RedisCommand[] = [
     name: 'getset',
     arity: 3,
     summary: 'Sets a value and reads the one before.',
-    events: changes('set'),
+    events: changeEvent('set'),
     run: getAndSet,
   },
   {
@@ -225,7 +225,7 @@ export const STRING_COMMANDS: readonly RedisCommand[] = [
     name: 'getdel',
     arity: 2,
     summary: 'Reads a value and deletes it.',
-    events: replaces('del'),
+    events: eventOrDel('del'),
     run: getAndDelete,
   },
   {
@@ -260,7 +260,7 @@ export const STRING_COMMANDS: readonly RedisCommand[] = [
     name: 'append',
     arity: 3,
     summary: 'Adds to the end of a value.',
-    events: changes('append'),
+    events: changeEvent('append'),
     run: append,
   },
   {
@@ -268,7 +268,7 @@ export const STRING_COMMANDS: readonly RedisCommand[] = [
     name: 'setrange',
     arity: 4,
     summary: 'Overwrites a part of a value.',
-    events: changes('setrange'),
+    events: changeEvent('setrange'),
     run: setRange,
   },
 ]

@@ -90,15 +90,15 @@ function setTracking(session: RedisSession, args: RespRequestArguments, reply: R
     return reply.ok()
   }
   if (wanted !== 'ON') throwSyntaxError()
-  const mode = parseTrackingOptions(session, args)
+  const options = parseTrackingOptions(session, args)
   const old = session.tracking
   const advice = 'before disabling tracking for this client, and then re-enabling it with a different mode.'
-  if (old !== null && old.broadcast !== mode.broadcast)
+  if (old !== null && old.broadcast !== options.broadcast)
     throw new ReplyError(`ERR You can't switch BCAST mode on/off ${advice}`)
-  if (old !== null && old.opt !== null && mode.opt !== null && old.opt !== mode.opt)
+  if (old !== null && old.opt !== null && options.opt !== null && old.opt !== options.opt)
     throw new ReplyError(`ERR You can't switch OPTIN/OPTOUT mode ${advice}`)
-  tracking.begin(session, mode)
-  if (mode.opt === null) session.caching = null
+  tracking.begin(session, options)
+  if (options.opt === null) session.caching = null
   reply.ok()
 }
 
@@ -147,7 +147,7 @@ function flagsOf({ tracking, caching, isRedirectBroken }: RedisSession): string[
   ]
 }
 
-const showTracking: SessionCommandHandler = (session, _, reply) => {
+const trackingInfo: SessionCommandHandler = (session, _, reply) => {
   const { broadcast = false, prefixes = [] } = session.tracking ?? {}
   reply.map(3)
   reply.text('flags')
@@ -161,6 +161,6 @@ const showTracking: SessionCommandHandler = (session, _, reply) => {
 export const TRACKING_SUBCOMMANDS: SubcommandTable = {
   tracking: { arity: -3, serve: track },
   caching: { arity: 3, serve: setCaching },
-  trackinginfo: { arity: 2, serve: showTracking },
+  trackinginfo: { arity: 2, serve: trackingInfo },
   getredir: { arity: 2, serve: (session, _, reply) => reply.integer(invalidationRedirectClientId(session)) },
 }

@@ -14,7 +14,7 @@ import {
   readKeyArguments,
 } from '../command.ts'
 import type {
-  DeferredReply,
+  AsyncReply,
   ExecutedBatchResult,
   RedisSession,
   SessionCommand,
@@ -43,10 +43,10 @@ const readVersions: KeyspaceCommandHandler = (keyspace, args, reply) => {
   reply.simple(`${versions.join(' ')}${absentKeys === null ? '' : `,${keyspace.seq},${absentKeys.lastMove}`}`)
 }
 
-/** Returns what `readVersions`, the first request of `done`, has read. It writes no reply. */
-function parseWatchedVersions(done: ExecutedBatchResult, reply: ReplyWriter): WatchedVersion[] {
+/** Returns what `readVersions`, the first request of `result`, has read. It writes no reply. */
+function parseWatchedVersions(result: ExecutedBatchResult, reply: ReplyWriter): WatchedVersion[] {
   const replyStart = reply.length
-  done.show(0, reply)
+  result.writeReply(0, reply)
   const [versions = '', at, lastMove] = reply.written.toString('latin1', replyStart + 1).split(',')
   reply.rewind(replyStart)
   const absent = at === undefined ? null : { version: Number(at), lastMove: Number(lastMove) }
@@ -61,11 +61,11 @@ function watch(session: RedisSession, args: RespRequestArguments): void {
   if (multi.isOpen) throw new ReplyError('ERR WATCH inside MULTI is not allowed')
   const keys = readKeyArguments(args, 1)
   // Limit the total size of the watched keys, because EXEC has to send all of them in one command.
-  const fresh = keys.filter((key) => !multi.watched.has(key))
-  if (multi.watchedBytes + totalKeyCostBytes(fresh) > COMMAND_KEY_BYTES_MAX)
+  const newKeys = keys.filter((key) => !multi.watched.has(key))
+  if (multi.watchedBytes + totalKeyCostBytes(newKeys) > COMMAND_KEY_BYTES_MAX)
     throw new ReplyError(`ERR the keys that a connection watches have at most ${COMMAND_KEY_BYTES_MAX} bytes`)
-  const show = (done: ExecutedBatchResult, reply: ReplyWriter) => {
-    const versions = parseWatchedVersions(done, reply)
+  const writeReply = (result: ExecutedBatchResult, reply: ReplyWriter) => {
+    const versions = parseWatchedVersions(result, reply)
     for (const [i, key] of keys.entries()) multi.watch(key, versions[i] ?? null)
     // EXEC compares with these versions, so the client must not go on to read older ones from its cache.
     // Mutant: watch-overtakes-invalidation
@@ -77,7 +77,7 @@ function watch(session: RedisSession, args: RespRequestArguments): void {
     requests: [{ command: WATCH, args }],
     watched: new Map(),
     isTracked: false,
-    show,
+    writeReply,
   })
 }
 
@@ -110,11 +110,11 @@ export function submitReadWithAbsentKeyCheck(
     requests: [{ command: WATCH, args: RespRequestArguments.of(['watch', ...absent]) }, read],
     watched: new Map(),
     isTracked: isNextReadCachedByClient(session),
-    show: (done, reply) => {
-      const versions = parseWatchedVersions(done, reply)
+    writeReply: (result, reply) => {
+      const versions = parseWatchedVersions(result, reply)
       for (const [i, key] of absent.entries())
         if (typeof versions[i] === 'number') session.multi.noteChange(key)
-      done.show(1, reply)
+      result.writeReply(1, reply)
     },
   })
 }
@@ -126,13 +126,13 @@ export function submitReadWithAbsentKeyCheck(
  */
 const execWhenReady: SessionCommandHandler = (session) => {
   const { multi, listener } = session
-  const subscribable = untilSubscribable(listener, multi.calls)
-  const hasDbsize = !multi.hasQueueError && multi.calls.some(({ command }) => command.name === 'dbsize')
+  const subscribable = untilSubscribable(listener, multi.requests)
+  const hasDbsize = !multi.hasQueueError && multi.requests.some(({ command }) => command.name === 'dbsize')
   const counted =
     hasDbsize && supportsFeature(listener.store.view.protocol, 'scan') ? fetchKeyCount(session) : null
   if (subscribable === null && counted === null) return exec(session)
   return Promise.all([subscribable, counted]).then(
-    (): DeferredReply => () => exec(session),
+    (): AsyncReply => () => exec(session),
     (error: unknown) => {
       multi.clear()
       throw error
@@ -143,38 +143,40 @@ const execWhenReady: SessionCommandHandler = (session) => {
 function exec(session: RedisSession): void {
   const { multi } = session
   if (!multi.isOpen) throw new ReplyError('ERR EXEC without MULTI')
-  const { calls, hasQueueError } = multi
+  const { requests, hasQueueError } = multi
   const watched = new Map(multi.watched)
   multi.clear()
   if (hasQueueError) throw new ReplyError(EXEC_ABORT)
-  recheckPermissions(session, calls)
+  recheckPermissions(session, requests)
   // Cache the scripts of queued SCRIPT LOAD commands now. EXEC runs the commands on keys before any SCRIPT
   // LOAD, but an EVALSHA in the same transaction may already need the script.
-  for (const { command, args } of calls)
-    if (command.serve !== undefined) command.remember?.(args, session.listener.programServices.scripts)
+  for (const { command, args } of requests)
+    if (command.serve !== undefined) command.cacheScript?.(args, session.listener.programServices.scripts)
   const messages: Uint8Array[] = []
   const refusals = new Map<RedisRequest, ReplyError>()
-  for (const call of calls)
+  for (const request of requests)
     try {
-      if (call.command.message !== undefined) messages.push(call.command.message(session.listener, call.args))
+      if (request.command.message !== undefined)
+        messages.push(request.command.message(session.listener, request.args))
     } catch (error) {
       if (!(error instanceof ReplyError)) throw error
-      refusals.set(call, error)
+      refusals.set(request, error)
     }
   session.pipeline.addTransaction({
-    requests: calls.filter(({ command }) => command.serve === undefined && command.message === undefined),
+    requests: requests.filter(({ command }) => command.serve === undefined && command.message === undefined),
     watched,
-    isTracked: isNextReadCachedByClient(session) || calls.some(mayBeginTracking),
+    isTracked: isNextReadCachedByClient(session) || requests.some(mayBeginTracking),
     messages,
-    show: (done, reply, receivers) => writeExecReply(session, { calls, refusals, done, receivers }, reply),
+    writeReply: (result, reply, receivers) =>
+      writeExecReply(session, { requests, refusals, result, receivers }, reply),
   })
 }
 
 interface ExecutedTransaction {
-  readonly calls: readonly RedisRequest<SessionCommand>[]
+  readonly requests: readonly RedisRequest<SessionCommand>[]
   /** The messages that were not published, and why. */
   readonly refusals: ReadonlyMap<RedisRequest, ReplyError>
-  readonly done: ExecutedBatchResult
+  readonly result: ExecutedBatchResult
   readonly receivers: readonly number[]
 }
 
@@ -187,21 +189,21 @@ const mayBeginTracking = ({ command, args }: RedisRequest): boolean =>
  */
 function writeExecReply(
   session: RedisSession,
-  { calls, refusals, done, receivers }: ExecutedTransaction,
+  { requests, refusals, result, receivers }: ExecutedTransaction,
   reply: ReplyWriter,
 ): void {
-  reply.array(calls.length)
+  reply.array(requests.length)
   const replyStart = reply.length
   const meter = new WorkMeter(session.listener.programServices, workLimitMessage)
   session.multi.meter = meter
-  let shown = 0
-  let published = 0
-  for (const call of calls)
-    session.listener.answer(reply, () => {
-      const { command, args } = call
-      if (refusals.has(call)) throw refusals.get(call)
-      if (command.message !== undefined) return reply.integer(receivers[published++] ?? 0)
-      if (command.serve === undefined) return done.show(shown++, reply)
+  let replyIndex = 0
+  let messageIndex = 0
+  for (const request of requests)
+    session.listener.writeReplyOrError(reply, () => {
+      const { command, args } = request
+      if (refusals.has(request)) throw refusals.get(request)
+      if (command.message !== undefined) return reply.integer(receivers[messageIndex++] ?? 0)
+      if (command.serve === undefined) return result.writeReply(replyIndex++, reply)
       if (reply.length - replyStart > REDIS_LISTENER_LIMITS.outputBytesMax)
         throw new ReplyError(
           `ERR the replies of a transaction have at most ${REDIS_LISTENER_LIMITS.outputBytesMax} bytes`,
@@ -214,7 +216,7 @@ function writeExecReply(
       command.serve(session, args, reply, false)
       meter.units += (reply.length - before) / REPLY_BYTES_PER_UNIT // the next command is refused, not this one
     })
-  meter.rest()
+  meter.reportWork()
   session.multi.meter = null
   session.caching = null
 }
@@ -227,8 +229,8 @@ const REPLY_BYTES_PER_UNIT = 32
  * Checks permissions once more, because they may have changed.
  * @throws {ReplyError} one is missing.
  */
-function recheckPermissions({ principal }: RedisSession, calls: readonly RedisRequest[]): void {
-  for (const { command, args } of calls) {
+function recheckPermissions({ principal }: RedisSession, requests: readonly RedisRequest[]): void {
+  for (const { command, args } of requests) {
     const refusal = principal === null ? null : findPermissionRefusal(principal, command, args)
     if (refusal !== null)
       throw new ReplyError(

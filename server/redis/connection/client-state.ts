@@ -40,7 +40,7 @@ export abstract class RedisClientState {
   /** The version of RESP. */
   protocol: 2 | 3 = 2
   /** The prefix of all keys in the selected database; empty for database 0. */
-  area = databaseKeyPrefix(0)
+  databasePrefix = databaseKeyPrefix(0)
   /** True if the client has sent READONLY. */
   readOnly = false
   /** The options of CLIENT TRACKING, or null if tracking is off. */
@@ -62,19 +62,19 @@ export abstract class RedisClientState {
   abstract principal: Principal | null
   abstract readonly closed: boolean
   /**
-   * True if the client is connected to this server's second Redis port. There the server appears as a Redis
+   * True if the client is connected to this server's replica port. There the server appears as a Redis
    * replica: a proxy for all chains, and another server for the chains of which it is not the head.
    */
-  abstract readonly follows: boolean
+  abstract readonly isReplicaPort: boolean
 
   /** Closes the connection soon, and logs the reason. */
   abstract giveUp(reason: string): void
 
   /** Sends a message that is not a reply to a request, such as a pub/sub message. */
-  abstract say(write: (reply: ReplyWriter) => void): void
+  abstract sendMessage(write: (reply: ReplyWriter) => void): void
 
-  /** Sends the messages that `say` has left for the end of this iteration of the event loop. */
-  abstract sendDeferredReplies(): void
+  /** Sends at once the messages that wait for the next burst (`listener/reply-bursts.ts`). */
+  abstract sendBurst(): void
 
   get isSubscribed(): boolean {
     const { channels, patterns, shardChannels } = this.subscriptions

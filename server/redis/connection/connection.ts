@@ -22,12 +22,12 @@ import { hasRespErrorCode, ReplyError, RespProtocolError } from '../resp/reply-e
 import { ReplyWriter } from '../resp/reply-writer.ts'
 import { isHttpRequest, type RespRequestArguments, RespRequestReader } from '../resp/request-reader.ts'
 import { RedisClientState } from './client-state.ts'
-import { MultiExecState } from './multi-state.ts'
+import { MultiState } from './multi-state.ts'
 import { CommandPipeline } from './pipeline.ts'
 import { countRedisRequest, recordEndedRequest } from './redis-activity.ts'
 import {
+  type AsyncReply,
   checkCommandAllowedWhileSubscribed,
-  type DeferredReply,
   type RedisListenerServices,
   type RedisSession,
   type SessionCommand,
@@ -35,12 +35,14 @@ import {
 } from './session.ts'
 import { answerGets } from './short-reads.ts'
 
+/** The last command of a client that has sent none, as CLIENT LIST shows it. */
+const NO_COMMAND = 'NULL'
 const QUIT_GRACE_MS = 500
 /** Among cheap reads, the time slice is checked after this many bytes of requests. */
 const SLICE_CHECK_INTERVAL_BYTES = 4096
 /** Longer replies are sent at once. To copy them would cost more than a burst saves. */
-const DEFERRED_BYTES_MAX = 4000
-const TOO_MANY_OF_USER = 'max number of clients of this user reached'
+const BURST_REPLY_BYTES_MAX = 4000
+const TOO_MANY_USER_CONNECTIONS = 'max number of clients of this user reached'
 
 /** The parts of a listener that a connection needs, besides those that commands may use. */
 export interface RedisConnectionServices extends RedisListenerServices {
@@ -65,73 +67,76 @@ export class RedisClientConnection extends RedisClientState implements RedisSess
   readonly listener: RedisConnectionServices
   readonly remote: string
   readonly isEncrypted: boolean
-  readonly local: string
-  readonly follows: boolean
+  readonly localAddress: string
+  readonly isReplicaPort: boolean
   readonly openedMs: number
-  lastCommand = 'NULL'
+  lastCommand: string = NO_COMMAND
   lastActiveMs: number
-  readonly multi = new MultiExecState<SessionCommand>()
+  readonly multi = new MultiState<SessionCommand>()
   readonly pipeline: CommandPipeline
   readonly queue: WorkQueue
   readonly #socket: ClientSocket
   #principal: Principal | null
   readonly #reader = new RespRequestReader(REDIS_LISTENER_LIMITS)
   #hasAsyncCommand = false
-  #asyncReply: DeferredReply | null = null
+  #asyncReply: AsyncReply | null = null
   /** The next request, while it waits for earlier requests to finish. */
   #waitingRequest: RespRequestArguments | null = null
   #hasAskedForScript = false
   #usesData = false
   #protocolError: string | null = null
   /** Whether the client has closed its sending side. */
-  #hasSentAll = false
+  #isHalfClosed = false
   /** Whether the connection ends once the requests that have begun are answered. */
   #isDraining = false
-  #ending = false
+  #isEnding = false
   #closed = false
-  #working = false
-  #paused = false
+  #isWorking = false
+  #isPaused = false
   /**
    * True while this connection has yielded to other connections, and waits for the scheduler to resume it.
    */
-  #isQueued = false
-  #countedInput = 0
+  #awaitsScheduler = false
+  #countedInputBytes = 0
   /** Whether input has just arrived, and has needed nothing but the fast path so far. */
   #isOnFastPath = false
   /** The replies that wait for the listener's next burst. */
-  #deferredReplies: Buffer | null = null
+  #burstReplies: Buffer | null = null
   /** The messages that wait for that burst. Either they or replies wait, and never both. */
-  #deferredMessages: ReplyWriter | null = null
+  #burstMessages: ReplyWriter | null = null
   /**
-   * Which replies are sent, as set by CLIENT REPLY. CLIENT REPLY SKIP sets `none-yet`. That becomes
-   * `all-but-next` for the following request, whose reply is left out.
+   * Which replies are sent, as set by CLIENT REPLY. CLIENT REPLY SKIP sets `skip-next`. That becomes
+   * `skip-current` for the following request, whose reply is left out.
    */
-  #replyMode: 'all' | 'none' | 'all-but-next' | 'none-yet' = 'all'
+  #replyMode: 'all' | 'none' | 'skip-current' | 'skip-next' = 'all'
 
   constructor(
     listener: RedisConnectionServices,
     socket: ClientSocket,
-    { id, follows }: { id: number; follows: boolean },
+    { id, isReplicaPort }: { id: number; isReplicaPort: boolean },
   ) {
     super()
     this.listener = listener
     this.id = id
-    this.follows = follows
+    this.isReplicaPort = isReplicaPort
     this.#socket = socket
     this.openedMs = listener.environment.timers.nowMs()
     this.lastActiveMs = this.openedMs
     this.queue = listener.store.scheduler.queue(() => this.#work())
     this.#principal = listener.access.initial
     this.pipeline = new CommandPipeline(this, this.#reader, () => {
-      if (!this.#working) this.queue.wake()
+      if (!this.#isWorking) this.queue.wake()
     })
     this.remote = formatRemoteAddress(socket)
     this.isEncrypted = socket.encrypted === true
-    this.local = formatRemoteAddress({ remoteAddress: socket.localAddress, remotePort: socket.localPort })
+    this.localAddress = formatRemoteAddress({
+      remoteAddress: socket.localAddress,
+      remotePort: socket.localPort,
+    })
     socket.on('data', (chunk: Buffer) => this.#onData(chunk))
     socket.on('drain', () => this.queue.wake())
     socket.on('timeout', () => this.giveUp('it sends requests and reads no replies'))
-    socket.on('end', () => this.#onSentAll())
+    socket.on('end', () => this.#onHalfClose())
     socket.on('close', () => this.#onHangUp())
     this.#expectLogin()
   }
@@ -150,16 +155,18 @@ export class RedisClientConnection extends RedisClientState implements RedisSess
    */
   get principal(): Principal | null {
     if (this.#principal !== null || this.#closed) return this.#principal
-    const known = this.listener.access.identify?.(this.#socket) ?? null
-    if (known === null || this.listener.takeConnectionSlot(this, known)) this.#principal = known
-    else this.giveUp(TOO_MANY_OF_USER)
+    const identified = this.listener.access.identify?.(this.#socket) ?? null
+    if (identified === null || this.listener.takeConnectionSlot(this, identified))
+      this.#principal = identified
+    else this.giveUp(TOO_MANY_USER_CONNECTIONS)
     return this.#principal
   }
 
   /** @throws {ReplyError} the user has too many connections. */
   set principal(principal: Principal | null) {
     if (this.#closed) return // the client has left during its login, so nothing would free the slot
-    if (!this.listener.takeConnectionSlot(this, principal)) throw new ReplyError(`ERR ${TOO_MANY_OF_USER}`)
+    if (!this.listener.takeConnectionSlot(this, principal))
+      throw new ReplyError(`ERR ${TOO_MANY_USER_CONNECTIONS}`)
     if (principal !== this.#principal) this.listener.tracking.onRightsChanged(this)
     this.#principal = principal
     if (principal === null) this.#expectLogin()
@@ -180,7 +187,7 @@ export class RedisClientConnection extends RedisClientState implements RedisSess
   }
 
   get hasLeft(): boolean {
-    return this.#closed || (this.#hasSentAll && !this.#hasRequests)
+    return this.#closed || (this.#isHalfClosed && !this.#hasRequests)
   }
 
   get #hasRequests(): boolean {
@@ -204,25 +211,25 @@ export class RedisClientConnection extends RedisClientState implements RedisSess
   }
 
   #onData(chunk: Buffer): void {
-    if (this.#closed || this.#ending || this.#isDraining || this.#protocolError !== null) return
+    if (this.#closed || this.#isEnding || this.#isDraining || this.#protocolError !== null) return
     this.lastActiveMs = this.listener.environment.timers.nowMs()
-    const mistake = this.lastCommand === 'NULL' ? adviceIfPeerUsesTls(chunk) : null
+    const mistake = this.lastCommand === NO_COMMAND ? adviceIfPeerUsesTls(chunk) : null
     if (mistake !== null) return this.giveUp(mistake)
     this.listener.statistics.inputBytes += chunk.length
     this.#reader.push(chunk)
-    this.#isQueued = true
+    this.#awaitsScheduler = true
     this.#isOnFastPath = true
     this.queue.run()
     this.#isOnFastPath = false
-    if (this.#isQueued) this.#applyBackpressure()
+    if (this.#awaitsScheduler) this.#applyBackpressure()
   }
 
   /**
    * Handles the client's half-close. Requests that have arrived are still executed and answered, and then the
    * connection is closed.
    */
-  #onSentAll(): void {
-    this.#hasSentAll = true
+  #onHalfClose(): void {
+    this.#isHalfClosed = true
     // The client may have closed the connection completely. We would notice that only when we send a reply,
     // and there may be no reply to send. So set a timeout.
     this.#socket.setTimeout(REDIS_LISTENER_LIMITS.deadlockMs)
@@ -232,7 +239,7 @@ export class RedisClientConnection extends RedisClientState implements RedisSess
   /** Handles a disconnect. A write that the client sent just before disconnecting is still executed. */
   #onHangUp(): void {
     this.queue.isAbandoned = true
-    if (!this.#isQueued) this.#closeUnlessWriting()
+    if (!this.#awaitsScheduler) this.#closeUnlessWriting()
   }
 
   /** Closes the connection, unless requests wait behind an unfinished write. Those must still be executed. */
@@ -248,14 +255,14 @@ export class RedisClientConnection extends RedisClientState implements RedisSess
     this.pipeline.clear()
     this.#waitingRequest = null
     this.multi.clear()
-    this.listener.inputBytes -= this.#countedInput
-    this.#countedInput = 0
+    this.listener.inputBytes -= this.#countedInputBytes
+    this.#countedInputBytes = 0
     if (this.#usesData) this.listener.sentinel.countDataConnection(this, -1)
     this.listener.onClosed(this)
   }
 
   noteUseOfData(): void {
-    if (this.#usesData || this.follows || this.#closed) return
+    if (this.#usesData || this.isReplicaPort || this.#closed) return
     this.#usesData = true
     this.listener.sentinel.countDataConnection(this, 1)
   }
@@ -263,10 +270,10 @@ export class RedisClientConnection extends RedisClientState implements RedisSess
   /** Handles requests and writes replies, as far as possible now. */
   #work(): void {
     if (this.#closed) return
-    this.#isQueued = false
+    this.#awaitsScheduler = false
     const { reply } = this.listener
     const { takenBytes } = this.#reader
-    this.#working = true
+    this.#isWorking = true
     this.listener.replyingTo = this
     reply.protocol = this.protocol
     try {
@@ -278,7 +285,7 @@ export class RedisClientConnection extends RedisClientState implements RedisSess
       this.kill()
       this.listener.programServices.errorFor(error)
     } finally {
-      this.#working = false
+      this.#isWorking = false
       this.listener.replyingTo = null
       this.#flush(reply)
       if (this.queue.isAbandoned && !this.#hasMissedTimeSlice(takenBytes)) this.#closeUnlessWriting()
@@ -291,16 +298,20 @@ export class RedisClientConnection extends RedisClientState implements RedisSess
    * request may be a write, so the connection of a client that has left must not be closed yet.
    */
   #hasMissedTimeSlice(takenBytesBefore: number): boolean {
-    return this.#isQueued && !this.pipeline.hasMore && this.#reader.takenBytes === takenBytesBefore
+    return this.#awaitsScheduler && !this.pipeline.hasMore && this.#reader.takenBytes === takenBytesBefore
   }
 
   #loop(reply: ReplyWriter): void {
     for (let checkAtByte = -1, wasAnswered = false; ; ) {
-      if (!this.#advance(reply) || this.#ending || !this.#discardSkippedReply(reply)) return
+      if (!this.#advance(reply) || this.#isEnding || !this.#discardSkippedReply(reply)) return
       const isFull = reply.length > REDIS_LISTENER_LIMITS.flushBytes
       if (isFull) this.#flush(reply)
       // A read that was answered at once, or has only joined a batch, has cost less than these two checks.
-      if (!(wasAnswered || this.pipeline.isGathering) || isFull || this.#reader.takenBytes > checkAtByte) {
+      if (
+        !(wasAnswered || this.pipeline.hasOpenReadBatch) ||
+        isFull ||
+        this.#reader.takenBytes > checkAtByte
+      ) {
         checkAtByte = this.#reader.takenBytes + SLICE_CHECK_INTERVAL_BYTES
         // The loop continues at the socket's `drain` event.
         if (this.#socket.writableLength > REDIS_LISTENER_LIMITS.outputPauseBytes) return
@@ -310,9 +321,9 @@ export class RedisClientConnection extends RedisClientState implements RedisSess
       if (wasAnswered || this.pipeline.hasMore) continue
       const { shortReadCount } = this.pipeline
       const args = this.#waitingRequest ?? this.#readNextRequest()
-      if (args !== null && this.#replyMode === 'none-yet') this.#replyMode = 'all-but-next'
+      if (args !== null && this.#replyMode === 'skip-next') this.#replyMode = 'skip-current'
       if (args === null) {
-        if (!this.pipeline.close()) return this.#endIfOver(reply)
+        if (!this.pipeline.closeReadBatch()) return this.#endIfOver(reply)
       } else if (this.#dispatch(args, reply)) {
         countRedisRequest(this, args)
         this.#waitingRequest = null
@@ -320,7 +331,7 @@ export class RedisClientConnection extends RedisClientState implements RedisSess
         this.#isOnFastPath &&= wasAnswered
       } else {
         this.#waitingRequest = args === this.#waitingRequest ? args : args.keep()
-        if (!this.pipeline.close()) return
+        if (!this.pipeline.closeReadBatch()) return
       }
     }
   }
@@ -330,7 +341,7 @@ export class RedisClientConnection extends RedisClientState implements RedisSess
     const { multi, listener } = this
     if (
       this.#waitingRequest !== null ||
-      !this.pipeline.isClear ||
+      !this.pipeline.allowsShortRead ||
       this.#protocolError !== null ||
       this.#isDraining
     )
@@ -351,7 +362,7 @@ export class RedisClientConnection extends RedisClientState implements RedisSess
    * work.
    */
   #yieldToOthers(): void {
-    this.#isQueued = true
+    this.#awaitsScheduler = true
     this.queue.wake()
   }
 
@@ -360,8 +371,8 @@ export class RedisClientConnection extends RedisClientState implements RedisSess
    * @returns false if that request has not finished yet.
    */
   #discardSkippedReply(reply: ReplyWriter): boolean {
-    if (this.#replyMode !== 'all-but-next' || this.#waitingRequest !== null) return true
-    this.pipeline.close()
+    if (this.#replyMode !== 'skip-current' || this.#waitingRequest !== null) return true
+    this.pipeline.closeReadBatch()
     if (this.pipeline.hasMore) return true
     if (!this.#isIdle) return false
     reply.rewind(0)
@@ -373,22 +384,22 @@ export class RedisClientConnection extends RedisClientState implements RedisSess
    * Sets the mode of CLIENT REPLY. Replies to earlier requests are still sent, and CLIENT REPLY ON gets a
    * reply. SKIP has no effect while replies are off.
    */
-  setReplies(mode: 'all' | 'none' | 'skip-next'): void {
+  setReplyMode(mode: 'all' | 'none' | 'skip-next'): void {
     if (mode === 'skip-next' && this.#replyMode === 'none') return
     const { reply } = this.listener
     if (mode === 'all') reply.rewind(this.#isSilent ? 0 : reply.length)
     else this.#flush(reply)
-    this.#replyMode = mode === 'skip-next' ? 'none-yet' : mode
+    this.#replyMode = mode
   }
 
   get #isSilent(): boolean {
-    return this.#replyMode === 'none' || this.#replyMode === 'all-but-next'
+    return this.#replyMode === 'none' || this.#replyMode === 'skip-current'
   }
 
   #readNextRequest(): RespRequestArguments | null {
     if (this.#protocolError !== null || this.#isDraining) return null
     this.#reader.isUnauthenticated = this.principal === null
-    this.#reader.args.area = this.area
+    this.#reader.args.databasePrefix = this.databasePrefix
     try {
       return this.#reader.next() ? this.#reader.args : null
     } catch (error) {
@@ -406,7 +417,7 @@ export class RedisClientConnection extends RedisClientState implements RedisSess
       this.listener.refuse(reply, `ERR Protocol error: ${this.#protocolError}`)
       this.listener.onProtocolError(this.remote, this.#protocolError)
     }
-    if (this.#protocolError !== null || this.#hasSentAll || this.#isDraining) this.end()
+    if (this.#protocolError !== null || this.#isHalfClosed || this.#isDraining) this.end()
   }
 
   /** Whether no request is being executed. */
@@ -420,11 +431,11 @@ export class RedisClientConnection extends RedisClientState implements RedisSess
    */
   #advance(reply: ReplyWriter): boolean {
     if (this.#asyncReply !== null) {
-      const answer = this.#asyncReply
+      const writeReply = this.#asyncReply
       this.#asyncReply = null
       this.#hasAsyncCommand = false
       reply.protocol = this.protocol
-      this.listener.answer(reply, () => answer(reply))
+      this.listener.writeReplyOrError(reply, () => writeReply(reply))
     }
     return !this.#hasAsyncCommand && this.pipeline.advance(reply)
   }
@@ -442,10 +453,10 @@ export class RedisClientConnection extends RedisClientState implements RedisSess
       checkCommandAllowedWhileSubscribed(this, command, args)
       admitted = command
       if (command.serve === undefined) this.noteUseOfData()
-      if (command.complete !== undefined && this.#waitsForScript(args)) return false
+      if (command.expandScriptHash !== undefined && this.#waitsForScript(args)) return false
       // While the connection is not idle, such a command waits, and comes here again.
       if (command.serve !== undefined && this.#isIdle) this.listener.audit(this, command, args)
-      if (this.multi.isOpen && !MultiExecState.isNeverQueued(command))
+      if (this.multi.isOpen && !MultiState.isNeverQueued(command))
         return this.#isIdle && this.#queueForExec(command, args, reply)
       const done =
         command.serve === undefined
@@ -471,8 +482,8 @@ export class RedisClientConnection extends RedisClientState implements RedisSess
         this.kill()
         return true
       }
-      const atOnce = admitted !== null && MultiExecState.isNeverQueued(admitted)
-      this.listener.refuse(reply, atOnce ? message : this.multi.refuse(args, message))
+      const isNeverQueued = admitted !== null && MultiState.isNeverQueued(admitted)
+      this.listener.refuse(reply, isNeverQueued ? message : this.multi.refuse(args, message))
       return this.#countTakenRequest(false)
     }
   }
@@ -492,10 +503,10 @@ export class RedisClientConnection extends RedisClientState implements RedisSess
    * Counts a request in the statistics, and clears the choice made with CLIENT CACHING. That choice applies
    * only to the next command other than CLIENT, or to the whole next transaction.
    */
-  #countTakenRequest(isClient: boolean): true {
+  #countTakenRequest(isClientCommand: boolean): true {
     this.listener.statistics.commands++
     this.#hasAskedForScript = false
-    if (!isClient && !this.multi.isOpen) this.caching = null
+    if (!isClientCommand && !this.multi.isOpen) this.caching = null
     return true
   }
 
@@ -518,7 +529,7 @@ export class RedisClientConnection extends RedisClientState implements RedisSess
    * @throws {ReplyError} it cannot be part of this transaction.
    */
   #queueForExec(command: SessionCommand, args: RespRequestArguments, reply: ReplyWriter): true {
-    if (command.isQueued?.(this.listener) === false)
+    if (command.isAllowedInTransaction?.(this.listener) === false)
       throw new ReplyError('ERR Command not allowed inside a transaction')
     const keys = extractCommandKeys(command, args)
     if (keys.length > 0) this.listener.routeFor(this, command, keys)
@@ -541,9 +552,10 @@ export class RedisClientConnection extends RedisClientState implements RedisSess
     // A client that has switched replies off still gets push messages, which include subscription
     // confirmations.
     if (this.#isSilent && name.endsWith('subscribe')) {
-      this.say((message) => {
+      this.sendMessage((message) => {
         const task = serve(this, args.keep(), message, true)
-        if (task instanceof Promise) this.#awaitAsyncCommand(task.then((answer) => () => this.say(answer)))
+        if (task instanceof Promise)
+          this.#awaitAsyncCommand(task.then((writeReply) => () => this.sendMessage(writeReply)))
       })
       return true
     }
@@ -567,10 +579,10 @@ export class RedisClientConnection extends RedisClientState implements RedisSess
     else if (this.pipeline.isEmpty) record()
   }
 
-  #awaitAsyncCommand(task: Promise<DeferredReply>): void {
+  #awaitAsyncCommand(task: Promise<AsyncReply>): void {
     this.#hasAsyncCommand = true
-    const end = (answer: DeferredReply) => {
-      this.#asyncReply = answer
+    const end = (writeReply: AsyncReply) => {
+      this.#asyncReply = writeReply
       this.queue.wake()
     }
     const fail = (error: unknown) => {
@@ -585,8 +597,8 @@ export class RedisClientConnection extends RedisClientState implements RedisSess
     if (this.#isSilent) return reply.reset(false)
     if (!this.#closed && !this.#socket.destroyed) {
       this.listener.statistics.outputBytes += reply.length
-      this.sendDeferredReplies()
-      if (this.#isOnFastPath && reply.length <= DEFERRED_BYTES_MAX) return this.#defer(reply)
+      this.sendBurst()
+      if (this.#isOnFastPath && reply.length <= BURST_REPLY_BYTES_MAX) return this.#addToBurst(reply)
       this.#socket.write(reply.written)
     }
     // The kernel nearly always accepts all bytes immediately. If it has not, the socket still needs this
@@ -595,22 +607,22 @@ export class RedisClientConnection extends RedisClientState implements RedisSess
     if (this.#socket.writableLength > 0) this.listener.memoryLimit.measure(this)
   }
 
-  #defer(reply: ReplyWriter): void {
-    this.#deferredReplies = Buffer.allocUnsafe(reply.length)
-    reply.memory.copy(this.#deferredReplies, 0, 0, reply.length)
+  #addToBurst(reply: ReplyWriter): void {
+    this.#burstReplies = Buffer.allocUnsafe(reply.length)
+    reply.memory.copy(this.#burstReplies, 0, 0, reply.length)
     reply.reset(false)
     this.listener.bursts.add(this)
   }
 
   /** Sends the replies or messages that wait for a burst. Whatever else is written must follow them. */
-  sendDeferredReplies(): void {
-    const pushed = this.#deferredMessages
-    const bytes = pushed?.written ?? this.#deferredReplies
-    this.#deferredReplies = null
-    this.#deferredMessages = null
+  sendBurst(): void {
+    const messages = this.#burstMessages
+    const bytes = messages?.written ?? this.#burstReplies
+    this.#burstReplies = null
+    this.#burstMessages = null
     if (bytes === null || this.#socket.destroyed) return
     this.#socket.write(bytes)
-    if (pushed !== null && this.#socket.writableLength > REDIS_LISTENER_LIMITS.outputBytesMax) this.kill()
+    if (messages !== null && this.#socket.writableLength > REDIS_LISTENER_LIMITS.outputBytesMax) this.kill()
     else if (this.#socket.writableLength > 0 && !this.#closed) this.listener.memoryLimit.measure(this)
   }
 
@@ -621,8 +633,8 @@ export class RedisClientConnection extends RedisClientState implements RedisSess
   #applyBackpressure(): void {
     if (this.#closed) return
     const bytes = this.inputBytes
-    this.listener.inputBytes += bytes - this.#countedInput
-    this.#countedInput = bytes
+    this.listener.inputBytes += bytes - this.#countedInputBytes
+    this.#countedInputBytes = bytes
     if (
       this.listener.inputBytes > REDIS_LISTENER_LIMITS.inputBytesMax &&
       bytes > REDIS_LISTENER_LIMITS.inputBytesMax / REDIS_LISTENER_LIMITS.connectionsMax
@@ -634,27 +646,28 @@ export class RedisClientConnection extends RedisClientState implements RedisSess
       return this.kill()
     }
     const isOutputBackedUp = this.#socket.writableLength > REDIS_LISTENER_LIMITS.outputPauseBytes
-    const blocked = this.#waitingRequest !== null || !this.#isIdle || this.#isQueued || isOutputBackedUp
+    const blocked =
+      this.#waitingRequest !== null || !this.#isIdle || this.#awaitsScheduler || isOutputBackedUp
     const bytesMax = isOutputBackedUp
       ? REDIS_LISTENER_LIMITS.pipelineBytesMax
       : REDIS_LISTENER_LIMITS.inputPauseBytes
-    const pause = this.#ending || (blocked && bytes > bytesMax)
-    if (pause === this.#paused) return
-    this.#paused = pause
+    const pause = this.#isEnding || (blocked && bytes > bytesMax)
+    if (pause === this.#isPaused) return
+    this.#isPaused = pause
     this.#socket.setTimeout(
-      (pause && isOutputBackedUp) || this.#hasSentAll ? REDIS_LISTENER_LIMITS.deadlockMs : 0,
+      (pause && isOutputBackedUp) || this.#isHalfClosed ? REDIS_LISTENER_LIMITS.deadlockMs : 0,
     )
     if (pause) this.#socket.pause()
     else this.#socket.resume()
   }
 
-  say(write: (reply: ReplyWriter) => void): void {
-    if (this.#closed || this.#ending) return
+  sendMessage(write: (reply: ReplyWriter) => void): void {
+    if (this.#closed || this.#isEnding) return
     // Earlier replies may still be in the shared reply buffer. Append the message there, so that it does not
     // overtake them.
-    if (this.#working && !this.#isSilent) return write(this.listener.reply)
-    if (this.#deferredMessages === null) this.sendDeferredReplies()
-    const reply = this.#deferredMessages ?? new ReplyWriter(256)
+    if (this.#isWorking && !this.#isSilent) return write(this.listener.reply)
+    if (this.#burstMessages === null) this.sendBurst()
+    const reply = this.#burstMessages ?? new ReplyWriter(256)
     const replyStart = reply.length
     reply.protocol = this.protocol
     try {
@@ -664,8 +677,8 @@ export class RedisClientConnection extends RedisClientState implements RedisSess
       throw error
     }
     if (reply.length === 0) return
-    this.#deferredMessages = reply
-    if (reply.length > REDIS_LISTENER_LIMITS.flushBytes) this.sendDeferredReplies()
+    this.#burstMessages = reply
+    if (reply.length > REDIS_LISTENER_LIMITS.flushBytes) this.sendBurst()
     else if (replyStart === 0) this.listener.bursts.add(this)
   }
 
@@ -673,9 +686,9 @@ export class RedisClientConnection extends RedisClientState implements RedisSess
     this.multi.clear()
     this.name = ''
     this.protocol = 2
-    if (this.#replyMode === 'none') this.setReplies('all')
+    if (this.#replyMode === 'none') this.setReplyMode('all')
     this.readOnly = false
-    this.area = databaseKeyPrefix(0)
+    this.databasePrefix = databaseKeyPrefix(0)
     this.listener.tracking.end(this)
     this.principal = this.listener.access.initial
     this.listener.channels.forget(this)
@@ -692,12 +705,12 @@ export class RedisClientConnection extends RedisClientState implements RedisSess
   }
 
   end(): void {
-    if (this.#ending) return
-    this.#ending = true
+    if (this.#isEnding) return
+    this.#isEnding = true
     this.listener.environment.nextIteration(() => {
-      this.sendDeferredReplies()
+      this.sendBurst()
       this.#socket.end()
-      if (this.#hasSentAll) return // the socket closes once the last reply has left
+      if (this.#isHalfClosed) return // the socket closes once the last reply has left
       // Discard what the client still sends, so that it cannot keep the connection open.
       this.#socket.resume()
       this.listener.environment.timers.after(QUIT_GRACE_MS, () => this.#socket.destroy())
@@ -705,7 +718,7 @@ export class RedisClientConnection extends RedisClientState implements RedisSess
   }
 
   kill(): void {
-    this.sendDeferredReplies()
+    this.sendBurst()
     this.#socket.destroy()
     this.#onClose()
   }

@@ -45,7 +45,7 @@ export function trackAfterReply(
 ): void {
   const { tracking } = session.listener
   if (outcome.type === 'done') {
-    if (batch.isTracked) tracking.note(session, outcome.read, outcome.at)
+    if (batch.isTracked) tracking.recordRead(session, outcome.read, outcome.at)
     // Mutant: reply-overtakes-invalidation
     if (!session.tracking?.noLoop) tracking.invalidate(session, outcome.changed)
   } else if (outcome.type === 'failure' && ERRORS[outcome.code].outcome === 'indefinite') {

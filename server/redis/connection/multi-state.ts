@@ -18,13 +18,13 @@ const NEVER_QUEUED = new Set(['exec', 'discard', 'multi', 'watch', 'quit', 'rese
 /** A version that no key has. A key that is watched with it counts as changed. */
 const CHANGED = asSeq(Number.MAX_SAFE_INTEGER)
 
-export class MultiExecState<Known extends RedisCommand> {
+export class MultiState<Command extends RedisCommand> {
   isOpen = false
   /** Counts the work of the commands that the listener itself runs for EXEC. Null outside EXEC. */
   meter: WorkMeter | null = null
   /** True if a command could not be queued. EXEC then fails. */
   hasQueueError = false
-  calls: RedisRequest<Known>[] = []
+  requests: RedisRequest<Command>[] = []
   bytes = 0
   #argumentCount = 0
   readonly watched = new Map<Key, WatchedVersion>()
@@ -51,13 +51,13 @@ export class MultiExecState<Known extends RedisCommand> {
    * Queues a command.
    * @throws {ReplyError} the transaction would be too long.
    */
-  queue(call: RedisRequest<Known>): void {
-    const bytes = this.bytes + COMMAND_OVERHEAD_BYTES + call.args.byteLength
+  queue(request: RedisRequest<Command>): void {
+    const bytes = this.bytes + COMMAND_OVERHEAD_BYTES + request.args.byteLength
     if (bytes > REDIS_LISTENER_LIMITS.queuedBytesMax)
       throw new ReplyError(`ERR a transaction has at most ${REDIS_LISTENER_LIMITS.queuedBytesMax} bytes`)
-    const argumentCount = this.#argumentCount + call.args.count
+    const argumentCount = this.#argumentCount + request.args.count
     if (
-      this.calls.length >= REDIS_LISTENER_LIMITS.queuedMax ||
+      this.requests.length >= REDIS_LISTENER_LIMITS.queuedMax ||
       argumentCount > REDIS_LISTENER_LIMITS.argumentsMax
     )
       throw new ReplyError(
@@ -65,7 +65,7 @@ export class MultiExecState<Known extends RedisCommand> {
       )
     this.bytes = bytes
     this.#argumentCount = argumentCount
-    this.calls.push(call)
+    this.requests.push(request)
   }
 
   /** A key that is watched already keeps its first version. */
@@ -89,7 +89,7 @@ export class MultiExecState<Known extends RedisCommand> {
   clear(): void {
     this.isOpen = false
     this.hasQueueError = false
-    this.calls = []
+    this.requests = []
     this.bytes = 0
     this.#argumentCount = 0
     this.unwatch()

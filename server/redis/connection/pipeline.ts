@@ -1,7 +1,7 @@
 /**
  * The only path from a connection to the keys. A short read may be answered at once (`short-reads.ts`). Any
  * other command on keys, alone or in a transaction, becomes part of a batch. `#send` passes every batch to
- * the store, and `#show` writes every reply.
+ * the store, and `#writeReplies` writes every reply.
  *
  * Requests are executed in order, but share the chain's round trips. Consecutive reads form one batch, and so
  * see one snapshot. Consecutive writes are in flight together, and small reads may be between them.
@@ -38,7 +38,7 @@ import type { WriteLane } from '../routing/redis-store.ts'
 import type { RedisChainRoute } from '../routing/topology.ts'
 import { keysNamedByWrites, trackAfterReply, trackBeforeReply } from './invalidation-order.ts'
 import { countedErrorCode, recordEndedRequest } from './redis-activity.ts'
-import { isRefusalOfWork, withAdvice } from './refusal-advice.ts'
+import { isTooLargeError, withAdvice } from './refusal-advice.ts'
 import { type ConnectionInputOffsets, RefusedWrites } from './refused-writes.ts'
 import type { ExecutedBatchResult, RedisListenerServices, RedisSession, RedisTransaction } from './session.ts'
 import { answerShortRead } from './short-reads.ts'
@@ -67,7 +67,7 @@ interface Batch extends RequestGroup {
    * Accounts for the memory of a read's result until its reply is written, because that memory is limited for
    * all connections together.
    */
-  held: ReplyMemoryReservation | null
+  reservation: ReplyMemoryReservation | null
   /** The error replies for the refused requests that directly follow this batch. */
   refusals: string[] | null
 }
@@ -82,7 +82,7 @@ const NOTHING_EXECUTED: ExecutedBatchResult = {
   messages: NONE,
   read: NONE,
   changed: NONE,
-  show: () => {},
+  writeReply: () => {},
 }
 const NO_WATCHED_KEYS: RedisTransaction['watched'] = new Map()
 
@@ -91,7 +91,7 @@ export class CommandPipeline {
   readonly #listener: RedisListenerServices
   readonly #onAnswered: () => void
   readonly #lane: WriteLane
-  readonly #refused: RefusedWrites
+  readonly #refusedWrites: RefusedWrites
   /**
    * The batches that accept no more requests, oldest first. Either they are all writes or all messages,
    * which have already been sent, or they are all reads, which are sent one batch at a time.
@@ -102,19 +102,19 @@ export class CommandPipeline {
   /** The request whose parts run now, one at a time. No other request is under way then. */
   #split: SplitRequest | null = null
   #splitBeganMs = 0
-  #readKeysMax: number = REDIS_LISTENER_LIMITS.readKeysFirst
+  #readKeysMax: number = REDIS_LISTENER_LIMITS.firstReadKeysMax
   /** The number of reads that were sent to the head since the last write. */
   #readsInRow = 0
   /** The number of reads that `add` has answered at once. */
   shortReadCount = 0
 
-  /** `answered` is called from inside the store, so it must not call the store. */
-  constructor(session: RedisSession, input: ConnectionInputOffsets, answered: () => void) {
+  /** `onAnswered` is called from inside the store, so it must not call the store. */
+  constructor(session: RedisSession, input: ConnectionInputOffsets, onAnswered: () => void) {
     this.#session = session
     this.#listener = session.listener
-    this.#onAnswered = answered
+    this.#onAnswered = onAnswered
     this.#lane = session.listener.store.openLane()
-    this.#refused = new RefusedWrites(input)
+    this.#refusedWrites = new RefusedWrites(input)
   }
 
   get isEmpty(): boolean {
@@ -132,17 +132,17 @@ export class CommandPipeline {
   }
 
   /** Whether the last request was a read that further reads may join. */
-  get isGathering(): boolean {
+  get hasOpenReadBatch(): boolean {
     return this.#openReadBatch !== null
   }
 
   /**
-   * Whether the next read has no request to follow: none is under way, and no client is about to retry one.
+   * Whether a read may skip the pipeline: no request is under way, and the client has no write to retry.
    */
-  get isClear(): boolean {
+  get allowsShortRead(): boolean {
     // Mutant: short-read-overtakes
     if (!this.isEmpty) return false
-    return this.#refused.isEmpty
+    return this.#refusedWrites.isEmpty
   }
 
   /** Whether `advance` has more to do. */
@@ -152,7 +152,7 @@ export class CommandPipeline {
   }
 
   clear(): void {
-    for (const { held } of this.#batches) held?.end()
+    for (const { reservation } of this.#batches) reservation?.release()
     this.#batches = []
     this.#openReadBatch = null
     this.#split = null
@@ -196,7 +196,7 @@ export class CommandPipeline {
       const isTracked = isNextReadCachedByClient(this.#session)
       if (
         isTracked ||
-        !this.isClear ||
+        !this.allowsShortRead ||
         !answerShortRead(this.#session, { command, args, keys, chain }, reply)
       )
         return this.#addRead(command, args, keys, chain)
@@ -223,7 +223,7 @@ export class CommandPipeline {
       watched: NO_WATCHED_KEYS,
       isTracked: false,
       messages: [encode()],
-      show: showReceivers,
+      writeReply: writeReceiverCount,
     })
     return this.#startKeyless(batch, NOTHING_EXECUTED)
   }
@@ -248,7 +248,7 @@ export class CommandPipeline {
    * Stops adding reads to the current batch, so that it can be sent.
    * @returns false if there is no such batch.
    */
-  close(): boolean {
+  closeReadBatch(): boolean {
     if (this.#openReadBatch === null) return false
     this.#batches.push(this.#openReadBatch)
     this.#openReadBatch = null
@@ -285,7 +285,7 @@ export class CommandPipeline {
       return first.outcome !== null && this.#endPart(this.#split, first, first.outcome, reply)
     if (first.outcome === null) return first.isAtHead ? first.transaction === null : isMessage(first)
     if (shouldRetrySeparately(first, first.outcome)) {
-      first.held?.end()
+      first.reservation?.release()
       const { requests, chain, isTracked } = first
       batches.splice(
         0,
@@ -294,14 +294,14 @@ export class CommandPipeline {
       )
       return true
     }
-    let shown = 0
+    let writtenCount = 0
     for (const batch of batches) {
       if (batch.outcome === null || reply.length > REDIS_LISTENER_LIMITS.outputPauseBytes) break
-      shown++
-      this.#answer(batch, batch.outcome, reply)
+      writtenCount++
+      this.#writeRepliesAndInvalidations(batch, batch.outcome, reply)
     }
-    batches.splice(0, shown)
-    if (shown > 0 && first.outcome.type === 'done' && first.outcome.count < first.requests.length)
+    batches.splice(0, writtenCount)
+    if (writtenCount > 0 && first.outcome.type === 'done' && first.outcome.count < first.requests.length)
       batches.unshift(batchOfRemainingReads(first, first.outcome.count))
     return true
   }
@@ -314,10 +314,10 @@ export class CommandPipeline {
 
   /** Queues the next part of a split request, or writes its reply. */
   #continueSplit(split: SplitRequest, reply: ReplyWriter): void {
-    this.#answerSplit(split, reply, () => {
+    this.#runSplitStep(split, reply, () => {
       if (split.isDone) {
         this.#split = null
-        return split.show(reply)
+        return split.writeReply(reply)
       }
       const part = split.nextPart(this.#listener.topology)
       const { chain } = this.#route(part.command, part.keys)
@@ -333,14 +333,15 @@ export class CommandPipeline {
       trackBeforeReply(this.#session, part, outcome)
       split.endedParts.push({ part, outcome })
     }
-    const hasMoved = outcome.type === 'failure' && /^(WRONG|CROSS)_CHAIN$/.test(outcome.code)
-    if (hasMoved && split.mayRetry()) part.held?.end()
+    const hasMoved =
+      outcome.type === 'failure' && (outcome.code === 'WRONG_CHAIN' || outcome.code === 'CROSS_CHAIN')
+    if (hasMoved && split.mayRetry()) part.reservation?.release()
     else {
       const replyStart = reply.length
-      this.#showPart(part, outcome, reply)
-      const shown = Buffer.from(reply.written.subarray(replyStart))
+      this.#writePartReply(part, outcome, reply)
+      const partReply = Buffer.from(reply.written.subarray(replyStart))
       reply.rewind(replyStart)
-      this.#answerSplit(split, reply, () => split.take(shown))
+      this.#runSplitStep(split, reply, () => split.addPartReply(partReply))
     }
     if (this.#split !== null) this.#continueSplit(split, reply)
     if (this.#split !== null) return true
@@ -354,16 +355,16 @@ export class CommandPipeline {
   }
 
   /** Writes the reply of a part. The client does not get it, so an error in it is not recorded. */
-  #showPart(part: Batch, outcome: BatchOutcome, reply: ReplyWriter): void {
+  #writePartReply(part: Batch, outcome: BatchOutcome, reply: ReplyWriter): void {
     this.#listener.replyingTo = null
-    this.#show(part, outcome, reply)
+    this.#writeReplies(part, outcome, reply)
     this.#listener.replyingTo = this.#session
   }
 
   /**
    * Runs a step of a split request. An error ends the request, and is definite only if no part has written.
    */
-  #answerSplit(split: SplitRequest, reply: ReplyWriter, step: () => void): void {
+  #runSplitStep(split: SplitRequest, reply: ReplyWriter, step: () => void): void {
     try {
       step()
     } catch (error) {
@@ -381,12 +382,12 @@ export class CommandPipeline {
   /** @throws {ReplyError} another server has the keys, or the request must not overtake a refused write. */
   #route(command: Pick<RedisCommand, 'flags'>, keys: readonly Key[]): RedisChainRoute {
     this.#listener.programServices.onWork(keys.length)
-    this.#refused.check(keys)
+    this.#refusedWrites.check(keys)
     try {
       return this.#listener.routeFor(this.#session, command, keys)
     } catch (error) {
       if (error instanceof ReplyError && isWriteCommand(command))
-        this.#refused.note(error.message, keys[0] as Key)
+        this.#refusedWrites.note(error.message, keys[0] as Key)
       throw error
     }
   }
@@ -399,17 +400,17 @@ export class CommandPipeline {
    * Sends requests to their chain as a batch of their own. The pipeline must be empty. Requests without keys
    * run at this server.
    */
-  #startAlone(work: RequestGroup, transaction: RedisTransaction | null): true {
-    if (work.keys.length > 0) {
+  #startAlone(group: RequestGroup, transaction: RedisTransaction | null): true {
+    if (group.keys.length > 0) {
       // If any request writes, route all of them like that write, to the head. The head can answer the reads
       // too.
-      const write = work.requests.find(({ command }) => isWriteCommand(command))?.command
-      const { chain } = this.#route(write ?? { flags: [] }, work.keys)
-      return this.#start(createBatch(work, chain, write !== undefined, transaction))
+      const write = group.requests.find(({ command }) => isWriteCommand(command))?.command
+      const { chain } = this.#route(write ?? { flags: [] }, group.keys)
+      return this.#start(createBatch(group, chain, write !== undefined, transaction))
     }
-    const outcome = runKeylessBatch(work, this.#session)
-    if (outcome.type === 'needs-key') return this.#startAlone({ ...work, keys: [outcome.key] }, transaction)
-    return this.#startKeyless(createBatch(work, null, false, transaction), outcome)
+    const outcome = runKeylessBatch(group, this.#session)
+    if (outcome.type === 'needs-key') return this.#startAlone({ ...group, keys: [outcome.key] }, transaction)
+    return this.#startKeyless(createBatch(group, null, false, transaction), outcome)
   }
 
   /** Adds a batch that has run at this server. Only its messages are left to publish. */
@@ -437,7 +438,7 @@ export class CommandPipeline {
       return true
     }
     // An EVALSHA may expand to a script of megabytes, so it starts a new batch.
-    if (batch.chain !== chain || command.complete !== undefined) return false
+    if (batch.chain !== chain || command.expandScriptHash !== undefined) return false
     if (batch.keys.length + keys.length > this.#readKeysMax) return false
     if (batch.isTracked !== isNextReadCachedByClient(this.#session)) return false
     batch.requests.push(copyReadRequest(command, args, keys))
@@ -476,7 +477,7 @@ export class CommandPipeline {
    */
   #send(batch: Batch): void {
     const session = this.#session
-    const { store, writesInFlight, heldReplies } = this.#listener
+    const { store, writesInFlight, pendingReplyMemory } = this.#listener
     const chain = batch.chain as ChainId
     batch.isSent = true
     batch.beganMs = store.activity.inputBeganMs
@@ -495,8 +496,8 @@ export class CommandPipeline {
     store.read(chain, command, (result) => {
       // A connection that was closed meanwhile must not hold memory.
       if (session.closed) return
-      batch.held = heldReplies.begin()
-      this.#onResult(batch, command, batch.held.values(result))
+      batch.reservation = pendingReplyMemory.createReservation()
+      this.#onResult(batch, command, batch.reservation.reserveFor(result))
     })
   }
 
@@ -522,11 +523,11 @@ export class CommandPipeline {
    */
   #publishAndSettle(batch: Batch, outcome: BatchOutcome): void {
     if (outcome.type !== 'done') return this.#settle(batch, outcome)
-    const own = batch.transaction?.messages ?? NONE
-    if (outcome.messages.length + own.length === 0) return this.#settle(batch, outcome)
-    this.#listener.channels.publish([...outcome.messages, ...own], (result) => {
+    const transactionMessages = batch.transaction?.messages ?? NONE
+    if (outcome.messages.length + transactionMessages.length === 0) return this.#settle(batch, outcome)
+    this.#listener.channels.publish([...outcome.messages, ...transactionMessages], (result) => {
       if (!Array.isArray(result))
-        return this.#settle(batch, batch.isAtHead ? publishFailureAnswer(result) : result)
+        return this.#settle(batch, batch.isAtHead ? failureAfterWrite(result) : result)
       batch.receivers = result.slice(outcome.messages.length)
       this.#settle(batch, outcome)
     })
@@ -541,48 +542,49 @@ export class CommandPipeline {
 
   /** Writes the replies of a batch together with their invalidations, and the refusals that follow it. */
   // Mutant: multi-untracked
-  #answer(batch: Batch, outcome: BatchOutcome, reply: ReplyWriter): void {
+  #writeRepliesAndInvalidations(batch: Batch, outcome: BatchOutcome, reply: ReplyWriter): void {
     const session = this.#session
     if (session.tracking !== null) trackBeforeReply(session, batch, outcome)
-    this.#show(batch, outcome, reply)
+    this.#writeReplies(batch, outcome, reply)
     if (session.tracking !== null) trackAfterReply(session, batch, outcome)
     if (batch.refusals !== null) for (const text of batch.refusals) this.#listener.refuse(reply, text)
   }
 
   /** Writes the replies of a batch. */
-  #show(batch: Batch, outcome: BatchOutcome, reply: ReplyWriter): void {
+  #writeReplies(batch: Batch, outcome: BatchOutcome, reply: ReplyWriter): void {
     const listener = this.#listener
     const { requests, transaction } = batch
     const replyStart = reply.length
     if (outcome.type === 'refused') this.#refuse(reply, outcome.reason, requests)
     else if (outcome.type === 'failure')
       for (const { keys } of transaction === null && requests.length > 1 ? requests : [batch])
-        this.#showFailure(batch, keys[0] ?? null, outcome, reply)
+        this.#writeFailure(batch, keys[0] ?? null, outcome, reply)
     else if (outcome.type === 'changed') reply.nullArray()
     else if (transaction !== null)
-      listener.answer(reply, () => transaction.show(outcome, reply, batch.receivers))
-    else for (let i = 0; i < outcome.count; i++) this.#showOne(batch, i, outcome, reply)
-    if (batch.held === null) return
-    batch.held.end()
-    if (reply.length - replyStart > REDIS_LISTENER_LIMITS.readBytesWanted)
+      listener.writeReplyOrError(reply, () => transaction.writeReply(outcome, reply, batch.receivers))
+    else for (let i = 0; i < outcome.count; i++) this.#writeReply(batch, i, outcome, reply)
+    if (batch.reservation === null) return
+    batch.reservation.release()
+    if (reply.length - replyStart > REDIS_LISTENER_LIMITS.readBatchBytesTarget)
       this.#readKeysMax = Math.ceil(this.#readKeysMax / 2)
     else if (this.#readKeysMax < REDIS_LISTENER_LIMITS.readKeysMax) this.#readKeysMax *= 2
   }
 
-  #showFailure({ requests }: Batch, key: Key | null, failure: Failure, reply: ReplyWriter): void {
+  #writeFailure({ requests }: Batch, key: Key | null, failure: Failure, reply: ReplyWriter): void {
     const text = failureToRedisError(failure, key, this.#listener.topology)
-    if (key !== null && requests.some(({ command }) => isWriteCommand(command))) this.#refused.note(text, key)
+    if (key !== null && requests.some(({ command }) => isWriteCommand(command)))
+      this.#refusedWrites.note(text, key)
     this.#refuse(reply, text, requests)
   }
 
   #refuse(reply: ReplyWriter, error: string, requests: Batch['requests']): void {
-    if (isRefusalOfWork(error)) this.#listener.refusedWork.note(this.#session.principal?.name ?? '')
+    if (isTooLargeError(error)) this.#listener.refusedWork.note(this.#session.principal?.name ?? '')
     this.#listener.refuse(reply, withAdvice(error, requests))
   }
 
-  #showOne({ requests }: Batch, index: number, done: ExecutedBatchResult, reply: ReplyWriter): void {
+  #writeReply({ requests }: Batch, index: number, executed: ExecutedBatchResult, reply: ReplyWriter): void {
     const replyStart = reply.length
-    this.#listener.answer(reply, () => done.show(index, reply))
+    this.#listener.writeReplyOrError(reply, () => executed.writeReply(index, reply))
     if (requests[index]?.command.name !== 'get') return
     if (reply.isNullAt(replyStart)) this.#listener.statistics.misses++
     else this.#listener.statistics.hits++
@@ -608,14 +610,14 @@ function createBatch(
     beganMs: 0,
     outcome: null,
     receivers: NONE,
-    held: null,
+    reservation: null,
     refusals: null,
   }
 }
 
-const showReceivers: RedisTransaction['show'] = (_, reply, [count = 0]) => reply.integer(count)
+const writeReceiverCount: RedisTransaction['writeReply'] = (_, reply, [count = 0]) => reply.integer(count)
 
-const isMessage = ({ transaction }: Batch): boolean => transaction?.show === showReceivers
+const isMessage = ({ transaction }: Batch): boolean => transaction?.writeReply === writeReceiverCount
 
 /** Names a batch for the record of clients. A batch of reads is named after the first that may take long. */
 function describeEndedBatch(batch: Batch, outcome: BatchOutcome) {
@@ -627,8 +629,8 @@ function describeEndedBatch(batch: Batch, outcome: BatchOutcome) {
   return { operation: named?.command.name ?? '', key: named?.keys[0], beganMs, count }
 }
 
-/** The answer to a request that has written, and whose messages have failed. It must not be repeated. */
-const publishFailureAnswer = ({ message }: Failure): Failure => ({
+/** The failure of a request that has written, and whose messages have failed. It must not be repeated. */
+const failureAfterWrite = ({ message }: Failure): Failure => ({
   type: 'failure',
   code: 'CONNECTION_LOST',
   message: `the keys are written, but the messages are not acknowledged: ${message}`,

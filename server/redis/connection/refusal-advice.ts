@@ -3,20 +3,23 @@
 import { POINTER_KEY_ADVICE } from '../collections/copy-key.ts'
 import { isWriteCommand, type RedisCommand, type RedisRequest } from '../command.ts'
 
-/** Matches the errors for too much work, for too large an entry, and for too long a reply. */
+/**
+ * Matches the errors for too large an entry, for too much work, and for too long a reply. A program's refusal
+ * comes from the replica only as text, and all three have the code ERR.
+ */
 const TOO_LARGE = /^ERR (.*; the limit is \d+$|.* units of work|the replies have more than)/
 
-export const isRefusalOfWork = (error: string): boolean => TOO_LARGE.test(error)
+export const isTooLargeError = (error: string): boolean => TOO_LARGE.test(error)
 
 /** The advice for a refused read, by command group: how much one request may read, and how to page. */
-const READS: Readonly<Record<string, string>> = {
+const READ_ADVICE: Readonly<Record<string, string>> = {
   hash: 'One request may read about 103,000 short fields; use HSCAN',
   set: 'One request may read about 103,000 short members; use SSCAN',
   'sorted-set':
     'One request may read about 110,000 short members with their scores; use ZSCAN, or smaller ranges',
   list: 'One request may read about 1,600,000 short items; read smaller ranges',
 }
-const WRITES: Readonly<Record<string, string>> = {
+const WRITE_ADVICE: Readonly<Record<string, string>> = {
   hash: 'One request may add about 19,000 short fields',
   set: 'One request may add about 13,000 short members',
   'sorted-set': 'One request may add about 17,000 short members, and fewer to a large set',
@@ -28,7 +31,7 @@ const WRITES: Readonly<Record<string, string>> = {
  */
 export function withAdvice(error: string, requests: readonly RedisRequest[]): string {
   const [first] = requests
-  if (first === undefined || !isRefusalOfWork(error)) return error
+  if (first === undefined || !isTooLargeError(error)) return error
   if (error.startsWith('ERR the script was stopped'))
     return `${error}. Let each call calculate less, or raise \`catenary settings --script-work\``
   return `${error}. ${requests.length > 1 ? 'Split the transaction into smaller ones' : adviceFor(first.command)}`
@@ -44,6 +47,6 @@ function adviceFor(command: RedisCommand): string {
   if (/^[sz](inter|union|diff)|^zrangestore$/.test(name))
     return 'Read the sets in parts with SSCAN or ZSCAN, and combine them in the client'
   if (/^(bit|lcs)/.test(name)) return 'Use fewer or shorter strings'
-  if (!isWriteCommand(command)) return READS[group] ?? 'Read fewer keys with each command'
-  return `${WRITES[group] ?? 'One request may write about 23,000 short keys'}; split it into several commands`
+  if (!isWriteCommand(command)) return READ_ADVICE[group] ?? 'Read fewer keys with each command'
+  return `${WRITE_ADVICE[group] ?? 'One request may write about 23,000 short keys'}; split it into several commands`
 }

@@ -6,7 +6,7 @@ import type { Principal } from '../../../protocol/access.ts'
 import type { ChainId, Key, Seq } from '../../../protocol/ids.ts'
 import type { ProgramSideEffects, WatchedKeyVersions } from '../../../protocol/programs.ts'
 import type { WorkQueue } from '../../data/scheduler.ts'
-import type { RedisAuthenticator } from '../access/logins.ts'
+import type { RedisAuthenticator } from '../access/authenticator.ts'
 import { fullCommandName, type RedisCommand, type RedisRequest } from '../command.ts'
 import type { ScanCursorTable } from '../keys/scan-cursors.ts'
 import type { RedisListenerEnvironment } from '../listener/environment.ts'
@@ -17,7 +17,7 @@ import type { UnauthenticatedClientLimiter } from '../listener/unauthenticated-c
 import type { PeerRequests } from '../peers/peer-requests.ts'
 import type { Sentinel } from '../peers/sentinel.ts'
 import type { SharedProgramServices } from '../programs/program-services.ts'
-import type { KeyChangeFeedFollower } from '../pubsub/change-follower.ts'
+import type { ChangeFollower } from '../pubsub/change-follower.ts'
 import type { PubSubChannels } from '../pubsub/channels.ts'
 import type { ClientCacheTracking } from '../pubsub/tracking.ts'
 import { ReplyError } from '../resp/reply-error.ts'
@@ -26,18 +26,18 @@ import type { RespRequestArguments } from '../resp/request-reader.ts'
 import type { RedisStore } from '../routing/redis-store.ts'
 import type { RedisChainRoute, RedisClusterTopology } from '../routing/topology.ts'
 import type { RedisClientState } from './client-state.ts'
-import type { MultiExecState } from './multi-state.ts'
-import type { InFlightWriteCounter } from './writes-in-flight.ts'
+import type { MultiState } from './multi-state.ts'
+import type { WritesInFlight } from './writes-in-flight.ts'
 
 /** Writes the reply of an asynchronous command that has ended. */
-export type DeferredReply = (reply: ReplyWriter) => void
+export type AsyncReply = (reply: ReplyWriter) => void
 
 /**
  * Executes a command that concerns the connection or the server. It writes the reply, or throws a
- * `ReplyError`. If it has to wait, it returns a promise of its answer. In a transaction `mayWait` is false,
+ * `ReplyError`. If it has to wait, it returns a promise of its reply. In a transaction `mayWait` is false,
  * and it must not wait.
  */
-export type SessionCommandHandler = SessionHandler<void> | SessionHandler<Promise<DeferredReply>>
+export type SessionCommandHandler = SessionHandler<void> | SessionHandler<Promise<AsyncReply>>
 type SessionHandler<Result> = (
   session: RedisSession,
   args: RespRequestArguments,
@@ -57,7 +57,7 @@ export type SessionCommand = RedisCommand & {
    */
   readonly message?: (listener: RedisListenerServices, args: RespRequestArguments) => Uint8Array
   /** Whether it may be part of a transaction. Default: it may. */
-  readonly isQueued?: (listener: RedisListenerServices) => boolean
+  readonly isAllowedInTransaction?: (listener: RedisListenerServices) => boolean
 }
 
 /**
@@ -74,7 +74,7 @@ export interface ExecutedBatchResult extends ProgramSideEffects {
   /** The commit point (a seq of the chain's log) whose state the replies show. */
   readonly at: Seq
   /** Writes the reply to one of the requests. Throws `ReplyError` if that is an error. */
-  show(index: number, reply: ReplyWriter): void
+  writeReply(index: number, reply: ReplyWriter): void
 }
 
 /**
@@ -93,7 +93,7 @@ export interface RedisTransaction {
    *
    * @param receivers - the number of receivers of each of `messages`.
    */
-  show(done: ExecutedBatchResult, reply: ReplyWriter, receivers: readonly number[]): void
+  writeReply(executed: ExecutedBatchResult, reply: ReplyWriter, receivers: readonly number[]): void
 }
 
 export interface RedisSession extends RedisClientState {
@@ -101,14 +101,15 @@ export interface RedisSession extends RedisClientState {
   readonly isEncrypted: boolean
   /** Whether the client has closed its side of the connection, and no further request of it waits. */
   readonly hasLeft: boolean
-  readonly local: string
+  /** The address and port of this server that the client has connected to. */
+  readonly localAddress: string
   readonly openedMs: number
   readonly lastCommand: string
   readonly lastActiveMs: number
   readonly inputBytes: number
-  /** Bytes of replies that the client has not read. */
+  /** The bytes of replies that the socket holds, because the client has not read them. */
   readonly heldBytes: number
-  readonly multi: MultiExecState<SessionCommand>
+  readonly multi: MultiState<SessionCommand>
   readonly pipeline: { addTransaction(transaction: RedisTransaction): void }
   readonly listener: RedisListenerServices
   /** Gives this connection its share of the server's time. */
@@ -116,15 +117,13 @@ export interface RedisSession extends RedisClientState {
   /** Tells the sentinels that this connection uses keys or channels, so that they keep its address here. */
   noteUseOfData(): void
   /** Switches replies on or off, as CLIENT REPLY asks for. */
-  setReplies(mode: 'all' | 'none' | 'skip-next'): void
+  setReplyMode(mode: 'all' | 'none' | 'skip-next'): void
   /** Returns to the state of a new connection. */
   reset(): void
   /** Closes the connection after the replies that are written. */
   end(): void
   /** Closes the connection immediately. */
   kill(): void
-  /** Closes the connection soon, and logs the reason. */
-  giveUp(reason: string): void
 }
 
 export interface RedisListenerServices {
@@ -160,11 +159,12 @@ export interface RedisListenerServices {
   readonly channels: PubSubChannels
   readonly peerRequests: PeerRequests
   readonly sentinel: Sentinel
-  readonly heldReplies: PendingReplyMemory
-  readonly writesInFlight: InFlightWriteCounter
+  readonly pendingReplyMemory: PendingReplyMemory
+  readonly writesInFlight: WritesInFlight
+  /** `classes` is the setting `notify-keyspace-events`, with one letter for each enabled class of events. */
   readonly events: { classes: string }
   readonly tracking: ClientCacheTracking
-  readonly changes: KeyChangeFeedFollower
+  readonly changes: ChangeFollower
   /** Called with an error that is a bug of ours. */
   readonly onBug: (error: unknown) => void
   wallMs(): number
@@ -172,13 +172,13 @@ export interface RedisListenerServices {
   chainForRead(client: { readOnly: boolean }, key: Key): ChainId | null
   /** The client whose replies are being written, if any. `refuse` records an error for it. */
   replyingTo: RedisClientState | null
-  /** Answers with an error, and counts it. */
+  /** Writes an error reply, and counts it. */
   refuse(reply: ReplyWriter, text: string): void
   /**
    * Calls `write`, which writes one reply. If it throws a `ReplyError`, the error replaces its partial
    * output.
    */
-  answer(reply: ReplyWriter, write: () => void): void
+  writeReplyOrError(reply: ReplyWriter, write: () => void): void
   /**
    * Finds the chain of these keys.
    * @throws {ReplyError} another server has to answer, or no server can.
@@ -193,9 +193,9 @@ export interface RedisListenerServices {
 /** Whether clients see this server as a replica. */
 export const reportsRedisReplicaRole = ({
   listener,
-  follows,
-}: Pick<RedisSession, 'listener' | 'follows'>): boolean =>
-  follows || (!listener.proxies && !listener.topology.leadsAny)
+  isReplicaPort,
+}: Pick<RedisSession, 'listener' | 'isReplicaPort'>): boolean =>
+  isReplicaPort || (!listener.proxies && !listener.topology.leadsAny)
 
 /**
  * Returns the mode that this server reports to clients. A proxy reports `standalone`: it answers for all

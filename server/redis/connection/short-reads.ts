@@ -39,14 +39,14 @@ interface RoutedRead {
  * @returns how many it has answered.
  */
 export function answerGets(session: RedisSession, reader: RespRequestReader, reply: ReplyWriter): number {
-  const { listener, principal, area } = session
+  const { listener, principal, databasePrefix } = session
   const { store, statistics } = listener
   const { window, redis } = store.activity
   let count = 0
   while (principal !== null && count < GETS_MAX && reply.length <= REDIS_LISTENER_LIMITS.flushBytes) {
     const name = reader.peekGet()
     if (name === null) break
-    const key = asKey(area === '' ? name : area + name)
+    const key = asKey(databasePrefix === '' ? name : databasePrefix + name)
     // Mutant: get-without-grant
     if (!hasRoleOnPrefix(principal, 'read', key)) break
     const chain = listener.chainForRead(session, key)
@@ -74,10 +74,10 @@ export function answerShortRead(session: RedisSession, read: RoutedRead, reply: 
   const { store } = session.listener
   const { command, args, keys, chain } = read
   if (!isShort(command) || args.count > ARGUMENTS_MAX) return false
-  const begun = reply.length
+  const replyStart = reply.length
   const run = (view: ProgramStoreView) => runCommand(session, read, view, reply)
   if (callMarkingErrorsFatal(() => store.fastPath.runAtOnce(chain, keys, run))) return true
-  reply.rewind(begun)
+  reply.rewind(replyStart)
   return false
 }
 
@@ -106,7 +106,7 @@ function runCommand(
     command.run?.(keyspace, args, reply)
     return true
   } catch (error) {
-    if (isFatalStoreError(error)) throw error // the view ends a run in this way, too
+    if (isFatalStoreError(error)) throw error // this includes the exception with which the view aborts a run
     return false
   } finally {
     args.leadingKeys = leadingKeys

@@ -66,7 +66,7 @@ export class SplitRequest {
     const argumentsForKey = (index: number) =>
       Array.from({ length: step }, (_, i) => all.text(1 + index * step + i))
     const args = RespRequestArguments.of([command.name, ...this.#currentIndexes.flatMap(argumentsForKey)])
-    args.area = all.area
+    args.databasePrefix = all.databasePrefix
     return { command, args, keys: this.#currentIndexes.map((index) => keys[index] as Key) }
   }
 
@@ -74,7 +74,7 @@ export class SplitRequest {
    * Takes the reply to the last part.
    * @throws {ReplyError} it is an error, or all replies are too long.
    */
-  take(reply: Buffer): void {
+  addPartReply(reply: Buffer): void {
     if (reply.toString('latin1', 0, 1) === '-') throw new ReplyError(reply.toString('latin1', 1).trimEnd())
     this.#bytes += reply.length
     if (this.#bytes > MULTI_GET_BYTES_MAX)
@@ -95,7 +95,7 @@ export class SplitRequest {
   }
 
   /** Writes the reply that the command would have had in one chain. */
-  show(reply: ReplyWriter): void {
+  writeReply(reply: ReplyWriter): void {
     if (this.command.joins === 'counts') return reply.integer(this.#sum)
     if (this.command.joins !== 'values') return reply.ok()
     reply.array(this.#values.length)

@@ -5,7 +5,7 @@ import { REDIS_LISTENER_LIMITS } from '../listener/settings.ts'
  * Counts the writes in flight for each user, across all of the user's connections, so that they can be
  * limited. The cluster's own processes are not counted and have no limit.
  */
-export class InFlightWriteCounter {
+export class WritesInFlight {
   readonly #counts = new Map<string, number>()
 
   isFull(user: Principal | null): boolean {

@@ -7,17 +7,16 @@ import { asKey, type Key } from '../../../protocol/ids.ts'
 import { KEY_BYTES_MAX } from '../../../protocol/limits.ts'
 
 export const DATABASE_COUNT = 16
-const NAME = 'redis-db-'
+/** The keys of all databases other than 0 begin with this prefix. Some keys of database 0 may do so, too. */
+export const NUMBERED_DATABASE_PREFIX = asKey('redis-db-')
 
 /** The prefix of all keys of a database. */
-export const databaseKeyPrefix = (database: number): Key => asKey(database === 0 ? '' : `${NAME}${database}/`)
-
-/** The keys of all databases other than 0 begin with this prefix. Some keys of database 0 may do so, too. */
-export const NUMBERED_DATABASE_PREFIX = asKey(NAME)
+export const databaseKeyPrefix = (database: number): Key =>
+  asKey(database === 0 ? '' : `${NUMBERED_DATABASE_PREFIX}${database}/`)
 
 /** Whether a key belongs to a database other than 0. */
 export const isOutsideDefaultDatabase = (key: Key): boolean =>
-  key.startsWith(NAME) && splitDatabaseKey(key).database !== '0'
+  key.startsWith(NUMBERED_DATABASE_PREFIX) && splitDatabaseKey(key).database !== '0'
 
 /**
  * Returns the greatest possible key in the same database as `key`, so that a scan can skip the rest of that
@@ -31,9 +30,9 @@ export const greatestKeyInDatabase = (key: Key): Key =>
  * such as `redis-db-99/a`, belongs to database 0.
  */
 export function splitDatabaseKey(key: Key): { readonly database: string; readonly name: string } {
-  const match = key.startsWith(NAME) ? /^redis-db-([1-9]\d?)\//.exec(key) : null
-  const [area = '', database = '0'] = match ?? []
+  const match = key.startsWith(NUMBERED_DATABASE_PREFIX) ? /^redis-db-([1-9]\d?)\//.exec(key) : null
+  const [databasePrefix = '', database = '0'] = match ?? []
   return Number(database) < DATABASE_COUNT
-    ? { database, name: key.slice(area.length) }
+    ? { database, name: key.slice(databasePrefix.length) }
     : { database: '0', name: key }
 }

@@ -45,16 +45,16 @@ const WORD_BITS = 32
 
 /**
  * Follows all possible matches at the same time (the Shift-And algorithm of Baeza-Yates and Gonnet). The
- * pattern is a sequence of positions that match one character each. Bit `n` of `reached` is set if the text
- * so far matches the first `n` positions.
+ * pattern is a sequence of elements that match one character each. Bit `n` of `reached` is set if the text
+ * so far matches the first `n` elements.
  */
 function matchesAllAtOnce(pattern: string, text: string): boolean {
   const { starts, starred } = parseElements(pattern)
-  const bitsOf = (positions: readonly number[]): Uint32Array => {
+  const bitsOf = (elements: readonly number[]): Uint32Array => {
     const bits = new Uint32Array(Math.floor(starts.length / WORD_BITS) + 1)
-    for (const position of positions) {
-      const word = Math.floor(position / WORD_BITS)
-      bits[word] = (bits[word] ?? 0) | (1 << (position % WORD_BITS))
+    for (const element of elements) {
+      const word = Math.floor(element / WORD_BITS)
+      bits[word] = (bits[word] ?? 0) | (1 << (element % WORD_BITS))
     }
     return bits
   }
@@ -65,7 +65,7 @@ function matchesAllAtOnce(pattern: string, text: string): boolean {
     const code = text.charCodeAt(t)
     const characterMask =
       masksByCharacter.get(code) ??
-      bitsOf([...starts.keys()].filter((position) => matchOne(pattern, starts[position] ?? 0, code) >= 0))
+      bitsOf([...starts.keys()].filter((element) => matchOne(pattern, starts[element] ?? 0, code) >= 0))
     masksByCharacter.set(code, characterMask)
     let carried = 0
     for (let i = 0; i < reached.length; i++) {

@@ -24,7 +24,7 @@ const QUICK_COUNT_BACKOFF_MS = 60_000
  * @returns null if that would need a scan of more than `scannedMax` keys.
  */
 export async function countKeysByDatabase(
-  session: Pick<RedisSession, 'listener' | 'follows' | 'queue' | 'closed'>,
+  session: Pick<RedisSession, 'listener' | 'isReplicaPort' | 'queue' | 'closed'>,
   scannedMax = Number.POSITIVE_INFINITY,
 ): Promise<KeyCounts | null> {
   const { proxies } = session.listener
@@ -82,7 +82,7 @@ export class DatabaseKeyCounts {
     const { timers } = listener.environment
     const beganMs = timers.nowMs()
     // The count goes on if the client that has asked for it leaves.
-    const reader = { listener, follows: false, queue: listener.store.scheduler.queue(), closed: false }
+    const reader = { listener, isReplicaPort: false, queue: listener.store.scheduler.queue(), closed: false }
     try {
       this.#cachedCounts = await countKeysByDatabase(reader)
     } catch (error) {

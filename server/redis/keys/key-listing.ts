@@ -59,7 +59,7 @@ const EMPTY_PREFIX = asKey('')
 
 /** Returns the chains whose keys this connection sees in commands such as KEYS and SCAN. */
 export function chainRoutesVisibleToSession(
-  session: Pick<RedisSession, 'listener' | 'follows'>,
+  session: Pick<RedisSession, 'listener' | 'isReplicaPort'>,
 ): readonly RedisChainRoute[] {
   const { routes } = session.listener.topology
   if (session.listener.proxies) return routes
@@ -69,7 +69,7 @@ export function chainRoutesVisibleToSession(
 }
 
 export const slotsVisibleToSession = (
-  session: Pick<RedisSession, 'listener' | 'follows'>,
+  session: Pick<RedisSession, 'listener' | 'isReplicaPort'>,
 ): readonly SlotRange[] =>
   session.listener.proxies
     ? ALL_SLOTS
@@ -124,7 +124,7 @@ export async function* scanKeysOfAllDatabases(
       chainsForSlots(listener, range).map(({ chain }) => chain),
     ),
     (chain, after, lastMove) => readPage(listener, chain, { type: 'scan', prefix, after, limit, lastMove }),
-    { timers: listener.environment.timers, patienceMs: SCAN_RETRY_TIMEOUT_MS, from },
+    { timers: listener.environment.timers, retryTimeoutMs: SCAN_RETRY_TIMEOUT_MS, from },
   )
   try {
     for await (const item of scan) {
@@ -145,11 +145,11 @@ export async function* scanKeysOfSelectedDatabase(
   session: RedisSession,
   range: KeyScanRange,
 ): AsyncGenerator<RawChainScanItem> {
-  const skipsOtherDatabases = session.listener.proxies && session.area === ''
+  const skipsOtherDatabases = session.listener.proxies && session.databasePrefix === ''
   let after = range.after ?? null
   for (const prefix of permittedReadPrefixesUnder(
     session.principal,
-    asKey(session.area + (range.prefix ?? '')),
+    asKey(session.databasePrefix + (range.prefix ?? '')),
   )) {
     if (after !== null && prefix < after && !after.startsWith(prefix)) continue
     // When the scan meets a key of another database, it starts again after the last key of that database.
@@ -175,7 +175,7 @@ export async function* scanKeysOfSelectedDatabase(
  * @param databases - with `only-0`, it also returns null if another database has keys.
  */
 export async function fetchKeyCount(
-  session: Pick<RedisSession, 'listener' | 'follows'>,
+  session: Pick<RedisSession, 'listener' | 'isReplicaPort'>,
   databases: 'only-0' | 'all' = 'only-0',
 ): Promise<number | null> {
   const { listener } = session

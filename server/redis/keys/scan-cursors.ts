@@ -46,15 +46,16 @@ export class ScanCursorTable {
   /**
    * Creates the cursor for the next page.
    * @param previousCursor - the cursor that the client sent.
-   * @param next - the key that follows `position`.
+   * @param resumeKey - the key that follows `position`.
    */
-  add(previousCursor: string, position: ScanPosition, next: Key): string {
+  add(previousCursor: string, position: ScanPosition, resumeKey: Key): string {
     const scan =
       previousCursor === '0'
         ? 1 + Math.floor(this.#rng.next() * (SCANS_PER_USER_MAX - 1))
         : Number(previousCursor) % SCANS_PER_USER_MAX
     const cursor = String(
-      (hashScanResumeKey(next) * SCOPE_HASH_RANGE + this.#hashScope(position.slots)) * SCANS_PER_USER_MAX +
+      (hashScanResumeKey(resumeKey) * SCOPE_HASH_RANGE + this.#hashScope(position.slots)) *
+        SCANS_PER_USER_MAX +
         scan,
     )
     this.#scans.set(scan, { cursor, position })
@@ -84,7 +85,7 @@ export class ScanCursorTable {
   }
 }
 
-export const hashScanResumeKey = (next: Key): number => hashOf(next, RESUME_KEY_HASH_RANGE)
+export const hashScanResumeKey = (resumeKey: Key): number => hashOf(resumeKey, RESUME_KEY_HASH_RANGE)
 
 export const resumeKeyHashInCursor = (cursor: string): number =>
   Math.floor(Number(cursor) / SCANS_PER_USER_MAX / SCOPE_HASH_RANGE)

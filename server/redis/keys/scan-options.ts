@@ -4,7 +4,7 @@ import { ReplyError, throwSyntaxError } from '../resp/reply-error.ts'
 import type { RespRequestArguments } from '../resp/request-reader.ts'
 import { readGlobPatternArgument } from './glob.ts'
 
-const COUNT = 10
+const DEFAULT_COUNT = 10
 
 interface ScanOptions {
   readonly pattern: string | null
@@ -15,7 +15,7 @@ interface ScanOptions {
 /** @throws {ReplyError} an option is unknown, or lacks its value. */
 export function readScanOptions(args: RespRequestArguments): ScanOptions {
   let pattern: string | null = null
-  let count: number = COUNT
+  let count: number = DEFAULT_COUNT
   let type: string | null = null
   for (let i = 2; i < args.count; i += 2) {
     const option = args.upper(i)

@@ -9,11 +9,11 @@ export interface RedisListenerEnvironment extends EventLoop {
   readonly rng: ClientRng
   /** Returns cryptographically secure random bytes. */
   randomBytes(count: number): Uint8Array
-  processFacts(): ProcessInfo
+  processFacts(): ProcessFacts
 }
 
 /** The facts about the process that INFO shows. */
-export interface ProcessInfo {
+export interface ProcessFacts {
   readonly pid: number
   readonly os: string
   readonly executable: string

@@ -8,7 +8,7 @@ import type { ChainId, Key, ServerId } from '../../../protocol/ids.ts'
 import { SLOT_COUNT } from '../../../protocol/slots.ts'
 import { BufferMemoryLimit } from '../../../transport/buffer-memory-limit.ts'
 import { MAIN_CONNECTION_SHARE, UserQuotas } from '../../../transport/user-quotas.ts'
-import { type RedisAuthenticator, UNRESTRICTED_AUTHENTICATOR } from '../access/logins.ts'
+import { type RedisAuthenticator, UNRESTRICTED_AUTHENTICATOR } from '../access/authenticator.ts'
 import {
   auditedCommandName,
   findPermissionRefusal,
@@ -19,15 +19,15 @@ import { fullCommandName, isWriteCommand, type RedisCommand } from '../command.t
 import type { RedisClientState } from '../connection/client-state.ts'
 import { RedisClientConnection, type RedisConnectionServices } from '../connection/connection.ts'
 import { countedErrorCode } from '../connection/redis-activity.ts'
-import { InFlightWriteCounter } from '../connection/writes-in-flight.ts'
+import { WritesInFlight } from '../connection/writes-in-flight.ts'
 import { DatabaseKeyCounts } from '../keys/key-counts.ts'
 import { ScanCursorTable } from '../keys/scan-cursors.ts'
-import { runTaskHere } from '../peers/everywhere.ts'
+import { runTaskHere } from '../peers/listener-tasks.ts'
 import { decodeListenerMessage } from '../peers/messages.ts'
 import { PeerRequests } from '../peers/peer-requests.ts'
 import { Sentinel } from '../peers/sentinel.ts'
 import type { SharedProgramServices } from '../programs/program-services.ts'
-import { KeyChangeFeedFollower } from '../pubsub/change-follower.ts'
+import { ChangeFollower } from '../pubsub/change-follower.ts'
 import { PubSubChannels } from '../pubsub/channels.ts'
 import { KeyspaceEventPublisher } from '../pubsub/keyspace-events.ts'
 import { ClientCacheTracking } from '../pubsub/tracking.ts'
@@ -67,7 +67,7 @@ export interface RedisListenerCoreOptions {
   /** Bytes of replies that all clients together may leave unread. Default: 256 MiB. */
   readonly unreadBytesMax?: number
   /** Bytes that unfinished replies of all connections together may hold. Default: 256 MiB. */
-  readonly heldRepliesBytesMax?: number
+  readonly pendingReplyBytesMax?: number
   /** The memory limit for tracking the keys that caching clients have read. Default: 256 MiB. */
   readonly trackedBytesMax?: number
   /** Version of Catenary. */
@@ -97,7 +97,7 @@ export class RedisListenerCore implements RedisConnectionServices {
    */
   plainLogins = 0
   readonly refusedWork: RefusedWork
-  readonly writesInFlight = new InFlightWriteCounter()
+  readonly writesInFlight = new WritesInFlight()
   readonly version: string
   readonly proxies: boolean
   readonly commands = REDIS_COMMANDS_BY_NAME
@@ -115,12 +115,12 @@ export class RedisListenerCore implements RedisConnectionServices {
   readonly peerRequests: PeerRequests
   readonly keyCounts: DatabaseKeyCounts
   readonly sentinel: Sentinel
-  readonly changes: KeyChangeFeedFollower
+  readonly changes: ChangeFollower
   readonly events: KeyspaceEventPublisher
   readonly tracking: ClientCacheTracking
   readonly memoryLimit: BufferMemoryLimit
   readonly unauthenticated: UnauthenticatedClientLimiter
-  readonly heldReplies: PendingReplyMemory
+  readonly pendingReplyMemory: PendingReplyMemory
   readonly #connectionSlots: UserQuotas
   /** For each logged-in connection, the user whose quota it counts against. */
   readonly #owners = new Map<RedisClientConnection, string>()
@@ -138,8 +138,8 @@ export class RedisListenerCore implements RedisConnectionServices {
     this.refusedWork = new RefusedWork(this.environment.timers)
     this.bursts = new ReplyBursts(this.environment)
     this.memoryLimit = new BufferMemoryLimit(options.unreadBytesMax ?? REDIS_LISTENER_LIMITS.unreadBytesMax)
-    this.heldReplies = new PendingReplyMemory(
-      options.heldRepliesBytesMax ?? REDIS_LISTENER_LIMITS.heldRepliesBytesMax,
+    this.pendingReplyMemory = new PendingReplyMemory(
+      options.pendingReplyBytesMax ?? REDIS_LISTENER_LIMITS.pendingReplyBytesMax,
     )
     this.#connectionSlots = new UserQuotas(
       options.connectionsMax ?? REDIS_LISTENER_LIMITS.connectionsMax,
@@ -162,7 +162,7 @@ export class RedisListenerCore implements RedisConnectionServices {
     this.sentinel = new Sentinel(store, this.channels, this.environment.timers)
     this.proxies = options.proxies ?? false
     this.keyCounts = new DatabaseKeyCounts(this)
-    this.changes = new KeyChangeFeedFollower(this)
+    this.changes = new ChangeFollower(this)
     this.events = new KeyspaceEventPublisher(this)
     this.tracking = new ClientCacheTracking({
       listener: this,
@@ -255,10 +255,10 @@ export class RedisListenerCore implements RedisConnectionServices {
     return this.#knowsCluster
   }
 
-  /** Serves a new connection. `follows` is true if it arrived at the replica port. */
-  accept(socket: ClientSocket, follows: boolean): void {
+  /** Serves a new connection. `isReplicaPort` is true if it arrived at the replica port. */
+  accept(socket: ClientSocket, isReplicaPort: boolean): void {
     if (!this.knowsCluster) return void socket.destroy()
-    const connection = new RedisClientConnection(this, socket, { id: this.#nextId++, follows })
+    const connection = new RedisClientConnection(this, socket, { id: this.#nextId++, isReplicaPort })
     this.#connections.set(connection.id, connection)
     this.store.activity.connections.onOpened(connection)
   }
@@ -391,13 +391,13 @@ export class RedisListenerCore implements RedisConnectionServices {
     reply.error(text)
   }
 
-  answer(reply: ReplyWriter, write: () => void): void {
-    const begun = reply.length
+  writeReplyOrError(reply: ReplyWriter, write: () => void): void {
+    const replyStart = reply.length
     try {
       write()
     } catch (error) {
       if (error instanceof ReplyTooLongError) throw error
-      reply.rewind(begun)
+      reply.rewind(replyStart)
       this.refuse(reply, this.programServices.errorFor(error).message)
     }
   }

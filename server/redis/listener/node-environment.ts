@@ -2,20 +2,20 @@ import { randomBytes } from 'node:crypto'
 import { getHeapStatistics } from 'node:v8'
 import { residentBytes } from '../../../runtime/resident-bytes.ts'
 import { nodeEventLoop } from '../../../transport/node-timers.ts'
-import type { ProcessInfo, RedisListenerEnvironment } from './environment.ts'
+import type { ProcessFacts, RedisListenerEnvironment } from './environment.ts'
 
 /**
  * Gives the Redis listener the real timers, clocks and random numbers of Node.js. The simulator passes its
  * own instead.
  */
-export const nodeJsRedisListenerEnvironment: RedisListenerEnvironment = {
+export const nodeRedisListenerEnvironment: RedisListenerEnvironment = {
   ...nodeEventLoop,
   rng: { next: () => Math.random() },
   randomBytes: (count) => randomBytes(count),
   processFacts,
 }
 
-function processFacts(): ProcessInfo {
+function processFacts(): ProcessFacts {
   const { used_heap_size: heapUsed, total_heap_size: heapTotal } = getHeapStatistics()
   const { user, system } = process.cpuUsage()
   return {

@@ -11,7 +11,7 @@ import { createSocketServer } from '../../../transport/socket-server.ts'
 import { RedisListenerCore, type RedisListenerCoreOptions } from './listener.ts'
 import { REDIS_LISTENER_LIMITS } from './settings.ts'
 
-export interface TcpRedisListenerOptions extends RedisListenerCoreOptions {
+export interface NodeRedisListenerOptions extends RedisListenerCoreOptions {
   /** The port to listen on. 0 picks a free port. */
   readonly port: number
   /**
@@ -32,28 +32,28 @@ const KEEP_ALIVE_MS = 300_000
 const LISTEN_RETRY_MS = 1000
 
 export class NodeRedisListener extends RedisListenerCore {
-  readonly #options: TcpRedisListenerOptions
-  readonly #addresses: PerAddressConnectionLimiter
+  readonly #options: NodeRedisListenerOptions
+  readonly #addressLimiter: PerAddressConnectionLimiter
   readonly #server: Server
   readonly #replicaServer: Server | null
   /** The connections without TLS at a port that has it. */
-  readonly #plain = new Set<Socket>()
+  readonly #plainSockets = new Set<Socket>()
   #isClosed = false
-  /** The second port, or 0 if there is none. */
+  /** The replica port, or 0 if there is none. */
   replicaPort = 0
 
-  constructor(options: TcpRedisListenerOptions) {
+  constructor(options: NodeRedisListenerOptions) {
     super(options)
     this.#options = options
-    this.#addresses = new PerAddressConnectionLimiter(
+    this.#addressLimiter = new PerAddressConnectionLimiter(
       options.connectionsPerAddressMax ?? REDIS_LISTENER_LIMITS.connectionsPerAddressMax,
     )
-    this.#server = this.#createServer({ follows: false })
+    this.#server = this.#createServer({ isReplicaPort: false })
     this.#replicaServer =
-      (options.replicaPort ?? null) === null ? null : this.#createServer({ follows: true })
+      (options.replicaPort ?? null) === null ? null : this.#createServer({ isReplicaPort: true })
   }
 
-  #createServer({ follows }: { follows: boolean }): Server {
+  #createServer({ isReplicaPort }: { isReplicaPort: boolean }): Server {
     const { tls = null, takesPlain = () => false } = this.#options
     return createSocketServer({
       listener: 'redis',
@@ -68,10 +68,10 @@ export class NodeRedisListener extends RedisListenerCore {
         socket.setKeepAlive(true, KEEP_ALIVE_MS)
         socket.on('error', () => socket.destroy())
         if (tls !== null && !(socket instanceof TLSSocket)) {
-          this.#plain.add(socket)
-          socket.once('close', () => this.#plain.delete(socket))
+          this.#plainSockets.add(socket)
+          socket.once('close', () => this.#plainSockets.delete(socket))
         }
-        this.accept(socket, follows)
+        this.accept(socket, isReplicaPort)
       },
     })
   }
@@ -113,13 +113,17 @@ export class NodeRedisListener extends RedisListenerCore {
   readonly #onError = (error: Error) => this.onProtocolError('listener', error.message)
 
   closePlainConnections(): void {
-    for (const socket of this.#plain) socket.destroy()
+    for (const socket of this.#plainSockets) socket.destroy()
   }
 
   #admits(socket: Socket): boolean {
     this.statistics.connectionsReceived++
     const { connectionsMax = REDIS_LISTENER_LIMITS.connectionsMax } = this.#options
-    if (this.sessionCount < connectionsMax && this.#addresses.admits(socket) && takeClientDescriptor(socket))
+    if (
+      this.sessionCount < connectionsMax &&
+      this.#addressLimiter.admits(socket) &&
+      takeClientDescriptor(socket)
+    )
       return true
     this.statistics.connectionsRejected++
     return false
@@ -139,7 +143,7 @@ export class NodeRedisListener extends RedisListenerCore {
  *
  * @throws as `listen` does, `EADDRINUSE` among others.
  */
-export async function openRedisListener(options: TcpRedisListenerOptions): Promise<NodeRedisListener> {
+export async function openRedisListener(options: NodeRedisListenerOptions): Promise<NodeRedisListener> {
   const listener = new NodeRedisListener(options)
   await listener.listen()
   return listener

@@ -4,7 +4,7 @@ import type { EventLoop } from '../../../protocol/timers.ts'
 const CONNECTIONS_MAX = 32
 
 interface ConnectionWithReplies {
-  sendDeferredReplies(): void
+  sendBurst(): void
 }
 
 /**
@@ -15,7 +15,7 @@ interface ConnectionWithReplies {
 export class ReplyBursts {
   readonly #loop: Pick<EventLoop, 'nextIteration'>
   #connections: ConnectionWithReplies[] = []
-  #isPlanned = false
+  #isScheduled = false
 
   constructor(loop: Pick<EventLoop, 'nextIteration'>) {
     this.#loop = loop
@@ -25,18 +25,18 @@ export class ReplyBursts {
   add(connection: ConnectionWithReplies): void {
     this.#connections.push(connection)
     if (this.#connections.length >= CONNECTIONS_MAX) return this.#send()
-    if (!this.#isPlanned) this.#loop.nextIteration(this.#endIteration)
-    this.#isPlanned = true
+    if (!this.#isScheduled) this.#loop.nextIteration(this.#endIteration)
+    this.#isScheduled = true
   }
 
   readonly #endIteration = (): void => {
-    this.#isPlanned = false
+    this.#isScheduled = false
     this.#send()
   }
 
   #send(): void {
     const connections = this.#connections
     this.#connections = []
-    for (const connection of connections) connection.sendDeferredReplies()
+    for (const connection of connections) connection.sendBurst()
   }
 }

@@ -17,7 +17,7 @@ export class PendingReplyMemory {
     return this.#bytes
   }
 
-  begin(): ReplyMemoryReservation {
+  createReservation(): ReplyMemoryReservation {
     return new ReplyMemoryReservation(this)
   }
 
@@ -37,28 +37,28 @@ export class PendingReplyMemory {
 
 /** Tracks the memory of one request's reply until it is sent. */
 export class ReplyMemoryReservation {
-  readonly #all: PendingReplyMemory
+  readonly #memory: PendingReplyMemory
   #bytes = 0
 
-  constructor(all: PendingReplyMemory) {
-    this.#all = all
+  constructor(memory: PendingReplyMemory) {
+    this.#memory = memory
   }
 
   /**
-   * Adds the size of the values in a read result to the memory held by unsent replies. That memory is
+   * Adds the size of the values in a read result to the memory of pending replies. That memory is
    * limited, because many reads may complete at once.
    * @returns the result, or a failure if the limit is exceeded.
    */
-  values(result: ReadResult | Failure): ReadResult | Failure {
+  reserveFor(result: ReadResult | Failure): ReadResult | Failure {
     if (result.type !== 'values') return result
     const bytes = result.values.reduce((sum, value) => sum + (value?.value.length ?? 0), 0)
-    const failure = this.#all.add(bytes - this.#bytes)
+    const failure = this.#memory.add(bytes - this.#bytes)
     if (failure === null) this.#bytes = bytes
     return failure ?? result
   }
 
-  end(): void {
-    this.#all.add(-this.#bytes)
+  release(): void {
+    this.#memory.add(-this.#bytes)
     this.#bytes = 0
   }
 }

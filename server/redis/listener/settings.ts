@@ -32,7 +32,7 @@ export const REDIS_LISTENER_LIMITS = {
    * The memory limit for values that were read and replies that wait for a commit, for all connections
    * together.
    */
-  heldRepliesBytesMax: 256 * 1024 * 1024,
+  pendingReplyBytesMax: 256 * 1024 * 1024,
   trackedBytesMax: 256 * 1024 * 1024,
   /** A connection flushes its replies once they reach this size, before it writes more. */
   flushBytes: 64 * 1024,
@@ -69,9 +69,9 @@ export const REDIS_LISTENER_LIMITS = {
    * The maximum number of keys in the first batch of reads that a connection sends to the store. It is small,
    * because the sizes of the values are not known yet.
    */
-  readKeysFirst: 16,
+  firstReadKeysMax: 16,
   /** If the replies to one batch of reads exceed this size, the connection's next batch gets fewer keys. */
-  readBytesWanted: 256 * 1024,
+  readBatchBytesTarget: 256 * 1024,
   queuedBytesMax: 16 * 1024 * 1024,
   /** The maximum number of commands in one transaction. */
   queuedMax: 32_768,

@@ -9,39 +9,43 @@ export interface UnauthenticatedClientLimits {
 
 /** Connections that have not logged in yet. Their number is limited, so that they leave room for users. */
 export class UnauthenticatedClientLimiter {
-  readonly #options: UnauthenticatedClientLimits
+  readonly #limits: UnauthenticatedClientLimits
   readonly #timers: Timers
   /** The oldest connection comes first. */
   readonly #waiting = new Map<
     object,
-    { readonly cutOff: (reason: string) => void; readonly timer: TimerHandle; check?: Promise<unknown> }
+    {
+      readonly close: (reason: string) => void
+      readonly timer: TimerHandle
+      passwordCheck?: Promise<unknown>
+    }
   >()
 
-  constructor(options: UnauthenticatedClientLimits, timers: Timers) {
+  constructor(limits: UnauthenticatedClientLimits, timers: Timers) {
     this.#timers = timers
-    this.#options = options
+    this.#limits = limits
   }
 
-  /** Starts the timer of a connection. `cutOff` closes it: at most once, and never during this call. */
-  add(connection: object, cutOff: (reason: string) => void): void {
-    const { countMax, timeoutMs } = this.#options
+  /** Starts the timer of a connection. `close` closes it: at most once, and never during this call. */
+  add(connection: object, close: (reason: string) => void): void {
+    const { countMax, timeoutMs } = this.#limits
     this.forget(connection)
     const [oldest] = this.#waiting.keys()
     if (this.#waiting.size >= countMax && oldest !== undefined)
-      this.#cutOff(oldest, 'too many connections have not logged in')
-    const onLate = () => this.#cutOff(connection, `it has not logged in within ${timeoutMs} ms`)
+      this.#close(oldest, 'too many connections have not logged in')
+    const onTimeout = () => this.#close(connection, `it has not logged in within ${timeoutMs} ms`)
     const timer = this.#timers.after(timeoutMs, () => {
-      const check = this.#waiting.get(connection)?.check
-      if (check === undefined) onLate()
-      else void check.then(onLate, onLate)
+      const passwordCheck = this.#waiting.get(connection)?.passwordCheck
+      if (passwordCheck === undefined) onTimeout()
+      else void passwordCheck.then(onTimeout, onTimeout)
     })
-    this.#waiting.set(connection, { cutOff, timer })
+    this.#waiting.set(connection, { close, timer })
   }
 
-  /** Lets the timer wait for the check of a password that came in time. A slow server is not the client's fault. */
-  waitForCheck(connection: object, check: Promise<unknown>): void {
+  /** Lets the timer wait for the check of a password that came in time, however slow this server is. */
+  waitForCheck(connection: object, passwordCheck: Promise<unknown>): void {
     const waiting = this.#waiting.get(connection)
-    if (waiting !== undefined) waiting.check = check
+    if (waiting !== undefined) waiting.passwordCheck = passwordCheck
   }
 
   /**
@@ -57,9 +61,9 @@ export class UnauthenticatedClientLimiter {
     this.#waiting.delete(connection)
   }
 
-  #cutOff(connection: object, reason: string): void {
+  #close(connection: object, reason: string): void {
     const waiting = this.#waiting.get(connection)
     this.forget(connection)
-    waiting?.cutOff(reason)
+    waiting?.close(reason)
   }
 }

@@ -36,14 +36,14 @@ export function createLuaStandardLibraryOverrides(
   const insertAt = withArgumentsCastToInt(lua, insert, 2)
   return {
     _G: {
-      rawset: readOnlyGuard.writer(base('rawset')),
-      setmetatable: readOnlyGuard.writer(base('setmetatable')),
-      rawget: readOnlyGuard.reader(base('rawget')),
-      next: readOnlyGuard.reader(base('next')),
+      rawset: readOnlyGuard.wrapWriter(base('rawset')),
+      setmetatable: readOnlyGuard.wrapWriter(base('setmetatable')),
+      rawget: readOnlyGuard.wrapReader(base('rawget')),
+      next: readOnlyGuard.wrapReader(base('next')),
       pairs: pairs(lua, readOnlyGuard),
-      ipairs: indexedPairs(lua),
+      ipairs: ipairs(lua),
       getmetatable: getMetatable(lua, readOnlyGuard, base('getmetatable')),
-      pcall: (thread) => protectedCall(lua, thread),
+      pcall: (thread) => pcall(lua, thread),
       load: (thread) => load(lua, thread),
       loadstring: (thread) => loadString(lua, thread),
       collectgarbage: (thread) => collectGarbage(lua, thread),
@@ -53,7 +53,7 @@ export function createLuaStandardLibraryOverrides(
       tonumber: wrapLuaTonumber(lua, base('tonumber')),
     },
     table: {
-      insert: readOnlyGuard.writer((thread) =>
+      insert: readOnlyGuard.wrapWriter((thread) =>
         (lua.api.lua_gettop(thread) === 3 ? insertAt : insert)(thread),
       ),
       remove: withArgumentsCastToInt(lua, table('remove'), 2),
@@ -61,7 +61,7 @@ export function createLuaStandardLibraryOverrides(
     },
     math: {
       ldexp: withArgumentsCastToInt(lua, math('ldexp'), 2),
-      frexp: fractionAndExponent(lua, math('frexp')),
+      frexp: frexp(lua, math('frexp')),
     },
   }
 }
@@ -77,7 +77,7 @@ function pairs(lua: LuaVm, readOnlyGuard: LuaReadOnlyTableGuard): LuaFunction {
   const next = api.luaL_ref(main, LUA_REGISTRY_INDEX)
   return (thread) => {
     api.luaL_checktype(thread, 1, LUA_TYPE.table)
-    if (readOnlyGuard.has(thread)) {
+    if (readOnlyGuard.isFirstArgumentReadOnly(thread)) {
       lua.pushText(thread, 'next')
       api.lua_gettable(thread, LUA_GLOBALS_INDEX)
     } else api.lua_rawgeti(thread, LUA_REGISTRY_INDEX, next)
@@ -91,7 +91,7 @@ function pairs(lua: LuaVm, readOnlyGuard: LuaReadOnlyTableGuard): LuaFunction {
  * Implements `ipairs`. A script can call the returned iterator with any number as the index, so the iterator
  * first converts that number to a C `int`, as in Redis.
  */
-function indexedPairs(lua: LuaVm): LuaFunction {
+function ipairs(lua: LuaVm): LuaFunction {
   const { api, main } = lua
   lua.pushText(main, 'ipairs')
   api.lua_rawget(main, LUA_GLOBALS_INDEX)
@@ -112,7 +112,7 @@ function indexedPairs(lua: LuaVm): LuaFunction {
 /**
  * Implements `math.frexp`. For infinity and NaN, the original would return stale memory from an earlier call.
  */
-const fractionAndExponent =
+const frexp =
   ({ api }: LuaVm, original: LuaFunction): LuaFunction =>
   (thread) => {
     const results = original(thread)
@@ -135,17 +135,17 @@ function getMetatable(lua: LuaVm, readOnlyGuard: LuaReadOnlyTableGuard, original
       lua.pushText(thread, 'string')
       api.lua_gettable(thread, LUA_GLOBALS_INDEX)
       api.lua_rawset(thread, -3)
-    } else if (readOnlyGuard.has(thread)) api.lua_pushnil(thread)
+    } else if (readOnlyGuard.isFirstArgumentReadOnly(thread)) api.lua_pushnil(thread)
     else return original(thread)
     return 1
   }
 }
 
 /** Implements `pcall`. For a Redis error, it returns the error's text. */
-function protectedCall(lua: LuaVm, thread: number): number {
+function pcall(lua: LuaVm, thread: number): number {
   const { api } = lua
   const count = api.lua_gettop(thread)
-  if (count === 0) return lua.refuse(thread, 1, 'value expected')
+  if (count === 0) return lua.failArgument(thread, 1, 'value expected')
   api.lua_pushboolean(thread, 1)
   api.lua_insert(thread, 1)
   if (api.lua_pcall(thread, count - 1, LUA_ALL_RESULTS, 0) !== 0) {
@@ -200,7 +200,7 @@ function load(lua: LuaVm, thread: number): number {
 function collectGarbage(lua: LuaVm, thread: number): number {
   const { api } = lua
   const chosen = api.lua_gettop(thread) === 0 ? 'collect' : lua.argumentText(thread, 1)
-  if (!COLLECT_OPTIONS.includes(chosen)) return lua.refuse(thread, 1, `invalid option '${chosen}'`)
+  if (!COLLECT_OPTIONS.includes(chosen)) return lua.failArgument(thread, 1, `invalid option '${chosen}'`)
   const kibibytes = chosen === 'count' ? api.lua_gc(thread, LUA_GCCOUNT, 0) : 0
   api.lua_pushnumber(thread, kibibytes)
   return 1

@@ -50,9 +50,9 @@ export function createLuaCjsonLibrary(lua: LuaVm): LuaLibrary {
   let chosen = { ...DEFAULTS }
   let scriptOfChosen = 0
   const settings = () => {
-    if (scriptOfChosen !== lua.scripts) {
+    if (scriptOfChosen !== lua.scriptCount) {
       chosen = { ...DEFAULTS }
-      scriptOfChosen = lua.scripts
+      scriptOfChosen = lua.scriptCount
     }
     return chosen
   }
@@ -73,12 +73,12 @@ export function createLuaCjsonLibrary(lua: LuaVm): LuaLibrary {
     _VERSION: '2.1.0',
     null: null,
     encode: (thread) => {
-      if (lua.api.lua_gettop(thread) !== 1) return lua.refuse(thread, 1, 'expected 1 argument')
+      if (lua.api.lua_gettop(thread) !== 1) return lua.failArgument(thread, 1, 'expected 1 argument')
       lua.pushText(thread, new JsonWriter(lua, thread, settings()).value(0))
       return 1
     },
     decode: (thread) => {
-      if (lua.api.lua_gettop(thread) !== 1) return lua.refuse(thread, 1, 'expected 1 argument')
+      if (lua.api.lua_gettop(thread) !== 1) return lua.failArgument(thread, 1, 'expected 1 argument')
       const { decodeDepthMax, decodeInvalid } = settings()
       new JsonReader(lua, thread, lua.argumentText(thread, 1), decodeDepthMax, decodeInvalid === 1).read()
       return 1
@@ -104,7 +104,7 @@ export function createLuaCjsonLibrary(lua: LuaVm): LuaLibrary {
  * that was already pushed could be mistaken for a missing argument.
  */
 function padArguments(lua: LuaVm, thread: number, count: number): void {
-  if (lua.api.lua_gettop(thread) > count) lua.refuse(thread, count + 1, 'found too many arguments')
+  if (lua.api.lua_gettop(thread) > count) lua.failArgument(thread, count + 1, 'found too many arguments')
   lua.api.lua_settop(thread, count)
 }
 
@@ -124,7 +124,8 @@ function setInteger(
 ): number {
   if (lua.api.lua_type(thread, argument) > LUA_TYPE.nil) {
     const value = readLuaIntArgument(lua, thread, argument)
-    if (value < min || value > max) return lua.refuse(thread, 1, `expected integer between ${min} and ${max}`)
+    if (value < min || value > max)
+      return lua.failArgument(thread, 1, `expected integer between ${min} and ${max}`)
     settings[name] = value
   }
   lua.api.lua_pushnumber(thread, settings[name])
@@ -143,7 +144,7 @@ function setOption(
   if (type === LUA_TYPE.boolean) settings[name] = api.lua_toboolean(thread, 1)
   else if (type > LUA_TYPE.nil) {
     const text = lua.argumentText(thread, 1)
-    if (!options.includes(text)) return lua.refuse(thread, 1, `invalid option '${text}'`)
+    if (!options.includes(text)) return lua.failArgument(thread, 1, `invalid option '${text}'`)
     settings[name] = options.indexOf(text)
   }
   if (settings[name] < SWITCH.length) api.lua_pushboolean(thread, settings[name])

@@ -54,7 +54,7 @@ export const createLuaCmsgpackLibrary = (lua: LuaVm): LuaLibrary => ({
 
 function pack(lua: LuaVm, thread: number): number {
   const count = lua.api.lua_gettop(thread)
-  if (count === 0) return lua.refuse(thread, 0, 'MessagePack pack needs input.')
+  if (count === 0) return lua.failArgument(thread, 0, 'MessagePack pack needs input.')
   const packer = new Packer(lua, thread)
   let result = ''
   for (let i = 1; i <= count; i++) {
@@ -110,7 +110,7 @@ class Packer {
   #table(depth: number): string {
     const { api } = this.#lua
     const thread = this.#thread
-    api.luaL_checkstack(thread, 4, this.#lua.name('too deep table'))
+    api.luaL_checkstack(thread, 4, this.#lua.constantAddress('too deep table'))
     const { count, isArray } = this.#count()
     let result = isArray ? header(TYPE.fixArray, TYPE.array16, count) : header(TYPE.fixMap, TYPE.map16, count)
     if (isArray) {
@@ -177,7 +177,7 @@ function packedInteger(number: number): string {
 /** Reads up to `limit` values from an offset on. If both numbers are zero, it reads all values. */
 function unpack(lua: LuaVm, thread: number, limit: number, offset: number): number {
   const { api } = lua
-  const start = lua.argument(thread, 1)
+  const start = lua.argumentAddress(thread, 1)
   const length = lua.stringLength
   // Imitate Redis's message: it prints the length instead of the limit, and only 32 bits of the offset.
   if (offset < 0 || limit < 0)
@@ -190,7 +190,7 @@ function unpack(lua: LuaVm, thread: number, limit: number, offset: number): numb
   let count = 0
   for (; unpacker.left > 0 && (readsAll || count < limit); count++) unpacker.value()
   if (readsAll) return count
-  api.luaL_checkstack(thread, 1, lua.name('in function mp_unpack_full'))
+  api.luaL_checkstack(thread, 1, lua.constantAddress('in function mp_unpack_full'))
   api.lua_pushnumber(thread, unpacker.left === 0 ? -1 : length - unpacker.left)
   api.lua_insert(thread, 2)
   return count + 1
@@ -236,7 +236,7 @@ class Unpacker {
     const { api } = this.#lua
     const thread = this.#thread
     const advice = 'too many return values at once; use unpack_one or unpack_limit instead.'
-    api.luaL_checkstack(thread, 3, this.#lua.name(advice))
+    api.luaL_checkstack(thread, 3, this.#lua.constantAddress(advice))
     this.#lua.spend(COST_OF_UNPACKED)
     const type = this.#unsigned(1)
     if (type < TYPE.fixMap) api.lua_pushnumber(thread, type)

@@ -92,7 +92,7 @@ export function wrapLuaTonumber(lua: LuaVm, original: LuaFunction): LuaFunction 
   const nonDecimal: LuaFunction = (thread) => {
     const base = readLuaIntArgument(lua, thread, 2)
     const text = lua.argumentText(thread, 1)
-    if (base < 2 || base > 36) return lua.refuse(thread, 2, 'base out of range')
+    if (base < 2 || base > 36) return lua.failArgument(thread, 2, 'base out of range')
     lua.spend(COST_OF_NUMBER + text.length / MATCHED_BYTES_PER_UNIT)
     const [, sign, digits = ''] = UNSIGNED.exec(text) ?? []
     const number = parseUnsigned(base === 16 ? digits.replace(/^0x/i, '') : digits, base)

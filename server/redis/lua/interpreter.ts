@@ -8,12 +8,12 @@ import { parseScriptFlags, ScriptRefusedError } from './shebang.ts'
 import { LuaPanic } from './web-assembly.ts'
 
 const MIB = 1024 * 1024
-/** The units of work for making a new Lua instance. */
-const COST_OF_INSTANCE = 2000
+/** The units of work for making a new sandbox. */
+const COST_OF_SANDBOX = 2000
 
 const MEMORY_BYTES_MAX = 64 * MIB
 /**
- * A Lua instance's memory never shrinks. So the instance is replaced after a script that needed more than
+ * A sandbox's memory never shrinks. So the sandbox is replaced after a script that needed more than
  * this.
  */
 const KEPT_MEMORY_BYTES_MAX = 32 * MIB
@@ -21,7 +21,7 @@ const KEPT_MEMORY_BYTES_MAX = 32 * MIB
 /** The total source size of the cached compiled scripts. The least recently used ones are evicted. */
 const SOURCE_BYTES_MAX = 2 * MIB
 /** The estimated memory overhead of one compiled script in the cache, however short its source is. */
-const BYTES_PER_SCRIPT = 1024
+const SCRIPT_OVERHEAD_BYTES = 1024
 
 /**
  * One interpreter serves all clients. The first script of a process takes about 30 ms longer, because Lua
@@ -33,7 +33,7 @@ export class LuaScriptInterpreter {
   /** Compiled scripts by their source, the least recently used first. */
   readonly #scripts = new Map<string, number>()
   #sourceBytes = 0
-  #latest = ''
+  #latestSource = ''
 
   constructor({ memoryBytesMax = MEMORY_BYTES_MAX } = {}) {
     this.#memoryBytesMax = memoryBytesMax
@@ -45,7 +45,7 @@ export class LuaScriptInterpreter {
    * @throws {ReplyError} the script does not compile. The message is that of Redis.
    */
   load(source: string, meter: WorkMeter): void {
-    this.#guarded(meter, (sandbox) => this.#compileOrReuse(sandbox, source))
+    this.#runInSandbox(meter, (sandbox) => this.#compileOrReuse(sandbox, source))
   }
 
   /**
@@ -56,7 +56,7 @@ export class LuaScriptInterpreter {
    */
   run(script: LuaScriptInvocation, call: RedisCallHandler, reply: ReplyWriter, meter: WorkMeter): void {
     const start = reply.length
-    const error = this.#guarded(meter, (sandbox) => {
+    const error = this.#runInSandbox(meter, (sandbox) => {
       const compiled = this.#compileOrReuse(sandbox, script.source)
       try {
         return sandbox.run(compiled, script, call, reply)
@@ -69,61 +69,61 @@ export class LuaScriptInterpreter {
   }
 
   /**
-   * Runs `action` in the Lua instance. A JavaScript exception that passes through Lua leaves the instance
+   * Runs `action` in the sandbox. A JavaScript exception that passes through Lua leaves the sandbox
    * unusable, so the next script then gets a new one.
    */
-  #guarded<T>(meter: WorkMeter, action: (sandbox: LuaSandbox) => T): T {
-    if (this.#sandbox === null) meter.announce(COST_OF_INSTANCE)
+  #runInSandbox<T>(meter: WorkMeter, action: (sandbox: LuaSandbox) => T): T {
+    if (this.#sandbox === null) meter.announce(COST_OF_SANDBOX)
     this.#sandbox ??= new LuaSandbox(this.#memoryBytesMax)
     const sandbox = this.#sandbox
     sandbox.lua.begin(meter)
     try {
       const result = action(sandbox)
       sandbox.lua.meter = null
-      if (sandbox.lua.memoryBytes > KEPT_MEMORY_BYTES_MAX) this.#restart()
+      if (sandbox.lua.memoryBytes > KEPT_MEMORY_BYTES_MAX) this.#discardSandbox()
       return result
     } catch (thrown) {
       if (thrown instanceof ScriptRefusedError) throw thrown
-      this.#restart()
-      throw whyStopped(thrown)
+      this.#discardSandbox()
+      throw toScriptError(thrown)
     }
   }
 
-  #restart(): void {
+  #discardSandbox(): void {
     this.#sandbox = null
     this.#scripts.clear()
     this.#sourceBytes = 0
-    this.#latest = ''
+    this.#latestSource = ''
   }
 
   #compileOrReuse(sandbox: LuaSandbox, source: string): number {
-    const known = this.#scripts.get(source)
-    if (known !== undefined) {
-      if (source !== this.#latest) this.#touch(source, known)
-      return known
+    const cached = this.#scripts.get(source)
+    if (cached !== undefined) {
+      if (source !== this.#latestSource) this.#touch(source, cached)
+      return cached
     }
-    parseScriptFlags(source)
+    parseScriptFlags(source) // throws if the shebang line is invalid
     const result = sandbox.compile(source)
     if (result.type === 'failed')
       throw new ScriptRefusedError(`ERR Error compiling script (new function): ${result.message}`)
     this.#touch(source, result.script)
-    this.#sourceBytes += source.length + BYTES_PER_SCRIPT
-    this.#forgetOldest(sandbox)
+    this.#sourceBytes += source.length + SCRIPT_OVERHEAD_BYTES
+    this.#evictOldest(sandbox)
     return result.script
   }
 
   #touch(source: string, compiled: number): void {
     this.#scripts.delete(source)
     this.#scripts.set(source, compiled)
-    this.#latest = source
+    this.#latestSource = source
   }
 
-  #forgetOldest(sandbox: LuaSandbox): void {
+  #evictOldest(sandbox: LuaSandbox): void {
     for (const [source, compiled] of this.#scripts) {
-      if (this.#sourceBytes <= SOURCE_BYTES_MAX || source === this.#latest) return
+      if (this.#sourceBytes <= SOURCE_BYTES_MAX || source === this.#latestSource) return
       this.#scripts.delete(source)
       sandbox.forget(compiled)
-      this.#sourceBytes -= source.length + BYTES_PER_SCRIPT
+      this.#sourceBytes -= source.length + SCRIPT_OVERHEAD_BYTES
     }
   }
 }
@@ -132,9 +132,9 @@ export class LuaScriptInterpreter {
  * Converts an exception that came out of Lua to an error for the client. `LuaPanic` means that Lua is out of
  * memory. V8 throws a `RangeError` or a `RuntimeError` on a stack overflow.
  */
-function whyStopped(thrown: unknown): unknown {
+function toScriptError(thrown: unknown): unknown {
   if (thrown instanceof LuaPanic) return new ScriptLimitError('ERR not enough memory')
-  const isNested = thrown instanceof RangeError && thrown.message.includes('call stack')
+  const isStackOverflow = thrown instanceof RangeError && thrown.message.includes('call stack')
   const isTrap = thrown instanceof Error && thrown.name === 'RuntimeError'
-  return isNested || isTrap ? new ScriptLimitError('ERR stack overflow') : thrown
+  return isStackOverflow || isTrap ? new ScriptLimitError('ERR stack overflow') : thrown
 }

@@ -40,29 +40,29 @@ export class JsonReader {
   readonly #thread: number
   readonly #text: string
   readonly #depthMax: number
-  readonly #allowsInvalid: boolean
+  readonly #allowsInvalidNumbers: boolean
   #at = 0
   #depth = 0
   /** The latest token: its name, where it begins, and its value. */
   #token = ''
-  #start = 0
+  #tokenStart = 0
   #string = ''
   #number = 0
 
-  /** If `allowsInvalid`, it also reads numbers that JSON does not have, such as `0x1f` and `nan`. */
-  constructor(lua: LuaVm, thread: number, text: string, depthMax: number, allowsInvalid: boolean) {
+  /** If `allowsInvalidNumbers`, it also reads numbers that JSON does not have, such as `0x1f` and `nan`. */
+  constructor(lua: LuaVm, thread: number, text: string, depthMax: number, allowsInvalidNumbers: boolean) {
     this.#lua = lua
     this.#thread = thread
     this.#text = text
     this.#depthMax = depthMax
-    this.#allowsInvalid = allowsInvalid
+    this.#allowsInvalidNumbers = allowsInvalidNumbers
   }
 
   read(): void {
-    const isWide = this.#text.length >= 2 && this.#text.slice(0, 2).includes('\0')
-    if (isWide) this.#lua.fail(this.#thread, 'JSON parser does not support UTF-16 or UTF-32')
+    const isUtf16Or32 = this.#text.length >= 2 && this.#text.slice(0, 2).includes('\0')
+    if (isUtf16Or32) this.#lua.fail(this.#thread, 'JSON parser does not support UTF-16 or UTF-32')
     this.#nextToken()
-    this.#value()
+    this.#pushValue()
     this.#nextToken()
     this.#require('T_END', 'the end')
   }
@@ -72,7 +72,7 @@ export class JsonReader {
   }
 
   #failExpecting(what: string): never {
-    const message = `Expected ${what} but found ${this.#token} at character ${this.#start + 1}`
+    const message = `Expected ${what} but found ${this.#token} at character ${this.#tokenStart + 1}`
     return this.#lua.fail(this.#thread, message)
   }
 
@@ -90,7 +90,7 @@ export class JsonReader {
   #nextToken(): void {
     this.#lua.spend(COST_OF_TOKEN)
     if (this.#text.charCodeAt(this.#at) <= 32) this.#take(WHITESPACE)
-    this.#start = this.#at
+    this.#tokenStart = this.#at
     const first = this.#text[this.#at] ?? '\0'
     const punctuation = PUNCTUATION[first]
     if (punctuation !== undefined) {
@@ -104,7 +104,10 @@ export class JsonReader {
       if (word !== undefined) {
         this.#token = WORDS[word] ?? ''
         this.#string = word
-      } else if (/^(?:\+|inf|nan)/i.test(this.#text.slice(this.#at, this.#at + 3)) && this.#allowsInvalid)
+      } else if (
+        /^(?:\+|inf|nan)/i.test(this.#text.slice(this.#at, this.#at + 3)) &&
+        this.#allowsInvalidNumbers
+      )
         this.#readNumber()
       else this.#token = 'invalid token'
     }
@@ -113,7 +116,7 @@ export class JsonReader {
   #readNumber(): void {
     STRICT_NUMBER.lastIndex = this.#at
     const isStrict = STRICT_NUMBER.test(this.#text)
-    const [, sign, digits] = (isStrict || this.#allowsInvalid ? this.#take(NUMBER) : null) ?? []
+    const [, sign, digits] = (isStrict || this.#allowsInvalidNumbers ? this.#take(NUMBER) : null) ?? []
     this.#token = digits === undefined ? 'invalid number' : 'T_NUMBER'
     if (digits === undefined) return
     const isInfinite = /^inf/i.test(digits)
@@ -150,7 +153,7 @@ export class JsonReader {
 
   #setInvalidToken(reason: string): void {
     this.#token = reason
-    this.#start = this.#at
+    this.#tokenStart = this.#at
   }
 
   /** Reads `\u0041` or a pair of surrogates, as UTF-8. */
@@ -163,7 +166,7 @@ export class JsonReader {
   }
 
   /** Pushes the value that begins with the latest token. */
-  #value(): void {
+  #pushValue(): void {
     const { api } = this.#lua
     switch (this.#token) {
       case 'T_STRING':
@@ -178,9 +181,9 @@ export class JsonReader {
         api.lua_pushlightuserdata(this.#thread, 0)
         return
       case 'T_OBJ_BEGIN':
-        return this.#object()
+        return this.#pushObject()
       case 'T_ARR_BEGIN':
-        return this.#array()
+        return this.#pushArray()
       default:
         this.#failExpecting('value')
     }
@@ -193,7 +196,7 @@ export class JsonReader {
     this.#lua.fail(this.#thread, `Found too many nested data structures ${where}`)
   }
 
-  #object(): void {
+  #pushObject(): void {
     const { api } = this.#lua
     this.#descend()
     api.lua_createtable(this.#thread, 0, 0)
@@ -204,28 +207,28 @@ export class JsonReader {
       this.#nextToken()
       this.#require('T_COLON', 'colon')
       this.#nextToken()
-      this.#value()
+      this.#pushValue()
       api.lua_rawset(this.#thread, -3)
-      this.#separator('T_OBJ_END', 'comma or object end')
+      this.#readSeparator('T_OBJ_END', 'comma or object end')
     }
     this.#depth--
   }
 
-  #array(): void {
+  #pushArray(): void {
     const { api } = this.#lua
     this.#descend()
     api.lua_createtable(this.#thread, 0, 0)
     this.#nextToken()
     for (let i = 1; this.#token !== 'T_ARR_END'; i++) {
-      this.#value()
+      this.#pushValue()
       api.lua_rawseti(this.#thread, -2, i)
-      this.#separator('T_ARR_END', 'comma or array end')
+      this.#readSeparator('T_ARR_END', 'comma or array end')
     }
     this.#depth--
   }
 
   /** Reads a comma and the token after it, or the end of the object or array. */
-  #separator(end: string, expected: string): void {
+  #readSeparator(end: string, expected: string): void {
     this.#nextToken()
     if (this.#token === end) return
     this.#require('T_COMMA', expected)

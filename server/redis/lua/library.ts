@@ -12,12 +12,12 @@ export function registerLuaLibraries(lua: LuaVm, libraries: Readonly<Record<stri
   const { api, main } = lua
   const entries = Object.values(libraries).flatMap((library) => Object.values(library))
   const functions = entries.filter((entry) => typeof entry === 'function')
-  let next = lua.addFunctions(functions.map((func) => counted(lua, func)))
+  let nextFunctionAddress = lua.addFunctions(functions.map((func) => withCallCost(lua, func)))
   for (const [name, library] of Object.entries(libraries)) {
     pushLibrary(lua, name)
     for (const [key, entry] of Object.entries(library)) {
       lua.pushText(main, key)
-      if (typeof entry === 'function') api.lua_pushcclosure(main, next++, 0)
+      if (typeof entry === 'function') api.lua_pushcclosure(main, nextFunctionAddress++, 0)
       else if (typeof entry === 'string') lua.pushText(main, entry)
       else if (typeof entry === 'number') api.lua_pushnumber(main, entry)
       else api.lua_pushlightuserdata(main, 0)
@@ -30,7 +30,7 @@ export function registerLuaLibraries(lua: LuaVm, libraries: Readonly<Record<stri
 const COST_OF_CALL = 0.2
 
 /** Wraps a function so that each call counts as work. Lua's own counter does not cover JavaScript. */
-const counted =
+const withCallCost =
   (lua: LuaVm, func: LuaFunction): LuaFunction =>
   (thread) => {
     lua.spend(COST_OF_CALL)

@@ -48,28 +48,28 @@ export class LuaToReplyConverter {
   write(reply: ReplyWriter, protocol: 2 | 3): void {
     this.#reply = reply
     this.#protocol = protocol
-    this.#value()
+    this.#writeValue()
   }
 
   /** Writes the value on top of the stack and removes it. */
-  #value(): void {
+  #writeValue(): void {
     const { api } = this.#lua
     const thread = this.#thread
     this.#lua.spend(COST_OF_VALUE)
     switch (api.lua_type(thread, -1)) {
       case LUA_TYPE.string:
-        this.#bulk()
+        this.#writeBulk()
         break
       case LUA_TYPE.number:
         this.#reply.integer(truncateToLong(api.lua_tonumber(thread, -1)))
         break
       case LUA_TYPE.boolean:
-        this.#boolean(api.lua_toboolean(thread, -1) === 1)
+        this.#writeBoolean(api.lua_toboolean(thread, -1) === 1)
         break
       case LUA_TYPE.table:
         if (api.lua_checkstack(thread, STACK_SLOTS_PER_LEVEL) === 0)
           this.#reply.error('ERR reached lua stack limit')
-        else this.#table()
+        else this.#writeTable()
         break
       default:
         this.#reply.null()
@@ -77,13 +77,13 @@ export class LuaToReplyConverter {
     api.lua_settop(thread, -2)
   }
 
-  #bulk(): void {
-    const at = this.#lua.string(this.#thread, -1)
+  #writeBulk(): void {
+    const at = this.#lua.stringAddress(this.#thread, -1)
     this.#lua.spendBytes(this.#lua.stringLength)
     this.#reply.bulk(this.#lua.buffer.subarray(at, at + this.#lua.stringLength))
   }
 
-  #boolean(value: boolean): void {
+  #writeBoolean(value: boolean): void {
     if (this.#protocol === 3) this.#reply.boolean(value)
     else if (value) this.#reply.integer(1)
     else this.#reply.null()
@@ -102,10 +102,10 @@ export class LuaToReplyConverter {
     return false
   }
 
-  #table(): void {
+  #writeTable(): void {
     const { api } = this.#lua
     if (this.#tryWriteTyped()) api.lua_settop(this.#thread, -2)
-    else this.#array()
+    else this.#writeArray()
   }
 
   /**
@@ -120,18 +120,18 @@ export class LuaToReplyConverter {
     if (this.#pushFieldOfType('err', LUA_TYPE.string)) reply.error(text())
     else if (this.#pushFieldOfType('ok', LUA_TYPE.string)) reply.simple(text().replace(/[\r\n]/g, ' '))
     else if (this.#pushFieldOfType('double', LUA_TYPE.number))
-      this.#scalar(',', formatDouble(api.lua_tonumber(this.#thread, -1)))
+      this.#writeScalar(',', formatDouble(api.lua_tonumber(this.#thread, -1)))
     else if (this.#pushFieldOfType('big_number', LUA_TYPE.string))
-      this.#scalar('(', text().replace(/[\r\n]/g, ' '))
+      this.#writeScalar('(', text().replace(/[\r\n]/g, ' '))
     else if (this.#pushFieldOfType('verbatim_string', LUA_TYPE.table)) return this.#tryWriteVerbatim()
-    else if (this.#pushFieldOfType('map', LUA_TYPE.table)) this.#pairs('map')
-    else if (this.#pushFieldOfType('set', LUA_TYPE.table)) this.#pairs('set')
+    else if (this.#pushFieldOfType('map', LUA_TYPE.table)) this.#writePairs('map')
+    else if (this.#pushFieldOfType('set', LUA_TYPE.table)) this.#writePairs('set')
     else return false
     return true
   }
 
   /** Writes a value that is one line in RESP3, and a bulk string in RESP2. */
-  #scalar(mark: string, text: string): void {
+  #writeScalar(mark: string, text: string): void {
     if (this.#reply.protocol === 3) this.#reply.raw(Buffer.from(`${mark}${text}\r\n`, 'latin1'))
     else this.#reply.text(text)
   }
@@ -162,7 +162,7 @@ export class LuaToReplyConverter {
   }
 
   /** Writes the table on top of the stack as a map, or its keys as a set. */
-  #pairs(type: 'map' | 'set'): void {
+  #writePairs(type: 'map' | 'set'): void {
     const { api } = this.#lua
     const thread = this.#thread
     let count = 0
@@ -173,14 +173,14 @@ export class LuaToReplyConverter {
     api.lua_pushnil(thread)
     while (api.lua_next(thread, -2) !== 0) {
       api.lua_pushvalue(thread, -2)
-      this.#value()
-      if (type === 'map') this.#value()
+      this.#writeValue()
+      if (type === 'map') this.#writeValue()
       else api.lua_settop(thread, -2)
     }
   }
 
   /** Writes the elements of the table up to the first that is nil. */
-  #array(): void {
+  #writeArray(): void {
     const { api } = this.#lua
     const thread = this.#thread
     let count = 0
@@ -194,7 +194,7 @@ export class LuaToReplyConverter {
     this.#reply.array(count)
     for (let i = 1; i <= count; i++) {
       api.lua_rawgeti(thread, -1, i)
-      this.#value()
+      this.#writeValue()
     }
   }
 }

@@ -66,7 +66,7 @@ export class LuaVm {
    * The number of scripts that this instance has run. Libraries use it to notice that a new script has begun,
    * and then reset their settings.
    */
-  scripts = 0
+  scriptCount = 0
   /** Counts the work of the current script. Null between two scripts. */
   meter: WorkMeter | null = null
   readonly #instance: LuaWasmInstance
@@ -107,7 +107,7 @@ export class LuaVm {
 
   /** Prepares the next script. */
   begin(meter: WorkMeter): void {
-    this.scripts++
+    this.scriptCount++
     this.meter = meter
     meter.spend(0) // throws if earlier commands have already exceeded the limit
   }
@@ -150,7 +150,7 @@ export class LuaVm {
   }
 
   /** Returns the address of a permanent, zero-terminated copy of a text. Use it for constants only. */
-  name(text: string): number {
+  constantAddress(text: string): number {
     let address = this.#constantAddresses.get(text)
     if (address === undefined) {
       address = this.api.malloc(text.length + 1)
@@ -222,17 +222,17 @@ export class LuaVm {
    * Returns the address of a string on the stack, converting a number to a string first. Returns 0 for any
    * other type. The address stays valid as long as Lua can reach the string.
    */
-  string(thread: number, index: number): number {
+  stringAddress(thread: number, index: number): number {
     return this.api.lua_tolstring(thread, index, this.#stringLengthAddress)
   }
 
   /** Returns the address of a string argument. For any other type, it raises an error in the script. */
-  argument(thread: number, index: number): number {
+  argumentAddress(thread: number, index: number): number {
     return this.api.luaL_checklstring(thread, index, this.#stringLengthAddress)
   }
 
   /**
-   * The length of the string that `string` or `argument` has found last. Read it before the next such call.
+   * The length of the string that `stringAddress` or `argumentAddress` has found last.
    * Lua's C API returns it through a pointer, and a separate getter saves an object for each string.
    */
   get stringLength(): number {
@@ -241,18 +241,18 @@ export class LuaVm {
 
   /** Reads a string as text with one character for each byte. */
   text(thread: number, index: number): string {
-    const address = this.string(thread, index)
+    const address = this.stringAddress(thread, index)
     return address === NULL_POINTER ? '' : this.#decodeLatin1(address, this.stringLength)
   }
 
   argumentText(thread: number, index: number): string {
-    const address = this.argument(thread, index)
+    const address = this.argumentAddress(thread, index)
     return this.#decodeLatin1(address, this.stringLength)
   }
 
   /** Reads a string that becomes an error or a status. */
   line(thread: number, index: number): string {
-    const address = this.string(thread, index)
+    const address = this.stringAddress(thread, index)
     return address === NULL_POINTER
       ? ''
       : this.#decodeLatin1(address, Math.min(this.stringLength, LINE_BYTES_MAX))
@@ -294,7 +294,7 @@ export class LuaVm {
   }
 
   /** Raises a "bad argument" error, in the format of Lua's own library. */
-  refuse(thread: number, argument: number, message: string): never {
+  failArgument(thread: number, argument: number, message: string): never {
     const address = this.#reserveScratch(message.length + 1)
     this.buffer.write(`${message}\0`, address, 'latin1')
     this.api.luaL_argerror(thread, argument, address)

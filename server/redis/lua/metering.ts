@@ -27,7 +27,7 @@ const I32 = 0x7f
 const MUTABLE = 1
 const NO_RESULT = 0x40
 
-/** The instructions that Lua's module may have, as first code, last code, and number of integer operands. */
+/** The instructions that Lua's module may have: first opcode, last opcode, and number of integer operands. */
 const OPERANDS: readonly (readonly [number, number, number])[] = [
   [0x00, 0x01, 0],
   [0x02, 0x04, 1],
@@ -45,7 +45,7 @@ const OPERANDS: readonly (readonly [number, number, number])[] = [
 ]
 const OPERAND_COUNTS = Array.from(
   { length: 256 },
-  (_, code) => OPERANDS.find(([first, last]) => code >= first && code <= last)?.[2],
+  (_, opcode) => OPERANDS.find(([first, last]) => opcode >= first && opcode <= last)?.[2],
 )
 
 /**
@@ -91,40 +91,40 @@ function countDown(counter: number, host: number): Uint8Array {
   ])
 }
 
-function meteredFunctions(section: Reader, counting: Uint8Array): Uint8Array {
+function meteredFunctions(section: Reader, countDownCode: Uint8Array): Uint8Array {
   const count = section.integer()
   const parts: Uint8Array[] = [Uint8Array.from(encodeLeb128(count))]
   for (let i = 0; i < count; i++) {
-    const body = meteredFunction(section.bytes(section.integer()), counting)
+    const body = meteredFunction(section.bytes(section.integer()), countDownCode)
     parts.push(Uint8Array.from(encodeLeb128(body.length)), body)
   }
   return Buffer.concat(parts)
 }
 
-function meteredFunction(body: Uint8Array, counting: Uint8Array): Uint8Array {
+function meteredFunction(body: Uint8Array, countDownCode: Uint8Array): Uint8Array {
   const reader = new Reader(body)
   // Each group of local variables has a count and a type.
   reader.skipIntegers(2 * reader.integer())
-  const parts = [body.subarray(0, reader.at), counting]
+  const parts = [body.subarray(0, reader.at), countDownCode]
   let copied = reader.at
   while (!reader.isAtEnd) {
     if (skipInstruction(reader) !== LOOP) continue
-    parts.push(body.subarray(copied, reader.at), counting)
+    parts.push(body.subarray(copied, reader.at), countDownCode)
     copied = reader.at
   }
   return Buffer.concat([...parts, body.subarray(copied)])
 }
 
-/** @returns the code of the instruction. */
+/** @returns the opcode of the instruction. */
 function skipInstruction(reader: Reader): number {
-  const code = reader.byte()
-  const operands = OPERAND_COUNTS[code]
+  const opcode = reader.byte()
+  const operands = OPERAND_COUNTS[opcode]
   if (operands !== undefined) reader.skipIntegers(operands)
-  else if (code === BR_TABLE) reader.skipIntegers(reader.integer() + 1)
-  else if (code === F32_CONST) reader.bytes(4)
-  else if (code === F64_CONST) reader.bytes(8)
-  else throw new Error(`the instruction 0x${code.toString(16)} of WebAssembly cannot be metered`)
-  return code
+  else if (opcode === BR_TABLE) reader.skipIntegers(reader.integer() + 1)
+  else if (opcode === F32_CONST) reader.bytes(4)
+  else if (opcode === F64_CONST) reader.bytes(8)
+  else throw new Error(`the instruction 0x${opcode.toString(16)} of WebAssembly cannot be metered`)
+  return opcode
 }
 
 class Reader {

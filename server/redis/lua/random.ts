@@ -3,11 +3,11 @@ const FACTOR = 0x5deece66dn
 const INCREMENT = 0xbn
 const MASK = (1n << 48n) - 1n
 /** State of the generator when Redis starts. */
-const FIRST = 0x1234abcd330en
+const INITIAL_STATE = 0x1234abcd330en
 const RANGE = 2 ** 31
 
 export class LuaRandom {
-  #state = FIRST
+  #state = INITIAL_STATE
 
   /** Restarts the generator from a seed. */
   seed(seed: number): void {

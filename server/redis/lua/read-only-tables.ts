@@ -8,7 +8,7 @@
 import { LUA_GLOBALS_INDEX, LUA_TYPE, type LuaVm } from './lua-vm.ts'
 import type { LuaFunction } from './web-assembly.ts'
 
-const READ_ONLY = 'Attempt to modify a readonly table'
+const READ_ONLY_ERROR = 'Attempt to modify a readonly table'
 
 export class LuaReadOnlyTableGuard {
   readonly #lua: LuaVm
@@ -16,23 +16,23 @@ export class LuaReadOnlyTableGuard {
    * The addresses of the proxy tables. They stay valid, because the tables are reachable from the globals.
    */
   readonly #proxies = new Set<number>()
-  readonly #refuseWrite: number
-  readonly #missingGlobal: number
+  readonly #refuseWriteAddress: number
+  readonly #missingGlobalAddress: number
 
   constructor(lua: LuaVm) {
     this.#lua = lua
-    this.#refuseWrite = lua.addFunctions([
-      (thread) => lua.fail(thread, READ_ONLY),
+    this.#refuseWriteAddress = lua.addFunctions([
+      (thread) => lua.fail(thread, READ_ONLY_ERROR),
       (thread) => {
         const name = lua.line(thread, 2)
         return lua.fail(thread, `Script attempted to access nonexistent global variable '${name}'`)
       },
     ])
-    this.#missingGlobal = this.#refuseWrite + 1
+    this.#missingGlobalAddress = this.#refuseWriteAddress + 1
   }
 
   /** True if the first argument of the called Lua function is one of the read-only tables. */
-  has(thread: number): boolean {
+  isFirstArgumentReadOnly(thread: number): boolean {
     return this.#proxies.has(this.#lua.api.lua_topointer(thread, 1))
   }
 
@@ -46,7 +46,7 @@ export class LuaReadOnlyTableGuard {
     api.lua_pushvalue(main, -4)
     api.lua_rawset(main, -3)
     this.#lua.pushText(main, '__newindex')
-    api.lua_pushcclosure(main, this.#refuseWrite, 0)
+    api.lua_pushcclosure(main, this.#refuseWriteAddress, 0)
     api.lua_rawset(main, -3)
     api.lua_setmetatable(main, -2)
     api.lua_remove(main, -2)
@@ -79,16 +79,16 @@ export class LuaReadOnlyTableGuard {
     }
     api.lua_createtable(main, 0, 1)
     this.#lua.pushText(main, '__index')
-    api.lua_pushcclosure(main, this.#missingGlobal, 0)
+    api.lua_pushcclosure(main, this.#missingGlobalAddress, 0)
     api.lua_rawset(main, -3)
     api.lua_setmetatable(main, -2)
   }
 
   /** Wraps a function so that it refuses to change a read-only table. */
-  writer(original: LuaFunction): LuaFunction {
+  wrapWriter(original: LuaFunction): LuaFunction {
     return (thread) => {
-      if (!this.has(thread)) return original(thread)
-      this.#lua.pushText(thread, READ_ONLY)
+      if (!this.isFirstArgumentReadOnly(thread)) return original(thread)
+      this.#lua.pushText(thread, READ_ONLY_ERROR)
       return this.#lua.raise(thread)
     }
   }
@@ -96,14 +96,14 @@ export class LuaReadOnlyTableGuard {
   /**
    * Wraps a function so that it reads the real table behind a proxy. The function must not return that table.
    */
-  reader(original: LuaFunction): LuaFunction {
+  wrapReader(original: LuaFunction): LuaFunction {
     return (thread) => {
-      if (this.has(thread)) this.#useReal(thread)
+      if (this.isFirstArgumentReadOnly(thread)) this.#replaceProxyByRealTable(thread)
       return original(thread)
     }
   }
 
-  #useReal(thread: number): void {
+  #replaceProxyByRealTable(thread: number): void {
     const { api } = this.#lua
     api.lua_getmetatable(thread, 1)
     this.#lua.pushText(thread, '__index')

@@ -51,17 +51,17 @@ export class LuaRedisLibrary {
   readonly #lua: LuaVm
   readonly #args = new RespRequestArguments()
   readonly #argumentBytes = Buffer.alloc(ARGUMENTS_BYTES)
-  readonly #replies: ReplyToLuaConverter
+  readonly #replyConverter: ReplyToLuaConverter
   #call: RedisCallHandler | null = null
   #isAllowed: LuaScriptInvocation['isAllowed']
   /** The random generator that all scripts share, as in Redis. */
   readonly #random = new LuaRandom()
   /** The private random generator of a script that has called `math.randomseed`. */
-  #seeded: LuaRandom | null = null
+  #seededRandom: LuaRandom | null = null
 
   constructor(lua: LuaVm) {
     this.#lua = lua
-    this.#replies = new ReplyToLuaConverter(lua)
+    this.#replyConverter = new ReplyToLuaConverter(lua)
   }
 
   /** Prepares the next script. */
@@ -69,7 +69,7 @@ export class LuaRedisLibrary {
     this.#call = call
     this.#isAllowed = isAllowed
     this.protocol = 2
-    this.#seeded = null
+    this.#seededRandom = null
   }
 
   end(): void {
@@ -92,8 +92,8 @@ export class LuaRedisLibrary {
         REPL_ALL: REPLICATE_ALL,
         REDIS_VERSION,
         REDIS_VERSION_NUM: (major << 16) | (minor << 8) | patch,
-        call: (thread) => this.#command(thread, 'raise'),
-        pcall: (thread) => this.#command(thread, 'return'),
+        call: (thread) => this.#callCommand(thread, 'raise'),
+        pcall: (thread) => this.#callCommand(thread, 'return'),
         error_reply: (thread) => this.#errorReply(thread),
         status_reply: (thread) => this.#statusReply(thread),
         acl_check_cmd: (thread) => this.#checkRights(thread),
@@ -109,8 +109,8 @@ export class LuaRedisLibrary {
         random: (thread) => this.#nextRandom(thread),
         randomseed: (thread) => {
           const seed = readLuaIntArgument(this.#lua, thread, 1)
-          this.#seeded = new LuaRandom()
-          this.#seeded.seed(seed)
+          this.#seededRandom = new LuaRandom()
+          this.#seededRandom.seed(seed)
           return 0
         },
       },
@@ -128,7 +128,7 @@ export class LuaRedisLibrary {
   }
 
   /** Executes the command of a `redis.call` or `redis.pcall`. */
-  #command(thread: number, onError: 'raise' | 'return'): number {
+  #callCommand(thread: number, onError: 'raise' | 'return'): number {
     const lua = this.#lua
     const problem = this.#collectArguments(thread)
     if (problem !== null) {
@@ -138,16 +138,16 @@ export class LuaRedisLibrary {
     if (this.#call === null) throw new Error('a script runs, but nothing carries out its commands')
     const reply = this.#call(this.#args, this.protocol)
     const isError = reply[0] === RESP_ERROR_BYTE
-    this.#replies.push(thread, reply)
+    this.#replyConverter.push(thread, reply)
     return onError === 'raise' && isError ? lua.raise(thread) : 1
   }
 
   #checkRights(thread: number): number {
     const problem = this.#collectArguments(thread)
     if (problem !== null) return this.#fail(thread, problem)
-    const isPermitted = this.#isAllowed === undefined || this.#isAllowed(this.#args)
-    if (isPermitted === null) return this.#fail(thread, 'Invalid command passed to redis.acl_check_cmd()')
-    return this.#returnBoolean(thread, isPermitted)
+    const isAllowed = this.#isAllowed === undefined || this.#isAllowed(this.#args)
+    if (isAllowed === null) return this.#fail(thread, 'Invalid command passed to redis.acl_check_cmd()')
+    return this.#returnBoolean(thread, isAllowed)
   }
 
   /**
@@ -169,7 +169,7 @@ export class LuaRedisLibrary {
         lua.pushText(thread, formatDouble(lua.api.lua_tonumber(thread, i)))
         lua.api.lua_replace(thread, i)
       }
-      const at = lua.string(thread, i)
+      const at = lua.stringAddress(thread, i)
       if (at === 0) return 'Lua redis lib command arguments must be strings or integers'
       args.add(at, at + lua.stringLength)
       bytes += lua.stringLength
@@ -218,7 +218,7 @@ export class LuaRedisLibrary {
     const lua = this.#lua
     if (lua.api.lua_gettop(thread) !== 1) return this.#fail(thread, 'wrong number of arguments')
     // An argument that is neither a string nor a number counts as the empty string.
-    const at = lua.string(thread, 1)
+    const at = lua.stringAddress(thread, 1)
     lua.checkSize(lua.stringLength)
     lua.spend(COST_OF_HASH)
     lua.spendBytes(2 * lua.stringLength)
@@ -263,7 +263,7 @@ export class LuaRedisLibrary {
   #nextRandom(thread: number): number {
     const lua = this.#lua
     const { api } = lua
-    const fraction = (this.#seeded ?? this.#random).next()
+    const fraction = (this.#seededRandom ?? this.#random).next()
     const count = api.lua_gettop(thread)
     if (count > 2) return lua.fail(thread, 'wrong number of arguments')
     if (count === 0) {
@@ -272,7 +272,7 @@ export class LuaRedisLibrary {
     }
     const min = count === 1 ? 1 : readLuaIntArgument(lua, thread, 1)
     const max = readLuaIntArgument(lua, thread, count)
-    if (min > max) return lua.refuse(thread, count, 'interval is empty')
+    if (min > max) return lua.failArgument(thread, count, 'interval is empty')
     api.lua_pushnumber(thread, Math.floor(fraction * ((max - min + 1) | 0)) + min)
     return 1
   }

@@ -26,101 +26,101 @@ export class ReplyToLuaConverter {
   push(thread: number, reply: Uint8Array): void {
     this.#bytes = reply
     this.#at = 0
-    this.#value(thread)
+    this.#pushValue(thread)
   }
 
-  #value(thread: number): void {
+  #pushValue(thread: number): void {
     const lua = this.#lua
     const type = String.fromCharCode(this.#bytes[this.#at++] as number)
     switch (type) {
       case ':':
-        lua.api.lua_pushnumber(thread, this.#integer())
+        lua.api.lua_pushnumber(thread, this.#readInteger())
         return
       case '$': {
-        const length = this.#integer()
+        const length = this.#readInteger()
         if (length < 0) lua.api.lua_pushboolean(thread, 0)
-        else this.#bulk(thread, length)
+        else this.#pushBulk(thread, length)
         return
       }
       case '*':
-        return this.#array(thread, this.#integer())
+        return this.#pushArray(thread, this.#readInteger())
       case '+':
-        return pushSingleFieldTable(lua, thread, 'ok', this.#line())
+        return pushSingleFieldTable(lua, thread, 'ok', this.#readLine())
       case '-':
-        return pushLuaErrorTable(lua, thread, `-${this.#line()}`)
+        return pushLuaErrorTable(lua, thread, `-${this.#readLine()}`)
       default:
-        return this.#resp3Value(thread, type)
+        return this.#pushResp3Value(thread, type)
     }
   }
 
   /** Reads a type that only RESP3 has. */
-  #resp3Value(thread: number, type: string): void {
+  #pushResp3Value(thread: number, type: string): void {
     const { api } = this.#lua
     switch (type) {
       case '_':
-        this.#line()
+        this.#readLine()
         api.lua_pushnil(thread)
         return
       case '#':
-        api.lua_pushboolean(thread, this.#line().startsWith('t') ? 1 : 0)
+        api.lua_pushboolean(thread, this.#readLine().startsWith('t') ? 1 : 0)
         return
       case ',':
         api.lua_createtable(thread, 0, 1)
         this.#lua.pushText(thread, 'double')
-        api.lua_pushnumber(thread, toDouble(this.#line()))
+        api.lua_pushnumber(thread, toDouble(this.#readLine()))
         api.lua_rawset(thread, -3)
         return
       case '(':
-        return pushSingleFieldTable(this.#lua, thread, 'big_number', this.#line())
+        return pushSingleFieldTable(this.#lua, thread, 'big_number', this.#readLine())
       case '=':
-        return this.#verbatim(thread, this.#integer())
+        return this.#pushVerbatim(thread, this.#readInteger())
       case '%':
-        return this.#pairs(thread, 'map', this.#integer())
+        return this.#pushPairs(thread, 'map', this.#readInteger())
       case '~':
-        return this.#pairs(thread, 'set', this.#integer())
+        return this.#pushPairs(thread, 'set', this.#readInteger())
       default:
         throw new Error(`a reply in RESP cannot begin with '${type}'`)
     }
   }
 
-  #bulk(thread: number, length: number): void {
+  #pushBulk(thread: number, length: number): void {
     const end = this.#at + length
     this.#lua.pushBytes(thread, this.#bytes, this.#at, end)
     this.#at = end + CRLF_BYTES
   }
 
-  #array(thread: number, count: number): void {
+  #pushArray(thread: number, count: number): void {
     const { api } = this.#lua
     if (count < 0) {
       api.lua_pushboolean(thread, 0)
       return
     }
-    api.luaL_checkstack(thread, STACK_SLOTS_PER_LEVEL, this.#lua.name('too deep reply'))
+    api.luaL_checkstack(thread, STACK_SLOTS_PER_LEVEL, this.#lua.constantAddress('too deep reply'))
     api.lua_createtable(thread, count, 0)
     for (let i = 1; i <= count; i++) {
-      this.#value(thread)
+      this.#pushValue(thread)
       api.lua_rawseti(thread, -2, i)
     }
   }
 
   /** A map becomes `{map = {...}}`, and a set becomes `{set = {member = true, ...}}`. */
-  #pairs(thread: number, type: 'map' | 'set', count: number): void {
+  #pushPairs(thread: number, type: 'map' | 'set', count: number): void {
     const { api } = this.#lua
-    api.luaL_checkstack(thread, STACK_SLOTS_PER_LEVEL, this.#lua.name('too deep reply'))
+    api.luaL_checkstack(thread, STACK_SLOTS_PER_LEVEL, this.#lua.constantAddress('too deep reply'))
     api.lua_createtable(thread, 0, 1)
     this.#lua.pushText(thread, type)
     // Do not preallocate the table. That would change the order in which scripts iterate over it.
     api.lua_createtable(thread, 0, 0)
     for (let i = 0; i < count; i++) {
-      this.#value(thread)
-      if (type === 'map') this.#value(thread)
+      this.#pushValue(thread)
+      if (type === 'map') this.#pushValue(thread)
       else api.lua_pushboolean(thread, 1)
       api.lua_rawset(thread, -3)
     }
     api.lua_rawset(thread, -3)
   }
 
-  #verbatim(thread: number, length: number): void {
+  #pushVerbatim(thread: number, length: number): void {
     const { api } = this.#lua
     const start = this.#at
     api.lua_createtable(thread, 0, 1)
@@ -137,19 +137,19 @@ export class ReplyToLuaConverter {
   }
 
   /** Reads a number up to the end of the line. */
-  #integer(): number {
+  #readInteger(): number {
     const bytes = this.#bytes
     const start = this.#at
     let at = start
     let number = 0
     if (bytes[at] === MINUS) at++
     for (; bytes[at] !== CR; at++) number = number * 10 + ((bytes[at] as number) - ZERO)
-    if (at - start > EXACT_DIGITS) return Number(this.#line())
+    if (at - start > EXACT_DIGITS) return Number(this.#readLine())
     this.#at = at + CRLF_BYTES
     return bytes[start] === MINUS ? -number : number
   }
 
-  #line(): string {
+  #readLine(): string {
     const start = this.#at
     let end = start
     while (this.#bytes[end] !== CR) end++

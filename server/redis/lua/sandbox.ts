@@ -22,8 +22,8 @@ const ON_ERROR = 1
 const REAL_GLOBALS = 2
 const KEYS = 3
 const ARGV = 4
-const SEALED_GLOBALS = 5
-const IDLE_STACK_TOP = SEALED_GLOBALS
+const READ_ONLY_GLOBALS = 5
+const IDLE_STACK_TOP = READ_ONLY_GLOBALS
 
 /** The size of Lua 5.1's C struct `lua_Debug`, and the byte offsets of three of its fields. */
 const DEBUG_BYTES = 100
@@ -50,18 +50,18 @@ type CompileResult =
 export class LuaSandbox {
   readonly lua: LuaVm
   readonly #redis: LuaRedisLibrary
-  readonly #replies: LuaToReplyConverter
-  readonly #debugAt: number
+  readonly #replyConverter: LuaToReplyConverter
+  readonly #debugAddress: number
   /** The location of the error that ended the script, in Redis's format. */
-  #location: string | null = null
+  #errorLocation: string | null = null
 
   constructor(memoryBytesMax: number) {
     this.lua = new LuaVm(memoryBytesMax)
     const { lua } = this
     const { api, main } = lua
     this.#redis = new LuaRedisLibrary(lua)
-    this.#replies = new LuaToReplyConverter(lua)
-    this.#debugAt = api.malloc(DEBUG_BYTES)
+    this.#replyConverter = new LuaToReplyConverter(lua)
+    this.#debugAddress = api.malloc(DEBUG_BYTES)
     openStandardLibraries(lua)
     const readOnlyGuard = new LuaReadOnlyTableGuard(lua)
     registerLuaLibraries(lua, this.#redis.libraries())
@@ -99,7 +99,7 @@ export class LuaSandbox {
     reply: ReplyWriter,
   ): string | null {
     const { api, main } = this.lua
-    this.#location = null
+    this.#errorLocation = null
     this.#redis.begin(call, isAllowed)
     this.#setList(KEYS, keys)
     this.#setList(ARGV, args)
@@ -107,7 +107,7 @@ export class LuaSandbox {
     const status = api.lua_pcall(main, 0, 1, ON_ERROR)
     if (status === LUA_ERRMEM) throw new ScriptLimitError('ERR not enough memory')
     const error = status === 0 ? null : this.#errorText(source)
-    if (status === 0) this.#replies.write(reply, this.#redis.protocol)
+    if (status === 0) this.#replyConverter.write(reply, this.#redis.protocol)
     api.lua_settop(main, IDLE_STACK_TOP)
     this.#redis.end()
     return error
@@ -132,13 +132,13 @@ export class LuaSandbox {
   #onError(thread: number): number {
     const { lua } = this
     const { api } = lua
-    this.#location = this.#findLocation(thread)
+    this.#errorLocation = this.#findLocation(thread)
     if (api.lua_type(thread, 1) === LUA_TYPE.table) return 1
-    pushSingleFieldTable(lua, thread, 'err', `ERR ${this.#describe(thread)}`)
+    pushSingleFieldTable(lua, thread, 'err', `ERR ${this.#describeError(thread)}`)
     return 1
   }
 
-  #describe(thread: number): string {
+  #describeError(thread: number): string {
     const { api } = this.lua
     const type = api.lua_type(thread, 1)
     if (type === LUA_TYPE.boolean) return api.lua_toboolean(thread, 1) === 1 ? 'true' : 'false'
@@ -149,10 +149,10 @@ export class LuaSandbox {
   /** Finds the line of the error. For an error in a C function, that is the line of the call. */
   #findLocation(thread: number): string | null {
     const { api } = this.lua
-    const what = this.lua.name('Sl')
-    const field = (offset: number) => this.lua.integerAt(this.#debugAt + offset)
-    for (let level = 1; api.lua_getstack(thread, level, this.#debugAt) === 1; level++) {
-      api.lua_getinfo(thread, what, this.#debugAt)
+    const what = this.lua.constantAddress('Sl')
+    const field = (offset: number) => this.lua.integerAt(this.#debugAddress + offset)
+    for (let level = 1; api.lua_getstack(thread, level, this.#debugAddress) === 1; level++) {
+      api.lua_getinfo(thread, what, this.#debugAddress)
       if (this.lua.textAt(field(WHAT_OFFSET)) !== 'C')
         return `${this.lua.textAt(field(SOURCE_OFFSET))}:${field(LINE_OFFSET)}`
     }
@@ -169,9 +169,9 @@ export class LuaSandbox {
       api.lua_rawget(main, -2)
       if (api.lua_isstring(main, -1) === 1) text = lua.line(main, -1)
     }
-    if (this.#location === null) return text
+    if (this.#errorLocation === null) return text
     lua.spendBytes(source.length)
     const name = sha1(Buffer.from(source, 'latin1'))
-    return `${text} script: ${name}, on ${this.#location}.`
+    return `${text} script: ${name}, on ${this.#errorLocation}.`
   }
 }

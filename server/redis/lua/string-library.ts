@@ -59,15 +59,15 @@ interface Directive {
 function format(lua: LuaVm, thread: number, nativeFormat: LuaFunction): number {
   const { api } = lua
   const count = api.lua_gettop(thread)
-  const isWide = (index: number) => {
+  const needs64Bits = (index: number) => {
     const number = api.lua_tonumber(thread, index)
     return !(number >= 0 && number < 2 ** 31)
   }
   let first = 2
-  while (first <= count && !isWide(first)) first++
+  while (first <= count && !needs64Bits(first)) first++
   if (first > count) return nativeFormat(thread)
   const text = lua.argumentText(thread, 1)
-  let changed = ''
+  let newFormat = ''
   let copied = 0
   let index = 1
   for (const match of text.matchAll(DIRECTIVE)) {
@@ -76,21 +76,21 @@ function format(lua: LuaVm, thread: number, nativeFormat: LuaFunction): number {
     if (conversion === undefined) continue
     index++
     if (index > count) break
-    if (!'diouxX'.includes(conversion) || !isWide(index)) continue
+    if (!'diouxX'.includes(conversion) || !needs64Bits(index)) continue
     const digits = precision === undefined ? null : Number(precision)
     const directive = { flags, width: Number(width), precision: digits, conversion }
-    lua.pushText(thread, printInteger(api.lua_tonumber(thread, index), directive))
+    lua.pushText(thread, formatInteger(api.lua_tonumber(thread, index), directive))
     api.lua_replace(thread, index)
-    changed += `${text.slice(copied, match.index)}%s`
+    newFormat += `${text.slice(copied, match.index)}%s`
     copied = match.index + whole.length
   }
-  lua.pushText(thread, changed + text.slice(copied))
+  lua.pushText(thread, newFormat + text.slice(copied))
   api.lua_replace(thread, 1)
   return nativeFormat(thread)
 }
 
 /** Prints a number as `printf` prints a `long`. */
-function printInteger(number: number, { flags, width, precision, conversion }: Directive): string {
+function formatInteger(number: number, { flags, width, precision, conversion }: Directive): string {
   const isSigned = conversion === 'd' || conversion === 'i'
   const integer = isSigned ? castToLong(number) : castToUnsignedLong(number)
   const isHex = conversion === 'x' || conversion === 'X'

@@ -24,7 +24,7 @@ const SIZES: Readonly<Record<string, number>> = {
   x: 1,
   s: 0,
 }
-const INTEGERS = 'bBhHlLTiI'
+const INTEGER_LETTERS = 'bBhHlLTiI'
 
 /** The units of work for each letter of a format. */
 const COST_OF_LETTER = 2
@@ -33,7 +33,7 @@ const COST_OF_LETTER = 2
 interface Item {
   readonly letter: string
   readonly size: number
-  readonly isLittle: boolean
+  readonly isLittleEndian: boolean
   /** The number of padding bytes before the item. */
   readonly padding: number
 }
@@ -44,7 +44,7 @@ class Format {
   readonly #thread: number
   readonly #text: string
   #at = 0
-  #isLittle = true
+  #isLittleEndian = true
   #alignment = 1
 
   constructor(lua: LuaVm, thread: number) {
@@ -63,12 +63,12 @@ class Format {
       const letter = this.#text[this.#at++] ?? ''
       const size = this.#size(letter)
       if (size === null) {
-        this.#control(letter)
+        this.#applyOption(letter)
         continue
       }
       const unit = letter === 'c' || letter === 's' ? 0 : Math.min(size, this.#alignment)
       const padding = unit === 0 ? 0 : (unit - (position & (unit - 1))) & (unit - 1)
-      return { letter, size, isLittle: this.#isLittle, padding }
+      return { letter, size, isLittleEndian: this.#isLittleEndian, padding }
     }
     return null
   }
@@ -93,15 +93,15 @@ class Format {
     return Number(text)
   }
 
-  #control(letter: string): void {
-    if (letter === '>') this.#isLittle = false
-    else if (letter === '<') this.#isLittle = true
+  #applyOption(letter: string): void {
+    if (letter === '>') this.#isLittleEndian = false
+    else if (letter === '<') this.#isLittleEndian = true
     else if (letter === '!') {
       const alignment = this.#number(ALIGNMENT_DEFAULT)
       if (alignment === 0 || (alignment & (alignment - 1)) !== 0)
         this.#fail(`alignment ${alignment} is not a power of 2`)
       this.#alignment = alignment
-    } else if (letter !== ' ') this.#lua.refuse(this.#thread, 1, `invalid format option '${letter}'`)
+    } else if (letter !== ' ') this.#lua.failArgument(this.#thread, 1, `invalid format option '${letter}'`)
   }
 
   #fail(message: string): never {
@@ -120,19 +120,19 @@ function pack(lua: LuaVm, thread: number): number {
   let result = ''
   let argument = 2
   for (let item = format.next(0); item !== null; item = format.next(result.length)) {
-    const { letter, size, isLittle, padding } = item
+    const { letter, size, isLittleEndian, padding } = item
     result += '\0'.repeat(padding)
     if (letter === 'x') result += '\0'
     else if (letter === 'c' || letter === 's') {
       const text = lua.argumentText(thread, argument++)
       const length = size === 0 ? text.length : size
-      if (text.length < length) lua.refuse(thread, argument, 'string too short')
+      if (text.length < length) lua.failArgument(thread, argument, 'string too short')
       lua.checkSize(result.length + length)
       result += text.slice(0, length) + (letter === 's' ? '\0' : '')
     } else {
       const number = lua.api.luaL_checknumber(thread, argument++)
-      const bytes = INTEGERS.includes(letter) ? integerBytes(number, size) : floatBytes(number, size)
-      result += (isLittle ? bytes : bytes.reverse()).toString('latin1')
+      const bytes = INTEGER_LETTERS.includes(letter) ? integerBytes(number, size) : floatBytes(number, size)
+      result += (isLittleEndian ? bytes : bytes.reverse()).toString('latin1')
     }
   }
   lua.pushText(thread, result)
@@ -156,31 +156,31 @@ function floatBytes(number: number, size: number): Buffer {
 function unpack(lua: LuaVm, thread: number): number {
   const { api } = lua
   const format = new Format(lua, thread)
-  const start = lua.argument(thread, 2)
+  const start = lua.argumentAddress(thread, 2)
   const length = lua.stringLength
   const given = readLuaLongArgument(lua, thread, 3, 1)
-  if (given === 0) return lua.refuse(thread, 3, 'offset must be 1 or greater')
+  if (given === 0) return lua.failArgument(thread, 3, 'offset must be 1 or greater')
   // Redis's C code stores the position as an unsigned 64-bit integer, so a negative position becomes a huge
   // one.
   const first = given < 0 ? given + 2 ** 64 : given
-  const check = (from: number, size: number) => {
-    if (!(size >= 0 && from + size <= length)) lua.refuse(thread, 2, 'data string too short')
+  const checkBounds = (from: number, size: number) => {
+    if (!(size >= 0 && from + size <= length)) lua.failArgument(thread, 2, 'data string too short')
   }
   let at = first - 1
   let results = 0
   for (let item = format.next(at); item !== null; item = format.next(at)) {
-    const { letter, isLittle, padding } = item
+    const { letter, isLittleEndian, padding } = item
     let { size } = item
     at += padding
-    check(at, size)
-    api.luaL_checkstack(thread, 2, lua.name('too many results'))
+    checkBounds(at, size)
+    api.luaL_checkstack(thread, 2, lua.constantAddress('too many results'))
     if (letter === 'c' && size === 0) {
       if (results === 0 || api.lua_isnumber(thread, -1) === 0)
         return lua.fail(thread, "format 'c0' needs a previous size")
       size = Math.trunc(api.lua_tonumber(thread, -1))
       api.lua_settop(thread, -2)
       results--
-      check(at, size)
+      checkBounds(at, size)
     }
     if (letter === 's') {
       const end = lua.buffer.subarray(start + at, start + length).indexOf(0)
@@ -190,7 +190,7 @@ function unpack(lua: LuaVm, thread: number): number {
     } else if (letter === 'c') api.lua_pushlstring(thread, start + at, size)
     else if (letter !== 'x') {
       const bytes = Buffer.from(lua.buffer.subarray(start + at, start + at + size))
-      api.lua_pushnumber(thread, decodeNumber(isLittle ? bytes : bytes.reverse(), letter))
+      api.lua_pushnumber(thread, decodeNumber(isLittleEndian ? bytes : bytes.reverse(), letter))
     }
     if (letter !== 'x') results++
     at += size
@@ -214,8 +214,9 @@ function size(lua: LuaVm, thread: number): number {
   const format = new Format(lua, thread)
   let bytes = 0
   for (let item = format.next(0); item !== null; item = format.next(bytes)) {
-    if (item.letter === 's') return lua.refuse(thread, 1, "option 's' has no fixed size")
-    if (item.letter === 'c' && item.size === 0) return lua.refuse(thread, 1, "option 'c0' has no fixed size")
+    if (item.letter === 's') return lua.failArgument(thread, 1, "option 's' has no fixed size")
+    if (item.letter === 'c' && item.size === 0)
+      return lua.failArgument(thread, 1, "option 'c0' has no fixed size")
     bytes += item.padding + item.size
   }
   lua.api.lua_pushnumber(thread, bytes)

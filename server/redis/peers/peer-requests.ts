@@ -45,7 +45,7 @@ export class PeerRequests {
    * map. Every `DEADLINE_MS`, that map replaces the second one.
    */
   #answerCaches = [new Map<string, Uint8Array>(), new Map<string, Uint8Array>()] as const
-  #sinceCacheRotationMs = 0
+  #cacheAgeMs = 0
   #lastId: number
 
   /**
@@ -130,10 +130,10 @@ export class PeerRequests {
   }
 
   onTick(stepMs: number): void {
-    this.#sinceCacheRotationMs += stepMs
-    if (this.#sinceCacheRotationMs >= DEADLINE_MS) {
+    this.#cacheAgeMs += stepMs
+    if (this.#cacheAgeMs >= DEADLINE_MS) {
       this.#answerCaches = [new Map(), this.#answerCaches[0]]
-      this.#sinceCacheRotationMs = 0
+      this.#cacheAgeMs = 0
     }
     if (this.#pending.size === 0) return
     const present = this.#peersToAwait({ skipsSilent: false })

@@ -74,7 +74,7 @@ export class Sentinel {
     return this.#store.peers.list().filter(({ isProxy }) => isProxy)
   }
 
-  /** The second ports of the ready proxies, at which they appear as replicas. */
+  /** The replica ports of the ready proxies, at which they appear as replicas. */
   get replicas(): SentinelNode[] {
     return this.#readyNodes.flatMap(({ server }) => {
       const address = this.#store.view.redisReplicaAddress(server)

@@ -3,19 +3,19 @@
  * it outlives its server. A proxy that still lacks a script, as after a restart, asks the others for it.
  */
 import { isProxyWithPeers, type RedisListenerServices } from '../connection/session.ts'
-import { askOthersIfPossible, type ListenerTask } from './everywhere.ts'
+import { askOthersIfPossible, type ListenerTask } from './listener-tasks.ts'
 
 export const SCRIPT_HASH_LENGTH = 40
 
 export const KEEP_SCRIPT: ListenerTask<{ source: string; owner: string }, string> = {
   name: 'keep-script',
-  run: ({ programServices }, { source, owner }) => programServices.scripts.keep(source, owner),
+  run: ({ programServices }, { source, owner }) => programServices.scripts.load(source, owner),
 }
 
 export const FLUSH_SCRIPTS: ListenerTask<null, void> = {
   name: 'flush-scripts',
   changes: true,
-  run: ({ programServices }) => programServices.scripts.forgetAll(),
+  run: ({ programServices }) => programServices.scripts.flush(),
 }
 
 export const HAS_SCRIPTS: ListenerTask<string[], boolean[]> = {
@@ -40,5 +40,5 @@ export const mayFindScriptElsewhere = (listener: RedisListenerServices, hash: st
 /** Copies a script from another server, if a ready one has it. */
 export async function fetchScript(listener: RedisListenerServices, hash: string): Promise<void> {
   const source = (await askOthersIfPossible(listener, FIND_SCRIPT, hash)).find((found) => found !== null)
-  if (source !== undefined) listener.programServices.scripts.remember(source)
+  if (source !== undefined) listener.programServices.scripts.addEvaluated(source)
 }

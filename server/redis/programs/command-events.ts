@@ -15,21 +15,21 @@ export type EventRule = (
 ) => readonly (readonly [key: Key, names: readonly string[]])[]
 
 /** Creates the rule of a command that treats all its keys alike. */
-export const eachKey =
+export const eventsPerKey =
   (namesOf: (changed: ChangedKey, args: RespRequestArguments) => readonly string[]): EventRule =>
   (changed, args) =>
     changed.map((each) => [each.key, namesOf(each, args)])
 
 /** Creates the rule of a command that changes a value. A collection that becomes empty is deleted, too. */
-export function changes(name: string): EventRule {
+export function changeEvent(name: string): EventRule {
   const kept = [name]
   const emptied = [name, 'del']
-  return eachKey(({ exists }) => (exists ? kept : emptied))
+  return eventsPerKey(({ exists }) => (exists ? kept : emptied))
 }
 
 /** Creates the rule of a command that either does what its event says, or deletes the key. */
-export const replaces = (name: string): EventRule =>
-  eachKey(({ existed, exists }) => {
+export const eventOrDel = (name: string): EventRule =>
+  eventsPerKey(({ existed, exists }) => {
     if (exists) return [name]
     return existed ? ['del'] : []
   })

@@ -16,7 +16,7 @@ import { type Expiry, isExpired, type Mutation, type VersionedValue } from '../.
 import { asMillis, type Key, type Millis, type Seq } from '../../../protocol/ids.ts'
 import type { KeyEvent } from '../../../protocol/key-events.ts'
 import { MILLIS_MAX, MULTI_GET_BYTES_MAX, SCRIPT_WORK_UNITS } from '../../../protocol/limits.ts'
-import type { UndeclaredKeyPolicy } from '../access/script-keys.ts'
+import type { UndeclaredKeyPolicy } from '../access/script-key-guard.ts'
 import { callMarkingErrorsFatal } from '../listener/fatal-errors.ts'
 import { mixBits } from '../resp/numbers.ts'
 import { BatchAbortedError, ERR_WRONG_TYPE, ReplyError } from '../resp/reply-error.ts'
@@ -65,7 +65,7 @@ type Item = VersionedValue & { readonly key: Key }
  * the batch has made so far.
  */
 export class ProgramKeyspace {
-  #state: ProgramStoreView
+  #view: ProgramStoreView
   readonly #seed: number
   readonly #programServices: SharedProgramServices | null
   /**
@@ -81,12 +81,12 @@ export class ProgramKeyspace {
   /**
    * The keys that commands have read, for a client with client-side caching. Null if reads are not tracked.
    */
-  read: Set<Key> | null = null
+  trackedKeys: Set<Key> | null = null
   /**
    * The rules for the keys that a Lua script may use besides those that it declares in KEYS. Null if it may
    * use no others.
    */
-  reach: UndeclaredKeyPolicy | null = null
+  undeclaredKeyPolicy: UndeclaredKeyPolicy | null = null
   /** The keyspace events of the commands that have ended. */
   readonly events: KeyEvent[] = []
   /** The keys that the running command has changed, in that order. */
@@ -100,16 +100,16 @@ export class ProgramKeyspace {
 
   /** `seed` varies the results of `random`. Only a batch of read-only commands may have a seed. */
   constructor(
-    state: ProgramStoreView,
+    view: ProgramStoreView,
     seed = 0,
     user: Principal | null = null,
     programServices: SharedProgramServices | null = null,
   ) {
     this.#programServices = programServices
-    this.#state = state
+    this.#view = view
     this.#seed = seed
     this.user = user
-    this.#meter = new WorkMeter(programServices, tooMuchWork, !state.isRepeated)
+    this.#meter = new WorkMeter(programServices, tooMuchWork, !view.isRepeated)
   }
 
   /**
@@ -137,17 +137,17 @@ export class ProgramKeyspace {
 
   /** Null if the replica remembers no deletions. */
   get absentKeys(): AbsentKeyHistory | null {
-    return this.#state.absentKeys?.() ?? null
+    return this.#view.absentKeys?.() ?? null
   }
 
   /** The version that every key written by this batch of commands will get. */
   get seq(): Seq {
-    return this.#state.seq
+    return this.#view.seq
   }
 
   /** The clock that decides what has expired. */
   get wallMs(): Millis {
-    return this.#state.wallMs
+    return this.#view.wallMs
   }
 
   /**
@@ -156,7 +156,7 @@ export class ProgramKeyspace {
    */
   random(): number {
     const draw = Math.imul(++this.#draws, 0x9e3779b1)
-    return mixBits(this.#seed ^ this.#state.seq ^ Math.floor(this.wallMs) ^ draw) / 2 ** 32
+    return mixBits(this.#seed ^ this.#view.seq ^ Math.floor(this.wallMs) ^ draw) / 2 ** 32
   }
 
   /** The units of work so far. */
@@ -165,14 +165,14 @@ export class ProgramKeyspace {
   }
 
   /** Reports the last work to the server. Call it when the batch ends or pauses. */
-  rest(): void {
-    this.#meter.rest()
-    this.#luaMeter?.rest()
+  reportWork(): void {
+    this.#meter.reportWork()
+    this.#luaMeter?.reportWork()
   }
 
   /** Lets a paused read go on with another view of the store. */
   resumeOn({ newest, newestFrom }: Pick<ProgramStoreView, 'newest' | 'newestFrom'>): void {
-    this.#state = { seq: this.seq, wallMs: this.wallMs, newest, newestFrom }
+    this.#view = { seq: this.seq, wallMs: this.wallMs, newest, newestFrom }
   }
 
   /**
@@ -264,7 +264,7 @@ export class ProgramKeyspace {
   }
 
   #stored(key: Key): VersionedValue | null {
-    return callMarkingErrorsFatal(() => this.#state.newest(key))
+    return callMarkingErrorsFatal(() => this.#view.newest(key))
   }
 
   /**
@@ -298,10 +298,10 @@ export class ProgramKeyspace {
     const next =
       newItem === null || isPast
         ? null
-        : { value: newItem.value, version: this.#state.seq, expiresAtWallMs: newItem.expiresAtWallMs }
+        : { value: newItem.value, version: this.#view.seq, expiresAtWallMs: newItem.expiresAtWallMs }
     const root = before === null ? null : decodeCollectionRoot(before.value)
     if (
-      root?.born === this.#state.seq &&
+      root?.born === this.#view.seq &&
       (next === null || decodeCollectionRoot(next.value)?.born !== root.born)
     )
       this.forgetParts(collectionPartKeyPrefix(key, root.born))
@@ -330,7 +330,7 @@ export class ProgramKeyspace {
     const before = this.item(key)
     const expiresAtWallMs = before?.expiresAtWallMs ?? NO_EXPIRY
     const value = encodeCollectionRoot(root)
-    this.#changeKey(key, before, { value, version: this.#state.seq, expiresAtWallMs })
+    this.#changeKey(key, before, { value, version: this.#view.seq, expiresAtWallMs })
     if (buffer === undefined) return
     this.#buffers ??= new Map()
     this.#buffers.set(key, { root: value, buffer })
@@ -344,7 +344,7 @@ export class ProgramKeyspace {
 
   /** Stores a part of a collection. If the part is a member, watchers are shown the change. */
   putItem(key: Key, value: Uint8Array): void {
-    this.#change(key, { value, version: this.#state.seq, expiresAtWallMs: NO_EXPIRY })
+    this.#change(key, { value, version: this.#view.seq, expiresAtWallMs: NO_EXPIRY })
   }
 
   deleteItem(key: Key): void {
@@ -356,7 +356,7 @@ export class ProgramKeyspace {
    */
   putItemSilently(key: Key, value: Uint8Array): void {
     this.#spendOnChange(key, value)
-    const item = { value, version: this.#state.seq, expiresAtWallMs: NO_EXPIRY }
+    const item = { value, version: this.#view.seq, expiresAtWallMs: NO_EXPIRY }
     this.#changes.writeSilently(key, item)
   }
 
@@ -392,7 +392,7 @@ export class ProgramKeyspace {
   itemsFrom(prefix: Key, after: Key | null, limit: number): readonly Item[] {
     for (let from = after; ; ) {
       const page = { prefix, after: from, limit }
-      const stored = callMarkingErrorsFatal(() => this.#state.newestFrom(page))
+      const stored = callMarkingErrorsFatal(() => this.#view.newestFrom(page))
       this.spend(COST_OF_PAGE + COST_PER_SCANNED_ITEM * stored.length)
       for (const { key, value } of stored) this.spendBytes(key.length + value.length)
       if (this.#changes.size === 0) return stored
@@ -420,8 +420,8 @@ export class ProgramKeyspace {
    * @throws {ReplyError} this replica cannot list keys.
    */
   keysFrom(page: ProgramPageOptions): { readonly keys: Key[]; readonly last: Key | null } {
-    const state = this.#state
-    const stored = callMarkingErrorsFatal(() => state.keysFrom?.(page))
+    const view = this.#view
+    const stored = callMarkingErrorsFatal(() => view.keysFrom?.(page))
     if (stored === undefined) throw new ReplyError('ERR a write cannot list keys with this --replication')
     this.spend(COST_OF_PAGE + COST_PER_SKIPPED_KEY * stored.passed)
     const keys: Key[] = []

@@ -3,7 +3,7 @@ import type { Key } from '../../../protocol/ids.ts'
 import type { RedisListenerEnvironment } from '../listener/environment.ts'
 import { isFatalStoreError } from '../listener/fatal-errors.ts'
 import { ReplyError } from '../resp/reply-error.ts'
-import { ScriptCacheAndInterpreter } from './script-cache.ts'
+import { ScriptCache } from './script-cache.ts'
 
 /**
  * The state that one server process needs to run programs, such as its script
@@ -11,7 +11,7 @@ import { ScriptCacheAndInterpreter } from './script-cache.ts'
  */
 export class SharedProgramServices {
   readonly environment: RedisListenerEnvironment
-  readonly scripts = new ScriptCacheAndInterpreter()
+  readonly scripts = new ScriptCache()
   /** Maps the last cursors that SCAN has given to scripts to the key after which each continues. */
   readonly scanCursors = new Map<string, Key | null>()
   /** Called as the work of a request advances, so that the server can send signs of life. */

@@ -11,7 +11,7 @@ import type {
   ProgramStoreView,
 } from '../../../chain/extensions/programs/programs.ts'
 import { type AccessGrant, type Principal, UNRESTRICTED_PRINCIPAL } from '../../../protocol/access.ts'
-import { CodecError, FieldReader } from '../../../protocol/codec/fields.ts'
+import { CodecError, FieldReader } from '../../../protocol/codec/field-reader.ts'
 import { collectionPartKeyPrefix, decodeCollectionRoot } from '../../../protocol/collections.ts'
 import type { ProgramCall } from '../../../protocol/commands.ts'
 import { type Key, NO_SEQ } from '../../../protocol/ids.ts'
@@ -30,7 +30,7 @@ import {
   withAccessedKeys,
   withPublishedMessages,
 } from '../../../protocol/programs.ts'
-import type { UndeclaredKeyPolicy } from '../access/script-keys.ts'
+import type { UndeclaredKeyPolicy } from '../access/script-key-guard.ts'
 import { computeTrimCleanupMutations } from '../collections/trim-cleaners.ts'
 import { extractCommandKeys, isWriteCommand, type RedisRequest, readKeyArgument } from '../command.ts'
 import type { RedisListenerServices, RedisSession } from '../connection/session.ts'
@@ -44,7 +44,7 @@ import { RespRequestArguments } from '../resp/request-reader.ts'
 import { ProgramKeyspace } from './program-keyspace.ts'
 import type { SharedProgramServices } from './program-services.ts'
 import { runCommandInProgram, runSteps } from './run-command.ts'
-import type { ScriptCacheAndInterpreter } from './script-cache.ts'
+import type { ScriptCache } from './script-cache.ts'
 
 /**
  * The properties of a client's connection that affect the replies to its commands, such as its RESP version
@@ -71,7 +71,7 @@ export class RedisProgram implements ProgramCall {
   readonly type = 'call'
   readonly keys: readonly Key[]
   readonly requests: readonly RedisRequest[]
-  readonly mode: ProgramFlags
+  readonly flags: ProgramFlags
   readonly user: Principal | null
   readonly watched: WatchedKeyVersions
 
@@ -84,15 +84,15 @@ export class RedisProgram implements ProgramCall {
     // Repeated keys do no harm, but count toward the limit on the keys of one command.
     this.keys = keys.length <= REDIS_LISTENER_LIMITS.readKeysMax ? keys : [...new Set(keys)]
     this.requests = expandScriptHashes(given, listener.programServices.scripts)
-    this.mode = { protocol, reportsKeys, mayEndEarly, isOfProxy: listener.proxies }
+    this.flags = { protocol, reportsKeys, mayEndEarly, isOfProxy: listener.proxies }
     this.user = principal
     this.watched = watched ?? NOTHING_WATCHED
   }
 
   get payload(): Uint8Array {
-    const { keys, mode, watched, user } = this
+    const { keys, flags, watched, user } = this
     const requests = this.requests.map(({ args }) => args)
-    return encodeProgram(requests, { keys, watched, grants: user?.grants, ...mode }).payload
+    return encodeProgram(requests, { keys, watched, grants: user?.grants, ...flags }).payload
   }
 }
 
@@ -109,34 +109,31 @@ const SCRIPT_BYTES_MIN = 4096
  * Expands each EVALSHA to its script.
  * @throws {ReplyError} the expanded requests are too long together.
  */
-function expandScriptHashes(
-  given: readonly RedisRequest[],
-  scripts: ScriptCacheAndInterpreter,
-): readonly RedisRequest[] {
+function expandScriptHashes(given: readonly RedisRequest[], scripts: ScriptCache): readonly RedisRequest[] {
   let bytes = 0
   return given.map((request, i) => {
-    const whole = completeRequest(request, scripts)
+    const expanded = cacheOrExpandScript(request, scripts)
     // The first request is not counted, so that a single EVALSHA is never refused for its size.
-    if (i > 0 && whole !== request) bytes += Math.max(whole.args.byteLength, SCRIPT_BYTES_MIN)
+    if (i > 0 && expanded !== request) bytes += Math.max(expanded.args.byteLength, SCRIPT_BYTES_MIN)
     if (bytes > REDIS_LISTENER_LIMITS.queuedBytesMax)
       throw new ReplyError(
         `ERR the scripts of a transaction have at most ${REDIS_LISTENER_LIMITS.queuedBytesMax} bytes together`,
       )
-    return whole
+    return expanded
   })
 }
 
-function completeRequest(request: RedisRequest, scripts: ScriptCacheAndInterpreter): RedisRequest {
-  request.command.remember?.(request.args, scripts)
-  const args = request.command.complete?.(request.args, scripts) ?? null
+function cacheOrExpandScript(request: RedisRequest, scripts: ScriptCache): RedisRequest {
+  request.command.cacheScript?.(request.args, scripts)
+  const args = request.command.expandScriptHash?.(request.args, scripts) ?? null
   return args === null ? request : { command: lookUpCommand(args), args }
 }
 
 /** @throws {CodecError | ReplyError} the request is malformed, or is not allowed in a program. */
 function readRequest(reader: FieldReader): RedisRequest {
   const args = new RespRequestArguments()
-  args.area = reader.name()
-  if (args.area.length > databaseKeyPrefix(DATABASE_COUNT).length)
+  args.databasePrefix = reader.name()
+  if (args.databasePrefix.length > databaseKeyPrefix(DATABASE_COUNT).length)
     throw new CodecError('there is no such database')
   for (let left = reader.listLength(); left > 0; left--) {
     const start = reader.count()
@@ -152,7 +149,7 @@ function readRequest(reader: FieldReader): RedisRequest {
 
 /** Creates the function that a server's replicas call to run a program. */
 export function createProgramRunner(programServices: SharedProgramServices): ProgramRunner {
-  return (call, state) => runProgram(call, state, programServices)
+  return (call, view) => runProgram(call, view, programServices)
 }
 
 /**
@@ -161,23 +158,23 @@ export function createProgramRunner(programServices: SharedProgramServices): Pro
  */
 export function runProgram(
   call: ProgramCall,
-  state: ProgramStoreView,
+  view: ProgramStoreView,
   programServices: SharedProgramServices,
 ): ProgramOutcome {
   try {
-    if (state.trimBudget !== undefined)
+    if (view.trimBudget !== undefined)
       return {
-        writes: computeTrimCleanupMutations(call.keys, state, state.trimBudget),
+        writes: computeTrimCleanupMutations(call.keys, view, view.trimBudget),
         reply: new Uint8Array(0),
       }
     programServices.onWork(call.keys.length)
-    const program = call instanceof RedisProgram ? call : decodeProgram(call, state)
+    const program = call instanceof RedisProgram ? call : decodeProgram(call, view)
     for (const [key, version] of program.watched) {
       programServices.onWork(COST_OF_WATCHED)
-      if (callMarkingErrorsFatal(() => hasChanged(state, key, version)))
+      if (callMarkingErrorsFatal(() => hasChanged(view, key, version)))
         return { writes: [], reply: WATCHED_KEY_CHANGED_ANSWER }
     }
-    return runRequests(program, state, programServices, undeclaredKeyPolicyFor(call, program, state))
+    return runRequests(program, view, programServices, undeclaredKeyPolicyFor(call, program, view))
   } catch (error) {
     return refusalFor(error, programServices)
   }
@@ -188,10 +185,10 @@ export function runProgram(
  */
 const COST_OF_WATCHED = 2
 
-function hasChanged(state: ProgramStoreView, key: Key, watched: WatchedVersion): boolean {
-  const version = state.newest(key)?.version ?? null
+function hasChanged(view: ProgramStoreView, key: Key, watched: WatchedVersion): boolean {
+  const version = view.newest(key)?.version ?? null
   if (watched === null || typeof watched === 'number') return version !== watched
-  return version !== null || (state.absentKeys?.().mayHaveExisted(key, watched) ?? true)
+  return version !== null || (view.absentKeys?.().mayHaveExisted(key, watched) ?? true)
 }
 
 function refusalFor(error: unknown, programServices: SharedProgramServices): ProgramOutcome {
@@ -215,7 +212,7 @@ const userWith = (grants: readonly AccessGrant[]): Principal => ({
  */
 function undeclaredKeyPolicyFor(
   call: ProgramCall,
-  { user, mode: { isOfProxy = false } }: Omit<RedisProgram, keyof ProgramCall>,
+  { user, flags: { isOfProxy = false } }: Omit<RedisProgram, keyof ProgramCall>,
   { undeclared }: ProgramStoreView,
 ): UndeclaredKeyPolicy | null {
   const sender = call instanceof RedisProgram ? user : call.senderGrants && userWith(call.senderGrants)
@@ -237,18 +234,18 @@ const PROGRAM_BYTES_MAX = 2 * REDIS_LISTENER_LIMITS.queuedBytesMax + PAYLOAD_BYT
 /** @throws {CodecError | ReplyError} the program is malformed, or may not run here. */
 function decodeProgram(
   { keys, payload }: ProgramCall,
-  state: ProgramStoreView,
+  view: ProgramStoreView,
 ): Omit<RedisProgram, keyof ProgramCall> {
   if (payload.length > PROGRAM_BYTES_MAX) throw new CodecError(`more than ${PROGRAM_BYTES_MAX} bytes`)
   const reader = new FieldReader(payload)
   reader.limit(PROGRAM_LIMITS)
-  const mode = readProgramFlags(reader)
+  const flags = readProgramFlags(reader)
   const watched = readWatchedKeyVersions(reader)
   const count = reader.listLength()
   if (count > REDIS_LISTENER_LIMITS.queuedMax)
     throw new CodecError(`more than ${REDIS_LISTENER_LIMITS.queuedMax} requests`)
   const requests = Array.from({ length: count }, () => readRequest(reader))
-  if (state.isRepeated) refuseScripts(requests)
+  if (view.isRepeated) refuseScripts(requests)
   const grants = readProgramAccessGrants(reader)
   const given = new Set(keys)
   // The sender's permissions were checked only for the keys that it declared in `keys`, so refuse any other
@@ -259,7 +256,7 @@ function decodeProgram(
   if ([...watched.keys()].some(isUndeclared) || requests.some(usesUndeclaredKey))
     throw new ReplyError('ERR a program may only use the keys that it names')
   const user = grants === null ? null : userWith(grants)
-  return { requests, mode, watched, user }
+  return { requests, flags, watched, user }
 }
 
 /**
@@ -283,55 +280,57 @@ function refuseScripts(requests: readonly RedisRequest[]): void {
 const EARLY_END_COST = 4000
 
 /** The buffer for replies. Every batch of commands reuses it. */
-const replies = new ReplyWriter(undefined, MULTI_GET_BYTES_MAX)
+const sharedReplies = new ReplyWriter(undefined, MULTI_GET_BYTES_MAX)
 
 /**
  * Runs the Redis commands of one batch in order, and collects their replies and writes.
  * @throws {ReplyError} the whole batch is refused.
  */
 function runRequests(
-  { requests, mode, user }: Omit<RedisProgram, keyof ProgramCall>,
-  state: ProgramStoreView,
+  { requests, flags, user }: Omit<RedisProgram, keyof ProgramCall>,
+  view: ProgramStoreView,
   programServices: SharedProgramServices,
-  reach: UndeclaredKeyPolicy | null,
+  undeclaredKeyPolicy: UndeclaredKeyPolicy | null,
 ): ProgramOutcome {
   // Whether the reply may become part of a log entry. That can happen even if the batch only reads, because a
   // client can send read-only commands to the head as a write.
-  const isLogged = state.isRepeated || requests.some(({ command }) => isWriteCommand(command))
+  const isLogged = view.isRepeated || requests.some(({ command }) => isWriteCommand(command))
   const keyspace = new ProgramKeyspace(
-    state,
+    view,
     isLogged ? 0 : Math.floor(programServices.environment.rng.next() * 2 ** 32),
     user,
     programServices,
   )
-  keyspace.reach = reach
-  if (mode.reportsKeys) keyspace.read = new Set()
-  replies.reset(false)
-  replies.protocol = mode.protocol
+  keyspace.undeclaredKeyPolicy = undeclaredKeyPolicy
+  if (flags.reportsKeys) keyspace.trackedKeys = new Set()
+  sharedReplies.reset(false)
+  sharedReplies.protocol = flags.protocol
   const ends: number[] = []
   // Only the first of a batch of independent reads may pause. The batch then ends with it.
-  let pausesAtCost = state.mayPause && mode.mayEndEarly ? programServices.readSliceUnits : undefined
+  let pausesAtCost = view.mayPause && flags.mayEndEarly ? programServices.readSliceUnits : undefined
   try {
     for (const request of requests) {
-      const steps = runCommandInProgram(keyspace, request, replies, pausesAtCost)
+      const steps = runCommandInProgram(keyspace, request, sharedReplies, pausesAtCost)
       if (steps !== null) return new PausedRead(keyspace, request, steps).pause()
       pausesAtCost = undefined
-      ends.push(replies.length)
+      ends.push(sharedReplies.length)
       if (
-        mode.mayEndEarly &&
-        (keyspace.cost > EARLY_END_COST || replies.length > REDIS_LISTENER_LIMITS.readBytesWanted)
+        flags.mayEndEarly &&
+        (keyspace.cost > EARLY_END_COST || sharedReplies.length > REDIS_LISTENER_LIMITS.readBatchBytesTarget)
       )
         break
     }
-    return outcomeOf(keyspace, encodeProgramReplies(replies.written, ends))
+    return outcomeOf(keyspace, encodeProgramReplies(sharedReplies.written, ends))
   } finally {
-    keyspace.rest()
+    keyspace.reportWork()
   }
 }
 
 function outcomeOf(keyspace: ProgramKeyspace, answer: Uint8Array): ProgramOutcome {
   const reported =
-    keyspace.read === null ? answer : withAccessedKeys(answer, [...keyspace.read], keyspace.changed)
+    keyspace.trackedKeys === null
+      ? answer
+      : withAccessedKeys(answer, [...keyspace.trackedKeys], keyspace.changed)
   return {
     writes: keyspace.mutations,
     reply: withPublishedMessages(reported, keyspace.messages),
@@ -345,7 +344,7 @@ class PausedRead implements PausedProgram {
   bytes = 0
   readonly #keyspace: ProgramKeyspace
   readonly #steps: Iterator<void>
-  readonly #protocol = replies.protocol
+  readonly #protocol = sharedReplies.protocol
   /** The reply so far. The steps write into the shared buffer, which other programs use in between. */
   readonly #written: Buffer[] = []
 
@@ -362,27 +361,27 @@ class PausedRead implements PausedProgram {
     return { writes: [], reply: NO_BYTES, paused: this }
   }
 
-  resume(state: Parameters<PausedProgram['resume']>[0]): ProgramOutcome {
+  resume(view: Parameters<PausedProgram['resume']>[0]): ProgramOutcome {
     const keyspace = this.#keyspace
-    keyspace.resumeOn(state)
-    replies.reset(false)
-    replies.protocol = this.#protocol
+    keyspace.resumeOn(view)
+    sharedReplies.reset(false)
+    sharedReplies.protocol = this.#protocol
     try {
-      const untilCost = state.mayPause ? keyspace.cost + keyspace.programServices.readSliceUnits : Infinity
+      const untilCost = view.mayPause ? keyspace.cost + keyspace.programServices.readSliceUnits : Infinity
       if (!runSteps(keyspace, this.#steps, untilCost)) return this.pause()
       this.#keepWritten()
       return outcomeOf(keyspace, encodeProgramReplies(Buffer.concat(this.#written), [this.bytes]))
     } catch (error) {
       return refusalFor(error, keyspace.programServices)
     } finally {
-      keyspace.rest()
+      keyspace.reportWork()
     }
   }
 
   #keepWritten(): void {
-    this.bytes += replies.length
+    this.bytes += sharedReplies.length
     if (this.bytes > MULTI_GET_BYTES_MAX) throw new ReplyTooLongError(MULTI_GET_BYTES_MAX)
-    this.#written.push(Buffer.from(replies.written))
+    this.#written.push(Buffer.from(sharedReplies.written))
   }
 }
 

@@ -21,7 +21,7 @@ export function runCommandInProgram(
   reply: ReplyWriter,
   pausesAtCost?: number,
 ): Iterator<void> | null {
-  const begun = reply.length
+  const replyStart = reply.length
   try {
     beginCommand(keyspace, command, args)
     if (pausesAtCost !== undefined && command.steps !== undefined) {
@@ -40,7 +40,7 @@ export function runCommandInProgram(
     keyspace.spend(
       COST_OF_ERROR + (error.message.includes('float') ? args.byteLength / PARSED_BYTES_PER_UNIT : 0),
     )
-    reply.rewind(begun)
+    reply.rewind(replyStart)
     reply.error(error.message)
   }
   return null
@@ -66,6 +66,6 @@ function beginCommand(keyspace: ProgramKeyspace, command: RedisCommand, args: Re
   if (command.run === undefined) throw new ReplyError('ERR Command not allowed inside a transaction')
   // Record the keys of a read for client-side caching. Skip scripts: their keys are recorded when the
   // commands that they call read them.
-  if (keyspace.read !== null && command.flags.includes('readonly') && command.group !== 'scripting')
-    for (const key of extractCommandKeys(command, args)) keyspace.read.add(key)
+  if (keyspace.trackedKeys !== null && command.flags.includes('readonly') && command.group !== 'scripting')
+    for (const key of extractCommandKeys(command, args)) keyspace.trackedKeys.add(key)
 }

@@ -127,14 +127,14 @@ export function runKeylessBatch(
   }
   // A script that lists keys without a tag runs only where there is one chain, so any key routes it.
   const undeclared = { isOnlyChain: listener.topology.isOneChain, use, useAll: () => use(asKey('*')) }
-  const state = {
+  const view = {
     newest: () => null,
     newestFrom: () => [],
     seq: NO_SEQ,
     wallMs: asMillis(listener.wallMs()),
     undeclared,
   }
-  const { reply } = runProgram(programOf(batch, batch.requests, session), state, listener.programServices)
+  const { reply } = runProgram(programOf(batch, batch.requests, session), view, listener.programServices)
   const [key] = wanted
   if (key !== undefined) return { type: 'needs-key', key }
   return outcomeOfProgram(reply, NO_SEQ)
@@ -151,12 +151,20 @@ export function storeResultToBatchOutcome(
   }
   const at = commitPointOf(result)
   if (result.type === 'unmatched')
-    return { type: 'done', count: 1, at, messages: NONE, read: NONE, changed: NONE, show: showNull }
+    return { type: 'done', count: 1, at, messages: NONE, read: NONE, changed: NONE, writeReply: writeNull }
   if (command.type === 'put')
-    return { type: 'done', count: 1, at, messages: NONE, read: NONE, changed: [command.key], show: showOk }
+    return {
+      type: 'done',
+      count: 1,
+      at,
+      messages: NONE,
+      read: NONE,
+      changed: [command.key],
+      writeReply: writeOk,
+    }
   if (command.type !== 'get' || result.type !== 'values')
     return outcomeOfProgram(programAnswerBytesFromResult(result), at)
-  const show = (index: number, reply: ReplyWriter) =>
+  const writeReply = (index: number, reply: ReplyWriter) =>
     replyWithValue(requireStringValue(result.values[index] ?? null), reply)
   return {
     type: 'done',
@@ -165,7 +173,7 @@ export function storeResultToBatchOutcome(
     messages: NONE,
     read: command.keys,
     changed: NONE,
-    show,
+    writeReply,
   }
 }
 
@@ -174,8 +182,8 @@ function commitPointOf(result: ReadResult | WriteResult): Seq {
   return 'version' in result ? result.version : NO_SEQ
 }
 
-const showNull = (_: number, reply: ReplyWriter): void => reply.null()
-const showOk = (_: number, reply: ReplyWriter): void => reply.ok()
+const writeNull = (_: number, reply: ReplyWriter): void => reply.null()
+const writeOk = (_: number, reply: ReplyWriter): void => reply.ok()
 
 function outcomeOfProgram(bytes: Uint8Array, at: Seq): BatchOutcome {
   const answer = decodeAnswerWithJoinedReplies(bytes)
@@ -184,7 +192,7 @@ function outcomeOfProgram(bytes: Uint8Array, at: Seq): BatchOutcome {
     return { type: 'refused', reason: Buffer.from(answer.reason).toString('latin1') }
   const { messages, read, changed } = decodeProgramSideEffects(bytes)
   const { joined, bounds } = answer
-  const show = (index: number, reply: ReplyWriter) =>
+  const writeReply = (index: number, reply: ReplyWriter) =>
     reply.relay(joined, bounds[index] ?? 0, bounds[index + 1] ?? 0)
-  return { type: 'done', count: bounds.length - 1, at, messages, read, changed, show }
+  return { type: 'done', count: bounds.length - 1, at, messages, read, changed, writeReply }
 }

@@ -74,8 +74,8 @@ export class WorkMeter {
     this.#host?.onWork(units)
   }
 
-  /** Tells the server of the work that it does not know yet. Call it when the request ends or pauses. */
-  rest(): void {
+  /** Reports the remaining work, and resets the time limit. Call it when the request ends or pauses. */
+  reportWork(): void {
     this.#report()
     this.#beganMs = null
   }

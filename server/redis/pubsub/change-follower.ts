@@ -11,7 +11,7 @@
  */
 
 import type { ChangeFeedItem } from '../../../client/chain-feed.ts'
-import { AllChainsChangeFeed } from '../../../client/change-feed.ts'
+import { ChangeFeed } from '../../../client/change-feed.ts'
 import { sleep } from '../../../client/sleep.ts'
 import { type ChainConfig, hasNeverOwnedSlots, lastSlotMoveNumber } from '../../../protocol/chain-config.ts'
 import type { ChangefeedPage, ReadResult } from '../../../protocol/commands.ts'
@@ -60,7 +60,7 @@ export interface KeyChangeListener {
   onBegun(added: ChainId | null): void
   /**
    * Called ten times a second, so that the listener can check how long the change feed has been unconfirmed
-   * (`silentMs`).
+   * (`unconfirmedMs`).
    */
   onTick(): void
 }
@@ -85,7 +85,7 @@ interface FollowerServices {
 }
 
 const TICK_MS = 100
-const PROBE_MS = 500
+const PROBE_INTERVAL_MS = 500
 /**
  * The longest time that a request for changes waits at the replica. If new log entries contain no visible
  * change, the feed moves past them only when this wait ends.
@@ -93,7 +93,7 @@ const PROBE_MS = 500
 const WAIT_MS = asMillis(500)
 const RETRY_MS = 20
 /** Longest time that a new listener waits for the feed to begin. */
-const BEGIN_MS = 2_000
+const BEGIN_TIMEOUT_MS = 2_000
 /**
  * The feed keeps running for this long without listeners, so that a client that reconnects finds it running.
  */
@@ -112,12 +112,12 @@ const EMPTY_PREFIX = asKey('')
  */
 const LAST_KEY = asKey('\xff'.repeat(16))
 
-export class KeyChangeFeedFollower {
+export class ChangeFollower {
   readonly listeners: KeyChangeListener[] = []
   /** False in a cluster whose replication protocol has no change feed. */
   readonly isSupported: boolean
   readonly #services: FollowerServices
-  #feed: AllChainsChangeFeed | null = null
+  #feed: ChangeFeed | null = null
   #ticker: TimerHandle | null = null
   #neededAtMs = 0
   readonly #progress = new Map<ChainId, Progress>()
@@ -139,7 +139,7 @@ export class KeyChangeFeedFollower {
    * True while a change has been read from the feed but not delivered yet, because the delivery waits for the
    * scheduler.
    */
-  #holdsChange = false
+  #hasUndeliveredChange = false
   #beginByMs = 0
   #waiting: (() => void)[] = []
   #closed = false
@@ -153,14 +153,14 @@ export class KeyChangeFeedFollower {
   begin(): void {
     this.#neededAtMs = this.#nowMs
     if (this.#ticker !== null || this.#closed) return
-    this.#beginByMs = this.#nowMs + BEGIN_MS
+    this.#beginByMs = this.#nowMs + BEGIN_TIMEOUT_MS
     this.#ticker = this.#services.environment.timers.every(TICK_MS, () => this.#onTick())
     this.#probeChains()
   }
 
   /**
    * Starts to follow the changes. The promise resolves when all later changes are certain to be delivered, or
-   * after `BEGIN_MS`. Returns null if there is no need to wait.
+   * after `BEGIN_TIMEOUT_MS`. Returns null if there is no need to wait.
    */
   untilBegun(): Promise<void> | null {
     this.begin()
@@ -180,7 +180,7 @@ export class KeyChangeFeedFollower {
    * Returns how many milliseconds ago a chain's change feed was last confirmed to be complete. With several
    * chains, it returns the maximum. By default it checks all chains that this server follows.
    */
-  silentMs(configs: readonly ChainConfig[] = this.#wantedChains): number {
+  unconfirmedMs(configs: readonly ChainConfig[] = this.#wantedChains): number {
     const ages = configs
       .filter((config) => !hasNeverOwnedSlots(config))
       .map(({ chain }) => this.#nowMs - (this.#progress.get(chain)?.confirmedAtMs ?? this.#nowMs))
@@ -208,7 +208,8 @@ export class KeyChangeFeedFollower {
   }
 
   #releaseWaiting(): void {
-    if (this.#waiting.length > 0 && !this.#isWorthWaiting) for (const go of this.#waiting.splice(0)) go()
+    if (this.#waiting.length > 0 && !this.#isWorthWaiting)
+      for (const resolve of this.#waiting.splice(0)) resolve()
   }
 
   #onTick(): void {
@@ -248,7 +249,7 @@ export class KeyChangeFeedFollower {
    */
   #reportLostChanges(chain: ChainId | null): void {
     this.#forgetSlots()
-    this.#beginByMs = this.#nowMs + BEGIN_MS
+    this.#beginByMs = this.#nowMs + BEGIN_TIMEOUT_MS
     for (const listener of this.listeners) listener.onLost(chain)
   }
 
@@ -312,7 +313,7 @@ export class KeyChangeFeedFollower {
       return
     }
     probe.at = page.at
-    progress.nextProbeAtMs = probe.beganAtMs + PROBE_MS
+    progress.nextProbeAtMs = probe.beganAtMs + PROBE_INTERVAL_MS
     this.#feed ??= this.#openFeed()
     const added = this.#feed.has(chain) ? null : chain
     const seen = page.type === 'page' && page.stamp ? [{ epoch: page.stamp, seq: page.at }] : []
@@ -344,18 +345,18 @@ export class KeyChangeFeedFollower {
   }
 
   #confirm(): void {
-    if (this.#holdsChange) return
+    if (this.#hasUndeliveredChange) return
     for (const [chain, progress] of this.#progress) {
       const { probe } = progress
-      if (probe?.at == null || this.#feed?.hasShown(chain, probe.at) !== true) continue
+      if (probe?.at == null || this.#feed?.hasDelivered(chain, probe.at) !== true) continue
       progress.confirmedAtMs = probe.beganAtMs
       progress.probe = null
     }
   }
 
-  #openFeed(): AllChainsChangeFeed {
+  #openFeed(): ChangeFeed {
     const { store, environment, onBug } = this.#services
-    const feed: AllChainsChangeFeed = new AllChainsChangeFeed([], {
+    const feed: ChangeFeed = new ChangeFeed([], {
       prefix: EMPTY_PREFIX,
       waitMs: () => WAIT_MS,
       map: createLiveClusterMapForScan(store, () => []), // starts empty: `#probe` adds each chain
@@ -387,14 +388,14 @@ export class KeyChangeFeedFollower {
    * Delivers the changes through the scheduler, so that they share the event loop fairly with the
    * connections.
    */
-  async #deliverChanges(feed: AllChainsChangeFeed): Promise<void> {
+  async #deliverChanges(feed: ChangeFeed): Promise<void> {
     const queue = this.#services.store.scheduler.queue()
     for (let first = await feed.next(); first !== null; first = await feed.next()) {
       let next: ChangeFeedItem | null = first
-      this.#holdsChange = true
+      this.#hasUndeliveredChange = true
       await new Promise<void>((resolve) =>
         queue.add(() => {
-          this.#holdsChange = false
+          this.#hasUndeliveredChange = false
           while (next !== null && feed === this.#feed) {
             this.#deliverBatch(feed, next)
             next = queue.isOver ? null : feed.take()
@@ -406,7 +407,7 @@ export class KeyChangeFeedFollower {
     }
   }
 
-  #deliverBatch(feed: AllChainsChangeFeed, first: ChangeFeedItem): void {
+  #deliverBatch(feed: ChangeFeed, first: ChangeFeedItem): void {
     const items = [first]
     const countMax = Math.min(
       CHANGES_PER_BATCH_MAX,

@@ -245,10 +245,11 @@ export class PubSubChannels implements BroadcastSubscribers {
   /** Sends a message to one client, if it has subscribed to the channel. */
   tellOne(client: RedisClientState, channel: string, payload: Uint8Array): void {
     const { channels, patterns } = client.subscriptions
-    if (channels.has(channel)) client.say((reply) => writeMessage(reply, ['message', channel], payload))
+    if (channels.has(channel))
+      client.sendMessage((reply) => writeMessage(reply, ['message', channel], payload))
     for (const pattern of patterns)
       if (matchesGlob(pattern, channel))
-        client.say((reply) => writeMessage(reply, ['pmessage', pattern, channel], payload))
+        client.sendMessage((reply) => writeMessage(reply, ['pmessage', pattern, channel], payload))
   }
 
   /**
@@ -275,7 +276,7 @@ export class PubSubChannels implements BroadcastSubscribers {
     // Iterate over copies, so that a client that keeps resubscribing cannot prolong a delivery forever.
     for (const client of [...(this.#subscribers[kind].get(channel) ?? [])]) {
       if (!client.subscriptions[kind].has(channel)) continue
-      client.say((reply) => writeMessage(reply, [word, channel], payload))
+      client.sendMessage((reply) => writeMessage(reply, [word, channel], payload))
       count++
       yield
     }
@@ -283,7 +284,7 @@ export class PubSubChannels implements BroadcastSubscribers {
     for (const [pattern, clients] of [...this.#subscribers.patterns]) {
       for (const client of matchesGlob(pattern, channel) ? [...clients] : []) {
         if (!clients.has(client)) continue
-        client.say((reply) => writeMessage(reply, ['pmessage', pattern, channel], payload))
+        client.sendMessage((reply) => writeMessage(reply, ['pmessage', pattern, channel], payload))
         count++
         yield
       }

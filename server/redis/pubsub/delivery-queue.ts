@@ -5,9 +5,9 @@
 import type { ClientWorkScheduler, WorkQueue } from '../../data/scheduler.ts'
 
 /** The memory limit for all queued messages. If it is exceeded, all of them are dropped. */
-const WAITING_BYTES_MAX = 128 * 1024 * 1024
-/** The estimated memory overhead of a waiting message, in addition to its bytes. */
-const MESSAGE_BYTES = 400
+const QUEUED_BYTES_MAX = 128 * 1024 * 1024
+/** The estimated memory overhead of a queued message, in addition to its bytes. */
+const MESSAGE_OVERHEAD_BYTES = 400
 
 export interface PublishedMessage {
   readonly kind: 'channels' | 'shardChannels'
@@ -34,50 +34,50 @@ interface Subscribers {
 }
 
 export class PubSubDeliveryQueue {
-  readonly #queue: WorkQueue
+  readonly #workQueue: WorkQueue
   readonly #subscribers: Subscribers
-  /** The waiting messages, the oldest first. */
-  readonly #waiting = new Set<QueuedDelivery>()
+  /** The queued messages, the oldest first. */
+  readonly #queued = new Set<QueuedDelivery>()
   #bytes = 0
 
   constructor(scheduler: ClientWorkScheduler, subscribers: Subscribers) {
-    this.#queue = scheduler.queue(() => this.#work())
+    this.#workQueue = scheduler.queue(() => this.#work())
     this.#subscribers = subscribers
   }
 
   get isEmpty(): boolean {
-    return this.#waiting.size === 0
+    return this.#queued.size === 0
   }
 
   add(message: PublishedMessage, onDelivered?: (count: number) => void): void {
-    this.#waiting.add({ message, onDelivered, delivery: null })
+    this.#queued.add({ message, onDelivered, delivery: null })
     this.#bytes += bytesOf(message)
-    if (this.#bytes <= WAITING_BYTES_MAX) return this.#queue.wake()
+    if (this.#bytes <= QUEUED_BYTES_MAX) return this.#workQueue.wake()
     // The queue is full, so drop all its messages. Slowing down the publishers is not always an alternative:
     // it works only for clients of this server, and only outside transactions and scripts.
-    const lost = [...this.#waiting]
-    for (const waiting of lost) this.#end(waiting, 0)
+    const lost = [...this.#queued]
+    for (const queued of lost) this.#end(queued, 0)
     this.#subscribers.onLost(lost.map(({ message }) => message))
   }
 
   #work(): void {
-    for (const waiting of this.#waiting) {
-      waiting.delivery ??= this.#subscribers.deliver(waiting.message)
+    for (const queued of this.#queued) {
+      queued.delivery ??= this.#subscribers.deliver(queued.message)
       for (;;) {
-        const step: IteratorResult<void, number> = waiting.delivery.next()
-        if (step.done) this.#end(waiting, step.value)
-        if (this.#queue.isOver) return this.#queue.wake()
+        const step: IteratorResult<void, number> = queued.delivery.next()
+        if (step.done) this.#end(queued, step.value)
+        if (this.#workQueue.isOver) return this.#workQueue.wake()
         if (step.done) break
       }
     }
   }
 
-  #end(waiting: QueuedDelivery, count: number): void {
-    this.#waiting.delete(waiting)
-    this.#bytes -= bytesOf(waiting.message)
-    waiting.onDelivered?.(count)
+  #end(queued: QueuedDelivery, count: number): void {
+    this.#queued.delete(queued)
+    this.#bytes -= bytesOf(queued.message)
+    queued.onDelivered?.(count)
   }
 }
 
 const bytesOf = ({ channel, payload }: PublishedMessage): number =>
-  MESSAGE_BYTES + channel.length + payload.length
+  MESSAGE_OVERHEAD_BYTES + channel.length + payload.length

@@ -24,12 +24,13 @@ import type { KeyChangeListener } from './change-follower.ts'
  * Subscribers of keyspace events are disconnected if the change feed of a chain has not been confirmed as
  * complete for this long. An ordinary failover takes less time, so it does not disconnect them.
  */
-const SILENCE_MS = 6_000
+const UNCONFIRMED_MS_MAX = 6_000
 /** The units of work for publishing an event. One entry may have tens of thousands. */
 const COST_OF_EVENT = 4
 
 /** Classes of `notify-keyspace-events`, in the order in which Redis shows them. */
 const CLASSES = 'g$lshzxetdn'
+/** The classes that the letter `A` stands for. */
 const ALL_CLASSES = 'g$lshzxetd'
 /** The class of each event that does not begin with the letter of its class. */
 const CLASS_BY_EVENT: Readonly<Record<string, string>> = {
@@ -67,12 +68,12 @@ function eventsOf({ field, type, value, expiresAtWallMs }: DecodedChange): reado
 }
 
 /** Sorts event classes into Redis's order. Returns null if a character is not a valid class. */
-export function normalizeKeyspaceEventFlags(text: string): string | null {
+export function normalizeKeyspaceEventClasses(text: string): string | null {
   if (!/^[Ag$lshzxeKEtmdn]*$/.test(text)) return null
   const given = new Set(text.replace('A', ALL_CLASSES))
   const isAll = [...ALL_CLASSES].every((name) => given.has(name))
-  const shown = (names: string) => [...names].filter((name) => given.has(name)).join('')
-  return `${isAll ? 'A' : shown(CLASSES)}${shown('KEm')}`
+  const givenAmong = (names: string) => [...names].filter((name) => given.has(name)).join('')
+  return `${isAll ? 'A' : givenAmong(CLASSES)}${givenAmong('KEm')}`
 }
 
 type EventsListener = Pick<
@@ -174,9 +175,10 @@ export class KeyspaceEventPublisher implements KeyChangeListener {
   onTick(): void {
     const { changes, environment } = this.#listener
     const reported = this.#checkReported()
-    if (environment.timers.nowMs() - this.#sinceMs < SILENCE_MS) return
+    if (environment.timers.nowMs() - this.#sinceMs < UNCONFIRMED_MS_MAX) return
     if (reported.length === 0) this.#disconnect('this server is in no chain')
-    else if (changes.silentMs(reported) >= SILENCE_MS) this.#disconnect('some chain does not confirm them')
+    else if (changes.unconfirmedMs(reported) >= UNCONFIRMED_MS_MAX)
+      this.#disconnect('some chain does not confirm them')
   }
 
   /**

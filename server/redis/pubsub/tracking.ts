@@ -16,7 +16,7 @@ import { CACHE_INVALIDATION_CHANNEL, mayListKey } from '../access/permissions.ts
 import type { ClientTrackingOptions, RedisClientState } from '../connection/client-state.ts'
 import { splitDatabaseKey } from '../keys/databases.ts'
 import { ReplyError } from '../resp/reply-error.ts'
-import type { KeyChangeFeedFollower, KeyChangeListener } from './change-follower.ts'
+import type { ChangeFollower, KeyChangeListener } from './change-follower.ts'
 import { UnansweredWrites } from './unanswered-writes.ts'
 
 /** True if the client caches what its next command reads. */
@@ -26,7 +26,7 @@ export function isNextReadCachedByClient({ tracking, caching }: RedisClientState
 }
 
 /** The estimated memory overhead of one reader of a key, in addition to the key. */
-const READER_BYTES = 250
+const READER_OVERHEAD_BYTES = 250
 /** The limit for the prefixes of all connections together. Every change is compared with every prefix. */
 const PREFIX_BYTES_MAX = 4 * 1024 * 1024
 const PREFIX_OVERHEAD_BYTES = 100
@@ -35,7 +35,7 @@ const REMEMBERED_WRITERS_MAX = 10_000
  * Clients are told to flush their caches if the change feed of some chain has not been confirmed as complete
  * for this long. They might otherwise miss invalidations.
  */
-const SILENCE_MS = 3_000
+const UNCONFIRMED_MS_MAX = 3_000
 
 /**
  * Represents a connection among the readers of a key. After the connection closes, only this small object
@@ -66,7 +66,7 @@ const changeId = (key: Key, seq: number): string => `${seq} ${key}`
 
 interface TrackingOptions {
   readonly listener: {
-    readonly changes: KeyChangeFeedFollower
+    readonly changes: ChangeFollower
     readonly environment: EventLoop
     readonly proxies: boolean
   }
@@ -82,12 +82,12 @@ export class ClientCacheTracking implements KeyChangeListener {
    * the key.
    */
   readonly #readers = new Map<Key, Map<Reader, number>>()
-  #readBytes = 0
-  readonly #readBytesMax: number
+  #trackedBytes = 0
+  readonly #trackedBytesMax: number
   readonly #clients = new Map<RedisClientState, Reader>()
   readonly #prefixQuotas = new UserQuotas(PREFIX_BYTES_MAX)
   /** The clients in broadcast mode, which get invalidations for all keys with given prefixes. */
-  readonly #broadcasts = new Map<RedisClientState, Reader>()
+  readonly #broadcastClients = new Map<RedisClientState, Reader>()
   /**
    * The writers of recent changes, by `changeId`. The feed does not report a change to its writer, which has
    * got the invalidation with its reply, or wants none (NOLOOP). A full map replaces the older one. A change
@@ -102,7 +102,7 @@ export class ClientCacheTracking implements KeyChangeListener {
   constructor({ listener, find, bytesMax }: TrackingOptions) {
     this.#listener = listener
     this.#find = find
-    this.#readBytesMax = bytesMax
+    this.#trackedBytesMax = bytesMax
   }
 
   get isListening(): boolean {
@@ -111,7 +111,7 @@ export class ClientCacheTracking implements KeyChangeListener {
 
   get fanOut(): number {
     let steps = this.#clients.size
-    for (const { tracking } of this.#broadcasts.keys()) steps += tracking?.prefixes.length ?? 0
+    for (const { tracking } of this.#broadcastClients.keys()) steps += tracking?.prefixes.length ?? 0
     return steps
   }
 
@@ -120,7 +120,7 @@ export class ClientCacheTracking implements KeyChangeListener {
    *
    * @throws {ReplyError} the user has too many prefixes. Nothing is changed then.
    */
-  begin(client: RedisClientState, mode: ClientTrackingOptions): void {
+  begin(client: RedisClientState, options: ClientTrackingOptions): void {
     const reader = this.#clients.get(client) ?? {
       client,
       owner: sessionOwnerName(client.principal ?? UNRESTRICTED_PRINCIPAL),
@@ -128,14 +128,14 @@ export class ClientCacheTracking implements KeyChangeListener {
       writes: null,
       hasUnsentRead: false,
     }
-    const bytes = mode.prefixes.reduce((sum, prefix) => sum + prefix.length + PREFIX_OVERHEAD_BYTES, 0)
+    const bytes = options.prefixes.reduce((sum, prefix) => sum + prefix.length + PREFIX_OVERHEAD_BYTES, 0)
     if (!this.#prefixQuotas.take(reader.owner, bytes - reader.prefixBytes))
       throw new ReplyError('ERR too many prefixes of this user at this server')
     reader.prefixBytes = bytes
-    client.tracking = mode
+    client.tracking = options
     client.isRedirectBroken = false
     this.#clients.set(client, reader)
-    if (mode.broadcast) this.#broadcasts.set(client, reader)
+    if (options.broadcast) this.#broadcastClients.set(client, reader)
     this.#listener.changes.begin()
   }
 
@@ -147,7 +147,7 @@ export class ClientCacheTracking implements KeyChangeListener {
     client.tracking = null
     this.#prefixQuotas.leave(reader.owner, reader.prefixBytes)
     this.#clients.delete(client)
-    this.#broadcasts.delete(client)
+    this.#broadcastClients.delete(client)
   }
 
   /**
@@ -160,8 +160,8 @@ export class ClientCacheTracking implements KeyChangeListener {
    *
    * @param at - the commit point at which the values were read.
    */
-  note(client: RedisClientState, readKeys: readonly Key[], at: number): void {
-    const isBroadcast = this.#broadcasts.has(client)
+  recordRead(client: RedisClientState, readKeys: readonly Key[], at: number): void {
+    const isBroadcast = this.#broadcastClients.has(client)
     const keys: Key[] = []
     const possiblyStale: Key[] = []
     for (const key of readKeys) {
@@ -185,12 +185,12 @@ export class ClientCacheTracking implements KeyChangeListener {
         this.#readers.set(key, readers)
       }
       const earlier = readers.get(reader)
-      if (earlier === undefined) this.#readBytes += key.length + READER_BYTES
+      if (earlier === undefined) this.#trackedBytes += key.length + READER_OVERHEAD_BYTES
       // Keep the oldest read, because the client may still cache the reply of an earlier command on this key.
       // Mutant: second-read-hides-change
       if (earlier === undefined || at < earlier) readers.set(reader, at)
     }
-    while (this.#readBytes > this.#readBytesMax) {
+    while (this.#trackedBytes > this.#trackedBytesMax) {
       const [oldest] = this.#readers
       if (oldest === undefined) return
       const [key, readers] = oldest
@@ -213,7 +213,7 @@ export class ClientCacheTracking implements KeyChangeListener {
   ): void {
     const reader = this.#clients.get(client)
     if (reader === undefined) return
-    const isBroadcast = this.#broadcasts.has(client)
+    const isBroadcast = this.#broadcastClients.has(client)
     const cached = isBroadcast ? keys.filter((key) => this.#matchesBroadcast(client, key)) : []
     for (const [i, key] of keys.entries()) {
       const readers = this.#readers.get(key)
@@ -232,7 +232,7 @@ export class ClientCacheTracking implements KeyChangeListener {
 
   #forget(key: Key, readers: Map<Reader, number>, reader: Reader): void {
     readers.delete(reader)
-    this.#readBytes -= key.length + READER_BYTES
+    this.#trackedBytes -= key.length + READER_OVERHEAD_BYTES
     if (readers.size === 0) this.#readers.delete(key)
   }
 
@@ -280,7 +280,7 @@ export class ClientCacheTracking implements KeyChangeListener {
     for (const { change } of items) {
       const { key, seq } = change
       const writer = this.#writerOf(key, seq)
-      for (const [client, reader] of this.#broadcasts)
+      for (const [client, reader] of this.#broadcastClients)
         if (
           this.#matchesBroadcast(client, key) &&
           reader !== writer &&
@@ -318,7 +318,7 @@ export class ClientCacheTracking implements KeyChangeListener {
   onTick(): void {
     const { changes, environment } = this.#listener
     const nowMs = environment.timers.nowMs()
-    if (Math.min(changes.silentMs(), nowMs - this.#flushedAtMs) >= SILENCE_MS) this.onLost()
+    if (Math.min(changes.unconfirmedMs(), nowMs - this.#flushedAtMs) >= UNCONFIRMED_MS_MAX) this.onLost()
     for (const [client, { writes }] of this.#clients)
       if (writes !== null) this.invalidate(client, writes.releaseOverdue(nowMs))
   }
@@ -329,7 +329,7 @@ export class ClientCacheTracking implements KeyChangeListener {
    * changes since then.
    */
   onBegun(): void {
-    for (const client of this.#broadcasts.keys()) this.#sendInvalidation(client, null)
+    for (const client of this.#broadcastClients.keys()) this.#sendInvalidation(client, null)
   }
 
   /**
@@ -337,14 +337,14 @@ export class ClientCacheTracking implements KeyChangeListener {
    * may have cached keys that the user can no longer read, and would get no more invalidations for them.
    */
   onRightsChanged(client: RedisClientState): void {
-    if (this.#broadcasts.has(client)) this.#sendInvalidation(client, null)
+    if (this.#broadcastClients.has(client)) this.#sendInvalidation(client, null)
   }
 
   /** Flushes the caches of all clients, because it is unknown which keys have changed. */
   onLost(): void {
     this.#flushedAtMs = this.#listener.environment.timers.nowMs()
     this.#readers.clear()
-    this.#readBytes = 0
+    this.#trackedBytes = 0
     // Seqs start again after a chain is reset.
     this.#writers.clear()
     this.#olderWriters.clear()
@@ -360,7 +360,7 @@ export class ClientCacheTracking implements KeyChangeListener {
     this.#sendInvalidation(client, keys)
     const redirect = client.tracking?.redirect ?? null
     if (redirect === null) return
-    this.#find(redirect)?.sendDeferredReplies()
+    this.#find(redirect)?.sendBurst()
     if (this.#clients.get(client)?.hasUnsentRead)
       this.#listener.environment.nextIteration(() => this.#sendInvalidation(client, keys))
   }
@@ -373,7 +373,7 @@ export class ClientCacheTracking implements KeyChangeListener {
     if (target === null || target.closed) {
       client.isRedirectBroken = true
       if (client.protocol === 3)
-        client.say((message) => {
+        client.sendMessage((message) => {
           message.push(2)
           message.text('tracking-redir-broken')
           message.integer(tracking.redirect ?? 0)
@@ -382,7 +382,7 @@ export class ClientCacheTracking implements KeyChangeListener {
     }
     // In RESP2, only a subscribed client can distinguish a message from a reply.
     if (target.protocol === 2 && !target.subscriptions.channels.has(CACHE_INVALIDATION_CHANNEL)) return
-    target.say((message) => {
+    target.sendMessage((message) => {
       if (target.protocol === 3) {
         message.push(2)
         message.text('invalidate')

@@ -1,8 +1,10 @@
 /** The compact forms in which Redis stores small collections: one string that holds all entries. */
-import { BufferByteSource, RdbPrimitiveReader, toLatin1Buffer } from './bytes.ts'
+import { BufferByteSource, RdbPrimitiveReader, toLatin1Buffer } from './primitive-reader.ts'
 import { RdbError } from './rdb-error.ts'
 
 const END = 0xff
+/** In a ziplist or a zipmap, this byte says that a length of four bytes follows. */
+const LONG_LENGTH = 0xfe
 
 /**
  * Creates a reader for a compact collection. Its entries lie entirely within the string, and are never
@@ -74,8 +76,8 @@ function listpackEntry(reader: RdbPrimitiveReader, first: number): [entry: Buffe
 export function* ziplistEntries(bytes: Buffer): Generator<Buffer, void> {
   const reader = readerOf(bytes)
   reader.take(10) // number of bytes, offset of the last entry, number of entries
-  for (let before = reader.byte(); before !== END; before = reader.byte()) {
-    if (before === 0xfe) reader.take(4)
+  for (let previousLength = reader.byte(); previousLength !== END; previousLength = reader.byte()) {
+    if (previousLength === LONG_LENGTH) reader.take(4)
     yield ziplistEntry(reader)
   }
   if (!reader.done) throw new RdbError('a ziplist ends too early')
@@ -114,7 +116,7 @@ export function* intsetEntries(bytes: Buffer): Generator<Buffer, void> {
 export function* zipmapEntries(bytes: Buffer): Generator<Buffer, void> {
   const reader = readerOf(bytes)
   reader.take(1) // number of fields
-  const lengthFrom = (first: number) => (first < 0xfe ? first : reader.take(4).readUInt32LE())
+  const lengthFrom = (first: number) => (first < LONG_LENGTH ? first : reader.take(4).readUInt32LE())
   for (let first = reader.byte(); first !== END; first = reader.byte()) {
     yield reader.take(lengthFrom(first))
     const valueBytes = lengthFrom(reader.byte())

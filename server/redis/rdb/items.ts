@@ -1,8 +1,9 @@
 /**
  * Reads RDB files, which Redis and Valkey write with SAVE and BGSAVE, and which `redis-cli --rdb` downloads.
  */
-import { type ByteSource, RdbPrimitiveReader } from './bytes.ts'
+
 import { dialectForVersion, type RdbDialect, SUPPORTED_RDB_VERSIONS_TEXT } from './dialect.ts'
+import { type ByteSource, RdbPrimitiveReader } from './primitive-reader.ts'
 import { RdbError } from './rdb-error.ts'
 import { skipModuleMetadata, skipRdbModuleValue } from './skip-unsupported.ts'
 import { type RdbValue, readRdbValue } from './value-reader.ts'

@@ -1,5 +1,5 @@
 /** Skips data that this store does not support, so that the following data can be read. */
-import type { RdbPrimitiveReader } from './bytes.ts'
+import type { RdbPrimitiveReader } from './primitive-reader.ts'
 import { RdbError } from './rdb-error.ts'
 
 /** Reads a count, and calls `skip` that many times. */

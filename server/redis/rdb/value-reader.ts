@@ -1,9 +1,9 @@
 /** Reads values in the format of DUMP and RDB files. */
 import type { CollectionType } from '../../../protocol/collections.ts'
 import { parseFloatOrNaN } from '../resp/numbers.ts'
-import { type RdbPrimitiveReader, toLatin1Buffer } from './bytes.ts'
 import { intsetEntries, listpackEntries, ziplistEntries, zipmapEntries } from './compact-encodings.ts'
 import type { RdbDialect } from './dialect.ts'
+import { type RdbPrimitiveReader, toLatin1Buffer } from './primitive-reader.ts'
 import { RdbError } from './rdb-error.ts'
 import { skipRdbArrayValue, skipRdbModuleValue, skipRdbStreamValue } from './skip-unsupported.ts'
 
@@ -65,10 +65,10 @@ function scoreBytes(score: number): Buffer {
   return toLatin1Buffer(score)
 }
 
-/** Reads a count of members, and then `each` strings for every member. */
-const strings = (each = 1) =>
+/** Reads a count of members, and then `stringsPerMember` strings for every member. */
+const strings = (stringsPerMember = 1) =>
   function* (reader: RdbPrimitiveReader): Generator<Buffer, void> {
-    for (let left = each * reader.length(); left > 0; left--) yield reader.string()
+    for (let left = stringsPerMember * reader.length(); left > 0; left--) yield reader.string()
   }
 
 /** Reads a collection that is encoded as a single string. */
@@ -83,41 +83,42 @@ function* ziplists(reader: RdbPrimitiveReader): Generator<Buffer, void> {
  * Redis stores a list as a sequence of nodes, and old versions left a few of them empty. A list with more
  * empty nodes than this is refused.
  */
-const EMPTY_PARTS_MAX = 1000
+const EMPTY_NODES_MAX = 1000
 
 /**
- * Yields the entries of all nodes (`parts`) of a serialised list. The number of empty nodes is limited,
+ * Yields the entries of all nodes of a serialised list. The number of empty nodes is limited,
  * because reading very many of them would block other clients.
  */
-function* entriesOfAllNodes<Part>(
-  parts: Iterable<Part>,
-  entries: (part: Part) => Iterable<Buffer>,
+function* entriesOfAllNodes<ListNode>(
+  nodes: Iterable<ListNode>,
+  entries: (node: ListNode) => Iterable<Buffer>,
 ): Generator<Buffer, void> {
-  let emptyParts = 0
-  for (const part of parts) {
+  let emptyNodes = 0
+  for (const node of nodes) {
     let isEmpty = true
-    for (const entry of entries(part)) {
+    for (const entry of entries(node)) {
       isEmpty = false
       yield entry
     }
-    if (isEmpty && ++emptyParts > EMPTY_PARTS_MAX) throw new RdbError('a list has too many empty parts')
+    if (isEmpty && ++emptyNodes > EMPTY_NODES_MAX) throw new RdbError('a list has too many empty parts')
   }
 }
 
-const PLAIN = 1
-const PACKED = 2
+const PLAIN_NODE = 1
+const PACKED_NODE = 2
 
 /** Reads a list of Redis 7: packed items, with large ones in between. */
 function* itemsOfNodes(reader: RdbPrimitiveReader): Generator<Buffer, void> {
   yield* entriesOfAllNodes(nodesOf(reader), ([form, bytes]) =>
-    form === PLAIN ? [bytes] : listpackEntries(bytes),
+    form === PLAIN_NODE ? [bytes] : listpackEntries(bytes),
   )
 }
 
 function* nodesOf(reader: RdbPrimitiveReader): Generator<readonly [form: number, bytes: Buffer], void> {
   for (let left = reader.length(); left > 0; left--) {
     const form = reader.length()
-    if (form !== PLAIN && form !== PACKED) throw new RdbError('a part of a list has an unknown form')
+    if (form !== PLAIN_NODE && form !== PACKED_NODE)
+      throw new RdbError('a part of a list has an unknown form')
     yield [form, reader.string()]
   }
 }
@@ -194,51 +195,51 @@ const unsupported =
   (reason: string, skip: (reader: RdbPrimitiveReader) => void): ReadValue =>
   (reader) => ({ type: 'unsupported', reason, skip: () => skip(reader) })
 
-const STREAM = 'this store has no streams'
-const MODULE = 'its type belongs to a module of Redis'
+const STREAM_REASON = 'this store has no streams'
+const MODULE_REASON = 'its type belongs to a module of Redis'
 export const HASH_FIELD_EXPIRY_ERROR_TEXT = 'fields of a hash cannot expire in this store'
 
-type Types = Readonly<Record<number, ReadValue>>
+type ReadersByType = Readonly<Record<number, ReadValue>>
 
 /** The readers for the RDB value types that Redis and Valkey have in common, by type number. */
-const COMMON_TYPES: Types = {
+const COMMON_READERS: ReadersByType = {
   0: (reader) => ({ type: 'string', value: reader.string() }),
   1: list(strings()),
   2: set(strings()),
   3: collection('zset', withScoresAsText),
   4: hash(strings(2)),
   5: collection('zset', withBinaryScores),
-  7: unsupported(MODULE, skipRdbModuleValue),
+  7: unsupported(MODULE_REASON, skipRdbModuleValue),
   9: hash(packedInString(zipmapEntries)),
   10: list(packedInString(ziplistEntries)),
   11: set(packedInString(intsetEntries)),
   12: zset(packedInString(ziplistEntries)),
   13: hash(packedInString(ziplistEntries)),
   14: list(ziplists),
-  15: unsupported(STREAM, (reader) => skipRdbStreamValue(reader, 1)),
+  15: unsupported(STREAM_REASON, (reader) => skipRdbStreamValue(reader, 1)),
   16: hash(packedInString(listpackEntries)),
   17: zset(packedInString(listpackEntries)),
   18: list(itemsOfNodes),
-  19: unsupported(STREAM, (reader) => skipRdbStreamValue(reader, 2)),
+  19: unsupported(STREAM_REASON, (reader) => skipRdbStreamValue(reader, 2)),
   20: set(packedInString(listpackEntries)),
-  21: unsupported(STREAM, (reader) => skipRdbStreamValue(reader, 3)),
+  21: unsupported(STREAM_REASON, (reader) => skipRdbStreamValue(reader, 3)),
 }
 
-const TYPES: Readonly<Record<RdbDialect, Types>> = {
+const READERS_BY_DIALECT: Readonly<Record<RdbDialect, ReadersByType>> = {
   redis: {
-    ...COMMON_TYPES,
+    ...COMMON_READERS,
     24: collection('hash', fieldsWithOffsets),
     25: collection('hash', fieldsInListpack),
-    26: unsupported(STREAM, (reader) => skipRdbStreamValue(reader, 4)),
-    27: unsupported(STREAM, (reader) => skipRdbStreamValue(reader, 5)),
+    26: unsupported(STREAM_REASON, (reader) => skipRdbStreamValue(reader, 4)),
+    27: unsupported(STREAM_REASON, (reader) => skipRdbStreamValue(reader, 5)),
     28: unsupported('this store has no arrays', skipRdbArrayValue),
   },
-  valkey: { ...COMMON_TYPES, 22: collection('hash', fieldsWithTimestamps) },
+  valkey: { ...COMMON_READERS, 22: collection('hash', fieldsWithTimestamps) },
 }
 
 /** @throws {RdbError} the type is unknown, or the data is corrupt; also while the members are read. */
 export function readRdbValue(reader: RdbPrimitiveReader, type: number, dialect: RdbDialect): RdbValue {
-  const read = TYPES[dialect][type]
+  const read = READERS_BY_DIALECT[dialect][type]
   if (read === undefined) throw new RdbError(`type ${type} is unknown`)
   return read(reader)
 }

@@ -4,7 +4,7 @@
  * request is kept.
  */
 
-import { latin1 } from '../../../protocol/codec/fields.ts'
+import { latin1 } from '../../../protocol/codec/field-reader.ts'
 import type { Key } from '../../../protocol/ids.ts'
 import { SlabAllocator } from '../../../protocol/slab.ts'
 import { RespProtocolError } from './reply-error.ts'
@@ -57,7 +57,7 @@ export class RespRequestArguments {
   readonly ends: number[]
   count: number
   /** The prefix that the selected database adds to each key. */
-  area = ''
+  databasePrefix = ''
   /** The keys in the arguments from 1 on, as far as they have been decoded already. */
   leadingKeys = NO_KEYS
 
@@ -122,7 +122,7 @@ export class RespRequestArguments {
   /** Copies the arguments, because the reader overwrites this object. */
   keep(): RespRequestArguments {
     const kept = new RespRequestArguments()
-    kept.area = this.area
+    kept.databasePrefix = this.databasePrefix
     const [start, end] = this.#span()
     kept.buffer = Buffer.allocUnsafe(end - start)
     this.buffer.copy(kept.buffer, 0, start, end)
@@ -138,7 +138,7 @@ export class RespRequestArguments {
     if (this.buffer.length > SHARED_BYTES_MAX) return this.keep()
     const shared = new RespRequestArguments(this.starts.slice(0, this.count), this.ends.slice(0, this.count))
     shared.buffer = this.buffer
-    shared.area = this.area
+    shared.databasePrefix = this.databasePrefix
     return shared
   }
 

@@ -18,7 +18,7 @@ import { callMarkingErrorsFatal } from '../listener/fatal-errors.ts'
 import type { ReadCallback, RedisPeerLinks, RedisStore, WriteCallback, WriteLane } from './redis-store.ts'
 import { LocalWriteLane } from './write-lane.ts'
 
-export class LocalReplicaRedisStore implements RedisStore {
+export class LocalRedisStore implements RedisStore {
   readonly activity: ClientActivity
   readonly #server: DataServer
   readonly peers: RedisPeerLinks

@@ -60,21 +60,21 @@ interface ProxyStoreOptions {
   dial(self: string, events: TransportEvents): Transport | Promise<Transport>
 }
 
-export class ProxyingRedisStore implements RedisStore {
+export class ProxyRedisStore implements RedisStore {
   readonly activity: ClientActivity
   readonly #local: RedisStore
   readonly #options: ProxyStoreOptions
   /**
-   * The client (of Catenary's own library) that forwards requests to other servers. It is opened when it is
+   * The native client that forwards requests to other servers. It is opened when it is
    * first needed.
    */
-  #engine: Promise<ClientEngine> | null = null
+  #client: Promise<ClientEngine> | null = null
   /** The number and total size of the forwarded writes that are still in flight. */
   readonly #forwarded = { count: 0, bytes: 0 }
   #closed = false
   #nextLane = SLOT_COUNT
   /** The same client, once it has started and knows the cluster. */
-  #startedEngine: ClientEngine | null = null
+  #startedClient: ClientEngine | null = null
   /** The last cluster map that this server has passed to that client. */
   #sharedMap: ClusterMap | null = null
 
@@ -97,16 +97,16 @@ export class ProxyingRedisStore implements RedisStore {
   }
 
   /**
-   * Returns the configurations of all chains, preferably as the forwarding client knows them. If this server
+   * Returns the configurations of all chains, preferably as the native client knows them. If this server
    * is cut off from the coordinators, its own configurations are outdated, but that client still learns newer
    * ones.
    */
   get chains(): readonly ChainConfig[] {
     const { map } = this.view
-    if (this.#startedEngine === null) return map.chains
-    if (map !== this.#sharedMap) this.#startedEngine.learnMap(map)
+    if (this.#startedClient === null) return map.chains
+    if (map !== this.#sharedMap) this.#startedClient.learnMap(map)
     this.#sharedMap = map
-    return this.#startedEngine.configs
+    return this.#startedClient.configs
   }
 
   updateTime(): void {
@@ -118,12 +118,12 @@ export class ProxyingRedisStore implements RedisStore {
     command: ChangefeedCommand,
     done: (result: ChangefeedPage | Failure) => void,
   ): void {
-    if (!this.#servesReads(chain)) return this.#readElsewhere(chain, command, done)
+    if (!this.#servesReads(chain)) return this.#forwardRead(chain, command, done)
     this.#local.changes(chain, command, (result) => {
       // If the local replica no longer has the requested changes in its log, ask another replica, which may
       // still have them.
       const isLost = result.type === 'failure' && result.code === 'POSITION_LOST'
-      if (isLost || needsRedirect(result)) this.#readElsewhere(chain, command, done)
+      if (isLost || needsRedirect(result)) this.#forwardRead(chain, command, done)
       else done(result)
     })
   }
@@ -139,12 +139,12 @@ export class ProxyingRedisStore implements RedisStore {
   set onCutOff(onCutOff: () => void) {
     this.#local.onCutOff = () => {
       // Closing the client fails the forwarded requests, and keeps it from sending them after a reconnect.
-      const engine = this.#startedEngine
-      if (engine !== null) {
-        this.#engine = null
-        this.#startedEngine = null
+      const client = this.#startedClient
+      if (client !== null) {
+        this.#client = null
+        this.#startedClient = null
         this.#sharedMap = null
-        void engine.close()
+        void client.close()
       }
       onCutOff()
     }
@@ -165,9 +165,9 @@ export class ProxyingRedisStore implements RedisStore {
   }
 
   read(chain: ChainId, command: ReadCommand, done: ReadCallback): void {
-    if (!this.#servesReads(chain)) return this.#readElsewhere(chain, command, done)
+    if (!this.#servesReads(chain)) return this.#forwardRead(chain, command, done)
     this.#local.read(chain, command, (result) => {
-      if (needsRedirect(result)) this.#readElsewhere(chain, command, done)
+      if (needsRedirect(result)) this.#forwardRead(chain, command, done)
       else done(result)
     })
   }
@@ -191,7 +191,7 @@ export class ProxyingRedisStore implements RedisStore {
       local: this.#local.openLane(),
       configOf: (chain) => this.view.config(chain),
       isHead: (config) => config !== null && acceptsChainWrites(this, config),
-      forward: (chain, command, done) => this.#writeElsewhere(chain, command, lanes, done),
+      forward: (chain, command, done) => this.#forwardWrite(chain, command, lanes, done),
       // Without a leader, the native client does not keep writes in order. So they are sent one at a time.
       hasRoom: () =>
         this.view.protocol.writers === 'head' &&
@@ -204,7 +204,7 @@ export class ProxyingRedisStore implements RedisStore {
     return this.#local.sizeAtHead(chain, key)
   }
 
-  #readElsewhere<Result>(
+  #forwardRead<Result>(
     chain: ChainId,
     command: ReadCommand | ChangefeedCommand,
     done: (result: Result | Failure) => void,
@@ -217,12 +217,7 @@ export class ProxyingRedisStore implements RedisStore {
     this.#submit((id) => ({ id, timeoutMs: LOCAL_REQUEST_DEADLINE_MS, ...request }), done)
   }
 
-  #writeElsewhere(
-    chain: ChainId,
-    command: WriteCommand,
-    lanes: readonly number[],
-    done: WriteCallback,
-  ): void {
+  #forwardWrite(chain: ChainId, command: WriteCommand, lanes: readonly number[], done: WriteCallback): void {
     const destination = destinationOf(chain, command)
     const bytes = REQUEST_OVERHEAD_BYTES + bytesOfCommand(command)
     this.#forwarded.count++
@@ -246,7 +241,7 @@ export class ProxyingRedisStore implements RedisStore {
   }
 
   /**
-   * Forwards a request to another server through Catenary's own client. Requests are passed on in the order
+   * Forwards a request to another server through the native client. Requests are passed on in the order
    * of the calls, so those of each Redis connection stay in order.
    */
   #submit<Result>(
@@ -255,17 +250,17 @@ export class ProxyingRedisStore implements RedisStore {
   ): void {
     if (this.#closed) return done({ type: 'failure', code: 'CLOSED', message: 'this server is stopping' })
     if (this.cutOff !== null) return done(tryAgainFailure(this.cutOff))
-    const use = (engine: ClientEngine) => {
+    const use = (client: ClientEngine) => {
       if (this.cutOff !== null) return done(tryAgainFailure(this.cutOff))
-      const operation = request(engine.newId())
-      engine.submit(operation, {
+      const operation = request(client.newId())
+      client.submit(operation, {
         done: (result) => done(result as Result),
         failed: (error) => done(failureOf(error, operation, this.cutOff)),
       })
     }
-    this.#engine ??= this.#open()
-    this.#engine.then(use, (error: unknown) => {
-      this.#engine = null
+    this.#client ??= this.#open()
+    this.#client.then(use, (error: unknown) => {
+      this.#client = null
       const reason = error instanceof Error ? error.message : String(error)
       done(tryAgainFailure(`no other server can be reached: ${reason}`))
     })
@@ -275,6 +270,7 @@ export class ProxyingRedisStore implements RedisStore {
     const { address, site, environment, dial } = this.#options
     const randomHex = Buffer.from(environment.randomBytes(8)).toString('hex')
     const self = formatClientId({ randomHex, name: FORWARDER_NAME })
+    // The native client names a bootstrap server `@host:port`.
     const peer = address === null ? this.id : `@${formatAddress(address)}`
     const bootstrap = new Map<string, Address>(address === null ? [] : [[peer, address]])
     const state = createClientState({
@@ -288,24 +284,24 @@ export class ProxyingRedisStore implements RedisStore {
       clusterId: this.view.map.clusterId,
       ownServer: this.id,
     })
-    const engine = new ClientEngine({ state, bootstrap, loop: environment })
-    const opened = await dial(self, engine.events)
-    this.peers.onBusy((server) => opened.excuseSilence?.(server))
+    const client = new ClientEngine({ state, bootstrap, loop: environment })
+    const transport = await dial(self, client.events)
+    this.peers.onBusy((server) => transport.excuseSilence?.(server))
     try {
-      if (!(await engine.start(opened, CONNECT_TIMEOUT_MS)))
+      if (!(await client.start(transport, CONNECT_TIMEOUT_MS)))
         throw new Error('this server has not reported any chain')
-      this.#startedEngine = engine
-      return engine
+      this.#startedClient = client
+      return client
     } catch (error) {
-      await engine.close()
+      await client.close()
       throw error
     }
   }
 
   async close(): Promise<void> {
     this.#closed = true
-    const engine = await this.#engine?.catch(() => null)
-    await engine?.close()
+    const client = await this.#client?.catch(() => null)
+    await client?.close()
   }
 }
 

@@ -38,10 +38,10 @@ export interface ChainMemberRedisEndpoint {
 /** A node as CLUSTER NODES lists it. */
 export interface RedisClusterNode extends ChainMemberRedisEndpoint {
   /**
-   * True if this node is a server's second Redis port. There the server appears as a replica, for the chains
+   * True if this node is a server's replica port. There the server appears as a replica, for the chains
    * of which it is not the head.
    */
-  readonly follows: boolean
+  readonly isReplicaPort: boolean
   /** The hash slots of the chains whose head is this node's server. */
   readonly slots: readonly SlotRange[]
   /** The master of a replica; null for a master. */
@@ -194,9 +194,9 @@ export class RedisClusterTopology {
     return this.#store.view.redisAddress(server)
   }
 
-  /** Computes the Redis Cluster node id of a server or, if `follows` is set, of the server's second port. */
-  idOf(server: ServerId, follows = false): string {
-    const name = `${this.#store.view.map.clusterId}/${server}${follows ? '/follows' : ''}`
+  /** Computes the Redis Cluster node id of a server's main port or replica port. */
+  idOf(server: ServerId, isReplicaPort = false): string {
+    const name = `${this.#store.view.map.clusterId}/${server}${isReplicaPort ? '/follows' : ''}`
     return sha1(name)
   }
 
@@ -205,22 +205,25 @@ export class RedisClusterTopology {
    * are left out.
    *
    * Some clients cache forever whether an address is a master or a replica. So a server that is the head of
-   * one chain uses a second port for its other chains.
+   * one chain uses its replica port for its other chains.
    */
   endpointsOf(config: ChainConfig): ChainMemberRedisEndpoint[] {
     this.#refresh()
     return config.members.flatMap((member, i) => {
       if (i > 0 && !serves(member)) return []
-      const follows = i > 0 && this.#heads.has(member.server)
-      const endpoint = this.#endpointOf(member.server, { follows })
+      const isReplicaPort = i > 0 && this.#heads.has(member.server)
+      const endpoint = this.#endpointOf(member.server, { isReplicaPort })
       return endpoint === null ? [] : [endpoint]
     })
   }
 
-  #endpointOf(server: ServerId, { follows }: { follows: boolean }): ChainMemberRedisEndpoint | null {
+  #endpointOf(
+    server: ServerId,
+    { isReplicaPort }: { isReplicaPort: boolean },
+  ): ChainMemberRedisEndpoint | null {
     const { view } = this.#store
-    const address = follows ? view.redisReplicaAddress(server) : view.redisAddress(server)
-    return address === null ? null : { server, id: this.idOf(server, follows), address }
+    const address = isReplicaPort ? view.redisReplicaAddress(server) : view.redisAddress(server)
+    return address === null ? null : { server, id: this.idOf(server, isReplicaPort), address }
   }
 
   get nodes(): RedisClusterNode[] {
@@ -235,13 +238,14 @@ export class RedisClusterTopology {
       // the masters.
       const master = followed[i % Math.max(1, followed.length)]?.config.members[0]?.server ?? null
       const slots = led.flatMap(({ config }) => config.slots)
-      const own = this.#endpointOf(server, { follows: false })
-      const second =
-        led.length > 0 && followed.length > 0 ? this.#endpointOf(server, { follows: true }) : null
+      const mainEndpoint = this.#endpointOf(server, { isReplicaPort: false })
+      const replicaEndpoint =
+        led.length > 0 && followed.length > 0 ? this.#endpointOf(server, { isReplicaPort: true }) : null
 
       const nodes: RedisClusterNode[] = []
-      if (own !== null) nodes.push({ ...own, follows: false, slots, master: led.length > 0 ? null : master })
-      if (second !== null) nodes.push({ ...second, follows: true, slots: [], master })
+      if (mainEndpoint !== null)
+        nodes.push({ ...mainEndpoint, isReplicaPort: false, slots, master: led.length > 0 ? null : master })
+      if (replicaEndpoint !== null) nodes.push({ ...replicaEndpoint, isReplicaPort: true, slots: [], master })
       return nodes
     })
   }

@@ -75,7 +75,7 @@ export class MeasuredCluster {
     }
     this.nodes = [node(1), node(2), node(3)]
     this.third = this.nodes[2]
-    this.#operator = new LocalNodes({ directory, entry, nodes: this.nodes, patienceMs: this.#patienceMs })
+    this.#operator = new LocalNodes({ directory, entry, nodes: this.nodes, waitTimeoutMs: this.#patienceMs })
   }
 
   save(): void {

@@ -221,7 +221,7 @@ describe('a client that caches', () => {
     const { to, message } = readAndCache(driver)
     driver.get({ key: 'asked' })
     const asked = driver.takeOne()
-    driver.step({ type: 'slept' })
+    driver.step({ type: 'suspended' })
     expect(driver.takeOne()).toEqual({ to, message: returnedMessage(message.call) })
     expect(isCached(driver)).toBe(false)
     driver.take()
@@ -236,7 +236,7 @@ describe('a client that caches', () => {
       { cache },
     )
     readAndCache(driver)
-    driver.step({ type: 'slept' })
+    driver.step({ type: 'suspended' })
     driver.after(10)
     driver.take()
     driver.get()
@@ -258,7 +258,7 @@ describe('a client that caches', () => {
   ] as const)('does not wait for the head if %s, and fills its cache meanwhile', (_, policy) => {
     const driver = cachingClient({ draw: () => 0.5 })
     for (const [server, ms] of Object.entries({ n1: 80, n2: 2, n3: 1 }))
-      driver.state.health.answered(server, ms)
+      driver.state.health.onReadReply(server, ms)
     const id = driver.get({ policy })
     const [fill, read] = driver.take() as [Sent, Sent]
     expect(fill).toMatchObject({ to: 'n1', message: { delegate: true } })

@@ -1,6 +1,6 @@
 import { connect } from 'node:net'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
-import { DEFAULT_ENABLED_ADMIN_COMMANDS } from '../../../coordinator/zookeeper/four-letter-words.ts'
+import { DEFAULT_FOUR_LETTER_WORDS } from '../../../coordinator/zookeeper/four-letter-words.ts'
 import { ADD_WATCH_MODES, CREATE_FLAGS } from '../../../protocol/zookeeper/ops.ts'
 import { useCountedTime } from '../../support/counted-time.ts'
 import { Ensemble, eventually } from './ensemble.ts'
@@ -178,7 +178,7 @@ test('the status reports znodes, connections and latencies', async () => {
 
 test('only what the whitelist names is answered', async () => {
   await ensemble.down(1)
-  await ensemble.up(1, { fourLetterWords: DEFAULT_ENABLED_ADMIN_COMMANDS })
+  await ensemble.up(1, { fourLetterWords: DEFAULT_FOUR_LETTER_WORDS })
   await ensemble.leader()
   expect(await sendWord('srvr')).toMatch(/^Zookeeper version/)
   expect(await sendWord('isro')).toBe('rw')

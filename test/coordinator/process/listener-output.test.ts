@@ -2,7 +2,7 @@ import { expect, test } from 'vitest'
 import type { ClientSocket } from '../../../coordinator/zookeeper/client-connection.ts'
 import {
   ZookeeperListener,
-  type ZookeeperListenerDependencies,
+  type ZookeeperListenerServices,
 } from '../../../coordinator/zookeeper/zookeeper-listener.ts'
 import { encodeConnectRequest } from '../../../protocol/zookeeper/packets.ts'
 
@@ -14,7 +14,7 @@ const TIMEOUT_MS = 4_000
 function newListener(): ZookeeperListener {
   const noop = () => {}
   const timer = { cancel: noop }
-  const services: Partial<ZookeeperListenerDependencies> = {
+  const services: Partial<ZookeeperListenerServices> = {
     step: noop,
     takesClients: () => true,
     isFull: () => false,
@@ -42,7 +42,7 @@ function newListener(): ZookeeperListener {
       atIterationEnd: noop,
     },
     logger: { debug: noop, info: noop, warn: noop, error: noop },
-    services: services as ZookeeperListenerDependencies,
+    services: services as ZookeeperListenerServices,
   })
 }
 

@@ -4,7 +4,7 @@ import { zookeeperListenerLimits } from '../../../coordinator/process/listener-l
 import type { CoordinatorMemberSettings } from '../../../coordinator/process/options.ts'
 import {
   ZookeeperListener,
-  type ZookeeperListenerDependencies,
+  type ZookeeperListenerServices,
 } from '../../../coordinator/zookeeper/zookeeper-listener.ts'
 import { OPERATOR_ANNOUNCEMENT } from '../../../protocol/access.ts'
 import { aclDigestId } from '../../../protocol/zookeeper/digest.ts'
@@ -36,7 +36,7 @@ function newListener({ isClosed }: { isClosed: boolean }) {
   let nowMs = 0
   let sweep = noop
 
-  const services: Partial<ZookeeperListenerDependencies> = {
+  const services: Partial<ZookeeperListenerServices> = {
     step: ({ type }) => {
       if (type === 'auth') seen.logins++
     },
@@ -63,7 +63,7 @@ function newListener({ isClosed }: { isClosed: boolean }) {
     limits: zookeeperListenerLimits(settings as CoordinatorMemberSettings),
     environment: { timers: { nowMs: () => nowMs, after: () => timer, every }, atIterationEnd: noop },
     logger: { debug: noop, info: noop, warn, error: noop },
-    services: services as ZookeeperListenerDependencies,
+    services: services as ZookeeperListenerServices,
   })
 
   const send = (requests: readonly ZkRequest[], remoteAddress = '10.0.0.1') => {

@@ -23,7 +23,7 @@ test('a client with slow requests yields to others, and then continues in order'
   const timer = () => ({ cancel: () => {} })
   const connection = new ClientConnection({
     socket,
-    shown: [],
+    initialIdentities: [],
     environment: {
       timers: { nowMs: () => nowMs, after: timer, every: timer },
       atIterationEnd: (run) => void iterationEndCallbacks.push(run),

@@ -24,7 +24,7 @@ import {
   type RequestId,
   type ServerId,
 } from '../../../protocol/ids.ts'
-import { ShortLivedEntryMap } from '../../../protocol/short-lived-map.ts'
+import { ShortLivedMap } from '../../../protocol/short-lived-map.ts'
 import { describeStoredData } from '../../../server/data/chain-host/outbox-host.ts'
 import { stepWithBrokenRule } from '../../../workbench/sim/broken/broken-replica.ts'
 import type { BrokenReplicaBehaviour } from '../../../workbench/sim/broken/rule.ts'
@@ -204,7 +204,7 @@ function rulesAt(nowMs: number): CanonicalRules {
     open: (value) => {
       if (value instanceof InMemoryChainLog) return openLog(value)
       if (value instanceof WaitingWriteQueue) return value.all
-      if (value instanceof ShortLivedEntryMap) return new Map(value)
+      if (value instanceof ShortLivedMap) return new Map(value)
       // No client of this model caches keys, so the table of delegations (permissions to cache) should be
       // empty. For any other object, return undefined, which makes the serializer throw.
       return value instanceof DelegationTable && value.count === 0 ? {} : undefined

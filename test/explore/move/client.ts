@@ -2,7 +2,7 @@
 import type { ClientOutbox, ClientStateMachineEvent, OperationResult } from '../../../client/core/events.ts'
 import { DEFAULT_CLIENT_LIMITS } from '../../../client/core/limits.ts'
 import { RequestRouter } from '../../../client/core/routing.ts'
-import { type ClientState, createClientState, getChainWriteSession } from '../../../client/core/state.ts'
+import { type ClientState, createClientState, getChainSession } from '../../../client/core/state.ts'
 import { step } from '../../../client/core/step.ts'
 import type { ChainConfig } from '../../../protocol/chain-config.ts'
 import type { ClientToServerMessage, ServerToClientMessage } from '../../../protocol/client-messages.ts'
@@ -63,7 +63,7 @@ export const CLIENT_STATE_MACHINE: ProcessStateMachine<
   create(session) {
     const options = { bootstrap: [], rng: { next: () => 0 }, zone: null, exactlyOnce: true }
     const state = createClientState({ ...options, limits: DEFAULT_CLIENT_LIMITS })
-    for (const chain of MODEL_CHAIN_IDS) getChainWriteSession(state, chain).open(asSessionId(session))
+    for (const chain of MODEL_CHAIN_IDS) getChainSession(state, chain).open(asSessionId(session))
     return { state, fault: { sent: null, result: null } }
   },
   apply(node, news) {

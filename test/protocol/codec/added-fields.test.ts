@@ -11,14 +11,14 @@ import {
   writeAddedField,
 } from '../../../protocol/codec/added-fields.ts'
 import { decodeMessageBatch } from '../../../protocol/codec/batch.ts'
-import { decodePeerBatch, encodePeerBatch } from '../../../protocol/codec/chain-codec.ts'
 import {
   decodeClientBatch,
   encodeClientBatch,
   encodeServerToClientBatch,
 } from '../../../protocol/codec/client-codec.ts'
+import { CodecError, FieldReader } from '../../../protocol/codec/field-reader.ts'
 import { beginPayload } from '../../../protocol/codec/field-writer.ts'
-import { CodecError, FieldReader } from '../../../protocol/codec/fields.ts'
+import { decodePeerBatch, encodePeerBatch } from '../../../protocol/codec/peer-codec.ts'
 import { STRONG_READ_OPTIONS } from '../../../protocol/commands.ts'
 import {
   asChainId,

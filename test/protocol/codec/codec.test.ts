@@ -2,8 +2,6 @@ import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import type { ClientToServerMessage, ServerToClientMessage } from '../../../protocol/client-messages.ts'
 import { decodeMessageBatch } from '../../../protocol/codec/batch.ts'
-import type { PeerMessageWithChainId } from '../../../protocol/codec/chain-codec.ts'
-import { decodePeerBatch, encodePeerBatch } from '../../../protocol/codec/chain-codec.ts'
 import {
   decodeClientBatch,
   decodeServerToClientBatch,
@@ -11,8 +9,10 @@ import {
   encodeServerToClientBatch,
 } from '../../../protocol/codec/client-codec.ts'
 import { decodeEntries, EntryBatch } from '../../../protocol/codec/entry-batch.ts'
+import { CodecError, FieldReader } from '../../../protocol/codec/field-reader.ts'
 import { beginPayload } from '../../../protocol/codec/field-writer.ts'
-import { CodecError, FieldReader } from '../../../protocol/codec/fields.ts'
+import type { PeerMessageWithChainId } from '../../../protocol/codec/peer-codec.ts'
+import { decodePeerBatch, encodePeerBatch } from '../../../protocol/codec/peer-codec.ts'
 import { asChainId, asKey, asMillis, asSessionId } from '../../../protocol/ids.ts'
 import { MILLIS_MAX } from '../../../protocol/limits.ts'
 import { ENDLESS_COUNT, HUGE_COUNT, rawPayload, rawTime } from '../../support/raw-payload.ts'

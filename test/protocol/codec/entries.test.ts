@@ -4,8 +4,8 @@ import { SLOT_HANDOVER_KEY } from '../../../chain/extensions/slots/slot-records.
 import { SessionTable } from '../../../chain/store/memory-store.ts'
 import { EntryBatch, EntryPacker } from '../../../protocol/codec/entry-batch.ts'
 import { writeEntry } from '../../../protocol/codec/entry-codec.ts'
+import { FieldReader } from '../../../protocol/codec/field-reader.ts'
 import { beginPayload, type FieldWriter } from '../../../protocol/codec/field-writer.ts'
-import { FieldReader } from '../../../protocol/codec/fields.ts'
 import { type Entry, emptyEntry, entryBytes, type KeyWrite, versionOfWrite } from '../../../protocol/entry.ts'
 import {
   asEpoch,
@@ -57,11 +57,11 @@ test('the head encodes an entry once, and small ones join the batch before them'
   expect(batchStarts.map(({ firstSeq }) => firstSeq)).toEqual([1, 8, 10, 11, 12])
 })
 
-test('unlessPlain returns the entries that delete a key, set an expiry or write a reserved key', () => {
+test('nonPlainEntries returns the entries that delete a key, set an expiry or write a reserved key', () => {
   const [write] = entry(1).writes as [KeyWrite]
   const others = [{}, { value: null }, { expiresAtWallMs: asMillis(5) }, { key: SLOT_HANDOVER_KEY }]
   const entries = others.map((other, i) => ({ ...entry(i + 1), writes: [{ ...write, ...other }, write] }))
-  expect(EntryBatch.of(entries).unlessPlain()).toEqual(entries.slice(1))
+  expect(EntryBatch.of(entries).nonPlainEntries()).toEqual(entries.slice(1))
 })
 
 const DEVIATION_MAX = 2

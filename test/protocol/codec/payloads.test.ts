@@ -1,12 +1,12 @@
 import { expect, test } from 'vitest'
 import type { ClientToServerMessage, ServerToClientMessage } from '../../../protocol/client-messages.ts'
-import { decodePeerBatch, encodePeerPayloads } from '../../../protocol/codec/chain-codec.ts'
 import {
   decodeClientBatch,
   decodeServerToClientBatch,
   encodeClientPayloads,
   encodeServerToClientPayloads,
 } from '../../../protocol/codec/client-codec.ts'
+import { decodePeerBatch, encodePeerPayloads } from '../../../protocol/codec/peer-codec.ts'
 import { asChainId, asEpoch, asKey, asMillis, asSeq } from '../../../protocol/ids.ts'
 import {
   CLIENT_MESSAGES_PER_PAYLOAD_MAX,

@@ -11,7 +11,7 @@ import { packageVersion } from '../../../runtime/package-version.ts'
 import { ClientActivity } from '../../../server/data/activity/activity.ts'
 import {
   collectLatenciesAndFailures,
-  ListenerLatenciesAndFailures,
+  ListenerTimes,
   latencyCategoryOfRead,
   latencyCategoryOfWrite,
 } from '../../../server/data/clients/listener-times.ts'
@@ -68,8 +68,8 @@ const status = (fields: ReplicaFields = {}, more: Partial<DataServerStatus> = {}
   })
 
 /** Records 5,001 reads of 0.2 ms, one write of 4.2 ms that spans two event loop iterations, and a failure. */
-function timesOfTwoIterations(): ListenerLatenciesAndFailures {
-  const listener = new ListenerLatenciesAndFailures()
+function timesOfTwoIterations(): ListenerTimes {
+  const listener = new ListenerTimes()
   const read = latencyCategoryOfRead({ type: 'get', keys: [asKey('k')] }, { type: 'strong' })
   const write = latencyCategoryOfWrite({ type: 'append', key: asKey('k'), value: new Uint8Array() })
   listener.arrived(1_000_000)

@@ -21,8 +21,8 @@ import {
 import { newPasswordRecord } from '../../../runtime/security/passwords.ts'
 import { ClusterSecret } from '../../../runtime/security/secret.ts'
 import { openRedisListener } from '../../../server/redis/listener/node-listener.ts'
-import { LocalReplicaRedisStore } from '../../../server/redis/routing/local-store.ts'
-import { ProxyingRedisStore } from '../../../server/redis/routing/proxy-store.ts'
+import { LocalRedisStore } from '../../../server/redis/routing/local-store.ts'
+import { ProxyRedisStore } from '../../../server/redis/routing/proxy-store.ts'
 import { openClientTransport } from '../../../transport/open-client.ts'
 import { startNatsServer } from '../../support/nats-server.ts'
 import { programServices } from '../../support/program-host.ts'
@@ -175,12 +175,12 @@ test('a foreign session and an unknown session get the same answer, and each add
 
 /** Starts the Redis listener of a spare server, which forwards every command, and connects to it. */
 async function connectThroughRedisProxy(): Promise<Redis> {
-  class Spare extends LocalReplicaRedisStore {
+  class Spare extends LocalRedisStore {
     override get id() {
       return asServerId('n2')
     }
   }
-  const store = new ProxyingRedisStore({
+  const store = new ProxyRedisStore({
     local: new Spare(solo.server),
     address: solo.server.address,
     environment: programServices.environment,

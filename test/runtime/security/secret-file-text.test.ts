@@ -5,19 +5,19 @@ import { ClusterSecret, formatSecretFileText, parseSecretFileText } from '../../
 const ca = new ClusterCa(new ClusterSecret(Buffer.from('a secret'))).pem
 
 test('a secret of several lines is read as a whole, and needs no TLS', () => {
-  expect(parseSecretFileText(' one\ntwo\n')).toEqual({ word: 'one\ntwo', tls: null })
+  expect(parseSecretFileText(' one\ntwo\n')).toEqual({ secretText: 'one\ntwo', tls: null })
 })
 
 test.each(['tls.word', 'word'])(
   'the file of a node with the secret %s asks for TLS, also if it is cut off',
-  (word) => {
-    const text = formatSecretFileText(word, { ca })
-    expect(parseSecretFileText(text)).toEqual({ word, tls: { ca } })
-    expect(parseSecretFileText(text.slice(0, 300))).toEqual({ word, tls: { ca: null } })
+  (secretText) => {
+    const text = formatSecretFileText(secretText, { ca })
+    expect(parseSecretFileText(text)).toEqual({ secretText, tls: { ca } })
+    expect(parseSecretFileText(text.slice(0, 300))).toEqual({ secretText, tls: { ca: null } })
   },
 )
 
 test('a secret with the prefix "tls." asks for TLS, even without the rest of its file', () => {
-  expect(parseSecretFileText('tls.word\n')).toEqual({ word: 'tls.word', tls: { ca: null } })
-  expect(parseSecretFileText(`tls.word\n${ca}`)).toEqual({ word: 'tls.word', tls: { ca } })
+  expect(parseSecretFileText('tls.word\n')).toEqual({ secretText: 'tls.word', tls: { ca: null } })
+  expect(parseSecretFileText(`tls.word\n${ca}`)).toEqual({ secretText: 'tls.word', tls: { ca } })
 })

@@ -3,7 +3,7 @@ import { parseGrants, withSecondPassword } from '../../../cli/cluster/users.ts'
 import { PBKDF2_ITERATIONS_MIN, ScramClient, ScramServer } from '../../../protocol/scram.ts'
 import { newPasswordRecord } from '../../../runtime/security/passwords.ts'
 import { ClusterSecret } from '../../../runtime/security/secret.ts'
-import { AdminLoginTickets } from '../../../runtime/security/tickets.ts'
+import { LoginTickets } from '../../../runtime/security/tickets.ts'
 import { type UserZnode, userToJson } from '../../../runtime/security/user-znode.ts'
 import { ClusterUserCache } from '../../../runtime/security/users.ts'
 import { NODE_SCRAM_CRYPTO, ScramCredentials } from '../../../transport/node-scram.ts'
@@ -71,7 +71,7 @@ test('a generated password does not lift the limit on guessing for its weak part
 })
 
 test('a ticket lasts as long as the password with which it was fetched', async () => {
-  const tickets = new AdminLoginTickets(secret, users)
+  const tickets = new LoginTickets(secret, users)
   const fetchTicket = () => `ann:${tickets.issue(newestPrincipal())?.password}`
   const oldTicket = fetchTicket()
   await rotateTo(GENERATED)

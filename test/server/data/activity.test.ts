@@ -7,7 +7,7 @@ import { asKey } from '../../../protocol/ids.ts'
 import type { Caller } from '../../../server/data/activity/caller.ts'
 import { ConnectedCallers } from '../../../server/data/activity/connected-callers.ts'
 import { ActivityWindow } from '../../../server/data/activity/window.ts'
-import { UNRESTRICTED_AUTHENTICATOR } from '../../../server/redis/access/logins.ts'
+import { UNRESTRICTED_AUTHENTICATOR } from '../../../server/redis/access/authenticator.ts'
 import { RedisWire } from '../../support/redis-wire.ts'
 import { startSoloServer } from '../../support/solo-server.ts'
 

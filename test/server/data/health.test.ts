@@ -2,16 +2,16 @@
 import { describe, expect, test } from 'vitest'
 import type { HealthReport, LinkHealth } from '../../../protocol/health.ts'
 import { asIncarnation, asServerId } from '../../../protocol/ids.ts'
-import { DiskHealthSensor } from '../../../server/data/health/disk-sensor.ts'
+import { DiskSensor } from '../../../server/data/health/disk-sensor.ts'
 import { classifyHealthReportChange } from '../../../server/data/health/health-change.ts'
-import { PeerLinkHealthSensor } from '../../../server/data/health/link-sensor.ts'
+import { LinkSensor } from '../../../server/data/health/link-sensor.ts'
 import { EventLoopSensor } from '../../../server/data/health/loop-sensor.ts'
 
 const incarnation = asIncarnation(1)
 
 /** A link whose other end answers each probe after `roundTripMs`, or never if that is null. */
 class Link {
-  readonly sensor = new PeerLinkHealthSensor(incarnation, 0)
+  readonly sensor = new LinkSensor(incarnation, 0)
   roundTripMs: number | null
   wasQueued = false
   nowMs = 0
@@ -131,7 +131,7 @@ describe('a disk', () => {
   /** Runs ticks of 100 ms, and ends each probe sync after `syncMs`. Returns the number of probe syncs. */
   function probesIn(
     ticks: number,
-    disk: DiskHealthSensor,
+    disk: DiskSensor,
     { syncMs = 1, isSpare = false, isWriting = false } = {},
   ) {
     let probes = 0
@@ -144,16 +144,16 @@ describe('a disk', () => {
   }
 
   test('of a healthy idle member is never probed, and that of a spare twice a minute', () => {
-    expect(probesIn(600, new DiskHealthSensor())).toBe(0)
-    expect(probesIn(600, new DiskHealthSensor(), { isSpare: true })).toBe(2)
+    expect(probesIn(600, new DiskSensor())).toBe(0)
+    expect(probesIn(600, new DiskSensor(), { isSpare: true })).toBe(2)
   })
 
   test('is probed while a store is written for long', () => {
-    expect(probesIn(30, new DiskHealthSensor(), { isWriting: true })).toBe(3)
+    expect(probesIn(30, new DiskSensor(), { isWriting: true })).toBe(3)
   })
 
   test('ignores a spike, shows lasting slowness, and is probed until it is quick', () => {
-    const disk = new DiskHealthSensor()
+    const disk = new DiskSensor()
     disk.onSync()(900)
     expect(probesIn(100, disk)).toBe(1)
     expect(disk.syncMs).toBe(0)
@@ -165,7 +165,7 @@ describe('a disk', () => {
   })
 
   test('shows the age of a running sync, and begins no second one', () => {
-    const disk = new DiskHealthSensor()
+    const disk = new DiskSensor()
     const onEnded = disk.onSync()
     expect(probesIn(21, disk, { isSpare: true })).toBe(0)
     expect(disk.runningMs).toBe(2000)

@@ -8,7 +8,7 @@ import { decodeServerToClientBatch, encodeClientBatch } from '../../../protocol/
 import { asChainId, asKey, asMillis, asSeq, type Key } from '../../../protocol/ids.ts'
 import { SLOT_COUNT, slotOfKey } from '../../../protocol/slots.ts'
 import { openHttpListener } from '../../../runtime/http/listener.ts'
-import { backupRoute } from '../../../server/data/backup/backup-listener.ts'
+import { backupRoute } from '../../../server/data/backup/backup-route.ts'
 import { BACKUP_FORMAT_VERSION } from '../../../server/data/backup/format.ts'
 import { getChainReplica } from '../../../server/data/chain-host/host.ts'
 import { MovingCluster, PATIENCE, wordsOf } from '../../support/moving-cluster.ts'

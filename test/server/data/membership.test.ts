@@ -43,7 +43,7 @@ function createMember(coordinators: readonly string[], sessionTimeoutMs: number)
     dropLease: () => {},
     setRegistrationState: () => {},
     delegationMs: 0,
-    meetCluster: () => {},
+    setOtherCluster: () => {},
     loseSession: () => {},
     beginIncarnation: () => {},
     learnServer: () => {},

@@ -1,7 +1,7 @@
 /** Tests what a data server accepts from peers that address a different cluster. */
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { connect } from '../../../client/index.ts'
-import { encodePeerPayloads } from '../../../protocol/codec/chain-codec.ts'
+import { encodePeerPayloads } from '../../../protocol/codec/peer-codec.ts'
 import { asChainId, asEpoch, asIncarnation, asServerId } from '../../../protocol/ids.ts'
 import { openTcpClientTransport } from '../../../transport/tcp-outbound.ts'
 import { useCountedTime } from '../../support/counted-time.ts'

@@ -70,7 +70,7 @@ async function openPage(port: number) {
   }
 }
 
-test('an EventSource misses nothing during passing failures, and gives up at a lasting one', async () => {
+test('an EventSource misses nothing during transient failures, and gives up at a lasting one', async () => {
   const [port = 0] = await findFreePorts(1)
   const first = await serveKeys(port)
   const { printed, runExampleBelow, untilPrinted } = await openPage(port)

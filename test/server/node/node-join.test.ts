@@ -2,7 +2,7 @@ import { afterEach, describe, expect, test, vi } from 'vitest'
 import { parseEnsembleRows } from '../../../coordinator/znodes/ensemble-rows.ts'
 import { ClusterSecret } from '../../../runtime/security/secret.ts'
 import {
-  chooseEnsembleReconcileAction,
+  chooseEnsembleStep,
   type EnsembleView,
   type LocalNodeInfo,
 } from '../../../server/node/ensemble-step.ts'
@@ -119,7 +119,7 @@ describe('the next step of a node', () => {
     })
     const rows = parseEnsembleRows(lines.join(',')) ?? []
     const registered = roster.map((node) => `n${node.number}`)
-    const next = chooseEnsembleReconcileAction(
+    const next = chooseEnsembleStep(
       { rows, roster, options: {}, registered, drained: [], ...more },
       {
         number,

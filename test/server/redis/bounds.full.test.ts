@@ -4,7 +4,7 @@
 import { connect, type Socket } from 'node:net'
 import { afterEach, describe, expect, test } from 'vitest'
 import { type AccessGrant, grantFromText, type Principal } from '../../../protocol/access.ts'
-import type { RedisAuthenticator } from '../../../server/redis/access/logins.ts'
+import type { RedisAuthenticator } from '../../../server/redis/access/authenticator.ts'
 import { useCountedTime } from '../../support/counted-time.ts'
 import { type SoloServer, startSoloServer } from '../../support/solo-server.ts'
 
@@ -172,7 +172,7 @@ test('a transaction whose replies are too large is refused as a whole: 260 times
 })
 
 test('the replies of all connections share a memory limit, and a transaction beyond it gets an error', async () => {
-  const solo = await start({ bounds: { heldRepliesBytesMax: 3 * MIB } })
+  const solo = await start({ bounds: { pendingReplyBytesMax: 3 * MIB } })
   const { socket } = dial(solo)
   socket.write(request('SET', 'k', 'v'.repeat(MIB)))
   await expectReply(socket, '+OK\r\n')
@@ -184,9 +184,9 @@ test('the replies of all connections share a memory limit, and a transaction bey
   expect(await execute({ gets: 3, replyBytesMin: 60 })).toMatch(
     /^-OOM the replies of all clients together have more than 3145728 bytes/,
   )
-  await expect.poll(() => solo.listener.heldReplies.bytes).toBe(0)
+  await expect.poll(() => solo.listener.pendingReplyMemory.bytes).toBe(0)
   expect(await execute({ gets: 1, replyBytesMin: MIB })).toMatch(/^\*1\r\n\$1048576\r\n/)
-  await expect.poll(() => solo.listener.heldReplies.bytes).toBe(0)
+  await expect.poll(() => solo.listener.pendingReplyMemory.bytes).toBe(0)
 })
 
 test('a client may send a whole pipeline before it reads the first reply', async () => {

@@ -2,7 +2,7 @@
 import { expect, test } from 'vitest'
 import type { ScoredMember } from '../../../protocol/sorted-set-layout.ts'
 import {
-  CountedBTree,
+  CountedTree,
   type TreeNodeSizeLimits,
   type TreeNodeStore,
 } from '../../../server/redis/collections/sorted/counted-tree.ts'
@@ -20,19 +20,19 @@ const isLess = (a: ScoredMember, b: ScoredMember) =>
 class PersistedTree {
   readonly nodes = new Map<number, Uint8Array>()
   readonly #limits: TreeNodeSizeLimits
-  tree: CountedBTree
+  tree: CountedTree
 
   constructor(limits: TreeNodeSizeLimits) {
     this.#limits = limits
     this.tree = this.#open(TreeNode.empty(0).toBytes(), 0)
   }
 
-  #open(top: Uint8Array, lastId: number): CountedBTree {
+  #open(top: Uint8Array, lastId: number): CountedTree {
     const store: TreeNodeStore = {
       read: (id) => this.nodes.get(id) ?? expect.unreachable(`node ${id} is missing`),
       write: (id, bytes) => (bytes === null ? this.nodes.delete(id) : this.nodes.set(id, bytes)),
     }
-    return new CountedBTree(store, this.#limits, new TreeNode(top), lastId)
+    return new CountedTree(store, this.#limits, new TreeNode(top), lastId)
   }
 
   commit(): void {

@@ -8,7 +8,7 @@ import { asMillis, asSeq } from '../../../protocol/ids.ts'
 import { InvariantViolation } from '../../../protocol/invariants.ts'
 import { decodeProgramAnswer } from '../../../protocol/programs.ts'
 import type { SessionCommand } from '../../../server/redis/connection/session.ts'
-import { nodeJsRedisListenerEnvironment } from '../../../server/redis/listener/node-environment.ts'
+import { nodeRedisListenerEnvironment } from '../../../server/redis/listener/node-environment.ts'
 import { RedisProgram, runProgram } from '../../../server/redis/programs/program.ts'
 import { SharedProgramServices } from '../../../server/redis/programs/program-services.ts'
 import { lookUpCommand, REDIS_COMMANDS_BY_NAME } from '../../../server/redis/registry.ts'
@@ -88,7 +88,7 @@ const EMPTY: ProgramStoreView = {
  * was refused.
  */
 function run(requests: readonly string[][], state = EMPTY) {
-  const programServices = new SharedProgramServices(nodeJsRedisListenerEnvironment, () => {})
+  const programServices = new SharedProgramServices(nodeRedisListenerEnvironment, () => {})
   const given = requests
     .map((words) => RespRequestArguments.of(words))
     .map((args) => ({ command: lookUpCommand(args), args }))

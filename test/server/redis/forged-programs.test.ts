@@ -35,7 +35,7 @@ test('the arguments of a request cannot be longer than the request', () => {
   repeated.add(4, 7) // a third argument, which reuses the bytes of the key
   expect(refusalOf(repeated)).toContain('begins inside another one')
   const prefixed = RespRequestArguments.of(['GET', DECLARED_KEY])
-  prefixed.area = 'a'.repeat(100) // the key prefix of a database
+  prefixed.databasePrefix = 'a'.repeat(100)
   expect(refusalOf(prefixed)).toContain('no such database')
 })
 

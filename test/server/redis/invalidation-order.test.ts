@@ -179,7 +179,7 @@ test.each(['ends', 'stalls'])(
     if (end === 'ends') answers[0]?.()
     else {
       const { changes, tracking } = proxyOf('n2')
-      vi.spyOn(changes, 'silentMs').mockReturnValue(0)
+      vi.spyOn(changes, 'unconfirmedMs').mockReturnValue(0)
       vi.mocked(tracking.onTick).mockRestore()
       cluster.skip(1000)
     }

@@ -5,7 +5,7 @@ import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest'
 import type { Failure } from '../../../protocol/commands.ts'
 import { RedisListenerCore } from '../../../server/redis/listener/listener.ts'
 import { ReplyError } from '../../../server/redis/resp/reply-error.ts'
-import { LocalReplicaRedisStore } from '../../../server/redis/routing/local-store.ts'
+import { LocalRedisStore } from '../../../server/redis/routing/local-store.ts'
 import { Rng } from '../../../workbench/sim/kernel/rng.ts'
 import { encodeRequest, type RealRedis, RedisWire, startRealRedis } from '../../support/redis-wire.ts'
 import { type SoloServer, startSoloServer } from '../../support/solo-server.ts'
@@ -113,7 +113,7 @@ describe('pipelines', () => {
     await wire.ask('MSET', 'a', '1', 'b', '2')
     const failure = { type: 'failure', code: 'CROSS_CHAIN', message: 'moved' } as const
     const fastPath = vi.spyOn(solo.server.local, 'readAtOnce').mockReturnValue(undefined)
-    const storeSpy = vi.spyOn(LocalReplicaRedisStore.prototype, 'read')
+    const storeSpy = vi.spyOn(LocalRedisStore.prototype, 'read')
     storeSpy.mockImplementationOnce((_chain, _command, done) => done(failure))
     wire.send(Buffer.concat([encodeRequest(['GET', 'a']), encodeRequest(['GET', 'b'])]))
     expect([await wire.reply(), await wire.reply()]).toEqual(['$1\r\n1\r\n', '$1\r\n2\r\n'])
@@ -129,12 +129,12 @@ describe('pipelines', () => {
    */
   async function tracePipeline(requests: readonly string[][], failure?: Failure) {
     const wire = await RedisWire.open(solo.listener.port)
-    const { write } = LocalReplicaRedisStore.prototype
-    const storeSpy = vi.spyOn(LocalReplicaRedisStore.prototype, 'write')
+    const { write } = LocalRedisStore.prototype
+    const storeSpy = vi.spyOn(LocalRedisStore.prototype, 'write')
     // Freeze the clock, so that no time slice ends during the test.
     const clock = vi.spyOn(performance, 'now').mockReturnValue(performance.now())
     let inFlightCount = 0
-    storeSpy.mockImplementation(function (this: LocalReplicaRedisStore, chain, command, done) {
+    storeSpy.mockImplementation(function (this: LocalRedisStore, chain, command, done) {
       return write.call(this, chain, command, (result) => {
         inFlightCount ||= storeSpy.mock.calls.length
         done(failure ?? result)
@@ -176,7 +176,7 @@ describe('pipelines', () => {
 
   test('WriteOrder: after TRYAGAIN, the rest of the pipeline is refused, and a retry succeeds', async () => {
     const wire = await RedisWire.open(solo.listener.port)
-    const storeSpy = vi.spyOn(LocalReplicaRedisStore.prototype, 'write')
+    const storeSpy = vi.spyOn(LocalRedisStore.prototype, 'write')
     storeSpy.mockImplementationOnce((_chain, _command, done) => {
       done({ type: 'failure', code: 'OVERLOADED', message: 'busy' })
       return false
@@ -221,9 +221,9 @@ describe('pipelines', () => {
 
   test('WriteOrder: no write reaches the head while an earlier one is parked', async () => {
     const wire = await RedisWire.open(solo.listener.port)
-    const { write } = LocalReplicaRedisStore.prototype
-    const storeSpy = vi.spyOn(LocalReplicaRedisStore.prototype, 'write')
-    storeSpy.mockImplementationOnce(function (this: LocalReplicaRedisStore, chain, command, done) {
+    const { write } = LocalRedisStore.prototype
+    const storeSpy = vi.spyOn(LocalRedisStore.prototype, 'write')
+    storeSpy.mockImplementationOnce(function (this: LocalRedisStore, chain, command, done) {
       setImmediate(() => write.call(this, chain, command, done))
       return false
     })

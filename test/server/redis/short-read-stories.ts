@@ -4,7 +4,7 @@
  */
 import assert from 'node:assert/strict'
 import { asKey } from '../../../protocol/ids.ts'
-import { UNRESTRICTED_AUTHENTICATOR } from '../../../server/redis/access/logins.ts'
+import { UNRESTRICTED_AUTHENTICATOR } from '../../../server/redis/access/authenticator.ts'
 import { encodeRequest, RedisWire } from '../../support/redis-wire.ts'
 import { type SoloServer, startSoloServer } from '../../support/solo-server.ts'
 

@@ -2,7 +2,7 @@
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import type { Principal } from '../../../protocol/access.ts'
 import { asKey } from '../../../protocol/ids.ts'
-import { UNRESTRICTED_AUTHENTICATOR } from '../../../server/redis/access/logins.ts'
+import { UNRESTRICTED_AUTHENTICATOR } from '../../../server/redis/access/authenticator.ts'
 import { RedisWire } from '../../support/redis-wire.ts'
 import { type SoloServer, startSoloServer } from '../../support/solo-server.ts'
 

@@ -64,7 +64,7 @@ test('every template makes a command that the model carries out', () => {
     for (let i = 0; i < 5; i++) {
       const commands = [groups.draw(rng, template, { database: 0, tags: ['{t}'] })]
       const { replies } = model.run(
-        { commands, area: '', protocol: 2 },
+        { commands, databasePrefix: '', protocol: 2 },
         { newest: () => null, newestFrom: () => [] },
       )
       for (const reply of replies.filter(isErrorReply)) errors.add(reply.slice(0, 16))
@@ -112,7 +112,7 @@ describe('the check of a group of keys', () => {
       return {
         client: 'client',
         commands: [{ ...command, timesToLive }],
-        area: '',
+        databasePrefix: '',
         protocol: 2,
         connection,
         callUs: fromMs * 1000,

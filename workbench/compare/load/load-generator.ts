@@ -1,5 +1,5 @@
 import { fork } from 'node:child_process'
-import { NODEJS_MEMORY_FLAGS } from '../../../server/node/process/node-args.ts'
+import { NODEJS_MEMORY_FLAGS } from '../../../server/node/process/memory-flags.ts'
 import { buildOutputPath } from '../systems/built-files.ts'
 import type { LoadProcessReply, LoadProcessRequest } from './load-process.ts'
 import type { LoadSpec, WorkloadSpec } from './load-spec.ts'

@@ -1,6 +1,7 @@
 /** Encodes ABD's messages. */
+
+import { FieldReader, throwUnknownKind } from '../../../protocol/codec/field-reader.ts'
 import { beginPayload, type FieldWriter } from '../../../protocol/codec/field-writer.ts'
-import { FieldReader, throwUnknownKind } from '../../../protocol/codec/fields.ts'
 import { decodeRegisterFields, encodeRegisterFields } from '../leaderless/register.ts'
 import type { KeyedRegister } from '../leaderless/register-store.ts'
 import { decodeTagFields, encodeTagFields } from '../leaderless/tag.ts'

@@ -1,6 +1,7 @@
 /** Encodes the messages of Hermes. */
+
+import { CodecError, FieldReader, throwUnknownKind } from '../../../protocol/codec/field-reader.ts'
 import { beginPayload, type FieldWriter } from '../../../protocol/codec/field-writer.ts'
-import { CodecError, FieldReader, throwUnknownKind } from '../../../protocol/codec/fields.ts'
 import { asEpoch, type Key } from '../../../protocol/ids.ts'
 import { unreachable } from '../../../protocol/invariants.ts'
 import type { MessageCodec } from '../../../server/data/hosting/base-host.ts'

@@ -4,11 +4,11 @@
  * memory. The members have no common log: each one numbers its own records.
  */
 import type { CleanStore } from '../../../chain/store/clean-store.ts'
+import { FieldReader } from '../../../protocol/codec/field-reader.ts'
 import { beginPayload } from '../../../protocol/codec/field-writer.ts'
-import { FieldReader } from '../../../protocol/codec/fields.ts'
 import type { KeyWrite } from '../../../protocol/entry.ts'
 import { asEpoch, asKey, asMillis, asSeq, type Epoch, type Key, NO_EPOCH } from '../../../protocol/ids.ts'
-import { ShortLivedEntryMap } from '../../../protocol/short-lived-map.ts'
+import { ShortLivedMap } from '../../../protocol/short-lived-map.ts'
 import {
   decodeRegisterFields,
   decodeStoredRegister,
@@ -74,7 +74,7 @@ const ENTRY_EPOCH = asEpoch(1)
 export class RegisterStore {
   readonly #store: CleanStore
   /** The newest write of each key that is not synced yet. */
-  #unsynced = new ShortLivedEntryMap<Key, UnsyncedWrite>()
+  #unsynced = new ShortLivedMap<Key, UnsyncedWrite>()
   /** The batches that are not synced yet, oldest first. */
   readonly #batches: Batch[] = []
   /** The number of the newest record that `takeRecords` has returned. */
@@ -198,7 +198,7 @@ export class RegisterStore {
   /** Forgets all registers and the member epoch. A restart brings them back until this is synced. */
   clear(): void {
     this.#summary = EMPTY_SUMMARY
-    this.#unsynced = new ShortLivedEntryMap()
+    this.#unsynced = new ShortLivedMap()
     this.#lastClearRecord = this.#addBatch({ clears: true }).number
   }
 

@@ -1,6 +1,7 @@
 /** The state of one key in a protocol without a leader, and its form in messages, replies and the store. */
+
+import type { FieldReader } from '../../../protocol/codec/field-reader.ts'
 import type { FieldWriter } from '../../../protocol/codec/field-writer.ts'
-import type { FieldReader } from '../../../protocol/codec/fields.ts'
 import type { ReadResult, VersionedValue, WriteResult } from '../../../protocol/commands.ts'
 import { asMillis, NO_SEQ } from '../../../protocol/ids.ts'
 import { decodeTagFields, encodeTagFields, type LogicalTimestampTag, NO_TAG, versionOfTag } from './tag.ts'

@@ -1,6 +1,7 @@
 /** The timestamp that orders the writes of one key in a protocol without a leader. */
+
+import type { FieldReader } from '../../../protocol/codec/field-reader.ts'
 import type { FieldWriter } from '../../../protocol/codec/field-writer.ts'
-import type { FieldReader } from '../../../protocol/codec/fields.ts'
 import { asSeq, type Seq } from '../../../protocol/ids.ts'
 
 /** Tags are ordered by their counters, and the other fields break ties. Each write of a key has its own. */

@@ -10,8 +10,8 @@ import {
   writeKeyField,
   writeWriteCommand,
 } from '../../../protocol/codec/command-fields.ts'
+import { FieldReader, throwUnknownKind } from '../../../protocol/codec/field-reader.ts'
 import { beginPayload } from '../../../protocol/codec/field-writer.ts'
-import { FieldReader, throwUnknownKind } from '../../../protocol/codec/fields.ts'
 import type { WriteCommand } from '../../../protocol/commands.ts'
 import {
   asSessionId,

@@ -4,8 +4,8 @@
  */
 import type { LogEntry } from '../../../coordinator/raft/entry.ts'
 import { asLogIndex, asTerm } from '../../../coordinator/raft/ids.ts'
+import { FieldReader } from '../../../protocol/codec/field-reader.ts'
 import { FieldWriter } from '../../../protocol/codec/field-writer.ts'
-import { FieldReader } from '../../../protocol/codec/fields.ts'
 
 /** The entries that were last encoded or decoded, and their bytes. */
 let cachedBatch: { readonly entries: readonly LogEntry[]; readonly bytes: Uint8Array } = {

@@ -3,7 +3,7 @@
  * same entry, as at a chain's head, and is not replicated again.
  */
 import type { RequestId, SessionId } from '../../../protocol/ids.ts'
-import { ShortLivedEntryMap } from '../../../protocol/short-lived-map.ts'
+import { ShortLivedMap } from '../../../protocol/short-lived-map.ts'
 import type { QuorumCommand } from './commands.ts'
 
 export interface PendingWrite {
@@ -14,7 +14,7 @@ export interface PendingWrite {
 }
 
 export class PendingWrites {
-  readonly #sessions = new ShortLivedEntryMap<SessionId, Map<number, PendingWrite>>()
+  readonly #sessions = new ShortLivedMap<SessionId, Map<number, PendingWrite>>()
 
   /** Returns the pending write that this command repeats, or null. */
   originalOf(command: QuorumCommand): PendingWrite | null {

@@ -37,7 +37,7 @@ import {
   type SessionId,
 } from '../../../protocol/ids.ts'
 import { invariant, unreachable } from '../../../protocol/invariants.ts'
-import { ShortLivedEntryMap } from '../../../protocol/short-lived-map.ts'
+import { ShortLivedMap } from '../../../protocol/short-lived-map.ts'
 import type { ReplicaStatus } from '../../../protocol/status.ts'
 import { BaseHost, type ProtocolEvent } from '../../../server/data/hosting/base-host.ts'
 import type { ReplicaHostOptions } from '../../../server/data/hosting/host-options.ts'
@@ -110,7 +110,7 @@ export class QuorumHost extends BaseHost<QuorumMessage> {
   #newProposals: OwnProposal[] = []
   #proposalCount = 0
   /** The proposals that are in the log and not applied yet, by index. */
-  readonly #proposalsByIndex = new ShortLivedEntryMap<number, OwnProposal>()
+  readonly #proposalsByIndex = new ShortLivedMap<number, OwnProposal>()
   readonly #pendingWrites = new PendingWrites()
   #appliedWriteCount = 0
 

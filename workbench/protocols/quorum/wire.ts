@@ -12,8 +12,8 @@ import {
   raftMessageFromArray,
   raftMessageToArray,
 } from '../../../coordinator/raft/messages.ts'
+import { CodecError, FieldReader, throwUnknownKind } from '../../../protocol/codec/field-reader.ts'
 import { beginPayload, type FieldWriter } from '../../../protocol/codec/field-writer.ts'
-import { CodecError, FieldReader, throwUnknownKind } from '../../../protocol/codec/fields.ts'
 import { createMessageCodec } from '../../../server/data/hosting/base-host.ts'
 import { decodeRaftEntryBatch, encodeRaftEntryBatch } from './entry-batch.ts'
 

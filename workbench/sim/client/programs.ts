@@ -16,8 +16,8 @@ import {
   writeWriteCommand,
   writeWriteResult,
 } from '../../../protocol/codec/command-fields.ts'
+import { FieldReader } from '../../../protocol/codec/field-reader.ts'
 import { beginPayload } from '../../../protocol/codec/field-writer.ts'
-import { FieldReader } from '../../../protocol/codec/fields.ts'
 import {
   type CollectionRoot,
   changefeedHintKey,

@@ -344,7 +344,7 @@ export class SimClient implements FastPathOutbox<OperationCallbacks> {
   /** The client also ticks while it is still fetching its first map. */
   #onTick(): void {
     this.#step({ type: 'tick', nowMs: this.#now() })
-    if (this.#isWaiting || this.#state?.routing.known === false) return
+    if (this.#isWaiting || this.#state?.routing.hasMap === false) return
     this.#ticker?.cancel()
     this.#ticker = null
   }

@@ -212,7 +212,7 @@ export class KvClientWorkload {
     this.#weakReadChecker = null
   }
 
-  #scheduleNext(caller: LogicalProcess): void {
+  #scheduleNext(caller: Caller): void {
     if (this.#isFinishing) return
     const [from, to] = this.#options.thinkMs
     const { incarnation } = caller

@@ -9,7 +9,7 @@ import {
   writeRecoveredClusterState,
 } from '../../../coordinator/manager-process/write-recovered-state.ts'
 import { newestClusterOptions } from '../../../protocol/cluster.ts'
-import { toCoordinatorRecoveryReport } from '../../../server/data/status/report.ts'
+import { toCoordinatorRecoveryReport } from '../../../server/data/status/recovery-report.ts'
 import type { SimDataServer } from '../server/sim-data-server.ts'
 
 /**

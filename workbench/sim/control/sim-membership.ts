@@ -36,9 +36,9 @@ export class SimMembershipAgent {
     if (this.#membership.noteReader(isCaching)) this.#incarnation.promised()
   }
 
-  meet(server: ServerId): void {
+  onUnknownServer(server: ServerId): void {
     this.#incarnation.promised()
-    this.#membership.meet(server)
+    this.#membership.onUnknownServer(server)
   }
 
   /**

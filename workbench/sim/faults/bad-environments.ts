@@ -1,6 +1,6 @@
 /** Recognizes the disks and networks that a seed has made so bad that they act like a fault. */
 import { DEFAULT_PLANNER_LIMITS } from '../../../coordinator/manager/limits.ts'
-import { HEALTH_SENSOR_PARAMETERS } from '../../../server/data/health/limits.ts'
+import { HEALTH_LIMITS } from '../../../server/data/health/limits.ts'
 import { type DiskLatencyModel, SLOW_SYNC_FACTOR_MAX } from '../kernel/disk.ts'
 import { SLOW_MESSAGE_FACTOR_MAX } from '../kernel/network.ts'
 import type { NetworkTimingModel } from '../kernel/network-model.ts'
@@ -10,7 +10,7 @@ const FREQUENT_SHARE = 0.1
 
 /** Whether a sync can take so long that its disk counts as hung. */
 export const hasHangingDisks = ({ slowShare, fsyncUs }: DiskLatencyModel): boolean =>
-  slowShare > 0 && (SLOW_SYNC_FACTOR_MAX * fsyncUs[1]) / 1000 >= HEALTH_SENSOR_PARAMETERS.hungMs
+  slowShare > 0 && (SLOW_SYNC_FACTOR_MAX * fsyncUs[1]) / 1000 >= HEALTH_LIMITS.hungMs
 
 /**
  * Whether so many messages are so late that a link in use counts as slow. A late message holds up those

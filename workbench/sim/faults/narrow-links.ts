@@ -1,8 +1,8 @@
 /** Links of low bandwidth to and from data servers. A message waits until the bytes before it have passed. */
 
 import type { MessageBatch } from '../../../protocol/codec/batch.ts'
-import { encodePeerPayloads } from '../../../protocol/codec/chain-codec.ts'
 import { encodeClientPayloads, encodeServerToClientPayloads } from '../../../protocol/codec/client-codec.ts'
+import { encodePeerPayloads } from '../../../protocol/codec/peer-codec.ts'
 import { FRAME_HEADER_BYTES } from '../../../protocol/frame.ts'
 import { linkKey } from '../kernel/network.ts'
 import type { TransmissionCostModel } from '../kernel/network-model.ts'

@@ -96,7 +96,7 @@ export class SimCacheClient extends NotificationClient {
    */
   #read(connection: SimRedisClientConnection, commands: readonly DrawnRedisCommand[]): void {
     const isTransaction = commands.length > 1
-    const input = { commands, area: databaseKeyPrefix(this.#database), protocol: 3 } as const
+    const input = { commands, databasePrefix: databaseKeyPrefix(this.#database), protocol: 3 } as const
     const askedUs = this.context.nowUs
     const sent = commands.map(({ words }) => words)
     const requests = isTransaction ? [['multi'], ...sent, ['exec']] : sent

@@ -248,7 +248,7 @@ export class KeyClient extends SimRedisClient {
     const operation: RedisOperation = {
       client: this.name,
       commands,
-      area: databaseKeyPrefix(group.database),
+      databasePrefix: databaseKeyPrefix(group.database),
       protocol: this.#protocol,
       connection,
       callUs: this.context.nowUs,

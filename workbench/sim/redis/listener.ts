@@ -9,9 +9,10 @@ import type { DataServer } from '../../../server/data/data-server.ts'
 import { RedisListenerCore } from '../../../server/redis/listener/listener.ts'
 import { createProgramRunner } from '../../../server/redis/programs/program.ts'
 import { SharedProgramServices } from '../../../server/redis/programs/program-services.ts'
-import { LocalReplicaRedisStore } from '../../../server/redis/routing/local-store.ts'
-import { ProxyingRedisStore } from '../../../server/redis/routing/proxy-store.ts'
-import { SimIncarnation, type SimProcessAndNetwork } from '../control/session-environment.ts'
+import { LocalRedisStore } from '../../../server/redis/routing/local-store.ts'
+import { ProxyRedisStore } from '../../../server/redis/routing/proxy-store.ts'
+import { SimIncarnation } from '../control/session-environment.ts'
+import type { SimProcessAndNetwork } from '../control/session-environment.ts'
 import { SimTransport } from '../kernel/transport.ts'
 import type { SimServerExtension } from '../server/extension.ts'
 import { DATA_SERVER_LISTENER_NAME } from '../server/sim-data-server.ts'
@@ -64,11 +65,11 @@ function listen(
 ): void {
   const { network, process } = processAndNetwork
   const { environment } = programs
-  const local = new LocalReplicaRedisStore(server)
+  const local = new LocalRedisStore(server)
   const dial = (self: string, events: TransportEvents) =>
     proxyTransport(processAndNetwork, PROXY_NAME_PREFIX + self, events)
   const listener = new RedisListenerCore({
-    store: isProxy ? new ProxyingRedisStore({ local, environment, address: null, dial }) : local,
+    store: isProxy ? new ProxyRedisStore({ local, environment, address: null, dial }) : local,
     programs,
     host: process.name,
     proxies: isProxy,

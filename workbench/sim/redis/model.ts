@@ -14,7 +14,7 @@ import { RespRequestArguments } from '../../../server/redis/resp/request-reader.
 import { type DrawnRedisCommand, type RedisOperation, redisOperationKeys } from './operation.ts'
 import { type RespReply, readReply } from './resp.ts'
 
-export type RedisModelInput = Pick<RedisOperation, 'commands' | 'area' | 'protocol'>
+export type RedisModelInput = Pick<RedisOperation, 'commands' | 'databasePrefix' | 'protocol'>
 export type RedisModelKeyspace = Pick<ProgramStoreView, 'newest' | 'newestFrom'>
 
 /** The fixed time of the model's clock. It is earlier than the start of every run. */
@@ -39,9 +39,9 @@ export class RedisReferenceModel {
     keys: RedisModelKeyspace,
     seq = 1,
   ): { replies: RespReply[]; writes: readonly Mutation[] } {
-    const { commands, area, protocol } = input
+    const { commands, databasePrefix, protocol } = input
     const requests = commands.map(({ modelWords }) =>
-      Object.assign(RespRequestArguments.of(modelWords), { area }),
+      Object.assign(RespRequestArguments.of(modelWords), { databasePrefix }),
     )
     const options = {
       keys: redisOperationKeys(input),
@@ -74,7 +74,7 @@ export class RedisReferenceModel {
       timesToLive: [],
     }))
     const { replies } = this.run(
-      { commands, area: '', protocol: 2 },
+      { commands, databasePrefix: '', protocol: 2 },
       { newest: () => null, newestFrom: () => [] },
     )
     return String(replies[1]).slice(1)

@@ -31,7 +31,7 @@ export interface RedisOperation {
   readonly client: string
   commands: readonly DrawnRedisCommand[]
   /** The prefix of the keys of the selected database. */
-  readonly area: string
+  readonly databasePrefix: string
   readonly protocol: 2 | 3
   /**
    * Identifies the client connection. The operations of one connection take effect in the order of their

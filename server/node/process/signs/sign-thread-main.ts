@@ -22,31 +22,31 @@ const tlsSource = firstTls === null ? null : () => tls
 const coordinators = createNodePlatform(tlsSource)
 const sockets = new Map<number, CoordinatorSocket>()
 /** The timers that will repeat the last sign to each server, and the ping on each socket. */
-const repeats = new Map<string | number, NodeJS.Timeout>()
+const repeatTimers = new Map<string | number, NodeJS.Timeout>()
 let transport: Promise<Transport> | null = null
 /** The main thread's count of ticks, and when this thread first saw it. */
-let seen = { ticks: -1, atMs: 0 }
+let lastTick = { ticks: -1, atMs: 0 }
 
 const post = (message: FromSignThread) => parentPort?.postMessage(message)
 
 type Sign = Extract<ToSignThread, { type: 'sign' }>
 
 function repeatLater(to: string | number, send: () => void, repeatsLeft = REPEATS): void {
-  clearTimeout(repeats.get(to))
-  if (repeatsLeft === 0) return void repeats.delete(to)
+  clearTimeout(repeatTimers.get(to))
+  if (repeatsLeft === 0) return void repeatTimers.delete(to)
   const before = process.cpuUsage()
   const repeat = () => {
     const { user, system } = process.cpuUsage(before)
     if ((user + system) / 1000 >= REPEAT_CPU_MS_MIN) send()
     repeatLater(to, send, repeatsLeft - 1)
   }
-  repeats.set(to, setTimeout(repeat, REPEAT_EVERY_MS))
+  repeatTimers.set(to, setTimeout(repeat, REPEAT_EVERY_MS))
 }
 
 function isMainThreadHeld(): boolean {
   const now = { ticks: Atomics.load(ticks, 0), atMs: performance.now() }
-  if (now.ticks !== seen.ticks) seen = now
-  return now.atMs - seen.atMs >= HELD_AFTER_MS
+  if (now.ticks !== lastTick.ticks) lastTick = now
+  return now.atMs - lastTick.atMs >= HELD_AFTER_MS
 }
 
 /** Sends a sign. One that cannot be sent is dropped, because the server's own links report what is wrong. */

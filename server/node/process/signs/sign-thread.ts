@@ -11,7 +11,7 @@
 import { Worker } from 'node:worker_threads'
 import type { CoordinatorSocketEvents, SessionPlatform } from '../../../../client/coordinator/platform.ts'
 import { crashOnBug } from '../../../../client/crash-on-bug.ts'
-import { encodePeerPayloads } from '../../../../protocol/codec/chain-codec.ts'
+import { encodePeerPayloads } from '../../../../protocol/codec/peer-codec.ts'
 import { unreachable } from '../../../../protocol/invariants.ts'
 import { NO_CHAIN_ID, type WorkSign } from '../../../../protocol/peer-messages.ts'
 import type { Address } from '../../../../protocol/transport.ts'

@@ -41,7 +41,7 @@ export interface RankRangeRemovalResult {
 
 const NO_SEPARATOR: ScoredMember = { name: '', score: 0 }
 
-export class CountedBTree {
+export class CountedTree {
   top: TreeNode
   /** The greatest id that a node has ever had. It is 0 until the first split. */
   lastId: number

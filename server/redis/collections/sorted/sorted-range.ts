@@ -62,7 +62,7 @@ export interface RangeDirectionAndLimit {
   readonly count: number
 }
 
-const WHOLE: RangeDirectionAndLimit = { isReverse: false, offset: 0, count: -1 }
+const FORWARD_WITHOUT_LIMIT: RangeDirectionAndLimit = { isReverse: false, offset: 0, count: -1 }
 
 /** The members that a request selects. */
 export interface SortedSetSelection extends RankRange {
@@ -76,7 +76,7 @@ const EMPTY_SELECTION: SortedSetSelection = { from: 0, to: 0 }
 export function selectSortedSetRange(
   zset: SortedSet,
   range: SortedSetRange,
-  { isReverse, offset, count } = WHOLE,
+  { isReverse, offset, count } = FORWARD_WITHOUT_LIMIT,
 ): SortedSetSelection {
   const { size } = zset
   if (range.type === 'rank') {
@@ -103,6 +103,7 @@ export function readSelectedMembers(
   return isReverse ? members.reverse() : members
 }
 
+/** Finds the members in a range of scores. For `countBelow`, '' is the least name, and null the greatest. */
 const byScore = (zset: SortedSet, { min, max }: SortedSetRange & { type: 'score' }): SortedSetSelection => ({
   from: zset.countBelow(min.at, min.isOpen ? null : ''),
   to: zset.countBelow(max.at, max.isOpen ? '' : null),
@@ -118,18 +119,22 @@ export const LINEAR_SEARCH_MEMBERS_MAX = 128
  */
 function byName(zset: SortedSet, { min, max }: SortedSetRange & { type: 'name' }): SortedSetSelection {
   if (min.at === null) return EMPTY_SELECTION
-  // The names in the range are those from `least` up to `end`. The successor of a name has one more 0 byte.
-  const least = min.isOpen ? `${min.at}\0` : min.at
-  const end = max.at === null || max.isOpen ? max.at : `${max.at}\0`
+  // The range goes from `firstName` up to `endName`. The successor of a name has one more 0 byte.
+  const firstName = min.isOpen ? `${min.at}\0` : min.at
+  const endName = max.at === null || max.isOpen ? max.at : `${max.at}\0`
   const first = zset.at(0)
   const last = zset.at(zset.size - 1)
   if (first.score === last.score)
-    return { from: zset.countBelow(first.score, least), to: zset.countBelow(first.score, end) }
-  const hasBegun = ({ name }: ScoredMember) => name >= least
-  const hasEnded = ({ name }: ScoredMember) => end !== null && name >= end
-  if (hasEnded(first) || !hasBegun(last)) return EMPTY_SELECTION
-  const from = firstRank(zset, 0, hasBegun)
-  return { from, to: firstRank(zset, from, hasEnded), admits: (each) => hasBegun(each) && !hasEnded(each) }
+    return { from: zset.countBelow(first.score, firstName), to: zset.countBelow(first.score, endName) }
+  const reachesMin = ({ name }: ScoredMember) => name >= firstName
+  const exceedsMax = ({ name }: ScoredMember) => endName !== null && name >= endName
+  if (exceedsMax(first) || !reachesMin(last)) return EMPTY_SELECTION
+  const from = firstRank(zset, 0, reachesMin)
+  return {
+    from,
+    to: firstRank(zset, from, exceedsMax),
+    admits: (each) => reachesMin(each) && !exceedsMax(each),
+  }
 }
 
 /** Finds the first rank from `from` on whose member passes a test, or else the size of the set. */

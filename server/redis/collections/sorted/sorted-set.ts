@@ -37,7 +37,7 @@ import {
   scanCollectionMemberPages,
 } from '../parts.ts'
 import { hasPendingTrimCleanup, scheduleTrimCleanup } from '../trims.ts'
-import { CountedBTree, type TreeNodeSizeLimits, type TreeNodeStore } from './counted-tree.ts'
+import { CountedTree, type TreeNodeSizeLimits, type TreeNodeStore } from './counted-tree.ts'
 import { decodeTreeNodeIds, encodeTreeNodeIds, TreeNode } from './tree-node.ts'
 
 /** A range of zero-based ranks. `to` is exclusive. */
@@ -87,8 +87,8 @@ export class SortedSet {
   readonly #keyspace: ProgramKeyspace
   readonly #key: Key
   readonly #root: CollectionRoot
-  readonly #tree: CountedBTree
-  readonly #parts: CollectionPartKeys
+  readonly #tree: CountedTree
+  readonly #partKeys: CollectionPartKeys
   /** Whether Redis would still use its compact encoding. It never switches back. */
   #isCompact: boolean
   /** Whether score parts may be stale. Undefined until it is looked up, if the root says that they may be. */
@@ -100,15 +100,15 @@ export class SortedSet {
     this.#keyspace = keyspace
     this.#key = key
     this.#root = root
-    this.#parts = new CollectionPartKeys(key, root.born)
+    this.#partKeys = new CollectionPartKeys(key, root.born)
     this.size = size
     this.#isCompact = isNotCompact === 0
     this.#hasStale = wasTrimmed === 0 ? false : undefined
     const bufferedTree = keyspace.bufferAt(key)
     this.#tree =
-      bufferedTree instanceof CountedBTree
+      bufferedTree instanceof CountedTree
         ? bufferedTree
-        : new CountedBTree(
+        : new CountedTree(
             this.#createNodeStore(),
             LIMITS,
             new TreeNode(root.body ?? throwMissingTreeNode()),
@@ -119,9 +119,9 @@ export class SortedSet {
   #createNodeStore(): TreeNodeStore {
     return {
       read: (id) =>
-        this.#keyspace.item(this.#parts.of(treeNodeKeySuffix(id)))?.value ?? throwMissingTreeNode(),
+        this.#keyspace.item(this.#partKeys.of(treeNodeKeySuffix(id)))?.value ?? throwMissingTreeNode(),
       write: (id, bytes) => {
-        const part = this.#parts.of(treeNodeKeySuffix(id))
+        const part = this.#partKeys.of(treeNodeKeySuffix(id))
         return bytes === null ? this.#keyspace.deleteItem(part) : this.#keyspace.putItem(part, bytes)
       },
     }
@@ -131,7 +131,9 @@ export class SortedSet {
   checkName(name: string): void {
     // The keys of all other parts must fit, too.
     if (
-      this.#parts.prefix.length + 1 + Math.max(MEMBER_NAME_HASH_BYTES + name.length, TREE_NODE_ID_BYTES_MAX) >
+      this.#partKeys.prefix.length +
+        1 +
+        Math.max(MEMBER_NAME_HASH_BYTES + name.length, TREE_NODE_ID_BYTES_MAX) >
       KEY_BYTES_MAX
     )
       throw new ReplyError(ERR_MEMBER_NAME_TOO_LONG)
@@ -214,11 +216,11 @@ export class SortedSet {
       return yield* this.#byPosition()
         .map(memberOf)
         .filter((each) => each.position >= position)
-    const prefix = this.#parts.of(MEMBER_KEY_TYPE_TAGS.zset)
+    const prefix = this.#partKeys.of(MEMBER_KEY_TYPE_TAGS.zset)
     for (const page of scanCollectionMemberPages(this.#keyspace, prefix, {
       position,
       wanted,
-      most: Infinity,
+      countMax: Infinity,
     }))
       for (const { key, value } of page) {
         const name = key.slice(prefix.length + MEMBER_NAME_HASH_BYTES)
@@ -228,7 +230,7 @@ export class SortedSet {
   }
 
   /**
-   * Picks random members, which are distinct unless `repeats` is set.
+   * Draws random members, which are distinct unless `repeats` is set.
    *
    * @param random - returns a number in [0, 1).
    */
@@ -335,7 +337,7 @@ export class SortedSet {
     const subtrees = decodeTreeNodeIds(job)
     do {
       const node = this.#dismantleLast(subtrees)
-      budget.spend(this.#parts.prefix.length + node.byteLength)
+      budget.spend(this.#partKeys.prefix.length + node.byteLength)
       for (const { name } of node.height === 0 ? node.slice() : []) {
         const part = this.#scorePartKey(name)
         const score = this.#scoreInPart(name)
@@ -365,7 +367,7 @@ export class SortedSet {
   close(): void {
     if (this.size > 0) return this.#keyspace.putRoot(this.#key, this.#newRoot(), this.#tree)
     this.#keyspace.delete(this.#key)
-    if (this.#deletedCount > DELETED_AT_ONCE_MAX) this.#keyspace.forgetParts(this.#parts.prefix)
+    if (this.#deletedCount > DELETED_AT_ONCE_MAX) this.#keyspace.forgetParts(this.#partKeys.prefix)
   }
 
   #newRoot(): CollectionRoot {
@@ -417,7 +419,7 @@ export class SortedSet {
   }
 
   #scorePartKey(name: string): Key {
-    return this.#parts.of(MEMBER_KEY_TYPE_TAGS.zset + memberKeySuffix(name))
+    return this.#partKeys.of(MEMBER_KEY_TYPE_TAGS.zset + memberKeySuffix(name))
   }
 }
 

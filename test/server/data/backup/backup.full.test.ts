@@ -26,16 +26,16 @@ import {
 import { asChainId, asEpoch, asKey, asMillis, asSeq, asServerId } from '../../../../protocol/ids.ts'
 import { SLOT_COUNT, slotOfKey, splitSlotsEvenly } from '../../../../protocol/slots.ts'
 import { type HttpListener, openHttpListener } from '../../../../runtime/http/listener.ts'
-import { backupRoute } from '../../../../server/data/backup/backup-listener.ts'
+import { backupRoute } from '../../../../server/data/backup/backup-route.ts'
 import {
   BACKUP_BUSY_STATUS,
   collectionMemberNameOfItem,
   decodeItemBlock,
 } from '../../../../server/data/backup/format.ts'
-import { itemsToBackUp } from '../../../../server/data/backup/saved-items.ts'
+import { itemsToBackUp } from '../../../../server/data/backup/items-to-back-up.ts'
 import type { DataServer } from '../../../../server/data/data-server.ts'
 import { openDataServer } from '../../../../server/data/process/open-data-server.ts'
-import type { ClusterMetadata } from '../../../../server/node/cluster/cluster-tree.ts'
+import type { ClusterMetadata } from '../../../../server/node/cluster/cluster-metadata.ts'
 import { openDataDirectory } from '../../../../storage/directory/data-directory.ts'
 import { runProgram } from '../../../support/program-host.ts'
 import { CRAQ } from '../../../support/protocols.ts'

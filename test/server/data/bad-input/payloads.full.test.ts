@@ -2,8 +2,8 @@
 import { describe, expect, test } from 'vitest'
 import { decodeClientOrPeerBatch, decodeMessageBatch } from '../../../../protocol/codec/batch.ts'
 import { encodeClientBatch, encodeClientPayloads } from '../../../../protocol/codec/client-codec.ts'
+import { CodecError, FieldReader } from '../../../../protocol/codec/field-reader.ts'
 import { beginPayload } from '../../../../protocol/codec/field-writer.ts'
-import { CodecError, FieldReader } from '../../../../protocol/codec/fields.ts'
 import { STRONG_READ_OPTIONS } from '../../../../protocol/commands.ts'
 import { asChainId, asKey } from '../../../../protocol/ids.ts'
 import {

@@ -71,7 +71,8 @@ const casesOf = ({ title }: Group, size: number): string[] =>
 function inTransaction(text: string): string | null {
   const [words = [], ...others] = requestsIn(text)
   const command = REDIS_COMMANDS_BY_NAME.get(words[0]?.toLowerCase() ?? '')
-  if (others.length > 0 || command?.run === undefined || command.isQueued !== undefined) return null
+  if (others.length > 0 || command?.run === undefined || command.isAllowedInTransaction !== undefined)
+    return null
   const changes = [...new Set(words)].flatMap((word) => CHANGES[word] ?? [])
   return ['MULTI', 'SET changed 1', ...changes, text, 'EXEC'].join(';')
 }

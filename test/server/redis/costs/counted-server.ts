@@ -11,7 +11,7 @@ import { SuspendDetector } from '../../../../protocol/suspend-detector.ts'
 import type { Timers } from '../../../../protocol/timers.ts'
 import { openRedisListener } from '../../../../server/redis/listener/node-listener.ts'
 import { mixBits } from '../../../../server/redis/resp/numbers.ts'
-import { LocalReplicaRedisStore } from '../../../../server/redis/routing/local-store.ts'
+import { LocalRedisStore } from '../../../../server/redis/routing/local-store.ts'
 import { encodeRequest, RedisWire } from '../../../support/redis-wire.ts'
 import { startSoloServer, VolatileStore } from '../../../support/solo-server.ts'
 
@@ -122,7 +122,7 @@ export async function startCountedServer(): Promise<CountedServer> {
   // A proxy refuses CLUSTER, so that command goes to a second listener.
   const ofCluster = await openRedisListener({
     programs: solo.listener.programServices,
-    store: new LocalReplicaRedisStore(solo.server),
+    store: new LocalRedisStore(solo.server),
     host: '127.0.0.1',
     port: 0,
     proxies: false,

@@ -6,7 +6,7 @@ import { pagesFromDisk, press } from './open-page.ts'
 const { open } = pagesFromDisk()
 
 const sentenceOf = async (page: Page) => (await page.locator('.sentence').textContent()) ?? ''
-const countServers = (page: Page, server: RegExp) => page.getByRole('group', { name: server }).countServers()
+const countServers = (page: Page, server: RegExp) => page.getByRole('group', { name: server }).count()
 
 async function stepUntil(page: Page, holds: () => Promise<boolean>): Promise<void> {
   for (let steps = 0; !(await holds()); steps++) {

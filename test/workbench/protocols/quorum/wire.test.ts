@@ -2,7 +2,7 @@ import { describe, expect, test } from 'vitest'
 import { asLogIndex, asTerm } from '../../../../coordinator/raft/ids.ts'
 import type { RaftMessage } from '../../../../coordinator/raft/messages.ts'
 import { NON_USER_SESSION_OWNER } from '../../../../protocol/access.ts'
-import { CodecError } from '../../../../protocol/codec/fields.ts'
+import { CodecError } from '../../../../protocol/codec/field-reader.ts'
 import { asKey, asMillis, asSessionId, asSessionRequestNumber } from '../../../../protocol/ids.ts'
 import {
   decodeQuorumCommand,

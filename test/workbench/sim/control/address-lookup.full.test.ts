@@ -28,7 +28,7 @@ test('a server that was never announced is looked up when it sends a message', a
   world.startServer('n2')
   await world.seconds(5)
   server.known.delete(asServerId('n2'))
-  server.membership?.meet(asServerId('n2'))
+  server.membership?.onUnknownServer(asServerId('n2'))
   await world.seconds(1)
   expect([...server.known].sort()).toEqual(['n1', 'n2'])
 })

@@ -154,7 +154,7 @@ export class PretendServer implements DataServerForMembership {
     this.options = options
   }
 
-  meetCluster(other: string | null): void {
+  setOtherCluster(other: string | null): void {
     this.otherCluster = other
   }
 

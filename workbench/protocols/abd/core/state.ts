@@ -8,7 +8,7 @@ import {
   NO_EPOCH,
   type RequestId,
 } from '../../../../protocol/ids.ts'
-import { ShortLivedEntryMap } from '../../../../protocol/short-lived-map.ts'
+import { ShortLivedMap } from '../../../../protocol/short-lived-map.ts'
 import type { TaggedRegister } from '../../leaderless/register.ts'
 import type { RegisterStore } from '../../leaderless/register-store.ts'
 import { ABD_LIMITS, type AbdLimits } from './limits.ts'
@@ -87,7 +87,7 @@ interface Arrivals {
   operations: AbdOperation[]
   bytes: number
   /** The reads that a further read of the same key may share. */
-  readonly reads: ShortLivedEntryMap<Key, AbdOperation>
+  readonly reads: ShortLivedMap<Key, AbdOperation>
 }
 
 export interface AbdState {
@@ -105,7 +105,7 @@ export interface AbdState {
 
   // The state of the operations that this member carries out.
   readonly arrivals: Arrivals
-  readonly rounds: ShortLivedEntryMap<number, AbdQuorumRound>
+  readonly rounds: ShortLivedMap<number, AbdQuorumRound>
   lastRound: number
   lastSerial: number
   /** The clients' requests that have no reply yet, and how many of them are reads. */
@@ -113,7 +113,7 @@ export interface AbdState {
   waitingReads: number
   waitingBytes: number
   /** The store rounds that wait for this member's own disk, oldest first, each with its sync point. */
-  readonly ownAcks: ShortLivedEntryMap<AbdQuorumRound, number>
+  readonly ownAcks: ShortLivedMap<AbdQuorumRound, number>
 
   // The state of this member's replica.
   /** Maps each asker to the acks that wait for the disk, oldest first. */
@@ -168,14 +168,14 @@ export function createAbdState(options: AbdOptions): AbdState {
     ),
     nowMs: asMillis(0),
     refusal: memberCount > MEMBERS_MAX ? TOO_MANY_MEMBERS : diskRefusal,
-    arrivals: { operations: [], bytes: 0, reads: new ShortLivedEntryMap() },
-    rounds: new ShortLivedEntryMap(),
+    arrivals: { operations: [], bytes: 0, reads: new ShortLivedMap() },
+    rounds: new ShortLivedMap(),
     lastRound: 0,
     lastSerial: 0,
     waiting: 0,
     waitingReads: 0,
     waitingBytes: 0,
-    ownAcks: new ShortLivedEntryMap(),
+    ownAcks: new ShortLivedMap(),
     heldAcks: Array.from({ length: memberCount }, () => []),
     counters: { writes: 0, oneRoundReads: 0, writeBackReads: 0 },
   }

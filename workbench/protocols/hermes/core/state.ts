@@ -20,7 +20,7 @@ import {
   type RequestId,
   type ServerId,
 } from '../../../../protocol/ids.ts'
-import { ShortLivedEntryMap } from '../../../../protocol/short-lived-map.ts'
+import { ShortLivedMap } from '../../../../protocol/short-lived-map.ts'
 import type { TaggedRegister } from '../../leaderless/register.ts'
 import type { RegisterStore } from '../../leaderless/register-store.ts'
 import { type HermesMessage, type Invalidation, NO_INVALIDATION_ROUND, type Validation } from './messages.ts'
@@ -172,11 +172,11 @@ export interface HermesState {
   peers: readonly HermesPeer[]
   lastReport: ReplicaReport | null
 
-  readonly keys: ShortLivedEntryMap<Key, BusyKey>
+  readonly keys: ShortLivedMap<Key, BusyKey>
   /** The valid keys that have got updates in this iteration. */
   keysWithNewUpdates: BusyKey[]
   /** The open rounds by number, oldest first. */
-  readonly rounds: ShortLivedEntryMap<number, InvalidationRound>
+  readonly rounds: ShortLivedMap<number, InvalidationRound>
   lastRound: number
   /** The rounds whose INVs wait to be sent, oldest first. Some may have ended. */
   unsent: InvalidationRound[]
@@ -226,9 +226,9 @@ export const createHermesState = ({
   position: 0,
   peers: [],
   lastReport: null,
-  keys: new ShortLivedEntryMap(),
+  keys: new ShortLivedMap(),
   keysWithNewUpdates: [],
-  rounds: new ShortLivedEntryMap(),
+  rounds: new ShortLivedMap(),
   lastRound: NO_INVALIDATION_ROUND,
   unsent: [],
   inFlightBytes: 0,

@@ -4,7 +4,7 @@ import { decodeClientBatch, encodeClientBatch } from '../../../protocol/codec/cl
 import { asChainId, asKey } from '../../../protocol/ids.ts'
 import { CommandPipeline } from '../../../server/redis/connection/pipeline.ts'
 import type { RedisSession } from '../../../server/redis/connection/session.ts'
-import { InFlightWriteCounter } from '../../../server/redis/connection/writes-in-flight.ts'
+import { WritesInFlight } from '../../../server/redis/connection/writes-in-flight.ts'
 import { matchesGlob } from '../../../server/redis/keys/glob.ts'
 import { RedisProgram } from '../../../server/redis/programs/program.ts'
 import { lookUpCommand } from '../../../server/redis/registry.ts'
@@ -127,7 +127,7 @@ test('the writes of one user leave room for those of others, however many connec
   const routeFor = () => ({ chain: asChainId('c0'), isHead: true })
   const listener = {
     store: { activity: { inputBeganMs: 0 }, openLane: () => ({ mayFollow: () => true, write: () => {} }) },
-    writesInFlight: new InFlightWriteCounter(),
+    writesInFlight: new WritesInFlight(),
     programServices: { onWork: () => {} },
     wallMs: () => 0,
     routeFor,

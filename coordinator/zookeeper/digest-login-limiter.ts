@@ -5,7 +5,7 @@
  */
 import { hasGeneratedForm } from '../../protocol/generated-password.ts'
 import { aclDigestId } from '../../protocol/zookeeper/digest.ts'
-import { connectionLimitKeyOfAddress } from '../../transport/per-address-limiter.ts'
+import { networkOfAddress } from '../../transport/per-address-limiter.ts'
 
 /** The most distinct digests that are taken from one network (an IPv4 address or an IPv6 /64) in a period. */
 const DIGESTS_PER_NETWORK_MAX = 16
@@ -27,7 +27,7 @@ export class DigestLoginLimiter {
       if (endMs > nowMs) break
       this.#periods.delete(network)
     }
-    const network = connectionLimitKeyOfAddress(address)
+    const network = networkOfAddress(address)
     const period = this.#periods.get(network) ?? { endMs: nowMs + PERIOD_MS, ids: new Set() }
     this.#periods.set(network, period)
     const id = aclDigestId(login)

@@ -1,7 +1,7 @@
 import type { ZkRequestOfOp } from '../../protocol/zookeeper/ops.ts'
 import { type CoordinatorError, coordinatorErrorFromWireCode } from './errors.ts'
 
-interface Entry {
+interface Login {
   readonly request: ZkRequestOfOp<'auth'>
   /** The addresses that have refused this login before they had a session of ours. */
   readonly refusedBy: Set<string>
@@ -14,10 +14,10 @@ interface Entry {
  * new connection. Replies to auth requests come in their own order, and may overtake replies to other
  * requests.
  */
-export class AuthList {
-  #entries: Entry[] = []
+export class LoginList {
+  #logins: Login[] = []
   /** Auth requests sent on this connection that are not answered yet. */
-  #sent: Entry[] = []
+  #sent: Login[] = []
 
   /**
    * Adds a login. Returns its auth request, and a promise for the server's answer.
@@ -26,14 +26,14 @@ export class AuthList {
    * sent when a connection opens.
    */
   add(
-    login: { readonly scheme: string; readonly auth: Uint8Array },
+    credentials: { readonly scheme: string; readonly auth: Uint8Array },
     isOpen: boolean,
   ): { readonly request: ZkRequestOfOp<'auth'>; readonly done: Promise<void> } {
-    const request = { type: 'auth', authType: 0, ...login } as const
+    const request = { type: 'auth', authType: 0, ...credentials } as const
     const done = new Promise<void>((onDone, onFail) => {
-      const entry: Entry = { request, refusedBy: new Set(), onDone, onFail }
-      this.#entries.push(entry)
-      if (isOpen) this.#sent.push(entry)
+      const login: Login = { request, refusedBy: new Set(), onDone, onFail }
+      this.#logins.push(login)
+      if (isOpen) this.#sent.push(login)
     })
     return { request, done }
   }
@@ -49,7 +49,7 @@ export class AuthList {
    * after `requests` was called, while the connection was still opening.
    */
   takeUnsent(): readonly ZkRequestOfOp<'auth'>[] {
-    const unsent = this.#entries.filter((entry) => !this.#sent.includes(entry))
+    const unsent = this.#logins.filter((login) => !this.#sent.includes(login))
     this.#sent.push(...unsent)
     return unsent.map(({ request }) => request)
   }
@@ -67,20 +67,20 @@ export class AuthList {
    * addresses. Its refusal counts only if most addresses agree. Null if the server has our session.
    */
   onReply(err: number, unverified: { readonly address: string; readonly count: number } | null): void {
-    const entry = this.#sent.shift()
-    if (entry === undefined) return
+    const login = this.#sent.shift()
+    if (login === undefined) return
     if (err === 0) {
-      entry.refusedBy.clear()
-      entry.onDone()
+      login.refusedBy.clear()
+      login.onDone()
       return
     }
     if (unverified !== null) {
-      entry.refusedBy.add(unverified.address)
-      const isRefusedByMajority = entry.refusedBy.size > unverified.count / 2
+      login.refusedBy.add(unverified.address)
+      const isRefusedByMajority = login.refusedBy.size > unverified.count / 2
       if (!isRefusedByMajority) return
     }
-    this.#entries = this.#entries.filter((other) => other !== entry)
-    entry.onFail(coordinatorErrorFromWireCode(err, `addAuth ${entry.request.scheme}`))
+    this.#logins = this.#logins.filter((other) => other !== login)
+    login.onFail(coordinatorErrorFromWireCode(err, `addAuth ${login.request.scheme}`))
   }
 
   /**
@@ -88,6 +88,6 @@ export class AuthList {
    * next session.
    */
   failAll(error: CoordinatorError): void {
-    for (const { onFail } of this.#entries) onFail(error) // no effect on a login that was already answered
+    for (const { onFail } of this.#logins) onFail(error) // no effect on a login that was already answered
   }
 }

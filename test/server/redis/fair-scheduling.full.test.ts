@@ -96,7 +96,7 @@ function subscribers(count: number) {
     const client: Partial<RedisClientState> = {
       subscriptions: { channels: new Set(), patterns: new Set(), shardChannels: new Set() },
       giveUp: (reason) => disconnectReasons.push(reason),
-      say: (write) => {
+      sendMessage: (write) => {
         const reply = new ReplyWriter(256)
         write(reply)
         // Keep only the payload: the three letters before the final line end.

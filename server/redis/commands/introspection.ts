@@ -16,7 +16,7 @@ import { createSubcommandDispatcher, type SubcommandTable } from './subcommands.
 /** The maximum number of command names in one request. The description of each can take some kilobytes. */
 const NAMES_MAX = 1024
 
-function describe(
+function writeCommandInfo(
   command: Pick<SessionCommand, 'name' | 'arity' | 'flags' | 'keys' | 'keysOf' | 'subcommands' | 'group'>,
   reply: ReplyWriter,
 ): void {
@@ -35,7 +35,8 @@ function describe(
   reply.array(0) // tips
   reply.array(0) // key specifications
   reply.array(subcommands.length)
-  for (const each of subcommands) describe({ name: `${name}|${each}`, arity: -2, flags, group }, reply)
+  for (const each of subcommands)
+    writeCommandInfo({ name: `${name}|${each}`, arity: -2, flags, group }, reply)
 }
 
 /**
@@ -52,7 +53,7 @@ const commandInfo: SessionCommandHandler = ({ listener }, args, reply) => {
   for (const name of names) {
     const command = listener.commands.get(name)
     if (command === undefined) reply.nullArray()
-    else describe(command, reply)
+    else writeCommandInfo(command, reply)
   }
 }
 
@@ -74,15 +75,15 @@ const LIST_FILTERS = new Map<string, (command: RedisCommand, value: string) => b
 
 /** Implements COMMAND LIST [FILTERBY filter value]. */
 const commandList: SessionCommandHandler = ({ listener }, args, reply) => {
-  let shown = [...listener.commands.values()]
+  let commands = [...listener.commands.values()]
   if (args.count > 2) {
     if (args.count !== 5 || args.lower(2) !== 'filterby') throwSyntaxError()
     const filter = LIST_FILTERS.get(args.lower(3))
     if (filter === undefined) throwSyntaxError()
     const value = readGlobPatternArgument(args, 4).toLowerCase()
-    shown = shown.filter((command) => filter(command, value))
+    commands = commands.filter((command) => filter(command, value))
   }
-  reply.texts(shown.map(({ name }) => name))
+  reply.texts(commands.map(({ name }) => name))
 }
 
 function keysOfCommand({ listener }: RedisSession, args: RespRequestArguments) {

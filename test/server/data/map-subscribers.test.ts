@@ -16,13 +16,13 @@ test('clients that have asked for the map get it once more after a new server, s
   const clients = Array.from({ length: 300 }, (_, i) => `client-${i}`)
   for (const client of clients) subscribers.answer(client, 1)
   expect(sent.splice(0)).toEqual(clients)
-  expect(subscribers.sendNews()).toBe(false)
+  expect(subscribers.sendUpdates()).toBe(false)
   subscribers.onAddressesChanged()
   subscribers.forget('client-0')
-  subscribers.sendNews()
+  subscribers.sendUpdates()
   expect(sent.length).toBe(200) // the limit for one iteration
-  subscribers.sendNews()
-  expect(subscribers.sendNews()).toBe(false)
+  subscribers.sendUpdates()
+  expect(subscribers.sendUpdates()).toBe(false)
   expect(sent).toEqual(clients.slice(1))
 })
 
@@ -38,7 +38,7 @@ test('a client that has asked lately gets the map when a chain has another head'
   const notifiedAfter = (epoch: number, ...servers: string[]) => {
     sent.length = 0
     view.learnConfig(fakeChain({ chain: 'c0', servers, epoch }))
-    subscribers.sendNews()
+    subscribers.sendUpdates()
     return [...sent]
   }
   subscribers.answer('idle', 1)

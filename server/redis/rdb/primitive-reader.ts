@@ -30,11 +30,11 @@ export class BufferByteSource implements ByteSource {
 /** The meanings of the two highest bits of the first byte of a length or a string. */
 const SIX_BITS = 0
 const FOURTEEN_BITS = 1
-const OTHER_FORM = 3
+const ENCODED_STRING = 3
 const THIRTY_TWO_BITS = 0x80
 const SIXTY_FOUR_BITS = 0x81
 /**
- * For `OTHER_FORM`, the low bits select the string's encoding. Encodings 0 to 2 are integers with these sizes
+ * For `ENCODED_STRING`, the low bits select the encoding. Encodings 0 to 2 are integers with these sizes
  * in bytes.
  */
 const INTEGER_BYTES = [1, 2, 4]
@@ -46,15 +46,14 @@ const STRING_BYTES_MAX = 512 * 1024 * 1024
 /** Reads the numbers and strings of which serialised values are made. Every method throws `RdbError`. */
 export class RdbPrimitiveReader {
   readonly #source: ByteSource
-  readonly #beforeUnpacking: (bytes: number) => void
+  readonly #beforeDecompression: (bytes: number) => void
 
   /**
-   * @param beforeUnpacking - is called with the decompressed length of a string before decompression. It may
-   * throw.
+   * @param beforeDecompression - is called with the decompressed length of a string. It may throw.
    */
-  constructor(source: ByteSource, beforeUnpacking: (bytes: number) => void = () => {}) {
+  constructor(source: ByteSource, beforeDecompression: (bytes: number) => void = () => {}) {
     this.#source = source
-    this.#beforeUnpacking = beforeUnpacking
+    this.#beforeDecompression = beforeDecompression
   }
 
   get done(): boolean {
@@ -92,16 +91,16 @@ export class RdbPrimitiveReader {
 
   string(): Buffer {
     const first = this.byte()
-    if (first >>> 6 !== OTHER_FORM) return this.take(this.#lengthFrom(first))
-    const form = first & 0x3f
-    const integerBytes = INTEGER_BYTES[form]
+    if (first >>> 6 !== ENCODED_STRING) return this.take(this.#lengthFrom(first))
+    const encoding = first & 0x3f
+    const integerBytes = INTEGER_BYTES[encoding]
     if (integerBytes !== undefined) return toLatin1Buffer(this.take(integerBytes).readIntLE(0, integerBytes))
-    if (form !== COMPRESSED) throw new RdbError('a string has an unknown form')
-    const packedBytes = this.length()
-    const unpackedBytes = this.length()
-    if (unpackedBytes > STRING_BYTES_MAX) throw new RdbError('a compressed string is too long')
-    this.#beforeUnpacking(unpackedBytes)
-    return decompressLzf(this.take(packedBytes), unpackedBytes)
+    if (encoding !== COMPRESSED) throw new RdbError('a string has an unknown form')
+    const compressedBytes = this.length()
+    const decompressedBytes = this.length()
+    if (decompressedBytes > STRING_BYTES_MAX) throw new RdbError('a compressed string is too long')
+    this.#beforeDecompression(decompressedBytes)
+    return decompressLzf(this.take(compressedBytes), decompressedBytes)
   }
 }
 

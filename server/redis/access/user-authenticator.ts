@@ -1,7 +1,7 @@
 /** Logins of the cluster's users at the Redis listener. */
 import { Socket } from 'node:net'
 import type { AccessControl } from '../../../runtime/security/access-control.ts'
-import { DEFAULT_USER, type RedisAuthenticator, UNRESTRICTED_AUTHENTICATOR } from './logins.ts'
+import { DEFAULT_USER, type RedisAuthenticator, UNRESTRICTED_AUTHENTICATOR } from './authenticator.ts'
 
 export function createRedisAuthenticator({
   users,

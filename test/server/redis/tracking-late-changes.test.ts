@@ -7,7 +7,7 @@ import type { ChangeFeedItem } from '../../../client/chain-feed.ts'
 import { UNRESTRICTED_PRINCIPAL } from '../../../protocol/access.ts'
 import { asKey } from '../../../protocol/ids.ts'
 import { RedisClientState } from '../../../server/redis/connection/client-state.ts'
-import type { KeyChangeFeedFollower } from '../../../server/redis/pubsub/change-follower.ts'
+import type { ChangeFollower } from '../../../server/redis/pubsub/change-follower.ts'
 import { ClientCacheTracking } from '../../../server/redis/pubsub/tracking.ts'
 import { ReplyWriter } from '../../../server/redis/resp/reply-writer.ts'
 import { programServices } from '../../support/program-host.ts'
@@ -16,25 +16,25 @@ class Client extends RedisClientState {
   principal = UNRESTRICTED_PRINCIPAL
   readonly remote = ''
   readonly closed = false
-  readonly follows = false
+  readonly isReplicaPort = false
   readonly heard = new ReplyWriter()
 
   giveUp(): void {}
 
-  sendDeferredReplies(): void {}
+  sendBurst(): void {}
 
-  say(write: (reply: ReplyWriter) => void): void {
+  sendMessage(write: (reply: ReplyWriter) => void): void {
     write(this.heard)
   }
 }
 
 test('a second read of a key does not hide a change from the reply of the first', () => {
-  const changes: Pick<KeyChangeFeedFollower, 'begin' | 'hasPassed'> = {
+  const changes: Pick<ChangeFollower, 'begin' | 'hasPassed'> = {
     begin: () => {},
     hasPassed: () => false,
   }
   const listener = {
-    changes: changes as KeyChangeFeedFollower,
+    changes: changes as ChangeFollower,
     environment: programServices.environment,
     proxies: false,
   }
@@ -44,8 +44,8 @@ test('a second read of a key does not hide a change from the reply of the first'
   client.protocol = 3
   tracking.begin(client, { redirect: null, broadcast: false, prefixes: [], opt: null, noLoop: false })
 
-  tracking.note(client, [key], 5) // the client reads the key (LLEN) before the change at seq 6
-  tracking.note(client, [key], 6) // it reads the key again (EXISTS) after that change
+  tracking.recordRead(client, [key], 5) // the client reads the key (LLEN) before the change at seq 6
+  tracking.recordRead(client, [key], 6) // it reads the key again (EXISTS) after that change
   tracking.onChanges([{ change: { key, seq: 6 } } as ChangeFeedItem])
 
   expect(Buffer.from(client.heard.written).toString()).toMatch(/invalidate\r\n\*1\r\n\$4\r\nlist\r\n$/)

@@ -51,9 +51,9 @@ export function parseRedisReply<Bulk>(reply: Uint8Array, toBulk: (bytes: Buffer)
     at += length + 2
     return bytes.subarray(from, from + length)
   }
-  const readList = (length: number): unknown[] => Array.from({ length }, value)
+  const readList = (length: number): unknown[] => Array.from({ length }, readValue)
 
-  function value(): unknown {
+  function readValue(): unknown {
     const type = String.fromCharCode(bytes[at++] ?? 0)
     const header = readLine()
     switch (type) {
@@ -75,7 +75,7 @@ export function parseRedisReply<Bulk>(reply: Uint8Array, toBulk: (bytes: Buffer)
       case '~':
         return new Set(readList(Number(header)))
       case '%':
-        return new Map(Array.from({ length: Number(header) }, () => [value(), value()] as const))
+        return new Map(Array.from({ length: Number(header) }, () => [readValue(), readValue()] as const))
       case '-':
         return new RedisErrorReply(header)
       case '!':
@@ -84,7 +84,7 @@ export function parseRedisReply<Bulk>(reply: Uint8Array, toBulk: (bytes: Buffer)
         return null
     }
   }
-  return value()
+  return readValue()
 }
 
 const INFINITE: Readonly<Record<string, number>> = { inf: Infinity, '-inf': -Infinity }

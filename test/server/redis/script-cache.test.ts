@@ -1,9 +1,9 @@
 /**
- * Tests the script cache, in which a server finds scripts by their hash. EVAL adds a script with `remember`,
- * and SCRIPT LOAD adds one with `keep`.
+ * Tests the script cache, in which a server finds scripts by their hash. EVAL adds a script with `addEvaluated`,
+ * and SCRIPT LOAD adds one with `load`.
  */
 import { expect, test } from 'vitest'
-import { ScriptCacheAndInterpreter } from '../../../server/redis/programs/script-cache.ts'
+import { ScriptCache } from '../../../server/redis/programs/script-cache.ts'
 import { sha1 } from '../../../server/redis/programs/sha1.ts'
 
 const LIMITS = { evaluatedBytesMax: 10_000, loadedBytesMax: 10_000 }
@@ -12,24 +12,24 @@ const script = (number: number) => `return ${number}`.padEnd(744)
 const hashOf = (source: string) => sha1(Buffer.from(source))
 
 test('EVAL evicts only scripts that came with EVAL, and never loaded ones', () => {
-  const scripts = new ScriptCacheAndInterpreter(LIMITS)
-  scripts.remember(script(0))
-  const hashes = [scripts.keep(script(0), 'ann'), scripts.keep(script(1), 'ann')]
-  for (let i = 0; i < 100; i++) scripts.remember(script(i))
+  const scripts = new ScriptCache(LIMITS)
+  scripts.addEvaluated(script(0))
+  const hashes = [scripts.load(script(0), 'ann'), scripts.load(script(1), 'ann')]
+  for (let i = 0; i < 100; i++) scripts.addEvaluated(script(i))
   expect(hashes.map((hash) => scripts.sourceOf(hash))).toEqual([script(0), script(1)])
   // Only the newest ten scripts of EVAL fit, which are 90 to 99.
   expect([89, 90].map((i) => scripts.sourceOf(hashOf(script(i))))).toEqual([undefined, script(90)])
 })
 
 test('a user who loads too much gets an error, and leaves room for others', () => {
-  const scripts = new ScriptCacheAndInterpreter(LIMITS)
-  for (let i = 0; i < 5; i++) scripts.keep(script(i), 'ann')
-  expect(() => scripts.keep(script(5), 'ann')).toThrow(
+  const scripts = new ScriptCache(LIMITS)
+  for (let i = 0; i < 5; i++) scripts.load(script(i), 'ann')
+  expect(() => scripts.load(script(5), 'ann')).toThrow(
     'OOM the loaded scripts of this user may have 5000 bytes',
   )
-  expect(scripts.keep(script(4), 'ann')).toBe(hashOf(script(4)))
-  expect(scripts.keep(script(5), 'bob')).toBe(hashOf(script(5)))
-  scripts.forgetAll()
+  expect(scripts.load(script(4), 'ann')).toBe(hashOf(script(4)))
+  expect(scripts.load(script(5), 'bob')).toBe(hashOf(script(5)))
+  scripts.flush()
   expect(scripts.sourceOf(hashOf(script(5)))).toBeUndefined()
-  for (let i = 0; i < 5; i++) scripts.keep(script(i), 'ann')
+  for (let i = 0; i < 5; i++) scripts.load(script(i), 'ann')
 })

@@ -2,7 +2,7 @@
  * Carries out a command at the listeners of all servers, so that the proxies of a cluster act as one Redis.
  */
 import {
-  type DeferredReply,
+  type AsyncReply,
   isProxyWithPeers,
   type RedisListenerServices,
   type RedisSession,
@@ -35,7 +35,7 @@ export function runTaskHere<Input, Output>(
   try {
     return task.run(listener, input, meter, asker)
   } finally {
-    meter.rest()
+    meter.reportWork()
   }
 }
 
@@ -43,17 +43,17 @@ export function runTaskHere<Input, Output>(
  * Runs a task at this listener and, if this is a proxy, at all others. It fails if one of them cannot be
  * asked.
  *
- * @param show - writes the reply from the outputs of all listeners.
+ * @param writeReply - writes the reply from the outputs of all listeners.
  */
 export function serveEverywhere<Input, Output>(
   session: RedisSession,
   { task, input, mayWait }: { task: ListenerTask<Input, Output>; input: Input; mayWait: boolean },
   reply: ReplyWriter,
-  show: (outputs: Output[], reply: ReplyWriter) => void,
-): Promise<DeferredReply> | undefined {
+  writeReply: (outputs: Output[], reply: ReplyWriter) => void,
+): Promise<AsyncReply> | undefined {
   const { listener } = session
   const finish = (others: unknown[]) => (to: ReplyWriter) =>
-    show([runTaskHere(listener, task, input, session), ...(others as Output[])], to)
+    writeReply([runTaskHere(listener, task, input, session), ...(others as Output[])], to)
   if (!isProxyWithPeers(listener)) return void finish([])(reply)
   if (!mayWait) throw new ReplyError('ERR this command has to ask the other nodes, so send it outside MULTI')
   return listener.peerRequests.ask(task.name, input).then(finish, (error: unknown) => {

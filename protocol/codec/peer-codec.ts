@@ -42,17 +42,17 @@ import {
 } from './command-fields.ts'
 import { EntryBatch } from './entry-batch.ts'
 import {
-  addEntryLocationToError,
+  addLastReadSeqToError,
   NO_ORIGIN_SESSION_ID,
   readEntryOrigin,
   readKeyWrite,
   readSeq,
-  resetEntryErrorLocation,
+  resetLastReadPosition,
   writeEntryOrigin,
   writeKeyWrite,
 } from './entry-codec.ts'
+import { CodecError, FieldReader, throwUnknownKind, tooManyMessagesError } from './field-reader.ts'
 import { beginPayload, type FieldWriter } from './field-writer.ts'
-import { CodecError, FieldReader, throwUnknownKind, tooManyMessagesError } from './fields.ts'
 import { encodePayloads, PAYLOAD_KIND, readPayloadKind } from './payloads.ts'
 
 /** A message and the chain that it belongs to. */
@@ -102,17 +102,17 @@ const KIND = {
  * several payloads if one would exceed the receiver's limits.
  */
 export const encodePeerPayloads = (items: readonly PeerMessageWithChainId[], cluster = ''): Uint8Array[] =>
-  encodePayloads(PAYLOAD_KIND.chain, items, PEER_MESSAGES_PER_PAYLOAD_MAX, writeChainItem, cluster)
+  encodePayloads(PAYLOAD_KIND.chain, items, PEER_MESSAGES_PER_PAYLOAD_MAX, writePeerMessage, cluster)
 
 /** Encodes everything into one payload. */
 export function encodePeerBatch(items: readonly PeerMessageWithChainId[]): Uint8Array {
   const to = beginPayload()
   to.byte(PAYLOAD_KIND.chain)
-  for (const item of items) writeChainItem(to, item)
+  for (const item of items) writePeerMessage(to, item)
   return to.end()
 }
 
-function writeChainItem(to: FieldWriter, { chain, message }: PeerMessageWithChainId): void {
+function writePeerMessage(to: FieldWriter, { chain, message }: PeerMessageWithChainId): void {
   to.name(chain)
   to.byte(KIND[message.type])
   if (isHealthProbeOrReply(message)) return writeProbe(to, message)
@@ -140,12 +140,12 @@ export function readPeerMessages(reader: FieldReader): PeerMessageWithChainId[] 
     if (items.length >= PEER_MESSAGES_PER_PAYLOAD_MAX)
       throw tooManyMessagesError(PEER_MESSAGES_PER_PAYLOAD_MAX)
     const chain = asChainId(reader.name())
-    resetEntryErrorLocation()
+    resetLastReadPosition()
     try {
       items.push({ chain, message: readPeerMessage(reader) })
       skipUnknownFields(reader)
     } catch (error) {
-      throw addEntryLocationToError(chain, error)
+      throw addLastReadSeqToError(chain, error)
     }
   }
   return items
@@ -243,12 +243,12 @@ function writeSlotsMessage(
     case 'slots-request':
       to.name(message.chain)
       writeCounts(to, message.request, message.move)
-      writeMovedUpTo(to, message)
+      writeCopyProgress(to, message)
       to.flag(message.isChecked)
       break
     case 'slots-page':
       writeCounts(to, message.askedIn, message.request)
-      writeMovedUpTo(to, message)
+      writeCopyProgress(to, message)
       to.flag(message.isLast)
       to.count(message.version)
       to.flag(message.rowCount !== null)
@@ -571,19 +571,19 @@ function readSlotsMessage(reader: FieldReader, kind: number, epoch: Epoch): Chai
         chain,
         request,
         move,
-        ...readMovedUpTo(reader),
+        ...readCopyProgress(reader),
         isChecked: reader.flag(),
       }
     }
     case KIND['slots-page']: {
       const askedIn = asEpoch(reader.count())
       const request = reader.count()
-      const upTo = readMovedUpTo(reader)
+      const progress = readCopyProgress(reader)
       const isLast = reader.flag()
       const version = readSeq(reader)
       const rowCount = reader.flag() ? reader.count() : null
       const items = reader.list(readMovedItem)
-      return { type: 'slots-page', epoch, askedIn, request, ...upTo, isLast, version, rowCount, items }
+      return { type: 'slots-page', epoch, askedIn, request, ...progress, isLast, version, rowCount, items }
     }
     case KIND['slots-query']:
       return { type: 'slots-query', epoch, move: reader.count(), query: reader.count() }
@@ -683,16 +683,16 @@ function readSnapshotPage(reader: FieldReader, epoch: Epoch): ChainMessage {
   }
 }
 
-type MovedUpTo = Pick<ChainMessage & { type: 'slots-request' }, 'upTo' | 'after' | 'hasAll'>
+type CopyProgress = Pick<ChainMessage & { type: 'slots-request' }, 'upTo' | 'after' | 'hasAll'>
 
-function writeMovedUpTo(to: FieldWriter, { upTo, after, hasAll }: MovedUpTo): void {
+function writeCopyProgress(to: FieldWriter, { upTo, after, hasAll }: CopyProgress): void {
   to.flag(upTo !== null)
   if (upTo !== null) writeLogPositions(to, upTo)
   writeKeyOrNull(to, after)
   to.flag(hasAll)
 }
 
-const readMovedUpTo = (reader: FieldReader): MovedUpTo => ({
+const readCopyProgress = (reader: FieldReader): CopyProgress => ({
   upTo: reader.flag() ? readLogPosition(reader) : null,
   after: readKeyOrNull(reader),
   hasAll: reader.flag(),

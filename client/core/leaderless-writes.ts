@@ -25,17 +25,18 @@ export function chooseMemberForWrite(
   const policy = ('policy' in operation ? operation.policy : null) ?? 'spread'
   const failedServer = request.lastFailure === null ? null : request.server
   // Large writes gain nothing from sharing a message. Each goes to the next member, so that all links are used.
-  // Writes use the router's rotation for reads, which always advances if no request is outstanding.
-  routing.nextRead(
-    operation.bytes < LARGE_WRITE_BYTES ? state : { nowMs: state.nowMs, outstandingCount: 0, health },
-  )
-  const preferred = routing.reader(route, policy, health, failedServer)
+  // Writes use the router's round-robin for reads, which always advances if no request is outstanding.
+  const isLarge = operation.bytes >= LARGE_WRITE_BYTES
+  routing.planNextRead(isLarge ? { nowMs: state.nowMs, outstandingCount: 0, health } : state)
+  const preferred = routing.chooseReader(route, policy, health, failedServer)
   if (preferred !== null && health.contact(preferred) === 'good') return preferred
+
   for (const server of route.allReaders) {
     if (health.contact(server) === 'good' || health.isSuspect(server)) continue
     health.suspect(server) // until it answers, so that it is asked only once in a while
     out.send(server, { type: 'map-request', call: state.nextCall++ })
   }
+
   const members = [...route.readers[policy], ...route.allReaders]
   return (
     members.find((server) => server !== failedServer && health.contact(server) === 'good') ??

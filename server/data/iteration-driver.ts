@@ -46,7 +46,7 @@ export interface DataServerForIteration extends ServerContext {
   readonly peers: Pick<PeerRouter, 'deliverOwn' | 'onTick' | 'broadcast'>
   readonly local: Pick<LocalCalls, 'times' | 'onTick'>
   readonly activity: Pick<ClientActivity, 'nowMs' | 'endIteration'>
-  readonly native: Pick<NativeProtocolListener, 'activity' | 'times' | 'mapHolders' | 'endIteration'>
+  readonly native: Pick<NativeProtocolListener, 'activity' | 'times' | 'activity' | 'mapSubscribers' | 'endIteration'>
   readonly scrubs: ScrubDriver
   readonly log: Pick<ChainLog, 'write' | 'writeHints'>
   readonly durability: Pick<WalDurabilitySetting, 'policy'>
@@ -127,7 +127,7 @@ export class ServerIterationDriver {
 
   #send(): void {
     const { outgoing, native, local, activity } = this.#server
-    if (native.mapHolders.sendNews()) this.#server.iteration.schedule()
+    if (native.mapSubscribers.sendUpdates()) this.#server.iteration.schedule()
     outgoing.flush()
     native.endIteration()
     if (!local.times.hasAnswers && !native.times.hasAnswers && !native.activity.hasAnswers) return

@@ -25,13 +25,13 @@ export function buildCreateZnodeOperation(
   const { ephemeral = false, sequential = false, container = false, ttlMs, acl } = options
   const fields = { path, data, acl }
   if (ephemeral && (container || ttlMs !== undefined))
-    throw contradiction(path, 'an ephemeral znode takes neither container nor ttlMs: leave them out')
+    throw invalidOptionsError(path, 'an ephemeral znode takes neither container nor ttlMs: leave them out')
   if (container && (sequential || ttlMs !== undefined))
-    throw contradiction(path, 'a container takes neither sequential nor ttlMs: leave them out')
+    throw invalidOptionsError(path, 'a container takes neither sequential nor ttlMs: leave them out')
   if (container) return { type: 'createContainer', ...fields, flags: CREATE_FLAGS.container }
   if (ttlMs !== undefined) {
     if (!Number.isSafeInteger(ttlMs) || ttlMs < 1 || ttlMs >= 2 ** 40)
-      throw contradiction(path, `ttlMs must be from 1 to 2^40 - 1, not ${ttlMs}`)
+      throw invalidOptionsError(path, `ttlMs must be from 1 to 2^40 - 1, not ${ttlMs}`)
     const flags = sequential ? CREATE_FLAGS.sequentialTtl : CREATE_FLAGS.ttl
     return { type: 'createTTL', ...fields, flags, ttlMs: BigInt(ttlMs) }
   }
@@ -39,5 +39,5 @@ export function buildCreateZnodeOperation(
   return { type: 'create', ...fields, flags }
 }
 
-const contradiction = (path: string, what: string) =>
-  new CoordinatorError('BAD_ARGUMENTS', `create ${path}: ${what}`)
+const invalidOptionsError = (path: string, problem: string) =>
+  new CoordinatorError('BAD_ARGUMENTS', `create ${path}: ${problem}`)

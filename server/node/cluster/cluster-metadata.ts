@@ -50,8 +50,8 @@ export async function readClusterMetadata(client: CoordinatorClient): Promise<Cl
       `${CLUSTER_ZNODE_PATHS.cluster} does not exist or is not valid: has a manager run with these coordinators? To use others, give --coordinator`,
     )
   }
-  // Read the pending orders to move slots before reading the chains. The chain manager deletes a
-  // request only after it has carried it out. So if a request is already gone, the chains that we read next
+  // Read the pending orders to move slots before reading the chains. The chain manager deletes an
+  // order only after it has carried it out. So if an order is already gone, the chains that we read next
   // show its result.
   const slotOrders = await readSlotOrders(client)
   const names = (await childrenOf(client, CLUSTER_ZNODE_PATHS.chains)).sort(compareByTrailingNumber)

@@ -24,13 +24,13 @@ export type OptionKind =
  */
 export type OptionsSchema<Given> = { readonly [Name in keyof Given]-?: readonly OptionKind[] }
 
-export const BYTES_ALLOWED_TYPES = ['string', 'bytes'] as const
+export const BYTES_KINDS = ['string', 'bytes'] as const
 
 export const TLS_OPTION_FIELDS: OptionsSchema<TlsOptions> = {
-  ca: BYTES_ALLOWED_TYPES,
+  ca: BYTES_KINDS,
   fingerprint: ['string'],
-  cert: BYTES_ALLOWED_TYPES,
-  key: BYTES_ALLOWED_TYPES,
+  cert: BYTES_KINDS,
+  key: BYTES_KINDS,
   servername: ['string'],
   unit: ['string'],
   isPinned: ['boolean'],

@@ -31,7 +31,7 @@ import {
   encodeJsonBlock,
   ITEM_BLOCK_TARGET_BYTES,
 } from './format.ts'
-import { itemsToBackUp } from './saved-items.ts'
+import { itemsToBackUp } from './items-to-back-up.ts'
 import { withLogEntries } from './with-log-entries.ts'
 
 type HeaderWithSlots = BackupChainHeader & { readonly slots: readonly SlotRange[] }

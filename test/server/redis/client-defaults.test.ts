@@ -4,8 +4,8 @@
  */
 import { afterEach, expect, test, vi } from 'vitest'
 import { type AccessGrant, grantFromText, type Principal } from '../../../protocol/access.ts'
-import { UNRESTRICTED_AUTHENTICATOR } from '../../../server/redis/access/logins.ts'
-import { createRedisAuthenticator } from '../../../server/redis/access/user-logins.ts'
+import { UNRESTRICTED_AUTHENTICATOR } from '../../../server/redis/access/authenticator.ts'
+import { createRedisAuthenticator } from '../../../server/redis/access/user-authenticator.ts'
 import { RedisWire } from '../../support/redis-wire.ts'
 import { type SoloServer, startSoloServer } from '../../support/solo-server.ts'
 

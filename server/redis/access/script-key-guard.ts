@@ -31,20 +31,23 @@ export interface UndeclaredKeyPolicy {
 export class ScriptKeyGuard {
   readonly #declared: ReadonlySet<Key>
   readonly #policy: UndeclaredKeyPolicy | null
-  #tracked: Set<Key> | null
+  #trackedKeys: Set<Key> | null
   #slots: ReadonlySet<number> | null = null
 
   /**
-   * @param program - the batch of commands that contains the script. Its `reach` says which undeclared keys
-   * are allowed. Its `read` collects the keys that were read, for client-side caching.
+   * @param program - contains the script. Its `undeclaredKeyPolicy` says which undeclared keys
+   * are allowed. Its `trackedKeys` collects the keys that were read, for client-side caching.
    */
   constructor(
     declared: readonly Key[],
-    program: { readonly reach: UndeclaredKeyPolicy | null; readonly read: Set<Key> | null },
+    program: {
+      readonly undeclaredKeyPolicy: UndeclaredKeyPolicy | null
+      readonly trackedKeys: Set<Key> | null
+    },
   ) {
     this.#declared = new Set(declared)
-    this.#policy = program.reach
-    this.#tracked = program.read
+    this.#policy = program.undeclaredKeyPolicy
+    this.#trackedKeys = program.trackedKeys
   }
 
   /**
@@ -54,9 +57,9 @@ export class ScriptKeyGuard {
   admit(key: Key, role: 'read' | 'write'): void {
     // As in Redis 7.0, all KEYS of a script are tracked for a caching client once the script has read any
     // key.
-    if (role === 'read' && this.#tracked !== null) {
-      for (const declared of this.#declared) this.#tracked.add(declared)
-      this.#tracked = null
+    if (role === 'read' && this.#trackedKeys !== null) {
+      for (const declared of this.#declared) this.#trackedKeys.add(declared)
+      this.#trackedKeys = null
     }
     if (this.#declared.has(key)) return
     const policy = this.#policy
