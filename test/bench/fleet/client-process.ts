@@ -15,8 +15,9 @@ interface Instance {
   client: FleetClient
 }
 
-/** One in this many requests is a write. It is a prime, so that the writes move from client to client. */
-const WRITE_EVERY = 47
+/** One in this many requests is a write. These are primes, so that the writes move from client to client. */
+const WRITE_EVERY = { usual: 47, 'many-writes': 3 } as const
+type Mix = keyof typeof WRITE_EVERY
 /** The most new clients that connect at a time. */
 const OPENINGS_MAX = 3
 /** Requests are made in batches, because waking the process for each would cost more than the request. */
@@ -29,6 +30,7 @@ const firstId = Number(process.argv[2])
 let instances: Instance[] = []
 let tally = emptyTally()
 let requestCount = 0
+let mix: Mix = 'usual'
 let ticker: NodeJS.Timeout | undefined
 const stalls = monitorEventLoopDelay({ resolution: 20 })
 
@@ -64,8 +66,8 @@ const commands = {
     })
   },
 
-  async readAtEach(kind: Kind) {
-    await Promise.all(instances.filter((one) => one.kind === kind).map(({ client }) => client.read()))
+  async setMix(next: Mix) {
+    mix = next
   },
 
   /** Makes requests at this rate from now on, whether or not they are answered (an open loop). */
@@ -144,7 +146,7 @@ function instanceAt(index: number): Instance {
 
 function makeRequest(): Promise<void> {
   const instance = instanceAt(++requestCount)
-  return countRequest(instance, requestCount % WRITE_EVERY === 0 ? 'write' : 'read')
+  return countRequest(instance, requestCount % WRITE_EVERY[mix] === 0 ? 'write' : 'read')
 }
 
 async function countRequest({ kind, client }: Instance, operation: 'read' | 'write'): Promise<void> {

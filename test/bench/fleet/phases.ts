@@ -31,16 +31,17 @@ const RECOVERED_SHARE = 0.9
 const RATE_SAMPLES = 5
 const PARTITION_MS = 10_000
 const OVERLOAD_FACTOR = 3
+const OFFERED_FACTOR_MIN = 2.8
 /** Each client process has this many requests in flight while the capacity is measured. */
 const CAPACITY_IN_FLIGHT = 100
 const MIRROR_PATIENCE_MS = 30_000
 
-/** Starts the steady load, and gives each node twice the CPU time that the busiest one needs for it. */
+/** Starts the steady load, and gives each node twice the CPU time that the nodes need on average. */
 export async function beginSteadyLoad(run: Run): Promise<void> {
   const { fleet, monitor, rate, report } = run
   const measure = (label: string) => monitor.during(label, sleep(1000 * run.windowSeconds))
-  const busiestPercent = ({ nodeCpuSeconds, seconds }: Sample) =>
-    (100 * Math.max(...nodeCpuSeconds)) / seconds
+  const meanPercent = ({ nodeCpuSeconds, seconds }: Sample) =>
+    (100 * sum(nodeCpuSeconds)) / nodeCpuSeconds.length / seconds
   for (const kind of KINDS)
     await monitor.during(`connecting ${kind}`, fleet.resize(kind, SHARES[kind] * run.clientCount))
   report(`Clients: ${KINDS.map((kind) => `${fleet.counts[kind]} ${kind}`).join(', ')}.`)
@@ -50,14 +51,14 @@ export async function beginSteadyLoad(run: Run): Promise<void> {
   let [quota, used] = [0, 0]
   // The nodes get faster as they warm up, so the quota may need a correction.
   for (let round = 0; round < QUOTA_ROUNDS_MAX; round++) {
-    quota = run.quotaPercent ?? 2 * busiestPercent(steady)
+    quota = run.quotaPercent ?? 2 * meanPercent(steady)
     fleet.limitCpu(quota)
     steady = await measure('steady')
-    used = (100 * busiestPercent(steady)) / quota
+    used = (100 * meanPercent(steady)) / quota
     if (run.quotaPercent !== null || Math.abs(used - 50) <= QUOTA_TOLERANCE_PERCENT) break
   }
   report(
-    `Quota: ${quota.toFixed(0)} % of a core for each node. The busiest uses ${used.toFixed(0)} % of that.`,
+    `Quota: ${quota.toFixed(0)} % of a core for each node. On average they use ${used.toFixed(0)} % of that.`,
   )
   if (quota * fleet.cluster.nodes.length > 100 * (availableParallelism() - 1))
     report('  The quotas leave less than one core to the clients. If these stall, lower --rate.')
@@ -77,8 +78,13 @@ export async function partition(run: Run): Promise<void> {
   await awaitRecovery(run, 'After the partition')
 }
 
+/**
+ * A read costs a client about as much as a node, so clients on the same machine cannot offer three times the
+ * capacity for reads. The overload therefore has many writes.
+ */
 export async function overload(run: Run): Promise<void> {
   const { fleet, monitor, report } = run
+  await fleet.call('setMix', 'many-writes')
   const saturation = fleet.call('saturate', { inFlight: CAPACITY_IN_FLIGHT, seconds: run.windowSeconds })
   const [capacity] = await Promise.all([
     monitor.until('capacity', (samples) => samples.length >= run.windowSeconds),
@@ -88,9 +94,11 @@ export async function overload(run: Run): Promise<void> {
   await fleet.offer(OVERLOAD_FACTOR * rateOf(capacity, 'served'))
   const overloaded = await monitor.during('overload', sleep(1000 * run.longSeconds))
   await fleet.offer(run.rate)
+  await fleet.call('setMix', 'usual')
   const factor = rateOf(overloaded, 'offered') / rateOf(capacity, 'served')
   report(`Overload at ${factor.toFixed(1)} times the capacity: ${describeSample(overloaded)}.`)
   await awaitRecovery(run, 'After the overload')
+  if (factor < OFFERED_FACTOR_MIN) throw new Error('the clients were too slow to offer the overload')
 }
 
 export async function password(run: Run): Promise<void> {
