@@ -160,6 +160,7 @@ export async function restoreUsers(
     })
     printToStderr(`removed the user ${name}, whom the backup does not have`)
   }
+  if (wanted.length < others.length) return
   const remark =
     ticket === null
       ? 'That includes admin'
