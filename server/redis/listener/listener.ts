@@ -345,12 +345,19 @@ export class RedisListenerCore implements RedisConnectionServices {
    * permitted.
    */
   #onAccessChanged(principal: Principal, change: 'grants' | 'gone'): void {
-    if (change === 'gone' && !principal.usesOldPassword) this.#cursors.delete(principal.name)
+    if (change === 'gone') this.#forgetCursors(principal)
     for (const connection of [...this.#connections.values()]) {
       if (connection.principal !== principal) continue
       if (change === 'gone' || !mayStaySubscribed(principal, connection)) connection.kill()
       else this.tracking.onRightsChanged(connection)
     }
+  }
+
+  /** Forgets the cursors of a user who has lost access, unless only one of two passwords has ended. */
+  #forgetCursors({ name, generation }: Principal): void {
+    if (!this.#cursors.has(name)) return
+    const remains = this.access.users().some((user) => user.name === name && user.generation === generation)
+    if (!remains) this.#cursors.delete(name)
   }
 
   /**

@@ -1,4 +1,4 @@
-import { beforeEach, expect, test } from 'vitest'
+import { beforeEach, expect, onTestFinished, test } from 'vitest'
 import { parseGrants, withSecondPassword } from '../../../cli/cluster/users.ts'
 import { PBKDF2_ITERATIONS_MIN, ScramClient, ScramServer } from '../../../protocol/scram.ts'
 import { newPasswordRecord } from '../../../runtime/security/passwords.ts'
@@ -6,7 +6,9 @@ import { ClusterSecret } from '../../../runtime/security/secret.ts'
 import { LoginTickets } from '../../../runtime/security/tickets.ts'
 import { type UserZnode, userToJson } from '../../../runtime/security/user-znode.ts'
 import { ClusterUserCache } from '../../../runtime/security/users.ts'
+import { createRedisAuthenticator } from '../../../server/redis/access/user-authenticator.ts'
 import { NODE_SCRAM_CRYPTO, ScramCredentials } from '../../../transport/node-scram.ts'
+import { startSoloServer } from '../../support/solo-server.ts'
 
 const WEAK = 'summer'
 const GENERATED = '9f86d081884c7d659a2feaa0c55ad015'
@@ -93,4 +95,17 @@ test('a rotation can be repeated and turned back, but adds no third password', a
   await rotateTo(WEAK)
   expect(newestPrincipal()).toBe(first)
   expect(first.usesOldPassword).toBe(false)
+})
+
+test('the cursors of SCAN outlast a dropped password, but not a plain change of the password', async () => {
+  const access = createRedisAuthenticator({ users, logins: null, certificates: null } as never)
+  const solo = await startSoloServer({ access })
+  onTestFinished(() => solo.close())
+  const cursors = solo.listener.cursorsOf(newestPrincipal())
+  await rotateTo(GENERATED)
+  dropOld()
+  expect(solo.listener.cursorsOf(newestPrincipal())).toBe(cursors)
+
+  store({ grants: ann.grants, record: await newPasswordRecord(WEAK, PBKDF2_ITERATIONS_MIN) })
+  expect(solo.listener.cursorsOf(newestPrincipal())).not.toBe(cursors)
 })
