@@ -149,6 +149,12 @@ describe('the cost of logins', () => {
     },
   )
 
+  test('a burst with one right password from one address is accepted whole', async () => {
+    const logins = newLogins()
+    const results = await Promise.all(FLEET.map(() => logins.check(attempt('ann', 'right'))))
+    expect(new Set(results)).toEqual(new Set([ANN]))
+  })
+
   test('a waiting hash is computed only if one of its callers is still there', async () => {
     const { hash, logins } = newCountedLogins()
     let haveLeft = false
