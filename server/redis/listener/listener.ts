@@ -7,6 +7,7 @@ import { describeActor, type Principal, sessionOwnerName } from '../../../protoc
 import type { ChainId, Key, ServerId } from '../../../protocol/ids.ts'
 import { SLOT_COUNT } from '../../../protocol/slots.ts'
 import { BufferMemoryLimit } from '../../../transport/buffer-memory-limit.ts'
+import { connectionCountsOf } from '../../../transport/connection-counts.ts'
 import { MAIN_CONNECTION_SHARE, UserQuotas } from '../../../transport/user-quotas.ts'
 import { type RedisAuthenticator, UNRESTRICTED_AUTHENTICATOR } from '../access/authenticator.ts'
 import {
@@ -271,7 +272,10 @@ export class RedisListenerCore implements RedisConnectionServices {
     const before = this.#owners.get(connection)
     const owner = principal === null ? undefined : sessionOwnerName(principal)
     if (owner === before) return true
-    if (owner !== undefined && !this.#connectionSlots.take(owner)) return false
+    if (owner !== undefined && !this.#connectionSlots.take(owner)) {
+      connectionCountsOf('redis').refused.limit++
+      return false
+    }
     if (before !== undefined) this.#connectionSlots.leave(before)
     if (owner === undefined) this.#owners.delete(connection)
     else this.#owners.set(connection, owner)

@@ -1,4 +1,5 @@
 import type { TimerHandle, Timers } from '../../../protocol/timers.ts'
+import { connectionCountsOf } from '../../../transport/connection-counts.ts'
 
 export interface UnauthenticatedClientLimits {
   /** The maximum number of unauthenticated connections. A further one closes the oldest. */
@@ -31,8 +32,10 @@ export class UnauthenticatedClientLimiter {
     const { countMax, timeoutMs } = this.#limits
     this.forget(connection)
     const [oldest] = this.#waiting.keys()
-    if (this.#waiting.size >= countMax && oldest !== undefined)
+    if (this.#waiting.size >= countMax && oldest !== undefined) {
+      connectionCountsOf('redis').refused.limit++
       this.#close(oldest, 'too many connections have not logged in')
+    }
     const onTimeout = () => this.#close(connection, `it has not logged in within ${timeoutMs} ms`)
     const timer = this.#timers.after(timeoutMs, () => {
       const passwordCheck = this.#waiting.get(connection)?.passwordCheck

@@ -5,6 +5,7 @@ import { connect, type Socket } from 'node:net'
 import { afterEach, describe, expect, test } from 'vitest'
 import { type AccessGrant, grantFromText, type Principal } from '../../../protocol/access.ts'
 import type { RedisAuthenticator } from '../../../server/redis/access/authenticator.ts'
+import { connectionCountsOf } from '../../../transport/connection-counts.ts'
 import { useCountedTime } from '../../support/counted-time.ts'
 import { type SoloServer, startSoloServer } from '../../support/solo-server.ts'
 
@@ -110,6 +111,7 @@ describe('connections that never log in', () => {
     const solo = await start({ bounds: { unauthenticated: { countMax: 3, timeoutMs: 600_000 } }, access })
     const loggedIn = dial(solo)
     await login(loggedIn)
+    const refusedBefore = connectionCountsOf('redis').refused.limit
     const silent = Array.from({ length: 8 }, () => dial(solo))
     // Only the newest three may stay. The late client then displaces one more.
     await Promise.all(silent.slice(0, 5).map(({ closed }) => closed))
@@ -117,6 +119,7 @@ describe('connections that never log in', () => {
     await login(late)
     await ping(loggedIn)
     expect(solo.listener.sessionCount).toBe(4)
+    expect(connectionCountsOf('redis').refused.limit).toBe(refusedBefore + 6)
   })
 })
 
@@ -140,7 +143,9 @@ test('one user cannot take the connections of others', async () => {
   while (anns.length < 5) anns.push(await login('ann'))
   expect(anns.map(({ reply }) => reply)).toEqual(Array(5).fill('+OK\r\n'))
 
+  const refusedBefore = connectionCountsOf('redis').refused.limit
   const refused = await login('ann')
+  expect(connectionCountsOf('redis').refused.limit).toBe(refusedBefore + 1)
   expect(refused.reply).toBe('-ERR max number of clients of this user reached\r\n')
   refused.socket.destroy()
   await expect.poll(() => solo.listener.sessionCount).toBe(5)
