@@ -1,7 +1,7 @@
 /** Lookups of host names, while the name server does not answer for some of them. */
 import dns, { type LookupAddress } from 'node:dns'
 import { afterEach, beforeEach, expect, test, vi } from 'vitest'
-import { lookUpName } from '../../transport/name-lookup.ts'
+import { isAddressOfHost, lookUpName } from '../../transport/name-lookup.ts'
 
 /** The lookups of this process that have not ended. A test ends them. */
 let pending: { readonly host: string; readonly end: (error: Error | null, found?: LookupAddress[]) => void }[]
@@ -35,6 +35,17 @@ test('a name has one lookup in flight, and its last good address meanwhile', asy
   const again = lookUpName('a.test')
   fail('EAI_AGAIN')
   expect(await again).toEqual(ipv4Result('10.0.0.2'))
+})
+
+test('a member with a host name is recognised by the address of its last lookup', async () => {
+  const host = 'member.test'
+  const recognised = () =>
+    ['10.0.0.1', '::ffff:10.0.0.1', '10.0.0.2'].filter((address) => isAddressOfHost({ address, host }))
+  expect(recognised()).toEqual([])
+  await resolveOnce(host, '10.0.0.1')
+  expect(recognised()).toEqual(['10.0.0.1', '::ffff:10.0.0.1'])
+  await resolveOnce(host, '10.0.0.2')
+  expect(recognised()).toEqual(['10.0.0.2'])
 })
 
 test('a name that no longer exists loses its address', async () => {

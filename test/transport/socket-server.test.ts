@@ -2,13 +2,14 @@
 import { once } from 'node:events'
 import { connect, createServer, type Server, type Socket } from 'node:net'
 import { pino } from 'pino'
-import { afterAll, expect, onTestFinished, test } from 'vitest'
+import { afterAll, expect, onTestFinished, test, vi } from 'vitest'
 import type { Address } from '../../protocol/transport.ts'
 import { ProcessTlsCertificates } from '../../runtime/security/tls.ts'
-import { ADMISSION_LIMITS } from '../../transport/admission.ts'
+import { ADMISSION_LIMITS, AdmissionQueue } from '../../transport/admission.ts'
 import { connectionCountsOf } from '../../transport/connection-counts.ts'
 import { dialSocket } from '../../transport/dial-socket.ts'
 import { listen } from '../../transport/listen.ts'
+import { lookUpName } from '../../transport/name-lookup.ts'
 import { createSocketServer } from '../../transport/socket-server.ts'
 import { MEMBER_ALPN_PROTOCOL, type TlsSource } from '../../transport/tls-options.ts'
 import { CertificateAuthority } from '../support/certificates.ts'
@@ -29,9 +30,9 @@ function listenOnFreePort(server: Server): Promise<Address> {
   return listen(server, { host: '127.0.0.1', port: 0 }, () => {})
 }
 
-const openGreetingPort = (limits: { waitingMax?: number } = {}) =>
+const openGreetingPort = (options: { waitingMax?: number; memberHosts?: () => string[] } = {}) =>
   listenOnFreePort(
-    createSocketServer({ listener: 'native', tls, onSocket: (socket) => socket.end('welcome'), ...limits }),
+    createSocketServer({ listener: 'native', tls, onSocket: (socket) => socket.end('welcome'), ...options }),
   )
 
 function closedAfterTest(socket: Socket): Socket {
@@ -56,6 +57,15 @@ async function recordClientHello(options: TlsSource): Promise<Buffer> {
 test('a member names itself in its first bytes, and a client does not', async () => {
   expect(String(await recordClientHello(tls.dial))).toContain(MEMBER_ALPN_PROTOCOL)
   expect(String(await recordClientHello(CLIENT_TLS))).not.toContain(MEMBER_ALPN_PROTOCOL)
+})
+
+test("a caller at the address of a member's host name gets priority", async () => {
+  const add = vi.spyOn(AdmissionQueue.prototype, 'add')
+  onTestFinished(() => add.mockRestore())
+  await lookUpName('localhost')
+  for (const host of ['elsewhere.test', 'localhost'])
+    await readGreeting(await openGreetingPort({ memberHosts: () => [host] }))
+  expect(add.mock.calls.map(([caller]) => caller.isAtMemberAddress)).toEqual([false, true])
 })
 
 test('a caller that has left gets no handshake', async () => {
