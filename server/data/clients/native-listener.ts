@@ -239,7 +239,8 @@ export class NativeProtocolListener {
       if (this.#server.outgoing.isFull(pending.client)) this.reply(request, TOO_MUCH_UNREAD)
       else if (this.isWanted(request)) step()
     }
-    this.#server.scans.submit({ scan, serve, refuse: () => this.reply(request, TOO_MANY_SCANS) })
+    const user = pending.user?.principal.name ?? null
+    this.#server.scans.submit({ scan, user, serve, refuse: () => this.reply(request, TOO_MANY_SCANS) })
   }
 
   #onWrite(

@@ -18,6 +18,8 @@ export type ScanCommand = Extract<ReadCommand, { type: 'scan' }>
 
 interface PageRequest {
   readonly scan: ScanCommand
+  /** The name of the user who asks. Null for a member, or in a cluster without users. */
+  readonly user: string | null
   serve(): void
   refuse(): void
 }
@@ -34,8 +36,8 @@ const LARGE_PAGE = { keys: 256, bytes: 64 * 1024 } as const
 const SHORT_SCAN_KEYS_MAX = 32
 /** Most large prefixes that are remembered. At the limit, the oldest one is forgotten. */
 const LARGE_PREFIXES_MAX = 4096
-/** One in this many pages goes to another prefix, so that one with greater keys cannot starve the others. */
-const OTHER_PREFIX_EVERY = 4
+/** One in this many pages goes to another user or prefix, so that scans at greater keys cannot starve it. */
+const OTHER_GROUP_EVERY = 4
 
 export class ScanQueue {
   readonly #scheduler: ClientWorkScheduler
@@ -94,13 +96,16 @@ export class ScanQueue {
   #takeNext(): WaitingPage {
     const waiting = this.#waiting
     const first = furthest(waiting)
-    const isForOther = ++this.#servedCount % OTHER_PREFIX_EVERY === 0
-    const other = isForOther ? waiting.find(({ scan }) => scan.prefix !== first.scan.prefix) : undefined
-    const next = other ? furthest(waiting.filter(({ scan }) => scan.prefix === other.scan.prefix)) : first
+    const isForOther = ++this.#servedCount % OTHER_GROUP_EVERY === 0
+    const other = isForOther ? waiting.find((page) => !isSameGroup(page, first)) : undefined
+    const next = other ? furthest(waiting.filter((page) => isSameGroup(page, other))) : first
     waiting.splice(waiting.indexOf(next), 1)
     return next
   }
 }
+
+const isSameGroup = (a: PageRequest, b: PageRequest): boolean =>
+  a.user === b.user && a.scan.prefix === b.scan.prefix
 
 const reachedKey = ({ scan }: PageRequest): Key => scan.after ?? scan.prefix
 
