@@ -26,12 +26,14 @@ interface Outage {
 
 interface RoutedRequest {
   readonly chain: ChainId | null
-  readonly operation: Pick<SubmittedOperation, 'type'>
+  readonly operation: SubmittedOperation
 }
 
 export class Outages {
   readonly #ofReads = new Map<ChainId | null, Outage>()
   readonly #ofWrites = new Map<ChainId | null, Outage>()
+  /** Scans count separately, because a server may refuse them while it answers all other reads. */
+  readonly #ofScans = new Map<ChainId | null, Outage>()
 
   /** Notes that an attempt was refused, or has had no answer in time. */
   onFailure(request: RoutedRequest, nowMs: number): void {
@@ -58,7 +60,7 @@ export class Outages {
   }
 
   onNewConfig(chain: ChainId | null, nowMs: number): void {
-    for (const outage of [this.#ofReads.get(chain), this.#ofWrites.get(chain)])
+    for (const outage of [this.#ofReads.get(chain), this.#ofWrites.get(chain), this.#ofScans.get(chain)])
       if (outage !== undefined) outage.reconfiguredAtMs = nowMs
   }
 
@@ -74,7 +76,7 @@ export class Outages {
   }
 
   longestPauseMs(nowMs: number): number {
-    const outages = [...this.#ofReads.values(), ...this.#ofWrites.values()]
+    const outages = [...this.#ofReads.values(), ...this.#ofWrites.values(), ...this.#ofScans.values()]
     return Math.max(0, ...outages.map((outage) => pauseMsDuring(outage, nowMs)))
   }
 
@@ -88,6 +90,7 @@ export class Outages {
   }
 
   #byChain({ operation }: RoutedRequest): Map<ChainId | null, Outage> {
+    if (operation.type === 'read' && operation.command.type === 'scan') return this.#ofScans
     return operation.type === 'write' ? this.#ofWrites : this.#ofReads
   }
 }

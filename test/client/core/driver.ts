@@ -109,10 +109,16 @@ export class Driver implements ClientOutbox {
   }
 
   get(
-    options: { policy?: ReadPolicy; consistency?: Consistency; timeoutMs?: number; key?: string } = {},
+    options: {
+      policy?: ReadPolicy
+      consistency?: Consistency
+      timeoutMs?: number
+      key?: string
+      command?: ReadCommand
+    } = {},
   ): number {
     const { policy = 'spread', consistency = { type: 'strong' }, timeoutMs = 10_000, key = 'k' } = options
-    const command: ReadCommand = { type: 'get', keys: [asKey(key)] }
+    const command: ReadCommand = options.command ?? { type: 'get', keys: [asKey(key)] }
     const destination = { type: 'slot', slot: slotOfKey(asKey(key)) } as const
     return this.#submit((id) => ({
       type: 'read',

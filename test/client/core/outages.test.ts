@@ -1,6 +1,7 @@
 /** Counts what a client sends to servers that cannot serve it. A fleet sends a thousand times as much. */
 import { describe, expect, test } from 'vitest'
 import { CLIENT_TICK_MS, DEFAULT_CLIENT_LIMITS } from '../../../client/core/limits.ts'
+import { asKey } from '../../../protocol/ids.ts'
 import { fakeChain, fakeMap } from '../../support/fake-server.ts'
 import { Driver, type Sent } from './driver.ts'
 
@@ -80,6 +81,20 @@ describe('in a long outage', () => {
     driver.after(DEFAULT_CLIENT_LIMITS.backoffFirstMs)
     expect(driver.takeRequests()).toMatchObject([{ to: 'n2' }])
   })
+})
+
+test('a scan that is refused for long does not change where other reads go', () => {
+  const outageMs = LONG_OUTAGE_SECONDS * 1000
+  const driver = newClient()
+  driver.get({
+    command: { type: 'scan', prefix: asKey(''), after: null, limit: 100 },
+    timeoutMs: 2 * outageMs,
+  })
+  pass(driver, outageMs, (_, sent) =>
+    sent.message.type === 'read' ? driver.fails(sent, 'OVERLOADED') : refusing(driver, sent),
+  )
+  for (let i = 0; i < 3; i++) driver.get({ policy: 'head' })
+  expect(driver.takeRequests().map(({ to }) => to)).toEqual(['n1', 'n1', 'n1'])
 })
 
 test('a write that is as slow as the last one asks nobody for the map', () => {
