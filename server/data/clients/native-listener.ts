@@ -461,8 +461,11 @@ export class NativeProtocolListener {
 const CLIENTS_MAX = 10_000
 /** Most maps that are sent in one iteration, so that many clients do not block the event loop. */
 const MAPS_AT_ONCE_MAX = 200
-/** A map request counts as recent for this long. A client that waits for a failover asks every second. */
-const RECENT_REQUEST_MS = 2_000
+/**
+ * A map request counts as recent for this long. A client that waits for a failover asks every second at first,
+ * and in a long outage about every five seconds (client/core/outages.ts).
+ */
+const RECENT_REQUEST_MS = 6_000
 
 /**
  * Remembers the clients that have requested the map, and sends it again when a server is added or changes its

@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest'
+import { OUTAGE_PAUSE_MS_MAX } from '../../../client/core/outages.ts'
 import type { ServerRegistration } from '../../../protocol/cluster.ts'
 import { REPLICATION_PROTOCOLS } from '../../../protocol/replication.ts'
 import { ClusterMapSubscribers } from '../../../server/data/clients/native-listener.ts'
@@ -44,6 +45,7 @@ test('a client that has asked lately gets the map when a chain has another head'
   subscribers.answer('idle', 1)
   nowMs = 5_000
   subscribers.answer('waiting', 1)
+  nowMs += OUTAGE_PAUSE_MS_MAX
   expect(notifiedAfter(1, 'n1', 'n2', 'n3')).toEqual([])
   expect(notifiedAfter(2, 'n1', 'n3')).toEqual([])
   expect(notifiedAfter(3, 'n3')).toEqual(['waiting'])
