@@ -23,9 +23,18 @@ const CHANGES_URL = /^(https?:\/\/[^/]*)?\/changes(\?|$)/
 export const retryLine = (): string =>
   `retry: ${RETRY_MS_MIN + Math.floor(Math.random() * RETRY_JITTER_MS)}\n`
 
+const statusOfFailedStream = new WeakMap<ServerResponse, number>()
+
+/** Returns the status of a response. A stream that has ended with a failure has the status of that failure. */
+export const effectiveStatus = (response: ServerResponse): number =>
+  statusOfFailedStream.get(response) ?? response.statusCode
+
 /** @param id - the id with which the caller is to resume. If it is empty, the event has none. */
-export const failureEvent = (error: StoreError, id = ''): string =>
-  `event: failure\n${id === '' ? '' : `id: ${id}\n`}data: ${JSON.stringify(errorToJson(error))}\n\n`
+export function endWithFailureEvent(response: ServerResponse, error: StoreError, id = ''): void {
+  statusOfFailedStream.set(response, httpStatusOfError(error))
+  const idLine = id === '' ? '' : `id: ${id}\n`
+  response.end(`event: failure\n${idLine}data: ${JSON.stringify(errorToJson(error))}\n\n`)
+}
 
 /**
  * Tells the caller to connect again, if it has asked for `/changes` as an `EventSource` does, and the failure
@@ -42,6 +51,7 @@ export function askEventSourceToRetry(response: ServerResponse, error: StoreErro
   const id = String(headers['last-event-id'] ?? '')
   // A new connection lets a load balancer choose another server.
   response.writeHead(200, { ...EVENT_STREAM_HEADERS, connection: 'close' })
-  response.end(retryLine() + failureEvent(error, id))
+  response.write(retryLine())
+  endWithFailureEvent(response, error, id)
   return true
 }

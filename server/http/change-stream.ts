@@ -6,7 +6,7 @@ import { badArgumentError, parsePrefixArgument } from '../../client/arguments.ts
 import type { Change, Watch } from '../../client/index.ts'
 import { isSeenField } from '../../client/saved-positions.ts'
 import { StoreError } from '../../protocol/errors.ts'
-import { EVENT_STREAM_HEADERS, failureEvent, retryLine } from '../../runtime/http/event-stream.ts'
+import { EVENT_STREAM_HEADERS, endWithFailureEvent, retryLine } from '../../runtime/http/event-stream.ts'
 import { isExpiryOnlyChange, keyChangeToJson } from '../../runtime/json-records.ts'
 import { type KeyCall, writeHead } from './call.ts'
 import { shortClusterId } from './etags.ts'
@@ -74,16 +74,17 @@ export async function streamChanges(call: KeyCall): Promise<void> {
     }
   } catch (error) {
     if (!response.headersSent || !(error instanceof StoreError)) throw error
-    response.end(signal.aborted ? '' : lastEvent(error))
+    endFailedStream(call, error)
   } finally {
     watch.close()
   }
 }
 
-function lastEvent(error: StoreError): string {
-  if (error.code !== 'POSITION_LOST') return failureEvent(error)
+function endFailedStream({ response, signal }: KeyCall, error: StoreError): void {
+  if (signal.aborted) return void response.end()
+  if (error.code !== 'POSITION_LOST') return endWithFailureEvent(response, error)
   const lost = positionLostError('the changes since this id are no longer kept, or were rolled back')
-  return failureEvent(lost, LOST_ID)
+  endWithFailureEvent(response, lost, LOST_ID)
 }
 
 const positionLostError = (why: string) => new StoreError('POSITION_LOST', `${why}; ${BEGIN_AGAIN}`)

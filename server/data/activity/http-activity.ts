@@ -2,6 +2,7 @@ import type { IncomingMessage, ServerResponse } from 'node:http'
 import type { Socket } from 'node:net'
 import type { Principal } from '../../../protocol/access.ts'
 import { formatRemoteAddress } from '../../../protocol/address.ts'
+import { effectiveStatus } from '../../../runtime/http/event-stream.ts'
 import type { KeyRoutes } from '../../../runtime/http/listener.ts'
 import { percentDecode } from '../../http/request.ts'
 import type { ClientActivity } from './activity.ts'
@@ -52,7 +53,8 @@ export class HttpActivity {
     const { method = '' } = response.req
     const keys = caller.principal === null ? [] : keysInPath(path)
     window?.countRequest(caller, method === 'PUT' || method === 'DELETE' ? 'write' : 'read', keys)
-    if (isErrorStatus(response.statusCode)) http.onError(caller, String(response.statusCode))
+    const status = effectiveStatus(response)
+    if (isErrorStatus(status)) http.onError(caller, String(status))
     // A stream lasts for as long as its caller likes, so it has no latency.
     if (path === '/changes') return
     http.onEnded(caller, {

@@ -331,8 +331,9 @@ export class NativeProtocolListener {
   }
 
   /** Refuses a request that has waited too long in the scheduler. No replica has seen it. */
-  refuseOverdue(client: string, call: number): void {
-    this.#fail(client, call, OVERDUE)
+  refuseOverdue(client: string, message: ClientToServerMessage): void {
+    this.activity.onMessage(client, message)
+    this.#fail(client, message.call, OVERDUE)
   }
 
   /** Tells a user that the request is not allowed. */

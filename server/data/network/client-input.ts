@@ -144,7 +144,7 @@ export class ClientInput implements BufferingConnection {
     while (queued.handledCount < messages.length) {
       const message = messages[queued.handledCount++] as ClientToServerMessage
       if (isOverdue && (message.type === 'read' || message.type === 'write'))
-        this.#server.native.refuseOverdue(this.#client, message.call)
+        this.#server.native.refuseOverdue(this.#client, message)
       else this.#server.native.onMessage(this.#client, message, principal)
       if (isShort(message)) {
         shortCount++

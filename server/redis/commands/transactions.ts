@@ -74,6 +74,7 @@ function watch(session: RedisSession, args: RespRequestArguments): void {
     reply.ok()
   }
   session.pipeline.addTransaction({
+    operation: 'watch',
     requests: [{ command: WATCH, args }],
     watched: new Map(),
     isTracked: false,
@@ -107,6 +108,7 @@ export function submitReadWithAbsentKeyCheck(
   absent: readonly Key[],
 ): void {
   session.pipeline.addTransaction({
+    operation: read.command.name,
     requests: [{ command: WATCH, args: RespRequestArguments.of(['watch', ...absent]) }, read],
     watched: new Map(),
     isTracked: isNextReadCachedByClient(session),
@@ -163,6 +165,7 @@ function exec(session: RedisSession): void {
       refusals.set(request, error)
     }
   session.pipeline.addTransaction({
+    operation: 'exec',
     requests: requests.filter(({ command }) => command.serve === undefined && command.message === undefined),
     watched,
     isTracked: isNextReadCachedByClient(session) || requests.some(mayBeginTracking),

@@ -219,6 +219,7 @@ export class CommandPipeline {
       this.#batches.length < REDIS_LISTENER_LIMITS.writesMax && !this.#listener.store.peers.broadcast.isBusy
     if (this.#openReadBatch !== null || (last !== undefined && !(isMessage(last) && hasRoom))) return false
     const batch = createBatch(EMPTY_GROUP, null, false, {
+      operation: 'publish',
       requests: NONE,
       watched: NO_WATCHED_KEYS,
       isTracked: false,
@@ -622,8 +623,7 @@ const isMessage = ({ transaction }: Batch): boolean => transaction?.writeReply =
 /** Names a batch for the record of clients. A batch of reads is named after the first that may take long. */
 function describeEndedBatch(batch: Batch, outcome: BatchOutcome) {
   const { requests, keys, transaction, beganMs } = batch
-  if (transaction !== null)
-    return { operation: isMessage(batch) ? 'publish' : 'exec', key: keys[0], beganMs, count: 1 }
+  if (transaction !== null) return { operation: transaction.operation, key: keys[0], beganMs, count: 1 }
   const named = requests.find(({ command }) => !command.flags.includes('fast')) ?? requests[0]
   const count = outcome.type === 'done' ? outcome.count : requests.length
   return { operation: named?.command.name ?? '', key: named?.keys[0], beganMs, count }

@@ -82,6 +82,8 @@ export interface ExecutedBatchResult extends ProgramSideEffects {
  * WATCH.
  */
 export interface RedisTransaction {
+  /** The command under which the transaction is listed if it is slow. */
+  readonly operation: string
   readonly requests: readonly RedisRequest[]
   readonly watched: WatchedKeyVersions
   /** True if the client may cache what these commands read. */

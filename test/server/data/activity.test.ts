@@ -3,15 +3,31 @@ import { connect } from '../../../client/connect.ts'
 import { type Principal, UNRESTRICTED_PRINCIPAL } from '../../../protocol/access.ts'
 import { ACTIVITY_LIMITS } from '../../../protocol/activity.ts'
 import { FORWARDER_NAME, formatClientId } from '../../../protocol/client-id.ts'
-import { asKey } from '../../../protocol/ids.ts'
+import { STRONG_READ_OPTIONS } from '../../../protocol/commands.ts'
+import { StoreError } from '../../../protocol/errors.ts'
+import { asChainId, asKey } from '../../../protocol/ids.ts'
+import { askEventSourceToRetry } from '../../../runtime/http/event-stream.ts'
+import { openHttpListener } from '../../../runtime/http/listener.ts'
 import type { Caller } from '../../../server/data/activity/caller.ts'
 import { ConnectedCallers } from '../../../server/data/activity/connected-callers.ts'
+import { HttpActivity } from '../../../server/data/activity/http-activity.ts'
 import { ActivityWindow } from '../../../server/data/activity/window.ts'
 import { UNRESTRICTED_AUTHENTICATOR } from '../../../server/redis/access/authenticator.ts'
 import { RedisWire } from '../../support/redis-wire.ts'
 import { startSoloServer } from '../../support/solo-server.ts'
 
 const ANN: Principal = { name: 'ann', member: false, grants: [{ role: 'write', prefix: asKey('ann/') }] }
+
+const CHAIN = asChainId('c0')
+
+const strongRead = (...keys: string[]) =>
+  ({
+    type: 'read',
+    call: 1,
+    chain: CHAIN,
+    command: { type: 'get', keys: keys.map((key) => asKey(key)) },
+    options: STRONG_READ_OPTIONS,
+  }) as const
 
 const caller = (fields: Partial<Caller> = {}): Caller => ({
   listenerName: 'redis',
@@ -75,6 +91,54 @@ describe('the listeners', () => {
     expect(counts().clients).toMatchObject([{ client: { user: 'ann' }, errorsPerSecond: 1 }])
   })
 
+  test('count an overdue request with its key, and as an error', async () => {
+    const { server, counts } = await startCountingServer()
+    server.native.refuseOverdue('late', strongRead('k'))
+    expect(counts().clients).toMatchObject([{ requestsPerSecond: 1, errorsPerSecond: 1 }])
+    expect(counts().keys).toMatchObject([{ key: 'k', readsPerSecond: 1 }])
+  })
+
+  test('count the strong reads of a key that the replica calls dirty', async () => {
+    const { server, redis, counts } = await startCountingServer()
+    // A sole server is the tail, at which no key is dirty.
+    Object.assign(server.replicas.get(CHAIN) ?? {}, { isDirty: (key: string) => key === 'k' })
+    server.native.onMessage('reader', strongRead('k', '{k}clean'), UNRESTRICTED_PRINCIPAL)
+    await redis.ask('WATCH', 'k')
+    expect(counts().keys).toMatchObject([
+      { key: 'k', dirtyReadsPerSecond: 2 },
+      { key: '{k}clean', dirtyReadsPerSecond: 0 },
+    ])
+  })
+
+  test('count HTTP requests, and the failure that an EventSource gets with status 200', async () => {
+    const { server, counts } = await startCountingServer()
+    const http = await openHttpListener({
+      host: '127.0.0.1',
+      port: 0,
+      status: () => ({}),
+      unhealthy: () => null,
+      unready: () => null,
+      metrics: { contentType: 'text/plain', text: async () => '' },
+      keys: new HttpActivity(server.activity).recording({
+        serves: () => true,
+        answer: async (_request, response, _target, logIn) => {
+          await logIn()
+          if (!askEventSourceToRetry(response, new StoreError('NOT_SERVING', 'it is cut off')))
+            response.writeHead(404).end()
+        },
+      }),
+    })
+    onTestFinished(() => http.close())
+    const headers = { 'user-agent': 'web', accept: 'text/event-stream' }
+    for (const path of ['/kv/a%20b', '/changes'])
+      await (await fetch(`http://127.0.0.1:${http.port}${path}`, { headers })).text()
+    await expect
+      .poll(() => counts().clients)
+      .toMatchObject([{ client: { listener: 'http', name: 'web' }, requestsPerSecond: 2 }])
+    expect(counts().keys).toMatchObject([{ key: 'a b', readsPerSecond: 1 }])
+    expect([...server.activity.http.errorsByCode]).toEqual([['503', 1]])
+  })
+
   test('do not let a script make up the code of an error', async () => {
     const { server, redis } = await startCountingServer()
     server.activity.redis.errorsByCode.clear()
@@ -98,6 +162,16 @@ describe('SLOWLOG', () => {
     const reply = (await redis.ask('SLOWLOG', 'GET', '2')).replaceAll('\r\n', ' ')
     expect(reply).toMatch(/^\*2 \*6 :\d+ :\d+ :50000 \*2 \$3 set \$1 b \$\d+ 127\.0\.0\.1:\d+ /)
     expect(reply).toMatch(/\*2 \$3 put \$1 a \$\d+ 127\.0\.0\.1:\d+ \$8 checkout $/)
+  })
+
+  test('tells WATCH from EXEC', async () => {
+    const { server, clock, redis } = await startCountingServer()
+    server.activity.nowMs = () => clock.ms + ACTIVITY_LIMITS.slowMs
+    await redis.ask('WATCH', 'k')
+    await redis.ask('MULTI')
+    await redis.ask('EXEC')
+    const ofKey = server.activity.slowRequests.filter(({ key }) => key === 'k')
+    expect(ofKey.map(({ operation }) => operation)).toEqual(['exec', 'watch'])
   })
 
   test('shows users only their own requests for keys that they may read', async () => {
