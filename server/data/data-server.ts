@@ -135,7 +135,10 @@ export class DataServer {
     const scheduler = new ClientWorkScheduler({
       nowMs: environment.stopwatchMs ?? (() => environment.clock.nowMs()),
       needsEnd: () => iteration.schedule(),
-      beforeWork: () => this.tellTime(),
+      beforeWork: (waitedSinceMs) => {
+        this.tellTime()
+        if (waitedSinceMs !== null) this.activity.inputBeganMs = waitedSinceMs
+      },
     })
     const outgoing = new OutgoingMessageBatcher((bytes) => scheduler.spendBytes(bytes))
     const sendQuotas = new ChainSendQuotas(options.limits?.linkBytesMax ?? CHAIN_LIMITS.linkBytesMax)

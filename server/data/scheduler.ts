@@ -46,8 +46,11 @@ export interface SchedulerEnvironment {
   readonly nowMs: () => number
   /** Asks for one call of `runWaiting` and then `endIteration`, when this iteration ends. */
   readonly needsEnd: () => void
-  /** Called before a queue runs. Its requests may have waited, so the replicas' clocks must be updated. */
-  readonly beforeWork: () => void
+  /**
+   * Called before a queue runs. Its requests may have waited, so the replicas' clocks must be updated.
+   * @param waitedSinceMs - when new input of the queue began to wait, or null if none has waited.
+   */
+  readonly beforeWork: (waitedSinceMs: number | null) => void
 }
 
 /** The work of one connection, or of one background task. */
@@ -177,7 +180,8 @@ export class ClientWorkScheduler {
     queue.sliceEndMs = beganMs + SLICE_MS
     this.#current = queue
     try {
-      this.#environment.beforeWork()
+      this.#environment.beforeWork(queue.inputWaitsSinceMs)
+      queue.inputWaitsSinceMs = null
       queue.serve()
     } finally {
       this.#current = null
@@ -213,6 +217,11 @@ export class ClientWorkScheduler {
     this.#environment.needsEnd()
   }
 
+  #enqueueInput(queue: Queue): void {
+    queue.inputWaitsSinceMs ??= this.#environment.nowMs()
+    this.#enqueue(queue)
+  }
+
   #limitCredit(queue: Queue): void {
     queue.usedMs = Math.max(queue.usedMs, this.#virtualMs - CREDIT_MS)
   }
@@ -221,9 +230,9 @@ export class ClientWorkScheduler {
     nowMs: () => this.#nowMs(),
     enqueue: (queue) => this.#enqueue(queue),
     runOrEnqueue: (queue) => {
-      if (this.#current !== null || this.#hasWaiting) return this.#enqueue(queue)
+      if (this.#current !== null || this.#hasWaiting) return this.#enqueueInput(queue)
       const nowMs = this.#nowMs()
-      if (!this.#hasTimeFor(queue, nowMs)) return this.#enqueue(queue)
+      if (!this.#hasTimeFor(queue, nowMs)) return this.#enqueueInput(queue)
       this.#limitCredit(queue)
       this.#serve(queue, nowMs, queue.isShort)
       this.#sparseMs = BUDGET_MS // no other queue was waiting for this run
@@ -265,6 +274,7 @@ class Queue implements WorkQueue {
   usedMs: number
   lastRunMs = 0
   sliceEndMs = 0
+  inputWaitsSinceMs: number | null = null
   isWaiting = false
   isAbandoned = false
   readonly #owner: QueueOwner

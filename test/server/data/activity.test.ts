@@ -164,6 +164,21 @@ describe('SLOWLOG', () => {
     expect(reply).toMatch(/\*2 \$3 put \$1 a \$\d+ 127\.0\.0\.1:\d+ \$8 checkout $/)
   })
 
+  test('includes the time for which a connection has waited for its turn', async () => {
+    const { server, clock } = await startCountingServer()
+    const waiting = server.scheduler.queue(() =>
+      server.native.onMessage('waiting', strongRead('k', '{k}other'), UNRESTRICTED_PRINCIPAL),
+    )
+    const busy = server.scheduler.queue(() => {
+      waiting.run()
+      clock.ms += ACTIVITY_LIMITS.slowMs
+    })
+    busy.run()
+    await expect
+      .poll(() => server.activity.slowRequests)
+      .toMatchObject([{ operation: 'get', durationMs: ACTIVITY_LIMITS.slowMs }])
+  })
+
   test('tells WATCH from EXEC', async () => {
     const { server, clock, redis } = await startCountingServer()
     server.activity.nowMs = () => clock.ms + ACTIVITY_LIMITS.slowMs
