@@ -19,11 +19,11 @@ interface Instance {
 const WRITE_EVERY = { usual: 47, 'many-writes': 3 } as const
 type Mix = keyof typeof WRITE_EVERY
 /** The most new clients that connect at a time. */
-const OPENINGS_MAX = 3
+const OPENINGS_MAX = 2
 /** Requests are made in batches, because waking the process for each would cost more than the request. */
 const TICK_MS = 100
 /** A process that has stalled for longer does not make up for all the requests that it has missed. */
-const CATCH_UP_MS = 500
+const CATCH_UP_MS = 3000
 
 const firstId = Number(process.argv[2])
 /** The instances are in random order, and make their requests one after the other. */

@@ -11,7 +11,7 @@ import type { Commands } from './client-process.ts'
 import type { Kind, Login } from './clients.ts'
 
 const NODE_NAMES = ['n1', 'n2', 'n3']
-const CLIENT_PROCESS_NAMES = ['clients1', 'clients2']
+const CLIENT_PROCESS_NAMES = ['clients1', 'clients2', 'clients3', 'clients4']
 const IDS_PER_PROCESS = 1_000_000
 
 export const openFleetNetwork = () => NamespaceNetwork.open([...NODE_NAMES, ...CLIENT_PROCESS_NAMES])

@@ -22,7 +22,7 @@ const PHASE_NAMES = ['idle', ...Object.keys(LOADED_PHASES)]
 
 const USAGE = `Usage: npm run bench fleet -- [OPTIONS]
   --clients 1000   the number of clients
-  --rate 100       the requests per second of all clients
+  --rate 50        the requests per second of all clients
   --quota PERCENT  each node's share of a core, instead of twice what the nodes use on average
   --window 15      the seconds for which a load is measured, and for which a recovery must last
   --long 60        the seconds of the overload, and the fewest in which the clients are replaced
@@ -33,7 +33,7 @@ const USAGE = `Usage: npm run bench fleet -- [OPTIONS]
 const { values } = parseArgs({
   options: {
     clients: { type: 'string', default: '1000' },
-    rate: { type: 'string', default: '100' },
+    rate: { type: 'string', default: '50' },
     quota: { type: 'string' },
     window: { type: 'string', default: '15' },
     long: { type: 'string', default: '60' },

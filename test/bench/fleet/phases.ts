@@ -23,7 +23,7 @@ export interface Run {
   report(result: string): void
 }
 
-const SHARES: Record<Kind, number> = { native: 0.55, redis: 0.2, http: 0.2, mirror: 0.05 }
+const SHARES: Record<Kind, number> = { native: 0.56, redis: 0.2, http: 0.2, mirror: 0.04 }
 const QUOTA_ROUNDS_MAX = 3
 const QUOTA_TOLERANCE_PERCENT = 5
 const RECOVERED_SHARE = 0.9
@@ -33,7 +33,7 @@ const PARTITION_MS = 10_000
 const OVERLOAD_FACTOR = 3
 const OFFERED_FACTOR_MIN = 2.8
 /** Each client process has this many requests in flight while the capacity is measured. */
-const CAPACITY_IN_FLIGHT = 100
+const CAPACITY_IN_FLIGHT = 50
 const MIRROR_PATIENCE_MS = 30_000
 
 /** Starts the steady load, and gives each node twice the CPU time that the nodes need on average. */
