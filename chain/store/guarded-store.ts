@@ -106,6 +106,7 @@ export class GuardedStore implements CleanStore {
     const start = after === null || after < prefix ? prefix : asKey(`${after}\0`)
     const firstKeysOfRanges = this.#refusedRanges
       .filter((range) => range.last >= start)
+      // biome-ignore lint/complexity/useMathMinMax: keys are strings
       .map(({ first }) => (first > start ? first : start))
     const [key] = [...this.refused.keys(), ...firstKeysOfRanges]
       .filter((refusedKey) => refusedKey >= start && refusedKey.startsWith(prefix))

@@ -1,8 +1,6 @@
 import type { ChainView, ManagerClusterView } from '../../coordinator/manager/view.ts'
-import { asChainId } from '../../protocol/ids.ts'
-import { asMillis } from '../../protocol/ids.ts'
-import { asServerId } from '../../protocol/ids.ts'
 import type { ChainId } from '../../protocol/ids.ts'
+import { asChainId, asMillis, asServerId } from '../../protocol/ids.ts'
 import type { ClusterMetadata } from '../../server/node/cluster/cluster-metadata.ts'
 
 /**

@@ -15,8 +15,8 @@ import { DEFAULT_PACKET_BYTES_MAX } from '../../protocol/zookeeper/packet-splitt
 import { encodeRequest } from '../../protocol/zookeeper/packets.ts'
 import type { Acl } from '../../protocol/zookeeper/records.ts'
 import { slotMoveOrderPath, slotMoveOrderToJson } from '../../runtime/cluster-znodes.ts'
-import { readClusterMetadata } from '../../server/node/cluster/cluster-metadata.ts'
 import type { ClusterMetadata } from '../../server/node/cluster/cluster-metadata.ts'
+import { readClusterMetadata } from '../../server/node/cluster/cluster-metadata.ts'
 import { buildManagerView } from './manager-view.ts'
 
 /**

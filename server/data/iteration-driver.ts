@@ -5,8 +5,7 @@
  */
 
 import type { TimerHandle } from '../../protocol/timers.ts'
-import type { ChainLog } from '../../storage/chain-log/chain-log.ts'
-import type { WalDurabilitySetting } from '../../storage/chain-log/chain-log.ts'
+import type { ChainLog, WalDurabilitySetting } from '../../storage/chain-log/chain-log.ts'
 import type { ClientActivity } from './activity/activity.ts'
 import type { LocalCalls } from './clients/local-calls.ts'
 import type { NativeProtocolListener } from './clients/native-listener.ts'
@@ -46,7 +45,10 @@ export interface DataServerForIteration extends ServerContext {
   readonly peers: Pick<PeerRouter, 'deliverOwn' | 'onTick' | 'broadcast'>
   readonly local: Pick<LocalCalls, 'times' | 'onTick'>
   readonly activity: Pick<ClientActivity, 'nowMs' | 'endIteration'>
-  readonly native: Pick<NativeProtocolListener, 'activity' | 'times' | 'activity' | 'mapSubscribers' | 'endIteration'>
+  readonly native: Pick<
+    NativeProtocolListener,
+    'activity' | 'times' | 'activity' | 'mapSubscribers' | 'endIteration'
+  >
   readonly scrubs: ScrubDriver
   readonly log: Pick<ChainLog, 'write' | 'writeHints'>
   readonly durability: Pick<WalDurabilitySetting, 'policy'>

@@ -50,6 +50,7 @@ export function withoutComparedKeys(
 
 const mergeRefusedRanges = (a: RefusedRange, b: RefusedRange): RefusedRange => ({
   first: a.first,
+  // biome-ignore lint/complexity/useMathMinMax: keys are strings
   last: a.last > b.last ? a.last : b.last,
   wasUndecided: a.wasUndecided || b.wasUndecided,
   witnesses: [...new Set([...a.witnesses, ...b.witnesses])],

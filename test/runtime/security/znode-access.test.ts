@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { type CoordinatorClient, coordinator } from '../../../client/coordinator/client.ts'
-import { isCoordinatorError } from '../../../client/coordinator/errors.ts'
 import { OPEN_ACL_UNSAFE } from '../../../client/coordinator/create-operation.ts'
+import { isCoordinatorError } from '../../../client/coordinator/errors.ts'
 import { startManager } from '../../../coordinator/manager-process/start-manager.ts'
 import { READ_ONLY_ACL as READ_ONLY } from '../../../coordinator/znodes/acl.ts'
 import { aclDigestId } from '../../../protocol/zookeeper/digest.ts'
