@@ -11,7 +11,7 @@ import type {
 } from '../protocol/commands.ts'
 import { type ErrorCode, StoreError } from '../protocol/errors.ts'
 import type { ChainId, Key, ServerId } from '../protocol/ids.ts'
-import { bytesOfCommand } from '../protocol/message-bytes.ts'
+import { commandBytes } from '../protocol/message-bytes.ts'
 import { encodeProgram, type ProgramAnswer, programAnswerFromResult } from '../protocol/programs.ts'
 import { slotOfKey } from '../protocol/slots.ts'
 import { AbortableCalls } from './abortable-calls.ts'
@@ -187,7 +187,7 @@ export class OperationSubmitter {
       consistency: parseReadConsistencyOption(consistency),
       policy: readPolicy === undefined ? this.#defaults.policy : parseReadPolicyOption(readPolicy),
       timeoutMs: this.timeoutOf(options),
-      bytes: bytesOfCommand(command),
+      bytes: commandBytes(command),
     }
   }
 
@@ -215,7 +215,7 @@ export class OperationSubmitter {
         command,
         policy: this.#defaults.policy,
         timeoutMs: this.timeoutOf(options),
-        bytes: bytesOfCommand(command),
+        bytes: commandBytes(command),
       },
       pending,
       options.signal,

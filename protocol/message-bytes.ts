@@ -12,6 +12,7 @@ import type {
   ReadResult,
   VersionedValue,
   WriteCommand,
+  WriteCondition,
   WriteResult,
 } from './commands.ts'
 import { bytesOfWriteResult, type EntryOriginRequest } from './entry.ts'
@@ -87,18 +88,18 @@ function valuesBytes(values: readonly (VersionedValue | null)[]): number {
 }
 
 /** Returns the size of a command's keys and values. */
-export function bytesOfCommand(command: WriteCommand | ReadCommand | ChangefeedCommand): number {
+export function commandBytes(command: WriteCommand | ReadCommand | ChangefeedCommand): number {
   switch (command.type) {
     case 'get':
-      return bytesOfKeys(command.keys)
+      return keysBytes(command.keys)
     case 'call':
-      return bytesOfKeys(command.keys) + command.payload.length
+      return keysBytes(command.keys) + command.payload.length
     case 'changes':
       return command.prefix.length
     case 'scan':
       return command.prefix.length + (command.after?.length ?? 0)
     case 'transaction':
-      return bytesOfTransaction(command)
+      return transactionBytes(command)
     case 'open-session':
     case 'settle':
       return 0
@@ -106,26 +107,24 @@ export function bytesOfCommand(command: WriteCommand | ReadCommand | ChangefeedC
       return (
         command.key.length +
         ('value' in command ? (command.value?.length ?? 0) : 0) +
-        bytesOfCondition(command)
+        conditionBytes('condition' in command ? command.condition : null)
       )
   }
 }
 
-function bytesOfKeys(keys: readonly Key[]): number {
+function keysBytes(keys: readonly Key[]): number {
   let bytes = 0
   for (const key of keys) bytes += key.length
   return bytes
 }
 
-function bytesOfCondition(command: WriteCommand): number {
-  const condition = 'condition' in command ? command.condition : null
+function conditionBytes(condition: WriteCondition | null): number {
   return condition?.type === 'value' ? condition.value.length : 0
 }
 
-function bytesOfTransaction({ compares, reads, writes }: WriteCommand & { type: 'transaction' }): number {
-  let bytes = bytesOfKeys(reads)
-  for (const { key, condition } of compares)
-    bytes += key.length + (condition.type === 'value' ? condition.value.length : 0)
+function transactionBytes({ compares, reads, writes }: WriteCommand & { type: 'transaction' }): number {
+  let bytes = keysBytes(reads)
+  for (const { key, condition } of compares) bytes += key.length + conditionBytes(condition)
   for (const write of writes) bytes += write.key.length + (write.type === 'put' ? write.value.length : 0)
   return bytes
 }
@@ -139,13 +138,13 @@ export const BATCH_PART_BYTES = 64 * 1024
 /** Cuts a batch after each message with which a part reaches `BATCH_PART_BYTES`. */
 export function splitBatch<Message>(
   messages: readonly Message[],
-  bytesOf: (message: Message) => number,
+  messageBytes: (message: Message) => number,
 ): (readonly Message[])[] {
   const parts: (readonly Message[])[] = []
   let start = 0
   let bytes = 0
   for (let end = 1; end < messages.length; end++) {
-    bytes += bytesOf(messages[end - 1] as Message)
+    bytes += messageBytes(messages[end - 1] as Message)
     if (bytes < BATCH_PART_BYTES) continue
     parts.push(messages.slice(start, end))
     start = end
@@ -156,4 +155,4 @@ export function splitBatch<Message>(
 }
 
 export const splitClientBatch = (messages: readonly ClientToServerMessage[]) =>
-  splitBatch(messages, (message) => (message.type === 'write' ? bytesOfCommand(message.command) : 0))
+  splitBatch(messages, (message) => (message.type === 'write' ? commandBytes(message.command) : 0))

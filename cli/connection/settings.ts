@@ -28,7 +28,10 @@ export interface ConnectionSettings extends StoreUrl {
   readonly secretFile: string | null
   /** The profile, if the address comes from it. */
   readonly profile: LoginProfile | null
-  /** The profile whose pin applies. Default: the saved one, if it knows one of the `servers`. */
+  /**
+   * The profile that pins the certificate authority (CA): we do not log in at a server that has another CA.
+   * Default: the saved profile, if it knows one of the `servers`.
+   */
   readonly pinnedBy?: LoginProfile | null
   /** Whether the login is that of the profile, and no option has changed it. */
   readonly isSavedLogin?: boolean
@@ -36,8 +39,8 @@ export interface ConnectionSettings extends StoreUrl {
 
 export const DEFAULT_ORIGIN = 'the default'
 
-/** The strength of each source of options. `file` is that of `--config`. */
-const RANKS = { default: 0, profile: 1, file: 2, environment: 3, flag: 4 } as const
+/** The strength of each source of options. */
+const RANKS = { default: 0, profile: 1, config: 2, environment: 3, flag: 4 } as const
 
 type OptionName = Exclude<keyof ClusterTargetArguments, 'timeout'>
 
@@ -154,15 +157,21 @@ function combineUrlWithOptions(
   }
 }
 
-/** Chooses between the URL's login, `--user` and `--secret-file`. */
+/**
+ * Chooses between the URL's login, `--user` and `--secret-file`. The stronger source wins. In a tie with the
+ * URL:
+ * - `--user` names the URL's user (the caller has checked that), so the login counts as the URL's.
+ * - `--password-file` contradicts a password in the URL.
+ * - `--secret-file` is kept together with the URL's login.
+ */
 function chooseLogin(
   args: ClusterTargetArguments,
   url: StoreUrl,
   source: Source,
   user: string | undefined,
 ): Pick<ConnectionSettings, 'user' | 'password' | 'secretFile'> {
-  const { 'password-file': file, 'secret-file': secretFile = null } = args
-  if (user === undefined && file !== undefined)
+  const { 'password-file': passwordFile, 'secret-file': secretFile = null } = args
+  if (user === undefined && passwordFile !== undefined)
     throw new UsageError('--user and --password-file must be given together')
   const isFromUrl = url.user !== undefined && rankOf(args, 'user') <= source.rank
   if (user === undefined || (isFromUrl && rankOf(args, 'secret-file') > source.rank)) return { secretFile }
@@ -170,8 +179,9 @@ function chooseLogin(
   const inUrl = user === url.user ? url.password : undefined
   if (inUrl !== undefined && rankOf(args, 'password-file') === source.rank)
     throw contradiction(args, 'password-file', source)
-  const usesFile = file !== undefined && (inUrl === undefined || rankOf(args, 'password-file') > source.rank)
-  const password = usesFile ? readPassword(file) : inUrl
+  const usesPasswordFile =
+    passwordFile !== undefined && (inUrl === undefined || rankOf(args, 'password-file') > source.rank)
+  const password = usesPasswordFile ? readPassword(passwordFile) : inUrl
   return {
     user,
     ...(password !== undefined && { password }),
@@ -196,7 +206,7 @@ function rankOf(args: ClusterTargetArguments, name: OptionName): number {
   if (optionsOnCommandLine().includes(name)) return RANKS.flag
   if (process.env[envVariableName(name)] !== undefined)
     return value === '' ? RANKS.default : RANKS.environment
-  return value === DEFAULTS[name] ? RANKS.default : RANKS.file
+  return value === DEFAULTS[name] ? RANKS.default : RANKS.config
 }
 
 const envVariableName = (name: OptionName) => `CATENARY_${name.toUpperCase().replaceAll('-', '_')}`

@@ -125,7 +125,9 @@ export class CoordinatorStateMachine {
       const before = toEnsembleRows(this.#membership?.members ?? [])
       const rows = toEnsembleRows(members)
       this.#membership = { index, members }
-      // Clients do not see directories, so an admission must not outdate the version in their `reconfig`.
+      // An admission only records which data directory a member uses (raft/directories.ts). The list of
+      // members that clients see is unchanged, so it keeps its version. Otherwise a client's `reconfig` that
+      // names this version would fail for no visible reason.
       const isAdmission =
         admitsDirectories(members) && formatEnsembleRows(rows) === formatEnsembleRows(before)
       if (!isAdmission) result = { ...result, ...applyEnsembleMembership(this.#tree, { rows, zxid }) }

@@ -19,8 +19,9 @@ test('MessageOrder: a server never replaces a batch that it has delivered', () =
     const entry = { epoch, seq: 1, id, messages: [] }
     receive(epoch, { type: 'append', previous: start, entry, lastSeq: 1, committedSeq: 0 })
   }
+  // A new server has no log position (`asked: null`). The head's `gap` tells it to begin at `start`.
   receive(1, { type: 'gap', asked: null, at: start })
-  appendFirst(1, 'x')
+  appendFirst(1, 'x') // the tail commits and delivers it at once
 
   expect(() => appendFirst(2, 'y')).toThrow(/MessageOrder/)
   expect(delivered).toEqual(['x'])

@@ -7,7 +7,7 @@
  */
 import type { ExactlyOnceWriteId } from '../../../protocol/client-messages.ts'
 import type { Epoch, Key, Millis, RequestId, SessionId } from '../../../protocol/ids.ts'
-import { bytesOfCommand } from '../../../protocol/message-bytes.ts'
+import { commandBytes } from '../../../protocol/message-bytes.ts'
 import type { ClientWrite } from '../../events.ts'
 
 /**
@@ -118,7 +118,7 @@ export class WaitingWriteQueue {
     const kind = KIND_OF_REASON[reason]
     const waiting: WaitingWrite = {
       write,
-      bytes: bytesOfCommand(write.command),
+      bytes: commandBytes(write.command),
       kind,
       since,
       epoch,

@@ -95,8 +95,9 @@ export function backupRoute(options: {
 
     const { header, snapshot, mustCountKeys } = backup
     const begunMs = performance.now()
-    const lastScrubFinding = () => server.hosted(chain)?.store.scrubProgress?.copiesFrom
-    const findingAtStart = lastScrubFinding()
+    // Copies older than this seq are not trusted. A scrub raises it when it finds that the members differ.
+    const oldestTrustedSeq = () => server.hosted(chain)?.store.scrubProgress?.copiesFrom
+    const oldestTrustedSeqAtStart = oldestTrustedSeq()
     running++
     try {
       const isDamaged = server.damage.reasonFor(chain) !== null
@@ -109,7 +110,7 @@ export function backupRoute(options: {
       }
       response.writeHead(200, { 'content-type': 'application/octet-stream' }).flushHeaders()
       const items = await streamItems(response, { ...header, keys }, snapshot)
-      if (lastScrubFinding() !== findingAtStart)
+      if (oldestTrustedSeq() !== oldestTrustedSeqAtStart)
         throw new Error(`a scrub has found meanwhile that the members of ${chain} differ; try again`)
       response.end(encodeJsonBlock('chain-end', { chain: header.chain, items }))
       const ms = Math.round(performance.now() - begunMs)
@@ -156,6 +157,8 @@ async function catchUp(server: DataServer, chain: ChainId): Promise<void> {
   requireSource(server, chain)
   const answered = new Promise<string | null>((resolve) => {
     server.tellTime()
+    // The empty prefix makes the scan wait for the writes of all keys. Only that wait is needed, so the scan
+    // starts after the greatest key and returns nothing.
     const command = { type: 'scan', prefix: asKey(''), after: GREATEST_KEY, limit: 1 } as const
     server.local.read(chain, command, (result) => resolve(result.type === 'failure' ? result.message : null))
   })
@@ -195,8 +198,8 @@ function requireSource(server: DataServer, chain: ChainId): ReplicaHost {
  */
 function requireStaleSource(server: DataServer, chain: ChainId): ReplicaHost {
   const hosted = server.hosted(chain)
-  const isComplete = hosted !== null && hosted.held !== null && !hosted.store.isReceivingSnapshot
-  if (isComplete) return hosted
+  const hasUsableData = hosted !== null && hosted.held !== null
+  if (hasUsableData && !hosted.store.isReceivingSnapshot) return hosted
   throw new Error(`${server.id} has no complete copy of the chain "${chain}"`)
 }
 
@@ -212,7 +215,7 @@ function beginBackup(
 ): ChainBackup {
   const isStale = staleSlots !== null
   const hosted = (isStale ? requireStaleSource : requireSource)(server, chain)
-  const { holdsForeign = false } = hosted.status
+  const { holdsForeign: hasKeysOutsideOwnSlots = false } = hosted.status
   const entries = isStale ? [...(hosted.uncommittedEntries?.() ?? [])] : []
   const stored = hosted.store.openSnapshot()
   if (stored === null) throw new Error(`the store of ${server.id} cannot be copied while it serves`)
@@ -232,7 +235,7 @@ function beginBackup(
       ...(isStale && { isStale }),
     },
     snapshot,
-    mustCountKeys: holdsForeign || isStale,
+    mustCountKeys: hasKeysOutsideOwnSlots || isStale,
   }
 }
 

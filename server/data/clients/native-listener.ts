@@ -18,7 +18,7 @@ import type {
 } from '../../../protocol/commands.ts'
 import { ERRORS } from '../../../protocol/errors.ts'
 import type { ChainId, Key, RequestId } from '../../../protocol/ids.ts'
-import { bytesOfCommand } from '../../../protocol/message-bytes.ts'
+import { commandBytes } from '../../../protocol/message-bytes.ts'
 import type { DataServerStatus } from '../../../protocol/status.ts'
 import type { ClientActivity } from '../activity/activity.ts'
 import { NativeActivity } from '../activity/native-activity.ts'
@@ -76,7 +76,7 @@ const OVERDUE: Failure = {
 }
 
 function waitingUser(principal: Principal, message: ClientToServerMessage): UserAwaitingReply {
-  const bytes = 'command' in message ? bytesOfCommand(message.command) : 0
+  const bytes = 'command' in message ? commandBytes(message.command) : 0
   if (message.type === 'write')
     return { principal, weight: 1 + bytes / BYTES_PER_WEIGHT, refusal: NEVER_REFUSE }
   // Check the user's permissions again before the reply is sent. A read, and especially a watch, may wait so

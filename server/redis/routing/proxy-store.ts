@@ -22,7 +22,7 @@ import type {
 } from '../../../protocol/commands.ts'
 import { ERRORS, type StoreError } from '../../../protocol/errors.ts'
 import type { ChainId, Key, ServerId } from '../../../protocol/ids.ts'
-import { bytesOfCommand } from '../../../protocol/message-bytes.ts'
+import { commandBytes } from '../../../protocol/message-bytes.ts'
 import { SLOT_COUNT, slotOfKey } from '../../../protocol/slots.ts'
 import type { Address, Transport, TransportEvents } from '../../../protocol/transport.ts'
 import type { ClientActivity } from '../../data/activity/activity.ts'
@@ -219,7 +219,7 @@ export class ProxyRedisStore implements RedisStore {
 
   #forwardWrite(chain: ChainId, command: WriteCommand, lanes: readonly number[], done: WriteCallback): void {
     const destination = destinationOf(chain, command)
-    const bytes = REQUEST_OVERHEAD_BYTES + bytesOfCommand(command)
+    const bytes = REQUEST_OVERHEAD_BYTES + commandBytes(command)
     this.#forwarded.count++
     this.#forwarded.bytes += bytes
     this.#submit<WriteResult>(

@@ -57,7 +57,8 @@ const codeOf = (work: Promise<unknown>) =>
   )
 
 describe('the tree of a cluster with a secret', () => {
-  test('open znodes get the cluster’s ACL, and keep it', async () => {
+  // Every test starts with a tree that was created open, and then protected by a manager with the secret.
+  beforeAll(async () => {
     const open = startManager({ coordinator: servers, name: 'open', options: OPTIONS, logger: silent })
     const unauthenticated = openSession()
     await eventually('a cluster', async () => (await unauthenticated.exists('/catenary/cluster')) !== null)
@@ -68,7 +69,12 @@ describe('the tree of a cluster with a secret', () => {
     const access = deriveZnodeAuthAndAcl(SECRET)
     const manager = startManager({ coordinator: servers, name: 'closed', options: OPTIONS, logger, access })
     await untilLogged(/were open to others/)
+    await openSession(access).create('/catenary/users', null)
+    await manager.stop()
+  })
 
+  test('open znodes get the cluster’s ACL, and keep it', async () => {
+    const unauthenticated = openSession()
     for (const path of ['/catenary', '/catenary/cluster', '/catenary/chains/c0/synced']) {
       expect(await codeOf(unauthenticated.getData(path)), path).toBe('NO_AUTH')
       expect(await codeOf(unauthenticated.setData(path, 'x')), path).toBe('NO_AUTH')
@@ -84,10 +90,7 @@ describe('the tree of a cluster with a secret', () => {
 
     const guesser = openSession({ auth: [{ scheme: 'digest', auth: 'catenary:guess' }] })
     expect(await codeOf(guesser.getData('/catenary/cluster'))).toBe('NO_AUTH')
-    const operator = openSession(access)
-    await operator.create('/catenary/users', null)
     expect(await codeOf(unauthenticated.getChildren('/catenary/users'))).toBe('NO_AUTH')
-    await manager.stop()
   })
 
   test('a client without the secret can neither delete the quota znode nor set limits', async () => {
@@ -154,7 +157,7 @@ describe('the tree of a cluster with a secret', () => {
     await revertingManager.stop()
   })
 
-  test('a manager without the secret, or with another, says so', async () => {
+  test('a manager without the secret logs how to start it', async () => {
     logLines.length = 0
     const manager = startManager({ coordinator: servers, name: 'late', options: OPTIONS, logger })
     await untilLogged(/start this manager with/)

@@ -9,6 +9,8 @@ import { simulatedSlices } from '../../support/simulated-slices.ts'
 const WRITES = { reads: 0, records: 100 }
 
 test('a write takes as many link delays as its protocol has messages in a row', async () => {
+  // The client's request and its reply are two messages. Between them, CRAQ has three hops from head to tail,
+  // Raft has one round trip to the followers, and ABD has two round trips.
   const delays = { craq: 5, 'raft-lease': 4, abd: 6 }
   const protocols = Object.keys(delays)
   const { of: sliceOf } = await simulatedSlices({
@@ -78,8 +80,11 @@ test('a slow disk delays a chain, but not Raft, even at its leader', async () =>
 test('reads of a key that is written all the time go to the tail, so few of them are dirty', async () => {
   const load = { protocols: ['craq'], reads: 50, rate: 1000, delay: 5, route: 'own', seconds: 1 }
   const { of: sliceOf } = await simulatedSlices({ ...load, records: [1, 1000] })
-  // Two of three clients would meet the key dirty every time. They still do in one read of 16, and at first.
-  expect(sliceOf('craq', 0).dirtyShare).toBeGreaterThan(2 / 3 / 16)
+  // `dirtyShare` is the share of reads that need a version query. With one record, the key is always dirty
+  // except at the tail. Clients of the other replicas soon read at the tail too, apart from their probes.
+  const shareOfClientsNotAtTail = 2 / 3
+  const probeEvery = 16 // as in client/core/hot-keys.ts
+  expect(sliceOf('craq', 0).dirtyShare).toBeGreaterThan(shareOfClientsNotAtTail / probeEvery)
   expect(sliceOf('craq', 0).dirtyShare).toBeLessThan(0.2)
   expect(sliceOf('craq', 1).dirtyShare).toBeLessThan(0.03)
 })
@@ -98,9 +103,11 @@ test('reads avoid the leader only if writes fill its link', async () => {
     { name: 'many writes', reads: 50 },
   ]
   const { of: sliceOf } = await simulatedSlices({ ...load, protocols: ['raft-followers'], cases })
-  // A read at a follower asks the leader, and a read at the leader asks nobody.
-  expect(sliceOf('raft-followers', 0).dirtyShare).toBeLessThan(0.9)
-  expect(sliceOf('raft-followers', 1).dirtyShare).toBeGreaterThan(0.95)
+  // Under Raft, `dirtyShare` counts the reads that ask the leader, which are exactly those at followers.
+  const followerReadShare = (caseIndex: number) => sliceOf('raft-followers', caseIndex).dirtyShare
+  const [fewWrites, manyWrites] = [0, 1]
+  expect(followerReadShare(fewWrites)).toBeLessThan(0.9)
+  expect(followerReadShare(manyWrites)).toBeGreaterThan(0.95)
 })
 
 test('an aborted simulation throws the reason', async () => {

@@ -13,18 +13,26 @@ interface RaceMoment extends Pick<LaneView, 'members' | 'flying' | 'busy'> {
   readonly protocol: RaceProtocolName
   readonly conditions: RaceConditions
   readonly nowMs: number
-  /** The newest answers of the two clients, or the title of one box that stands for both. */
-  readonly clients: LaneView['clients'] | { readonly sharedTitle: string }
+  /** The two clients have a box each, or share one. */
+  readonly clients:
+    | { readonly type: 'separate'; readonly newestAnswers: LaneView['clients'] }
+    | { readonly type: 'shared'; readonly title: string }
 }
 
 /** A replica that is busy for more than this share of the time cannot keep up. */
 const SATURATED_SHARE = 0.92
 
-export function racePicture(moment: RaceMoment): Picture {
+/** Makes a picture in which each client has a box with its newest answer. */
+export const racePicture = (moment: Omit<RaceMoment, 'clients'> & Pick<LaneView, 'clients'>): Picture =>
+  raceMomentPicture({ ...moment, clients: { type: 'separate', newestAnswers: moment.clients } })
+
+export function raceMomentPicture(moment: RaceMoment): Picture {
   const { protocol, conditions, nowMs, members, flying, busy, clients } = moment
   const { replicas } = conditions
   const { writerRole } = RACE_PROTOCOLS[protocol]
-  const nameOf = (index: number) => String('sharedTitle' in clients ? Math.min(index, replicas) : index)
+  // Clients are numbered after the replicas. If they share a box, all of them get the first client's name.
+  const firstClient = replicas
+  const nameOf = (index: number) => String(clients.type === 'shared' ? Math.min(index, firstClient) : index)
   // Without a leader, all pairs are wired. A chain wires neighbours, and a leader is wired to all others.
   const sendersTo = (position: number) => {
     const earlier = members.slice(0, position)
@@ -35,7 +43,7 @@ export function racePicture(moment: RaceMoment): Picture {
     sendersTo(i).map((from): Link => ({ from: nameOf(from), to: nameOf(to), shape: 'wire' })),
   )
   const sharedClientBox = (title: string): Machine => ({
-    name: nameOf(replicas),
+    name: nameOf(firstClient),
     kind: 'client',
     label: title,
     rows: [[plainText(title)]],
@@ -44,10 +52,10 @@ export function racePicture(moment: RaceMoment): Picture {
     layout: 'race',
     machines: [
       ...busy.map((shares, replica) => replicaMachine(moment, replica, shares)),
-      ...('sharedTitle' in clients
-        ? [sharedClientBox(clients.sharedTitle)]
-        : clients.map((newestAnswer, i) =>
-            clientMachine(nameOf(replicas + i), 'AB'.charAt(i), newestAnswer),
+      ...(clients.type === 'shared'
+        ? [sharedClientBox(clients.title)]
+        : clients.newestAnswers.map((newestAnswer, i) =>
+            clientMachine(nameOf(firstClient + i), 'AB'.charAt(i), newestAnswer),
           )),
     ],
     links: wires,
@@ -83,7 +91,7 @@ function replicaMachine(moment: RaceMoment, replica: number, shares: RaceMoment[
   const total = shares.read + shares.write + shares.other
   const isSlow = conditions.slowness > 1 && replicaIndexAtPosition(conditions.slow, conditions) === replica
   const isFar = conditions.distanceMs > 0 && replica >= replicaCountInMajoritySite(conditions)
-  const load = 'sharedTitle' in clients ? `${percent(total)} busy` : percent(total)
+  const load = clients.type === 'shared' ? `${percent(total)} busy` : percent(total)
   const loadTone = total > SATURATED_SHARE ? 'bad' : 'soft'
   const hint = `This replica spends ${percent(shares.read)} of its time on reads, ${percent(shares.write)} on writes and ${percent(shares.other)} on other messages.`
   const parts = MESSAGE_PURPOSES.map((tone) => ({ tone, share: shares[tone] }))

@@ -1,6 +1,6 @@
 /** The figures of the essay that put one or two protocols under load. */
 import { useEffect, useState } from 'preact/hooks'
-import { racePicture } from '../../drawing/race-picture.ts'
+import { raceMomentPicture } from '../../drawing/race-picture.ts'
 import { ESSAY_RACE_TIME_RANGE_MS, type EssayLoad } from '../../essay/loads.ts'
 import { RACE_PROTOCOLS, type RaceConditions, type RaceProtocolName } from '../../race/conditions.ts'
 import { laneStatisticsAtTime, replicaBusyFractionsAtTime } from '../../race/record.ts'
@@ -109,14 +109,14 @@ function Lane({ protocol, conditions, lane, shows, nowMs }: LaneProps) {
       ? { read: 0, write: 0, other: 0 }
       : replicaBusyFractionsAtTime(lane.record, { replica, nowMs: statisticsAtMs }, BUSY_WINDOW_MS),
   )
-  const clients = { sharedTitle: shows === 'read' ? 'readers' : 'writers' }
+  const clients = { type: 'shared', title: shows === 'read' ? 'readers' : 'writers' } as const
   return (
     <>
       <p class="lane-title">
         <b>{title}</b> <b>{result}</b>
       </p>
       <Figure
-        picture={racePicture({ protocol, conditions, nowMs, members: MEMBERS, flying, busy, clients })}
+        picture={raceMomentPicture({ protocol, conditions, nowMs, members: MEMBERS, flying, busy, clients })}
         label={title}
         isNarrow={false}
       />
