@@ -1,43 +1,59 @@
-import { afterEach, expect, test, vi } from 'vitest'
+import { expect, onTestFinished, test, vi } from 'vitest'
 import { restoreUsers } from '../../cli/backup/restore-tree.ts'
-import * as znodeBackup from '../../cli/backup/znode-backup.ts'
 import { withSecondPassword } from '../../cli/cluster/users.ts'
-import * as print from '../../cli/output/print.ts'
+import { coordinator } from '../../client/coordinator/client.ts'
 import { RELEASE_0_4_PROTOCOL_VERSION } from '../../protocol/release-0-4.ts'
 import { PBKDF2_ITERATIONS_MIN } from '../../protocol/scram.ts'
-import { userZnodePath } from '../../runtime/cluster-znodes.ts'
+import { CLUSTER_ZNODE_PATHS, userZnodePath } from '../../runtime/cluster-znodes.ts'
 import { newPasswordRecord } from '../../runtime/security/passwords.ts'
 import { userToJson } from '../../runtime/security/user-znode.ts'
-import * as metadata from '../../server/node/cluster/cluster-metadata.ts'
+import { TinyCoordinator } from '../coordinator/manager-process/tiny-coordinator.ts'
 
-afterEach(() => void vi.restoreAllMocks())
+const OPTIONS = {
+  clusterId: 'test',
+  chainCount: 1,
+  replicationFactor: 3,
+  replication: 'craq',
+  durability: 'sync',
+  sessionTimeoutMs: 2000,
+}
 
-test.each([
-  { protocolVersion: RELEASE_0_4_PROTOCOL_VERSION, restored: ['plain'], isWhole: false },
-  { protocolVersion: RELEASE_0_4_PROTOCOL_VERSION + 1, restored: ['plain', 'two', 'dropped'], isWhole: true },
-])(
-  'a restore at protocol version $protocolVersion writes the users $restored',
-  async ({ protocolVersion, restored, isWhole }) => {
-    const printError = vi.spyOn(print, 'printErrorAndSetExitCode').mockReturnValue()
-    const printToStderr = vi.spyOn(print, 'printToStderr').mockReturnValue()
-    vi.spyOn(metadata, 'readClusterMetadata').mockResolvedValue({ options: { protocolVersion } } as never)
-    const restoreZnodes = vi
-      .spyOn(znodeBackup, 'restoreZnodes')
-      .mockResolvedValue({ created: 0, replaced: 0, kept: [], refused: [] })
-    const plain = { grants: [], record: await newPasswordRecord('summer', PBKDF2_ITERATIONS_MIN) }
-    const two = await withSecondPassword(plain, 'winter')
-    const users = { plain, two, dropped: { ...two, oldRecord: undefined } }
-    const znodes = Object.entries(users).map(([name, user]) => ({
-      path: userZnodePath(name),
-      data: btoa(userToJson(user)),
-    }))
-    const client = { getChildren: async () => Object.keys(users), ensurePath: async () => {} }
+/** Restores a user with one password and a user with two. Returns the users of the cluster, and the messages. */
+async function restoreAtVersion(protocolVersion: number) {
+  const server = new TinyCoordinator()
+  await server.start()
+  const client = coordinator({ servers: server.address })
+  const stderr = vi.spyOn(process.stderr, 'write').mockReturnValue(true)
+  onTestFinished(async () => {
+    stderr.mockRestore()
+    process.exitCode = 0
+    await client.close()
+    await server.stop()
+  })
+  await client.ensurePath(CLUSTER_ZNODE_PATHS.cluster)
+  await client.setData(CLUSTER_ZNODE_PATHS.cluster, JSON.stringify({ ...OPTIONS, protocolVersion }))
 
-    await restoreUsers(client as never, { header: {}, znodes } as never, { ticket: null } as never, true)
+  const one = { grants: [], record: await newPasswordRecord('summer', PBKDF2_ITERATIONS_MIN) }
+  const two = await withSecondPassword(one, 'winter')
+  const znodes = Object.entries({ one, two }).map(([name, user]) => ({
+    path: userZnodePath(name),
+    data: btoa(userToJson(user)),
+  }))
+  const overwrite = true
+  await restoreUsers(client, { header: {}, znodes } as never, { ticket: null } as never, overwrite)
+  const users = await client.getChildren(CLUSTER_ZNODE_PATHS.users)
+  return { users: [...users].sort(), messages: stderr.mock.calls.join('') }
+}
 
-    const written = restoreZnodes.mock.lastCall?.[1].map(({ path }) => path)
-    expect(written).toEqual(restored.map((name) => userZnodePath(name)))
-    expect(printError).toHaveBeenCalledTimes(isWhole ? 0 : 1)
-    expect(printToStderr.mock.calls.join().includes('every user now has')).toBe(isWhole)
-  },
-)
+test('a user with two passwords is not restored while a node may run 0.4.0', async () => {
+  const { users, messages } = await restoreAtVersion(RELEASE_0_4_PROTOCOL_VERSION)
+  expect(users).toEqual(['one'])
+  expect(messages).toContain('these users were not restored: two')
+  expect(messages).not.toContain('every user now has its password')
+})
+
+test('a user with two passwords is restored once the upgrade is finished', async () => {
+  const { users, messages } = await restoreAtVersion(RELEASE_0_4_PROTOCOL_VERSION + 1)
+  expect(users).toEqual(['one', 'two'])
+  expect(messages).toContain('every user now has its password')
+})
