@@ -153,7 +153,7 @@ const SECTIONS = {
     ['server/redis', 'trackedBytesMax', 'the memory for tracked keys'],
     [
       'server/redis',
-      'NOTED_MAX',
+      'REPORTED_ITEMS_MAX',
       'items that are removed from a list at once; more are deleted in the background',
     ],
     ['server/redis', 'WORK_UNITS_MAX', 'the units of work of one request'],
