@@ -212,6 +212,7 @@ console.log(`# Limits
 - The keys of a transaction or script must be in one chain: give them a common \`{tag}\`.
 - \`increment\` works on decimal integers within ±(2^53 - 1).
 - An operation may take 10 seconds by default, with its retries.
+- Recovery from a restart, a partition and an overload was tested with [up to 1,000 clients](../comparing/PERFORMANCE.md#a-thousand-clients).
 - A cluster has three or five coordinators, or one for a trial. Coordinators, servers and chains can be added and removed while it serves.
 - [GUARANTEES](GUARANTEES.md#what-they-assume) says what the store assumes of clocks.
 
