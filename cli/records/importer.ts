@@ -83,7 +83,7 @@ interface AcceptedRecord {
 export class RecordImporter {
   readonly #destination: ImportDestination
   readonly #options: ImporterOptions
-  /** For each key with an outstanding write, the `firstLine` of that record. The oldest comes first. */
+  /** The `firstLine` of each record with an outstanding write, by its key. The oldest comes first. */
   readonly #outstandingKeys = new ShortLivedMap<string, number>()
   /** Records that have not been sent yet, by chain. Records that are sent alone are under the key null. */
   readonly #unsentGroups = new Map<string | null, AcceptedRecord[]>()

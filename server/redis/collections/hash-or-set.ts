@@ -29,9 +29,9 @@ export type MemberReplyContent = 'names' | 'values' | 'both'
 
 /** If a command removes all members, and they are more than this, the head deletes their parts later. */
 const DELETED_AT_ONCE_MAX = 1000
-/** To draw random members, a collection up to this size is read completely. */
+/** The largest collection that is read completely to draw random members. */
 const SHUFFLED_MAX = 256
-/** To draw a random member, we read this many members from a random position on, and choose one of them. */
+/** A random member is chosen among this many members, which are read from a random position on. */
 const NEIGHBOURS = 16
 /**
  * Random members are drawn at no more than this many positions, because each position costs a range scan. If

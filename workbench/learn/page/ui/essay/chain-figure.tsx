@@ -104,7 +104,7 @@ export function OpeningFigure() {
   )
 }
 
-/** The sentences of essay/scenarios.ts begin with these words when they judge an answer. */
+/** The sentences of essay/scenarios.ts begin with these words when they grade an answer. */
 function toneOfSentence(sentence: string): 'bad' | 'good' | 'plain' {
   if (sentence.startsWith('Wrong:')) return 'bad'
   return sentence.startsWith('Right:') ? 'good' : 'plain'
