@@ -18,6 +18,7 @@ import {
   command,
   directory,
   found,
+  httpPage,
   init,
   node,
   passwordOf,
@@ -33,6 +34,8 @@ useNodes()
 
 const USAGE_ERROR_STATUS = 2
 const UNFINISHED_JOINS = 400
+/** On Linux, the http port gets an eighth of a node's descriptors. That is far too few for these joins. */
+const DESCRIPTORS_MAX = 512
 
 const portOf = (name: keyof ReturnType<typeof directory>['state']['ports']) =>
   directory('a').state.ports[name]
@@ -99,7 +102,8 @@ test('the Redis port takes plain connections until a setting forbids them, also 
 })
 
 test('without TLS, the http ports answer only the checks, also beside unfinished requests to join', async () => {
-  await found('a')
+  await init('a').status
+  await node('a', {}, `ulimit -n ${DESCRIPTORS_MAX}`).says('is ready')
   for (let i = 0; i < UNFINISHED_JOINS; i++) {
     const socket = dialSocket({ host: '127.0.0.1', port: portOf('http-port') }, caOf('a')).on(
       'error',
@@ -116,6 +120,10 @@ test('without TLS, the http ports answer only the checks, also beside unfinished
     expect(await statusOf('/status')).toBe(403)
     expect(await statusOf('/backup')).toBe(403)
   }
+  if (process.platform === 'linux')
+    expect(await httpPage('a', 'http-port', '/metrics'), 'the joins have filled the port').toMatch(
+      /^catenary_connections_refused_total\{listener="http",reason="limit"\} [1-9]/m,
+    )
 })
 
 /** Adds, changes and removes a user, and waits for the audit line of each command. */
