@@ -130,7 +130,51 @@ export class DataServer {
       hasStorageFailed: () => this.#storageError !== null,
       failStorage: (error) => this.failStorage(error),
     }
-    const view = new ClusterView(options.protocol, options.clusterId, environment.savedState)
+    this.view = new ClusterView(options.protocol, options.clusterId, environment.savedState)
+
+    const loopParts = this.#createEventLoopParts()
+    this.iteration = loopParts.iteration
+    this.scheduler = loopParts.scheduler
+    this.outgoing = loopParts.outgoing
+    this.sendQuotas = loopParts.sendQuotas
+
+    const wallClock = new WallClockSensor(() => this.health.clockSamples)
+    const replicaParts = this.#createReplicaParts(context, wallClock)
+    this.replicas = replicaParts.replicas
+    this.damage = replicaParts.damage
+    this.space = replicaParts.space
+    this.configs = replicaParts.configs
+
+    const peerParts = this.#createPeerParts(context, wallClock)
+    this.work = peerParts.work
+    this.health = peerParts.health
+    this.peers = peerParts.peers
+
+    const clientParts = this.#createClientParts(context)
+    this.delegations = clientParts.delegations
+    this.activity = clientParts.activity
+    this.local = clientParts.local
+    this.native = clientParts.native
+
+    this.incoming = this.#createDispatcher(context)
+    this.scrubs = this.#createScrubDriver(context)
+
+    const { wal, log, durability, records } = this.#openLog(context)
+    this.#wal = wal
+    this.log = log
+    this.durability = durability
+
+    const { lifecycle, driver } = this.#createLifecycleAndDriver(context)
+    this.lifecycle = lifecycle
+    this.driver = driver
+    lifecycle.restore(records)
+  }
+
+  // The methods below are the steps of the constructor, in its order. A step may use the parts of a later
+  // step only inside callbacks.
+
+  #createEventLoopParts() {
+    const { options, environment } = this
     const iteration = new CurrentIteration(environment, () => this.driver.end())
     const scheduler = new ClientWorkScheduler({
       nowMs: environment.stopwatchMs ?? (() => environment.clock.nowMs()),
@@ -142,7 +186,11 @@ export class DataServer {
     })
     const outgoing = new OutgoingMessageBatcher((bytes) => scheduler.spendBytes(bytes))
     const sendQuotas = new ChainSendQuotas(options.limits?.linkBytesMax ?? CHAIN_LIMITS.linkBytesMax)
-    const wallClock = new WallClockSensor(() => this.health.clockSamples)
+    return { iteration, scheduler, outgoing, sendQuotas }
+  }
+
+  #createReplicaParts(context: ServerContext, wallClock: WallClockSensor) {
+    const { view, iteration } = this
     const replicas = new HostedReplicas(context, wallClock)
     const damage = new DamageTracker({
       ...context,
@@ -157,6 +205,11 @@ export class DataServer {
       onPauseEnded: () => this.lifecycle.confirmDurable(),
     })
     const configs = new ChainConfigReceiver({ ...context, replicas, space })
+    return { replicas, damage, space, configs }
+  }
+
+  #createPeerParts(context: ServerContext, wallClock: WallClockSensor) {
+    const { id, view, iteration, outgoing, replicas, configs } = this
     const work = new WorkSigns({
       ...context,
       iteration,
@@ -180,7 +233,12 @@ export class DataServer {
       },
       onBusy: (server) => this.peers.onBusy(server),
     })
-    const peers = new PeerRouter({ id: options.id, view, iteration, outgoing, replicas, configs, health })
+    const peers = new PeerRouter({ id, view, iteration, outgoing, replicas, configs, health })
+    return { work, health, peers }
+  }
+
+  #createClientParts(context: ServerContext) {
+    const { environment, view, iteration, scheduler, outgoing, replicas, health } = this
     const delegations = new CacheDelegationRelay({ ...context, outgoing, replicas })
     const activity = new ClientActivity(environment)
     const local = new LocalCalls({ view, scheduler, replicas, health, activity })
@@ -197,7 +255,12 @@ export class DataServer {
       queueOf: (client) => this.incoming.queueOf(client),
       status: () => this.status(),
     })
-    this.incoming = new IncomingMessageDispatcher({
+    return { delegations, activity, local, native }
+  }
+
+  #createDispatcher(context: ServerContext): IncomingMessageDispatcher {
+    const { view, iteration, scheduler, outgoing, replicas, work, health, peers, native } = this
+    return new IncomingMessageDispatcher({
       ...context,
       view,
       iteration,
@@ -209,7 +272,15 @@ export class DataServer {
       peers,
       native,
     })
-    const scrubs = new ScrubDriver({ ...context, scheduler, replicas, damage, local, native })
+  }
+
+  #createScrubDriver(context: ServerContext): ScrubDriver {
+    const { scheduler, replicas, damage, local, native } = this
+    return new ScrubDriver({ ...context, scheduler, replicas, damage, local, native })
+  }
+
+  #openLog(context: ServerContext) {
+    const { options, environment, replicas, damage, health } = this
     const { wal, writer, records } = environment.openWal({
       onDurable: () => this.lifecycle.confirmDurable(),
       beginSync: () => health.beginSync(),
@@ -221,6 +292,13 @@ export class DataServer {
       lagBytes: options.logLagBytes,
     })
     const durability = new WalDurabilitySetting(wal, options.fsync)
+    return { wal, log, durability, records }
+  }
+
+  #createLifecycleAndDriver(context: ServerContext) {
+    const { options, view, iteration, scheduler, outgoing, sendQuotas, replicas, damage, space } = this
+    const { configs, work, health, peers, activity, delegations, local, native, scrubs, log, durability } =
+      this
     // The hosts of the replicas and the driver both use nearly every part.
     const parts = {
       ...context,
@@ -254,29 +332,8 @@ export class DataServer {
       makeHost: options.protocol.makeHost,
       forHosts: parts,
     })
-    this.driver = new ServerIterationDriver({ ...parts, activity, lifecycle })
-    this.#wal = wal
-    this.view = view
-    this.iteration = iteration
-    this.scheduler = scheduler
-    this.outgoing = outgoing
-    this.sendQuotas = sendQuotas
-    this.replicas = replicas
-    this.damage = damage
-    this.space = space
-    this.configs = configs
-    this.work = work
-    this.health = health
-    this.peers = peers
-    this.activity = activity
-    this.delegations = delegations
-    this.local = local
-    this.native = native
-    this.scrubs = scrubs
-    this.log = log
-    this.durability = durability
-    this.lifecycle = lifecycle
-    lifecycle.restore(records)
+    const driver = new ServerIterationDriver({ ...parts, activity, lifecycle })
+    return { lifecycle, driver }
   }
 
   /**

@@ -12,10 +12,11 @@ import { asError } from '../../runtime/as-error.ts'
 import { boundAddress } from '../../runtime/binding.ts'
 import { foreignCoordinatorRefusal, openClusterSession } from '../../runtime/cluster-session.ts'
 import { CLUSTER_ZNODE_PATHS, clusterIdInZnodeData, userZnodePath } from '../../runtime/cluster-znodes.ts'
-import type { CoordinatorSource } from '../../runtime/node-control-environment.ts'
+import type { CoordinatorSecurityOptions, CoordinatorSource } from '../../runtime/node-control-environment.ts'
 import { packageVersion } from '../../runtime/package-version.ts'
 import { newPasswordRecord } from '../../runtime/security/passwords.ts'
-import { readSecretFile } from '../../runtime/security/secret.ts'
+import { type ClusterSecret, readSecretFile } from '../../runtime/security/secret.ts'
+import type { ProcessTlsCertificates, TlsFilePaths } from '../../runtime/security/tls.ts'
 import { userToJson } from '../../runtime/security/user-znode.ts'
 import { deriveZnodeAuthAndAcl } from '../../runtime/security/znode-access.ts'
 import { waitForInodes } from '../../storage/directory/restart-with-room.ts'
@@ -36,7 +37,7 @@ import {
   prepareNodeDirectory,
   removedNodeText,
 } from './prepare.ts'
-import { startDataServerInThisProcess } from './process/server-process.ts'
+import { type RunningDataServer, startDataServerInThisProcess } from './process/server-process.ts'
 import { openStartListener } from './process/start-listener.ts'
 import { refuseIfClone, refuseIfClusterHasOtherCopy } from './refuse-clone.ts'
 import {
@@ -62,6 +63,19 @@ interface NodeOptions extends Omit<NodeSetupOptions, 'logger'>, CoordinatorChild
   readonly onClone: (message: string) => void
 }
 
+/** The parts that exist once the node has its number. */
+interface NodeParts {
+  readonly number: number
+  readonly directory: NodeDirectory
+  readonly tls: ProcessTlsCertificates | null
+  readonly tlsFiles: TlsFilePaths | null
+  readonly secret: ClusterSecret
+  readonly access: CoordinatorSecurityOptions
+  readonly source: CoordinatorSource
+  readonly child: CoordinatorChildProcess
+  readonly client: CoordinatorClient
+}
+
 /** How long a removed node tries to confirm that it has deleted the secret. */
 const CONFIRM_TIMEOUT_MS = 10_000
 
@@ -71,9 +85,59 @@ const CONFIRM_TIMEOUT_MS = 10_000
  * @throws if the node cannot start. The caller must then end the process, which also ends the coordinator.
  */
 export async function startNode(options: NodeOptions): Promise<{ stop(): Promise<void> }> {
-  const { logger, say, site, host, binding } = options
+  const { say, site } = options
   if (site !== undefined) checkClusterNodeOrSiteName('site', site)
   if (options.formerSecretFile !== null) readSecretFile(options.formerSecretFile)
+  const { directory, tls, tlsFiles } = await openDirectory(options)
+  const isLoopback = await checkForLoopbackHost(options)
+
+  const secret = readSecretFile(directory.secretFile)
+  const access = { ...deriveZnodeAuthAndAcl(secret), ...(tls && { tls: tls.dial }) }
+  const source = coordinatorSourceOf(directory, options)
+  const child = new CoordinatorChildProcess(directory, { ...options, tls: tlsFiles })
+  const role = directory.state.coordinator
+  if (role === 'founding' || role === 'member') child.start()
+  const client = openClusterSession(
+    { servers: source.addresses, renewExpired: true, ...access },
+    source.refusalOf,
+  )
+  const number = await enterRoster(client, directory, options)
+
+  const parts: NodeParts = { number, directory, tls, tlsFiles, secret, access, source, child, client }
+  const reconciler = startReconciler(parts, options)
+  const server = await startServer(parts, reconciler, options)
+  const stopTokenRenewal = startTokenFileRenewal(directory, client, options)
+  const { status } = server
+  // systemd sets this variable if the output goes to its journal.
+  const showsToken = options.tokenFile === null && process.env['JOURNAL_STREAM'] === undefined
+  const node = { status, client, reconciler, directory, tls: tls?.dial ?? null }
+  const stopReports = startReadinessReporter({
+    ...options,
+    ...node,
+    isLoopback,
+    showsToken,
+    hasPeers: options.peers !== null,
+  })
+  return {
+    stop: async () => {
+      stopReports()
+      stopTokenRenewal()
+      reconciler.stop()
+      // The server leaves its chains first, for which it may need this node's coordinator.
+      await Promise.all([server.stop(), client.close()])
+      await child.stop()
+      tls?.close()
+      directory.close()
+      say(`Node ${serverIdForNode(number)} has stopped.`)
+    },
+  }
+}
+
+/** Opens the node's directory and its certificates. An empty directory is prepared for a new node. */
+async function openDirectory(
+  options: NodeOptions,
+): Promise<Pick<NodeParts, 'directory' | 'tls' | 'tlsFiles'>> {
+  const { logger, host } = options
   const directory = new NodeDirectory(options.dataPath)
   directory.revokeGroupAccess()
   const change = { isChanging: options.formerSecretFile !== null }
@@ -90,23 +154,27 @@ export async function startNode(options: NodeOptions): Promise<{ stop(): Promise
     throw new Error(
       '--tls-names is for the certificates of the cluster’s own CA, which this node does not use',
     )
+  return { directory, tls, tlsFiles }
+}
 
+/** Returns whether the node's host is a loopback address, and warns if its name does not show that. */
+async function checkForLoopbackHost({ host, say }: NodeOptions): Promise<boolean> {
   const isLoopback = (await classifyHost(host)) === 'loopback'
   if (isLoopback && isIP(host) === 0 && host !== 'localhost')
     say(
       `The name ${host} is a loopback address here, so no other machine reaches this node. Correct /etc/hosts.`,
     )
+  return isLoopback
+}
 
-  const secret = readSecretFile(directory.secretFile)
-  const access = { ...deriveZnodeAuthAndAcl(secret), ...(tls && { tls: tls.dial }) }
-  const source = coordinatorSourceOf(directory, options)
-  const child = new CoordinatorChildProcess(directory, { ...options, tls: tlsFiles })
+/** Finishes a move of the node or the founding of the cluster, and returns the node's number in the roster. */
+async function enterRoster(
+  client: CoordinatorClient,
+  directory: NodeDirectory,
+  options: NodeOptions,
+): Promise<number> {
+  const { say } = options
   const role = directory.state.coordinator
-  if (role === 'founding' || role === 'member') child.start()
-  const client = openClusterSession(
-    { servers: source.addresses, renewExpired: true, ...access },
-    source.refusalOf,
-  )
   const waitingReportTimer = setTimeout(() => say(waitingText(directory)), NOT_READY_REPORT_DELAY_MS)
   if (directory.state.movedFrom !== null)
     await answerHealthChecksDuring(directory, options, () => finishMove(client, directory))
@@ -117,13 +185,21 @@ export async function startNode(options: NodeOptions): Promise<{ stop(): Promise
     (await retryOnSessionLossOrMissingZnode(() => addToRoster(client, directory.state)))
   clearTimeout(waitingReportTimer)
   directory.update({ number })
+  return number
+}
+
+function startReconciler(
+  { number, client, access, directory, child }: NodeParts,
+  options: NodeOptions,
+): EnsembleReconciler {
+  const { logger, say } = options
   const onRemoved = async () => {
     await child.stop() // it would need the secret for a restart
     await deleteSecretAndConfirm(client, directory, options)
     say(`${removedNodeText(directory)}.`)
     options.requestStop()
   }
-  const reconciler = new EnsembleReconciler({
+  return new EnsembleReconciler({
     number,
     client,
     access,
@@ -134,10 +210,17 @@ export async function startNode(options: NodeOptions): Promise<{ stop(): Promise
     onRemoved,
     onClone: options.onClone,
   })
+}
 
+function startServer(
+  { number, directory, tls, tlsFiles, secret, source, child, client }: NodeParts,
+  reconciler: EnsembleReconciler,
+  options: NodeOptions,
+): Promise<RunningDataServer> {
+  const { logger, site, host, binding } = options
   const { ports } = directory.state
   const joinRoute = joinRequestRoute({ directory, client, tls, logger })
-  const server = await startDataServerInThisProcess({
+  return startDataServerInThisProcess({
     id: serverIdForNode(number),
     dataPath: directory.serverPath,
     host,
@@ -172,31 +255,6 @@ export async function startNode(options: NodeOptions): Promise<{ stop(): Promise
     logger,
     onClone: options.onClone,
   })
-  const stopTokenRenewal = startTokenFileRenewal(directory, client, options)
-  const { status } = server
-  // systemd sets this variable if the output goes to its journal.
-  const showsToken = options.tokenFile === null && process.env['JOURNAL_STREAM'] === undefined
-  const node = { status, client, reconciler, directory, tls: tls?.dial ?? null }
-  const stopReports = startReadinessReporter({
-    ...options,
-    ...node,
-    isLoopback,
-    showsToken,
-    hasPeers: options.peers !== null,
-  })
-  return {
-    stop: async () => {
-      stopReports()
-      stopTokenRenewal()
-      reconciler.stop()
-      // The server leaves its chains first, for which it may need this node's coordinator.
-      await Promise.all([server.stop(), client.close()])
-      await child.stop()
-      tls?.close()
-      directory.close()
-      say(`Node ${serverIdForNode(number)} has stopped.`)
-    },
-  }
 }
 
 /**

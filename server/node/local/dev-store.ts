@@ -118,31 +118,10 @@ export async function startDevStore(options: DevStoreOptions): Promise<DevStore>
 
 /** @param stops - gets a function for each part that has started. */
 async function startParts(options: DevStoreOptions, stops: Stop[]): Promise<Omit<DevStore, 'stop'>> {
-  const {
-    directory,
-    host = LOOPBACK_ADDRESS,
-    ports = FREE_PORTS,
-    secret = null,
-    tls = null,
-    logger,
-  } = options
-  const isNew = mkdirSync(directory, { recursive: true }) !== undefined
-  const storedCount = countStoredServers(directory)
-  const lock = lockDirectory(directory)
-  stops.push(async () => lock.release())
-  if (isNew) writeFileSync(join(directory, '.gitignore'), '*\n')
-  if (!existsSync(join(directory, COORDINATOR))) writeFileSync(join(directory, UNFINISHED_FILE), '')
-  const partOf = (id: string) => ({
-    id,
-    dataPath: join(directory, id),
-    clusterName: 'catenary',
-    transport: 'tcp',
-    secret,
-    tls,
-    logger: logger.child({ part: id }),
-  })
+  const { directory, host = LOOPBACK_ADDRESS, ports = FREE_PORTS } = options
+  const storedCount = claimDirectory(directory, stops)
   const coordinator = await startCoordinatorProcess({
-    ...partOf(COORDINATOR),
+    ...commonPartOptions(options, COORDINATOR),
     members: [{ id: COORDINATOR, host, peerPort: 0, clientPort: ports.coordinator }],
     haveMembersMoved: true, // the last start may have had another host
     httpHost: host,
@@ -154,32 +133,15 @@ async function startParts(options: DevStoreOptions, stops: Stop[]): Promise<Omit
   const { sessionTimeoutMs } = NEW_STORE
   const session = openSession({ ...coordinator.access, servers: address, sessionTimeoutMs })
   stops.push(() => session.close())
+
   const cluster = await settleOptions(session, options.replicas)
   const replicas = Math.min(cluster.replicationFactor, LOCAL_STORE_REPLICAS_MAX)
   // Start every server that has a directory, even if fewer are wanted now. Any of them may be the only one
   // with the newest writes. Those that the chain does not need become spares.
   const ids = Array.from({ length: Math.max(replicas, storedCount) }, (_, i) => asServerId(`n${i + 1}`))
   await Promise.all(ids.map((id) => forgetRegistration(session, id)))
-  const starts = ids.map((id, i) => {
-    const { native, http, redis } = i === 0 ? ports : FREE_PORTS
-    return startDataServerInThisProcess({
-      ...partOf(id),
-      host,
-      port: native,
-      httpPort: http,
-      redisPort: redis,
-      redisReplicaPort: 0,
-      redisProxy: true,
-      servesKeysOverHttp: true,
-      zone: '',
-      sessionTimeoutMs: null,
-      coordinators: [address],
-      version: packageVersion(),
-    })
-  })
-  for (const start of await Promise.allSettled(starts))
-    if (start.status === 'fulfilled') stops.push(start.value.stop)
-  const servers = await Promise.all(starts)
+  const servers = await startServers(options, { ids, coordinators: [address] }, stops)
+
   // A new manager usually changes nothing for a session timeout, so that all servers can register and say
   // what they know (`mayZnodesBeStale`). Here we know all servers, so we wait for them and not for the time.
   while (!servers.every((server) => server.status().admitted)) await sleep(POLL_EVERY_MS)
@@ -190,18 +152,82 @@ async function startParts(options: DevStoreOptions, stops: Stop[]): Promise<Omit
   await untilReady(servers, { chainCount: cluster.chainCount, members: replicas })
   rmSync(unfinished, { force: true })
   await session.close()
+  return { replicas, ...clientAddresses(host, coordinator.ports, servers) }
+}
+
+/**
+ * Creates and locks the store's directory, and marks a new store as unfinished.
+ *
+ * @returns the highest number of a data server that has a directory in it, or 0.
+ */
+function claimDirectory(directory: string, stops: Stop[]): number {
+  const isNew = mkdirSync(directory, { recursive: true }) !== undefined
+  const storedCount = countStoredServers(directory)
+  const lock = lockDirectory(directory)
+  stops.push(async () => lock.release())
+  if (isNew) writeFileSync(join(directory, '.gitignore'), '*\n')
+  if (!existsSync(join(directory, COORDINATOR))) writeFileSync(join(directory, UNFINISHED_FILE), '')
+  return storedCount
+}
+
+const commonPartOptions = (
+  { directory, secret = null, tls = null, logger }: DevStoreOptions,
+  id: string,
+) => ({
+  id,
+  dataPath: join(directory, id),
+  clusterName: 'catenary',
+  transport: 'tcp',
+  secret,
+  tls,
+  logger: logger.child({ part: id }),
+})
+
+/** Starts all data servers at once. If one fails, the others are still added to `stops`. */
+async function startServers(
+  options: DevStoreOptions,
+  { ids, coordinators }: { readonly ids: readonly ServerId[]; readonly coordinators: readonly string[] },
+  stops: Stop[],
+): Promise<RunningDataServer[]> {
+  const { host = LOOPBACK_ADDRESS, ports = FREE_PORTS } = options
+  const starts = ids.map((id, i) => {
+    const { native, http, redis } = i === 0 ? ports : FREE_PORTS
+    return startDataServerInThisProcess({
+      ...commonPartOptions(options, id),
+      host,
+      port: native,
+      httpPort: http,
+      redisPort: redis,
+      redisReplicaPort: 0,
+      redisProxy: true,
+      servesKeysOverHttp: true,
+      zone: '',
+      sessionTimeoutMs: null,
+      coordinators,
+      version: packageVersion(),
+    })
+  })
+  for (const start of await Promise.allSettled(starts))
+    if (start.status === 'fulfilled') stops.push(start.value.stop)
+  return Promise.all(starts)
+}
+
+function clientAddresses(
+  host: string,
+  coordinatorPorts: { readonly client: number; readonly http: number },
+  servers: readonly RunningDataServer[],
+): Pick<DevStore, 'host' | 'ports' | 'httpPorts'> {
   const first = servers[0]?.ports
   return {
-    replicas,
     host: isWildcardHost(host) ? LOOPBACK_ADDRESS : host,
     ports: {
       native: first?.native ?? 0,
       http: first?.http ?? 0,
       redis: first?.redis ?? 0,
-      coordinator: coordinator.ports.client,
+      coordinator: coordinatorPorts.client,
     },
     httpPorts: new Map([
-      [COORDINATOR, coordinator.ports.http],
+      [COORDINATOR, coordinatorPorts.http],
       ...servers.map(({ ports }, i) => [`n${i + 1}`, ports.http] as const),
     ]),
   }

@@ -9,7 +9,7 @@ import { crashOnBug } from '../../../client/crash-on-bug.ts'
 import { formatAddress } from '../../../protocol/address.ts'
 import { FORWARDER_NAME } from '../../../protocol/client-id.ts'
 import type { ClusterOptions } from '../../../protocol/cluster.ts'
-import { asServerId } from '../../../protocol/ids.ts'
+import { asServerId, type Incarnation } from '../../../protocol/ids.ts'
 import { checkEarlierUpgradeIsFinished } from '../../../protocol/release-0-4.ts'
 import { REPLICATION_PROTOCOLS, type ReplicationProtocolName } from '../../../protocol/replication.ts'
 import type { DataServerStatus } from '../../../protocol/status.ts'
@@ -193,14 +193,81 @@ export async function startDataServerInThisProcess(
   return { ports, status: () => newest.status(), stop: () => restarts.stop() }
 }
 
+/** The things that a start opens before it asks the coordinators for the cluster's options. */
+interface Resources {
+  readonly data: DataDirectory
+  readonly tls: ProcessTlsCertificates | null
+  readonly accessControl: AccessControl
+  readonly signs: SignThread
+  readonly environment: ControlPlaneEnvironment
+}
+
+/** The later steps of a start share this context. */
+interface StartContext extends Resources {
+  readonly options: ServerProcessOptions
+  readonly cluster: ClusterOptions
+  readonly savedState: SavedClusterState
+  readonly incarnation: Incarnation
+  readonly wiring: MembershipWiring
+  readonly programs: SharedProgramServices
+  readonly syncTimes: LatencyHistogram
+}
+
 async function startParts(
   options: ServerProcessOptions,
   onFailure: (error: Error) => void,
   startListener: StartListener,
 ): Promise<RunningDataServer> {
-  const { id, logger, binding = BIND_AS_ADVERTISED, protocolNamed = onlyCraq } = options
+  const { id, logger, protocolNamed = onlyCraq } = options
   checkOptions(options)
   refuseIfMarkedAsClone(options.dataPath)
+  const resources = await openResources(options)
+  const { data, tls, accessControl, signs, environment } = resources
+  const start = await beginIncarnation(options, environment, data).catch((cause: unknown) =>
+    closeAndThrow(resources, cause),
+  )
+  const { cluster, savedState } = start
+  const { durability, replication } = cluster
+  const protocol = protocolNamed(replication)
+  const maySetAside = protocol.rebuildsDamagedMembers === true
+  const recordCleanStop = await checkStoresAfterDeaths({ dataPath: data.path, maySetAside, logger })
+
+  const wiring = new MembershipWiring()
+  let redis: NodeRedisListener | null = null
+  const programs = new SharedProgramServices(nodeRedisListenerEnvironment, createFaultLogger(logger, 'redis'))
+  const syncTimes = new LatencyHistogram()
+  const context: StartContext = { ...resources, ...start, options, wiring, programs, syncTimes }
+  const server = await openServer(context, { protocol, onFailure, redis: () => redis })
+  programs.onWork = server.work.advance
+  programs.settings = () => savedState.options ?? {}
+  attachBroadcast(server) // a member passes published messages on, even if it has no Redis port
+
+  await startListener.close()
+  const keys = options.servesKeysOverHttp ? createKeyApi(options, server, tls) : undefined
+  const http = await openHttp(context, server, keys)
+  const takesPlain = () => options.isNode === true && !tls?.mutual && savedState.options?.plainRedis !== false
+  redis = await openRedis(options, server, cluster.chainCount, { accessControl, tls, takesPlain, programs })
+
+  const compactor = new Compactor(server)
+  joinCluster(context, { server, redis, compactor })
+  const membership = wiring.agent
+  logger.info(
+    { id, address: server.address, http: http.port, redis: redis?.port ?? null, durability, replication },
+    'data server is up',
+  )
+  return {
+    ports: { native: server.address?.port ?? null, http: http.port, redis: redis?.port ?? null },
+    status: () => server.status(),
+    stop: () =>
+      stopAll(
+        { server, membership, compactor, redis, keys, http, signs, tls, data, savedState, logger },
+        recordCleanStop,
+      ),
+  }
+}
+
+async function openResources(options: ServerProcessOptions): Promise<Resources> {
+  const { id, logger } = options
   const data = openDataDirectory({ path: options.dataPath, kind: 'server', id })
   const secret = options.secret ?? null
   const tls = await openProcessTls(options.tls ?? null, {
@@ -222,33 +289,41 @@ async function startParts(
     source,
     tls === null ? undefined : signs.dial,
   )
+  return { data, tls, accessControl, signs, environment }
+}
 
-  const closeAndThrow = async (cause: unknown): Promise<never> => {
-    await signs.close()
-    tls?.close()
-    data.close()
-    throw isOutOfSpaceError(cause) ? new NoRoomToStartError(asError(cause).message, { cause }) : cause
-  }
-  const { cluster, savedState, incarnation } = await beginIncarnation(options, environment, data).catch(
-    closeAndThrow,
-  )
-  const { durability, replication } = cluster
-  const protocol = protocolNamed(replication)
-  const maySetAside = protocol.rebuildsDamagedMembers === true
-  const recordCleanStop = await checkStoresAfterDeaths({ dataPath: data.path, maySetAside, logger })
+async function closeAndThrow({ signs, tls, data }: Resources, cause: unknown): Promise<never> {
+  await signs.close()
+  tls?.close()
+  data.close()
+  throw isOutOfSpaceError(cause) ? new NoRoomToStartError(asError(cause).message, { cause }) : cause
+}
 
-  const wiring = new MembershipWiring()
-  let redis: NodeRedisListener | null = null
-  const programs = new SharedProgramServices(nodeRedisListenerEnvironment, createFaultLogger(logger, 'redis'))
-  const syncTimes = new LatencyHistogram()
-  const server = await openDataServer({
+/** Recovers the replicas from the disk, and opens the native port. */
+function openServer(
+  context: StartContext,
+  {
+    protocol,
+    onFailure,
+    redis,
+  }: {
+    readonly protocol: ReplicationProtocol
+    readonly onFailure: (error: Error) => void
+    /** Returns the Redis listener, which is opened after the server. */
+    readonly redis: () => NodeRedisListener | null
+  },
+): Promise<DataServer> {
+  const { options, data, tls, accessControl, signs } = context
+  const { cluster, savedState, incarnation, wiring, programs, syncTimes } = context
+  const { id, logger, secret = null, binding = BIND_AS_ADVERTISED } = options
+  return openDataServer({
     id: asServerId(id),
     data,
     savedState,
     incarnation,
     clusterName: options.clusterName,
     clusterId: cluster.clusterId,
-    fsync: FSYNC_BY_DURABILITY[durability],
+    fsync: FSYNC_BY_DURABILITY[cluster.durability],
     ...(options.storeDelayMs !== undefined && { store: { batchDelayMs: options.storeDelayMs } }),
     protocol,
     hasFastPath: options.hasFastPath ?? true,
@@ -272,21 +347,23 @@ async function startParts(
     ticketOf: (principal) => accessControl.tickets?.issue(principal) ?? null,
     ca: () => tls?.ca ?? null,
     hasGuessableSecret: secret?.isGuessable ?? false,
-    ...(options.isNode && { nodeStatus: () => ({ plainRedisLogins: redis?.plainLogins ?? 0 }) }),
-    refusedWork: () => redis?.refusedWork.byUser ?? [],
+    ...(options.isNode && { nodeStatus: () => ({ plainRedisLogins: redis()?.plainLogins ?? 0 }) }),
+    refusedWork: () => redis()?.refusedWork.byUser ?? [],
     logger,
     syncTimes,
     ...wiring.callbacks(crashOnBug, onFailure),
     onWorkSign: () => wiring.agent?.keepAlive(),
     workSignCarrier: signs.carrier(cluster.clusterId),
   })
-  programs.onWork = server.work.advance
-  programs.settings = () => savedState.options ?? {}
-  attachBroadcast(server) // a member passes published messages on, even if it has no Redis port
+}
 
-  await startListener.close()
-  const keys = options.servesKeysOverHttp ? createKeyApi(options, server, tls) : undefined
-  const http: HttpListener = await openServerHttpListener({
+function openHttp(
+  { options, cluster, accessControl, tls, syncTimes }: StartContext,
+  server: DataServer,
+  keys: KeyApi | undefined,
+): Promise<HttpListener> {
+  const { logger, binding = BIND_AS_ADVERTISED } = options
+  return openServerHttpListener({
     server,
     cluster,
     listen: { host: options.host, port: options.httpPort },
@@ -299,10 +376,14 @@ async function startParts(
     syncTimes,
     logger,
   })
-  const takesPlain = () => options.isNode === true && !tls?.mutual && savedState.options?.plainRedis !== false
-  redis = await openRedis(options, server, cluster.chainCount, { accessControl, tls, takesPlain, programs })
+}
 
-  const compactor = new Compactor(server)
+/** Starts the agent that registers the server with the coordinators, unless the server is a clone. */
+function joinCluster(
+  { options, data, accessControl, environment, savedState, incarnation, wiring }: StartContext,
+  { server, redis, compactor }: Pick<Parts, 'server' | 'redis' | 'compactor'>,
+): void {
+  const { id, logger } = options
   const copy = { server: id, copyId: directoryCopyId(data.path), host: options.host }
   const installWatches = createWatchInstaller(accessControl, server, compactor)
   wiring.join(incarnation, {
@@ -329,21 +410,6 @@ async function startParts(
     },
     environment,
   })
-
-  const membership = wiring.agent
-  logger.info(
-    { id, address: server.address, http: http.port, redis: redis?.port ?? null, durability, replication },
-    'data server is up',
-  )
-  return {
-    ports: { native: server.address?.port ?? null, http: http.port, redis: redis?.port ?? null },
-    status: () => server.status(),
-    stop: () =>
-      stopAll(
-        { server, membership, compactor, redis, keys, http, signs, tls, data, savedState, logger },
-        recordCleanStop,
-      ),
-  }
 }
 
 function signThreadFor(
