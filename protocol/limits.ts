@@ -3,6 +3,7 @@
  * that a value that one part accepts can also be logged, replicated, backed up and returned by the others.
  */
 import { asKey } from './ids.ts'
+import { overLimitMessage } from './limit-messages.ts'
 
 /**
  * Counts, positions and versions are whole numbers from 0 to this. An amount, or the result of an increment,
@@ -62,7 +63,10 @@ export function whyKeysExceedCommandLimit(
 ): string | null {
   const bytes = totalKeyCostBytes(keys)
   if (bytes <= bytesMax) return null
-  return `${keys.length} keys count as ${bytes} bytes, each as at least ${KEY_COST_BYTES_MIN}; the limit is ${bytesMax}`
+  return overLimitMessage(
+    `${keys.length} keys count as ${bytes} bytes, each as at least ${KEY_COST_BYTES_MIN}`,
+    bytesMax,
+  )
 }
 
 /** Most messages of a client in one payload, so that one client cannot delay all others for long. */

@@ -191,3 +191,12 @@ export function serverGivenUpBy(order: string): ServerId | null {
   const [, server] = order.split(WITHOUT)
   return server === undefined ? null : asServerId(server)
 }
+
+// The reason why a member is damaged is only text in its report to the manager, as in 0.4.0. A scrub builds
+// its reasons from these parts.
+export const OUTVOTED_IN_SCRUB = 'the other members have outvoted it in a scrub'
+export const SCRUB_HAS_FOUND = 'a scrub has found'
+
+/** Whether a member counts as damaged because a scrub has outvoted it, or has found a wrong number of rows. */
+export const isScrubDamageReason = (reason: string): boolean =>
+  reason.includes(OUTVOTED_IN_SCRUB) || reason.includes(SCRUB_HAS_FOUND)

@@ -11,7 +11,7 @@ import {
 import type { Address } from '../protocol/transport.ts'
 import { signingClusterCaOf } from './ca-fingerprint.ts'
 import { lookupForSocket as lookup } from './name-lookup.ts'
-import { WrongCaError } from './tls-mistakes.ts'
+import { LACKS_UNIT, WrongCaError } from './tls-mistakes.ts'
 import { MEMBER_ALPN_PROTOCOL, type TlsOptions, type TlsSource } from './tls-options.ts'
 
 /**
@@ -93,7 +93,7 @@ const createServerIdentityChecker =
     const mismatch = checkServerIdentity(name, certificate)
     if (mismatch !== undefined || unit === undefined) return mismatch
     if (organizationalUnits(certificate.subject).includes(unit)) return undefined
-    return new Error(`the server’s certificate has no OU=${unit}`)
+    return new Error(`${LACKS_UNIT}${unit}`)
   }
 
 /** Returns the OUs of a certificate's subject, which may have several. */

@@ -23,6 +23,9 @@ export function adviceIfPeerUsesTls(firstChunk: Uint8Array): string | null {
   return null
 }
 
+// A transport reports why a link is down as text. Those who write and who recognise it share these parts.
+export const LACKS_UNIT = 'the server’s certificate has no OU='
+export const UNTRUSTED_CA = 'the server’s certificate is not signed by a trusted CA'
 export const WRONG_CA_FINGERPRINT = 'the server’s certificate is not signed by the pinned CA'
 
 export class WrongCaError extends Error {
@@ -83,7 +86,7 @@ const OUTBOUND_MISTAKES: readonly (TlsMistake & { readonly isPermanent: boolean 
   { pattern: /CERT_HAS_EXPIRED/, advice: 'the server’s certificate has expired', isPermanent: true },
   {
     pattern: /UNABLE_TO_|SELF_SIGNED|CERT_SIGNATURE/,
-    advice: 'the server’s certificate is not signed by a trusted CA: check --tls-ca',
+    advice: `${UNTRUSTED_CA}: check --tls-ca`,
     isPermanent: true,
   },
   {
@@ -92,7 +95,7 @@ const OUTBOUND_MISTAKES: readonly (TlsMistake & { readonly isPermanent: boolean 
     isPermanent: true,
   },
   {
-    pattern: /has no OU=/,
+    pattern: new RegExp(LACKS_UNIT),
     advice: 'the server’s certificate is not that of a process of the cluster',
     isPermanent: true,
   },

@@ -12,6 +12,7 @@ import type { KeyWrite } from '../../protocol/entry.ts'
 import { asMillis, type Key, type Millis, NO_SEQ, type Seq } from '../../protocol/ids.ts'
 import { unreachable } from '../../protocol/invariants.ts'
 import type { KeyEvent } from '../../protocol/key-events.ts'
+import { overLimitMessage, valueGrowthMessage } from '../../protocol/limit-messages.ts'
 import { MILLIS_MAX } from '../../protocol/limits.ts'
 import type { ChainLimits } from '../limits.ts'
 import { validateMutationLimits } from './validation.ts'
@@ -190,7 +191,10 @@ function evaluateConcatenation(
   const before = old?.value ?? new Uint8Array(0)
   const length = before.length + command.value.length
   if (length > context.limits.valueBytesMax) {
-    const message = `${command.type}: the value would have ${length} bytes; the limit is ${context.limits.valueBytesMax}`
+    const message = valueGrowthMessage(command.type, {
+      bytes: length,
+      bytesMax: context.limits.valueBytesMax,
+    })
     return refused('TOO_LARGE', message)
   }
   const value = new Uint8Array(length)
@@ -286,7 +290,7 @@ function evaluateProgram(call: ProgramCall, context: EvaluationContext): Command
     ? context.limits.valueBytesMax + REPLY_FRAMING_BYTES
     : context.limits.readBytesMax
   if (refusal !== null || reply.length > replyBytesMax) {
-    const message = refusal?.message ?? `the reply has ${reply.length} bytes; the limit is ${replyBytesMax}`
+    const message = refusal?.message ?? overLimitMessage(`the reply has ${reply.length} bytes`, replyBytesMax)
     return refused('TOO_LARGE', message)
   }
   const answer = { value: reply, version: context.seq, expiresAtWallMs: NEVER }

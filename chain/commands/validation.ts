@@ -10,6 +10,7 @@ import { keysOfCommand } from '../../protocol/command-keys.ts'
 import type { Expiry, Failure, Mutation, ReadCommand, WriteCommand } from '../../protocol/commands.ts'
 import type { ErrorCode } from '../../protocol/errors.ts'
 import type { Key, Millis } from '../../protocol/ids.ts'
+import { overLimitMessage } from '../../protocol/limit-messages.ts'
 import { isValidMillis, MILLIS_MAX, whyKeysExceedCommandLimit } from '../../protocol/limits.ts'
 import type { ChainLimits } from '../limits.ts'
 
@@ -59,7 +60,7 @@ function validateValue(value: Uint8Array | null, bytesMax: number): Failure | nu
   if (value === null) return null
   if (isCollectionRoot(value)) return RESERVED_VALUE
   return value.length > bytesMax
-    ? newFailure('TOO_LARGE', `the value has ${value.length} bytes; the limit is ${bytesMax}`)
+    ? newFailure('TOO_LARGE', overLimitMessage(`the value has ${value.length} bytes`, bytesMax))
     : null
 }
 
@@ -96,20 +97,23 @@ export function validateMutationLimits(writes: readonly Mutation[], limits: Chai
   }
   const count = Math.max(hintCount, writes.length - hintCount)
   if (count > limits.writesPerEntryMax)
-    return newFailure('TOO_LARGE', `${count} keys to change; the limit is ${limits.writesPerEntryMax}`)
+    return newFailure('TOO_LARGE', overLimitMessage(`${count} keys to change`, limits.writesPerEntryMax))
   const keyBytesMax = limits.commandKeyBytesMax
   if (keyBytes > keyBytesMax)
-    return newFailure('TOO_LARGE', `the keys to change have ${keyBytes} bytes; the limit is ${keyBytesMax}`)
+    return newFailure('TOO_LARGE', overLimitMessage(`the keys to change have ${keyBytes} bytes`, keyBytesMax))
   const bytesMax = limits.valueBytesMax
   if (bytes <= bytesMax) return null
   const valueBytes = valueBytesIn(writes)
   if (valueBytes > bytesMax)
     return newFailure(
       'TOO_LARGE',
-      `transaction: its values have ${valueBytes} bytes; the limit is ${bytesMax}`,
+      overLimitMessage(`transaction: its values have ${valueBytes} bytes`, bytesMax),
     )
   if (bytes - valueBytes <= LAYOUT_BYTES_MAX) return null
-  const message = `transaction: it rewrites ${bytes - valueBytes} bytes of collections; the limit is ${LAYOUT_BYTES_MAX}`
+  const message = overLimitMessage(
+    `transaction: it rewrites ${bytes - valueBytes} bytes of collections`,
+    LAYOUT_BYTES_MAX,
+  )
   return newFailure('TOO_LARGE', message)
 }
 
@@ -148,7 +152,7 @@ export const validateKey = (key: Key, bytesMax: number): Failure | null =>
 function validateKeyLength({ length }: Key, bytesMax: number): Failure | null {
   if (length === 0) return newFailure('BAD_ARGUMENT', 'the key is empty; a key has at least one byte')
   return length > bytesMax
-    ? newFailure('TOO_LARGE', `the key has ${length} bytes; the limit is ${bytesMax}`)
+    ? newFailure('TOO_LARGE', overLimitMessage(`the key has ${length} bytes`, bytesMax))
     : null
 }
 

@@ -214,7 +214,7 @@ export function noServerAnsweredMessage(
 ): string {
   const attempt = asked.find(({ refusal }) => refusal !== undefined) ?? asked[0]
   const devHint = target.origin === DEFAULT_ORIGIN ? '; `catenary dev` starts one on this machine' : ''
-  // Only a refused connection shows that nothing runs there.
+  // Only a refused connection shows that nothing runs there. Node.js puts this code into its message.
   const advice = attempt?.error.includes('ECONNREFUSED')
     ? `Are they running? --url or \`catenary login\` names another store${devHint}`
     : 'A busy or distant store may need a longer --timeout'

@@ -3,7 +3,7 @@ import { clusterMemberCredentials } from '../../runtime/security/link-authentica
 import { type ClusterSecret, readSecretFile } from '../../runtime/security/secret.ts'
 import { clusterCaFingerprint } from '../../transport/ca-fingerprint.ts'
 import type { PasswordCredentials } from '../../transport/node-scram.ts'
-import { WRONG_CA_FINGERPRINT } from '../../transport/tls-mistakes.ts'
+import { UNTRUSTED_CA, WRONG_CA_FINGERPRINT } from '../../transport/tls-mistakes.ts'
 import type { TlsOptions } from '../../transport/tls-options.ts'
 import { parseDurationMs, UsageError } from '../options/parse-values.ts'
 import { loadClientTls } from '../options/tls-options.ts'
@@ -111,13 +111,15 @@ export class RefusedError extends Error {
 
 /** Whether a connection has failed because the server's certificate is not signed by our CA. */
 export const isOtherCa = (reason: string): boolean =>
-  reason.includes(WRONG_CA_FINGERPRINT) || reason.includes('not signed by a trusted CA')
+  reason.includes(WRONG_CA_FINGERPRINT) || reason.includes(UNTRUSTED_CA)
 
 function adviceFor({ profile, pinnedBy = null, tls }: ClusterTarget, reason: string): string {
   if (isOtherCa(reason) && pinnedBy !== null)
     return 'This may be an impostor. If the CA was replaced, `catenary login URL --tls-ca FILE` replaces the pin, with the ca.pem of a node. `catenary logout` deletes it'
   if (reason.includes(WRONG_CA_FINGERPRINT)) return 'This may be an impostor, or the secret was replaced'
   if (profile !== null) return '`catenary login URL` replaces the profile, and `catenary logout` deletes it'
+  // Any other reason is free text from OpenSSL, Node.js or a server of any release. Its topic only selects
+  // the hint.
   if (/TLS|certificate/.test(reason))
     return 'A URL with TLS has the form catenarys://USER@HOST, or catenarys://HOST?ca=FILE'
   if (/cluster "|clusters|version/.test(reason)) return ''

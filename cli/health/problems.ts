@@ -4,6 +4,7 @@ import type { ServerStatus } from '../../client/index.ts'
 import { describeAdmissionProblem, REPLACE_COORDINATOR_ADVICE } from '../../coordinator/process/status.ts'
 import { parseHostPort } from '../../protocol/address.ts'
 import { CLOCK_OFFSET_MS_MAX } from '../../protocol/health.ts'
+import { isShortageNote } from '../../protocol/shortage-notes.ts'
 import type { RefusedClone } from '../../runtime/clone-znodes.ts'
 import type { UnfinishedRestore } from '../../server/data/backup/format.ts'
 import type { ClusterMetadata } from '../../server/node/cluster/cluster-metadata.ts'
@@ -135,7 +136,7 @@ function chainProblems({ chains, servers }: CollectedClusterState, absentCount: 
     absentCount > 0 && servingCount(chain) > 1 && servingCount(chain) + absentCount >= (chain.wanted ?? 0)
   const notes = newestChainStatusNotes(servers).filter(({ isProgress }) => !isProgress)
   const shortageNoteOf = (chain: ReportedChain) =>
-    notes.find((note) => note.chain === chain.chain && SHORT_CHAIN.test(note.reason))
+    notes.find((note) => note.chain === chain.chain && isShortageNote(note.reason))
   const shortageNotes = chains
     .filter((chain) => lacksMembers(chain) || isExplained(chain))
     .map(shortageNoteOf)
@@ -161,9 +162,6 @@ const secretProblems = ({ servers }: CollectedClusterState): string[] =>
         'the secret was not made by `catenary secret`, so whoever reaches a port can try to guess it offline: replace it, as "Introducing or changing the secret" in docs/operating/SECRET.md says',
       ]
     : []
-
-/** The manager's note that a chain lacks members. */
-const SHORT_CHAIN = /^\S+ is \d+ short of \d+ members; /
 
 /**
  * Returns the nodes that have no session, and of which no process answers. A spare counts, too, until it is

@@ -4,6 +4,7 @@ import * as v from 'valibot'
 import { parseHostPort } from '../../protocol/address.ts'
 import { escapeLine } from '../../protocol/escape-text.ts'
 import { parseJsonWithSchema } from '../../protocol/json.ts'
+import { isTooFewServersNote } from '../../protocol/shortage-notes.ts'
 import { serverOutput } from '../../runtime/server-output.ts'
 
 const PINO_WARN_LEVEL = 40
@@ -13,8 +14,6 @@ const REPEAT_WINDOW_MS = 10_000
 const LINES_MAX = 10
 /** While this many repeat counters exist, all further addresses share one counter for each message. */
 const REPEAT_COUNTERS_MAX = 100
-/** The manager's notes that a chain lacks members. The node's own line about the cluster says that. */
-const SHORT_CHAIN = /^c\d+ (waits for \d+ servers to register|is \d+ short of \d+ members; there is no spare)/
 
 const lineSchema = v.looseObject({
   level: v.number(),
@@ -77,7 +76,7 @@ export function createPrettyLogStream(
       if (entry === null) return printLine(json.trimEnd())
       const { level, time: _, msg, audit, suppressedLines = 0, ...fields } = entry
       if (audit === true) return printLine(`audit: ${msg}`)
-      if (SHORT_CHAIN.test(msg)) return
+      if (isTooFewServersNote(msg)) return // the node's own line about the cluster says that
 
       const details = Object.entries(fields).map(formatField).join(', ')
       const line = `${level > PINO_WARN_LEVEL ? 'error' : 'warning'}: ${msg}${details && ` (${details})`}`

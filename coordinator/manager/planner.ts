@@ -14,6 +14,7 @@ import { type ChainConfig, headOf, toServerIds } from '../../protocol/chain-conf
 import { asChainId, asEpoch, type ChainId, type ServerId } from '../../protocol/ids.ts'
 import type { ChainStatusNote, SlotMoveOrder } from '../../protocol/orders.ts'
 import { hasFixedMembers } from '../../protocol/replication.ts'
+import { awaitedServersNote } from '../../protocol/shortage-notes.ts'
 import { checkConfigProposalSafety } from './assertions.ts'
 import { assessChain } from './assess/assess.ts'
 import { countJoin } from './assess/copies.ts'
@@ -310,7 +311,7 @@ function planCreation(
     const reason =
       missing === null
         ? `${chain} waits a moment for more servers, to be spread over them`
-        : `${chain} waits for ${missing} to register`
+        : awaitedServersNote(chain, missing)
     draft.waiting.push({ chain, reason })
     return
   }

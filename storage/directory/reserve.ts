@@ -41,6 +41,9 @@ export function retainedLogBytesMax(
   return Math.max(0, Math.min(usefulBytes, freeBytes / 2 - reserveBytes))
 }
 
-/** Whether an error, or one of its causes, says that the disk had no room. */
+/**
+ * Whether an error, or one of its causes, says that the disk had no room. The words are those of Node.js and
+ * of the C library, which LMDB passes on. The store reports a full disk in the same words.
+ */
 export const isOutOfSpaceError = (error: unknown): boolean =>
   error instanceof Error && (/ENOSPC|no space left/i.test(error.message) || isOutOfSpaceError(error.cause))

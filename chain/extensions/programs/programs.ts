@@ -14,6 +14,7 @@ import {
 } from '../../../protocol/commands.ts'
 import { asMillis, type Key, type Millis, type Seq } from '../../../protocol/ids.ts'
 import type { KeyEvent } from '../../../protocol/key-events.ts'
+import { overLimitMessage } from '../../../protocol/limit-messages.ts'
 import type { AbsentSince } from '../../../protocol/programs.ts'
 import { newFailure } from '../../commands/validation.ts'
 import type { ChainLimits } from '../../limits.ts'
@@ -169,7 +170,10 @@ export function readOnlyProgramAnswer(
 ): ReadResult | Failure {
   if (writes.length > 0) return newFailure('BAD_ARGUMENT', 'this program changes keys: send it as a write')
   if (reply.length > limits.readBytesMax)
-    return newFailure('TOO_LARGE', `the reply has ${reply.length} bytes; the limit is ${limits.readBytesMax}`)
+    return newFailure(
+      'TOO_LARGE',
+      overLimitMessage(`the reply has ${reply.length} bytes`, limits.readBytesMax),
+    )
   const value = { value: reply, version: at, expiresAtWallMs: asMillis(0) }
   return { type: 'values', values: [value], committed: true, at }
 }

@@ -5,6 +5,7 @@ import { MILLIS_MAX } from '../../../protocol/limits.ts'
 import {
   isRowBefore,
   isSameRow,
+  SCRUB_HAS_FOUND,
   type ScrubRange,
   type ScrubRowId,
   type ScrubSummary,
@@ -162,7 +163,7 @@ function countItems(store: CleanStore, after: ScrubRowId | null, rows: readonly 
   if (rows.length > 0) return
   store.setMeta({ countedRows: null })
   if (count !== store.rowCount)
-    throw new DamagedRowError(`the store should have ${store.rowCount} rows, but a scrub has found ${count}`)
+    throw new DamagedRowError(`the store should have ${store.rowCount} rows, but ${SCRUB_HAS_FOUND} ${count}`)
 }
 
 function summarize(rows: readonly DigestedRow[]): ScrubSummary {

@@ -2,6 +2,7 @@
 import type { ServerId } from '../../../protocol/ids.ts'
 import {
   isSameRow,
+  OUTVOTED_IN_SCRUB,
   type ScrubDifference,
   type ScrubProgress,
   type ScrubSummary,
@@ -128,8 +129,7 @@ export function accusedMembers(
   )
   const accused = new Map<ServerId, string>()
   for (const { server, text } of [...stale, ...outvoted])
-    if (voters.includes(server) && !accused.has(server))
-      accused.set(server, `the other members have outvoted it in a scrub: ${text}`)
+    if (voters.includes(server) && !accused.has(server)) accused.set(server, `${OUTVOTED_IN_SCRUB}: ${text}`)
   const hasRightMember = voters.some((voter) => !accused.has(voter) && !unlisted.includes(voter))
   const areRangesCompared = refusedRanges.every((range) => canCompareRange(range, voters))
   // Mutant: only-good-copy-rebuilt

@@ -4,6 +4,7 @@
  * (`hasLasted`).
  */
 import { protocolVersionOf } from '../../../protocol/chain-config.ts'
+import { NO_SPARE_SERVER, shortageNote } from '../../../protocol/shortage-notes.ts'
 import { type AssessedChain, type AssessedServer, canCarry } from '../assess/grades.ts'
 import type { ChainConfigChange } from '../chain-context.ts'
 import { decidingAim, type Lineup } from '../choose/cost.ts'
@@ -113,7 +114,7 @@ function explainFlaws(chain: AssessedChain): void {
   if (staying.length < members.length) return
   const missing = wanted - staying.filter(({ whyRetiring }) => !whyRetiring).length
   if (missing > 0 && !newcomer)
-    waiting.push(`${config.chain} is ${missing} short of ${wanted} members; ${whyNoSpareJoins(chain)}`)
+    waiting.push(shortageNote(config.chain, { missing, wanted, why: whyNoSpareJoins(chain) }))
   if (newcomer?.role === 'joiner') explainOutrunServers(chain, newcomer)
   for (const member of staying.filter(({ serving }) => serving)) {
     const why = whyFlawedMemberStays(chain, member)
@@ -156,7 +157,7 @@ function whyNoSpareJoins(chain: AssessedChain): string {
     const aim = canCarry(spare) ? describeDecidingAim(chain, [...kept, spare]) : ''
     return `${spare.server} ${whyNotChosen(spare)}${aim}`
   })
-  return reasons.length > 0 ? reasons.join(', ') : 'there is no spare server'
+  return reasons.length > 0 ? reasons.join(', ') : NO_SPARE_SERVER
 }
 
 function whyNotChosen(spare: AssessedServer): string {

@@ -7,6 +7,7 @@ import type { ServerToClientMessage } from '../../../protocol/client-messages.ts
 import { encodeServerToClientPayloads } from '../../../protocol/codec/client-codec.ts'
 import { encodePeerPayloads, type PeerMessageWithChainId } from '../../../protocol/codec/peer-codec.ts'
 import type { ChainId, ServerId } from '../../../protocol/ids.ts'
+import { overLimitMessage } from '../../../protocol/limit-messages.ts'
 import {
   BATCH_PART_BYTES,
   peerMessageBytes,
@@ -199,5 +200,5 @@ export const createMessageSender = (
 
 const refusalOf = ({ length }: Uint8Array): string =>
   length > TRANSPORT_LIMITS.frameBytesMax
-    ? `a payload has ${length} bytes; the limit is ${TRANSPORT_LIMITS.frameBytesMax}`
+    ? overLimitMessage(`a payload has ${length} bytes`, TRANSPORT_LIMITS.frameBytesMax)
     : `its queue has no room for ${length} bytes, or its address is not known`

@@ -56,6 +56,7 @@ async function probeCoordinator(
     }
   const mode = /^Mode: (\w+)/m.exec(answer)?.[1]
   if (mode !== undefined) return { client, answers: true, serves: true, state: mode }
+  // These are ZooKeeper's words, which our coordinators repeat. A four-letter word has no error code.
   if (!answer.includes('not currently serving'))
     return { client, answers: true, serves: true, state: 'answers' }
   const reported = (await fetchCoordinatorEnvironment(address, tls)).get('catenary.admission')

@@ -1,15 +1,24 @@
 /** Tells a client what to do about a request that was too large, in the terms of its command. */
 
+import { isOverLimitMessage } from '../../../protocol/limit-messages.ts'
 import { POINTER_KEY_ADVICE } from '../collections/copy-key.ts'
 import { isWriteCommand, type RedisCommand, type RedisRequest } from '../command.ts'
+import {
+  ERR_REPLIES_EXCEED,
+  ERR_SCRIPT_STOPPED,
+  hasRespErrorCode,
+  UNITS_OF_WORK,
+} from '../resp/reply-error.ts'
+
+const TOO_MUCH_WORK = new RegExp(`^ERR .* ${UNITS_OF_WORK}`)
 
 /**
- * Matches the errors for too large an entry, for too much work, and for too long a reply. A program's refusal
- * comes from the replica only as text, and all three have the code ERR.
+ * Whether an error refuses too large an entry, too much work, or too long a reply. All three have the code
+ * ERR on the wire, so they are recognised by the constants from which their producers build them.
  */
-const TOO_LARGE = /^ERR (.*; the limit is \d+$|.* units of work|the replies have more than)/
-
-export const isTooLargeError = (error: string): boolean => TOO_LARGE.test(error)
+export const isTooLargeError = (error: string): boolean =>
+  hasRespErrorCode(error, 'ERR') &&
+  (isOverLimitMessage(error) || TOO_MUCH_WORK.test(error) || error.startsWith(ERR_REPLIES_EXCEED))
 
 /** The advice for a refused read, by command group: how much one request may read, and how to page. */
 const READ_ADVICE: Readonly<Record<string, string>> = {
@@ -32,7 +41,7 @@ const WRITE_ADVICE: Readonly<Record<string, string>> = {
 export function withAdvice(error: string, requests: readonly RedisRequest[]): string {
   const [first] = requests
   if (first === undefined || !isTooLargeError(error)) return error
-  if (error.startsWith('ERR the script was stopped'))
+  if (error.startsWith(ERR_SCRIPT_STOPPED))
     return `${error}. Let each call calculate less, or raise \`catenary settings --script-work\``
   return `${error}. ${requests.length > 1 ? 'Split the transaction into smaller ones' : adviceFor(first.command)}`
 }

@@ -6,7 +6,7 @@ import type { Key } from '../../../protocol/ids.ts'
 import { MULTI_GET_BYTES_MAX } from '../../../protocol/limits.ts'
 import type { RedisCommand } from '../command.ts'
 import type { AtomicRequestBatch, BatchOutcome, RedisRequestWithKeys } from '../programs/store-operations.ts'
-import { ReplyError } from '../resp/reply-error.ts'
+import { ERR_REPLIES_EXCEED, ReplyError } from '../resp/reply-error.ts'
 import type { ReplyWriter } from '../resp/reply-writer.ts'
 import { RespRequestArguments } from '../resp/request-reader.ts'
 import type { RedisClusterTopology } from '../routing/topology.ts'
@@ -78,7 +78,7 @@ export class SplitRequest {
     if (reply.toString('latin1', 0, 1) === '-') throw new ReplyError(reply.toString('latin1', 1).trimEnd())
     this.#bytes += reply.length
     if (this.#bytes > MULTI_GET_BYTES_MAX)
-      throw new ReplyError(`ERR the replies have more than ${MULTI_GET_BYTES_MAX} bytes`)
+      throw new ReplyError(`${ERR_REPLIES_EXCEED} ${MULTI_GET_BYTES_MAX} bytes`)
     const part = new Set(this.#currentIndexes)
     this.#remainingIndexes = this.#remainingIndexes.filter((index) => !part.has(index))
     if (this.command.joins === 'counts') this.#sum += Number(reply.toString('latin1', 1))

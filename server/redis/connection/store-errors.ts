@@ -2,6 +2,7 @@
 import type { Failure } from '../../../protocol/commands.ts'
 import { ERRORS } from '../../../protocol/errors.ts'
 import type { Key } from '../../../protocol/ids.ts'
+import { isValueGrowthMessage } from '../../../protocol/limit-messages.ts'
 import { ERR_CROSS_SLOT, ERR_VALUE_TOO_LONG, hasRespErrorCode } from '../resp/reply-error.ts'
 import type { RedisClusterTopology } from '../routing/topology.ts'
 
@@ -18,8 +19,7 @@ export function failureToRedisError(
     return key === null ? `CLUSTERDOWN ${message}` : topology.redirection(key)
   if (code === 'OVERLOADED') return hasRespErrorCode(message, 'OOM') ? message : `TRYAGAIN ${message}`
   if (code === 'CROSS_CHAIN') return ERR_CROSS_SLOT
-  // A failure has only a code and a message on the wire, so only the message says which limit was exceeded.
-  if (code === 'TOO_LARGE') return /value would have/.test(message) ? ERR_VALUE_TOO_LONG : `ERR ${message}`
+  if (code === 'TOO_LARGE') return isValueGrowthMessage(message) ? ERR_VALUE_TOO_LONG : `ERR ${message}`
   if (ERRORS[code].outcome === 'indefinite') return `UNCERTAIN ${message}`
   return `ERR ${message}`
 }

@@ -134,6 +134,7 @@ export class LuaScriptInterpreter {
  */
 function toScriptError(thrown: unknown): unknown {
   if (thrown instanceof LuaPanic) return new ScriptLimitError('ERR not enough memory')
+  // V8 gives this error no code, so only V8's message tells it from another `RangeError`.
   const isStackOverflow = thrown instanceof RangeError && thrown.message.includes('call stack')
   const isTrap = thrown instanceof Error && thrown.name === 'RuntimeError'
   return isStackOverflow || isTrap ? new ScriptLimitError('ERR stack overflow') : thrown

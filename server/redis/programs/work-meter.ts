@@ -3,7 +3,7 @@
  * on a slow machine. One unit is about a microsecond of CPU time at a warm server.
  */
 import type { Timers } from '../../../protocol/timers.ts'
-import { BatchAbortedError } from '../resp/reply-error.ts'
+import { BatchAbortedError, ERR_SCRIPT_STOPPED, UNITS_OF_WORK } from '../resp/reply-error.ts'
 
 /** The most units of work for the commands of one request without scripts. */
 export const WORK_UNITS_MAX = 128_000
@@ -18,9 +18,9 @@ export const BYTES_PER_UNIT = 1024
 type Refusal = (unitsMax: number) => string
 
 export const tooMuchWork: Refusal = (unitsMax) =>
-  `ERR this request reads or writes too much at once: the limit is ${unitsMax} units of work; no key was changed`
+  `ERR this request reads or writes too much at once: the limit is ${unitsMax} ${UNITS_OF_WORK}; no key was changed`
 export const tooMuchLua: Refusal = (unitsMax) =>
-  `ERR the script was stopped: Lua and its libraries may do ${unitsMax} units of work in one request; no key was changed`
+  `${ERR_SCRIPT_STOPPED}: Lua and its libraries may do ${unitsMax} ${UNITS_OF_WORK} in one request; no key was changed`
 
 /** The server is told of the progress after this many units. */
 const UNITS_PER_REPORT = 500

@@ -7,7 +7,7 @@ export class BatchAbortedError extends ReplyError {}
 /** The replies exceed the output buffer. */
 export class ReplyTooLongError extends BatchAbortedError {
   constructor(bytesMax: number) {
-    super(`ERR the replies have more than ${bytesMax} bytes; no key was changed`)
+    super(`${ERR_REPLIES_EXCEED} ${bytesMax} bytes; no key was changed`)
   }
 }
 
@@ -26,10 +26,16 @@ export const ERR_SLOT_NOT_SERVED = 'CLUSTERDOWN Hash slot not served'
 export const ERR_WRONG_TYPE = 'WRONGTYPE Operation against a key holding the wrong kind of value'
 export const ERR_NO_SUCH_KEY = 'ERR no such key'
 
+// The refusal of a program reaches the listener only as text, perhaps from a replica of 0.4.0. The listener
+// recognises it by these parts (`refusal-advice.ts`), so they must not change.
+export const ERR_REPLIES_EXCEED = 'ERR the replies have more than'
+export const ERR_SCRIPT_STOPPED = 'ERR the script was stopped'
+export const UNITS_OF_WORK = 'units of work'
+
 /** In RESP, the first word of an error is its code. */
 export const hasRespErrorCode = (
   error: string,
-  code: 'MOVED' | 'CLUSTERDOWN' | 'TRYAGAIN' | 'OOM',
+  code: 'ERR' | 'MOVED' | 'CLUSTERDOWN' | 'TRYAGAIN' | 'OOM',
 ): boolean => error.startsWith(`${code} `)
 
 export const wrongArityMessage = (name: string) => `ERR wrong number of arguments for '${name}' command`

@@ -1,6 +1,6 @@
 import { orIfDamaged } from '../../../chain/recovery/damage.ts'
 import { invariant } from '../../../protocol/invariants.ts'
-import { listedKeys } from '../../../protocol/scrub.ts'
+import { isScrubDamageReason, listedKeys } from '../../../protocol/scrub.ts'
 import type { SimDataServer } from '../server/sim-data-server.ts'
 
 /** Checks the invariants ScrubSparesHealthy and StaleRowRefused at one server. */
@@ -17,7 +17,7 @@ export function checkScrubInvariants(server: SimDataServer, allServers: readonly
     const reason = server.server?.damage.reasonFor(chain) ?? ''
     invariant(
       'ScrubSparesHealthy',
-      store.wasTamperedWith || !reason.includes('a scrub'),
+      store.wasTamperedWith || !isScrubDamageReason(reason),
       () => `${chain} at ${server.name}: ${reason}`,
     )
     const difference = store.meta.scrub?.differences[0]

@@ -1,0 +1,21 @@
+/**
+ * Writes and recognises the messages that say that a limit was exceeded. A failure has only a code and a
+ * message on the wire, also between this release and 0.4.0, so these words must not change.
+ */
+
+const LIMIT_IS = '; the limit is '
+const VALUE_WOULD_HAVE = 'value would have'
+const ENDS_WITH_LIMIT = new RegExp(`^.*${LIMIT_IS}\\d+$`)
+
+/** @param excess - says what is too large, such as "the key has 600 bytes". */
+export const overLimitMessage = (excess: string, limit: number): string => `${excess}${LIMIT_IS}${limit}`
+
+export const isOverLimitMessage = (message: string): boolean => ENDS_WITH_LIMIT.test(message)
+
+/** Says that a command, such as an append, would make a stored value too long. */
+export const valueGrowthMessage = (
+  command: string,
+  { bytes, bytesMax }: { readonly bytes: number; readonly bytesMax: number },
+): string => overLimitMessage(`${command}: the ${VALUE_WOULD_HAVE} ${bytes} bytes`, bytesMax)
+
+export const isValueGrowthMessage = (message: string): boolean => message.includes(VALUE_WOULD_HAVE)
