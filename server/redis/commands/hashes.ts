@@ -24,7 +24,7 @@ import {
   parseFloatOrNaN,
   parseInt64Argument,
 } from '../resp/numbers.ts'
-import { ERR_NOT_FLOAT, ReplyError, wrongArityMessage } from '../resp/reply-error.ts'
+import { ERR_NOT_FLOAT, NotFloatError, ReplyError, wrongArityMessage } from '../resp/reply-error.ts'
 import type { RespRequestArguments } from '../resp/request-reader.ts'
 import {
   type CollectionTypeAdapter,
@@ -77,7 +77,7 @@ const increment: KeyspaceCommandHandler = (keyspace, args, reply) => {
 
 const incrementFloat: KeyspaceCommandHandler = (keyspace, args, reply) => {
   const by = args.text(3)
-  if (Number.isNaN(parseFloatOrNaN(by))) throw new ReplyError(ERR_NOT_FLOAT)
+  if (Number.isNaN(parseFloatOrNaN(by))) throw new NotFloatError(ERR_NOT_FLOAT)
   if (/inf/i.test(by)) throw new ReplyError('ERR value is NaN or Infinity')
   const hash = openOrCreateHash(keyspace, args)
   const sum = addToStoredDecimal(hash.get(args.text(2)), by, 'ERR hash value is not a float')

@@ -17,7 +17,7 @@ import {
 import { eventOrDel } from '../programs/command-events.ts'
 import type { ProgramKeyspace } from '../programs/program-keyspace.ts'
 import { parseIntegerArgument, parseScoreOrNaN } from '../resp/numbers.ts'
-import { ReplyError, throwSyntaxError } from '../resp/reply-error.ts'
+import { NotFloatError, ReplyError, throwSyntaxError } from '../resp/reply-error.ts'
 import type { RespRequestArguments } from '../resp/request-reader.ts'
 import { parseCountArgument } from './collection-handlers.ts'
 import { replyWithScoredMembers } from './sorted-sets.ts'
@@ -180,7 +180,7 @@ function parseOptions(
     if (option === 'WITHSCORES') withScores = true
     else if (option === 'WEIGHTS' && left >= count) {
       weights = Array.from({ length: count }, (_, at) => parseScoreOrNaN(args.text(i + 1 + at)))
-      if (weights.some(Number.isNaN)) throw new ReplyError('ERR weight value is not a float')
+      if (weights.some(Number.isNaN)) throw new NotFloatError('ERR weight value is not a float')
       i += count
     } else if (option === 'AGGREGATE' && left >= 1)
       aggregate = AGGREGATES[args.upper(++i)] ?? throwSyntaxError()

@@ -17,7 +17,7 @@ import {
 import { changeEvent, eventsPerKey } from '../programs/command-events.ts'
 import type { ProgramKeyspace } from '../programs/program-keyspace.ts'
 import { encodeLatin1, formatDouble, parseScoreOrNaN } from '../resp/numbers.ts'
-import { ERR_NOT_FLOAT, ReplyError, throwSyntaxError } from '../resp/reply-error.ts'
+import { ERR_NOT_FLOAT, NotFloatError, ReplyError, throwSyntaxError } from '../resp/reply-error.ts'
 import type { ReplyWriter } from '../resp/reply-writer.ts'
 import type { RespRequestArguments } from '../resp/request-reader.ts'
 import {
@@ -73,7 +73,7 @@ function parseZaddArguments(args: RespRequestArguments, given: readonly Option[]
 
 function parseScore(text: string): number {
   const score = parseScoreOrNaN(text)
-  if (Number.isNaN(score)) throw new ReplyError(ERR_NOT_FLOAT)
+  if (Number.isNaN(score)) throw new NotFloatError(ERR_NOT_FLOAT)
   return score
 }
 

@@ -1,7 +1,7 @@
 /** Runs one command on a snapshot of the keys, whether a client has sent it or a script has called it. */
 
 import { extractCommandKeys, type RedisCommand, type RedisRequest } from '../command.ts'
-import { BatchAbortedError, ReplyError } from '../resp/reply-error.ts'
+import { BatchAbortedError, NotFloatError, ReplyError } from '../resp/reply-error.ts'
 import type { ReplyWriter } from '../resp/reply-writer.ts'
 import type { RespRequestArguments } from '../resp/request-reader.ts'
 import type { ProgramKeyspace } from './program-keyspace.ts'
@@ -38,7 +38,7 @@ export function runCommandInProgram(
     keyspace.undo()
     // A failed command has thrown an exception, and it may have parsed a long argument as a number.
     keyspace.spend(
-      COST_OF_ERROR + (error.message.includes('float') ? args.byteLength / PARSED_BYTES_PER_UNIT : 0),
+      COST_OF_ERROR + (error instanceof NotFloatError ? args.byteLength / PARSED_BYTES_PER_UNIT : 0),
     )
     reply.rewind(replyStart)
     reply.error(error.message)

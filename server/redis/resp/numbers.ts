@@ -1,7 +1,7 @@
 /** Numbers as Redis reads and writes them. */
 
 import { MILLIS_MAX } from '../../../protocol/limits.ts'
-import { ERR_NOT_FLOAT, ERR_NOT_INTEGER, ReplyError } from './reply-error.ts'
+import { ERR_NOT_FLOAT, ERR_NOT_INTEGER, NotFloatError, ReplyError } from './reply-error.ts'
 import type { RespRequestArguments } from './request-reader.ts'
 import { parseShortIntegerOrNull, SAFE_INTEGER_DIGITS } from './short-integer.ts'
 
@@ -86,7 +86,8 @@ export function addToStoredInteger(stored: Uint8Array | null, by: bigint, refusa
  */
 export function addToStoredDecimal(stored: Uint8Array | null, by: string, refusal = ERR_NOT_FLOAT): string {
   const value = stored === null ? '0' : decodeLatin1(stored)
-  if (Number.isNaN(parseFloatOrNaN(value)) || Number.isNaN(parseFloatOrNaN(by))) throw new ReplyError(refusal)
+  if (Number.isNaN(parseFloatOrNaN(value)) || Number.isNaN(parseFloatOrNaN(by)))
+    throw new NotFloatError(refusal)
   const sum = addDecimals(value, by)
   if (sum === null) throw new ReplyError('ERR increment would produce NaN or Infinity')
   return sum

@@ -1,6 +1,9 @@
 /** An error for the client, in the words of Redis 7 if Redis has this error. Any other exception is a bug. */
 export class ReplyError extends Error {}
 
+/** An argument or a stored value is not a floating-point number. */
+export class NotFloatError extends ReplyError {}
+
 /** Aborts a whole transaction or script and discards all its changes, instead of failing only one command. */
 export class BatchAbortedError extends ReplyError {}
 

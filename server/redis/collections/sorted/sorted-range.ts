@@ -5,7 +5,7 @@
 
 import type { ScoredMember } from '../../../../protocol/sorted-set-layout.ts'
 import { parseFloatOrNaN, parseIntegerArgument } from '../../resp/numbers.ts'
-import { ReplyError } from '../../resp/reply-error.ts'
+import { NotFloatError, ReplyError } from '../../resp/reply-error.ts'
 import type { RespRequestArguments } from '../../resp/request-reader.ts'
 import type { RankRange, SortedSet } from './sorted-set.ts'
 
@@ -43,7 +43,7 @@ function scoreBound(text: string): Bound<number> {
   const isOpen = text.startsWith('(')
   const number = isOpen ? text.slice(1) : text
   const at = number === '' ? 0 : parseFloatOrNaN(number)
-  if (Number.isNaN(at)) throw new ReplyError('ERR min or max is not a float')
+  if (Number.isNaN(at)) throw new NotFloatError('ERR min or max is not a float')
   return { at, isOpen }
 }
 
