@@ -13,6 +13,7 @@ import type { LookupFunction } from 'node:net'
 import { basename } from 'node:path'
 import { performance } from 'node:perf_hooks'
 import { clearTimeout, setTimeout } from 'node:timers'
+import { forgetOldest } from '../protocol/forget-oldest.ts'
 
 type Addresses = readonly LookupAddress[]
 
@@ -70,9 +71,8 @@ function begin(host: string, hints: number): Lookup {
 
 function remember(host: string, addresses: Addresses): Addresses {
   lastGood.delete(host)
-  const [oldest] = lastGood.keys()
-  if (lastGood.size >= REMEMBERED_NAMES_MAX && oldest !== undefined) lastGood.delete(oldest)
   lastGood.set(host, addresses)
+  forgetOldest(lastGood, REMEMBERED_NAMES_MAX)
   return addresses
 }
 

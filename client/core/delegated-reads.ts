@@ -11,6 +11,7 @@
 import type { ServerToClientMessage } from '../../protocol/client-messages.ts'
 import { keysOfCommand } from '../../protocol/command-keys.ts'
 import { type CacheDelegation, STRONG_READ_OPTIONS, type VersionedValue } from '../../protocol/commands.ts'
+import { forgetOldest } from '../../protocol/forget-oldest.ts'
 import { type ChainId, type Key, type Millis, NO_SEQ, type ServerId } from '../../protocol/ids.ts'
 import { UNDETECTED_SUSPEND_MS_MAX } from '../../protocol/suspend-detector.ts'
 import { CLOCK_DRIFT_FRACTION_MAX } from '../../protocol/timers.ts'
@@ -102,7 +103,7 @@ function fillCache(
   const { cacheFills } = state
   const call = state.nextCall++
   cacheFills.set(call, { call, server, sentAtMs: state.nowMs, chain, command })
-  if (cacheFills.size > CACHE_FILLS_MAX) cacheFills.delete(cacheFills.keys().next().value ?? call)
+  forgetOldest(cacheFills, CACHE_FILLS_MAX)
   out.send(server, { type: 'read', call, chain, command, options: STRONG_READ_OPTIONS, delegate: true })
 }
 

@@ -6,6 +6,8 @@
  *
  * Under primary/backup, the primary takes the place of the tail.
  */
+
+import { forgetOldest } from '../../protocol/forget-oldest.ts'
 import type { Key, ServerId } from '../../protocol/ids.ts'
 import type { ServerHealthTracker } from './health.ts'
 import type { ReadPolicy } from './read-policy.ts'
@@ -84,7 +86,7 @@ export class HotKeys {
 
   /** A full table forgets its oldest key. If that is still hot, it is back after a few reads. */
   #add(key: Key, hot: HotKey): void {
-    if (this.#keys.size >= KEYS_MAX) this.#keys.delete(this.#keys.keys().next().value ?? key)
+    forgetOldest(this.#keys, KEYS_MAX - 1)
     this.#keys.set(key, hot)
   }
 }

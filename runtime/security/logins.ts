@@ -13,6 +13,7 @@
 import { createHmac, randomBytes, timingSafeEqual } from 'node:crypto'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { CLUSTER_MEMBER_PRINCIPAL, type Principal } from '../../protocol/access.ts'
+import { forgetOldest } from '../../protocol/forget-oldest.ts'
 import { hasGeneratedForm } from '../../protocol/generated-password.ts'
 import { type LoginOutcome, listPasswords, type UserDirectory } from '../../protocol/scram.ts'
 import { networkOfAddress } from '../../transport/per-address-limiter.ts'
@@ -206,9 +207,7 @@ export class LoginChecker {
     const failureCount = this.#failureCounts.get(network) ?? 0
     this.#failureCounts.delete(network) // this makes it the newest entry
     this.#failureCounts.set(network, failureCount + 1)
-    const [oldest] = this.#failureCounts.keys()
-    if (this.#failureCounts.size > FAILED_NETWORKS_MAX && oldest !== undefined)
-      this.#failureCounts.delete(oldest)
+    forgetOldest(this.#failureCounts, FAILED_NETWORKS_MAX)
     this.#options.logger.warn(
       { user: name.slice(0, QUOTED_NAME_LENGTH_MAX), remote, listener },
       REFUSED_WARNING,

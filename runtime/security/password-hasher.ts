@@ -4,6 +4,7 @@
  * password is right, and does not limit guessing: logins.ts does that.
  */
 import { toBase64 } from '../../protocol/base64.ts'
+import { forgetOldest } from '../../protocol/forget-oldest.ts'
 import type { ScramPasswordRecord } from '../../protocol/scram.ts'
 import { hashPassword } from './passwords.ts'
 
@@ -73,8 +74,7 @@ export class PasswordHasher {
   async #run(job: HashJob): Promise<void> {
     const result = await this.#hash(job.request.password, job.request)
     this.#results.set(job.key, result)
-    const [oldest] = this.#results.keys()
-    if (this.#results.size > RESULTS_MAX && oldest !== undefined) this.#results.delete(oldest)
+    forgetOldest(this.#results, RESULTS_MAX)
     this.#end(job, result)
     this.#beginNext()
   }

@@ -5,6 +5,7 @@ import {
   clientGroupId,
   type OldPasswordClient,
 } from '../../../protocol/activity.ts'
+import { forgetOldest } from '../../../protocol/forget-oldest.ts'
 import { type Caller, identifyCaller } from './caller.ts'
 
 interface ClosedClient {
@@ -39,8 +40,7 @@ export class ConnectedCallers {
     const id = clientGroupId(client)
     this.#closed.delete(id)
     this.#closed.set(id, { client, principal, closedAtMs: this.#nowMs() })
-    if (this.#closed.size > ACTIVITY_LIMITS.closedClientsMax)
-      this.#closed.delete(this.#closed.keys().next().value ?? id)
+    forgetOldest(this.#closed, ACTIVITY_LIMITS.closedClientsMax)
   }
 
   withOldPassword(): OldPasswordClient[] {

@@ -11,6 +11,7 @@
  * Nothing is reserved between two pages, so a client that stalls delays nobody.
  */
 import type { ReadCommand, ReadResult } from '../../../protocol/commands.ts'
+import { forgetOldest } from '../../../protocol/forget-oldest.ts'
 import type { Key } from '../../../protocol/ids.ts'
 import type { ClientWorkScheduler, WorkQueue } from '../scheduler.ts'
 
@@ -68,7 +69,7 @@ export class ScanQueue {
     if (large.has(prefix)) return
     const bytes = values.reduce((sum, { value }) => sum + value.length, 0)
     if (values.length >= LARGE_PAGE.keys || bytes >= LARGE_PAGE.bytes) large.add(prefix)
-    if (large.size > LARGE_PREFIXES_MAX) large.delete(large.values().next().value ?? prefix)
+    forgetOldest(large, LARGE_PREFIXES_MAX)
   }
 
   /**

@@ -4,6 +4,7 @@
  * script's own changes, and each key counts as work.
  */
 import { decodeCollectionRoot } from '../../../protocol/collections.ts'
+import { forgetOldest } from '../../../protocol/forget-oldest.ts'
 import { asKey, type Key } from '../../../protocol/ids.ts'
 import { mayListKey, permittedReadPrefixesUnder } from '../access/permissions.ts'
 import type { KeyspaceCommandHandler } from '../command.ts'
@@ -136,7 +137,7 @@ function rememberCursor(keyspace: ProgramKeyspace, cursor: string, after: Key | 
   const { scanCursors } = keyspace.programServices
   scanCursors.delete(cursor)
   scanCursors.set(cursor, after)
-  if (scanCursors.size > CURSORS_MAX) scanCursors.delete(scanCursors.keys().next().value ?? '')
+  forgetOldest(scanCursors, CURSORS_MAX)
 }
 
 function typeAt(keyspace: ProgramKeyspace, key: Key): string {
