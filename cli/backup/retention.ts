@@ -15,15 +15,17 @@ import { DATED_BACKUP_NAME, finalNameOfDraft } from './backup-writer.ts'
  *
  * @param newest - the backup that was just written. Nothing is deleted unless it is whole.
  * @param report - gets one line for each file that is deleted or cannot be read.
+ * @param onVerified - runs when `newest` has proved whole, and before any older file is touched.
  * @throws if `newest` is damaged, or a file cannot be deleted.
  */
 export async function deleteOldBackups(
   newest: string,
   keep: number,
-  report: (text: string) => void,
+  { report, onVerified }: { report(text: string): void; onVerified(): Promise<void> },
 ): Promise<void> {
   const { head: newestHeader } = await readAndVerifyBackup(await openBackup(newest))
   if (!isWholeBackup(newestHeader)) return
+  await onVerified()
   let kept = 1
   for (const path of listEarlierFiles(newest)) {
     const skip = (error: Error) => {

@@ -2,7 +2,7 @@
 import { mkdtempSync, readdirSync, renameSync, rmSync, statSync, truncateSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { basename, join } from 'node:path'
-import { afterEach, beforeEach, describe, expect, test } from 'vitest'
+import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest'
 import { BackupWriter, resolveBackupPath } from '../../cli/backup/backup-writer.ts'
 import { chooseLastBackupTime } from '../../cli/backup/last-backup.ts'
 import { deleteOldBackups } from '../../cli/backup/retention.ts'
@@ -20,7 +20,8 @@ const nameOn = (day: number) => basename(pathOn(day))
 const headerOn = (day: number) => ({ clusterId: 'ours', begunAt: new Date(january(day)).toISOString() })
 const filesLeft = () => readdirSync(directory).sort()
 const cutLastByte = (day: number) => truncateSync(pathOn(day), statSync(pathOn(day)).size - 1)
-const keepTwoAfter = (day: number) => deleteOldBackups(pathOn(day), 2, () => {})
+const keepTwoAfter = (day: number, onVerified = async () => {}) =>
+  deleteOldBackups(pathOn(day), 2, { report: () => {}, onVerified })
 
 /** Writes a backup on each of these days. By default they are whole. */
 async function backUpOn(days: readonly number[], fields: Partial<BackupHeader> = { znodes: 0 }) {
@@ -81,10 +82,22 @@ describe('the retention', () => {
     expect(filesLeft()).toEqual([draftOn(3), nameOn(2), nameOn(4)])
   })
 
-  test('deletes nothing if the new backup cannot be read back', async () => {
+  test('lets the new backup be recorded before a deletion can fail', async () => {
+    await backUpOn([1, 2, 3])
+    let filesAtRecord: string[] = []
+    await keepTwoAfter(3, async () => {
+      filesAtRecord = filesLeft()
+    })
+    expect(filesAtRecord).toEqual([1, 2, 3].map(nameOn))
+    expect(filesLeft()).toEqual([2, 3].map(nameOn))
+  })
+
+  test('records and deletes nothing if the new backup cannot be read back', async () => {
     await backUpOn([1, 2, 3])
     cutLastByte(3)
-    await expect(keepTwoAfter(3)).rejects.toThrow('incomplete')
+    const record = vi.fn(async () => {})
+    await expect(keepTwoAfter(3, record)).rejects.toThrow('incomplete')
+    expect(record).not.toHaveBeenCalled()
     expect(filesLeft()).toEqual([1, 2, 3].map(nameOn))
   })
 })

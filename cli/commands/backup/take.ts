@@ -92,9 +92,10 @@ export const takeBackupCommand = defineCommand({
     const backup = await backUp(args, await discoverCluster(target))
     printResult(args, backup)
     if (!isWholeBackup(backup.head)) return
+    const record = () => recordOrWarn(target, backup)
+    if (args.keep === undefined) return record()
     // The retention reads the new file back, so a file that it finds damaged is not recorded.
-    if (args.keep !== undefined) await deleteOldBackups(backup.path, args.keep, printToStderr)
-    await recordOrWarn(target, backup)
+    await deleteOldBackups(backup.path, args.keep, { report: printToStderr, onVerified: record })
   },
 })
 
