@@ -274,6 +274,10 @@ class Queue implements WorkQueue {
   usedMs: number
   lastRunMs = 0
   sliceEndMs = 0
+  /**
+   * When the first input since the last run began to wait for this queue's turn. Each run resets it, so it is
+   * not the age of a request that waits through several runs.
+   */
   inputWaitsSinceMs: number | null = null
   isWaiting = false
   isAbandoned = false
