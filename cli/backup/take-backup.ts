@@ -50,7 +50,7 @@ const HTTP_NOT_IMPLEMENTED = 501
 class ClusterChangedError extends Error {}
 /** No member of a chain has confirmed that it has all acknowledged writes. */
 export class UnconfirmedError extends Error {}
-/** A server has too many backups running. */
+/** A server has too many backups running, or cannot check the login yet. */
 class BusyError extends Error {}
 /** No server of the cluster can or may do what was asked, so another try is useless. */
 class BackupRefusedError extends Error {}
@@ -355,7 +355,8 @@ export async function httpRequestToDataServer(
   if (response.statusCode === 200) return response
   let text = ''
   for await (const chunk of response.setEncoding('utf8')) text += chunk
-  if (response.statusCode === BACKUP_BUSY_STATUS) throw new BusyError(text)
+  if (response.statusCode === BACKUP_BUSY_STATUS || 'retry-after' in response.headers)
+    throw new BusyError(text)
   throw [HTTP_FORBIDDEN, HTTP_NOT_IMPLEMENTED].includes(response.statusCode ?? 0)
     ? new BackupRefusedError(text.trim())
     : new Error(text)

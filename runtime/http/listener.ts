@@ -3,6 +3,7 @@
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import { isAdmin, type Principal, UNRESTRICTED_PRINCIPAL } from '../../protocol/access.ts'
 import { StoreError } from '../../protocol/errors.ts'
+import type { UserDirectory } from '../../protocol/scram.ts'
 import type { CertificateAuthenticator } from '../../transport/certificates.ts'
 import { httpStatusOfError } from '../json-records.ts'
 import { packageVersion } from '../package-version.ts'
@@ -36,7 +37,10 @@ export interface KeyRoutes {
 export const HEADERS_OF_ERRORS: Partial<Record<StoreError['code'], Record<string, string>>> = {
   UNAUTHENTICATED: { 'www-authenticate': 'Basic realm="catenary", charset="UTF-8"' },
   OVERLOADED: { 'retry-after': '1' },
+  NOT_SERVING: { 'retry-after': '1' },
 }
+
+export const USERS_NOT_LOADED = 'this server has not loaded the users yet'
 
 interface HttpListenerOptions extends GuardedHttpOptions {
   /** The content of `/status`. The version of the program is added to it. */
@@ -70,7 +74,7 @@ interface HttpListenerOptions extends GuardedHttpOptions {
   /** Serves `/kv` and `/changes`. Default: there are no such paths. */
   readonly keys?: KeyRoutes | undefined
   /** Checks logins (HTTP Basic) for all paths except the three checks. Default: no login is needed. */
-  readonly logins?: Pick<LoginChecker, 'check'> | null
+  readonly logins?: Pick<LoginChecker, 'check' | 'users'> | null
   /** Authenticates clients by their certificates. Default: certificates are ignored. */
   readonly certificates?: CertificateAuthenticator | null
 }
@@ -165,7 +169,8 @@ function answerAfterLogin(
 /**
  * Returns who has sent a request, or null if the listener needs no login.
  *
- * @throws {StoreError} `UNAUTHENTICATED`, `FORBIDDEN`, or `OVERLOADED` if the login was not checked.
+ * @throws {StoreError} `UNAUTHENTICATED`, `FORBIDDEN`, `NOT_SERVING` while the users are being loaded, or
+ * `OVERLOADED` if too many logins are pending.
  */
 async function logIn(
   request: IncomingMessage,
@@ -173,9 +178,8 @@ async function logIn(
 ): Promise<Principal | null> {
   if (certificates) {
     const login = certificates.authenticate(request.socket)
-    if (login.type === 'refused' && certificates.users?.isComplete?.() === false)
-      throw new StoreError('OVERLOADED', 'this server has not loaded the users yet: try again in a second')
-    if (login.type === 'refused') throw new StoreError('FORBIDDEN', login.reason)
+    if (login.type === 'refused')
+      throw errorWhileLoading(certificates.users) ?? new StoreError('FORBIDDEN', login.reason)
     return login.principal
   }
   if (!logins) return null
@@ -187,10 +191,18 @@ async function logIn(
       ? 'refused'
       : await logins.check({ ...credentials, remote, listener: 'http', hasLeft })
   if (result === 'busy')
-    throw new StoreError('OVERLOADED', 'this login was not checked: try again in a second')
+    throw (
+      errorWhileLoading(logins.users) ??
+      new StoreError('OVERLOADED', 'this login was not checked: try again in a second')
+    )
   if (result === 'refused') throw new StoreError('UNAUTHENTICATED', 'log in as a user of this cluster')
   return result
 }
+
+const errorWhileLoading = (users: UserDirectory | null): StoreError | null =>
+  users?.isComplete?.() === false
+    ? new StoreError('NOT_SERVING', `${USERS_NOT_LOADED}: try again in a second`)
+    : null
 
 function refuse(response: ServerResponse, error: StoreError): void {
   const headers = { ...PLAIN_TEXT, ...HEADERS_OF_ERRORS[error.code] }

@@ -115,6 +115,10 @@ export class LoginChecker {
     this.#logUnchecked = createClosedConnectionLogger(options.logger, UNCHECKED_WARNING, 1)
   }
 
+  get users(): UserDirectory {
+    return this.#options.users
+  }
+
   /** Checks a login. It never rejects. A refusal takes a second. */
   async check(attempt: LoginAttempt): Promise<LoginResult> {
     const result = await this.#checkWithinLimit(attempt)

@@ -61,6 +61,7 @@ export class ClusterUserCache implements UserDirectory {
   /** Names of the users whose znodes have not been read yet. */
   readonly #unreadNames = new Set<string>()
   #hasNames = false
+  #hasLoaded = false
   readonly #listeners = new Set<(principal: Principal, change: UserChange) => void>()
   #stop: Stop = () => {}
 
@@ -77,6 +78,11 @@ export class ClusterUserCache implements UserDirectory {
   /** Whether all users have been read from the coordinators. */
   isComplete(): boolean {
     return this.#hasNames && this.#unreadNames.size === 0
+  }
+
+  /** Whether the users have been complete at least once. A new session or a new user does not reset it. */
+  hasLoaded(): boolean {
+    return this.#hasLoaded
   }
 
   /** All users, by name. */
@@ -126,9 +132,11 @@ export class ClusterUserCache implements UserDirectory {
         this.#unreadNames.delete(name)
         if (znode === null) this.#forget(name)
         else this.learn(name, new TextDecoder().decode(znode.data))
+        this.#hasLoaded ||= this.isComplete()
       })
       this.#watched.set(name, stop)
     }
+    this.#hasLoaded ||= this.isComplete()
   }
 
   /**

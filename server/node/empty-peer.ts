@@ -67,7 +67,7 @@ export class EmptyPeer {
     const listener = await openHttpListener({
       ...boundAddress(listeners.binding, { host: listeners.host, port: listeners.ports['http-port'] }),
       tls: peers.tls,
-      logins: { check: async () => 'refused' },
+      logins: { users: { find: () => null }, check: async () => 'refused' },
       status: () => ({}),
       metrics: { contentType: 'text/plain', text: async () => '' },
       unhealthy: () => null,

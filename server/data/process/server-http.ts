@@ -12,6 +12,7 @@ import {
   jsonRoute,
   openHttpListener,
   type RouteHandler,
+  USERS_NOT_LOADED,
 } from '../../../runtime/http/listener.ts'
 import type { LatencyHistogram } from '../../../runtime/latency.ts'
 import type { AccessControl } from '../../../runtime/security/access-control.ts'
@@ -34,13 +35,14 @@ export async function openServerHttpListener(options: {
   readonly keys?: KeyApi | undefined
   /** The answer to `/syncedz`. Default: `whyServerNotSynced`. */
   readonly unsynced?: ((status: DataServerStatus, query: URLSearchParams) => string | null) | undefined
-  readonly accessControl: Pick<AccessControl, 'logins' | 'loginCounts' | 'certificates'>
+  readonly accessControl: Pick<AccessControl, 'logins' | 'loginCounts' | 'certificates' | 'users'>
   readonly tls: ProcessTlsCertificates | null
   readonly syncTimes: LatencyHistogram
   readonly logger: Logger
 }): Promise<HttpListener> {
   const { server, cluster, listen, binding, accessControl, tls, syncTimes, logger } = options
   const activity = new HttpActivity(server.activity)
+  const whyNoLogins = () => (accessControl.users?.hasLoaded() === false ? USERS_NOT_LOADED : null)
   const http = await openHttpListener({
     ...boundAddress(binding, listen),
     logins: accessControl.logins,
@@ -48,8 +50,8 @@ export async function openServerHttpListener(options: {
     tls,
     status: () => server.status(),
     unhealthy: () => server.storageError?.message ?? null,
-    unready: () => whyServerNotReady(server.status()),
-    unsynced: (query) => (options.unsynced ?? whyServerNotSynced)(server.status(), query),
+    unready: () => whyServerNotReady(server.status()) ?? whyNoLogins(),
+    unsynced: (query) => (options.unsynced ?? whyServerNotSynced)(server.status(), query) ?? whyNoLogins(),
     metrics: createServerMetricsPage(() => ({
       status: server.status(),
       activity: server.activity,

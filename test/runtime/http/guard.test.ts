@@ -37,7 +37,7 @@ test('a listener on loopback without logins refuses the name of a foreign site',
 })
 
 test('a listener with logins accepts any host name, and asks for a login', async () => {
-  const port = await listener({ logins: { check: async () => 'refused' } })
+  const port = await listener({ logins: { users: { find: () => null }, check: async () => 'refused' } })
   expect(await statusOf(port, '/backup', 'example.org')).toBe(401)
 })
 

@@ -1,4 +1,4 @@
-import { afterAll, beforeAll, expect, test } from 'vitest'
+import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest'
 import { CLUSTER_MEMBER_PRINCIPAL, type Principal } from '../../../protocol/access.ts'
 import { type HttpListener, openHttpListener } from '../../../runtime/http/listener.ts'
 import type { LoginAttempt } from '../../../runtime/security/logins.ts'
@@ -7,6 +7,7 @@ import { buildBasicAuthHeader, buildClusterMemberAuthHeader } from '../../../tra
 const RATE_LIMITED_PASSWORD = 'many'
 const ANN: Principal = { name: 'ann', member: false, grants: [] }
 const loginAttempts: LoginAttempt[] = []
+let areUsersLoaded = true
 let listener: HttpListener
 
 beforeAll(async () => {
@@ -19,9 +20,10 @@ beforeAll(async () => {
     metrics: { contentType: 'text/plain', text: async () => 'up 1\n' },
     routes: { '/backup': (_, response) => void response.end('all of it') },
     logins: {
+      users: { find: () => null, isComplete: () => areUsersLoaded },
       check: async (attempt) => {
         loginAttempts.push(attempt)
-        if (attempt.password === RATE_LIMITED_PASSWORD) return 'busy'
+        if (!areUsersLoaded || attempt.password === RATE_LIMITED_PASSWORD) return 'busy'
         if (attempt.name === CLUSTER_MEMBER_PRINCIPAL.name)
           return attempt.password === 'derived' ? CLUSTER_MEMBER_PRINCIPAL : 'refused'
         return attempt.password === 'ge:heim ü' ? ANN : 'refused'
@@ -77,4 +79,14 @@ test('a malformed or wrong login gets 401, and too many logins get 429', async (
   const busy = await get('/status', buildBasicAuthHeader({ user: 'ann', password: RATE_LIMITED_PASSWORD }))
   expect(busy.status).toBe(429)
   expect(busy.headers.get('retry-after')).toBe('1')
+})
+
+test('a login gets 503 until the users are loaded', async () => {
+  areUsersLoaded = false
+  onTestFinished(() => {
+    areUsersLoaded = true
+  })
+  const early = await get('/status', ann)
+  expect(early.status).toBe(503)
+  expect(early.headers.get('retry-after')).toBe('1')
 })

@@ -116,3 +116,23 @@ describe('changes of a user who is logged in', () => {
     expect(ownerAfter(first, recreated)).toBe(ownerAfter(recreated))
   })
 })
+
+test('the users count as loaded once each was read, and stay so in a new session', () => {
+  const replies: (() => void)[] = []
+  const watchThatFinds = (found: unknown) => (_: string, listener: (found: unknown) => void) => {
+    replies.push(() => listener(found))
+    return () => {}
+  }
+  const session = { watchChildren: watchThatFinds(['ann', 'bob']), watchData: watchThatFinds(null) }
+  const users = new ClusterUserCache(silent)
+  users.follow(session as never)
+  for (const reply of replies) {
+    expect(users.hasLoaded()).toBe(false)
+    reply()
+  }
+  expect(users.hasLoaded()).toBe(true)
+
+  users.follow(session as never)
+  expect(users.isComplete()).toBe(false)
+  expect(users.hasLoaded()).toBe(true)
+})

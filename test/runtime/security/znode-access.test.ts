@@ -172,6 +172,7 @@ describe('the tree of a cluster with a secret', () => {
     expect(users.isComplete()).toBe(false)
     users.follow(first)
     await eventually('the empty list of users is loaded', () => users.isComplete())
+    expect(users.hasLoaded()).toBe(true)
 
     await operator.ensurePath('/catenary/users')
     await operator.create('/catenary/users/ann', userToJson(znode))

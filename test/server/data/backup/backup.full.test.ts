@@ -647,11 +647,16 @@ describe('a stale backup', () => {
     expect(head.format).toBe(3)
     expect(head.isStale).toBeUndefined()
 
-    const busy = createServer((_, response) => response.writeHead(BACKUP_BUSY_STATUS).end('busy'))
+    let refusal = { status: BACKUP_BUSY_STATUS, headers: {} }
+    const busy = createServer((_, response) =>
+      response.writeHead(refusal.status, refusal.headers).end('busy'),
+    )
     await new Promise<void>((resolve) => void busy.listen(0, '127.0.0.1', resolve))
     onTestFinished(() => void busy.close())
     const servers = new Map([['n1', { host: '127.0.0.1', httpPort: (busy.address() as AddressInfo).port }]])
     const readMetadata = async () => ({ ...sound.metadata, servers })
+    await expect(takeBackup(join(path, 'busy'), readMetadata, allowStale(sound))).rejects.toThrow('n1: busy')
+    refusal = { status: 503, headers: { 'retry-after': '1' } } // it is loading the users
     await expect(takeBackup(join(path, 'busy'), readMetadata, allowStale(sound))).rejects.toThrow('n1: busy')
   })
 
