@@ -3,6 +3,7 @@ import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { Redis } from 'ioredis'
 import { afterAll, afterEach, beforeAll, expect, onTestFinished, test } from 'vitest'
+import type { ClusterActivity } from '../../cli/top/merge-reports.ts'
 import { catenary as run } from '../cli/run-catenary.ts'
 import { STORY_TIMEOUT_MS, startTestCluster, type TestCluster } from '../support/cluster.ts'
 
@@ -76,6 +77,9 @@ test(
     }
     expect(await httpStatus('shop', 'old')).toBe(200)
     expect(await catenary('user', 'list')).toContain('shop still has an old password')
+    const { oldPasswordClients }: ClusterActivity = JSON.parse(await catenary('top', '--json'))
+    const listeners = new Set(oldPasswordClients.map(({ client }) => client.listener))
+    expect(listeners).toEqual(new Set(['native', 'redis', 'http']))
     await catenary('backup', pathOf('both.backup'))
 
     await catenary('user', 'passwd', 'shop', '--drop-old')
@@ -128,3 +132,10 @@ test(
     expect(await mirror.get('a')).toBe(4)
   },
 )
+
+test('a server that has read its users is ready', PATIENCE, async () => {
+  await setPassword('add', 'web', 'secret', 'read:')
+  const url = `http://127.0.0.1:${testing.cluster.httpPort('n1')}`
+  for (const check of ['readyz', 'syncedz'])
+    await expect.poll(async () => (await fetch(`${url}/${check}`)).status, PATIENCE).toBe(200)
+})

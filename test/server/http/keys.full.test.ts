@@ -356,3 +356,13 @@ test('the OpenAPI file has the methods and the parameters that the server names 
     }
   }
 })
+
+const BURST_REQUESTS = 300
+const hasDescriptorsForBurst = unidentifiedConnectionsMax(BURST_REQUESTS) === BURST_REQUESTS
+
+test.runIf(hasDescriptorsForBurst)('every request of a burst from one address is answered', async () => {
+  await client.put('burst', 'answer')
+  const read = async () => (await fetch(`http://127.0.0.1:${store.ports.http}/kv/burst`)).text()
+  const answers = await Promise.all(Array.from({ length: BURST_REQUESTS }, read))
+  expect(new Set(answers)).toEqual(new Set(['answer']))
+})
