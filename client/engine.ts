@@ -62,6 +62,7 @@ export interface ClientEngineObserver {
 /** Observes one mirror. It must not call the engine back. */
 interface MirrorObserver {
   onChange(key: Key, item: MirrorItem | null): void
+  onAdvance(): void
   onEnd(error: StoreError): void
 }
 
@@ -238,6 +239,12 @@ export class ClientEngine implements FastPathOutbox<FastReadCallbacks> {
     return this.#state.routing.chainOfSlot(slotOfKey(key))
   }
 
+  /** Whether a read of this key's chain has failed, and none has succeeded since. */
+  areReadsFailing(key: Key): boolean {
+    const chain = this.chainOf(key)
+    return chain === null || this.#state.outages.areReadsFailing(chain)
+  }
+
   newId(): RequestId {
     return asRequestId(this.#nextId++)
   }
@@ -279,6 +286,10 @@ export class ClientEngine implements FastPathOutbox<FastReadCallbacks> {
 
   onMirrorChange(mirror: MirrorHandle, key: Key, item: MirrorItem | null): void {
     this.#mirrors.get(mirror)?.onChange(key, item)
+  }
+
+  onMirrorAdvance(mirror: MirrorHandle): void {
+    this.#mirrors.get(mirror)?.onAdvance()
   }
 
   onMirrorEnd(mirror: MirrorHandle, error: StoreError): void {

@@ -16,7 +16,15 @@ export type { CacheLimits } from './core/read-cache.ts'
 export type { ReadPolicy } from './core/read-policy.ts'
 export type { OperationMessage } from './diagnostics.ts'
 export type { Hash, HashFields } from './hash.ts'
-export type { Mirror, MirrorChange, MirrorEvents, MirrorOptions } from './mirror.ts'
+export type {
+  Mirror,
+  MirrorChange,
+  MirrorEvents,
+  MirrorOptions,
+  MirrorReadOptions,
+  MirrorValue,
+} from './mirror.ts'
+export type { MirrorStatus } from './mirror-status.ts'
 export type {
   CallOptions,
   DeleteOptions,

@@ -2,7 +2,7 @@
 import { EventEmitter } from 'node:events'
 import { decodeCollectionRoot } from '../protocol/collections.ts'
 import type { VersionedValue } from '../protocol/commands.ts'
-import { StoreError } from '../protocol/errors.ts'
+import { ERRORS, StoreError } from '../protocol/errors.ts'
 import { asKey, type Key } from '../protocol/ids.ts'
 import { KEY_BYTES_MAX } from '../protocol/limits.ts'
 import { unsupportedFeatureMessage } from '../protocol/replication.ts'
@@ -12,6 +12,7 @@ import type { MirrorItem } from './core/mirrors/items.ts'
 import type { ClientMirror } from './core/state.ts'
 import { runTracedOperation } from './diagnostics.ts'
 import type { ClientEngine } from './engine.ts'
+import { type MirrorStatus, MirrorStatusTracker } from './mirror-status.ts'
 import type { OperationSubmitter } from './operation-submitter.ts'
 import { COMMON_CALL_OPTION_FIELDS, checkOptionFields } from './option-fields.ts'
 import type { CallOptions } from './options.ts'
@@ -20,18 +21,49 @@ import type { OptionsSchema } from './options-schema.ts'
 /** The options of `view.mirror`. `timeoutMs` and `signal` apply only until the copy is complete. */
 export interface MirrorOptions extends CallOptions {
   /**
-   * The limit on the size of the stored keys and values, with 256 bytes added for each key. Decoded values
-   * need memory besides. Default: 64 MiB.
+   * The limit on the memory of the copy, which is estimated with all values decoded. The mirror warns at 80 %
+   * of it, and drops its copy beyond it. Default: 128 MiB.
    */
   readonly bytesMax?: number
 }
+
+/** The options of a mirror's `sync`, `get` and `entries`. */
+export interface MirrorReadOptions extends CallOptions {
+  /**
+   * Accepts an old answer in place of none. If the mirror is cut off, or the call times out, it uses a copy
+   * that was current at most this many milliseconds ago. It does not wait in a known outage: with an older
+   * copy, it throws at once. It never hides a refusal, such as `FORBIDDEN` or `UNAUTHENTICATED`. Default: no
+   * old answer is accepted.
+   */
+  readonly ageMsMax?: number | undefined
+}
+
+/** A value of a mirror. All callers share it, so it is read-only at every depth. */
+export type MirrorValue<Value> = Value extends
+  | string
+  | number
+  | ArrayBufferView
+  | Date
+  | ((...args: never[]) => unknown)
+  ? Value
+  : Value extends ReadonlyMap<infer Name, infer Member>
+    ? ReadonlyMap<Name, MirrorValue<Member>>
+    : Value extends ReadonlySet<infer Member>
+      ? ReadonlySet<MirrorValue<Member>>
+      : Value extends readonly (infer Member)[]
+        ? Member[] extends Value
+          ? readonly MirrorValue<Member>[]
+          : { readonly [Index in keyof Value]: MirrorValue<Value[Index]> }
+        : Value extends object
+          ? { readonly [Field in keyof Value]: MirrorValue<Value[Field]> }
+          : Value
 
 /** A committed change, as a mirror tells its listeners. */
 export interface MirrorChange<Value> {
   /** The key without the view's prefix. */
   readonly key: string
   /** The new value. It is null if the key was deleted or has expired, and if there is an `error`. */
-  readonly value: Value | null
+  readonly value: MirrorValue<Value> | null
   /** Whether the key was deleted or has expired. */
   readonly deleted: boolean
   /** The error that a `get` of the key now throws, `UNDECODABLE` or `WRONG_TYPE`. Otherwise null. */
@@ -46,10 +78,19 @@ export interface MirrorEvents<Value> {
    */
   change: [change: MirrorChange<Value>]
   /**
+   * The mirror has a copy again, after a time without one. No `change` tells what has happened meanwhile, so
+   * rebuild all derived data from `keys` and `peek`. The event comes before any `sync` resolves.
+   */
+  reset: []
+  /** The state, its reason or `isNearLimit` has changed. */
+  status: [status: MirrorStatus]
+  /**
    * The mirror has ended, and all its methods throw this error from now on. After `close`, that is `CLOSED`.
    */
   close: [error: StoreError]
 }
+
+type MirrorEntries<Value> = readonly (readonly [key: string, value: MirrorValue<Value>])[]
 
 interface MirrorEnvironment<Value> {
   readonly engine: ClientEngine
@@ -62,7 +103,11 @@ const MIRROR_OPTION_FIELDS: OptionsSchema<MirrorOptions> = {
   ...COMMON_CALL_OPTION_FIELDS,
   bytesMax: ['number'],
 }
-const BYTES_MAX = 64 * 1024 * 1024
+const READ_OPTION_FIELDS: OptionsSchema<MirrorReadOptions> = {
+  ...COMMON_CALL_OPTION_FIELDS,
+  ageMsMax: ['number'],
+}
+const BYTES_MAX = 128 * 1024 * 1024
 const NO_OPTIONS = {}
 const ASCII = /^[\0-\x7f]+$/
 
@@ -73,13 +118,16 @@ const ASCII = /^[\0-\x7f]+$/
  * Values are decoded once and frozen, so all callers share them. Typed arrays, `Map`s, `Set`s and `Date`s
  * cannot be frozen; do not modify them.
  *
- * A mirror survives outages by itself. It ends only with `close`, or with one of these errors:
- * - `TOO_LARGE`: its keys no longer fit into `bytesMax`.
+ * A mirror survives outages by itself. It ends only with `close`, or with `OTHER_CLUSTER`. After one of these
+ * errors it drops its copy, and tries to get a new one, with pauses that grow to 30 seconds:
+ * - `TOO_LARGE`: its keys do not fit into `bytesMax`.
  * - `FORBIDDEN`: its user has lost the grant.
- * - `DAMAGED`, `OTHER_CLUSTER`: as for any read.
+ * - `DAMAGED`: no replica has a good copy of some key.
  *
- * While the servers refuse the client's password, `get` and `entries` throw `UNAUTHENTICATED`. The mirror
- * catches up when the password is valid again.
+ * Without a copy, `get` reads at the chain, and `sync`, `peek`, `keys` and `entries` throw that error.
+ *
+ * While the servers refuse the client's password, `sync`, `get` and `entries` throw `UNAUTHENTICATED`. The
+ * mirror catches up when the password is valid again.
  */
 export class Mirror<Value> extends EventEmitter<MirrorEvents<Value>> {
   readonly #prefix: string
@@ -88,7 +136,17 @@ export class Mirror<Value> extends EventEmitter<MirrorEvents<Value>> {
   readonly #state: ClientMirror
   #hits = 0
   #misses = 0
-  #listed: { items: readonly MirrorItem[]; entries: readonly (readonly [string, Value])[] } | null = null
+  readonly #tracker: MirrorStatusTracker
+  #keys: { readonly names: readonly string[]; readonly texts: readonly string[] } | null = null
+  #listed: { readonly entries: MirrorEntries<Value>; isOutdated: boolean } | null = null
+  /** The events that the listeners have yet to hear, in order. */
+  readonly #events: (() => void)[] = []
+  #isEmitting = false
+  /** Whether the listeners know the present copy, so that `change` events keep them up to date. */
+  #areListenersInStep = false
+  #hasSynced = false
+  /** The calls with `ageMsMax` that wait for a chain. Each function tells one of them of an outage. */
+  readonly #outageWaiters = new Set<() => void>()
 
   private constructor(prefix: string, bytesMax: number, environment: MirrorEnvironment<Value>) {
     super()
@@ -96,17 +154,19 @@ export class Mirror<Value> extends EventEmitter<MirrorEvents<Value>> {
     this.#environment = environment
     this.#engine = environment.engine
     const handle = { prefix: parsePrefixArgument(prefix), bytesMax }
-    // Listeners are called later, so that one that throws or uses the client cannot interrupt the engine.
     const { loop } = environment.engine
     this.#state = environment.engine.openMirror(handle, {
       onChange: (key, item) => {
-        if (this.listenerCount('change') > 0) loop.nextIteration(() => this.#emitChange(key, item))
+        if (this.#listed !== null) this.#listed.isOutdated = true
+        if (this.#areListenersInStep) this.#enqueue(() => this.#emitChange(key, item))
       },
+      onAdvance: () => this.#onAdvance(),
       onEnd: (error) => {
-        this.#listed = null
+        this.#onAdvance()
         loop.nextIteration(() => this.emit('close', error))
       },
     })
+    this.#tracker = new MirrorStatusTracker(this.#state, loop)
   }
 
   /** Applications do not call this. They call `view.mirror`. @internal */
@@ -122,38 +182,148 @@ export class Mirror<Value> extends EventEmitter<MirrorEvents<Value>> {
       throw badArgumentError(`mirror: ${unsupportedFeatureMessage('delegations')}`)
     const mirror = new Mirror(prefix, bytesMax, environment)
     try {
-      await mirror.#list(call)
+      await mirror.#catchUp(call)
     } catch (error) {
-      mirror.close()
-      throw error
+      // The stored data must not keep an application from starting, but a wrong configuration should.
+      const cause = mirror.#state.condition.error?.code
+      if (cause !== 'TOO_LARGE' && cause !== 'DAMAGED') {
+        mirror.close()
+        throw error
+      }
     }
     return mirror
+  }
+
+  /**
+   * Waits until the copy has every write that was acknowledged before this call, and the listeners have run.
+   * Until your next `await`, `peek` and `keys` are then linearizable, and show one snapshot of each chain. It
+   * does not wait for a promise that a listener returns.
+   *
+   * It sends no message if the mirror has a lease, and no key is being written, is a collection, or may have
+   * expired. Otherwise it takes one or two round trips.
+   *
+   * @throws {StoreError} as `view.scan` does, or the reason why the mirror has no copy.
+   *
+   * @example
+   * await flags.sync()
+   * const enabled = flags.keys().filter((key) => flags.peek(key)?.isOn)
+   */
+  async sync(options: MirrorReadOptions = NO_OPTIONS): Promise<void> {
+    if (options !== NO_OPTIONS) checkReadOptions('sync', options)
+    if (!this.#isCurrent(options)) await this.#syncAtChains(options)
+    this.#hasSynced = true
+    this.#prepareToShow()
+  }
+
+  /** Whether all keys can be shown without a message. It counts the call as a hit or a miss. */
+  #isCurrent({ signal }: CallOptions): boolean {
+    const isCurrent = !signal?.aborted && this.#state.trySync(this.#engine.nowMs())
+    if (isCurrent) this.#hits++
+    else this.#misses++
+    return isCurrent
+  }
+
+  #syncAtChains(options: MirrorReadOptions): Promise<void> {
+    return this.#readOrFallBack(options, {
+      atChain: () => this.#catchUp(options),
+      fromCopy: () => undefined,
+      mayChainAnswer: () => false,
+    })
+  }
+
+  async #catchUp(options: CallOptions): Promise<void> {
+    const { handle } = this.#state
+    const scan = { type: 'scan', prefix: handle.prefix, after: null, limit: Infinity } as const
+    try {
+      this.#throwIfNoCopy()
+      await this.#environment.submitter.readMirror(handle, scan, options)
+    } catch (error) {
+      const { hasCopy, condition } = this.#state
+      await this.#nextIteration()
+      throw hasCopy ? error : (condition.error ?? error)
+    }
+  }
+
+  /** Reads at the chain. With `ageMsMax`, an outage ends the wait, and the copy answers if it may. */
+  async #readOrFallBack<Result>(
+    { ageMsMax, signal }: MirrorReadOptions,
+    read: { atChain(): Promise<Result>; fromCopy(): Result; mayChainAnswer(): boolean },
+  ): Promise<Result> {
+    if (ageMsMax === undefined || signal?.aborted) return read.atChain()
+    const findOutage = () => {
+      const { type, error } = this.#state.condition
+      return type === 'cut-off' && (this.#mayShowOldCopy(ageMsMax) || !read.mayChainAnswer()) ? error : null
+    }
+    try {
+      return await this.#readUntilOutage(read.atChain, findOutage)
+    } catch (error) {
+      if (isOutage(error) && this.#mayShowOldCopy(ageMsMax)) return read.fromCopy()
+      await this.#nextIteration()
+      throw error
+    }
+  }
+
+  /** Begins a read unless an outage is known, and rejects as soon as one is. */
+  #readUntilOutage<Result>(
+    read: () => Promise<Result>,
+    findOutage: () => StoreError | null,
+  ): Promise<Result> {
+    return new Promise((resolve, reject) => {
+      const rejectInOutage = () => {
+        const outage = findOutage()
+        if (outage !== null) reject(outage)
+        return outage !== null
+      }
+      if (rejectInOutage()) return
+      this.#outageWaiters.add(rejectInOutage)
+      void read()
+        .then(resolve, reject)
+        .finally(() => this.#outageWaiters.delete(rejectInOutage))
+    })
+  }
+
+  #mayShowOldCopy(ageMsMax: number): boolean {
+    return this.#state.hasCopy && !this.#engine.isLockedOut && this.#tracker.ageMs <= ageMsMax
+  }
+
+  /** Delays a failure. Otherwise a caller's retry loop would block the event loop, and so the recovery. */
+  #nextIteration(): Promise<void> {
+    return new Promise((resolve) => this.#engine.loop.nextIteration(resolve))
   }
 
   /**
    * Reads one value, linearizably. Returns null if the key is absent.
    *
    * The answer comes from memory, also for an absent key. It comes from the chain while the key is being
-   * written, when it is about to expire, and while the mirror has no lease, as during a failover.
+   * written, when it is about to expire, and while the mirror has no lease or no copy.
    *
    * @throws {StoreError} as `view.get` does.
    *
    * @example
    * if ((await flags.get('new-checkout'))?.isOn) showNewCheckout()
    */
-  async get(key: string, options: CallOptions = NO_OPTIONS): Promise<Value | null> {
+  async get(key: string, options: MirrorReadOptions = NO_OPTIONS): Promise<MirrorValue<Value> | null> {
     const name = this.#nameOf(key)
-    if (options !== NO_OPTIONS) checkOptionFields('get', options, COMMON_CALL_OPTION_FIELDS)
+    if (options !== NO_OPTIONS) checkReadOptions('get', options)
     const item = options.signal?.aborted ? undefined : this.#state.find(name, this.#engine.nowMs())
-    if (item === undefined) return this.#getAtChain(key, name, options)
+    if (item === undefined) return this.#getAfterMiss(key, name, options)
     this.#hits++
     return item === null ? null : this.#valueOf(item)
   }
 
-  async #getAtChain(key: string, name: string, options: CallOptions): Promise<Value | null> {
-    this.#throwIfEnded()
+  #getAfterMiss(key: string, name: string, options: MirrorReadOptions): Promise<MirrorValue<Value> | null> {
+    const { condition, handle } = this.#state
+    if (condition.type === 'closed') throw condition.error
     this.#misses++
-    const wholeKey = asKey(this.#state.handle.prefix + name)
+    const wholeKey = asKey(handle.prefix + name)
+    return this.#readOrFallBack(options, {
+      atChain: () => this.#getAtChain(key, wholeKey, options),
+      fromCopy: () => this.#valueByName(name),
+      mayChainAnswer: () => !this.#engine.areReadsFailing(wholeKey),
+    })
+  }
+
+  async #getAtChain(key: string, wholeKey: Key, options: CallOptions): Promise<MirrorValue<Value> | null> {
     const result = await runTracedOperation('get', this.#prefix + key, () =>
       this.#environment.submitter.readMirror(this.#state.handle, { type: 'get', keys: [wholeKey] }, options),
     )
@@ -165,51 +335,83 @@ export class Mirror<Value> extends EventEmitter<MirrorEvents<Value>> {
    * Reads all keys and values, linearizably, in the byte order of the keys. The keys of one chain are one
    * snapshot. While some key is being written, that takes one or two round trips to the chain.
    *
-   * @throws {StoreError} as `view.scan` does.
+   * @throws {StoreError} as `sync` does, and as `peek` does for any key, because a list without that key would
+   * call it absent. Use `sync`, `keys` and `peek` to go on beside a bad value.
    *
    * @example
    * const all = Object.fromEntries(await flags.entries())
    */
   async entries(
-    options: CallOptions = NO_OPTIONS,
-  ): Promise<readonly (readonly [key: string, value: Value])[]> {
-    checkOptionFields('entries', options, COMMON_CALL_OPTION_FIELDS)
-    const items = await this.#list(options)
-    if (this.#listed?.items === items) return this.#listed.entries
-    const pairs = items.map((item) => Object.freeze([this.#textOf(item.key), this.#valueOf(item)] as const))
-    this.#listed = { items, entries: Object.freeze(pairs) }
-    return this.#listed.entries
-  }
-
-  async #list(options: CallOptions): Promise<readonly MirrorItem[]> {
-    this.#throwIfEnded()
-    const scan = { type: 'scan', prefix: this.#state.handle.prefix, after: null, limit: Infinity } as const
-    const result = await this.#environment.submitter
-      .readMirror(this.#state.handle, scan, options)
-      .catch((error) => {
-        throw this.#state.error ?? error
-      })
-    return result.type === 'mirrored' ? result.items : []
+    options: MirrorReadOptions = NO_OPTIONS,
+  ): Promise<readonly (readonly [key: string, value: MirrorValue<Value>])[]> {
+    checkReadOptions('entries', options)
+    if (!this.#isCurrent(options)) await this.#syncAtChains(options)
+    this.#prepareToShow()
+    if (this.#listed?.isOutdated === false) return this.#listed.entries
+    const old = this.#listed?.entries ?? []
+    const { names, texts } = this.#listKeys()
+    const entries = names.map((name, index) => {
+      const key = texts[index] ?? name
+      const value = this.#valueByName(name) as MirrorValue<Value>
+      const pair = old[index]
+      return pair?.[0] === key && pair[1] === value ? pair : Object.freeze([key, value] as const)
+    })
+    this.#listed = { entries: Object.freeze(entries), isOutdated: false }
+    return entries
   }
 
   /**
-   * Returns the last known value at once, or null. It also answers during an outage, so it **may be stale**.
-   * A key whose expiry time has passed by this machine's clock counts as absent.
+   * Returns the copy's value at once, or null if the key is absent. It is current right after `sync`. At other
+   * times it **may be stale**.
    *
-   * @throws {StoreError} `UNDECODABLE`, `WRONG_TYPE`, or the error with which the mirror has ended.
+   * The chain decides when a key expires. This machine's clock does so only in an outage, and only if the
+   * application has never used `sync`.
+   *
+   * @throws {StoreError} `UNDECODABLE`, `WRONG_TYPE`, or the reason why the mirror has no copy.
    *
    * @example
-   * const flag = await flags.get('new-checkout').catch(() => flags.peek('new-checkout'))
+   * await flags.sync({ ageMsMax: 60_000 })
+   * if (flags.peek('new-checkout')?.isOn) showNewCheckout()
    */
-  peek(key: string): Value | null {
-    const item = this.#state.items.byName.get(this.#nameOf(key))
-    this.#throwIfEnded()
-    if (item === undefined) return null
-    const hasExpired = item.expiresAtWallMs !== 0 && item.expiresAtWallMs <= this.#engine.loop.wallMs()
-    return hasExpired ? null : this.#valueOf(item)
+  peek(key: string): MirrorValue<Value> | null {
+    const name = this.#nameOf(key)
+    this.#prepareToShow()
+    return this.#expiresByOwnClock && this.#hasExpired(name) ? null : this.#valueByName(name)
   }
 
-  /** Tells how many calls of `get` were answered from memory, and why none is, if a server has said so. */
+  /**
+   * Returns the copy's keys at once, in byte order. They are as current as `peek` is, and include the keys
+   * whose values cannot be decoded.
+   *
+   * @throws {StoreError} the reason why the mirror has no copy.
+   */
+  keys(): readonly string[] {
+    this.#prepareToShow()
+    const { names, texts } = this.#listKeys()
+    return this.#expiresByOwnClock ? names.filter((name) => !this.#hasExpired(name)).map(nameToText) : texts
+  }
+
+  #listKeys(): { readonly names: readonly string[]; readonly texts: readonly string[] } {
+    const { names } = this.#state.items
+    if (this.#keys?.names !== names) this.#keys = { names, texts: Object.freeze(names.map(nameToText)) }
+    return this.#keys
+  }
+
+  get #expiresByOwnClock(): boolean {
+    return !this.#hasSynced && this.#state.condition.type === 'cut-off'
+  }
+
+  #hasExpired(name: string): boolean {
+    const expiresAtWallMs = this.#state.items.byName.get(name)?.expiresAtWallMs ?? 0
+    return expiresAtWallMs !== 0 && expiresAtWallMs <= this.#engine.loop.wallMs()
+  }
+
+  /** Tells how the mirror is at this moment. The event `status` reports the changes. */
+  get status(): MirrorStatus {
+    return this.#tracker.status
+  }
+
+  /** Tells how many calls of `sync`, `get` and `entries` needed no chain, and why a server refuses a lease. */
   get stats(): CacheStats {
     const refusal = this.#engine.isLockedOut ? 'locked-out' : this.#state.refusal
     return { hits: this.#hits, misses: this.#misses, refusal: describeCacheRefusal(refusal) }
@@ -225,8 +427,15 @@ export class Mirror<Value> extends EventEmitter<MirrorEvents<Value>> {
     this.close()
   }
 
-  #throwIfEnded(): void {
-    if (this.#state.error !== null) throw this.#state.error
+  #throwIfNoCopy(): void {
+    const { condition } = this.#state
+    if (condition.type === 'no-copy' || condition.type === 'closed') throw condition.error
+  }
+
+  /** Makes sure that there is a copy, and that it is not ahead of the listeners. */
+  #prepareToShow(): void {
+    if (this.#events.length > 0) this.#emitEvents()
+    this.#throwIfNoCopy()
   }
 
   /** Returns the bytes of a key without the prefix. */
@@ -238,15 +447,20 @@ export class Mirror<Value> extends EventEmitter<MirrorEvents<Value>> {
   }
 
   #textOf(key: Key): string {
-    return Buffer.from(this.#state.items.nameOf(key), 'latin1').toString()
+    return nameToText(this.#state.items.nameOf(key))
   }
 
-  #valueOf(item: MirrorItem): Value {
+  #valueByName(name: string): MirrorValue<Value> | null {
+    const item = this.#state.items.byName.get(name)
+    return item === undefined ? null : this.#valueOf(item)
+  }
+
+  #valueOf(item: MirrorItem): MirrorValue<Value> {
     item.decoded ??= this.#decode(item.key, item)
-    return item.decoded as Value
+    return item.decoded as MirrorValue<Value>
   }
 
-  #decode(key: Key, { value }: VersionedValue): Value {
+  #decode(key: Key, { value }: VersionedValue): MirrorValue<Value> {
     const type = decodeCollectionRoot(value)?.type ?? null
     // The codec gets a copy, because its result may be a view of the bytes, which the caller could modify.
     return freezeDeeply(
@@ -254,11 +468,63 @@ export class Mirror<Value> extends EventEmitter<MirrorEvents<Value>> {
     )
   }
 
+  #onAdvance(): void {
+    const status = this.#tracker.update()
+    if (status === null) return
+    if (!this.#state.hasCopy) {
+      this.#areListenersInStep = false
+      this.#keys = null
+      this.#listed = null
+    } else if (!this.#areListenersInStep) this.#enqueue(() => this.#emitReset())
+    this.#enqueue(() => this.emit('status', status))
+    for (const notify of this.#outageWaiters) notify()
+  }
+
+  /**
+   * Lets the listeners run as soon as the engine has returned. So they cannot interrupt it, and never see a
+   * part of a transaction in the copy.
+   */
+  #enqueue(emit: () => void): void {
+    if (this.#events.push(emit) === 1) queueMicrotask(() => this.#emitEvents())
+  }
+
+  #emitEvents(): void {
+    if (this.#isEmitting) return // a listener is reading the mirror
+    this.#isEmitting = true
+    for (const emit of this.#events) this.#runIsolated(emit)
+    this.#events.length = 0
+    this.#isEmitting = false
+  }
+
+  /** Calls every listener, also after one that throws, because `sync` promises that all have run. @internal */
+  override emit(name: unknown, ...args: unknown[]): boolean {
+    const listeners = (this as EventEmitter).rawListeners(name as string)
+    for (const listener of listeners) this.#runIsolated(() => listener.apply(this, args))
+    return listeners.length > 0
+  }
+
+  /** Runs the application's code. An error becomes an uncaught exception, as with any other emitter. */
+  #runIsolated(run: () => void): void {
+    try {
+      run()
+    } catch (error) {
+      queueMicrotask(() => {
+        throw error
+      })
+    }
+  }
+
+  #emitReset(): void {
+    if (this.#areListenersInStep || !this.#state.hasCopy) return
+    this.#areListenersInStep = true
+    this.emit('reset')
+  }
+
   #emitChange(wholeKey: Key, item: MirrorItem | null): void {
-    if (this.#state.error !== null) return
+    if (!this.#areListenersInStep || this.listenerCount('change') === 0) return
     const change = {
       key: this.#textOf(wholeKey),
-      value: null as Value | null,
+      value: null as MirrorValue<Value> | null,
       deleted: item === null,
       error: null as StoreError | null,
     }
@@ -272,8 +538,21 @@ export class Mirror<Value> extends EventEmitter<MirrorEvents<Value>> {
   }
 }
 
+function checkReadOptions(call: string, options: MirrorReadOptions): void {
+  checkOptionFields(call, options, READ_OPTION_FIELDS)
+  const { ageMsMax = 0 } = options
+  if (!(ageMsMax >= 0)) throw badArgumentError(`${call}: ageMsMax ${ageMsMax}: use 0 or a positive number`)
+}
+
+/** Whether an error says that the chain could not answer, and not that it has refused the caller. */
+const isOutage = (error: unknown): boolean =>
+  error instanceof StoreError && ERRORS[error.code].retry !== 'never'
+
+const nameToText = (name: string): string =>
+  ASCII.test(name) ? name : Buffer.from(name, 'latin1').toString()
+
 /** Freezes a value and all objects in it. It uses no recursion, because JSON may be nested very deeply. */
-function freezeDeeply<Value>(value: Value): Value {
+function freezeDeeply<Value>(value: Value): MirrorValue<Value> {
   const left: unknown[] = [value]
   while (left.length > 0) {
     const next = left.pop()
@@ -281,5 +560,5 @@ function freezeDeeply<Value>(value: Value): Value {
       continue
     for (const inner of Object.values(Object.freeze(next))) left.push(inner)
   }
-  return value
+  return value as MirrorValue<Value>
 }

@@ -235,15 +235,15 @@ export class View<Value> {
   /**
    * Copies all keys of this view into memory, and keeps the copy current. Its reads are linearizable, and
    * nearly all are answered without a message. It resolves when the copy is complete. An open mirror keeps
-   * the process alive.
+   * the process alive. If the keys do not fit into `bytesMax`, or one is damaged, the mirror opens without a
+   * copy, and its `status` says so.
    *
    * The writers pay for it. A write of the prefix waits for the farthest mirror, for one or two round trips.
    * If a mirror has died or is frozen, such writes wait once, for up to a second. A failover of the head
    * takes up to a second longer. So the user needs the grant `read+cache`, or the right to write.
    *
-   * @throws {StoreError} `TOO_LARGE`: the keys do not fit into `bytesMax`. `FORBIDDEN`: the user lacks the
-   * grant. `TIMEOUT`: the copy was not complete in time. `BAD_ARGUMENT`: the cluster's replication protocol
-   * has no mirrors.
+   * @throws {StoreError} `FORBIDDEN`: the user lacks the grant. `TIMEOUT`: the copy was not complete in time.
+   * `BAD_ARGUMENT`: the cluster's replication protocol has no mirrors.
    *
    * @example
    * const flags = await client.view<{ isOn: boolean }>('flag:').mirror()

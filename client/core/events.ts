@@ -16,7 +16,7 @@ import type {
 import type { StoreError } from '../../protocol/errors.ts'
 import type { ChainId, Key, Millis, RequestId, ServerId } from '../../protocol/ids.ts'
 import type { Address } from '../../protocol/transport.ts'
-import type { MirrorItem } from './mirrors/items.ts'
+import type { MirrorItem, MirrorItems } from './mirrors/items.ts'
 import type { ReadPolicy } from './read-policy.ts'
 
 /**
@@ -126,10 +126,10 @@ interface StatusResult {
   readonly json: string
 }
 
-/** All keys of a mirror, in byte order. */
+/** The keys of a mirror that has caught up. They are not copied, so later events change them. */
 interface MirroredResult {
   readonly type: 'mirrored'
-  readonly items: readonly MirrorItem[]
+  readonly items: MirrorItems
 }
 
 export type OperationResult = ReadResult | ChangefeedPage | WriteResult | StatusResult | MirroredResult
@@ -154,6 +154,8 @@ export interface ClientOutbox {
   fail(id: RequestId, error: StoreError): void
   /** Tells that a mirror has applied a committed change. The item is null if the key was deleted. */
   onMirrorChange?(mirror: MirrorHandle, key: Key, item: MirrorItem | null): void
+  /** Tells that a mirror has handled an event, which may have changed its condition. */
+  onMirrorAdvance?(mirror: MirrorHandle): void
   onMirrorEnd?(mirror: MirrorHandle, error: StoreError): void
 }
 

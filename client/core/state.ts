@@ -96,15 +96,29 @@ export interface CacheFill extends SentAttempt {
   readonly command: CacheableRead
 }
 
+/** The state of a mirror, and its cause. Only a mirror that is `current` or `cut-off` has a copy. */
+export type MirrorCondition =
+  | { readonly type: 'opening' | 'current'; readonly error: null }
+  | { readonly type: 'cut-off' | 'no-copy' | 'closed'; readonly error: StoreError }
+
 /** A copy of all keys with one prefix, which answers strong reads. `mirrors/mirror.ts` implements it. */
 export interface ClientMirror {
   readonly handle: MirrorHandle
   /** The newest known state of each key. It stays while the keys are read again, as after a slot move. */
   readonly items: MirrorItems
-  /** Why the mirror has ended or is about to, or null. */
+  readonly condition: MirrorCondition
+  /** Whether `items` has all keys. Otherwise a key that it lacks may exist. */
+  readonly hasCopy: boolean
+  /** Whether the mirror knows the chain of every slot. */
+  readonly hasAllSlots: boolean
+  /** When the copy was last known to be current, by the monotonic clock. */
+  readonly currentAtMs: number
+  /** Why the mirror must drop its copy at the end of this event, or null. */
   error: StoreError | null
   /** Why a head has refused the last delegation, or null. */
-  refusal: CacheRefusal | null
+  readonly refusal: CacheRefusal | null
+  /** Answers the application's `sync` in constant time. @returns false if the chains must be asked. */
+  trySync(nowMs: number): boolean
   /**
    * Answers a strong read of the key with this name, which lacks the prefix.
    *

@@ -24,11 +24,22 @@ class Mirroring {
   readonly mirror: ClientMirror
   readonly answers: ServerToClientMessage[] = []
   #reads = 0
+  /** The values that each listing has shown at the moment when it ended. */
+  readonly #listed = new Map<number, (number | undefined)[]>()
 
-  constructor(head: LoneHead) {
+  constructor(head: LoneHead, bytesMax = Infinity) {
     this.head = head
     this.connectTo(head)
-    const handle = { prefix: PREFIX, bytesMax: Infinity }
+    const complete = this.client.complete.bind(this.client)
+    this.client.complete = (id, result) => {
+      if (result.type === 'mirrored')
+        this.#listed.set(
+          id,
+          result.items.names.map((name) => result.items.byName.get(name)?.value[0]),
+        )
+      complete(id, result)
+    }
+    const handle = { prefix: PREFIX, bytesMax }
     this.client.step({ type: 'mirror', mirror: handle, isOpen: true })
     this.mirror = this.client.state.mirrors.get(handle) as ClientMirror
   }
@@ -122,9 +133,9 @@ class Mirroring {
     })
     return () => {
       const result = this.client.results.get(id)
-      const found =
-        result?.type === 'mirrored' ? result.items : result?.type === 'values' ? result.values : null
-      return found?.map((item) => item?.value[0]) ?? null
+      return result?.type === 'values'
+        ? result.values.map((item) => item?.value[0])
+        : (this.#listed.get(id) ?? null)
     }
   }
 
@@ -296,6 +307,51 @@ export const MIRROR_STORIES = {
     run.exchange()
     assert.deepEqual(listed(), [1])
     assert.equal(run.local('k'), 'asks')
+  },
+
+  async 'a mirror that only gets pages grows old and is cut off, until its chain confirms it'() {
+    const run = Mirroring.start()
+    const currentAtMs = run.mirror.currentAtMs
+    put(run.head, 'f:k', 2) // the key stays dirty, and the tail may have acknowledged the write
+    run.exchange()
+    const follow = (test?: (message: ClientToServerMessage) => boolean) => {
+      for (let round = 0; round < 25; round++) {
+        run.pass(100)
+        run.client.after(0)
+        run.send(test)
+        run.receive()
+      }
+    }
+    follow((message) => message.type !== 'changes' || message.command.after !== null)
+    assert.deepEqual([run.mirror.condition.type, run.mirror.currentAtMs], ['cut-off', currentAtMs])
+    run.head.commit()
+    follow()
+    assert.equal(run.mirror.condition.type, 'current')
+    assert.ok(run.mirror.currentAtMs > currentAtMs)
+  },
+
+  async 'a mirror over its limit holds no delegation, tries less and less often, and recovers'() {
+    const head = new LoneHead()
+    for (const key of ['f:k', 'f:other']) put(head, key, 1)
+    head.commit()
+    const run = new Mirroring(head, 600)
+    const countSnapshotsIn = (seconds: number) => {
+      const { length } = head.replies
+      for (let round = 0; round < 4 * seconds; round++) {
+        run.client.after(250)
+        run.exchange()
+      }
+      return head.replies.slice(length).filter(({ type }) => type === 'page').length
+    }
+    assert.ok(countSnapshotsIn(32) >= 6)
+    assert.ok(countSnapshotsIn(30) <= 2)
+    assert.equal(run.mirror.condition.error?.code, 'TOO_LARGE')
+    assert.equal(run.local('absent'), 'asks')
+    assert.equal(head.replica.delegations.count, 0)
+    head.write({ type: 'delete', key: asKey('f:other'), condition: null })
+    head.commit()
+    assert.equal(countSnapshotsIn(31), 1)
+    assert.deepEqual([run.mirror.hasCopy, run.mirror.items.names], [true, ['k']])
   },
 
   async 'a mirror that is behind gets no delegation'() {

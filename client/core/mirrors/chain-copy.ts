@@ -6,6 +6,7 @@
  * and the mirror then replaces it.
  */
 import type {
+  CacheRefusal,
   ChangefeedCommand,
   ChangefeedPage,
   ChangeRecord,
@@ -60,6 +61,8 @@ export class ChainCopy {
   readonly #dirty = new Set<string>()
   /** Whether the chain no longer has the changes that this copy needs, so that it must be replaced. */
   isLost = false
+  /** Why the head has refused the last delegation, or null. */
+  refusal: CacheRefusal | null = null
   /** A version that a listing waits for. */
   wantedVersion = 0
   readonly seen = new SeenPositions()
@@ -107,16 +110,16 @@ export class ChainCopy {
   }
 
   /** Whether all keys of this copy may be shown. */
-  mayShowAll({ collectionsAndExpiring }: MirrorItems, nowMs: number): boolean {
-    if (nowMs >= this.#untilMs || this.#dirty.size > 0) return false
-    for (const item of collectionsAndExpiring)
-      if (!this.mayShow(item, nowMs) && this.owns(item.key)) return false
-    return true
+  mayShowAll(items: MirrorItems, nowMs: number): boolean {
+    // Mutant: sync-ignores-dirty-keys
+    const isClean = this.#dirty.size === 0
+    if (nowMs >= this.#untilMs || !isClean) return false
+    return items.collectionCount === 0 && !items.mayAnyHaveExpired(this, nowMs)
   }
 
   /** Whether an item's time to live may have ended. Only the chain can tell. */
   // Mutant: mirror-shows-expired
-  mayHaveExpired({ expiresAtWallMs }: MirrorItem, nowMs: number): boolean {
+  mayHaveExpired({ expiresAtWallMs }: { readonly expiresAtWallMs: number }, nowMs: number): boolean {
     const { wallMs, atMs } = this.#clock
     return expiresAtWallMs !== 0 && nowMs >= delegatedUntilMs(atMs, expiresAtWallMs - wallMs)
   }
@@ -230,7 +233,7 @@ export class ChainCopy {
   #onRound(context: MirrorContext, page: ChangefeedPage, pageRequest: PageRequest): void {
     const { state, mirror } = context
     this.#onChanges(context, page)
-    mirror.refusal = page.cacheRefusal ?? null
+    this.refusal = page.cacheRefusal ?? null
     if (page.mirror !== undefined) this.#clock = { wallMs: page.mirror.wallMs, atMs: pageRequest.atMs }
     const isNewest = page.next.seq >= this.#changedUpTo
     if (this.#snapshot !== null && isNewest) this.#install(context, this.#snapshot)

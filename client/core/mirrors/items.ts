@@ -9,8 +9,15 @@ export interface MirrorItem extends VersionedValue {
   decoded: unknown
 }
 
-/** Size of an item without its key and value. */
-const ITEM_BYTES = 256
+interface ExpiryClock {
+  mayHaveExpired(item: { readonly expiresAtWallMs: number }, nowMs: number): boolean
+}
+
+/** The memory of an item without its key and value: its objects, and its places in the tables and lists. */
+const ITEM_BYTES = 400
+/** The memory that decoded JSON needs beyond its text, for each object or array, and for each member. */
+const DECODED_BYTES = { container: 56, member: 16 } as const
+const [OPEN_BRACE, OPEN_BRACKET, COMMA] = [0x7b, 0x5b, 0x2c]
 
 /** Copies the value, because a reply's bytes are a view of a large buffer. */
 export const newMirrorItem = (key: Key, { value, version, expiresAtWallMs }: VersionedValue): MirrorItem => ({
@@ -32,11 +39,16 @@ export const isSameItem = (a: MirrorItem, b: MirrorItem): boolean =>
 /** The items of a prefix, by their *names*: their keys without the prefix. */
 export class MirrorItems {
   readonly byName = new Map<string, MirrorItem>()
-  /** The items that a mirror cannot always answer for: collections, and keys with a time to live. */
-  readonly collectionsAndExpiring = new Set<MirrorItem>()
+  /** The items that have a time to live. */
+  readonly expiring = new Set<MirrorItem>()
+  collectionCount = 0
+  /** An estimate of the memory that the items need once all values are decoded. */
   bytes = 0
   readonly #prefixLength: number
-  #sorted: readonly MirrorItem[] | null = null
+  /** No item expires before this time. It is exact unless the item with that time has been replaced. */
+  readonly #earliest = { expiresAtWallMs: Infinity, isExact: true }
+  /** The names as they were last sorted, and those that were added since. */
+  #sorted: { readonly names: readonly string[]; readonly added: Set<string> } | null = null
 
   constructor(prefix: Key) {
     this.#prefixLength = prefix.length
@@ -51,23 +63,70 @@ export class MirrorItems {
     const name = this.nameOf(key)
     const old = this.byName.get(name)
     if (old === undefined && item === null) return false
-    this.#sorted = null
-    if (old !== undefined) {
-      this.bytes -= bytesOf(old)
-      this.collectionsAndExpiring.delete(old)
+    if (old === undefined) this.#sorted?.added.add(name)
+    else this.#subtract(old)
+    if (item === null) {
+      this.#sorted?.added.delete(name)
+      return this.byName.delete(name)
     }
-    if (item === null) return this.byName.delete(name)
     this.byName.set(name, item)
-    this.bytes += bytesOf(item)
-    if (item.isCollection || item.expiresAtWallMs !== 0) this.collectionsAndExpiring.add(item)
+    this.#add(item)
     return true
   }
 
-  /** All items in the byte order of their keys. It is the same array until one changes. */
-  get sorted(): readonly MirrorItem[] {
-    this.#sorted ??= [...this.byName.values()].sort((a, b) => (a.key < b.key ? -1 : 1))
-    return this.#sorted
+  #add(item: MirrorItem): void {
+    this.bytes += estimateBytes(item)
+    if (item.isCollection) this.collectionCount++
+    if (item.expiresAtWallMs === 0) return
+    this.expiring.add(item)
+    this.#earliest.expiresAtWallMs = Math.min(this.#earliest.expiresAtWallMs, item.expiresAtWallMs)
+  }
+
+  #subtract(item: MirrorItem): void {
+    this.bytes -= estimateBytes(item)
+    if (item.isCollection) this.collectionCount--
+    this.expiring.delete(item)
+    if (item.expiresAtWallMs === this.#earliest.expiresAtWallMs) this.#earliest.isExact = false
+  }
+
+  /** Whether any item may have expired. It visits the items only when the time of a replaced one has come. */
+  mayAnyHaveExpired(clock: ExpiryClock, nowMs: number): boolean {
+    const earliest = this.#earliest
+    if (this.expiring.size === 0 || !clock.mayHaveExpired(earliest, nowMs)) return false
+    if (earliest.isExact) return true
+    earliest.isExact = true
+    earliest.expiresAtWallMs = Infinity
+    for (const { expiresAtWallMs } of this.expiring)
+      earliest.expiresAtWallMs = Math.min(earliest.expiresAtWallMs, expiresAtWallMs)
+    return clock.mayHaveExpired(earliest, nowMs)
+  }
+
+  /** All names in byte order. It is the same array until a key is added or deleted. */
+  get names(): readonly string[] {
+    const { byName } = this
+    const old = this.#sorted
+    if (old?.added.size === 0 && old.names.length === byName.size) return old.names
+    // Sorting takes linear time if nearly all names are in order already.
+    const names =
+      old === null
+        ? [...byName.keys()]
+        : old.names.filter((name) => byName.has(name) && !old.added.has(name)).concat([...old.added])
+    this.#sorted = { names: names.sort(), added: new Set() }
+    return names
   }
 }
 
-const bytesOf = ({ key, value }: MirrorItem): number => ITEM_BYTES + key.length + value.length
+/**
+ * Counts a value twice, as bytes and decoded, whether or not it has been read. So all mirrors of a prefix
+ * count the same, and no read can push a mirror over its limit.
+ */
+function estimateBytes({ key, value }: MirrorItem): number {
+  let bytes = ITEM_BYTES + key.length + 2 * value.length
+  if (value[0] !== OPEN_BRACE && value[0] !== OPEN_BRACKET) return bytes
+  for (let index = 0; index < value.length; index++) {
+    const byte = value[index]
+    if (byte === COMMA) bytes += DECODED_BYTES.member
+    else if (byte === OPEN_BRACE || byte === OPEN_BRACKET) bytes += DECODED_BYTES.container
+  }
+  return bytes
+}

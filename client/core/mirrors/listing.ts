@@ -15,23 +15,23 @@ interface Goal {
 const KEYS_PER_READ = 256
 
 /**
- * A strong read of all keys of a mirror. A copy that has a delegation and only clean keys can be shown at
+ * The barrier behind `sync` and `entries`. A copy that has a delegation and only clean keys can be shown at
  * once. Otherwise the listing asks the chain for its commit point, and waits until the copy has reached it.
  * So it never waits for a write that another mirror holds up. The keys that may have expired are then read
  * at the chain, which makes the head delete them.
  */
 export class MirrorListing {
-  readonly request: PendingRequest
+  readonly beganAtMs: number
   readonly #goals = new Map<ChainCopy, Goal>()
 
-  constructor(request: PendingRequest) {
-    this.request = request
+  constructor(beganAtMs: number) {
+    this.beganAtMs = beganAtMs
   }
 
   /** Whether each copy shows a state that its chain has had since the listing began. */
   isReady(context: MirrorContext, copies: readonly ChainCopy[]): boolean {
     // Advance all goals, even after one that is not reached, so that the chains are read in parallel.
-    return copies.map((copy) => this.#advanceGoal(context, copy)).every(Boolean)
+    return copies.map((copy) => this.#advanceGoal(context, copy)).every(Boolean) && context.mirror.hasAllSlots
   }
 
   /** Sends the next reads for a copy, and returns whether it has reached its goal. */
@@ -102,7 +102,8 @@ function readCommitPoint(
 
 function readExpiredKeys(context: MirrorContext, copy: ChainCopy): PendingRequest[] {
   const { mirror, state } = context
-  const keys = [...mirror.items.collectionsAndExpiring].flatMap((item) =>
+  if (!mirror.items.mayAnyHaveExpired(copy, state.nowMs)) return []
+  const keys = [...mirror.items.expiring].flatMap((item) =>
     copy.mayHaveExpired(item, state.nowMs) && copy.owns(item.key) ? item.key : [],
   )
   return Array.from({ length: Math.ceil(keys.length / KEYS_PER_READ) }, (_, i) =>

@@ -12,35 +12,65 @@ import { completeRequest, dispatchRequest, failRequest } from '../attempts.ts'
 import { keyOfStrongGet } from '../delegated-reads.ts'
 import type { ClientOutbox, MirrorHandle } from '../events.ts'
 import type { RequestRouter } from '../routing.ts'
-import type { ClientMirror, ClientState, PendingRequest } from '../state.ts'
+import type { ClientMirror, ClientState, MirrorCondition, PendingRequest } from '../state.ts'
 import { ChainCopy, type ChainLayout } from './chain-copy.ts'
+import { MirrorFreshness } from './freshness.ts'
 import { type MirrorItem, MirrorItems } from './items.ts'
 import { MirrorListing } from './listing.ts'
 import { isUnfinished, type MirrorContext } from './own-reads.ts'
+
+/** The pause before a mirror without a copy tries again. It doubles with each failure. */
+const RETRY_MS = { min: 500, max: 30_000 } as const
+/** Each attempt to copy too many keys reads up to the limit. So a higher limit begins with a longer pause. */
+const RETRY_BYTES_PER_MS = 8 * 1024
+const CURRENT = { type: 'current', error: null } as const
 
 export class MirrorState implements ClientMirror {
   readonly handle: MirrorHandle
   items: MirrorItems
   error: StoreError | null = null
-  refusal: CacheRefusal | null = null
+  condition: MirrorCondition = { type: 'opening', error: null }
   /** The copies of the chains. No two share a slot. */
   #copies: ChainCopy[] = []
-  #hasAllSlots = false
+  hasAllSlots = false
   /** The value of the router's `changeCount` for which the copies were made. */
   #routerChangeCount: number | null = null
   /** The reads that were sent to the chain. The mirror answers one if its key becomes clean first. */
   #reads: PendingRequest[] = []
-  #listings: MirrorListing[] = []
+  readonly #listings = new Map<PendingRequest, MirrorListing>()
+  readonly #freshness = new MirrorFreshness()
+  #retry = { atMs: 0, pauseMs: 0 }
 
   constructor(handle: MirrorHandle) {
     this.handle = handle
     this.items = new MirrorItems(handle.prefix)
   }
 
+  get refusal(): CacheRefusal | null {
+    return this.#copies.find((copy) => copy.refusal !== null)?.refusal ?? null
+  }
+
+  get currentAtMs(): number {
+    return this.#freshness.currentAtMs
+  }
+
+  get hasCopy(): boolean {
+    return this.condition.type === 'current' || this.condition.type === 'cut-off'
+  }
+
+  trySync(nowMs: number): boolean {
+    return this.#mayShowAll(nowMs)
+  }
+
+  #mayShowAll(nowMs: number): boolean {
+    for (const copy of this.#copies) if (!copy.mayShowAll(this.items, nowMs)) return false
+    return this.hasAllSlots
+  }
+
   find(name: string, nowMs: number): MirrorItem | null | undefined {
     const item = this.items.byName.get(name) ?? null
     // Nearly always all copies can answer, so that the key's slot need not be computed.
-    if (this.#hasAllSlots && (item === null || (item.expiresAtWallMs === 0 && !item.isCollection))) {
+    if (this.hasAllSlots && (item === null || (item.expiresAtWallMs === 0 && !item.isCollection))) {
       let isCovered = true
       for (const copy of this.#copies) isCovered &&= copy.covers(name, nowMs)
       if (isCovered) return item
@@ -57,8 +87,9 @@ export class MirrorState implements ClientMirror {
     request.phase = 'queued'
     state.waiting.add(request)
     if (key === null) {
+      if (this.condition.type === 'no-copy') return failRequest(state, request, this.condition.error, out)
       request.lastFailure = { code: 'TIMEOUT', message: 'the mirror has not caught up with its chains' }
-      this.#listings.push(new MirrorListing(request))
+      this.#listings.set(request, new MirrorListing(state.nowMs))
       state.dueMirrors.add(this.handle)
     } else if (!this.#tryAnswerRead({ state, out, mirror: this }, request)) {
       this.#reads.push(request)
@@ -76,27 +107,76 @@ export class MirrorState implements ClientMirror {
 
   advance(state: ClientState, out: ClientOutbox): void {
     const context = { state, out, mirror: this }
-    if (this.error === null) this.#followRouting(context)
-    for (const copy of this.#copies) if (this.error === null) copy.advance(context)
-    this.#checkSize()
-    if (this.error !== null) return this.end(state, this.error, out)
+    if (state.nowMs >= this.#retry.atMs) this.#advanceCopies(context)
+    if (this.error?.code === 'OTHER_CLUSTER') return this.end(state, this.error, out)
+    if (this.error !== null) this.#dropCopyAndPause(context, this.error)
     if (this.#reads.length > 0)
       this.#reads = this.#reads.filter(
         (read) => isUnfinished(state, read) && !this.#tryAnswerRead(context, read),
       )
-    if (this.#listings.length === 0) return
-    this.#listings = this.#listings.filter((listing) => !this.#tryEndListing(context, listing))
+    out.onMirrorAdvance?.(this.handle)
+  }
+
+  #advanceCopies(context: MirrorContext): void {
+    this.#followRouting(context)
+    for (const copy of this.#copies) if (this.error === null) copy.advance(context)
+    this.#checkSize()
+    if (this.error !== null) return
+    for (const [request, listing] of this.#listings) this.#advanceListing(context, request, listing)
+    this.#checkFreshness(context)
     for (const copy of this.#copies) copy.sendRequests(context)
   }
 
-  #tryEndListing(context: MirrorContext, listing: MirrorListing): boolean {
+  #advanceListing(context: MirrorContext, request: PendingRequest, listing: MirrorListing): void {
     const { state, out } = context
-    if (isUnfinished(state, listing.request)) {
-      if (!listing.isReady(context, this.#copies) || !this.#hasAllSlots) return false
-      completeRequest(state, listing.request, { type: 'mirrored', items: this.items.sorted }, out)
+    if (isUnfinished(state, request)) {
+      if (!listing.isReady(context, this.#copies)) return
+      this.#becomeCurrent(state, listing.beganAtMs)
+      completeRequest(state, request, { type: 'mirrored', items: this.items }, out)
     }
     listing.end(context)
-    return true
+    this.#listings.delete(request)
+  }
+
+  #checkFreshness(context: MirrorContext): void {
+    const { state } = context
+    const isDelegated = this.#mayShowAll(state.nowMs)
+    if (isDelegated) this.#freshness.endProbe(context)
+    const currentAtMs = isDelegated ? state.nowMs : this.#freshness.advanceProbe(context, this.#copies)
+    if (currentAtMs !== null) return this.#becomeCurrent(state, currentAtMs)
+    const error = this.hasCopy ? this.#freshness.findOutage(context, this.condition.error) : null
+    if (error !== null) this.condition = { type: 'cut-off', error }
+  }
+
+  #becomeCurrent(state: ClientState, atMs: number): void {
+    this.#freshness.confirm(state, atMs)
+    this.condition = CURRENT
+  }
+
+  /** Gives the copy up, and plans the next attempt at a random time, so that a fleet spreads out. */
+  #dropCopyAndPause(context: MirrorContext, error: StoreError): void {
+    const { nowMs, rng } = context.state
+    const hadRecovered = this.hasCopy && nowMs - this.#retry.atMs > RETRY_MS.max
+    const grownMs = hadRecovered ? 0 : 2 * this.#retry.pauseMs
+    const copyingMs = error.code === 'TOO_LARGE' ? this.handle.bytesMax / RETRY_BYTES_PER_MS : 0
+    const pauseMs = Math.min(RETRY_MS.max, Math.max(RETRY_MS.min, grownMs, copyingMs))
+    this.#retry = { atMs: nowMs + (pauseMs * (1 + rng.next())) / 2, pauseMs }
+    this.condition = { type: 'no-copy', error }
+    this.error = null
+    this.#dropCopy(context, error)
+  }
+
+  #dropCopy(context: MirrorContext, error: StoreError): void {
+    this.hasAllSlots = false
+    this.#routerChangeCount = null
+    this.items = new MirrorItems(this.handle.prefix)
+    this.#freshness.endProbe(context)
+    for (const copy of this.#copies.splice(0)) copy.end(context)
+    for (const [request, listing] of this.#listings) {
+      listing.end(context)
+      if (isUnfinished(context.state, request)) failRequest(context.state, request, error, context.out)
+    }
+    this.#listings.clear()
   }
 
   /** Replaces the copies whose chains have other slots now, or have lost the changes that they need. */
@@ -112,12 +192,14 @@ export class MirrorState implements ClientMirror {
     )
     for (const copy of old) if (!this.#copies.includes(copy)) copy.end(context)
     const ranges = this.#copies.flatMap(({ layout }) => layout.slots)
-    this.#hasAllSlots = ranges.reduce((sum, [first, last]) => sum + last - first + 1, 0) === SLOT_COUNT
+    this.hasAllSlots = ranges.reduce((sum, [first, last]) => sum + last - first + 1, 0) === SLOT_COUNT
   }
 
   #checkSize(): void {
     const snapshotBytes = this.#copies.reduce((sum, copy) => sum + copy.snapshotBytes, 0)
-    if (Math.max(this.items.bytes, snapshotBytes) <= this.handle.bytesMax) return
+    // Keys that are read again will replace those of the copy, so they do not add to them.
+    const bytes = this.hasCopy ? Math.max(this.items.bytes, snapshotBytes) : this.items.bytes + snapshotBytes
+    if (bytes <= this.handle.bytesMax) return
     const message = `mirror ${JSON.stringify(this.handle.prefix)}: its keys need more than ${this.handle.bytesMax} bytes; raise bytesMax, or mirror a longer prefix`
     this.error ??= new StoreError('TOO_LARGE', message)
   }
@@ -129,16 +211,9 @@ export class MirrorState implements ClientMirror {
 
   end(state: ClientState, error: StoreError, out: ClientOutbox): void {
     if (!state.mirrors.delete(this.handle)) return
-    const context = { state, out, mirror: this }
-    this.error = error
-    this.#hasAllSlots = false
-    this.items = new MirrorItems(this.handle.prefix)
+    this.condition = { type: 'closed', error }
     this.#reads = []
-    for (const copy of this.#copies.splice(0)) copy.end(context)
-    for (const listing of this.#listings.splice(0)) {
-      listing.end(context)
-      if (isUnfinished(state, listing.request)) failRequest(state, listing.request, error, out)
-    }
+    this.#dropCopy({ state, out, mirror: this }, error)
     out.onMirrorEnd?.(this.handle, error)
   }
 }

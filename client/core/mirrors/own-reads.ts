@@ -49,7 +49,7 @@ export function cancelOwnRead({ state, out }: MirrorContext, request: PendingReq
     failRequest(state, request, { code: 'ABORTED', message: 'it is no longer needed' }, out)
 }
 
-/** Whether an outcome is an error that no later attempt will avoid, such as a revoked grant. */
+/** Whether an outcome is an error that lasts until somebody removes its cause, such as a revoked grant. */
 export const isPermanentError = (outcome: PendingRequest['outcome']): outcome is StoreError =>
   outcome instanceof StoreError &&
   ERRORS[outcome.code].retry === 'never' &&

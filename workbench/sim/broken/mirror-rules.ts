@@ -62,6 +62,14 @@ export const BREAKABLE_MIRROR_RULES = {
     rule: 'a listing with dirty keys waits until its copy has reached the commit point',
     mutant: { change: () => true, noticed: { story: 'a listing waits for the commit point' } },
   },
+  'sync-ignores-dirty-keys': {
+    rule: 'a sync asks the chain while any key is dirty',
+    mutant: { change: () => true, noticed: { profile: 'mirrors' } },
+  },
+  'mirror-age-without-proof': {
+    rule: 'only a delegation or a commit point proves that a mirror is current',
+    mutant: { change: () => true, noticed: { story: 'a mirror that only gets pages' } },
+  },
   'mirror-catch-up-is-clean': {
     rule: 'a key that changes between two delegations is dirty until the second',
     mutant: { change: 'remove', noticed: { story: 'a key that a listing has brought' } },

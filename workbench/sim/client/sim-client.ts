@@ -162,7 +162,7 @@ export class SimClient implements FastPathOutbox<OperationCallbacks> {
     return item ? { value: item.value, isClean: mirror?.find(name, this.process.nowMs()) === item } : null
   }
 
-  /** A mirror ends only with a lasting error, such as a damaged row. The application then opens a new one. */
+  /** A mirror ends only if it finds another cluster. The application then opens a new one. */
   onMirrorEnd(): void {
     this.#mirror = null
     this.process.timers.after(REOPEN_MS, () => {
@@ -208,7 +208,7 @@ export class SimClient implements FastPathOutbox<OperationCallbacks> {
     return true
   }
 
-  /** Lets the mirror answer a strong `get` of its keys. For several keys, it lists all and picks those. */
+  /** Lets the mirror answer a strong `get` of its keys. For several keys, it does a `sync` and peeks. */
   #throughMirror(
     operation: SubmittedOperation,
     caller: OperationCallbacks,
@@ -222,8 +222,8 @@ export class SimClient implements FastPathOutbox<OperationCallbacks> {
     if (keys.length === 1) return [{ mirror, ...operation }, caller]
     const command = { type: 'scan', prefix: mirror.prefix, after: null, limit: Infinity } as const
     const done = (result: OperationResult) => {
-      const items = result.type === 'mirrored' ? result.items : []
-      const values = keys.map((key) => items.find((item) => item.key === key) ?? null)
+      const items = result.type === 'mirrored' ? result.items : null
+      const values = keys.map((key) => items?.byName.get(items.nameOf(key)) ?? null)
       caller.done({ type: 'values', values, committed: true, at: NO_SEQ })
     }
     return [
@@ -249,8 +249,13 @@ export class SimClient implements FastPathOutbox<OperationCallbacks> {
     const nowMs = this.#now()
     fastPath.setNow(nowMs)
     const key = keyOfStrongGet(operation)
-    if (key === null) return false
     const mirror = operation.mirror && state.mirrors.get(operation.mirror)
+    if (key === null) {
+      if (!mirror?.trySync(nowMs)) return false
+      const { items } = mirror
+      this.#answers.push(() => callbacks.done({ type: 'mirrored', items }))
+      return true
+    }
     const found = mirror
       ? mirror.find(mirror.items.nameOf(key), nowMs)
       : lookUpCachedValue(state, key, nowMs, this)

@@ -1,0 +1,68 @@
+import { StoreError } from '../../../protocol/errors.ts'
+import { findLockout } from '../refused-logins.ts'
+import type { ClientState } from '../state.ts'
+import type { ChainCopy } from './chain-copy.ts'
+import { MirrorListing } from './listing.ts'
+import type { MirrorContext } from './own-reads.ts'
+
+/** A mirror that was last known to be current this long ago asks its chains. */
+const PROBE_AFTER_MS = 1_000
+/** A mirror is cut off when it has waited this long for a proof that it is current. */
+const CUT_OFF_AFTER_MS = 1_000
+/** A longer gap between two events counts as this much, because a busy process has not read its answers. */
+const GAP_MS_MAX = 100
+
+/**
+ * Tracks when a mirror was last known to be current. A page of changes is no proof of that, because its
+ * replica may be behind, or cut off from its chain. Only a delegation or a finished listing is. So a mirror
+ * that has neither makes a listing of its own, the *probe*.
+ */
+export class MirrorFreshness {
+  /** The copy has every write that was acknowledged before this time of the monotonic clock. */
+  currentAtMs = Number.NEGATIVE_INFINITY
+  #probe: MirrorListing | null = null
+  #waitedMs = 0
+  #advancedAtMs = 0
+
+  /** Notes a proof that the copy was current at `atMs`. */
+  confirm(state: ClientState, atMs: number): void {
+    this.#waitedMs = 0
+    // The clock does not tell how long ago a moment before a suspension was.
+    if (atMs > state.suspendedAtMs) this.currentAtMs = Math.max(this.currentAtMs, atMs)
+  }
+
+  /** Begins a probe if one is due, and advances it. @returns when it began if it has finished, or null. */
+  advanceProbe(context: MirrorContext, copies: readonly ChainCopy[]): number | null {
+    const { nowMs, outages } = context.state
+    if (this.#probe !== null) this.#waitedMs += Math.min(nowMs - this.#advancedAtMs, GAP_MS_MAX)
+    this.#advancedAtMs = nowMs
+    const isOld = nowMs - this.currentAtMs >= PROBE_AFTER_MS
+    if (isOld || copies.some(({ layout }) => outages.areReadsFailing(layout.chain)))
+      this.#probe ??= new MirrorListing(nowMs)
+    const probe = this.#probe
+    // Mutant: mirror-age-without-proof
+    const isReady = probe?.isReady(context, copies)
+    if (probe === null || !isReady) return null
+    this.endProbe(context)
+    return probe.beganAtMs
+  }
+
+  endProbe(context: MirrorContext): void {
+    this.#probe?.end(context)
+    this.#probe = null
+  }
+
+  /** Returns why the mirror is cut off, or null. It returns `known` while the reason stays the same. */
+  findOutage({ state, mirror }: MirrorContext, known: StoreError | null): StoreError | null {
+    const failure = findLockout(state) ?? (this.#waitedMs >= CUT_OFF_AFTER_MS ? NO_PROOF : null)
+    if (failure === null) return null
+    if (failure.code === known?.code) return known
+    const message = `mirror ${JSON.stringify(mirror.handle.prefix)}: ${failure.message}`
+    return new StoreError(failure.code, message, { outcome: 'definite' })
+  }
+}
+
+const NO_PROOF = {
+  code: 'TIMEOUT',
+  message: 'a chain does not answer, or the copy has not caught up with it',
+} as const

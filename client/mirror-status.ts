@@ -1,0 +1,100 @@
+import type { StoreError } from '../protocol/errors.ts'
+import type { EventLoop } from '../protocol/timers.ts'
+import { describeCacheRefusal } from './cache-stats.ts'
+import type { ClientMirror } from './core/state.ts'
+
+/** Tells whether a mirror has a copy, how old that may be, and how large it is. */
+export interface MirrorStatus {
+  /**
+   * The mirror is `current` while it follows its chains, with or without a lease. It is `cut-off` if it has a
+   * copy that its chains do not confirm, as in an outage. With `no-copy`, only `get` works, and the mirror
+   * keeps trying to get a new copy. Only `closed` is final.
+   */
+  readonly state: 'current' | 'cut-off' | 'no-copy' | 'closed'
+  /** A sentence that explains the state, a refused lease, or that the limit is near. Null if all is well. */
+  readonly reason: string | null
+  /** The cause of any other state than `current`. */
+  readonly error: StoreError | null
+  /** When a copy was last known to be current, in milliseconds since 1970. Null if none ever was. */
+  readonly currentAtWallMs: number | null
+  /** The number of keys in the copy. */
+  readonly keys: number
+  /** The estimated memory of the copy, with all values decoded. */
+  readonly bytes: number
+  /** The limit on `bytes`. */
+  readonly bytesMax: number
+  /** Whether `bytes` has passed 80 % of the limit, and has not fallen to 75 % since. */
+  readonly isNearLimit: boolean
+}
+
+/** Two thresholds keep a copy whose size swings a little from causing many warnings. */
+const NEAR_LIMIT_SHARE = { begins: 0.8, ends: 0.75 } as const
+
+/**
+ * Derives the status of a mirror from its core, and notices when it changes.
+ * @internal
+ */
+export class MirrorStatusTracker {
+  readonly #mirror: ClientMirror
+  readonly #loop: EventLoop
+  #currentAtMs = Number.NEGATIVE_INFINITY
+  #currentAtWallMs: number | null = null
+  #isNearLimit = false
+  #reported: MirrorStatus
+
+  constructor(mirror: ClientMirror, loop: EventLoop) {
+    this.#mirror = mirror
+    this.#loop = loop
+    this.#reported = this.status
+  }
+
+  get status(): MirrorStatus {
+    const { condition, hasCopy, items, handle, refusal } = this.#mirror
+    return {
+      state: condition.type === 'opening' ? 'no-copy' : condition.type,
+      reason: condition.error?.message ?? describeCacheRefusal(refusal) ?? this.#limitWarning,
+      error: condition.error,
+      currentAtWallMs: this.#currentAtWallMs,
+      keys: hasCopy ? items.byName.size : 0,
+      bytes: hasCopy ? items.bytes : 0,
+      bytesMax: handle.bytesMax,
+      isNearLimit: this.#isNearLimit,
+    }
+  }
+
+  get #limitWarning(): string | null {
+    if (!this.#isNearLimit) return null
+    const { prefix, bytesMax } = this.#mirror.handle
+    return `mirror ${JSON.stringify(prefix)}: its keys are near the limit of ${bytesMax} bytes; raise bytesMax`
+  }
+
+  /** The age of the copy. A suspension stops one clock, and the other can be set back, so both are asked. */
+  get ageMs(): number {
+    const { timers } = this.#loop
+    return Math.max(timers.nowMs() - this.#currentAtMs, this.#loop.wallMs() - (this.#currentAtWallMs ?? 0))
+  }
+
+  /** Follows the core after each of its events. @returns the status if listeners must hear of it, or null. */
+  update(): MirrorStatus | null {
+    const { currentAtMs, hasCopy, items, handle } = this.#mirror
+    if (currentAtMs !== this.#currentAtMs) {
+      this.#currentAtMs = currentAtMs
+      this.#currentAtWallMs = Math.floor(this.#loop.wallMs() - (this.#loop.timers.nowMs() - currentAtMs))
+    }
+    const share = this.#isNearLimit ? NEAR_LIMIT_SHARE.ends : NEAR_LIMIT_SHARE.begins
+    this.#isNearLimit = hasCopy && items.bytes > share * handle.bytesMax
+
+    const { status } = this
+    const old = this.#reported
+    // The message of a repeated error may name another server each time.
+    const hasSameCause = (status.error?.code ?? status.reason) === (old.error?.code ?? old.reason)
+    if (status.state === old.state && hasSameCause && status.isNearLimit === old.isNearLimit) return null
+    this.#reported = status
+    if (!old.isNearLimit && this.#limitWarning !== null) warn(this.#limitWarning)
+    if (status.state === 'no-copy' && status.error !== null) warn(`${status.reason}; the mirror has no copy`)
+    return status
+  }
+}
+
+/** Prints a warning, so that a team also hears of it if the application has no listener. */
+const warn = (message: string): void => process.emitWarning(message, 'CatenaryWarning')
