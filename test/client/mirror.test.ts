@@ -1,6 +1,7 @@
 /** Tests mirrors, and a watch's `caughtUp`, against a real server with two chains. */
 import { once } from 'node:events'
-import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest'
+import { afterAll, beforeAll, expect, expectTypeOf, onTestFinished, test, vi } from 'vitest'
+import { ClientEngine } from '../../client/engine.ts'
 import {
   type Client,
   connect,
@@ -9,6 +10,9 @@ import {
   type MirrorOptions,
 } from '../../client/index.ts'
 import { type SoloServer, startSoloServer } from '../support/solo-server.ts'
+
+const HOUR_MS = 3_600_000
+const PATIENCE = { timeout: 60_000 }
 
 let solo: SoloServer
 let servers: string[]
@@ -66,7 +70,8 @@ test('a mirror sees every write that was acknowledged before, whichever client h
 
 test('the values of a mirror are decoded once and frozen', async () => {
   await writer.view('frozen:').put('a', { list: [{ n: 1 }] })
-  const mirror = await mirrorOf<{ list: object[] }>('frozen:')
+  const mirror = await mirrorOf<{ list: { n: number }[] }>('frozen:')
+  expectTypeOf(mirror.peek('a')).toEqualTypeOf<{ readonly list: readonly { readonly n: number }[] } | null>()
   expect(mirror.peek('a')).toBe(mirror.peek('a'))
   expect(Object.isFrozen((await mirror.get('a'))?.list[0])).toBe(true)
 })
@@ -110,21 +115,138 @@ test('a key expires in the mirror as in the store', async () => {
   expect(mirror.peek('a')).toBeNull()
 })
 
-test('a mirror that does not fit into its limit ends with a clear error', async () => {
-  const mirror = await mirrorOf('large:', { bytesMax: 10_000 })
-  const closed = once(mirror, 'close')
-  await fill('large:', 100)
-  const error = { code: 'TOO_LARGE', message: expect.stringContaining('raise bytesMax') }
-  expect(await closed).toMatchObject([error])
-  await expect(mirror.get('0')).rejects.toMatchObject(error)
-  await expect(mirrorOf('large:', { bytesMax: 10_000 })).rejects.toMatchObject(error)
+test('after sync, the copy and an index that listeners feed show the whole last transaction', async () => {
+  const mirror = await mirrorOf<number>('{pair}')
+  const index = new Map<string, number | null>()
+  const seenByListener: Promise<boolean>[] = []
+  mirror.on('change', () => {
+    const isWhole = mirror.peek('a') === mirror.peek('b')
+    seenByListener.push(mirror.sync().then(() => isWhole && index.get('b') === mirror.peek('b')))
+  })
+  mirror.on('change', ({ key, value }) => index.set(key, value))
+  for (let n = 0; n < 30; n++) {
+    await writer.transaction({ write: ['a', 'b'].map((key) => ({ key: `{pair}${key}`, value: `${n}` })) })
+    await mirror.sync()
+    expect([mirror.peek('a'), mirror.peek('b'), ...index.values()]).toEqual([n, n, n, n])
+  }
+  expect(await Promise.all(seenByListener)).toEqual(new Array(60).fill(true))
 })
+
+test('a listener that throws causes an uncaught exception, and disturbs neither sync nor the others', async () => {
+  const uncaught: Error[] = []
+  process.setUncaughtExceptionCaptureCallback((error) => uncaught.push(error))
+  onTestFinished(() => process.setUncaughtExceptionCaptureCallback(null))
+  const mirror = await mirrorOf('throwing:')
+  const heard: string[] = []
+  mirror.once('change', () => {
+    throw new Error('a bug')
+  })
+  mirror.on('change', ({ key }) => heard.push(key))
+  await fill('throwing:', 2)
+  await mirror.sync()
+  expect(heard.sort()).toEqual(['0', '1'])
+  await expect.poll(() => uncaught).toMatchObject([{ message: 'a bug' }])
+})
+
+test('sync and keys work beside a bad value and a collection', async () => {
+  const mirror = await mirrorOf('bad:')
+  await Promise.all([
+    writer.put('bad:é', '1'),
+    writer.put('bad:text', 'on'),
+    writer.hash('bad:h').set({ f: '1' }),
+  ])
+  await mirror.sync()
+  expect([mirror.keys(), mirror.peek('é')]).toEqual([['h', 'text', 'é'], 1])
+  expect(() => mirror.peek('text')).toThrow(expect.objectContaining({ code: 'UNDECODABLE' }))
+})
+
+test(
+  'a mirror warns near its limit, reads at the chain beyond it, and resets when it fits',
+  PATIENCE,
+  async () => {
+    const warn = vi.spyOn(process, 'emitWarning').mockImplementation(() => {})
+    onTestFinished(() => warn.mockRestore())
+    await fill('large:', 2)
+    const mirror = await mirrorOf('large:', { bytesMax: 10_000 })
+    let index = mirror.keys()
+    mirror.on('reset', () => {
+      index = mirror.keys()
+    })
+    await writer.view('large:').put('big', 'x'.repeat(3800))
+    await mirror.sync()
+    expect(mirror.status).toMatchObject({ state: 'current', keys: 3, isNearLimit: true })
+    expect(warn.mock.calls).toEqual([[expect.stringContaining('near the limit'), 'CatenaryWarning']])
+
+    await writer.view('large:').put('big', 'x'.repeat(10_000))
+    const error = { code: 'TOO_LARGE', message: expect.stringContaining('raise bytesMax') }
+    const late = await mirrorOf('large:', { bytesMax: 10_000 })
+    for (const one of [mirror, late]) {
+      await expect(one.sync({ ageMsMax: Infinity })).rejects.toMatchObject(error)
+      expect(one.status).toMatchObject({ state: 'no-copy', error, keys: 0 })
+      expect(() => one.peek('absent')).toThrow('raise bytesMax')
+      expect(() => one.keys()).toThrow('raise bytesMax')
+      expect(await one.get('1')).toBe(1)
+    }
+
+    await writer.delete('large:0')
+    await writer.delete('large:big')
+    let indexAfterSync = null
+    while (indexAfterSync === null)
+      indexAfterSync = await mirror.sync().then(
+        () => index,
+        () => null,
+      )
+    expect(indexAfterSync).toEqual(['1'])
+    await expect.poll(() => late.status, PATIENCE).toMatchObject({ state: 'current', keys: 1, reason: null })
+  },
+)
+
+test(
+  'in an outage, only a call with ageMsMax gets an old answer, and it does not wait',
+  PATIENCE,
+  async () => {
+    const client = await connect({ servers, timeoutMs: 10 * PATIENCE.timeout })
+    onTestFinished(() => client.close())
+    await writer.put('old:k', '1', { expiresInMs: HOUR_MS })
+    const mirror = await client.view('old:').mirror()
+    const loseMessages = vi.spyOn(ClientEngine.prototype, 'send').mockImplementation(() => {})
+    onTestFinished(() => void vi.restoreAllMocks())
+    const states: string[] = []
+    mirror.on('status', ({ state }) => states.push(state))
+
+    // The first call that finds no lease waits, until the mirror knows of the outage.
+    const old = { ageMsMax: HOUR_MS }
+    const { misses } = mirror.stats
+    await expect
+      .poll(() => mirror.get('k', old).then(() => mirror.stats.misses), PATIENCE)
+      .toBeGreaterThan(misses)
+    expect(states).toEqual(['cut-off'])
+    expect([await mirror.get('k', old), await mirror.entries(old)]).toEqual([1, [['k', 1]]])
+    await expect(mirror.sync({ ageMsMax: 10 })).rejects.toBe(mirror.status.error)
+    await expect(mirror.sync({ timeoutMs: 20 })).rejects.toMatchObject({ code: 'TIMEOUT' })
+
+    // The machine is suspended for two hours, which only its wall clock shows.
+    const { now } = Date
+    const suspension = vi.spyOn(Date, 'now').mockImplementation(() => now() + 2 * HOUR_MS)
+    await expect(mirror.sync(old)).rejects.toMatchObject({ code: 'TIMEOUT' })
+    expect([mirror.peek('k'), mirror.keys()]).toEqual([null, []])
+    await mirror.sync({ ageMsMax: 3 * HOUR_MS })
+    expect([mirror.peek('k'), mirror.keys()]).toEqual([1, ['k']])
+
+    suspension.mockRestore()
+    loseMessages.mockRestore()
+    await mirror.sync()
+    expect(states).toEqual(['cut-off', 'current'])
+  },
+)
 
 test('bad arguments are refused', async () => {
   const mirror = await mirrorOf('')
   const calls = [
     mirrorOf('a', { bytesMax: 0 }),
     mirrorOf('a', { size: 1 } as MirrorOptions),
+    mirror.sync({ ageMsMax: -1 }),
+    mirror.get('k', { ageMsMax: Number.NaN }),
     mirror.get(''),
     mirror.get(7 as never),
     mirror.get('k', { consistency: 'eventual' } as never),
@@ -132,7 +254,7 @@ test('bad arguments are refused', async () => {
     mirror.entries({ signal: AbortSignal.abort() }),
   ]
   const codes = await Promise.all(calls.map((call) => call.catch(({ code }) => code)))
-  expect(codes).toEqual([...new Array(5).fill('BAD_ARGUMENT'), 'TOO_LARGE', 'ABORTED'])
+  expect(codes).toEqual([...new Array(7).fill('BAD_ARGUMENT'), 'TOO_LARGE', 'ABORTED'])
 })
 
 test('closing the client closes its mirrors', async () => {

@@ -242,7 +242,7 @@ test(
   },
 )
 
-test('a reader needs the grant read+cache, and its mirror ends with that grant', LONG_TIMEOUT, async () => {
+test('a reader needs the grant read+cache, and has a copy only while it has that', LONG_TIMEOUT, async () => {
   const nodes = await ThreeNodes.start()
   await nodes.addUser('reader', PASSWORD, ['read:role:'])
   const client = await connect(urlOf('reader'), { cache: true })
@@ -257,7 +257,13 @@ test('a reader needs the grant read+cache, and its mirror ends with that grant',
   await expect.poll(async () => (await stats()).hits, LONG_TIMEOUT).toBeGreaterThan(0)
 
   const mirror = await client.view('role:').mirror()
-  const closed = once(mirror, 'close')
   await nodes.command('user', 'revoke', 'reader', 'read+cache:role:')
-  expect(await closed).toMatchObject([refusal])
+  await expect.poll(() => mirror.status, LONG_TIMEOUT).toMatchObject({ state: 'no-copy', error: refusal })
+  await expect(mirror.sync({ ageMsMax: Infinity })).rejects.toMatchObject(refusal)
+  expect(await mirror.get('ann'), 'the user may still read at the chain').toBeNull()
+
+  const reset = once(mirror, 'reset')
+  await nodes.command('user', 'grant', 'reader', 'read+cache:role:')
+  await reset
+  await mirror.sync()
 })

@@ -122,6 +122,7 @@ test(
     await other.close()
     await expect(client.put('flag:a', '3')).rejects.toMatchObject(REFUSED)
     await expect(mirror.get('a')).rejects.toMatchObject(REFUSED)
+    await expect(mirror.sync({ ageMsMax: Infinity })).rejects.toMatchObject(REFUSED)
     await expect(mirror.entries()).rejects.toMatchObject(REFUSED)
     await expect(watch.next()).rejects.toMatchObject(REFUSED)
 

@@ -220,6 +220,7 @@ export class SimClient implements FastPathOutbox<OperationCallbacks> {
     const [first] = keys
     if (!first?.startsWith(mirror.prefix)) return [operation, caller]
     if (keys.length === 1) return [{ mirror, ...operation }, caller]
+    if (this.#state?.mirrors.get(mirror)?.condition.type === 'no-copy') return [operation, caller]
     const command = { type: 'scan', prefix: mirror.prefix, after: null, limit: Infinity } as const
     const done = (result: OperationResult) => {
       const items = result.type === 'mirrored' ? result.items : null
