@@ -28,7 +28,7 @@ server.listen(Number(process.env.PORT ?? 8080), '127.0.0.1', () => {
   console.log(`listening on port ${server.address().port}`)
 })
 
-// The mirror survives outages by itself. It ends only for good, for example if the grant is revoked.
+// The mirror survives outages by itself. It ends only if another cluster has taken the addresses.
 roles.on('close', (error) => {
   if (error.code !== 'CLOSED') throw error
 })
