@@ -108,6 +108,8 @@ const READ_OPTION_FIELDS: OptionsSchema<MirrorReadOptions> = {
   ageMsMax: ['number'],
 }
 const BYTES_MAX = 128 * 1024 * 1024
+/** With more changed keys than this, `entries` builds its whole result again. */
+const PATCHED_ENTRIES_MAX = 1_024
 const NO_OPTIONS = {}
 const ASCII = /^[\0-\x7f]+$/
 
@@ -138,7 +140,8 @@ export class Mirror<Value> extends EventEmitter<MirrorEvents<Value>> {
   #misses = 0
   readonly #tracker: MirrorStatusTracker
   #keys: { readonly names: readonly string[]; readonly texts: readonly string[] } | null = null
-  #listed: { readonly entries: MirrorEntries<Value>; isOutdated: boolean } | null = null
+  /** The last result of `entries`, its names, and the names that have changed since. */
+  #listed: { entries: MirrorEntries<Value>; names: readonly string[]; changed: Set<string> } | null = null
   /** The events that the listeners have yet to hear, in order. */
   readonly #events: (() => void)[] = []
   #isEmitting = false
@@ -157,7 +160,8 @@ export class Mirror<Value> extends EventEmitter<MirrorEvents<Value>> {
     const { loop } = environment.engine
     this.#state = environment.engine.openMirror(handle, {
       onChange: (key, item) => {
-        if (this.#listed !== null) this.#listed.isOutdated = true
+        const changed = this.#listed?.changed.add(this.#state.items.nameOf(key))
+        if (changed !== undefined && changed.size > PATCHED_ENTRIES_MAX) this.#listed = null
         if (this.#areListenersInStep) this.#enqueue(() => this.#emitChange(key, item))
       },
       onAdvance: () => this.#onAdvance(),
@@ -347,16 +351,18 @@ export class Mirror<Value> extends EventEmitter<MirrorEvents<Value>> {
     checkReadOptions('entries', options)
     if (!this.#isCurrent(options)) await this.#syncAtChains(options)
     this.#prepareToShow()
-    if (this.#listed?.isOutdated === false) return this.#listed.entries
-    const old = this.#listed?.entries ?? []
-    const { names, texts } = this.#listKeys()
-    const entries = names.map((name, index) => {
-      const key = texts[index] ?? name
-      const value = this.#valueByName(name) as MirrorValue<Value>
-      const pair = old[index]
-      return pair?.[0] === key && pair[1] === value ? pair : Object.freeze([key, value] as const)
-    })
-    this.#listed = { entries: Object.freeze(entries), isOutdated: false }
+    const old = this.#listed
+    if (old?.changed.size === 0) return old.entries
+    const { names } = this.#state.items
+    const toEntry = (name: string) =>
+      Object.freeze([nameToText(name), this.#valueByName(name) as MirrorValue<Value>] as const)
+    const entries =
+      old?.names === names
+        ? names.map(
+            (name, index) => (old.changed.has(name) ? undefined : old.entries[index]) ?? toEntry(name),
+          )
+        : names.map(toEntry)
+    this.#listed = { entries: Object.freeze(entries), names, changed: new Set() }
     return entries
   }
 

@@ -172,7 +172,7 @@ test(
     mirror.on('reset', () => {
       index = mirror.keys()
     })
-    await writer.view('large:').put('big', 'x'.repeat(3800))
+    await writer.view('large:').put('big', 'x'.repeat(3700))
     await mirror.sync()
     expect(mirror.status).toMatchObject({ state: 'current', keys: 3, isNearLimit: true })
     expect(warn.mock.calls).toEqual([[expect.stringContaining('near the limit'), 'CatenaryWarning']])

@@ -14,9 +14,9 @@ interface ExpiryClock {
 }
 
 /** The memory of an item without its key and value: its objects, and its places in the tables and lists. */
-const ITEM_BYTES = 400
+const ITEM_BYTES = 448
 /** The memory that decoded JSON needs beyond its text, for each object or array, and for each member. */
-const DECODED_BYTES = { container: 56, member: 16 } as const
+const DECODED_BYTES = { container: 32, member: 16 } as const
 const [OPEN_BRACE, OPEN_BRACKET, COMMA] = [0x7b, 0x5b, 0x2c]
 
 /** Copies the value, because a reply's bytes are a view of a large buffer. */
@@ -104,14 +104,14 @@ export class MirrorItems {
   /** All names in byte order. It is the same array until a key is added or deleted. */
   get names(): readonly string[] {
     const { byName } = this
-    const old = this.#sorted
-    if (old?.added.size === 0 && old.names.length === byName.size) return old.names
+    this.#sorted ??= { names: [...byName.keys()].sort(), added: new Set() }
+    const { names: old, added } = this.#sorted
+    const hasDeletions = old.length + added.size > byName.size
+    if (!hasDeletions && added.size === 0) return old
+    const kept = hasDeletions ? old.filter((name) => byName.has(name) && !added.has(name)) : old
     // Sorting takes linear time if nearly all names are in order already.
-    const names =
-      old === null
-        ? [...byName.keys()]
-        : old.names.filter((name) => byName.has(name) && !old.added.has(name)).concat([...old.added])
-    this.#sorted = { names: names.sort(), added: new Set() }
+    const names = kept.concat([...added]).sort()
+    this.#sorted = { names, added: new Set() }
     return names
   }
 }
