@@ -8,13 +8,15 @@ import type {
   MirrorRequest,
 } from '../commands.ts'
 import { asChainId, asEpoch, asSeq, type Epoch, type LogPosition } from '../ids.ts'
-import type { AddedMessageField } from './added-fields.ts'
+import { type AddedMessageField, readAddedField, writeAddedField } from './added-fields.ts'
 import { readKeyField, readLogPosition, writeKeyField, writeLogPositions } from './command-fields.ts'
 import type { FieldReader } from './field-reader.ts'
 import type { FieldWriter } from './field-writer.ts'
 
+type Writable<Fields> = { -readonly [Name in keyof Fields]: Fields[Name] }
+
 /** Follows a request for changes. A server that skipped it would send the wrong changes, so it is required. */
-export const MIRROR_REQUEST: AddedMessageField<MirrorRequest> = {
+const MIRROR_REQUEST: AddedMessageField<MirrorRequest> = {
   tag: 0,
   isRequired: true,
   write(to, { id, round, returnsBelow }) {
@@ -42,7 +44,7 @@ export const MIRROR_PAGE: AddedMessageField<MirrorPage> = {
 }
 
 /** Encodes `ChangefeedCommand.seen`. It follows a request for changes. */
-export const SEEN_POSITIONS: AddedMessageField<readonly LogPosition[]> = {
+const SEEN_POSITIONS: AddedMessageField<readonly LogPosition[]> = {
   tag: 1,
   isRequired: false,
   write: (to, seen) => to.list(seen, (writer, position) => writeLogPositions(writer, position)),
@@ -57,6 +59,7 @@ export const PAGE_STAMP: AddedMessageField<Epoch> = {
   read: (reader) => asEpoch(reader.count()),
 }
 
+/** Writes a command with its added fields, so it must be the end of its message. */
 export function writeChangefeedCommand(to: FieldWriter, command: ChangefeedCommand): void {
   to.key(command.prefix)
   to.flag(command.after !== null)
@@ -65,6 +68,8 @@ export function writeChangefeedCommand(to: FieldWriter, command: ChangefeedComma
   to.millis(command.waitMs)
   to.count(command.lastMove ?? 0)
   to.flag(command.withEvents === true)
+  if (command.mirror !== undefined) writeAddedField(to, MIRROR_REQUEST, command.mirror)
+  if (command.seen !== undefined) writeAddedField(to, SEEN_POSITIONS, command.seen)
 }
 
 export function readChangefeedCommand(reader: FieldReader): ChangefeedCommand {
@@ -73,15 +78,14 @@ export function readChangefeedCommand(reader: FieldReader): ChangefeedCommand {
   const limit = reader.count()
   const waitMs = reader.millis()
   const lastMove = reader.count()
-  return {
-    type: 'changes',
-    prefix,
-    after,
-    limit,
-    waitMs,
-    lastMove,
-    ...(reader.flag() && { withEvents: true }),
-  }
+  // Each write makes every mirror send requests. Assignments are much faster than spreads here.
+  const command: Writable<ChangefeedCommand> = { type: 'changes', prefix, after, limit, waitMs, lastMove }
+  if (reader.flag()) command.withEvents = true
+  const mirror = readAddedField(reader, MIRROR_REQUEST)
+  if (mirror !== undefined) command.mirror = mirror
+  const seen = readAddedField(reader, SEEN_POSITIONS)
+  if (seen !== undefined) command.seen = seen
+  return command
 }
 
 export function writeChangefeedPage(to: FieldWriter, { next, changes }: ChangefeedPage): void {

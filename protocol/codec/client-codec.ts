@@ -45,12 +45,10 @@ import {
 } from './added-fields.ts'
 import {
   MIRROR_PAGE,
-  MIRROR_REQUEST,
   PAGE_STAMP,
   readChangefeedCommand,
   readChangefeedPage,
   readChangefeedSlotMove,
-  SEEN_POSITIONS,
   writeChangefeedCommand,
   writeChangefeedPage,
   writeChangefeedSlotMove,
@@ -316,8 +314,6 @@ function writeChanges(
   writeKindAndCall(to, CLIENT.changes, call)
   to.name(chain)
   writeChangefeedCommand(to, command)
-  if (command.mirror !== undefined) writeAddedField(to, MIRROR_REQUEST, command.mirror)
-  if (command.seen !== undefined) writeAddedField(to, SEEN_POSITIONS, command.seen)
 }
 
 function writeIdentity(to: FieldWriter, identity: ExactlyOnceWriteId | null): void {
@@ -400,17 +396,8 @@ function readClientMessage(reader: FieldReader): ClientToServerMessage {
     }
     case CLIENT.write:
       return { type: 'write', call, chain, identity: readIdentity(reader), command: readWriteCommand(reader) }
-    case CLIENT.changes: {
-      const command = readChangefeedCommand(reader)
-      const mirror = readAddedField(reader, MIRROR_REQUEST)
-      const seen = readAddedField(reader, SEEN_POSITIONS)
-      return {
-        type: 'changes',
-        call,
-        chain,
-        command: { ...(mirror && { mirror }), ...(seen && { seen }), ...command },
-      }
-    }
+    case CLIENT.changes:
+      return { type: 'changes', call, chain, command: readChangefeedCommand(reader) }
     default:
       return throwUnknownKind('client message', kind)
   }

@@ -223,9 +223,13 @@ function replyWithPage(
   page: ChangefeedPage,
   out: ReplicaOutbox,
 ): void {
-  const isPlain = waiting.command.mirror === undefined
-  const result = { ...page, next: positionForClient(replica, page.next) }
-  out.reply(waiting.request, isPlain ? result : { mirror: pageForMirror(replica, waiting, page), ...result })
+  const { type, changes, move } = page
+  const next = positionForClient(replica, page.next)
+  const result =
+    waiting.command.mirror === undefined
+      ? { type, changes, next }
+      : { type, changes, next, mirror: pageForMirror(replica, waiting, page) }
+  out.reply(waiting.request, move === undefined ? result : { move, ...result })
 }
 
 function validateRequest(replica: Replica, command: ChangefeedCommand): Failure | null {
@@ -362,7 +366,7 @@ function pageAfter(replica: Replica, { after, command }: WaitingChangefeedReques
     }
   }
   replica.changefeed.scannedCount += scannedCount + Math.floor(bytes / PAGE_BYTES_PER_ENTRY)
-  return { type: 'changes', changes, next, ...(move !== null && { move }) }
+  return move === null ? { type: 'changes', changes, next } : { type: 'changes', changes, next, move }
 }
 
 /** Wakes the idle requests that may get something from entries that have just committed. */

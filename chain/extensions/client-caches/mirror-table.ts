@@ -24,7 +24,8 @@ interface DelegationTimes {
   readonly wallLeadMs: number
 }
 
-interface Delegation extends DelegationTimes {
+interface Delegation {
+  readonly times: DelegationTimes
   readonly holder: MirrorRound
   readonly number: number
   /** When the first write began to wait for this delegation, or null if none has. */
@@ -36,7 +37,8 @@ interface MirroredPrefix {
   readonly prefix: Key
   /** The delegations, oldest first. */
   readonly delegations: Set<Delegation>
-  readonly byMirror: Map<string, Delegation[]>
+  /** The delegations by the ids of their mirrors. Clients choose the ids, so two may use the same. */
+  readonly byMirrorId: Map<number, Delegation[]>
   /** The delegations for which no write waits yet. */
   readonly unrecalled: Set<Delegation>
   /** The number of each open notice, by its key. */
@@ -89,15 +91,14 @@ export class MirrorTable {
   /** Tells whether the delegation that a mirror still uses needs no replacement yet. */
   stateOf(holder: MirrorRound, nowMs: Millis): 'none' | 'current' | 'outdated' {
     const mirrored = this.#prefixes.get(holder.prefix)
-    const own = holder.returnsBelow < holder.round ? mirrored?.byMirror.get(mirrorName(holder)) : undefined
-    const used = own?.find((delegation) => delegation.holder.round === holder.returnsBelow)
+    const own = holder.returnsBelow < holder.round ? ownDelegations(mirrored, holder) : []
+    const used = own.find((delegation) => delegation.holder.round === holder.returnsBelow)
     if (mirrored === undefined || used === undefined) return 'none'
-    return used.number > mirrored.lastChangeNumber && nowMs < used.renewAtMs ? 'current' : 'outdated'
+    return used.number > mirrored.lastChangeNumber && nowMs < used.times.renewAtMs ? 'current' : 'outdated'
   }
 
   hasRoomFor(holder: MirrorRound): boolean {
-    const own = this.#prefixes.get(holder.prefix)?.byMirror.get(mirrorName(holder))
-    return (own?.length ?? 0) < DELEGATIONS_OF_MIRROR_MAX
+    return ownDelegations(this.#prefixes.get(holder.prefix), holder).length < DELEGATIONS_OF_MIRROR_MAX
   }
 
   /**
@@ -107,13 +108,12 @@ export class MirrorTable {
    */
   add(holder: MirrorRound, times: DelegationTimes, dirty: readonly Key[]): void {
     const mirrored = this.#prefixes.get(holder.prefix) ?? this.#addPrefix(holder.prefix, dirty)
-    const delegation: Delegation = { holder, number: ++this.#counter, recalledAtMs: null, ...times }
+    const delegation: Delegation = { holder, number: ++this.#counter, recalledAtMs: null, times }
     mirrored.delegations.add(delegation)
     mirrored.unrecalled.add(delegation)
-    mirrored.byMirror.set(mirrorName(holder), [
-      ...(mirrored.byMirror.get(mirrorName(holder)) ?? []),
-      delegation,
-    ])
+    const withSameId = mirrored.byMirrorId.get(holder.id)
+    if (withSameId === undefined) mirrored.byMirrorId.set(holder.id, [delegation])
+    else withSameId.push(delegation)
     this.count++
   }
 
@@ -121,7 +121,7 @@ export class MirrorTable {
     const mirrored = this.#prefixes.add(prefix, {
       prefix,
       delegations: new Set(),
-      byMirror: new Map(),
+      byMirrorId: new Map(),
       unrecalled: new Set(),
       notices: new Map(dirty.map((key) => [key, CONFIRMED])),
       unconfirmed: new Set(),
@@ -202,7 +202,7 @@ export class MirrorTable {
   /** Removes the delegations that a request returns. @returns the keys whose notices are now confirmed. */
   confirm(holder: MirrorRound, nowMs: Millis): Key[] {
     const mirrored = this.#prefixes.get(holder.prefix)
-    const own = mirrored?.byMirror.get(mirrorName(holder)) ?? []
+    const own = ownDelegations(mirrored, holder)
     const returned = own.filter((delegation) => delegation.holder.round < holder.returnsBelow)
     return mirrored === undefined ? [] : this.#remove(mirrored, returned, nowMs, { isAnswered: true })
   }
@@ -219,7 +219,7 @@ export class MirrorTable {
 
   expire(nowMs: Millis): void {
     for (const mirrored of this.#prefixes.values()) {
-      const expired = [...mirrored.delegations].filter(({ untilMs }) => untilMs <= nowMs)
+      const expired = [...mirrored.delegations].filter(({ times }) => times.untilMs <= nowMs)
       this.#remove(mirrored, expired, nowMs, { isAnswered: false })
     }
   }
@@ -233,9 +233,9 @@ export class MirrorTable {
     if (ended.length === 0) return []
     for (const delegation of ended) {
       const { holder, recalledAtMs } = delegation
-      const others = mirrored.byMirror.get(mirrorName(holder))?.filter((other) => other !== delegation) ?? []
-      if (others.length > 0) mirrored.byMirror.set(mirrorName(holder), others)
-      else mirrored.byMirror.delete(mirrorName(holder))
+      const others = mirrored.byMirrorId.get(holder.id)?.filter((other) => other !== delegation) ?? []
+      if (others.length > 0) mirrored.byMirrorId.set(holder.id, others)
+      else mirrored.byMirrorId.delete(holder.id)
       mirrored.delegations.delete(delegation)
       mirrored.unrecalled.delete(delegation)
       this.count--
@@ -260,7 +260,8 @@ export class MirrorTable {
   }
 }
 
-const mirrorName = ({ client, id }: MirrorRound): string => `${id} ${client}`
+const ownDelegations = (mirrored: MirroredPrefix | undefined, { client, id }: MirrorRound): Delegation[] =>
+  mirrored?.byMirrorId.get(id)?.filter(({ holder }) => holder.client === client) ?? []
 
 const oldestNumber = ({ delegations }: MirroredPrefix): number =>
   delegations.values().next().value?.number ?? Infinity
@@ -275,6 +276,6 @@ const answersKey = (mirrored: MirroredPrefix, key: Key): boolean =>
  */
 // Mutant: mirror-trusts-the-wall-clock
 function hasPassedAtAllMirrors({ delegations }: MirroredPrefix, wallMs: number, nowMs: Millis): boolean {
-  for (const { wallLeadMs } of delegations) if (nowMs + wallLeadMs < wallMs) return false
+  for (const { times } of delegations) if (nowMs + times.wallLeadMs < wallMs) return false
   return true
 }

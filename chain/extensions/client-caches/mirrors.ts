@@ -40,10 +40,11 @@ const EXPIRY_MARGIN_MS = 10
  */
 const DIRTY_KEYS = { bytesMax: 256 * 1024, bytesEach: 64 } as const
 
-const roundOf = ({ command, sender }: MirrorRequest): MirrorRound | null =>
-  command.mirror === undefined || sender === undefined
-    ? null
-    : { client: sender.client, prefix: command.prefix, ...command.mirror }
+function roundOf({ command, sender }: MirrorRequest): MirrorRound | null {
+  if (command.mirror === undefined || sender === undefined) return null
+  const { id, round, returnsBelow } = command.mirror
+  return { client: sender.client, prefix: command.prefix, id, round, returnsBelow }
+}
 
 /** Whether slots have moved since a mirror read its copy, so that it lacks keys or has foreign ones. */
 // Mutant: mirror-ignores-moves

@@ -272,7 +272,9 @@ export class NativeProtocolListener {
     // A watch counts as a read. Its latency is not measured, so it needs no start time.
     const request = this.#pending.add(client, call, STRONG_GET, 0, user)
     const { prefix, mirror } = message.command
-    const event = { type: 'changes', request, command: { lastMove: 0, ...message.command } } as const
+    const command =
+      message.command.lastMove === undefined ? { lastMove: 0, ...message.command } : message.command
+    const event = { type: 'changes', request, command } as const
     if (mirror === undefined || !this.#server.delegations.mayReturn(client, principal))
       return hosted.step(event)
     hosted.step({ sender: { client, mayDelegate: this.#mayDelegate(client, user, [prefix]) }, ...event })
