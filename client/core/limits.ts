@@ -33,6 +33,8 @@ export interface ClientLimits {
    * lowest unanswered one. The limit exists because the head stores a result for each number in between.
    */
   readonly sessionWindowMax: number
+  /** A mirror that has not been read for this long returns its delegations, so that no write waits for it. */
+  readonly mirrorUnreadMs: number
 }
 
 /** Interval of the one timer that checks all timeouts. So a timeout may fire up to this much late. */
@@ -49,6 +51,7 @@ export const DEFAULT_CLIENT_LIMITS: ClientLimits = {
   mapPauseMs: 50,
   mapAgeMaxMs: 10_000,
   sessionWindowMax: 8_192,
+  mirrorUnreadMs: 1_500,
 }
 
 /** @throws {RangeError} the bounds contradict each other. */

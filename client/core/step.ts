@@ -130,7 +130,7 @@ function onMirror(
   if (!isOpen)
     return state.mirrors.get(mirror)?.end(state, new StoreError('CLOSED', 'the mirror was closed'), out)
   if (state.closed) return
-  state.mirrors.set(mirror, new MirrorState(mirror))
+  state.mirrors.set(mirror, new MirrorState(mirror, state.nowMs))
   state.dueMirrors.add(mirror)
 }
 

@@ -36,7 +36,7 @@ interface Holding {
   readonly watches: number
 }
 
-/** Runs in the second process. It reads through its first ten mirrors, and reports the counts when asked. */
+/** Runs in the second process. It reads its first ten mirrors often, and reports their counts when asked. */
 async function hold({ store, prefix, mirrors, watches }: Holding): Promise<void> {
   const open = async () => (await connect(store)).view(prefix).mirror({ timeoutMs: 60_000 })
   const opened = []
@@ -52,6 +52,11 @@ async function hold({ store, prefix, mirrors, watches }: Holding): Promise<void>
   setInterval(() => {
     for (const mirror of read) for (let i = 0; i < 10; i++) void mirror.get(nameOf(n++))
   }, 10)
+  // The others are read just often enough to keep their leases.
+  const others = opened.slice(10)
+  setInterval(() => {
+    for (const mirror of others) void mirror.get('absent')
+  }, 500)
   process.on('message', () => process.send?.(read.map(({ stats }) => stats)))
   process.on('disconnect', () => process.exit())
   process.send?.('ready')

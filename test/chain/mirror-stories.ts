@@ -168,6 +168,18 @@ function headAfterOutage(historyId: number, keys: readonly string[]): LoneHead {
   return head
 }
 
+/** Returns a mirror that nobody has read, and that has just returned its delegations. */
+function unreadMirror(): Mirroring {
+  const run = Mirroring.start()
+  for (let ms = 0; ms <= run.client.state.limits.mirrorUnreadMs; ms += 260) {
+    assert.equal(run.head.replica.delegations.count, 1)
+    run.pass(260)
+    run.exchange()
+  }
+  assert.equal(run.head.replica.delegations.count, 0)
+  return run
+}
+
 /** Returns a mirror that has read `f:later`. Its lease has ended, and its next request is on its way. */
 function mirrorBeforeOutage(): Mirroring {
   const run = new Mirroring(headAfterOutage(2000, ['f:later']))
@@ -363,6 +375,7 @@ export const MIRROR_STORIES = {
     run.head.commit()
     run.client.take()
     run.client.after(1000) // the lost request is repeated
+    assert.equal(run.local('k'), 'asks')
     run.client.after(1000)
     for (let round = 0; round < 8; round++) {
       run.send()
@@ -485,6 +498,45 @@ export const MIRROR_STORIES = {
     run.head.commit()
     run.exchange()
     assert.equal(run.local('4999'), 2)
+  },
+
+  async 'an unread mirror delays no write, and gets each change at once'() {
+    const run = unreadMirror()
+    for (const value of [2, 3]) {
+      put(run.head, 'f:k', value)
+      run.head.commit()
+      assert.equal(committed(run.head, 'f:k'), value)
+      run.exchange()
+      assert.equal(run.mirror.items.byName.get('k')?.value[0], value)
+    }
+  },
+
+  async 'the first read of an unread mirror asks the chain, and the next tick brings a delegation'() {
+    const run = unreadMirror()
+    assert.equal(run.local('k'), 'asks')
+    run.client.after(20)
+    run.exchange()
+    assert.equal(run.local('k'), 1)
+  },
+
+  async 'a listing of an unread mirror has the change that the mirror has missed, and brings a delegation'() {
+    const run = unreadMirror()
+    put(run.head, 'f:k', 2)
+    run.head.commit()
+    run.answers.length = 0
+    const listed = run.list()
+    run.exchange()
+    assert.deepEqual(listed(), [2])
+    assert.equal(run.local('k'), 2)
+  },
+
+  async 'reads from memory keep the delegation of a mirror'() {
+    const run = Mirroring.start()
+    for (let round = 0; round < 20; round++) {
+      run.pass(260)
+      run.exchange()
+      assert.ok(round < 10 ? run.local('k') === 1 : run.mirror.trySync(run.client.nowMs))
+    }
   },
 
   async 'a closed mirror keeps no write waiting'() {

@@ -227,6 +227,9 @@ test(
 
     try {
       for (const step of RECONFIGURATIONS) {
+        // Only a mirror that is read has a lease.
+        const hits = await hitsAfterCheck(frozen)
+        await expect.poll(() => hitsAfterCheck(frozen), LONG_TIMEOUT).toBeGreaterThan(hits)
         frozen.child.kill('SIGSTOP')
         await Promise.race([writing, nodes.command(...step.split(' '))])
         frozen.child.kill('SIGCONT')
@@ -238,7 +241,8 @@ test(
     await writing
 
     await expect.poll(() => valuesFromEvents).toEqual(expected)
-    await expect.poll(() => hitsAfterCheck(frozen), LONG_TIMEOUT).toBeGreaterThan(0)
+    const hits = await hitsAfterCheck(frozen)
+    await expect.poll(() => hitsAfterCheck(frozen), LONG_TIMEOUT).toBeGreaterThan(hits)
   },
 )
 

@@ -47,6 +47,8 @@ export interface SimClusterShape {
   readonly mirroringClients: number
   /** The prefix that these clients mirror. Default: the keys of the workload. */
   readonly mirroredPrefix?: Key
+  /** How long an unread mirror keeps its delegations. Default: it differs from client to client. */
+  readonly mirrorUnreadMs?: number
   /**
    * Whether caching clients have the cluster's secret, so that servers trust them. If an untrusted client
    * misses an invalidation, servers forbid it to cache for a while. That would hide bugs in caching.

@@ -62,6 +62,9 @@ import { DEFAULT_SIM_CLUSTER_ID, SimDataServer } from './server/sim-data-server.
 import { createSiteDelayFunction, isChainOrderedBySite, siteOfProcess } from './sites.ts'
 import type { ZnodeWorkload } from './znode-client/znode-workload.ts'
 
+/** With the short time, a mirror often returns its delegations between two reads of the workload. */
+const MIRROR_UNREAD_MS = { short: 80, long: 1_500 } as const
+
 const TICK_MS = 50
 const ZOOKEEPER_TICK_MS = 500
 const MANAGER_ROUND_MS = 250
@@ -418,7 +421,10 @@ export class SimCluster extends SimWorld {
       process: this.addProcess(`client-${index + 1}`),
       servers: this.servers.map(({ name }) => name),
       exactlyOnce: index >= plainClients * clients || this.#clientPipelines(index),
-      ...(this.#clientPipelines(index) && { limits: { sessionWindowMax: 2 * SESSION_RESULTS_MAX } }),
+      limits: {
+        mirrorUnreadMs: this.shape.mirrorUnreadMs ?? MIRROR_UNREAD_MS[index % 2 === 0 ? 'short' : 'long'],
+        ...(this.#clientPipelines(index) && { sessionWindowMax: 2 * SESSION_RESULTS_MAX }),
+      },
       mayLoseMessages: index % 3 === 2,
       caches: this.#clientHasCache(index),
       mirrors: this.#mirroredPrefix(index),

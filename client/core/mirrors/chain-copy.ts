@@ -1,6 +1,7 @@
 /**
  * The part of a mirror that one chain supplies. It reads a snapshot, and then follows the head's changefeed,
- * whose pages carry the delegations (`chain/extensions/client-caches/mirrors.ts` has the protocol).
+ * whose pages carry the delegations (`chain/extensions/client-caches/mirrors.ts` has the protocol). While the
+ * mirror is not read, the copy asks for no delegation, and follows any replica.
  *
  * A copy is tied to the slots that its chain had when it began. The chain refuses it once slots have moved,
  * and the mirror then replaces it.
@@ -37,8 +38,8 @@ interface Snapshot {
 }
 
 /**
- * A request for the next page of the snapshot or of changes. `round` identifies a request for changes, and
- * the delegation that its reply may grant. It is 0 for the snapshot.
+ * A request for the next page of the snapshot or of changes. `round` identifies the delegation that its
+ * reply may grant. It is 0 if the request asks for none.
  */
 interface PageRequest {
   readonly request: PendingRequest
@@ -146,6 +147,12 @@ export class ChainCopy {
   /** Sends the requests that are due. */
   sendRequests(context: MirrorContext): void {
     if (this.isLost || context.mirror.error !== null || context.state.nowMs < this.#pausedUntilMs) return
+    // A mirror that is read again does not wait until the replica ends its request.
+    // Mutant: mirror-wakes-late
+    if (this.#snapshot === null && this.#pageRequest?.round === 0 && isBeingRead(context)) {
+      cancelOwnRead(context, this.#pageRequest.request)
+      this.#pageRequest = null
+    }
     if (this.#pageRequest === null) this.#requestNextPage(context)
     if (this.#catchUp === null && (this.version ?? Infinity) < this.wantedVersion)
       this.#catchUp = this.#requestChanges(context, { round: 0, returnsBelow: 0 }, asMillis(0))
@@ -160,9 +167,10 @@ export class ChainCopy {
       this.#pageRequest = { request: beginOwnRead(context, chain, scan), round: 0, atMs: state.nowMs }
       return
     }
-    if (state.nowMs >= this.#untilMs) this.returnDelegation(context)
+    const wantsDelegation = isBeingRead(context)
+    if (!wantsDelegation || state.nowMs >= this.#untilMs) this.returnDelegation(context)
     // The ids of calls are unique, so that no `returned` message of a cached key can be taken for this round.
-    const round = state.nextCall++
+    const round = wantsDelegation ? state.nextCall++ : 0
     // Once the snapshot is complete, ask for an immediate reply, because the reply installs the snapshot. An
     // idle chain that grants no delegation would otherwise hold the request.
     const isComplete = this.#snapshot !== null && (this.#position?.seq ?? 0) >= this.#changedUpTo
@@ -233,12 +241,17 @@ export class ChainCopy {
   #onRound(context: MirrorContext, page: ChangefeedPage, pageRequest: PageRequest): void {
     const { state, mirror } = context
     this.#onChanges(context, page)
-    this.refusal = page.cacheRefusal ?? null
+    if (pageRequest.round !== 0) this.refusal = page.cacheRefusal ?? null
     if (page.mirror !== undefined) this.#clock = { wallMs: page.mirror.wallMs, atMs: pageRequest.atMs }
     const isNewest = page.next.seq >= this.#changedUpTo
     if (this.#snapshot !== null && isNewest) this.#install(context, this.#snapshot)
     const delegation = page.mirror?.delegation
     const { server } = pageRequest.request
+    if (delegation !== undefined && !isBeingRead(context)) {
+      // No further request goes to the head, so both the new and the old delegation need a message.
+      this.#sendReturned(context, { round: pageRequest.round, server })
+      return this.returnDelegation(context)
+    }
     if (delegation === undefined || !isNewest || pageRequest.atMs <= state.suspendedAtMs)
       return this.returnDelegation(context)
     if (server !== this.#delegation?.server) this.returnDelegation(context)
@@ -273,6 +286,7 @@ export class ChainCopy {
 
   /** Stops using the delegation, and tells its head, which the next request may not reach. */
   returnDelegation(context: MirrorContext): void {
+    // Mutant: mirror-uses-returned-lease
     this.#untilMs = NEVER
     this.#dirty.clear()
     if (this.#delegation !== null) this.#sendReturned(context, this.#delegation)
@@ -296,6 +310,11 @@ export class ChainCopy {
     cancelOwnRead(context, pending?.request ?? null)
     cancelOwnRead(context, this.#catchUp)
   }
+}
+
+// Mutant: unread-mirror-keeps-lease
+function isBeingRead({ state, mirror }: MirrorContext): boolean {
+  return state.nowMs - mirror.readAtMs <= state.limits.mirrorUnreadMs
 }
 
 function applyChange({ mirror, out }: MirrorContext, key: Key, item: MirrorItem | null): void {

@@ -30,6 +30,7 @@ export class MirrorState implements ClientMirror {
   items: MirrorItems
   error: StoreError | null = null
   condition: MirrorCondition = { type: 'opening', error: null }
+  readAtMs: number
   /** The copies of the chains. No two share a slot. */
   #copies: ChainCopy[] = []
   hasAllSlots = false
@@ -41,7 +42,8 @@ export class MirrorState implements ClientMirror {
   readonly #freshness = new MirrorFreshness()
   #retry = { atMs: 0, pauseMs: 0 }
 
-  constructor(handle: MirrorHandle) {
+  constructor(handle: MirrorHandle, nowMs: number) {
+    this.readAtMs = nowMs
     this.handle = handle
     this.items = new MirrorItems(handle.prefix)
   }
@@ -59,6 +61,7 @@ export class MirrorState implements ClientMirror {
   }
 
   trySync(nowMs: number): boolean {
+    this.readAtMs = nowMs
     return this.#mayShowAll(nowMs)
   }
 
@@ -68,6 +71,7 @@ export class MirrorState implements ClientMirror {
   }
 
   find(name: string, nowMs: number): MirrorItem | null | undefined {
+    this.readAtMs = nowMs
     const item = this.items.byName.get(name) ?? null
     // Nearly always all copies can answer, so that the key's slot need not be computed.
     if (this.hasAllSlots && (item === null || (item.expiresAtWallMs === 0 && !item.isCollection))) {
@@ -107,6 +111,7 @@ export class MirrorState implements ClientMirror {
 
   advance(state: ClientState, out: ClientOutbox): void {
     const context = { state, out, mirror: this }
+    if (this.#listings.size > 0) this.readAtMs = state.nowMs
     if (state.nowMs >= this.#retry.atMs) this.#advanceCopies(context)
     if (this.error?.code === 'OTHER_CLUSTER') return this.end(state, this.error, out)
     if (this.error !== null) this.#dropCopyAndPause(context, this.error)

@@ -46,6 +46,18 @@ export const BREAKABLE_MIRROR_RULES = {
     rule: 'a mirror gives its delegations up when its machine was suspended',
     mutant: { change: 'remove', noticed: { story: 'a mirror does not answer after' } },
   },
+  'unread-mirror-keeps-lease': {
+    rule: 'a mirror that is not read returns its delegations',
+    mutant: { change: () => true, noticed: { story: 'an unread mirror delays no write' } },
+  },
+  'mirror-uses-returned-lease': {
+    rule: 'a mirror stops answering when it returns its delegation',
+    mutant: { change: 'remove', noticed: { profile: 'mirrors' } },
+  },
+  'mirror-wakes-late': {
+    rule: 'a mirror that is read again asks for a delegation at its next tick',
+    mutant: { change: 'remove', noticed: { story: 'the first read of an unread mirror' } },
+  },
   'commit-passes-mirror': {
     rule: 'an entry that was not held commits only when no mirror answers for its keys',
     mutant: { change: () => Number.MAX_SAFE_INTEGER, noticed: { story: 'after a jump of the wall clock' } },

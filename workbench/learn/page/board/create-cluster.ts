@@ -96,6 +96,7 @@ function shapeOf(options: BoardOptions): Partial<SimClusterShape> {
       cachingClients: 1 / clients,
       mirroringClients: 1,
       mirroredPrefix: asKey('x'),
+      mirrorUnreadMs: Infinity,
       delegationMs: SLOW_MOTION_LEASE_MS,
     }),
     pace: paceOf(options),
