@@ -30,6 +30,7 @@ const PAGES = [
   { file: 'errors.md', title: 'Errors and events', entry: '.', names: /error|events?$|^OperationMessage$/i },
   { file: 'coordinator.md', title: 'The coordinator client', entry: './coordinator' },
   { file: 'recipes.md', title: 'Recipes', entry: './recipes' },
+  { file: 'openfeature.md', title: 'The OpenFeature provider', entry: './openfeature' },
   { file: 'testing.md', title: 'A store for tests', entry: './testing' },
 ]
 

@@ -1,0 +1,321 @@
+/** `catenary-client/openfeature`: a provider for OpenFeature's server SDK, which reads its flags in a mirror. */
+import { FlagdCore } from '@openfeature/flagd-core'
+import {
+  ErrorCode,
+  type EvaluationContext,
+  type FlagValue,
+  type FlagValueType,
+  GeneralError,
+  type JsonValue,
+  type Logger,
+  OpenFeatureEventEmitter,
+  ParseError,
+  type Provider,
+  ProviderEvents,
+  ProviderFatalError,
+  type ResolutionDetails,
+  StandardResolutionReasons,
+} from '@openfeature/server-sdk'
+import { StoreError } from '../protocol/errors.ts'
+import { badArgumentError, parseTimeoutOption } from './arguments.ts'
+import type { Mirror } from './mirror.ts'
+import { checkOptionFields } from './option-fields.ts'
+import type { OptionsSchema } from './options-schema.ts'
+import { messageOfThrownValue } from './value-formats.ts'
+import type { View } from './view.ts'
+
+/** The options of a `CatenaryProvider`. */
+export interface CatenaryProviderOptions {
+  /**
+   * Accepts flags that were current at most this long ago, so that evaluations go on in an outage. By default,
+   * no evaluation is ever stale.
+   */
+  readonly ageMsMax?: number
+  /** The mirror's limit, as in `view.mirror`. Beyond it, each evaluation reads its flag at the chain. */
+  readonly bytesMax?: number
+  /** How long an evaluation waits for the store before it returns the caller's default. Default: the client's. */
+  readonly timeoutMs?: number
+}
+
+/** The provider's status, in OpenFeature's terms. */
+type ProviderState =
+  | { readonly type: 'ready' }
+  | { readonly type: 'stale'; readonly message: string; readonly remainingMs: number }
+  | { readonly type: 'error' | 'fatal'; readonly message: string }
+
+const OPTION_FIELDS: OptionsSchema<CatenaryProviderOptions> = {
+  ageMsMax: ['number'],
+  bytesMax: ['number'],
+  timeoutMs: ['number'],
+}
+const RETRY_PAUSE_MS_MIN = 250
+const RETRY_PAUSE_MS_MAX = 10_000
+/** The longest delay that `setTimeout` accepts. */
+const TIMER_MS_MAX = 2 ** 31 - 1
+
+/** OpenFeature's codes for the errors of a read. All others are `GENERAL`. */
+const ERROR_CODES: Partial<Record<StoreError['code'], ErrorCode>> = {
+  UNDECODABLE: ErrorCode.PARSE_ERROR,
+  WRONG_TYPE: ErrorCode.PARSE_ERROR,
+  CLOSED: ErrorCode.PROVIDER_FATAL,
+  OTHER_CLUSTER: ErrorCode.PROVIDER_FATAL,
+}
+
+/**
+ * A provider for OpenFeature's server SDK. Each key of the view holds one flag, as JSON in flagd's format.
+ * An evaluation sees every change that was acknowledged before it began, unless `ageMsMax` is given.
+ * docs/using/FLAGS-AND-PERMISSIONS.md lists the events and error codes.
+ *
+ * Install `@openfeature/server-sdk` and `@openfeature/flagd-core` beside it. The SDK calls its methods.
+ *
+ * @example
+ * await OpenFeature.setProviderAndWait(new CatenaryProvider(client.view('flags/'), { timeoutMs: 1000 }))
+ * const isOn = await OpenFeature.getClient().getBooleanValue('new-checkout', false, { plan: 'pro' })
+ */
+export class CatenaryProvider<Flag = unknown> implements Provider {
+  readonly metadata: { readonly name: string } = { name: 'catenary' }
+  readonly runsOn = 'server'
+  readonly events: OpenFeatureEventEmitter = new OpenFeatureEventEmitter()
+  readonly #view: View<Flag>
+  readonly #mirrorOptions: { readonly bytesMax?: number }
+  readonly #readOptions: Omit<CatenaryProviderOptions, 'bytesMax'>
+  /** Each flag has its own evaluator, because flagd-core refuses a whole set of flags if one is invalid. */
+  readonly #evaluators = new WeakMap<object, FlagdCore>()
+  #mirror: Mirror<Flag> | null = null
+  #closing = new AbortController()
+  /** The state that the SDK knows. */
+  #reported: ProviderState['type'] = 'ready'
+  /** Waits for the next attempt to open the mirror, or for the moment at which its copy is too old. */
+  #timer: NodeJS.Timeout | undefined
+
+  constructor(view: View<Flag>, options: CatenaryProviderOptions = {}) {
+    if (typeof view?.mirror !== 'function')
+      throw badArgumentError("CatenaryProvider: give a view, such as client.view('flags/')")
+    checkProviderOptions(options)
+    const { bytesMax, ...readOptions } = options
+    this.#view = view
+    this.#mirrorOptions = bytesMax === undefined ? {} : { bytesMax }
+    this.#readOptions = readOptions
+  }
+
+  /**
+   * Opens the mirror. If that fails, as in an outage, it rejects. Unless the error is fatal, the provider then
+   * keeps trying, and emits `Ready` when it has succeeded.
+   */
+  async initialize(): Promise<void> {
+    this.#stop()
+    this.#closing = new AbortController()
+    const state = await this.#open(this.#closing.signal, RETRY_PAUSE_MS_MIN)
+    // The SDK emits the first event itself, according to the outcome of this call.
+    this.#reported = state.type === 'stale' ? 'error' : state.type
+    if (state.type === 'fatal') throw new ProviderFatalError(state.message)
+    if (state.type !== 'ready') throw new GeneralError(state.message)
+  }
+
+  /** Closes the mirror. The client stays open. */
+  async onClose(): Promise<void> {
+    this.#stop()
+  }
+
+  /** Evaluates a flag whose variants are booleans. */
+  resolveBooleanEvaluation(
+    key: string,
+    defaultValue: boolean,
+    context: EvaluationContext,
+    logger: Logger,
+  ): Promise<ResolutionDetails<boolean>> {
+    return this.#resolve('boolean', key, defaultValue, context, logger)
+  }
+
+  /** Evaluates a flag whose variants are strings. */
+  resolveStringEvaluation(
+    key: string,
+    defaultValue: string,
+    context: EvaluationContext,
+    logger: Logger,
+  ): Promise<ResolutionDetails<string>> {
+    return this.#resolve('string', key, defaultValue, context, logger)
+  }
+
+  /** Evaluates a flag whose variants are numbers. */
+  resolveNumberEvaluation(
+    key: string,
+    defaultValue: number,
+    context: EvaluationContext,
+    logger: Logger,
+  ): Promise<ResolutionDetails<number>> {
+    return this.#resolve('number', key, defaultValue, context, logger)
+  }
+
+  /** Evaluates a flag whose variants are objects. Each caller gets its own copy of the variant. */
+  async resolveObjectEvaluation<Value extends JsonValue>(
+    key: string,
+    defaultValue: Value,
+    context: EvaluationContext,
+    logger: Logger,
+  ): Promise<ResolutionDetails<Value>> {
+    const details = await this.#resolve('object', key, defaultValue, context, logger)
+    return details.value === defaultValue ? details : { ...details, value: structuredClone(details.value) }
+  }
+
+  async #resolve<Value extends FlagValue>(
+    type: FlagValueType,
+    key: string,
+    defaultValue: Value,
+    context: EvaluationContext,
+    logger: Logger,
+  ): Promise<ResolutionDetails<Value>> {
+    try {
+      const flag = await this.#read(key)
+      if (flag === null) return failure(defaultValue, ErrorCode.FLAG_NOT_FOUND, `flag '${key}' not found`)
+      const details = this.#evaluatorOf(key, flag, logger).resolve(type, key, defaultValue, context, logger)
+      const isStale = details.errorCode === undefined && this.#currentState()?.type === 'stale'
+      return isStale ? { ...details, reason: StandardResolutionReasons.STALE } : details
+    } catch (error) {
+      return failure(defaultValue, errorCodeOf(error), messageOfThrownValue(error))
+    }
+  }
+
+  #read(key: string): Promise<unknown> {
+    if (this.#mirror !== null) return this.#mirror.get(key, this.#readOptions)
+    const { timeoutMs } = this.#readOptions
+    return this.#view.get(key, { consistency: 'strong', ...(timeoutMs !== undefined && { timeoutMs }) })
+  }
+
+  #evaluatorOf(key: string, flag: unknown, logger: Logger): FlagdCore {
+    if (typeof flag !== 'object' || flag === null || !('variants' in flag))
+      throw new ParseError(`flag '${key}' is invalid: it must be an object with a state and variants`)
+    const known = this.#evaluators.get(flag)
+    if (known !== undefined) return known
+    const evaluator = new FlagdCore(undefined, logger)
+    try {
+      evaluator.setConfigurations(JSON.stringify({ flags: { [key]: flag } }))
+    } catch (error) {
+      const cause = (error instanceof Error && error.cause) || error
+      throw new ParseError(`flag '${key}' is invalid: ${messageOfThrownValue(cause)}`)
+    }
+    this.#evaluators.set(flag, evaluator)
+    return evaluator
+  }
+
+  /** Tries to open the mirror, and schedules the next attempt if that fails. An open mirror recovers by itself. */
+  async #open(signal: AbortSignal, pauseMs: number): Promise<ProviderState> {
+    try {
+      const mirror = await this.#view.mirror({ ...this.#mirrorOptions, signal })
+      if (signal.aborted) mirror.close()
+      else this.#follow(mirror)
+      return stateOfMirror(mirror.status, this.#readOptions.ageMsMax)
+    } catch (error) {
+      const state = stateWithoutCopy(error)
+      if (state.type !== 'fatal' && !signal.aborted)
+        this.#setTimer(pauseMs * (0.5 + Math.random() / 2), () => void this.#reopen(signal, pauseMs))
+      return state
+    }
+  }
+
+  async #reopen(signal: AbortSignal, lastPauseMs: number): Promise<void> {
+    const state = await this.#open(signal, Math.min(2 * lastPauseMs, RETRY_PAUSE_MS_MAX))
+    if (signal.aborted) return
+    this.#report(state)
+    if (this.#mirror !== null) this.#reportChanges(knownKeys(this.#mirror))
+  }
+
+  #follow(mirror: Mirror<Flag>): void {
+    this.#mirror = mirror
+    let keys = new Set(knownKeys(mirror))
+    mirror.on('change', ({ key, deleted }) => {
+      if (deleted) keys.delete(key)
+      else keys.add(key)
+      this.#reportChanges([key])
+    })
+    // Any flag may have been changed or deleted while the mirror had no copy.
+    mirror.on('reset', () => {
+      const before = keys
+      keys = new Set(knownKeys(mirror))
+      this.#reportChanges(new Set([...before, ...keys]))
+    })
+    mirror.on('status', () => this.#report(this.#currentState()))
+    mirror.on('close', () => this.#report(this.#currentState()))
+  }
+
+  #currentState(): ProviderState | null {
+    return this.#mirror && stateOfMirror(this.#mirror.status, this.#readOptions.ageMsMax)
+  }
+
+  #report(state: ProviderState | null): void {
+    if (state?.type === 'stale') this.#setTimer(state.remainingMs, () => this.#report(this.#currentState()))
+    if (state === null || state.type === this.#reported) return
+    this.#reported = state.type
+    if (state.type === 'ready') this.events.emit(ProviderEvents.Ready)
+    else if (state.type === 'stale') this.events.emit(ProviderEvents.Stale, { message: state.message })
+    else {
+      const errorCode = state.type === 'fatal' ? ErrorCode.PROVIDER_FATAL : ErrorCode.GENERAL
+      this.events.emit(ProviderEvents.Error, { message: state.message, errorCode })
+    }
+  }
+
+  #reportChanges(keys: Iterable<string>): void {
+    const flagsChanged = [...keys]
+    if (flagsChanged.length > 0) this.events.emit(ProviderEvents.ConfigurationChanged, { flagsChanged })
+  }
+
+  #setTimer(delayMs: number, callback: () => void): void {
+    clearTimeout(this.#timer)
+    this.#timer = setTimeout(callback, Math.min(delayMs, TIMER_MS_MAX)).unref()
+  }
+
+  #stop(): void {
+    this.#closing.abort()
+    clearTimeout(this.#timer)
+    this.#mirror?.removeAllListeners().close()
+    this.#mirror = null
+  }
+}
+
+function checkProviderOptions(options: CatenaryProviderOptions): void {
+  checkOptionFields('CatenaryProvider', options, OPTION_FIELDS)
+  const { ageMsMax, bytesMax, timeoutMs } = options
+  if (ageMsMax !== undefined && !(ageMsMax >= 0))
+    throw badArgumentError(`CatenaryProvider: ageMsMax ${ageMsMax}: use 0 or more`)
+  if (bytesMax !== undefined && !(bytesMax > 0))
+    throw badArgumentError(`CatenaryProvider: bytesMax ${bytesMax}: use a positive number`)
+  if (timeoutMs !== undefined) parseTimeoutOption(timeoutMs)
+}
+
+function stateOfMirror(status: Mirror<unknown>['status'], ageMsMax: number | undefined): ProviderState {
+  const message = status.reason ?? status.state
+  switch (status.state) {
+    case 'current':
+      return { type: 'ready' }
+    case 'cut-off': {
+      if (ageMsMax === undefined || status.currentAtWallMs === null) return { type: 'error', message }
+      const remainingMs = status.currentAtWallMs + ageMsMax - Date.now()
+      return remainingMs > 0 ? { type: 'stale', message, remainingMs } : { type: 'error', message }
+    }
+    case 'no-copy':
+      return stateWithoutCopy(status.error ?? message)
+    case 'closed':
+      return { type: 'fatal', message }
+  }
+}
+
+function stateWithoutCopy(error: unknown): ProviderState {
+  // Flags that do not fit into the mirror are read at the chain, so evaluations are only slower.
+  if (error instanceof StoreError && error.code === 'TOO_LARGE') return { type: 'ready' }
+  const isFatal = errorCodeOf(error) === ErrorCode.PROVIDER_FATAL
+  return { type: isFatal ? 'fatal' : 'error', message: messageOfThrownValue(error) }
+}
+
+function knownKeys<Flag>(mirror: Mirror<Flag>): readonly string[] {
+  const { state } = mirror.status
+  return state === 'current' || state === 'cut-off' ? mirror.keys() : []
+}
+
+function errorCodeOf(error: unknown): ErrorCode {
+  if (error instanceof ParseError) return ErrorCode.PARSE_ERROR
+  return (error instanceof StoreError && ERROR_CODES[error.code]) || ErrorCode.GENERAL
+}
+
+function failure<Value>(value: Value, errorCode: ErrorCode, errorMessage: string): ResolutionDetails<Value> {
+  return { value, reason: StandardResolutionReasons.ERROR, errorCode, errorMessage }
+}
