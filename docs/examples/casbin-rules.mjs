@@ -2,18 +2,18 @@
 // instance obeys it. docs/using/FLAGS-AND-PERMISSIONS.md shows how to use this file.
 //
 // The value of each key is one rule, such as ["p","admin","data","read"] or ["g","alice","admin"].
-import { newEnforcer, newModelFromString } from 'casbin'
+import { newEnforcer, newModel, newModelFromString } from 'casbin'
 
 /**
  * Returns an object whose `enforce` checks a request against the current rules. It refuses the request if it
  * cannot know them: in an outage, and while the mirror has no copy.
  *
- * @param model - the text of a casbin model.
+ * @param model - a casbin model, or its text.
  * @param options.onError - is told why the rules are unknown, and of each value that is not a rule.
  * @param options.timeoutMs - how long a check waits for the store. Default: the client's.
  */
 export async function mirroredEnforcer(mirror, model, { onError = warn, ...syncOptions } = {}) {
-  newModelFromString(model) // An invalid model fails now, and not in the first check.
+  const template = typeof model === 'string' ? newModelFromString(model) : model
 
   // An enforcer is never modified, but replaced by the first check after a change. Its `loadPolicy` would
   // first clear the rules, and so refuse permitted requests while it runs.
@@ -28,7 +28,7 @@ export async function mirroredEnforcer(mirror, model, { onError = warn, ...syncO
       try {
         // After this barrier, the copy has every acknowledged write, and `invalidate` has run.
         await mirror.sync(syncOptions)
-        enforcer ??= buildEnforcer(mirror, newModelFromString(model), onError)
+        enforcer ??= buildEnforcer(mirror, copyModel(template), onError)
       } catch (error) {
         onError(error)
         return false
@@ -36,6 +36,14 @@ export async function mirroredEnforcer(mirror, model, { onError = warn, ...syncO
       return (await enforcer).enforceSync(...request)
     },
   }
+}
+
+/** Copies a model's definitions. Each enforcer needs its own model, because casbin keeps the rules there. */
+function copyModel(template) {
+  const model = newModel()
+  for (const [section, definitions] of template.model)
+    for (const [name, { value }] of definitions) model.addDef(section, name, value)
+  return model
 }
 
 /** Reads all rules without an `await` in between, so that it never sees half of a transaction. */
