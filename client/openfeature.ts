@@ -169,7 +169,8 @@ export class CatenaryProvider<Flag = unknown> implements Provider {
       const flag = await this.#read(key)
       if (flag === null) return failure(defaultValue, ErrorCode.FLAG_NOT_FOUND, `flag '${key}' not found`)
       const details = this.#evaluatorOf(key, flag, logger).resolve(type, key, defaultValue, context, logger)
-      const isStale = details.errorCode === undefined && this.#currentState()?.type === 'stale'
+      if (this.#readOptions.ageMsMax === undefined || details.errorCode !== undefined) return details
+      const isStale = this.#currentState()?.type === 'stale'
       return isStale ? { ...details, reason: StandardResolutionReasons.STALE } : details
     } catch (error) {
       return failure(defaultValue, errorCodeOf(error), messageOfThrownValue(error))
@@ -288,6 +289,8 @@ function stateOfMirror(status: Mirror<unknown>['status'], ageMsMax: number | und
     case 'current':
       return { type: 'ready' }
     case 'cut-off': {
+      // The mirror shows no old copy to a client whose password is refused.
+      if (status.error?.code === 'UNAUTHENTICATED') return { type: 'error', message }
       if (ageMsMax === undefined || status.currentAtWallMs === null) return { type: 'error', message }
       const remainingMs = status.currentAtWallMs + ageMsMax - Date.now()
       return remainingMs > 0 ? { type: 'stale', message, remainingMs } : { type: 'error', message }
