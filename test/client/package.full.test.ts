@@ -78,11 +78,19 @@ test('the client is a package of its own that works without the rest, imported o
     },
   })
 
+  // Only the provider needs the optional peers, which were missing so far.
+  symlinkSync(join(ROOT, 'node_modules/@openfeature'), join(modules, '@openfeature'))
+  for (const load of ['require', 'import']) {
+    const program = `Promise.resolve(${load}('catenary-client/openfeature')).then((m) => console.log(m.CatenaryProvider.name))`
+    const name = execFileSync(process.execPath, ['-e', program], { cwd: directory, encoding: 'utf8' })
+    expect(name).toBe('CatenaryProvider\n')
+  }
+
   // The build leaves out unused declarations. The compiler fails if one is missing that a public type needs.
   const types = packed.files.flatMap(({ path }: { path: string }) =>
     path.endsWith('.d.mts') ? [join(modules, 'package', path)] : [],
   )
-  expect(types).toHaveLength(3)
+  expect(types).toHaveLength(4)
   const flags = '--ignoreConfig --noEmit --strict --module nodenext --lib esnext --types node'.split(' ')
   run('npx', 'tsc', ...flags, ...types)
 })

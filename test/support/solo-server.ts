@@ -43,6 +43,8 @@ export interface SoloServer {
   /** Bugs and warnings since the start. */
   readonly bugs: readonly unknown[]
   readonly protocolErrors: { count: number }
+  /** Tells native clients to use another port, such as that of a proxy. */
+  advertisePort(port: number): void
   close(): Promise<void>
 }
 
@@ -198,6 +200,7 @@ export async function startSoloServer(options: SoloOptions = {}): Promise<SoloSe
     listener,
     bugs,
     protocolErrors,
+    advertisePort: (port) => register(server, ID, listener.port, port),
     close: async () => {
       await listener.close()
       await server.stop()
@@ -251,12 +254,17 @@ function configOf(number: number, slots: ChainConfig['slots'][number], head: Ser
   }
 }
 
-function register(server: DataServer, id: ServerId, redisPort: number): void {
+function register(
+  server: DataServer,
+  id: ServerId,
+  redisPort: number,
+  port = server.address?.port ?? 1,
+): void {
   server.learnServer({
     server: id,
     incarnation: asIncarnation(1),
     host: '127.0.0.1',
-    port: server.address?.port ?? 1,
+    port,
     httpPort: 1,
     redisPort,
     zone: '',

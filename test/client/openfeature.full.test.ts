@@ -1,0 +1,197 @@
+/** Tests the provider through OpenFeature's own SDK, against a real server with two chains. */
+import { OpenFeature, ProviderEvents } from '@openfeature/server-sdk'
+import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest'
+import { type Client, connect } from '../../client/index.ts'
+import { CatenaryProvider, type CatenaryProviderOptions } from '../../client/openfeature.ts'
+import { type SoloServer, startSoloServer } from '../support/solo-server.ts'
+import { startTcpProxy, type TcpProxy } from '../support/tcp-proxy.ts'
+
+let solo: SoloServer
+/** All clients reach the server through this proxy. */
+let link: TcpProxy
+let writer: Client
+
+beforeAll(async () => {
+  solo = await startSoloServer({ chains: 2, native: { cluster: 'catenary', onProtocolError: () => {} } })
+  link = await startTcpProxy(solo.server.address?.port ?? 0)
+  solo.advertisePort(link.port)
+  writer = await connect(`catenary://127.0.0.1:${link.port}`)
+})
+
+afterAll(async () => {
+  await OpenFeature.clearProviders()
+  await writer?.close()
+  await link?.close()
+  await solo?.close()
+  expect(solo.bugs).toEqual([])
+})
+
+const constantFlag = (value: unknown) => ({ state: 'ENABLED', variants: { a: value }, defaultVariant: 'a' })
+
+/** Prepares a provider on a client of its own. The prefix is also its domain in the SDK. */
+async function prepare(prefix: string, options?: CatenaryProviderOptions) {
+  const client = await connect(`catenary://127.0.0.1:${link.port}`, { timeoutMs: 3000 })
+  onTestFinished(() => {
+    link.cut = false
+    return client.close()
+  })
+  const provider = new CatenaryProvider(client.view(prefix), options)
+  const flags = OpenFeature.getClient(prefix)
+  const changed: unknown[] = []
+  flags.addHandler(ProviderEvents.ConfigurationChanged, (event) => changed.push(event?.flagsChanged))
+  const start = () => OpenFeature.setProviderAndWait(prefix, provider)
+  const reach = (status: string) => expect.poll(() => flags.providerStatus).toBe(status)
+  return { client, provider, flags, changed, start, reach, view: writer.view(prefix) }
+}
+
+test('the very next evaluation sees a change, and an event names the flag', async () => {
+  const { flags, changed, start, view } = await prepare('fresh/')
+  await start()
+  for (let n = 0; n < 50; n++) {
+    await view.put('f', constantFlag(n))
+    expect(await flags.getNumberDetails('f', -1)).toMatchObject({ value: n, variant: 'a', reason: 'STATIC' })
+  }
+  await view.delete('f')
+  expect(await flags.getNumberDetails('f', -1)).toMatchObject({ value: -1, errorCode: 'FLAG_NOT_FOUND' })
+  await expect.poll(() => changed).toEqual(Array(51).fill(['f']))
+})
+
+test('targeting, fractional rollouts, metadata and disabled flags work as in flagd', async () => {
+  const { flags, start, view } = await prepare('flagd/')
+  const flag = { ...constantFlag(''), variants: { a: 'A', b: 'B' }, metadata: { team: 'shop' } }
+  await view.put('plan', { ...flag, targeting: { if: [{ '==': [{ var: 'plan' }, 'pro'] }, 'b'] } })
+  await view.put('split', { ...flag, targeting: { fractional: [['a'], ['b']] } })
+  await view.put('off', { ...constantFlag(true), state: 'DISABLED' })
+  await start()
+  expect(await flags.getStringDetails('plan', '', { plan: 'pro' })).toMatchObject({
+    value: 'B',
+    reason: 'TARGETING_MATCH',
+    flagMetadata: { team: 'shop' },
+  })
+  expect(await flags.getStringDetails('plan', '')).toMatchObject({ value: 'A', reason: 'DEFAULT' })
+  expect(await flags.getNumberDetails('plan', 7)).toMatchObject({ value: 7, errorCode: 'TYPE_MISMATCH' })
+  expect(await flags.getBooleanDetails('off', false)).toMatchObject({ value: false, reason: 'DISABLED' })
+  const split = Array.from({ length: 20 }, (_, n) =>
+    flags.getStringValue('split', '', { targetingKey: `u${n}` }),
+  )
+  expect(new Set(await Promise.all(split))).toEqual(new Set(['A', 'B']))
+})
+
+test('a caller that modifies an object variant does not change the flag', async () => {
+  const { flags, start, view } = await prepare('object/')
+  await view.put('f', constantFlag([1]))
+  await start()
+  for (let n = 0; n < 20; n++) {
+    const list = await flags.getObjectValue<number[]>('f', [])
+    expect(list).toEqual([1])
+    list.push(2)
+  }
+})
+
+test('a bad flag costs only itself', async () => {
+  const { flags, start, view } = await prepare('bad/')
+  await writer.put('bad/text', 'not JSON')
+  await writer.hash('bad/hash').set({ f: '1' })
+  await view.put('number', 7)
+  await view.put('state', { ...constantFlag(1), state: 'ON' })
+  await view.put('rule', { ...constantFlag(1), targeting: { unknown: [] } })
+  await view.put('good', constantFlag(1))
+  await start()
+  for (const key of ['text', 'hash', 'number', 'state', 'rule'])
+    expect(await flags.getNumberDetails(key, 0)).toMatchObject({
+      value: 0,
+      errorCode: 'PARSE_ERROR',
+      errorMessage: expect.stringContaining(key),
+    })
+  expect(await flags.getNumberValue('good', 0)).toBe(1)
+})
+
+test('flags are read at the chain beyond the limit, and an event names those that changed meanwhile', async () => {
+  const { flags, changed, start, view } = await prepare('large/', { bytesMax: 10_000 })
+  await view.put('gone', constantFlag(1))
+  await start()
+  await view.put('load', constantFlag('x'.repeat(20_000)))
+  await view.delete('gone')
+  await view.put('new', constantFlag(2))
+  expect([await flags.getNumberValue('gone', 0), await flags.getNumberValue('new', 0)]).toEqual([0, 2])
+  expect(flags.providerStatus).toBe('READY')
+  await view.delete('load')
+  await expect.poll(() => changed.flat()).toEqual(expect.arrayContaining(['gone', 'new']))
+})
+
+test('a provider also starts beyond the limit', async () => {
+  const { flags, start, view } = await prepare('full/', { bytesMax: 10_000 })
+  await view.put('f', constantFlag('x'.repeat(20_000)))
+  await start()
+  expect(await flags.getStringValue('f', '')).toHaveLength(20_000)
+})
+
+test('by default, an outage gives errors and never an old flag', async () => {
+  const { flags, start, reach, view } = await prepare('strict/')
+  await view.put('f', constantFlag(1))
+  await start()
+  link.cut = true
+  await reach('ERROR')
+  expect(await flags.getNumberDetails('f', 0)).toMatchObject({ value: 0, errorCode: 'GENERAL' })
+  link.cut = false
+  await reach('READY')
+  expect(await flags.getNumberValue('f', 0)).toBe(1)
+})
+
+test('with ageMsMax, an outage gives old flags, which are marked as stale', async () => {
+  const { flags, start, reach, view } = await prepare('old/', { ageMsMax: Infinity })
+  await view.put('f', constantFlag(1))
+  await start()
+  link.cut = true
+  await reach('STALE')
+  expect(await flags.getNumberDetails('f', 0)).toMatchObject({ value: 1, reason: 'STALE' })
+  link.cut = false
+  await reach('READY')
+  expect(await flags.getNumberDetails('f', 0)).toMatchObject({ value: 1, reason: 'STATIC' })
+})
+
+test('an outage that outlasts ageMsMax becomes an error', async () => {
+  const { flags, start, reach, view } = await prepare('too-old/', { ageMsMax: 6000, timeoutMs: 50 })
+  await view.put('f', constantFlag(1))
+  await start()
+  link.cut = true
+  await reach('ERROR')
+  await expect.poll(() => flags.getNumberValue('f', 0)).toBe(0)
+})
+
+test('a provider that was started in an outage becomes ready after it', async () => {
+  const { flags, changed, start, reach, view } = await prepare('late/')
+  await view.put('f', constantFlag(1))
+  link.cut = true
+  await expect(start()).rejects.toMatchObject({ code: 'GENERAL' })
+  link.cut = false
+  await reach('READY')
+  expect(await flags.getNumberValue('f', 0)).toBe(1)
+  expect(changed).toEqual([['f']])
+})
+
+test('closing the client is fatal', async () => {
+  const { client, provider, flags, start, reach } = await prepare('fatal/')
+  await start()
+  await client.close()
+  await reach('FATAL')
+  expect(await flags.getNumberDetails('f', 0)).toMatchObject({ errorCode: 'PROVIDER_FATAL' })
+  await expect(provider.initialize()).rejects.toMatchObject({ code: 'PROVIDER_FATAL' })
+})
+
+test('closing the provider leaves no mirror, also while one is being opened', async () => {
+  const view = writer.view('closed/')
+  const open = vi.spyOn(view, 'mirror')
+  const provider = new CatenaryProvider(view)
+  await Promise.allSettled([provider.initialize(), provider.onClose()])
+  await provider.initialize()
+  await provider.onClose()
+  const [aborted, closed] = open.mock.settledResults
+  expect([aborted?.value.code, closed?.value.status.state]).toEqual(['ABORTED', 'closed'])
+})
+
+test('bad arguments are refused at once', () => {
+  expect(() => new CatenaryProvider(writer as never)).toThrow('give a view')
+  for (const name of ['ageMsMax', 'bytesMax', 'timeoutMs', 'unknown'])
+    expect(() => new CatenaryProvider(writer.view(''), { [name]: -1 })).toThrow(name)
+})

@@ -1,0 +1,138 @@
+/** Tests docs/examples/casbin-rules.mjs, and the programs of its page, against a real server with two chains. */
+import { execFile } from 'node:child_process'
+import { join } from 'node:path'
+import { promisify } from 'node:util'
+import { newModelFromString } from 'casbin'
+import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest'
+import { type Client, connect } from '../../client/index.ts'
+import { examplesOf, promisedOutputOf } from '../support/examples.ts'
+import { type SoloServer, startSoloServer } from '../support/solo-server.ts'
+
+const EXAMPLES = join(import.meta.dirname, '../../docs/examples')
+const { mirroredEnforcer } = await import(join(EXAMPLES, 'casbin-rules.mjs'))
+const MODEL = newModelFromString(`
+[request_definition]
+r = sub, obj
+[policy_definition]
+p = sub, obj
+[role_definition]
+g = _, _
+[policy_effect]
+e = some(where (p.eft == allow))
+[matchers]
+m = r.obj == p.obj && g(r.sub, p.sub)`)
+
+let solo: SoloServer
+let url: string
+let writer: Client
+
+beforeAll(async () => {
+  solo = await startSoloServer({ chains: 2, native: { cluster: 'catenary', onProtocolError: () => {} } })
+  url = `catenary://127.0.0.1:${solo.server.address?.port}`
+  writer = await connect(url)
+})
+
+afterAll(async () => {
+  await writer?.close()
+  await solo?.close()
+  expect(solo.bugs).toEqual([])
+})
+
+/** Writes rules by which admins may use the data, and Alice is an admin. */
+async function writeRules(prefix: string) {
+  const rules = writer.view(prefix)
+  await rules.put('admins', ['p', 'admin', 'data'])
+  await rules.put('alice', ['g', 'alice', 'admin'])
+  return rules
+}
+
+async function startInstance(prefix: string) {
+  const client = await connect(url)
+  onTestFinished(() => client.close())
+  const mirror = await client.view(prefix).mirror({ bytesMax: 20_000 })
+  const errors: Error[] = []
+  const enforcer = await mirroredEnforcer(mirror, MODEL, { onError: (error: Error) => errors.push(error) })
+  return { errors, allows: (user: string): Promise<boolean> => enforcer.enforce(user, 'data') }
+}
+
+test.each(['alice', 'admins'])(
+  'the very next check in every instance obeys the deletion of %s',
+  async (key) => {
+    const instances = await Promise.all([1, 2, 3].map(() => startInstance(`${key}/`)))
+    const check = () => Promise.all(instances.map(({ allows }) => allows('alice')))
+    for (let n = 0; n < 25; n++) {
+      const rules = await writeRules(`${key}/`)
+      expect(await check()).toEqual([true, true, true])
+      await rules.delete(key)
+      expect(await check()).toEqual([false, false, false])
+    }
+  },
+)
+
+test('a permitted request is never refused while transactions rename its role', async () => {
+  await writeRules('{renamed}/')
+  const { allows } = await startInstance('{renamed}/')
+  const answers = new Set<boolean>()
+  let isDone = false
+  const checkers = [1, 2, 3].map(async () => {
+    for (; !isDone; await new Promise(setImmediate)) answers.add(await allows('alice'))
+  })
+  for (let n = 0; n < 50; n++) {
+    const write = [
+      { key: '{renamed}/admins', value: `["p","role${n}","data"]` },
+      { key: '{renamed}/alice', value: `["g","alice","role${n}"]` },
+    ]
+    await writer.transaction({ write })
+  }
+  isDone = true
+  await Promise.all(checkers)
+  expect([...answers]).toEqual([true])
+})
+
+test('a rule under two keys holds until both are deleted', async () => {
+  const rules = await writeRules('twice/')
+  const { allows } = await startInstance('twice/')
+  await rules.put('again', ['g', 'alice', 'admin'])
+  for (const key of ['alice', 'again']) {
+    expect(await allows('alice')).toBe(true)
+    await rules.delete(key)
+  }
+  expect(await allows('alice')).toBe(false)
+})
+
+test('a bad value is reported, and costs only the rule that it has replaced', async () => {
+  const rules = await writeRules('bad/')
+  const { allows, errors } = await startInstance('bad/')
+  for (const value of ['not JSON', 'null', '[]', '["g","bob"]', '["g","bob",1]', '["r","bob","data"]']) {
+    await rules.put('bob', ['g', 'bob', 'admin'])
+    expect(await allows('bob')).toBe(true)
+    await writer.put('bad/bob', value)
+    expect([await allows('alice'), await allows('bob')]).toEqual([true, false])
+    expect(errors.pop()?.message).toContain('"bob" is left out')
+  }
+})
+
+test('it refuses without a copy, and then knows of a rule that was deleted meanwhile', async () => {
+  const rules = await writeRules('large/')
+  const { allows, errors } = await startInstance('large/')
+  expect(await allows('alice')).toBe(true)
+  await rules.put('load', 'x'.repeat(40_000))
+  expect(await allows('alice')).toBe(false)
+  expect(errors).toMatchObject([{ code: 'TOO_LARGE' }])
+  await rules.delete('alice')
+  await rules.delete('load')
+  await expect.poll(() => allows('admin')).toBe(true)
+  expect(await allows('alice')).toBe(false)
+})
+
+test.each(examplesOf('docs/using/FLAGS-AND-PERMISSIONS.md'))(
+  'the program of $section prints what its comments say',
+  async (example) => {
+    const args = ['--input-type=module', '-e', example.code]
+    const { stdout } = await promisify(execFile)(process.execPath, args, {
+      cwd: EXAMPLES,
+      env: { CATENARY_URL: url },
+    })
+    expect(stdout).toBe(promisedOutputOf(example))
+  },
+)
