@@ -105,7 +105,8 @@ async function runScenario(cluster: LocalNodes, cities: readonly CityRecord[]): 
       `Stored ${formatCount(cities.length)} cities from GeoNames, each on the disks of all 3 nodes.`,
     )
     const workload = new DemoWorkload(clients, cities)
-    workload.start(READER_WRITER_PAIRS_PER_CLIENT)
+    await workload.start(READER_WRITER_PAIRS_PER_CLIENT)
+    printToStdout('Each reader first checks a changing permission in a mirror, its local copy.')
     printToStdout(`${CLIENTS} clients now read and write all the time, while we:`)
     for await (const { label, injectAndRepair } of generateDemoFaults(cluster, clients[0])) {
       await sleep(PAUSE_BEFORE_FAULT_MS)

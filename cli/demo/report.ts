@@ -28,12 +28,14 @@ export function formatDemoVerdict({
   lost,
   duplicated,
   reads,
+  readsFromMemory,
   wrongReads,
   unknown,
 }: DemoVerdict): string {
   const lines = [
     `Of ${formatCount(writes)} acknowledged writes, ${lost} were lost and ${duplicated} were applied twice.`,
-    `Of ${formatCount(reads)} reads, ${wrongReads} returned a wrong value.`,
+    `Of ${formatCount(reads)} reads, ${wrongReads} returned a wrong or stale value.`,
+    `${formatCount(readsFromMemory)} of them were permission checks that a mirror answered from memory.`,
   ]
   if (unknown > 0)
     lines.push(`${unknown} increments got no answer, so they may or may not have been applied.`)

@@ -9,6 +9,8 @@ export interface DemoVerdict {
   readonly lost: number
   readonly duplicated: number
   readonly reads: number
+  /** Number of those reads that a mirror has answered by itself. */
+  readonly readsFromMemory: number
   readonly wrongReads: number
   /** Number of increments without an answer. They may or may not have been applied. */
   readonly unknown: number
@@ -39,5 +41,6 @@ export async function verifyDemoData(
     totals.writes += acknowledged
     totals.unknown += unknown
   }
-  return { lost, reads: workload.reads, wrongReads: workload.wrongReads, ...totals }
+  const { reads, readsFromMemory, wrongReads } = workload
+  return { lost, reads, readsFromMemory, wrongReads, ...totals }
 }

@@ -1,6 +1,6 @@
 /** The demo's clients. They read and write all the time, and remember every acknowledged write. */
 import { setTimeout as sleep } from 'node:timers/promises'
-import { type Client, StoreError } from '../../client/index.ts'
+import { type Client, type Mirror, StoreError } from '../../client/index.ts'
 import type { CityRecord } from './cities.ts'
 
 /** The time of the slowest read and of the slowest write in one period, and how many requests failed. */
@@ -19,19 +19,29 @@ interface Counter {
   unknown: number
 }
 
-/** Each reader and each writer starts one request in this time, so that the load leaves CPU time to spare. */
-const INTERVAL_MS = { read: 16, write: 32 } as const
+/** Each worker starts one request in this time, so that the load leaves CPU time to spare. */
+const INTERVAL_MS = { read: 16, write: 32, 'change-permission': 100 } as const
+
+/**
+ * The prefix of the permissions. A user's key counts how often the permission has changed, so a stale value
+ * is too low. An odd count means that the permission is revoked.
+ */
+const PERMISSIONS = 'demo/permission/'
+const USERS = 20
 
 export class DemoWorkload {
   /** Acknowledged values by key. Each of these keys is written only once. */
   readonly acknowledged = new Map<string, string>()
   readonly counters = new Map<string, Counter>()
+  /** Number of answered reads, of cities and of permissions. */
   reads = 0
   wrongReads = 0
   #stopped = false
-  #workers: Promise<void>[] = []
+  readonly #workers: Promise<void>[] = []
   #impact = noImpact()
   #writeCount = 0
+  #permissionChangeCount = 0
+  readonly #mirrors: Mirror<number>[] = []
 
   readonly #clients: readonly Client[]
   readonly #cities: readonly CityRecord[]
@@ -42,13 +52,23 @@ export class DemoWorkload {
   }
 
   /** Starts readers and writers. They are separate, so that reads go on while writes have to wait. */
-  start(pairsPerClient: number): void {
-    this.#workers = this.#clients.flatMap((client, clientIndex) =>
-      Array.from({ length: pairsPerClient }, (_, pairIndex) => [
-        this.#runWorker(() => this.#read(client), 'read'),
-        this.#runWorker(() => this.#write(client, `${clientIndex}-${pairIndex}`), 'write'),
-      ]).flat(),
-    )
+  async start(pairsPerClient: number): Promise<void> {
+    for (const [clientIndex, client] of this.#clients.entries()) {
+      const permissions = await client.view<number>(PERMISSIONS).mirror()
+      this.#mirrors.push(permissions)
+      for (let pairIndex = 0; pairIndex < pairsPerClient; pairIndex++)
+        this.#workers.push(
+          this.#runWorker(() => this.#read(client, permissions), 'read'),
+          this.#runWorker(() => this.#write(client, `${clientIndex}-${pairIndex}`), 'write'),
+        )
+      if (clientIndex === 0)
+        this.#workers.push(this.#runWorker(() => this.#changePermission(client), 'change-permission'))
+    }
+  }
+
+  /** Number of reads that a mirror has answered without asking a server. */
+  get readsFromMemory(): number {
+    return this.#mirrors.reduce((sum, { stats }) => sum + stats.hits, 0)
   }
 
   async stop(): Promise<void> {
@@ -63,7 +83,7 @@ export class DemoWorkload {
     return { impact: { ...this.#impact }, result }
   }
 
-  async #runWorker(sendRequest: () => Promise<void>, kind: 'read' | 'write'): Promise<void> {
+  async #runWorker(sendRequest: () => Promise<void>, kind: keyof typeof INTERVAL_MS): Promise<void> {
     const slowest = kind === 'read' ? 'slowestReadMs' : 'slowestWriteMs'
     while (!this.#stopped) {
       const startedMs = performance.now()
@@ -79,7 +99,17 @@ export class DemoWorkload {
     }
   }
 
-  async #read(client: Client): Promise<void> {
+  /** Checks a user's permission in the mirror, and reads a city if the user may. */
+  async #read(client: Client, permissions: Mirror<number>): Promise<void> {
+    const user = `${Math.floor(Math.random() * USERS)}`
+    const acknowledged = this.counters.get(PERMISSIONS + user)?.acknowledged ?? 0
+    const changeCount = (await permissions.get(user)) ?? 0
+    this.reads++
+    if (changeCount < acknowledged) this.wrongReads++
+    if (changeCount % 2 === 0) await this.#readCity(client)
+  }
+
+  async #readCity(client: Client): Promise<void> {
     const city = this.#cities[Math.floor(Math.random() * this.#cities.length)]
     if (city === undefined) return
     const found = await client.get(city.key)
@@ -97,7 +127,16 @@ export class DemoWorkload {
       this.acknowledged.set(key, value)
       return
     }
-    const key = `demo/counter/${workerName}`
+    await this.#increment(client, `demo/counter/${workerName}`)
+  }
+
+  /** Revokes the permission of one user after the other. Every second call gives it back. */
+  #changePermission(client: Client): Promise<void> {
+    const user = Math.floor(this.#permissionChangeCount++ / 2) % USERS
+    return this.#increment(client, PERMISSIONS + user)
+  }
+
+  async #increment(client: Client, key: string): Promise<void> {
     const counter = this.counters.get(key) ?? { acknowledged: 0, unknown: 0 }
     this.counters.set(key, counter)
     try {
