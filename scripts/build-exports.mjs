@@ -25,7 +25,10 @@ function buildCode(format, extension) {
     input: Object.fromEntries(entries.map((entry) => [entry, join(SOURCES, `${entry}.ts`)])),
     platform: 'node',
     external: (specifier) => !specifier.startsWith('.') && !isAbsolute(specifier),
-    plugins: [{ name: 'plain-exports', renderChunk: withPlainExports }],
+    plugins: [
+      { name: 'plain-exports', renderChunk: withPlainExports },
+      format === 'cjs' && { name: 'required-packages', renderChunk: withRequiredPackages },
+    ],
     experimental: { attachDebugInfo: 'none' },
     output: {
       format,
@@ -53,6 +56,14 @@ function withPlainExports(code) {
   return code.replace(getter, (whole, name, local) =>
     new RegExp(`\\blet ${local}\\b`).test(code) ? whole : `exports.${name} = ${local}`,
   )
+}
+
+/**
+ * Loads optional packages with `require`, because Jest refuses `import()`. Rolldown's own option would move
+ * the call into a callback, where an application's bundler no longer sees the `try` block around it.
+ */
+function withRequiredPackages(code) {
+  return code.replace(/await import\((?=['"][^.])/g, 'require(')
 }
 
 function buildTypes() {

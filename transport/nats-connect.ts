@@ -3,23 +3,14 @@
 import { readFileSync } from 'node:fs'
 import { isIP } from 'node:net'
 import { checkServerIdentity, type PeerCertificate } from 'node:tls'
-import {
-  type Authenticator,
-  type ConnectionOptions,
-  connect,
-  credsAuthenticator,
-  ErrorCode,
-  type NatsConnection,
-  NatsError,
-  nkeyAuthenticator,
-  tokenAuthenticator,
-  usernamePasswordAuthenticator,
-} from 'nats'
+import type { Authenticator, ConnectionOptions, NatsConnection } from 'nats'
 import { StoreError } from '../protocol/errors.ts'
 import { silenceLimitMs } from './link-silence.ts'
 import { redialWhenSilent } from './nats-silence.ts'
 import { type ParsedNatsUrl, parseNatsUrl } from './nats-url.ts'
 import { nodeTimers } from './node-timers.ts'
+
+type NatsLibrary = typeof import('nats')
 
 interface NatsConnectOptions {
   /** A URL for `parseNatsUrl`. */
@@ -40,11 +31,12 @@ const ROUND_TRIPS = 4
  * Connects to one of the brokers, and reconnects to any of them whenever the connection is lost or silent.
  * Credential files are read for each attempt, so that they can be replaced. TLS files are read once.
  *
- * @throws {StoreError} `BAD_ARGUMENT`: a bad URL, or a file that cannot be read. `CONNECTION_LOST`: no broker
- * answers there, or none accepts our credentials.
+ * @throws {StoreError} `BAD_ARGUMENT`: a bad URL, a file that cannot be read, or no package `nats`.
+ * `CONNECTION_LOST`: no broker answers there, or none accepts our credentials.
  */
 export async function connectNats(options: NatsConnectOptions): Promise<NatsConnection> {
   const parsedUrl = parseNatsUrl(options.url)
+  const nats = await loadNatsLibrary()
   const wantsTls =
     parsedUrl.tls === true || ['ca', 'cert', 'key'].some((name) => name in (parsedUrl.files ?? {}))
   const settings: ConnectionOptions = {
@@ -55,11 +47,11 @@ export async function connectNats(options: NatsConnectOptions): Promise<NatsConn
     // The delay before reconnecting is short, so that a broker's restart causes only a short pause. It is
     // random, so that the nodes do not all reconnect at the same moment.
     reconnectDelayHandler: () => RECONNECT_DELAY.minMs + Math.random() * RECONNECT_DELAY.jitterMs,
-    ...authenticatorOf(parsedUrl),
+    ...authenticatorOf(nats, parsedUrl),
     ...(wantsTls ? { tls: tlsOf(parsedUrl) } : {}),
   }
   try {
-    return await connectWithLongerRetry(settings, options.timeoutMs ?? TIMEOUT_MS)
+    return await connectWithLongerRetry(nats, settings, options.timeoutMs ?? TIMEOUT_MS)
   } catch (cause) {
     const causeText = cause instanceof Error ? cause.message : String(cause)
     const why = causeText === 'tls' ? 'TLS is required, but the broker does not offer it' : causeText
@@ -69,29 +61,49 @@ export async function connectNats(options: NatsConnectOptions): Promise<NatsConn
 }
 
 /**
+ * Loads `nats`, which is optional for `catenary-client`. No other file of the client may import its code.
+ * Bundlers accept a missing package only if its import stands directly in a `try` block.
+ */
+async function loadNatsLibrary(): Promise<NatsLibrary> {
+  try {
+    return await import('nats')
+  } catch (cause) {
+    const [why] = (cause instanceof Error ? cause.message : String(cause)).split('\n')
+    const advice = 'run "npm install nats", and if your bundler cannot include it, mark it as external'
+    throw new StoreError('BAD_ARGUMENT', `the nats transport cannot load its package (${why}): ${advice}`, {
+      cause,
+    })
+  }
+}
+
+/**
  * Connects with a short timeout. If that expires, it tries again with a longer one, for distant brokers. The
  * NATS library has one timeout for all round trips together, and keeps it for reconnections. So a long one
  * from the start would make a node wait longer for a nearby broker that has vanished.
  */
 async function connectWithLongerRetry(
+  nats: NatsLibrary,
   settings: ConnectionOptions,
   timeoutMs: number,
 ): Promise<NatsConnection> {
   const attempt = async (timeout: number) => {
     const beganMs = nodeTimers.nowMs()
-    const connection = await connect({ ...settings, timeout })
+    const connection = await nats.connect({ ...settings, timeout })
     redialWhenSilent(connection, silenceLimitMs(nodeTimers.nowMs() - beganMs))
     return connection
   }
   try {
     return await attempt(timeoutMs)
   } catch (error) {
-    if (!(error instanceof NatsError) || error.code !== ErrorCode.Timeout) throw error
+    if (!(error instanceof nats.NatsError) || error.code !== nats.ErrorCode.Timeout) throw error
     return attempt(ROUND_TRIPS * timeoutMs)
   }
 }
 
-function authenticatorOf({ user, password, token, files = {} }: ParsedNatsUrl): {
+function authenticatorOf(
+  nats: NatsLibrary,
+  { user, password, token, files = {} }: ParsedNatsUrl,
+): {
   authenticator?: Authenticator
 } {
   const { creds, nkey } = files
@@ -101,18 +113,18 @@ function authenticatorOf({ user, password, token, files = {} }: ParsedNatsUrl): 
       'BAD_ARGUMENT',
       'a NATS broker takes one kind of login: give creds, nkey, a token or a user, not several',
     )
-  if (creds !== undefined) return authenticatorFromFile(creds, (bytes) => credsAuthenticator(bytes))
+  if (creds !== undefined) return authenticatorFromFile(creds, (bytes) => nats.credsAuthenticator(bytes))
   if (nkey !== undefined)
-    return authenticatorFromFile(nkey, (bytes) => nkeyAuthenticator(Buffer.from(trimmedText(bytes))))
+    return authenticatorFromFile(nkey, (bytes) => nats.nkeyAuthenticator(Buffer.from(trimmedText(bytes))))
   if (files.token !== undefined)
-    return authenticatorFromFile(files.token, (bytes) => tokenAuthenticator(trimmedText(bytes)))
-  if (token !== undefined) return { authenticator: tokenAuthenticator(token) }
+    return authenticatorFromFile(files.token, (bytes) => nats.tokenAuthenticator(trimmedText(bytes)))
+  if (token !== undefined) return { authenticator: nats.tokenAuthenticator(token) }
   if (user === undefined) return {}
   if (files.password !== undefined)
     return authenticatorFromFile(files.password, (bytes) =>
-      usernamePasswordAuthenticator(user, trimmedText(bytes)),
+      nats.usernamePasswordAuthenticator(user, trimmedText(bytes)),
     )
-  return { authenticator: usernamePasswordAuthenticator(user, password) }
+  return { authenticator: nats.usernamePasswordAuthenticator(user, password) }
 }
 
 /**
