@@ -6,6 +6,8 @@ import { createHash, X509Certificate } from 'node:crypto'
 import type { TLSSocket } from 'node:tls'
 
 export const CA_FINGERPRINT_BYTES = 16
+/** Matches each certificate of a file in PEM. */
+export const PEM_CERTIFICATE = /-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g
 
 /** Returns the first 128 bits of the SHA-256 of a certificate's public key, in hex. */
 const caFingerprintOf = ({ publicKey }: X509Certificate): string =>

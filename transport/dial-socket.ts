@@ -10,6 +10,7 @@ import {
 } from 'node:tls'
 import type { Address } from '../protocol/transport.ts'
 import { signingClusterCaOf } from './ca-fingerprint.ts'
+import { isDeno, requireIssuerInCa } from './deno-certificates.ts'
 import { lookupForSocket as lookup } from './name-lookup.ts'
 import { LACKS_UNIT, WrongCaError } from './tls-mistakes.ts'
 import { MEMBER_ALPN_PROTOCOL, type TlsOptions, type TlsSource } from './tls-options.ts'
@@ -51,7 +52,7 @@ export const dialRoute: { open?: (address: Address) => Duplex | undefined } = {}
  *
  * @param tls - null for a connection without TLS.
  * @param options.acceptsUnverified - whether a certificate that cannot be verified is let through. The caller
- * must then send no credential until the server has proved itself in another way.
+ * must then send no credential until the server has proved itself in another way. Deno lets none through.
  */
 export function dialSocket(
   { host, port }: Address,
@@ -83,6 +84,7 @@ export function dialSocket(
     socket.once('secureConnect', () => {
       if (signingClusterCaOf(socket) !== fingerprint.toLowerCase()) socket.destroy(new WrongCaError())
     })
+  else if (isDeno()) socket.once('secureConnect', () => requireIssuerInCa(socket, options))
   return socket.setNoDelay(true)
 }
 
@@ -110,7 +112,7 @@ export const organizationalUnits = ({
 export const socketConnectEventName = (tls: TlsSource | null) => (tls === null ? 'connect' : 'secureConnect')
 
 /** Whether this is a TLS connection whose server has shown a certificate that could not be verified. */
-export const isUnverified = (socket: Socket): boolean => socket instanceof TLSSocket && !socket.authorized
+const isUnverified = (socket: Socket): boolean => socket instanceof TLSSocket && !socket.authorized
 
 /** Whether the server has shown a certificate of a cluster's own CA, and we have asked for that CA. */
 export const isProvedByClusterCa = (socket: Socket, tls: TlsOptions | null): boolean =>
@@ -118,12 +120,24 @@ export const isProvedByClusterCa = (socket: Socket, tls: TlsOptions | null): boo
   (socket.authorized || tls?.fingerprint !== undefined) &&
   signingClusterCaOf(socket) !== null
 
+/** Whether this runtime can bind a login to a TLS connection. Deno 2.9 cannot. No peer can influence this. */
+export const canBindToTls = (): boolean => typeof TLSSocket.prototype.exportKeyingMaterial === 'function'
+
+/** Whether a login over this socket of `dialSocket` must be bound to the TLS connection, or else not be sent. */
+export function needsTlsBinding(socket: Socket, tls: TlsOptions | null): boolean {
+  if (tls?.isPinned === true && tls.ca !== undefined) return true
+  // A verified server needs no binding, so a proxy with a trusted certificate may end TLS for it.
+  if (!isUnverified(socket)) return false
+  // A fingerprint identifies the CA as well as its file does. The binding is then only a second protection.
+  return canBindToTls() || !isProvedByClusterCa(socket, tls)
+}
+
 /** The TLS state of a connection, which a login checks. */
 export interface ConnectionTls {
   readonly isEncrypted: boolean
   /**
    * Bytes that only the two ends of this connection share (RFC 9266). Null without TLS 1.3, because with
-   * older versions an attacker may give two connections the same keys.
+   * older versions an attacker may give two connections the same keys. Also null unless `canBindToTls`.
    */
   readonly tlsBinding: Uint8Array | null
 }
@@ -131,7 +145,7 @@ export interface ConnectionTls {
 export const connectionTlsOf = (socket: Socket): ConnectionTls => ({
   isEncrypted: socket instanceof TLSSocket,
   tlsBinding:
-    socket instanceof TLSSocket && socket.getProtocol() === 'TLSv1.3'
+    socket instanceof TLSSocket && canBindToTls() && socket.getProtocol() === 'TLSv1.3'
       ? socket.exportKeyingMaterial(32, 'EXPORTER-Channel-Binding', Buffer.alloc(0))
       : null,
 })

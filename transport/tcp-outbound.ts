@@ -26,7 +26,13 @@ import {
   SUPPORTED_PROTOCOL_VERSIONS,
 } from '../protocol/versions.ts'
 import { reconnectBackoffMs, refusedLoginBackoffMs } from './backoff.ts'
-import { connectionTlsOf, dialSocket, isProvedByClusterCa, isUnverified } from './dial-socket.ts'
+import {
+  canBindToTls,
+  connectionTlsOf,
+  dialSocket,
+  isProvedByClusterCa,
+  needsTlsBinding,
+} from './dial-socket.ts'
 import { IterationFlusher } from './iteration-flusher.ts'
 import { silenceLimitMs } from './link-silence.ts'
 import { runInMicrotask } from './microtask.ts'
@@ -374,14 +380,14 @@ class TcpLink {
       this.#refuse(connection, reason, 'UNAUTHENTICATED', isProvedByClusterCa(socket, tlsOptions))
     if (hello.auth !== own.auth) return refuseLogin(authMismatch(hello))
     if (scramCredentials === null) return this.#accept(connection)
-    // A verified server needs no binding, so a proxy with a trusted certificate may end TLS for it.
-    const needsBinding =
-      isUnverified(socket) || (tlsOptions?.isPinned === true && tlsOptions.ca !== undefined)
+    const needsBinding = needsTlsBinding(socket, tlsOptions)
     const tls = { ...connectionTlsOf(socket), ...(!needsBinding && { tlsBinding: null }) }
     if (needsBinding && tls.tlsBinding === null)
       return this.#refuse(
         connection,
-        'the server has no TLS 1.3, so its CA must be given: ?ca=FILE',
+        canBindToTls()
+          ? 'the server has no TLS 1.3, so its CA must be given: ?ca=FILE'
+          : 'this runtime cannot bind a login to TLS, so the server’s CA must be given: ?ca=FILE',
         'UNAUTHENTICATED',
       )
     this.#login = new OutboundConnectionLogin({

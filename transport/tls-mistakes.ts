@@ -28,9 +28,13 @@ export const LACKS_UNIT = 'the server’s certificate has no OU='
 export const UNTRUSTED_CA = 'the server’s certificate is not signed by a trusted CA'
 export const WRONG_CA_FINGERPRINT = 'the server’s certificate is not signed by the pinned CA'
 
+export const DENO_NEEDS_CA = 'under Deno, the server’s CA must be given: ?fingerprint=HEX or ?ca=FILE'
+export const DENO_NEEDS_ISSUER =
+  'under Deno, the server’s certificate must be valid, have a subjectAltName, and be signed directly by a certificate in ?ca=FILE'
+
 export class WrongCaError extends Error {
-  constructor() {
-    super(WRONG_CA_FINGERPRINT)
+  constructor(message = WRONG_CA_FINGERPRINT) {
+    super(message)
   }
 }
 
@@ -87,6 +91,11 @@ const OUTBOUND_MISTAKES: readonly (TlsMistake & { readonly isPermanent: boolean 
   {
     pattern: /UNABLE_TO_|SELF_SIGNED|CERT_SIGNATURE/,
     advice: `${UNTRUSTED_CA}: check --tls-ca`,
+    isPermanent: true,
+  },
+  {
+    pattern: /BAD_SIGNATURE/,
+    advice: 'the server does not have the key of its certificate',
     isPermanent: true,
   },
   {

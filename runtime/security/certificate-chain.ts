@@ -1,6 +1,5 @@
 import { X509Certificate } from 'node:crypto'
-
-const PEM_CERTIFICATE = /-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g
+import { PEM_CERTIFICATE } from '../../transport/ca-fingerprint.ts'
 
 /**
  * Returns the certificate that expires first in the chain from a process's own certificate up to its root CA.

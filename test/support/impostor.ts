@@ -1,4 +1,5 @@
 /** Listens in the place of a process, with and without TLS, and records all that it is told. */
+import { createPrivateKey } from 'node:crypto'
 import { once } from 'node:events'
 import { type AddressInfo, createServer, type Socket } from 'node:net'
 import { connect, createSecureContext, TLSSocket } from 'node:tls'
@@ -6,6 +7,7 @@ import { onTestFinished } from 'vitest'
 import type { Address } from '../../protocol/transport.ts'
 import { ClusterCa } from '../../runtime/security/cluster-ca.ts'
 import { ClusterSecret } from '../../runtime/security/secret.ts'
+import type { TlsOptions } from '../../transport/tls-options.ts'
 
 /** A CA that no cluster has. */
 export const FOREIGN_CA = new ClusterCa(new ClusterSecret(Buffer.from('the secret of an impostor')))
@@ -13,9 +15,14 @@ export const FOREIGN_CA = new ClusterCa(new ClusterSecret(Buffer.from('the secre
 /**
  * Its certificate has the right name, and is signed by `FOREIGN_CA`.
  * @param relayTo - a real port with TLS, to which it passes each conversation on.
+ * @param tls - another certificate and key, or an older version of TLS.
  */
-export async function openImpostor({ host, port }: Address, relayTo?: Address, maxVersion?: 'TLSv1.2') {
-  const { cert = '', key = '' } = FOREIGN_CA.issue(host)
+export async function openImpostor(
+  { host, port }: Address,
+  relayTo?: Address,
+  tls: TlsOptions & { maxVersion?: 'TLSv1.2' } = {},
+) {
+  const { cert = '', key = '', maxVersion } = { ...FOREIGN_CA.issue(host), ...tls }
   const secureContext = createSecureContext({
     cert: String(cert),
     key: String(key),
@@ -45,4 +52,13 @@ export async function openImpostor({ host, port }: Address, relayTo?: Address, m
   }
   onTestFinished(close)
   return { seen, close, address: { host, port: (server.address() as AddressInfo).port } }
+}
+
+/** Changes a bit of the private key. Its public part stays, so a server still loads it with the certificate. */
+export function withWrongKey(real: TlsOptions): TlsOptions {
+  const encoding = { type: 'sec1', format: 'der' } as const
+  const key = createPrivateKey(String(real.key)).export(encoding)
+  const insidePrivatePart = 20
+  key.writeUInt8(key.readUInt8(insidePrivatePart) ^ 1, insidePrivatePart)
+  return { ...real, key: createPrivateKey({ key, ...encoding }).export({ type: 'pkcs8', format: 'pem' }) }
 }

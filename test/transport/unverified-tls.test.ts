@@ -3,14 +3,16 @@
  */
 import { once } from 'node:events'
 import type { AddressInfo } from 'node:net'
-import { createServer } from 'node:tls'
-import { expect, onTestFinished, test, vi } from 'vitest'
+import { createServer, TLSSocket } from 'node:tls'
+import { beforeEach, describe, expect, onTestFinished, test, vi } from 'vitest'
 import type { Address } from '../../protocol/transport.ts'
 import { ClusterCa } from '../../runtime/security/cluster-ca.ts'
 import { createLinkAuthentication } from '../../runtime/security/link-authentication.ts'
 import { ClusterSecret } from '../../runtime/security/secret.ts'
 import { certificatesOfClusterCa } from '../../runtime/security/tls.ts'
 import { clusterCaFingerprint } from '../../transport/ca-fingerprint.ts'
+import { requireIssuerInCa } from '../../transport/deno-certificates.ts'
+import { dialSocket } from '../../transport/dial-socket.ts'
 import { httpGet } from '../../transport/http-get.ts'
 import { openTcpServerTransport } from '../../transport/tcp.ts'
 import { openTcpClientTransport, type TcpTransportOptions } from '../../transport/tcp-outbound.ts'
@@ -93,7 +95,9 @@ test('a man in the middle cannot relay a proof, made with TLS or without, and ge
 })
 
 test('an unverified server without TLS 1.3 gets no proof', async () => {
-  const { address, seen } = await openImpostor({ host: HOST, port: 0 }, await openServer(), 'TLSv1.2')
+  const { address, seen } = await openImpostor({ host: HOST, port: 0 }, await openServer(), {
+    maxVersion: 'TLSv1.2',
+  })
   expect(await dial(address, { credentials, tls: {} })).toContain('no TLS 1.3')
   // The first SCRAM message would name the user after `n=`.
   expect(seen.text).not.toContain('n=member')
@@ -138,4 +142,53 @@ test('a CA that a profile has pinned cannot pass a proof on, and such a profile 
   expect(await dial(address, { credentials, tls: { isPinned: true } })).toContain(
     'not signed by a trusted CA',
   )
+})
+
+test('a login with a fingerprint is bound to the connection, if the runtime can do that', async () => {
+  const { address } = await openImpostor({ host: HOST, port: 0 }, await openServer())
+  const tls = { fingerprint: clusterCaFingerprint(FOREIGN_CA.pem) ?? '' }
+  expect(await dial(address, { credentials, tls })).toContain('something intercepts the connection')
+})
+
+describe('in a runtime that cannot bind a login to TLS', () => {
+  beforeEach(() => {
+    const { exportKeyingMaterial } = TLSSocket.prototype
+    Object.assign(TLSSocket.prototype, { exportKeyingMaterial: undefined })
+    return () => void Object.assign(TLSSocket.prototype, { exportKeyingMaterial })
+  })
+
+  test('a CA or its fingerprint is enough', async () => {
+    const address = await openServer()
+    expect(await dial(address, { credentials, tls: { ca: ownCa } })).toBe('up')
+    expect(await dial(address, { credentials, tls: { fingerprint } })).toBe('up')
+  })
+
+  test.for([
+    ['no CA', {}, 'this runtime cannot bind a login'],
+    [
+      'a CA that a profile has learnt',
+      { ca: FOREIGN_CA.pem, isPinned: true },
+      'this runtime cannot bind a login',
+    ],
+    ['the right CA', { ca: ownCa }, 'not signed by a trusted CA'],
+    ['the right fingerprint', { fingerprint }, 'not signed by the pinned CA'],
+  ] as const)('with %s, a man in the middle gets no part of the login', async ([, tls, reason]) => {
+    const { address, seen } = await openImpostor({ host: HOST, port: 0 }, await openServer())
+    expect(await dial(address, { credentials, tls })).toContain(reason)
+    expect(seen.text).not.toContain('n=member')
+  })
+})
+
+const issued = new ClusterCa(secret).issue(HOST)
+
+test.for([
+  ['accepts any CA of the file', issued, { ca: FOREIGN_CA.pem + ownCa }, false],
+  ['refuses another CA', issued, { ca: FOREIGN_CA.pem }, true],
+  ['refuses every server if no CA is given', issued, {}, true],
+] as const)('the check for Deno %s', async ([, shown, tls, isRefused]) => {
+  const { address } = await openImpostor({ host: HOST, port: 0 }, undefined, shown)
+  const socket = dialSocket(address, {}, { acceptsUnverified: true }).on('error', noop)
+  await once(socket, 'secureConnect')
+  requireIssuerInCa(socket as TLSSocket, tls)
+  expect(socket.destroyed).toBe(isRefused)
 })
