@@ -15,7 +15,8 @@ const REFUSALS = {
   'no-gain': 'the keys are written or evicted before they are read again, so the client caches few of them',
   'locked-out': 'the servers refuse the user name or password of this client',
   'no-grant': 'the user may only read these keys; caching needs the grant read+cache, or the right to write',
-  'late-connection': 'this client has kept writes waiting, so it may not cache for some seconds',
+  'late-connection':
+    'this client has repeatedly kept writes waiting, so it reads from the servers for a while; its event loop is blocked, or it is too far away for `catenary settings --late-after`',
   'late-user': 'the clients of this user keep writes waiting, so new ones may not cache for a minute',
 } as const satisfies Record<CacheRefusal | 'off' | 'no-gain' | 'locked-out', string>
 

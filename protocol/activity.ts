@@ -10,8 +10,10 @@ import type { SchemaOutput } from './json.ts'
 export const ACTIVITY_LIMITS = {
   /** A process counts for this long before it answers. */
   windowMs: 2000,
-  /** A report has this many of the busiest clients, and of the hottest keys. */
+  /** A report has this many of the busiest clients, of the hottest keys, and of the worst holders. */
   rowsMax: 100,
+  /** A holder is reported with at most this many prefixes. */
+  prefixesMax: 8,
   /** A request is slow if it takes at least this long. */
   slowMs: 50,
   slowRequestsMax: 128,
@@ -74,6 +76,26 @@ const oldPasswordClientSchema = v.object({
   lastSeenMsAgo: v.number(),
 })
 
+/** A client with a cache or with mirrors. Its waits leave out the head's own delay. */
+export type DelegationHolder = SchemaOutput<typeof holderSchema>
+const holderSchema = v.object({
+  /** The client's id, which is the same at all servers. */
+  id: v.string(),
+  client: clientSchema,
+  /** The prefixes of its mirrors. */
+  prefixes: v.array(v.string()),
+  hasCache: v.boolean(),
+  /** The total time for which it has kept writes waiting. */
+  waitedMs: v.number(),
+  longestWaitMs: v.number(),
+  lateCount: v.number(),
+  /** The time until it gets delegations again, or 0 if its connection is not paused. */
+  pausedForMs: v.number(),
+})
+
+export const worstHolderFirst = (a: DelegationHolder, b: DelegationHolder): number =>
+  Math.sign(b.pausedForMs) - Math.sign(a.pausedForMs) || b.lateCount - a.lateCount || b.waitedMs - a.waitedMs
+
 export type ActivityReport = SchemaOutput<typeof activityReportSchema>
 export const activityReportSchema = v.object({
   clients: v.array(busyClientSchema),
@@ -81,6 +103,8 @@ export const activityReportSchema = v.object({
   slowRequests: v.array(slowRequestSchema),
   /** All clients that use an old password, also idle ones. This list is not sampled. */
   oldPasswordClients: v.array(oldPasswordClientSchema),
+  /** Only data servers report holders. */
+  holders: v.exactOptional(v.array(holderSchema)),
 })
 
 /**

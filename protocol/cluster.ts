@@ -63,6 +63,11 @@ export interface ClusterOptions {
   readonly demoteSlow?: boolean
   /** Whether servers compact a store by themselves when most of its file is free. Default: true. */
   readonly autoCompact?: boolean
+  /**
+   * A cache or mirror is late if it keeps a write waiting for more than this many milliseconds. Default:
+   * `DEFAULT_LATE_AFTER_MS`.
+   */
+  readonly lateAfterMs?: number
   /** Whether the Redis port of a node with TLS also takes plain connections. Default: true. */
   readonly plainRedis?: boolean
   /** Whether Redis clients may ask the sentinels without a login. Default: false. */
@@ -135,6 +140,7 @@ export const clusterOptionsSchema: Schema<ClusterOptions> = lenientObjectSchema(
   autoBalance: optionalIfValid(v.literal(true)),
   demoteSlow: optionalIfValid(v.literal(false)),
   autoCompact: optionalIfValid(v.literal(false)),
+  lateAfterMs: optionalIfValid(positiveCountSchema),
   plainRedis: optionalIfValid(v.literal(false)),
   openSentinel: optionalIfValid(v.literal(true)),
   splitMset: optionalIfValid(v.literal(true)),
@@ -155,6 +161,8 @@ export const clusterOptionsSchema: Schema<ClusterOptions> = lenientObjectSchema(
 export const lastBackupUnixSeconds = ({
   lastBackupAtWallMs = 0,
 }: Pick<ClusterOptions, 'lastBackupAtWallMs'>): number => Math.floor(lastBackupAtWallMs / 1000)
+
+export const DEFAULT_LATE_AFTER_MS = 100
 
 export const DEFAULT_SERVER_SILENCE_TIMEOUT_MS = 500
 

@@ -289,6 +289,13 @@ export const dataServerStatusSchema = v.object({
 
   /** The users who have kept writes waiting, so that their new connections may not cache for now. */
   usersWithoutCache: optional(v.array(text)),
+  /**
+   * The worst of the clients that get no delegations because they were late. Its prefixes are left out, because
+   * every user may read the status.
+   */
+  lateHolder: optional(
+    v.nullable(v.object({ name: text, user: text, address: text, lateCount: number, longestWaitMs: number })),
+  ),
 
   // The server's load.
   pendingRequests: number,

@@ -36,7 +36,7 @@ import {
   expireCacheDelegations,
   recallAllCacheDelegations,
   recallDelegationsForEntry,
-  reportEndedRecalls,
+  reportRecalls,
   withCacheDelegation,
 } from './client-caches/delegations.ts'
 import { endFinishedNotices, onDelegationReturned } from './client-caches/mirrors.ts'
@@ -383,7 +383,7 @@ const HOOKS: ReplicaExtensionHooks<Replica> = {
     answerWeakReadsAfterCatchUp(replica, out)
     endFinishedNotices(replica)
     answerChangefeedRequests(replica, out)
-    reportEndedRecalls(replica, out)
+    reportRecalls(replica, out)
     advanceReadsOfExpiredKeys(replica, out, onRead)
     runBackgroundWork(replica, out)
     runUnlessDamaged(replica, out, continueSweepIfIdle)

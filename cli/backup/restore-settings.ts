@@ -45,7 +45,7 @@ export function planSettings(saved: SavedSettings, target: RestoreTarget): Setti
   const skipWithWarning = (setting: string, why: string) =>
     warnings.push(`the setting ${setting} is not restored: ${why}`)
 
-  restore('durability', 'sessionTimeoutMs', 'silenceMs', 'aloneAfterMs', 'autoCompact')
+  restore('durability', 'sessionTimeoutMs', 'silenceMs', 'aloneAfterMs', 'lateAfterMs', 'autoCompact')
   restore('openSentinel', 'splitMset', 'scriptWork')
   if (old.replication !== current.replication)
     skipWithWarning(`replication ${old.replication}`, `this cluster was created with ${current.replication}`)

@@ -3,6 +3,7 @@ import { changeClusterOptions } from '../../coordinator/manager-process/cluster-
 import { toServerIds } from '../../protocol/chain-config.ts'
 import {
   type ClusterOptions,
+  DEFAULT_LATE_AFTER_MS,
   DURABILITY_MODES,
   goOnAloneAfterMs,
   serverSilenceTimeoutMs,
@@ -46,6 +47,9 @@ export const settingsCommand = defineCommand({
     ),
     'alone-after': stringOption(
       'Milliseconds after which the only member that has returned to a chain continues alone, or "never"',
+    ),
+    'late-after': numberOption(
+      'Milliseconds for which a mirror or cache may keep a write waiting. One that often takes longer is paused',
     ),
     placement: stringOption(
       'Members of a chain in each site, such as a:2,b:1, or none. The head is in the first site',
@@ -97,7 +101,7 @@ export const settingsCommand = defineCommand({
     'When a change takes effect: placement, auto-balance, demote-slow and alone-after: the manager begins at once. durability: at each server for the writes after it has synced all earlier ones; this command waits for that.',
     'session-timeout: at each server from its next session, so usually from its next start. A server that was started with --session-timeout keeps its own.',
     'silence-timeout and auto-compact: at each server as soon as it learns of the change. Four round trips are added to the timeout.',
-    'plain-redis, open-sentinel, split-mset, script-work and zookeeper-apps: at once, also for open connections.',
+    'late-after, plain-redis, open-sentinel, split-mset, script-work and zookeeper-apps: at once, also for open connections.',
     'catenary scale changes the number of replicas.',
     'A change that makes acknowledged writes less safe needs --yes.',
   ].join('\n'),
@@ -119,6 +123,7 @@ export const settingsCommand = defineCommand({
         ...(sessionTimeoutMs !== undefined && { sessionTimeoutMs }),
         ...(args['silence-timeout'] !== undefined && { silenceMs: args['silence-timeout'] }),
         ...(aloneAfterMs !== undefined && { aloneAfterMs }),
+        ...(args['late-after'] !== undefined && { lateAfterMs: args['late-after'] }),
         ...(placement !== undefined && { placement }),
         ...(balance !== undefined && { autoBalance: balance === 'on' }),
         ...(args['demote-slow'] !== undefined && { demoteSlow: args['demote-slow'] === 'on' }),
@@ -224,6 +229,7 @@ export function formatClusterSettings(metadata: ClusterMetadata, hasNodes = fals
       ],
       ['silence-timeout', `${serverSilenceTimeoutMs(metadata.options)} ms`, ''],
       ['alone-after', Number.isFinite(aloneMs) ? `${aloneMs} ms` : 'never', ''],
+      ['late-after', `${metadata.options.lateAfterMs ?? DEFAULT_LATE_AFTER_MS} ms`, ''],
       ['open-sentinel', metadata.options.openSentinel ? 'on' : 'off', ''],
       ['split-mset', metadata.options.splitMset ? 'on' : 'off', ''],
       ['script-work', metadata.options.scriptWork ?? SCRIPT_WORK_UNITS, ''],

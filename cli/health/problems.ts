@@ -3,6 +3,7 @@
 import type { ServerStatus } from '../../client/index.ts'
 import { describeAdmissionProblem, REPLACE_COORDINATOR_ADVICE } from '../../coordinator/process/status.ts'
 import { parseHostPort } from '../../protocol/address.ts'
+import { escapeLine } from '../../protocol/escape-text.ts'
 import { CLOCK_OFFSET_MS_MAX } from '../../protocol/health.ts'
 import { isShortageNote } from '../../protocol/shortage-notes.ts'
 import type { RefusedClone } from '../../runtime/clone-znodes.ts'
@@ -97,6 +98,7 @@ export function describeHealthProblems(cluster: CollectedClusterState): string[]
     ...chains.flatMap(lagProblems),
     ...coordinatorLinkProblems(cluster),
     ...certificateProblems(cluster),
+    ...lateHolderProblems(cluster),
     ...slowCacheProblems(cluster),
     ...secretProblems(cluster),
   ]
@@ -145,6 +147,20 @@ function chainProblems({ chains, servers }: CollectedClusterState, absentCount: 
     ...chains.flatMap((chain) =>
       lacksMembers(chain) && !isExplained(chain) ? shortageProblem(chain, shortageNoteOf(chain)?.reason) : [],
     ),
+  ]
+}
+
+function lateHolderProblems({ servers }: CollectedClusterState): string[] {
+  const [worst] = statusesOfAnsweringServers(servers)
+    .flatMap((status) => status.lateHolder ?? [])
+    .sort((a, b) => b.lateCount - a.lateCount)
+  if (worst === undefined) return []
+  const { name, user, address, lateCount, longestWaitMs } = worst
+  const client = escapeLine(
+    `${name === '' ? 'a client' : `the client ${name}`} of the user ${user} at ${address}`,
+  )
+  return [
+    `${client} has kept writes waiting ${lateCount} times, for up to ${longestWaitMs} ms, so its mirrors and cache were paused: look for a blocked event loop, or raise \`catenary settings --late-after\` if it is far away. \`catenary top\` lists such clients`,
   ]
 }
 

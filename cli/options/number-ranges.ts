@@ -16,6 +16,7 @@ const RANGES: Readonly<Record<string, readonly [min: number, max: number]>> = {
   'silence-timeout': [300, 3_600_000],
   'gather-time': [0, 3_600_000],
   'delegation-time': [0, CACHE_DELEGATION_MS_MAX],
+  'late-after': [50, CACHE_DELEGATION_MS_MAX],
   'group-commit-ms': [0, 50],
   'store-delay-ms': [100, 600_000],
   'join-rate': [1, 100],

@@ -29,6 +29,7 @@ export function formatActivity(
     ...unanswered.map(({ kind, name, reason }) => escapeLine(`! ${kind} ${name} did not answer: ${reason}`)),
   ]
   const sections = [clientSection(activity), keySection(activity), slowSection(activity)]
+  if (activity.holders.length > 0) sections.push(holderSection(activity))
   if (oldPasswordClients.length > 0) sections.push(oldPasswordSection(activity))
   else if (unanswered.some(({ kind }) => kind === 'server'))
     summary.push('The servers that did not answer may have clients with an old password.')
@@ -74,6 +75,19 @@ const slowSection = ({ slowRequests }: ClusterActivity): Section => ({
     formatShortDuration(durationMs),
     server,
     key === null ? operation : `${operation} ${key}`,
+    ...clientCells(client),
+  ]),
+})
+
+const holderSection = ({ holders }: ClusterActivity): Section => ({
+  title: 'Mirrors and caches, and how long writes have waited for them',
+  head: ['prefixes', 'waited', 'longest', 'late', 'paused', ...CLIENT_HEAD],
+  rows: holders.map(({ client, prefixes, hasCache, waitedMs, longestWaitMs, lateCount, pausedForMs }) => [
+    [...prefixes.map((prefix) => prefix || '(all keys)'), ...(hasCache ? ['(cache)'] : [])].join(' '),
+    formatShortDuration(waitedMs),
+    formatShortDuration(longestWaitMs),
+    String(lateCount),
+    pausedForMs > 0 ? `${Math.ceil(pausedForMs / 1000)} s` : '-',
     ...clientCells(client),
   ]),
 })

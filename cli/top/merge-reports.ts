@@ -1,10 +1,13 @@
 import {
+  ACTIVITY_LIMITS,
   type BusyClient,
   type ClientIdentity,
   clientGroupId,
+  type DelegationHolder,
   type HotKey,
   type OldPasswordClient,
   type SlowRequest,
+  worstHolderFirst,
 } from '../../protocol/activity.ts'
 import { escapeToOneLine } from '../output/bytes-as-text.ts'
 import type { ProcessAnswer, Unanswered } from './fetch-reports.ts'
@@ -17,9 +20,10 @@ export interface ClusterActivity {
   readonly keys: readonly (HotKey & { readonly dirtyShare: number })[]
   readonly slowRequests: readonly (SlowRequest & { readonly server: string })[]
   readonly oldPasswordClients: readonly OldPasswordClient[]
+  readonly holders: readonly DelegationHolder[]
 }
 
-/** Adds up the reports of all processes. Each list begins with its busiest or newest row. */
+/** Adds up the reports of all processes. Each list begins with its busiest, newest or worst row. */
 export function mergeReports(answers: readonly ProcessAnswer[]): ClusterActivity {
   const answered = answers.filter((answer) => answer.type === 'answered')
   return {
@@ -34,6 +38,7 @@ export function mergeReports(answers: readonly ProcessAnswer[]): ClusterActivity
       .map((request) => ({ ...withNameAsText(request), key: request.key && asText(request.key) }))
       .sort((a, b) => b.endedAtWallMs - a.endedAtWallMs),
     oldPasswordClients: mergeOldPasswordClients(answered.flatMap(({ report }) => report.oldPasswordClients)),
+    holders: mergeHolders(answered.flatMap(({ report }) => report.holders ?? [])),
   }
 }
 
@@ -58,6 +63,24 @@ const mergeOldPasswordClients = (rows: readonly OldPasswordClient[]): OldPasswor
     openConnections: a.openConnections + b.openConnections,
     lastSeenMsAgo: Math.min(a.lastSeenMsAgo, b.lastSeenMsAgo),
   })).sort((a, b) => a.lastSeenMsAgo - b.lastSeenMsAgo)
+
+/** Holders are merged by their ids, so that a late instance is not mixed up with others on its host. */
+function mergeHolders(rows: DelegationHolder[]): DelegationHolder[] {
+  const add = (a: DelegationHolder, b: DelegationHolder): DelegationHolder => ({
+    id: a.id,
+    client: a.client,
+    prefixes: [...new Set([...a.prefixes, ...b.prefixes])].slice(0, ACTIVITY_LIMITS.prefixesMax),
+    hasCache: a.hasCache || b.hasCache,
+    waitedMs: a.waitedMs + b.waitedMs,
+    longestWaitMs: Math.max(a.longestWaitMs, b.longestWaitMs),
+    lateCount: a.lateCount + b.lateCount,
+    pausedForMs: Math.max(a.pausedForMs, b.pausedForMs),
+  })
+  return mergeRows(rows.sort(worstHolderFirst), ({ id, client }) => `${id} ${client.user}`, add)
+    .sort(worstHolderFirst)
+    .slice(0, ACTIVITY_LIMITS.rowsMax)
+    .map((row) => ({ ...withNameAsText(row), id: asText(row.id), prefixes: row.prefixes.map(asText) }))
+}
 
 function mergeKeys(rows: readonly HotKey[]): ClusterActivity['keys'] {
   const add = (a: HotKey, b: HotKey): HotKey => ({

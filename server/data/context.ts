@@ -84,6 +84,11 @@ export interface ServerSettings {
   /** Whether the server refuses its clients while it is cut off. Default: true. */
   readonly noticesCutOff?: boolean
   /**
+   * Whether late clients without a login are refused delegations. The simulator turns it off, so that caches
+   * stay in use under its faults and in slow motion. Default: true.
+   */
+  readonly pausesHoldersWithoutLogin?: boolean
+  /**
    * Called at most once per replica and iteration, if the replica has readers that need the server's lease.
    * `isCaching` is true if one of them has asked for a delegation.
    */

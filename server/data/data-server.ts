@@ -239,7 +239,12 @@ export class DataServer {
 
   #createClientParts(context: ServerContext) {
     const { environment, view, iteration, scheduler, outgoing, replicas, health } = this
-    const delegations = new CacheDelegationRelay({ ...context, outgoing, replicas })
+    const delegations = new CacheDelegationRelay({
+      ...context,
+      outgoing,
+      replicas,
+      queuedClients: (sinceMs) => this.incoming.queuedClients(sinceMs),
+    })
     const activity = new ClientActivity(environment)
     const local = new LocalCalls({ view, scheduler, replicas, health, activity })
     const native = new NativeProtocolListener({
@@ -352,6 +357,7 @@ export class DataServer {
     if (this.#isClosed) return
     this.loseSession()
     this.incoming.close()
+    this.delegations.close()
     this.configs.close()
     this.driver.endLast()
     this.#isClosed = true
@@ -499,6 +505,7 @@ export class DataServer {
       ...(this.options.refusedWork && { refusedWork: this.options.refusedWork() }),
       ...this.replicas.leaseStatus,
       usersWithoutCache: this.delegations.pausedUsers,
+      lateHolder: this.delegations.lateHolder,
       pendingRequests: this.native.pendingCount + this.local.count,
       ...collectLatenciesAndFailures({ redis: this.local.times, native: this.native.times }),
       durability: this.durability.present,

@@ -57,6 +57,20 @@ test('a healthy cluster has no problems', () => {
   expect(text).toMatch(/all is well$/)
 })
 
+test('the worst late holder of all servers is named', () => {
+  const late = (name: string, lateCount: number) => ({
+    lateHolder: { name, user: 'app', address: '10.0.0.9:4000', lateCount, longestWaitMs: 480 },
+  })
+  const servers = [
+    serverStatus('n1', late('shop-1', 3)),
+    serverStatus('n2', late('shop-2', 7)),
+    serverStatus('n3'),
+  ]
+  expect(describeHealthProblems(clusterState(servers))).toEqual([
+    expect.stringMatching(/^the client shop-2 of the user app at 10.0.0.9:4000 .* 7 times, for up to 480 ms/),
+  ])
+})
+
 test('a server that was replaced is no problem', () => {
   const replaced: ServerStatus = { server: 'n9', status: null, error: new Error('no reply') }
   expect(describeHealthProblems(clusterState([...healthyServers, replaced]))).toEqual([])

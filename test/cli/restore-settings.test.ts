@@ -24,6 +24,7 @@ test('the settings are those of the backup, and the identity is that of the new 
     sessionTimeoutMs: 5000,
     silenceMs: 700,
     aloneAfterMs: 'never',
+    lateAfterMs: 400,
     autoBalance: true,
     autoCompact: false,
     demoteSlow: false,

@@ -53,6 +53,28 @@ test('hostile keys and names are escaped and shortened, and the address stays wh
   expect(text).toMatch(/^\\x1b.*192\.168\.100\.200:54321/m)
 })
 
+test('holders are added up over all heads, the paused one comes first, and the list is bounded', () => {
+  const prompt = {
+    client: CLIENT,
+    prefixes: [''],
+    hasCache: true,
+    waitedMs: 900,
+    longestWaitMs: 5,
+    lateCount: 0,
+    pausedForMs: 0,
+  }
+  const busy = { ...prompt, id: 'busy', hasCache: false, waitedMs: 400, longestWaitMs: 250, lateCount: 3 }
+  const others = (head: string) => Array.from({ length: 99 }, (_, i) => ({ ...prompt, id: `${head} ${i}` }))
+  const activity = mergeReports([
+    answer('n1', { holders: [...others('n1'), { ...busy, prefixes: ['\x1b/'] }] }),
+    answer('n2', { holders: [...others('n2'), { ...busy, prefixes: ['flags/'], pausedForMs: 4500 }] }),
+  ])
+  expect(activity.holders).toHaveLength(100)
+  expect(formatActivity(activity)).toMatch(
+    /name\nflags\/ \\x1b\/ +800 ms +250 ms +6 +5 s +native +192.168.100.200:54321 +app +shop\n\(all keys\) \(cache\)/,
+  )
+})
+
 test('top does not say that an old password is unused while a server is silent', () => {
   const silent = { type: 'unanswered', kind: 'server', name: 'n2', reason: 'it is down' } as const
   expect(formatActivity(mergeReports([answer('n1', {})]))).toContain('No client uses an old password')

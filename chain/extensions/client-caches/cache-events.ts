@@ -12,6 +12,7 @@ export interface MirrorSender {
 export interface EndedRecall {
   readonly client: string
   readonly waitedMs: number
+  readonly endedAtMs: number
   /** Whether the client has returned the delegation. Otherwise it has expired. */
   readonly isAnswered: boolean
 }
@@ -24,6 +25,8 @@ declare module '../../events.ts' {
   interface ReplicaOutbox {
     /** Asks a client to stop answering reads of `key` from its cache. Absent if clients may not cache. */
     recall?(holder: CacheDelegationHolder, key: Key): void
+    /** Tells the server at the end of an iteration that a recall is still unanswered. */
+    onRecallsOpen?(): void
     onRecallEnded?(recall: EndedRecall): void
   }
 }

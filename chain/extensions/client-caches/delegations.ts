@@ -174,9 +174,10 @@ export function recallDelegationsForEntry(replica: Replica, entry: Entry, out: R
   for (const write of writes) recallForWrite(replica, write, seq, out)
 }
 
-/** Tells the server how long writes have waited for each client. It is called at the end of an iteration. */
-export function reportEndedRecalls({ delegations: { recalls } }: Replica, out: ReplicaOutbox): void {
+/** Tells the server which recalls have ended, and whether any is open. It is called at the end of an iteration. */
+export function reportRecalls({ delegations: { recalls } }: Replica, out: ReplicaOutbox): void {
   if (recalls.ended.length > 0) for (const recall of recalls.ended.splice(0)) out.onRecallEnded?.(recall)
+  if (recalls.hasOpen) out.onRecallsOpen?.()
 }
 
 /** Removes the expired delegations. Entries that waited for them to end can then commit. */

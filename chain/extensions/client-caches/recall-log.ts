@@ -11,14 +11,18 @@ export class RecallLog {
   #openCount = 0
   #waitingSinceMs = 0
 
+  get hasOpen(): boolean {
+    return this.#openCount > 0
+  }
+
   begin(nowMs: Millis): void {
     this.count++
     if (this.#openCount === 0) this.#waitingSinceMs = nowMs
     this.#openCount++
   }
 
-  end(recall: EndedRecall, nowMs: Millis): void {
-    this.ended.push(recall)
+  end({ client, waitedMs, isAnswered }: Omit<EndedRecall, 'endedAtMs'>, nowMs: Millis): void {
+    this.ended.push({ client, waitedMs, endedAtMs: nowMs, isAnswered })
     this.#openCount--
     if (this.#openCount === 0) this.waitedMs += nowMs - this.#waitingSinceMs
   }

@@ -81,13 +81,18 @@ export class NativeActivity {
     this.#answered = []
   }
 
+  callerOf(client: string): Caller {
+    // Over NATS, a client has neither an address nor a login.
+    return (
+      this.#connected.get(client) ??
+      createCaller(client, { remote: client, principal: UNRESTRICTED_PRINCIPAL })
+    )
+  }
+
   /** Returns null for a forwarder. A user cannot hide under that name, because it is no member. */
   #findCaller(client: string): Caller | null {
     if (this.#last?.client === client) return this.#last.caller
-    // Over NATS, a client has neither an address nor a login.
-    const caller =
-      this.#connected.get(client) ??
-      createCaller(client, { remote: client, principal: UNRESTRICTED_PRINCIPAL })
+    const caller = this.callerOf(client)
     const isForwarder = caller.principal?.member && caller.name === FORWARDER_NAME
     this.#last = { client, caller: isForwarder ? null : caller }
     return this.#last.caller

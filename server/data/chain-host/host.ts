@@ -129,6 +129,15 @@ export class ChainHost extends ChainOutboxHost {
     return orIfDamaged(() => newestSlotHandover(this.replica) !== null, true)
   }
 
+  get hasOpenRecalls(): boolean {
+    return this.replica.delegations.recalls.hasOpen
+  }
+
+  get clientsAwaitingPages(): readonly string[] {
+    const { isDue, active } = this.replica.changefeed.waiting
+    return isDue ? active.flatMap(({ sender }) => sender?.client ?? []) : []
+  }
+
   get delegationCount(): number {
     return this.replica.delegations.count
   }

@@ -247,6 +247,10 @@ export abstract class ChainOutboxHost extends BaseHost<ChainMessage, OwnEvent> i
     this.server.delegations.recall(holder, this.chain, key)
   }
 
+  onRecallsOpen(): void {
+    this.server.delegations.onRecallsOpen()
+  }
+
   onRecallEnded(recall: EndedRecall): void {
     this.server.delegations.onRecallEnded(recall)
   }

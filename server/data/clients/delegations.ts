@@ -7,33 +7,51 @@ import type { CacheDelegationHolder } from '../../../chain/events.ts'
 import type { EndedRecall } from '../../../chain/extensions/client-caches/cache-events.ts'
 import { CHAIN_LIMITS } from '../../../chain/extensions/limits.ts'
 import { mayCachePrefix, type Principal } from '../../../protocol/access.ts'
+import type { DelegationHolder } from '../../../protocol/activity.ts'
 import type { ClientToServerMessage } from '../../../protocol/client-messages.ts'
+import { DEFAULT_LATE_AFTER_MS } from '../../../protocol/cluster.ts'
 import type { CacheRefusal } from '../../../protocol/commands.ts'
 import type { ChainId, Key } from '../../../protocol/ids.ts'
 import { supportsFeature } from '../../../protocol/replication.ts'
 import type { ServerContext } from '../context.ts'
 import type { HostedReplicas } from '../hosting/hosted-replicas.ts'
 import type { OutgoingMessageBatcher } from '../network/outgoing.ts'
-import { SlowHolders } from './slow-holders.ts'
+import { RecallStopwatch } from './recall-stopwatch.ts'
+import { type DelegationRequest, SlowHolders } from './slow-holders.ts'
 
 const END_POLL_MS = 10
 
 export interface DataServerForDelegations extends ServerContext {
   readonly outgoing: Pick<OutgoingMessageBatcher, 'toClient'>
   readonly replicas: Pick<HostedReplicas, 'get' | 'values'>
+  /** Returns the clients whose requests are queued, and have had no turn since the given time. */
+  readonly queuedClients: (sinceMs: number) => readonly string[]
 }
 
 export class CacheDelegationRelay {
   readonly #server: DataServerForDelegations
   readonly #slowHolders: SlowHolders
+  readonly #stopwatch: RecallStopwatch
   /** The longest time for which a client may answer reads of a key from its cache. */
   readonly longestMs: number
   #isEnding = false
+  #isClosed = false
 
   constructor(server: DataServerForDelegations) {
     this.#server = server
     this.longestMs = server.options.limits?.delegationMs ?? CHAIN_LIMITS.delegationMs
+    this.#stopwatch = new RecallStopwatch({
+      environment: server.environment,
+      hasOpenRecalls: () =>
+        !this.#isClosed && [...server.replicas.values()].some((hosted) => hosted.hasOpenRecalls),
+      unservedClients: (sinceMs) => [
+        ...server.queuedClients(sinceMs),
+        ...[...server.replicas.values()].flatMap((hosted) => hosted.clientsAwaitingPages ?? []),
+      ],
+    })
     this.#slowHolders = new SlowHolders({
+      stopwatch: this.#stopwatch,
+      lateAfterMs: () => server.environment.savedState?.options?.lateAfterMs ?? DEFAULT_LATE_AFTER_MS,
       delegationMs: this.longestMs,
       nowMs: () => server.environment.clock.nowMs(),
       onPause: (user) =>
@@ -59,6 +77,19 @@ export class CacheDelegationRelay {
     while (this.mayExist) await new Promise<void>((resolve) => timers.after(END_POLL_MS, resolve))
   }
 
+  /** Stops measuring. The open recalls of a stopped server never end. */
+  close(): void {
+    this.#isClosed = true
+  }
+
+  listHolders(): DelegationHolder[] {
+    return this.#slowHolders.listHolders()
+  }
+
+  get lateHolder(): SlowHolders['lateHolder'] {
+    return this.#slowHolders.lateHolder
+  }
+
   /** The users whose new connections may not cache now, because they have kept writes waiting. */
   get pausedUsers(): string[] {
     return this.#slowHolders.pausedUsers
@@ -73,9 +104,12 @@ export class CacheDelegationRelay {
    * Returns why a client may not get a delegation of these keys or prefixes, or null if it may. A write must
    * wait for such a client, so the right to read is not enough.
    */
-  refusalOf(client: string, principal: Principal, prefixes: readonly Key[]): CacheRefusal | null {
+  refusalOf(request: DelegationRequest): CacheRefusal | null {
+    const { principal, wanted } = request
+    if (principal.member && this.#server.options.pausesHoldersWithoutLogin === false) return null
+    const prefixes = wanted.type === 'cache' ? wanted.keys : [wanted.prefix]
     if (!prefixes.every((prefix) => mayCachePrefix(principal, prefix))) return 'no-grant'
-    return this.#slowHolders.refusalOf(principal, client)
+    return this.#slowHolders.refusalOf(request)
   }
 
   /** Whether a message may return the delegations that were granted under this client's name. */
@@ -89,6 +123,10 @@ export class CacheDelegationRelay {
    */
   recall({ client, call }: CacheDelegationHolder, chain: ChainId, key: Key): void {
     this.#server.outgoing.toClient(client, { type: 'recall', call, chain, key })
+  }
+
+  onRecallsOpen(): void {
+    if (!this.#slowHolders.isEmpty) this.#stopwatch.start()
   }
 
   onRecallEnded(recall: EndedRecall): void {

@@ -41,6 +41,7 @@ import {
 } from './listener-times.ts'
 import { PendingCalls, type UserAwaitingReply, uncertainWriteFailure } from './pending-calls.ts'
 import type { ScanCommand, ScanQueue } from './scan-queue.ts'
+import type { WantedDelegation } from './slow-holders.ts'
 
 /** Most waiting requests of one user. It is a quarter of a replica's limit, so that other users have room. */
 const USER_WAITS_MAX = CHAIN_LIMITS.waitingReadsMax / 4
@@ -226,7 +227,9 @@ export class NativeProtocolListener {
         if (current === undefined) this.reply(request, chainNotHostedFailure(message.chain))
         else current.step(event)
       })
-    const delegates = message.delegate === true && this.#mayDelegate(client, user, keysOfCommand(command))
+    const delegates =
+      message.delegate === true &&
+      this.#mayDelegate(request, principal, { type: 'cache', keys: keysOfCommand(command) })
     hosted.step(delegates ? { holder: { client, call }, ...event } : event)
   }
 
@@ -277,15 +280,24 @@ export class NativeProtocolListener {
     const event = { type: 'changes', request, command } as const
     if (mirror === undefined || !this.#server.delegations.mayReturn(client, principal))
       return hosted.step(event)
-    hosted.step({ sender: { client, mayDelegate: this.#mayDelegate(client, user, [prefix]) }, ...event })
+    const mayDelegate =
+      mirror.round !== 0 && this.#mayDelegate(request, principal, { type: 'mirror', prefix })
+    hosted.step({ sender: { client, mayDelegate }, ...event })
   }
 
-  /** Whether a request may get a delegation of these keys or prefixes. If not, its reply tells a user why. */
-  #mayDelegate(client: string, user: UserAwaitingReply | null, prefixes: readonly Key[]): boolean {
+  /** Whether a request may get a delegation. If not, its reply tells the client why. */
+  #mayDelegate(request: RequestId, principal: Principal, wanted: WantedDelegation): boolean {
     const { delegations } = this.#server
-    if (user === null || !delegations.areOffered) return delegations.areOffered
-    const refusal = delegations.refusalOf(client, user.principal, prefixes)
-    if (refusal !== null) user.cacheRefusal = refusal
+    const pending = this.#pending.get(request)
+    if (pending === null || !delegations.areOffered) return false
+    const { client } = pending
+    const refusal = delegations.refusalOf({
+      client,
+      principal,
+      caller: this.activity.callerOf(client),
+      wanted,
+    })
+    if (refusal !== null) pending.cacheRefusal = refusal
     return refusal === null
   }
 
@@ -385,7 +397,7 @@ export class NativeProtocolListener {
     const { client, call } = pending
     if (pending.begun !== null) this.activity.onAnswered(pending.begun)
     if (given.type === 'refused') this.activity.onError(client, given.code)
-    const cacheRefusal = pending.user?.cacheRefusal
+    const { cacheRefusal } = pending
     const result = cacheRefusal === undefined ? given : { cacheRefusal, ...given }
     if (result.type === 'failure') return this.#fail(client, call, result)
     const refusal = pending.user?.refusal() ?? null

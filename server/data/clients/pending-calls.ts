@@ -18,6 +18,8 @@ interface PendingCall {
   readonly user: UserAwaitingReply | null
   /** The command, if the request is a scan. */
   scan?: ScanCommand
+  /** Why the client gets no delegation with the reply, if the request has asked for one. */
+  cacheRefusal?: CacheRefusal
   /** The request as `NativeActivity` needs it, or null if it is not timed there. */
   readonly begun: BegunRequest | null
 }
@@ -32,8 +34,6 @@ export interface UserAwaitingReply {
   readonly weight: number
   /** Returns why the user may no longer receive the reply, or null if the user may. */
   refusal(): string | null
-  /** Why the user gets no delegation with the reply, if the request has asked for one. */
-  cacheRefusal?: CacheRefusal
 }
 
 /** The answer to a write that a replica has taken, if nobody waits for its outcome any longer. */

@@ -1,76 +1,124 @@
 /**
  * Keeps clients from delaying the writes of others again and again. A write waits until the delegations of
- * its keys have been returned. The time beyond a client's usual round trip is *overdue*, and is counted
- * twice:
- * - A connection with too much of it gets no delegations for a while. That costs no other client anything.
- * - A user could avoid that with ever new connections. So a user whose connections are overdue for much of
- *   the time gets no delegations on new connections. Ordinary client crashes stay far below that limit.
+ * its keys have been returned. A client that takes longer than the setting `late-after` is *late*.
+ * - A connection that is late repeatedly gets no delegations for a growing time. That costs no other client
+ *   anything.
+ * - A user could avoid that with ever new connections. So a user whose connections are late for much of the
+ *   time gets no delegations on new connections. Ordinary client crashes stay far below that limit.
+ *
+ * Nothing here ends a delegation, so no read's safety depends on it.
  */
 import type { EndedRecall } from '../../../chain/extensions/client-caches/cache-events.ts'
 import { type Principal, sessionOwnerName } from '../../../protocol/access.ts'
+import { ACTIVITY_LIMITS, type DelegationHolder, worstHolderFirst } from '../../../protocol/activity.ts'
+import { DEFAULT_LATE_AFTER_MS } from '../../../protocol/cluster.ts'
 import type { CacheRefusal } from '../../../protocol/commands.ts'
+import type { Key } from '../../../protocol/ids.ts'
+import type { DataServerStatus } from '../../../protocol/status.ts'
+import { type Caller, copyStart, identifyCaller } from '../activity/caller.ts'
+import type { RecallStopwatch } from './recall-stopwatch.ts'
 
-/** A return is in time within twice the connection's round trip, plus this margin. */
-const MARGIN_MS = 20
-/** The longest round trip that is believed. It is enough for any distance on earth. */
-const ROUND_TRIP_MS_MAX = 300
-/** The weight of the newest sample in the smoothed round trip. */
-const ROUND_TRIP_GAIN = 1 / 8
 /**
- * The limits on overdue time. `share` is the fraction of all time that may be overdue in the long run.
- * `delegations` is the allowed burst, in lengths of a delegation. So a single stall of a client is tolerated.
+ * A connection is paused when it has been late `times` times within `withinMs`. Prompt returns in between do
+ * not help it. After a pause, `timesAgain` is enough, so a single stall is always forgiven.
  */
-const CONNECTION_LIMIT = { share: 0.1, delegations: 1 } as const
-const USER_LIMIT = { share: 0.2, delegations: 5, pauseMs: 60_000 } as const
+const CONNECTION_LIMIT = { times: 3, timesAgain: 2, withinMs: 60_000 } as const
+/** Each pause of a connection is twice as long as the last one, unless that has ended `forgivenMs` ago. */
+const CONNECTION_PAUSE = { firstMs: 5_000, msMax: 80_000, forgivenMs: 120_000 } as const
+/**
+ * The limit on a user's overdue time. `share` is the fraction of all time that may be overdue in the long run.
+ * `delegations` is the allowed burst, in lengths of a delegation. A return within `toleratedMs` does not count,
+ * because the brief stalls of a large fleet would add up.
+ */
+const USER_LIMIT = { share: 0.2, delegations: 5, pauseMs: 60_000, toleratedMs: 620 } as const
 /**
  * A connection that has cached for `afterMs` counts less against its user, because it has probably just died
  * in a deployment. A user who was paused gets that allowance back after `forgivenMs`.
  */
 const OLD_CONNECTION = { afterMs: 5_000, weight: 0.25, forgivenMs: 600_000 } as const
 /** A connection is forgotten after this time without a request for a delegation. */
-const FORGET_AFTER_MS = 30_000
+const FORGET_AFTER_MS = 90_000
+/**
+ * Reports treat a request or a pause as present for this long. So a client that is still late stays named
+ * between two pauses.
+ */
+const RECENT_MS = 10_000
+
+export type WantedDelegation =
+  | { readonly type: 'cache'; readonly keys: readonly Key[] }
+  | { readonly type: 'mirror'; readonly prefix: Key }
+
+export interface DelegationRequest {
+  readonly client: string
+  readonly principal: Principal
+  readonly caller: Caller
+  readonly wanted: WantedDelegation
+}
+
+interface SlowHoldersOptions {
+  readonly delegationMs: number
+  readonly stopwatch: Pick<RecallStopwatch, 'causedMs'>
+  lateAfterMs(): number
+  nowMs(): number
+  onPause(user: string): void
+}
 
 interface User {
   readonly name: string
+  /** Whether the user's limit applies. Without logins it does not, because all clients would share it. */
+  readonly isLimited: boolean
   readonly overdue: OverdueTime
   pausedUntilMs: number
   /** Whether the pause covers existing connections, too. It does if the limit is reached during a pause. */
   isWhollyPaused: boolean
 }
 
-interface Connection {
-  readonly user: User
-  readonly overdue: OverdueTime
-  readonly beganAtMs: number
-  askedAtMs: number
-  /** The smoothed time that its returns have taken, or null before the first. */
-  roundTripMs: number | null
-}
-
 export class SlowHolders {
-  readonly #delegationMs: number
-  readonly #nowMs: () => number
-  readonly #onPause: (user: string) => void
+  readonly #options: SlowHoldersOptions
   readonly #users = new Map<string, User>()
   /** The connections that have had a delegation, ordered by their last request. They may have ended. */
   readonly #connections = new Map<string, Connection>()
 
-  constructor(options: { delegationMs: number; nowMs(): number; onPause(user: string): void }) {
-    this.#delegationMs = options.delegationMs
-    this.#nowMs = options.nowMs
-    this.#onPause = options.onPause
+  constructor(options: SlowHoldersOptions) {
+    this.#options = options
+  }
+
+  get isEmpty(): boolean {
+    return this.#connections.size === 0
+  }
+
+  /** Returns the worst of the clients that ask for delegations, or that were late and are not yet forgotten. */
+  listHolders(): DelegationHolder[] {
+    const nowMs = this.#options.nowMs()
+    return [...this.#connections.values()]
+      .filter(({ askedAtMs, lateCount }) => nowMs - askedAtMs < (lateCount > 0 ? FORGET_AFTER_MS : RECENT_MS))
+      .map((connection) => connection.describe(nowMs))
+      .sort(worstHolderFirst)
+      .slice(0, ACTIVITY_LIMITS.rowsMax)
+  }
+
+  /** The worst of the paused clients that still ask for delegations. */
+  get lateHolder(): NonNullable<DataServerStatus['lateHolder']> | null {
+    const nowMs = this.#options.nowMs()
+    const [worst] = [...this.#connections.values()]
+      .filter(({ askedAtMs, pausedUntilMs }) => nowMs - Math.min(askedAtMs, pausedUntilMs) < RECENT_MS)
+      .sort((a, b) => b.lateCount - a.lateCount)
+    if (worst === undefined) return null
+    const { client, lateCount, longestWaitMs } = worst.describe(nowMs)
+    return { name: client.name, user: client.user, address: client.address, lateCount, longestWaitMs }
   }
 
   /** The names of the users whose new connections get no delegations now. */
   get pausedUsers(): string[] {
-    const nowMs = this.#nowMs()
+    const nowMs = this.#options.nowMs()
     return [...this.#users.values()].flatMap(({ name, pausedUntilMs }) => (nowMs < pausedUntilMs ? name : []))
   }
 
   /** Returns why a client may not get a delegation now. If it may, it is remembered as a possible holder. */
-  refusalOf(principal: Principal, client: string): CacheRefusal | null {
+  refusalOf(request: DelegationRequest): CacheRefusal | null {
+    const { principal, client } = request
     if (this.isOfOtherUser(principal, client)) return 'late-connection'
-    const nowMs = this.#nowMs()
+    const nowMs = this.#options.nowMs()
     for (const [name, { askedAtMs }] of this.#connections) {
       if (nowMs - askedAtMs < FORGET_AFTER_MS) break
       this.#connections.delete(name)
@@ -78,60 +126,142 @@ export class SlowHolders {
     const user = this.#userOf(principal)
     const known = this.#connections.get(client)
     if (nowMs < user.pausedUntilMs && (known?.user !== user || user.isWhollyPaused)) return 'late-user'
-    const connection = known?.user === user ? known : this.#newConnection(user, nowMs)
-    connection.askedAtMs = nowMs
+    const connection = known?.user === user ? known : new Connection(request, user, nowMs)
+    connection.onRequest(request, nowMs)
     this.#connections.delete(client)
     this.#connections.set(client, connection)
-    return connection.overdue.at(nowMs) > CONNECTION_LIMIT.delegations * this.#delegationMs
-      ? 'late-connection'
-      : null
+    return nowMs < connection.pausedUntilMs ? 'late-connection' : null
   }
 
   #userOf(principal: Principal): User {
     const owner = sessionOwnerName(principal)
     const known = this.#users.get(owner)
     if (known !== undefined) return known
-    const overdue = new OverdueTime(USER_LIMIT.share, this.#delegationMs)
-    const user = { name: principal.name, overdue, pausedUntilMs: -Infinity, isWhollyPaused: false }
+    const overdue = new OverdueTime(USER_LIMIT.share, this.#options.delegationMs)
+    const user = {
+      name: principal.name,
+      isLimited: !principal.member,
+      overdue,
+      pausedUntilMs: -Infinity,
+      isWhollyPaused: false,
+    }
     this.#users.set(owner, user)
     return user
-  }
-
-  #newConnection(user: User, nowMs: number): Connection {
-    const overdue = new OverdueTime(CONNECTION_LIMIT.share, this.#delegationMs)
-    return { user, overdue, beganAtMs: nowMs, askedAtMs: nowMs, roundTripMs: null }
   }
 
   /** Whether another user was connected under this client's name, and may still have delegations under it. */
   isOfOtherUser(principal: Principal, client: string): boolean {
     const known = this.#connections.get(client)
     if (known === undefined || known.user === this.#users.get(sessionOwnerName(principal))) return false
-    return this.#nowMs() - known.askedAtMs < 2 * this.#delegationMs
+    return this.#options.nowMs() - known.askedAtMs < 2 * this.#options.delegationMs
   }
 
-  onRecallEnded({ client, waitedMs, isAnswered }: EndedRecall): void {
+  onRecallEnded(recall: EndedRecall): void {
+    const { client, waitedMs, endedAtMs, isAnswered } = recall
     const connection = this.#connections.get(client)
     if (connection === undefined) return
-    const sampleMs = Math.min(waitedMs, ROUND_TRIP_MS_MAX)
-    const usualMs = connection.roundTripMs ?? (isAnswered ? sampleMs : 0)
-    if (isAnswered) connection.roundTripMs = usualMs + (sampleMs - usualMs) * ROUND_TRIP_GAIN
-    const overdueMs = waitedMs - 2 * usualMs - MARGIN_MS
-    if (overdueMs <= 0) return
-    const { user, beganAtMs } = connection
-    const nowMs = this.#nowMs()
-    connection.overdue.add(overdueMs, nowMs)
-    // A wait that a long round trip could explain does not count against the user. An attacker could fake
-    // such a round trip anyway, so counting it would only hit users with many clients that stall briefly.
-    if (isAnswered && waitedMs <= 2 * ROUND_TRIP_MS_MAX + MARGIN_MS) return
+    const causedSince = (fromMs: number) =>
+      this.#options.stopwatch.causedMs(client, { fromMs, toMs: endedAtMs })
+    const causedMs = causedSince(endedAtMs - waitedMs)
+    connection.longestWaitMs = Math.max(connection.longestWaitMs, causedMs)
+    connection.waitedMs += causedSince(Math.max(endedAtMs - waitedMs, connection.countedUntilMs))
+    connection.countedUntilMs = Math.max(endedAtMs, connection.countedUntilMs)
+    const lateAfterMs = this.#options.lateAfterMs()
+    if (causedMs > lateAfterMs) connection.onLate(recall)
+    if (isAnswered && causedMs <= USER_LIMIT.toleratedMs) return
+    // A high setting allows for distance. It must not lift the limit of a user whose clients never answer.
+    const allowedMs = isAnswered ? lateAfterMs : DEFAULT_LATE_AFTER_MS
+    if (causedMs > allowedMs && connection.user.isLimited)
+      this.#chargeUser(connection, recall, causedMs - allowedMs)
+  }
+
+  #chargeUser({ user, beganAtMs }: Connection, { waitedMs }: EndedRecall, overdueMs: number): void {
+    const nowMs = this.#options.nowMs()
     const isOld =
       nowMs - waitedMs - beganAtMs >= OLD_CONNECTION.afterMs &&
       nowMs >= user.pausedUntilMs + OLD_CONNECTION.forgivenMs
     user.overdue.add(overdueMs, nowMs, isOld ? OLD_CONNECTION.weight : 1)
-    if (user.overdue.at(nowMs) <= USER_LIMIT.delegations * this.#delegationMs) return
+    if (user.overdue.at(nowMs) <= USER_LIMIT.delegations * this.#options.delegationMs) return
     user.overdue.clear()
     user.isWhollyPaused = nowMs < user.pausedUntilMs
     user.pausedUntilMs = nowMs + USER_LIMIT.pauseMs
-    this.#onPause(user.name)
+    this.#options.onPause(user.name)
+  }
+}
+
+/** The record of one client: what it asks for, the waits that it has caused, and its pause. */
+class Connection {
+  readonly user: User
+  readonly beganAtMs: number
+  askedAtMs: number
+  pausedUntilMs = Number.NEGATIVE_INFINITY
+  lateCount = 0
+  longestWaitMs = 0
+  /** The total wait up to `countedUntilMs`. Waits that overlap count once. */
+  waitedMs = 0
+  countedUntilMs = Number.NEGATIVE_INFINITY
+  readonly #id: string
+  #caller: Caller
+  #hasCache = false
+  /** The prefixes of its mirrors, and when each was last asked for. */
+  readonly #prefixes = new Map<string, number>()
+  #pauseMs = 0
+  /** When it was late since its last pause. */
+  #lateAtMs: number[] = []
+  /** When it was first heard from after it was last late. The time is infinite while it stays silent. */
+  #resumedAtMs = Number.NEGATIVE_INFINITY
+
+  constructor({ client, caller }: DelegationRequest, user: User, nowMs: number) {
+    this.#id = client
+    this.#caller = caller
+    this.user = user
+    this.beganAtMs = nowMs
+    this.askedAtMs = nowMs
+  }
+
+  onRequest({ caller, wanted }: DelegationRequest, nowMs: number): void {
+    this.#caller = caller
+    this.askedAtMs = nowMs
+    this.#resumedAtMs = Math.min(this.#resumedAtMs, nowMs)
+    for (const [prefix, atMs] of this.#prefixes) if (nowMs - atMs >= RECENT_MS) this.#prefixes.delete(prefix)
+    if (wanted.type === 'cache') this.#hasCache = true
+    else this.#notePrefix(wanted.prefix.slice(0, ACTIVITY_LIMITS.keyBytesMax), nowMs)
+  }
+
+  #notePrefix(prefix: string, nowMs: number): void {
+    if (this.#prefixes.has(prefix)) this.#prefixes.set(prefix, nowMs)
+    else if (this.#prefixes.size < ACTIVITY_LIMITS.prefixesMax)
+      this.#prefixes.set(copyStart(prefix, ACTIVITY_LIMITS.keyBytesMax), nowMs)
+  }
+
+  onLate({ waitedMs, endedAtMs, isAnswered }: EndedRecall): void {
+    // One stall makes a client late for many keys, prefixes and chains. It counts once.
+    if (endedAtMs - waitedMs < this.#resumedAtMs) return
+    this.#resumedAtMs = isAnswered ? endedAtMs : Number.POSITIVE_INFINITY
+    this.lateCount++
+    if (endedAtMs < this.pausedUntilMs) return // the delegation was granted before the pause
+    this.#lateAtMs = [
+      ...this.#lateAtMs.filter((atMs) => endedAtMs - atMs < CONNECTION_LIMIT.withinMs),
+      endedAtMs,
+    ]
+    const wasPaused = endedAtMs - this.pausedUntilMs < CONNECTION_PAUSE.forgivenMs
+    if (this.#lateAtMs.length < (wasPaused ? CONNECTION_LIMIT.timesAgain : CONNECTION_LIMIT.times)) return
+    this.#lateAtMs = []
+    this.#pauseMs = wasPaused ? Math.min(2 * this.#pauseMs, CONNECTION_PAUSE.msMax) : CONNECTION_PAUSE.firstMs
+    this.pausedUntilMs = endedAtMs + this.#pauseMs
+  }
+
+  describe(nowMs: number): DelegationHolder {
+    return {
+      id: this.#id,
+      client: identifyCaller(this.#caller),
+      prefixes: [...this.#prefixes.keys()],
+      hasCache: this.#hasCache,
+      waitedMs: Math.round(this.waitedMs),
+      longestWaitMs: Math.round(this.longestWaitMs),
+      lateCount: this.lateCount,
+      pausedForMs: Math.ceil(Math.max(0, this.pausedUntilMs - nowMs)),
+    }
   }
 }
 

@@ -60,7 +60,7 @@ export interface DataServerForHost extends ServerContext {
   readonly work: Pick<WorkSigns, 'nextStep'>
   readonly health: Pick<HealthMonitor, 'deliveredUntilMs' | 'refuses'>
   readonly peers: Pick<PeerRouter, 'tellChain'>
-  readonly delegations: Pick<CacheDelegationRelay, 'recall' | 'onRecallEnded'>
+  readonly delegations: Pick<CacheDelegationRelay, 'recall' | 'onRecallsOpen' | 'onRecallEnded'>
   readonly local: Pick<LocalCalls, 'reply' | 'isWanted' | 'later' | 'failAll'>
   readonly native: Pick<NativeProtocolListener, 'reply' | 'isWanted' | 'later' | 'onHeld'>
   readonly log: Pick<ChainLog, 'append' | 'hold' | 'release' | 'onStoreFlushed'>

@@ -132,6 +132,10 @@ export interface ReplicaHost {
   readonly scrubsItself?: boolean
   /** How many keys clients may read from their caches on behalf of this replica. */
   readonly delegationCount?: number
+  /** Whether this replica waits for a client to return a delegation. */
+  readonly hasOpenRecalls?: boolean
+  /** The clients whose mirrors get their next page in a later iteration, because this one had too much work. */
+  readonly clientsAwaitingPages?: readonly string[]
   /** How many configurations this replica has adopted since the process started. */
   readonly configurationCount?: number
   /** Whether the store may be out of date for slots that another chain is taking over. */

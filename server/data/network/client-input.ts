@@ -62,6 +62,8 @@ export class ClientInput implements BufferingConnection {
   /** The index of the first payload that has not been handled completely. */
   #first = 0
   #isPaused = false
+  /** When a turn of this client last ended before its requests did. */
+  #interruptedAtMs = Number.NEGATIVE_INFINITY
 
   constructor(client: string, server: DataServerForClientInput, dispatcher: Dispatcher) {
     this.#client = client
@@ -98,6 +100,11 @@ export class ClientInput implements BufferingConnection {
     this.#dispatcher.memoryLimit.forget(this)
   }
 
+  /** Whether requests are queued, although this client has not used up a time slice since the given time. */
+  waitsForOthers(sinceMs: number): boolean {
+    return this.heldBytes > 0 && this.#interruptedAtMs < sinceMs
+  }
+
   giveUp(reason: string): void {
     this.clear()
     this.#server.outgoing.sender.refuse?.(this.#client, reason)
@@ -117,7 +124,10 @@ export class ClientInput implements BufferingConnection {
       else this.#payloads = this.#payloads.slice(this.#first)
       this.#first = 0
     }
-    if (this.#payloads.length > 0) this.queue.wake()
+    if (this.#payloads.length > 0) {
+      this.#interruptedAtMs = this.#server.environment.clock.nowMs()
+      this.queue.wake()
+    }
     this.#applyBackpressure()
   }
 

@@ -106,6 +106,14 @@ export class IncomingMessageDispatcher {
     return this.#inputOf(client).queue
   }
 
+  /** Returns the clients whose requests are queued, and have had no turn since the given time. */
+  queuedClients(sinceMs: number): string[] {
+    const clients: string[] = []
+    if (this.#server.scheduler.isBehind)
+      for (const [client, input] of this.#inputs) if (input.waitsForOthers(sinceMs)) clients.push(client)
+    return clients
+  }
+
   /** Forgets the waiting requests of a client whose link broke. */
   onDown(client: string): void {
     this.#inputs.get(client)?.clear()

@@ -71,7 +71,10 @@ export async function openServerHttpListener(options: {
     routes: {
       '/backup': backupRoute({ server, clusterId: cluster.clusterId, logger }),
       ...slotUsageRoutes(server),
-      '/top': jsonRoute(() => server.activity.report(Math.random)),
+      '/top': jsonRoute(async () => ({
+        ...(await server.activity.report(Math.random)),
+        holders: server.delegations.listHolders(),
+      })),
     },
   })
   server.httpPort = advertisedPort(binding, http.port)

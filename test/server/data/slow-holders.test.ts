@@ -4,10 +4,21 @@
  */
 
 import { expect, onTestFinished, test } from 'vitest'
-import { type AccessGrant, grantFromText } from '../../../protocol/access.ts'
+import { type AccessGrant, grantFromText, UNRESTRICTED_PRINCIPAL } from '../../../protocol/access.ts'
 import type { ClientToServerMessage, ServerToClientMessage } from '../../../protocol/client-messages.ts'
-import { asChainId, asEpoch, asIncarnation, asKey, asServerId, NO_SEQ } from '../../../protocol/ids.ts'
+import {
+  asChainId,
+  asEpoch,
+  asIncarnation,
+  asKey,
+  asMillis,
+  asServerId,
+  type LogPosition,
+  NO_EPOCH,
+  NO_SEQ,
+} from '../../../protocol/ids.ts'
 import { DataServer } from '../../../server/data/data-server.ts'
+import { CLUSTER } from '../../support/cluster-options.ts'
 import { CRAQ, replicaIn } from '../../support/protocols.ts'
 import { environmentWithoutDisk } from '../../support/solo-server.ts'
 
@@ -17,12 +28,58 @@ const unexpected = (error: unknown) => {
 }
 
 const GRANTS = { reader: 'read:', ann: 'read+cache:', bob: 'write:' }
-type UserName = keyof typeof GRANTS
+type UserName = keyof typeof GRANTS | 'default'
+
+const principalOf = (name: UserName) =>
+  name === 'default'
+    ? UNRESTRICTED_PRINCIPAL
+    : { name, member: false, grants: [grantFromText(GRANTS[name]) as AccessGrant] }
+
+/** An event loop whose clock and iterations the test drives. */
+class ManualLoop {
+  ms = 1000
+  readonly #ends: (() => void)[] = []
+  readonly #timers = new Set<{ atMs: number; run(): void }>()
+  readonly environment = {
+    clock: { nowMs: () => this.ms, wallMs: 0, wokeAtMs: Number.NEGATIVE_INFINITY },
+    atIterationEnd: (end: () => void) => void this.#ends.push(end),
+    timers: {
+      nowMs: () => this.ms,
+      every: () => ({ cancel() {} }),
+      after: (ms: number, run: () => void) => {
+        const timer = { atMs: this.ms + ms, run }
+        this.#timers.add(timer)
+        return { cancel: () => void this.#timers.delete(timer) }
+      },
+    },
+  }
+
+  endIteration(): void {
+    for (const end of this.#ends.splice(0)) end()
+    for (const timer of [...this.#timers])
+      if (timer.atMs <= this.ms && this.#timers.delete(timer)) timer.run()
+  }
+
+  settle(): void {
+    while (this.#ends.length > 0) this.endIteration()
+  }
+
+  /** Lets time pass in which the timers run when they are due. */
+  idle(ms: number): void {
+    for (const untilMs = this.ms + ms; this.ms < untilMs; this.endIteration())
+      this.ms = Math.max(this.ms, Math.min(untilMs, ...[...this.#timers].map(({ atMs }) => atMs)))
+  }
+}
 
 /** Starts a server on a fake clock. */
-async function startServer() {
-  const clock = { ms: 1000, nowMs: () => clock.ms, wallMs: 0, wokeAtMs: Number.NEGATIVE_INFINITY }
-  const ends: (() => void)[] = []
+async function startServer(onSent = (_client: string, _message: ServerToClientMessage) => {}) {
+  const loop = new ManualLoop()
+  const settings = { ...CLUSTER }
+  const savedState = {
+    options: settings,
+    configurations: [],
+    learn: (_: unknown, onStored: () => void) => queueMicrotask(onStored),
+  }
   const replies: ServerToClientMessage[] = []
   const warnings: unknown[] = []
   const environment = environmentWithoutDisk(unexpected)
@@ -37,11 +94,12 @@ async function startServer() {
       onReport: () => {},
       onStorageFailed: unexpected,
     },
-    { ...environment, logger, clock, atIterationEnd: (end) => ends.push(end) },
+    { ...environment, ...loop.environment, logger, savedState },
   )
   onTestFinished(() => server.stop())
-  const toClient = (_: string, messages: readonly ServerToClientMessage[]) => {
+  const toClient = (client: string, messages: readonly ServerToClientMessage[]) => {
     replies.push(...messages)
+    for (const message of messages) onSent(client, message)
     return true
   }
   server.listen({ toClient, toServer() {}, flush() {}, setAddress() {}, close: async () => {} }, null)
@@ -49,17 +107,18 @@ async function startServer() {
   const members = [{ server: id, incarnation, serving: true, leaving: false }]
   await server.learnConfig({ chain, epoch: asEpoch(1), members, joining: null, slots: [[0, 16383]] })
 
-  const sendAs = (name: UserName, client: string, message: ClientToServerMessage) => {
-    const principal = { name, member: false, grants: [grantFromText(GRANTS[name]) as AccessGrant] }
-    server.incoming.onBatch(client, { type: 'client', messages: [message] }, principal)
-    while (ends.length > 0) ends.shift()?.()
+  const receive = (name: UserName, client: string, message: ClientToServerMessage) =>
+    server.incoming.onBatch(client, { type: 'client', messages: [message] }, principalOf(name))
+  const sendAs: typeof receive = (name, client, message) => {
+    receive(name, client, message)
+    loop.settle()
   }
-  return { server, clock, replies, warnings, sendAs }
+  return { server, loop, settings, replies, warnings, receive, sendAs }
 }
 
 /** Starts a server, and returns the actions of its clients. A `client` is any name for a connection. */
-async function startScenario() {
-  const { server, clock, replies, warnings, sendAs } = await startServer()
+async function startScenario(user: UserName = 'ann') {
+  const { server, loop, settings, replies, warnings, sendAs } = await startServer()
   let calls = 0
   let keyCount = 0
 
@@ -74,20 +133,20 @@ async function startScenario() {
   }
 
   const advanceMs = (ms: number) => {
-    clock.ms += ms
+    loop.idle(ms)
     server.replicas.atPresentTime(chain)?.step({ type: 'tick' })
     requestDelegation('bob', 'bystander')
   }
 
-  /** Lets a client of ann cache a key that is then written. @returns a function that gives it back. */
+  /** Lets a client of the user cache a key that is then written. @returns a function that gives it back. */
   const recall = (client: string) => {
     const key = asKey(`k${++keyCount}`)
-    if (requestDelegation('ann', client, key) !== 'granted') return null
+    if (requestDelegation(user, client, key) !== 'granted') return null
     const call = calls
     const command = { type: 'increment', key, by: 1 } as const
     sendAs('bob', 'writer', { type: 'write', call: ++calls, chain, identity: null, command })
     expect(replies.slice(-2).map(({ type }) => type)).toEqual(['recall', 'held'])
-    return (overrides: object = {}, name: UserName = 'ann') =>
+    return (overrides: object = {}, name = user) =>
       sendAs(name, client, { type: 'returned', call, chain, key, ...overrides })
   }
   /**
@@ -103,8 +162,27 @@ async function startScenario() {
     return heldCount
   }
 
+  /** Lets a client answer one recall after this time. @returns whether it had a delegation. */
+  const returnAfter = (ms: number, client: string) => {
+    const giveBack = recall(client)
+    advanceMs(ms)
+    giveBack?.()
+    return giveBack !== null
+  }
+
   const heldWrites = () => replicaIn(server, chain)?.waitingWrites.count
-  return { requestDelegation, advanceMs, recall, ignoreRecalls, heldWrites, server, warnings }
+  return {
+    requestDelegation,
+    advanceMs,
+    recall,
+    ignoreRecalls,
+    returnAfter,
+    heldWrites,
+    server,
+    loop,
+    settings,
+    warnings,
+  }
 }
 
 test('a reader without the grant read+cache is told why it may not cache', async () => {
@@ -119,23 +197,128 @@ test('a server that is about to stop grants no more delegations', async () => {
   expect(requestDelegation('ann', 'first')).toBeUndefined()
 })
 
-test('a distant client keeps its cache', async () => {
-  const { advanceMs, recall } = await startScenario()
-  for (let n = 0; n < 200; n++) {
-    const giveBack = recall('far')
-    advanceMs(n % 2 === 0 ? 150 : 250)
-    expect(giveBack).not.toBeNull()
-    giveBack?.()
+test('a distant client keeps its cache only if the setting allows for its distance', async () => {
+  const { returnAfter, settings } = await startScenario()
+  const grantedCount = (ms: number, client: string) =>
+    Array.from({ length: 15 }).filter(() => returnAfter(ms, client)).length
+  expect(grantedCount(100, 'near')).toBe(15)
+  expect(grantedCount(101, 'far')).toBe(3)
+  settings.lateAfterMs = 300
+  expect(grantedCount(250, 'farther')).toBe(15)
+})
+
+test('a stall now and then is forgiven, however many writes it holds up', async () => {
+  const { requestDelegation, advanceMs, recall } = await startScenario()
+  for (let stall = 0; stall < 10; stall++) {
+    const returns = Array.from({ length: 10 }, () => recall('stalled'))
+    advanceMs(stall % 2 === 0 ? 500 : 2000)
+    for (const giveBack of returns) giveBack?.()
+    expect(requestDelegation('ann', 'stalled')).toBe('granted')
+    advanceMs(40_000)
   }
 })
 
-test('a client that was paused once keeps its cache', async () => {
-  const { requestDelegation, ignoreRecalls } = await startScenario()
-  ignoreRecalls(1, () => 'paused')
-  expect(requestDelegation('ann', 'paused')).toBe('granted')
+test.each(['ann', 'default'] as const)(
+  'a client of the user %s that is sometimes late is paused for a growing time, until it recovers',
+  async (user) => {
+    const { requestDelegation, advanceMs, returnAfter, server } = await startScenario(user)
+    const nextPauseSeconds = () => {
+      for (let n = 0; n < 30; n++) if (!returnAfter(n % 10 === 9 ? 250 : 0, 'busy')) break
+      expect(server.status().lateHolder).toMatchObject({ address: 'busy', longestWaitMs: 250 })
+      let seconds = 0
+      for (; requestDelegation(user, 'busy') === 'late-connection'; seconds++) advanceMs(1000)
+      return seconds
+    }
+    expect(Array.from({ length: 6 }, nextPauseSeconds)).toEqual([5, 10, 20, 40, 80, 80])
+    returnAfter(250, 'busy')
+    for (let n = 0; n < 120; n++) {
+      expect(returnAfter(0, 'busy')).toBe(true)
+      advanceMs(1000)
+    }
+    expect(server.status().lateHolder).toBeNull()
+    expect(nextPauseSeconds()).toBe(5)
+  },
+)
+
+test('a write waits for a paused client until it has returned its delegation', async () => {
+  const { requestDelegation, recall, returnAfter, heldWrites } = await startScenario()
+  const giveBack = recall('busy')
+  for (let n = 0; n < 3; n++) returnAfter(150, 'busy')
+  expect(requestDelegation('ann', 'busy')).toBe('late-connection')
+  expect(heldWrites()).toBe(1)
+  giveBack?.()
+  expect(heldWrites()).toBe(0)
 })
 
-test('a connection that never returns its delegations delays writes for a tenth of the time, and only it loses its cache', async () => {
+test.each([300, 900, 2000])('stalls of the head for %i ms count against nobody', async (stallMs) => {
+  const { advanceMs, recall, loop, server, warnings } = await startScenario()
+  for (let n = 0; n < 50; n++) {
+    const giveBack = recall('prompt')
+    loop.ms += stallMs
+    advanceMs(1)
+    giveBack?.()
+  }
+  expect(server.delegations.listHolders().filter(({ lateCount }) => lateCount > 0)).toEqual([])
+  expect(warnings).toEqual([])
+})
+
+/** Starts mirrors at a head that needs 0.3 ms to send a page, and as long to handle an answer. */
+async function startMirrorsAtSlowHead(count: number) {
+  const prefix = asKey('flags/')
+  const answers = new Map<string, { atMs: number; message: ClientToServerMessage }>()
+  const delaysMs = new Map<string, number>()
+  const ask = (client: string, round: number, returnsBelow: number, after: LogPosition) => {
+    const mirror = { id: 1, round, returnsBelow }
+    const command = { type: 'changes', prefix, after, limit: 100, waitMs: asMillis(500), mirror } as const
+    const atMs = loop.ms + (delaysMs.get(client) ?? 0)
+    answers.set(client, { atMs, message: { type: 'changes', call: round, chain, command } })
+  }
+  const { server, loop, receive } = await startServer((client, message) => {
+    if (message.type !== 'changes-reply') return
+    loop.ms += 0.3
+    const { call, result } = message
+    ask(client, call + 1, result.mirror?.delegation ? call : call + 1, result.next)
+  })
+  const onMessage = server.native.onMessage.bind(server.native)
+  server.native.onMessage = (...args) => {
+    loop.ms += 0.3
+    onMessage(...args)
+  }
+  const iterate = () => {
+    for (const [client, { atMs, message }] of [...answers])
+      if (atMs <= loop.ms && answers.delete(client)) receive('ann', client, message)
+    loop.idle(1)
+  }
+  let calls = 0
+  /** Writes a key, and returns how long it took to enter the log. */
+  const write = () => {
+    const beganMs = loop.ms
+    const command = { type: 'increment', key: asKey(`${prefix}${++calls}`), by: 1 } as const
+    receive('bob', 'writer', { type: 'write', call: calls, chain, identity: null, command })
+    while (!replicaIn(server, chain)?.log.isDirty(command.key)) {
+      expect(loop.ms - beganMs).toBeLessThan(10_000)
+      iterate()
+    }
+    return loop.ms - beganMs
+  }
+  for (let n = 0; n < count; n++) ask(`mirror ${n}`, 1, 1, { epoch: NO_EPOCH, seq: NO_SEQ })
+  while (loop.ms < 2000) iterate()
+  return { server, write, delaysMs }
+}
+
+test('a slow head blames none of 1,000 prompt mirrors, and still finds a busy one', async () => {
+  const { server, write, delaysMs } = await startMirrorsAtSlowHead(1000)
+  const late = () => server.delegations.listHolders().filter(({ lateCount }) => lateCount > 0)
+  for (let n = 0; n < 3; n++) expect(write()).toBeGreaterThan(500)
+  expect(late()).toEqual([])
+  delaysMs.set('mirror 700', 600)
+  for (let n = 0; n < 8 && server.status().lateHolder === null; n++) write()
+  expect(late()).toMatchObject([{ id: 'mirror 700', prefixes: ['flags/'], lateCount: 3 }])
+  expect(server.status().lateHolder).toMatchObject({ address: 'mirror 700' })
+  expect(server.delegations.listHolders()).toHaveLength(100)
+})
+
+test('a connection that never returns its delegations delays few writes, and only it loses its cache', async () => {
   const { requestDelegation, ignoreRecalls, warnings } = await startScenario()
   expect(ignoreRecalls(100, () => 'deaf')).toBeLessThanOrEqual(12)
   expect(requestDelegation('ann', 'deaf')).toBe('late-connection')
@@ -179,6 +362,17 @@ test('a user who holds up writes with ever new connections is stopped and report
   expect(server.status().usersWithoutCache).toEqual(['ann'])
   expect(warnings).toEqual([{ user: 'ann' }])
   expect(ignoreRecalls(600, (second) => `newer ${second}`)).toBeLessThanOrEqual(70)
+})
+
+test('the limit of a user holds with the highest setting, too', async () => {
+  const { ignoreRecalls, settings } = await startScenario()
+  settings.lateAfterMs = 3000
+  expect(ignoreRecalls(20, (second) => `new ${second}`)).toBeLessThanOrEqual(7)
+})
+
+test('clients without a login share no limit', async () => {
+  const { ignoreRecalls } = await startScenario('default')
+  expect(ignoreRecalls(20, (second) => `new ${second}`)).toBe(20)
 })
 
 test('a user who holds up writes gains nothing from connections that were opened in advance', async () => {

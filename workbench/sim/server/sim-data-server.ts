@@ -363,6 +363,7 @@ export class SimDataServer {
         protocol: makeHost === undefined ? protocol : { ...protocol, makeHost: makeHost(process) },
         ...wiring.callbacks(simIncarnation.onBug),
         noticesCutOff: this.#options.noticesCutOff ?? true,
+        pausesHoldersWithoutLogin: false,
         // Only the work of an extension takes time.
         ...(this.#extension && {
           onWorkSign: () => process.inWork(() => wiring.agent?.keepAlive()),

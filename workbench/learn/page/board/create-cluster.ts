@@ -95,6 +95,8 @@ function shapeOf(options: BoardOptions): Partial<SimClusterShape> {
     ...(options.mirror && {
       cachingClients: 1 / clients,
       mirroringClients: 1,
+      // In slow motion, every mirror would count as late.
+      trustedCaches: true,
       mirroredPrefix: asKey('x'),
       mirrorUnreadMs: Infinity,
       delegationMs: SLOW_MOTION_LEASE_MS,

@@ -1,0 +1,70 @@
+/**
+ * Measures how much of a write's wait a client has caused. The rest is the head's own delay.
+ *
+ * While a recall is open, a timer divides the time into short steps. A step counts for no more than it should
+ * have taken. So a stalled event loop, a CPU quota, or an iteration that sends a thousand pages adds one step,
+ * however long it lasts. A step does not count at all for a client that is itself waiting for this server.
+ */
+import { CACHE_DELEGATION_MS_MAX } from '../../../protocol/leases.ts'
+import type { DataServerEnvironment } from '../environment.ts'
+
+const STEP_MS = 10
+/** Even an idle process runs its timers a little late. */
+const COUNTED_STEP_MS_MAX = STEP_MS + 2
+/** No recall lasts longer than a delegation. */
+const STEPS_MAX = CACHE_DELEGATION_MS_MAX / STEP_MS
+
+interface Step {
+  readonly fromMs: number
+  toMs: number
+  /** The clients that were waiting for this server when the step ended. */
+  excused: ReadonlySet<string> | null
+}
+
+interface ServerForStopwatch {
+  readonly environment: Pick<DataServerEnvironment, 'clock' | 'timers'>
+  hasOpenRecalls(): boolean
+  /** Returns the clients for which this server has put off work since the given time. */
+  unservedClients(sinceMs: number): readonly string[]
+}
+
+export class RecallStopwatch {
+  readonly #server: ServerForStopwatch
+  /** The latest steps, the newest first. */
+  readonly #steps: Step[] = []
+  #isRunning = false
+
+  constructor(server: ServerForStopwatch) {
+    this.#server = server
+  }
+
+  /** Starts the stopwatch, unless it runs. It stops by itself when no recall is open. */
+  start(): void {
+    if (this.#isRunning) return
+    this.#isRunning = true
+    const { clock, timers } = this.#server.environment
+    const fromMs = clock.nowMs()
+    const step: Step = { fromMs, toMs: fromMs + COUNTED_STEP_MS_MAX, excused: null }
+    if (this.#steps.unshift(step) > STEPS_MAX) this.#steps.pop()
+    timers.after(STEP_MS, () => this.#endStep(step)).unref?.()
+  }
+
+  #endStep(step: Step): void {
+    step.toMs = Math.min(step.toMs, this.#server.environment.clock.nowMs())
+    this.#isRunning = false
+    if (!this.#server.hasOpenRecalls()) return
+    step.excused = new Set(this.#server.unservedClients(step.fromMs))
+    this.start()
+  }
+
+  /** Returns for how much of a period this server was ready for the client's answer. */
+  causedMs(client: string, { fromMs, toMs }: { fromMs: number; toMs: number }): number {
+    let ms = 0
+    for (const step of this.#steps) {
+      if (step.toMs <= fromMs) break
+      if (step.excused?.has(client)) continue
+      ms += Math.max(0, Math.min(step.toMs, toMs) - Math.max(step.fromMs, fromMs))
+    }
+    return ms
+  }
+}
