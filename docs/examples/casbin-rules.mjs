@@ -52,6 +52,9 @@ function buildEnforcer(mirror, model, onError) {
     try {
       return [parseRule(mirror.peek(key), model)]
     } catch (cause) {
+      // If rules can deny, leaving one out could permit a request.
+      if (model.model.get('e').get('e').value.includes('deny'))
+        throw new Error(`the rule ${JSON.stringify(key)} cannot be read: ${cause.message}`, { cause })
       onError(new Error(`the rule ${JSON.stringify(key)} is left out: ${cause.message}`, { cause }))
       return []
     }

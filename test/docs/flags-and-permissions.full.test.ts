@@ -10,7 +10,7 @@ import { type SoloServer, startSoloServer } from '../support/solo-server.ts'
 
 const EXAMPLES = join(import.meta.dirname, '../../docs/examples')
 const { mirroredEnforcer } = await import(join(EXAMPLES, 'casbin-rules.mjs'))
-const MODEL = newModelFromString(`
+const MODEL = `
 [request_definition]
 r = sub, obj
 [policy_definition]
@@ -20,7 +20,7 @@ g = _, _
 [policy_effect]
 e = some(where (p.eft == allow))
 [matchers]
-m = r.obj == p.obj && g(r.sub, p.sub)`)
+m = r.obj == p.obj && g(r.sub, p.sub)`
 
 let solo: SoloServer
 let url: string
@@ -46,12 +46,12 @@ async function writeRules(prefix: string) {
   return rules
 }
 
-async function startInstance(prefix: string) {
+async function startInstance(prefix: string, model: unknown = newModelFromString(MODEL)) {
   const client = await connect(url)
   onTestFinished(() => client.close())
   const mirror = await client.view(prefix).mirror({ bytesMax: 20_000 })
   const errors: Error[] = []
-  const enforcer = await mirroredEnforcer(mirror, MODEL, { onError: (error: Error) => errors.push(error) })
+  const enforcer = await mirroredEnforcer(mirror, model, { onError: (error: Error) => errors.push(error) })
   return { errors, allows: (user: string): Promise<boolean> => enforcer.enforce(user, 'data') }
 }
 
@@ -110,6 +110,21 @@ test('a bad value is reported, and costs only the rule that it has replaced', as
     expect([await allows('alice'), await allows('bob')]).toEqual([true, false])
     expect(errors.pop()?.message).toContain('"bob" is left out')
   }
+})
+
+test('a deny rule that becomes malformed does not permit its request', async () => {
+  const model = MODEL.replace('p = sub, obj', 'p = sub, obj, eft').replace(
+    'some(where (p.eft == allow))',
+    '!some(where (p.eft == deny))',
+  )
+  const rules = writer.view('deny/')
+  await rules.put('ban', ['p', '42', 'data', 'deny'])
+  const { allows } = await startInstance('deny/', model)
+  expect([await allows('alice'), await allows('42')]).toEqual([true, false])
+  await rules.put('ban', ['p', 42, 'data', 'deny'])
+  expect(await allows('42')).toBe(false)
+  await rules.delete('ban')
+  expect(await allows('42')).toBe(true)
 })
 
 test('it refuses without a copy, and then knows of a rule that was deleted meanwhile', async () => {
