@@ -242,6 +242,8 @@ export class ChainCopy {
     const { state, mirror } = context
     this.#onChanges(context, page)
     if (pageRequest.round !== 0) this.refusal = page.cacheRefusal ?? null
+    // A pause for lateness ends by itself, and an unread mirror would never hear of that.
+    else if (this.refusal !== 'no-grant') this.refusal = null
     if (page.mirror !== undefined) this.#clock = { wallMs: page.mirror.wallMs, atMs: pageRequest.atMs }
     const isNewest = page.next.seq >= this.#changedUpTo
     if (this.#snapshot !== null && isNewest) this.#install(context, this.#snapshot)
