@@ -71,7 +71,7 @@ async function flipBit(cluster: LocalNodes, node: LocalNode, client: Client): Pr
   const isRepaired = async () => {
     const read = (await client.get('balance'))?.text().trimEnd()
     if (read !== BALANCE) throw new Error(`${BALANCE} was read as ${read}`)
-    return (await node.status())?.damage?.repairs === 1
+    return ((await node.status())?.damage?.repairs ?? 0) > 0
   }
   const wasFlipped = await becomesTrue(
     async () => flipBitInStore(store, BALANCE, BALANCE.indexOf('1')),
