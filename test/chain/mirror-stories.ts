@@ -377,13 +377,19 @@ export const MIRROR_STORIES = {
     run.client.after(1000) // the lost request is repeated
     assert.equal(run.local('k'), 'asks')
     run.client.after(1000)
+    let pagesBehind = 0
     for (let round = 0; round < 8; round++) {
-      run.send()
-      const [answer] = run.answers
-      const page = answer?.type === 'changes-reply' ? answer.result : null
-      assert.ok(page?.mirror?.delegation === undefined || page.next.seq === run.head.replica.log.commit.seq)
+      // Only the requests that ask for a delegation arrive, so that no other one lets the mirror catch up.
+      run.send((message) => message.type === 'changes' && (message.command.mirror?.round ?? 0) > 0)
+      for (const answer of run.answers) {
+        if (answer.type !== 'changes-reply' || answer.result.next.seq === run.head.replica.log.commit.seq)
+          continue
+        pagesBehind++
+        assert.equal(answer.result.mirror?.delegation, undefined)
+      }
       run.receive()
     }
+    assert.ok(pagesBehind > 0)
     assert.equal(run.local('k'), 2)
   },
 
@@ -450,6 +456,23 @@ export const MIRROR_STORIES = {
     assert.equal(listed(), null)
     run.exchange()
     assert.deepEqual(listed(), [2])
+  },
+
+  async 'many waiting syncs share a few reads, but none that began before them'() {
+    const run = Mirroring.start()
+    put(run.head, 'f:k', 2)
+    run.exchange()
+    const early = Array.from({ length: 100 }, () => run.list())
+    assert.ok(run.client.sent.length <= 10, `${run.client.sent.length} reads were sent`)
+    run.send()
+    const answersBeforeCommit = run.answers.length
+    run.head.commit()
+    run.answers.length = answersBeforeCommit // the page with the change is lost
+    const late = run.list()
+    run.exchange()
+    assert.deepEqual(early[0]?.(), [1])
+    assert.ok(early.every((listed) => listed() !== null))
+    assert.deepEqual(late(), [2])
   },
 
   async 'a key that a listing has brought up to date is not local under an older delegation'() {

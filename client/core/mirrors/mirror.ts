@@ -23,6 +23,8 @@ import { isUnfinished, type MirrorContext } from './own-reads.ts'
 const RETRY_MS = { min: 500, max: 30_000 } as const
 /** Each attempt to copy too many keys reads up to the limit. So a higher limit begins with a longer pause. */
 const RETRY_BYTES_PER_MS = 8 * 1024
+/** At most this many listings run at a time. Further calls of `sync` wait, and then share one. */
+const LISTINGS_MAX = 8
 const CURRENT = { type: 'current', error: null } as const
 
 export class MirrorState implements ClientMirror {
@@ -38,7 +40,10 @@ export class MirrorState implements ClientMirror {
   #routerChangeCount: number | null = null
   /** The reads that were sent to the chain. The mirror answers one if its key becomes clean first. */
   #reads: PendingRequest[] = []
-  readonly #listings = new Map<PendingRequest, MirrorListing>()
+  /** The running listings, each with the calls that were made before it began. */
+  readonly #listings = new Map<MirrorListing, readonly PendingRequest[]>()
+  /** The calls that wait for the next listing. A running one may miss writes from before these calls. */
+  readonly #waitingSyncs: PendingRequest[] = []
   readonly #freshness = new MirrorFreshness()
   #retry = { atMs: 0, pauseMs: 0 }
 
@@ -93,7 +98,7 @@ export class MirrorState implements ClientMirror {
     if (key === null) {
       if (this.condition.type === 'no-copy') return failRequest(state, request, this.condition.error, out)
       request.lastFailure = { code: 'TIMEOUT', message: 'the mirror has not caught up with its chains' }
-      this.#listings.set(request, new MirrorListing(state.nowMs))
+      this.#waitingSyncs.push(request)
       state.dueMirrors.add(this.handle)
     } else if (!this.#tryAnswerRead({ state, out, mirror: this }, request)) {
       this.#reads.push(request)
@@ -111,7 +116,7 @@ export class MirrorState implements ClientMirror {
 
   advance(state: ClientState, out: ClientOutbox): void {
     const context = { state, out, mirror: this }
-    if (this.#listings.size > 0) this.readAtMs = state.nowMs
+    if (this.#listings.size + this.#waitingSyncs.length > 0) this.readAtMs = state.nowMs
     if (state.nowMs >= this.#retry.atMs) this.#advanceCopies(context)
     if (this.error?.code === 'OTHER_CLUSTER') return this.end(state, this.error, out)
     if (this.error !== null) this.#dropCopyAndPause(context, this.error)
@@ -127,20 +132,32 @@ export class MirrorState implements ClientMirror {
     for (const copy of this.#copies) if (this.error === null) copy.advance(context)
     this.#checkSize()
     if (this.error !== null) return
-    for (const [request, listing] of this.#listings) this.#advanceListing(context, request, listing)
+    this.#advanceListings(context)
     this.#checkFreshness(context)
     for (const copy of this.#copies) copy.sendRequests(context)
   }
 
-  #advanceListing(context: MirrorContext, request: PendingRequest, listing: MirrorListing): void {
+  #advanceListings(context: MirrorContext): void {
+    for (const [listing, requests] of this.#listings) this.#advanceListing(context, listing, requests)
+    if (this.#waitingSyncs.length === 0 || this.#listings.size >= LISTINGS_MAX) return
+    const listing = new MirrorListing(context.state.nowMs)
+    const requests = this.#waitingSyncs.splice(0)
+    this.#listings.set(listing, requests)
+    this.#advanceListing(context, listing, requests)
+  }
+
+  #advanceListing(context: MirrorContext, listing: MirrorListing, requests: readonly PendingRequest[]): void {
     const { state, out } = context
-    if (isUnfinished(state, request)) {
+    const isWaiting = (request: PendingRequest) => isUnfinished(state, request)
+    // The newest call is usually the last to time out.
+    if (requests.findLast(isWaiting) !== undefined) {
       if (!listing.isReady(context, this.#copies)) return
       this.#becomeCurrent(state, listing.beganAtMs)
-      completeRequest(state, request, { type: 'mirrored', items: this.items }, out)
+      for (const request of requests.filter(isWaiting))
+        completeRequest(state, request, { type: 'mirrored', items: this.items }, out)
     }
     listing.end(context)
-    this.#listings.delete(request)
+    this.#listings.delete(listing)
   }
 
   #checkFreshness(context: MirrorContext): void {
@@ -177,10 +194,9 @@ export class MirrorState implements ClientMirror {
     this.items = new MirrorItems(this.handle.prefix)
     this.#freshness.endProbe(context)
     for (const copy of this.#copies.splice(0)) copy.end(context)
-    for (const [request, listing] of this.#listings) {
-      listing.end(context)
+    for (const listing of this.#listings.keys()) listing.end(context)
+    for (const request of [...this.#listings.values(), this.#waitingSyncs.splice(0)].flat())
       if (isUnfinished(context.state, request)) failRequest(context.state, request, error, context.out)
-    }
     this.#listings.clear()
   }
 
