@@ -238,7 +238,8 @@ export class View<Value> {
    * the process alive. If the keys do not fit into `bytesMax`, or one is damaged, the mirror opens without a
    * copy, and its `status` says so.
    *
-   * The writers pay for it. A write of the prefix waits for the farthest mirror, for one or two round trips.
+   * The writers pay for it. A write of the prefix waits for the farthest mirror that is being read, for one
+   * or two round trips.
    * If a mirror has died or is frozen, such writes wait once, for up to a second. A failover of the head
    * takes up to a second longer. So the user needs the grant `read+cache`, or the right to write.
    *

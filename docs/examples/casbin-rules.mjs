@@ -52,8 +52,7 @@ function buildEnforcer(mirror, model, onError) {
     try {
       return [parseRule(mirror.peek(key), model)]
     } catch (cause) {
-      // If rules can deny, leaving one out could permit a request.
-      if (model.model.get('e').get('e').value.includes('deny'))
+      if (canRulesForbid(model))
         throw new Error(`the rule ${JSON.stringify(key)} cannot be read: ${cause.message}`, { cause })
       onError(new Error(`the rule ${JSON.stringify(key)} is left out: ${cause.message}`, { cause }))
       return []
@@ -64,6 +63,11 @@ function buildEnforcer(mirror, model, onError) {
     for (const { definition, fields } of rules) definition.policy.push(fields)
   }
   return newEnforcer(model, { loadPolicy })
+}
+
+/** Whether a rule may forbid something, so that leaving it out could permit a request. */
+function canRulesForbid({ model }) {
+  return model.get('e').get('e').value.includes('deny') || /!|false/.test(model.get('m').get('m').value)
 }
 
 function parseRule(value, model) {

@@ -8,7 +8,7 @@ import { createServer } from 'node:http'
 import { connect } from 'catenary'
 
 const client = await connect()
-const roles = await client.view('role:').mirror() // the copy is complete when this resolves
+const roles = await client.view('role:').mirror()
 
 async function answer(url) {
   const { pathname, searchParams } = new URL(url, 'http://localhost')

@@ -127,6 +127,14 @@ test('a deny rule that becomes malformed does not permit its request', async () 
   expect(await allows('42')).toBe(true)
 })
 
+test('a ban by a role that becomes malformed does not permit its request', async () => {
+  const rules = await writeRules('ban/')
+  const { allows } = await startInstance('ban/', `${MODEL} && !g(r.sub, "banned")`)
+  expect(await allows('alice')).toBe(true)
+  await rules.put('ban', ['g', 'alice', 'banned', 'for ever'])
+  expect(await allows('alice')).toBe(false)
+})
+
 test('it refuses without a copy, and then knows of a rule that was deleted meanwhile', async () => {
   const rules = await writeRules('large/')
   const { allows, errors } = await startInstance('large/')
