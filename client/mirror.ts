@@ -108,7 +108,7 @@ const READ_OPTION_FIELDS: OptionsSchema<MirrorReadOptions> = {
   ageMsMax: ['number'],
 }
 const BYTES_MAX = 128 * 1024 * 1024
-/** With more changed keys than this, `entries` builds its whole result again. */
+/** The most changed keys for which `entries` reuses its last result. */
 const PATCHED_ENTRIES_MAX = 1_024
 const NO_OPTIONS = {}
 const ASCII = /^[\0-\x7f]+$/

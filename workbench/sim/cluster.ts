@@ -1,7 +1,7 @@
 import { CHAIN_LIMITS } from '../../chain/extensions/limits.ts'
 import type { ChainLimits } from '../../chain/limits.ts'
 import type { Replica } from '../../chain/state.ts'
-import { CLIENT_TICK_MS } from '../../client/core/limits.ts'
+import { CLIENT_TICK_MS, DEFAULT_CLIENT_LIMITS } from '../../client/core/limits.ts'
 import { chainIdsForCount } from '../../coordinator/manager/choose/placement.ts'
 import type { ChainConfig } from '../../protocol/chain-config.ts'
 import type { ChainMessage } from '../../protocol/chain-messages.ts'
@@ -62,8 +62,8 @@ import { DEFAULT_SIM_CLUSTER_ID, SimDataServer } from './server/sim-data-server.
 import { createSiteDelayFunction, isChainOrderedBySite, siteOfProcess } from './sites.ts'
 import type { ZnodeWorkload } from './znode-client/znode-workload.ts'
 
-/** With the short time, a mirror often returns its delegations between two reads of the workload. */
-const MIRROR_UNREAD_MS = { short: 80, long: 1_500 } as const
+/** The times after which a mirror counts as unread. The short one often ends between two reads. */
+const MIRROR_UNREAD_MS = { short: 80, long: DEFAULT_CLIENT_LIMITS.mirrorUnreadMs } as const
 
 const TICK_MS = 50
 const ZOOKEEPER_TICK_MS = 500

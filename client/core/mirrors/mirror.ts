@@ -23,7 +23,7 @@ import { isUnfinished, type MirrorContext } from './own-reads.ts'
 const RETRY_MS = { min: 500, max: 30_000 } as const
 /** Each attempt to copy too many keys reads up to the limit. So a higher limit begins with a longer pause. */
 const RETRY_BYTES_PER_MS = 8 * 1024
-/** At most this many listings run at a time. Further calls of `sync` wait, and then share one. */
+/** The limit on listings that run at a time. Further calls of `sync` wait, and then share one. */
 const LISTINGS_MAX = 8
 const CURRENT = { type: 'current', error: null } as const
 
