@@ -13,7 +13,7 @@ import { formatMedianAndRange, medianAndRange, medianOrZero } from '../../../wor
 import { LAST_RELEASE_COMMIT } from '../../support/build-of-commit.ts'
 import { inSlices, warmUp } from '../slices.ts'
 import { type Figures, type Order, parseCount, parseSide, RunningSide, type Side } from './side.ts'
-import { WORKLOADS, type Workload } from './workloads.ts'
+import { WORKLOADS, type Workload, workloadByName } from './workloads.ts'
 
 /** The figures of one workload after one start: for each side, the totals of all its slices. */
 type Totals = readonly Figures[]
@@ -60,14 +60,10 @@ function parsePlan(): Plan {
   )
   const [first] = names
   if (first === undefined) throw new Error('name at least one side')
-  const workloads = (values.workloads ?? defaults.workloads).split(',').map((name) => {
-    const workload = Object.hasOwn(WORKLOADS, name) ? WORKLOADS[name] : undefined
-    if (workload === undefined) throw new Error(`there is no workload "${name}"`)
-    return [name, workload] as const
-  })
+  const workloadNames = (values.workloads ?? defaults.workloads).split(',')
   return {
     sides: (values.control ? [...names, first] : names).map(parseSide),
-    workloads: new Map(workloads),
+    workloads: new Map(workloadNames.map((name) => [name, workloadByName(name)])),
     starts: parseCount('--starts', values.starts ?? defaults.starts),
     rounds: parseCount('--rounds', values.rounds ?? defaults.rounds),
     sliceMs: parseCount('--slice-ms', values['slice-ms'] ?? defaults.ms),
@@ -81,7 +77,8 @@ async function measureStart({ sides: all, workloads, rounds, sliceMs }: Plan): P
   try {
     await Promise.all(sides.map((side) => side.answer()))
     for (const [name, workload] of workloads) {
-      const tell = (side: RunningSide, type: Order['type']) => side.run({ type, workload, ms: sliceMs })
+      const tell = (side: RunningSide, type: Order['type']) =>
+        side.run({ type, workloadName: name, ms: sliceMs })
       const tellAll = (type: Order['type']) => Promise.all(sides.map((side) => tell(side, type)))
       const rateOf = async (side: RunningSide) => (await tell(side, 'slice'))['rate'] ?? 0
       await tellAll('prepare')

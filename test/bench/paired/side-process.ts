@@ -13,7 +13,7 @@ import { readFileOrEmpty } from '../../../workbench/compare/process-cpu.ts'
 import { ZipfianGenerator } from '../../../workbench/compare/workload/zipfian.ts'
 import { cpuUsOf } from '../slices.ts'
 import type { Figures, Order, Side } from './side.ts'
-import type { Workload } from './workloads.ts'
+import { type Workload, workloadByName } from './workloads.ts'
 
 /** A prime. Steps of this size visit every key, in an order that is not the order of the store. */
 const KEY_STEP = 7919
@@ -50,12 +50,14 @@ let step = 0
 let tally = newTally()
 
 process.on('message', async (order: Order) => {
-  process.send?.(await { prepare, limit, slice, total }[order.type](order))
+  process.send?.(
+    await { prepare, limit, slice, total }[order.type](workloadByName(order.workloadName), order.ms),
+  )
 })
 process.send?.({})
 
-async function prepare(order: Order): Promise<Figures> {
-  const { cpuPercent } = order.workload
+async function prepare(workload: Workload): Promise<Figures> {
+  const { cpuPercent } = workload
   quota?.close()
   quota = null
   await Promise.all(clients.map((client) => client.close()))
@@ -64,11 +66,11 @@ async function prepare(order: Order): Promise<Figures> {
       ? [connect(options)]
       : cluster.nodes.map(({ name }) => connect({ zone: name, readPolicy: 'nearest', ...options })),
   )
-  await fill(order.workload)
+  await fill(workload)
   return {}
 }
 
-function limit({ workload: { cpuPercent } }: Order): Figures {
+function limit({ cpuPercent }: Workload): Figures {
   if (cpuPercent === undefined) return {}
   quota = openCpuQuotaGroups()
   for (const { name, pid } of cluster.nodes) if (pid !== null) quota.limit(name, pid, cpuPercent)
@@ -92,13 +94,17 @@ function nextKey(keys: number): string {
   return `key${step}`
 }
 
-function newTally() {
-  const [reads, writes] = [createPreciseHistogram(), createPreciseHistogram()]
-  return { reads, writes, done: 0, loadedMs: 0, beganMs: performance.now(), cpuBeforeUs: serversCpuUs() }
+function plainGet(client: Client, key: () => string): Promise<unknown> {
+  return client.get(key())
 }
 
-async function slice({ workload, ms }: Order): Promise<Figures> {
-  const { outstanding, writeShare, keys } = workload
+function newTally() {
+  const [reads, writes] = [createPreciseHistogram(), createPreciseHistogram()]
+  return { reads, writes, done: 0, loadedMs: 0, beganMs: performance.now(), cpuBeforeUs: nodesCpuUs() }
+}
+
+async function slice(workload: Workload, ms: number): Promise<Figures> {
+  const { outstanding, writeShare, keys, read = plainGet } = workload
   const { reads, writes } = tally
   const value = Buffer.alloc(workload.valueBytes, 'x')
   const zipfian = workload.isZipfian && new ZipfianGenerator(keys)
@@ -108,7 +114,7 @@ async function slice({ workload, ms }: Order): Promise<Figures> {
   const loop = async (client: Client) => {
     for (let nowMs = performance.now(); nowMs < beganMs + ms; done++) {
       const [sentMs, isWrite] = [nowMs, Math.random() < writeShare]
-      await (isWrite ? client.put(key(), value) : client.get(key()))
+      await (isWrite ? client.put(key(), value) : read(client, key))
       nowMs = performance.now()
       const latencies = isWrite ? writes : reads
       latencies.add(nowMs - sentMs)
@@ -123,14 +129,14 @@ async function slice({ workload, ms }: Order): Promise<Figures> {
 }
 
 /** The CPU time includes the pauses between the slices, because a flush to LMDB may fall into one. */
-function total({ workload }: Order): Figures {
+function total(workload: Workload): Figures {
   const { reads, writes, done, loadedMs, beganMs, cpuBeforeUs } = tally
   tally = newTally()
   const [cpuUs, passedMs] = [tally.cpuBeforeUs - cpuBeforeUs, tally.beganMs - beganMs]
-  if (done === 0) return { "a server's CPU time, ms a second": cpuUs / passedMs / side.replicas }
+  if (done === 0) return { "a node's CPU time, ms a second": cpuUs / passedMs / side.replicas }
   return {
     'operations a second': (1000 * done) / loadedMs,
-    "servers' CPU time for one, us": cpuUs / done,
+    "nodes' CPU time for one, us": cpuUs / done,
     ...latencyFigures('read', reads),
     ...latencyFigures('write', writes),
     ...(workload.showsMemory && {
@@ -146,8 +152,12 @@ function latencyFigures(kind: string, latencies: LatencyHistogram): Figures {
   return count === 0 ? {} : { [`${kind} median, us`]: p50Us, [`${kind} p99, us`]: p99Us }
 }
 
-function serversCpuUs(): number {
-  return cluster.nodes.reduce((sum, { pid }) => sum + (pid === null ? Number.NaN : cpuUsOf(pid)), 0)
+/** Returns the CPU time of all data servers and coordinators. */
+function nodesCpuUs(): number {
+  const pids = cluster.nodes.flatMap(({ pid, coordinatorPid }) =>
+    coordinatorPid === null ? [pid] : [pid, coordinatorPid],
+  )
+  return pids.reduce((sum: number, pid) => sum + (pid === null ? Number.NaN : cpuUsOf(pid)), 0)
 }
 
 /** Returns the largest value of a field of `/proc/PID/status` among the servers. */

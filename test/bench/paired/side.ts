@@ -3,7 +3,6 @@ import { existsSync } from 'node:fs'
 import { resolve } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { buildOfCommit, LAST_RELEASE_COMMIT } from '../../support/build-of-commit.ts'
-import type { Workload } from './workloads.ts'
 
 /** One of the things that are compared: a build, and how it is run. */
 export interface Side {
@@ -29,7 +28,7 @@ export interface Side {
  */
 export interface Order {
   readonly type: 'prepare' | 'limit' | 'slice' | 'total'
-  readonly workload: Workload
+  readonly workloadName: string
   readonly ms: number
 }
 

@@ -1,3 +1,5 @@
+import type { Client } from '../../../client/index.ts'
+
 /** The load that a side carries during a slice. */
 export interface Workload {
   /** How many operations each client has in flight. */
@@ -7,6 +9,8 @@ export interface Workload {
   /** The number of keys. Each is written once before the measurement. */
   readonly keys: number
   readonly valueBytes: number
+  /** Makes one read, which counts as one operation. Default: a `get` of the next key, without options. */
+  readonly read?: (client: Client, nextKey: () => string) => Promise<unknown>
   /** Makes a few keys far more popular than the others, as in YCSB. Default: all are used in turn. */
   readonly isZipfian?: true
   /**
@@ -19,6 +23,7 @@ export interface Workload {
 }
 
 const SMALL = { outstanding: 64, keys: 10_000, valueBytes: 100 }
+const MILLION_KEYS = { ...SMALL, writeShare: 0, keys: 1_000_000 }
 /** A server with only 5 % of a core would spend much of that on its timers. */
 const LIMITED_PERCENT = 15
 
@@ -33,9 +38,30 @@ export const WORKLOADS: Readonly<Record<string, Workload>> = {
   // The 10,000 keys of the other workloads never leave the overlay in front of LMDB.
   'many-keys': { ...SMALL, outstanding: 1024, writeShare: 1, keys: 500_000 },
   'deep-reads': { ...SMALL, outstanding: 256, writeShare: 0 },
+  'reads-with-timeout': {
+    ...SMALL,
+    writeShare: 0,
+    read: (client, nextKey) => client.get(nextKey(), { timeoutMs: 20_000 }),
+  },
+  'get-many': {
+    ...SMALL,
+    outstanding: 4,
+    writeShare: 0,
+    read: (client, nextKey) => client.getMany(Array.from({ length: 100 }, nextKey)),
+  },
+  'large-reads': { outstanding: 64, writeShare: 0, keys: 500, valueBytes: 16_000 },
+  'million-keys': MILLION_KEYS,
+  'absent-keys': { ...MILLION_KEYS, read: (client, nextKey) => client.get(`${nextKey()}-absent`) },
   'large-writes': { outstanding: 1, writeShare: 1, keys: 20, valueBytes: 1_000_000 },
   idle: { ...SMALL, outstanding: 0, writeShare: 0 },
   'limited-reads': { ...SMALL, writeShare: 0, cpuPercent: LIMITED_PERCENT },
   'limited-mix': { ...SMALL, writeShare: 0.05, cpuPercent: LIMITED_PERCENT },
   '100-mb': { outstanding: 64, writeShare: 1, keys: 100_000, valueBytes: 1000, showsMemory: true },
+}
+
+/** Returns the workload of this name, and throws if there is none. */
+export function workloadByName(name: string): Workload {
+  const workload = Object.hasOwn(WORKLOADS, name) ? WORKLOADS[name] : undefined
+  if (workload === undefined) throw new Error(`there is no workload "${name}"`)
+  return workload
 }
