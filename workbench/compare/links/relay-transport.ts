@@ -3,7 +3,7 @@ import type { Transport, TransportEvents } from '../../../protocol/transport.ts'
 import { openTcpClientTransport } from '../../../transport/tcp-outbound.ts'
 import { redirectDialsToRelay } from './relay-dialing.ts'
 
-/** Returns the second argument of `startClientEngine` for a native client that is behind the relay. */
+/** Returns the second argument of `connectOverTransport` for a native client that is behind the relay. */
 export const createRelayedTransportFactory =
   (via: string) =>
   (events: TransportEvents): Transport => {

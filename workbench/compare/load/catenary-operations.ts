@@ -1,4 +1,7 @@
-/** Translates the operations of a workload for Catenary's client, which may be a real or a simulated one. */
+/**
+ * Translates the operations of a workload for the simulator's client, which has no promises. Real processes
+ * get the same limits, but their load calls the public client (catenary-target.ts).
+ */
 import type { RequestDestination, SubmittedOperation } from '../../../client/core/events.ts'
 import type { ReadPolicy } from '../../../client/core/read-policy.ts'
 import type { ReadCommand } from '../../../protocol/commands.ts'
@@ -25,10 +28,9 @@ export function createCatenaryOperationSender(
   options: {
     readonly policy: ReadPolicy
     readonly consistency: 'strong' | 'eventual'
-    readonly prefix?: string
   },
 ): LoadTarget['submit'] {
-  const { policy, prefix = '' } = options
+  const { policy } = options
   const consistency = { type: options.consistency }
   const timeoutMs = LOAD_OPERATION_TIMEOUT_MS
   const read = (destination: RequestDestination, command: ReadCommand, done: LoadOperationCallback) => {
@@ -36,14 +38,14 @@ export function createCatenaryOperationSender(
     client.submit({ type: 'read', id, destination, command, timeoutMs, bytes: 0, consistency, policy }, done)
   }
   return (operation, done) => {
-    const key = asKey(prefix + operation.key)
+    const key = asKey(operation.key)
     const destination = { type: 'slot', slot: slotOfKey(key) } as const
     if (operation.type === 'read') return read(destination, { type: 'get', keys: [key] }, done)
     if (operation.type === 'scan') {
       // Keys are spread over all chains by their hash. Any one chain may hold all of the first `limit` keys,
       // so ask each chain for `limit` keys.
       const { limit } = operation
-      const command = { type: 'scan', prefix: asKey(prefix), after: keyBefore(key), limit } as const
+      const command = { type: 'scan', prefix: asKey(''), after: keyBefore(key), limit } as const
       const chains = client.chains()
       const onChainDone = joinCallbacks(chains.length, done)
       for (const chain of chains) read({ type: 'chain', chain }, command, onChainDone)
@@ -73,7 +75,7 @@ function joinCallbacks(calls: number, done: LoadOperationCallback): LoadOperatio
  * Returns a key that sorts just before `key`, with no alphanumeric key between the two. It is needed because
  * a YCSB scan includes its start key, but a Catenary scan begins after its start key.
  */
-function keyBefore(key: Key): Key {
+export function keyBefore(key: string): Key {
   const last = key.length - 1
   return asKey(`${key.slice(0, last)}${String.fromCharCode(Math.max(0, key.charCodeAt(last) - 1))}\xff`)
 }

@@ -1,67 +1,53 @@
-/**
- * Drives Catenary through the core of its own client, so that we measure what applications get: the same
- * routing, sessions, retries and batches. Only the promise that the client creates for each operation is left
- * out.
- */
+/** Drives Catenary through its public client, so that we measure what applications get with each protocol. */
 
-import { startClientEngine } from '../../../client/connect.ts'
-import { keyOfStrongGet } from '../../../client/core/delegated-reads.ts'
-import type { SubmittedOperation } from '../../../client/core/events.ts'
-import type { ClientEngine, FastReadCallbacks } from '../../../client/engine.ts'
+import type { Client } from '../../../client/client.ts'
+import { connect, connectOverTransport } from '../../../client/connect.ts'
+import type { GetOptions } from '../../../client/options.ts'
 import { createRelayedTransportFactory } from '../links/relay-transport.ts'
-import {
-  type CatenaryLoadClient,
-  createCatenaryOperationSender,
-  LOAD_CLIENT_IN_FLIGHT_LIMITS,
-  LOAD_OPERATION_TIMEOUT_MS,
-} from './catenary-operations.ts'
-import type { LoadOperationCallback, LoadTarget, LoadTargetSpec } from './target.ts'
+import { keyBefore, LOAD_CLIENT_IN_FLIGHT_LIMITS, LOAD_OPERATION_TIMEOUT_MS } from './catenary-operations.ts'
+import type { LoadTarget, LoadTargetSpec, SingleRequestLoadOperation } from './target.ts'
 
 /** @throws if no server of the cluster returns the map of its chains. */
 export async function openCatenaryLoadTarget(
   spec: LoadTargetSpec & { kind: 'catenary' },
 ): Promise<LoadTarget> {
-  const { reads: policy, consistency, prefix = '', via } = spec
+  const { reads: readPolicy, consistency, prefix = '', via } = spec
   const options = {
     connectTimeoutMs: LOAD_OPERATION_TIMEOUT_MS,
     limits: LOAD_CLIENT_IN_FLIGHT_LIMITS,
     ...spec.connect,
+    timeoutMs: LOAD_OPERATION_TIMEOUT_MS,
+    readPolicy,
   }
-  const engine = await startClientEngine(
-    options,
-    via === undefined ? undefined : createRelayedTransportFactory(via),
-  )
-  const client: CatenaryLoadClient = {
-    newId: () => engine.newId(),
-    chains: () => engine.chains,
-    submit: (operation, done) => {
-      const callbacks = toEngineCallbacks(done)
-      if (!tryFastRead(engine, operation, callbacks)) engine.submit(operation, callbacks)
-    },
+  const client = await (via === undefined
+    ? connect(options)
+    : connectOverTransport(options, createRelayedTransportFactory(via)))
+  const readOptions = consistency === 'strong' ? undefined : { consistency }
+  const call = (operation: SingleRequestLoadOperation): Promise<unknown> => {
+    const key = prefix + operation.key
+    if (operation.type === 'read') return client.get(key, readOptions)
+    if (operation.type === 'scan') return scan(client, { prefix, key, limit: operation.limit }, readOptions)
+    return client.put(key, operation.value)
   }
   return {
-    submit: createCatenaryOperationSender(client, { policy, consistency, prefix }),
-    close: () => engine.close(),
+    submit(operation, done) {
+      call(operation).then(
+        () => done(null),
+        ({ message }: Error) => done(message),
+      )
+    },
+    close: () => client.close(),
   }
 }
 
-/** Sends a strong read of one key on the fast path, as `client.get` does. Returns whether it was sent. */
-function tryFastRead(
-  engine: ClientEngine,
-  operation: SubmittedOperation,
-  callbacks: FastReadCallbacks,
-): boolean {
-  const key = keyOfStrongGet(operation)
-  if (key === null || operation.type !== 'read' || engine.cached(key) !== null) return false
-  return engine.beginFastRead(key, callbacks, operation)
+/** Reads up to `limit` keys, beginning with `key`. */
+async function scan(
+  client: Client,
+  { prefix, key, limit }: { prefix: string; key: string; limit: number },
+  options: GetOptions | undefined,
+): Promise<void> {
+  const after = Buffer.from(keyBefore(key), 'latin1')
+  let count = 0
+  for await (const _item of client.scan({ ...options, prefix, after, pageSize: limit }))
+    if (++count === limit) return
 }
-
-/**
- * An overloaded client rejects an operation synchronously, but `done` must not be called from inside
- * `submit`.
- */
-const toEngineCallbacks = (done: LoadOperationCallback): FastReadCallbacks => ({
-  done: () => done(null),
-  found: () => done(null),
-  failed: ({ message }) => queueMicrotask(() => done(message)),
-})

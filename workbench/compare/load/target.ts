@@ -7,7 +7,7 @@ import type { ConnectOptions } from '../../../client/connect.ts'
 import type { ReadPolicy } from '../../../client/core/read-policy.ts'
 import type { TlsOptions } from '../../../transport/tls-options.ts'
 
-/** Keys have one byte per character. */
+/** Keys have one byte per character. The keys of all workloads are ASCII. */
 export type LoadOperation =
   | { readonly type: 'read'; readonly key: string }
   /** Overwrites an existing value. */

@@ -37,8 +37,7 @@ export const CATENARY_DURABILITY_BY_LEVEL: Readonly<
   relaxed: { store: 'interval', description: 'interval: in the page cache, which is synced every 100 ms' },
   memory: { store: 'memory', description: 'memory: never synced' },
 }
-export const CATENARY_CLIENT_DESCRIPTION =
-  'the core of Catenary’s own client, with one connection to each server'
+export const CATENARY_CLIENT_DESCRIPTION = 'Catenary’s public client, with one connection to each server'
 
 type ProtocolVariant = Pick<CatenaryContender, 'replication' | 'deployed'>
 

@@ -1,4 +1,6 @@
-import { describe, expect, onTestFinished, test } from 'vitest'
+import { describe, expect, onTestFinished, test, vi } from 'vitest'
+import { Client } from '../../../../client/client.ts'
+import { ClientEngine } from '../../../../client/engine.ts'
 import { openLoadTarget } from '../../../../workbench/compare/load/open-target.ts'
 import type { LoadTarget, SingleRequestLoadOperation } from '../../../../workbench/compare/load/target.ts'
 import { startFakeServer } from './fake-server.ts'
@@ -32,6 +34,27 @@ describe('a load on the store', () => {
     expect(writes.map(({ command }) => command.type)).toEqual(['open-session', 'put', 'put'])
     expect(writes.map(({ identity }) => identity?.requestNumber)).toEqual([undefined, 1, 2])
   })
+
+  test.each(['spread', 'nearest', 'head', 'tail'] as const)(
+    'calls the public `get`, and each read takes the fast path with the policy %s',
+    async (reads) => {
+      const { spec } = await startFakeServer(1)
+      const target = await openLoadTarget({ ...spec, reads })
+      onTestFinished(() => target.close())
+      const get = vi.spyOn(Client.prototype, 'get')
+      const submitToStateMachine = vi.spyOn(ClientEngine.prototype, 'submit')
+      onTestFinished(() => void vi.restoreAllMocks())
+
+      const operations = Array.from({ length: 64 }, (_, i) => read(`user${i}`))
+      expect(await submitAll(target, ...operations)).toEqual(operations.map(() => null))
+      expect(get).toHaveBeenCalledTimes(64)
+      expect(submitToStateMachine).toHaveBeenCalledTimes(0)
+
+      // A write has no fast path, so it shows that the count works.
+      await submitAll(target, update('a'))
+      expect(submitToStateMachine).toHaveBeenCalledTimes(1)
+    },
+  )
 
   test('keys go to the chains of their slots, scans to all chains', async () => {
     const { heard, target } = await startServer(2)

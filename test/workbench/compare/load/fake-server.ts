@@ -49,7 +49,7 @@ function wentWell({ type, call, command }: Asked): ServerToClientMessage {
   const at = asSeq(7)
   if (type === 'write')
     return { type: 'write-reply', call, result: { type: 'written', version: at, number: null } }
-  const found = { values: [], committed: true, at }
+  const found = { values: command.type === 'get' ? [null] : [], committed: true, at }
   const isScan = command.type === 'scan'
   return {
     type: 'read-reply',
