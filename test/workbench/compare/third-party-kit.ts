@@ -97,7 +97,8 @@ export async function openReader(spec: LoadTargetSpec): Promise<Reader> {
       return { get, close: () => connection.close() }
     }
     case 'redis': {
-      const client = new Redis(`redis://${spec.endpoint}`)
+      const options = spec.caFile === undefined ? {} : { tls: { ca: readFileSync(spec.caFile) } }
+      const client = new Redis(`redis://${spec.endpoint}`, options)
       const get = async (key: string) => {
         const found = await client.getBuffer(bytesOf(key))
         return found === null ? null : new Uint8Array(found)

@@ -64,7 +64,8 @@ test('a third-party store says why it cannot be measured at a point', () => {
 })
 
 /** Debian 12 has no Redis with WAITAOF. Where one is installed, it is tested as well. */
-const withWaitAof = (await thirdPartyStore('redis-waitaof').missing()) === null ? ['redis-waitaof'] : []
+const withWaitAof =
+  (await thirdPartyStore('redis-waitaof').missing()) === null ? ['redis-waitaof', 'redis-waitaof-tls'] : []
 
 describe('a third-party store is started, driven and stopped', () => {
   test.each(['etcd', 'zookeeper-sync', 'jetstream', 'redis', ...withWaitAof])('%s', async (name) => {

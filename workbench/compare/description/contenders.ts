@@ -110,4 +110,5 @@ export const CONTENDERS: readonly Contender[] = [
   thirdParty('redis', 'Redis, one server', 'linearizable'),
   // All reads go to the master, and there is no failover.
   thirdParty('redis-waitaof', 'Redis, WAITAOF', 'linearizable'),
+  thirdParty('redis-waitaof-tls', 'Redis, WAITAOF, TLS', 'linearizable'),
 ]

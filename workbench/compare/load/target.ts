@@ -75,6 +75,8 @@ export type ThirdPartyLoadTargetSpec =
       readonly endpoint: string
       readonly replicas?: readonly string[]
       readonly wait: number
+      /** The file with the CA of the servers' certificates. Default: the client uses no TLS. */
+      readonly caFile?: string
       /** The way through the relay of delayed links. Default: the client dials directly. */
       readonly via?: string
     }

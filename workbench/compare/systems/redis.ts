@@ -1,5 +1,11 @@
-/** Redis or Valkey in two setups: a single server, and a master whose writes are synced on every replica. */
+/**
+ * Redis or Valkey as a single server, or as a master whose writes are synced on every replica. The latter runs
+ * with or without TLS.
+ */
 
+import { randomBytes } from 'node:crypto'
+import { writeFile } from 'node:fs/promises'
+import { join } from 'node:path'
 import {
   cachedExecutableOutput,
   type ExecutableVersion,
@@ -10,7 +16,11 @@ import {
 import { releaseVersionAndYear } from './releases.ts'
 import { sendTcpRequest } from './status-requests.ts'
 import type { SystemUnderTestOptions } from './system.ts'
-import { createThirdPartySystemUnderTest, type ThirdPartyStoreDefinition } from './third-party-store.ts'
+import {
+  createThirdPartySystemUnderTest,
+  type ThirdPartyMember,
+  type ThirdPartyStoreDefinition,
+} from './third-party-store.ts'
 
 const VERSION_MIN: ExecutableVersion = [5, 0, 0]
 /** The first version with WAITAOF. */
@@ -55,24 +65,27 @@ const settings = ({ durability }: SystemUnderTestOptions): string[] => [
   '--repl-diskless-sync-delay 0',
 ]
 
+/** Returns the port without TLS, at which we ask a server for its status. */
+const plainPort = (member?: ThirdPartyMember): number => member?.ports.at(-1) ?? 0
+
 const COMMON_DEFINITION = {
   id: 'redis',
   lacks: ['scan'],
   portsPerMember: 1,
   readyMs: 30_000,
-  command: ({ directory, ports: [port] }, [master], options) => [
+  command: (member, [master], options) => [
     findInstalledServer().program,
     '--port',
-    String(port),
+    String(plainPort(member)),
     '--bind',
     '127.0.0.1',
     '--dir',
-    directory,
+    member.directory,
     ...settings(options).flatMap((setting) => setting.split(' ')),
-    ...(port === master?.ports[0] ? [] : ['--replicaof', '127.0.0.1', String(master?.ports[0])]),
+    ...(member === master ? [] : ['--replicaof', '127.0.0.1', String(master?.ports[0])]),
   ],
-  isReady: async ({ ports }) => /role:master|master_link_status:up/.test(await redisInfo(ports[0])),
-  leads: async ({ ports }) => (await redisInfo(ports[0])).includes('role:master'),
+  isReady: async (member) => /role:master|master_link_status:up/.test(await redisInfo(plainPort(member))),
+  leads: async (member) => (await redisInfo(plainPort(member))).includes('role:master'),
 } satisfies Partial<ThirdPartyStoreDefinition>
 
 /** One server, however many replicas the other systems have. It shows what replication costs at all. */
@@ -95,7 +108,7 @@ export const singleRedisSystemUnderTest = createThirdPartySystemUnderTest({
   target: ({ leader }) => ({ kind: 'redis', endpoint: leader, wait: 0 }),
 })
 
-export const redisWaitAofSystemUnderTest = createThirdPartySystemUnderTest({
+const WAITAOF_DEFINITION = {
   ...COMMON_DEFINITION,
   refusal({ durability, replicas, faults }) {
     if (replicas < 2) return 'it needs at least two replicas; the protocol `redis` is a single server'
@@ -108,7 +121,7 @@ export const redisWaitAofSystemUnderTest = createThirdPartySystemUnderTest({
   /** A replica syncs nothing until it has written its first file, some time after its link is up. */
   async prepare([master, ...replicas]) {
     const request = `SET ready 1\r\nDEL ready\r\nWAITAOF 1 ${replicas.length} 30000\r\nQUIT\r\n`
-    const answer = await sendTcpRequest(master?.ports[0] ?? 0, request, () => false, 35_000)
+    const answer = await sendTcpRequest(plainPort(master), request, () => false, 35_000)
     if (!answer.includes(`:1\r\n:${replicas.length}\r\n`))
       throw new Error(`redis: the replicas do not sync: ${JSON.stringify(answer)}`)
   },
@@ -123,10 +136,54 @@ export const redisWaitAofSystemUnderTest = createThirdPartySystemUnderTest({
       'a WAIT precedes each WAITAOF, because a pipelined WAITAOF alone takes up to a second (findings/redis-waitaof-second.sh)',
   }),
   target: ({ leader }, { replicas }) => ({ kind: 'redis', endpoint: leader, wait: replicas - 1 }),
+} satisfies ThirdPartyStoreDefinition
+
+export const redisWaitAofSystemUnderTest = createThirdPartySystemUnderTest(WAITAOF_DEFINITION)
+
+const TLS_SETTINGS = ['--tls-replication yes', '--tls-auth-clients no']
+
+/** Clients and replicas use TLS, as they do with Catenary's nodes, and the certificates are of the same kind. */
+export const redisWaitAofTlsSystemUnderTest = createThirdPartySystemUnderTest({
+  ...WAITAOF_DEFINITION,
+  portsPerMember: 2,
+  async command(member, all, options) {
+    // All members use the same files, and none starts before all commands are known.
+    if (member === all[0]) await writeTlsFiles(options)
+    return [
+      ...WAITAOF_DEFINITION.command(member, all, options),
+      ...TLS_SETTINGS.flatMap((setting) => setting.split(' ')),
+      '--tls-port',
+      String(member.ports[0]),
+      '--tls-ca-cert-file',
+      tlsFile(options, 'ca'),
+      '--tls-cert-file',
+      tlsFile(options, 'cert'),
+      '--tls-key-file',
+      tlsFile(options, 'key'),
+    ]
+  },
+  describe(options) {
+    const plain = WAITAOF_DEFINITION.describe(options)
+    return { ...plain, flags: [...plain.flags, ...TLS_SETTINGS], client: `TLS; ${plain.client}` }
+  },
+  target: (addresses, options) => ({
+    ...WAITAOF_DEFINITION.target(addresses, options),
+    caFile: tlsFile(options, 'ca'),
+  }),
 })
 
+const tlsFile = ({ directory }: SystemUnderTestOptions, part: 'ca' | 'cert' | 'key'): string =>
+  join(directory, `${part}.pem`)
+
+async function writeTlsFiles(options: SystemUnderTestOptions): Promise<void> {
+  const { ClusterCa } = await import('../../../runtime/security/cluster-ca.ts')
+  const issued = new ClusterCa({ caSeed: randomBytes(32), tls: null }).issue('127.0.0.1')
+  for (const part of ['ca', 'cert', 'key'] as const)
+    await writeFile(tlsFile(options, part), issued[part] ?? '', { mode: 0o600 })
+}
+
 /** @throws where the server is still loading. */
-async function redisInfo(port = 0): Promise<string> {
+async function redisInfo(port: number): Promise<string> {
   const answer = await sendTcpRequest(port, 'INFO replication\r\nQUIT\r\n', (received) =>
     received.endsWith('+OK\r\n'),
   )

@@ -1,6 +1,10 @@
 import { createEtcdSystemUnderTest } from './etcd.ts'
 import { jetStreamSystemUnderTest } from './jetstream.ts'
-import { redisWaitAofSystemUnderTest, singleRedisSystemUnderTest } from './redis.ts'
+import {
+  redisWaitAofSystemUnderTest,
+  redisWaitAofTlsSystemUnderTest,
+  singleRedisSystemUnderTest,
+} from './redis.ts'
 import type { SystemUnderTest } from './system.ts'
 import { createZooKeeperSystemUnderTest } from './zookeeper.ts'
 
@@ -13,4 +17,5 @@ export const THIRD_PARTY_SYSTEMS_UNDER_TEST: Readonly<Record<string, SystemUnder
   jetstream: jetStreamSystemUnderTest,
   redis: singleRedisSystemUnderTest,
   'redis-waitaof': redisWaitAofSystemUnderTest,
+  'redis-waitaof-tls': redisWaitAofTlsSystemUnderTest,
 }

@@ -5,6 +5,7 @@
  */
 
 import { connect, type Socket } from 'node:net'
+import { connect as connectWithTls } from 'node:tls'
 import { parseHostPort } from '../../../../protocol/address.ts'
 import { relaySocketPath } from '../../links/relay-dialing.ts'
 import type { LoadOperationCallback, SingleRequestLoadOperation } from '../target.ts'
@@ -72,6 +73,14 @@ interface PendingRequest {
   readonly beganTick: number
 }
 
+interface ConnectionOptions {
+  readonly retries: boolean
+  /** The path prefix of this client's sockets at the relay. Default: none. */
+  readonly via?: string | undefined
+  /** The CA of the server's certificate, in PEM. Default: the connection has no TLS. */
+  readonly ca?: string | undefined
+}
+
 export class ThirdPartyStoreConnection implements DriverConnection {
   readonly endpoint: string
   readonly out = new ByteQueue()
@@ -79,6 +88,7 @@ export class ThirdPartyStoreConnection implements DriverConnection {
   lastError: string | null = null
   readonly #createDriver: (connection: DriverConnection) => StoreProtocolDriver
   readonly #via: string | undefined
+  readonly #ca: string | undefined
   readonly #timeoutTicks: number
   readonly #ticker = setInterval(() => this.#onTick(), TICK_MS).unref()
   readonly #pending = new Map<number, PendingRequest>()
@@ -94,17 +104,15 @@ export class ThirdPartyStoreConnection implements DriverConnection {
   #connectedTick = 0
   #flushIsDue = false
 
-  /**
-   * @param endpoint - the server's address, as `host:port`.
-   * @param options.via - the path prefix of this client's sockets at the relay. Default: none.
-   */
+  /** @param endpoint - the server's address, as `host:port`. */
   constructor(
     endpoint: string,
-    { retries, via }: { readonly retries: boolean; readonly via?: string | undefined },
+    { retries, via, ca }: ConnectionOptions,
     createDriver: (connection: DriverConnection) => StoreProtocolDriver,
   ) {
     this.endpoint = endpoint
     this.#via = via
+    this.#ca = ca
     this.#timeoutTicks = retries ? TIMEOUT_TICKS.withRetries : TIMEOUT_TICKS.withoutRetries
     this.#createDriver = createDriver
     this.#connect()
@@ -171,14 +179,17 @@ export class ThirdPartyStoreConnection implements DriverConnection {
     })
   }
 
-  #connect(): void {
-    if (this.#isClosed) return
+  #dial(): Socket {
     const address = parseHostPort(this.endpoint)
     if (address === null) throw new RangeError(`${this.endpoint} is not host:port`)
-    const socket =
-      this.#via === undefined
-        ? connect({ ...address, noDelay: true })
-        : connect(relaySocketPath(this.#via, address.port))
+    if (this.#via !== undefined) return connect(relaySocketPath(this.#via, address.port))
+    const socket = this.#ca === undefined ? connect(address) : connectWithTls({ ...address, ca: this.#ca })
+    return socket.setNoDelay(true)
+  }
+
+  #connect(): void {
+    if (this.#isClosed) return
+    const socket = this.#dial()
     const driver = this.#createDriver(this)
     this.#socket = socket
     this.#driver = driver

@@ -1,5 +1,6 @@
 /** Connects the load generator to a third-party store, and chooses the connection for each operation. */
 import { randomBytes } from 'node:crypto'
+import { readFileSync } from 'node:fs'
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { LoadOperationCallback, LoadTarget, ThirdPartyLoadTargetSpec } from '../target.ts'
 import { type DriverConnection, type StoreProtocolDriver, ThirdPartyStoreConnection } from './connection.ts'
@@ -31,10 +32,12 @@ export async function openThirdPartyLoadTarget(
   spec: ThirdPartyLoadTargetSpec,
   options: { readonly retries: boolean },
 ): Promise<LoadTarget> {
-  const via = spec.kind === 'redis' ? spec.via : undefined
+  const { via, caFile } = spec.kind === 'redis' ? spec : {}
+  const ca = caFile === undefined ? undefined : readFileSync(caFile, 'utf8')
   const { all, chooseReader, chooseWriter } = connectionsTo(
     spec,
-    (endpoint, createDriver) => new ThirdPartyStoreConnection(endpoint, { ...options, via }, createDriver),
+    (endpoint, createDriver) =>
+      new ThirdPartyStoreConnection(endpoint, { ...options, via, ca }, createDriver),
   )
   const close = async () => {
     for (const connection of all) connection.close()
