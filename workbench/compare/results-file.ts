@@ -46,6 +46,7 @@ const resultsSchema = looseObject({
       isCold: optional(boolean()),
       dirtyShare: optional(number()),
       cpuUs: nullable(array(number())),
+      coordinatorCpuUs: optional(number()),
       clientCpuShare: nullable(number()),
       machineCpuShare: nullable(number()),
       timeline: nullable(array(looseObject({ atMs: number(), ...requests }))),

@@ -70,6 +70,8 @@ export interface TimeSliceResult {
   readonly dirtyShare?: number
   /** The CPU time of each replica, `n1` first, divided by the successful requests. Null if it is unknown. */
   readonly cpuUs: readonly number[] | null
+  /** The CPU time of all coordinators, divided by the successful requests. Absent if it was not measured. */
+  readonly coordinatorCpuUs?: number
   /**
    * The share of a core that the load generator used. Near 1, it was the bottleneck. Null in a simulation.
    */

@@ -40,6 +40,7 @@ export class BenchmarkDeployment {
   readonly #stopThrottleByPid = new Map<number, () => void>()
   /** The last known CPU time of each server. A server that was killed keeps it. */
   readonly #cpuUs = new Map<string, number>()
+  readonly #coordinatorCpuUsByPid = new Map<number, number>()
   /** The records that the system holds. */
   records: Pick<WorkloadSpec, 'recordCount' | 'valueBytes'> | null = null
   isStopped = false
@@ -123,6 +124,15 @@ export class BenchmarkDeployment {
     return timesUs.length === this.#members.length ? timesUs : null
   }
 
+  /** Returns the CPU time of all coordinators so far, including those that have ended. */
+  coordinatorCpuUs(): number {
+    for (const pid of this.system.coordinatorPids?.() ?? []) {
+      const us = readLiveThreadsTotalCpuUs(pid)
+      if (us !== null) this.#coordinatorCpuUsByPid.set(pid, us)
+    }
+    return [...this.#coordinatorCpuUsByPid.values()].reduce((sum, us) => sum + us, 0)
+  }
+
   /** Waits until the servers have finished the work that a slice has left, such as a flush of their store. */
   async settle({ stepMs = SETTLE_STEP_MS, msMax = SETTLE_MS_MAX } = {}): Promise<void> {
     const sampleCpu = () => ({ us: this.cpuUs()?.reduce((sum, us) => sum + us, 0), atMs: performance.now() })
@@ -146,7 +156,9 @@ export class BenchmarkDeployment {
     this.#stopThrottleByPid.get(pid)?.()
     this.#stopThrottleByPid.delete(pid)
     if (fault.type === 'slow') return void this.#stopThrottleByPid.set(pid, throttleProcess(pid, fault))
-    this.cpuUs() // remembers the CPU time, which cannot be read after the kill
+    // Remember the CPU times, which cannot be read after the kill. A node's coordinator ends with it.
+    this.cpuUs()
+    this.coordinatorCpuUs()
     process.kill(pid, 'SIGKILL')
     this.#quotaGroups?.raise(name)
   }

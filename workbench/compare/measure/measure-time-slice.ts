@@ -72,6 +72,7 @@ async function runOnce(
   const statuses = async () => (load.hasTimeline ? [] : ((await deployment.system.replicaStatuses?.()) ?? []))
   const statusesBefore = await statuses()
   const cpuBefore = deployment.cpuUs()
+  const coordinatorCpuBeforeUs = deployment.coordinatorCpuUs()
   const result = await generator
     .run(deployment.clients(contender, point), load, {
       onBegin() {
@@ -92,11 +93,13 @@ async function runOnce(
   }
   // The CPU time covers all requests from the lead-in to the last answer, and the work that they left behind.
   const cpuUs = deployment.cpuUs()?.map((us, i) => rounded((us - (cpuBefore?.[i] ?? 0)) / succeeded))
+  const coordinatorCpuUs = rounded((deployment.coordinatorCpuUs() - coordinatorCpuBeforeUs) / succeeded)
+  const isCpuKnown = cpuUs !== undefined && cpuBefore !== null && succeeded > 0
   return {
     ...figures,
     ...dirtyShareBetween(statusesBefore, await statuses()),
     firstError,
-    cpuUs: cpuUs === undefined || cpuBefore === null || succeeded === 0 ? null : cpuUs,
+    ...(isCpuKnown ? { cpuUs, coordinatorCpuUs } : { cpuUs: null }),
     clientCpuShare: rounded(cpuShare),
     ...cpuSharesBetween(samples),
   }

@@ -60,7 +60,7 @@ export const METRIC_DEFINITIONS: Readonly<Record<MetricName, MetricDefinition>> 
     title: 'CPU time for a request',
     unit: 'microseconds',
     better: 'lower',
-    of: ({ cpuUs }) => cpuUs?.reduce((sum, us) => sum + us, 0) ?? null,
+    of: ({ cpuUs, coordinatorCpuUs = 0 }) => cpuUs?.reduce((sum, us) => sum + us, coordinatorCpuUs) ?? null,
     text: formatMicroseconds,
   },
 }

@@ -105,6 +105,7 @@ async function startNodes(options: SystemUnderTestOptions): Promise<RunningSyste
       client,
     },
     servers: cluster.nodes.map(({ name, pid }) => ({ name, pid: pid ?? 0 })),
+    coordinatorPids: () => cluster.nodes.flatMap(({ coordinatorPid }) => coordinatorPid ?? []),
     members: async () => servingMembersInOrder(await statuses()),
     replicaStatuses: async () => (await statuses()).flatMap((status) => status?.replicas ?? []),
     target: (routing) => catenaryLoadTargetSpec({ connect: cluster.connectOptions }, routing),
@@ -164,6 +165,7 @@ async function startSeparateProcesses(
     return {
       record: { kind: 'catenary', version, replicas, durability: durability.description, flags, client },
       servers: cluster.servers.map(({ name, pid }) => ({ name, pid: pid ?? 0 })),
+      coordinatorPids: () => cluster.coordinators.flatMap(({ pid }) => pid ?? []),
       isRemote: hosts !== null,
       members: async () => membersWithSpreadLeaders(await statuses()),
       replicaStatuses: async () => (await statuses()).flatMap((status) => status?.replicas ?? []),

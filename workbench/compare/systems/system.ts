@@ -43,6 +43,8 @@ export interface RunningSystemUnderTest {
   readonly record: Omit<SystemDescription, 'id' | 'title'>
   /** The processes of the replicas. The runner limits, measures, slows down and kills them by their ids. */
   readonly servers: readonly { readonly name: string; readonly pid: number }[]
+  /** Returns the ids of the coordinators' processes, if the system has coordinators beside its replicas. */
+  coordinatorPids?(): readonly number[]
   /** Set if the replicas run on other machines. The processes in `servers` can then only be killed. */
   readonly isRemote?: boolean
   /**
