@@ -37,9 +37,7 @@ export interface ResultsRecorder {
   progress(share: number, doing: string): void
 }
 
-/**
- * One short measurement of one contender at one point. All slices of a round are taken one after the other.
- */
+/** One short measurement of one contender at one point. */
 export interface TimeSliceResult {
   readonly contender: string
   /** Whether this is the second copy of the first contender. */

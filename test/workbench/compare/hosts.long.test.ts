@@ -99,8 +99,8 @@ test.each(['SIGINT', 'SIGKILL'] as const)(
       processes().filter(
         (commandLine) => commandLine.includes('/host-') && !commandLine.includes('host-process'),
       )
-    // The protocol and its control each have a cluster of four processes.
-    await vi.waitFor(() => expect(servers()).toHaveLength(2 * 4), { timeout: 120_000, interval: 200 })
+    // The cluster has a coordinator and three data servers.
+    await vi.waitFor(() => expect(servers()).toHaveLength(4), { timeout: 120_000, interval: 200 })
     child.kill(signal)
     // The status 130 is the convention for an exit after SIGINT. A killed process has no status.
     expect((await ended).status).toBe(signal === 'SIGINT' ? 130 : null)

@@ -53,14 +53,16 @@ test('a far replica delays the writes of a chain, and a killed one leaves it', {
   }
   const slices = await run(description)
   // Each case is a point with two slices: one of the protocol, and one of the control that repeats it.
-  expect(slices.map(({ point }) => point)).toEqual([0, 0, 1, 1])
-  for (const { writes, cpuUs, coordinatorCpuUs, relayCpuShare } of slices.slice(0, 2)) {
+  expect(slices.map(({ point }) => point)).toEqual([0, 1, 0, 1])
+  for (const { writes, cpuUs, coordinatorCpuUs, relayCpuShare } of slices.filter(
+    ({ point }) => point === 0,
+  )) {
     expect(writes?.p50Us).toBeGreaterThan(40_000)
     expect(relayCpuShare).toBeDefined()
     expect(cpuUs).toHaveLength(3)
     expect(coordinatorCpuUs).toBeGreaterThan(0)
   }
-  for (const { timeline, events } of slices.slice(2)) {
+  for (const { timeline, events } of slices.filter(({ point }) => point === 1)) {
     // The 5 seconds are divided into intervals of 250 ms.
     expect(timeline).toHaveLength(20)
     expect(events.at(-1)?.what).toContain('the members were n1, n3,')

@@ -21,6 +21,8 @@ import { keptResults, sideOf } from './kept-results.ts'
 
 interface FakeCluster {
   readonly name: string
+  /** The number of clusters and load generators that were running when this cluster started. */
+  readonly othersRunning: number
   members: string[]
   /** The servers that the relay was last told are `n1`, `n2`, .... */
   linked: readonly string[]
@@ -53,14 +55,16 @@ interface FakeWorld {
   readonly runningGenerators: Set<LoadGenerator>
 }
 
-const fakeSystem = (name: string, { behavior, clusters }: FakeWorld): SystemUnderTest => ({
+const fakeSystem = (name: string, { behavior, clusters, runningGenerators }: FakeWorld): SystemUnderTest => ({
   refusal: ({ replicas }) => (name === 'etcd' && replicas === 2 ? 'it needs an odd number' : null),
   missing: async () => (name === behavior.missing ? 'not installed' : null),
   async start({ replicas }) {
     if (name === behavior.failsToStart) throw new Error('no port')
+    const othersRunning = clusters.filter(({ isStopped }) => !isStopped).length + runningGenerators.size
     const members = ['a', 'b', 'c'].slice(0, replicas)
     const cluster: FakeCluster = {
       name,
+      othersRunning,
       members,
       linked: [],
       isDelayed: false,
@@ -160,27 +164,33 @@ async function run(description: ExperimentDescription, behavior: FakeBehavior = 
   return { ...results, clusters, loads, error }
 }
 
-/** Returns the stages of one start: their points, and the sides of each cluster, joined by `+`. */
+/** Returns the stages: their points, and their sides, joined by `+`. */
 function plan(description: ExperimentDescription) {
   const experiment = buildExperiment({ ...DEFAULT_DESCRIPTION, ...description })
-  return planMeasurementStages(experiment, () => true).map(({ points, clusters }) => ({
+  return planMeasurementStages(experiment, () => true).map(({ points, sides }) => ({
     points: points.map((point) => experiment.points.indexOf(point)),
-    clusters: clusters.map((sides) => sides.map(({ contender }) => contender.name).join('+')),
+    sides: sides.map(({ contender }) => contender.name).join('+'),
   }))
 }
 
-test('the sides alternate in an order that changes, and the control is a system of its own', async () => {
+/** Returns the points of each stage of one contender. */
+const pointsOfStages = (description: ExperimentDescription) =>
+  plan(description)
+    .filter(({ sides }) => sides === 'raft')
+    .map(({ points }) => points)
+
+test('each system runs alone, in an order that changes, and the control is a system of its own', async () => {
   const { slices, clusters, shares } = await run({ starts: 2 })
-  expect(clusters).toHaveLength(6)
-  expect(slices.map(sideOf).join(' ')).toBe('craq raft craq* raft craq craq* craq* craq raft craq craq* raft')
+  expect(clusters.map(({ othersRunning }) => othersRunning)).toEqual([0, 0, 0, 0, 0, 0])
+  expect(slices.map(sideOf).join(' ')).toBe('craq craq raft raft craq* craq* raft raft craq craq craq* craq*')
   // `shares` are the reports of progress, from 0 to 1.
   expect(shares.at(-1)).toBe(1)
   expect(shares.every((share) => share >= 0 && share <= 1)).toBe(true)
 })
 
 test('points share a start if they need the same cluster, and every second start takes them backwards', () => {
-  const stages = plan({ replicas: [1, 3], rate: [10, 20], vary: 'rate', starts: 2 })
-  expect(stages.map(({ points }) => points)).toEqual([
+  const stages = pointsOfStages({ replicas: [1, 3], rate: [10, 20], vary: 'rate', starts: 2 })
+  expect(stages).toEqual([
     [0, 1],
     [2, 3],
     [1, 0],
@@ -189,14 +199,14 @@ test('points share a start if they need the same cluster, and every second start
 })
 
 test('a case without shaped links does not pass the relay', () => {
-  const stages = plan({ cases: [{ name: 'near' }, { name: 'far', delay: [0, 40] }] })
-  expect(stages.map(({ points }) => points)).toEqual([[0], [1, 2]])
-  expect(plan({ delay: [0, 40], replicas: [1, 3], vary: 'replicas' })).toHaveLength(2)
+  const stages = pointsOfStages({ cases: [{ name: 'near' }, { name: 'far', delay: [0, 40] }] })
+  expect(stages).toEqual([[0], [1, 2]])
+  expect(pointsOfStages({ delay: [0, 40], replicas: [1, 3], vary: 'replicas' })).toHaveLength(2)
 })
 
 test('read modes of one protocol share a cluster', () => {
   const protocols = ['raft-lease', 'raft-followers']
-  expect(plan({ protocols })[0]?.clusters).toEqual(['raft-lease+raft-followers', 'raft-lease'])
+  expect(plan({ protocols }).map(({ sides }) => sides)).toEqual(['raft-lease+raft-followers', 'raft-lease'])
 })
 
 test('a point with faults comes last, and each side then has its own cluster', () => {
@@ -204,8 +214,8 @@ test('a point with faults comes last, and each side then has its own cluster', (
   const cases = [{ name: 'kill', kill: ['n1@1s'] }, { name: 'slow', slow: ['n2=2x'] }, { name: 'calm' }]
   const clusters = ['raft-lease', 'raft-followers', 'raft-lease']
   expect(plan({ protocols, cases })).toEqual([
-    { points: [2, 0], clusters },
-    { points: [1], clusters },
+    ...clusters.map((sides) => ({ points: [2, 0], sides })),
+    ...clusters.map((sides) => ({ points: [1], sides })),
   ])
 })
 
@@ -221,15 +231,14 @@ test('the warm-up has all kinds of requests, and no delayed links', async () => 
   expect(loads.filter(({ isDelayed }) => !isDelayed)).toEqual(warming)
 })
 
-test('all sides warm up until each rate is level, and a side that never is level is marked', async () => {
+test('each side warms up until its rate is level, and a side that never is level is marked', async () => {
   /** Runs an experiment in which Raft gets 10 % faster with each of its first `loads` loads. */
   const climbing = (loads: number) =>
     run({ warmUp: 5 }, { rateOf: ({ name }, n) => (name === 'raft' ? 1.1 ** Math.min(n, loads) : 1) })
-  const { slices, clusters } = await climbing(25)
+  const { slices } = await climbing(25)
   const rates = slices.filter(({ contender }) => contender === 'raft').map(({ perSecond }) => perSecond)
   expect(rates).toEqual([1.1 ** 25, 1.1 ** 25])
   expect(slices.filter(({ isCold }) => isCold)).toEqual([])
-  expect(new Set(clusters.map(({ loads }) => loads)).size).toBe(1)
 
   const cold = (await climbing(1000)).slices.filter(({ isCold }) => isCold)
   expect(cold.map(sideOf)).toEqual(['raft', 'raft'])
@@ -273,8 +282,8 @@ test('a contender that is missing, refuses or fails is a problem, and the others
   expect(problems.map(({ contender, what }) => `${contender}: ${what}`)).toEqual([
     'etcd: it needs an odd number',
     'zookeeper: not installed',
-    'chain: did not start in start 1 with 2 replicas: no port',
     'raft: failed in start 1 with 2 replicas: it is gone',
+    'chain: did not start in start 1 with 2 replicas: no port',
   ])
   expect(slices.map(sideOf)).toEqual(['craq', 'craq*'])
 })

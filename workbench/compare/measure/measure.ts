@@ -1,7 +1,4 @@
-/**
- * Runs an experiment on real processes. The systems stay up side by side, and the load alternates between
- * them in short slices, so that the slices of one round meet nearly the same noise.
- */
+/** Runs an experiment on real processes, one system after the other. */
 import { openCpuQuotaGroups } from '../cpu-quota.ts'
 import type { Contender } from '../description/contenders.ts'
 import type { Experiment, MeasurementPoint } from '../description/experiment.ts'

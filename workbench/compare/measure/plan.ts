@@ -1,4 +1,10 @@
-/** Decides which systems run side by side, and at which points they are measured before they are stopped. */
+/**
+ * Decides in which order the systems run, and at which points each is measured before it is stopped.
+ *
+ * Only one system runs at a time. A system that waits for its turn goes on using the cores and the disk:
+ * for heartbeats, leases, delayed writes of its store, and garbage collection. It cannot be suspended
+ * meanwhile, because its sessions and leases would expire.
+ */
 import type { Contender } from '../description/contenders.ts'
 import type { Experiment, MeasurementPoint } from '../description/experiment.ts'
 import { hasNoDelaysOrLimits } from '../description/network.ts'
@@ -10,13 +16,13 @@ export interface PlannedSide {
   readonly points: readonly MeasurementPoint[]
 }
 
-/** Systems that are started together, and stopped together. */
+/** The run of one system, from its start until it is stopped. */
 export interface MeasurementStage {
   readonly start: number
   /** The points in the order of their measurement. Only the last one can have faults. */
   readonly points: readonly MeasurementPoint[]
-  /** The sides that use each running system. */
-  readonly clusters: readonly (readonly PlannedSide[])[]
+  /** The sides that use the system. They differ only in how they read. */
+  readonly sides: readonly PlannedSide[]
 }
 
 /**
@@ -39,14 +45,13 @@ export function planMeasurementStages(
       // A fault damages the cluster, so each point with faults ends its stage.
       const firstStage = firstFaulty === undefined ? ordered : [...ordered, firstFaulty]
       const laterStages = otherFaulty.map((point) => [point])
-      return [firstStage, ...laterStages].map((points) => ({
-        start,
-        points,
-        clusters: assignSidesToClusters(experiment.contenders, points, canMeasure),
-      }))
+      return [firstStage, ...laterStages].flatMap((points) => {
+        const clusters = assignSidesToClusters(experiment.contenders, points, canMeasure)
+        return orderForRound(clusters, start).map((sides) => ({ start, points, sides }))
+      })
     }),
   )
-  return stages.flat().filter(({ clusters }) => clusters.length > 0)
+  return stages.flat()
 }
 
 /**
@@ -93,8 +98,8 @@ function groupedBy<Item>(items: readonly Item[], keyOf: (item: Item) => string):
 }
 
 /**
- * Returns the order of the sides in a round. It rotates, and every second round goes backwards, so that no
- * side is always the first, and none always follows the same one.
+ * Returns the order of the sides in a round, or of the systems in a start. It rotates, and every second round
+ * goes backwards, so that no side is always the first, and none always follows the same one.
  */
 export function orderForRound<Item>(sides: readonly Item[], round: number): Item[] {
   const first = round % Math.max(1, sides.length)

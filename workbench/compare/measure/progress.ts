@@ -21,14 +21,10 @@ const PRIOR_WEIGHT_MS = 1000
 const ESTIMATES = { stageMs: 1000, processMs: 450, extraProcesses: 2, warmUpFactor: 1.1, sliceOverheadMs: 60 }
 
 /** The start of a stage includes the writing of its first records. */
-export const estimateStageStartupDuration = ({
-  clusters,
-  points,
-}: MeasurementStage): StepDurationEstimate => ({
+export const estimateStageStartupDuration = ({ points }: MeasurementStage): StepDurationEstimate => ({
   kind: 'start',
   estimatedMs:
-    ESTIMATES.stageMs +
-    clusters.length * ESTIMATES.processMs * (ESTIMATES.extraProcesses + (points[0]?.replicas ?? 0)),
+    ESTIMATES.stageMs + ESTIMATES.processMs * (ESTIMATES.extraProcesses + (points[0]?.replicas ?? 0)),
 })
 
 export const estimateWarmUpDuration = (ms: number): StepDurationEstimate => ({
@@ -43,11 +39,11 @@ export function estimateTimeSliceDuration(point: MeasurementPoint): StepDuration
 }
 
 function stepsOf(experiment: Experiment, stage: MeasurementStage): StepDurationEstimate[] {
-  const sideSteps = stage.clusters.flat().flatMap(({ points }) => [
-    estimateWarmUpDuration(experiment.warmUpMs),
+  const sideSteps = stage.sides.flatMap(({ points }) => [
+    estimateWarmUpDuration(experiment.warmUpMs / stage.sides.length),
     ...points.map((point) => {
       const step = estimateTimeSliceDuration(point)
-      const levellingSlices = 2 * (levellingTurnsAt(point, experiment.warmUpMs)?.turnsMin ?? 0)
+      const levellingSlices = levellingTurnsAt(point, experiment.warmUpMs)?.turnsMin ?? 0
       return { ...step, estimatedMs: step.estimatedMs * (levellingSlices + experiment.roundsAt(point)) }
     }),
   ])

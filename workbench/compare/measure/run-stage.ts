@@ -1,4 +1,4 @@
-/** Starts the systems of one stage, warms them up, lets them alternate in slices, and stops them. */
+/** Starts the system of one stage, warms it up, measures its sides in slices, and stops it. */
 import { mkdirSync, mkdtempSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import type { Contender } from '../description/contenders.ts'
@@ -34,10 +34,6 @@ export interface MeasurementContext {
 
 type StageSide = PlannedSide & MeasuredSide
 
-/**
- * Starting a system takes much CPU time. With more at once, servers would miss their timeouts.
- */
-const STARTS_AT_ONCE = 3
 /** The first slice at a point has a longer lead-in, in which the clients connect and learn the latencies. */
 const FIRST_LEAD_IN_MS = 100
 const AFTER_WARM_UP = { stepMs: 500, msMax: 20_000 }
@@ -56,7 +52,8 @@ class StageRun {
   readonly #stage: MeasurementStage
   readonly #progress: ProgressEstimator
   readonly #directory: string
-  readonly #clusters: StageSide[][] = []
+  /** It is empty until the system has started. */
+  #sides: readonly StageSide[] = []
   /** The contenders whose failed requests have been reported. */
   readonly #reportedContenders = new Set<Contender>()
 
@@ -71,11 +68,11 @@ class StageRun {
   async run(): Promise<void> {
     const { signal } = this.#context
     const interrupt = () => {
-      for (const { generator } of this.#clusters.flat()) void generator.end()
+      for (const { generator } of this.#sides) void generator.end()
     }
     // The processes end by themselves when this one exits, but their groups and files would stay.
     const cleanUp = () => {
-      for (const { deployment } of this.#clusters.flat()) deployment.release()
+      for (const { deployment } of this.#sides) deployment.release()
       rmSync(this.#directory, { recursive: true, force: true, maxRetries: 3 })
     }
     signal.addEventListener('abort', interrupt)
@@ -84,38 +81,25 @@ class StageRun {
       await this.#progress.during(
         estimateStageStartupDuration(this.#stage),
         this.#progressText('starting'),
-        () => this.#startAll(),
+        () => this.#startAndFill(),
       )
       this.#context.signal.throwIfAborted()
       await this.#warmUp()
       for (const point of this.#stage.points) await this.#measureAt(point)
     } finally {
-      await Promise.all(this.#clusters.flat().map((side) => this.#stop(side)))
+      await this.#stop()
       signal.removeEventListener('abort', interrupt)
       process.off('exit', cleanUp)
       cleanUp()
     }
   }
 
-  /** The sides whose systems are running, in the order of the plan. */
-  get #sides(): StageSide[] {
-    return this.#clusters.flat().filter(({ deployment }) => !deployment.isStopped)
-  }
-
   #progressText(what: string): string {
     return `start ${this.#stage.start + 1} of ${this.#context.experiment.starts}: ${what}`
   }
 
-  async #startAll(): Promise<void> {
-    const waiting = orderForRound([...this.#stage.clusters.entries()], this.#stage.start)
-    const startWaitingClusters = async () => {
-      while (!this.#context.signal.aborted) {
-        const next = waiting.shift()
-        if (next === undefined) return
-        await this.#start(...next)
-      }
-    }
-    await Promise.all(Array.from({ length: STARTS_AT_ONCE }, startWaitingClusters))
+  async #startAndFill(): Promise<void> {
+    await this.#start()
     for (const side of this.#sides)
       await this.#attempt(side, async () => {
         await side.deployment.findPositions()
@@ -125,24 +109,23 @@ class StageRun {
       })
   }
 
-  async #start(index: number, sides: readonly PlannedSide[]): Promise<void> {
+  async #start(): Promise<void> {
     const { recorder, signal, systemOf, startGenerator } = this.#context
+    const { sides } = this.#stage
     const [firstSide] = sides
     if (firstSide === undefined) return
     const { contender, points } = firstSide
     const [point] = points
     if (point === undefined) return
 
-    const directory = join(this.#directory, String(index))
     const clients = Array.from({ length: Math.max(...points.map((one) => one.clients)) }, (_, i) =>
       clientNameAtIndex(i),
     )
     const isRelayed = points.some(({ network }) => !hasNoDelaysOrLimits(network))
     const { durability, replicas, chains } = point
     try {
-      mkdirSync(directory)
       const options = {
-        directory,
+        directory: this.#directory,
         durability,
         replicas,
         chains,
@@ -154,7 +137,7 @@ class StageRun {
         ...(isRelayed && { relayedClients: clients }),
       })
       const deployment = new BenchmarkDeployment(system, signal)
-      this.#clusters[index] = sides.map((side) => ({ ...side, deployment, generator: startGenerator() }))
+      this.#sides = sides.map((side) => ({ ...side, deployment, generator: startGenerator() }))
       for (const { contender: named } of sides)
         recorder.system({ ...system.record, id: named.name, title: named.title })
     } catch (error) {
@@ -179,10 +162,8 @@ class StageRun {
   async #warmUp(): Promise<void> {
     const { warmUpMs } = this.#context.experiment
     // A system that serves two sides must not get twice the warm-up.
-    const sidesOnSystem = (side: StageSide) =>
-      this.#sides.filter((one) => one.deployment === side.deployment).length
     const turns = this.#sides.flatMap((side) =>
-      buildWarmUpLoads(side.points, warmUpMs / sidesOnSystem(side)).map((load, turn) => ({
+      buildWarmUpLoads(side.points, warmUpMs / this.#sides.length).map((load, turn) => ({
         side,
         load,
         turn,
@@ -198,7 +179,7 @@ class StageRun {
       )
     }
     // The servers' JIT compilers are still busy after the warm-up, which would slow the first slices down.
-    await Promise.all(this.#sides.map(({ deployment }) => deployment.settle(AFTER_WARM_UP)))
+    await this.#sides[0]?.deployment.settle(AFTER_WARM_UP)
   }
 
   /** Warms the sides up under the load of a point. Returns those whose rate has not become level. */
@@ -247,13 +228,11 @@ class StageRun {
           if (measured.errors > 0 && point.faults.length === 0)
             this.#reportFailedRequestsOnce(side, firstError)
         })
-        // The repair of a damaged system would take CPU time from the other sides.
-        if (point.faults.length > 0) await this.#stop(side)
       }
     }
   }
 
-  /** Does something with a side. If that fails, its system is stopped, and the other sides go on. */
+  /** Does something with a side. If that fails, the system is stopped, and the next stage begins. */
   async #attempt(side: StageSide, work: () => Promise<unknown>): Promise<void> {
     const { signal } = this.#context
     signal.throwIfAborted()
@@ -262,9 +241,8 @@ class StageRun {
       await work()
     } catch (error) {
       signal.throwIfAborted()
-      const sharing = this.#sides.filter(({ deployment }) => deployment === side.deployment)
-      this.#reportProblem(sharing, 'failed', error)
-      await Promise.all(sharing.map((one) => this.#stop(one)))
+      this.#reportProblem(this.#sides, 'failed', error)
+      await this.#stop()
     }
   }
 
@@ -286,8 +264,8 @@ class StageRun {
       })
   }
 
-  async #stop({ generator, deployment }: StageSide): Promise<void> {
-    await generator.end()
-    await deployment.stop()
+  async #stop(): Promise<void> {
+    await Promise.all(this.#sides.map(({ generator }) => generator.end()))
+    await this.#sides[0]?.deployment.stop()
   }
 }

@@ -7,13 +7,13 @@ import type { LoadSpec, OpenOrClosedLoop, WorkloadSpec } from '../load/load-spec
 import type { LoadOperationType } from '../load/target.ts'
 import { isClimbing } from '../statistics.ts'
 
-/** The sides take turns of about this length, and each compiles in the background while the others work. */
+/** A warm-up consists of turns of about this length. */
 const TURN_MS = 500
 /** The turns alternate between these: a high load warms the per-request code, a low one the per-batch code. */
 const OUTSTANDING = [64, 4]
 const BYTES_IN_FLIGHT_MAX = 4e6
 const OPEN_LOOP = { perSecondMax: 5000, perSecondPerInFlight: 100, outstandingMax: 64 }
-const LEVELLING_TURNS_MIN = 4
+const LEVELLING_TURNS_MIN = 8
 /** A point's own warm-up lasts at most this many times as long as that of the system. */
 const LEVELLING_WARM_UPS_MAX = 6
 

@@ -2,8 +2,8 @@
  * Turns slices into figures, and decides who wins. A figure is the value of one metric for one contender at
  * one point.
  *
- * Slices of one round meet the same noise, so two contenders are compared by their ratios in each round. The
- * control is the first contender once more: its ratios show how large a difference chance alone makes.
+ * Two contenders are compared by the ratios of their slices with the same start and round. The control is the
+ * first contender once more: its ratios show how large a difference chance and the machine's drift make.
  */
 import type { Contender } from '../description/contenders.ts'
 import {

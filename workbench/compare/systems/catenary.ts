@@ -25,8 +25,8 @@ import type {
 
 const ENTRY = 'cli/main.js'
 /**
- * By default a store is written five seconds after a change. That would mostly fall into the slice of another
- * system. A batch that is full is still written at once, and so during the system's own slice.
+ * By default a store is written five seconds after a change. That would fall into a slice with another load,
+ * or of another contender. A batch that is full is still written at once.
  */
 const STORE_DELAY_MS = 600_000
 
