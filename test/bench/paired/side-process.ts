@@ -154,10 +154,7 @@ function latencyFigures(kind: string, latencies: LatencyHistogram): Figures {
 
 /** Returns the CPU time of all data servers and coordinators. */
 function nodesCpuUs(): number {
-  const pids = cluster.nodes.flatMap(({ pid, coordinatorPid }) =>
-    coordinatorPid === null ? [pid] : [pid, coordinatorPid],
-  )
-  return pids.reduce((sum: number, pid) => sum + (pid === null ? Number.NaN : cpuUsOf(pid)), 0)
+  return cluster.nodes.flatMap(({ pids }) => pids).reduce((sum, pid) => sum + cpuUsOf(pid), 0)
 }
 
 /** Returns the largest value of a field of `/proc/PID/status` among the servers. */
