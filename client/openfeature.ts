@@ -17,6 +17,7 @@ import {
   StandardResolutionReasons,
 } from '@openfeature/server-sdk'
 import { StoreError } from '../protocol/errors.ts'
+import { withJitter } from '../protocol/jitter.ts'
 import { badArgumentError, parseTimeoutOption } from './arguments.ts'
 import type { Mirror } from './mirror.ts'
 import { checkOptionFields } from './option-fields.ts'
@@ -209,7 +210,7 @@ export class CatenaryProvider<Flag = unknown> implements Provider {
     } catch (error) {
       const state = stateWithoutCopy(error)
       if (state.type !== 'fatal' && !signal.aborted)
-        this.#setTimer(pauseMs * (0.5 + Math.random() / 2), () => void this.#reopen(signal, pauseMs))
+        this.#setTimer(withJitter(pauseMs, Math.random()), () => void this.#reopen(signal, pauseMs))
       return state
     }
   }

@@ -1,17 +1,19 @@
+import { withJitter } from '../protocol/jitter.ts'
+
 const RECONNECT_MS_MIN = 50
 const RECONNECT_MS_MAX = 1000
 
 /**
  * Returns the delay in ms before connection attempt number `failures + 1`. The first attempt has no delay,
  * because a restarted peer is often back at once. Then the delay is 50 ms, and doubles each time up to 1 s.
- * Jitter shortens it by up to half, so that many clients do not reconnect at the same moment.
+ * Jitter shortens it by up to half.
  *
  * @param random - from 0 to below 1.
  */
 export function reconnectBackoffMs(failures: number, random: number): number {
   if (failures <= 0) return 0
   const full = Math.min(RECONNECT_MS_MAX, RECONNECT_MS_MIN * 2 ** Math.min(failures - 1, 10))
-  return full * (0.5 + random / 2)
+  return withJitter(full, random)
 }
 
 const REFUSED_LOGIN_MS_MIN = 1000
@@ -22,4 +24,4 @@ const REFUSED_LOGIN_MS_MAX = 30_000
  * that, and each attempt costs the server a handshake and counts as a guess. So these delays are far longer.
  */
 export const refusedLoginBackoffMs = (refusals: number, random: number): number =>
-  Math.min(REFUSED_LOGIN_MS_MAX, REFUSED_LOGIN_MS_MIN * 2 ** (refusals - 1)) * (0.5 + random / 2)
+  withJitter(Math.min(REFUSED_LOGIN_MS_MAX, REFUSED_LOGIN_MS_MIN * 2 ** (refusals - 1)), random)

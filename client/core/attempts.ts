@@ -8,6 +8,7 @@ import { STRONG_READ_OPTIONS, type WriteCommand } from '../../protocol/commands.
 import { type ErrorCode, StoreError } from '../../protocol/errors.ts'
 import { asSeq, asSessionId, type ChainId, type RequestId, type ServerId } from '../../protocol/ids.ts'
 import { unreachable } from '../../protocol/invariants.ts'
+import { withJitter } from '../../protocol/jitter.ts'
 import { slotOfKey } from '../../protocol/slots.ts'
 import type { ChainSession } from './chain-session.ts'
 import { keyOfStrongGet, seekDelegation } from './delegated-reads.ts'
@@ -477,7 +478,7 @@ export function backOffBeforeRetry(
   const backoffMs = Math.max(exponentialMs, outageBackoffMs(state, request))
   request.phase = 'backing-off'
   request.immediateRetries = 0
-  request.wakeAtMs = Math.min(request.deadlineMs, state.nowMs + backoffMs * (0.5 + state.rng.next() / 2))
+  request.wakeAtMs = Math.min(request.deadlineMs, state.nowMs + withJitter(backoffMs, state.rng.next()))
   state.waiting.add(request)
   if (requestsMap && state.outages.admitsMapRequest(request, state.nowMs)) requestClusterMapIfDue(state, out)
 }

@@ -7,6 +7,7 @@ import { lastSlotMoveNumber } from '../../../protocol/chain-config.ts'
 import type { CacheRefusal } from '../../../protocol/commands.ts'
 import { StoreError } from '../../../protocol/errors.ts'
 import { asKey, NO_SEQ } from '../../../protocol/ids.ts'
+import { withJitter } from '../../../protocol/jitter.ts'
 import { SLOT_COUNT } from '../../../protocol/slots.ts'
 import { completeRequest, dispatchRequest, failRequest } from '../attempts.ts'
 import { keyOfStrongGet } from '../delegated-reads.ts'
@@ -182,7 +183,7 @@ export class MirrorState implements ClientMirror {
     const grownMs = hadRecovered ? 0 : 2 * this.#retry.pauseMs
     const copyingMs = error.code === 'TOO_LARGE' ? this.handle.bytesMax / RETRY_BYTES_PER_MS : 0
     const pauseMs = Math.min(RETRY_MS.max, Math.max(RETRY_MS.min, grownMs, copyingMs))
-    this.#retry = { atMs: nowMs + (pauseMs * (1 + rng.next())) / 2, pauseMs }
+    this.#retry = { atMs: nowMs + withJitter(pauseMs, rng.next()), pauseMs }
     this.condition = { type: 'no-copy', error }
     this.error = null
     this.#dropCopy(context, error)
