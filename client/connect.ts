@@ -7,7 +7,7 @@ import { isValidNodeId } from '../protocol/ids.ts'
 import { unsupportedFeatureMessage } from '../protocol/replication.ts'
 import type { Address } from '../protocol/transport.ts'
 import { isUrlOrLogin } from '../protocol/url-login.ts'
-import type { PasswordCredentials } from '../transport/node-scram.ts'
+import { ScramCredentials } from '../transport/node-scram.ts'
 import { nodeEventLoop } from '../transport/node-timers.ts'
 import { openClientTransport } from '../transport/open-client.ts'
 import type { TlsSource } from '../transport/tls-options.ts'
@@ -186,14 +186,11 @@ export async function connect(
   const needsSurvey = transport === 'tcp' && options.servers.length > 1
   // Let the transport wait for slow logins at these addresses. If it gave up and dialled again, no login
   // might finish within `timeoutMs` on a slow machine.
-  const createOpener = () => createTransportOpener(options, { isPatientWithAliases: true })
-  if (!needsSurvey) return connectOverTransport(options, createOpener(), { maps: [], beganMs })
+  const open = createTransportOpener(options, { isPatientWithAliases: true })
+  if (!needsSurvey) return connectOverTransport(options, open, { maps: [], beganMs })
   const refusals = new Refusals(addressesOf(options.servers).keys())
-  const maps = mapsOfOneCluster(
-    await surveyServers(options, timeoutMs, refusals, createOpener()),
-    options.clusterId,
-  )
-  return connectOverTransport(options, createOpener(), { maps, refusals, beganMs })
+  const maps = mapsOfOneCluster(await surveyServers(options, timeoutMs, refusals, open), options.clusterId)
+  return connectOverTransport(options, open, { maps, refusals, beganMs })
 }
 
 /** Returns the map of each address in `servers` that answers, by that address. It needs tcp. @internal */
@@ -238,21 +235,34 @@ function checkOptions(options: Partial<ConnectOptions>): void {
   checkOptionFields('connect: limits', limits, buildNumericOptionsSchema(DEFAULT_CLIENT_LIMITS))
 }
 
-/** Returns a function that opens the configured transport, under a random client id. @internal */
+/**
+ * Returns a function that opens the configured transport, each time under a new random client id. These
+ * transports share their credentials, so that the key is derived from the password only once.
+ * @internal
+ */
 export function createTransportOpener(
   options: ConnectOptions,
   { isPatientWithAliases = false } = {},
 ): OpenTransport {
   const { transport = 'tcp', cluster = DEFAULT_CLUSTER, tls } = options
-  const self = formatClientId({ randomHex: randomBytes(8).toString('hex'), name: options.name })
   const credentials = toCredentials(options)
   if (tls !== undefined && transport !== 'tcp')
     throw badArgumentError('tls is for tcp: over nats, put it into the transport (nats://host:port?ca=FILE)')
   const security = { ...(credentials !== null && { credentials }), ...(tls !== undefined && { tls }) }
   // An idle client keeps one connection open, to receive updates of the cluster map. `unref` lets the process
   // exit although that connection is open.
-  return (events) =>
-    openClientTransport({ transport, self, cluster, events, unref: true, isPatientWithAliases, ...security })
+  return (events) => {
+    const self = formatClientId({ randomHex: randomBytes(8).toString('hex'), name: options.name })
+    return openClientTransport({
+      transport,
+      self,
+      cluster,
+      events,
+      unref: true,
+      isPatientWithAliases,
+      ...security,
+    })
+  }
 }
 
 /** Connects over a transport that the caller provides. @internal */
@@ -364,13 +374,13 @@ function toCacheLimits(cache: boolean | Partial<CacheLimits>): CacheLimits | nul
   return limits
 }
 
-function toCredentials({ user, password, transport = 'tcp' }: ConnectOptions): PasswordCredentials | null {
+function toCredentials({ user, password, transport = 'tcp' }: ConnectOptions): ScramCredentials | null {
   if (user === undefined && password === undefined) return null
   if (user === undefined || password === undefined || user === '')
     throw badArgumentError('user and password must be given together')
   if (transport !== 'tcp')
     throw badArgumentError('user and password are for tcp: over nats, log in at the broker')
-  return { user, password }
+  return new ScramCredentials({ user, password })
 }
 
 /**

@@ -50,6 +50,11 @@ export class ScramCredentials {
     this.#password = password
   }
 
+  /** Returns an instance as it is, so that several transports can share its key. */
+  static from(credentials: PasswordCredentials | ScramCredentials): ScramCredentials {
+    return credentials instanceof ScramCredentials ? credentials : new ScramCredentials(credentials)
+  }
+
   salted({ salt, iterations }: Pick<ScramPasswordRecord, 'salt' | 'iterations'>): Promise<Uint8Array> {
     const challenge = `${iterations} ${Buffer.from(salt).toString('base64')}`
     if (this.#cached?.challenge !== challenge)

@@ -2,7 +2,7 @@ import { StoreError } from '../protocol/errors.ts'
 import type { Transport, TransportEvents, TransportLimits } from '../protocol/transport.ts'
 import { withoutUrlLogin } from '../protocol/url-login.ts'
 import type { ProtocolVersionRange } from '../protocol/versions.ts'
-import type { PasswordCredentials } from './node-scram.ts'
+import type { PasswordCredentials, ScramCredentials } from './node-scram.ts'
 import { openTcpClientTransport } from './tcp-outbound.ts'
 import type { TlsSource } from './tls-options.ts'
 
@@ -16,7 +16,7 @@ export interface OpenTransportOptions {
   /**
    * Authenticates this node over tcp. Over nats, the broker's accounts do that. Default: no authentication.
    */
-  readonly credentials?: PasswordCredentials
+  readonly credentials?: PasswordCredentials | ScramCredentials
   /** TLS for tcp connections. Over nats, the broker's URL configures TLS. Default: none. */
   readonly tls?: TlsSource
   /** True: the process may exit while tcp connections are open. Default: false. */

@@ -57,7 +57,7 @@ export interface TcpTransportOptions {
    * Authenticates this node to the peers that it dials. They must in turn prove that they belong to the
    * cluster. Default: no authentication.
    */
-  readonly credentials?: PasswordCredentials
+  readonly credentials?: PasswordCredentials | ScramCredentials
   /** TLS for the connections that this node dials. Default: none. */
   readonly tls?: TlsSource
   /** True: the process may exit while connections that this node has dialled are open. Default: false. */
@@ -116,7 +116,7 @@ export class OutboundTcpTransport implements Transport {
       versions: options.versions ?? SUPPORTED_PROTOCOL_VERSIONS,
       flusher: new IterationFlusher(),
       links: this.links,
-      scramCredentials: options.credentials === undefined ? null : new ScramCredentials(options.credentials),
+      scramCredentials: options.credentials === undefined ? null : ScramCredentials.from(options.credentials),
     }
   }
 

@@ -1,6 +1,6 @@
 /** A refusal by one server of another cluster must not stop a client from trying its other addresses. */
 import { pino } from 'pino'
-import { expect, onTestFinished, test } from 'vitest'
+import { expect, onTestFinished, test, vi } from 'vitest'
 import { discoverCluster } from '../../cli/connection/discover-cluster.ts'
 import { resolveClusterTarget } from '../../cli/connection/target.ts'
 import { connect } from '../../client/index.ts'
@@ -9,6 +9,7 @@ import { ClusterSecret } from '../../runtime/security/secret.ts'
 import { certificatesOfClusterCa } from '../../runtime/security/tls.ts'
 import { findFreePorts } from '../../server/node/process/free-ports.ts'
 import { clusterCaFingerprint } from '../../transport/ca-fingerprint.ts'
+import { ScramCredentials } from '../../transport/node-scram.ts'
 import { openTcpServerTransport } from '../../transport/tcp.ts'
 import { useCountedTime } from '../support/counted-time.ts'
 import { FakeCluster, fakeChain, fakeMap } from '../support/fake-server.ts'
@@ -54,6 +55,10 @@ async function openServer({
       ...(version !== undefined && { versions: { oldest: version, newest: version } }),
     }),
   )
+  cluster.map = {
+    ...cluster.map,
+    addresses: { [server.self]: { host: HOST, port: server.address.port, zone: 'z' } },
+  }
   onTestFinished(() => server.close().then(() => secure.close()))
   return {
     address: `${HOST}:${server.address.port}`,
@@ -101,4 +106,14 @@ test('connect and commands keep trying after one unknown server refuses, and rep
   const target = resolveClusterTarget({ url: `catenarys://${servers}`, timeout: '2s' })
   const { whyNoServerAnswered } = await discoverCluster({ ...target, user: login })
   expect(whyNoServerAnswered).toContain('wrong user name or password')
+})
+
+test('connect derives its key once, although it logs in at several addresses first', async () => {
+  const servers = [(await openServer()).address, (await openServer()).address]
+  const salted = vi.spyOn(ScramCredentials.prototype, 'salted')
+  onTestFinished(() => salted.mockRestore())
+  await using client = await connect({ servers, ...login, connectTimeoutMs: NEVER_MS })
+  await client.get('k', { timeoutMs: NEVER_MS })
+  expect(salted.mock.calls.length).toBeGreaterThan(1)
+  expect(new Set(salted.mock.results.map(({ value }) => value)).size).toBe(1)
 })
