@@ -2,7 +2,8 @@ export const READ_POLICIES = ['spread', 'nearest', 'head', 'tail', 'no-tail'] as
 
 /**
  * Which replica a read goes to.
- * - `spread`: round-robin. While many requests are in flight, each replica is used for 20 ms.
+ * - `spread`: round-robin. While many requests are in flight, or reads follow each other within a
+ *   millisecond, each replica is used for 20 ms.
  * - `nearest`: the replica that answers fastest, preferably in the client's zone.
  * - `head`: the replica that accepts writes. With a quorum protocol, this saves a follower's request to the
  *   leader.

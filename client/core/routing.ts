@@ -67,6 +67,12 @@ const STAY_MS = 20
  * and a client would then never keep to one replica.
  */
 const STAY_LATENCY_MS_MAX = STAY_MS / 2
+/**
+ * A client with one read at a time stays only while its reads begin less than this time apart. A replica that
+ * has just answered answers sooner than one that has been idle. That gain is a fraction of a millisecond, so
+ * the client moves on after a pause, and after a single slow answer.
+ */
+const STAY_LONE_GAP_MS_MAX = 1
 
 /**
  * Decides where a request goes. It holds the newest configuration of every chain, and the servers' addresses.
@@ -80,6 +86,7 @@ export class RequestRouter {
   readonly #addresses = new Map<ServerId, ServerAddressAndLocation>()
   #cursor: number
   #switchedReplicaAtMs = Number.NEGATIVE_INFINITY
+  #plannedAtMs = Number.NEGATIVE_INFINITY
   #keepsSameReplica = false
   /**
    * The id of our cluster: the configured one, or else that of the first map. Maps of other clusters are
@@ -299,11 +306,13 @@ export class RequestRouter {
 
   /** Decides whether the next read goes to the same replica as the last one. */
   planNextRead({ nowMs, outstandingCount, health }: ClientLoad): void {
-    const hasBatches =
+    const isBusy =
+      outstandingCount > 1 || (outstandingCount === 1 && nowMs - this.#plannedAtMs < STAY_LONE_GAP_MS_MAX)
+    const gainsByStaying =
       outstandingCount >= STAY_OUTSTANDING_MIN ||
-      (outstandingCount > 1 && health.readLatencyMs > 0 && health.readLatencyMs < STAY_LATENCY_MS_MAX)
-    this.#keepsSameReplica = hasBatches && nowMs - this.#switchedReplicaAtMs < STAY_MS
-    if (!this.#keepsSameReplica) this.#switchedReplicaAtMs = nowMs
+      (isBusy && health.readLatencyMs > 0 && health.readLatencyMs < STAY_LATENCY_MS_MAX)
+    this.#keepsSameReplica = gainsByStaying && nowMs - this.#switchedReplicaAtMs < STAY_MS
+    this.#plannedAtMs = nowMs
   }
 
   /**
@@ -347,7 +356,12 @@ export class RequestRouter {
     avoid: string | null,
   ): ServerId | null {
     const count = candidates.length
-    const start = this.#keepsSameReplica ? this.#cursor - 1 : this.#cursor++
+    // Leave a replica that has failed a read. Otherwise the retries would alternate between two replicas.
+    if (!this.#keepsSameReplica || candidates[(this.#cursor - 1) % count] === avoid) {
+      this.#cursor++
+      this.#switchedReplicaAtMs = this.#plannedAtMs
+    }
+    const start = this.#cursor - 1
     for (let i = 0; i < count; i++) {
       const server = candidates[(start + i) % count]
       if (server !== undefined && server !== avoid && !health.isAvoided(server)) return server

@@ -11,6 +11,7 @@ import {
 } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { coordinator } from '../../client/coordinator/client.ts'
 import type { Client } from '../../client/index.ts'
@@ -101,10 +102,11 @@ describe('logs', () => {
 
   /**
    * Checks the values of all keys. It reads them three times to reach every replica, because the client
-   * spreads its reads over the replicas.
+   * goes to the next replica after a pause.
    */
   async function checkAll(): Promise<void> {
     for (let round = 0; round < 3; round++) {
+      await sleep(5)
       const values = await client.getMany(Array.from({ length: KEYS }, (_, n) => `key/${n}`))
       expect(values.map((value) => value?.text())).toEqual(Array.from({ length: KEYS }, (_, n) => textOf(n)))
     }

@@ -34,6 +34,7 @@ function readsAtTail(
 ): number {
   let readsElsewhere = 0
   const servers = Array.from({ length: READS }, () => {
+    driver.nowMs += 1 // after a pause, the policy `spread` goes to the next replica
     driver.get(options)
     const all = driver.take()
     for (const { to, message } of all)

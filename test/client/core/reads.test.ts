@@ -80,6 +80,63 @@ describe('read policies', () => {
     expect(new Set(sent.slice(1).map(({ to }) => to)).size).toBe(replicas)
   })
 
+  describe('spread: one read at a time', () => {
+    /** At this latency, 160 reads take 20 ms. */
+    const QUICK = { n1: 0.125, n2: 0.125, n3: 0.125 }
+    const countsOf = (seen: string[]) =>
+      Object.keys(QUICK).map((name) => seen.filter((to) => to === name).length)
+
+    test('quick reads stay at each replica for 20 ms', () => {
+      const seen = serversOfReads(Driver.knowing(map), 'spread', 480, QUICK)
+      expect(seen).toEqual(['n1', 'n2', 'n3'].flatMap((name) => Array(160).fill(name)))
+    })
+
+    test('clients that start together stay at different replicas', () => {
+      const clients = Array.from({ length: 30 }, (_, i) =>
+        Driver.knowing(map, { draw: () => (i + 0.5) / 1000 }),
+      )
+      const seen = clients.flatMap((driver) => serversOfReads(driver, 'spread', 10, QUICK))
+      expect(countsOf(seen)).toEqual([100, 100, 100])
+    })
+
+    test('the client moves on after a pause', () => {
+      const driver = Driver.knowing(map)
+      const seen = [1, 2, 3].flatMap(() => {
+        driver.nowMs += 2
+        return serversOfReads(driver, 'spread', 2, QUICK)
+      })
+      expect(countsOf(seen)).toEqual([2, 2, 2])
+    })
+
+    test('the client leaves a slow replica after one read', () => {
+      const seen = serversOfReads(Driver.knowing(map), 'spread', 321, { ...QUICK, n2: 2 })
+      expect(countsOf(seen)).toEqual([160, 1, 160])
+    })
+
+    test('the client leaves a frozen replica, and avoids it', () => {
+      const driver = Driver.knowing(map)
+      serversOfReads(driver, 'spread', 10, QUICK)
+      driver.get()
+      const frozen = takeRequest(driver).to
+      driver.after(20)
+      driver.after(20)
+      driver.answerRead(takeRequest(driver))
+      expect(serversOfReads(driver, 'spread', 480, QUICK)).not.toContain(frozen)
+    })
+
+    test('a read that is refused tries every replica', () => {
+      const driver = Driver.knowing(map)
+      serversOfReads(driver, 'spread', 10, QUICK)
+      driver.get()
+      const asked = [1, 2, 3].map(() => {
+        const sent = takeRequest(driver)
+        driver.fails(sent, 'NOT_SERVING')
+        return sent.to
+      })
+      expect(countsOf(asked)).toEqual([1, 1, 1])
+    })
+  })
+
   test('spread skips members that do not serve yet or are leaving', () => {
     expect(new Set(serversOfReads(clientWithMember('n3', { serving: false }), 'spread', 6))).toEqual(
       new Set(['n1', 'n2']),
