@@ -1,15 +1,19 @@
 /** Ends the operations of the store's client when their callers' signals abort. */
+import type { VersionedValue } from '../protocol/commands.ts'
 import { StoreError } from '../protocol/errors.ts'
-import type { RequestId } from '../protocol/ids.ts'
+import type { Key, RequestId } from '../protocol/ids.ts'
+import { ShortLivedMap } from '../protocol/short-lived-map.ts'
 import { onAbort } from './abort.ts'
 import { describeOperationForError } from './core/describe-operation.ts'
 import type { OperationResult, SubmittedOperation } from './core/events.ts'
-import type { ClientEngine, OperationResultCallbacks } from './engine.ts'
+import type { FastReadOptions } from './core/fast-path.ts'
+import type { ClientEngine, FastReadCallbacks, OperationResultCallbacks } from './engine.ts'
 
 /** The unfinished operations of one signal. */
 interface Group {
   readonly ids: Set<RequestId>
-  readonly stopListening: () => void
+  /** Forgets the group, and stops listening to its signal. */
+  readonly end: () => void
 }
 
 /** Returns the error of a call that was aborted while none of its writes was outstanding. */
@@ -23,7 +27,7 @@ export function throwIfAborted(call: string, signal: AbortSignal | undefined): v
 
 export class AbortableCalls {
   readonly #engine: ClientEngine
-  readonly #groups = new Map<AbortSignal, Group>()
+  readonly #groups = new ShortLivedMap<AbortSignal, Group>()
 
   constructor(engine: ClientEngine) {
     this.#engine = engine
@@ -38,29 +42,79 @@ export class AbortableCalls {
     if (signal === undefined) return this.#engine.submit(operation, callbacks)
     if (signal.aborted)
       return callbacks.failed(abortedStoreCallError(describeOperationForError(operation), signal))
-    const { ids, stopListening } = this.#groups.get(signal) ?? this.#newGroup(signal)
-    ids.add(operation.id)
-    const leaveGroup = () => {
-      ids.delete(operation.id)
-      if (ids.size > 0) return
-      this.#groups.delete(signal)
-      stopListening()
-    }
-    const done = (result: OperationResult) => {
-      leaveGroup()
-      callbacks.done(result)
-    }
-    const failed = (error: StoreError) => {
-      leaveGroup()
-      callbacks.failed(error)
-    }
-    this.#engine.submit(operation, { done, failed }, true)
+    const call = new AbortableCall(operation.id, callbacks)
+    call.join(this.#groupOf(signal))
+    this.#engine.submit(operation, call, true)
+  }
+
+  /**
+   * Sends a read on the fast path. The signal must not have aborted yet.
+   *
+   * @returns false if the caller must submit the read.
+   */
+  beginFastRead(
+    key: Key,
+    callbacks: FastReadCallbacks,
+    options: FastReadOptions,
+    signal: AbortSignal | undefined,
+  ): boolean {
+    if (signal === undefined) return this.#engine.beginFastRead(key, callbacks, options)
+    const call = new AbortableCall(this.#engine.newId(), callbacks)
+    const hasBegun = this.#engine.beginFastRead(key, call, options, call.id)
+    if (hasBegun) call.join(this.#groupOf(signal))
+    return hasBegun
+  }
+
+  #groupOf(signal: AbortSignal): Group {
+    return this.#groups.get(signal) ?? this.#newGroup(signal)
   }
 
   #newGroup(signal: AbortSignal): Group {
     const ids = new Set<RequestId>()
-    const group = { ids, stopListening: onAbort(signal, () => this.#engine.abort([...ids], signal.reason)) }
+    const stopListening = onAbort(signal, () => this.#engine.abort([...ids], signal.reason))
+    const end = () => {
+      this.#groups.delete(signal)
+      stopListening()
+    }
+    const group = { ids, end }
     this.#groups.set(signal, group)
     return group
+  }
+}
+
+/** Passes the outcome of an operation on, after it has taken the operation out of its signal's group. */
+class AbortableCall<Callbacks extends OperationResultCallbacks> {
+  readonly id: RequestId
+  readonly #callbacks: Callbacks
+  #group: Group | null = null
+
+  constructor(id: RequestId, callbacks: Callbacks) {
+    this.id = id
+    this.#callbacks = callbacks
+  }
+
+  join(group: Group): void {
+    this.#group = group
+    group.ids.add(this.id)
+  }
+
+  found(this: AbortableCall<FastReadCallbacks>, value: VersionedValue | null): void {
+    this.#leave()
+    this.#callbacks.found(value)
+  }
+
+  done(result: OperationResult): void {
+    this.#leave()
+    this.#callbacks.done(result)
+  }
+
+  failed(error: StoreError): void {
+    this.#leave()
+    this.#callbacks.failed(error)
+  }
+
+  #leave(): void {
+    this.#group?.ids.delete(this.id)
+    if (this.#group?.ids.size === 0) this.#group.end()
   }
 }

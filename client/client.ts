@@ -29,7 +29,6 @@ import {
   type MembersOptions,
   scanCollectionMembers,
 } from './collection-commands.ts'
-import type { OperationResult } from './core/events.ts'
 import type { ReadPolicy } from './core/read-policy.ts'
 import { runTracedOperation } from './diagnostics.ts'
 import type { ClientEngine } from './engine.ts'
@@ -63,7 +62,6 @@ import type {
 import { type ScriptValue, toScriptValue } from './redis-replies.ts'
 import {
   incrementedValue,
-  toStoredValues,
   toTransactionOutcome,
   toTransactionReads,
   toWriteOutcome,
@@ -165,17 +163,8 @@ export class Client extends EventEmitter<ClientEvents> {
    * const user = await client.get('user:42')
    * if (user !== null) await client.put('user:42', next(user.text()), { ifVersion: user.version })
    */
-  get(key: Bytes, options: GetOptions = NO_OPTIONS): Promise<StoredValue | null> {
-    return runTracedOperation('get', key, () => this.#get(key, options))
-  }
-
-  #get(key: Bytes, options: GetOptions): Promise<StoredValue | null> {
-    if (options === NO_OPTIONS) return this.#submitter.get(key)
-    return new Promise((resolve, reject) => {
-      checkOptionFields('get', options, GET_OPTION_FIELDS)
-      const done = (result: OperationResult) => resolve(toStoredValues(result)[0] ?? null)
-      this.#submitter.read([parseKeyArgument(key)], options, done, reject)
-    })
+  get(key: Bytes, options?: GetOptions): Promise<StoredValue | null> {
+    return runTracedOperation('get', key, () => this.#submitter.get(key, options))
   }
 
   /**

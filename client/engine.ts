@@ -300,13 +300,19 @@ export class ClientEngine implements FastPathOutbox<FastReadCallbacks> {
   /**
    * Sends a strong read of one key on the fast path, after `cached` has missed.
    *
+   * @param abortId - the id by which `abort` can end the read. Default: it cannot be aborted.
    * @returns false if the caller must submit the read.
    */
-  beginFastRead(key: Key, callbacks: FastReadCallbacks, options: FastReadOptions): boolean {
+  beginFastRead(
+    key: Key,
+    callbacks: FastReadCallbacks,
+    options: FastReadOptions,
+    abortId?: RequestId,
+  ): boolean {
     const fastPath = this.#fastPath
     if (wantsDelegation(this.#state)) return false
     if (!fastPath.hasUnsent) fastPath.setNow(this.nowMs())
-    if (!fastPath.beginRead(key, callbacks, options)) return false
+    if (!fastPath.beginRead(key, callbacks, options, abortId)) return false
     if (this.#state.cache !== null) this.#state.cache.misses++
     this.#startTicking()
     const count = ++this.#unsentReadCount
@@ -323,8 +329,7 @@ export class ClientEngine implements FastPathOutbox<FastReadCallbacks> {
     callbacks.found(found)
   }
 
-  register(callbacks: OperationResultCallbacks): RequestId {
-    const id = this.newId()
+  register(callbacks: OperationResultCallbacks, id = this.newId()): RequestId {
     this.#callbacks.set(id, callbacks)
     return id
   }
@@ -335,7 +340,7 @@ export class ClientEngine implements FastPathOutbox<FastReadCallbacks> {
     if (this.#ticker === null && this.#callbacks.size > 0) this.#startTicking()
   }
 
-  /** Fails operations that were submitted as abortable, unless they have ended. */
+  /** Fails operations that were begun as abortable, unless they have ended. */
   abort(ids: readonly RequestId[], reason: unknown): void {
     this.#fastPath.step({ type: 'abort', nowMs: this.nowMs(), ids, reason })
   }

@@ -29,7 +29,7 @@ import type { FastReadOptions } from './core/fast-path.ts'
 import type { ReadPolicy } from './core/read-policy.ts'
 import { runTracedOperation } from './diagnostics.ts'
 import type { ClientEngine, FastReadCallbacks, OperationResultCallbacks } from './engine.ts'
-import { checkOptionFields } from './option-fields.ts'
+import { checkOptionFields, GET_OPTION_FIELDS } from './option-fields.ts'
 import type { CallOptions, GetOptions, ServerStatus } from './options.ts'
 import type { OptionsSchema } from './options-schema.ts'
 import {
@@ -40,6 +40,8 @@ import {
 } from './results.ts'
 import { StoredValue } from './stored-value.ts'
 import { checkTotalKeyBytes, slotOfCommand } from './transaction.ts'
+
+const NO_OPTIONS: GetOptions = {}
 
 type Failed = (error: Error) => void
 
@@ -64,23 +66,35 @@ export class OperationSubmitter {
     this.#defaults = { timeoutMs: options.timeoutMs, policy: options.readPolicy }
   }
 
-  /** Reads one key with this client's defaults: from the cache, on the fast path, or like any other read. */
-  get(given: Bytes): Promise<StoredValue | null> {
+  /** Reads one key: from the cache, on the fast path, or like any other read. */
+  get(given: Bytes, options = NO_OPTIONS): Promise<StoredValue | null> {
     try {
+      const fast = options === NO_OPTIONS ? this.#defaults : this.#parseGetOptions(options)
       const key = parseKeyArgument(given)
-      const cached = this.#engine.cached(key)
+      const cached = fast === null ? undefined : this.#engine.cached(key)
       if (cached !== undefined) return Promise.resolve(cached === null ? null : new StoredValue(cached, true))
-      return new Promise((resolve, reject) => this.#getFromServer(key, resolve, reject))
+      return new Promise((resolve, reject) => {
+        const pending = new PendingGet(key, resolve, reject)
+        if (fast === null || !this.#abortable.beginFastRead(key, pending, fast, options.signal))
+          this.#submitGet(key, pending, options)
+      })
     } catch (error) {
       return Promise.reject(error)
     }
   }
 
-  #getFromServer(key: Key, resolve: (value: StoredValue | null) => void, reject: Failed): void {
-    const pending = new PendingGet(key, resolve, reject)
-    if (this.#engine.beginFastRead(key, pending, this.#defaults)) return
+  /** Returns null if the read cannot take the fast path, because it is not strong or is aborted already. */
+  #parseGetOptions(options: GetOptions): FastReadOptions | null {
+    checkOptionFields('get', options, GET_OPTION_FIELDS)
+    if (parseReadConsistencyOption(options.consistency).type !== 'strong' || options.signal?.aborted)
+      return null
+    return { timeoutMs: this.timeoutOf(options), policy: this.#policyOf(options) }
+  }
+
+  #submitGet(key: Key, pending: PendingGet, options: GetOptions): void {
     const destination = { type: 'slot', slot: slotOfKey(key) } as const
-    this.#submitRead(destination, { type: 'get', keys: [key] }, {}, (result) => pending.done(result), reject)
+    const operation = this.#readOperation(destination, { type: 'get', keys: [key] }, options)
+    this.#abortable.submit(operation, pending, options.signal)
   }
 
   /** Reads keys of one chain. Exactly one of `done` and `failed` is called. */
@@ -178,14 +192,13 @@ export class OperationSubmitter {
     command: ReadCommand | ChangefeedCommand,
     options: GetOptions,
   ): ReadOperation {
-    const { consistency, readPolicy } = options
     return {
       type: 'read',
       id: this.#engine.newId(),
       destination,
       command,
-      consistency: parseReadConsistencyOption(consistency),
-      policy: readPolicy === undefined ? this.#defaults.policy : parseReadPolicyOption(readPolicy),
+      consistency: parseReadConsistencyOption(options.consistency),
+      policy: this.#policyOf(options),
       timeoutMs: this.timeoutOf(options),
       bytes: commandBytes(command),
     }
@@ -270,6 +283,10 @@ export class OperationSubmitter {
     })
   }
 
+  #policyOf({ readPolicy }: GetOptions): ReadPolicy {
+    return readPolicy === undefined ? this.#defaults.policy : parseReadPolicyOption(readPolicy)
+  }
+
   timeoutOf(options: CallOptions): number {
     return options.timeoutMs === undefined ? this.#defaults.timeoutMs : parseTimeoutOption(options.timeoutMs)
   }
@@ -300,7 +317,7 @@ export class OperationSubmitter {
   }
 }
 
-/** Settles the promise of a `get` that has begun on the fast path. */
+/** Settles the promise of a `get`. */
 class PendingGet implements FastReadCallbacks {
   readonly #key: Key
   readonly #resolve: (value: StoredValue | null) => void

@@ -1,5 +1,5 @@
 /**
- * The first attempt of a plain strong `get` bypasses the state machine (docs/internals/chain.md). It has no
+ * The first attempt of a strong `get` bypasses the state machine (docs/internals/chain.md). It has no
  * operation, request or deadline. Unless it gets a prompt and plain answer, the state machine takes the
  * attempt over, and goes on as if it had sent it. Writes always go through the state machine.
  */
@@ -24,7 +24,7 @@ import {
 } from './state.ts'
 import { step } from './step.ts'
 
-/** The options of a read that its client usually sets for all reads. */
+/** The options of a read. Reads that have their client's defaults share one such object. */
 export interface FastReadOptions {
   readonly policy: ReadPolicy
   readonly timeoutMs: number
@@ -34,11 +34,11 @@ export interface FastReadOptions {
 export interface FastPathOutbox<Caller> extends ClientOutbox {
   /** Ends a read with a plain value, or with null if the key is absent. `at` is the commit point. */
   completeFastRead(caller: Caller, found: VersionedValue | null, at: Seq): void
-  /** Returns the id under which the state machine will complete or fail this read. */
-  register(caller: Caller): RequestId
+  /** Returns the id under which the state machine will complete or fail this read: `abortId`, or a new one. */
+  register(caller: Caller, abortId?: RequestId): RequestId
 }
 
-/** The time at which a batch of reads was sent. Until it has left, this is the time of its first read. */
+/** The time at which a batch of reads was sent. Until it has left, this is the latest known time. */
 interface SendTime {
   atMs: number
 }
@@ -48,6 +48,8 @@ interface FastRead<Caller> {
   readonly key: Key
   readonly caller: Caller
   readonly options: FastReadOptions
+  /** The id by which an `abort` event names this read, if its caller can abort it. */
+  readonly abortId: RequestId | undefined
   readonly route: ChainRoute
   readonly server: ServerId
   readonly sendTime: SendTime
@@ -89,7 +91,7 @@ export class FastPath<Caller> {
   }
 
   /** Sends a strong read of one key. @returns false if the state machine must take it instead. */
-  beginRead(key: Key, caller: Caller, options: FastReadOptions): boolean {
+  beginRead(key: Key, caller: Caller, options: FastReadOptions, abortId?: RequestId): boolean {
     const state = this.#state
     const { routing, nextCall: call } = state
     const hasRoom = this.#ring.hasRoomFor(call) && hasRoomForRequest(state, key.length)
@@ -109,7 +111,7 @@ export class FastPath<Caller> {
     state.nextCall++
     state.outstandingBytes += key.length
     this.#sendTime ??= { atMs: state.nowMs }
-    this.#ring.add({ call, key, caller, options, route, server, sendTime: this.#sendTime })
+    this.#ring.add({ call, key, caller, options, abortId, route, server, sendTime: this.#sendTime })
     const command = { type: 'get', keys: [key] } as const
     this.#out.send(server, { type: 'read', call, chain, command, options: STRONG_READ_OPTIONS })
     return true
@@ -124,9 +126,15 @@ export class FastPath<Caller> {
   /** Gives the state machine the reads that an event concerns. @returns true if it need not get the event. */
   #intercept(event: ClientStateMachineEvent): boolean {
     const { nowMs } = event
+    // The last read of an unsent batch may have begun long after the first. It must not time out early.
+    if (this.#sendTime !== null) this.#sendTime.atMs = nowMs
     if (event.type === 'message') return this.#onMessage(event.message, nowMs)
     if (event.type === 'close') this.#handOver(() => true)
     if (event.type === 'down') this.#handOver(({ server }) => server === event.peer)
+    if (event.type === 'abort') {
+      const ids = new Set(event.ids)
+      this.#handOver(({ abortId }) => abortId !== undefined && ids.has(abortId))
+    }
     // Mutant: fast-read-waits-for-ever
     if (event.type === 'tick')
       this.#handOver(({ sendTime, options }) => {
@@ -169,11 +177,11 @@ export class FastPath<Caller> {
 
   /** Turns a read into a request of the state machine whose first attempt is in flight. */
   #handOverRead(read: FastRead<Caller>): void {
-    const { call, key, caller, options, route, server, sendTime } = read
+    const { call, key, caller, options, abortId, route, server, sendTime } = read
     this.#ring.remove(read)
     const operation: ReadOperation = {
       type: 'read',
-      id: this.#out.register(caller),
+      id: this.#out.register(caller, abortId),
       destination: { type: 'slot', slot: slotOfKey(key) },
       command: { type: 'get', keys: [key] },
       consistency: STRONG_READ_OPTIONS.consistency,
@@ -184,6 +192,7 @@ export class FastPath<Caller> {
     const request = createPendingRequest(this.#state, operation, null)
     request.deadlineMs = sendTime.atMs + options.timeoutMs
     request.epoch = route.config.epoch
+    if (abortId !== undefined) this.#state.abortable.set(abortId, request)
     assignToChain(this.#state, request, route.config.chain)
     noteAttemptSent(this.#state, request, { server, call, sentAtMs: sendTime.atMs })
   }

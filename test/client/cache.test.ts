@@ -40,6 +40,18 @@ test('a client that caches sees every write that was acknowledged before', async
   }
 })
 
+test('a read with options is answered from the cache, unless its signal has aborted', async () => {
+  const options = { timeoutMs: 60_000, signal: new AbortController().signal }
+  const { hits } = caching.cacheStats
+  await expect
+    .poll(() => caching.get('options', options).then(() => caching.cacheStats.hits))
+    .toBeGreaterThan(hits)
+  await expect(caching.get('options', { signal: AbortSignal.abort() })).rejects.toMatchObject({
+    code: 'ABORTED',
+  })
+  await expect(caching.get('options', { timeoutMs: 0 })).rejects.toMatchObject({ code: 'BAD_ARGUMENT' })
+})
+
 test('a repeated read sends no request', async () => {
   const readTwice = async () => {
     await caching.get('again')

@@ -96,6 +96,21 @@ export const FAST_CLIENT_STORIES = {
     assert.match(driver.ending(READ), /^CLOSED/)
   },
 
+  async 'each read on the fast path has its own deadline, which runs from when its batch leaves'() {
+    const driver = Driver.knowing(MAP)
+    const path = addFastPath(driver)
+    const timeouts = [500, 5, 60, 15]
+    for (const timeoutMs of timeouts)
+      assert.ok(path.beginRead(asKey('k'), asRequestId(timeoutMs), { policy: 'spread', timeoutMs }))
+    driver.after(100)
+    path.onSent(driver.nowMs)
+    for (let ms = 5; ms <= 500; ms += 5) {
+      driver.after(5)
+      for (const timeoutMs of timeouts)
+        assert.match(driver.ending(timeoutMs), ms < timeoutMs ? /^open/ : /^TIMEOUT/)
+    }
+  },
+
   async 'a large write that the head holds leaves room for others'() {
     const driver = Driver.inSession(MAP, 100)
     driver.writeBytes = 1024 * 1024

@@ -1,0 +1,100 @@
+/** Tests that a `get` with options takes the fast path, and that the options have their effect there. */
+import { getEventListeners } from 'node:events'
+import { expect, onTestFinished, test, vi } from 'vitest'
+import { connectOverTransport } from '../../client/connect.ts'
+import { ClientEngine } from '../../client/engine.ts'
+import { FakeCluster, fakeChain, fakeMap } from '../support/fake-server.ts'
+import { createMemoryNetwork } from '../support/memory-network.ts'
+
+/** Longer than a test may take, so that no read leaves the fast path because the machine is slow. */
+const NEVER_MS = 1_800_000
+const ABORTED = { code: 'ABORTED', outcome: 'definite', cause: 'why' }
+const listenersOf = (signal: AbortSignal) => getEventListeners(signal, 'abort').length
+
+async function start() {
+  const network = createMemoryNetwork()
+  const servers = ['n1', 'n2']
+  const cluster = new FakeCluster(fakeMap([fakeChain({ chain: 'c0', servers })]))
+  for (const name of servers) await cluster.listen(name, (events) => network.open(name, events))
+  const limits = { hedgeMinMs: NEVER_MS, tryTimeoutMs: NEVER_MS, mapAgeMaxMs: NEVER_MS }
+  const client = await connectOverTransport(
+    { servers, transport: 'nats://test', timeoutMs: NEVER_MS, limits },
+    (events) => network.open('client-1', events),
+  )
+  await client.put('k', '7')
+  const fastReads = vi.spyOn(ClientEngine.prototype, 'completeFastRead')
+  onTestFinished(() => client.close().then(() => fastReads.mockRestore()))
+  const readers = () =>
+    cluster.received.filter(({ message }) => message.type === 'read').map(({ server }) => server)
+  const controller = new AbortController()
+  return {
+    cluster,
+    client,
+    fastReads,
+    readers,
+    signal: controller.signal,
+    abort: () => controller.abort('why'),
+  }
+}
+
+test.for<[string, object | undefined]>([
+  ['no options', undefined],
+  ['empty options', {}],
+  [
+    'undefined fields',
+    { timeoutMs: undefined, signal: undefined, consistency: undefined, readPolicy: undefined },
+  ],
+  ['the default options', { consistency: 'strong', readPolicy: 'spread' }],
+  ['a timeout', { timeoutMs: NEVER_MS - 1 }],
+  ['a signal', { signal: new AbortController().signal }],
+  ['a read policy', { readPolicy: 'nearest' }],
+])('a get with %s takes the fast path, also through a view', async ([, options]) => {
+  const { client, fastReads } = await start()
+  expect(`${await client.get('k', options)}`).toBe('7')
+  expect(await client.view().get('k', options)).toBe(7)
+  expect(fastReads).toHaveBeenCalledTimes(2)
+})
+
+test('a get follows its own read policy and its own timeout', async () => {
+  const { cluster, client, readers, signal } = await start()
+  for (const readPolicy of ['tail', 'tail', 'head', 'head'] as const) await client.get('k', { readPolicy })
+  expect(readers()).toEqual(['n2', 'n2', 'n1', 'n1'])
+  cluster.intercept = () => 'drop-answer'
+  await expect(client.get('k', { timeoutMs: 3, signal })).rejects.toThrow(/no reply .* in 3 ms/)
+  expect(listenersOf(signal)).toBe(0)
+})
+
+test('an abort takes back its unsent read, and leaves the others on the fast path', async () => {
+  const { client, fastReads, readers, signal, abort } = await start()
+  const other = new AbortController().signal
+  const [read, ...others] = [client.get('k', { signal }), client.get('k', { signal: other }), client.get('k')]
+  abort()
+  await expect(read).rejects.toMatchObject(ABORTED)
+  await Promise.all(others)
+  expect(readers()).toHaveLength(2)
+  expect(fastReads).toHaveBeenCalledTimes(2)
+  expect([signal, other].map(listenersOf)).toEqual([0, 0])
+})
+
+test('one listener ends thousands of reads in flight, on both paths', async () => {
+  const { cluster, client, readers, signal, abort } = await start()
+  cluster.intercept = () => 'drop-answer'
+  const reads = Array.from({ length: 2000 }, () => client.get('k', { signal }).catch(({ code }) => code))
+  await expect.poll(() => readers().length).toBe(2000)
+  expect(listenersOf(signal)).toBe(1)
+  abort()
+  expect(listenersOf(signal)).toBe(0)
+  expect(new Set(await Promise.all(reads))).toEqual(new Set(['ABORTED']))
+})
+
+test('an abort ends a read that the state machine has taken over', async () => {
+  const { cluster, client, readers, signal, abort } = await start()
+  const failure = { type: 'failure', code: 'NOT_SERVING', message: 'it has no lease' } as const
+  cluster.intercept = (_, { type, call }) =>
+    type === 'read' && readers().length === 1 ? { type: 'failed', call, failure, map: null } : 'drop-answer'
+  const read = client.get('k', { signal })
+  await expect.poll(readers).toHaveLength(2)
+  abort()
+  await expect(read).rejects.toMatchObject(ABORTED)
+  expect(listenersOf(signal)).toBe(0)
+})
