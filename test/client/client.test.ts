@@ -1,3 +1,4 @@
+import { setTimeout as sleep } from 'node:timers/promises'
 import { afterEach, describe, expect, test, vi } from 'vitest'
 import type { Client } from '../../client/client.ts'
 import { type ConnectOptions, connectOverTransport } from '../../client/connect.ts'
@@ -390,7 +391,10 @@ describe('failures', () => {
     const client = await connect()
     await client.put('k', 'v')
     network.break(CLIENT, 'n2')
-    for (let i = 0; i < 6; i++) expect((await client.get('k'))?.text()).toBe('v')
+    for (let i = 0; i < 6; i++) {
+      await sleep(5) // after a pause, the client goes to the next replica
+      expect((await client.get('k'))?.text()).toBe('v')
+    }
   })
 
   test('a server that does not speak our protocol is left for another', async () => {
@@ -401,7 +405,10 @@ describe('failures', () => {
       onPayload: (from) => void garbler.send(from, Uint8Array.of(1, 2, 3)),
       onDown: () => {},
     })
-    for (let i = 0; i < 6; i++) expect((await client.get('k'))?.text()).toBe('v')
+    for (let i = 0; i < 6; i++) {
+      await sleep(5) // after a pause, the client goes to the next replica
+      expect((await client.get('k'))?.text()).toBe('v')
+    }
   })
 
   test('connect times out and names the servers if none answers', async () => {

@@ -2,6 +2,7 @@
 import { execFile } from 'node:child_process'
 import fs from 'node:fs'
 import { join } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { promisify } from 'node:util'
 import { expect, test } from 'vitest'
 import { flipBitInStore } from '../../cli/demo/flip-bit.ts'
@@ -68,7 +69,10 @@ test(
         const servers = cluster.clientServers.join(',')
         await promisify(execFile)(process.execPath, [builtEntry(), 'backup', file, '--servers', servers])
         expect(fs.readFileSync(file, 'latin1')).toContain('balance=2000')
-        for (let read = 0; read < 30; read++) expect((await client.get('tail'))?.text()).toBe('balance=2000')
+        for (let read = 0; read < 30; read++) {
+          await sleep(5) // after a pause, the client goes to the next replica
+          expect((await client.get('tail'))?.text()).toBe('balance=2000')
+        }
       })
 
       expect(await epoch()).toBe(firstEpoch)
