@@ -10,7 +10,7 @@
  * the right one would let an attacker guess without a limit.
  */
 
-import { createHmac, randomBytes, timingSafeEqual } from 'node:crypto'
+import { hash as hashOnce, randomBytes, timingSafeEqual } from 'node:crypto'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { CLUSTER_MEMBER_PRINCIPAL, type Principal } from '../../protocol/access.ts'
 import { forgetOldest } from '../../protocol/forget-oldest.ts'
@@ -93,7 +93,7 @@ export class LoginChecker {
    * Random key for the fingerprints, the fast hashes by which we recognise a password that was already checked.
    * It makes the hashes useless outside this process.
    */
-  readonly #fingerprintKey = randomBytes(32)
+  readonly #fingerprintKey = randomBytes(32).toString('base64')
   readonly #verified = new WeakMap<Principal, Buffer>()
   readonly #memberFingerprint: Buffer
   readonly #hasher: PasswordHasher
@@ -129,17 +129,18 @@ export class LoginChecker {
   async #checkWithinLimit(attempt: LoginAttempt): Promise<LoginResult> {
     const { name, password, remote } = attempt
     const { users, tickets } = this.#options
-    const holder = attempt.listener === 'http' ? tickets?.holderOf({ user: name, password }) : null
-    if (holder) return holder
     const fingerprint = this.#fingerprint(name, password)
     const network = networkOfAddress(remote)
-    const isGenerated = hasGeneratedForm(password)
-    const quotaKey = isGenerated ? `${network} generated` : network
-    const slots = this.#slots.get(quotaKey) ?? new Map<string, number>()
-    const isOverLimit = slots.size >= PENDING_PER_NETWORK_MAX
-    const mayCompare = !isOverLimit || isGenerated || name === CLUSTER_MEMBER_PRINCIPAL.name
+    const hasFreeSlot = (this.#slots.get(network)?.size ?? 0) < PENDING_PER_NETWORK_MAX
+    const mayCompare = hasFreeSlot || hasGeneratedForm(password) || name === CLUSTER_MEMBER_PRINCIPAL.name
     const known = mayCompare ? this.#findByFingerprint(name, fingerprint) : null
     if (known !== null) return known
+    // A ticket cannot be guessed, so it is also accepted beyond the limit.
+    const holder = attempt.listener === 'http' ? tickets?.holderOf({ user: name, password }) : null
+    if (holder) return holder
+    const quotaKey = hasGeneratedForm(password) ? `${network} generated` : network
+    const slots = this.#slots.get(quotaKey) ?? new Map<string, number>()
+    const isOverLimit = slots.size >= PENDING_PER_NETWORK_MAX
     const slot = fingerprint.toString('base64')
     const isRepeat = mayCompare && slots.has(slot)
     if (isOverLimit && !isRepeat) {
@@ -218,10 +219,12 @@ export class LoginChecker {
     )
   }
 
+  /**
+   * Hashes a login with the secret key. Every HTTP request needs this, and an HMAC is slow to set up. It would
+   * only add protection against length extension, which needs a fingerprint, and none leaves this process.
+   */
   #fingerprint(name: string, password: string): Buffer {
-    return createHmac('sha256', this.#fingerprintKey)
-      .update(JSON.stringify([name, password]))
-      .digest()
+    return hashOnce('sha256', this.#fingerprintKey + JSON.stringify([name, password]), 'buffer')
   }
 }
 

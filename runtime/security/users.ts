@@ -35,7 +35,7 @@ class User implements Principal {
   }
 
   get password(): UserPassword {
-    return { ...this.record, principal: this }
+    return { principal: this, ...this.record }
   }
 
   hasPassword(record: StoredPassword): boolean {
@@ -72,7 +72,7 @@ export class ClusterUserCache implements UserDirectory {
   /** Finds the records that check a user's passwords, and the rights of that user. */
   find(name: string): UserPasswords | null {
     const [user, old] = this.#users.get(name) ?? []
-    return user === undefined ? null : { ...user.password, old: old?.password }
+    return user === undefined ? null : { old: old?.password, ...user.password }
   }
 
   /** Whether all users have been read from the coordinators. */
