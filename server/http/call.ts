@@ -1,8 +1,16 @@
 import type { IncomingMessage, OutgoingHttpHeaders, ServerResponse } from 'node:http'
 import type { Client } from '../../client/index.ts'
 import type { Role } from '../../protocol/access.ts'
+import type { VersionedValue } from '../../protocol/commands.ts'
 import type { Key } from '../../protocol/ids.ts'
 import type { ETags } from './etags.ts'
+
+/**
+ * Tries a strong read on the fast path of this server's own replica.
+ *
+ * @returns the value, null if the key is absent, or undefined if the read must be forwarded.
+ */
+export type LocalReader = (key: Key) => Promise<VersionedValue | null | undefined>
 
 /** One admitted request for keys, with what its handler needs. */
 export interface KeyCall {
@@ -10,8 +18,13 @@ export interface KeyCall {
   readonly response: ServerResponse
   /** The part of the URL after the question mark. */
   readonly query: string
-  /** Aborts when the caller hangs up, and for a stream also when the server stops. */
-  readonly signal: AbortSignal
+  /** It is undefined in a process without replicas. */
+  readonly readLocally: LocalReader | undefined
+  /**
+   * Returns a signal that aborts when the caller hangs up, and for a stream also when the server stops.
+   * Node.js creates it at the first call, which costs more than reading a key.
+   */
+  signal(): AbortSignal
   /**
    * Returns the client that all requests share.
    * @throws {StoreError} the cluster cannot be reached now.
@@ -38,8 +51,9 @@ const INERT_HEADERS = {
   'cross-origin-resource-policy': 'same-origin',
 }
 
+/** Begins an answer. It avoids the spread syntax, which is slow here in Node.js 20 (findings/README.md). */
 export const writeHead = (response: ServerResponse, status: number, headers: OutgoingHttpHeaders) =>
-  response.writeHead(status, { ...INERT_HEADERS, ...headers })
+  response.writeHead(status, Object.assign({}, INERT_HEADERS, headers))
 
 export function sendJson(
   response: ServerResponse,
@@ -48,6 +62,6 @@ export function sendJson(
   headers: OutgoingHttpHeaders = {},
 ): void {
   const text = `${JSON.stringify(body)}\n`
-  const content = { 'content-type': 'application/json', 'content-length': Buffer.byteLength(text) }
-  writeHead(response, status, { ...content, ...headers }).end(text)
+  const all = { 'content-type': 'application/json', 'content-length': Buffer.byteLength(text), ...headers }
+  writeHead(response, status, all).end(text)
 }

@@ -24,7 +24,8 @@ const EVENT_ID = /^[\w-]+(,[\w-]+:[1-9]\d{0,14})+$/
 const BEGIN_AGAIN = 'open a stream without an id, and then list the keys again'
 
 export async function streamChanges(call: KeyCall): Promise<void> {
-  const { request, response, signal } = call
+  const { request, response } = call
+  const signal = call.signal()
   const parameters = new QueryParameters(call.query, ['prefix', 'keysOnly'])
   const prefix = parameters.bytes('prefix') ?? ''
   const keysOnly = parameters.flag('keysOnly')
@@ -81,7 +82,7 @@ export async function streamChanges(call: KeyCall): Promise<void> {
 }
 
 function endFailedStream({ response, signal }: KeyCall, error: StoreError): void {
-  if (signal.aborted) return void response.end()
+  if (signal().aborted) return void response.end()
   if (error.code !== 'POSITION_LOST') return endWithFailureEvent(response, error)
   const lost = positionLostError('the changes since this id are no longer kept, or were rolled back')
   endWithFailureEvent(response, lost, LOST_ID)

@@ -1,21 +1,22 @@
 /**
  * Serves keys over HTTP (docs/using/HTTP.md). All requests share one native client, which finds the replicas
- * and repeats a write safely. So the grants and the quotas of each caller are checked here.
+ * and repeats a write safely. So the grants and the quotas of each caller are checked here. A `GET` of one
+ * key tries this server's own replica first.
  */
-import { once } from 'node:events'
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { badArgumentError } from '../../client/arguments.ts'
 import type { Client } from '../../client/index.ts'
 import { type Principal, sessionOwnerName, whyRoleMissing } from '../../protocol/access.ts'
 import { StoreError } from '../../protocol/errors.ts'
+import { ShortLivedMap } from '../../protocol/short-lived-map.ts'
 import { askEventSourceToRetry } from '../../runtime/http/event-stream.ts'
 import type { RequestTarget } from '../../runtime/http/guard.ts'
 import { HEADERS_OF_ERRORS, type KeyRoutes } from '../../runtime/http/listener.ts'
 import { errorToJson, httpStatusOfError } from '../../runtime/json-records.ts'
 import { unidentifiedConnectionsMax } from '../../transport/descriptor-limits.ts'
 import { UserQuotas } from '../../transport/user-quotas.ts'
-import { type KeyCall, sendJson } from './call.ts'
+import { type KeyCall, type LocalReader, sendJson } from './call.ts'
 import { streamChanges } from './change-stream.ts'
 import { ETags } from './etags.ts'
 import { listKeys } from './listing.ts'
@@ -25,6 +26,8 @@ import { deleteKey, getKey, putKey } from './single-key.ts'
 export interface KeyApiOptions {
   /** Opens a client. It is called when one is first needed, and again after it has failed. */
   readonly connect: () => Promise<Client>
+  /** Reads at this server's replicas. Default: the client makes every read. */
+  readonly readLocally?: LocalReader
   /** Returns why this server should not be asked now, or null. Default: it may always be. */
   readonly whyCutOff?: () => string | null
   /** Whether an ETag is still a bare version, because a node may run 0.4.0. Default: it is not. */
@@ -51,7 +54,7 @@ export class KeyApi implements KeyRoutes {
   readonly #streams = new UserQuotas(unidentifiedConnectionsMax(KEY_API_LIMITS.streams))
   readonly #bytes = new UserQuotas(KEY_API_LIMITS.bytes)
   /** The calls that are under way, with a way to end those that are streams. */
-  readonly #running = new Map<Promise<void>, AbortController | null>()
+  readonly #running = new ShortLivedMap<Promise<void>, AbortController | null>()
   /** Streams have a separate client. One write sends a page to every stream, which would delay requests. */
   readonly #clients = new Map<'requests' | 'streams', Promise<Client>>()
   #isStopping = false
@@ -113,17 +116,19 @@ export class KeyApi implements KeyRoutes {
     let heldBytes = 0
     const counted = (bytes: number) => Math.max(0, bytes - UNCOUNTED_BYTES)
     const ending = new AbortController()
-    const closed = once(response, 'close').then(
-      () => {
+    const closed = new Promise<void>((resolve) => {
+      const onEnded = () => {
         if (!response.writableFinished) ending.abort()
-      },
-      () => ending.abort(),
-    )
+        resolve()
+      }
+      response.on('close', onEnded).on('error', onEnded)
+    })
     const call: KeyCall = {
       request,
       response,
       query: target.query,
-      signal: ending.signal,
+      readLocally: this.#options.readLocally,
+      signal: () => ending.signal,
       client: () => this.#sharedClient(isStream ? 'streams' : 'requests'),
       etags: ({ clusterId }) => new ETags(clusterId, this.#options.hasBareETags?.() ?? false),
       demand: (role, prefix) => {
@@ -144,7 +149,8 @@ export class KeyApi implements KeyRoutes {
 
     const done = handle(call).catch((error: unknown) => this.#sendError(response, error))
     this.#running.set(done, isStream ? ending : null)
-    await Promise.all([done, closed])
+    await done
+    await closed
     this.#running.delete(done)
     call.release()
     quota.leave(owner)

@@ -47,7 +47,7 @@ export async function listKeys(call: KeyCall): Promise<void> {
   let bytes = 0
   let lastName = ''
   let hasMore = false
-  for await (const entry of entriesOf(client, listing, call.signal)) {
+  for await (const entry of entriesOf(client, listing, call.signal())) {
     hasMore =
       entries.length === listing.limit || bytes >= PAGE_BYTES || (bytes > 0 && performance.now() > untilMs)
     if (hasMore) break

@@ -25,7 +25,7 @@ export function* jsonWithValue(fields: object, value: Uint8Array | null): Genera
 export async function sendPieces({ response, signal }: KeyCall, pieces: Iterable<string>): Promise<void> {
   let text = ''
   const flush = async () => {
-    if (!response.write(text)) await once(response, 'drain', { signal }).catch(() => {})
+    if (!response.write(text)) await once(response, 'drain', { signal: signal() }).catch(() => {})
     text = ''
   }
   for (const piece of pieces) {
@@ -33,7 +33,7 @@ export async function sendPieces({ response, signal }: KeyCall, pieces: Iterable
     if (text.length < PIECE_BYTES) continue
     await flush()
     await setImmediate()
-    if (signal.aborted) return void response.destroy() // half an event must not look like a whole one
+    if (signal().aborted) return void response.destroy() // half an event must not look like a whole one
   }
   await flush()
 }

@@ -1,6 +1,7 @@
 /** `GET`, `PUT` and `DELETE` of `/kv/KEY`, with conditions on ETags (RFC 9110 §13). */
 import { badArgumentError, parseKeyArgument } from '../../client/arguments.ts'
 import type { WriteOutcome } from '../../client/index.ts'
+import { StoredValue } from '../../client/stored-value.ts'
 import { StoreError } from '../../protocol/errors.ts'
 import { MILLIS_MAX } from '../../protocol/limits.ts'
 import { writeOutcomeToJson } from '../../runtime/json-records.ts'
@@ -11,34 +12,45 @@ import { conditionOfWrite, QueryParameters, readValue } from './request.ts'
 export async function getKey(call: KeyCall, key: Buffer): Promise<void> {
   const { request, response } = call
   refuseParameters(call)
-  call.demand('read', parseKeyArgument(key))
+  const parsedKey = parseKeyArgument(key)
+  call.demand('read', parsedKey)
   const client = await call.client()
-  const found = await client.get(key).catch((error: unknown) => {
-    if (!(error instanceof StoreError) || error.code !== 'WRONG_TYPE') throw error
-    throw new StoreError('WRONG_TYPE', 'the key holds a collection, such as a hash: use a Redis client')
-  })
-  call.demand('read', parseKeyArgument(key)) // the grant may have been revoked meanwhile
+  const local = await call.readLocally?.(parsedKey)
+  const found =
+    local === undefined
+      ? await client.get(key).catch(explainWrongType)
+      : local && new StoredValue(local, true)
+  call.demand('read', parsedKey) // the grant may have been revoked meanwhile
   if (found === null) return sendJson(response, 404, { found: false })
+  if (found.type !== 'string') throw collectionError()
   const { value, version, expiresAt } = found
   const etags = call.etags(client)
   const headers = {
     etag: etags.quoted(version),
     ...(expiresAt !== null && { 'catenary-expires-at': expiresAt.toISOString() }),
   }
-  const { 'if-match': match = '*', 'if-none-match': noneMatch = '' } = request.headers
+  const { 'if-match': match = '*', 'if-none-match': noneMatch } = request.headers
   if (!etags.namesVersion(match, version)) return sendJson(response, 412, { found: true, version }, headers)
-  if (etags.namesVersion(noneMatch, version)) return void writeHead(response, 304, headers).end()
+  if (noneMatch !== undefined && etags.namesVersion(noneMatch, version))
+    return void writeHead(response, 304, headers).end()
   call.hold(value.length)
-  const content = { 'content-type': 'application/octet-stream', 'content-length': value.length }
-  writeHead(response, 200, { ...headers, ...content }).end(value)
+  const all = { 'content-type': 'application/octet-stream', 'content-length': value.length, ...headers }
+  writeHead(response, 200, all).end(value)
+}
+
+const collectionError = () =>
+  new StoreError('WRONG_TYPE', 'the key holds a collection, such as a hash: use a Redis client')
+
+function explainWrongType(error: unknown): never {
+  throw error instanceof StoreError && error.code === 'WRONG_TYPE' ? collectionError() : error
 }
 
 export async function putKey(call: KeyCall, key: Buffer): Promise<void> {
-  const { request, signal } = call
+  const { request } = call
   const parameters = new QueryParameters(call.query, ['expiresInMs', 'keepExpiry'])
   const expiresInMs = parameters.wholeNumber('expiresInMs', MILLIS_MAX)
   const options = {
-    signal,
+    signal: call.signal(),
     keepExpiry: parameters.flag('keepExpiry'),
     ...(expiresInMs !== undefined && { expiresInMs }),
   }
@@ -59,7 +71,7 @@ export async function deleteKey(call: KeyCall, key: Buffer): Promise<void> {
   const etags = call.etags(client)
   const { ifAbsent, ifPresent, ...condition } = conditionOfWrite(call.request, etags)
   if (ifAbsent) throw badArgumentError('a DELETE cannot have If-None-Match')
-  const outcome = await client.delete(key, { signal: call.signal, ...condition })
+  const outcome = await client.delete(key, { signal: call.signal(), ...condition })
   const wasAbsent = outcome.applied && outcome.version === 0
   if (ifPresent && wasAbsent) return sendOutcome(call, etags, { applied: false, current: null })
   sendOutcome(call, etags, outcome, outcome.applied ? undefined : outcome.current?.version)
@@ -67,7 +79,7 @@ export async function deleteKey(call: KeyCall, key: Buffer): Promise<void> {
 
 /** @throws {StoreError} `BAD_ARGUMENT` if the URL has any parameter. */
 function refuseParameters({ query }: KeyCall): void {
-  new QueryParameters(query, [])
+  if (query !== '') new QueryParameters(query, [])
 }
 
 /** @param version - the version of the key after the request, if the key is present. */

@@ -7,7 +7,9 @@ import { QueryParameters } from '../../server/http/request.ts'
 const MEMBERS_MAX = 100
 const BYTES_MAX = 500
 
-export async function sendFirstMembers({ query, response, signal, client }: KeyCall): Promise<void> {
+export async function sendFirstMembers(call: KeyCall): Promise<void> {
+  const { query, response, client } = call
+  const signal = call.signal()
   const parameters = new QueryParameters(query, ['key', 'type'])
   const key = parameters.bytes('key') ?? ''
   const type = String(parameters.bytes('type')) as CollectionType

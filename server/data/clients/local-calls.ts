@@ -126,11 +126,12 @@ export class LocalCalls {
   /**
    * Tries the fast path for a strong read of one key. Call it only from work that the scheduler runs.
    *
+   * @param times - records the latency of the read.
    * @returns the value, null if the key is absent, or undefined if the caller must use `read`.
    */
-  readAtOnce(chain: ChainId, key: Key): VersionedValue | null | undefined {
+  readAtOnce(chain: ChainId, key: Key, times = this.times): VersionedValue | null | undefined {
     const found = this.#fastPathOf(chain)?.read(key)
-    if (found !== undefined) this.times.answered(STRONG_GET, this.times.stamp)
+    if (found !== undefined) times.answered(STRONG_GET, times.stamp)
     return found
   }
 

@@ -61,6 +61,7 @@ import { isOutOfSpaceError } from '../../../storage/directory/reserve.ts'
 import { NoRoomToStartError, RestartWithRoom } from '../../../storage/directory/restart-with-room.ts'
 import { checkTransportName, openClientTransport } from '../../../transport/open-client.ts'
 import { ChainHost } from '../../data/chain-host/host.ts'
+import { createLocalReader } from '../../data/clients/http-reads.ts'
 import { Compactor } from '../../data/compaction/compactor.ts'
 import type { DataServer } from '../../data/data-server.ts'
 import type { ReplicationProtocol } from '../../data/hosting/host-options.ts'
@@ -515,6 +516,7 @@ function createKeyApi(
         ...(secret !== null && clusterMemberCredentials(secret)),
         ...(tls !== null && { tls: tls.dial }),
       }),
+    readLocally: createLocalReader(server),
     whyCutOff: () => server.health.cutOff,
     hasBareETags: () => server.view.mayGoBackToRelease04,
     onFault: createFaultLogger(logger, 'http'),

@@ -7,6 +7,8 @@ import { connect } from '../../../client/index.ts'
 import { UNRESTRICTED_PRINCIPAL } from '../../../protocol/access.ts'
 import { asKey, asServerId } from '../../../protocol/ids.ts'
 import type { ScrubProgress } from '../../../protocol/scrub.ts'
+import { createLocalReader } from '../../../server/data/clients/http-reads.ts'
+import type { DataServer } from '../../../server/data/data-server.ts'
 import { KeyApi } from '../../../server/http/key-api.ts'
 import { progressWithTie } from '../../chain/scrubbed-chain.ts'
 import { RedisWire } from '../../support/redis-wire.ts'
@@ -37,13 +39,14 @@ async function start(scrub: ScrubProgress) {
     expect(solo.bugs).toEqual([])
   })
   await expect.poll(() => redis.ask('SET', 'other', '1')).toBe('+OK\r\n')
-  return { redis, address: `127.0.0.1:${solo.server.address?.port}` }
+  return { redis, server: solo.server }
 }
 
 /** Serves the keys of a data server over HTTP, and returns the URL. */
-async function listenForHttp(address: string): Promise<string> {
+async function listenForHttp(server: DataServer): Promise<string> {
   const api = new KeyApi({
-    connect: () => connect({ servers: [address] }),
+    connect: () => connect({ servers: [`127.0.0.1:${server.address?.port}`] }),
+    readLocally: createLocalReader(server),
     onFault: (error) => expect.fail(String(error)),
   })
   const http = createServer((request, response) => {
@@ -95,7 +98,7 @@ describe.each([
   })
 
   test('fails the HTTP requests that read it, but not a plain PUT', async () => {
-    const url = await listenForHttp((await start(scrub)).address)
+    const url = await listenForHttp((await start(scrub)).server)
     const put = { method: 'PUT', body: 'new' }
     for (const [path, init] of [
       ['/kv/tied', {}],
@@ -118,6 +121,6 @@ test('a range that encloses all keys and internal rows does not stop the writes 
   const refusedRanges =
     IN_RANGE.refusedRanges?.map((range) => ({ ...range, first: asKey(''), last: asKey('\xff'.repeat(9)) })) ??
     []
-  const url = await listenForHttp((await start({ ...LISTED, refusedRanges })).address)
+  const url = await listenForHttp((await start({ ...LISTED, refusedRanges })).server)
   expect((await fetch(`${url}/kv/tied`, { method: 'DELETE' })).ok).toBe(true)
 })

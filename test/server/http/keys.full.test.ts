@@ -7,7 +7,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
 import { pino } from 'pino'
-import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest'
+import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest'
 import { type Client, connect } from '../../../client/index.ts'
 import { KEY_BYTES_MAX, VALUE_BYTES_MAX } from '../../../protocol/limits.ts'
 import { percentEncode } from '../../../protocol/percent-encoding.ts'
@@ -91,6 +91,18 @@ test('keys and values are any bytes, up to their limits', async () => {
     await send('DELETE', path)
     expect((await send('GET', path)).status).toBe(404)
   }
+})
+
+test('a server that has a lease forwards no GET of a clean key', async () => {
+  await client.put('local', 'here')
+  const forward = vi.spyOn(Object.getPrototypeOf(client), 'get')
+  onTestFinished(() => forward.mockRestore())
+  // An idle server has no lease, so the first read may be forwarded.
+  await vi.waitFor(async () => {
+    forward.mockClear()
+    expect(String((await send('GET', '/kv/local')).bytes)).toBe('here')
+    expect(forward).not.toHaveBeenCalled()
+  }, 60_000)
 })
 
 test('a plus sign and a slash in the path are part of the key', async () => {
