@@ -144,6 +144,7 @@ export class ClientEngine implements FastPathOutbox<FastReadCallbacks> {
   get events(): TransportEvents {
     return {
       onPayload: (from, payload) => this.#onPayload(from, payload),
+      borrowsPayloads: true, // decoded replies share no memory with their payload
       onDown: (peer, reason, nothingListens) => this.#onDown(peer, reason, nothingListens),
       onRefused: (peer, reason, code, isProved = false) => this.#onRefused(peer, { reason, code, isProved }),
       onLoginRefused: (peer, reason) =>

@@ -39,6 +39,13 @@ export function encodeFrame(payload: Uint8Array): Uint8Array {
   return frame
 }
 
+/** Lends the buffers in which a `FrameSplitter` joins the pieces of a payload. */
+export interface FrameBufferPool {
+  /** Returns a buffer of at least this size, with any content. Nobody else gets it until it is released. */
+  take(bytes: number): Uint8Array
+  release(buffer: Uint8Array): void
+}
+
 /**
  * Splits a stream of bytes into payloads. A payload that lies within one chunk is returned as a view of that
  * chunk. Any other payload is copied into a buffer that doubles as needed. So the work stays linear, and a
@@ -62,8 +69,13 @@ export class FrameSplitter {
   #length = NO_LENGTH
   #partial: Uint8Array | null = null
   #partialCount = 0
+  readonly #pool: FrameBufferPool | null
+  /** The pool's buffer that holds the payload which `next` has just returned. */
+  #lent: Uint8Array | null = null
 
-  constructor(frameBytesMax: number) {
+  /** @param pool - if it is given, a payload is valid only until the following call of `next`. */
+  constructor(frameBytesMax: number, pool: FrameBufferPool | null = null) {
+    this.#pool = pool
     this.frameBytesMax = frameBytesMax
   }
 
@@ -78,8 +90,8 @@ export class FrameSplitter {
   }
 
   /**
-   * Adds bytes. The caller must not modify the chunk afterwards. Call `next` until it returns null before the
-   * next push.
+   * Adds bytes. Call `next` until it returns null before the next push. From then on, only the returned
+   * payloads depend on the chunk's bytes.
    */
   push(chunk: Uint8Array): void {
     this.#chunk = chunk
@@ -92,6 +104,10 @@ export class FrameSplitter {
    * be found.
    */
   next(): Uint8Array | null {
+    if (this.#lent !== null) {
+      this.#pool?.release(this.#lent)
+      this.#lent = null
+    }
     if (this.#length === NO_LENGTH && !this.#readHeader()) return null
     const length = this.#length
     const available = this.#chunk.length - this.#at
@@ -133,14 +149,16 @@ export class FrameSplitter {
     this.#partial = null
     this.#partialCount = 0
     this.#length = NO_LENGTH
-    return partial
+    if (this.#pool === null) return partial
+    this.#lent = partial
+    return partial.subarray(0, length)
   }
 
   #roomFor(bytes: number, length: number): Uint8Array {
     const old = this.#partial
     if (old !== null && old.length >= bytes) return old
     const size = Math.min(length, Math.max(PREALLOCATED_BYTES_MAX, bytes, 2 * (old?.length ?? 0)))
-    const partial = new Uint8Array(size)
+    const partial = this.#pool?.take(size) ?? new Uint8Array(size)
     if (old !== null) partial.set(old.subarray(0, this.#partialCount))
     this.#partial = partial
     return partial

@@ -112,6 +112,11 @@ export interface TransportEvents {
    */
   onPayload(from: string, payload: Uint8Array, principal: Principal): void
   /**
+   * True promises that nothing refers to a payload's memory once `onPayload` has returned. The transport may
+   * then overwrite that memory. Default: false, and a payload never changes.
+   */
+  readonly borrowsPayloads?: boolean
+  /**
    * A link to or from this peer broke, and everything in flight may be lost. The event repeats while messages
    * for the peer cannot be sent.
    *

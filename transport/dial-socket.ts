@@ -1,4 +1,4 @@
-import { connect, isIP, type Socket } from 'node:net'
+import { connect, isIP, type Socket, type TcpSocketConnectOpts } from 'node:net'
 import type { Duplex } from 'node:stream'
 import {
   checkServerIdentity,
@@ -12,6 +12,7 @@ import type { Address } from '../protocol/transport.ts'
 import { signingClusterCaOf } from './ca-fingerprint.ts'
 import { isDeno, requireIssuerInCa } from './deno-certificates.ts'
 import { lookupForSocket as lookup } from './name-lookup.ts'
+import { sharedReadOptions } from './receive-buffers.ts'
 import { LACKS_UNIT, WrongCaError } from './tls-mistakes.ts'
 import { MEMBER_ALPN_PROTOCOL, type TlsOptions, type TlsSource } from './tls-options.ts'
 
@@ -53,13 +54,23 @@ export const dialRoute: { open?: (address: Address) => Duplex | undefined } = {}
  * @param tls - null for a connection without TLS.
  * @param options.acceptsUnverified - whether a certificate that cannot be verified is let through. The caller
  * must then send no credential until the server has proved itself in another way. Deno lets none through.
+ * @param options.borrowsChunks - whether the chunk of a `data` event may be overwritten after the event. The
+ * caller must then listen at once, and may still get some chunks after `pause`.
  */
 export function dialSocket(
   { host, port }: Address,
   tls: TlsSource | null,
-  { acceptsUnverified = false } = {},
+  { acceptsUnverified = false, borrowsChunks = false } = {},
 ): Socket {
-  if (tls === null) return connect({ host, port, lookup, noDelay: true })
+  const reading = borrowsChunks ? sharedReadOptions((chunk) => socket.emit('data', chunk)) : {}
+  const target = { host, port, lookup, ...reading }
+  const socket: Socket =
+    tls === null ? connect({ noDelay: true, ...target }) : dialTls(target, tls, acceptsUnverified)
+  return socket
+}
+
+function dialTls(target: Address & TcpSocketConnectOpts, tls: TlsSource, acceptsUnverified: boolean): Socket {
+  const { host, port } = target
   const options = typeof tls === 'function' ? tls() : tls
   const servername = options.servername ?? (isIP(host) === 0 ? host : undefined)
   const secureContext = cachedTlsContext(options)
@@ -67,9 +78,7 @@ export function dialSocket(
   // With a fingerprint and no `ca`, Node.js cannot verify the server. The listener below does that instead.
   const rejectUnauthorized = fingerprint === undefined ? !acceptsUnverified : ca !== undefined
   const socket = tlsConnect({
-    host,
-    port,
-    lookup,
+    ...target,
     socket: dialRoute.open?.({ host, port }),
     secureContext,
     // Always set this, or NODE_TLS_REJECT_UNAUTHORIZED could make us send credentials to any server.

@@ -21,6 +21,7 @@ import type { IterationFlusher } from './iteration-flusher.ts'
 import { type LinkActivityObserver, SignOfLifeSender, SilenceDetector } from './link-silence.ts'
 import { runInMicrotask } from './microtask.ts'
 import { nodeEventLoop } from './node-timers.ts'
+import { sharedFrameBuffers } from './receive-buffers.ts'
 import { adviceIfPeerUsesTls, outboundTlsFailureText } from './tls-mistakes.ts'
 
 /**
@@ -82,6 +83,7 @@ export interface TcpConnectionEvents {
    * messages and go to `onProof`.
    */
   onHello(hello: Hello): void
+  /** A login message has arrived. Its bytes are valid only during this call. */
   onProof(payload: Uint8Array): void
   /** The remote broke the protocol. `onClosed` follows. */
   onProtocolError(reason: string): void
@@ -102,7 +104,7 @@ export class TcpConnection {
   readonly #events: TcpConnectionEvents
   readonly #receiver: Pick<TransportEvents, 'onPayload'>
   readonly #flusher: IterationFlusher
-  readonly #splitter = new FrameSplitter(HANDSHAKE_FRAME_BYTES_MAX)
+  readonly #splitter: FrameSplitter
   readonly #helloTimeoutMs: number
   /** The timeout of the present step of the handshake. */
   #handshakeTimer: NodeJS.Timeout | undefined
@@ -149,13 +151,15 @@ export class TcpConnection {
       memoryLimit?: BufferMemoryLimit
       flusher: IterationFlusher
       events: TcpConnectionEvents
-      receiver: Pick<TransportEvents, 'onPayload'>
+      receiver: Pick<TransportEvents, 'onPayload' | 'borrowsPayloads'>
     },
   ) {
     this.#socket = socket
     this.#limits = options.limits
     this.#events = options.events
     this.#receiver = options.receiver
+    const pool = options.receiver.borrowsPayloads ? sharedFrameBuffers : null
+    this.#splitter = new FrameSplitter(HANDSHAKE_FRAME_BYTES_MAX, pool)
     this.#flusher = options.flusher
     this.#frameTimeoutMs = options.frameTimeoutMs ?? FRAME_TIMEOUT_MS
     this.#memoryLimit = options.memoryLimit ?? null

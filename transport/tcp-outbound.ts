@@ -324,7 +324,8 @@ class TcpLink {
       tlsOptions?.ca === undefined &&
       tlsOptions?.unit === undefined &&
       !tlsOptions?.isPinned
-    const socket = dialSocket(this.address, tlsOptions, { acceptsUnverified })
+    const borrowsChunks = events.borrowsPayloads === true
+    const socket = dialSocket(this.address, tlsOptions, { acceptsUnverified, borrowsChunks })
     if (this.#dialler.unref) socket.unref()
     socket.once('connect', () => this.#unfinishedLogins++)
     let isRefused = false

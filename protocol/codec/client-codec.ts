@@ -203,7 +203,12 @@ export function readClientMessages(reader: FieldReader): ClientToServerMessage[]
   return messages
 }
 
+/**
+ * Reads replies, which share no memory with the payload. The application may keep their values, whereas the
+ * transport overwrites the payload (`borrowsPayloads`).
+ */
 export function readServerToClientMessages(reader: FieldReader): ServerToClientMessage[] {
+  reader.copyAllValues()
   const messages: ServerToClientMessage[] = []
   while (!reader.done) {
     if (messages.length >= REPLIES_PER_PAYLOAD_MAX) throw tooManyMessagesError(REPLIES_PER_PAYLOAD_MAX)

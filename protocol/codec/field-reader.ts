@@ -65,6 +65,7 @@ export class FieldReader {
   #itemsMax = PAYLOAD_LIST_ITEMS_MAX
   #keyBytes = 0
   #keyBytesMax = Number.POSITIVE_INFINITY
+  #copiesAllValues = false
 
   constructor(payload: Uint8Array) {
     // Convert a Buffer to a plain Uint8Array, so that the payload and all slices of it have one class. The
@@ -82,6 +83,11 @@ export class FieldReader {
   limit({ itemsMax, keyBytesMax }: { readonly itemsMax: number; readonly keyBytesMax: number }): void {
     this.#itemsMax = itemsMax
     this.#keyBytesMax = keyBytesMax
+  }
+
+  /** Makes `bytes` and `bytesOrNull` copy even large values, because the payload may be overwritten. */
+  copyAllValues(): void {
+    this.#copiesAllValues = true
   }
 
   get done(): boolean {
@@ -240,13 +246,15 @@ export class FieldReader {
 
   /**
    * Copies a value out of the payload, so that a stored value does not keep the socket's whole buffer in
-   * memory. A large value that fills nearly all of that buffer is not copied.
+   * memory. A large value that fills nearly all of that buffer is copied only after `copyAllValues`.
    */
   #readValue(length: number): Uint8Array {
     const at = this.#advance(length)
     if (length <= SMALL_BYTES) return slab.copySmall(this.#view, at, length)
     const fillsBuffer = length >= LARGE_BYTES && length > 0.9 * this.payload.buffer.byteLength
-    return fillsBuffer ? this.payload.subarray(at, at + length) : this.payload.slice(at, at + length)
+    const view = this.payload.subarray(at, at + length)
+    // Unlike `slice`, the constructor does not first fill the new memory with zeros.
+    return fillsBuffer && !this.#copiesAllValues ? view : new Uint8Array(view)
   }
 
   /**

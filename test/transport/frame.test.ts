@@ -36,6 +36,33 @@ describe('FrameSplitter', () => {
     )
   })
 
+  test('needs no old chunk and no released buffer, and releases all buffers of its pool', () => {
+    const payloads = fc.array(fc.uint8Array({ maxLength: 40 }), { maxLength: 12 })
+    fc.assert(
+      fc.property(payloads, fc.array(fc.nat(1000), { maxLength: 30 }), (sent, cuts) => {
+        let lentCount = 0
+        const splitter = new FrameSplitter(40, {
+          take(bytes) {
+            lentCount++
+            return new Uint8Array(bytes + 3).fill(0xaa)
+          },
+          release(buffer) {
+            lentCount--
+            buffer.fill(0xaa)
+          },
+        })
+        const copies: Uint8Array[] = []
+        for (const chunk of cut(new Uint8Array(Buffer.concat(sent.map(encodeFrame))), cuts)) {
+          splitter.push(chunk)
+          for (let payload = splitter.next(); payload !== null; payload = splitter.next())
+            copies.push(payload.slice())
+          chunk.fill(0xaa)
+        }
+        expect({ copies, lentCount }).toEqual({ copies: sent, lentCount: 0 })
+      }),
+    )
+  })
+
   test('joins a long payload from many chunks', () => {
     const payload = new Uint8Array(5_000_000).map((_, n) => n * 7)
     const stream = encodeFrame(payload)

@@ -1,3 +1,4 @@
+import { isDeepStrictEqual } from 'node:util'
 import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import type { ClientToServerMessage, ServerToClientMessage } from '../../../protocol/client-messages.ts'
@@ -68,6 +69,34 @@ describe('round trip', () => {
       put?.type === 'write' && put.command.type === 'put' && Buffer.compare(put.command.value, value),
     ).toBe(0)
     expect(decodeClientBatch(encodeClientBatch([request]))).toEqual([request])
+  })
+})
+
+describe('a decoded reply shares no memory with its payload', () => {
+  function expectIndependent(messages: readonly ServerToClientMessage[]): void {
+    const original = encodeServerToClientBatch(messages)
+    const payload = Buffer.from(original)
+    const decoded = decodeServerToClientBatch(payload)
+    payload.fill(0xaa)
+    // `toEqual` is too slow for long arrays.
+    expect(isDeepStrictEqual(decoded, decodeServerToClientBatch(original))).toBe(true)
+  }
+
+  /** Returns a deep copy in which every byte array has the given length. */
+  function resized(part: unknown, bytes: number): unknown {
+    if (part instanceof Uint8Array) return new Uint8Array(bytes)
+    if (Array.isArray(part)) return part.map((item) => resized(item, bytes))
+    if (part === null || typeof part !== 'object') return part
+    return Object.fromEntries(Object.entries(part).map(([name, field]) => [name, resized(field, bytes)]))
+  }
+
+  test.each([1, 513, 70_000])('for every kind of reply, with values of %i bytes', (bytes) => {
+    fc.assert(
+      fc.property(serverMessage, (message) =>
+        expectIndependent([resized(message, bytes) as ServerToClientMessage]),
+      ),
+      runs,
+    )
   })
 })
 

@@ -1,0 +1,102 @@
+/** A client reuses the memory into which it receives, and no value that it has decoded ever changes. */
+import { randomBytes } from 'node:crypto'
+import { describe, expect, onTestFinished, test } from 'vitest'
+import { connectOverTransport } from '../../client/connect.ts'
+import { decodeServerToClientBatch, encodeServerToClientBatch } from '../../protocol/codec/client-codec.ts'
+import { asMillis, asSeq } from '../../protocol/ids.ts'
+import type { TransportEvents } from '../../protocol/transport.ts'
+import { createLinkAuthentication } from '../../runtime/security/link-authentication.ts'
+import { ClusterSecret } from '../../runtime/security/secret.ts'
+import { certificatesOfClusterCa } from '../../runtime/security/tls.ts'
+import { type ListeningTransport, openTcpServerTransport } from '../../transport/tcp.ts'
+import { openTcpClientTransport } from '../../transport/tcp-outbound.ts'
+
+const HOST = '127.0.0.1'
+const SIZES = [1, 512, 513, 16_000, 65_536, 300_000, 1_200_000, 16_000, 1]
+const secret = new ClusterSecret(Buffer.from('the secret of this cluster'))
+const { credentials, authenticator } = createLinkAuthentication(secret, null)
+const noop = () => {}
+const logger = { debug: noop, info: noop, warn: noop, error: noop }
+
+async function openEchoServer(hasTls: boolean): Promise<ListeningTransport> {
+  const secure = hasTls ? await certificatesOfClusterCa(secret, HOST, logger) : null
+  const events: TransportEvents = { onPayload: (from, payload) => server.send(from, payload), onDown: noop }
+  const server = await openTcpServerTransport({
+    self: 'n1',
+    cluster: 'test',
+    host: HOST,
+    port: 0,
+    secure,
+    authenticator,
+    events,
+  })
+  onTestFinished(() => server.close().then(() => secure?.close()))
+  return server
+}
+
+function encodeReply(bytes: number): Uint8Array {
+  const values = [{ value: randomBytes(bytes), version: asSeq(1), expiresAtWallMs: asMillis(0) }]
+  const result = { type: 'values', values, committed: true, at: asSeq(1) } as const
+  return encodeServerToClientBatch([{ type: 'read-reply', call: 1, result }])
+}
+
+const areEqual = (a: readonly Uint8Array[], b: readonly Uint8Array[]) =>
+  Buffer.concat(a).equals(Buffer.concat(b))
+
+describe.each([{ hasTls: false }, { hasTls: true }])('with a login, and TLS: $hasTls', ({ hasTls }) => {
+  /** Sends one payload at a time to a new echo server. Returns what `keep` has made of each answer. */
+  async function echo<Kept>(
+    payloads: readonly Uint8Array[],
+    { keep, ...borrowing }: { keep(payload: Uint8Array): Kept; borrowsPayloads?: boolean },
+  ): Promise<Kept[]> {
+    const { address } = await openEchoServer(hasTls)
+    const kept: Kept[] = []
+    let onAnswer = noop
+    const onPayload = (_: string, payload: Uint8Array) => {
+      kept.push(keep(payload))
+      onAnswer()
+    }
+    const events = { onPayload, onDown: noop, ...borrowing }
+    const client = openTcpClientTransport({
+      self: 'client-1',
+      cluster: 'test',
+      connectTimeoutMs: 60_000,
+      credentials,
+      events,
+      ...(hasTls && { tls: {} }),
+    })
+    onTestFinished(() => client.close())
+    client.setAddress('n1', address)
+    for (const payload of payloads)
+      await new Promise<void>((resolve) => {
+        onAnswer = resolve
+        client.send('n1', payload)
+      })
+    return kept
+  }
+
+  test.each([100, 100_000])('borrowed payloads of %i bytes arrive in the same few buffers', async (bytes) => {
+    const sent = Array.from({ length: 40 }, () => new Uint8Array(bytes))
+    const buffers = await echo(sent, { borrowsPayloads: true, keep: ({ buffer }) => buffer })
+    expect(new Set(buffers).size).toBeLessThanOrEqual(2)
+  })
+
+  test('decoded values never change while several connections share the buffers', async () => {
+    const check = async () => {
+      const sent = SIZES.map(encodeReply)
+      const replies = await echo(sent, { borrowsPayloads: true, keep: decodeServerToClientBatch })
+      return areEqual(replies.map(encodeServerToClientBatch), sent)
+    }
+    expect(await Promise.all([check(), check(), check()])).toEqual([true, true, true])
+  })
+
+  test('a receiver that does not borrow may keep its payloads', async () => {
+    const sent = SIZES.map(encodeReply)
+    expect(areEqual(await echo(sent, { keep: (payload) => payload }), sent)).toBe(true)
+  })
+})
+
+test('the public client borrows its payloads', async () => {
+  const open = (events: TransportEvents) => Promise.reject(new Error(`borrows: ${events.borrowsPayloads}`))
+  await expect(connectOverTransport({ servers: [`${HOST}:1`] }, open)).rejects.toThrow('borrows: true')
+})
