@@ -173,8 +173,18 @@ export function decodeClientBatch(payload: Uint8Array): ClientToServerMessage[] 
 }
 
 /** Encodes a server's pending replies to one client, split into payloads that fit the receiver's limits. */
-export const encodeServerToClientPayloads = (messages: readonly ServerToClientMessage[]): Uint8Array[] =>
-  encodePayloads(PAYLOAD_KIND.server, messages, REPLIES_PER_PAYLOAD_MAX, writeServerMessage)
+export const encodeServerToClientPayloads = (
+  messages: readonly ServerToClientMessage[],
+  expectedBytes = 0,
+): Uint8Array[] =>
+  encodePayloads(
+    PAYLOAD_KIND.server,
+    messages,
+    REPLIES_PER_PAYLOAD_MAX,
+    writeServerMessage,
+    '',
+    expectedBytes,
+  )
 
 /** Encodes everything into one payload. */
 export function encodeServerToClientBatch(messages: readonly ServerToClientMessage[]): Uint8Array {

@@ -28,8 +28,12 @@ export class FieldWriter {
    */
   items = 0
 
-  /** Begins a payload, and discards an unfinished one. */
-  begin(): void {
+  /**
+   * Begins a payload, and discards an unfinished one.
+   * @param expectedBytes - a payload that is larger than a chunk gets a buffer of this size. It may still grow.
+   */
+  begin(expectedBytes = 0): void {
+    if (expectedBytes > CHUNK_BYTES) this.#useMemory(new Uint8Array(expectedBytes), 0)
     this.#at = this.#start
     this.items = 0
   }
@@ -223,7 +227,7 @@ export class FieldWriter {
 const writer = new FieldWriter()
 
 /** Begins a payload and returns the writer. */
-export function beginPayload(): FieldWriter {
-  writer.begin()
+export function beginPayload(expectedBytes = 0): FieldWriter {
+  writer.begin(expectedBytes)
   return writer
 }

@@ -26,6 +26,7 @@ export function readPayloadKind(reader: FieldReader): number {
  *
  * @param messagesMax - most messages of this kind that the receiver accepts in one payload.
  * @param cluster - the id of the cluster that the messages are for, or '' if the sender does not know it yet.
+ * @param expectedBytes - the estimated size of all messages, which saves copying a payload while it grows.
  */
 export function encodePayloads<Message>(
   kind: number,
@@ -33,10 +34,11 @@ export function encodePayloads<Message>(
   messagesMax: number,
   write: (to: FieldWriter, message: Message) => void,
   cluster = '',
+  expectedBytes = 0,
 ): Uint8Array[] {
   const payloads: Uint8Array[] = []
   const itemsMax = kind === PAYLOAD_KIND.client ? CLIENT_PAYLOAD_LIST_ITEMS_MAX : PAYLOAD_LIST_ITEMS_MAX
-  let to = begin(kind, cluster)
+  let to = begin(kind, cluster, expectedBytes)
   let count = 0
   for (const message of messages) {
     const { length } = to
@@ -54,8 +56,8 @@ export function encodePayloads<Message>(
   return payloads
 }
 
-function begin(kind: number, cluster: string): FieldWriter {
-  const to = beginPayload()
+function begin(kind: number, cluster: string, expectedBytes = 0): FieldWriter {
+  const to = beginPayload(expectedBytes)
   if (cluster !== '') {
     to.byte(PAYLOAD_KIND.cluster)
     to.name(cluster)

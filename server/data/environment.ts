@@ -110,8 +110,11 @@ export interface WalCallbacks {
 /** Sends the messages of an iteration. It may keep the arrays that it is given. */
 export interface MessageSender {
   toServer(to: ServerId, items: readonly PeerMessageWithChainId[]): void
-  /** @returns false if this client has disconnected, or is too slow and is being disconnected. */
-  toClient(to: string, messages: readonly ServerToClientMessage[]): boolean
+  /**
+   * @param expectedBytes - the estimated size of the messages.
+   * @returns false if this client has disconnected, or is too slow and is being disconnected.
+   */
+  toClient(to: string, messages: readonly ServerToClientMessage[], expectedBytes?: number): boolean
   /** Returns how many bytes wait for this server or client. Absent: nothing ever waits. */
   waitingBytes?(to: string): number
   /** Returns how many bytes have arrived from this server. Absent: payloads always arrive in one piece. */

@@ -119,7 +119,8 @@ export class OutgoingMessageBatcher {
   }
 
   #sendClient(batch: Batch<string, ServerToClientMessage>): void {
-    if (batch.items.length > 0 && !this.sender.toClient(batch.to, batch.items)) this.#refused.add(batch.to)
+    if (batch.items.length > 0 && !this.sender.toClient(batch.to, batch.items, batch.bytes))
+      this.#refused.add(batch.to)
     batch.items = []
     batch.bytes = 0
   }
@@ -186,8 +187,8 @@ export const createMessageSender = (
       if (!transport.send(to, payload)) onDropped(to, refusalOf(payload))
     }
   },
-  toClient: (to, messages) =>
-    encodeServerToClientPayloads(messages).every((payload) => transport.send(to, payload)),
+  toClient: (to, messages, expectedBytes) =>
+    encodeServerToClientPayloads(messages, expectedBytes).every((payload) => transport.send(to, payload)),
   waitingBytes: (to) => transport.waitingBytes(to),
   receivedBytes: (from) => transport.receivedBytes?.(from) ?? 0,
   excuseSilence: (server) => transport.excuseSilence?.(server),

@@ -13,6 +13,7 @@ import {
   PEER_MESSAGES_PER_PAYLOAD_MAX,
   VALUE_BYTES_MAX,
 } from '../../../protocol/limits.ts'
+import { serverToClientMessageBytes } from '../../../protocol/message-bytes.ts'
 import { TRANSPORT_LIMITS } from '../../../protocol/transport.ts'
 
 const chain = asChainId('c0')
@@ -41,6 +42,20 @@ test('the answers to many large transactions are split into payloads, too', () =
   const payloads = encodeServerToClientPayloads(replies)
   expect(payloads.length).toBeGreaterThan(1)
   expect(payloads.flatMap(decodeServerToClientBatch)).toEqual(replies)
+})
+
+test('large replies are encoded into one buffer of the expected size, and a wrong estimate does no harm', () => {
+  const values = [{ value: new Uint8Array(16_000).fill(7), version: asSeq(1), expiresAtWallMs: asMillis(0) }]
+  const result = { type: 'values', values, committed: true, at: asSeq(1) } as const
+  const reply = { type: 'read-reply', call: 1, result } as const
+  const replies = Array.from({ length: 64 }, () => reply)
+  const expectedBytes = replies.length * serverToClientMessageBytes(reply)
+  const payloads = encodeServerToClientPayloads(replies, expectedBytes)
+  expect(payloads.map(({ buffer }) => buffer.byteLength)).toEqual([expectedBytes])
+  for (const wrongBytes of [0, 70_000, 2 * expectedBytes])
+    expect(
+      Buffer.concat(encodeServerToClientPayloads(replies, wrongBytes)).equals(Buffer.concat(payloads)),
+    ).toBe(true)
 })
 
 test('messages beyond the number that one payload may have go into the next', () => {
