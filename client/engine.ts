@@ -69,9 +69,9 @@ interface MirrorObserver {
 /**
  * If a large batch of answers causes as many new reads, one batch goes back and forth, and either the client
  * or the server is always idle. So the first half of the new reads is sent before the iteration ends, if that
- * half has at least this many reads.
+ * half has at least this many keys.
  */
-const EARLY_SEND_READS = 32
+const EARLY_SEND_KEYS = 32
 
 /** How often an idle client checks whether it should request a map. */
 const SLOW_TICK_MS = 700
@@ -93,10 +93,14 @@ export class ClientEngine implements FastPathOutbox<FastReadCallbacks> {
    * The messages for each server that will be sent together at the end of this iteration of the event loop.
    */
   readonly #batches = new Map<string, ClientToServerMessage[]>()
-  /** How many messages `#batches` has, and how many of them are reads on the fast path. */
+  /** How many messages `#batches` has. */
   #unsentCount = 0
+  /** How many of them may be sent early, which are fast reads and those of `getMany`, and their keys. */
   #unsentReadCount = 0
-  /** How many reads on the fast path were answered since the last batch was sent. */
+  #unsentKeyCount = 0
+  /** How many reads of several keys have not ended. */
+  #multiKeyReadCount = 0
+  /** How many reads of both kinds were answered since the last batch was sent. */
   #answeredCount = 0
   #nextId = 1
   #isSendPlanned = false
@@ -240,6 +244,11 @@ export class ClientEngine implements FastPathOutbox<FastReadCallbacks> {
     return this.#state.routing.chainOfSlot(slotOfKey(key))
   }
 
+  /** Whether one chain owns all slots. */
+  get hasOneChain(): boolean {
+    return this.#state.routing.hasOneChain
+  }
+
   /** Whether a read of this key's chain has failed, and none has succeeded since. */
   areReadsFailing(key: Key): boolean {
     const chain = this.chainOf(key)
@@ -316,13 +325,20 @@ export class ClientEngine implements FastPathOutbox<FastReadCallbacks> {
     if (!fastPath.beginRead(key, callbacks, options, abortId)) return false
     if (this.#state.cache !== null) this.#state.cache.misses++
     this.#startTicking()
+    this.#onReadQueued(1)
+    return true
+  }
+
+  /** Sends the queued reads early if this one completes the first half (see `EARLY_SEND_KEYS`). */
+  #onReadQueued(keyCount: number): void {
     const count = ++this.#unsentReadCount
+    this.#unsentKeyCount += keyCount
+    const isHalf = this.#unsentKeyCount >= EARLY_SEND_KEYS && count === Math.floor(this.#answeredCount / 2)
     // Other requests wait for the end of the iteration, because until then their callers may abort them
     // unsent.
-    const isHalf = count >= EARLY_SEND_READS && count === Math.floor(this.#answeredCount / 2)
-    const hasOnlyUnsentReads = count === this.#unsentCount && count === fastPath.count
+    const hasOnlyUnsentReads =
+      count === this.#unsentCount && count === this.#fastPath.count + this.#multiKeyReadCount
     if (isHalf && hasOnlyUnsentReads) this.#sendAll()
-    return true
   }
 
   completeFastRead(callbacks: FastReadCallbacks, found: VersionedValue | null): void {
@@ -336,8 +352,12 @@ export class ClientEngine implements FastPathOutbox<FastReadCallbacks> {
   }
 
   submit(operation: SubmittedOperation, callbacks: OperationResultCallbacks, isAbortable = false): void {
-    this.#callbacks.set(operation.id, callbacks)
+    const keyCount =
+      operation.type === 'read' && operation.command.type === 'get' ? operation.command.keys.length : 0
+    const unsentBefore = this.#unsentCount
+    this.#callbacks.set(operation.id, keyCount > 1 ? this.#countMultiKeyRead(callbacks) : callbacks)
     this.#fastPath.step({ type: 'submit', nowMs: this.nowMs(), operation, isAbortable })
+    if (keyCount > 1 && this.#unsentCount > unsentBefore) this.#onReadQueued(keyCount)
     if (this.#ticker === null && this.#callbacks.size > 0) this.#startTicking()
   }
 
@@ -409,6 +429,22 @@ export class ClientEngine implements FastPathOutbox<FastReadCallbacks> {
     callbacks?.failed(error)
   }
 
+  /** Counts a read of several keys until one of the returned callbacks is called. */
+  #countMultiKeyRead(callbacks: OperationResultCallbacks): OperationResultCallbacks {
+    this.#multiKeyReadCount++
+    return {
+      done: (result) => {
+        this.#multiKeyReadCount--
+        this.#answeredCount++
+        callbacks.done(result)
+      },
+      failed: (error) => {
+        this.#multiKeyReadCount--
+        callbacks.failed(error)
+      },
+    }
+  }
+
   #endIteration(): void {
     this.#isSendPlanned = false
     this.#sendAll()
@@ -420,6 +456,7 @@ export class ClientEngine implements FastPathOutbox<FastReadCallbacks> {
   #sendAll(): void {
     this.#unsentCount = 0
     this.#unsentReadCount = 0
+    this.#unsentKeyCount = 0
     this.#answeredCount = 0
     if (this.#fastPath.hasUnsent) this.#fastPath.onSent(this.loop.timers.nowMs())
     for (const [peer, batch] of this.#batches) if (batch.length > 0) this.#sendBatch(peer, batch)

@@ -45,10 +45,10 @@ const NO_OPTIONS: GetOptions = {}
 
 type Failed = (error: Error) => void
 
-/** A key, and its position in the caller's list. */
-interface IndexedKey {
-  readonly key: Key
-  readonly index: number
+/** The keys of one chain, and the position of each in the caller's list. */
+interface KeyGroup {
+  readonly keys: Key[]
+  readonly indexes: number[]
 }
 
 /**
@@ -114,38 +114,35 @@ export class OperationSubmitter {
     this.#submitRead({ type: 'slot', slot: slotOfKey(first) }, { type: 'get', keys }, options, check, failed)
   }
 
-  /** Reads keys of any chains. The values come in the order of the keys. */
-  readMany(keys: readonly Bytes[], options: GetOptions): Promise<(StoredValue | null)[]> {
-    return new Promise((resolve, reject) => {
-      const all = keys.map(parseKeyArgument)
-      checkTotalKeyBytes('getMany', all)
-      const values: (StoredValue | null)[] = new Array(keys.length).fill(null)
-      let pendingReads = 0
-      const read = (wanted: readonly IndexedKey[]) => {
-        const groups = this.#groupByChain(wanted)
-        pendingReads += groups.length
-        for (const group of groups) {
-          const done = (result: OperationResult) => {
-            const found = toStoredValues(result)
-            group.forEach(({ index }, i) => {
-              values[index] = found[i] ?? null
-            })
-            if (--pendingReads === 0) resolve(values)
-          }
-          const failed = (error: Error) => {
-            // CROSS_CHAIN means that some of these keys have moved to another chain meanwhile. Then group the
-            // keys by chain again, and repeat the read.
-            if (!(error instanceof StoreError) || error.code !== 'CROSS_CHAIN') return reject(error)
-            pendingReads--
-            read(group)
-          }
-          const keysOfChain = group.map((item) => item.key)
-          this.read(keysOfChain, options, done, failed)
-        }
-      }
-      if (keys.length === 0) return resolve(values)
-      read(all.map((key, index) => ({ key, index })))
+  /** Reads keys of any chains, with one request for each chain. The values come in the order of the keys. */
+  readMany(given: readonly Bytes[], options: GetOptions): Promise<(StoredValue | null)[]> {
+    const keys: Key[] = []
+    for (const key of given) keys.push(parseKeyArgument(key))
+    checkTotalKeyBytes('getMany', keys)
+    const needsGrouping = keys.length === 0 || !this.#engine.hasOneChain
+    return needsGrouping ? this.#readGroups(keys, options) : this.#readGroup(keys, options)
+  }
+
+  async #readGroups(keys: readonly Key[], options: GetOptions): Promise<(StoredValue | null)[]> {
+    const values: (StoredValue | null)[] = new Array(keys.length).fill(null)
+    const reads = this.#groupByChain(keys).map(async (group) => {
+      const found = await this.#readGroup(group.keys, options)
+      group.indexes.forEach((index, i) => {
+        values[index] = found[i] ?? null
+      })
     })
+    await Promise.all(reads)
+    return values
+  }
+
+  /** Reads keys of one chain. If some have moved to another chain meanwhile, it groups them again. */
+  async #readGroup(keys: readonly Key[], options: GetOptions): Promise<(StoredValue | null)[]> {
+    try {
+      return toStoredValues(await new Promise((done, failed) => this.read(keys, options, done, failed)))
+    } catch (error) {
+      if (error instanceof StoreError && error.code === 'CROSS_CHAIN') return this.#readGroups(keys, options)
+      throw error
+    }
   }
 
   /**
@@ -292,14 +289,15 @@ export class OperationSubmitter {
   }
 
   /** Groups keys by the chain that has them. */
-  #groupByChain(keys: readonly IndexedKey[]): IndexedKey[][] {
-    const groups = new Map<string | null, IndexedKey[]>()
-    for (const item of keys) {
-      const chain = this.#engine.chainOf(item.key)
-      const group = groups.get(chain)
-      if (group === undefined) groups.set(chain, [item])
-      else group.push(item)
-    }
+  #groupByChain(keys: readonly Key[]): KeyGroup[] {
+    const groups = new Map<ChainId | null, KeyGroup>()
+    keys.forEach((key, index) => {
+      const chain = this.#engine.chainOf(key)
+      const group = groups.get(chain) ?? { keys: [], indexes: [] }
+      if (group.keys.length === 0) groups.set(chain, group)
+      group.keys.push(key)
+      group.indexes.push(index)
+    })
     return [...groups.values()]
   }
 

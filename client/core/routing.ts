@@ -4,7 +4,7 @@ import type { ClusterMap, ServerAddressAndLocation } from '../../protocol/cluste
 import { isSetBackSince } from '../../protocol/history.ts'
 import { asServerId, type ChainId, type ServerId } from '../../protocol/ids.ts'
 import type { MembersServingStrongReads } from '../../protocol/replication.ts'
-import { SLOT_COUNT } from '../../protocol/slots.ts'
+import { countSlots, SLOT_COUNT } from '../../protocol/slots.ts'
 import type { Address } from '../../protocol/transport.ts'
 import type { ClientRng } from './events.ts'
 import type { ServerHealthTracker } from './health.ts'
@@ -99,6 +99,8 @@ export class RequestRouter {
   resetCount = 0
   /** Grows whenever the configuration of a chain is replaced. */
   changeCount = 0
+  /** Whether one chain owns all slots, so that no key must be hashed to find its chain. */
+  hasOneChain = false
   /**
    * Which replicas answer strong reads in this cluster: any, only the head, or only the tail. This overrides
    * the client's read policy.
@@ -302,6 +304,9 @@ export class RequestRouter {
     for (const { config } of routes) {
       for (const [first, last] of config.slots) this.#slots.fill(config.chain, first, last + 1)
     }
+    const owners = routes.filter(({ config }) => config.slots.length > 0)
+    this.hasOneChain =
+      owners.length === 1 && owners.every(({ config }) => countSlots(config.slots) === SLOT_COUNT)
   }
 
   /** Decides whether the next read goes to the same replica as the last one. */
