@@ -160,8 +160,7 @@ const QUOTED_KEY_BYTES_MAX = 64
 
 /** Returns why `principal` lacks `role` on one of these keys or prefixes, or null if it has it on all. */
 export function whyRoleMissing(principal: Principal, role: Role, prefixes: readonly Key[]): string | null {
-  const [only] = principal.grants
-  if (principal.grants.length === 1 && only?.role === 'admin' && only.prefix === '') return null
+  if (hasRoleOnPrefix(principal, role, asKey(''))) return null
   const denied = prefixes.find((prefix) => !hasRoleOnPrefix(principal, role, prefix))
   if (denied === undefined) return null
   const keys = denied === '' ? 'all keys' : JSON.stringify(denied.slice(0, QUOTED_KEY_BYTES_MAX))

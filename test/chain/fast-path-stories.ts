@@ -5,7 +5,7 @@
 import assert from 'node:assert/strict'
 import type { ReplicaEvent, ReplicaOutbox } from '../../chain/events.ts'
 import { createReplica, type ReplicaOptions } from '../../chain/extensions/create-replica.ts'
-import { readAtOnce, runAtOnce } from '../../chain/extensions/fast-path/fast-path.ts'
+import { readAtOnce, readManyAtOnce, runAtOnce } from '../../chain/extensions/fast-path/fast-path.ts'
 import { SLOT_HANDOVER_KEY } from '../../chain/extensions/slots/slot-records.ts'
 import { step } from '../../chain/step.ts'
 import { MemoryStore } from '../../chain/store/memory-store.ts'
@@ -22,10 +22,12 @@ import {
   asServerId,
   type Key,
 } from '../../protocol/ids.ts'
+import { KEY_COST_BYTES_MIN } from '../../protocol/limits.ts'
 import { ALL_SLOTS, slotOfKey, subtractRanges } from '../../protocol/slots.ts'
 
 const [chain, incarnation, KEY] = [asChainId('c0'), asIncarnation(1), asKey('k')]
 const SLOT_OF_KEY = [[slotOfKey(KEY), slotOfKey(KEY)]] as const
+const ABSENT_KEY = asKey('absent')
 const EXPIRES_AT_MS = 5000
 
 const member = (name: string, marks = {}) => ({
@@ -72,18 +74,26 @@ class Head {
   }
 
   /**
-   * Checks that both fast paths and the usual path all answer at once with the same value, or that none does.
+   * Checks that the fast paths and the usual path all answer at once with the same value, or that none does.
    */
   expect(outcome: 'answers' | 'does not answer', key: Key = KEY): void {
-    this.#replies = []
-    const command = { type: 'get', keys: [key] } as const
-    this.run({ type: 'read', request: asRequestId(1), command, options: STRONG_READ_OPTIONS })
-    const [reply] = this.#replies
-    const usual = reply?.type === 'values' ? reply.values[0] : undefined
-    assert.equal(usual === undefined ? 'does not answer' : 'answers', outcome, 'on the usual path')
+    const usual = this.expectMany(outcome, [key])?.[0]
+    this.expectMany(outcome, [ABSENT_KEY, key, ABSENT_KEY])
     assert.deepEqual(readAtOnce(this.replica, key), usual, 'the fast path differs from the usual one')
     const hasRun = runAtOnce(this.replica, [key], (view) => view.newest(key) !== undefined)
     assert.equal(hasRun, usual !== undefined, 'a short command differs from the usual path')
+  }
+
+  /** Makes the same check for a list of keys, and returns their values. */
+  expectMany(outcome: 'answers' | 'does not answer', keys: readonly Key[]) {
+    this.#replies = []
+    const command = { type: 'get', keys } as const
+    this.run({ type: 'read', request: asRequestId(1), command, options: STRONG_READ_OPTIONS })
+    const [reply] = this.#replies
+    const usual = reply?.type === 'values' ? reply.values : undefined
+    assert.equal(usual === undefined ? 'does not answer' : 'answers', outcome, 'on the usual path')
+    assert.deepEqual(readManyAtOnce(this.replica, keys), usual, 'a list of keys differs from the usual path')
+    return usual
   }
 }
 
@@ -135,6 +145,20 @@ export const FAST_PATH_STORIES = {
   async 'the fast path of plain chain replication is open only at the tail'() {
     new Head({}, { tailReadsOnly: true }).expect('does not answer')
     new Head({ members: [member('n2'), member('n1')] }, { tailReadsOnly: true }).expect('answers')
+  },
+
+  async 'the fast path keeps the limits of a request and of its reply'() {
+    const head = new Head()
+    const { store, limits } = head.replica
+    const keysMax = limits.commandKeyBytesMax / KEY_COST_BYTES_MIN
+    head.expectMany('does not answer', [])
+    head.expectMany('answers', new Array(keysMax).fill(KEY))
+    head.expectMany('does not answer', new Array(keysMax + 1).fill(KEY))
+
+    const [key, value] = [asKey('large'), new Uint8Array(limits.readBytesMax / 64)]
+    store.putSnapshotItem({ key, value, version: asSeq(0), expiresAtWallMs: asMillis(0) })
+    head.expectMany('answers', new Array(64).fill(key))
+    head.expectMany('does not answer', [...new Array(64).fill(key), KEY])
   },
 
   async 'the fast path shows no dirty key'() {

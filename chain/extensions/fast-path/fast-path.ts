@@ -7,6 +7,7 @@
 import { hasPastOrCurrentSlotMove } from '../../../protocol/chain-config.ts'
 import { isExpired, type VersionedValue } from '../../../protocol/commands.ts'
 import type { Key, Millis, Seq } from '../../../protocol/ids.ts'
+import { totalKeyCostBytes } from '../../../protocol/limits.ts'
 import { rangesContainSlot, SLOT_COUNT, slotOfKey } from '../../../protocol/slots.ts'
 import { validateKey } from '../../commands/validation.ts'
 import { isStoreDistrusted } from '../../recovery/damage.ts'
@@ -56,6 +57,32 @@ export function readAtOnce(replica: Replica, key: Key): VersionedValue | null | 
   const found = mayReadAtOnce(replica, key) ? readUnlessDamagedOrExpired(replica, key) : undefined
   if (found !== undefined) replica.counters.localReads++
   return found
+}
+
+/**
+ * Makes a strong read of a list of keys, as `readAtOnce` does for one. Nothing commits between the lookups, so
+ * the values are one snapshot.
+ *
+ * @returns undefined if any key must take the usual path, or if the request or its reply is too large.
+ */
+export function readManyAtOnce(
+  replica: Replica,
+  keys: readonly Key[],
+): (VersionedValue | null)[] | undefined {
+  const { commandKeyBytesMax, readBytesMax } = replica.limits
+  if (keys.length === 0 || totalKeyCostBytes(keys) > commandKeyBytesMax) return undefined
+  // Mutant: fast-read-of-unchecked-list
+  for (const key of keys) if (!mayReadAtOnce(replica, key)) return undefined
+  const values: (VersionedValue | null)[] = new Array(keys.length)
+  let bytes = 0
+  for (let i = 0; i < keys.length; i++) {
+    const found = readUnlessDamagedOrExpired(replica, keys[i] as Key)
+    bytes += found?.value.length ?? 0
+    if (found === undefined || bytes > readBytesMax) return undefined
+    values[i] = found
+  }
+  replica.counters.localReads++
+  return values
 }
 
 /**

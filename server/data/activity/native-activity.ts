@@ -49,8 +49,12 @@ export class NativeActivity {
     if (caller !== null) window.countRequest(caller, message.type === 'write' ? 'write' : 'read', keys)
   }
 
-  onFastRead(client: string): void {
-    if (this.#findCaller(client) !== null) this.#activity.native.onFastReads(1)
+  /** Records a read on the fast path. One of several keys is timed, because it can be slow. */
+  onFastRead(client: string, command: ReadCommand & { type: 'get' }): void {
+    const caller = this.#findCaller(client)
+    if (caller === null) return
+    if (command.keys.length === 1) this.#activity.native.onFastReads(1)
+    else this.onAnswered({ caller, command, beganMs: this.#activity.inputBeganMs })
   }
 
   /** Returns what `onAnswered` needs later, or null if the request is not recorded here. */

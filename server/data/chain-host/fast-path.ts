@@ -1,4 +1,4 @@
-import { readAtOnce, runAtOnce } from '../../../chain/extensions/fast-path/fast-path.ts'
+import { readAtOnce, readManyAtOnce, runAtOnce } from '../../../chain/extensions/fast-path/fast-path.ts'
 import type { ProgramStoreView } from '../../../chain/extensions/programs/programs.ts'
 import { versionAtCommitPoint } from '../../../chain/extensions/slots/version-shift.ts'
 import type { Replica } from '../../../chain/state.ts'
@@ -31,6 +31,14 @@ export class ChainFastPath implements FastReadPath {
     this.hasReaders = true
     if (this.#keyCounters.size > 0) this.#count([key])
     return found
+  }
+
+  readMany(keys: readonly Key[]): (VersionedValue | null)[] | undefined {
+    const values = readManyAtOnce(this.#replica, keys)
+    if (values === undefined) return values
+    this.hasReaders = true
+    if (this.#keyCounters.size > 0) this.#count(keys)
+    return values
   }
 
   run(keys: readonly Key[], run: (view: ProgramStoreView) => boolean): boolean {

@@ -17,7 +17,7 @@ import type {
   WriteResult,
 } from '../../../protocol/commands.ts'
 import { ERRORS } from '../../../protocol/errors.ts'
-import type { ChainId, Key, RequestId } from '../../../protocol/ids.ts'
+import type { ChainId, RequestId } from '../../../protocol/ids.ts'
 import { commandBytes } from '../../../protocol/message-bytes.ts'
 import type { DataServerStatus } from '../../../protocol/status.ts'
 import type { ClientActivity } from '../activity/activity.ts'
@@ -308,21 +308,21 @@ export class NativeProtocolListener {
   }
 
   /**
-   * Tries the fast path for a strong read of one key.
+   * Tries the fast path for a strong `get` or `getMany`.
    * @returns whether it was answered.
    */
   #tryFastPath(client: string, read: ClientToServerMessage & { type: 'read' }): boolean {
     const { command, options, call } = read
-    if (command.type !== 'get' || command.keys.length !== 1) return false
+    if (command.type !== 'get') return false
     if (options.consistency.type !== 'strong' || read.delegate === true) return false
     const { replicas, outgoing } = this.#server
     const fastPath = replicas.get(read.chain)?.fastPath
     if (fastPath === undefined || outgoing.isFull(client)) return false
-    const found = fastPath.read(command.keys[0] as Key)
-    if (found === undefined) return false
+    const values = fastPath.readMany(command.keys)
+    if (values === undefined) return false
     this.times.answered(STRONG_GET, this.times.stamp)
-    this.activity.onFastRead(client)
-    const result = { type: 'values', values: [found], committed: true, at: fastPath.version } as const
+    this.activity.onFastRead(client, command)
+    const result = { type: 'values', values, committed: true, at: fastPath.version } as const
     outgoing.toClient(client, { type: 'read-reply', call, result })
     return true
   }

@@ -164,6 +164,7 @@ export interface FastReadPath {
   /** The commit point, as the version that clients see. It is valid after a read that has succeeded. */
   readonly version: Seq
   read(key: Key): VersionedValue | null | undefined
+  readMany(keys: readonly Key[]): (VersionedValue | null)[] | undefined
   run(keys: readonly Key[], run: (view: ProgramStoreView) => boolean): boolean
 }
 

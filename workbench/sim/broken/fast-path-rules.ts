@@ -43,6 +43,10 @@ export const BREAKABLE_FAST_PATH_RULES = {
     rule: 'the fast path leaves a key that is past its time to the head',
     mutant: { change: 'remove', noticed: { story: 'the fast path shows no key that is past' } },
   },
+  'fast-read-of-unchecked-list': {
+    rule: 'the fast path reads a list of keys only if it may read each of them',
+    mutant: { change: 'remove', noticed: { story: 'the fast path shows no dirty key' } },
+  },
   // The Redis listener.
   'short-read-overtakes': {
     rule: 'a short read waits for the earlier requests of its connection',

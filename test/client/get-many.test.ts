@@ -1,0 +1,43 @@
+/** Counts the work that `getMany` causes in the client and in a real server. */
+import { afterAll, afterEach, beforeAll, expect, test, vi } from 'vitest'
+import { ClientEngine } from '../../client/engine.ts'
+import { type Client, connect } from '../../client/index.ts'
+import { ChainFastPath } from '../../server/data/chain-host/fast-path.ts'
+import { PendingCalls } from '../../server/data/clients/pending-calls.ts'
+import { type SoloServer, startSoloServer } from '../support/solo-server.ts'
+
+const KEYS = Array.from({ length: 100 }, (_, i) => `key-${i}`)
+let solo: SoloServer
+let client: Client
+
+beforeAll(async () => {
+  solo = await startSoloServer({ chains: 1, native: { cluster: 'catenary', onProtocolError: () => {} } })
+  client = await connect({ servers: [`127.0.0.1:${solo.server.address?.port}`] })
+  await client.transaction({ write: KEYS.map((key) => ({ key, value: key })) })
+})
+
+afterEach(() => void vi.restoreAllMocks())
+
+afterAll(async () => {
+  await client?.close()
+  await solo?.close()
+  expect(solo.bugs).toEqual([])
+})
+
+test('a strong getMany of clean keys takes the fast path of the server, and an eventual one does not', async () => {
+  const fast = vi.spyOn(ChainFastPath.prototype, 'readMany')
+  const usual = vi.spyOn(PendingCalls.prototype, 'add')
+  const values = await client.getMany([...KEYS, 'absent'], { timeoutMs: 60_000 })
+  expect(values.map((value) => value?.text() ?? null)).toEqual([...KEYS, null])
+  expect(fast).toHaveBeenCalled()
+  expect(usual).not.toHaveBeenCalled()
+  await client.getMany(KEYS, { consistency: 'eventual' })
+  expect(usual).toHaveBeenCalled()
+})
+
+test('if there is one chain, getMany does not look up the chain of each key', async () => {
+  const chainOf = vi.spyOn(ClientEngine.prototype, 'chainOf')
+  await client.getMany(KEYS)
+  expect(chainOf).not.toHaveBeenCalled()
+  expect(await client.getMany([])).toEqual([])
+})
