@@ -30,7 +30,7 @@ ${table(
   Object.entries(GRADES).map(([grade, meaning]) => [`\`${grade}\``, meaning]),
 )}
 
-A server with one of the first two grades can *carry* the chain: the chain commits with it. The manager acts on some conditions only after a
+A server with one of the first two grades is *fit*: the chain commits with it. The manager acts on some conditions only after a
 *hearing*, in which further reports can arrive. Two members are in a *dispute* if they accuse each other with equal evidence.
 
 The assessment also estimates how many bytes each server *lacks* (${link('assess/copies.ts')}), from the sizes and log positions that the servers register.

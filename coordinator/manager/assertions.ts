@@ -225,7 +225,7 @@ function checkOrderAndDrops(
 
 /**
  * Whether `member` is a last member that has come back, for example after a restart, while no serving member
- * can carry the chain. Only then may it serve without a handoff from a predecessor.
+ * can serve the chain. Only then may it serve without a handoff from a predecessor.
  */
 function isReturn(view: ManagerClusterView, before: ChainConfig, member: Member): boolean {
   const held = view.servers.get(member.server)?.holds[before.chain]
@@ -239,7 +239,7 @@ function isReturn(view: ManagerClusterView, before: ChainConfig, member: Member)
 
 /**
  * Checks that a chain is created only on empty servers or by an operator's reset, and never while a serving
- * member can carry it.
+ * member can serve it.
  */
 function checkCreationOrReset(
   view: ManagerClusterView,

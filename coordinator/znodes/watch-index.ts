@@ -7,7 +7,7 @@ import { parentPath, ROOT_ZNODE_PATH } from './paths.ts'
 export const WATCH_MODES = { standard: 1, persistent: 2, recursive: 4 } as const
 export type WatchMode = (typeof WATCH_MODES)[keyof typeof WATCH_MODES]
 
-const NOBODY: ReadonlySet<number> = new Set()
+const NO_WATCHERS: ReadonlySet<number> = new Set()
 export const ALL_MODES = WATCH_MODES.standard | WATCH_MODES.persistent | WATCH_MODES.recursive
 
 /** The watches of one connection. `bytes` is the size of their paths. */
@@ -112,7 +112,7 @@ export class WatchIndex {
    */
   take(path: string): ReadonlySet<number> {
     const own = this.#byPath.get(path)
-    if (own === undefined && this.#recursiveCount === 0) return NOBODY
+    if (own === undefined && this.#recursiveCount === 0) return NO_WATCHERS
     const toNotify = new Set<number>()
     for (const [connection, modes] of own ?? []) {
       toNotify.add(connection)

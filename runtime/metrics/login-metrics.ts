@@ -8,7 +8,7 @@ export interface LoginMetricsSource {
 const listCounts = ({ loginCounts }: LoginMetricsSource) => [...(loginCounts?.byListener ?? [])]
 
 export const LOGIN_METRICS: readonly MetricFamily<LoginMetricsSource>[] = [
-  defineCounter('catenary_logins_accepted_total', 'Logins with a right password or ticket', (source) =>
+  defineCounter('catenary_logins_accepted_total', 'Logins with the correct password or ticket', (source) =>
     listCounts(source).map(([listener, { accepted }]) => [{ listener }, accepted]),
   ),
   defineCounter(

@@ -86,7 +86,7 @@ test('a key expires while the entries that delete a large collection wait', () =
   expect(head.store.hasParts).toBe(true)
 })
 
-test('a dead collection is deleted behind many that are being copied from another chain', () => {
+test('a dead collection is deleted even if it sorts after many that are being copied from another chain', () => {
   const head = new LoneHead({ chain: 'c1', limits })
   const moving = { number: 1, from: asChainId('c0'), to: asChainId('c1'), slots: [[0, SLOT]] } as const
   head.configure({ moving, slots: [[SLOT + 1, 16_383]] })

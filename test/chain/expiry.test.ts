@@ -193,7 +193,7 @@ describe('while very many keys have expired', () => {
     ])
   })
 
-  test('one tick deletes them all, and the key behind them', () => {
+  test('one tick deletes them all, and the key that follows them', () => {
     const head = new LoneHead()
     seedMany(head, 'mallory/', 500)
     head.seed('ann/lock', 501)

@@ -46,7 +46,7 @@ function logOf(count: number, options: { committed: number; bytesMax?: number })
 }
 
 describe('a long log', () => {
-  test('holds every entry, at its position', () => {
+  test('holds every entry at its position', () => {
     const log = logOf(3000, { committed: 2990 })
     for (let seq = 1; seq <= 3000; seq++) {
       expect(log.entryAt(asSeq(seq))).toEqual(entryOf(seq))
@@ -79,7 +79,7 @@ describe('a long log', () => {
     expect(log.retainedBytes).toBe(log.dirtyBytes)
   })
 
-  test('drops its dirty end, and goes on', () => {
+  test('drops its uncommitted entries, and accepts new ones afterwards', () => {
     const log = logOf(2100, { committed: 2000 })
     log.truncate(asSeq(2050))
     expect(log.lastPosition).toEqual({ epoch: 3, seq: 2050 })

@@ -116,7 +116,7 @@ function createHead(chain: ChainId, limits: Partial<ChainLimits> = {}) {
   }
 }
 
-test('the copying ends although more is written between two pages than a chain keeps otherwise', () => {
+test('a copy completes even if the writes between two pages exceed the usual log retention', () => {
   const [source, target] = [createHead(MOVE.from, { retainedBytesMax: 1 }), createHead(MOVE.to)]
   for (let page = 0; page < 5; page++) {
     source.increment(300)
@@ -473,7 +473,7 @@ test('a copy begins again if an earlier head of the source has skipped a row', (
   expect([...source.damage, ...target.damage]).toEqual([])
 })
 
-test('the count of the moving rows stays exact while keys are added before and behind the copy', () => {
+test('the count of the moving rows stays exact while keys are added before and after the position of the copy', () => {
   const { source, target } = sourceWithKeys(1200)
   for (let round = 0; round < 3; round++) {
     for (const name of ['{k} ', '{k}z', 'a', 'z']) source.increment(1, asKey(`${name}${round}`))

@@ -71,7 +71,7 @@ test('the worst late holder of all servers is named', () => {
   ])
 })
 
-test('a server that was replaced is no problem', () => {
+test('a server that was replaced is not a problem', () => {
   const replaced: ServerStatus = { server: 'n9', status: null, error: new Error('no reply') }
   expect(describeHealthProblems(clusterState([...healthyServers, replaced]))).toEqual([])
 })
@@ -176,7 +176,7 @@ test.each<[string, CollectedClusterState, RegExp]>([
   expect(describeHealthProblems(state)).toContainEqual(expect.stringMatching(problem))
 })
 
-test('a move of slots that goes well is shown, and is no problem', () => {
+test('a move of slots that goes well is shown, and is not a problem', () => {
   const notes = [{ chain: 'c1', reason: 'c1 has copied 4096 bytes', isProgress: true }]
   const state = clusterState([serverStatus('n1', { managerNotes: { zxid: 1, notes } })])
   expect(describeOngoingClusterChanges(state)).toEqual(['c1 has copied 4096 bytes'])

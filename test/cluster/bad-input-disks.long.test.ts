@@ -117,7 +117,7 @@ describe('logs', () => {
     ['a few bytes short', { bytes: 3, alwaysSplitsRecord: true }],
     ['many records short', { bytes: 2000, alwaysSplitsRecord: false }],
   ])(
-    'a half-written log tail after a kill, %s: the server starts, says so, and rejoins',
+    'a server reports a half-written log tail after a kill, and rejoins: %s',
     async (_, { bytes, alwaysSplitsRecord }) => {
       const server = cluster.process('n2')
       await server.kill()
@@ -138,7 +138,7 @@ describe('logs', () => {
     },
   )
 
-  test('a flipped byte in the middle of a server’s log: it starts, keeps the log aside, and is rebuilt', async () => {
+  test('a server with a flipped byte in the middle of its log starts, keeps the log aside, and is rebuilt', async () => {
     const server = cluster.process('n3')
     expect(await server.stop()).toBe(0)
     const segment = lastSegment(cluster, 'n3')
@@ -151,7 +151,7 @@ describe('logs', () => {
     await checkAll()
   })
 
-  test('a flipped byte in the middle of a coordinator’s log: it refuses to start; emptied, it takes no part until it is added again', async () => {
+  test('a coordinator with a corrupt log refuses to start, and must be added again after it is wiped', async () => {
     const name = await follower()
     const coordinator = cluster.process(name)
     expect(await coordinator.stop()).toBe(0)
@@ -240,7 +240,7 @@ async function withSmallDisk(
 }
 
 test.skipIf(!MAY_MOUNT)(
-  'a full disk: the server leaves its chains and says why, and returns when there is space',
+  'a server with a full disk leaves its chains, reports the reason, and returns when there is space',
   () =>
     withSmallDisk({ sessionTimeoutMs: 8000 }, async (cluster, disk) => {
       const healthz = () => fetch(`http://127.0.0.1:${cluster.httpPort('n2')}/healthz`)

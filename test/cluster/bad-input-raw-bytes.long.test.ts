@@ -133,7 +133,7 @@ describe('bytes that break the protocol', () => {
     for (let round = 0; round < 300; round++) {
       const rawClient = new RawNativeClient(cluster.port('n1'))
       rawClient.payload(withTwoRandomBytes(payload))
-      // Now and then, let the server catch up. It may ignore a batch, so a timeout is no failure.
+      // Now and then, let the server catch up. It may ignore a batch, so a timeout is not a failure.
       if (round % 50 === 0)
         await until('it is heard', () => rawClient.isClosed || rawClient.replies.length > 0, 5000).catch(
           () => {},
@@ -279,7 +279,7 @@ describe('abuse of the protocol', () => {
     expect(isClosed).toBe(true)
   })
 
-  test('a client id that is used twice: the newer connection replaces the older', async () => {
+  test('if a client id is used twice, the newer connection replaces the older', async () => {
     const { cluster } = world()
     const first = new RawNativeClient(cluster.port('n1'), { from: 'client-twin' })
     expect((await first.ask(write(put('twin', 1)))).type).toMatch(/write-reply|failed/)

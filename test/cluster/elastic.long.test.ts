@@ -6,7 +6,7 @@ import { ClusterLoad } from '../support/cluster-load.ts'
 import { commandsBelow, Operator } from '../support/runbook.ts'
 
 test(
-  'more and fewer members, and another head: clients and the Redis listener use them without a restart, and no operation fails',
+  'clients and the Redis listener follow changes of the members and the head without a restart or an error',
   { timeout: STORY_TIMEOUT_MS },
   () =>
     withCluster({ servers: 5, coordinators: 1, redis: 'cluster' }, async (testing) => {

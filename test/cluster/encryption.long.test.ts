@@ -294,7 +294,7 @@ test('after the secret was replaced, the former one and its CA are refused', asy
   await expect(connect(urlOf('app'), { tls: formerCa })).rejects.toThrow('not signed by a trusted CA')
   await refused(node('d', { ...hostOf('d'), join: token }), "is not a node of the token's cluster")
 
-  // The former secret is no login, even together with the new CA.
+  // The former secret is not a login, even together with the new CA.
   const thief = join(root, 'a', 'thief.secret')
   writeFileSync(thief, readFileSync(former, 'utf8').split('\n')[0] ?? '', { mode: 0o600 })
   const coordinator = `${hostOf('a').host}:${directory('a').state.ports['coordinator-port']}`

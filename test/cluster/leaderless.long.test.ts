@@ -28,7 +28,7 @@ test(
         for (const [operation, call] of Object.entries(refused))
           await expect(call()).rejects.toMatchObject(refusalOf(operation))
 
-        // One of the four servers is no member, and forwards every request.
+        // One of the four servers is not a member, and forwards every request.
         for (const { name } of cluster.servers) {
           const redis = new Redis({ port: cluster.redisPort(name) })
           try {

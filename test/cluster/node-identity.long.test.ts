@@ -188,7 +188,7 @@ test('a clone of a running node is refused before it starts anything, and health
   // A service manager starts the clone again while the original is down.
   await b.end('SIGKILL')
   await refused(node('same', { host: '127.0.0.2' }), 'this is a clone of n2')
-  // A directory that was moved to another disk is no clone, although the dead node is still registered.
+  // A directory that was moved to another disk is not a clone, although the dead node is still registered.
   clone('b', 'moved')
   await node('moved', { host: '127.0.0.2' }).says(REDUNDANT)
   expect((await client.get('key'))?.text()).toBe('value')

@@ -26,7 +26,7 @@ async function untilRecovered(test: TestCluster, load: ClusterLoad, what: string
 }
 
 test(
-  'a power cut of everything: the chain comes back by itself with every acknowledged write',
+  'after a power cut of all processes, the chain comes back by itself with every acknowledged write',
   { timeout: STORY_TIMEOUT_MS },
   () =>
     withCluster({ sessionTimeoutMs: 3000 }, async (test) => {

@@ -112,7 +112,7 @@ export function testTransport(name: string, create: () => Promise<Fabric>): void
       await sendUntilHeard(nodes[0], 'n2', recorders[1])
     })
 
-    test('a restarted peer: frames may be lost, but none is reordered or repeated', async () => {
+    test('when a peer restarts, frames may be lost, but none is reordered or repeated', async () => {
       const heard: number[] = []
       const recorder = new EventRecorder()
       const sender = await fabric.openServer('n1', recorder)
@@ -155,7 +155,7 @@ export function testTransport(name: string, create: () => Promise<Fabric>): void
       expect(recorder.downs.every(({ peer }) => peer === 'n2')).toBe(true)
     })
 
-    test('a broken fabric: both ends hear of it, nothing is reordered or repeated, and frames flow again', async () => {
+    test('when the network breaks, both ends are notified, nothing is reordered or repeated, and frames flow again', async () => {
       const [recorders, nodes] = await openPair(fabric)
       await sendUntilHeard(nodes[0], 'n2', recorders[1])
       await sendUntilHeard(nodes[1], 'n1', recorders[0])

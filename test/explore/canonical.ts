@@ -21,7 +21,7 @@ export function serializeCanonically(value: unknown, rules: CanonicalRules): str
   if (value === null || typeof value === 'number' || typeof value === 'boolean') return String(value)
   if (typeof value === 'string') return JSON.stringify(value)
   if (value === undefined) return '?'
-  if (typeof value !== 'object') throw new TypeError(`a ${typeof value} is no state`)
+  if (typeof value !== 'object') throw new TypeError(`a ${typeof value} is not a state`)
   if (Array.isArray(value)) return `[${value.map((part) => serializeCanonically(part, rules)).join()}]`
   if (value instanceof Uint8Array) return `<${value.join(' ')}>`
   if (value instanceof Map) {

@@ -102,7 +102,7 @@ const PEER_REASONS = new RegExp(
   ].join('|'),
 )
 /**
- * The server's reasons for closing a connection whose frame is too long for authentication, or is no valid
+ * The server's reasons for closing a connection whose frame is too long for authentication, or is not a valid
  * proof.
  */
 const UNPROVEN = /^(invalid login message: .*|frame of \d+ bytes; at most 1024 are allowed here)$/

@@ -21,9 +21,9 @@ import { PRIMARY_BACKUP_STORIES } from '../workbench/protocols/primary-backup/st
 import { QUORUM_STORIES } from '../workbench/protocols/quorum/lease-stories.ts'
 import { ADMISSION_STORIES } from '../workbench/sim/admission-stories.ts'
 import { LEASE_STORIES } from '../workbench/sim/control/lease-stories.ts'
-import { CARRIER_STORIES } from '../workbench/sim/failures/carrier-stories.ts'
 import { HEALTH_STORIES, PROBATION_STORIES } from '../workbench/sim/failures/health-stories.ts'
 import { JOINER_STORIES } from '../workbench/sim/failures/joiner-stories.ts'
+import { LAST_FIT_MEMBER_STORIES } from '../workbench/sim/failures/last-fit-member-stories.ts'
 import { NARROW_LINK_STORIES } from '../workbench/sim/failures/narrow-link-stories.ts'
 import { NETWORK_STORIES } from '../workbench/sim/failures/network-stories.ts'
 import { restoreStories } from '../workbench/sim/failures/restore-stories.ts'
@@ -47,7 +47,7 @@ const stories = [
   ADMISSION_STORIES,
   LEADER_STORIES,
   LEASE_STORIES,
-  CARRIER_STORIES,
+  LAST_FIT_MEMBER_STORIES,
   JOINER_STORIES,
   PROBATION_STORIES,
   HEALTH_STORIES,

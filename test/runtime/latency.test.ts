@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { LatencyHistogram } from '../../runtime/latency.ts'
 
-test.each([0.003, 0.05, 1, 777, 3_600_000])('a median of %f ms is right to 1.6 percent', (ms) => {
+test.each([0.003, 0.05, 1, 777, 3_600_000])('a median of %f ms is accurate to 1.6 percent', (ms) => {
   const histogram = new LatencyHistogram()
   for (const sample of [ms / 2, ms, ms * 2]) histogram.add(sample)
   expect(Math.abs(histogram.percentileMs(0.5) / ms - 1)).toBeLessThan(0.016)

@@ -78,7 +78,7 @@ function failure(child: ChildProcess): Promise<never> {
     )
     child.once('exit', (code) => reject(new Error(`nats-server ended with code ${code}:\n${said}`)))
   })
-  failed.catch(() => {}) // an exit after the start comes from `stop`, and is no error
+  failed.catch(() => {}) // an exit after the start comes from `stop`, and is not an error
   return failed
 }
 

@@ -36,7 +36,7 @@ async function mountDiskOrSkip(skip: TestContext['skip']) {
 }
 
 describe('a disk with injected faults', () => {
-  test('loses by a power cut what was not synced, and nothing else', async ({ skip }) => {
+  test('loses only unsynced data in a power cut', async ({ skip }) => {
     const { disk, file } = await mountDiskOrSkip(skip)
     const fd = openSync(file, 'w')
     writeSync(fd, 'synced')

@@ -43,7 +43,7 @@ const URGENT_STEPS = 1024
 const REPAIR_STEPS_MAX = 8
 /** Only a step ends a scrub. The last one reads this range, which is empty, if no listed row is left to read. */
 const NO_ROW: ScrubRange = { type: 'row', table: 'items', row: { number: 0, key: asKey('') } }
-const NOBODY: ReadonlyMap<ServerId, string> = new Map()
+const NO_ACCUSATIONS: ReadonlyMap<ServerId, string> = new Map()
 
 /**
  * Begins a scrub if one is due or ordered, and decides how many steps may follow. Called at each tick.
@@ -186,7 +186,7 @@ export function endScrubStep(
 ): ReadonlyMap<ServerId, string> {
   const { scrub, store, wallMs } = member
   let progress = store.meta.scrub
-  if (progress === undefined) return NOBODY
+  if (progress === undefined) return NO_ACCUSATIONS
   const voters = [...summaries.keys()].sort()
   if (range.type === 'rows') {
     progress = advanceCursor(member, progress, { ...range, at }, summaries)
@@ -200,7 +200,7 @@ export function endScrubStep(
     countRepairTry(member, verdict)
   }
 
-  let accused = NOBODY
+  let accused = NO_ACCUSATIONS
   if (progress.cursor === null && nextRowToRecheck(member, progress) === undefined) {
     const verdicts = scrub.rechecked.splice(0)
     // A member may have the only good copy of a row that the others have not read.

@@ -4,7 +4,7 @@ import { type ChainContext, hasLasted } from '../chain-context.ts'
 import { once } from '../view.ts'
 import { blameStall, blameStayingMembers } from './blame.ts'
 import { findOwnFault, mayBeHead, whyRetiring } from './conditions.ts'
-import { estimateLackingBytes, holdBackMsOf, isOutrun } from './copies.ts'
+import { estimateBytesToCopy, holdBackMsOf, isOutrun } from './copies.ts'
 import { assessDelays } from './delays.ts'
 import type { AssessedChain, AssessedServer, Condition, ListedServer } from './grades.ts'
 import { hasRunningProbation, reviewProbation } from './probation.ts'
@@ -60,7 +60,7 @@ export function assessChain(chain: ChainContext): AssessedChain {
       probation: reviewProbation(chain, who, condition),
       whyRetiring: whyRetiring(view, who.server),
       isForcedOut: view.drains.get(who.server) === 'at-once',
-      lackingBytes: estimateLackingBytes(chain, who),
+      bytesToCopy: estimateBytesToCopy(chain, who),
       isOutrun: isOutrun(chain, who),
       holdBackMs: holdBackMsOf(chain, who),
       ...who,

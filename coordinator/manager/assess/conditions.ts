@@ -12,7 +12,7 @@ import { cutOffFrom, findRefusedBy, hearingDurations, stuckNeighbourOf } from '.
 import { hungMemberWaitMs } from './futile-replacements.ts'
 import type { Condition, ListedServer } from './grades.ts'
 import { hasHungDisk, isLinkCut, registeredMembersNotLeaving, reportedHealth } from './reports.ts'
-import { roomOf } from './room.ts'
+import { classifyRoom } from './room.ts'
 
 type FaultCheck = (chain: ChainContext, who: ListedServer) => Condition | false | null
 
@@ -79,7 +79,7 @@ const FAULTS: readonly FaultCheck[] = [
     protocolVersionOf(view.servers.get(server) ?? {}) < protocolVersionOf(config) &&
     cannotJoin(`has an older version of the protocol than the chain: upgrade ${server}`),
 
-  (chain, who) => roomOf(chain, who) === 'none' && cannotJoin('has no room on its disk'),
+  (chain, who) => classifyRoom(chain, who) === 'none' && cannotJoin('has no room on its disk'),
 
   ({ state, config, reports }, { server, role }) =>
     role === 'spare' &&

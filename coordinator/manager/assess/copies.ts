@@ -32,23 +32,26 @@ export function hasCaughtUp(chain: ChainContext, who: ListedServer): boolean {
  * member has lost a row, because that snapshot could never finish. A server that has a complete copy needs no
  * snapshot, and may still have the lost row.
  */
-export function estimateLackingBytes(chain: ChainContext, who: ListedServer): number {
+export function estimateBytesToCopy(chain: ChainContext, who: ListedServer): number {
   if (who.role === 'member' || hasCaughtUp(chain, who)) return 0
   const { view, config, reports } = chain
   const heldBy = ({ server }: { server: ServerId }) => view.servers.get(server)?.holds[config.chain]
   const held = heldBy(who)
   const chainBytes = chainBytesOf(chain)
   const wholeCopyBytes = Math.max(WHOLE_COPY_BYTES_MIN, chainBytes)
-  const ownBytes = Math.min(chainBytes, view.servers.get(who.server)?.bytes?.[config.chain] ?? 0)
+  const oldCopyBytes = Math.min(chainBytes, view.servers.get(who.server)?.bytes?.[config.chain] ?? 0)
   if (held === undefined || held.damage !== undefined || held.unreadable !== undefined) {
     if (config.members.some((one) => !one.leaving && currentReplicaReport(reports, config, one)?.hasLostRow))
       return Number.POSITIVE_INFINITY
-    return held === undefined ? wholeCopyBytes - (1 - UNCOMPARED_SHARE) * ownBytes : wholeCopyBytes
+    return held === undefined ? wholeCopyBytes - (1 - UNCOMPARED_SHARE) * oldCopyBytes : wholeCopyBytes
   }
   const chainLastSeq = Math.max(held.last, ...config.members.map((one) => heldBy(one)?.last ?? 0))
   const missedEntries = chainLastSeq - held.last
   // Two stores with the same rows may differ much in size, so the missed entries must explain the growth.
-  const grownBytes = Math.min(chainBytes - ownBytes, (chainBytes * missedEntries) / Math.max(1, chainLastSeq))
+  const grownBytes = Math.min(
+    chainBytes - oldCopyBytes,
+    (chainBytes * missedEntries) / Math.max(1, chainLastSeq),
+  )
   // However old a whole copy is, it counts as better than an empty disk, because some rows may still be right.
   return Math.min(wholeCopyBytes - 1, grownBytes + missedEntries * ENTRY_BYTES)
 }

@@ -17,11 +17,11 @@ export type Grade = keyof typeof GRADES
 
 const GRADE_ORDER = Object.keys(GRADES)
 
-/** Returns 0 if a server can carry its chain, so that it commits. Otherwise a higher number is worse. */
+/** Returns 0 if a server is fit, which means that its chain can commit with it. A higher number is worse. */
 export const unfitness = ({ grade }: AssessedServer): number =>
   Math.max(0, GRADE_ORDER.indexOf(grade) - GRADE_ORDER.indexOf('refuses-writes'))
 
-export const canCarry = (server: AssessedServer): boolean => unfitness(server) === 0
+export const isFit = (server: AssessedServer): boolean => unfitness(server) === 0
 
 /** Something that is wrong with a server. */
 export interface Condition {
@@ -57,7 +57,7 @@ export interface AssessedServer extends ListedServer {
   /** Whether an operator has ordered it to leave without a replacement. */
   readonly isForcedOut: boolean
   /** An estimate of what it must copy before it can serve. It is infinite if that copy cannot end. */
-  readonly lackingBytes: number
+  readonly bytesToCopy: number
   /** Whether it has proved too slow to catch up with the chain's writes, however little it lacks. */
   readonly isOutrun: boolean
   /** How long it must run before it may go ahead of other servers again, or 0 if it may now. */
@@ -78,7 +78,7 @@ export interface AssessedChain extends ChainContext, Delays {
   readonly staying: readonly AssessedServer[]
   /** The joiner or the new member. A chain has at most one of them. */
   readonly newcomer: AssessedServer | undefined
-  /** Returns all other registered servers. Those that can carry the chain may join it. */
+  /** Returns all other registered servers. Those that are fit may join the chain. */
   readonly spares: () => readonly AssessedServer[]
   /** Members that accuse each other with equal evidence. Any one of them may leave to end the stall. */
   readonly dispute: { readonly among: readonly AssessedServer[]; readonly condition: Condition } | null

@@ -14,7 +14,7 @@ import { toServerIds } from '../../../protocol/chain-config.ts'
 import { isChainMeantToExist } from '../../../protocol/cluster.ts'
 import type { ChainId, ServerId } from '../../../protocol/ids.ts'
 import { assessChain } from '../assess/assess.ts'
-import { type AssessedChain, type AssessedServer, canCarry } from '../assess/grades.ts'
+import { type AssessedChain, type AssessedServer, isFit } from '../assess/grades.ts'
 import { updateProbations } from '../assess/probation.ts'
 import { chainContext } from '../chain-context.ts'
 import { ServerLoads } from '../server-loads.ts'
@@ -50,7 +50,7 @@ function movesOf(chain: AssessedChain): BalancingMove[] {
 
 function replacementMoves(chain: AssessedChain, presentCost: readonly number[]): BalancingMove[] {
   const moves: BalancingMove[] = []
-  for (const joins of chain.spares().filter(canCarry)) {
+  for (const joins of chain.spares().filter(isFit)) {
     for (const leaves of chain.members) {
       const move = moveIfBetter(chain, presentCost, {
         members: [...chain.members.filter((one) => one !== leaves), joins],

@@ -1,6 +1,6 @@
 /** The second stage: finds the chain with the lowest cost that safe steps can reach (cost.ts). */
 import { toServerIds } from '../../../protocol/chain-config.ts'
-import { type AssessedChain, type AssessedServer, canCarry } from '../assess/grades.ts'
+import { type AssessedChain, type AssessedServer, isFit } from '../assess/grades.ts'
 import { compareTuples, isLoadBalancingEnabled, lowestBy, once } from '../view.ts'
 import {
   costOf,
@@ -35,9 +35,9 @@ export function chooseJoiner(chain: AssessedChain): AssessedServer | undefined {
   if (joiner?.role !== 'joiner') return chooseNextSpare(chain)
   const best = once(() => chooseMembers(chain))
   const withJoiner = chooseAmong(chain, [...staying, joiner])
-  if (!canCarry(joiner) || !(withJoiner.includes(joiner) || best().includes(joiner))) return undefined
+  if (!isFit(joiner) || !(withJoiner.includes(joiner) || best().includes(joiner))) return undefined
   const helpsAsMuch = (spare: AssessedServer) => {
-    if (joiner.lackingBytes === Number.POSITIVE_INFINITY) return true
+    if (joiner.bytesToCopy === Number.POSITIVE_INFINITY) return true
     const withSpare = chooseAmong(chain, [...staying, spare])
     const isWorse = !joiner.isOutrun && decidingAim(chain, { better: withJoiner, worse: withSpare }) !== null
     return (withSpare.includes(spare) && !isWorse) || best().includes(spare)
@@ -88,7 +88,7 @@ export function chooseAmong(chain: AssessedChain, servers: Lineup): Lineup {
   }
 
   // A newcomer begins to serve only if the chain commits. Otherwise it cannot replace the last member.
-  const canCommit = present.some((one) => canCarry(one) || one.grade === 'damaged')
+  const canCommit = present.some((one) => isFit(one) || one.grade === 'damaged')
   const isReachable = ({ members }: Candidate) =>
     members.length <= chain.wanted && (canCommit || members.some(({ serving }) => serving))
   return bestOf([...candidatesByMembers.values()].filter(isReachable)) ?? present
@@ -141,7 +141,7 @@ function bestSpares(chain: AssessedChain, spares: Lineup = chain.spares()): Line
       server,
     ]
   }
-  const ranked = spares.filter(canCarry).map((spare) => ({ spare, rank: rank(spare) }))
+  const ranked = spares.filter(isFit).map((spare) => ({ spare, rank: rank(spare) }))
   const best: AssessedServer[] = []
   for (const { spare } of ranked.sort((a, b) => compareTuples(a.rank, b.rank)))
     if (countServersInSite(view, toServerIds(best), siteOfServer(view, spare.server)) < wanted)

@@ -4,7 +4,7 @@
  * (balance.ts). So the manager comes to rest. The docs print these aims.
  */
 import { awaitsSecondMember, lastMembersOf, toServerIds } from '../../../protocol/chain-config.ts'
-import { type AssessedChain, type AssessedServer, canCarry } from '../assess/grades.ts'
+import { type AssessedChain, type AssessedServer, isFit } from '../assess/grades.ts'
 import { SERVING_MEMBERS_MIN } from '../chain-context.ts'
 import { countAvoidablySharedHosts, countMembersMissingInSites, countStrays, isInSiteOrder } from './sites.ts'
 
@@ -23,9 +23,9 @@ interface Aim {
 export const MEMBER_AIMS: readonly Aim[] = [
   {
     name: 'commits',
-    aim: 'The chain commits: all members can carry it, and they reach each other.',
+    aim: 'The chain commits: all members are fit, and they reach each other.',
     missed: (members, { isCut }) =>
-      Number(!members.every(canCarry)) + members.filter((a) => members.some((b) => isCut(a, b))).length,
+      Number(!members.every(isFit)) + members.filter((a) => members.some((b) => isCut(a, b))).length,
   },
   {
     name: 'two copies',
@@ -141,10 +141,10 @@ export function decidingAim(
 }
 
 /** The cost of a join. It decides between servers that the aims rank equal. */
-export const joinCost = ({ isOutrun, holdBackMs, lackingBytes }: AssessedServer): number[] => [
+export const joinCost = ({ isOutrun, holdBackMs, bytesToCopy }: AssessedServer): number[] => [
   Number(isOutrun),
   holdBackMs,
-  lackingBytes,
+  bytesToCopy,
 ]
 
 /** A spare must lack less than this share of what the joiner lacks, because both numbers are estimates. */
@@ -153,8 +153,8 @@ const DISPLACING_SHARE = 0.9
 /** Whether a spare would serve so much sooner than the joiner that it may interrupt the joiner's copy. */
 // Mutant: returning-member-waits
 export function isQuickerThanJoiner({ newcomer }: AssessedChain, spare: AssessedServer): boolean {
-  const joinerLacks = newcomer?.isOutrun ? Number.POSITIVE_INFINITY : (newcomer?.lackingBytes ?? 0)
-  return spare.holdBackMs === 0 && !spare.isOutrun && spare.lackingBytes < DISPLACING_SHARE * joinerLacks
+  const joinerBytesToCopy = newcomer?.isOutrun ? Number.POSITIVE_INFINITY : (newcomer?.bytesToCopy ?? 0)
+  return spare.holdBackMs === 0 && !spare.isOutrun && spare.bytesToCopy < DISPLACING_SHARE * joinerBytesToCopy
 }
 
 const isQuickerSecondCopy = (chain: AssessedChain, spare: AssessedServer): boolean =>

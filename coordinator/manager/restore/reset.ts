@@ -19,7 +19,7 @@ type ResetOutcome = { readonly config: ChainConfig; readonly reason: string } | 
 /**
  * Carries out an operator's reset: the named server goes on alone, with whatever it holds. This is the only
  * way to restore a chain from a damaged server, or from one that was not among its last members. Data that
- * only the replaced members had is lost. A reset is refused while a member can carry the chain, because that
+ * only the replaced members had is lost. A reset is refused while a member can serve the chain, because that
  * member may have newer data. It waits for the leases of the former members, like every drop.
  */
 export function planForcedChainReset(

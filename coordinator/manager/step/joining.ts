@@ -4,7 +4,7 @@ import type { AssessedChain, AssessedServer } from '../assess/grades.ts'
 import { type ChainConfigChange, hasLasted, reportedReplicaState } from '../chain-context.ts'
 import { chooseJoiner, chooseMembers } from '../choose/choose.ts'
 import { decidingAim } from '../choose/cost.ts'
-import { dismissalOf } from './leaving.ts'
+import { explainLeaving } from './leaving.ts'
 
 export function beginJoin(chain: AssessedChain): ChainConfigChange | null {
   const { config, staying } = chain
@@ -32,7 +32,7 @@ export function describeRunningJoin(chain: AssessedChain): string | null {
   if (joiner?.role !== 'joiner') return null
   const heldBack = chain
     .spares()
-    .filter(({ holdBackMs, lackingBytes }) => holdBackMs > 0 && lackingBytes < joiner.lackingBytes)
+    .filter(({ holdBackMs, bytesToCopy }) => holdBackMs > 0 && bytesToCopy < joiner.bytesToCopy)
     .map(
       ({ server, holdBackMs }) =>
         `; ${server} lacks less, but has joined so often that it must first run for ${holdBackMs / 1000} s`,
@@ -56,7 +56,7 @@ export function advanceJoin(chain: AssessedChain): ChainConfigChange | null {
     // Wait before cancelling the join of a healthy server, because the chain may soon need it again.
     if (!joiner.condition && !hasLasted(chain, joiner, 'needless', chain.state.limits.needlessJoinMs))
       return null
-    const { why, demotions } = dismissalOf([joiner], 'is no longer needed')
+    const { why, demotions } = explainLeaving([joiner], 'is no longer needed')
     return {
       step: 'cancel-join',
       joining: null,
@@ -70,7 +70,7 @@ export function advanceJoin(chain: AssessedChain): ChainConfigChange | null {
       `${server} cannot catch up with the writes: ${chosen.server} joins ${config.chain} instead`,
     )
   if (chosen !== joiner) {
-    const why = Number.isFinite(joiner.lackingBytes)
+    const why = Number.isFinite(joiner.bytesToCopy)
       ? 'lacks less'
       : 'may have a row that the members have lost'
     return joinStep(

@@ -1,16 +1,20 @@
 /**
- * The steps that take a member out of a chain (docs/internals/failover.md). First a configuration marks
- * the member as leaving. The mark makes the manager raise the fence of the member's server (see fences.ts),
- * and it asks the other members for a sign of life. A later configuration drops the member.
+ * The steps that take a member out of a chain (docs/internals/failover.md):
+ * 1. The manager *asks the member to leave*: it writes a configuration that marks the member as leaving.
+ * 2. The manager raises the fence of the member's server (see fences.ts). The other members report in the new
+ *    epoch, which shows that they are alive.
+ * 3. The manager *drops* the member: it writes a configuration without that member.
+ *
+ * A member is *fit* if the chain can commit with it (see assess/grades.ts).
  */
 import { toServerIds } from '../../../protocol/chain-config.ts'
 import { BASE_LEASE_MS } from '../../../protocol/leases.ts'
 import {
   type AssessedChain,
   type AssessedServer,
-  canCarry,
   describeCondition,
   isDelayInDoubt,
+  isFit,
   unfitness,
 } from '../assess/grades.ts'
 import { type ChainConfigChange, type Demotion, reportedReplicaState } from '../chain-context.ts'
@@ -32,7 +36,7 @@ export function keepBetterLeavers(chain: AssessedChain): ChainConfigChange | nul
   const best = leastUnfitness(chain.members)
   if (leastUnfitness(others) === best || others.some(({ isInHearing }) => isInHearing)) return null
   const kept = chain.members.filter((one) => one.serving && unfitness(one) === best)
-  const { why, demotions } = dismissalOf(others, 'cannot serve')
+  const { why, demotions } = explainLeaving(others, 'cannot serve')
   return {
     step: 'stay',
     members: withLeaving(chain, others).map((one) => (isAmong(kept, one) ? { ...one, leaving: false } : one)),
@@ -42,26 +46,30 @@ export function keepBetterLeavers(chain: AssessedChain): ChainConfigChange | nul
 }
 
 /**
- * Asks the members to leave that keep the chain from committing. This does not wait for another member that
- * is leaving, because every write waits for it. Members that are all equally unfit stay, because any of them
- * may recover. Only damage does not end by itself, so all damaged members but one leave to be rebuilt.
+ * Asks members to leave without waiting for a replacement, or for another leaving member to be dropped. The
+ * first of these cases that applies decides who leaves:
+ * 1. Unfit members leave, because they block every write. If all members are equally unfit, they stay,
+ *    because any of them may recover. Damage never heals by itself, so all damaged members but one leave.
+ * 2. In a *dispute*, members report each other as unreachable, and the evidence against each is equal.
+ *    Removing any of them ends the stall, so the manager picks the one without which the best chain remains.
+ * 3. A member leaves if an operator drains it by force, and another fit member serves.
  */
-export function evictAtOnce(chain: AssessedChain): ChainConfigChange | null {
+export function askToLeaveAtOnce(chain: AssessedChain): ChainConfigChange | null {
   const { staying, dispute } = chain
   const fittest = lowestBy(staying.filter(isServing), (one) => [unfitness(one)])
   // Mutant: last-member-blamed
   const isReplaceable = (one: AssessedServer) =>
     one !== fittest && (!one.serving || one.grade === 'damaged' || unfitness(one) > leastUnfitness(staying))
-  const unfit = staying.filter((one) => !canCarry(one) && !one.isInHearing && isReplaceable(one))
+  const unfit = staying.filter((one) => !isFit(one) && !one.isInHearing && isReplaceable(one))
   if (unfit.length > 0) return askToLeave(chain, unfit, 'cannot serve')
-  const carriers = staying.filter(canCarry)
-  const without = (one: AssessedServer) => carriers.filter((other) => other !== one)
+  const fitMembers = staying.filter(isFit)
+  const without = (one: AssessedServer) => fitMembers.filter((other) => other !== one)
   const loser = lowestBy(dispute?.among.toReversed() ?? [], (one) => {
     const best = chooseMembers(chain, without(one))
     return [...costOf(MEMBER_AIMS, chain, best), chain.suspectedDelayOf(best)]
   })
   if (dispute && loser) {
-    const unreached = carriers.filter((one) => chain.isCut(one, loser))
+    const unreached = fitMembers.filter((one) => chain.isCut(one, loser))
     const why = `is cut off from ${formatServerIds(unreached, ' and ')}`
     return askToLeave(chain, [{ ...loser, condition: { ...dispute.condition, why } }], why)
   }
@@ -70,13 +78,13 @@ export function evictAtOnce(chain: AssessedChain): ChainConfigChange | null {
 }
 
 /**
- * Asks one working member to leave, if it is not part of the best chain. If the best chain includes a server
- * that does not serve yet, the member may be needed until then. So it also stays if it is part of the best
- * chain that the serving members can form.
+ * Asks one fit member to leave that is not part of the best chain. The best chain may include a server that
+ * does not serve yet. Until that server serves, the manager also keeps the best chain that the serving
+ * members can form.
  */
-export function releaseMember(chain: AssessedChain): ChainConfigChange | null {
+export function askSurplusMemberToLeave(chain: AssessedChain): ChainConfigChange | null {
   const serving = chain.staying.filter(isServing)
-  if (chain.staying.length < chain.members.length || !serving.every(canCarry)) return null
+  if (chain.staying.length < chain.members.length || !serving.every(isFit)) return null
   // Mutant: slowness-below-two
   const bestForNow = chooseAmong(chain, serving)
   if (bestForNow.length === serving.length) return null
@@ -84,21 +92,31 @@ export function releaseMember(chain: AssessedChain): ChainConfigChange | null {
   const needed = best.every(isServing) ? best : [...best, ...bestForNow]
   const unneeded = serving.filter((one) => !needed.includes(one))
   const who = unneeded.findLast(({ condition, whyRetiring }) => condition ?? whyRetiring) ?? unneeded.at(-1)
-  // A good member stays until the manager knows whether one is slow, and must go instead.
+  // A healthy member stays while another is suspected of being slow, because the slow one should leave.
   if (who === undefined || (!who.condition && isDelayInDoubt(chain, serving))) return null
   const why = who.whyRetiring ?? `is not needed, because ${chain.wanted} members are wanted`
   return { ...askToLeave(chain, [who], why), step: who.condition && chain.wanted > 1 ? 'demote' : 'leave' }
 }
 
-/** @param defaultReason - the reason that is given for a healthy server. */
+/**
+ * Returns the change that marks these servers as leaving.
+ *
+ * @param defaultReason - the reason that is given for a healthy server.
+ */
 export function askToLeave(chain: AssessedChain, servers: Lineup, defaultReason: string): ChainConfigChange {
-  const { why, demotions } = dismissalOf(servers, defaultReason)
+  const { why, demotions } = explainLeaving(servers, defaultReason)
   const reason = `${why}: asked to leave ${chain.config.chain}`
   return { step: 'leave', members: withLeaving(chain, servers), demotions, reason }
 }
 
-/** Says why these servers go, and lists the probations that begin with that. */
-export function dismissalOf(servers: Lineup, defaultReason: string): { why: string; demotions: Demotion[] } {
+/**
+ * Returns the reason why these servers leave, as text for the log. Also returns a demotion, which is the
+ * record of a server's fault, for each server whose condition has a `cause`.
+ */
+export function explainLeaving(
+  servers: Lineup,
+  defaultReason: string,
+): { why: string; demotions: Demotion[] } {
   const whyOf = ({ condition }: AssessedServer) => (condition ? describeCondition(condition) : defaultReason)
   return {
     why: servers.map((one) => `${one.server} ${whyOf(one)}`).join(', and '),
@@ -116,7 +134,7 @@ const withLeaving = ({ config }: AssessedChain, servers: Lineup) =>
 
 /**
  * Whether the chain can go on without its leaving members. While the disks of all others hang, a leaving
- * member is neither fenced nor dropped, because it may yet carry the chain.
+ * member is neither fenced nor dropped, because the chain may still need that member.
  */
 export const mayDropLeavers = ({ staying }: AssessedChain): boolean =>
   staying.some(
@@ -141,7 +159,9 @@ export function dropLeavers(chain: AssessedChain): ChainConfigChange | null {
   }
   const members = config.members.filter((member) => !isAmong(dropped, member))
   const haveExpired = dropped.every(({ grade }) => grade === 'expired')
-  const why = haveExpired ? dismissalOf(dropped, '').why : `${formatServerIds(dropped)} has no lease any more`
+  const why = haveExpired
+    ? explainLeaving(dropped, '').why
+    : `${formatServerIds(dropped)} has no lease any more`
   return {
     step: haveExpired ? 'drop-gone' : 'drop-left',
     members,

@@ -5,13 +5,13 @@
  */
 import { protocolVersionOf } from '../../../protocol/chain-config.ts'
 import { NO_SPARE_SERVER, shortageNote } from '../../../protocol/shortage-notes.ts'
-import { type AssessedChain, type AssessedServer, canCarry } from '../assess/grades.ts'
+import { type AssessedChain, type AssessedServer, isFit } from '../assess/grades.ts'
 import type { ChainConfigChange } from '../chain-context.ts'
 import { decidingAim, type Lineup } from '../choose/cost.ts'
 import { restoreFromLastMembers } from '../restore/last-member.ts'
 import { isChainSteady } from '../view.ts'
 import { advanceJoin, beginJoin, markServing } from './joining.ts'
-import { dropLeavers, evictAtOnce, keepBetterLeavers, releaseMember } from './leaving.ts'
+import { askSurplusMemberToLeave, askToLeaveAtOnce, dropLeavers, keepBetterLeavers } from './leaving.ts'
 import { reorder, replaceHead } from './reordering.ts'
 
 interface Step {
@@ -33,14 +33,14 @@ export const STEPS: readonly Step[] = [
     take: restoreFromLastMembers,
   },
   {
-    when: 'A leaving member can carry the chain better than all that stay.',
+    when: 'A leaving member is fitter than all that stay.',
     effect: 'It stays, and they leave instead.',
     take: keepBetterLeavers,
   },
   {
-    when: 'A member cannot carry the chain as well as another, is in a dispute, or is drained by force.',
+    when: 'A member is less fit than another, is in a dispute, or is drained by force.',
     effect: 'It leaves at once. In a dispute, it is the one without which the best chain remains.',
-    take: evictAtOnce,
+    take: askToLeaveAtOnce,
   },
   {
     when: 'The lease of a leaving member is over, and the others have given a sign of life.',
@@ -60,7 +60,7 @@ export const STEPS: readonly Step[] = [
   {
     when: 'The best chain has no place for a member, and nor has the best one of those that serve now.',
     effect: 'It leaves. So a slow, full or drained member that is still needed is replaced first.',
-    take: releaseMember,
+    take: askSurplusMemberToLeave,
   },
   {
     when: 'A rotation is under way, or the first member may not be the head.',
@@ -136,10 +136,10 @@ function explainOutrunServers(chain: AssessedChain, joiner: AssessedServer): voi
 function whyFlawedMemberStays(chain: AssessedChain, member: AssessedServer): string | null {
   const { config, staying, newcomer, wanted } = chain
   const { condition, whyRetiring } = member
-  if (!canCarry(member)) return `${condition?.why}, but no other member can serve ${config.chain}`
+  if (!isFit(member)) return `${condition?.why}, but no other member can serve ${config.chain}`
   const others = staying.filter((other) => other !== member)
   if (whyRetiring) {
-    const isAlone = !others.some((other) => other.serving && canCarry(other))
+    const isAlone = !others.some((other) => other.serving && isFit(other))
     if (isAlone) return `${whyRetiring}, but nobody else serves ${config.chain}: start another server`
     return `${whyRetiring}, and serves ${config.chain} until ${wanted} others do; \`catenary chain drain --force\` does not wait for that`
   }
@@ -154,7 +154,7 @@ function whyNoSpareJoins(chain: AssessedChain): string {
   const flawed = staying.findLast(({ condition, whyRetiring }) => condition ?? whyRetiring)
   const kept = staying.length < wanted ? staying : staying.filter((member) => member !== flawed)
   const reasons = chain.spares().map((spare) => {
-    const aim = canCarry(spare) ? describeDecidingAim(chain, [...kept, spare]) : ''
+    const aim = isFit(spare) ? describeDecidingAim(chain, [...kept, spare]) : ''
     return `${spare.server} ${whyNotChosen(spare)}${aim}`
   })
   return reasons.length > 0 ? reasons.join(', ') : NO_SPARE_SERVER

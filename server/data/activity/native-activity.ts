@@ -93,7 +93,7 @@ export class NativeActivity {
     )
   }
 
-  /** Returns null for a forwarder. A user cannot hide under that name, because it is no member. */
+  /** Returns null for a forwarder. A user cannot hide under that name, because it is not a member. */
   #findCaller(client: string): Caller | null {
     if (this.#last?.client === client) return this.#last.caller
     const caller = this.callerOf(client)

@@ -21,7 +21,7 @@ async function openNetwork(): Promise<NamespaceNetwork> {
   return network
 }
 
-/** Starts the nodes, each behind the words of `launcher`. `a` becomes the head. */
+/** Starts the nodes, each with the command prefix that `launcher` returns. `a` becomes the head. */
 async function startNodes(hostOf: (name: string) => string, launcher: (name: string) => string) {
   const runs = new Map<string, Run>()
   let token = ''
@@ -100,7 +100,10 @@ test.for([
       expect(await fetchProbe(network, isolated, path)).toMatch(/^503 .*cut off/)
     expect(await fetchProbe(network, isolated, '/healthz')).toBe('200 ok')
     expect(await native.get('kept', { consistency: 'eventual' })).not.toBeNull()
-    await expect(native.get('kept', { timeoutMs: 5000 })).rejects.toThrow()
+    // The code depends on whether the last attempt was refused, unanswered or sent to an unreachable server.
+    await expect(native.get('kept', { timeoutMs: 5000 })).rejects.toMatchObject({
+      code: expect.stringMatching(/^(NOT_SERVING|TIMEOUT|CONNECTION_LOST)$/),
+    })
 
     // The clients reach the other nodes again, which have gone on serving.
     for (const heal of clientHeals) await heal()

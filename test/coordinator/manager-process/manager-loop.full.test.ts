@@ -201,7 +201,7 @@ describe('one manager', () => {
 })
 
 describe('several managers', () => {
-  test('one leads; the next takes over, and nothing is done twice', async () => {
+  test('only one manager leads, and its successor repeats none of its steps', async () => {
     const first = addManager('m1')
     await untilEqual(() => first.status().leads, true)
     const second = addManager('m2')

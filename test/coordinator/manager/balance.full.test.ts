@@ -3,7 +3,7 @@ import { type ChainConfig, servingMembers } from '../../../protocol/chain-config
 import { Rng } from '../../../workbench/sim/kernel/rng.ts'
 import { World } from './world.ts'
 
-const SEEDS = 60
+const SEED_COUNT = 60
 const SETTLE_ROUNDS = 60
 const REJOIN_ROUNDS = 40
 const ROUNDS_MAX = 600
@@ -106,7 +106,7 @@ const headImbalance = (world: World) => imbalance(world, ({ members }) => [membe
 
 test('balancing ends, repeats no layout, and reduces neither the spread over zones nor the serving members', () => {
   let moved = 0
-  for (let seed = 1; seed <= SEEDS; seed++) {
+  for (let seed = 1; seed <= SEED_COUNT; seed++) {
     try {
       const world = unbalancedWorld(seed)
       const { wanted } = world
@@ -125,7 +125,7 @@ test('balancing ends, repeats no layout, and reduces neither the spread over zon
       throw new Error(`seed ${seed}: ${error instanceof Error ? error.message : error}`, { cause: error })
     }
   }
-  expect(moved).toBeGreaterThan(SEEDS)
+  expect(moved).toBeGreaterThan(SEED_COUNT)
 })
 
 test.each(['balance', 'autoBalance'] as const)('%s spreads heads again after a rolling upgrade', (how) => {

@@ -397,7 +397,7 @@ describe('joining', () => {
     )
   })
 
-  test('a server without room on its disk is no spare', () => {
+  test('a server without room on its disk is not a spare', () => {
     const servers = [server('n1'), server('n2'), server('n4', { full: true })]
     expect(planOnce({ servers, chain: config(5, 'n1 n2') })).toContain('n4 has no room on its disk')
     const roomy = [...servers, server('n5')]
@@ -434,7 +434,7 @@ describe('joining', () => {
 describe('leaving', () => {
   const servers = [...THREE_SERVERS, server('n4')]
 
-  test('a drain: the replacement serves first, then the member stops, then it is dropped', () => {
+  test('a drained member stops serving and is dropped only after its replacement serves', () => {
     const drains = ['n2']
     expect(planOnce({ servers, drains, chain: config(5, 'n1 n2 n3') })).toBe('join: n1 n2 n3 +n4')
     expect(planOnce({ servers, drains, chain: config(6, 'n1 n2 n3', 'n4') })).toMatch(

@@ -152,7 +152,7 @@ describe('moves of slots', () => {
     ).toEqual(['cancel-move: c0@6 0-8191 after move 1, c1@6 8192-16383 after move 1'])
   })
 
-  test('an order that is carried out is done; the next one begins', () => {
+  test('the next order begins when the previous one is complete', () => {
     const next = { name: 'order-2', to: C0, slots: [HIGH] }
     const moved = { moved: { number: 4, with: C0 } }
     const planWith = (...reports: ReplicaReport[]) =>

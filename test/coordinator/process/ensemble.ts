@@ -22,7 +22,7 @@ export async function eventually<Value>(
   for (;;) {
     const value = await check()
     if (value !== null && value !== undefined && value !== false) return value
-    if (performance.now() > untilMs) throw new Error(`in vain: ${what}`)
+    if (performance.now() > untilMs) throw new Error(`timed out waiting for: ${what}`)
     await new Promise((resolve) => setTimeout(resolve, 10))
   }
 }

@@ -130,7 +130,7 @@ test('a restart of all members keeps the tree, the sessions and their passwords'
   expect(await resumed.children('/kept')).toEqual(['ephemeral'])
 })
 
-test('a member that was away for long gets a snapshot, and then everything else', async () => {
+test('a member that was down for long gets a snapshot, and then the later entries', async () => {
   const raftLimits = { retainedEntriesMax: 10, snapshotChunkBytesMax: 16 * 1024 }
   await start({ snapshotEntries: 200, raftLimits })
   const away = await ensemble.follower()
@@ -169,7 +169,7 @@ test('writes go on while snapshots are taken, and a restart begins at the newest
   expect(ensemble.at(1).status()).toMatchObject({ znodes, role: 'leader' })
 })
 
-test('without a majority nothing is acknowledged, and clients are sent away', async () => {
+test('without a majority nothing is acknowledged, and clients are disconnected', async () => {
   await start()
   const leader = await ensemble.leader()
   const client = await ensemble.connect(leader)
@@ -179,7 +179,7 @@ test('without a majority nothing is acknowledged, and clients are sent away', as
   expect(await ensemble.tryConnect(leader)).toBeNull()
 })
 
-test('a member that comes with the data of another ensemble is not listened to', async () => {
+test('a member with the data of another ensemble is ignored', async () => {
   await start()
   const stray = await ensemble.follower()
   const client = await ensemble.connect(await ensemble.leader())

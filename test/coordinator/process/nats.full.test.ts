@@ -13,7 +13,7 @@ afterAll(async () => {
   await nats.dispose()
 })
 
-test('three members over nats elect, replicate and outlive a stop of the leader', async () => {
+test('three members over NATS elect a leader, replicate, and survive a stop of the leader', async () => {
   const leader = await ensemble.leader()
   const client = await ensemble.connect(await ensemble.follower())
   await client.create('/over-nats', 'a')

@@ -45,7 +45,7 @@ describe('a change of membership (Raft thesis §4.1)', () => {
     expect(leader.raft.voters).toEqual([A, B, C, D])
     expect(effects.sent('append-entries', D)).toHaveLength(1)
     leader.durable()
-    // Only two of the four voters have the entry, which is no majority.
+    // Only two of the four voters have the entry, which is not a majority.
     expect(ackWholeLog(leader, B).committed).toEqual([])
     expect(ackWholeLog(leader, D).committed).toEqual([2])
   })

@@ -226,7 +226,7 @@ describe('commit (Raft §5.4.2)', () => {
 })
 
 describe('proposals', () => {
-  test('only a leader takes them; others name it', () => {
+  test('only the leader accepts proposals, and other members name the leader', () => {
     const follower = new Member()
     expect(follower.propose('x').of('rejected')).toMatchObject([
       { id: 1, leader: null, reason: 'not-leader' },

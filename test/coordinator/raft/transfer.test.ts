@@ -32,7 +32,7 @@ describe('leadership transfer (Raft thesis §3.10)', () => {
     ])
   })
 
-  test('a target that does not take over in time is given up', () => {
+  test('a transfer is aborted if its target is not elected in time', () => {
     const leader = new Member()
     elect(leader)
     leader.step({ type: 'transfer-leadership', to: B })

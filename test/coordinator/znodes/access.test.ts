@@ -167,7 +167,7 @@ describe('ACLs', () => {
     ])
   })
 
-  test('a reader who is no administrator sees digests without their secret', () => {
+  test('a reader who is not an administrator sees digests without their secret', () => {
     const { driver, write } = openTree()
     const anyoneMayRead = { perms: ACL_PERMISSION_BITS.read, id: { scheme: 'world', id: 'anyone' } }
     write(create('/a', CREATE_FLAGS.persistent, [...aclForAnn(ACL_PERMISSION_BITS.all), anyoneMayRead]))

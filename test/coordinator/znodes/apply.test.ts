@@ -57,7 +57,7 @@ const FIRST_FAILURES: [string, MultiOp, ZkErrorName][] = [
   ['delete: version before children', remove('/full', WRONG_VERSION), 'BadVersion'],
   ['delete: children', remove('/full'), 'NotEmpty'],
   ['setData: path before node', setData('/none/', 'y', WRONG_VERSION), 'BadArguments'],
-  ['setData: the alias of the root is no valid path', setData(''), 'BadArguments'],
+  ['setData: the alias of the root is not a valid path', setData(''), 'BadArguments'],
   ['setData: node before version', setData('/none', 'y', WRONG_VERSION), 'NoNode'],
   ['setData: version', setData('/plain', 'y', WRONG_VERSION), 'BadVersion'],
   ['check: path before node', check('none'), 'BadArguments'],

@@ -40,7 +40,7 @@ function openMember() {
 }
 
 describe('connecting', () => {
-  test('a new session answers once it is committed; requests sent right behind wait for it', () => {
+  test('a new session answers once it is committed; requests sent right after the connect request wait for it', () => {
     const member = new QueueDriver([])
     expect(member.connect(1)).toEqual(['forward 1#0 create-session'])
     expect(member.request(1, 1, create('/a'))).toEqual([])
@@ -174,7 +174,7 @@ describe('order within a session (SessionFifo)', () => {
     ])
   })
 
-  test('requests behind a sync wait for it, and a write is not even sent', () => {
+  test('requests after a sync wait for it, and a write is not even sent', () => {
     const { member } = openMember()
     member.request(1, 1, sync)
     expect(member.request(1, 2, create('/a'))).toEqual([])
@@ -273,7 +273,7 @@ describe('watches', () => {
     expect(reader.request(7, 4, getData('/config'))).toEqual(['reply 7 xid=4 zxid=7 getData new'])
   })
 
-  test('a read behind a pending write is held until that write’s events are out', () => {
+  test('a read after a pending write is held until that write’s events are out', () => {
     const log: Log = []
     const member = new QueueDriver(log)
     member.open(1)
@@ -385,7 +385,7 @@ describe('the end of a session', () => {
     expect(member.tree.nodes.has('/late')).toBe(false)
   })
 
-  test('closeSession behind a sync still leaves in order', () => {
+  test('closeSession after a sync is still sent in order', () => {
     const { member } = openMember()
     member.request(1, 1, sync)
     member.request(1, 2, closeSession)
@@ -468,7 +468,7 @@ describe('the end of a session', () => {
 })
 
 describe('commands that get lost or come twice', () => {
-  test('a lost command makes a gap: those behind it have no effect until it is repeated', () => {
+  test('a lost command makes a gap: later commands have no effect until it is repeated', () => {
     const { member } = openMember()
     for (const xid of [1, 2, 3]) member.request(1, xid, create('/s', CREATE_FLAGS.sequential))
     member.forwarded.shift()

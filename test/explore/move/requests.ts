@@ -34,7 +34,7 @@ import type { StateVariable, StateVector } from './state-vector.ts'
  * the id of the reply that the client will receive.
  */
 const TRY = { none: -1, sent: -2, taken: -3 } as const
-const NOBODY = -1
+const NO_INDEX = -1
 /**
  * Fixed request ids: `LATE` for write attempts that the client has given up, and `READ` for the read. Writes
  * that a client still waits for have greater ids.
@@ -83,8 +83,8 @@ export class ModelClientRequests implements ChainEventCallbacks {
       new CounterHistoryChecker(MODEL_KEYS[1], cells),
     ]
     this.#left = { writes: cells.add(writes), reads: cells.add(reads), retries: cells.add(retries) }
-    this.#write = { client: cells.add(NOBODY), counter: cells.add(), try: cells.add(TRY.none) }
-    this.#read = { server: cells.add(NOBODY), counter: cells.add(), least: cells.add() }
+    this.#write = { client: cells.add(NO_INDEX), counter: cells.add(), try: cells.add(TRY.none) }
+    this.#read = { server: cells.add(NO_INDEX), counter: cells.add(), least: cells.add() }
     this.#late = cells.add()
     const options = { consistency: { type: 'strong' }, atLeast: NO_SEQ } as const
     this.#readEvents = MODEL_KEYS.map((key) =>
@@ -100,7 +100,7 @@ export class ModelClientRequests implements ChainEventCallbacks {
     return [
       ...MODEL_KEYS.map((key, counter) => {
         const cause = this.#cause({ type: 'increment', key })
-        const isPossible = () => client.value === NOBODY && writes.value > 0
+        const isPossible = () => client.value === NO_INDEX && writes.value > 0
         return defineAction('choice', `a client increments "${key}"`, isPossible, () =>
           this.#begin(counter, cause),
         )
@@ -120,7 +120,7 @@ export class ModelClientRequests implements ChainEventCallbacks {
       defineAction(
         'client',
         'the client has paused',
-        () => client.value !== NOBODY && newest.value === TRY.none,
+        () => client.value !== NO_INDEX && newest.value === TRY.none,
         () => this.#tell(woken),
       ),
       defineAction('choice', 'the client loses its connection', mayRetry, () => this.#retry()),
@@ -138,7 +138,7 @@ export class ModelClientRequests implements ChainEventCallbacks {
 
   get #sent(): WriteAttempt | null {
     const client = this.#write.client.value
-    return client === NOBODY ? null : this.#clients.summary(client).sent
+    return client === NO_INDEX ? null : this.#clients.summary(client).sent
   }
 
   /**
@@ -177,7 +177,7 @@ export class ModelClientRequests implements ChainEventCallbacks {
     const outcome = this.#clients.move(client.value, news)
     if (typeof outcome === 'string') throw new GuaranteeViolationError(outcome)
     const { sent, result } = this.#clients.summary(outcome.to)
-    client.value = result === null ? outcome.to : NOBODY
+    client.value = result === null ? outcome.to : NO_INDEX
     newest.value = sent === null ? TRY.none : TRY.sent
     if (sent !== null) this.#chains.lines?.push(`client -> ${sent.to} ${sent.message.command.type}`)
     if (result !== null) counter.value = 0
@@ -234,7 +234,7 @@ export class ModelClientRequests implements ChainEventCallbacks {
         const { sends, others } = this.#chains.peek(server, event).effects
         return sends.length > 0 || others.some(({ type }) => type === 'to-chain')
       }
-      const isPossible = () => reads.value > 0 && read.server.value === NOBODY && asksAnother()
+      const isPossible = () => reads.value > 0 && read.server.value === NO_INDEX && asksAnother()
       return defineAction(
         'choice',
         `a client reads "${MODEL_KEYS[counter]}" at ${server.id}`,
@@ -251,7 +251,7 @@ export class ModelClientRequests implements ChainEventCallbacks {
   }
 
   #endRead(): void {
-    this.#read.server.value = NOBODY
+    this.#read.server.value = NO_INDEX
     this.#read.counter.value = this.#read.least.value = 0
   }
 
@@ -298,8 +298,8 @@ export class ModelClientRequests implements ChainEventCallbacks {
 
   /** Returns why a client is still waiting, or null if all are served. */
   get unserved(): string | null {
-    if (this.#write.client.value !== NOBODY) return 'a write is not answered'
-    if (this.#read.server.value !== NOBODY) return 'a read is not answered'
+    if (this.#write.client.value !== NO_INDEX) return 'a write is not answered'
+    if (this.#read.server.value !== NO_INDEX) return 'a read is not answered'
     for (const server of this.#chains.servers) {
       const isHidden = (counter: CounterHistoryChecker, i: number) =>
         this.#ownerOf(counter) === server.chain && this.#shownAt(server)[i] === null

@@ -227,7 +227,7 @@ describe('malformed packets', () => {
     expect(decodeRequest(packet)).toMatchObject({ type: 'request', request: REQUESTS.exists })
   })
 
-  test('100,000 mutated packets: nothing is thrown but JuteError', () => {
+  test('100,000 mutated packets throw nothing but JuteError', () => {
     const requests = names.map((name) => encodeRequest(1, REQUESTS[name]).subarray(4))
     const replies = names.map((name) => encodeReply({ xid: 1, zxid: 2, err: 0 }, RESPONSES[name]).subarray(4))
     const seeds = [...requests, ...replies]

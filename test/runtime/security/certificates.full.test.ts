@@ -125,7 +125,8 @@ test('the Redis listener accepts a user’s certificate, and disconnects a user 
   expect(await ann.call('acl', 'whoami')).toBe('ann')
   await ann.set('users/2', 'x')
   await expect(ann.set('stock/2', 'x')).rejects.toThrow(/NOPERM/)
-  await expect(redis(EVE)).rejects.toThrow() // The server answers the client's HELLO with the error NOAUTH.
+  // The server answers the client's HELLO with the error NOAUTH, and the client then closes the connection.
+  await expect(redis(EVE)).rejects.toThrow(/NOAUTH|Connection is closed/)
   const ended = new Promise((resolve) => ann.once('end', resolve))
   await operator.delete('/catenary/users/ann')
   await ended

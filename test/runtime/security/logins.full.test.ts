@@ -30,7 +30,7 @@ beforeAll(async () => {
 })
 
 describe('logins with a plain password', () => {
-  test('a right password is accepted, and a wrong one is delayed whether or not the user exists', async () => {
+  test('the correct password is accepted, and a wrong one is delayed whether or not the user exists', async () => {
     const logins = newLogins()
     expect(await logins.check(attempt('ann', 'right'))).toBe(ANN)
     for (const badAttempt of [
@@ -149,7 +149,7 @@ describe('the cost of logins', () => {
     },
   )
 
-  test('a burst with one right password from one address is accepted whole', async () => {
+  test('a burst with one correct password from one address is accepted whole', async () => {
     const logins = newLogins()
     const results = await Promise.all(FLEET.map(() => logins.check(attempt('ann', 'right'))))
     expect(new Set(results)).toEqual(new Set([ANN]))

@@ -108,7 +108,9 @@ test('the native listener accepts a password over TLS, and refuses a plain conne
   await client.put('greeting', 'hello')
   expect((await client.get('greeting'))?.text()).toBe('hello')
   await client.close()
-  await expect(connect({ ...options, tls: { ca: authority.pem }, connectTimeoutMs: 1000 })).rejects.toThrow()
+  await expect(connect({ ...options, tls: { ca: authority.pem }, connectTimeoutMs: 1000 })).rejects.toThrow(
+    /^connect: /,
+  )
   const { tls: _, ...plain } = options
   await expect(connect({ ...plain, connectTimeoutMs: 1000 })).rejects.toThrow(/speaks TLS: .* give --tls-ca/)
 })
@@ -184,7 +186,9 @@ test('the http listeners need TLS except for health checks', async () => {
     expect(await getText(port, '/healthz', { authorization: null })).toBe('ok\n')
     expect(await getText(port, '/healthz', { tls: null, authorization: null })).toBe('ok\n')
     expect(await getText(port, '/status', { tls: null })).toContain('this port speaks TLS')
-    await expect(getText(port, '/healthz', { tls: { ca: authority.pem } })).rejects.toThrow()
+    await expect(getText(port, '/healthz', { tls: { ca: authority.pem } })).rejects.toThrow(
+      /certificate required|socket hang up|ECONNRESET/,
+    )
   }
 })
 

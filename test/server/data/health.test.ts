@@ -120,7 +120,7 @@ describe('a link', () => {
     expect(link.runTicks(20)).toEqual(new Set(['refuses']))
   })
 
-  test('a refusal is no evidence against an incarnation that has never answered', () => {
+  test('a refused connection is not evidence against an incarnation that has never answered', () => {
     const link = new Link(1)
     link.breakConnection({ isRefused: true })
     expect(link.sensor.health).toBeNull()

@@ -102,7 +102,7 @@ test('a new watch begins after the write', async () => {
   watch.close()
 })
 
-test('a watch can resume behind the write', async () => {
+test('a watch can resume after the write', async () => {
   const client = await cluster.client()
   const version = await commitAtTailOnly('k', 'before the watch')
   const watch = client.watch('k', { fromSeq: version + 1 })

@@ -28,7 +28,7 @@ async function logInSlowly(result: LoginResult): Promise<RedisWire> {
   return wire
 }
 
-test('a right password that came in time is accepted, however long its check takes', async () => {
+test('the correct password that came in time is accepted, however long its check takes', async () => {
   const wire = await logInSlowly(ANN)
   expect(await wire.reply()).toBe('+OK\r\n')
   expect(await wire.ask('ACL', 'WHOAMI')).toContain('ann')

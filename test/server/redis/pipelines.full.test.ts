@@ -240,7 +240,7 @@ describe('pipelines', () => {
     expect((await tracePipeline([set('1'), ...Array(100).fill(GET)])).inFlightCount).toBe(65)
   })
 
-  test('if the head steps down, a write is uncertain, and the read behind it may be repeated', async () => {
+  test('if the head steps down, a write is uncertain, and the read after it may be repeated', async () => {
     const { replies } = await tracePipeline([set('1'), GET], {
       type: 'failure',
       code: 'CONNECTION_LOST',

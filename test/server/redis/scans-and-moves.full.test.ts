@@ -193,7 +193,7 @@ test('KEYS ends when its client no longer waits for the answer', async () => {
   expect(read).toHaveBeenCalledTimes(1)
 })
 
-test('a page skips a bounded number of the keys that a move has copied, and the scan goes on behind them', async () => {
+test('a page skips a bounded number of the keys that a move has copied, and the scan continues after them', async () => {
   const wire = await cluster.connect('n2')
   const copied = Array.from({ length: 2500 }, (_, i) => [`{a}${i}`, 'v']) // in the slot 15495
   for (let i = 0; i < copied.length; i += 500) await wire.ask('MSET', ...copied.slice(i, i + 500).flat())

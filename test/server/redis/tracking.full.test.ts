@@ -153,7 +153,7 @@ describe('every way to read is tracked, as by Redis 7', () => {
     ['a transaction that changes what it has read', 'OPTOUT', 'MULTI, GET a, SET a 3, EXEC', []],
     ['a script', 'OPTOUT', `EVAL ${READ_FIRST} 1 a`, ['a', 'b']],
     ['a script that only reads', 'OPTOUT', `EVAL_RO ${READ_FIRST} 1 a`, ['a', 'b']],
-    ['a read behind a write', 'OPTOUT', 'SET b 3, GET a', ['a', 'b']],
+    ['a read after a write', 'OPTOUT', 'SET b 3, GET a', ['a', 'b']],
   ])('%s', async (_, mode, requests, changed) => {
     for (const port of [real.port, solo.listener.port])
       expect(await keysInvalidatedAfter(port, mode, parseRequests(requests), changed)).toEqual(['a'])

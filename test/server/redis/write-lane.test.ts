@@ -54,7 +54,7 @@ describe('WriteOrder: the lane of a Redis connection', () => {
     expect(fixture.lane.mayFollow(C0)).toBe(false)
   })
 
-  test('writes that the local head refuses are forwarded in their order, behind all local ones', () => {
+  test('writes that the local head refuses are forwarded in their order, after all local ones', () => {
     const fixture = new LaneFixture()
     for (const key of ['a', 'b', 'c']) fixture.write(key)
     fixture.local.get('c')?.(MOVED)

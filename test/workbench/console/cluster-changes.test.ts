@@ -80,7 +80,7 @@ describe('the description of changes between two snapshots', () => {
     expect(changeTexts(awaitsHandoff, serves)).toEqual([
       'n2 got the handoff and serves; c0 is now n1, n2 at epoch 7',
     ])
-    expect(changeTexts(serves, full), 'an older epoch is no news').toEqual([])
+    expect(changeTexts(serves, full), 'an older epoch is not reported').toEqual([])
   })
 
   test('reports a drain', () => {

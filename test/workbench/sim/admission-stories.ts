@@ -11,7 +11,7 @@ import {
 import { admittedDirectory } from '../../../coordinator/raft/directories.ts'
 import { asRaftMemberId } from '../../../coordinator/raft/ids.ts'
 import type { RaftMessage } from '../../../coordinator/raft/messages.ts'
-import type { RaftPeerMessageCodec } from '../../../workbench/sim/coordinator/peer-transport.ts'
+import type { CoordinatorMessageCodec } from '../../../workbench/sim/coordinator/peer-transport.ts'
 import { Ensemble } from './ensemble.ts'
 
 const [ONE, TWO, THREE, FOUR] = ['coordinator-1', 'coordinator-2', 'coordinator-3', 'coordinator-4'] as const
@@ -60,7 +60,7 @@ async function emptyBesideStale(ensemble: Ensemble, admission: 'waiting' | 'refu
 /** Founds an ensemble whose members name no directories, and then lets them do so, as after an upgrade. */
 async function upgradedEnsemble(): Promise<Ensemble> {
   let isUpgraded = false
-  const codec: RaftPeerMessageCodec = {
+  const codec: CoordinatorMessageCodec = {
     encode: ({ ensembleId, directories, messages }) =>
       encodeCoordinatorMessageBatch(
         ensembleId,

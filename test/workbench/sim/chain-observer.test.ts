@@ -142,7 +142,7 @@ class World {
 }
 
 describe('the chain observer, which checks all replicas over a whole run', () => {
-  test('accepts an ordinary story: committed from tail to head, a death, a rejoin', () => {
+  test('accepts a correct run with commits from tail to head, a crash and a rejoin', () => {
     const world = World.withThreeMembers()
 
     // The tail dies, and the others commit an entry without it.

@@ -2,7 +2,7 @@ import { expect, test } from 'vitest'
 import { chaos } from './coordinator-chaos.ts'
 
 test.each([32, 33, 34])(
-  'members come and go under faults, seed %i: nothing acknowledged is lost, and it recovers',
+  'members come and go under faults, seed %i: no acknowledged write is lost, and the ensemble recovers',
   async (seed) => {
     // `chaos` runs writers under random faults. `changes` counts the changes of the ensemble's membership.
     const { acknowledged, changes, ensemble } = await chaos({ seed, seconds: 50, spares: 2 })

@@ -4,16 +4,31 @@ import {
   decodeCoordinatorMessageBatch,
   encodeCoordinatorMessageBatch,
 } from '../../../coordinator/process/peer-messages.ts'
-import type { RaftPeerMessageCodec } from '../../../workbench/sim/coordinator/peer-transport.ts'
+import type { RaftMessage } from '../../../coordinator/raft/messages.ts'
+import type { CoordinatorMessageCodec } from '../../../workbench/sim/coordinator/peer-transport.ts'
 import { chaos } from './coordinator-chaos.ts'
 import { Ensemble, type Session } from './ensemble.ts'
 
-const CODEC: RaftPeerMessageCodec = {
+const CODEC: CoordinatorMessageCodec = {
   encode: ({ ensembleId, directories, messages }) =>
     encodeCoordinatorMessageBatch(ensembleId, messages.map(coordinatorMessageToArray), directories),
   decode: decodeCoordinatorMessageBatch,
 }
 
+/** An election timeout lasts 0.5 to 1 s. */
+const ELECTION_TIMEOUT_SECONDS_MAX = 1
+/** The first election may need several rounds, because votes can split. */
+const FIRST_ELECTION_US_MAX = 3 * ELECTION_TIMEOUT_SECONDS_MAX * 1e6
+/** This is enough time for a leader to notice that it has lost its majority. */
+const STEP_DOWN_SECONDS = 3 * ELECTION_TIMEOUT_SECONDS_MAX
+/** This is enough time for an election, and for clients to reconnect. */
+const FAILOVER_SECONDS = 5 * ELECTION_TIMEOUT_SECONDS_MAX
+/** This long after a client has begun a write, the write is still in progress. */
+const MID_WRITE_SECONDS = 0.0007
+/** A run with random faults must acknowledge more writes than this, or it has tested too little. */
+const ACKNOWLEDGED_WRITES_MIN = 100
+
+/** Creates `count` znodes. With the prefix `a`, their paths are `/a0`, `/a1`, and so on. */
 const createMany = (session: Session, prefix: string, count: number) =>
   session.ask((client) =>
     Promise.all(Array.from({ length: count }, (_, n) => client.create(`/${prefix}${n}`, 'x'))),
@@ -30,14 +45,14 @@ async function waitForSameTree(ensemble: Ensemble): Promise<readonly string[]> {
     )
     return first !== undefined && first > 0 && others.every((index) => index === first)
   }
-  await ensemble.must('all at one index', isAgreed)
+  await ensemble.must('all members have applied the same index', isAgreed)
   const [paths = [], ...others] = ensemble.members.map((name) => pathsAt(ensemble, name))
   for (const other of others) expect(other).toEqual(paths)
   expect(ensemble.bugs).toEqual([])
   return paths
 }
 
-const follower = async (ensemble: Ensemble) => {
+const waitForFollower = async (ensemble: Ensemble) => {
   const leader = await ensemble.elected()
   const [name = ''] = ensemble.members.filter((member) => member !== leader)
   return name
@@ -45,9 +60,9 @@ const follower = async (ensemble: Ensemble) => {
 
 describe('an ensemble', () => {
   test('elects a leader and serves sessions', async () => {
-    const ensemble = new Ensemble(1)
+    const ensemble = new Ensemble(/* seed */ 1)
     const leader = await ensemble.elected()
-    expect(ensemble.scheduler.nowUs).toBeLessThan(3_000_000)
+    expect(ensemble.scheduler.nowUs).toBeLessThan(FIRST_ELECTION_US_MAX)
     const one = ensemble.session('client-1')
     const other = ensemble.session('client-2')
     const seen: (readonly string[] | null)[] = []
@@ -65,22 +80,24 @@ describe('an ensemble', () => {
     await waitForSameTree(ensemble)
   })
 
-  test('ends the session of a client that is gone, about one timeout later', async () => {
-    const ensemble = new Ensemble(2)
+  test('expires the session of a crashed client after about one session timeout', async () => {
+    const timeoutSeconds = 2
+    const ensemble = new Ensemble(/* seed */ 2)
     const leader = await ensemble.elected()
-    const session = ensemble.session('client-1', { timeoutMs: 2_000 })
+    const session = ensemble.session('client-1', { timeoutMs: timeoutSeconds * 1000 })
     await session.ask((client) => client.create('/here', null, { ephemeral: true }))
-    await ensemble.seconds(30)
+    await ensemble.seconds(15 * timeoutSeconds) // the client's pings keep the session alive
     expect(pathsAt(ensemble, leader)).toContain('/here')
     session.process.crash()
-    const goneUs = ensemble.scheduler.nowUs
+    const crashedAtUs = ensemble.scheduler.nowUs
     await ensemble.must('the session ends', () => !pathsAt(ensemble, leader).includes('/here'))
-    expect((ensemble.scheduler.nowUs - goneUs) / 1e6).toBeGreaterThan(1)
-    expect((ensemble.scheduler.nowUs - goneUs) / 1e6).toBeLessThan(3)
+    const elapsedSeconds = (ensemble.scheduler.nowUs - crashedAtUs) / 1e6
+    expect(elapsedSeconds).toBeGreaterThan(0.5 * timeoutSeconds)
+    expect(elapsedSeconds).toBeLessThan(1.5 * timeoutSeconds)
   })
 
-  test('keeps what was acknowledged when its leader dies, and the client its session', async () => {
-    const ensemble = new Ensemble(3)
+  test('keeps acknowledged writes and client sessions when its leader crashes', async () => {
+    const ensemble = new Ensemble(/* seed */ 3)
     const leader = await ensemble.elected()
     const session = ensemble.session('client-1')
     await createMany(session, 'a', 50)
@@ -90,9 +107,9 @@ describe('an ensemble', () => {
       () => session.client.create('/last', 'x'),
       () => {},
     )
-    await ensemble.seconds(0.0007)
+    await ensemble.seconds(MID_WRITE_SECONDS)
     ensemble.processOf(leader).crash()
-    await ensemble.seconds(5)
+    await ensemble.seconds(FAILOVER_SECONDS)
     expect(await ensemble.elected()).not.toBe(leader)
     await createMany(session, 'b', 50)
     expect(session.client.session.sessionId).toBe(sessionId)
@@ -101,8 +118,8 @@ describe('an ensemble', () => {
     for (const prefix of ['a', 'b']) for (let n = 0; n < 50; n++) expect(paths).toContain(`/${prefix}${n}`)
   })
 
-  test('outlives a power cut of all members', async () => {
-    const ensemble = new Ensemble(4)
+  test('keeps acknowledged writes through a power cut of all members', async () => {
+    const ensemble = new Ensemble(/* seed */ 4)
     await ensemble.elected()
     const session = ensemble.session('client-1')
     await createMany(session, 'a', 20)
@@ -113,8 +130,8 @@ describe('an ensemble', () => {
     expect((await waitForSameTree(ensemble)).filter((path) => path.startsWith('/a'))).toHaveLength(20)
   })
 
-  test('a leader that is cut off steps down and sends its clients away', async () => {
-    const ensemble = new Ensemble(5)
+  test('replaces a leader that is cut off, which steps down and disconnects its clients', async () => {
+    const ensemble = new Ensemble(/* seed */ 5)
     const leader = await ensemble.elected()
     const session = ensemble.session('client-1', { at: [leader, ...ensemble.members] })
     await createMany(session, 'a', 5)
@@ -123,7 +140,7 @@ describe('an ensemble', () => {
       ensemble.network.cut(leader, other)
       ensemble.network.cut(other, leader)
     }
-    await ensemble.seconds(3)
+    await ensemble.seconds(STEP_DOWN_SECONDS)
     expect(await ensemble.elected()).not.toBe(leader)
     expect(ensemble.at(leader).member?.status()).toMatchObject({ leader: null, connections: 0 })
     await createMany(session, 'b', 5)
@@ -131,39 +148,55 @@ describe('an ensemble', () => {
     expect(await waitForSameTree(ensemble)).toContain('/b4')
   })
 
-  test('a leader that stops hands over first', async () => {
-    const ensemble = new Ensemble(6)
+  test('transfers the leadership before a leader that is shut down exits', async () => {
+    const sentTypes = new Set<RaftMessage['type']>()
+    const recordingCodec: CoordinatorMessageCodec = {
+      ...CODEC,
+      encode: (batch) => {
+        for (const sent of batch.messages) if (sent.type === 'raft') sentTypes.add(sent.message.type)
+        return CODEC.encode(batch)
+      },
+    }
+    const ensemble = new Ensemble(/* seed */ 6, { codec: recordingCodec })
     const leader = await ensemble.elected()
+    sentTypes.clear()
     ensemble.at(leader).stop()
-    await ensemble.must('it is gone', () => !ensemble.processOf(leader).alive)
+    await ensemble.must('the old leader has exited', () => !ensemble.processOf(leader).alive)
     expect(await ensemble.elected()).not.toBe(leader)
+    // A transfer begins with `timeout-now`, whereas an ordinary election begins with a pre-vote.
+    expect(sentTypes).toContain('timeout-now')
+    expect(sentTypes).not.toContain('pre-vote-request' satisfies RaftMessage['type'])
   })
 })
 
-describe('disks', () => {
-  test('a member that was away gets a snapshot; it restarts from its own', async () => {
+describe('the storage of a coordinator', () => {
+  test('a lagging member installs the leader’s snapshot, and later restarts from a snapshot on its own disk', async () => {
+    const snapshotEntries = 50
+    const missedWrites = 4 * snapshotEntries
+    const laterWrites = snapshotEntries + 10 // enough for the member to take a snapshot of its own
+    // The leader retains too few entries to send the missed writes, and its snapshot needs several chunks.
     const raftLimits = { retainedEntriesMax: 20, snapshotChunkBytesMax: 1_000 }
-    const ensemble = new Ensemble(7, { settings: { snapshotEntries: 50, raftLimits } })
-    const away = await follower(ensemble)
+    const ensemble = new Ensemble(/* seed */ 7, { settings: { snapshotEntries, raftLimits } })
+    const away = await waitForFollower(ensemble)
     ensemble.processOf(away).crash()
     const session = ensemble.session('client-1')
-    await createMany(session, 'a', 200)
+    await createMany(session, 'a', missedWrites)
     await ensemble.seconds(1)
     const leader = await ensemble.elected()
-    expect(ensemble.at(leader).member?.status().snapshotIndex).toBeGreaterThan(100)
+    expect(ensemble.at(leader).member?.status().snapshotIndex).toBeGreaterThan(missedWrites / 2)
     ensemble.at(away).start()
     await waitForSameTree(ensemble)
-    expect(ensemble.at(away).member?.status().snapshotIndex).toBeGreaterThan(100)
-    await createMany(session, 'b', 60)
+    expect(ensemble.at(away).member?.status().snapshotIndex).toBeGreaterThan(missedWrites / 2)
+    await createMany(session, 'b', laterWrites)
     ensemble.processOf(away).crash()
     ensemble.at(away).start()
-    expect(ensemble.at(away).member?.applied.lastIndex).toBeGreaterThan(200)
-    expect(await waitForSameTree(ensemble)).toContain('/b59')
+    expect(ensemble.at(away).member?.applied.lastIndex).toBeGreaterThan(missedWrites)
+    expect(await waitForSameTree(ensemble)).toContain(`/b${laterWrites - 1}`)
   })
 
-  test('a full disk: the member says why and takes no part; with room again it comes back', async () => {
+  test('a leader with a full disk reports the error, is replaced, and rejoins after a restart with free space', async () => {
     const failures: string[] = []
-    const ensemble = new Ensemble(8, { onFailure: (error) => failures.push(error.message) })
+    const ensemble = new Ensemble(/* seed */ 8, { onFailure: (error) => failures.push(error.message) })
     const full = await ensemble.elected()
     const session = ensemble.session('client-1')
     ensemble.at(full).disk.full = true
@@ -171,7 +204,7 @@ describe('disks', () => {
       () => session.client.create('/a', null),
       () => {},
     )
-    await ensemble.seconds(5)
+    await ensemble.seconds(FAILOVER_SECONDS)
     expect(failures).toEqual([expect.stringContaining('no space left on device')])
     expect(ensemble.at(full).failure?.message).toBe(failures[0])
     expect(ensemble.processOf(full).alive).toBe(true)
@@ -183,20 +216,21 @@ describe('disks', () => {
     expect(await waitForSameTree(ensemble)).toContain('/b9')
   })
 
-  test.each(['log', 'snapshot'] as const)(
+  test.each([
+    ['log', /is corrupt at byte/],
+    ['snapshot', /checksum/],
+  ] as const)(
     'with a corrupt %s, a member does not start until it is wiped, and returns when it is removed and added',
-    async (where) => {
-      const ensemble = new Ensemble(9, { settings: { snapshotEntries: 20 } })
-      const corrupted = await follower(ensemble)
+    async (where, expectedError) => {
+      const ensemble = new Ensemble(/* seed */ 9, { settings: { snapshotEntries: 20 } })
+      const corrupted = await waitForFollower(ensemble)
       const session = ensemble.session('client-1')
       await createMany(session, 'a', 100)
       await ensemble.seconds(1)
       ensemble.processOf(corrupted).crash()
       expect(ensemble.at(corrupted).rot(where)).toBe(true)
       expect(ensemble.at(corrupted).start()).toBe(false)
-      expect(ensemble.at(corrupted).refusal?.message).toMatch(
-        where === 'log' ? /is corrupt at byte/ : /checksum/,
-      )
+      expect(ensemble.at(corrupted).refusal?.message).toMatch(expectedError)
       expect(ensemble.processOf(corrupted).alive).toBe(false)
       ensemble.at(corrupted).wipe()
       expect(ensemble.at(corrupted).start()).toBe(true)
@@ -212,17 +246,20 @@ describe('disks', () => {
   )
 })
 
-describe('chaos', () => {
-  test.each([1, 2, 3, 4, 5, 6])('seed %i: nothing acknowledged is lost, and it recovers', async (seed) => {
-    const { acknowledged, ensemble } = await chaos({ seed, seconds: 20 })
-    expect(acknowledged).toBeGreaterThan(100)
-    expect(ensemble.bugs).toEqual([])
-  })
+describe('an ensemble under random faults', () => {
+  test.each([1, 2, 3, 4, 5, 6])(
+    'seed %i: no acknowledged write is lost, and the ensemble recovers',
+    async (seed) => {
+      const { acknowledged, ensemble } = await chaos({ seed, seconds: 20 })
+      expect(acknowledged).toBeGreaterThan(ACKNOWLEDGED_WRITES_MIN)
+      expect(ensemble.bugs).toEqual([])
+    },
+  )
 
   test('writes are acknowledged over links that lose, repeat and delay messages', async () => {
     const messageFaults = { lose: 0.05, duplicate: 0.1, late: 0.1, lateUs: 300_000 }
     const { acknowledged } = await chaos({ seed: 11, seconds: 20, messageFaults })
-    expect(acknowledged).toBeGreaterThan(100)
+    expect(acknowledged).toBeGreaterThan(ACKNOWLEDGED_WRITES_MIN)
   })
 
   test('the seed alone decides the run, whether or not messages between peers are encoded', async () => {

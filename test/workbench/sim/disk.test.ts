@@ -190,7 +190,7 @@ describe('the real log on a simulated disk', () => {
     expect(wal.durablePosition).toBe(0)
   })
 
-  test('a violation in `onDurable` ends the process, and is no failure of the disk', async () => {
+  test('a violation in `onDurable` ends the process, and is not a failure of the disk', async () => {
     const { world, startLog } = machine(1)
     const error = new Error('a broken invariant')
     const { wal } = startLog({

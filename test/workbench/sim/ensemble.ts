@@ -99,7 +99,7 @@ export class Ensemble extends SimWorld {
   /** Runs until the condition holds, for at most one simulated minute. */
   async must(what: string, holds: () => boolean): Promise<void> {
     await this.scheduler.runUntil(this.scheduler.nowUs + 60e6, holds)
-    if (!holds()) throw new Error(`in vain: ${what}`)
+    if (!holds()) throw new Error(`timed out waiting for: ${what}`)
   }
 
   /** The leader of the newest term among the serving members. */
@@ -115,7 +115,7 @@ export class Ensemble extends SimWorld {
       return leader !== null && this.at(leader).member?.isServing === true
     })
     const leader = this.leader()
-    if (leader === null) throw new Error('gone again')
+    if (leader === null) throw new Error('the elected leader has already lost its leadership')
     return leader
   }
 
@@ -148,14 +148,14 @@ export class Session {
     this.client = client
   }
 
-  /** Starts `work` in the client's process a moment from now. `told` gets its result or error. */
-  begin<T>(work: () => Promise<T>, told: (end: { value: T } | { error: unknown }) => void): void {
+  /** Starts `work` in the client's process a moment from now. `onEnd` gets its result or error. */
+  begin<T>(work: () => Promise<T>, onEnd: (end: { value: T } | { error: unknown }) => void): void {
     this.#ensemble.scheduler.after(0, () =>
       this.process.run(() => {
         this.#ensemble.scheduler.promised()
         work().then(
-          (value) => told({ value }),
-          (error: unknown) => told({ error }),
+          (value) => onEnd({ value }),
+          (error: unknown) => onEnd({ error }),
         )
       }),
     )

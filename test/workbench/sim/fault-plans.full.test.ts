@@ -84,7 +84,7 @@ describe('the fault plan of a seed', () => {
     }
   })
 
-  test('to leave one kind out changes nothing about the others', () => {
+  test('leaving out one kind of fault does not change the others', () => {
     const all = drawPlan(9, { everyKind: true, kinds: ['partition', 'slow-disk'] })
     const one = drawPlan(9, { everyKind: true, kinds: ['slow-disk'] })
     expect(one.actions).toEqual(all.actions.filter(({ kind }) => kind === 'slow-disk'))
@@ -132,7 +132,7 @@ describe('--faults', () => {
 
   test('refuses an unknown name, and lists the valid ones', () => {
     expect(() => parseFaultKinds('crash,meteor')).toThrow(
-      /faults: "meteor" is no kind of fault; known are: crash, crash-pair, .*, or all, or none/,
+      /faults: "meteor" is not a kind of fault; known are: crash, crash-pair, .*, or all, or none/,
     )
     expect(() => parseFaultKinds('toString')).toThrow(/no kind of fault/)
   })

@@ -82,7 +82,7 @@ const commit = (raft: RaftNodeState, index: number) => {
 }
 
 describe('the Raft observer, which checks all members over a whole run', () => {
-  test('accepts an ordinary story: elected, appended, committed, deposed, caught up', () => {
+  test('accepts a correct run in which a leader commits entries, is replaced, and catches up', () => {
     const { look, at, committed, observer } = world({ term: 1 }, log(1), log(1), log(1))
     becomeLeader(at(C1))
     look(C1)

@@ -4,7 +4,7 @@ import { PROFILE_NAMES } from '../../../workbench/sim/profiles.ts'
 import { type SimulationOptions, simulate } from '../../../workbench/sim/simulate.ts'
 
 const SEEDS_PER_PROFILE = 16
-const LARGE_SEEDS = 8
+const LARGE_SEED_COUNT = 8
 
 async function expectNoFailure(options: SimulationOptions): Promise<void> {
   const { failure, undecided } = await simulate(options)
@@ -16,5 +16,5 @@ for (const profile of PROFILE_NAMES)
   for (let seed = 1; seed <= SEEDS_PER_PROFILE; seed++)
     test(`catenary sim --seed ${seed} --profile ${profile}`, () => expectNoFailure({ seed, profile }))
 
-for (let seed = 1; seed <= LARGE_SEEDS; seed++)
+for (let seed = 1; seed <= LARGE_SEED_COUNT; seed++)
   test(`catenary sim --seed ${seed}`, () => expectNoFailure({ seed }))

@@ -112,7 +112,7 @@ class Conversation {
 }
 
 describe('the session observer', () => {
-  test('accepts an ordinary story, over two connections', () => {
+  test('accepts a correct session over two connections', () => {
     const story = new Conversation().connect()
     story.changes['data /a'] = [5, 9]
     story

@@ -7,7 +7,7 @@ import type { AppendEntries, LogEntry } from './contract.ts'
 import type { RunnableSubmission } from './protocol.ts'
 import { type GraderMove, TestRunRecord } from './run-record.ts'
 
-const SEEDS = 400
+const SEED_COUNT = 400
 const SEEDS_PER_LENGTH = 40
 
 interface LogPair {
@@ -63,7 +63,7 @@ export function createLogBacktrackingTestRunners(
 ): (() => Promise<LogBacktrackingRecord>)[] {
   const pairs = [
     ...LOG_BACKTRACKING_TEST_CASES.map(({ leader, follower }) => pairOf(leader, follower)),
-    ...Array.from({ length: SEEDS }, (_, i) =>
+    ...Array.from({ length: SEED_COUNT }, (_, i) =>
       randomPair(new Rng(i + 1), 2 + Math.floor(i / SEEDS_PER_LENGTH)),
     ),
   ]

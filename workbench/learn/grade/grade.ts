@@ -32,7 +32,7 @@ export interface Grade extends Score {
   readonly properties: readonly GradedProperty[]
 }
 
-const SEEDS = 80
+const SEED_COUNT = 80
 
 /**
  * @param seeds - the number of runs of each size in labs 1 to 3.
@@ -40,7 +40,7 @@ const SEEDS = 80
  */
 export async function gradeSubmission(
   submission: RunnableSubmission,
-  seeds = SEEDS,
+  seeds = SEED_COUNT,
 ): Promise<{ readonly grade: Grade; readonly verdict: LinearizabilityVerdict | null }> {
   const { lab } = submission
   const runners =

@@ -64,11 +64,11 @@ export const BREAKABLE_HEALTH_RULES = {
     mutant: { change: () => false, noticed: { story: 'a failover passes over' } },
   },
   'last-member-blamed': {
-    rule: 'a member is blamed only if another one can carry the chain',
+    rule: 'a member is blamed only if another one can serve the chain',
     mutant: { change: () => true, noticed: { story: 'the only member stays' } },
   },
   'last-carrier-leaves': {
-    rule: 'a leaving member stays if no other one can carry the chain',
+    rule: 'a leaving member stays if no other one can serve the chain',
     mutant: { change: () => null, noticed: { story: 'a drained member stays' } },
   },
   'restarted-member-waits': {

@@ -23,7 +23,7 @@ export const BREAKABLE_SNAPSHOT_RULES = {
     },
   },
   'half-copy-counts': {
-    rule: 'a store whose snapshot was interrupted is no copy after a restart',
+    rule: 'a store whose snapshot was interrupted does not count as a copy after a restart',
     mutant: { change: () => false, noticed: { story: 'snapshot-after-a-restart' } },
   },
   'pages-confirmed-from-memory': {

@@ -1,5 +1,5 @@
 /**
- * Batches the messages of one event-loop iteration into one payload for each other coordinator, as
+ * Collects the messages of one event-loop iteration into one batch for each peer, as
  * coordinator/process/peer-links.ts does.
  */
 
@@ -13,25 +13,25 @@ import type { RaftMemberId } from '../../../coordinator/raft/ids.ts'
 import type { SimTransport } from '../kernel/transport.ts'
 
 /**
- * The real encoding of payloads (coordinator/process/peer-messages.ts), for tests that want bytes on the
+ * The real encoding of batches (coordinator/process/peer-messages.ts), for tests that want bytes on the
  * links.
  */
-export interface RaftPeerMessageCodec {
-  encode(payload: CoordinatorMessageBatch): Uint8Array
+export interface CoordinatorMessageCodec {
+  encode(batch: CoordinatorMessageBatch): Uint8Array
   decode(bytes: Uint8Array): CoordinatorMessageBatch
 }
 
 /** Sends messages by reference, which is cheap, or as bytes. */
-export class SimRaftPeerTransport implements CoordinatorMessageSender {
+export class SimCoordinatorMessageSender implements CoordinatorMessageSender {
   readonly #transport: SimTransport
   readonly #headerFor: (to: RaftMemberId) => CoordinatorPayloadHeader
-  readonly #codec: RaftPeerMessageCodec | null
-  readonly #batches = new Map<RaftMemberId, CoordinatorMessage[]>()
+  readonly #codec: CoordinatorMessageCodec | null
+  readonly #pendingMessages = new Map<RaftMemberId, CoordinatorMessage[]>()
 
   constructor(
     transport: SimTransport,
     headerFor: (to: RaftMemberId) => CoordinatorPayloadHeader,
-    codec: RaftPeerMessageCodec | null,
+    codec: CoordinatorMessageCodec | null,
   ) {
     this.#transport = transport
     this.#headerFor = headerFor
@@ -39,30 +39,29 @@ export class SimRaftPeerTransport implements CoordinatorMessageSender {
   }
 
   send(to: RaftMemberId, message: CoordinatorMessage): void {
-    const batch = this.#batches.get(to)
-    if (batch === undefined) this.#batches.set(to, [message])
-    else batch.push(message)
+    const pending = this.#pendingMessages.get(to)
+    if (pending === undefined) this.#pendingMessages.set(to, [message])
+    else pending.push(message)
   }
 
+  /** Sends the batches. The returned list of peers is empty, because this sender reports no lost messages. */
   flush(): readonly RaftMemberId[] {
-    for (const [to, messages] of this.#batches) {
-      const payload: CoordinatorMessageBatch = { messages, ...this.#headerFor(to) }
-      this.#transport.send(to, this.#codec === null ? payload : this.#codec.encode(payload))
+    for (const [to, messages] of this.#pendingMessages) {
+      const batch: CoordinatorMessageBatch = { messages, ...this.#headerFor(to) }
+      this.#transport.send(to, this.#codec === null ? batch : this.#codec.encode(batch))
     }
-    this.#batches.clear()
-    return NOBODY
+    this.#pendingMessages.clear()
+    return []
   }
 }
 
-const NOBODY: readonly RaftMemberId[] = []
-
 /**
- * Returns the messages in a received payload. The receiver gets its own copy of the commands, because a Raft
+ * Returns the batch in a received payload. The receiver gets its own copy of the commands, because a Raft
  * leader writes a timestamp into them, which must not change the sender's objects.
  */
-export function unpackRaftPeerMessages(
+export function unpackCoordinatorMessageBatch(
   payload: unknown,
-  codec: RaftPeerMessageCodec | null,
+  codec: CoordinatorMessageCodec | null,
 ): CoordinatorMessageBatch {
   if (codec !== null) return codec.decode(payload as Uint8Array)
   const { messages, ...header } = payload as CoordinatorMessageBatch

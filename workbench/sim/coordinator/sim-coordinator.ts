@@ -22,7 +22,11 @@ import { type DiskLatencyModel, SimDisk } from '../kernel/disk.ts'
 import { type MessageFaultRates, SimTransport } from '../kernel/transport.ts'
 import type { ObservedCoordinator } from '../observer/view.ts'
 import { acceptCoordinatorClient } from './client-socket.ts'
-import { type RaftPeerMessageCodec, SimRaftPeerTransport, unpackRaftPeerMessages } from './peer-transport.ts'
+import {
+  type CoordinatorMessageCodec,
+  SimCoordinatorMessageSender,
+  unpackCoordinatorMessageBatch,
+} from './peer-transport.ts'
 import { createSimSecrets } from './sim-secrets.ts'
 import { CorruptSimSnapshotError, SimSnapshotStorage } from './snapshot-storage.ts'
 
@@ -43,7 +47,7 @@ export interface SimCoordinatorOptions extends SimProcessAndNetwork {
   /** Makes messages between members get lost, duplicated or delayed. Default: links as reliable as TCP. */
   readonly messageFaults?: MessageFaultRates | null
   /** If set, members exchange encoded bytes. Default: null, which passes messages by reference. */
-  readonly codec?: RaftPeerMessageCodec | null
+  readonly codec?: CoordinatorMessageCodec | null
   /**
    * Called when this coordinator has failed and no longer takes part in Raft. Its process keeps running, as
    * in production.
@@ -196,7 +200,7 @@ export class SimCoordinator implements ObservedCoordinator {
       this.#snapshots.newest,
     )
     this.#wal = wal
-    const peers = new SimRaftPeerTransport(transport, (to) => member.headerFor(to), codec)
+    const peers = new SimCoordinatorMessageSender(transport, (to) => member.headerFor(to), codec)
     const member: CoordinatorMember = new CoordinatorMember(this.#settings, this.#environment(peers, data), {
       storage,
       stored,
@@ -205,7 +209,7 @@ export class SimCoordinator implements ObservedCoordinator {
     return member
   }
 
-  #environment(peers: SimRaftPeerTransport, identity: DataDirectory): CoordinatorMemberEnvironment {
+  #environment(peers: SimCoordinatorMessageSender, identity: DataDirectory): CoordinatorMemberEnvironment {
     const { process } = this.#options
     const rng = process.rng.fork(`member ${process.incarnation}`)
     return {
@@ -235,7 +239,7 @@ export class SimCoordinator implements ObservedCoordinator {
     if (this.#failure !== null) return
     process.note('hears', () => `${from}: ${describePayload(payload)}`)
     try {
-      this.#member?.onPayload(asRaftMemberId(from), unpackRaftPeerMessages(payload, codec))
+      this.#member?.onPayload(asRaftMemberId(from), unpackCoordinatorMessageBatch(payload, codec))
     } catch (error) {
       if (!(error instanceof FrameError)) throw error
       process.note('not our protocol', () => `${from}: ${error.message}`)

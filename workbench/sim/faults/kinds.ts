@@ -181,7 +181,7 @@ export function parseFaultKinds(list: string): readonly FaultKind[] {
     const name = takesAway ? word.slice(1) : word
     if (name === 'none' && !takesAway) chosen.clear()
     else if (name === 'all' && !takesAway) for (const kind of DEFAULT_FAULT_KINDS) chosen.add(kind)
-    else if (!isKind(name)) throw new RangeError(`faults: "${word}" is no kind of fault; ${knownKinds()}`)
+    else if (!isKind(name)) throw new RangeError(`faults: "${word}" is not a kind of fault; ${knownKinds()}`)
     else if (takesAway) chosen.delete(name)
     else chosen.add(name)
   }

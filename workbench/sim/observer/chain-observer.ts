@@ -394,7 +394,7 @@ export class ChainInvariantObserver {
       'CleanMeansCommitted',
       config !== null,
       self,
-      () => `commits ${first.seq} first, and is no serving tail of ${describeChainConfig(replica.config)}`,
+      () => `commits ${first.seq} first, and is not a serving tail of ${describeChainConfig(replica.config)}`,
     )
     const newest = chain.log.at(chain.log.last)
     if (newest === null) return

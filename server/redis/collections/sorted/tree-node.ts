@@ -231,7 +231,7 @@ export class TreeNode {
   }
 }
 
-/** @returns the offset behind the entry. */
+/** @returns the offset after the entry. */
 function writeEntry(bytes: Uint8Array, start: number, entry: ScoredMember | InnerNodeEntry): number {
   const { name, score } = entry
   scratch.setFloat64(0, score)

@@ -20,7 +20,7 @@ const grade = async (exports: StudentModuleExports, seeds = 4) =>
   (await gradeSubmission(inProcess(exports), seeds)).grade
 const violated = (result: Grade) => violatedProperties(result).map(({ id }) => id)
 
-test.each([1, 2, 3, 4])('a right solution of lab %i gets all points', async (lab) => {
+test.each([1, 2, 3, 4])('a correct solution of lab %i gets all points', async (lab) => {
   const result = await grade(solution(lab, null), 10)
   expect(result).toMatchObject({ passed: true, points: 100, pointsMax: 100 })
   expect(formatGrade(result)).not.toContain('FAILED')

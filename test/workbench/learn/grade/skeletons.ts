@@ -18,7 +18,7 @@ export function testSkeleton(name: 'lab-2.py' | 'lab-3.go', seeds?: number): voi
       expect(formatGrade(await grade(handIn(name, solved(name))))).toContain('100 of 100 points')
     })
 
-    test('an error of syntax is named with its line', async () => {
+    test('a syntax error is named with its line', async () => {
       await expect(grade(handIn(name, `\n)${solved(name)}`))).rejects.toThrow(/line 2|\.go:2/)
     })
   })

@@ -14,22 +14,19 @@ describe('PromiseKept', () => {
 })
 
 describe('a Raft group detects a failure as quickly as a chain', () => {
-  test.each([200, 500, 2_000])(
-    'a silent leader is replaced after a time of silence of %i ms',
-    async (silenceMs) => {
-      const { world, leader } = await groupWithKey()
-      for (const { savedState } of world.servers)
-        if (savedState.options !== null) savedState.learnOptions({ ...savedState.options, silenceMs })
-      await world.pass(300)
-      await get(world, leader, 'k')
-      expect(leader.host.status.leaseMs).toBeLessThan(silenceMs / 2)
-      await put(world, leader, 'k', 'two')
-      world.cutOnly(leader)
-      const ms = await electionMs(world, leader)
-      expect(ms).toBeGreaterThan(silenceMs - 150)
-      expect(ms).toBeLessThan(1.5 * silenceMs + 50)
-    },
-  )
+  test.each([200, 500, 2_000])('a leader is replaced after a silence of %i ms', async (silenceMs) => {
+    const { world, leader } = await groupWithKey()
+    for (const { savedState } of world.servers)
+      if (savedState.options !== null) savedState.learnOptions({ ...savedState.options, silenceMs })
+    await world.pass(300)
+    await get(world, leader, 'k')
+    expect(leader.host.status.leaseMs).toBeLessThan(silenceMs / 2)
+    await put(world, leader, 'k', 'two')
+    world.cutOnly(leader)
+    const ms = await electionMs(world, leader)
+    expect(ms).toBeGreaterThan(silenceMs - 150)
+    expect(ms).toBeLessThan(1.5 * silenceMs + 50)
+  })
 
   test.each([
     // A read gives the leader a lease, and the followers do not vote until it has expired.

@@ -17,7 +17,7 @@ function completeFlushes(node: Node): void {
 }
 
 describe('a member of a quorum', () => {
-  test('the leader writes, every member reads, and says who leads', async () => {
+  test('the leader accepts writes, and every member answers reads and names the leader', async () => {
     const world = new QuorumWorld()
     const leader = await world.elected()
     expect(await put(world, leader, 'k', 'one')).toMatchObject({ type: 'written' })
@@ -96,7 +96,7 @@ describe('a member of a quorum', () => {
     expect([...leader.answers.values()].slice(before)).toMatchObject([{ code: 'CONNECTION_LOST' }])
   })
 
-  test('a restart goes on with what its log holds', async () => {
+  test('a restarted member recovers its state from its log', async () => {
     const world = new QuorumWorld()
     const leader = await world.elected()
     await put(world, leader, 'k', 'one')
@@ -121,7 +121,7 @@ describe('a member that lacks compacted entries', () => {
     return { world, leader, absent }
   }
 
-  test('takes over the leader’s state, and confirms it once that is on its disk', async () => {
+  test('installs the leader’s snapshot, and confirms it once that is on its disk', async () => {
     const { world, leader, absent } = await leftBehind()
     await world.pass(600)
     expect(await getEventual(world, absent, 'k1')).toBe('value 19')

@@ -1,10 +1,14 @@
-import { describe, expect, test } from 'vitest'
+import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import { QuorumHost } from '../../../../workbench/protocols/quorum/quorum-host.ts'
+import * as storeSnapshot from '../../../../workbench/protocols/quorum/store-snapshot.ts'
 import type { SimReplicaHostFactory } from '../../../../workbench/sim/replica-group-observer.ts'
+import type { SimulationFailure } from '../../../../workbench/sim/result.ts'
 import { type SimulationOptions, simulate } from '../../../../workbench/sim/simulate.ts'
 import { staleLeaderRun } from './stale-leader-plan.ts'
 
 const TIMEOUT_MS = 120_000
+/** A test that needs a rare event tries at most this many seeds. */
+const SEED_COUNT_MAX = 10
 
 /** A broken leader that answers strong reads locally, even if another leader has been elected. */
 class HostWithEndlessLease extends QuorumHost {
@@ -16,25 +20,26 @@ class HostWithEndlessLease extends QuorumHost {
 const makeBrokenHost: SimReplicaHostFactory = (process) => (options) =>
   new HostWithEndlessLease({
     ...options,
+    // The real lease protocol is off, so followers make no promise that would delay the next election.
     lease: false,
     rng: process.rng.fork(`quorum ${options.chain} ${process.incarnation}`),
   })
 
 const failureOf = async (options: SimulationOptions) => (await simulate(options)).failure
 
-/** Returns the failure that the first failing seed finds. */
-async function firstFailureKind(
-  seeds: number,
+/** Simulates the seeds from 1 to `seedCount`. Returns the first failure, or null if all of them pass. */
+async function firstFailure(
+  seedCount: number,
   options: (seed: number) => SimulationOptions,
-): Promise<string | null> {
-  for (let seed = 1; seed <= seeds; seed++) {
+): Promise<SimulationFailure | null> {
+  for (let seed = 1; seed <= seedCount; seed++) {
     const failure = await failureOf(options(seed))
-    if (failure !== null) return failure.kind
+    if (failure !== null) return failure
   }
   return null
 }
 
-describe('whole clusters of the other replications under faults', () => {
+describe('simulated clusters with Raft or plain chain replication under faults', () => {
   test.each([
     ['raft', 1],
     ['raft', 7],
@@ -45,42 +50,41 @@ describe('whole clusters of the other replications under faults', () => {
     expect(await failureOf({ seed, replication, faultSeconds: 10, clients: 4 })).toBeNull()
   })
 
-  test('a follower that lacks compacted entries takes over the leader’s state', {
+  test('a follower that lacks compacted entries installs the leader’s snapshot', {
     timeout: TIMEOUT_MS,
   }, async () => {
-    let snapshotsInstalled = 0
-    for (let seed = 1; seed <= 10 && snapshotsInstalled === 0; seed++) {
+    const installSnapshot = vi.spyOn(storeSnapshot, 'replaceStoreFromSnapshot')
+    onTestFinished(() => installSnapshot.mockRestore())
+    for (let seed = 1; seed <= SEED_COUNT_MAX && installSnapshot.mock.calls.length === 0; seed++) {
       const result = await simulate({
         seed,
         replication: 'raft',
         faultSeconds: 10,
         clients: 4,
+        // The leader retains almost no entries, so a follower that falls behind needs a snapshot.
         shape: { retainedBytesMax: 100, thinkMs: [10, 100] },
-        trace: (_, __, what) => {
-          if (what.includes('takes over')) snapshotsInstalled++
-        },
       })
       expect(result.failure).toBeNull()
     }
-    expect(snapshotsInstalled).toBeGreaterThan(0)
+    expect(installSnapshot).toHaveBeenCalled()
   })
 })
 
-describe('the checker', () => {
+describe('the linearizability checker', () => {
   test('finds no violation if a restarted voter waits as long as a lease may last', {
     timeout: TIMEOUT_MS,
   }, async () => {
     expect(
-      await firstFailureKind(3, (seed) => ({ ...staleLeaderRun(seed), replication: 'raft-lease' })),
+      await firstFailure(3, (seed) => ({ ...staleLeaderRun(seed), replication: 'raft-lease' })),
     ).toBeNull()
   })
 
   test('catches a leader that reads without confirming its leadership', { timeout: TIMEOUT_MS }, async () => {
-    const kind = await firstFailureKind(10, (seed) => ({
+    const failure = await firstFailure(SEED_COUNT_MAX, (seed) => ({
       ...staleLeaderRun(seed),
       replication: 'raft',
       makeHost: makeBrokenHost,
     }))
-    expect(kind).toBe('history')
+    expect(failure?.verdict?.conclusion).toBe('not-linearizable')
   })
 })

@@ -71,7 +71,7 @@ const put = (text: string, atWallMs = 0): WriteCommand => ({
 })
 
 describe('the state machine of a quorum', () => {
-  test('WriteOrder: a write takes effect only behind the write that it names', () => {
+  test('WriteOrder: a write takes effect only after the write that it names', () => {
     const machine = new Machine()
     machine.write({ type: 'open-session' })
     const session = asSessionId(1)
@@ -102,7 +102,7 @@ describe('the state machine of a quorum', () => {
     expect(machine.write(by, { session, number: 1 })).toMatchObject({ code: 'BAD_ARGUMENT' })
   })
 
-  test('a session that expired is not taken up again', () => {
+  test('an expired session cannot be resumed', () => {
     const machine = new Machine()
     machine.write({ type: 'open-session' })
     machine.apply({ type: 'expire-sessions', sessions: [asSessionId(1)] })

@@ -64,7 +64,7 @@ describe('messages of Raft', () => {
     expect(() => decodeQuorumMessage(payload)).toThrow(CodecError)
   })
 
-  test('a payload with something behind its message is refused', () => {
+  test('a payload with extra bytes after its message is refused', () => {
     const payload = encodeQuorumMessage({
       message: { type: 'timeout-now', term: asTerm(1) },
       promiseMs: 0,

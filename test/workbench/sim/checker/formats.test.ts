@@ -190,7 +190,7 @@ describe('Jepsen’s logs', () => {
       jepsen('0\t:invoke\t:read\tnil', '0\t:ok\t:write\t1'),
       'line 2, f: an answer to "write", but the process called "read"',
     ],
-    ['no value', jepsen('0\t:invoke\t:write\tnil'), 'line 1, value: nil is no value of a register'],
+    ['no value', jepsen('0\t:invoke\t:write\tnil'), 'line 1, value: nil is not a value of a register'],
     ['no pair', jepsen('0\t:invoke\t:cas\t3'), 'line 1, value: a cas has [old new], not "3"'],
     ['an unknown function', jepsen('0\t:invoke\t:pop\t3'), 'line 1, f: "pop" is not one of read, write, cas'],
   ])('%s', (_, text, message) => expect(() => parseHistoryInAnyFormat(text)).toThrow(message))

@@ -2,10 +2,10 @@ import { expect, test } from 'vitest'
 import { asServerId } from '../../../../protocol/ids.ts'
 import { ControlWorld } from './control-world.ts'
 
-const SEEDS = 30
+const SEED_COUNT = 30
 
 test('a server learns the address of a new server, although its connection breaks during the lookup', async () => {
-  for (let seed = 1; seed <= SEEDS; seed++) {
+  for (let seed = 1; seed <= SEED_COUNT; seed++) {
     const world = new ControlWorld(seed)
     world.startManager('manager-1')
     const server = world.startServer('n1')

@@ -3,7 +3,7 @@ import { asChainId, asEpoch } from '../../../../protocol/ids.ts'
 import { serverRegistrationFromJson } from '../../../../runtime/cluster-znodes.ts'
 import { ControlWorld } from './control-world.ts'
 
-const SEEDS = 40
+const SEED_COUNT = 40
 
 /** Returns the incarnation in the registration of n1, or null if it is not registered. */
 const incarnationIn = (world: ControlWorld): number | null => {
@@ -15,7 +15,7 @@ describe('a write of a registration that arrives late', () => {
   // A coordinator with a slow link to the leader delays a server's write. The server is killed,
   // restarts, and connects to another coordinator.
   test('does not bring back an incarnation that has ended', async () => {
-    for (let seed = 1; seed <= SEEDS; seed++) {
+    for (let seed = 1; seed <= SEED_COUNT; seed++) {
       const world = new ControlWorld(seed, { size: 3 })
       world.startManager('manager-1')
       const server = world.startServer('n1')

@@ -32,7 +32,7 @@ test.each([
   expect(cluster.failure).toBe(null)
 })
 
-test('a leader that freezes is replaced together with its manager, which stands back when it wakes', async () => {
+test('a leader that freezes is replaced together with its manager, which resigns when it wakes', async () => {
   const { cluster, leader, managers } = await startCluster(4)
   const frozen = leader()
   cluster.process(frozen)?.pause()

@@ -1,6 +1,7 @@
 /** A member meets a damaged row while clients work, in virtual time (docs/internals/damage.md). */
 
 import { describe, expect, test } from 'vitest'
+import { DamagedRowError } from '../../../../chain/store/clean-store.ts'
 import { asChainId, asKey, asMillis, asSeq } from '../../../../protocol/ids.ts'
 import { SimCluster } from '../../../../workbench/sim/cluster.ts'
 import { stopClientsAndRunFinalChecks } from '../../../../workbench/sim/finish.ts'
@@ -70,7 +71,7 @@ test('a rebuild begins again if the new store is damaged, too (seed 760002637)',
   await untilSeen(bench, () => victim.damage.listAside().length > 0)
   const store = victim.stores.get(C0) ?? expect.fail('no store')
   store.damageRow('file')
-  victim.process.run(() => expect(() => store.get(asKey('any'))).toThrow())
+  victim.process.run(() => expect(() => store.get(asKey('any'))).toThrow(DamagedRowError))
   await expectWhole(bench, victim)
   expect(victim.server?.damage.status).toMatchObject({ found: 2, repairs: 1 })
   await bench.check()

@@ -107,7 +107,7 @@ test.each(['pause', 'crash'] as const)(
   },
 )
 
-test('jitter that all links share evicts nobody in 30 minutes', { timeout: 600_000 }, async () => {
+test('jitter that all links share makes no member leave in 30 minutes', { timeout: 600_000 }, async () => {
   const cluster = new SimCluster({
     rng: new Rng(1),
     environment: { ...FAULT_FREE_ENVIRONMENT, latencyUs: [15_000, 57_000], slowMessageShare: 0.1 },

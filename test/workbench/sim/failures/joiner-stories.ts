@@ -26,7 +26,7 @@ async function beginLongCopy() {
     },
   })
   const must = async (what: string, holds: () => boolean, seconds = 10) =>
-    assert.ok(await cluster.until(holds, seconds), cluster.failure?.what ?? `in vain: ${what}`)
+    assert.ok(await cluster.until(holds, seconds), cluster.failure?.what ?? `timed out waiting for: ${what}`)
   assert.ok(await cluster.begin())
   let written = 0
   for (let row = 0; row < ROWS; row++) {

@@ -36,7 +36,10 @@ class Story {
   }
 
   async must(what: string, holds: () => boolean): Promise<void> {
-    assert.ok(await this.cluster.until(holds, 20), this.cluster.failure?.what ?? `in vain: ${what}`)
+    assert.ok(
+      await this.cluster.until(holds, 20),
+      this.cluster.failure?.what ?? `timed out waiting for: ${what}`,
+    )
   }
 
   /** Sends puts from a new client, which dies after 0.2 s so that it repeats none. */

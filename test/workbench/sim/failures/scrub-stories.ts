@@ -15,7 +15,7 @@ const C0 = asChainId('c0')
 async function crashTailWithBadRow(servers: number, how: 'stale' | 'missing') {
   const cluster = new SimCluster({ rng: new Rng(1), shape: { coordinators: 1, servers, znodeClients: 0 } })
   const must = async (what: string, holds: () => boolean) =>
-    assert.ok(await cluster.until(holds, 20), cluster.failure?.what ?? `in vain: ${what}`)
+    assert.ok(await cluster.until(holds, 20), cluster.failure?.what ?? `timed out waiting for: ${what}`)
   assert.ok(await cluster.begin())
   await cluster.seconds(1)
   await stopClientsAndRunFinalChecks(cluster)

@@ -36,7 +36,7 @@ export const BOARD_OPTIONS_SCHEMA = v.strictObject({
   snapshotEntries: integerInRangeSchema(20, 100_000),
   /** The protocol rule that is switched off. */
   mutant: v.nullable(
-    v.custom<DemonstratedMutantName>(isDemonstratedMutantName, 'is no rule that can be left out'),
+    v.custom<DemonstratedMutantName>(isDemonstratedMutantName, 'is not a rule that can be left out'),
   ),
 })
 

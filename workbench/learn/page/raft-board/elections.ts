@@ -56,7 +56,7 @@ function parseTerms(id: string, text: string): readonly number[] {
   const terms = words.map((word) => {
     if (!/^\d{1,2}$/.test(word) || word === '0' || word === '00')
       throw new RangeError(
-        `${id}: "${word.slice(0, 12)}" is no term; write numbers from 1 to ${TERM_MAX}, for example 5 6 7`,
+        `${id}: "${word.slice(0, 12)}" is not a term; write numbers from 1 to ${TERM_MAX}, for example 5 6 7`,
       )
     return Number(word)
   })

@@ -84,7 +84,7 @@ function parseEvent(line: number, fields: EdnMap): Event | null {
   const requireKeyword = (name: string): string => {
     const value = requireField(name)
     if (value instanceof EdnSymbol) return value.name
-    throw new HistoryError({ line, field: name }, `${describeValue(value)} is no keyword`)
+    throw new HistoryError({ line, field: name }, `${describeValue(value)} is not a keyword`)
   }
   const process = requireField('process')
   if (process instanceof EdnSymbol) return null // an event of Jepsen's fault injector, not of a client
@@ -216,7 +216,7 @@ function valueToText(line: number, value: EdnValue): string {
   if (typeof value === 'string' || typeof value === 'number' || typeof value === 'boolean')
     return String(value)
   if (value instanceof EdnSymbol) return value.name
-  throw new HistoryError({ line, field: 'value' }, `${describeValue(value)} is no value of a register`)
+  throw new HistoryError({ line, field: 'value' }, `${describeValue(value)} is not a value of a register`)
 }
 
 function describeValue(value: EdnValue): string {

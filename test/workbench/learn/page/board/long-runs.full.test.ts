@@ -18,7 +18,7 @@ test('the time slider keeps a bounded number of frames for an hour, and finds on
   }
 })
 
-test('a run with five servers: seeking is quick', async () => {
+test('seeking is quick in a run with five servers', async () => {
   const board = await Board.open({ seed: 4, servers: 5, replicationFactor: 5, clients: 6 })
   const runMs = 8_000
   await board.runFor(runMs)
@@ -35,7 +35,7 @@ test('a run with five servers: seeking is quick', async () => {
   expect(seekMs).toBeLessThan(200)
 })
 
-test('thousands of messages on their way: the view stays small, and says how many it hides', async () => {
+test('with thousands of messages in flight, the view stays small, and says how many it hides', async () => {
   const board = await Board.open({ seed: 4 })
   expect(board.act({ type: 'cut', from: 'client-1', to: 'n2', both: false })).toBeNull()
   const readCount = 1_900

@@ -205,7 +205,7 @@ test('lab 4 is on the board, with every line of console.log beside the step that
   await page.getByText('Step 1 of').waitFor()
 })
 
-test('a file with an error of syntax gets no points, although the compiler writes a script for it', async () => {
+test('a file with a syntax error gets no points, although the compiler writes a script for it', async () => {
   // Cut off the closing brace.
   const { page } = await openBoard(handIn('backup.ts', WRONG_LAB_4_SOLUTION.slice(0, -1)))
   expect(await page.locator('.notice, h2').textContent()).toMatch(/cannot read it|cannot be loaded/)

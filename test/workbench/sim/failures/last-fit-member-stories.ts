@@ -1,5 +1,5 @@
 /**
- * Short, deterministic runs in which only one member can carry a chain. carriers.test.ts runs them, and some
+ * Short, deterministic runs in which only one member is fit. last-fit-member.full.test.ts runs them, and some
  * mutants of workbench/sim/broken/health-rules.ts must fail them.
  */
 import assert from 'node:assert/strict'
@@ -34,7 +34,7 @@ async function mustCarry(cluster: SimCluster, server: string): Promise<void> {
   assert.equal(cluster.failure?.what, undefined)
 }
 
-export const CARRIER_STORIES = {
+export const LAST_FIT_MEMBER_STORIES = {
   async 'the only member stays while its disk hangs'() {
     const { cluster, head } = await begin(1)
     head.disk.hang()
