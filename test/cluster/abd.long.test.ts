@@ -78,7 +78,8 @@ test(
 
         // The empty member does not count towards a majority.
         await cluster.process(other).kill()
-        // The code depends on whether the last attempt was refused, unanswered or sent to an unreachable server.
+        // The code depends on whether the last attempt was refused, unanswered or sent to an unreachable
+        // server.
         await expect(client.get('key-0', { timeoutMs: 1000 })).rejects.toMatchObject({
           code: expect.stringMatching(/^(NOT_SERVING|TIMEOUT|CONNECTION_LOST)$/),
         })

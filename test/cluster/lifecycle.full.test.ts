@@ -256,7 +256,10 @@ function callRedis<Reply>(cluster: LocalNodes, send: (redis: Redis) => Promise<R
   })
 }
 
-/** Reads a key, or writes the value `put`. Returns the body of the first response that is not a server error. */
+/**
+ * Reads a key, or writes the value `put`.
+ * Returns the body of the first response that is not a server error.
+ */
 function callHttp(
   cluster: LocalNodes,
   node: LocalNode,

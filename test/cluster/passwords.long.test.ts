@@ -7,7 +7,7 @@ import type { ClusterActivity } from '../../cli/top/merge-reports.ts'
 import { catenary as run } from '../cli/run-catenary.ts'
 import { STORY_TIMEOUT_MS, startTestCluster, type TestCluster } from '../support/cluster.ts'
 
-const PATIENCE = { timeout: STORY_TIMEOUT_MS }
+const WAIT_OPTIONS = { timeout: STORY_TIMEOUT_MS }
 const REFUSED = { code: 'UNAUTHENTICATED', outcome: 'definite' }
 
 let testing: TestCluster
@@ -49,7 +49,7 @@ async function setPassword(
 ): Promise<void> {
   writeFileSync(pathOf('password'), password, { mode: 0o600 })
   await catenary('user', command, user, ...more, '--password-file', pathOf('password'))
-  await expect.poll(() => httpStatus(user, password), PATIENCE).toBe(200)
+  await expect.poll(() => httpStatus(user, password), WAIT_OPTIONS).toBe(200)
 }
 
 /** Connects a native client, and a Redis client that never reconnects. */
@@ -63,7 +63,7 @@ async function connectClients(user: string, password: string) {
 
 test(
   'both passwords work at all ports until the old one is dropped, and a backup has both',
-  PATIENCE,
+  WAIT_OPTIONS,
   async () => {
     await setPassword('add', 'shop', 'old', 'write:')
     const earlier = await connectClients('shop', 'old')
@@ -84,7 +84,7 @@ test(
 
     await catenary('user', 'passwd', 'shop', '--drop-old')
     for (const { native, redis } of [earlier, outdated]) {
-      await expect.poll(() => redis.status, PATIENCE).toBe('end')
+      await expect.poll(() => redis.status, WAIT_OPTIONS).toBe('end')
       await expect(native.get('cart')).rejects.toMatchObject(REFUSED)
       await native.close()
     }
@@ -100,14 +100,14 @@ test(
     expect(logs).toContain('drop the old password')
 
     await catenary('restore', pathOf('both.backup'), '--tree', '--overwrite')
-    await expect.poll(() => httpStatus('shop', 'old'), PATIENCE).toBe(200)
+    await expect.poll(() => httpStatus('shop', 'old'), WAIT_OPTIONS).toBe(200)
     expect(await updated.redis.get('cart')).toBe('empty')
   },
 )
 
 test(
   'requests, watches and mirrors name a revoked password, and go on when it is back',
-  PATIENCE,
+  WAIT_OPTIONS,
   async () => {
     await setPassword('add', 'ann', 'first', 'write:')
     const client = await testing.connect({ user: 'ann', password: 'first' })
@@ -127,16 +127,16 @@ test(
     await expect(watch.next()).rejects.toMatchObject(REFUSED)
 
     await setPassword('passwd', 'ann', 'first')
-    await expect.poll(() => mirror.peek('a'), PATIENCE).toBe(2)
+    await expect.poll(() => mirror.peek('a'), WAIT_OPTIONS).toBe(2)
     expect(String((await watch.next()).value)).toBe('2')
     await client.put('flag:a', '4')
     expect(await mirror.get('a')).toBe(4)
   },
 )
 
-test('a server that has read its users is ready', PATIENCE, async () => {
+test('a server that has read its users is ready', WAIT_OPTIONS, async () => {
   await setPassword('add', 'web', 'secret', 'read:')
   const url = `http://127.0.0.1:${testing.cluster.httpPort('n1')}`
   for (const check of ['readyz', 'syncedz'])
-    await expect.poll(async () => (await fetch(`${url}/${check}`)).status, PATIENCE).toBe(200)
+    await expect.poll(async () => (await fetch(`${url}/${check}`)).status, WAIT_OPTIONS).toBe(200)
 })

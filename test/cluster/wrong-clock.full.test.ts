@@ -14,7 +14,7 @@ test('a member whose clock is a year ahead is not the head, and a key with 30 da
       const znode = await tree.getData(healthReportPath(server)).catch(() => null)
       return new TextDecoder().decode(znode?.data)
     }
-    const mustBecome = async (...members: string[]) => {
+    const waitForMembers = async (...members: string[]) => {
       await until(`the chain is ${members}`, async () => `${await membersOf(cluster)}` === `${members}`)
       await client.put('other', 'x')
       expect(String(await client.get('session'))).toBe('kept')
@@ -28,7 +28,7 @@ test('a member whose clock is a year ahead is not the head, and a key with 30 da
 
     // The clock of the head jumps.
     faults.shiftClock(a, 365 * DAY_MS)
-    await mustBecome(b, c, a)
+    await waitForMembers(b, c, a)
     expect((await catenary(['health'], { env })).stdout).toContain(`the clock of ${a} is 365 days ahead`)
     expect(await catenary(['chain', 'move-head', 'c0', '--to', a], { env })).toMatchObject({
       status: 1,
@@ -37,12 +37,12 @@ test('a member whose clock is a year ahead is not the head, and a key with 30 da
 
     // It is the next in line when the head dies, and only one other server is left to disagree.
     expect(await catenary(['chain', 'move-head', 'c0', '--to', c], { env })).toMatchObject({ status: 0 })
-    await mustBecome(c, a, b)
+    await waitForMembers(c, a, b)
     await cluster.process(c).kill()
-    await mustBecome(b, a)
+    await waitForMembers(b, a)
 
     faults.heal()
     await until('its clock agrees again', async () => !(await reportOf(a)).includes('isClockWrong'))
     expect(await catenary(['chain', 'move-head', 'c0', '--to', a], { env })).toMatchObject({ status: 0 })
-    await mustBecome(a, b)
+    await waitForMembers(a, b)
   }))

@@ -106,7 +106,7 @@ class Run {
   }
 
   async run(): Promise<FuzzResult> {
-    await this.#witness.look()
+    await this.#witness.checkAnswers()
     const heldBefore = await this.#target.held()
     this.#lookAtMemory()
     const begunMs = performance.now()
@@ -117,7 +117,7 @@ class Run {
     this.#witness.stop()
     await witness
     await this.#settle(heldBefore)
-    await this.#witness.look()
+    await this.#witness.checkAnswers()
     await this.#witness.checkAll()
     if (this.#failure !== null) throw this.#failure
     for (const [name, bytes] of Object.entries(this.#target.memory())) this.#lookOf(name, bytes).after = bytes
@@ -191,16 +191,16 @@ class Run {
     let told = performance.now()
     while (!this.#isOver) {
       await sleep(LOOK_MS)
-      this.#look()
+      this.#checkLogs()
       if (performance.now() - told < 10_000) continue
       told = performance.now()
       this.#options.onProgress?.(this.#counts)
     }
   }
 
-  #look(): void {
+  #checkLogs(): void {
     try {
-      this.#target.look()
+      this.#target.checkLogs()
       this.#lookAtMemory()
       this.#lookAtReasons()
     } catch (error) {
@@ -251,7 +251,7 @@ class Run {
   async #settle(before: Readonly<Record<string, number>>): Promise<void> {
     const untilMs = performance.now() + SETTLE_MS
     for (;;) {
-      this.#look()
+      this.#checkLogs()
       const held = await this.#target.held()
       const more = Object.entries(held).filter(([what, count]) => count > (before[what] ?? 0) + SERVERS_OWN)
       if (this.#failure !== null || (more.length === 0 && this.#expected.length === 0)) return

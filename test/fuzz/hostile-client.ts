@@ -6,7 +6,7 @@ import { TRANSPORT_LIMITS } from '../../protocol/transport.ts'
 import { FuzzError } from './target.ts'
 import type { Visit } from './visit-maker.ts'
 
-const PATIENCE_MS = 20_000
+const WAIT_TIMEOUT_MS = 20_000
 /** A client that reads nothing disconnects after this time. */
 const DEAF_MS = 500
 /**
@@ -46,7 +46,7 @@ class HostileClient {
       this.#resolve = resolve
       this.#reject = reject
     })
-    this.#timer = setTimeout(() => this.#fail('nothing more happens'), PATIENCE_MS)
+    this.#timer = setTimeout(() => this.#fail('nothing more happens'), WAIT_TIMEOUT_MS)
     const localAddress = `127.0.0.${2 + (number % ADDRESSES)}`
     const socket = connect({ port, host: '127.0.0.1', localAddress, noDelay: true })
     this.#socket = socket

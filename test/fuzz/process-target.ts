@@ -84,7 +84,7 @@ class ProcessTarget implements Target {
     }
   }
 
-  look(): void {
+  checkLogs(): void {
     for (const log of this.#logs) for (const line of log.lines()) this.reasons.addLine(log.name, line)
     for (const [process, pid] of this.#pids)
       if (process.pid !== pid)

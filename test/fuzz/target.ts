@@ -20,7 +20,7 @@ export interface Target {
   /** Whether the servers log every connection that they close at the native or the peer port. */
   readonly saysAll: boolean
   /** Reads new log lines. @throws {FuzzError} if a server has exited or reported a bug. */
-  look(): void
+  checkLogs(): void
   /** Private memory of each process in bytes, without mapped files and memory that it has released. */
   memory(): Readonly<Record<string, number>>
   /** Number of connections, requests, sessions and watches of clients that the servers hold. */

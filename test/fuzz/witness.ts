@@ -13,7 +13,7 @@ import { FuzzError, type Target } from './target.ts'
 const KEYS = 200
 const TRIES = 5
 const START_TRIES = 50
-const PATIENCE_MS = 20_000
+const WAIT_TIMEOUT_MS = 20_000
 
 export abstract class Witness {
   #stopped = false
@@ -30,17 +30,17 @@ export abstract class Witness {
   }
 
   /** @throws {FuzzError} if an answer is wrong. If there is no answer, it throws the client's error. */
-  async look(): Promise<void> {
+  async checkAnswers(): Promise<void> {
     const begunMs = performance.now()
     await this.ask()
     this.calls += 2
     this.maxMs = Math.max(this.maxMs, performance.now() - begunMs)
   }
 
-  /** Calls `look` repeatedly until `stop` is called. */
+  /** Calls `checkAnswers` repeatedly until `stop` is called. */
   async run(): Promise<void> {
     while (!this.#stopped) {
-      await this.look()
+      await this.checkAnswers()
       await sleep(2)
     }
   }
@@ -69,8 +69,8 @@ export class NativeWitness extends Witness {
   static async connect({ addresses, cluster, credentials }: Target, name: string): Promise<NativeWitness> {
     // This client uses no session. Hostile clients could guess a session's number and mark its requests as
     // answered.
-    const patience = { timeoutMs: PATIENCE_MS, connectTimeoutMs: PATIENCE_MS }
-    const options = { ...patience, exactlyOnce: false, ...credentials }
+    const timeouts = { timeoutMs: WAIT_TIMEOUT_MS, connectTimeoutMs: WAIT_TIMEOUT_MS }
+    const options = { ...timeouts, exactlyOnce: false, ...credentials }
     const client = await connect({ servers: addresses, cluster, ...options })
     return new NativeWitness(client, `witness/${name}/`, credentials !== null)
   }
@@ -148,7 +148,7 @@ class RedisWitness extends Witness {
     this.#socket.write(`SET {witness} ${value}\r\nGET {witness}\r\n`)
     const timer = setTimeout(
       () => this.#socket.destroy(new FuzzError('the Redis listener is silent')),
-      PATIENCE_MS,
+      WAIT_TIMEOUT_MS,
     )
     let text = ''
     while (!WHOLE.test(text)) text += (await this.#chunks.next()).value?.toString('latin1') ?? '-closed'

@@ -27,7 +27,7 @@ import { CRAQ } from './protocols.ts'
 import { RedisWire } from './redis-wire.ts'
 import { environmentWithoutDisk } from './solo-server.ts'
 
-export const PATIENCE = { timeout: 60_000, interval: 5 }
+export const WAIT_OPTIONS = { timeout: 60_000, interval: 5 }
 const INCARNATION = asIncarnation(1)
 const IDS = ['n1', 'n2', 'n3']
 
@@ -183,8 +183,8 @@ export class MovingCluster {
     })
     const engine = new ClientEngine({ state, bootstrap: new Map(), loop: nodeRedisListenerEnvironment })
     const name = `client-${this.#engines.push(engine)}`
-    await engine.start(this.network.open(name, engine.events), PATIENCE.timeout)
-    return new Client({ engine, timeoutMs: PATIENCE.timeout, readPolicy: 'head' })
+    await engine.start(this.network.open(name, engine.events), WAIT_OPTIONS.timeout)
+    return new Client({ engine, timeoutMs: WAIT_OPTIONS.timeout, readPolicy: 'head' })
   }
 
   /** Advances the clocks of the listeners and proxies, but not those of the replicas. */
@@ -292,7 +292,7 @@ export class MovingCluster {
     return vi.waitUntil(() => {
       const report = this.#reports.get(`${chain} ${id}`)
       return report?.epoch === this.#config(chain).epoch && isWanted(report) && report
-    }, PATIENCE)
+    }, WAIT_OPTIONS)
   }
 }
 

@@ -83,7 +83,7 @@ export async function startSoloTarget({ secret }: { readonly secret: string | nu
     port: (listener) => ports[listener],
     addresses: [`${HOST}:${port}`],
     reasons,
-    look: () => {
+    checkLogs: () => {
       const [bug] = [...solo.bugs, ...failures]
       if (bug !== undefined) throw new FuzzError(`a server failed: ${bug}`, { cause: bug })
     },

@@ -14,7 +14,7 @@ import { RedisWire } from './redis-wire.ts'
 
 export const NODE_NAMES = ['a', 'b', 'c']
 export const REDIS_PORT = DEFAULT_NODE_PORTS['redis-port']
-const PATIENCE = { timeout: 120_000, interval: 100 }
+const WAIT_OPTIONS = { timeout: 120_000, interval: 100 }
 
 /** `cut` leaves the node its clients, and `unplug` cuts those off, too. */
 export type NodeFault = 'kill' | 'freeze' | 'cut' | 'unplug'
@@ -109,7 +109,9 @@ export class ThreeNodes extends LocalNodes {
   async untilServing(names: readonly string[]): Promise<void> {
     const serving = async (name: string) =>
       (await this.chainAt(name)).members.filter((member) => member.serving).length
-    await expect.poll(() => Promise.all(names.map(serving)), PATIENCE).toEqual(names.map(() => names.length))
+    await expect
+      .poll(() => Promise.all(names.map(serving)), WAIT_OPTIONS)
+      .toEqual(names.map(() => names.length))
   }
 
   /** Lets a fault hit a node. @returns a function that ends it, and waits until the node serves again. */

@@ -7,7 +7,7 @@ import type { Driver, RecordedOperation } from './recording-client.ts'
 import type { RedisConnection } from './redis-connections.ts'
 import { drawRedisOperation, type RedisOperation } from './redis-operations.ts'
 
-const PATIENCE_MS = 3000
+const WAIT_TIMEOUT_MS = 3000
 /** The keys of all groups begin with a hash tag. */
 const GROUP_PREFIX = '{'
 export const MIRROR_CLIENT = 'mirror'
@@ -31,7 +31,12 @@ export function httpDriver({ nodes, logins }: Machines): Driver<HttpOperation> {
   const agent = new Agent({ keepAlive: true, ca: logins.ca })
   const send = ({ url, method, body }: HttpOperation) =>
     new Promise<[status: number | undefined, body: Promise<string>]>((resolve, reject) => {
-      const options = { method, agent, auth: `app:${logins.app}`, signal: AbortSignal.timeout(PATIENCE_MS) }
+      const options = {
+        method,
+        agent,
+        auth: `app:${logins.app}`,
+        signal: AbortSignal.timeout(WAIT_TIMEOUT_MS),
+      }
       request(url, options, (response) => resolve([response.statusCode, text(response)]))
         .on('error', reject)
         .end(body)
@@ -68,7 +73,7 @@ export async function mirrorDriver(cluster: Machines): Promise<Driver<{ input: {
     isReady: () => true,
     draw: (rng, { registers }) => ({ input: { f: 'get', key: rng.pick(registers) } }),
     async perform({ input: { key } }) {
-      const value = await mirror.get(key.slice(GROUP_PREFIX.length), { timeoutMs: PATIENCE_MS })
+      const value = await mirror.get(key.slice(GROUP_PREFIX.length), { timeoutMs: WAIT_TIMEOUT_MS })
       return { found: value === null ? null : { value } }
     },
     isDefinite: () => true,

@@ -19,7 +19,7 @@ import { toCheckerValue } from '../../workbench/sim/client/kv-operations.ts'
 import type { Rng } from '../../workbench/sim/kernel/rng.ts'
 
 /** The read timeout. It is longer than any pause, because a paused server may answer after it resumes. */
-const PATIENCE_MS = 8000
+const WAIT_TIMEOUT_MS = 8000
 const AFTER_FAILURE_MS = 100
 
 export interface PinnedReaderOptions {
@@ -128,7 +128,7 @@ export class PinnedReader {
       this.#chains.find(({ slots }) => rangesContainSlot(slots, slotOfKey(counter)))?.chain ?? first
     const call = this.#nextCall++
     return new Promise((resolve) => {
-      const timer = setTimeout(() => this.onDown(), PATIENCE_MS)
+      const timer = setTimeout(() => this.onDown(), WAIT_TIMEOUT_MS)
       this.#waiting = {
         call,
         answer: (reply) => {

@@ -6,7 +6,7 @@ import { Cluster, Redis } from 'ioredis'
 import { createSentinel } from 'redis'
 import type { Address } from '../../protocol/transport.ts'
 
-const PATIENCE_MS = 3000
+const WAIT_TIMEOUT_MS = 3000
 
 export interface RedisConnection {
   readonly isReady: boolean
@@ -109,6 +109,6 @@ export async function connectNodeRedisSentinel(login: SentinelLogin): Promise<Re
 
 const inTime = <Answer>(answer: Promise<Answer>): Promise<Answer> =>
   new Promise((resolve, reject) => {
-    const timer = setTimeout(() => reject(new Error('NO_REPLY')), PATIENCE_MS)
+    const timer = setTimeout(() => reject(new Error('NO_REPLY')), WAIT_TIMEOUT_MS)
     answer.then(resolve, reject).finally(() => clearTimeout(timer))
   })

@@ -9,7 +9,7 @@ import { assertInvariant } from './rules/violation.ts'
 /** Observes ABD groups. Whenever an operation succeeds, it looks at the key's register at every member. */
 export class AbdObserver extends GenericGroupObserver {
   /** Begins to watch the replicas that a server has opened. */
-  override look(serverName: string): void {
+  override checkAfterEvent(serverName: string): void {
     const server = this.servers.find((one) => one.name === serverName)
     for (const chain of this.logs.keys()) {
       const host = server?.hosted(chain)

@@ -45,9 +45,9 @@ export function createClusterFaults(cluster: SimCluster) {
      */
     start: (name: string) => cluster.start(name),
     /** Flips bits in a log of a process that is down. */
-    rot: (name: string) => {
-      server(name)?.rot()
-      coordinator(name)?.rot('log')
+    flipBitOnDisk: (name: string) => {
+      server(name)?.flipBitOnDisk()
+      coordinator(name)?.flipBitOnDisk('log')
     },
     /** Returns the data server with this name, if its protocol rebuilds a damaged member by itself. */
     repairableServer: (name: string) =>

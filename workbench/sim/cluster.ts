@@ -594,14 +594,14 @@ export class SimCluster extends SimWorld {
     // The configurations of the chains are known only from watching the coordinators.
     if (this.#options.measured !== undefined && !this.managers.has(process.name)) return
     this.#guarded(process, () => {
-      this.observer.look(process.name)
-      this.groupObserver?.look(process.name)
+      this.observer.checkAfterEvent(process.name)
+      this.groupObserver?.checkAfterEvent(process.name)
       for (const server of this.servers)
         if (server.process === process) {
           checkScrubInvariants(server, this.servers)
           process.noteWallOffset(server.server?.health.wallClock.offsetMs ?? 0)
         }
-      this.atlas.look()
+      this.atlas.update()
     })
   }
 

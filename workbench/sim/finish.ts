@@ -59,8 +59,8 @@ export async function stopClientsAndRunFinalChecks(cluster: SimCluster): Promise
   await cluster.until(() => cluster.slotsRest, READ_WITHIN_S)
   if (cluster.failure !== null) return
   try {
-    cluster.observer.check()
-    cluster.groupObserver?.check()
+    cluster.observer.checkWholeState()
+    cluster.groupObserver?.checkWholeState()
     checkStoresForLeaks(cluster)
   } catch (error) {
     cluster.fail('invariant', error instanceof Error ? error.message : String(error))

@@ -10,7 +10,7 @@ import type { SimDataServer } from './server/sim-data-server.ts'
 export class GenericGroupObserver extends ReplicaGroupObserver {
   protected readonly agreementInvariant = 'CleanMeansCommitted'
 
-  check(): void {}
+  checkWholeState(): void {}
 
   /**
    * Whether all members serve. A fixed member stays a member when it restarts, so incarnations are ignored.

@@ -12,7 +12,7 @@ export class HermesObserver extends GenericGroupObserver {
   /** The keys that were invalid at a member after its last event, with their registers. */
   readonly #invalid = new WeakMap<HermesState, ReadonlyMap<Key, TaggedRegister>>()
 
-  override look(name: string): void {
+  override checkAfterEvent(name: string): void {
     const server = this.servers.find((one) => one.name === name)
     for (const chain of this.logs.keys()) {
       const host = server?.hosted(chain)
@@ -33,7 +33,7 @@ export class HermesObserver extends GenericGroupObserver {
   }
 
   /** Checks all keys, also those that a member has copied or read from its disk. */
-  override check(): void {
+  override checkWholeState(): void {
     for (const chain of this.logs.keys())
       for (const state of this.#statesOf(chain))
         for (const { key } of state.registers.page(null, Number.POSITIVE_INFINITY).items) {

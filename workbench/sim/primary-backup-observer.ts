@@ -19,7 +19,7 @@ export class PrimaryBackupObserver extends ReplicaGroupObserver {
   /** The members that were primaries after their last event. One event may both commit and end that role. */
   readonly #primaries = new WeakSet<PrimaryBackupState>()
 
-  override look(name: string): void {
+  override checkAfterEvent(name: string): void {
     const server = this.servers.find((one) => one.name === name)
     if (server === undefined) return
     for (const chain of this.logs.keys()) {
@@ -39,7 +39,7 @@ export class PrimaryBackupObserver extends ReplicaGroupObserver {
     }
   }
 
-  protected override checkNext(server: SimDataServer, chain: ChainId, entry: Entry): void {
+  protected override checkFirstCommit(server: SimDataServer, chain: ChainId, entry: Entry): void {
     checkEntrySurvivesPowerCut(entry, server.name, stateAt(server, chain)?.config ?? null, (member) => {
       // The observer sees an entry only when a store applies it, which can be long after the commit. A member
       // may have joined in between. So a member that is not serving yet need not hold an entry of an earlier
@@ -52,7 +52,7 @@ export class PrimaryBackupObserver extends ReplicaGroupObserver {
   }
 
   /** Compares each replica that has applied the newest committed entry with the history. */
-  check(): void {
+  checkWholeState(): void {
     for (const [chain, log] of this.logs) {
       for (const server of this.servers) {
         const state = stateAt(server, chain)

@@ -17,14 +17,14 @@ export class QuorumObserver extends ReplicaGroupObserver {
     ]),
   )
 
-  override look(name: string): void {
+  override checkAfterEvent(name: string): void {
     const server = this.servers.find((one) => one.name === name)
     if (server === undefined) return
-    for (const [chain, observer] of this.#raftObservers) observer.look(memberAt(server, chain))
+    for (const [chain, observer] of this.#raftObservers) observer.checkAfterEvent(memberAt(server, chain))
   }
 
-  check(): void {
-    for (const observer of this.#raftObservers.values()) observer.check()
+  checkWholeState(): void {
+    for (const observer of this.#raftObservers.values()) observer.checkWholeState()
   }
 
   /** The newest configuration that a member knows, leader first. */

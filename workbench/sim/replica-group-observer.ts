@@ -39,7 +39,7 @@ export abstract class ReplicaGroupObserver {
   readonly onCommitted = (server: SimDataServer, chain: ChainId, entry: Entry): void => {
     const log = this.committed(chain)
     if (entry.seq === log.last + 1) {
-      this.checkNext(server, chain, entry)
+      this.checkFirstCommit(server, chain, entry)
       return log.push(entry, server.name)
     }
     assertInvariant(
@@ -52,16 +52,16 @@ export abstract class ReplicaGroupObserver {
   }
 
   /** Called when an entry is committed for the first time, by any replica. */
-  protected checkNext(_server: SimDataServer, _chain: ChainId, _entry: Entry): void {}
+  protected checkFirstCommit(_server: SimDataServer, _chain: ChainId, _entry: Entry): void {}
 
   /**
    * Called after the process with this name has handled an event. A name that is not a data server's is
    * ignored.
    */
-  look(_name: string): void {}
+  checkAfterEvent(_name: string): void {}
 
   /** Checks the whole state again, which is slow. */
-  abstract check(): void
+  abstract checkWholeState(): void
 
   /** The configuration as the members see it, or null to use the one that the coordinators have committed. */
   config(_chain: ChainId): ChainConfig | null {

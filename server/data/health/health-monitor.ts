@@ -362,8 +362,8 @@ export class HealthMonitor {
     })
     const link = this.#links.get(from)
     if (link === undefined) return
-    // After a pause, the probes of all others say that they did not hear this server. That is not a fault of the
-    // links, and passing it on would accuse the healthy servers.
+    // After a pause, the probes of all others say that they did not hear this server. That is not a fault of
+    // the links, and passing it on would accuse the healthy servers.
     const wasPaused = nowMs >= this.#tickLateAtMs || nowMs - this.#pauseEndedMs < HEALTH_LIMITS.afterPauseMs
     link.sensor.onProbe(isUnheard && !wasPaused)
     if (isUnheard) this.#publish()

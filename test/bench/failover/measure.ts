@@ -25,7 +25,7 @@ const EVERY_MS = 5
 const JITTER_MS = 700
 /** The measurement ends when writes that began after the failure have succeeded for this long. */
 const SETTLE_MS = 1500
-const PATIENCE_MS = 30_000
+const WAIT_TIMEOUT_MS = 30_000
 
 export async function measure(store: Store, failure: Failure): Promise<Figures> {
   const directory = mkdtempSync(join(tmpdir(), 'catenary-failover-'))
@@ -87,7 +87,7 @@ class SteadyLoad {
       const settledAtMs = (this.#resumedAtMs ?? Number.POSITIVE_INFINITY) + SETTLE_MS
       return this.#writtenAtMs > settledAtMs && oldestReadMs() > settledAtMs
     }
-    while (!isSettled() && performance.now() < this.#failedAtMs + PATIENCE_MS) await sleep(50)
+    while (!isSettled() && performance.now() < this.#failedAtMs + WAIT_TIMEOUT_MS) await sleep(50)
     const nowMs = performance.now()
     return {
       withoutWriteMs: nowMs - this.#writtenAtMs > SETTLE_MS ? Number.POSITIVE_INFINITY : this.#withoutWriteMs,

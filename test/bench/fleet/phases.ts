@@ -34,7 +34,7 @@ const OVERLOAD_FACTOR = 3
 const OFFERED_FACTOR_MIN = 2.8
 /** Each client process has this many requests in flight while the capacity is measured. */
 const CAPACITY_IN_FLIGHT = 50
-const MIRROR_PATIENCE_MS = 30_000
+const MIRROR_WAIT_TIMEOUT_MS = 30_000
 
 /** Starts the steady load, and gives each node twice the CPU time that the nodes need on average. */
 export async function beginSteadyLoad(run: Run): Promise<void> {
@@ -163,6 +163,6 @@ async function checkMirrors({ fleet, report }: Run): Promise<void> {
     const count = sum(await fleet.call('countMirrorsWith', marker))
     if (count < fleet.counts.mirror) throw new Error(`only ${count} of ${fleet.counts.mirror} mirrors follow`)
   }
-  await fleet.cluster.repeat(check, { timeoutMs: MIRROR_PATIENCE_MS })
+  await fleet.cluster.repeat(check, { timeoutMs: MIRROR_WAIT_TIMEOUT_MS })
   report(`  All ${fleet.counts.mirror} mirrors answer with a new write from their memory.`)
 }

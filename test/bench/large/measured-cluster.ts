@@ -17,7 +17,7 @@ export const SETTINGS = ['--silence-timeout', '3000', '--session-timeout', '6000
 const POLL_MS = 200
 const CLIENT_TIMEOUT_MS = 120_000
 /** A step is given up if it takes longer than this, plus a second for each MB and for each 5,000 rows. */
-const PATIENCE_MS = 120_000
+const WAIT_TIMEOUT_MS = 120_000
 
 /** The content of `measured.json`. */
 interface SavedCluster {
@@ -75,7 +75,12 @@ export class MeasuredCluster {
     }
     this.nodes = [node(1), node(2), node(3)]
     this.third = this.nodes[2]
-    this.#operator = new LocalNodes({ directory, entry, nodes: this.nodes, waitTimeoutMs: this.#patienceMs })
+    this.#operator = new LocalNodes({
+      directory,
+      entry,
+      nodes: this.nodes,
+      waitTimeoutMs: this.#waitTimeoutMs,
+    })
   }
 
   save(): void {
@@ -159,8 +164,8 @@ export class MeasuredCluster {
     return this.#operator.command(...words)
   }
 
-  get #patienceMs(): number {
-    return Math.ceil(PATIENCE_MS + this.rows.bytes / 1000 + this.rows.spec.count / 5)
+  get #waitTimeoutMs(): number {
+    return Math.ceil(WAIT_TIMEOUT_MS + this.rows.bytes / 1000 + this.rows.spec.count / 5)
   }
 
   async replicaAt(node: MeasuredNode): Promise<HostedReplicaStatus | null> {
@@ -191,8 +196,12 @@ export class MeasuredCluster {
   }
 
   /** @throws if that takes too long, or a node dies meanwhile. */
-  async until(what: string, holds: () => Promise<boolean>, patienceMs = this.#patienceMs): Promise<void> {
-    for (const endMs = performance.now() + patienceMs; !(await holds()); await sleep(POLL_MS)) {
+  async until(
+    what: string,
+    holds: () => Promise<boolean>,
+    waitTimeoutMs = this.#waitTimeoutMs,
+  ): Promise<void> {
+    for (const endMs = performance.now() + waitTimeoutMs; !(await holds()); await sleep(POLL_MS)) {
       const dead = this.nodes.find(({ hasDied }) => hasDied)
       if (dead !== undefined)
         throw new Error(`a node has died, perhaps for its memory: see ${dead.options.logFile}`)

@@ -28,7 +28,7 @@ const SHORT_AGE_MS = 2000
 const LONG_AGE_MS = 3_600_000
 /** Half of the instances accept no old flag. The outage outlasts the short bound, but not the long one. */
 const AGES_MS = [undefined, SHORT_AGE_MS, undefined, LONG_AGE_MS]
-const PATIENCE = { timeout: 120_000, interval: 200 }
+const WAIT_OPTIONS = { timeout: 120_000, interval: 200 }
 
 let cluster: LocalNodes
 let writer: Client
@@ -67,13 +67,13 @@ async function keepOneBusy(): Promise<void> {
   const busy = instances[0] ?? expect.unreachable()
   await busy.ask('setBusy', true)
   await expect
-    .poll(async () => (await busy.ask('status')).reason, PATIENCE)
+    .poll(async () => (await busy.ask('status')).reason, WAIT_OPTIONS)
     .toContain('has repeatedly kept writes waiting')
   // `health` ends with another status than 0 when it has a warning.
   const health = () => cluster.command('health').catch((error: CommandError) => error.output)
-  await expect.poll(health, PATIENCE).toContain(`the client ${busy.name} `)
+  await expect.poll(health, WAIT_OPTIONS).toContain(`the client ${busy.name} `)
   const worstHolder = async () => JSON.parse(await cluster.command('top', '--json')).holders[0]
-  await expect.poll(worstHolder, PATIENCE).toMatchObject({
+  await expect.poll(worstHolder, WAIT_OPTIONS).toMatchObject({
     client: { name: busy.name, user: LOGIN.user },
     prefixes: expect.arrayContaining(['flags/', 'rules/']),
   })
@@ -140,21 +140,21 @@ async function expectStaleAnswersToBeNoticed(): Promise<void> {
   traffic.add({ name: 'strict', ageMsMax: undefined, ask })
   traffic.add({ name: 'bounded', ageMsMax: SHORT_AGE_MS, ask })
   for (const problem of ['strict: flag 0 is stale', 'bounded: flag 0 is stale', 'strict: the revoked user'])
-    await expect.poll(() => traffic.problems.join('\n'), PATIENCE).toContain(problem)
+    await expect.poll(() => traffic.problems.join('\n'), WAIT_OPTIONS).toContain(problem)
 }
 
 /** Waits for three further rounds of writes, and then for a current answer of every instance. */
 async function untilAllServe(subjects: readonly Subject[] = ['flags', 'permissions']): Promise<void> {
   const round = traffic.counts.rounds + 3
   const awaited = () => (traffic.problems.length > 0 ? [] : traffic.namesBehind(round, subjects))
-  await expect.poll(awaited, PATIENCE).toEqual([])
+  await expect.poll(awaited, WAIT_OPTIONS).toEqual([])
   expect(traffic.problems).toEqual([])
 }
 
 async function untilAllHaveStatus(status: { flags?: string; rules: string }): Promise<void> {
   for (const instance of instances)
     await expect
-      .poll(() => instance.ask('status'), { ...PATIENCE, message: instance.name })
+      .poll(() => instance.ask('status'), { ...WAIT_OPTIONS, message: instance.name })
       .toMatchObject(status)
 }
 

@@ -207,7 +207,8 @@ describe('reconfig', () => {
     const leader = await ensemble.leader()
     const [dead = 0, alive = 0] = [1, 2, 3].filter((n) => n !== leader)
     await ensemble.down(dead)
-    // Removing the live follower would leave two members, of which only the leader runs. That is not a majority.
+    // Removing the live follower would leave two members, of which only the leader runs. That is not a
+    // majority.
     await eventually('it is refused', async () => {
       const outcome = await outcomeOf(client.reconfig({ leaving: String(alive) }))
       if (outcome !== 'CONNECTION_LOSS') expect(outcome).toBe('NEW_CONFIG_NO_QUORUM')

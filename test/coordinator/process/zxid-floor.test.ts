@@ -36,7 +36,7 @@ test('ZxidMonotone: zxids go on from the floor, also after a snapshot and a rest
   expect(ensemble.at(leader).member?.status().snapshotIndex).toBeGreaterThan(50)
   ensemble.processOf(leader).crash('stop')
   for (const name of [absent, leader]) ensemble.at(name).start()
-  await ensemble.must('all agree', () => {
+  await ensemble.waitUntil('all agree', () => {
     const zxids = ensemble.trees.map(({ zxid }) => zxid)
     return zxids.length === 3 && new Set(zxids).size === 1 && (zxids[0] ?? 0) > raised + 102
   })

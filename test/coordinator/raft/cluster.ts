@@ -376,7 +376,7 @@ export class Cluster {
 
   #perform(node: Node, effects: RaftEffects): void {
     if (!node.member.up) return
-    this.#observer.look(node)
+    this.#observer.checkAfterEvent(node)
     for (const effect of effects.all) this.#check(node, effect)
     for (const wanted of effects.of('read-snapshot')) {
       const bytesMax = 1 + this.#rng.below(wanted.bytesMax)

@@ -27,14 +27,14 @@ async function one(target: Target, scenario: Scenario): Promise<void> {
   const memory = () => target.memory()[name] ?? 0
   /** Counts connections at the server, because a client that does not read cannot notice a disconnect. */
   const handles = async () => (await target.held())[`${name} handles`] ?? 0
-  target.look()
+  target.checkLogs()
   const witness = await NativeWitness.connect(target, what)
-  await witness.look()
+  await witness.checkAnswers()
   witness.maxMs = 0
   const [before, handlesBefore] = [memory(), await handles()]
   let peak = before
   const sampler = setInterval(() => {
-    target.look() // throws with the reason if a process has exited
+    target.checkLogs() // throws with the reason if a process has exited
     peak = Math.max(peak, memory())
   }, SAMPLE_MS)
   const watching = witness.run()

@@ -11,7 +11,7 @@ import { openHttpListener } from '../../../runtime/http/listener.ts'
 import { backupRoute } from '../../../server/data/backup/backup-route.ts'
 import { BACKUP_FORMAT_VERSION } from '../../../server/data/backup/format.ts'
 import { getChainReplica } from '../../../server/data/chain-host/host.ts'
-import { MovingCluster, PATIENCE, wordsOf } from '../../support/moving-cluster.ts'
+import { MovingCluster, WAIT_OPTIONS, wordsOf } from '../../support/moving-cluster.ts'
 
 const C0 = asChainId('c0')
 let cluster: MovingCluster
@@ -38,7 +38,7 @@ async function commitAtTailOnly(name: string, text: string | null): Promise<numb
       : ({ type: 'put', key, value: Buffer.from(text), expiry, condition: null } as const)
   server.tellTime()
   server.local.write(C0, command, () => {})
-  await vi.waitUntil(() => storeAt('n3').meta.applied.seq > before, PATIENCE)
+  await vi.waitUntil(() => storeAt('n3').meta.applied.seq > before, WAIT_OPTIONS)
   expect(storeAt('n1').meta.applied.seq).toBeLessThanOrEqual(before)
   return before + 1
 }
@@ -166,7 +166,7 @@ test.each([
   const command = { type: 'get', keys: [asKey('old')] } as const
   const read = { type: 'read', call: 1, chain: C0, command, options: { consistency, atLeast } } as const
   cluster.network.open('reader', events).send('n1', encodeClientBatch([read]))
-  const payload = await vi.waitUntil(() => replies[0], PATIENCE)
+  const payload = await vi.waitUntil(() => replies[0], WAIT_OPTIONS)
   expect(decodeServerToClientBatch(payload)).toMatchObject([{ result: { values: [{ version: atLeast }] } }])
 })
 
@@ -176,7 +176,7 @@ test('a slot move takes the write along, although the head has not committed it 
   const slot = slotOfKey(asKey('k'))
   const moved = cluster.move('c0', 'c1', [[slot, slot]])
   // The head has given up the slot, and the entries before the handover are still dirty there.
-  await vi.waitUntil(() => cluster.node('n1').server.hosted(C0)?.isHandingOver, PATIENCE)
+  await vi.waitUntil(() => cluster.node('n1').server.hosted(C0)?.isHandingOver, WAIT_OPTIONS)
   expect(storeAt('n1').get(asKey('k'))).toBeNull()
   releaseAcks()
   await moved
@@ -206,7 +206,7 @@ test('a Redis node whose writes are slow begins to listen at its own replica', a
     await reply
     return isEarly
   }
-  await vi.waitUntil(isAnsweredEarly, PATIENCE)
+  await vi.waitUntil(isAnsweredEarly, WAIT_OPTIONS)
   const listeners = (id: string) =>
     getChainReplica(cluster.node(id).server.hosted(C0))?.earlyAnswers.bySession.size
   expect(listeners('n2')).toBe(1)

@@ -10,7 +10,7 @@ import { createClient, WatchError } from 'redis'
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest'
 import { asKey } from '../../../protocol/ids.ts'
 import type { WriteCallback } from '../../../server/redis/routing/redis-store.ts'
-import { MovingCluster, PATIENCE, wordsOf } from '../../support/moving-cluster.ts'
+import { MovingCluster, WAIT_OPTIONS, wordsOf } from '../../support/moving-cluster.ts'
 import { encodeRequest, type RedisWire } from '../../support/redis-wire.ts'
 
 const SET_UNDECLARED = 'EVAL return(redis.call("SET","b","2"))'
@@ -53,7 +53,7 @@ async function openTrackingClient(id: string, mode = '', protocol = 3): Promise<
   vi.spyOn(tracking, 'onTick').mockReturnValue()
   const wire = await cluster.connect(id)
   await send(wire, `HELLO ${protocol}; CLIENT TRACKING ON ${mode}`)
-  await vi.waitUntil(() => !['a', 'b'].some((key) => changes.hasPassed(asKey(key), Infinity)), PATIENCE)
+  await vi.waitUntil(() => !['a', 'b'].some((key) => changes.hasPassed(asKey(key), Infinity)), WAIT_OPTIONS)
   await send(wire, mode === 'OPTIN' ? 'CLIENT CACHING YES; MGET a b' : 'MGET a b')
   return wire
 }
@@ -64,7 +64,7 @@ const stopFeed = (id: string) => vi.spyOn(proxyOf(id).tracking, 'onChanges').moc
 /** Returns a function that waits until the feed has reported this many changes from now on. */
 function countChanges(id: string): (count: number) => Promise<unknown> {
   const { mock } = vi.spyOn(proxyOf(id).tracking, 'onChanges')
-  return (count) => vi.waitUntil(() => mock.calls.flat(2).length >= count, PATIENCE)
+  return (count) => vi.waitUntil(() => mock.calls.flat(2).length >= count, WAIT_OPTIONS)
 }
 
 /** Passes the results of the next connection's writes to `intercept`. */
@@ -173,7 +173,7 @@ test.each(['ends', 'stalls'])(
     const wire = await openTrackingClient('n2', 'NOLOOP')
     const untilChanges = countChanges('n2')
     const first = wire.ask('SETNX', 'b', '5')
-    await vi.waitUntil(() => answers.length > 0, PATIENCE)
+    await vi.waitUntil(() => answers.length > 0, WAIT_OPTIONS)
     await send(other, 'INCR b')
     await untilChanges(1)
     if (end === 'ends') answers[0]?.()
@@ -215,7 +215,7 @@ test('a redirected invalidation leaves before the reply, and again after one wit
   expect(written.slice(0, 3)).toEqual(['INCR b', message, ':2'])
   await send(wire, 'MULTI; GET b; INCR b; EXEC')
   await expect
-    .poll(() => written.join('; '), PATIENCE)
+    .poll(() => written.join('; '), WAIT_OPTIONS)
     .toMatch(new RegExp(`${message}; .*2 :3.*; ${message}$`))
 })
 

@@ -2,7 +2,7 @@
  * Keyspace subscribers and tracking clients must be notified of every change, or learn that they missed some.
  */
 import { afterEach, describe, expect, test, vi } from 'vitest'
-import { MovingCluster, PATIENCE, wordsOf } from '../../support/moving-cluster.ts'
+import { MovingCluster, WAIT_OPTIONS, wordsOf } from '../../support/moving-cluster.ts'
 import type { RedisWire } from '../../support/redis-wire.ts'
 
 /** These keys have the slots 3300 and 15495. */
@@ -55,7 +55,7 @@ async function advanceTimeUntil(happens: Promise<unknown>, meanwhile = () => {})
     cluster.skip(1000)
     return false
   }
-  await vi.waitUntil(step, { ...PATIENCE, interval: 120 })
+  await vi.waitUntil(step, { ...WAIT_OPTIONS, interval: 120 })
 }
 
 describe.each(['n1', 'n2', 'n3'])('the proxy of %s', (id) => {

@@ -4,7 +4,7 @@ import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest'
 import { SLOT_COUNT } from '../../../protocol/slots.ts'
 import { isSentinelPattern } from '../../../server/redis/peers/sentinel-channels.ts'
 import { sha1 } from '../../../server/redis/programs/sha1.ts'
-import { MovingCluster, PATIENCE, wordsOf } from '../../support/moving-cluster.ts'
+import { MovingCluster, WAIT_OPTIONS, wordsOf } from '../../support/moving-cluster.ts'
 import { encodeRequest, RedisWire } from '../../support/redis-wire.ts'
 
 const IDS = ['n1', 'n2', 'n3']
@@ -45,9 +45,9 @@ describe('subscribers', () => {
     expect(await askForWords(atN1, 'PUBSUB', 'NUMSUB', 'news', 'none')).toEqual(['news', ':1', 'none', ':0'])
     expect(await askForWords(atN1, 'PUBSUB', 'CHANNELS')).toEqual(['news'])
     expect(await askForWords(atN1, 'PUBSUB', 'NUMPAT')).toEqual([':1'])
-    await expect.poll(() => atN1.ask('PUBLISH', 'news', 'hello'), PATIENCE).toBe(':2\r\n')
+    await expect.poll(() => atN1.ask('PUBLISH', 'news', 'hello'), WAIT_OPTIONS).toBe(':2\r\n')
     atN2.close()
-    await expect.poll(() => atN1.ask('PUBLISH', 'news', 'hello'), PATIENCE).toBe(':1\r\n')
+    await expect.poll(() => atN1.ask('PUBLISH', 'news', 'hello'), WAIT_OPTIONS).toBe(':1\r\n')
   })
 
   test('every server delivers each message once and in order, also when the head changes', async () => {
@@ -86,7 +86,7 @@ describe('subscribers', () => {
       script.ask('EVAL', "redis.call('set', KEYS[1], 1) redis.call('publish', 'news', 1)", '1', 'k'),
       transaction.ask('EXEC'),
     ]
-    await vi.waitUntil(() => published.mock.calls.length === 3, PATIENCE)
+    await vi.waitUntil(() => published.mock.calls.length === 3, WAIT_OPTIONS)
 
     // Let time pass: first until the subscribers are disconnected, then until the requests time out.
     server.peers.broadcast?.onTick(3000)
@@ -114,7 +114,7 @@ describe('subscribers', () => {
 
     const release = cluster.holdAcks('n1')
     atN1.send(Buffer.concat(pipeline.map((request) => encodeRequest(request.split(' ')))))
-    await expect.poll(() => atN2.ask('GET', 'k'), PATIENCE).toContain('new')
+    await expect.poll(() => atN2.ask('GET', 'k'), WAIT_OPTIONS).toContain('new')
     await atN2.ask('PUBLISH', 'news', 'earlier')
     release()
 
@@ -128,7 +128,7 @@ describe('subscribers', () => {
     const { peerRequests } = proxyOf('n1')
     const asked = vi.spyOn(peerRequests, 'ask')
     const reply = atN1.ask('PUBSUB', 'NUMSUB', 'news')
-    await vi.waitUntil(() => asked.mock.calls.length > 0, PATIENCE)
+    await vi.waitUntil(() => asked.mock.calls.length > 0, WAIT_OPTIONS)
     peerRequests.onTick(10_000)
     expect(await reply).toMatch(/^-TRYAGAIN no answer has come from n2/)
     fakePresence('n2', 'gone')
@@ -214,7 +214,7 @@ describe('scripts', () => {
     cluster.addChain('c1', IDS)
     await cluster.move('c0', 'c1', [[0, 100]])
     await expect
-      .poll(() => atN2.ask('EVAL', "return redis.call('keys', '*')", '0'), PATIENCE)
+      .poll(() => atN2.ask('EVAL', "return redis.call('keys', '*')", '0'), WAIT_OPTIONS)
       .toContain('only in a cluster of one chain')
   })
 })
@@ -290,14 +290,14 @@ describe('sentinels', () => {
 
     // The first server at which the address uses data becomes its master.
     await (await cluster.connect(second)).ask('GET', 'k')
-    await expect.poll(masters, PATIENCE).toEqual([second, second, second])
+    await expect.poll(masters, WAIT_OPTIONS).toEqual([second, second, second])
 
     // Using another server later does not change the master.
     const reports = vi.spyOn(proxyOf(first).sentinel, 'onReport')
     await (await cluster.connect(third)).ask('GET', 'k')
     await vi.waitUntil(
       () => reports.mock.calls.some(([from, { addresses }]) => from === third && addresses.length > 0),
-      PATIENCE,
+      WAIT_OPTIONS,
     )
     proxyOf(first).sentinel.onTick()
     expect(await masters()).toEqual([second, second, second])
@@ -305,7 +305,7 @@ describe('sentinels', () => {
     // When the master fails, that other server takes over, and subscribers are notified.
     fakePresence(second, 'silent')
     const [old, next] = [second, third].map((id) => proxyOf(id).port)
-    await expect.poll(() => masterAt(sentinelAtFirst), PATIENCE).toBe(third)
+    await expect.poll(() => masterAt(sentinelAtFirst), WAIT_OPTIONS).toBe(third)
     expect(await subscriber.reply()).toMatch(new RegExp(`\nmymaster 127.0.0.1 ${old} 127.0.0.1 ${next}\r`))
 
     fakePresence(second, 'ready')

@@ -2,7 +2,7 @@
 import { connect } from 'node:net'
 import { afterEach, beforeEach, expect, test, vi } from 'vitest'
 import { SCRIPT_WORK_UNITS } from '../../../protocol/limits.ts'
-import { MovingCluster, PATIENCE, wordsOf } from '../../support/moving-cluster.ts'
+import { MovingCluster, WAIT_OPTIONS, wordsOf } from '../../support/moving-cluster.ts'
 import { encodeRequest, type RedisWire } from '../../support/redis-wire.ts'
 
 /** Caches flush a group of keys with such a script. */
@@ -88,11 +88,11 @@ test('all parts of a write happen, although its client hangs up at once', async 
   const socket = connect(proxy.port, '127.0.0.1')
   socket.write(encodeRequest(['DEL', 'b', 'a']))
   const tail = await cluster.connect('n2')
-  await expect.poll(() => tail.ask('GET', 'b'), PATIENCE).toBe('$-1\r\n')
+  await expect.poll(() => tail.ask('GET', 'b'), WAIT_OPTIONS).toBe('$-1\r\n')
   socket.resetAndDestroy()
-  await vi.waitUntil(() => [...proxy.sessions].some(({ queue }) => queue.isAbandoned), PATIENCE)
+  await vi.waitUntil(() => [...proxy.sessions].some(({ queue }) => queue.isAbandoned), WAIT_OPTIONS)
   release()
-  await expect.poll(() => wire.ask('GET', 'a'), PATIENCE).toBe('$-1\r\n')
+  await expect.poll(() => wire.ask('GET', 'a'), WAIT_OPTIONS).toBe('$-1\r\n')
 })
 
 test('a caching client is told of the keys of every part', async () => {
@@ -154,6 +154,6 @@ test('INFO ALL counts large numbered databases, and a plain INFO then repeats th
   await wire.ask('SELECT', '3')
   await fill('{b}', 2000)
   const counts = /db0:keys=1500,.*\r\ndb3:keys=2000,/
-  await expect.poll(() => wire.ask('INFO', 'ALL'), PATIENCE).toMatch(counts)
+  await expect.poll(() => wire.ask('INFO', 'ALL'), WAIT_OPTIONS).toMatch(counts)
   expect(await wire.ask('INFO')).toMatch(counts)
 })

@@ -26,9 +26,11 @@ function memberOf(ensemble: Ensemble, name: string) {
 }
 
 const allServe = (ensemble: Ensemble, names: readonly string[]) =>
-  ensemble.must(`${names.join(', ')} serve`, () => names.every((name) => memberOf(ensemble, name).isServing))
+  ensemble.waitUntil(`${names.join(', ')} serve`, () =>
+    names.every((name) => memberOf(ensemble, name).isServing),
+  )
 const allHave = (ensemble: Ensemble, names: readonly string[], path: string) =>
-  ensemble.must(`all have ${path}`, () =>
+  ensemble.waitUntil(`all have ${path}`, () =>
     names.every((name) => memberOf(ensemble, name).tree.nodes.has(path)),
   )
 const row = (name: string, role = 'participant') => `server.${name.at(-1)}=${name}:1:1001:${role};${name}:1`
@@ -90,7 +92,7 @@ export const ADMISSION_STORIES: Readonly<Record<string, () => Promise<void>>> = 
 
   'the first entry of an ensemble admits its founders': async () => {
     const ensemble = new Ensemble(2, { absent: [THREE] })
-    await ensemble.must('a first entry is committed', () =>
+    await ensemble.waitUntil('a first entry is committed', () =>
       [ONE, TWO].some((name) => memberOf(ensemble, name).raft.commit > 0),
     )
     const follower = ensemble.leader() === ONE ? TWO : ONE
@@ -171,7 +173,7 @@ export const ADMISSION_STORIES: Readonly<Record<string, () => Promise<void>>> = 
     })
     await ensemble.seconds(0.01)
     assert.ok(raft.commit < raft.log.last, 'its acknowledgement was counted')
-    await ensemble.must('a pre-vote', () => raft.role.type === 'pre-candidate')
+    await ensemble.waitUntil('a pre-vote', () => raft.role.type === 'pre-candidate')
     tell({ type: 'pre-vote-reply', term: raft.term, forTerm: raft.term, granted: true })
     await ensemble.seconds(0.01)
     assert.equal(raft.role.type, 'pre-candidate', 'its vote was counted')
@@ -192,7 +194,7 @@ export const ADMISSION_STORIES: Readonly<Record<string, () => Promise<void>>> = 
       await allServe(ensemble, [ONE, TWO, THREE])
       const operator = ensemble.session(OPERATOR, { at: [ONE] })
       await operator.ask((client) => client.reconfig({ leaving: '2,3' }))
-      await ensemble.must('it leads alone', () => memberOf(ensemble, ONE).leads)
+      await ensemble.waitUntil('it leads alone', () => memberOf(ensemble, ONE).leads)
       for (const name of [TWO, THREE]) ensemble.empty(name)
       await ensemble.seconds(10)
       for (const name of [TWO, THREE]) assert.equal(memberOf(ensemble, name).status().lastIndex, 0)
@@ -230,13 +232,13 @@ export const ADMISSION_STORIES: Readonly<Record<string, () => Promise<void>>> = 
         () => {},
       )
       const { raft } = memberOf(ensemble, TWO)
-      await ensemble.must('it has a part of the log', () => raft.log.last > 5)
+      await ensemble.waitUntil('it has a part of the log', () => raft.log.last > 5)
       ensemble.isolate(TWO)
       await ensemble.seconds(3)
       assert.equal(raft.voters.includes(raft.self), true)
       assert.equal(raft.role.type, 'follower')
       ensemble.heal()
-      await ensemble.must('it has its vote', () => memberOf(ensemble, ONE).raft.voters.length === 3)
+      await ensemble.waitUntil('it has its vote', () => memberOf(ensemble, ONE).raft.voters.length === 3)
       await ensemble.seconds(1)
       ensemble.processOf(THREE).crash()
       await ensemble.session('client-1', { at: [TWO] }).ask((client) => client.create('/later', null))

@@ -56,7 +56,7 @@ const entry = (seq: number, { epoch = 1, text = `v${seq}`, request = seq } = {})
 class World {
   readonly replicas = new Map<string, Replica>()
   readonly observer: ChainInvariantObserver
-  readonly #look: (name: string) => void
+  readonly #checkAfterEvent: (name: string) => void
   nowMs = 1_000
   #newest: ChainConfig | null = null
 
@@ -74,9 +74,9 @@ class World {
       }
     })
     this.observer = new ChainInvariantObserver({ coordinators: [], servers }, options)
-    this.#look = (name) => {
+    this.#checkAfterEvent = (name) => {
       const server = servers.find((one) => one.name === name)
-      if (server !== undefined) this.observer.look(server)
+      if (server !== undefined) this.observer.checkAfterEvent(server)
     }
   }
 
@@ -94,8 +94,8 @@ class World {
   }
 
   /** Lets the observer check these replicas. It throws if an invariant is violated. */
-  look(...names: string[]): void {
-    for (const name of names) this.#look(name)
+  checkAfterEvent(...names: string[]): void {
+    for (const name of names) this.#checkAfterEvent(name)
   }
 
   /** Tells the observer that the coordinators have committed this configuration. */
@@ -113,7 +113,7 @@ class World {
       const replica = this.at(name)
       replica.config = next
       replica.serving = next.members.some(({ server, serving }) => server === name && serving)
-      this.look(name)
+      this.checkAfterEvent(name)
     }
   }
 
@@ -128,7 +128,7 @@ class World {
     const replica = this.at(name)
     while (replica.log.commit.seq < replica.log.last)
       replica.store.applyBatch(replica.log.commitNext(replica.log.last))
-    this.look(name)
+    this.checkAfterEvent(name)
   }
 
   /** Creates a chain of three in which every member has committed one entry. */
@@ -157,9 +157,9 @@ describe('the chain observer, which checks all replicas over a whole run', () =>
     world.hold('n3', entry(1), entry(2, { epoch: 2 }))
     world.commit('n3')
     world.at('n3').serving = true
-    world.look('n3')
+    world.checkAfterEvent('n3')
     world.adopt(world.publish(config(4, 'n1 n2 n3/2')), 'n1', 'n2', 'n3')
-    world.observer.check()
+    world.observer.checkWholeState()
     expect(world.observer.committed('c0').last).toBe(2)
   })
 
@@ -191,19 +191,19 @@ describe('the chain observer, which checks all replicas over a whole run', () =>
     const world = World.withThreeMembers()
     const { log } = world.at('n2')
     log.reset({ epoch: asEpoch(0), seq: asSeq(0) })
-    expect(() => world.look('n2')).toThrow(/CleanMeansCommitted.*n2.*commit 0 after 1/)
+    expect(() => world.checkAfterEvent('n2')).toThrow(/CleanMeansCommitted.*n2.*commit 0 after 1/)
   })
 
   test('CleanMeansCommitted: a clean store that differs is found by the slow check', () => {
     const world = World.withThreeMembers()
-    world.observer.check()
+    world.observer.checkWholeState()
     world.at('n2').store.putSnapshotItem({
       key: asKey('k'),
       value: new Uint8Array([1]),
       version: asSeq(9),
       expiresAtWallMs: asMillis(0),
     })
-    expect(() => world.observer.check()).toThrow(/CleanMeansCommitted.*n2.*"k" differs/)
+    expect(() => world.observer.checkWholeState()).toThrow(/CleanMeansCommitted.*n2.*"k" differs/)
   })
 
   test('CleanMeansCommitted: a new tail knows less than the dead one has shown', () => {
@@ -230,7 +230,7 @@ describe('the chain observer, which checks all replicas over a whole run', () =>
     const world = World.withThreeMembers()
     for (const name of ['n1', 'n2', 'n3']) world.hold(name, entry(2))
     world.at('n2').walDurable = asSeq(1)
-    world.look('n2')
+    world.checkAfterEvent('n2')
     world.replicas.delete('n2')
     expect(() => world.commit('n3')).toThrow(/AckAfterDurable.*n2 might lose it/)
   })
@@ -253,7 +253,7 @@ describe('the chain observer, which checks all replicas over a whole run', () =>
   test('UpdatePropagation: a successor holds what its predecessor does not', () => {
     const world = World.withThreeMembers()
     world.hold('n2', entry(2))
-    expect(() => world.look('n2')).toThrow(/UpdatePropagation.*n2.*1\/2.*n1/)
+    expect(() => world.checkAfterEvent('n2')).toThrow(/UpdatePropagation.*n2.*1\/2.*n1/)
   })
 
   test('UpdatePropagation: an old epoch commits what a serving newcomer lacks', () => {
@@ -266,7 +266,7 @@ describe('the chain observer, which checks all replicas over a whole run', () =>
     world.commit('n2')
     world.adopt(two, 'n2')
     world.at('n2').serving = true
-    world.look('n2')
+    world.checkAfterEvent('n2')
     // n1 is cut off, and still believes that it is the only member.
     world.hold('n1', entry(2))
     expect(() => world.commit('n1')).toThrow(/UpdatePropagation.*n1.*commits 2 of epoch 1, which n2 lacks/)
@@ -282,22 +282,22 @@ describe('the chain observer, which checks all replicas over a whole run', () =>
       received: asSeq(1),
     } as never
     world.at('n2').upstream = { ...link(4), server: asServerId('n1'), linked: true } as never
-    expect(() => world.look('n1', 'n2')).not.toThrow()
+    expect(() => world.checkAfterEvent('n1', 'n2')).not.toThrow()
     world.hold('n1', entry(2))
     world.hold('n2', entry(2))
-    expect(() => world.look('n2')).toThrow(/InprocessRequests.*n1 to n2.*held 2 <= sent 1/)
+    expect(() => world.checkAfterEvent('n2')).toThrow(/InprocessRequests.*n1 to n2.*held 2 <= sent 1/)
   })
 
   test('EpochFence: a replica adopts an older or an uncommitted configuration', () => {
     const world = World.withThreeMembers()
     world.at('n1').config = config(2, 'n1 n2')
-    expect(() => world.look('n1')).toThrow(/EpochFence.*n1.*committed is nothing/)
+    expect(() => world.checkAfterEvent('n1')).toThrow(/EpochFence.*n1.*committed is nothing/)
     world.publish(config(2, 'n1 n2'))
-    world.look('n1')
+    world.checkAfterEvent('n1')
     world.at('n1').config = config(1, 'n1 n2 n3')
-    expect(() => world.look('n1')).toThrow(/EpochFence.*c0@1.*after c0@2/)
+    expect(() => world.checkAfterEvent('n1')).toThrow(/EpochFence.*c0@1.*after c0@2/)
     world.at('n2').config = config(2, 'n2')
-    expect(() => world.look('n2')).toThrow(/EpochFence.*n2.*committed is c0@2: n1\/1 -> n2\/1/)
+    expect(() => world.checkAfterEvent('n2')).toThrow(/EpochFence.*n2.*committed is c0@2: n1\/1 -> n2\/1/)
   })
 
   test('HandoffBeforeServing: a member begins to serve without a committed entry', () => {
@@ -307,10 +307,12 @@ describe('the chain observer, which checks all replicas over a whole run', () =>
     const next = world.publish(config(3, 'n1 n2 n3/2*'))
     world.adopt(next, 'n1', 'n2', 'n3')
     world.at('n3').serving = true
-    expect(() => world.look('n3')).toThrow(/HandoffBeforeServing.*n3.*0 durable of 0; committed is up to 1/)
+    expect(() => world.checkAfterEvent('n3')).toThrow(
+      /HandoffBeforeServing.*n3.*0 durable of 0; committed is up to 1/,
+    )
     world.hold('n3', entry(1))
     world.at('n3').walDurable = asSeq(0)
-    expect(() => world.look('n3')).toThrow(/HandoffBeforeServing.*n3.*0 durable of 1/)
+    expect(() => world.checkAfterEvent('n3')).toThrow(/HandoffBeforeServing.*n3.*0 durable of 1/)
     world.at('n3').walDurable = asSeq(1)
     expect(() => world.commit('n3')).not.toThrow()
   })
@@ -340,39 +342,41 @@ describe('leases', () => {
   test('ReadUnderLease: an incarnation that was dropped answers a strong read by itself', () => {
     const world = World.withThreeMembers()
     world.at('n3').counters.localReads++
-    world.look('n3')
+    world.checkAfterEvent('n3')
     world.publish(config(2, 'n1 n2'))
-    world.look('n3')
+    world.checkAfterEvent('n3')
     world.at('n3').counters.localReads++
-    expect(() => world.look('n3')).toThrow(/ReadUnderLease.*n3.*incarnation 1 answers strong reads.*c0@2/)
+    expect(() => world.checkAfterEvent('n3')).toThrow(
+      /ReadUnderLease.*n3.*incarnation 1 answers strong reads.*c0@2/,
+    )
   })
 
   test('ReadUnderLease: an incarnation that was dropped answers a strong read after a version reply', () => {
     const world = World.withThreeMembers()
     world.at('n2').query = queryWithRead('version', { id: 1 })
-    world.look('n2')
+    world.checkAfterEvent('n2')
     world.publish(config(2, 'n1 n3'))
 
     // The query is given up, and its read waits again. Nothing was answered.
     world.at('n2').query = null
     world.at('n2').waitingReads = [read]
-    expect(() => world.look('n2')).not.toThrow()
+    expect(() => world.checkAfterEvent('n2')).not.toThrow()
 
     // The next query ends, and the read is gone. So n2 has answered it.
     world.at('n2').query = queryWithRead('version', { id: 2 })
     world.at('n2').waitingReads = []
-    world.look('n2')
+    world.checkAfterEvent('n2')
     world.at('n2').query = null
-    expect(() => world.look('n2')).toThrow(/ReadUnderLease.*n2/)
+    expect(() => world.checkAfterEvent('n2')).toThrow(/ReadUnderLease.*n2/)
   })
 
   test('a barrier needs no lease', () => {
     const world = World.withThreeMembers()
     world.at('n2').query = queryWithRead('barrier', { id: 1 })
-    world.look('n2')
+    world.checkAfterEvent('n2')
     world.publish(config(2, 'n1 n3'))
     world.at('n2').query = null
-    expect(() => world.look('n2')).not.toThrow()
+    expect(() => world.checkAfterEvent('n2')).not.toThrow()
   })
 
   test('ReadUnderLease: a dropped tail answers a version query', () => {

@@ -45,7 +45,7 @@ async function waitForSameTree(ensemble: Ensemble): Promise<readonly string[]> {
     )
     return first !== undefined && first > 0 && others.every((index) => index === first)
   }
-  await ensemble.must('all members have applied the same index', isAgreed)
+  await ensemble.waitUntil('all members have applied the same index', isAgreed)
   const [paths = [], ...others] = ensemble.members.map((name) => pathsAt(ensemble, name))
   for (const other of others) expect(other).toEqual(paths)
   expect(ensemble.bugs).toEqual([])
@@ -90,7 +90,7 @@ describe('an ensemble', () => {
     expect(pathsAt(ensemble, leader)).toContain('/here')
     session.process.crash()
     const crashedAtUs = ensemble.scheduler.nowUs
-    await ensemble.must('the session ends', () => !pathsAt(ensemble, leader).includes('/here'))
+    await ensemble.waitUntil('the session ends', () => !pathsAt(ensemble, leader).includes('/here'))
     const elapsedSeconds = (ensemble.scheduler.nowUs - crashedAtUs) / 1e6
     expect(elapsedSeconds).toBeGreaterThan(0.5 * timeoutSeconds)
     expect(elapsedSeconds).toBeLessThan(1.5 * timeoutSeconds)
@@ -161,7 +161,7 @@ describe('an ensemble', () => {
     const leader = await ensemble.elected()
     sentTypes.clear()
     ensemble.at(leader).stop()
-    await ensemble.must('the old leader has exited', () => !ensemble.processOf(leader).alive)
+    await ensemble.waitUntil('the old leader has exited', () => !ensemble.processOf(leader).alive)
     expect(await ensemble.elected()).not.toBe(leader)
     // A transfer begins with `timeout-now`, whereas an ordinary election begins with a pre-vote.
     expect(sentTypes).toContain('timeout-now')
@@ -228,7 +228,7 @@ describe('the storage of a coordinator', () => {
       await createMany(session, 'a', 100)
       await ensemble.seconds(1)
       ensemble.processOf(corrupted).crash()
-      expect(ensemble.at(corrupted).rot(where)).toBe(true)
+      expect(ensemble.at(corrupted).flipBitOnDisk(where)).toBe(true)
       expect(ensemble.at(corrupted).start()).toBe(false)
       expect(ensemble.at(corrupted).refusal?.message).toMatch(expectedError)
       expect(ensemble.processOf(corrupted).alive).toBe(false)

@@ -65,7 +65,7 @@ export class Ensemble extends SimWorld {
     const coordinator = this.coordinators.get(process.name)
     if (coordinator === undefined) return
     try {
-      this.#observer.look(coordinator)
+      this.#observer.checkAfterEvent(coordinator)
     } catch (error) {
       this.onBug(process, error)
     }
@@ -97,7 +97,7 @@ export class Ensemble extends SimWorld {
   }
 
   /** Runs until the condition holds, for at most one simulated minute. */
-  async must(what: string, holds: () => boolean): Promise<void> {
+  async waitUntil(what: string, holds: () => boolean): Promise<void> {
     await this.scheduler.runUntil(this.scheduler.nowUs + 60e6, holds)
     if (!holds()) throw new Error(`timed out waiting for: ${what}`)
   }
@@ -110,7 +110,7 @@ export class Ensemble extends SimWorld {
   }
 
   async elected(): Promise<string> {
-    await this.must('a leader', () => {
+    await this.waitUntil('a leader', () => {
       const leader = this.leader()
       return leader !== null && this.at(leader).member?.isServing === true
     })
@@ -168,7 +168,7 @@ export class Session {
       () => work(this.client),
       (end) => ends.push(end),
     )
-    await this.#ensemble.must('an answer', () => ends.length > 0)
+    await this.#ensemble.waitUntil('an answer', () => ends.length > 0)
     const [end] = ends
     if (end === undefined || 'error' in end) throw end?.error
     return end.value

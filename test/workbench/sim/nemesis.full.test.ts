@@ -68,7 +68,7 @@ describe('each kind of fault', () => {
       expect(faults.length).toBeGreaterThanOrEqual(plan.actions.length)
       nemesis.heal()
       expect(await cluster.until(() => nemesis.healed && cluster.isWhole)).toBe(true)
-      cluster.observer.check()
+      cluster.observer.checkWholeState()
       for (const name of [...COORDINATORS, ...SERVERS, 'client-1']) {
         expect(cluster.process(name)?.alive, name).toBe(true)
         expect(cluster.process(name)?.paused, name).toBe(false)
@@ -123,7 +123,7 @@ describe('faults that overlap', () => {
     nemesis.heal()
     expect(await cluster.until(() => nemesis.healed && cluster.isWhole)).toBe(true)
     expect(cluster.observer.raft.members.map(({ id }) => id).slice(2)).toEqual(['coordinator-4'])
-    cluster.observer.check()
+    cluster.observer.checkWholeState()
   })
 
   test('the last server that holds a chain is spared by bit rot', async () => {
@@ -132,7 +132,7 @@ describe('faults that overlap', () => {
       targets: [{ role: 'process', name }],
       downMs: [60_000],
     })
-    const rot = SERVERS.map((name): [number, Fault] => [
+    const bitRotFaults = SERVERS.map((name): [number, Fault] => [
       9_000,
       { type: 'bit-rot', target: { role: 'process', name }, downMs: 3_000 },
     ])
@@ -141,13 +141,13 @@ describe('faults that overlap', () => {
       [4_000, down('n1')],
       [4_000, down('n2')],
       [4_000, down('n3')],
-      ...rot,
+      ...bitRotFaults,
     )
     const { cluster, nemesis, faults } = await startWithFaults(plan)
     await cluster.seconds(16)
     nemesis.heal()
     expect(await cluster.until(() => nemesis.healed && cluster.isWhole)).toBe(true)
     expect(faults.filter((line) => line.includes('the fault spares')).length).toBeGreaterThan(1)
-    cluster.observer.check()
+    cluster.observer.checkWholeState()
   })
 })

@@ -62,9 +62,9 @@ function world({ term }: { term: number }, ...logs: (readonly LogEntry[])[]) {
   const committed: LogEntry[] = []
   const observer = new RaftInvariantObserver({ coordinators, servers: [] }, (one) => committed.push(one))
   /** Lets the observer check member `i`. It throws if an invariant is violated. */
-  const look = (i: number) => {
+  const checkAfterEvent = (i: number) => {
     const view = coordinators[i]
-    if (view !== undefined) observer.look(view)
+    if (view !== undefined) observer.checkAfterEvent(view)
   }
   const at = (i: number) => rafts[i] ?? expect.fail(`${MEMBERS[i]} is down`)
   const restart = (i: number, raft: RaftNodeState) => {
@@ -73,8 +73,8 @@ function world({ term }: { term: number }, ...logs: (readonly LogEntry[])[]) {
   const crash = (i: number) => {
     rafts[i] = null
   }
-  for (const i of [C1, C2, C3]) look(i)
-  return { observer, look, at, restart, crash, committed }
+  for (const i of [C1, C2, C3]) checkAfterEvent(i)
+  return { observer, checkAfterEvent, at, restart, crash, committed }
 }
 
 const commit = (raft: RaftNodeState, index: number) => {
@@ -83,95 +83,99 @@ const commit = (raft: RaftNodeState, index: number) => {
 
 describe('the Raft observer, which checks all members over a whole run', () => {
   test('accepts a correct run in which a leader commits entries, is replaced, and catches up', () => {
-    const { look, at, committed, observer } = world({ term: 1 }, log(1), log(1), log(1))
+    const { checkAfterEvent, at, committed, observer } = world({ term: 1 }, log(1), log(1), log(1))
     becomeLeader(at(C1))
-    look(C1)
+    checkAfterEvent(C1)
     for (const i of [C1, C2, C3]) {
       commit(at(i), 1)
-      look(i)
+      checkAfterEvent(i)
     }
 
     // C1 is deposed before it commits its next entry, which the entry of C2 then replaces.
     at(C1).log.append([entry(2, 1)])
-    look(C1)
+    checkAfterEvent(C1)
     becomeLeader(at(C2), 2)
     at(C2).log.append([entry(2, 2)])
-    look(C2)
+    checkAfterEvent(C2)
     at(C1).role = { type: 'follower' }
     at(C1).term = asTerm(2)
     at(C1).log.truncateFrom(asLogIndex(2))
     at(C1).log.append([entry(2, 2)])
-    look(C1)
+    checkAfterEvent(C1)
     expect(committed.map(({ index }) => index)).toEqual([1])
-    observer.check()
+    observer.checkWholeState()
   })
 
   test('accepts a leader that lacks what a later term committed (Raft §5.4.2)', () => {
-    const { look, at, committed } = world({ term: 2 }, log(2), log(2), [])
+    const { checkAfterEvent, at, committed } = world({ term: 2 }, log(2), log(2), [])
     // C3 leads term 3, and is the only one with that term's entry. Then C1 leads term 4, and
     // commits the entry of term 2 together with its own entry.
     at(C3).log.append([entry(1, 3)])
     becomeLeader(at(C3), 3)
-    look(C3)
+    checkAfterEvent(C3)
     for (const i of [C1, C2]) {
       at(i).log.append([entry(2, 4)])
       at(i).term = asTerm(4)
       at(i).writes.onDurable(at(i).writes.issueLog(asLogIndex(2)))
     }
     becomeLeader(at(C1), 4)
-    look(C1)
-    look(C2)
+    checkAfterEvent(C1)
+    checkAfterEvent(C2)
     commit(at(C1), 2)
-    look(C1)
+    checkAfterEvent(C1)
     expect(committed.map(({ term }) => term)).toEqual([2, 4])
 
     // Later leaders must have the committed entry.
     at(C3).role = { type: 'follower' }
     at(C3).term = asTerm(5)
-    look(C3)
+    checkAfterEvent(C3)
     becomeLeader(at(C3), 5)
-    expect(() => look(C3)).toThrow(/LeaderCompleteness.*elected in term 5 without the committed entry 2/)
+    expect(() => checkAfterEvent(C3)).toThrow(
+      /LeaderCompleteness.*elected in term 5 without the committed entry 2/,
+    )
   })
 
   test('ElectionSafety: catches a second leader of a term, however much later', () => {
-    const { look, at } = world({ term: 3 })
+    const { checkAfterEvent, at } = world({ term: 3 })
     becomeLeader(at(C1))
-    look(C1)
+    checkAfterEvent(C1)
     at(C1).role = { type: 'follower' }
     at(C1).term = asTerm(4)
-    look(C1)
+    checkAfterEvent(C1)
     becomeLeader(at(C2), 3)
-    expect(() => look(C2)).toThrow(/ElectionSafety.*coordinator-2.*coordinator-1 leads term 3/)
+    expect(() => checkAfterEvent(C2)).toThrow(/ElectionSafety.*coordinator-2.*coordinator-1 leads term 3/)
   })
 
   test('ElectionSafety: catches two votes in one term, and a term that goes back', () => {
-    const { look, at } = world({ term: 3 })
+    const { checkAfterEvent, at } = world({ term: 3 })
     at(C1).votedFor = asRaftMemberId('coordinator-2')
-    look(C1)
+    checkAfterEvent(C1)
     at(C1).votedFor = asRaftMemberId('coordinator-3')
-    expect(() => look(C1)).toThrow(/ElectionSafety.*voted for coordinator-2 and then for coordinator-3/)
+    expect(() => checkAfterEvent(C1)).toThrow(
+      /ElectionSafety.*voted for coordinator-2 and then for coordinator-3/,
+    )
     at(C2).term = asTerm(2)
-    expect(() => look(C2)).toThrow(/ElectionSafety.*term 2 after term 3/)
+    expect(() => checkAfterEvent(C2)).toThrow(/ElectionSafety.*term 2 after term 3/)
   })
 
   test('a vote may change with its term, and in another incarnation', () => {
-    const { look, at, restart } = world({ term: 3 })
+    const { checkAfterEvent, at, restart } = world({ term: 3 })
     at(C1).votedFor = asRaftMemberId('coordinator-2')
-    look(C1)
+    checkAfterEvent(C1)
     restart(C1, member('coordinator-1', 2, []))
-    look(C1)
+    checkAfterEvent(C1)
     at(C1).term = asTerm(3)
     at(C1).votedFor = asRaftMemberId('coordinator-3')
-    expect(() => look(C1)).not.toThrow()
+    expect(() => checkAfterEvent(C1)).not.toThrow()
   })
 
   test('LeaderAppendOnly: catches a leader that replaces its last entry', () => {
-    const { look, at } = world({ term: 2 }, log(1, 1), log(1), log(1))
+    const { checkAfterEvent, at } = world({ term: 2 }, log(1, 1), log(1), log(1))
     becomeLeader(at(C1))
-    look(C1)
+    checkAfterEvent(C1)
     at(C1).log.truncateFrom(asLogIndex(2))
     at(C1).log.append([entry(2, 2)])
-    expect(() => look(C1)).toThrow(/LeaderAppendOnly.*coordinator-1/)
+    expect(() => checkAfterEvent(C1)).toThrow(/LeaderAppendOnly.*coordinator-1/)
   })
 
   test('LogMatching: catches one index and term with two commands, or two predecessors', () => {
@@ -184,42 +188,42 @@ describe('the Raft observer, which checks all members over a whole run', () => {
   })
 
   test('StateMachineSafety: catches two entries that are committed at one index', () => {
-    const { look, at, restart } = world({ term: 2 }, log(1), log(1), log(1))
+    const { checkAfterEvent, at, restart } = world({ term: 2 }, log(1), log(1), log(1))
     commit(at(C1), 1)
-    look(C1)
+    checkAfterEvent(C1)
     restart(C2, member('coordinator-2', 2, [entry(1, 2)]))
     commit(at(C2), 1)
-    expect(() => look(C2)).toThrow(/StateMachineSafety.*coordinator-2.*term 2.*term 1/)
+    expect(() => checkAfterEvent(C2)).toThrow(/StateMachineSafety.*coordinator-2.*term 2.*term 1/)
   })
 
   test('LeaderCompleteness: catches a leader that is elected without a committed entry', () => {
-    const { look, at } = world({ term: 2 }, log(1), log(1), [])
+    const { checkAfterEvent, at } = world({ term: 2 }, log(1), log(1), [])
     commit(at(C1), 1)
-    look(C1)
+    checkAfterEvent(C1)
     becomeLeader(at(C3), 3)
-    expect(() => look(C3)).toThrow(/LeaderCompleteness.*coordinator-3.*term 3.*entry 1/)
+    expect(() => checkAfterEvent(C3)).toThrow(/LeaderCompleteness.*coordinator-3.*term 3.*entry 1/)
   })
 
   test('LeaderCompleteness: catches the commit of an entry that a later leader lacks', () => {
-    const { look, at } = world({ term: 2 }, log(1), log(1), [])
+    const { checkAfterEvent, at } = world({ term: 2 }, log(1), log(1), [])
     becomeLeader(at(C3), 3)
-    look(C3)
+    checkAfterEvent(C3)
     commit(at(C1), 1)
-    expect(() => look(C1)).toThrow(/LeaderCompleteness.*coordinator-3/)
+    expect(() => checkAfterEvent(C1)).toThrow(/LeaderCompleteness.*coordinator-3/)
   })
 
   test('AckAfterDurable: catches a committed entry that is on only one disk', () => {
-    const { look, at } = world({ term: 1 }, log(1), [], [])
+    const { checkAfterEvent, at } = world({ term: 1 }, log(1), [], [])
     at(C2).log.append(log(1)) // the entry was received, but it is not durable: no write was issued for it
-    look(C2)
+    checkAfterEvent(C2)
     commit(at(C1), 1)
-    expect(() => look(C1)).toThrow(/AckAfterDurable.*coordinator-1.*durable at 1 of 3/)
+    expect(() => checkAfterEvent(C1)).toThrow(/AckAfterDurable.*coordinator-1.*durable at 1 of 3/)
   })
 
   test('the log of a member that is down still counts', () => {
-    const { look, at, crash } = world({ term: 1 }, log(1), log(1), [])
+    const { checkAfterEvent, at, crash } = world({ term: 1 }, log(1), log(1), [])
     crash(C2)
     commit(at(C1), 1)
-    expect(() => look(C1)).not.toThrow()
+    expect(() => checkAfterEvent(C1)).not.toThrow()
   })
 })

@@ -42,19 +42,19 @@ function world() {
     { coordinators: [], servers: [server] },
     { isFenced: () => false, config: () => known.config },
   )
-  observer.look(server)
-  return { replica, server, known, observer, leases, look: () => observer.look(server) }
+  observer.checkAfterEvent(server)
+  return { replica, server, known, observer, leases, checkAfterEvent: () => observer.checkAfterEvent(server) }
 }
 
 test('a lease must end within 90 % of the length that its server has stated', () => {
   const { replica, leases, server } = world()
-  const look = () => leases.look(server)
+  const checkAfterEvent = () => leases.look(server)
   // At 1000 ms, n2 states a lease of 1000 ms. With 10 % taken off for clock drift, it may last until 1900 ms.
   leases.onLeaseStated('n2', 1_000, true)
   replica.leaseUntil = asMillis(1_900)
-  expect(look).not.toThrow()
+  expect(checkAfterEvent).not.toThrow()
   replica.leaseUntil = asMillis(1_950)
-  expect(look).toThrow(/ReadUnderLease.*lease ends at 1950/)
+  expect(checkAfterEvent).toThrow(/ReadUnderLease.*lease ends at 1950/)
 })
 
 test('a tail may answer a version query only under its lease, and not while it is leaving', () => {
@@ -78,25 +78,25 @@ test('a member must stop answering before it is dropped', () => {
 })
 
 test('a new tail must know of every entry that was committed', () => {
-  const { replica, known, look } = world()
+  const { replica, known, checkAfterEvent } = world()
   replica.walDurable = asSeq(0)
   known.committed = 1
-  expect(look).toThrow(/CleanMeansCommitted.*knows only 0/)
+  expect(checkAfterEvent).toThrow(/CleanMeansCommitted.*knows only 0/)
   replica.upstreamDurable = replica.walDurable = asSeq(1)
-  expect(look).not.toThrow()
+  expect(checkAfterEvent).not.toThrow()
 })
 
 test('a serving replica must be named by its configuration', () => {
-  const { replica, look } = world()
+  const { replica, checkAfterEvent } = world()
   replica.incarnation = asIncarnation(2)
-  expect(look).toThrow(/HandoffBeforeServing.*incarnation 2/)
+  expect(checkAfterEvent).toThrow(/HandoffBeforeServing.*incarnation 2/)
 })
 
 test('no read joins a query in flight', () => {
-  const { replica, look } = world()
+  const { replica, checkAfterEvent } = world()
   const read = (since: number) => ({ request: 1, command: {}, options: {}, since }) as never
   replica.query = { id: 1, kind: 'version', askedAt: asMillis(5), requestedAt: asMillis(5), reads: [read(5)] }
-  expect(look).not.toThrow()
+  expect(checkAfterEvent).not.toThrow()
   replica.query = {
     id: 1,
     kind: 'version',
@@ -104,7 +104,7 @@ test('no read joins a query in flight', () => {
     requestedAt: asMillis(5),
     reads: [read(5), read(6)],
   }
-  expect(look).toThrow(
+  expect(checkAfterEvent).toThrow(
     /share the next one.*a read that arrived at 6.000 ms joined a version query sent at 5.000 ms/,
   )
 })

@@ -116,7 +116,7 @@ describe('a chain of simulated servers', () => {
     expect(n2.server?.storageError?.message).toContain('no space')
     n2.crash()
     n2.disk.full = false
-    n2.rot()
+    n2.flipBitOnDisk()
     n2.boot()
     expect(n2.damage.listAside().map(({ cause }) => cause)).toEqual(['log'])
     await expectWhole(cluster)

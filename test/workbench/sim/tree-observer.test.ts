@@ -186,12 +186,14 @@ describe('the observer of the committed tree', () => {
     const log = new Log([view])
     const entry = log.entry(0n, { type: 'create-session', timeoutMs: 1_000 })
     machine.apply(entry)
-    expect(() => log.observer.look(view)).toThrow(/StateMachineSafety.*has applied 1, committed are 0/)
+    expect(() => log.observer.checkAfterEvent(view)).toThrow(
+      /StateMachineSafety.*has applied 1, committed are 0/,
+    )
     log.observer.commit(entry, 'coordinator-1')
-    expect(() => log.observer.check()).not.toThrow()
+    expect(() => log.observer.checkWholeState()).not.toThrow()
     tree = new CoordinatorStateMachine().tree
     tree.zxid = 1
-    expect(() => log.observer.check()).toThrow(/StateMachineSafety.*coordinator-2.*differs at 1/)
+    expect(() => log.observer.checkWholeState()).toThrow(/StateMachineSafety.*coordinator-2.*differs at 1/)
   })
 })
 

@@ -268,8 +268,8 @@ export class SimCoordinator implements ObservedCoordinator {
   }
 
   /** Flips a bit on the disk, in the log or in the newest snapshot. The next start then fails. */
-  rot(where: 'log' | 'snapshot'): boolean {
-    if (where === 'snapshot') return this.#snapshots.rot()
+  flipBitOnDisk(where: 'log' | 'snapshot'): boolean {
+    if (where === 'snapshot') return this.#snapshots.flipBitOnDisk()
     this.#directory.flipLogBit('provably-synced')
     return true
   }

@@ -118,7 +118,7 @@ export class SimSnapshotStorage implements SnapshotStore {
    *
    * @returns false if there is no snapshot.
    */
-  rot(): boolean {
+  flipBitOnDisk(): boolean {
     const [newest] = this.#stored
     if (newest === undefined) return false
     const at = this.#disk.process.rng.below(newest.bytes.length)

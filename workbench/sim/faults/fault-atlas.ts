@@ -104,7 +104,7 @@ export class FaultAtlas {
   }
 
   /** Notes which servers have rejoined their chains, and sets `suspension`. Call it after each step. */
-  look(): void {
+  update(): void {
     for (const [server, chains] of this.#chainsToRejoin) {
       for (const chain of chains) {
         const config = this.#cluster.config(chain)

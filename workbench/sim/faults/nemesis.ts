@@ -754,7 +754,7 @@ export class Nemesis {
       this.#crash(name, emptyAfterMs / 2)
       this.#emptiedCoordinator = { name, isReplaced: null }
       this.#corruptDisks.add(name)
-      this.#cluster.rot(name)
+      this.#cluster.flipBitOnDisk(name)
       this.#after(emptyAfterMs, () => this.#wipeDisk(name))
       return this.#after(emptyAfterMs + downMs, () => this.#replaceEmptied())
     }
@@ -762,7 +762,7 @@ export class Nemesis {
     this.#after(downMs, () => {
       if (!isDiskLossTolerable(this.#cluster, name, this.#corruptDisks)) return this.#noteSkipped(name)
       this.#corruptDisks.add(name)
-      this.#cluster.rot(name)
+      this.#cluster.flipBitOnDisk(name)
       this.#after(downMs, () => this.#wipeDisk(name))
     })
   }

@@ -220,7 +220,7 @@ export class ChainInvariantObserver {
   // Checks.
 
   /** Called after a step or an iteration of this server. */
-  look(server: ObservedServer): void {
+  checkAfterEvent(server: ObservedServer): void {
     for (const replica of server.replicas?.values() ?? []) this.#lookAt(server, replica)
   }
 
@@ -492,7 +492,7 @@ export class ChainInvariantObserver {
   }
 
   /** Checks every log and every clean store as a whole, which is slow. */
-  check(): void {
+  checkWholeState(): void {
     for (const chain of this.#chains.values()) {
       for (const { replicas, name } of this.#view.servers) {
         const replica = [...(replicas?.values() ?? [])].find((one) => one.chain === chain.log.chain)

@@ -10,13 +10,13 @@ import type { InvariantObserverOptions, ObservedCluster, ObservedServer } from '
 
 /**
  * Sees all processes at once and checks every invariant of protocol/invariants.ts, over all members and all
- * time. `lookAll` is cheap enough to call after each event. `check` verifies the whole state, and is called
- * occasionally and at the end. Both throw a `Violation`.
+ * time. `checkEachProcess` is cheap enough to call after each event. `checkWholeState` verifies the whole
+ * state, and is called occasionally and at the end. Both throw a `Violation`.
  *
  * @example
  * const observer = new ClusterInvariantObserver(view)
- * while (scheduler.step()) observer.lookAll()
- * observer.check()
+ * while (scheduler.step()) observer.checkEachProcess()
+ * observer.checkWholeState()
  */
 export class ClusterInvariantObserver {
   readonly #view: ObservedCluster
@@ -51,21 +51,21 @@ export class ClusterInvariantObserver {
   }
 
   /** Checks one process after it has handled an event. Unknown names are ignored. */
-  look(name: string): void {
-    let look = this.#checksByProcess.get(name)
-    if (look === undefined) {
-      look = this.#createCheck(name)
-      this.#checksByProcess.set(name, look)
+  checkAfterEvent(name: string): void {
+    let checkAfterEvent = this.#checksByProcess.get(name)
+    if (checkAfterEvent === undefined) {
+      checkAfterEvent = this.#createCheck(name)
+      this.#checksByProcess.set(name, checkAfterEvent)
     }
-    look()
+    checkAfterEvent()
   }
 
   /**
-   * Replaces the usual check of the process `name` with the function `look`, which is called after each event
-   * of that process.
+   * Replaces the usual check of the process `name` with the function `checkAfterEvent`, which is called after
+   * each event of that process.
    */
-  watch(name: string, look: () => void): void {
-    this.#checksByProcess.set(name, look)
+  watch(name: string, checkAfterEvent: () => void): void {
+    this.#checksByProcess.set(name, checkAfterEvent)
   }
 
   #createCheck(name: string): () => void {
@@ -74,8 +74,8 @@ export class ClusterInvariantObserver {
     const coordinator = this.#view.coordinators.find((one) => one.name === name)
     if (coordinator === undefined) return () => {}
     return () => {
-      this.raft.look(coordinator)
-      this.tree.look(coordinator)
+      this.raft.checkAfterEvent(coordinator)
+      this.tree.checkAfterEvent(coordinator)
     }
   }
 
@@ -84,10 +84,10 @@ export class ClusterInvariantObserver {
    * changed. A delayed call could report a false violation, because it would check a read against a
    * configuration that was committed after the read.
    */
-  lookAll(): void {
+  checkEachProcess(): void {
     for (const coordinator of this.#view.coordinators) {
-      this.raft.look(coordinator)
-      this.tree.look(coordinator)
+      this.raft.checkAfterEvent(coordinator)
+      this.tree.checkAfterEvent(coordinator)
     }
     for (const server of this.#view.servers) this.lookAtServer(server)
   }
@@ -97,17 +97,17 @@ export class ClusterInvariantObserver {
    * iteration.
    */
   lookAtServer(server: ObservedServer): void {
-    this.chains.look(server)
-    this.replicas.look(server)
+    this.chains.checkAfterEvent(server)
+    this.replicas.checkAfterEvent(server)
     this.leases.look(server)
   }
 
   /** Checks all logs, trees and clean stores as a whole, which is slow. */
-  check(): void {
-    this.lookAll()
-    this.raft.check()
-    this.tree.check()
-    this.chains.check()
+  checkWholeState(): void {
+    this.checkEachProcess()
+    this.raft.checkWholeState()
+    this.tree.checkWholeState()
+    this.chains.checkWholeState()
   }
 
   /** Called when a tail answers a version query with its commit point. `epoch` is the epoch of the reply. */
@@ -118,7 +118,7 @@ export class ClusterInvariantObserver {
 
   /** Called when a member sends an early answer. */
   answeredEarly(server: ObservedServer, sent: SentEarlyAnswer): void {
-    this.chains.look(server)
+    this.chains.checkAfterEvent(server)
     checkEarlyAnswer(this.chains.committed(sent.chain), sent, server.name)
   }
 

@@ -81,7 +81,7 @@ export class RaftInvariantObserver {
   }
 
   /** Called after a step of this member. */
-  look(member: ObservedCoordinator): void {
+  checkAfterEvent(member: ObservedCoordinator): void {
     const { raft, name } = member
     if (raft === null) return
     const seen = this.#seenOf(name, raft)
@@ -254,7 +254,7 @@ export class RaftInvariantObserver {
   }
 
   /** Checks every log as a whole, which is slow. */
-  check(): void {
+  checkWholeState(): void {
     for (const { name, raft } of this.#view.coordinators) {
       if (raft === null) continue
       for (let index = raft.log.base.lastIndex + 1; index <= raft.log.last; index++) {

@@ -64,7 +64,7 @@ export class ReplicaRuleObserver {
   }
 
   /** Checks all replicas of a server. Call it after each step of the server. */
-  look(server: ObservedServer): void {
+  checkAfterEvent(server: ObservedServer): void {
     for (const replica of server.replicas?.values() ?? []) this.#checkReplica(server, replica)
   }
 

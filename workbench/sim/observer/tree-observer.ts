@@ -180,7 +180,7 @@ export class CommittedZnodeTreeObserver {
   }
 
   /** Called after a step of this member. Checks that it has applied only committed entries. */
-  look({ name, tree }: ObservedCoordinator): void {
+  checkAfterEvent({ name, tree }: ObservedCoordinator): void {
     if (tree === null) return
     assertInvariant(
       'StateMachineSafety',
@@ -191,7 +191,7 @@ export class CommittedZnodeTreeObserver {
   }
 
   /** Compares the trees of all members that have applied the newest zxid, byte by byte. This is slow. */
-  check(): void {
+  checkWholeState(): void {
     checkEphemeralOwners(this.tree, 'the committed log')
     let expected: string | null = null
     for (const { name, tree } of this.#view.coordinators) {

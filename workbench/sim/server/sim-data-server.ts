@@ -257,7 +257,7 @@ export class SimDataServer {
   }
 
   /** Flips a bit in the log. The next start detects the corruption. */
-  rot(): void {
+  flipBitOnDisk(): void {
     this.process.note('rot')
     this.damageLog((directory) => directory.flipLogBit('provably-synced'))
   }

@@ -7,7 +7,7 @@ test('a server repeats its reports to coordinators that come back with an old co
   const world = new ControlWorld(1)
   const manager = world.startManager('manager-1')
   for (const name of ['n1', 'n2']) world.startServer(name)
-  await world.must('a chain', () => world.chain() === 'n1 n2')
+  await world.waitUntil('a chain', () => world.chain() === 'n1 n2')
   const coordinator = world.at('coordinator-1')
   const restoreActions: (() => void)[] = []
   const n3 = world.startServer('n3')
@@ -17,7 +17,7 @@ test('a server repeats its reports to coordinators that come back with an old co
     restoreActions.push(coordinator.copy())
     manager.process.crash()
   }
-  await world.must('the report', () => world.text('/catenary/chains/c0/synced/n3') !== null)
+  await world.waitUntil('the report', () => world.text('/catenary/chains/c0/synced/n3') !== null)
   await world.seconds(0.1)
 
   world.processOf('coordinator-1').crash()

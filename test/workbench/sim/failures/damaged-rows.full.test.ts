@@ -109,7 +109,7 @@ test('three members that know of three different damaged values restore their ch
 
   cluster.heal()
   for (const server of servers) server.boot()
-  await story.mustServe(...servers)
+  await story.waitUntilServing(...servers)
   for (const { stores, damage } of servers) {
     expect(stores.get(C0)?.damage).toBeNull()
     expect(damage.marks().size).toBe(0)
@@ -128,9 +128,9 @@ test('a restorer whose damaged value holds up a copy gets that row when a sound 
   middle.boot()
   // Retain no log entries, so that the wiped server needs a copy of the store.
   head.server?.hosted(C0)?.retain?.(0)
-  await story.must('the copy meets the row', () => head.hosted(C0)?.status.damagedRows === 1)
+  await story.waitUntil('the copy meets the row', () => head.hosted(C0)?.status.damagedRows === 1)
   tail.boot()
-  await story.mustServe(head, middle, tail)
+  await story.waitUntilServing(head, middle, tail)
   expect(head.stores.get(C0)?.damage).toBeNull()
   expect(head.damage.marks().size).toBe(0)
 })

@@ -57,7 +57,7 @@ async function begin(shape: Partial<SimClusterShape> = {}, options: Pick<SimClus
     /** The configurations since the start of the story. */
     configs,
     inject: (fault: Fault) => nemesis.do({ kind: 'crash', atMs: 0, fault }),
-    async mustBecome(members: RegExp, withinS: number) {
+    async waitForMembers(members: RegExp, withinS: number) {
       const isSo = await cluster.until(() => members.test(serving()), withinS)
       assert.ok(isSo, cluster.failure?.what ?? `the chain is ${serving()}, and not ${members}`)
     },
@@ -110,42 +110,42 @@ function assertNeverActsAsHead(configs: readonly ChainConfig[], server: string):
 
 export const PROBATION_STORIES = {
   async 'servers that stall again and again return at once to a chain with one copy'() {
-    const { cluster, inject, mustBecome } = await begin()
+    const { cluster, inject, waitForMembers } = await begin()
     inject({ type: 'stalls', targets: [named('n2'), named('n3')], pauseMs: 3_000, runMs: 500, times: 4 })
     await cluster.seconds(15.5)
-    await mustBecome(/ /, 2)
-    await mustBecome(/ .* /, 13)
+    await waitForMembers(/ /, 2)
+    await waitForMembers(/ .* /, 13)
     await end(cluster)
   },
 }
 
 export const HEALTH_STORIES = {
   async 'two slow members do not prevent each other from being replaced by an idle spare'() {
-    const { cluster, inject, mustBecome } = await begin({ servers: 4 })
+    const { cluster, inject, waitForMembers } = await begin({ servers: 4 })
     const slow = [
       { target: named('n2'), extraMs: 150 },
       { target: named('n3'), extraMs: 400 },
     ]
     inject({ type: 'slow-pair', slow, forMs: 3_600_000 })
-    await mustBecome(/^n1 n4$/, 30)
+    await waitForMembers(/^n1 n4$/, 30)
     await end(cluster)
   },
 
   async 'a member gets slow, and then a disk fills: the slow one returns, so that the chain takes writes'() {
-    const { cluster, inject, mustBecome } = await begin({ segmentBytes: 4096 })
+    const { cluster, inject, waitForMembers } = await begin({ segmentBytes: 4096 })
     inject({ type: 'slow-sync', target: named('n2'), extraMs: 300, forMs: 3_600_000 })
-    await mustBecome(/^n1 n3$/, 10)
+    await waitForMembers(/^n1 n3$/, 10)
     cluster.server('n3').disk.fill(0.9)
-    await mustBecome(/^n1 n2$/, 20)
+    await waitForMembers(/^n1 n2$/, 20)
     await end(cluster)
   },
 
   async 'a full member of a chain of two is replaced, as the check of lasting faults demands'() {
-    const { cluster, mustBecome } = await begin({ replicationFactor: 2, segmentBytes: 4096 })
+    const { cluster, waitForMembers } = await begin({ replicationFactor: 2, segmentBytes: 4096 })
     cluster.server('n2').disk.fill(0.9)
     await checkLiveness(cluster)
     assert.equal(cluster.failure?.what, undefined)
-    await mustBecome(/^n1 n3$/, 1)
+    await waitForMembers(/^n1 n3$/, 1)
     await end(cluster)
   },
 
@@ -155,9 +155,12 @@ export const HEALTH_STORIES = {
       [3, -YEAR_MS],
       [2, YEAR_MS],
     ] as const) {
-      const { cluster, configs, inject, mustBecome } = await begin({ servers, replicationFactor: servers })
+      const { cluster, configs, inject, waitForMembers } = await begin({
+        servers,
+        replicationFactor: servers,
+      })
       inject({ type: 'wall-jump', target: named('n1'), ms })
-      await mustBecome(/^n2 .*n1$/, 2)
+      await waitForMembers(/^n2 .*n1$/, 2)
       await cluster.seconds(3)
       inject({ type: 'wall-jump', target: named('n1'), ms: -ms })
       await cluster.seconds(3)
@@ -167,11 +170,11 @@ export const HEALTH_STORIES = {
   },
 
   async 'a failover passes over a member whose clock is wrong, and keeps its copy'() {
-    const { cluster, configs, inject, mustBecome } = await begin()
+    const { cluster, configs, inject, waitForMembers } = await begin()
     inject({ type: 'wall-jump', target: named('n2'), ms: YEAR_MS })
     await cluster.seconds(2)
     cluster.server('n1').crash()
-    await mustBecome(/^n3 n2$/, 3)
+    await waitForMembers(/^n3 n2$/, 3)
     await cluster.seconds(5)
     assertNeverActsAsHead(configs, 'n2')
     assert.ok(configs.every(({ members }) => members.length >= 2))
@@ -179,28 +182,28 @@ export const HEALTH_STORIES = {
   },
 
   async 'a move of the head passes over a member whose clock is wrong, and never ends there'() {
-    const { cluster, configs, inject, mustBecome } = await begin()
+    const { cluster, configs, inject, waitForMembers } = await begin()
     inject({ type: 'wall-jump', target: named('n2'), ms: YEAR_MS })
     await cluster.seconds(2)
     cluster.operator.moveHead('c0', 'n2')
     await cluster.seconds(2)
     assert.equal(configs.length, 0)
     cluster.operator.moveHead('c0', 'n3')
-    await mustBecome(/^n3 n1 n2$/, 3)
+    await waitForMembers(/^n3 n1 n2$/, 3)
     assertNeverActsAsHead(configs, 'n2')
     await end(cluster)
   },
 
   async 'one of two servers restarts with a wrong clock, and expires no key when it is left alone'() {
-    const { cluster, inject, mustBecome } = await begin({ servers: 2, replicationFactor: 2 })
+    const { cluster, inject, waitForMembers } = await begin({ servers: 2, replicationFactor: 2 })
     cluster.server('n1').crash()
     inject({ type: 'wall-jump', target: named('n1'), ms: YEAR_MS })
-    await mustBecome(/^n2$/, 5)
+    await waitForMembers(/^n2$/, 5)
     cluster.start('n1')
-    await mustBecome(/^n2 n1$/, 10)
+    await waitForMembers(/^n2 n1$/, 10)
     await cluster.seconds(1)
     cluster.server('n2').crash()
-    await mustBecome(/^n1$/, 10)
+    await waitForMembers(/^n1$/, 10)
     await cluster.seconds(5)
     await end(cluster)
   },

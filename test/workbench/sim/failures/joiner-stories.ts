@@ -25,7 +25,7 @@ async function beginLongCopy() {
       retainedBytesMax: 2_000,
     },
   })
-  const must = async (what: string, holds: () => boolean, seconds = 10) =>
+  const waitUntil = async (what: string, holds: () => boolean, seconds = 10) =>
     assert.ok(await cluster.until(holds, seconds), cluster.failure?.what ?? `timed out waiting for: ${what}`)
   assert.ok(await cluster.begin())
   let written = 0
@@ -39,7 +39,7 @@ async function beginLongCopy() {
       { done: () => written++, failed: assert.ifError },
     )
   }
-  await must('the rows are written', () => written === ROWS)
+  await waitUntil('the rows are written', () => written === ROWS)
   await cluster.seconds(2)
   const [, middle, tail] = cluster.members()
   assert.ok(middle && tail)
@@ -52,31 +52,31 @@ async function beginLongCopy() {
   await cluster.seconds(2)
   tail.crash()
   const copiedUpTo = () => joiner.stores.get(C0)?.meta.snapshotProgress?.rightUpTo ?? ''
-  await must('a part is copied', () => copiedUpTo().startsWith('row-1'), 20)
+  await waitUntil('a part is copied', () => copiedUpTo().startsWith('row-1'), 20)
   const serves = ({ name }: SimDataServer) =>
     cluster.config(C0)?.members.some((one) => one.server === name && one.serving && !one.leaving) === true
-  return { cluster, middle, tail, joiner, must, serves, copiedUpTo }
+  return { cluster, middle, tail, joiner, waitUntil, serves, copiedUpTo }
 }
 
 export const JOINER_STORIES = {
   async 'a restarted member serves before a long copy ends, and that copy then goes on'() {
-    const { cluster, middle, joiner, must, serves, copiedUpTo } = await beginLongCopy()
+    const { cluster, middle, joiner, waitUntil, serves, copiedUpTo } = await beginLongCopy()
     middle.stop()
-    await must('one member is left', () => cluster.members().length === 1)
+    await waitUntil('one member is left', () => cluster.members().length === 1)
     await cluster.seconds(1)
     const before = copiedUpTo()
     middle.boot()
-    await must('the member serves again', () => serves(middle), 3)
+    await waitUntil('the member serves again', () => serves(middle), 3)
     const paused = copiedUpTo()
-    await must('the copy goes on', () => copiedUpTo() !== paused)
+    await waitUntil('the copy goes on', () => copiedUpTo() !== paused)
     assert.ok(before !== '' && copiedUpTo() > before, 'the copy has begun anew')
-    await must('the joiner serves', () => serves(joiner), 90)
+    await waitUntil('the joiner serves', () => serves(joiner), 90)
   },
 
   async 'a member that returns takes its place back from a spare that is copying'() {
-    const { cluster, tail, joiner, must, serves, copiedUpTo } = await beginLongCopy()
+    const { cluster, tail, joiner, waitUntil, serves, copiedUpTo } = await beginLongCopy()
     tail.boot()
-    await must('the member serves again', () => serves(tail), 5)
+    await waitUntil('the member serves again', () => serves(tail), 5)
     await cluster.seconds(2)
     assert.ok(cluster.isWhole && !serves(joiner))
     assert.notEqual(copiedUpTo(), '', 'the spare has lost its partial copy')

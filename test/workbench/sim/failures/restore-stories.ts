@@ -35,7 +35,7 @@ class Story {
     this.cluster = new SimCluster({ rng: new Rng(1), shape, aloneAfterMs })
   }
 
-  async must(what: string, holds: () => boolean): Promise<void> {
+  async waitUntil(what: string, holds: () => boolean): Promise<void> {
     assert.ok(
       await this.cluster.until(holds, 20),
       this.cluster.failure?.what ?? `timed out waiting for: ${what}`,
@@ -79,10 +79,10 @@ class Story {
   }
 
   /** Waits until these servers, and no others, serve the chain and have every acknowledged write. */
-  async mustServe(...servers: SimDataServer[]): Promise<void> {
+  async waitUntilServing(...servers: SimDataServer[]): Promise<void> {
     const serve = () => servers.every((server) => server.hosted(C0)?.status.serving)
     const isSettled = () => this.cluster.config(C0)?.members.every(({ serving }) => serving) === true
-    await this.must(`${servers.map(({ name }) => name)} serve`, () => serve() && isSettled())
+    await this.waitUntil(`${servers.map(({ name }) => name)} serve`, () => serve() && isSettled())
     await this.cluster.seconds(0.5)
     assert.equal(this.cluster.failure?.what, undefined)
     for (const server of servers) assert.ok((server.hosted(C0)?.keyCount ?? 0) >= this.acknowledged)
@@ -93,7 +93,7 @@ class Story {
     this.cluster.cut(a.name, b.name)
     a.boot()
     b.boot()
-    await this.must('one is chosen', () => this.cluster.config(C0)?.lastMembers !== undefined)
+    await this.waitUntil('one is chosen', () => this.cluster.config(C0)?.lastMembers !== undefined)
     await this.cluster.seconds(1)
     return this.cluster.members()[0] === a ? [a, b] : [b, a]
   }
@@ -103,7 +103,7 @@ class Story {
     for (const { name } of this.cluster.servers) if (name !== head.name) this.cluster.cut(head.name, name)
     await this.put(count)
     head.crash()
-    await this.must('the head is dropped', () => !this.cluster.members().includes(head))
+    await this.waitUntil('the head is dropped', () => !this.cluster.members().includes(head))
     await this.cluster.seconds(0.5)
     this.cluster.heal() // not earlier, or what the head has sent could still arrive
   }
@@ -129,9 +129,9 @@ export const restoreStories = (replication: ReplicationProtocolName) => ({
     await cluster.seconds(10)
     assert.equal(middle.hosted(C0)?.status.serving, false)
     tail.boot()
-    await story.mustServe(middle, tail)
+    await story.waitUntilServing(middle, tail)
     head.boot()
-    await story.mustServe(head, middle, tail)
+    await story.waitUntilServing(head, middle, tail)
   },
 
   async 'an empty member counts as one of the two, once the third has not returned in time'() {
@@ -143,7 +143,7 @@ export const restoreStories = (replication: ReplicationProtocolName) => ({
     middle.boot()
     await cluster.seconds(5)
     assert.equal(cluster.config(C0)?.epoch, epoch, 'the chain has not waited for the third')
-    await story.mustServe(head, middle)
+    await story.waitUntilServing(head, middle)
   },
 
   async 'an old copy with a longer log loses against a last entry of a higher epoch'() {
@@ -153,12 +153,12 @@ export const restoreStories = (replication: ReplicationProtocolName) => ({
     await story.put(2)
     assert.equal(story.acknowledged, 22)
     head.boot()
-    await story.mustServe(head, middle, tail)
+    await story.waitUntilServing(head, middle, tail)
     await story.outage()
     copy.machine()
     head.boot()
     tail.boot()
-    await story.mustServe(head, tail)
+    await story.waitUntilServing(head, tail)
     assert.equal(head.hosted(C0)?.keyCount, 22)
   },
 
@@ -174,21 +174,21 @@ export const restoreStories = (replication: ReplicationProtocolName) => ({
     await cluster.seconds(10)
     assert.equal(cluster.config(C0)?.lastMembers, undefined, 'a member was chosen')
     middle.boot()
-    await story.mustServe(head, middle, tail)
+    await story.waitUntilServing(head, middle, tail)
   },
 
   async 'a short log does not win because its server became a member last'() {
     const { story, head, middle, tail } = await begin(replication, 6_000)
     await story.strandEntries(head, 0)
     head.boot()
-    await story.mustServe(head, middle, tail)
+    await story.waitUntilServing(head, middle, tail)
     const copy = head.copyFiles()
     await story.put(2)
     await story.outage()
     copy.machine()
     head.boot()
     middle.boot()
-    await story.mustServe(head, middle)
+    await story.waitUntilServing(head, middle)
   },
 
   async 'a joiner with writes that the chain lacks keeps them aside, and stays out while it has no room'() {
@@ -206,17 +206,19 @@ export const restoreStories = (replication: ReplicationProtocolName) => ({
     cluster.groupObserver?.committed(C0).forgetAbove(20)
     story.acknowledged = 20
     middle.boot()
-    await story.mustServe(middle)
+    await story.waitUntilServing(middle)
     await story.put(10) // the chain's log is now longer than the joiners'
     const tailFiles = tail.server?.environment.damage ?? {}
     Object.assign(tailFiles, { setAside: () => null }) // as if its disk had no room
     for (const { process } of [head, tail]) process.resume()
-    await story.mustServe(middle, head)
+    await story.waitUntilServing(middle, head)
     const notes = () => JSON.stringify([...cluster.managers.values()].map((one) => one.status().waiting))
-    await story.must('the manager says why the tail stays out', () => notes().includes('no room on its disk'))
+    await story.waitUntil('the manager says why the tail stays out', () =>
+      notes().includes('no room on its disk'),
+    )
     assert.equal(tail.hosted(C0)?.held?.last, 25)
     Reflect.deleteProperty(tailFiles, 'setAside')
-    await story.mustServe(head, middle, tail)
+    await story.waitUntilServing(head, middle, tail)
     const causes = [head, middle, tail].map(({ damage }) => damage.listAside().map(({ cause }) => cause))
     assert.deepEqual(causes, [['diverged'], [], ['diverged']])
   },
@@ -235,7 +237,7 @@ export const restoreStories = (replication: ReplicationProtocolName) => ({
     chosen.wipe()
     cluster.heal()
     for (const server of [other, tail]) server.boot()
-    await story.mustServe(other, tail)
+    await story.waitUntilServing(other, tail)
   },
 
   async 'a chosen member that finds damage gives way'() {
@@ -243,7 +245,7 @@ export const restoreStories = (replication: ReplicationProtocolName) => ({
     await story.outage()
     const [chosen, other] = await story.returnApart(head, middle)
     chosen.process.run(() => chosen.server?.damage.report(C0, 'a bad row'))
-    await story.must('the other one is chosen', () => cluster.members()[0] === other)
+    await story.waitUntil('the other one is chosen', () => cluster.members()[0] === other)
     const config = cluster.config(C0)
     assert.ok(config !== null && awaitsSecondMember(config))
   },
@@ -260,9 +262,9 @@ export const restoreStories = (replication: ReplicationProtocolName) => ({
     assert.ok(commit < shared && shared < last, `commit ${commit}, shared ${shared}, last ${last}`)
     const cuts = () =>
       head.logRecords.flatMap(({ record }) => (record.type === 'truncate' ? record.to.seq : []))
-    await story.must('it drops entries', () => cuts().length > 0)
+    await story.waitUntil('it drops entries', () => cuts().length > 0)
     assert.deepEqual(cuts(), [shared])
-    await story.mustServe(head, middle, tail)
+    await story.waitUntilServing(head, middle, tail)
   },
 
   async 'the only member that returns goes on alone when the wait is over'() {
@@ -272,7 +274,7 @@ export const restoreStories = (replication: ReplicationProtocolName) => ({
     tail.boot()
     await cluster.seconds(5)
     assert.equal(tail.hosted(C0)?.status.serving, false)
-    await story.mustServe(tail)
+    await story.waitUntilServing(tail)
   },
 
   async 'a new chain begins although all its members lost their sessions before they heard of it'() {
@@ -286,7 +288,7 @@ export const restoreStories = (replication: ReplicationProtocolName) => ({
     await cluster.seconds(8)
     for (const server of cluster.servers) assert.ok(!server.hosted(C0), `${server.name} has heard of it`)
     cluster.heal()
-    await story.mustServe(...cluster.servers)
+    await story.waitUntilServing(...cluster.servers)
   },
 
   async 'three emptied members do not begin the chain anew'() {
@@ -308,7 +310,10 @@ export const restoreStories = (replication: ReplicationProtocolName) => ({
     tail.crash()
     await cluster.seconds(8)
     head.process.resume()
-    await story.must('it is alone', () => toServerIds(cluster.config(C0)?.members ?? []).join() === head.name)
-    await story.mustServe(head)
+    await story.waitUntil(
+      'it is alone',
+      () => toServerIds(cluster.config(C0)?.members ?? []).join() === head.name,
+    )
+    await story.waitUntilServing(head)
   },
 })

@@ -14,7 +14,7 @@ const C0 = asChainId('c0')
 /** Fills a chain of three, and crashes its tail. `restart` brings it back with a bad row. */
 async function crashTailWithBadRow(servers: number, how: 'stale' | 'missing') {
   const cluster = new SimCluster({ rng: new Rng(1), shape: { coordinators: 1, servers, znodeClients: 0 } })
-  const must = async (what: string, holds: () => boolean) =>
+  const waitUntil = async (what: string, holds: () => boolean) =>
     assert.ok(await cluster.until(holds, 20), cluster.failure?.what ?? `timed out waiting for: ${what}`)
   assert.ok(await cluster.begin())
   await cluster.seconds(1)
@@ -25,28 +25,28 @@ async function crashTailWithBadRow(servers: number, how: 'stale' | 'missing') {
   const { key } = rows.findLast(({ expiresAtWallMs }) => expiresAtWallMs === 0) ?? assert.fail('no row')
   await cluster.seconds(2) // the store is flushed, so that no replay of the log mends the row
   tail.crash()
-  await must('the tail is dropped', () => !cluster.members().includes(tail))
+  await waitUntil('the tail is dropped', () => !cluster.members().includes(tail))
   // A crash undoes a simulated bad row, so the row is changed after the start.
   const restart = () => {
     tail.boot()
     store.tamperWithRow(key, how)
   }
-  return { cluster, tail, must, restart }
+  return { cluster, tail, waitUntil, restart }
 }
 
 export const SCRUB_STORIES: Readonly<Record<string, () => Promise<void>>> = {
   async 'a member that was down during a scrub is compared when it returns, also by a new head'() {
-    const { cluster, tail, must, restart } = await crashTailWithBadRow(3, 'stale')
+    const { cluster, tail, waitUntil, restart } = await crashTailWithBadRow(3, 'stale')
     const [head, middle] = cluster.members()
     assert.ok(head?.server && middle)
     head.server.scrubs.order = 'now'
-    await must('the scrub ends', () => middle.stores.get(C0)?.meta.scrub?.isRunning === false)
+    await waitUntil('the scrub ends', () => middle.stores.get(C0)?.meta.scrub?.isRunning === false)
     head.crash()
-    await must('the head is dropped', () => !cluster.members().includes(head))
+    await waitUntil('the head is dropped', () => !cluster.members().includes(head))
     head.boot()
-    await must('two members serve', () => head.hosted(C0)?.status.serving === true)
+    await waitUntil('two members serve', () => head.hosted(C0)?.status.serving === true)
     restart()
-    await must('the tail is rebuilt', () => tail.server?.damage.status.repairs === 1)
+    await waitUntil('the tail is rebuilt', () => tail.server?.damage.status.repairs === 1)
   },
 
   async 'an operator decides a tie by marking one member as damaged, which is then rebuilt'() {
@@ -91,11 +91,11 @@ export const SCRUB_STORIES: Readonly<Record<string, () => Promise<void>>> = {
   },
 
   async 'a server whose place a spare has taken checks its own rows in a scrub'() {
-    const { cluster, tail, must, restart } = await crashTailWithBadRow(4, 'missing')
-    await must('the spare serves', () => cluster.isWhole)
+    const { cluster, tail, waitUntil, restart } = await crashTailWithBadRow(4, 'missing')
+    await waitUntil('the spare serves', () => cluster.isWhole)
     restart()
     await scrubAllChains(cluster)
-    await must('the server finds its damage', () => tail.server?.damage.status.found === 1)
+    await waitUntil('the server finds its damage', () => tail.server?.damage.status.found === 1)
     assert.ok(!cluster.members().includes(tail))
   },
 }
