@@ -1,6 +1,6 @@
 import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import { QuorumHost } from '../../../../workbench/protocols/quorum/quorum-host.ts'
-import * as storeSnapshot from '../../../../workbench/protocols/quorum/store-snapshot.ts'
+import { QuorumSnapshotStore } from '../../../../workbench/protocols/quorum/store-snapshot.ts'
 import type { SimReplicaHostFactory } from '../../../../workbench/sim/replica-group-observer.ts'
 import type { SimulationFailure } from '../../../../workbench/sim/result.ts'
 import { type SimulationOptions, simulate } from '../../../../workbench/sim/simulate.ts'
@@ -53,9 +53,10 @@ describe('simulated clusters with Raft or plain chain replication under faults',
   test('a follower that lacks compacted entries installs the leader’s snapshot', {
     timeout: TIMEOUT_MS,
   }, async () => {
-    const installSnapshot = vi.spyOn(storeSnapshot, 'replaceStoreFromSnapshot')
-    onTestFinished(() => installSnapshot.mockRestore())
-    for (let seed = 1; seed <= SEED_COUNT_MAX && installSnapshot.mock.calls.length === 0; seed++) {
+    // A follower calls this method once for each snapshot that it installs.
+    const finishStaged = vi.spyOn(QuorumSnapshotStore.prototype, 'finishStaged')
+    onTestFinished(() => finishStaged.mockRestore())
+    for (let seed = 1; seed <= SEED_COUNT_MAX && finishStaged.mock.calls.length === 0; seed++) {
       const result = await simulate({
         seed,
         replication: 'raft',
@@ -66,7 +67,7 @@ describe('simulated clusters with Raft or plain chain replication under faults',
       })
       expect(result.failure).toBeNull()
     }
-    expect(installSnapshot).toHaveBeenCalled()
+    expect(finishStaged).toHaveBeenCalled()
   })
 })
 
