@@ -15,8 +15,8 @@ export const LEASE_MS_MAX = HIGH_LATENCY_LEASE_MS_MAX + CACHE_DELEGATION_MS_MAX
  */
 export interface PublishedLease {
   /**
-   * Every lease and every delegation of the server ends within this time after the write. 0 means that the
-   * server has returned its lease.
+   * Every lease and every delegation of the server ends within this time after its last renewal, which need not
+   * be a write. 0 means that the server has returned its lease.
    */
   readonly ms: number
 }

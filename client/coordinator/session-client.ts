@@ -1,7 +1,7 @@
 import { unreachable } from '../../protocol/invariants.ts'
 import { isBytes } from '../../protocol/is-bytes.ts'
 import type { MultiOp, MultiResult } from '../../protocol/zookeeper/multi.ts'
-import { ADD_WATCH_MODES, WATCHER_TYPES } from '../../protocol/zookeeper/ops.ts'
+import { ADD_WATCH_MODES, LINEARIZABLE_SYNC_PATHS, WATCHER_TYPES } from '../../protocol/zookeeper/ops.ts'
 import type { Acl, Stat } from '../../protocol/zookeeper/records.ts'
 import { normalizedChroot, parseCoordinatorAddresses } from './addresses.ts'
 import type {
@@ -77,6 +77,11 @@ export function openCoordinatorClient(
 /** Keeps a session alive from inside long work, which holds the event loop. Call it many times a second. */
 export function keepSessionAlive(client: CoordinatorClient): void {
   if (client instanceof SessionClient) client.keepAlive()
+}
+
+/** Sends a `sync`, and returns whether the coordinator says that it was linearizable. */
+export async function tryLinearizableSync(client: CoordinatorClient): Promise<boolean> {
+  return client instanceof SessionClient && client.tryLinearizableSync()
 }
 
 class SessionClient implements CoordinatorClient {
@@ -254,6 +259,11 @@ class SessionClient implements CoordinatorClient {
   sync(path = '/', options: CallOptions = {}): Promise<void> {
     const request = { path: this.#serverPath(path) }
     return this.#session.request('sync', request, checkCall(`sync ${path}`, options), () => undefined)
+  }
+
+  tryLinearizableSync(): Promise<boolean> {
+    const { request, reply } = LINEARIZABLE_SYNC_PATHS
+    return this.#session.request('sync', { path: request }, { what: 'sync' }, ({ path }) => path === reply)
   }
 
   multi(steps: readonly MultiStep[], options: CallOptions = {}): Promise<readonly MultiStepResult[]> {

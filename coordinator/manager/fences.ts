@@ -1,6 +1,6 @@
 /**
  * The one way in which a member is dropped (docs/internals/leases.md). It needs no help from that member:
- * 1. The manager raises the fence of the member's server. From then on, no renewal of its lease commits.
+ * 1. The manager raises the fence of the member's server. No renewal that is sent from then on succeeds.
  * 2. It reads the length that the last renewal has stated, and waits that long.
  * 3. It writes the configuration without the member, in a transaction that checks the fence.
  * 4. It lifts the fence when no chain waits to drop that server any more.

@@ -16,6 +16,7 @@ import { ZK_ERRORS, type ZkErrorCode } from '../../protocol/zookeeper/errors.ts'
 import {
   ACL_PERMISSION_BITS,
   isWriteRequest,
+  LINEARIZABLE_SYNC_PATHS,
   SYNC_CONNECTED_STATE,
   type ZkRequest,
   type ZkWriteRequest,
@@ -419,7 +420,9 @@ export class RequestQueue {
     this.#bySyncToken.delete(token)
     const item = connection.pending.find((candidate) => candidate.token === token)
     if (item?.request?.type !== 'sync') return
-    item.reply = successReply({ type: 'sync', path: item.request.path })
+    const { request, reply } = LINEARIZABLE_SYNC_PATHS
+    const path = item.request.path === request ? reply : item.request.path
+    item.reply = successReply({ type: 'sync', path })
     connection.syncs -= 1
     this.#drain(connection)
     this.#forwardHeldWrites(connection)

@@ -146,3 +146,12 @@ export const CREATE_FLAGS = {
   sequentialTtl: 6,
 } as const
 export const ACL_PERMISSION_BITS = { read: 1, write: 2, create: 4, delete: 8, admin: 16, all: 31 } as const
+
+/**
+ * The paths with which a client learns that its `sync` was linearizable. Apache ZooKeeper's reply repeats the
+ * path of the request, and so does that of release 0.4.0. Our coordinators answer `request` with `reply`.
+ */
+export const LINEARIZABLE_SYNC_PATHS = {
+  request: '/catenary/is-sync-linearizable',
+  reply: '/catenary/sync-is-linearizable',
+} as const

@@ -1,10 +1,13 @@
 /**
  * A server's side of its read lease (docs/internals/leases.md). The server renews the lease while it has
- * readers, and returns it when they are gone or when the manager has raised its fence. It has one write in
- * flight at a time, so it never takes the reply to a renewal after it has returned the lease.
+ * readers, and returns it when they are gone or when the manager has raised its fence. It has one renewal or
+ * return in flight at a time, so it never takes the reply to a renewal after it has returned the lease.
+ *
+ * A renewal writes only if the length changes. Otherwise it is a linearizable read.
  */
 import type { CoordinatorClient, MultiStep } from '../../../client/coordinator/api.ts'
 import { isCoordinatorError } from '../../../client/coordinator/errors.ts'
+import { tryLinearizableSync } from '../../../client/coordinator/session-client.ts'
 import type { Incarnation } from '../../../protocol/ids.ts'
 import {
   BASE_LEASE_MS,
@@ -14,6 +17,7 @@ import {
   type PublishedLease,
 } from '../../../protocol/leases.ts'
 import { CLOCK_DRIFT_FRACTION_MAX } from '../../../protocol/timers.ts'
+import type { Stat } from '../../../protocol/zookeeper/records.ts'
 import {
   incarnationPath,
   leaseFenceFromJson,
@@ -41,10 +45,14 @@ interface LeaseOptions {
 /** A server keeps its lease for this long after its last reader. */
 const READERS_MS = 2_000
 /**
- * A lease lasts at least this many round trips to the coordinators. It is renewed after half of its length,
- * so a renewal may take 1.6 times as long as usual without a gap.
+ * Each change of a lease's length is a write. So the length stays while it is above `min` times the usual
+ * round trip to the coordinators, and at most `max` times the slowest recent one. A new length is `target`
+ * usual round trips, rounded up to `LENGTH_STEP_MS`.
  */
-const ROUND_TRIPS = 4
+const ROUND_TRIPS = { min: 3, target: 3.5, max: 4 } as const
+const LENGTH_STEP_MS = 25
+/** A lease is renewed after half of its length, and at the latest this many round trips before its end. */
+const RENEWAL_ROUND_TRIPS = 2
 /** The usual round trip is the median of this many, so that one slow renewal does not delay a failover. */
 const ROUND_TRIP_SAMPLES = 5
 /** How often a server that wants to return its lease looks whether its delegations have ended. */
@@ -58,7 +66,7 @@ export class ServerLease {
   readonly #options: LeaseOptions
   readonly #server: DataServerForMembership
   /** The fence as last read, or null if it may have changed since. */
-  #fence: (LeaseFence & { readonly version: number }) | null = null
+  #fence: (LeaseFence & { readonly stat: Stat }) | null = null
   #fenceChanges = 0
   /** The latest end of a lease that was asked for, whether or not the answer came. */
   #askedUntilMs = NEVER
@@ -66,6 +74,12 @@ export class ServerLease {
   #inheritedUntilMs: number | null = null
   /** Whether the lease's znode is known to state no lease. */
   #isReturned = false
+  /** The length that this incarnation has last written, or null while a write is in flight or in doubt. */
+  #confirmedMs: number | null = null
+  /** Whether the connected coordinator has answered a `sync` without saying that it was linearizable. */
+  #isSyncWeak = false
+  /** The length of a lease without the time for delegations. */
+  #lengthMs = 0
   #renewAtMs = NEVER
   #readAtMs = NEVER
   #cachedAtMs = NEVER
@@ -76,6 +90,7 @@ export class ServerLease {
   constructor(options: LeaseOptions) {
     this.#options = options
     this.#server = options.server
+    this.#adjustLength()
   }
 
   /**
@@ -98,6 +113,7 @@ export class ServerLease {
   readonly rereadFence = (): void => {
     this.#fence = null
     this.#fenceChanges++
+    this.#isSyncWeak = false
     this.#wake()
   }
 
@@ -144,8 +160,8 @@ export class ServerLease {
     const isWanted = hasReaders || this.#options.steadyMs !== undefined
     // Mutant: renewal-while-fenced
     const isFenced = fence.isRaised
-    if (isFenced || !isWanted) return this.#returnLease(fence.version)
-    return nowMs >= this.#renewAtMs ? this.#renew(fence.version) : this.#sleep(this.#renewAtMs - nowMs)
+    if (isFenced || !isWanted) return this.#returnLease(fence.stat.version)
+    return nowMs >= this.#renewAtMs ? this.#renew(fence.stat) : this.#sleep(this.#renewAtMs - nowMs)
   }
 
   /**
@@ -178,7 +194,7 @@ export class ServerLease {
     if (this.#isOver) return
     // Mutant: renewal-before-configuration
     await this.#options.takeConfigurations()
-    if (changes === this.#fenceChanges) this.#fence = { isRaised, version: stat.version }
+    if (changes === this.#fenceChanges) this.#fence = { isRaised, stat }
   }
 
   async #readOrCreate(path: string, content: LeaseFence | PublishedLease, watch?: () => void) {
@@ -197,19 +213,23 @@ export class ServerLease {
     return read()
   }
 
-  /** The length of a lease without the time for delegations. */
-  get #lengthMs(): number {
+  get #usualRoundTripMs(): number {
     const sorted = [...this.#roundTripsMs].sort((a, b) => a - b)
-    const usualMs = sorted[(sorted.length - 1) >> 1] ?? 0
-    return Math.min(
-      Math.max(this.#options.steadyMs ?? BASE_LEASE_MS, Math.ceil(ROUND_TRIPS * usualMs)),
-      HIGH_LATENCY_LEASE_MS_MAX,
-    )
+    return sorted[(sorted.length - 1) >> 1] ?? 0
   }
 
-  async #renew(fenceVersion: number): Promise<void> {
+  #adjustLength(): void {
+    const usualMs = this.#usualRoundTripMs
+    const slowestMs = Math.max(...this.#roundTripsMs)
+    if (this.#lengthMs > ROUND_TRIPS.min * usualMs && this.#lengthMs <= ROUND_TRIPS.max * slowestMs) return
+    const roundedMs = Math.ceil((ROUND_TRIPS.target * usualMs) / LENGTH_STEP_MS) * LENGTH_STEP_MS
+    const shortestMs = this.#options.steadyMs ?? BASE_LEASE_MS
+    this.#lengthMs = Math.min(Math.max(shortestMs, roundedMs), HIGH_LATENCY_LEASE_MS_MAX)
+  }
+
+  async #renew(fence: Stat): Promise<void> {
     const { clock, delegationMs } = this.#server
-    // Mutant: lease-from-the-reply
+    // Mutant: lease-from-the-reply, lease-from-after-the-sync
     const sentAtMs = clock.nowMs()
     const lengthMs = this.#lengthMs
     const isCaching = sentAtMs - this.#cachedAtMs < READERS_MS
@@ -217,19 +237,55 @@ export class ServerLease {
     // Mutant: earlier-lease-uncovered
     const earlierMs = Math.ceil(this.#askedUntilMs - sentAtMs)
     this.#askedUntilMs = Math.max(this.#askedUntilMs, sentAtMs + wantedMs)
-    this.#renewAtMs = sentAtMs + lengthMs / 2
+    this.#renewAtMs =
+      sentAtMs + lengthMs - Math.max(lengthMs / 2, RENEWAL_ROUND_TRIPS * this.#usualRoundTripMs)
     this.#isReturned = false
-    // Mutant: renewal-ignores-fence
-    const checks = [this.#fenceCheck(fenceVersion)]
-    await this.#publishLength(Math.max(wantedMs, earlierMs), checks)
+    const statedMs = Math.max(wantedMs, earlierMs)
+    if (statedMs !== this.#confirmedMs || this.#isSyncWeak) {
+      // Mutant: renewal-ignores-fence
+      const checks = [this.#fenceCheck(fence.version)]
+      await this.#publishLength(statedMs, checks)
+    } else if (!(await this.#confirmByReading(statedMs, fence))) {
+      // Try a write at once. It either succeeds, or its error says what has changed.
+      this.#confirmedMs = null
+      this.#renewAtMs = NEVER
+      return
+    }
+    // Mutant: lease-read-during-return
     if (this.#isOver || this.#server.storageError !== null) return
     // Long work must not lengthen the lease, or a busy server that freezes would hold up its chain for
     // longer.
     if (this.#server.work?.hasDelayed !== true) this.#roundTripsMs.push(clock.nowMs() - sentAtMs)
     if (this.#roundTripsMs.length > ROUND_TRIP_SAMPLES) this.#roundTripsMs.shift()
+    this.#adjustLength()
     // Mutant: no-drift-margin
     const usedShare = 1 - CLOCK_DRIFT_FRACTION_MAX
     this.#server.renewLease(sentAtMs + wantedMs * usedShare, sentAtMs)
+  }
+
+  /**
+   * Returns whether a write of this length would have passed its checks and changed nothing, if it had
+   * committed at the moment of this call.
+   */
+  async #confirmByReading(ms: number, fence: Stat): Promise<boolean> {
+    const { client, incarnation } = this.#options
+    const { id } = this.#server
+    const [isLinearizable, [currentFence, ownZnode, lease]] = await readAfterSync(client, () =>
+      Promise.all([
+        client.exists(leaseFencePath(id)),
+        client.exists(incarnationPath(id, incarnation)),
+        client.getData(leasePath(id)),
+      ]),
+    )
+    // Mutant: lease-read-trusts-any-sync
+    this.#isSyncWeak = !isLinearizable
+    // Mutant: lease-read-ignores-fence
+    const isSameFence = currentFence?.mzxid === fence.mzxid
+    // Mutant: lease-read-ignores-incarnation
+    const isRegistered = ownZnode !== null
+    // Mutant: lease-read-ignores-length
+    const isSameLength = leaseMsFromJson(decoder.decode(lease.data)) === ms
+    return !this.#isSyncWeak && isSameFence && isRegistered && isSameLength
   }
 
   /** Stops the local reads, recalls the delegations, and then publishes the length 0. */
@@ -263,11 +319,14 @@ export class ServerLease {
     const ofIncarnation: MultiStep[] = [
       { type: 'check', path: incarnationPath(id, incarnation), version: -1 },
     ]
+    // Mutant: lease-read-while-in-doubt, lease-read-of-unconfirmed-length
+    this.#confirmedMs = null
     await client.multi([
       ...ofIncarnation,
       ...checks,
       { type: 'setData', path: leasePath(id), data: JSON.stringify(published) },
     ])
+    this.#confirmedMs = ms
   }
 
   /** Resolves when something has changed, and at the latest after `ms`. */
@@ -280,4 +339,16 @@ export class ServerLease {
       }
     })
   }
+}
+
+/**
+ * Sends a `sync` and the requests of `read` in one step, so that they use the same connection. If that
+ * connection breaks, the call fails, because the client repeats no request.
+ */
+// Mutant: lease-read-without-sync, lease-read-on-next-connection
+function readAfterSync<Result>(
+  client: CoordinatorClient,
+  read: () => Promise<Result>,
+): Promise<[isLinearizable: boolean, result: Result]> {
+  return Promise.all([tryLinearizableSync(client), read()])
 }

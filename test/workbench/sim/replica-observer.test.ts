@@ -40,7 +40,7 @@ function world() {
   )
   const leases = new LeaseInvariantObserver(
     { coordinators: [], servers: [server] },
-    { isFenced: () => false, config: () => known.config },
+    { isFenced: () => false, renewableLeaseMs: () => 0, config: () => known.config },
   )
   observer.checkAfterEvent(server)
   return { replica, server, known, observer, leases, checkAfterEvent: () => observer.checkAfterEvent(server) }

@@ -1,4 +1,5 @@
 /** The rules of leases and fences (docs/internals/leases.md), and how to disable each. */
+import type { CoordinatorClient } from '../../../client/coordinator/api.ts'
 import type { ManagerClusterView } from '../../../coordinator/manager/view.ts'
 import type { ServerId } from '../../../protocol/ids.ts'
 import type { BreakableRule } from './rule.ts'
@@ -55,6 +56,50 @@ export const BREAKABLE_LEASE_RULES = {
     rule: 'a server returns its lease only when its delegations have ended',
     mutant: { change: 'remove', noticed: { story: 'a member that leaves' } },
   },
+  // At the server, when a renewal is a read.
+  'lease-read-without-sync': {
+    rule: 'a renewal reads only after a sync',
+    mutant: { change: readingWithoutSync, noticed: { story: 'a deposed leader renews no lease' } },
+  },
+  'lease-read-trusts-any-sync': {
+    rule: 'a renewal is a write unless the coordinator says that its sync is linearizable',
+    mutant: { change: () => false, noticed: { story: 'a weak sync' } },
+  },
+  'lease-read-on-next-connection': {
+    rule: 'a renewal reads on the connection that has answered its sync',
+    mutant: { change: readingAfterLostSync, noticed: { story: 'a renewal ends with its connection' } },
+  },
+  'lease-read-ignores-fence': {
+    rule: 'a read renews a lease only if the fence has not changed',
+    mutant: { change: () => true, noticed: { story: 'a read that has waited at a deposed leader' } },
+  },
+  'lease-read-ignores-incarnation': {
+    rule: 'a read renews a lease only while its incarnation is registered',
+    mutant: { change: () => true, noticed: { story: 'a read that has waited at a deposed leader' } },
+  },
+  'lease-read-ignores-length': {
+    rule: 'a read renews a lease only if it finds the length that it would state',
+    mutant: { change: () => true, noticed: { story: 'a read that has waited at a deposed leader' } },
+  },
+  'lease-from-after-the-sync': {
+    rule: 'a lease that a read renews counts from before its sync was sent',
+    mutant: { change: readingTheClockLate, noticed: { story: 'the wait at a deposed leader' } },
+  },
+  'lease-read-while-in-doubt': {
+    rule: 'a renewal is a write while an earlier statement is in doubt',
+    mutant: { change: 'remove', noticed: { story: 'a statement that is in doubt' } },
+  },
+  'lease-read-of-unconfirmed-length': {
+    rule: 'a read renews only a statement that the coordinators have confirmed',
+    mutant: {
+      change: (_real: unknown, ms: number) => ms,
+      noticed: { story: 'a statement whose reply is lost' },
+    },
+  },
+  'lease-read-during-return': {
+    rule: 'a read gives no lease while the statement that returns it is in flight',
+    mutant: { change: 'remove', noticed: { story: 'a server that stops during a read' } },
+  },
   // At the manager.
   'dropped-under-its-lease': {
     rule: 'the manager drops a member only when its stated lease has run out',
@@ -92,6 +137,16 @@ export const BREAKABLE_LEASE_RULES = {
  */
 function readingTheClockLate(now: () => number): object {
   return { valueOf: now }
+}
+
+async function readingWithoutSync(_real: unknown, _client: unknown, read: () => Promise<unknown>) {
+  return [true, await read()]
+}
+
+/** Sends the reads when the `sync` has ended, even if it has ended with its connection. */
+async function readingAfterLostSync(_real: unknown, client: CoordinatorClient, read: () => Promise<unknown>) {
+  await client.sync().catch(() => {})
+  return [true, await read()]
 }
 
 function onceFenced(

@@ -12,6 +12,7 @@ const EPSILON_MS = 1e-6
 /** The queries that this observer makes about the committed tree. */
 interface CommittedTreeQueries {
   isFenced(server: string): boolean
+  renewableLeaseMs(server: string): number
   config(chain: string): ChainConfig | null
 }
 
@@ -63,6 +64,16 @@ export class LeaseInvariantObserver {
     }
   }
 
+  /** Called before the committed tree changes, which may be the last moment at which a read can renew. */
+  beforeTreeChanges(): void {
+    for (const server of this.#view.servers) this.#allowRenewalByRead(server)
+  }
+
+  #allowRenewalByRead(server: ObservedServer): void {
+    const leaseMs = this.#tree.renewableLeaseMs(server.name)
+    if (leaseMs > 0) this.#statedUntilMs.set(server.name, server.nowMs() + leaseMs * (1 - DRIFT_BOUND))
+  }
+
   /** Checks that each member that a configuration drops has no lease. */
   onConfig(before: ChainConfig | null, config: ChainConfig): void {
     if (before === null || !this.#leasesHold) return
@@ -85,14 +96,15 @@ export class LeaseInvariantObserver {
     for (const replica of server.replicas?.values() ?? []) {
       if (replica.leaseUntil === (this.#lastSeenLeaseUntil.get(replica) ?? 0)) continue
       this.#lastSeenLeaseUntil.set(replica, replica.leaseUntil)
+      this.#allowRenewalByRead(server)
       if (replica.leaseUntil > server.nowMs()) this.#checkRenewed(server.name, replica)
     }
   }
 
   /**
    * Checks a renewed lease. A server counts its lease from when it sent the renewal, so the lease must end no
-   * later than if it were counted from the commit. A replica that was dropped must not get a lease while it
-   * still serves in its old configuration.
+   * later than if it were counted from the last moment at which the committed tree allowed a renewal. A
+   * replica that was dropped must not get a lease while it still serves in its old configuration.
    */
   #checkRenewed(name: string, replica: Replica): void {
     const endMs = this.#statedUntilMs.get(name) ?? 0

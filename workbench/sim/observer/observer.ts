@@ -1,4 +1,5 @@
 import type { Replica } from '../../../chain/state.ts'
+import type { LogEntry } from '../../../coordinator/raft/entry.ts'
 import type { ChainConfig } from '../../../protocol/chain-config.ts'
 import { checkEarlyAnswer, type SentEarlyAnswer } from '../rules/early-answers.ts'
 import { ChainInvariantObserver } from './chain-observer.ts'
@@ -35,11 +36,17 @@ export class ClusterInvariantObserver {
       committed: (chain: string) => this.chains.committed(chain).last,
       config: (chain: string) => this.tree.config(chain),
       isFenced: (server: string) => this.tree.isFenced(server),
+      renewableLeaseMs: (server: string) => this.tree.renewableLeaseMs(server),
     }
     this.replicas = new ReplicaRuleObserver(view, committedState, options)
     this.leases = new LeaseInvariantObserver(view, committedState, options)
     this.tree = new CommittedZnodeTreeObserver(view, this.#treeListener)
-    this.raft = new RaftInvariantObserver(view, (entry, who) => this.tree.commit(entry, who))
+    this.raft = new RaftInvariantObserver(view, this.#onCommit)
+  }
+
+  readonly #onCommit = (entry: LogEntry, who: string): void => {
+    this.leases.beforeTreeChanges()
+    this.tree.commit(entry, who)
   }
 
   readonly #treeListener: TreeCommitListener = {
@@ -134,6 +141,7 @@ export class ClusterInvariantObserver {
    * history continues from that configuration.
    */
   coordinatorsSetBack(keptCount: number, configOnServers: (chain: string) => ChainConfig | null): void {
+    this.leases.beforeTreeChanges()
     const entries = this.raft.committed.slice(0, keptCount)
     const { onLeaseStated, onConfig } = this.#treeListener
     const newest = new Map<string, ChainConfig>()
@@ -153,7 +161,7 @@ export class ClusterInvariantObserver {
     })
     for (const entry of entries) this.tree.commit(entry, 'an old copy')
     isReplaying = false
-    this.raft = new RaftInvariantObserver(this.#view, (entry, who) => this.tree.commit(entry, who), entries)
+    this.raft = new RaftInvariantObserver(this.#view, this.#onCommit, entries)
   }
 
   /**

@@ -14,6 +14,7 @@ import {
   leaseFenceFromJson,
   leaseFencePath,
   leaseMsFromJson,
+  leasePath,
 } from '../../../runtime/cluster-znodes.ts'
 import { assertInvariant } from '../rules/violation.ts'
 import type { ObservedCluster, ObservedCoordinator } from './view.ts'
@@ -78,6 +79,15 @@ export class CommittedZnodeTreeObserver {
 
   isFenced(server: string): boolean {
     return leaseFenceFromJson(this.#textOf(leaseFencePath(server))).isRaised
+  }
+
+  /** Returns the length of the lease that a server may renew now without a write, or 0. */
+  renewableLeaseMs(server: string): number {
+    const { nodes } = this.tree
+    const incarnations = [...(nodes.get(CLUSTER_ZNODE_PATHS.incarnations)?.children ?? [])]
+    const isRegistered = incarnations.some((name) => name.slice(0, name.lastIndexOf('-')) === server)
+    if (!isRegistered || !nodes.has(leasePath(server)) || this.isFenced(server)) return 0
+    return leaseMsFromJson(this.#textOf(leasePath(server)))
   }
 
   /** Newest committed configuration of a chain. */

@@ -46,8 +46,12 @@ export class ControlWorld extends Ensemble {
   }
 
   /** @param sessionTimeoutMs - or null to use the timeout in the cluster's options. */
-  startServer(name: string, sessionTimeoutMs: number | null = SESSION_TIMEOUT_MS): PretendServer {
-    const server = new PretendServer({ process: this.addProcess(name), network: this.network }, this.members)
+  startServer(
+    name: string,
+    sessionTimeoutMs: number | null = SESSION_TIMEOUT_MS,
+    coordinators = this.members,
+  ): PretendServer {
+    const server = new PretendServer({ process: this.addProcess(name), network: this.network }, coordinators)
     server.sessionTimeoutMs = sessionTimeoutMs
     server.start()
     return server
@@ -85,6 +89,7 @@ export class PretendServer implements DataServerForMembership {
   holds: DataServerForMembership['holds'] = {}
   /** End of the lease on the server's clock. */
   leaseUntilMs = 0
+  renewalCount = 0
   /** Whether the newest configuration that the server knows names this incarnation. */
   isMember = false
   /** While this is set, the server takes no configuration, as if its disk hung. */
@@ -142,6 +147,7 @@ export class PretendServer implements DataServerForMembership {
 
   renewLease(untilMs: number): void {
     this.leaseUntilMs = untilMs
+    this.renewalCount += 1
   }
 
   dropLease(): void {

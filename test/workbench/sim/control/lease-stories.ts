@@ -6,29 +6,110 @@ import assert from 'node:assert/strict'
 import { findMember, parseChainConfigJson } from '../../../../protocol/chain-config.ts'
 import { BASE_LEASE_MS } from '../../../../protocol/leases.ts'
 import { CLOCK_DRIFT_FRACTION_MAX } from '../../../../protocol/timers.ts'
+import { LINEARIZABLE_SYNC_PATHS } from '../../../../protocol/zookeeper/ops.ts'
 import {
+  incarnationPath,
   leaseFenceFromJson,
   leaseFencePath,
   leaseMsFromJson,
   leasePath,
 } from '../../../../runtime/cluster-znodes.ts'
+import type { Session } from '../ensemble.ts'
 import { ControlWorld, type ManagerProcess, type PretendServer } from './control-world.ts'
 
 /** A chain of three, in which the rules of the lease of n1 are checked every millisecond. */
 class Story {
-  readonly world = new ControlWorld()
-  readonly manager: ManagerProcess = this.world.startManager('manager')
-  readonly n1: PretendServer = this.world.startServer('n1')
-  readonly others = ['n2', 'n3'].map((name) => this.world.startServer(name))
-  readonly #operator = this.world.session('operator', { timeoutMs: 10_000 })
+  readonly world: ControlWorld
+  readonly manager: ManagerProcess
+  readonly n1: PretendServer
+  readonly others: readonly PretendServer[]
+  /** The first leader of the coordinators. It is the only coordinator that n1 knows. */
+  readonly leader: string
+  readonly #followers: readonly string[]
+  readonly #operator: Session
   /** The time until which the caching clients of n1 may answer reads. They outlive its process. */
   #cachedUntilMs = 0
   #before = { version: 0, statedAtMs: Number.POSITIVE_INFINITY, isFenced: false, incarnation: 0 }
 
+  private constructor(world: ControlWorld, leader: string, sessionTimeoutMs?: number) {
+    this.world = world
+    this.leader = leader
+    this.#followers = world.members.filter((name) => name !== leader)
+    const at = this.#followers.length > 0 ? this.#followers : world.members
+    this.manager = world.startManager('manager')
+    this.n1 = world.startServer('n1', sessionTimeoutMs, [leader])
+    this.others = ['n2', 'n3'].map((name) => world.startServer(name, sessionTimeoutMs, at))
+    this.#operator = world.session('operator', { at, timeoutMs: 10_000 })
+  }
+
   static async begin(): Promise<Story> {
-    const story = new Story()
+    const story = new Story(new ControlWorld(), 'coordinator-1')
     await story.world.seconds(5)
     return story
+  }
+
+  /** Begins with three coordinators. The sessions outlast an election, and no manager lifts a fence. */
+  static async beginWithEnsemble(): Promise<Story> {
+    const world = new ControlWorld(1, { size: 3 })
+    const story = new Story(world, await world.elected(), 20_000)
+    await world.seconds(3)
+    story.manager.process.crash()
+    assert.ok(story.n1.hasLease)
+    return story
+  }
+
+  /** Lets the followers elect another leader. The old one does not notice, because its clock is slow. */
+  async deposeLeader(): Promise<void> {
+    const { world, leader } = this
+    world.processOf(leader).setClockRate(0.1)
+    for (const follower of this.#followers) {
+      world.network.cut(leader, follower)
+      world.network.cut(follower, leader)
+    }
+    await this.msUntil(() => world.leader() !== leader)
+    await this.pass(100, () => world.at(leader).member?.leads === true)
+  }
+
+  reconnectLeader(): void {
+    this.world.processOf(this.leader).setClockRate(1)
+    this.world.network.healAll()
+  }
+
+  /** Makes the leader answer a `sync` as Apache ZooKeeper does: alone, and with the path of the request. */
+  weakenSync(): void {
+    const { member } = this.world.at(this.leader)
+    assert.ok(member?.raft.role.type === 'leader')
+    for (const progress of member.raft.role.progress.values()) progress.round = Number.MAX_SAFE_INTEGER
+    const reply = member.listener.reply.bind(member.listener)
+    const echo = { type: 'sync', path: LINEARIZABLE_SYNC_PATHS.request } as const
+    member.listener.reply = (connection, xid, zxid, err, response) =>
+      reply(connection, xid, zxid, err, response?.type === 'sync' ? echo : response)
+  }
+
+  /** Lets time pass until n1 gets its next lease. */
+  async nextRenewal(): Promise<void> {
+    const { renewalCount } = this.n1
+    await this.world.must('a renewal', () => this.n1.renewalCount > renewalCount)
+  }
+
+  get #tree() {
+    return this.world.trees.sort((a, b) => b.zxid - a.zxid)[0]
+  }
+
+  get statementCount(): number {
+    return this.#tree?.nodes.get(leasePath('n1'))?.dataVersion ?? 0
+  }
+
+  get #incarnationPath(): string {
+    return incarnationPath(this.n1.id, this.n1.incarnation)
+  }
+
+  deleteIncarnation(): Promise<void> {
+    return this.#operator.ask((client) => client.delete(this.#incarnationPath))
+  }
+
+  overwriteLength(ms: number): Promise<unknown> {
+    return this.#operator.ask((client) => client.setData(leasePath('n1'), JSON.stringify({ ms })))
   }
 
   get statedMs(): number {
@@ -86,10 +167,12 @@ class Story {
   #check(): void {
     const { n1, world, statedMs } = this
     const [before, nowMs] = [this.#before, n1.process.nowMs()]
-    const version = world.trees[0]?.nodes.get(leasePath('n1'))?.dataVersion ?? 0
+    const version = this.statementCount
     const [isFenced, incarnation] = [this.isFenced(), this.#memberIncarnation]
     const isStated = version !== before.version
-    const statedAtMs = isStated ? nowMs : before.statedAtMs
+    // A read renews the statement for as long as a write would pass its checks.
+    const mayRenew = !before.isFenced && this.#tree?.nodes.has(this.#incarnationPath)
+    const statedAtMs = isStated || mayRenew ? nowMs : before.statedAtMs
     this.#before = { version, statedAtMs, isFenced, incarnation }
     if (n1.readers === 'caching') this.#cachedUntilMs = Math.max(this.#cachedUntilMs, n1.leaseUntilMs)
 
@@ -125,7 +208,125 @@ export const LEASE_STORIES = {
     const story = await Story.begin()
     story.world.network.delay('coordinator-1', 'n1', 150_000)
     await story.pass(3_000)
-    await story.pass(1_500, () => story.n1.hasLease && story.statedMs >= 600)
+    await story.pass(1_500, () => story.n1.hasLease && story.statedMs === 550)
+    // A small change of the round trip is not worth a write.
+    const { statementCount } = story
+    for (const delayUs of [165_000, 140_000]) {
+      story.world.network.delay('coordinator-1', 'n1', delayUs)
+      await story.pass(1_500, () => story.n1.hasLease && story.statementCount === statementCount)
+    }
+    story.world.network.delay('coordinator-1', 'n1', 0)
+    await story.msUntil(() => story.statedMs === BASE_LEASE_MS)
+  },
+
+  async 'steady readers cause no Raft write, with or without caches'() {
+    const story = await Story.beginWithEnsemble()
+    const { world, leader, n1, others } = story
+    const servers = [n1, ...others]
+    const lastIndex = () => world.at(leader).member?.raft.log.last ?? Number.NaN
+    story.manager.start()
+    for (const readers of ['plain', 'caching'] as const) {
+      for (const server of servers) server.readers = readers
+      await world.seconds(readers === 'plain' ? 12 : 1) // at first, the old manager's session must expire
+      const before = lastIndex()
+      await story.pass(2_000, () => servers.every(({ hasLease }) => hasLease))
+      assert.equal(lastIndex() - before, 0)
+    }
+  },
+
+  async 'a deposed leader renews no lease'() {
+    const story = await Story.beginWithEnsemble()
+    await story.deposeLeader()
+    await story.setFence(true)
+    await story.pass(500, () => !story.n1.hasLease)
+  },
+
+  async 'a weak sync, like that of Apache ZooKeeper, leaves every renewal a write'() {
+    const story = await Story.beginWithEnsemble()
+    const { n1 } = story
+    await story.nextRenewal()
+    story.weakenSync()
+    const readCount = n1.renewalCount - story.statementCount
+    await story.pass(1_000, () => n1.hasLease)
+    await story.nextRenewal()
+    await story.deposeLeader()
+    await story.setFence(true)
+    await story.pass(500, () => !n1.hasLease)
+    assert.equal(n1.renewalCount - story.statementCount, readCount)
+  },
+
+  async 'a read that has waited at a deposed leader finds a changed fence, incarnation or length'() {
+    for (const change of [
+      (story: Story) => story.setFence(true),
+      (story: Story) => story.deleteIncarnation(),
+      (story: Story) => story.overwriteLength(1),
+    ]) {
+      const story = await Story.beginWithEnsemble()
+      const { n1 } = story
+      await story.deposeLeader()
+      await change(story)
+      const [{ renewalCount }, { statementCount }] = [n1, story]
+      story.reconnectLeader()
+      await story.pass(2_000, () => n1.renewalCount === renewalCount || story.statementCount > statementCount)
+    }
+  },
+
+  async 'the wait at a deposed leader counts against the lease that a read renews'() {
+    const story = await Story.beginWithEnsemble()
+    await story.deposeLeader()
+    story.reconnectLeader()
+    await story.nextRenewal()
+    assert.ok(!story.n1.hasLease, 'the lease counts from after the sync')
+    await story.msUntil(() => story.n1.hasLease)
+  },
+
+  async 'a renewal ends with its connection to a deposed leader'() {
+    const story = await Story.beginWithEnsemble()
+    await story.deposeLeader()
+    story.world.network.break('n1', story.leader)
+    story.reconnectLeader()
+    await story.nextRenewal()
+    assert.ok(story.n1.hasLease, 'the renewal from before the election was completed on the next connection')
+  },
+
+  async 'a statement that is in doubt at a deposed leader is followed by a write'() {
+    const story = await Story.beginWithEnsemble()
+    const { world, n1, statementCount } = story
+    await story.nextRenewal()
+    n1.process.run(() => n1.membership?.noteReader(true))
+    await story.deposeLeader()
+    await story.pass(2_000) // after this time, the server wants the old length again
+    world.network.break('n1', story.leader)
+    story.reconnectLeader()
+    await story.nextRenewal()
+    assert.equal(story.statedMs, BASE_LEASE_MS)
+    assert.equal(story.statementCount, statementCount + 1, 'the length was not written again')
+  },
+
+  async 'a statement whose reply is lost with a deposed leader is written again'() {
+    const story = await Story.beginWithEnsemble()
+    const { world, n1, statementCount } = story
+    await story.nextRenewal()
+    world.network.cut(story.leader, 'n1')
+    n1.readers = 'caching'
+    await story.msUntil(() => story.statementCount > statementCount)
+    await story.deposeLeader()
+    world.network.break('n1', story.leader)
+    story.reconnectLeader()
+    await story.nextRenewal()
+    assert.equal(story.statementCount, statementCount + 2, 'the length was not written again')
+  },
+
+  async 'a server that stops during a read gets no lease from it'() {
+    const story = await Story.beginWithEnsemble()
+    const { world, n1 } = story
+    await story.nextRenewal()
+    world.network.delay(story.leader, 'n1', 60_000)
+    await story.pass(150)
+    n1.process.run(() => n1.membership?.stop())
+    await story.pass(5)
+    await story.pass(300, () => !n1.hasLease)
+    assert.equal(story.statedMs, 0)
   },
 
   async 'a fence stops the renewals, and a new manager lifts it if nothing waits for it'() {

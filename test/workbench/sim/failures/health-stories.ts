@@ -8,7 +8,6 @@ import { CLIENT_TICK_MS } from '../../../../client/core/limits.ts'
 import type { ChainConfig } from '../../../../protocol/chain-config.ts'
 import { asChainId, asKey, asMillis } from '../../../../protocol/ids.ts'
 import { slotOfKey } from '../../../../protocol/slots.ts'
-import { leasePath } from '../../../../runtime/cluster-znodes.ts'
 import { SimClient } from '../../../../workbench/sim/client/sim-client.ts'
 import { SimCluster, type SimClusterOptions } from '../../../../workbench/sim/cluster.ts'
 import { createClusterFaults } from '../../../../workbench/sim/cluster-faults.ts'
@@ -211,10 +210,16 @@ export const HEALTH_STORIES = {
   async 'a machine is suspended while the renewal of its lease is on the way back, and gets no lease from it'() {
     const { cluster } = await begin({ thinkMs: [5, 50] })
     const { process, server } = cluster.server('n2')
-    const renewalCount = () => cluster.observer.tree.tree.nodes.get(leasePath('n2'))?.dataVersion
-    const countBefore = renewalCount()
-    await cluster.scheduler.runUntil(cluster.scheduler.nowUs + 5e6, () => renewalCount() !== countBefore)
-    assert.notEqual(renewalCount(), countBefore)
+    // The last reply to a renewal has the content of the lease's znode.
+    const isOnTheWayBack = () =>
+      cluster.network
+        .messagesInFlight()
+        .some(
+          ({ to, payload }) =>
+            to === 'n2' && payload instanceof Uint8Array && Buffer.from(payload).includes('{"ms":'),
+        )
+    await cluster.scheduler.runUntil(cluster.scheduler.nowUs + 5e6, isOnTheWayBack)
+    assert.ok(isOnTheWayBack())
     process.suspend()
     await cluster.seconds(0.4)
     process.wake()
