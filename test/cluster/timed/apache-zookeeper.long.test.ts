@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest'
 import { type CoordinatorClient, coordinator } from '../../../client/coordinator/client.ts'
+import { tryLinearizableSync } from '../../../client/coordinator/session-client.ts'
 import type { Client } from '../../../client/index.ts'
 import { publishAtOnce, readAtOnce } from '../../../client/recipes/configuration.ts'
 import { addTo } from '../../../client/recipes/counter.ts'
@@ -112,7 +113,8 @@ async function checkRecipes(clients: readonly [CoordinatorClient, CoordinatorCli
   const item = await dequeue(other, '/queue')
   expect(await item.done()).toBe(true)
   await publishAtOnce(one, '/configuration', { a: '1', b: '1' })
-  await other.sync()
+  // This sync is weaker than ours, so the servers must renew their leases by writes.
+  expect(await tryLinearizableSync(other)).toBe(false)
   expect([...(await readAtOnce(other, '/configuration')).keys()]).toEqual(['a', 'b'])
   const simple = await acquireSimpleLock(other, '/simple')
   await simple.release()
