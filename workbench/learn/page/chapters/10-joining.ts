@@ -43,7 +43,7 @@ const ACTIONS = [
 ]
 
 /** This seed lets the manager make n3 a member just after the links of n1 and n2 have become slow. */
-const SEED = 7
+const SEED = 1
 
 /** Both scenarios of this chapter have these stops. */
 const SHARED_STOPS = [

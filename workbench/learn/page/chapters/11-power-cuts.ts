@@ -62,7 +62,7 @@ export const POWER_CUTS_CHAPTER: Chapter = {
       title: 'In memory only',
       watch: ['When does the client get its answer, and when does the power fail?'],
       outcome: 'The acknowledged write is lost. The reader gets A, which is not linearizable.',
-      options: { ...SLOW_DISKS, durability: 'memory' },
+      options: { ...SLOW_DISKS, durability: 'memory', seed: 2 },
       actions: ACTIONS,
       fromMs: SCENARIO_START_MS + 5900,
       untilMs: SCENARIO_START_MS + 20_000,

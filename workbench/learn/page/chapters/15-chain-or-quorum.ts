@@ -82,7 +82,7 @@ export const CHAIN_OR_QUORUM_CHAPTER: Chapter = {
       title: 'One slow member',
       watch: ['Where does the write wait?'],
       outcome: 'The write takes longer than half a second.',
-      options: { seed: 2 },
+      options: { seed: 1 },
       actions: [
         timedPutAction(-1500, 'client-1', 'x', 'A'),
         timedAction(-500, { type: 'slow', node: 'n2', costMs: 40 }),
