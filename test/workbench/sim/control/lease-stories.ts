@@ -333,9 +333,11 @@ export const LEASE_STORIES = {
     const story = await Story.begin()
     const { world, manager, n1 } = story
     manager.process.crash()
-    // A renewal is on its way when the fence is raised.
+    // A renewal is on its way when the fence is raised. It is a write, because it states a longer lease.
+    await story.nextRenewal()
     world.network.delay('n1', 'coordinator-1', 150_000)
-    await story.pass(200)
+    n1.process.run(() => n1.membership?.noteReader(true))
+    await story.pass(50)
     await story.setFence(true)
     await story.pass(2_000)
     assert.equal(n1.hasLease, false)
@@ -376,8 +378,9 @@ export const LEASE_STORIES = {
     manager.process.crash()
     // The story repeats, because a crash loses the messages in flight half of the time.
     for (let round = 0; round < 4; round++) {
-      n1.readers = 'plain'
+      n1.readers = 'none'
       await story.pass(3_500)
+      n1.readers = 'plain' // the first renewal after an idle time is a write
       world.network.delay('n1', 'coordinator-1', 800_000)
       await story.pass(200)
       world.network.delay('n1', 'coordinator-1', 0)
