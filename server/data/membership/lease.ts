@@ -45,9 +45,9 @@ interface LeaseOptions {
 /** A server keeps its lease for this long after its last reader. */
 const READERS_MS = 2_000
 /**
- * Each change of a lease's length is a write. So the length stays while it is above `min` times the usual
- * round trip to the coordinators, and at most `max` times the slowest recent one. A new length is `target`
- * usual round trips, rounded up to `LENGTH_STEP_MS`.
+ * A lease keeps its length while that is between `min` and `max` round trips to the coordinators, because
+ * each change is a write. A new length is `target` round trips, rounded up to `LENGTH_STEP_MS`. A higher
+ * `max` would save writes, but delay a failover.
  */
 const ROUND_TRIPS = { min: 3, target: 3.5, max: 4 } as const
 const LENGTH_STEP_MS = 25
@@ -220,8 +220,7 @@ export class ServerLease {
 
   #adjustLength(): void {
     const usualMs = this.#usualRoundTripMs
-    const slowestMs = Math.max(...this.#roundTripsMs)
-    if (this.#lengthMs > ROUND_TRIPS.min * usualMs && this.#lengthMs <= ROUND_TRIPS.max * slowestMs) return
+    if (this.#lengthMs > ROUND_TRIPS.min * usualMs && this.#lengthMs <= ROUND_TRIPS.max * usualMs) return
     const roundedMs = Math.ceil((ROUND_TRIPS.target * usualMs) / LENGTH_STEP_MS) * LENGTH_STEP_MS
     const shortestMs = this.#options.steadyMs ?? BASE_LEASE_MS
     this.#lengthMs = Math.min(Math.max(shortestMs, roundedMs), HIGH_LATENCY_LEASE_MS_MAX)
