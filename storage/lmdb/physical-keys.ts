@@ -15,6 +15,7 @@
  *     branches:  hash(A)        one row for each marker, so that markers can be left out of a count
  */
 import { createHash } from 'node:crypto'
+import { latin1 } from '../../protocol/codec/field-reader.ts'
 
 export const KEY_SEGMENT_BYTES = 1940
 export const FIRST_KEY_BYTE = 1
@@ -66,6 +67,9 @@ export const ORDERED_NUMBER_BYTES = 8
 export const decodeOrderedNumber = (key: PhysicalKey) =>
   Buffer.from(key.slice(0, ORDERED_NUMBER_BYTES), 'latin1').readDoubleBE(0)
 
+/** A loop converts a key of up to this length faster than a native method of `Buffer` does. */
+const SHORT_KEY_BYTES = 40
+
 /** Writes keys straight into LMDB's own buffer, so that a read allocates nothing for them. */
 export const PHYSICAL_KEY_ENCODER = {
   writeKey(key: PhysicalKey | Uint8Array, target: Buffer, position: number): number {
@@ -75,11 +79,13 @@ export const PHYSICAL_KEY_ENCODER = {
       return position + key.length
     }
     target[position] = FIRST_KEY_BYTE
-    target.write(key, position + 1, 'latin1')
+    if (key.length > SHORT_KEY_BYTES) target.write(key, position + 1, 'latin1')
+    else for (let i = 0; i < key.length; i++) target[position + 1 + i] = key.charCodeAt(i)
     return position + 1 + key.length
   },
   readKey(source: Buffer, start: number, end: number): PhysicalKey {
     if (source[start] !== FIRST_KEY_BYTE) throw new Error('a key has a wrong first byte')
-    return source.toString('latin1', start + 1, end)
+    const from = start + 1
+    return end - from > SHORT_KEY_BYTES ? source.toString('latin1', from, end) : latin1(source, from, end)
   },
 }

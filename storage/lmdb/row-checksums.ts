@@ -63,8 +63,8 @@ export const hasSoundPayload = (row: Buffer): boolean =>
 /** A call of zlib costs as much as about this many bytes take in JavaScript. Most rows are shorter. */
 const NATIVE_FROM_BYTES = 256
 
-/** The four tables of the method "slicing by 4", one after another. */
-const TABLES = new Int32Array(4 * 256)
+/** The eight tables of the method "slicing by 8", one after another. */
+const TABLES = new Int32Array(8 * 256)
 const tableAt = (index: number): number => TABLES[index] as number
 const nextState = (state: number, byte: number): number => tableAt((state ^ byte) & 0xff) ^ (state >>> 8)
 for (let i = 0; i < 256; i++) TABLES[i] = ~crc32(Uint8Array.of(i), 0xffffffff)
@@ -76,20 +76,32 @@ const wordAt = (bytes: Buffer, at: number): number =>
   ((bytes[at + 2] as number) << 16) |
   ((bytes[at + 3] as number) << 24)
 
+let lastViewed: { readonly row: Buffer; readonly view: DataView } | null = null
+
+/** Returns a view that reads whole words of a row. LMDB returns nearly all rows in one buffer, so it is reused. */
+export function viewOfRow(row: Buffer): DataView {
+  // The library overrides `length` for each row, but `byteLength` stays that of the whole buffer.
+  if (lastViewed?.row !== row)
+    lastViewed = { row, view: new DataView(row.buffer, row.byteOffset, row.byteLength) }
+  return lastViewed.view
+}
+
+/** Returns what four bytes add to the state of a CRC, if `bytesAfter` more bytes follow in the same step. */
+const sliceWord = (word: number, bytesAfter: 0 | 4): number =>
+  (TABLES[256 * (bytesAfter + 3) + (word & 0xff)] as number) ^
+  (TABLES[256 * (bytesAfter + 2) + ((word >>> 8) & 0xff)] as number) ^
+  (TABLES[256 * (bytesAfter + 1) + ((word >>> 16) & 0xff)] as number) ^
+  (TABLES[256 * bytesAfter + (word >>> 24)] as number)
+
 /** Computes what zlib's `crc32` does, with signed numbers. */
 function crcOfRange(bytes: Buffer, from: number, to: number, before: number): number {
   if (to - from >= NATIVE_FROM_BYTES)
     return crc32(new Uint8Array(bytes.buffer, bytes.byteOffset + from, to - from), before >>> 0) | 0
+  const view = viewOfRow(bytes)
   let state = ~before
   let at = from
-  for (; at + 4 <= to; at += 4) {
-    state ^= wordAt(bytes, at)
-    state =
-      tableAt(768 + (state & 0xff)) ^
-      tableAt(512 + ((state >>> 8) & 0xff)) ^
-      tableAt(256 + ((state >>> 16) & 0xff)) ^
-      tableAt(state >>> 24)
-  }
+  for (; at + 8 <= to; at += 8)
+    state = sliceWord(state ^ view.getInt32(at, true), 4) ^ sliceWord(view.getInt32(at + 4, true), 0)
   for (; at < to; at++) state = nextState(state, bytes[at] as number)
   return ~state
 }

@@ -14,6 +14,7 @@ import {
   PAYLOAD_OFFSET,
   type ROW_LAYOUT,
   storedRowChecksum,
+  viewOfRow,
 } from './row-checksums.ts'
 
 /** An item's *header* is its version and its expiry time. It precedes the value in a row. */
@@ -144,17 +145,19 @@ export function checksumOfItem(
   return { key, version, checksum: (value.length === 0 ? headerChecksum : crc32(value, headerChecksum)) | 0 }
 }
 
-const versionIn = (bytes: Buffer) => asSeq(bytes.readDoubleLE(PAYLOAD_OFFSET))
-const expiryIn = (bytes: Buffer) => asMillis(bytes.readDoubleLE(PAYLOAD_OFFSET + EXPIRY_OFFSET))
+const versionIn = (bytes: Buffer) => asSeq(viewOfRow(bytes).getFloat64(PAYLOAD_OFFSET, true))
+const expiryIn = (bytes: Buffer) =>
+  asMillis(viewOfRow(bytes).getFloat64(PAYLOAD_OFFSET + EXPIRY_OFFSET, true))
 const valueIn = (bytes: Buffer) => copyOf(bytes, PAYLOAD_OFFSET + ITEM_HEADER_BYTES)
 
-const LOOP_COPY_BYTES_MAX = 32
+const LOOP_COPY_BYTES_MAX = 256
 const slab = new SlabAllocator()
 
 function copyOf(bytes: Buffer, from: number): Uint8Array {
-  const copy = slab.allocate(bytes.length - from)
+  const length = bytes.length - from
   // For a short value, a loop is faster than the native `copy`.
-  if (copy.length <= LOOP_COPY_BYTES_MAX) for (let i = 0; i < copy.length; i++) copy[i] = bytes[from + i] ?? 0
-  else bytes.copy(copy, 0, from, bytes.length)
+  if (length <= LOOP_COPY_BYTES_MAX) return slab.copySmall(viewOfRow(bytes), from, length)
+  const copy = slab.allocate(length)
+  bytes.copy(copy, 0, from, bytes.length)
   return copy
 }
