@@ -60,6 +60,9 @@ const ZERO_COPY_ENCODER = { encode: (bytes: Uint8Array) => bytes, decode: (bytes
 /** A page holds fewer rows than this. */
 const ROWS_AROUND = 256
 
+/** After this many absent keys in a row, `get` expects the next key to be absent, too. */
+const ABSENT_STREAK_MIN = 8
+
 /** Every method that reads throws a `DamagedRowError`, and no other error. */
 export class CheckedDatabase {
   readonly name: SubDatabaseName
@@ -68,6 +71,8 @@ export class CheckedDatabase {
   readonly #database: Database<Buffer, PhysicalKey>
   /** The last gap that was checked. New keys often arrive in order, and then all fall into one gap. */
   #lastGap: Gap | null = null
+  /** The number of absent keys that `get` has met since it last found a row. */
+  #absentStreak = 0
   /**
    * The range with which `#firstKey` reads. Creating a range costs more than reading a row, and each absent key
    * needs two. The library reads a range's options anew whenever an iteration begins, so one range serves all.
@@ -105,9 +110,16 @@ export class CheckedDatabase {
 
   /** Returns the value of a `StoredRow`, or undefined if the key is certainly absent. */
   get(key: PhysicalKey): Buffer | undefined {
+    const isInLastGap = this.#lastGap !== null && isInGap(key, this.#lastGap)
+    // The check of a gap proves by itself that a key is absent. If it comes first, it saves one search of three.
+    if (this.#absentStreak >= ABSENT_STREAK_MIN && !isInLastGap) {
+      this.#lastKeys?.note(this.#databaseIndex, key)
+      if (this.#isAbsent(key)) return undefined
+    }
     const value = this.getUnchecked(key)
-    if (value === undefined) this.#checkAbsent(key)
-    else this.#checkKey(key, value)
+    if (value !== undefined) this.#checkKey(key, value)
+    else if (!isInLastGap && !this.#isAbsent(key)) throw this.#outOfOrder()
+    this.#absentStreak = value === undefined ? this.#absentStreak + 1 : 0
     return value
   }
 
@@ -167,13 +179,16 @@ export class CheckedDatabase {
     }
   }
 
-  #checkAbsent(key: PhysicalKey): void {
-    if (this.#lastGap !== null && isInGap(key, this.#lastGap)) return
-    const gap = { before: this.#firstKey(key, 'backward'), after: this.#firstKey(key, 'forward') }
+  /** Returns false if a cursor finds the key. Otherwise it checks the rows on both sides. */
+  #isAbsent(key: PhysicalKey): boolean {
+    const after = this.#firstKey(key, 'forward')
+    if (after === key) return false
+    const gap = { before: this.#firstKey(key, 'backward'), after }
     if (!isInGap(key, gap)) throw this.#outOfOrder()
     if (gap.before === null && gap.after !== this.#firstKey(undefined, 'forward')) throw this.#outOfOrder()
     if (gap.after === null) this.#checkIsLast(gap.before)
     this.#lastGap = gap
+    return true
   }
 
   #keyAtOrBefore(start: PhysicalKey, transaction?: LmdbTransaction): PhysicalKey | null {

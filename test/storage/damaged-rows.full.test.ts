@@ -204,6 +204,9 @@ test.each([0, 1, 2, 5, 6])('a flip in byte %i of a key hides no row', async (off
     flipText(path, `\x01${key}`, offset)
     const store = openLmdbStore({ path })
     expect(() => store.get(asKey(key)), key).toThrow(DamagedRowError)
+    // After many absent keys, the store searches in another order.
+    for (let i = 0; i < 60; i++) resultOrDamageError(() => store.get(asKey(`key ${i} absent`)))
+    expect(() => store.get(asKey(key)), key).toThrow(DamagedRowError)
     expectRightOrRefused(store, key)
     await store.close()
   }
