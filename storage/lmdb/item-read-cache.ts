@@ -1,5 +1,7 @@
 import type { VersionedValue } from '../../protocol/commands.ts'
 import type { Key } from '../../protocol/ids.ts'
+import { SlabAllocator } from '../../protocol/slab.ts'
+import { Doorkeeper } from './doorkeeper.ts'
 
 /** The memory limit for the caches of all stores of this process together. */
 const BYTES_MAX = 32 * 1024 * 1024
@@ -9,6 +11,8 @@ const VALUE_BYTES_MAX = 16 * 1024
 const caches = new Set<ItemReadCache>()
 /** The size of the young generations of all caches. */
 let youngBytes = 0
+const doorkeeper = new Doorkeeper()
+const slab = new SlabAllocator()
 
 /**
  * Caches items that were recently read from LMDB, where a lookup and copy take five times as long. There are
@@ -19,9 +23,32 @@ let youngBytes = 0
 export class ItemReadCache {
   #young = new Map<Key, VersionedValue>()
   #old = new Map<Key, VersionedValue>()
+  /** After a hit, `read` searches the cache first, so that hot keys do not pay for the doorkeeper. */
+  #wasLastReadHit = false
+  readonly #readFromFile: (key: Key) => VersionedValue | null
 
-  constructor() {
+  constructor(readFromFile: (key: Key) => VersionedValue | null) {
+    this.#readFromFile = readFromFile
     caches.add(this)
+  }
+
+  /**
+   * Returns an item from the cache or the file. A key that was not read recently bypasses the cache. In a large
+   * store most keys are like that, and searching and filling the cache would only slow their reads.
+   */
+  read(key: Key): VersionedValue | null {
+    if (this.#wasLastReadHit) {
+      const expected = this.get(key)
+      if (expected !== null) return expected
+      this.#wasLastReadHit = false
+    }
+    if (!doorkeeper.noteRead(key)) return this.#readFromFile(key)
+    const cached = this.get(key)
+    this.#wasLastReadHit = cached !== null
+    if (cached !== null) return cached
+    const item = this.#readFromFile(key)
+    if (item !== null && item.value.length <= VALUE_BYTES_MAX) this.#add(key, copyToKeep(item))
+    return item
   }
 
   get(key: Key): VersionedValue | null {
@@ -30,12 +57,11 @@ export class ItemReadCache {
     const older = this.#old.get(key)
     if (older === undefined) return null
     this.#old.delete(key)
-    this.add(key, older)
+    this.#add(key, older)
     return older
   }
 
-  add(key: Key, item: VersionedValue): void {
-    if (item.value.length > VALUE_BYTES_MAX) return
+  #add(key: Key, item: VersionedValue): void {
     youngBytes += ITEM_OVERHEAD_BYTES + key.length + item.value.length
     this.#young.set(key, item)
     if (youngBytes <= BYTES_MAX / 2) return
@@ -59,4 +85,12 @@ export class ItemReadCache {
     this.clear()
     caches.delete(this)
   }
+}
+
+/** Copies a small value, which would otherwise keep the uncached values in its buffer from being collected. */
+function copyToKeep(item: VersionedValue): VersionedValue {
+  if (item.value.length === item.value.buffer.byteLength) return item
+  const value = slab.allocate(item.value.length)
+  value.set(item.value)
+  return { value, version: item.version, expiresAtWallMs: item.expiresAtWallMs }
 }

@@ -138,11 +138,11 @@ export class LmdbStore implements DurableStore {
    * A cache of items that were read from LMDB. A write removes its key from the cache, so the cache never
    * hides a newer value that is still only in memory.
    */
-  readonly #readCache = new ItemReadCache()
+  readonly #readCache = new ItemReadCache((key) => this.#readItem(key))
   readonly #batchLimits: typeof DEFAULT_BATCH_LIMITS
   readonly #memoryQuota: BatchMemoryQuota
-  /** The metadata except `applied`, which is kept apart because it changes with every entry. */
-  #meta: Omit<StoreMeta, 'applied'> = EMPTY_STORE_META
+  /** The position in here may be outdated. It changes with every entry, so `meta` copies it in on demand. */
+  #meta: StoreMeta = EMPTY_STORE_META
   #applied: LogPosition = EMPTY_LOG_POSITION
   #keyCount = 0
   #rowCount = 0
@@ -188,7 +188,7 @@ export class LmdbStore implements DurableStore {
 
   get(key: Key): VersionedValue | null {
     const overlaid = this.#overlaid(key)
-    if (overlaid === undefined) return this.#readCache.get(key) ?? this.#readItem(key)
+    if (overlaid === undefined) return this.#readCache.read(key)
     const value = overlaid?.value ?? null
     if (overlaid === null || value === null) return null
     return { value, version: overlaid.version, expiresAtWallMs: overlaid.expiresAtWallMs }
@@ -196,9 +196,7 @@ export class LmdbStore implements DurableStore {
 
   #readItem(key: Key): VersionedValue | null {
     try {
-      const item = this.#file.items.get(key)
-      if (item !== null) this.#readCache.add(key, item)
-      return item
+      return this.#file.items.get(key)
     } catch (error) {
       const lacksKey = error instanceof DamagedRowError && error.key === null
       throw this.#reportIfDamage(lacksKey ? new DamagedRowError(error.message, key, { cause: error }) : error)
@@ -341,15 +339,15 @@ export class LmdbStore implements DurableStore {
   }
 
   setMeta(meta: Partial<StoreMeta>): void {
-    const { applied, ...rest } = { ...this.meta, ...meta }
-    this.#meta = rest
-    this.#applied = applied
+    this.#meta = { ...this.meta, ...meta }
+    this.#applied = this.#meta.applied
     this.#active.touch()
     this.#schedule()
   }
 
   get meta(): StoreMeta {
-    return { ...this.#meta, applied: this.#applied }
+    if (this.#meta.applied !== this.#applied) this.#meta = { ...this.#meta, applied: this.#applied }
+    return this.#meta
   }
 
   expired(wallMs: Millis, limit: number, from = EXPIRY_INDEX_START): ExpiryIndexEntry[] {
@@ -733,6 +731,7 @@ export class LmdbStore implements DurableStore {
     this.hasParts = rowCount > keyCount
     this.#applied = { epoch: applied.epoch, seq: asSeq(applied.seq) }
     this.#meta = {
+      applied: this.#applied,
       memberEpoch,
       receivingSnapshot,
       ...(snapshotProgress && { snapshotProgress }),

@@ -3,12 +3,14 @@ import fs from 'node:fs'
 import os from 'node:os'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
-import { afterEach, beforeEach, describe, expect, test } from 'vitest'
+import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest'
 import { EntryPacker } from '../../protocol/codec/entry-batch.ts'
 import { FieldReader } from '../../protocol/codec/field-reader.ts'
 import type { Entry } from '../../protocol/entry.ts'
 import { asEpoch, asKey, asMillis, asSeq } from '../../protocol/ids.ts'
+import { CheckedDatabase } from '../../storage/lmdb/checked-database.ts'
 import { type LmdbStore, type LmdbStoreOptions, openLmdbStore } from '../../storage/lmdb/lmdb-store.ts'
+import { PHYSICAL_KEY_ENCODER } from '../../storage/lmdb/physical-keys.ts'
 import { builtEntry } from '../support/cluster.ts'
 
 let path: string
@@ -20,6 +22,7 @@ beforeEach(() => {
 })
 
 afterEach(async () => {
+  vi.restoreAllMocks()
   for (const store of open) await store.close().catch(() => {})
   fs.rmSync(path, { recursive: true, force: true })
 })
@@ -53,6 +56,58 @@ test('a value that was read from the file shares no buffer with the values of re
   expect(cached?.byteLength).toBe(8192)
   expect(cached).not.toBe(before)
   expect(cached).not.toBe(after)
+})
+
+test('an item is cached at its second read, apart from uncached values, and until it is written', async () => {
+  const store = start()
+  const key = asKey('read often')
+  store.apply(entry(1, key, Uint8Array.of(1)))
+  await store.flush()
+  const fileReads = vi.spyOn(CheckedDatabase.prototype, 'get')
+  const [first, , third, fourth] = Array.from({ length: 4 }, () => store.get(key))
+  expect(fileReads).toHaveBeenCalledTimes(2)
+  expect(third).toEqual(first)
+  expect(fourth).toBe(third)
+  expect(third?.value.buffer).not.toBe(first?.value.buffer)
+  store.apply(entry(2, key, Uint8Array.of(2)))
+  await store.flush()
+  expect(store.get(key)?.value).toEqual(Uint8Array.of(2))
+})
+
+test('a present key costs one search in LMDB, and each of many absent keys costs two', async () => {
+  const searches = vi.spyOn(PHYSICAL_KEY_ENCODER, 'writeKey')
+  const store = start()
+  for (let i = 10; i < 50; i++) store.apply(entry(i, `row ${i}`, Uint8Array.of(i)))
+  await store.flush()
+  const read = (name: string) => {
+    searches.mockClear()
+    return { byte: store.get(asKey(name))?.value[0], searches: searches.mock.calls.length }
+  }
+  for (let i = 10; i < 30; i++) read(`row ${i}x`)
+  expect(read('row 30x')).toEqual({ byte: undefined, searches: 2 })
+  expect(read('row 31')).toEqual({ byte: 31, searches: 2 }) // it was expected to be absent
+  expect(read('row 32')).toEqual({ byte: 32, searches: 1 })
+})
+
+test('keys and values of every short length are read back from the file', async () => {
+  const store = start()
+  const items = Array.from({ length: 300 }, (_, length) => ({
+    key: asKey('\xe9'.repeat(length)),
+    value: Uint8Array.from({ length }, (_, i) => length + 37 * i),
+  }))
+  for (const [i, { key, value }] of items.entries()) store.apply(entry(i + 1, key, value))
+  await store.flush()
+  for (const { key, value } of items) expect(store.get(key)?.value).toEqual(value)
+  expect(store.scan({ prefix: asKey(''), after: null, limit: 300 })).toMatchObject(items)
+})
+
+test('the metadata is copied only after it has changed', () => {
+  const store = start()
+  store.apply(entry(1, 'k', Uint8Array.of(1)))
+  const before = store.meta
+  expect(store.meta).toBe(before)
+  store.apply(entry(2, 'k', Uint8Array.of(2)))
+  expect([before.applied.seq, store.meta.applied.seq]).toEqual([1, 2])
 })
 
 test('a value in the overlay does not keep its batch in memory while other keys are rewritten', async () => {
