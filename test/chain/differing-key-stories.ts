@@ -82,7 +82,7 @@ class Story extends ScrubbedChain {
     this.configure(['n1'], 'n2')
   }
 
-  seconds(count: number): void {
+  runForSeconds(count: number): void {
     for (let i = 0; i < count; i++) this.tick(1000)
   }
 
@@ -246,7 +246,7 @@ export const DIFFERING_KEY_STORIES: Readonly<Record<string, () => Promise<void>>
       for (const beside of ['k', 'm']) assert.equal(chain.read(name, scanOf(beside)), 'page')
     }
     deleteListedKeys(chain)
-    chain.seconds(70)
+    chain.runForSeconds(70)
     assert.deepEqual(chain.progress?.refusedRanges, [])
     assert.equal(countRefusedLongKeys(chain, 'n2'), 17)
     deleteListedKeys(chain)
@@ -266,20 +266,20 @@ export const DIFFERING_KEY_STORIES: Readonly<Record<string, () => Promise<void>>
     const chain = overflowingChain(3)
     assert.deepEqual([...chain.damaged.keys()], ['n2'])
     chain.configure(['n1', 'n3'])
-    chain.seconds(10)
+    chain.runForSeconds(10)
     assert.equal(countRefusedLongKeys(chain, 'n3'), 0)
   },
 
   async 'a tied member that finds damage keeps its vote and its row, until the key is overwritten'() {
     const chain = tiedChain()
     chain.rejoinDamaged()
-    chain.seconds(5)
+    chain.runForSeconds(5)
     assert.equal(chain.read('n1'), 'DAMAGED')
     assert.deepEqual(chain.store('n2').get(KEY)?.value, ODD_ROW.value)
     chain.configure(['n1'])
     deleteListedKeys(chain)
     chain.configure(['n1'], 'n2')
-    chain.seconds(5)
+    chain.runForSeconds(5)
     assert.equal(chain.store('n2').get(KEY), null)
     assert.equal(chain.store('n2').keyCount, 39)
   },
@@ -306,7 +306,7 @@ export const DIFFERING_KEY_STORIES: Readonly<Record<string, () => Promise<void>>
     assert.equal(chain.store('n1').get(KEY)?.version, 6)
     assert.equal(chain.store('n2').get(KEY)?.version, 7)
     world.onEffect = onEffect
-    chain.seconds(5)
+    chain.runForSeconds(5)
     assert.equal(chain.store('n1').get(KEY)?.version, 7)
     assert.equal(chain.store('n2').get(keyAt(6))?.version, 8)
   },

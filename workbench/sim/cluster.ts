@@ -182,7 +182,7 @@ export const SMALL_COPIES_S = 30
  * await cluster.begin()
  * cluster.server('n2').crash()
  * cluster.cut('n1', 'n3')
- * await cluster.seconds(5)
+ * await cluster.runForSeconds(5)
  */
 export class SimCluster extends SimWorld {
   readonly shape: SimClusterShape
@@ -630,8 +630,8 @@ export class SimCluster extends SimWorld {
   }
 
   /** @throws {GuaranteeSuspended} a member that has lost files goes on alone, so nothing more can be checked. */
-  override async seconds(count: number): Promise<void> {
-    await super.seconds(count)
+  override async runForSeconds(count: number): Promise<void> {
+    await super.runForSeconds(count)
     if (this.failure === null && this.atlas.suspension !== null)
       throw new GuaranteeSuspended(this.atlas.suspension)
   }

@@ -414,7 +414,7 @@ async function runPhases(
   redis?.onBegun()
   done.faultsFromSeconds = beganUs / 1e6
   try {
-    await cluster.seconds(plan.durationMs / 1000)
+    await cluster.runForSeconds(plan.durationMs / 1000)
   } finally {
     const lastedMs = Math.ceil((cluster.scheduler.nowUs - beganUs) / 1000) // the run may have ended early
     done.faultsDone = plan.actions.filter(({ atMs }) => atMs <= lastedMs).length

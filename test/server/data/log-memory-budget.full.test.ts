@@ -68,7 +68,7 @@ test.each(['craq', 'raft'] as const)(
     const shape = { replication, retainedBytesMax, chains: 4, servers: 3, thinkMs: [20, 60] } as const
     const cluster = new SimCluster({ rng: new Rng(1), shape, slotsStay: true })
     expect(await cluster.begin()).toBe(true)
-    await cluster.seconds(6)
+    await cluster.runForSeconds(6)
     const hosts = cluster.chains.flatMap((chain) => cluster.servers[0]?.hosted(chain) ?? [])
     expect(Math.min(...hosts.map(({ loggedBytes = 0 }) => loggedBytes))).toBeGreaterThan(retainedBytesMax / 2)
     expect(hosts.reduce((sum, host) => sum + keptBytesOf(host), 0)).toBeLessThan(2 * retainedBytesMax)

@@ -46,13 +46,13 @@ function assertAbstains(ensemble: Ensemble, name: string, admission: 'waiting' |
 /** Only 1 and 2 have a znode. Then 2 is emptied, 1 stops, and 3 returns. They must elect nobody. */
 async function emptyBesideStale(ensemble: Ensemble, admission: 'waiting' | 'refused'): Promise<void> {
   await allServe(ensemble, [ONE, TWO, THREE])
-  await ensemble.seconds(1)
+  await ensemble.runForSeconds(1)
   ensemble.processOf(THREE).crash()
   await ensemble.session('writer', { at: [ONE] }).ask((client) => client.create('/acknowledged', 'yes'))
   ensemble.processOf(ONE).crash()
   ensemble.empty(TWO)
   ensemble.at(THREE).start()
-  await ensemble.seconds(10)
+  await ensemble.runForSeconds(10)
   assertAbstains(ensemble, TWO, admission)
   assert.equal(ensemble.leader(), null)
   ensemble.at(ONE).start()
@@ -81,7 +81,7 @@ export const ADMISSION_STORIES: Readonly<Record<string, () => Promise<void>>> = 
   'an emptied coordinator elects nobody who lacks a znode, and is replaced': async () => {
     const ensemble = new Ensemble(1, { spares: 1 })
     await emptyBesideStale(ensemble, 'refused')
-    await ensemble.seconds(2)
+    await ensemble.runForSeconds(2)
     assertAbstains(ensemble, TWO, 'refused')
     await ensemble.session(OPERATOR).ask((client) => client.reconfig({ joining: row(FOUR), leaving: '2' }))
     ensemble.processOf(ONE).crash()
@@ -97,7 +97,7 @@ export const ADMISSION_STORIES: Readonly<Record<string, () => Promise<void>>> = 
     )
     const follower = ensemble.leader() === ONE ? TWO : ONE
     ensemble.empty(follower)
-    await ensemble.seconds(5)
+    await ensemble.runForSeconds(5)
     const { lastIndex, votedFor } = memberOf(ensemble, follower).status()
     assert.equal(lastIndex, 0)
     assert.equal(votedFor, null)
@@ -114,7 +114,7 @@ export const ADMISSION_STORIES: Readonly<Record<string, () => Promise<void>>> = 
     const before = version()
     ensemble.at(THREE).start()
     await allHave(ensemble, [THREE], '/a29')
-    await ensemble.seconds(1)
+    await ensemble.runForSeconds(1)
     assert.ok(memberOf(ensemble, THREE).status().snapshotIndex > 0)
     assert.equal(version(), before, 'an admission has changed /zookeeper/config')
     const leader = await ensemble.elected()
@@ -124,7 +124,7 @@ export const ADMISSION_STORIES: Readonly<Record<string, () => Promise<void>>> = 
     for (const name of ensemble.members) ensemble.processOf(name).crash()
     ensemble.empty(leader)
     for (const name of ensemble.members) if (name !== leader) ensemble.at(name).start()
-    await ensemble.seconds(5)
+    await ensemble.runForSeconds(5)
     assertAbstains(ensemble, leader, 'refused')
   },
 
@@ -132,9 +132,9 @@ export const ADMISSION_STORIES: Readonly<Record<string, () => Promise<void>>> = 
     const ensemble = new Ensemble(4, { absent: [THREE] })
     await allServe(ensemble, [ONE, TWO])
     ensemble.processOf(ONE).crash()
-    await ensemble.seconds(2)
+    await ensemble.runForSeconds(2)
     ensemble.at(THREE).start()
-    await ensemble.seconds(5)
+    await ensemble.runForSeconds(5)
     assertAbstains(ensemble, THREE, 'waiting')
     ensemble.at(ONE).start()
     await allServe(ensemble, [ONE, TWO, THREE])
@@ -162,7 +162,7 @@ export const ADMISSION_STORIES: Readonly<Record<string, () => Promise<void>>> = 
       () => session.client.create('/unsafe', null),
       () => {},
     )
-    await ensemble.seconds(0.1)
+    await ensemble.runForSeconds(0.1)
     const { raft } = leader
     assert.ok(raft.commit < raft.log.last)
     tell({
@@ -171,11 +171,11 @@ export const ADMISSION_STORIES: Readonly<Record<string, () => Promise<void>>> = 
       round: 0,
       outcome: { type: 'matched', index: raft.log.last },
     })
-    await ensemble.seconds(0.01)
+    await ensemble.runForSeconds(0.01)
     assert.ok(raft.commit < raft.log.last, 'its acknowledgement was counted')
     await ensemble.waitUntil('a pre-vote', () => raft.role.type === 'pre-candidate')
     tell({ type: 'pre-vote-reply', term: raft.term, forTerm: raft.term, granted: true })
-    await ensemble.seconds(0.01)
+    await ensemble.runForSeconds(0.01)
     assert.equal(raft.role.type, 'pre-candidate', 'its vote was counted')
   },
 
@@ -183,7 +183,7 @@ export const ADMISSION_STORIES: Readonly<Record<string, () => Promise<void>>> = 
     const ensemble = new Ensemble(6)
     await allServe(ensemble, [ONE, TWO, THREE])
     for (const name of [TWO, THREE]) ensemble.empty(name)
-    await ensemble.seconds(10)
+    await ensemble.runForSeconds(10)
     assert.equal(ensemble.leader(), null)
     for (const name of [TWO, THREE]) assertAbstains(ensemble, name, 'refused')
   },
@@ -196,7 +196,7 @@ export const ADMISSION_STORIES: Readonly<Record<string, () => Promise<void>>> = 
       await operator.ask((client) => client.reconfig({ leaving: '2,3' }))
       await ensemble.waitUntil('it leads alone', () => memberOf(ensemble, ONE).leads)
       for (const name of [TWO, THREE]) ensemble.empty(name)
-      await ensemble.seconds(10)
+      await ensemble.runForSeconds(10)
       for (const name of [TWO, THREE]) assert.equal(memberOf(ensemble, name).status().lastIndex, 0)
       await operator.ask((client) => client.reconfig({ joining: `${row(TWO)},${row(THREE)}` }))
       await allServe(ensemble, [ONE, TWO, THREE])
@@ -208,7 +208,7 @@ export const ADMISSION_STORIES: Readonly<Record<string, () => Promise<void>>> = 
     await ensemble.session(OPERATOR).ask((client) => client.reconfig({ joining: row(FOUR, 'observer') }))
     await allServe(ensemble, [FOUR])
     ensemble.empty(FOUR)
-    await ensemble.seconds(5)
+    await ensemble.runForSeconds(5)
     assertAbstains(ensemble, FOUR, 'refused')
   },
 
@@ -218,14 +218,14 @@ export const ADMISSION_STORIES: Readonly<Record<string, () => Promise<void>>> = 
         settings: { raftLimits: { batchEntriesMax: 1, inflightEntriesMax: 1 } },
       })
       await allServe(ensemble, [ONE, TWO, THREE])
-      await ensemble.seconds(1)
+      await ensemble.runForSeconds(1)
       const operator = ensemble.session(OPERATOR, { at: [ONE] })
       ensemble.processOf(THREE).crash()
       for (let n = 0; n < 20; n++) await operator.ask((client) => client.create(`/a${n}`, null))
       ensemble.at(THREE).start()
       await allHave(ensemble, [THREE], '/a19')
       ensemble.empty(TWO)
-      await ensemble.seconds(3)
+      await ensemble.runForSeconds(3)
       await operator.ask((client) => client.reconfig({ leaving: '2' }))
       operator.begin(
         () => operator.client.reconfig({ joining: row(TWO) }),
@@ -234,12 +234,12 @@ export const ADMISSION_STORIES: Readonly<Record<string, () => Promise<void>>> = 
       const { raft } = memberOf(ensemble, TWO)
       await ensemble.waitUntil('it has a part of the log', () => raft.log.last > 5)
       ensemble.isolate(TWO)
-      await ensemble.seconds(3)
+      await ensemble.runForSeconds(3)
       assert.equal(raft.voters.includes(raft.self), true)
       assert.equal(raft.role.type, 'follower')
       ensemble.heal()
       await ensemble.waitUntil('it has its vote', () => memberOf(ensemble, ONE).raft.voters.length === 3)
-      await ensemble.seconds(1)
+      await ensemble.runForSeconds(1)
       ensemble.processOf(THREE).crash()
       await ensemble.session('client-1', { at: [TWO] }).ask((client) => client.create('/later', null))
       assert.deepEqual(ensemble.bugs, [])
@@ -250,7 +250,7 @@ export const ADMISSION_STORIES: Readonly<Record<string, () => Promise<void>>> = 
     const admitted = () =>
       ensemble.members.map((name) => admittedDirectory(memberOf(ensemble, ONE).raft, asRaftMemberId(name)))
     assert.deepEqual(admitted(), [null, null, null])
-    await ensemble.seconds(2)
+    await ensemble.runForSeconds(2)
     assert.deepEqual(
       admitted(),
       [ONE, TWO, THREE].map((name) => ensemble.at(name).dataId),

@@ -121,15 +121,15 @@ test.each([21, 22, 23])(
     const cluster = await startCluster(seed)
     const all = startWatch(cluster, { fromSeq: 1 })
     for (const role of [HEAD, MIDDLE, TAIL]) {
-      await cluster.seconds(1)
+      await cluster.runForSeconds(1)
       const victim = cluster.members()[role]
       victim?.crash()
-      await cluster.seconds(3)
+      await cluster.runForSeconds(3)
       victim?.boot()
       expect(await cluster.until(() => cluster.isWhole)).toBe(true)
     }
     await stopClientsAndRunFinalChecks(cluster)
-    await cluster.seconds(5)
+    await cluster.runForSeconds(5)
 
     expect(cluster.failure).toBeNull()
     expect(all.state.error).toBeNull()
@@ -140,7 +140,7 @@ test.each([21, 22, 23])(
     // that position.
     const from = all.shown[Math.floor(all.shown.length / 2)]?.seq ?? 1
     const rest = startWatch(cluster, { fromSeq: from })
-    await cluster.seconds(5)
+    await cluster.runForSeconds(5)
     expect(rest.state.error).toBeNull()
     expect(rest.shown.map(formatChange)).toEqual(committedWrites(cluster, from))
   },
@@ -148,11 +148,11 @@ test.each([21, 22, 23])(
 
 test('a snapshot and the changes after it give the state at any time', async () => {
   const cluster = await startCluster(24, { clients: 6 })
-  await cluster.seconds(2)
+  await cluster.runForSeconds(2)
   const { shown, state } = startWatch(cluster, { snapshot: true })
-  await cluster.seconds(2)
+  await cluster.runForSeconds(2)
   await stopClientsAndRunFinalChecks(cluster)
-  await cluster.seconds(5)
+  await cluster.runForSeconds(5)
   expect(state.error).toBeNull()
   expect(shown.filter(({ snapshot }) => snapshot).length).toBeGreaterThan(5)
   expectOrderedPerKey(shown)
@@ -168,9 +168,9 @@ test('a watch from a trimmed position fails with POSITION_LOST, and the error su
     segmentBytes: 1_024,
     retainedLogBytesMax: 2_048,
   })
-  await cluster.seconds(5)
+  await cluster.runForSeconds(5)
   const { shown, state, watch } = startWatch(cluster, { fromSeq: 1 })
-  await cluster.seconds(1)
+  await cluster.runForSeconds(1)
   expect(shown).toEqual([])
   expect(state.error).toMatchObject({
     code: 'POSITION_LOST',
@@ -196,14 +196,14 @@ test.each([
 
     for (const to of ['c1', 'c0']) {
       cluster.operator.moveSlots(to, [[0, 16_383]])
-      await cluster.seconds(1)
+      await cluster.runForSeconds(1)
       expect(await cluster.until(() => cluster.slotsRest)).toBe(true)
     }
     await stopClientsAndRunFinalChecks(cluster)
 
     if (isFromDisk) emptyLogsInMemory(cluster)
     const all = early ?? watchAll()
-    await cluster.seconds(8)
+    await cluster.runForSeconds(8)
     expect(cluster.failure).toBeNull()
     expect(all.state.error).toBeNull()
     expectOrderedPerKey(all.shown)

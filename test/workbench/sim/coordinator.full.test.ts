@@ -75,7 +75,7 @@ describe('an ensemble', () => {
     expect(seen.at(-1)).toEqual(['a', 'b', 'zookeeper'])
     expect(ensemble.at(leader).member?.status()).toMatchObject({ role: 'leader', sessions: 2, failure: null })
     await one.ask((client) => client.close())
-    await ensemble.seconds(1)
+    await ensemble.runForSeconds(1)
     expect(await other.ask((client) => client.exists('/b'))).toBe(null)
     await waitForSameTree(ensemble)
   })
@@ -86,7 +86,7 @@ describe('an ensemble', () => {
     const leader = await ensemble.elected()
     const session = ensemble.session('client-1', { timeoutMs: timeoutSeconds * 1000 })
     await session.ask((client) => client.create('/here', null, { ephemeral: true }))
-    await ensemble.seconds(15 * timeoutSeconds) // the client's pings keep the session alive
+    await ensemble.runForSeconds(15 * timeoutSeconds) // the client's pings keep the session alive
     expect(pathsAt(ensemble, leader)).toContain('/here')
     session.process.crash()
     const crashedAtUs = ensemble.scheduler.nowUs
@@ -107,9 +107,9 @@ describe('an ensemble', () => {
       () => session.client.create('/last', 'x'),
       () => {},
     )
-    await ensemble.seconds(MID_WRITE_SECONDS)
+    await ensemble.runForSeconds(MID_WRITE_SECONDS)
     ensemble.processOf(leader).crash()
-    await ensemble.seconds(FAILOVER_SECONDS)
+    await ensemble.runForSeconds(FAILOVER_SECONDS)
     expect(await ensemble.elected()).not.toBe(leader)
     await createMany(session, 'b', 50)
     expect(session.client.session.sessionId).toBe(sessionId)
@@ -124,7 +124,7 @@ describe('an ensemble', () => {
     const session = ensemble.session('client-1')
     await createMany(session, 'a', 20)
     for (const name of ensemble.members) ensemble.processOf(name).crash('power cut')
-    await ensemble.seconds(1)
+    await ensemble.runForSeconds(1)
     for (const name of ensemble.members) ensemble.at(name).start()
     await ensemble.elected()
     expect((await waitForSameTree(ensemble)).filter((path) => path.startsWith('/a'))).toHaveLength(20)
@@ -140,7 +140,7 @@ describe('an ensemble', () => {
       ensemble.network.cut(leader, other)
       ensemble.network.cut(other, leader)
     }
-    await ensemble.seconds(STEP_DOWN_SECONDS)
+    await ensemble.runForSeconds(STEP_DOWN_SECONDS)
     expect(await ensemble.elected()).not.toBe(leader)
     expect(ensemble.at(leader).member?.status()).toMatchObject({ leader: null, connections: 0 })
     await createMany(session, 'b', 5)
@@ -181,7 +181,7 @@ describe('the storage of a coordinator', () => {
     ensemble.processOf(away).crash()
     const session = ensemble.session('client-1')
     await createMany(session, 'a', missedWrites)
-    await ensemble.seconds(1)
+    await ensemble.runForSeconds(1)
     const leader = await ensemble.elected()
     expect(ensemble.at(leader).member?.status().snapshotIndex).toBeGreaterThan(missedWrites / 2)
     ensemble.at(away).start()
@@ -204,7 +204,7 @@ describe('the storage of a coordinator', () => {
       () => session.client.create('/a', null),
       () => {},
     )
-    await ensemble.seconds(FAILOVER_SECONDS)
+    await ensemble.runForSeconds(FAILOVER_SECONDS)
     expect(failures).toEqual([expect.stringContaining('no space left on device')])
     expect(ensemble.at(full).failure?.message).toBe(failures[0])
     expect(ensemble.processOf(full).alive).toBe(true)
@@ -226,7 +226,7 @@ describe('the storage of a coordinator', () => {
       const corrupted = await waitForFollower(ensemble)
       const session = ensemble.session('client-1')
       await createMany(session, 'a', 100)
-      await ensemble.seconds(1)
+      await ensemble.runForSeconds(1)
       ensemble.processOf(corrupted).crash()
       expect(ensemble.at(corrupted).flipBitOnDisk(where)).toBe(true)
       expect(ensemble.at(corrupted).start()).toBe(false)

@@ -75,7 +75,7 @@ describe('a simulated file system', () => {
     file.write([filled(1, 1)], 0)
     void file.syncAsync('data')
     file.write([filled(1, 2)], 1)
-    await world.seconds(1)
+    await world.runForSeconds(1)
     disk.keeps = 'none'
     process.crash()
     const after = start().environment.files
@@ -92,14 +92,14 @@ describe('a simulated file system', () => {
       hasEnded = true
     })
     process.pause()
-    await world.seconds(1)
+    await world.runForSeconds(1)
     process.resume()
     disk.keeps = 'all'
     process.crash()
     const after = start().environment.files
     file.write([filled(1, 1)], 0)
     files.remove('/file')
-    await world.seconds(1)
+    await world.runForSeconds(1)
     expect(hasEnded).toBe(false)
     expect(after.size('/file')).toBe(0)
   })
@@ -144,7 +144,7 @@ async function crashWhileAppending(seed: number, fsync: 'sync' | 'interval' | 'n
     appended.length = wal.lastPosition
     for (let count = rng.below(20); count > 0; count--) {
       appendAndMaybeTrim(wal)
-      await world.seconds(rng.fraction() / 500)
+      await world.runForSeconds(rng.fraction() / 500)
     }
     if (fsync !== 'never') synced = fsync === 'sync' ? wal.durablePosition : wal.syncedPosition
     process.crash()
@@ -169,7 +169,7 @@ describe('the real log on a simulated disk', () => {
       const { wal } = startLog()
       for (let i = 0; i < 8; i++) {
         wal.append(RECORD_TYPE, filled(200, i))
-        await world.seconds(0.5)
+        await world.runForSeconds(0.5)
       }
       process.crash()
       directory.flipLogBit('provably-synced')
@@ -184,7 +184,7 @@ describe('the real log on a simulated disk', () => {
     disk.full = true
     for (let i = 0; i < 2; i++) {
       wal.append(RECORD_TYPE, filled(1, 1))
-      await world.seconds(1)
+      await world.runForSeconds(1)
     }
     expect(failures).toEqual([expect.stringContaining('ENOSPC')])
     expect(wal.durablePosition).toBe(0)
@@ -199,7 +199,7 @@ describe('the real log on a simulated disk', () => {
       },
     })
     wal.append(RECORD_TYPE, filled(1, 1))
-    await world.seconds(1)
+    await world.runForSeconds(1)
     expect(world.bugs).toEqual([{ process: 'n1', error }])
     expect(wal.failure).toBeNull()
   })
@@ -214,11 +214,11 @@ test('the index of durable entries counts only what is synced, whatever the log 
   const index = new DurableEntryIndex(directory)
   const sync = async () => {
     wal.syncSoon()
-    await world.seconds(1)
+    await world.runForSeconds(1)
   }
 
   writer.append(C0, { type: 'entries', entries: EntryBatch.of([1, 2, 3].map((seq) => entry(seq))) })
-  await world.seconds(1)
+  await world.runForSeconds(1)
   expect(wal.durablePosition).toBe(1)
   expect(index.holds(C0, entry(1))).toBeNull()
   await sync()
@@ -234,7 +234,7 @@ test('the index of durable entries counts only what is synced, whatever the log 
   writer.append(C0, { type: 'member', epoch: asEpoch(2) })
   await sync()
   process.run(() => wal.dropBefore(wal.lastPosition))
-  await world.seconds(1)
+  await world.runForSeconds(1)
   expect(index.holds(C0, entry(1)), 'a deleted segment holds nothing').toBeNull()
 
   writer.append(C0, { type: 'reset', to: entry(9) })
@@ -250,12 +250,12 @@ test('a configuration that a killed server left in the page cache is synced at t
   const { world, process, disk, start } = machine(1)
   const savedState = openSavedClusterState(start())
   process.run(() => savedState.learn(config))
-  await world.seconds(1)
+  await world.runForSeconds(1)
 
   const newer = { ...config, epoch: asEpoch(config.epoch + 1) }
   disk.hang()
   process.run(() => savedState.learn(newer))
-  await world.seconds(1)
+  await world.runForSeconds(1)
   for (const keeps of ['all', 'none'] as const) {
     disk.keeps = keeps
     process.crash()

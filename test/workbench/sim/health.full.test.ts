@@ -20,7 +20,7 @@ async function begin() {
   const environment = { ...FAULT_FREE_ENVIRONMENT, breakAfterUs: [5e6, 5e6] } as const
   const cluster = new SimCluster({ rng: new Rng(1), environment, shape: { ...shape, thinkMs: [50, 150] } })
   expect(await cluster.begin()).toBe(true)
-  await cluster.seconds(3)
+  await cluster.runForSeconds(3)
   for (const name of cluster.managers.keys()) cluster.process(name)?.pause()
   const [head, middle, tail] = cluster.members() as [SimDataServer, SimDataServer, SimDataServer]
   return { cluster, head, middle, tail }
@@ -37,14 +37,14 @@ test('a healthy cluster measures all links, also those of its spare, and then wr
   const { cluster } = await begin()
   for (const server of cluster.servers) expect(Object.keys(newest(server)?.links ?? {})).toHaveLength(3)
   published.mockClear()
-  await cluster.seconds(5)
+  await cluster.runForSeconds(5)
   expect(published).not.toHaveBeenCalled()
 })
 
 test('a killed server is reported within milliseconds', async () => {
   const { cluster, head, middle, tail } = await begin()
   tail.crash()
-  await cluster.seconds(0.02)
+  await cluster.runForSeconds(0.02)
   expect(stateOf(head, tail)).toBe('refuses')
   expect(stateOf(middle, tail)).toBe('refuses')
 })
@@ -52,12 +52,12 @@ test('a killed server is reported within milliseconds', async () => {
 test('a frozen server is silent after half a second, and accuses nobody when it wakes', async () => {
   const { cluster, head, middle, tail } = await begin()
   middle.process.pause()
-  await cluster.seconds(0.7)
+  await cluster.runForSeconds(0.7)
   expect(stateOf(head, middle)).toBe('silent')
   expect(stateOf(tail, middle)).toBe('silent')
-  await cluster.seconds(3)
+  await cluster.runForSeconds(3)
   middle.process.resume()
-  await cluster.seconds(1)
+  await cluster.runForSeconds(1)
   expect(stateOf(head, middle)).toBe('answers')
   expect(stateOf(tail, middle)).toBe('answers')
   expect(hasAccused(middle)).toBe(false)
@@ -67,7 +67,7 @@ test('a frozen server is silent after half a second, and accuses nobody when it 
 test('a cut in one direction is reported by both ends', async () => {
   const { cluster, head, middle, tail } = await begin()
   cluster.network.cut(middle.id, head.id)
-  await cluster.seconds(0.7)
+  await cluster.runForSeconds(0.7)
   expect(stateOf(head, middle)).toBe('silent')
   expect(stateOf(middle, head)).toBe('silent')
   expect(hasAccused(tail)).toBe(false)
@@ -76,12 +76,12 @@ test('a cut in one direction is reported by both ends', async () => {
 test('a hung disk is reported within 2.5 s, and so is its return', async () => {
   const { cluster, head, middle } = await begin()
   middle.disk.hang()
-  await cluster.seconds(2.5)
+  await cluster.runForSeconds(2.5)
   expect(newest(middle)?.isDiskHung).toBe(true)
   expect(newest(head)?.isDiskHung).toBe(false)
   expect(hasAccused(head)).toBe(false)
   middle.disk.release()
-  await cluster.seconds(1)
+  await cluster.runForSeconds(1)
   expect(newest(middle)?.isDiskHung).toBe(false)
   expect(newest(middle)?.syncMs).toBeLessThan(20)
 })
@@ -90,7 +90,7 @@ test('slow syncs and a process that hardly runs show in the own report', async (
   const { cluster, head, tail } = await begin()
   head.disk.extraUs = 200_000
   tail.process.throttle(10, 200)
-  await cluster.seconds(3)
+  await cluster.runForSeconds(3)
   expect(newest(head)?.syncMs).toBeGreaterThan(190)
   expect(newest(tail)?.lagMs).toBeGreaterThan(100)
   expect(newest(tail)?.isBusy).toBe(false)

@@ -12,7 +12,7 @@ const [chain, key] = [asChainId('c0'), asKey('k')]
 async function idleHead({ rests }: { rests: boolean }) {
   const cluster = new SimCluster({ rng: new Rng(1), shape: { rests, clients: 0, znodeClients: 0 } })
   expect(await cluster.begin()).toBe(true)
-  await cluster.seconds(2)
+  await cluster.runForSeconds(2)
   const server = cluster.members()[0]?.server ?? expect.fail('there is no head')
   return { cluster, server, replica: replicaIn(server, chain) ?? expect.fail('the head has no replica') }
 }
@@ -23,7 +23,7 @@ test('an idle chain sends fewer heartbeats, and keeps its links', async () => {
     const link = replica.downstream
     const times = new Set<unknown>()
     for (let i = 0; i < 200; i++) {
-      await cluster.seconds(0.05)
+      await cluster.runForSeconds(0.05)
       times.add(link?.sentAt)
     }
     expect(replica.downstream).toBe(link)
@@ -46,9 +46,9 @@ test('keys of an idle chain still expire on time', async () => {
       () => {},
     )
     // At most 55 ms after the expiry time, the log must have two more entries: the put and the deletion.
-    await cluster.seconds((ms + 55) / 1000)
+    await cluster.runForSeconds((ms + 55) / 1000)
     expect(replica.log.last, `${ms} ms`).toEqual(last + 2)
     // Let the server become idle again.
-    await cluster.seconds(1.03)
+    await cluster.runForSeconds(1.03)
   }
 })

@@ -11,9 +11,9 @@ export const LEADER_STORIES: Readonly<Record<string, () => Promise<void>>> = {
     const leader = await ensemble.elected()
     // Its heartbeats are just frequent enough to prevent an election.
     ensemble.processOf(leader).throttle(10, 300)
-    await ensemble.seconds(2)
+    await ensemble.runForSeconds(2)
     assert.equal(ensemble.leader(), leader)
-    await ensemble.seconds(4)
+    await ensemble.runForSeconds(4)
     assert.notEqual(await ensemble.elected(), leader)
     assert.deepEqual(ensemble.bugs, [])
   },
@@ -26,7 +26,7 @@ export const LEADER_STORIES: Readonly<Record<string, () => Promise<void>>> = {
     await session.ask((client) => client.exists('/watched', { watch: () => eventCount++ }))
     ensemble.processOf(leader).crash()
     ensemble.at(leader).start()
-    await ensemble.seconds(3)
+    await ensemble.runForSeconds(3)
     await session.ask((client) => client.create('/watched', ''))
     assert.equal(eventCount, 1, 'the watch has not fired once')
     assert.deepEqual(ensemble.bugs, [])

@@ -36,7 +36,7 @@ async function begin(replication: ReplicationProtocolName) {
     client.process.run(() =>
       client.submit({ type: 'write', command, destination, timeoutMs: 400, bytes: 300 }, waiter),
     )
-    await cluster.seconds(0.5)
+    await cluster.runForSeconds(0.5)
   }
   for (const chain of [BUSY, QUIET, BUSY, QUIET]) await put(chain)
 
@@ -51,7 +51,7 @@ async function begin(replication: ReplicationProtocolName) {
     server.disk.keeps = 'none'
     server.crash()
     cluster.start(server.name)
-    await cluster.seconds(0.001)
+    await cluster.runForSeconds(0.001)
   }
   /** Makes a replica of the quiet chain ignore all messages, until its server restarts. */
   const mute = (server: SimDataServer) => Object.assign(server.hosted(QUIET) ?? {}, { receive: () => {} })
@@ -63,12 +63,12 @@ test.each(['raft', 'abd'] as const)(
   'a chain that is idle after a restart does not prevent the trimming of the log: %s',
   async (replication) => {
     const { cluster, expectTrimmed, cutPower } = await begin(replication)
-    await cluster.seconds(6)
+    await cluster.runForSeconds(6)
     for (const server of cluster.servers) await cutPower(server)
     expect(await cluster.until(() => cluster.isWhole)).toBe(true)
     await expectTrimmed(cluster.server('n1'))
     await cutPower(cluster.server('n1'))
-    await cluster.seconds(5)
+    await cluster.runForSeconds(5)
     expect(cluster.server('n1').hosted(QUIET)?.keyCount).toBe(1)
   },
 )
@@ -85,7 +85,7 @@ test.each(['craq', 'primary-backup', 'raft'] as const)(
     expect(held?.last).toBeGreaterThan(held?.commit ?? Number.NaN)
     await expectTrimmed(head)
     cluster.start('coordinator-1')
-    await cluster.seconds(0.001)
+    await cluster.runForSeconds(0.001)
     await cutPower(head)
     await cluster.until(() => head.hosted(QUIET)?.status.last !== 0)
     expect(head.hosted(QUIET)?.held).toMatchObject({ last: held?.last, commit: held?.commit })
@@ -100,7 +100,7 @@ test('a replica that was dropped with uncommitted entries does not prevent the t
   await cutPower(head)
   mute(head) // it cannot join again
   for (const server of others) Reflect.deleteProperty(server.hosted(QUIET) ?? {}, 'receive')
-  await cluster.seconds(10)
+  await cluster.runForSeconds(10)
   await expectTrimmed(head)
   const { serving, last = 0, commit = 0 } = head.hosted(QUIET)?.status ?? {}
   expect({ serving, isDirty: last > commit }).toEqual({ serving: false, isDirty: true })

@@ -63,7 +63,7 @@ describe('each kind of fault', () => {
     async (kind) => {
       const plan = planOf(kind)
       const { cluster, nemesis, faults } = await startWithFaults(plan)
-      await cluster.seconds(plan.durationMs / 1000)
+      await cluster.runForSeconds(plan.durationMs / 1000)
       expect(cluster.failure).toBeNull()
       expect(faults.length).toBeGreaterThanOrEqual(plan.actions.length)
       nemesis.heal()
@@ -87,9 +87,9 @@ describe('faults that overlap', () => {
     })
     const plan = withFaults(planOf('crash'), [1_000, down(3_000)], [2_000, down(500)])
     const { cluster } = await startWithFaults(plan)
-    await cluster.seconds(3.9)
+    await cluster.runForSeconds(3.9)
     expect(cluster.process('n4')?.alive).toBe(false)
-    await cluster.seconds(0.2)
+    await cluster.runForSeconds(0.2)
     expect(cluster.process('n4')?.alive).toBe(true)
   })
 
@@ -100,10 +100,10 @@ describe('faults that overlap', () => {
       [3_000, { type: 'crash', targets: [{ role: 'head', chain: 'c0' }], downMs: [50_000] }],
     )
     const { cluster } = await startWithFaults(plan)
-    await cluster.seconds(2.9)
+    await cluster.runForSeconds(2.9)
     const head = cluster.config('c0')?.members[0]?.server ?? ''
     expect(SERVERS.every((name) => cluster.process(name)?.alive)).toBe(true)
-    await cluster.seconds(0.2)
+    await cluster.runForSeconds(0.2)
     expect(SERVERS.filter((name) => !cluster.process(name)?.alive)).toEqual([head])
   })
 
@@ -144,7 +144,7 @@ describe('faults that overlap', () => {
       ...bitRotFaults,
     )
     const { cluster, nemesis, faults } = await startWithFaults(plan)
-    await cluster.seconds(16)
+    await cluster.runForSeconds(16)
     nemesis.heal()
     expect(await cluster.until(() => nemesis.healed && cluster.isWhole)).toBe(true)
     expect(faults.filter((line) => line.includes('the fault spares')).length).toBeGreaterThan(1)

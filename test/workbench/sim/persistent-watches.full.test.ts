@@ -97,7 +97,7 @@ test.each([1, 2, 3, 4])(
         () => ensemble.bugs.length > 0,
       )
     }
-    await ensemble.seconds(3)
+    await ensemble.runForSeconds(3)
 
     expect(ensemble.bugs).toEqual([])
     const checkedCount = checkTranscript(

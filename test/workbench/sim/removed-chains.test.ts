@@ -23,7 +23,7 @@ async function startCluster() {
 
 test('a removed chain leaves no store, also at a server that was away, and its name is not used again', async () => {
   const { cluster, untilChains, finishAndCheck } = await startCluster()
-  await cluster.seconds(1)
+  await cluster.runForSeconds(1)
   cluster.server('n3').crash()
   cluster.operator.scaleChains(1)
   await untilChains('c0')
@@ -47,7 +47,7 @@ test('a recovery finds the chains that were removed and added since the coordina
   await untilChains('c0')
   cluster.operator.scaleChains(2)
   await untilChains('c0', 'c2')
-  await cluster.seconds(1)
+  await cluster.runForSeconds(1)
 
   cluster.process('coordinator-1')?.crash()
   restoreCoordinators()

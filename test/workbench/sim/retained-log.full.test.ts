@@ -17,10 +17,10 @@ test.each(['sound', 'damaged'])(
       slotsStay: true,
     })
     expect(await cluster.begin()).toBe(true)
-    await cluster.seconds(1)
+    await cluster.runForSeconds(1)
     const victim = cluster.members()[0]
     victim?.crash()
-    await cluster.seconds(8)
+    await cluster.runForSeconds(8)
     if (state === 'damaged') for (const server of cluster.servers) server.damageRetainedLog()
     victim?.boot()
     expect(await cluster.until(() => cluster.isWhole)).toBe(true)

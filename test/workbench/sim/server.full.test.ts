@@ -27,10 +27,10 @@ async function expectNoViolation(cluster: SimCluster): Promise<void> {
 async function crashEachMember(seed: number, shape: Partial<SimClusterShape> = {}): Promise<SimCluster> {
   const cluster = await startCluster(seed, shape)
   for (const role of [0, 1, 2]) {
-    await cluster.seconds(1)
+    await cluster.runForSeconds(1)
     const victim = cluster.members()[role]
     victim?.crash()
-    await cluster.seconds(3)
+    await cluster.runForSeconds(3)
     victim?.boot()
     await expectWhole(cluster)
   }
@@ -41,7 +41,7 @@ async function crashEachMember(seed: number, shape: Partial<SimClusterShape> = {
 describe('a chain of simulated servers', () => {
   test('serves, and every server has everything on its disk', async () => {
     const cluster = await startCluster(1)
-    await cluster.seconds(10)
+    await cluster.runForSeconds(10)
     await expectNoViolation(cluster)
     expect(cluster.history.counts.ok).toBeGreaterThan(300)
     const [chain] = cluster.chains
@@ -74,7 +74,7 @@ describe('a chain of simulated servers', () => {
   test('a client that crashes leaves its operations open, and restarts under a new identity', async () => {
     const cluster = await startCluster(5, { clients: 2, thinkMs: [0, 1] })
     for (let i = 0; i < 20; i++) {
-      await cluster.seconds(0.2)
+      await cluster.runForSeconds(0.2)
       cluster.clients[0]?.process.crash()
       cluster.start('client-1')
     }
@@ -87,24 +87,24 @@ describe('a chain of simulated servers', () => {
     async (durability) => {
       const cluster = await startCluster(6, { durability })
       for (const { disk } of cluster.servers) disk.keeps = 'all'
-      await cluster.seconds(1)
+      await cluster.runForSeconds(1)
       for (const server of cluster.servers) server.crash('kill')
-      await cluster.seconds(1)
+      await cluster.runForSeconds(1)
       for (const server of cluster.servers) server.boot()
       await expectWhole(cluster)
-      await cluster.seconds(1)
+      await cluster.runForSeconds(1)
       await expectNoViolation(cluster)
     },
   )
 
   test('comes back from a power cut of all servers with every acknowledged write', async () => {
     const cluster = await startCluster(7, { coordinators: 3 })
-    await cluster.seconds(2)
+    await cluster.runForSeconds(2)
     for (const server of cluster.servers) server.crash('power')
-    await cluster.seconds(1)
+    await cluster.runForSeconds(1)
     for (const server of cluster.servers) server.boot()
     await expectWhole(cluster)
-    await cluster.seconds(1)
+    await cluster.runForSeconds(1)
     await expectNoViolation(cluster)
   })
 
@@ -138,7 +138,7 @@ describe('what servers do because coordinators may be restored from an old copy'
   test('a spare registers the newest epoch that it has seen, although it holds no data', async () => {
     const cluster = await startCluster(10)
     cluster.addServer().boot()
-    await cluster.seconds(3)
+    await cluster.runForSeconds(3)
     const data = cluster.coordinators[0]?.tree?.nodes.get(serverRegistrationPath('n4'))?.data
     const registration = serverRegistrationFromJson(new TextDecoder().decode(data ?? undefined))
     expect(registration?.holds).toEqual({})
@@ -151,7 +151,7 @@ describe('what servers do because coordinators may be restored from an old copy'
       ({ server }) => server && vi.spyOn(server, 'learnServer').mockImplementation(() => {}),
     )
     cluster.addServer().boot()
-    await cluster.seconds(3)
+    await cluster.runForSeconds(3)
     for (const spy of missed) spy?.mockRestore()
     expect(cluster.servers.filter(({ server }) => server?.view.knows(asServerId('n4')))).toHaveLength(1)
     cluster.operator.scale(4)

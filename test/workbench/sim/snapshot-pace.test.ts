@@ -21,7 +21,7 @@ test('a pause of a snapshot ends on time, although reads on the fast path cause 
     slotsStay: true,
   })
   expect(await cluster.begin()).toBe(true)
-  await cluster.seconds(4)
+  await cluster.runForSeconds(4)
 
   // The spare replaces the head. Almost no log is retained, so the tail sends it a snapshot. A busy sender
   // pauses between the pages.
@@ -32,7 +32,7 @@ test('a pause of a snapshot ends on time, although reads on the fast path cause 
   // The sender gets three reads in each millisecond. This counts the milliseconds without a page in flight.
   const pauseMsByPage = new Map<number, number>()
   for (let ms = 0; ms < OBSERVED_MS; ms++) {
-    await cluster.seconds(0.001)
+    await cluster.runForSeconds(0.001)
     sender?.server?.tellTime()
     for (const key of ['a', 'b', 'c']) sender?.server?.hosted(chain)?.fastPath?.read(asKey(key))
     const { isBusy = false, unconfirmed = [], nextPage = 0 } = snapshot() ?? {}

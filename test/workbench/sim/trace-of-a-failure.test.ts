@@ -9,7 +9,7 @@ test('the trace ends with the step that failed, and the failure has its time', a
   const cluster = new SimCluster({ rng: new Rng(7), trace })
   cluster.boot()
   cluster.startClients() // only a server with readers has a lease
-  await cluster.seconds(4)
+  await cluster.runForSeconds(4)
   cluster.server('n1').process.run(() => {
     // The message names the process, to check that the trace does not repeat the name.
     throw new Error('out of luck: n1: again')

@@ -186,7 +186,7 @@ test.each([1, 2, 3])('ACLs, quotas and TTLs hold under crashes and partitions: s
   for (const other of others) runQuotaAndExpiryClient(other, rng)
   const { peakZnodeCount } = await runFaults(ensemble, rng)
   for (const { process } of [ann, bob, ...others]) process.crash('done')
-  await ensemble.seconds(12) // sessions and TTLs expire
+  await ensemble.runForSeconds(12) // sessions and TTLs expire
 
   expect(ensemble.bugs).toEqual([])
   expect(violations).toEqual([])

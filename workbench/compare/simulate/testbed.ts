@@ -168,7 +168,7 @@ export class SimulatedTestbed {
 
   /** Lets simulated time pass. @throws {Error} a process has ended because of a bug. */
   async pass(ms: number): Promise<void> {
-    await this.cluster.seconds(ms / 1000)
+    await this.cluster.runForSeconds(ms / 1000)
     if (this.cluster.failure !== null) throw new Error(this.cluster.failure.what)
   }
 

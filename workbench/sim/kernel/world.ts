@@ -21,7 +21,7 @@ export interface SimWorldOptions {
  * const world = new SimWorld({ rng: new Rng(7) })
  * const [a, b] = ['a', 'b'].map((name) => world.addProcess(name))
  * world.cut('a', 'b')
- * await world.seconds(5)
+ * await world.runForSeconds(5)
  */
 export class SimWorld {
   readonly scheduler = new VirtualTimeScheduler()
@@ -84,7 +84,7 @@ export class SimWorld {
   // Time.
 
   /** Advances virtual time by `count` seconds, or until the run is over. */
-  seconds(count: number): Promise<void> {
+  runForSeconds(count: number): Promise<void> {
     const { scheduler } = this
     return scheduler.runUntil(scheduler.nowUs + count * 1e6, () => this.isOver)
   }
@@ -95,7 +95,7 @@ export class SimWorld {
     const giveUpUs = scheduler.nowUs + seconds * 1e6
     while (!this.isOver && !holds()) {
       if (scheduler.nowUs >= giveUpUs) return false
-      await this.seconds(0.1)
+      await this.runForSeconds(0.1)
     }
     return !this.isOver
   }

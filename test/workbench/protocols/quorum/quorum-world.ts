@@ -94,7 +94,7 @@ export class QuorumWorld extends SimCluster {
 
   /** @throws {Error} if an invariant was violated during this time. */
   async pass(ms: number): Promise<void> {
-    await this.seconds(ms / 1000)
+    await this.runForSeconds(ms / 1000)
     if (this.failure !== null) throw new Error(this.failure.what)
   }
 

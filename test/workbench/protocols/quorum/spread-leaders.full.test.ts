@@ -16,7 +16,7 @@ test.each(['raft', 'raft-lease'] as const)(
     cluster.boot()
     expect(await cluster.until(isSpread, 10)).toBe(true)
     cluster.server('n2').crash()
-    await cluster.seconds(5)
+    await cluster.runForSeconds(5)
     expect(leaders()).not.toContain('n2')
     cluster.server('n2').boot()
     expect(await cluster.until(isSpread, 10)).toBe(true)

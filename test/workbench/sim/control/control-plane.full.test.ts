@@ -14,17 +14,17 @@ describe('a session', () => {
     const world = await elected()
     const session = world.session('client-1', { timeoutMs: SESSION_TIMEOUT_MS })
     const { client } = session
-    await world.seconds(1)
+    await world.runForSeconds(1)
     expect(client.state).toBe('connected')
     const seen: (string | null)[] = []
     await session.ask(async (client) => {
       client.watchData('/a', (znode) => seen.push(znode && new TextDecoder().decode(znode.data)))
     })
     for (const write of [() => client.create('/a', 'one'), () => client.setData('/a', 'two')]) {
-      await world.seconds(0.1)
+      await world.runForSeconds(0.1)
       await session.ask<unknown>(write)
     }
-    await world.seconds(0.1)
+    await world.runForSeconds(0.1)
     expect(seen).toEqual([null, 'one', 'two'])
     expect(world.text('/a')).toBe('two')
   })
@@ -36,11 +36,11 @@ describe('a session', () => {
     await session.ask((client) => client.create('/here', null, { ephemeral: true }))
     const { sessionId } = client.session
     world.network.break('client-1', 'coordinator-1')
-    await world.seconds(1)
+    await world.runForSeconds(1)
     world.processOf('coordinator-1').crash()
-    await world.seconds(1)
+    await world.runForSeconds(1)
     world.at('coordinator-1').start()
-    await world.seconds(30)
+    await world.runForSeconds(30)
     expect(client).toMatchObject({ state: 'connected', session: { sessionId } })
     expect(await session.ask((client) => client.exists('/here'))).not.toBe(null)
   })
@@ -55,11 +55,11 @@ describe('a session', () => {
     world.network.cut('client-1', 'coordinator-1')
     const asked = session.ask((client) => client.getData('/here'))
     await expect(asked).rejects.toMatchObject({ code: 'CONNECTION_LOSS' })
-    await world.seconds(10)
+    await world.runForSeconds(10)
     expect(world.trees[0]?.nodes.has('/here')).toBe(false)
     expect(states).toEqual(['disconnected'])
     world.heal()
-    await world.seconds(5)
+    await world.runForSeconds(5)
     expect(states).toEqual(['disconnected', 'expired'])
   })
 
@@ -69,7 +69,7 @@ describe('a session', () => {
     await session.ask((client) => client.create('/here', null, { ephemeral: true }))
     session.process.crash()
     expect(world.trees[0]?.nodes.has('/here')).toBe(true)
-    await world.seconds(10)
+    await world.runForSeconds(10)
     expect(world.trees[0]?.nodes.has('/here')).toBe(false)
     expect(world.bugs).toEqual([])
   })
@@ -79,12 +79,12 @@ describe('membership', () => {
   test('an unexpected error ends the simulated process, and that one only', async () => {
     const world = new ControlWorld()
     world.startManager('manager')
-    await world.seconds(5)
+    await world.runForSeconds(5)
     const server = world.startServer('n1')
     server.onServer = () => {
       throw new Error('nobody expects this')
     }
-    await world.seconds(5)
+    await world.runForSeconds(5)
     expect(world.bugs).toEqual([{ process: 'n1', error: new Error('nobody expects this') }])
     expect(server.process.alive).toBe(false)
   })
@@ -98,17 +98,17 @@ describe('the manager', () => {
     world.startManager('manager-1')
     world.startManager('manager-2')
     for (const name of names) world.startServer(name)
-    await world.seconds(20)
+    await world.runForSeconds(20)
     return world
   }
 
   test('creates a chain, replaces a dead member, and is itself replaced', async () => {
     const world = new ControlWorld()
     const first = world.startManager('manager-1')
-    await world.seconds(5)
+    await world.runForSeconds(5)
     const second = world.startManager('manager-2')
     const servers = names.map((name) => world.startServer(name))
-    await world.seconds(20)
+    await world.runForSeconds(20)
     expect(world.chain().split(' ').sort()).toEqual(names)
     expect(first.manager.status().leads).toBe(true)
     expect(second.manager.status().leads).toBe(false)
@@ -116,7 +116,7 @@ describe('the manager', () => {
     first.process.crash()
     servers[0]?.process.crash()
     world.startServer('n4')
-    await world.seconds(20)
+    await world.runForSeconds(20)
     expect(world.chain().split(' ').sort()).toEqual(['n2', 'n3', 'n4'])
     expect(second.manager.status().leads).toBe(true)
     expect(world.bugs).toEqual([])
@@ -125,11 +125,11 @@ describe('the manager', () => {
   test('gives up its leadership when it is told to stop', async () => {
     const world = new ControlWorld()
     const first = world.startManager('manager-1')
-    await world.seconds(5)
+    await world.runForSeconds(5)
     const second = world.startManager('manager-2')
-    await world.seconds(5)
+    await world.runForSeconds(5)
     world.scheduler.after(0, () => first.process.run(() => first.manager.stop()))
-    await world.seconds(SESSION_TIMEOUT_MS / 2 / 1000)
+    await world.runForSeconds(SESSION_TIMEOUT_MS / 2 / 1000)
     expect(second.manager.status().leads).toBe(true)
   })
 
@@ -137,14 +137,14 @@ describe('the manager', () => {
     const world = new ControlWorld()
     const { manager } = world.startManager('manager-1')
     const servers = ['n1', 'n2', 'n3', 'n4'].map((name) => world.startServer(name))
-    await world.seconds(30)
+    await world.runForSeconds(30)
     expect(manager.status()).toMatchObject({ leads: true, waiting: [] })
     const gone = world.chain().split(' ')[0] ?? ''
     const { changes } = manager.status()
     servers.find(({ process }) => process.name === gone)?.process.crash()
     // The manager must react as soon as the session expires. It must not wait for its next regular round,
     // which is seconds away.
-    await world.seconds(SESSION_TIMEOUT_MS / 1000 + 1)
+    await world.runForSeconds(SESSION_TIMEOUT_MS / 1000 + 1)
     expect(manager.status().changes).toBeGreaterThan(changes)
     expect(world.chain().split(' ')).not.toContain(gone)
     expect(world.bugs).toEqual([])

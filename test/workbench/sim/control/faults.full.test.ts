@@ -51,7 +51,7 @@ class FaultyWorld extends ControlWorld {
   /** Lets up to two seconds pass, and checks the invariants ten times meanwhile. */
   async runAndCheck(): Promise<void> {
     for (let i = 0; i < 10; i++) {
-      await this.seconds(this.#rng.fraction() * 0.2)
+      await this.runForSeconds(this.#rng.fraction() * 0.2)
       expect(this.bugs).toEqual([])
       for (const server of this.servers) this.#checkLease(server)
     }
@@ -96,7 +96,7 @@ describe('whatever happens to processes, links and clocks', () => {
         await world.runAndCheck()
       }
       world.healEverything()
-      for (let second = 0; second < 30 && !world.hasRecovered; second++) await world.seconds(1)
+      for (let second = 0; second < 30 && !world.hasRecovered; second++) await world.runForSeconds(1)
       expect({ seed, hasRecovered: world.hasRecovered, chain: world.chain() }).toMatchObject({
         seed,
         hasRecovered: true,

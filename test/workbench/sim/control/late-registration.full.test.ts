@@ -19,7 +19,7 @@ describe('a write of a registration that arrives late', () => {
       const world = new ControlWorld(seed, { size: 3 })
       world.startManager('manager-1')
       const server = world.startServer('n1')
-      await world.seconds(5)
+      await world.runForSeconds(5)
       const leader = await world.elected()
       const follower = world.members.find((name) => name !== leader) ?? ''
 
@@ -29,17 +29,17 @@ describe('a write of a registration that arrives late', () => {
       server.holds = { [asChainId('c0')]: { epoch: asEpoch(1), last: 2, commit: 2 } }
 
       // Each seed crashes the server at one of ten different times after that.
-      await world.seconds(0.2 + (seed % 10) / 10)
+      await world.runForSeconds(0.2 + (seed % 10) / 10)
       const first = incarnationIn(world) ?? expect.fail(`seed ${seed}: n1 is not registered`)
       expect(first, `seed ${seed}`).toBeGreaterThan(0)
       server.process.crash()
-      await world.seconds(0.02)
+      await world.runForSeconds(0.02)
       server.start()
 
       // Sample the registration for four seconds, during which the delayed write arrives.
       let newest = first
       for (let i = 0; i < 400; i++) {
-        await world.seconds(0.01)
+        await world.runForSeconds(0.01)
         const incarnation = incarnationIn(world)
         if (incarnation === null) continue
         expect(incarnation, `seed ${seed}`).toBeGreaterThanOrEqual(newest)
@@ -47,7 +47,7 @@ describe('a write of a registration that arrives late', () => {
       }
 
       world.heal()
-      await world.seconds(5)
+      await world.runForSeconds(5)
       expect(incarnationIn(world), `seed ${seed}`).toBeGreaterThan(first)
       expect(world.bugs).toEqual([])
     }

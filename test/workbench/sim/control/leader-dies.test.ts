@@ -8,7 +8,7 @@ import { Rng } from '../../../../workbench/sim/kernel/rng.ts'
 async function startCluster(seed: number, coordinators = 3) {
   const cluster = new SimCluster({ rng: new Rng(seed), shape: { coordinators, clients: 0 } })
   expect(await cluster.begin()).toBe(true)
-  await cluster.seconds(0.5)
+  await cluster.runForSeconds(0.5)
   const leader = () => findRaftLeader(cluster.view) ?? expect.fail('there is no leader')
   const managers = () => [...cluster.managers].filter(([, one]) => one.status().leads).map(([name]) => name)
   return { cluster, leader, managers }
@@ -24,10 +24,10 @@ test.each([
     const killed = leader()
     expect(managers()).toEqual([killed])
     cluster.process(killed)?.crash()
-    await cluster.seconds(0.3)
+    await cluster.runForSeconds(0.3)
     expect(managers()).toEqual([leader()])
     cluster.start(killed)
-    await cluster.seconds(0.5)
+    await cluster.runForSeconds(0.5)
   }
   expect(cluster.failure).toBe(null)
 })
@@ -36,9 +36,9 @@ test('a leader that freezes is replaced together with its manager, which resigns
   const { cluster, leader, managers } = await startCluster(4)
   const frozen = leader()
   cluster.process(frozen)?.pause()
-  await cluster.seconds(1.5)
+  await cluster.runForSeconds(1.5)
   cluster.process(frozen)?.resume()
-  await cluster.seconds(1.5)
+  await cluster.runForSeconds(1.5)
   expect(leader()).not.toBe(frozen)
   expect(managers()).toEqual([leader()])
   expect(cluster.failure).toBe(null)
@@ -51,7 +51,7 @@ test('connection resets change neither the leader nor the manager', async () => 
   const before = terms()
   for (let round = 0; round < 10; round++) {
     for (const name of cluster.coordinatorNames) if (name !== first) cluster.network.break(first, name)
-    await cluster.seconds(0.13)
+    await cluster.runForSeconds(0.13)
   }
   expect(terms()).toEqual(before)
   expect(managers()).toEqual([first])

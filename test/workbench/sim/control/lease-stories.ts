@@ -44,7 +44,7 @@ class Story {
 
   static async begin(): Promise<Story> {
     const story = new Story(new ControlWorld(), 'coordinator-1')
-    await story.world.seconds(5)
+    await story.world.runForSeconds(5)
     return story
   }
 
@@ -52,7 +52,7 @@ class Story {
   static async beginWithEnsemble(): Promise<Story> {
     const world = new ControlWorld(1, { size: 3 })
     const story = new Story(world, await world.elected(), 20_000)
-    await world.seconds(3)
+    await world.runForSeconds(3)
     story.manager.process.crash()
     assert.ok(story.n1.hasLease)
     return story
@@ -89,7 +89,7 @@ class Story {
   /** Lets time pass until n1 gets its next lease. */
   async nextRenewal(): Promise<void> {
     const { renewalCount } = this.n1
-    await this.world.must('a renewal', () => this.n1.renewalCount > renewalCount)
+    await this.world.waitUntil('a renewal', () => this.n1.renewalCount > renewalCount)
   }
 
   get #tree() {
@@ -150,7 +150,7 @@ class Story {
     for (let ms = 0; ms < 10_000; ms++) {
       this.#check()
       if (isDone()) return ms
-      await this.world.seconds(0.001)
+      await this.world.runForSeconds(0.001)
     }
     throw new Error(`it did not happen within ten seconds: ${isDone}`)
   }
@@ -196,7 +196,7 @@ export const LEASE_STORIES = {
     for (const server of [n1, ...others]) server.readers = 'none'
     await story.pass(2_500)
     const zxid = world.trees[0]?.zxid
-    await world.seconds(10)
+    await world.runForSeconds(10)
     assert.equal(n1.hasLease, false)
     assert.equal(story.statedMs, 0)
     assert.equal(world.trees[0]?.zxid, zxid)
@@ -227,7 +227,7 @@ export const LEASE_STORIES = {
     story.manager.start()
     for (const readers of ['plain', 'caching'] as const) {
       for (const server of servers) server.readers = readers
-      await world.seconds(readers === 'plain' ? 12 : 1) // at first, the old manager's session must expire
+      await world.runForSeconds(readers === 'plain' ? 12 : 1) // at first, the old manager's session must expire
       const before = lastIndex()
       await story.pass(2_000, () => servers.every(({ hasLease }) => hasLease))
       assert.equal(lastIndex() - before, 0)
@@ -409,7 +409,7 @@ export const LEASE_STORIES = {
     await story.pass(100)
     world.processOf('coordinator-1').crash()
     const before = world.scheduler.count
-    await world.seconds(0.3)
+    await world.runForSeconds(0.3)
     assert.ok(world.scheduler.count - before < 1_000, `${world.scheduler.count - before} events`)
   },
 
@@ -424,7 +424,7 @@ export const LEASE_STORIES = {
     const { n1, isDropped } = story
     n1.readers = 'caching'
     n1.delegations.mayExist = true
-    await story.world.seconds(0.5)
+    await story.world.runForSeconds(0.5)
     n1.readers = 'plain'
     await story.drain()
     await story.pass(500, () => !isDropped())
@@ -479,11 +479,11 @@ export const LEASE_STORIES = {
     await session.ask((client) => client.create('/here', null, { ephemeral: true }))
     const isThere = () => world.trees.some(({ nodes }) => nodes.has('/here'))
     session.process.crash()
-    await world.seconds(1)
+    await world.runForSeconds(1)
     world.processOf(await world.elected()).crash()
-    await world.seconds(1.9)
+    await world.runForSeconds(1.9)
     assert.ok(isThere(), 'the session has ended early')
-    await world.seconds(5)
+    await world.runForSeconds(5)
     assert.ok(!isThere(), 'the session does not end')
   },
 } as const

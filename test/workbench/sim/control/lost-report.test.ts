@@ -18,13 +18,13 @@ test('a server repeats its reports to coordinators that come back with an old co
     manager.process.crash()
   }
   await world.waitUntil('the report', () => world.text('/catenary/chains/c0/synced/n3') !== null)
-  await world.seconds(0.1)
+  await world.runForSeconds(0.1)
 
   world.processOf('coordinator-1').crash()
   for (const putBack of restoreActions) putBack()
   coordinator.start()
   manager.start()
-  await world.seconds(20)
+  await world.runForSeconds(20)
   // Another server may have seen too much of the lost history, and joined again. n3 must keep its session,
   // because a new one reports anew in any case.
   expect(world.chain().split(' ').sort()).toEqual(['n1', 'n2', 'n3'])

@@ -9,14 +9,14 @@ const SLOWDOWN_FACTOR = 1_400
 
 test('a session is opened although each member takes longer than its share of the session timeout', async () => {
   const world = new ControlWorld(1, { size: 3 })
-  await world.seconds(5)
+  await world.runForSeconds(5)
   for (const name of world.members) {
     world.network.slow('client-1', name, SLOWDOWN_FACTOR)
     world.network.slow(name, 'client-1', SLOWDOWN_FACTOR)
   }
   const { client } = world.session('client-1', { timeoutMs: SESSION_TIMEOUT_MS })
-  await world.seconds(1)
+  await world.runForSeconds(1)
   expect(client.state).toBe('connecting')
-  await world.seconds((10 * SESSION_TIMEOUT_MS) / 1000)
+  await world.runForSeconds((10 * SESSION_TIMEOUT_MS) / 1000)
   expect(client.state).toBe('connected')
 })

@@ -6,7 +6,7 @@
  * const bench = await Bench.begin()
  * const head = bench.at('head')
  * bench.inject({ type: 'hung-disk', target: head, forMs: FOR_EVER })
- * await bench.seconds(8)
+ * await bench.runForSeconds(8)
  * expect(bench.longestStallMs).toBeLessThan(5_000)
  * expect(bench.dropped).toEqual([head.name])
  * await bench.check()
@@ -67,7 +67,7 @@ export class Bench {
       trace: new HashedEventTrace(trace),
     })
     expect(await cluster.begin()).toBe(true)
-    await cluster.seconds(WARM_UP_S)
+    await cluster.runForSeconds(WARM_UP_S)
     return new Bench(cluster, seed)
   }
 
@@ -104,8 +104,8 @@ export class Bench {
     for (const fault of faults) this.#nemesis.do({ kind: 'crash', atMs: 0, fault })
   }
 
-  async seconds(count: number): Promise<void> {
-    await this.cluster.seconds(count)
+  async runForSeconds(count: number): Promise<void> {
+    await this.cluster.runForSeconds(count)
     expect(this.cluster.failure).toBeNull()
   }
 

@@ -11,7 +11,7 @@ test('two members are killed at once: writes go on as after one death', async ()
   const bench = await Bench.begin()
   const targets = [bench.at('head'), bench.at('tail')]
   bench.inject({ type: 'crash', targets, downMs: [forMs, forMs] })
-  await bench.seconds(1.5)
+  await bench.runForSeconds(1.5)
   expect(bench.longestStallMs).toBeLessThan(500)
   expect([...bench.dropped].sort()).toEqual(targets.map(({ name }) => name).sort())
   await bench.check()
@@ -21,7 +21,7 @@ test('the head of a chain of two is cut off: the spare shows that the head must 
   const bench = await Bench.begin({ shape: { servers: 3, replicationFactor: 2 } })
   const target = bench.at('head')
   bench.inject({ type: 'server-cut', target, mute: 'both', forMs })
-  await bench.seconds(5)
+  await bench.runForSeconds(5)
   expect(bench.longestStallMs).toBeLessThan(4_000)
   expect(bench.dropped).toEqual([target.name])
   expect(bench.cluster.isWhole).toBe(true)
@@ -35,9 +35,9 @@ test('a head is cut off from servers that also have another chain: the configura
     { type: 'crash', targets: [member(1)], downMs: [forMs] },
     { type: 'server-cut', target: member(0), mute: 'in', forMs },
   )
-  await bench.seconds(8)
+  await bench.runForSeconds(8)
   const epoch = config()?.epoch
-  await bench.seconds(4)
+  await bench.runForSeconds(4)
   expect(config()?.epoch).toBe(epoch)
 })
 
@@ -45,15 +45,15 @@ test('a slow server stays demoted under a new manager, and returns when its disk
   const bench = await Bench.begin({ shape: { servers: 3, clients: 2 } })
   const target = bench.at('middle')
   bench.inject({ type: 'slow-sync', target, extraMs: 200, forMs: 8_000 })
-  await bench.seconds(6)
+  await bench.runForSeconds(6)
   bench.inject({ type: 'crash', targets: [{ role: 'manager' }], downMs: [forMs] })
-  await bench.seconds(8)
+  await bench.runForSeconds(8)
   // The reason names the measured sync time, which is a little over 200 ms.
   expect(demotionReasons(bench)).toEqual([
     expect.stringMatching(/was demoted from c0, because it is slow \(sync 2/),
   ])
   expect(memberNames(bench)).not.toContain(target.name)
-  await bench.seconds(5)
+  await bench.runForSeconds(5)
   expect(demotionReasons(bench)).toEqual([])
   expect(memberNames(bench)).toContain(target.name)
 })
@@ -65,7 +65,7 @@ test('a server whose links fail again and again stays out', async () => {
   for (let cuts = 0; cuts < 8; cuts++) {
     wasMember.push(memberNames(bench).includes(target.name))
     bench.inject({ type: 'server-cut', target, mute: 'both', forMs: 1_500 })
-    await bench.seconds(5)
+    await bench.runForSeconds(5)
   }
   expect(bench.dropped).toEqual([target.name])
   // The server rejoins after the first cut. It is a member before at most one of the last four.

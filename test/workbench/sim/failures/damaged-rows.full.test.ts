@@ -15,7 +15,7 @@ const C0 = asChainId('c0')
 
 /** A rebuild takes a few milliseconds, so this looks more often than `cluster.until`. */
 async function untilSeen(bench: Bench, holds: () => boolean): Promise<void> {
-  for (let ms = 0; ms < 10_000 && !holds(); ms++) await bench.seconds(0.001)
+  for (let ms = 0; ms < 10_000 && !holds(); ms++) await bench.runForSeconds(0.001)
   expect(holds()).toBe(true)
 }
 
@@ -45,7 +45,7 @@ describe.each([
     const victim = await damageMember(bench, position)
     await untilSeen(bench, () => victim.damage.listAside().some(({ cause }) => cause === 'damaged'))
     await expectWhole(bench, victim)
-    await bench.seconds(1)
+    await bench.runForSeconds(1)
     expect(bench.dropped).toEqual([victim.name])
     expect(victim.server?.damage.status.repairs).toBe(1)
     expect(bench.latenciesMs('read', 0).at(-1)).toBeLessThan(1_000)
@@ -97,13 +97,13 @@ function corruptValue(server: SimDataServer, index: number): void {
 test('three members that know of three different damaged values restore their chain, and heal', async () => {
   const { story, cluster, head, middle, tail } = await begin('craq')
   const servers = [head, middle, tail]
-  await cluster.seconds(6) // the stores write their rows
+  await cluster.runForSeconds(6) // the stores write their rows
 
   cluster.cut(head.name, middle.name)
   cluster.cut(head.name, tail.name)
   cluster.cut(middle.name, tail.name)
   servers.forEach(corruptValue)
-  await cluster.seconds(0.2)
+  await cluster.runForSeconds(0.2)
   await story.outage()
   expect(servers.map(({ stores }) => stores.get(C0)?.meta.damagedRows?.length)).toEqual([1, 1, 1])
 
@@ -120,7 +120,7 @@ test('three members that know of three different damaged values restore their ch
 test('a restorer whose damaged value holds up a copy gets that row when a sound member returns', async () => {
   // The restorer is the server from whose data the chain restarts after an outage; here it is the head.
   const { story, cluster, head, middle, tail } = await begin('craq', 6_000)
-  await cluster.seconds(6)
+  await cluster.runForSeconds(6)
   await story.outage()
   head.stores.get(C0)?.damageRow('item', asKey('key 1 3'))
   middle.wipe()
@@ -155,7 +155,7 @@ test.each(['craq', 'raft', 'abd'] as const)(
     const shape = { replication, coordinators: 1, servers: 3, znodeClients: 0 }
     const cluster = new SimCluster({ rng: new Rng(1), shape: { ...shape, scrubsOften: true } })
     expect(await cluster.begin()).toBe(true)
-    await cluster.seconds(1)
+    await cluster.runForSeconds(1)
     await stopClientsAndRunFinalChecks(cluster)
 
     // Add enough rows that the restart can fall in the middle of a scrub.

@@ -65,10 +65,10 @@ test.each([80, 400])('a tail at %i ms: a write and a dirty read each take one ro
   // `ms` is the round trip, and `distanceUs` is one way: half of it, in microseconds.
   const sites = { homes: ['a', 'a', 'b'], placement, distanceUs: ms * 500 }
   const bench = await Bench.begin({ shape: { coordinators: 1, servers: 3, clients: 1, sites } })
-  await bench.seconds(5)
+  await bench.runForSeconds(5)
   const writes = repeat(bench, WRITE, { pauseMs: 1 })
   const reads = repeat(bench, read('head'), { pauseMs: 7 })
-  await bench.seconds(5)
+  await bench.runForSeconds(5)
   // The simulated network delays a few messages.
   expect(writes.latencyQuantileMs(0.9)).toBeGreaterThan(ms)
   expect(writes.latencyQuantileMs(0.9)).toBeLessThan(ms * 1.25)
@@ -80,9 +80,9 @@ test.each([80, 400])('a tail at %i ms: a write and a dirty read each take one ro
 test.each(POSITIONS)('a frozen %s: no read of a clean key takes 100 ms', async (position) => {
   const bench = await Bench.begin({ shape: { clients: 1 } })
   const reads = repeat(bench, read('spread'), { pauseMs: 5 })
-  await bench.seconds(1)
+  await bench.runForSeconds(1)
   bench.inject({ type: 'pause', target: bench.at(position), forMs: FOR_EVER })
-  await bench.seconds(4)
+  await bench.runForSeconds(4)
   expect(reads.latencyQuantileMs(1)).toBeGreaterThan(20)
   expect(reads.latencyQuantileMs(1)).toBeLessThan(100)
 })
@@ -93,15 +93,15 @@ test.each(['pause', 'crash'] as const)(
     const bench = await Bench.begin({ shape: { clients: 1 } })
     const { cluster } = bench
     const writes = repeat(bench, WRITE, { pauseMs: 5 })
-    await bench.seconds(1)
+    await bench.runForSeconds(1)
     const target = bench.at('head')
     bench.inject(
       type === 'crash' ? { type, targets: [target], downMs: [FOR_EVER] } : { type, target, forMs: FOR_EVER },
     )
-    for (let i = 0; i < 1_000 && bench.dropped.length === 0; i++) await bench.seconds(0.005)
+    for (let i = 0; i < 1_000 && bench.dropped.length === 0; i++) await bench.runForSeconds(0.005)
     const droppedAtMs = cluster.scheduler.nowUs / 1000
     const waiting = writes.spans.findLast(({ fromMs }) => fromMs < droppedAtMs - 100)
-    await bench.seconds(1)
+    await bench.runForSeconds(1)
     expect(bench.dropped).toEqual([target.name])
     expect((waiting?.toMs ?? Infinity) - droppedAtMs).toBeLessThan(50)
   },
@@ -120,7 +120,7 @@ test('jitter that all links share makes no member leave in 30 minutes', { timeou
     },
   })
   expect(await cluster.begin()).toBe(true)
-  await cluster.seconds(30 * 60)
+  await cluster.runForSeconds(30 * 60)
   expect(cluster.failure).toBeNull()
   expect(cluster.config('c0')?.epoch).toBe(1)
 })

@@ -55,7 +55,7 @@ describe.each(POSITIONS)('the %s', (position) => {
     const bench = await Bench.begin()
     const victim = bench.at(position)
     bench.inject(fault(victim))
-    await bench.seconds(withinMs / 1000 + 1)
+    await bench.runForSeconds(withinMs / 1000 + 1)
     expect(bench.longestStallMs).toBeLessThan(withinMs)
     await expectReplaced(bench, victim.name)
   })
@@ -64,7 +64,7 @@ describe.each(POSITIONS)('the %s', (position) => {
     const bench = await Bench.begin()
     const victim = bench.at(position)
     bench.inject({ type: 'throttle', target: victim, runMs: 10, everyMs: 200, forMs })
-    await bench.seconds(7)
+    await bench.runForSeconds(7)
     // Times are milliseconds since the fault, so negative ones lie before it. Latencies are sorted, slowest
     // last.
     expect(bench.writeRate(4_000)).toBeGreaterThan(0.6 * bench.writeRate(-2_000, 0))
@@ -76,7 +76,7 @@ describe.each(POSITIONS)('the %s', (position) => {
     const bench = await Bench.begin()
     const victim = bench.at(position)
     bench.inject(fault(victim))
-    await bench.seconds(11)
+    await bench.runForSeconds(11)
     const latencies = bench.latenciesMs('write', 10_000)
     expect(latencies[Math.floor(0.9 * latencies.length)]).toBeLessThan(QUICK_MS)
     await expectReplaced(bench, victim.name)
@@ -91,7 +91,7 @@ describe('one link is cut', () => {
     const bench = await Bench.begin()
     const peer = bench.at(to)
     bench.inject({ type: 'server-cut', target: bench.at(from), peer, mute: 'both', forMs })
-    await bench.seconds(4)
+    await bench.runForSeconds(4)
     expect(bench.longestStallMs).toBeLessThan(3_000)
     await expectReplaced(bench, peer.name)
   })
@@ -100,7 +100,7 @@ describe('one link is cut', () => {
     const bench = await Bench.begin({ shape: { servers: 3, replicationFactor: 2 } })
     const peer = bench.at('tail')
     bench.inject({ type: 'server-cut', target: bench.at('head'), peer, mute: 'both', forMs })
-    await bench.seconds(6)
+    await bench.runForSeconds(6)
     expect(bench.longestStallMs).toBeLessThan(5_000)
     await expectReplaced(bench, peer.name)
   })
@@ -108,7 +108,7 @@ describe('one link is cut', () => {
 
 describe('nobody is demoted', () => {
   async function expectNoDemotion(bench: Bench): Promise<void> {
-    await bench.seconds(15)
+    await bench.runForSeconds(15)
     expect(bench.dropped).toEqual([])
     expect(bench.writeRate(10_000)).toBeGreaterThan(0)
     await bench.check()

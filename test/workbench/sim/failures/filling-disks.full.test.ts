@@ -32,15 +32,15 @@ test.for([
   async ([replication, at]) => {
     const bench = await Bench.begin({ shape: { servers: 3, replication, segmentBytes: SEGMENT_BYTES } })
     const name = fill(bench, at)
-    await bench.seconds(4)
+    await bench.runForSeconds(4)
     const epoch = bench.cluster.config('c0')?.epoch
-    await bench.seconds(6)
+    await bench.runForSeconds(6)
     expect(bench.dropped).toEqual([name])
     expect(bench.cluster.config('c0')?.epoch).toBe(epoch)
     expect(refusals(bench)).toBe(0)
 
     bench.heal()
-    await bench.seconds(5)
+    await bench.runForSeconds(5)
     expect(membersOf(bench)).toHaveLength(3)
     await bench.check()
   },
@@ -51,18 +51,18 @@ test.for(['craq', 'primary-backup'] as const)(
   async (replication) => {
     const bench = await Bench.begin({ shape: { servers: 3, replication, segmentBytes: SEGMENT_BYTES } })
     fill(bench, 'head', { isEverywhere: true })
-    await bench.seconds(3)
+    await bench.runForSeconds(3)
     expect(bench.dropped).toEqual([])
     expect(refusals(bench)).toBeGreaterThan(0)
 
     bench.inject({ type: 'crash', targets: [bench.at('head')], downMs: [1000] })
-    await bench.seconds(6)
+    await bench.runForSeconds(6)
     expect(membersOf(bench)).toHaveLength(3)
     expect(bench.writeRate(4000)).toBeGreaterThan(0) // deletes and failed conditions
     bench.heal()
-    await bench.seconds(1)
+    await bench.runForSeconds(1)
     const before = refusals(bench)
-    await bench.seconds(2)
+    await bench.runForSeconds(2)
     expect(refusals(bench)).toBe(before)
     await bench.check()
   },

@@ -32,7 +32,7 @@ async function begin(shape: Partial<SimClusterShape> = {}, options: Pick<SimClus
   })
   assert.ok(await cluster.begin())
   await putKey(cluster)
-  await cluster.seconds(2)
+  await cluster.runForSeconds(2)
   const configs: ChainConfig[] = []
   const { chains } = cluster.observer
   const onConfig = chains.onConfig.bind(chains)
@@ -111,7 +111,7 @@ export const PROBATION_STORIES = {
   async 'servers that stall again and again return at once to a chain with one copy'() {
     const { cluster, inject, waitForMembers } = await begin()
     inject({ type: 'stalls', targets: [named('n2'), named('n3')], pauseMs: 3_000, runMs: 500, times: 4 })
-    await cluster.seconds(15.5)
+    await cluster.runForSeconds(15.5)
     await waitForMembers(/ /, 2)
     await waitForMembers(/ .* /, 13)
     await end(cluster)
@@ -160,9 +160,9 @@ export const HEALTH_STORIES = {
       })
       inject({ type: 'wall-jump', target: named('n1'), ms })
       await waitForMembers(/^n2 .*n1$/, 2)
-      await cluster.seconds(3)
+      await cluster.runForSeconds(3)
       inject({ type: 'wall-jump', target: named('n1'), ms: -ms })
-      await cluster.seconds(3)
+      await cluster.runForSeconds(3)
       assert.equal(configs.length, 2)
       await end(cluster)
     }
@@ -171,10 +171,10 @@ export const HEALTH_STORIES = {
   async 'a failover passes over a member whose clock is wrong, and keeps its copy'() {
     const { cluster, configs, inject, waitForMembers } = await begin()
     inject({ type: 'wall-jump', target: named('n2'), ms: YEAR_MS })
-    await cluster.seconds(2)
+    await cluster.runForSeconds(2)
     cluster.server('n1').crash()
     await waitForMembers(/^n3 n2$/, 3)
-    await cluster.seconds(5)
+    await cluster.runForSeconds(5)
     assertNeverActsAsHead(configs, 'n2')
     assert.ok(configs.every(({ members }) => members.length >= 2))
     await end(cluster)
@@ -183,9 +183,9 @@ export const HEALTH_STORIES = {
   async 'a move of the head passes over a member whose clock is wrong, and never ends there'() {
     const { cluster, configs, inject, waitForMembers } = await begin()
     inject({ type: 'wall-jump', target: named('n2'), ms: YEAR_MS })
-    await cluster.seconds(2)
+    await cluster.runForSeconds(2)
     cluster.operator.moveHead('c0', 'n2')
-    await cluster.seconds(2)
+    await cluster.runForSeconds(2)
     assert.equal(configs.length, 0)
     cluster.operator.moveHead('c0', 'n3')
     await waitForMembers(/^n3 n1 n2$/, 3)
@@ -200,10 +200,10 @@ export const HEALTH_STORIES = {
     await waitForMembers(/^n2$/, 5)
     cluster.start('n1')
     await waitForMembers(/^n2 n1$/, 10)
-    await cluster.seconds(1)
+    await cluster.runForSeconds(1)
     cluster.server('n2').crash()
     await waitForMembers(/^n1$/, 10)
-    await cluster.seconds(5)
+    await cluster.runForSeconds(5)
     await end(cluster)
   },
 
@@ -221,9 +221,9 @@ export const HEALTH_STORIES = {
     await cluster.scheduler.runUntil(cluster.scheduler.nowUs + 5e6, isOnTheWayBack)
     assert.ok(isOnTheWayBack())
     process.suspend()
-    await cluster.seconds(0.4)
+    await cluster.runForSeconds(0.4)
     process.wake()
-    await cluster.seconds(0.000_1) // This is too short for another renewal.
+    await cluster.runForSeconds(0.000_1) // This is too short for another renewal.
     assert.equal(server?.replicas.statuses[0]?.isLeaseValid, false, 'the old renewal has given a lease')
     await end(cluster)
   },
@@ -233,10 +233,10 @@ export const HEALTH_STORIES = {
     const { cluster } = await begin({ servers: 4 })
     const spare = cluster.server('n4')
     spare.process.pause()
-    await cluster.seconds(5)
+    await cluster.runForSeconds(5)
     spare.disk.full = true
     spare.process.resume()
-    await cluster.seconds(5)
+    await cluster.runForSeconds(5)
     await end(cluster)
     assert.ok(spare.server?.storageError, 'the server does not report its disk')
   },
@@ -251,7 +251,7 @@ export const HEALTH_STORIES = {
         server?.work.advance(1_000)
       }
     })
-    await cluster.seconds(6)
+    await cluster.runForSeconds(6)
     assert.equal(configs.length, 0, 'the chain has changed')
     await end(cluster)
   },
@@ -259,7 +259,7 @@ export const HEALTH_STORIES = {
   async 'all clocks jump together, and the head stays'() {
     const { cluster, configs, inject } = await begin()
     for (const { name } of cluster.servers) inject({ type: 'wall-jump', target: named(name), ms: DAY_MS })
-    await cluster.seconds(3)
+    await cluster.runForSeconds(3)
     assert.equal(configs.length, 0)
     assert.ok(cluster.servers.every(({ server }) => server?.health.wallClock.offsetMs === 0))
     await end(cluster)

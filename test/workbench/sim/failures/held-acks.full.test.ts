@@ -11,7 +11,7 @@ async function benchWithHeldAcks(listens: 'if-sooner' | 'always' | 'never'): Pro
   // With `echoShare: 1`, another client reads the key of every write while it is in flight.
   const bench = await Bench.begin({ shape: { listens, echoShare: 1 } })
   bench.inject({ type: 'held-acks', target: bench.at('head'), extraMs: HELD_MS, forMs: FOR_EVER })
-  await bench.seconds(4)
+  await bench.runForSeconds(4)
   return bench
 }
 
@@ -31,7 +31,7 @@ test.each(POSITIONS)('no answered write is lost, and none waits longer, if the %
   const stallMs = async (listens: 'always' | 'never') => {
     const bench = await benchWithHeldAcks(listens)
     bench.inject({ type: 'crash', targets: [bench.at(position)], downMs: [FOR_EVER] })
-    await bench.seconds(6)
+    await bench.runForSeconds(6)
     const { longestStallMs } = bench
     await bench.check()
     return longestStallMs

@@ -40,7 +40,7 @@ async function beginLongCopy() {
     )
   }
   await waitUntil('the rows are written', () => written === ROWS)
-  await cluster.seconds(2)
+  await cluster.runForSeconds(2)
   const [, middle, tail] = cluster.members()
   assert.ok(middle && tail)
   const joiner = cluster.addServer()
@@ -49,7 +49,7 @@ async function beginLongCopy() {
     cluster.network.delay(joiner.name, name, 40_000)
   }
   joiner.boot()
-  await cluster.seconds(2)
+  await cluster.runForSeconds(2)
   tail.crash()
   const copiedUpTo = () => joiner.stores.get(C0)?.meta.snapshotProgress?.rightUpTo ?? ''
   await waitUntil('a part is copied', () => copiedUpTo().startsWith('row-1'), 20)
@@ -63,7 +63,7 @@ export const JOINER_STORIES = {
     const { cluster, middle, joiner, waitUntil, serves, copiedUpTo } = await beginLongCopy()
     middle.stop()
     await waitUntil('one member is left', () => cluster.members().length === 1)
-    await cluster.seconds(1)
+    await cluster.runForSeconds(1)
     const before = copiedUpTo()
     middle.boot()
     await waitUntil('the member serves again', () => serves(middle), 3)
@@ -77,7 +77,7 @@ export const JOINER_STORIES = {
     const { cluster, tail, joiner, waitUntil, serves, copiedUpTo } = await beginLongCopy()
     tail.boot()
     await waitUntil('the member serves again', () => serves(tail), 5)
-    await cluster.seconds(2)
+    await cluster.runForSeconds(2)
     assert.ok(cluster.isWhole && !serves(joiner))
     assert.notEqual(copiedUpTo(), '', 'the spare has lost its partial copy')
   },
@@ -94,7 +94,7 @@ export const JOINER_STORIES = {
     for (; crashes < 10; crashes++) {
       tail.boot()
       for (let ms = 0; ms < 90_000 && joinsAs() <= crashedAs && !serves(joiner); ms += 10)
-        await cluster.seconds(0.01)
+        await cluster.runForSeconds(0.01)
       if (joinsAs() <= crashedAs) break
       crashedAs = joinsAs()
       tail.crash()

@@ -16,7 +16,7 @@ async function begin(servers: number) {
     shape: { coordinators: 1, servers, replicationFactor: servers, clients: 2, thinkMs: [50, 200] },
   })
   assert.ok(await cluster.begin())
-  await cluster.seconds(1)
+  await cluster.runForSeconds(1)
   const [head, tail = head] = cluster.members()
   assert.ok(head !== undefined && tail !== undefined)
   return { cluster, head, tail }
@@ -38,7 +38,7 @@ export const LAST_FIT_MEMBER_STORIES = {
   async 'the only member stays while its disk hangs'() {
     const { cluster, head } = await begin(1)
     head.disk.hang()
-    await cluster.seconds(4)
+    await cluster.runForSeconds(4)
     head.disk.release()
     await mustCarry(cluster, head.name)
   },
@@ -46,7 +46,7 @@ export const LAST_FIT_MEMBER_STORIES = {
   async 'a member whose disk hangs leaves soon, also a chain of two'() {
     const { cluster, head, tail } = await begin(2)
     tail.disk.hang()
-    await cluster.seconds(4)
+    await cluster.runForSeconds(4)
     assert.deepEqual(toServerIds(cluster.config('c0')?.members ?? []), [head.name])
     await mustCarry(cluster, head.name)
   },
@@ -55,7 +55,7 @@ export const LAST_FIT_MEMBER_STORIES = {
     const { cluster, head, tail } = await begin(2)
     cluster.process(head.name)?.pause()
     assert.ok(await cluster.until(() => cluster.config('c0')?.epoch !== 1, 2))
-    await cluster.seconds(1)
+    await cluster.runForSeconds(1)
     assert.equal(cluster.config('c0')?.epoch, 3, 'one epoch marks the head, and the next one drops it')
     await mustCarry(cluster, tail.name)
   },
@@ -71,7 +71,7 @@ export const LAST_FIT_MEMBER_STORIES = {
     const { cluster, head, tail } = await begin(2)
     tail.disk.hang()
     cluster.process(head.name)?.crash()
-    await cluster.seconds(8)
+    await cluster.runForSeconds(8)
     cluster.start(head.name)
     await mustCarry(cluster, head.name)
   },
@@ -81,13 +81,13 @@ export const LAST_FIT_MEMBER_STORIES = {
     const { coordinators, observer, operator } = cluster
     const spare = cluster.addServer()
     spare.boot()
-    await cluster.seconds(1)
+    await cluster.runForSeconds(1)
     const putBack = coordinators.map((one) => one.copy())
     const kept = observer.raft.committed.length
     operator.drain(spare.name)
-    await cluster.seconds(0.2)
+    await cluster.runForSeconds(0.2)
     operator.drain(tail.name)
-    await cluster.seconds(2)
+    await cluster.runForSeconds(2)
     const newest = cluster.config('c0')
     assert.deepEqual(toServerIds(newest?.members ?? []), [head.name])
 
@@ -95,7 +95,7 @@ export const LAST_FIT_MEMBER_STORIES = {
     for (const one of coordinators) one.wipe()
     for (const one of putBack) one()
     observer.coordinatorsSetBack(kept, () => newest)
-    await cluster.seconds(5)
+    await cluster.runForSeconds(5)
     // The servers are slow to reconnect. Meanwhile the manager has reasons for as many epochs as it has lost.
     for (const { name } of cluster.servers) cluster.process(name)?.pause()
     for (const one of coordinators) cluster.start(one.name)
@@ -105,9 +105,9 @@ export const LAST_FIT_MEMBER_STORIES = {
     operator.scale(3)
     await cluster.until(isChanged, 1)
     operator.drain(spare.name)
-    await cluster.seconds(0.5)
+    await cluster.runForSeconds(0.5)
     for (const { name } of [tail, spare]) cluster.process(name)?.resume()
-    await cluster.seconds(4)
+    await cluster.runForSeconds(4)
     cluster.process(head.name)?.resume()
     assert.equal(cluster.failure?.what, undefined)
     assert.ok(!isChanged(), 'the manager has changed the chain of an old copy')

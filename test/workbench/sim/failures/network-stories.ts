@@ -21,7 +21,7 @@ async function begin(clients: number) {
   const shape = { coordinators: 3, servers: 4, clients, thinkMs: [50, 200] } as const
   const cluster = new SimCluster({ rng: new Rng(1), shape })
   assert.ok(await cluster.begin())
-  await cluster.seconds(4)
+  await cluster.runForSeconds(4)
   const [head, middle, tail] = cluster.members()
   const spare = cluster.servers.find((server) => !cluster.members().includes(server))
   assert.ok(head !== undefined && middle !== undefined && tail !== undefined && spare !== undefined)
@@ -78,7 +78,7 @@ export const NETWORK_STORIES = {
       for (const role of ['head', 'tail', 'spare'] as const) {
         const { cluster, [role]: alone } = await begin(clients)
         cutBetween(cluster, [alone], [...cluster.servers, ...cluster.coordinators])
-        await cluster.seconds(0.5)
+        await cluster.runForSeconds(0.5)
         const asked = clients === 0 || role !== 'head' ? [] : [ask(alone, 'get'), ask(alone, 'put')]
         const others = cluster.servers.filter((server) => server !== alone)
         await mustStayReady(cluster, others, 2.5)
@@ -106,7 +106,7 @@ export const NETWORK_STORIES = {
     cutBetween(cluster, cluster.servers, cluster.coordinators)
     await mustStayReady(cluster, cluster.servers, 15)
     const asked = [ask(tail, 'get'), ask(head, 'put')]
-    await cluster.seconds(1)
+    await cluster.runForSeconds(1)
     assert.deepEqual(asked, [{ answer: 'ok' }, { answer: 'ok' }])
   },
 
@@ -122,16 +122,16 @@ export const NETWORK_STORIES = {
     const { cluster, head } = await begin(0)
     for (const { disk } of cluster.servers) disk.hang()
     const asked = ask(head, 'put')
-    await cluster.seconds(9)
+    await cluster.runForSeconds(9)
     assert.equal(asked.answer, 'none')
-    await cluster.seconds(2)
+    await cluster.runForSeconds(2)
     assert.equal(asked.answer, 'CONNECTION_LOST')
   },
 
   async 'forgotten connections are dialled again'() {
     const { cluster } = await begin(2)
     cluster.network.forgetConnections(() => true)
-    await cluster.seconds(1)
+    await cluster.runForSeconds(1)
     const log = cluster.observer.chains.committed('c0')
     const { last } = log
     assert.ok(

@@ -68,14 +68,14 @@ class Story {
         )
       }
     })
-    await cluster.seconds(0.2)
+    await cluster.runForSeconds(0.2)
     client.process.crash('stop')
   }
 
   /** Kills all servers, and waits until the manager knows it. */
   async outage(): Promise<void> {
     for (const server of this.cluster.servers) server.crash()
-    await this.cluster.seconds(5)
+    await this.cluster.runForSeconds(5)
   }
 
   /** Waits until these servers, and no others, serve the chain and have every acknowledged write. */
@@ -83,7 +83,7 @@ class Story {
     const serve = () => servers.every((server) => server.hosted(C0)?.status.serving)
     const isSettled = () => this.cluster.config(C0)?.members.every(({ serving }) => serving) === true
     await this.waitUntil(`${servers.map(({ name }) => name)} serve`, () => serve() && isSettled())
-    await this.cluster.seconds(0.5)
+    await this.cluster.runForSeconds(0.5)
     assert.equal(this.cluster.failure?.what, undefined)
     for (const server of servers) assert.ok((server.hosted(C0)?.keyCount ?? 0) >= this.acknowledged)
   }
@@ -94,7 +94,7 @@ class Story {
     a.boot()
     b.boot()
     await this.waitUntil('one is chosen', () => this.cluster.config(C0)?.lastMembers !== undefined)
-    await this.cluster.seconds(1)
+    await this.cluster.runForSeconds(1)
     return this.cluster.members()[0] === a ? [a, b] : [b, a]
   }
 
@@ -104,7 +104,7 @@ class Story {
     await this.put(count)
     head.crash()
     await this.waitUntil('the head is dropped', () => !this.cluster.members().includes(head))
-    await this.cluster.seconds(0.5)
+    await this.cluster.runForSeconds(0.5)
     this.cluster.heal() // not earlier, or what the head has sent could still arrive
   }
 }
@@ -112,7 +112,7 @@ class Story {
 export async function begin(replication: ReplicationProtocolName, aloneAfterMs: number | 'never' = 'never') {
   const story = new Story(replication, aloneAfterMs)
   assert.ok(await story.cluster.begin())
-  await story.cluster.seconds(1) // the first handshakes may have to be repeated
+  await story.cluster.runForSeconds(1) // the first handshakes may have to be repeated
   await story.put(20)
   assert.equal(story.acknowledged, 20)
   const [head, middle, tail] = story.cluster.members()
@@ -126,7 +126,7 @@ export const restoreStories = (replication: ReplicationProtocolName) => ({
     await story.outage()
     middle.damageLog((log) => log.cutLogShort(0.3, 'lost'))
     middle.boot()
-    await cluster.seconds(10)
+    await cluster.runForSeconds(10)
     assert.equal(middle.hosted(C0)?.status.serving, false)
     tail.boot()
     await story.waitUntilServing(middle, tail)
@@ -141,7 +141,7 @@ export const restoreStories = (replication: ReplicationProtocolName) => ({
     head.wipe()
     head.boot()
     middle.boot()
-    await cluster.seconds(5)
+    await cluster.runForSeconds(5)
     assert.equal(cluster.config(C0)?.epoch, epoch, 'the chain has not waited for the third')
     await story.waitUntilServing(head, middle)
   },
@@ -171,7 +171,7 @@ export const restoreStories = (replication: ReplicationProtocolName) => ({
     copy.machine()
     head.boot()
     tail.boot()
-    await cluster.seconds(10)
+    await cluster.runForSeconds(10)
     assert.equal(cluster.config(C0)?.lastMembers, undefined, 'a member was chosen')
     middle.boot()
     await story.waitUntilServing(head, middle, tail)
@@ -270,9 +270,9 @@ export const restoreStories = (replication: ReplicationProtocolName) => ({
   async 'the only member that returns goes on alone when the wait is over'() {
     const { story, cluster, tail } = await begin(replication, 6_000)
     await story.outage()
-    await cluster.seconds(5) // the wait does not begin before a member is back
+    await cluster.runForSeconds(5) // the wait does not begin before a member is back
     tail.boot()
-    await cluster.seconds(5)
+    await cluster.runForSeconds(5)
     assert.equal(tail.hosted(C0)?.status.serving, false)
     await story.waitUntilServing(tail)
   },
@@ -282,10 +282,11 @@ export const restoreStories = (replication: ReplicationProtocolName) => ({
     const { cluster } = story
     cluster.boot()
     // The steps are so short that no server has read the configuration when its link is cut.
-    for (let step = 0; step < 100_000 && cluster.config(C0) === null; step++) await cluster.seconds(0.0001)
+    for (let step = 0; step < 100_000 && cluster.config(C0) === null; step++)
+      await cluster.runForSeconds(0.0001)
     for (const server of cluster.servers)
       for (const coordinator of cluster.coordinators) cluster.cut(server.name, coordinator.name)
-    await cluster.seconds(8)
+    await cluster.runForSeconds(8)
     for (const server of cluster.servers) assert.ok(!server.hosted(C0), `${server.name} has heard of it`)
     cluster.heal()
     await story.waitUntilServing(...cluster.servers)
@@ -299,7 +300,7 @@ export const restoreStories = (replication: ReplicationProtocolName) => ({
       server.wipe()
       server.boot()
     }
-    await cluster.seconds(10)
+    await cluster.runForSeconds(10)
     assert.equal(cluster.config(C0)?.epoch, epoch)
   },
 
@@ -308,7 +309,7 @@ export const restoreStories = (replication: ReplicationProtocolName) => ({
     head.process.pause()
     middle.crash()
     tail.crash()
-    await cluster.seconds(8)
+    await cluster.runForSeconds(8)
     head.process.resume()
     await story.waitUntil(
       'it is alone',

@@ -17,13 +17,13 @@ async function crashTailWithBadRow(servers: number, how: 'stale' | 'missing') {
   const waitUntil = async (what: string, holds: () => boolean) =>
     assert.ok(await cluster.until(holds, 20), cluster.failure?.what ?? `timed out waiting for: ${what}`)
   assert.ok(await cluster.begin())
-  await cluster.seconds(1)
+  await cluster.runForSeconds(1)
   await stopClientsAndRunFinalChecks(cluster)
   const tail = cluster.members().at(-1) ?? assert.fail('the chain has no tail')
   const store = tail.stores.get(C0) ?? assert.fail('the tail has no store')
   const rows = store.scan({ prefix: asKey(''), after: null, limit: 100 })
   const { key } = rows.findLast(({ expiresAtWallMs }) => expiresAtWallMs === 0) ?? assert.fail('no row')
-  await cluster.seconds(2) // the store is flushed, so that no replay of the log mends the row
+  await cluster.runForSeconds(2) // the store is flushed, so that no replay of the log mends the row
   tail.crash()
   await waitUntil('the tail is dropped', () => !cluster.members().includes(tail))
   // A crash undoes a simulated bad row, so the row is changed after the start.
@@ -57,7 +57,7 @@ export const SCRUB_STORIES: Readonly<Record<string, () => Promise<void>>> = {
       const shape = { coordinators: 1, servers, replicationFactor: 2, clients: 1, znodeClients: 0 }
       const cluster = new SimCluster({ rng: new Rng(1), shape })
       assert.ok(await cluster.begin())
-      await cluster.seconds(0.5)
+      await cluster.runForSeconds(0.5)
       await stopClientsAndRunFinalChecks(cluster)
       const wrong = cluster.members()[wrongIndex] ?? assert.fail('no member')
       const store = wrong.stores.get(C0) ?? assert.fail('no store')
@@ -71,9 +71,9 @@ export const SCRUB_STORIES: Readonly<Record<string, () => Promise<void>>> = {
       // Damage that the server finds by itself decides nothing, also after a restart.
       wrong.server?.damage.report(C0, 'a key fails its checksum')
       wrong.crash()
-      await cluster.seconds(1)
+      await cluster.runForSeconds(1)
       wrong.boot()
-      await cluster.seconds(10)
+      await cluster.runForSeconds(10)
       const hasSpare = servers === 3
       assert.deepEqual(refusals(), hasSpare ? [1, 1] : [1])
       const causes = wrong.damage.listAside().map(({ cause }) => cause)
@@ -81,7 +81,7 @@ export const SCRUB_STORIES: Readonly<Record<string, () => Promise<void>>> = {
       assert.ok(hasSpare || wrong.hosted(C0)?.store.get(row.key))
       wrong.server?.environment.damage?.mark(C0, 'the operator knows it')
       wrong.crash()
-      await cluster.seconds(1)
+      await cluster.runForSeconds(1)
       wrong.boot()
       const isRepaired = () => cluster.isWhole && refusals().join() === '0,0'
       assert.ok(await cluster.until(isRepaired, 30), cluster.failure?.what ?? 'the key is still refused')

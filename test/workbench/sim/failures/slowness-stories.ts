@@ -49,7 +49,7 @@ async function rejoinUnderLoad(shape: Shape, bytesPerSecond: Record<string, numb
   const story = await begin({ clients: 0, ...sizes, ...shape })
   const { cluster, serving, secondsUntil } = story
   const writes = startWriters(cluster, pauseMs, shape.valueBytesMax ?? VALUE_BYTES)
-  await cluster.seconds(1)
+  await cluster.runForSeconds(1)
   const staying = serving().slice(0, -1)
   const joiner = serving().at(-1) ?? ''
   for (const server of cluster.servers) if (!staying.includes(server.name)) server.crash()
@@ -58,10 +58,10 @@ async function rejoinUnderLoad(shape: Shape, bytesPerSecond: Record<string, numb
   for (const [to, rate] of Object.entries(bytesPerSecond))
     for (const from of staying) links.narrow(from, to, rate)
   await secondsUntil(() => cluster.config('c0')?.members.length === staying.length, 10)
-  await cluster.seconds(1)
+  await cluster.runForSeconds(1)
   const rateOver = async (seconds: number) => {
     const before = writes.count
-    await cluster.seconds(seconds)
+    await cluster.runForSeconds(seconds)
     return (writes.count - before) / seconds
   }
   const freeRate = await rateOver(5)
@@ -69,7 +69,7 @@ async function rejoinUnderLoad(shape: Shape, bytesPerSecond: Record<string, numb
   // The steps are short, so that a story can add a fault before the join ends.
   for (let ms = 0; cluster.config('c0')?.joining?.server !== joiner; ms++) {
     assert.ok(ms < 10_000, `${joiner} does not join`)
-    await cluster.seconds(0.001)
+    await cluster.runForSeconds(0.001)
   }
   async function assertWritersKeepTheirRate(seconds: number): Promise<void> {
     for (let passed = 0; passed < seconds; passed += 5) {
@@ -134,13 +134,13 @@ const hangsFor =
   (seconds: number): Fault =>
   async ({ disk }, cluster) => {
     disk.hang()
-    await cluster.seconds(seconds)
+    await cluster.runForSeconds(seconds)
     disk.release()
   }
 
 const isSlowForAWhile: Fault = async ({ disk }, cluster) => {
   disk.extraUs = 300_000
-  await cluster.seconds(8)
+  await cluster.runForSeconds(8)
   disk.extraUs = 0
 }
 
@@ -158,7 +158,7 @@ const OTHER_FAILURES: Record<string, Fault> = {
   },
   async 'frozen after it has reported a hung disk'({ disk }, cluster) {
     disk.hang()
-    await cluster.seconds(2.4)
+    await cluster.runForSeconds(2.4)
     disk.process.pause()
   },
 }
@@ -168,10 +168,10 @@ async function secondsToLeave(failure: Fault, earlier: readonly Fault[] = []): P
   const { cluster, serving, secondsUntil } = await begin({ ...ONE_SPARE, clients: 0 })
   startWriters(cluster, PAUSE_MS, 10)
   const head = () => cluster.server(serving()[0] ?? '')
-  await cluster.seconds(3)
+  await cluster.runForSeconds(3)
   for (const fault of earlier) {
     await fault(head(), cluster)
-    await cluster.seconds(12)
+    await cluster.runForSeconds(12)
   }
   assert.equal(cluster.observer.chains.dropCount('c0'), earlier.length)
   const failed = head()
@@ -257,7 +257,7 @@ export const SLOWNESS_STORIES = {
       await meanwhile()
       const seconds = await secondsUntil(() => !serving().includes(name), 90)
       disk.extraUs = 0
-      await cluster.seconds(12)
+      await cluster.runForSeconds(12)
       return seconds
     }
     assert.ok((await secondsToReplaceSlowHead()) < 10)
@@ -300,9 +300,9 @@ export const SLOWNESS_STORIES = {
     for (let hangs = 0; hangs < 4; hangs++) {
       const { disk } = head()
       disk.hang()
-      await cluster.seconds(4)
+      await cluster.runForSeconds(4)
       disk.release()
-      await cluster.seconds(4)
+      await cluster.runForSeconds(4)
     }
     assert.equal(cluster.observer.chains.dropCount('c0'), 2)
     const hung = head()

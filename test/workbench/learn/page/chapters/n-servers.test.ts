@@ -26,7 +26,7 @@ async function measureWork(size: number, call: (client: CoordinatorClient) => Pr
   }))
   ensemble.lines.length = 0
   for (let sent = 0; sent < REQUESTS; sent++) await sessions[sent % size]?.ask(call)
-  await ensemble.seconds(0.3)
+  await ensemble.runForSeconds(0.3)
   expect(ensemble.bugs).toEqual([])
   const fromLeader = ensemble.lines.filter((line) => line.includes(` hears ${leader}: `)).join('\n')
   // A set has one element if all members have done the same amount of work.
