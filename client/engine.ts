@@ -69,9 +69,9 @@ interface MirrorObserver {
 /**
  * If a large batch of answers causes as many new reads, one batch goes back and forth, and either the client
  * or the server is always idle. So the first half of the new reads is sent before the iteration ends, if that
- * half has at least this many keys.
+ * half has at least this many reads.
  */
-const EARLY_SEND_KEYS = 32
+const EARLY_SEND_READS = 32
 
 /** How often an idle client checks whether it should request a map. */
 const SLOW_TICK_MS = 700
@@ -93,14 +93,10 @@ export class ClientEngine implements FastPathOutbox<FastReadCallbacks> {
    * The messages for each server that will be sent together at the end of this iteration of the event loop.
    */
   readonly #batches = new Map<string, ClientToServerMessage[]>()
-  /** How many messages `#batches` has. */
+  /** How many messages `#batches` has, and how many of them are reads on the fast path. */
   #unsentCount = 0
-  /** How many of them may be sent early, which are fast reads and those of `getMany`, and their keys. */
   #unsentReadCount = 0
-  #unsentKeyCount = 0
-  /** How many reads of several keys have not ended. */
-  #multiKeyReadCount = 0
-  /** How many reads of both kinds were answered since the last batch was sent. */
+  /** How many reads on the fast path were answered since the last batch was sent. */
   #answeredCount = 0
   #nextId = 1
   #isSendPlanned = false
@@ -325,20 +321,13 @@ export class ClientEngine implements FastPathOutbox<FastReadCallbacks> {
     if (!fastPath.beginRead(key, callbacks, options, abortId)) return false
     if (this.#state.cache !== null) this.#state.cache.misses++
     this.#startTicking()
-    this.#onReadQueued(1)
-    return true
-  }
-
-  /** Sends the queued reads early if this one completes the first half (see `EARLY_SEND_KEYS`). */
-  #onReadQueued(keyCount: number): void {
     const count = ++this.#unsentReadCount
-    this.#unsentKeyCount += keyCount
-    const isHalf = this.#unsentKeyCount >= EARLY_SEND_KEYS && count === Math.floor(this.#answeredCount / 2)
     // Other requests wait for the end of the iteration, because until then their callers may abort them
     // unsent.
-    const hasOnlyUnsentReads =
-      count === this.#unsentCount && count === this.#fastPath.count + this.#multiKeyReadCount
+    const isHalf = count >= EARLY_SEND_READS && count === Math.floor(this.#answeredCount / 2)
+    const hasOnlyUnsentReads = count === this.#unsentCount && count === fastPath.count
     if (isHalf && hasOnlyUnsentReads) this.#sendAll()
+    return true
   }
 
   completeFastRead(callbacks: FastReadCallbacks, found: VersionedValue | null): void {
@@ -352,12 +341,8 @@ export class ClientEngine implements FastPathOutbox<FastReadCallbacks> {
   }
 
   submit(operation: SubmittedOperation, callbacks: OperationResultCallbacks, isAbortable = false): void {
-    const keyCount =
-      operation.type === 'read' && operation.command.type === 'get' ? operation.command.keys.length : 0
-    const unsentBefore = this.#unsentCount
-    this.#callbacks.set(operation.id, keyCount > 1 ? this.#countMultiKeyRead(callbacks) : callbacks)
+    this.#callbacks.set(operation.id, callbacks)
     this.#fastPath.step({ type: 'submit', nowMs: this.nowMs(), operation, isAbortable })
-    if (keyCount > 1 && this.#unsentCount > unsentBefore) this.#onReadQueued(keyCount)
     if (this.#ticker === null && this.#callbacks.size > 0) this.#startTicking()
   }
 
@@ -429,22 +414,6 @@ export class ClientEngine implements FastPathOutbox<FastReadCallbacks> {
     callbacks?.failed(error)
   }
 
-  /** Counts a read of several keys until one of the returned callbacks is called. */
-  #countMultiKeyRead(callbacks: OperationResultCallbacks): OperationResultCallbacks {
-    this.#multiKeyReadCount++
-    return {
-      done: (result) => {
-        this.#multiKeyReadCount--
-        this.#answeredCount++
-        callbacks.done(result)
-      },
-      failed: (error) => {
-        this.#multiKeyReadCount--
-        callbacks.failed(error)
-      },
-    }
-  }
-
   #endIteration(): void {
     this.#isSendPlanned = false
     this.#sendAll()
@@ -456,7 +425,6 @@ export class ClientEngine implements FastPathOutbox<FastReadCallbacks> {
   #sendAll(): void {
     this.#unsentCount = 0
     this.#unsentReadCount = 0
-    this.#unsentKeyCount = 0
     this.#answeredCount = 0
     if (this.#fastPath.hasUnsent) this.#fastPath.onSent(this.loop.timers.nowMs())
     for (const [peer, batch] of this.#batches) if (batch.length > 0) this.#sendBatch(peer, batch)

@@ -192,26 +192,6 @@ describe('operations', () => {
     expect(await client.getMany([])).toEqual([])
   })
 
-  test.each([
-    { what: 'large getMany calls leaves at once', keyCount: 100, writes: false, payloads: [0, 1, 1, 1] },
-    { what: 'small getMany calls waits', keyCount: 2, writes: false, payloads: [0, 0, 0, 0] },
-    { what: 'getMany calls waits behind a write', keyCount: 100, writes: true, payloads: [0, 0, 0, 0] },
-  ])('after a batch of answers, the first half of $what', async ({ keyCount, writes, payloads }) => {
-    const { connect, network } = world()
-    const open = vi.spyOn(network, 'open')
-    const client = await connect({ readPolicy: 'tail' })
-    const keys = Array.from({ length: keyCount }, (_, i) => `key-${i}`)
-    await Promise.all(payloads.map(() => client.getMany(keys)))
-
-    const send = vi.spyOn(open.mock.results[0]?.value, 'send')
-    const calls: Promise<unknown>[] = writes ? [client.put('k', 'v')] : []
-    for (const sentSoFar of payloads) {
-      calls.push(client.getMany(keys))
-      expect(send).toHaveBeenCalledTimes(sentSoFar)
-    }
-    await Promise.all(calls)
-  })
-
   test('scan merges all chains in the order of keys, page by page', async () => {
     const { connect, cluster } = world(twoChains())
     const client = await connect()
