@@ -49,11 +49,8 @@ function wentWell({ type, call, command }: Asked): ServerToClientMessage {
   const at = asSeq(7)
   if (type === 'write')
     return { type: 'write-reply', call, result: { type: 'written', version: at, number: null } }
-  const found = { values: command.type === 'get' ? [null] : [], committed: true, at }
-  const isScan = command.type === 'scan'
-  return {
-    type: 'read-reply',
-    call,
-    result: isScan ? { type: 'page', keys: [], more: false, ...found } : { type: 'values', ...found },
-  }
+  if (command.type === 'get')
+    return { type: 'read-reply', call, result: { type: 'values', values: [null], committed: true, at } }
+  const emptyPage = { type: 'page', keys: [], values: [], more: false, committed: true, at } as const
+  return { type: 'read-reply', call, result: emptyPage }
 }
