@@ -100,8 +100,9 @@ describe('the listeners', () => {
 
   test('count the strong reads of a key that the replica calls dirty', async () => {
     const { server, redis, counts } = await startCountingServer()
-    // A sole server is the tail, at which no key is dirty.
-    Object.assign(server.replicas.get(CHAIN) ?? {}, { isDirty: (key: string) => key === 'k' })
+    // A sole server is the tail, at which no key is dirty. The fast path would decline a dirty key.
+    const withDirtyKey = { isDirty: (key: string) => key === 'k', fastPath: undefined }
+    Object.assign(server.replicas.get(CHAIN) ?? {}, withDirtyKey)
     server.native.onMessage('reader', strongRead('k', '{k}clean'), UNRESTRICTED_PRINCIPAL)
     await redis.ask('WATCH', 'k')
     expect(counts().keys).toMatchObject([

@@ -184,7 +184,7 @@ describe('the chain observer, which checks all replicas over a whole run', () =>
   test('CleanMeansCommitted: a member other than the tail commits first', () => {
     const world = World.withThreeMembers()
     for (const name of ['n1', 'n2', 'n3']) world.hold(name, entry(2))
-    expect(() => world.commit('n2')).toThrow(/CleanMeansCommitted.*n2.*no serving tail of c0@1/)
+    expect(() => world.commit('n2')).toThrow(/CleanMeansCommitted.*n2.*not a serving tail of c0@1/)
   })
 
   test('CleanMeansCommitted: what was committed is taken back', () => {
