@@ -134,7 +134,7 @@ describe('--faults', () => {
     expect(() => parseFaultKinds('crash,meteor')).toThrow(
       /faults: "meteor" is not a kind of fault; known are: crash, crash-pair, .*, or all, or none/,
     )
-    expect(() => parseFaultKinds('toString')).toThrow(/no kind of fault/)
+    expect(() => parseFaultKinds('toString')).toThrow(/not a kind of fault/)
   })
 })
 
