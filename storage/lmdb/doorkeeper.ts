@@ -1,11 +1,10 @@
+import { fnv1a } from '../../protocol/fnv1a.ts'
 import type { Key } from '../../protocol/ids.ts'
 
 /** The filter has 2^21 bits, which is small enough for the caches of a CPU. */
 const HASH_BITS = 21
 /** The filter starts over after this many keys. That is about as many as the item cache can hold. */
 export const DOORKEEPER_KEYS_MAX = 2 ** 17
-const FNV_OFFSET_BASIS = 0x811c9dc5 | 0
-const FNV_PRIME = 0x01000193
 
 /**
  * Remembers which keys were read recently, in a Bloom filter with one hash function (the *doorkeeper* of
@@ -33,7 +32,6 @@ export class Doorkeeper {
 
 /** Computes FNV-1a, folded to `HASH_BITS` bits. */
 function hashKey(key: Key): number {
-  let hash = FNV_OFFSET_BASIS
-  for (let i = 0; i < key.length; i++) hash = Math.imul(hash ^ key.charCodeAt(i), FNV_PRIME)
+  const hash = fnv1a(key)
   return (hash ^ (hash >>> HASH_BITS)) & ((1 << HASH_BITS) - 1)
 }

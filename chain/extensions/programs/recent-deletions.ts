@@ -11,6 +11,7 @@
 import type { EntryBatch } from '../../../protocol/codec/entry-batch.ts'
 import { isReservedKey } from '../../../protocol/collections.ts'
 import { type Entry, entryVersion } from '../../../protocol/entry.ts'
+import { fnv1a } from '../../../protocol/fnv1a.ts'
 import type { Key } from '../../../protocol/ids.ts'
 
 /** The number of deleted keys in one generation. The current and the previous one are remembered. */
@@ -66,7 +67,5 @@ export class RecentDeletions {
 
 /** FNV-1a, cut to 30 bits, which Node.js stores without an allocation. */
 function hashOf(key: Key): number {
-  let hash = 0x811c9dc5
-  for (let i = 0; i < key.length; i++) hash = Math.imul(hash ^ key.charCodeAt(i), 0x01000193)
-  return hash >>> 2
+  return fnv1a(key) >>> 2
 }

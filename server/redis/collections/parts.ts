@@ -8,6 +8,7 @@ import {
   collectionPartKeyPrefix,
   decodeCollectionRoot,
 } from '../../../protocol/collections.ts'
+import { fnv1a } from '../../../protocol/fnv1a.ts'
 import { asKey, type Key, type Seq } from '../../../protocol/ids.ts'
 import { KEY_BYTES_MAX } from '../../../protocol/limits.ts'
 import type { ProgramKeyspace } from '../programs/program-keyspace.ts'
@@ -112,7 +113,5 @@ const positionText = (position: number): string =>
  * values for similar names.
  */
 export function hashMemberName(name: string): number {
-  let hash = 0x811c9dc5
-  for (let i = 0; i < name.length; i++) hash = Math.imul(hash ^ name.charCodeAt(i), 0x01000193)
-  return mixBits(hash) || 1
+  return mixBits(fnv1a(name)) || 1
 }
