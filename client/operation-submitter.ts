@@ -98,7 +98,7 @@ export class OperationSubmitter {
   }
 
   /** Reads keys of one chain. Exactly one of `done` and `failed` is called. */
-  read(
+  #readKeys(
     keys: readonly Key[],
     options: GetOptions,
     done: (result: OperationResult) => void,
@@ -138,7 +138,7 @@ export class OperationSubmitter {
   /** Reads keys of one chain. If some have moved to another chain meanwhile, it groups them again. */
   async #readGroup(keys: readonly Key[], options: GetOptions): Promise<(StoredValue | null)[]> {
     try {
-      return toStoredValues(await new Promise((done, failed) => this.read(keys, options, done, failed)))
+      return toStoredValues(await new Promise((done, failed) => this.#readKeys(keys, options, done, failed)))
     } catch (error) {
       if (error instanceof StoreError && error.code === 'CROSS_CHAIN') return this.#readGroups(keys, options)
       throw error

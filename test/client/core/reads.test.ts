@@ -81,7 +81,7 @@ describe('read policies', () => {
   })
 
   describe('spread: one read at a time', () => {
-    /** At this latency, 160 reads take 20 ms. */
+    /** The latency of each replica in ms, at which 160 reads take 20 ms. */
     const QUICK = { n1: 0.125, n2: 0.125, n3: 0.125 }
     const countsOf = (seen: string[]) =>
       Object.keys(QUICK).map((name) => seen.filter((to) => to === name).length)

@@ -25,8 +25,8 @@ import type {
 
 const ENTRY = 'cli/main.js'
 /**
- * By default a store is written five seconds after a change. That would fall into a slice with another load,
- * or of another contender. A batch that is full is still written at once.
+ * The time from a change until the store is written. The default of five seconds would end in a slice with
+ * another load, or of another contender. A batch that is full is still written at once.
  */
 const STORE_DELAY_MS = 600_000
 

@@ -56,7 +56,7 @@ export const BREAKABLE_LEASE_RULES = {
     rule: 'a server returns its lease only when its delegations have ended',
     mutant: { change: 'remove', noticed: { story: 'a member that leaves' } },
   },
-  // At the server, when a renewal is a read.
+  // The server follows these rules when a renewal is a read.
   'lease-read-without-sync': {
     rule: 'a renewal reads only after a sync',
     mutant: { change: readingWithoutSync, noticed: { story: 'a deposed leader renews no lease' } },
