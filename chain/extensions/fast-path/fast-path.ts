@@ -71,8 +71,9 @@ export function readManyAtOnce(
 ): (VersionedValue | null)[] | undefined {
   const { commandKeyBytesMax, readBytesMax } = replica.limits
   if (keys.length === 0 || totalKeyCostBytes(keys) > commandKeyBytesMax) return undefined
+  // Every native `get` comes here, so these loops allocate no iterator.
   // Mutant: fast-read-of-unchecked-list
-  for (const key of keys) if (!mayReadAtOnce(replica, key)) return undefined
+  for (let i = 0; i < keys.length; i++) if (!mayReadAtOnce(replica, keys[i] as Key)) return undefined
   const values: (VersionedValue | null)[] = new Array(keys.length)
   let bytes = 0
   for (let i = 0; i < keys.length; i++) {
