@@ -54,7 +54,7 @@ test('hostile keys and names are escaped and shortened, and the address stays wh
 })
 
 test('holders are added up over all heads, the paused one comes first, and the list is bounded', () => {
-  const prompt = {
+  const punctual = {
     client: CLIENT,
     prefixes: [''],
     hasCache: true,
@@ -63,16 +63,27 @@ test('holders are added up over all heads, the paused one comes first, and the l
     lateCount: 0,
     pausedForMs: 0,
   }
-  const busy = { ...prompt, id: 'busy', hasCache: false, waitedMs: 400, longestWaitMs: 250, lateCount: 3 }
-  const others = (head: string) => Array.from({ length: 99 }, (_, i) => ({ ...prompt, id: `${head} ${i}` }))
+  const busy = { ...punctual, id: 'busy', hasCache: false, waitedMs: 400, longestWaitMs: 250, lateCount: 3 }
+  const others = (head: string) => Array.from({ length: 99 }, (_, i) => ({ ...punctual, id: `${head} ${i}` }))
   const activity = mergeReports([
     answer('n1', { holders: [...others('n1'), { ...busy, prefixes: ['\x1b/'] }] }),
     answer('n2', { holders: [...others('n2'), { ...busy, prefixes: ['flags/'], pausedForMs: 4500 }] }),
   ])
   expect(activity.holders).toHaveLength(100)
-  expect(formatActivity(activity)).toMatch(
-    /name\nflags\/ \\x1b\/ +800 ms +250 ms +6 +5 s +native +192.168.100.200:54321 +app +shop\n\(all keys\) \(cache\)/,
-  )
+  expect(activity.holders[0]).toMatchObject({
+    id: 'busy',
+    waitedMs: 2 * busy.waitedMs,
+    longestWaitMs: busy.longestWaitMs,
+    lateCount: 2 * busy.lateCount,
+    pausedForMs: 4500,
+  })
+
+  const lines = formatActivity(activity).split('\n')
+  const busyRow = lines.findIndex((line) => line.startsWith('flags/ \\x1b/'))
+  const [waited, longestWait, lateCount, pausedFor] = ['800 ms', '250 ms', '6', '5 s']
+  expect(lines[busyRow]).toMatch(new RegExp([waited, longestWait, lateCount, pausedFor].join(' +')))
+  expect(lines[busyRow]).toMatch(/native +192.168.100.200:54321 +app +shop$/)
+  expect(lines[busyRow + 1]).toContain('(all keys) (cache)')
 })
 
 test('top does not say that an old password is unused while a server is silent', () => {
@@ -92,5 +103,6 @@ test('a small screen counts all clients with an old password, and shows those th
   const screen = { columns: 80, rows: 18 }
   const text = formatActivity(mergeReports([answer('n1', { oldPasswordClients })]), screen)
   expect(text).toContain('Clients with an old password: 500. Open connections: 1000.')
+  expect(text).toMatch(/shop-\d+/)
   expect(text.split('\n').length).toBeLessThan(screen.rows)
 })

@@ -318,6 +318,7 @@ describe('durability', () => {
 
   test('what a killed process left in the page cache is synced before anything counts as durable', async () => {
     await writeClosedLog('in the page cache')
+    forgetClose()
     const synced: number[] = []
     vi.spyOn(fs, 'fsyncSync').mockImplementation((fd) => void synced.push(fs.fstatSync(fd).ino))
 
@@ -418,7 +419,7 @@ describe('zeros behind the records', () => {
     await untilReserved(2, 250) // a quarter of a segment
   })
 
-  test('of records that were written together, one whose sector is missing is cut with those behind it', async () => {
+  test('a missing sector in the last write discards its record and all later ones', async () => {
     const filler = Buffer.alloc(3000, 'x')
     const { whole } = await writeUnclosedLog([bytes('durable')], [filler, filler, bytes('last')])
     const secondAt = whole.indexOf('xxx') - RECORD_HEADER_BYTES
@@ -495,25 +496,28 @@ describe('corruption', () => {
     ['no first segment', remove(1), 0, 'missing'],
     ['no last segment', remove(4), 6, 'missing'],
     ['no segment', remove(1, 2, 3, 4), 0, 'missing'],
-  ])('%s is refused, or kept aside while the records before it go on', async (_, damage, kept, errorText) => {
-    await fourSegments()
-    damage()
-    const contents = (folder: string, names: string[]) =>
-      names.map((name) => fs.readFileSync(join(folder, name)))
-    const names = segmentFiles()
-    const before = contents(directory, names)
-    expect(() => start()).toThrow(WalCorruptError)
-    expect(() => start()).toThrow(errorText)
+  ])(
+    '%s fails to open; with onDamage, the files are kept and the earlier records are replayed',
+    async (_, damage, kept, errorText) => {
+      await fourSegments()
+      damage()
+      const contents = (folder: string, names: string[]) =>
+        names.map((name) => fs.readFileSync(join(folder, name)))
+      const names = segmentFiles()
+      const before = contents(directory, names)
+      expect(() => start()).toThrow(WalCorruptError)
+      expect(() => start()).toThrow(errorText)
 
-    const aside = fs.mkdtempSync(join(directory, 'aside'))
-    const { wal, records } = start({ onDamage: () => aside })
-    const prefix = [1, 2, 3, 4, 5, 6, 7].slice(0, kept)
-    expect(records.map(({ payload }) => payload[0])).toEqual(prefix)
-    wal.append(1, Uint8Array.of(99))
-    await wal.close()
-    expect(start().records.map(({ payload }) => payload[0])).toEqual([...prefix, 99])
-    expect(contents(aside, names)).toEqual(before)
-  })
+      const aside = fs.mkdtempSync(join(directory, 'aside'))
+      const { wal, records } = start({ onDamage: () => aside })
+      const prefix = [1, 2, 3, 4, 5, 6, 7].slice(0, kept)
+      expect(records.map(({ payload }) => payload[0])).toEqual(prefix)
+      wal.append(1, Uint8Array.of(99))
+      await wal.close()
+      expect(start().records.map(({ payload }) => payload[0])).toEqual([...prefix, 99])
+      expect(contents(aside, names)).toEqual(before)
+    },
+  )
 
   test('an extent file outside the directory shows that the whole directory is lost', async () => {
     const options = { directory: join(directory, 'wal'), extentFile: join(directory, 'wal-extent') }
@@ -564,7 +568,7 @@ describe('segments', () => {
     expect(reopened.wal.append(1, bytes('seven'))).toBe(7)
   })
 
-  test('a log whose directory is deleted goes on, and counts as damaged until it has dropped the loss', async () => {
+  test('a log whose directory is deleted takes appends, but is damaged until its lost segments are dropped', async () => {
     const options = { directory: join(directory, 'wal'), extentFile: join(directory, 'extent') }
     const { wal } = start({ ...options, segmentBytesMax: 100 })
     for (let i = 1; i <= 4; i++) {

@@ -78,9 +78,10 @@ export function createClusterFaults(cluster: SimCluster) {
     },
     ...createOperatorCommands(cluster),
     override: (chain: string) => override(cluster, chain),
-    copyCoordinators: (what: 'disks' | 'nothing') => copyCoordinators(cluster, what),
+    backUpCoordinators: () => backUpCoordinators(cluster),
+    wipeCoordinators: () => wipeCoordinators(cluster),
     setBackNode: (injector: SetBackNodeInjector, fault: NodeSetBack) =>
-      setBackNode(cluster, injector, fault, (except) => copyCoordinators(cluster, 'disks', except)),
+      setBackNode(cluster, injector, fault, (except) => backUpCoordinators(cluster, except)),
     /**
      * If the argument is true, data servers that dial our coordinators' addresses reach the coordinator of a
      * different cluster. If it is false, they reach our coordinators again.
@@ -128,7 +129,11 @@ function createOperatorCommands(cluster: SimCluster) {
     },
     /**
      * Orders that a range of hash slots moves to the chain `to`. The range includes keys that clients are
-     * using. @returns a function that cancels the order.
+     * using.
+     *
+     * @param from - picks the key in the middle of the range among those in use, from 0 to 1.
+     * @param share - the share of all slots that the range has.
+     * @returns a function that cancels the order.
      */
     moveSlots: ({ to, from, share }: { to: string; from: number; share: number }): (() => void) => {
       const slotsInUse = cluster.groups.inUse.map(({ counter }) => slotOfKey(counter))
@@ -147,27 +152,42 @@ function createOperatorCommands(cluster: SimCluster) {
 }
 
 /**
- * Backs up the disks of all coordinators, but that of `except`. With `nothing`, the backup is empty.
+ * Backs up the disks of all coordinators, but that of `except`.
  *
  * @returns a function that restores the backup and repairs the tree. Call it while all coordinators are down.
  */
-function copyCoordinators(cluster: SimCluster, what: 'disks' | 'nothing', except?: string): () => void {
+function backUpCoordinators(cluster: SimCluster, except?: string): () => void {
   const coordinators = cluster.coordinators.filter(({ name }) => name !== except)
-  const copies = what === 'nothing' ? [] : coordinators.map((one) => one.copy())
-  const backupLogIndex = what === 'nothing' ? 0 : cluster.observer.raft.committed.length
+  const copies = coordinators.map((one) => one.copy())
+  const backupLogIndex = cluster.observer.raft.committed.length
   return () => {
     cluster.messageFaults.dropLate()
     for (const one of coordinators) one.wipe()
     for (const restore of copies) restore()
-    if (what === 'nothing') cluster.clusterId = 'founded-anew'
     // The coordinator that keeps its disk may have taken a snapshot since the copies were made.
     const knownLogIndex = Math.max(
       backupLogIndex,
       cluster.coordinators.find(({ name }) => name === except)?.snapshotIndex ?? 0,
     )
-    cluster.observer.coordinatorsSetBack(knownLogIndex, (chain) => newestConfigOnServers(cluster, chain))
-    cluster.operator.recover(cluster.servers)
+    repairTree(cluster, knownLogIndex)
   }
+}
+
+/**
+ * Empties the disks of all coordinators, which then form a cluster with a new id, and repairs the tree. Call it
+ * while all coordinators are down.
+ */
+function wipeCoordinators(cluster: SimCluster): void {
+  cluster.messageFaults.dropLate()
+  for (const one of cluster.coordinators) one.wipe()
+  cluster.clusterId = 'founded-anew'
+  repairTree(cluster, 0)
+}
+
+/** Recovers the tree from the data servers, after the coordinators have lost all entries after this index. */
+function repairTree(cluster: SimCluster, knownLogIndex: number): void {
+  cluster.observer.coordinatorsSetBack(knownLogIndex, (chain) => newestConfigOnServers(cluster, chain))
+  cluster.operator.recover(cluster.servers)
 }
 
 /** The newest configuration of a chain that a data server has on its disk, or would report to an operator. */

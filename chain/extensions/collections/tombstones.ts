@@ -27,32 +27,33 @@ const EMPTY = new Uint8Array(0)
 /**
  * Returns a tombstone for each collection, such as a hash, that these writes delete or replace.
  *
- * A packed collection has no parts, and gets only the changefeed hint of a tombstone. The changefeed needs
- * that hint to show the end of the collection among the changes of members.
+ * A packed collection has no parts to delete, so it needs no tombstone. If the entry also writes reserved keys,
+ * the changefeed shows changes of members, and needs a hint to show the end of the collection among them.
+ * Otherwise a packed collection gets nothing.
  */
 export function tombstonesForDeletedCollections(
   writes: readonly KeyWrite[],
   newest: (key: Key) => VersionedValue | null,
 ): KeyWrite[] {
   const tombstones: KeyWrite[] = []
-  /** The prefixes of the parts that these writes change, with null for any other reserved key. */
-  let writtenPrefixes: Set<Key | null> | undefined
+  /** The prefixes of the parts that these writes change. Most entries delete no collection, and need none. */
+  let writtenPrefixes: Set<Key> | undefined
+  let writesReservedKey: boolean | undefined
   for (const { key, value } of writes) {
     if (isReservedKey(key)) continue
     const before = newest(key)
     const root = before === null ? null : decodeCollectionRoot(before.value)
     if (root === null || (value !== null && decodeCollectionRoot(value)?.born === root.born)) continue
     const tombstone = tombstoneKey(key, root.born)
+    writesReservedKey ??= writes.some(({ key }) => isReservedKey(key))
     writtenPrefixes ??= new Set(
-      writes.flatMap(({ key }) =>
-        isReservedKey(key) ? [decodeCollectionPartKey(key)?.siblings ?? null] : [],
-      ),
+      writes.flatMap(({ key }) => (isReservedKey(key) ? (decodeCollectionPartKey(key)?.siblings ?? []) : [])),
     )
     // The same entry may have unpacked the collection before it deleted it.
     // Mutant: unpacked-without-tombstone
-    const isUnpacked = writtenPrefixes.has(partPrefixOfTombstoneOrTrim(tombstone))
-    const hasParts = !root.isPacked || isUnpacked
-    if (hasParts || writtenPrefixes.size > 0)
+    const isUnpackedByEntry = writtenPrefixes.has(partPrefixOfTombstoneOrTrim(tombstone))
+    const hasParts = !root.isPacked || isUnpackedByEntry
+    if (hasParts || writesReservedKey)
       tombstones.push({
         key: hasParts ? tombstone : changefeedHintKey(tombstone),
         value: EMPTY,

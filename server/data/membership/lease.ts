@@ -57,7 +57,10 @@ const RENEWAL_ROUND_TRIPS = 2
 const ROUND_TRIP_SAMPLES = 5
 /** How often a server that wants to return its lease looks whether its delegations have ended. */
 const DELEGATIONS_PAUSE_MS = 10
+/** The time of something that has not happened. */
 const NEVER = Number.NEGATIVE_INFINITY
+/** The time of something that is due now. */
+const AT_ONCE = Number.NEGATIVE_INFINITY
 
 const decoder = new TextDecoder()
 
@@ -72,15 +75,15 @@ export class ServerLease {
   #askedUntilMs = NEVER
   /** The end of the lease that was published before this incarnation began, or null until it has been read. */
   #inheritedUntilMs: number | null = null
-  /** Whether the lease's znode is known to state no lease. */
+  /** Whether the lease's znode is known to have the length 0. */
   #isReturned = false
-  /** The length that this incarnation has last written, or null while a write is in flight or in doubt. */
+  /** The length that this incarnation has last published, or null while a write is in flight or in doubt. */
   #confirmedMs: number | null = null
   /** Whether the connected coordinator has answered a `sync` without saying that it was linearizable. */
   #isSyncWeak = false
   /** The length of a lease without the time for delegations. */
   #lengthMs = 0
-  #renewAtMs = NEVER
+  #renewAtMs = AT_ONCE
   #readAtMs = NEVER
   #cachedAtMs = NEVER
   readonly #roundTripsMs: number[] = []
@@ -96,7 +99,7 @@ export class ServerLease {
   /**
    * Notes that the server has a reader. A server without a lease asks for one at once.
    * @param isCaching - whether the reader asks for a delegation, which needs a longer lease.
-   * @returns whether a renewal was started.
+   * @returns whether this is the first such reader after a pause.
    */
   noteReader(isCaching: boolean): boolean {
     const nowMs = this.#server.clock.nowMs()
@@ -104,7 +107,7 @@ export class ServerLease {
     this.#readAtMs = nowMs
     if (isCaching) this.#cachedAtMs = nowMs
     if (!isFirst) return false
-    this.#renewAtMs = NEVER
+    this.#renewAtMs = AT_ONCE
     this.#wake()
     return true
   }
@@ -233,21 +236,22 @@ export class ServerLease {
     const lengthMs = this.#lengthMs
     const isCaching = sentAtMs - this.#cachedAtMs < READERS_MS
     const wantedMs = Math.min(lengthMs + (isCaching ? delegationMs : 0), LEASE_MS_MAX)
+    // An earlier lease may still run, and the manager waits only for the published length.
     // Mutant: earlier-lease-uncovered
     const earlierMs = Math.ceil(this.#askedUntilMs - sentAtMs)
     this.#askedUntilMs = Math.max(this.#askedUntilMs, sentAtMs + wantedMs)
     this.#renewAtMs =
       sentAtMs + lengthMs - Math.max(lengthMs / 2, RENEWAL_ROUND_TRIPS * this.#usualRoundTripMs)
     this.#isReturned = false
-    const statedMs = Math.max(wantedMs, earlierMs)
-    if (statedMs !== this.#confirmedMs || this.#isSyncWeak) {
+    const publishedMs = Math.max(wantedMs, earlierMs)
+    if (publishedMs !== this.#confirmedMs || this.#isSyncWeak) {
       // Mutant: renewal-ignores-fence
       const checks = [this.#fenceCheck(fence.version)]
-      await this.#publishLength(statedMs, checks)
-    } else if (!(await this.#confirmByReading(statedMs, fence))) {
+      await this.#publishLength(publishedMs, checks)
+    } else if (!(await this.#confirmByReading(publishedMs, fence))) {
       // Try a write at once. It either succeeds, or its error says what has changed.
       this.#confirmedMs = null
-      this.#renewAtMs = NEVER
+      this.#renewAtMs = AT_ONCE
       return
     }
     // Mutant: lease-read-during-return
@@ -292,7 +296,7 @@ export class ServerLease {
     if (this.#isReturned) return this.#sleep(null)
     // Mutant: return-keeps-lease
     this.#server.dropLease()
-    this.#renewAtMs = NEVER
+    this.#renewAtMs = AT_ONCE
     if (!this.#mayReturn) return this.#sleep(DELEGATIONS_PAUSE_MS)
     await this.#publishLength(0, [this.#fenceCheck(fenceVersion)])
     this.#askedUntilMs = NEVER

@@ -18,6 +18,7 @@ import type { ChangefeedPage, ReadResult } from '../../../protocol/commands.ts'
 import { StoreError } from '../../../protocol/errors.ts'
 import { asKey, asMillis, type ChainId, type Key } from '../../../protocol/ids.ts'
 import { KEY_EVENTS_CHANGE_KEY } from '../../../protocol/key-events.ts'
+import { GREATEST_KEY } from '../../../protocol/limits.ts'
 import { supportsFeature } from '../../../protocol/replication.ts'
 import {
   ALL_SLOTS,
@@ -106,11 +107,6 @@ const CHANGES_PER_BATCH_MAX = 100
  */
 const BATCH_STEPS = 20_000
 const EMPTY_PREFIX = asKey('')
-/**
- * A key that sorts after almost all others. A scan that only wants to learn a chain's commit point starts
- * here, so that it returns no keys.
- */
-const LAST_KEY = asKey('\xff'.repeat(16))
 
 export class ChangeFollower {
   readonly listeners: KeyChangeListener[] = []
@@ -297,7 +293,7 @@ export class ChangeFollower {
     const command = {
       type: 'scan',
       prefix: EMPTY_PREFIX,
-      after: LAST_KEY,
+      after: GREATEST_KEY,
       limit: 1,
       lastMove: lastSlotMoveNumber(config),
     } as const

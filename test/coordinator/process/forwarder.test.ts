@@ -108,10 +108,13 @@ test('a lost link to the leader closes the connections with forwarded commands, 
   const { forwarder, takeEffects } = newForwarder()
   forwarder.onRole(OTHER, asTerm(1))
   forwarder.forward(command(7, 1))
+  expect(takeEffects()).toEqual([`send ${OTHER} order=1`])
   forwarder.onLinkLost(asRaftMemberId('coordinator-3'))
+  expect(takeEffects(), 'after the link to a follower').toEqual([])
   forwarder.onLinkLost(OTHER)
+  expect(takeEffects(), 'after the link to the leader').toEqual(['close 7'])
   forwarder.onLinkLost(OTHER)
-  expect(takeEffects()).toEqual([`send ${OTHER} order=1`, 'close 7'])
+  expect(takeEffects(), 'after that link once more').toEqual([])
 })
 
 test('the leader stamps and proposes what peers forward, and tells them what it did not propose', () => {
@@ -126,7 +129,7 @@ test('the leader stamps and proposes what peers forward, and tells them what it 
   expect(takeEffects()).toEqual(['heard 5', 'heard 5', `rejected ${OTHER} 40`, 'close 7'])
 })
 
-test('a member that does not lead rejects commands at once, and a peer that sends garbage is cut off', () => {
+test('a member that does not lead rejects commands at once, and a malformed command is a FrameError', () => {
   const { forwarder, takeEffects } = newForwarder()
   forwarder.onRole(OTHER, asTerm(3))
   forwarder.onForwarded(OTHER, encodeZnodeCommand(command(40, 1, 2)))

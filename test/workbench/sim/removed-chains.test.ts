@@ -42,7 +42,7 @@ test('a removed chain leaves no store, also at a server that was away, and its n
 
 test('a recovery finds the chains that were removed and added since the coordinators were copied', async () => {
   const { cluster, untilChains, finishAndCheck } = await startCluster()
-  const restoreCoordinators = createClusterFaults(cluster).copyCoordinators('disks')
+  const restoreCoordinators = createClusterFaults(cluster).backUpCoordinators()
   cluster.operator.scaleChains(1)
   await untilChains('c0')
   cluster.operator.scaleChains(2)

@@ -441,7 +441,7 @@ export class Nemesis {
   #loseCoordinators(copied: 'disks' | 'nothing', copyAgeMs: number, downMs: number): void {
     if (this.#hasLostCoordinators || this.#emptiedCoordinator !== null) return
     this.#hasLostCoordinators = true
-    const putBack = this.#cluster.copyCoordinators(copied)
+    const putBack = copied === 'disks' ? this.#cluster.backUpCoordinators() : this.#cluster.wipeCoordinators
     const [chain] = this.#cluster.chains
     // Drain a server, so that the chains change and the backup becomes outdated.
     if (copied === 'disks' && chain !== undefined)

@@ -28,13 +28,13 @@ export interface SetBackNodeInjector {
 export type NodeSetBack = Extract<Fault, { type: 'node-set-back' }>
 
 /**
- * @param copyCoordinators - copies the disks of all coordinators but one, and returns what puts them back.
+ * @param backUpCoordinators - copies the disks of all coordinators but one, and returns what puts them back.
  */
 export function setBackNode(
   cluster: SimCluster,
   injector: SetBackNodeInjector,
   { firstMember, absentMs, lateMs }: NodeSetBack,
-  copyCoordinators: (except: string) => () => void,
+  backUpCoordinators: (except: string) => () => void,
 ): void {
   const { coordinators, servers } = cluster
   const processes = [...coordinators, ...servers].map(({ name }) => name)
@@ -61,7 +61,7 @@ export function setBackNode(
     const [absentCoordinator, ...otherCoordinators] = coordinators.map(({ name }) => name)
     if (chain === undefined || !restored || !absent || absentCoordinator === undefined) return
     const files = restored.copyFiles()
-    const putCoordinatorsBack = copyCoordinators(absentCoordinator)
+    const putCoordinatorsBack = backUpCoordinators(absentCoordinator)
     const epochsAndTermsAtCopy = epochsAndTerms()
 
     /** Waits until `absent` has committed an entry that `server` does not hold now. */

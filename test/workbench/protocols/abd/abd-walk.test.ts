@@ -81,8 +81,11 @@ function walk(seed: number, { writesBack }: { readonly writesBack: boolean }): v
     expect(rounds.size, `seed ${seed}`).toBe(0)
     expect(ownAcks.size, `seed ${seed}`).toBe(0)
     // A request fails exactly if its member refuses to serve.
-    for (const request of awaitedRequests[member] ?? [])
-      expect(group.resultOf(request)?.type === 'failure', `seed ${seed}`).toBe(refusal !== null)
+    for (const request of awaitedRequests[member] ?? []) {
+      const result = group.resultOf(request)
+      expect(result?.type, `seed ${seed}: the reply to request ${request}`).toBeDefined()
+      expect(result?.type === 'failure', `seed ${seed}`).toBe(refusal !== null)
+    }
   }
 }
 
