@@ -9,7 +9,13 @@ import type { ChainMessage } from '../protocol/chain-messages.ts'
 import type { Seq, ServerId } from '../protocol/ids.ts'
 import { commitAtTail } from './commit.ts'
 import type { ReplicaOutbox } from './events.ts'
-import { answerReadsAwaitingQuery, beginQueryForWaitingReads, sendQueryInFlightToTail } from './read-path.ts'
+import {
+  answerReadsAwaitingQuery,
+  beginQueryForWaitingReads,
+  forgetQueriesIfNoReadWaits,
+  isQueryInFlight,
+  sendQueryInFlightToTail,
+} from './read-path.ts'
 import {
   isHead,
   isLeaseValid,
@@ -25,10 +31,10 @@ import {
  */
 export const needsReadBarrier = (replica: Replica): boolean => replica.barrierNext || !isLeaseValid(replica)
 
-/** Sends one barrier to the head for all waiting reads. */
+/** Sends one barrier to the head for all waiting reads, if one may leave. */
 export function sendReadBarrier(replica: Replica, out: ReplicaOutbox): void {
   const { config, counters } = replica
-  const query = beginQueryForWaitingReads(replica, 'barrier')
+  const query = beginQueryForWaitingReads(replica, 'barrier', out)
   if (query === null || config === null) return
   replica.barrierNext = false
   counters.barriers++
@@ -45,16 +51,16 @@ function sendBarrierToHead(replica: Replica, { id }: ReadQueryInFlight, out: Rep
 }
 
 /**
- * Sends the version query or barrier in flight again, because it may have been lost. It keeps its number and
- * its reads, so the reply to an earlier copy still counts, however far away the tail is.
+ * Sends the newest version query or barrier again, because it may have been lost. Its reply also answers the
+ * earlier ones. It keeps its number and its reads, so the reply to an earlier copy still counts, however far
+ * away the tail is.
  */
 export function resendVersionQueryOrBarrier(replica: Replica, out: ReplicaOutbox): void {
-  const { query } = replica
-  if (query === null) return
+  forgetQueriesIfNoReadWaits(replica)
+  const query = replica.queries.at(-1)
+  if (query === undefined) return
   query.requestedAt = replica.nowMs
-  if (query.reads.length === 0)
-    replica.query = null // acks have answered them all
-  else if (query.kind === 'version') sendQueryInFlightToTail(replica, query, out)
+  if (query.kind === 'version') sendQueryInFlightToTail(replica, query, out)
   else sendBarrierToHead(replica, query, out)
 }
 
@@ -111,8 +117,6 @@ export function answerQueuedReadBarriers(replica: Replica, out: ReplicaOutbox): 
 }
 
 export function onReadBarrierReply(replica: Replica, id: number, commit: Seq, out: ReplicaOutbox): void {
-  const { query } = replica
-  if (query?.id !== id || query.kind !== 'barrier') return
-  replica.query = null
-  answerReadsAwaitingQuery(replica, query, commit, out)
+  if (isQueryInFlight(replica, id, 'barrier'))
+    answerReadsAwaitingQuery(replica, { id, kind: 'barrier' }, commit, out)
 }

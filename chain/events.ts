@@ -253,6 +253,11 @@ export interface ReplicaOutbox {
    * behind data that is still moving. Default: null, nothing is known to move.
    */
   deliveredUntilMs?(server: ServerId): number | null
+  /**
+   * Asks for a `flush` event at `atMs` at the latest. It may be called only during a `flush`, and the next one
+   * cancels it. If this method is absent, the work waits for the next event.
+   */
+  flushAt?(atMs: Millis): void
   /** Answers a client: exactly once per request, unless the client no longer waits for it. */
   reply(request: RequestId, result: WriteResult | ReadResult | ChangefeedPage | Failure): void
   /**

@@ -28,6 +28,13 @@ interface CoreLimits {
   readonly dirtyBytesMax: number
   /** Most reads that may wait in a replica, for example for the tail's reply. */
   readonly waitingReadsMax: number
+  /** Most version queries and barriers that a replica has in flight (`query-pace.ts`). */
+  readonly queriesInFlightMax: number
+  /**
+   * Least time between a query in flight and the next one. Between near servers the reply comes sooner, so
+   * that one query is in flight and serves many reads.
+   */
+  readonly queryGapMsMin: number
   readonly scanLimitMax: number
   /**
    * Most bytes of committed entries that stay in memory. A successor, a joining replica or a changefeed
@@ -87,6 +94,8 @@ export const CORE_LIMITS: CoreLimits = {
   dirtyEntriesMax: 65_536,
   dirtyBytesMax: 256 * 1024 * 1024,
   waitingReadsMax: 65_536,
+  queriesInFlightMax: 128,
+  queryGapMsMin: 2,
   scanLimitMax: 10_000,
   retainedBytesMax: 64 * 1024 * 1024,
   uncopiedBytesMax: 256 * 1024 * 1024,

@@ -3,8 +3,8 @@
  * once. If a key is dirty, it asks the tail what has committed, and answers with that version.
  *
  * Departs: a version query names no key. The tail replies with its commit point, which is valid for all keys,
- * so one query serves many reads. A read is also answered if the acks are faster than the reply. Both
- * replicas also need a lease. Reads without a lease are in `barrier.ts`.
+ * so one query serves many reads (`query-pace.ts`). A read is also answered if the acks are faster than the
+ * reply. Both replicas also need a lease. Reads without a lease are in `barrier.ts`.
  */
 
 import { headOf, tailOf } from '../protocol/chain-config.ts'
@@ -21,6 +21,7 @@ import type {
   ReplicaOutbox,
   WaitingRead,
 } from './events.ts'
+import { mayBeginQuery } from './query-pace.ts'
 import { distrustedStoreFailure, failureForDamagedRow, isStoreDistrusted } from './recovery/damage.ts'
 import { isLeaseValid, isTail, mayAnswerReads, type ReadQueryInFlight, type Replica } from './state.ts'
 
@@ -87,12 +88,10 @@ export function onLeaseRenewed(replica: Replica, untilMs: Millis, out: ReplicaOu
     scheduleReadAnswer(replica, read, out)
     return false
   }
-  const { query, waitingReads } = replica
+  const { queries, waitingReads } = replica
   replica.waitingReads = []
-  if (query?.kind === 'barrier') {
-    const reads = query.reads.filter(staysWaiting)
-    replica.query = reads.length === 0 ? null : { ...query, reads }
-  }
+  for (const query of queries) if (query.kind === 'barrier') query.reads = query.reads.filter(staysWaiting)
+  forgetQueriesIfNoReadWaits(replica)
   replica.waitingReads = waitingReads.filter(staysWaiting).concat(replica.waitingReads)
 }
 
@@ -202,23 +201,23 @@ function newestDirtySeqOfRead(replica: Replica, command: ReadCommand): Seq | und
  * values at some moment after the read began, and the lease is no longer needed.
  */
 export function answerReadsOfCommittedVersions(replica: Replica, out: ReplicaOutbox): void {
-  const { query, waitingReads, log } = replica
-  if (query === null && waitingReads.length === 0) return
+  const { queries, waitingReads, log } = replica
+  if (queries.length === 0 && waitingReads.length === 0) return
   const due: WaitingRead[] = []
   const staysWaiting = (read: WaitingRead) => {
     if (read.newestDirtySeq === undefined || read.newestDirtySeq > log.commit.seq) return true
     due.push(read)
     return false
   }
-  if (query !== null) query.reads = query.reads.filter(staysWaiting)
+  for (const query of queries) query.reads = query.reads.filter(staysWaiting)
   replica.waitingReads = waitingReads.filter(staysWaiting)
   for (const read of due) scheduleReadAnswer(replica, read, out)
 }
 
-/** Sends one version query to the tail for all waiting reads. Called when an iteration ends. */
+/** Sends one version query to the tail for all waiting reads, if one may leave. Called when an iteration ends. */
 export function sendVersionQuery(replica: Replica, out: ReplicaOutbox): void {
   const { config, counters, log } = replica
-  const query = beginQueryForWaitingReads(replica, 'version')
+  const query = beginQueryForWaitingReads(replica, 'version', out)
   if (query === null || config === null) return
   counters.versionQueries++
   counters.versionQueryReads += query.reads.length
@@ -236,18 +235,41 @@ export function sendQueryInFlightToTail(
     out.send(tail.server, { type: 'version-query', epoch: config.epoch, query: id })
 }
 
-/**
- * Creates a query for all waiting reads. @returns null if no read waits, or if a query is already in flight.
- */
+/** Creates a query for all waiting reads. @returns null if no read waits, or if no query may leave yet. */
 export function beginQueryForWaitingReads(
   replica: Replica,
   kind: ReadQueryInFlight['kind'],
+  out: ReplicaOutbox,
 ): ReadQueryInFlight | null {
-  if (replica.query !== null || replica.waitingReads.length === 0 || replica.config === null) return null
-  const { nowMs, waitingReads: reads } = replica
-  replica.query = { id: ++replica.queries, kind, askedAt: nowMs, requestedAt: nowMs, reads }
+  const { nowMs, queries, waitingReads: reads } = replica
+  if (reads.length === 0 || replica.config === null || !mayBeginQuery(queries, replica, out)) return null
+  const query = { id: ++replica.lastQueryId, kind, askedAt: nowMs, requestedAt: nowMs, reads }
+  replica.queries = [...queries, query]
   replica.waitingReads = []
-  return replica.query
+  return query
+}
+
+/** Whether a query still waits for its reply. It does not if it was cancelled, or is answered already. */
+export const isQueryInFlight = ({ queries }: Replica, id: number, kind: ReadQueryInFlight['kind']): boolean =>
+  queries.some((query) => query.id === id && query.kind === kind)
+
+/**
+ * Ends the query `id` and all earlier ones, and returns their reads. All these reads began before that query
+ * left, so its reply is new enough for them. It may be too old for the reads of a later query.
+ */
+export function takeReadsUpToQuery(replica: Replica, id: number): WaitingRead[] {
+  const { queries } = replica
+  // Mutant: reply-answers-later-queries
+  const count = queries.findIndex((query) => query.id === id) + 1
+  replica.queries = queries.slice(count)
+  return readsOfQueries(queries.slice(0, count))
+}
+
+/** Returns the reads that wait for these queries, in their order. */
+export function readsOfQueries(queries: readonly Pick<ReadQueryInFlight, 'reads'>[]): WaitingRead[] {
+  const reads: WaitingRead[] = []
+  for (const query of queries) for (const read of query.reads) reads.push(read)
+  return reads
 }
 
 /**
@@ -276,30 +298,30 @@ export function isServingMemberWithLease(replica: Replica): boolean {
  * the tail.
  */
 export function onVersionReply(replica: Replica, id: number, commit: Seq | null, out: ReplicaOutbox): void {
-  const { query } = replica
-  if (query?.id !== id || query.kind !== 'version') return // the query was cancelled
+  if (!isQueryInFlight(replica, id, 'version')) return
   // Mutant: asker-does-not-look-again
   const hasLease = isLeaseValid(replica)
   if (commit === null || !hasLease) {
-    // Ask again with a barrier, which relies on epochs and needs no lease.
+    // Ask again with a barrier, which relies on epochs and needs no lease. The barriers in flight stay. They are
+    // slower than version queries, so none would ever be answered if each refusal cancelled them.
     replica.barrierNext = true
-    return cancelQueryInFlight(replica)
+    return cancelQueries(replica, ({ kind }) => kind === 'version')
   }
-  replica.query = null
-  answerReadsAwaitingQuery(replica, query, commit, out)
+  answerReadsAwaitingQuery(replica, { id, kind: 'version' }, commit, out)
 }
 
 /**
- * Answers the reads that waited for a version query. `commit` is the commit point that the tail reported
- * after those reads began. The replica treats the reply like an ack, so its clean store is then at `commit`
- * or beyond. Reading a later state is safe too, because the tail has also committed that state.
+ * Answers the reads that waited for a query, or for an earlier one. `commit` is the commit point that the tail
+ * reported after those reads began. The replica treats the reply like an ack, so its clean store is then at
+ * `commit` or beyond. Reading a later state is safe too, because the tail has also committed that state.
  */
 export function answerReadsAwaitingQuery(
   replica: Replica,
-  { kind, reads }: ReadQueryInFlight,
+  { id, kind }: Pick<ReadQueryInFlight, 'id' | 'kind'>,
   commit: Seq,
   out: ReplicaOutbox,
 ): void {
+  const reads = takeReadsUpToQuery(replica, id)
   if (!isTail(replica)) learnCommitPoint(replica, commit, out)
   invariant(
     'ReadUnderLease',
@@ -352,22 +374,28 @@ export const isReadStillAnswerable = (replica: Replica, { epoch }: ClearedRead):
 /** Drops the waiting reads whose clients have given up. They would use up the limit of waiting reads. */
 export function forgetUnwantedReads(replica: Replica, out: ReplicaOutbox): void {
   const isWanted = ({ request }: WaitingRead) => out.isWanted?.(request) !== false
-  if (replica.query !== null) replica.query.reads = replica.query.reads.filter(isWanted)
+  for (const query of replica.queries) query.reads = query.reads.filter(isWanted)
   replica.waitingReads = replica.waitingReads.filter(isWanted)
 }
 
-/** Cancels the query in flight. Its reads wait for the next query. */
-export function cancelQueryInFlight(replica: Replica): void {
-  if (replica.query !== null) replica.waitingReads.unshift(...replica.query.reads)
-  replica.query = null
+/** Forgets the queries in flight if all their reads have been answered in another way, or were given up. */
+export function forgetQueriesIfNoReadWaits(replica: Replica): void {
+  if (replica.queries.every(({ reads }) => reads.length === 0)) replica.queries = []
+}
+
+/** Cancels some of the queries in flight. Their reads wait for the next query. */
+function cancelQueries(replica: Replica, isCancelled: (query: ReadQueryInFlight) => boolean): void {
+  const { queries, waitingReads } = replica
+  replica.waitingReads = readsOfQueries(queries.filter(isCancelled)).concat(waitingReads)
+  replica.queries = queries.filter((query) => !isCancelled(query))
 }
 
 /**
- * Cancels the version query and the barriers of an older epoch. The chain may have another tail now, so their
+ * Cancels the version queries and barriers of an older epoch. The chain may have another tail now, so their
  * replies are no longer valid (docs/internals/PROTOCOL.md, trap 4). Acks of the new epoch answer no waiting read.
  */
 export function cancelQueriesOfOldEpoch(replica: Replica): void {
-  cancelQueryInFlight(replica)
+  cancelQueries(replica, () => true)
   for (const read of replica.waitingReads) read.newestDirtySeq = undefined
   replica.barriers.clear()
 }
@@ -406,8 +434,9 @@ export function validateRead(replica: Replica, command: ReadCommand): Failure | 
 
 /** Counts all reads that wait in this replica, for whatever reason. */
 export function waitingReadCount(replica: Replica): number {
-  const { waitingReads, query, hooks } = replica
-  return waitingReads.length + (query?.reads.length ?? 0) + hooks.waitingReadCount(replica)
+  let count = replica.waitingReads.length + replica.hooks.waitingReadCount(replica)
+  for (const { reads } of replica.queries) count += reads.length
+  return count
 }
 
 export const notServingReadsFailure = ({ self, chain }: Replica): Failure =>

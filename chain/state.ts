@@ -189,9 +189,9 @@ export interface Replica extends ReplicaExtensionState {
   leaseUntil: Millis
   /** Strong reads that wait for the next query. */
   waitingReads: WaitingRead[]
-  /** The one query that is in flight. */
-  query: ReadQueryInFlight | null
-  queries: number
+  /** The queries that are in flight, oldest first. Each change replaces the array. */
+  queries: readonly ReadQueryInFlight[]
+  lastQueryId: number
   /**
    * Whether the next query must be a barrier, because the tail or this replica had no lease at the last
    * version query.
@@ -199,7 +199,8 @@ export interface Replica extends ReplicaExtensionState {
   barrierNext: boolean
   /**
    * The barriers that must still be sent to the successor. A barrier is the message with which a replica
-   * without a lease checks its reads. The map has the id of the newest barrier of each such replica.
+   * without a lease checks its reads. The map has the id of the newest barrier of each such replica, because
+   * the reply to it also answers the earlier ones.
    */
   readonly barriers: Map<ServerId, number>
 
@@ -317,8 +318,8 @@ export function newReplicaState(options: ReplicaCoreOptions, extensions: Replica
     awaitedResultBytes: 0,
     leaseUntil: asMillis(0),
     waitingReads: [],
-    query: null,
-    queries: 0,
+    queries: [],
+    lastQueryId: 0,
     barrierNext: false,
     barriers: new Map(),
     upstream: null,

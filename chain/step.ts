@@ -54,7 +54,7 @@ import { continueRecounts } from './recovery/recount.ts'
 import { askForMorePages, onStoreFlushed } from './recovery/snapshot-incoming.ts'
 import { onSnapshotReply, sendSnapshotPages } from './recovery/snapshot-outgoing.ts'
 import { sendReplicaReportIfChanged } from './report.ts'
-import { isMemberOrJoiner, isTail, type Replica } from './state.ts'
+import { isMemberOrJoiner, isTail, type ReadQueryInFlight, type Replica } from './state.ts'
 import { onWrite } from './write-path.ts'
 
 /**
@@ -185,11 +185,11 @@ function flush(replica: Replica, out: ReplicaOutbox): void {
 /** Handles timeouts: it retries requests, and detects silent neighbours. */
 function onTick(replica: Replica, out: ReplicaOutbox): void {
   retryUpstreamHandshake(replica, out)
-  const { query, nowMs, limits } = replica
-  if (query !== null && nowMs - query.requestedAt >= limits.retryMs) {
-    forgetUnwantedReads(replica, out)
-    resendVersionQueryOrBarrier(replica, out)
-  }
+  const { queries, nowMs, limits } = replica
+  const isLate = (query?: ReadQueryInFlight) =>
+    query !== undefined && nowMs - query.requestedAt >= limits.retryMs
+  if (isLate(queries[0])) forgetUnwantedReads(replica, out)
+  if (isLate(queries.at(-1))) resendVersionQueryOrBarrier(replica, out)
   replica.log.onTick()
   expireDecodeFailure(replica)
   runUnlessDamaged(replica, out, continueRecounts)

@@ -35,6 +35,7 @@ const SECTIONS = {
     ],
     ['chain', 'batchIntervalMsMax', 'how long the head of a busy chain collects writes (group commit)'],
     ['chain', 'waitingReadsMax', 'reads that wait at one replica'],
+    ['chain', 'queriesInFlightMax', 'version queries that one replica has in flight'],
     ['chain', 'sessionsMax', 'client sessions'],
     ['chain', 'sessionResultsMax', 'results that are kept for one session'],
     ['chain', 'resultBytesMax', 'the results of all sessions'],

@@ -266,7 +266,7 @@ function becomeLeader(raft: RaftNodeState, out: RaftOutbox): void {
     heartbeatElapsed: 0,
     quorumElapsed: 0 - slowRoundTripTicks(raft),
     transfer: null,
-    reads: { waiting: [], confirming: null },
+    reads: { waiting: [], confirming: [] },
   }
   raft.role = leader
   raft.leader = raft.self

@@ -41,6 +41,8 @@ export interface RaftLimits {
   readonly snapshotRetryTicks: number
   /** Limit on the reads that wait for an answer, on the leader and on each follower. */
   readonly pendingReadsMax: number
+  /** Limit on the rounds that a member has in flight for reads (read-index.ts). */
+  readonly readRoundsInFlightMax: number
   /** A follower refuses a read that waits this many ticks for the leader, or for its log to catch up. */
   readonly readTicksMax: number
 }
@@ -64,6 +66,7 @@ export const DEFAULT_RAFT_LIMITS: RaftLimits = {
   snapshotChunkBytesMax: 256 * KiB,
   snapshotRetryTicks: 20,
   pendingReadsMax: 65536,
+  readRoundsInFlightMax: 1,
   readTicksMax: 40,
 }
 

@@ -3,6 +3,9 @@
  * round of heartbeats confirm that it still leads, and answers with that index. Reads that arrive meanwhile
  * share the next round. A follower sends its own clients' reads to the leader in batches, and serves them
  * once it has committed that far.
+ *
+ * A *read round* is a leader's round of heartbeats, or a follower's batch. The core begins one whenever reads wait
+ * and none is in flight. Its owner, which has a clock, may begin more with `beginReadRound`.
  */
 
 import type { RaftOutbox } from './events.ts'
@@ -25,13 +28,25 @@ export function onLocalReadIndexRequest(raft: RaftNodeState, id: ReadIndexReques
 }
 
 const countForwardedReads = ({ reads }: RaftNodeState): number =>
-  reads.answered.reduce(
-    (sum, { ids }) => sum + ids.length,
-    reads.waiting.length + (reads.asked?.ids.length ?? 0),
-  )
+  [...reads.asked, ...reads.answered].reduce((sum, { ids }) => sum + ids.length, reads.waiting.length)
 
 const countLeaderReads = ({ reads }: LeaderState): number =>
-  reads.waiting.length + (reads.confirming?.requests.length ?? 0)
+  reads.confirming.reduce((sum, { requests }) => sum + requests.length, reads.waiting.length)
+
+/** Returns this member's read rounds that have no answer yet, oldest first. */
+export const readRoundsInFlight = ({ role, reads }: RaftNodeState): readonly object[] =>
+  role.type === 'leader' ? role.reads.confirming : reads.asked
+
+export const hasReadsAwaitingRound = ({ role, reads }: RaftNodeState): boolean =>
+  (role.type === 'leader' ? role.reads : reads).waiting.length > 0
+
+/** Begins a read round for all waiting reads, unless `readRoundsInFlightMax` rounds are in flight. */
+export function beginReadRound(raft: RaftNodeState, out: RaftOutbox): void {
+  if (!hasReadsAwaitingRound(raft) || readRoundsInFlight(raft).length >= raft.limits.readRoundsInFlightMax)
+    return
+  if (raft.role.type === 'leader') beginConfirming(raft, raft.role, out)
+  else if (raft.leader !== null) beginBatch(raft, raft.leader, out)
+}
 
 /**
  * Runs at the leader. A follower asks for the commit index that it must reach before it serves its clients'
@@ -65,27 +80,32 @@ export function onReadIndexRequest(
  */
 export function serveQuorumConfirmedReads(raft: RaftNodeState, leader: LeaderState, out: RaftOutbox): void {
   answerConfirmed(raft, leader, out)
+  if (leader.reads.confirming.length === 0) beginReadRound(raft, out)
+}
+
+function beginConfirming(raft: RaftNodeState, leader: LeaderState, out: RaftOutbox): void {
   const { reads } = leader
-  if (reads.confirming !== null || reads.waiting.length === 0) return
   // Until it has committed an entry of its own term, a leader does not know how far earlier leaders committed
   // (Raft §8).
   if (raft.commit < leader.noopIndex) return
   sendHeartbeats(raft, leader, out)
-  reads.confirming = { round: leader.round, index: raft.commit, requests: reads.waiting }
+  reads.confirming.push({ round: leader.round, index: raft.commit, requests: reads.waiting })
   reads.waiting = []
   answerConfirmed(raft, leader, out) // a single voter is a quorum by itself
 }
 
 function answerConfirmed(raft: RaftNodeState, leader: LeaderState, out: RaftOutbox): void {
   const { confirming } = leader.reads
-  if (confirming === null) return
+  if (confirming.length === 0) return
   const confirmed = highestValueReachedByQuorum(raft, (voter) =>
     voter === raft.self ? leader.round : (leader.progress.get(voter)?.round ?? 0),
   )
-  // Mutant: reads-without-a-round
-  if (confirmed < confirming.round) return
-  leader.reads.confirming = null
-  for (const request of confirming.requests) answer(raft, request, confirming.index, out)
+  for (const { round, index, requests } of [...confirming]) {
+    // Mutant: reads-without-a-round
+    if (confirmed < round) return
+    confirming.shift()
+    for (const request of requests) answer(raft, request, index, out)
+  }
 }
 
 function answer(raft: RaftNodeState, request: PendingReadIndex, index: LogIndex, out: RaftOutbox): void {
@@ -117,7 +137,7 @@ export function answerReadIndexUnderLease(
  * forwarded need no reply, because the follower refuses them itself when it learns of the next leader.
  */
 export function refuseReadsOnStepDown({ reads }: LeaderState, out: RaftOutbox): void {
-  for (const request of [...(reads.confirming?.requests ?? []), ...reads.waiting]) {
+  for (const request of [...reads.confirming.flatMap(({ requests }) => requests), ...reads.waiting]) {
     if (request.type === 'local') out.readRefused(request.id)
   }
 }
@@ -133,11 +153,13 @@ export function onReadIndexReply(
   out: RaftOutbox,
 ): void {
   const { reads } = raft
-  if (reads.asked === null || reads.asked.leader !== from) return
-  // Ignore a stale reply: one for an earlier batch of reads, or for a batch that we sent before a restart.
-  if (reply.incarnation !== reads.incarnation || reply.batch !== reads.batch) return
-  const { ids } = reads.asked
-  reads.asked = null
+  // Ignore the reply to a batch that we sent before a restart.
+  if (reads.asked[0]?.leader !== from || reply.incarnation !== reads.incarnation) return
+  // The reply also answers the earlier batches, whose reads are older still. It may be too old for a later one.
+  // Mutant: index-answers-later-batches
+  const count = reads.asked.findIndex(({ batch }) => batch === reply.batch) + 1
+  if (count === 0) return
+  const ids = reads.asked.splice(0, count).flatMap((asked) => asked.ids)
   if (reply.index === null) for (const id of ids) out.readRefused(id)
   else reads.answered.push({ index: reply.index, ids, ticks: 0 })
 }
@@ -152,39 +174,40 @@ export function advanceForwardedReads(raft: RaftNodeState, out: RaftOutbox): voi
     const reached = reads.answered.shift()
     for (const id of reached?.ids ?? []) out.readReady(id, reached?.index ?? raft.commit)
   }
-  if (reads.asked !== null && reads.asked.leader !== raft.leader) {
-    for (const id of reads.asked.ids) out.readRefused(id)
-    reads.asked = null
+  if (reads.asked[0] !== undefined && reads.asked[0].leader !== raft.leader) {
+    for (const { ids } of reads.asked.splice(0)) for (const id of ids) out.readRefused(id)
   }
   if (raft.leader === null || raft.leader === raft.self) {
     for (const id of reads.waiting.splice(0)) out.readRefused(id)
-  } else if (reads.asked === null && reads.waiting.length > 0) {
-    reads.batch += 1
-    reads.asked = { leader: raft.leader, ids: reads.waiting.splice(0), ticks: 0 }
-    sendBatch(raft, raft.leader, out)
-  }
+  } else if (reads.asked.length === 0) beginReadRound(raft, out)
 }
 
-function sendBatch(raft: RaftNodeState, leader: RaftMemberId, out: RaftOutbox): void {
+function beginBatch(raft: RaftNodeState, leader: RaftMemberId, out: RaftOutbox): void {
+  const { reads } = raft
+  reads.batch += 1
+  reads.asked.push({ leader, batch: reads.batch, ids: reads.waiting.splice(0), ticks: 0 })
+  sendNewestBatch(raft, leader, out)
+}
+
+function sendNewestBatch(raft: RaftNodeState, leader: RaftMemberId, out: RaftOutbox): void {
   const { incarnation, batch } = raft.reads
   const after = raft.readsSkipDisk ? NO_DISK_WRITE : newestPendingDiskWrite(raft)
   out.send(leader, { type: 'read-index-request', term: raft.term, incarnation, batch }, after)
 }
 
 /**
- * Runs at a follower on each tick. Resends a batch that may have been lost, and refuses reads that have timed
- * out.
+ * Runs at a follower on each tick. Resends the newest batch, which may have been lost, and refuses reads that
+ * have timed out.
  */
 export function onForwardedReadsTick(raft: RaftNodeState, out: RaftOutbox): void {
   const { reads, limits } = raft
-  for (const answered of reads.answered) answered.ticks += 1
-  while ((reads.answered[0]?.ticks ?? 0) >= limits.readTicksMax) {
-    for (const id of reads.answered.shift()?.ids ?? []) out.readRefused(id)
+  for (const batches of [reads.answered, reads.asked]) {
+    for (const batch of batches) batch.ticks += 1
+    while ((batches[0]?.ticks ?? 0) >= limits.readTicksMax) {
+      for (const id of batches.shift()?.ids ?? []) out.readRefused(id)
+    }
   }
-  if (reads.asked === null) return
-  reads.asked.ticks += 1
-  if (reads.asked.ticks >= limits.readTicksMax) {
-    for (const id of reads.asked.ids) out.readRefused(id)
-    reads.asked = null
-  } else if (reads.asked.ticks % limits.heartbeatTicks === 0) sendBatch(raft, reads.asked.leader, out)
+  const newest = reads.asked.at(-1)
+  if (newest !== undefined && newest.ticks % limits.heartbeatTicks === 0)
+    sendNewestBatch(raft, newest.leader, out)
 }

@@ -136,11 +136,12 @@ interface LeaderReads {
    * have elected another leader since.
    */
   waiting: PendingReadIndex[]
-  confirming: {
+  /** The rounds in flight, oldest first. */
+  readonly confirming: {
     readonly round: number
     readonly index: LogIndex
     readonly requests: readonly PendingReadIndex[]
-  } | null
+  }[]
 }
 
 /** Reads that a follower's clients asked for. */
@@ -148,7 +149,13 @@ interface ForwardedReads {
   readonly incarnation: number
   batch: number
   waiting: ReadIndexRequestId[]
-  asked: { readonly leader: RaftMemberId; readonly ids: readonly ReadIndexRequestId[]; ticks: number } | null
+  /** The batches in flight, oldest first. All went to the same leader. */
+  readonly asked: {
+    readonly leader: RaftMemberId
+    readonly batch: number
+    readonly ids: readonly ReadIndexRequestId[]
+    ticks: number
+  }[]
   /**
    * Batches of reads that the leader has confirmed. Each is served once this member has committed the log up
    * to its `index`.
@@ -247,7 +254,7 @@ export function createRaftNodeState(options: RaftOptions): RaftNodeState {
       incarnation: Math.floor(rng.next() * 2 ** 48),
       batch: 0,
       waiting: [],
-      asked: null,
+      asked: [],
       answered: [],
     },
   }

@@ -739,11 +739,11 @@ test('EpochFence: a message of an older epoch changes nothing, and is answered w
 
 function stateOf({ replica }: ChainServer): unknown {
   if (replica === null) return null
-  const { log, upstreamDurable, walDurable, serving, query, barriers, reportState } = replica
+  const { log, upstreamDurable, walDurable, serving, queries, barriers, reportState } = replica
   const upstream = { ...replica.upstream }
   return structuredClone({
     log: [log.base, log.commit, log.last],
     links: [upstream, replica.downstream?.sent, replica.downstream?.received],
-    rest: { upstreamDurable, walDurable, serving, query, barriers, reportState },
+    rest: { upstreamDurable, walDurable, serving, queries, barriers, reportState },
   })
 }

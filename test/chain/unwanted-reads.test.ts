@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest'
 import type { ReplicaOutbox } from '../../chain/events.ts'
+import { readsOfQueries } from '../../chain/read-path.ts'
 import { step } from '../../chain/step.ts'
 import { STRONG_READ_OPTIONS } from '../../protocol/commands.ts'
 import { asKey, asMillis, asRequestId } from '../../protocol/ids.ts'
@@ -33,7 +34,7 @@ test('reads whose clients have given up no longer wait for a silent tail', () =>
     note: ignore,
     isWanted: (request) => request === WANTED_REQUEST,
   }
-  const waiting = () => [...(head.query?.reads ?? []), ...head.waitingReads].map(({ request }) => request)
+  const waiting = () => [...readsOfQueries(head.queries), ...head.waitingReads].map(({ request }) => request)
   const command = { type: 'get', keys: [asKey('k')] } as const
 
   // Without a lease, the head must ask the tail. The outbox drops that query.

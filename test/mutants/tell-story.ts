@@ -10,6 +10,7 @@ import { HEAD_STORIES } from '../chain/head-stories.ts'
 import { MIRROR_STORIES } from '../chain/mirror-stories.ts'
 import { EARLY_ANSWER_STORIES } from '../client/core/early-answer-stories.ts'
 import { FAST_CLIENT_STORIES } from '../client/core/fast-path-stories.ts'
+import { READ_ROUND_STORIES } from '../coordinator/raft/read-round-stories.ts'
 import { SLOW_DISK_STORIES } from '../coordinator/raft/slow-disk-stories.ts'
 import { SESSION_STORIES } from '../coordinator/znodes/session-stories.ts'
 import { SHORT_READ_STORIES } from '../server/redis/short-read-stories.ts'
@@ -60,6 +61,7 @@ const stories = [
   DIFFERING_KEY_STORIES,
   SESSION_STORIES,
   SLOW_DISK_STORIES,
+  READ_ROUND_STORIES,
   PRIMARY_BACKUP_STORIES,
   QUORUM_STORIES,
   ABD_STORIES,

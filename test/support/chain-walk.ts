@@ -298,7 +298,7 @@ const summary = (replica: ChainServer['replica']) =>
         up: replica.upstream && { linked: replica.upstream.linked, target: replica.upstream.target },
         incoming: replica.incoming,
         reads: replica.waitingReads.length,
-        query: replica.query?.kind,
+        queries: replica.queries.map(({ kind }) => kind),
         report: replica.reportState,
       }
 

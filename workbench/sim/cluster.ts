@@ -378,7 +378,7 @@ export class SimCluster extends SimWorld {
           : { onWrongVersion: ({ process }, violation) => this.onBug(process, violation) }),
         onEarlyAnswer: (server, sent) =>
           this.#runCheck(server.process, () => this.observer.answeredEarly(server, sent)),
-        fence: (replica, message) => this.#fence(replica, message),
+        beforeMessage: (replica, message) => this.#beforeMessage(replica, message),
         onMessage: (server) => this.#runCheck(server.process, () => this.observer.lookAtServer(server)),
         // Without a leader, the replicas have no common log whose entries could be compared.
         ...(this.groupObserver === null || isLeaderless(replication)
@@ -582,11 +582,11 @@ export class SimCluster extends SimWorld {
     }
   }
 
-  #fence(replica: Replica, message: ChainMessage): (() => void) | null {
-    if (this.#options.onFailure === undefined) return this.observer.replicas.fence(replica, message)
+  #beforeMessage(replica: Replica, message: ChainMessage): (() => void) | null {
+    if (this.#options.onFailure === undefined) return this.observer.replicas.beforeMessage(replica, message)
     const process = this.process(replica.self)
     if (this.failure !== null || process === null) return null
-    const checkAfterHandling = this.observer.replicas.fence(replica, message)
+    const checkAfterHandling = this.observer.replicas.beforeMessage(replica, message)
     return checkAfterHandling === null ? null : () => this.#runCheck(process, checkAfterHandling)
   }
 

@@ -71,7 +71,7 @@ export function replicaStatus(replica: Replica): ReplicaStatus {
 export const isReplicaIdle = (replica: Replica): boolean =>
   replica.log.dirtyCount === 0 &&
   waitingRequestCount(replica) === 0 &&
-  replica.query === null &&
+  replica.queries.length === 0 &&
   replica.rowRequest === null &&
   !hasBackgroundWork(replica) &&
   replica.delegations.count === 0 &&

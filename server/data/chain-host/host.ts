@@ -15,7 +15,6 @@ import type { ChainConfig } from '../../../protocol/chain-config.ts'
 import type { EarlyAnswer } from '../../../protocol/client-messages.ts'
 import type { Key, Millis, Seq, ServerId } from '../../../protocol/ids.ts'
 import type { ReplicaStatus } from '../../../protocol/status.ts'
-import type { TimerHandle } from '../../../protocol/timers.ts'
 import type { ReplicaHostOptions } from '../hosting/host-options.ts'
 import type { ReplicaHost } from '../hosting/replica-host.ts'
 import { ChainFastPath } from './fast-path.ts'
@@ -30,9 +29,6 @@ export class ChainHost extends ChainOutboxHost {
   /** The last seq and the configuration at the last tick, to detect whether the replica is idle. */
   #atLastTick: { readonly last: Seq; readonly config: ChainConfig | null } | null = null
   #wasIdle = false
-  /** The time until which the last flush has held the log, or null. */
-  #heldUntilMs: Millis | null = null
-  #flushTimer: { readonly atMs: Millis; readonly timer: TimerHandle } | null = null
 
   constructor(options: ReplicaHostOptions & { readonly tailReadsOnly?: boolean }) {
     super(options)
@@ -53,6 +49,8 @@ export class ChainHost extends ChainOutboxHost {
     } else if (event.type === 'config')
       this.#reconfigurations.rememberReason(event.config, event.reason ?? null)
     this.stepCore(event)
+    const pauseEndMs = event.type === 'flush' ? endOfSnapshotPause(this.replica) : null
+    if (pauseEndMs !== null) this.flushAt(pauseEndMs)
   }
 
   protected stepCore(event: ReplicaEvent): void {
@@ -64,11 +62,9 @@ export class ChainHost extends ChainOutboxHost {
       this.fastPath.hasReaders = false
       this.noteReader()
     }
-    this.#heldUntilMs = null
     // Mutant: log-stays-held
     this.server.log.release(this.chain)
     super.flush()
-    this.#scheduleFlush()
     this.#reportBytesInFlight()
     if (this.config !== null) this.#reconfigurations.observe(this.replica)
   }
@@ -83,23 +79,8 @@ export class ChainHost extends ChainOutboxHost {
   }
 
   holdLog(untilMs: Millis): void {
-    this.#heldUntilMs = untilMs
+    this.flushAt(untilMs)
     this.server.log.hold(this.chain)
-  }
-
-  /** Makes sure that the replica is flushed when the hold on its log or a pause of its snapshot ends. */
-  #scheduleFlush(): void {
-    const atMs = this.#heldUntilMs ?? endOfSnapshotPause(this.replica)
-    // The time shifts a little with each flush. A timer cannot be more precise than 1 ms, so keep it then.
-    if (atMs !== null && this.#flushTimer !== null && Math.abs(atMs - this.#flushTimer.atMs) < 1) return
-    this.#flushTimer?.timer.cancel()
-    this.#flushTimer = null
-    if (atMs === null) return
-    const timer = this.server.environment.timers.after(Math.round(atMs - this.replica.nowMs), () => {
-      this.#flushTimer = null
-      if (this.server.replicas.atPresentTime(this.chain) === this) this.touch()
-    })
-    this.#flushTimer = { atMs, timer }
   }
 
   maySend(to: ServerId): boolean {

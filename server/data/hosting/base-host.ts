@@ -17,6 +17,7 @@ import {
 } from '../../../protocol/ids.ts'
 import type { ReplicaMessage } from '../../../protocol/peer-messages.ts'
 import type { ReplicaStatus } from '../../../protocol/status.ts'
+import type { TimerHandle } from '../../../protocol/timers.ts'
 import { estimateRecordBytes } from '../../../storage/chain-log/unflushed-records.ts'
 import type { DeferredStore } from '../../../storage/deferred-store.ts'
 import type { DataServerForHost, ReplicaHostOptions } from './host-options.ts'
@@ -92,6 +93,10 @@ export abstract class BaseHost<Message, OwnEvent extends { readonly type: string
   #isTouched = false
   /** Whether background work was postponed to the next iteration. */
   #isPostponed = false
+  #clockMs = 0
+  /** The earliest time for which the last flush has asked for another one, or null. */
+  #flushAtMs: number | null = null
+  #flushTimer: { readonly atMs: number; readonly timer: TimerHandle } | null = null
 
   constructor(options: ReplicaHostOptions, messages: MessageCodec<Message>) {
     this.chain = options.chain
@@ -114,6 +119,7 @@ export abstract class BaseHost<Message, OwnEvent extends { readonly type: string
   }
 
   setClock(nowMs: Millis, wallMs: Millis): void {
+    this.#clockMs = nowMs
     this.run({ type: 'clock', nowMs, wallMs })
   }
 
@@ -166,6 +172,7 @@ export abstract class BaseHost<Message, OwnEvent extends { readonly type: string
   }
 
   flush(): void {
+    this.#flushAtMs = null
     try {
       this.run({ type: 'flush' })
     } catch (error) {
@@ -174,6 +181,21 @@ export abstract class BaseHost<Message, OwnEvent extends { readonly type: string
     this.#isTouched = false
     if (this.#isPostponed) this.touch()
     this.#isPostponed = false
+    this.#setFlushTimer()
+  }
+
+  #setFlushTimer(): void {
+    const atMs = this.#flushAtMs
+    // The time shifts a little with each flush. A timer cannot be more precise than 1 ms, so keep it then.
+    if (atMs !== null && this.#flushTimer !== null && Math.abs(atMs - this.#flushTimer.atMs) < 1) return
+    this.#flushTimer?.timer.cancel()
+    this.#flushTimer = null
+    if (atMs === null) return
+    const timer = this.server.environment.timers.after(Math.max(1, Math.round(atMs - this.#clockMs)), () => {
+      this.#flushTimer = null
+      if (this.server.replicas.atPresentTime(this.chain) === this) this.touch()
+    })
+    this.#flushTimer = { atMs, timer }
   }
 
   onStoreFlushed(applied: LogPosition, memberEpoch: Epoch): void {
@@ -193,6 +215,11 @@ export abstract class BaseHost<Message, OwnEvent extends { readonly type: string
 
   send(to: ServerId, message: Message): void {
     this.server.outgoing.toServer(to, this.chain, this.#messages.pack(message))
+  }
+
+  /** Asks for a `flush` at `atMs` at the latest. Call it during a `flush`. The next one cancels it. */
+  flushAt(atMs: Millis): void {
+    this.#flushAtMs = Math.min(atMs, this.#flushAtMs ?? atMs)
   }
 
   // Mutant: relinks-behind-data

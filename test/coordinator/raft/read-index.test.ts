@@ -2,6 +2,7 @@ import { describe, expect, test } from 'vitest'
 import type { RaftMemberId } from '../../../coordinator/raft/ids.ts'
 import { asLogIndex, asReadIndexRequestId, asTerm } from '../../../coordinator/raft/ids.ts'
 import { A, B, C, elect, Member } from './member.ts'
+import { READ_ROUND_STORIES } from './read-round-stories.ts'
 
 const read = (member: Member, id: number) => member.step({ type: 'read-index', id: asReadIndexRequestId(id) })
 const answerRound = (leader: Member, from: RaftMemberId, round: number, index = 1) =>
@@ -182,4 +183,8 @@ describe('ReadIndex at a follower', () => {
     const request = { type: 'read-index-request', term: asTerm(0), incarnation: 5, batch: 9 } as const
     expect(member.receive(C, request).sent('read-index-reply', C)[0]?.message.index).toBe(null)
   })
+})
+
+describe('several read rounds in flight', () => {
+  for (const [title, story] of Object.entries(READ_ROUND_STORIES)) test(title, story)
 })

@@ -7,6 +7,7 @@ import { CHAIN_LIMITS } from '../../../chain/extensions/limits.ts'
 import { WaitingWriteQueue } from '../../../chain/extensions/waiting-writes/queue.ts'
 import type { ChainLimits } from '../../../chain/limits.ts'
 import { InMemoryChainLog } from '../../../chain/log.ts'
+import { readsOfQueries } from '../../../chain/read-path.ts'
 import { orIfDamaged } from '../../../chain/recovery/damage.ts'
 import { isHead, isLeaseValid, isTail, ownMemberRecord, type Replica } from '../../../chain/state.ts'
 import { type ChainConfig, type CrossChainRecipient, findMember } from '../../../protocol/chain-config.ts'
@@ -154,7 +155,7 @@ const BEGINNING_MS = 10_000
  * without these rules.
  */
 function rulesAt(nowMs: number): CanonicalRules {
-  const { retryMs, heartbeatMs, stallMs } = CHAIN_LIMITS
+  const { retryMs, heartbeatMs, stallMs, queryGapMsMin } = CHAIN_LIMITS
   const age = (limitMs: number) => (at: unknown) => Math.min(limitMs, nowMs - Number(at))
   const ageAtTick = (limitMs: number) => age(Math.max(0, limitMs - TIME_STEP_MS))
   return {
@@ -177,7 +178,7 @@ function rulesAt(nowMs: number): CanonicalRules {
       pausedUntil: (until) => Math.max(0, Number(until) - nowMs),
       gathersUntil: (until) => nowMs < Number(until),
       requestedAt: ageAtTick(retryMs),
-      askedAt: 'skip',
+      askedAt: age(queryGapMsMin),
       beganAt: age(retryMs * 8), // a round of a join
       committedAt: age(retryMs * 2),
       // A request for the data of moving slots is checked for a timeout after every event, not only at ticks.
@@ -477,7 +478,7 @@ export const configIncludesServer = (config: ChainConfig, server: ServerId): boo
   findMember(config, server) !== null || config.joining?.server === server
 
 function waitingOf(replica: Replica): number[] {
-  const reads = [...replica.waitingReads, ...replica.readsAwaitingCatchUp, ...(replica.query?.reads ?? [])]
+  const reads = [...replica.waitingReads, ...replica.readsAwaitingCatchUp, ...readsOfQueries(replica.queries)]
   const parkedReads = replica.parkedReads.map(({ read }) => read)
   const writes = replica.waitingWrites.all.map(({ write }) => write)
   return [...reads, ...parkedReads, ...writes, ...replica.writesAwaitingCommit].map(({ request }) => request)

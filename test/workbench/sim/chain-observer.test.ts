@@ -353,29 +353,29 @@ describe('leases', () => {
 
   test('ReadUnderLease: an incarnation that was dropped answers a strong read after a version reply', () => {
     const world = World.withThreeMembers()
-    world.at('n2').query = queryWithRead('version', { id: 1 })
+    world.at('n2').queries = [queryWithRead('version', { id: 1 })]
     world.checkAfterEvent('n2')
     world.publish(config(2, 'n1 n3'))
 
     // The query is given up, and its read waits again. Nothing was answered.
-    world.at('n2').query = null
+    world.at('n2').queries = []
     world.at('n2').waitingReads = [read]
     expect(() => world.checkAfterEvent('n2')).not.toThrow()
 
     // The next query ends, and the read is gone. So n2 has answered it.
-    world.at('n2').query = queryWithRead('version', { id: 2 })
+    world.at('n2').queries = [queryWithRead('version', { id: 2 })]
     world.at('n2').waitingReads = []
     world.checkAfterEvent('n2')
-    world.at('n2').query = null
+    world.at('n2').queries = []
     expect(() => world.checkAfterEvent('n2')).toThrow(/ReadUnderLease.*n2/)
   })
 
   test('a barrier needs no lease', () => {
     const world = World.withThreeMembers()
-    world.at('n2').query = queryWithRead('barrier', { id: 1 })
+    world.at('n2').queries = [queryWithRead('barrier', { id: 1 })]
     world.checkAfterEvent('n2')
     world.publish(config(2, 'n1 n3'))
-    world.at('n2').query = null
+    world.at('n2').queries = []
     expect(() => world.checkAfterEvent('n2')).not.toThrow()
   })
 

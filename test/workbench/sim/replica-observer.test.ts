@@ -95,16 +95,20 @@ test('a serving replica must be named by its configuration', () => {
 test('no read joins a query in flight', () => {
   const { replica, checkAfterEvent } = world()
   const read = (since: number) => ({ request: 1, command: {}, options: {}, since }) as never
-  replica.query = { id: 1, kind: 'version', askedAt: asMillis(5), requestedAt: asMillis(5), reads: [read(5)] }
+  replica.queries = [
+    { id: 1, kind: 'version', askedAt: asMillis(5), requestedAt: asMillis(5), reads: [read(5)] },
+  ]
   expect(checkAfterEvent).not.toThrow()
-  replica.query = {
-    id: 1,
-    kind: 'version',
-    askedAt: asMillis(5),
-    requestedAt: asMillis(5),
-    reads: [read(5), read(6)],
-  }
+  replica.queries = [
+    {
+      id: 1,
+      kind: 'version',
+      askedAt: asMillis(5),
+      requestedAt: asMillis(5),
+      reads: [read(5), read(6)],
+    },
+  ]
   expect(checkAfterEvent).toThrow(
-    /share the next one.*a read that arrived at 6.000 ms joined a version query sent at 5.000 ms/,
+    /sent after it arrived.*a read that arrived at 6.000 ms joined a version query sent at 5.000 ms/,
   )
 })

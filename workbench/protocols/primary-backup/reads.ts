@@ -7,12 +7,15 @@
 import { newFailure } from '../../../chain/commands/validation.ts'
 import type { ClearedRead, ReplicaEvent, ReplicaOutbox } from '../../../chain/events.ts'
 import { onWeakRead } from '../../../chain/extensions/weak-reads/weak-reads.ts'
+import { takeWhile } from '../../../chain/log.ts'
+import { mayBeginQuery } from '../../../chain/query-pace.ts'
 import {
   answerFromCleanStore,
   answerReadLocally,
   failReads,
   isReadStillAnswerable,
   isServingMemberWithLease,
+  readsOfQueries,
   scheduleReadAnswer,
   serveStrongRead,
   toWaitingRead,
@@ -82,7 +85,7 @@ function isReadable({ replica, readableFrom }: PrimaryBackupState): boolean {
 
 /** Takes a backup's version query. It is answered like a strong read, when the iteration ends. */
 export function onVersionQuery(state: PrimaryBackupState, from: ServerId, query: number): void {
-  // A query must not join the round in flight, because backups may have replied before its reads began.
+  // A query must not join a round in flight, because backups may have replied before its reads began.
   // Mutant: query-joins-round
   const queries = state.waitingQueries
   if (isPrimary(state)) queries.set(from, query)
@@ -111,53 +114,55 @@ function takeWaiting(state: PrimaryBackupState): WaitingRequests {
 /**
  * Answers the waiting reads and version queries at the end of an event loop iteration. A primary without a
  * lease first asks all backups to confirm that it is still the primary (a round of barriers). Reads that
- * arrive meanwhile share the next round.
+ * arrive meanwhile share the next round, which begins at the pace of a chain's queries.
  */
 export function answerReadsOrConfirmPrimary(state: PrimaryBackupState, out: ReplicaOutbox): void {
-  const { replica, config } = state
-  if (replica.waitingReads.length + state.waitingQueries.size === 0 && state.round === null) return
+  const { replica, config, rounds } = state
+  const hasWaiting = replica.waitingReads.length + state.waitingQueries.size > 0
+  if (!hasWaiting && rounds.length === 0) return
   if (config === null || !replica.serving || !isReadable(state)) return
   if (isSurelyPrimary(state)) {
-    if (state.round !== null) answerRequests(state, state.round, out) // the lease has come before the replies
-    state.round = null
+    for (const round of rounds.splice(0)) answerRequests(state, round, out) // the lease has come before the replies
     return answerRequests(state, takeWaiting(state), out)
   }
-  if (state.round !== null) return
+  if (!hasWaiting || !mayBeginQuery(rounds, replica, out)) return
   const backups = config.members.filter(({ server }) => server !== replica.self)
   const query = ++state.roundCount
-  state.round = {
+  const round = {
     query,
     waitsFor: new Set(backups.map(({ server }) => server)),
+    askedAt: replica.nowMs,
     requestedAt: replica.nowMs,
     ...takeWaiting(state),
   }
+  rounds.push(round)
   replica.counters.barriers++
-  replica.counters.barrierReads += state.round.reads.length
+  replica.counters.barrierReads += round.reads.length
   for (const { server } of backups)
     out.send(server, { type: 'barrier', epoch: config.epoch, query, origin: replica.self })
-  finishRoundIfConfirmed(state, out)
+  finishConfirmedRounds(state, out)
 }
 
+/** Takes a backup's reply. It also counts for the earlier rounds, whose reads are older still. */
 export function onBarrierReply(
   state: PrimaryBackupState,
   from: ServerId,
   query: number,
   out: ReplicaOutbox,
 ): void {
-  if (state.round?.query !== query) return
-  state.round.waitsFor.delete(from)
-  finishRoundIfConfirmed(state, out)
+  // Mutant: reply-confirms-later-rounds
+  const count = state.rounds.findIndex((round) => round.query === query) + 1
+  for (const round of state.rounds.slice(0, count)) round.waitsFor.delete(from)
+  finishConfirmedRounds(state, out)
 }
 
 /**
  * Answers the reads of a round once all backups have replied. They confirmed this primary after the reads had
  * begun, so no newer primary can have committed anything before the reads.
  */
-function finishRoundIfConfirmed(state: PrimaryBackupState, out: ReplicaOutbox): void {
-  const { round } = state
-  if (round === null || round.waitsFor.size > 0) return
-  state.round = null
-  answerRequests(state, round, out)
+function finishConfirmedRounds(state: PrimaryBackupState, out: ReplicaOutbox): void {
+  for (const round of takeWhile(state.rounds, ({ waitsFor }) => waitsFor.size === 0))
+    answerRequests(state, round, out)
 }
 
 /** Replies to the primary's barrier, which confirms that this backup is still in the same epoch. */
@@ -172,22 +177,24 @@ export function onBarrier(
   out.send(from, { type: 'barrier-reply', epoch: config.epoch, query, commit })
 }
 
-/** Cancels the round of an epoch that ends. Its reads wait for the next one, and the backups ask again. */
-export function cancelBarrierRound(state: PrimaryBackupState): void {
-  if (state.round !== null) state.replica.waitingReads.unshift(...state.round.reads)
-  state.round = null
+/** Cancels the rounds of an epoch that ends. Their reads wait for the next one, and the backups ask again. */
+export function cancelBarrierRounds(state: PrimaryBackupState): void {
+  const { replica, rounds } = state
+  replica.waitingReads = readsOfQueries(rounds.splice(0)).concat(replica.waitingReads)
   state.waitingQueries.clear()
 }
 
-/** Sends the barrier again to the backups that have not replied. Replies to the earlier copy still count. */
-export function resendBarrier({ round, replica, config }: PrimaryBackupState, out: ReplicaOutbox): void {
-  if (round === null || config === null || replica.nowMs - round.requestedAt < replica.limits.retryMs) return
+/** Sends the newest barrier again to the backups that have not replied. Replies to the earlier copy still count. */
+export function resendBarrier({ rounds, replica, config }: PrimaryBackupState, out: ReplicaOutbox): void {
+  const round = rounds.at(-1)
+  if (round === undefined || config === null || replica.nowMs - round.requestedAt < replica.limits.retryMs)
+    return
   round.requestedAt = replica.nowMs
   for (const server of round.waitsFor)
     out.send(server, { type: 'barrier', epoch: config.epoch, query: round.query, origin: replica.self })
 }
 
 export function failReadsAndQueries(state: PrimaryBackupState, reason: string, out: ReplicaOutbox): void {
-  cancelBarrierRound(state)
+  cancelBarrierRounds(state)
   failReads(state.replica, state.replica.waitingReads.splice(0), reason, out)
 }

@@ -14,7 +14,10 @@ import type { Replica } from '../../../chain/state.ts'
 import { type ChainConfig, findMember } from '../../../protocol/chain-config.ts'
 import { type Millis, NO_SEQ, type Seq, type ServerId } from '../../../protocol/ids.ts'
 
-/** Version queries that wait at the primary: the number of the newest query of each backup. */
+/**
+ * Version queries that wait at the primary: the number of the newest query of each backup. The reply to it also
+ * answers the earlier ones.
+ */
 export type WaitingVersionQueries = Map<ServerId, number>
 
 /**
@@ -28,6 +31,8 @@ export interface BarrierRound {
   readonly reads: readonly WaitingRead[]
   /** The version queries that this round answers. They arrived before it began. */
   readonly queries: WaitingVersionQueries
+  /** When the barrier was first sent. */
+  readonly askedAt: Millis
   /** When the barrier was last sent. */
   requestedAt: Millis
 }
@@ -54,7 +59,8 @@ export interface PrimaryBackupState {
   readableFrom: Seq
   /** The version queries that wait for the next round. The primary's own reads wait in `replica`. */
   waitingQueries: WaitingVersionQueries
-  round: BarrierRound | null
+  /** The rounds in flight, oldest first. */
+  readonly rounds: BarrierRound[]
   roundCount: number
 }
 
@@ -68,7 +74,7 @@ export function createPrimaryBackupState(
     links: new Map(),
     readableFrom: NO_SEQ,
     waitingQueries: new Map(),
-    round: null,
+    rounds: [],
     roundCount: 0,
   }
 }

@@ -58,7 +58,7 @@ import {
 } from './links.ts'
 import {
   answerReadsOrConfirmPrimary,
-  cancelBarrierRound,
+  cancelBarrierRounds,
   failReadsAndQueries,
   onBarrier,
   onBarrierReply,
@@ -155,7 +155,7 @@ function adoptConfig(state: PrimaryBackupState, config: ChainConfig, out: Replic
   // Reset `upstreamDurable`, which says how far the log is durable at the other members. Its value was about
   // the members of the old epoch. The primary sends a new value with each heartbeat.
   replica.upstreamDurable = replica.log.commit.seq
-  cancelBarrierRound(state)
+  cancelBarrierRounds(state)
   onConfig(replica, configAsChain(config, replica.self), out)
   if (!isPrimary(state)) {
     if (wasPrimary) dropLinksAndFailReads(state, 'is not the primary', out)
@@ -278,8 +278,10 @@ function onTick(state: PrimaryBackupState, out: ReplicaOutbox): void {
   retryUpstreamHandshake(replica, out)
   replica.log.onTick()
   resendBarrier(state, out)
-  const { upstream, query, limits, nowMs } = replica
-  if (query !== null && nowMs - query.requestedAt >= limits.retryMs) sendPendingVersionQuery(replica, out)
+  const { upstream, limits, nowMs } = replica
+  const query = replica.queries.at(-1)
+  if (query !== undefined && nowMs - query.requestedAt >= limits.retryMs)
+    sendPendingVersionQuery(replica, out)
   const stalledPrimary =
     upstream !== null && neighbourSilenceMs(replica, upstream, out) >= limits.stallMs ? upstream.server : null
   replica.suspects = stalledBackup(state, out) ?? stalledPrimary

@@ -1,3 +1,4 @@
+import { CORE_LIMITS } from '../../../chain/limits.ts'
 import { DEFAULT_RAFT_LIMITS, type RaftLimits } from '../../../coordinator/raft/limits.ts'
 import { BATCH_PART_BYTES } from '../../../protocol/message-bytes.ts'
 
@@ -23,6 +24,7 @@ export const QUORUM_RAFT_LIMITS: RaftLimits = {
   // This is so high that the limit on bytes applies first even to small values, as in a chain.
   retainedEntriesMax: 524_288,
   snapshotRetryTicks: 40,
+  readRoundsInFlightMax: CORE_LIMITS.queriesInFlightMax,
   readTicksMax: 80,
 }
 

@@ -57,6 +57,7 @@ import {
 import { type PendingWrite, PendingWrites } from './pending-writes.ts'
 import { QuorumLog } from './quorum-log.ts'
 import { RaftTicker } from './raft-ticker.ts'
+import { ReadRoundPace } from './read-round-pace.ts'
 import { QuorumReadHandler } from './reads.ts'
 import { hardStateWithTermAtLeast, type RecoveredQuorumLog, recoverQuorumLog } from './recover.ts'
 import { raftCommandToStoreEntry } from './state-machine.ts'
@@ -87,6 +88,7 @@ export class QuorumHost extends BaseHost<QuorumMessage> {
   readonly #rng: Rng
   readonly #withLease: boolean
   readonly #log: QuorumLog
+  readonly #readRoundPace = new ReadRoundPace()
   readonly #lease = new LeaderLease()
   readonly #reads: QuorumReadHandler
   readonly #garbageCollector = new LeaderGarbageCollector()
@@ -411,6 +413,7 @@ export class QuorumHost extends BaseHost<QuorumMessage> {
       this.#newProposals = []
       this.#reads.requestReadIndex((id) => host.askRead(id))
       host.endIteration()
+      this.#readRoundPace.onFlush(host.raft, this, host)
     })
   }
 

@@ -190,6 +190,13 @@ export const CHAIN_RULES_FOR_MUTANTS = {
     rule: 'a read never joins a version query that is already on its way',
     mutant: { change: joiningTheQuery, noticed: { profile: 'reads' } },
   },
+  'reply-answers-later-queries': {
+    rule: 'the reply to a query answers no read of a later query',
+    mutant: {
+      change: (_real: unknown, { queries }: Replica) => queries.length,
+      noticed: { profile: 'reads' },
+    },
+  },
   'acks-answer-without-lease': {
     rule: 'acks answer a waiting read only if it arrived under a lease',
     mutant: { change: 'remove', noticed: { profile: 'reads' } },
@@ -283,9 +290,10 @@ function exceptAcks(isOld: () => boolean, _config: unknown, _from: unknown, mess
   return message.type !== 'ack' && isOld()
 }
 
-function joiningTheQuery(wait: () => void, { query, waitingReads }: Replica): void {
+function joiningTheQuery(wait: () => void, { queries, waitingReads }: Replica): void {
   wait()
-  if (query !== null) (query.reads as WaitingRead[]).push(...waitingReads.splice(-1))
+  const query = queries.at(-1)
+  if (query !== undefined) (query.reads as WaitingRead[]).push(...waitingReads.splice(-1))
 }
 
 function withCleanStoreForPrograms(newRun: () => ProgramStoreView, replica: Replica): ProgramStoreView {

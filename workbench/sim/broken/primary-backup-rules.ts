@@ -31,9 +31,16 @@ export const BREAKABLE_PRIMARY_BACKUP_RULES = {
   'query-joins-round': {
     rule: 'a version query waits for a round that begins after it',
     mutant: {
-      change: (_real: unknown, { round, waitingQueries }: PrimaryBackupState) =>
-        round?.queries ?? waitingQueries,
+      change: (_real: unknown, { rounds, waitingQueries }: PrimaryBackupState) =>
+        rounds.at(-1)?.queries ?? waitingQueries,
       noticed: { story: 'query-during-a-round' },
+    },
+  },
+  'reply-confirms-later-rounds': {
+    rule: 'the reply of a backup to a barrier confirms no later round',
+    mutant: {
+      change: (_real: unknown, { rounds }: PrimaryBackupState) => rounds.length,
+      noticed: { story: 'several-rounds' },
     },
   },
   'primary-misses-epoch': {

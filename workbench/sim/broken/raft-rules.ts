@@ -50,6 +50,13 @@ export const RAFT_RULES_FOR_MUTANTS = {
     rule: 'a leader confirms that it still leads before it answers a sync (Raft §8)',
     mutant: { change: 'remove', noticed: { story: 'a leader that is cut off from the others' } },
   },
+  'index-answers-later-batches': {
+    rule: 'a follower uses a read index for no batch that it sent after the one that was answered',
+    mutant: {
+      change: (_real: unknown, { reads }: RaftNodeState) => reads.asked.length,
+      noticed: { story: 'a read index answers its batch' },
+    },
+  },
   'emptied-member-answers': {
     rule: 'a coordinator answers no request of a member that has not admitted its directory',
     mutant: { change: () => false, noticed: { story: 'an emptied coordinator elects nobody' } },

@@ -27,7 +27,9 @@ export function resolveFaultTarget(cluster: ClusterFaults, target: FaultTargetSe
     case 'client':
       return cluster.clients[target.index % Math.max(1, cluster.clients.length)] ?? null
     case 'asker':
-      return findServerWithReplica(cluster.view, target.chain, ({ query }) => query?.kind === 'version')
+      return findServerWithReplica(cluster.view, target.chain, ({ queries }) =>
+        queries.some(({ kind }) => kind === 'version'),
+      )
     case 'yielder':
       if (cluster.config(target.chain)?.yielding) return null
       return findServerWithReplica(cluster.view, target.chain, ({ reportState }) => reportState === 'yielded')

@@ -4,6 +4,7 @@ import {
   SLOT_HANDOVER_KEY,
   SLOT_MOVE_STATE_KEY,
 } from '../../../chain/extensions/slots/slot-records.ts'
+import { readsOfQueries } from '../../../chain/read-path.ts'
 import type { IncomingSnapshot } from '../../../chain/recovery/snapshot-state.ts'
 import {
   isHead,
@@ -453,13 +454,8 @@ export class ChainInvariantObserver {
    * answers no strong read locally, and lets no new read wait for acks alone.
    */
   #checkReads(chain: ObservedChain, seen: ObservedReplicaState, replica: Replica): void {
-    const { counters, query, self, incarnation } = replica
-    const previousQuery = seen.query
-    const answered =
-      previousQuery !== null &&
-      previousQuery !== query &&
-      previousQuery.kind === 'version' &&
-      hasAnsweredReads(replica, previousQuery)
+    const { counters, self, incarnation } = replica
+    const answered = seen.queries !== replica.queries && hasAnsweredReadsByVersionReply(replica, seen.queries)
     const waitsForAcks = findNewReadWaitingForTail(seen, replica)?.newestDirtySeq !== undefined
     if (counters.localReads === seen.localReads && !answered && !waitsForAcks) return
     if (!this.#leasesHold || chain.newest === null) return
@@ -581,15 +577,18 @@ function newestSharedSeq(committed: CommittedLog, replica: Replica): number {
 }
 
 /**
- * Whether the replica has answered the reads that were waiting for this version query. It has if those reads
- * are no longer waiting and the replica still serves. If it has stopped serving, it has refused the reads
- * instead.
+ * Whether the replica has answered reads because of a version reply, since it had the queries `before` in
+ * flight. It has if those reads are no longer waiting and the replica still serves. If it has stopped serving,
+ * it has refused the reads instead.
  */
-function hasAnsweredReads(replica: Replica, query: ReadQueryInFlight): boolean {
+function hasAnsweredReadsByVersionReply(replica: Replica, before: readonly ReadQueryInFlight[]): boolean {
+  const ended = before.filter((query) => !replica.queries.includes(query))
+  // The reply to a barrier needs no lease, and also answers the queries before that barrier.
+  const versionQueries = ended.slice(ended.findLastIndex(({ kind }) => kind === 'barrier') + 1)
   // Acks may have answered the other reads, for which no lease is needed any more.
-  const read = query.reads.find(
+  const read = readsOfQueries(versionQueries).find(
     ({ newestDirtySeq }) => newestDirtySeq === undefined || newestDirtySeq > replica.log.commit.seq,
   )
   if (read === undefined || !replica.serving || ownMemberRecord(replica)?.leaving !== false) return false
-  return !replica.waitingReads.includes(read) && replica.query?.reads.includes(read) !== true
+  return !replica.waitingReads.includes(read) && !readsOfQueries(replica.queries).includes(read)
 }

@@ -12,7 +12,7 @@ export interface ObservedReplicaState {
   serving: boolean
   commit: number
   localReads: number
-  query: ReadQueryInFlight | null
+  queries: readonly ReadQueryInFlight[]
   /** When the newest read arrived that has waited for the tail, by the replica's clock. */
   waitingSince: number
   /**
@@ -40,7 +40,7 @@ export const createObservedReplicaState = (replica: Replica): ObservedReplicaSta
   serving: false,
   commit: 0,
   localReads: replica.counters.localReads,
-  query: null,
+  queries: [],
   waitingSince: NOT_OBSERVED,
   receivedEntries: uncommittedEntries(replica),
   last: NOT_OBSERVED,
@@ -54,7 +54,7 @@ export const matchesObservedState = (observed: ObservedReplicaState, replica: Re
   observed.last === replica.log.last &&
   observed.commit === replica.log.commit.seq &&
   observed.localReads === replica.counters.localReads &&
-  observed.query === replica.query &&
+  observed.queries === replica.queries &&
   findNewReadWaitingForTail(observed, replica) === null &&
   observed.config === replica.config &&
   observed.serving === replica.serving &&
@@ -69,7 +69,7 @@ export function updateObservedState(observed: ObservedReplicaState, replica: Rep
   observed.serving = replica.serving
   observed.commit = replica.log.commit.seq
   observed.localReads = replica.counters.localReads
-  observed.query = replica.query
+  observed.queries = replica.queries
   observed.waitingSince = findNewReadWaitingForTail(observed, replica)?.since ?? observed.waitingSince
   for (const seq of observed.receivedEntries.keys())
     if (seq <= observed.commit) observed.receivedEntries.delete(seq)
@@ -82,9 +82,9 @@ export function updateObservedState(observed: ObservedReplicaState, replica: Rep
 /** Returns the newest read that waits for the tail, if it has arrived since the observer looked last. */
 export function findNewReadWaitingForTail(
   observed: ObservedReplicaState,
-  { waitingReads, query }: Replica,
+  { waitingReads, queries }: Replica,
 ): WaitingRead | null {
-  const read = waitingReads.at(-1) ?? query?.reads.at(-1)
+  const read = waitingReads.at(-1) ?? queries.at(-1)?.reads.at(-1)
   return read !== undefined && read.since > observed.waitingSince ? read : null
 }
 

@@ -214,12 +214,15 @@ export class ReplicaRuleObserver {
   }
 
   /**
-   * EpochFence: a message of an older epoch changes nothing.
+   * Checks that a message of an older epoch changes nothing (EpochFence), and that a reply answers no read of a
+   * later query.
    *
-   * @returns a check to call after the message was handled, or null if the message may change the state.
+   * @returns a check to call after the message was handled, or null if there is nothing to check.
    */
-  fence(replica: Replica, message: ChainMessage): (() => void) | null {
+  beforeMessage(replica: Replica, message: ChainMessage): (() => void) | null {
     const { config } = replica
+    const isReply = message.type === 'version-reply' || message.type === 'barrier-reply'
+    if (isReply && message.epoch === config?.epoch) return watchLaterQuery(replica, message.query)
     if (config === null || message.type === 'config' || message.epoch >= config.epoch) return null
     if (message.type.startsWith('slots-')) return null // slot moves carry another chain's epoch
     const before = fencedState(replica)
@@ -282,16 +285,17 @@ function checkRightToServe({ chain, self, incarnation, alive, config }: Replica)
 }
 
 const FRESH_QUERY_RULE = {
-  rule: 'reads that arrive while a version query is in flight share the next one',
+  rule: 'a read uses only a version query that was sent after it arrived',
   page: 'docs/internals/chain.md',
 }
 
 /**
  * Checks that no read uses a version query that was sent before the read arrived: its answer may be stale.
  */
-function checkVersionQueryIsFresh({ query, chain, self }: Replica): void {
+function checkVersionQueryIsFresh({ queries, chain, self }: Replica): void {
+  const query = queries.at(-1)
   const read = query?.reads.at(-1)
-  if (query === null || read === undefined || read.since <= query.askedAt) return
+  if (query === undefined || read === undefined || read.since <= query.askedAt) return
   const [arrivedMs, sentMs] = [read.since, query.askedAt].map((ms) => ms.toFixed(3))
   throw new RuleViolation(
     FRESH_QUERY_RULE,
@@ -300,11 +304,31 @@ function checkVersionQueryIsFresh({ query, chain, self }: Replica): void {
 }
 
 /**
+ * Returns a check that the reply to the query `id` has answered no read of a later query. The reply counts as an
+ * ack, so the check leaves out the reads that acks may answer.
+ */
+function watchLaterQuery(replica: Replica, id: number): (() => void) | null {
+  const later = replica.queries.at(-1)
+  if (later === undefined || later.id <= id) return null
+  const { reads } = later
+  return () => {
+    const { queries, waitingReads, log, chain, self } = replica
+    const read = reads.find(({ newestDirtySeq = Infinity }) => newestDirtySeq > log.commit.seq)
+    if (read === undefined || queries.includes(later) || waitingReads.includes(read) || !replica.serving)
+      return
+    throw new RuleViolation(
+      FRESH_QUERY_RULE,
+      `${chain}: the reply to query ${id} of ${self} has answered a read of query ${later.id}`,
+    )
+  }
+}
+
+/**
  * Checks that the newest read which acks may answer waits for every version of its keys that was here before
  * it. The tail may have committed such a version, and shown it to a client, before the read began.
  */
-function checkReadAwaitsDirtyVersions({ waitingReads, query, log, chain, self }: Replica): void {
-  const read = waitingReads.at(-1) ?? query?.reads.at(-1)
+function checkReadAwaitsDirtyVersions({ waitingReads, queries, log, chain, self }: Replica): void {
+  const read = waitingReads.at(-1) ?? queries.at(-1)?.reads.at(-1)
   if (read?.newestDirtySeq === undefined || read.command.type === 'scan') return
   const { newestDirtySeq, since } = read
   for (const key of read.command.keys) {
@@ -338,7 +362,7 @@ const fencedState = (replica: Replica): readonly unknown[] => [
   replica.downstream?.commit,
   replica.downstream?.heardAt,
   replica.incoming,
-  replica.query,
+  replica.queries,
   replica.barriers.size,
   replica.waitingReads.length,
   isJoiner(replica),

@@ -131,7 +131,7 @@ interface ServerHooks {
    * Called before the replica handles a message from another server. The function that it returns is called
    * afterwards.
    */
-  fence?(replica: Replica, message: ChainMessage): (() => void) | null
+  beforeMessage?(replica: Replica, message: ChainMessage): (() => void) | null
   /** A member other than the head sends the answer to a write. */
   onEarlyAnswer?(server: SimDataServer, sent: SentEarlyAnswer): void
   /** Called between two messages that arrived together from another server. */
@@ -501,7 +501,7 @@ export class SimDataServer {
     const checkAfterHandling =
       replica === null || !isChainMessage(item.message)
         ? null
-        : (this.#hooks.fence?.(replica, item.message) ?? null)
+        : (this.#hooks.beforeMessage?.(replica, item.message) ?? null)
     server.incoming.onBatch(from, { type: 'chain', cluster, items: [item] })
     checkAfterHandling?.()
     if (replica !== null && item.message.type === 'version-query')

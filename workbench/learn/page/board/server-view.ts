@@ -61,7 +61,7 @@ function leaseView(
 }
 
 function replicaView(replica: Replica): ReplicaView {
-  const { chain, config, serving, log, query } = replica
+  const { chain, config, serving, log, queries } = replica
   return {
     chain,
     role: roleOf(replica),
@@ -74,7 +74,7 @@ function replicaView(replica: Replica): ReplicaView {
     log: logOf(replica),
     keys: keysOf(replica),
     waitingReads: waitingReadCount(replica),
-    query: query?.kind ?? null,
+    query: queries[0]?.kind ?? null,
   }
 }
 

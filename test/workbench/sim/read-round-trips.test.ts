@@ -1,0 +1,113 @@
+/** Counts the round trips of strong reads that must ask another site, in simulated time. */
+import { expect, test } from 'vitest'
+import { NON_USER_SESSION_OWNER } from '../../../protocol/access.ts'
+import { STRONG_READ_OPTIONS } from '../../../protocol/commands.ts'
+import { asChainId, asKey, asMillis, asRequestId, type RequestId } from '../../../protocol/ids.ts'
+import type { BaseHost } from '../../../server/data/hosting/base-host.ts'
+import type { ReplicaHostEvent } from '../../../server/data/hosting/replica-host.ts'
+import { SimCluster } from '../../../workbench/sim/cluster.ts'
+import { FAULT_FREE_ENVIRONMENT, type SimClusterShape } from '../../../workbench/sim/cluster-shape.ts'
+import { Rng } from '../../../workbench/sim/kernel/rng.ts'
+
+const CHAIN = asChainId('c0')
+const KEY = asKey('k')
+const ROUND_TRIP_MS = 150
+const READS_PER_MS = 5
+
+/** Three servers in three sites. The test hands its requests directly to the replicas. */
+class ThreeSites extends SimCluster {
+  #requests = 0
+  readonly #askedAtUs = new Map<RequestId, number>()
+  /** How long each answered read has taken. */
+  roundTrips: number[] = []
+
+  constructor(replication: SimClusterShape['replication']) {
+    const sites = { homes: ['a', 'b', 'c'], placement: [], distanceUs: ROUND_TRIP_MS * 500 }
+    super({
+      rng: new Rng(1),
+      shape: { replication, clients: 0, sites },
+      environment: { ...FAULT_FREE_ENVIRONMENT, slowMessageShare: 0, slowSyncShare: 0 },
+    })
+    this.boot()
+  }
+
+  #hostAt(name: string) {
+    return this.server(name).server?.hosted(CHAIN) as BaseHost<unknown>
+  }
+
+  /** Returns the servers in the order of the chain, or with the leader first. */
+  async form(): Promise<string[]> {
+    await this.until(() => this.isWhole, 60)
+    await this.runForSeconds(3)
+    expect([this.failure, this.isWhole]).toEqual([null, true])
+    const names: string[] = this.config(CHAIN)?.members.map(({ server }) => server) ?? []
+    for (const host of names.map((name) => this.#hostAt(name))) {
+      host.isWanted = () => true
+      host.later = (_, piece) => piece()
+      host.reply = (request, { type }) => {
+        const askedAtUs = this.#askedAtUs.get(request)
+        if (askedAtUs !== undefined && type === 'values')
+          this.roundTrips.push((this.scheduler.nowUs - askedAtUs) / 1000 / ROUND_TRIP_MS)
+      }
+    }
+    const leaders = names.filter((name) => this.#hostAt(name).status.role === 'leader')
+    return [...new Set([...leaders, ...names])]
+  }
+
+  #step(name: string, event: ReplicaHostEvent): void {
+    const { process, server } = this.server(name)
+    process.run(() => {
+      server?.tellTime()
+      this.#hostAt(name).step(event)
+    })
+  }
+
+  read(name: string): void {
+    const request = asRequestId(++this.#requests)
+    this.#askedAtUs.set(request, this.scheduler.nowUs)
+    const command = { type: 'get', keys: [KEY] } as const
+    this.#step(name, { type: 'read', request, command, options: STRONG_READ_OPTIONS })
+  }
+
+  write(name: string): void {
+    const expiry = { type: 'set', atWallMs: asMillis(0) } as const
+    const command = { type: 'put', key: KEY, value: new Uint8Array(1), expiry, condition: null } as const
+    const request = asRequestId(++this.#requests)
+    this.#step(name, { type: 'write', request, owner: NON_USER_SESSION_OWNER, identity: null, command })
+  }
+}
+
+test.each([
+  { who: 'the head of a chain', replication: 'craq', reader: 0, needed: 1 },
+  { who: 'a backup', replication: 'primary-backup-local', reader: 2, needed: 1 },
+  { who: 'a follower of a leader with a lease', replication: 'raft-lease', reader: 2, needed: 1 },
+  { who: 'a leader without a lease', replication: 'raft', reader: 0, needed: 1 },
+  { who: 'a follower of a leader without a lease', replication: 'raft', reader: 2, needed: 2 },
+] as const)('a read at $who waits for no earlier query', async ({ replication, reader, needed }) => {
+  const world = new ThreeSites(replication)
+  const names = await world.form()
+  const [first = '', second = ''] = names
+  // Servers have leases only while they have readers.
+  for (let round = 0; round < 30; round++) {
+    for (const name of names) world.read(name)
+    await world.runForSeconds(0.1)
+  }
+  // This write cannot reach the second server, so its key stays dirty, and no ack answers a read.
+  world.cut(first, second)
+  world.write(first)
+  await world.runForSeconds(0.35)
+  world.roundTrips = []
+
+  // The burst begins and ends suddenly, so its last reads cannot count on later events to send their query.
+  const readCount = 2 * ROUND_TRIP_MS * READS_PER_MS
+  for (let count = 0; count < readCount; count++) {
+    world.read(names[reader] ?? '')
+    await world.runForSeconds(0.001 / READS_PER_MS)
+  }
+  await world.runForSeconds(0.7)
+
+  expect(world.failure).toBe(null)
+  expect(world.roundTrips).toHaveLength(readCount)
+  expect(Math.min(...world.roundTrips)).toBeGreaterThanOrEqual(needed)
+  expect(Math.max(...world.roundTrips)).toBeLessThan(1.1 * needed)
+})

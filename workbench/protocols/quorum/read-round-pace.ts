@@ -1,0 +1,41 @@
+import type { ReplicaOutbox } from '../../../chain/events.ts'
+import type { ChainLimits } from '../../../chain/limits.ts'
+import { mayBeginQuery } from '../../../chain/query-pace.ts'
+import type { RaftOutbox } from '../../../coordinator/raft/events.ts'
+import {
+  beginReadRound,
+  hasReadsAwaitingRound,
+  readRoundsInFlight,
+} from '../../../coordinator/raft/read-index.ts'
+import type { RaftNodeState } from '../../../coordinator/raft/state.ts'
+import type { Millis } from '../../../protocol/ids.ts'
+
+interface PacingHost extends Pick<ReplicaOutbox, 'flushAt'> {
+  readonly nowMs: Millis
+  readonly limits: ChainLimits
+}
+
+/**
+ * Begins Raft's read rounds at the same pace as a chain's version queries, so that a read does not wait for
+ * the end of an earlier round. The Raft core has no clock for that.
+ */
+export class ReadRoundPace {
+  readonly #timesByRound = new WeakMap<object, { readonly askedAt: Millis }>()
+
+  /** Begins a round for the waiting reads, if its time has come. Call it when an iteration ends. */
+  onFlush(raft: RaftNodeState, host: PacingHost, out: RaftOutbox): void {
+    if (hasReadsAwaitingRound(raft)) {
+      const inFlight = readRoundsInFlight(raft).map((round) => this.#timeOf(round, host.nowMs))
+      if (mayBeginQuery(inFlight, host, host)) beginReadRound(raft, out)
+    }
+    const newest = readRoundsInFlight(raft).at(-1)
+    if (newest !== undefined) this.#timeOf(newest, host.nowMs)
+  }
+
+  /** Returns when a round began. A round that is new here has begun in this iteration. */
+  #timeOf(round: object, nowMs: Millis): { readonly askedAt: Millis } {
+    const time = this.#timesByRound.get(round) ?? { askedAt: nowMs }
+    this.#timesByRound.set(round, time)
+    return time
+  }
+}
