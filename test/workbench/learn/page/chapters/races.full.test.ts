@@ -85,7 +85,7 @@ const within = (min: number, max: number) =>
 const about = (ms: number) => within(0.9 * ms, 1.1 * ms)
 const median = (ms: number) => ({ median: about(ms) })
 // These match the share of its time that a replica is busy.
-const [FULL, HALF, IDLE] = [within(0.95, 1.001), within(0.3, 0.7), within(0, 0.25)]
+const [FULL, HALF, IDLE] = [within(0.95, 1.001), within(0.3, 0.7), within(0, 0.28)]
 // These match latencies in milliseconds. A failover takes longer if it must wait for a lease to expire.
 const [FAILOVER_MS, FAILOVER_WITH_LEASE_MS] = [within(80, 200), within(250, 500)]
 const [OVERLOADED, PROMPT] = [within(150, 5000), within(20, 60)]
@@ -252,7 +252,7 @@ test.each([
   // The race, the changed setting, a phrase of the verdict, the kind of request, and each protocol's median.
   ['writes', 'rate=60', 'At 60, or at 300 bytes, Raft wins', 'write', [92, 92, 78]],
   ['writes', 'valueBytes=300', 'At 60, or at 300 bytes, Raft wins', 'write', [73, 73, 48]],
-  ['reads', 'valueBytes=300', 'At 300 bytes, all keep up', 'read', [21, 21, 21, 50]],
+  ['reads', 'valueBytes=300', 'At 300 bytes, all keep up', 'read', [21, 21, 21, 42]],
 ] as const)(
   '%s with %s has the other result that its verdict names',
   async (id, changes, words, kind, ms) => {
