@@ -50,6 +50,8 @@ export const INVARIANTS = {
   EmptiedAbstains:
     'an emptied coordinator neither votes nor acknowledges until its ensemble has admitted the new directory',
   PromiseKept: 'a member of a quorum votes for nobody while a leader’s lease may rest on its promise',
+  CommitAtHolders: 'a follower that holds a read lease has every committed entry in its log',
+  WritesOnlyNamedKeys: 'a program in the log of a quorum changes no key that its call does not name',
   SyncedAtMajority: 'an ABD operation ends only when a majority has synced its tag or a higher one',
   OneValuePerTag: 'no two writes of a key in ABD or Hermes have the same tag',
   ValidMeansSynced:

@@ -144,6 +144,14 @@ export const REPLICATION_PROTOCOLS = {
     features: ORDERED_LOG_FEATURES,
     tickMs: CHAIN_TICK_MS,
   },
+  'raft-quorum-leases': {
+    summary: 'a quorum, reads at every member under a lease',
+    writers: 'head',
+    readers: 'any',
+    members: 'fixed',
+    features: ORDERED_LOG_FEATURES,
+    tickMs: CHAIN_TICK_MS,
+  },
   'primary-backup': {
     summary: 'a primary that waits for all its backups',
     writers: 'head',

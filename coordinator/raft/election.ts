@@ -266,6 +266,7 @@ function becomeLeader(raft: RaftNodeState, out: RaftOutbox): void {
     heartbeatElapsed: 0,
     quorumElapsed: 0 - slowRoundTripTicks(raft),
     transfer: null,
+    requiredFollowers: [],
     reads: { waiting: [], confirming: [] },
   }
   raft.role = leader

@@ -59,6 +59,11 @@ export type RaftEvent =
    */
   | { readonly type: 'transfer-leadership'; readonly to: RaftMemberId }
   /**
+   * From now on, the leader commits only entries that these followers have, too. The list replaces the last
+   * one, and ends with the term. Quorum leases need it, and the coordinators never use it.
+   */
+  | { readonly type: 'require-followers'; readonly followers: readonly RaftMemberId[] }
+  /**
    * A connection to this member was refused, so its process has ended. If it was the leader, the election
    * begins without the election timeout. A wrong event is safe. If the leader reads under a lease, that lease
    * must not rest on the election timeout.

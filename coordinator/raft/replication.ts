@@ -237,16 +237,29 @@ export function nextIndexAfterConflict(log: RaftLog, conflict: AppendConflict): 
  */
 export function advanceCommit(raft: RaftNodeState, leader: LeaderState, out: RaftOutbox): void {
   const { durableLast } = raft.writes
-  const reached = asLogIndex(
+  let reached = asLogIndex(
     highestValueReachedByQuorum(raft, (voter) =>
       voter === raft.self ? durableLast : (leader.progress.get(voter)?.match ?? 0),
     ),
   )
+  // Mutant: commits-without-holders
+  for (const follower of leader.requiredFollowers)
+    reached = asLogIndex(Math.min(reached, leader.progress.get(follower)?.match ?? 0))
   if (reached <= raft.commit) return
   // Mutant: commits-older-terms
   if (raft.log.termAt(reached) !== raft.term) return
   commitUpTo(raft, reached, out)
   if (raft.hasEagerFollowers) replicateToAll(raft, leader, out) // their clients wait for the commit index
+}
+
+export function onRequireFollowers(
+  raft: RaftNodeState,
+  followers: readonly RaftMemberId[],
+  out: RaftOutbox,
+): void {
+  if (raft.role.type !== 'leader') return
+  raft.role.requiredFollowers = followers
+  advanceCommit(raft, raft.role, out) // entries may have waited for a follower that is no longer required
 }
 
 function beginSnapshot(

@@ -113,6 +113,8 @@ export interface LeaderState {
   /** Ticks since the last check of the quorum. It begins below 0 if the majority is far away. */
   quorumElapsed: number
   transfer: { readonly to: RaftMemberId; ticks: number } | null
+  /** The followers that must have an entry, besides a majority, before it is committed. */
+  requiredFollowers: readonly RaftMemberId[]
   readonly reads: LeaderReads
 }
 

@@ -31,7 +31,13 @@ import {
   onReadIndexRequest,
   serveQuorumConfirmedReads,
 } from './read-index.ts'
-import { advanceCommit, onAppendReply, onHeartbeatTick, onPropose } from './replication.ts'
+import {
+  advanceCommit,
+  onAppendReply,
+  onHeartbeatTick,
+  onPropose,
+  onRequireFollowers,
+} from './replication.ts'
 import { isIgnoringLeader, onCommitWaitTick, onDiskWaitTick } from './slow-disk.ts'
 import {
   onLogCompacted,
@@ -77,6 +83,8 @@ function dispatch(raft: RaftNodeState, event: RaftEvent, out: RaftOutbox): void 
       return onSnapshotChunkRead(raft, event.to, event, out)
     case 'transfer-leadership':
       return onTransferLeadership(raft, event.to, out)
+    case 'require-followers':
+      return onRequireFollowers(raft, event.followers, out)
     case 'member-gone':
       return onMemberGone(raft, event.member, out)
     case 'change-membership':

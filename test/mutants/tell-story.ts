@@ -20,6 +20,7 @@ import { ABD_STORIES } from '../workbench/protocols/abd/abd-stories.ts'
 import { HERMES_STORIES } from '../workbench/protocols/hermes/hermes-stories.ts'
 import { PRIMARY_BACKUP_STORIES } from '../workbench/protocols/primary-backup/stories.ts'
 import { QUORUM_STORIES } from '../workbench/protocols/quorum/lease-stories.ts'
+import { READ_LEASE_STORIES } from '../workbench/protocols/quorum/read-lease-stories.ts'
 import { ADMISSION_STORIES } from '../workbench/sim/admission-stories.ts'
 import { LEASE_STORIES } from '../workbench/sim/control/lease-stories.ts'
 import { HEALTH_STORIES, PROBATION_STORIES } from '../workbench/sim/failures/health-stories.ts'
@@ -64,6 +65,7 @@ const stories = [
   READ_ROUND_STORIES,
   PRIMARY_BACKUP_STORIES,
   QUORUM_STORIES,
+  READ_LEASE_STORIES,
   ABD_STORIES,
   HERMES_STORIES,
   FAST_PATH_STORIES,

@@ -8,21 +8,21 @@ import type { ReplicaHost } from '../../server/data/hosting/replica-host.ts'
 import { AbdHost } from './abd/host.ts'
 import { HermesHost } from './hermes/host.ts'
 import { PrimaryBackupHost } from './primary-backup/host.ts'
+import type { LeaseHolders } from './quorum/limits.ts'
 import { QuorumHost } from './quorum/quorum-host.ts'
 
 /** Returns random numbers for one purpose. The simulator derives them from its seed and the label. */
 type RngFor = (label: string) => Rng
 
-const quorumHost =
-  ({ lease }: { readonly lease: boolean }) =>
-  (options: ReplicaHostOptions, rngFor: RngFor) =>
-    new QuorumHost({ ...options, lease, rng: rngFor(`quorum ${options.chain}`) })
+const quorumHost = (leases: LeaseHolders) => (options: ReplicaHostOptions, rngFor: RngFor) =>
+  new QuorumHost({ ...options, leases, rng: rngFor(`quorum ${options.chain}`) })
 
 const HOSTS: Record<ReplicationProtocolName, (options: ReplicaHostOptions, rngFor: RngFor) => ReplicaHost> = {
   craq: (options) => new ChainHost(options),
   chain: (options) => new ChainHost({ ...options, tailReadsOnly: true }),
-  raft: quorumHost({ lease: false }),
-  'raft-lease': quorumHost({ lease: true }),
+  raft: quorumHost('none'),
+  'raft-lease': quorumHost('leader'),
+  'raft-quorum-leases': quorumHost('quorum'),
   'primary-backup': (options) => new PrimaryBackupHost(options),
   'primary-backup-local': (options) => new PrimaryBackupHost({ ...options, localReads: true }),
   abd: (options) => new AbdHost({ ...options, writesBack: true }),

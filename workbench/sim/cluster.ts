@@ -160,6 +160,7 @@ const GROUP_OBSERVERS: {
   chain: null,
   raft: QuorumObserver,
   'raft-lease': QuorumObserver,
+  'raft-quorum-leases': QuorumObserver,
   abd: AbdObserver,
   'abd-no-write-back': AbdObserver,
   'primary-backup': PrimaryBackupObserver,
@@ -302,7 +303,7 @@ export class SimCluster extends SimWorld {
   #createGroupObserver(): ReplicaGroupObserver | null {
     const Observer = GROUP_OBSERVERS[this.shape.replication]
     if (Observer === undefined) return new GenericGroupObserver(this.servers, this.chains)
-    return Observer === null ? null : new Observer(this.servers, this.chains)
+    return Observer === null ? null : new Observer(this.servers, this.chains, this.#options)
   }
 
   /** Adds a coordinator with a new id that waits to be added to the ensemble, but does not start it. */

@@ -169,6 +169,22 @@ export const SIMULATION_PROFILES = {
       { faults: ['node-set-back'] },
     ],
   },
+  /** Raft's followers read under leases, while leaders change, holders fail and clocks go wrong. */
+  'quorum-leases': {
+    shape: { ...ONE_CHAIN, replicationFactor: 3, hashes: true },
+    faultSeconds: 5,
+    faultsPerSecond: 1.5,
+    variants: [
+      { replication: 'raft-quorum-leases', faults: ['server-cut', 'partition', 'one-way', 'clock-rate'] },
+      { replication: 'raft-quorum-leases', faults: ['crash', 'link-break', 'server-cut', 'hung-disk'] },
+      { replication: 'raft-quorum-leases', faults: ['suspend', 'pause', 'slow-link', 'wall-jump'] },
+      {
+        replication: 'raft-quorum-leases',
+        shape: { servers: 5, replicationFactor: 5, chains: 2 },
+        faults: ['distance', 'crash', 'partition', 'clock-rate'],
+      },
+    ],
+  },
   /** The protocols that we compare CRAQ with. */
   protocols: {
     shape: ONE_CHAIN,

@@ -1,3 +1,4 @@
+import { asLogIndex } from '../../coordinator/raft/ids.ts'
 import type { RaftNodeState } from '../../coordinator/raft/state.ts'
 import type { ChainConfig } from '../../protocol/chain-config.ts'
 import type { ChainId } from '../../protocol/ids.ts'
@@ -5,9 +6,10 @@ import { QuorumHost } from '../protocols/quorum/quorum-host.ts'
 import { decodeQuorumMessage } from '../protocols/quorum/wire.ts'
 import { RaftInvariantObserver } from './observer/raft-observer.ts'
 import { ReplicaGroupObserver } from './replica-group-observer.ts'
+import { assertInvariant } from './rules/violation.ts'
 import type { SimDataServer } from './server/sim-data-server.ts'
 
-/** Observes groups that replicate with Raft, and checks Raft's five properties in each group. */
+/** Observes groups that replicate with Raft, and checks Raft's five properties and the read leases in each. */
 export class QuorumObserver extends ReplicaGroupObserver {
   protected readonly agreementInvariant = 'StateMachineSafety'
   readonly #raftObservers = new Map(
@@ -16,11 +18,33 @@ export class QuorumObserver extends ReplicaGroupObserver {
       new RaftInvariantObserver(asObservedCluster(this.servers, chain)),
     ]),
   )
+  /** The clock of each member after its last event. */
+  readonly #clocks = new WeakMap<QuorumHost, number>()
 
   override checkAfterEvent(name: string): void {
     const server = this.servers.find((one) => one.name === name)
     if (server === undefined) return
-    for (const [chain, observer] of this.#raftObservers) observer.checkAfterEvent(memberAt(server, chain))
+    for (const [chain, observer] of this.#raftObservers) {
+      observer.checkAfterEvent(memberAt(server, chain))
+      if (this.leasesHold) this.#checkReadLease(server, chain)
+    }
+  }
+
+  #checkReadLease(server: SimDataServer, chain: ChainId): void {
+    const host = server.hosted(chain)
+    // A member that has not read its clock in this event cannot know that its lease has ended.
+    if (!(host instanceof QuorumHost) || this.#clocks.get(host) === host.nowMs) return
+    this.#clocks.set(host, host.nowMs)
+    const { raft } = host
+    const committed = this.committed(chain)
+    if (raft === null || !host.holdsReadLease || raft.commit >= committed.last) return
+    const term: number | null = raft.log.termAt(asLogIndex(committed.last))
+    assertInvariant(
+      'CommitAtHolders',
+      term === committed.at(committed.last)?.epoch,
+      server.name,
+      () => `holds a read lease of ${chain}, and lacks the committed entry ${committed.last}`,
+    )
   }
 
   checkWholeState(): void {

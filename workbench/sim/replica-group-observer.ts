@@ -22,8 +22,15 @@ export abstract class ReplicaGroupObserver {
   protected readonly logs: ReadonlyMap<ChainId, CommittedLog>
   /** The name of the invariant to report if two replicas have applied different entries. */
   protected abstract readonly agreementInvariant: InvariantName
+  /** False if clocks may drift beyond their bound, so that leases promise nothing. */
+  protected readonly leasesHold: boolean
 
-  constructor(servers: readonly SimDataServer[], chains: readonly ChainId[]) {
+  constructor(
+    servers: readonly SimDataServer[],
+    chains: readonly ChainId[],
+    { leasesHold = true }: { readonly leasesHold?: boolean } = {},
+  ) {
+    this.leasesHold = leasesHold
     this.servers = servers
     this.logs = new Map(chains.map((chain) => [chain, new CommittedLog(chain)]))
   }

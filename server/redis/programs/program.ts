@@ -269,7 +269,7 @@ function decodeProgram(
 function refuseScripts(requests: readonly RedisRequest[]): void {
   if (requests.some(({ command }) => command.group === 'scripting'))
     throw new ReplyError(
-      'ERR a write cannot run scripts with --replication raft or raft-lease; no key was changed',
+      'ERR a write cannot run scripts with --replication raft, raft-lease or raft-quorum-leases; no key was changed',
     )
 }
 

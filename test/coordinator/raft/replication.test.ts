@@ -208,6 +208,19 @@ describe('commit (Raft §5.4.2)', () => {
     expect(matched(leader, C, 2).committed).toEqual([2])
   })
 
+  test('a commit also waits for the required followers, until they are no longer required', () => {
+    const leader = new Member()
+    elect(leader)
+    matched(leader, B, 1)
+    leader.step({ type: 'require-followers', followers: [C] })
+    leader.propose('x')
+    leader.propose('y')
+    leader.durable()
+    expect(matched(leader, B, 3).committed).toEqual([])
+    expect(matched(leader, C, 2).committed).toEqual([2])
+    expect(leader.step({ type: 'require-followers', followers: [] }).committed).toEqual([3])
+  })
+
   test('followers hear of a commit at once', () => {
     const leader = new Member()
     elect(leader)

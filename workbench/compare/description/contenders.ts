@@ -47,6 +47,7 @@ const TITLES: Readonly<Record<string, string>> = {
   chain: 'Chain, tail reads',
   raft: 'Raft, ReadIndex',
   'raft-lease': 'Raft, leader reads',
+  'raft-quorum-leases': 'Raft, quorum leases',
   'primary-backup': 'Primary/backup',
   'primary-backup-local': 'Primary/backup, local reads',
   hermes: 'Hermes',
@@ -64,7 +65,10 @@ function protocol(
     title: TITLES[replication] ?? replication,
     isLinearizable: isLinearizable(replication),
     replication,
-    readsAt: replication.startsWith('raft') ? 'head' : REPLICATION_PROTOCOLS[replication].readers,
+    readsAt:
+      replication === 'raft' || replication === 'raft-lease'
+        ? 'head'
+        : REPLICATION_PROTOCOLS[replication].readers,
     consistency: 'strong',
     leaderSendsAllCopies: /^(raft|primary-backup)/.test(replication),
     ...overrides,

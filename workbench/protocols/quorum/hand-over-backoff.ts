@@ -1,7 +1,7 @@
 import { NO_VOTE_PROMISE_MS_MAX } from './limits.ts'
 
 /** A member that has restarted keeps a promise not to vote, and cannot take over before it has ended. */
-const WAIT_MS_MIN = 2 * NO_VOTE_PROMISE_MS_MAX
+const WAIT_MS_MIN = Math.max(...Object.values(NO_VOTE_PROMISE_MS_MAX))
 const WAIT_MS_MAX = 300_000
 
 /**

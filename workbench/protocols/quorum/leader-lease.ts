@@ -12,7 +12,7 @@ import type { RaftMessage } from '../../../coordinator/raft/messages.ts'
 import { highestValueReachedByQuorum, type RaftNodeState } from '../../../coordinator/raft/state.ts'
 import type { Millis } from '../../../protocol/ids.ts'
 import { UNDETECTED_SUSPEND_MS_MAX } from '../../../protocol/suspend-detector.ts'
-import { CLOCK_DRIFT_BOUND, NO_VOTE_PROMISE_MS_MAX } from './limits.ts'
+import { CLOCK_DRIFT_BOUND } from './limits.ts'
 
 /** A round of heartbeats: when it began, and the promise that all its messages ask for. */
 interface Round {
@@ -99,17 +99,23 @@ export class LeaderLease {
   }
 }
 
-const leaseEndOf = ({ atMs, promiseMs }: Round): number =>
-  atMs + promiseMs * (1 - CLOCK_DRIFT_BOUND) - UNDETECTED_SUSPEND_MS_MAX
+const leaseEndOf = ({ atMs, promiseMs }: Round): number => atMs + lengthWithin(promiseMs)
 
-/** Keeps a member from voting while a leader may still have a lease. */
+/** Returns a time span on one machine that ends no later than `ms` on another, despite drift and suspension. */
+export const lengthWithin = (ms: number): number => ms * (1 - CLOCK_DRIFT_BOUND) - UNDETECTED_SUSPEND_MS_MAX
+
+/** Returns a time span on one machine that ends no sooner than `ms` on another. It inverts `lengthWithin`. */
+export const lengthThatOutlasts = (ms: number): number =>
+  (ms + UNDETECTED_SUSPEND_MS_MAX) / (1 - CLOCK_DRIFT_BOUND)
+
+/** Keeps a member from voting while a leader, or a follower of that leader, may still have a lease. */
 export class NoVotePromise {
   #untilMs = 0
 
   /** Renews the longest possible promise, which the process may have given just before it restarted. */
   // Mutant: restart-ends-promise
-  onStart(nowMs: Millis): void {
-    this.promise(nowMs, NO_VOTE_PROMISE_MS_MAX)
+  onStart(nowMs: Millis, longestMs: number): void {
+    this.promise(nowMs, longestMs)
   }
 
   promise(nowMs: Millis, forMs: number): void {

@@ -59,17 +59,23 @@ export const QUORUM_TIMING = {
   bulkUncommittedBytesMin: 128 * 1024,
   /** A follower has bulk traffic while this many bytes arrive in one tick. */
   bulkBytesPerTickMin: 2 * 1024,
-  /** How long a follower usually promises not to vote. The leader's lease rests on these promises. */
-  promiseMs: 250,
-  /** On a slow network, a promise is extended to this many round trips. */
-  promiseRoundTripsMin: 4,
+  /** The length of a lease, and of the promises not to vote on which it rests, between near members. */
+  leaseMs: 250,
+  /** A lease is longer by this many round trips, because one has passed when its holder learns of it. */
+  leaseRoundTrips: 1.25,
 } as const
 
 /** Only a follower that has sent something within this time gets a snapshot, or the leadership. */
 export const FOLLOWER_LIVENESS_WINDOW_MS = 1_000
 
-/** The longest promise not to vote. After a start, a member does not vote for this long. */
-export const NO_VOTE_PROMISE_MS_MAX = 1_000
+/** Which members answer strong reads under a lease: none, the leader, or all (quorum leases). */
+export type LeaseHolders = 'none' | 'leader' | 'quorum'
+
+/**
+ * The longest promise not to vote. After a start, a member does not vote for this long. It is enough for
+ * round trips of about 500 ms. With quorum leases it must cover two leases, one within the other.
+ */
+export const NO_VOTE_PROMISE_MS_MAX = { none: 0, leader: 1_000, quorum: 2_000 } as const
 /**
  * A read that the leader has not confirmed within this time is refused, and the client asks another member.
  */

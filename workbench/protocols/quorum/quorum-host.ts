@@ -1,7 +1,8 @@
 /**
- * A member of a quorum in a data server (`--replication raft`, `raft-lease`). Writes are commands in a log
- * that Raft replicates, and each replica applies committed ones to the same kind of store that a chain has.
- * The coordinator's `RaftHost` and `RaftStorage` run the core; this file joins them to the data server.
+ * A member of a quorum in a data server (`--replication raft`, `raft-lease`, `raft-quorum-leases`). Writes
+ * are commands in a log that Raft replicates, and each replica applies committed ones to the same kind of
+ * store that a chain has. The coordinator's `RaftHost` and `RaftStorage` run the core; this file joins them
+ * to the data server.
  */
 
 import { newFailure, validateWriteFields } from '../../../chain/commands/validation.ts'
@@ -22,6 +23,7 @@ import {
 } from '../../../coordinator/raft/ids.ts'
 import type { AppendEntries, RaftMessage, SnapshotChunk } from '../../../coordinator/raft/messages.ts'
 import { answerReadIndexUnderLease } from '../../../coordinator/raft/read-index.ts'
+import { sendCommitIndexToFollower } from '../../../coordinator/raft/replication.ts'
 import { trimRaftLogToBytes } from '../../../coordinator/raft/snapshot.ts'
 import type { LeaderState, RaftNodeState } from '../../../coordinator/raft/state.ts'
 import type { ChainConfig } from '../../../protocol/chain-config.ts'
@@ -50,6 +52,7 @@ import { HandOverBackoff } from './hand-over-backoff.ts'
 import { LeaderLease, NoVotePromise } from './leader-lease.ts'
 import {
   FOLLOWER_LIVENESS_WINDOW_MS,
+  type LeaseHolders,
   NO_VOTE_PROMISE_MS_MAX,
   QUORUM_RAFT_LIMITS,
   QUORUM_TIMING,
@@ -57,6 +60,8 @@ import {
 import { type PendingWrite, PendingWrites } from './pending-writes.ts'
 import { QuorumLog } from './quorum-log.ts'
 import { RaftTicker } from './raft-ticker.ts'
+import { ReadLease, type ReadLeaseRequest } from './read-lease.ts'
+import { ReadLeaseGrantor } from './read-lease-grantor.ts'
 import { ReadRoundPace } from './read-round-pace.ts'
 import { QuorumReadHandler } from './reads.ts'
 import { hardStateWithTermAtLeast, type RecoveredQuorumLog, recoverQuorumLog } from './recover.ts'
@@ -65,8 +70,7 @@ import { QuorumSnapshotStore, replaceStoreFromSnapshot } from './store-snapshot.
 import { QUORUM_CODEC, type QuorumMessage } from './wire.ts'
 
 interface QuorumOptions extends ReplicaHostOptions {
-  /** Whether strong reads at the leader use a lease, instead of a round of messages. */
-  readonly lease: boolean
+  readonly leases: LeaseHolders
   readonly rng: Rng
 }
 
@@ -86,7 +90,7 @@ export class QuorumHost extends BaseHost<QuorumMessage> {
   readonly applier = new CommandApplier(this.server.scheduler)
   readonly #self: RaftMemberId
   readonly #rng: Rng
-  readonly #withLease: boolean
+  readonly #leases: LeaseHolders
   readonly #log: QuorumLog
   readonly #readRoundPace = new ReadRoundPace()
   readonly #lease = new LeaderLease()
@@ -94,6 +98,8 @@ export class QuorumHost extends BaseHost<QuorumMessage> {
   readonly #garbageCollector = new LeaderGarbageCollector()
   readonly #snapshots: QuorumSnapshotStore
   readonly #noVotePromise = new NoVotePromise()
+  readonly #grantor = new ReadLeaseGrantor(this.#noVotePromise)
+  readonly #readLease = new ReadLease()
   readonly #handOverBackoff = new HandOverBackoff()
   /** When each other member last sent a message. */
   readonly #heardAt = new Map<RaftMemberId, Millis>()
@@ -120,7 +126,7 @@ export class QuorumHost extends BaseHost<QuorumMessage> {
     super(options, QUORUM_CODEC)
     this.#self = asRaftMemberId(options.self)
     this.#rng = options.rng
-    this.#withLease = options.lease
+    this.#leases = options.leases
     this.limits = checkChainLimits({ ...CHAIN_LIMITS, ...options.limits })
     this.programRunner = options.programRunner
     this.#reads = new QuorumReadHandler({ quorumHost: this, limits: this.limits })
@@ -171,7 +177,7 @@ export class QuorumHost extends BaseHost<QuorumMessage> {
 
   /** Until when strong reads may be answered at once; 0 without leases. */
   get leaseUntilMs(): number {
-    return this.#withLease && this.raft?.role.type === 'leader' ? this.#lease.endsAtMs : 0
+    return this.#leases !== 'none' && this.raft?.role.type === 'leader' ? this.#lease.endsAtMs : 0
   }
 
   /** Whether this member is the leader, has its lease, and knows what earlier leaders committed (Raft §8). */
@@ -180,6 +186,12 @@ export class QuorumHost extends BaseHost<QuorumMessage> {
     if (raft?.role.type !== 'leader' || raft.commit < raft.role.noopIndex) return false
     // Mutant: leads-after-lease
     return this.#nowMs < this.leaseUntilMs
+  }
+
+  /** Whether this member has a read lease, so that its log has every committed entry. */
+  get holdsReadLease(): boolean {
+    // Mutant: reads-after-read-lease
+    return this.#nowMs < this.#readLease.endsAtMs
   }
 
   get isIdle(): boolean {
@@ -210,7 +222,8 @@ export class QuorumHost extends BaseHost<QuorumMessage> {
     const last = asSeq(raft?.log.last ?? 0)
     const durable = asSeq(raft?.writes.durableLast ?? 0)
     const commit = store.meta.applied.seq
-    const leaseMs = Math.max(0, Math.round(Math.min(this.leaseUntilMs - this.#nowMs, NO_VOTE_PROMISE_MS_MAX)))
+    const remainingMs = Math.max(this.leaseUntilMs, this.#readLease.endsAtMs) - this.#nowMs
+    const leaseMs = Math.max(0, Math.round(Math.min(remainingMs, NO_VOTE_PROMISE_MS_MAX[this.#leases])))
     return {
       chain: this.chain,
       role: raft?.role.type ?? 'none',
@@ -246,7 +259,8 @@ export class QuorumHost extends BaseHost<QuorumMessage> {
     const { storage, stored } = this.#recovered
     const { retainedBytesMax } = this.limits
     this.#group = config
-    if (this.#withLease && config.members.length > 1) this.#noVotePromise.onStart(this.#nowMs)
+    if (config.members.length > 1)
+      this.#noVotePromise.onStart(this.#nowMs, NO_VOTE_PROMISE_MS_MAX[this.#leases])
     this.#raftHost = new RaftHost({
       self: this.#self,
       voters: config.members.map(({ server }) => asRaftMemberId(server)),
@@ -319,11 +333,12 @@ export class QuorumHost extends BaseHost<QuorumMessage> {
 
   onWoke(atMs: Millis): void {
     this.#lease.onWoke(atMs)
+    this.#readLease.onWoke(atMs)
   }
 
   /**
    * Calls `run`, unless the group is not formed or the disk has failed. It then checks that this member has
-   * kept its promise not to vote, and updates the leader's lease.
+   * kept its promise not to vote, and updates its lease.
    */
   #withRaftHost(run: (raftHost: RaftHost) => void): void {
     const raftHost = this.#raftHost
@@ -338,6 +353,7 @@ export class QuorumHost extends BaseHost<QuorumMessage> {
         () => `${this.#self} votes in term ${raft.term}`,
       )
     this.#lease.observe(raft, this.#nowMs)
+    this.#readLease.observe(raft, this.#nowMs)
   }
 
   #onTick(): void {
@@ -345,6 +361,7 @@ export class QuorumHost extends BaseHost<QuorumMessage> {
     this.#reads.retry()
     const { raft } = this
     if (raft?.role.type !== 'leader') return
+    this.#grantor.onTick(raft.log.last, this.#nowMs)
     const sending = [...raft.role.progress.values()].some(({ mode }) => mode.type === 'snapshot')
     if (!sending) this.#snapshots.drop()
     if (raft.commit < raft.role.noopIndex) return
@@ -383,7 +400,10 @@ export class QuorumHost extends BaseHost<QuorumMessage> {
     const nowMs = this.#nowMs
     this.#withRaftHost((host) => {
       const { raft } = host
-      if (!raft.voters.includes(from) || this.#noVotePromise.forbids(message, nowMs)) return
+      if (!raft.voters.includes(from)) return
+      if (message.type === 'read-lease-request') return this.#grantReadLease(host, from, message)
+      if (message.type === 'read-lease-grant') return this.#readLease.onGrant(raft, message, nowMs)
+      if (this.#noVotePromise.forbids(message, nowMs)) return
       this.#heardAt.set(from, nowMs)
       // The election timeout begins again at this message, so earlier ticks must not come after it.
       if (raft.role.type !== 'leader') this.#ticker?.catchUp(nowMs)
@@ -400,11 +420,20 @@ export class QuorumHost extends BaseHost<QuorumMessage> {
   }
 
   #send(to: RaftMemberId, message: RaftMessage): void {
-    if (!isLeaderMessage(message)) return this.send(asServerId(to), { message, promiseMs: 0, isIdle: false })
-    const hasReaders = this.#withLease && this.#isRecent(this.#readAtMs)
-    const wantedMs = hasReaders ? (this.#ticker?.timeouts.promiseMs(this.#lease.roundTripMs) ?? 0) : 0
-    const promiseMs = this.#lease.onSend(message, this.#nowMs, wantedMs)
+    if (!isLeaderMessage(message)) return this.#sendWithoutPromise(to, message)
+    const promiseMs = this.#lease.onSend(message, this.#nowMs, this.#wantedPromiseMs())
     this.send(asServerId(to), { message, promiseMs, isIdle: this.isIdle })
+  }
+
+  #sendWithoutPromise(to: RaftMemberId, message: QuorumMessage['message']): void {
+    this.send(asServerId(to), { message, promiseMs: 0, isIdle: false })
+  }
+
+  /** Returns the promise not to vote that the leader needs from its followers. Without readers, it is 0. */
+  #wantedPromiseMs(): number {
+    if (this.#ticker === null || !this.#isRecent(this.#readAtMs)) return 0
+    const ownMs = this.#ticker.timeouts.leaseMs(this.#lease.roundTripMs)
+    return Math.min(ownMs + this.#grantor.extraPromiseMs(this.#nowMs), NO_VOTE_PROMISE_MS_MAX[this.#leases])
   }
 
   #onFlush(): void {
@@ -414,6 +443,9 @@ export class QuorumHost extends BaseHost<QuorumMessage> {
       this.#reads.requestReadIndex((id) => host.askRead(id))
       host.endIteration()
       this.#readRoundPace.onFlush(host.raft, this, host)
+      if (this.#leases !== 'quorum') return
+      if (host.raft.role.type === 'leader') this.#updateHolders(host)
+      else this.#renewReadLease(host.raft)
     })
   }
 
@@ -444,6 +476,40 @@ export class QuorumHost extends BaseHost<QuorumMessage> {
     for (const { id } of this.#newProposals) this.#reject(id, this.#notServing())
     this.#newProposals = []
     this.#reads.failAll(this.#notServing())
+  }
+
+  // Quorum leases (docs/internals/quorum-leases.md).
+
+  /** Asks the leader for a read lease, if this follower has readers. */
+  #renewReadLease(raft: RaftNodeState): void {
+    if (raft.leader === null || this.#ticker === null || !this.#isRecent(this.#readAtMs)) return
+    const request = this.#readLease.takeDueRequest(raft, this.#nowMs, this.#ticker.timeouts)
+    if (request !== null) this.#sendWithoutPromise(raft.leader, request)
+  }
+
+  #grantReadLease(host: RaftHost, from: RaftMemberId, request: ReadLeaseRequest): void {
+    if (host.raft.role.type !== 'leader') return // the follower will ask the next leader
+    const nowMs = this.#nowMs
+    // Mutant: lease-request-is-no-read
+    this.#readAtMs = nowMs
+    const leaderLeaseMs = this.leadsUnderLease ? this.leaseUntilMs - nowMs : 0
+    const grant = this.#grantor.grant(host.raft, from, request, { nowMs, leaderLeaseMs })
+    this.#requireHolders(host)
+    this.#sendWithoutPromise(from, grant)
+  }
+
+  /** Makes commits wait for the followers whose leases may still run, and returns those. */
+  #requireHolders(host: RaftHost): readonly RaftMemberId[] {
+    const followers = this.#grantor.holders(this.#nowMs)
+    host.step({ type: 'require-followers', followers })
+    return followers
+  }
+
+  /** Stops waiting for leases that have ended, and sends the commit index to the holders, whose reads wait. */
+  #updateHolders(host: RaftHost): void {
+    // Mutant: holder-waits-for-heartbeat
+    for (const holder of this.#requireHolders(host))
+      sendCommitIndexToFollower(host.raft, holder, host.raft.commit, host)
   }
 
   // Writes.
@@ -574,6 +640,7 @@ export class QuorumHost extends BaseHost<QuorumMessage> {
   #applyNext(at: LogPosition, command: QuorumCommand | null): void {
     const { entry, answer } = raftCommandToStoreEntry(this.store, at, command, this)
     this.store.apply(entry)
+    this.#reads.onApplied(at.seq)
     if (command !== null && command.type !== 'write') this.#garbageCollector.onCommandEnded()
     if (entry.sessions?.opens)
       this.#garbageCollector.onSessionUsed(at.seq as number as SessionId, this.#nowMs)
@@ -603,6 +670,7 @@ export class QuorumHost extends BaseHost<QuorumMessage> {
       this.note(`takes over the leader's state at ${meta.lastIndex}`)
       this.#log.holdUntilStoreFlushed()
       replaceStoreFromSnapshot(this.store, payload, meta)
+      this.#reads.onSnapshotInstalled()
       this.flushStore()
     },
     touched: () => {}, // the server flushes by itself after each iteration
@@ -616,6 +684,7 @@ export class QuorumHost extends BaseHost<QuorumMessage> {
     this.#handOverBackoff.postpone(this.#nowMs)
     if (role !== 'leader') {
       this.#lease.resign()
+      this.#grantor.resign()
       this.#abandonWrites('is no longer the leader')
       this.#garbageCollector.reset()
       this.#snapshots.drop()

@@ -7,6 +7,8 @@ export interface WaitingRead {
   readonly request: RequestId
   readonly command: ReadCommand
   readonly since: Millis
+  /** Set with the answer. Under a read lease, that may come before the leader's reply. */
+  isAnswered: boolean
 }
 
 /**

@@ -1,8 +1,8 @@
 /**
  * The read path of a quorum. Any member answers a strong read once it has applied everything that the leader
- * had committed when the read arrived (ReadIndex, Raft §8). The leader may also answer under its lease. An
- * eventual read returns what this member has applied, which is committed but may be stale. Every read is
- * atomic, because the store is always at one applied index.
+ * had committed when the read arrived (ReadIndex, Raft §8). The leader may also answer under its lease, and
+ * so may a follower under a read lease. An eventual read returns what this member has applied, which is
+ * committed but may be stale. Every read is atomic, because the store is always at one applied index.
  */
 
 import { newFailure, validateReadFields } from '../../../chain/commands/validation.ts'
@@ -19,7 +19,8 @@ import {
 import { scanVisibleKeys } from '../../../chain/extensions/scans/visible-keys.ts'
 import type { ChainLimits } from '../../../chain/limits.ts'
 import { orIfDamaged } from '../../../chain/recovery/damage.ts'
-import type { ReadIndexRequestId } from '../../../coordinator/raft/ids.ts'
+import type { LogIndex, ReadIndexRequestId } from '../../../coordinator/raft/ids.ts'
+import type { RaftLog } from '../../../coordinator/raft/log.ts'
 import type { RaftNodeState } from '../../../coordinator/raft/state.ts'
 import type { ChainConfig } from '../../../protocol/chain-config.ts'
 import type {
@@ -29,10 +30,12 @@ import type {
   ReadResult,
   VersionedValue,
 } from '../../../protocol/commands.ts'
-import type { Millis, RequestId } from '../../../protocol/ids.ts'
+import type { Millis, RequestId, Seq } from '../../../protocol/ids.ts'
 import { unreachable } from '../../../protocol/invariants.ts'
+import { ShortLivedMap } from '../../../protocol/short-lived-map.ts'
 import type { DeferredStore } from '../../../storage/deferred-store.ts'
 import { ReadIndexRequests, type WaitingRead } from './read-index-requests.ts'
+import { UnappliedWrites } from './unapplied-writes.ts'
 
 /** The fields and methods of `QuorumHost` that the read path uses. */
 interface ReadingHost {
@@ -45,6 +48,7 @@ interface ReadingHost {
   readonly nowMs: Millis
   readonly wallMs: Millis
   readonly leadsUnderLease: boolean
+  readonly holdsReadLease: boolean
   readonly heardAtMs: number | null
   reply(request: RequestId, result: ReadResult | Failure): void
   isWanted(request: RequestId): boolean
@@ -58,12 +62,15 @@ const STOPPED = newFailure('NOT_SERVING', 'this member takes no part in its quor
 export class QuorumReadHandler {
   /**
    * Counters for the server's status. They have the same names as a chain's counters, so asking the leader
-   * for its commit index counts as a `versionQuery`.
+   * for its commit index counts as a `versionQuery`, and each read that had to wait as a `versionQueryRead`.
    */
   readonly counters = { localReads: 0, versionQueries: 0, versionQueryReads: 0 }
   readonly #quorumHost: ReadingHost
   readonly #limits: ChainLimits
   readonly #readIndexRequests = new ReadIndexRequests()
+  readonly #unappliedWrites = new UnappliedWrites()
+  /** The reads under a read lease that wait for an entry, by its index. Each has asked the leader, too. */
+  readonly #readsByEntry = new ShortLivedMap<number, WaitingRead[]>()
 
   constructor(options: { readonly quorumHost: ReadingHost; readonly limits: ChainLimits }) {
     this.#quorumHost = options.quorumHost
@@ -78,11 +85,66 @@ export class QuorumReadHandler {
     const quorumHost = this.#quorumHost
     const refusal = this.#refusal(command)
     if (refusal !== null) return quorumHost.reply(request, refusal)
-    if (this.#mayAnswerHere(options)) {
-      this.counters.localReads++
-      return quorumHost.reply(request, this.#answer(command))
+    if (this.#mayAnswerHere(options)) return this.#replyAtOnce(request, this.#answer(command))
+    const read = { request, command, since: quorumHost.nowMs, isAnswered: false }
+    const { raft, holdsReadLease } = quorumHost
+    if (raft !== null && holdsReadLease && options.consistency.type === 'strong')
+      this.#readUnderLease(read, raft)
+    else this.#readIndexRequests.add(read)
+  }
+
+  #replyAtOnce(request: RequestId, answer: ReadResult | Failure): void {
+    this.counters.localReads++
+    this.#quorumHost.reply(request, answer)
+  }
+
+  /**
+   * Reads at a follower whose log has every committed entry. If an entry that is not applied may change the
+   * result, the read waits for that entry and also asks the leader. The first of the two answers it.
+   */
+  #readUnderLease(read: WaitingRead, { log }: RaftNodeState): void {
+    const { request, command } = read
+    let awaited = this.#newestWriteOf(command, log)
+    if (awaited === null) {
+      const undeclared = this.#collectorFor(command)
+      const answer = this.#answer(command, undeclared)
+      // Mutant: holder-ignores-undeclared-keys
+      const usedKeys = undeclared?.usedKeys ?? null
+      if (usedKeys !== null) awaited = this.#newestWriteOf(usedKeys, log)
+      if (awaited === null) return this.#replyAtOnce(request, answer)
     }
-    this.#readIndexRequests.add({ request, command, since: quorumHost.nowMs })
+    // A script may use other keys when it runs again, so a program waits for the whole log.
+    // Mutant: program-waits-for-named-keys
+    if (command.type === 'call') awaited = log.last
+    const others = this.#readsByEntry.get(awaited)
+    if (others === undefined) this.#readsByEntry.set(awaited, [read])
+    else others.push(read)
+    // Mutant: holder-only-waits
+    this.#readIndexRequests.add(read)
+  }
+
+  /** Returns the newest entry that is not applied and may change the result of a read, or null. */
+  // Mutant: holder-reads-written-keys
+  #newestWriteOf(command: ReadCommand, log: RaftLog): LogIndex | null {
+    const applied: number = this.#quorumHost.store.meta.applied.seq
+    if (log.last <= applied) return null
+    return command.type === 'scan'
+      ? log.last
+      : this.#unappliedWrites.newestWriteOf(command.keys, log, applied)
+  }
+
+  /** Answers the reads that have waited for this entry. */
+  // Mutant: holder-only-asks
+  onApplied(index: Seq): void {
+    const reads = this.#readsByEntry.get(index)
+    if (reads === undefined) return
+    this.#readsByEntry.delete(index)
+    this.#answerWaitingReads(reads)
+  }
+
+  /** Forgets the entries that reads wait for, because a snapshot skips them. The leader's replies remain. */
+  onSnapshotInstalled(): void {
+    this.#readsByEntry.clear()
   }
 
   #refusal(command: ReadCommand): Failure | null {
@@ -136,10 +198,17 @@ export class QuorumReadHandler {
   }
 
   onReady(id: ReadIndexRequestId): void {
-    const reads = this.#readIndexRequests.take(id)
-    this.counters.versionQueryReads += reads.length
-    for (const { request, command } of reads)
+    this.#answerWaitingReads(this.#readIndexRequests.take(id))
+  }
+
+  #answerWaitingReads(reads: readonly WaitingRead[]): void {
+    for (const read of reads) {
+      if (read.isAnswered) continue
+      read.isAnswered = true
+      this.counters.versionQueryReads++
+      const { request, command } = read
       this.#quorumHost.later(request, () => this.#quorumHost.reply(request, this.#answer(command)))
+    }
   }
 
   onRefused(id: ReadIndexRequestId): void {
@@ -157,15 +226,23 @@ export class QuorumReadHandler {
   }
 
   #fail(reads: readonly WaitingRead[], failure: Failure): void {
-    for (const { request } of reads) this.#quorumHost.reply(request, failure)
+    for (const read of reads) {
+      if (!read.isAnswered) this.#quorumHost.reply(read.request, failure)
+      read.isAnswered = true
+    }
   }
 
-  #answer(command: ReadCommand): ReadResult | Failure {
+  /** Returns a collector of the keys that a program uses without naming them. Other reads need none. */
+  #collectorFor(command: ReadCommand): UndeclaredKeyCollector | undefined {
+    return command.type === 'call' ? new UndeclaredKeyCollector(command, this.#quorumHost.config) : undefined
+  }
+
+  #answer(command: ReadCommand, undeclared = this.#collectorFor(command)): ReadResult | Failure {
     if (this.#quorumHost.raft === null) return STOPPED
-    return orIfDamaged(() => this.#read(command), null) ?? STOPPED
+    return orIfDamaged(() => this.#read(command, undeclared), null) ?? STOPPED
   }
 
-  #read(command: ReadCommand): ReadResult | Failure {
+  #read(command: ReadCommand, undeclared: UndeclaredKeyCollector | undefined): ReadResult | Failure {
     const { store } = this.#quorumHost
     const at = store.meta.applied.seq
     if (command.type === 'scan') {
@@ -181,9 +258,8 @@ export class QuorumReadHandler {
       return { type: 'page', keys, values: items, more, committed: true, at, ...counted }
     }
     if (command.type === 'call') {
-      const undeclared = new UndeclaredKeyCollector(command, this.#quorumHost.config)
       const outcome = runReadOnlyProgram(command, this.#quorumHost, { at, undeclared })
-      const usedKeys = undeclared.usedKeys
+      const usedKeys = undeclared?.usedKeys
       return (
         (usedKeys && validateKeysUsedByProgram(usedKeys, this.#quorumHost)) ??
         readOnlyProgramAnswer(outcome, at, this.#limits)

@@ -36,7 +36,7 @@ import {
 } from '../../../protocol/commands.ts'
 import type { Entry, KeyWrite } from '../../../protocol/entry.ts'
 import { asMillis, type Key, type LogPosition, type Millis, type Seq } from '../../../protocol/ids.ts'
-import { unreachable } from '../../../protocol/invariants.ts'
+import { invariant, unreachable } from '../../../protocol/invariants.ts'
 import type { QuorumCommand } from './commands.ts'
 
 /**
@@ -187,7 +187,12 @@ class CommittedContext implements EvaluationContext, ProgramStoreView {
   }
 
   call(call: ProgramCall): ProgramOutcome {
-    return this.#programRunner(call, this)
+    const outcome = this.#programRunner(call, this)
+    // The holder of a read lease reads all other keys without waiting for this entry.
+    const named = new Set(call.keys)
+    const other = outcome.writes.find(({ key }) => !named.has(key) && !isReservedKey(key))
+    invariant('WritesOnlyNamedKeys', other === undefined, () => `entry ${this.seq} writes ${other?.key}`)
+    return outcome
   }
 }
 

@@ -4,7 +4,7 @@
  * depend on these timeouts.
  */
 import type { RaftNodeState } from '../../../coordinator/raft/state.ts'
-import { NO_VOTE_PROMISE_MS_MAX, QUORUM_TIMING, RAFT_TICK_MS } from './limits.ts'
+import { QUORUM_TIMING, RAFT_TICK_MS } from './limits.ts'
 
 /** The facts on which a member's election timeout depends. */
 export interface ElectionTimeoutInputs {
@@ -60,12 +60,12 @@ export class RaftTimeouts {
   }
 
   /**
-   * Returns the promise that a leader with readers asks for. It is as long as the lease of a chain's member,
-   * and never longer than the election timeout.
+   * Returns the length of a lease that can be renewed without a gap over this round trip. Between near
+   * members, it is as long as the lease of a chain's member. Between distant ones, it may exceed the election
+   * timeout, and then delays an election.
    */
-  promiseMs(roundTripMs: number): number {
-    const usualMs = Math.min(QUORUM_TIMING.promiseMs, this.silenceMs / 2)
-    const wantedMs = Math.max(usualMs, QUORUM_TIMING.promiseRoundTripsMin * roundTripMs)
-    return Math.ceil(Math.min(wantedMs, this.silenceMs, NO_VOTE_PROMISE_MS_MAX))
+  leaseMs(roundTripMs: number): number {
+    const nearMs = Math.min(QUORUM_TIMING.leaseMs, this.silenceMs / 2)
+    return Math.ceil(nearMs + QUORUM_TIMING.leaseRoundTrips * roundTripMs)
   }
 }

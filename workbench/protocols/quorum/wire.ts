@@ -16,17 +16,18 @@ import { CodecError, FieldReader, throwUnknownKind } from '../../../protocol/cod
 import { beginPayload, type FieldWriter } from '../../../protocol/codec/field-writer.ts'
 import { createMessageCodec } from '../../../server/data/hosting/base-host.ts'
 import { decodeRaftEntryBatch, encodeRaftEntryBatch } from './entry-batch.ts'
+import type { ReadLeaseGrant, ReadLeaseRequest } from './read-lease.ts'
 
-/** A message of Raft, with what a leader adds to its entries, heartbeats and snapshots. */
+/** A message of Raft or about a read lease, with what a leader adds to its entries, heartbeats and snapshots. */
 export interface QuorumMessage {
-  readonly message: RaftMessage
+  readonly message: RaftMessage | ReadLeaseRequest | ReadLeaseGrant
   /** The follower must not vote for this many milliseconds, because the leader's lease rests on that. */
   readonly promiseMs: number
   /** Whether the leader is idle, so that its next heartbeats may be four times rarer. */
   readonly isIdle: boolean
 }
 
-const KIND = { other: 0, append: 1, matched: 2 } as const
+const KIND = { other: 0, append: 1, matched: 2, leaseRequest: 3, leaseGrant: 4 } as const
 const TAG = { null: 0, false: 1, true: 2, count: 3, bytes: 4, list: 5 } as const
 
 export const QUORUM_CODEC = createMessageCodec(encodeQuorumMessage, decodeQuorumMessage)
@@ -48,6 +49,18 @@ export function encodeQuorumMessage({ message, promiseMs, isIdle }: QuorumMessag
     writer.count(message.term)
     writer.count(message.round)
     writer.count(message.outcome.index)
+  } else if (message.type === 'read-lease-request') {
+    writer.byte(KIND.leaseRequest)
+    writer.count(message.incarnation)
+    writer.millis(message.askedAtMs)
+    writer.count(message.wantedMs)
+  } else if (message.type === 'read-lease-grant') {
+    writer.byte(KIND.leaseGrant)
+    writer.count(message.incarnation)
+    writer.millis(message.askedAtMs)
+    writer.count(message.leaseMs)
+    writer.count(message.lastIndex)
+    writer.count(message.lastTerm)
   } else {
     writer.byte(KIND.other)
     writeValue(writer, raftMessageToArray(message))
@@ -66,13 +79,17 @@ export function decodeQuorumMessage(payload: Uint8Array): QuorumMessage {
   return { message, promiseMs, isIdle }
 }
 
-function readMessage(reader: FieldReader): RaftMessage | null {
+function readMessage(reader: FieldReader): QuorumMessage['message'] | null {
   const kind = reader.byte()
   switch (kind) {
     case KIND.append:
       return readAppend(reader)
     case KIND.matched:
       return readMatched(reader)
+    case KIND.leaseRequest:
+      return readLeaseRequest(reader)
+    case KIND.leaseGrant:
+      return readLeaseGrant(reader)
     case KIND.other:
       return raftMessageFromArray(readValue(reader))
     default:
@@ -106,6 +123,22 @@ const readMatched = (reader: FieldReader): AppendReply => ({
   term: asTerm(reader.count()),
   round: reader.count(),
   outcome: { type: 'matched', index: asLogIndex(reader.count()) },
+})
+
+const readLeaseRequest = (reader: FieldReader): ReadLeaseRequest => ({
+  type: 'read-lease-request',
+  incarnation: reader.count(),
+  askedAtMs: reader.millis(),
+  wantedMs: reader.count(),
+})
+
+const readLeaseGrant = (reader: FieldReader): ReadLeaseGrant => ({
+  type: 'read-lease-grant',
+  incarnation: reader.count(),
+  askedAtMs: reader.millis(),
+  leaseMs: reader.count(),
+  lastIndex: asLogIndex(reader.count()),
+  lastTerm: asTerm(reader.count()),
 })
 
 function writeValue(writer: FieldWriter, value: unknown): void {

@@ -11,6 +11,7 @@ import { BREAKABLE_LEASE_RULES } from './lease-rules.ts'
 import { BREAKABLE_MIRROR_RULES } from './mirror-rules.ts'
 import { BREAKABLE_WRITE_ORDER_RULES } from './order-rules.ts'
 import { BREAKABLE_PRIMARY_BACKUP_RULES } from './primary-backup-rules.ts'
+import { BREAKABLE_QUORUM_LEASE_RULES } from './quorum-lease-rules.ts'
 import { BREAKABLE_RAFT_RULES, RAFT_RULES_FOR_MUTANTS } from './raft-rules.ts'
 import { BREAKABLE_REDIS_RULES } from './redis-rules.ts'
 import { BREAKABLE_RESEND_RULES } from './resend-rules.ts'
@@ -46,6 +47,7 @@ export const ALL_BREAKABLE_RULES = {
   ...BREAKABLE_HERMES_RULES,
   ...BREAKABLE_RAFT_RULES,
   ...RAFT_RULES_FOR_MUTANTS,
+  ...BREAKABLE_QUORUM_LEASE_RULES,
   ...BREAKABLE_ABD_RULES,
   ...BREAKABLE_ZNODE_RULES,
   ...BREAKABLE_FAST_PATH_RULES,

@@ -1,11 +1,12 @@
 /** Short runs of a Raft group with leases. Each fails without one rule of the lease, and throws then. */
 import assert from 'node:assert/strict'
+import type { LeaseHolders } from '../../../../workbench/protocols/quorum/limits.ts'
 import { decodeQuorumMessage, encodeQuorumMessage } from '../../../../workbench/protocols/quorum/wire.ts'
 import { get, type Node, othersOf, put, QuorumWorld } from './quorum-world.ts'
 
 /** Starts a group whose leader has a key. */
-export async function groupWithKey({ lease } = { lease: true }) {
-  const world = new QuorumWorld({ lease })
+export async function groupWithKey(leases: LeaseHolders = 'leader') {
+  const world = new QuorumWorld({ leases })
   const leader = await world.elected()
   const [first, second] = othersOf(world, leader).sort((a, b) => a.name.localeCompare(b.name))
   assert(first !== undefined && second !== undefined)

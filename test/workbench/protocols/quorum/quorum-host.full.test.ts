@@ -33,7 +33,7 @@ describe('a member of a quorum', () => {
   })
 
   test('the leader answers reads without a message under its lease, and stops when the lease ends', async () => {
-    const world = new QuorumWorld({ lease: true })
+    const world = new QuorumWorld({ leases: 'leader' })
     const leader = await world.elected()
     await put(world, leader, 'k', 'one')
     await get(world, leader, 'k') // the first read takes a round, which begins the lease

@@ -12,6 +12,7 @@ import {
 } from '../../../../protocol/ids.ts'
 import type { ReplicaHostOptions } from '../../../../server/data/hosting/host-options.ts'
 import type { ReplicaHostEvent } from '../../../../server/data/hosting/replica-host.ts'
+import type { LeaseHolders } from '../../../../workbench/protocols/quorum/limits.ts'
 import { QuorumHost } from '../../../../workbench/protocols/quorum/quorum-host.ts'
 import { SimCluster } from '../../../../workbench/sim/cluster.ts'
 import { FAULT_FREE_ENVIRONMENT } from '../../../../workbench/sim/cluster-shape.ts'
@@ -20,6 +21,8 @@ import { runProgram } from '../../../support/program-host.ts'
 
 export const CHAIN = asChainId('c0')
 export const NAMES = ['n1', 'n2', 'n3'].map(asServerId)
+
+const PROTOCOLS = { none: 'raft', leader: 'raft-lease', quorum: 'raft-quorum-leases' } as const
 
 export type Answer = Parameters<QuorumHost['reply']>[1]
 
@@ -33,7 +36,7 @@ export class Node {
   readonly answers = new Map<number, Answer>()
   readonly flushes: (() => void)[] = []
 
-  constructor(options: ReplicaHostOptions, lease: boolean) {
+  constructor(options: ReplicaHostOptions, leases: LeaseHolders, incarnation: number) {
     const { self, store, server } = options
     const flush = store.flush.bind(store)
     store.flush = () => new Promise<void>((resolve) => this.flushes.push(resolve)).then(flush)
@@ -41,8 +44,8 @@ export class Node {
     this.name = self
     this.host = new QuorumHost({
       ...options,
-      lease,
-      rng: new Rng(self.charCodeAt(1)),
+      leases,
+      rng: new Rng(self.charCodeAt(1)).fork(`${incarnation}`),
       programRunner: runProgram,
       limits: { retainedBytesMax: 1 },
     })
@@ -57,14 +60,17 @@ export class QuorumWorld extends SimCluster {
   readonly nodes: ReadonlyMap<ServerId, Node>
   #requests = 0
 
-  constructor({ lease = false, durability = 'sync' }: { lease?: boolean; durability?: Durability } = {}) {
+  constructor({
+    leases = 'none',
+    durability = 'sync',
+  }: { leases?: LeaseHolders; durability?: Durability } = {}) {
     const nodes = new Map<ServerId, Node>()
     super({
       rng: new Rng(1),
-      shape: { replication: lease ? 'raft-lease' : 'raft', clients: 0, durability },
+      shape: { replication: PROTOCOLS[leases], clients: 0, durability },
       environment: { ...FAULT_FREE_ENVIRONMENT, slowMessageShare: 0, slowSyncShare: 0 },
-      makeHost: () => (options) => {
-        const node = new Node(options, lease)
+      makeHost: (process) => (options) => {
+        const node = new Node(options, leases, process.incarnation)
         nodes.set(node.name, node)
         return node.host
       },

@@ -21,7 +21,7 @@ const makeBrokenHost: SimReplicaHostFactory = (process) => (options) =>
   new HostWithEndlessLease({
     ...options,
     // The real lease protocol is off, so followers make no promise that would delay the next election.
-    lease: false,
+    leases: 'none',
     rng: process.rng.fork(`quorum ${options.chain} ${process.incarnation}`),
   })
 
@@ -45,6 +45,7 @@ describe('simulated clusters with Raft or plain chain replication under faults',
     ['raft', 7],
     ['raft-lease', 3],
     ['raft-lease', 5],
+    ['raft-quorum-leases', 3],
     ['chain', 3],
   ] as const)('%s passes all checks with seed %i', { timeout: TIMEOUT_MS }, async (replication, seed) => {
     expect(await failureOf({ seed, replication, faultSeconds: 10, clients: 4 })).toBeNull()

@@ -3,7 +3,7 @@ import { SimCluster } from '../../../../workbench/sim/cluster.ts'
 import { FAULT_FREE_ENVIRONMENT } from '../../../../workbench/sim/cluster-shape.ts'
 import { Rng } from '../../../../workbench/sim/kernel/rng.ts'
 
-test.each(['raft', 'raft-lease'] as const)(
+test.each(['raft', 'raft-lease', 'raft-quorum-leases'] as const)(
   '%s: each of five servers leads one of five groups, also after a restart',
   async (replication) => {
     const cluster = new SimCluster({

@@ -1,6 +1,5 @@
 import { describe, expect, test } from 'vitest'
 import { asLogIndex, asTerm } from '../../../../coordinator/raft/ids.ts'
-import type { RaftMessage } from '../../../../coordinator/raft/messages.ts'
 import { NON_USER_SESSION_OWNER } from '../../../../protocol/access.ts'
 import { CodecError } from '../../../../protocol/codec/field-reader.ts'
 import { asKey, asMillis, asSessionId, asSessionRequestNumber } from '../../../../protocol/ids.ts'
@@ -9,12 +8,16 @@ import {
   encodeQuorumCommand,
   type QuorumCommand,
 } from '../../../../workbench/protocols/quorum/commands.ts'
-import { decodeQuorumMessage, encodeQuorumMessage } from '../../../../workbench/protocols/quorum/wire.ts'
+import {
+  decodeQuorumMessage,
+  encodeQuorumMessage,
+  type QuorumMessage,
+} from '../../../../workbench/protocols/quorum/wire.ts'
 
 const bytes = (...values: number[]) => Uint8Array.from(values)
 
 describe('messages of Raft', () => {
-  const messages: readonly RaftMessage[] = [
+  const messages: readonly QuorumMessage['message'][] = [
     {
       type: 'append-entries',
       term: asTerm(3),
@@ -48,6 +51,15 @@ describe('messages of Raft', () => {
       done: true,
     },
     { type: 'read-index-reply', term: asTerm(1), incarnation: 2 ** 47, batch: 3, index: null },
+    { type: 'read-lease-request', incarnation: 2 ** 47, askedAtMs: asMillis(12.5), wantedMs: 300 },
+    {
+      type: 'read-lease-grant',
+      incarnation: 2 ** 47,
+      askedAtMs: asMillis(12.5),
+      leaseMs: 280,
+      lastIndex: asLogIndex(9),
+      lastTerm: asTerm(2),
+    },
   ]
 
   test.each(messages)('$type survives encoding and decoding', (message) => {
