@@ -45,6 +45,7 @@ function becomeLeader(raft: RaftNodeState, term: number = raft.term): void {
     heartbeatElapsed: 0,
     quorumElapsed: 0,
     transfer: null,
+    requiredFollowers: [],
     reads: { waiting: [], confirming: [] },
   }
 }

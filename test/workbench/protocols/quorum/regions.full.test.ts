@@ -62,7 +62,7 @@ describe.each(ROUND_TRIPS)('with round trips of %i, %i and %i ms', (...roundTrip
     world.server(second.name).crash()
     const diedAtUs = world.scheduler.nowUs
     await put(world, leader, 'k', 'two')
-    await world.until(() => leader.host.status.dirty === 0, 5)
+    for (let ms = 0; ms < 5_000 && leader.host.status.dirty !== 0; ms++) await world.pass(1)
     const stallMs = (world.scheduler.nowUs - diedAtUs) / 1000
     expect(stallMs).toBeGreaterThan(leaseMs - 105)
     // Its last request may be on its way, the leader allows for drift, and it notices the end at a tick.
