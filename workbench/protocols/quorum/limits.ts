@@ -63,6 +63,8 @@ export const QUORUM_TIMING = {
   leaseMs: 250,
   /** A lease is longer by this many round trips, because one has passed when its holder learns of it. */
   leaseRoundTrips: 1.25,
+  /** A promise that lasts this many round trips is not extended. */
+  promiseRoundTrips: 4,
 } as const
 
 /** Only a follower that has sent something within this time gets a snapshot, or the leadership. */

@@ -432,7 +432,7 @@ export class QuorumHost extends BaseHost<QuorumMessage> {
   /** Returns the promise not to vote that the leader needs from its followers. Without readers, it is 0. */
   #wantedPromiseMs(): number {
     if (this.#ticker === null || !this.#isRecent(this.#readAtMs)) return 0
-    const ownMs = this.#ticker.timeouts.leaseMs(this.#lease.roundTripMs)
+    const ownMs = this.#ticker.timeouts.promiseMs(this.#lease.roundTripMs)
     return Math.min(ownMs + this.#grantor.extraPromiseMs(this.#nowMs), NO_VOTE_PROMISE_MS_MAX[this.#leases])
   }
 

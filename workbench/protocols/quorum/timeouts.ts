@@ -68,4 +68,10 @@ export class RaftTimeouts {
     const nearMs = Math.min(QUORUM_TIMING.leaseMs, this.silenceMs / 2)
     return Math.ceil(nearMs + QUORUM_TIMING.leaseRoundTrips * roundTripMs)
   }
+
+  /** Returns the promise for the leader's own lease. It delays elections, so short round trips add nothing. */
+  promiseMs(roundTripMs: number): number {
+    const enoughMs = Math.max(this.leaseMs(0), Math.ceil(QUORUM_TIMING.promiseRoundTrips * roundTripMs))
+    return Math.min(enoughMs, this.leaseMs(roundTripMs))
+  }
 }
