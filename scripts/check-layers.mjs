@@ -111,6 +111,7 @@ const PORTABLE = [
   'server/data/chain-host',
   'workbench/protocols',
   'workbench/compare/description',
+  'workbench/compare/formulas',
   'workbench/compare/simulate/testbed.ts',
   'workbench/compare/simulate/simulated-run.ts',
 ]

@@ -2,6 +2,7 @@ import { quoteForShell } from '../../runtime/shell-word.ts'
 import {
   DURABILITY_LEVELS,
   KEY_DISTRIBUTIONS,
+  PLACEMENTS,
   REQUEST_ROUTING_POLICIES,
 } from '../../workbench/compare/description/description.ts'
 import { METRIC_NAMES } from '../../workbench/compare/description/metrics.ts'
@@ -31,25 +32,38 @@ const CONDITION_OPTIONS = {
     ),
   }),
   ...inHelpGroup('Workload:', {
+    workload: stringOption(
+      'A published workload, such as twitter-52; --list names them. Other flags override its figures',
+    ),
     reads: stringOption('Share of reads, in percent; the rest are writes. Default: 95'),
     ycsb: stringOption('A workload of YCSB, A to F, instead of --reads'),
     keys: stringOption(
       `How keys are chosen: ${KEY_DISTRIBUTIONS.join(', ')}. Default: uniform, or that of --ycsb`,
     ),
+    skew: stringOption('Zipf exponent of the keys’ popularity, from 0 (uniform) to 4, instead of --keys'),
+    'write-skew': stringOption('The same for the writes. Default: that of --skew'),
     records: stringOption('Number of keys. Default: 10,000, or fewer if the values are large'),
     values: stringOption('Size of a value, such as 100 or 10kB. Default: 100, or 1kB with --ycsb'),
   }),
   ...inHelpGroup('Load:', {
     outstanding: stringOption('Requests in flight (a closed loop). Default: 64'),
-    rate: stringOption('Offered requests per second (an open loop), instead of --outstanding'),
+    rate: stringOption(
+      'Offered requests per second (an open loop), instead of --outstanding. Default with --regions: 1000',
+    ),
     clients: stringOption('Number of clients, which share the load. Default: 1'),
     route: stringOption(
       `Which replica a client asks: ${REQUEST_ROUTING_POLICIES.join(', ')}. Default: spread; nearest if --link delays`,
     ),
   }),
-  ...inHelpGroup('Network and faults (n1 is the head, leader or primary):', {
+  ...inHelpGroup('Network and faults (in a fault, n1 is the head, leader or primary):', {
     delay: stringOption('Delay of every link, one way, such as 1ms'),
     bandwidth: stringOption('Bandwidth of each replica, such as 100Mbit'),
+    regions: stringOption(
+      'Cloud regions with a replica and a client each, such as us-east-1,eu-west-1,ap-northeast-1',
+    ),
+    placement: stringOption(
+      `Which replica is the head or leader: ${PLACEMENTS.join(' or ')} (n1). Default: best, if every replica has a site or region`,
+    ),
     site: repeatableOption('A group of hosts, such as east=n1,n2,client1'),
     link: repeatableOption('A delayed or narrow link, such as n5=20ms, n1-n2=5ms,10Mbit or east-west=40ms'),
     disk: repeatableOption('A replica whose syncs take longer, such as n1=20ms'),
@@ -106,7 +120,7 @@ export const compareCommand = defineCommand({
       data: stringOption(
         'Folder for the data of all systems, on the disk to measure. Default: that of --out',
       ),
-      list: flagOption('List the protocols and the experiments that come with Catenary'),
+      list: flagOption('List the protocols, experiments, workloads and regions that come with Catenary'),
       redraw: flagOption('Make charts and tables again from .results.json files; measure nothing'),
     }),
     ...inHelpGroup('Other machines:', {
@@ -118,6 +132,8 @@ export const compareCommand = defineCommand({
   },
   examples: {
     '$0 compare': 'chain or quorum?',
+    '$0 compare --simulate --rate 5000 --reads 95 --skew 1.2 --regions us-east-1,eu-west-1,ap-northeast-1':
+      'chain or quorum for your workload?',
     '$0 compare --protocols craq,raft-lease,abd --reads 90 --keys zipfian --values 1000 --replicas 5 --link n5=20ms --rate 1000..50000':
       'your own experiment',
     '$0 compare shards --replicas 7 --simulate': 'a published figure, changed and simulated',
@@ -126,13 +142,13 @@ export const compareCommand = defineCommand({
   epilogue:
     'A number can be a list (3,5,7) or a range (1k..50k), which becomes the horizontal axis. A flag overrides the field of the same name in a file. docs/comparing/EXPERIMENTS.md has more.\nExit status 0: everything was measured. 1: something was not, and the report says why. 130: interrupted; what was measured is kept.',
   handler: async (args) => {
-    const { printExperimentsAndProtocols, regenerateReports, runComparisonExperiments } = await import(
+    const { printKnownNames, regenerateReports, runComparisonExperiments } = await import(
       '../compare/run-compare.ts'
     )
     const { experiments: given = [], out } = args
     if (args.list) {
       refuseOptionsExcept(['list'], 'has no effect with --list')
-      return printExperimentsAndProtocols()
+      return printKnownNames()
     }
     if (args.redraw) {
       refuseOptionsExcept(['redraw', 'out'], 'has no effect with --redraw')
@@ -144,10 +160,16 @@ export const compareCommand = defineCommand({
     if (usesExistingCluster) refuseOptionsIfGiven(['simulate', 'host'], `cannot be combined with --${named}`)
     else refuseOptionsIfGiven(Object.keys(EXISTING_CLUSTER_OPTIONS), 'needs --servers or --url')
 
-    const { 'warm-up': warmUp, ...settings } = pick(args, { ...MEASUREMENT_OPTIONS, ...CONDITION_OPTIONS })
+    const {
+      'warm-up': warmUp,
+      'write-skew': writeSkew,
+      ...settings
+    } = pick(args, { ...MEASUREMENT_OPTIONS, ...CONDITION_OPTIONS })
     const flags = {
       ...settings,
       warmUp,
+      writeSkew,
+      regions: args.regions === undefined ? undefined : splitCommaList(args.regions),
       protocols: args.protocols === undefined ? undefined : splitCommaList(args.protocols),
       show: args.show === undefined ? undefined : splitCommaList(args.show),
       ycsb: args.ycsb?.toUpperCase(),

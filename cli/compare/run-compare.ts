@@ -13,6 +13,11 @@ import {
 import { buildExperiment, type Experiment } from '../../workbench/compare/description/experiment.ts'
 import { ExperimentError } from '../../workbench/compare/description/experiment-error.ts'
 import {
+  findPublishedWorkload,
+  PUBLISHED_WORKLOAD_NAMES,
+} from '../../workbench/compare/description/published-workloads.ts'
+import { REGION_NAMES } from '../../workbench/compare/description/regions.ts'
+import {
   checkExperimentFitsHosts,
   inspectHost,
   parseRemoteHosts,
@@ -30,6 +35,7 @@ import {
 import { measureExperiment } from '../../workbench/compare/measure/measure.ts'
 import { warningsOfBusyMachine, warningsOfSharedCores } from '../../workbench/compare/measure/warnings.ts'
 import { buildComparisonReport } from '../../workbench/compare/report/report.ts'
+import { buildEstimateTables } from '../../workbench/compare/report/tables.ts'
 import {
   type ContenderProblem,
   type ExperimentResults,
@@ -45,7 +51,6 @@ import { UsageError } from '../options/parse-values.ts'
 import {
   createInterruptAbortSignal,
   EXIT_CODE_INTERRUPTED,
-  formatTable,
   printToStderr,
   printToStdout,
 } from '../output/print.ts'
@@ -56,6 +61,7 @@ import {
   readExperiment,
 } from './experiment-files.ts'
 import { ComparisonProgressBar } from './progress.ts'
+import { formatAdvice, formatCompactTable, formatParagraphs, formatReportTable } from './terminal-report.ts'
 
 interface CompareOptions {
   /** The names or paths of experiments. If there is none, the flags alone describe one. */
@@ -90,6 +96,7 @@ export async function runComparisonExperiments(options: CompareOptions): Promise
     if (hosts.length > 0) await withUsageError(file, () => checkExperimentFitsHosts(experiment, hosts))
     planned.set(name, experiment)
   }
+  if (options.cluster === null) for (const experiment of planned.values()) printEstimates(experiment)
 
   const remote = hosts.length === 0 ? null : { list: hosts, folder: resolve(options.data) }
   const hostDescriptions = await withUsageError(null, () => inspectMachines(planned, { ...options, remote }))
@@ -107,8 +114,8 @@ export async function runComparisonExperiments(options: CompareOptions): Promise
     const text = serializeResults(results)
     if (results.slices.length > 0) {
       writeFileSync(path, text)
+      printToStdout(`\nRaw results: ${path}`)
       printAndSaveReport(parseResults(text), { name, out: options.out })
-      printToStdout(`Raw results: ${path}`)
     } else printToStderr('Nothing was measured.')
     if (signal.aborted) return EXIT_CODE_INTERRUPTED
     if (results.problems.length > 0) status = 1
@@ -206,25 +213,26 @@ async function runExperiment(
   }
 }
 
-/** Prints the tables, and writes the charts, the CSV and the Markdown. */
-function printAndSaveReport(results: ExperimentResults, { name, out }: { name: string; out: string }): void {
-  const { tables, remarks, files } = buildComparisonReport(results, name)
-  for (const [file, text] of Object.entries(files)) writeFileSync(join(out, file), text)
-  if (results.description.title !== undefined) printToStdout(`\n${results.description.title}`)
-  for (const { title, head, rows } of tables) printToStdout(`\n${title}\n${compactTable(head, rows)}`)
-  printToStdout(`\n${remarks.join('\n')}`)
-  printToStdout(`\nThe report, with its charts: ${join(out, `${name}.md`)}`)
+/** Prints what the formulas expect. That takes no time, and may spare the user the wait for a measurement. */
+function printEstimates(experiment: Experiment): void {
+  const tables = buildEstimateTables(experiment)
+  for (const table of tables) printToStdout(`${formatReportTable(table)}\n`)
+  const limits =
+    tables.length === 0
+      ? 'The formulas have no estimate here. They need delayed or narrow links, and no faults.'
+      : 'The formulas count only the network, and not the time of CPUs, disks or queues.'
+  printToStdout(formatParagraphs([limits]))
 }
 
-/** Formats a table without lines between its rows. A long cell continues in the next row. */
-function compactTable(head: readonly string[], rows: readonly (readonly string[])[]): string {
-  // Break a cell at spaces, into lines of at most 60 characters.
-  const folded = rows.map((row) =>
-    row.map((cell) => cell.replace(/(?=.{61})(.{1,60}) /g, '$1\n').split('\n')),
-  )
-  const lines = formatTable(head, folded).split('\n')
-  const ruleBelowHead = 2
-  return lines.filter((line, i) => i === ruleBelowHead || !line.startsWith('├')).join('\n')
+/** Writes the charts, the CSV and the Markdown. Then it prints the tables, and ends with the advice. */
+function printAndSaveReport(results: ExperimentResults, { name, out }: { name: string; out: string }): void {
+  const { tables, remarks, advice, files } = buildComparisonReport(results, name)
+  for (const [file, text] of Object.entries(files)) writeFileSync(join(out, file), text)
+  if (results.description.title !== undefined) printToStdout(`\n${results.description.title}`)
+  for (const table of tables) printToStdout(`\n${formatReportTable(table)}`)
+  printToStdout(`\n${formatParagraphs(remarks)}`)
+  printToStdout(`The report, with its charts: ${join(out, `${name}.md`)}`)
+  for (const one of advice) printToStdout(`\n${formatAdvice(one)}`)
 }
 
 /** Makes the reports of earlier runs again. @throws {UsageError} a file has no valid results. */
@@ -240,18 +248,25 @@ export async function regenerateReports(paths: readonly string[], out: string): 
     )
 }
 
-export function printExperimentsAndProtocols(): void {
+/** Lists the protocols, experiments, workloads and regions that the flags accept. */
+export function printKnownNames(): void {
   const contenders = CONTENDERS.map(({ name, title, kind, isLinearizable }) => [
     name,
     kind === 'peer' ? `${title} (must be installed)` : title,
     isLinearizable ? 'yes' : 'no',
   ])
-  printToStdout(compactTable(['--protocols', 'what it is', 'linearizable reads'], contenders))
+  printToStdout(formatCompactTable(['--protocols', 'what it is', 'linearizable reads'], contenders))
   const experiments = listBuiltInExperiments().map((name) => {
     const { title = '', simulate: isSimulated } = readExperiment(name)
     return [name, title, isSimulated ? 'simulated' : 'measured']
   })
-  printToStdout(compactTable(['experiment', 'title', ''], experiments))
+  printToStdout(formatCompactTable(['experiment', 'title', ''], experiments))
+  const workloads = PUBLISHED_WORKLOAD_NAMES.map((name) => {
+    const { rate, reads, values, skew } = findPublishedWorkload(name)
+    return [name, ...[rate, reads, values, skew].map(String)]
+  })
+  printToStdout(formatCompactTable(['--workload', '--rate', '--reads', '--values', '--skew'], workloads))
+  printToStdout(formatParagraphs([`--regions: ${REGION_NAMES.join(', ')}`]))
 }
 
 /** Turns the error of an experiment into a usage error that names its file, if it has one. */

@@ -16,7 +16,13 @@ export function serializeResults({ slices, ...rest }: ExperimentResults): string
 
 const { array, boolean, looseObject, nullable, number, optional, string } = v
 const latencies = nullable(
-  looseObject({ count: countSchema, p50Us: number(), p99Us: number(), maxUs: number() }),
+  looseObject({
+    count: countSchema,
+    meanUs: optional(number()),
+    p50Us: number(),
+    p99Us: number(),
+    maxUs: number(),
+  }),
 )
 const requests = { errors: countSchema, all: latencies, reads: latencies, writes: latencies }
 const machine = { cpu: string(), cores: countSchema, node: string(), fdatasyncUs: number() }
@@ -42,6 +48,7 @@ const resultsSchema = looseObject({
       round: countSchema,
       perSecond: number(),
       ...requests,
+      sites: optional(v.record(string(), looseObject(requests))),
       isCapped: optional(boolean()),
       isCold: optional(boolean()),
       dirtyShare: optional(number()),

@@ -57,6 +57,8 @@ export interface TimeSliceResult {
   readonly all: LatencySummary | null
   readonly reads: LatencySummary | null
   readonly writes: LatencySummary | null
+  /** The requests of the clients at each site. Absent if no client has a site. */
+  readonly sites?: Readonly<Record<string, RequestStatistics>>
   /** Set if the slice reached its longest time before it had enough reads and writes. */
   readonly isCapped?: boolean
   /** Set if the contender was still getting faster when its longest warm-up at this point ended. */
@@ -86,19 +88,20 @@ export interface TimeSliceResult {
 
 export interface LatencySummary {
   readonly count: number
+  /** It is absent in files of release 0.4.0. */
+  readonly meanUs?: number
   readonly p50Us: number
   readonly p99Us: number
   readonly maxUs: number
 }
 
+/** Some of the requests of a slice. */
+export type RequestStatistics = Pick<TimeSliceResult, 'errors' | 'all' | 'reads' | 'writes'>
+
 /** The requests that were due, or began, in one interval of a timeline. */
-export interface TimelineIntervalStatistics {
+export interface TimelineIntervalStatistics extends RequestStatistics {
   /** The beginning of the interval, from the beginning of the slice. */
   readonly atMs: number
-  readonly errors: number
-  readonly all: LatencySummary | null
-  readonly reads: LatencySummary | null
-  readonly writes: LatencySummary | null
 }
 
 export interface ContenderProblem {

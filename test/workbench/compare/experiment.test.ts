@@ -55,6 +55,28 @@ describe('an experiment', () => {
     expect(network.bandwidths).toEqual({ n1: 100, n2: 50, n3: 100 })
   })
 
+  test('with regions has a replica and a client in each, half a round trip apart, and a fixed rate', () => {
+    const point = onlyPoint({ regions: ['us-east-1', 'eu-west-1', 'us-east-1'] })
+    expect(point).toMatchObject({ replicas: 3, clients: 3, placement: 'best', loop: { perSecond: 1000 } })
+    expect(point.network.sites).toMatchObject({ n2: 'eu-west-1', client2: 'eu-west-1', n3: 'us-east-1' })
+    expect(findLinkConditions(point.network, { from: 'client1', to: 'n2' }).delayMs).toBe(70.5 / 2)
+  })
+
+  test('takes the figures of a published workload, except those that it sets itself', () => {
+    expect(onlyPoint({ workload: 'twitter-52', values: 10 })).toMatchObject({
+      loop: { perSecond: 24_250 },
+      workload: { name: '93 % reads', valueBytes: 10, keys: { type: 'skewed', skew: 1.2117 } },
+    })
+    expect(onlyPoint({ workload: 'twitter-52', outstanding: 8, keys: 'uniform' })).toMatchObject({
+      loop: { type: 'closed' },
+      workload: { keys: { type: 'uniform' } },
+    })
+  })
+
+  test('gives some writes to a published workload whose share of reads is rounded to 100 %', () => {
+    expect(onlyPoint({ workload: 'twitter-2' }).workload.shares.update).toBeCloseTo(0.0025)
+  })
+
   test('measures beyond its last fault', () => {
     expect(onlyPoint({ replicas: 5, kill: ['last@2s'], slow: ['n2=10x'] })).toMatchObject({
       faults: [
@@ -95,6 +117,15 @@ describe('an experiment', () => {
     [{ rate: '1,2', reads: '1,2' }, '--vary chooses'],
     [{ vary: 'rate', reads: '1,2' }, 'vary: rate'],
     [{ link: ['n5=20ms'] }, '"n5" is not one of n1, n2, n3'],
+    [{ regions: ['us-east-1', 'mars'] }, '"mars" is not one of af-south-1'],
+    [{ regions: ['constructor'] }, '"constructor" is not one of af-south-1'],
+    [{ regions: [] }, 'name 1 to 15 of them'],
+    [{ regions: ['us-east-1'], replicas: 3 }, 'regions and replicas exclude each other'],
+    [{ regions: new Array(8).fill('us-east-1') }, 'add --placement given'],
+    [{ workload: 'twitter-5' }, '"twitter-5" is unknown'],
+    [{ skew: 5 }, 'not a number from 0 to 4'],
+    [{ skew: 1, keys: 'zipfian' }, 'keys and skew exclude each other'],
+    [{ writeSkew: 1 }, 'needs a skew of the reads'],
     [{ link: ['n1=20'] }, 'like n5=20ms'],
     [{ site: ['a=n1', 'b=n1'] }, 'n1 is in a already'],
     [{ kill: ['n4@1s'] }, 'the replicas are n1 to n3'],

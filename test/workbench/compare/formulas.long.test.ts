@@ -2,7 +2,7 @@
 import { describe, expect, test } from 'vitest'
 import { CONTENDERS } from '../../../workbench/compare/description/contenders.ts'
 import { buildExperiment } from '../../../workbench/compare/description/experiment.ts'
-import { predictMetricByFormula } from '../../../workbench/compare/report/formulas.ts'
+import { predictMetricByFormula } from '../../../workbench/compare/formulas/formulas.ts'
 import { simulatedSlices } from '../../support/simulated-slices.ts'
 
 const protocols = CONTENDERS.flatMap((one) =>

@@ -3,11 +3,11 @@
  * first contender again, to show the noise. It fails if it differs too much from that contender.
  */
 import { describe, expect, test } from 'vitest'
+import { formatReportTable } from '../../../cli/compare/terminal-report.ts'
 import { parseExperimentDescription } from '../../../workbench/compare/description/description.ts'
 import { buildExperiment } from '../../../workbench/compare/description/experiment.ts'
-import type { MetricName } from '../../../workbench/compare/description/metrics.ts'
-import { predictMetricByFormula } from '../../../workbench/compare/report/formulas.ts'
 import { buildComparisonReport } from '../../../workbench/compare/report/report.ts'
+import { buildEstimateTables } from '../../../workbench/compare/report/tables.ts'
 import {
   type ExperimentResults,
   RESULTS_FORMAT_VERSION,
@@ -19,7 +19,7 @@ import { parseResults, serializeResults } from '../../../workbench/compare/resul
 function resultsOf(data: object, rates: Readonly<Record<string, readonly number[]>>): ExperimentResults {
   const protocols = Object.keys(rates).filter((name) => name !== 'control')
   const description = parseExperimentDescription({ protocols, ...data })
-  const latencies = { count: 10, p50Us: 1000, p99Us: 2000, maxUs: 3000 }
+  const latencies = { count: 10, meanUs: 1000, p50Us: 1000, p99Us: 2000, maxUs: 3000 }
   const slices = buildExperiment(description).points.flatMap((_, point) =>
     Object.entries(rates).flatMap(([name, starts]) =>
       starts.map(
@@ -58,12 +58,14 @@ function resultsOf(data: object, rates: Readonly<Record<string, readonly number[
   }
 }
 
-/** Returns the cells of the rows with this title. */
-const rowsOf = (results: ExperimentResults, title: string) =>
-  (buildComparisonReport(results, 'x').tables[0]?.rows ?? [])
-    .filter((row) => row.includes(title))
-    .map((row) => row.slice(row.indexOf(title) + 1).filter((cell) => cell !== ''))
-const winnerOf = (rates: Parameters<typeof resultsOf>[1]) => rowsOf(resultsOf({}, rates), '→ winner')[0]?.[0]
+/** Returns the sentences of the advice for the first case. */
+const adviceOf = (results: ExperimentResults) =>
+  buildComparisonReport(results, 'x').advice[0]?.sentences ?? []
+const adviceForRates = (rates: Parameters<typeof resultsOf>[1]) => adviceOf(resultsOf({}, rates))
+const WITHIN_NOISE = 'That is because the differences are within the noise.'
+
+/** Returns all text of a chart in one line. */
+const textOf = (svg = '') => [...svg.matchAll(/<text[^>]*>([^<]*)/g)].map(([, text]) => text).join(' ')
 
 /** Returns the path of each contender's line in a chart. Those lines are unfilled and 2 px wide. */
 function linePathsOf(svg = '') {
@@ -82,41 +84,46 @@ const withChangedSlices = (
 describe('the winner', () => {
   test('is named if it leads by more than the control differs, even on a machine whose speed triples', () => {
     const rates = { craq: [100, 300, 200], control: [105, 290, 200], raft: [50, 150, 100] }
-    expect(winnerOf(rates)).toBe('CRAQ, by 2.00×')
+    expect(adviceForRates(rates)).toEqual([
+      'Choose CRAQ, by the throughput.',
+      'CRAQ reaches 200/s, which is 2.00 times the 100/s of Raft (ReadIndex).',
+      'The price of CRAQ is that its writes pause if any one replica fails.',
+    ])
   })
 
   test('is not named inside the control’s spread', () => {
     const rates = { craq: [100, 100, 100], control: [100, 100, 130], raft: [80, 80, 80] }
-    expect(winnerOf(rates)).toBe('none: within the noise')
+    expect(adviceForRates(rates)).toContain(WITHIN_NOISE)
   })
 
   test('is not named if it loses in one start', () => {
     const rates = { craq: [100, 100, 100], control: [100, 100, 100], raft: [50, 50, 101] }
-    expect(winnerOf(rates)).toBe('none: within the noise')
+    expect(adviceForRates(rates)).toContain(WITHIN_NOISE)
   })
 
   test('is not named while a rate climbs in every start, or climbed at the end of its warm-up', () => {
     const level = resultsOf({}, { craq: [100, 100, 100], control: [100, 100, 100], raft: [200, 200, 200] })
-    const winnerWith = (change: Parameters<typeof withChangedSlices>[1]) => {
+    const adviceWith = (change: Parameters<typeof withChangedSlices>[1]) => {
       const later = withChangedSlices(level, (slice) => ({ ...change(slice), round: 1 })).slices
-      return rowsOf({ ...level, slices: [...level.slices, ...later] }, '→ winner')[0]?.[0]
+      return adviceOf({ ...level, slices: [...level.slices, ...later] }).join(' ')
     }
     const faster = (starts: number) => (slice: TimeSliceResult) =>
       slice.contender === 'craq' && slice.start < starts ? { perSecond: 120 } : {}
-    expect(winnerWith(faster(2))).toMatch(/^Raft/)
-    expect(winnerWith(faster(3))).toBe('none: a rate still climbs')
-    expect(winnerWith(({ contender }) => ({ isCold: contender === 'craq' }))).toBe(
-      'none: a rate still climbs',
-    )
+    expect(adviceWith(faster(2))).toContain('Choose Raft')
+    expect(adviceWith(faster(3))).toContain('a rate still climbs')
+    expect(adviceWith(({ contender }) => ({ isCold: contender === 'craq' }))).toContain('a rate still climbs')
   })
 
-  test('is not named after a single slice', () => {
-    expect(winnerOf({ craq: [100], control: [100], raft: [10] })).toBe('too few samples')
+  test('is not named after a single slice, and the flag that helps is named', () => {
+    expect(adviceForRates({ craq: [100], control: [100], raft: [10] }).slice(1)).toEqual([
+      'That is because there are too few samples.',
+      'Use --starts 2 or more.',
+    ])
   })
 
   test('has no factor against an overloaded system, whose latency shows only how long the slice was', () => {
     const results = resultsOf({ rate: 100 }, { craq: [50, 50], control: [50, 50], raft: [100, 100] })
-    expect(rowsOf(results, '→ winner')[0]?.[0]).toBe('Raft, ReadIndex; the rest is overloaded')
+    expect(adviceOf(results)).toContain('Raft (ReadIndex) takes 1.00 ms, and CRAQ is overloaded.')
   })
 
   test('is not named at a point where the control fails, however large its lead', () => {
@@ -124,17 +131,16 @@ describe('the winner', () => {
       resultsOf({ replicas: '3,5,7' }, { craq: [100, 100], control: [100, 100], raft: [10, 10] }),
       ({ isControl, point }) => (isControl && point === 1 ? { perSecond: 139 } : {}),
     )
-    expect(rowsOf(results, '→ winner').flat()).toEqual([
-      'CRAQ, by 10.0×',
-      'none: the control fails',
-      'CRAQ, by 10.0×',
-    ])
+    expect(adviceOf(results)[0]).toContain('CRAQ at 3 and 7; no winner at 5')
+    expect(buildComparisonReport(results, 'x').tables[0]?.notes).toContainEqual(
+      expect.stringContaining('At 5: There is no winner in the throughput, because the control fails.'),
+    )
     expect(buildComparisonReport(results, 'x').files['x.svg']).toMatch(/>!<.*the control fails/s)
   })
 
   test('does not leave out a contender whose median is better than that of one that is named', () => {
     const rates = { craq: [100, 100, 100], control: [100, 100, 100], raft: [90, 90, 90], abd: [80, 80, 101] }
-    expect(winnerOf(rates)).toBe('none: within the noise')
+    expect(adviceForRates(rates)).toContain(WITHIN_NOISE)
   })
 
   test('is named together with its drawbacks', () => {
@@ -143,12 +149,24 @@ describe('the winner', () => {
       ({ contender }) =>
         contender === 'craq' ? { writes: { count: 10, p50Us: 2000, p99Us: 24_000, maxUs: 24_000 } } : {},
     )
-    expect(rowsOf(results, '→ price')).toEqual([['CRAQ: Raft, ReadIndex is 12.0× better in p99 of writes']])
+    expect(adviceOf(results)[2]).toContain(
+      'its p99 of writes is 24.0 ms, against 2.00 ms with Raft (ReadIndex)',
+    )
   })
 
   test('can be a group, and warns of stale reads', () => {
     const rates = { craq: [100, 100], control: [95, 100], 'craq-eventual': [102, 102], raft: [51, 51] }
-    expect(winnerOf(rates)).toBe('CRAQ, eventual reads (may be stale) = CRAQ, by 2.00×')
+    expect(adviceForRates(rates)[0]).toBe(
+      'Choose CRAQ (eventual reads; may be stale) or CRAQ, by the throughput.',
+    )
+  })
+
+  test('has in its caption the factor of the two bars, and not that of the single starts', () => {
+    // The factors of the starts are 2, 3 and 1.5.
+    const rates = { craq: [100, 300, 180], control: [100, 300, 180], raft: [50, 100, 120] }
+    expect(textOf(buildComparisonReport(resultsOf({}, rates), 'x').files['x.svg'])).toContain(
+      'CRAQ reaches 180/s, which is 1.80 times the 100/s of Raft (ReadIndex).',
+    )
   })
 })
 
@@ -158,18 +176,19 @@ describe('a report', () => {
       resultsOf({}, { craq: [100, 100], control: [115, 115], raft: [1, 1] }),
       'x',
     )
-    expect(files['x.svg']).toContain('none: the control fails')
+    expect(textOf(files['x.svg'])).toContain('no winner, because the control fails')
     expect(files['x.md']).toContain('THE CONTROL FAILS')
     const held = buildComparisonReport(resultsOf({}, { craq: [100, 100], control: [108, 95] }), 'x')
     expect(held.files['x.md']).toContain('The control holds')
   })
 
-  test('gives each figure its sample size, and marks one that has too few requests', () => {
+  test('gives the range of the sample sizes, and marks a figure that has too few requests', () => {
     const results = withChangedSlices(resultsOf({}, { craq: [1, 1, 1], raft: [1, 1, 1] }), ({ contender }) =>
       contender === 'raft' ? { writes: { count: 2, p50Us: 1, p99Us: 1, maxUs: 1 }, isCapped: true } : {},
     )
-    // The cells are the throughput, the numbers of reads and of writes in all three starts, and a remark.
-    expect(rowsOf(results, 'Raft, ReadIndex')).toEqual([['1/s', '30', '6', expect.stringMatching(/^capped/)]])
+    expect(buildComparisonReport(results, 'x').tables[0]?.notes).toContain(
+      'Raft (ReadIndex): a slice ended with too few requests, and a higher --seconds helps.',
+    )
     expect(buildComparisonReport(results, 'x').files['x.md']).toContain(
       '30 reads and 6 to 30 writes. 1 of 2 have',
     )
@@ -220,10 +239,40 @@ describe('a report', () => {
       resultsOf({ rate: '100,200', starts: 2 }, { craq: [100, 100] }),
       'x',
     )
-    expect(tables[0]?.rows.map((row) => row.at(-1))).toEqual(['', '', 'overloaded at 100/s', ''])
+    expect(tables[0]?.notes).toEqual(['At 200: CRAQ: overloaded at 100/s.'])
     expect(files['x.csv']).toContain(
       'measured,,rate,200,craq,read-p99,microseconds,2000,2000,2000,20,20,2,false,,,,,true\n',
     )
+  })
+
+  test('has a row for each site, with the figure of the clients there', () => {
+    const atSite = (meanUs: number) => {
+      const latencies = { count: 10, meanUs, p50Us: 1, p99Us: 1, maxUs: 1 }
+      return { errors: 0, all: latencies, reads: latencies, writes: null }
+    }
+    const results = withChangedSlices(
+      resultsOf({ regions: ['us-east-1', 'eu-west-1'], show: ['read-mean'] }, { craq: [1000] }),
+      () => ({ sites: { 'us-east-1': atSite(500), 'eu-west-1': atSite(1500) } }),
+    )
+    const { rows = [] } = buildComparisonReport(parseResults(serializeResults(results)), 'x').tables[0] ?? {}
+    expect(rows.map(([title, craq]) => [title, craq])).toEqual([
+      ['mean of reads', '1.00 ms'],
+      ['– in us-east-1', '500 µs'],
+      ['– in eu-west-1', '1.50 ms'],
+    ])
+  })
+
+  test('fits 100 columns, also with long names, many protocols and a varying rate', () => {
+    const names = ['primary-backup-local', 'primary-backup-spared', 'primary-backup', 'raft-followers-only']
+    const rates = Object.fromEntries([...names, 'control'].map((name, i) => [name, [100 * (i + 1), 12_345]]))
+    const results = resultsOf({ regions: ['ap-northeast-1', 'ap-southeast-2'], rate: '100,100k' }, rates)
+    const tables = [
+      ...buildEstimateTables(buildExperiment(results.description)),
+      ...buildComparisonReport(results, 'x').tables,
+    ]
+    expect(tables.map(({ title }) => title.split(/\W/)[0])).toEqual(['ESTIMATED', 'MEASURED'])
+    const lines = tables.flatMap((table) => formatReportTable(table).split('\n'))
+    expect(lines.filter((line) => line.length > 100)).toEqual([])
   })
 
   test('is the same from the saved file', () => {
@@ -235,38 +284,5 @@ describe('a report', () => {
 
   test('refuses a file of another version', () => {
     expect(() => parseResults('{"version":1}')).toThrow('version 2 of the results')
-  })
-})
-
-describe('the formulas, for CRAQ, Raft with a lease, primary/backup, Hermes and ABD', () => {
-  /** Returns one prediction for each protocol, in the order of `names`. Latencies are in microseconds. */
-  function predictions(data: object, metric: MetricName) {
-    const names = ['craq', 'raft-lease', 'primary-backup-local', 'hermes', 'abd']
-    const { points, contenders } = buildExperiment(parseExperimentDescription({ protocols: names, ...data }))
-    return points.flatMap((point) => contenders.map((one) => predictMetricByFormula(one, point, metric)))
-  }
-
-  test('count n + 1, 4, 4, 4 and 6 delays for a write', () => {
-    expect(predictions({ replicas: 5, delay: 1 }, 'write-median')).toEqual([6000, 4000, 4000, 4000, 6000])
-  })
-
-  test('let only the quorums ignore a distant replica', () => {
-    const found = predictions({ delay: 1, link: ['last=10ms'] }, 'write-median')
-    expect(found).toEqual([24_000, 4000, 24_000, 24_000, 6000])
-  })
-
-  test('let five leaders on five servers tie with five chains, but not two leaders', () => {
-    const found = predictions(
-      { replicas: 5, chains: '2,5', reads: 0, values: 1000, bandwidth: 8 },
-      'relative-throughput',
-    )
-    const shares = found.map((share) => share?.toFixed(2))
-    expect(shares.slice(0, 5), 'two chains').toEqual(['1.00', '0.50', '0.50', '1.00', '1.00'])
-    expect(shares.slice(5), 'five chains').toEqual(['1.00', '1.00', '1.00', '1.00', '1.00'])
-  })
-
-  test('let a leader send each value to all others', () => {
-    const found = predictions({ replicas: 5, reads: 0, values: 1000, bandwidth: 8 }, 'throughput')
-    expect(found).toEqual([1000, 250, 250, 1000, 1000])
   })
 })

@@ -18,6 +18,7 @@ import { SWEEP_PARAMETER_NAMES } from './parameters.ts'
 export const DURABILITY_LEVELS = ['durable', 'relaxed', 'memory'] as const
 export const KEY_DISTRIBUTIONS = ['uniform', 'zipfian', 'latest'] as const
 export const REQUEST_ROUTING_POLICIES = ['spread', 'nearest', 'own'] as const
+export const PLACEMENTS = ['best', 'given'] as const
 
 const numberOrText = v.union([v.number(), v.string()])
 const numbers = v.optional(
@@ -36,9 +37,12 @@ const SETTINGS = {
   durability: v.optional(v.picklist(DURABILITY_LEVELS)),
   cpu: numbers,
 
+  workload: v.optional(v.string()),
   reads: numbers,
   ycsb: v.optional(v.picklist(YCSB_WORKLOAD_LETTERS)),
   keys: v.optional(v.picklist(KEY_DISTRIBUTIONS)),
+  skew: numbers,
+  writeSkew: numbers,
   records: numbers,
   values: numbers,
 
@@ -49,6 +53,8 @@ const SETTINGS = {
 
   delay: numbers,
   bandwidth: numbers,
+  regions: texts,
+  placement: v.optional(v.picklist(PLACEMENTS)),
   site: texts,
   link: texts,
   disk: texts,
@@ -112,7 +118,12 @@ function strictObjectSchema<Entries extends v.ObjectEntries>(entries: Entries) {
 /** Settings of which an experiment can have only one. */
 export const MUTUALLY_EXCLUSIVE_SETTINGS = [
   ['reads', 'ycsb'],
+  ['workload', 'ycsb'],
+  ['keys', 'skew'],
   ['outstanding', 'rate'],
+  ['regions', 'replicas'],
+  ['regions', 'clients'],
+  ['regions', 'site'],
 ] as const
 
 /** Returns the experiment of a file, changed by flags. A flag also replaces what a case says. */

@@ -4,7 +4,7 @@
  * run the same experiment.
  */
 import { REPLICATION_PROTOCOLS, supportsFeature } from '../../../protocol/replication.ts'
-import type { OpenOrClosedLoop, WorkloadSpec } from '../load/load-spec.ts'
+import type { KeyDistributionSpec, OpenOrClosedLoop, WorkloadSpec } from '../load/load-spec.ts'
 import {
   RECORD_COUNT_DEFAULT,
   readWriteWorkload,
@@ -27,6 +27,7 @@ import {
   hasNoDelaysOrLimits,
   type NetworkConditions,
   parseNetworkConditions,
+  replicaNameAtIndex,
   valuesPerSecondOfReplica,
 } from './network.ts'
 import {
@@ -35,6 +36,7 @@ import {
   SWEEP_PARAMETERS,
   type SweepParameterName,
 } from './parameters.ts'
+import { findPublishedWorkload } from './published-workloads.ts'
 
 export interface Experiment {
   readonly description: ExperimentDescription
@@ -85,6 +87,8 @@ export interface MeasurementPoint {
    */
   readonly route: NonNullable<ExperimentCaseSettings['route']>
   readonly network: NetworkConditions
+  /** With `best`, each protocol orders the replicas as it suits it (`placeReplicas`). */
+  readonly placement: NonNullable<ExperimentCaseSettings['placement']>
   /** How much longer each sync of a replica's log takes, `n1` first. */
   readonly syncDelaysMs: readonly number[]
   /** If there are any, the measurement keeps a timeline. */
@@ -93,7 +97,7 @@ export interface MeasurementPoint {
   readonly sliceMs: number
 }
 
-const DEFAULT_PROTOCOLS = ['craq', 'raft-lease', 'abd']
+const DEFAULT_PROTOCOLS = ['craq', 'raft-lease', 'raft-quorum-leases']
 const DEFAULTS = {
   starts: 3,
   simulatedStarts: 2,
@@ -103,8 +107,11 @@ const DEFAULTS = {
   valueBytes: 100,
   ycsbValueBytes: 1000,
   readPercent: 95,
+  rateOfRegions: 1000,
 }
 const POINTS_MAX = 200
+/** The search for the best placement tries every order of a chain, and seven replicas have 5,040. */
+const PLACED_REPLICAS_MAX = 7
 /** The keys and values of one replica may have this size. */
 const DATA_BYTES_MAX = 16e9
 /** The default number of keys is lowered until all values together fit into this size. */
@@ -200,7 +207,9 @@ function buildCases(description: ExperimentDescription): ExperimentCase[] {
   checkExclusiveSettings(description)
   const cases = (description.cases ?? [{ name: '' }]).flatMap(({ name, ...changes }) => {
     checkExclusiveSettings(changes)
-    const settings = overrideExperimentSettings<ExperimentCaseSettings>(description, changes)
+    const settings = withImpliedSettings(
+      overrideExperimentSettings<ExperimentCaseSettings>(description, changes),
+    )
     const { varies, second } = findVaryingParameters(settings, description.vary)
     if (second === null) return [buildCase(name, settings, varies)]
     return parseSweepParameterValues(second, settings[second] ?? []).map((value) => {
@@ -211,6 +220,16 @@ function buildCases(description: ExperimentDescription): ExperimentCase[] {
   const repeated = cases.find(({ name }, i) => cases.findIndex((other) => other.name === name) < i)
   if (repeated !== undefined) throw new ExperimentError(`cases: two of them are named "${repeated.name}"`)
   return cases
+}
+
+/** Adds the settings that follow from a published workload or from regions. Given ones are kept. */
+function withImpliedSettings(settings: ExperimentCaseSettings): ExperimentCaseSettings {
+  const implied: ExperimentCaseSettings = {
+    // In a closed loop, the clients near the leader would send most of the requests.
+    ...(settings.regions !== undefined && { rate: DEFAULTS.rateOfRegions }),
+    ...(settings.workload !== undefined && findPublishedWorkload(settings.workload)),
+  }
+  return overrideExperimentSettings(implied, settings)
 }
 
 function checkExclusiveSettings(settings: ExperimentCaseSettings): void {
@@ -254,14 +273,21 @@ function buildCase(
   return { name, settings, varies, show, points }
 }
 
-/** Reads and writes are shown apart, because a median of both would hide the rarer kind. */
+/**
+ * The first metric decides the advice. Reads and writes are also shown apart, because a figure of both hides the
+ * rarer kind.
+ */
 function defaultMetrics(points: readonly MeasurementPoint[]): MetricName[] {
   const hasFaults = points.some(({ faults }) => faults.length > 0)
   if (!hasFaults && points.every(({ loop }) => loop.type === 'closed')) return ['throughput']
   const shares = points.map(({ workload }) => workloadReadFraction(workload))
+  const hasReads = shares.some((share) => share > 0)
+  const hasWrites = shares.some((share) => share < 1)
   const metrics: MetricName[] = []
-  if (shares.some((share) => share > 0)) metrics.push('read-median', 'read-p99')
-  if (shares.some((share) => share < 1)) metrics.push('write-median', 'write-p99')
+  if (hasReads && hasWrites) metrics.push('mean')
+  if (hasReads) metrics.push('read-mean', 'read-median', 'read-p99')
+  if (hasWrites) metrics.push('write-mean', 'write-p99')
+  if (hasReads && hasWrites) metrics.push('dirty-reads')
   return hasFaults ? metrics.filter((metric) => metric.endsWith('p99')) : metrics
 }
 
@@ -270,13 +296,18 @@ function buildPoint(settings: ExperimentCaseSettings, x: number | null): Measure
     const given = settings[name]
     return given === undefined ? null : (parseSweepParameterValues(name, given)[0] ?? null)
   }
-  const replicas = parameter('replicas') ?? DEFAULTS.replicas
-  const clients = parameter('clients') ?? (settings.route === 'own' ? replicas : 1)
+  const { regions } = settings
+  const { min, max } = SWEEP_PARAMETERS.replicas
+  if (regions !== undefined && (regions.length < min || regions.length > max))
+    throw new ExperimentError(`regions: name ${min} to ${max} of them, one for each replica`)
+  const replicas = regions?.length ?? parameter('replicas') ?? DEFAULTS.replicas
+  const clients = regions?.length ?? parameter('clients') ?? (settings.route === 'own' ? replicas : 1)
   const network = parseNetworkConditions({
     replicas,
     clients,
     delayMs: parameter('delay') ?? 0,
     megabits: parameter('bandwidth'),
+    regions: regions ?? [],
     sites: settings.site ?? [],
     links: settings.link ?? [],
   })
@@ -292,7 +323,8 @@ function buildPoint(settings: ExperimentCaseSettings, x: number | null): Measure
   const outstanding = parameter('outstanding') ?? DEFAULTS.outstanding
   if (perSecond === null && outstanding < clients)
     throw new ExperimentError(`outstanding: each of the ${clients} clients needs at least one request`)
-  const hasFarHosts = (settings.link ?? []).length > 0 && network.links.some(({ delayMs }) => delayMs > 0)
+  const hasFarHosts =
+    (regions ?? settings.link ?? []).length > 0 && network.links.some(({ delayMs }) => delayMs > 0)
   return {
     x,
     replicas,
@@ -307,10 +339,22 @@ function buildPoint(settings: ExperimentCaseSettings, x: number | null): Measure
     clients,
     route: settings.route ?? (hasFarHosts ? 'nearest' : 'spread'),
     network,
+    placement: placementOf(settings, network, replicas),
     syncDelaysMs,
     faults,
     sliceMs: sliceMsOf(settings, network, faults),
   }
+}
+
+/** If every replica has a site, the sites are given, and which of them has the head or leader is not. */
+function placementOf(settings: ExperimentCaseSettings, { sites }: NetworkConditions, replicas: number) {
+  const names = Array.from({ length: replicas }, (_, i) => replicaNameAtIndex(i))
+  const placement = settings.placement ?? (names.every((name) => name in sites) ? 'best' : 'given')
+  if (placement === 'best' && replicas > PLACED_REPLICAS_MAX)
+    throw new ExperimentError(
+      `placement: the best one is found for up to ${PLACED_REPLICAS_MAX} replicas; add --placement given`,
+    )
+  return placement
 }
 
 function buildWorkload(
@@ -327,10 +371,20 @@ function buildWorkload(
     settings.ycsb === undefined
       ? readWriteWorkload(parameter('reads') ?? DEFAULTS.readPercent, { valueBytes, recordCount })
       : ycsbWorkload(settings.ycsb, { valueBytes, recordCount })
-  const { keys: type } = settings
-  if (type === undefined) return workload
-  return { ...workload, keys: type === 'uniform' ? { type } : { type, constant: ZIPFIAN_CONSTANT } }
+  const skew = parameter('skew')
+  const writeSkew = parameter('writeSkew')
+  if (writeSkew !== null && skew === null)
+    throw new ExperimentError('writeSkew: it needs a skew of the reads')
+  return {
+    ...workload,
+    ...(settings.keys !== undefined && { keys: namedDistribution(settings.keys) }),
+    ...(skew !== null && { keys: { type: 'skewed', skew } }),
+    ...(writeSkew !== null && { writtenKeys: { type: 'skewed', skew: writeSkew } }),
+  }
 }
+
+const namedDistribution = (type: NonNullable<ExperimentCaseSettings['keys']>): KeyDistributionSpec =>
+  type === 'uniform' ? { type } : { type, constant: ZIPFIAN_CONSTANT }
 
 function sliceMsOf(
   { seconds }: ExperimentCaseSettings,

@@ -1,15 +1,19 @@
 /**
  * The metrics that a table or chart can show.
  * - `relative-throughput` is the throughput in multiples of the values that one replica's link can carry.
- * - `dirty-reads` is the share of the reads for which a replica had to ask the tail, the primary or the
- *   leader.
+ * - `mean` is the mean time of a request. Reads and writes count with their shares in the workload.
+ * - `dirty-reads` is the share of the reads that a replica could not answer at once, because it had to hear
+ *   from the tail, the primary or the leader.
  * - `cpu` is the CPU time of all replicas together for one request.
  */
 export const METRIC_NAMES = [
   'throughput',
   'relative-throughput',
+  'mean',
+  'read-mean',
   'read-median',
   'read-p99',
+  'write-mean',
   'write-median',
   'write-p99',
   'dirty-reads',

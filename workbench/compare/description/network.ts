@@ -5,6 +5,7 @@
  */
 import { ExperimentError } from './experiment-error.ts'
 import { parseSweepParameterValue } from './parameters.ts'
+import { regionDelayMs } from './regions.ts'
 
 export interface NetworkConditions {
   /** The links that are delayed or narrowed, once for each direction. */
@@ -31,6 +32,8 @@ interface NetworkSettings {
   readonly delayMs: number
   /** The bandwidth of every replica. */
   readonly megabits: number | null
+  /** The region of each replica, `n1` first. The client with the same number is there, too. Default: none. */
+  readonly regions?: readonly string[]
   /** Texts such as `east=n1,n2,client1`. */
   readonly sites: readonly string[]
   /** Texts such as `n5=20ms`, `n1=100Mbit`, `n1-n2=5ms,10Mbit` or `east-west=40ms`. */
@@ -79,7 +82,7 @@ export const findLinkConditions = (
  * Builds a network from its description. The delays that apply to one link add up, and the lowest bandwidth
  * counts.
  *
- * @throws {ExperimentError} a text is malformed, or names a host or site that does not exist.
+ * @throws {ExperimentError} a text is malformed, or names a host, site or region that does not exist.
  */
 export function parseNetworkConditions(settings: NetworkSettings): NetworkConditions {
   const replicas = Array.from({ length: settings.replicas }, (_, i) => replicaNameAtIndex(i))
@@ -90,7 +93,15 @@ export function parseNetworkConditions(settings: NetworkSettings): NetworkCondit
     ['last', replicas.slice(-1)],
     ['clients', clients],
   ])
-  const sites = addSites(groups, settings.sites)
+  const regions: Readonly<Record<string, string>> = Object.fromEntries(
+    (settings.regions ?? []).flatMap((region, i) => [
+      [replicaNameAtIndex(i), region],
+      [clientNameAtIndex(i), region],
+    ]),
+  )
+  const distanceMs = (from?: string, to?: string) =>
+    from === undefined || to === undefined ? 0 : regionDelayMs({ from, to })
+  const sites = { ...regions, ...addSites(groups, settings.sites) }
   const rules = settings.links.map((text) => parseLinkRule(text, groups))
 
   const bandwidths: Record<string, number> = {}
@@ -103,13 +114,33 @@ export function parseNetworkConditions(settings: NetworkSettings): NetworkCondit
     hosts.flatMap((to): LinkConditions[] => {
       if (from === to || (clients.includes(from) && clients.includes(to))) return []
       const matchingRules = rules.filter((rule) => rule.appliesTo(from, to) || rule.appliesTo(to, from))
-      const delayMs = matchingRules.reduce((sum, rule) => sum + rule.delayMs, settings.delayMs)
+      const baseDelayMs = settings.delayMs + distanceMs(regions[from], regions[to])
+      const delayMs = matchingRules.reduce((sum, rule) => sum + rule.delayMs, baseDelayMs)
       const megabits = lowest(matchingRules.filter(({ host }) => host === null).map((rule) => rule.megabits))
       return delayMs === 0 && megabits === null ? [] : [{ from, to, delayMs, megabits }]
     }),
   )
   return { links, bandwidths, sites }
 }
+
+/** Returns the same network with other names for its replicas: `order[0]` becomes `n1`, and so on. */
+export function withReplicasInOrder(network: NetworkConditions, order: readonly string[]): NetworkConditions {
+  const renamed = (host: string) => (order.includes(host) ? replicaNameAtIndex(order.indexOf(host)) : host)
+  const withRenamedKeys = <Value>(byHost: Readonly<Record<string, Value>>) =>
+    Object.fromEntries(Object.entries(byHost).map(([host, value]) => [renamed(host), value]))
+  return {
+    links: network.links.map((link) => ({ ...link, from: renamed(link.from), to: renamed(link.to) })),
+    bandwidths: withRenamedKeys(network.bandwidths),
+    sites: withRenamedKeys(network.sites),
+  }
+}
+
+/** Returns the site of each client, `client1` first, or null for a client without one. */
+export const sitesOfClients = (point: {
+  readonly clients: number
+  readonly network: NetworkConditions
+}): (string | null)[] =>
+  Array.from({ length: point.clients }, (_, i) => point.network.sites[clientNameAtIndex(i)] ?? null)
 
 type HostGroups = Map<string, readonly string[]>
 

@@ -33,6 +33,12 @@ function countParameter(title: string, singular: string, max: number): Parameter
   return { title, min: 1, max, isWhole: true, units: COUNT_UNITS, text: formatCount, phrase }
 }
 
+/** The exponent of a Zipf distribution. 0 is uniform, and at 4 one key has 92 % of the requests. */
+function skewParameter(title: string): Parameter {
+  const phrase = (value: number) => `a ${title} of ${value}`
+  return { title, min: 0, max: 4, isWhole: false, units: {}, text: String, phrase }
+}
+
 export const SWEEP_PARAMETERS = {
   replicas: countParameter('replicas', 'replica', 15),
   chains: countParameter('chains', 'chain', 64),
@@ -45,6 +51,8 @@ export const SWEEP_PARAMETERS = {
     text: (value) => `${value} %`,
     phrase: describeReadShare,
   },
+  skew: skewParameter('skew'),
+  writeSkew: skewParameter('write skew'),
   records: countParameter('keys', 'key', 10_000_000),
   values: {
     title: 'size of a value',

@@ -24,7 +24,16 @@ export interface RemoteHosts {
 }
 
 /** The settings that need the relay, or signals and control groups on this machine. */
-const LOCAL_ONLY_SETTINGS = ['cpu', 'delay', 'bandwidth', 'link', 'disk', 'slow'] as const
+const LOCAL_ONLY_SETTINGS = [
+  'cpu',
+  'delay',
+  'bandwidth',
+  'regions',
+  'placement',
+  'link',
+  'disk',
+  'slow',
+] as const
 const ANSWER_TIMEOUT_MS = 30_000
 const QUOTED_ERROR_LENGTH_MAX = 600
 /** Matches `ADDRESS=COMMAND`. An IPv6 address may be in brackets. */

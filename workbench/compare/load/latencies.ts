@@ -11,6 +11,7 @@ export function summarizeLatencies(...histograms: readonly LatencyHistogram[]): 
   if (all.count === 0) return null
   return {
     count: all.count,
+    meanUs: roundedUs(all.meanMs),
     p50Us: roundedUs(all.percentileMs(0.5)),
     p99Us: roundedUs(all.percentileMs(0.99)),
     maxUs: roundedUs(all.maxMs),

@@ -1,4 +1,5 @@
 import type { MeasurementPoint } from '../description/experiment.ts'
+import { sitesOfClients } from '../description/network.ts'
 import { workloadReadFraction } from '../workload/workloads.ts'
 import type { LoadSpec } from './load-spec.ts'
 
@@ -31,7 +32,8 @@ export function loadSpecForPoint(point: MeasurementPoint, seed: number): LoadSpe
   const travelMs = delays.slice(0, 2 * replicas).reduce((sum, ms) => sum + ms, 0)
   const leadInMs = point.cpuPercent === null ? LEAD_IN_MS : QUOTA_LEAD_IN_MS
   const hasTimeline = point.faults.length > 0
-  const fixedLengthLoad = { workload, loop, leadInMs, measureMs: point.sliceMs, seed, hasTimeline }
+  const sites = sitesOfClients(point)
+  const fixedLengthLoad = { workload, loop, leadInMs, measureMs: point.sliceMs, seed, sites, hasTimeline }
   const load = hasTimeline ? fixedLengthLoad : { ...fixedLengthLoad, enough: enoughRequestsAt(point) }
   // A closed loop without a timeline extends its lead-in by itself, until its first requests have ended.
   if (loop.type === 'closed' && hasTimeline) return { ...load, leadInMs: leadInMs + travelMs }

@@ -8,14 +8,16 @@ export type KeyDistributionSpec =
   | { readonly type: 'zipfian'; readonly constant: number }
   /** YCSB's `latest`: a zipfian distribution in which the newest record is the most popular. */
   | { readonly type: 'latest'; readonly constant: number }
-  /** All operations go to `keys` keys. With 1, there is a single hot key. */
-  | { readonly type: 'hot'; readonly keys: number }
+  /** Zipf's law over exactly the existing records: record i, from 0, has the weight 1 / (i + 1)^skew. */
+  | { readonly type: 'skewed'; readonly skew: number }
 
 export interface WorkloadSpec {
   readonly name: string
   /** Shares of the operations; they add up to 1. */
   readonly shares: Readonly<Partial<Record<LoadOperationType, number>>>
   readonly keys: KeyDistributionSpec
+  /** How overwrites choose their keys. Default: as `keys` says. */
+  readonly writtenKeys?: KeyDistributionSpec
   readonly recordCount: number
   readonly valueBytes: number
   /** The longest scan. Lengths are uniform from 1 to this. */
@@ -47,6 +49,8 @@ export interface LoadSpec {
    */
   readonly enough?: { readonly reads: number; readonly writes: number; readonly msMax: number }
   readonly seed: number
+  /** The site of each client, or null if it has none. Each site gets figures of its own. Default: no sites. */
+  readonly sites?: readonly (string | null)[]
   /** Whether the figures include a timeline. The measurement then begins exactly after `leadInMs`. */
   readonly hasTimeline: boolean
 }

@@ -49,7 +49,7 @@ export interface LoadRunnerOptions {
  * not hold the reads back.
  */
 interface Window {
-  readonly target: LoadTarget
+  readonly client: number
   readonly isWrite: boolean
   readonly arrivals: OpenLoopArrivalSchedule
   /** The request states that are not in use. If there is none, the window is full. */
@@ -58,6 +58,7 @@ interface Window {
 
 /** The state of one request in flight. It is reused, so that a request allocates nothing. */
 interface RequestState {
+  readonly client: number
   readonly target: LoadTarget
   /** Null in a closed loop. */
   readonly window: Window | null
@@ -167,7 +168,8 @@ export class SliceLoadRunner {
 
   #addClosedLoopRequests(outstanding: number): void {
     for (let first = 0; first < outstanding; first += this.#targets.length)
-      for (const target of this.#targets.slice(0, outstanding - first)) this.#newRequest(target, null)
+      for (const [client, target] of this.#targets.slice(0, outstanding - first).entries())
+        this.#newRequest(client, target, null)
     this.#firstInFlight = outstanding
   }
 
@@ -189,17 +191,22 @@ export class SliceLoadRunner {
       const sizeMax = isWrite ? WRITTEN_BYTES_MAX / workload.valueBytes : loop.outstandingMax
       const size = Math.ceil(Math.min(loop.outstandingMax / clients, sizeMax))
       const perSecond = (loop.perSecond * share) / clients
-      for (const [i, target] of this.#targets.entries()) {
-        const arrivals = new OpenLoopArrivalSchedule({ startMs, perSecond, rng: rng.fork(`${isWrite} ${i}`) })
-        const window: Window = { target, isWrite, arrivals, free: [] }
-        for (let added = 0; added < size; added++) window.free.push(this.#newRequest(target, window))
+      for (const [client, target] of this.#targets.entries()) {
+        const arrivals = new OpenLoopArrivalSchedule({
+          startMs,
+          perSecond,
+          rng: rng.fork(`${isWrite} ${client}`),
+        })
+        const window: Window = { client, isWrite, arrivals, free: [] }
+        for (let added = 0; added < size; added++) window.free.push(this.#newRequest(client, target, window))
         this.#windows.push(window)
       }
     }
   }
 
-  #newRequest(target: LoadTarget, window: Window | null): RequestState {
+  #newRequest(client: number, target: LoadTarget, window: Window | null): RequestState {
     const request: RequestState = {
+      client,
       target,
       window,
       done: (error) => this.#onDone(request, error),
@@ -328,10 +335,10 @@ export class SliceLoadRunner {
 
   #countUnsent(): void {
     const nowMs = this.#clock.now()
-    for (const { arrivals, isWrite } of this.#windows)
+    for (const { arrivals, isWrite, client } of this.#windows)
       while (arrivals.dueMs < this.#tally.endMs) {
         const startedMs = arrivals.take()
-        if (startedMs <= nowMs) this.#tally.unanswered({ isWrite, startedMs }, nowMs)
+        if (startedMs <= nowMs) this.#tally.unanswered({ isWrite, client, startedMs }, nowMs)
       }
   }
 

@@ -1,16 +1,18 @@
-import type { TimelineIntervalStatistics, TimeSliceResult } from '../results.ts'
+import type { RequestStatistics, TimeSliceResult } from '../results.ts'
 import { createPreciseHistogram, summarizeLatencies } from './latencies.ts'
 import type { LoadSpec } from './load-spec.ts'
 
 /** The figures of a slice that the load generator finds out by itself. */
 export type SliceFigures = Pick<
   TimeSliceResult,
-  'perSecond' | 'errors' | 'all' | 'reads' | 'writes' | 'timeline' | 'isCapped'
+  'perSecond' | 'errors' | 'all' | 'reads' | 'writes' | 'sites' | 'timeline' | 'isCapped'
 >
 
 /** A request that writes anything counts as a write. */
 export interface RequestTimingSample {
   readonly isWrite: boolean
+  /** The index of the client that has sent it. */
+  readonly client: number
   /** When it began. In an open loop, when it was due. */
   readonly startedMs: number
 }
@@ -31,7 +33,7 @@ class Outcomes {
     if (latencyMs !== null) (isWrite ? this.writes : this.reads).add(latencyMs)
   }
 
-  summary(): Omit<TimelineIntervalStatistics, 'atMs'> {
+  summary(): RequestStatistics {
     const { errors, reads, writes } = this
     return {
       errors,
@@ -52,18 +54,22 @@ export class RequestTally {
   readonly #intervalMs: number
   readonly #total = new Outcomes()
   readonly #timeline: readonly Outcomes[] | null
+  readonly #sitesOfClients: readonly (string | null)[]
+  readonly #bySite = new Map<string, Outcomes>()
   #beginMs = Number.POSITIVE_INFINITY
   #weightedSuccesses = 0
   /** The successful requests that began in the slice. */
   readonly #completed = { reads: 0, writes: 0 }
 
-  constructor({ measureMs, enough, loop, hasTimeline }: LoadSpec) {
+  constructor({ measureMs, enough, loop, sites = [], hasTimeline }: LoadSpec) {
     const intervals = Math.min(INTERVALS_MAX, Math.max(1, Math.round(measureMs / INTERVAL_MS)))
     this.#measureMs = enough?.msMax ?? measureMs
     this.#enough = enough
     this.#isOpenLoop = loop.type === 'open'
     this.#intervalMs = measureMs / intervals
     this.#timeline = hasTimeline ? Array.from({ length: intervals }, () => new Outcomes()) : null
+    this.#sitesOfClients = sites
+    for (const site of sites) if (site !== null) this.#bySite.set(site, new Outcomes())
   }
 
   /** Sets the time at which the lead-in ends. Until it is set, nothing is counted. */
@@ -105,9 +111,11 @@ export class RequestTally {
 
   figures(): SliceFigures {
     const atMs = (i: number) => Math.round(i * this.#intervalMs)
+    const sites = [...this.#bySite].map(([site, outcomes]) => [site, outcomes.summary()])
     return {
       perSecond: Math.round((this.#weightedSuccesses / this.#measureMs) * 1e5) / 100, // with two decimal places
       ...this.#total.summary(),
+      ...(sites.length > 0 && { sites: Object.fromEntries(sites) }),
       ...(!this.hasEnough && { isCapped: true }),
       timeline: this.#timeline?.map((interval, i) => ({ atMs: atMs(i), ...interval.summary() })) ?? null,
     }
@@ -133,7 +141,9 @@ export class RequestTally {
     if (!this.#beganInSlice(request)) return
     const { isWrite, startedMs } = request
     const atMs = startedMs - this.#beginMs
+    const site = this.#sitesOfClients[request.client] ?? null
     this.#total.add(isWrite, latencyMs, outcome)
+    if (site !== null) this.#bySite.get(site)?.add(isWrite, latencyMs, outcome)
     this.#timeline?.[Math.floor(atMs / this.#intervalMs)]?.add(isWrite, latencyMs, outcome)
   }
 }

@@ -87,8 +87,10 @@ export class BenchmarkDeployment {
       for (const { name, pid } of this.system.servers) this.#quotaGroups.limit(name, pid, cpuPercent)
     }
     this.#cpuPercent = cpuPercent
-    this.#network = point?.network ?? UNSHAPED_NETWORK
-    this.#syncDelaysMs = point?.syncDelaysMs ?? []
+    const { network = UNSHAPED_NETWORK, syncDelaysMs = [] } = point ?? {}
+    if (network === this.#network && syncDelaysMs === this.#syncDelaysMs) return
+    this.#network = network
+    this.#syncDelaysMs = syncDelaysMs
     await this.#applyToPositions()
   }
 

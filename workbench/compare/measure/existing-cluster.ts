@@ -33,6 +33,8 @@ const SETTINGS_NEEDING_OWN_PROCESSES = [
   'cpu',
   'delay',
   'bandwidth',
+  'regions',
+  'placement',
   'site',
   'link',
   'disk',

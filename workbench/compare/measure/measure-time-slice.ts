@@ -1,6 +1,7 @@
 import type { Contender } from '../description/contenders.ts'
 import type { MeasurementPoint } from '../description/experiment.ts'
 import type { ReplicaFault } from '../description/faults.ts'
+import { placeReplicas } from '../formulas/placement.ts'
 import { dirtyShareBetween } from '../load/dirty-share.ts'
 import type { LoadGenerator } from '../load/load-generator.ts'
 import type { LoadSpec } from '../load/load-spec.ts'
@@ -21,17 +22,20 @@ type SliceMeasurement = Omit<TimeSliceResult, 'contender' | 'isControl' | 'point
 }
 
 /**
- * Measures one slice. If the members or the leader have changed without a fault, the links were those of
- * other positions. The slice is then taken once more, and its events say so.
+ * Applies the conditions of a point, with the placement of this side, and measures one slice. If the members or
+ * the leader have changed without a fault, the links were those of other positions. The slice is then taken
+ * once more, and its events say so.
  *
  * @throws if the system cannot be reached, refuses every request, or has lost a member for good.
  */
 export async function measureTimeSlice(
   side: MeasuredSide,
-  point: MeasurementPoint,
+  givenPoint: MeasurementPoint,
   load: LoadSpec,
 ): Promise<SliceMeasurement> {
   const { deployment } = side
+  const point = placeReplicas(side.contender, givenPoint)
+  await deployment.setConditions(point)
   const hasFaults = point.faults.length > 0
   if (point.faults.some(({ type }) => type === 'slow')) await deployment.system.demoteSlowMembers?.()
 

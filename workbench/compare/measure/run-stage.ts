@@ -204,7 +204,6 @@ class StageRun {
     const index = experiment.points.indexOf(point)
     const sides = this.#sides.filter(({ points }) => points.includes(point))
     for (const side of sides) await this.#attempt(side, () => this.#fill(side, point, point.workload))
-    for (const side of sides) await this.#attempt(side, () => side.deployment.setConditions(point))
     const coldSides = await this.#warmUpAt(point, sides)
 
     const rounds = experiment.roundsAt(point)

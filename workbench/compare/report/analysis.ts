@@ -26,7 +26,17 @@ const NOISE_MIN = 1.03
 const ANSWERED_SHARE_MIN = 0.93
 
 /** The metrics that are searched for a winner's *price*: the metric in which a rival beats it most. */
-const PRICE_METRICS = ['throughput', 'read-median', 'read-p99', 'write-median', 'write-p99'] as const
+const PRICE_METRICS = [
+  'throughput',
+  'read-mean',
+  'read-median',
+  'read-p99',
+  'write-mean',
+  'write-median',
+  'write-p99',
+] as const
+/** A longer time is a price only if the difference is this share of the winner's mean request, or more. */
+const PRICE_SHARE_MIN = 0.1
 
 /** The requests on which the figures of one contender at one point rest, in all starts together. */
 export interface SampleSize {
@@ -37,23 +47,25 @@ export interface SampleSize {
   readonly isCapped: boolean
 }
 
-/** The metric in which a winner is furthest behind some rival. */
-export interface PriceOfWinner {
+interface ContenderPair {
   readonly metric: MetricName
-  readonly rival: Contender
-  /** How many times better the rival is. */
+  readonly better: Contender
+  readonly worse: Contender
+}
+
+/** How far one contender is ahead of another in one metric. */
+export interface Lead extends ContenderPair {
+  readonly figures: { readonly better: number; readonly worse: number }
+  /** How many times better the better figure is. */
   readonly factor: number
 }
 
 /** Says who is best at one point. */
 export interface PointVerdict {
-  /** The best contender, and all that it does not beat by more than the noise. */
-  readonly leaders: readonly Contender[]
-  /**
-   * How many times better the best contender is than the best of those that it beats. It is null if it beats
-   * none, and infinite if it beats only overloaded ones.
-   */
-  readonly lead: number | null
+  /** The best contender, and then all that it does not beat by more than the noise. */
+  readonly leaders: readonly [Contender, ...Contender[]]
+  /** The best of the other contenders, or null if all are leaders. */
+  readonly runnerUp: Contender | null
 }
 
 export class ResultsAnalysis {
@@ -79,10 +91,24 @@ export class ResultsAnalysis {
     )
   }
 
-  /** Returns the median over the starts, and their range. It is null if nothing was measured. */
-  figure(point: MeasurementPoint, contender: Contender, metric: MetricName): MedianAndRange | null {
-    const { of } = METRIC_DEFINITIONS[metric]
-    return medianAndRange(samplesOf(this.slicesOf(point, contender), (slice) => of(slice, point)))
+  /**
+   * Returns the median over the starts, and their range. It is null if nothing was measured.
+   *
+   * @param site - counts only the requests of the clients there. Default: all requests.
+   */
+  figure(
+    point: MeasurementPoint,
+    contender: Contender,
+    metric: MetricName,
+    site?: string,
+  ): MedianAndRange | null {
+    const { of, ofPart } = METRIC_DEFINITIONS[metric]
+    const figureOf = (slice: TimeSliceResult) => {
+      if (site === undefined) return of(slice, point)
+      const part = slice.sites?.[site]
+      return (part && ofPart?.(part)) ?? null
+    }
+    return medianAndRange(samplesOf(this.slicesOf(point, contender), figureOf))
   }
 
   sampleSize(point: MeasurementPoint, contender: Contender | 'control'): SampleSize {
@@ -159,50 +185,50 @@ export class ResultsAnalysis {
       .sort((a, b) => Number(isBehind(a.contender)) - Number(isBehind(b.contender)) || a.rank - b.rank)
       .map(({ contender }) => contender)
     if (best === undefined || others.length === 0) return null
-    const leads = others.map((other) => {
-      if (isBehind(other)) return isBehind(best) ? null : Number.POSITIVE_INFINITY
-      return this.#lead(experimentCase, point, { metric, better: best, worse: other })
-    })
+    const isBeaten = (other: Contender) =>
+      isBehind(other)
+        ? !isBehind(best)
+        : this.#beats(experimentCase, point, { metric, better: best, worse: other })
     // The leaders reach down to the last contender that ties with the best, and include all above it.
-    const tiedCount = leads.lastIndexOf(null) + 1
-    const clearLeads = leads.slice(tiedCount).filter((lead) => lead !== null)
-    return {
-      leaders: [best, ...others.slice(0, tiedCount)],
-      lead: clearLeads.length === 0 ? null : Math.min(...clearLeads),
-    }
+    const tiedCount = others.map(isBeaten).lastIndexOf(false) + 1
+    return { leaders: [best, ...others.slice(0, tiedCount)], runnerUp: others[tiedCount] ?? null }
   }
 
   /**
-   * Returns the metric in which some rival beats a winner by the largest factor, or null if no rival
-   * beats it in any. The control need not hold there, because a price that is left out would flatter the
-   * winner. The factor must still exceed the control's deviation.
+   * Returns the metric in which some rival beats a winner by the largest factor, or null if no rival beats it in
+   * any. A metric that the table shows is preferred. The control need not hold there, because a price that is left
+   * out would flatter the winner. The factor must still exceed the control's deviation.
    */
-  price(experimentCase: ExperimentCase, point: MeasurementPoint, winner: Contender): PriceOfWinner | null {
+  price(experimentCase: ExperimentCase, point: MeasurementPoint, winner: Contender): Lead | null {
     const rivals = this.contenders.filter((rival) => rival !== winner && !this.isOverloaded(point, rival))
+    const meanUs = this.figure(point, winner, 'mean')?.median ?? 0
     const prices = PRICE_METRICS.flatMap((metric) =>
-      rivals.flatMap((rival) => {
-        const factor = this.#lead(experimentCase, point, { metric, better: rival, worse: winner })
-        return factor === null ? [] : [{ metric, rival, factor }]
-      }),
+      rivals
+        .filter((rival) => this.#beats(experimentCase, point, { metric, better: rival, worse: winner }))
+        .map((rival) => this.lead(point, { metric, better: rival, worse: winner }))
+        .filter(
+          ({ figures }) => !isLatency(metric) || figures.worse - figures.better >= PRICE_SHARE_MIN * meanUs,
+        ),
     )
-    return prices.sort((a, b) => b.factor - a.factor)[0] ?? null
+    const largestFirst = prices.sort((a, b) => b.factor - a.factor)
+    return largestFirst.find(({ metric }) => experimentCase.show.includes(metric)) ?? largestFirst[0] ?? null
   }
 
-  /**
-   * A contender beats another if it is better in every start, and in the median by more than the noise.
-   *
-   * @returns how many times better it is, or null if it does not beat the other.
-   */
-  #lead(
-    experimentCase: ExperimentCase,
-    point: MeasurementPoint,
-    pair: { metric: MetricName; better: Contender; worse: Contender },
-  ): number | null {
+  /** Returns the figures of two contenders. Their factor is that of the medians which tables and bars show. */
+  lead(point: MeasurementPoint, pair: ContenderPair): Lead {
+    const medianOf = (contender: Contender) =>
+      this.figure(point, contender, pair.metric)?.median ?? Number.NaN
+    const figures = { better: medianOf(pair.better), worse: medianOf(pair.worse) }
+    return { ...pair, figures, factor: (figures.worse / figures.better) ** signOf(pair.metric) }
+  }
+
+  /** A contender beats another if it is better in every start, and in the median by more than the noise. */
+  #beats(experimentCase: ExperimentCase, point: MeasurementPoint, pair: ContenderPair): boolean {
     const { metric, better, worse } = pair
     const ratios = this.#ratios(point, metric, [worse, better])
-    const lead = medianAndRange(ratios.map((ratio) => ratio ** signOf(metric)))
+    const factors = medianAndRange(ratios.map((ratio) => ratio ** signOf(metric)))
     const noise = this.noise(experimentCase, point, metric) ?? Number.POSITIVE_INFINITY
-    return lead !== null && lead.min > 1 && lead.median > noise ? lead.median : null
+    return factors !== null && factors.min > 1 && factors.median > noise
   }
 
   /** Whether a contender falls behind a fixed rate. Its latencies then grow with the length of a slice. */
@@ -236,7 +262,7 @@ export class ResultsAnalysis {
   }
 }
 
-const isLatency = (metric: MetricName) => metric.endsWith('median') || metric.endsWith('p99')
+const isLatency = (metric: MetricName) => /(mean|median|p99)$/.test(metric)
 /** Multiplied by this sign, the better of two figures is the lower one. */
 const signOf = (metric: MetricName) => (METRIC_DEFINITIONS[metric].better === 'higher' ? -1 : 1)
 

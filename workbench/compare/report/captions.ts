@@ -19,6 +19,16 @@ import { CONTROL_TOLERANCE, type ResultsAnalysis } from './analysis.ts'
 export const contenderLabel = ({ title, isLinearizable }: Contender): string =>
   isLinearizable ? title : `${title} (may be stale)`
 
+/** Returns the name of a contender for use in a sentence, in which a comma would be misread. */
+export const contenderInSentence = (contender: Contender): string =>
+  contenderLabel(contender).replace(/, (.*?)(?: \((.*)\))?$/, (_, variant, warning) =>
+    warning === undefined ? ` (${variant})` : ` (${variant}; ${warning})`,
+  )
+
+/** Joins words as in `a, b and c`. */
+export const listOf = (words: readonly string[], conjunction: 'and' | 'or' = 'and'): string =>
+  words.length < 2 ? words.join('') : `${words.slice(0, -1).join(', ')} ${conjunction} ${words.at(-1)}`
+
 function routeText({ route, clients, replicas }: MeasurementPoint): string {
   if (route !== 'own') return route === 'nearest' ? 'clients ask the nearest replicas' : ''
   if (clients === 1 && replicas > 1) return 'the client asks n1'
@@ -56,13 +66,19 @@ export function describeSharedConditions({ settings, varies, points }: Experimen
     return numbers === undefined ? '' : phrase(name, parseSweepParameterValues(name, numbers)[0])
   }
   const hasSameKeys = points.every((other) => other.workload.recordCount === workload.recordCount)
+  const keyCount = hasSameKeys ? `${formatCount(workload.recordCount)} ` : ''
   return [
-    phrase('replicas', point.replicas),
+    settings.workload ?? '',
+    settings.regions === undefined
+      ? phrase('replicas', point.replicas)
+      : `a replica and a client in each of ${listOf(settings.regions)}`,
     given('chains'),
     settings.ycsb === undefined
       ? phrase('reads', Number((100 * workloadReadFraction(workload)).toPrecision(10)))
       : workload.name,
-    `${hasSameKeys ? `${workload.recordCount.toLocaleString('en')} ` : ''}${workload.keys.type} keys`,
+    `${keyCount}${workload.keys.type === 'skewed' ? '' : `${workload.keys.type} `}keys`,
+    given('skew'),
+    given('writeSkew'),
     phrase('values', workload.valueBytes),
     loop.type === 'open' ? phrase('rate', loop.perSecond) : phrase('outstanding', loop.outstanding),
     given('clients'),
@@ -112,7 +128,10 @@ export function describeSampleSizes(analysis: ResultsAnalysis): string {
     return [`${ends.join(' to ')} ${kind}`]
   })
   const capped = sizes.filter(({ isCapped }) => isCapped).length
-  const warning = capped === 0 ? '' : ` ${capped} of ${sizes.length} have slices that ended with too few.`
+  const warning =
+    capped === 0
+      ? ''
+      : ` ${capped} of ${sizes.length} have slices that ended with too few; a higher --seconds helps.`
   return `Each figure rests on ${kinds.join(' and ') || 'no request'}.${warning}`
 }
 

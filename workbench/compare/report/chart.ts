@@ -15,7 +15,7 @@ import {
   TEXT_COLOUR,
   wrapTextToPixelWidth,
 } from './svg.ts'
-import { verdictText } from './tables.ts'
+import { describeContest } from './verdicts.ts'
 
 const WIDTH = { bars: 380, lines: 560 }
 const MARGIN = 14
@@ -33,14 +33,7 @@ const LEGEND = {
 }
 /** A chart has at most as many lines as there are line styles, so that no two lines look alike. */
 const LINES_MAX = SERIES_STYLES.length
-const FIXED_STYLE_CONTENDERS = [
-  'craq',
-  'raft-lease',
-  'raft-followers',
-  'abd',
-  'hermes',
-  'primary-backup-local',
-]
+const FIXED_STYLE_CONTENDERS = ['craq', 'raft-lease', 'raft-followers', 'abd', 'hermes', 'raft-quorum-leases']
 
 /** Returns the charts of an experiment as SVG, in the order of its cases. */
 export function renderSvgCharts(analysis: ResultsAnalysis): string[] {
@@ -77,8 +70,9 @@ function renderChart(panel: ChartPanel): string {
   sheet.write(subtitle, { fill: TEXT_COLOUR })
   if (!isBarChart(panel)) sheet.add(renderLegend(lines, sheet.width))
   sheet.add(drawing)
-  if (experimentCase.varies === null && point !== undefined && better !== 'neither' && lines.length > 1)
-    sheet.write(`Winner: ${verdictText(analysis, experimentCase, point, metric)}`)
+  // A timeline does not show the figures of the whole slice, so a reader could not find them there.
+  if (isBarChart(panel) && point !== undefined && better !== 'neither' && lines.length > 1)
+    sheet.write(describeContest({ analysis, experimentCase, point, metric }))
   sheet.write(drawing.footnotes.join(' '))
   return svgDocument(
     `${title}: ${subtitle}`,

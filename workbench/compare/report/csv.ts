@@ -1,6 +1,6 @@
 import { METRIC_NAMES } from '../description/metrics.ts'
+import { predictMetricByFormula } from '../formulas/formulas.ts'
 import type { ResultsAnalysis } from './analysis.ts'
-import { predictMetricByFormula } from './formulas.ts'
 import { METRIC_DEFINITIONS } from './metrics.ts'
 
 const HEADER_LINE =

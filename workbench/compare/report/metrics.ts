@@ -8,7 +8,8 @@ import {
 import type { MeasurementPoint } from '../description/experiment.ts'
 import type { MetricName } from '../description/metrics.ts'
 import { valuesPerSecondOfReplica } from '../description/network.ts'
-import type { LatencySummary, TimelineIntervalStatistics, TimeSliceResult } from '../results.ts'
+import type { LatencySummary, RequestStatistics, TimeSliceResult } from '../results.ts'
+import { workloadReadFraction } from '../workload/workloads.ts'
 
 interface MetricDefinition {
   readonly title: string
@@ -17,14 +18,14 @@ interface MetricDefinition {
   readonly better: 'higher' | 'lower' | 'neither'
   /** Returns the value, or null if the slice had no such request. */
   of(slice: TimeSliceResult, point: MeasurementPoint): number | null
-  /** Returns the value for one interval of a timeline. Absent if timelines do not have it. */
-  during?(interval: TimelineIntervalStatistics): number | null
+  /** Returns the value for one site, or for one interval of a timeline. Absent if those do not have it. */
+  ofPart?(part: RequestStatistics): number | null
   text(value: number): string
 }
 
 const latency = (title: string, kind: 'reads' | 'writes', field: keyof LatencySummary): MetricDefinition => {
-  const of = (part: TimeSliceResult | TimelineIntervalStatistics) => part[kind]?.[field] ?? null
-  return { title, unit: 'microseconds', better: 'lower', of, during: of, text: formatLatencyUs }
+  const of = (part: RequestStatistics) => part[kind]?.[field] ?? null
+  return { title, unit: 'microseconds', better: 'lower', of, ofPart: of, text: formatLatencyUs }
 }
 
 export const METRIC_DEFINITIONS: Readonly<Record<MetricName, MetricDefinition>> = {
@@ -45,12 +46,29 @@ export const METRIC_DEFINITIONS: Readonly<Record<MetricName, MetricDefinition>> 
     },
     text: formatFactor,
   },
+  mean: {
+    title: 'mean of all requests',
+    unit: 'microseconds',
+    better: 'lower',
+    // The number of writes in a slice varies by chance, which would change a plain mean.
+    of({ reads, writes }, { workload }) {
+      const readShare = workloadReadFraction(workload)
+      const readUs = readShare === 0 ? 0 : reads?.meanUs
+      const writeUs = readShare === 1 ? 0 : writes?.meanUs
+      return readUs === undefined || writeUs === undefined
+        ? null
+        : readShare * readUs + (1 - readShare) * writeUs
+    },
+    text: formatLatencyUs,
+  },
+  'read-mean': latency('mean of reads', 'reads', 'meanUs'),
   'read-median': latency('median of reads', 'reads', 'p50Us'),
   'read-p99': latency('p99 of reads', 'reads', 'p99Us'),
+  'write-mean': latency('mean of writes', 'writes', 'meanUs'),
   'write-median': latency('median of writes', 'writes', 'p50Us'),
   'write-p99': latency('p99 of writes', 'writes', 'p99Us'),
   'dirty-reads': {
-    title: 'reads that asked the tail, primary or leader',
+    title: 'reads that had to wait',
     unit: 'ratio',
     better: 'neither',
     of: ({ dirtyShare }) => dirtyShare ?? null,

@@ -6,10 +6,10 @@ import type { Contender } from '../description/contenders.ts'
 import type { ExperimentCase, MeasurementPoint } from '../description/experiment.ts'
 import { describeReplicaFault } from '../description/faults.ts'
 import type { MetricName } from '../description/metrics.ts'
+import { predictMetricByFormula } from '../formulas/formulas.ts'
 import { medianAndRange } from '../statistics.ts'
 import type { ResultsAnalysis } from './analysis.ts'
 import { axisOf, contenderLabel } from './captions.ts'
-import { predictMetricByFormula } from './formulas.ts'
 import { METRIC_DEFINITIONS } from './metrics.ts'
 import { type AxisScale, parameterAxisScale, valueAxisScale } from './scale.ts'
 import {
@@ -74,7 +74,7 @@ export const isBarChart = ({
   metric,
 }: Pick<ChartPanel, 'experimentCase' | 'metric'>): boolean =>
   experimentCase.varies === null &&
-  (experimentCase.points[0]?.faults.length === 0 || METRIC_DEFINITIONS[metric].during === undefined)
+  (experimentCase.points[0]?.faults.length === 0 || METRIC_DEFINITIONS[metric].ofPart === undefined)
 
 export function renderChartPanel(panel: ChartPanel, width: number): RenderedChartPanel {
   const [point] = panel.experimentCase.points
@@ -180,7 +180,7 @@ function timelineOf(
   return [...new Set(intervals.map(({ atMs }) => atMs))].flatMap((atMs) => {
     const simultaneous = intervals.filter((interval) => interval.atMs === atMs)
     const figure = medianAndRange(
-      simultaneous.flatMap((interval) => METRIC_DEFINITIONS[metric].during?.(interval) ?? []),
+      simultaneous.flatMap((interval) => METRIC_DEFINITIONS[metric].ofPart?.(interval) ?? []),
     )
     return figure === null
       ? []
@@ -296,7 +296,7 @@ function renderBars(panel: ChartPanel, point: MeasurementPoint, width: number): 
     return figure === null ? [] : [{ contender, figure }]
   })
   const verdict = analysis.verdict(experimentCase, point, metric)
-  const winners = verdict === null || verdict.lead === null ? [] : verdict.leaders
+  const winners: readonly Contender[] = verdict === null || verdict.runnerUp === null ? [] : verdict.leaders
   const highest = Math.max(0, ...rows.map(({ figure }) => figure.max)) || 1
   const at = (value: number) => (value / highest) * (width - BAR.valueWidth)
   const parts = rows.flatMap(({ contender, figure }, i) => {

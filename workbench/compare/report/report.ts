@@ -5,12 +5,21 @@ import { describeControlRunAgreement, describeResultsProvenance, describeSampleS
 import { renderSvgCharts } from './chart.ts'
 import { formatResultsCsv } from './csv.ts'
 import { formatMarkdownTable } from './markdown-table.ts'
-import { buildResultTables, buildSystemGuaranteesTable, type ReportTable } from './tables.ts'
+import {
+  buildEstimateTables,
+  buildResultTables,
+  buildSystemGuaranteesTable,
+  type ReportTable,
+  TABLE_LEGEND,
+} from './tables.ts'
+import { adviseOnCase } from './verdicts.ts'
 
 export interface ComparisonReport {
   readonly tables: readonly ReportTable[]
   /** Sentences that belong under the tables. */
   readonly remarks: readonly string[]
+  /** For each case, the sentences that say which contender to choose, by how much, and at what price. */
+  readonly advice: readonly { readonly caseName: string; readonly sentences: readonly string[] }[]
   /** The charts, the CSV and the Markdown, by the name of their file. */
   readonly files: Readonly<Record<string, string>>
 }
@@ -27,7 +36,11 @@ export function buildComparisonReport(results: ExperimentResults, name: string):
     ...(hasThirdParty ? [buildSystemGuaranteesTable(analysis)] : []),
     ...buildResultTables(analysis),
   ]
+  const advice = analysis.experiment.cases
+    .map((one) => ({ caseName: one.name, sentences: adviseOnCase(analysis, one) }))
+    .filter(({ sentences }) => sentences.length > 0)
   const remarks = [
+    TABLE_LEGEND,
     describeResultsProvenance(analysis),
     describeSampleSizes(analysis),
     describeControlRunAgreement(analysis),
@@ -40,14 +53,19 @@ export function buildComparisonReport(results: ExperimentResults, name: string):
   const markdown = [
     `# ${title}`,
     `\`${results.command}\``,
+    ...advice.map(({ caseName, sentences }) => `${caseName && `**${caseName}.** `}${sentences.join(' ')}`),
     ...remarks,
     ...charts.map(([file]) => `![${title}](${encodeURI(file)})`),
-    ...tables.flatMap((table) => [`**${table.title}**`, formatMarkdownTable(table.head, table.rows)]),
+    ...[...tables, ...buildEstimateTables(analysis.experiment)].flatMap(({ title, head, rows, notes }) => [
+      `**${title}**`,
+      formatMarkdownTable(head, rows),
+      ...notes,
+    ]),
   ]
   const files = {
     ...Object.fromEntries(charts),
     [`${name}.csv`]: formatResultsCsv(analysis),
     [`${name}.md`]: `${markdown.join('\n\n')}\n`,
   }
-  return { tables, remarks, files }
+  return { tables, remarks, advice, files }
 }

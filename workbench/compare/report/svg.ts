@@ -3,6 +3,7 @@
  * draws them in the same way.
  */
 import { escapeHtml } from '../../sim/checker/explain/text.ts'
+import { wrapText } from './wrap-text.ts'
 
 export const TEXT_COLOUR = '#18212b'
 export const DIM_TEXT_COLOUR = '#5a6672'
@@ -103,13 +104,5 @@ export function svgCross([x, y]: SvgPoint, colour: string): string {
 }
 
 /** Breaks a text into lines that fit into this many pixels. */
-export function wrapTextToPixelWidth(text: string, width: number): string[] {
-  const lines: string[] = []
-  for (const word of text.split(/\s+/)) {
-    const last = lines.at(-1)
-    if (last !== undefined && (last.length + 1 + word.length) * SVG_CHARACTER_WIDTH_PX <= width)
-      lines[lines.length - 1] = `${last} ${word}`
-    else lines.push(word)
-  }
-  return lines
-}
+export const wrapTextToPixelWidth = (text: string, width: number): string[] =>
+  wrapText(text, width / SVG_CHARACTER_WIDTH_PX)

@@ -1,143 +1,222 @@
-/** The tables of a report, as rows of text. The terminal and the Markdown file show the same ones. */
-import { formatFactor, formatLatencyUs, formatRatePerSecond } from '../../../runtime/number-text.ts'
+/**
+ * The tables of a report, as rows of text. The terminal and the Markdown file show the same ones. A table has a
+ * column for each contender, and a row for each figure at each point.
+ */
+import { formatLatencyUs, formatRatePerSecond } from '../../../runtime/number-text.ts'
 import type { Contender } from '../description/contenders.ts'
-import type { ExperimentCase, MeasurementPoint } from '../description/experiment.ts'
+import type { Experiment, ExperimentCase, MeasurementPoint } from '../description/experiment.ts'
 import type { MetricName } from '../description/metrics.ts'
+import { sitesOfClients } from '../description/network.ts'
+import { predictMetricByFormula } from '../formulas/formulas.ts'
+import { describePlacement } from '../formulas/placement.ts'
+import { writesWaitForFaultyReplica } from '../formulas/protocols.ts'
 import type { TimeSliceResult } from '../results.ts'
-import { formatMedianAndRange, medianOrZero } from '../statistics.ts'
-import type { ResultsAnalysis, SampleSize } from './analysis.ts'
-import { axisOf, contenderLabel, describeSharedConditions, formatCount, formatRatio } from './captions.ts'
-import { predictMetricByFormula, writesWaitForFaultyReplica } from './formulas.ts'
+import { type MedianAndRange, medianOrZero } from '../statistics.ts'
+import type { ResultsAnalysis } from './analysis.ts'
+import {
+  axisOf,
+  contenderInSentence,
+  contenderLabel,
+  describeSharedConditions,
+  formatRatio,
+  listOf,
+} from './captions.ts'
 import { METRIC_DEFINITIONS } from './metrics.ts'
+import { decideContest, hasWinner } from './verdicts.ts'
 
 export interface ReportTable {
   readonly title: string
   readonly head: readonly string[]
   readonly rows: readonly (readonly string[])[]
+  /** Sentences that belong under the table. */
+  readonly notes: readonly string[]
+}
+
+/** The subject of one row. With a site, it counts only the requests of the clients there. */
+interface Row {
+  readonly point: MeasurementPoint
+  readonly metric: MetricName
+  readonly site?: string
+}
+
+interface Column {
+  readonly title: string
+  cellOf(row: Row): string
 }
 
 /** A process or machine that is busy for more than this share of the time was probably the bottleneck. */
 const BUSY_SHARE = 0.9
+/** Further contenders go into another table, so that each table fits a terminal. */
+const CONTENDERS_PER_TABLE = 4
 
-/** Returns one table for each case. If there are several, a last table lists only their winners. */
+/** Returns what the formulas expect, for each case in which they know more than the offered rate. */
+export function buildEstimateTables({ cases, contenders }: Experiment): ReportTable[] {
+  return cases.flatMap((experimentCase) => {
+    const predict = (contender: Contender, { point, metric, site }: Row) =>
+      predictMetricByFormula(contender, point, metric, site)
+    const rows = rowsOf(experimentCase).filter((row) => contenders.some((one) => predict(one, row) !== null))
+    const columns = contenders.map((contender) => ({
+      title: contenderLabel(contender),
+      cellOf(row: Row) {
+        const predicted = predict(contender, row)
+        return predicted === null ? '' : METRIC_DEFINITIONS[row.metric].text(predicted)
+      },
+    }))
+    const title = `ESTIMATED by the formulas. ${titleOf(experimentCase)}`
+    const notes = placementNotes(experimentCase, contenders)
+    return rows.length === 0 ? [] : tablesOf(experimentCase, { title, rows, columns, notes })
+  })
+}
+
+/** Returns the tables of each case of which something was measured. */
 export function buildResultTables(analysis: ResultsAnalysis): ReportTable[] {
-  const cases = analysis.experiment.cases.filter(({ points }) => points.some(isMeasured(analysis)))
-  const singlePointCases = cases.filter(({ varies }) => varies === null)
-  const tables = cases.map((experimentCase) => caseTable(analysis, experimentCase))
-  return singlePointCases.length > 1 ? [...tables, winnersTable(analysis, singlePointCases)] : tables
+  const { contenders, experiment } = analysis
+  return experiment.cases.flatMap((experimentCase) => {
+    const rows = rowsOf(experimentCase).filter(({ point, metric, site }) =>
+      contenders.some((contender) => analysis.figure(point, contender, metric, site) !== null),
+    )
+    const columns = contenders.map((contender) => ({
+      title: contenderLabel(contender),
+      cellOf: (row: Row) => figureCell(analysis, experimentCase, { ...row, contender }),
+    }))
+    const control = { title: 'control', cellOf: (row: Row) => controlCell(analysis, row) }
+    const title = `${experiment.costs === null ? 'MEASURED' : 'SIMULATED'}. ${titleOf(experimentCase)}`
+    const notes = [
+      ...placementNotes(experimentCase, contenders),
+      ...undecidedNotes(analysis, experimentCase, rows),
+      ...contenders.flatMap((contender) =>
+        notesByPoint(experimentCase, (point) => {
+          const remarks = remarksOn(analysis, point, contender)
+          return remarks.length === 0 ? null : `${contenderInSentence(contender)}: ${remarks.join('; ')}.`
+        }),
+      ),
+    ]
+    return rows.length === 0 ? [] : tablesOf(experimentCase, { title, rows, columns, control, notes })
+  })
 }
 
-const isMeasured = (analysis: ResultsAnalysis) => (point: MeasurementPoint) =>
-  analysis.contenders.some((contender) => analysis.slicesOf(point, contender).length > 0)
+function titleOf(experimentCase: ExperimentCase): string {
+  const { name } = experimentCase
+  return `${name === '' ? 'Conditions' : name}: ${describeSharedConditions(experimentCase).join(', ')}`
+}
 
-function caseTable(analysis: ResultsAnalysis, experimentCase: ExperimentCase): ReportTable {
-  const { name, varies, show } = experimentCase
-  const head = [
-    varies === null ? '' : axisOf(experimentCase).title,
-    'protocol',
-    ...show.flatMap((metric) => [`${METRIC_DEFINITIONS[metric].title} (range)`, 'formula']),
-    'reads',
-    'writes',
-    'remarks',
-  ]
-  const rows = experimentCase.points.filter(isMeasured(analysis)).flatMap((point) => {
-    const x = point.x === null ? '' : axisOf(experimentCase).text(point.x)
-    return pointRows(analysis, experimentCase, point).map((row, i) => [i === 0 ? x : '', ...row])
+/** If the clients are at several sites, the first figure of reads and that of writes get a row for each. */
+function rowsOf({ points, show }: ExperimentCase): Row[] {
+  const metricsBySite = ['read-', 'write-'].map((kind) => show.find((metric) => metric.startsWith(kind)))
+  return points.flatMap((point) => {
+    const sites = [...new Set(sitesOfClients(point))].filter((site) => site !== null)
+    return show.flatMap((metric) => [
+      { point, metric },
+      ...(sites.length > 1 && metricsBySite.includes(metric)
+        ? sites.map((site) => ({ point, metric, site }))
+        : []),
+    ])
   })
-  const isFilled = (_: string, column: number) => rows.some((row) => (row[column] ?? '') !== '')
-  return {
-    title: `${name === '' ? '' : `${name}: `}${describeSharedConditions(experimentCase).join(', ')}`,
-    head: head.filter(isFilled),
-    rows: rows.map((row) => row.filter(isFilled)),
+}
+
+function tablesOf(
+  experimentCase: ExperimentCase,
+  parts: { title: string; rows: Row[]; columns: Column[]; control?: Column; notes: string[] },
+): ReportTable[] {
+  const { title, rows, columns, control, notes } = parts
+  const axis = axisOf(experimentCase)
+  const value: Column = {
+    title: axis.title,
+    cellOf: (row) =>
+      row === rows.find(({ point }) => point === row.point) ? axis.text(row.point.x ?? 0) : '',
   }
-}
-
-/** Returns a row for each contender, one for the control, one for the winner, and one for each price. */
-function pointRows(
-  analysis: ResultsAnalysis,
-  experimentCase: ExperimentCase,
-  point: MeasurementPoint,
-): string[][] {
-  const figures = analysis.contenders.map((contender) => [
-    contenderLabel(contender),
-    ...experimentCase.show.flatMap((metric) => {
-      const { text } = METRIC_DEFINITIONS[metric]
-      const figure = analysis.figure(point, contender, metric)
-      const predicted = predictMetricByFormula(contender, point, metric)
-      return [
-        figure === null ? 'not measured' : formatMedianAndRange(figure, text),
-        predicted === null ? '' : text(predicted),
-      ]
-    }),
-    ...countsOf(analysis.sampleSize(point, contender)),
-    remarksOn(analysis, point, contender).join('; '),
-  ])
-
-  const row = (
-    title: string,
-    cellOf: (metric: MetricName) => string,
-    { counts = ['', ''], remark = '' } = {},
-  ) => [
-    title,
-    ...experimentCase.show.flatMap((metric) => [hasWinner(metric) ? cellOf(metric) : '', '']),
-    ...counts,
-    remark,
-  ]
-  const controlText = (metric: MetricName) => {
-    const ratio = analysis.control(point, metric)
-    if (ratio === null) return 'not measured'
-    return `${formatMedianAndRange(ratio, formatRatio)}${analysis.controlHolds(point, metric) ? '' : ' FAILS'}`
+  const figure: Column = {
+    title: '',
+    cellOf: ({ metric, site }) => (site === undefined ? METRIC_DEFINITIONS[metric].title : `– in ${site}`),
   }
-  const control = row('control ÷ first', controlText, {
-    counts: countsOf(analysis.sampleSize(point, 'control')),
-  })
-  if (analysis.contenders.length === 1) return [...figures, control]
-  const winner = row('→ winner', (metric) => verdictText(analysis, experimentCase, point, metric))
-  const prices = pricesOf(analysis, experimentCase, point).map((price) =>
-    row('→ price', () => '', { remark: price }),
-  )
-  return [...figures, control, winner, ...prices]
-}
-
-const hasWinner = (metric: MetricName) => METRIC_DEFINITIONS[metric].better !== 'neither'
-
-const countsOf = ({ reads, writes }: SampleSize) =>
-  [reads, writes].map((count) => (count === 0 ? '' : formatCount(count)))
-
-/** Describes the price of each winner: the metric in which a rival beats it most. */
-function pricesOf(
-  analysis: ResultsAnalysis,
-  experimentCase: ExperimentCase,
-  point: MeasurementPoint,
-): string[] {
-  const winners = experimentCase.show.flatMap((metric) => {
-    const verdict = analysis.verdict(experimentCase, point, metric)
-    return verdict === null || verdict.lead === null ? [] : verdict.leaders
-  })
-  return [...new Set(winners)].map((winner) => {
-    const price = analysis.price(experimentCase, point, winner)
-    if (price === null) return `${winner.title}: no rival is clearly better in throughput or latency`
-    const { rival, factor, metric } = price
-    return `${winner.title}: ${contenderLabel(rival)} is ${formatFactor(factor)} better in ${METRIC_DEFINITIONS[metric].title}`
+  const labels = experimentCase.varies === null ? [figure] : [value, figure]
+  const count = Math.ceil(columns.length / CONTENDERS_PER_TABLE)
+  return Array.from({ length: count }, (_, i) => {
+    const isLast = i === count - 1
+    const shown = [
+      ...labels,
+      ...columns.slice(i * CONTENDERS_PER_TABLE, (i + 1) * CONTENDERS_PER_TABLE),
+      ...(isLast && control !== undefined ? [control] : []),
+    ]
+    return {
+      title: i === 0 ? title : 'The same, continued',
+      head: shown.map((column) => column.title),
+      rows: rows.map((row) => shown.map((column) => column.cellOf(row))),
+      notes: isLast ? notes : [],
+    }
   })
 }
 
-/** Names the winners of a figure and their lead, or says why there are none. */
-export function verdictText(
+/** Explains the marks in the cells of `buildResultTables`. */
+export const TABLE_LEGEND =
+  'A * marks the best figure, and all that tie with it. ± is the largest deviation of a start from the median. The control is a second run of the first protocol, divided by the first.'
+
+function figureCell(
   analysis: ResultsAnalysis,
   experimentCase: ExperimentCase,
-  point: MeasurementPoint,
-  metric: MetricName,
+  { point, metric, site, contender }: Row & { contender: Contender },
 ): string {
-  if (analysis.controlHolds(point, metric) === false) return 'none: the control fails'
-  if (analysis.isClimbing(point)) return 'none: a rate still climbs'
-  const verdict = analysis.verdict(experimentCase, point, metric)
-  if (verdict === null) return 'too few samples'
-  const { leaders, lead } = verdict
-  const areOverloaded = leaders.every((contender) => analysis.isOverloaded(point, contender))
-  if (lead === null) return areOverloaded ? 'none: all are overloaded' : 'none: within the noise'
-  const margin = Number.isFinite(lead) ? `, by ${formatFactor(lead)}` : '; the rest is overloaded'
-  return `${leaders.map(contenderLabel).join(' = ')}${margin}`
+  const figure = analysis.figure(point, contender, metric, site)
+  if (figure === null) return 'none'
+  const outcome =
+    site === undefined && hasWinner(metric) && decideContest({ analysis, experimentCase, point, metric })
+  const isWinner = outcome && outcome.type === 'won' && outcome.leaders.includes(contender)
+  return `${METRIC_DEFINITIONS[metric].text(figure.median)}${isWinner ? '*' : ''}${deviationOf(figure)}`
+}
+
+function controlCell(analysis: ResultsAnalysis, { point, metric, site }: Row): string {
+  if (site !== undefined || !hasWinner(metric)) return ''
+  const ratio = analysis.control(point, metric)
+  if (ratio === null) return 'none'
+  return `${formatRatio(ratio.median)}${analysis.controlHolds(point, metric) ? '' : ' FAILS'}`
+}
+
+function deviationOf({ median, min, max }: MedianAndRange): string {
+  const percent = Math.round((100 * Math.max(max - median, median - min)) / median)
+  return percent > 0 ? ` ±${percent}%` : ''
+}
+
+function placementNotes(experimentCase: ExperimentCase, contenders: readonly Contender[]): string[] {
+  return contenders.flatMap((contender) =>
+    notesByPoint(experimentCase, (point) =>
+      point.placement === 'best' && point.chains === 1
+        ? `${contenderInSentence(contender)} has ${describePlacement(contender, point)}.`
+        : null,
+    ),
+  )
+}
+
+/** Says which figures have no winner, why, and what helps. */
+function undecidedNotes(analysis: ResultsAnalysis, experimentCase: ExperimentCase, rows: Row[]): string[] {
+  const undecided = rows.flatMap(({ point, metric, site }) => {
+    if (site !== undefined || !hasWinner(metric) || analysis.contenders.length === 1) return []
+    const outcome = decideContest({ analysis, experimentCase, point, metric })
+    return outcome.type === 'won' ? [] : [{ point, metric, why: `${outcome.reason}. ${outcome.remedy}` }]
+  })
+  return [...new Set(undecided.map(({ why }) => why))].flatMap((why) =>
+    notesByPoint(experimentCase, (point) => {
+      const titles = undecided
+        .filter((one) => one.point === point && one.why === why)
+        .map(({ metric }) => `the ${METRIC_DEFINITIONS[metric].title}`)
+      return titles.length === 0 ? null : `There is no winner in ${listOf(titles)}, because ${why}`
+    }),
+  )
+}
+
+/** Returns each different note once. One that does not hold at all points begins with those where it does. */
+function notesByPoint(
+  experimentCase: ExperimentCase,
+  noteAt: (point: MeasurementPoint) => string | null,
+): string[] {
+  const { points } = experimentCase
+  const notes = points.map(noteAt)
+  return [...new Set(notes)].flatMap((note) => {
+    if (note === null) return []
+    const values = points
+      .filter((_, i) => notes[i] === note)
+      .map(({ x }) => axisOf(experimentCase).text(x ?? 0))
+    return values.length === points.length ? note : `At ${listOf(values)}: ${note}`
+  })
 }
 
 /** Lists what a reader must know before trusting a figure. */
@@ -150,12 +229,12 @@ function remarksOn(analysis: ResultsAnalysis, point: MeasurementPoint, contender
   const changed = slices.filter(({ events }) => events.length > 0).length
   const { starts, isCapped } = analysis.sampleSize(point, contender)
   const [fault] = point.faults
-  const waits = fault === undefined ? null : writesWaitForFaultyReplica(contender, fault)
+  const waits = fault === undefined ? null : writesWaitForFaultyReplica(contender, fault.replica)
 
   const remarks: string[] = []
   if (starts < analysis.experiment.starts)
     remarks.push(`only ${starts} of ${analysis.experiment.starts} starts`)
-  if (isCapped) remarks.push('capped: a slice ended with too few requests')
+  if (isCapped) remarks.push('a slice ended with too few requests, and a higher --seconds helps')
   if (analysis.isOverloaded(point, contender))
     remarks.push(`overloaded at ${formatRatePerSecond(median((slice) => slice.perSecond))}`)
   if (fault !== undefined)
@@ -171,22 +250,6 @@ function remarksOn(analysis: ResultsAnalysis, point: MeasurementPoint, contender
   return remarks
 }
 
-function winnersTable(analysis: ResultsAnalysis, cases: readonly ExperimentCase[]): ReportTable {
-  const rows = cases.flatMap((experimentCase) =>
-    experimentCase.points.flatMap((point) =>
-      experimentCase.show
-        .filter(hasWinner)
-        .map((metric, i) => [
-          experimentCase.name,
-          METRIC_DEFINITIONS[metric].title,
-          verdictText(analysis, experimentCase, point, metric),
-          i === 0 ? pricesOf(analysis, experimentCase, point).join('; ') : '',
-        ]),
-    ),
-  )
-  return { title: 'Who wins where', head: ['case', 'figure', 'winner', 'price'], rows }
-}
-
 /** Lists what each contender guarantees, and how it was run. */
 export function buildSystemGuaranteesTable({ results, contenders }: ResultsAnalysis): ReportTable {
   const rows = contenders.flatMap(({ name, title, isLinearizable }) => {
@@ -199,5 +262,6 @@ export function buildSystemGuaranteesTable({ results, contenders }: ResultsAnaly
     title: 'Systems',
     head: ['system', 'version', 'reads', 'writes'],
     rows,
+    notes: [],
   }
 }

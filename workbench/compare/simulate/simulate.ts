@@ -5,6 +5,7 @@ import type { CatenaryContender } from '../description/contenders.ts'
 import { DEFAULT_SIMULATED_HARDWARE_COSTS, describeSimulatedHardwareCosts } from '../description/costs.ts'
 import type { Experiment, MeasurementPoint } from '../description/experiment.ts'
 import { routeOfClient } from '../description/route.ts'
+import { placeReplicas } from '../formulas/placement.ts'
 import type { ResultsRecorder, SystemDescription } from '../results.ts'
 import { SimulatedBenchmarkRun } from './simulated-run.ts'
 
@@ -72,13 +73,14 @@ class Simulation {
     this.#activity = `${contender.title}${isControl ? ' (control)' : ''}, start ${start + 1}`
     for (const point of group) {
       const index = this.#points.indexOf(point)
+      const placed = placeReplicas(contender, point)
       for (let round = 0; round < this.#experiment.roundsAt(point); round++) {
         try {
           if (run === null || !run.isReusable) {
-            run = this.#newRun(contenderStart, point, `${index} ${round}`)
+            run = this.#newRun(contenderStart, placed, `${index} ${round}`)
             await run.begin({ hasRecords })
           }
-          const measurement = await run.measure(point, { hasFullLength: this.#hasGivenLength(index) })
+          const measurement = await run.measure(placed, { hasFullLength: this.#hasGivenLength(index) })
           recorder.slice({ contender: contender.name, isControl, point: index, start, round, ...measurement })
         } catch (error) {
           signal.throwIfAborted()
@@ -162,11 +164,13 @@ function groupPoints(
   const groups = new Map<string, MeasurementPoint[]>()
   for (const point of points) {
     const { recordCount, valueBytes } = point.workload
-    // The clients are started with the cluster, and their routes may depend on the load.
+    // The routes and the placements are fixed when a cluster starts, and both may depend on the load.
     const routes = contenders.map((contender) => routeOfClient(contender, point, 0))
+    const orders = contenders.map((contender) => placeReplicas(contender, point).order)
     const key = JSON.stringify({
       ...point,
       routes,
+      orders,
       // These fields may differ within a group, so they are blanked out.
       x: 0,
       loop: 0,

@@ -13,7 +13,7 @@ import type { LoadTarget, SingleRequestLoadOperation } from '../load/target.ts'
 import type { TimeSliceResult } from '../results.ts'
 import { WorkloadOperationGenerator } from '../workload/operation-generator.ts'
 import { workloadReadFraction } from '../workload/workloads.ts'
-import { simulatedSliceMsMin } from './slice-length.ts'
+import { withSimulatedLength } from './slice-length.ts'
 import { SimulatedTestbed, type TestbedClient, type TestbedOptions } from './testbed.ts'
 
 export type SimulatedTimeSliceResult = Omit<
@@ -78,9 +78,7 @@ export class SimulatedBenchmarkRun {
       ...loadSpecForPoint(point, this.#rng.below(2 ** 31)),
       leadInMs: LEAD_IN_MS + latencyMs,
     }
-    return this.#runSlice(
-      hasFullLength || load.hasTimeline ? load : { ...load, measureMs: simulatedSliceMsMin(point) },
-    )
+    return this.#runSlice(hasFullLength || load.hasTimeline ? load : withSimulatedLength(load, point))
   }
 
   async #loadRecords(): Promise<void> {
@@ -135,13 +133,18 @@ export class SimulatedBenchmarkRun {
   async #runSlice(load: LoadSpec): Promise<SimulatedTimeSliceResult> {
     const testbed = this.#testbed
     for (const replica of testbed.replicas) replica.cpuUs = 0
-    const before = this.#statuses()
+    // No key is dirty when the lead-in begins, so only the reads of the measurement count.
+    const statuses = { atBegin: this.#statuses(), atEnd: this.#statuses() }
     let beganMs = testbed.nowMs + load.leadInMs
     const runner = new SliceLoadRunner(load, this.#targets(), this.#clock, {
       generator: this.#generatorFor(load),
       onBegin: () => {
         beganMs = testbed.nowMs
+        statuses.atBegin = this.#statuses()
         testbed.startFaults()
+      },
+      onEnd: () => {
+        statuses.atEnd = this.#statuses()
       },
     })
 
@@ -172,7 +175,7 @@ export class SimulatedBenchmarkRun {
     const { succeeded } = runner
     const cpuUs =
       succeeded === 0 ? null : testbed.replicas.map((one) => roundToHundredths(one.cpuUs / succeeded))
-    const dirty = load.hasTimeline ? {} : dirtyShareBetween(before, this.#statuses())
+    const dirty = load.hasTimeline ? {} : dirtyShareBetween(statuses.atBegin, statuses.atEnd)
     return { ...figures, ...dirty, cpuUs, clientCpuShare: null, machineCpuShare: null, events }
   }
 

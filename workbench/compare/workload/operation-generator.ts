@@ -36,6 +36,7 @@ export class WorkloadOperationGenerator {
   readonly #workload: WorkloadSpec
   readonly #rng: UniformRng
   readonly #pickRecord: RecordIndexPicker
+  readonly #pickWrittenRecord: RecordIndexPicker
   readonly #values: readonly Uint8Array[]
   readonly #types: readonly LoadOperationType[]
   readonly #readTypes: readonly LoadOperationType[]
@@ -68,7 +69,12 @@ export class WorkloadOperationGenerator {
     // Estimate the number of inserts as YCSB does: twice the insert share, times the number of operations. We
     // use `recordCount` as the number of operations, because the two are equal in YCSB's workload files.
     const insertsExpected = Math.ceil(2 * (shares.insert ?? 0) * recordCount)
-    this.#pickRecord = createRecordIndexPicker(workload.keys, { recordCount, insertsExpected })
+    const { keys, writtenKeys } = workload
+    this.#pickRecord = createRecordIndexPicker(keys, { recordCount, insertsExpected })
+    this.#pickWrittenRecord =
+      writtenKeys === undefined
+        ? this.#pickRecord
+        : createRecordIndexPicker(writtenKeys, { recordCount, insertsExpected })
     this.#values = Array.from({ length: DISTINCT_VALUE_COUNT }, () => randomValue(workload.valueBytes, rng))
     const emptyCache = () =>
       new Array<LoadOperation | null>(Math.min(recordCount, CACHED_RECORDS_MAX)).fill(null)
@@ -97,9 +103,10 @@ export class WorkloadOperationGenerator {
   #nextOfType(type: LoadOperationType | undefined): LoadOperation {
     switch (type) {
       case 'read':
+        return this.#operationForRecord(type, this.#pickRecord(this.#rng, this.#recordCount))
       case 'update':
       case 'read-modify-write':
-        return this.#operationForRecord(type, this.#pickRecord(this.#rng, this.#recordCount))
+        return this.#operationForRecord(type, this.#pickWrittenRecord(this.#rng, this.#recordCount))
       case 'insert':
         return this.insertOf(this.#nextInsert++)
       case 'scan': {

@@ -1,6 +1,6 @@
 import type { KeyDistributionSpec } from '../load/load-spec.ts'
 import { fnvHash64, type Hash64, hashModulo } from './fnv-hash.ts'
-import { type UniformRng, ZIPFIAN_CONSTANT, ZipfianGenerator } from './zipfian.ts'
+import { drawZipfRank, type UniformRng, ZIPFIAN_CONSTANT, ZipfianGenerator } from './zipfian.ts'
 
 /** Draws the number of an existing record. `recordCount` is the current number of records. */
 export type RecordIndexPicker = (rng: UniformRng, recordCount: number) => number
@@ -41,11 +41,8 @@ export function createRecordIndexPicker(
         return count - 1 - zipfian.next(rng)
       }
     }
-    case 'hot': {
-      const keys = Math.min(distribution.keys, recordCount)
-      if (keys < 1) throw new RangeError('hot keys: at least one is needed')
-      return (rng) => pickUniformly(rng, keys)
-    }
+    case 'skewed':
+      return (rng, count) => drawZipfRank(rng, { count, skew: distribution.skew }) - 1
   }
 }
 

@@ -1,7 +1,6 @@
 /**
- * Generates random numbers with a zipfian distribution (Gray et al., "Quickly Generating Billion-Record
- * Synthetic Databases", SIGMOD 1994). The probability of item i, counted from 0, is proportional to 1 / (i +
- * 1)^constant. It is exact for items 0 and 1. The other items follow Gray's approximation, as in YCSB.
+ * Draws numbers by Zipf's law: the probability of rank i is proportional to 1 / i^skew. `drawZipfRank` is exact
+ * for any skew. `ZipfianGenerator` is the approximation that YCSB uses, which calls the skew its constant.
  */
 
 export interface UniformRng {
@@ -31,6 +30,29 @@ export function zipfianZetaSum(to: number, constant: number, from = 0): number {
   return sum + integral + ends + slopes
 }
 
+/**
+ * Returns a rank from 1 to `count` by rejection-inversion (Hörmann and Derflinger, ACM TOMACS 1996). It draws a
+ * point under the curve 1 / x^skew, and rounds it to a rank. The area around a rank is a little larger than that
+ * rank's weight, so a point in the excess is drawn again.
+ */
+export function drawZipfRank(rng: UniformRng, { count, skew }: { count: number; skew: number }): number {
+  const power = 1 - skew
+  const areaUpTo = (x: number) => (power === 0 ? Math.log(x) : Math.expm1(power * Math.log(x)) / power)
+  const positionOf = (area: number) => Math.exp(power === 0 ? area : Math.log1p(power * area) / power)
+  // Rank 1 gets exactly its weight of 1, because its excess would be large.
+  const areaMin = areaUpTo(1.5) - 1
+  const areaMax = areaUpTo(count + 0.5)
+  for (;;) {
+    const area = areaMin + rng.fraction() * (areaMax - areaMin)
+    const rank = Math.min(count, Math.max(1, Math.round(positionOf(area))))
+    if (area >= areaUpTo(rank + 0.5) - rank ** -skew) return rank
+  }
+}
+
+/**
+ * Draws items that count from 0 (Gray et al., "Quickly Generating Billion-Record Synthetic Databases", SIGMOD
+ * 1994). Only the probabilities of items 0 and 1 are exact.
+ */
 export class ZipfianGenerator {
   readonly #constant: number
   readonly #alpha: number

@@ -129,7 +129,7 @@ describe('a closed loop', () => {
       { inFlightMax: 2, inFlight: 0 },
     ])
     expect(result).toMatchObject({ perSecond: 1000, errors: 0, writes: null, timeline: null })
-    expect(result.reads).toEqual({ count: 200, p50Us: 5000, p99Us: 5000, maxUs: 5000 })
+    expect(result.reads).toEqual({ count: 200, meanUs: 5000, p50Us: 5000, p99Us: 5000, maxUs: 5000 })
   })
 
   test.each([80, 160, 500])('finds the true rate of requests that end in waves of %i ms', (ms) => {

@@ -84,9 +84,18 @@ describe('the operations of a workload', () => {
     }
   })
 
-  test('a workload with hot keys draws no other keys', () => {
-    const keys = new Set(draw(spec({ keys: { type: 'hot', keys: 3 } })).map(({ key }) => key))
-    expect(keys.size).toBe(3)
+  test('writes can have another skew than reads', () => {
+    const operations = draw(
+      spec({
+        shares: { read: 0.5, update: 0.5 },
+        keys: { type: 'skewed', skew: 4 },
+        writtenKeys: { type: 'skewed', skew: 0 },
+      }),
+    )
+    const keyCountOf = (wanted: string) =>
+      new Set(operations.filter(({ type }) => type === wanted).map(({ key }) => key)).size
+    expect(keyCountOf('read')).toBeLessThan(30)
+    expect(keyCountOf('update')).toBe(100)
   })
 
   test('uniform draws find every record', () => {

@@ -4,7 +4,11 @@ import {
   SCRAMBLED_ZIPFIAN_ITEM_COUNT,
   SCRAMBLED_ZIPFIAN_ZETA,
 } from '../../../../workbench/compare/workload/record-index-picker.ts'
-import { ZipfianGenerator, zipfianZetaSum } from '../../../../workbench/compare/workload/zipfian.ts'
+import {
+  drawZipfRank,
+  ZipfianGenerator,
+  zipfianZetaSum,
+} from '../../../../workbench/compare/workload/zipfian.ts'
 import { Rng } from '../../../../workbench/sim/kernel/rng.ts'
 
 const DRAWS = 200_000
@@ -35,6 +39,25 @@ describe('zeta', () => {
   test('matches YCSB’s constant for ten billion items', () => {
     // YCSB's constant is a sum of ten billion rounded terms, so it is only approximately equal.
     expect(zipfianZetaSum(SCRAMBLED_ZIPFIAN_ITEM_COUNT, 0.99)).toBeCloseTo(SCRAMBLED_ZIPFIAN_ZETA, 6)
+  })
+})
+
+describe('an exact Zipf distribution', () => {
+  test.each([0, 0.5, 0.9999, 1, 1.2, 2.7, 4])(
+    'with a skew of %d gives rank i the weight 1 / i^skew',
+    (skew) => {
+      const count = 20
+      const rng = new Rng(5)
+      const found = shares(count, () => drawZipfRank(rng, { count, skew }) - 1)
+      expect(found).toHaveLength(count)
+      for (const [i, share] of found.entries())
+        expect(share, `rank ${i + 1}`).toBeCloseTo((i + 1) ** -skew / zipfianZetaSum(count, skew), 2)
+    },
+  )
+
+  test('with a single key draws only that', () => {
+    const rng = new Rng(5)
+    expect(shares(1, () => drawZipfRank(rng, { count: 1, skew: 1 }) - 1)).toHaveLength(1)
   })
 })
 

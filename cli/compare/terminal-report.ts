@@ -1,0 +1,52 @@
+/** Formats the tables and sentences of a comparison for a terminal of 100 columns. */
+import type { ComparisonReport } from '../../workbench/compare/report/report.ts'
+import type { ReportTable } from '../../workbench/compare/report/tables.ts'
+import { wordsOf, wrapText } from '../../workbench/compare/report/wrap-text.ts'
+import { formatTable } from '../output/print.ts'
+
+const COLUMNS = 100
+/** Each cell has a line on its left, and a space on both sides. */
+const CELL_FRAME = 3
+
+export const formatParagraphs = (paragraphs: readonly string[]): string =>
+  paragraphs.flatMap((text) => wrapText(text, COLUMNS)).join('\n')
+
+export function formatReportTable({ title, head, rows, notes }: ReportTable): string {
+  return [formatParagraphs([title]), formatCompactTable(head, rows), formatParagraphs(notes)]
+    .join('\n')
+    .trimEnd()
+}
+
+export const formatAdvice = ({ caseName, sentences }: ComparisonReport['advice'][number]): string =>
+  formatParagraphs(caseName === '' ? sentences : [`${caseName}:`, ...sentences])
+
+/** Formats a table without lines between its rows. A cell that is too long continues in the next line. */
+export function formatCompactTable(head: readonly string[], rows: readonly (readonly string[])[]): string {
+  const widths = fitWidths(head, rows)
+  const folded = [head, ...rows].map((row) => row.map((cell, column) => wrapText(cell, widths[column] ?? 0)))
+  // The head is passed as a row, because only those may have several lines.
+  const lines = formatTable([], folded).split('\n')
+  const ruleBelowHead = lines.findIndex((line) => line.startsWith('├'))
+  return lines.filter((line, i) => i === ruleBelowHead || !line.startsWith('├')).join('\n')
+}
+
+/**
+ * Returns the width of each column. The head is folded first, so that the rows stay in one line. If that is not
+ * enough, the column with the most room above its longest word is narrowed, again and again.
+ */
+function fitWidths(head: readonly string[], rows: readonly (readonly string[])[]): number[] {
+  const longest = (texts: readonly string[]) => Math.max(0, ...texts.map(({ length }) => length))
+  const columns = head.map((title, i) => {
+    const cells = rows.map((row) => row[i] ?? '')
+    const wordWidth = longest([title, ...cells].flatMap(wordsOf))
+    return { width: longest([title, ...cells]), cellWidth: Math.max(wordWidth, longest(cells)), wordWidth }
+  })
+  const tableWidth = () => columns.reduce((sum, { width }) => sum + width + CELL_FRAME, 1)
+  for (const floor of ['cellWidth', 'wordWidth'] as const)
+    while (tableWidth() > COLUMNS) {
+      const [widest] = columns.toSorted((a, b) => b.width - b[floor] - (a.width - a[floor]))
+      if (widest === undefined || widest.width <= widest[floor]) break
+      widest.width--
+    }
+  return columns.map(({ width }) => width)
+}

@@ -1,0 +1,10 @@
+// Draws the maps of docs/comparing/COMPARISON.md from the built formulas.
+// Usage: npm run docs
+
+import { writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+
+const { PUBLISHED_MAPS, renderMap } = await import('../dist/workbench/compare/report/map.js')
+
+for (const [file, options] of Object.entries(PUBLISHED_MAPS))
+  writeFileSync(join(import.meta.dirname, '../docs/comparing/results', file), renderMap(options))

@@ -1,0 +1,73 @@
+/**
+ * The predictions of the textbook formulas for a point. docs/comparing/FORMULAS.md derives them. They count
+ * only the delays on the path of a request, and the values that the replicas must send. No constant in them
+ * comes from a measurement. So they are limits that a system can approach, and the distance from a
+ * measurement is the cost of everything else.
+ */
+import { unreachable } from '../../../protocol/invariants.ts'
+import type { Contender } from '../description/contenders.ts'
+import type { MeasurementPoint } from '../description/experiment.ts'
+import { hasSlowDisk } from '../description/faults.ts'
+import type { MetricName } from '../description/metrics.ts'
+import { valuesPerSecondOfReplica } from '../description/network.ts'
+import { meanMs, meanRequestMs, percentileMs, readLatencies, writeLatencies } from './latencies.ts'
+import { placeReplicas } from './placement.ts'
+import { modelledProtocolOf } from './protocols.ts'
+import { throughputOf } from './throughput.ts'
+
+/**
+ * Returns the predicted figure in the unit of its metric, or null if no formula applies. The contender gets its
+ * placement first.
+ *
+ * @param site - for a metric of reads or of writes, counts only the clients there. Default: all clients.
+ */
+export function predictMetricByFormula(
+  contender: Contender,
+  givenPoint: MeasurementPoint,
+  metric: MetricName,
+  site?: string,
+): number | null {
+  const protocol = modelledProtocolOf(contender)
+  const hasDelayedLinks = givenPoint.network.links.length > 0
+  // A replica has another position in each of several chains, so its delay has no single effect.
+  const hasMixedPositions = givenPoint.chains > 1 && (hasDelayedLinks || hasSlowDisk(givenPoint))
+  if (protocol === null || givenPoint.faults.length > 0 || hasMixedPositions) return null
+
+  const point = placeReplicas(contender, givenPoint)
+  const reads = () => readLatencies(protocol, point, site)
+  const writes = () => writeLatencies(protocol, point, site)
+  // If nothing delays a request, the CPU decides its time, and the formulas know nothing about that.
+  const toUs = (ms: number) => (ms > 0 || hasDelayedLinks ? 1000 * ms : null)
+  const knowsDirtyReads = hasDelayedLinks && point.loop.type === 'open'
+  switch (metric) {
+    case 'throughput':
+      return throughputOf(protocol, point)
+    case 'relative-throughput': {
+      const perSecond = throughputOf(protocol, point)
+      const linkValuesPerSecond = valuesPerSecondOfReplica(point)
+      return perSecond === null || linkValuesPerSecond === null ? null : perSecond / linkValuesPerSecond
+    }
+    case 'mean':
+      return toUs(meanRequestMs(protocol, point))
+    case 'read-mean':
+      return toUs(meanMs(reads()))
+    case 'read-median':
+      return toUs(percentileMs(reads(), 0.5))
+    case 'read-p99':
+      return knowsDirtyReads ? toUs(percentileMs(reads(), 0.99)) : null
+    case 'write-mean':
+      return toUs(meanMs(writes()))
+    case 'write-median':
+      return toUs(percentileMs(writes(), 0.5))
+    case 'write-p99':
+      return hasDelayedLinks ? toUs(percentileMs(writes(), 0.99)) : null
+    case 'dirty-reads':
+      return knowsDirtyReads
+        ? reads().reduce((sum, { share, isDirty }) => sum + (isDirty ? share : 0), 0)
+        : null
+    case 'cpu':
+      return null
+    default:
+      return unreachable(metric)
+  }
+}

@@ -1,0 +1,226 @@
+/** The times of reads and writes, from the delays on their paths. Replicas are named by their positions. */
+import { unreachable } from '../../../protocol/invariants.ts'
+import type { MembersServingStrongReads } from '../../../protocol/replication.ts'
+import type { MeasurementPoint } from '../description/experiment.ts'
+import {
+  clientNameAtIndex,
+  findLinkConditions,
+  replicaNameAtIndex,
+  sitesOfClients,
+  valuesPerSecondOfReplica,
+} from '../description/network.ts'
+import { routeOfClient } from '../description/route.ts'
+import type { WorkloadSpec } from '../load/load-spec.ts'
+import { workloadReadFraction } from '../workload/workloads.ts'
+import type { ModelledProtocol } from './protocols.ts'
+import { createRecentWriteShare, type RecentWriteShare } from './recent-writes.ts'
+
+/** A time that a share of the requests takes. The shares of a list add up to 1. */
+export interface Latency {
+  readonly ms: number
+  readonly share: number
+  /** Whether these are reads that their replica could not answer at once. */
+  readonly isDirty?: boolean
+}
+
+/** The waits of dirty reads are divided into this many steps. */
+const WAIT_STEPS = 32
+
+export const meanMs = (latencies: readonly Latency[]): number =>
+  latencies.reduce((sum, { ms, share }) => sum + ms * share, 0)
+
+/** @param fraction - for example 0.99 for the 99th percentile. */
+export function percentileMs(latencies: readonly Latency[], fraction: number): number {
+  const ascending = [...latencies].sort((a, b) => a.ms - b.ms)
+  let shareSoFar = 0
+  for (const { ms, share } of ascending) {
+    shareSoFar += share
+    if (shareSoFar >= fraction) return ms
+  }
+  return ascending.at(-1)?.ms ?? 0
+}
+
+/** Returns the mean time of all requests. */
+export function meanRequestMs(protocol: ModelledProtocol, point: MeasurementPoint): number {
+  const reads = workloadReadFraction(point.workload)
+  return (
+    reads * meanMs(readLatencies(protocol, point)) + (1 - reads) * meanMs(writeLatencies(protocol, point))
+  )
+}
+
+// Writes
+
+/** @param site - counts only the clients there. Default: all clients. */
+export function writeLatencies(
+  protocol: ModelledProtocol,
+  point: MeasurementPoint,
+  site?: string,
+): Latency[] {
+  const { writePath } = protocol
+  const answers = writePath.endsWith('majority') ? majorityOf(point) : point.replicas
+  const sendingMs = (answers - 1) * transmissionMs(point)
+  // The disks work while the messages travel.
+  const syncMs = [...point.syncDelaysMs].sort((a, b) => a - b)[answers - 1] ?? 0
+  const rounds = writePath === 'anyone and majority' ? 2 : 1
+  const at = writePath.startsWith('anyone') ? 'any' : 'head'
+  return requestLatencies(protocol, point, { at, site }, (replica, client) => {
+    const travelMs =
+      writePath === 'chain'
+        ? chainTravelMs(point, clientNameAtIndex(client))
+        : rounds * broadcastMs(point, { from: replica, answers })
+    return [{ ms: Math.max(travelMs + sendingMs, syncMs), share: 1 }]
+  })
+}
+
+/**
+ * Returns the time that a chain adds to a client's round trip to the head. The write goes down to the tail.
+ * Then the tail answers, or the ack goes back to the head, whichever is sooner.
+ */
+function chainTravelMs(point: MeasurementPoint, client: string): number {
+  const tail = point.replicas - 1
+  const answerMs = (replica: number) => delayMs(point, { from: replicaNameAtIndex(replica), to: client })
+  const toTailMs = delayToTailMs(point, 0)
+  return toTailMs + Math.min(toTailMs, answerMs(tail) - answerMs(0))
+}
+
+// Reads
+
+/**
+ * A closed loop has no given rate of writes, so all its reads count as clean.
+ *
+ * @param site - counts only the clients there. Default: all clients.
+ */
+export function readLatencies(protocol: ModelledProtocol, point: MeasurementPoint, site?: string): Latency[] {
+  return requestLatencies(protocol, point, { at: protocol.readsAt, site }, (replica) =>
+    protocol.consistency === 'strong' ? readWaits(protocol, point, replica) : NO_WAIT,
+  )
+}
+
+const NO_WAIT: readonly Latency[] = [{ ms: 0, share: 1 }]
+
+/** Returns how long a strong read waits at a replica. */
+function readWaits(protocol: ModelledProtocol, point: MeasurementPoint, replica: number): readonly Latency[] {
+  const tail = point.replicas - 1
+  const majorityMs = (from: number) => broadcastMs(point, { from, answers: majorityOf(point) })
+  const allMs = (from: number) => broadcastMs(point, { from, answers: point.replicas })
+  switch (protocol.writePath) {
+    case 'chain': {
+      if (replica === tail) return NO_WAIT
+      // A version reply also tells of the commit, and may have a shorter way back than the ack.
+      const queryMs = roundTripMs(point, [replica, tail])
+      const toTailMs = delayToTailMs(point, replica)
+      return dirtyReadWaits(point, { dirtyMs: toTailMs + Math.min(toTailMs, queryMs / 2), queryMs })
+    }
+    case 'leader and all':
+      if (replica === 0) return NO_WAIT
+      return dirtyReadWaits(point, { dirtyMs: allMs(0), queryMs: roundTripMs(point, [replica, 0]) })
+    case 'anyone and all': {
+      // Hermes has nobody to ask. A key is invalid for the round of the member that has taken its write.
+      const roundsMs = positions(point).map((from) => ({ ms: allMs(from), share: 1 / point.replicas }))
+      return dirtyReadWaits(point, { dirtyMs: meanMs(roundsMs), queryMs: Number.POSITIVE_INFINITY })
+    }
+    case 'leader and majority': {
+      const hasLease = protocol.replication !== 'raft'
+      const ms = roundTripMs(point, [replica, 0]) + (hasLease ? 0 : majorityMs(0))
+      return [{ ms, share: 1, isDirty: replica > 0 || !hasLease }]
+    }
+    case 'anyone and majority':
+      return [{ ms: majorityMs(replica), share: 1 }]
+    default:
+      return unreachable(protocol.writePath)
+  }
+}
+
+/**
+ * Returns the waits at a replica that reads clean keys by itself. A read of a dirty key waits until the newest
+ * write of that key has committed, or for the reply to its query, whichever is sooner. So it waits for longer
+ * than t if its key was written in the last `dirtyMs` - t, and t is less than `queryMs`.
+ *
+ * @param times.dirtyMs - how long a write keeps its key dirty at this replica, if all disks are fast.
+ */
+function dirtyReadWaits(point: MeasurementPoint, times: { dirtyMs: number; queryMs: number }): Latency[] {
+  const recentWriteShare = recentWriteShareAt(point)
+  const dirtyMs = Math.max(times.dirtyMs, ...point.syncDelaysMs)
+  const longestMs = Math.min(dirtyMs, times.queryMs)
+  const shareWaitingFor = (ms: number) => recentWriteShare(dirtyMs - ms)
+  const stepMs = longestMs / WAIT_STEPS
+  const steps = Array.from({ length: WAIT_STEPS }, (_, step) => ({
+    ms: (step + 0.5) * stepMs,
+    share: shareWaitingFor(step * stepMs) - shareWaitingFor((step + 1) * stepMs),
+    isDirty: true,
+  }))
+  const longest = { ms: longestMs, share: shareWaitingFor(longestMs), isDirty: true }
+  return [{ ms: 0, share: 1 - shareWaitingFor(0) }, ...steps, longest]
+}
+
+/** All placements of a point share its workload, which belongs to no other point. */
+const recentWriteShares = new WeakMap<WorkloadSpec, RecentWriteShare>()
+
+function recentWriteShareAt({ workload, loop }: MeasurementPoint): RecentWriteShare {
+  const share =
+    recentWriteShares.get(workload) ??
+    createRecentWriteShare(workload, loop.type === 'open' ? loop.perSecond : 0)
+  recentWriteShares.set(workload, share)
+  return share
+}
+
+// Paths
+
+/**
+ * Returns the times of the requests of all clients, which have equal shares.
+ *
+ * @param waitsAt - returns the times from a request's arrival at a replica until its answer leaves.
+ */
+function requestLatencies(
+  protocol: ModelledProtocol,
+  point: MeasurementPoint,
+  { at, site }: { at: MembersServingStrongReads; site: string | undefined },
+  waitsAt: (replica: number, client: number) => readonly Latency[],
+): Latency[] {
+  // One value passes between the client and the replica.
+  const valueMs = transmissionMs(point)
+  const clients = sitesOfClients(point).flatMap((own, client) =>
+    site === undefined || site === own ? client : [],
+  )
+  return clients.flatMap((client) => {
+    const asked =
+      at === 'any'
+        ? routeOfClient(protocol, point, client).positions
+        : [at === 'head' ? 0 : point.replicas - 1]
+    return asked.flatMap((replica) => {
+      const tripMs = 2 * delayMs(point, { from: clientNameAtIndex(client), to: replicaNameAtIndex(replica) })
+      return waitsAt(replica, client).map(({ ms, share, isDirty = false }) => ({
+        ms: tripMs + valueMs + ms,
+        share: share / asked.length / clients.length,
+        isDirty,
+      }))
+    })
+  })
+}
+
+const majorityOf = ({ replicas }: MeasurementPoint) => Math.floor(replicas / 2) + 1
+
+export const positions = ({ replicas }: MeasurementPoint): number[] =>
+  Array.from({ length: replicas }, (_, i) => i)
+
+/** Returns the delay of a link, which the formulas take to be the same in both directions. */
+const delayMs = ({ network }: MeasurementPoint, ends: { from: string; to: string }) =>
+  findLinkConditions(network, ends).delayMs
+
+const roundTripMs = (point: MeasurementPoint, [one, other]: readonly [number, number]) =>
+  2 * delayMs(point, { from: replicaNameAtIndex(one), to: replicaNameAtIndex(other) })
+
+/** Returns the time that an entry takes along the chain, from a replica to the tail. */
+const delayToTailMs = (point: MeasurementPoint, from: number) =>
+  positions(point)
+    .slice(from + 1)
+    .reduce((sum, to) => sum + roundTripMs(point, [to - 1, to]) / 2, 0)
+
+/** Returns the time until this many replicas have answered a replica, which counts itself. */
+function broadcastMs(point: MeasurementPoint, { from, answers }: { from: number; answers: number }): number {
+  const times = positions(point).map((to) => roundTripMs(point, [from, to]))
+  return times.sort((a, b) => a - b)[answers - 1] ?? 0
+}
+
+/** Returns the time for which one value occupies a replica's link. */
+const transmissionMs = (point: MeasurementPoint) => 1000 / (valuesPerSecondOfReplica(point) ?? Infinity)

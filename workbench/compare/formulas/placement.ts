@@ -1,0 +1,76 @@
+/**
+ * Decides which machine is the head, the tail or the leader. Between sites, that can change a protocol's
+ * latency by more than the choice of the protocol does. So each one gets the placement that suits it.
+ */
+import { CONTENDERS, type Contender } from '../description/contenders.ts'
+import type { MeasurementPoint } from '../description/experiment.ts'
+import { replicaNameAtIndex, withReplicasInOrder } from '../description/network.ts'
+import { meanMs, meanRequestMs, positions, writeLatencies } from './latencies.ts'
+import { type ModelledProtocol, modelledProtocolOf } from './protocols.ts'
+
+/** A point as one contender runs it. Its `n1` is that contender's head or leader. */
+export interface PlacedPoint extends MeasurementPoint {
+  /** The machine at each position, by the name that the description of the experiment gives it. */
+  readonly order: readonly string[]
+}
+
+/** Placements whose times differ by less than this are equally good, and the earlier one is kept. */
+const TIE_MS = 1e-6
+
+const placedPoints = new WeakMap<MeasurementPoint, Map<Contender, PlacedPoint>>()
+
+/**
+ * Returns a point with the order of the replicas for which the formulas predict the lowest mean time of a
+ * request. Of equal orders, that with the fastest writes wins. The order stays as it is if the placement is
+ * `given`, or if there are several chains, in which each replica has several positions.
+ */
+export function placeReplicas(contender: Contender, point: MeasurementPoint): PlacedPoint {
+  const byContender = placedPoints.get(point) ?? new Map<Contender, PlacedPoint>()
+  const placed = byContender.get(contender) ?? findBestPlacement(contender, point)
+  placedPoints.set(point, byContender.set(contender, placed))
+  return placed
+}
+
+function findBestPlacement(contender: Contender, point: MeasurementPoint): PlacedPoint {
+  const names = positions(point).map(replicaNameAtIndex)
+  const protocol = modelledProtocolOf(contender) ?? protocolOfOtherStores()
+  let best = { placed: { ...point, order: names }, requestMs: Infinity, writeMs: Infinity }
+  if (protocol === null || point.placement === 'given' || point.chains > 1) return best.placed
+  for (const order of ordersToTry(protocol, names)) {
+    const placed = { ...point, order, network: withReplicasInOrder(point.network, order) }
+    const requestMs = meanRequestMs(protocol, placed)
+    const writeMs = meanMs(writeLatencies(protocol, placed))
+    const isTie = Math.abs(requestMs - best.requestMs) < TIE_MS
+    if (isTie ? writeMs < best.writeMs - TIE_MS : requestMs < best.requestMs)
+      best = { placed, requestMs, writeMs }
+  }
+  return best.placed
+}
+
+/** Other people's stores have no formulas. They all have a leader, which goes where Raft's does. */
+function protocolOfOtherStores(): ModelledProtocol | null {
+  const raft = CONTENDERS.find(({ name }) => name === 'raft-lease')
+  return raft === undefined ? null : modelledProtocolOf(raft)
+}
+
+/** Every order of a chain differs. Among followers, the order does not matter. */
+function ordersToTry({ writePath }: ModelledProtocol, names: string[]): string[][] {
+  if (writePath === 'chain') return permutationsOf(names)
+  if (writePath.startsWith('anyone')) return [names]
+  return names.map((leader) => [leader, ...names.filter((name) => name !== leader)])
+}
+
+function permutationsOf(names: string[]): string[][] {
+  if (names.length <= 1) return [names]
+  return names.flatMap((first) =>
+    permutationsOf(names.filter((name) => name !== first)).map((rest) => [first, ...rest]),
+  )
+}
+
+/** Describes a placement by its sites, such as `east → west → south` or `the leader in east`. */
+export function describePlacement(contender: Contender, point: MeasurementPoint): string {
+  const places = placeReplicas(contender, point).order.map((name) => point.network.sites[name] ?? name)
+  const writePath = modelledProtocolOf(contender)?.writePath
+  if (writePath === 'chain') return `the chain ${places.join(' → ')}`
+  return writePath?.startsWith('anyone') ? 'no leader' : `the leader in ${places[0]}`
+}

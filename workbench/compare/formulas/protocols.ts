@@ -1,0 +1,38 @@
+/** What the formulas need to know about each protocol. */
+import type { CatenaryContender, Contender } from '../description/contenders.ts'
+
+/** Who takes a write, and whose confirmation it needs. */
+type WritePath = 'chain' | 'leader and majority' | 'leader and all' | 'anyone and all' | 'anyone and majority'
+
+/** A protocol that is not listed has no formulas. */
+const WRITE_PATHS: Readonly<Record<string, WritePath>> = {
+  craq: 'chain',
+  chain: 'chain',
+  raft: 'leader and majority',
+  'raft-lease': 'leader and majority',
+  // Every follower is read, so each holds a lease.
+  'raft-quorum-leases': 'leader and all',
+  'primary-backup': 'leader and all',
+  'primary-backup-local': 'leader and all',
+  hermes: 'anyone and all',
+  abd: 'anyone and majority',
+  'abd-no-write-back': 'anyone and majority',
+}
+
+export type ModelledProtocol = CatenaryContender & { readonly writePath: WritePath }
+
+/** Returns null if a contender has no formulas. */
+export function modelledProtocolOf(contender: Contender): ModelledProtocol | null {
+  const writePath = contender.kind === 'catenary' ? WRITE_PATHS[contender.replication] : undefined
+  return contender.kind === 'catenary' && writePath !== undefined ? { ...contender, writePath } : null
+}
+
+/**
+ * Returns whether writes must wait if the replica at a position fails, or null if the contender has no formulas.
+ * Position 0 is the head, the leader or the primary.
+ */
+export function writesWaitForFaultyReplica(contender: Contender, position: number): boolean | null {
+  const writePath = modelledProtocolOf(contender)?.writePath
+  if (writePath === undefined) return null
+  return writePath === 'leader and majority' ? position === 0 : writePath !== 'anyone and majority'
+}

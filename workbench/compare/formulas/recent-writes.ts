@@ -1,0 +1,86 @@
+/**
+ * How often a read meets a key that was written a moment ago. That decides how many reads are dirty, and the
+ * share of writes alone does not: with a high skew, a few writes keep the most read keys dirty all the time.
+ *
+ * Requests are independent (a Poisson process), and the keys have the same ranks for reads and for writes.
+ */
+import { unreachable } from '../../../protocol/invariants.ts'
+import type { KeyDistributionSpec, WorkloadSpec } from '../load/load-spec.ts'
+import { SCRAMBLED_ZIPFIAN_ZETA } from '../workload/record-index-picker.ts'
+
+/** Returns the share of the reads whose key was written in the last `windowMs`. */
+export type RecentWriteShare = (windowMs: number) => number
+
+/** Keys of neighbouring ranks. They all count with the popularity of the middle one. */
+interface KeyGroup {
+  readonly count: number
+  readonly middleRank: number
+}
+
+/** The last rank of a group is at most this many times its first. So ten million keys need 85 groups. */
+const GROUP_RANK_RATIO = 1.2
+/** Windows are rounded to multiples of this, so that the search for a placement can reuse their results. */
+const WINDOW_STEP_MS = 0.05
+
+/** @param perSecond - the rate of all requests. */
+export function createRecentWriteShare(workload: WorkloadSpec, perSecond: number): RecentWriteShare {
+  const { keys, writtenKeys = keys, shares, recordCount } = workload
+  // An insert makes no read dirty, because its key is read only after it has ended.
+  const writesPerMs = (perSecond * ((shares.update ?? 0) + (shares['read-modify-write'] ?? 0))) / 1000
+  const groups = groupKeys(recordCount)
+  const readShares = sharesOfGroups(keys, groups)
+  const writeShares = sharesOfGroups(writtenKeys, groups)
+  const loads = groups.map(({ count }, i) => ({
+    readShare: readShares[i] ?? 0,
+    writesOfKeyPerMs: (writesPerMs * (writeShares[i] ?? 0)) / count,
+  }))
+  const sharesBySteps = new Map<number, number>()
+  return (windowMs) => {
+    const steps = Math.round(windowMs / WINDOW_STEP_MS)
+    let share = sharesBySteps.get(steps)
+    if (share !== undefined) return share
+    share = 0
+    for (const { readShare, writesOfKeyPerMs } of loads)
+      share += readShare * (1 - Math.exp(-writesOfKeyPerMs * steps * WINDOW_STEP_MS))
+    sharesBySteps.set(steps, share)
+    return share
+  }
+}
+
+function groupKeys(recordCount: number): KeyGroup[] {
+  const groups: KeyGroup[] = []
+  for (let first = 1; first <= recordCount; ) {
+    const last = Math.min(recordCount, Math.floor(first * GROUP_RANK_RATIO))
+    groups.push({ count: last - first + 1, middleRank: (first + last) / 2 })
+    first = last + 1
+  }
+  return groups
+}
+
+/** Returns the share of the requests that go to each group. */
+function sharesOfGroups(distribution: KeyDistributionSpec, groups: readonly KeyGroup[]): number[] {
+  const weights = (skew: number) => groups.map(({ count, middleRank }) => count / middleRank ** skew)
+  switch (distribution.type) {
+    case 'uniform':
+      return normalized(weights(0))
+    case 'skewed':
+      return normalized(weights(distribution.skew))
+    case 'latest':
+      return normalized(weights(distribution.constant))
+    case 'zipfian': {
+      // YCSB draws from ten billion ranks, and its hash spreads those beyond the last key evenly.
+      const ownShares = weights(distribution.constant).map((weight) => weight / SCRAMBLED_ZIPFIAN_ZETA)
+      const spreadShare = 1 - sum(ownShares)
+      return normalized(weights(0)).map((evenShare, i) => (ownShares[i] ?? 0) + spreadShare * evenShare)
+    }
+    default:
+      return unreachable(distribution)
+  }
+}
+
+const sum = (values: readonly number[]) => values.reduce((total, value) => total + value, 0)
+
+function normalized(weights: readonly number[]): number[] {
+  const total = sum(weights)
+  return weights.map((weight) => weight / total)
+}

@@ -1,0 +1,127 @@
+/** The sentences that name a winner. Each factor in them is the quotient of two figures that they also give. */
+import type { Contender } from '../description/contenders.ts'
+import type { ExperimentCase, MeasurementPoint } from '../description/experiment.ts'
+import type { MetricName } from '../description/metrics.ts'
+import { writesWaitForFaultyReplica } from '../formulas/protocols.ts'
+import type { Lead, ResultsAnalysis } from './analysis.ts'
+import { axisOf, contenderInSentence, listOf } from './captions.ts'
+import { METRIC_DEFINITIONS } from './metrics.ts'
+
+/** One figure of all contenders: a row of a table, or a chart of bars. */
+export interface Contest {
+  readonly analysis: ResultsAnalysis
+  readonly experimentCase: ExperimentCase
+  readonly point: MeasurementPoint
+  readonly metric: MetricName
+}
+
+export type ContestOutcome =
+  | {
+      readonly type: 'won'
+      readonly leaders: readonly [Contender, ...Contender[]]
+      readonly runnerUp: Contender
+    }
+  /** `reason` completes a sentence after "because", and `remedy` is a sentence that names a flag. */
+  | { readonly type: 'undecided'; readonly reason: string; readonly remedy: string }
+
+const MORE_SAMPLES = 'A higher --starts or --seconds may decide it.'
+
+export const hasWinner = (metric: MetricName): boolean => METRIC_DEFINITIONS[metric].better !== 'neither'
+
+export function decideContest({ analysis, experimentCase, point, metric }: Contest): ContestOutcome {
+  const undecided = (reason: string, remedy: string) => ({ type: 'undecided', reason, remedy }) as const
+  if (analysis.controlHolds(point, metric) === false) return undecided('the control fails', MORE_SAMPLES)
+  if (analysis.isClimbing(point)) return undecided('a rate still climbs', 'A longer --warm-up helps.')
+  const verdict = analysis.verdict(experimentCase, point, metric)
+  if (verdict === null) return undecided('there are too few samples', 'Use --starts 2 or more.')
+  const { leaders, runnerUp } = verdict
+  if (runnerUp !== null) return { type: 'won', leaders, runnerUp }
+  return leaders.every((contender) => analysis.isOverloaded(point, contender))
+    ? undecided('all are overloaded', 'A lower --rate helps.')
+    : undecided('the differences are within the noise', MORE_SAMPLES)
+}
+
+/** Returns the caption of a chart of bars. */
+export function describeContest(contest: Contest): string {
+  const outcome = decideContest(contest)
+  if (outcome.type === 'undecided') return `There is no winner, because ${outcome.reason}.`
+  const [best, ...tied] = outcome.leaders.map(contenderInSentence)
+  const ties = tied.length === 0 ? '' : ` ${listOf(tied)} ${tied.length === 1 ? 'ties' : 'tie'} with ${best}.`
+  return `${describeMargin(contest, outcome)}${ties}`
+}
+
+function describeMargin(
+  { analysis, point, metric }: Contest,
+  { leaders: [best], runnerUp }: ContestOutcome & { type: 'won' },
+): string {
+  const [better, worse] = [best, runnerUp].map(contenderInSentence)
+  const { text, better: direction } = METRIC_DEFINITIONS[metric]
+  const { figures, factor } = analysis.lead(point, { metric, better: best, worse: runnerUp })
+  // The latency of an overloaded system says only how long the slice was.
+  if (direction === 'lower' && analysis.isOverloaded(point, runnerUp))
+    return `${better} takes ${text(figures.better)}, and ${worse} is overloaded.`
+  const times = `${factor < 100 ? factor.toPrecision(3) : Math.round(factor)} times`
+  return direction === 'higher'
+    ? `${better} reaches ${text(figures.better)}, which is ${times} the ${text(figures.worse)} of ${worse}.`
+    : `${better} takes ${text(figures.better)}, and ${worse} takes ${text(figures.worse)}, or ${times} as long.`
+}
+
+/**
+ * Returns three sentences: which contender to choose, by how much it wins, and what that costs. The first figure
+ * of the case decides. If a parameter varies, the last two sentences are about its highest value with a winner.
+ *
+ * @returns no sentences if there is nothing to choose.
+ */
+export function adviseOnCase(analysis: ResultsAnalysis, experimentCase: ExperimentCase): string[] {
+  const metric = experimentCase.show.find(hasWinner)
+  if (metric === undefined || analysis.contenders.length < 2) return []
+  const { title } = METRIC_DEFINITIONS[metric]
+  const contests = experimentCase.points.map((point) => {
+    const contest = { analysis, experimentCase, point, metric }
+    return { contest, outcome: decideContest(contest) }
+  })
+  const last = contests.findLast(({ outcome }) => outcome.type === 'won') ?? contests.at(-1)
+  if (last === undefined) return []
+  const { contest, outcome } = last
+  if (outcome.type === 'undecided')
+    return [`By the ${title}, this run cannot choose.`, `That is because ${outcome.reason}.`, outcome.remedy]
+
+  const axis = axisOf(experimentCase)
+  const valuesByChoice = new Map<string, string[]>()
+  for (const { contest, outcome } of contests) {
+    const choice =
+      outcome.type === 'won' ? listOf(outcome.leaders.map(contenderInSentence), 'or') : 'no winner'
+    valuesByChoice.set(choice, [...(valuesByChoice.get(choice) ?? []), axis.text(contest.point.x ?? 0)])
+  }
+  const isSweep = experimentCase.varies !== null
+  const choices = [...valuesByChoice].map(([choice, values]) =>
+    isSweep ? `${choice} at ${listOf(values)}` : choice,
+  )
+  return [
+    isSweep
+      ? `By the ${title}, the choice for each value of "${axis.title}" is: ${choices.join('; ')}.`
+      : `Choose ${choices.join('')}, by the ${title}.`,
+    `${isSweep ? `At ${axis.text(contest.point.x ?? 0)}, ` : ''}${describeMargin(contest, outcome)}`,
+    describePrice(contest, outcome.leaders[0]),
+  ]
+}
+
+function describePrice({ analysis, experimentCase, point }: Contest, winner: Contender): string {
+  const name = contenderInSentence(winner)
+  const waitsForLast = (contender: Contender) => writesWaitForFaultyReplica(contender, point.replicas - 1)
+  const stallsMore =
+    waitsForLast(winner) && analysis.contenders.some((rival) => waitsForLast(rival) === false)
+  const price = analysis.price(experimentCase, point, winner)
+  const drawbacks = [
+    ...(price === null ? [] : [describeDrawback(price)]),
+    ...(stallsMore ? ['its writes pause if any one replica fails'] : []),
+  ]
+  return drawbacks.length === 0
+    ? `No rival is clearly better than ${name} in throughput or latency.`
+    : `The price of ${name} is that ${drawbacks.join(', and that ')}.`
+}
+
+function describeDrawback({ metric, better, figures }: Lead): string {
+  const { title, text } = METRIC_DEFINITIONS[metric]
+  return `its ${title} is ${text(figures.worse)}, against ${text(figures.better)} with ${contenderInSentence(better)}`
+}
