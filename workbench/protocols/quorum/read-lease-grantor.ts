@@ -43,7 +43,9 @@ export class ReadLeaseGrantor {
   ): ReadLeaseGrant {
     // Mutant: grant-outlasts-leader-lease
     const availableMs = Math.max(0, Math.floor(lengthWithin(leaderLeaseMs)))
-    const leaseMs = this.#lags(raft, from, nowMs - wantedMs) ? 0 : Math.min(wantedMs, availableMs)
+    // A slow follower wants a long lease. Its lag is judged by what it can get, or it could delay writes for ever.
+    const offeredMs = Math.min(wantedMs, availableMs)
+    const leaseMs = this.#lags(raft, from, nowMs - offeredMs) ? 0 : offeredMs
     // The request was sent before now, so the lease ends within this time, whatever the follower's clock does.
     // Mutant: grant-ignores-drift
     const waitMs = leaseMs === 0 ? 0 : lengthThatOutlasts(leaseMs)

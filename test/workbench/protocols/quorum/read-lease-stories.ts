@@ -221,6 +221,18 @@ export const READ_LEASE_STORIES: Readonly<Record<string, () => Promise<void>>> =
     assert.equal((await put(world, leader, 'k', 'three'))?.type, 'written')
   },
 
+  'a lagging follower cannot delay writes for longer by asking for a very long lease': async () => {
+    const { world, leader, first } = await groupWithHolder()
+    intercept(leader, (message) =>
+      message.type === 'read-lease-request' ? { ...message, wantedMs: 30_000 } : message,
+    )
+    world.server(first.name).disk.hang()
+    assert.equal(await put(world, leader, 'k', 'two'), undefined)
+    // No lease is longer than 2 s. One passes until the lag counts, and another until the last grant has ended.
+    await keepReading(world, [first], 4_000)
+    assert.equal(await get(world, leader, 'k'), 'two')
+  },
+
   'a grant counts only when the follower has the entry that it names': async () => {
     const { world, leader, first } = await groupWithKey('quorum')
     await keepReading(world, [leader], 300)
