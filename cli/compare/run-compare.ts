@@ -219,7 +219,7 @@ function printEstimates(experiment: Experiment): void {
   for (const table of tables) printToStdout(`${formatReportTable(table)}\n`)
   const limits =
     tables.length === 0
-      ? 'The formulas have no estimate here. They need delayed or narrow links, and no faults.'
+      ? 'The formulas have no estimate here. They need one of our protocols, delayed or narrow links, and no faults. With delays, they need a single chain.'
       : 'The formulas count only the network, and not the time of CPUs, disks or queues.'
   printToStdout(formatParagraphs([limits]))
 }

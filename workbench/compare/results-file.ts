@@ -1,7 +1,7 @@
 /** Writes the results of a run as JSON, and reads them again. */
 import * as v from 'valibot'
-import { countSchema, parseJsonOrThrow, type Schema } from '../../protocol/json.ts'
-import { parseExperimentDescription } from './description/description.ts'
+import { countSchema, parseJsonOrThrow, recordSchema, type Schema } from '../../protocol/json.ts'
+import { type ExperimentDescription, parseExperimentDescription } from './description/description.ts'
 import { ExperimentError } from './description/experiment-error.ts'
 import { type ExperimentResults, RESULTS_FORMAT_VERSION } from './results.ts'
 
@@ -29,7 +29,7 @@ const machine = { cpu: string(), cores: countSchema, node: string(), fdatasyncUs
 
 /** Checks the fields that a report uses. */
 const resultsSchema = looseObject({
-  version: v.literal(RESULTS_FORMAT_VERSION, `version ${RESULTS_FORMAT_VERSION} of the results`),
+  version: v.picklist([2, RESULTS_FORMAT_VERSION], `version 2 or ${RESULTS_FORMAT_VERSION} of the results`),
   description: v.pipe(v.unknown(), v.transform(parseExperimentDescription)),
   command: string(),
   began: string(),
@@ -48,7 +48,7 @@ const resultsSchema = looseObject({
       round: countSchema,
       perSecond: number(),
       ...requests,
-      sites: optional(v.record(string(), looseObject(requests))),
+      sites: optional(recordSchema(looseObject(requests))),
       isCapped: optional(boolean()),
       isCold: optional(boolean()),
       dirtyShare: optional(number()),
@@ -63,9 +63,14 @@ const resultsSchema = looseObject({
 })
 
 /** @throws {ExperimentError} the text is not what `serializeResults` writes. */
-export const parseResults = (text: string): ExperimentResults =>
-  parseJsonOrThrow(
+export function parseResults(text: string): ExperimentResults {
+  const { version, description, ...rest } = parseJsonOrThrow(
     resultsSchema as Schema<unknown>,
     text,
     (problem) => new ExperimentError(`these are not the results of a comparison: ${problem}`),
-  ) as ExperimentResults
+  ) as Omit<ExperimentResults, 'version'> & { readonly version: number }
+  // A file has only the settings that were given, so it needs the defaults with which it was measured.
+  const defaults: ExperimentDescription =
+    version === 2 ? { protocols: ['craq', 'raft-lease', 'abd'], placement: 'given' } : {}
+  return { ...rest, version: RESULTS_FORMAT_VERSION, description: { ...defaults, ...description } }
+}

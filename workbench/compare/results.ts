@@ -4,7 +4,7 @@
  */
 import type { ExperimentDescription } from './description/description.ts'
 
-export const RESULTS_FORMAT_VERSION = 2
+export const RESULTS_FORMAT_VERSION = 3
 
 export interface ExperimentResults {
   readonly version: typeof RESULTS_FORMAT_VERSION
@@ -65,7 +65,7 @@ export interface TimeSliceResult {
   readonly isCold?: boolean
   /**
    * The share of the strong reads for which a replica had to ask the tail, the primary or the leader. Absent
-   * if the system does not count them, or the slice has faults.
+   * if the system does not count them, or the slice has faults. On real processes, it includes the lead-in.
    */
   readonly dirtyShare?: number
   /** The CPU time of each replica, `n1` first, divided by the successful requests. Null if it is unknown. */
@@ -88,7 +88,7 @@ export interface TimeSliceResult {
 
 export interface LatencySummary {
   readonly count: number
-  /** It is absent in files of release 0.4.0. */
+  /** It is absent in files of version 2. */
   readonly meanUs?: number
   readonly p50Us: number
   readonly p99Us: number

@@ -101,6 +101,19 @@ describe('an experiment', () => {
     ])
   })
 
+  test('takes all figures of a workload that a flag names, and not those of its file', () => {
+    const description = overrideExperimentWithFlags({ rate: 100, reads: 50 }, { workload: 'twitter-52' })
+    expect(onlyPoint(description)).toMatchObject({
+      loop: { perSecond: 24_250 },
+      workload: { name: '93 % reads' },
+    })
+  })
+
+  test('does not lose its regions to a flag that contradicts them', () => {
+    const description = overrideExperimentWithFlags({ regions: ['us-east-1', 'eu-west-1'] }, { clients: 6 })
+    expect(() => experiment(description)).toThrow('regions and clients exclude each other')
+  })
+
   test.each([
     [[], 'is not an object'],
     [{ replica: 3 }, '"replica" is not one of the fields'],

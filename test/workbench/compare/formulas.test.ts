@@ -96,6 +96,31 @@ describe('the formulas of dirty reads', () => {
   })
 })
 
+test('by the formulas, a write with quorum leases waits for a distant replica only if that is read', () => {
+  const writeMs = (settings: object) =>
+    formulasFor('raft-quorum-leases', { link: ['n3=20ms'], rate: 1000, ...settings }).ms('write-mean')
+  expect(writeMs({ route: 'spread' })).toBe(40)
+  expect(writeMs({ route: 'nearest' })).toBe(0)
+  expect(writeMs({ route: 'spread', reads: 0 })).toBe(0)
+})
+
+test('by the formulas, each client of a closed loop has the rate that its own distance allows', () => {
+  const settings = {
+    protocols: ['raft-lease'],
+    reads: 100,
+    clients: 2,
+    outstanding: 2,
+    delay: 5,
+    link: ['client2=45ms'],
+  }
+  const { contenders, points } = buildExperiment(settings)
+  const rates = points.flatMap((point) =>
+    contenders.map((one) => predictMetricByFormula(one, point, 'throughput')),
+  )
+  // The round trips take 10 and 100 ms.
+  expect(rates).toEqual([100 + 10])
+})
+
 describe('the placement', () => {
   // us-east-1 is 70.5 ms from eu-west-1 and 152.4 ms from ap-northeast-1, which are 204.4 ms apart.
   const regions = ['ap-northeast-1', 'eu-west-1', 'us-east-1']

@@ -244,6 +244,12 @@ test('each side warms up until its rate is level, and a side that never is level
   expect(cold.map(sideOf)).toEqual(['raft', 'raft'])
 })
 
+test('on delayed links, each side has one slice to adapt before the one that is recorded', async () => {
+  const { slices, loads } = await run({ rounds: 1, warmUp: 1, rate: 100, link: ['n3=5ms'] })
+  expect(slices.length).toBeGreaterThan(0)
+  expect(loads.filter(({ isDelayed }) => isDelayed)).toHaveLength(2 * slices.length)
+})
+
 test('records are written once for each size, and not at all for mere writes', async () => {
   expect(
     (await run({ values: [10, 20], reads: [50, 100], vary: 'reads' })).clusters[0]?.filledValueSizes,

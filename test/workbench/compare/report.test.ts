@@ -62,7 +62,7 @@ function resultsOf(data: object, rates: Readonly<Record<string, readonly number[
 const adviceOf = (results: ExperimentResults) =>
   buildComparisonReport(results, 'x').advice[0]?.sentences ?? []
 const adviceForRates = (rates: Parameters<typeof resultsOf>[1]) => adviceOf(resultsOf({}, rates))
-const WITHIN_NOISE = 'That is because the differences are within the noise.'
+const WITHIN_NOISE = 'This run names no winner, because the differences are within the noise.'
 
 /** Returns all text of a chart in one line. */
 const textOf = (svg = '') => [...svg.matchAll(/<text[^>]*>([^<]*)/g)].map(([, text]) => text).join(' ')
@@ -115,8 +115,9 @@ describe('the winner', () => {
   })
 
   test('is not named after a single slice, and the flag that helps is named', () => {
-    expect(adviceForRates({ craq: [100], control: [100], raft: [10] }).slice(1)).toEqual([
-      'That is because there are too few samples.',
+    expect(adviceForRates({ craq: [100], control: [100], raft: [10] })).toEqual([
+      'This run names no winner, because there are too few samples.',
+      'The throughput was 100/s with CRAQ and 10/s with Raft (ReadIndex).',
       'Use --starts 2 or more.',
     ])
   })
@@ -283,6 +284,15 @@ describe('a report', () => {
   })
 
   test('refuses a file of another version', () => {
-    expect(() => parseResults('{"version":1}')).toThrow('version 2 of the results')
+    expect(() => parseResults('{"version":1}')).toThrow('version 2 or 3 of the results')
+  })
+
+  test('reads a file of version 2 with the protocols and the placement that it was measured with', () => {
+    const results = resultsOf({}, { craq: [1] })
+    const text = JSON.stringify({ ...results, version: 2, description: { site: ['a=n1,n2', 'b=n3'] } })
+    expect(parseResults(text).description).toMatchObject({
+      protocols: ['craq', 'raft-lease', 'abd'],
+      placement: 'given',
+    })
   })
 })

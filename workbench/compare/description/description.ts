@@ -131,16 +131,26 @@ export function overrideExperimentWithFlags(
   file: ExperimentDescription,
   flags: ExperimentDescription,
 ): ExperimentDescription {
+  const replaced = flags.workload === undefined ? [] : SETTINGS_OF_WORKLOAD
   const cases = file.cases?.map((experimentCase) =>
-    overrideExperimentSettings(experimentCase, settingsIn(flags)),
+    overrideExperimentSettings(without(experimentCase, replaced), settingsIn(flags)),
   )
-  return { ...overrideExperimentSettings(file, flags), ...(cases && { cases }) }
+  return { ...overrideExperimentSettings(without(file, replaced), flags), ...(cases && { cases }) }
 }
+
+/** The settings that a published workload stands for. */
+const SETTINGS_OF_WORKLOAD = ['rate', 'outstanding', 'reads', 'values', 'skew', 'keys']
+
+const without = <Base extends object>(base: Base, names: readonly string[]) =>
+  Object.fromEntries(Object.entries(base).filter(([name]) => !names.includes(name))) as Base
 
 const settingsIn = (description: ExperimentDescription): ExperimentCaseSettings =>
   Object.fromEntries(Object.entries(description).filter(([name]) => name in SETTINGS))
 
-/** Returns `base` with the settings of `changes`. A new setting also replaces its alternative. */
+/**
+ * Returns `base` with the settings of `changes`. A new setting also replaces its alternative, but never the
+ * regions, because the experiment would silently lose all its distances.
+ */
 export function overrideExperimentSettings<Base extends ExperimentCaseSettings>(
   base: Base,
   changes: Partial<Base> | ExperimentCaseSettings,
@@ -149,6 +159,9 @@ export function overrideExperimentSettings<Base extends ExperimentCaseSettings>(
   const replaced: readonly string[] = MUTUALLY_EXCLUSIVE_SETTINGS.filter((pair) =>
     pair.some((name) => changes[name] !== undefined),
   ).flat()
-  const kept = Object.entries(base).filter(([name]) => !replaced.includes(name))
-  return Object.fromEntries([...kept, ...given]) as Base
+  const kept = without(
+    base,
+    replaced.filter((name) => name !== 'regions'),
+  )
+  return { ...kept, ...Object.fromEntries(given) }
 }

@@ -210,6 +210,7 @@ function buildCases(description: ExperimentDescription): ExperimentCase[] {
     const settings = withImpliedSettings(
       overrideExperimentSettings<ExperimentCaseSettings>(description, changes),
     )
+    checkExclusiveSettings(settings)
     const { varies, second } = findVaryingParameters(settings, description.vary)
     if (second === null) return [buildCase(name, settings, varies)]
     return parseSweepParameterValues(second, settings[second] ?? []).map((value) => {

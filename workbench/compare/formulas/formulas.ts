@@ -9,7 +9,7 @@ import type { Contender } from '../description/contenders.ts'
 import type { MeasurementPoint } from '../description/experiment.ts'
 import { hasSlowDisk } from '../description/faults.ts'
 import type { MetricName } from '../description/metrics.ts'
-import { valuesPerSecondOfReplica } from '../description/network.ts'
+import { sitesOfClients, valuesPerSecondOfReplica } from '../description/network.ts'
 import { meanMs, meanRequestMs, percentileMs, readLatencies, writeLatencies } from './latencies.ts'
 import { placeReplicas } from './placement.ts'
 import { modelledProtocolOf } from './protocols.ts'
@@ -34,8 +34,11 @@ export function predictMetricByFormula(
   if (protocol === null || givenPoint.faults.length > 0 || hasMixedPositions) return null
 
   const point = placeReplicas(contender, givenPoint)
-  const reads = () => readLatencies(protocol, point, site)
-  const writes = () => writeLatencies(protocol, point, site)
+  const clients = sitesOfClients(point).flatMap((own, client) =>
+    site === undefined || site === own ? client : [],
+  )
+  const reads = () => readLatencies(protocol, point, clients)
+  const writes = () => writeLatencies(protocol, point, clients)
   // If nothing delays a request, the CPU decides its time, and the formulas know nothing about that.
   const toUs = (ms: number) => (ms > 0 || hasDelayedLinks ? 1000 * ms : null)
   const knowsDirtyReads = hasDelayedLinks && point.loop.type === 'open'

@@ -6,7 +6,6 @@ import {
   clientNameAtIndex,
   findLinkConditions,
   replicaNameAtIndex,
-  sitesOfClients,
   valuesPerSecondOfReplica,
 } from '../description/network.ts'
 import { routeOfClient } from '../description/route.ts'
@@ -50,26 +49,43 @@ export function meanRequestMs(protocol: ModelledProtocol, point: MeasurementPoin
 
 // Writes
 
-/** @param site - counts only the clients there. Default: all clients. */
+/** @param clients - the indexes of the clients that count. Default: all. */
 export function writeLatencies(
   protocol: ModelledProtocol,
   point: MeasurementPoint,
-  site?: string,
+  clients = clientIndexes(point),
 ): Latency[] {
   const { writePath } = protocol
-  const answers = writePath.endsWith('majority') ? majorityOf(point) : point.replicas
-  const sendingMs = (answers - 1) * transmissionMs(point)
+  const { count, required } = confirmingReplicas(protocol, point)
+  const sendingMs = (Math.max(count, required.length) - 1) * transmissionMs(point)
   // The disks work while the messages travel.
-  const syncMs = [...point.syncDelaysMs].sort((a, b) => a - b)[answers - 1] ?? 0
+  const syncMs = slowestConfirmation(point.syncDelaysMs, { count, required })
   const rounds = writePath === 'anyone and majority' ? 2 : 1
   const at = writePath.startsWith('anyone') ? 'any' : 'head'
-  return requestLatencies(protocol, point, { at, site }, (replica, client) => {
+  return requestLatencies(protocol, point, { at, clients }, (replica, client) => {
     const travelMs =
       writePath === 'chain'
         ? chainTravelMs(point, clientNameAtIndex(client))
-        : rounds * broadcastMs(point, { from: replica, answers })
+        : rounds * broadcastMs(point, replica, { count, required })
     return [{ ms: Math.max(travelMs + sendingMs, syncMs), share: 1 }]
   })
+}
+
+/** The replicas whose answers a request needs: any `count` of them, and also those at the `required` positions. */
+interface Confirmations {
+  readonly count: number
+  readonly required: readonly number[]
+}
+
+/** Returns the replicas that must confirm a write. With quorum leases, those that are read hold a lease. */
+function confirmingReplicas(protocol: ModelledProtocol, point: MeasurementPoint): Confirmations {
+  if (protocol.replication !== 'raft-quorum-leases')
+    return protocol.writePath.endsWith('majority')
+      ? majorityOf(point)
+      : { count: point.replicas, required: [] }
+  const readers = workloadReadFraction(point.workload) > 0 ? clientIndexes(point) : []
+  const holders = readers.flatMap((client) => routeOfClient(protocol, point, client).positions)
+  return { ...majorityOf(point), required: [...new Set(holders)] }
 }
 
 /**
@@ -88,10 +104,14 @@ function chainTravelMs(point: MeasurementPoint, client: string): number {
 /**
  * A closed loop has no given rate of writes, so all its reads count as clean.
  *
- * @param site - counts only the clients there. Default: all clients.
+ * @param clients - the indexes of the clients that count. Default: all.
  */
-export function readLatencies(protocol: ModelledProtocol, point: MeasurementPoint, site?: string): Latency[] {
-  return requestLatencies(protocol, point, { at: protocol.readsAt, site }, (replica) =>
+export function readLatencies(
+  protocol: ModelledProtocol,
+  point: MeasurementPoint,
+  clients = clientIndexes(point),
+): Latency[] {
+  return requestLatencies(protocol, point, { at: protocol.readsAt, clients }, (replica) =>
     protocol.consistency === 'strong' ? readWaits(protocol, point, replica) : NO_WAIT,
   )
 }
@@ -101,8 +121,8 @@ const NO_WAIT: readonly Latency[] = [{ ms: 0, share: 1 }]
 /** Returns how long a strong read waits at a replica. */
 function readWaits(protocol: ModelledProtocol, point: MeasurementPoint, replica: number): readonly Latency[] {
   const tail = point.replicas - 1
-  const majorityMs = (from: number) => broadcastMs(point, { from, answers: majorityOf(point) })
-  const allMs = (from: number) => broadcastMs(point, { from, answers: point.replicas })
+  const majorityMs = (from: number) => broadcastMs(point, from, majorityOf(point))
+  const commitMs = (from: number) => broadcastMs(point, from, confirmingReplicas(protocol, point))
   switch (protocol.writePath) {
     case 'chain': {
       if (replica === tail) return NO_WAIT
@@ -113,10 +133,10 @@ function readWaits(protocol: ModelledProtocol, point: MeasurementPoint, replica:
     }
     case 'leader and all':
       if (replica === 0) return NO_WAIT
-      return dirtyReadWaits(point, { dirtyMs: allMs(0), queryMs: roundTripMs(point, [replica, 0]) })
+      return dirtyReadWaits(point, { dirtyMs: commitMs(0), queryMs: roundTripMs(point, [replica, 0]) })
     case 'anyone and all': {
       // Hermes has nobody to ask. A key is invalid for the round of the member that has taken its write.
-      const roundsMs = positions(point).map((from) => ({ ms: allMs(from), share: 1 / point.replicas }))
+      const roundsMs = positions(point).map((from) => ({ ms: commitMs(from), share: 1 / point.replicas }))
       return dirtyReadWaits(point, { dirtyMs: meanMs(roundsMs), queryMs: Number.POSITIVE_INFINITY })
     }
     case 'leader and majority': {
@@ -167,21 +187,18 @@ function recentWriteShareAt({ workload, loop }: MeasurementPoint): RecentWriteSh
 // Paths
 
 /**
- * Returns the times of the requests of all clients, which have equal shares.
+ * Returns the times of the requests of some clients, which have equal shares.
  *
  * @param waitsAt - returns the times from a request's arrival at a replica until its answer leaves.
  */
 function requestLatencies(
   protocol: ModelledProtocol,
   point: MeasurementPoint,
-  { at, site }: { at: MembersServingStrongReads; site: string | undefined },
+  { at, clients }: { at: MembersServingStrongReads; clients: readonly number[] },
   waitsAt: (replica: number, client: number) => readonly Latency[],
 ): Latency[] {
   // One value passes between the client and the replica.
   const valueMs = transmissionMs(point)
-  const clients = sitesOfClients(point).flatMap((own, client) =>
-    site === undefined || site === own ? client : [],
-  )
   return clients.flatMap((client) => {
     const asked =
       at === 'any'
@@ -198,7 +215,13 @@ function requestLatencies(
   })
 }
 
-const majorityOf = ({ replicas }: MeasurementPoint) => Math.floor(replicas / 2) + 1
+const majorityOf = ({ replicas }: MeasurementPoint): Confirmations => ({
+  count: Math.floor(replicas / 2) + 1,
+  required: [],
+})
+
+export const clientIndexes = ({ clients }: MeasurementPoint): number[] =>
+  Array.from({ length: clients }, (_, i) => i)
 
 export const positions = ({ replicas }: MeasurementPoint): number[] =>
   Array.from({ length: replicas }, (_, i) => i)
@@ -216,10 +239,18 @@ const delayToTailMs = (point: MeasurementPoint, from: number) =>
     .slice(from + 1)
     .reduce((sum, to) => sum + roundTripMs(point, [to - 1, to]) / 2, 0)
 
-/** Returns the time until this many replicas have answered a replica, which counts itself. */
-function broadcastMs(point: MeasurementPoint, { from, answers }: { from: number; answers: number }): number {
-  const times = positions(point).map((to) => roundTripMs(point, [from, to]))
-  return times.sort((a, b) => a - b)[answers - 1] ?? 0
+/** Returns the time until a replica has the answers that it needs. It counts itself among them. */
+function broadcastMs(point: MeasurementPoint, from: number, needed: Confirmations): number {
+  return slowestConfirmation(
+    positions(point).map((to) => roundTripMs(point, [from, to])),
+    needed,
+  )
+}
+
+/** @param timesMs - the time of each replica's answer, by its position. */
+function slowestConfirmation(timesMs: readonly number[], { count, required }: Confirmations): number {
+  const countedMs = timesMs.toSorted((a, b) => a - b)[count - 1] ?? 0
+  return Math.max(countedMs, ...required.map((position) => timesMs[position] ?? 0))
 }
 
 /** Returns the time for which one value occupies a replica's link. */

@@ -1,5 +1,6 @@
 /** What the formulas need to know about each protocol. */
 import type { CatenaryContender, Contender } from '../description/contenders.ts'
+import type { MeasurementPoint } from '../description/experiment.ts'
 
 /** Who takes a write, and whose confirmation it needs. */
 type WritePath = 'chain' | 'leader and majority' | 'leader and all' | 'anyone and all' | 'anyone and majority'
@@ -10,7 +11,7 @@ const WRITE_PATHS: Readonly<Record<string, WritePath>> = {
   chain: 'chain',
   raft: 'leader and majority',
   'raft-lease': 'leader and majority',
-  // Every follower is read, so each holds a lease.
+  // It waits only for the followers that are read, and for a majority (`confirmingReplicas`).
   'raft-quorum-leases': 'leader and all',
   'primary-backup': 'leader and all',
   'primary-backup-local': 'leader and all',
@@ -29,10 +30,16 @@ export function modelledProtocolOf(contender: Contender): ModelledProtocol | nul
 
 /**
  * Returns whether writes must wait if the replica at a position fails, or null if the contender has no formulas.
- * Position 0 is the head, the leader or the primary.
+ * The replicas at the first positions lead one chain or group each.
  */
-export function writesWaitForFaultyReplica(contender: Contender, position: number): boolean | null {
+export function writesWaitForFaultyReplica(
+  contender: Contender,
+  { replicas, chains }: MeasurementPoint,
+  position: number,
+): boolean | null {
   const writePath = modelledProtocolOf(contender)?.writePath
   if (writePath === undefined) return null
-  return writePath === 'leader and majority' ? position === 0 : writePath !== 'anyone and majority'
+  const isMajorityLeft = replicas > 2
+  if (!writePath.endsWith('majority') || !isMajorityLeft) return true
+  return writePath === 'leader and majority' && position < chains
 }

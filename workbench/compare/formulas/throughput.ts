@@ -3,7 +3,7 @@ import type { MeasurementPoint } from '../description/experiment.ts'
 import { valuesPerSecondOfReplica } from '../description/network.ts'
 import { routeOfClient } from '../description/route.ts'
 import { workloadReadFraction } from '../workload/workloads.ts'
-import { type Latency, positions, readLatencies, writeLatencies } from './latencies.ts'
+import { clientIndexes, type Latency, positions, readLatencies, writeLatencies } from './latencies.ts'
 import type { ModelledProtocol } from './protocols.ts'
 
 /** Returns the lower of the limits that the load and the bandwidth set. */
@@ -11,11 +11,16 @@ export function throughputOf(protocol: ModelledProtocol, point: MeasurementPoint
   const { loop, workload } = point
   const reads = workloadReadFraction(workload)
   const shortestMs = (latencies: readonly Latency[]) => Math.min(...latencies.map(({ ms }) => ms))
-  const meanMs =
-    reads * shortestMs(readLatencies(protocol, point)) +
-    (1 - reads) * shortestMs(writeLatencies(protocol, point))
-  // Little's law: a closed loop completes its outstanding requests once in the mean time of a request.
-  const loadLimit = loop.type === 'open' ? loop.perSecond : (1000 * loop.outstanding) / meanMs
+  const requestMs = (client: number) =>
+    reads * shortestMs(readLatencies(protocol, point, [client])) +
+    (1 - reads) * shortestMs(writeLatencies(protocol, point, [client]))
+  // Little's law: in a closed loop, a client completes its outstanding requests once in the time of a request.
+  const closedLoopLimit = (outstanding: number) =>
+    clientIndexes(point).reduce(
+      (sum, client) => sum + (1000 * outstanding) / point.clients / requestMs(client),
+      0,
+    )
+  const loadLimit = loop.type === 'open' ? loop.perSecond : closedLoopLimit(loop.outstanding)
   const linkLimit = (valuesPerSecondOfReplica(point) ?? Infinity) / valuesAtBusiestLink(protocol, point)
   const limit = Math.min(loadLimit, linkLimit)
   return Number.isFinite(limit) && workload.shares.scan === undefined ? limit : null

@@ -6,7 +6,7 @@ import type { Experiment, MeasurementPoint } from '../description/experiment.ts'
 import { loadSpecForPoint } from '../load/load-spec-for-point.ts'
 import type { ResultsRecorder } from '../results.ts'
 import type { MeasurementStage } from './plan.ts'
-import { levellingTurnsAt } from './warm-up.ts'
+import { levellingTurnsAt, needsSliceToAdapt } from './warm-up.ts'
 
 export interface StepDurationEstimate {
   readonly kind: (typeof KINDS)[number]
@@ -43,8 +43,9 @@ function stepsOf(experiment: Experiment, stage: MeasurementStage): StepDurationE
     estimateWarmUpDuration(experiment.warmUpMs / stage.sides.length),
     ...points.map((point) => {
       const step = estimateTimeSliceDuration(point)
-      const levellingSlices = levellingTurnsAt(point, experiment.warmUpMs)?.turnsMin ?? 0
-      return { ...step, estimatedMs: step.estimatedMs * (levellingSlices + experiment.roundsAt(point)) }
+      const adaptingSlices = needsSliceToAdapt(point, experiment.warmUpMs) ? 1 : 0
+      const unrecordedSlices = levellingTurnsAt(point, experiment.warmUpMs)?.turnsMin ?? adaptingSlices
+      return { ...step, estimatedMs: step.estimatedMs * (unrecordedSlices + experiment.roundsAt(point)) }
     }),
   ])
   return [estimateStageStartupDuration(stage), ...sideSteps]

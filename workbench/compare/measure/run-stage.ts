@@ -20,7 +20,7 @@ import {
   estimateWarmUpDuration,
   type ProgressEstimator,
 } from './progress.ts'
-import { buildWarmUpLoads, levellingTurnsAt, warmUpUntilLevel } from './warm-up.ts'
+import { buildWarmUpLoads, levellingTurnsAt, needsSliceToAdapt, warmUpUntilLevel } from './warm-up.ts'
 
 /** The settings and services that all stages of a run share. */
 export interface MeasurementContext {
@@ -184,18 +184,21 @@ class StageRun {
 
   /** Warms the sides up under the load of a point. Returns those whose rate has not become level. */
   async #warmUpAt(point: MeasurementPoint, sides: readonly StageSide[]): Promise<StageSide[]> {
-    const turns = levellingTurnsAt(point, this.#context.experiment.warmUpMs)
-    if (turns === null) return []
+    const { warmUpMs } = this.#context.experiment
     const load = loadSpecForPoint(point, 0)
-    return warmUpUntilLevel(sides, turns, async (side) => {
+    const runUnrecordedSlice = async (side: StageSide) => {
       let perSecond = 0
       await this.#attempt(side, async () => {
         const slice = () => measureTimeSlice(side, point, load)
-        const activity = this.#progressText(`warming ${side.contender.name} up until its rate is level`)
+        const activity = this.#progressText(`warming ${side.contender.name} up under this load`)
         perSecond = (await this.#progress.during(estimateTimeSliceDuration(point), activity, slice)).perSecond
       })
       return perSecond
-    })
+    }
+    const turns = levellingTurnsAt(point, warmUpMs)
+    if (turns !== null) return warmUpUntilLevel(sides, turns, runUnrecordedSlice)
+    if (needsSliceToAdapt(point, warmUpMs)) for (const side of sides) await runUnrecordedSlice(side)
+    return []
   }
 
   async #measureAt(point: MeasurementPoint): Promise<void> {

@@ -76,6 +76,13 @@ export async function warmUpUntilLevel<Side>(
 }
 
 /**
+ * Whether a point needs one unrecorded slice on its delayed links. The warm-up has none, and servers and clients
+ * need some round trips to adapt: leases get longer, and a client begins to listen for the tail's answers.
+ */
+export const needsSliceToAdapt = ({ network, faults }: MeasurementPoint, warmUpMs: number): boolean =>
+  warmUpMs > 0 && faults.length === 0 && network.links.some(({ delayMs }) => delayMs > 0)
+
+/**
  * Returns how many unrecorded slices a point gets under its own load and CPU limit, or null if its rate does
  * not depend on the compiler.
  */

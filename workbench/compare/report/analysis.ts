@@ -111,6 +111,15 @@ export class ResultsAnalysis {
     return medianAndRange(samplesOf(this.slicesOf(point, contender), figureOf))
   }
 
+  /** Returns the metrics that a case shows, without those of which no contender has a figure. */
+  measuredMetrics({ show, points }: ExperimentCase): MetricName[] {
+    return show.filter((metric) =>
+      points.some((point) =>
+        this.contenders.some((contender) => this.figure(point, contender, metric) !== null),
+      ),
+    )
+  }
+
   sampleSize(point: MeasurementPoint, contender: Contender | 'control'): SampleSize {
     const slices = this.slicesOf(point, contender)
     const total = (kind: 'reads' | 'writes') =>

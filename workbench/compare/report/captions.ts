@@ -55,7 +55,12 @@ export function axisOf({ varies, points: [point] }: ExperimentCase): {
 }
 
 /** Lists the conditions that all points of a case share. */
-export function describeSharedConditions({ settings, varies, points }: ExperimentCase): string[] {
+export function describeSharedConditions({
+  name: caseName,
+  settings,
+  varies,
+  points,
+}: ExperimentCase): string[] {
   const [point] = points
   if (point === undefined) return []
   const { workload, loop } = point
@@ -68,7 +73,7 @@ export function describeSharedConditions({ settings, varies, points }: Experimen
   const hasSameKeys = points.every((other) => other.workload.recordCount === workload.recordCount)
   const keyCount = hasSameKeys ? `${formatCount(workload.recordCount)} ` : ''
   return [
-    settings.workload ?? '',
+    settings.workload === caseName ? '' : (settings.workload ?? ''),
     settings.regions === undefined
       ? phrase('replicas', point.replicas)
       : `a replica and a client in each of ${listOf(settings.regions)}`,

@@ -40,7 +40,7 @@ export function renderSvgCharts(analysis: ResultsAnalysis): string[] {
   const [first, ...others] = analysis.contenders
   if (first === undefined) return []
   return analysis.experiment.cases.flatMap((experimentCase) =>
-    experimentCase.show.flatMap((metric) => {
+    analysis.measuredMetrics(experimentCase).flatMap((metric) => {
       // The first contender is in every chart, as the common measure.
       const othersPerChart = isBarChart({ experimentCase, metric })
         ? Math.max(1, others.length)

@@ -2,9 +2,8 @@
  * Draws the map of docs/comparing/COMPARISON.md from the formulas: writes a second against skew, coloured by how
  * CRAQ's reads compare with a rival's. The published workloads are dots on it. It also runs in a browser.
  */
-import type { Contender } from '../description/contenders.ts'
 import type { ExperimentCaseSettings } from '../description/description.ts'
-import { buildExperiment, type MeasurementPoint } from '../description/experiment.ts'
+import { buildExperiment } from '../description/experiment.ts'
 import type { MetricName } from '../description/metrics.ts'
 import { findPublishedWorkload, PUBLISHED_WORKLOAD_NAMES } from '../description/published-workloads.ts'
 import { predictMetricByFormula } from '../formulas/formulas.ts'
@@ -22,8 +21,8 @@ import {
 
 export interface MapOptions {
   readonly regions: readonly string[]
-  /** The name of the protocol that CRAQ is compared with. */
-  readonly rival: string
+  /** The kind of Raft that CRAQ is compared with. */
+  readonly rival: 'raft-lease' | 'raft-quorum-leases'
   /** The side of a coloured cell, which must divide 40. The time to draw a map grows with the number of cells. */
   readonly cellPx: number
 }
@@ -72,7 +71,7 @@ type Winner = keyof typeof DOT_STYLES
 /**
  * Returns the map as an SVG document.
  *
- * @throws {ExperimentError} a region or the rival is unknown.
+ * @throws {ExperimentError} a region is unknown.
  */
 export function renderMap(options: MapOptions): string {
   const cells = computeCells(options)
@@ -126,8 +125,10 @@ function estimate({ regions, rival: rivalProtocol }: MapOptions, settings: Exper
     regions: [...regions],
     protocols: ['craq', rivalProtocol],
   })
-  const [craq, rival] = contenders as readonly [Contender, Contender]
-  const [point] = points as readonly [MeasurementPoint]
+  const [craq, rival] = contenders
+  const [point] = points
+  if (craq === undefined || rival === undefined || point === undefined)
+    throw new RangeError('a map needs two protocols and a point')
   const figuresOf = (metric: MetricName) => ({
     craq: predictMetricByFormula(craq, point, metric) ?? Number.NaN,
     rival: predictMetricByFormula(rival, point, metric) ?? Number.NaN,

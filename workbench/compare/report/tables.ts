@@ -173,7 +173,7 @@ function controlCell(analysis: ResultsAnalysis, { point, metric, site }: Row): s
 
 function deviationOf({ median, min, max }: MedianAndRange): string {
   const percent = Math.round((100 * Math.max(max - median, median - min)) / median)
-  return percent > 0 ? ` ±${percent}%` : ''
+  return median > 0 && percent > 0 ? ` ±${percent}%` : ''
 }
 
 function placementNotes(experimentCase: ExperimentCase, contenders: readonly Contender[]): string[] {
@@ -229,7 +229,7 @@ function remarksOn(analysis: ResultsAnalysis, point: MeasurementPoint, contender
   const changed = slices.filter(({ events }) => events.length > 0).length
   const { starts, isCapped } = analysis.sampleSize(point, contender)
   const [fault] = point.faults
-  const waits = fault === undefined ? null : writesWaitForFaultyReplica(contender, fault.replica)
+  const waits = fault === undefined ? null : writesWaitForFaultyReplica(contender, point, fault.replica)
 
   const remarks: string[] = []
   if (starts < analysis.experiment.starts)

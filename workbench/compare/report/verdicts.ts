@@ -73,7 +73,7 @@ function describeMargin(
  * @returns no sentences if there is nothing to choose.
  */
 export function adviseOnCase(analysis: ResultsAnalysis, experimentCase: ExperimentCase): string[] {
-  const metric = experimentCase.show.find(hasWinner)
+  const metric = analysis.measuredMetrics(experimentCase).find(hasWinner)
   if (metric === undefined || analysis.contenders.length < 2) return []
   const { title } = METRIC_DEFINITIONS[metric]
   const contests = experimentCase.points.map((point) => {
@@ -84,7 +84,7 @@ export function adviseOnCase(analysis: ResultsAnalysis, experimentCase: Experime
   if (last === undefined) return []
   const { contest, outcome } = last
   if (outcome.type === 'undecided')
-    return [`By the ${title}, this run cannot choose.`, `That is because ${outcome.reason}.`, outcome.remedy]
+    return [`This run names no winner, because ${outcome.reason}.`, listFigures(contest), outcome.remedy]
 
   const axis = axisOf(experimentCase)
   const valuesByChoice = new Map<string, string[]>()
@@ -106,9 +106,20 @@ export function adviseOnCase(analysis: ResultsAnalysis, experimentCase: Experime
   ]
 }
 
+function listFigures({ analysis, experimentCase, point, metric }: Contest): string {
+  const { title, text } = METRIC_DEFINITIONS[metric]
+  const figures = analysis.contenders.flatMap((contender) => {
+    const figure = analysis.figure(point, contender, metric)
+    return figure === null ? [] : `${text(figure.median)} with ${contenderInSentence(contender)}`
+  })
+  const where = point.x === null ? '' : ` at ${axisOf(experimentCase).text(point.x)}`
+  return `The ${title}${where} was ${listOf(figures) || 'not measured'}.`
+}
+
 function describePrice({ analysis, experimentCase, point }: Contest, winner: Contender): string {
   const name = contenderInSentence(winner)
-  const waitsForLast = (contender: Contender) => writesWaitForFaultyReplica(contender, point.replicas - 1)
+  const waitsForLast = (contender: Contender) =>
+    writesWaitForFaultyReplica(contender, point, point.replicas - 1)
   const stallsMore =
     waitsForLast(winner) && analysis.contenders.some((rival) => waitsForLast(rival) === false)
   const price = analysis.price(experimentCase, point, winner)

@@ -78,7 +78,7 @@ export class SimulatedBenchmarkRun {
       ...loadSpecForPoint(point, this.#rng.below(2 ** 31)),
       leadInMs: LEAD_IN_MS + latencyMs,
     }
-    return this.#runSlice(hasFullLength || load.hasTimeline ? load : withSimulatedLength(load, point))
+    return this.#runSlice(load.hasTimeline ? load : withSimulatedLength(load, point, { hasFullLength }))
   }
 
   async #loadRecords(): Promise<void> {
