@@ -4,7 +4,8 @@
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 
-const { PUBLISHED_MAPS, renderMap } = await import('../dist/workbench/compare/report/map.js')
+const load = (path) => import(`../dist/workbench/compare/${path}.js`)
+const { PUBLISHED_MAPS, renderMap } = await load('report/map')
 
 for (const [file, options] of Object.entries(PUBLISHED_MAPS))
   writeFileSync(join(import.meta.dirname, '../docs/comparing/results', file), renderMap(options))
