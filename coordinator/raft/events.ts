@@ -59,7 +59,7 @@ export type RaftEvent =
    */
   | { readonly type: 'transfer-leadership'; readonly to: RaftMemberId }
   /**
-   * From now on, the leader commits only entries that these followers have, too. The list replaces the last
+   * Names the followers that must also have an entry before the leader commits it. The list replaces the last
    * one, and ends with the term. Quorum leases need it, and the coordinators never use it.
    */
   | { readonly type: 'require-followers'; readonly followers: readonly RaftMemberId[] }

@@ -87,7 +87,7 @@ export interface MeasurementPoint {
    */
   readonly route: NonNullable<ExperimentCaseSettings['route']>
   readonly network: NetworkConditions
-  /** With `best`, each protocol orders the replicas as it suits it (`placeReplicas`). */
+  /** The order of the replicas: the `best` one for each protocol (`placeReplicas`), or the `given` one. */
   readonly placement: NonNullable<ExperimentCaseSettings['placement']>
   /** How much longer each sync of a replica's log takes, `n1` first. */
   readonly syncDelaysMs: readonly number[]

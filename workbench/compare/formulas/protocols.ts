@@ -1,4 +1,4 @@
-/** What the formulas need to know about each protocol. */
+/** The traits of each protocol that the formulas use. */
 import type { CatenaryContender, Contender } from '../description/contenders.ts'
 import type { MeasurementPoint } from '../description/experiment.ts'
 

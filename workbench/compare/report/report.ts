@@ -18,7 +18,7 @@ export interface ComparisonReport {
   readonly tables: readonly ReportTable[]
   /** Sentences that belong under the tables. */
   readonly remarks: readonly string[]
-  /** For each case, the sentences that say which contender to choose, by how much, and at what price. */
+  /** The sentences of each case that say which contender to choose, by how much, and at what price. */
   readonly advice: readonly { readonly caseName: string; readonly sentences: readonly string[] }[]
   /** The charts, the CSV and the Markdown, by the name of their file. */
   readonly files: Readonly<Record<string, string>>

@@ -12,11 +12,11 @@ import { lengthThatOutlasts, lengthWithin, type NoVotePromise } from './leader-l
 import { NO_VOTE_PROMISE_MS_MAX, QUORUM_TIMING } from './limits.ts'
 import type { ReadLeaseGrant, ReadLeaseRequest } from './read-lease.ts'
 
-/** What the leader knows of a follower that has asked for a lease. Times are on the leader's clock. */
+/** The leader's record of a follower that has asked for a lease. Times are on the leader's clock. */
 interface Applicant {
   readonly askedAtMs: Millis
   readonly wantedMs: number
-  /** By this time, every lease of this follower has ended. */
+  /** The time by which every lease of this follower has ended. */
   readonly endsAtMs: number
 }
 
@@ -43,7 +43,7 @@ export class ReadLeaseGrantor {
   ): ReadLeaseGrant {
     // Mutant: grant-outlasts-leader-lease
     const availableMs = Math.max(0, Math.floor(lengthWithin(leaderLeaseMs)))
-    // A slow follower wants a long lease. Its lag is judged by what it can get, or it could delay writes for ever.
+    // Compare the lag with the offered lease. A slow follower wants a longer one, and could delay writes for ever.
     const offeredMs = Math.min(wantedMs, availableMs)
     const leaseMs = this.#lags(raft, from, nowMs - offeredMs) ? 0 : offeredMs
     // The request was sent before now, so the lease ends within this time, whatever the follower's clock does.
