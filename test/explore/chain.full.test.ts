@@ -1,7 +1,6 @@
 /**
  * Runs the model checker on a chain. `traceOf` is empty if no invariant was violated, and a `frontier` of 0
- * means that no state is left to explore. Each case names a minimum of states, so that a search cannot pass
- * by exploring almost nothing.
+ * means that no state is left to explore.
  *
  * In a scope, `flips` counts damaged values, `holds` delayed events, and `hasty` early retries.
  */
@@ -13,32 +12,45 @@ import { explored, firstDifference, traceOf, unmerged } from './explored.ts'
 
 const NO_EVENTS: Partial<ChainScope> = { writes: 0, reads: 0, crashes: 0, joins: 0 }
 
+interface Case {
+  readonly scope: Partial<ChainScope>
+  /** The search must visit more states than this, so that it cannot pass by exploring almost nothing. */
+  readonly statesMin: number
+}
+
 /**
  * The model checker tries every order of events in these scopes. A scope says how many writes, reads, crashes
  * and so on may happen. A kind of event that it does not name never happens.
  */
-test.each<[what: string, scope: Partial<ChainScope>, states: number]>([
-  ['two writes and a read (CRAQ §2.3)', { writes: 2, reads: 1 }, 5_000],
-  ['a write and a crash', { writes: 1, crashes: 1 }, 5_000],
+test.each<[what: string, Case]>([
+  ['two writes and a read (CRAQ §2.3)', { scope: { writes: 2, reads: 1 }, statesMin: 5_000 }],
+  ['a write and a crash', { scope: { writes: 1, crashes: 1 }, statesMin: 5_000 }],
   [
     'a read, a write and a server that is cut off (docs/internals/leases.md)',
-    { writes: 1, reads: 1, partitions: 1 },
-    15_000,
+    { scope: { writes: 1, reads: 1, partitions: 1 }, statesMin: 15_000 },
   ],
-  ['a join', { joins: 1 }, 2_000],
-  ['a write and a head that becomes the tail', { members: 2, writes: 1, rotations: 1 }, 300],
-  ['a write and a server that restarts', { members: 2, writes: 1, crashes: 1, restarts: 1 }, 5_000],
-  ['a put, a deletion and a damaged value (RepairMatchesLog)', { members: 2, writes: 2, flips: 1 }, 300],
+  ['a join', { scope: { joins: 1 }, statesMin: 2_000 }],
   [
-    'a crash and a cut, which may leave no member with a session',
-    { members: 2, crashes: 1, partitions: 1, restarts: 1 },
-    1_000,
+    'a write and a head that becomes the tail',
+    { scope: { members: 2, writes: 1, rotations: 1 }, statesMin: 300 },
   ],
-])('the invariants hold in every order of %s', (_, scope, states) => {
+  [
+    'a write and a server that restarts',
+    { scope: { members: 2, writes: 1, crashes: 1, restarts: 1 }, statesMin: 5_000 },
+  ],
+  [
+    'a put, a deletion and a damaged value (RepairMatchesLog)',
+    { scope: { members: 2, writes: 2, flips: 1 }, statesMin: 300 },
+  ],
+  [
+    'a crash and a partition, which may leave no member with a session',
+    { scope: { members: 2, crashes: 1, partitions: 1, restarts: 1 }, statesMin: 1_000 },
+  ],
+])('the invariants hold in every order of %s', (_, { scope, statesMin }) => {
   const search = explored(new ChainModel({ ...NO_EVENTS, ...scope }))
   expect(traceOf(search)).toBe('')
   expect(search.frontier).toBe(0)
-  expect(search.states).toBeGreaterThan(states)
+  expect(search.states).toBeGreaterThan(statesMin)
 })
 
 /**
@@ -46,28 +58,28 @@ test.each<[what: string, scope: Partial<ChainScope>, states: number]>([
  * possible moment. All other events run in one fixed order, although some may be delayed. A `scope` limits
  * the number of events of each kind.
  */
-test.each<[what: string, scope: Partial<ChainScope>, states: number]>([
+test.each<[what: string, Case]>([
   [
     'a write, a read, a crash and a join',
-    { members: 2, writes: 1, reads: 1, crashes: 1, joins: 1, holds: 0 },
-    15_000,
+    { scope: { members: 2, writes: 1, reads: 1, crashes: 1, joins: 1, holds: 0 }, statesMin: 15_000 },
   ],
   [
     'a write and a join by snapshot, one event delayed',
-    { writes: 1, joins: 1, snapshots: true, holds: 1 },
-    10_000,
+    { scope: { writes: 1, joins: 1, snapshots: true, holds: 1 }, statesMin: 10_000 },
   ],
-  ['a put, a deletion and two damaged values, one event delayed', { writes: 2, flips: 2, holds: 1 }, 1_000],
+  [
+    'a put, a deletion and two damaged values, one event delayed',
+    { scope: { writes: 2, flips: 2, holds: 1 }, statesMin: 1_000 },
+  ],
   [
     'a write, a damaged value and a server that restarts',
-    { members: 2, writes: 1, flips: 1, crashes: 1, restarts: 1, holds: 0 },
-    1_000,
+    { scope: { members: 2, writes: 1, flips: 1, crashes: 1, restarts: 1, holds: 0 }, statesMin: 1_000 },
   ],
-])('the invariants hold for %s, with other events in a fixed order', (_, scope, states) => {
+])('the invariants hold for %s, with other events in a fixed order', (_, { scope, statesMin }) => {
   const search = explored(new ChainModel({ ...NO_EVENTS, ...scope }))
   expect(traceOf(search)).toBe('')
   expect(search.frontier).toBe(0)
-  expect(search.states).toBeGreaterThan(states)
+  expect(search.states).toBeGreaterThan(statesMin)
 })
 
 test('the invariants hold for two writes, a read, a crash and a join, in every order up to a depth', () => {
@@ -90,6 +102,7 @@ describe('the merging of equivalent states', () => {
     const explore = () => explored(new ChainModel({ ...NO_EVENTS, writes: 1, crashes: 1 }))
     const first = explore()
     const second = explore()
+    expect(first.states).toBeGreaterThan(1_000)
     expect(first.states).toEqual(second.states)
     expect(first.transitions).toEqual(second.transitions)
     expect(first.completeDepth).toEqual(second.completeDepth)

@@ -63,9 +63,15 @@ test.each(LARGE_BUG_CASES)('with the bug %s, both searches find the same first v
 
 /** The reduction must give the same verdict for a correct chain, and must really skip states. */
 test.each<[what: string, scope: Partial<ChainScope>]>([
-  ['reads and a join, in order', { members: 2, writes: 0, reads: 2, crashes: 0, joins: 1, holds: 0 }],
-  ['a join, one thing held up', { members: 2, writes: 1, reads: 0, crashes: 0, joins: 1, holds: 1 }],
-  ['two writes and a read, every order', { members: 2, writes: 2, reads: 1, crashes: 0, joins: 0 }],
+  [
+    'two reads and a join, with other events in a fixed order',
+    { members: 2, writes: 0, reads: 2, crashes: 0, joins: 1, holds: 0 },
+  ],
+  [
+    'a write and a join, with one component delayed',
+    { members: 2, writes: 1, reads: 0, crashes: 0, joins: 1, holds: 1 },
+  ],
+  ['two writes and a read, in every order', { members: 2, writes: 2, reads: 1, crashes: 0, joins: 0 }],
 ])('%s: the reduced search reaches the same verdict from fewer states', (_, scope) => {
   const [full, reduced] = [
     violationsOf(withoutReduction(new ChainModel(scope))),

@@ -9,12 +9,15 @@ import { VisitedStates } from './visited.ts'
 const SMALL_JUG_LITRES = 3
 const LARGE_JUG_LITRES = 5
 const UNREACHABLE_LITRES = 9
+/** Of the 4 × 6 pairs of levels, those 2 × 4 are unreachable in which neither jug is empty or full. */
+const REACHABLE_STATES = 16
+const ACTIONS = [0, 1, 2, 3, 4, 5]
 
 /** A toy model for the search: the puzzle of measuring `wanted` litres with two jugs. */
 const jugs = (wanted: number) => ({
   width: 2,
   initial: () => Int32Array.of(0, 0),
-  actions: () => [0, 1, 2, 3, 4, 5],
+  actions: () => ACTIONS,
   after: Int32Array.of(0, 0),
   act([small = 0, large = 0]: Int32Array, action: number) {
     const intoLarge = Math.min(small, LARGE_JUG_LITRES - large)
@@ -37,18 +40,23 @@ const jugs = (wanted: number) => ({
 
 describe('the search', () => {
   test('visits every state once, and says that nothing is left', () => {
-    // There are 16 reachable states, with 6 actions in each.
-    const search = explored(jugs(UNREACHABLE_LITRES))
-    expect(search).toMatchObject({ states: 16, transitions: 96, frontier: 0, violation: null })
     expect(explored(jugs(UNREACHABLE_LITRES))).toMatchObject({
-      states: 16,
-      completeDepth: search.completeDepth,
+      states: REACHABLE_STATES,
+      transitions: REACHABLE_STATES * ACTIONS.length,
+      frontier: 0,
+      violation: null,
     })
+  })
+
+  test('gives the same result in every run', () => {
+    const { states, completeDepth } = explored(jugs(UNREACHABLE_LITRES))
+    expect(explored(jugs(UNREACHABLE_LITRES))).toMatchObject({ states, completeDepth })
   })
 
   test('finds a shortest path', () => {
     const { violation } = explored(jugs(4))
     expect(violation?.message).toBe('the jug holds 4')
+    // The small and the large jug hold 0/5, 3/2, 0/2, 2/0, 2/5 and then 3/4 litres.
     expect(violation?.steps).toHaveLength(6)
   })
 
@@ -56,16 +64,17 @@ describe('the search', () => {
     const search = explored(jugs(UNREACHABLE_LITRES), { depthMax: 3 })
     expect(search.completeDepth).toBe(3)
     expect(search.frontier).toBeGreaterThan(0)
-    expect(search.states).toBeLessThan(16)
+    expect(search.states).toBeLessThan(REACHABLE_STATES)
   })
 
   test('reports a step that throws a violation, with the path to it', () => {
+    // Action 1 fills the small jug. After that, only action 7 is possible, and it throws.
     const model: ExplorableModel = {
       ...jugs(UNREACHABLE_LITRES),
-      actions: ([a]) => (a === 3 ? [7] : [1]),
+      actions: ([small]) => (small === SMALL_JUG_LITRES ? [7] : [1]),
       act(_, action) {
         if (action === 7) throw new GuaranteeViolationError('it breaks')
-        this.after.set([3, 0])
+        this.after.set([SMALL_JUG_LITRES, 0])
       },
     }
     expect(explored(model).violation).toEqual({ message: 'it breaks', steps: [['action 1'], ['action 7']] })
@@ -83,10 +92,11 @@ test('visited states are recognised among many others', () => {
   }
   expect(mistakeCount).toBe(0)
   expect(visited.size).toBe(known.size)
+  expect(known.size, 'some states were repeated').toBeLessThan(100_000)
   expect(visited.missChance).toBeLessThan(1e-8)
 })
 
-test('queues are FIFO, and equal ones have one number', () => {
+test('queues are FIFO, and equal queues have the same id', () => {
   const queues = new LinkQueueInterner()
   const emptyQueue = 0
   const queue = queues.push(queues.push(emptyQueue, 7), 8)
@@ -103,17 +113,22 @@ describe('the text of a state', () => {
     open: () => undefined,
   } as const
 
-  test('counts every property that no rule names', () => {
-    expect(serializeCanonically({ b: 1, a: [null, 'x'] }, rules)).toBe(
-      serializeCanonically({ a: [null, 'x'], b: 1 }, rules),
-    )
-    expect(serializeCanonically({ a: 1, skipped: 1 }, rules)).toBe(
-      serializeCanonically({ a: 1, skipped: 2 }, rules),
-    )
-    expect(serializeCanonically({ a: 1, new: 1 }, rules)).not.toBe(
-      serializeCanonically({ a: 1, new: 2 }, rules),
-    )
-    expect(serializeCanonically({ age: 3 }, rules)).toBe('{age:7,}')
+  const textOf = (state: object) => serializeCanonically(state, rules)
+
+  test('does not depend on the order of the properties', () => {
+    expect(textOf({ b: 1, a: [null, 'x'] })).toBe(textOf({ a: [null, 'x'], b: 1 }))
+  })
+
+  test('leaves out a property that a rule skips', () => {
+    expect(textOf({ a: 1, skipped: 1 })).toBe(textOf({ a: 1, skipped: 2 }))
+  })
+
+  test('includes a property that no rule names', () => {
+    expect(textOf({ a: 1, new: 1 })).not.toBe(textOf({ a: 1, new: 2 }))
+  })
+
+  test('has the result of a rule in place of the value', () => {
+    expect(textOf({ age: 3 })).toBe('{age:7,}')
   })
 
   test('refuses a value that it cannot inspect', () => {

@@ -1,3 +1,4 @@
+/** Shows that the model checker finds bugs: it runs on protocols in which one safety rule is broken. */
 import { expect, test } from 'vitest'
 import { ALL_BREAKABLE_RULES } from '../../workbench/sim/broken/rules.ts'
 import { BROKEN_CHAIN_RULE_SCOPES, BROKEN_RAFT_RULE_SCOPES } from './broken-scopes.ts'
@@ -25,6 +26,7 @@ test.each(CHAIN_BUGS)('the search finds a violation in a chain with %s', (name, 
   })
 
   expect(search.violation?.message).toMatch(message)
+  // A violation in the first two steps would point to a broken model, and not to the bug.
   expect(search.violation?.steps.length).toBeGreaterThan(2)
   expect(traceOf(search)).toMatch(/<=[\s\S]*->/) // the trace shows received and sent messages
 })
@@ -43,6 +45,7 @@ test.each(RAFT_BUGS)('the search finds a violation in an ensemble with %s', (nam
   })
 
   expect(search.violation?.message).toMatch(message)
+  // A violation in the first two steps would point to a broken model, and not to the bug.
   expect(search.violation?.steps.length).toBeGreaterThan(2)
   expect(traceOf(search)).toMatch(/<=[\s\S]*->/) // the trace shows received and sent messages
 })

@@ -3,9 +3,10 @@ import { startSoloTarget } from '../support/solo-target.ts'
 import { fuzz } from './fuzz.ts'
 import type { Target } from './target.ts'
 
-// `fuzz` sends `mutated` corrupt inputs. In its result, `refused` counts the connections that the server
-// rightly closed, and `explained` those of them whose reason was logged. `witnessCalls` counts the requests
-// that a well-behaved client made meanwhile.
+// `fuzz` sends `mutated` corrupt inputs. It throws if a server crashes, hangs, leaks or answers wrongly. The
+// lower bounds below only prove that the attack took place. In the result, `refused` counts the connections
+// that the server rightly closed, and `explained` those of them whose reason was logged. `witnessCalls` counts
+// the requests that a well-behaved client made meanwhile.
 // `npm run fuzz native`, `fuzz redis` and `fuzz zookeeper` run longer versions of these tests against real
 // processes.
 
@@ -31,7 +32,7 @@ test('hostile connections harm neither the Redis listener, the ZooKeeper listene
   }
 }, 60_000)
 
-test('a listener that requires authentication passes no payload of an unauthenticated client', async () => {
+test('a listener that requires authentication closes hostile connections, and logs the reason for each', async () => {
   target = await startSoloTarget({ secret: 'a secret of thirty-two characters' })
   const { refused, explained } = await fuzz(target, { seed: 8, listeners: 'native', mutated: 300 })
   expect(refused).toBeGreaterThan(100)

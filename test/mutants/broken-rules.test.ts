@@ -17,13 +17,17 @@ const marks = marksIn(project)
 const sortedNames = (named: readonly { name: string }[]) => named.map(({ name }) => name).sort()
 
 test('each mutant has exactly one line "// Mutant: name", and each such line has a mutant', () => {
+  expect(MUTANTS).not.toEqual([])
   expect(sortedNames(marks)).toEqual(sortedNames(MUTANTS))
 })
 
-test('each mutant can change the code below its line', () => {
-  for (const mutant of MUTANTS)
-    for (const { file } of marks.filter(({ name }) => name === mutant.name)) {
-      const code = mutated(mutant, file, readFileSync(join(project, file), 'utf8'), 'change')
-      expect(parseSync(file, code).errors, mutant.name).toEqual([])
-    }
+test('each mutant changes the code below its line, and the result can be parsed', () => {
+  for (const mutant of MUTANTS) {
+    const { file } =
+      marks.find(({ name }) => name === mutant.name) ?? expect.fail(`${mutant.name} has no line`)
+    const original = readFileSync(join(project, file), 'utf8')
+    const code = mutated(mutant, file, original, 'change')
+    expect(code, mutant.name).not.toBe(original)
+    expect(parseSync(file, code).errors, mutant.name).toEqual([])
+  }
 })

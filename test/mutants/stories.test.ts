@@ -13,16 +13,16 @@ import { FAST_CLIENT_STORIES } from '../client/core/fast-path-stories.ts'
 import { SHORT_READ_STORIES } from '../server/redis/short-read-stories.ts'
 import { LEADER_STORIES } from '../workbench/sim/leader-stories.ts'
 
-const STORIES = {
-  ...FAST_PATH_STORIES,
-  ...FAST_CLIENT_STORIES,
-  ...SHORT_READ_STORIES,
-  ...CACHE_STORIES,
-  ...MIRROR_STORIES,
-  ...EARLY_ANSWER_STORIES,
-  ...BROADCAST_STORIES,
-  ...HEAD_STORIES,
-  ...LEADER_STORIES,
-}
+const STORIES = [
+  FAST_PATH_STORIES,
+  FAST_CLIENT_STORIES,
+  SHORT_READ_STORIES,
+  CACHE_STORIES,
+  MIRROR_STORIES,
+  EARLY_ANSWER_STORIES,
+  BROADCAST_STORIES,
+  HEAD_STORIES,
+  LEADER_STORIES,
+].flatMap((stories) => Object.entries(stories))
 
-for (const [title, story] of Object.entries(STORIES)) test(title, story)
+for (const [title, story] of STORIES) test(title, story)

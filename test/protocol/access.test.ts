@@ -1,6 +1,5 @@
 import { describe, expect, test } from 'vitest'
 import {
-  type AccessGrant,
   CLUSTER_MEMBER_PRINCIPAL,
   grantFromText,
   hasRoleOnPrefix,
@@ -13,10 +12,11 @@ import type { ClientToServerMessage } from '../../protocol/client-messages.ts'
 import type { ReadCommand, WriteCommand } from '../../protocol/commands.ts'
 import { asChainId, asKey, asMillis, asSeq } from '../../protocol/ids.ts'
 
-const ann = (...grants: string[]): Principal => ({
+/** Returns the user Ann with these grants. */
+const annWith = (...grants: string[]): Principal => ({
   name: 'ann',
   member: false,
-  grants: grants.map(grantFromText) as AccessGrant[],
+  grants: grants.map((text) => grantFromText(text) ?? expect.fail(`${text} is not a grant`)),
 })
 const chain = asChainId('c0')
 const value = new Uint8Array(1)
@@ -40,7 +40,7 @@ const put = (key: string) =>
 
 describe('grants', () => {
   test('a role applies to the keys with its prefix, and includes the lesser roles', () => {
-    const writer = ann('write:users/')
+    const writer = annWith('write:users/')
     expect(hasRoleOnPrefix(writer, 'read', asKey('users/7'))).toBe(true)
     expect(hasRoleOnPrefix(writer, 'write', asKey('users/'))).toBe(true)
     expect(hasRoleOnPrefix(writer, 'admin', asKey('users/7'))).toBe(false)
@@ -49,19 +49,26 @@ describe('grants', () => {
   })
 
   test('several grants add up', () => {
-    const both = ann('read:', 'write:a')
-    expect(whyAccessDenied(both, get('z'))).toBeNull()
-    expect(whyAccessDenied(both, put('ab'))).toBeNull()
-    expect(whyAccessDenied(both, put('z'))).toBe('user ann may not write "z"')
+    const ann = annWith('read:', 'write:a')
+    expect(whyAccessDenied(ann, get('z'))).toBeNull()
+    expect(whyAccessDenied(ann, put('ab'))).toBeNull()
+    expect(whyAccessDenied(ann, put('z'))).toBe('user ann may not write "z"')
   })
 
-  test('a user without a grant is denied, and a holder of the secret is an admin', () => {
-    expect(whyAccessDenied(ann(), get('a'))).toMatch(/may not read/)
+  test('a user without a grant is denied', () => {
+    expect(whyAccessDenied(annWith(), get('a'))).toMatch(/may not read/)
+  })
+
+  test('a member of the cluster and an unrestricted client are admins', () => {
     for (const principal of [UNRESTRICTED_PRINCIPAL, CLUSTER_MEMBER_PRINCIPAL]) {
       expect(whyAccessDenied(principal, put('a'))).toBeNull()
       expect(isAdmin(principal)).toBe(true)
     }
-    expect(isAdmin(ann('admin:x'))).toBe(false)
+  })
+
+  test('a user is an admin only with the role admin on all keys', () => {
+    expect(isAdmin(annWith('admin:'))).toBe(true)
+    expect(isAdmin(annWith('admin:x'))).toBe(false)
   })
 
   test('grants are written role:prefix', () => {
@@ -76,7 +83,7 @@ describe('grants', () => {
 
 describe('required grants', () => {
   test('a read needs a grant for every key, and a scan or watch for its prefix', () => {
-    const reader = ann('read:a')
+    const reader = annWith('read:a')
     expect(whyAccessDenied(reader, get('a1', 'a2'))).toBeNull()
     expect(whyAccessDenied(reader, get('a1', 'b'))).toBe('user ann may not read "b"')
     const scan = (prefix: string) => read({ type: 'scan', prefix: asKey(prefix), after: null, limit: 1 })
@@ -93,35 +100,35 @@ describe('required grants', () => {
   })
 
   test('a transaction needs to read what it compares and reads, and to write what it writes', () => {
-    const both = ann('read:r', 'write:w')
-    const transaction = (compared: string, asked: string, written: string) =>
+    const ann = annWith('read:r', 'write:w')
+    const transaction = ({ comparedKey = 'r', readKey = 'r', writtenKey = 'w' }) =>
       write({
         type: 'transaction',
-        compares: [{ key: asKey(compared), condition: { type: 'present' } }],
-        reads: [asKey(asked)],
-        writes: [{ type: 'delete', key: asKey(written) }],
+        compares: [{ key: asKey(comparedKey), condition: { type: 'present' } }],
+        reads: [asKey(readKey)],
+        writes: [{ type: 'delete', key: asKey(writtenKey) }],
       })
-    expect(whyAccessDenied(both, transaction('r', 'r', 'w'))).toBeNull()
-    expect(whyAccessDenied(both, transaction('x', 'r', 'w'))).toMatch(/may not read "x"/)
-    expect(whyAccessDenied(both, transaction('r', 'x', 'w'))).toMatch(/may not read "x"/)
-    expect(whyAccessDenied(both, transaction('r', 'r', 'r'))).toMatch(/may not write "r"/)
+    expect(whyAccessDenied(ann, transaction({}))).toBeNull()
+    expect(whyAccessDenied(ann, transaction({ comparedKey: 'x' }))).toMatch(/may not read "x"/)
+    expect(whyAccessDenied(ann, transaction({ readKey: 'x' }))).toMatch(/may not read "x"/)
+    expect(whyAccessDenied(ann, transaction({ writtenKey: 'r' }))).toMatch(/may not write "r"/)
   })
 
   test('opening a session needs some grant to write', () => {
     const open = write({ type: 'open-session' })
     for (const principal of [
-      ann('write:a'),
-      ann('read:', 'admin:b'),
+      annWith('write:a'),
+      annWith('read:', 'admin:b'),
       CLUSTER_MEMBER_PRINCIPAL,
       UNRESTRICTED_PRINCIPAL,
     ])
       expect(whyAccessDenied(principal, open)).toBeNull()
-    for (const principal of [ann(), ann('read:')])
+    for (const principal of [annWith(), annWith('read:')])
       expect(whyAccessDenied(principal, open)).toMatch(/may not write anything/)
   })
 
   test('the map and the status need only a login', () => {
-    expect(whyAccessDenied(ann(), { type: 'map-request', call: 1 })).toBeNull()
-    expect(whyAccessDenied(ann(), { type: 'status-request', call: 1 })).toBeNull()
+    expect(whyAccessDenied(annWith(), { type: 'map-request', call: 1 })).toBeNull()
+    expect(whyAccessDenied(annWith(), { type: 'status-request', call: 1 })).toBeNull()
   })
 })

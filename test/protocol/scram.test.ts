@@ -80,14 +80,15 @@ describe('SCRAM-SHA-256', () => {
       principal: CLUSTER_MEMBER_PRINCIPAL,
       text: RFC.verdict,
     })
-    client.onVerdict(RFC.verdict)
+    expect(() => client.onVerdict(RFC.verdict)).not.toThrow()
   })
 
   test('authenticates both sides when it is bound to their hellos', () => {
     const { client, verdict } = prove()
     const found = verdict()
     if (found.type === 'refused') throw new Error(found.reason)
-    client.onVerdict(found.text)
+    expect(found.principal).toBe(CLUSTER_MEMBER_PRINCIPAL)
+    expect(() => client.onVerdict(found.text)).not.toThrow()
   })
 
   test('a wrong password and an unknown user look the same', () => {
@@ -146,12 +147,18 @@ describe('SCRAM-SHA-256', () => {
     expect(() => client.onVerdict('v=')).toThrow(ScramError)
   })
 
-  test('a challenge with too few iterations or a wrong nonce is refused', () => {
+  test.each([
+    ['too few iterations', 'r=mineX,s=AAAA,i=1000', /asks for 1000 SCRAM iterations/],
+    ['too many iterations', 'r=mineX,s=AAAA,i=9000000', /asks for 9000000 SCRAM iterations/],
+    ['a nonce to which the server has added nothing', 'r=mine,s=AAAA,i=4096', /nonce does not match/],
+    ['the nonce of another client', 'r=yours,s=AAAA,i=4096', /nonce does not match/],
+    ['an empty salt', 'r=mineX,s=,i=4096', /invalid SCRAM challenge/],
+    ['a salt that is not base64', 'r=mineX,s=A,i=4096', /invalid SCRAM challenge/],
+    ['no text', '', /invalid SCRAM challenge/],
+  ])('a challenge with %s is refused', (_, challenge, reason) => {
     const client = new ScramClient({ primitives, user: 'user', binding: hellos, nonce: 'mine' })
-    for (const text of ['r=mineX,s=AAAA,i=1000', 'r=mineX,s=AAAA,i=9000000', 'r=mine,s=AAAA,i=4096'])
-      expect(() => client.onChallenge(text), text).toThrow(ScramError)
-    for (const text of ['r=yours,s=AAAA,i=4096', 'r=mineX,s=,i=4096', 'r=mineX,s=A,i=4096', ''])
-      expect(() => client.onChallenge(text), text).toThrow(ScramError)
+    expect(() => client.onChallenge(challenge)).toThrow(ScramError)
+    expect(() => client.onChallenge(challenge)).toThrow(reason)
   })
 
   test('names may contain the separators of attributes', () => {

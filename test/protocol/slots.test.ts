@@ -20,5 +20,7 @@ test('a key has the slot that clients of Redis Cluster compute', () => {
 })
 
 test('an empty hash tag is ignored, and so are the tags after it', () => {
-  expect(slotOfKey(asKey('foo{}{bar}'))).toBe(8363) // the slot of the whole key
+  const slotOfWholeKey = 8363 // CRC16 of all ten bytes, modulo 16384
+  expect(slotOfKey(asKey('foo{}{bar}'))).toBe(slotOfWholeKey)
+  expect(slotOfKey(asKey('bar'))).not.toBe(slotOfWholeKey)
 })

@@ -29,14 +29,17 @@ test('the rounding of the wall clock and a preemption are not taken for a suspen
   const { state, noticesGain } = createDetector()
   for (let i = 0; i < 100; i++) expect(noticesGain(0)).toBe(false)
   state.preemptedMs = 50
-  expect([noticesGain(0), noticesGain(0)]).toEqual([false, false])
+  expect(noticesGain(0), 'the reading that is preempted').toBe(false)
+  expect(state.preemptedMs, 'the preemption has happened').toBe(0)
+  expect(noticesGain(0), 'the reading after it').toBe(false)
 })
 
 test('short suspensions add up, and are noticed before they exceed what leases allow for', () => {
   const { noticesGain } = createDetector()
+  const suspensionMs = 0.25
   let unnoticedMs = 0
-  for (let i = 0; i < 200; i++) {
-    unnoticedMs = noticesGain(0.25) ? 0 : unnoticedMs + 0.25
+  for (let totalMs = 0; totalMs < 20 * UNDETECTED_SUSPEND_MS_MAX; totalMs += suspensionMs) {
+    unnoticedMs = noticesGain(suspensionMs) ? 0 : unnoticedMs + suspensionMs
     expect(unnoticedMs).toBeLessThanOrEqual(UNDETECTED_SUSPEND_MS_MAX)
   }
 })

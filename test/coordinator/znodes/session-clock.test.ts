@@ -8,9 +8,10 @@ import { negotiateSessionTimeout, SessionClock } from '../../../coordinator/znod
 
 test('timeouts are granted between the bounds', () => {
   const bounds = { minMs: 4_000, maxMs: 40_000 }
-  expect([1, -1, 10_000, 600_000].map((ms) => negotiateSessionTimeout(ms, bounds))).toEqual([
-    4_000, 4_000, 10_000, 40_000,
-  ])
+  expect(negotiateSessionTimeout(1, bounds)).toBe(bounds.minMs)
+  expect(negotiateSessionTimeout(-1, bounds)).toBe(bounds.minMs)
+  expect(negotiateSessionTimeout(10_000, bounds)).toBe(10_000)
+  expect(negotiateSessionTimeout(600_000, bounds)).toBe(bounds.maxMs)
 })
 
 test('a session expires once it was not heard for longer than its timeout', () => {
@@ -19,9 +20,22 @@ test('a session expires once it was not heard for longer than its timeout', () =
   clock.open(2n, 6_000, 100)
   expect(clock.expired(4_100)).toEqual([])
   expect(clock.expired(4_101)).toEqual([1n])
-  clock.touch(2n, 6_000)
-  expect(clock.expired(12_000)).toContain(1n) // the expiry was not committed, so it is proposed again
-  expect(clock.expired(12_001)).toEqual([2n])
+})
+
+test('a touch restarts the timeout', () => {
+  const clock = new SessionClock()
+  clock.open(1n, 6_000, 100)
+  clock.touch(1n, 5_000)
+  expect(clock.expired(11_000)).toEqual([])
+  expect(clock.expired(11_001)).toEqual([1n])
+})
+
+test('an expired session that is not closed is reported again after another timeout', () => {
+  const clock = new SessionClock()
+  clock.open(1n, 4_000, 0)
+  expect(clock.expired(5_000)).toEqual([1n])
+  expect(clock.expired(9_000)).toEqual([])
+  expect(clock.expired(9_001)).toEqual([1n])
 })
 
 test('a session that ended is forgotten, and a late touch does not bring it back', () => {
@@ -38,11 +52,14 @@ test('a touch that arrives out of order does not shorten the session', () => {
   clock.touch(1n, 3_000)
   clock.touch(1n, 1_000)
   expect(clock.expired(7_000)).toEqual([])
+  expect(clock.expired(7_001)).toEqual([1n])
 })
 
-test('a new leader gives every session its full length', () => {
+test('a new leader gives every session its full timeout', () => {
   const clock = new SessionClock()
   clock.open(1n, 4_000, 0)
+  clock.open(2n, 4_000, 0)
+  // Session 1 has ended meanwhile, so the new leader does not list it.
   clock.restartAll([{ id: 2n, timeoutMs: 4_000 }], 50_000)
   expect(clock.expired(54_000)).toEqual([])
   expect(clock.expired(54_001)).toEqual([2n])
@@ -52,7 +69,8 @@ test('a stall of the leader neither counts against sessions nor restarts their t
   const clock = new SessionClock()
   clock.open(1n, 40_000, 0)
   clock.open(2n, 40_000, 29_000)
-  clock.extendDeadlines(2_000, 30_000)
+  const stall = { lengthMs: 2_000, endMs: 30_000 }
+  clock.extendDeadlines(stall.lengthMs, stall.endMs)
   expect(clock.expired(42_000)).toEqual([])
   expect(clock.expired(42_001)).toEqual([1n])
   // Session 2 opened only 1 s before the stall of 2 s ended, so its deadline is extended by 1 s only.
@@ -70,6 +88,7 @@ test('a resumed session has the timeout negotiated anew', () => {
 
 test('a session never expires before its timeout, whenever it is touched and checked', () => {
   const gaps = fc.array(fc.record({ gapMs: fc.nat(3_000), heard: fc.boolean() }), { maxLength: 30 })
+  let expiryCount = 0
   fc.assert(
     fc.property(gaps, (events) => {
       const clock = new SessionClock()
@@ -82,9 +101,11 @@ test('a session never expires before its timeout, whenever it is touched and che
           clock.touch(1n, nowMs)
           heardMs = nowMs
         } else if (clock.expired(nowMs).length > 0) {
+          expiryCount++
           expect(nowMs - heardMs).toBeGreaterThan(2_000)
         }
       }
     }),
   )
+  expect(expiryCount).toBeGreaterThan(0)
 })

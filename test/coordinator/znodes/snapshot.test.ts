@@ -11,6 +11,8 @@ import {
 import { decodeTreeSnapshot, encodeTreeSnapshot } from '../../../coordinator/znodes/snapshot.ts'
 import { newTreeWithBuiltInZnodes, type ZnodeTree } from '../../../coordinator/znodes/tree.ts'
 import { JuteError } from '../../../protocol/zookeeper/jute.ts'
+import { CREATE_FLAGS } from '../../../protocol/zookeeper/ops.ts'
+import { isRefused } from '../../protocol/refusal.ts'
 import { check, create, create2, multi, openTree, remove, setData } from './tree-driver.ts'
 
 // The names are few, so that operations often hit the same znodes. Some paths are invalid.
@@ -55,12 +57,15 @@ const step = fc.record({
 type Step = typeof step extends fc.Arbitrary<infer T> ? T : never
 
 /** Converts a random step into a command for the current state of the tree. */
-function commandOf(tree: ZnodeTree, { op, session: pick, wrongOwner, orderOffset }: Step): ZnodeCommand {
+function commandOf(
+  tree: ZnodeTree,
+  { op, session: sessionIndex, wrongOwner, orderOffset }: Step,
+): ZnodeCommand {
   const timeWallMs = 1_000 + tree.zxid
   const sessions = [...tree.sessions.values()]
-  const session = sessions[pick % Math.max(1, sessions.length)]
+  const session = sessions[sessionIndex % Math.max(1, sessions.length)]
   if (session === undefined || op.type === 'create-session') {
-    const owner = { member: 1 + (pick % 3), connection: tree.zxid + 1 }
+    const owner = { member: 1 + (sessionIndex % 3), connection: tree.zxid + 1 }
     return {
       timeWallMs,
       session: 0n,
@@ -89,29 +94,29 @@ describe('the same log gives the same tree', () => {
     fc.assert(
       fc.property(fc.array(step, { minLength: 1, maxLength: 60 }), fc.nat(59), (steps, snapshotAt) => {
         const direct = newTreeWithBuiltInZnodes()
-        let other = newTreeWithBuiltInZnodes()
+        let restored = newTreeWithBuiltInZnodes()
         for (const [i, next] of steps.entries()) {
-          if (i === snapshotAt) other = decodeTreeSnapshot(encodeTreeSnapshot(other))
-          // `direct` applies the command as it was built. `other` applies it after encoding and decoding, as
-          // if it came from the log. Both trees must behave the same.
+          if (i === snapshotAt) restored = decodeTreeSnapshot(encodeTreeSnapshot(restored))
+          // `direct` applies the command as it was built. `restored` applies it after encoding and decoding,
+          // as if it came from the log. Both trees must behave the same.
           const command = commandOf(direct, next)
           const decoded = decodeZnodeCommand(encodeZnodeCommand(command))
           expect(decoded).toEqual(command)
-          expect(applyCommandToTree(other, i + 1, decoded)).toEqual(
+          expect(applyCommandToTree(restored, i + 1, decoded)).toEqual(
             applyCommandToTree(direct, i + 1, command),
           )
         }
-        expect(encodeTreeSnapshot(other)).toEqual(encodeTreeSnapshot(direct))
+        expect(encodeTreeSnapshot(restored)).toEqual(encodeTreeSnapshot(direct))
         expect(decodeTreeSnapshot(encodeTreeSnapshot(direct))).toEqual(direct)
-        expectSound(direct)
+        expectTreeInvariants(direct)
       }),
       { numRuns: 300 },
     )
   })
 })
 
-/** Checks the invariants of a tree. */
-function expectSound(tree: ZnodeTree): void {
+/** Checks that parents and children agree, and that each ephemeral has a session and no children. */
+function expectTreeInvariants(tree: ZnodeTree): void {
   for (const [nodePath, node] of tree.nodes) {
     for (const child of node.children) {
       expect(tree.nodes.has(nodePath === '/' ? `/${child}` : `${nodePath}/${child}`)).toBe(true)
@@ -142,10 +147,14 @@ describe('commands as bytes', () => {
     expect(decodeZnodeCommand(bytes)).toEqual({ ...command, timeWallMs: 1_700_000_000_123 })
   })
 
-  test('other formats, other operations and odd lengths are refused', () => {
+  test('a command that is cut short or has trailing bytes is refused', () => {
     const bytes = encodeZnodeCommand(command)
     expect(() => decodeZnodeCommand(bytes.subarray(0, -1))).toThrow(JuteError)
     expect(() => decodeZnodeCommand(new Uint8Array([...bytes, 0]))).toThrow(JuteError)
+  })
+
+  test('an unknown format or operation is refused', () => {
+    const bytes = encodeZnodeCommand(command)
     const changed = bytes.slice()
     // Byte 3 is the low byte of the format number, and byte 43 that of the operation's code.
     changed[3] = 3
@@ -159,7 +168,7 @@ describe('commands as bytes', () => {
 describe('snapshots are checked', () => {
   const { driver, write } = openTree()
   write(create('/a'))
-  write(create('/a/e', 1))
+  write(create('/a/e', CREATE_FLAGS.ephemeral))
   const bytes = encodeTreeSnapshot(driver.tree)
 
   test('a snapshot that is cut short or has trailing bytes is refused', () => {
@@ -177,15 +186,21 @@ describe('snapshots are checked', () => {
     expect(() => decodeTreeSnapshot(changed)).toThrow('unknown snapshot format: 9')
   })
 
-  test('an ephemeral without its session and a znode without its parent are refused', () => {
+  test('an ephemeral without its session is refused', () => {
     const withoutSession = decodeTreeSnapshot(bytes)
     withoutSession.sessions.clear()
     expect(() => decodeTreeSnapshot(encodeTreeSnapshot(withoutSession))).toThrow(
       'ephemeral without its session',
     )
+  })
+
+  test('a znode without its parent is refused', () => {
     const withoutParent = decodeTreeSnapshot(bytes)
     withoutParent.nodes.delete('/a')
     expect(() => decodeTreeSnapshot(encodeTreeSnapshot(withoutParent))).toThrow('node before its parent')
+  })
+
+  test('a snapshot without a built-in znode is refused', () => {
     const withoutBuiltIn = decodeTreeSnapshot(bytes)
     withoutBuiltIn.nodes.delete('/zookeeper/quota')
     expect(() => decodeTreeSnapshot(encodeTreeSnapshot(withoutBuiltIn))).toThrow(
@@ -193,15 +208,14 @@ describe('snapshots are checked', () => {
     )
   })
 
-  test('flipped bytes throw JuteError or nothing', () => {
+  test('a flipped byte causes no other error than JuteError', () => {
+    // A flip inside a value, such as a time, gives another valid snapshot.
+    let refusalCount = 0
     for (let at = 0; at < bytes.length; at += 1) {
       const changed = bytes.slice()
       changed[at] = (changed[at] ?? 0) ^ 0xff
-      try {
-        decodeTreeSnapshot(changed)
-      } catch (error) {
-        expect(error).toBeInstanceOf(JuteError)
-      }
+      if (isRefused(() => decodeTreeSnapshot(changed), JuteError)) refusalCount += 1
     }
+    expect(refusalCount).toBeGreaterThan(0)
   })
 })

@@ -11,8 +11,8 @@ const EVENT_NAMES: Record<number, string> = {
   [WATCH_EVENT_TYPES.childrenChanged]: 'children',
 }
 
-/** Returns the events that one change triggers, as `connection:event path`. */
-function fired(watches: ConnectionWatchRegistry, type: ZnodeChange['type'], path: string): string[] {
+/** Announces one change, and returns the events that it triggers, as `connection:event path`. */
+function fire(watches: ConnectionWatchRegistry, type: ZnodeChange['type'], path: string): string[] {
   const events: string[] = []
   watches.fire({ type, path, acl: OPEN, parentAcl: OPEN }, (event) =>
     events.push(`${event.connection}:${EVENT_NAMES[event.type]} ${event.path}`),
@@ -48,58 +48,60 @@ describe('one-shot watches', () => {
       for (const [kind, path, expected] of rows) {
         const watches = new ConnectionWatchRegistry()
         watches.add(kind, path, 1)
-        expect(fired(watches, type, '/p/n')).toEqual(expected)
-        expect(fired(watches, type, '/p/n')).toEqual([]) // a watch fires only once
+        expect(fire(watches, type, '/p/n')).toEqual(expected)
+        expect(fire(watches, type, '/p/n')).toEqual([]) // a watch fires only once
         expect(watches.countOf(1)).toBe(expected.length === 0 ? 1 : 0)
       }
     })
   }
 
-  test('fire in order: the znode’s data watch, its child watch, and the parent’s child watch', () => {
+  test('watches fire in order: the znode’s data watch, its child watch, and the parent’s child watch', () => {
     const watches = new ConnectionWatchRegistry()
     watches.add('child', '/p', 1)
     watches.add('child', '/p/n', 2)
     watches.add('data', '/p/n', 3)
-    expect(fired(watches, 'deleted', '/p/n')).toEqual(['3:deleted /p/n', '2:deleted /p/n', '1:children /p'])
+    expect(fire(watches, 'deleted', '/p/n')).toEqual(['3:deleted /p/n', '2:deleted /p/n', '1:children /p'])
   })
 
   test('a connection with both kinds of watch gets one NodeDeleted, which removes both', () => {
     const watches = new ConnectionWatchRegistry()
     watches.add('data', '/n', 1)
     watches.add('child', '/n', 1)
-    expect(fired(watches, 'deleted', '/n')).toEqual(['1:deleted /n'])
+    expect(fire(watches, 'deleted', '/n')).toEqual(['1:deleted /n'])
     expect(watches.countOf(1)).toBe(0)
   })
 
   test('a child watch on the root fires for a new top-level znode', () => {
     const watches = new ConnectionWatchRegistry()
     watches.add('child', '/', 1)
-    expect(fired(watches, 'created', '/n')).toEqual(['1:children /'])
+    expect(fire(watches, 'created', '/n')).toEqual(['1:children /'])
   })
 
   test('a watch that is set twice counts once for each connection', () => {
     const watches = new ConnectionWatchRegistry()
     for (const connection of [1, 1, 2]) watches.add('data', '/n', connection)
-    expect(fired(watches, 'data-changed', '/n')).toEqual(['1:data /n', '2:data /n'])
+    expect(fire(watches, 'data-changed', '/n')).toEqual(['1:data /n', '2:data /n'])
   })
 
-  test('are removed with their connection', () => {
+  test('watches are removed with their connection', () => {
     const watches = new ConnectionWatchRegistry()
     watches.add('data', '/n', 1)
     watches.add('child', '/', 1)
     watches.add('data', '/n', 2)
     watches.drop(1)
-    expect(fired(watches, 'deleted', '/n')).toEqual(['2:deleted /n'])
+    expect(fire(watches, 'deleted', '/n')).toEqual(['2:deleted /n'])
   })
 
-  test('are limited for each connection, but an existing one may be set again', () => {
-    const watches = new ConnectionWatchRegistry(2)
+  test('watches are limited for each connection, but an existing one may be set again', () => {
+    const watchesPerConnectionMax = 2
+    const watches = new ConnectionWatchRegistry(watchesPerConnectionMax)
     expect(watches.add('data', '/a', 1)).toBe(true)
     expect(watches.add('child', '/a', 1)).toBe(true)
     expect(watches.add('data', '/b', 1)).toBe(false)
     expect(watches.add('data', '/a', 1)).toBe(true)
     expect(watches.add('data', '/b', 2)).toBe(true)
-    fired(watches, 'deleted', '/a')
+    // Watches that have fired no longer count.
+    fire(watches, 'deleted', '/a')
     expect(watches.add('data', '/b', 1)).toBe(true)
   })
 })
@@ -108,7 +110,7 @@ describe('setWatches after a reconnect', () => {
   test('reports missed changes, and registers the other watches', () => {
     const { driver, write } = openTree()
     // `relativeZxid` is the newest zxid that the client has seen. The last of these znodes is created at
-    // exactly that zxid, so its creation is not a missed event.
+    // exactly that zxid, so its data watch and its child watch have missed nothing.
     for (const path of ['/changed', '/grown', '/gone', '/same']) write(create(path))
     const relativeZxid = driver.tree.zxid
     write(setData('/changed'))
@@ -124,20 +126,23 @@ describe('setWatches after a reconnect', () => {
     )
     expect(restored).toBe(true)
     expect(events).toEqual([
+      // These events are for the data watches.
       'data /changed',
       'deleted /gone',
+      // A client sets an existence watch on an absent znode, so each znode that exists counts as created.
       'created /same',
       'created /changed',
       'created /grown',
+      // These events are for the child watches.
       'children /grown',
       'deleted /gone',
     ])
     // Registered: data of /same and /grown, existence of /gone, children of /same and /changed.
     expect(watches.countOf(1)).toBe(5)
-    expect(fired(watches, 'created', '/gone')).toEqual(['1:created /gone'])
-    expect(fired(watches, 'created', '/changed/child')).toEqual(['1:children /changed'])
-    expect(fired(watches, 'deleted', '/same')).toEqual(['1:deleted /same'])
-    expect(fired(watches, 'data-changed', '/grown')).toEqual(['1:data /grown'])
+    expect(fire(watches, 'created', '/gone')).toEqual(['1:created /gone'])
+    expect(fire(watches, 'created', '/changed/child')).toEqual(['1:children /changed'])
+    expect(fire(watches, 'deleted', '/same')).toEqual(['1:deleted /same'])
+    expect(fire(watches, 'data-changed', '/grown')).toEqual(['1:data /grown'])
     expect(watches.countOf(1)).toBe(0)
   })
 
@@ -150,6 +155,9 @@ describe('setWatches after a reconnect', () => {
       exist: ['/a', '/b'],
       child: [],
     } as const
-    expect(new ConnectionWatchRegistry(1).restore(driver.tree, 1, request, () => {})).toBe(false)
+    const fitsInto = (watchesMax: number) =>
+      new ConnectionWatchRegistry(watchesMax).restore(driver.tree, 1, request, () => {})
+    expect(fitsInto(2)).toBe(true)
+    expect(fitsInto(1)).toBe(false)
   })
 })

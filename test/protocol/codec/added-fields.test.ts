@@ -85,7 +85,7 @@ describe.each([
   })
 })
 
-test('a reader finds the fields that it knows among others, and those that were left out are undefined', () => {
+test('a reader finds its known fields among unknown ones, and reads an absent field as undefined', () => {
   const reader = new FieldReader(
     encodeFields(optionalField(1), requiredField(3), optionalField(6), optionalField(9)),
   )
@@ -117,7 +117,7 @@ test('the reply to a probe may carry a clock', () => {
   expect(decodePeerBatch(encodePeerBatch(items))).toEqual(items)
 })
 
-test('a work sign says whether its sender is responsive', () => {
+test('a work-sign message may say that its sender is responsive', () => {
   const plain = { type: 'work-sign', server: asServerId('n1'), incarnation: asIncarnation(1) } as const
   const items = [{ ...plain, isResponsive: true } as const, plain].map((message) => ({
     chain: asChainId(''),
@@ -126,7 +126,7 @@ test('a work sign says whether its sender is responsive', () => {
   expect(decodePeerBatch(encodePeerBatch(items))).toEqual(items)
 })
 
-test('the reply to a read names the replica at which its key is clean, if it was dirty', () => {
+test('the reply to a read may name a replica at which its key is clean', () => {
   const clean = { type: 'values', values: [null], committed: true, at: asSeq(7) } as const
   const messages = [{ ...clean, cleanAt: asServerId('n3') }, clean].map(
     (result, call) => ({ type: 'read-reply', call, result }) as const,
@@ -137,7 +137,7 @@ test('the reply to a read names the replica at which its key is clean, if it was
 const key = asKey('f:k')
 const next = { epoch: asEpoch(1), seq: asSeq(7) }
 
-test('requests carry what caches and mirrors add to them', () => {
+test('the added fields of caches and mirrors survive a round trip in requests', () => {
   const changes = {
     type: 'changes',
     prefix: key,
@@ -161,9 +161,10 @@ test('requests carry what caches and mirrors add to them', () => {
   expect(decodeClientBatch(encodeClientBatch(requests))).toEqual(requests)
 })
 
-test('replies carry what caches and mirrors add to them', () => {
+test('the added fields of caches and mirrors survive a round trip in replies', () => {
   const page = { type: 'changes', changes: [], next } as const
-  const [wallMs, move] = [asMillis(5), { chain, upTo: null }]
+  const wallMs = asMillis(5)
+  const move = { chain, upTo: null }
   const value = { type: 'values', values: [null], committed: true, at: next.seq } as const
   const messages: ServerToClientMessage[] = [
     {

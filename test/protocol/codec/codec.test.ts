@@ -16,6 +16,7 @@ import type { PeerMessageWithChainId } from '../../../protocol/codec/peer-codec.
 import { decodePeerBatch, encodePeerBatch } from '../../../protocol/codec/peer-codec.ts'
 import { asChainId, asKey, asMillis, asSessionId } from '../../../protocol/ids.ts'
 import { MILLIS_MAX } from '../../../protocol/limits.ts'
+import { Rng } from '../../../workbench/sim/kernel/rng.ts'
 import { ENDLESS_COUNT, HUGE_COUNT, rawPayload, rawTime } from '../../support/raw-payload.ts'
 import { isRefused } from '../refusal.ts'
 import { chainItem, clientMessage, entry, serverMessage } from './arbitraries.ts'
@@ -65,9 +66,9 @@ describe('round trip', () => {
     const request: ClientToServerMessage = { type: 'map-request', call: 3 }
     const [first, put, last] = decodeClientBatch(encodeClientBatch([request, putOf(value), request]))
     expect({ first, last }).toEqual({ first: request, last: request })
-    expect(
-      put?.type === 'write' && put.command.type === 'put' && Buffer.compare(put.command.value, value),
-    ).toBe(0)
+    // `toEqual` is too slow for long arrays.
+    expect(Buffer.compare(valueOfPut(put), value)).toBe(0)
+    // The large message has left nothing in the encoder's buffer.
     expect(decodeClientBatch(encodeClientBatch([request]))).toEqual([request])
   })
 })
@@ -163,9 +164,9 @@ describe('ownership', () => {
     const payload = Buffer.from(encodeClientBatch([putOf(Uint8Array.of(1, 2, 3))]))
     const [message] = decodeClientBatch(payload)
     payload.fill(0)
-    const value = message?.type === 'write' && message.command.type === 'put' ? message.command.value : null
+    const value = valueOfPut(message)
     expect(value).toEqual(Uint8Array.of(1, 2, 3))
-    expect(value?.constructor).toBe(Uint8Array)
+    expect(value.constructor).toBe(Uint8Array)
   })
 
   test('an encoded payload is not written over by the next ones', () => {
@@ -199,6 +200,7 @@ describe('families', () => {
       messages: [reply],
     })
     expect(decodeMessageBatch(encodePeerBatch(items))).toEqual({ type: 'chain', items })
+    // The decoder of one family refuses the payload of another.
     expect(() => decodeServerToClientBatch(encodeClientBatch([request]))).toThrow(CodecError)
     expect(() => decodeClientBatch(encodeServerToClientBatch([reply]))).toThrow(CodecError)
   })
@@ -249,12 +251,21 @@ describe('garbage', () => {
     'an infinite time': ackWithEcho(Number.POSITIVE_INFINITY),
   }
 
+  test('the handmade ack is accepted with a valid time', () => {
+    expect(decodeMessageBatch(ackWithEcho(5))).toMatchObject({
+      items: [{ message: { type: 'ack', echo: 5 } }],
+    })
+  })
+
   test.each(Object.entries(refused))('%s is refused', (_, payload) => {
     expect(() => decodeMessageBatch(payload)).toThrow(CodecError)
   })
 
   test('an entry with trailing bytes is refused', () => {
-    expect(decodeEntries(rawPayload(1, 1, 0, 0, 0, 0)).unreadable).not.toBeNull()
+    const fields = { epoch: 1, seq: 1, session: 0, flags: 0, writeCount: 0 }
+    const emptyEntry = Object.values(fields)
+    expect(decodeEntries(rawPayload(...emptyEntry)).unreadable).toBeNull()
+    expect(decodeEntries(rawPayload(...emptyEntry, 0)).unreadable).not.toBeNull()
   })
 
   test('a message that is cut short anywhere is refused', () => {
@@ -266,6 +277,7 @@ describe('garbage', () => {
       )
     }
     const expectPrefixesRefused = (payload: Uint8Array, wholeAt: readonly number[] = []) => {
+      // The first byte alone is a valid empty batch.
       for (let length = 2; length < payload.length; length++)
         if (
           !wholeAt.includes(length) &&
@@ -291,6 +303,7 @@ describe('garbage', () => {
   })
 
   test('random bytes throw nothing but CodecError', () => {
+    // `isRefused` throws every error that is not a CodecError.
     const anyFamily = fc.constantFrom(...Object.values(family))
     fc.assert(
       fc.property(anyFamily, fc.uint8Array({ maxLength: 120 }), (first, rest) => {
@@ -306,15 +319,20 @@ describe('garbage', () => {
       ...fc.sample(batchOf(serverMessage), { numRuns: 60, seed: 2 }).map(encodeServerToClientBatch),
       ...fc.sample(batchOf(chainItem), { numRuns: 60, seed: 3 }).map(encodePeerBatch),
     ]
-    const draw = rng(20_240_229)
+    const rng = new Rng(1)
     let refusals = 0
     for (let i = 0; i < 100_000; i++) {
-      const payload = mutate(pool[i % pool.length] ?? new Uint8Array(0), draw)
+      const payload = mutate(pool[i % pool.length] ?? new Uint8Array(0), rng)
       if (isRefused(() => decodeMessageBatch(payload), CodecError)) refusals++
     }
     expect(refusals).toBeGreaterThan(50_000)
   })
 })
+
+function valueOfPut(message: ClientToServerMessage | undefined): Uint8Array {
+  if (message?.type !== 'write' || message.command.type !== 'put') throw new Error('the message is not a put')
+  return message.command.value
+}
 
 function putOf(value: Uint8Array): ClientToServerMessage {
   const identity = { session: asSessionId(5), requestNumber: 1, answeredBelow: 1 } as never
@@ -324,30 +342,20 @@ function putOf(value: Uint8Array): ClientToServerMessage {
 }
 
 /**
- * Mutates a payload: changes bytes (mostly to ones that start a long number), drops some, and repeats some.
+ * Mutates a payload: replaces bytes (often by ones that start a long number), drops some, and repeats some.
  */
-function mutate(payload: Uint8Array, draw: (below: number) => number): Uint8Array {
+function mutate(payload: Uint8Array, rng: Rng): Uint8Array {
   let bytes = payload
-  for (let changes = 1 + draw(3); changes > 0; changes--) {
-    const at = draw(bytes.length)
-    const how = draw(4)
-    if (how === 0) {
+  for (let changes = 1 + rng.below(3); changes > 0; changes--) {
+    const at = rng.below(bytes.length)
+    const change = rng.pick(['replace', 'drop', 'repeat', 'repeat'])
+    if (change === 'replace') {
       bytes = bytes.slice()
-      bytes[at] = draw(3) === 0 ? 0xc0 + draw(0x40) : draw(256)
+      bytes[at] = rng.below(3) === 0 ? 0xc0 + rng.below(0x40) : rng.below(256)
     } else {
-      // Leaves out, or repeats, a few bytes.
-      const from = how === 1 ? at + draw(9) : Math.max(0, at - draw(17))
+      const from = change === 'drop' ? at + rng.below(9) : Math.max(0, at - rng.below(17))
       bytes = Uint8Array.from(Buffer.concat([bytes.subarray(0, at), bytes.subarray(from)]))
     }
   }
   return bytes
-}
-
-/** A linear congruential generator: the same mutations on every run. */
-function rng(seed: number): (below: number) => number {
-  let state = seed >>> 0
-  return (below) => {
-    state = (Math.imul(state, 1_664_525) + 1_013_904_223) >>> 0
-    return Math.floor((state / 0x1_0000_0000) * below)
-  }
 }

@@ -21,7 +21,8 @@ const entry = (seq: number, value = new Uint8Array(1)): Entry => ({
   writes: [{ key: asKey(`k${seq}`), value, expiresAtWallMs: asMillis(0) }],
 })
 
-function written(write: (to: FieldWriter) => void) {
+/** Returns the bytes that `write` produces, and the number of list items in them. */
+function encode(write: (to: FieldWriter) => void) {
   const to = beginPayload()
   write(to)
   return { items: to.items, payload: to.end().slice() }
@@ -31,7 +32,7 @@ test.each([1, 40_000])(
   'received entries of %d bytes are forwarded unchanged, even after the socket buffer is reused',
   (bytes) => {
     const plain = [1, 2].map((seq) => entry(seq, new Uint8Array(bytes).fill(seq)))
-    const sent = written((to) => to.list(plain, writeEntry))
+    const sent = encode((to) => to.list(plain, writeEntry))
     const socket = new Uint8Array(200_000)
     const offset = 7
     socket.set(sent.payload, offset)
@@ -39,12 +40,12 @@ test.each([1, 40_000])(
       EntryBatch.read(new FieldReader(socket.subarray(offset, offset + sent.payload.length))),
     )
     socket.fill(0)
-    expect(written((to) => kept.write(to))).toEqual(sent)
+    expect(encode((to) => kept.write(to))).toEqual(sent)
     expect([...kept]).toEqual(plain)
   },
 )
 
-test('the head encodes an entry once, and small ones join the batch before them', () => {
+test('the packer encodes entries without loss, and joins small ones to the batch before them', () => {
   const packer = new EntryPacker()
   const sizes = [0, 1, 600, 15_000, 15_000, 15_000, 15_000, 15_000, 5, 70_000, 2_000_000, 7, 8]
   const plain = sizes.map((bytes, i) => entry(i + 1, new Uint8Array(bytes).fill(i)))
@@ -59,9 +60,17 @@ test('the head encodes an entry once, and small ones join the batch before them'
 
 test('nonPlainEntries returns the entries that delete a key, set an expiry or write a reserved key', () => {
   const [write] = entry(1).writes as [KeyWrite]
-  const others = [{}, { value: null }, { expiresAtWallMs: asMillis(5) }, { key: SLOT_HANDOVER_KEY }]
-  const entries = others.map((other, i) => ({ ...entry(i + 1), writes: [{ ...write, ...other }, write] }))
-  expect(EntryBatch.of(entries).nonPlainEntries()).toEqual(entries.slice(1))
+  const entryWith = (seq: number, change: Partial<KeyWrite>) => ({
+    ...entry(seq),
+    writes: [{ ...write, ...change }, write],
+  })
+  const plain = entryWith(1, {})
+  const nonPlain = [
+    entryWith(2, { value: null }),
+    entryWith(3, { expiresAtWallMs: asMillis(5) }),
+    entryWith(4, { key: SLOT_HANDOVER_KEY }),
+  ]
+  expect(EntryBatch.of([plain, ...nonPlain]).nonPlainEntries()).toEqual(nonPlain)
 })
 
 const DEVIATION_MAX = 2
@@ -144,5 +153,6 @@ test('runs give the same versions and sessions as single entries, also on top of
     }),
     { numRuns: 400 },
   )
+  // The comparison means something only if runs have formed.
   expect(longestRun).toBeGreaterThan(4)
 })

@@ -18,6 +18,8 @@ import { TRANSPORT_LIMITS } from '../../../protocol/transport.ts'
 
 const chain = asChainId('c0')
 const keys = Array.from({ length: 1024 }, (_, i) => asKey(`k${i}`))
+/** So many transactions have more keys than one payload may list. */
+const TRANSACTION_COUNT = 1030
 
 /** Builds transactions that read many keys. */
 const transactions = (count: number): ClientToServerMessage[] =>
@@ -26,17 +28,17 @@ const transactions = (count: number): ClientToServerMessage[] =>
     return { type: 'write', call, chain, identity: null, command }
   })
 
-test('1,030 transactions of 1,024 keys are split into valid payloads, in order', () => {
-  const payloads = encodeClientPayloads(transactions(1030))
+test('many large transactions are split into valid payloads, in order', () => {
+  const payloads = encodeClientPayloads(transactions(TRANSACTION_COUNT))
   expect(payloads.length).toBeGreaterThan(1)
   const calls = payloads.flatMap((payload) => decodeClientBatch(payload).map(({ call }) => call))
-  expect(calls).toEqual(Array.from({ length: 1030 }, (_, call) => call))
+  expect(calls).toEqual(Array.from({ length: TRANSACTION_COUNT }, (_, call) => call))
 })
 
 test('the answers to many large transactions are split into payloads, too', () => {
   const result = { type: 'read-back', applied: true, version: asSeq(1), reads: keys.map(() => null) } as const
   const replies = Array.from(
-    { length: 1030 },
+    { length: TRANSACTION_COUNT },
     (_, call): ServerToClientMessage => ({ type: 'write-reply', call, result }),
   )
   const payloads = encodeServerToClientPayloads(replies)
@@ -59,11 +61,11 @@ test('large replies are encoded into one buffer of the expected size, and a wron
 })
 
 test('messages beyond the number that one payload may have go into the next', () => {
-  const asks = Array.from(
+  const requests = Array.from(
     { length: 2 * CLIENT_MESSAGES_PER_PAYLOAD_MAX + 1 },
     (_, call) => ({ type: 'map-request', call }) as const,
   )
-  expect(encodeClientPayloads(asks).map((payload) => decodeClientBatch(payload).length)).toEqual([
+  expect(encodeClientPayloads(requests).map((payload) => decodeClientBatch(payload).length)).toEqual([
     CLIENT_MESSAGES_PER_PAYLOAD_MAX,
     CLIENT_MESSAGES_PER_PAYLOAD_MAX,
     1,
@@ -76,7 +78,7 @@ test('messages beyond the number that one payload may have go into the next', ()
   ])
 })
 
-test('each payload fits into a frame, whatever its messages hold', () => {
+test('replies with the largest values are split so that each payload fits into a frame', () => {
   const value = { value: new Uint8Array(VALUE_BYTES_MAX), version: asSeq(1), expiresAtWallMs: asMillis(0) }
   const result = { type: 'values', values: [value], committed: true, at: asSeq(1) } as const
   const replies = Array.from(
@@ -84,6 +86,7 @@ test('each payload fits into a frame, whatever its messages hold', () => {
     (_, call): ServerToClientMessage => ({ type: 'read-reply', call, result }),
   )
   const payloads = encodeServerToClientPayloads(replies)
+  expect(replies.length * VALUE_BYTES_MAX).toBeGreaterThan(TRANSPORT_LIMITS.frameBytesMax)
   expect(Math.max(...payloads.map(({ length }) => length))).toBeLessThan(TRANSPORT_LIMITS.frameBytesMax)
   expect(payloads.flatMap(decodeServerToClientBatch).map(({ call }) => call)).toEqual(
     replies.map(({ call }) => call),

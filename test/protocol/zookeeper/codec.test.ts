@@ -1,6 +1,6 @@
 /**
  * Tests the codec of ZooKeeper's wire format, Jute. An encoded packet begins with its length in four bytes,
- * which `subarray(4)` removes. An xid is the number of a request.
+ * which `withoutLength` removes. An xid is the number of a request.
  */
 import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
@@ -17,8 +17,10 @@ import {
   encodeRequest,
   splitReplyHeaderAndBody,
 } from '../../../protocol/zookeeper/packets.ts'
+import { Rng } from '../../../workbench/sim/kernel/rng.ts'
 import { isRefused } from '../refusal.ts'
 
+const withoutLength = (frame: Uint8Array) => frame.subarray(4)
 const utf8 = (text: string) => new TextEncoder().encode(text)
 const acl = [{ perms: 31, id: { scheme: 'world', id: 'anyone' } }] // 31 has all five permission bits
 const stat = {
@@ -148,10 +150,10 @@ const names = Object.keys(ZK_OPERATIONS) as OpName[]
 
 describe('every operation survives a round trip', () => {
   test.each(names)('%s', (name) => {
-    const request = encodeRequest(9, REQUESTS[name]).subarray(4)
+    const request = withoutLength(encodeRequest(9, REQUESTS[name]))
     expect(decodeRequest(request)).toEqual({ type: 'request', xid: 9, request: REQUESTS[name] })
     const { body } = splitReplyHeaderAndBody(
-      encodeReply({ xid: 9, zxid: 1, err: 0 }, RESPONSES[name]).subarray(4),
+      withoutLength(encodeReply({ xid: 9, zxid: 1, err: 0 }, RESPONSES[name])),
     )
     expect(decodeResponseBody(name, body)).toEqual(RESPONSES[name])
     expect(body.remaining).toBe(0)
@@ -193,13 +195,19 @@ describe('scalars', () => {
     expect(written((w) => w.buffer(new Uint8Array(0))).buffer()).toEqual(new Uint8Array(0))
   })
 
-  test.each([-2, -(2 ** 31), 2 ** 31 - 1, 5])('a length or count of %d is refused', (length) => {
-    expect(() => written((w) => w.int(length)).buffer()).toThrow(JuteError)
-    expect(() => written((w) => w.int(length)).count()).toThrow(JuteError)
-  })
+  test.each([-2, -(2 ** 31), 2 ** 31 - 1, 5])(
+    'a length or count of %d with no bytes after it is refused',
+    (length) => {
+      expect(() => written((w) => w.int(length)).buffer()).toThrow(JuteError)
+      expect(() => written((w) => w.int(length)).count()).toThrow(JuteError)
+    },
+  )
 })
 
 describe('malformed packets', () => {
+  /** The header of a request has its xid and its op code. */
+  const HEADER_BYTES = 8
+
   test('an unknown operation, also 0, keeps its xid', () => {
     for (const code of [0, 999]) {
       const packet = new JuteWriter()
@@ -210,60 +218,56 @@ describe('malformed packets', () => {
   })
 
   test('a body cut short keeps its xid; a header cut short throws', () => {
-    const packet = encodeRequest(5, REQUESTS.create).subarray(4)
+    const packet = withoutLength(encodeRequest(5, REQUESTS.create))
     expect(decodeRequest(packet.subarray(0, 20))).toMatchObject({ type: 'malformed', xid: 5 })
-    expect(() => decodeRequest(packet.subarray(0, 7))).toThrow(JuteError)
+    expect(() => decodeRequest(packet.subarray(0, HEADER_BYTES - 1))).toThrow(JuteError)
   })
 
   test('an operation that is not allowed in a multi makes the whole request malformed', () => {
-    const packet = encodeRequest(5, REQUESTS.multi)
-    const changed = packet.slice(4)
-    new DataView(changed.buffer).setInt32(8, 4) // the op code of getData
+    const changed = withoutLength(encodeRequest(5, REQUESTS.multi)).slice()
+    // The code of the first operation follows the header.
+    new DataView(changed.buffer).setInt32(HEADER_BYTES, ZK_OPERATIONS.getData.code)
     expect(decodeRequest(changed)).toMatchObject({ type: 'malformed', xid: 5 })
   })
 
   test('bytes after the record are ignored', () => {
-    const packet = new Uint8Array([...encodeRequest(5, REQUESTS.exists).subarray(4), 1, 2, 3])
+    const packet = new Uint8Array([...withoutLength(encodeRequest(5, REQUESTS.exists)), 1, 2, 3])
     expect(decodeRequest(packet)).toMatchObject({ type: 'request', request: REQUESTS.exists })
   })
 
   test('100,000 mutated packets throw nothing but JuteError', () => {
-    const requests = names.map((name) => encodeRequest(1, REQUESTS[name]).subarray(4))
-    const replies = names.map((name) => encodeReply({ xid: 1, zxid: 2, err: 0 }, RESPONSES[name]).subarray(4))
-    const seeds = [...requests, ...replies]
-    const random = lcg(20)
-    let refused = 0
+    const requests = names.map((name) => withoutLength(encodeRequest(1, REQUESTS[name])))
+    const replies = names.map((name) =>
+      withoutLength(encodeReply({ xid: 1, zxid: 2, err: 0 }, RESPONSES[name])),
+    )
+    const validPackets = [...requests, ...replies]
+    const rng = new Rng(20)
+    let acceptedCount = 0
+    let refusedCount = 0
     for (let round = 0; round < 100_000; round += 1) {
-      const seed = seeds[round % seeds.length] ?? new Uint8Array(0)
-      const packet = seed.slice(0, random(8) === 0 ? random(seed.length + 1) : seed.length)
-      for (let flips = 1 + random(4); flips > 0 && packet.length > 0; flips -= 1) {
-        packet[random(packet.length)] = random(3) === 0 ? 0xff : random(256)
+      const valid = validPackets[round % validPackets.length] ?? new Uint8Array(0)
+      const packet = valid.slice(0, rng.below(8) === 0 ? rng.below(valid.length + 1) : valid.length)
+      for (let flips = 1 + rng.below(4); flips > 0 && packet.length > 0; flips -= 1) {
+        packet[rng.below(packet.length)] = rng.below(3) === 0 ? 0xff : rng.below(256)
       }
-      if (!isAcceptedByAllDecoders(packet, names[round % names.length] ?? 'ping')) refused += 1
+      for (const decode of decodersOf(packet, names[round % names.length] ?? 'ping')) {
+        // `isRefused` throws every error that is not a JuteError.
+        if (isRefused(decode, JuteError)) refusedCount += 1
+        else acceptedCount += 1
+      }
     }
-    expect(refused).toBeGreaterThan(1_000)
+    expect(refusedCount).toBeGreaterThan(1_000)
+    expect(acceptedCount).toBeGreaterThan(1_000)
   })
 })
 
-// Returns true if every decoder accepted the packet. Any error other than JuteError fails the test.
-function isAcceptedByAllDecoders(packet: Uint8Array, name: OpName): boolean {
-  const decoders = [
-    () => decodeRequest(packet),
-    () => decodeConnectRequest(packet),
-    () => decodeResponseBody(name, splitReplyHeaderAndBody(packet).body),
-    () => decodeWatchNotification(splitReplyHeaderAndBody(packet).body),
-  ]
-  return decoders.filter((decode) => isRefused(decode, JuteError)).length === 0
-}
-
-/** A small deterministic generator of random numbers below a bound. */
-function lcg(seed: number): (bound: number) => number {
-  let state = seed
-  return (bound) => {
-    state = (Math.imul(state, 1_664_525) + 1_013_904_223) >>> 0
-    return Math.floor((state / 2 ** 32) * bound)
-  }
-}
+/** Returns a function for each way to decode a packet. `name` is the operation that a reply would answer. */
+const decodersOf = (packet: Uint8Array, name: OpName) => [
+  () => decodeRequest(packet),
+  () => decodeConnectRequest(packet),
+  () => decodeResponseBody(name, splitReplyHeaderAndBody(packet).body),
+  () => decodeWatchNotification(splitReplyHeaderAndBody(packet).body),
+]
 
 describe('frames', () => {
   const stream = names.map((name) => encodeRequest(3, REQUESTS[name]))
@@ -276,7 +280,7 @@ describe('frames', () => {
         const splitter = new PacketSplitter()
         const at = [0, ...unsorted.sort((a, b) => a - b), joined.length]
         const packets = at.slice(1).flatMap((end, i) => splitter.push(joined.subarray(at[i], end)))
-        expect(packets).toEqual(stream.map((frame) => frame.subarray(4)))
+        expect(packets).toEqual(stream.map(withoutLength))
       }),
     )
   })
@@ -292,13 +296,14 @@ describe('frames', () => {
     expect(splitter.push(new Uint8Array(DEFAULT_PACKET_BYTES_MAX))[0]).toHaveLength(DEFAULT_PACKET_BYTES_MAX)
     expect(() => new PacketSplitter().push(header(DEFAULT_PACKET_BYTES_MAX + 1))).toThrow(JuteError)
     expect(() => new PacketSplitter().push(header(-1))).toThrow(JuteError)
-    expect(() => new PacketSplitter().push(new TextEncoder().encode('ruok'))).toThrow(JuteError)
+    // Read as a length, the letters of a four-letter command are far above the limit.
+    expect(() => new PacketSplitter().push(utf8('ruok'))).toThrow(JuteError)
   })
 
   test('packets are copies: reusing the chunk does not change them', () => {
     const chunk = Uint8Array.from(joined)
     const packets = new PacketSplitter().push(chunk)
     chunk.fill(0)
-    expect(packets[0]).toEqual(stream[0]?.subarray(4))
+    expect(packets).toEqual(stream.map(withoutLength))
   })
 })

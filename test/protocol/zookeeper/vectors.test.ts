@@ -21,13 +21,14 @@ import {
 } from '../../../protocol/zookeeper/packets.ts'
 import type { Acl, Stat } from '../../../protocol/zookeeper/records.ts'
 
+/** Spaces and bars in `hex` only separate the fields for the reader. */
 const fromHex = (hex: string) => Uint8Array.from(Buffer.from(hex.replace(/[\s|]/g, ''), 'hex'))
 const hexOf = (bytes: Uint8Array) => Buffer.from(bytes).toString('hex')
 const utf8 = (text: string) => new TextEncoder().encode(text)
 const withoutLength = (frame: Uint8Array) => frame.subarray(4)
 
 const OPEN: Acl[] = [{ perms: 31, id: { scheme: 'world', id: 'anyone' } }]
-const ZERO8 = '0000000000000000'
+const ZERO_LONG = '0000000000000000'
 const ROOT_STAT: Stat = {
   czxid: 0,
   mzxid: 0,
@@ -88,27 +89,32 @@ const REQUESTS: Record<string, { xid: number; request: ZkRequest; hex: string }>
   closeSession: { xid: 7, request: { type: 'closeSession' }, hex: '00000008 00000007 fffffff5' },
 }
 
-type ReplyVector = { header: [number, number, number]; response: ZkResponse | null; hex: string }
+interface ReplyVector {
+  readonly header: { xid: number; zxid: number; err: number }
+  readonly response: ZkResponse | null
+  readonly hex: string
+}
+
 const REPLIES: Record<string, ReplyVector> = {
   'exists /': {
-    header: [1, 1, 0],
+    header: { xid: 1, zxid: 1, err: 0 },
     response: { type: 'exists', stat: ROOT_STAT },
     hex:
-      `00000054 00000001 0000000000000001 00000000 ${ZERO8}${ZERO8}${ZERO8}${ZERO8} 00000000 ffffffff 00000000 ` +
-      `${ZERO8} 00000000 00000001 ${ZERO8}`,
+      `00000054 00000001 0000000000000001 00000000 ${ZERO_LONG.repeat(4)} 00000000 ffffffff 00000000 ` +
+      `${ZERO_LONG} 00000000 00000001 ${ZERO_LONG}`,
   },
   'create /a': {
-    header: [2, 2, 0],
+    header: { xid: 2, zxid: 2, err: 0 },
     response: { type: 'create', path: '/a' },
     hex: '00000016 00000002 0000000000000002 00000000 00000002 2f61',
   },
   'delete /nope: NoNode': {
-    header: [5, 4, ZK_ERRORS.NoNode],
+    header: { xid: 5, zxid: 4, err: ZK_ERRORS.NoNode },
     response: null,
     hex: '00000010 00000005 0000000000000004 ffffff9b',
   },
   'failed multi': {
-    header: [6, 5, 0],
+    header: { xid: 6, zxid: 5, err: 0 },
     response: {
       type: 'multi',
       results: [
@@ -121,12 +127,12 @@ const REPLIES: Record<string, ReplyVector> = {
       'ffffffff 00 ffffff9b ffffff9b | ffffffff 01 ffffffff',
   },
   ping: {
-    header: [-2, 5, 0],
+    header: { xid: -2, zxid: 5, err: 0 },
     response: { type: 'ping' },
     hex: '00000010 fffffffe 0000000000000005 00000000',
   },
   closeSession: {
-    header: [7, 6, 0],
+    header: { xid: 7, zxid: 6, err: 0 },
     response: { type: 'closeSession' },
     hex: '00000010 00000007 0000000000000006 00000000',
   },
@@ -140,10 +146,10 @@ describe('requests as ZooKeeper 3.8.0 took them', () => {
 })
 
 describe('replies as ZooKeeper 3.8.0 gave them', () => {
-  test.each(Object.entries(REPLIES))('%s', (_name, { header: [xid, zxid, err], response, hex }) => {
-    expect(hexOf(encodeReply({ xid, zxid, err }, response))).toBe(hexOf(fromHex(hex)))
+  test.each(Object.entries(REPLIES))('%s', (_name, { header: recordedHeader, response, hex }) => {
+    expect(hexOf(encodeReply(recordedHeader, response))).toBe(hexOf(fromHex(hex)))
     const { header, body } = splitReplyHeaderAndBody(withoutLength(fromHex(hex)))
-    expect(header).toEqual({ xid, zxid, err })
+    expect(header).toEqual(recordedHeader)
     if (response !== null) expect(decodeResponseBody(response.type, body)).toEqual(response)
     expect(body.remaining).toBe(0)
   })
@@ -162,13 +168,14 @@ describe('replies as ZooKeeper 3.8.0 gave them', () => {
       { xid: 3, zxid: 2, err: 0 },
       { type: 'getData', data: utf8('hi'), stat: ROOT_STAT },
     )
+    // The header has 16 bytes, the data 4 + 2, and the stat 68.
     expect(hexOf(reply).slice(0, 8)).toBe('0000005a')
   })
 
   test('a reply with an error has no body', () => {
-    expect(
-      encodeReply({ xid: 1, zxid: 2, err: ZK_ERRORS.NoNode }, { type: 'create', path: '/a' }),
-    ).toHaveLength(20)
+    const header = { xid: 1, zxid: 2, err: ZK_ERRORS.NoNode }
+    const headerBytes = 16
+    expect(withoutLength(encodeReply(header, { type: 'create', path: '/a' }))).toHaveLength(headerBytes)
   })
 })
 
@@ -184,7 +191,7 @@ describe('connecting', () => {
   }
 
   test('a connect request has 45 bytes, and its answer 37', () => {
-    const requestHex = `0000002d 00000000 ${ZERO8} 00002710 ${ZERO8} 00000010 ${ZERO8}${ZERO8} 00`
+    const requestHex = `0000002d 00000000 ${ZERO_LONG} 00002710 ${ZERO_LONG} 00000010 ${hexOf(zeros)} 00`
     expect(hexOf(encodeConnectRequest(request))).toBe(hexOf(fromHex(requestHex)))
     expect(decodeConnectRequest(withoutLength(fromHex(requestHex)))).toEqual(request)
 
@@ -197,9 +204,9 @@ describe('connecting', () => {
 
   test('without readOnly, a connect request has 44 bytes, and its answer 36', () => {
     const frame = encodeConnectRequest({ ...request, readOnly: null })
-    expect(frame).toHaveLength(4 + 44)
+    expect(withoutLength(frame)).toHaveLength(44)
     expect(decodeConnectRequest(withoutLength(frame)).readOnly).toBeNull()
     const answer = { protocolVersion: 0, timeoutMs: 0, sessionId: 0n, password: zeros, readOnly: null }
-    expect(encodeConnectResponse(answer)).toHaveLength(4 + 36)
+    expect(withoutLength(encodeConnectResponse(answer))).toHaveLength(36)
   })
 })
