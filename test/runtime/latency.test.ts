@@ -7,18 +7,26 @@ test.each([0.003, 0.05, 1, 777, 3_600_000])('a median of %f ms is accurate to 1.
   expect(Math.abs(histogram.percentileMs(0.5) / ms - 1)).toBeLessThan(0.016)
 })
 
-test('a bound counts the samples that are 4 percent below it, and none above it', () => {
-  const histogram = new LatencyHistogram()
-  for (const ms of [0, 0.96, 1.001, 9.6, 10.001]) histogram.add(ms)
-  expect(histogram.countsAtMost([1, 10, 100])).toEqual([2, 4, 5])
-})
+test.each([1, 10, 100])(
+  'a bound of %d ms counts the samples that are 4 percent below it, and none above it',
+  (boundMs) => {
+    const histogram = new LatencyHistogram()
+    histogram.add(boundMs * 1.0001)
+    expect(histogram.countsAtMost([boundMs])).toEqual([0])
+    histogram.add(boundMs * 0.96)
+    histogram.add(0)
+    expect(histogram.countsAtMost([boundMs])).toEqual([2])
+  },
+)
 
 test('a histogram takes over the samples of another one', () => {
   const [all, other] = [new LatencyHistogram(), new LatencyHistogram()]
   all.add(5)
-  other.add(1, 3)
+  const repeatCount = 3
+  other.add(1, repeatCount)
   other.add(9)
   all.addAll(other)
+  // The samples are now 1, 1, 1, 5 and 9 ms.
   expect(all).toMatchObject({ count: 5, sumMs: 17, minMs: 1, maxMs: 9 })
   expect(all.countsAtMost([2, 6, 10])).toEqual([3, 4, 5])
 })

@@ -19,6 +19,9 @@ class FakeSocket extends EventEmitter {
   }
 }
 
+const closedPorts = (sockets: readonly FakeSocket[]) =>
+  sockets.filter(({ destroyed }) => destroyed).map(({ remotePort }) => remotePort)
+
 /** Creates a listener that allows eight connections in total, and four from any one network. */
 function createListener() {
   const connections = new HttpConnectionLimiter(8)
@@ -42,6 +45,7 @@ test('at the limit, a silent connection is closed before one that sends requests
   beginRequest(monitor).finish()
   const silent = Array.from({ length: 20 }, (_, n) => open(n + 2))
   expect(monitor.destroyed).toBe(false)
+  // The monitor has one of the network's four connection slots, and the newest connections have the others.
   expect(silent.filter(({ destroyed }) => !destroyed)).toEqual(silent.slice(-3))
 })
 
@@ -50,7 +54,7 @@ test('an idle keep-alive connection is closed to make room for a new one', () =>
   const idle = [1, 2, 3, 4].map((port) => open(port))
   for (const socket of idle) beginRequest(socket).finish()
   const [newcomer, other] = [open(5), open(6)]
-  expect(idle.map(({ destroyed }) => destroyed)).toEqual([true, true, false, false])
+  expect(closedPorts(idle)).toEqual([1, 2])
   expect(newcomer.destroyed).toBe(false)
   expect(other.destroyed).toBe(false)
 })
@@ -61,15 +65,16 @@ test('a connection that waits for an answer stays, and another network has conne
   const requests = waiting.map((socket) => beginRequest(socket))
   expect(open(5).destroyed).toBe(true)
   expect(open(6, '10.0.0.2').destroyed).toBe(false)
+  // The connection from port 2 gets its answer, and can now be closed.
   requests[1]?.finish()
   expect(open(7).destroyed).toBe(false)
-  expect(waiting.map(({ destroyed }) => destroyed)).toEqual([false, true, false, false])
+  expect(closedPorts(waiting)).toEqual([2])
 })
 
-test('an unauthenticated client that waits for an answer, or does not read it, makes room', () => {
+test('an unauthenticated connection is closed to make room, even while it waits for an answer', () => {
   const { open, beginRequest } = createListener()
   const waiting = [1, 2, 3, 4].map((port) => open(port))
   for (const socket of waiting) beginRequest(socket, { isAuthenticated: socket.remotePort === 1 })
   expect(open(5).destroyed).toBe(false)
-  expect(waiting.map(({ destroyed }) => destroyed)).toEqual([false, true, false, false])
+  expect(closedPorts(waiting)).toEqual([2])
 })

@@ -4,7 +4,8 @@ import { connect, type Socket } from 'node:net'
 import { expect, onTestFinished, test } from 'vitest'
 import { type KeyRoutes, openHttpListener } from '../../../runtime/http/listener.ts'
 
-async function listener(more: Partial<Parameters<typeof openHttpListener>[0]> = {}): Promise<number> {
+/** Starts a listener for one test, and returns its port. */
+async function startListener(more: Partial<Parameters<typeof openHttpListener>[0]> = {}): Promise<number> {
   const http = await openHttpListener({
     host: '127.0.0.1',
     port: 0,
@@ -26,28 +27,35 @@ const statusOf = (port: number, path: string, host: string, method = 'GET') =>
   })
 
 test('a listener on loopback without logins refuses the name of a foreign site', async () => {
-  const port = await listener({ posts: { '/join': (_, response) => response.end() } })
+  const port = await startListener()
   for (const host of ['example.org', `example.org:${port}`, 'localhost.example.org', '127.0.0.1.example.org'])
     for (const path of ['/backup', '/status', '/metrics']) expect(await statusOf(port, path, host)).toBe(403)
+})
+
+test('a listener on loopback without logins accepts the names of loopback', async () => {
+  const port = await startListener()
   for (const host of ['localhost', `LOCALHOST:${port}`, '127.0.0.1', '127.0.0.2:80', `[::1]:${port}`])
     expect(await statusOf(port, '/backup', host)).toBe(200)
+})
+
+test('health checks and joins are accepted under any host name', async () => {
+  const port = await startListener({ posts: { '/join': (_, response) => response.end() } })
   for (const path of ['/healthz', '/readyz', '/syncedz'])
     expect(await statusOf(port, path, 'example.org')).toBe(200)
   expect(await statusOf(port, '/join', 'example.org', 'POST')).toBe(200)
 })
 
 test('a listener with logins accepts any host name, and asks for a login', async () => {
-  const port = await listener({ logins: { users: { find: () => null }, check: async () => 'refused' } })
+  const port = await startListener({ logins: { users: { find: () => null }, check: async () => 'refused' } })
   expect(await statusOf(port, '/backup', 'example.org')).toBe(401)
 })
 
 test('unfinished requests beyond the connection limit do not keep out a health check', async () => {
   let begun = 0
-  const port = await listener({ connectionsMax: 16, posts: { '/join': () => void begun++ } })
+  const port = await startListener({ connectionsMax: 16, posts: { '/join': () => void begun++ } })
   for (let i = 1; i <= 20; i++) {
-    const socket = connect(port, '127.0.0.1').on('error', () => {})
-    onTestFinished(() => void socket.destroy())
-    await once(socket, 'connect')
+    const socket = await openConnection(port)
+    // The body stays incomplete.
     socket.write('POST /join HTTP/1.1\r\nHost: localhost\r\nContent-Length: 100\r\n\r\n{')
     await expect.poll(() => begun, { interval: 2 }).toBe(i)
   }
@@ -73,8 +81,8 @@ function askForKey(socket: Socket): Promise<string> {
   return readAnswer(socket)
 }
 
-test('one address may use nine tenths of a port with keys, and then displaces its oldest connection', async () => {
-  const port = await listener({ keys: KEYS, connectionsMax: 10 })
+test('at a listener that serves keys, one address gets nine of ten connections, and then loses its oldest', async () => {
+  const port = await startListener({ keys: KEYS, connectionsMax: 10 })
   const oldestIsClosed = once(await openConnection(port), 'close')
   const sockets: Socket[] = []
   while (sockets.length < 9) sockets.push(await openConnection(port))
@@ -82,8 +90,8 @@ test('one address may use nine tenths of a port with keys, and then displaces it
   for (const socket of sockets) expect(await askForKey(socket)).toContain('200 OK')
 })
 
-test('a port that is more than half full tells its clients to close', async () => {
-  const port = await listener({ keys: KEYS, connectionsMax: 2 })
+test('a listener that is more than half full tells its clients to close', async () => {
+  const port = await startListener({ keys: KEYS, connectionsMax: 2 })
   expect(await askForKey(await openConnection(port))).toMatch(/connection: keep-alive/i)
   expect(await askForKey(await openConnection(port))).toMatch(/connection: close/i)
 })

@@ -4,7 +4,7 @@ import { describe, expect, test } from 'vitest'
 import { createGatewayMetricsPage } from '../../../cli/nats-gateway/gateway-http.ts'
 import { createManagerMetricsPage } from '../../../coordinator/manager-process/metrics.ts'
 import { createCoordinatorMetricsPage } from '../../../coordinator/process/metrics.ts'
-import { asKey } from '../../../protocol/ids.ts'
+import { asEpoch, asKey } from '../../../protocol/ids.ts'
 import type { DataServerStatus } from '../../../protocol/status.ts'
 import { LatencyHistogram } from '../../../runtime/latency.ts'
 import { packageVersion } from '../../../runtime/package-version.ts'
@@ -28,6 +28,7 @@ import {
 } from '../../support/statuses.ts'
 
 const DOCS = join(import.meta.dirname, '..', '..', '..', 'docs')
+const ALERT_RULES = readFileSync(join(DOCS, '..', 'deploy', 'prometheus-rules.yaml'), 'utf8')
 
 const replica = replicaFields({
   role: 'head',
@@ -133,17 +134,15 @@ describe('/metrics', () => {
     expect([...asked].filter((name) => !names.has(name))).toEqual([])
   })
 
-  test('has every metric that the alerts use, and each alert is complete', async () => {
+  test('has every metric that the alerts use', async () => {
     const names = namesIn(await allPages())
-    const rules = readFileSync(join(DOCS, '..', 'deploy', 'prometheus-rules.yaml'), 'utf8')
-    const watched = rules.match(/\bcatenary_[a-z0-9_]+/g) ?? []
+    const watched = ALERT_RULES.match(/\bcatenary_[a-z0-9_]+/g) ?? []
     expect(watched.length).toBeGreaterThan(12)
     expect(watched.filter((name) => !names.has(name))).toEqual([])
-    for (const part of ['expr: ', 'severity: ', 'summary: ', 'action: '])
-      expect(rules.split(part).length, part).toBe(rules.split('- alert: ').length)
   })
 
   test('reports the full disk of a coordinator before its writes fail', async () => {
+    // In `allPages`, only the coordinator has less free space than its reserve.
     expect(await allPages()).toContain('catenary_disk_full 1')
   })
 
@@ -151,6 +150,7 @@ describe('/metrics', () => {
     const names = namesIn(await allPages())
     const explained = readFileSync(join(DOCS, 'operating/METRICS.md'), 'utf8')
     const own = [...names].filter((name) => /^catenary_/.test(name) && !/_(bucket|sum|count)$/.test(name))
+    expect(own).not.toEqual([])
     expect(own.filter((name) => !explained.includes(`\`${name}\``))).toEqual([])
     const documented = explained.match(/`catenary_[a-z0-9_]+`/g) ?? []
     expect(documented.map((name) => name.slice(1, -1)).filter((name) => !names.has(name))).toEqual([])
@@ -169,6 +169,7 @@ describe('/metrics', () => {
 
   test('shows the status of a data server', async () => {
     const text = await pageOfServer().text()
+    // The numbers are those of `replica`, `link` and `pageOfServer` above.
     expect(text).toContain('catenary_link_lag_entries{chain="c0",successor="n2"} 2')
     expect(text).toContain('catenary_peer_round_trip_seconds{peer="n2"} 0.08')
     expect(text).toContain('catenary_version_query_reads_total{chain="c0"} 5')
@@ -179,23 +180,47 @@ describe('/metrics', () => {
   })
 })
 
+test('each alert has an expression, a severity, a summary and an action', () => {
+  const alerts = ALERT_RULES.split('- alert: ').slice(1)
+  expect(alerts).not.toEqual([])
+  for (const alert of alerts)
+    for (const field of ['expr: ', 'severity: ', 'summary: ', 'action: '])
+      expect(alert.split(field).length - 1, `${field} in ${alert}`).toBe(1)
+})
+
 const OTHERS = servingMembers('n2')
 
-test.each([
-  ['a member that serves', status(), null],
-  ['a spare', status({}, { replicas: [] }), null],
-  ['no lease, but admitted', status({}, { leaseMs: 0 }), null],
-  ['not admitted', status({}, { admitted: false }), /is not registered/],
-  ['a spare without room', status({}, { replicas: [], isFull: true }), /its disk is full/],
-  ['a failed disk', status({}, { storage: 'EIO' }), /the disk failed: EIO/],
-  ['joining', status({ role: 'joining' }), /c0: joining/],
-  ['leaving', status({ leaving: true }), /c0: leaving/],
-  ['a member that waits for its handoff', status({ serving: false }), /not serving yet/],
-  ['just restarted', status({ epoch: 0 as never, members: [], serving: false }), /not known here yet/],
-  ['dropped, and needed again', status({ members: OTHERS, serving: false }), /lacks members/],
-  ['dropped, and replaced', status({ members: [...OTHERS, ...OTHERS, ...OTHERS], serving: false }), null],
-])('/syncedz of a data server: %s', (_, serverStatus, reason) => {
-  const found = whyServerNotSynced(serverStatus)
-  if (reason === null) expect(found).toBeNull()
-  else expect(found).toMatch(reason)
+describe('/syncedz of a data server', () => {
+  test.each([
+    ['a member that serves', status()],
+    ['a spare', status({}, { replicas: [] })],
+    ['an admitted server without a lease', status({}, { leaseMs: 0 })],
+    [
+      'a dropped member whose chain is complete',
+      status({ members: [...OTHERS, ...OTHERS, ...OTHERS], serving: false }),
+    ],
+  ])('succeeds for %s', (_, serverStatus) => {
+    expect(whyServerNotSynced(serverStatus)).toBeNull()
+  })
+
+  test.each([
+    ['a server that is not admitted', status({}, { admitted: false }), /is not registered/],
+    ['a spare with a full disk', status({}, { replicas: [], isFull: true }), /its disk is full/],
+    ['a failed disk', status({}, { storage: 'EIO' }), /the disk failed: EIO/],
+    ['a joining member', status({ role: 'joining' }), /c0: joining/],
+    ['a leaving member', status({ leaving: true }), /c0: leaving/],
+    ['a member that waits for its handoff', status({ serving: false }), /not serving yet/],
+    [
+      'a member that has just restarted',
+      status({ epoch: asEpoch(0), members: [], serving: false }),
+      /not known here yet/,
+    ],
+    [
+      'a dropped member that its chain needs again',
+      status({ members: OTHERS, serving: false }),
+      /lacks members/,
+    ],
+  ])('fails for %s', (_, serverStatus, reason) => {
+    expect(whyServerNotSynced(serverStatus)).toMatch(reason)
+  })
 })

@@ -8,11 +8,20 @@ afterAll(() => {
   for (const authority of [own, other]) authority.remove()
 })
 
-const firstSubjectToExpire = (days: number, authorities: string) =>
-  firstToExpire(pemOf(own.sign('/CN=n1', { days })).cert + authorities).subject
+/** Lets `own` sign a certificate for n1, and returns who expires first among it and these CAs. */
+function firstSubjectToExpire({ days, authorities }: { days: number; authorities: CertificateAuthority[] }) {
+  const { cert } = pemOf(own.sign('/CN=n1', { days }))
+  return firstToExpire(cert + authorities.map(({ pem }) => pem).join('')).subject
+}
 
-test('a certificate expires with its CA, but not with one that has not signed it', () => {
-  expect(firstSubjectToExpire(1, own.pem)).toBe('CN=n1')
-  expect(firstSubjectToExpire(365, other.pem + own.pem)).toBe('CN=ca')
-  expect(firstSubjectToExpire(365, other.pem)).toBe('CN=n1')
+test('a certificate expires first if its CA lasts longer', () => {
+  expect(firstSubjectToExpire({ days: 1, authorities: [own] })).toBe('CN=n1')
+})
+
+test('the CA expires first if the certificate lasts longer', () => {
+  expect(firstSubjectToExpire({ days: 365, authorities: [other, own] })).toBe('CN=ca')
+})
+
+test('a CA that has not signed the certificate does not count', () => {
+  expect(firstSubjectToExpire({ days: 365, authorities: [other] })).toBe('CN=n1')
 })

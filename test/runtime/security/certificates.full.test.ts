@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { createServer } from 'node:tls'
 import { Redis } from 'ioredis'
 import { pino } from 'pino'
-import { afterAll, beforeAll, expect, test } from 'vitest'
+import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest'
 import type { Client } from '../../../client/client.ts'
 import { connect } from '../../../client/connect.ts'
 import { type CoordinatorClient, coordinator } from '../../../client/coordinator/client.ts'
@@ -22,7 +22,10 @@ import { type Certificate, CertificateAuthority, pemOf } from '../../support/cer
 
 const authority = new CertificateAuthority()
 const MEMBER = authority.sign('/O=shop/OU=member/CN=n1')
+/** Ann's unit only resembles that of a member. She is a user, and Eve is not. */
 const ANN = authority.sign('/OU=members of staff/CN=ann')
+/** Bob is a user until the test of the Redis listener removes him. */
+const BOB = authority.sign('/CN=bob')
 const EVE = authority.sign('/CN=eve')
 const silent = pino({ level: 'silent' })
 const files = (certificate: Certificate) => ({ ...certificate, ca: authority.cert, mutual: true })
@@ -41,12 +44,8 @@ beforeAll(async () => {
     logger: silent,
   })
   operator = openCoordinatorSession(MEMBER)
-  const grants = [{ role: 'write', prefix: asKey('users/') } as const]
   await operator.ensurePath('/catenary/users')
-  await operator.create(
-    '/catenary/users/ann',
-    userToJson({ grants, record: await newPasswordRecord('unused', 4096) }),
-  )
+  for (const name of ['ann', 'bob']) await addUser(name)
 }, 30_000)
 
 afterAll(async () => {
@@ -55,6 +54,12 @@ afterAll(async () => {
   await cluster?.stop()
   authority.remove()
 })
+
+async function addUser(name: string): Promise<void> {
+  const grants = [{ role: 'write', prefix: asKey('users/') } as const]
+  const record = await newPasswordRecord('unused', 4096)
+  await operator.create(`/catenary/users/${name}`, userToJson({ grants, record }))
+}
 
 const openCoordinatorSession = (certificate: Certificate) =>
   coordinator({
@@ -101,11 +106,14 @@ test('the cluster’s tree opens to members alone', async () => {
 })
 
 test('the http listeners allow each path according to the client’s certificate', async () => {
-  const paths = ['/healthz', '/status', '/backup?chain=c0&format=3']
-  const codes = (who: Certificate) => Promise.all(paths.map((path) => httpStatus(who, path)))
-  expect(await codes(MEMBER)).toEqual([200, 200, 200])
-  expect(await codes(ANN)).toEqual([200, 200, 403])
-  expect(await codes(EVE)).toEqual([200, 403, 403])
+  const statusesFor = async (who: Certificate) => ({
+    health: await httpStatus(who, '/healthz'),
+    status: await httpStatus(who, '/status'),
+    backup: await httpStatus(who, '/backup?chain=c0&format=3'),
+  })
+  expect(await statusesFor(MEMBER)).toEqual({ health: 200, status: 200, backup: 200 })
+  expect(await statusesFor(ANN)).toEqual({ health: 200, status: 200, backup: 403 })
+  expect(await statusesFor(EVE)).toEqual({ health: 200, status: 403, backup: 403 })
 })
 
 test('the Redis listener accepts a user’s certificate, and disconnects a user who is removed', async () => {
@@ -121,25 +129,26 @@ test('the Redis listener accepts a user’s certificate, and disconnects a user 
     await client.connect()
     return client
   }
-  const ann = await redis(ANN)
-  expect(await ann.call('acl', 'whoami')).toBe('ann')
-  await ann.set('users/2', 'x')
-  await expect(ann.set('stock/2', 'x')).rejects.toThrow(/NOPERM/)
+  const bob = await redis(BOB)
+  expect(await bob.call('acl', 'whoami')).toBe('bob')
+  await bob.set('users/2', 'x')
+  await expect(bob.set('stock/2', 'x')).rejects.toThrow(/NOPERM/)
   // The server answers the client's HELLO with the error NOAUTH, and the client then closes the connection.
   await expect(redis(EVE)).rejects.toThrow(/NOAUTH|Connection is closed/)
-  const ended = new Promise((resolve) => ann.once('end', resolve))
-  await operator.delete('/catenary/users/ann')
+  expect(bob.status).toBe('ready')
+  const ended = new Promise((resolve) => bob.once('end', resolve))
+  await operator.delete('/catenary/users/bob')
   await ended
 })
 
 test('a client refuses a server that shows a user’s certificate instead of a member’s', async () => {
   const server = createServer({ ...pemOf(ANN) }, (socket) => socket.on('error', () => {}))
   await new Promise<void>((resolve) => server.listen(0, LOOPBACK_ADDRESS, resolve))
+  onTestFinished(() => void server.close())
   const { port } = server.address() as AddressInfo
   const tls = { ...tlsOptionsFor(MEMBER), unit: 'member' }
   const options = { servers: [`${LOOPBACK_ADDRESS}:${port}`], tls, connectTimeoutMs: 5000 }
   await expect(connect(options)).rejects.toThrow(/not that of a process of the cluster/)
-  server.close()
 })
 
 test('a process whose certificate is not a member’s does not start', () => {

@@ -14,6 +14,7 @@ import { decodeServerToClientBatch, encodeClientBatch } from '../../../protocol/
 import type { WriteCommand } from '../../../protocol/commands.ts'
 import { asChainId, asKey, asServerId, asSessionId, asSessionRequestNumber } from '../../../protocol/ids.ts'
 import type { Transport } from '../../../protocol/transport.ts'
+import { SILENT_LOGGER } from '../../../runtime/logger.ts'
 import {
   clusterMemberCredentials,
   createLinkAuthentication,
@@ -39,8 +40,9 @@ let solo: SoloServer
 const cleanups: (() => unknown)[] = []
 beforeAll(async () => {
   const record = await newPasswordRecord(password)
-  const who = { ann: ['write:ann/'], mallory: ['write:mallory/'], reader: ['read:'] }
-  for (const [name, grants] of Object.entries(who)) addUser(name, '1', ...grants)
+  addUser('ann', { grant: 'write:ann/' })
+  addUser('mallory', { grant: 'write:mallory/' })
+  addUser('reader', { grant: 'read:' })
   const find = (name: string) => {
     const principal = principals.get(name)
     return principal === undefined ? null : { ...record, principal }
@@ -54,9 +56,10 @@ afterAll(async () => {
   await solo?.close()
 })
 
-function addUser(name: string, generation: string, ...grants: string[]): void {
-  const read = grants.flatMap((text) => grantFromText(text) ?? [])
-  principals.set(name, { name, member: false, grants: read, generation })
+/** `generation` tells apart users who had the same name at different times. */
+function addUser(name: string, { grant, generation = '1' }: { grant: string; generation?: string }): void {
+  const grants = [grantFromText(grant) ?? expect.fail(`${grant} is not a grant`)]
+  principals.set(name, { name, member: false, grants, generation })
 }
 
 /** A member of the cluster logs in with the secret, and has no user name. */
@@ -193,7 +196,6 @@ async function connectThroughRedisProxy(): Promise<Redis> {
         credentials: clusterMemberCredentials(secret),
       }),
   })
-  const [onProtocolError, onBug] = [() => {}, () => {}]
   const listener = await openRedisListener({
     programs: programServices,
     store,
@@ -201,8 +203,8 @@ async function connectThroughRedisProxy(): Promise<Redis> {
     port: 0,
     proxies: true,
     version: 'test',
-    onProtocolError,
-    onBug,
+    onProtocolError: () => {},
+    onBug: () => {},
   })
   const redis = new Redis(listener.port, '127.0.0.1')
   cleanups.push(
@@ -213,7 +215,7 @@ async function connectThroughRedisProxy(): Promise<Redis> {
   return redis
 }
 
-test('the Redis proxy: its sessions are of no use to a user of the native port', async () => {
+test('a user of the native port cannot use the sessions of the Redis proxy', async () => {
   const redis = await connectThroughRedisProxy()
   await redis.set('greeting', 'hello')
   expect(await redis.getset('greeting', 'servus')).toBe('hello')
@@ -226,10 +228,16 @@ test('the Redis proxy: its sessions are of no use to a user of the native port',
 async function startGateway(user: string | null) {
   const broker = await startNatsServer()
   cleanups.push(() => broker.dispose())
-  const logger = { info: () => {}, warn: () => {} }
   const client = await connectAs(user)
   const { url } = broker
-  const gateway = await openNatsGateway({ client, url, cluster, version: '1.2.3', feed: false, logger })
+  const gateway = await openNatsGateway({
+    client,
+    url,
+    cluster,
+    version: '1.2.3',
+    feed: false,
+    logger: SILENT_LOGGER,
+  })
   const plain = await connectNats({ servers: url })
   cleanups.push(
     () => gateway.close(),
@@ -239,7 +247,7 @@ async function startGateway(user: string | null) {
     (await plain.request(`catenary.${cluster}.kv.${name}`, JSON.stringify(request))).json()
 }
 
-test('the NATS gateway: its sessions are of no use to a user of the native port', async () => {
+test('a user of the native port cannot use the sessions of the NATS gateway', async () => {
   const callGateway = await startGateway(CLUSTER_MEMBER)
   await callGateway('put', { key: 'account', value: 'private' })
   expect(await callGateway('cas', { key: 'account', expected: 'x', value: 'y' })).toMatchObject({
@@ -270,12 +278,12 @@ test('a read-only user opens no session, but can read in transactions', async ()
 
 test('a new user does not get the sessions of a removed user of the same name', async () => {
   const deleteBobsKey = { type: 'delete', key: asKey('bob/x'), condition: null } as const
-  addUser('bob', '1', 'write:bob/')
+  addUser('bob', { grant: 'write:bob/', generation: '1' })
   const first = await Intruder.open('bob')
   const session = sessionOf(await first.write(OPEN_SESSION))
   expect(outcomeOf(await first.write(deleteBobsKey, session))).toBe('written')
 
-  addUser('bob', '2', 'write:')
+  addUser('bob', { grant: 'write:', generation: '2' })
   const second = await Intruder.open('bob')
   expect(outcomeOf(await second.write(deleteBobsKey, session))).toBe('SESSION_EXPIRED')
   expect(sessionOf(await second.write(OPEN_SESSION))).toBeGreaterThan(session)

@@ -1,10 +1,12 @@
-import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest'
+import { afterAll, beforeAll, beforeEach, expect, onTestFinished, test } from 'vitest'
 import { CLUSTER_MEMBER_PRINCIPAL, type Principal } from '../../../protocol/access.ts'
 import { type HttpListener, openHttpListener } from '../../../runtime/http/listener.ts'
 import type { LoginAttempt } from '../../../runtime/security/logins.ts'
 import { buildBasicAuthHeader, buildClusterMemberAuthHeader } from '../../../transport/basic-authorization.ts'
 
 const RATE_LIMITED_PASSWORD = 'many'
+/** The colon also separates name and password in the header, and the last letter is not ASCII. */
+const ANNS_PASSWORD = 'sec:ret ü'
 const ANN: Principal = { name: 'ann', member: false, grants: [] }
 const loginAttempts: LoginAttempt[] = []
 let areUsersLoaded = true
@@ -26,10 +28,14 @@ beforeAll(async () => {
         if (!areUsersLoaded || attempt.password === RATE_LIMITED_PASSWORD) return 'busy'
         if (attempt.name === CLUSTER_MEMBER_PRINCIPAL.name)
           return attempt.password === 'derived' ? CLUSTER_MEMBER_PRINCIPAL : 'refused'
-        return attempt.password === 'ge:heim ü' ? ANN : 'refused'
+        return attempt.password === ANNS_PASSWORD ? ANN : 'refused'
       },
     },
   })
+})
+
+beforeEach(() => {
+  loginAttempts.length = 0
 })
 
 afterAll(() => listener.close())
@@ -38,17 +44,17 @@ const get = async (path: string, authorization?: string) => {
   const headers = authorization === undefined ? {} : { authorization }
   return fetch(`http://127.0.0.1:${listener.port}${path}`, { headers })
 }
-const ann = buildBasicAuthHeader({ user: 'ann', password: 'ge:heim ü' })
+const asAnn = buildBasicAuthHeader({ user: 'ann', password: ANNS_PASSWORD })
 
-test('the health checks need no login', async () => {
+test('the health checks and the answer to an unknown path need no login', async () => {
   for (const path of ['/healthz', '/readyz', '/syncedz']) expect((await get(path)).status).toBe(200)
   expect((await get('/nothing')).status).toBe(404)
   expect(loginAttempts).toEqual([])
 })
 
-test('metrics need a user, and backups need an admin', async () => {
+test('metrics and status need a user', async () => {
   for (const path of ['/metrics', '/status']) {
-    expect((await get(path, ann)).status).toBe(200)
+    expect((await get(path, asAnn)).status).toBe(200)
     const refused = await get(path)
     expect(refused.status).toBe(401)
     expect(refused.headers.get('www-authenticate')).toBe('Basic realm="catenary", charset="UTF-8"')
@@ -56,26 +62,32 @@ test('metrics need a user, and backups need an admin', async () => {
   expect(loginAttempts.at(-1)).toEqual({
     hasLeft: expect.any(Function),
     name: 'ann',
-    password: 'ge:heim ü',
+    password: ANNS_PASSWORD,
     remote: '127.0.0.1',
     listener: 'http',
   })
+})
+
+test('a backup needs an admin', async () => {
   expect((await get('/backup')).status).toBe(401)
-  expect((await get('/backup', ann)).status).toBe(403)
+  expect((await get('/backup', asAnn)).status).toBe(403)
   const backup = await get('/backup', buildClusterMemberAuthHeader({ httpPassword: 'derived' }))
   expect(await backup.text()).toBe('all of it')
 })
 
-test('a malformed or wrong login gets 401, and too many logins get 429', async () => {
+test('a malformed or wrong login gets 401', async () => {
   for (const header of [
     '',
     'Basic',
     'Basic !',
-    'Basic YW5u',
+    `Basic ${btoa('ann')}`,
     'Bearer x',
     buildBasicAuthHeader({ user: 'ann', password: '' }),
   ])
     expect((await get('/status', header)).status, header).toBe(401)
+})
+
+test('a login over the rate limit gets 429', async () => {
   const busy = await get('/status', buildBasicAuthHeader({ user: 'ann', password: RATE_LIMITED_PASSWORD }))
   expect(busy.status).toBe(429)
   expect(busy.headers.get('retry-after')).toBe('1')
@@ -86,7 +98,7 @@ test('a login gets 503 until the users are loaded', async () => {
   onTestFinished(() => {
     areUsersLoaded = true
   })
-  const early = await get('/status', ann)
+  const early = await get('/status', asAnn)
   expect(early.status).toBe(503)
   expect(early.headers.get('retry-after')).toBe('1')
 })

@@ -1,21 +1,21 @@
-import { beforeAll, describe, expect, test, vi } from 'vitest'
+import { beforeAll, beforeEach, describe, expect, test, vi } from 'vitest'
 import { CLUSTER_MEMBER_PRINCIPAL, type Principal } from '../../../protocol/access.ts'
 import type { ScramPasswordRecord } from '../../../protocol/scram.ts'
+import { SILENT_LOGGER } from '../../../runtime/logger.ts'
 import { LoginChecker } from '../../../runtime/security/logins.ts'
 import { PasswordHasher } from '../../../runtime/security/password-hasher.ts'
 import { hashPassword, newPasswordRecord } from '../../../runtime/security/passwords.ts'
 
 const ANN: Principal = { name: 'ann', member: false, grants: [] }
 const REFUSAL_MS = 50
+/** A timer of Node.js may fire slightly early. */
+const TIMER_TOLERANCE_MS = 5
+/** One address may have this many pending logins. Further ones are not checked. */
+const SLOTS_PER_ADDRESS = 16
 
 let record: ScramPasswordRecord
 const warnings: unknown[] = []
-const logger = {
-  debug: () => {},
-  info: () => {},
-  warn: (...said: unknown[]) => void warnings.push(said),
-  error: () => {},
-}
+const logger = { ...SILENT_LOGGER, warn: (...args: unknown[]) => void warnings.push(args) }
 const users = {
   find: (name: string) => (name === 'ann' ? { ...record, principal: ANN } : null),
 }
@@ -27,6 +27,10 @@ const guesserAddress = (index: number) => `10.1.${Math.floor(index / 250)}.${ind
 
 beforeAll(async () => {
   record = await newPasswordRecord('right', 4096)
+})
+
+beforeEach(() => {
+  warnings.length = 0
 })
 
 describe('logins with a plain password', () => {
@@ -41,8 +45,12 @@ describe('logins with a plain password', () => {
     ]) {
       const begunMs = performance.now()
       expect(await logins.check(badAttempt)).toBe('refused')
-      expect(performance.now() - begunMs).toBeGreaterThan(REFUSAL_MS - 5)
+      expect(performance.now() - begunMs).toBeGreaterThan(REFUSAL_MS - TIMER_TOLERANCE_MS)
     }
+  })
+
+  test('a refusal is logged with the address, but without the password', async () => {
+    await newLogins().check(attempt('ann', 'left'))
     expect(JSON.stringify(warnings)).toContain('10.0.0.1')
     expect(JSON.stringify(warnings)).not.toContain('left')
   })
@@ -57,13 +65,12 @@ describe('logins with a plain password', () => {
     const guesses = Array.from({ length: 40 }, (_, i) => logins.check(attempt('ann', `guess ${i}`)))
     expect(await logins.check(attempt('ann', 'right', '10.0.0.3'))).toBe(ANN) // answered from the cache
     const results = await Promise.all(guesses)
-    // One address may have 16 pending logins. The other 24 are not checked.
-    expect(results.filter((result) => result === 'refused')).toHaveLength(16)
-    expect(results.filter((result) => result === 'busy')).toHaveLength(24)
+    expect(results.filter((result) => result === 'refused')).toHaveLength(SLOTS_PER_ADDRESS)
+    expect(results.filter((result) => result === 'busy')).toHaveLength(guesses.length - SLOTS_PER_ADDRESS)
     expect(await logins.check(attempt('ann', 'right', '10.0.0.2'))).toBe(ANN)
   })
 
-  test('a first login does not wait for a thousand other addresses that guess', async () => {
+  test('a login from a new address is checked before those of a thousand addresses that guess', async () => {
     const logins = newLogins()
     const guesses = Array.from({ length: 1500 }, (_, i) =>
       logins.check(attempt('ann', `guess ${i}`, guesserAddress(i % 1000))),
@@ -73,7 +80,7 @@ describe('logins with a plain password', () => {
     // Each wrong guess logs a warning, so fewer than ten guesses were checked before the right password.
     expect(warnings.length).toBeLessThan(10)
     const results = await Promise.all(guesses)
-    expect(results.every((result) => result === 'refused')).toBe(true)
+    expect(new Set(results)).toEqual(new Set(['refused']))
 
     // From now on, logins from an address that has sent a wrong password are checked last, even if they
     // arrive first.
@@ -96,10 +103,10 @@ describe('logins with a plain password', () => {
       logins.check(attempt('ann', `guess ${i}`, `2001:db8:0:1::${i + 1}`)),
     )
     const results = await Promise.all(guesses)
-    expect(results.filter((result) => result === 'busy')).toHaveLength(24)
+    expect(results.filter((result) => result === 'busy')).toHaveLength(guesses.length - SLOTS_PER_ADDRESS)
   })
 
-  test('before the users are known nobody is refused by mistake', async () => {
+  test('until all users are loaded, an unknown user gets `busy`, and a known one is accepted', async () => {
     const logins = new LoginChecker({
       users: { ...users, isComplete: () => false },
       memberPassword: 'derived',
@@ -127,7 +134,6 @@ describe('logins with a plain password', () => {
 
 describe('the cost of logins', () => {
   const FLEET = Array.from({ length: 200 }, (_, i) => `10.2.0.${i}`)
-  const SLOTS_PER_ADDRESS = 16
 
   function newCountedLogins(refusalMs = REFUSAL_MS) {
     const hash = vi.fn(hashPassword)
@@ -158,6 +164,7 @@ describe('the cost of logins', () => {
   test('a waiting hash is computed only if one of its callers is still there', async () => {
     const { hash, logins } = newCountedLogins()
     let haveLeft = false
+    // Two hashes run at a time, so the last two passwords wait. Another caller also waits for the last one.
     const impatient = ['running', 'also running', 'abandoned', 'right'].map((password) =>
       logins.check({ ...attempt('ann', password), hasLeft: () => haveLeft }),
     )

@@ -13,7 +13,8 @@ test.each(['tls.word', 'word'])(
   (secretText) => {
     const text = formatSecretFileText(secretText, { ca })
     expect(parseSecretFileText(text)).toEqual({ secretText, tls: { ca } })
-    expect(parseSecretFileText(text.slice(0, 300))).toEqual({ secretText, tls: { ca: null } })
+    const cutInsideCertificate = text.slice(0, text.indexOf(ca.trim()) + ca.length / 2)
+    expect(parseSecretFileText(cutInsideCertificate)).toEqual({ secretText, tls: { ca: null } })
   },
 )
 

@@ -3,52 +3,71 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { inspect } from 'node:util'
 import { afterAll, expect, test } from 'vitest'
-import { generateSecret, readSecretFile } from '../../../runtime/security/secret.ts'
+import { type ClusterSecret, generateSecret, readSecretFile } from '../../../runtime/security/secret.ts'
 
 const directory = mkdtempSync(join(tmpdir(), 'catenary-secret-'))
 const path = join(directory, 'cluster.secret')
 
 afterAll(() => rmSync(directory, { recursive: true }))
 
-/** Writes the secret file, and returns a function that reads it. */
-function readerOfFile(text: string, mode = 0o600) {
+const SECRET = '0123456789abcdef'
+
+/** Writes a secret file with this text and mode, and reads it. */
+function writeAndRead(text: string, mode = 0o600) {
   rmSync(path, { force: true }) // only root could overwrite a read-only file
   writeFileSync(path, text)
   chmodSync(path, mode)
-  return () => readSecretFile(path)
+  return readSecretFile(path)
 }
 
-test('derived keys are the same for the same file, and differ by purpose', () => {
-  const one = readerOfFile('0123456789abcdef\n')()
-  const other = readerOfFile('  0123456789abcdef', 0o400)()
-  expect(one).toEqual(other)
-  const derived = [Buffer.from(one.linkKey).toString('base64url'), one.coordinatorPassword, one.httpPassword]
-  expect(new Set(derived).size).toBe(3)
+const derivedKeysOf = ({ linkKey, coordinatorPassword, httpPassword }: ClusterSecret) => [
+  Buffer.from(linkKey).toString('base64url'),
+  coordinatorPassword,
+  httpPassword,
+]
+
+test('the derived keys depend on the secret, but not on the white space around it', () => {
+  const keys = derivedKeysOf(writeAndRead(`${SECRET}\n`))
+  expect(writeAndRead(`  ${SECRET}`)).toEqual(writeAndRead(`${SECRET}\n`))
+  expect(derivedKeysOf(writeAndRead(`  ${SECRET}`, 0o400))).toEqual(keys)
+  for (const key of derivedKeysOf(writeAndRead(`${SECRET}0`))) expect(keys).not.toContain(key)
+})
+
+test('the derived keys differ by purpose', () => {
+  const keys = derivedKeysOf(writeAndRead(SECRET))
+  expect(new Set(keys).size).toBe(keys.length)
 })
 
 test('a secret is hidden from inspect and from JSON', () => {
-  const secret = readerOfFile('0123456789abcdef')()
+  const secret = writeAndRead(SECRET)
   expect(inspect({ secret })).toBe('{ secret: [secret] }')
   expect(JSON.stringify({ secret })).toBe('{"secret":"[secret]"}')
 })
 
-test('a file without a valid secret is refused with advice', () => {
-  expect(readerOfFile('0123456789abcde\n')).toThrow(
+test('a secret that is too short is refused with advice', () => {
+  expect(() => writeAndRead(`${SECRET.slice(0, 15)}\n`)).toThrow(
     /has 15 bytes, but a secret needs at least.*catenary secret/,
   )
-  for (const mode of [0o640, 0o604, 0o660])
-    expect(readerOfFile('0123456789abcdef', mode)).toThrow(/chmod 600/)
+})
+
+test('a file that other users can read is refused with advice', () => {
+  for (const mode of [0o640, 0o604, 0o660]) expect(() => writeAndRead(SECRET, mode)).toThrow(/chmod 600/)
+})
+
+test('a missing file is refused', () => {
   expect(() => readSecretFile(join(directory, 'none'))).toThrow(/cannot be read/)
 })
 
-test('only a secret of the generated form counts as safe from guessing', () => {
-  for (const prefix of ['', 'tls.']) {
-    expect(readerOfFile(`${prefix}${generateSecret()}\n`)().isGuessable).toBe(false)
+test.each(['', 'tls.'])(
+  'with the prefix %j, only a generated secret counts as safe from guessing',
+  (prefix) => {
+    expect(writeAndRead(`${prefix}${generateSecret()}\n`).isGuessable).toBe(false)
+    // The last two have the length and the alphabet of a generated secret.
     for (const word of [
       'Catenary2026Catenary',
       'aA'.repeat(21).concat('A'),
       'the-quick-brown-fox-jumps-over-the-lazy-dog',
     ])
-      expect(readerOfFile(prefix + word)().isGuessable, word).toBe(true)
-  }
-})
+      expect(writeAndRead(prefix + word).isGuessable, word).toBe(true)
+  },
+)

@@ -29,7 +29,7 @@ import type { TlsOptions } from '../../../transport/tls-options.ts'
 import { CertificateAuthority, pemOf } from '../../support/certificates.ts'
 
 const SECRET = 'a secret that nobody should ever print'
-const PASSWORD = 'geheimes-passwort'
+const PASSWORD = 'the-password-of-ann'
 const authority = new CertificateAuthority()
 const member = authority.sign('/OU=member/CN=all')
 const tls = { ca: authority.pem, ...pemOf(member) } satisfies TlsOptions
@@ -101,16 +101,15 @@ function getText(port: number, path: string, more: object = {}): Promise<string>
   })
 }
 
-test('the native listener accepts a password over TLS, and refuses a plain connection', async () => {
+test('the native listener accepts a password over TLS, and refuses a client without a certificate or without TLS', async () => {
   const options = { servers: [`${LOOPBACK_ADDRESS}:${ports.native}`], user: 'ann', password: PASSWORD, tls }
   // Retry, because the server may learn of the new user a moment after it was created.
   const client = await vi.waitFor(() => connect(options), { timeout: 60_000 })
   await client.put('greeting', 'hello')
   expect((await client.get('greeting'))?.text()).toBe('hello')
   await client.close()
-  await expect(connect({ ...options, tls: { ca: authority.pem }, connectTimeoutMs: 1000 })).rejects.toThrow(
-    /^connect: /,
-  )
+  const withoutCertificate = { ...options, tls: { ca: authority.pem } }
+  await expect(connect({ ...withoutCertificate, connectTimeoutMs: 1000 })).rejects.toThrow(/^connect: /)
   const { tls: _, ...plain } = options
   await expect(connect({ ...plain, connectTimeoutMs: 1000 })).rejects.toThrow(/speaks TLS: .* give --tls-ca/)
 })
@@ -173,15 +172,22 @@ test('catenary health sees every process, and how long its certificate lasts', a
   const { certificates, coordinators } = await collectClusterState(resolveClusterTarget(args))
   expect(coordinators).toMatchObject([{ serves: true, version: packageVersion() }])
   expect([...certificates.keys()]).toEqual([`coordinator ${LOOPBACK_ADDRESS}:${ports.coordinator}`, 'n1'])
-  for (const days of certificates.values()) expect(days).toBeGreaterThanOrEqual(0)
+  // The test's CA expires in two days.
+  for (const days of certificates.values()) {
+    expect(days).toBeGreaterThanOrEqual(0)
+    expect(days).toBeLessThanOrEqual(2)
+  }
 })
 
 test('certificates are loaded again at SIGHUP, once by each process', () => {
+  const processes = ['the coordinator', 'the data server']
+  expect(printed).not.toContain('certificates reloaded')
   process.emit('SIGHUP')
-  expect(printed.match(/certificates reloaded/g)).toHaveLength(2)
+  expect(printed.match(/certificates reloaded/g)).toHaveLength(processes.length)
 })
 
 test('the http listeners need TLS except for health checks', async () => {
+  expect(cluster.httpPorts.size).toBeGreaterThan(0)
   for (const port of cluster.httpPorts.values()) {
     expect(await getText(port, '/healthz', { authorization: null })).toBe('ok\n')
     expect(await getText(port, '/healthz', { tls: null, authorization: null })).toBe('ok\n')
@@ -192,14 +198,16 @@ test('the http listeners need TLS except for health checks', async () => {
   }
 })
 
+// This test comes last, so that it also checks what the other tests have caused to be logged.
 test('no log line, status or metric contains a secret', async () => {
   for (const port of cluster.httpPorts.values()) {
     printed += await getText(port, '/status')
     printed += await getText(port, '/metrics')
   }
   expect(printed).toContain('catenary_')
-  const key = readFileSync(member.key, 'utf8').split('\n')[1] ?? 'no key'
+  const lineOfPrivateKey = readFileSync(member.key, 'utf8').split('\n')[1] ?? expect.fail('the key is empty')
   const { coordinatorPassword, httpPassword, linkKey } = secret
   const derived = [coordinatorPassword, httpPassword, Buffer.from(linkKey).toString('base64')]
-  for (const word of [SECRET, PASSWORD, key, ...derived]) expect(printed.includes(word), word).toBe(false)
+  for (const word of [SECRET, PASSWORD, lineOfPrivateKey, ...derived])
+    expect(printed.includes(word), word).toBe(false)
 })

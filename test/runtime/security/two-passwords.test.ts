@@ -1,6 +1,8 @@
+/** During a rotation a user has two valid passwords, until the old one is dropped. */
 import { beforeEach, expect, onTestFinished, test } from 'vitest'
 import { parseGrants, withSecondPassword } from '../../../cli/cluster/users.ts'
 import { PBKDF2_ITERATIONS_MIN, ScramClient, ScramServer } from '../../../protocol/scram.ts'
+import { SILENT_LOGGER } from '../../../runtime/logger.ts'
 import { newPasswordRecord } from '../../../runtime/security/passwords.ts'
 import { ClusterSecret } from '../../../runtime/security/secret.ts'
 import { LoginTickets } from '../../../runtime/security/tickets.ts'
@@ -13,17 +15,16 @@ import { startSoloServer } from '../../support/solo-server.ts'
 const WEAK = 'summer'
 const GENERATED = '9f86d081884c7d659a2feaa0c55ad015'
 const secret = new ClusterSecret(Buffer.from('a secret of sixteen bytes'))
-const silent = { debug: () => {}, info: () => {}, warn: () => {}, error: () => {} }
 
 let users: ClusterUserCache
 let ann: UserZnode
 
-function store(znode: UserZnode): void {
+function saveAnn(znode: UserZnode): void {
   ann = znode
   users.learn('ann', userToJson(znode))
 }
-const rotateTo = async (password: string) => store(await withSecondPassword(ann, password))
-const dropOld = () => store({ ...ann, oldRecord: undefined })
+const rotateTo = async (password: string) => saveAnn(await withSecondPassword(ann, password))
+const dropOldPassword = () => saveAnn({ ...ann, oldRecord: undefined })
 const newestPrincipal = () => users.find('ann')?.principal ?? expect.unreachable('ann is unknown')
 
 /** Runs a native login up to its last step. The returned function ends it with the principal, or with null. */
@@ -42,8 +43,8 @@ async function beginLogin(password: string) {
 }
 
 beforeEach(async () => {
-  users = new ClusterUserCache(silent)
-  store({ grants: parseGrants(['admin:']), record: await newPasswordRecord(WEAK, PBKDF2_ITERATIONS_MIN) })
+  users = new ClusterUserCache(SILENT_LOGGER)
+  saveAnn({ grants: parseGrants(['admin:']), record: await newPasswordRecord(WEAK, PBKDF2_ITERATIONS_MIN) })
 })
 
 test('an earlier connection uses the old password, and keeps its rights until that is dropped', async () => {
@@ -52,7 +53,7 @@ test('an earlier connection uses the old password, and keeps its rights until th
   const later = newestPrincipal()
   expect(earlier).toMatchObject({ usesOldPassword: true, grants: ann.grants })
 
-  dropOld()
+  dropOldPassword()
   expect(earlier.grants).toEqual([])
   expect(later).toMatchObject({ usesOldPassword: false, grants: ann.grants })
 })
@@ -61,12 +62,14 @@ test('a login with the old password fails if that is dropped before its proof ar
   await rotateTo(GENERATED)
   const [endEarly, endLate] = await Promise.all([beginLogin(WEAK), beginLogin(WEAK)])
   expect(endEarly()).toMatchObject({ usesOldPassword: true })
-  dropOld()
+  dropOldPassword()
   expect(endLate()).toBeNull()
 })
 
-test('a generated password does not lift the limit on guessing for its weak partner', async () => {
+test('over the limit on guessing, only the generated one of a user’s two passwords is accepted', async () => {
   await rotateTo(GENERATED)
+  const endWeakWithinLimit = await beginLogin(WEAK)
+  expect(endWeakWithinLimit()).toMatchObject({ name: 'ann' })
   const [endWeak, endGenerated] = await Promise.all([beginLogin(WEAK), beginLogin(GENERATED)])
   expect(endWeak({ onlyGenerated: true })).toBeNull()
   expect(endGenerated({ onlyGenerated: true })).toBe(newestPrincipal())
@@ -80,7 +83,7 @@ test('a ticket lasts as long as the password with which it was fetched', async (
   const newTicket = fetchTicket()
   expect(tickets.checkAdmin(oldTicket)).toBe('admin')
 
-  dropOld()
+  dropOldPassword()
   expect(tickets.checkAdmin(oldTicket)).toBe('refused')
   expect(tickets.checkAdmin(newTicket)).toBe('admin')
 })
@@ -103,9 +106,9 @@ test('the cursors of SCAN outlast a dropped password, but not a plain change of 
   onTestFinished(() => solo.close())
   const cursors = solo.listener.cursorsOf(newestPrincipal())
   await rotateTo(GENERATED)
-  dropOld()
+  dropOldPassword()
   expect(solo.listener.cursorsOf(newestPrincipal())).toBe(cursors)
 
-  store({ grants: ann.grants, record: await newPasswordRecord(WEAK, PBKDF2_ITERATIONS_MIN) })
+  saveAnn({ grants: ann.grants, record: await newPasswordRecord(WEAK, PBKDF2_ITERATIONS_MIN) })
   expect(solo.listener.cursorsOf(newestPrincipal())).not.toBe(cursors)
 })

@@ -2,11 +2,11 @@ import { createHash, createHmac, pbkdf2Sync } from 'node:crypto'
 import { describe, expect, test } from 'vitest'
 import { hasRoleOnPrefix, type Principal, sessionOwnerName } from '../../../protocol/access.ts'
 import { asKey } from '../../../protocol/ids.ts'
+import { SILENT_LOGGER } from '../../../runtime/logger.ts'
 import { hashPassword, isSamePassword, newPasswordRecord } from '../../../runtime/security/passwords.ts'
 import { userFromJson, userToJson, whyInvalidUserName } from '../../../runtime/security/user-znode.ts'
 import { ClusterUserCache } from '../../../runtime/security/users.ts'
 
-const silent = { debug: () => {}, info: () => {}, warn: () => {}, error: () => {} }
 const FEW_ITERATIONS = 4096
 
 const userJson = async (password: string, ...grants: string[]) => {
@@ -42,6 +42,7 @@ describe('a stored user', () => {
 
   test('a malformed znode gives no user, and does not throw', async () => {
     const good = JSON.parse(await userJson('x', 'read:')) as Record<string, unknown>
+    expect(userFromJson(JSON.stringify(good))).not.toBe(null)
     for (const invalidField of [
       { grants: 'read:' },
       { grants: ['read'] },
@@ -68,43 +69,55 @@ describe('a stored user', () => {
   test('a user name must be short, plain and not reserved', () => {
     expect(whyInvalidUserName('member')).toMatch(/servers/)
     for (const name of ['', '..', 'a/b', 'a b', '-a', 'ä', 'x'.repeat(65)])
-      expect(whyInvalidUserName(name)).not.toBe(null)
+      expect(whyInvalidUserName(name), name).toMatch(/^a name has 1 to 64 letters/)
     for (const name of ['ann', 'default', 'a.b@c-d_1']) expect(whyInvalidUserName(name)).toBe(null)
   })
 })
 
 describe('changes of a user who is logged in', () => {
-  test('new grants apply at once, and a new password or a removal ends all rights', async () => {
-    const users = new ClusterUserCache(silent)
+  /** Returns a cache that knows Ann, her principal as a login has got it, and the changes reported since. */
+  async function logInAnn() {
+    const users = new ClusterUserCache(SILENT_LOGGER)
     const changes: string[] = []
     users.onChange((principal, change) => changes.push(`${principal.name} ${change}`))
-    const first = await userJson('one', 'read:a/')
-    users.learn('ann', first)
-    const ann = users.find('ann')?.principal as Principal
+    const json = await userJson('one', 'read:a/')
+    users.learn('ann', json)
+    const ann = users.find('ann')?.principal ?? expect.fail('ann is unknown')
     const may = (role: 'read' | 'write') => hasRoleOnPrefix(ann, role, asKey('a/1'))
     expect(may('read')).toBe(true)
-    expect(may('write')).toBe(false)
+    return { users, changes, json, ann, may }
+  }
 
-    users.learn('ann', JSON.stringify({ ...JSON.parse(first), grants: ['write:a/'] }))
+  test('new grants apply at once', async () => {
+    const { users, changes, json, ann, may } = await logInAnn()
+    expect(may('write')).toBe(false)
+    users.learn('ann', JSON.stringify({ ...JSON.parse(json), grants: ['write:a/'] }))
     expect(users.find('ann')?.principal).toBe(ann)
     expect(may('write')).toBe(true)
+    expect(changes).toEqual(['ann grants'])
+  })
 
+  test('a new password ends all rights of earlier logins', async () => {
+    const { users, changes, ann, may } = await logInAnn()
     users.learn('ann', await userJson('two', 'write:a/'))
+    expect(users.find('ann')?.principal).toMatchObject({ name: 'ann' })
     expect(users.find('ann')?.principal).not.toBe(ann)
     expect(may('read')).toBe(false)
+    expect(changes).toEqual(['ann gone'])
+  })
 
+  test('a malformed znode removes the user, and ends all rights', async () => {
+    const { users, changes, may } = await logInAnn()
     users.learn('ann', 'garbage')
     expect(users.find('ann')).toBe(null)
-
-    users.learn('member', first)
-    expect(users.list()).toEqual([])
-    expect(changes).toEqual(['ann grants', 'ann gone', 'ann gone'])
+    expect(may('read')).toBe(false)
+    expect(changes).toEqual(['ann gone'])
   })
 
   test('a user owns the same client sessions at every server, and a later user of that name does not', async () => {
     const first = await userJson('one', 'read:a/')
     const ownerAfter = (...learnt: string[]) => {
-      const users = new ClusterUserCache(silent)
+      const users = new ClusterUserCache(SILENT_LOGGER)
       for (const text of learnt) users.learn('ann', text)
       return sessionOwnerName(users.find('ann')?.principal as Principal)
     }
@@ -117,6 +130,12 @@ describe('changes of a user who is logged in', () => {
   })
 })
 
+test('a znode with the reserved name `member` gives no user', async () => {
+  const users = new ClusterUserCache(SILENT_LOGGER)
+  users.learn('member', await userJson('one', 'read:a/'))
+  expect(users.list()).toEqual([])
+})
+
 test('the users count as loaded once each was read, and stay so in a new session', () => {
   const replies: (() => void)[] = []
   const watchThatFinds = (found: unknown) => (_: string, listener: (found: unknown) => void) => {
@@ -124,12 +143,14 @@ test('the users count as loaded once each was read, and stay so in a new session
     return () => {}
   }
   const session = { watchChildren: watchThatFinds(['ann', 'bob']), watchData: watchThatFinds(null) }
-  const users = new ClusterUserCache(silent)
+  const users = new ClusterUserCache(SILENT_LOGGER)
   users.follow(session as never)
+  // The reply with the names adds a reply for each user to this list, and the loop reaches those, too.
   for (const reply of replies) {
     expect(users.hasLoaded()).toBe(false)
     reply()
   }
+  expect(replies).toHaveLength(['the names', 'ann', 'bob'].length)
   expect(users.hasLoaded()).toBe(true)
 
   users.follow(session as never)

@@ -3,9 +3,9 @@ import { type CoordinatorClient, coordinator } from '../../../client/coordinator
 import { OPEN_ACL_UNSAFE } from '../../../client/coordinator/create-operation.ts'
 import { isCoordinatorError } from '../../../client/coordinator/errors.ts'
 import { startManager } from '../../../coordinator/manager-process/start-manager.ts'
-import { READ_ONLY_ACL as READ_ONLY } from '../../../coordinator/znodes/acl.ts'
+import { READ_ONLY_ACL } from '../../../coordinator/znodes/acl.ts'
 import { aclDigestId } from '../../../protocol/zookeeper/digest.ts'
-import type { Logger } from '../../../runtime/logger.ts'
+import { type Logger, SILENT_LOGGER } from '../../../runtime/logger.ts'
 import { newPasswordRecord } from '../../../runtime/security/passwords.ts'
 import { userToJson } from '../../../runtime/security/user-znode.ts'
 import { ClusterUserCache } from '../../../runtime/security/users.ts'
@@ -25,9 +25,8 @@ const OPTIONS = {
 let ensemble: Ensemble
 let servers: string[]
 const logLines: string[] = []
-const note = (...words: unknown[]) => void logLines.push(String(words.at(-1)))
-const logger: Logger = { debug: () => {}, info: () => {}, warn: note, error: note }
-const silent: Logger = { debug: () => {}, info: () => {}, warn: () => {}, error: () => {} }
+const recordLine = (...words: unknown[]) => void logLines.push(String(words.at(-1)))
+const logger: Logger = { ...SILENT_LOGGER, warn: recordLine, error: recordLine }
 const sessions: CoordinatorClient[] = []
 
 function openSession(options: object = {}): CoordinatorClient {
@@ -59,7 +58,7 @@ const codeOf = (work: Promise<unknown>) =>
 describe('the tree of a cluster with a secret', () => {
   // Every test starts with a tree that was created open, and then protected by a manager with the secret.
   beforeAll(async () => {
-    const open = startManager({ coordinator: servers, name: 'open', options: OPTIONS, logger: silent })
+    const open = startManager({ coordinator: servers, name: 'open', options: OPTIONS, logger: SILENT_LOGGER })
     const unauthenticated = openSession()
     await eventually('a cluster', async () => (await unauthenticated.exists('/catenary/cluster')) !== null)
     await open.stop()
@@ -73,7 +72,7 @@ describe('the tree of a cluster with a secret', () => {
     await manager.stop()
   })
 
-  test('open znodes get the cluster’s ACL, and keep it', async () => {
+  test('the cluster’s znodes are closed to clients without the secret, and other znodes stay open', async () => {
     const unauthenticated = openSession()
     for (const path of ['/catenary', '/catenary/cluster', '/catenary/chains/c0/synced']) {
       expect(await codeOf(unauthenticated.getData(path)), path).toBe('NO_AUTH')
@@ -99,21 +98,22 @@ describe('the tree of a cluster with a secret', () => {
 
   test('a quota that somebody has set does not prevent the election of a manager', async () => {
     const [unauthenticated, operator] = [openSession(), openSession(deriveZnodeAuthAndAcl(SECRET))]
-    const [quota, open] = ['/zookeeper/quota/catenary', { acl: OPEN_ACL_UNSAFE }]
+    const quota = '/zookeeper/quota/catenary'
+    const open = { acl: OPEN_ACL_UNSAFE }
     await operator.setAcl(quota, OPEN_ACL_UNSAFE)
     const acls = await Promise.all(['/', '/zookeeper/quota'].map((path) => unauthenticated.getAcl(path)))
     // In ZooKeeper's quota format, -1 means no limit. This sets only a hard limit of one znode.
     await unauthenticated.create(`${quota}/zookeeper_limits`, 'count=-1,bytes=-1=;countHardLimit=1', open)
     await unauthenticated.create(`${quota}/zookeeper_stats`, null, open)
     // Make the parents read-only. The manager must recover without write access to them.
-    for (const path of ['/', '/zookeeper/quota']) await unauthenticated.setAcl(path, READ_ONLY)
+    for (const path of ['/', '/zookeeper/quota']) await unauthenticated.setAcl(path, READ_ONLY_ACL)
     expect(await codeOf(operator.create('/catenary/more', null))).toBe('QUOTA_EXCEEDED')
 
     logLines.length = 0
     const access = deriveZnodeAuthAndAcl(SECRET)
     const manager = startManager({ coordinator: servers, name: 'limited', options: OPTIONS, logger, access })
     await eventually('it leads', () => manager.status().leads)
-    expect(logLines.some((line) => /had set a quota on \/catenary/.test(line))).toBe(true)
+    expect(logLines).toContainEqual(expect.stringContaining('had set a quota on /catenary'))
     await manager.stop()
 
     // Restore the ACLs of the parents.
@@ -135,25 +135,27 @@ describe('the tree of a cluster with a secret', () => {
     })
     await untilLogged(/were open to others/)
     await manager.stop()
-    const [withOldSecret, withNewSecret] = [
+    const [withOldSecret, withBothSecrets] = [
       openSession(deriveZnodeAuthAndAcl(SECRET)),
       openSession(deriveZnodeAuthAndAcl(newSecret, SECRET)),
     ]
     expect(await codeOf(withOldSecret.getData('/catenary/cluster'))).toBe('NO_AUTH')
+    const withNewSecretOnly = openSession(deriveZnodeAuthAndAcl(newSecret))
+    expect(await codeOf(withNewSecretOnly.getData('/catenary/cluster'))).toBe('OK')
 
     // Change back to the first secret, which the other tests use.
     const revertingManager = startManager({
       coordinator: servers,
       name: 'back',
       options: OPTIONS,
-      logger: silent,
+      logger: SILENT_LOGGER,
       access: deriveZnodeAuthAndAcl(SECRET, newSecret),
     })
     await eventually(
       'the tree is back',
       async () => (await codeOf(withOldSecret.getData('/catenary/users'))) === 'OK',
     )
-    expect((await withNewSecret.getAcl('/catenary')).acl).toHaveLength(1)
+    expect((await withBothSecrets.getAcl('/catenary')).acl).toHaveLength(1)
     await revertingManager.stop()
   })
 

@@ -37,7 +37,10 @@ const caller = (fields: Partial<Caller> = {}): Caller => ({
   ...fields,
 })
 
-/** Starts a server that counts, and whose clock moves only when the test moves it. `AUTH` logs in as Ann. */
+/**
+ * Starts a server that counts its requests, and whose clock moves only when the test moves it. `AUTH` logs
+ * in as Ann. `counts` takes the window as one second long, so each rate is a plain count.
+ */
 async function startCountingServer() {
   const clock = { ms: 0, nowMs: () => clock.ms, wallMs: Date.now(), wokeAtMs: Number.NEGATIVE_INFINITY }
   const solo = await startSoloServer({
@@ -105,6 +108,7 @@ describe('the listeners', () => {
     Object.assign(server.replicas.get(CHAIN) ?? {}, withDirtyKey)
     server.native.onMessage('reader', strongRead('k', '{k}clean'), UNRESTRICTED_PRINCIPAL)
     await redis.ask('WATCH', 'k')
+    // The native read and the WATCH have each read k once.
     expect(counts().keys).toMatchObject([
       { key: 'k', dirtyReadsPerSecond: 2 },
       { key: '{k}clean', dirtyReadsPerSecond: 0 },
@@ -153,7 +157,7 @@ test('connect refuses a name that does not fit into an id', async () => {
 })
 
 describe('SLOWLOG', () => {
-  test('has slow writes without their values, although nobody is counting', async () => {
+  test('has slow writes without their values, even while no window counts requests', async () => {
     const { server, clock, redis, connectAs } = await startCountingServer()
     const native = await connectAs('checkout')
     server.activity.window = null
@@ -161,11 +165,16 @@ describe('SLOWLOG', () => {
     await native.put('a', 'secret')
     await redis.ask('SET', 'b', 'secret')
     const reply = (await redis.ask('SLOWLOG', 'GET', '2')).replaceAll('\r\n', ' ')
-    expect(reply).toMatch(/^\*2 \*6 :\d+ :\d+ :50000 \*2 \$3 set \$1 b \$\d+ 127\.0\.0\.1:\d+ /)
-    expect(reply).toMatch(/\*2 \$3 put \$1 a \$\d+ 127\.0\.0\.1:\d+ \$8 checkout $/)
+    // The newest entry comes first. Each has an id, a time, a duration, the command, an address and a name.
+    const [, redisEntry, nativeEntry, ...others] = reply.split('*6 ')
+    expect(others).toEqual([])
+    expect(redisEntry).toContain(` :${ACTIVITY_LIMITS.slowMs * 1000} *2 $3 set $1 b `)
+    expect(redisEntry).toMatch(/^:\d+ :\d+ :\d+ .* \$\d+ 127\.0\.0\.1:\d+ /)
+    expect(nativeEntry).toMatch(/\*2 \$3 put \$1 a \$\d+ 127\.0\.0\.1:\d+ \$8 checkout $/)
+    expect(reply).not.toContain('secret')
   })
 
-  test('includes the time for which a connection has waited for its turn', async () => {
+  test('includes the time for which a connection has waited in the scheduler', async () => {
     const { server, clock } = await startCountingServer()
     const waiting = server.scheduler.queue(() =>
       server.native.onMessage('waiting', strongRead('k', '{k}other'), UNRESTRICTED_PRINCIPAL),
@@ -221,6 +230,7 @@ describe('a window', () => {
       window.countRequest(caller({ name: `quiet-${i}` }), 'read', ['hot', `cold-${i}`])
       window.countRequest(caller({ name: 'hammer' }), 'read', ['hot'])
     }
+    // Each round counts as a second, and has two reads of the hot key.
     const { clients, keys } = window.rates(rounds)
     expect(keys).toHaveLength(ACTIVITY_LIMITS.rowsMax)
     expect(keys[0]).toMatchObject({ key: 'hot', readsPerSecond: expect.closeTo(2, 0) })
@@ -235,7 +245,7 @@ describe('a window', () => {
   })
 })
 
-test('an idle client is listed from when its password becomes old until a while after it has left', () => {
+test('a client with an old password is listed while it is connected, and for a while after it has left', () => {
   let nowMs = 0
   const connections = new ConnectedCallers(() => nowMs)
   const principal = { ...ANN, usesOldPassword: false }

@@ -14,20 +14,22 @@ import { DataServer } from '../../../server/data/data-server.ts'
 import { CRAQ } from '../../support/protocols.ts'
 import { environmentWithoutDisk } from '../../support/solo-server.ts'
 
-const [n1, incarnation] = [asServerId('n1'), asIncarnation(1)]
-const unexpected = (error: unknown) => {
+const n1 = asServerId('n1')
+const incarnation = asIncarnation(1)
+const rethrow = (error: unknown) => {
   throw error
 }
 
+/** One step takes longer than the background work may use in one iteration. */
 const STEP_MS = 20
 const EXPIRED_KEYS = ['a', 'b'].map(asKey)
 
 /** Starts a server whose stores begin with `EXPIRED_KEYS`. Deleting one takes `STEP_MS` on a fake clock. */
 function startServerWithSlowExpiry() {
-  const environment = environmentWithoutDisk(unexpected)
+  const environment = environmentWithoutDisk(rethrow)
   let nowMs = 1000
   /** The chains that did a step of background work, in each iteration of the event loop. */
-  const steps: string[][] = [[]]
+  const chainsByIteration: string[][] = [[]]
   const server = new DataServer(
     {
       id: n1,
@@ -37,14 +39,14 @@ function startServerWithSlowExpiry() {
       limits: { backgroundItemsMax: 1 },
       protocol: CRAQ,
       onReport: () => {},
-      onStorageFailed: unexpected,
+      onStorageFailed: rethrow,
     },
     {
       ...environment,
       clock: { nowMs: () => nowMs, wallMs: 1000, wokeAtMs: Number.NEGATIVE_INFINITY },
       atIterationEnd: (end) =>
         setImmediate(() => {
-          steps.push([])
+          chainsByIteration.push([])
           end()
         }),
       openStore: (chain, events) => {
@@ -63,7 +65,7 @@ function startServerWithSlowExpiry() {
           // Do not count a call that only checks whether there is work, or that finds none.
           if (limit === 1 || due.length === 0) return due
           nowMs += STEP_MS
-          steps.at(-1)?.push(chain)
+          chainsByIteration.at(-1)?.push(chain)
           return due
         }
         return store
@@ -72,11 +74,11 @@ function startServerWithSlowExpiry() {
   )
   const sender = { toServer: () => {}, toClient: () => true, flush: () => {}, setAddress: () => {} }
   server.listen({ ...sender, close: () => Promise.resolve() }, null)
-  return { server, steps }
+  return { server, chainsByIteration }
 }
 
 test('only one slow background step runs in each iteration, and the chains take turns', async () => {
-  const { server, steps } = startServerWithSlowExpiry()
+  const { server, chainsByIteration } = startServerWithSlowExpiry()
   const members = [{ server: n1, incarnation, serving: true, leaving: false }]
   const chains = ['c0', 'c1', 'c2'].map(asChainId)
   await Promise.all(
@@ -85,7 +87,8 @@ test('only one slow background step runs in each iteration, and the chains take 
     ),
   )
 
-  await expect.poll(() => steps.flat().length).toBe(chains.length * EXPIRED_KEYS.length)
+  await expect.poll(() => chainsByIteration.flat().length).toBe(chains.length * EXPIRED_KEYS.length)
   await server.stop()
-  expect(steps.filter((made) => made.length > 0)).toEqual([...chains, ...chains].map((chain) => [chain]))
+  const busyIterations = chainsByIteration.filter((iteration) => iteration.length > 0)
+  expect(busyIterations).toEqual([['c0'], ['c1'], ['c2'], ['c0'], ['c1'], ['c2']])
 })

@@ -23,7 +23,7 @@ import {
   TRIM_RECORD_KEY_PREFIX,
   tombstoneKey,
 } from '../../../../protocol/collections.ts'
-import { asChainId, asEpoch, asKey, asMillis, asSeq, asServerId } from '../../../../protocol/ids.ts'
+import { asChainId, asEpoch, asKey, asMillis, asSeq, asServerId, type Seq } from '../../../../protocol/ids.ts'
 import { SLOT_COUNT, slotOfKey, splitSlotsEvenly } from '../../../../protocol/slots.ts'
 import { type HttpListener, openHttpListener } from '../../../../runtime/http/listener.ts'
 import { backupRoute } from '../../../../server/data/backup/backup-route.ts'
@@ -40,7 +40,7 @@ import { openDataDirectory } from '../../../../storage/directory/data-directory.
 import { runProgram } from '../../../support/program-host.ts'
 import { CRAQ } from '../../../support/protocols.ts'
 
-const path = mkdtempSync(join(tmpdir(), 'catenary-backup-'))
+const folder = mkdtempSync(join(tmpdir(), 'catenary-backup-'))
 const SILENT: Logger = pino({ level: 'silent' })
 const ACCOUNTS = 120
 const OPENING_BALANCE = 100
@@ -58,12 +58,12 @@ interface RunningServer {
 }
 
 /** Starts one server that is the only member of every chain, without coordinators. */
-async function start(
+async function startServer(
   name: string,
   clusterId: string,
   { chains = 2, logger = SILENT, isAdmitted = true } = {},
 ): Promise<RunningServer> {
-  const data = openDataDirectory({ path: join(path, name), kind: 'server', id: 'n1' })
+  const data = openDataDirectory({ path: join(folder, name), kind: 'server', id: 'n1' })
   const incarnation = data.nextIncarnation()
   const listen = { host: '127.0.0.1', port: 0 }
   const id = asServerId('n1')
@@ -146,7 +146,7 @@ async function start(
 
 let shared: RunningServer
 beforeAll(async () => {
-  shared = await start('from', 'cluster-1')
+  shared = await startServer('from', 'cluster-1')
   for (const tag of TAGS)
     for (let i = 0; i < ACCOUNTS; i++)
       await shared.client.put(account(tag, i), `${OPENING_BALANCE} ${FILLER}`)
@@ -155,14 +155,18 @@ beforeAll(async () => {
 })
 afterAll(async () => {
   await shared.close()
-  rmSync(path, { recursive: true, force: true })
+  rmSync(folder, { recursive: true, force: true })
 })
 
-/** Maps each chain to a Redis hash tag that places a key on that chain. */
-const TAGS = [0, 1].map((chain) => {
-  for (let n = 0; ; n++)
-    if (Math.floor(slotOfKey(asKey(`t${n}`)) / (SLOT_COUNT / 2)) === chain) return `t${n}`
-})
+/** Returns a Redis hash tag that places a key on the first (0) or the second (1) of two chains. */
+function hashTagOfChain(chainIndex: number): string {
+  for (let n = 0; ; n++) {
+    const tag = `t${n}`
+    if (Math.floor(slotOfKey(asKey(tag)) / (SLOT_COUNT / 2)) === chainIndex) return tag
+  }
+}
+
+const TAGS = [0, 1].map(hashTagOfChain)
 const account = (tag: string, i: number) => `{${tag}}/${String(i).padStart(4, '0')}`
 
 /**
@@ -213,7 +217,7 @@ async function itemsOf(file: string) {
 
 describe('a backup', () => {
   test('holds each chain at one seq despite concurrent writes, and can be restored into an empty cluster', async () => {
-    const file = join(path, 'whole.backup')
+    const file = join(folder, 'whole.backup')
     const loads = TAGS.map((tag) => startTransfers(shared, tag))
     await expect.poll(() => loads.every(({ versions }) => versions.length > 0)).toBe(true)
     const taken = await takeBackup(file, async () => shared.metadata)
@@ -231,12 +235,13 @@ describe('a backup', () => {
       expect(commits[i], 'it was written meanwhile').toBeGreaterThan(at)
       // The entry at that seq may be a transfer whose comparison has failed, and which has written nothing.
       const before = loads[i]?.versions.filter((version) => version <= at) ?? []
-      expect(
-        Math.max(...[...items].map(([key, { version }]) => (key.startsWith(`{${tag}`) ? version : 0))),
-      ).toBe(Math.max(...before))
+      const savedVersions = [...items]
+        .filter(([key]) => key.startsWith(`{${tag}}`))
+        .map(([, { version }]) => version)
+      expect(Math.max(...savedVersions)).toBe(Math.max(...before))
     }
 
-    const target = await start('to', 'cluster-2')
+    const target = await startServer('to', 'cluster-2')
     try {
       expect(await restoreKeys(await openBackup(file), target.client, { outstandingMax: 64 })).toEqual({
         stored: items.size,
@@ -256,7 +261,7 @@ describe('a backup', () => {
   })
 
   test('overwrites no file', async () => {
-    const file = join(path, 'there.backup')
+    const file = join(folder, 'there.backup')
     writeFileSync(file, 'mine')
     await expect(takeBackup(file, async () => shared.metadata)).rejects.toThrow(/exists: name another file/)
     expect(readFileSync(file, 'utf8')).toBe('mine')
@@ -265,16 +270,16 @@ describe('a backup', () => {
   test('leaves no partial file if it fails', async () => {
     const [chain] = shared.metadata.chains
     const lost = { ...shared.metadata, chains: [{ ...chain, chain: 'c7' }] } as ClusterMetadata
-    const before = readdirSync(path)
-    await expect(takeBackup(join(path, 'lost'), async () => lost)).rejects.toThrow(
+    const before = readdirSync(folder)
+    await expect(takeBackup(join(folder, 'lost'), async () => lost)).rejects.toThrow(
       /no replica of the chain "c7"/,
     )
-    expect(readdirSync(path)).toEqual(before)
+    expect(readdirSync(folder)).toEqual(before)
   })
 
   test('chooses a name if it is given a directory', () => {
-    expect(resolveBackupPath(path, new Date('2030-01-31T12:00:00.123Z'))).toBe(
-      join(path, 'catenary-20300131T120000Z.backup'),
+    expect(resolveBackupPath(folder, new Date('2030-01-31T12:00:00.123Z'))).toBe(
+      join(folder, 'catenary-20300131T120000Z.backup'),
     )
   })
 
@@ -285,6 +290,8 @@ describe('a backup', () => {
       })
     })
     await new Promise<void>((resolve) => void breakingProxy.listen(0, '127.0.0.1', resolve))
+    onTestFinished(() => void breakingProxy.close())
+    // The tail n2 is asked first. It is the proxy, which breaks off after the first chunk.
     const n1 = shared.metadata.servers.get('n1')
     const metadata = {
       ...shared.metadata,
@@ -297,22 +304,21 @@ describe('a backup', () => {
         ['n2', { ...n1, httpPort: (breakingProxy.address() as AddressInfo).port }],
       ]),
     } as unknown as ClusterMetadata
-    const file = join(path, 'second-try.backup')
+    const file = join(folder, 'second-try.backup')
     const troubles: string[] = []
     const { end } = await takeBackup(file, async () => metadata, {
       callbacks: { onTrouble: (text) => troubles.push(text) },
     })
-    breakingProxy.close()
     expect(troubles).toEqual([expect.stringMatching(/^c0 from n2: /), expect.stringMatching(/^c1 from n2: /)])
     expect((await readAndVerifyBackup(await openBackup(file))).end).toEqual(end)
     expect(end.items).toBe(KEY_COUNT)
   })
 
   test('is refused if it is damaged, cut short or extended', async () => {
-    const file = join(path, 'sound.backup')
+    const file = join(folder, 'sound.backup')
     await takeBackup(file, async () => shared.metadata)
     const sound = readFileSync(file)
-    const bad = join(path, 'bad.backup')
+    const bad = join(folder, 'bad.backup')
     const expectRefused = async (bytes: Buffer, what: string) => {
       writeFileSync(bad, bytes)
       await expect(openBackup(bad).then(readAndVerifyBackup), what).rejects.toThrow(
@@ -331,13 +337,15 @@ describe('a backup', () => {
   })
 
   test('is refused to an earlier build, which would misread it', async () => {
+    // An earlier build names no format in its request.
     const response = await fetch(`http://127.0.0.1:${shared.http.port}/backup?chain=c0`)
     expect(response.status).toBe(400)
     expect(await response.text()).toContain('of format 3')
   })
 
   test('is taken from a server without a lease only if the whole chain answers that server', async () => {
-    const { server, http, metadata } = shared
+    const { server, http, metadata, close } = await startServer('without-lease', 'cluster-7')
+    onTestFinished(close)
     server.renewLease(0)
     const requestBackup = async () => {
       const response = await fetch(`http://127.0.0.1:${http.port}/backup?chain=c0&format=3`)
@@ -423,17 +431,18 @@ async function writeCollections(client: Client): Promise<void> {
 }
 
 test('collections come back as they were, in a cluster with other data, other seqs and more chains', async () => {
-  const source = await start('hashes', 'cluster-3')
-  const target = await start('other', 'cluster-4', { chains: 5 })
+  const source = await startServer('hashes', 'cluster-3')
+  const target = await startServer('other', 'cluster-4', { chains: 5 })
   try {
     const { client } = source
     await writeCollections(client)
 
-    for (const key of ['large', 'plain', 'expires']) await target.client.hash(key).set('stays not', 'x')
+    // The restore must replace these keys of the target, and leave the key `other` alone.
+    for (const key of ['large', 'plain', 'expires']) await target.client.hash(key).set('replaced', 'x')
     await target.client.put('{tag}:a', 'no hash', { expiresAt: LATER })
     await target.client.put('other', 'stays')
 
-    const file = join(path, 'hashes.backup')
+    const file = join(folder, 'hashes.backup')
     const taken = await takeBackup(file, async () => source.metadata)
     const expected = await contentsOf(client)
     expect(taken.chains.reduce((sum, { keys }) => sum + keys, 0)).toBe(expected.size)
@@ -451,11 +460,11 @@ test('collections come back as they were, in a cluster with other data, other se
 })
 
 test('a restore that overwrites keeps a live key whose copy has expired', async () => {
-  const { client, metadata, close } = await start('renewed', 'cluster-6', { chains: 1 })
+  const { client, metadata, close } = await startServer('renewed', 'cluster-6', { chains: 1 })
   try {
     await client.put('lease', 'old', { expiresAt: LATER })
     await client.put('plain', 'old')
-    const file = join(path, 'renewed.backup')
+    const file = join(folder, 'renewed.backup')
     await takeBackup(file, async () => metadata)
     for (const key of ['lease', 'plain']) await client.put(key, 'new')
     const backup = await openBackup(file)
@@ -474,7 +483,7 @@ test('a restore that overwrites keeps a live key whose copy has expired', async 
 test.each(['list', 'zset'] as const)(
   'a %s is saved as it was, while a trim is unfinished and the key is written again',
   async (type) => {
-    const { client, server, close } = await start(`trimmed-${type}`, 'cluster-5', { chains: 1 })
+    const { client, server, close } = await startServer(`trimmed-${type}`, 'cluster-5', { chains: 1 })
     try {
       const commands = Client.commandsOn(client, 'k')
       const names = Array.from({ length: 12_000 }, (_, i) =>
@@ -523,19 +532,26 @@ test.each(['list', 'zset'] as const)(
 )
 
 test('an old backup brings back no fields that a deleted hash of the same key has left', () => {
-  const [key, value, version] = [asKey('h'), Buffer.from('v'), asSeq(9)]
-  const item = (of: string, expiresAtWallMs = 0) => ({
-    key: asKey(of),
+  const key = asKey('h')
+  const value = Buffer.from('v')
+  const item = (itemKey: string) => ({
+    key: asKey(itemKey),
     value,
-    version,
-    expiresAtWallMs: asMillis(expiresAtWallMs),
+    version: asSeq(9),
+    expiresAtWallMs: asMillis(0),
   })
-  const field = (born: number, name: string) =>
-    item(`${collectionPartKeyPrefix(key, asSeq(born))}${MEMBER_KEY_TYPE_TAGS.hash}1234${name}`)
+  // The key of a field has the seq that created its hash, and four bytes before the field's name.
+  const field = (createdAt: Seq, name: string) =>
+    item(`${collectionPartKeyPrefix(key, createdAt)}${MEMBER_KEY_TYPE_TAGS.hash}1234${name}`)
+  const deletedHash = asSeq(3)
+  const liveHash = asSeq(7)
   const hashes = new LegacyBackupItemConverter()
-  const records = [item(tombstoneKey(key, asSeq(3))), field(3, 'old'), field(7, 'a'), field(7, 'b')].flatMap(
-    (each) => hashes.take(each),
-  )
+  const records = [
+    item(tombstoneKey(key, deletedHash)),
+    field(deletedHash, 'old'),
+    field(liveHash, 'a'),
+    field(liveHash, 'b'),
+  ].flatMap((each) => hashes.take(each))
   expect([...records, ...hashes.end()]).toEqual([
     {
       key: Buffer.from('h'),
@@ -553,15 +569,15 @@ test('an old backup brings back no fields that a deleted hash of the same key ha
 test('a server with the only replica logs each damaged key that stops a backup, until all are replaced', async () => {
   const lines: string[] = []
   const logger = pino({ level: 'error' }, { write: (line) => lines.push(JSON.parse(line).msg) })
-  const { server, client, metadata, close } = await start('damaged', 'cluster-9', { chains: 1, logger })
+  const { server, client, metadata, close } = await startServer('damaged', 'cluster-9', { chains: 1, logger })
   onTestFinished(close)
   const fields = Array.from({ length: 300 }, (_, i) => [`field ${i}`, `value ${i}.`])
   await client.hash('hash').set(Object.fromEntries(fields))
   await client.put('plain', 'balance=1000')
   await server.hosted(asChainId('c0'))?.store.flush()
   for (const text of ['value 150.', 'balance=1000'])
-    expect(flipBitInStore(join(path, 'damaged', 'chains', 'c0'), text, 0)).toBe(true)
-  const backUp = () => takeBackup(join(path, 'healed.backup'), async () => metadata)
+    expect(flipBitInStore(join(folder, 'damaged', 'chains', 'c0'), text, 0)).toBe(true)
+  const backUp = () => takeBackup(join(folder, 'healed.backup'), async () => metadata)
 
   await expect(backUp()).rejects.toThrow(/the data of c0 on n1 is damaged: .* "Damaged data"/)
   expect(lines).toContain('the key "hash" cannot be read, because it is damaged')
@@ -579,6 +595,7 @@ describe('a stale backup', () => {
   const allowStale = ({ server, http }: RunningServer) => ({
     findSurvivors: async () => [{ ...server.status(), httpPort: http.port }],
   })
+  /** Returns a reader of the metadata of a cluster that runs at this protocol version. */
   const withVersion =
     ({ metadata }: RunningServer, protocolVersion: number) =>
     async () => ({
@@ -587,7 +604,7 @@ describe('a stale backup', () => {
     })
 
   test('has the entries of the log, also after a restart, and leaves the store alone', async () => {
-    const survivor = await start('last', 'cluster-10')
+    const survivor = await startServer('last', 'cluster-10')
     const key = (name: string) => `{${TAGS[0]}}${name}`
     const fields = Object.fromEntries(Array.from({ length: 300 }, (_, i) => [`field ${i}`, 'old']))
     for (const name of ['changed', 'deleted', 'kept']) await survivor.client.put(key(name), 'old')
@@ -610,20 +627,22 @@ describe('a stale backup', () => {
 
     /** Takes a stale backup and checks its restore. Returns whether each chain was stale or current. */
     const backUpAndRestore = async (running: RunningServer, name: string) => {
-      const file = join(path, `${name}.backup`)
+      const file = join(folder, `${name}.backup`)
       await expect(takeBackup(file, async () => running.metadata)).rejects.toThrow('c0 could not be copied')
       await takeBackup(file, async () => running.metadata, allowStale(running))
       expect(running.server.hosted(C0)?.status.dirty).toBe(writes.length)
       expect(running.server.hosted(C0)?.store.get(asKey(key('added')))).toBeNull()
 
-      const { client, close } = await start(name, name, { chains: 1 })
+      const { client, close } = await startServer(name, name, { chains: 1 })
       onTestFinished(close)
       const restored = await restoreKeys(await openBackup(file), client, { outstandingMax: 8 })
-      expect(restored.stored).toBe(6)
-      const values = await client.getMany(['added', 'changed', 'deleted', 'kept', 'last'].map(key))
-      expect(values.map((value) => value?.text())).toEqual(['new', 'new', undefined, 'old', 'new'])
-      const found = ['field 6', 'field 7', 'further'].map((field) => client.hash(key('hash')).get(field))
-      expect((await Promise.all(found)).map(String)).toEqual(['old', 'new', 'new'])
+      expect(restored.stored).toBe(['added', 'changed', 'kept', 'last', 'hash', 'the key of c1'].length)
+      const expectedValues = { added: 'new', changed: 'new', deleted: undefined, kept: 'old', last: 'new' }
+      for (const [name, value] of Object.entries(expectedValues))
+        expect((await client.get(key(name)))?.text(), name).toBe(value)
+      const expectedFields = { 'field 6': 'old', 'field 7': 'new', further: 'new' }
+      for (const [field, value] of Object.entries(expectedFields))
+        expect(String(await client.hash(key('hash')).get(field)), field).toBe(value)
 
       const { head, chains } = await readAndVerifyBackup(await openBackup(file))
       expect(head.isStale).toBe(true)
@@ -635,15 +654,15 @@ describe('a stale backup', () => {
     expect(await backUpAndRestore(survivor, 'from-running')).toEqual(['stale', 'current'])
 
     await survivor.close()
-    const restarted = await start('last', 'cluster-10', { isAdmitted: false })
+    const restarted = await startServer('last', 'cluster-10', { isAdmitted: false })
     onTestFinished(restarted.close)
     expect(await backUpAndRestore(restarted, 'from-restarted')).toEqual(['stale', 'stale'])
   })
 
   test('is not taken while a member confirms, or is only busy', async () => {
-    const sound = await start('sound', 'cluster-11', { chains: 1 })
+    const sound = await startServer('sound', 'cluster-11', { chains: 1 })
     onTestFinished(sound.close)
-    const { head } = await takeBackup(join(path, 'confirmed'), withVersion(sound, 11), allowStale(sound))
+    const { head } = await takeBackup(join(folder, 'confirmed'), withVersion(sound, 11), allowStale(sound))
     expect(head.format).toBe(3)
     expect(head.isStale).toBeUndefined()
 
@@ -655,22 +674,28 @@ describe('a stale backup', () => {
     onTestFinished(() => void busy.close())
     const servers = new Map([['n1', { host: '127.0.0.1', httpPort: (busy.address() as AddressInfo).port }]])
     const readMetadata = async () => ({ ...sound.metadata, servers })
-    await expect(takeBackup(join(path, 'busy'), readMetadata, allowStale(sound))).rejects.toThrow('n1: busy')
+    await expect(takeBackup(join(folder, 'busy'), readMetadata, allowStale(sound))).rejects.toThrow(
+      'n1: busy',
+    )
     refusal = { status: 503, headers: { 'retry-after': '1' } } // it is loading the users
-    await expect(takeBackup(join(path, 'busy'), readMetadata, allowStale(sound))).rejects.toThrow('n1: busy')
+    await expect(takeBackup(join(folder, 'busy'), readMetadata, allowStale(sound))).rejects.toThrow(
+      'n1: busy',
+    )
   })
 
+  // Release 0.4.0 refuses format 4. A cluster at protocol version 10 may still go back to that release, so its
+  // backup keeps format 3, and has the field `znodesLeftOut`, which 0.4.0 reads as incomplete.
   test.each([
-    [10, { format: 3, znodesLeftOut: 0 }],
-    [11, { format: 4 }],
+    { version: 10, guard: { format: 3, znodesLeftOut: 0 } },
+    { version: 11, guard: { format: 4 } },
   ])(
-    'names a chain without a copy, and does not look complete to release 0.4.0, in protocol version %i',
-    async (version, guard) => {
-      const survivor = await start(`half-${version}`, 'cluster-12')
+    'names a chain without a copy, and does not look complete to release 0.4.0, in protocol version $version',
+    async ({ version, guard }) => {
+      const survivor = await startServer(`half-${version}`, 'cluster-12')
       onTestFinished(survivor.close)
       vi.spyOn(survivor.server.hosted(C0) ?? expect.fail(), 'held', 'get').mockReturnValue(null)
       survivor.server.loseSession()
-      const file = join(path, `half-${version}.backup`)
+      const file = join(folder, `half-${version}.backup`)
       await takeBackup(file, withVersion(survivor, version), allowStale(survivor))
       const { head } = await readAndVerifyBackup(await openBackup(file))
       expect(head).toMatchObject({ isStale: true, chains: ['c1'], chainsLeftOut: ['c0'], ...guard })
@@ -679,10 +704,10 @@ describe('a stale backup', () => {
 })
 
 test('a backup names a restore that begins while the chains are copied', async () => {
-  const { metadata, close } = await start('restoring', 'cluster-13', { chains: 1 })
+  const { metadata, close } = await startServer('restoring', 'cluster-13', { chains: 1 })
   onTestFinished(close)
   const restore = { backup: 'monday', takenAt: '2030-01-01', part: { type: 'keys', prefix: null } }
   const readRestores = vi.fn().mockResolvedValueOnce([]).mockResolvedValue([restore])
-  const { head } = await takeBackup(join(path, 'restoring.backup'), async () => metadata, { readRestores })
+  const { head } = await takeBackup(join(folder, 'restoring.backup'), async () => metadata, { readRestores })
   expect(head.unfinishedRestores).toEqual([restore])
 })
