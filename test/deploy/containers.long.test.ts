@@ -12,13 +12,13 @@ const BASE_IMAGE = 'docker.io/library/node:26-slim'
 const TIMEOUT_MS = 1_800_000
 const POLL_OPTIONS = { timeout: 300_000, interval: 2000 }
 
-const missing = ['podman', 'podman-compose'].filter(
+const missingPrograms = ['podman', 'podman-compose'].filter(
   (name) => spawnSync(name, ['--version']).error !== undefined,
 )
-if (missing.length > 0)
+if (missingPrograms.length > 0)
   console.warn(
-    `the compose file is not tried, because ${missing.join(' and ')} are missing: apt-get install`,
-    ...missing,
+    `the compose file is not tried, because ${missingPrograms.join(' and ')} are missing: apt-get install`,
+    ...missingPrograms,
   )
 
 /** Process limits that a container can set without root on the host. */
@@ -41,7 +41,7 @@ const catenary = async (...words: string[]) => podman('exec', 'catenary-test_n1_
 
 beforeAll(async () => {
   writeFileSync(env.CONTAINERS_CONF, SETTINGS)
-  if (missing.length > 0) return
+  if (missingPrograms.length > 0) return
   const findLocally = () => podman('image', 'exists', BASE_IMAGE)
   const pull = () => podman('pull', '--quiet', BASE_IMAGE)
   const buildLocally = () => run('test/deploy/base-image.sh', [BASE_IMAGE], options)
@@ -54,13 +54,14 @@ beforeAll(async () => {
 }, TIMEOUT_MS)
 
 afterAll(async () => {
-  if (missing.length === 0) await compose('down', '--volumes')
+  if (missingPrograms.length === 0) await compose('down', '--volumes')
   rmSync(folder, { recursive: true, force: true })
 }, TIMEOUT_MS)
 
-test.skipIf(missing.length > 0)(
+test.skipIf(missingPrograms.length > 0)(
   'the compose file starts three nodes that are not root, and that survive the loss of one and a restart of all',
   async () => {
+    // The cluster is founded, and its nodes run as an ordinary user.
     await compose('run', '--rm', '-T', 'n1', 'node', 'init', '--host=n1')
     await compose('up', '--detach')
     const untilHealthy = () => vi.waitFor(() => catenary('health'), POLL_OPTIONS)
@@ -80,7 +81,8 @@ test.skipIf(missing.length > 0)(
     await untilHealthy()
     expect(await catenary('get', 'greeting')).toBe('good day\n')
 
-    // The first node loses its disk. It must not found a second cluster.
+    // The first node loses its disk. It must not found a second cluster. The deletion may report an error,
+    // because the node still runs. The log line below shows that it has worked.
     await podman('exec', 'catenary-test_n1_1', 'find', '/data', '-mindepth', '1', '-delete').catch(() => {})
     await podman('restart', '--time=0', 'catenary-test_n1_1')
     const logs = async () => (await run('podman', ['logs', 'catenary-test_n1_1'], options)).stderr

@@ -19,12 +19,16 @@ const COORDINATOR_HTTP_PORT = 9001
 const BACKUP_FILE = /catenary-\w+\.backup/
 const canRun = process.getuid?.() === 0 && spawnSync('micromamba', ['--version']).error === undefined
 
-/** Returns the commands in the first block below a text of the page. */
-const commandsBelow = (text: string): string[] =>
-  (/```sh\n(.*?)\n```/s.exec(PAGE.slice(PAGE.indexOf(text)))?.[1] ?? '')
+/** Returns the commands in the first shell block below a text of the page, without their comments. */
+function commandsBelow(text: string): string[] {
+  expect(PAGE).toContain(text)
+  const block = /```sh\n(.*?)\n```/s.exec(PAGE.slice(PAGE.indexOf(text)))?.[1]
+  if (block === undefined) throw new Error(`the page has no commands below ${text}`)
+  return block
     .replaceAll('\\\n', '')
     .split('\n')
     .map((line) => line.replace(/ +#.*/, ''))
+}
 
 async function startKubernetes() {
   const folder = mkdtempSync(join(tmpdir(), 'catenary-kubernetes-'))
@@ -66,8 +70,8 @@ async function startKubernetes() {
 /** Starts Kubernetes, and returns the commands and checks that the steps of the test share. */
 async function startDeployment() {
   const { plane, kubelet, attempt, run } = await startKubernetes()
-  const runAll = async (below: string) => {
-    for (const line of commandsBelow(below)) await run(line)
+  const runCommandsBelow = async (text: string) => {
+    for (const line of commandsBelow(text)) await run(line)
   }
   const catenary = (words: string, pod = 'catenary-0') => `kubectl exec ${pod} -- catenary ${words}`
   const nodes = async (): Promise<{ node: string; host: string; coordinator: string }[]> =>
@@ -105,7 +109,7 @@ async function startDeployment() {
     plane,
     kubelet,
     run,
-    runAll,
+    runCommandsBelow,
     nodes,
     nodeIn,
     clusterId,
@@ -119,12 +123,13 @@ async function startDeployment() {
 type Deployment = Awaited<ReturnType<typeof startDeployment>>
 
 /** The pods wait, and do not create a cluster by themselves. */
-async function foundCluster({ kubelet, run, runAll, expectFoundingRefused }: Deployment) {
-  await runAll('**Start the pods.**')
-  await expect.poll(() => kubelet.pods.length, POLL_OPTIONS).toBe(3)
+async function foundCluster({ kubelet, run, runCommandsBelow, expectFoundingRefused }: Deployment) {
+  await runCommandsBelow('**Start the pods.**')
+  await expect.poll(() => kubelet.pods.length, POLL_OPTIONS).toBe(FIRST_PODS.length)
   for (const pod of FIRST_PODS)
     await expect.poll(() => kubelet.pod(pod).output, POLL_OPTIONS).toContain('all peers are empty')
   expect(await run('kubectl exec catenary-0 -- cat /proc/1/comm')).toBe('tini\n')
+  // No cluster can be founded while a peer is down.
   kubelet.pod('catenary-2').signal('SIGKILL')
   await expectFoundingRefused('catenary-0', /not every peer has answered that it is empty\. catenary-2/)
   // The pod prints the message once more after its restart.
@@ -132,9 +137,10 @@ async function foundCluster({ kubelet, run, runAll, expectFoundingRefused }: Dep
     .poll(() => kubelet.pod('catenary-2').output.match(/all peers are empty/g), POLL_OPTIONS)
     .toHaveLength(2)
   expect(kubelet.restarts.splice(0)).toEqual(['catenary-2'])
-  await runAll('**Found the cluster**')
+  await runCommandsBelow('**Found the cluster**')
 }
 
+/** Starts a pod that keeps writing with a native client and a Redis client. */
 async function startApplication({ plane, kubelet, run, settle }: Deployment) {
   const [password, ca] = await Promise.all(commandsBelow('**Connect applications**').map(run))
   const { spec } = kubelet.pod('catenary-0').pod
@@ -156,19 +162,19 @@ async function startApplication({ plane, kubelet, run, settle }: Deployment) {
       containers: [container],
     },
   })
-  await expect.poll(() => kubelet.pods.length, POLL_OPTIONS).toBe(4)
+  await expect.poll(() => kubelet.pods.length, POLL_OPTIONS).toBe(FIRST_PODS.length + 1)
   await settle(FIRST_PODS)
 }
 
 /** A pod of the CronJob takes a backup, and another one restores a deleted key from it. */
-async function backUpAndRestore({ kubelet, run, runAll }: Deployment) {
+async function backUpAndRestore({ kubelet, run, runCommandsBelow }: Deployment) {
   await run('kubectl exec catenary-0 -- catenary put shop:day monday')
-  await runAll('**Create the volume for backups,**')
+  await runCommandsBelow('**Create the volume for backups,**')
   const [file = ''] = BACKUP_FILE.exec(kubelet.pod('job/first-backup').output) ?? []
   expect(await run('kubectl get pods -l app.kubernetes.io/name=catenary -o name')).not.toContain('backup')
 
   await run('kubectl exec catenary-0 -- catenary delete shop:day')
-  await runAll('**To reach the files,**')
+  await runCommandsBelow('**To reach the files,**')
   for (const line of commandsBelow('**Restore a file**')) await run(line.replace(BACKUP_FILE, file))
   expect(await run('kubectl exec catenary-0 -- catenary get shop:day')).toContain('monday')
 }
@@ -185,20 +191,28 @@ async function restartAllPods({ kubelet, run, expectFoundingRefused, settle }: D
 }
 
 /** The pod that has founded the cluster loses its volume. Nobody runs a command of ours. */
-async function loseFoundersVolume({ kubelet, runAll, nodeIn, expectFoundingRefused, settle }: Deployment) {
+async function loseFoundersVolume({
+  kubelet,
+  runCommandsBelow,
+  nodeIn,
+  expectFoundingRefused,
+  settle,
+}: Deployment) {
   const since = kubelet.pods.length
-  await runAll('**A volume is lost.**')
+  await runCommandsBelow('**A volume is lost.**')
   await expect.poll(() => kubelet.pods.length, POLL_OPTIONS).toBe(since + 1)
   await expect.poll(() => kubelet.pod('catenary-0').pid, POLL_OPTIONS).not.toBeNull()
   await expectFoundingRefused('catenary-0', /no cluster was founded|no node waits/)
   await settle(['catenary-0'], { since })
+  // The pod has joined as a new node, after n1 to n3.
   expect(await nodeIn('catenary-0')).toBe('n4')
 }
 
-async function growAndShrink({ kubelet, run, runAll, nodes, nodeIn, settle }: Deployment) {
-  await runAll('**Grow.**')
+async function growAndShrink({ kubelet, run, runCommandsBelow, nodes, nodeIn, settle }: Deployment) {
+  await runCommandsBelow('**Grow.**')
   await settle(['catenary-3', 'catenary-4'])
   expect((await nodes()).filter(({ coordinator }) => /leader|follower/.test(coordinator))).toHaveLength(5)
+  // The page calls the two new nodes n5 and n6, but they may have joined in either order.
   const names = { n6: await nodeIn('catenary-4'), n5: await nodeIn('catenary-3') }
   for (const line of commandsBelow('**Shrink.**'))
     await run(line.replace(/\bn[56]\b/, (name) => names[name as keyof typeof names] ?? ''))
@@ -209,7 +223,7 @@ async function growAndShrink({ kubelet, run, runAll, nodes, nodeIn, settle }: De
 }
 
 /** In a rolling update, a pod that says that it is ready has a coordinator that takes part. */
-async function rollOutUpdate({ kubelet, runAll, settle }: Deployment) {
+async function rollOutUpdate({ kubelet, runCommandsBelow, settle }: Deployment) {
   const since = kubelet.pods.length
   const { spec } = kubelet.pod('catenary-0').pod
   const readyTooEarly: string[] = []
@@ -224,7 +238,7 @@ async function rollOutUpdate({ kubelet, runAll, settle }: Deployment) {
     await expect.poll(() => probe(SERVER_HTTP_PORT), { ...POLL_OPTIONS, interval: 50 }).toBe('ok\n')
     if ((await probe(COORDINATOR_HTTP_PORT)) !== 'ok\n') readyTooEarly.push(pod)
   }
-  await Promise.all([runAll('**Update.**'), ...FIRST_PODS.map(watchProbes)])
+  await Promise.all([runCommandsBelow('**Update.**'), ...FIRST_PODS.map(watchProbes)])
   await settle(FIRST_PODS, { since })
   expect(readyTooEarly).toEqual([])
 }
@@ -252,11 +266,11 @@ async function hangCoordinators({ kubelet, run, untilApplicationWrites, settle }
 }
 
 /** Two machines die with their volumes, so their nodes cannot leave the chain in good order. */
-async function loseTwoVolumes({ kubelet, run, runAll, nodes, settle }: Deployment) {
+async function loseTwoVolumes({ kubelet, run, runCommandsBelow, nodes, settle }: Deployment) {
   const since = kubelet.pods.length
   for (const pod of FIRST_PODS.slice(0, 2)) await run(`kubectl exec ${pod} -- rm /data/node.json`)
   for (const pod of FIRST_PODS.slice(0, 2)) kubelet.pod(pod).signal('SIGKILL')
-  await runAll('**Two volumes are lost.**')
+  await runCommandsBelow('**Two volumes are lost.**')
   await settle(['catenary-0', 'catenary-1'], { since })
   expect(await nodes()).toHaveLength(3)
 }

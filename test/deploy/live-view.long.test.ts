@@ -1,4 +1,8 @@
-/** One page of `catenary lab --connect` stays open while a real cluster grows, and while a server dies. */
+/**
+ * One page of `catenary lab --connect` stays open while a real cluster grows, and while a server dies. Each
+ * `waitFor` is an assertion: it fails if the element does not appear. To look at the page, set SCREENSHOT to
+ * the path of a PNG file.
+ */
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { findFreePorts } from '../../server/node/process/free-ports.ts'
 import { catenary, startCatenary } from '../cli/run-catenary.ts'
@@ -9,6 +13,7 @@ import { addressOf, directory, found, node, REDUNDANT, tokenOf, useNodes } from 
 
 useNodes()
 
+/** Starts `catenary lab` with these arguments, and returns a browser page that shows its live view. */
 async function openLiveView(args: readonly string[]) {
   const [port] = await findFreePorts(1)
   const lab = startCatenary(['lab', '--port', String(port), ...args])
@@ -62,9 +67,11 @@ test.each(['tcp', 'nats'])(
       await run('slots', 'move', '0-16000', '--to', 'c1', '--wait')
       await run('slots', 'move', '100-4000,16001-16383', '--to', 'c0', '--wait')
       await page.getByRole('button', { name: 'Details' }).click()
+      // c1 got the slots 0 to 16000, and gave back 100 to 4000.
       await page.getByText('c1 owns 0-99 4001-16000').waitFor()
       await page.getByText('c0 now owns slots 100-4000 16001-16383').waitFor()
 
+      // The second chain is removed again.
       await run('scale', '--chains', '1', '--wait')
       await page.getByText('c1 was removed').waitFor()
 
@@ -100,7 +107,7 @@ test('the client port of one server is enough to see the whole chain and its hea
     await page.getByText('All is well.').waitFor()
   }))
 
-test('idle nodes are drawn with their names, and do not lack a lease', async () => {
+test('idle nodes are drawn with their names, and are shown as needing no lease', async () => {
   const a = await found('a')
   for (const name of ['b', 'c']) await node(name, { join: await tokenOf('a') }).says('is ready')
   await a.says(REDUNDANT)
@@ -114,6 +121,7 @@ test('idle nodes are drawn with their names, and do not lack a lease', async () 
   }
   const leases = () => page.locator('svg title', { hasText: 'lease' }).allTextContents()
   await expect.poll(leases).toEqual(Array(3).fill('idle: needs no lease'))
+  // No coordinator is shown under a generic name, such as Z1 or coordinator-1.
   expect(await page.getByText(/\bZ\d|coordinator-\d/).count()).toBe(0)
   if (process.env['SCREENSHOT'] !== undefined) await page.screenshot({ path: process.env['SCREENSHOT'] })
 })

@@ -58,7 +58,8 @@ afterAll(() => {
 describe.each(PACKAGES)('the tarball of %s', (name) => {
   test('passes publint', () => run(['npx', '--no', '--', 'publint', '--strict', tarballOf(name)]))
 
-  test('passes attw', () => run(['npx', '--no', '--', 'attw', tarballOf(name)]))
+  test('passes attw, which checks that its types can be resolved', () =>
+    run(['npx', '--no', '--', 'attw', tarballOf(name)]))
 
   test('has its README and licence, and no tests, source maps or hidden files', async () => {
     const files = await run(['tar', '-tzf', tarballOf(name)])
@@ -124,6 +125,7 @@ describe.each(NODE_VERSIONS)('on Node.js %s, in an empty project', (version) => 
       expect(await run(['node', fileNameOf(example)], fullProject, withStore)).toBe(promisedOutputOf(example))
     }
 
+    // The first program needs only the client package.
     const clientOnlyProject = await projectWith('catenary-client')
     const [first = expect.fail()] = programs
     writeFileSync(
@@ -131,6 +133,8 @@ describe.each(NODE_VERSIONS)('on Node.js %s, in an empty project', (version) => 
       first.code.replace("'catenary'", "'catenary-client'"),
     )
     expect(await run(['node', fileNameOf(first)], clientOnlyProject, withStore)).toBe(promisedOutputOf(first))
+
+    // Each entry point of that package can also be loaded from CommonJS.
     const requires = ['', '/coordinator', '/recipes'].map((entry) => `require('catenary-client${entry}')`)
     expect(await run(['node', '-e', requires.join(';')], clientOnlyProject, env)).toBe('')
   })
@@ -169,6 +173,7 @@ import { startStore } from 'catenary/testing'
 import { connect } from 'catenary-client'
 import { coordinator } from 'catenary-client/coordinator'
 `
+/** The same imports for CommonJS. */
 const REQUIRES = IMPORTS.replace(/import (.*) from (.*)/g, 'const $1 = require($2)')
 const JEST_TEST = `
 test('a failover under fake timers', async () => {
@@ -194,25 +199,26 @@ test('a failover under fake timers', async () => {
 `
 
 test.each([
-  { file: 'plain.test.js', imports: REQUIRES, node: [], flags: [] },
-  { file: 'typed.test.ts', imports: IMPORTS, node: [], flags: ['--preset=ts-jest'] },
+  { file: 'plain.test.js', imports: REQUIRES, nodeFlags: [], jestFlags: [] },
+  { file: 'typed.test.ts', imports: IMPORTS, nodeFlags: [], jestFlags: ['--preset=ts-jest'] },
   {
     file: 'module.test.mjs',
     imports: `import { jest } from '@jest/globals'${IMPORTS}`,
-    node: ['--experimental-vm-modules'],
-    flags: [],
+    nodeFlags: ['--experimental-vm-modules'],
+    jestFlags: [],
   },
-])('Jest runs $file, and no handle stays open', async ({ file, imports, node, flags }) => {
+])('Jest runs $file, and no handle stays open', async ({ file, imports, nodeFlags, jestFlags }) => {
   write(file, imports + JEST_TEST)
-  const jest = ['node_modules/jest/bin/jest.js', '--detectOpenHandles', ...flags, file]
-  const jestOutput = await run([process.execPath, ...node, ...jest])
+  const jest = ['node_modules/jest/bin/jest.js', '--detectOpenHandles', ...jestFlags, file]
+  const jestOutput = await run([process.execPath, ...nodeFlags, ...jest])
   expect(jestOutput).toMatch(/Tests: +1 passed/)
   expect(jestOutput).not.toContain('open handle')
 })
 
+/** This code uses values of one package where the types of the other one are expected. */
 const MIXED_TYPES = `${IMPORTS}
-import type * as small from 'catenary-client'
-export async function mix(): Promise<[small.Client, small.StoreError]> {
+import type * as clientPackage from 'catenary-client'
+export async function mix(): Promise<[clientPackage.Client, clientPackage.StoreError]> {
   const client = await (await startStore()).connect()
   client.on('reconfigure', ({ members }) => members.join())
   // @ts-expect-error: the event has no such field
@@ -223,13 +229,13 @@ export async function mix(): Promise<[small.Client, small.StoreError]> {
 `
 
 test.each([
-  ['node16', 'node16', ['mixed.cts', 'mixed.mts']],
-  ['nodenext', 'nodenext', ['mixed.cts', 'mixed.mts']],
-  ['bundler', 'preserve', ['mixed.ts']],
-  ['node10', 'commonjs', ['mixed.ts']],
+  { resolution: 'node16', module: 'node16', files: ['mixed.cts', 'mixed.mts'] },
+  { resolution: 'nodenext', module: 'nodenext', files: ['mixed.cts', 'mixed.mts'] },
+  { resolution: 'bundler', module: 'preserve', files: ['mixed.ts'] },
+  { resolution: 'node10', module: 'commonjs', files: ['mixed.ts'] },
 ])(
-  'the types of the two packages fit each other with moduleResolution %s',
-  async (resolution, module, files) => {
+  'the types of the two packages fit each other with moduleResolution $resolution',
+  async ({ resolution, module, files }) => {
     for (const file of files) write(file, MIXED_TYPES)
     const options = `--noEmit --strict --target es2022 --types node --module ${module} --moduleResolution ${resolution}`
     expect(

@@ -16,7 +16,7 @@ import { FOREIGN_CA, openImpostor, withWrongKey } from '../support/impostor.ts'
 import { startNatsServer } from '../support/nats-server.ts'
 import { addressOf, caOf, directory, found, passwordOf, useNodes } from '../support/nodes.ts'
 
-/** Runs the application with a URL or with the options of `connect`, and returns its result. */
+/** Runs the application with a URL or with the options of `connect`, and returns 'works' or its error. */
 type Application = (target: string | object) => Promise<string>
 
 const HOST = '127.0.0.1'
@@ -44,6 +44,7 @@ async function run([program = '', ...args]: readonly string[], cwd = project): P
 
 const install = (name: string) => run(['npm', 'install', '--no-audit', '--no-fund', '--prefer-offline', name])
 
+/** Returns an application that runs this command, with the target as its last argument. */
 function runWith(...command: string[]): Application {
   return (target) => run([...command, JSON.stringify(target)])
 }
@@ -99,19 +100,23 @@ afterAll(() => rmSync(folder, { recursive: true, force: true }))
 
 describe('without the package nats', () => {
   test.each(Object.entries(APPLICATIONS))('%s runs a mirror with TLS and a login', async (name, start) => {
+    // `found` starts a new cluster of one node, which the helpers below know by the name 'a'.
     const [application] = await Promise.all([start(), found('a')])
     const url = `catenarys://app:${passwordOf('app')}@${addressOf('a')}`
     expect(await application(`${url}?ca=${directory('a').caFile}`)).toBe('works')
     expect(await application(`${url}?fingerprint=${clusterCaFingerprint(caOf('a').ca)}`)).toBe('works')
+    // Without a CA or a fingerprint, only Deno refuses the login. Its error says what to add to the URL.
     expect(await application(url)).toMatch(
       name === 'Deno' ? /^UNAUTHENTICATED: .*Deno.*\?ca=FILE/ : /^works$/,
     )
+    // The client loads nats only when it is needed, and then explains that the package is missing.
     expect(await application({ servers: ['n1'], transport: `nats://${HOST}:1` })).toMatch(NATS_IS_MISSING)
   })
 
   test('the CommonJS files of the client can be bundled, too', async () => {
     const files = '--alias:catenary-client=./node_modules/catenary-client/dist/client/index.cjs'
     const application = await bundle([...ESBUILD, files], 'required.cjs', process.execPath)
+    // This error comes from the client, so the bundle has loaded and runs.
     expect(await application({ servers: ['n1'], transport: `nats://${HOST}:1` })).toMatch(NATS_IS_MISSING)
   })
 })
@@ -155,16 +160,16 @@ describe('with the package nats', () => {
     return () => store.close({ failed: false }).then(() => broker.dispose())
   })
 
-  const others = Object.entries(APPLICATIONS).filter(([name]) => name !== 'esbuild (esm)')
-  test.each(others)('%s runs a mirror over NATS', async (_, start) => {
+  const withoutEsmBundle = Object.entries(APPLICATIONS).filter(([name]) => name !== 'esbuild (esm)')
+  test.each(withoutEsmBundle)('%s runs a mirror over NATS', async (_, start) => {
     const application = await start()
     expect(await application(target)).toBe('works')
   })
 
   // In an ES module from esbuild, no CommonJS package can require the modules of Node.js.
   test('esbuild (esm) needs nats outside the bundle, and the error says so', async () => {
-    const whole = await APPLICATIONS['esbuild (esm)']()
-    expect(await whole(target)).toMatch(/^BAD_ARGUMENT: .*external/)
+    const withNatsInside = await APPLICATIONS['esbuild (esm)']()
+    expect(await withNatsInside(target)).toMatch(/^BAD_ARGUMENT: .*external/)
     const bundler = [...ESBUILD, '--format=esm', '--external:nats']
     const application = await bundle(bundler, 'project/out.mjs', process.execPath)
     expect(await application(target)).toBe('works')

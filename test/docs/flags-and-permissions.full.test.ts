@@ -21,6 +21,7 @@ g = _, _
 e = some(where (p.eft == allow))
 [matchers]
 m = r.obj == p.obj && g(r.sub, p.sub)`
+const MIRROR_BYTES_MAX = 20_000
 
 let solo: SoloServer
 let url: string
@@ -46,10 +47,11 @@ async function writeRules(prefix: string) {
   return rules
 }
 
+/** Starts an instance of an application, with its own client, its own mirror of `prefix` and an enforcer. */
 async function startInstance(prefix: string, model: unknown = newModelFromString(MODEL)) {
   const client = await connect(url)
   onTestFinished(() => client.close())
-  const mirror = await client.view(prefix).mirror({ bytesMax: 20_000 })
+  const mirror = await client.view(prefix).mirror({ bytesMax: MIRROR_BYTES_MAX })
   const errors: Error[] = []
   const enforcer = await mirroredEnforcer(mirror, model, { onError: (error: Error) => errors.push(error) })
   return { errors, allows: (user: string): Promise<boolean> => enforcer.enforce(user, 'data') }
@@ -59,12 +61,13 @@ test.each(['alice', 'admins'])(
   'the very next check in every instance obeys the deletion of %s',
   async (key) => {
     const instances = await Promise.all([1, 2, 3].map(() => startInstance(`${key}/`)))
-    const check = () => Promise.all(instances.map(({ allows }) => allows('alice')))
+    const distinctAnswers = async () =>
+      new Set(await Promise.all(instances.map(({ allows }) => allows('alice'))))
     for (let n = 0; n < 25; n++) {
       const rules = await writeRules(`${key}/`)
-      expect(await check()).toEqual([true, true, true])
+      expect(await distinctAnswers()).toEqual(new Set([true]))
       await rules.delete(key)
-      expect(await check()).toEqual([false, false, false])
+      expect(await distinctAnswers()).toEqual(new Set([false]))
     }
   },
 )
@@ -75,7 +78,10 @@ test('a permitted request is never refused while transactions rename its role', 
   const answers = new Set<boolean>()
   let isDone = false
   const checkers = [1, 2, 3].map(async () => {
-    for (; !isDone; await new Promise(setImmediate)) answers.add(await allows('alice'))
+    while (!isDone) {
+      answers.add(await allows('alice'))
+      await new Promise(setImmediate)
+    }
   })
   for (let n = 0; n < 50; n++) {
     const write = [
@@ -100,14 +106,15 @@ test('a rule under two keys holds until both are deleted', async () => {
   expect(await allows('alice')).toBe(false)
 })
 
-test('a bad value is reported, and costs only the rule that it has replaced', async () => {
+test('a value that is not a rule is reported, and the other rules still hold', async () => {
   const rules = await writeRules('bad/')
   const { allows, errors } = await startInstance('bad/')
   for (const value of ['not JSON', 'null', '[]', '["g","bob"]', '["g","bob",1]', '["r","bob","data"]']) {
     await rules.put('bob', ['g', 'bob', 'admin'])
     expect(await allows('bob')).toBe(true)
     await writer.put('bad/bob', value)
-    expect([await allows('alice'), await allows('bob')]).toEqual([true, false])
+    expect(await allows('alice'), value).toBe(true)
+    expect(await allows('bob'), value).toBe(false)
     expect(errors.pop()?.message).toContain('"bob" is left out')
   }
 })
@@ -120,7 +127,9 @@ test('a deny rule that becomes malformed does not permit its request', async () 
   const rules = writer.view('deny/')
   await rules.put('ban', ['p', '42', 'data', 'deny'])
   const { allows } = await startInstance('deny/', model)
-  expect([await allows('alice'), await allows('42')]).toEqual([true, false])
+  expect(await allows('alice')).toBe(true)
+  expect(await allows('42')).toBe(false)
+  // A field that is not a string makes the rule malformed.
   await rules.put('ban', ['p', 42, 'data', 'deny'])
   expect(await allows('42')).toBe(false)
   await rules.delete('ban')
@@ -131,15 +140,16 @@ test('a ban by a role that becomes malformed does not permit its request', async
   const rules = await writeRules('ban/')
   const { allows } = await startInstance('ban/', `${MODEL} && !g(r.sub, "banned")`)
   expect(await allows('alice')).toBe(true)
+  // This rule has one field too many.
   await rules.put('ban', ['g', 'alice', 'banned', 'for ever'])
   expect(await allows('alice')).toBe(false)
 })
 
-test('it refuses without a copy, and then knows of a rule that was deleted meanwhile', async () => {
+test('all requests are refused while the rules are too large to mirror, and a deletion meanwhile is obeyed', async () => {
   const rules = await writeRules('large/')
   const { allows, errors } = await startInstance('large/')
   expect(await allows('alice')).toBe(true)
-  await rules.put('load', 'x'.repeat(40_000))
+  await rules.put('load', 'x'.repeat(2 * MIRROR_BYTES_MAX))
   expect(await allows('alice')).toBe(false)
   expect(errors).toMatchObject([{ code: 'TOO_LARGE' }])
   await rules.delete('alice')

@@ -23,20 +23,29 @@ function filesIn(folder: string): string[] {
   )
 }
 
-test.each(PAGES)('%s: links lead to files', (page) => {
-  for (const [, target = ''] of read(page).matchAll(LINK_TO_FILE))
-    expect(existsSync(join(ROOT, dirname(page), target)), target).toBe(true)
+test('links lead to files', () => {
+  const links = PAGES.flatMap((page) =>
+    [...read(page).matchAll(LINK_TO_FILE)].map(([, target = '']) => ({ page, target })),
+  )
+  expect(links).not.toEqual([])
+  expect(links.filter(({ page, target }) => !existsSync(join(ROOT, dirname(page), target)))).toEqual([])
 })
 
-test.each(PAGES)('%s: links lead to headings', (page) => {
-  for (const [, target = '', anchor = ''] of read(page).matchAll(LINK_WITH_ANCHOR)) {
-    const path = target === '' ? page : join(dirname(page), target)
-    if (path.endsWith('.md')) expect(anchorsOf(read(path)), `${path}#${anchor}`).toContain(anchor)
-  }
+test('links lead to headings', () => {
+  const links = PAGES.flatMap((page) =>
+    [...read(page).matchAll(LINK_WITH_ANCHOR)].map(([, target = '', anchor = '']) => ({
+      page,
+      targetPage: target === '' ? page : join(dirname(page), target),
+      anchor,
+    })),
+  ).filter(({ targetPage }) => targetPage.endsWith('.md'))
+  expect(links).not.toEqual([])
+  expect(links.filter(({ targetPage, anchor }) => !anchorsOf(read(targetPage)).includes(anchor))).toEqual([])
 })
 
 test('every page in docs/ can be reached from its index', () => {
   const reached = new Set(['docs/README.md'])
+  // The loop also visits the pages that it adds to the set.
   for (const page of reached)
     for (const [, target = ''] of read(page).matchAll(LINK_TO_PAGE)) {
       const path = join(dirname(page), target)

@@ -47,7 +47,9 @@ describe('the table', () => {
   })
 
   test('is reported if it is not a literal', () => {
-    expect(offencesOf({ 'protocol/invariants.ts': 'export const INVARIANTS = make()' })).toHaveLength(1)
+    expect(offencesOf({ 'protocol/invariants.ts': 'export const INVARIANTS = make()' })).toEqual([
+      expect.stringContaining('found no `INVARIANTS = {`'),
+    ])
     expect(offencesOf({ 'protocol/invariants.ts': 'export const INVARIANTS = {\n A: b,\n}' })).toEqual([
       'protocol/invariants.ts:2: after A expected a colon and a plain string, the statement',
     ])
@@ -55,7 +57,7 @@ describe('the table', () => {
 })
 
 describe('the page', () => {
-  const page = (text: string) => offencesOf({ 'docs/internals/INVARIANTS.md': text })
+  const offencesOfPage = (text: string) => offencesOf({ 'docs/internals/INVARIANTS.md': text })
 
   test('is reported with all required sections if it is missing', () => {
     expect(offencesOf({}, ['docs/internals/INVARIANTS.md'])).toEqual([
@@ -64,14 +66,14 @@ describe('the page', () => {
   })
 
   test('is reported if it lacks a section', () => {
-    expect(page("## NoRust\na link isn't rusty\n")).toEqual([
+    expect(offencesOfPage("## NoRust\na link isn't rusty\n")).toEqual([
       'protocol/invariants.ts:4: EvenCount has no section in docs/internals/INVARIANTS.md; add "## EvenCount" that opens with: links come in pairs',
     ])
   })
 
   test('is reported for a differing statement, an unknown or repeated name, or a missing file', () => {
     const text = `${VALID_PROJECT['docs/internals/INVARIANTS.md']}\n## NoRust\na link is rusty\n## Shine\n\n\`chain/gone.ts\`\n`
-    expect(page(text.replace('in pairs', 'in threes'))).toEqual([
+    expect(offencesOfPage(text.replace('in pairs', 'in threes'))).toEqual([
       'docs/internals/INVARIANTS.md:9: EvenCount opens with "links come in threes", but protocol/invariants.ts says "links come in pairs"',
       'docs/internals/INVARIANTS.md:13: NoRust has a second section',
       'docs/internals/INVARIANTS.md:15: "Shine" is not a name in protocol/invariants.ts',
@@ -80,11 +82,13 @@ describe('the page', () => {
   })
 
   test('may show headings in a fenced block', () => {
-    expect(page(`${VALID_PROJECT['docs/internals/INVARIANTS.md']}\n\`\`\`\n## Shine\n\`\`\`\n`)).toEqual([])
+    expect(
+      offencesOfPage(`${VALID_PROJECT['docs/internals/INVARIANTS.md']}\n\`\`\`\n## Shine\n\`\`\`\n`),
+    ).toEqual([])
   })
 })
 
-test('an invariant that only a comment names is not asserted', () => {
+test('an invariant that the code names only in a comment is reported as not asserted', () => {
   const code = "invariant('EvenCount', true, () => '') // 'NoRust'"
   expect(offencesOf({ 'chain/a.ts': code })).toEqual([
     expect.stringMatching(/^protocol\/invariants\.ts:3: NoRust is asserted nowhere/),

@@ -63,7 +63,7 @@ describe('import edges', () => {
     ])
   })
 
-  test('every edge of the plan is allowed, and tests may import everything', async () => {
+  test('imports that follow the layers are allowed, and tests may import everything', async () => {
     const from = (...folders: string[]) => folders.map((name) => `import '../${name}/a.ts'`).join('\n')
     const fromDeeper = (...folders: string[]) => from(...folders.map((name) => `../${name}`))
     const files = {
@@ -130,7 +130,9 @@ describe('import edges', () => {
     "let b: import('../workbench/sim/b.ts').B",
     "const half = a / 2; import '../workbench/sim/b.ts' // half / 2",
   ])('sees %s', async (line) => {
-    expect(await offencesOf({ 'runtime/a.ts': line })).toHaveLength(1)
+    expect(await offencesOf({ 'runtime/a.ts': line })).toEqual([
+      expect.stringContaining("runtime/a.ts:1: imports '../workbench/sim/b.ts', but"),
+    ])
   })
 
   test.each([
@@ -144,7 +146,7 @@ describe('import edges', () => {
     expect(await offencesOf({ 'runtime/a.ts': line })).toEqual([])
   })
 
-  test('an unknown folder of code must be given its place', async () => {
+  test('a folder of code that belongs to no layer is reported', async () => {
     expect(await offencesOf({ 'extras/a.ts': '' })).toEqual([
       expect.stringMatching(/^extras\/a\.ts:1: extras\/ is not a folder of the plan/),
     ])
@@ -152,14 +154,10 @@ describe('import edges', () => {
 })
 
 describe('pure cores', () => {
-  const cores = [
-    'protocol',
-    'chain',
-    'coordinator/raft',
-    'client/core',
-    'workbench/sim/kernel',
-    'workbench/sim/checker',
-  ]
+  const cores = ['protocol', 'chain', 'coordinator/raft', 'client/core', 'workbench/sim/checker']
+  const IMPURE_IMPORTED_FILE = expect.stringMatching(
+    /^runtime\/a\.ts:1: .* inside code that portable code runs/,
+  )
   const offences = [
     ['Date', 'const now = Date.now()'],
     ['Date', 'const now = cold ? 0 : new Date()'],
@@ -190,7 +188,15 @@ describe('pure cores', () => {
   })
 
   test.each(cores)('%s is a core', async (core) => {
-    expect(await offencesOf({ [`${core}/a.ts`]: 'export const now = () => Date.now()' })).toHaveLength(1)
+    expect(await offencesOf({ [`${core}/a.ts`]: 'export const now = () => Date.now()' })).toEqual([
+      expect.stringContaining(`inside a core (${core}/)`),
+    ])
+  })
+
+  test('the kernel of the simulator is portable code, which may not read a clock either', async () => {
+    expect(await offencesOf({ 'workbench/sim/kernel/a.ts': 'export const now = () => Date.now()' })).toEqual([
+      expect.stringContaining('inside portable code (workbench/sim/kernel/)'),
+    ])
   })
 
   test('code that runs in virtual time may use promises, but neither it nor its imports may read a clock', async () => {
@@ -202,19 +208,23 @@ describe('pure cores', () => {
       }),
     ).toEqual([])
     for (const line of ['setTimeout(f, 1)', 'process.env', 'Date.now()', "import 'node:fs'"])
-      expect(await offencesOf({ 'workbench/sim/server/a.ts': text, 'runtime/a.ts': line })).toHaveLength(1)
+      expect(await offencesOf({ 'workbench/sim/server/a.ts': text, 'runtime/a.ts': line }), line).toEqual([
+        IMPURE_IMPORTED_FILE,
+      ])
   })
 
-  test('the simulated Redis listener may use Buffer, but no clock; the teaching page may not', async () => {
+  test('the simulated Redis listener may use Buffer but no clock, and other simulated code may not use Buffer', async () => {
     const text = "import '../../../runtime/a.ts'"
     expect(await offencesOf({ 'workbench/sim/redis/a.ts': text, 'runtime/a.ts': 'Buffer.alloc(1)' })).toEqual(
       [],
     )
     expect(
       await offencesOf({ 'workbench/sim/server/a.ts': text, 'runtime/a.ts': 'Buffer.alloc(1)' }),
-    ).toHaveLength(1)
+    ).toEqual([IMPURE_IMPORTED_FILE])
     for (const line of ['setImmediate(f)', 'performance.now()', "import 'node:crypto'"])
-      expect(await offencesOf({ 'workbench/sim/redis/a.ts': text, 'runtime/a.ts': line })).toHaveLength(1)
+      expect(await offencesOf({ 'workbench/sim/redis/a.ts': text, 'runtime/a.ts': line }), line).toEqual([
+        IMPURE_IMPORTED_FILE,
+      ])
   })
 
   test.each(['transport', 'runtime', 'workbench/compare/load', 'cli', 'test/chain'])(
@@ -273,6 +283,7 @@ describe('shape of files', () => {
     expect(await offencesOf(files)).toEqual(['cli/a.ts:1: notice: a file of 501 lines'])
   })
 
+  // The body of the function replaces the @.
   test.each(['function f() {@}', 'const f = () => {@}', 'class C { f() {@} }'])(
     '%s gets a notice above 70 lines',
     async (form) => {

@@ -1,17 +1,29 @@
 import { expect, test } from 'vitest'
 import { runScript, tree } from './tree.ts'
 
+const SOURCE = `
+export function onWrite(a: number) {
+  gone(a)
+}
+class Listener {
+  #take(args: Args): boolean {
+    return false
+  }
+  readonly end = () => {}
+}`
+
 test('a link from a name to a source file is reported if that file no longer defines the name', () => {
-  const code = [
-    'export function onWrite(a: number) {\n  gone(a)\n}',
-    'class Listener {\n  #take(args: Args): boolean {\n    return false\n  }\n  readonly end = () => {}\n}',
-  ]
-  const page = ['onWrite', 'Listener', '#take', 'end', 'gone', 'onWrit'].map(
-    (name) => `[\`${name}\`](../chain/a.ts)`,
-  )
   const root = tree({
-    'chain/a.ts': code.join('\n'),
-    'docs/a.md': `${page.join('\n')}\n[\`x\`](../b.ts) [chain/a.ts](../chain/a.ts)\n`,
+    'chain/a.ts': SOURCE,
+    'docs/a.md': [
+      '[`onWrite`](../chain/a.ts) is a function.',
+      '[`Listener`](../chain/a.ts) is a class.',
+      '[`#take`](../chain/a.ts) is a private method.',
+      '[`end`](../chain/a.ts) is a property.',
+      '[`gone`](../chain/a.ts) is called, but not defined.',
+      '[`onWrit`](../chain/a.ts) is only the start of a name.',
+      '[`x`](../b.ts) has no file. [chain/a.ts](../chain/a.ts) names no code, and is not counted.',
+    ].join('\n'),
   })
   const { status, lines } = runScript('check-named-code.mjs', '--root', root)
   expect(status).toBe(1)

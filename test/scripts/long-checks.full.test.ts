@@ -15,6 +15,10 @@ const CHECK = `
     setTimeout(() => {}, 60_000)
   }`
 
+/**
+ * Creates a git repository with five fake long checks: redis/a, storage/b, mutants, seeds/slots
+ * and seeds/large. `run` runs the script there, and its `begun` lists the checks that were started.
+ */
 function createProject() {
   const cwd = tree({
     '.gitignore': '.long-checks',
@@ -58,21 +62,23 @@ test('a second run repeats what has failed, and goes on where the first was inte
 test('a result counts only for the code on which it was found', () => {
   const { cwd, run, commit } = createProject()
   expect(run(['redis']).begun).toEqual(['redis/a'])
+  // The result is reused while the code stays the same, also if the check is named by its path.
   expect(run(['test/redis/'])).toMatchObject({ status: 0, begun: [] })
-  for (const change of [
-    () => write(cwd, 'x.ts', '1'),
-    () => write(cwd, 'x.ts', '2'),
-    commit,
-    () => write(cwd, 'x.ts', '3'),
-  ]) {
+  const changes = {
+    'a new file': () => write(cwd, 'x.ts', '1'),
+    'an edit of an untracked file': () => write(cwd, 'x.ts', '2'),
+    'a commit': commit,
+    'an edit of a tracked file': () => write(cwd, 'x.ts', '3'),
+  }
+  for (const [what, change] of Object.entries(changes)) {
     change()
-    expect(run(['redis']).begun).toEqual(['redis/a'])
+    expect(run(['redis']).begun, `after ${what}`).toEqual(['redis/a'])
   }
 })
 
-test('a short search of seeds does not stand for a long one', () => {
+test('a short search of seeds does not count as the search of full length', () => {
   const { run } = createProject()
-  run(['seeds/large', '--minutes', '10'])
+  expect(run(['seeds/large', '--minutes', '10'])).toMatchObject({ status: 0, begun: ['seeds/large'] })
   expect(run(['seeds/large']).begun).toEqual(['seeds/large'])
 })
 
