@@ -1,4 +1,4 @@
-import { expect, test } from 'vitest'
+import { describe, expect, test } from 'vitest'
 import type { ProcessAnswer } from '../../cli/top/fetch-reports.ts'
 import { formatActivity } from '../../cli/top/format-activity.ts'
 import { mergeReports } from '../../cli/top/merge-reports.ts'
@@ -21,7 +21,7 @@ const answer = (name: string, report: Partial<ActivityReport>): ProcessAnswer =>
 })
 
 /** Returns the rows of a client that reads one key 100 times a second. */
-const reading = (client: ClientIdentity, key: string, dirtyReadsPerSecond = 0) => ({
+const reading = (client: ClientIdentity, key: string, { dirtyReadsPerSecond = 0 } = {}) => ({
   clients: [{ client, requestsPerSecond: 100, writesPerSecond: 0, errorsPerSecond: 0 }],
   keys: [
     {
@@ -34,13 +34,14 @@ const reading = (client: ClientIdentity, key: string, dirtyReadsPerSecond = 0) =
   ],
 })
 
-test('a client and a key are added up over all servers', () => {
+test('the rates of a client and of a key are added up over all servers', () => {
   const otherConnection = { ...CLIENT, address: '192.168.100.200:40000' }
   const { clients, keys } = mergeReports([
-    answer('n1', reading(CLIENT, 'k', 50)),
+    answer('n1', reading(CLIENT, 'k', { dirtyReadsPerSecond: 50 })),
     answer('n2', reading(otherConnection, 'k')),
   ])
   expect(clients).toMatchObject([{ requestsPerSecond: 200 }])
+  // 50 of the 200 reads have met the key dirty.
   expect(keys).toMatchObject([
     { readsPerSecond: 200, dirtyShare: 0.25, clients: [{ requestsPerSecond: 200 }] },
   ])
@@ -49,11 +50,13 @@ test('a client and a key are added up over all servers', () => {
 test('hostile keys and names are escaped and shortened, and the address stays whole', () => {
   const hostile = '\x1b[2J\n\x9b'.repeat(80)
   const text = formatActivity(mergeReports([answer('n1', reading({ ...CLIENT, name: hostile }, hostile))]))
+  // Each line has at most 100 characters, all of them printable ASCII.
   for (const line of text.split('\n')) expect(line).toMatch(/^[ -~]{0,100}$/)
   expect(text).toMatch(/^\\x1b.*192\.168\.100\.200:54321/m)
 })
 
-test('holders are added up over all heads, the paused one comes first, and the list is bounded', () => {
+// A holder is a client that caches or mirrors keys, so that writes of those keys wait for it.
+describe('holders', () => {
   const punctual = {
     client: CLIENT,
     prefixes: [''],
@@ -65,25 +68,34 @@ test('holders are added up over all heads, the paused one comes first, and the l
   }
   const busy = { ...punctual, id: 'busy', hasCache: false, waitedMs: 400, longestWaitMs: 250, lateCount: 3 }
   const others = (head: string) => Array.from({ length: 99 }, (_, i) => ({ ...punctual, id: `${head} ${i}` }))
-  const activity = mergeReports([
-    answer('n1', { holders: [...others('n1'), { ...busy, prefixes: ['\x1b/'] }] }),
-    answer('n2', { holders: [...others('n2'), { ...busy, prefixes: ['flags/'], pausedForMs: 4500 }] }),
-  ])
-  expect(activity.holders).toHaveLength(100)
-  expect(activity.holders[0]).toMatchObject({
-    id: 'busy',
-    waitedMs: 2 * busy.waitedMs,
-    longestWaitMs: busy.longestWaitMs,
-    lateCount: 2 * busy.lateCount,
-    pausedForMs: 4500,
+  const merge = () =>
+    mergeReports([
+      answer('n1', { holders: [...others('n1'), { ...busy, prefixes: ['\x1b/'] }] }),
+      answer('n2', { holders: [...others('n2'), { ...busy, prefixes: ['flags/'], pausedForMs: 4500 }] }),
+    ])
+
+  test('are added up over all heads, and the paused one comes first', () => {
+    expect(merge().holders[0]).toMatchObject({
+      id: 'busy',
+      waitedMs: 2 * busy.waitedMs,
+      longestWaitMs: busy.longestWaitMs,
+      lateCount: 2 * busy.lateCount,
+      pausedForMs: 4500,
+    })
   })
 
-  const lines = formatActivity(activity).split('\n')
-  const busyRow = lines.findIndex((line) => line.startsWith('flags/ \\x1b/'))
-  const [waited, longestWait, lateCount, pausedFor] = ['800 ms', '250 ms', '6', '5 s']
-  expect(lines[busyRow]).toMatch(new RegExp([waited, longestWait, lateCount, pausedFor].join(' +')))
-  expect(lines[busyRow]).toMatch(/native +192.168.100.200:54321 +app +shop$/)
-  expect(lines[busyRow + 1]).toContain('(all keys) (cache)')
+  test('are cut to 100, although the heads report 199', () => {
+    expect(merge().holders).toHaveLength(100)
+  })
+
+  test('are printed with their prefixes, waits and client', () => {
+    const lines = formatActivity(merge()).split('\n')
+    const busyRow = lines.findIndex((line) => line.startsWith('flags/ \\x1b/'))
+    const cells = { waited: '800 ms', longestWait: '250 ms', lateCount: '6', pausedFor: '5 s' }
+    expect(lines[busyRow]).toMatch(new RegExp(Object.values(cells).join(' +')))
+    expect(lines[busyRow]).toMatch(/native +192.168.100.200:54321 +app +shop$/)
+    expect(lines[busyRow + 1]).toContain('(all keys) (cache)')
+  })
 })
 
 test('top does not say that an old password is unused while a server is silent', () => {

@@ -8,7 +8,7 @@ import { catenary, eachOf } from './run-catenary.ts'
 
 const DIRECTORY = mkdtempSync(join(tmpdir(), 'catenary-usage-'))
 const SECRET_FILE = join(DIRECTORY, 'secret')
-writeFileSync(SECRET_FILE, 'of nobody else at all', { mode: 0o600 })
+writeFileSync(SECRET_FILE, 'a secret for this test', { mode: 0o600 })
 afterAll(() => rmSync(DIRECTORY, { recursive: true }))
 
 const UNREACHABLE_ADDRESS = '127.0.0.1:1'
@@ -88,17 +88,24 @@ test('`catenary` alone and with --help names every command under a task, on one 
 })
 
 test('`catenary help COMMAND` shows the help of that command', async () => {
-  for (const words of [['put'], ['node', 'init']])
-    expect(await catenary(['help', ...words])).toEqual(await catenary([...words, '--help']))
+  for (const words of [['put'], ['node', 'init']]) {
+    const help = await catenary(['help', ...words])
+    expect(help).toMatchObject({ status: 0, stdout: expect.stringContaining(`catenary ${words.join(' ')}`) })
+    expect(help).toEqual(await catenary([...words, '--help']))
+  }
 })
 
 test('help shows the options of the command first, and those for TLS and NATS on request', async () => {
+  // `set` is an alias of `put`.
   const { stdout: short } = await catenary(['set', '--help'])
   expect(short).toMatch(/^catenary put .*\nOptions:\n +--if-absent.*\nConnecting:\n.*--help-all .*TLS/s)
   expect(short).not.toMatch(/--nats-|--tls-/)
   const { stdout: all } = await catenary(['put', '--help-all'])
   expect(all).toMatch(/\nNATS:\n.*--nats-creds/s)
   expect(all).toMatch(/\nTLS:\n +--tls-ca/)
+})
+
+test('the shell also completes the options that the short help hides', async () => {
   expect(await completions('put', 'k', 'v')).toEqual(expect.arrayContaining(['--if-absent', '--tls-ca']))
 })
 
@@ -210,7 +217,7 @@ test('environment variables set options, and those of other commands are ignored
   expect(typed).toMatchObject({ status: 2, stderr: expect.stringMatching(/Unknown argument.*http-port/) })
 })
 
-test('--version is that of the package, whatever directory it runs in', async () => {
+test('--version prints the version of the package', async () => {
   const { version } = JSON.parse(readFileSync(new URL('../../package.json', import.meta.url), 'utf8'))
   expect(await catenary(['--version'])).toMatchObject({ status: 0, stdout: `${version}\n` })
 })

@@ -16,6 +16,8 @@ import { newPasswordRecord } from '../../runtime/security/passwords.ts'
 import type { UserZnode } from '../../runtime/security/user-znode.ts'
 import { TinyCoordinator } from '../coordinator/manager-process/tiny-coordinator.ts'
 
+const PASSWORD_ITERATIONS = 4096
+
 const tiny = new TinyCoordinator()
 let client: CoordinatorClient
 let znode: UserZnode
@@ -23,7 +25,7 @@ let znode: UserZnode
 beforeAll(async () => {
   await tiny.start()
   client = coordinator({ servers: tiny.address })
-  znode = { grants: parseGrants(['write:a/']), record: await newPasswordRecord('x', 4096) }
+  znode = { grants: parseGrants(['write:a/']), record: await newPasswordRecord('x', PASSWORD_ITERATIONS) }
 })
 
 afterAll(async () => {
@@ -34,13 +36,17 @@ afterAll(async () => {
 const texts = (grants: UserZnode['grants']) => grants.map(grantToText)
 
 describe('grants on the command line', () => {
-  test('are added once, and can be revoked only if the user has them', () => {
-    const had = parseGrants(['read:', 'write:usérs/'])
+  const had = parseGrants(['read:', 'write:usérs/'])
+
+  test('are added only once', () => {
     expect(texts(withGrants(had, parseGrants(['read:', 'admin:x', 'admin:x'])))).toEqual([
       'read:',
       'write:usérs/',
       'admin:x',
     ])
+  })
+
+  test('can be revoked only if the user has them', () => {
     expect(texts(withoutGrants(had, parseGrants(['read:'])))).toEqual(['write:usérs/'])
     expect(() => withoutGrants(had, parseGrants(['read:x']))).toThrow(/there are read:, write:usérs\//)
   })
@@ -49,9 +55,12 @@ describe('grants on the command line', () => {
     for (const text of ['read', 'reader:x', '', 'x:read'])
       expect(() => parseGrants([text])).toThrow(UsageError)
     expect(() => parseGrants(['users/'])).toThrow(/such as write:users\//)
-    expect(() => parseUserName('member')).toThrow(/servers of the cluster/)
-    expect(() => parseUserName('a/b')).toThrow(UsageError)
   })
+})
+
+test('a user name is refused if it is reserved for the servers, or contains a slash', () => {
+  expect(() => parseUserName('member')).toThrow(/servers of the cluster/)
+  expect(() => parseUserName('a/b')).toThrow(UsageError)
 })
 
 const changeGrants = (name: string, change: (grants: UserZnode['grants']) => UserZnode['grants']) =>

@@ -1,19 +1,19 @@
 import { spawn } from 'node:child_process'
-import { fileURLToPath } from 'node:url'
-import { afterAll, beforeAll, describe, expect, test } from 'vitest'
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest'
 import { formatZnodeTreeLine } from '../../cli/commands/znode/tree.ts'
 import { formatAcl, parseAclText } from '../../cli/coordinators/acl-text.ts'
 import { type CoordinatorClient, coordinator } from '../../client/coordinator/client.ts'
 import type { Stat } from '../../protocol/zookeeper/records.ts'
 import { Ensemble, eventually } from '../coordinator/process/ensemble.ts'
-import { catenary } from './run-catenary.ts'
-
-const MAIN = fileURLToPath(new URL('../../dist/cli/main.js', import.meta.url))
+import { catenary, MAIN } from './run-catenary.ts'
 
 describe('as text', () => {
   test('the id in an ACL may contain colons', () => {
     const text = 'world:anyone:cdrwa,digest:ann:aGFzaA==:rw,ip:10.0.0.0/8:r,auth::a'
     expect(formatAcl(parseAclText(text))).toBe(text)
+  })
+
+  test('the permission `r` of an ACL is the lowest bit', () => {
     expect(parseAclText('world:anyone:r')).toEqual([{ perms: 1, id: { scheme: 'world', id: 'anyone' } }])
   })
 
@@ -24,18 +24,35 @@ describe('as text', () => {
     },
   )
 
-  test('a tree is cut to a width, with ephemerals marked and control characters escaped', () => {
-    const znode = (data: string, owner = 0n) => ({
-      data: new TextEncoder().encode(data),
-      stat: { ephemeralOwner: owner } as Stat,
-    })
-    // `last` says for each level below the root whether the path takes the last child there.
-    const text = (path: string, last: boolean[], data: string, owner = 0n) =>
-      formatZnodeTreeLine({ path, isLastChildByLevel: last, znode: znode(data, owner) }, 10)
-    expect(text('/a', [], '')).toBe('/a')
-    expect(text('/a/b', [false], 'short')).toBe('├─ b  short')
-    expect(text('/a/b/c', [false, true], '0123456789x', 7n)).toBe('│  └─ c*  0123456...')
-    expect(text('/a/d/e', [true, false], '\u001b[2J')).toBe('   ├─ e  \\x1b[2J')
+  // `isLastChildByLevel` says for each level below the root whether the path takes the last child there.
+  test.each([
+    { shows: 'the whole path of its root', path: '/a', isLastChildByLevel: [], data: '', line: '/a' },
+    {
+      shows: 'the name and data of a child',
+      path: '/a/b',
+      isLastChildByLevel: [false],
+      data: 'short',
+      line: '├─ b  short',
+    },
+    {
+      shows: 'a star for an ephemeral, and data cut to 10 characters',
+      path: '/a/b/c',
+      isLastChildByLevel: [false, true],
+      data: '0123456789x',
+      ephemeralOwner: 7n,
+      line: '│  └─ c*  0123456...',
+    },
+    {
+      shows: 'control characters escaped',
+      path: '/a/d/e',
+      isLastChildByLevel: [true, false],
+      data: '\u001b[2J',
+      line: '   ├─ e  \\x1b[2J',
+    },
+  ])('a tree shows $shows', ({ path, isLastChildByLevel, data, ephemeralOwner = 0n, line }) => {
+    const dataWidth = 10
+    const znode = { data: new TextEncoder().encode(data), stat: { ephemeralOwner } as Stat }
+    expect(formatZnodeTreeLine({ path, isLastChildByLevel, znode }, dataWidth)).toBe(line)
   })
 })
 
@@ -94,6 +111,11 @@ describe('against an ensemble', () => {
       '--json',
       ...connectionFlags,
     ])
+    const ended = new Promise((resolve) => child.once('close', resolve))
+    onTestFinished(async () => {
+      child.kill('SIGINT')
+      await ended
+    })
     let output = ''
     child.stdout.on('data', (chunk) => {
       output += chunk
@@ -107,7 +129,7 @@ describe('against an ensemble', () => {
 
     // The command prints nothing before the first event, so write until an event appears.
     await eventually('the watch is set', async () => {
-      await client.setData('/shell/a', 'knock')
+      await client.setData('/shell/a', 'changed')
       return events().length > 0
     })
 
@@ -121,9 +143,5 @@ describe('against an ensemble', () => {
       'created /shell/a/deep/er',
       'deleted /shell/a/deep/er',
     ])
-
-    const ended = new Promise((resolve) => child.once('close', resolve))
-    child.kill('SIGINT')
-    await ended
   })
 })
