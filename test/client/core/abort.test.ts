@@ -1,11 +1,11 @@
 /**
  * `driver.ending(id)` is the type of an operation's result, its error code and outcome, or `open` while it is
  * pending. `Driver.inSession` opens session 100 and uses request number 1, so a test's first write has number
- * 2. `identityOf` returns a write's `[session, requestNumber, answeredBelow]`.
+ * 2.
  */
 import { expect, test } from 'vitest'
 import { fakeChain, fakeMap } from '../../support/fake-server.ts'
-import { Driver, identityOf } from './driver.ts'
+import { Driver } from './driver.ts'
 
 const map = fakeMap([fakeChain({ chain: 'c0', servers: ['n1', 'n2'] })])
 
@@ -19,14 +19,16 @@ test('an aborted write that was sent is indefinite, is not sent again, and gives
   driver.after(5_000)
   expect(driver.takeRequests()).toEqual([])
   driver.put()
-  expect(driver.takeRequests().map(identityOf)).toEqual([[100, 3, 3]])
+  // `answeredBelow: 3` tells the head that the client no longer waits for the aborted write, number 2.
+  const identity = { session: 100, requestNumber: 3, answeredBelow: 3 }
+  expect(driver.takeRequests()).toMatchObject([{ message: { identity } }])
 })
 
 test('an aborted write that waits for its session is definite, and is never sent', () => {
   const driver = Driver.knowing(map)
   const id = driver.put()
   driver.abort(id)
-  driver.written(100)
+  driver.written(100) // the session opens
   expect(driver.ending(id)).toBe('ABORTED definite')
   expect(driver.takeRequests()).toEqual([])
 })
@@ -58,6 +60,7 @@ test('the abort of two waiting writes sends neither', () => {
 })
 
 test('an aborted write is indefinite if its first attempt was sent, even if its retry can be withdrawn', () => {
+  // `unsend` says that the transport could take a message back before it left.
   const driver = Object.assign(Driver.inSession(map), { unsend: () => true })
   const id = driver.put()
   driver.down(driver.takeOne().to)

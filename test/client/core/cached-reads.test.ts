@@ -1,5 +1,6 @@
 /** Tests the client's cache. A delegation is the right to cache a key for a limited time. */
 import { describe, expect, test } from 'vitest'
+import { CLIENT_TICK_MS } from '../../../client/core/limits.ts'
 import { asChainId, asKey } from '../../../protocol/ids.ts'
 import { fakeChain, fakeMap } from '../../support/fake-server.ts'
 import { Driver, type Sent } from './driver.ts'
@@ -9,7 +10,7 @@ const map = { ...fakeMap([chain]), delegates: true }
 const cache = { keysMax: 2, bytesMax: 1_000_000 }
 const delegation = { ms: 1_000, recalls: 0 }
 /** The client trusts that delegation for this long. It subtracts a tenth and 3 ms as a margin. */
-const TRUSTED_MS = 897
+const TRUSTED_MS = delegation.ms - delegation.ms / 10 - 3
 /** The last moment at which a key is cached, counted from the sending of its read. */
 const LAST_HIT_MS = TRUSTED_MS - 1
 
@@ -42,14 +43,17 @@ describe('a client that caches', () => {
     expect(isCached(driver)).toBe(true)
   })
 
-  test('keeps nothing that was not delegated, and asks for nothing where nobody delegates', () => {
+  test('does not cache an answer that comes without a delegation', () => {
     const driver = cachingClient()
     driver.get()
     driver.answerRead(driver.takeOne())
     expect(isCached(driver)).toBe(false)
-    const elsewhere = Driver.knowing(fakeMap([chain]), { cache })
-    elsewhere.get()
-    expect(elsewhere.takeOne().message).not.toHaveProperty('delegate')
+  })
+
+  test('asks for no delegation in a cluster that grants none', () => {
+    const driver = Driver.knowing(fakeMap([chain]), { cache })
+    driver.get()
+    expect(driver.takeOne().message).not.toHaveProperty('delegate')
   })
 
   test('does not answer weak reads from its cache: they may have to show newer values', () => {
@@ -84,12 +88,13 @@ describe('a client that caches', () => {
     expect(isCached(driver, 'other')).toBe(true)
   })
 
-  test('keeps no answer to an earlier try, because it does not know when that was sent', () => {
+  test('keeps no answer to an earlier attempt, because it does not know when that was sent', () => {
     const driver = cachingClient({ limits: { tryTimeoutMs: 100 } })
     driver.get()
     const first = driver.takeOne()
     driver.after(100)
     const [second] = driver.takeRequests()
+    expect(second?.message.type).toBe('read')
     expect(second?.to).not.toBe(first.to)
     driver.answerRead(first, { delegation })
     expect(driver.takeRequests()).toEqual([{ to: first.to, message: returnedMessage(first.message.call) }])
@@ -102,15 +107,16 @@ describe('a client that caches', () => {
     driver.get({ policy: 'head' })
     const [first, second] = driver.take() as [Sent, Sent]
     driver.answerRead(first, { delegation })
-    driver.after(20)
-    driver.after(20)
+    // After two ticks of silence, the client hedges: it sends the second read to another replica, too.
+    driver.after(CLIENT_TICK_MS)
+    driver.after(CLIENT_TICK_MS)
     expect(driver.takeOne().to).not.toBe(second.to)
     driver.answerRead(second, { delegation })
     expect(driver.take()).toContainEqual({ to: second.to, message: returnedMessage(second.message.call) })
     expect(isCached(driver)).toBe(false)
   })
 
-  test('gives a key up when a write waits for it, also one that it does not have', () => {
+  test('answers a recall by returning the key, also if it no longer has the key', () => {
     const driver = cachingClient()
     const { to, message } = readAndCache(driver)
     const recall = { ...returnedMessage(message.call), type: 'recall' } as const
@@ -150,18 +156,23 @@ describe('a client that caches', () => {
       driver.get({ key, policy: 'head' })
       driver.answerRead(driver.takeOne(), { delegation })
     }
-    // A hit renews the delegation once about a third of its time has passed.
-    driver.nowMs += 296
+    // A hit renews the delegation once less than 60 % of its time is left.
+    const renewalDueMs = TRUSTED_MS - 0.6 * delegation.ms
+    driver.nowMs += renewalDueMs - 1
     expect(isCached(driver, 'a')).toBe(true)
     expect(driver.take()).toEqual([])
     driver.nowMs += 2
     expect(isCached(driver, 'a')).toBe(true)
-    const refresh = driver.takeOne()
-    expect(refresh).toMatchObject({ to: 'n1', message: { type: 'read', delegate: true } })
+    const renewal = driver.takeOne()
+    expect(renewal).toMatchObject({ to: 'n1', message: { type: 'read', delegate: true } })
+
+    // A hit sends no second renewal while the first is unanswered.
     expect(isCached(driver, 'a')).toBe(true)
     expect(driver.take()).toEqual([])
+
+    // The answer also renews the other key, counted from the sending of the renewal.
     driver.nowMs += 100
-    driver.answerRead(refresh, { delegation })
+    driver.answerRead(renewal, { delegation })
     driver.nowMs += LAST_HIT_MS - 100
     expect(isCached(driver, 'b')).toBe(true)
     driver.nowMs += 1
@@ -175,7 +186,7 @@ describe('a client that caches', () => {
     const staysCachedFor = (ms: number) => {
       for (const endMs = driver.nowMs + ms; driver.nowMs < endMs; driver.nowMs += 100) {
         if (!isCached(driver, 'other') || !isCached(driver)) return false
-        for (const refresh of driver.take()) driver.answerRead(refresh, { delegation })
+        for (const renewal of driver.take()) driver.answerRead(renewal, { delegation })
       }
       return true
     }
@@ -189,9 +200,9 @@ describe('a client that caches', () => {
     readAndCache(driver, 'other')
     driver.nowMs += LAST_HIT_MS
     driver.get({ key: 'other' }) // this hit sends a renewal
-    const refresh = driver.takeOne()
+    const renewal = driver.takeOne()
     driver.nowMs += 1
-    driver.answerRead(refresh, { delegation })
+    driver.answerRead(renewal, { delegation })
     expect(isCached(driver)).toBe(false)
   })
 
@@ -202,21 +213,27 @@ describe('a client that caches', () => {
     readAndCache(driver, 'other')
     driver.nowMs += 500
     driver.get({ key: 'other' }) // this hit sends a renewal
-    driver.answerRead(driver.takeOne(), { delegation: { ms: 1_000, recalls: 1 } })
+    const answerAfterRecall = () =>
+      driver.answerRead(driver.takeOne(), { delegation: { ...delegation, recalls: 1 } })
+    answerAfterRecall()
+
+    // The key leaves the cache when its first delegation ends.
     driver.nowMs += LAST_HIT_MS - 500
     expect(isCached(driver)).toBe(true)
     expect(driver.take()).toEqual([])
     driver.nowMs += 1
     expect(isCached(driver)).toBe(false)
-    driver.answerRead(driver.takeOne(), { delegation: { ms: 1_000, recalls: 1 } })
+
+    // The answer to that miss is cached, and a renewal keeps it beyond `TRUSTED_MS`.
+    answerAfterRecall()
     driver.nowMs += 500
     expect(isCached(driver)).toBe(true)
-    driver.answerRead(driver.takeOne(), { delegation: { ms: 1_000, recalls: 1 } })
+    answerAfterRecall()
     driver.nowMs += 800
     expect(isCached(driver)).toBe(true)
   })
 
-  test('forgets everything when the machine has slept, and what was asked before that', () => {
+  test('empties its cache when the machine has slept, and does not cache the answer to an earlier read', () => {
     const driver = cachingClient()
     const { to, message } = readAndCache(driver)
     driver.get({ key: 'asked' })
@@ -267,6 +284,7 @@ describe('a client that caches', () => {
     expect(driver.ending(id)).toBe('values')
     driver.answerRead(fill, { delegation, at: 7 })
     expect(isCached(driver)).toBe(true)
+    // A later weak read must not be older than the cached answer.
     driver.get({ consistency: { type: 'eventual' } })
     expect(driver.takeOne().message).toMatchObject({ options: { atLeast: 7 } })
   })

@@ -22,7 +22,10 @@ class Writer {
     this.driver = Driver.inSession(map, 100, options)
   }
 
-  /** Returns how many of the writes have ended early. The times count from the sending of a write. */
+  /**
+   * Makes writes, and returns how many have ended early. The head answers `headMs` after a write was sent,
+   * and the member at which the client listens after `earlyMs`, or never if that is null.
+   */
   write(count: number, { earlyMs, headMs }: { earlyMs: number | null; headMs: number }): number {
     const { driver } = this
     let early = 0
@@ -40,6 +43,7 @@ class Writer {
     return early
   }
 
+  /** Returns the sent messages. Also answers map requests, and records where the client listens. */
   #take(): Sent[] {
     const all = this.driver.take()
     for (const sent of all) {
@@ -54,22 +58,23 @@ class Writer {
   }
 }
 
+/** The latencies of a chain across sites, where an early answer saves 20 ms. */
 const DISTANT_LATENCIES = { earlyMs: 45, headMs: 65 }
 
 describe('a client that wants early answers', () => {
   test('listens at the tail after a few slow writes, and continues while that is faster', () => {
     const writer = new Writer()
     // The client begins to listen after three slow writes.
-    expect(writer.write(100, DISTANT_LATENCIES)).toBe(97)
+    expect(writer.write(100, DISTANT_LATENCIES)).toBe(100 - 3)
     expect(writer.listen?.to).toBe('n3')
     expect(writer.listenCount).toBe(1)
   })
 
   test.each([
-    ['n2', 'n2'],
-    ['n1', 'n3'],
-    ['n9', 'n3'],
-  ])('and runs inside the server %s listens at %s', (own, expected) => {
+    { place: 'the middle member', own: 'n2', expected: 'n2' },
+    { place: 'the head', own: 'n1', expected: 'n3' },
+    { place: 'a server outside the chain', own: 'n9', expected: 'n3' },
+  ])('listens at $expected if it runs inside $place', ({ own, expected }) => {
     const writer = new Writer(mapWithEarlyAnswers(), { ownServer: asServerId(own) })
     writer.write(5, DISTANT_LATENCIES)
     expect(writer.listen?.to).toBe(expected)
@@ -83,6 +88,7 @@ describe('a client that wants early answers', () => {
 
   test('listens only for a rare trial if a slow disk causes the delay', () => {
     const writer = new Writer()
+    // An early answer saves only 1 ms of 30. Fewer than 1 % of the writes are trials.
     expect(writer.write(2000, { earlyMs: 29, headMs: 30 })).toBeLessThan(20)
     expect(writer.listenCount).toBeGreaterThan(1)
   })
@@ -90,13 +96,15 @@ describe('a client that wants early answers', () => {
   test('stops listening when its member has stopped answering, and later tries again', () => {
     const writer = new Writer()
     writer.write(50, DISTANT_LATENCIES)
+    expect(writer.listen?.to).toBe('n3')
     writer.write(3, { ...DISTANT_LATENCIES, earlyMs: null })
     expect(writer.listen).toBeNull()
-    expect(writer.write(50, DISTANT_LATENCIES)).toBeGreaterThan(25)
+    // The client pauses for a second, which is about 15 writes. So most of the next 50 end early.
+    expect(writer.write(50, DISTANT_LATENCIES)).toBeGreaterThan(50 / 2)
   })
 
   test.each([
-    ['with another protocol', { ...mapWithEarlyAnswers(), answersEarly: false }],
+    ['if the protocol has no early answers', { ...mapWithEarlyAnswers(), answersEarly: false }],
     ['in a chain of one', mapWithEarlyAnswers(['n1'])],
   ])('does not listen %s', (_, map) => {
     const writer = new Writer(map)

@@ -5,53 +5,54 @@ import { mapsOfOneCluster } from '../../../client/survey.ts'
 import type { ClusterMap } from '../../../protocol/cluster.ts'
 import { asChainId } from '../../../protocol/ids.ts'
 import { fakeChain, fakeMap } from '../../support/fake-server.ts'
-import { Driver, type Sent } from './driver.ts'
+import { Driver } from './driver.ts'
 
+/** The epoch of the newer generation is lower than that of the older one. */
+const NEWER_EPOCH = 5
 const olderMap = fakeMap([fakeChain({ chain: 'c0', servers: ['n1', 'n2'], epoch: 99 })])
 const newerMap: ClusterMap = {
-  ...fakeMap([fakeChain({ chain: 'c0', servers: ['n3'], epoch: 5 })]),
+  ...fakeMap([fakeChain({ chain: 'c0', servers: ['n3'], epoch: NEWER_EPOCH })]),
   generation: 1,
 }
 const announce = (driver: Driver, map: ClusterMap) => driver.reply('@a', { type: 'map-reply', call: 0, map })
 const epochOf = ({ state }: Driver) => state.routing.route(asChainId('c0'))?.config.epoch
 
 test('connect takes the newest generation that has answered, in either order', () => {
-  for (const maps of [
-    [olderMap, newerMap],
-    [newerMap, olderMap],
-  ])
-    expect(mapsOfOneCluster(new Map(maps.map((map, i) => [`host:${i}`, map])))).toEqual([newerMap])
+  const chosenFrom = (...answers: ClusterMap[]) =>
+    mapsOfOneCluster(new Map(answers.map((map, i) => [`host:${i}`, map])))
+  expect(chosenFrom(olderMap, newerMap)).toEqual([newerMap])
+  expect(chosenFrom(newerMap, olderMap)).toEqual([newerMap])
 })
 
 test('a client that has seen the newer generation ignores the older one, however high its epochs are', () => {
   const driver = Driver.knowing(newerMap)
   announce(driver, olderMap)
   expect(driver.state.routing.servers).toEqual(['n3'])
-  expect(epochOf(driver)).toBe(5)
+  expect(epochOf(driver)).toBe(NEWER_EPOCH)
 })
 
-test('a client of the older generation changes over, and does not return', () => {
+test('a client of the older generation switches to the newer one, and does not switch back', () => {
   const driver = Driver.knowing(olderMap)
   for (const map of [newerMap, olderMap]) announce(driver, map)
   expect(driver.state.routing.servers).toEqual(['n3'])
-  expect(epochOf(driver)).toBe(5)
+  expect(epochOf(driver)).toBe(NEWER_EPOCH)
 })
 
-test('a session of the older generation is not used in the newer one, where its id may be another’s', () => {
-  const driver = Driver.inSession(olderMap, 100)
+test('a session of the older generation is not used in the newer one, where another client may have its id', () => {
+  const driver = Driver.inSession(olderMap)
   const inDoubt = driver.put()
   driver.take()
   announce(driver, newerMap)
   expect(driver.errors.get(inDoubt)).toMatchObject({ code: 'SESSION_EXPIRED', outcome: 'indefinite' })
   driver.put()
-  const commands = ({ message }: Sent) => (message.type === 'write' ? message.command.type : [])
-  expect(driver.take().flatMap(commands)).toEqual(['open-session'])
+  expect(driver.takeRequests()).toMatchObject([{ message: { command: { type: 'open-session' } } }])
 })
 
 test('a write in flight is answered as usual when another node of its cluster has moved', () => {
-  const driver = Driver.inSession(olderMap, 100)
+  const driver = Driver.inSession(olderMap)
   const write = driver.put()
   announce(driver, { ...olderMap, generation: 1 })
-  driver.written(102)
-  expect(driver.results.get(write)).toMatchObject({ type: 'written' })
+  const version = 200
+  driver.written(version)
+  expect(driver.results.get(write)).toMatchObject({ type: 'written', version })
 })

@@ -9,15 +9,13 @@ const READS = 200
 const COUNTED = 96
 /** The tail's share if the reads are spread over the three replicas. */
 const EVEN_SHARE = COUNTED / 3
-/** One in 16 reads of a hot key is a probe, which makes the opposite choice. */
+/** One in 16 reads of a hot key is a probe, which tries the choice that the client does not prefer. */
 const PROBES = COUNTED / 16
 const DEFAULT_LATENCY_MS = { clean: 40, dirty: 80, tail: 40 }
 
-const plain = fakeMap([fakeChain({ chain: 'c0', servers: ['n1', 'n2', 'n3'] })])
-const addresses = Object.fromEntries(
-  Object.entries(plain.addresses).map(([server, address]) => [server, { ...address, zone: server }]),
-)
-const map = { ...plain, addresses }
+/** Each server is in a zone of its own name. */
+const ZONES = { n1: 'n1', n2: 'n2', n3: 'n3' }
+const map = fakeMap([fakeChain({ chain: 'c0', servers: ['n1', 'n2', 'n3'] })], ZONES)
 const client = (options: Parameters<typeof Driver.knowing>[1] = {}) => Driver.knowing(map, options)
 
 interface Reads extends NonNullable<Parameters<Driver['get']>[0]> {
@@ -53,7 +51,7 @@ function readsAtTail(
   return servers.slice(-COUNTED).filter((server) => server === 'n3').length
 }
 
-test('a key that is mostly dirty is read at the tail, and other keys are not', () => {
+test('a key that is mostly dirty is read at the tail, but other keys and weak reads are still spread', () => {
   const driver = client()
   // The probes are spread, so a third of them reach the tail, too.
   expect(readsAtTail(driver)).toBe(COUNTED - PROBES + PROBES / 3)
@@ -61,15 +59,15 @@ test('a key that is mostly dirty is read at the tail, and other keys are not', (
   expect(readsAtTail(driver, { dirtyEvery: Infinity, consistency: { type: 'eventual' } })).toBe(EVEN_SHARE)
 })
 
-test('a client that prefers another zone tries the tail, too', () => {
+test('a client that prefers another zone reads a hot key at the tail, except for its probes', () => {
   const driver = client({ zone: 'n1' })
   expect(readsAtTail(driver, { policy: 'nearest' })).toBe(COUNTED - PROBES)
 })
 
 test('the reads of a key spread again when it is no longer hot', () => {
   const driver = client()
-  readsAtTail(driver)
-  readsAtTail(driver, { dirtyEvery: Infinity })
+  expect(readsAtTail(driver)).toBeGreaterThan(EVEN_SHARE)
+  readsAtTail(driver, { dirtyEvery: Infinity }) // the probes find the key clean
   expect(readsAtTail(driver, { dirtyEvery: Infinity })).toBe(EVEN_SHARE)
 })
 
@@ -88,14 +86,16 @@ test.each<[string, Reads, number]>([
   expect(readsAtTail(client(), reads)).toBe(count)
 })
 
-test('a client with a cache redirects nothing', () => {
+test('a client with a cache does not prefer the tail for a hot key', () => {
   expect(readsAtTail(client({ cache: { keysMax: 10, bytesMax: 1000 } }))).toBe(EVEN_SHARE)
 })
 
 test('no read goes to a tail that is down', () => {
   const driver = client()
-  readsAtTail(driver)
+  expect(readsAtTail(driver)).toBeGreaterThan(EVEN_SHARE)
   driver.down('n3')
   for (let i = 0; i < 20; i++) driver.get()
-  expect(driver.takeRequests().filter(({ to }) => to === 'n3')).toEqual([])
+  const servers = driver.takeRequests().map(({ to }) => to)
+  expect(servers).toHaveLength(20)
+  expect(servers).not.toContain('n3')
 })

@@ -4,12 +4,19 @@
  * operation's result, its error code and outcome, or `open` while it is pending.
  */
 import { expect, test } from 'vitest'
+import { CLIENT_TICK_MS } from '../../../client/core/limits.ts'
 import { asSeq } from '../../../protocol/ids.ts'
 import { fakeChain, fakeMap } from '../../support/fake-server.ts'
 import { Driver, identityOf, type Sent } from './driver.ts'
 
 const MEMBERS = ['n1', 'n2', 'n3']
 const map = { ...fakeMap([fakeChain({ chain: 'c0', servers: MEMBERS })]), writers: 'any' } as const
+/** The version with which every write is answered. */
+const TAG = asSeq(65_536)
+
+function passTime(driver: Driver, ms: number): void {
+  for (let passedMs = 0; passedMs < ms; passedMs += CLIENT_TICK_MS) driver.after(CLIENT_TICK_MS)
+}
 
 /** Answers the messages that were sent to living members, until none is left. Returns all writes. */
 function serve(driver: Driver, alive = MEMBERS): Sent[] {
@@ -20,14 +27,14 @@ function serve(driver: Driver, alive = MEMBERS): Sent[] {
       if (message.type === 'write') writes.push({ to, message })
       if (!alive.includes(to)) continue
       if (message.type === 'map-request') driver.reply(to, { type: 'map-reply', call, map })
-      const result = { type: 'written', version: asSeq(65_536), number: null } as const
+      const result = { type: 'written', version: TAG, number: null } as const
       if (message.type === 'write') driver.reply(to, { type: 'write-reply', call, result })
     }
   return writes
 }
 
 /** Makes a write every 100 ms, and returns the members that got one. */
-function writers(driver: Driver, count: number, alive = MEMBERS): string[] {
+function writeRepeatedly(driver: Driver, count: number, alive = MEMBERS): string[] {
   const sent = Array.from({ length: count }, () => {
     driver.after(100)
     driver.put()
@@ -36,9 +43,10 @@ function writers(driver: Driver, count: number, alive = MEMBERS): string[] {
   return [...new Set(sent.flat().map(({ to }) => to))].sort()
 }
 
+/** Returns a client that has made one write, which was answered with `TAG`. */
 function connected(): Driver {
   const driver = Driver.knowing(map)
-  writers(driver, 1)
+  writeRepeatedly(driver, 1)
   return driver
 }
 
@@ -50,7 +58,7 @@ test('writes go to all members, without a session, and do not wait for each othe
   expect(sent.map(identityOf)).toEqual([null, null, null])
 })
 
-test('a version is not sent back as a position in a log', () => {
+test('a weak read does not demand the tag of an earlier write as a position in a log', () => {
   const driver = connected()
   driver.get({ consistency: { type: 'eventual' } })
   expect(driver.takeOne().message).toMatchObject({ options: { atLeast: 0 } })
@@ -64,7 +72,7 @@ test.each([
   const driver = connected()
   const id = driver.put('k', 3000)
   lose(driver, driver.takeOne())
-  for (let ms = 0; ms < 3000; ms += 20) driver.after(20)
+  passTime(driver, 3000)
   expect(serve(driver)).toEqual([])
   expect(driver.ending(id)).toBe(`${code} indefinite`)
 })
@@ -83,8 +91,8 @@ test('a refused write goes to another member at once', () => {
 test('a dead member gets no write until it has answered again', () => {
   const driver = connected()
   driver.down('n2')
-  expect(writers(driver, 40, ['n1', 'n3'])).toEqual(['n1', 'n3'])
-  expect(writers(driver, 15)).toEqual(MEMBERS)
+  expect(writeRepeatedly(driver, 40, ['n1', 'n3'])).toEqual(['n1', 'n3'])
+  expect(writeRepeatedly(driver, 15)).toEqual(MEMBERS)
 })
 
 test('a silent member costs only the write that is in flight to it', () => {
@@ -92,14 +100,14 @@ test('a silent member costs only the write that is in flight to it', () => {
   driver.put('k', 1000)
   const { to: silent } = driver.takeOne()
   const others = MEMBERS.filter((name) => name !== silent)
-  for (const ms of [20, 20]) driver.after(ms)
-  expect(writers(driver, 40, others)).toEqual(others)
+  passTime(driver, 2 * CLIENT_TICK_MS) // after two ticks without an answer, a member counts as silent
+  expect(writeRepeatedly(driver, 40, others)).toEqual(others)
 })
 
 test('if no member answers, a write fails as definite', () => {
   const driver = Driver.knowing(map)
   const id = driver.put('k', 1000)
-  for (let ms = 0; ms < 1000; ms += 20) driver.after(20)
+  passTime(driver, 1000)
   expect(serve(driver, [])).toEqual([])
   expect(driver.ending(id)).toBe('TIMEOUT definite')
 })

@@ -1,4 +1,4 @@
-/** Counts what a client sends to servers that cannot serve it. A fleet sends a thousand times as much. */
+/** Counts what a client sends to servers that cannot serve it, because many clients could overload them. */
 import { describe, expect, test } from 'vitest'
 import { CLIENT_TICK_MS, DEFAULT_CLIENT_LIMITS } from '../../../client/core/limits.ts'
 import { asKey } from '../../../protocol/ids.ts'
@@ -14,6 +14,7 @@ const LONG_OUTAGE_SECONDS = 30
 /** Returns a client over TCP whose pauses have their average length. */
 const newClient = () => Driver.inSession(map, SESSION_ID, { mayLoseMessages: false, draw: () => 0.5 })
 
+/** How the servers react to a message. */
 type Servers = (driver: Driver, sent: Sent) => void
 const silent: Servers = () => {}
 const refusing: Servers = (driver, sent) => {
@@ -22,7 +23,7 @@ const refusing: Servers = (driver, sent) => {
 }
 
 /** Lets time pass, and returns what the client has sent. */
-function pass(driver: Driver, ms: number, servers: Servers): Sent[] {
+function passTime(driver: Driver, ms: number, servers: Servers): Sent[] {
   const all: Sent[] = []
   for (let passedMs = 0; passedMs < ms; passedMs += CLIENT_TICK_MS) {
     driver.after(CLIENT_TICK_MS)
@@ -39,7 +40,7 @@ function callDuringOutage(driver: Driver, call: 'get' | 'put', servers: Servers)
   return Array.from({ length: LONG_OUTAGE_SECONDS }).flatMap((_, second) => {
     if (call === 'get') driver.get()
     else driver.put(`key-${second}`)
-    return pass(driver, 1000, servers)
+    return passTime(driver, 1000, servers)
   })
 }
 
@@ -49,12 +50,16 @@ describe('in a long outage', () => {
     { call: 'put', name: 'refusing', servers: refusing, messagesMax: 4 },
     { call: 'get', name: 'silent', servers: silent, messagesMax: 2 },
     { call: 'put', name: 'silent', servers: silent, messagesMax: 2 },
-  ] as const)('a $call costs $name servers under $messagesMax messages', ({ call, servers, messagesMax }) => {
-    const driver = newClient()
-    callDuringOutage(driver, call, servers)
-    const sent = callDuringOutage(driver, call, servers)
-    expect(sent.length / LONG_OUTAGE_SECONDS).toBeLessThan(messagesMax)
-  })
+  ] as const)(
+    'a $call sends fewer than $messagesMax messages on average to $name servers',
+    ({ call, servers, messagesMax }) => {
+      const driver = newClient()
+      callDuringOutage(driver, call, servers) // the pauses grow to their full length
+      const sent = callDuringOutage(driver, call, servers)
+      expect(sent).not.toEqual([])
+      expect(sent.length / LONG_OUTAGE_SECONDS).toBeLessThan(messagesMax)
+    },
+  )
 
   test('reads try each replica in turn, although they prefer the head', () => {
     const driver = newClient()
@@ -66,16 +71,17 @@ describe('in a long outage', () => {
   test('the first success ends the pauses of all waiting requests', () => {
     const driver = newClient()
     callDuringOutage(driver, 'get', refusing)
+    expect(driver.state.outstandingCount).toBeGreaterThan(0)
     driver.get()
     driver.answerRead(driver.takeOne())
-    pass(driver, CLIENT_TICK_MS, (_, sent) => driver.answerRead(sent))
+    passTime(driver, CLIENT_TICK_MS, (_, sent) => driver.answerRead(sent))
     expect(driver.state.outstandingCount).toBe(0)
   })
 
   test('a new head that is not ready yet costs only the shortest pause', () => {
     const driver = newClient()
     driver.put('k', 2 * LONG_OUTAGE_SECONDS * 1000)
-    pass(driver, LONG_OUTAGE_SECONDS * 1000, refusing)
+    passTime(driver, LONG_OUTAGE_SECONDS * 1000, refusing)
     driver.reply('n3', { type: 'map-reply', call: 0, map: mapOf(2, 'n2', 'n3') })
     driver.fails(driver.takeOne(), 'NOT_HEAD')
     driver.after(DEFAULT_CLIENT_LIMITS.backoffFirstMs)
@@ -90,7 +96,7 @@ test('a scan that is refused for long does not change where other reads go', () 
     command: { type: 'scan', prefix: asKey(''), after: null, limit: 100 },
     timeoutMs: 2 * outageMs,
   })
-  pass(driver, outageMs, (_, sent) =>
+  passTime(driver, outageMs, (_, sent) =>
     sent.message.type === 'read' ? driver.fails(sent, 'OVERLOADED') : refusing(driver, sent),
   )
   for (let i = 0; i < 3; i++) driver.get({ policy: 'head' })
@@ -102,9 +108,10 @@ test('a write that is as slow as the last one asks nobody for the map', () => {
   const driver = newClient()
   driver.put()
   driver.nowMs += latencyMs
-  driver.written(SESSION_ID + 2)
+  const version = 200
+  driver.written(version)
   driver.put()
-  expect(pass(driver, latencyMs, silent).map(({ message }) => message.type)).toEqual(['write'])
+  expect(passTime(driver, latencyMs, silent).map(({ message }) => message.type)).toEqual(['write'])
 })
 
 test('a map that comes late ends the search, so the client does not log in at its seed addresses', () => {
@@ -113,7 +120,8 @@ test('a map that comes late ends the search, so the client does not log in at it
   driver.nowMs += mapAgeMaxMs
   driver.step({ type: 'slow-tick' })
   const first = driver.takeOne()
-  expect(pass(driver, tryTimeoutMs, silent)).toHaveLength(1)
+  // The first request for the map times out, so the client asks a second server.
+  expect(passTime(driver, tryTimeoutMs, silent)).toHaveLength(1)
   driver.reply(first.to, { type: 'map-reply', call: first.message.call, map })
-  expect(pass(driver, mapAgeMaxMs, silent)).toEqual([])
+  expect(passTime(driver, mapAgeMaxMs, silent)).toEqual([])
 })

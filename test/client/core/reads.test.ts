@@ -4,6 +4,7 @@
  * times out after 1,000 ms.
  */
 import { describe, expect, test } from 'vitest'
+import { CLIENT_TICK_MS, DEFAULT_CLIENT_LIMITS } from '../../../client/core/limits.ts'
 import type { ReadPolicy } from '../../../client/core/read-policy.ts'
 import type { ChainConfig } from '../../../protocol/chain-config.ts'
 import { asSeq } from '../../../protocol/ids.ts'
@@ -53,7 +54,7 @@ describe('read policies', () => {
     expect(seen.slice(3)).toEqual(seen.slice(0, 3))
   })
 
-  test('spread: with many reads on the way, a batch stays whole, and replicas take turns in time', () => {
+  test('spread: with many reads in flight, a batch goes to one replica, which changes every 20 ms', () => {
     const driver = Driver.knowing(map)
     const batch = () => {
       driver.nowMs += 20
@@ -64,31 +65,39 @@ describe('read policies', () => {
     expect([batch(), batch(), batch()].sort()).toEqual(['n1', 'n2', 'n3'])
   })
 
+  // A small batch stays at one replica only if reads take less than `STAY_LATENCY_MS_MAX` of routing.ts.
   test.each([
-    [7, 1],
-    [15, 3],
-  ])('spread: four reads at a time that take %i ms go to %i replicas', (latencyMs, replicas) => {
-    const driver = Driver.knowing(map)
-    let sent = driver.takeRequests()
-    for (let i = 0; i < 200; i++) {
-      for (let read = 0; read < 4; read++) driver.get()
-      sent = driver.takeRequests()
-      driver.nowMs += latencyMs
-      for (const request of sent) driver.answerRead(request)
-    }
-    // The first read of a batch is alone in flight, so it may have chosen the replica for the others.
-    expect(new Set(sent.slice(1).map(({ to }) => to)).size).toBe(replicas)
-  })
+    { speed: 'fast', latencyMs: 7, replicas: 1 },
+    { speed: 'slow', latencyMs: 15, replicas: 3 },
+  ])(
+    'spread: a batch of four reads goes to $replicas of the replicas if they are $speed',
+    ({ latencyMs, replicas }) => {
+      const driver = Driver.knowing(map)
+      let sent = driver.takeRequests()
+      for (let i = 0; i < 200; i++) {
+        for (let read = 0; read < 4; read++) driver.get()
+        sent = driver.takeRequests()
+        driver.nowMs += latencyMs
+        for (const request of sent) driver.answerRead(request)
+      }
+      // The first read of a batch is alone in flight, so it may have chosen the replica for the others.
+      expect(new Set(sent.slice(1).map(({ to }) => to)).size).toBe(replicas)
+    },
+  )
 
   describe('spread: one read at a time', () => {
     /** The latency of each replica in ms, at which 160 reads take 20 ms. */
     const QUICK = { n1: 0.125, n2: 0.125, n3: 0.125 }
-    const countsOf = (seen: string[]) =>
-      Object.keys(QUICK).map((name) => seen.filter((to) => to === name).length)
+    const READS_PER_STAY = 160
+    /** Counts how often each replica occurs. */
+    function countsOf(seen: string[]) {
+      const count = (name: string) => seen.filter((to) => to === name).length
+      return { n1: count('n1'), n2: count('n2'), n3: count('n3') }
+    }
 
     test('quick reads stay at each replica for 20 ms', () => {
-      const seen = serversOfReads(Driver.knowing(map), 'spread', 480, QUICK)
-      expect(seen).toEqual(['n1', 'n2', 'n3'].flatMap((name) => Array(160).fill(name)))
+      const seen = serversOfReads(Driver.knowing(map), 'spread', 3 * READS_PER_STAY, QUICK)
+      expect(seen).toEqual(['n1', 'n2', 'n3'].flatMap((name) => Array(READS_PER_STAY).fill(name)))
     })
 
     test('clients that start together stay at different replicas', () => {
@@ -96,7 +105,7 @@ describe('read policies', () => {
         Driver.knowing(map, { draw: () => (i + 0.5) / 1000 }),
       )
       const seen = clients.flatMap((driver) => serversOfReads(driver, 'spread', 10, QUICK))
-      expect(countsOf(seen)).toEqual([100, 100, 100])
+      expect(countsOf(seen)).toEqual({ n1: 100, n2: 100, n3: 100 })
     })
 
     test('the client moves on after a pause', () => {
@@ -105,12 +114,12 @@ describe('read policies', () => {
         driver.nowMs += 2
         return serversOfReads(driver, 'spread', 2, QUICK)
       })
-      expect(countsOf(seen)).toEqual([2, 2, 2])
+      expect(countsOf(seen)).toEqual({ n1: 2, n2: 2, n3: 2 })
     })
 
     test('the client leaves a slow replica after one read', () => {
-      const seen = serversOfReads(Driver.knowing(map), 'spread', 321, { ...QUICK, n2: 2 })
-      expect(countsOf(seen)).toEqual([160, 1, 160])
+      const seen = serversOfReads(Driver.knowing(map), 'spread', 2 * READS_PER_STAY + 1, { ...QUICK, n2: 2 })
+      expect(countsOf(seen)).toEqual({ n1: READS_PER_STAY, n2: 1, n3: READS_PER_STAY })
     })
 
     test('the client leaves a frozen replica, and avoids it', () => {
@@ -118,10 +127,11 @@ describe('read policies', () => {
       serversOfReads(driver, 'spread', 10, QUICK)
       driver.get()
       const frozen = takeRequest(driver).to
-      driver.after(20)
-      driver.after(20)
+      // After two ticks of silence, the client also sends the read to another replica.
+      driver.after(CLIENT_TICK_MS)
+      driver.after(CLIENT_TICK_MS)
       driver.answerRead(takeRequest(driver))
-      expect(serversOfReads(driver, 'spread', 480, QUICK)).not.toContain(frozen)
+      expect(serversOfReads(driver, 'spread', 3 * READS_PER_STAY, QUICK)).not.toContain(frozen)
     })
 
     test('a read that is refused tries every replica', () => {
@@ -133,7 +143,7 @@ describe('read policies', () => {
         driver.fails(sent, 'NOT_SERVING')
         return sent.to
       })
-      expect(countsOf(asked)).toEqual([1, 1, 1])
+      expect(countsOf(asked)).toEqual({ n1: 1, n2: 1, n3: 1 })
     })
   })
 
@@ -207,9 +217,9 @@ describe('retries', () => {
       asked.push(sent.to)
       driver.fails(sent, 'NOT_SERVING')
     }
-    expect(new Set(asked).size).toBeGreaterThan(1)
+    expect(asked.sort()).toEqual(['n1', 'n2', 'n3'])
     expect(driver.takeRequests()).toEqual([])
-    driver.after(20)
+    driver.after(DEFAULT_CLIENT_LIMITS.backoffFirstMs)
     expect(driver.takeRequests()).toHaveLength(1)
     expect(driver.ending(id)).toBe('open')
   })
@@ -224,7 +234,7 @@ describe('retries', () => {
     driver.answerRead(second)
     expect(driver.ending(id)).toBe('values')
     expect(serversOfReads(driver, 'spread', 6)).not.toContain(first.to)
-    driver.nowMs += 1_000
+    driver.nowMs += DEFAULT_CLIENT_LIMITS.suspectMs
     expect(serversOfReads(driver, 'spread', 6)).toContain(first.to)
   })
 
@@ -283,7 +293,7 @@ describe('session token', () => {
   })
 
   test('weak reads demand an uncommitted seq, and fall back to the committed one after a timeout', () => {
-    const driver = Driver.inSession(map, 100)
+    const driver = Driver.inSession(map, 100) // its last write was version 101
     driver.get({ consistency: weak })
     const first = takeRequest(driver)
     driver.answerRead(first, { at: 900, committed: false })
@@ -369,7 +379,7 @@ describe('the map', () => {
 
   test('is asked for again when it is old', () => {
     const driver = Driver.knowing(map)
-    driver.nowMs += 10_001
+    driver.nowMs += DEFAULT_CLIENT_LIMITS.mapAgeMaxMs + 1
     driver.get()
     expect(
       driver
@@ -391,9 +401,10 @@ describe('the map', () => {
     })
   }
 
-  test('an idle client links to a server, asks every ten seconds, and at once when the link breaks', () => {
+  test('an idle client asks for it every ten seconds, and at once when it loses the server that it asked last', () => {
     const driver = Driver.knowing(map)
     const all = ['n1', 'n2', 'n3']
+    // In twelve seconds it asks twice: at the start, to connect to a server, and when that map is old.
     expect(Array.from({ length: 12 }, () => idle(driver, all)).flat()).toEqual(['n2', 'n3'])
     driver.down('n2')
     expect(idle(driver, all)).toEqual([])
@@ -401,9 +412,10 @@ describe('the map', () => {
     expect(idle(driver, all)).toEqual(['n1'])
   })
 
-  test('if all servers are silent, an idle client asks one at a time, and then the addresses of its start', () => {
+  test('if all servers are silent, an idle client asks one at a time, and then also its seed addresses', () => {
     const driver = Driver.knowing(map)
     const asked = Array.from({ length: 18 }, () => idle(driver, [])).flat()
+    // It waits three seconds for each. The fourth request is the first after all three servers have failed.
     expect(asked).toEqual(['n2', 'n1', 'n3', '@b', 'n1', 'n2'])
   })
 })

@@ -3,6 +3,7 @@
  * attempt times out after 1,000 ms, so the tests look shortly before and after that time.
  */
 import { describe, expect, test } from 'vitest'
+import { CLIENT_TICK_MS } from '../../../client/core/limits.ts'
 import { asSeq } from '../../../protocol/ids.ts'
 import { fakeChain, fakeMap } from '../../support/fake-server.ts'
 import { Driver, type Sent } from './driver.ts'
@@ -17,9 +18,13 @@ function answer(driver: Driver, sent: Sent | undefined): void {
   driver.reply('n1', { type: 'write-reply', call: sent?.message.call ?? 0, result })
 }
 
-/** Lets time pass. @returns the request numbers of the writes that were sent meanwhile. */
+function passTime(driver: Driver, ms: number): void {
+  for (let passedMs = 0; passedMs < ms; passedMs += CLIENT_TICK_MS) driver.after(CLIENT_TICK_MS)
+}
+
+/** Lets time pass. Returns the number of each request that was sent meanwhile, or undefined for a read. */
 function sentWithin(driver: Driver, ms: number) {
-  for (let passed = 0; passed < ms; passed += 20) driver.after(20)
+  passTime(driver, ms)
   return driver.takeRequests().map(requestNumberOf)
 }
 
@@ -27,7 +32,9 @@ function sentWithin(driver: Driver, ms: number) {
 function clientWithThreeWrites({ mayLoseMessages }: { mayLoseMessages: boolean }) {
   const driver = Driver.inSession(map, 100, { mayLoseMessages })
   for (const key of ['a', 'b', 'c']) driver.put(key)
-  return { driver, sent: driver.take() }
+  const sent = driver.take()
+  expect(sent.map(requestNumberOf)).toEqual([2, 3, 4])
+  return { driver, sent }
 }
 
 test('over TCP, the head is probed, and writes are repeated only when the connection breaks', () => {
@@ -42,7 +49,7 @@ test('over TCP, the head is probed, and writes are repeated only when the connec
 })
 
 describe('where messages may be lost', () => {
-  test('a write waits while earlier ones are answered', () => {
+  test('a write is not repeated while earlier ones are being answered', () => {
     const { driver, sent } = clientWithThreeWrites({ mayLoseMessages: true })
     for (const one of sent) {
       expect(sentWithin(driver, 900)).toEqual([])
@@ -59,7 +66,7 @@ describe('where messages may be lost', () => {
 
   test('without any answer one write is repeated, and the others when that repeat is answered', () => {
     const { driver } = clientWithThreeWrites({ mayLoseMessages: true })
-    for (let ticks = 0; ticks < 60; ticks++) driver.after(20)
+    passTime(driver, 1200)
     const repeats = driver.takeRequests()
     expect(repeats.map(requestNumberOf)).toEqual([2])
     answer(driver, repeats[0])
@@ -67,7 +74,7 @@ describe('where messages may be lost', () => {
   })
 })
 
-test('a read waits while its server answers earlier ones', () => {
+test('a read is repeated only when its server has stopped answering earlier ones', () => {
   const driver = Driver.knowing(map)
   for (let i = 0; i < 3; i++) driver.get({ policy: 'tail' })
   const [first, second] = driver.take() as [Sent, Sent]
@@ -91,7 +98,7 @@ test.each([true, false])(
     const late = driver.put('c')
     const sent = driver.take()
     expect(sent).toHaveLength(2)
-    driver.nowMs += 8000
+    driver.nowMs += 8000 // the third write has used up most of its timeout of 10 s
     driver.put('d', 60_000)
     expect(driver.take()).toEqual([])
     answer(driver, sent[0])

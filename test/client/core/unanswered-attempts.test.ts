@@ -9,6 +9,8 @@ import { Driver, identityOf, type Sent } from './driver.ts'
 
 const mapOf = (epoch: number, ...servers: string[]) => fakeMap([fakeChain({ chain: 'c0', servers, epoch })])
 const map = mapOf(1, 'n1', 'n2', 'n3')
+/** A read is hedged after two ticks of silence. */
+const HEDGE_AFTER_MS = 40
 const targetsOf = (sent: readonly Sent[]) => sent.map(({ to }) => to)
 
 /** Lets time pass, with a tick every 20 ms, and returns what the client has sent. */
@@ -32,11 +34,11 @@ function reads(driver: Driver, count: number, ms = 1): string[] {
 function hedged(driver: Driver): { id: number; first: Sent; second: Sent } {
   const id = driver.get({ policy: 'head' })
   const first = driver.takeOne()
-  const [second, ...more] = pass(driver, 40)
+  const [second = expect.fail('no hedge was sent'), ...more] = pass(driver, HEDGE_AFTER_MS)
   expect(first.to).toBe('n1')
-  expect(second?.message.type).toBe('read')
+  expect(second.message.type).toBe('read')
   expect(more).toEqual([])
-  return { id, first, second: second ?? first }
+  return { id, first, second }
 }
 
 describe('hedged reads', () => {
@@ -77,17 +79,20 @@ describe('hedged reads', () => {
 
   test('a read at a distant replica is hedged only after three times its usual latency', () => {
     const driver = Driver.knowing(map)
-    reads(driver, 6, 80)
+    const latencyMs = 80
+    reads(driver, 6, latencyMs)
     driver.get()
     driver.take()
-    expect(pass(driver, 240)).toHaveLength(0)
+    expect(pass(driver, 3 * latencyMs)).toHaveLength(0)
     expect(pass(driver, 20)).toHaveLength(1)
   })
 
   test('a replica that answers other reads is not silent, however long its queue is', () => {
     const driver = Driver.knowing(map)
     for (let i = 0; i < 40; i++) driver.get({ policy: 'head' })
-    for (const sent of driver.take()) {
+    const queue = driver.take()
+    expect(queue).toHaveLength(40)
+    for (const sent of queue) {
       expect(pass(driver, 20)).toEqual([])
       driver.answerRead(sent)
     }
@@ -101,17 +106,20 @@ describe('hedged reads', () => {
     expect(driver.take()).toEqual([])
   })
 
-  test('all reads leave a frozen replica at once, but only a few go on if all replicas are stalled', () => {
+  test('all reads at a frozen replica are hedged at once', () => {
     const driver = Driver.knowing(map)
     for (let i = 0; i < 100; i++) driver.get({ policy: 'head' })
     driver.take()
-    expect(pass(driver, 40)).toHaveLength(100)
+    expect(pass(driver, HEDGE_AFTER_MS)).toHaveLength(100)
+  })
 
+  test('only a few reads are hedged if all replicas are stalled', () => {
     const stalled = Driver.knowing(map)
     for (const server of ['n2', 'n3']) stalled.state.health.suspect(server)
     for (let i = 0; i < 100; i++) stalled.get({ policy: 'head' })
     stalled.take()
-    expect(pass(stalled, 200).length).toBeLessThanOrEqual(20)
+    // In each of ten ticks, each of the two suspect replicas gets at most one hedge.
+    expect(pass(stalled, 200).length).toBeLessThanOrEqual(10 * 2)
   })
 
   test('the policy `tail` asks no other replica', () => {
@@ -127,9 +135,12 @@ describe('hedged reads', () => {
     const delegation = { ms: 1_000, recalls: 0 }
     driver.answerRead(second, { at: 7, delegation })
     driver.answerRead(first, { at: 6, delegation })
-    expect(driver.results.get(driver.get())).toMatchObject({ at: 7 })
+    const cachedRead = driver.get()
+    expect(driver.results.get(cachedRead)).toMatchObject({ at: 7 })
+
+    // A weak read and its hedge both demand that seq.
     driver.get({ consistency: { type: 'eventual' } })
-    expect(pass(driver, 40).map(({ message }) => message)).toMatchObject([
+    expect(pass(driver, HEDGE_AFTER_MS).map(({ message }) => message)).toMatchObject([
       { options: { atLeast: 7 } },
       { options: { atLeast: 7 } },
     ])
@@ -156,27 +167,31 @@ describe('writes during a failover', () => {
   test('if the head dies, a new head that is not ready yet costs only the shortest pause', () => {
     const driver = Driver.inSession(map)
     driver.put()
+    // The attempts at the dead head fail, so the pause between them grows.
     for (let i = 0; i < 15; i++) {
       driver.down('n1')
       pass(driver, 20)
     }
     driver.reply('n3', next)
-    const [sent] = driver.takeRequests()
-    expect(sent?.to).toBe('n2')
-    if (sent !== undefined) driver.fails(sent, 'NOT_HEAD')
+    const [sent = expect.fail('the write was not sent again')] = driver.takeRequests()
+    expect(sent.to).toBe('n2')
+    driver.fails(sent, 'NOT_HEAD')
     expect(pass(driver, 20).filter(({ message }) => message.type === 'write')).toHaveLength(1)
   })
 
-  test('a write without an identity is not sent again, and neither is one whose head stays', () => {
-    const once = Driver.knowing(map, { exactlyOnce: false })
-    once.put()
-    once.take()
-    once.reply('n3', next)
+  test('a write without a session is not sent to the new head', () => {
+    const driver = Driver.knowing(map, { exactlyOnce: false })
+    driver.put()
+    expect(targetsOf(driver.take())).toEqual(['n1'])
+    driver.reply('n3', next)
+    expect(driver.take()).toEqual([])
+  })
+
+  test('a write is not sent again if the new map keeps its head', () => {
     const driver = Driver.inSession(map)
     driver.put()
-    driver.take()
+    expect(targetsOf(driver.take())).toEqual(['n1'])
     driver.reply('n3', { ...next, map: mapOf(2, 'n1', 'n2') })
-    expect(once.take()).toEqual([])
     expect(driver.take()).toEqual([])
   })
 })
@@ -186,6 +201,7 @@ test('a client whose map lacks addresses also asks at the addresses that it was 
   // address.
   const { n1 } = map.addresses as Record<string, unknown>
   const lacking = { ...map, addresses: { n1 } } as typeof map
+  /** Refuses a read for three seconds, and returns the peers that the client asks for the map meanwhile. */
   const asked = (known: typeof map) => {
     const driver = Driver.knowing(known)
     const targets = new Set<string>()
@@ -193,8 +209,7 @@ test('a client whose map lacks addresses also asks at the addresses that it was 
     for (let ms = 0; ms < 3000; ms += 20)
       for (const { to, message } of pass(driver, 20)) {
         if (message.type !== 'map-request') {
-          const failure = { type: 'failure', code: 'NOT_SERVING', message: '' } as const
-          driver.reply(to, { type: 'failed', call: message.call, failure, map: null })
+          driver.fails({ to, message }, 'NOT_SERVING')
           continue
         }
         targets.add(to)

@@ -8,13 +8,15 @@
  * chain for the outcome of an earlier attempt.
  */
 import { describe, expect, test } from 'vitest'
+import { DEFAULT_CLIENT_LIMITS } from '../../../client/core/limits.ts'
 import type { WriteResult } from '../../../protocol/commands.ts'
-import { asKey, asSeq } from '../../../protocol/ids.ts'
+import { asKey } from '../../../protocol/ids.ts'
 import { SLOT_COUNT } from '../../../protocol/slots.ts'
 import { fakeChain, fakeMap } from '../../support/fake-server.ts'
 import { Driver, type Sent } from './driver.ts'
 
 const map = fakeMap([fakeChain({ chain: 'c0', servers: ['n1', 'n2'] })])
+/** Returns a map in which `owner` has all slots. The chain c0 is at n1, and c1 is at n2. */
 const mapWith = (owner: 'c0' | 'c1', epoch: number) =>
   fakeMap(
     [
@@ -22,6 +24,8 @@ const mapWith = (owner: 'c0' | 'c1', epoch: number) =>
       fakeChain({ chain: 'c1', servers: ['n2'], epoch }),
     ].map((config) => (config.chain === owner ? config : { ...config, slots: [] })),
   )
+const TIMEOUT_MS = 10_000
+const { backoffFirstMs, tryTimeoutMs } = DEFAULT_CLIENT_LIMITS
 const NEVER_APPLIED = { type: 'refused', code: 'WRONG_CHAIN', message: 'never' } as const
 
 /** Describes a sent write: its server, command, session and number, and the write that must precede it. */
@@ -39,10 +43,8 @@ function expectSent(driver: Driver, ...texts: string[]): [Sent, Sent, Sent] {
   return all as [Sent, Sent, Sent]
 }
 
-function answer(driver: Driver, { to, message }: Sent, result: WriteResult | number): void {
-  const written =
-    typeof result === 'number' ? ({ type: 'written', version: asSeq(result), number: null } as const) : result
-  driver.reply(to, { type: 'write-reply', call: message.call, result: written })
+function answer(driver: Driver, { to, message }: Sent, result: WriteResult): void {
+  driver.reply(to, { type: 'write-reply', call: message.call, result })
 }
 
 describe('WriteOrder: the client names the writes that a write follows', () => {
@@ -54,17 +56,22 @@ describe('WriteOrder: the client names the writes that a write follows', () => {
     driver.put('b')
     expectSent(
       driver,
-      ...['n1 put 100/2', 'n1 put 100/3', 'n1 put 100/4 after 2'],
-      ...['n1 transaction 100/5 after 4,3', 'n1 put 100/6 after 5'],
+      'n1 put 100/2',
+      'n1 put 100/3',
+      'n1 put 100/4 after 2',
+      'n1 transaction 100/5 after 4,3',
+      'n1 put 100/6 after 5',
     )
   })
 
   test('a lane of the caller orders other keys, and does not wait for another lane', () => {
     const driver = Driver.inSession(map)
     const remove = (key: string) => ({ type: 'delete', key: asKey(key), condition: null }) as const
-    driver.write(remove('a'), 10_000, [SLOT_COUNT])
-    driver.write(remove('a'), 10_000, [SLOT_COUNT + 1])
-    driver.write(remove('b'), 10_000, [SLOT_COUNT])
+    // The numbers below `SLOT_COUNT` are the lanes of the slots.
+    const [lane, otherLane] = [SLOT_COUNT, SLOT_COUNT + 1]
+    driver.write(remove('a'), TIMEOUT_MS, [lane])
+    driver.write(remove('a'), TIMEOUT_MS, [otherLane])
+    driver.write(remove('b'), TIMEOUT_MS, [lane])
     expectSent(driver, 'n1 delete 100/2', 'n1 delete 100/3', 'n1 delete 100/4 after 2')
   })
 
@@ -78,7 +85,7 @@ describe('WriteOrder: the client names the writes that a write follows', () => {
     driver.put()
     driver.put('other')
     expectSent(driver, 'n1 put 100/5')
-    driver.after(20)
+    driver.after(backoffFirstMs)
     expectSent(driver, 'n1 put 100/2', 'n1 put 100/3 after 2', 'n1 put 100/4 after 3')
   })
 
@@ -88,7 +95,7 @@ describe('WriteOrder: the client names the writes that a write follows', () => {
     driver.put()
     const [first, second] = driver.take() as [Sent, Sent]
     driver.fails(first, 'OVERLOADED')
-    driver.after(20)
+    driver.after(backoffFirstMs)
     driver.fails(second, 'OUT_OF_ORDER')
     expectSent(driver, 'n1 put 100/2', 'n1 put 100/3 after 2')
   })
@@ -100,7 +107,7 @@ describe('WriteOrder: the client names the writes that a write follows', () => {
     driver.fails(first, 'OVERLOADED')
     driver.fails(second, 'TOO_LARGE')
     driver.fails(third, 'OUT_OF_ORDER')
-    driver.after(20)
+    driver.after(backoffFirstMs)
     expectSent(driver, 'n1 put 100/2', 'n1 put 100/4 after 2')
   })
 
@@ -125,8 +132,9 @@ describe('WriteOrder: the client names the writes that a write follows', () => {
     expectSent(driver, 'n1 put 200/1', 'n1 delete 200/2 after 1')
   })
 
-  test('a write that is parked for long takes a new number, so that the window stays open for other lanes', () => {
+  test('a write that stays unanswered for long takes a new number, so that the window stays open for other lanes', () => {
     const driver = Driver.inSession(map, 100, { limits: { sessionWindowMax: 4 } })
+    // Write 2 gets no answer. Writes 3 to 5 fill the window of four numbers, so the delete must wait.
     driver.put()
     driver.take()
     for (let i = 0; i < 3; i++) {
@@ -134,8 +142,8 @@ describe('WriteOrder: the client names the writes that a write follows', () => {
       driver.written(200 + i)
     }
     driver.write({ type: 'delete', key: asKey('other'), condition: null })
-    driver.after(1_000)
-    driver.after(20)
+    driver.after(tryTimeoutMs)
+    driver.after(backoffFirstMs)
     answer(driver, expectSent(driver, 'n1 settle 100/2')[0], NEVER_APPLIED)
     expectSent(driver, 'n1 delete 100/6', 'n1 put 100/7')
   })
@@ -152,7 +160,7 @@ describe('WriteOrder: the client names the writes that a write follows', () => {
     driver.put('other')
     // The first write gives up its number, and the third write of the other key takes the last free one.
     driver.fails(first, 'OVERLOADED')
-    driver.after(20)
+    driver.after(backoffFirstMs)
     expectSent(driver, 'n1 put 100/6')
     driver.fails(second, 'OUT_OF_ORDER')
     expectSent(driver, 'n1 put 100/7', 'n1 put 100/8 after 7')
@@ -163,7 +171,7 @@ describe('WriteOrder: the client names the writes that a write follows', () => {
     driver.put()
     driver.fails(driver.takeOne(), 'OVERLOADED')
     for (let i = 1; i < 5_000; i++) driver.put()
-    driver.after(20)
+    driver.after(backoffFirstMs)
     expect(driver.take().length).toBe(5_000)
   })
 })
@@ -194,6 +202,7 @@ describe('WriteOrder: slots that move', () => {
     driver.put()
     driver.write({ type: 'delete', key: asKey('k'), condition: null })
     const [first, second] = driver.take() as [Sent, Sent]
+    // The slot moves to c1, where the put opens session 50. Then it moves back before the put is applied.
     driver.fails(first, 'WRONG_CHAIN', mapWith('c1', 2))
     driver.written(50)
     driver.fails(driver.takeOne(), 'WRONG_CHAIN', mapWith('c0', 3))
@@ -208,9 +217,9 @@ describe('WriteOrder: slots that move', () => {
     driver.put('a')
     const id = driver.put('b')
     driver.fails(driver.takeOne(), 'WRONG_CHAIN', mapWith('c1', 2))
-    driver.written(50)
-    driver.written(51)
-    driver.written(52)
+    expect(textOf(driver.written(50))).toBe('n2 open-session')
+    expect(textOf(driver.written(51))).toBe('n2 put 50/1')
+    expect(textOf(driver.written(52))).toBe('n2 put 50/2')
     expect(driver.ending(id)).toBe('written')
   })
 })

@@ -108,7 +108,7 @@ describe('exactly-once sessions', () => {
     expect(driver.state.calls.size).toBe(0)
   })
 
-  test('if its session has expired, a write that was never sent continues in a new one', () => {
+  test('if its session has expired, a write that was surely not applied continues in a new one', () => {
     const driver = Driver.inSession(map)
     const id = driver.put()
     driver.fails(driver.takeOne(), 'SESSION_EXPIRED')
@@ -119,14 +119,12 @@ describe('exactly-once sessions', () => {
     expect(driver.ending(id)).toBe('written')
   })
 
-  test('if its session has expired, a write that was sent before ends as indefinite', () => {
+  test('if its session has expired, a write with an unanswered attempt ends as indefinite', () => {
     const driver = Driver.inSession(map)
     const id = driver.put()
     driver.take()
     waitForRetry(driver)
-    const [retry] = driver.takeRequests()
-    if (retry === undefined) throw new Error('not tried again')
-    driver.fails(retry, 'SESSION_EXPIRED')
+    driver.fails(takeRequest(driver), 'SESSION_EXPIRED')
     expect(driver.ending(id)).toBe('SESSION_EXPIRED indefinite')
   })
 
@@ -236,7 +234,7 @@ describe('redirects and errors', () => {
     expect(driver.ending(id)).toBe('OVERLOADED definite')
   })
 
-  test('an error that forbids retries ends the write, as definite unless an earlier try is in doubt', () => {
+  test('an error that forbids retries ends the write, as definite unless an earlier attempt is in doubt', () => {
     const driver = Driver.inSession(map)
     const clean = driver.put()
     driver.fails(driver.takeOne(), 'TOO_LARGE')
@@ -248,7 +246,7 @@ describe('redirects and errors', () => {
     expect(driver.ending(doubtful)).toBe('BAD_ARGUMENT indefinite')
   })
 
-  test('an earlier try that turns out to have failed is in doubt no longer', () => {
+  test('an earlier attempt that turns out to have failed is in doubt no longer', () => {
     const driver = Driver.inSession(map)
     const id = driver.put()
     const first = driver.takeOne()
@@ -293,16 +291,17 @@ describe('redirects and errors', () => {
 })
 
 describe('bounds and closing', () => {
-  test('too many requests, or bytes, are refused at once, as definite', () => {
+  test('a request beyond `outstandingMax` is refused at once, as definite', () => {
     const driver = Driver.inSession(map, 100, { limits: { outstandingMax: 2 } })
-    expect([driver.put(), driver.put(), driver.put()].map((id) => driver.ending(id))).toEqual([
-      'open',
-      'open',
-      'OVERLOADED definite',
-    ])
-    // Each write of the driver counts as 10 bytes.
-    const bytes = Driver.inSession(map, 100, { limits: { outstandingBytesMax: 15 } })
-    expect([bytes.put(), bytes.put()].map((id) => bytes.ending(id))).toEqual(['open', 'OVERLOADED definite'])
+    const ids = [driver.put(), driver.put(), driver.put()]
+    expect(ids.map((id) => driver.ending(id))).toEqual(['open', 'open', 'OVERLOADED definite'])
+  })
+
+  test('a request beyond `outstandingBytesMax` is refused at once, as definite', () => {
+    const driver = Driver.inSession(map, 100, { limits: { outstandingBytesMax: 15 } })
+    driver.writeBytes = 10
+    const ids = [driver.put(), driver.put()]
+    expect(ids.map((id) => driver.ending(id))).toEqual(['open', 'OVERLOADED definite'])
   })
 
   test('close ends sent writes as indefinite, and waiting writes as definite', () => {
@@ -346,7 +345,7 @@ describe('slots that move', () => {
     return { driver, id }
   }
 
-  test('after WRONG_CHAIN, the client asks the first chain for the outcome of an earlier try', () => {
+  test('after WRONG_CHAIN, the client asks the first chain for the outcome of an earlier attempt', () => {
     const { driver, id } = inDoubt()
     expect(driver.written(60)).toMatchObject({
       to: 'n1',
