@@ -1,4 +1,4 @@
-/** Tests abort signals, and how `update` ends when answers are lost. */
+/** Tests abort signals, and the writes that `update` sends. */
 import { getEventListeners } from 'node:events'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { connectOverTransport } from '../../client/connect.ts'
@@ -8,9 +8,11 @@ import { FakeCluster, fakeChain, fakeMap } from '../support/fake-server.ts'
 import { createMemoryNetwork } from '../support/memory-network.ts'
 
 const OPTIONS = { servers: ['n1'], transport: 'nats://test', timeoutMs: 60_000, limits: { tryTimeoutMs: 30 } }
-const aborted = (outcome: string) => ({ name: 'AbortError', code: 'ABORTED', outcome, cause: 'why' })
-const listenersOf = (signal: AbortSignal) => getEventListeners(signal, 'abort').length
+const REASON = 'the caller gave up'
+const aborted = (outcome: string) => ({ name: 'AbortError', code: 'ABORTED', outcome, cause: REASON })
+const listenerCount = (signal: AbortSignal) => getEventListeners(signal, 'abort').length
 
+/** Starts a fake server in which the key `k` holds "0", and a client. */
 async function start(options: { exactlyOnce?: boolean; timeoutMs?: number } = {}) {
   const network = createMemoryNetwork()
   const cluster = new FakeCluster(fakeMap([fakeChain({ chain: 'c0', servers: ['n1'] })]))
@@ -22,7 +24,7 @@ async function start(options: { exactlyOnce?: boolean; timeoutMs?: number } = {}
   await client.put('k', '0')
   cluster.received.length = 0
   const controller = new AbortController()
-  return { cluster, client, signal: controller.signal, abort: () => controller.abort('why') }
+  return { cluster, client, signal: controller.signal, abort: () => controller.abort(REASON) }
 }
 
 test('no call sends anything if its signal has aborted already', async () => {
@@ -52,6 +54,7 @@ test('no call sends anything if its signal has aborted already', async () => {
     connectOverTransport({ ...OPTIONS, signal }, () => expect.unreachable()),
   ]
   await Promise.all(calls.map((call) => expect(call).rejects.toMatchObject(aborted('definite'))))
+  // A request of the calls above would arrive before this read, which must be the only request.
   await client.get('k')
   expect(cluster.received.filter(({ message }) => message.type !== 'map-request')).toHaveLength(1)
 })
@@ -82,10 +85,10 @@ test('many calls share one listener, which the last of them removes', async () =
   const { client, signal } = await start()
   const watch = client.watch('', { signal })
   const calls = Array.from({ length: 50 }, (_, i) => client.update(`k${i % 5}`, () => '1', { signal }))
-  expect(listenersOf(signal)).toBe(1)
+  expect(listenerCount(signal)).toBe(1)
   await Promise.all(calls)
   watch.close()
-  expect(listenersOf(signal)).toBe(0)
+  expect(listenerCount(signal)).toBe(0)
 })
 
 test('an abort ends a waiting watch, and a scan in the middle of a page', async () => {
@@ -97,7 +100,7 @@ test('an abort ends a waiting watch, and a scan in the middle of a page', async 
   abort()
   await expect(next).rejects.toMatchObject(aborted('definite'))
   await expect(scan.next()).rejects.toMatchObject(aborted('definite'))
-  expect(listenersOf(signal)).toBe(0)
+  expect(listenerCount(signal)).toBe(0)
 })
 
 test('an abort ends a connect that gets no answer', async () => {
@@ -109,7 +112,7 @@ test('an abort ends a connect that gets no answer', async () => {
     () => transport,
   )
   await vi.waitUntil(() => flush.mock.calls.length > 0, { timeout: 60_000 })
-  controller.abort('why')
+  controller.abort(REASON)
   await expect(connecting).rejects.toMatchObject(aborted('definite'))
   expect(close).toHaveBeenCalled()
 })
@@ -153,7 +156,7 @@ test('the coordinator client and the recipes end at an abort, with one listener'
     zk.multi([], options),
     zk.addWatch('/a', () => {}, options),
   ]
-  const recipesAtWork = [
+  const runningRecipes = [
     recipes.addTo(zk, '/a', 1, options),
     recipes.announce(zk, '/a', 'here', options),
     recipes.enqueue(zk, '/a', 'item', options),
@@ -164,11 +167,11 @@ test('the coordinator client and the recipes end at an abort, with one listener'
     recipes.publishWithReady(zk, '/a', {}, options),
     recipes.readAtOnce(zk, '/a', options),
   ]
-  expect(listenersOf(controller.signal)).toBe(1)
-  controller.abort('why')
+  expect(listenerCount(controller.signal)).toBe(1)
+  controller.abort(REASON)
   await Promise.all([
     ...requests.map((request) => expect(request).rejects.toMatchObject(aborted('definite'))),
-    ...recipesAtWork.map((recipe) => expect(recipe).rejects.toBe('why')),
+    ...runningRecipes.map((recipe) => expect(recipe).rejects.toBe(REASON)),
   ])
-  expect(listenersOf(controller.signal)).toBe(0)
+  expect(listenerCount(controller.signal)).toBe(0)
 })

@@ -6,6 +6,7 @@ import type { DelegationTable } from '../../chain/extensions/client-caches/deleg
 import { type Client, connect } from '../../client/index.ts'
 import { asChainId } from '../../protocol/ids.ts'
 import type { WorkQueue } from '../../server/data/scheduler.ts'
+import { eventually } from '../coordinator/process/ensemble.ts'
 import { replicaIn } from '../support/protocols.ts'
 import { encodeRequest } from '../support/redis-wire.ts'
 import { type SoloServer, startSoloServer } from '../support/solo-server.ts'
@@ -29,7 +30,17 @@ afterAll(async () => {
 })
 
 /** Returns the number of strong reads that the server has answered. */
-const readsAtServer = () => solo.server.status().replicas[0]?.counters.localReads
+const readsAtServer = () =>
+  solo.server.status().replicas[0]?.counters.localReads ?? expect.fail('the server has no replica')
+
+/** Repeats a read until the cache answers it. On a slow machine, a key may leave the cache early. */
+async function repeatUntilHit(read: () => Promise<unknown>): Promise<void> {
+  const { hits } = caching.cacheStats
+  await eventually('a cache hit', async () => {
+    await read()
+    return caching.cacheStats.hits > hits
+  })
+}
 
 test('a client that caches sees every write that was acknowledged before', async () => {
   await other.put('k', '0')
@@ -40,12 +51,9 @@ test('a client that caches sees every write that was acknowledged before', async
   }
 })
 
-test('a read with options is answered from the cache, unless its signal has aborted', async () => {
+test('a read with options is answered from the cache, unless it is aborted or invalid', async () => {
   const options = { timeoutMs: 60_000, signal: new AbortController().signal }
-  const { hits } = caching.cacheStats
-  await expect
-    .poll(() => caching.get('options', options).then(() => caching.cacheStats.hits))
-    .toBeGreaterThan(hits)
+  await repeatUntilHit(() => caching.get('options', options))
   await expect(caching.get('options', { signal: AbortSignal.abort() })).rejects.toMatchObject({
     code: 'ABORTED',
   })
@@ -62,18 +70,19 @@ test('a repeated read sends no request', async () => {
   await expect.poll(readTwice).toBe(true) // a slow machine may need some tries
 })
 
-test('the bytes of an answer belong to the caller', async () => {
+test('a caller that overwrites the bytes of an answer does not change the cache', async () => {
   await other.put('bytes', 'abc')
-  for (let n = 0; n < 3; n++) {
+  const readAndOverwrite = async () => {
     const found = await caching.get('bytes')
     expect(found?.text()).toBe('abc')
     found?.value.fill(0)
   }
+  await repeatUntilHit(readAndOverwrite)
+  await repeatUntilHit(readAndOverwrite)
 })
 
 test('an absent key is cached, too', async () => {
-  expect(await caching.get('later')).toBeNull()
-  expect(await caching.get('later')).toBeNull()
+  await repeatUntilHit(async () => expect(await caching.get('later')).toBeNull())
   await other.put('later', 'here')
   expect((await caching.get('later'))?.text()).toBe('here')
 })
@@ -93,28 +102,21 @@ test.for([
   // The second value is too large to be stored in the root of its hash.
   for (const text of ['small', 'large'.repeat(2000), 'small again']) {
     await write(text)
-    const isHit = async () => {
-      const { hits } = caching.cacheStats
-      expect(await read()).toBe(text)
-      return caching.cacheStats.hits > hits
-    }
-    await expect.poll(isHit).toBe(true)
+    await repeatUntilHit(async () => expect(await read()).toBe(text))
   }
 })
 
 test('a cached field does not hide that its key holds a hash', async () => {
   await other.hash('typed').set('f', '1')
-  for (let n = 0; n < 3; n++) {
-    await caching.hash('typed').get('f')
-    await expect(caching.get('typed')).rejects.toMatchObject({ code: 'WRONG_TYPE' })
-  }
+  await repeatUntilHit(() => caching.hash('typed').get('f'))
+  await expect(caching.get('typed')).rejects.toMatchObject({ code: 'WRONG_TYPE' })
 })
 
 test('a client without a cache says so', () => {
   expect(other.cacheStats).toEqual({ hits: 0, misses: 0, refusal: expect.stringContaining('option cache') })
 })
 
-test('a client gives its delegations back when it closes', async () => {
+test('a client that closes gives back its delegations (its rights to cache keys)', async () => {
   const brief = await connect({ servers: [`127.0.0.1:${solo.server.address?.port}`], cache: true })
   const [chain] = solo.server.view.chains
   const delegations = replicaIn(solo.server, chain?.chain ?? asChainId(''))?.delegations

@@ -1,4 +1,3 @@
-import { setTimeout as sleep } from 'node:timers/promises'
 import { afterEach, describe, expect, test, vi } from 'vitest'
 import type { Client } from '../../client/client.ts'
 import { type ConnectOptions, connectOverTransport } from '../../client/connect.ts'
@@ -6,8 +5,9 @@ import type { WriteCommand } from '../../protocol/commands.ts'
 import type { ErrorCode } from '../../protocol/errors.ts'
 import { StoreError } from '../../protocol/errors.ts'
 import { asChainId, asEpoch, asKey } from '../../protocol/ids.ts'
-import { DATE_MS_MAX, MILLIS_MAX } from '../../protocol/limits.ts'
-import { slotOfKey } from '../../protocol/slots.ts'
+import { DATE_MS_MAX, KEY_BYTES_MAX, MILLIS_MAX, VALUE_BYTES_MAX } from '../../protocol/limits.ts'
+import { SLOT_COUNT, slotOfKey } from '../../protocol/slots.ts'
+import { eventually } from '../coordinator/process/ensemble.ts'
 import { useCountedTime } from '../support/counted-time.ts'
 import { FakeCluster, fakeChain, fakeMap } from '../support/fake-server.ts'
 import { createMemoryNetwork, type MemoryNetwork } from '../support/memory-network.ts'
@@ -62,12 +62,6 @@ async function rejection(promise: Promise<unknown>): Promise<StoreError> {
 
 const codeOf = async (promise: Promise<unknown>): Promise<ErrorCode> => (await rejection(promise)).code
 
-/** Waits until the condition holds, for a limited time. */
-async function until(holds: () => boolean): Promise<void> {
-  for (let i = 0; i < 30_000 && !holds(); i++) await new Promise((resolve) => setTimeout(resolve, 2))
-  if (!holds()) throw new Error('the condition did not hold in time')
-}
-
 describe('operations', () => {
   test('get returns the text or bytes of a put, with its version and expiry', async () => {
     const client = await world().connect()
@@ -92,9 +86,9 @@ describe('operations', () => {
   test('the largest times that a caller may give can be sent, stored and read back', async () => {
     const client = await world().connect()
     await client.put('k', 'v', { expiresAt: MILLIS_MAX })
-    expect(await codeOf(client.get('k', { consistency: { maxAgeMs: 0 } }))).toBe('BAD_ARGUMENT')
     const got = await client.get('k', { consistency: { maxAgeMs: MILLIS_MAX } })
-    expect(got?.expiresAt?.toISOString()).toBe('+275760-09-13T00:00:00.000Z')
+    // A `Date` cannot hold such a time, so the client shows the latest one that it can hold.
+    expect(got?.expiresAt?.getTime()).toBe(DATE_MS_MAX)
     await client.put('k', 'v', { expiresInMs: MILLIS_MAX })
     expect((await client.get('k'))?.expiresAt?.getTime()).toBe(DATE_MS_MAX)
   })
@@ -122,7 +116,7 @@ describe('operations', () => {
     ])
   })
 
-  test('a failed condition returns the current state of the key', async () => {
+  test('a conditional write applies only if its condition holds, and else returns the current value', async () => {
     const client = await world().connect()
     const first = await client.put('k', 'a', { ifAbsent: true })
     expect(first.applied).toBe(true)
@@ -130,7 +124,11 @@ describe('operations', () => {
     expect(second.applied ? null : second.current?.text()).toBe('a')
     expect((await client.put('k', 'b', { ifVersion: first.applied ? first.version : 0 })).applied).toBe(true)
     expect((await client.delete('k', { ifVersion: 1 })).applied).toBe(false)
+  })
 
+  test('compareAndSet applies only if the key has the expected value, and null stands for an absent key', async () => {
+    const client = await world().connect()
+    await client.put('k', 'b')
     expect((await client.compareAndSet('k', 'b', 'c')).applied).toBe(true)
     expect((await client.compareAndSet('k', 'b', null)).applied).toBe(false)
     expect((await client.compareAndSet('k', 'c', null)).applied).toBe(true)
@@ -138,16 +136,24 @@ describe('operations', () => {
     expect((await client.compareAndSet('k', null, 'new')).applied).toBe(true)
   })
 
-  test('append, prepend, increment, decrement, getAndSet and expire change a key', async () => {
+  test('append and prepend extend a value, and getAndSet returns the old one', async () => {
     const client = await world().connect()
     await client.append('k', 'b')
     expect(await client.prepend('k', 'a')).toBeGreaterThan(0)
     expect((await client.getAndSet('k', '5'))?.text()).toBe('ab')
+  })
 
+  test('increment and decrement return the new number', async () => {
+    const client = await world().connect()
+    await client.put('k', '5')
     expect(await client.increment('k')).toBe(6)
     expect(await client.increment('k', 10)).toBe(16)
     expect(await client.decrement('k', 3)).toBe(13)
+  })
 
+  test('expire sets an expiry, and returns false once the key is deleted', async () => {
+    const client = await world().connect()
+    await client.put('k', '13')
     expect(await client.expire('k', { inMs: 60_000 })).toBe(true)
     expect((await client.get('k'))?.expiresAt?.getTime()).toBeGreaterThan(Date.now())
     expect((await client.getAndSet('k', null))?.text()).toBe('13')
@@ -188,7 +194,7 @@ describe('operations', () => {
     const values = await client.getMany([...keys, 'absent'])
     expect(values.map((value) => value?.text() ?? null)).toEqual([...keys, null])
     const reads = cluster.received.filter((item) => item.message.type === 'read')
-    expect(reads).toHaveLength(2)
+    expect(reads).toHaveLength(2) // one for each chain
     expect(await client.getMany([])).toEqual([])
   })
 
@@ -226,29 +232,43 @@ describe('operations', () => {
 })
 
 describe('arguments', () => {
-  test('invalid arguments are refused before anything is sent', async () => {
+  const BAD = { code: 'BAD_ARGUMENT' }
+  const naming = (limit: string) => ({ message: expect.stringContaining(limit) })
+
+  test.each<[what: string, call: (client: Client) => Promise<unknown>, error: object]>([
+    ['an empty key', (client) => client.get(''), naming(`1 to ${KEY_BYTES_MAX} bytes`)],
+    ['too long a key', (client) => client.get('k'.repeat(KEY_BYTES_MAX + 1)), naming(`${KEY_BYTES_MAX}`)],
+    [
+      'too large a value',
+      (client) => client.put('k', new Uint8Array(VALUE_BYTES_MAX + 1)),
+      naming(`${VALUE_BYTES_MAX}`),
+    ],
+    ['a value that is a number', (client) => client.put('k', 5 as never), BAD],
+    ['a pair of conditions', (client) => client.put('k', 'v', { ifAbsent: true, ifVersion: 3 }), BAD],
+    ['a pair of expiries', (client) => client.put('k', 'v', { expiresInMs: 5, keepExpiry: true }), BAD],
+    ['a negative expiry', (client) => client.put('k', 'v', { expiresInMs: -5 }), BAD],
+    ['a timeout of 0', (client) => client.get('k', { timeoutMs: 0 }), BAD],
+    ['a maxAgeMs of 0', (client) => client.get('k', { consistency: { maxAgeMs: 0 } }), BAD],
+    ['an unknown consistency', (client) => client.get('k', { consistency: 'stale' as never }), BAD],
+    ['an unknown read policy', (client) => client.get('k', { readPolicy: 'any' as never }), BAD],
+    ['an increment by a fraction', (client) => client.increment('k', 0.5), BAD],
+    ['an empty transaction', (client) => client.transaction({}), BAD],
+    ['a page size of 0', (client) => client.scan({ pageSize: 0 }).next(), BAD],
+    [
+      'a getMany of more than 32,768 keys',
+      (client) => client.getMany(new Array(32_769).fill('k')),
+      { code: 'TOO_LARGE' },
+    ],
+    [
+      'a transaction across chains',
+      (client) => client.transaction({ read: keysOfTwoChains() }),
+      { code: 'CROSS_CHAIN', outcome: 'definite' },
+    ],
+  ])('%s is refused before anything is sent', async (_, call, error) => {
     const { connect, cluster } = world(twoChains())
     const client = await connect()
     const before = cluster.received.length
-    expect((await rejection(client.get(''))).message).toMatch('1 to 4096 bytes')
-    expect((await rejection(client.get('k'.repeat(4097)))).message).toMatch('4096')
-    expect((await rejection(client.put('k', new Uint8Array(8 * 1024 * 1024 + 1)))).message).toMatch('8388608')
-    expect(await codeOf(client.put('k', 'v', { ifAbsent: true, ifVersion: 3 }))).toBe('BAD_ARGUMENT')
-    expect(await codeOf(client.put('k', 'v', { expiresInMs: 5, keepExpiry: true }))).toBe('BAD_ARGUMENT')
-    expect(await codeOf(client.put('k', 'v', { expiresInMs: -5 }))).toBe('BAD_ARGUMENT')
-    expect(await codeOf(client.get('k', { timeoutMs: 0 }))).toBe('BAD_ARGUMENT')
-    expect(await codeOf(client.get('k', { consistency: 'stale' as never }))).toBe('BAD_ARGUMENT')
-    expect(await codeOf(client.get('k', { readPolicy: 'any' as never }))).toBe('BAD_ARGUMENT')
-    expect(await codeOf(client.increment('k', 0.5))).toBe('BAD_ARGUMENT')
-    expect(await codeOf(client.put('k', 5 as never))).toBe('BAD_ARGUMENT')
-    expect(await codeOf(client.transaction({}))).toBe('BAD_ARGUMENT')
-    expect(await codeOf(client.getMany(new Array(32_769).fill('k')))).toBe('TOO_LARGE')
-    expect(await codeOf(client.scan({ pageSize: 0 }).next())).toBe('BAD_ARGUMENT')
-
-    const [a, b] = keysOfTwoChains()
-    const across = await rejection(client.transaction({ read: [a, b] }))
-    expect(across.code).toBe('CROSS_CHAIN')
-    expect(across.outcome).toBe('definite')
+    expect(await rejection(call(client))).toMatchObject(error)
     expect(cluster.received.length).toBe(before)
   })
 
@@ -263,13 +283,13 @@ describe('arguments', () => {
 /** Returns one key from each half of the slots. */
 function keysOfTwoChains(): [string, string] {
   const keys = Array.from({ length: 100 }, (_, i) => `key-${i}`)
-  const inFirst = keys.find((key) => slotOfKey(asKey(key)) < 8192)
-  const inSecond = keys.find((key) => slotOfKey(asKey(key)) >= 8192)
+  const inFirst = keys.find((key) => slotOfKey(asKey(key)) < SLOT_COUNT / 2)
+  const inSecond = keys.find((key) => slotOfKey(asKey(key)) >= SLOT_COUNT / 2)
   return [inFirst ?? '', inSecond ?? '']
 }
 
-describe('one iteration', () => {
-  test('requests of one iteration share one payload per server', async () => {
+describe('batching', () => {
+  test('requests of one iteration of the event loop share one payload per server', async () => {
     const { connect, cluster } = world(fakeMap([fakeChain({ chain: 'c0', servers: ['n1'] })]))
     const client = await connect()
     await client.put('k', 'v')
@@ -278,11 +298,12 @@ describe('one iteration', () => {
     expect(cluster.payloads - before).toBe(1)
   })
 
-  test('requests that are too large for one frame are sent in several', async () => {
+  test('requests that are too large for one payload are sent in several', async () => {
     const { connect, cluster } = world(fakeMap([fakeChain({ chain: 'c0', servers: ['n1'] })]))
     const client = await connect()
     await client.put('k', 'v')
     const before = cluster.payloads
+    // A payload holds 8 MiB, so no two of these values fit into one.
     const value = new Uint8Array(5 * 1024 * 1024)
     await Promise.all(Array.from({ length: 4 }, (_, i) => client.put(`k${i}`, value)))
     expect(cluster.payloads - before).toBe(4)
@@ -297,7 +318,7 @@ describe('failures', () => {
     cluster.intercept = () => 'drop'
     // This put is the third write at n1, after the opening of the session and the first put.
     const [read, write] = [rejection(client.get('k')), rejection(client.put('k', 'w'))]
-    await until(() => cluster.writesTo('n1').length === 3)
+    await eventually('the write has arrived', () => cluster.writesTo('n1').length === 3)
     await client.close()
     expect(await read).toMatchObject({ code: 'CLOSED', outcome: 'definite' })
     expect(await write).toMatchObject({ code: 'CLOSED', outcome: 'indefinite' })
@@ -309,7 +330,7 @@ describe('failures', () => {
     const client = await connect({ exactlyOnce: false })
     cluster.intercept = (_, message) => (message.type === 'write' ? 'drop' : null)
     const write = rejection(client.put('k', 'v'))
-    await until(() => cluster.writesTo('n1').length === 1)
+    await eventually('the write has arrived', () => cluster.writesTo('n1').length === 1)
     network.break(CLIENT, 'n1')
     expect(await write).toMatchObject({ code: 'CONNECTION_LOST', outcome: 'indefinite' })
   })
@@ -327,11 +348,11 @@ describe('failures', () => {
     }
     // This is the third write at n1, after the opening of the session and the first increment.
     const sum = client.increment('k')
-    await until(() => cluster.writesTo('n1').length === 3)
+    await eventually('the write has arrived', () => cluster.writesTo('n1').length === 3)
     network.heal(CLIENT, 'n1')
     expect(await sum).toBe(2)
     const [first, retry] = cluster.writesTo('n1').slice(2)
-    expect(retry?.identity).toEqual(first?.identity)
+    expect(retry?.identity).toEqual(first?.identity ?? expect.fail('the write has no identity'))
     expect((await client.get('k'))?.text()).toBe('2')
   })
 
@@ -362,6 +383,7 @@ describe('failures', () => {
     const keys = keysOfTwoChains()
     for (const key of keys) await client.put(key, `value of ${key}`)
 
+    // The first request for the keys finds that half of the slots have moved to a second chain.
     const moved = twoChains()
     const chains = moved.chains.map((config) => ({ ...config, epoch: asEpoch(2) }))
     let isMoved = false
@@ -377,6 +399,7 @@ describe('failures', () => {
     const values = await client.getMany(keys)
     expect(values.map((value) => value?.text())).toEqual(keys.map((key) => `value of ${key}`))
 
+    // A second client begins with the old map, and meets the same move in a transaction.
     cluster.map = { ...oneChain, chains: oneChain.chains.map((config) => ({ ...config, epoch: asEpoch(1) })) }
     isMoved = false
     const other = await connect()
@@ -387,28 +410,36 @@ describe('failures', () => {
   })
 
   test('a read goes on at another replica when one breaks down', async () => {
-    const { connect, network } = world()
+    const { connect, cluster, network } = world()
     const client = await connect()
     await client.put('k', 'v')
-    network.break(CLIENT, 'n2')
-    for (let i = 0; i < 6; i++) {
-      await sleep(5) // after a pause, the client goes to the next replica
-      expect((await client.get('k'))?.text()).toBe('v')
+    // The connection to the head breaks while the read is there.
+    const asked: string[] = []
+    cluster.intercept = (server, { type }) => {
+      if (type === 'read') asked.push(server)
+      if (server === 'n1') network.break(CLIENT, server)
+      return null
     }
+    expect((await client.get('k', { readPolicy: 'head' }))?.text()).toBe('v')
+    expect(asked).toEqual(['n1', expect.stringMatching(/n2|n3/)])
   })
 
   test('a server that does not speak our protocol is left for another', async () => {
     const { connect, network } = world()
     const client = await connect()
     await client.put('k', 'v')
+    let garbledCount = 0
     const garbler = network.open('n3', {
-      onPayload: (from) => void garbler.send(from, Uint8Array.of(1, 2, 3)),
+      onPayload: (from) => {
+        garbledCount++
+        garbler.send(from, Uint8Array.of(1, 2, 3))
+      },
       onDown: () => {},
     })
-    for (let i = 0; i < 6; i++) {
-      await sleep(5) // after a pause, the client goes to the next replica
+    await eventually('a read has gone to that server', async () => {
       expect((await client.get('k'))?.text()).toBe('v')
-    }
+      return garbledCount > 0
+    })
   })
 
   test('connect times out and names the servers if none answers', async () => {
@@ -425,7 +456,7 @@ describe('failures', () => {
     const { map } = cluster
     cluster.map = { ...map, chains: [] }
     const connecting = connect()
-    await until(() => cluster.received.length >= 2)
+    await eventually('the client has asked twice', () => cluster.received.length >= 2)
     cluster.map = map
     await (await connecting).put('k', 'v')
     expect(cluster.writesTo('n1')[1]?.chain).toBe(asChainId('c0'))

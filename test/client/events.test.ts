@@ -28,7 +28,9 @@ async function start() {
   const events: string[] = []
   client.on('disconnect', ({ server }) => events.push(`disconnect ${server}`))
   client.on('reconnect', ({ server }) => events.push(`reconnect ${server}`))
-  client.on('reconfigure', ({ chain, epoch, members }) => events.push(`${chain} ${epoch} ${members}`))
+  client.on('reconfigure', ({ chain, epoch, members }) =>
+    events.push(`reconfigure ${chain} epoch=${epoch} members=${members}`),
+  )
   return { cluster, client, events, n1, n2, listen }
 }
 
@@ -38,7 +40,9 @@ test('an outage is reported once, however many attempts fail, and so is its end'
   const { port } = n1.address
   await n1.close()
   await once(client, 'disconnect')
-  await expect(client.put('k', 'w', { timeoutMs: 200 })).rejects.toThrow()
+  await expect(client.put('k', 'w', { timeoutMs: 200 })).rejects.toMatchObject({
+    code: expect.stringMatching(/^(CONNECTION_LOST|TIMEOUT)$/), // it depends on the state of the last attempt
+  })
   await listen('n1', port)
   await once(client, 'reconnect')
   expect(events).toEqual(['disconnect n1', 'reconnect n1'])
@@ -46,23 +50,24 @@ test('an outage is reported once, however many attempts fail, and so is its end'
 
 test('an idle client hears of a reconfiguration, but not of the connections that it closes', async () => {
   const { cluster, client, events, n1 } = await start()
-  await client.status()
+  await client.status() // this connects to n2, too, which the next map no longer has
   const chains = [fakeChain({ chain: 'c0', servers: ['n1'], epoch: 2 })]
   const addresses = { n1: { zone: 'z', ...n1.address } }
   cluster.map = { ...cluster.map, chains, addresses }
   await once(client, 'reconfigure')
   await client.put('k', 'v')
-  expect(events).toEqual(['c0 2 n1'])
+  expect(events).toEqual(['reconfigure c0 epoch=2 members=n1'])
 })
 
 test('a listener may close the client, and no event follows', async () => {
   const { cluster, client, events } = await start()
+  // The next map changes two chains, so it would cause two events.
   const share = (index: number) =>
     fakeChain({ chain: `c${index}`, servers: ['n1', 'n2'], epoch: 2, share: [index, 2] })
   cluster.map = { ...cluster.map, chains: [share(0), share(1)] }
   await new Promise((closed) => client.on('reconfigure', () => closed(client.close())))
   await new Promise((later) => setImmediate(later))
-  expect(events).toEqual(['c0 2 n1,n2'])
+  expect(events).toEqual(['reconfigure c0 epoch=2 members=n1,n2'])
 })
 
 test('each operation is published with its key and outcome, in its caller’s context, without values', async () => {
@@ -86,7 +91,9 @@ test('each operation is published with its key and outcome, in its caller’s co
     await expect(client.increment('k')).rejects.toMatchObject({ code: 'NOT_A_NUMBER' })
     await expect(client.get('')).rejects.toMatchObject({ code: 'BAD_ARGUMENT' })
     cluster.intercept = () => 'drop'
-    await expect(client.hash('h').set('f', 'secret', { timeoutMs: 50 })).rejects.toThrow()
+    await expect(client.hash('h').set('f', 'secret', { timeoutMs: 50 })).rejects.toMatchObject({
+      code: 'TIMEOUT',
+    })
   })
   expect(seen.map(({ operation, key, outcome }) => `${operation} ${key} ${outcome}`)).toEqual([
     'put k ok',

@@ -1,17 +1,12 @@
-import { expect, test } from 'vitest'
+import { expect, onTestFinished, test } from 'vitest'
 import { connectOverTransport } from '../../client/connect.ts'
 import type { ErrorCode } from '../../protocol/errors.ts'
-import { FakeCluster, fakeChain, fakeMap, type Intercept } from '../support/fake-server.ts'
+import { Rng } from '../../workbench/sim/kernel/rng.ts'
+import { FakeCluster, fakeChain, fakeMap } from '../support/fake-server.ts'
 import { createMemoryNetwork } from '../support/memory-network.ts'
 
-/** A linear congruential generator: the same faults on every run. */
-function rng(seed: number): () => number {
-  let state = seed >>> 0
-  return () => {
-    state = (Math.imul(state, 1_664_525) + 1_013_904_223) >>> 0
-    return state / 0x1_0000_0000
-  }
-}
+const KEYS = ['a', 'b', 'c', 'd']
+const INCREMENTS_PER_KEY = 50
 
 /**
  * Errors that guarantee that a write was not applied, so it may be retried. The error for an expired session
@@ -20,25 +15,33 @@ function rng(seed: number): () => number {
 const REFUSALS: readonly ErrorCode[] = ['OVERLOADED', 'NOT_SERVING', 'NOT_HEAD', 'STALE_EPOCH']
 
 /**
- * Injects faults. Of ten requests, one is lost, one loses its answer, and one is refused. The client cannot
- * see what happened to a write.
+ * Injects faults, and counts them. Of ten requests, one is lost, one loses its answer, and one is refused.
+ * The client cannot see what happened to a write.
  */
-function faulty(draw: () => number): Intercept {
-  return (server, message) => {
-    const fate = draw()
-    if (message.type === 'map-request' || fate > 0.3) return null
-    if (fate < 0.1) return 'drop'
-    if (fate < 0.2) return 'drop-answer'
-    const code = REFUSALS[Math.floor(draw() * REFUSALS.length)] ?? 'OVERLOADED'
-    const failure = { type: 'failure', code, message: `${server} is unwell` } as const
+function injectFaults(cluster: FakeCluster, rng: Rng) {
+  const counts = { lostRequests: 0, lostAnswers: 0, refusals: 0 }
+  cluster.intercept = (server, message) => {
+    const draw = rng.fraction()
+    if (message.type === 'map-request' || draw > 0.3) return null
+    if (draw < 0.1) {
+      counts.lostRequests++
+      return 'drop'
+    }
+    if (draw < 0.2) {
+      counts.lostAnswers++
+      return 'drop-answer'
+    }
+    counts.refusals++
+    const code = REFUSALS[rng.below(REFUSALS.length)] ?? 'OVERLOADED'
+    const failure = { type: 'failure', code, message: `${server} refuses` } as const
     return { type: 'failed', call: message.call, failure, map: null }
   }
+  return counts
 }
 
 test.each([1, 2, 3, 4])(
   'every increment happens once and in its order, whatever is lost (seed %i)',
   async (seed) => {
-    const draw = rng(seed)
     const network = createMemoryNetwork()
     const cluster = new FakeCluster(
       fakeMap([
@@ -47,6 +50,7 @@ test.each([1, 2, 3, 4])(
       ]),
     )
     for (const server of ['n1', 'n2']) await cluster.listen(server, (events) => network.open(server, events))
+    // Short pauses keep the many retries fast.
     const limits = {
       tryTimeoutMs: 30,
       backoffFirstMs: 2,
@@ -57,15 +61,16 @@ test.each([1, 2, 3, 4])(
     }
     const options = { servers: ['n1', 'n2'], transport: 'nats://test', timeoutMs: 60_000, limits }
     const client = await connectOverTransport(options, (events) => network.open('client-1', events))
-    cluster.intercept = faulty(draw)
-    const keys = ['a', 'b', 'c', 'd']
-    const sums = await Promise.all(
-      Array.from({ length: 200 }, (_, i) => client.increment(keys[i % keys.length] ?? 'a')),
-    )
-    // Each of 1 to 50 was returned once by each of the four counters, in the order of the calls.
-    expect(sums).toEqual(Array.from({ length: 200 }, (_, i) => Math.floor(i / keys.length) + 1))
-    const values = await client.getMany(keys)
-    expect(values.map((value) => value?.text())).toEqual(['50', '50', '50', '50'])
-    await client.close()
+    onTestFinished(() => client.close())
+    const faultCounts = injectFaults(cluster, new Rng(seed))
+
+    const expectedSums = Array.from({ length: INCREMENTS_PER_KEY }, (_, i) => i + 1)
+    // Each round increments every key once. All calls are made without waiting for an answer.
+    const rounds = expectedSums.map(() => Promise.all(KEYS.map((key) => client.increment(key))))
+
+    expect(await Promise.all(rounds)).toEqual(expectedSums.map((sum) => KEYS.map(() => sum)))
+    const values = await client.getMany(KEYS)
+    expect(values.map((value) => value?.text())).toEqual(KEYS.map(() => `${INCREMENTS_PER_KEY}`))
+    for (const [fault, count] of Object.entries(faultCounts)) expect(count, fault).toBeGreaterThan(0)
   },
 )

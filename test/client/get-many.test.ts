@@ -25,19 +25,23 @@ afterAll(async () => {
 })
 
 test('a strong getMany of clean keys takes the fast path of the server, and an eventual one does not', async () => {
-  const fast = vi.spyOn(ChainFastPath.prototype, 'readMany')
-  const usual = vi.spyOn(PendingCalls.prototype, 'add')
+  const fastPath = vi.spyOn(ChainFastPath.prototype, 'readMany')
+  const slowPath = vi.spyOn(PendingCalls.prototype, 'add')
   const values = await client.getMany([...KEYS, 'absent'], { timeoutMs: 60_000 })
   expect(values.map((value) => value?.text() ?? null)).toEqual([...KEYS, null])
-  expect(fast).toHaveBeenCalled()
-  expect(usual).not.toHaveBeenCalled()
+  expect(fastPath).toHaveBeenCalled()
+  expect(slowPath).not.toHaveBeenCalled()
   await client.getMany(KEYS, { consistency: 'eventual' })
-  expect(usual).toHaveBeenCalled()
+  expect(slowPath).toHaveBeenCalled()
 })
 
 test('if there is one chain, getMany does not look up the chain of each key', async () => {
   const chainOf = vi.spyOn(ClientEngine.prototype, 'chainOf')
-  await client.getMany(KEYS)
+  const values = await client.getMany(KEYS)
+  expect(values.map((value) => value?.text())).toEqual(KEYS)
   expect(chainOf).not.toHaveBeenCalled()
+})
+
+test('getMany of no keys returns an empty list', async () => {
   expect(await client.getMany([])).toEqual([])
 })

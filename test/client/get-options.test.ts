@@ -1,4 +1,7 @@
-/** Tests that a `get` with options takes the fast path, and that the options have their effect there. */
+/**
+ * Tests that a `get` with options takes the fast path, which bypasses the client's state machine, and that
+ * the options have their effect there.
+ */
 import { getEventListeners } from 'node:events'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { connectOverTransport } from '../../client/connect.ts'
@@ -8,8 +11,9 @@ import { createMemoryNetwork } from '../support/memory-network.ts'
 
 /** Longer than a test may take, so that no read leaves the fast path because the machine is slow. */
 const NEVER_MS = 1_800_000
-const ABORTED = { code: 'ABORTED', outcome: 'definite', cause: 'why' }
-const listenersOf = (signal: AbortSignal) => getEventListeners(signal, 'abort').length
+const REASON = 'the caller gave up'
+const ABORTED = { code: 'ABORTED', outcome: 'definite', cause: REASON }
+const listenerCount = (signal: AbortSignal) => getEventListeners(signal, 'abort').length
 
 async function start() {
   const network = createMemoryNetwork()
@@ -24,16 +28,16 @@ async function start() {
   await client.put('k', '7')
   const fastReads = vi.spyOn(ClientEngine.prototype, 'completeFastRead')
   onTestFinished(() => client.close().then(() => fastReads.mockRestore()))
-  const readers = () =>
+  const serversRead = () =>
     cluster.received.filter(({ message }) => message.type === 'read').map(({ server }) => server)
   const controller = new AbortController()
   return {
     cluster,
     client,
     fastReads,
-    readers,
+    serversRead,
     signal: controller.signal,
-    abort: () => controller.abort('why'),
+    abort: () => controller.abort(REASON),
   }
 }
 
@@ -55,46 +59,54 @@ test.for<[string, object | undefined]>([
   expect(fastReads).toHaveBeenCalledTimes(2)
 })
 
-test('a get follows its own read policy and its own timeout', async () => {
-  const { cluster, client, readers, signal } = await start()
+test('a get follows its own read policy', async () => {
+  const { client, serversRead } = await start()
   for (const readPolicy of ['tail', 'tail', 'head', 'head'] as const) await client.get('k', { readPolicy })
-  expect(readers()).toEqual(['n2', 'n2', 'n1', 'n1'])
+  expect(serversRead()).toEqual(['n2', 'n2', 'n1', 'n1'])
+})
+
+test('a get ends at its own timeout, and stops listening to its signal', async () => {
+  const { cluster, client, signal } = await start()
   cluster.intercept = () => 'drop-answer'
   await expect(client.get('k', { timeoutMs: 3, signal })).rejects.toThrow(/no reply .* in 3 ms/)
-  expect(listenersOf(signal)).toBe(0)
+  expect(listenerCount(signal)).toBe(0)
 })
 
 test('an abort takes back its unsent read, and leaves the others on the fast path', async () => {
-  const { client, fastReads, readers, signal, abort } = await start()
+  const { client, fastReads, serversRead, signal, abort } = await start()
   const other = new AbortController().signal
   const [read, ...others] = [client.get('k', { signal }), client.get('k', { signal: other }), client.get('k')]
   abort()
   await expect(read).rejects.toMatchObject(ABORTED)
   await Promise.all(others)
-  expect(readers()).toHaveLength(2)
+  expect(serversRead()).toHaveLength(2)
   expect(fastReads).toHaveBeenCalledTimes(2)
-  expect([signal, other].map(listenersOf)).toEqual([0, 0])
+  expect(listenerCount(signal)).toBe(0)
+  expect(listenerCount(other)).toBe(0)
 })
 
-test('one listener ends thousands of reads in flight, on both paths', async () => {
-  const { cluster, client, readers, signal, abort } = await start()
+test('one listener ends thousands of reads in flight', async () => {
+  const { cluster, client, serversRead, signal, abort } = await start()
   cluster.intercept = () => 'drop-answer'
   const reads = Array.from({ length: 2000 }, () => client.get('k', { signal }).catch(({ code }) => code))
-  await expect.poll(() => readers().length).toBe(2000)
-  expect(listenersOf(signal)).toBe(1)
+  await expect.poll(() => serversRead().length).toBe(2000)
+  expect(listenerCount(signal)).toBe(1)
   abort()
-  expect(listenersOf(signal)).toBe(0)
+  expect(listenerCount(signal)).toBe(0)
   expect(new Set(await Promise.all(reads))).toEqual(new Set(['ABORTED']))
 })
 
 test('an abort ends a read that the state machine has taken over', async () => {
-  const { cluster, client, readers, signal, abort } = await start()
+  const { cluster, client, serversRead, signal, abort } = await start()
   const failure = { type: 'failure', code: 'NOT_SERVING', message: 'it has no lease' } as const
+  // The first attempt is refused, so the state machine retries the read. The retry gets no answer.
   cluster.intercept = (_, { type, call }) =>
-    type === 'read' && readers().length === 1 ? { type: 'failed', call, failure, map: null } : 'drop-answer'
+    type === 'read' && serversRead().length === 1
+      ? { type: 'failed', call, failure, map: null }
+      : 'drop-answer'
   const read = client.get('k', { signal })
-  await expect.poll(readers).toHaveLength(2)
+  await expect.poll(serversRead).toHaveLength(2)
   abort()
   await expect(read).rejects.toMatchObject(ABORTED)
-  expect(listenersOf(signal)).toBe(0)
+  expect(listenerCount(signal)).toBe(0)
 })

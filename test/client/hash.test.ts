@@ -26,7 +26,7 @@ const errorOf = (promise: Promise<unknown>): Promise<StoreError> =>
   )
 
 describe('a hash', () => {
-  test('sets, reads, counts and deletes fields', async () => {
+  test('sets and reads fields, and counts those that are new', async () => {
     const user = client.hash('user:1')
     expect(await user.get('name')).toBe(null)
     expect(await user.set('name', 'Ada')).toBe(1)
@@ -37,15 +37,30 @@ describe('a hash', () => {
     expect(await user.has('born')).toBe(true)
     expect(await user.has('died')).toBe(false)
     expect(await user.size()).toBe(3)
+  })
+
+  test('increments a field, beginning at 0', async () => {
+    const user = client.hash('user:2')
     expect(await user.increment('visits', 5)).toBe(5)
     expect(await user.increment('visits', -7)).toBe(-2)
+  })
+
+  test('deletes fields, and counts those that existed', async () => {
+    const user = client.hash('user:3')
+    await user.set({ name: 'Ada L.', born: '1815', visits: '1' })
+    await user.set(Buffer.from([0xff, 0]), 'binary name')
     expect(await user.delete(['visits', 'died', Buffer.from([0xff, 0])])).toBe(2)
     expect(Array.from(await user.getAll(), ([field, value]) => `${field}=${value}`).sort()).toEqual([
       'born=1815',
       'name=Ada L.',
     ])
     expect(await user.delete('name')).toBe(1)
-    await client.delete('user:1')
+  })
+
+  test('is empty after its key is deleted', async () => {
+    const user = client.hash('user:4')
+    await user.set('name', 'Ada')
+    await client.delete('user:4')
     expect(await user.size()).toBe(0)
     expect((await user.getAll()).size).toBe(0)
   })
@@ -70,6 +85,7 @@ describe('a hash', () => {
 
   test('is refused as a whole if it is too large for one reply', async () => {
     const hash = client.hash('large')
+    // Five values of 7 MiB exceed the 32 MiB of one reply.
     for (let i = 0; i < 5; i++) await hash.set(`f${i}`, Buffer.alloc(7 * 1024 * 1024))
     expect(await errorOf(hash.getAll())).toMatchObject({ code: 'TOO_LARGE', outcome: 'definite' })
     await client.delete('large')
@@ -192,7 +208,7 @@ describe('a watch', () => {
     await hash.delete('d')
     await hash.set('e', '5')
     await client.put('{w}h', 'plain')
-    await hash.set('f', '6').catch(() => {})
+    expect(await errorOf(hash.set('f', '6'))).toMatchObject({ code: 'WRONG_TYPE' })
     // The head now removes the fields of the deleted hashes in the background. This must cause no change
     // events.
     await vi.waitFor(() => {
@@ -202,25 +218,26 @@ describe('a watch', () => {
       }
     }, 60_000)
     await client.put('{w}last', '')
-    expect(await take(watch, 13)).toEqual([
+    const expected = [
       'put {w}h a hash 1',
       'put {w}h b hash 2',
-      'put {w}h hash  expires',
+      'put {w}h hash  expires', // the key itself has changed, so there is no field and no value
       'delete {w}h a',
-      'delete {w}h',
+      'delete {w}h', // `replace` first deletes the hash
       'put {w}h c hash 3',
       'delete {w}h',
       'put {w}h d hash 4',
       'delete {w}h d',
-      'delete {w}h',
+      'delete {w}h', // a hash is deleted with its last field
       'put {w}h e hash 5',
       'put {w}h string plain',
       'put {w}last string ',
-    ])
+    ]
+    expect(await take(watch, expected.length)).toEqual(expected)
     watch.close()
   })
 
-  test('tells which members of a sorted set have changed, with their scores', async () => {
+  test('reports which members of a sorted set have changed, with their scores', async () => {
     const watch = client.watch('{z}')
     await watch.ready()
     const run = (...command: string[]) =>
@@ -239,13 +256,13 @@ describe('a watch', () => {
     watch.close()
   })
 
-  test('begins with all fields there are, and then tells their changes', async () => {
+  test('with a snapshot begins with all existing fields, and then reports their changes', async () => {
     const names = Array.from({ length: 700 }, (_, i) => `f${i}`)
     await client.hash('{v}h').set(names.map((name) => [name, 'old']))
     await client.hash('{v}i').set('only', 'old')
     await client.put('{v}p', 'plain')
     const watch = client.watch('{v}', { snapshot: true })
-    const first = await take(watch, 702)
+    const first = await take(watch, names.length + 2)
     expect(first.toSorted()).toEqual(
       [
         ...names.map((name) => `put {v}h ${name} hash old`),

@@ -9,10 +9,11 @@ import {
   type MirrorChange,
   type MirrorOptions,
 } from '../../client/index.ts'
+import { KEY_BYTES_MAX } from '../../protocol/limits.ts'
 import { type SoloServer, startSoloServer } from '../support/solo-server.ts'
 
 const HOUR_MS = 3_600_000
-const PATIENCE = { timeout: 60_000 }
+const LONG_WAIT = { timeout: 60_000 }
 
 let solo: SoloServer
 let servers: string[]
@@ -45,7 +46,8 @@ const fill = (prefix: string, count: number) =>
 test('a mirror is complete when it resolves, and answers from memory, also for an absent key', async () => {
   await fill('many:', 3000)
   const mirror = await mirrorOf<number>('many:')
-  expect(Array.from({ length: 3000 }, (_, n) => mirror.peek(`${n}`) === n)).not.toContain(false)
+  const numbers = Array.from({ length: 3000 }, (_, n) => n)
+  expect(numbers.map((n) => mirror.peek(`${n}`))).toEqual(numbers)
   const newHits = async () => {
     const { hits } = mirror.stats
     expect(await Promise.all([mirror.get('0'), mirror.get('absent')])).toEqual([0, null])
@@ -62,6 +64,7 @@ test('a mirror sees every write that was acknowledged before, whichever client h
     expect(new Map(await mirror.entries()).get(`${n % 3}`)).toBe(n)
   }
   await writer.script("return redis.call('DEL', KEYS[1])", { keys: ['fresh:1'] })
+  // The last writes were 99 to key 0, and 98 to key 2.
   expect(await mirror.entries()).toEqual([
     ['0', 99],
     ['2', 98],
@@ -72,6 +75,7 @@ test('the values of a mirror are decoded once and frozen', async () => {
   await writer.view('frozen:').put('a', { list: [{ n: 1 }] })
   const mirror = await mirrorOf<{ list: { n: number }[] }>('frozen:')
   expectTypeOf(mirror.peek('a')).toEqualTypeOf<{ readonly list: readonly { readonly n: number }[] } | null>()
+  expect(mirror.peek('a')).toEqual({ list: [{ n: 1 }] })
   expect(mirror.peek('a')).toBe(mirror.peek('a'))
   expect(Object.isFrozen((await mirror.get('a'))?.list[0])).toBe(true)
 })
@@ -118,18 +122,25 @@ test('a key expires in the mirror as in the store', async () => {
 test('after sync, the copy and an index that listeners feed show the whole last transaction', async () => {
   const mirror = await mirrorOf<number>('{pair}')
   const index = new Map<string, number | null>()
-  const seenByListener: Promise<boolean>[] = []
+  // The first listener checks that the copy is whole, and that its `sync` waits for the index.
+  const checks: Promise<{ isCopyWhole: boolean; isIndexCurrent: boolean }>[] = []
   mirror.on('change', () => {
-    const isWhole = mirror.peek('a') === mirror.peek('b')
-    seenByListener.push(mirror.sync().then(() => isWhole && index.get('b') === mirror.peek('b')))
+    const isCopyWhole = mirror.peek('a') === mirror.peek('b')
+    checks.push(
+      mirror.sync().then(() => ({ isCopyWhole, isIndexCurrent: index.get('b') === mirror.peek('b') })),
+    )
   })
   mirror.on('change', ({ key, value }) => index.set(key, value))
-  for (let n = 0; n < 30; n++) {
+  const transactionCount = 30
+  for (let n = 0; n < transactionCount; n++) {
     await writer.transaction({ write: ['a', 'b'].map((key) => ({ key: `{pair}${key}`, value: `${n}` })) })
     await mirror.sync()
-    expect([mirror.peek('a'), mirror.peek('b'), ...index.values()]).toEqual([n, n, n, n])
+    expect({ a: mirror.peek('a'), b: mirror.peek('b') }).toEqual({ a: n, b: n })
+    expect(Object.fromEntries(index)).toEqual({ a: n, b: n })
   }
-  expect(await Promise.all(seenByListener)).toEqual(new Array(60).fill(true))
+  expect(await Promise.all(checks)).toEqual(
+    new Array(2 * transactionCount).fill({ isCopyWhole: true, isIndexCurrent: true }),
+  )
 })
 
 test('a listener that throws causes an uncaught exception, and disturbs neither sync nor the others', async () => {
@@ -156,13 +167,14 @@ test('sync and keys work beside a bad value and a collection', async () => {
     writer.hash('bad:h').set({ f: '1' }),
   ])
   await mirror.sync()
-  expect([mirror.keys(), mirror.peek('é')]).toEqual([['h', 'text', 'é'], 1])
+  expect(mirror.keys()).toEqual(['h', 'text', 'é'])
+  expect(mirror.peek('é')).toBe(1)
   expect(() => mirror.peek('text')).toThrow(expect.objectContaining({ code: 'UNDECODABLE' }))
 })
 
 test(
   'a mirror warns near its limit, reads at the chain beyond it, and resets when it fits',
-  PATIENCE,
+  LONG_WAIT,
   async () => {
     const warn = vi.spyOn(process, 'emitWarning').mockImplementation(() => {})
     onTestFinished(() => warn.mockRestore())
@@ -172,11 +184,14 @@ test(
     mirror.on('reset', () => {
       index = mirror.keys()
     })
+
+    // A large value brings the copy near its limit.
     await writer.view('large:').put('big', 'x'.repeat(3700))
     await mirror.sync()
     expect(mirror.status).toMatchObject({ state: 'current', keys: 3, isNearLimit: true })
     expect(warn.mock.calls).toEqual([[expect.stringContaining('near the limit'), 'CatenaryWarning']])
 
+    // Beyond the limit there is no copy, neither in this mirror nor in one that is opened now.
     await writer.view('large:').put('big', 'x'.repeat(10_000))
     const error = { code: 'TOO_LARGE', message: expect.stringContaining('raise bytesMax') }
     const late = await mirrorOf('large:', { bytesMax: 10_000 })
@@ -188,24 +203,20 @@ test(
       expect(await one.get('1')).toBe(1)
     }
 
+    // The keys fit again. The first `sync` that succeeds comes after the event `reset`.
     await writer.delete('large:0')
     await writer.delete('large:big')
-    let indexAfterSync = null
-    while (indexAfterSync === null)
-      indexAfterSync = await mirror.sync().then(
-        () => index,
-        () => null,
-      )
+    const indexAfterSync = await vi.waitFor(() => mirror.sync().then(() => index), LONG_WAIT)
     expect(indexAfterSync).toEqual(['1'])
-    await expect.poll(() => late.status, PATIENCE).toMatchObject({ state: 'current', keys: 1, reason: null })
+    await expect.poll(() => late.status, LONG_WAIT).toMatchObject({ state: 'current', keys: 1, reason: null })
   },
 )
 
 test(
   'in an outage, only a call with ageMsMax gets an old answer, and it does not wait',
-  PATIENCE,
+  LONG_WAIT,
   async () => {
-    const client = await connect({ servers, timeoutMs: 10 * PATIENCE.timeout })
+    const client = await connect({ servers, timeoutMs: 10 * LONG_WAIT.timeout })
     onTestFinished(() => client.close())
     await writer.put('old:k', '1', { expiresInMs: HOUR_MS })
     const mirror = await client.view('old:').mirror()
@@ -218,10 +229,11 @@ test(
     const old = { ageMsMax: HOUR_MS }
     const { misses } = mirror.stats
     await expect
-      .poll(() => mirror.get('k', old).then(() => mirror.stats.misses), PATIENCE)
+      .poll(() => mirror.get('k', old).then(() => mirror.stats.misses), LONG_WAIT)
       .toBeGreaterThan(misses)
     expect(states).toEqual(['cut-off'])
-    expect([await mirror.get('k', old), await mirror.entries(old)]).toEqual([1, [['k', 1]]])
+    expect(await mirror.get('k', old)).toBe(1)
+    expect(await mirror.entries(old)).toEqual([['k', 1]])
     await expect(mirror.sync({ ageMsMax: 10 })).rejects.toBe(mirror.status.error)
     await expect(mirror.sync({ timeoutMs: 20 })).rejects.toMatchObject({ code: 'TIMEOUT' })
 
@@ -229,9 +241,11 @@ test(
     const { now } = Date
     const suspension = vi.spyOn(Date, 'now').mockImplementation(() => now() + 2 * HOUR_MS)
     await expect(mirror.sync(old)).rejects.toMatchObject({ code: 'TIMEOUT' })
-    expect([mirror.peek('k'), mirror.keys()]).toEqual([null, []])
+    expect(mirror.peek('k')).toBeNull() // by that clock, the key has expired
+    expect(mirror.keys()).toEqual([])
     await mirror.sync({ ageMsMax: 3 * HOUR_MS })
-    expect([mirror.peek('k'), mirror.keys()]).toEqual([1, ['k']])
+    expect(mirror.peek('k')).toBe(1)
+    expect(mirror.keys()).toEqual(['k'])
 
     suspension.mockRestore()
     loseMessages.mockRestore()
@@ -240,21 +254,22 @@ test(
   },
 )
 
-test('bad arguments are refused', async () => {
-  const mirror = await mirrorOf('')
-  const calls = [
-    mirrorOf('a', { bytesMax: 0 }),
-    mirrorOf('a', { size: 1 } as MirrorOptions),
-    mirror.sync({ ageMsMax: -1 }),
-    mirror.get('k', { ageMsMax: Number.NaN }),
-    mirror.get(''),
-    mirror.get(7 as never),
-    mirror.get('k', { consistency: 'eventual' } as never),
-    mirror.get('k'.repeat(4097)),
-    mirror.entries({ signal: AbortSignal.abort() }),
-  ]
-  const codes = await Promise.all(calls.map((call) => call.catch(({ code }) => code)))
-  expect(codes).toEqual([...new Array(7).fill('BAD_ARGUMENT'), 'TOO_LARGE', 'ABORTED'])
+test.each<[what: string, code: string, call: (mirror: Mirror<unknown>) => Promise<unknown>]>([
+  ['a bytesMax of 0', 'BAD_ARGUMENT', () => mirrorOf('a', { bytesMax: 0 })],
+  ['an unknown option of a mirror', 'BAD_ARGUMENT', () => mirrorOf('a', { size: 1 } as MirrorOptions)],
+  ['a negative ageMsMax', 'BAD_ARGUMENT', (mirror) => mirror.sync({ ageMsMax: -1 })],
+  ['an ageMsMax of NaN', 'BAD_ARGUMENT', (mirror) => mirror.get('k', { ageMsMax: Number.NaN })],
+  ['an empty key', 'BAD_ARGUMENT', (mirror) => mirror.get('')],
+  ['a key that is a number', 'BAD_ARGUMENT', (mirror) => mirror.get(7 as never)],
+  [
+    'an unknown option of get',
+    'BAD_ARGUMENT',
+    (mirror) => mirror.get('k', { consistency: 'eventual' } as never),
+  ],
+  ['too long a key', 'TOO_LARGE', (mirror) => mirror.get('k'.repeat(KEY_BYTES_MAX + 1))],
+  ['an aborted signal', 'ABORTED', (mirror) => mirror.entries({ signal: AbortSignal.abort() })],
+])('%s is refused with %s', async (_, code, call) => {
+  await expect(call(await mirrorOf(''))).rejects.toMatchObject({ code })
 })
 
 test('closing the client closes its mirrors', async () => {

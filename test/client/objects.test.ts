@@ -3,6 +3,7 @@ import { inspect } from 'node:util'
 import * as msgpackr from 'msgpackr'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { type Client, connect } from '../../client/index.ts'
+import { eventually } from '../coordinator/process/ensemble.ts'
 import { type SoloServer, startSoloServer } from '../support/solo-server.ts'
 
 let solo: SoloServer
@@ -56,6 +57,7 @@ describe('values', () => {
       expect(inspect(value)).toContain(text)
       expect(JSON.stringify(value)).toContain(JSON.stringify(text))
     }
+    // `getAndSet` has deleted the key, and the change of a delete has no value.
     expect((await watch.next()).value?.json()).toBeNull()
   })
 
@@ -115,25 +117,36 @@ describe('a view', () => {
     )
     for (const value of [undefined, null, 1n, () => {}])
       await expect(view.put('k', value)).rejects.toMatchObject(errorNamingKey('BAD_ARGUMENT', 'bad:k'))
-    await client.hash('bad:hash').set('f', '1')
-    await expect(collect(view.scan())).rejects.toMatchObject(errorNamingKey('WRONG_TYPE', 'bad:hash'))
+  })
+
+  test('names the key of a hash that its scan meets', async () => {
+    await client.hash('mixed:hash').set('f', '1')
+    await expect(collect(client.view('mixed:').scan())).rejects.toMatchObject(
+      errorNamingKey('WRONG_TYPE', 'mixed:hash'),
+    )
+  })
+
+  test('refuses the name of a codec, and says how to import it', () => {
     expect(() => client.view('', Object({ codec: 'msgpack' }))).toThrow('import * as msgpackr')
   })
 
   test('gives each cached read an object of its own', async () => {
     const view = caching.view<{ bytes: Uint8Array }>('own:', { codec: msgpackr })
     await view.put('k', { bytes: Uint8Array.of(1) })
-    for (let i = 0; i < 3; i++) {
+    const { hits } = caching.cacheStats
+    await eventually('three reads have come from the cache', async () => {
       const value = await view.get('k')
       expect(value?.bytes[0]).toBe(1)
       value?.bytes.fill(2)
-    }
+      return caching.cacheStats.hits >= hits + 3
+    })
   })
 })
 
 describe('update', () => {
   test('creates, changes, leaves and deletes a key', async () => {
     const created = await client.update('u', (current) => `${current}`)
+    expect(created?.text()).toBe('null') // the function gets null for an absent key
     expect(created?.toJSON()).toEqual((await client.get('u'))?.toJSON())
     const changed = await client.update('u', async (current) => `${current}!`)
     expect(changed?.text()).toBe('null!')
@@ -152,9 +165,12 @@ describe('update', () => {
   test('calls of one client do not conflict, and one that throws does not stop the others', async () => {
     let calls = 0
     const failure = new Error('mine')
-    const updater = () => (++calls === 2 ? Promise.reject(failure) : `${calls}`)
+    const updater = () => {
+      calls++
+      return calls === 2 ? Promise.reject(failure) : `${calls}`
+    }
     const ends = await Promise.allSettled(Array.from({ length: 20 }, () => client.update('queue', updater)))
-    expect(calls).toBe(20)
+    expect(calls).toBe(20) // a conflict would call the function again
     expect(ends.filter(({ status }) => status === 'rejected')).toEqual([
       { status: 'rejected', reason: failure },
     ])

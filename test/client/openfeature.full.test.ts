@@ -40,8 +40,8 @@ async function prepare(prefix: string, options?: CatenaryProviderOptions) {
   const changed: unknown[] = []
   flags.addHandler(ProviderEvents.ConfigurationChanged, (event) => changed.push(event?.flagsChanged))
   const start = () => OpenFeature.setProviderAndWait(prefix, provider)
-  const reach = (status: string) => expect.poll(() => flags.providerStatus).toBe(status)
-  return { client, provider, flags, changed, start, reach, view: writer.view(prefix) }
+  const untilStatus = (status: string) => expect.poll(() => flags.providerStatus).toBe(status)
+  return { client, provider, flags, changed, start, untilStatus, view: writer.view(prefix) }
 }
 
 test('the very next evaluation sees a change, and an event names the flag', async () => {
@@ -53,7 +53,8 @@ test('the very next evaluation sees a change, and an event names the flag', asyn
   }
   await view.delete('f')
   expect(await flags.getNumberDetails('f', -1)).toMatchObject({ value: -1, errorCode: 'FLAG_NOT_FOUND' })
-  await expect.poll(() => changed).toEqual(Array(51).fill(['f']))
+  // There is one event for each of the 50 puts, and one for the delete.
+  await expect.poll(() => changed).toEqual(Array(50 + 1).fill(['f']))
 })
 
 test('targeting, fractional rollouts, metadata and disabled flags work as in flagd', async () => {
@@ -88,7 +89,7 @@ test('a caller that modifies an object variant does not change the flag', async 
   }
 })
 
-test('a bad flag costs only itself', async () => {
+test('a malformed flag gives an error, and the other flags still work', async () => {
   const { flags, start, view } = await prepare('bad/')
   await writer.put('bad/text', 'not JSON')
   await writer.hash('bad/hash').set({ f: '1' })
@@ -106,20 +107,21 @@ test('a bad flag costs only itself', async () => {
   expect(await flags.getNumberValue('good', 0)).toBe(1)
 })
 
-test('flags are read at the chain beyond the limit, and an event names those that changed meanwhile', async () => {
+test('beyond bytesMax, flags are read from the servers, and an event names those that changed meanwhile', async () => {
   const { flags, changed, start, view } = await prepare('large/', { bytesMax: 10_000 })
   await view.put('gone', constantFlag(1))
   await start()
   await view.put('load', constantFlag('x'.repeat(20_000)))
   await view.delete('gone')
   await view.put('new', constantFlag(2))
-  expect([await flags.getNumberValue('gone', 0), await flags.getNumberValue('new', 0)]).toEqual([0, 2])
+  expect(await flags.getNumberValue('gone', 0)).toBe(0)
+  expect(await flags.getNumberValue('new', 0)).toBe(2)
   expect(flags.providerStatus).toBe('READY')
   await view.delete('load')
   await expect.poll(() => changed.flat()).toEqual(expect.arrayContaining(['gone', 'new']))
 })
 
-test('a provider also starts beyond the limit', async () => {
+test('a provider starts although its flags exceed bytesMax', async () => {
   const { flags, start, view } = await prepare('full/', { bytesMax: 10_000 })
   await view.put('f', constantFlag('x'.repeat(20_000)))
   await start()
@@ -127,54 +129,54 @@ test('a provider also starts beyond the limit', async () => {
 })
 
 test('by default, an outage gives errors and never an old flag', async () => {
-  const { flags, start, reach, view } = await prepare('strict/')
+  const { flags, start, untilStatus, view } = await prepare('strict/')
   await view.put('f', constantFlag(1))
   await start()
   link.cut = true
-  await reach('ERROR')
+  await untilStatus('ERROR')
   expect(await flags.getNumberDetails('f', 0)).toMatchObject({ value: 0, errorCode: 'GENERAL' })
   link.cut = false
-  await reach('READY')
+  await untilStatus('READY')
   expect(await flags.getNumberValue('f', 0)).toBe(1)
 })
 
 test('with ageMsMax, an outage gives old flags, which are marked as stale', async () => {
-  const { flags, start, reach, view } = await prepare('old/', { ageMsMax: Infinity })
+  const { flags, start, untilStatus, view } = await prepare('old/', { ageMsMax: Infinity })
   await view.put('f', constantFlag(1))
   await start()
   link.cut = true
-  await reach('STALE')
+  await untilStatus('STALE')
   expect(await flags.getNumberDetails('f', 0)).toMatchObject({ value: 1, reason: 'STALE' })
   link.cut = false
-  await reach('READY')
+  await untilStatus('READY')
   expect(await flags.getNumberDetails('f', 0)).toMatchObject({ value: 1, reason: 'STATIC' })
 })
 
 test('an outage that outlasts ageMsMax becomes an error', async () => {
-  const { flags, start, reach, view } = await prepare('too-old/', { ageMsMax: 6000, timeoutMs: 50 })
+  const { flags, start, untilStatus, view } = await prepare('too-old/', { ageMsMax: 6000, timeoutMs: 50 })
   await view.put('f', constantFlag(1))
   await start()
   link.cut = true
-  await reach('ERROR')
+  await untilStatus('ERROR')
   await expect.poll(() => flags.getNumberValue('f', 0)).toBe(0)
 })
 
 test('a provider that was started in an outage becomes ready after it', async () => {
-  const { flags, changed, start, reach, view } = await prepare('late/')
+  const { flags, changed, start, untilStatus, view } = await prepare('late/')
   await view.put('f', constantFlag(1))
   link.cut = true
   await expect(start()).rejects.toMatchObject({ code: 'GENERAL' })
   link.cut = false
-  await reach('READY')
+  await untilStatus('READY')
   expect(await flags.getNumberValue('f', 0)).toBe(1)
   expect(changed).toEqual([['f']])
 })
 
 test('closing the client is fatal', async () => {
-  const { client, provider, flags, start, reach } = await prepare('fatal/')
+  const { client, provider, flags, start, untilStatus } = await prepare('fatal/')
   await start()
   await client.close()
-  await reach('FATAL')
+  await untilStatus('FATAL')
   expect(await flags.getNumberDetails('f', 0)).toMatchObject({ errorCode: 'PROVIDER_FATAL' })
   await expect(provider.initialize()).rejects.toMatchObject({ code: 'PROVIDER_FATAL' })
 })
@@ -187,7 +189,8 @@ test('closing the provider leaves no mirror, also while one is being opened', as
   await provider.initialize()
   await provider.onClose()
   const [aborted, closed] = open.mock.settledResults
-  expect([aborted?.value.code, closed?.value.status.state]).toEqual(['ABORTED', 'closed'])
+  expect(aborted).toMatchObject({ type: 'rejected', value: { code: 'ABORTED' } })
+  expect(closed?.value.status.state).toBe('closed')
 })
 
 test('bad arguments are refused at once', () => {

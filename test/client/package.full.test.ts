@@ -1,9 +1,9 @@
 import { execFileSync } from 'node:child_process'
-import { mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync } from 'node:fs'
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, unlinkSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { afterAll, expect, test } from 'vitest'
+import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest'
 
 const ROOT = fileURLToPath(new URL('../../', import.meta.url))
 const directory = mkdtempSync(join(tmpdir(), 'catenary-client-package-'))
@@ -11,6 +11,7 @@ afterAll(() => rmSync(directory, { recursive: true, force: true }))
 
 const manifest = (path: string) => JSON.parse(readFileSync(join(ROOT, path), 'utf8'))
 
+/** Loads the package by `import` and by `require`, and prints what each gives. */
 const PROGRAM = `
 import { createRequire } from 'node:module'
 import { connect, StoreError } from 'catenary-client'
@@ -45,28 +46,39 @@ console.log(JSON.stringify({
 }))
 `
 
-test('the client is a package of its own that works without the rest, imported or required', () => {
-  const run = (program: string, ...args: string[]) =>
-    execFileSync(program, args, { cwd: join(ROOT, 'client'), encoding: 'utf8' })
-  const [packed] = JSON.parse(run('npm', 'pack', '--silent', '--json', '--pack-destination', directory))
-  const { dependencies = {}, version } = manifest('client/package.json')
-  expect(Object.keys(dependencies).length).toBeLessThanOrEqual(2)
-  expect(version).toBe(manifest('package.json').version)
+const modules = join(directory, 'node_modules')
+const { dependencies = {}, version } = manifest('client/package.json')
+let packed: { filename: string; files: { path: string }[] }
 
-  const modules = join(directory, 'node_modules')
+const runInClient = (program: string, ...args: string[]) =>
+  execFileSync(program, args, { cwd: join(ROOT, 'client'), encoding: 'utf8' })
+const runNode = (...args: string[]) =>
+  execFileSync(process.execPath, args, { cwd: directory, encoding: 'utf8' })
+
+// Installs the packed client with its dependencies, but without its optional peers.
+beforeAll(() => {
+  packed = JSON.parse(runInClient('npm', 'pack', '--silent', '--json', '--pack-destination', directory))[0]
   mkdirSync(modules)
-  run('tar', 'xzf', join(directory, packed.filename), '-C', modules)
+  runInClient('tar', 'xzf', join(directory, packed.filename), '-C', modules)
   symlinkSync(join(modules, 'package'), join(modules, 'catenary-client'))
   for (const name of Object.keys(dependencies))
     symlinkSync(join(ROOT, 'node_modules', name), join(modules, name))
-  const output = execFileSync(
-    process.execPath,
-    ['--preserve-symlinks', '--input-type=module', '-e', PROGRAM],
-    {
-      cwd: directory,
-      encoding: 'utf8',
-    },
-  )
+})
+
+/** Installs the optional peers, which only the OpenFeature provider needs, for the running test. */
+function installOptionalPeers(): void {
+  const link = join(modules, '@openfeature')
+  symlinkSync(join(ROOT, 'node_modules/@openfeature'), link)
+  onTestFinished(() => unlinkSync(link))
+}
+
+test('the client has the version of the server, and at most two dependencies', () => {
+  expect(version).toBe(manifest('package.json').version)
+  expect(Object.keys(dependencies).length).toBeLessThanOrEqual(2)
+})
+
+test('the client works by itself, imported or required, and `instanceof` knows the errors of both copies', () => {
+  const output = runNode('--preserve-symlinks', '--input-type=module', '-e', PROGRAM)
   expect(JSON.parse(output)).toEqual({
     types: { coordinator: 'function', acquireLock: 'function', requiredAcquireLock: 'function' },
     hasTwoCopies: true,
@@ -77,20 +89,21 @@ test('the client is a package of its own that works without the rest, imported o
       null: [],
     },
   })
+})
 
-  // Only the provider needs the optional peers, which were missing so far.
-  symlinkSync(join(ROOT, 'node_modules/@openfeature'), join(modules, '@openfeature'))
-  for (const load of ['require', 'import']) {
-    const program = `Promise.resolve(${load}('catenary-client/openfeature')).then((m) => console.log(m.CatenaryProvider.name))`
-    const name = execFileSync(process.execPath, ['-e', program], { cwd: directory, encoding: 'utf8' })
-    expect(name).toBe('CatenaryProvider\n')
-  }
+test.each(['require', 'import'])('%s loads the OpenFeature provider', (load) => {
+  installOptionalPeers()
+  const program = `Promise.resolve(${load}('catenary-client/openfeature')).then((m) => console.log(m.CatenaryProvider.name))`
+  expect(runNode('-e', program)).toBe('CatenaryProvider\n')
+})
 
-  // The build leaves out unused declarations. The compiler fails if one is missing that a public type needs.
-  const types = packed.files.flatMap(({ path }: { path: string }) =>
+// The build leaves out unused declarations. The compiler fails if one is missing that a public type needs.
+test('the type declarations of all entry points compile', () => {
+  installOptionalPeers()
+  const types = packed.files.flatMap(({ path }) =>
     path.endsWith('.d.mts') ? [join(modules, 'package', path)] : [],
   )
-  expect(types).toHaveLength(4)
+  expect(types).toHaveLength(4) // the store, the coordinator, the recipes and the provider
   const flags = '--ignoreConfig --noEmit --strict --module nodenext --lib esnext --types node'.split(' ')
-  run('npx', 'tsc', ...flags, ...types)
+  expect(runInClient('npx', 'tsc', ...flags, ...types)).toBe('')
 })

@@ -1,4 +1,5 @@
 /** A refusal by one server of another cluster must not stop a client from trying its other addresses. */
+import { setTimeout as sleep } from 'node:timers/promises'
 import { pino } from 'pino'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { discoverCluster } from '../../cli/connection/discover-cluster.ts'
@@ -71,7 +72,8 @@ async function closedPort() {
   return { port, address: `${HOST}:${port}` }
 }
 
-const openLate = (port: number) => void setTimeout(() => openServer({ port }), 1500)
+/** Time for the unknown servers to refuse the client, before the real server starts. */
+const HEAD_START_MS = 1500
 
 test.for([
   ['another secret', {}],
@@ -81,10 +83,13 @@ test.for([
 ] as const)('connect waits for the real server beside two unknown servers with %s', async ([, kind]) => {
   const unknowns = await Promise.all([1, 2].map(() => openServer({ secret: FOREIGN_SECRET, ...kind })))
   const real = await closedPort()
-  openLate(real.port)
   const servers = [...unknowns, real].map(({ address }) => address)
-  await using client = await connect({ servers, ...login, connectTimeoutMs: NEVER_MS })
-  expect(client.clusterId).toBe('fake')
+  const connecting = connect({ servers, ...login, connectTimeoutMs: NEVER_MS })
+  expect(await Promise.race([connecting, sleep(HEAD_START_MS, 'still trying')])).toBe('still trying')
+
+  await openServer({ port: real.port })
+  await using client = await connecting
+  expect(client.clusterId).toBe('fake') // the id that `fakeMap` gives
 })
 
 test('a wrong password ends connect at once if all refuse it, or a server with the pinned CA does', async () => {
@@ -115,5 +120,6 @@ test('connect derives its key once, although it logs in at several addresses fir
   await using client = await connect({ servers, ...login, connectTimeoutMs: NEVER_MS })
   await client.get('k', { timeoutMs: NEVER_MS })
   expect(salted.mock.calls.length).toBeGreaterThan(1)
+  // All calls return the same object, so only the first has derived a key.
   expect(new Set(salted.mock.results.map(({ value }) => value)).size).toBe(1)
 })

@@ -20,6 +20,7 @@ async function run(target: object, [method, ...args]: Call): Promise<unknown> {
   return typeof result?.next === 'function' ? result.next() : result
 }
 
+/** Wraps each call in a row of its own, so that `test.each` passes it as one argument. */
 const cases = (...calls: Call[]) => calls.map((call) => [call] as const)
 
 describe('the client of the store', () => {

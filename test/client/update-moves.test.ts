@@ -1,12 +1,17 @@
 /** Tests `update` on real replicas while slots move and the head changes. */
 import { expect, onTestFinished, test } from 'vitest'
 import { connectOverTransport } from '../../client/connect.ts'
+import { SLOT_COUNT } from '../../protocol/slots.ts'
 import { MovingCluster } from '../support/moving-cluster.ts'
 
+const ALL_SLOTS = [0, SLOT_COUNT - 1] as const
+/** This many updates must succeed before and after each fault. */
+const UPDATES_BETWEEN_FAULTS = 5
+
 test('updates are applied once each while their slot moves away and back, and the head leaves', async () => {
-  // Each row is a chain with its members and slot ranges: c0 has all 16,384 slots, and c1 has none.
+  // Each row is a chain with its members and slot ranges: c0 has all slots, and c1 has none.
   const cluster = await MovingCluster.start([
-    [['n1', 'n2'], [[0, 16_383]]],
+    [['n1', 'n2'], [ALL_SLOTS]],
     [['n3'], []],
   ])
   const options = { servers: ['n2'], transport: 'nats://test', timeoutMs: 60_000 }
@@ -28,13 +33,15 @@ test('updates are applied once each while their slot moves away and back, and th
   })
 
   const faults = [
-    () => cluster.move('c0', 'c1', [[0, 16_383]]),
-    () => cluster.move('c1', 'c0', [[0, 16_383]]),
+    () => cluster.move('c0', 'c1', [ALL_SLOTS]),
+    () => cluster.move('c1', 'c0', [ALL_SLOTS]),
     () => cluster.dropMember('c0', 'n1'),
   ]
   async function untilMoreUpdates(): Promise<void> {
     const before = sums.length
-    await expect.poll(() => sums.length, { interval: 5 }).toBeGreaterThan(before + 4)
+    await expect
+      .poll(() => sums.length, { interval: 5 })
+      .toBeGreaterThanOrEqual(before + UPDATES_BETWEEN_FAULTS)
   }
   for (const fault of faults) {
     await untilMoreUpdates()

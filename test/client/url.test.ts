@@ -44,14 +44,15 @@ describe('the URL of a store', () => {
     expect(inspect(error)).not.toContain('hunter2')
   })
 
-  test('an option wins over the URL, unless it is undefined, and TLS stays on', () => {
-    const options = {
-      password: 'new',
-      ...Object.fromEntries([['user', undefined]]),
-      tls: { servername: 'x' },
-    }
+  test('an option wins over the URL, unless it is undefined', () => {
+    // Only a caller in JavaScript can pass undefined, so `Object` hides the type.
+    const options = Object({ password: 'new', user: undefined })
     expect(mergeUrlOptions('catenarys://ann:old@db', options)).toMatchObject({ user: 'ann', password: 'new' })
+  })
+
+  test('catenarys:// turns TLS on, with the TLS options that are given beside it', () => {
     expect(mergeUrlOptions('catenarys://db', {}).tls).toEqual({})
+    expect(mergeUrlOptions('catenarys://db', { tls: { servername: 'x' } }).tls).toEqual({ servername: 'x' })
   })
 
   test('the default is CATENARY_URL, and then the address of catenary dev', () => {

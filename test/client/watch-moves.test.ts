@@ -1,4 +1,4 @@
-/** Tests watches in a cluster where chain c1 has given its slots to c0 at version 20. */
+/** Tests watches in a cluster where chain c1 has given its slots to c0 at seq 20 of its log. */
 import { setImmediate as nextIteration } from 'node:timers/promises'
 import { expect, onTestFinished, test } from 'vitest'
 import { Watch, watchWaitMs } from '../../client/watch.ts'
@@ -50,24 +50,30 @@ function createWatch(c1: { fromSeq: number | null } | { pageAt: number }): Watch
   })
 }
 
-test.each([21, null])(
-  'a watch from %s goes on without the removed chain, and keeps a position in it',
-  async (fromSeq) => {
+test.each([
+  { start: 'after the move', fromSeq: MOVE_SEQ + 1 },
+  { start: 'now', fromSeq: null },
+])(
+  'a watch that begins $start goes on without the removed chain, and keeps a position in it',
+  async ({ fromSeq }) => {
     const watch = createWatch({ fromSeq })
     expect((await watch.nextPage()).map(({ key }) => key)).toEqual(['k'])
     // `c0` and `c1` are the seqs at which to resume. `c0_1: 31` says that the watch saw entry 31 of c0 in
     // epoch 1.
-    expect(watch.positions).toEqual({ c0: 32, c0_1: 31, c1: 21 })
+    expect(watch.positions).toEqual({ c0: 32, c0_1: 31, c1: MOVE_SEQ + 1 })
   },
 )
 
 test('a watch that has missed changes of a removed chain fails with POSITION_LOST', async () => {
-  await expect(createWatch({ fromSeq: 19 }).next()).rejects.toMatchObject({ code: 'POSITION_LOST' })
+  await expect(createWatch({ fromSeq: MOVE_SEQ - 1 }).next()).rejects.toMatchObject({ code: 'POSITION_LOST' })
 })
 
-test('a snapshot that lacks the keys of moved slots fails with POSITION_LOST', async () => {
-  await expect(createWatch({ pageAt: 22 }).next()).rejects.toMatchObject({ code: 'POSITION_LOST' })
-  expect((await createWatch({ pageAt: 19 }).next()).value?.key).toBe('k')
+test('a snapshot from after the move lacks the moved keys, and fails with POSITION_LOST', async () => {
+  await expect(createWatch({ pageAt: MOVE_SEQ + 2 }).next()).rejects.toMatchObject({ code: 'POSITION_LOST' })
+})
+
+test('a watch goes on after a snapshot from before the move', async () => {
+  expect((await createWatch({ pageAt: MOVE_SEQ - 1 }).next()).value?.key).toBe('k')
 })
 
 test('a chain that a running watch first sees after a refusal is read from its first entry', async () => {
@@ -79,6 +85,7 @@ test('a chain that a running watch first sees after a refusal is read from its f
     askChanges: async (chain, { after }) => {
       await nextIteration()
       if (chain === C1) return { type: 'changes', changes: after?.seq === 0 ? [CHANGE] : [], next: at(31) }
+      // The chain c0 refuses the first request, which teaches the client about c1. Later it has no changes.
       if (map.chains.length > 1) return { type: 'changes', changes: [], next: at(1) }
       map.chains = [C0, C1]
       throw new StoreError('WRONG_CHAIN', 'no replica of c0 is here')

@@ -1,5 +1,5 @@
 /** Tests `client.watch` with fake servers: which requests it sends, and when. */
-import { afterAll, beforeAll, expect, test } from 'vitest'
+import { afterEach, beforeEach, expect, test } from 'vitest'
 import type { Client } from '../../client/client.ts'
 import { connectOverTransport } from '../../client/connect.ts'
 import type { Change, Watch } from '../../client/watch.ts'
@@ -12,7 +12,7 @@ useCountedTime()
 let cluster: FakeCluster
 let client: Client
 
-beforeAll(async () => {
+beforeEach(async () => {
   const network = createMemoryNetwork()
   cluster = new FakeCluster(fakeMap([fakeChain({ chain: 'c0', servers: ['n1', 'n2'] })]))
   for (const server of ['n1', 'n2']) await cluster.listen(server, (events) => network.open(server, events))
@@ -21,7 +21,7 @@ beforeAll(async () => {
   client = await connectOverTransport(options, (events) => network.open('client-1', events))
 })
 
-afterAll(() => client?.close())
+afterEach(() => client.close())
 
 const countChangesRequests = () => cluster.received.filter(({ message }) => message.type === 'changes').length
 
@@ -34,7 +34,7 @@ async function take(watch: Watch, count: number): Promise<Change[]> {
   return changes
 }
 
-test('a watch shows later writes in order, and the writes of a transaction together', async () => {
+test('a watch shows later writes in order, and a resumed watch repeats an unfinished transaction whole', async () => {
   const watch = client.watch('a:')
   await watch.ready()
   await client.put('a:1', 'x')
@@ -46,15 +46,13 @@ test('a watch shows later writes in order, and the writes of a transaction toget
     ],
   })
   const [first, second, third] = await take(watch, 3)
-  expect(first?.key).toBe('a:1')
-  expect(first?.text()).toBe('x')
+  expect(first?.toJSON()).toMatchObject({ key: 'a:1', value: 'x' })
   expect(first?.deleted).toBe(false)
-  expect(second?.key).toBe('a:2')
-  expect(second?.text()).toBe('both')
-  expect(third?.key).toBe('a:1')
-  expect(third?.deleted).toBe(true)
+  expect(second?.toJSON()).toMatchObject({ key: 'a:2', value: 'both' })
+  expect(third).toMatchObject({ key: 'a:1', deleted: true })
   expect(third?.seq).toEqual(second?.seq)
-  expect((await watch.next()).done).toBe(true)
+  expect((await watch.next()).done).toBe(true) // leaving the loop in `take` has closed the watch
+
   // The first watch was closed before it marked its last change as processed. So a watch that resumes from
   // the first watch's position repeats the log entry of that change. The entry has two changes.
   const repeated = await take(client.watch('a:', { fromSeq: watch.positions }), 2)
@@ -75,7 +73,7 @@ test('a watch sends the epoch and seq of its position, so that a server can dete
   watch.close()
 })
 
-test('a watch fetches only one page ahead of a slow reader', async () => {
+test('a watch fetches no further page while its reader is within the first', async () => {
   const start = client.watch('slow:')
   await start.ready()
   start.close()
@@ -87,11 +85,11 @@ test('a watch fetches only one page ahead of a slow reader', async () => {
   // A page has 1,000 changes, so the first change and 999 more need only one request.
   expect((await watch.next()).value).toMatchObject({ key: 'slow:0' })
   await take(watch, 999)
-  await new Promise((resolve) => setTimeout(resolve, 30))
+  await client.status() // a second request would reach the servers before this one
   expect(countChangesRequests() - before).toBe(1)
 })
 
-test('servers that do not answer, or refuse, are waited for', async () => {
+test('a watch retries while servers refuse or do not answer', async () => {
   const watch = client.watch('w:')
   await watch.ready()
   // The next nine requests for changes are refused and dropped alternately.
@@ -106,7 +104,7 @@ test('servers that do not answer, or refuse, are waited for', async () => {
   }
   await client.put('w:1', 'x')
   expect((await take(watch, 1))[0]?.key).toBe('w:1')
-  cluster.intercept = () => null
+  expect(requestCount).toBeGreaterThan(9)
 })
 
 test('a position counts as lost only when all replicas have said so', async () => {
@@ -119,10 +117,10 @@ test('a position counts as lost only when all replicas have said so', async () =
   }
   await expect(client.watch('', { fromSeq: 1 }).next()).rejects.toMatchObject({ code: 'POSITION_LOST' })
   expect(lostAt.sort()).toEqual(['n1', 'n2'])
-  cluster.intercept = () => null
 })
 
 test('a watch goes on at another replica if only one has lost its position', async () => {
+  await client.put('k', 'v')
   const lostAt: string[] = []
   cluster.intercept = (server, message) => {
     if (message.type !== 'changes' || lostAt.length > 0) return null
@@ -130,11 +128,12 @@ test('a watch goes on at another replica if only one has lost its position', asy
     const failure = { type: 'failure', code: 'POSITION_LOST', message: 'gone' } as const
     return { type: 'failed', call: message.call, failure, map: null }
   }
-  expect((await client.watch('', { fromSeq: 1 }).next()).done).toBe(false)
-  cluster.intercept = () => null
+  expect((await client.watch('', { fromSeq: 1 }).next()).value).toMatchObject({ key: 'k' })
+  expect(lostAt).toHaveLength(1)
 })
 
 test('a position of another log is lost at once, although another replica would accept it', async () => {
+  await client.put('k', 'v')
   cluster.intercept = (_, message) => {
     if (message.type !== 'changes') return null
     cluster.intercept = () => null
@@ -150,7 +149,6 @@ test('invalid arguments are refused', () => {
   expect(() => client.watch('', { fromSeq: 1, snapshot: true })).toThrow(/either/)
 })
 
-// This test closes the shared client, so it must run last.
 test('a closed client ends its watches', async () => {
   const watch = client.watch('nothing:')
   await watch.ready()

@@ -79,6 +79,7 @@ async function backUpThroughPipes(): Promise<void> {
     // A limit on the size of files, in KiB, acts like a disk that fills.
     expectFailure('a', 'ulimit -f $(( $(wc -c < b) / 1024 - 1 )); catenary backup small', 'EFBIG'),
   ])
+  // The same holds for a backup that is appended to a file: it reaches the limit of 400 KiB.
   await expectFailure('a', 'head -c 300000 /dev/zero > out; ulimit -f 400; catenary backup - >> out', 'EFBIG')
   expect(await expectSuccess('a', 'ls -A')).toBe('b\nb.gz\nout\n')
 }
@@ -146,6 +147,7 @@ test('a piped backup restores one prefix, and the data, users and settings of tw
   fencingTokens.push(await nextFencingToken('a'))
   await old.end('SIGKILL')
 
+  // A lock in each new cluster must get a greater fencing token than any lock before it.
   for (const node of ['b', 'c']) {
     const run = await restoreIntoNewCluster(node)
     const token = await nextFencingToken(node)
@@ -159,6 +161,8 @@ const DEPLOY = join(import.meta.dirname, '../../deploy')
 const readDeployFile = (name: string) => readFileSync(join(DEPLOY, name), 'utf8')
 /** Both schedules keep this many backups. */
 const KEPT_COUNT = 7
+/** The time of the last backup that a cluster reports if it has had none. */
+const NO_BACKUP = 0
 
 /** Returns the command lines of the service and of the CronJob, with node a and the directory `backups`. */
 function scheduledCommands(): { service: string; cronJob: string } {
@@ -214,7 +218,7 @@ test('scheduled backups keep seven, and nodes report the last whole one', { time
   const { service, cronJob } = scheduledCommands()
   await (await clientOf(['a'])).put('day', 'monday')
   await expectSuccess('a', 'mkdir backups; catenary backup - | cat > old', 'do not count')
-  await expectLastBackup('a', 0)
+  await expectLastBackup('a', NO_BACKUP)
 
   // Each schedule finds seven old backups, and adds its own.
   for (const line of [cronJob, service]) {
@@ -248,7 +252,7 @@ test('scheduled backups keep seven, and nodes report the last whole one', { time
     `catenary restore ${whole.path} ${asCluster}; catenary get day ${asCluster}`,
     'monday',
   )
-  await expectLastBackup('c', 0)
+  await expectLastBackup('c', NO_BACKUP)
 })
 
 test('the last of three nodes gives a stale backup, also after a restart', { timeout: 300_000 }, async () => {
@@ -260,6 +264,8 @@ test('the last of three nodes gives a stale backup, also after a restart', { tim
     'until [ "$(catenary coordinator list | grep -c follower)" = 2 ] && catenary health; do sleep 1; done',
   )
   await expectSuccess('a', 'catenary put day monday')
+
+  // All three nodes die, and only the first returns. It has no majority, so it cannot know the latest writes.
   await Promise.all(others.map((run) => run.end('SIGKILL')))
   await expect.poll(() => ['b', 'c'].filter(isCoordinatorRunning)).toEqual([])
   await first.end('SIGKILL')
@@ -305,6 +311,7 @@ test('an interrupted restore is reported by health until a later restore complet
   const pendingRestoreOptions = async () =>
     (await shell('a', 'catenary health')).output.match(/(?<=restore again with ).*/g)
 
+  // Each interrupted restore is recorded, even after SIGKILL.
   await (await interrupt('SIGTERM', '--prefix=key:')).says("restore again with --prefix 'key:' --overwrite")
   await interrupt('SIGKILL')
   expect(await pendingRestoreOptions()).toEqual(['--overwrite', "--prefix 'key:' --overwrite"])
@@ -326,6 +333,7 @@ test('an interrupted restore is reported by health until a later restore complet
   await expectSuccess('a', 'catenary restore all --overwrite')
   expect(await pendingRestoreOptions()).toBeNull()
 
+  // A user who is not an admin can restore keys, but is warned that the restore is not recorded.
   const asApp = `--url catenarys://app:${passwordOf('app')}@${addressOf('a')}`
   await expectSuccess(
     'a',

@@ -59,20 +59,21 @@ const untilState = (client: CoordinatorClient, state: CoordinatorState) =>
 const errorWithCode = (code: string, more: object = {}) => expect.objectContaining({ code, ...more })
 
 describe('the first packet', () => {
-  test('asks for a new session; both lengths of the answer are understood', async () => {
-    for (const short of [false, true]) {
-      const client = open()
-      const connection = await firstMember().accept({ timeoutMs: 5_000, sessionId: -5n, short })
-      const request = await connection.connectRequest
-      expect(request).toMatchObject({ sessionId: 0n, lastZxidSeen: 0, timeoutMs: 4_000, protocolVersion: 0 })
-      expect(request.password).toEqual(new Uint8Array(16))
-      await untilState(client, 'connected')
-      expect(client.session).toEqual({ sessionId: -5n, timeoutMs: 5_000, lastZxid: 0 })
-      connection.destroy()
-    }
+  test.each([
+    { answer: 'with', short: false },
+    { answer: 'without', short: true },
+  ])('asks for a new session, and an answer $answer the read-only flag is understood', async ({ short }) => {
+    const client = open()
+    const connection = await firstMember().accept({ timeoutMs: 5_000, sessionId: -5n, short })
+    const request = await connection.connectRequest
+    expect(request).toMatchObject({ sessionId: 0n, lastZxidSeen: 0, timeoutMs: 4_000, protocolVersion: 0 })
+    expect(request.password).toEqual(new Uint8Array(16))
+    await untilState(client, 'connected')
+    expect(client.session).toEqual({ sessionId: -5n, timeoutMs: 5_000, lastZxid: 0 })
+    connection.destroy()
   })
 
-  test('may arrive byte by byte', async () => {
+  test('may be answered byte by byte', async () => {
     const client = open()
     const connection = await firstMember().connections.next()
     await connection.connectRequest
@@ -201,7 +202,7 @@ describe('requests', () => {
     await expect.poll(() => events).toEqual(['children-changed /'])
   })
 
-  test('are not sent if their arguments are invalid', async () => {
+  test('and options that are invalid are refused without a connection', async () => {
     expect(() => open({ servers: '' })).toThrow(errorWithCode('BAD_ARGUMENTS'))
     expect(() => open({ servers: 'a:b' })).toThrow(errorWithCode('BAD_ARGUMENTS'))
     expect(() => open({ chroot: 'x' })).toThrow(errorWithCode('BAD_ARGUMENTS'))
@@ -342,7 +343,8 @@ describe('liveness', () => {
     const one = await firstMember().accept({ sessionId: 5n })
     const startedAt = performance.now()
     await one.closed
-    expect(performance.now() - startedAt).toBeGreaterThan(150)
+    // The client does not give up early: more than half of the session's timeout has passed.
+    expect(performance.now() - startedAt).toBeGreaterThan(300 / 2)
     expect(one.pings).toBeGreaterThan(0)
     firstMember().answersPings = true
     const two = await firstMember().accept({ sessionId: 5n })
@@ -351,9 +353,11 @@ describe('liveness', () => {
   })
 
   test('leaves a member that never answers the first packet', async () => {
-    open({ sessionTimeoutMs: 300 })
-    await (await firstMember().connections.next()).closed
+    const client = open({ sessionTimeoutMs: 300 })
+    const unanswered = await firstMember().connections.next()
+    await unanswered.closed
     await firstMember().accept()
+    await expect.poll(() => client.state).toBe('connected')
   })
 })
 
@@ -380,10 +384,10 @@ describe('an expired session', () => {
     expect(await two.connectRequest).toMatchObject({ sessionId: 0n, lastZxidSeen: 0 })
     two.reply((await two.next('delete')).xid, 31, { type: 'delete' })
     await later
-    expect(events).toEqual([])
+    expect(events).toEqual([]) // the watch of the old session is not called
   })
 
-  test('is followed by a new one at once where the client was asked to', async () => {
+  test('is followed by a new one at once with `renewExpired`', async () => {
     const client = open({ renewExpired: true })
     const states: CoordinatorState[] = []
     client.onState((state) => states.push(state))
@@ -429,8 +433,8 @@ describe('subscriptions', () => {
     const synced = client.sync()
     three.reply((await three.next('sync')).xid, 6, { type: 'sync', path: '/' })
     await synced
-    expect(seen).toHaveLength(4)
-  }, 5_000)
+    expect(seen).toEqual([null, 'v1', 'v2', 'v3'])
+  })
 
   test('watchChildren reads again after each change, one read at a time', async () => {
     const client = open()
@@ -498,7 +502,7 @@ describe('close', () => {
   })
 })
 
-test('the first attempt at each address times out after a second, and the next attempt waits longer', async () => {
+test('the first attempt at each address times out after a second, and the second round waits longer', async () => {
   const deadlines: { ms: number; fire: () => void }[] = []
   const real = createNodePlatform(null)
   const client = openCoordinatorClient(
@@ -517,6 +521,7 @@ test('the first attempt at each address times out after a second, and the next a
   )
   const call = client.exists('/').catch((error: unknown) => error)
   for (let i = 0; i < 3; i++) deadlines[i]?.fire()
+  // In the second round, each of the three addresses gets a third of the session's timeout.
   expect(deadlines.map(({ ms }) => ms)).toEqual([1000, 1000, 1000, 10_000])
   await client.close()
   expect(await call).toEqual(errorWithCode('CLOSED'))
@@ -539,10 +544,15 @@ test('if an unknown server refuses the login, the client logs in at the next one
   await untilState(client, 'connected')
 })
 
-test('a login that most coordinators refuse fails', async () => {
+test('a login fails if both of two coordinators refuse it', async () => {
   members.push(await FakeMember.listen())
-  const refused = expect(open().addAuth('digest', 'ann:wrong')).rejects.toEqual(errorWithCode('AUTH_FAILED'))
-  for (const accepted of members.map((member) => member.accept()))
-    void accepted.then(async (one) => one.fail((await one.next('auth')).xid, 0, 'AuthFailed'))
-  await refused
+  const login = open().addAuth('digest', 'ann:wrong')
+  const refuseLogin = async (member: FakeMember) => {
+    const connection = await member.accept()
+    connection.fail((await connection.next('auth')).xid, 0, 'AuthFailed')
+  }
+  await Promise.all([
+    expect(login).rejects.toEqual(errorWithCode('AUTH_FAILED')),
+    ...members.map(refuseLogin),
+  ])
 })

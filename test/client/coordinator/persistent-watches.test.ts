@@ -9,6 +9,9 @@ useCountedTime()
 
 /** ZooKeeper reserves this xid for setting watches again. */
 const SET_WATCHES_XID = -8
+/** ZooKeeper's codes for the mode of `addWatch`, and for the watcher type of `removeWatches`. */
+const MODE = { persistent: 0, recursive: 1 }
+const WATCHER_TYPE = { persistent: 4, recursive: 5 }
 
 let member: FakeMember
 let client: CoordinatorClient
@@ -29,7 +32,10 @@ afterEach(async () => {
 async function addWatch(connection: FakeConnection, path: string, { recursive = false } = {}) {
   const added = client.addWatch(path, recordEvent, { recursive })
   const { xid, request } = await connection.next('addWatch')
-  expect(request).toMatchObject({ path: path === '/' ? '/app' : `/app${path}`, mode: recursive ? 1 : 0 })
+  expect(request).toMatchObject({
+    path: path === '/' ? '/app' : `/app${path}`,
+    mode: recursive ? MODE.recursive : MODE.persistent,
+  })
   connection.reply(xid, 9, { type: 'addWatch', err: 0 })
   return added
 }
@@ -55,9 +61,9 @@ test('a persistent watch calls each callback once for every event', async () => 
       'data-changed /p',
       'data-changed /p',
       'created /p/below',
-      'created /p/below',
-      'children-changed /p',
-      'created /pp',
+      'created /p/below', // the two recursive watches
+      'children-changed /p', // the watch that is not recursive
+      'created /pp', // the recursive watch of the root
     ])
 })
 
@@ -82,10 +88,15 @@ test('a persistent watch is set again at the next member, until it is stopped', 
 
   stop()
   stop() // A second call sends nothing.
-  // ZooKeeper's watcher type 4 is a persistent watch, and 5 is a persistent recursive one.
-  expect((await two.next('removeWatches')).request).toMatchObject({ path: '/app/p', watcherType: 4 })
+  expect((await two.next('removeWatches')).request).toMatchObject({
+    path: '/app/p',
+    watcherType: WATCHER_TYPE.persistent,
+  })
   stopRecursive()
-  expect((await two.next('removeWatches')).request).toMatchObject({ path: '/app/q', watcherType: 5 })
+  expect((await two.next('removeWatches')).request).toMatchObject({
+    path: '/app/q',
+    watcherType: WATCHER_TYPE.recursive,
+  })
   two.notify(WATCH_EVENT_TYPES.created, '/app/q/n')
 
   two.destroy()
@@ -103,7 +114,10 @@ test('a server without persistent watches causes an error', async () => {
   const connection = await member.accept()
   const added = client.addWatch('/p', recordEvent)
   connection.fail((await connection.next('addWatch')).xid, 9, 'Unimplemented')
-  await expect(added).rejects.toThrow(/addWatch \/p/)
+  await expect(added).rejects.toMatchObject({
+    code: 'UNIMPLEMENTED',
+    message: expect.stringContaining('addWatch /p'),
+  })
 })
 
 test('a persistent watch is removed at the server if its call is aborted before the reply', async () => {

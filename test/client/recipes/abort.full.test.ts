@@ -62,12 +62,15 @@ const REPLIES_MAX = 14
 /** A client whose connection the test can break. */
 type FaultyClient = ReturnType<World['faultyClient']>
 
-/** Runs a recipe, and aborts it at the given reply. It must succeed, or fail with the reason of the abort. */
+/**
+ * Runs a recipe, and aborts it at the given reply. It must succeed, or fail with the reason of the abort.
+ * Returns whether it has failed.
+ */
 async function abortAtReply(
   faulty: FaultyClient,
   recipe: Recipe,
   { reply, isReplyLost }: { reply: number; isReplyLost: boolean },
-): Promise<void> {
+): Promise<boolean> {
   const controller = new AbortController()
   const abort = () => controller.abort(new Error(ABORT_MESSAGE))
   faulty.atReply(reply, () => {
@@ -78,7 +81,9 @@ async function abortAtReply(
   const abortTimer = setTimeout(abort, 200)
   const outcome = await recipe(faulty.client, controller.signal).catch((error: unknown) => error)
   clearTimeout(abortTimer)
-  if (outcome !== undefined) expect(outcome).toMatchObject({ message: ABORT_MESSAGE })
+  if (outcome === undefined) return false
+  expect(outcome).toMatchObject({ message: ABORT_MESSAGE })
+  return true
 }
 
 test.each(Object.entries(CREATING_RECIPES))(
@@ -89,8 +94,12 @@ test.each(Object.entries(CREATING_RECIPES))(
     await client.ensurePath('/up')
     await enqueue(client, '/up/queue', 'item')
 
+    let abortedCount = 0
     for (let reply = 1; reply <= REPLIES_MAX; reply++)
-      for (const isReplyLost of [false, true]) await abortAtReply(faulty, recipe, { reply, isReplyLost })
+      for (const isReplyLost of [false, true]) {
+        if (await abortAtReply(faulty, recipe, { reply, isReplyLost })) abortedCount++
+      }
+    expect(abortedCount).toBeGreaterThan(0)
 
     // The session stays open, so the recipe itself must delete its znodes.
     await eventually('nothing is left', async () => {

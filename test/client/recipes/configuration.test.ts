@@ -99,6 +99,7 @@ describe('ready file (ZooKeeper §2.3)', () => {
 
 describe('one transaction', () => {
   test('the reader sees the old configuration or the new one, in every interleaving with the writer', async () => {
+    // The reader makes five requests: for the parent, its children, `a`, `b`, and the parent again.
     for (let position = 0; position < 5; position++) {
       const path = `/once/${position}`
       await publishAtOnce(writer, path, parts('old'))
@@ -126,10 +127,13 @@ test('a watcher gets the configuration although a read of its parts loses the co
   await publishWithReady(writer, '/lost-read', parts('one'))
   const watcher = world.client()
   await watcher.sync()
-  vi.spyOn(watcher, 'getChildren').mockRejectedValueOnce(new CoordinatorError('CONNECTION_LOSS', 'in a test'))
+  const getChildren = vi
+    .spyOn(watcher, 'getChildren')
+    .mockRejectedValueOnce(new CoordinatorError('CONNECTION_LOSS', 'in a test'))
   const seen: string[] = []
   onTestFinished(watchConfiguration(watcher, '/lost-read', (found) => seen.push(configurationText(found))))
   await eventually('the configuration', () => seen.includes(expectedText('one')))
+  expect(getChildren.mock.settledResults[0]?.type).toBe('rejected')
 })
 
 // This test kills the leader, so it must run last. The clients of the tests above know only one coordinator
@@ -141,16 +145,20 @@ test('a waiting reader gets the next whole configuration, although the leader di
   const stop = watchConfiguration(watcher, '/service', (configuration) =>
     seen.push(configurationText(configuration)),
   )
-  await eventually('the first', () => seen.includes(expectedText('one')))
+  await eventually('the watcher has the first configuration', () => seen.includes(expectedText('one')))
+
+  // A writer has changed only one of the two parts when a reader begins to wait, and the leader dies.
   const other = world.client()
   await other.sync()
   await other.delete('/service/ready')
   await other.setData('/service/a', 'two')
-  const waiting = readWithReady(world.client(), '/service')
+  const lateReader = world.client()
+  await lateReader.sync()
+  const waiting = readWithReady(lateReader, '/service')
   await world.killLeader()
   await publishWithReady(other, '/service', parts('two'))
   expect(configurationText(await waiting)).toBe(expectedText('two'))
-  await eventually('the second', () => seen.at(-1) === expectedText('two'))
+  await eventually('the watcher has the second configuration', () => seen.at(-1) === expectedText('two'))
   expect(new Set(seen)).toEqual(new Set([expectedText('one'), expectedText('two')]))
   stop()
 })

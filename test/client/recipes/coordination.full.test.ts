@@ -3,7 +3,6 @@
  * controls: it can lose its next reply, die, and come back.
  */
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
-import type { CoordinatorClient } from '../../../client/coordinator/api.ts'
 import { isCoordinatorError } from '../../../client/coordinator/errors.ts'
 import { update } from '../../../client/recipes/compare-and-set.ts'
 import { addTo } from '../../../client/recipes/counter.ts'
@@ -53,7 +52,7 @@ describe('compare-and-set', () => {
     expect(new Set(sums).size, 'no two saw the same sum').toBe(sums.length)
   })
 
-  test('if the reply to a write is lost, the recipe reports no outcome that it does not know', async () => {
+  test('if the reply to a write is lost, the update fails as indefinite, and is not repeated', async () => {
     const faulty = world.faultyClient()
     await addTo(faulty.client, '/lost')
     let calls = 0
@@ -64,17 +63,20 @@ describe('compare-and-set', () => {
     })
     await expect(adding).rejects.toMatchObject({ code: 'CONNECTION_LOSS', outcome: 'indefinite' })
     expect(calls).toBe(1)
+    // The write without a reply was applied once, so this is the third addition.
     expect(await addTo(faulty.client, '/lost')).toBe(3)
-    expect(await update(faulty.client, '/lost', () => null)).toBeNull()
+  })
+
+  test('an update whose function returns null leaves the znode unchanged', async () => {
+    const client = world.client()
+    await addTo(client, '/unchanged')
+    expect(await update(client, '/unchanged', () => null)).toBeNull()
+    expect(text((await client.getData('/unchanged')).data)).toBe('1')
   })
 })
 
 test('rendezvous (ZooKeeper §2.4): workers that start before the master find it', async () => {
-  const [starter, master, worker] = world.clients(3) as [
-    CoordinatorClient,
-    CoordinatorClient,
-    CoordinatorClient,
-  ]
+  const [starter, master, worker] = [world.client(), world.client(), world.client()]
   await openRendezvous(starter, '/rendezvous')
   await worker.sync()
   const early = meet(worker, '/rendezvous')
@@ -83,19 +85,21 @@ test('rendezvous (ZooKeeper §2.4): workers that start before the master find it
   expect(text(await early)).toBe('host7:4000')
   await starter.sync()
   expect(text(await meet(starter, '/rendezvous'))).toBe('host7:4000')
-  const atMissingPath = meet(worker, '/nowhere')
-  await expect(atMissingPath).rejects.toMatchObject({ code: 'NO_NODE' })
+})
+
+test('rendezvous: a worker fails if the znode was never opened', async () => {
+  await expect(meet(world.client(), '/nowhere')).rejects.toMatchObject({ code: 'NO_NODE' })
 })
 
 test('group membership (ZooKeeper §2.4): a dead member is removed when its session ends', async () => {
   const faulty = world.faultyClient({ sessionTimeoutMs: 500 })
-  const [steady, watcher] = world.clients(2) as [CoordinatorClient, CoordinatorClient]
+  const [steady, watcher] = [world.client(), world.client()]
   let members: readonly string[] = []
   const stop = watchGroup(watcher, '/group', (names) => {
     members = names
   })
   await faulty.client.ensurePath('/group')
-  faulty.loseNextReply()
+  faulty.loseNextReply() // the member must not join twice because of that
   const doomed = await joinGroup(faulty.client, '/group', { name: 'doomed' })
   const member = await joinGroup(steady, '/group', { name: 'steady', data: 'host1' })
   await eventually('both are in', () => members.length === 2)
@@ -131,12 +135,12 @@ test('double barrier (ZooKeeper §2.4): all begin together and end together, rou
   await eventually('the second round has begun', () => rounds[1].entered > 0)
   await world.killLeader()
   await Promise.all(participants)
-  expect(rounds.map(({ entered }) => entered)).toEqual([4, 4, 4])
+  for (const { entered } of rounds) expect(entered).toBe(clients.length)
 })
 
 test('double barrier: the others can leave if a participant dies inside', async () => {
   const faulty = world.faultyClient({ sessionTimeoutMs: 500 })
-  const [a, b] = world.clients(2) as [CoordinatorClient, CoordinatorClient]
+  const [a, b] = [world.client(), world.client()]
   // The client that will be killed (`doomed`) enters the barrier first. When the other clients leave, they
   // wait for the client that entered first.
   const doomed = enterBarrier(faulty.client, '/deadly', 3)
@@ -155,9 +159,10 @@ test('double barrier: the others can leave if a participant dies inside', async 
 
 test('queue: items come in order, and the unfinished item of a dead consumer is taken again', async () => {
   const faulty = world.faultyClient({ sessionTimeoutMs: 500 })
-  const [producer, consumer] = world.clients(2) as [CoordinatorClient, CoordinatorClient]
+  const [producer, consumer] = [world.client(), world.client()]
   for (const word of ['one', 'two', 'three']) await enqueue(producer, '/queue', word)
 
+  // One consumer takes the first item and dies. The other gets the next items meanwhile.
   const unfinished = await dequeue(faulty.client, '/queue')
   expect(text(unfinished.data)).toBe('one')
   const second = await dequeue(consumer, '/queue')
@@ -167,6 +172,8 @@ test('queue: items come in order, and the unfinished item of a dead consumer is 
   const third = await dequeue(consumer, '/queue')
   expect(text(third.data)).toBe('three')
   await third.giveBack()
+
+  // When the dead consumer's session ends, its item is free again, and it can no longer finish it.
   await eventually('the first item is free again', async () => {
     const item = await dequeue(consumer, '/queue')
     const isFirst = text(item.data) === 'one'

@@ -13,14 +13,17 @@ test('a process that leaves does not wait for a process of the next round', asyn
   const inside = await enterBarrier(slow, '/barrier', 1)
 
   // Just before the slow process lists the participants, its round ends, and another process enters the next.
+  let nextRound: number | null = null
   vi.spyOn(slow, 'getChildren').mockImplementationOnce(async (path) => {
     await other.sync()
     for (const name of await other.getChildren(path)) await other.delete(`${path}/${name}`)
-    await other.setData(path, null)
-    await enterBarrier(other, path, 1)
+    await other.setData(path, null) // the version of the barrier's znode is the number of the round
+    nextRound = (await enterBarrier(other, path, 1)).round
     await slow.sync()
     return slow.getChildren(path)
   })
 
-  await expect(inside.leave()).resolves.toBeUndefined()
+  // The other process never leaves, so this call would hang if it waited for that process.
+  await inside.leave()
+  expect(nextRound).toBe(inside.round + 1)
 })

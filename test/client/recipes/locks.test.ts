@@ -1,4 +1,4 @@
-import { afterAll, beforeAll, describe, expect, test } from 'vitest'
+import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest'
 import type { CoordinatorClient } from '../../../client/coordinator/api.ts'
 import { becomeLeader, leaderOf } from '../../../client/recipes/election.ts'
 import type { HeldZnode } from '../../../client/recipes/held-znode.ts'
@@ -23,20 +23,23 @@ type Acquire = (
   options: { onWakeUp: () => void },
 ) => Promise<HeldZnode>
 
-/** Lets all clients take the lock once. @returns the number of wake-ups, and the order of the holders. */
-async function contend(acquire: Acquire, path: string, count: number) {
-  const clients = world.clients(count)
-  const first = clients[0]
-  if (first === undefined) throw new Error('there must be at least one client')
-  const held = await acquire(first, path, { onWakeUp: () => {} })
+const WAITER_COUNT = 11
+
+/**
+ * Lets one client hold the lock while the waiters, numbered from 1, ask for it. Then each takes it once.
+ * @returns the number of wake-ups, and the order in which the waiters got the lock.
+ */
+async function contend(acquire: Acquire, path: string) {
+  const held = await acquire(world.client(), path, { onWakeUp: () => {} })
 
   let wakeUps = 0
   let holderCount = 0
   const order: number[] = []
   const tokens: number[] = []
   const contenders: Promise<void>[] = []
-  for (const [n, client] of clients.entries()) {
-    if (n === 0) continue
+  for (let n = 1; n <= WAITER_COUNT; n++) {
+    const client = world.client()
+    const exists = vi.spyOn(client, 'exists')
     const holdLockOnce = async () => {
       const lock = await acquire(client, path, { onWakeUp: () => wakeUps++ })
       holderCount++
@@ -48,13 +51,8 @@ async function contend(acquire: Acquire, path: string, count: number) {
       await lock.release()
     }
     contenders.push(holdLockOnce())
-    // Wait until this client is queued before starting the next, so that the order of arrival is known.
-    await eventually('it waits', async () => {
-      await client.sync(path)
-      return acquire === acquireLock
-        ? (await client.getChildren(path)).length > n
-        : client.state === 'connected'
-    })
+    // A waiter watches a znode with `exists`. The next starts after that, so their order is known.
+    await eventually('it waits', () => exists.mock.settledResults.some(({ type }) => type === 'fulfilled'))
   }
 
   await held.release()
@@ -65,18 +63,18 @@ async function contend(acquire: Acquire, path: string, count: number) {
 
 describe('locks (ZooKeeper §2.4)', () => {
   test('the lock without a herd wakes one waiter at each release, in order of arrival', async () => {
-    const { wakeUps, order } = await contend(acquireLock, '/locks/fair', 12)
-    expect(wakeUps).toBe(11)
-    expect(order).toEqual([1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11])
+    const { wakeUps, order } = await contend(acquireLock, '/locks/fair')
+    expect(wakeUps).toBe(WAITER_COUNT)
+    expect(order).toEqual(Array.from({ length: WAITER_COUNT }, (_, i) => i + 1))
   })
 
   test('the simple lock wakes all waiters at each release', async () => {
     await world.client().ensurePath('/locks')
-    const { wakeUps, order } = await contend(acquireSimpleLock, '/locks/simple', 12)
-    expect(order).toHaveLength(11)
+    const { wakeUps, order } = await contend(acquireSimpleLock, '/locks/simple')
+    expect(order).toHaveLength(WAITER_COUNT)
     // Each release wakes all waiters, which gives at most 11 + 10 + ... + 1 = 66 wake-ups. The test requires
-    // only more than 22, because a woken client may miss the next release before it waits again.
-    expect(wakeUps).toBeGreaterThan(22)
+    // only more than two per waiter, because a woken client may miss the next release before it waits again.
+    expect(wakeUps).toBeGreaterThan(2 * WAITER_COUNT)
   })
 
   test('if the reply to its create is lost, a client finds its znode in the queue, and does not wait for itself', async () => {
@@ -86,8 +84,11 @@ describe('locks (ZooKeeper §2.4)', () => {
     await using lock = await acquireLock(faulty.client, '/locks/lost-reply')
     await faulty.client.sync()
     expect(await faulty.client.getChildren('/locks/lost-reply')).toEqual([lock.path.split('/').at(-1)])
-    await faulty.client.create('/locks/lost-simple', null)
-    await faulty.client.delete('/locks/lost-simple')
+  })
+
+  test('if the reply to its create is lost, a client recognizes the simple lock as its own', async () => {
+    const faulty = world.faultyClient()
+    await faulty.client.ensurePath('/locks')
     faulty.loseNextReply()
     await using simple = await acquireSimpleLock(faulty.client, '/locks/lost-simple')
     expect(simple.path).toBe('/locks/lost-simple')
@@ -154,10 +155,11 @@ describe('locks (ZooKeeper §2.4)', () => {
 
   test('every waiter gets the lock in sequence, although the leader of the ensemble dies', async () => {
     const clients = world.clients(5)
+    const roundCount = 4
     let holderCount = 0
     let done = 0
     const contenders = clients.map(async (client) => {
-      for (let turn = 0; turn < 4; turn++) {
+      for (let round = 0; round < roundCount; round++) {
         const lock = await acquireLock(client, '/locks/killed')
         holderCount++
         expect(holderCount).toBe(1)
@@ -170,7 +172,7 @@ describe('locks (ZooKeeper §2.4)', () => {
     await eventually('some have had it', () => done > 2)
     await world.killLeader()
     await Promise.all(contenders)
-    expect(done).toBe(20)
+    expect(done).toBe(clients.length * roundCount)
   })
 })
 
@@ -215,14 +217,14 @@ test('read/write lock (ZooKeeper §2.4, as the FAQ corrects it): readers share i
   await (await secondWrite).release()
   for (const read of await Promise.all(lateReads)) await read.release()
   expect(events).toEqual(['write 1', 'write 2', 'read', 'read'])
-  // The readers' releases wake the first writer, its release wakes the second, and that release wakes both
-  // late readers.
-  expect(wakeUps).toBeLessThanOrEqual(5)
+  // The two readers' releases wake the first writer at most twice, its release wakes the second writer, and
+  // that release wakes both late readers.
+  expect(wakeUps).toBeLessThanOrEqual(2 + 1 + 2)
 })
 
 test('read/write lock: a writer dies, and the readers behind it go on together', async () => {
   const faulty = world.faultyClient({ sessionTimeoutMs: 500 })
-  const [a, b] = world.clients(2) as [CoordinatorClient, CoordinatorClient]
+  const [a, b] = [world.client(), world.client()]
   const writer = await acquireWriteLock(faulty.client, '/locks/dead-writer')
   const readers = [a, b].map((client) => acquireReadLock(client, '/locks/dead-writer'))
   faulty.die()
@@ -235,7 +237,7 @@ test('read/write lock: a writer dies, and the readers behind it go on together',
 test('election: the next in line leads when the leader dies, with a greater token', async () => {
   const path = '/election'
   const faulty = world.faultyClient({ sessionTimeoutMs: 500 })
-  const [next, watcher] = world.clients(2) as [CoordinatorClient, CoordinatorClient]
+  const [next, watcher] = [world.client(), world.client()]
   const first = await becomeLeader(faulty.client, path, { data: 'one' })
   const second = becomeLeader(next, path, { data: 'two' })
   await watcher.sync(path)
