@@ -1,5 +1,7 @@
 import { test } from 'vitest'
 import { checkRandomRuns } from './random-runs.ts'
 
-test('random runs keep ServingNeverEmpty, TwoServeOn, HandoffBeforeServing, order, epochs and leases, and end with whole chains in site order', () =>
-  checkRandomRuns(100))
+// Each run injects faults, and checks every configuration that the planner writes: ServingNeverEmpty,
+// TwoServeOn, HandoffBeforeServing, the order of members, epochs and leases. Then the faults end, and each
+// chain must get all its members back, in the order of their sites.
+test('the planner keeps its invariants in 100 random runs', () => checkRandomRuns(100))

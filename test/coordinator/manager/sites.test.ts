@@ -13,6 +13,7 @@ const ROUNDS_MAX = 1_000
 const PAUSE_MS = 60_000
 
 interface Layout {
+  /** One letter for the site of each server: with `aab`, n1 and n2 are in site a, and n3 is in site b. */
   readonly sites: string
   readonly replicationFactor: number
   readonly placement: string
@@ -20,7 +21,7 @@ interface Layout {
 }
 
 /** Parses a placement such as `a:2,b:1`: two members in site a, followed by one in site b. */
-const parsePlacement = (text: string) => placementFromText(text) ?? []
+const parsePlacement = (text: string) => placementFromText(text) ?? expect.fail(`malformed placement ${text}`)
 
 /** Runs healthy rounds until no configuration has changed for a while. */
 function settle(world: World): void {
@@ -37,7 +38,7 @@ function settle(world: World): void {
 /** Starts a cluster with one server for each letter of `sites`. A dash is a server without a site. */
 function startWorld({ sites, replicationFactor, placement, chainCount = 1 }: Layout): World {
   const world = new World({ seed: 1, serverCount: sites.length, chainCount, replicationFactor })
-  world.placement = parsePlacement(placement)
+  world.placement = placement === 'none' ? [] : parsePlacement(placement)
   for (const [i, one] of world.servers.entries()) {
     one.zone = ''
     if (sites[i] !== '-') one.site = sites.charAt(i)
@@ -92,11 +93,15 @@ describe('a new chain', () => {
   test('follows the placement, and chains take turns at the head (CRAQ §3.1)', () => {
     const world = startWorld({ sites: 'baab', replicationFactor: 3, placement: 'a:2,b:1', chainCount: 2 })
     expect([...world.chains.keys()].map((chain) => membersOf(world, chain))).toEqual(['n2 n3 n4', 'n3 n2 n1'])
+    // The chains were created in this order, so the planner did not have to rotate them.
     expect(world.counts['rotate']).toBeUndefined()
   })
 
-  test('keeps equal sites together without a placement, and equal zones without sites', () => {
+  test('keeps the members of a site together without a placement', () => {
     expect(membersOf(startWorld({ sites: 'aba', replicationFactor: 3, placement: 'none' }))).toBe('n1 n3 n2')
+  })
+
+  test('keeps the members of a zone together if there are no sites', () => {
     const servers = [...'aab'].map((zone, i) => server(`n${i + 1}`, { zone }))
     const state = newPlannerState({ quietMs: 0 })
     expect(planOnce({ servers }, state)).toBe('create: n1 n2 n3')
@@ -138,7 +143,8 @@ describe('the order of sites', () => {
       start(world, id)
       expect(sitesOf(world, world.chains.get(C0)?.config).join('')).toBe('aabb')
     }
-    expect(world.counts['join']).toBe(4)
+    // Each server joins once, after its own restart. No further join is needed to restore the order.
+    expect(world.counts['join']).toBe(world.servers.length)
   })
 
   test('survives a drain, whose replacement comes from the same site', () => {
@@ -155,6 +161,8 @@ describe('the order of sites', () => {
     world.heads.set(C0, asServerId('n2'))
     settle(world)
     expect(membersOf(world)).toBe('n2 n1 n3')
+
+    // The placement puts site a first, so an order that names n3 of site b is dropped.
     world.heads.set(C0, asServerId('n3'))
     settle(world)
     expect(membersOf(world)).toBe('n2 n1 n3')
@@ -167,10 +175,12 @@ describe('the order of sites', () => {
     start(world, 'n4')
     world.balance = true
     settle(world)
-    expect(world.balance).toBe(false)
-    expect([...world.chains.keys()].filter((chain) => membersOf(world, chain)?.endsWith('n4'))).toHaveLength(
-      2,
+    expect(world.balance, 'the order to balance has ended').toBe(false)
+    // Site b has the tails of the four chains, and its servers n3 and n4 share them equally.
+    const chainsWithTailN4 = [...world.chains.keys()].filter((chain) =>
+      membersOf(world, chain)?.endsWith('n4'),
     )
+    expect(chainsWithTailN4).toHaveLength(2)
     checkSites(world)
   })
 })

@@ -1,5 +1,10 @@
+/**
+ * Tests how the planner moves hash slots from the chain c0 to c1. Both begin in epoch 5, with the members n1
+ * and n2. `c0@6 0-8191 moving` is c0 in epoch 6, with these slots, during a move.
+ */
 import { describe, expect, test } from 'vitest'
 import { checkConfigProposalSafety } from '../../../coordinator/manager/assertions.ts'
+import { DEFAULT_PLANNER_LIMITS } from '../../../coordinator/manager/limits.ts'
 import { planClusterChanges } from '../../../coordinator/manager/planner.ts'
 import {
   type ChainConfigProposal,
@@ -18,7 +23,6 @@ import {
   asServerId,
   type ChainId,
 } from '../../../protocol/ids.ts'
-import { InvariantViolation } from '../../../protocol/invariants.ts'
 import type { SlotMoveOrder } from '../../../protocol/orders.ts'
 import { formatSlotRanges, type SlotRange } from '../../../protocol/slots.ts'
 
@@ -43,7 +47,7 @@ const chain = (id: ChainId, slots: readonly SlotRange[], more: Partial<ChainConf
 })
 
 /** A replica's report that its disk has the handover of move 1, made in this epoch of the old chain. */
-const storedHandover = (server: string, epoch: number): ReplicaReport => ({
+const storedHandover = (server: string, { epoch }: { epoch: number }): ReplicaReport => ({
   server: asServerId(server),
   incarnation: asIncarnation(1),
   epoch: asEpoch(5),
@@ -132,28 +136,36 @@ describe('moves of slots', () => {
   test('a move ends once every member has stored the slots as they were given up in the current epoch', () => {
     const configs = [chain(C0, [LOW], WITH_MOVE), chain(C1, [HIGH], WITH_MOVE)]
     const withReports = (...reports: ReplicaReport[]) => planned(viewOf(configs, { reports }))
-    expect(withReports(storedHandover('n1', 5))).toEqual([])
-    expect(withReports(storedHandover('n1', 5), storedHandover('n2', 4))).toEqual([])
-    expect(withReports(storedHandover('n1', 5), storedHandover('n2', 5))).toEqual([
+    expect(withReports(storedHandover('n1', { epoch: 5 }))).toEqual([])
+    expect(withReports(storedHandover('n1', { epoch: 5 }), storedHandover('n2', { epoch: 4 }))).toEqual([])
+    expect(withReports(storedHandover('n1', { epoch: 5 }), storedHandover('n2', { epoch: 5 }))).toEqual([
       'end-move: c0@6 100-8191 after move 1, c1@6 0-99 8192-16383 after move 1',
     ])
   })
 
   test('a move waits for the disks of the old chain, which hold the results of the writes', () => {
     const configs = [chain(C0, [LOW], WITH_MOVE), chain(C1, [HIGH], WITH_MOVE)]
-    const reports = [storedHandover('n1', 5), storedHandover('n2', 5)]
-    expect(planned(viewOf(configs, { reports, sourceReports: [storedHandover('n1', 5)] }))).toEqual([])
+    const reports = [storedHandover('n1', { epoch: 5 }), storedHandover('n2', { epoch: 5 })]
+    expect(
+      planned(viewOf(configs, { reports, sourceReports: [storedHandover('n1', { epoch: 5 })] })),
+    ).toEqual([])
   })
 
   test('without its order, a move is given up, and the old chain keeps the slots', () => {
     const configs = [chain(C0, [LOW], WITH_MOVE), chain(C1, [HIGH], WITH_MOVE)]
     expect(
-      planned(viewOf(configs, { orders: [], reports: [storedHandover('n1', 5), storedHandover('n2', 5)] })),
+      planned(
+        viewOf(configs, {
+          orders: [],
+          reports: [storedHandover('n1', { epoch: 5 }), storedHandover('n2', { epoch: 5 })],
+        }),
+      ),
     ).toEqual(['cancel-move: c0@6 0-8191 after move 1, c1@6 8192-16383 after move 1'])
   })
 
   test('the next order begins when the previous one is complete', () => {
     const next = { name: 'order-2', to: C0, slots: [HIGH] }
+    // c1 has the slots of `ORDER` since move 4, so the next move gets the number 5.
     const moved = { moved: { number: 4, with: C0 } }
     const planWith = (...reports: ReplicaReport[]) =>
       planClusterChanges(
@@ -162,16 +174,22 @@ describe('moves of slots', () => {
           reports,
         }),
       )
-    const { proposals, doneSlotOrders } = planWith(storedHandover('n1', 5), storedHandover('n2', 5))
+    const { proposals, doneSlotOrders } = planWith(
+      storedHandover('n1', { epoch: 5 }),
+      storedHandover('n2', { epoch: 5 }),
+    )
     expect(doneSlotOrders).toEqual([ORDER])
     expect(proposals[0]?.config.moving).toEqual({ number: 5, from: C1, to: C0, slots: [HIGH] })
-    const late = planWith(storedHandover('n1', 5))
+    const late = planWith(storedHandover('n1', { epoch: 5 }))
     expect(late.proposals).toEqual([])
     expect(late.waiting[0]?.reason).toBe('n2 has not seen the end of move 4 yet')
   })
 
   test('the next move begins 200 ms after the last one has ended', () => {
-    const [state, reports] = [newPlannerState(), [storedHandover('n1', 5), storedHandover('n2', 5)]]
+    const [state, reports] = [
+      newPlannerState(),
+      [storedHandover('n1', { epoch: 5 }), storedHandover('n2', { epoch: 5 })],
+    ]
     planClusterChanges(
       viewOf([chain(C0, [LOW], WITH_MOVE), chain(C1, [HIGH], WITH_MOVE)], { reports }),
       state,
@@ -185,7 +203,7 @@ describe('moves of slots', () => {
     expect(stepsAfter(200)).toEqual(['begin-move'])
   })
 
-  test('a recovery that finds one chain after the move and one before completes it', () => {
+  test('if a recovery finds a move ended in only one chain, the move ends in the same way in both', () => {
     const ended = { moved: { number: 1, with: C1 } }
     const endedAtSource = [chain(C0, [[100, 8191]], ended), chain(C1, [HIGH], WITH_MOVE)]
     expect(planned(viewOf(endedAtSource))).toEqual([
@@ -225,15 +243,19 @@ describe('moves of slots', () => {
         step: 'end-move',
         reason: 'a test',
       })
-    expect(checkProposal([[100, 8191]], [HIGH])).toThrow(InvariantViolation)
-    expect(checkProposal([LOW], [[0, 99], HIGH])).toThrow(InvariantViolation)
-    expect(checkProposal([[100, 8191]], null)).toThrow(InvariantViolation)
+    expect(checkProposal([[100, 8191]], [HIGH])).toThrow('OneOwner')
+    expect(checkProposal([LOW], [[0, 99], HIGH])).toThrow('OneOwner')
+    expect(checkProposal([[100, 8191]], null)).toThrow('OneOwner')
     expect(checkProposal([[100, 8191]], [[0, 99], HIGH])).not.toThrow()
   })
 })
 
 describe('the handover', () => {
-  const caughtUp = { ...storedHandover('n1', 5), took: { move: 0, epoch: asEpoch(0) }, caughtUp: 1 }
+  const caughtUp = {
+    ...storedHandover('n1', { epoch: 5 }),
+    took: { move: 0, epoch: asEpoch(0) },
+    caughtUp: 1,
+  }
   const [from, to] = [chain(C0, [LOW], WITH_MOVE), chain(C1, [HIGH], WITH_MOVE)]
 
   test('HandoverOnOrder: it is ordered when the old head says that the copy has caught up', () => {
@@ -250,10 +272,16 @@ describe('the handover', () => {
 })
 
 describe('a move that makes no progress', () => {
+  const stalledSeconds = DEFAULT_PLANNER_LIMITS.moveStalledMs / 1000
+  const copyDeadlineSeconds = DEFAULT_PLANNER_LIMITS.copyDeadlineMs / 1000
+  const handoverDeadlineSeconds = DEFAULT_PLANNER_LIMITS.handoverDeadlineMs / 1000
+  const backoffSeconds = DEFAULT_PLANNER_LIMITS.moveBackoffMs / 1000
   const moving = [chain(C0, [LOW], WITH_MOVE), chain(C1, [HIGH], WITH_MOVE)]
   const resting = viewOf([chain(C0, [LOW]), chain(C1, [HIGH])])
   const copied = (steps: number) =>
-    viewOf(moving, { reports: [{ ...storedHandover('n1', 0), copied: { move: 1, steps, bytes: 4096 } }] })
+    viewOf(moving, {
+      reports: [{ ...storedHandover('n1', { epoch: 0 }), copied: { move: 1, steps, bytes: 4096 } }],
+    })
 
   function manager() {
     const state = newPlannerState()
@@ -277,25 +305,26 @@ describe('a move that makes no progress', () => {
     const { next } = manager()
     for (let steps = 1; steps < 200; steps++)
       expect(next(copied(steps))).toMatchObject({ proposals: [], waiting: [], move: { copiedBytes: 4096 } })
-    // The move is reported as stalled after 10 s without progress.
-    const stalled = Array.from({ length: 10 }, () => next(copied(199)).waiting.length)
-    expect(stalled).toEqual([0, 0, 0, 0, 0, 0, 0, 0, 0, 1])
+
+    // From now on, the number of steps stays the same.
+    for (let second = 1; second < stalledSeconds; second++) expect(next(copied(199)).waiting).toEqual([])
+    expect(next(copied(199)).waiting).toHaveLength(1)
   })
 
   test('is taken back, and each attempt waits twice as long', () => {
     const { untilProposal } = manager()
     expect([viewOf(moving), resting, viewOf(moving), resting].map(untilProposal)).toEqual([
-      { seconds: 60, step: 'cancel-move' },
-      { seconds: 30, step: 'begin-move' },
-      { seconds: 120, step: 'cancel-move' },
-      { seconds: 60, step: 'begin-move' },
+      { seconds: copyDeadlineSeconds, step: 'cancel-move' },
+      { seconds: backoffSeconds, step: 'begin-move' },
+      { seconds: 2 * copyDeadlineSeconds, step: 'cancel-move' },
+      { seconds: 2 * backoffSeconds, step: 'begin-move' },
     ])
   })
 
   test('is taken back soon if writes wait for it', () => {
     const from = chain(C0, [LOW], { moving: { ...MOVE, handover: true } })
     expect(manager().untilProposal(viewOf([chain(C1, [HIGH], WITH_MOVE), from]))).toEqual({
-      seconds: 5,
+      seconds: handoverDeadlineSeconds,
       step: 'cancel-move',
     })
   })
@@ -324,7 +353,7 @@ describe('a chain that is not wanted', () => {
     chain(C0, [], { moved: { number: 1, with: C1 } }),
     chain(C1, [ALL], { moved: { number: 1, with: C0 } }),
   ]
-  const storedByAll = [storedHandover('n1', 5), storedHandover('n2', 5)]
+  const storedByAll = [storedHandover('n1', { epoch: 5 }), storedHandover('n2', { epoch: 5 })]
   /** Returns the steps that are planned now, and those that are planned after `lingerMs`. */
   function steps(view: ManagerClusterView) {
     const state = newPlannerState()

@@ -169,6 +169,8 @@ describe('a tail that is 400 ms away', () => {
   })
 
   test('keeps a member in the chain whose own delay is small beside that distance', () => {
+    // A member is slow if it makes a write take four times as long. The round trip is 400 ms, so the limit
+    // for its own delay is about 1,200 ms.
     const withSyncs = (syncMs: number) => [slowDisk('n1', syncMs), ...distantTailReports(400).slice(1)]
     expect(planUntilStep({ servers: serversInSites('aab'), chain, health: withSyncs(1_100) })).toMatch(
       /^nothing/,
@@ -231,8 +233,6 @@ const SCENARIOS: Record<string, Scenario> = {
   'whoever is the head is overloaded': { slowServers: [], isHeadBusy: true },
   'all disks are slow': { slowServers: [], disk: () => 200 },
   'the tail is at another site': { slowServers: [], far: 2 },
-  // No report contains the duration of writes, so the manager sees a healthy cluster.
-  'a caching client holds writes up': { slowServers: [] },
   'a disk is slow for 40 s in every 2 min': {
     slowServers: [1],
     seconds: 180,

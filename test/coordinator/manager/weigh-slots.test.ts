@@ -1,26 +1,50 @@
 import { expect, test } from 'vitest'
-import { chainIdsForCount } from '../../../coordinator/manager/choose/placement.ts'
 import { planWeighedSlotMoves } from '../../../coordinator/manager/slots/weigh-slots.ts'
+import { asChainId } from '../../../protocol/ids.ts'
 import { formatSlotRanges, type SlotRange } from '../../../protocol/slots.ts'
 
-/** Plans moves from the weight of each slot, and the slot ranges that c0, c1 and so on own. */
-const moves = (weights: number[], ...owned: SlotRange[][]) =>
-  planWeighedSlotMoves(
-    new Map(chainIdsForCount(owned.length).map((chain, i) => [chain, owned[i] ?? []])),
-    weights,
-  ).map(({ from, to, slots }) => `${from} gives ${formatSlotRanges(slots)} to ${to}`)
+interface Cluster {
+  /** The weight of slot 0, slot 1 and so on. */
+  readonly weights: number[]
+  /** The slots that each chain owns. */
+  readonly owned: Record<string, SlotRange[]>
+}
 
-test('heavy chains give whole ranges to light ones', () => {
-  expect(moves([1, 1, 1, 1, 1, 0, 1], [[0, 6]], [], [])).toEqual(['c0 gives 4-6 to c2', 'c0 gives 2-3 to c1'])
-  expect(moves([5, 5, 5, 5, 5, 5], [[0, 2]], [[3, 5]], [])).toEqual(['c0 gives 2 to c2', 'c1 gives 5 to c2'])
+function plannedMoves({ weights, owned }: Cluster): string[] {
+  const slotsByChain = new Map(Object.entries(owned).map(([chain, slots]) => [asChainId(chain), slots]))
+  return planWeighedSlotMoves(slotsByChain, weights).map(
+    ({ from, to, slots }) => `${from} gives ${formatSlotRanges(slots)} to ${to}`,
+  )
+}
+
+test('a heavy chain gives whole ranges to light ones, until each has the mean load', () => {
+  // The mean is 2. Slot 5 weighs nothing, and moves only to keep the range in one piece.
+  expect(plannedMoves({ weights: [1, 1, 1, 1, 1, 0, 1], owned: { c0: [[0, 6]], c1: [], c2: [] } })).toEqual([
+    'c0 gives 4-6 to c2',
+    'c0 gives 2-3 to c1',
+  ])
+})
+
+test('an empty chain gets the last slot of each heavy one', () => {
+  expect(
+    plannedMoves({ weights: [5, 5, 5, 5, 5, 5], owned: { c0: [[0, 2]], c1: [[3, 5]], c2: [] } }),
+  ).toEqual(['c0 gives 2 to c2', 'c1 gives 5 to c2'])
 })
 
 test('a slot that outweighs all others stays, and gets its chain for itself', () => {
-  expect(moves([1, 100, 1, 1], [[0, 2]], [[3, 3]])).toEqual(['c0 gives 0 2 to c1'])
-  expect(moves([0, 100, 0, 1], [[0, 2]], [[3, 3]])).toEqual([])
+  expect(plannedMoves({ weights: [1, 100, 1, 1], owned: { c0: [[0, 2]], c1: [[3, 3]] } })).toEqual([
+    'c0 gives 0 2 to c1',
+  ])
 })
 
-test('nothing moves for a small difference, or in an empty cluster', () => {
-  expect(moves([100, 2, 2, 100], [[0, 2]], [[3, 3]])).toEqual([])
-  expect(moves([0, 0], [[0, 1]], [])).toEqual([])
+test('slots without weight do not move alone', () => {
+  expect(plannedMoves({ weights: [0, 100, 0, 1], owned: { c0: [[0, 2]], c1: [[3, 3]] } })).toEqual([])
+})
+
+test('nothing moves between chains whose loads differ by less than a tenth', () => {
+  expect(plannedMoves({ weights: [100, 2, 2, 100], owned: { c0: [[0, 2]], c1: [[3, 3]] } })).toEqual([])
+})
+
+test('nothing moves in an empty cluster', () => {
+  expect(plannedMoves({ weights: [0, 0], owned: { c0: [[0, 1]], c1: [] } })).toEqual([])
 })
