@@ -22,8 +22,11 @@ afterAll(async () => {
   await ensemble.stop()
 })
 
-function open(): CoordinatorClient {
-  const servers = ensemble.members.map(({ host, clientPort }) => `${host}:${clientPort}`)
+/** Opens a client that knows the coordinators with these numbers. */
+function open(numbers = ensemble.numbers): CoordinatorClient {
+  const servers = numbers
+    .map((number) => ensemble.addressOf(number))
+    .map(({ host, port }) => `${host}:${port}`)
   const client = coordinator({ servers, sessionTimeoutMs: 40_000 })
   clients.push(client)
   return client
@@ -38,15 +41,20 @@ const errorWithCode = (code: string) => expect.objectContaining({ code })
 /** Grants all permissions to the users as which the creator has logged in. */
 const CREATOR_ONLY_ACL = [{ perms: ACL_PERMISSION_BITS.all, id: { scheme: 'auth', id: '' } }]
 
-test('an ACL for one user holds at every member and after a reconnect, and admits super', async () => {
-  const [ann, bob, admin] = [open(), open(), open()]
+test('whoAmI lists the address and the logins of a client', async () => {
+  const ann = open()
   await ann.addAuth('digest', 'ann:secret')
-  await bob.addAuth('digest', 'bob:secret')
-  await admin.addAuth('digest', 'super:test')
   expect(await ann.whoAmI()).toEqual([
     { scheme: 'ip', user: '127.0.0.1' },
     { scheme: 'digest', user: 'ann' },
   ])
+})
+
+test('an ACL for one user keeps others out until super changes it', async () => {
+  const [ann, bob, admin] = [open(), open(), open()]
+  await ann.addAuth('digest', 'ann:secret')
+  await bob.addAuth('digest', 'bob:secret')
+  await admin.addAuth('digest', 'super:test')
 
   await ann.create('/ann', 'x', { acl: CREATOR_ONLY_ACL })
   await Promise.all([bob.sync(), admin.sync()])
@@ -59,13 +67,18 @@ test('an ACL for one user holds at every member and after a reconnect, and admit
     { perms: ACL_PERMISSION_BITS.all, id: { scheme: 'digest', id: aclDigestId('ann:secret') } },
   ])
 
-  const stopped = await ensemble.follower()
-  await ensemble.down(stopped)
-  await eventually('ann is served again', () => succeeds(ann.setData('/ann', 'moved')))
-  await ensemble.up(stopped)
-
   expect((await admin.setAcl('/ann', OPEN_ACL)).aversion).toBe(1)
   await eventually('bob reads', () => succeeds(bob.getData('/ann')))
+})
+
+test('a client is still logged in after its coordinator has restarted', async () => {
+  const follower = await ensemble.follower()
+  const ann = open([follower])
+  await ann.addAuth('digest', 'ann:secret')
+  await ann.create('/private', 'x', { acl: CREATOR_ONLY_ACL })
+  await ensemble.down(follower)
+  await ensemble.up(follower)
+  await eventually('ann may write again', () => succeeds(ann.setData('/private', 'y')))
 })
 
 test('a watch does not report a znode that its client may not read', async () => {
@@ -101,6 +114,7 @@ test('SASL and an unauthorized reconfig are refused on a connection that stays o
     currentConfigId: -1,
   } as const
   expect((await raw.request<'reconfig'>(reconfig)).err).toBe(ZK_ERRORS.NoAuth)
+  expect((await raw.ping()).err).toBe(0)
   await raw.close()
 })
 
@@ -117,9 +131,13 @@ test('containers and TTL znodes end by themselves', async () => {
   await client.delete('/box/a')
   await eventually('the container is gone', async () => (await client.exists('/box')) === null)
   expect(await client.exists('/later')).not.toBeNull()
+})
 
-  const ephemeralPath = await client.create('/later/e-', null, { ephemeral: true, sequential: true })
-  expect(await client.getEphemerals('/later')).toEqual([ephemeralPath])
+test('getEphemerals lists the ephemeral znodes of the session', async () => {
+  const client = open()
+  await client.create('/workers', null)
+  const ephemeralPath = await client.create('/workers/e-', null, { ephemeral: true, sequential: true })
+  expect(await client.getEphemerals('/workers')).toEqual([ephemeralPath])
 })
 
 test('contradictory create options and a TTL of zero are refused', async () => {

@@ -2,17 +2,28 @@ import { expect, test } from 'vitest'
 import { reportCoordinatorActivity } from '../../../coordinator/process/activity.ts'
 import type { ClientConnectionInfo } from '../../../coordinator/zookeeper/server-view.ts'
 
-const connection = (session: bigint, received: number) =>
+const connection = ({ session, received }: { session: bigint; received: number }) =>
   ({ remote: '10.0.0.9:4000', session, traffic: { received, errors: 0 } }) as ClientConnectionInfo
 
 test('a report ranks connections by their requests in the window, also those that open or close in it', async () => {
-  const idle = connection(1n, 1000)
-  const closing = connection(2n, 1000)
+  const idle = connection({ session: 1n, received: 1000 })
+  const closing = connection({ session: 2n, received: 1000 })
   let open = [idle, closing]
   const report = reportCoordinatorActivity(() => open)
+
+  // During the window, one connection sends two requests, of which one fails, and closes. Another one opens,
+  // and sends five.
   Object.assign(closing.traffic, { received: 1002, errors: 1 })
-  open = [idle, connection(-1n, 5)]
-  const { clients } = await report
-  expect(clients.map(({ client }) => client.name)).toEqual(['0xffffffffffffffff', '0x2'])
-  expect(clients.map((row) => row.errorsPerSecond / row.requestsPerSecond)).toEqual([0, 0.5])
+  open = [idle, connection({ session: -1n, received: 5 })]
+
+  // The rates depend on the window's real length, but their ratio does not. A name is the session's id as an
+  // unsigned number.
+  const rows = (await report).clients.map(({ client, errorsPerSecond, requestsPerSecond }) => ({
+    name: client.name,
+    errorsPerRequest: errorsPerSecond / requestsPerSecond,
+  }))
+  expect(rows).toEqual([
+    { name: '0xffffffffffffffff', errorsPerRequest: 0 },
+    { name: '0x2', errorsPerRequest: 1 / 2 },
+  ])
 })

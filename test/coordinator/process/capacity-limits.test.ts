@@ -45,23 +45,31 @@ test('a full tree accepts only the cluster’s own znodes, until something is de
   expect(ensemble.log.filter(({ msg }) => /has reached its memory limit/.test(msg))).toHaveLength(1)
   expect((await unauthenticated.getData('/large')).data).toHaveLength(100_000)
 
-  await clusterClient.create('/of-the-cluster', 'x')
-  await unauthenticated.ensurePath('/catenary').catch(() => {})
+  // The cluster's own login may still create znodes anywhere.
+  expect(await clusterClient.create('/of-the-cluster', 'x')).toBe('/of-the-cluster')
+  // Anybody may create them under /catenary. Without a secret, the coordinator cannot distinguish a data
+  // server from any other client.
   await clusterClient.ensurePath('/catenary')
-  // Without a secret, the coordinator cannot distinguish a data server from any other client.
-  await unauthenticated.create('/catenary/server', 'x')
+  expect(await unauthenticated.create('/catenary/server', 'x')).toBe('/catenary/server')
 
   await unauthenticated.delete('/large')
-  await unauthenticated.create('/one-more', null)
+  expect(await unauthenticated.create('/one-more', null)).toBe('/one-more')
 })
 
 test('at the limit of sessions, a process of the cluster still gets one', async () => {
-  const { ensemble, clientOf } = await start({ sessionsMax: 5 })
+  const sessionsMax = 5
+  const { ensemble, clientOf } = await start({ sessionsMax })
   const abandoned: RawClient[] = []
-  for (let n = 0; n < 5; n++) abandoned.push(await ensemble.connect(1, { timeoutMs: 40_000 }))
+  for (let n = 0; n < sessionsMax; n++) abandoned.push(await ensemble.connect(1, { timeoutMs: 40_000 }))
   for (const client of abandoned) await client.hangUp()
   await expect(RawClient.connect(ensemble.addressOf(1))).rejects.toThrow(Disconnected)
   expect(await clientOf(CLUSTER_LOGIN).exists('/')).not.toBeNull()
-  for (const { session } of abandoned.slice(0, 2)) await (await ensemble.connect(1, { session })).close()
-  await (await ensemble.connect(1)).close()
+
+  // There is now one session too many. Once two have ended, an unauthenticated client gets one again.
+  for (const { session } of abandoned.slice(0, 2)) {
+    const resumed = await ensemble.connect(1, { session })
+    await resumed.close()
+  }
+  const newcomer = await ensemble.connect(1)
+  expect((await newcomer.ping()).err).toBe(0)
 })

@@ -8,6 +8,7 @@ import { type CoordinatorClient, coordinator } from '../../../client/coordinator
 import { startManager } from '../../../coordinator/manager-process/start-manager.ts'
 import { aclDigestId } from '../../../protocol/zookeeper/digest.ts'
 import { ACL_PERMISSION_BITS } from '../../../protocol/zookeeper/ops.ts'
+import { SILENT_LOGGER } from '../../../runtime/logger.ts'
 import { deriveZnodeAuthAndAcl } from '../../../runtime/security/znode-access.ts'
 import { useCountedTime } from '../../support/counted-time.ts'
 import { expectGuarded } from '../../support/quota-guard.ts'
@@ -37,6 +38,7 @@ function clusterClient(): CoordinatorClient {
   const { host, port } = ensemble.addressOf(1)
   const client = coordinator({
     servers: `${host}:${port}`,
+    // The cluster's login must count even if it is not the client's first.
     auth: [{ scheme: 'digest', auth: 'a:b' }, CLUSTER_LOGIN],
   })
   clients.push(client)
@@ -65,6 +67,7 @@ test('unauthenticated clients that take all connection slots of an address do no
   while (rawClients.length < CONNECTION_SLOTS) rawClients.push(await ensemble.connect(1, LONG_SESSION))
   await expect(RawClient.connect(ensemble.addressOf(1))).rejects.toThrow(Disconnected)
 
+  // Even more connections, which send nothing, keep out neither a new process of the cluster nor an old one.
   const silent: Socket[] = Array.from({ length: 50 }, () => {
     const { host, port } = ensemble.addressOf(1)
     return connect(port, host).on('error', () => {})
@@ -83,6 +86,7 @@ test('unauthenticated clients that take all connection slots of an address do no
   await guesser.close()
   await eventually('the silent connections are closed', () => silent.every(({ destroyed }) => destroyed))
 
+  // Once the slots are free, unauthenticated clients are served again.
   for (const rawClient of rawClients) await rawClient.hangUp()
   await (await ensemble.connect(1)).close()
 })
@@ -106,19 +110,18 @@ test('a process of the cluster can use a znode that an unauthenticated client ha
   const { host, port } = ensemble.addressOf(1)
   const servers = `${host}:${port}`
   const options = { chainCount: 1, replicationFactor: 1, durability: 'memory', replication: 'craq' } as const
-  const logger = { debug: () => {}, info: () => {}, warn: () => {}, error: () => {} }
   const manager = startManager({
     coordinator: servers,
     name: 'first',
     options: { ...options, sessionTimeoutMs: 2000 },
     access,
-    logger,
+    logger: SILENT_LOGGER,
   })
-  await eventually('it founds the cluster', () => manager.status().leads)
+  await eventually('the manager leads', () => manager.status().leads)
 
   const operator = coordinator({ servers, ...access })
   clients.push(operator)
-  await eventually('the tree is closed', () =>
+  await eventually('Eve may no longer read /catenary', () =>
     unauthenticated.getData('/catenary').then(
       () => false,
       ({ code }) => code === 'NO_AUTH',

@@ -7,6 +7,7 @@ import {
   RAFT_RECORD_TYPES,
 } from '../../../coordinator/process/raft-records.ts'
 import { asLogIndex, asTerm } from '../../../coordinator/raft/ids.ts'
+import { CREATE_FLAGS } from '../../../protocol/zookeeper/ops.ts'
 import { openDataDirectory } from '../../../storage/directory/data-directory.ts'
 import { openWal } from '../../../storage/wal/wal.ts'
 import { useCountedTime } from '../../support/counted-time.ts'
@@ -15,7 +16,8 @@ import { Disconnected, type RawClient } from './raw-client.ts'
 
 useCountedTime()
 
-const EPHEMERAL = 1
+const WRITES_BEFORE_STOP = 300
+const WRITES_IN_FLIGHT_MAX = 20
 
 let ensemble: Ensemble
 afterEach(() => ensemble.stop())
@@ -40,7 +42,7 @@ test.each(['leader', 'follower'] as const)(
     await start()
     const number = role === 'leader' ? await ensemble.leader() : await ensemble.follower()
     const client = await ensemble.connect(number)
-    await client.create('/mine', 'kept', EPHEMERAL)
+    await client.create('/mine', 'kept', CREATE_FLAGS.ephemeral)
     await ensemble.down(number)
     const elsewhere = await resume(client, nextMember(number))
     expect(await elsewhere.get('/mine')).toBe('kept')
@@ -52,8 +54,6 @@ test.each(['leader', 'follower'] as const)(
 /** Writes rising numbers to /counter, and stops `leader` meanwhile. Returns the last acknowledged number. */
 async function countWhileStopping(client: RawClient, leader: number): Promise<number> {
   const writesMax = 5_000
-  const writesBeforeStop = 300
-  const writesInFlightMax = 20
   let acknowledged = 0
   let isDisconnected = false
   const write = (n: number): Promise<void> =>
@@ -71,15 +71,15 @@ async function countWhileStopping(client: RawClient, leader: number): Promise<nu
   let stopped: Promise<void> | null = null
   for (let n = 1; !isDisconnected && n <= writesMax; n += 1) {
     writes.push(write(n))
-    if (n === writesBeforeStop) stopped = ensemble.down(leader)
-    if (n % writesInFlightMax === 0) await writes.at(-1)
+    if (n === WRITES_BEFORE_STOP) stopped = ensemble.down(leader)
+    if (n % WRITES_IN_FLIGHT_MAX === 0) await writes.at(-1)
   }
   await stopped
   await Promise.all(writes)
   return acknowledged
 }
 
-test('when the leader stops, no acknowledged write is lost, and each client whose write is unanswered hears so', async () => {
+test('when the leader stops, no acknowledged write is lost, and no write waits forever', async () => {
   await start()
   const leader = await ensemble.leader()
   const client = await ensemble.connect(nextMember(leader))
@@ -87,7 +87,7 @@ test('when the leader stops, no acknowledged write is lost, and each client whos
 
   const acknowledged = await countWhileStopping(client, leader)
 
-  expect(acknowledged).toBeGreaterThan(100)
+  expect(acknowledged).toBeGreaterThanOrEqual(WRITES_BEFORE_STOP - WRITES_IN_FLIGHT_MAX)
   const resumed = await ensemble.connect(await ensemble.leader(), {
     session: client.session,
     lastZxid: client.lastZxid,
@@ -121,7 +121,7 @@ test('a restart of all members keeps the tree, the sessions and their passwords'
   await start()
   const client = await ensemble.connect(1)
   await client.create('/kept', 'value')
-  await client.create('/kept/ephemeral', '', EPHEMERAL)
+  await client.create('/kept/ephemeral', '', CREATE_FLAGS.ephemeral)
   for (const number of ensemble.numbers) await ensemble.down(number)
   for (const number of ensemble.numbers) await ensemble.up(number)
   const resumed = await ensemble.connect(2, { session: client.session, lastZxid: client.lastZxid })
@@ -139,14 +139,16 @@ test('a member that was down for long gets a snapshot, and then the later entrie
   await client.create('/data')
   await Promise.all(Array.from({ length: 1_000 }, (_, n) => client.create(`/data/${n}`, 'x'.repeat(100))))
   const leader = await ensemble.leader()
-  await eventually('a snapshot', () => ensemble.at(leader).status().snapshotIndex > 800)
+  // A snapshot is taken every 200 entries, so one of them covers all but the last 200 of these writes.
+  const snapshotIndexMin = 1_000 - 200
+  await eventually('a snapshot', () => ensemble.at(leader).status().snapshotIndex > snapshotIndexMin)
 
   await ensemble.up(away)
   await eventually('it has caught up', () => {
     const { applied } = ensemble.at(away).status()
     return applied >= ensemble.at(leader).status().commit
   })
-  expect(ensemble.at(away).status().snapshotIndex).toBeGreaterThan(800)
+  expect(ensemble.at(away).status().snapshotIndex).toBeGreaterThan(snapshotIndexMin)
   const resumed = await ensemble.connect(away, { session: client.session, lastZxid: client.lastZxid })
   expect((await resumed.children('/data'))?.length).toBe(1_000)
 
@@ -161,12 +163,16 @@ test('writes go on while snapshots are taken, and a restart begins at the newest
   const client = await ensemble.connect(1)
   for (let n = 0; n < 10; n += 1)
     await Promise.all(Array.from({ length: 100 }, (_, i) => client.create(`/n-${n}-${i}`)))
-  await eventually('a late snapshot', () => ensemble.at(1).status().snapshotIndex >= 900)
+  await eventually(
+    'a snapshot covers all but the last 100 writes',
+    () => ensemble.at(1).status().snapshotIndex >= 900,
+  )
   const { znodes } = ensemble.at(1).status()
   await ensemble.down(1)
   await ensemble.up(1)
   await ensemble.leader()
   expect(ensemble.at(1).status()).toMatchObject({ znodes, role: 'leader' })
+  expect(ensemble.at(1).status().snapshotIndex).toBeGreaterThanOrEqual(900)
 })
 
 test('without a majority nothing is acknowledged, and clients are disconnected', async () => {

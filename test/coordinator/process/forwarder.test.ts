@@ -8,6 +8,8 @@ import {
 } from '../../../coordinator/znodes/command.ts'
 import { FrameError } from '../../../protocol/frame.ts'
 
+/** The time with which the leader stamps commands. */
+const WALL_MS = 1234
 const SELF = asRaftMemberId('coordinator-1')
 const OTHER = asRaftMemberId('coordinator-2')
 
@@ -29,14 +31,22 @@ function newForwarder() {
         forwarder.drop(connection)
       },
       touched: () => {},
-      wallMs: () => 1234,
+      wallMs: () => WALL_MS,
     },
   })
   return { forwarder, takeEffects: () => effects.splice(0) }
 }
 
 /** A write of session 5. `order` numbers the writes of a connection, and `member` is its coordinator. */
-const command = (connection: number, order: number, member = 1): ZnodeCommand => ({
+const command = ({
+  connection,
+  order,
+  member = 1,
+}: {
+  connection: number
+  order: number
+  member?: number
+}): ZnodeCommand => ({
   timeWallMs: 0,
   session: 5n,
   owner: { member, connection },
@@ -47,7 +57,7 @@ const command = (connection: number, order: number, member = 1): ZnodeCommand =>
 
 test('commands wait while there is no leader, and none is lost', () => {
   const { forwarder, takeEffects } = newForwarder()
-  forwarder.forward(command(7, 1))
+  forwarder.forward(command({ connection: 7, order: 1 }))
   forwarder.onRole(null, asTerm(1))
   expect(takeEffects()).toEqual([])
   forwarder.onRole(OTHER, asTerm(2))
@@ -57,15 +67,17 @@ test('commands wait while there is no leader, and none is lost', () => {
 test('a new leader closes exactly the connections whose commands went to the old one', () => {
   const { forwarder, takeEffects } = newForwarder()
   forwarder.onRole(OTHER, asTerm(1))
-  forwarder.forward(command(7, 1))
-  forwarder.forward(command(8, 1))
-  forwarder.forward(command(8, 2))
-  forwarder.onApplied(command(7, 1))
-  forwarder.onApplied(command(8, 1))
+  forwarder.forward(command({ connection: 7, order: 1 }))
+  forwarder.forward(command({ connection: 8, order: 1 }))
+  forwarder.forward(command({ connection: 8, order: 2 }))
+  // Connection 7 gets its only write applied. Connection 8 still has its second one at the old leader.
+  forwarder.onApplied(command({ connection: 7, order: 1 }))
+  forwarder.onApplied(command({ connection: 8, order: 1 }))
   takeEffects()
   forwarder.onRole(null, asTerm(1))
-  forwarder.forward(command(7, 2))
-  forwarder.forward(command(8, 3))
+  // Both write again during the election. The new leader proposes only the write of connection 7.
+  forwarder.forward(command({ connection: 7, order: 2 }))
+  forwarder.forward(command({ connection: 8, order: 3 }))
   forwarder.onRole(SELF, asTerm(2))
   expect(takeEffects()).toEqual(['close 8', 'heard 5'])
   expect(
@@ -75,18 +87,27 @@ test('a new leader closes exactly the connections whose commands went to the old
 
 test('a command that opens a session is repeated if it may have been lost, and counts once', () => {
   const { forwarder, takeEffects } = newForwarder()
-  const opening = { ...command(7, 0), session: 0n, op: { type: 'create-session', timeoutMs: 1 } } as const
+  const opening = {
+    ...command({ connection: 7, order: 0 }),
+    session: 0n,
+    op: { type: 'create-session', timeoutMs: 1 },
+  } as const
   forwarder.onRole(OTHER, asTerm(1))
   forwarder.forward(opening)
-  forwarder.onLinkLost(OTHER)
   expect(takeEffects()).toEqual([`send ${OTHER} order=0`])
+
+  // After a lost link, the connection stays open, and the command is sent again.
+  forwarder.onLinkLost(OTHER)
+  expect(takeEffects()).toEqual([])
   forwarder.repeatOpenings()
   expect(takeEffects()).toEqual([`send ${OTHER} order=0`])
+
+  // A new leader gets it too.
   forwarder.onRole(null, asTerm(1))
   forwarder.onRole(asRaftMemberId('coordinator-3'), asTerm(2))
   expect(takeEffects()).toEqual(['send coordinator-3 order=0'])
   forwarder.onApplied(opening)
-  forwarder.forward(command(7, 1))
+  forwarder.forward(command({ connection: 7, order: 1 }))
   takeEffects()
   // A duplicate of the command that opened the session is applied. The write must still count as in flight.
   forwarder.onApplied(opening)
@@ -98,7 +119,7 @@ test('a command that opens a session is repeated if it may have been lost, and c
 test('the same leader in the same term does not count as a change of leader', () => {
   const { forwarder, takeEffects } = newForwarder()
   forwarder.onRole(OTHER, asTerm(1))
-  forwarder.forward(command(7, 1))
+  forwarder.forward(command({ connection: 7, order: 1 }))
   forwarder.onRole(null, asTerm(1))
   forwarder.onRole(OTHER, asTerm(1))
   expect(takeEffects()).toEqual([`send ${OTHER} order=1`])
@@ -107,7 +128,7 @@ test('the same leader in the same term does not count as a change of leader', ()
 test('a lost link to the leader closes the connections with forwarded commands, and other lost links close none', () => {
   const { forwarder, takeEffects } = newForwarder()
   forwarder.onRole(OTHER, asTerm(1))
-  forwarder.forward(command(7, 1))
+  forwarder.forward(command({ connection: 7, order: 1 }))
   expect(takeEffects()).toEqual([`send ${OTHER} order=1`])
   forwarder.onLinkLost(asRaftMemberId('coordinator-3'))
   expect(takeEffects(), 'after the link to a follower').toEqual([])
@@ -120,19 +141,28 @@ test('a lost link to the leader closes the connections with forwarded commands, 
 test('the leader stamps and proposes what peers forward, and tells them what it did not propose', () => {
   const { forwarder, takeEffects } = newForwarder()
   forwarder.onRole(SELF, asTerm(3))
-  forwarder.onForwarded(OTHER, encodeZnodeCommand(command(40, 1, 2)))
-  forwarder.forward(command(7, 1))
+  forwarder.onForwarded(OTHER, encodeZnodeCommand(command({ connection: 40, order: 1, member: 2 })))
+  forwarder.forward(command({ connection: 7, order: 1 }))
   const proposals = forwarder.takeProposals()
-  expect(proposals.map(({ command: bytes }) => decodeZnodeCommand(bytes).timeWallMs)).toEqual([1234, 1234])
+  expect(proposals.map(({ command: bytes }) => decodeZnodeCommand(bytes).timeWallMs)).toEqual([
+    WALL_MS,
+    WALL_MS,
+  ])
+  // Raft rejects both. The peer is told about its connection 40, and our own connection 7 is closed.
   forwarder.onRejected(asProposalId(0))
   forwarder.onRejected(asProposalId(1))
   expect(takeEffects()).toEqual(['heard 5', 'heard 5', `rejected ${OTHER} 40`, 'close 7'])
 })
 
-test('a member that does not lead rejects commands at once, and a malformed command is a FrameError', () => {
+test('a member that does not lead rejects commands at once', () => {
   const { forwarder, takeEffects } = newForwarder()
   forwarder.onRole(OTHER, asTerm(3))
-  forwarder.onForwarded(OTHER, encodeZnodeCommand(command(40, 1, 2)))
+  forwarder.onForwarded(OTHER, encodeZnodeCommand(command({ connection: 40, order: 1, member: 2 })))
   expect(takeEffects()).toEqual([`rejected ${OTHER} 40`])
+})
+
+test('a malformed command is a FrameError', () => {
+  const { forwarder } = newForwarder()
+  forwarder.onRole(OTHER, asTerm(3))
   expect(() => forwarder.onForwarded(OTHER, Uint8Array.of(1, 2, 3))).toThrow(FrameError)
 })

@@ -1,3 +1,7 @@
+/**
+ * Tests ZooKeeper's four-letter words on one coordinator with one client. The tests share the coordinator's
+ * counters, so their order matters: the last three reset the counters, write, and restart the coordinator.
+ */
 import { connect } from 'node:net'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { DEFAULT_FOUR_LETTER_WORDS } from '../../../coordinator/zookeeper/four-letter-words.ts'
@@ -113,13 +117,14 @@ test('mntr prints names and numbers, separated by tabs', async () => {
   const values = new Map(output.split('\n').map((line) => line.split('\t') as [string, string]))
   expect(values.get('zk_server_state')).toBe('standalone')
   expect(values.get('zk_znode_count')).toBe('6')
+  // The data watch and the recursive watch on /a are counted as one, and the child watch as another.
   expect(values.get('zk_watch_count')).toBe('2')
   expect(values.get('zk_ephemerals_count')).toBe('1')
   expect(values.get('zk_global_sessions')).toBe('1')
   expect(values.get('zk_cnt_create_latency')).toBe('2')
   // The monitoring tool collectd reads these two metrics.
   const [open, max] = ['open', 'max'].map((which) => Number(values.get(`zk_${which}_file_descriptor_count`)))
-  expect(open).toBeGreaterThan(3)
+  expect(open, 'more than stdin, stdout and stderr').toBeGreaterThan(3)
   expect(max).toBeGreaterThanOrEqual(open ?? 0)
 })
 
@@ -148,10 +153,15 @@ test('conf shows the settings, and dirs the sizes of the directories', async () 
 })
 
 test('stmk sets the trace mask, and gtmk reads it', async () => {
-  // The default mask is 306, or 0x132. `stmk` takes the new mask as eight bytes, big-endian.
+  const setMask = (mask: bigint) => {
+    const argument = Buffer.alloc(8)
+    argument.writeBigInt64BE(mask)
+    return sendWord(Buffer.concat([Buffer.from('stmk'), argument]))
+  }
+  // ZooKeeper's default mask is 306.
   expect(await sendWord('gtmk')).toBe('306')
-  expect(await sendWord(Buffer.from([...Buffer.from('stmk'), 0, 0, 0, 0, 0, 0, 1, 0x32]))).toBe('306')
-  expect(await sendWord(Buffer.from([...Buffer.from('stmk'), 0, 0, 0, 0, 0, 0, 0, 2]))).toBe('2')
+  expect(await setMask(306n)).toBe('306')
+  expect(await setMask(2n)).toBe('2')
   expect(await sendWord('gtmk')).toBe('2')
 })
 
@@ -161,6 +171,7 @@ test('the counters can be reset', async () => {
   await client.ping()
   const cons = await sendWord('cons')
   expect(cons).toMatch(new RegExp(`queued=0,recved=1,sent=1,sid=${sessionHex()},lop=PING`))
+  // Since the reset, the server has received at most the ping and the four words of this test.
   expect(await sendWord('srvr')).toMatch(/\nReceived: [1-5]\n/)
 })
 
@@ -185,5 +196,6 @@ test('only what the whitelist names is answered', async () => {
   expect(await sendWord('envi')).toMatch(/^Environment:\nzookeeper\.version=3/)
   for (const word of ['ruok', 'mntr', 'wchc', 'gtmk', 'lead'])
     expect(await sendWord(word)).toBe(`${word} is not executed because it is not in the whitelist.\n`)
+  // An unknown word gets no answer.
   expect(await sendWord('abcd')).toBe('')
 })

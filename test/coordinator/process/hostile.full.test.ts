@@ -1,5 +1,6 @@
 import { connect } from 'node:net'
 import { afterAll, beforeAll, expect, test } from 'vitest'
+import { TREE_AND_CONNECTION_LIMITS } from '../../../coordinator/znodes/limits.ts'
 import type { Address } from '../../../protocol/transport.ts'
 import { ZK_ERRORS } from '../../../protocol/zookeeper/errors.ts'
 import { ADD_WATCH_MODES } from '../../../protocol/zookeeper/ops.ts'
@@ -15,6 +16,7 @@ const LONG_SESSION = { timeoutMs: 40_000 }
 const WITH_WATCH = true
 const CONNECTIONS_MAX = 40
 const PACKET_BYTES_MAX = 2_000_000
+const HELD_BYTES_MAX = 20_000_000
 const BIG_ZNODE_BYTES = 500_000
 
 let ensemble: Ensemble
@@ -24,7 +26,7 @@ beforeAll(async () => {
   ensemble = await Ensemble.start(3, {
     maxClientConnections: CONNECTIONS_MAX,
     packetBytesMax: PACKET_BYTES_MAX,
-    heldBytesMax: 20_000_000,
+    heldBytesMax: HELD_BYTES_MAX,
   })
   client = await ensemble.connect(1, LONG_SESSION)
   await client.create('/big', 'x'.repeat(BIG_ZNODE_BYTES))
@@ -49,18 +51,21 @@ const pseudoRandomBytes = (bytes: number, seed: number) =>
 
 test('garbage at the client port closes only that connection', async () => {
   const before = ensemble.log.length
+  // A packet begins with its length, in four bytes.
   const negative = Uint8Array.of(0x80, 0, 0, 0, 1, 2, 3)
   const tooLong = Uint8Array.of(0x7f, 0xff, 0xff, 0xff)
   const cutShort = Uint8Array.of(0, 0, 0, 6, 0, 0, 0, 0, 1, 2)
-  for (const bytes of [
+  const garbage = [
     negative,
     tooLong,
     cutShort,
     'GET / HTTP/1.1\r\n\r\n',
     Uint8Array.of(0xff, ...pseudoRandomBytes(5_000, 7)),
-  ])
-    expect(await sendUntilClosed(ensemble.addressOf(1), bytes)).toBe('')
-  expect(ensemble.log.slice(before).map(({ msg }) => msg)).toEqual(Array(5).fill('client connection closed'))
+  ]
+  for (const bytes of garbage) expect(await sendUntilClosed(ensemble.addressOf(1), bytes)).toBe('')
+  expect(ensemble.log.slice(before).map(({ msg }) => msg)).toEqual(
+    garbage.map(() => 'client connection closed'),
+  )
   expect(await client.get('/small')).toBe('fine')
 })
 
@@ -93,6 +98,7 @@ test('a client that never reads is closed; others do not wait for it', async () 
 
 test('a client that floods watches is closed; others do not wait for it', async () => {
   const flood = await ensemble.connect(1, LONG_SESSION)
+  // A connection may have 100,000 watches. It sets them all at once, and then asks for one more.
   const exist = Array.from({ length: 100_000 }, (_, n) => `/${n}`)
   const setWatches = { type: 'setWatches', relativeZxid: 0, data: [], exist, child: [] } as const
   expect((await flood.request<'setWatches'>(setWatches)).err).toBe(0)
@@ -105,7 +111,7 @@ test('a client that floods watches is closed; others do not wait for it', async 
   })
   expect(refused.err).toBe(ZK_ERRORS.ThrottledOp)
   await flood.closed
-  await eventually('its watches are gone', () => ensemble.at(1).status().watches === 1)
+  await eventually('only the watch of the other client is left', () => ensemble.at(1).status().watches === 1)
   expect(await client.get('/small')).toBe('fine')
 })
 
@@ -123,20 +129,25 @@ test('a short request for a very long answer gets only a bounded part of it', as
   const results = response?.results ?? []
   const data = results.filter(({ type }) => type === 'getData')
   expect(results.length).toBe(20_000)
-  expect(data.length).toBe(34) // reads are answered until their total exceeds 16 MiB
+  // Reads are answered until their total exceeds the limit.
+  expect(data.length).toBe(Math.ceil(TREE_AND_CONNECTION_LIMITS.multiReadBytesMax / BIG_ZNODE_BYTES))
   expect(results.at(-1)).toEqual({ type: 'error', err: ZK_ERRORS.ThrottledOp })
 })
 
-test('a client that reads slowly gets everything that it asked for', async () => {
-  const slow = await ensemble.connect(1, LONG_SESSION)
-  const replies = await Promise.all(Array.from({ length: 100 }, () => slow.getReply('/big')))
-  expect(replies.every(({ response }) => response?.data?.length === BIG_ZNODE_BYTES)).toBe(true)
-  await slow.close()
+test('a client that reads its replies gets them all, even if together they exceed the memory limit', async () => {
+  const reader = await ensemble.connect(1, LONG_SESSION)
+  const readCount = 100
+  expect(readCount * BIG_ZNODE_BYTES).toBeGreaterThan(HELD_BYTES_MAX)
+  const replies = await Promise.all(Array.from({ length: readCount }, () => reader.getReply('/big')))
+  expect(replies.map(({ response }) => response?.data?.length)).toEqual(
+    Array(readCount).fill(BIG_ZNODE_BYTES),
+  )
+  await reader.close()
 })
 
 test('connections of one address are limited', async () => {
   const others: RawClient[] = []
-  for (let n = 0; n < 60; n += 1) {
+  for (let n = 0; n <= CONNECTIONS_MAX; n += 1) {
     const other = await ensemble.tryConnect(2)
     if (other === null) break
     others.push(other)
@@ -166,7 +177,8 @@ test('a packet may arrive byte by byte', async () => {
   socket.destroy()
 })
 
-test('unfinished packets share one memory limit, and the connection that holds the most is closed', async () => {
+test('unfinished packets share one memory limit, and a connection is closed when they exceed it', async () => {
+  // Sixteen unfinished packets of 1.9 MB exceed `HELD_BYTES_MAX`.
   const { host, port } = ensemble.addressOf(1)
   const sockets = Array.from({ length: 16 }, () => connect(port, host))
   const closed = sockets.map(

@@ -12,12 +12,13 @@ test('the largest packet that --jute-max-buffer allows is written by way of a fo
       const { host, port } = ensemble.addressOf(number)
       return coordinator({ servers: `${host}:${port}`, sessionTimeoutMs: 20_000 })
     })
+    // The rest of the request needs less than 100 bytes.
     const data = new Uint8Array(CONFIGURABLE_PACKET_BYTES_MAX - 100).fill(7)
-    const writer = clients[follower - 1]
-    // On a busy machine there may be an election meanwhile.
-    await retryOnConnectionLoss(
-      async () => (await writer?.exists('/large')) ?? writer?.create('/large', data),
-    )
+    const writer = clients[follower - 1] ?? expect.fail('the follower has no client')
+    // On a busy machine there may be an election meanwhile. The interrupted write may have been applied.
+    await retryOnConnectionLoss(async () => {
+      if ((await writer.exists('/large')) === null) await writer.create('/large', data)
+    })
     for (const client of clients) {
       await client.sync()
       const found = await client.getData('/large')

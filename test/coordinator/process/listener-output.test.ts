@@ -5,6 +5,7 @@ import {
   type ZookeeperListenerServices,
 } from '../../../coordinator/zookeeper/zookeeper-listener.ts'
 import { encodeConnectRequest } from '../../../protocol/zookeeper/packets.ts'
+import { SILENT_LOGGER } from '../../../runtime/logger.ts'
 
 const CONNECTION_ID = 7
 const SESSION_ID = 1n
@@ -41,7 +42,7 @@ function newListener(): ZookeeperListener {
       timers: { nowMs: () => 0, after: () => timer, every: () => timer },
       atIterationEnd: noop,
     },
-    logger: { debug: noop, info: noop, warn: noop, error: noop },
+    logger: SILENT_LOGGER,
     services: services as ZookeeperListenerServices,
   })
 }

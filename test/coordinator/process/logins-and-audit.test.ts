@@ -103,11 +103,16 @@ test('an open port takes 16 distinct digests a second from an address, and the o
 
 test('over the limit, a closed port does not show that the password of the administrator is right', () => {
   const { seen, send, advance } = newListener({ isClosed: true })
+  // Wrong guesses use up the logins of this second, so even the right password gets no session.
   for (let i = 0; i < LOGINS_PER_SECOND; i++) send([auth('digest', `super:winter${i}`)])
   send([auth('digest', 'super:summer')])
   expect(seen.sessions).toBe(0)
+
+  // The cluster's own login is not delayed.
   send([auth('digest', CLUSTER_LOGIN)])
   expect(seen.sessions).toBe(1)
+
+  // The administrator gets a session in the next second.
   advance(1000)
   expect(seen.sessions).toBe(2)
 })
@@ -135,12 +140,15 @@ test.each<[ZkRequest, string]>([
     'change the coordinators: remove "2"',
   ],
 ])(
-  'a write of an admin or a command has an audit line, and that of a process has none: %#',
+  'a write of an admin or a command has an audit line, and that of a process has none: $1',
   (request, phrase) => {
     const { seen, send } = newListener({ isClosed: true })
     const announcement = auth(OPERATOR_ANNOUNCEMENT.scheme, OPERATOR_ANNOUNCEMENT.auth)
+    // A process of the cluster writes without an audit line.
     send([auth('digest', CLUSTER_LOGIN), request])
+    // An administrator gets a line for the request, but none for creating an empty parent znode.
     send([auth('ticket', 'ann:ticket'), create('/catenary/drain'), request])
+    // A command uses the cluster's login too, but announces that an operator runs it.
     send([auth('digest', CLUSTER_LOGIN), announcement, request])
     expect(seen.warnings).toEqual([
       `the user ann at 10.0.0.1:5 asks to ${phrase}`,

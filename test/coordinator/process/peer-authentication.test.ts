@@ -22,7 +22,8 @@ afterAll(() => ensemble.stop())
 
 test('members that share a secret form an ensemble that takes writes', async () => {
   const client = await ensemble.connect(2)
-  await client.create('/a', 'x')
+  expect((await client.create('/a', 'x')).err).toBe(0)
+  expect(await client.get('/a')).toBe('x')
 })
 
 const reasons = () => ensemble.log.map(({ reason }) => reason ?? '')
@@ -30,7 +31,9 @@ const reasons = () => ensemble.log.map(({ reason }) => reason ?? '')
 test('a peer that uses a member’s name without the secret is ignored, and does not displace that member', async () => {
   const leader = await ensemble.leader()
   const before = ensemble.log.length
-  for (const proof of [{}, { credentials: clusterMemberCredentials(secretOf(2)) }]) {
+  const noCredentials = {}
+  const wrongSecret = { credentials: clusterMemberCredentials(secretOf(2)) }
+  for (const proof of [noCredentials, wrongSecret]) {
     const recorder = new EventRecorder()
     const peer = openTcpClientTransport({
       self: 'coordinator-3',
@@ -44,7 +47,7 @@ test('a peer that uses a member’s name without the secret is ignored, and does
     await recorder.until('it is refused', () => recorder.refusals.length === 1)
     await peer.close()
   }
-  await eventually('both lines', () => reasons().length >= before + 2)
+  await eventually('both refusals are logged', () => reasons().length >= before + 2)
   const loggedReasons = reasons().slice(before)
   expect(loggedReasons[0]).toMatch(/did not log in: it needs a user/)
   expect(loggedReasons[1]).toMatch(/^user "member" failed to log in/)

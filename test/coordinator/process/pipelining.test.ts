@@ -68,8 +68,11 @@ test('thousands of writes without waiting take effect in the order of the calls,
     return (acknowledged.at(-1) ?? 0) >= 2 * BURST_WRITES
   })
 
+  // Every call has ended, and the acknowledgements came in order.
   expect(acknowledged).toEqual(ascending(acknowledged))
   expect(acknowledged.length + failed.length).toBe(calls.length)
+
+  // The tree has the writes in order, and lacks none that was acknowledged.
   const found = await readNumbers(client)
   expect(found).toEqual(ascending(found))
   const stored = new Set(found)

@@ -85,6 +85,7 @@ describe('the log', () => {
     const { storage, durable, wal } = open()
     const hardState = { term: asTerm(1), votedFor: asRaftMemberId('coordinator-2') }
     storage.persist({ write: asDiskWriteId(1), hardState })
+    // Fifty writes of ten entries each fill many segments. The snapshot then covers 455 of the 500 entries.
     for (let n = 0; n < 50; n += 1) {
       storage.persist({ write: asDiskWriteId(n + 2), entries: entryRange(10 * n + 1, 10 * n + 10) })
       await eventually('durable', () => durable() === n + 2)
@@ -100,6 +101,8 @@ describe('the log', () => {
     expect(reopened.stored.entries.at(-1)?.index).toBe(500)
     expect(reopened.stored.entries[0]?.index).toBeLessThanOrEqual(456)
     await reopened.wal.close()
+
+    // An older snapshot would need entries that were dropped.
     expect(() => open({ snapshot: metaOf(300) })).toThrow(WalCorruptError)
   })
 
@@ -112,6 +115,8 @@ describe('the log', () => {
     const reopened = open({ snapshot: metaOf(100, 3) })
     expect(positions(reopened.stored.entries)).toEqual(['101t3', '102t3', '103t3'])
     await reopened.wal.close()
+
+    // Without that snapshot, the entries before 101 are missing.
     expect(() => open()).toThrow(WalCorruptError)
   })
 
@@ -128,13 +133,16 @@ describe('snapshot files', () => {
     const files = new SnapshotFiles(directory)
     expect(files.load()).toBeNull()
     for (const index of [10, 20, 30]) await files.write(metaOf(index), [utf8('state '), utf8(`at ${index}`)])
-    expect(fs.readdirSync(directory).length).toBe(2)
+    const keptFiles = fs.readdirSync(directory)
+    expect(keptFiles).toHaveLength(2)
+
+    // A crash leaves an unfinished file behind.
     fs.writeFileSync(join(directory, 'half.tmp'), 'half')
     const reopened = new SnapshotFiles(directory)
     const loaded = reopened.load()
     expect(loaded?.meta).toEqual(metaOf(30))
     expect(textOf(loaded?.payload)).toBe('state at 30')
-    expect(fs.readdirSync(directory).length).toBe(2)
+    expect(fs.readdirSync(directory)).toEqual(keptFiles)
   })
 
   test('a snapshot is read in chunks, and a request for a deleted one starts the newest instead', async () => {
@@ -160,7 +168,7 @@ describe('snapshot files', () => {
     })
   })
 
-  test('one flipped bit is found, wherever it is', async () => {
+  test('a flipped bit in any byte is found, and so is a missing last byte', async () => {
     const files = new SnapshotFiles(directory)
     await files.write(metaOf(3), [utf8('precious')])
     const file = join(directory, fs.readdirSync(directory)[0] ?? '')

@@ -93,6 +93,7 @@ describe('reconfig', () => {
     expect(await untilFirstConfig(client)).toEqual(['1 participant', '2 participant', '3 participant'])
     await Promise.all(Array.from({ length: 200 }, (_, n) => client.create(`/n${n}`, 'x'.repeat(50))))
 
+    // Member 4 replaces member 3. The leader no longer has the first entries, so 4 needs a snapshot.
     let fired = 0
     await client.getData(CONFIG, { watch: () => (fired += 1) })
     await ensemble.up(4, { joins: true })
@@ -108,7 +109,7 @@ describe('reconfig', () => {
     await ensemble.down(3)
     await ensemble.up(4, { joins: true, members: ensemble.members.slice(3) })
     await ensemble.down(1)
-    await eventually('the old and the new one are a majority', async () => {
+    await eventually('members 2 and 4 accept a write', async () => {
       const outcome = await outcomeOf(client.create('/after', null))
       return outcome === 'done' || outcome === 'NODE_EXISTS'
     })
@@ -118,10 +119,13 @@ describe('reconfig', () => {
     const ensemble = await startThree(4)
     const client = clientOf(ensemble)
     await untilFirstConfig(client)
+
+    // Member 3 stops with a configuration that does not name member 4.
     await eventually('3 has the first configuration', () => ensemble.at(3).memberAddresses.length === 3)
     await ensemble.down(3)
     await ensemble.up(4, { joins: true })
     await eventually('4 replaces 2', async () => {
+      // Either change may be interrupted by an election, so only the resulting configuration is checked.
       await outcomeOf(client.reconfig({ joining: rowOf(ensemble, 4) }))
       await outcomeOf(client.reconfig({ leaving: '2' }))
       return `${await configAt(client)}` === '1 participant,3 participant,4 participant'
@@ -175,7 +179,7 @@ describe('reconfig', () => {
     })
   })
 
-  test('an observer serves clients and never votes', async () => {
+  test('a member that is added as an observer serves clients', async () => {
     const ensemble = await startThree(4)
     const client = clientOf(ensemble)
     await ensemble.up(4, { joins: true })
@@ -186,6 +190,7 @@ describe('reconfig', () => {
       await observerClient?.close()
       return observerClient
     })
+    // In Raft, an observer is a follower without a vote. raft/membership.test.ts tests that it has none.
     expect(ensemble.at(4).status().role).toBe('follower')
   })
 
@@ -193,6 +198,8 @@ describe('reconfig', () => {
     const ensemble = await startThree(4, { reconfigTimeoutMs: 300 })
     const client = clientOf(ensemble)
     await untilFirstConfig(client)
+
+    // These requests are refused at once: a wrong version, a row without ports, and no member left.
     expect(await outcomeOf(client.reconfig({ leaving: '3', version: 1_000_000 }))).toBe('BAD_VERSION')
     expect(await outcomeOf(client.reconfig({ joining: 'server.4=nowhere' }))).toBe('BAD_ARGUMENTS')
     expect(await outcomeOf(client.reconfig({ leaving: '1,2,3' }))).toBe('BAD_ARGUMENTS')

@@ -1,11 +1,7 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
+import { OPEN_ACL } from '../../../coordinator/znodes/acl.ts'
 import { ZK_ERRORS } from '../../../protocol/zookeeper/errors.ts'
-import {
-  ACL_PERMISSION_BITS,
-  CREATE_FLAGS,
-  WATCH_EVENT_TYPES,
-  ZK_OPERATIONS,
-} from '../../../protocol/zookeeper/ops.ts'
+import { CREATE_FLAGS, WATCH_EVENT_TYPES, ZK_OPERATIONS } from '../../../protocol/zookeeper/ops.ts'
 import { useCountedTime } from '../../support/counted-time.ts'
 import { Ensemble, eventually } from './ensemble.ts'
 import { RawClient, textOf, utf8 } from './raw-client.ts'
@@ -14,7 +10,6 @@ useCountedTime()
 
 const WITH_WATCH = true
 const UNKNOWN_OPCODE = 4711
-const OPEN_ACL = [{ perms: ACL_PERMISSION_BITS.all, id: { scheme: 'world', id: 'anyone' } }]
 
 describe.each([1, 3])('an ensemble of %i', (size) => {
   let ensemble: Ensemble
@@ -65,6 +60,8 @@ describe.each([1, 3])('an ensemble of %i', (size) => {
       type: 'multi',
       ops: [create, { type: 'check', path: '/m', version: 7 }],
     })
+    // ZooKeeper reports the failure in the results, and not in the header. An operation that was undone has
+    // the error code 0.
     expect(failed.err).toBe(0)
     expect(failed.response?.results).toEqual([
       { type: 'error', err: 0 },
@@ -84,10 +81,10 @@ describe.each([1, 3])('an ensemble of %i', (size) => {
     await client.getReply('/watched', WITH_WATCH)
     client.arrivals.length = 0
     await Promise.all([client.set('/watched', 'new'), client.set('/watched', 'newer')])
-    expect(client.arrivals.map((arrival) => ('path' in arrival ? arrival.type : arrival.err))).toEqual([
-      WATCH_EVENT_TYPES.dataChanged,
-      0,
-      0,
+    expect(client.arrivals).toMatchObject([
+      { type: WATCH_EVENT_TYPES.dataChanged, path: '/watched' },
+      { err: 0, response: { type: 'setData' } },
+      { err: 0, response: { type: 'setData' } },
     ])
   })
 
@@ -95,11 +92,12 @@ describe.each([1, 3])('an ensemble of %i', (size) => {
     const other = await ensemble.connect(await ensemble.leader())
     await client.children('/', WITH_WATCH)
     await client.stat('/announced', WITH_WATCH)
+    client.events.length = 0
     await other.create('/announced')
     await eventually('two events', () => client.events.length >= 2)
-    expect(client.events.slice(-2).map(({ type, path }) => [type, path])).toEqual([
-      [WATCH_EVENT_TYPES.created, '/announced'],
-      [WATCH_EVENT_TYPES.childrenChanged, '/'],
+    expect(client.events).toMatchObject([
+      { type: WATCH_EVENT_TYPES.created, path: '/announced' },
+      { type: WATCH_EVENT_TYPES.childrenChanged, path: '/' },
     ])
     await other.close()
   })
@@ -125,8 +123,9 @@ describe.each([1, 3])('an ensemble of %i', (size) => {
     await other.close()
   })
 
-  test('the answer to a ConnectRequest is as long as the client expects, and its timeout is negotiated', async () => {
+  test('a ConnectRequest with or without the readOnly field gets a session of 1 to 40 s', async () => {
     const address = ensemble.addressOf(1)
+    // Old clients do not send that field, which `null` stands for.
     const short = await RawClient.connect(address, { timeoutMs: 1, readOnly: null })
     const long = await RawClient.connect(address, { timeoutMs: 999_999, readOnly: false })
     expect(short.timeoutMs).toBe(1_000)

@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, expect, test } from 'vitest'
-import { WATCH_EVENT_TYPES } from '../../../protocol/zookeeper/ops.ts'
+import { CREATE_FLAGS, WATCH_EVENT_TYPES } from '../../../protocol/zookeeper/ops.ts'
 import { nodeTimers } from '../../../transport/node-timers.ts'
 import { useCountedTime } from '../../support/counted-time.ts'
 import { Ensemble, eventually } from './ensemble.ts'
@@ -7,7 +7,6 @@ import { Disconnected, Expired, type RawClient } from './raw-client.ts'
 
 useCountedTime()
 
-const EPHEMERAL = 1
 const WITH_WATCH = true
 const TIMEOUT_MS = 1_000
 
@@ -23,7 +22,7 @@ afterAll(() => ensemble.stop())
 
 test('an ephemeral outlives its connection, not its session, and its watchers hear of its end', async () => {
   const shortLived = await ensemble.connect(await ensemble.follower(), { timeoutMs: TIMEOUT_MS })
-  await shortLived.create('/short-lived', '', EPHEMERAL)
+  await shortLived.create('/short-lived', '', CREATE_FLAGS.ephemeral)
   const lastActiveAtMs = nodeTimers.nowMs()
   await shortLived.ping()
   await shortLived.hangUp()
@@ -35,24 +34,34 @@ test('an ephemeral outlives its connection, not its session, and its watchers he
   )
   const livedMs = nodeTimers.nowMs() - lastActiveAtMs
   expect(livedMs).toBeGreaterThan(TIMEOUT_MS)
+  // The clock leaves out stalls of this process, and the bound is loose. It shows that the session's own
+  // timeout applied, and not the longest one of 40 s.
   expect(livedMs).toBeLessThan(TIMEOUT_MS * 20)
   await expect(ensemble.connect(1, { session: shortLived.session })).rejects.toThrow(Expired)
 })
 
-test('a client gets the time that it asks for, up to 40 s, as from ZooKeeper with its usual tick', async () => {
-  const granted: number[] = []
-  for (const timeoutMs of [-1, 0, 2_000, 30_000, 40_000, 40_001, 0x7fffffff]) {
-    const client = await ensemble.connect(1, { timeoutMs })
-    granted.push(client.timeoutMs)
+// ZooKeeper has the same upper limit with its usual tick.
+test.each([
+  { askedMs: -1, grantedMs: 1_000 },
+  { askedMs: 0, grantedMs: 1_000 },
+  { askedMs: 2_000, grantedMs: 2_000 },
+  { askedMs: 30_000, grantedMs: 30_000 },
+  { askedMs: 40_000, grantedMs: 40_000 },
+  { askedMs: 40_001, grantedMs: 40_000 },
+  { askedMs: 2 ** 31 - 1, grantedMs: 40_000 },
+])(
+  'a client that asks for a session timeout of $askedMs ms gets $grantedMs ms',
+  async ({ askedMs, grantedMs }) => {
+    const client = await ensemble.connect(1, { timeoutMs: askedMs })
+    expect(client.timeoutMs).toBe(grantedMs)
     await client.close()
-  }
-  expect(granted).toEqual([1_000, 1_000, 2_000, 30_000, 40_000, 40_000, 40_000])
-})
+  },
+)
 
-test('a session lives on as long as it pings, through any member', async () => {
+test('a session lives on beyond its timeout while it pings a follower', async () => {
   const number = await ensemble.follower()
   const alive = await ensemble.connect(number, { timeoutMs: TIMEOUT_MS })
-  await alive.create('/alive', '', EPHEMERAL)
+  await alive.create('/alive', '', CREATE_FLAGS.ephemeral)
   const untilMs = nodeTimers.nowMs() + 2.5 * TIMEOUT_MS
   while (nodeTimers.nowMs() < untilMs) {
     expect((await alive.ping()).err).toBe(0)
@@ -61,12 +70,13 @@ test('a session lives on as long as it pings, through any member', async () => {
   await observer.sync()
   expect((await observer.stat('/alive'))?.ephemeralOwner).toBe(alive.session.id)
   await alive.close()
+  await observer.sync()
   expect(await observer.stat('/alive')).toBeNull()
 })
 
 test('closing a session removes its ephemerals at once', async () => {
   const client = await ensemble.connect(2, { timeoutMs: 40_000 })
-  await client.create('/brief', '', EPHEMERAL)
+  expect((await client.create('/brief', '', CREATE_FLAGS.ephemeral)).err).toBe(0)
   await client.close()
   await observer.sync()
   expect(await observer.stat('/brief')).toBeNull()
@@ -76,7 +86,7 @@ test('closing a session removes its ephemerals at once', async () => {
 test('a session resumed at another member ends the old connection, which can no longer change anything', async () => {
   const [from, to] = [await ensemble.leader(), await ensemble.follower()]
   const oldClient = await ensemble.connect(from, { timeoutMs: 40_000 })
-  await oldClient.create('/moving', 'before', EPHEMERAL)
+  await oldClient.create('/moving', 'before', CREATE_FLAGS.ephemeral)
   const newClient = await ensemble.connect(to, { session: oldClient.session, lastZxid: oldClient.lastZxid })
   expect(newClient.session).toEqual(oldClient.session)
   expect(await newClient.get('/moving')).toBe('before')

@@ -3,6 +3,7 @@ import { expect, test } from 'vitest'
 import { CLUSTER_ZNODE_PATHS } from '../../../runtime/cluster-znodes.ts'
 import { Ensemble } from '../../workbench/sim/ensemble.ts'
 
+/** A floor is a wall-clock time in microseconds. It is valid from 1e15 to 4e15, if written as plain digits. */
 const FLOOR = 1_800_000_000_000_000
 const FLOOR_PATH = CLUSTER_ZNODE_PATHS.zxidFloor
 
@@ -25,26 +26,30 @@ async function start() {
 
 test('ZxidMonotone: zxids go on from the floor, also after a snapshot and a restart', async () => {
   const { ensemble, leader, session, zxidAfter } = await start()
-  const absent = ensemble.members.find((name) => name !== leader) ?? ''
+  // One follower misses the raise, and must later learn of it from a snapshot.
+  const absent = ensemble.members.find((name) => name !== leader) ?? expect.fail('there is no follower')
   ensemble.processOf(absent).crash('stop')
   const raised = await zxidAfter(FLOOR)
   expect(raised).toBeGreaterThan(FLOOR)
   for (let i = 0; i < 100; i++) await session.ask((client) => client.setData('/catenary', null))
   // The zxid has grown only by the 100 writes above and the two writes of `zxidAfter`.
-  expect(await zxidAfter(FLOOR - 1000), 'a lower floor changes nothing').toBe(raised + 102)
+  const lastZxid = raised + 100 + 2
+  expect(await zxidAfter(FLOOR - 1000), 'a lower floor changes nothing').toBe(lastZxid)
 
+  // The leader's snapshot was taken during those writes, and so after the raise.
   expect(ensemble.at(leader).member?.status().snapshotIndex).toBeGreaterThan(50)
   ensemble.processOf(leader).crash('stop')
   for (const name of [absent, leader]) ensemble.at(name).start()
-  await ensemble.waitUntil('all agree', () => {
+  await ensemble.waitUntil('all three members have the same, later zxid', () => {
     const zxids = ensemble.trees.map(({ zxid }) => zxid)
-    return zxids.length === 3 && new Set(zxids).size === 1 && (zxids[0] ?? 0) > raised + 102
+    return zxids.length === 3 && new Set(zxids).size === 1 && (zxids[0] ?? 0) > lastZxid
   })
   expect(ensemble.bugs).toEqual([])
 })
 
 test('the zxid is never raised to a floor out of range', async () => {
   const { zxidAfter } = await start()
+  // This test makes only a few writes, so a zxid of 1000 or more would show a raise.
   for (const floor of [5000, Number.MAX_SAFE_INTEGER, '1.8e15', -FLOOR, 'soon'])
     expect(await zxidAfter(floor), `${floor}`).toBeLessThan(1000)
   expect(await zxidAfter(FLOOR)).toBeGreaterThan(FLOOR)
